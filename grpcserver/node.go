@@ -111,9 +111,11 @@ func (l *nodeLoop) turn(own *event, carry bool) (toCarry *replica.LogTask) {
 	} else if effects.Log != nil {
 		l.logs <- effects.Log
 	}
+	// The door learns before clients do. A client that acts on its answer at once must meet the state that gave it: another leader, or
+	// a new access token.
+	l.announce()
 	l.perform(effects)
 	l.abandon()
-	l.announce()
 	l.setTimer(now)
 	return toCarry
 }

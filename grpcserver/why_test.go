@@ -16,6 +16,7 @@ import (
 	healthpb "google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/grpc/metadata"
 
+	dlmv1 "dlm/api/dlm/v1"
 	"dlm/client"
 	"dlm/wal/osfs"
 	"dlm/wal/vfs"
@@ -65,15 +66,20 @@ func saysWhy(t *testing.T, s *Server, address, reason string) {
 	}
 }
 
+// abort ends members without a hand-over.
+func abort(members []*comrade) {
+	for _, m := range members {
+		m.server().inbox.put(event{kind: eventAbort, err: context.Canceled})
+		<-m.ended
+	}
+}
+
 // The last of three members answers whoever asks it, also him who asked while it still led.
 func TestNoLeaderIsTold(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
 	all := startGroup(ctx, t)
-	for _, m := range all[1:] {
-		m.server().inbox.put(event{kind: eventAbort, err: context.Canceled})
-		<-m.ended
-	}
+	abort(all[1:])
 	last := all[0]
 	a, err := http.Get("http://" + last.address + "/v1/status")
 	if err != nil || a.StatusCode != http.StatusServiceUnavailable {
@@ -89,6 +95,38 @@ func TestNoLeaderIsTold(t *testing.T) {
 	}
 	if a, err := http.Get("http://" + last.address + "/v1/status"); err != nil || a.StatusCode != http.StatusOK {
 		t.Errorf("two of three run: %v, %v", a, err)
+	}
+}
+
+// witness is a call that looks at the server at the instant of its answer.
+type witness struct {
+	*reply
+	look func()
+}
+
+func (w witness) deliver(f *dlmv1.ServerFrame, size int64) bool {
+	w.look()
+	return w.reply.deliver(f, size)
+}
+
+// A client that hears of the end of a lead connects again at once. The door must not let it in to the same server.
+func TestDoorKnowsBeforeClients(t *testing.T) {
+	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+	defer cancel()
+	all := startGroup(ctx, t)
+	abort(all[1:])
+	s := all[0].server()
+	var letsIn bool
+	w := witness{newReply(), func() { letsIn = s.group.seen.Load().Leads || s.Ready() }}
+	open := &dlmv1.Request{Op: &dlmv1.Request_Open{Open: &dlmv1.Open{Key: []byte("0123456789abcdef")}}}
+	s.inbox.put(event{kind: eventCall, conn: s.lastConn.Add(1), peer: w, frame: &dlmv1.ClientFrame{Requests: []*dlmv1.Request{open}}})
+	select {
+	case f := <-w.frame:
+		if why := f.GetAnswers()[0].GetReason(); why != dlmv1.Reason_REASON_NOT_LEADER || letsIn {
+			t.Errorf("the answer is %v; the door lets clients in meanwhile: %v", why, letsIn)
+		}
+	case <-ctx.Done():
+		t.Fatal("a server without a majority does not answer")
 	}
 }
 
