@@ -41,6 +41,9 @@ func (t *Totals) Add(r Result) {
 func (t *Totals) Unchecked() []string {
 	var missing []string
 	for _, number := range sim.Required() {
+		if number == "G5 refused" && t.Spread.Changing > 0 && t.Spread.Changing == t.Spread.Runs {
+			continue // the plans of groups that change damage no files
+		}
 		if t.Checks[number] == 0 {
 			missing = append(missing, number)
 		}
