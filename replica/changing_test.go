@@ -129,7 +129,7 @@ func TestNothingIsLoggedWhileTheGroupChanges(t *testing.T) {
 }
 
 // One of five is gone for good and removed, so another becomes a learner. The leader dies when only that learner knows that the change is over. It
-// must not have a longer log than the two voters that are left: these still ask it for its vote.
+// has a longer log than the two voters that are left, and refuses them its vote. They must learn that they do not need it.
 func TestDemotedLearnerVotes(t *testing.T) {
 	g := newGroup(t, 5, replica.Config{})
 	first := g.leader()
@@ -162,6 +162,45 @@ func TestDemotedLearnerVotes(t *testing.T) {
 	g.crash(first)
 	g.alter = nil
 	g.wantLeader(slices.DeleteFunc([]uint64{1, 2, 3, 4, 5}, func(id uint64) bool { return id == first || id == out }))
+}
+
+// A change that no majority has is committed by hearsay only if position and term are those of its entry.
+func TestHearsayOfAnotherEntry(t *testing.T) {
+	g := newGroup(t, 5, replica.Config{})
+	first := g.leader()
+	g.advance(3 * time.Second)
+	var change *raftpb.Message
+	g.alter = func(_ uint64, data []byte) []byte {
+		r := raftMessage(data)
+		if changeIn(r, false) != 0 {
+			change = r
+		}
+		if change != nil && r.GetFrom() != first {
+			return nil // the leader commits nothing, and nobody is elected
+		}
+		return data
+	}
+	g.leaves(first, first%5+1)
+	g.advance(3 * time.Second)
+	at, n := changeIn(change, false), g.member(change.GetTo()).node
+	asks, err := proto.Marshal(&raftpb.Message{Type: raftpb.MessageType_MsgPreVote.Enum(), From: &first, To: change.To, Term: change.Term})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, said := range []struct{ index, term, applied uint64 }{
+		{at, change.GetTerm() + 1, at - 1},
+		{at + 1, change.GetTerm(), at - 1},
+		{at, change.GetTerm(), at},
+	} {
+		data, err := (&dlmv1.PeerMessage{Raft: asks, Committed: &dlmv1.PeerCommitted{Index: said.index, Term: said.term}}).MarshalVT()
+		if err != nil {
+			t.Fatal(err)
+		}
+		n.ReceivePeer(g.now, first, data)
+		if g.settle(); n.Applied() != said.applied || n.Leader() != 0 {
+			t.Errorf("after %+v it has applied %d, and follows %d", said, n.Applied(), n.Leader())
+		}
+	}
 }
 
 // One of five is far behind, and another is removed. The power fails everywhere before the change has ended. Three come back, and the one that is

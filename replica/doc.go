@@ -57,6 +57,7 @@
 //	report, version                       what members tell the leader of themselves, and the batch version that all can apply
 //	digests                               whether all members have the same lock table
 //	members, steward, former              who belongs to the group, who should vote, and who was removed
+//	hearsay                               how members without a leader learn that their group has changed
 //	starts                                members whose data directory was put back to an older state
 //	operate, survivor                     what operators ask of a group, and what one member has that is left of it
 //	forsim                                what only the simulator asks

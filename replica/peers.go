@@ -66,7 +66,7 @@ func (n *Node) send(m *raftpb.Message) {
 		n.fail(fmt.Errorf("replica: %w", err))
 		return
 	}
-	n.tell(m.GetTo(), &dlmv1.PeerMessage{Raft: data})
+	n.tell(m.GetTo(), &dlmv1.PeerMessage{Raft: data, Committed: n.hearsay(m)})
 }
 
 func (n *Node) tell(to uint64, m *dlmv1.PeerMessage) { n.tellAt("", to, m) }
@@ -98,6 +98,7 @@ func (n *Node) ReceivePeer(now time.Duration, from uint64, data []byte) {
 	switch {
 	case len(m.GetRaft()) > 0:
 		n.receiveRaft(from, m.GetRaft())
+		n.learnCommit(from, m.GetCommitted())
 	case m.GetBehind() != nil:
 		n.behind(from, m.GetBehind())
 	case m.GetPull() != nil:

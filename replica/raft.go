@@ -4,7 +4,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"slices"
 
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
@@ -33,9 +32,7 @@ func (n *Node) pump() {
 				n.step(m.GetResponses())
 				n.forget()
 			default:
-				if !n.tooEarly(m) {
-					n.send(m)
-				}
+				n.send(m)
 			}
 		}
 		if rd.SoftState != nil {
@@ -44,15 +41,6 @@ func (n *Node) pump() {
 			}
 		}
 	}
-}
-
-// tooEarly says whether a message would give a learner the first entry after a change of the group before most voters have it. One that has just
-// lost its vote is still asked by voters that have not heard that the change is over, and with a longer log it would refuse them. Raft finds out
-// that the message was lost when it sends the next one.
-func (n *Node) tooEarly(m *raftpb.Message) bool {
-	k := len(m.GetEntries())
-	return m.GetType() == raftpb.MessageType_MsgApp && k > 0 && m.GetEntries()[k-1].GetIndex() > n.members.former.change &&
-		n.rn.BasicStatus().GetCommit() <= n.members.former.change && slices.Contains(n.members.conf.GetLearners(), m.GetTo())
 }
 
 // step returns what raft attached to a finished storage message: to raft, or to the peer that waited for it.

@@ -23,8 +23,8 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// PeerMessage is one message from member to member. It may be lost, come twice or late. Exactly one field is set; a member ignores
-// a message whose field it does not know.
+// PeerMessage is one message from member to member. It may be lost, come twice or late. Beside start and committed exactly one
+// field is set; a member ignores a message whose field it does not know.
 type PeerMessage struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// A message of the consensus engine, encoded.
@@ -41,7 +41,9 @@ type PeerMessage struct {
 	Start uint64     `protobuf:"varint,8,opt,name=start,proto3" json:"start,omitempty"`
 	Stale *PeerStale `protobuf:"bytes,9,opt,name=stale,proto3" json:"stale,omitempty"`
 	// The sender leads, and is about to hand over to the receiver. Clients connect to it ahead of that, and it holds them until it leads.
-	Succeed       bool `protobuf:"varint,10,opt,name=succeed,proto3" json:"succeed,omitempty"`
+	Succeed bool `protobuf:"varint,10,opt,name=succeed,proto3" json:"succeed,omitempty"`
+	// Goes along with raft where that asks for a vote in advance, or refuses one.
+	Committed     *PeerCommitted `protobuf:"bytes,11,opt,name=committed,proto3" json:"committed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -146,6 +148,66 @@ func (x *PeerMessage) GetSucceed() bool {
 	return false
 }
 
+func (x *PeerMessage) GetCommitted() *PeerCommitted {
+	if x != nil {
+		return x.Committed
+	}
+	return nil
+}
+
+// PeerCommitted names the last entry that the sender has applied. Members without a leader learn from it that their group has changed.
+type PeerCommitted struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Index         uint64                 `protobuf:"varint,1,opt,name=index,proto3" json:"index,omitempty"`
+	Term          uint64                 `protobuf:"varint,2,opt,name=term,proto3" json:"term,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PeerCommitted) Reset() {
+	*x = PeerCommitted{}
+	mi := &file_dlm_v1_peer_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PeerCommitted) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PeerCommitted) ProtoMessage() {}
+
+func (x *PeerCommitted) ProtoReflect() protoreflect.Message {
+	mi := &file_dlm_v1_peer_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PeerCommitted.ProtoReflect.Descriptor instead.
+func (*PeerCommitted) Descriptor() ([]byte, []int) {
+	return file_dlm_v1_peer_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *PeerCommitted) GetIndex() uint64 {
+	if x != nil {
+		return x.Index
+	}
+	return 0
+}
+
+func (x *PeerCommitted) GetTerm() uint64 {
+	if x != nil {
+		return x.Term
+	}
+	return 0
+}
+
 // PeerStale says that the receiver has started with another number than this since, or a copy of its data directory has.
 type PeerStale struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -156,7 +218,7 @@ type PeerStale struct {
 
 func (x *PeerStale) Reset() {
 	*x = PeerStale{}
-	mi := &file_dlm_v1_peer_proto_msgTypes[1]
+	mi := &file_dlm_v1_peer_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -168,7 +230,7 @@ func (x *PeerStale) String() string {
 func (*PeerStale) ProtoMessage() {}
 
 func (x *PeerStale) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_peer_proto_msgTypes[1]
+	mi := &file_dlm_v1_peer_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -181,7 +243,7 @@ func (x *PeerStale) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerStale.ProtoReflect.Descriptor instead.
 func (*PeerStale) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_peer_proto_rawDescGZIP(), []int{1}
+	return file_dlm_v1_peer_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *PeerStale) GetStart() uint64 {
@@ -213,7 +275,7 @@ type PeerReport struct {
 
 func (x *PeerReport) Reset() {
 	*x = PeerReport{}
-	mi := &file_dlm_v1_peer_proto_msgTypes[2]
+	mi := &file_dlm_v1_peer_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -225,7 +287,7 @@ func (x *PeerReport) String() string {
 func (*PeerReport) ProtoMessage() {}
 
 func (x *PeerReport) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_peer_proto_msgTypes[2]
+	mi := &file_dlm_v1_peer_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -238,7 +300,7 @@ func (x *PeerReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerReport.ProtoReflect.Descriptor instead.
 func (*PeerReport) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_peer_proto_rawDescGZIP(), []int{2}
+	return file_dlm_v1_peer_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *PeerReport) GetMember() *Member {
@@ -307,7 +369,7 @@ type PeerJoin struct {
 
 func (x *PeerJoin) Reset() {
 	*x = PeerJoin{}
-	mi := &file_dlm_v1_peer_proto_msgTypes[3]
+	mi := &file_dlm_v1_peer_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -319,7 +381,7 @@ func (x *PeerJoin) String() string {
 func (*PeerJoin) ProtoMessage() {}
 
 func (x *PeerJoin) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_peer_proto_msgTypes[3]
+	mi := &file_dlm_v1_peer_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -332,7 +394,7 @@ func (x *PeerJoin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerJoin.ProtoReflect.Descriptor instead.
 func (*PeerJoin) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_peer_proto_rawDescGZIP(), []int{3}
+	return file_dlm_v1_peer_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *PeerJoin) GetMember() *Member {
@@ -356,7 +418,7 @@ type PeerRemoved struct {
 
 func (x *PeerRemoved) Reset() {
 	*x = PeerRemoved{}
-	mi := &file_dlm_v1_peer_proto_msgTypes[4]
+	mi := &file_dlm_v1_peer_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -368,7 +430,7 @@ func (x *PeerRemoved) String() string {
 func (*PeerRemoved) ProtoMessage() {}
 
 func (x *PeerRemoved) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_peer_proto_msgTypes[4]
+	mi := &file_dlm_v1_peer_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -381,7 +443,7 @@ func (x *PeerRemoved) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerRemoved.ProtoReflect.Descriptor instead.
 func (*PeerRemoved) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_peer_proto_rawDescGZIP(), []int{4}
+	return file_dlm_v1_peer_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *PeerRemoved) GetClusterId() []byte {
@@ -418,7 +480,7 @@ type PeerDigest struct {
 
 func (x *PeerDigest) Reset() {
 	*x = PeerDigest{}
-	mi := &file_dlm_v1_peer_proto_msgTypes[5]
+	mi := &file_dlm_v1_peer_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -430,7 +492,7 @@ func (x *PeerDigest) String() string {
 func (*PeerDigest) ProtoMessage() {}
 
 func (x *PeerDigest) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_peer_proto_msgTypes[5]
+	mi := &file_dlm_v1_peer_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -443,7 +505,7 @@ func (x *PeerDigest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerDigest.ProtoReflect.Descriptor instead.
 func (*PeerDigest) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_peer_proto_rawDescGZIP(), []int{5}
+	return file_dlm_v1_peer_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *PeerDigest) GetIndex() uint64 {
@@ -486,7 +548,7 @@ type PeerBehind struct {
 
 func (x *PeerBehind) Reset() {
 	*x = PeerBehind{}
-	mi := &file_dlm_v1_peer_proto_msgTypes[6]
+	mi := &file_dlm_v1_peer_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -498,7 +560,7 @@ func (x *PeerBehind) String() string {
 func (*PeerBehind) ProtoMessage() {}
 
 func (x *PeerBehind) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_peer_proto_msgTypes[6]
+	mi := &file_dlm_v1_peer_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -511,7 +573,7 @@ func (x *PeerBehind) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerBehind.ProtoReflect.Descriptor instead.
 func (*PeerBehind) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_peer_proto_rawDescGZIP(), []int{6}
+	return file_dlm_v1_peer_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *PeerBehind) GetTerm() uint64 {
@@ -568,7 +630,7 @@ type PeerPull struct {
 
 func (x *PeerPull) Reset() {
 	*x = PeerPull{}
-	mi := &file_dlm_v1_peer_proto_msgTypes[7]
+	mi := &file_dlm_v1_peer_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -580,7 +642,7 @@ func (x *PeerPull) String() string {
 func (*PeerPull) ProtoMessage() {}
 
 func (x *PeerPull) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_peer_proto_msgTypes[7]
+	mi := &file_dlm_v1_peer_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -593,7 +655,7 @@ func (x *PeerPull) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerPull.ProtoReflect.Descriptor instead.
 func (*PeerPull) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_peer_proto_rawDescGZIP(), []int{7}
+	return file_dlm_v1_peer_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *PeerPull) GetSnapshot() uint64 {
@@ -661,7 +723,7 @@ type PeerPiece struct {
 
 func (x *PeerPiece) Reset() {
 	*x = PeerPiece{}
-	mi := &file_dlm_v1_peer_proto_msgTypes[8]
+	mi := &file_dlm_v1_peer_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -673,7 +735,7 @@ func (x *PeerPiece) String() string {
 func (*PeerPiece) ProtoMessage() {}
 
 func (x *PeerPiece) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_peer_proto_msgTypes[8]
+	mi := &file_dlm_v1_peer_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -686,7 +748,7 @@ func (x *PeerPiece) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerPiece.ProtoReflect.Descriptor instead.
 func (*PeerPiece) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_peer_proto_rawDescGZIP(), []int{8}
+	return file_dlm_v1_peer_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *PeerPiece) GetOf() *PeerPull {
@@ -721,7 +783,7 @@ var File_dlm_v1_peer_proto protoreflect.FileDescriptor
 
 const file_dlm_v1_peer_proto_rawDesc = "" +
 	"\n" +
-	"\x11dlm/v1/peer.proto\x12\x06dlm.v1\x1a\x10dlm/v1/dlm.proto\"\xf6\x02\n" +
+	"\x11dlm/v1/peer.proto\x12\x06dlm.v1\x1a\x10dlm/v1/dlm.proto\"\xab\x03\n" +
 	"\vPeerMessage\x12\x12\n" +
 	"\x04raft\x18\x01 \x01(\fR\x04raft\x12*\n" +
 	"\x06behind\x18\x02 \x01(\v2\x12.dlm.v1.PeerBehindR\x06behind\x12$\n" +
@@ -733,7 +795,11 @@ const file_dlm_v1_peer_proto_rawDesc = "" +
 	"\x05start\x18\b \x01(\x04R\x05start\x12'\n" +
 	"\x05stale\x18\t \x01(\v2\x11.dlm.v1.PeerStaleR\x05stale\x12\x18\n" +
 	"\asucceed\x18\n" +
-	" \x01(\bR\asucceed\"!\n" +
+	" \x01(\bR\asucceed\x123\n" +
+	"\tcommitted\x18\v \x01(\v2\x15.dlm.v1.PeerCommittedR\tcommitted\"9\n" +
+	"\rPeerCommitted\x12\x14\n" +
+	"\x05index\x18\x01 \x01(\x04R\x05index\x12\x12\n" +
+	"\x04term\x18\x02 \x01(\x04R\x04term\"!\n" +
 	"\tPeerStale\x12\x14\n" +
 	"\x05start\x18\x01 \x01(\x04R\x05start\"\x9d\x02\n" +
 	"\n" +
@@ -792,38 +858,40 @@ func file_dlm_v1_peer_proto_rawDescGZIP() []byte {
 	return file_dlm_v1_peer_proto_rawDescData
 }
 
-var file_dlm_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 9)
+var file_dlm_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 10)
 var file_dlm_v1_peer_proto_goTypes = []any{
-	(*PeerMessage)(nil), // 0: dlm.v1.PeerMessage
-	(*PeerStale)(nil),   // 1: dlm.v1.PeerStale
-	(*PeerReport)(nil),  // 2: dlm.v1.PeerReport
-	(*PeerJoin)(nil),    // 3: dlm.v1.PeerJoin
-	(*PeerRemoved)(nil), // 4: dlm.v1.PeerRemoved
-	(*PeerDigest)(nil),  // 5: dlm.v1.PeerDigest
-	(*PeerBehind)(nil),  // 6: dlm.v1.PeerBehind
-	(*PeerPull)(nil),    // 7: dlm.v1.PeerPull
-	(*PeerPiece)(nil),   // 8: dlm.v1.PeerPiece
-	(*Member)(nil),      // 9: dlm.v1.Member
+	(*PeerMessage)(nil),   // 0: dlm.v1.PeerMessage
+	(*PeerCommitted)(nil), // 1: dlm.v1.PeerCommitted
+	(*PeerStale)(nil),     // 2: dlm.v1.PeerStale
+	(*PeerReport)(nil),    // 3: dlm.v1.PeerReport
+	(*PeerJoin)(nil),      // 4: dlm.v1.PeerJoin
+	(*PeerRemoved)(nil),   // 5: dlm.v1.PeerRemoved
+	(*PeerDigest)(nil),    // 6: dlm.v1.PeerDigest
+	(*PeerBehind)(nil),    // 7: dlm.v1.PeerBehind
+	(*PeerPull)(nil),      // 8: dlm.v1.PeerPull
+	(*PeerPiece)(nil),     // 9: dlm.v1.PeerPiece
+	(*Member)(nil),        // 10: dlm.v1.Member
 }
 var file_dlm_v1_peer_proto_depIdxs = []int32{
-	6,  // 0: dlm.v1.PeerMessage.behind:type_name -> dlm.v1.PeerBehind
-	7,  // 1: dlm.v1.PeerMessage.pull:type_name -> dlm.v1.PeerPull
-	8,  // 2: dlm.v1.PeerMessage.piece:type_name -> dlm.v1.PeerPiece
-	3,  // 3: dlm.v1.PeerMessage.join:type_name -> dlm.v1.PeerJoin
-	4,  // 4: dlm.v1.PeerMessage.removed:type_name -> dlm.v1.PeerRemoved
-	2,  // 5: dlm.v1.PeerMessage.report:type_name -> dlm.v1.PeerReport
-	1,  // 6: dlm.v1.PeerMessage.stale:type_name -> dlm.v1.PeerStale
-	9,  // 7: dlm.v1.PeerReport.member:type_name -> dlm.v1.Member
-	5,  // 8: dlm.v1.PeerReport.digest:type_name -> dlm.v1.PeerDigest
-	5,  // 9: dlm.v1.PeerReport.agreed:type_name -> dlm.v1.PeerDigest
-	9,  // 10: dlm.v1.PeerJoin.member:type_name -> dlm.v1.Member
-	9,  // 11: dlm.v1.PeerRemoved.voters:type_name -> dlm.v1.Member
-	7,  // 12: dlm.v1.PeerPiece.of:type_name -> dlm.v1.PeerPull
-	13, // [13:13] is the sub-list for method output_type
-	13, // [13:13] is the sub-list for method input_type
-	13, // [13:13] is the sub-list for extension type_name
-	13, // [13:13] is the sub-list for extension extendee
-	0,  // [0:13] is the sub-list for field type_name
+	7,  // 0: dlm.v1.PeerMessage.behind:type_name -> dlm.v1.PeerBehind
+	8,  // 1: dlm.v1.PeerMessage.pull:type_name -> dlm.v1.PeerPull
+	9,  // 2: dlm.v1.PeerMessage.piece:type_name -> dlm.v1.PeerPiece
+	4,  // 3: dlm.v1.PeerMessage.join:type_name -> dlm.v1.PeerJoin
+	5,  // 4: dlm.v1.PeerMessage.removed:type_name -> dlm.v1.PeerRemoved
+	3,  // 5: dlm.v1.PeerMessage.report:type_name -> dlm.v1.PeerReport
+	2,  // 6: dlm.v1.PeerMessage.stale:type_name -> dlm.v1.PeerStale
+	1,  // 7: dlm.v1.PeerMessage.committed:type_name -> dlm.v1.PeerCommitted
+	10, // 8: dlm.v1.PeerReport.member:type_name -> dlm.v1.Member
+	6,  // 9: dlm.v1.PeerReport.digest:type_name -> dlm.v1.PeerDigest
+	6,  // 10: dlm.v1.PeerReport.agreed:type_name -> dlm.v1.PeerDigest
+	10, // 11: dlm.v1.PeerJoin.member:type_name -> dlm.v1.Member
+	10, // 12: dlm.v1.PeerRemoved.voters:type_name -> dlm.v1.Member
+	8,  // 13: dlm.v1.PeerPiece.of:type_name -> dlm.v1.PeerPull
+	14, // [14:14] is the sub-list for method output_type
+	14, // [14:14] is the sub-list for method input_type
+	14, // [14:14] is the sub-list for extension type_name
+	14, // [14:14] is the sub-list for extension extendee
+	0,  // [0:14] is the sub-list for field type_name
 }
 
 func init() { file_dlm_v1_peer_proto_init() }
@@ -838,7 +906,7 @@ func file_dlm_v1_peer_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_dlm_v1_peer_proto_rawDesc), len(file_dlm_v1_peer_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   9,
+			NumMessages:   10,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
