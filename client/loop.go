@@ -16,6 +16,10 @@ import (
 // lease clocks do not: after a resume the loss is noticed within this time (Held notices at once).
 const lookAgain = time.Second
 
+// turnTasks is how many tasks a turn takes at most. With all calls in one frame, client and server would take turns at working: each would
+// wait until the other had done all of them.
+const turnTasks = 256
+
 // loop owns the engine. What has been posted is dealt with in turns, one at a time: by the loop's goroutine, or by one that has the
 // only news (visit).
 type loop struct {
@@ -71,12 +75,16 @@ func (l *loop) run() {
 	}
 }
 
-// ownTurn is a turn of the loop's goroutine. It says whether that was the last one.
+// ownTurn has the loop's goroutine deal with all that was posted. It says whether the client has ended.
 func (l *loop) ownTurn() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	tasks, closed := l.take()
-	l.turn(tasks, false)
+	rest := tasks
+	for ; len(rest) > turnTasks; rest = rest[turnTasks:] {
+		l.turn(rest[:turnTasks], false)
+	}
+	l.turn(rest, false)
 	clear(tasks)
 	l.spare = tasks
 	if closed {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"runtime"
+	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -19,6 +20,7 @@ type watched struct {
 	mu      sync.Mutex
 	callers int // frames that the goroutine of a call has sent
 	writers int // frames of the writer
+	largest int // requests in one frame
 	hold    bool
 }
 
@@ -45,6 +47,7 @@ func (st *watchedStream) Send(f *dlmv1.ClientFrame) error {
 	} else {
 		st.w.writers++
 	}
+	st.w.largest = max(st.w.largest, len(f.GetRequests()))
 	hold := st.w.hold
 	st.w.mu.Unlock()
 	if hold {
@@ -218,6 +221,32 @@ func TestVisitsRace(t *testing.T) {
 		}
 		if err := c.Close(); err != nil {
 			t.Error(err)
+		}
+	})
+}
+
+// Calls that have gathered leave in parts, so that the server begins with the first while the client prepares the others.
+func TestManyCallsLeaveInParts(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w, c, s := watch(t)
+		defer c.Close()
+		gathered := make(chan struct{})
+		c.post(taskFunc(func(*loop, time.Duration) { <-gathered }))
+		synctest.Wait()
+		var callers sync.WaitGroup
+		for i := range 2*turnTasks + 1 {
+			callers.Go(func() {
+				if _, err := s.Lock(t.Context(), strconv.Itoa(i)); err != nil {
+					t.Error(err)
+				}
+			})
+		}
+		synctest.Wait()
+		close(gathered)
+		callers.Wait()
+		synctest.Wait()
+		if w.largest != turnTasks {
+			t.Errorf("the largest frame has %d requests, want %d", w.largest, turnTasks)
 		}
 	})
 }
