@@ -5,10 +5,14 @@ import (
 	"slices"
 	"time"
 
+	"go.etcd.io/raft/v3/raftpb"
+	"google.golang.org/protobuf/proto"
+
 	"dlm/netsim"
 	"dlm/replica"
 	"dlm/sim/plan"
 	"dlm/sim/simdisk"
+	"dlm/wal"
 )
 
 // A member's data directory is put back to an older copy, as from a backup of its machine.
@@ -17,14 +21,35 @@ import (
 //
 // What it has acknowledged since is forgotten like that of a member that lost its disk, so it happens where the group bears that. All others
 // have noted a later start of it by then: of a copy that nobody can tell from the newest state nothing is promised, nor of one from the time when
-// the server was alone.
+// the server was the only voter.
 
 // olderCopy is a server's disk as it was before a start.
 type olderCopy struct {
 	disk   *simdisk.Disk
 	member uint64
 	start  uint64 // the number that it keeps
-	alone  bool   // by its snapshot there is no other voter
+	alone  bool   // by its snapshot, or by a change in its log, there is no other voter
+}
+
+// votedAlone says whether a member is the only voter anywhere in what its disk holds. It may then lead without a word to anybody who could refuse it.
+func votedAlone(rec *wal.Recovered, member uint64) bool {
+	voters, only := slices.Clone(rec.Snapshot.Voters), []uint64{member}
+	for _, e := range rec.Entries {
+		if slices.Equal(voters, only) {
+			break
+		}
+		var change raftpb.ConfChangeV2
+		if e.GetType() != raftpb.EntryType_EntryConfChangeV2 || proto.Unmarshal(e.GetData(), &change) != nil {
+			continue
+		}
+		for _, c := range change.GetChanges() {
+			voters = slices.DeleteFunc(voters, func(id uint64) bool { return id == c.GetNodeId() })
+			if c.GetType() == raftpb.ConfChangeType_ConfChangeAddNode {
+				voters = append(voters, c.GetNodeId())
+			}
+		}
+	}
+	return slices.Equal(voters, only)
 }
 
 // copiesKept is how many of each server's starts are kept.

@@ -98,7 +98,7 @@ func (s *server) start(again *plan.Fault) {
 		s.cannotOpen(err)
 		return
 	}
-	before.start, before.alone = rec.Start, slices.Equal(rec.Snapshot.Voters, []uint64{s.member()})
+	before.start, before.alone = rec.Start, votedAlone(rec, s.member())
 	s.keepCopy(before)
 	s.disks.opened()
 	s.disks.hardState(rec.HardState)
