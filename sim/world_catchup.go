@@ -1,23 +1,44 @@
 package sim
 
-import dlmv1 "dlm/api/dlm/v1"
+import (
+	"time"
+
+	dlmv1 "dlm/api/dlm/v1"
+	"dlm/sim/plan"
+)
 
 // A member that was away pulls the state of another one. What breaks that off is a crash of either, a lost message, or a snapshot that has made way
 // for the next one: then it begins anew.
 
-// oftenBegun is how many times a member has to begin for the probe.
-const oftenBegun = 4
+// oftenBegun is how many times a member has to begin for the probe: five tries were broken off.
+const oftenBegun = 6
 
 // pulls looks at a message to another member: does it ask for the beginning of a snapshot?
 func (s *server) pulls(data []byte) {
-	const tag = 4<<3 | 2 // PeerMessage.pull
+	const tag = 3<<3 | 2 // PeerMessage.pull
 	if len(data) == 0 || data[0] != tag {
 		return
 	}
 	m := &dlmv1.PeerMessage{}
-	if err := m.UnmarshalVT(data); err == nil && m.GetPull().GetFile() == 0 && m.GetPull().GetOffset() == 0 {
+	if m.UnmarshalVT(data) != nil || m.GetPull() == nil {
+		return
+	}
+	if m.GetPull().GetFile() == 0 && m.GetPull().GetOffset() == 0 {
 		s.begun++
 	}
+	if s.begun > 0 && s.begun <= s.w.plan.Config.BrokenPulls && s.rng.Chance(700_000) {
+		s.breakPull()
+	}
+}
+
+// breakPull lets the process die just after it has asked for a piece.
+func (s *server) breakPull() {
+	s.after(s.rng.Between(0, time.Millisecond), func() {
+		if !s.w.healed {
+			s.w.count("a server dies while it catches up")
+			s.crash(&plan.Fault{Kind: plan.FaultServerCrash, Operations: s.rng.IntN(8), Power: s.rng.Chance(500_000), Down: 10 * time.Millisecond})
+		}
+	})
 }
 
 // caughtUp is called when the member has the state of another one, or got along without.

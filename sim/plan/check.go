@@ -130,6 +130,9 @@ func (c *Config) check() error {
 	if err := within("Addresses", c.Addresses, 0, maxServers); err != nil {
 		return err
 	}
+	if err := within("BrokenPulls", c.BrokenPulls, 0, million); err != nil {
+		return err
+	}
 	if err := within("OldLives", c.OldLives, 0, million); err != nil {
 		return err
 	}

@@ -21,6 +21,9 @@ func Expand(seed uint64) Plan {
 	}
 	if p.Config.Members() > 1 {
 		drawTwins(from(StreamTwins), &p)
+		if from(StreamPulls).Chance(80_000) {
+			p.Config.BrokenPulls = 5
+		}
 	}
 	if p.Config.Grows {
 		drawCopies(from(StreamCopies), &p)

@@ -26,4 +26,5 @@ const (
 	StreamTwins
 	StreamCopies
 	StreamStops
+	StreamPulls
 )
