@@ -157,6 +157,10 @@ func (w *World) rumour(who uint64) {
 	if leader == nil || !w.calm() {
 		return
 	}
+	// A server that has just started knows no leader, and rightly votes for another. So may one that is about to, with the state that it pulls.
+	if slices.ContainsFunc(w.servers, func(s *server) bool { return s.node.Leader() != leader.member() || s.begun > 0 }) {
+		return
+	}
 	others := uint64(len(w.servers) - 1)
 	s := w.servers[(leader.id+1+int(who%others))%len(w.servers)]
 	for _, l := range s.lines {
