@@ -2,6 +2,7 @@ package engine
 
 import (
 	"testing"
+	"time"
 
 	dlmv1 "dlm/api/dlm/v1"
 )
@@ -33,6 +34,24 @@ func TestSilentLeaderIsLeftForTheNext(t *testing.T) {
 		}
 		if fx := s.flush(); c.moves != (len(fx.Frames) == 1 && len(fx.Frames[0].Frame.Reads) == 1) {
 			t.Errorf("%s: %+v was sent", c.name, fx.Frames)
+		}
+	}
+}
+
+// Slow answers make the client more patient, but not for longer than an election takes: its leases run meanwhile.
+func TestDoubtAfterSlowAnswers(t *testing.T) {
+	for slowest, want := range map[time.Duration]time.Duration{
+		200 * time.Millisecond: 400 * time.Millisecond,
+		5 * time.Second:        500 * time.Millisecond,
+	} {
+		s := newScript(t, Config{Servers: 2})
+		s.open()
+		s.e.link.server.slowest = slowest
+		start := s.now
+		s.e.Query(s.now, 0, &dlmv1.Read{Op: &dlmv1.Read_GetStatus{GetStatus: &dlmv1.GetStatus{}}})
+		s.dialed()
+		if d := s.now - start; d != want {
+			t.Errorf("after an answer that took %v the others are asked after %v, want %v", slowest, d, want)
 		}
 	}
 }

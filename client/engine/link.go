@@ -147,12 +147,21 @@ func (e *Engine) suspect(now time.Duration) bool {
 // successor is elected within half a second. Where answers take longer it is twice what they take.
 const doubtAfter = 250 * time.Millisecond
 
+// doubtMost bounds that. An answer that an outage has held up says little about the next one, and a lease may end meanwhile. To ask too
+// early costs a connection, never the link.
+const doubtMost = 500 * time.Millisecond
+
+// doubtAt is when the others are asked if the link stays silent.
+func (l *link) doubtAt() time.Duration {
+	return l.silentSince + min(max(doubtAfter, 2*l.server.slowest), doubtMost)
+}
+
 // fallsSilent: something was sent, and nothing has come since.
 func (e *Engine) fallsSilent(now time.Duration) {
 	l := &e.link
 	l.silent, l.silentSince, l.doubted = true, now, false
 	if len(e.servers) > 1 && !l.doubt.armed() {
-		e.timers.arm(&l.doubt, l, now+max(doubtAfter, 2*l.server.slowest))
+		e.timers.arm(&l.doubt, l, l.doubtAt())
 	}
 }
 
@@ -162,7 +171,7 @@ func (e *Engine) doubtLink(now time.Duration) {
 	if l.server == nil || !l.silent {
 		return
 	}
-	if at := l.silentSince + max(doubtAfter, 2*l.server.slowest); now < at {
+	if at := l.doubtAt(); now < at {
 		e.timers.arm(&l.doubt, l, at)
 		return
 	}
