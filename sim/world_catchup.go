@@ -1,10 +1,12 @@
 package sim
 
 import (
+	"slices"
 	"time"
 
 	dlmv1 "dlm/api/dlm/v1"
 	"dlm/sim/plan"
+	"dlm/wal"
 )
 
 // A member that was away pulls the state of another one. What breaks that off is a crash of either, a lost message, or a snapshot that has made way
@@ -47,4 +49,24 @@ func (s *server) caughtUp(pulled bool) {
 		s.w.count("a catching up that was broken off again and again has ended")
 	}
 	s.begun = 0
+}
+
+// restoreLostBlocks is an operator who repairs, from a backup, the blocks of files that are damaged on every server which has them. Until then nobody
+// can catch up. It says whether there were any: one whole copy has to be enough without help.
+func (w *World) restoreLostBlocks() (restored bool) {
+	sources := slices.DeleteFunc(slices.Clone(w.servers), func(s *server) bool { return s.begun > 0 })
+	if w.failure != nil || len(sources) == 0 || len(sources) == len(w.servers) {
+		return false
+	}
+	for _, h := range sources[0].disks.harm {
+		same := func(o *harm) bool {
+			return o.Live() && o.place == "data file" && o.File == h.File && o.Offset/wal.BlockSize == h.Offset/wal.BlockSize
+		}
+		if same(h) && !slices.ContainsFunc(sources, func(s *server) bool { return !slices.ContainsFunc(s.disks.harm, same) }) {
+			w.count("a block is damaged on all servers that have it")
+			sources[0].disks.repair(h)
+			restored = true
+		}
+	}
+	return restored
 }

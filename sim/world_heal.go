@@ -48,7 +48,10 @@ func (w *World) settle() {
 	w.drain()
 	w.noOrphans()
 	w.closeAll()
-	if !w.runUntil(w.sim.Now()+60*time.Second, func() bool { return !w.calling() && w.unfinished() == "" }) {
+	rests := func() bool {
+		return w.runUntil(w.sim.Now()+60*time.Second, func() bool { return !w.calling() && w.unfinished() == "" })
+	}
+	if !rests() && (!w.restoreLostBlocks() || !rests()) {
 		w.fail("L1", "%s, 60 s after all was healed", w.unfinished())
 		return
 	}
