@@ -118,6 +118,7 @@ func TestCallWhileTheLeaderStops(t *testing.T) {
 	l.mu.Lock() // the node has no turn meanwhile
 	defer l.mu.Unlock()
 	l.stopping = true
+	defer func() { l.stopping = false }() // or the node's goroutine ends before the server has told it to
 	l.announce()
 	if v := s.group.seen.Load(); v.Leads {
 		t.Error("a leader that stops takes new clients")

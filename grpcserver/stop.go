@@ -34,8 +34,7 @@ func (s *Server) shutdown(node <-chan error) error {
 			if err != nil { // it has failed before it heard of the stop
 				return s.fail(err)
 			}
-			handsOver = <-leads // it has stopped already
-			over := make(chan error, 1)
+			over := make(chan error, 1) // it has stopped already, so there is nothing to hand over
 			over <- nil
 			node = over
 		}
