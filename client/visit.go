@@ -11,20 +11,25 @@ import (
 // sends what comes of it, and the reader takes the answer there. Where calls meet they go through the loop's goroutine as ever, which
 // makes one frame of many.
 
-// visit carries a task out at once, in the caller's goroutine, if nobody else wants the engine and no more than so many calls are under
-// way, and sends what comes of it if it may. If it says false nothing was done.
-func (c *Client) visit(t task, calls int, send bool) bool {
+// visit carries a task out at once, in the caller's goroutine, if nobody else wants the engine. A task that begins a call must find no
+// other call under way, and its visitor sends what comes of it. One with a frame from a connection may find one call. If visit says false
+// nothing was done.
+func (c *Client) visit(t task, from *conn) bool {
 	l := c.loop
 	if !l.mu.TryLock() {
 		return false
 	}
-	if l.pending > calls || !c.idle() {
+	calls := l.pending
+	if calls > 1 || calls == 1 && from == nil || !c.idle() {
 		l.mu.Unlock()
 		return false
 	}
 	l.visitor[0] = t
-	claimed := l.turn(l.visitor[:], send)
+	claimed := l.turn(l.visitor[:], from == nil)
 	l.visitor[0] = nil
+	if calls == 1 && l.pending == 0 {
+		l.answeredAlone(from)
+	}
 	l.mu.Unlock()
 	if claimed != nil {
 		claimed.sendClaimed()
@@ -40,7 +45,7 @@ func (c *Client) idle() bool {
 }
 
 // submit is post for what begins a call.
-func (c *Client) submit(t task) bool { return c.visit(t, 0, true) || c.post(t) }
+func (c *Client) submit(t task) bool { return c.visit(t, nil) || c.post(t) }
 
 // received is post for a frame of a connection.
 func (cn *conn) received(f *dlmv1.ServerFrame, first bool) {
@@ -54,7 +59,7 @@ func (cn *conn) received(f *dlmv1.ServerFrame, first bool) {
 			l.hear(now, cn.id, f)
 		}
 	})
-	if !cn.c.visit(t, 1, false) {
+	if !cn.c.visit(t, cn) {
 		cn.c.post(t)
 	}
 }

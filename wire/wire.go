@@ -134,6 +134,29 @@ func (c *Conn) Look(most time.Duration) bool {
 	return !errors.Is(err, errNothing)
 }
 
+// Await waits until the next message is here whole, so that Recv will not wait, and takes nothing of it. It says false if it was interrupted,
+// if the message is larger than the connection's buffer, or if the connection has ended, which Recv tells. Only who may call Recv may call Await.
+func (c *Conn) Await() bool {
+	header, err := c.in.Peek(headerBytes)
+	if err != nil {
+		return false
+	}
+	length := binary.BigEndian.Uint32(header[1:])
+	if length > bufferBytes-headerBytes {
+		return false
+	}
+	_, err = c.in.Peek(headerBytes + int(length))
+	return err == nil
+}
+
+// Interrupt keeps Await from waiting, now and until resume is called. Any goroutine may call it, but not while a Recv may have to wait. It
+// sets the connection's deadline for reading.
+func (c *Conn) Interrupt() (resume func()) {
+	// These fail only on a closed connection, on which nobody waits.
+	_ = c.raw.SetReadDeadline(time.Unix(1, 0))
+	return func() { _ = c.raw.SetReadDeadline(time.Time{}) }
+}
+
 // Recv receives the next frame into m, which is empty.
 func (c *Conn) Recv(m Message) error {
 	header, err := c.in.Peek(headerBytes)
