@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"iter"
@@ -51,7 +52,7 @@ func (lk *Lock) giveNotice(ctx context.Context, notice time.Duration, end contex
 			}
 		})
 		if left <= notice {
-			end(ErrLeadEnds)
+			end(cmp.Or(lk.Err(), ErrLeadEnds)) // the lock may be over, and ctx not know it yet
 			return
 		}
 		timer := time.NewTimer(min(slew.Nap(left-notice), lookAgain)) // timers stand still while the machine sleeps

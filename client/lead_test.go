@@ -117,3 +117,16 @@ func TestReentrant(t *testing.T) {
 		wantIs(t, err, ErrAlreadyHeld)
 	})
 }
+
+// The goroutine that gives notice may be the first to see that a lead was given up. It must not blame renewals.
+func TestNoticeAfterTheEndNamesItsCause(t *testing.T) {
+	bubble(t, func(t *testing.T, f *fakeCluster) {
+		c := f.client()
+		defer c.Close()
+		l := lock(t, open(t, c), "l")
+		wantIs(t, l.Unlock(t.Context()), nil)
+		ctx, end := context.WithCancelCause(t.Context())
+		l.giveNotice(ctx, time.Second, end)
+		wantIs(t, context.Cause(ctx), ErrReleased)
+	})
+}
