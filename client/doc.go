@@ -44,7 +44,7 @@
 //
 // A call that is alone takes a shorter way, without the loop's goroutine and the writer: its own goroutine drives the engine and sends,
 // and the reader drives the engine with the answer (visit.go). While such calls follow each other quickly, each also reads its own answer (loan.go).
-// Then a notice between two calls, or the cancellation of a call, may be seen up to 4 ms late. Deadlines and the ends of leases are not late.
+// Then a notice between two calls, or the end of a call's context, may be seen up to 4 ms late. The end of a lease is not seen late.
 //
 // The loop never blocks, so an abandoned call always gets its completion at once, and the end of a lease is noticed
 // whatever the connections do.
