@@ -56,6 +56,7 @@ func TestPassedClientsCountTwice(t *testing.T) {
 	const most = 12
 	leader := startMember(t)
 	follower := startSmallMember(t, most, leader.address)
+	follower.waitForState()
 	served := 0
 	for range most {
 		if follower.serves() {

@@ -95,6 +95,7 @@ func TestStopInOrder(t *testing.T) {
 func TestCallWhileTheLeaderStops(t *testing.T) {
 	leader := startMember(t)
 	other := startMember(t, leader.address)
+	other.waitForState()
 	for began := time.Now(); leader.server().group.seen.Load() == nil; time.Sleep(10 * time.Millisecond) {
 		if time.Since(began) > time.Minute {
 			t.Fatal("nobody joins the leader")

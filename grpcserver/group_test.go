@@ -21,6 +21,7 @@ type comrade struct {
 	address string
 	ended   chan error
 	started chan struct{} // closed when its directory is open for the first time
+	anew    chan struct{} // and for the second time
 
 	mu sync.Mutex
 	s  *Server
@@ -53,7 +54,7 @@ func startMemberAt(t *testing.T, dir string, l net.Listener, join ...string) *co
 }
 
 func newMember(t *testing.T, dir string, l net.Listener, join ...string) *comrade {
-	c := &comrade{t: t, address: l.Addr().String(), ended: make(chan error, 1), started: make(chan struct{})}
+	c := &comrade{t: t, address: l.Addr().String(), ended: make(chan error, 1), started: make(chan struct{}), anew: make(chan struct{})}
 	c.o = Options{Dir: dir, Join: join, SegmentBytes: 1 << 20, PeerSecret: []byte("known to all"), Logger: slog.New(slog.NewTextHandler(os.Stderr, nil)).With("at", c.address)}
 	t.Cleanup(func() {
 		select {
@@ -68,8 +69,8 @@ func newMember(t *testing.T, dir string, l net.Listener, join ...string) *comrad
 func (c *comrade) run(l net.Listener) {
 	go func() {
 		var err error
-		for first := true; ; first = false {
-			if !first {
+		for starts := 1; ; starts++ {
+			if starts > 1 {
 				if l, err = net.Listen("tcp", c.address); err != nil {
 					c.ended <- err
 					return
@@ -85,8 +86,11 @@ func (c *comrade) run(l net.Listener) {
 			c.mu.Lock()
 			c.s = s
 			c.mu.Unlock()
-			if first {
+			switch starts {
+			case 1:
 				close(c.started)
+			case 2:
+				close(c.anew)
 			}
 			if err := s.Serve(); !errors.Is(err, ErrRestart) {
 				c.ended <- err
@@ -101,6 +105,17 @@ func (c *comrade) server() *Server {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.s
+}
+
+// waitForState waits until a member that joins has started anew from the leader's state. That start ends its connections and closes its port
+// for a moment.
+func (c *comrade) waitForState() {
+	c.t.Helper()
+	select {
+	case <-c.anew:
+	case <-time.After(time.Minute):
+		c.t.Fatalf("%s does not get the leader's state", c.address)
+	}
 }
 
 // voters is how many members vote, as this one knows.

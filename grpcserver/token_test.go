@@ -44,6 +44,7 @@ func TestAccessToken(t *testing.T) {
 		<-m.started
 		members = append(members, m)
 	}
+	members[1].waitForState()
 	operator := issue(t, dir, certs.Request{Name: "alice"})
 	alice, err := client.Dial(members[0].address, client.WithTLS(ca, operator.Cert, operator.Key))
 	if err != nil {
