@@ -21,7 +21,12 @@ const chunkBytes = 256 << 10
 
 // Query makes one linearizable read.
 func (c *Client) Query(ctx context.Context, what string, r *dlmv1.Read) (*dlmv1.ReadAnswer, error) {
-	d, err := c.do(ctx, &request{what: said(what), start: func(l *loop, now, deadline time.Duration) engine.Call {
+	return c.query(ctx, said(what), r)
+}
+
+// query is for reads of which there are many: their words are made only for an error.
+func (c *Client) query(ctx context.Context, what words, r *dlmv1.Read) (*dlmv1.ReadAnswer, error) {
+	d, err := c.do(ctx, &request{what: what, start: func(l *loop, now, deadline time.Duration) engine.Call {
 		return l.engine.Query(now, deadline, r)
 	}})
 	return d.Read, err
@@ -37,7 +42,8 @@ type LockInfo struct {
 // GetLock tells who holds a lock and who waits for it. A name that nobody uses is a free lock, not an error. If there are very many they
 // are read in pages, each of which is the state of one instant.
 func (c *Client) GetLock(ctx context.Context, name string) (LockInfo, error) {
-	a, err := c.Query(ctx, fmt.Sprintf("get lock %q", name), &dlmv1.Read{Op: &dlmv1.Read_GetLock{GetLock: &dlmv1.GetLock{Lock: name}}})
+	a, err := c.query(ctx, func() string { return fmt.Sprintf("get lock %q", name) },
+		&dlmv1.Read{Op: &dlmv1.Read_GetLock{GetLock: &dlmv1.GetLock{Lock: name}}})
 	l := a.GetLock()
 	if err == nil {
 		l, err = c.whole(ctx, l)
@@ -76,7 +82,7 @@ func (c *Client) whole(ctx context.Context, first *dlmv1.LockInfo) (*dlmv1.LockI
 
 // CheckToken reports whether (lock, token) is the current hold; if not, the LockInfo shows who holds it, or with `more` the first of them.
 func (c *Client) CheckToken(ctx context.Context, lock string, token uint64) (bool, LockInfo, error) {
-	a, err := c.Query(ctx, fmt.Sprintf("check token %d of %q", token, lock),
+	a, err := c.query(ctx, func() string { return fmt.Sprintf("check token %d of %q", token, lock) },
 		&dlmv1.Read{Op: &dlmv1.Read_CheckToken{CheckToken: &dlmv1.CheckToken{Lock: lock, Token: token}}})
 	return a.GetCurrent(), LockInfo{a.GetLock(), a.GetStamp()}, err
 }

@@ -143,8 +143,8 @@ func (c *Core) Denied(who string, r *dlmv1.Request) *dlmv1.Answer {
 
 // DeniedRead refuses a read to which somebody has no right, and answers GetRights, which depends on who asks. nil: neither.
 func (c *Core) DeniedRead(who string, r *dlmv1.Read) *dlmv1.ReadAnswer {
-	a := &dlmv1.ReadAnswer{Id: r.GetId(), Index: c.index, Stamp: c.now}
 	if op := r.GetGetRights(); op != nil {
+		a := &dlmv1.ReadAnswer{Id: r.GetId(), Index: c.index, Stamp: c.now}
 		if bad := dlmv1.BadReadText(r); bad != "" {
 			a.Reason, a.Detail = dlmv1.Reason_REASON_INVALID, bad
 		} else {
@@ -163,8 +163,7 @@ func (c *Core) DeniedRead(who string, r *dlmv1.Read) *dlmv1.ReadAnswer {
 	if f.reason == dlmv1.Reason_REASON_OK {
 		return nil
 	}
-	a.Reason, a.Detail = f.reason, f.detail
-	return a
+	return &dlmv1.ReadAnswer{Id: r.GetId(), Index: c.index, Stamp: c.now, Reason: f.reason, Detail: f.detail}
 }
 
 func (c *Core) getRights(a *dlmv1.ReadAnswer, who string, op *dlmv1.GetRights) {

@@ -43,6 +43,9 @@ type readQueue struct {
 	watches watches
 }
 
+// keptReads bounds the memory of answered reads that the next ones use again.
+const keptReads = 1024
+
 func (q *readQueue) empty() bool { return q.count == 0 }
 
 // left counts one less.
@@ -109,6 +112,7 @@ func (n *Node) serveReads() {
 		}
 		q.groups = q.groups[1:]
 	}
+	spent := q.ready[:0]
 	for end := n.conns.readBytes + uint64(n.cfg.ReadSlice); len(q.ready) > 0 && n.conns.readBytes < end; {
 		r := q.ready[0]
 		q.ready[0] = readRequest{}
@@ -118,6 +122,9 @@ func (n *Node) serveReads() {
 	}
 	if len(q.ready) == 0 {
 		q.ready = nil
+		if q.fresh == nil && cap(spent) <= keptReads {
+			q.fresh = spent
+		}
 	}
 }
 

@@ -79,7 +79,8 @@ type server struct {
 	store   *wal.Store
 	node    *replica.Node
 	now     time.Duration
-	answers []*dlmv1.Answer // of the last settle
+	answers []*dlmv1.Answer     // of the last settle
+	reads   []*dlmv1.ReadAnswer // likewise
 }
 
 func newServer(tb testing.TB) *server {
@@ -96,7 +97,7 @@ func newServer(tb testing.TB) *server {
 }
 
 func (s *server) settle() {
-	s.answers = s.answers[:0]
+	s.answers, s.reads = s.answers[:0], s.reads[:0]
 	for {
 		e := s.node.Flush(s.now)
 		if e.Err != nil {
@@ -104,6 +105,10 @@ func (s *server) settle() {
 		}
 		for _, f := range e.Frames {
 			s.answers = append(s.answers, f.Frame.GetAnswers()...)
+			s.reads = append(s.reads, f.Frame.GetReads()...)
+		}
+		for _, conn := range e.Await {
+			s.node.Taken(conn)
 		}
 		if e.Log != nil {
 			s.node.LogDone(s.now, e.Log.Run(s.store))
@@ -111,7 +116,7 @@ func (s *server) settle() {
 		if e.File != nil {
 			s.node.FileDone(s.now, e.File.Run(s.store))
 		}
-		if e.Log == nil && e.File == nil {
+		if e.Log == nil && e.File == nil && len(e.Await) == 0 {
 			return
 		}
 	}
@@ -167,5 +172,21 @@ func replicaPairs(tb testing.TB, n int) step {
 			}
 		}
 		s.send(releases)
+	}
+}
+
+// replicaReads asks for the state of a batch of free locks in one frame.
+func replicaReads(tb testing.TB) step {
+	s := newServer(tb)
+	f := &dlmv1.ClientFrame{}
+	for i := range batch {
+		f.Reads = append(f.Reads, &dlmv1.Read{Id: uint64(i + 1), Op: &dlmv1.Read_GetLock{GetLock: &dlmv1.GetLock{Lock: lockName(i)}}})
+	}
+	return func() {
+		s.node.Receive(s.now, 1, f)
+		s.settle()
+		if len(s.reads) != batch || s.reads[batch-1].GetLock() == nil {
+			tb.Fatalf("%d reads have the answers %v", batch, s.reads)
+		}
 	}
 }

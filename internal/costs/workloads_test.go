@@ -47,6 +47,7 @@ var workloads = []workload{
 	{"wal/entries of 64", batch, func(tb testing.TB) step { return logWrites(tb, batch) }},
 	{"replica/pairs, 1 a step", 2, func(tb testing.TB) step { return replicaPairs(tb, 1) }},
 	{"replica/pairs, 64 a step", 2 * batch, func(tb testing.TB) step { return replicaPairs(tb, batch) }},
+	{"replica/reads, 64 a step", batch, replicaReads},
 }
 
 func lockName(i int) string { return fmt.Sprintf("lock/%011d", i) }
