@@ -77,7 +77,7 @@ func TestStopInOrder(t *testing.T) {
 			leader = m
 		}
 	}
-	leader.server().Stop()
+	leader.stop()
 	if err := <-leader.ended; err != nil {
 		t.Errorf("the leader has ended with %v", err)
 	}

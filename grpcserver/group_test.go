@@ -23,8 +23,11 @@ type comrade struct {
 	started chan struct{} // closed when its directory is open for the first time
 	anew    chan struct{} // and for the second time
 
-	mu sync.Mutex
-	s  *Server
+	running sync.WaitGroup
+
+	mu      sync.Mutex
+	s       *Server
+	stopped bool
 }
 
 func startMember(t *testing.T, join ...string) *comrade {
@@ -56,18 +59,33 @@ func startMemberAt(t *testing.T, dir string, l net.Listener, join ...string) *co
 func newMember(t *testing.T, dir string, l net.Listener, join ...string) *comrade {
 	c := &comrade{t: t, address: l.Addr().String(), ended: make(chan error, 1), started: make(chan struct{}), anew: make(chan struct{})}
 	c.o = Options{Dir: dir, Join: join, SegmentBytes: 1 << 20, PeerSecret: []byte("known to all"), Logger: slog.New(slog.NewTextHandler(os.Stderr, nil)).With("at", c.address)}
-	t.Cleanup(func() {
-		select {
-		case <-c.started:
-			c.server().Stop()
-		default: // it waits for others
-		}
-	})
+	t.Cleanup(c.stop)
 	return c
 }
 
-func (c *comrade) run(l net.Listener) {
+// stop returns when the member has let go of its directory and its port, also if it is just opening them.
+func (c *comrade) stop() {
+	c.mu.Lock()
+	s := c.s
+	c.stopped = true
+	c.mu.Unlock()
+	if s != nil {
+		s.Stop()
+	}
+	over := make(chan struct{})
 	go func() {
+		c.running.Wait()
+		close(over)
+	}()
+	select {
+	case <-over:
+	case <-time.After(time.Minute):
+		c.t.Errorf("%s does not stop: does it still wait for a cluster to join?", c.address)
+	}
+}
+
+func (c *comrade) run(l net.Listener) {
+	c.running.Go(func() {
 		var err error
 		for starts := 1; ; starts++ {
 			if starts > 1 {
@@ -85,7 +103,11 @@ func (c *comrade) run(l net.Listener) {
 			}
 			c.mu.Lock()
 			c.s = s
+			stopped := c.stopped
 			c.mu.Unlock()
+			if stopped {
+				s.Stop() // Serve returns at once
+			}
 			switch starts {
 			case 1:
 				close(c.started)
@@ -97,7 +119,7 @@ func (c *comrade) run(l net.Listener) {
 				return
 			}
 		}
-	}()
+	})
 }
 
 func (c *comrade) server() *Server {

@@ -162,7 +162,7 @@ func TestRollingRestart(t *testing.T) {
 		}
 	}()
 	for _, m := range all {
-		m.server().Stop()
+		m.stop()
 		next := m.again()
 		for !next.server().Ready() {
 			if ctx.Err() != nil {

@@ -70,7 +70,7 @@ func TestFounderIsWiped(t *testing.T) {
 	all := startGroup(ctx, t)
 	first := all[0]
 	was := first.server().group.self
-	first.server().Stop()
+	first.stop()
 	l, err := net.Listen("tcp", first.address)
 	if err != nil {
 		t.Fatal(err)
@@ -104,7 +104,7 @@ func TestFormerMembersComeBack(t *testing.T) {
 	defer cancel()
 	all := startGroup(ctx, t)
 	for _, m := range all {
-		m.server().Stop()
+		m.stop()
 	}
 	if _, err := RecoverMember(all[2].o.Dir, Recovery{Now: true}); err != nil {
 		t.Fatal(err)

@@ -35,7 +35,7 @@ func TestOlderDirectory(t *testing.T) {
 	all := startGroup(ctx, t)
 	m, dir, older := all[2], all[2].o.Dir, t.TempDir()+"/older"
 	all[0].knownStart(ctx, m)
-	m.server().Stop()
+	m.stop()
 	<-m.ended
 	if err := os.CopyFS(older, os.DirFS(dir)); err != nil {
 		t.Fatal(err)
@@ -43,7 +43,7 @@ func TestOlderDirectory(t *testing.T) {
 	m = m.again()
 	all[0].knownStart(ctx, m)
 	all[1].knownStart(ctx, m)
-	m.server().Stop()
+	m.stop()
 	<-m.ended
 
 	if err := errors.Join(os.RemoveAll(dir), os.Rename(older, dir)); err != nil {
@@ -73,7 +73,7 @@ func TestOlderDirectory(t *testing.T) {
 func TestOlderDirectoryAlone(t *testing.T) {
 	m := startMember(t)
 	<-m.server().Serving()
-	m.server().Stop()
+	m.stop()
 	<-m.ended
 	older := t.TempDir() + "/older"
 	if err := os.CopyFS(older, os.DirFS(m.o.Dir)); err != nil {
@@ -82,7 +82,7 @@ func TestOlderDirectoryAlone(t *testing.T) {
 	for range 2 {
 		m = m.again()
 		<-m.server().Serving()
-		m.server().Stop()
+		m.stop()
 		<-m.ended
 	}
 	if err := errors.Join(os.RemoveAll(m.o.Dir), os.Rename(older, m.o.Dir)); err != nil {

@@ -44,7 +44,7 @@ func TestRecoverMember(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, m := range all {
-		m.server().Stop()
+		m.stop()
 	}
 	if _, err := RecoverMember(unstopped, Recovery{Now: true}); err != nil {
 		t.Fatal(err)
@@ -53,7 +53,7 @@ func TestRecoverMember(t *testing.T) {
 	if got, err := dialAll(t, one).ReadFile(ctx, "journal.log"); err != nil || string(got) != want {
 		t.Errorf("after a power cut: %d bytes, %v", len(got), err)
 	}
-	one.server().Stop()
+	one.stop()
 	const quiet = 1500 * time.Millisecond
 	r, err := RecoverMember(survivor.o.Dir, Recovery{Wait: quiet})
 	if err != nil {

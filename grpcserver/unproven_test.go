@@ -3,7 +3,6 @@ package grpcserver
 import (
 	"context"
 	"log/slog"
-	"net"
 	"strings"
 	"testing"
 	"time"
@@ -83,16 +82,11 @@ func TestSecretComesLater(t *testing.T) {
 	}
 	for i := len(all) - 1; i >= 0; i-- {
 		old := all[i]
-		old.server().Stop()
+		old.stop()
 		if err := <-old.ended; err != nil {
 			t.Fatal(err)
 		}
-		l, err := net.Listen("tcp", old.address)
-		if err != nil {
-			t.Fatal(err)
-		}
-		all[i] = newMember(t, old.o.Dir, l, old.o.Join...)
-		all[i].run(l)
+		all[i] = old.again()
 		if _, err := s.Lock(ctx, "after "+all[i].address); err != nil {
 			t.Fatalf("when member %d has got the secret: %v", i, err)
 		}
