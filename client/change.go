@@ -71,6 +71,9 @@ func reasonOf(err error) dlmv1.Reason {
 func (lk *Lock) change(ctx context.Context, verb string, a *dlmv1.Acquire) error {
 	what := said(fmt.Sprintf("%s %q (token %d)", verb, lk.name, lk.Token()))
 	_, err := lk.s.c.do(ctx, &request{what: what, start: func(l *loop, now, deadline time.Duration) engine.Call {
+		if lk.s.over {
+			return l.refuse(now, lk.s)
+		}
 		a.Replaces = lk.yields(l) // not the hold of others, if this one has let go
 		if a.GetMode() == dlmv1.Mode_MODE_SHARED {
 			lk.shared.Store(true)
@@ -79,7 +82,7 @@ func (lk *Lock) change(ctx context.Context, verb string, a *dlmv1.Acquire) error
 		return l.engine.Change(now, deadline, lk.s.id, a)
 	}, then: func(l *loop, d engine.Completion) {
 		// If it has come to nothing the mode is what it was; if that is not known, it may be shared. Or else an event will tell.
-		if d.Err != nil && l.engine.Users(lk.s.id, lk.Token()) > 0 {
+		if d.Err != nil && !lk.s.over && l.engine.Users(lk.s.id, lk.Token()) > 0 {
 			lk.shared.Store(l.engine.Shared(lk.s.id, lk.Token()))
 			lk.unsure.Store(l.engine.Changes(lk.s.id, lk.Token()))
 		}

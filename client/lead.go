@@ -47,7 +47,7 @@ func (lk *Lock) giveNotice(ctx context.Context, notice time.Duration, end contex
 	for {
 		left := time.Duration(0)
 		lk.s.c.ask(func(l *loop, now time.Duration) {
-			if until, held := l.engine.LeaseEnd(lk.s.id, lk.name, lk.Token()); held {
+			if until, held := l.engine.LeaseEnd(lk.s.id, lk.name, lk.Token()); held && !lk.s.over {
 				left = until - now
 			}
 		})
@@ -84,6 +84,9 @@ func (lk *Lock) HandOver(ctx context.Context, to uint64) (token uint64, err erro
 	what := said(fmt.Sprintf("hand %q over to session %d (token %d)", lk.name, to, lk.Token()))
 	k, err := lk.s.c.start(&request{what: what, start: func(l *loop, now, _ time.Duration) engine.Call {
 		before = lk.ended()
+		if lk.s.over {
+			return l.refuse(now, lk.s)
+		}
 		token := lk.yields(l)
 		if before != nil || l.engine.Users(lk.s.id, token) <= 1 {
 			l.drop(lk, ErrReleased)

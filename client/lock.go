@@ -55,6 +55,9 @@ type locking Lock
 func (k *locking) String() string { return fmt.Sprintf("lock %q", k.name) }
 
 func (k *locking) begin(l *loop, now, deadline time.Duration) engine.Call {
+	if k.s.over {
+		return l.refuse(now, k.s)
+	}
 	return l.engine.Lock(now, deadline, k.s.id, k.acquire)
 }
 
@@ -65,7 +68,7 @@ func (k *locking) end(l *loop, d engine.Completion) error {
 	}
 	lk := (*Lock)(k)
 	lk.token.Store(d.Answer.GetToken())
-	if l.sessions[lk.s.id] != lk.s {
+	if lk.s.over {
 		// The session ended within the same flush.
 		lk.end(context.Cause(lk.s.ctx))
 		return nil
@@ -83,6 +86,9 @@ func (k *unlocking) String() string {
 
 func (k *unlocking) begin(l *loop, now, _ time.Duration) engine.Call {
 	lk := (*Lock)(k)
+	if lk.s.over {
+		return l.refuse(now, lk.s)
+	}
 	token := lk.yields(l)
 	l.drop(lk, ErrReleased)
 	lk.left = true

@@ -284,9 +284,10 @@ func (l *loop) dropAll(s *Session, token uint64, why error) {
 
 // end ends a session here, with all its holds and its events.
 func (l *loop) end(s *Session, why error) {
-	if l.sessions[s.id] != s {
+	if s.over {
 		return
 	}
+	s.over = true
 	delete(l.sessions, s.id)
 	for token := range s.locks {
 		l.dropAll(s, token, why)
@@ -294,6 +295,11 @@ func (l *loop) end(s *Session, why error) {
 	s.cancel(why)
 	s.push(Event{Kind: SessionLost, Err: why})
 	close(s.events)
+}
+
+// refuse is the call of a session that is over. It fails with what ended the session.
+func (l *loop) refuse(now time.Duration, s *Session) engine.Call {
+	return l.engine.Refuse(now, s.id, context.Cause(s.ctx))
 }
 
 // shutdown answers everybody and lets go of everything.

@@ -12,6 +12,9 @@ import (
 // lockAgain is Lock with Reentrant.
 func (s *Session) lockAgain(ctx context.Context, a *dlmv1.Acquire) (lk *Lock, err error) {
 	_, err = s.c.do(ctx, &request{what: said(fmt.Sprintf("lock %q", a.GetLock())), start: func(l *loop, now, deadline time.Duration) engine.Call {
+		if s.over {
+			return l.refuse(now, s)
+		}
 		return l.engine.Reenter(now, deadline, s.id, a)
 	}, then: func(l *loop, d engine.Completion) {
 		if d.Err == nil {
@@ -24,6 +27,9 @@ func (s *Session) lockAgain(ctx context.Context, a *dlmv1.Acquire) (lk *Lock, er
 // held is a hold of the session that does for one more of its callers. nil: there is none.
 func (s *Session) held(name string, mode dlmv1.Mode) (lk *Lock, err error) {
 	s.c.ask(func(l *loop, _ time.Duration) {
+		if s.over {
+			return
+		}
 		token := uint64(0)
 		if token, err = l.engine.Join(s.id, name, mode); token != 0 {
 			lk = l.user(s, name, token)
@@ -40,7 +46,7 @@ func (l *loop) user(s *Session, name string, token uint64) *Lock {
 	lk := newLock(s, name, dlmv1.Mode_MODE_EXCLUSIVE)
 	lk.shared.Store(l.engine.Shared(s.id, token))
 	lk.token.Store(token)
-	if l.sessions[s.id] != s { // it ended within the same flush
+	if s.over { // it ended within the same flush
 		lk.end(context.Cause(s.ctx))
 		return lk
 	}

@@ -22,6 +22,7 @@ type Session struct {
 	// These belong to the loop.
 	locks    map[uint64]*Lock // by token; of several callers that have a hold the last one, and the others behind it
 	renewing int              // renewals of holds that are under way
+	over     bool             // closed or lost; the engine may know a later instance by its id
 }
 
 // OpenSession begins a session.
@@ -37,7 +38,8 @@ func (c *Client) OpenSession(ctx context.Context, opts ...SessionOption) (*Sessi
 
 // AttachSession takes over a session that another process opened. That process is fenced off: its calls fail with
 // ErrFenced, its waits are cancelled. The session's holds stay: see Session.Locks. It is renewed, and keeps the TTL and the
-// label that it was opened with. If several processes attach, the last one has it.
+// label that it was opened with. If several processes attach, the last one has it. A Session that this client has under
+// the id is fenced off in the same way.
 func (c *Client) AttachSession(ctx context.Context, id uint64, opts ...SessionOption) (*Session, error) {
 	o, err := newSessionOptions(opts)
 	if err != nil {
@@ -82,7 +84,11 @@ func (s *Session) TTL() time.Duration { return s.ttl }
 func (s *Session) LeaseEnd() (time.Duration, bool) {
 	var end time.Duration
 	lives := false
-	s.c.ask(func(l *loop, _ time.Duration) { end, lives = l.engine.SessionEnd(s.id) })
+	s.c.ask(func(l *loop, _ time.Duration) {
+		if !s.over {
+			end, lives = l.engine.SessionEnd(s.id)
+		}
+	})
 	if !lives {
 		return 0, false
 	}
@@ -164,6 +170,9 @@ func (s *Session) Close(ctx context.Context) error {
 // closing ends the session on this side before anything is sent: from then on nothing is held.
 func (s *Session) closing() operation {
 	return &request{what: said(fmt.Sprintf("close session %d", s.id)), start: func(l *loop, now, _ time.Duration) engine.Call {
+		if s.over {
+			return l.refuse(now, s)
+		}
 		l.end(s, fmt.Errorf("%w: %w", ErrLost, ErrSessionClosed))
 		return l.engine.CloseSession(now, 0, s.id)
 	}}
@@ -186,6 +195,9 @@ func (s *Session) Request(ctx context.Context, what string, r *dlmv1.Request) (*
 func (s *Session) op(ctx context.Context, what words, r *dlmv1.Request) (*dlmv1.Answer, error) {
 	renewed := r.GetRenew().GetToken()
 	d, err := s.c.do(ctx, &request{what: what, start: func(l *loop, now, deadline time.Duration) engine.Call {
+		if s.over {
+			return l.refuse(now, s)
+		}
 		if renewed != 0 {
 			s.renewing++
 			for lk := s.locks[renewed]; lk != nil; lk = lk.next {
@@ -194,7 +206,7 @@ func (s *Session) op(ctx context.Context, what words, r *dlmv1.Request) (*dlmv1.
 		}
 		return l.engine.Do(now, deadline, s.id, r)
 	}, then: func(l *loop, _ engine.Completion) {
-		if renewed != 0 {
+		if renewed != 0 && !s.over {
 			s.renewing--
 			for lk := s.locks[renewed]; lk != nil; lk = lk.next {
 				l.refresh(lk)

@@ -74,6 +74,9 @@ func (s *Session) lockTogether(ctx context.Context, names []string, got []*Lock,
 	asked.Lock, asked.Also = missing[0], missing[1:]
 	locks := make([]*Lock, len(missing))
 	_, err := s.c.do(ctx, &request{what: said(fmt.Sprintf("lock %q", missing)), start: func(l *loop, now, deadline time.Duration) engine.Call {
+		if s.over {
+			return l.refuse(now, s)
+		}
 		return l.engine.Lock(now, deadline, s.id, asked)
 	}, then: func(l *loop, d engine.Completion) {
 		if d.Err != nil {
@@ -86,7 +89,7 @@ func (s *Session) lockTogether(ctx context.Context, names []string, got []*Lock,
 			} else {
 				locks[i].token.Store(d.Answer.GetHolds()[i].GetToken())
 			}
-			if l.sessions[s.id] != s { // it ended within the same flush
+			if s.over { // it ended within the same flush
 				locks[i].end(context.Cause(s.ctx))
 			} else {
 				l.keep(locks[i], d.LeaseEnd)

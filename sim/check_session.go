@@ -92,6 +92,9 @@ func (g *sessionGuard) event(c *client, e engine.Event) {
 	if e.Kind != engine.EventSessionLost {
 		return
 	}
+	if _, lives := c.engine.SessionEnd(e.Session); lives {
+		w.fail("G2", "client %d hears of the end of session %d when its next instance has begun: it cannot tell whose locks are lost", c.id, e.Session)
+	}
 	if slices.Contains(g.fresh, e.Session) {
 		delete(g.safe, e.Session) // its lease was over before the answer came
 		return

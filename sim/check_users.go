@@ -140,7 +140,7 @@ func (x *userChecker) event(c *client, e *engine.Event) {
 	switch u := x.holds[k]; {
 	case e.Kind == engine.EventSessionLost:
 		for _, k := range x.again {
-			if k.client == c.id && k.session == e.Session && c.engine.Users(k.session, k.token) == 0 {
+			if k.client == c.id && k.session == e.Session {
 				delete(x.holds, k)
 			}
 		}
@@ -153,7 +153,7 @@ func (x *userChecker) event(c *client, e *engine.Event) {
 			x.again = append(x.again, k)
 			x.w.count("the mode of a hold changes that several use")
 		}
-	case e.Kind == engine.EventLockLost && c.engine.Users(e.Session, e.Token) == 0: // or else the process has taken it over from itself
+	case e.Kind == engine.EventLockLost:
 		x.w.probes.meetIf(usedAndLost, u.users() > 1)
 		x.gone[k] = true
 		if u.lost = errors.Is(e.Err, engine.ErrRevoked) && x.byHand[useKey{c.id, c.life, e.Session, 0}]; !u.lost {

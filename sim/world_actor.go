@@ -13,14 +13,15 @@ import (
 
 // actor is a thread of an application.
 type actor struct {
-	c       *client
-	plan    *plan.Actor
-	next    int // operation
-	session uint64
-	old     uint64 // the session before the process crashed
-	opening bool
-	busy    int  // operations that run
-	closed  bool // the world heals: no more operations
+	c        *client
+	plan     *plan.Actor
+	next     int // operation
+	session  uint64
+	instance uint64 // of session
+	old      uint64 // the session before the process crashed
+	opening  bool
+	busy     int  // operations that run
+	closed   bool // the world heals: no more operations
 }
 
 // begin is called when the process starts.
@@ -98,9 +99,17 @@ func (a *actor) open() {
 
 // became: the session is the actor's from now on.
 func (a *actor) became(d engine.Completion) {
-	a.session = d.Session
-	a.c.instances[d.Session] = d.Answer.GetInstance()
+	a.session, a.instance = d.Session, d.Answer.GetInstance()
+	a.c.instances[d.Session] = a.instance
 	a.c.w.sessionKnown(a, d)
+}
+
+// own is the actor's session; 0 if it has none, or another actor of the process has taken it over.
+func (a *actor) own() uint64 {
+	if a.c.replaced(a.session, a.instance) {
+		a.session = 0
+	}
+	return a.session
 }
 
 // check: if the session is gone the next step opens another.
@@ -118,7 +127,7 @@ func (a *actor) check(session uint64, err error) {
 }
 
 func (a *actor) run(op *plan.Op) {
-	if a.closed || a.session == 0 {
+	if a.closed || a.own() == 0 {
 		a.finished(op)
 		return
 	}
@@ -227,7 +236,7 @@ func (a *actor) takeOver(op *plan.Op) {
 		}
 		own := *op
 		own.Lock, own.Shared = holds[0].GetLock(), holds[0].GetMode() == dlmv1.Mode_MODE_SHARED
-		h := &hold{a: a, op: &own, session: d.Session, token: holds[0].GetToken(), stepsLeft: op.Steps}
+		h := &hold{a: a, op: &own, session: d.Session, instance: a.instance, token: holds[0].GetToken(), stepsLeft: op.Steps}
 		h.pause()
 	})
 }
@@ -238,8 +247,8 @@ var (
 )
 
 func (a *actor) close(then func()) {
-	session, deadline := a.session, a.deadlineIn(3*time.Second)
-	a.session = 0
+	session, deadline := a.own(), a.deadlineIn(3*time.Second)
+	a.session, a.c.over[session] = 0, max(a.c.over[session], a.instance)
 	id := a.eng().CloseSession(a.c.read(), deadline, session)
 	a.c.made(id, deadline, asked{session: session, op: closing}, func(engine.Completion) { then() })
 }
@@ -266,7 +275,7 @@ func (a *actor) lock(op *plan.Op) {
 		wait := uint64(op.Wait)
 		req.WaitNanos = &wait
 	}
-	session, deadline := a.session, a.deadlineIn(op.Deadline)
+	session, instance, deadline := a.session, a.instance, a.deadlineIn(op.Deadline)
 	ask := a.eng().Lock
 	if op.Reenter {
 		ask = a.eng().Reenter
@@ -281,7 +290,7 @@ func (a *actor) lock(op *plan.Op) {
 			a.finished(op)
 			return
 		}
-		h := &hold{a: a, op: op, session: session, token: max(d.Answer.GetToken(), d.Again), shared: op.Shared, stepsLeft: op.Steps}
+		h := &hold{a: a, op: op, session: session, instance: instance, token: max(d.Answer.GetToken(), d.Again), shared: op.Shared, stepsLeft: op.Steps}
 		if d.Again != 0 {
 			h.joins(a.c.w.sim.Now() > made)
 			return
@@ -316,6 +325,7 @@ type hold struct {
 	a         *actor
 	op        *plan.Op
 	session   uint64
+	instance  uint64
 	token     uint64
 	shared    bool
 	also      []*dlmv1.Hold // that were granted together with it
@@ -383,10 +393,14 @@ func (h *hold) step() {
 	h.unlock()
 }
 
-// under is the session that the hold is used in: its own, or for a zombie the one after it.
+// under is the session that the hold is used in: its own, or for a zombie the one after it. The engine refuses 0.
 func (h *hold) under() uint64 {
-	if h.op.Zombie && h.a.session != 0 {
+	if h.op.Zombie && h.a.own() != 0 && h.a.session != h.session {
 		return h.a.session
+	}
+	if h.a.c.replaced(h.session, h.instance) {
+		h.a.c.w.count("a hold is used whose session the same process has taken over")
+		return 0
 	}
 	return h.session
 }

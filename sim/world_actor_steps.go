@@ -72,6 +72,8 @@ func (h *hold) change() *dlmv1.Request {
 	req := &dlmv1.Acquire{Lock: h.op.Lock, Replaces: token}
 	if !h.shared {
 		req.Mode, req.Permits = dlmv1.Mode_MODE_SHARED, h.op.Permits
+	}
+	if !h.shared && !h.a.c.replaced(h.session, h.instance) {
 		h.a.c.w.users.weakens(h.a.c, h.session, token)
 		h.a.c.w.leases.shares(h.a.c.id, token, req.Permits, min(req.Permits, 1))
 	}

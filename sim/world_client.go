@@ -20,7 +20,8 @@ type client struct {
 	actors    []*actor
 	// instances are those of the process's sessions, as it was told.
 	instances map[uint64]uint64
-	calls     []*call // open, in the order in which they were made
+	over      map[uint64]uint64 // by session: the last instance of whose end the process knows
+	calls     []*call           // open, in the order in which they were made
 	sights    []*sight
 	changed   map[uint64]changed // by the token before
 }
@@ -38,6 +39,15 @@ func (c *client) follow(token uint64) changed {
 		now = next
 	}
 	return now
+}
+
+// replaced says whether the engine knows a later instance by a session's id. Package client lets no call of the former one through then.
+func (c *client) replaced(session, instance uint64) bool {
+	if instance > c.over[session] {
+		return false
+	}
+	_, lives := c.engine.SessionEnd(session)
+	return lives
 }
 
 // call is one open call of an actor.
@@ -75,7 +85,7 @@ func (c *client) start() {
 		QueuedRetry: cfg.QueuedRetry, FrameBytes: cfg.FrameBytes, LargeBytes: cfg.LargeBytes, LargeOutBytes: cfg.LargeOutBytes,
 		UnderWay: cfg.UnderWay,
 	}, rng)
-	c.up, c.instances, c.changed = true, map[uint64]uint64{}, map[uint64]changed{}
+	c.up, c.instances, c.over, c.changed = true, map[uint64]uint64{}, map[uint64]uint64{}, map[uint64]changed{}
 	c.w.mark("client up", uint64(c.id), c.life, 0)
 	c.w.scribe.up(c.lane, "the client's process starts")
 	for _, a := range c.actors {
@@ -192,6 +202,9 @@ func (c *client) told(e *engine.Event) {
 	c.w.guarded.event(c, *e)
 	c.w.past.event(*e)
 	c.w.users.event(c, e)
+	if e.Kind == engine.EventSessionLost {
+		c.over[e.Session] = c.instances[e.Session]
+	}
 	if e.Kind == engine.EventChanged {
 		c.changed[e.Token] = changed{e.To, e.Shared}
 		c.w.count("mode changed")

@@ -182,7 +182,7 @@ func (a *actor) want(lock string, shared bool) {
 	}
 	op := &plan.Op{Kind: plan.OpLock, Lock: lock, Shared: shared, Wait: -1}
 	a.c.later(time.Millisecond, func() {
-		if a.session != 0 {
+		if a.own() != 0 {
 			a.busy++
 			a.lock(op)
 		}

@@ -68,6 +68,14 @@ func (e *Engine) newSessionCall(now, deadline time.Duration, k callKind, id uint
 	return c, nil, false
 }
 
+// Refuse is a call that ends at once with why. It stands in for a call of an instance that is over, since the session's id may name a
+// later instance by now.
+func (e *Engine) Refuse(now time.Duration, session uint64, why error) Call {
+	c, _ := e.newCall(now, 0, callDo, session)
+	e.complete(c, Completion{Session: session, Err: why})
+	return c.id
+}
+
 // complete ends a call; nil is nobody's call.
 func (e *Engine) complete(c *call, done Completion) {
 	if c == nil || e.calls.get(c.id) != c {

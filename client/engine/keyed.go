@@ -69,6 +69,9 @@ func (e *Engine) OpenSession(now, deadline time.Duration, o SessionOptions) Call
 // cancelled. The holds of the Completion's Answer are held from then on. The caller vouches that the former instance no
 // longer acts on them; its own engine learns of the takeover only with its next request. TTL and label stay those that the
 // session was opened with.
+//
+// If the former instance is this engine's, an earlier Flush tells of its end. From then on the caller must keep what is left of that
+// instance from speaking under the session's id: see Refuse.
 func (e *Engine) AttachSession(now, deadline time.Duration, session uint64, o SessionOptions) Call {
 	c, ok := e.newCall(now, deadline, callAttach, session)
 	if !ok {
@@ -108,6 +111,8 @@ func (e *Engine) onKeyed(now time.Duration, r *request, a *dlmv1.Answer) {
 		e.newSession(r, a).closeQuietly(now)
 	case ok && e.mark.local(a.GetSessionDeadline(), e.driftPPM) <= now:
 		e.startOver(now, r, a)
+	case ok && !e.vacate(now, a):
+		e.makeReady(r) // as if this answer had been lost
 	case ok:
 		e.dropRequest(r)
 		e.begin(r, a)
@@ -120,6 +125,23 @@ func (e *Engine) onKeyed(now time.Duration, r *request, a *dlmv1.Answer) {
 		e.dropRequest(r)
 		e.complete(r.call, Completion{Session: r.session, Answer: a, Err: answerError(a)})
 	}
+}
+
+// vacate ends the instance that this engine has of the session of an answer. It says whether the answer's instance may begin now. Calls
+// and events name only the session: so a Flush has to tell all about one instance before there is the next.
+func (e *Engine) vacate(now time.Duration, a *dlmv1.Answer) bool {
+	id := a.GetSession()
+	if a.GetInstance() == 1 && e.sessions[id] == nil {
+		return true // just opened
+	}
+	if former := e.sessions[id]; former != nil {
+		if former.instance > a.GetInstance() {
+			return false // of two attaches the later one was answered first
+		}
+		former.replaced(now)
+	}
+	return !slices.ContainsFunc(e.events, func(ev Event) bool { return ev.Session == id }) &&
+		!slices.ContainsFunc(e.done, func(d Completion) bool { return d.Session == id && d.Err == nil })
 }
 
 // begin makes a session of the answer.

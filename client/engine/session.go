@@ -62,8 +62,7 @@ func (e *Engine) newSession(r *request, a *dlmv1.Answer) *session {
 	}
 	s.sized(a)
 	if old := e.sessions[s.id]; old != nil {
-		old.lose(e.now, lossError(ErrFenced, "by this engine itself"), false)
-		delete(e.sessions, s.id)
+		old.replaced(e.now)
 	}
 	e.ended.remove(s.id)
 	e.sessions[s.id] = s
@@ -295,6 +294,16 @@ func (s *session) lose(now time.Duration, why error, sendClose bool) {
 	} else {
 		s.forget()
 	}
+}
+
+// replaced ends an instance whose place another one of this engine takes. If it is over already, no answer would find its Close any more.
+func (s *session) replaced(now time.Duration) {
+	why := lossError(ErrFenced, "by this engine itself")
+	s.lose(now, why, false)
+	for _, r := range s.open.all() {
+		s.e.complete(r.call, Completion{Session: s.id, Err: why})
+	}
+	s.forget()
 }
 
 // finish ends everything that the session has under way.
