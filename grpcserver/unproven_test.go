@@ -91,6 +91,13 @@ func TestSecretComesLater(t *testing.T) {
 			t.Fatalf("when member %d has got the secret: %v", i, err)
 		}
 	}
+	for _, m := range all {
+		select {
+		case <-m.server().Serving():
+		case <-ctx.Done():
+			t.Fatalf("%s does not serve with the secret", m.address)
+		}
+	}
 	if !held.Held() {
 		t.Error("the lock is lost")
 	}
