@@ -43,7 +43,7 @@ func (g *sessionGuard) answer(c *client, a *dlmv1.Answer) {
 		return
 	}
 	asked := w.replies.out[requestID{session: s.id, instance: s.instance, sequence: a.GetSequence()}]
-	if asked == nil || asked.at < w.healedFrom || asked.op != keepAliveDigest {
+	if asked == nil || asked.at <= w.healedFrom || asked.op != keepAliveDigest { // in the same instant it may have met the last faults
 		return
 	}
 	g.protect(s, c)
@@ -53,7 +53,7 @@ func (g *sessionGuard) answer(c *client, a *dlmv1.Answer) {
 // opened makes a session safe that the application has opened since the world was healed: to renew it is the library's job.
 func (g *sessionGuard) opened(c *client, k *call, d engine.Completion) {
 	w := g.world
-	if d.Err != nil || k.asked.op.GetOpen() == nil || w.healedAt == 0 || w.plan.Config.ClocksBeyondRho || k.made < w.healedFrom {
+	if d.Err != nil || k.asked.op.GetOpen() == nil || w.healedAt == 0 || w.plan.Config.ClocksBeyondRho || k.made <= w.healedFrom {
 		return
 	}
 	if s := w.logCheck.session(d.Session); s != nil && !s.ended && !s.revoked && s.instance == d.Answer.GetInstance() {
