@@ -33,8 +33,6 @@ type group struct {
 	strangers seldom
 	disputes  disputes // the node's turns only
 
-	near func(member net.Conn) bool // it is on this machine
-
 	asked atomic.Pointer[string] // what an operator has asked for last
 
 	mu    sync.Mutex
@@ -55,7 +53,7 @@ type view struct {
 }
 
 func newGroup(s *Server) *group {
-	g := &group{s: s, lines: map[string]*line{}, used: map[string]time.Time{}, book: map[uint64]string{}, newcomer: newNewcomer(), near: oneMachine}
+	g := &group{s: s, lines: map[string]*line{}, used: map[string]time.Time{}, book: map[uint64]string{}, newcomer: newNewcomer()}
 	g.asked.Store(new(string))
 	return g
 }

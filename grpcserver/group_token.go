@@ -116,4 +116,4 @@ func (g *group) sendOn(leader, client net.Conn, first []byte) {
 }
 
 // isPrivate says whether nobody can read what goes to the leader.
-func (g *group) isPrivate(leader net.Conn) bool { return g.s.opts.keys != nil || g.near(leader) }
+func (g *group) isPrivate(leader net.Conn) bool { return g.s.opts.keys != nil || g.s.opts.near(leader) }

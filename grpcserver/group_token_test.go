@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/iotest"
 
@@ -21,7 +22,8 @@ import (
 // TestTokenIsNotPassedOn: the leader is on another machine, and nothing is encrypted. A client on the follower's machine may send it a token, and
 // the follower keeps it.
 func TestTokenIsNotPassedOn(t *testing.T) {
-	all := startGroup(timeout(t), t)
+	var far atomic.Bool
+	all := startGroup(timeout(t), t, func(o *Options) { o.near = func(c net.Conn) bool { return oneMachine(c) && !far.Load() } })
 	leader, follower := all[0], all[1]
 	if v := follower.server().group.seen.Load(); v.Leads {
 		leader, follower = follower, leader
@@ -68,7 +70,7 @@ func TestTokenIsNotPassedOn(t *testing.T) {
 	if err := withToken(); err == nil || !strings.Contains(err.Error(), nobodys) {
 		t.Errorf("the leader on the same machine is not asked: %v", err)
 	}
-	follower.server().group.near = func(net.Conn) bool { return false }
+	far.Store(true)
 	if err := withToken(); err == nil || !strings.Contains(err.Error(), stays) {
 		t.Errorf("a client of the library hears %v", err)
 	}

@@ -9,14 +9,29 @@ import (
 	"time"
 
 	"dlm/client"
+	"dlm/internal/rig"
 	"dlm/replica"
 )
 
 // startGroup is a group of three servers that vote.
-func startGroup(ctx context.Context, t *testing.T) []*comrade {
+func startGroup(ctx context.Context, t *testing.T, options ...func(*Options)) []*comrade {
 	t.Helper()
-	first := startMember(t)
-	all := []*comrade{first, startMember(t, first.address), startMember(t, first.address)}
+	var all []*comrade
+	var join []string
+	for range 3 {
+		l, err := rig.Listen()
+		if err != nil {
+			t.Fatal(err)
+		}
+		m := newMember(t, t.TempDir(), l, join...)
+		for _, set := range options {
+			set(&m.o)
+		}
+		m.run(l)
+		<-m.started
+		all = append(all, m)
+		join = []string{all[0].address}
+	}
 	for _, m := range all {
 		m.waitForVoters(ctx, 3)
 	}
@@ -182,7 +197,7 @@ func TestUnreachableMember(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
 	all := startGroup(ctx, t)
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+	l, err := rig.Listen()
 	if err != nil {
 		t.Fatal(err)
 	}

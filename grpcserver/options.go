@@ -88,6 +88,7 @@ type Options struct {
 	StopTimeout time.Duration
 
 	hazard func(dir string) (string, error) // of the operating system's files
+	near   func(member net.Conn) bool       // it is on this machine
 	keys   *keys                            // what TLS names; nil without it
 }
 
@@ -135,6 +136,9 @@ func (o Options) Validate() error {
 func (o Options) withDefaults() Options {
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
+	}
+	if o.near == nil {
+		o.near = oneMachine
 	}
 	if o.FS == nil {
 		o.hazard = osfs.Hazard

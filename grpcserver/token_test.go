@@ -19,6 +19,7 @@ import (
 
 	"dlm/client"
 	"dlm/internal/certs"
+	"dlm/internal/rig"
 	"dlm/wire"
 )
 
@@ -30,7 +31,7 @@ func TestAccessToken(t *testing.T) {
 	secure := serverTLS(t, dir)
 	var members []*comrade
 	for len(members) < 2 {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
+		l, err := rig.Listen()
 		if err != nil {
 			t.Fatal(err)
 		}
