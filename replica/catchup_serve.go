@@ -66,7 +66,7 @@ func (n *Node) serve(to uint64, p *dlmv1.PeerPull) {
 	if n.peers.serving[to] || n.stopped || n.files.stuck {
 		return
 	}
-	if n.withholds(to, p) {
+	if n.withholds(to, n.snap.index, p) {
 		return
 	}
 	n.peers.serving[to] = true
@@ -109,6 +109,10 @@ func (j *serveJob) run(s *wal.Store) error {
 
 func (j *serveJob) done(n *Node) {
 	delete(n.peers.serving, j.to)
+	// Another snapshot may have become the newest while the job waited.
+	if n.withholds(j.to, j.piece.Of.GetSnapshot(), j.piece.Of) {
+		return
+	}
 	n.tell(j.to, &dlmv1.PeerMessage{Piece: j.piece})
 }
 

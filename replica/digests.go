@@ -114,6 +114,8 @@ func (n *Node) marked() {
 // hashed takes the hash of a snapshot's state.
 func (n *Node) hashed(index, hash uint64) {
 	d := &n.digests
+	// A snapshot that had no room is taken again, perhaps at the same position. The first one's hash does not vouch for it.
+	d.own = slices.DeleteFunc(d.own, func(o *dlmv1.PeerDigest) bool { return o.GetIndex() == index })
 	d.own.add(&dlmv1.PeerDigest{Index: index, Hash: hash, Format: core.HashFormat})
 	if lead := n.Leader(); !n.leading && lead != 0 && lead != n.cfg.MemberID {
 		n.tell(lead, &dlmv1.PeerMessage{Report: n.newReport()})
@@ -314,9 +316,9 @@ func (n *Node) newestDigest(id uint64) *dlmv1.PeerDigest {
 	return n.digests.heard[id].newest()
 }
 
-// withholds answers a member that asks for a snapshot which may be damaged.
-func (n *Node) withholds(to uint64, p *dlmv1.PeerPull) bool {
-	if p.GetFile() != 0 || p.GetOffset() != 0 || p.GetAny() || n.agrees(n.snap.index) {
+// withholds answers a member that asks for a snapshot, if the one of this position may be damaged.
+func (n *Node) withholds(to, index uint64, p *dlmv1.PeerPull) bool {
+	if p.GetFile() != 0 || p.GetOffset() != 0 || p.GetAny() || n.agrees(index) {
 		return false
 	}
 	n.tell(to, &dlmv1.PeerMessage{Piece: &dlmv1.PeerPiece{Of: p, Gone: true}})

@@ -67,3 +67,30 @@ func TestDisputeIsTold(t *testing.T) {
 		t.Errorf("with the third member %d are disputed; the damaged one ended with %v", disputed(), err)
 	}
 }
+
+// A snapshot that had no room is taken again at the same position. That all had the same table there before does not vouch for it.
+func TestDamageBetweenTwoTriesOfASnapshot(t *testing.T) {
+	g := newGroup(t, 3, replica.Config{SnapshotBytes: 1 << 20, CompareEvery: time.Second})
+	leader := g.leader()
+	s, m := g.open(leader, 1, 1), g.member(leader%3+1)
+	g.advance(2 * time.Second)
+	m.disk.SetFree(0)
+	g.call(leader, 1, acquire(s, 1, "a"))
+	g.advance(500 * time.Millisecond)
+	at := m.node.Applied()
+	if agreed, own := g.member(leader).node.Stats().SnapshotIndex, m.node.Stats().SnapshotIndex; agreed != at || own == at {
+		t.Fatalf("at position %d the leader's snapshot is of %d, that on the full disk of %d", at, agreed, own)
+	}
+	m.node.Core().Damage(0)
+	m.disk.SetFree(1 << 30)
+	g.advance(3 * time.Second)
+	if !errors.Is(m.err, replica.ErrDiverged) {
+		t.Fatalf("the damaged member has a snapshot of position %d of %d, and ended with %v", m.node.Stats().SnapshotIndex, at, m.err)
+	}
+	g.crash(leader%3 + 1)
+	m.err = nil
+	g.restart(leader%3 + 1)
+	if m.node.Core().Damaged() {
+		t.Error("the damage has reached its disk")
+	}
+}

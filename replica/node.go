@@ -361,6 +361,9 @@ func (n *Node) Flush(now time.Duration) Effects {
 	due := n.space.due(n.now)
 	n.takeSnapshot(due)
 	n.watchSpace(due)
+	if n.err != nil { // a snapshot whose hash shows damage must not be written
+		return Effects{Err: n.err}
+	}
 	parts, awaits := n.backupParts, n.conns.awaits
 	n.backupParts, n.conns.awaits = nil, nil
 	log := n.log.start(n.now, n.cfg.MarkDelay, due, n.peers.several)
