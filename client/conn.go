@@ -25,20 +25,20 @@ type stream interface {
 
 // transport makes connections. Tests have one without a network.
 type transport interface {
-	dial(ctx context.Context, server int) (stream, error)
-	name(server int) string
+	dial(ctx context.Context, server int, address string) (stream, error)
 	close()
 }
 
 // conn is one connection: run is its reader, write its writer.
 type conn struct {
-	c      *Client
-	id     uint64
-	server int
-	ctx    context.Context
-	cancel context.CancelCauseFunc
-	stream stream // from connected on
-	loan   *loan  // while callers read instead of the reader, which alone changes it
+	c       *Client
+	id      uint64
+	server  int
+	address string
+	ctx     context.Context
+	cancel  context.CancelCauseFunc
+	stream  stream // from connected on
+	loan    *loan  // while callers read instead of the reader, which alone changes it
 
 	// These belong to the loop.
 	up    bool
@@ -58,7 +58,7 @@ func (cn *conn) run() {
 	cn.cancel(err)
 	cn.c.post(taskFunc(func(l *loop, now time.Duration) {
 		if l.conns[cn.id] == cn {
-			l.c.log.Debug("dlm: connection ended", "server", l.c.net.name(cn.server), "why", err)
+			l.c.log.Debug("dlm: connection ended", "server", cn.address, "why", err)
 			why := l.c.health.Load()
 			l.forget(cn.id, err)
 			if cn.server >= l.servers && why != nil {
@@ -71,7 +71,7 @@ func (cn *conn) run() {
 }
 
 func (cn *conn) read() error {
-	st, err := cn.dial()
+	st, err := cn.c.net.dial(cn.ctx, cn.server, cn.address)
 	if err != nil {
 		return err
 	}

@@ -20,10 +20,9 @@ type yesStream struct {
 	token uint64 // the last one
 }
 
-func (yesServer) name(int) string { return "yes" }
-func (yesServer) close()          {}
+func (yesServer) close() {}
 
-func (yesServer) dial(ctx context.Context, _ int) (stream, error) {
+func (yesServer) dial(ctx context.Context, _ int, _ string) (stream, error) {
 	st := &yesStream{ctx: ctx, out: make(chan *dlmv1.ServerFrame, maxUnsent)}
 	st.out <- &dlmv1.ServerFrame{Hello: &dlmv1.Hello{ClusterId: make([]byte, 16), MemberId: 1, Window: 1 << 14}}
 	return st, nil

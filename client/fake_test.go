@@ -66,10 +66,9 @@ type fakeStream struct {
 
 var errDown = errors.New("fake: connection refused")
 
-func (f *fakeCluster) name(int) string { return "fake" }
-func (f *fakeCluster) close()          {}
+func (f *fakeCluster) close() {}
 
-func (f *fakeCluster) dial(ctx context.Context, _ int) (stream, error) {
+func (f *fakeCluster) dial(ctx context.Context, _ int, _ string) (stream, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.down {

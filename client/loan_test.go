@@ -28,8 +28,8 @@ type lentStream struct {
 	interrupted chan struct{}
 }
 
-func (l *lender) dial(ctx context.Context, server int) (stream, error) {
-	st, err := l.fakeCluster.dial(ctx, server)
+func (l *lender) dial(ctx context.Context, server int, address string) (stream, error) {
+	st, err := l.fakeCluster.dial(ctx, server, address)
 	if err != nil {
 		return nil, err
 	}

@@ -192,13 +192,13 @@ func (l *loop) event(ev engine.Event) {
 	switch ev.Kind {
 	case engine.EventConnected:
 		l.linked = true
-		l.c.log.Info("dlm: connected", "server", l.c.net.name(ev.Server))
+		l.c.log.Info("dlm: connected", "server", l.engine.Address(ev.Server))
 	case engine.EventDisconnected:
 		l.linked = false
-		l.c.log.Info("dlm: disconnected", "server", l.c.net.name(ev.Server), "why", ev.Err)
+		l.c.log.Info("dlm: disconnected", "server", l.engine.Address(ev.Server), "why", ev.Err)
 	case engine.EventSilent:
 		if !l.linked {
-			l.sick(ev.Server, errSilent)
+			l.sick(l.engine.Address(ev.Server), errSilent)
 		}
 	case engine.EventSessionLost:
 		if s != nil {
@@ -321,7 +321,7 @@ func (l *loop) shutdown() {
 // dial begins a connection; its goroutines report through tasks.
 func (l *loop) dial(d engine.Dial) {
 	ctx, cancel := context.WithCancelCause(context.Background())
-	cn := &conn{c: l.c, id: d.Conn, server: d.Server, ctx: ctx, cancel: cancel, wake: make(chan struct{}, 1)}
+	cn := &conn{c: l.c, id: d.Conn, server: d.Server, address: d.Address, ctx: ctx, cancel: cancel, wake: make(chan struct{}, 1)}
 	l.conns[d.Conn] = cn
 	l.dialled = d.Conn
 	l.c.conns.Go(cn.run)
@@ -341,16 +341,16 @@ func (l *loop) forget(id uint64, why error) {
 		why = errSilent
 	}
 	if l.up == 0 {
-		l.sick(cn.server, why)
+		l.sick(cn.address, why)
 	}
-	cn.cancel(fmt.Errorf("%s: %w", l.c.net.name(cn.server), why))
+	cn.cancel(fmt.Errorf("%s: %w", cn.address, why))
 }
 
 var errSilent = errors.New("client: the server did not answer in time")
 
 // sick notes why nothing is connected.
-func (l *loop) sick(server int, why error) {
-	why = fmt.Errorf("%s: %w", l.c.net.name(server), why)
+func (l *loop) sick(address string, why error) {
+	why = fmt.Errorf("%s: %w", address, why)
 	l.c.health.Store(&why)
 }
 

@@ -37,17 +37,17 @@ const maxMessageBytes = 512 << 20
 
 // network reaches the servers: their streams over bare connections where nothing else was asked for, everything else over gRPC.
 type network struct {
-	addrs []string
-	grpc  []*grpc.ClientConn // for backups from each server; each connects when it is first used
-	bare  []*dialer          // of servers whose streams need no gRPC; nil for the others
-	over  overGRPC           // makes the streams of the others
+	grpc []*grpc.ClientConn // for backups from each server; each connects when it is first used
+	bare []*dialer          // of servers whose streams need no gRPC; nil for the others
+	over overGRPC           // makes the streams of the others
 }
 
 // newNetwork takes HOST:PORT, and targets with a scheme, which are gRPC's to resolve. With options of the caller's all goes over gRPC:
 // they may be about credentials, or the way there.
 func newNetwork(addrs []string, opts []grpc.DialOption, secure encryption) (*network, error) {
-	n := &network{addrs: addrs}
+	n := &network{}
 	own := len(opts) > 0
+	way := route{proxy: http.ProxyFromEnvironment, secure: secure}
 	creds := insecure.NewCredentials()
 	if secure.settings != nil {
 		creds = newForGRPC(secure)
@@ -86,7 +86,7 @@ func newNetwork(addrs []string, opts []grpc.DialOption, secure encryption) (*net
 		n.grpc = append(n.grpc, cc)
 		var bare *dialer
 		if !own && !scheme {
-			bare = &dialer{addr: addr, proxy: http.ProxyFromEnvironment, secure: secure}
+			bare = &dialer{addr: addr, route: way}
 		}
 		n.bare = append(n.bare, bare)
 	}
@@ -109,13 +109,18 @@ func checkAddress(addr string) error {
 	return nil
 }
 
-func (n *network) dial(ctx context.Context, server int) (stream, error) {
+// dial connects to a server that the application named, or to one that the cluster advertised,
+// which is reached in the same way as the first.
+func (n *network) dial(ctx context.Context, server int, address string) (stream, error) {
 	var st stream
 	var err error
-	if bare := n.bare[server]; bare != nil {
-		st, err = bare.dial(ctx)
-	} else {
-		st, err = n.over.dial(ctx, n.addrs[server])
+	switch {
+	case server >= len(n.bare):
+		st, err = (&dialer{addr: address, route: n.bare[0].route}).dial(ctx)
+	case n.bare[server] != nil:
+		st, err = n.bare[server].dial(ctx)
+	default:
+		st, err = n.over.dial(ctx, address)
 	}
 	if err != nil {
 		if cause := context.Cause(ctx); cause != nil && !errors.Is(cause, context.Canceled) {
@@ -126,8 +131,6 @@ func (n *network) dial(ctx context.Context, server int) (stream, error) {
 	return st, nil
 }
 
-func (n *network) name(server int) string { return n.addrs[server] }
-
 func (n *network) close() {
 	for _, cc := range n.grpc {
 		_ = cc.Close()
@@ -137,10 +140,15 @@ func (n *network) close() {
 
 // dialer makes bare connections to one server.
 type dialer struct {
+	route
 	addr   string
+	failed atomic.Uint64 // dials
+}
+
+// route is what the bare connections to all servers have in common.
+type route struct {
 	proxy  func(*http.Request) (*url.URL, error) // as of http.Transport
 	secure encryption
-	failed atomic.Uint64 // dials
 }
 
 // dial connects. The connection ends with the context.

@@ -47,7 +47,7 @@ func (l *loop) refusedBy(cn *conn, why error, now time.Duration) {
 	for _, id := range l.refused {
 		first = min(first, id)
 	}
-	why = fmt.Errorf("%w by %s: %w", ErrUnauthenticated, l.c.net.name(cn.server), why)
+	why = fmt.Errorf("%w by %s: %w", ErrUnauthenticated, cn.address, why)
 	for _, k := range l.calls {
 		if k != nil && k.after < first {
 			k.refused = why

@@ -17,11 +17,11 @@ type guarded struct {
 	refuse func(server int) bool
 }
 
-func (g *guarded) dial(ctx context.Context, server int) (stream, error) {
+func (g *guarded) dial(ctx context.Context, server int, address string) (stream, error) {
 	if g.refuse(server) {
 		return nil, status.Error(codes.Unauthenticated, "your certificate has ended")
 	}
-	return g.fakeCluster.dial(ctx, server)
+	return g.fakeCluster.dial(ctx, server, address)
 }
 
 // A client that no server lets in is told at once, and goes on as soon as one does. What it holds it keeps meanwhile.

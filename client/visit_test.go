@@ -30,8 +30,8 @@ type watchedStream struct {
 	ctx context.Context
 }
 
-func (w *watched) dial(ctx context.Context, server int) (stream, error) {
-	st, err := w.fakeCluster.dial(ctx, server)
+func (w *watched) dial(ctx context.Context, server int, address string) (stream, error) {
+	st, err := w.fakeCluster.dial(ctx, server, address)
 	if err != nil {
 		return nil, err
 	}

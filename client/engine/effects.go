@@ -30,6 +30,9 @@ type Effects struct {
 type Dial struct {
 	Conn   uint64
 	Server int
+	// Address is the server's entry in Config.Names, or what the cluster advertises for it. The
+	// engine can learn of a server during any call, so its caller keeps no list of its own.
+	Address string
 }
 
 // Outgoing is a frame to send.

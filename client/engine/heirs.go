@@ -31,7 +31,7 @@ var ErrDetour = errors.New("engine: a straighter way was found")
 // Servers is how many are known: those of the Config, and behind them those of which the cluster has told.
 func (e *Engine) Servers() int { return len(e.servers) }
 
-// Address is where a server is that the cluster has told of.
+// Address is where a server is, as in Dial.
 func (e *Engine) Address(server int) string { return e.servers[server].address }
 
 // regroup takes a later hello on the link: the group has changed.

@@ -169,3 +169,24 @@ func TestNextLeaderDoesNotLead(t *testing.T) {
 		t.Errorf("the link is %d, wanted %d; it asks %v", s.e.link.conn, link, asked)
 	}
 }
+
+// With a silent server in the list, a timer makes the link, so members are learned outside Receive.
+func TestDialCarriesTheAddress(t *testing.T) {
+	s := newScript(t, Config{Servers: 2, Names: []string{"a:1", "silent:1"}})
+	s.e.OpenSession(s.now, 0, SessionOptions{})
+	for _, d := range s.flush().Dial {
+		if d.Address == "a:1" {
+			s.tells(d.Conn, 1, "10.0.0.1:1", "10.0.0.2:1")
+		}
+	}
+	var asked []string
+	for range 10 {
+		s.now += detourMost / 5
+		for _, d := range s.flush().Dial {
+			asked = append(asked, d.Address)
+		}
+	}
+	if !slices.Contains(asked, "10.0.0.1:1") || slices.Contains(asked, "") {
+		t.Errorf("it dials %q, want the address that the leader advertises", asked)
+	}
+}

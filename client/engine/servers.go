@@ -107,7 +107,7 @@ func (e *Engine) dial(now time.Duration) (dials []Dial) {
 		a := &attempt{conn: e.lastConn, server: s, since: now}
 		e.attempts = append(e.attempts, a)
 		e.timers.arm(&a.timer, a, now+e.cfg.AttemptTimeout)
-		dials = append(dials, Dial{Conn: a.conn, Server: s.number})
+		dials = append(dials, Dial{Conn: a.conn, Server: s.number, Address: s.address})
 	}
 	return dials
 }
