@@ -88,7 +88,7 @@ func Dial(addr string, opts ...Option) (*Client, error) {
 	net := o.transport
 	if net == nil {
 		var err error
-		if net, err = newNetwork(o.addrs, o.grpc, o.encryption); err != nil {
+		if net, err = newNetwork(o.addrs, o.grpc, o.encryption, o.network); err != nil {
 			return nil, err
 		}
 	}

@@ -44,10 +44,14 @@ type network struct {
 
 // newNetwork takes HOST:PORT, and targets with a scheme, which are gRPC's to resolve. With options of the caller's all goes over gRPC:
 // they may be about credentials, or the way there.
-func newNetwork(addrs []string, opts []grpc.DialOption, secure encryption) (*network, error) {
+func newNetwork(addrs []string, opts []grpc.DialOption, secure encryption, via Network) (*network, error) {
 	n := &network{}
 	own := len(opts) > 0
-	way := route{proxy: http.ProxyFromEnvironment, secure: secure}
+	way := route{via: systemNetwork{net.DefaultResolver, &net.Dialer{}}, proxy: http.ProxyFromEnvironment, secure: secure}
+	if via != nil {
+		way.via, way.proxy = via, http.ProxyURL(nil)
+		opts = append(dialOptionsFor(via), opts...)
+	}
 	creds := insecure.NewCredentials()
 	if secure.settings != nil {
 		creds = newForGRPC(secure)
@@ -92,6 +96,26 @@ func newNetwork(addrs []string, opts []grpc.DialOption, secure encryption) (*net
 	}
 	return n, nil
 }
+
+// systemNetwork is the default Network.
+type systemNetwork struct {
+	*net.Resolver
+	*net.Dialer
+}
+
+// dialOptionsFor makes gRPC hand names to a Network unresolved. A custom dialer is not enough:
+// gRPC's "dns" resolver would still ask the operating system.
+func dialOptionsFor(via Network) []grpc.DialOption {
+	dial := func(ctx context.Context, address string) (net.Conn, error) {
+		return via.DialContext(ctx, "tcp", address)
+	}
+	return []grpc.DialOption{grpc.WithContextDialer(dial), grpc.WithResolvers(noDNS{resolver.Get("passthrough")})}
+}
+
+// noDNS registers another resolver under the scheme "dns".
+type noDNS struct{ resolver.Builder }
+
+func (noDNS) Scheme() string { return "dns" }
 
 // hasScheme tells gRPC's targets, such as unix:PATH, unix-abstract:NAME, dns:HOST:PORT and dns:///HOST:PORT. A host may be called dns.
 func hasScheme(addr string) bool {
@@ -147,6 +171,7 @@ type dialer struct {
 
 // route is what the bare connections to all servers have in common.
 type route struct {
+	via    Network
 	proxy  func(*http.Request) (*url.URL, error) // as of http.Transport
 	secure encryption
 }
@@ -206,14 +231,14 @@ func (d *dialer) straight(ctx context.Context) (net.Conn, error) {
 	}
 	hosts := []string{host}
 	if host != "" { // else it is this machine
-		if hosts, err = net.DefaultResolver.LookupHost(ctx, host); err != nil {
+		if hosts, err = d.via.LookupHost(ctx, host); err != nil {
 			return nil, err
 		}
 	}
 	var refused error
 	for i := range uint64(len(hosts)) {
 		at := hosts[(d.failed.Load()+i)%uint64(len(hosts))]
-		raw, err := (&net.Dialer{}).DialContext(ctx, "tcp", net.JoinHostPort(at, port))
+		raw, err := d.via.DialContext(ctx, "tcp", net.JoinHostPort(at, port))
 		if err == nil {
 			return raw, nil
 		}

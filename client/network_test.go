@@ -538,3 +538,33 @@ func TestThroughAProxy(t *testing.T) {
 		})
 	}
 }
+
+// oneName is a Network in which only locks.invalid exists.
+type oneName struct{ address string }
+
+func (oneName) LookupHost(_ context.Context, host string) ([]string, error) {
+	return []string{host}, nil
+}
+
+func (n oneName) DialContext(ctx context.Context, network, address string) (net.Conn, error) {
+	if address != "locks.invalid:1" {
+		return nil, fmt.Errorf("no route to %s", address)
+	}
+	return (&net.Dialer{}).DialContext(ctx, network, n.address)
+}
+
+func TestWithNetwork(t *testing.T) {
+	l := listen(t, "tcp", "127.0.0.1:0")
+	serveOn(t, l, grpcserver.Options{})
+	for _, target := range []string{"locks.invalid:1", "dns:///locks.invalid:1"} {
+		c := dial(t, target, client.WithNetwork(oneName{l.Addr().String()}))
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		if _, err := c.Status(ctx); err != nil {
+			t.Errorf("%s, over the stream: %v", target, err)
+		}
+		if err := c.Backup(ctx, io.Discard, 0); err != nil {
+			t.Errorf("%s, over gRPC: %v", target, err)
+		}
+	}
+}

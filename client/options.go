@@ -2,8 +2,10 @@ package client
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"log/slog"
+	"net"
 	"time"
 
 	"google.golang.org/grpc"
@@ -23,6 +25,7 @@ type options struct {
 	engine    engine.Config
 	rng       engine.Rand
 	grpc      []grpc.DialOption
+	network   Network
 	transport transport
 	err       error
 
@@ -82,6 +85,16 @@ func WithClock(now func() time.Duration) Option {
 func WithDialOptions(opts ...grpc.DialOption) Option {
 	return func(o *options) { o.grpc = append(o.grpc, opts...) }
 }
+
+// Network resolves names and makes connections, as net.Resolver and net.Dialer do.
+type Network interface {
+	LookupHost(ctx context.Context, host string) ([]string, error)
+	DialContext(ctx context.Context, network, address string) (net.Conn, error)
+}
+
+// WithNetwork makes all connections through n, such as a tunnel or a test network, and ignores
+// proxies in the environment. Default: the operating system's network.
+func WithNetwork(n Network) Option { return func(o *options) { o.network = n } }
 
 // SessionOption configures a session.
 type SessionOption func(*sessionOptions)
