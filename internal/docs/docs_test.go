@@ -21,7 +21,10 @@ import (
 const root = "../.."
 
 // documents are those whose blocks are run here. docs/cli.md has a test beside its commands.
-var documents = []string{"README.md", "docs/guarantees.md", "docs/fencing.md", "docs/client.md", "docs/operations.md"}
+var documents = []string{
+	"README.md", "docs/guarantees.md", "docs/fencing.md", "docs/client.md",
+	"docs/operations.md", "docs/cluster.md", "docs/monitoring.md", "docs/recovery.md", "docs/upgrading.md",
+}
 
 func read(t *testing.T, name string) string {
 	t.Helper()
@@ -173,7 +176,6 @@ func shell(t *testing.T, dir, addr, script string) string {
 
 // TestShellBlocks runs each document's blocks, one after the other, against a server of its own.
 func TestShellBlocks(t *testing.T) {
-	dir := binaries(t)
 	for _, name := range documents {
 		scripts := blocks(t, name, "sh")
 		if len(scripts) == 0 || name == "README.md" { // which has a test of its own
@@ -181,6 +183,7 @@ func TestShellBlocks(t *testing.T) {
 		}
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
+			dir := binaries(t)
 			data := filepath.Join(t.TempDir(), "data")
 			p := startProcess(t, filepath.Join(dir, "bin"), data, freePort(t))
 			for _, script := range scripts {

@@ -13,11 +13,12 @@ import (
 	"dlm/client"
 )
 
-// The blocks about a group are one script: what an operator does, on real processes. Somebody holds a lock all the time, up to the disaster.
+// The bash blocks of docs/cluster.md are one script that runs the operator's procedures on real
+// processes. A client holds a lock throughout, until the script destroys the quorum.
 func TestGroupBlocks(t *testing.T) {
 	t.Parallel()
 	dir := binaries(t)
-	all := blocks(t, "docs/operations.md", "bash")
+	all := blocks(t, "docs/cluster.md", "bash")
 	if len(all) < 7 {
 		t.Fatalf("%d blocks", len(all))
 	}
@@ -30,13 +31,13 @@ func TestGroupBlocks(t *testing.T) {
 		return ports[address]
 	})
 	const formed = "dlm members --wait 1m --voters 3\n"
-	// The holder's turn begins when there is a group, and ends before the disaster.
-	before, after, ok := strings.Cut(script, `kill -9 "`)
+	const disaster = "stop a KILL; stop b KILL; rm"
+	before, after, ok := strings.Cut(script, disaster)
 	if !ok || !strings.Contains(before, formed) {
-		t.Fatal("the story is another one")
+		t.Fatal("the script no longer has the steps that this test waits for")
 	}
 	before = strings.Replace(before, formed, formed+"touch grouped\n", 1)
-	script = before + "touch safe; until [ -e told ]; do sleep 0.1; done\nkill -9 \"" + after
+	script = before + "touch safe; until [ -e told ]; do sleep 0.1; done\n" + disaster + after
 
 	ctx, cancel := context.WithTimeout(t.Context(), 4*time.Minute)
 	defer cancel()
@@ -77,12 +78,11 @@ func TestGroupBlocks(t *testing.T) {
 
 	reached("grouped")
 	var servers []string
-	for written, address := range ports {
-		if strings.HasPrefix(written, "127.0.0.1:5006") { // the others are another cluster's
-			servers = append(servers, address)
-		}
+	for _, address := range ports {
+		servers = append(servers, address)
 	}
-	c, err := client.Dial(servers[0], client.WithServers(servers[1:]...))
+	cert := func(name string) string { return filepath.Join(dir, "certs", name) }
+	c, err := client.Dial(strings.Join(servers, ","), client.WithTLS(cert("ca.crt"), cert("admin.crt"), cert("admin.key")))
 	if err != nil {
 		fail("a client", err)
 	}
@@ -109,7 +109,10 @@ func TestGroupBlocks(t *testing.T) {
 		logs, _ := exec.Command("bash", "-c", "tail -n 5 "+dir+"/*.log").CombinedOutput()
 		t.Fatalf("%v\n%s\n%s", err, out, logs)
 	}
-	if !strings.Contains(out.String(), "\nit goes on\n") {
-		t.Errorf("no lock after the disaster:\n%s", out)
+	if !strings.Contains(out.String(), "\nrecovered\n") {
+		t.Errorf("no lock after the recovery:\n%s", out)
+	}
+	if !strings.Contains(out.String(), "\nwritten before the backup") {
+		t.Errorf("the file is missing after the restore:\n%s", out)
 	}
 }
