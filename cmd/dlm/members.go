@@ -441,8 +441,9 @@ func leaderOf(all []memberView) memberView {
 
 func newMembersFound(g *globals) *cobra.Command {
 	return &cobra.Command{
-		Use:   "found",
-		Short: "Have servers that wait for each other form a cluster",
+		Use:     "found",
+		Aliases: []string{"bootstrap"},
+		Short:   "Have servers that wait for each other form a cluster",
 		Long: `Is needed once if all servers are started by one command, with the addresses of all as --join: such a server never founds a cluster by itself. All
 of them have to run, and none may have anything in its data directory. Servers that belong to a cluster already are left as they are.`,
 		Example:           `  dlm members found`,
