@@ -2,6 +2,7 @@ package compat
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"flag"
@@ -13,6 +14,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -31,13 +33,17 @@ func TestGoAPI(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+	resolve, present := resolver(now), map[string]bool{}
+	for _, line := range now {
+		present[resolve(line)] = true
+	}
 	for _, release := range releases(t) {
 		text, err := os.ReadFile(filepath.Join(release, "api.txt"))
 		if err != nil {
 			t.Fatal(err)
 		}
 		for line := range strings.Lines(string(text)) {
-			if line = strings.TrimSuffix(line, "\n"); !slices.Contains(now, line) {
+			if line = strings.TrimSuffix(line, "\n"); !present[resolve(line)] {
 				t.Errorf("programs written against %s may use this, and it is gone or different:\n%s", filepath.Base(release), line)
 			}
 		}
@@ -45,7 +51,28 @@ func TestGoAPI(t *testing.T) {
 }
 
 // exported are the packages that other programs are written against.
-var exported = []string{"dlm/api/dlm/v1", "dlm/api/dlm/v1/dlmv1grpc", "dlm/client", "dlm/grpcserver"}
+var exported = []string{
+	"dlm/api/dlm/v1", "dlm/api/dlm/v1/dlmv1grpc", "dlm/client", "dlm/dlmtest", "dlm/grpcserver",
+	"dlm/replica", "dlm/sim", "dlm/wire",
+}
+
+var qualifiedName = regexp.MustCompile(`dlm/[\w/]+\.\w+`)
+
+// resolver returns a function that replaces each alias of api in a line by the type that it names.
+// A type that moved and left an alias is the same type to a program.
+func resolver(api []string) func(line string) string {
+	targets := map[string]string{}
+	for _, line := range api {
+		if rest, ok := strings.CutPrefix(line, "type "); ok {
+			if alias, target, ok := strings.Cut(rest, " = "); ok {
+				targets[alias] = target
+			}
+		}
+	}
+	return func(line string) string {
+		return qualifiedName.ReplaceAllStringFunc(line, func(name string) string { return cmp.Or(targets[name], name) })
+	}
+}
 
 // listAPI has a line for each thing that programs can use of the packages of the module in dir. What was written against one list compiles
 // against every list that has all of its lines. It needs no network.

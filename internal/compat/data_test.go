@@ -16,6 +16,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
@@ -119,36 +120,66 @@ func unpack(t *testing.T, path string) string {
 
 // server is the server of today on an old directory.
 type server struct {
-	t     *testing.T
-	locks dlmv1grpc.LocksClient
-	stop  func()
+	t       *testing.T
+	locks   dlmv1grpc.LocksClient
+	stop    func()
+	members int
 }
 
-func start(t *testing.T, dir string) *server {
+// start serves the data directories, which are of one cluster, and connects to the leader.
+func start(t *testing.T, dirs ...string) *server {
 	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
+	var (
+		listeners []net.Listener
+		addresses []string
+		members   []*grpcserver.Server
+	)
+	for range dirs {
+		l, err := net.Listen("tcp", "127.0.0.1:0")
+		if err != nil {
+			t.Fatal(err)
+		}
+		listeners, addresses = append(listeners, l), append(addresses, l.Addr().String())
 	}
-	s, err := grpcserver.Open(grpcserver.Options{Listener: l, Dir: dir, SegmentBytes: 64 << 10})
-	if err != nil {
-		t.Fatal(err)
+	served := make(chan error, len(dirs))
+	for i, dir := range dirs {
+		options := grpcserver.Options{Listener: listeners[i], Dir: dir, SegmentBytes: 64 << 10}
+		if len(dirs) > 1 {
+			options.Join = addresses // all addresses differ from the recorded ones
+		}
+		s, err := grpcserver.Open(options)
+		if err != nil {
+			t.Fatal(err)
+		}
+		members = append(members, s)
+		go func() { served <- s.Serve() }()
 	}
-	served := make(chan error, 1)
-	go func() { served <- s.Serve() }()
-	cc, err := grpc.NewClient("passthrough:///"+l.Addr().String(), grpc.WithTransportCredentials(insecure.NewCredentials()))
+	leader := -1
+	for leader < 0 {
+		select {
+		case err := <-served:
+			t.Fatal("a server stopped:", err)
+		case <-time.After(5 * time.Millisecond):
+			leader = slices.IndexFunc(members, (*grpcserver.Server).Ready)
+		}
+	}
+	cc, err := grpc.NewClient("passthrough:///"+addresses[leader], grpc.WithTransportCredentials(insecure.NewCredentials()))
 	if err != nil {
 		t.Fatal(err)
 	}
 	stop := func() {
 		t.Helper()
 		_ = cc.Close()
-		s.Stop()
-		if err := <-served; err != nil {
-			t.Error(err)
+		for _, s := range members {
+			go s.Stop()
+		}
+		for range members {
+			if err := <-served; err != nil {
+				t.Error(err)
+			}
 		}
 	}
-	return &server{t: t, locks: dlmv1grpc.NewLocksClient(cc), stop: stop}
+	return &server{t: t, locks: dlmv1grpc.NewLocksClient(cc), stop: stop, members: len(dirs)}
 }
 
 func (s *server) query(r *dlmv1.Read) *dlmv1.ReadAnswer {
@@ -187,6 +218,9 @@ func (s *server) same(r recording) {
 	table := s.query(&dlmv1.Read{Op: &dlmv1.Read_GetStatus{GetStatus: &dlmv1.GetStatus{}}}).GetStatus()
 	was := proto.CloneOf(r.status.GetStatus())
 	was.Index, was.SnapshotIndex, was.Term = 0, 0, 0 // they go on
+	if s.members > 1 {
+		was.MemberId = 0 // any member may be the leader now
+	}
 	s.kept("status", was, table)
 	s.kept("locks", &dlmv1.ReadAnswer{Locks: r.locks.GetLocks()}, s.query(&dlmv1.Read{Op: &dlmv1.Read_ListLocks{ListLocks: &dlmv1.ListLocks{}}}))
 	s.kept("sessions", &dlmv1.ReadAnswer{Sessions: r.sessions.GetSessions()}, s.query(&dlmv1.Read{Op: &dlmv1.Read_ListSessions{ListSessions: &dlmv1.ListSessions{}}}))
@@ -250,15 +284,20 @@ func releases(t *testing.T) []string {
 // files and limits, the same answers to requests that are sent again. Then its sessions go on.
 func TestDataDirectory(t *testing.T) {
 	for _, release := range releases(t) {
-		for _, story := range []string{"killed", "stopped", "snapshot"} {
+		recordings, _ := filepath.Glob(filepath.Join(release, "*.tar.gz"))
+		for _, recording := range recordings {
+			story := strings.TrimSuffix(filepath.Base(recording), ".tar.gz")
 			t.Run(filepath.Base(release)+"/"+story, func(t *testing.T) {
 				r := read(t, filepath.Join(release, story+".json"))
-				dir := unpack(t, filepath.Join(release, story+".tar.gz"))
-				s := start(t, dir)
+				dirs := []string{unpack(t, recording)}
+				if story == "cluster" {
+					dirs, _ = filepath.Glob(filepath.Join(dirs[0], "*"))
+				}
+				s := start(t, dirs...)
 				s.same(r)
 				s.repeats(r)
 				s.stop()
-				s = start(t, dir) // its log is now of both
+				s = start(t, dirs...) // its log is now of both
 				s.same(r)
 				s.goesOn(r)
 				s.stop()

@@ -1,19 +1,21 @@
-// Record writes what a release leaves behind: data directories, a backup, and what the server said about them last. Package
-// compat opens them with the server of today.
+// Record writes what a release leaves behind: data directories, a backup, and the server's last
+// responses about them. Package compat opens them with the current server.
 //
 //	git worktree add /tmp/release COMMIT
-//	cp -r internal/compat /tmp/release/internal/    # if that release has none
+//	cp -r internal/compat /tmp/release/internal/
 //	cd /tmp/release && go run ./internal/compat/record -out DIR
 //	go test ./internal/compat -run TestGoAPI -args -api DIR/api.txt
 //
-// So it uses only what the oldest recorded release has, and speaks to the service without the client library: each request and
-// its answer are recorded, to be sent again. DIR gets, for each story, NAME.tar.gz and NAME.json (a Recording), and
-// backup.gz, made when stopped.json was.
+// It calls the service without the client library, and records each request with its response so
+// that the test can send it again. For each scenario DIR gets NAME.tar.gz and NAME.json (a
+// Recording). backup.gz has the state of stopped.json. cluster.tar.gz has the data directories of
+// three members, named 1, 2 and 3.
 package main
 
 import (
 	"archive/tar"
 	"bytes"
+	"cmp"
 	"compress/gzip"
 	"context"
 	"crypto/sha256"
@@ -67,12 +69,13 @@ func main() {
 		out       = flag.String("out", "", "where to write the recordings")
 		serveDir  = flag.String("serve", "", "internal: be the server of this data directory")
 		snapshots = flag.Uint64("snapshots", 64<<20, "internal: how much log between snapshots")
+		join      = flag.String("join", "", "internal: join the cluster of this server")
 	)
 	flag.Parse()
 	err := errors.New("say where to: -out DIR")
 	switch {
 	case *serveDir != "":
-		err = serve(*serveDir, *snapshots)
+		err = serve(*serveDir, *snapshots, strings.Fields(*join))
 	case *out != "":
 		err = record(*out)
 	}
@@ -83,98 +86,137 @@ func main() {
 }
 
 // serve is the process that gets killed. Its first line of output is its address.
-func serve(dir string, snapshots uint64) error {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		return err
-	}
-	s, err := grpcserver.Open(grpcserver.Options{Listener: l, Dir: dir, SegmentBytes: segmentBytes, SnapshotBytes: snapshots})
-	if err != nil {
-		return err
-	}
+func serve(dir string, snapshots uint64, join []string) error {
 	ctx, cancel := signal.NotifyContext(context.Background(), syscall.SIGTERM)
 	defer cancel()
-	defer context.AfterFunc(ctx, s.Stop)()
-	fmt.Println(l.Addr())
-	return s.Serve()
+	const anyPort = "127.0.0.1:0"
+	for address := anyPort; ; {
+		l, err := net.Listen("tcp", address)
+		if err != nil {
+			return err
+		}
+		s, err := grpcserver.Open(grpcserver.Options{
+			Listener: l, Dir: dir, SegmentBytes: segmentBytes, SnapshotBytes: snapshots, Join: join,
+		})
+		if err != nil {
+			return err
+		}
+		if address == anyPort {
+			address = l.Addr().String()
+			fmt.Println(address)
+		}
+		stop := context.AfterFunc(ctx, s.Stop)
+		if err := s.Serve(); !errors.Is(err, grpcserver.ErrRestart) {
+			return err
+		}
+		stop()
+	}
+}
+
+// scenario says how the servers of one recording run and end.
+type scenario struct {
+	name      string
+	members   int
+	snapshots uint64
+	end       os.Signal
 }
 
 func record(out string) error {
 	if err := os.MkdirAll(out, 0o755); err != nil {
 		return err
 	}
-	for _, story := range []struct {
-		name      string
-		snapshots uint64
-		end       os.Signal
-	}{
-		{"killed", 64 << 20, syscall.SIGKILL},
-		{"stopped", 64 << 20, syscall.SIGTERM},
-		{"snapshot", 12 << 10, syscall.SIGKILL},
+	for _, s := range []scenario{
+		{"killed", 1, 64 << 20, syscall.SIGKILL},
+		{"stopped", 1, 64 << 20, syscall.SIGTERM},
+		{"snapshot", 1, 12 << 10, syscall.SIGKILL},
+		{"cluster", 3, 12 << 10, syscall.SIGKILL},
 	} {
-		if err := tell(out, story.name, story.snapshots, story.end); err != nil {
-			return fmt.Errorf("%s: %w", story.name, err)
+		if err := s.record(out); err != nil {
+			return fmt.Errorf("%s: %w", s.name, err)
 		}
 	}
 	return nil
 }
 
-// tell runs a server through the story, ends it, and keeps its directory.
-func tell(out, name string, snapshots uint64, end os.Signal) error {
-	dir, err := os.MkdirTemp("", "record-")
-	if err != nil {
-		return err
-	}
-	defer os.RemoveAll(dir)
+// launch starts a server process and returns its address.
+func (s scenario) launch(dir, join string) (server *exec.Cmd, address string, err error) {
 	self, err := os.Executable()
 	if err != nil {
-		return err
+		return nil, "", err
 	}
-	server := exec.Command(self, "-serve", dir, "-snapshots", fmt.Sprint(snapshots))
+	server = exec.Command(self, "-serve", dir, "-snapshots", fmt.Sprint(s.snapshots), "-join", join)
 	server.Stderr = os.Stderr
 	said, err := server.StdoutPipe()
 	if err != nil {
-		return err
+		return nil, "", err
 	}
 	if err := server.Start(); err != nil {
+		return nil, "", err
+	}
+	if _, err := fmt.Fscanln(said, &address); err != nil {
+		return nil, "", errors.Join(fmt.Errorf("the server does not serve: %w", err), server.Process.Kill())
+	}
+	return server, address, nil
+}
+
+// record runs the servers through the story, ends them, and keeps their directories.
+func (s scenario) record(out string) error {
+	root, err := os.MkdirTemp("", "record-")
+	if err != nil {
 		return err
 	}
-	defer func() { _ = server.Process.Kill() }()
-	address := ""
-	if _, err := fmt.Fscanln(said, &address); err != nil {
-		return fmt.Errorf("the server does not serve: %w", err)
+	defer os.RemoveAll(root)
+	var servers []*exec.Cmd
+	leader := ""
+	for i := range s.members {
+		dir := root
+		if s.members > 1 {
+			dir = filepath.Join(root, fmt.Sprint(i+1))
+		}
+		server, address, err := s.launch(dir, leader)
+		if err != nil {
+			return err
+		}
+		defer func() { _ = server.Process.Kill() }()
+		servers, leader = append(servers, server), cmp.Or(leader, address)
 	}
-	cc, err := grpc.NewClient("dns:///"+address, grpc.WithTransportCredentials(insecure.NewCredentials()))
+	cc, err := grpc.NewClient("dns:///"+leader, grpc.WithTransportCredentials(insecure.NewCredentials()))
 	if err != nil {
 		return err
 	}
 	defer cc.Close()
-	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Minute)
+	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	t := &teller{ctx: ctx, locks: dlmv1grpc.NewLocksClient(cc), sequences: map[uint64]uint64{}}
-	if err := t.run(func() { t.story(snapshots < 1<<20) }); err != nil {
+	if err := t.run(func() {
+		t.awaitVoters(s.members)
+		t.story(s.snapshots < 1<<20)
+		t.awaitVoters(s.members)
+		if s.name == "stopped" {
+			t.backup(dlmv1grpc.NewAdminClient(cc), filepath.Join(out, "backup.gz"))
+		}
+	}); err != nil {
 		return err
 	}
-	if name == "stopped" {
-		if err := t.run(func() { t.backup(dlmv1grpc.NewAdminClient(cc), filepath.Join(out, "backup.gz")) }); err != nil {
+	for _, server := range servers {
+		if err := server.Process.Signal(s.end); err != nil {
 			return err
 		}
 	}
-	if err := server.Process.Signal(end); err != nil {
-		return err
-	}
-	if err := server.Wait(); err != nil && end != syscall.SIGKILL {
-		return err
+	for _, server := range servers {
+		if err := server.Wait(); err != nil && s.end != syscall.SIGKILL {
+			return err
+		}
 	}
 	b, err := json.Marshal(t.Recording)
 	if err != nil {
 		return err
 	}
 	b = bytes.ReplaceAll(b, []byte(`{"request":`), []byte("\n"+`{"request":`)) // a line for each
-	if err := os.WriteFile(filepath.Join(out, name+".json"), append(b, '\n'), 0o644); err != nil {
+	if err := os.WriteFile(filepath.Join(out, s.name+".json"), append(b, '\n'), 0o644); err != nil {
 		return err
 	}
-	return pack(dir, filepath.Join(out, name+".tar.gz"))
+	return pack(root, filepath.Join(out, s.name+".tar.gz"))
 }
 
 // teller asks the server, and records. What goes wrong panics with a failure, which run returns.
@@ -269,6 +311,20 @@ func (t *teller) until(what string, is func() bool) {
 	}
 }
 
+// awaitVoters waits until the cluster has n healthy voters that have the whole log.
+func (t *teller) awaitVoters(n int) {
+	t.until("all members vote", func() bool {
+		voters := 0
+		index := t.query(&dlmv1.Read{Op: &dlmv1.Read_GetStatus{GetStatus: &dlmv1.GetStatus{}}}).GetStatus().GetIndex()
+		for _, m := range t.query(&dlmv1.Read{Op: &dlmv1.Read_ListMembers{ListMembers: &dlmv1.ListMembers{}}}).GetMembers() {
+			if m.GetVotes() && m.GetWorks() && m.GetIndex() >= index {
+				voters++
+			}
+		}
+		return voters == n
+	})
+}
+
 // wait puts an acquire into the lock's queue and leaves it there.
 func (t *teller) wait(session uint64, lock string, mode dlmv1.Mode) {
 	waiters := func() int {
@@ -337,6 +393,17 @@ func (t *teller) story(withSnapshot bool) {
 	r.GetAcquire().HoldLimitNanos = uint64(day)
 	limited := t.ask(c, r).GetToken()
 	t.ask(c, &dlmv1.Request{Op: &dlmv1.Request_Renew{Renew: &dlmv1.Renew{Lock: "limited", Token: limited}}})
+	// A semaphore, several locks in one acquire, a downgrade, and a changed value.
+	r = acquire("semaphore", shared)
+	r.GetAcquire().Permits, r.GetAcquire().Weight = 5, 2
+	t.ask(a, r)
+	r = acquire("set/1", exclusive)
+	r.GetAcquire().Also = []string{"set/2", "set/3"}
+	t.ask(b, r)
+	r = acquire("downgraded", shared)
+	r.GetAcquire().Replaces = t.ask(c, acquire("downgraded", exclusive)).GetToken()
+	t.ask(c, r)
+	t.ask(d, &dlmv1.Request{Op: &dlmv1.Request_SetValue{SetValue: &dlmv1.SetValue{Lock: "journal", Token: journal, Value: []byte("changed")}}})
 	// Released, refused, cancelled.
 	released := t.ask(d, acquire("released", exclusive)).GetToken()
 	t.ask(d, &dlmv1.Request{Op: &dlmv1.Request_Release{Release: &dlmv1.Release{Lock: "released", Token: released}}})
