@@ -68,12 +68,19 @@ func TestPrograms(t *testing.T) {
 	for _, release := range releases(t) {
 		commit := filepath.Base(release)
 		t.Run(commit, func(t *testing.T) {
-			old := build(t, checkout(t, commit))
+			sources := checkout(t, commit)
+			old := build(t, sources)
+			_, err := os.Stat(filepath.Join(sources, "grpcserver", "web"))
+			hasHTTPAPI := err == nil
 			t.Run("old dlm", func(t *testing.T) { script(t, serve(t, today), old, commands) })
 			t.Run("old server", func(t *testing.T) { script(t, serve(t, old), today, commands) })
 			t.Run("flags", func(t *testing.T) { sameFlags(t, old, today) })
 			t.Run("JSON", func(t *testing.T) { sameJSON(t, serve(t, today), old, today) })
 			t.Run("metrics", func(t *testing.T) { sameMetrics(t, old, today) })
+			t.Run("HTTP", func(t *testing.T) { sameHTTP(t, old, today, hasHTTPAPI) })
+			if _, err := os.Stat(filepath.Join(release, "cluster.json")); err == nil {
+				t.Run("rolling upgrade", func(t *testing.T) { rollingUpgrade(t, old, today) })
+			}
 		})
 	}
 }
@@ -163,7 +170,7 @@ func sameFlags(t *testing.T, old, today string) {
 				t.Errorf("%s %s has no flag --%s any more", program, strings.Join(verb, " "), f[2])
 			}
 		}
-		_, list, _ := strings.Cut(was, "Examples:\n")
+		_, list, _ := strings.Cut(was, "Usage:\n")
 		for _, v := range verbs.FindAllStringSubmatch(list, -1) {
 			if len(verb) < 2 && v[1] != "help" && v[1] != "completion" {
 				compare(program, append(slices.Clone(verb), v[1]))
@@ -184,7 +191,7 @@ func sameJSON(t *testing.T, address, old, today string) {
 		until "$DLM" locks | grep -q waiting; do kill -0 $!; done`)
 	for _, command := range []string{
 		"status", "locks", "sessions", "files", "limits", "check journal 1", "acquire other", "lock journal --try -- true", "backup $SCRATCH/x", "restore $SCRATCH/x --check",
-		"bench pairs --duration 50ms --warmup 1ms --runs 1",
+		"bench pairs --duration 50ms --warmup 1ms --runs 1", "members",
 	} {
 		ask := func(programs string) map[string]string {
 			out := script(t, address, programs, `"$DLM" backup "$SCRATCH/x" >/dev/null; "$DLM" `+strings.Replace(command, " -- ", " -o json -- ", 1)+` -o json || true`)
@@ -221,34 +228,117 @@ func kinds(at string, v any, keys map[string]string) {
 	}
 }
 
+// get returns the status code and the body of a page.
+func get(t *testing.T, address, path string) (int, []byte) {
+	t.Helper()
+	client := http.Client{Timeout: time.Minute}
+	page, err := client.Get("http://" + address + path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer page.Body.Close()
+	body, err := io.ReadAll(page.Body)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return page.StatusCode, body
+}
+
+// runWithAdmin starts a server and returns its two addresses.
+func runWithAdmin(t *testing.T, programs string) (address, admin string) {
+	t.Helper()
+	admin = freeAddress(t)
+	serving, err := run(t, programs, "--admin", admin).Ready(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	return serving.Address, admin
+}
+
+func freeAddress(t *testing.T) string {
+	t.Helper()
+	l, err := rig.Listen()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer l.Close()
+	return l.Addr().String()
+}
+
+// metrics returns the name and type of each metric that one of the servers exports.
+func metrics(t *testing.T, admins ...string) map[string]bool {
+	t.Helper()
+	found := map[string]bool{}
+	for _, admin := range admins {
+		_, page := get(t, admin, "/metrics")
+		for _, m := range regexp.MustCompile(`(?m)^# TYPE (dlm_.*)`).FindAllSubmatch(page, -1) {
+			found[string(m[1])] = true
+		}
+	}
+	if len(found) == 0 {
+		t.Fatal("no metrics at", admins)
+	}
+	return found
+}
+
+// noneMissing reports each element of was that is not in is.
+func noneMissing(t *testing.T, what string, was, is map[string]bool) {
+	t.Helper()
+	for _, name := range slices.Sorted(maps.Keys(was)) {
+		if !is[name] {
+			t.Errorf("%s is gone: %s", what, name)
+		}
+	}
+}
+
 // sameMetrics compares the names on the admin page.
 func sameMetrics(t *testing.T, old, today string) {
-	names := func(programs string) map[string]bool {
-		s := run(t, programs, "--admin", "127.0.0.1:0")
-		admin := regexp.MustCompile(`"serving metrics[^"]*","address":"([^"]+)"`).FindStringSubmatch(s.Log())
-		if admin == nil {
-			t.Fatalf("no admin address in the log:\n%s", s.Log())
+	_, oldAdmin := runWithAdmin(t, old)
+	_, admin := runWithAdmin(t, today)
+	noneMissing(t, "a metric", metrics(t, oldAdmin), metrics(t, admin))
+}
+
+// sameHTTP compares the admin pages, and the routes, parameters and JSON fields of the HTTP API as
+// its OpenAPI document lists them.
+func sameHTTP(t *testing.T, old, today string, hasAPI bool) {
+	oldAddress, oldAdmin := runWithAdmin(t, old)
+	address, admin := runWithAdmin(t, today)
+	for _, path := range []string{"/", "/metrics", "/healthz", "/readyz", "/debug/pprof/"} {
+		was, _ := get(t, oldAdmin, path)
+		if is, _ := get(t, admin, path); was == http.StatusOK && is != was {
+			t.Errorf("the admin page %s responds with status %d", path, is)
 		}
-		client := http.Client{Timeout: time.Minute}
-		page, err := client.Get("http://" + admin[1] + "/metrics")
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer page.Body.Close()
-		text, err := io.ReadAll(page.Body)
-		if err != nil {
-			t.Fatal(err)
-		}
-		found := map[string]bool{}
-		for _, m := range regexp.MustCompile(`(?m)^# TYPE (dlm_.*)`).FindAllStringSubmatch(string(text), -1) {
-			found[m[1]] = true
-		}
-		return found
 	}
-	is := names(today)
-	for name := range names(old) {
-		if !is[name] {
-			t.Errorf("there is no metric %s any more", name)
+	if !hasAPI {
+		return
+	}
+	describe := func(address string) map[string]bool {
+		_, page := get(t, address, "/openapi.json")
+		var document struct{ Paths map[string]any }
+		if err := json.Unmarshal(page, &document); err != nil || len(document.Paths) == 0 {
+			t.Fatalf("/openapi.json has no paths: %v\n%s", err, page)
 		}
+		facts := map[string]bool{}
+		flatten("", document.Paths, facts)
+		return facts
+	}
+	noneMissing(t, "a part of the HTTP API", describe(oldAddress), describe(address))
+}
+
+// flatten lists every value of an OpenAPI document with its path, except for prose.
+func flatten(at string, v any, facts map[string]bool) {
+	switch v := v.(type) {
+	case map[string]any:
+		for key, value := range v {
+			if _, text := value.(string); !text || key != "description" && key != "summary" {
+				flatten(at+" "+key, value, facts)
+			}
+		}
+	case []any:
+		for _, value := range v {
+			flatten(at, value, facts)
+		}
+	default:
+		facts[fmt.Sprint(at, " = ", v)] = true
 	}
 }
