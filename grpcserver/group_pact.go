@@ -1,6 +1,7 @@
 package grpcserver
 
 import (
+	"context"
 	"crypto/tls"
 	"errors"
 	"fmt"
@@ -16,7 +17,9 @@ import (
 // reach connects to another server and has both prove that they belong together. Encrypted, it needs a secret or the certificates; in the
 // clear a secret, or a machine that both are on.
 func (m member) reach(address, preface string, o Options) (c net.Conn, other member, err error) {
-	raw, err := net.DialTimeout("tcp", address, dialTimeout)
+	ctx, cancel := context.WithTimeout(context.Background(), dialTimeout)
+	defer cancel()
+	raw, err := o.withDefaults().Network.DialContext(ctx, "tcp", address)
 	if err != nil {
 		return nil, other, err
 	}

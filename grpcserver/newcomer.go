@@ -22,6 +22,7 @@ import (
 //
 // Meanwhile it greets whoever calls as a member of no cluster.
 type newcomer struct {
+	cancel  context.Context
 	entered chan struct{} // closed when it begins to greet
 	told    chan member   // a member of a cluster that has called
 	found   chan struct{} // an operator wants this server to found the cluster
@@ -87,6 +88,8 @@ func (n *newcomer) decide(o Options, id uint64) (cluster [16]byte, err error) {
 			return other.cluster, nil
 		case <-n.found:
 			return cluster, nil
+		case <-n.cancel.Done():
+			return cluster, context.Cause(n.cancel)
 		case <-patience:
 			return cluster, nil
 		case <-time.After(dialEvery):

@@ -22,6 +22,8 @@ var ErrOptions = errors.New("grpcserver: bad option")
 type Options struct {
 	// Listener is where clients connect. Required for Serve, which closes it.
 	Listener net.Listener
+	// Network resolves and dials the addresses of other servers. Default: the operating system's.
+	Network Network
 	// Dir is the data directory. Required.
 	Dir string
 	// FS is where Dir lies. Default: the operating system's files.
@@ -47,6 +49,9 @@ type Options struct {
 	// Join has the server become a member of the group to which one of these addresses belongs, HOST:PORT, instead of creating a cluster of
 	// its own. If Dir holds a member already, the group is known, and nothing happens.
 	Join []string
+	// Rejoin lets a server whose data directory is fenced or corrupt move its contents into a
+	// subdirectory and join the cluster that Join names as a new member. See [ErrFenced].
+	Rejoin bool
 	// Advertise is the address under which clients and other members reach this server. Default: the listener's.
 	Advertise string
 	// Name is what operators call this server among the members; it may be empty.
@@ -136,6 +141,9 @@ func (o Options) Validate() error {
 func (o Options) withDefaults() Options {
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
+	}
+	if o.Network == nil {
+		o.Network = systemNetwork{}
 	}
 	if o.near == nil {
 		o.near = oneMachine

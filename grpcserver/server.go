@@ -1,6 +1,7 @@
 package grpcserver
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"net/http"
@@ -21,6 +22,9 @@ import (
 	"dlm/grpcserver/web"
 	"dlm/replica"
 )
+
+// ErrFenced is wrapped by the error of a server whose data directory must not vote or serve.
+var ErrFenced = errors.New("fenced")
 
 // ErrStopTimeout says that a graceful stop took too long and was cut short.
 var ErrStopTimeout = errors.New("grpcserver: the stop took too long")
@@ -79,7 +83,11 @@ type Server struct {
 
 // Open recovers the data directory, or creates it, and prepares to serve. Errors are ErrOptions, osfs.ErrLocked,
 // *wal.DamageError, replica.ErrUnknownEntry, or the file system's.
-func Open(o Options) (*Server, error) {
+func Open(o Options) (*Server, error) { return OpenContext(context.Background(), o) }
+
+// OpenContext is like [Open], but gives up waiting for other servers when ctx ends. It does not
+// interrupt the recovery of the data directory, and ctx has no effect once it has returned.
+func OpenContext(ctx context.Context, o Options) (*Server, error) {
 	if err := o.Validate(); err != nil {
 		return nil, err
 	}
@@ -100,6 +108,7 @@ func Open(o Options) (*Server, error) {
 	s.door.group, s.door.keys = s.group, o.keys
 	s.grpc = newGRPC(s)
 	s.http, s.web = newHTTP(s)
+	s.group.newcomer.cancel = ctx
 	s.early = s.acceptEarly()
 	if err := s.recover(); err != nil {
 		s.early.end(s)
