@@ -27,12 +27,15 @@ type digests struct {
 	heard  map[uint64]digestLine // of the other members, if this one leads
 	agreed digestLine
 
-	markedAt time.Duration // when the last marked entry was applied
+	markedAt time.Duration // when the last marked entry was applied, or the node started
 	marking  uint64        // term in which an entry with a mark is on its way; 0 = none is
 	wanted   bool          // a mark, though no snapshot is due
 	askedAt  time.Duration // when one was wanted last
 	behind   time.Duration // until when somebody may be pulling a snapshot
 }
+
+// start sets the times that would otherwise count from the clock's origin, which is the machine's boot.
+func (d *digests) start(now time.Duration) { d.markedAt, d.askedAt = now, now-reportEvery }
 
 // ErrDiverged is wrapped by Effects.Err of a node whose lock table is not that of the others.
 var ErrDiverged = errors.New("replica: the lock table of this server is not that of the others")

@@ -244,6 +244,7 @@ func Start(cfg Config, rec *wal.Recovered, now time.Duration) (*Node, error) {
 		return nil, err
 	}
 	n.snap.index, n.snap.size = rec.Snapshot.Index, uint64(len(rec.Snapshot.Data))
+	n.digests.start(now)
 	n.files.recover(c)
 	return n, nil
 }

@@ -18,7 +18,7 @@ type rates struct {
 
 // ask says whether a request may be carried out, and counts it then.
 func (r *rates) ask(who string, most uint64, now time.Duration) bool {
-	if now-r.turned >= time.Second { // nobody owes more than that
+	if r.paid == nil || now-r.turned >= time.Second { // nobody owes more than that
 		if now-r.turned >= 2*time.Second {
 			r.paid = nil
 		}

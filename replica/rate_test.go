@@ -41,3 +41,11 @@ func TestRates(t *testing.T) {
 		t.Errorf("it remembers %v and %v", r.paid, r.former)
 	}
 }
+
+// The first request is counted even if the clock has only just started.
+func TestRatesJustAfterBoot(t *testing.T) {
+	var r rates
+	if !r.ask("ci", 1, time.Millisecond) || r.ask("ci", 1, 2*time.Millisecond) {
+		t.Error("a quota of one request a second did not admit exactly the first of two")
+	}
+}

@@ -4,6 +4,8 @@ import (
 	"encoding/binary"
 	"fmt"
 
+	"go.etcd.io/raft/v3/raftpb"
+
 	dlmv1 "dlm/api/dlm/v1"
 )
 
@@ -38,8 +40,9 @@ type readQueue struct {
 	groups  []*readGroup  // wait for the lock table to reach it
 	ready   []readRequest
 	lastCtx uint64
-	count   int // of all these
-	parked  int // reads of all connections that wait for room
+	conf    *raftpb.ConfState // the configuration under which lastCtx was requested
+	count   int               // of all these
+	parked  int               // reads of all connections that wait for room
 	watches watches
 }
 
@@ -81,10 +84,11 @@ func (n *Node) refuseRead(r readRequest, reason dlmv1.Reason, detail string) {
 	n.conns.read(r.conn, &dlmv1.ReadAnswer{Id: r.read.GetId(), Reason: reason, Detail: detail})
 }
 
-// confirmed is raft's answer: a read at or after the index is linearizable.
+// confirmed is raft's answer: a read at or after the index is linearizable. That holds for every
+// read that arrived before the request, so it also confirms earlier groups whose answer never came.
 func (q *readQueue) confirmed(ctx, index uint64) {
 	for _, g := range q.groups {
-		if g.ctx == ctx {
+		if g.ctx <= ctx && !g.confirmed {
 			g.confirmed, g.index = true, index
 		}
 	}
@@ -97,8 +101,10 @@ func (n *Node) serveReads() {
 		return
 	}
 	q := &n.reads
-	if len(q.fresh) > 0 {
-		q.lastCtx++
+	// Raft resends a pending request with every heartbeat, but checks the quorum only when a response
+	// arrives. After a configuration change nobody may be left to respond, so ask again.
+	if len(q.fresh) > 0 || len(q.groups) > 0 && q.conf != n.members.conf {
+		q.lastCtx, q.conf = q.lastCtx+1, n.members.conf
 		q.groups = append(q.groups, &readGroup{ctx: q.lastCtx, reads: q.fresh})
 		q.fresh = nil
 		n.rn.ReadIndex(binary.BigEndian.AppendUint64(nil, q.lastCtx))

@@ -128,7 +128,7 @@ func (n *Node) takeSnapshot(due bool) {
 	if s.held && n.letsGo() {
 		s.held, n.files.snapshot = false, s.part
 	}
-	if !s.taking() && n.snapshotDue(due) && !n.servesSnapshot() {
+	if !s.taking() && n.snapshotDue(due) && (n.uncovered() || !n.servesSnapshot()) {
 		s.marked = false
 		n.beginSnapshot()
 	}
@@ -162,6 +162,8 @@ func (n *Node) snapshotDue(due bool) bool {
 	switch {
 	case s.needs > 0:
 		return due && n.space.free >= s.needs // again
+	case n.uncovered():
+		return true
 	case n.space.noRoom:
 		return s.since.disk >= min(enough, 2*n.cfg.LogReserveBytes) // segments that it makes superfluous give room to the next one
 	case n.space.known && n.space.free < n.reserve()+enough:
@@ -169,6 +171,11 @@ func (n *Node) snapshotDue(due bool) bool {
 	}
 	return s.since.replay >= enough
 }
+
+// uncovered reports whether another member could need entries that are neither in raft's log nor in
+// the newest snapshot. A server compacts its log without a snapshot while it is alone (see forget),
+// so it needs one as soon as it has company.
+func (n *Node) uncovered() bool { return n.peers.several && n.snap.index < n.forgotten }
 
 func (n *Node) beginSnapshot() {
 	s := &n.snap
