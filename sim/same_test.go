@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"dlm/sim"
 	"dlm/sim/plan"
@@ -114,4 +115,20 @@ func raceProgram(t *testing.T) string {
 		t.Fatalf("go build -race: %v\n%s", err, out)
 	}
 	return program
+}
+
+// A run does not depend on how long its machines have been up. Code that takes a zero time for
+// "long ago" behaves differently just after a boot, and so changes the trace.
+func TestUptimeDoesNotMatter(t *testing.T) {
+	for _, first := range []uint64{1, plan.ThreeServers, plan.GrowingGroups} {
+		for seed := first; seed < first+4; seed++ {
+			p := plan.Expand(seed)
+			p.Config.Uptime = time.Nanosecond
+			booted := run.Run(p, nil)
+			p.Config.Uptime += 10 * time.Hour // whole minutes: the choice of a snapshot's source rotates with the clock
+			if later := run.Run(p, nil); booted.Failure != nil || booted.Hash != later.Hash {
+				t.Errorf("seed %d: trace %016x just after a boot (failure: %v), %016x ten hours later", seed, booted.Hash, booted.Failure, later.Hash)
+			}
+		}
+	}
 }

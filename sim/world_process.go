@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"time"
 
 	"dlm/netsim"
@@ -51,7 +52,8 @@ type arrival struct {
 
 func newProcess(w *World, id int, lane Lane, rng *netsim.RNG, program program) process {
 	p := process{w: w, id: id, lane: lane, rng: rng, program: program}
-	p.clock = newClocks(rng.Between(time.Hour, 1000*time.Hour), rng.Uint64()%w.plan.Config.RateBound())
+	origin := cmp.Or(w.plan.Config.Uptime, rng.Between(time.Hour, 1000*time.Hour))
+	p.clock = newClocks(origin, rng.Uint64()%w.plan.Config.RateBound())
 	return p
 }
 

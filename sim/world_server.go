@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"errors"
 	"slices"
 	"strconv"
@@ -113,7 +114,7 @@ func (s *server) start(again *plan.Fault) {
 		MemberID: s.member(), Version: "sim", SnapshotBytes: cfg.SnapshotBytes, EntryBytes: cfg.EntryBytes, SnapshotSlice: cfg.SnapshotSlice,
 		ReadWindow: cfg.ReadWindow, ReadSlice: cfg.ReadWindow / 4,
 		MaxPending: cfg.MaxPending, MaxWait: cfg.MaxWait, MaxFileBytes: cfg.MaxFileBytes, Observe: s.observe,
-		CompareEvery: compareEvery, ObserveSnapshot: func(index uint64) { s.images.begins(s.node, index) },
+		CompareEvery: cmp.Or(cfg.CompareEvery, compareEvery), ObserveSnapshot: func(index uint64) { s.images.begins(s.node, index) },
 		ReserveBytes: cfg.ReserveBytes, LogReserveBytes: uint64(cfg.SegmentBytes) / 4,
 	}
 	s.introduce(&self)
@@ -262,6 +263,7 @@ func (s *server) flush() {
 		s.after(s.rng.Between(time.Millisecond, 50*time.Millisecond), func() { s.start(nil) })
 		return
 	}
+	s.checkSoleVoterReads()
 	if s.crashHere(plan.PointDecided) {
 		return
 	}

@@ -68,6 +68,8 @@ func (c *Config) check() error {
 		name string
 		d    time.Duration
 	}{
+		{"Uptime", c.Uptime},
+		{"CompareEvery", c.CompareEvery},
 		{"Faulty", c.Faulty},
 		{"DiskMin", c.DiskMin},
 		{"DiskMax", c.DiskMax},

@@ -27,6 +27,7 @@ func Expand(seed uint64) Plan {
 	}
 	if p.Config.Grows {
 		drawCopies(from(StreamCopies), &p)
+		drawResize(from(StreamResize), &p)
 	}
 	p.Seed = seed
 	return p
@@ -41,6 +42,7 @@ func Draw(from func(stream uint64) Chooser) Plan {
 	p.Faults = append(p.Faults, drawDiskFaults(from(StreamDiskFaults), p.Config)...)
 	drawShapes(from, &p)
 	p.Config.OldLives = netsim.Pick(from(StreamOldLog), 0, 0, 0, 1, 1, 2, 1000) // none, some, all
+	p.Config.Uptime = netsim.Pick(from(StreamUptime), 0, 0, time.Nanosecond, 10*time.Minute)
 	p.Config.ReadWindow = netsim.Pick(from(StreamReads), 0, 0, 1, 400)
 	if p.Config.OldLives == 0 { // version 1 keeps G2 only for the library
 		p.Config.Naive = netsim.Pick(from(StreamNaive), 0, 0, 2, 3)

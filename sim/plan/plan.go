@@ -32,6 +32,12 @@ type Config struct {
 	// ClocksBeyondRho: clock rates leave that bound (see RateBound). Then leases may overlap, and fencing alone protects what
 	// is written: G2 is not promised, all else is.
 	ClocksBeyondRho bool `json:",omitempty"`
+	// Uptime is what every machine's clock reads when the run begins. 0 = a different reading on each
+	// machine, between one hour and a thousand hours.
+	Uptime time.Duration `json:",omitempty"`
+	// CompareEvery is the longest interval between two comparisons of the members' lock tables.
+	// 0 = five seconds.
+	CompareEvery time.Duration `json:",omitempty"`
 	// Faulty is how long faults strike; then the world heals.
 	Faulty time.Duration
 	// Net is in force until then.

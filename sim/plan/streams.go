@@ -27,4 +27,6 @@ const (
 	StreamCopies
 	StreamStops
 	StreamPulls
+	StreamUptime
+	StreamResize
 )
