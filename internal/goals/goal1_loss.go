@@ -87,7 +87,7 @@ func missing(none ...bool) error {
 const (
 	backoffAsked = 48 // requests that are watched, so that medians say something: each pause is drawn at random
 	backoffLost  = 6  // attempts of each that are lost
-	backoffTries = 5  // measurements: a machine that stalls spoils one
+	backoffTries = 12 // measurements: a machine that stalls spoils one
 	// backoffEvery is the time from one acquire to the next: a stall of the machine meets a few of them, each in another attempt.
 	backoffEvery = 30 * time.Millisecond
 )

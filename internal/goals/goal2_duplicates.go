@@ -1,10 +1,12 @@
 package goals
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"time"
 
@@ -109,7 +111,7 @@ func sameAnswers(s *rig.Scenario, records []rig.Record) error {
 	repeated, same, tooLate, anew, empty := 0, 0, 0, 0, 0
 	for _, r := range records {
 		var result *dlmv1.Answer
-		for _, a := range r.Answers {
+		for _, a := range slices.SortedStableFunc(slices.Values(r.Answers), inLogOrder) {
 			switch {
 			case a.GetIndex() == 0: // refused before the log: no result
 				continue
@@ -137,6 +139,19 @@ func sameAnswers(s *rig.Scenario, records []rig.Record) error {
 	return nil
 }
 
+// inLogOrder orders the answers to one request as the server decided them. They arrive in any order
+// when copies travel on several connections. One log entry may hold several copies; the one that
+// was executed then precedes those that were refused.
+func inLogOrder(a, b *dlmv1.Answer) int {
+	refused := func(a *dlmv1.Answer) int {
+		if forgotten(a) {
+			return 1
+		}
+		return 0
+	}
+	return cmp.Or(cmp.Compare(a.GetIndex(), b.GetIndex()), refused(a)-refused(b))
+}
+
 func forgotten(a *dlmv1.Answer) bool {
 	return a.GetReason() == dlmv1.Reason_REASON_TOO_OLD || a.GetReason() == dlmv1.Reason_REASON_SESSION_CLOSED
 }
@@ -156,10 +171,14 @@ func (g duplicatesGoal) cutOff(ctx context.Context, s *rig.Scenario) error {
 		return err
 	}
 	defer c.Close()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
 	disturbed := make(chan struct{})
 	go func() {
 		defer close(disturbed)
-		for n := 0; n < answersLost && !g.calm && ctx.Err() == nil; n++ {
+		// On a busy machine a cut may hit no request, so go on until one has.
+		hit := func() bool { return p.Stats().Held[rig.Down] > 0 && tap.Stats().Retries > 0 }
+		for n := 0; (n < answersLost || !hit()) && !g.calm && ctx.Err() == nil; n++ {
 			sleep(ctx, 50*time.Millisecond)
 			p.Silence(false, true)
 			sleep(ctx, 50*time.Millisecond)

@@ -1,6 +1,7 @@
 package goals
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -62,7 +63,11 @@ const defaultTTL = 30 * time.Second
 // expires: the next in line gets the lock when the holder's session has ended, neither earlier nor much later.
 func (g timeoutGoal) expires(x expiry) func(context.Context, *rig.Scenario) error {
 	return func(ctx context.Context, s *rig.Scenario) error {
-		return whileAwake(s, func(w *stopwatch) error { return g.expiresOnce(ctx, s, w, x) })
+		probed := g.addr
+		if x.ttl == 0 {
+			probed = "" // shows that an idle server expires a session without a request to wake it
+		}
+		return whileAwake(ctx, s, probed, func(w *stopwatch) error { return g.expiresOnce(ctx, s, w, x) })
 	}
 }
 
@@ -86,6 +91,9 @@ func (g timeoutGoal) expiresOnce(ctx context.Context, s *rig.Scenario, w *stopwa
 	}
 	how := x.stop(p.proxy)
 	stopped := p.holderTap.Now()
+	if err := p.stillHeld(); err != nil {
+		return err
+	}
 	s.Inject(1, "%s (TTL %v, lock-delay %v)", how, ttl, x.delay)
 	gr, err := p.await(ctx)
 	if err != nil {
@@ -104,7 +112,7 @@ func (g timeoutGoal) outlive(ctx context.Context, p *pair) error {
 	sleep(ctx, ttl+ttl/4)
 	for began, acked := time.Now(), p.keepAlives(); p.keepAlives() == acked; {
 		if !p.held.Held() || time.Since(began) > ttl {
-			return ifLate(ttl/4, fmt.Errorf("the holder could renew, and lost its lock or did not: %w", p.held.Err()))
+			return ifLate(fmt.Errorf("the holder could renew, and lost its lock or did not: %w", p.held.Err()))
 		}
 		sleep(ctx, time.Millisecond)
 	}
@@ -141,15 +149,17 @@ func (g timeoutGoal) judge(s *rig.Scenario, p *pair, gr grant, delay, got, stopp
 	case stamp < deadline+uint64(delay):
 		return errors.New("too early in cluster time")
 	case afterSent > ttl+delay+lateBy+late:
-		return fmt.Errorf("too late: %v after the last renewal that may have arrived; allowed are %v and %v", afterSent, ttl+delay, lateBy)
+		return ifLate(fmt.Errorf("too late: %v after the last renewal that may have arrived; allowed are %v and %v", afterSent, ttl+delay, lateBy))
 	}
 	return nil
 }
 
 // released: the lock-delay is for involuntary losses only.
 func (g timeoutGoal) released(ctx context.Context, s *rig.Scenario) error {
-	watch := startStopwatch()
-	defer watch.close()
+	return whileAwake(ctx, s, g.addr, func(w *stopwatch) error { return g.releasedOnce(ctx, s, w) })
+}
+
+func (g timeoutGoal) releasedOnce(ctx context.Context, s *rig.Scenario, w *stopwatch) error {
 	const delay = time.Minute
 	p, err := g.newPair(ctx, "released", nextTTL, client.LockDelay(delay))
 	if err != nil {
@@ -170,8 +180,8 @@ func (g timeoutGoal) released(ctx context.Context, s *rig.Scenario) error {
 	}
 	took := gr.at.Sub(began)
 	s.See("the next in line got it after %v", took.Round(10*time.Microsecond))
-	if took > lateBy+watch.lateness() {
-		return fmt.Errorf("too late: allowed are %v", lateBy)
+	if took > lateBy+w.lateness() {
+		return ifLate(fmt.Errorf("too late: allowed are %v", lateBy))
 	}
 	return nil
 }
@@ -183,7 +193,7 @@ const (
 
 // renews: a holder with a sound path keeps the lock for many TTLs.
 func (g timeoutGoal) renews(ctx context.Context, s *rig.Scenario) error {
-	return whileAwake(s, func(w *stopwatch) error { return g.renewsOnce(ctx, s, w) })
+	return whileAwake(ctx, s, g.addr, func(w *stopwatch) error { return g.renewsOnce(ctx, s, w) })
 }
 
 func (g timeoutGoal) renewsOnce(ctx context.Context, s *rig.Scenario, w *stopwatch) error {
@@ -197,14 +207,12 @@ func (g timeoutGoal) renewsOnce(ctx context.Context, s *rig.Scenario, w *stopwat
 	}
 	asked := 0
 	for until := time.Now().Add(renewFor); time.Now().Before(until); asked++ {
-		if !p.held.Held() {
-			return ifLate(renewTTL/4, fmt.Errorf("the holder lost its lock: %w", p.held.Err()))
+		if err := p.stillHeld(); err != nil {
+			return err
 		}
 		select {
 		case <-p.granted:
-			if p.held.Held() {
-				return errors.New("the next in line was granted a lock that is held")
-			}
+			return cmp.Or(p.stillHeld(), errors.New("the next in line was granted a lock that is held"))
 		case <-time.After(10 * time.Millisecond):
 		}
 	}
@@ -212,7 +220,7 @@ func (g timeoutGoal) renewsOnce(ctx context.Context, s *rig.Scenario, w *stopwat
 	s.Inject(1, "somebody waits for the lock for %v, %d times its holder's TTL", renewFor, renewFor/renewTTL)
 	began := time.Now()
 	if err := p.held.Unlock(ctx); err != nil {
-		return err
+		return ifLate(err)
 	}
 	gr, err := p.await(ctx)
 	if err != nil {
@@ -221,14 +229,14 @@ func (g timeoutGoal) renewsOnce(ctx context.Context, s *rig.Scenario, w *stopwat
 	s.See("%d keep-alives were acknowledged, and the library said \"held\" each of %d times; the lock moved on %v after its release",
 		renewals, asked, gr.at.Sub(began).Round(10*time.Microsecond))
 	if took := gr.at.Sub(began); took > lateBy+w.lateness() {
-		return fmt.Errorf("too late: allowed are %v", lateBy)
+		return ifLate(fmt.Errorf("too late: allowed are %v", lateBy))
 	}
 	return nil
 }
 
 // holdLimit: a renewal starts the limit anew, then it ends the hold.
 func (g timeoutGoal) holdLimit(ctx context.Context, s *rig.Scenario) error {
-	return whileAwake(s, func(w *stopwatch) error { return g.holdLimitOnce(ctx, s, w) })
+	return whileAwake(ctx, s, g.addr, func(w *stopwatch) error { return g.holdLimitOnce(ctx, s, w) })
 }
 
 func (g timeoutGoal) holdLimitOnce(ctx context.Context, s *rig.Scenario, w *stopwatch) error {
@@ -244,11 +252,14 @@ func (g timeoutGoal) holdLimitOnce(ctx context.Context, s *rig.Scenario, w *stop
 	sleep(ctx, limit/2)
 	sent := time.Now()
 	if err := p.held.Renew(ctx, 0); err != nil {
-		return ifLate(limit/4, err)
+		return ifLate(err)
 	}
 	answered := time.Now()
 	// The library gives the lock back when the limit passes by its cautious clock; that must not be what is measured.
 	p.proxy.Silence(true, true)
+	if err := p.stillHeld(); err != nil {
+		return err
+	}
 	s.Inject(1, "a holder with a hold limit of %v renews it once, after %v, and then does not; its path falls silent, its session lives on (TTL %v)", limit, limit/2, nextTTL)
 	gr, err := p.await(ctx)
 	if err != nil {
@@ -266,7 +277,7 @@ func (g timeoutGoal) holdLimitOnce(ctx context.Context, s *rig.Scenario, w *stop
 	case gr.at.Sub(sent) < limit:
 		return fmt.Errorf("too early: the limit is %v", limit)
 	case gr.at.Sub(answered) > limit+lateBy+w.lateness():
-		return fmt.Errorf("too late: allowed are %v and %v", limit, lateBy)
+		return ifLate(fmt.Errorf("too late: allowed are %v and %v", limit, lateBy))
 	}
 	return nil
 }

@@ -33,7 +33,7 @@ const fencedLimit = time.Second
 
 // loses: the holder's session lives on, so it may ask the service itself, by its library.
 func (g fencingGoal) loses(name string, limit time.Duration, reason dlmv1.Reason, why error, lose func(context.Context, *rig.Scenario, *pair) error) func(context.Context, *rig.Scenario) error {
-	return func(ctx context.Context, s *rig.Scenario) error {
+	once := func(ctx context.Context, s *rig.Scenario) error {
 		p, err := g.newPair(ctx, name, nextTTL, client.HoldLimit(limit))
 		if err != nil {
 			return err
@@ -77,13 +77,16 @@ func (g fencingGoal) loses(name string, limit time.Duration, reason dlmv1.Reason
 		}
 		return g.onlyNext(ctx, s, p.next, gr.lock, file, "next\n")
 	}
+	return func(ctx context.Context, s *rig.Scenario) error {
+		return whileAwake(ctx, s, g.addr, func(*stopwatch) error { return once(ctx, s) })
+	}
 }
 
 func (g fencingGoal) passLimit(ctx context.Context, s *rig.Scenario, p *pair) error {
 	// Otherwise the library gives the lock back a little before, by its cautious clock.
 	p.proxy.Silence(true, true)
 	s.Inject(1, "the holder does nothing and hears nothing for its hold limit of %v; its session lives on (TTL %v)", fencedLimit, nextTTL)
-	return nil
+	return p.stillHeld()
 }
 
 func (g fencingGoal) revoke(ctx context.Context, s *rig.Scenario, p *pair) error {
@@ -149,7 +152,7 @@ func (g fencingGoal) onlyNext(ctx context.Context, s *rig.Scenario, c *client.Cl
 
 // lateAppend: the holder's append is held back by the network until its lock has moved on.
 func (g fencingGoal) lateAppend(ctx context.Context, s *rig.Scenario) error {
-	return whileAwake(s, func(*stopwatch) error { return g.lateAppendOnce(ctx, s) })
+	return whileAwake(ctx, s, g.addr, func(*stopwatch) error { return g.lateAppendOnce(ctx, s) })
 }
 
 func (g fencingGoal) lateAppendOnce(ctx context.Context, s *rig.Scenario) error {
@@ -163,7 +166,7 @@ func (g fencingGoal) lateAppendOnce(ctx context.Context, s *rig.Scenario) error 
 		return nil
 	}
 	if _, err := p.held.Append(ctx, file, []byte("before\n")); err != nil {
-		return ifLate(fencedTTL/4, err)
+		return ifLate(err)
 	}
 	p.proxy.Silence(true, false)
 	if _, err = p.held.Append(ctx, file, []byte("late\n")); !errors.Is(err, client.ErrExpired) {
@@ -210,5 +213,5 @@ func (g fencingGoal) replayed(ctx context.Context, s *rig.Scenario, p *pair) err
 		s.See("the same append, sent once more by hand: %v", a.GetReason())
 		return nil
 	}
-	return errors.New("the late append never came to the network")
+	return ifLate(errors.New("the late append never came to the network"))
 }

@@ -139,7 +139,7 @@ func (h *holder) close() {
 }
 
 func (g fencingGoal) process(ctx context.Context, s *rig.Scenario) error {
-	return whileAwake(s, func(*stopwatch) error { return g.processOnce(ctx, s) })
+	return whileAwake(ctx, s, g.addr, func(*stopwatch) error { return g.processOnce(ctx, s) })
 }
 
 func (g fencingGoal) processOnce(ctx context.Context, s *rig.Scenario) error {
@@ -159,7 +159,7 @@ func (g fencingGoal) processOnce(ctx context.Context, s *rig.Scenario) error {
 	defer h.close()
 	held, err := h.hear()
 	if err != nil {
-		return ifLate(fencedTTL/4, err)
+		return ifLate(err)
 	}
 	session, err := c.OpenSession(ctx, client.WithTTL(nextTTL))
 	if err != nil {

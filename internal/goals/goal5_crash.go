@@ -127,6 +127,7 @@ func (g *crashGoal) begin() (err error) {
 
 // down kills the server.
 func (g *crashGoal) down() error {
+	g.proxy.SetTarget("") // another process may get the port
 	if !g.running.Kill() {
 		return fmt.Errorf("the server has ended by itself:\n%s", g.running.Log())
 	}

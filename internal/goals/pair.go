@@ -1,6 +1,7 @@
 package goals
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -54,13 +55,13 @@ func (p *pair) open(ctx context.Context, addr string, ttl time.Duration, opts []
 		return err
 	}
 	if p.hs, err = p.holder.OpenSession(ctx, client.WithTTL(ttl), client.WithLabel(p.lock+" holder")); err != nil {
-		return err
+		return ifLate(err)
 	}
 	if p.ns, err = p.next.OpenSession(ctx, client.WithTTL(nextTTL), client.WithLabel(p.lock+" next")); err != nil {
 		return err
 	}
 	if p.held, err = p.hs.Lock(ctx, p.lock, opts...); err != nil {
-		return err
+		return ifLate(err) // a short lease may have expired already
 	}
 	return p.queue(ctx)
 }
@@ -79,8 +80,20 @@ func (p *pair) queue(ctx context.Context) error {
 		if len(info.GetWaiters()) > 0 {
 			return nil
 		}
+		if len(p.granted) > 0 { // it will never wait
+			_, err := p.await(ctx)
+			return cmp.Or(err, p.stillHeld())
+		}
 		sleep(ctx, time.Millisecond)
 	}
+}
+
+// stillHeld fails if the holder lost its lock before the scenario made it lose it.
+func (p *pair) stillHeld() error {
+	if p.held.Held() {
+		return nil
+	}
+	return ifLate(fmt.Errorf("the holder lost its lock before the fault was injected: %w", p.held.Err()))
 }
 
 // await returns the grant. The holder must have been told before.
