@@ -1,4 +1,4 @@
-// Command test_goal1 shows that calls survive packet loss: see package goals.
+// Command test_goal1 checks that calls survive packet loss.
 package main
 
 import "dlm/internal/goals"

@@ -1,4 +1,4 @@
-// Command test_goal2 shows that duplicates of requests have no effect: see package goals.
+// Command test_goal2 checks that duplicate requests have no effect.
 package main
 
 import "dlm/internal/goals"

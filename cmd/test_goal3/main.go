@@ -1,4 +1,4 @@
-// Command test_goal3 shows that a lock moves on when its holder stops renewing, and not before: see package goals.
+// Command test_goal3 checks that a lock expires when its holder stops renewing, and no earlier.
 package main
 
 import "dlm/internal/goals"

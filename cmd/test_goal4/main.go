@@ -1,4 +1,4 @@
-// Command test_goal4 shows that a former holder's token is refused: see package goals.
+// Command test_goal4 checks that a former holder's token is rejected.
 package main
 
 import "dlm/internal/goals"

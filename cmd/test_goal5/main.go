@@ -1,4 +1,4 @@
-// Command test_goal5 shows that a server which is killed loses nothing: see package goals.
+// Command test_goal5 checks that a killed server loses nothing that it acknowledged.
 package main
 
 import "dlm/internal/goals"

@@ -22,11 +22,11 @@ func runLoss(ctx context.Context, e *env, r *rig.Report) {
 	g := lossGoal{e}
 	r.Together(ctx,
 		rig.NewScenario("Requests are lost", g.lossy(30, 0)),
-		rig.NewScenario("Answers are lost", g.lossy(0, 30)),
-		rig.NewScenario("Requests and answers are lost", g.lossy(25, 25)),
-		rig.NewScenario("The pauses between retries of a request grow", g.backoff),
+		rig.NewScenario("Responses are lost", g.lossy(0, 30)),
+		rig.NewScenario("Requests and responses are lost", g.lossy(25, 25)),
+		rig.NewScenario("Retries back off exponentially", g.backoff),
 		rig.NewScenario("Connections are cut in the middle of a frame", g.cuts),
-		rig.NewScenario("The server falls silent for seconds", g.silence),
+		rig.NewScenario("The server is unreachable for seconds", g.silence),
 	)
 }
 
@@ -60,7 +60,7 @@ func (g lossGoal) lossy(up, down int) func(context.Context, *rig.Scenario) error
 		}
 		err = l.run(ctx, c, lossyTTL)
 		st := tap.Stats()
-		s.Inject(st.LostRequests+st.LostAnswers+st.LostHints, "%d of %d requests lost, %d of %d answers, %d notices and reads",
+		s.Inject(st.LostRequests+st.LostAnswers+st.LostHints, "dropped %d of %d requests, %d of %d responses, and %d notices and reads",
 			st.LostRequests, st.Requests, st.LostAnswers, st.Answers, st.LostHints)
 		if err != nil {
 			return err
@@ -68,7 +68,7 @@ func (g lossGoal) lossy(up, down int) func(context.Context, *rig.Scenario) error
 		if err := missing(up > 0 && st.LostRequests == 0, down > 0 && st.LostAnswers == 0); err != nil {
 			return err
 		}
-		s.See("the library sent %d requests again", st.Retries)
+		s.See("the client retried %d requests", st.Retries)
 		tap.Set(nil, nil, nil)
 		return l.verify(ctx, c, s)
 	}
@@ -99,18 +99,18 @@ func (g lossGoal) backoff(ctx context.Context, s *rig.Scenario) error {
 		if err != nil {
 			return err
 		}
-		s.Inject(lost, "the first %d attempts of each of %d acquires lost (%d requests)", backoffLost, backoffAsked, lost)
+		s.Inject(lost, "dropped the first %d attempts of each of %d acquires (%d requests)", backoffLost, backoffAsked, lost)
 		if lost == 0 {
 			return nil // the scenario fails for that
 		}
-		s.See("median time from one attempt to the next: %s", joinDurations(pauses))
+		s.See("median interval between attempts: %s", joinDurations(pauses))
 		if growing(pauses) {
-			s.See("it grows, and the last is %.1f times the first", float64(pauses[len(pauses)-1])/float64(pauses[0]))
+			s.See("the intervals grow; the last is %.1f times the first", float64(pauses[len(pauses)-1])/float64(pauses[0]))
 			return nil
 		}
-		s.See("it does not grow: measuring once more, in case the machine stalled")
+		s.See("the intervals do not grow; measuring again in case the machine stalled")
 	}
-	return errors.New("the pauses between retries do not grow")
+	return errors.New("the intervals between retries do not grow")
 }
 
 func growing(pauses []time.Duration) bool {
@@ -219,9 +219,9 @@ func (g lossGoal) cuts(ctx context.Context, s *rig.Scenario) error {
 		}
 	}, func(p *rig.Proxy) error {
 		st := p.Stats()
-		s.Inject(st.CutInFrame[rig.Up]+st.CutInFrame[rig.Down], "%d connections cut within a frame to the server, %d within a frame to the client",
+		s.Inject(st.CutInFrame[rig.Up]+st.CutInFrame[rig.Down], "cut %d connections in a frame to the server and %d in a frame to the client",
 			st.CutInFrame[rig.Up], st.CutInFrame[rig.Down])
-		s.See("the library made %d connections", st.Connections)
+		s.See("the client opened %d connections", st.Connections)
 		return missing(st.CutInFrame[rig.Up] == 0, st.CutInFrame[rig.Down] == 0)
 	})
 }
@@ -243,8 +243,8 @@ func (g lossGoal) silence(ctx context.Context, s *rig.Scenario) error {
 		sleep(ctx, 100*time.Millisecond)
 	}, func(p *rig.Proxy) error {
 		st := p.Stats()
-		s.Inject(st.Held[rig.Up]+st.Held[rig.Down], "silence for %v towards the server, then from it, then both ways; after the last, what was held back is lost with %d connections", long, lost)
-		s.See("%d pieces of data were held back towards the server and %d from it; the library made %d connections", st.Held[rig.Up], st.Held[rig.Down], st.Connections)
+		s.Inject(st.Held[rig.Up]+st.Held[rig.Down], "blocked traffic for %v to the server, then from it, then both ways; finally cut %d connections with their blocked data", long, lost)
+		s.See("%d chunks to the server and %d from it were delayed; the client opened %d connections", st.Held[rig.Up], st.Held[rig.Down], st.Connections)
 		return missing(st.Held[rig.Up] == 0, st.Held[rig.Down] == 0)
 	})
 }
@@ -277,7 +277,7 @@ func (g lossGoal) proxied(ctx context.Context, s *rig.Scenario, name string, dis
 	if err := errors.Join(err, tell(p)); err != nil {
 		return err
 	}
-	s.See("the library sent %d requests again", tap.Stats().Retries)
+	s.See("the client retried %d requests", tap.Stats().Retries)
 	return l.verify(ctx, c, s)
 }
 

@@ -22,10 +22,10 @@ var Duplicates = Goal{number: 2, name: "duplicates", title: "against %s", run: r
 func runDuplicates(ctx context.Context, e *env, r *rig.Report) {
 	g := duplicatesGoal{e}
 	r.Together(ctx,
-		rig.NewScenario("Each request is sent several times at once, each answer comes twice", g.atOnce),
-		rig.NewScenario("Each request is sent again, late", g.late),
-		rig.NewScenario("Answers are lost with their connection, so the library repeats what was done", g.cutOff),
-		rig.NewScenario("Each request is sent again after its release, and after the lock has moved on", g.replayed),
+		rig.NewScenario("Each request is sent several times concurrently, and each response arrives twice", g.atOnce),
+		rig.NewScenario("Each request is duplicated after a delay", g.late),
+		rig.NewScenario("Responses are lost with their connection, so the client retries executed requests", g.cutOff),
+		rig.NewScenario("Each request is replayed after the release, and after another session has acquired the lock", g.replayed),
 	)
 }
 
@@ -63,7 +63,7 @@ func (g duplicatesGoal) atOnce(ctx context.Context, s *rig.Scenario) error {
 			n += len(more)
 			records[i].Answers = append(records[i].Answers, more...)
 		}
-		s.Inject(n, "%d copies of them were sent by calls beside the stream, at the same time", n)
+		s.Inject(n, "sent %d more copies concurrently as unary calls", n)
 		return records, failed
 	})
 }
@@ -93,7 +93,7 @@ func (g duplicatesGoal) loaded(ctx context.Context, s *rig.Scenario, name string
 		return err
 	}
 	st := tap.Stats()
-	s.Inject(st.RepeatedRequests+st.RepeatedAnswers, "%d requests were sent %d times more in the stream (%d of these late), answers came %d times more",
+	s.Inject(st.RepeatedRequests+st.RepeatedAnswers, "for %d requests, sent %d duplicates on the stream (%d of them delayed) and delivered %d duplicate responses",
 		st.Requests, st.RepeatedRequests, st.LateOnes, st.RepeatedAnswers)
 	records, err := then(tap)
 	if err != nil {
@@ -127,7 +127,7 @@ func sameAnswers(s *rig.Scenario, records []rig.Record) error {
 			case r.Request.GetOpen() != nil && a.GetSession() > result.GetSession():
 				empty++ // the session that it had opened was closed before: an empty one, which nobody renews, is begun
 			default:
-				return fmt.Errorf("request %s was answered differently: first %v, then %v", r.ID, result, a)
+				return fmt.Errorf("request %s got different responses: first %v, then %v", r.ID, result, a)
 			}
 			repeated++
 		}
@@ -135,7 +135,8 @@ func sameAnswers(s *rig.Scenario, records []rig.Record) error {
 	if repeated == 0 {
 		return nil
 	}
-	s.See("%d further answers to what was answered: %d word for word the same, %d \"too old\" or \"closed\", %d with a grant that still held, %d opens after the close", repeated, same, tooLate, anew, empty)
+	s.See("%d responses to duplicates: %d identical, %d \"too old\" or \"closed\", %d with the grant that was "+
+		"still held, %d opens after the close", repeated, same, tooLate, anew, empty)
 	return nil
 }
 
@@ -191,8 +192,8 @@ func (g duplicatesGoal) cutOff(ctx context.Context, s *rig.Scenario) error {
 		return err
 	}
 	st := tap.Stats()
-	s.Inject(p.Stats().Held[rig.Down], "%d pieces of data with answers were lost with %d connections", p.Stats().Held[rig.Down], p.Stats().Cut)
-	s.See("the library sent %d requests again", st.Retries)
+	s.Inject(p.Stats().Held[rig.Down], "dropped %d chunks of responses by cutting %d connections", p.Stats().Held[rig.Down], p.Stats().Cut)
+	s.See("the client retried %d requests", st.Retries)
 	if err := errors.Join(missing(st.Retries == 0), sameAnswers(s, tap.Records())); err != nil {
 		return err
 	}

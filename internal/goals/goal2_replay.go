@@ -73,7 +73,7 @@ func (r *replayer) queued(ctx context.Context) error {
 		case n == 1:
 			return nil
 		case n > 1:
-			return fmt.Errorf("one acquire has %d places in the queue", n)
+			return fmt.Errorf("one acquire appears %d times in the queue", n)
 		}
 		sleep(ctx, time.Millisecond)
 	}
@@ -104,14 +104,14 @@ func (g duplicatesGoal) replayed(ctx context.Context, s *rig.Scenario) error {
 		return nil
 	}
 	r.done = r.requests()
-	if err := r.again(ctx, s, "after all were released", sameAgain); err != nil {
+	if err := r.again(ctx, s, "after all locks were released", sameAgain); err != nil {
 		return err
 	}
 	moved, err := r.other.Lock(ctx, name)
 	if err != nil {
 		return err
 	}
-	if err := r.again(ctx, s, fmt.Sprintf("while another session holds the lock under token %d", moved.Token()), sameAgain); err != nil {
+	if err := r.again(ctx, s, fmt.Sprintf("while another session holds the lock with token %d", moved.Token()), sameAgain); err != nil {
 		return err
 	}
 	if err := r.queued(ctx); err != nil {
@@ -124,16 +124,16 @@ func (g duplicatesGoal) replayed(ctx context.Context, s *rig.Scenario) error {
 	if err := errors.Join(r.pinned.Unlock(ctx), <-r.waiting, r.l.round(ctx, r.s, name+"-b", "worker")); err != nil {
 		return err
 	}
-	if err := r.again(ctx, s, "when their answers are no longer awaited", tooOld); err != nil {
+	if err := r.again(ctx, s, "after the client acknowledged their responses", tooOld); err != nil {
 		return err
 	}
 	if err := r.s.Close(ctx); err != nil {
 		return err
 	}
-	if err := r.again(ctx, s, "after the session's end", closedAgain); err != nil {
+	if err := r.again(ctx, s, "after the session was closed", closedAgain); err != nil {
 		return err
 	}
-	s.See("each copy was answered as the request had been while its answer was awaited, later \"too old\", later \"closed\"")
+	s.See("each duplicate got the original response until it was acknowledged, then \"too old\", then \"closed\"")
 	return r.unchanged(ctx, s, moved)
 }
 
@@ -144,7 +144,7 @@ func sameAgain(r rig.Record, a *dlmv1.Answer) error {
 	if proto.Equal(a, r.Answers[0]) {
 		return nil
 	}
-	return fmt.Errorf("request %s is answered %v, and was answered %v", r.ID, a, r.Answers[0])
+	return fmt.Errorf("request %s got the response %v, but the original was %v", r.ID, a, r.Answers[0])
 }
 
 func tooOld(r rig.Record, a *dlmv1.Answer) error { return only(r, a, dlmv1.Reason_REASON_TOO_OLD) }
@@ -157,7 +157,7 @@ func only(r rig.Record, a *dlmv1.Answer, want dlmv1.Reason) error {
 	if a.GetReason() == want {
 		return nil
 	}
-	return fmt.Errorf("request %s is answered %v, it should be %v", r.ID, a, want)
+	return fmt.Errorf("request %s got the response %v, want %v", r.ID, a, want)
 }
 
 const replays = 3
@@ -178,7 +178,7 @@ func (r *replayer) again(ctx context.Context, s *rig.Scenario, when string, righ
 			return err
 		}
 	}
-	s.Inject(len(all), "%d requests sent %d times each, %s", len(r.done), replays, when)
+	s.Inject(len(all), "replayed %d requests %d times each, %s", len(r.done), replays, when)
 	return nil
 }
 
@@ -197,10 +197,10 @@ func (r *replayer) reused(ctx context.Context, s *rig.Scenario) error {
 	if err != nil {
 		return err
 	}
-	s.Inject(1, "another request under the sequence of one of them")
-	s.See("it is answered %v", a.GetReason())
+	s.Inject(1, "sent a different request with a sequence number that was already used")
+	s.See("the server responded %v", a.GetReason())
 	if a.GetReason() != dlmv1.Reason_REASON_SEQUENCE_REUSED {
-		return fmt.Errorf("it should be %v", dlmv1.Reason_REASON_SEQUENCE_REUSED)
+		return fmt.Errorf("the response should be %v", dlmv1.Reason_REASON_SEQUENCE_REUSED)
 	}
 	return nil
 }
@@ -212,12 +212,12 @@ func (r *replayer) unchanged(ctx context.Context, s *rig.Scenario, moved *client
 		return err
 	}
 	if !current || !moved.Held() || len(info.GetHolders()) > 1 || len(info.GetWaiters()) > 0 {
-		return fmt.Errorf("token %d of the other session should still hold, alone: %v", moved.Token(), info)
+		return fmt.Errorf("token %d of the other session should be the only holder: %v", moved.Token(), info)
 	}
 	t, err := r.l.ledger.Check(ctx, r.c)
 	if err != nil {
 		return err
 	}
-	s.See("the other session still holds the lock under token %d; %d appends are there once, in %d bytes", moved.Token(), t.Acked, t.Bytes)
+	s.See("the other session still holds the lock with token %d; %d appends were applied exactly once (%d bytes)", moved.Token(), t.Acked, t.Bytes)
 	return r.other.Close(ctx)
 }

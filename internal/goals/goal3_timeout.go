@@ -16,7 +16,7 @@ import (
 var Timeout = Goal{
 	number: 3, name: "lock timeout", title: "against %s", run: runTimeout,
 	flags: func(f *flag.FlagSet, o *options) {
-		f.BoolVar(&o.slow, "default", false, "show the default timeout of 30 s too, which takes as long")
+		f.BoolVar(&o.slow, "default", false, "also test the default timeout, which takes 30 s")
 	},
 }
 
@@ -26,12 +26,12 @@ const lateBy = time.Second
 func runTimeout(ctx context.Context, e *env, r *rig.Report) {
 	g := timeoutGoal{e}
 	scenarios := []*rig.Scenario{
-		rig.NewScenario("The holder's path to the server falls silent", g.expires(expiry{name: "silent", ttl: 1500 * time.Millisecond, stop: silent})),
-		rig.NewScenario("The holder's connection breaks for good", g.expires(expiry{name: "cut", ttl: time.Second, stop: cut})),
-		rig.NewScenario("The same with a lock-delay", g.expires(expiry{name: "delay", ttl: time.Second, delay: 1500 * time.Millisecond, stop: silent})),
-		rig.NewScenario("A release has no lock-delay", g.released),
+		rig.NewScenario("The holder is partitioned from the server", g.expires(expiry{name: "silent", ttl: 1500 * time.Millisecond, stop: silent})),
+		rig.NewScenario("The holder's connection breaks and cannot be reopened", g.expires(expiry{name: "cut", ttl: time.Second, stop: cut})),
+		rig.NewScenario("A lock-delay postpones the grant after an expiry", g.expires(expiry{name: "delay", ttl: time.Second, delay: 1500 * time.Millisecond, stop: silent})),
+		rig.NewScenario("A lock-delay does not apply to a release", g.released),
 		rig.NewScenario("A holder that renews keeps its lock", g.renews),
-		rig.NewScenario("A hold limit ends the hold, however alive the session is", g.holdLimit),
+		rig.NewScenario("A hold limit expires the hold although the session is alive", g.holdLimit),
 	}
 	if e.slow {
 		scenarios = append(scenarios, rig.NewScenario("The default timeout", g.expires(expiry{name: "default", stop: silent})))
@@ -50,12 +50,12 @@ type expiry struct {
 
 func silent(p *rig.Proxy) string {
 	p.Silence(true, true)
-	return "nothing passes any more between the holder and the server"
+	return "blocked all traffic between the holder and the server"
 }
 
 func cut(p *rig.Proxy) string {
 	p.Refuse(true)
-	return fmt.Sprintf("%d connection of the holder cut, new ones refused", p.Cut())
+	return fmt.Sprintf("cut %d connection of the holder and refused new ones", p.Cut())
 }
 
 const defaultTTL = 30 * time.Second
@@ -79,7 +79,7 @@ func (g timeoutGoal) expiresOnce(ctx context.Context, s *rig.Scenario, w *stopwa
 	defer p.close()
 	ttl := p.hs.TTL()
 	if x.ttl == 0 && ttl != defaultTTL {
-		return fmt.Errorf("this cluster's default is %v, so it cannot show that of %v: use a new data directory and no --lock-timeout", ttl, defaultTTL)
+		return fmt.Errorf("this cluster's default TTL is %v, not %v: use a new data directory without --lock-timeout", ttl, defaultTTL)
 	}
 	if x.ttl != 0 {
 		if err := g.outlive(ctx, p); err != nil {
@@ -100,7 +100,7 @@ func (g timeoutGoal) expiresOnce(ctx context.Context, s *rig.Scenario, w *stopwa
 		return err
 	}
 	if lost := p.held.Err(); !errors.Is(lost, client.ErrExpired) {
-		return fmt.Errorf("the holder's library says %w, it should say that the session expired", lost)
+		return fmt.Errorf("the holder's client reports %w, want an expired session", lost)
 	}
 	return g.judge(s, p, gr, x.delay, gr.at.Sub(p.holderTap.Began()), stopped, w.lateness())
 }
@@ -112,7 +112,7 @@ func (g timeoutGoal) outlive(ctx context.Context, p *pair) error {
 	sleep(ctx, ttl+ttl/4)
 	for began, acked := time.Now(), p.keepAlives(); p.keepAlives() == acked; {
 		if !p.held.Held() || time.Since(began) > ttl {
-			return ifLate(fmt.Errorf("the holder could renew, and lost its lock or did not: %w", p.held.Err()))
+			return ifLate(fmt.Errorf("the holder lost its lock or stopped renewing although the server was reachable: %w", p.held.Err()))
 		}
 		sleep(ctx, time.Millisecond)
 	}
@@ -141,15 +141,15 @@ func (g timeoutGoal) judge(s *rig.Scenario, p *pair, gr grant, delay, got, stopp
 	}
 	ttl := p.hs.TTL()
 	after, afterSent := got-acked, got-sent
-	s.See("the next in line got the lock %v after the last acknowledged renewal was sent; the library had told the holder", roundMS(after))
-	s.See("in cluster time %v after the deadline that the holder knew; this machine was up to %v late", roundMS(time.Duration(stamp-deadline)), roundMS(late))
+	s.See("the waiter got the lock %v after the last acknowledged renewal was sent; the holder had been notified", roundMS(after))
+	s.See("in cluster time, that was %v after the holder's last known deadline; scheduling delay was at most %v", roundMS(time.Duration(stamp-deadline)), roundMS(late))
 	switch {
 	case after < ttl+delay:
-		return fmt.Errorf("too early: TTL and lock-delay are %v", ttl+delay)
+		return fmt.Errorf("granted too early: TTL plus lock-delay is %v", ttl+delay)
 	case stamp < deadline+uint64(delay):
-		return errors.New("too early in cluster time")
+		return errors.New("granted too early in cluster time")
 	case afterSent > ttl+delay+lateBy+late:
-		return ifLate(fmt.Errorf("too late: %v after the last renewal that may have arrived; allowed are %v and %v", afterSent, ttl+delay, lateBy))
+		return ifLate(fmt.Errorf("granted too late: %v after the last renewal that may have arrived; the bound is %v plus %v", afterSent, ttl+delay, lateBy))
 	}
 	return nil
 }
@@ -173,15 +173,15 @@ func (g timeoutGoal) releasedOnce(ctx context.Context, s *rig.Scenario, w *stopw
 	if err := p.held.Unlock(ctx); err != nil {
 		return err
 	}
-	s.Inject(1, "the holder releases a lock that has a lock-delay of %v", delay)
+	s.Inject(1, "the holder released a lock that has a lock-delay of %v", delay)
 	gr, err := p.await(ctx)
 	if err != nil {
 		return err
 	}
 	took := gr.at.Sub(began)
-	s.See("the next in line got it after %v", took.Round(10*time.Microsecond))
+	s.See("the waiter got the lock after %v", took.Round(10*time.Microsecond))
 	if took > lateBy+w.lateness() {
-		return ifLate(fmt.Errorf("too late: allowed are %v", lateBy))
+		return ifLate(fmt.Errorf("granted too late: the bound is %v", lateBy))
 	}
 	return nil
 }
@@ -212,12 +212,12 @@ func (g timeoutGoal) renewsOnce(ctx context.Context, s *rig.Scenario, w *stopwat
 		}
 		select {
 		case <-p.granted:
-			return cmp.Or(p.stillHeld(), errors.New("the next in line was granted a lock that is held"))
+			return cmp.Or(p.stillHeld(), errors.New("the waiter was granted a lock that is still held"))
 		case <-time.After(10 * time.Millisecond):
 		}
 	}
 	renewals := p.keepAlives()
-	s.Inject(1, "somebody waits for the lock for %v, %d times its holder's TTL", renewFor, renewFor/renewTTL)
+	s.Inject(1, "a client waited for the lock for %v, which is %d times the holder's TTL", renewFor, renewFor/renewTTL)
 	began := time.Now()
 	if err := p.held.Unlock(ctx); err != nil {
 		return ifLate(err)
@@ -226,10 +226,10 @@ func (g timeoutGoal) renewsOnce(ctx context.Context, s *rig.Scenario, w *stopwat
 	if err != nil {
 		return err
 	}
-	s.See("%d keep-alives were acknowledged, and the library said \"held\" each of %d times; the lock moved on %v after its release",
+	s.See("%d keep-alives were acknowledged and all %d checks reported the lock as held; the waiter got it %v after the release",
 		renewals, asked, gr.at.Sub(began).Round(10*time.Microsecond))
 	if took := gr.at.Sub(began); took > lateBy+w.lateness() {
-		return ifLate(fmt.Errorf("too late: allowed are %v", lateBy))
+		return ifLate(fmt.Errorf("granted too late: the bound is %v", lateBy))
 	}
 	return nil
 }
@@ -260,24 +260,24 @@ func (g timeoutGoal) holdLimitOnce(ctx context.Context, s *rig.Scenario, w *stop
 	if err := p.stillHeld(); err != nil {
 		return err
 	}
-	s.Inject(1, "a holder with a hold limit of %v renews it once, after %v, and then does not; its path falls silent, its session lives on (TTL %v)", limit, limit/2, nextTTL)
+	s.Inject(1, "a holder with a hold limit of %v renewed once, after %v, and was then partitioned; its session stayed alive (TTL %v)", limit, limit/2, nextTTL)
 	gr, err := p.await(ctx)
 	if err != nil {
 		return err
 	}
 	if why := p.held.Err(); !errors.Is(why, client.ErrHoldLimit) {
-		return fmt.Errorf("the holder's library says %w, it should say that the hold limit passed", why)
+		return fmt.Errorf("the holder's client reports %w, want an expired hold limit", why)
 	}
-	s.See("the next in line got the lock %v after the renewal was sent; the library had told the holder why", roundMS(gr.at.Sub(sent)))
+	s.See("the waiter got the lock %v after the renewal was sent; the holder had been told the reason", roundMS(gr.at.Sub(sent)))
 	p.proxy.Silence(false, false)
 	if _, err := p.hs.TryLock(ctx, p.lock+"-other"); err != nil {
 		return fmt.Errorf("the session should have outlived the hold: %w", err)
 	}
 	switch {
 	case gr.at.Sub(sent) < limit:
-		return fmt.Errorf("too early: the limit is %v", limit)
+		return fmt.Errorf("granted too early: the hold limit is %v", limit)
 	case gr.at.Sub(answered) > limit+lateBy+w.lateness():
-		return ifLate(fmt.Errorf("too late: allowed are %v and %v", limit, lateBy))
+		return ifLate(fmt.Errorf("granted too late: the bound is %v plus %v", limit, lateBy))
 	}
 	return nil
 }

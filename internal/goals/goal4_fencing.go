@@ -17,9 +17,9 @@ var Fencing = Goal{number: 4, name: "fencing", title: "against %s", run: runFenc
 func runFencing(ctx context.Context, e *env, r *rig.Report) {
 	g := fencingGoal{e}
 	r.Together(ctx,
-		rig.NewScenario("A holder's process is stopped, and goes on after its lock has moved on", g.process),
-		rig.NewScenario("An append is under way so long that the lock has moved on when it arrives", g.lateAppend),
-		rig.NewScenario("A hold limit passes while the holder is paused", g.loses("limit", fencedLimit, dlmv1.Reason_REASON_HOLD_LIMIT, client.ErrHoldLimit, g.passLimit)),
+		rig.NewScenario("A holder's process is paused and resumes after another client has acquired its lock", g.process),
+		rig.NewScenario("An append is delayed until another client has acquired the lock", g.lateAppend),
+		rig.NewScenario("A hold limit expires while the holder is paused", g.loses("limit", fencedLimit, dlmv1.Reason_REASON_HOLD_LIMIT, client.ErrHoldLimit, g.passLimit)),
 		rig.NewScenario("An operator revokes the lock", g.loses("revoked", 0, dlmv1.Reason_REASON_LOCK_REVOKED, client.ErrRevoked, g.revoke)),
 	)
 }
@@ -52,9 +52,9 @@ func (g fencingGoal) loses(name string, limit time.Duration, reason dlmv1.Reason
 		}
 		p.proxy.Silence(false, false)
 		if !errors.Is(p.held.Err(), why) {
-			return fmt.Errorf("the library says %w, it should say: %w", p.held.Err(), why)
+			return fmt.Errorf("the client reports %w, want: %w", p.held.Err(), why)
 		}
-		s.See("the library had told the holder: %v", p.held.Err())
+		s.See("the holder had been notified: %v", p.held.Err())
 		if _, err := gr.lock.Append(ctx, file, []byte("next\n")); err != nil {
 			return err
 		}
@@ -85,13 +85,13 @@ func (g fencingGoal) loses(name string, limit time.Duration, reason dlmv1.Reason
 func (g fencingGoal) passLimit(ctx context.Context, s *rig.Scenario, p *pair) error {
 	// Otherwise the library gives the lock back a little before, by its cautious clock.
 	p.proxy.Silence(true, true)
-	s.Inject(1, "the holder does nothing and hears nothing for its hold limit of %v; its session lives on (TTL %v)", fencedLimit, nextTTL)
+	s.Inject(1, "partitioned the holder for its hold limit of %v; its session stayed alive (TTL %v)", fencedLimit, nextTTL)
 	return p.stillHeld()
 }
 
 func (g fencingGoal) revoke(ctx context.Context, s *rig.Scenario, p *pair) error {
 	losses, err := p.next.Revoke(ctx, p.lock, client.RevokeWhy("goal 4"))
-	s.Inject(len(losses), "an operator revokes token %d", p.held.Token())
+	s.Inject(len(losses), "an operator revoked token %d", p.held.Token())
 	return err
 }
 
@@ -125,7 +125,7 @@ func (g fencingGoal) refused(ctx context.Context, s *rig.Scenario, lock, file st
 				op.Name, old, dlmv1.Reason_REASON_STALE_TOKEN, current, a.GetReason(), a.GetToken())
 		}
 	}
-	s.See("append, renew and release with token %d from another session, past the library: %v, the current token is %d", old, dlmv1.Reason_REASON_STALE_TOKEN, current)
+	s.See("append, renew and release with token %d as raw calls from another session: %v, the current token is %d", old, dlmv1.Reason_REASON_STALE_TOKEN, current)
 	_, err = session.Call(ctx, &dlmv1.Request{Op: &dlmv1.Request_Close{Close: &dlmv1.Close{}}})
 	return err
 }
@@ -137,16 +137,16 @@ func (g fencingGoal) onlyNext(ctx context.Context, s *rig.Scenario, c *client.Cl
 		return err
 	}
 	if string(content) != want {
-		return fmt.Errorf("the file holds %q, it should hold %q", content, want)
+		return fmt.Errorf("the file contains %q, want %q", content, want)
 	}
 	current, _, err := c.CheckToken(ctx, lk.Name(), lk.Token())
 	if err != nil {
 		return err
 	}
 	if !current || !lk.Held() {
-		return fmt.Errorf("the next holder has lost token %d: %w", lk.Token(), lk.Err())
+		return fmt.Errorf("the new holder lost token %d: %w", lk.Token(), lk.Err())
 	}
-	s.See("the file holds what it should, byte by byte, and nothing of the former holder since; token %d still holds", lk.Token())
+	s.See("the file has exactly the expected bytes and no stale write; token %d still holds the lock", lk.Token())
 	return nil
 }
 
@@ -170,7 +170,7 @@ func (g fencingGoal) lateAppendOnce(ctx context.Context, s *rig.Scenario) error 
 	}
 	p.proxy.Silence(true, false)
 	if _, err = p.held.Append(ctx, file, []byte("late\n")); !errors.Is(err, client.ErrExpired) {
-		return fmt.Errorf("an append that is never answered: want %w, got %w", client.ErrExpired, err)
+		return fmt.Errorf("an append without a response: want %w, got %w", client.ErrExpired, err)
 	}
 	gr, err := p.await(ctx)
 	if err != nil {
@@ -181,8 +181,8 @@ func (g fencingGoal) lateAppendOnce(ctx context.Context, s *rig.Scenario) error 
 	}
 	held := p.proxy.Stats().Held[rig.Up]
 	p.proxy.Silence(false, false)
-	s.Inject(held, "an append under token %d is held back by the network, and delivered when token %d has the lock", p.held.Token(), gr.lock.Token())
-	s.See("the holder's library had told it: %v", p.held.Err())
+	s.Inject(held, "delayed an append with token %d until token %d held the lock", p.held.Token(), gr.lock.Token())
+	s.See("the holder had been notified: %v", p.held.Err())
 	if err := g.replayed(ctx, s, p); err != nil {
 		return err
 	}
@@ -208,10 +208,10 @@ func (g fencingGoal) replayed(ctx context.Context, s *rig.Scenario, p *pair) err
 			return err
 		}
 		if a.GetReason() != dlmv1.Reason_REASON_SESSION_EXPIRED {
-			return fmt.Errorf("the late append is answered %v, it should be %v", a.GetReason(), dlmv1.Reason_REASON_SESSION_EXPIRED)
+			return fmt.Errorf("the delayed append got %v, want %v", a.GetReason(), dlmv1.Reason_REASON_SESSION_EXPIRED)
 		}
-		s.See("the same append, sent once more by hand: %v", a.GetReason())
+		s.See("the same append, replayed as a raw call: %v", a.GetReason())
 		return nil
 	}
-	return ifLate(errors.New("the late append never came to the network"))
+	return ifLate(errors.New("the delayed append was never sent"))
 }

@@ -61,7 +61,7 @@ func (t childTask) hold(ctx context.Context) error {
 		return err
 	}
 	defer c.Close()
-	s, err := c.OpenSession(ctx, client.WithTTL(t.TTL), client.WithLabel("holder that is stopped"))
+	s, err := c.OpenSession(ctx, client.WithTTL(t.TTL), client.WithLabel("paused holder"))
 	if err != nil {
 		return err
 	}
@@ -126,7 +126,7 @@ func (h *holder) hear() (childReport, error) {
 	err := h.out.Decode(&r)
 	switch {
 	case errors.Is(err, io.EOF):
-		return r, errors.New("the holder's process ended without a word")
+		return r, errors.New("the holder's process exited without a report")
 	case err == nil && r.Err != "":
 		return r, errors.New("the holder's process: " + r.Err)
 	}
@@ -176,10 +176,10 @@ func (g fencingGoal) processOnce(ctx context.Context, s *rig.Scenario) error {
 	if err != nil {
 		return err
 	}
-	s.Inject(1, "the holder's process (token %d, TTL %v) is stopped by SIGSTOP; %v later token %d has the lock; then SIGCONT",
+	s.Inject(1, "paused the holder (token %d, TTL %v) with SIGSTOP; %v later token %d held the lock; sent SIGCONT",
 		held.Token, fencedTTL, roundMS(time.Since(began)), lk.Token())
 	if lk.Token() <= held.Token {
-		return fmt.Errorf("token %d follows token %d: tokens must grow", lk.Token(), held.Token)
+		return fmt.Errorf("token %d follows token %d: tokens must increase", lk.Token(), held.Token)
 	}
 	if _, err := lk.Append(ctx, file, []byte("next\n")); err != nil {
 		return err
@@ -192,10 +192,10 @@ func (g fencingGoal) processOnce(ctx context.Context, s *rig.Scenario) error {
 		return err
 	}
 	if !found.Expired {
-		return fmt.Errorf("the holder's library says %q, it should say that the session expired", found.Why)
+		return fmt.Errorf("the holder's client reports %q, want an expired session", found.Why)
 	}
-	s.See("awake again, the first thing that the holder's library says is: %s", found.Why)
-	s.See("append, renew and release through the library fail for that, such as: %s", found.Calls[0])
+	s.See("after resuming, the holder's client immediately reported: %s", found.Why)
+	s.See("append, renew and release through the client failed, for example: %s", found.Calls[0])
 	if err := g.refused(ctx, s, name, file, held.Token, lk.Token()); err != nil {
 		return err
 	}

@@ -16,9 +16,9 @@ import (
 // Crash is goal 5.
 var Crash = Goal{
 	number: 5, name: "server crash", run: runCrash,
-	title: "against a server of its own, which it kills; the one at %s is asked at the end whether it still works",
+	title: "starts and kills its own server, then checks that the server at %s still works",
 	flags: func(f *flag.FlagSet, o *options) {
-		f.StringVar(&o.server, "server", "", "the server program to start and kill (default: the one beside this program)")
+		f.StringVar(&o.server, "server", "", "the server program to start and kill (default: the one in this program's directory)")
 	},
 	check: findServer,
 }
@@ -34,10 +34,10 @@ func findServer(o *options) error {
 	}
 	info, err := os.Stat(o.server)
 	if err == nil && (info.IsDir() || info.Mode()&0o111 == 0) {
-		err = fmt.Errorf("%s is no program", o.server)
+		err = fmt.Errorf("%s is not executable", o.server)
 	}
 	if err != nil {
-		return fmt.Errorf("the server program to start and kill: %w; say which with --server", err)
+		return fmt.Errorf("cannot find the server program: %w; specify it with --server", err)
 	}
 	return nil
 }
@@ -50,12 +50,12 @@ func runCrash(ctx context.Context, e *env, r *rig.Report) {
 	}
 	defer g.close()
 	r.Run(ctx,
-		rig.NewScenario("kill -9 in mid-load", g.killed("load", g.midLoad)),
+		rig.NewScenario("kill -9 under load", g.killed("load", g.midLoad)),
 		rig.NewScenario("kill -9 during recovery", g.killed("recovery", g.inRecovery)),
 		rig.NewScenario("kill -9 right after a snapshot", g.killed("snapshot", g.afterSnapshot)),
 		rig.NewScenario("A torn record at the end of the log", g.killed("torn", g.tornTail)),
 		rig.NewScenario("Duplicates across a crash", g.duplicates),
-		rig.NewScenario("The queue that has waited all the time", g.served),
+		rig.NewScenario("The wait queue survives all crashes", g.served),
 	)
 	r.Run(ctx, rig.NewCheck("The server at "+e.addr+" works", e.stillWorks))
 }
@@ -129,7 +129,7 @@ func (g *crashGoal) begin() (err error) {
 func (g *crashGoal) down() error {
 	g.proxy.SetTarget("") // another process may get the port
 	if !g.running.Kill() {
-		return fmt.Errorf("the server has ended by itself:\n%s", g.running.Log())
+		return fmt.Errorf("the server exited before it was killed:\n%s", g.running.Log())
 	}
 	return nil
 }
@@ -181,7 +181,7 @@ func (g *crashGoal) killed(name string, strike func(context.Context, *rig.Scenar
 		if struck != nil {
 			return struck
 		}
-		s.See("%d locks, %d appends and %d releases were answered, %d requests had to be sent again; the slowest answer took %v",
+		s.See("%d acquires, %d appends and %d releases completed, with %d retries; the slowest call took %v",
 			l.locked.Load(), l.appended.Load(), l.unlocked.Load(), tap.Stats().Retries, roundMS(time.Duration(l.slowest.Load())))
 		return g.intact(ctx, s)
 	}
@@ -194,13 +194,13 @@ func (g *crashGoal) intact(ctx context.Context, s *rig.Scenario) error {
 		return err
 	}
 	if t.Unacked > 0 {
-		return fmt.Errorf("%d appends have no answer", t.Unacked)
+		return fmt.Errorf("%d appends were not acknowledged", t.Unacked)
 	}
 	if err := g.standing.check(ctx, g.c); err != nil {
 		return err
 	}
-	s.See("since the beginning: %d grants with growing tokens; %d acknowledged appends, each there once, in order, in %d bytes", g.ledger.Grants(), t.Acked, t.Bytes)
-	s.See("the %d holders still hold, the %d waiters still wait in their order", len(g.standing.holders), len(g.standing.waiters))
+	s.See("so far: %d grants with increasing tokens; %d acknowledged appends, each stored once and in order (%d bytes)", g.ledger.Grants(), t.Acked, t.Bytes)
+	s.See("all %d holders kept their locks, and all %d waiters kept their order", len(g.standing.holders), len(g.standing.waiters))
 	return nil
 }
 
@@ -238,7 +238,7 @@ func (g *crashGoal) midLoad(ctx context.Context, s *rig.Scenario) error {
 			return err
 		}
 	}
-	s.Inject(killsInLoad, "%d kills at random moments under 8 workers", killsInLoad)
+	s.Inject(killsInLoad, "killed the server %d times at random moments while 8 workers ran", killsInLoad)
 	return nil
 }
 
@@ -272,7 +272,7 @@ func (g *crashGoal) inRecovery(ctx context.Context, s *rig.Scenario) error {
 			return err
 		}
 	}
-	s.Inject(early, "%d kills, each within the time that the server had last taken to start, twice in a row; %d of them before it had recovered", kills, early)
+	s.Inject(early, "killed the server %d times during startup, in pairs; %d kills came before recovery had finished", kills, early)
 	return nil
 }
 
@@ -290,7 +290,7 @@ func (g *crashGoal) afterSnapshot(ctx context.Context, s *rig.Scenario) error {
 			return err
 		}
 	}
-	s.Inject(killsAtSnapshot, "%d kills as soon as a new snapshot was there; the last was %s", killsAtSnapshot, last)
+	s.Inject(killsAtSnapshot, "killed the server %d times right after a new snapshot appeared; the last was %s", killsAtSnapshot, last)
 	return nil
 }
 
@@ -300,7 +300,7 @@ func (g *crashGoal) nextSnapshot(ctx context.Context) (string, error) {
 	old, err := newest()
 	for now := old; err == nil && now == old; now, err = newest() {
 		if ctx.Err() != nil {
-			return "", fmt.Errorf("the server makes no snapshot: %w", context.Cause(ctx))
+			return "", fmt.Errorf("the server wrote no snapshot: %w", context.Cause(ctx))
 		}
 		time.Sleep(200 * time.Microsecond)
 	}
@@ -327,12 +327,12 @@ func (g *crashGoal) tornTail(ctx context.Context, s *rig.Scenario) error {
 			return err
 		}
 		if at.TornBytes != n {
-			return fmt.Errorf("the log's end had %d torn bytes, the server says that it found %d", n, at.TornBytes)
+			return fmt.Errorf("the log had %d torn bytes, but the server reported %d", n, at.TornBytes)
 		}
 		torn, repaired = torn+n, repaired+at.TornBytes
 	}
-	s.Inject(tornTails, "%d kills, each time the first part of a record is added to the end of the log (%d bytes)", tornTails, torn)
-	s.See("the server repairs it each time: it found %d torn bytes, and serves", repaired)
+	s.Inject(tornTails, "killed the server %d times and appended a partial record to its log each time (%d bytes in total)", tornTails, torn)
+	s.See("the server discarded %d torn bytes and resumed service each time", repaired)
 	return nil
 }
 
@@ -368,7 +368,7 @@ func (g *crashGoal) duplicates(ctx context.Context, s *rig.Scenario) error {
 			return err
 		}
 	}
-	s.See("each was answered as before the kill, word for word")
+	s.See("each replay got exactly the same response as before the kill")
 	return r.unchanged(ctx, s, moved)
 }
 

@@ -100,7 +100,7 @@ func (st *standing) check(ctx context.Context, c *client.Client) error {
 			return err
 		}
 		if !current || !lk.Held() {
-			return fmt.Errorf("lock %q is no longer held under token %d: the service says %v, the library %v", lk.Name(), lk.Token(), info, lk.Err())
+			return fmt.Errorf("lock %q is no longer held with token %d: the server reports %v, the client %v", lk.Name(), lk.Token(), info, lk.Err())
 		}
 	}
 	info, err := c.GetLock(ctx, st.holders[0].Name())
@@ -115,7 +115,7 @@ func (st *standing) check(ctx context.Context, c *client.Client) error {
 		got = append(got, w.GetSession())
 	}
 	if !slices.Equal(want, got) {
-		return fmt.Errorf("sessions %v wait for lock %q, it should be %v", got, info.GetLock(), want)
+		return fmt.Errorf("sessions %v wait for lock %q, want %v", got, info.GetLock(), want)
 	}
 	return nil
 }
@@ -129,21 +129,21 @@ func (g *crashGoal) served(ctx context.Context, s *rig.Scenario) error {
 	if err := st.holders[0].Unlock(ctx); err != nil {
 		return err
 	}
-	s.Inject(1, "after %d starts of the server, the holder releases the lock for which %d have waited since the first", g.starts, len(st.waiters))
+	s.Inject(1, "after %d server starts, the holder released the lock that %d clients had awaited since the first start", g.starts, len(st.waiters))
 	for i, want := range st.waiters {
 		select {
 		case w := <-st.served:
 			if w != want {
-				return fmt.Errorf("session %d got the lock in place %d, it should have been session %d", w.session.ID(), i+1, want.session.ID())
+				return fmt.Errorf("session %d got the lock at position %d, want session %d", w.session.ID(), i+1, want.session.ID())
 			}
 			if i > 0 && w.token <= st.waiters[i-1].token {
-				return fmt.Errorf("token %d follows token %d: tokens must grow", w.token, st.waiters[i-1].token)
+				return fmt.Errorf("token %d follows token %d: tokens must increase", w.token, st.waiters[i-1].token)
 			}
 		case <-ctx.Done():
-			return fmt.Errorf("place %d of the queue gets nothing: %w", i+1, context.Cause(ctx))
+			return fmt.Errorf("the waiter at position %d was not granted the lock: %w", i+1, context.Cause(ctx))
 		}
 	}
-	s.See("all were served in the order in which they had asked, with tokens %d ... %d", st.waiters[0].token, st.waiters[len(st.waiters)-1].token)
+	s.See("all waiters got the lock in FIFO order, with tokens %d to %d", st.waiters[0].token, st.waiters[len(st.waiters)-1].token)
 	for _, lk := range st.holders[1:] {
 		if err := lk.Unlock(ctx); err != nil {
 			return err
@@ -192,7 +192,7 @@ func tearTail(dir string) (int64, error) {
 		begin -= logSector
 	}
 	if begin == 0 || end+logSector > len(image) {
-		return 0, fmt.Errorf("%s: no record, or no room after the last", name)
+		return 0, fmt.Errorf("%s: the segment has no record, or no space after the last record", name)
 	}
 	torn := bytes.TrimRight(image[begin:min(begin+logSector/2, used)], "\x00")
 	_, err = f.WriteAt(torn, int64(end))

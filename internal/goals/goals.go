@@ -101,8 +101,9 @@ func (g Goal) parse(args []string, stdout io.Writer) (*env, error) {
 	}
 	err := f.Parse(args)
 	if errors.Is(err, flag.ErrHelp) {
-		fmt.Fprintf(stdout, "Usage: test_goal%d [flags] HOST:PORT\n\nShows goal %d, %s, against the server at that address. Prints what it\n"+
-			"breaks and what it sees; the last line is PASS or FAIL and why. Exit code 0, 1 for\nFAIL, 2 for a wrong command line.\n", g.number, g.number, g.name)
+		fmt.Fprintf(stdout, "Usage: test_goal%d [flags] HOST:PORT\n\nTests goal %d, %s, against the server at that "+
+			"address.\nPrints the faults that it injects and the results that it observes. The last\nline is "+
+			"PASS, or FAIL with the reason. The exit code is 0 for PASS, 1 for FAIL\nand 2 for a usage error.\n", g.number, g.number, g.name)
 		f.SetOutput(stdout)
 		f.PrintDefaults()
 	}
@@ -110,7 +111,7 @@ func (g Goal) parse(args []string, stdout io.Writer) (*env, error) {
 		return nil, err
 	}
 	if f.NArg() != 1 {
-		return nil, fmt.Errorf("one argument is needed, the server's HOST:PORT such as localhost:50051; there are %d", f.NArg())
+		return nil, fmt.Errorf("expected one argument, the server's HOST:PORT such as localhost:50051, but got %d", f.NArg())
 	}
 	if g.check != nil {
 		if err := g.check(&e.options); err != nil {
@@ -120,7 +121,7 @@ func (g Goal) parse(args []string, stdout io.Writer) (*env, error) {
 	e.addr = f.Arg(0)
 	host, port, err := net.SplitHostPort(e.addr)
 	if err != nil || host == "" {
-		return nil, fmt.Errorf("%q is no HOST:PORT such as localhost:50051", e.addr)
+		return nil, fmt.Errorf("invalid address %q: expected HOST:PORT such as localhost:50051", e.addr)
 	}
 	if n, err := strconv.ParseUint(port, 10, 16); err != nil || n == 0 {
 		return nil, fmt.Errorf("%q: the port must be a number from 1 to 65535", e.addr)
@@ -158,7 +159,7 @@ func (e *env) reachable(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	if _, err := c.Status(ctx); err != nil {
-		return fmt.Errorf("no server answers at %s within %v; start one with 'make run': %w", e.addr, patience, err)
+		return fmt.Errorf("no server responded at %s within %v; start one with 'make run': %w", e.addr, patience, err)
 	}
 	return nil
 }

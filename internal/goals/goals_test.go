@@ -161,7 +161,7 @@ func TestNobodyThere(t *testing.T) {
 	}
 	defer p.Close()
 	p.Refuse(true)
-	if code := Loss.command(t.Context(), []string{p.Addr()}, &out, &errs); code != exitFailed || !strings.Contains(out.String(), "\nFAIL: no server answers at "+p.Addr()) {
+	if code := Loss.command(t.Context(), []string{p.Addr()}, &out, &errs); code != exitFailed || !strings.Contains(out.String(), "\nFAIL: no server responded at "+p.Addr()) {
 		t.Errorf("exit code %d:\n%s%s", code, &out, &errs)
 	}
 }

@@ -119,7 +119,7 @@ func (l *load) verify(ctx context.Context, c *client.Client, s *rig.Scenario) er
 	}
 	rounds := int(l.locked.Load())
 	if rounds < l.workers*l.rounds || int(l.unlocked.Load()) != rounds || l.ledger.Grants() != rounds || t.Acked != rounds*l.appends || t.Unacked != 0 {
-		return fmt.Errorf("%d rounds locked and %d unlocked, at least %d should have; %d appends were acknowledged, %d should be",
+		return fmt.Errorf("%d acquires and %d releases completed, want at least %d; %d appends were acknowledged, want %d",
 			rounds, l.unlocked.Load(), l.workers*l.rounds, t.Acked, rounds*l.appends)
 	}
 	for info, err := range c.Locks(ctx, l.prefix) {
@@ -128,8 +128,8 @@ func (l *load) verify(ctx context.Context, c *client.Client, s *rig.Scenario) er
 		}
 		return fmt.Errorf("lock %q was left behind: %d holders, %d waiters", info.GetLock(), len(info.GetHolders()), len(info.GetWaiters()))
 	}
-	s.See("all %d locks, %d appends, %d renewals, %d releases were answered, the slowest after %v; no lock is left behind",
+	s.See("all %d acquires, %d appends, %d renewals and %d releases completed, the slowest in %v; no lock was left behind",
 		rounds, t.Acked, rounds, rounds, roundMS(time.Duration(l.slowest.Load())))
-	s.See("tokens only grew over %d grants; %d files of %d bytes hold each append once, in order, and nothing else", l.ledger.Grants(), t.Files, t.Bytes)
+	s.See("tokens increased over %d grants; %d files (%d bytes) contain each append exactly once and in order", l.ledger.Grants(), t.Files, t.Bytes)
 	return nil
 }

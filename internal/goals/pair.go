@@ -104,14 +104,14 @@ func (p *pair) await(ctx context.Context) (grant, error) {
 			return g, g.err
 		}
 		if p.held.Held() {
-			return g, fmt.Errorf("the holder's library still says \"held\" although token %d was granted", g.lock.Token())
+			return g, fmt.Errorf("the holder's client still reports the lock as held although token %d was granted", g.lock.Token())
 		}
 		if g.lock.Token() <= p.held.Token() {
 			return g, fmt.Errorf("the next token %d is not larger than %d", g.lock.Token(), p.held.Token())
 		}
 		return g, nil
 	case <-ctx.Done():
-		return grant{}, fmt.Errorf("the next in line was granted nothing: %w", context.Cause(ctx))
+		return grant{}, fmt.Errorf("the waiter was not granted the lock: %w", context.Cause(ctx))
 	}
 }
 
@@ -134,7 +134,7 @@ func (p *pair) grantStamp(token uint64) (uint64, error) {
 			}
 		}
 	}
-	return 0, errors.New("the grant is not on record")
+	return 0, errors.New("the grant was not recorded")
 }
 
 // close gives everything back, over paths that are sound again.

@@ -11,7 +11,7 @@ import (
 )
 
 // ErrNothingInjected says that a scenario proves nothing, because it broke nothing.
-var ErrNothingInjected = errors.New("nothing was injected, so nothing was shown")
+var ErrNothingInjected = errors.New("no fault was injected, so the scenario proves nothing")
 
 // Report prints what a program does, for a reader. Its methods may be called by one goroutine at a time.
 type Report struct {
