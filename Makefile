@@ -89,6 +89,10 @@ sim: bin/sim ## simulate seeds on all cores: SEEDS=A-B, or SEEDS=N for 1-N
 soak: bin/sim ## the same for long ranges, recorded in sim/LEDGER.tsv; stop with Ctrl-C, the same command goes on
 	@bin/sim soak -seeds='$(SEEDS)' -ledger=$(LEDGER) -commit='$(COMMIT)'
 
+.PHONY: wholecluster
+wholecluster: ## run real servers and clients under drawn operator actions and faults: SEEDS=A-B FLAGS=-keep-going
+	@$(GO) test ./test/wholecluster -count 1 -run '^TestDrawnPlans$$' -v -timeout 0 -args -seeds='$(SEEDS)' $(FLAGS)
+
 .PHONY: timeline
 timeline: bin/sim ## draw the run of a seed as one HTML file and name it: SEED=N
 	@bin/sim draw -seed='$(SEED)'

@@ -93,6 +93,11 @@ var rules = []rule{
 		ours: []string{"dlm/client", "dlm/grpcserver"}, theirs: []string{grpc, grpc + "/"},
 	},
 	{
+		pkg: "dlm/test/wholecluster", why: "it runs real servers and clients through their public API, on the simulator's disk; core and backup are for restoring onto that disk",
+		ours:   []string{"dlm/client", "dlm/grpcserver", "dlm/sim/simdisk", "dlm/wal", "dlm/wal/vfs", "dlm/core", "dlm/replica/backup"},
+		theirs: []string{"pgregory.net/rapid"},
+	},
+	{
 		pkg: "dlm/internal/browser", why: "what drives a browser knows no page",
 	},
 	{

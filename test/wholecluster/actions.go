@@ -1,0 +1,406 @@
+package wholecluster
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"strconv"
+	"time"
+
+	"dlm/client"
+	"dlm/core"
+	"dlm/replica/backup"
+)
+
+// procedures holds what the operator does for each action. Each calls inject once. Most return
+// without waiting for the outcome, so their faults reach into the next step.
+var procedures = map[action]func(*world, step){
+	actGrow:      (*world).grow,
+	actBootstrap: (*world).bootstrap,
+	actRestart:   (*world).restart,
+	actAdd:       (*world).add,
+	actRemove:    (*world).remove,
+	actWipe:      (*world).wipe,
+	actReplace:   (*world).replace,
+	actRollBack:  (*world).rollBack,
+	actCorrupt:   (*world).corrupt,
+	actClone:     (*world).clone,
+	actMove:      (*world).move,
+	actMisjoin:   (*world).misjoin,
+	actRestore:   (*world).restore,
+}
+
+func (w *world) grow(s step) {
+	first := w.enlist(w.newMachine(w.emptyDir()))
+	w.start(first, flags{})
+	w.awaitReady(first)
+	w.stop(sigterm, first)
+	w.image = w.copyDir(first.dir, imaged)
+	w.start(first, flags{})
+	w.startApps()
+	w.awaitLease()
+	if s.variant == afterWork {
+		w.grantLocks(first, 40)
+	}
+	for range s.count - 1 {
+		w.start(w.enlist(w.newMachine(w.emptyDir())), s.flags)
+	}
+	w.inject(s)
+}
+
+// grantLocks has one server grant locks that nobody else asks for.
+func (w *world) grantLocks(m *machine, n int) {
+	h := w.newHTTPCaller(m)
+	defer h.client.CloseIdleConnections()
+	w.await(func() error {
+		return w.call(time.Minute, func(ctx context.Context) error {
+			for ; n > 0; n-- {
+				if _, status := h.post(ctx, fmt.Sprint("own-", n, "/acquire"), `{"ttl": "1h", "wait": 0}`); status != http.StatusOK {
+					return fmt.Errorf("%s answers an acquire with status %d", m.name, status)
+				}
+			}
+			return nil
+		})
+	})
+}
+
+func (w *world) bootstrap(s step) {
+	for range s.count {
+		w.start(w.enlist(w.newMachine(w.emptyDir())), s.flags)
+	}
+	w.startApps()
+	w.pause(time.Second)
+	w.inject(s)
+	m := w.pick(s.machine)
+	if s.variant == twoAtOnce {
+		c := w.dial(w.opsHost, withPort(w.next(m).host.ip))
+		w.running.Go(func() {
+			defer c.Leave()
+			ctx, cancel := context.WithTimeout(w.ctx, 5*time.Second)
+			defer cancel()
+			_, _ = c.Found(ctx, "a second operator")
+		})
+	}
+	w.await(func() error {
+		if err := w.found(m); w.cluster == "" {
+			return errors.Join(errors.New("no cluster is bootstrapped"), err)
+		}
+		return nil
+	})
+	_ = w.found(w.next(m)) // as a script that runs on every machine does
+	w.awaitLease()
+}
+
+// found runs dlm members found. Whether it should have succeeded is for the checkers to say.
+func (w *world) found(m *machine) error {
+	return w.ask([]*machine{m}, func(ctx context.Context, c *client.Client) error {
+		_, err := c.Found(ctx, "the operator")
+		return err
+	})
+}
+
+// restart does not wait for the cluster to settle, so it can interrupt the previous step.
+func (w *world) restart(s step) {
+	m := w.pick(s.machine)
+	if m.dir.defect != "" || m.dir.id == (identity{}) {
+		s.flags = m.flags
+	}
+	w.inject(s)
+	w.cycle(s, m, func() {})
+}
+
+func (w *world) add(s step) {
+	w.settle()
+	m := w.newMachine(w.emptyDir())
+	switch s.variant {
+	case firstStart, usedAlone:
+		w.start(m, flags{})
+		w.awaitReady(m)
+		defect := foreign
+		if s.variant == usedAlone {
+			w.grantLocks(m, 1)
+			defect = foreignGrants
+		}
+		w.stop(sigterm, m)
+		m.dir.defect = defect
+	case fromImage:
+		m.dir = w.copyDir(w.image, imaged)
+	case fromBackup:
+		m.dir = w.restoredDir(w.backUp())
+		m.dir.defect = restored
+	}
+	if s.variant != "" {
+		m.dir.stray, w.hadStray = &stray{exception: joinUnreachable}, true
+	}
+	w.inject(s)
+	w.start(w.enlist(m), s.flags)
+}
+
+// remove removes members at the same time, while clients read.
+func (w *world) remove(s step) {
+	w.settle()
+	w.redundant = len(w.fleet)-s.count >= 3
+	leaving := []*machine{w.pick(s.machine)}
+	for len(leaving) < s.count {
+		leaving = append(leaving, w.next(leaving[len(leaving)-1]))
+	}
+	var ids []uint64
+	for _, m := range leaving {
+		id, _ := strconv.ParseUint(m.dir.id.member, 16, 64)
+		ids, m.dir.defect = append(ids, id), removed
+	}
+	defer w.startReaders()()
+	w.inject(s)
+	w.await(func() error {
+		return w.ask(w.fleet, func(ctx context.Context, c *client.Client) (err error) {
+			results := make(chan error)
+			for _, id := range ids {
+				go func() { results <- c.RemoveMember(ctx, id, "the operator") }()
+			}
+			for range ids {
+				err = errors.Join(err, <-results)
+			}
+			return err
+		})
+	})
+	if s.variant == keepRunning {
+		return
+	}
+	// A removed member may be needed until the voters know that the change is committed.
+	w.await(func() error {
+		for _, m := range leaving {
+			if m.dir.defect == removed && m.dir.refused.IsZero() {
+				return fmt.Errorf("%s was removed and does not stop", m.name)
+			}
+		}
+		return nil
+	})
+	for _, m := range leaving {
+		w.retire(m)
+	}
+}
+
+func (w *world) wipe(s step) {
+	w.settle()
+	m := w.pick(s.machine)
+	boot := func() {}
+	if s.variant == coldStart {
+		boot = w.stop(s.stop, w.others(m)...)
+	}
+	w.cycle(s, m, func() { m.dir = w.emptyDir() })
+	w.inject(s)
+	if s.flags.join == joinNone {
+		m.dir.defect, m.dir.stray = foreign, &stray{exception: silentPeers}
+	}
+	switch s.variant {
+	case coldStart:
+		w.pause(4 * time.Second)
+		boot()
+		for _, o := range w.others(m) {
+			w.start(o, o.flags)
+		}
+	case bootstrapToo:
+		heals := w.begin(minority, m)
+		_ = w.found(m)
+		for _, heal := range heals {
+			heal()
+		}
+	case shortDNS:
+		w.dns.publish(w.zone([]*machine{m}))
+		m.dir.defect, m.dir.stray = foreign, &stray{exception: nameOmitsPeers}
+		w.excuse(m)
+		heals := w.begin(minority, m)
+		_ = w.found(m)
+		for _, heal := range heals {
+			heal()
+		}
+		w.publish()
+	}
+}
+
+// replace is a rolling replacement of machines with local disks, which trusts readiness alone.
+func (w *world) replace(s step) {
+	w.settle()
+	w.inject(s)
+	m := w.pick(s.machine)
+	for range s.count {
+		w.cycle(s, m, func() { m.dir = w.emptyDir() })
+		w.awaitReady(m)
+		m = w.next(m)
+	}
+}
+
+// rollBack reverts a member to a copy. In the variants with a member that is away, that member and
+// the copy would be a quorum of three that has missed grants.
+func (w *world) rollBack(s step) {
+	w.calm()
+	m := w.pick(s.machine)
+	witnesses, away := w.others(m), w.next(m)
+	if s.variant == memberAway || s.variant == witnessDies {
+		w.stop(sigterm, away)
+		witnesses = without(witnesses, away)
+	}
+	old := w.copyDir(m.dir, rolledBack)
+	if s.variant != sameStart {
+		w.stop(sigterm, m)
+		w.start(m, m.flags)
+	}
+	w.awaitSteady(append(witnesses, m))
+	w.cycle(s, m, func() { m.dir = old })
+	w.inject(s)
+	switch s.variant {
+	case sameStart:
+		w.giveUp(rollbackSameStart)
+	case witnessDies:
+		w.stop(sigkill, witnesses...)()
+		w.start(away, away.flags)
+		w.giveUp(rollbackNoWitness)
+	case memberAway:
+		old.noQuorum = len(w.fleet) == 3
+		w.await(func() error {
+			if old.defect != "" && old.refused.IsZero() {
+				return fmt.Errorf("%s is not fenced after a rollback", m.name)
+			}
+			return nil
+		})
+		w.pause(2 * restartDelay)
+		w.stop(sigkill, witnesses...)()
+		w.start(away, away.flags)
+		w.pause(4 * time.Second)
+		old.noQuorum = false
+		for _, o := range witnesses {
+			w.start(o, o.flags)
+		}
+	}
+}
+
+func (w *world) corrupt(s step) {
+	w.settle()
+	m := w.pick(s.machine)
+	w.cycle(s, m, func() {
+		if err := m.dir.disk.corrupt(); err != nil {
+			panic(err)
+		}
+		m.dir.defect = corrupted
+	})
+	w.inject(s)
+}
+
+// clone boots a copy of a running member at another address, and destroys it a little later.
+func (w *world) clone(s step) {
+	w.calm()
+	original := w.pick(s.machine)
+	c := w.newMachine(w.copyDir(original.dir, cloned))
+	c.called = true
+	w.pause(s.down + time.Second) // the original's log gets ahead of the copy
+	w.inject(s)
+	w.start(c, flags{join: s.flags.join})
+	for end := time.Now().Add(4*time.Second + 10*w.plan.rtt); !due(end); w.advance() {
+		w.runTimers()
+		w.noteLinks()
+		for _, o := range w.others(original) {
+			if c.dir.refused.IsZero() && o.process != nil && !w.reaches(original, o) {
+				w.giveUp(originalUnreachable)
+			}
+		}
+	}
+	w.retire(c)
+}
+
+func (w *world) move(s step) {
+	w.settle()
+	moved := []*machine{w.pick(s.machine)}
+	if s.variant == swapTwo {
+		moved = append(moved, w.next(moved[0]))
+	}
+	boot := w.stop(s.stop, moved...)
+	w.inject(s)
+	if s.variant == swapTwo {
+		for _, m := range moved {
+			w.kill(m)
+		}
+		w.net.swap(moved[0].host, moved[1].host)
+		s.flags.join = joinAll
+	} else {
+		w.net.renumber(moved[0].host)
+	}
+	w.publish()
+	w.pause(s.down)
+	boot()
+	for _, m := range moved {
+		w.start(m, s.flags)
+	}
+}
+
+// misjoin gives a member the address of an unrelated cluster that has the same secret.
+func (w *world) misjoin(s step) {
+	w.settle()
+	w.neighbour = w.newMachine(w.emptyDir())
+	w.start(w.neighbour, flags{})
+	w.awaitReady(w.neighbour)
+	m := w.pick(s.machine)
+	before := m.flags
+	w.cycle(s, m, func() {})
+	w.inject(s)
+	w.pause(4*time.Second + 10*w.plan.rtt)
+	w.stop(sigterm, m)
+	w.start(m, before)
+	w.retire(w.neighbour)
+}
+
+// restore recovers from the loss of all directories, as the manual describes.
+func (w *world) restore(s step) {
+	w.settle()
+	data := w.backUp()
+	w.pause(2 * time.Second) // these grants are not in the backup
+	boot := w.stop(s.stop, w.fleet...)
+	first := w.pick(s.machine)
+	survivor := w.next(first).dir
+	w.pause(s.down + w.plan.rtt)
+	w.ledger.forgetHolds()
+	w.cluster, w.redundant = "", false
+	for _, m := range w.fleet {
+		m.dir = w.emptyDir()
+		w.start(m, s.flags)
+	}
+	first.dir = w.restoredDir(data)
+	w.start(first, flags{})
+	boot()
+	w.inject(s)
+	w.awaitLease()
+	if s.variant == oldMemberReturns { // it lists the new members' addresses as those of its own
+		w.settle()
+		ghost := w.newMachine(survivor)
+		w.start(ghost, flags{join: s.flags.join})
+		w.pause(4*time.Second + 10*w.plan.rtt)
+		w.retire(ghost)
+	}
+}
+
+func (w *world) backUp() []byte {
+	var data bytes.Buffer
+	w.await(func() error {
+		data.Reset()
+		return w.ask(w.fleet, func(ctx context.Context, c *client.Client) error { return c.Backup(ctx, &data, 0) })
+	})
+	return data.Bytes()
+}
+
+// restoredDir does what dlm restore does, which itself writes to the real file system only.
+func (w *world) restoredDir(data []byte) *directory {
+	d := w.emptyDir()
+	target := backup.Target{MemberID: w.rng.Uint64() | 1, Rebirth: core.Rebirth{WallMillis: uint64(time.Now().UnixMilli())}}
+	for i := range target.ClusterID {
+		target.ClusterID[i] = byte(w.rng.Uint32())
+	}
+	r, err := backup.NewReader(bytes.NewReader(data))
+	if err == nil {
+		_, err = backup.Restore(d.disk.sim.FS(), dataDir, r, target)
+	}
+	if err != nil {
+		w.ledger.fail("a backup cannot be restored: %v", err)
+	}
+	return d
+}

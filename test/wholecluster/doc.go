@@ -1,0 +1,35 @@
+// Package wholecluster runs real servers, Go clients and HTTP callers in a testing/synctest bubble,
+// under drawn operator actions and faults. It covers what the simulator leaves out: starting and
+// joining, peer connections, names, HTTP, and the goroutines around replica and client/engine.
+//
+//	draw.go, plan.go             a seed becomes a plan: steps, each with its faults
+//	actions.go, operator.go      what the operator does in a step, and how it waits and repairs
+//	faults.go                    what breaks meanwhile
+//	machine.go                   a data directory, a server process and its supervisor
+//	network.go, tcp.go           hosts, partitions, latency, retransmission
+//	resolver.go, disk.go         DNS; the simulator's disk
+//	workload.go                  Go applications, and an HTTP caller for each process
+//	ledger.go, checkers.go       what must hold
+//	exceptions.go                what no server can detect
+//	world.go, trace.go           the loop that drives all this, and its log
+//
+// # Checkers
+//
+//   - A lock has one holder across all processes, no token is granted twice, and tokens grow.
+//   - Nothing panics, and no goroutine outlives its server or client.
+//   - Within 60 seconds after the last fault has healed, the members are exactly the machines in
+//     service, each is ready, and every client gets a lock.
+//   - Only a server with a defective directory exits. So a clone never stops its original, and
+//     another cluster never fences a member of a cluster with several voters.
+//   - A defective directory is refused once a witness can reach it, and stays refused.
+//   - --rejoin acts on a defective directory only, never on one that has granted locks in another
+//     cluster, and never while the other members lack a quorum.
+//
+// # Limits
+//
+// A seed fixes the plan and all randomness, but not the order of goroutines within an instant, so a
+// rare failure may need -count to repeat. Computing takes no virtual time, and links have unlimited
+// bandwidth. A process cannot be frozen, only cut off. Code that needs a *net.TCPConn does not run,
+// and neither does cmd/server. Virtual time stands still while a goroutine waits for a sync.Mutex,
+// so nothing may sleep while it holds one.
+package wholecluster

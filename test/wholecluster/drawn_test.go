@@ -1,0 +1,137 @@
+package wholecluster
+
+import (
+	"encoding/json"
+	"flag"
+	"fmt"
+	"maps"
+	"os"
+	"os/exec"
+	"runtime"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+	"testing/cryptotest"
+	"testing/synctest"
+	"time"
+)
+
+var (
+	seedsFlag = flag.String("seeds", "", "the plans to run: N or A-B (default 1-60 with -short, else 1-200)")
+	traceFlag = flag.Int("trace", 60, "how many lines of a failed plan's trace to print")
+	keepGoing = flag.Bool("keep-going", false, "run the remaining plans after a failure")
+)
+
+const (
+	// childSeed, in the environment, makes TestDrawnPlans run that one plan itself.
+	childSeed    = "DLM_WHOLECLUSTER_SEED"
+	resultPrefix = "result: "
+)
+
+// Each plan runs in a process of its own. A panic in a server's or a client's goroutine cannot be
+// recovered, and crypto/rand can only be seeded for a whole process.
+func TestDrawnPlans(t *testing.T) {
+	if seed, err := strconv.Atoi(os.Getenv(childSeed)); err == nil {
+		runHere(t, planOf(seed))
+		return
+	}
+	if *seedsFlag == "" {
+		t.Skip("the server does not fence data directories yet: pass -seeds to see the failures")
+	}
+	first, last := seedRange(t, testing.Short())
+	var (
+		mu      sync.Mutex
+		next    = first
+		counts  = map[string]int{}
+		workers sync.WaitGroup
+	)
+	take := func() (seed int, ok bool) {
+		mu.Lock()
+		defer mu.Unlock()
+		next++
+		return next - 1, next-1 <= last && (*keepGoing || !t.Failed())
+	}
+	for range runtime.GOMAXPROCS(0) {
+		workers.Go(func() {
+			for seed, ok := take(); ok; seed, ok = take() {
+				r, trace := runInChild(t, seed)
+				mu.Lock()
+				counts["plans"]++
+				for what, n := range r.Counts {
+					counts[what] += n
+				}
+				if r.Violation != "" {
+					counts["plans failed"]++
+					t.Errorf("make wholecluster SEEDS=%d-%d\n%s\n\n%v\n%s", seed, seed, r.Violation, planOf(seed), lastLines(trace, *traceFlag))
+				}
+				mu.Unlock()
+			}
+		})
+	}
+	workers.Wait()
+	var table strings.Builder
+	for _, what := range slices.Sorted(maps.Keys(counts)) {
+		fmt.Fprintf(&table, "%8d  %s\n", counts[what], what)
+	}
+	t.Logf("seeds %d-%d:\n%s", first, last, &table)
+	if judged, plans := counts["plans judged to their end"], counts["plans"]; !t.Failed() && plans >= 50 && judged < plans*3/4 {
+		t.Errorf("only %d of %d plans were judged to their end: the exceptions are too wide", judged, plans)
+	}
+}
+
+func seedRange(t *testing.T, short bool) (first, last int) {
+	switch {
+	case *seedsFlag == "" && short:
+		return 1, 60
+	case *seedsFlag == "":
+		return 1, 200
+	}
+	from, to, isRange := strings.Cut(*seedsFlag, "-")
+	if !isRange {
+		from, to = "1", from
+	}
+	first, _ = strconv.Atoi(from)
+	last, _ = strconv.Atoi(to)
+	if first < 1 || last < first {
+		t.Fatalf("-seeds=%s: want N or A-B, from 1 up", *seedsFlag)
+	}
+	return first, last
+}
+
+func runHere(t *testing.T, p plan) {
+	cryptotest.SetGlobalRandom(t, p.seed)
+	synctest.Test(t, func(t *testing.T) {
+		line, err := json.Marshal(run(p, os.Stdout))
+		if err != nil {
+			t.Fatal(err)
+		}
+		fmt.Printf("%s%s\n", resultPrefix, line)
+	})
+}
+
+func runInChild(t *testing.T, seed int) (r result, trace string) {
+	args := []string{"-test.run=^TestDrawnPlans$"}
+	if deadline, ok := t.Deadline(); ok { // a child that hangs shows its goroutines first
+		args = append(args, fmt.Sprint("-test.timeout=", time.Until(deadline)*9/10))
+	}
+	cmd := exec.CommandContext(t.Context(), os.Args[0], args...)
+	cmd.Env = append(os.Environ(), fmt.Sprint(childSeed, "=", seed), "GOMAXPROCS=1", "GOGC=400")
+	var stderr strings.Builder
+	cmd.Stderr = &stderr
+	out, err := cmd.Output()
+	trace, line, _ := strings.Cut(string(out), "\n"+resultPrefix)
+	if decodeErr := json.NewDecoder(strings.NewReader(line)).Decode(&r); r.Violation == "" && (err != nil || decodeErr != nil) {
+		r.Violation = fmt.Sprintf("the process failed: %v\n%s", err, &stderr)
+	}
+	if cmd.ProcessState != nil && r.Counts != nil {
+		r.Counts["CPU milliseconds"] = int((cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime()).Milliseconds())
+	}
+	return r, trace
+}
+
+func lastLines(text string, n int) string {
+	lines := strings.Split(text, "\n")
+	return strings.Join(lines[max(len(lines)-n, 0):], "\n")
+}

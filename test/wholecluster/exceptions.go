@@ -1,0 +1,117 @@
+package wholecluster
+
+import "time"
+
+// exception names a situation that no server can detect. The world decides from its own knowledge
+// whether one applies, never from what a server says.
+type exception string
+
+// These excuse grants only while they last. A stray that a witness can reach is judged again.
+const (
+	silentPeers     exception = "an empty server without --join cannot hear the members"
+	joinUnreachable exception = "a sole voter cannot reach what --join names"
+	nameOmitsPeers  exception = "bootstrap while DNS omits the other members"
+)
+
+// These can lose committed grants for good, so the rest of the plan is only watched for panics.
+const (
+	originalUnreachable exception = "a clone runs while its original is unreachable"
+	rollbackSameStart   exception = "rollback to a copy made since the last start"
+	rollbackNoWitness   exception = "rollback without a surviving witness"
+	soleVotersConflict  exception = "two sole voters name each other in --join"
+)
+
+const (
+	// linkDelay is how long servers may take to notice that they can reach each other again.
+	linkDelay = 3 * time.Second
+	// fenceDelay is how long a stray may go on serving after that.
+	fenceDelay = 10 * time.Second
+)
+
+// stray is the state of a directory that is, or may become, the sole voter of a second cluster.
+type stray struct {
+	exception exception
+	// excused: it has run without a witness. Until then it must not grant anything at all.
+	excused bool
+	// witnessed is since when it has run within reach of a witness; zero if it does not.
+	witnessed time.Time
+}
+
+// noteLinks records which machines cannot reach each other right now.
+func (w *world) noteLinks() {
+	dns := w.dns.healthy()
+	for _, a := range w.machines {
+		for _, b := range w.machines {
+			if !dns || !w.net.connected(a.host, b.host) {
+				w.broken[[2]*machine{a, b}] = time.Now()
+			}
+		}
+	}
+}
+
+// reaches reports whether a server has been running, with a working path to m, for linkDelay.
+func (w *world) reaches(server, m *machine) bool {
+	return server.process != nil && time.Since(server.process.started) >= linkDelay &&
+		time.Since(w.broken[[2]*machine{server, m}]) >= linkDelay
+}
+
+// hasWitness reports whether a sound member can tell a stray that it is one: a member that its
+// --join names or, if the stray took a member's address, any member.
+func (w *world) hasWitness(m *machine) bool {
+	witnesses := w.fleet
+	if m.dir.stray.exception == joinUnreachable {
+		witnesses = w.joinTargets(m)
+	}
+	for _, o := range witnesses {
+		if o != m && o.dir.defect == "" && w.reaches(o, m) {
+			return true
+		}
+	}
+	return false
+}
+
+// checkStrays excuses grants while a stray cannot know better, and requires it to stop once it can.
+func (w *world) checkStrays() {
+	for _, m := range w.fleet {
+		s := m.dir.stray
+		if s == nil {
+			continue
+		}
+		if !m.enabled || m.down > 0 || !m.dir.refused.IsZero() {
+			s.witnessed = time.Time{}
+			continue
+		}
+		if !w.hasWitness(m) {
+			s.witnessed = time.Time{}
+			w.excuse(m)
+		} else if s.witnessed.IsZero() {
+			s.witnessed = time.Now()
+		}
+		switch {
+		case !s.witnessed.IsZero() && time.Since(s.witnessed) > fenceDelay:
+			if m.ready() && m.process.served.Load() == nil {
+				w.ledger.fail("not fenced: %s still serves from a directory that is %s, %v after members could reach it", m.name, m.dir.defect, fenceDelay)
+			}
+		case s.excused:
+			w.ledger.excuseFor(tick)
+		}
+	}
+}
+
+func (w *world) excuse(m *machine) {
+	if s := m.dir.stray; !s.excused {
+		s.excused = true
+		w.trace.printf("checker", "%s: exception: %s", m.name, s.exception)
+		w.count("exception: " + string(s.exception))
+	}
+}
+
+// giveUp ends the plan after an exception from which the cluster need not recover.
+func (w *world) giveUp(e exception) {
+	w.trace.printf("checker", "exception: %s", e)
+	w.count("exception: " + string(e))
+	w.unjudged = true
+	w.ledger.excuseFor(time.Hour)
+	w.pause(8 * time.Second)
+	panic(endOfRun{})
+}

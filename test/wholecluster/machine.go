@@ -1,0 +1,194 @@
+package wholecluster
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"sync/atomic"
+	"time"
+
+	"dlm/grpcserver"
+)
+
+// restartDelay is RestartSec in the packaged systemd unit.
+const restartDelay = time.Second
+
+// machine is a host with a data directory and a supervisor that keeps one server running.
+type machine struct {
+	name     string
+	host     *host
+	dir      *directory
+	flags    flags
+	slowDisk atomic.Int32 // counts active faults
+
+	// called: HTTP callers use it. That holds for all machines in service, and for clones.
+	called  bool
+	enabled bool // the operator wants the server to run
+	down    int  // how many faults keep it from running
+	off     int  // how many of those are power cuts
+	startAt time.Time
+	process *process // nil if none runs
+}
+
+// identity is a member's cluster ID and member ID, in hexadecimal.
+type identity struct{ cluster, member string }
+
+// directory is a data directory and the truth about it, which the server may not know.
+type directory struct {
+	disk *disk
+	id   identity // under which it last served; zero if it never has
+	// defect says why it must not serve under id. It is empty for a sound directory.
+	defect defect
+	// refused is when a server first exited because of the defect.
+	refused time.Time
+	// noQuorum: the other members lack a quorum, so --rejoin must not act.
+	noQuorum bool
+	stray    *stray // set if it can serve without the rest of the cluster
+}
+
+type defect string
+
+const (
+	rolledBack defect = "rolled back"
+	corrupted  defect = "corrupt"
+	removed    defect = "removed"
+	cloned     defect = "cloned"
+	foreign    defect = "of another cluster"
+	// foreignGrants must never be moved aside by --rejoin.
+	foreignGrants defect = "of another cluster, in which it has granted locks"
+	restored      defect = "restored beside its cluster"
+	imaged        defect = "copied from a sole voter"
+)
+
+// process is one run of the server program. Its goroutines report through the atomic fields.
+type process struct {
+	sockets *sockets
+	started time.Time
+	cancel  context.CancelFunc
+	caller  *worker // nil if the machine is not called
+
+	killed atomic.Bool
+	server atomic.Pointer[grpcserver.Server]
+	served atomic.Pointer[identity] // set by a "serving" line, until the world has seen it
+	fenced atomic.Pointer[error]    // likewise, set when it is fenced and stays up to rejoin
+	exit   atomic.Pointer[error]
+}
+
+// ready is what /readyz answers.
+func (m *machine) ready() bool {
+	if m.process == nil {
+		return false
+	}
+	s := m.process.server.Load()
+	return s != nil && s.Ready()
+}
+
+// supervise notes what the machine's process has done, and starts one if none runs.
+func (w *world) supervise(m *machine) {
+	if p := m.process; p != nil {
+		exit := p.exit.Load()
+		w.observe(m)
+		if exit != nil {
+			w.trace.printf(m.name, "exits: %v", *exit)
+			w.kill(m)
+			m.startAt = time.Now().Add(restartDelay)
+			w.checkExit(m, *exit)
+		}
+	}
+	if m.process == nil && m.enabled && m.down == 0 && !m.startAt.After(time.Now()) {
+		w.launch(m)
+	}
+}
+
+func (w *world) observe(m *machine) {
+	if id := m.process.served.Swap(nil); id != nil {
+		w.checkServing(m, *id)
+	}
+	if err := m.process.fenced.Swap(nil); err != nil {
+		w.checkExit(m, *err)
+	}
+}
+
+func (w *world) launch(m *machine) {
+	ctx, cancel := context.WithCancel(w.ctx)
+	p := &process{sockets: w.socketsOn(m.host), started: time.Now(), cancel: cancel}
+	m.process = p
+	o := grpcserver.Options{
+		Name: m.name, Advertise: w.address(m), Join: w.joinList(m), Rejoin: m.flags.rejoin,
+		PeerSecret: []byte("the same on every machine"),
+
+		Network: p.sockets, Dir: dataDir, FS: m.dir.disk.mount(&m.slowDisk),
+		Clock: w.clock, Logger: slog.New(serverLog{w.trace, m.name, p}),
+
+		SnapshotBytes: w.plan.snapshotBytes,
+		SegmentBytes:  64 << 10, // zeroing segments of the default size would take most of the CPU time
+
+		MaxConnections: 1 << 12, OpenFiles: 16, // the defaults depend on the real process's limits
+	}
+	w.trace.printf(m.name, "starts at %s, --join %v, --rejoin=%t", m.host.ip, o.Join, o.Rejoin)
+	w.running.Go(func() {
+		err := grpcserver.ErrRestart
+		for errors.Is(err, grpcserver.ErrRestart) && ctx.Err() == nil {
+			if err = p.serve(ctx, o); errors.Is(err, grpcserver.ErrRestart) && errors.Is(err, grpcserver.ErrFenced) {
+				p.fenced.Store(&err)
+			}
+		}
+		p.exit.Store(&err)
+	})
+	if m.called {
+		p.caller = w.startCaller(ctx, m)
+	}
+}
+
+// serve does what cmd/server does.
+func (p *process) serve(ctx context.Context, o grpcserver.Options) error {
+	o.Listener = p.sockets.listen()
+	defer o.Listener.Close()
+	s, err := grpcserver.OpenContext(ctx, o)
+	if err != nil {
+		return err
+	}
+	p.server.Store(s)
+	defer p.server.Store(nil)
+	defer context.AfterFunc(ctx, func() {
+		if p.killed.Load() {
+			s.Kill()
+		} else {
+			s.Stop()
+		}
+	})()
+	return s.Serve()
+}
+
+// kill ends the machine's process at once. Its goroutines take a while to return, but they reach
+// neither the network nor the disk any more.
+func (w *world) kill(m *machine) {
+	p := m.process
+	if p == nil {
+		return
+	}
+	p.killed.Store(true)
+	p.sockets.close()
+	m.dir.disk.unmount()
+	p.cancel()
+	w.observe(m)
+	m.process = nil
+}
+
+// takeDown kills the server, and keeps it from starting until heal is called.
+func (w *world) takeDown(m *machine, how stopKind) (heal func()) {
+	m.down++
+	if how != powerOff {
+		w.kill(m)
+		return func() { m.down-- }
+	}
+	m.off++
+	w.net.setOff(m.host, true)
+	w.kill(m)
+	m.dir.disk.cutPower()
+	return func() {
+		m.down--
+		m.off--
+		w.net.setOff(m.host, m.off > 0)
+	}
+}

@@ -1,0 +1,153 @@
+package wholecluster
+
+import (
+	"fmt"
+	"strings"
+	"time"
+)
+
+// plan is everything that a run depends on, except the order in which goroutines are scheduled.
+type plan struct {
+	seed          uint64 // for jitter, power cuts, the workload and crypto/rand
+	rtt           time.Duration
+	names         bool          // members advertise DNS names instead of IP addresses
+	uptime        time.Duration // of the machines when the run begins
+	snapshotBytes uint64        // 0: the server's default
+	steps         []step
+}
+
+// step is one operator action, and the faults that begin at its most critical moment.
+type step struct {
+	action  action
+	variant variant
+	machine int // index among the machines in service, modulo their number, or leader
+	count   int // of machines, for the actions that take several
+	stop    stopKind
+	down    time.Duration // between the stop and the next start
+	flags   flags
+	faults  []fault
+}
+
+// leader, as a machine index, is the machine that led when the operator last looked.
+const leader = -1
+
+// action names one of the operator's procedures in actions.go.
+type action string
+
+const (
+	actGrow      action = "start one server and join the others"
+	actBootstrap action = "start all servers and bootstrap"
+	actRestart   action = "restart"
+	actAdd       action = "add a machine"
+	actRemove    action = "remove members"
+	actWipe      action = "wipe a directory"
+	actReplace   action = "replace members as soon as they are ready"
+	actRollBack  action = "roll back a directory"
+	actCorrupt   action = "corrupt a directory"
+	actClone     action = "clone a running member"
+	actMove      action = "move an address"
+	actMisjoin   action = "point --join at another cluster"
+	actRestore   action = "restore a backup"
+)
+
+// variant selects a form of an action. The empty variant is the plain form.
+type variant string
+
+const (
+	afterWork variant = "after 40 grants" // actGrow
+	twoAtOnce variant = "at two servers at once"
+
+	firstStart variant = "that has started once without --join" // actAdd
+	usedAlone  variant = "that has granted locks alone"
+	fromImage  variant = "made from an image of the first server"
+	fromBackup variant = "restored from a backup"
+
+	keepRunning variant = "and leave them running" // actRemove
+
+	coldStart    variant = "while all members are down" // actWipe
+	bootstrapToo variant = "and bootstrap again"
+	shortDNS     variant = "and bootstrap again while DNS omits the others"
+
+	memberAway  variant = "while another member is away" // actRollBack
+	sameStart   variant = "to a copy made since its last start"
+	witnessDies variant = "after all that know better have stopped"
+
+	swapTwo variant = "by swapping it with another member's" // actMove
+
+	oldMemberReturns variant = "before a member of the old cluster returns" // actRestore
+)
+
+// stopKind is how a process is ended.
+type stopKind string
+
+const (
+	sigterm  stopKind = "SIGTERM"
+	sigkill  stopKind = "SIGKILL"
+	powerOff stopKind = "power off" // unsynced writes are lost, and peers get no FIN or RST
+)
+
+// flags are the command-line flags that an operator can get wrong.
+type flags struct {
+	join   joinKind
+	rejoin bool
+}
+
+// joinKind is what --join names. Configuration management keeps the list current for each start.
+type joinKind string
+
+const (
+	joinNone    joinKind = ""
+	joinOne     joinKind = "ONE"
+	joinAll     joinKind = "ALL"
+	joinService joinKind = serviceName
+	joinForeign joinKind = "FOREIGN"
+)
+
+func (f flags) String() string {
+	switch {
+	case f.join == joinNone:
+		return "no --join"
+	case f.rejoin:
+		return "--join " + string(f.join) + " --rejoin"
+	}
+	return "--join " + string(f.join)
+}
+
+// fault is something that breaks for a while and then heals by itself.
+type fault struct {
+	kind         faultKind
+	machine      int // as in step
+	after, lasts time.Duration
+}
+
+func (p plan) String() string {
+	var b strings.Builder
+	fmt.Fprintf(&b, "RTT %v, advertise names: %t, uptime %v, snapshot bytes %d\n", p.rtt, p.names, p.uptime, p.snapshotBytes)
+	for i, s := range p.steps {
+		fmt.Fprintf(&b, "%d. %v\n", i+1, s)
+		for _, f := range s.faults {
+			fmt.Fprintf(&b, "     after %v, for %v: %s (%s)\n", f.after, f.lasts, f.kind, machineName(f.machine))
+		}
+	}
+	return b.String()
+}
+
+func (s step) name() string { return strings.TrimSpace(string(s.action) + " " + string(s.variant)) }
+
+func (s step) String() string {
+	details := []string{machineName(s.machine), s.flags.String()}
+	if s.count > 0 {
+		details = append(details, fmt.Sprint(s.count, " machines"))
+	}
+	if s.stop != "" {
+		details = append(details, fmt.Sprintf("%s, down for %v", s.stop, s.down))
+	}
+	return s.name() + " (" + strings.Join(details, "; ") + ")"
+}
+
+func machineName(index int) string {
+	if index == leader {
+		return "the leader"
+	}
+	return fmt.Sprint("machine ", index)
+}
