@@ -24,7 +24,7 @@ func etcd(bin string) side.Peer {
 	return side.Peer{
 		Only: side.Plain(), Name: "etcd", Title: "etcd", How: "concurrency.Mutex: 4 connections, a session on each; hand-off: a session for each worker",
 		Service: &side.Service{
-			Name: "etcd", Setup: "as it comes, with a quota of 8 GiB", Ports: 2,
+			Name: "etcd", Setup: "default settings, with a quota of 8 GiB", Ports: 2,
 			Find: func() error { _, err := os.Stat(program); return err },
 			Version: func() (string, error) {
 				v, err := side.Output(program, "--version")

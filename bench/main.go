@@ -1,5 +1,5 @@
 // Command bench measures lock services side by side: dlm, etcd, Redis, ZooKeeper and PostgreSQL. `make bench-peers` runs it;
-// docs/benchmarks.md says what it measures and shows what came of it.
+// README.md says how to run it; docs/benchmarks.md has the method and the results.
 package main
 
 import (
@@ -53,7 +53,7 @@ func run(ctx context.Context, args []string) error {
 	f := flag.NewFlagSet("bench "+args[0], flag.ContinueOnError)
 	f.StringVar(&o.bin, "bin", "bin", "directory of our server; the peers' own programs are in peers/ below it")
 	f.StringVar(&o.dir, "dir", "", "directory for the servers' data, on a disk (default: one in bin/peers that is removed at the end)")
-	f.StringVar(&o.out, "out", "docs/benchmarks", "directory for the results and the plot; the document is this with .md\n(with -quick: bin/peers/quick)")
+	f.StringVar(&o.out, "out", published, "directory for the results and the plot; the document is this with .md\n(with -quick: bin/peers/quick)")
 	f.IntVar(&o.rounds, "rounds", 3, "rounds; in each, everything is measured once")
 	f.DurationVar(&o.cell, "cell", 5*time.Second, "how long each peer is measured under each workload in a round")
 	f.DurationVar(&o.warmup, "warmup", 1500*time.Millisecond, "before each of these")
@@ -90,7 +90,7 @@ func run(ctx context.Context, args []string) error {
 	case "profile":
 		return o.withDir(func() error { return o.profile(ctx) })
 	case "document":
-		return side.Write(o.out)
+		return o.write()
 	case "failover":
 		return o.withDir(func() error { return o.failover(ctx) })
 	}
@@ -151,7 +151,7 @@ func (o *options) measure(ctx context.Context) error {
 		return err
 	}
 	fmt.Println()
-	fmt.Println(results.Targets())
+	fmt.Println(results.Summary())
 	if noisy := results.Noisy(); noisy != "" {
 		fmt.Println(noisy)
 	}
@@ -160,6 +160,18 @@ func (o *options) measure(ctx context.Context) error {
 	}
 	if err := side.Save(filepath.Join(o.out, side.ResultsFile), results); err != nil {
 		return err
+	}
+	return o.write()
+}
+
+// published is the directory of the results that the manual shows.
+const published = "docs/benchmarks"
+
+// write regenerates the pages. The published results keep their full tables in bench/README.md;
+// any other run gets a single page beside its results.
+func (o *options) write() error {
+	if filepath.Clean(o.out) == published {
+		return side.Write(o.out, "bench/README.md")
 	}
 	return side.Write(o.out)
 }

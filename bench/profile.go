@@ -87,7 +87,7 @@ func (o *options) profile(ctx context.Context) (err error) {
 		fmt.Println("the document is written once `bench peers` has made its results")
 		return nil
 	}
-	return side.Write(o.out)
+	return o.write()
 }
 
 func (o *options) job() bench.Job { return bench.Job{Warmup: o.warmup, Duration: o.cell} }

@@ -22,7 +22,7 @@ func zookeeper() side.Peer {
 	return side.Peer{
 		Name: "zookeeper", Title: "ZooKeeper", How: "the lock recipe of go-zookeeper: 8 connections, which are sessions",
 		Service: &side.Service{
-			Name: "zookeeper", Setup: "standalone, as it comes, `-Xmx2g`", Ports: 1,
+			Name: "zookeeper", Setup: "standalone, default settings, `-Xmx2g`", Ports: 1,
 			Find: func() error {
 				if _, err := exec.LookPath("java"); err != nil {
 					return err

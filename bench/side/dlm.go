@@ -23,7 +23,7 @@ func DLM(bin string) *Service {
 	server := filepath.Join(bin, "server")
 	return &Service{
 		Name:    "dlm",
-		Setup:   "as it comes: `server --data DIR`; synced before it answers, keep-alives, duplicate detection and checksums on",
+		Setup:   "default settings: `server --data DIR`; synced before it answers, keep-alives, duplicate detection and checksums on",
 		Find:    func() error { _, err := os.Stat(server); return err },
 		Version: func() (string, error) { return Output(server, "--version") },
 		Ports:   2,

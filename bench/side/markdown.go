@@ -5,16 +5,16 @@ import (
 	"strings"
 )
 
-// machine is what it was measured on, and with what.
+// machine describes the run and the hardware.
 func (r *Results) machine() string {
 	var b strings.Builder
 	m, s := r.Machine, r.Settings
-	fmt.Fprintf(&b, "Measured on %s in %s: %d rounds, %s seconds a cell after %s of warm-up.\n\n", r.Began.Format("2 January 2006"), r.Took,
+	fmt.Fprintf(&b, "Measured on %s in %s: %d rounds, %s s per measurement after %s s of warm-up.\n\n", r.Began.Format("2 January 2006"), r.Took,
 		s.Rounds, trim(s.Seconds), trim(s.Warmup))
 	if noisy := r.Noisy(); noisy != "" {
 		fmt.Fprintf(&b, "**%s**\n\n", noisy)
 	}
-	fmt.Fprintf(&b, "| | |\n|---|---|\n| machine | %s, %d cores (all of them shared by client and server), %d GB |\n", m.CPU, m.Cores, m.MemoryGB)
+	fmt.Fprintf(&b, "| | |\n|---|---|\n| machine | %s, %d cores (shared by client and server), %d GB |\n", m.CPU, m.Cores, m.MemoryGB)
 	fmt.Fprintf(&b, "| system | %s, data on %s, %s |\n", m.Kernel, m.FileSystem, m.Go)
 	var syncs []string
 	for _, x := range r.Syncs {
@@ -22,12 +22,18 @@ func (r *Results) machine() string {
 	}
 	fmt.Fprintf(&b, "| writing and syncing 4 KiB in place, before each round | %s µs |\n", strings.Join(syncs, ", "))
 	others := r.Others()
-	fmt.Fprintf(&b, "| cores that others used meanwhile | %.2f (median of the cells; %.2f to %.2f) |\n", others.Median, others.Least, others.Most)
-	b.WriteString("\n| server | settings |\n|---|---|\n")
+	fmt.Fprintf(&b, "| cores used by other processes | %.2f (median; %.2f to %.2f) |\n", others.Median, others.Least, others.Most)
+	return b.String()
+}
+
+// setup describes how each service was configured and called.
+func (r *Results) setup() string {
+	var b strings.Builder
+	b.WriteString("| server | settings |\n|---|---|\n")
 	for _, x := range r.Services {
 		fmt.Fprintf(&b, "| %s | %s |\n", x.Version, x.How)
 	}
-	b.WriteString("\n| | used through |\n|---|---|\n")
+	b.WriteString("\n| client | method |\n|---|---|\n")
 	for _, x := range r.Peers {
 		fmt.Fprintf(&b, "| %s | %s |\n", x.Title, x.How)
 	}
@@ -39,24 +45,6 @@ func (r *Results) machine() string {
 
 func trim(x float64) string { return strings.TrimSuffix(fmt.Sprintf("%.1f", x), ".0") }
 
-// Targets is the table of what we set out to reach, and what was.
-func (r *Results) Targets() string {
-	var b strings.Builder
-	b.WriteString("| workload | against | target | measured: median (least to most) | |\n|---|---|---|---|---|\n")
-	for _, o := range r.outcomes() {
-		say := ratio
-		if o.fewer && o.theirs != "" {
-			say = fraction
-		}
-		got := "-"
-		if o.measured {
-			got = fmt.Sprintf("**%s** (%s to %s)", say(o.got.Median), say(o.got.Least), say(o.got.Most))
-		}
-		fmt.Fprintf(&b, "| %s | %s | %s | %s | %s |\n", o.row, o.against, o.targetIs, got, o.reached())
-	}
-	return b.String()
-}
-
 // tables has a table for each workload.
 func (r *Results) tables() string {
 	var b strings.Builder
@@ -64,20 +52,14 @@ func (r *Results) tables() string {
 		if i > 0 {
 			b.WriteString("\n")
 		}
-		what, of := "pairs/s", metric(rate)
-		switch w.Name {
-		case "handoff-8":
-			what, of = "owner changes/s", changes
-		case "held":
-			what = "locks/s"
-		}
-		fmt.Fprintf(&b, "**%s**\n\n| | %s | least to most | dlm is | p50 µs | p99 µs | server CPU µs | client CPU µs | failed |\n|---|--:|--:|--:|--:|--:|--:|--:|--:|\n", w.What, what)
+		what, of := throughput(w.Name)
+		fmt.Fprintf(&b, "**%s**\n\n| | %s | min to max | dlm is | p50 µs | p99 µs | server CPU µs | client CPU µs | failed |\n|---|--:|--:|--:|--:|--:|--:|--:|--:|\n", w.What, what)
 		for _, p := range r.Peers {
 			b.WriteString(r.line(w.Name, p, of))
 		}
 	}
-	b.WriteString("\nLatencies and CPU time are those of an operation: a pair of lock and unlock, or one acquire where locks are kept. Under the hand-off\n" +
-		"they are of acquisitions, not of owner changes. \"dlm is\" divides by that row's figure, round by round.\n")
+	b.WriteString("\nLatency and CPU time are per operation: one lock-unlock pair, or one acquire where locks are kept. With one contended\n" +
+		"lock they are per acquisition, not per owner change. \"dlm is\" is dlm's rate divided by that row's, per round.\n")
 	return b.String()
 }
 

@@ -54,7 +54,7 @@ func (r *Results) plot() string {
 		}
 		y += height + gap
 	}
-	fmt.Fprintf(&b, "<text class=\"soft\" x=\"%d\" y=\"%d\">Bars: medians of %d rounds, lines: least to most. In brackets: how many times as much as that dlm does.</text>\n",
+	fmt.Fprintf(&b, "<text class=\"soft\" x=\"%d\" y=\"%d\">Bars: medians of %d rounds, lines: min to max. In brackets: dlm's figure divided by that service's.</text>\n",
 		gap, y, r.Settings.Rounds)
 	y += gap
 	return fmt.Sprintf("<svg xmlns=\"http://www.w3.org/2000/svg\" viewBox=\"0 0 %d %d\" width=\"%d\" height=\"%d\" role=\"img\" aria-label=\"Rates of all services under each workload\">\n%s\n<rect class=\"ground\" width=\"100%%\" height=\"100%%\"/>\n%s</svg>\n",

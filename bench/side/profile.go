@@ -159,7 +159,7 @@ func (p *Profile) tables() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "Measured on %s (%s, %d cores) with %s, %s seconds each.\n\n", p.Began.Format("2 January 2006"), p.Machine.CPU,
 		p.Machine.Cores, p.Version, trim(p.Seconds))
-	b.WriteString("| workload | operations/s | syncs/s | requests a sync | µs a sync | log busy | bytes on the disk | server: cores | CPU µs | switches | allocs (bytes) " +
+	b.WriteString("| workload | operations/s | syncs/s | requests per sync | µs per sync | log busy | bytes on the disk | server: cores | CPU µs | switches | allocs (bytes) " +
 		"| client: cores | CPU µs | switches | allocs (bytes) |\n|---|" + strings.Repeat("--:|", 14) + "\n")
 	for _, r := range p.Rows {
 		fmt.Fprintf(&b, "| %s | %s | %s | %s | %s | %.0f %% | %s |", r.What, number(r.Rate), number(r.Syncs), number(r.Batch),
@@ -169,13 +169,13 @@ func (p *Profile) tables() string {
 		}
 		b.WriteString("\n")
 	}
-	b.WriteString("\nBytes, CPU time, context switches and allocations are those of one operation. \"Log busy\" is the share of the time during which\n" +
-		"an entry was being written and synced. Bytes are those that the disk wrote, for others too.\n")
+	b.WriteString("\nBytes, CPU time, context switches and allocations are per operation. \"Log busy\" is the share of time in which\n" +
+		"an entry was being written and synced. Bytes are all that the disk wrote, including other processes' writes.\n")
 	for _, side := range []struct {
 		name string
 		of   func(ProfileRow) Side
 	}{{"server", func(r ProfileRow) Side { return r.Server }}, {"client", func(r ProfileRow) Side { return r.Client }}} {
-		fmt.Fprintf(&b, "\nThe CPU time of the %s, in percent of its samples:\n\n| ", side.name)
+		fmt.Fprintf(&b, "\nCPU time of the %s, in percent of samples:\n\n| ", side.name)
 		var rows []string
 		for _, r := range p.Rows {
 			fmt.Fprintf(&b, "| %s ", r.Workload)

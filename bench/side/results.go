@@ -98,7 +98,6 @@ func serverCPU(r bench.Run) float64 { return r.ServerCPU }
 func clientCPU(r bench.Run) float64 { return r.ClientCPU }
 func p50(r bench.Run) float64       { return r.Latency.P50 }
 func p99(r bench.Run) float64       { return r.Latency.P99 }
-func tail(r bench.Run) float64      { return r.Latency.P99 / r.Latency.P50 }
 
 // Spread is a figure over the rounds.
 type Spread struct{ Median, Least, Most float64 }

@@ -18,10 +18,6 @@ func number(x float64) string {
 	return s
 }
 
-func times(x float64) string {
-	return strconv.FormatFloat(x, 'f', -1, 64) + " x"
-}
-
 // ratio is a quotient: 2.3 x, 23 x.
 func ratio(x float64) string {
 	if x >= 9.95 {

@@ -174,41 +174,46 @@ func TestRatiosAreTakenWithinARound(t *testing.T) {
 	}
 }
 
-func TestOutcomes(t *testing.T) {
-	find := func(r *Results, workload string, fewer bool) string {
-		for _, o := range r.outcomes() {
-			if o.workload == workload && o.ours == "dlm" && (o.theirs == "etcd" || o.theirs == "") && o.fewer == fewer {
-				return o.reached()
-			}
-		}
-		return "no such target"
-	}
+func TestSummaryShowsLosses(t *testing.T) {
 	for _, c := range []struct {
-		workload     string
-		fewer        bool
-		ours, theirs float64
-		want         string
+		ours, theirs  float64
+		lowerIsBetter bool
+		want          string
 	}{
-		{"pairs-64", false, 7900, 1000, "**missed**"},
-		{"pairs-64", false, 8000, 1000, "reached"},
-		{"pairs-1024", true, 7900, 1000, "**missed**"},
-		{"pairs-1024", true, 8100, 1000, "reached"},
-		{"half", true, 1, 1, "reached"}, // p99 is four times the median
+		{8000, 1000, false, "| **8,000** | 1,000 | 8.00 x |"},
+		{500, 1000, false, "| 500 | **1,000** | 0.50 x |"},
+		{8000, 2000, true, "| 8,000 | **2,000** | 0.25 x |"},
 	} {
-		if got := find(rounds(c.workload, []float64{c.ours}, []float64{c.theirs}), c.workload, c.fewer); got != c.want {
+		r := rounds("pairs-64", []float64{c.ours}, []float64{c.theirs})
+		if got := r.summaryRow(RowAbout{Name: "pairs-64"}, r.Peers, "", rate, c.lowerIsBetter); !strings.Contains(got, c.want) {
 			t.Errorf("%+v: %s", c, got)
 		}
 	}
-	if got := find(&Results{}, "pairs-64", false); got != "not measured" {
-		t.Errorf("of nothing: %s", got)
+	r := rounds("pairs-64", []float64{8000}, []float64{1000})
+	r.Cells[0].Failed = "it broke"
+	if got := r.summaryRow(RowAbout{Name: "pairs-64"}, r.Peers, "", rate, false); !strings.Contains(got, "| - (1 failed) | **1,000** | - |") {
+		t.Errorf("the summary hides the failure: %s", got)
 	}
-	known := map[string]bool{}
-	for _, w := range Workloads(1) {
-		known[w.Name] = true
+}
+
+// A run with an output directory of its own gets one page with all parts.
+func TestNewPage(t *testing.T) {
+	dir := filepath.Join(t.TempDir(), "run")
+	if err := os.CopyFS(dir, os.DirFS("../../docs/benchmarks")); err != nil {
+		t.Fatal(err)
 	}
-	for _, x := range targets {
-		if !known[x.workload] {
-			t.Errorf("a target for %q, which is no workload", x.workload)
+	for range 2 {
+		if err := Write(dir); err != nil {
+			t.Fatal(err)
+		}
+	}
+	page, err := os.ReadFile(dir + ".md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, part := range []string{"plot", "summary", "machine", "setup", "tables", "profile"} {
+		if n := strings.Count(string(page), begin(part)); n != 1 {
+			t.Errorf("the page has the part %q %d times", part, n)
 		}
 	}
 }
@@ -216,7 +221,7 @@ func TestOutcomes(t *testing.T) {
 func TestNumbers(t *testing.T) {
 	for got, want := range map[string]string{
 		number(1234567): "1,234,567", number(999.6): "1,000", number(99.96): "100", number(3.14): "3.1", number(12345): "12,345",
-		ratio(23.4): "23 x", ratio(2.345): "2.35 x", fraction(0.125): "1/8.0", fraction(1.5): "1.50 x", times(4.5): "4.5 x", times(2): "2 x",
+		ratio(23.4): "23 x", ratio(2.345): "2.35 x", fraction(0.125): "1/8.0", fraction(1.5): "1.50 x",
 	} {
 		if got != want {
 			t.Errorf("got %q, want %q", got, want)
@@ -227,11 +232,11 @@ func TestNumbers(t *testing.T) {
 // The committed document and plot are those of the committed results.
 func TestDocument(t *testing.T) {
 	const dir = "../../docs/benchmarks"
-	plot, doc, err := Make(dir)
+	files, err := Make(dir, "../README.md")
 	if err != nil {
 		t.Fatal(err)
 	}
-	for path, want := range map[string]string{filepath.Join(dir, PlotFile): plot, dir + ".md": doc} {
+	for path, want := range files {
 		got, err := os.ReadFile(path)
 		if err != nil {
 			t.Fatal(err)
@@ -240,7 +245,7 @@ func TestDocument(t *testing.T) {
 			t.Errorf("%s is not what its results make: run make bench-document", path)
 		}
 	}
-	if _, err := splice(doc, "pears", "x"); err == nil || !strings.Contains(err.Error(), "pears") {
+	if _, err := splice(files[dir+".md"], "pears", "x"); err == nil || !strings.Contains(err.Error(), "pears") {
 		t.Errorf("a part without marks: %v", err)
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 )
 
@@ -16,54 +17,65 @@ const (
 	PlotFile    = "peers.svg"
 )
 
-// Write makes the plot, and the generated parts of the document beside the directory (its name with .md), from the results.
-func Write(dir string) error {
-	plot, doc, err := Make(dir)
+// Write regenerates the plot and the generated parts of the pages from the results in dir.
+func Write(dir string, morePages ...string) error {
+	files, err := Make(dir, morePages...)
 	if err != nil {
 		return err
 	}
-	if err := os.WriteFile(filepath.Join(dir, PlotFile), []byte(plot), 0o644); err != nil {
-		return err
+	for _, path := range sortedKeys(files) {
+		if err := os.WriteFile(path, []byte(files[path]), 0o644); err != nil {
+			return err
+		}
 	}
-	return os.WriteFile(dir+".md", []byte(doc), 0o644)
+	return nil
 }
 
-// Make is what Write writes. A document that is not there yet begins empty.
-func Make(dir string) (plot, doc string, err error) {
+// Make returns what Write writes, by path. The pages are dir + ".md" and morePages. Each part goes
+// to the page that has its markers, or else to the end of the last page. Missing pages start empty.
+func Make(dir string, morePages ...string) (map[string]string, error) {
 	var results Results
 	if err := Load(filepath.Join(dir, ResultsFile), &results); err != nil {
-		return "", "", err
+		return nil, err
 	}
-	old, err := os.ReadFile(dir + ".md")
-	switch {
-	case errors.Is(err, fs.ErrNotExist):
-		for _, name := range []string{"machine", "targets", "plot", "tables"} {
-			old = append(old, begin(name)+end(name)+"\n\n"...)
-		}
-	case err != nil:
-		return "", "", err
-	}
-	doc = string(old)
-	parts := map[string]string{
-		"machine": results.machine(), "targets": results.Targets(), "tables": results.tables(),
-		"plot": fmt.Sprintf("![Rates of all services under each workload](%s/%s)\n", filepath.Base(dir), PlotFile),
+	type part struct{ name, text string }
+	parts := []part{
+		{"plot", fmt.Sprintf("![Throughput of all services under each workload](%s/%s)\n", filepath.Base(dir), PlotFile)},
+		{"summary", results.Summary()},
+		{"machine", results.machine()},
+		{"setup", results.setup()},
+		{"tables", results.tables()},
 	}
 	var profile Profile
 	switch err := Load(filepath.Join(dir, ProfileFile), &profile); {
 	case err == nil:
-		parts["profile"] = profile.tables()
-		if !strings.Contains(doc, begin("profile")) {
-			doc += begin("profile") + end("profile")
-		}
+		parts = append(parts, part{"profile", profile.tables()})
 	case !errors.Is(err, fs.ErrNotExist):
-		return "", "", err
+		return nil, err
 	}
-	for _, name := range sortedKeys(parts) {
-		if doc, err = splice(doc, name, parts[name]); err != nil {
-			return "", "", fmt.Errorf("%s.md: %w", dir, err)
+
+	files := map[string]string{filepath.Join(dir, PlotFile): results.plot()}
+	pages := append([]string{dir + ".md"}, morePages...)
+	for _, page := range pages {
+		old, err := os.ReadFile(page)
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return nil, err
 		}
+		files[page] = string(old)
 	}
-	return results.plot(), doc, nil
+	for _, p := range parts {
+		i := slices.IndexFunc(pages, func(page string) bool { return strings.Contains(files[page], begin(p.name)) })
+		if i < 0 {
+			i = len(pages) - 1
+			files[pages[i]] += begin(p.name) + end(p.name) + "\n"
+		}
+		text, err := splice(files[pages[i]], p.name, p.text)
+		if err != nil {
+			return nil, fmt.Errorf("%s: %w", pages[i], err)
+		}
+		files[pages[i]] = text
+	}
+	return files, nil
 }
 
 func begin(name string) string {
