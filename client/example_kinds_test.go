@@ -172,9 +172,9 @@ func ExampleLock_Upgrade() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	err = l.Upgrade(ctx) // waits until nobody else reads
+	err = l.Upgrade(ctx) // waits for the other readers to release
 	if errors.Is(err, client.ErrUpgrade) {
-		// Another reader wants the same, and waits for us: let go, and wait for a turn. What was read may have changed by then.
+		// Another reader is already upgrading. Release and queue; the data may change meanwhile.
 		if err = l.Unlock(ctx); err == nil {
 			l, err = s.Lock(ctx, "catalogue")
 		}

@@ -1,16 +1,17 @@
-// Package fencing shows how a resource of your own refuses a holder whose lock has moved on: the token of the grant travels
-// with each operation, the resource remembers the highest that it has seen, and refuses lower ones.
+// Package fencing shows how a resource rejects a client that has lost its lock. Every write carries
+// the lock's fencing token. The resource remembers the highest token it has seen, and rejects lower
+// ones.
 //
-//	holder A, token 33 ---- pause ---------------------------> write(33): refused
-//	                        lock moves on to holder B, token 34 --> write(34): done, remembers 34
+//	holder A, token 33 ---- pause ---------------------------> write(33): rejected
+//	                        lock passes to holder B, token 34 --> write(34): done, stores 34
 //
-// The rule is the same everywhere; what differs is how comparing and remembering become one step with the write. In a
-// database that is a transaction, in an object store a conditional write, in a file a lock of the operating system.
+// The check and the write must be atomic. A database uses a transaction for that, an object store a
+// conditional write, and a file an operating system lock.
 package fencing
 
 import "fmt"
 
-// StaleError is the refusal: somebody with a newer token was here.
+// StaleError reports that the resource has already seen a higher token.
 type StaleError struct{ Token, Seen uint64 }
 
 func (e *StaleError) Error() string {

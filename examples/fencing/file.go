@@ -9,15 +9,15 @@ import (
 	"syscall"
 )
 
-// WriteFile replaces a file's content under a lock's token, on a local file system. The highest token is kept in path.fence,
-// which is also locked (flock) meanwhile: the writers of this machine do it one by one. On a network file system flock is
-// not enough; let one process own the file and guard it as an HTTP resource.
+// WriteFile replaces the content of a local file, fenced by token. It stores the highest token in
+// path.fence, and holds an flock on that file to serialize writers. On a network file system flock is
+// not enough: let one process own the file, and protect it as an HTTP resource.
 func WriteFile(path string, token uint64, data []byte) error {
 	fence, err := os.OpenFile(path+".fence", os.O_RDWR|os.O_CREATE, 0o644)
 	if err != nil {
 		return err
 	}
-	defer fence.Close() // gives the flock back
+	defer fence.Close() // releases the flock
 	if err := syscall.Flock(int(fence.Fd()), syscall.LOCK_EX); err != nil {
 		return err
 	}
@@ -28,7 +28,7 @@ func WriteFile(path string, token uint64, data []byte) error {
 	if seen := binary.BigEndian.Uint64(seen[:]); token < seen {
 		return &StaleError{Token: token, Seen: seen}
 	}
-	// First remember, durably, then write: should this process die in between, older tokens are refused all the same.
+	// Sync the token before the data, so that older tokens are rejected even after a crash in between.
 	binary.BigEndian.PutUint64(seen[:], token)
 	if _, err := fence.WriteAt(seen[:], 0); err != nil {
 		return err
@@ -39,7 +39,7 @@ func WriteFile(path string, token uint64, data []byte) error {
 	return replace(path, data)
 }
 
-// replace writes beside the file, syncs, and renames.
+// replace writes a temporary file, syncs it, and renames it over path.
 func replace(path string, data []byte) error {
 	f, err := os.CreateTemp(filepath.Dir(path), filepath.Base(path)+".*.tmp")
 	if err != nil {

@@ -9,9 +9,9 @@ import (
 // Header carries the token.
 const Header = "Fencing-Token"
 
-// Guard lets a request through if its token is not older than one that was here before. It must see all writes to the
-// resource: one Guard for each, in the process that owns it. What it has seen must live as long as the resource does; this
-// one keeps it in memory, which is right for a resource that lives there too.
+// Guard rejects a request whose token is lower than one it has already seen. All writes to a resource
+// must pass through one Guard. The highest token must be kept as long as the resource exists, so this
+// in-memory Guard suits only an in-memory resource.
 type Guard struct {
 	Next http.Handler
 
@@ -25,7 +25,7 @@ func (g *Guard) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, Header+" must be the token of your lock", http.StatusBadRequest)
 		return
 	}
-	// Held while Next works: a newer token must not overtake this one between the comparison and the write.
+	// Hold the mutex while Next runs, so that no newer token gets between the check and the write.
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if token < g.seen {

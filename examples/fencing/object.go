@@ -6,8 +6,8 @@ import (
 	"strconv"
 )
 
-// Bucket is what an object store has to offer: metadata with each object, and a write that takes place only if the object is
-// still the one that was read (If-Match with its ETag; If-None-Match: * where there is none).
+// Bucket is an object store with per-object metadata and conditional writes (If-Match with the
+// object's ETag, or If-None-Match: * for a new object).
 type Bucket interface {
 	// Head returns the metadata and the ETag of an object, "" if there is none.
 	Head(ctx context.Context, key string) (metadata map[string]string, etag string, err error)
@@ -18,8 +18,8 @@ type Bucket interface {
 // ErrChanged is a Bucket's "412 Precondition Failed".
 var ErrChanged = errors.New("fencing: the object has changed")
 
-// PutFenced writes an object under a lock's token, which it keeps in the object's metadata. The conditional write makes
-// comparing and writing one step: if anybody wrote in between, it looks again.
+// PutFenced writes an object, fenced by token, which it stores in the object's metadata. If another
+// client writes between the check and the conditional write, PutFenced checks again.
 func PutFenced(ctx context.Context, b Bucket, key string, token uint64, data []byte) error {
 	const name = "fencing-token"
 	for {
@@ -30,7 +30,7 @@ func PutFenced(ctx context.Context, b Bucket, key string, token uint64, data []b
 		if etag != "" {
 			seen, err := strconv.ParseUint(metadata[name], 10, 64)
 			if err != nil {
-				return err // somebody writes here without a token
+				return err // the object was written without a token
 			}
 			if token < seen {
 				return &StaleError{Token: token, Seen: seen}

@@ -6,15 +6,15 @@ import (
 	"fmt"
 )
 
-// Schema has the column that makes the difference: the highest token that has written the row.
+// Schema creates the table. The fence column holds the highest token that has written the row.
 const Schema = `CREATE TABLE account (
 	id      BIGINT PRIMARY KEY,
 	balance BIGINT NOT NULL,
 	fence   BIGINT NOT NULL DEFAULT 0
 )`
 
-// SetBalance writes under a lock's token. Comparing, remembering and writing are one statement, so that nothing can come
-// between them. Tokens fit into a signed 64-bit column.
+// SetBalance updates a row, fenced by token. One statement checks the token, stores it and writes the
+// data. Tokens fit in a signed 64-bit column.
 func SetBalance(ctx context.Context, db *sql.DB, id, balance int64, token uint64) error {
 	done, err := db.ExecContext(ctx,
 		`UPDATE account SET balance = $1, fence = $2 WHERE id = $3 AND fence <= $2`, balance, int64(token), id)

@@ -1,10 +1,10 @@
-"""Five steps of work, done by one process at a time."""
+"""Runs five steps of work under a lock, using the HTTP API."""
 import json, math, os, time, urllib.error, urllib.request
 
 SERVER = "http://" + os.environ.get("DLM_SERVER", "127.0.0.1:50051")
 
 def now():
-    return time.clock_gettime(time.CLOCK_MONOTONIC_RAW)  # which no time daemon changes
+    return time.clock_gettime(time.CLOCK_MONOTONIC_RAW)  # not adjusted by NTP
 
 def ask(path, until=math.inf, **body):
     while (sent := now()) < until:
@@ -16,7 +16,7 @@ def ask(path, until=math.inf, **body):
             if e.code != 503:
                 raise SystemExit(json.load(e)["message"])  # the lock is lost
         except (OSError, ValueError):
-            pass  # the server starts again
+            pass  # the server is unavailable: retry
         time.sleep(0.2)
     raise SystemExit("the lock may be lost: no answer in time")
 
@@ -24,8 +24,8 @@ lock, _ = ask("/v1/locks/reports/acquire", ttl=30)
 mine, until = {"session": lock["session"], "token": lock["token"]}, math.inf
 try:
     for step in range(1, 6):
-        _, until = ask("/v1/locks/reports/renew", until, **mine)  # at least each third of the TTL
-        print("step", step, "token", lock["token"], flush=True)  # whatever the work changes refuses smaller tokens
+        _, until = ask("/v1/locks/reports/renew", until, **mine)  # renew at least every third of the TTL
+        print("step", step, "token", lock["token"], flush=True)  # pass the token to the resource you change
         time.sleep(0.5)
-finally:  # after a loss too: the next one waits for that
+finally:  # release even after a loss: the next holder may be waiting for it
     ask("/v1/locks/reports/release", until, **mine)

@@ -7,7 +7,7 @@ import (
 	"dlm/client"
 )
 
-// Report writes the daily report, on one machine of many.
+// Report writes the daily report under a lock, so that only one machine does it at a time.
 func Report(ctx context.Context, writeReport func(ctx context.Context, token uint64) error) error {
 	c, err := client.Dial("127.0.0.1:50051")
 	if err != nil {
@@ -22,7 +22,7 @@ func Report(ctx context.Context, writeReport func(ctx context.Context, token uin
 	defer s.Close(ctx)
 
 	return s.Do(ctx, "reports/daily", func(ctx context.Context, l *client.Lock) error {
-		// ctx ends when the lock is about to be lost; context.Cause(ctx) says why.
+		// ctx is canceled if the lock is lost; context.Cause(ctx) says why.
 		return writeReport(ctx, l.Token())
 	})
 }

@@ -86,7 +86,8 @@ func TestPackages(t *testing.T) {
 func works(t *testing.T, prefix, commit string) {
 	t.Helper()
 	for _, file := range []string{
-		"share/man/man1/dlm-lock.1", "share/man/man8/dlm-server.8", "share/bash-completion/completions/dlm", "share/doc/dlm/operations.md",
+		"share/man/man1/dlm-lock.1", "share/man/man8/dlm-server.8", "share/bash-completion/completions/dlm",
+		"share/doc/dlm/README.md", "share/doc/dlm/docs/operations.md", "share/doc/dlm/docs/img/page.png",
 	} {
 		if _, err := os.Stat(filepath.Join(prefix, file)); err != nil {
 			t.Error(err)
@@ -122,17 +123,17 @@ func works(t *testing.T, prefix, commit string) {
 	}
 }
 
-// A program of another module uses the library from a git URL, by the lines of the README.
+// A program of another module uses the library from a git URL, by the commands in the manual.
 func TestModuleFromGit(t *testing.T) {
 	slow(t)
 	clone := sources(t)
-	readme, err := os.ReadFile("../../README.md")
+	page, err := os.ReadFile("../../docs/client.md")
 	if err != nil {
 		t.Fatal(err)
 	}
-	block := regexp.MustCompile("(?sm)^```\n(go mod edit -replace dlm=.*?)^```").FindSubmatch(readme)
+	block := regexp.MustCompile("(?sm)^```\n(go mod edit -replace dlm=.*?)^```").FindSubmatch(page)
 	if block == nil {
-		t.Fatal("the README does not say how to use the library from elsewhere")
+		t.Fatal("docs/client.md does not say how to use the library from elsewhere")
 	}
 	const url = "git.example.com/team/dlm.git"
 	commit := strings.TrimSpace(sh(t, clone, nil, "git rev-parse --short=12 HEAD"))

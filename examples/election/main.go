@@ -1,0 +1,57 @@
+// Election shows leader election. Run several copies with DLM_SERVER set; one leads at a time.
+package main
+
+import (
+	"context"
+	"log"
+	"os"
+	"os/signal"
+	"syscall"
+	"time"
+
+	"dlm/client"
+)
+
+func main() {
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
+
+	// For TLS, add client.WithTLS("ca.crt", "app.crt", "app.key").
+	c, err := client.Dial(os.Getenv("DLM_SERVER"))
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer c.Close()
+
+	host, _ := os.Hostname()
+	for ctx.Err() == nil {
+		log.Print("not leading: ", campaign(ctx, c, host, work))
+		select {
+		case <-ctx.Done():
+		case <-time.After(time.Second):
+		}
+	}
+}
+
+// campaign waits to become the leader, then runs lead. Each campaign opens its own session,
+// because an expired session cannot be reused.
+func campaign(ctx context.Context, c *client.Client, id string, lead func(context.Context, *client.Lock) error) error {
+	s, err := c.OpenSession(ctx, client.WithTTL(10*time.Second))
+	if err != nil {
+		return err
+	}
+	defer s.Close(ctx)
+	return s.Lead(ctx, "scheduler", lead, client.Value([]byte(id)))
+}
+
+// work is the leader's job. It must return promptly when ctx is canceled.
+func work(ctx context.Context, l *client.Lock) error {
+	for {
+		log.Print("leading with fencing token ", l.Token())
+		select {
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		case <-time.After(time.Second):
+		}
+	}
+}
