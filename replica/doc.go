@@ -16,8 +16,8 @@
 //
 // The caller's duties
 //
-//  1. One goroutine calls the node. Nothing reaches the outside before Flush; call it after a group of events, and when
-//     NextTimer says so.
+//  1. Only one goroutine at a time calls the node; it need not always be the same one. Nothing reaches the outside before
+//     Flush; call it after a group of events, and when NextTimer says so.
 //  2. Read the clock after the frames of a group have arrived, and pass that reading: a stamp must not be earlier than
 //     the arrival of any request in its entry, or clients would count their leases from too late a time (G2). Readings
 //     never go back.
