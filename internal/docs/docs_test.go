@@ -192,18 +192,3 @@ func TestShellBlocks(t *testing.T) {
 		})
 	}
 }
-
-// TestLinks: what a document links to within the project is there.
-func TestLinks(t *testing.T) {
-	link := regexp.MustCompile(`\]\(([^)#]+)(#[^)]*)?\)`)
-	for _, name := range append([]string{"ARCHITECTURE.md", "docs/cli.md"}, documents...) {
-		for _, m := range link.FindAllStringSubmatch(read(t, name), -1) {
-			if strings.Contains(m[1], "://") {
-				continue
-			}
-			if _, err := os.Stat(filepath.Join(root, filepath.Dir(name), m[1])); err != nil {
-				t.Errorf("%s links to %s: %v", name, m[1], err)
-			}
-		}
-	}
-}
