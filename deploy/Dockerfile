@@ -12,5 +12,6 @@ VOLUME /data
 EXPOSE 50051
 ENV DLM_SERVER_DATA=/data/dlm DLM_SERVER_LISTEN=0.0.0.0:50051
 ENTRYPOINT ["/bin/server"]
-# The check asks where DLM_SERVER_LISTEN says, so change the address there. A recovery may take minutes, and does not count as failing.
+# The health check reads DLM_SERVER_LISTEN, so change the address there and not with --listen.
+# The long start period allows for crash recovery.
 HEALTHCHECK --interval=5s --timeout=5s --start-period=10m CMD ["/bin/server", "health"]

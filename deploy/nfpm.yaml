@@ -1,4 +1,4 @@
-# What the packages contain, for nfpm (scripts/package). The tree is what `make install` makes.
+# The nfpm configuration for scripts/package. The packages contain what `make install` installs.
 name: dlm
 arch: ${ARCH}
 version: ${VERSION}
@@ -7,8 +7,8 @@ section: net
 maintainer: dlm <dlm@localhost>
 description: |-
   Distributed lock manager
-  A server that grants named locks with fencing tokens and keeps files under them,
-  and dlm, which runs commands under locks.
+  A Raft-replicated lock server with leases and fencing tokens, and the dlm
+  command, which runs jobs under its locks.
 contents:
   - src: bin/package/root/usr
     dst: /usr
