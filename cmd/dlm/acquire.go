@@ -146,7 +146,7 @@ func (g *globals) showHold(ctx context.Context, c *client.Client, s *client.Sess
 	if err != nil {
 		return err
 	}
-	if err = show(v); err != nil {
+	if err = printResult(ctx, func() error { return show(v) }); err != nil {
 		return fmt.Errorf("the lock was acquired and given back, because that could not be printed: %w", err)
 	}
 	return nil

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"strings"
 	"time"
 
@@ -66,14 +65,21 @@ the old one fail with 70, and say which one the hold has now. After exit code 71
 			if err != nil {
 				return err
 			}
-			if export != "" {
+			// The script may be working under the lock, so the hold stays even if this fails.
+			err = printResult(cmd.Context(), func() error {
+				if export == "" {
+					return out.print(v, holdTable(v))
+				}
 				_, err := fmt.Println(dialects[string(export)].export(v, g.given(cmd)))
 				return err
+			})
+			if err != nil {
+				return fmt.Errorf("lock %q is now held with token %d, but the result could not be printed: %w", v.Lock, v.Token, err)
 			}
-			if old, _ := numberFromEnv("DLM_TOKEN"); old != 0 && h.token == old && old != v.Token && which.token == 0 && out != "json" && !g.quiet {
-				defer fmt.Fprintf(os.Stderr, "dlm: DLM_TOKEN still names the former token: 'export DLM_TOKEN=%d', or the next command fails. --export does that: eval \"$(dlm change ... --export)\"\n", v.Token)
+			if old, _ := numberFromEnv("DLM_TOKEN"); old != 0 && h.token == old && old != v.Token && which.token == 0 && out != "json" && export == "" && !g.quiet {
+				fmt.Fprintf(stderr, "dlm: DLM_TOKEN still names the former token: 'export DLM_TOKEN=%d', or the next command fails. --export does that: eval \"$(dlm change ... --export)\"\n", v.Token)
 			}
-			return out.print(v, holdTable(v))
+			return nil
 		},
 	}
 	which.add(cmd)

@@ -326,14 +326,16 @@ func (g *globals) runAppend(cmd *cobra.Command, f *lockFlags, h *holdFlags, name
 	if err != nil {
 		return err
 	}
-	defer gd.end()
 	v := appendView{File: file, Lock: name, Token: gd.token}
-	if err := gd.copy(ctx, &v, in); err != nil {
+	err = gd.copy(ctx, &v, in)
+	gd.end()
+	if err != nil {
 		if v.Bytes > 0 {
 			err = fmt.Errorf("%w (%d bytes were appended)", err, v.Bytes)
 		}
 		return err
 	}
+	stop() // nothing is held any more, so a signal may end a write that blocks
 	err = out.print(v, func(w io.Writer) {
 		line(w, fmt.Sprintf("%d bytes at offset %d of %s (token %d)", v.Bytes, v.Offset, human.Printable(v.File), v.Token))
 	})
@@ -347,7 +349,7 @@ func (g *globals) runAppend(cmd *cobra.Command, f *lockFlags, h *holdFlags, name
 func (gd *guard) copy(ctx context.Context, v *appendView, in io.Reader) error {
 	buf := make([]byte, chunkBytes)
 	for first := true; ; first = false {
-		n, end := io.ReadFull(in, buf)
+		n, end := interruptibly(ctx, func() (int, error) { return io.ReadFull(in, buf) })
 		last := errors.Is(end, io.EOF) || errors.Is(end, io.ErrUnexpectedEOF)
 		if end != nil && !last {
 			return fmt.Errorf("standard input: %w", end)

@@ -67,7 +67,7 @@ func (g *globals) dialTo(servers string) (*client.Client, error) {
 		return nil, err
 	}
 	c, err := client.Dial(servers, append(opts,
-		client.WithLogger(slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: level}))),
+		client.WithLogger(slog.New(slog.NewTextHandler(stderr, &slog.HandlerOptions{Level: level}))),
 		client.WithClock(steady.Now), // as by default, but LeaseEnd says it exactly: supervise and the guardian go by it
 	)...)
 	if errors.Is(err, client.ErrInvalid) && strings.Contains(err.Error(), "access token") {

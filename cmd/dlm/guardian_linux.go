@@ -189,17 +189,17 @@ func guardianMain() int {
 	w := &watch{timer: -1, group: os.Getpid()}
 	var err error
 	if w.timer, err = unix.TimerfdCreate(unix.CLOCK_BOOTTIME, unix.TFD_CLOEXEC); err != nil {
-		fmt.Fprintln(os.Stderr, "dlm: guardian:", err)
+		fmt.Fprintln(stderr, "dlm: guardian:", err)
 		return exitFailed
 	}
 	if unix.Getpgrp() != w.group {
-		fmt.Fprintln(os.Stderr, "dlm: guardian: must lead a process group; it is not for use by hand")
+		fmt.Fprintln(stderr, "dlm: guardian: must lead a process group; it is not for use by hand")
 		return exitUsage
 	}
 	for {
 		over, err := w.wait()
 		if err != nil {
-			fmt.Fprintln(os.Stderr, "dlm: guardian:", err)
+			fmt.Fprintln(stderr, "dlm: guardian:", err)
 			w.gone = true
 		}
 		if over {
@@ -312,7 +312,7 @@ func (w *watch) act(now time.Duration) (over bool) {
 		if w.gone {
 			why = "dlm is gone"
 		}
-		fmt.Fprintf(os.Stderr, "dlm: guardian: %s: ending the command\n", why)
+		fmt.Fprintf(stderr, "dlm: guardian: %s: ending the command\n", why)
 		signalGroup(w.group, unix.SIGTERM)
 	}
 	if now >= w.due.kill {

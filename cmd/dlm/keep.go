@@ -45,9 +45,9 @@ func keep(signals <-chan os.Signal, asked bool, c *client.Client, locks []*clien
 		until, err := bequeath(ctx, c, locks, end, opts)
 		if err != nil {
 			until = time.Now().Add(ttl)
-			fmt.Fprintf(os.Stderr, "dlm: the lock ends with its TTL, because dlm was ended: %s\n", say(err))
+			fmt.Fprintf(stderr, "dlm: the lock ends with its TTL, because dlm was ended: %s\n", say(err))
 		}
-		fmt.Fprintf(os.Stderr, "dlm: --at-least keeps %s locked for another %s, until %s\n", namesOf(locks), human.Span(time.Until(until)), until.Format(time.TimeOnly))
+		fmt.Fprintf(stderr, "dlm: --at-least keeps %s locked for another %s, until %s\n", namesOf(locks), human.Span(time.Until(until)), until.Format(time.TimeOnly))
 		c.Leave()
 		return
 	}
@@ -55,7 +55,7 @@ func keep(signals <-chan os.Signal, asked bool, c *client.Client, locks []*clien
 	defer cancel()
 	for _, l := range locks {
 		if err := l.Renew(ctx, max(time.Until(end), time.Millisecond)); err != nil {
-			fmt.Fprintf(os.Stderr, "dlm: the lock could not be told when to end, it ends with its TTL: %s\n", say(err))
+			fmt.Fprintf(stderr, "dlm: the lock could not be told when to end, it ends with its TTL: %s\n", say(err))
 		}
 	}
 	c.Leave()

@@ -229,8 +229,9 @@ func (g *globals) enter(ctx context.Context, a above, f *lockFlags, path string,
 		return err
 	}
 	if !g.quiet {
-		fmt.Fprintf(os.Stderr, "dlm: lock %q is held by the dlm lock that runs this: going on under that hold (token %d)\n", a.lock, a.token)
+		fmt.Fprintf(stderr, "dlm: lock %q is held by the dlm lock that runs this: going on under that hold (token %d)\n", a.lock, a.token)
 	}
+	stderr.flush(flushBriefly)
 	a.entry = o.Entry
 	return replace(door.conn, path, argv, a.environment())
 }

@@ -148,7 +148,7 @@ circle is not seen. 'dlm lock' with several names never makes one.`,
 				err := printList(ctx, g, out, func(ctx context.Context) iter.Seq2[client.LockInfo, error] { return c.Locks(ctx, prefix) },
 					view, locksHead, lockLines)
 				if err == nil && !found && prefix != "" && out != "json" {
-					fmt.Fprintf(os.Stderr, "dlm: %s is free, and so is every lock whose name begins so\n", human.Printable(prefix))
+					fmt.Fprintf(stderr, "dlm: %s is free, and so is every lock whose name begins so\n", human.Printable(prefix))
 				}
 				return err
 			})

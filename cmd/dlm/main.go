@@ -22,17 +22,26 @@ func main() {
 
 func run(args []string) int {
 	if len(args) == 1 && args[0] == guardianVerb {
+		defer stderr.flush(flushBriefly) // dlm waits for it before the release
 		return guardianMain()
 	}
 	g := &globals{}
 	code := g.execute(args)
+	if code == 0 {
+		stderr.flush(flushOnSuccess)
+	} else {
+		stderr.flush(flushOnFailure)
+	}
 	sh := shellFor(args)
 	if sh != "" && !g.ran {
 		code = exitUsage // also if it was help that was asked for: there is no lock
 	}
 	if sh != "" && code != 0 {
 		// Without a word eval would succeed, and the script go on without its lock.
-		fmt.Println(dialects[sh].fail(code))
+		_ = printResult(context.Background(), func() error {
+			_, err := fmt.Println(dialects[sh].fail(code))
+			return err
+		})
 	}
 	return code
 }
@@ -42,7 +51,7 @@ func (g *globals) execute(args []string) int {
 	root := newRoot(g)
 	root.SetArgs(args)
 	if shellFor(args) != "" {
-		root.SetOut(os.Stderr) // help is no shell code
+		root.SetOut(stderr) // help is no shell code
 	}
 	cmd, err := root.ExecuteContextC(context.Background())
 	if err == nil {
@@ -64,9 +73,9 @@ func (g *globals) execute(args []string) int {
 	if exit, ok := err.(*exitError); ok && exit.err == nil || g.quiet && code == exitNotAcquired {
 		return code
 	}
-	fmt.Fprintln(os.Stderr, g.report(err, code))
+	fmt.Fprintln(stderr, g.report(err, code))
 	if code == exitUsage {
-		fmt.Fprintf(os.Stderr, "Try '%s --help'.\n", cmd.CommandPath())
+		fmt.Fprintf(stderr, "Try '%s --help'.\n", cmd.CommandPath())
 	}
 	return code
 }

@@ -68,7 +68,8 @@ In a command under 'dlm lock', which renews the session by itself, this begins t
 			if err != nil {
 				return err
 			}
-			return out.print(v, holdTable(v))
+			// If this blocked, the script would resume after the lease that it was promised.
+			return printResult(ctx, func() error { return out.print(v, holdTable(v)) })
 		},
 	}
 	f.add(cmd)
@@ -124,6 +125,6 @@ func (g *globals) renewInside(a above, limit time.Duration, value *string, out f
 		if err != nil {
 			return err
 		}
-		return out.print(v, holdTable(v))
+		return printResult(ctx, func() error { return out.print(v, holdTable(v)) })
 	})
 }

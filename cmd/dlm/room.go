@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"time"
 
 	dlmv1 "dlm/api/dlm/v1"
@@ -97,7 +96,7 @@ func (g *globals) watchRoom(ctx context.Context, f *lockFlags, need uint64, end 
 		case line.shown():
 			line.set(text)
 		case !told && waited >= 2*patience:
-			fmt.Fprintln(os.Stderr, text)
+			fmt.Fprintln(stderr, text)
 			told = true
 		}
 	}

@@ -204,7 +204,7 @@ func (g *globals) showWait(ctx context.Context, c *client.Client, session uint64
 			}
 			if self && err == nil && heldByScript(info) {
 				line.clear()
-				fmt.Fprintf(os.Stderr, "dlm: lock %q is held under the session in DLM_SESSION, by this script itself: waiting until its lease ends. 'dlm release' gives it back.\n", name)
+				fmt.Fprintf(stderr, "dlm: lock %q is held under the session in DLM_SESSION, by this script itself: waiting until its lease ends. 'dlm release' gives it back.\n", name)
 				if !line.shown() {
 					return
 				}
@@ -221,7 +221,7 @@ func (g *globals) showWait(ctx context.Context, c *client.Client, session uint64
 			case line.shown():
 				line.set(text)
 			case time.Since(began) >= 2*patience:
-				fmt.Fprintln(os.Stderr, text)
+				fmt.Fprintln(stderr, text)
 				return
 			}
 		}
@@ -302,13 +302,14 @@ func (s *statusLine) set(text string) {
 	if width := terminalWidth(os.Stderr); len([]rune(text)) >= width {
 		text = string([]rune(text)[:max(width-1, 0)])
 	}
-	fmt.Fprintf(os.Stderr, "\r\x1b[K%s", text)
+	fmt.Fprintf(stderr, "\r\x1b[K%s", text)
 	s.dirty = true
 }
 
 func (s *statusLine) clear() {
 	if s.dirty {
-		fmt.Fprint(os.Stderr, "\r\x1b[K")
+		fmt.Fprint(stderr, "\r\x1b[K")
+		stderr.flush(flushBriefly) // later it would erase what is printed next
 		s.dirty = false
 	}
 }
@@ -322,7 +323,7 @@ func release(l *client.Lock, patience time.Duration) {
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
 	if err := l.Session().Close(ctx); err != nil && !errors.Is(err, client.ErrLost) {
-		fmt.Fprintf(os.Stderr, "dlm: the lock could not be released, it ends with its TTL: %s\n", say(err))
+		fmt.Fprintf(stderr, "dlm: the lock could not be released, it ends with its TTL: %s\n", say(err))
 	}
 }
 

@@ -2,7 +2,12 @@
 
 package main
 
-import "os"
+import (
+	"io"
+	"os"
+)
+
+func openStderr() io.Writer { return os.Stderr }
 
 func isTerminal(f *os.File) bool {
 	info, err := f.Stat()
