@@ -70,11 +70,11 @@ func quotaOf(line int, fields []string) (q quota, bad string) {
 	return q, ""
 }
 
-// also takes from another quota what this one leaves open: of several lines for one client the first counts.
+// also merges another quota into this one. Of several lines for one client the first counts.
 func (q *quota) also(other quota) {
 	for _, name := range quotaNames {
-		if at := q.field(name); at.most == 0 {
-			*at = *other.field(name)
+		if at, from := q.field(name), other.field(name); at.most == 0 || from.most != 0 && from.line < at.line {
+			*at = *from
 		}
 	}
 }
@@ -87,10 +87,7 @@ func (c *Core) quotaFor(who string) *quota {
 	if c.rights == nil || who == "" {
 		return &unbounded
 	}
-	if q, named := c.rights.table.quotas[nameOf(who)]; named {
-		return q
-	}
-	return &c.rights.table.quota
+	return c.rights.table.quotaOf(nameOf(who))
 }
 
 // RequestQuota is how many requests and reads a second a caller may make, by name, and the line of the rights that says so; 0: any number.

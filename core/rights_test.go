@@ -2,6 +2,7 @@ package core
 
 import (
 	"fmt"
+	"runtime"
 	"strings"
 	"testing"
 
@@ -264,5 +265,60 @@ func TestRightsEndAllWaits(t *testing.T) {
 	l := c.Read(&dlmv1.Read{Op: &dlmv1.Read_GetLock{GetLock: &dlmv1.GetLock{Lock: "a"}}}).GetLock()
 	if len(l.GetHolders()) != 1 || len(l.GetWaiters()) > 0 || c.LastToken() != last {
 		t.Errorf("token %d was the last one, now it is %d: %v", last, c.LastToken(), l)
+	}
+}
+
+// Parsing allocates, and a decision visits, an amount linear in the text, whatever its shape.
+func TestRightsCostIsLinear(t *testing.T) {
+	repeat := func(n int, format string) string {
+		var b strings.Builder
+		for i := range n {
+			b.WriteString(strings.ReplaceAll(format, "N", fmt.Sprint(i)))
+		}
+		return b.String()
+	}
+	const n = 1000
+	for name, text := range map[string]string{
+		"a large role with many lines":   "@r =" + repeat(n, " cN") + repeat(n, "\n@r acquire,append N/*"),
+		"a large role with many quotas":  "@r =" + repeat(n, " cN") + repeat(n, "\n@r quota locks=1N"),
+		"many clients, many lines for *": repeat(n, "cN read a\n* read N\n"),
+		"a role defined line by line":    repeat(2*n, "@r = cN\n") + "@r read a",
+		"one member again and again":     repeat(n, "@r = c0\n@s = c0\n@r read N\n"),
+		"a client with many roles":       repeat(n, "@N = c0\n@N read N\n"),
+		"one right again and again":      "c0 read" + repeat(n, ",read") + repeat(n, " N"),
+	} {
+		var before, after runtime.MemStats
+		runtime.ReadMemStats(&before)
+		table, bad := parseRights(text)
+		runtime.ReadMemStats(&after)
+		if bad != "" {
+			t.Fatal(name, bad)
+		}
+		if perByte := int(after.TotalAlloc-before.TotalAlloc) / len(text); perByte > 100 {
+			t.Errorf("%s: parsing allocates %d bytes for each byte of text", name, perByte)
+		}
+		c0, patterns := table.clients["c0"], 0
+		for _, s := range append(c0.roles, &c0.subject, &table.everybody) {
+			for _, r := range s.rules {
+				patterns += len(r.names)
+			}
+		}
+		if patterns > len(text) {
+			t.Errorf("%s: a decision may compare %d patterns, for %d bytes of text", name, patterns, len(text))
+		}
+	}
+}
+
+// The first line decides, whether it names the client, one of its roles or everybody.
+func TestFirstLineDecides(t *testing.T) {
+	for _, order := range [][3]string{{"ci", "@r", "*"}, {"ci", "*", "@r"}, {"@r", "ci", "*"}, {"@r", "*", "ci"}, {"*", "ci", "@r"}, {"*", "@r", "ci"}} {
+		text := ""
+		for _, who := range order {
+			text += fmt.Sprintf("%s read a\n%[1]s quota locks=5\n", who)
+		}
+		table, bad := parseRights(text + "@r = ci")
+		if rule, quota := table.decides("ci", need{verb: verbRead, name: "a"}), table.quotaOf("ci").locks.line; rule != 1 || quota != 2 {
+			t.Errorf("%v: lines %d and %d decide, want 1 and 2 %s", order, rule, quota, bad)
+		}
 	}
 }

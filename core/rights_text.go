@@ -55,15 +55,25 @@ func (v verb) gives(w verb) bool {
 	return w == verbRevoke && v == verbOperate
 }
 
-// rightsTable is the text as rules, in the order of the lines.
+// rightsTable is the parsed text. Each line is stored once, with the client or role that it names,
+// so that parsing and every decision take time and memory linear in the text.
 type rightsTable struct {
-	everybody []rule            // for those who are not named
-	named     map[string][]rule // all rules for somebody who is, those for everybody among them
-	restricts bool              // some line allows something
+	everybody subject
+	clients   map[string]*principal
+	restricts bool // some line allows something
+	tokens    AccessTokens
+}
 
-	quota  quota             // of those who are not named
-	quotas map[string]*quota // of those who are
-	tokens AccessTokens
+// subject is what the lines that begin with one name, one role or * say.
+type subject struct {
+	rules []rule // in the order of the lines
+	quota quota
+}
+
+// principal is a client that the text names. Its quota includes those of its roles and of *.
+type principal struct {
+	subject
+	roles []*subject
 }
 
 type rule struct {
@@ -89,123 +99,144 @@ func (r *rule) fits(n need) bool {
 	})
 }
 
-// decides is the line that allows what is needed, 0 if none does. Whoever has no name may do nothing.
+// decides is the first line that allows what is needed, 0 if none does. A client without a name may
+// do nothing.
 func (t *rightsTable) decides(who string, n need) (line int) {
 	if who == "" {
 		return 0
 	}
-	rules, ok := t.named[who]
-	if !ok {
-		rules = t.everybody
-	}
-	for i := range rules {
-		if rules[i].fits(n) {
-			return rules[i].line
+	line = t.everybody.allows(n, 0)
+	if p := t.clients[who]; p != nil {
+		line = p.allows(n, line)
+		for _, role := range p.roles {
+			line = role.allows(n, line)
 		}
 	}
-	return 0
+	return line
 }
 
-// parseRights reads the text. bad says what is wrong with it, and where.
+// allows returns the subject's first line that allows n, unless the line found so far is earlier.
+func (s *subject) allows(n need, found int) int {
+	for i := range s.rules {
+		r := &s.rules[i]
+		if found != 0 && r.line > found {
+			break
+		}
+		if r.fits(n) {
+			return r.line
+		}
+	}
+	return found
+}
+
+// quotaOf is the quota of a client.
+func (t *rightsTable) quotaOf(who string) *quota {
+	if p := t.clients[who]; p != nil {
+		return &p.quota
+	}
+	return &t.everybody.quota
+}
+
+// statement is a line of the text that is neither empty nor the definition of a role.
+type statement struct {
+	line   int
+	fields []string
+}
+
+// parseRights reads the text. bad says what is wrong with it, and where. It must accept whatever it
+// has ever accepted: snapshots and backups store the text, and are parsed again when loaded.
 func parseRights(text string) (t rightsTable, bad string) {
-	roles, lines := map[string][]string{}, strings.Split(strings.TrimPrefix(text, "\ufeff"), "\n")
-	fields := make([][]string, len(lines))
-	for i, line := range lines {
+	t.clients, t.tokens.byID = map[string]*principal{}, map[string]*accessToken{}
+	var (
+		statements []statement
+		roles      = map[string]*subject{}
+		people     []*principal // t.clients in the order of the text
+	)
+	client := func(who string) *principal {
+		p := t.clients[who]
+		if p == nil {
+			p = &principal{}
+			t.clients[who], people = p, append(people, p)
+		}
+		return p
+	}
+	type membership struct {
+		client *principal
+		role   *subject
+	}
+	known := map[membership]bool{}
+	number := 0
+	for line := range strings.SplitSeq(strings.TrimPrefix(text, "\ufeff"), "\n") {
+		number++
 		f, err := fieldsOf(line)
-		if err != nil {
-			return t, fmt.Sprintf("line %d: %v", i+1, err)
-		}
-		if len(f) < 2 || f[1] != "=" {
-			fields[i] = f
+		switch {
+		case err != nil:
+			return t, fmt.Sprintf("line %d: %v", number, err)
+		case len(f) == 0:
 			continue
+		case len(f) < 2 || f[1] != "=":
+			statements = append(statements, statement{number, f})
+			continue
+		case !strings.HasPrefix(f[0], "@") || len(f[0]) == 1:
+			return t, fmt.Sprintf("line %d: the name of a role begins with @: '@%s = ...'", number, f[0])
+		case roles[f[0]] == nil:
+			roles[f[0]] = &subject{}
 		}
-		if !strings.HasPrefix(f[0], "@") || len(f[0]) == 1 {
-			return t, fmt.Sprintf("line %d: the name of a role begins with @: '@%s = ...'", i+1, f[0])
-		}
+		role := roles[f[0]]
 		for _, who := range f[2:] {
 			if strings.HasPrefix(who, "@") || who == "*" {
-				return t, fmt.Sprintf("line %d: a role has names of clients in it, not %s", i+1, who)
+				return t, fmt.Sprintf("line %d: a role has names of clients in it, not %s", number, who)
 			}
-		}
-		roles[f[0]] = append(append([]string{}, roles[f[0]]...), f[2:]...)
-	}
-	t.named, t.quotas = map[string][]rule{}, map[string]*quota{}
-	t.tokens.byID = map[string]*accessToken{}
-	var people []string
-	for i, f := range fields { // whoever is named anywhere has a list of his own
-		if len(f) > 0 {
-			for _, who := range peopleOf(f[0], roles) {
-				if _, known := t.named[who]; !known {
-					t.named[who], t.quotas[who], people = nil, &quota{}, append(people, who)
-				}
-			}
-			if strings.HasPrefix(f[0], "@") && roles[f[0]] == nil {
-				return t, fmt.Sprintf("line %d: there is no role %s: '%s = NAME...' makes one", i+1, f[0], f[0])
+			if m := (membership{client(who), role}); !known[m] {
+				known[m], m.client.roles = true, append(m.client.roles, role)
 			}
 		}
 	}
-	for i, f := range fields {
-		if len(f) == 0 {
-			continue
+	for _, s := range statements {
+		if who := s.fields[0]; strings.HasPrefix(who, "@") && roles[who] == nil {
+			return t, fmt.Sprintf("line %d: there is no role %s: '%s = NAME...' makes one", s.line, who, who)
 		}
-		var rules []rule
-		var bad string
-		switch kind := append(f, "")[1]; kind {
-		case "quota":
-			bad = t.addQuota(i+1, f, people, roles)
-		case "token":
-			bad = t.addToken(f)
-		default:
-			rules, bad = rulesOf(i+1, f)
-			t.restricts = true
+	}
+	for _, s := range statements {
+		to := roles[s.fields[0]]
+		if s.fields[0] == "*" {
+			to = &t.everybody
+		} else if to == nil {
+			to = &client(s.fields[0]).subject
 		}
-		if bad != "" {
-			return t, fmt.Sprintf("line %d: %s", i+1, bad)
+		if bad := t.add(to, s); bad != "" {
+			return t, fmt.Sprintf("line %d: %s", s.line, bad)
 		}
-		if f[0] == "*" {
-			t.everybody = append(t.everybody, rules...)
-			for _, who := range people {
-				t.named[who] = append(t.named[who], rules...)
-			}
-			continue
-		}
-		for _, who := range peopleOf(f[0], roles) {
-			t.named[who] = append(t.named[who], rules...)
+	}
+	for _, p := range people {
+		p.quota.also(t.everybody.quota)
+		for _, role := range p.roles {
+			p.quota.also(role.quota)
 		}
 	}
 	return t, ""
 }
 
-func (t *rightsTable) addQuota(line int, f, people []string, roles map[string][]string) (bad string) {
-	q, bad := quotaOf(line, f[2:])
-	if f[0] == "*" {
-		t.quota.also(q)
-	} else {
-		people = peopleOf(f[0], roles)
+// add stores a statement with its subject.
+func (t *rightsTable) add(to *subject, s statement) (bad string) {
+	switch f := s.fields; {
+	case len(f) > 1 && f[1] == "quota":
+		q, bad := quotaOf(s.line, f[2:])
+		to.quota.also(q)
+		return bad
+	case len(f) > 1 && f[1] == "token":
+		return t.addToken(f)
 	}
-	for _, who := range people {
-		t.quotas[who].also(q)
-	}
+	rules, bad := rulesOf(s.line, s.fields)
+	to.rules, t.restricts = append(to.rules, rules...), true
 	return bad
-}
-
-func peopleOf(who string, roles map[string][]string) []string {
-	switch {
-	case who == "*":
-		return nil
-	case strings.HasPrefix(who, "@"):
-		all := slices.Clone(roles[who])
-		slices.Sort(all)
-		return slices.Compact(all)
-	}
-	return []string{who}
 }
 
 func rulesOf(line int, f []string) (rules []rule, bad string) {
 	if len(f) == 1 {
 		return nil, fmt.Sprintf("it does not say what %s may do: %s", f[0], verbNames)
 	}
-	for _, name := range strings.Split(f[1], ",") {
+	for name := range strings.SplitSeq(f[1], ",") {
 		v, ok := verbs[name]
 		switch {
 		case !ok:
@@ -215,7 +246,9 @@ func rulesOf(line int, f []string) (rules []rule, bad string) {
 		case v == verbOperate && f[1] == name && len(f) > 2:
 			return nil, "operate is for everything: no names belong behind it"
 		}
-		rules = append(rules, rule{line, v, f[2:]})
+		if !slices.ContainsFunc(rules, func(r rule) bool { return r.verb == v }) {
+			rules = append(rules, rule{line, v, f[2:]})
+		}
 	}
 	return rules, ""
 }
