@@ -542,6 +542,7 @@ func (c *Core) lost(h *hold, reason dlmv1.Reason, by uint64) *dlmv1.Loss {
 	l := h.loss(reason)
 	c.preserveSession(h.session)
 	h.session.remember(l)
+	c.sessions.expired.add(h.session.id, l)
 	c.notify(&dlmv1.Notice{
 		Kind: dlmv1.Notice_KIND_LOCK_LOST, Session: h.session.id, Stamp: c.now,
 		Lock: l.Lock, Token: l.Token, Reason: l.Reason, Why: l.Why,
@@ -581,6 +582,7 @@ func (c *Core) releaseOp(s *session, seq uint64, op *dlmv1.Release) *dlmv1.Answe
 	if h == nil {
 		f := c.stale(s, op.Lock, op.Token)
 		s.confirm(op.Lock, op.Token)
+		c.sessions.expired.released(s.id, op.Lock, op.Token)
 		s.thaw()
 		return c.no(s, seq, f)
 	}

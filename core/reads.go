@@ -178,6 +178,10 @@ func (c *Core) listHolds(a *dlmv1.ReadAnswer, op *dlmv1.ListHolds) {
 	if s == nil {
 		return
 	}
+	if op.GetExpiring() {
+		c.expiring(a, s)
+		return
+	}
 	first := s.holds.first
 	if after := op.GetAfter(); after != nil {
 		if h := c.locks.byName[after.GetLock()].byToken(s, after.GetToken()); h != nil {

@@ -69,6 +69,8 @@ type sessionTable struct {
 	reasons map[uint64]dlmv1.Reason // of ended
 
 	usage map[string]*usage // by name of client, of those that have a session
+
+	expired expiredHolds
 }
 
 type endedSession struct {
@@ -79,6 +81,7 @@ type endedSession struct {
 func newSessionTable() sessionTable {
 	return sessionTable{
 		byID: map[uint64]*session{}, byKey: map[key]*session{}, reasons: map[uint64]dlmv1.Reason{}, usage: map[string]*usage{},
+		expired: expiredHolds{},
 	}
 }
 
@@ -86,6 +89,9 @@ func (t *sessionTable) add(s *session) {
 	t.byID[s.id] = s
 	t.byKey[s.openKey] = s
 	t.order.push(s)
+	for _, l := range s.losses { // only a restored session has any
+		t.expired.add(s.id, l)
+	}
 }
 
 // counted finds two sessions of one id or key, or one that cannot be found.
@@ -98,6 +104,7 @@ func (t *sessionTable) counted() {
 func (t *sessionTable) remove(s *session, reason dlmv1.Reason) {
 	delete(t.byID, s.id)
 	delete(t.byKey, s.openKey)
+	delete(t.expired, s.id)
 	t.order.remove(s)
 	t.uncount(s)
 	t.counted()

@@ -63,7 +63,7 @@ func (n *Node) receiveRead(id uint64, r *dlmv1.Read) {
 	if reason == dlmv1.Reason_REASON_OK && n.reads.count >= n.cfg.MaxPending {
 		reason, detail = dlmv1.Reason_REASON_OVERLOADED, "too many reads wait"
 	}
-	if reason == dlmv1.Reason_REASON_OK {
+	if reason == dlmv1.Reason_REASON_OK && !r.GetListHolds().GetExpiring() { // part of a renewal, which no quota refuses
 		if detail = n.tooFast(id); detail != "" {
 			reason = dlmv1.Reason_REASON_OVERLOADED
 		}

@@ -5,6 +5,8 @@ import (
 	"net/http"
 	"strings"
 	"unicode"
+
+	dlmv1 "dlm/api/dlm/v1"
 )
 
 type openIn struct {
@@ -48,11 +50,24 @@ func (h *Handler) renewSession(c *call, in *sessionIn) (*sessionOut, error) {
 	if err != nil {
 		return nil, err
 	}
+	// The keep-alive says nothing about hold limits. A hold that is revoked after this read still
+	// blocks its lock until the earlier of the two deadlines.
+	holds, err := h.Calls.Query(c, &dlmv1.Read{Op: &dlmv1.Read_ListHolds{ListHolds: &dlmv1.ListHolds{Session: s.id, Expiring: true}}})
+	if err != nil {
+		return nil, err
+	}
+	until := leaseOf(m, a.GetSessionDeadline(), 0)
+	for _, x := range holds.GetHolds() {
+		until = min(until, limitOf(m, x.GetHoldDeadline()))
+	}
+	if !holds.GetCurrent() || holds.GetMore() {
+		until = 0 // the session has ended meanwhile, or some lost holds are not named
+	}
 	out := &sessionOut{Session: in.Session, Lost: []loss{}}
-	for _, l := range a.GetLosses() {
+	for _, l := range holds.GetLosses() {
 		out.Lost = append(out.Lost, loss{Lock: l.GetLock(), Token: l.GetToken(), Reason: word(l.GetReason()), Why: l.GetWhy()})
 	}
-	out.HeldMS, err = h.left(c, leaseOf(m, a.GetSessionDeadline(), 0))
+	out.HeldMS, err = h.left(c, until)
 	return out, err
 }
 

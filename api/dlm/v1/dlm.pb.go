@@ -3377,7 +3377,12 @@ type ListHolds struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Session uint64                 `protobuf:"varint,1,opt,name=session,proto3" json:"session,omitempty"`
 	// Begin after this hold. Lock and token are enough.
-	After         *Hold `protobuf:"bytes,2,opt,name=after,proto3" json:"after,omitempty"`
+	After *Hold `protobuf:"bytes,2,opt,name=after,proto3" json:"after,omitempty"`
+	// Instead of a page of holds, return what limits the session's lease: in `holds` the hold with the earliest hold_deadline, if any has
+	// one, and in `losses` the holds that were revoked or reached their hold limit and have not been released since. `more` means that
+	// not all losses fit. A session remembers the last 1,024 hold-limit losses, and at least the last 16 across a server restart, after
+	// which a released one may be reported again. `current` says that the session exists.
+	Expiring      bool `protobuf:"varint,3,opt,name=expiring,proto3" json:"expiring,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3424,6 +3429,13 @@ func (x *ListHolds) GetAfter() *Hold {
 		return x.After
 	}
 	return nil
+}
+
+func (x *ListHolds) GetExpiring() bool {
+	if x != nil {
+		return x.Expiring
+	}
+	return false
 }
 
 // Answers: members, as the leader knows them.
@@ -3558,7 +3570,9 @@ type ReadAnswer struct {
 	Allowed bool    `protobuf:"varint,21,opt,name=allowed,proto3" json:"allowed,omitempty"`
 	Line    uint64  `protobuf:"varint,22,opt,name=line,proto3" json:"line,omitempty"`
 	// Whom it was about.
-	Who           string `protobuf:"bytes,23,opt,name=who,proto3" json:"who,omitempty"`
+	Who string `protobuf:"bytes,23,opt,name=who,proto3" json:"who,omitempty"`
+	// For ListHolds with `expiring`.
+	Losses        []*Loss `protobuf:"bytes,24,rep,name=losses,proto3" json:"losses,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3752,6 +3766,13 @@ func (x *ReadAnswer) GetWho() string {
 		return x.Who
 	}
 	return ""
+}
+
+func (x *ReadAnswer) GetLosses() []*Loss {
+	if x != nil {
+		return x.Losses
+	}
+	return nil
 }
 
 type LockInfo struct {
@@ -5431,15 +5452,16 @@ const file_dlm_v1_dlm_proto_rawDesc = "" +
 	"\x04file\x18\x01 \x01(\tR\x04file\x12\x16\n" +
 	"\x06offset\x18\x02 \x01(\x04R\x06offset\x12\x14\n" +
 	"\x05bytes\x18\x03 \x01(\x04R\x05bytes\"\v\n" +
-	"\tGetStatus\"I\n" +
+	"\tGetStatus\"e\n" +
 	"\tListHolds\x12\x18\n" +
 	"\asession\x18\x01 \x01(\x04R\asession\x12\"\n" +
-	"\x05after\x18\x02 \x01(\v2\f.dlm.v1.HoldR\x05after\"\r\n" +
+	"\x05after\x18\x02 \x01(\v2\f.dlm.v1.HoldR\x05after\x12\x1a\n" +
+	"\bexpiring\x18\x03 \x01(\bR\bexpiring\"\r\n" +
 	"\vListMembers\"E\n" +
 	"\tGetRights\x12\x10\n" +
 	"\x03who\x18\x01 \x01(\tR\x03who\x12\x12\n" +
 	"\x04verb\x18\x02 \x01(\tR\x04verb\x12\x12\n" +
-	"\x04name\x18\x03 \x01(\tR\x04name\"\xab\x05\n" +
+	"\x04name\x18\x03 \x01(\tR\x04name\"\xd1\x05\n" +
 	"\n" +
 	"ReadAnswer\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x14\n" +
@@ -5465,7 +5487,8 @@ const file_dlm_v1_dlm_proto_rawDesc = "" +
 	"\x06rights\x18\x14 \x01(\v2\x0e.dlm.v1.RightsR\x06rights\x12\x18\n" +
 	"\aallowed\x18\x15 \x01(\bR\aallowed\x12\x12\n" +
 	"\x04line\x18\x16 \x01(\x04R\x04line\x12\x10\n" +
-	"\x03who\x18\x17 \x01(\tR\x03who\"\xdb\x01\n" +
+	"\x03who\x18\x17 \x01(\tR\x03who\x12$\n" +
+	"\x06losses\x18\x18 \x03(\v2\f.dlm.v1.LossR\x06losses\"\xdb\x01\n" +
 	"\bLockInfo\x12\x12\n" +
 	"\x04lock\x18\x01 \x01(\tR\x04lock\x12(\n" +
 	"\aholders\x18\x02 \x03(\v2\x0e.dlm.v1.HolderR\aholders\x12(\n" +
@@ -5758,25 +5781,26 @@ var file_dlm_v1_dlm_proto_depIdxs = []int32{
 	27, // 52: dlm.v1.ReadAnswer.holds:type_name -> dlm.v1.Hold
 	48, // 53: dlm.v1.ReadAnswer.members:type_name -> dlm.v1.MemberInfo
 	20, // 54: dlm.v1.ReadAnswer.rights:type_name -> dlm.v1.Rights
-	44, // 55: dlm.v1.LockInfo.holders:type_name -> dlm.v1.Holder
-	45, // 56: dlm.v1.LockInfo.waiters:type_name -> dlm.v1.Waiter
-	0,  // 57: dlm.v1.Holder.mode:type_name -> dlm.v1.Mode
-	0,  // 58: dlm.v1.Waiter.mode:type_name -> dlm.v1.Mode
-	25, // 59: dlm.v1.MemberInfo.member:type_name -> dlm.v1.Member
-	21, // 60: dlm.v1.Status.limits:type_name -> dlm.v1.Limits
-	3,  // 61: dlm.v1.ClientFrame.requests:type_name -> dlm.v1.Request
-	30, // 62: dlm.v1.ClientFrame.reads:type_name -> dlm.v1.Read
-	52, // 63: dlm.v1.ServerFrame.hello:type_name -> dlm.v1.Hello
-	26, // 64: dlm.v1.ServerFrame.answers:type_name -> dlm.v1.Answer
-	42, // 65: dlm.v1.ServerFrame.reads:type_name -> dlm.v1.ReadAnswer
-	29, // 66: dlm.v1.ServerFrame.notices:type_name -> dlm.v1.Notice
-	56, // 67: dlm.v1.ChangeMembersRequest.remove:type_name -> dlm.v1.RemoveMember
-	57, // 68: dlm.v1.ChangeMembersRequest.transfer:type_name -> dlm.v1.TransferLead
-	69, // [69:69] is the sub-list for method output_type
-	69, // [69:69] is the sub-list for method input_type
-	69, // [69:69] is the sub-list for extension type_name
-	69, // [69:69] is the sub-list for extension extendee
-	0,  // [0:69] is the sub-list for field type_name
+	28, // 55: dlm.v1.ReadAnswer.losses:type_name -> dlm.v1.Loss
+	44, // 56: dlm.v1.LockInfo.holders:type_name -> dlm.v1.Holder
+	45, // 57: dlm.v1.LockInfo.waiters:type_name -> dlm.v1.Waiter
+	0,  // 58: dlm.v1.Holder.mode:type_name -> dlm.v1.Mode
+	0,  // 59: dlm.v1.Waiter.mode:type_name -> dlm.v1.Mode
+	25, // 60: dlm.v1.MemberInfo.member:type_name -> dlm.v1.Member
+	21, // 61: dlm.v1.Status.limits:type_name -> dlm.v1.Limits
+	3,  // 62: dlm.v1.ClientFrame.requests:type_name -> dlm.v1.Request
+	30, // 63: dlm.v1.ClientFrame.reads:type_name -> dlm.v1.Read
+	52, // 64: dlm.v1.ServerFrame.hello:type_name -> dlm.v1.Hello
+	26, // 65: dlm.v1.ServerFrame.answers:type_name -> dlm.v1.Answer
+	42, // 66: dlm.v1.ServerFrame.reads:type_name -> dlm.v1.ReadAnswer
+	29, // 67: dlm.v1.ServerFrame.notices:type_name -> dlm.v1.Notice
+	56, // 68: dlm.v1.ChangeMembersRequest.remove:type_name -> dlm.v1.RemoveMember
+	57, // 69: dlm.v1.ChangeMembersRequest.transfer:type_name -> dlm.v1.TransferLead
+	70, // [70:70] is the sub-list for method output_type
+	70, // [70:70] is the sub-list for method input_type
+	70, // [70:70] is the sub-list for extension type_name
+	70, // [70:70] is the sub-list for extension extendee
+	0,  // [0:70] is the sub-list for field type_name
 }
 
 func init() { file_dlm_v1_dlm_proto_init() }
