@@ -35,11 +35,32 @@ func (s *Session) Lead(ctx context.Context, name string, f func(ctx context.Cont
 		lease = min(lease, limit)
 	}
 	return s.Do(ctx, name, func(ctx context.Context, l *Lock) error {
+		unguard := l.guard()
+		if unguard == nil {
+			return nil // lost before f could start; Do reports why
+		}
+		defer unguard()
 		ctx, cancel := context.WithCancelCause(ctx)
 		defer cancel(nil)
 		go l.giveNotice(ctx, min(lease/4, mostNotice), cancel)
 		return f(ctx, l)
 	}, opts...)
+}
+
+// guard keeps the library from acknowledging a revocation of the lock until end is called. It
+// returns nil if the lock is already lost.
+func (lk *Lock) guard() (end func()) {
+	var unguard func(now time.Duration)
+	lk.s.c.ask(func(l *loop, _ time.Duration) {
+		if !lk.over.Load() {
+			unguard = l.engine.Guard(lk.s.id, lk.Token())
+		}
+	})
+	if unguard == nil {
+		lk.s.c.ask(func(*loop, time.Duration) {}) // the turn that found the loss has recorded its cause by now
+		return nil
+	}
+	return func() { lk.s.c.ask(func(_ *loop, now time.Duration) { unguard(now) }) }
 }
 
 // giveNotice ends a context so long before the lock is lost.

@@ -42,6 +42,9 @@ func (g *sessionGuard) answer(c *client, a *dlmv1.Answer) {
 	if s == nil || s.ended || s.revoked || c.instances[s.id] != s.instance {
 		return
 	}
+	if _, lives := c.engine.SessionEnd(s.id); !lives { // its lease ran out before this answer came
+		return
+	}
 	asked := w.replies.out[requestID{session: s.id, instance: s.instance, sequence: a.GetSequence()}]
 	if asked == nil || asked.at <= w.healedFrom || asked.op != keepAliveDigest { // in the same instant it may have met the last faults
 		return

@@ -56,6 +56,7 @@ type World struct {
 	probes   *prober
 	acked    ackedAppends
 	users    *userChecker
+	losses   *lossChecker
 	past     *past
 	guarded  sessionGuard
 	made     map[uint64]making // when each log position was
@@ -108,6 +109,7 @@ func New(p plan.Plan, rec *Recorder) *World {
 	w.leases = newLeaseWatch(w)
 	w.guarded.world = w
 	w.users = newUserChecker(w)
+	w.losses = &lossChecker{w: w, delays: map[uint64]bool{}}
 	w.past = newPast(w)
 	for i := range p.Config.Clients {
 		w.clients = append(w.clients, newClient(w, i))
@@ -253,6 +255,7 @@ func (w *World) sent(c *client, f *dlmv1.ClientFrame) {
 		w.replies.request(w.sim.Now(), r)
 		w.gives.sent(r)
 		w.users.sent(c, r)
+		w.losses.sent(c, r)
 	}
 	w.probes.sent(c, f)
 }

@@ -308,7 +308,7 @@ func (a *actor) lock(op *plan.Op) {
 			a.c.w.count("several locks granted to an actor")
 		}
 		a.c.w.count("lock granted to an actor")
-		h.pause()
+		h.begin()
 	})
 	if op.AbandonAfter > 0 {
 		a.c.later(op.AbandonAfter, func() {
@@ -330,6 +330,23 @@ type hold struct {
 	shared    bool
 	also      []*dlmv1.Hold // that were granted together with it
 	stepsLeft int
+	unguard   func() // nil unless the hold is guarded
+}
+
+// begin starts the work under a hold.
+func (h *hold) begin() {
+	if h.op.Guard {
+		h.unguard = h.a.c.w.losses.guard(h)
+	}
+	h.pause()
+}
+
+// stop ends the work under a hold, whether or not it is then unlocked.
+func (h *hold) stop() {
+	if h.unguard != nil {
+		h.unguard()
+		h.unguard = nil
+	}
 }
 
 // joins is what an actor does with a hold that its session had already.
@@ -342,7 +359,7 @@ func (h *hold) joins(waited bool) {
 		w.past.sighted(nil, h.token, h.session, h.op.Lock, h.shared)
 		w.leases.claim(c, h.session, h.op.Lock, h.token, h.shared)
 	}
-	h.pause()
+	h.begin()
 }
 
 // current follows the hold through changes of its mode.
@@ -387,6 +404,7 @@ func (h *hold) step() {
 		return
 	}
 	if h.op.Forget {
+		h.stop()
 		h.a.finished(h.op)
 		return
 	}
@@ -406,6 +424,7 @@ func (h *hold) under() uint64 {
 }
 
 func (h *hold) unlock() {
+	h.stop()
 	for _, x := range h.also {
 		req := &dlmv1.Request{Op: &dlmv1.Request_Release{Release: &dlmv1.Release{Lock: x.GetLock(), Token: x.GetToken()}}}
 		h.a.do(h.op, h.under(), req, func(engine.Completion) {})

@@ -202,6 +202,7 @@ func (c *client) told(e *engine.Event) {
 	c.w.guarded.event(c, *e)
 	c.w.past.event(*e)
 	c.w.users.event(c, e)
+	c.w.losses.event(c, e)
 	if e.Kind == engine.EventSessionLost {
 		c.over[e.Session] = c.instances[e.Session]
 	}
@@ -256,6 +257,7 @@ func (c *client) made(id engine.Call, deadline time.Duration, asked asked, done 
 	k := &call{id: id, made: c.w.sim.Now(), deadline: deadline, acked: c.w.replies.acked, asked: asked, done: done}
 	c.w.past.made(c, k)
 	c.w.users.called(c, k)
+	c.w.losses.called(k)
 	c.calls = append(c.calls, k)
 }
 

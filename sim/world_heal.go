@@ -259,7 +259,7 @@ func (w *World) ghost() string {
 			continue
 		}
 		for _, s := range w.logCheck.sessions {
-			if s.ended || s.revoked || c.instances[s.id] != s.instance {
+			if s.ended || s.revoked || w.losses.delays[s.id] || c.instances[s.id] != s.instance {
 				continue
 			}
 			w.checked("G8 ghosts")

@@ -216,8 +216,13 @@ func (e *Engine) HandOver(now, deadline time.Duration, session uint64, name stri
 	}
 	h, r := s.holds[token], s.releases[token]
 	delete(s.unconfirmed, token)
-	if r != nil && r.op.GetRelease().GetLock() == name && r.call == nil {
+	forfeits := r.forfeits() && r.op.GetRenew().GetLock() == name
+	if r != nil && (forfeits || r.op.GetRelease().GetLock() == name) && r.call == nil {
 		r.call, c.req = c, r
+		return c.id
+	}
+	if forfeits { // a second release must not overtake it
+		e.complete(c, Completion{Session: session, Err: lossError(ErrHoldLimit, "")})
 		return c.id
 	}
 	var l *lock

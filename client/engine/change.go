@@ -63,6 +63,7 @@ func (s *session) change(h *hold, c *call) {
 		return
 	}
 	s.e.timers.disarm(&c.wait)
+	h.delayed = h.delayed || a.GetLockDelayNanos() > 0
 	a = h.lock.acquire(a, s.e.now-c.since)
 	m := &acquireMessage{request: request{kind: kindAcquire, class: classOrdinary, own: true, s: s, call: c, lock: h.lock, replaces: h}}
 	m.op.Acquire, m.message.Op = a, &m.op
@@ -160,6 +161,9 @@ func (e *Engine) change() {
 		} else { // given back or lost meanwhile
 			done.Err = errChanged
 			c, to := s.unlocker(h)
+			if h.forfeited && s.releases[token] == nil {
+				s.forfeit(l.name, nil, token, nil)
+			}
 			s.dispose(l, token, to, c)
 		}
 		s.unchanging(r)

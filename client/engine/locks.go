@@ -124,7 +124,10 @@ type hold struct {
 	// limit that it was acquired with; not known after a takeover if there is a deadline.
 	limit      uint64
 	limitKnown bool
+	delayed    bool  // it has a lock-delay, or was taken over and may have one
+	forfeited  bool  // it expired here, and must end on the server as a loss too (forfeit.go)
 	others     int32 // users that it has beside the first one
+	guards     int32 // see Engine.Guard
 	// caps: renewals whose answer is not known may have set a new limit, which may be shorter.
 	caps  []renewCap
 	timer timer
@@ -162,7 +165,13 @@ func (h *hold) expire(e *Engine, now time.Duration, _ *timer) {
 		h.arm(e) // a later mark of cluster time has moved it on
 		return
 	}
-	h.s.endHold(h, lossError(ErrHoldLimit, ""))
+	if !h.delayed {
+		h.s.endHold(h, lossError(ErrHoldLimit, ""))
+		return
+	}
+	h.s.dropHold(h, lossError(ErrHoldLimit, ""))
+	h.forfeited, h.lock.ending = true, h.token
+	h.s.forfeit(h.lock.name, h.lock, h.token, nil)
 }
 
 // beforeFirstSend guards a hold against its own renewals: from now on the server may know another limit than we do.
@@ -351,7 +360,7 @@ func (s *session) onAcquired(now time.Duration, r *request, a *dlmv1.Answer) {
 			break
 		}
 		h := s.newHold(l, token, a.GetHoldDeadline(), a.GetIndex())
-		h.limit, h.limitKnown = r.op.GetAcquire().GetHoldLimitNanos(), true
+		h.acquiredBy(r.op.GetAcquire())
 		done.LeaseEnd = h.leaseEnd()
 	case a.GetReason() == dlmv1.Reason_REASON_ALREADY_HELD && r.call != nil && !r.op.GetAcquire().GetSeveral() && l.asks():
 		// Another acquire has overtaken it, and its grant is still to come: ask for one more hold beside that.
@@ -421,6 +430,11 @@ func (s *session) newHold(l *lock, token, deadline, index uint64) *hold {
 	return h
 }
 
+// acquiredBy records the terms of the acquire that was granted.
+func (h *hold) acquiredBy(a *dlmv1.Acquire) {
+	h.limit, h.limitKnown, h.delayed = a.GetHoldLimitNanos(), true, a.GetLockDelayNanos() > 0
+}
+
 // adopt takes over a hold of the former instance.
 func (s *session) adopt(x *dlmv1.Hold) {
 	l := s.lockOf(x.GetLock())
@@ -429,7 +443,7 @@ func (s *session) adopt(x *dlmv1.Hold) {
 	}
 	l.shared = x.GetMode() == dlmv1.Mode_MODE_SHARED
 	h := s.newHold(l, x.GetToken(), x.GetHoldDeadline(), 0)
-	h.limitKnown = x.GetHoldDeadline() == 0
+	h.limitKnown, h.delayed = x.GetHoldDeadline() == 0, true
 }
 
 // giveUpAcquire: nobody wants the lock any more. What was never sent is forgotten; what was is cancelled, and given back
@@ -535,7 +549,7 @@ func (s *session) endHold(h *hold, why error) {
 // revoked ends a hold that an operator took away. The release that confirms it is the application's to send if it asked
 // for that.
 func (s *session) revoked(h *hold, why error) {
-	if !s.byHand {
+	if !s.byHand && h.guards == 0 {
 		s.endHold(h, why)
 		return
 	}
@@ -557,6 +571,10 @@ func (s *session) dropHold(h *hold, why error) {
 }
 
 func (s *session) onReleased(now time.Duration, r *request, a *dlmv1.Answer) {
+	if r.forfeits() {
+		s.onForfeited(now, r, a)
+		return
+	}
 	if s.releases[r.token] == r {
 		delete(s.releases, r.token)
 	}

@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"errors"
 	"slices"
 	"time"
 
@@ -41,6 +42,7 @@ type session struct {
 	byHand      bool            // SessionOptions.ConfirmByHand
 	unconfirmed map[uint64]bool // revoked tokens that the application has not confirmed
 	confirming  map[uint64]int  // how many users have to unlock such a token before the one who confirms it
+	guards      int             // of all its holds; see Engine.Guard
 }
 
 // oldKeepAlive is one that a newer has replaced; its answer may still come and count.
@@ -90,7 +92,8 @@ func (s *session) expire(e *Engine, now time.Duration, t *timer) {
 	case now < s.leaseEnd():
 		s.armLapse() // renewed meanwhile
 	default:
-		s.lose(now, lossError(ErrExpired, "no renewal was answered within the lease"), true)
+		// A Close would skip the lock-delays. The server lets the session expire within a TTL.
+		s.lose(now, lossError(ErrExpired, "no renewal was answered within the lease"), !s.owesDelay())
 	}
 }
 
@@ -289,10 +292,13 @@ func (s *session) lose(now time.Duration, why error, sendClose bool) {
 	}
 	s.e.event(Event{Kind: EventSessionLost, Session: s.id, Err: why})
 	s.finish(why)
-	if sendClose {
-		s.sendClose(nil)
-	} else {
+	switch {
+	case !sendClose:
 		s.forget()
+	case s.guards > 0 && errors.Is(why, ErrRevoked):
+		s.e.timers.disarm(&s.lapse) // the last guard sends the Close
+	default:
+		s.sendClose(nil)
 	}
 }
 

@@ -98,7 +98,7 @@ func (s *session) onAllAcquired(now time.Duration, r *request, a *dlmv1.Answer) 
 		done.LeaseEnd = farAway
 		for i, x := range a.GetHolds() {
 			h := s.newHold(r.locks[i], x.GetToken(), x.GetHoldDeadline(), a.GetIndex())
-			h.limit, h.limitKnown = r.op.GetAcquire().GetHoldLimitNanos(), true
+			h.acquiredBy(r.op.GetAcquire())
 			done.LeaseEnd = min(done.LeaseEnd, h.leaseEnd())
 		}
 	case granted:

@@ -193,6 +193,9 @@ func (g *globals) runLock(f *lockFlags, names, argv []string, opts []client.Lock
 	}
 	switch left := f.atLeast - time.Since(granted); {
 	case lost != nil:
+		if f.lockDelay > 0 {
+			forfeit(locks)
+		}
 		release(l, releaseTimeout/5) // most likely nobody hears it
 	case err == nil && left > 0:
 		keep(signals, asked.Load(), c, locks, left, opts)

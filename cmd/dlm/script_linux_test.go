@@ -94,6 +94,13 @@ func TestScripts(t *testing.T) {
 			[]string{"(hold limit)", "its hold limit passed"},
 		},
 		{
+			"a lock-delay follows a hold limit", `
+			dlm lock a --hold-limit 2s --lock-delay 10m -- sleep 60; echo "first $?"
+			dlm lock a --try -- true`,
+			71,
+			[]string{"first 70", "lock-delay"},
+		},
+		{
 			"revoked: the next holder waits for the release", `
 			eval "$(dlm acquire a --ttl 1m --export)"
 			dlm revoke a --why "call Ann"

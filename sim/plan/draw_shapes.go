@@ -35,6 +35,7 @@ var shapes = []struct {
 	{250_000, lockTogether},
 	{200_000, changeModes},
 	{150_000, useTogether},
+	{300_000, guardHolds},
 }
 
 func drawShapes(from func(stream uint64) Chooser, p *Plan) {
@@ -54,6 +55,11 @@ func eachLock(r Chooser, p *Plan, share int, change func(*Op)) {
 			}
 		}
 	}
+}
+
+// guardHolds has half of the holders work under a guard, as the function of Session.Lead does.
+func guardHolds(r Chooser, p *Plan) {
+	eachLock(r, p, 500_000, func(op *Op) { op.Guard = true })
 }
 
 // someLock is one that the plan has.

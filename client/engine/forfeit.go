@@ -1,0 +1,67 @@
+package engine
+
+import (
+	"time"
+
+	dlmv1 "dlm/api/dlm/v1"
+)
+
+// A lease expires here a little earlier than on the server. A Release or a Close sent in between would
+// count as voluntary and skip the lock-delay, although the application may still be working. So a
+// hold that may have a lock-delay is forfeited instead: the engine shortens its hold limit to the
+// minimum, and releases the token only when the server reports the hold as gone.
+//
+//	expired here --> Renew(1 ms) --OK, pause--> Renew(1 ms) --hold limit passed--> Release
+//
+// Waiting for the server's own expiry would not do. After a renewal that was never answered, the
+// engine does not know when that is, or whether the hold has a limit at all.
+
+// shortestLimit is the shortest hold limit that a server accepts.
+const shortestLimit = time.Millisecond
+
+// forfeit starts ending a hold involuntarily. The request takes the place of the token's release.
+// l is nil if the session's next Lock of that name need not wait for it.
+func (s *session) forfeit(name string, l *lock, token uint64, c *call) *request {
+	r := &request{kind: kindRelease, class: classGiveBack, call: c, token: token, lock: l, op: &dlmv1.Request{
+		Op: &dlmv1.Request_Renew{Renew: &dlmv1.Renew{Lock: name, Token: token, HoldLimitNanos: uint64(shortestLimit)}},
+	}}
+	if c != nil {
+		c.req = r
+	}
+	s.releases[token] = r
+	s.submit(r)
+	return r
+}
+
+// forfeits reports whether r, which may be nil, is a step of a forfeit.
+func (r *request) forfeits() bool {
+	return r != nil && r.kind == kindRelease && r.op.GetRenew() != nil
+}
+
+// onForfeited takes the answer to one step of a forfeit and sends the next.
+func (s *session) onForfeited(now time.Duration, r *request, a *dlmv1.Answer) {
+	name := r.op.GetRenew().GetLock()
+	if a.GetReason() != dlmv1.Reason_REASON_OK {
+		s.release(name, r.lock, r.token, 0, r.call)
+		return
+	}
+	next := s.forfeit(name, r.lock, r.token, r.call)
+	if next.backoff = r.backoff; next.state == stateReady {
+		s.e.pause(now+2*shortestLimit, next) // an earlier one would only renew the hold again
+	}
+}
+
+// owesDelay reports whether closing the session now could skip a lock-delay.
+func (s *session) owesDelay() bool {
+	for _, token := range sortedKeys(s.holds) {
+		if s.holds[token].delayed {
+			return true
+		}
+	}
+	for _, token := range sortedKeys(s.releases) {
+		if s.releases[token].forfeits() {
+			return true
+		}
+	}
+	return false
+}

@@ -1,0 +1,95 @@
+package dlmtest_test
+
+import (
+	"context"
+	"errors"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"dlm/client"
+	"dlm/dlmtest"
+)
+
+func openSession(t *testing.T, server *dlmtest.Server) *client.Session {
+	t.Helper()
+	s, err := server.Client().OpenSession(t.Context(), client.WithTTL(30*time.Second))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return s
+}
+
+// The library notices a hold limit before the server does. The lock-delay applies all the same,
+// whatever the holder does next.
+func TestLockDelayFollowsHoldLimit(t *testing.T) {
+	for name, afterLoss := range map[string]func(*testing.T, *client.Lock){
+		"keeps working": func(*testing.T, *client.Lock) {},
+		"unlocks twice at once": func(t *testing.T, l *client.Lock) {
+			go func() { _ = l.Unlock(t.Context()) }()
+			if err := l.Unlock(t.Context()); !errors.Is(err, client.ErrHoldLimit) {
+				t.Errorf("Unlock: %v, want ErrHoldLimit", err)
+			}
+		},
+		"unlocks and closes": func(t *testing.T, l *client.Lock) {
+			_ = l.Unlock(t.Context())
+			_ = l.Session().Close(t.Context())
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				server := dlmtest.Start(t)
+				holder, next := openSession(t, server), openSession(t, server)
+				l, err := holder.Lock(t.Context(), "l", client.HoldLimit(time.Minute), client.LockDelay(10*time.Second))
+				if err != nil {
+					t.Fatal(err)
+				}
+				<-l.Context().Done()
+				lost := time.Now()
+				afterLoss(t, l)
+				_, err = next.Lock(t.Context(), "l")
+				if waited := time.Since(lost); err != nil || waited < 10*time.Second || waited > 11*time.Second {
+					t.Errorf("the next holder waited %v (error: %v), want the lock-delay of 10s", waited, err)
+				}
+			})
+		})
+	}
+}
+
+// After a revocation the next leader starts when the former leader's function has returned: not
+// before, and without waiting for the lease to expire.
+func TestNextLeaderWaitsForRevokedFunction(t *testing.T) {
+	for name, revoke := range map[string]func(*testing.T, *dlmtest.Server, *client.Session){
+		"lock": func(_ *testing.T, server *dlmtest.Server, _ *client.Session) { server.Revoke("l", "test") },
+		"session": func(t *testing.T, server *dlmtest.Server, s *client.Session) {
+			if err := server.Client().RevokeSession(t.Context(), s.ID()); err != nil {
+				t.Error(err)
+			}
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				server := dlmtest.Start(t)
+				first, second := openSession(t, server), openSession(t, server)
+				ended := make(chan error)
+				go func() {
+					ended <- first.Lead(t.Context(), "l", func(ctx context.Context, _ *client.Lock) error {
+						<-ctx.Done()
+						time.Sleep(3 * time.Second)
+						return nil
+					})
+				}()
+				time.Sleep(time.Second)
+				revoked := time.Now()
+				revoke(t, server, first)
+				err := second.Lead(t.Context(), "l", func(context.Context, *client.Lock) error { return nil })
+				if waited := time.Since(revoked); err != nil || waited < 3*time.Second || waited > 4*time.Second {
+					t.Errorf("the next leader waited %v (error: %v), want the 3s that the first one needs to stop", waited, err)
+				}
+				if err := <-ended; !errors.Is(err, client.ErrRevoked) {
+					t.Errorf("the first Lead returned %v, want ErrRevoked", err)
+				}
+			})
+		})
+	}
+}
