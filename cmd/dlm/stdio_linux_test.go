@@ -96,9 +96,9 @@ func (b brokenOutput) start(args ...string) *exec.Cmd {
 
 func (b brokenOutput) exits(cmd *exec.Cmd, code int) {
 	b.Helper()
-	defer time.AfterFunc(time.Minute, func() { _ = cmd.Process.Kill() }).Stop()
+	defer time.AfterFunc(40*time.Second, func() { _ = cmd.Process.Kill() }).Stop()
 	if _ = cmd.Wait(); cmd.ProcessState.ExitCode() != code {
-		b.Errorf("dlm %q: %v, want exit code %d", cmd.Args[1:], cmd.ProcessState, code)
+		b.Fatalf("dlm %q: %v, want exit code %d", cmd.Args[1:], cmd.ProcessState, code)
 	}
 }
 
