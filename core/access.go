@@ -43,23 +43,23 @@ func TokenHash(token string) string {
 }
 
 func (t *rightsTable) addToken(f []string) (bad string) {
-	const form = "write 'NAME token HASH', and behind it 'withdrawn' and why; 'dlm rights token NAME' does"
+	const form = "the syntax is 'NAME token HASH [withdrawn [REASON]]', and 'dlm rights token NAME' writes such a line"
 	if f[0] == "*" || strings.HasPrefix(f[0], "@") {
-		return fmt.Sprintf("a token is one client's, not that of %s: %s", f[0], form)
+		return fmt.Sprintf("a token must belong to a single client, not to %s: %s", f[0], form)
 	}
 	if len(f) < 3 || len(f) > 5 || len(f) > 3 && f[3] != "withdrawn" {
-		return "that is no token: " + form
+		return "invalid token line: " + form
 	}
 	a := &accessToken{who: f[0], withdrawn: len(f) > 3}
 	if n, err := hex.Decode(a.hash[:], []byte(f[2][:min(len(f[2]), 2*len(a.hash))])); err != nil || n != len(a.hash) || len(f[2]) != 2*n {
-		return fmt.Sprintf("%q is no hash of a token, which has %d hexadecimal digits: %s", f[2], 2*len(a.hash), form)
+		return fmt.Sprintf("invalid token hash %q: expected %d hexadecimal digits; %s", f[2], 2*len(a.hash), form)
 	}
 	if len(f) > 4 {
 		a.why = f[4]
 	}
 	id := hex.EncodeToString(a.hash[:])[:tokenID]
 	if t.tokens.byID[id] != nil {
-		return "the token " + id + " is there twice"
+		return "the token " + id + " is listed twice"
 	}
 	t.tokens.byID[id] = a
 	return ""

@@ -67,13 +67,13 @@ func TestAccessTokens(t *testing.T) {
 	p.expect(p.ask(two, two, acquireOf("z")), denied)
 
 	for text, want := range map[string]string{
-		"ci token":                                      "that is no token",
-		"ci token abc":                                  `"abc" is no hash`,
-		"* token " + TokenHash("x"):                     "is one client's",
-		"ci token " + TokenHash("x") + "00":             "is no hash",
-		"ci token " + TokenHash("x") + " gone":          "that is no token",
-		lines + "bob token " + TokenHash("one"):         "is there twice",
-		"ci token " + TokenHash("x") + " withdrawn a b": "that is no token",
+		"ci token":                                      "invalid token line",
+		"ci token abc":                                  `invalid token hash "abc"`,
+		"* token " + TokenHash("x"):                     "a single client",
+		"ci token " + TokenHash("x") + "00":             "invalid token hash",
+		"ci token " + TokenHash("x") + " gone":          "invalid token line",
+		lines + "bob token " + TokenHash("one"):         "is listed twice",
+		"ci token " + TokenHash("x") + " withdrawn a b": "invalid token line",
 	} {
 		if _, bad := parseRights(text); !strings.Contains(bad, want) {
 			t.Errorf("%q: %q, want %q", text, bad, want)

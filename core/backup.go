@@ -70,10 +70,10 @@ func Reborn(backup []byte, r Rebirth) (*Core, error) {
 		return nil, err
 	}
 	if c.clusterID == r.ClusterID {
-		return nil, fmt.Errorf("%w: a restored cluster needs an id of its own, and %x is the backup's", ErrConfig, r.ClusterID)
+		return nil, fmt.Errorf("%w: a restored cluster needs a new ID, but %x is the backup's", ErrConfig, r.ClusterID)
 	}
 	if c.lastToken >= math.MaxUint64-1 || c.sessions.last >= math.MaxUint64-1 {
-		return nil, fmt.Errorf("%w: the backup's counters are at their end", ErrConfig)
+		return nil, fmt.Errorf("%w: the backup's counters are exhausted", ErrConfig)
 	}
 	e := c.estate()
 	e.clusterID, e.index = r.ClusterID, c.index+1

@@ -1,4 +1,5 @@
-// Package core is the lock table: a pure, deterministic state machine that turns log entries into answers.
+// Package core implements the lock table: a deterministic state machine that applies log entries and
+// produces responses.
 //
 //	          entries of the log                     reads
 //	 index, stamp, []Request │                         │
@@ -16,73 +17,86 @@
 //	(recorded; the same  (hints, may be     (bytes to write)
 //	 for a duplicate)       lost)
 //
-// There is no clock, no randomness, no goroutine and no I/O in here, and nothing acts on the order of a map: two tables
-// that were given the same entries are the same, down to the bytes of their snapshots.
+// The package uses no clock, randomness, goroutines, I/O or map iteration order. Two tables that
+// apply the same entries produce byte-identical snapshots.
 //
 // # Contract with the caller
 //
-//  1. One goroutine at a time. That includes Lookup, Validate and Read, although they change nothing that can be seen.
-//  2. Entries are applied in the order of the log, each once. The stamps come from the log, never from a clock at hand.
-//  3. Answers leave the process only after their entry is durable. Files are written in order; writing again after a crash
-//     is harmless. A snapshot counts only once the files that it lists are synced up to their lengths.
-//  4. Nothing that core hands out is changed by the caller, no request is changed after it was applied, and the data of an
-//     append lives as long as its FileAppend.
-//  5. Before it proposes a request the caller asks Lookup, so that a duplicate costs no entry, and then Validate, so that
-//     nonsense costs none either. Both are a courtesy: Apply decides everything again by itself.
-//  6. When NextDeadline has come and nothing else is to be logged, the caller logs an empty entry.
-//  7. What a log holds is applied with Replay, by the version that its batches were written in. The behaviour is frozen where it
-//     decides state: a change needs a new version (see Version2).
+//  1. Call from one goroutine at a time. This includes Lookup, Validate and Read.
+//  2. Apply each entry once, in log order. Take timestamps from the log, never from a local clock.
+//  3. Send a response only after its entry is durable. Write file appends in order; repeating them
+//     after a crash is harmless. A snapshot is valid only once the files that it lists are synced
+//     up to their recorded lengths.
+//  4. Do not modify anything that core returns, or a request after applying it. Keep the data of
+//     an append alive as long as its FileAppend.
+//  5. Before proposing a request, call Lookup and then Validate, so that duplicates and malformed
+//     requests do not cost a log entry. Apply repeats both checks.
+//  6. When NextDeadline has passed and there is nothing else to log, log an empty entry.
+//  7. Apply logged batches with Replay, which follows the version that they were written with. Any
+//     change to the resulting state needs a new version (see Version2). This includes the Detail
+//     text of a recorded response: snapshots contain it, and members compare snapshot digests.
 //
-// To follow a request read core (apply, sequenced, execute), then lock for acquires, releases and queues, session for what ends with a
-// lease, and deadline for what time alone brings about.
+// To follow a request, start in core.go (apply, sequenced, execute). lock.go has acquires, releases
+// and queues, session.go has leases, and deadline.go has timers.
 //
-// # What Apply decides, in detail
+// # Semantics
 //
-// The comments of the API's .proto file say what each operation does. Here is what they leave open.
+// The API's .proto files define each operation. This section covers the remaining details.
 //
-// Order of checks of a sequenced request: session (gone, and why); instance; sequence 0 (INVALID); a known result or
-// waiting acquire (the same again, or SEQUENCE_REUSED); TOO_OLD; session revoked; WINDOW_FULL; then the request is new:
-// it is recorded and renews the session, whatever comes of it; then malformed (INVALID, UNSUPPORTED); then the operation.
-// Whether a request is a duplicate is thus decided before anything that may have changed since its first copy (G4).
-// WINDOW_FULL is answered with index 0 even from the log: the same request may succeed later. It never meets a sequence
-// that fills a gap, so that a window can drain after it was made smaller.
+// Order of checks. Apply checks a sequenced request for: an ended session; a fenced instance;
+// sequence number 0 (INVALID); a recorded result or waiting acquire (repeated, or SEQUENCE_REUSED);
+// TOO_OLD; a revoked session; WINDOW_FULL. A request that passes is new. It renews the session and
+// its result is recorded, even if it then fails validation (INVALID, UNSUPPORTED). Duplicates are
+// therefore detected before any check whose outcome may have changed since the first copy (G4).
+// WINDOW_FULL has index 0 even when it comes from the log, because the request may succeed later. A
+// request that fills a gap never gets it, so that a window can drain after its limit was lowered.
 //
-// Time. Whatever happens in an entry happens at the entry's stamp, also what was due earlier: a lock-delay, a hold limit
-// and a lock's wait begin at that stamp. A waiter whose session or wait timeout is due in the entry is granted nothing in it.
+// Time. Everything in an entry happens at the entry's timestamp, including timers that were due
+// earlier. Lock-delays, hold limits and waits start at that timestamp. A waiter whose session or
+// timeout expires in an entry is not granted a lock in that entry.
 //
-// A session's results live as long as its instance. After its end all its requests, duplicates too, are told why it ended.
+// Results. A session's results last as long as its instance. After the session ends, every request,
+// including a duplicate, gets the reason why it ended.
 //
-// Limits. A waiting acquire counts as one of its session's holds_per_session. Order of an acquire's checks: ALREADY_HELD,
-// ALREADY_WAITING, holds_per_session, the quota of locks, locks, then grant, NOT_ACQUIRED for a try, waiters_per_lock, the quota of
-// waiters. What exceeds a limit or a quota that was lowered stays.
+// Limits. A waiting acquire counts towards holds_per_session. An acquire is checked for:
+// ALREADY_HELD; ALREADY_WAITING; holds_per_session; the lock quota; the locks limit. If it cannot be
+// granted, it is checked for: NOT_ACQUIRED (a try); waiters_per_lock; the waiter quota. Lowering a
+// limit or quota does not affect what already exists.
 //
-// Revoke. A revoked hold has its lock-delay from when it stops blocking, however that comes about. Revoking what is revoked
-// finds nothing, unless it is with `now`. A shared acquire may join a revoked shared hold: there is no conflict.
+// Revocation. The lock-delay of a revoked hold starts when the hold stops blocking the lock, for
+// whatever reason. Revoking it again finds nothing unless `now` is set. A shared acquire may join a
+// revoked shared hold, because they do not conflict.
 //
-// Files. Order of checks: NOT_FOUND (delete), WRONG_LOCK, the hold (STALE_TOKEN and its like), NOT_EXCLUSIVE, limits.
+// Files. The order of checks is: NOT_FOUND (delete); WRONG_LOCK; the hold (STALE_TOKEN and related
+// reasons); NOT_EXCLUSIVE; limits.
 //
-// # Reasons
+// # Rationale
 //
-// A sequence is identity, not order: requests of one session may overtake each other. Core keeps the results that the client still
-// awaits, at most a window of them. It answers a duplicate word for word, and never executes what is neither new nor awaited. A result
-// carries a digest of its request, so that a sequence used twice gives an error and not somebody else's answer. "Invalid" is final, so
-// before the log it is said only of what no limits allow; what a raised limit would allow is refused in the log.
+// A sequence number identifies a request but does not order it: requests of one session may overtake
+// each other. Core keeps up to one window of results that the client has not acknowledged. It
+// repeats the exact response for a duplicate, and executes only new requests. Each result has a
+// digest of its request, so reusing a sequence number gives an error instead of another request's
+// response. INVALID is final, so Validate returns it only for requests that no limit could allow.
+// A request that a higher limit would allow is rejected in the log.
 //
-// A cancel may overtake its acquire. It is then recorded as the acquire's result, and the acquire takes no effect when it comes (G8). If
-// the grant was faster, the cancel is answered with the token, and the client gives it back.
+// A cancel may overtake its acquire. It is then recorded as the acquire's result, and the acquire
+// has no effect when it arrives (G8). If the grant comes first, the response to the cancel has the
+// token, and the client releases the lock.
 //
-// A session remembers its last 16 involuntary losses, and the cluster its last 4,096 ended sessions. That bounds the memory; older ones
-// get a less specific error, never a wrong one.
+// To bound memory, a session remembers only its last 16 lost holds, and the cluster its last 4,096
+// ended sessions. Older ones get a less specific error, but never a wrong one.
 //
-// A lock-delay follows an involuntary loss only: whoever released or closed said that it is done.
+// A lock-delay applies only to a lost hold. A client that releases or closes has finished its work.
 //
-// One counter gives the tokens of all locks, so that the record of a free lock can vanish. A new cluster starts it at the wall clock's
-// milliseconds << 11, above the tokens that resources have seen before a disk was wiped.
+// All locks share one token counter, so a free lock needs no record. A new cluster starts the
+// counter at the wall clock in milliseconds << 11, which keeps tokens increasing after data loss.
 //
 // # Memory
 //
-// A lock is one record with the heads of its two lists, a record for each hold, its name, and a slot of an index. What few acquires ask
-// for (hold limit, lock-delay, value, deadlines) lies in records that exist only while they are needed. Up to 4,096 records of each kind
-// are used again, so that a busy table allocates answers and notices and nothing else. memory_test.go bounds the bytes of each item,
-// `make benchcheck` the allocations. Slabs without pointers would spare the collector, but need an index and an arena for names.
+// A lock consists of one record with two list heads, one record per hold, its name and an index
+// slot. Rarely used options (hold limit, lock-delay, value, deadlines) live in separate records that
+// exist only when needed. Up to 4,096 records of each kind are reused, so a busy table allocates only
+// responses and notices. memory_test.go bounds the size of each item, and `make benchcheck` bounds
+// allocations. Pointer-free slabs would reduce garbage collection work, but would need an index and
+// an arena for names.
 package core

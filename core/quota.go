@@ -48,12 +48,12 @@ func (q *quota) field(name string) *allowance {
 
 var quotaNames = []string{"sessions", "locks", "waiters", "requests"}
 
-const quotaForm = "sessions=N, locks=N, waiters=N and requests=N, with N above 0 and spaces between"
+const quotaForm = "sessions=N, locks=N, waiters=N or requests=N, separated by spaces, with N above 0"
 
 // quotaOf reads what follows 'quota'.
 func quotaOf(line int, fields []string) (q quota, bad string) {
 	if len(fields) == 0 {
-		return q, "the quota has no number: there are " + quotaForm
+		return q, "empty quota: expected " + quotaForm
 	}
 	for _, f := range fields {
 		name, number, _ := strings.Cut(f, "=")
@@ -61,9 +61,9 @@ func quotaOf(line int, fields []string) (q quota, bad string) {
 		at := q.field(name)
 		switch {
 		case at == nil || err != nil || n == 0 || n > math.MaxInt32:
-			return q, fmt.Sprintf("%q is no quota: there are %s", f, quotaForm)
+			return q, fmt.Sprintf("invalid quota %q: expected %s", f, quotaForm)
 		case at.most != 0:
-			return q, fmt.Sprintf("the quota has two numbers of %s", name)
+			return q, fmt.Sprintf("the quota sets %s twice", name)
 		}
 		*at = allowance{n, line}
 	}

@@ -72,13 +72,13 @@ ci    quota locks=9 sessions=2
 	}
 
 	for text, want := range map[string]string{
-		"ci quota":                   "has no number",
-		"ci quota locks":             `"locks" is no quota`,
+		"ci quota":                   "empty quota",
+		"ci quota locks":             `invalid quota "locks"`,
 		"ci quota locks=0":           "above 0",
-		"ci quota locks=1,waiters=2": "is no quota",
-		"ci quota doors=1":           "is no quota",
-		"ci quota locks=1 locks=2":   "two numbers of locks",
-		"@x quota locks=1":           "there is no role @x",
+		"ci quota locks=1,waiters=2": "invalid quota",
+		"ci quota doors=1":           "invalid quota",
+		"ci quota locks=1 locks=2":   "sets locks twice",
+		"@x quota locks=1":           "undefined role @x",
 	} {
 		if _, bad := parseRights(text); !strings.Contains(bad, want) {
 			t.Errorf("%q: %q, want %q", text, bad, want)

@@ -50,7 +50,7 @@ func (c *Core) Read(r *dlmv1.Read) *dlmv1.ReadAnswer {
 	case *dlmv1.Read_WatchLocks:
 		f = c.checkWatch(op.WatchLocks)
 	default:
-		f = unsupported("the read has no operation that this version knows")
+		f = unsupported("the read has no operation that this version supports")
 	}
 	a.Reason, a.Detail, a.Limit = f.reason, f.detail, f.limit
 	return a

@@ -182,7 +182,7 @@ func (c *Core) getRights(a *dlmv1.ReadAnswer, who string, op *dlmv1.GetRights) {
 	case op.GetVerb() == "":
 		a.Rights = c.Rights()
 	case !known:
-		f = invalid("%q is no right: there are %s", op.GetVerb(), verbNames)
+		f = invalid("unknown permission %q: the permissions are %s", op.GetVerb(), verbNames)
 	default:
 		a.Who, a.Allowed = who, !lapsed
 		if c.rights != nil && c.rights.table.restricts && !lapsed {
@@ -206,11 +206,11 @@ const mostRights = 256 << 10
 
 func checkRights(m *dlmv1.SetRights) refusal {
 	if !m.GetRights().Understood() {
-		return unsupported("the rights have a field that this version does not know")
+		return unsupported("the permissions have a field that this version does not know")
 	}
 	text := m.GetRights().GetText()
 	if len(text) > mostRights {
-		return invalid("the rights have %d bytes, at most %d are allowed", len(text), mostRights)
+		return invalid("the permissions have %d bytes, at most %d are allowed", len(text), mostRights)
 	}
 	if bad := dlmv1.FirstBad("rights", text); bad != "" {
 		return invalid("%s", bad)
@@ -304,7 +304,7 @@ func (d *decoder) rights(c *Core) {
 	}
 	table, bad := parseRights(text)
 	if bad != "" {
-		d.fail("the rights: %s", bad)
+		d.fail("the permissions: %s", bad)
 		return
 	}
 	c.rights = &rights{version: version, text: text, table: table}

@@ -60,16 +60,16 @@ func TestRightsText(t *testing.T) {
 		}
 	}
 	for text, want := range map[string]string{
-		"alice":                          "line 1: it does not say what alice may do",
-		"\nalice fly *":                  `line 2: "fly" is no right`,
-		"alice acquire":                  "name locks or files",
-		"alice operate x":                "no names belong",
-		"alice acquire, read *":          `"" is no right`,
-		"@ops operate":                   "there is no role @ops",
-		"ops = alice":                    "begins with @",
+		"alice":                          "line 1: missing permission for alice",
+		"\nalice fly *":                  `line 2: unknown permission "fly"`,
+		"alice acquire":                  "list locks or files",
+		"alice operate x":                "takes no names",
+		"alice acquire, read *":          `unknown permission ""`,
+		"@ops operate":                   "undefined role @ops",
+		"ops = alice":                    "must start with @",
 		"@a = @b":                        "not @b",
 		"@a = *":                         "not *",
-		`alice acquire "open`:            "a quote has no end",
+		`alice acquire "open`:            "unterminated quote",
 		"@empty =\n@empty operate":       "",
 		"# nothing but a comment\n\n \t": "",
 	} {

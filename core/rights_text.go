@@ -178,14 +178,14 @@ func parseRights(text string) (t rightsTable, bad string) {
 			statements = append(statements, statement{number, f})
 			continue
 		case !strings.HasPrefix(f[0], "@") || len(f[0]) == 1:
-			return t, fmt.Sprintf("line %d: the name of a role begins with @: '@%s = ...'", number, f[0])
+			return t, fmt.Sprintf("line %d: a role name must start with @: '@%s = ...'", number, f[0])
 		case roles[f[0]] == nil:
 			roles[f[0]] = &subject{}
 		}
 		role := roles[f[0]]
 		for _, who := range f[2:] {
 			if strings.HasPrefix(who, "@") || who == "*" {
-				return t, fmt.Sprintf("line %d: a role has names of clients in it, not %s", number, who)
+				return t, fmt.Sprintf("line %d: a role can contain only client names, not %s", number, who)
 			}
 			if m := (membership{client(who), role}); !known[m] {
 				known[m], m.client.roles = true, append(m.client.roles, role)
@@ -194,7 +194,7 @@ func parseRights(text string) (t rightsTable, bad string) {
 	}
 	for _, s := range statements {
 		if who := s.fields[0]; strings.HasPrefix(who, "@") && roles[who] == nil {
-			return t, fmt.Sprintf("line %d: there is no role %s: '%s = NAME...' makes one", s.line, who, who)
+			return t, fmt.Sprintf("line %d: undefined role %s; define it with '%s = NAME...'", s.line, who, who)
 		}
 	}
 	for _, s := range statements {
@@ -234,17 +234,17 @@ func (t *rightsTable) add(to *subject, s statement) (bad string) {
 
 func rulesOf(line int, f []string) (rules []rule, bad string) {
 	if len(f) == 1 {
-		return nil, fmt.Sprintf("it does not say what %s may do: %s", f[0], verbNames)
+		return nil, fmt.Sprintf("missing permission for %s: the permissions are %s", f[0], verbNames)
 	}
 	for name := range strings.SplitSeq(f[1], ",") {
 		v, ok := verbs[name]
 		switch {
 		case !ok:
-			return nil, fmt.Sprintf("%q is no right: there are %s, with commas and no spaces between", name, verbNames)
+			return nil, fmt.Sprintf("unknown permission %q: the permissions are %s, separated by commas without spaces", name, verbNames)
 		case v != verbOperate && len(f) == 2:
-			return nil, fmt.Sprintf("it does not say what %s may %s: name locks or files, * for all", f[0], name)
+			return nil, fmt.Sprintf("missing names for '%s %s': list locks or files, or * for all", f[0], name)
 		case v == verbOperate && f[1] == name && len(f) > 2:
-			return nil, "operate is for everything: no names belong behind it"
+			return nil, "operate applies to the whole cluster and takes no names"
 		}
 		if !slices.ContainsFunc(rules, func(r rule) bool { return r.verb == v }) {
 			rules = append(rules, rule{line, v, f[2:]})
@@ -263,7 +263,7 @@ func fieldsOf(line string) (all []string, err error) {
 		if line[0] == '"' {
 			quoted, err := strconv.QuotedPrefix(line)
 			if err != nil {
-				return nil, fmt.Errorf("a quote has no end")
+				return nil, fmt.Errorf("unterminated quote")
 			}
 			field, err := strconv.Unquote(quoted)
 			if err != nil {

@@ -62,7 +62,7 @@ var (
 	ErrSnapshot = errors.New("core: bad snapshot")
 	// ErrSnapshotVersion is wrapped by Restore's error about a snapshot of a version that this one cannot read. The
 	// data is not damaged.
-	ErrSnapshotVersion = errors.New("core: unknown version of snapshot")
+	ErrSnapshotVersion = errors.New("core: unsupported snapshot version")
 )
 
 // Snapshot is the whole state, at once. See Image for a large one.
@@ -299,11 +299,11 @@ func Restore(data []byte) (*Core, error) {
 	}
 	end := len(data) - crc32.Size
 	if got, want := crc32.Checksum(data[:end], castagnoli), binary.LittleEndian.Uint32(data[end:]); got != want {
-		return nil, fmt.Errorf("%w: its checksum is %08x, it should be %08x", ErrSnapshot, got, want)
+		return nil, fmt.Errorf("%w: checksum is %08x, want %08x", ErrSnapshot, got, want)
 	}
 	v := data[len(snapshotMagic)]
 	if v < oldestSnapshot || v > snapshotVersion {
-		return nil, fmt.Errorf("%w: got %d, can read %d to %d", ErrSnapshotVersion, v, oldestSnapshot, snapshotVersion)
+		return nil, fmt.Errorf("%w: got %d, but this version reads %d to %d", ErrSnapshotVersion, v, oldestSnapshot, snapshotVersion)
 	}
 	d := &decoder{b: data[len(snapshotMagic)+1 : end], size: end, version: v}
 	c := newCore()

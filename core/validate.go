@@ -72,7 +72,7 @@ func (c *Core) Validate(req *dlmv1.Request) *dlmv1.Answer {
 	}
 	if most := uint64(dlmv1.MaxAppendBytes); req.GetSetLimits().GetLimits().GetAppendBytes() > most {
 		// The log may hold larger ones from a time when servers took them; no message could carry such an append.
-		f = invalid("append-bytes can be at most %d: more does not fit into a message", most)
+		f = invalid("append-bytes can be at most %d, the maximum that fits in a message", most)
 		f.limit = most
 	}
 	_, isOpen := req.GetOp().(*dlmv1.Request_Open)

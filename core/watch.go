@@ -11,7 +11,7 @@ func (c *Core) checkWatch(op *dlmv1.WatchLocks) refusal {
 	case op.GetLock() == "":
 		return refusal{}
 	case op.GetPrefix() != "":
-		return invalid("a watch is of one lock or of a prefix, not of both")
+		return invalid("a watch takes either a lock or a prefix, not both")
 	}
 	return c.checkLock(op.GetLock())
 }
