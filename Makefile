@@ -186,7 +186,7 @@ catchup: build ## measure how a lagging member catches up: ENTRIES=1000000 MIB=1
 simbench: ## measure the simulator's speed on one core
 	@$(GO) run ./sim/simbench
 
-docs: ## make the reference in docs/cli.md from the commands
+docs: ## generate docs/cli-reference.md from the help texts
 	$(GO) test ./cmd/dlm -count 1 -run "^TestDocs$$" -args -update
 
 flips: ## flip each bit of the stored files in turn (minutes); `make test` flips one in 61

@@ -74,8 +74,8 @@ func TestWhoMayConnect(t *testing.T) {
 	}{
 		"in the clear":        {client.WithTLSConfig(nil), "takes encrypted connections only"},
 		"no certificate":      {client.WithTLS(ca, "", ""), "it has shown no certificate"},
-		"another authority":   {of(other, certs.Request{Name: "alice"}), `the certificate of "alice" is of another authority, "test"`},
-		"ended":               {of(dir, certs.Request{Name: "late", Lifetime: -time.Minute}), `the certificate of "late" ended on `},
+		"another authority":   {of(other, certs.Request{Name: "alice"}), `the certificate of "alice" is signed by an unknown CA, "test"`},
+		"ended":               {of(dir, certs.Request{Name: "late", Lifetime: -time.Minute}), `the certificate of "late" expired on `},
 		"an unknown server":   {client.WithTLS(filepath.Join(other, "ca.crt"), "", ""), "unknown authority"},
 		"alice":               {of(dir, certs.Request{Name: "alice"}), ""},
 		"a member's":          {of(dir, certs.Request{Name: "host", Hosts: []string{"a.example"}}), ""},
@@ -313,7 +313,7 @@ func TestNoMember(t *testing.T) {
 			keys *keys
 			why  string
 		}{
-			"a client":     {of(alice), "not made for this use"},
+			"a client":     {of(alice), "does not allow this key usage"},
 			"in the clear": {nil, "it does not encrypt"},
 		} {
 			before := len(log.with(row.why))

@@ -18,9 +18,9 @@ import (
 	"dlm/internal/steady"
 )
 
-const sessionHelp = `The lock belongs to a session that no process keeps alive: it ends when its TTL has passed since the last 'acquire', 'renew'
-or other command that used it. Each of these takes the session over for a moment. They may run at the same time: on one machine they
-wait for each other. From several machines the later command has the session, and the earlier one may fail with 70.`
+const sessionHelp = `No process keeps the lock's session alive. It expires one TTL after the last dlm command that
+used it. Each command attaches to the session briefly. Concurrent commands on one machine take turns.
+Across machines, the later command takes over the session and the earlier one may exit with 70.`
 
 func newAcquire(g *globals) *cobra.Command {
 	f := &lockFlags{}
@@ -29,20 +29,20 @@ func newAcquire(g *globals) *cobra.Command {
 	var session uint64
 	cmd := &cobra.Command{
 		Use:   "acquire NAME",
-		Short: "Acquire a lock for a script, and leave it held",
-		Long: `Acquires the lock NAME and exits, leaving it held for --ttl: renew it in time with 'dlm renew', give it back with
-'dlm release'. Where a command can be put under the lock instead, prefer 'dlm lock': it renews, and ends the command when
-the lock is lost.
+		Short: "Acquire a lock for a script and leave it held",
+		Long: `Acquires the lock NAME and exits, leaving it held for --ttl. Extend it with 'dlm renew' and
+release it with 'dlm release'. Prefer 'dlm lock' when the work is a single command: it renews
+automatically and terminates the command if the lock is lost.
 
 ` + sessionHelp + `
 
-Prints the token, which proves to any resource who holds the lock, and the session. With --export it prints shell
-commands that set DLM_LOCK, DLM_TOKEN and DLM_SESSION, which 'renew', 'release', 'check', 'append' and 'rm' go by when
-they are not told otherwise. If there is no lock to be had, they fail with dlm's exit code and change no variable, so that
-'eval' fails too.
+Prints the fencing token and the session ID. With --export, prints shell commands that set DLM_LOCK,
+DLM_TOKEN and DLM_SESSION, which are the defaults for renew, change, release, check, append and rm. If
+the lock is not acquired, the printed commands change no variable and fail with dlm's exit code, so
+that 'eval' fails too. If the result cannot be printed within 5s, dlm releases the lock and fails.
 
-With --session it goes on waiting while other commands use the session. To keep its place in the queue meanwhile, a second session
-of this command waits right behind it.
+With --session, other commands can use the session while this one waits. A temporary second session
+keeps its place in the queue.
 
 ` + exitCodeHelp,
 		Example: `  e=$(dlm acquire nightly --ttl 10m --export) || exit; eval "$e"
@@ -57,9 +57,9 @@ of this command waits right behind it.
 			}
 			switch {
 			case export != "" && cmd.Flags().Changed("output"):
-				return usagef("--export has a form of its own: it does not go with -o")
+				return usagef("--export cannot be combined with -o")
 			case session != 0 && f.ttl != 0:
-				return usagef("--session %d has its TTL already: --ttl does not go with it", session)
+				return usagef("--ttl cannot be combined with --session: session %d already has a TTL", session)
 			}
 			show := func(v holdView) error { return out.print(v, holdTable(v)) }
 			if export != "" {
@@ -74,7 +74,7 @@ of this command waits right behind it.
 	f.add(g, cmd, true)
 	out.add(cmd)
 	export.add(cmd)
-	cmd.Flags().Var(number{&session}, "session", "acquire it in the session with this `id`, instead of a new one")
+	cmd.Flags().Var(number{&session}, "session", "use the existing session with this `id`")
 	return cmd
 }
 
@@ -83,9 +83,9 @@ func oneName(verb, what string) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, args []string) error {
 		switch {
 		case len(args) == 0:
-			return fmt.Errorf("%s: which %s? usage: %s", verb, what, strings.TrimSuffix(cmd.UseLine(), " [flags]"))
+			return fmt.Errorf("%s: missing %s argument; usage: %s", verb, what, strings.TrimSuffix(cmd.UseLine(), " [flags]"))
 		case len(args) > 1:
-			return fmt.Errorf("%s: one %s, not %d: %s", verb, what, len(args), strings.Join(args, " "))
+			return fmt.Errorf("%s: expected one %s, but got %d: %s", verb, what, len(args), strings.Join(args, " "))
 		}
 		return nil
 	}
@@ -97,9 +97,9 @@ func maybeName(verb string) cobra.PositionalArgs {
 	return func(_ *cobra.Command, args []string) error {
 		switch {
 		case len(args) > 1:
-			return fmt.Errorf("%s: one lock, not %d: %s", verb, len(args), strings.Join(args, " "))
+			return fmt.Errorf("%s: expected one lock, but got %d: %s", verb, len(args), strings.Join(args, " "))
 		case len(args) == 1 && args[0] == "":
-			return fmt.Errorf("%s: the name of the lock is empty: give it, or leave it out for the one in DLM_LOCK", verb)
+			return fmt.Errorf("%s: the lock name is empty; omit the argument to use DLM_LOCK", verb)
 		}
 		return nil
 	}
@@ -116,7 +116,7 @@ func (g *globals) runAcquire(f *lockFlags, name string, session uint64, opts []c
 	if ok {
 		if door, err := visit(a); err == nil { // else that dlm lock has ended, and we are what it left behind
 			door.close()
-			return &exitError{exitNotAcquired, fmt.Errorf("lock %q is held already by the dlm lock that this command runs under (token %d): go on without acquiring it", name, a.token)}
+			return &exitError{exitNotAcquired, fmt.Errorf("lock %q is already held by the enclosing 'dlm lock' (token %d); there is no need to acquire it", name, a.token)}
 		}
 	}
 	ctx, stop := untilSignal()
@@ -147,7 +147,7 @@ func (g *globals) showHold(ctx context.Context, c *client.Client, s *client.Sess
 		return err
 	}
 	if err = printResult(ctx, func() error { return show(v) }); err != nil {
-		return fmt.Errorf("the lock was acquired and given back, because that could not be printed: %w", err)
+		return fmt.Errorf("released the lock again because the result could not be printed: %w", err)
 	}
 	return nil
 }
@@ -169,7 +169,7 @@ func (g *globals) acquireIn(ctx context.Context, f *lockFlags, name string, sess
 		l := h.in(on.s)
 		if l != nil && first {
 			on.leave()
-			return &exitError{exitNotAcquired, fmt.Errorf("session %d holds %q already (token %d): 'dlm renew' renews it, 'dlm release' gives it back", session, name, h.token)}
+			return &exitError{exitNotAcquired, fmt.Errorf("session %d already holds %q (token %d); use 'dlm renew' or 'dlm release'", session, name, h.token)}
 		}
 		if l != nil { // granted when we had to let another command have the session, or below
 			if err = g.showHold(ctx, on.c, on.s, l, f.holdLimit, show); err != nil {

@@ -27,7 +27,7 @@ func onlyForGRPC(a string) bool {
 }
 
 func checkServer(a string) error {
-	const form = "it must be HOST:PORT, such as 127.0.0.1:50051"
+	const form = "expected HOST:PORT, such as 127.0.0.1:50051"
 	scheme, rest, ok := strings.Cut(a, "://")
 	switch {
 	case ok && (strings.EqualFold(scheme, "http") || strings.EqualFold(scheme, "https") || strings.EqualFold(scheme, "tcp") || strings.EqualFold(scheme, "grpc")):
@@ -35,22 +35,22 @@ func checkServer(a string) error {
 	case onlyForGRPC(a):
 		return nil
 	case strings.ContainsAny(a, "\"'` \t"):
-		return fmt.Errorf("%s: there are quotes or spaces in it", form)
+		return fmt.Errorf("%s; the address contains quotes or spaces", form)
 	}
 	host, port, err := net.SplitHostPort(a)
 	switch {
 	case err != nil && strings.Count(a, ":") > 1 && !strings.HasPrefix(a, "["):
-		return fmt.Errorf("an IPv6 address stands in brackets: [%s]:50051", a)
+		return fmt.Errorf("an IPv6 address needs brackets: [%s]:50051", a)
 	case err != nil || port == "":
 		return fmt.Errorf("%s", form)
 	case strings.Contains(host, "/") || strings.Contains(port, "/"):
-		return fmt.Errorf("%s: there is a path in it", form)
+		return fmt.Errorf("%s; the address contains a path", form)
 	}
 	if n, err := strconv.ParseUint(port, 10, 16); err == nil && n > 0 {
 		return nil
 	}
 	if n, err := net.LookupPort("tcp", port); err != nil || n == 0 {
-		return fmt.Errorf("there is no port %q: it must be a number from 1 to 65535", port)
+		return fmt.Errorf("invalid port %q: must be a number from 1 to 65535", port)
 	}
 	return nil
 }

@@ -21,18 +21,18 @@ import (
 
 // backupView is a backup as printed.
 type backupView struct {
-	Backup      string  `json:"backup" doc:"its file, - for a stream"`
-	Bytes       int64   `json:"bytes" doc:"its length"`
-	ClusterID   string  `json:"cluster_id" doc:"of the cluster that it is of, in hexadecimal"`
-	MemberID    string  `json:"member_id" doc:"of the server, in hexadecimal"`
-	Index       uint64  `json:"index" doc:"position of the log: everything up to it is in the backup"`
-	Term        uint64  `json:"term" doc:"of the log there"`
-	ClusterTime float64 `json:"cluster_time_seconds" doc:"cluster time there"`
-	LastToken   uint64  `json:"last_token" doc:"greatest token that was granted by then"`
-	Files       uint64  `json:"files" doc:"in the backup"`
-	FileBytes   uint64  `json:"file_bytes" doc:"of all of them"`
-	Sessions    uint64  `json:"sessions" doc:"that were open; they are not in the backup"`
-	Locks       uint64  `json:"locks" doc:"that were held, waited for or in lock-delay; they are not in the backup"`
+	Backup      string  `json:"backup" doc:"file name, or - for a stream"`
+	Bytes       int64   `json:"bytes" doc:"size of the backup"`
+	ClusterID   string  `json:"cluster_id" doc:"source cluster, in hexadecimal"`
+	MemberID    string  `json:"member_id" doc:"source member, in hexadecimal"`
+	Index       uint64  `json:"index" doc:"last log index included"`
+	Term        uint64  `json:"term" doc:"Raft term at that index"`
+	ClusterTime float64 `json:"cluster_time_seconds" doc:"cluster time at that index"`
+	LastToken   uint64  `json:"last_token" doc:"highest token granted up to that index"`
+	Files       uint64  `json:"files" doc:"number of stored files"`
+	FileBytes   uint64  `json:"file_bytes" doc:"total size of the stored files"`
+	Sessions    uint64  `json:"sessions" doc:"sessions that were open (not included)"`
+	Locks       uint64  `json:"locks" doc:"locks that were held, awaited or in lock-delay (not included)"`
 }
 
 func newBackupView(name string, bytes int64, h grpcserver.BackupHeader) backupView {
@@ -55,17 +55,19 @@ func newBackup(g *globals) *cobra.Command {
 	var force bool
 	cmd := &cobra.Command{
 		Use:   "backup FILE",
-		Short: "Copy a server's state and files while it runs",
-		Long: `Writes a backup of the server to FILE: limits, counters and every file of the service, as they are at one position of the log, while
-the server goes on serving. Sessions and locks are not in it: a restore ends them. FILE is - for standard output.
+		Short: "Back up a running server",
+		Long: `Writes a backup to FILE, or to standard output if FILE is -. The backup contains the limits,
+permissions, counters and stored files as of one log index. It does not contain sessions or locks. The
+server keeps serving during the backup.
 
-FILE gets its name when the backup is whole, on the disk and verified; until then it has another name beside it. An existing
-file is kept, unless --force replaces it. On standard output the end of a backup that was cut off is missing: check it with
-'dlm restore --check'.
+dlm writes to a temporary file and renames it to FILE after syncing and verifying it. An existing FILE
+is replaced only with --force. A backup on standard output may be truncated by a failure, so verify it
+with 'dlm restore --check'.
 
-With --data it copies the directory of a server that does not run. That recovers the directory, as a start of the server does.
+With --data, dlm backs up the data directory of a stopped server. This runs crash recovery on the
+directory, as starting the server would.
 
-Damage that is met is named, with file and place, and there is no backup then (exit code 74).`,
+If dlm finds corrupt data, it reports the file and offset, writes no backup and exits with 74.`,
 		Example: `  dlm backup dlm.backup
   dlm backup - | gzip > dlm.backup.gz
   dlm backup dlm.backup --data ./data --force`,
@@ -93,7 +95,7 @@ Damage that is met is named, with file and place, and there is no backup then (e
 		},
 	}
 	out.add(cmd)
-	cmd.Flags().StringVar(&data, "data", "", "copy this data `directory` of a server that does not run")
+	cmd.Flags().StringVar(&data, "data", "", "back up this data `directory` of a stopped server")
 	cmd.Flags().BoolVar(&force, "force", false, "replace FILE if it exists")
 	return cmd
 }
@@ -146,22 +148,22 @@ func (c *countingWriter) Write(b []byte) (int, error) {
 func backupDir(ctx context.Context, dir string, w io.Writer) error {
 	err := grpcserver.BackupDir(ctx, dir, func(b []byte) error { _, err := w.Write(b); return err })
 	if errors.Is(err, grpcserver.ErrNoStore) {
-		return &exitError{exitAbsent, fmt.Errorf("%s is no data directory of a server", human.Printable(dir))}
+		return &exitError{exitAbsent, fmt.Errorf("%s is not a server's data directory", human.Printable(dir))}
 	}
 	return err
 }
 
 // backupTo makes the file under another name, and gives it its own when it is whole, on the disk and verified.
 func backupTo(name string, force bool, take func(io.Writer) error) (v backupView, err error) {
-	exists := fmt.Errorf("%s exists already: take another name, or --force to replace it", human.Printable(name))
+	exists := fmt.Errorf("%s already exists; choose another name, or use --force to replace it", human.Printable(name))
 	if info, err := os.Stat(name); err == nil && info.IsDir() {
-		return v, fmt.Errorf("%s is a directory, and a backup is one file: name one in it, such as %s", human.Printable(name), human.Printable(filepath.Join(name, "dlm.backup")))
+		return v, fmt.Errorf("%s is a directory; specify a file, such as %s", human.Printable(name), human.Printable(filepath.Join(name, "dlm.backup")))
 	}
 	if _, err := os.Lstat(name); err == nil && !force {
 		return v, exists
 	}
 	if _, err := os.Stat(filepath.Dir(name)); errors.Is(err, fs.ErrNotExist) {
-		return v, fmt.Errorf("there is no directory %s: make it first", human.Printable(filepath.Dir(name)))
+		return v, fmt.Errorf("directory %s does not exist; create it first", human.Printable(filepath.Dir(name)))
 	}
 	f, err := os.CreateTemp(filepath.Dir(name), "."+filepath.Base(name)+".*.tmp")
 	if err != nil {
@@ -188,7 +190,7 @@ func backupTo(name string, force bool, take func(io.Writer) error) (v backupView
 	}
 	h, err := grpcserver.CheckBackup(bufio.NewReaderSize(f, 1<<20))
 	if err != nil {
-		return v, fmt.Errorf("what was written to %s does not read back: %w", filepath.Dir(name), err)
+		return v, fmt.Errorf("the backup written to %s failed verification: %w", filepath.Dir(name), err)
 	}
 	if force {
 		err = os.Rename(f.Name(), name)
@@ -211,11 +213,11 @@ func syncDir(dir string) error {
 
 // restoredView is what a restore has made, as printed.
 type restoredView struct {
-	Dir          string      `json:"dir" doc:"the data directory that was made"`
-	Checked      bool        `json:"checked" doc:"the backup was only verified, nothing was made"`
-	NewClusterID string      `json:"new_cluster_id,omitempty" doc:"of the cluster in it, in hexadecimal"`
-	FirstToken   uint64      `json:"first_token,omitempty" doc:"least token that it will grant"`
-	From         *backupView `json:"from" doc:"what the backup is of"`
+	Dir          string      `json:"dir" doc:"the new data directory"`
+	Checked      bool        `json:"checked" doc:"true with --check"`
+	NewClusterID string      `json:"new_cluster_id,omitempty" doc:"ID of the new cluster, in hexadecimal"`
+	FirstToken   uint64      `json:"first_token,omitempty" doc:"lowest token that the new cluster will grant"`
+	From         *backupView `json:"from" doc:"summary of the backup"`
 }
 
 func newRestore(*globals) *cobra.Command {
@@ -225,32 +227,33 @@ func newRestore(*globals) *cobra.Command {
 	var check bool
 	cmd := &cobra.Command{
 		Use:   "restore BACKUP",
-		Short: "Make a data directory out of a backup",
-		Long: `Makes the data directory of a server out of BACKUP, which 'dlm backup' has written (- for standard input). The directory must be
-missing or empty. The server is then started on it as always.
+		Short: "Create a data directory from a backup",
+		Long: `Creates a data directory from BACKUP, a file written by 'dlm backup', or from standard input if
+BACKUP is -. The directory must be empty or not exist. Start the server on it as usual.
 
-What comes back: every file as it was, with the lock that guards it, and the limits. What does not: all that was appended or
-changed after the backup, sessions, and locks. The cluster gets a new id, from which clients learn that what they held is lost.
-Stop the old server for good first, and wait until the longest TTL has passed since then, or a client that is cut off may
-still believe for that long that it holds a lock.
+A restore brings back the stored files, their lock bindings, the limits and the permissions. Sessions,
+locks and all changes after the backup are lost. The cluster gets a new ID, which tells clients that
+their locks are gone. First stop the old servers permanently, then wait for the longest TTL in use:
+until then, a partitioned client may believe that it still holds a lock.
 
-No token is granted twice: they go on above the backup's last one and above the wall clock's milliseconds times 2048. If
-this machine's clock may be wrong, --token-floor says from where on, above every token that was ever granted.
+Tokens are never reused. They continue above the backup's last token and above the wall clock in
+milliseconds times 2048. If this machine's clock may be wrong, set --token-floor above every token that
+was ever granted.
 
---check only reads the backup, verifies all of it, and tells what it is of. Exits with 74 if it is damaged.`,
+--check only verifies the backup and prints a summary. The exit code is 74 if the backup is corrupt.`,
 		Example: `  dlm restore dlm.backup --check
   dlm restore dlm.backup --data ./restored
   gunzip < dlm.backup.gz | dlm restore - --data ./restored`,
 		Args: oneName("restore", "backup"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if check == (data != "") {
-				return usagef("restore: either --data says where to, or --check that nothing is to be made")
+				return usagef("restore: specify exactly one of --data and --check")
 			}
 			if check && floor != 0 {
-				return usagef("restore: --token-floor does not go with --check")
+				return usagef("restore: --token-floor cannot be combined with --check")
 			}
 			if floor > grpcserver.MaxTokenFloor {
-				return usagef("restore: --token-floor is at most %d, above which tokens are not exact in a float64", uint64(grpcserver.MaxTokenFloor))
+				return usagef("restore: --token-floor must be at most %d, so that tokens are exact in a float64", uint64(grpcserver.MaxTokenFloor))
 			}
 			v, err := restore(args[0], data, floor)
 			if err != nil {
@@ -260,9 +263,9 @@ this machine's clock may be wrong, --token-floor says from where on, above every
 		},
 	}
 	out.add(cmd)
-	cmd.Flags().StringVar(&data, "data", "", "`directory` to make: missing or empty")
+	cmd.Flags().StringVar(&data, "data", "", "`directory` to create; must be empty or not exist")
 	cmd.Flags().Uint64Var(&floor, "token-floor", 0, "grant no `token` below this one")
-	cmd.Flags().BoolVar(&check, "check", false, "verify the backup and tell what it is of, make nothing")
+	cmd.Flags().BoolVar(&check, "check", false, "only verify the backup and print a summary")
 	return cmd
 }
 
@@ -270,7 +273,7 @@ func (v restoredView) table(w io.Writer) {
 	v.From.table(w)
 	if v.Checked {
 		line(w)
-		line(w, "the backup is whole")
+		line(w, "the backup is intact")
 		return
 	}
 	line(w)
@@ -290,9 +293,9 @@ func restore(name, dir string, floor uint64) (v restoredView, err error) {
 	count := &counter{r: in}
 	if packed := packedWith(in); packed != "" {
 		if name == "-" {
-			return v, fmt.Errorf("what comes in is packed: unpack it with %s before", packed)
+			return v, fmt.Errorf("the input is compressed; pipe it through %s first", packed)
 		}
-		return v, fmt.Errorf("%s is packed: use '%s < %s | dlm restore -'", human.Printable(name), packed, human.Printable(name))
+		return v, fmt.Errorf("%s is compressed; use '%s < %s | dlm restore -'", human.Printable(name), packed, human.Printable(name))
 	}
 	if name != "-" || v.Checked {
 		h, err := grpcserver.CheckBackup(bufio.NewReaderSize(count, 1<<20))

@@ -31,7 +31,7 @@ func TestBackupAndRestore(t *testing.T) {
 		dlm backup whole.backup -o json > made
 		wait
 		dlm backup - > stream.backup
-		dlm restore stream.backup --check | grep -q 'the backup is whole'
+		dlm restore stream.backup --check | grep -q 'the backup is intact'
 		! dlm backup whole.backup 2> err
 		grep -q -- --force err
 		dlm backup whole.backup --force
@@ -98,12 +98,12 @@ func TestRestoreRefusals(t *testing.T) {
 		{"restore b --data new --token-floor 9007199254740993", 2, "float64"},
 		{"restore b --data new --token-floor -1", 2, "invalid"},
 		{"restore missing --check", 1, "no such file"},
-		{"restore", 2, "which backup"},
-		{"backup", 2, "which file"},
-		{"backup x --data used", 73, "no data directory"},
+		{"restore", 2, "missing backup argument"},
+		{"backup", 2, "missing file argument"},
+		{"backup x --data used", 73, "not a server's data directory"},
 		{"backup x --data data", 1, "in use"},
-		{"backup nowhere/x", 1, "there is no directory nowhere"},
-		{"restore packed --check", 1, "packed is packed: use 'gunzip < packed | dlm restore -"},
+		{"backup nowhere/x", 1, "directory nowhere does not exist"},
+		{"restore packed --check", 1, "packed is compressed; use 'gunzip < packed | dlm restore -"},
 		{"restore b --data disk", 0, "restored to"},
 	} {
 		code, out := shell(t, addr, dir, "dlm "+c.args+" < /dev/null 2>&1")

@@ -28,17 +28,18 @@ func newBench(g *globals) *cobra.Command {
 	}
 	cmd := &cobra.Command{
 		Use:   "bench [WORKLOAD]",
-		Short: "Load a server and measure it",
-		Long: `bench loads a running server through the client library. Everything that the server does always is on:
-it syncs before it answers, keeps sessions alive and recognises duplicates.
+		Short: "Run a benchmark against a server",
+		Long: `Generates load through the client library and reports throughput and latency. The server runs
+normally: it syncs writes before responding, tracks sessions and detects duplicates.
 
-Without --rate the workers run one operation after the other (a closed loop). With --rate each operation
-has a time at which it should start, and its latency counts from then: stalls are not hidden.
+Without --rate, each worker starts an operation when its previous one completes (closed loop). With
+--rate, operations follow a fixed schedule and latency is measured from the scheduled start, so stalls
+show up in the results.
 
 Workloads (default pairs):
 ` + what.String() + `
-Figures are medians over the runs, each by itself. Run it while nothing else does, and compare only what
-was measured side by side. With -o json: the options, every run and the median of the runs.`,
+Each figure is the median over the runs. Use an otherwise idle machine, and compare only results
+measured side by side. With -o json, prints the options, every run and the medians.`,
 		Example: `  dlm bench pairs --workers 1024
   dlm bench handoff --workers 8 -o json
   dlm bench pairs --workers 512 --rate 20000 --deadline 1s --admin 127.0.0.1:50052
@@ -69,19 +70,19 @@ was measured side by side. With -o json: the options, every run and the median o
 	out.add(cmd)
 	f := cmd.Flags()
 	f.SortFlags = false
-	f.IntVar(&o.Workers, "workers", o.Workers, "operations at the same time")
-	f.IntVar(&o.Sessions, "sessions", o.Sessions, "sessions that the workers share (0 = one for each connection,\nor for each worker where they want the same lock)")
-	f.IntVar(&o.Connections, "connections", o.Connections, "connections that the sessions share")
-	f.Float64Var(&o.Rate, "rate", o.Rate, "operations a second to start (0 = as fast as they end)")
-	f.DurationVar(&o.Deadline, "deadline", o.Deadline, "of each operation (0 = none)")
-	f.DurationVar(&o.Duration, "duration", o.Duration, "how long each run is measured")
-	f.DurationVar(&o.Warmup, "warmup", o.Warmup, "how long each run goes before that")
-	f.IntVar(&o.Runs, "runs", o.Runs, "how many runs")
-	f.IntVar(&o.Locks, "locks", o.Locks, "how many locks the workload held acquires")
-	f.IntVar(&o.Bytes, "bytes", o.Bytes, "size of an append")
-	f.DurationVar(&o.TTL, "ttl", o.TTL, "of the sessions (0 = the server's default)")
-	f.StringVar(&o.Admin, "admin", o.Admin, "the server's --admin address, to read its CPU time there")
-	f.StringVar(&beside, "beside", "", "also measure the server at this `address`, without encryption, one run on each in turns")
+	f.IntVar(&o.Workers, "workers", o.Workers, "number of concurrent operations")
+	f.IntVar(&o.Sessions, "sessions", o.Sessions, "number of sessions (0 = one per connection, or one per worker if they contend for one lock)")
+	f.IntVar(&o.Connections, "connections", o.Connections, "number of connections")
+	f.Float64Var(&o.Rate, "rate", o.Rate, "operations to start per second (0 = closed loop)")
+	f.DurationVar(&o.Deadline, "deadline", o.Deadline, "timeout of each operation (0 = none)")
+	f.DurationVar(&o.Duration, "duration", o.Duration, "measured duration of each run")
+	f.DurationVar(&o.Warmup, "warmup", o.Warmup, "unmeasured warm-up before each run")
+	f.IntVar(&o.Runs, "runs", o.Runs, "number of runs")
+	f.IntVar(&o.Locks, "locks", o.Locks, "number of locks that the workload 'held' acquires")
+	f.IntVar(&o.Bytes, "bytes", o.Bytes, "size of each append in bytes")
+	f.DurationVar(&o.TTL, "ttl", o.TTL, "session TTL (0 = the server's default)")
+	f.StringVar(&o.Admin, "admin", o.Admin, "the server's --admin address, for reading its CPU time")
+	f.StringVar(&beside, "beside", "", "compare with the plaintext server at this `address`, alternating runs")
 	return cmd
 }
 

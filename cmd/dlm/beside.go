@@ -40,7 +40,8 @@ func measureBeside(ctx context.Context, o bench.Options, beside string, out form
 		e.SetIndent("", "  ")
 		err = e.Encode(besideReport{reports[0], reports[1]})
 	} else if err = table.Flush(); err == nil && other.Rate > 0 {
-		_, err = fmt.Fprintf(w, "%s, %d workers, medians of %d runs each: %.0f ops/s, beside it %.0f: %.2f times as many; p50 %.0f µs and %.0f; the client's CPU %.1f µs an operation and %.1f\n",
+		_, err = fmt.Fprintf(w, "%s, %d workers, median of %d runs each: %.0f ops/s against %.0f for --beside (ratio %.2f); p50 %.0f "+
+			"µs against %.0f; client CPU %.1f µs/op against %.1f\n",
 			o.Workload, o.Workers, o.Runs, one.Rate, other.Rate, one.Rate/other.Rate, one.Latency.P50, other.Latency.P50, one.ClientCPU, other.ClientCPU)
 	}
 	if failed := len(one.Errors) + len(other.Errors); err == nil && failed > 0 {

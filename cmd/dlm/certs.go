@@ -22,13 +22,14 @@ const (
 func newCerts() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "certs",
-		Short: "Make certificates for servers and clients",
-		Long: `certs makes an authority, and certificates that it signs, as files in one directory. With them servers encrypt all
-connections and know their clients. Whoever has an authority already uses that: dlm needs nothing of these commands.
+		Short: "Create TLS certificates for servers and clients",
+		Long: `Creates a certificate authority (CA) and certificates signed by it, as files in one directory.
+With these certificates, servers encrypt all connections and authenticate their clients (mutual TLS).
+If you already have a CA, use that instead.
 
-  dlm certs ca                                          an authority
-  dlm certs issue server --host a.example,b.example     for the servers
-  dlm certs issue alice                                 for a client`,
+  dlm certs ca                                        create the CA
+  dlm certs issue server --host a.example,b.example   for the servers
+  dlm certs issue alice                               for a client`,
 		Args: cobra.NoArgs,
 	}
 	cmd.AddCommand(newCertsCA(), newCertsIssue())
@@ -39,9 +40,9 @@ func newCertsCA() *cobra.Command {
 	dir, name, lifetime := certsDir, "dlm", caLifetime
 	cmd := &cobra.Command{
 		Use:   "ca",
-		Short: "Make an authority",
-		Long: `ca makes an authority: ca.crt, of which every server and client gets a copy, and ca.key, which signs certificates. Who has
-ca.key can connect as anybody: keep it away from the servers.`,
+		Short: "Create a certificate authority",
+		Long: `Creates ca.crt, which every server and client needs, and ca.key, which signs certificates. Anyone
+with ca.key can impersonate any client or server, so do not store it on the servers.`,
 		Example: `  dlm certs ca
   dlm certs ca --dir kept/certs --valid 1825d`,
 		Args: cobra.NoArgs,
@@ -51,15 +52,15 @@ ca.key can connect as anybody: keep it away from the servers.`,
 				return err
 			}
 			return tell(cmd.OutOrStdout(),
-				made.Cert+"  the authority: every server and client gets a copy",
-				made.Key+"  signs certificates: keep it secret, and away from the servers",
+				made.Cert+"  CA certificate: copy it to every server and client",
+				made.Key+"  CA key: keep it secret, and do not store it on the servers",
 				"",
-				"Next, a certificate for the servers, with all names and addresses that clients use:",
+				"Next, issue a server certificate for every name and address that clients use:",
 				"  dlm certs issue server --host HOST,..."+dirFlag(dir))
 		},
 	}
 	addCertsFlags(cmd, &dir, &lifetime)
-	cmd.Flags().StringVar(&name, "name", name, "what the authority is called")
+	cmd.Flags().StringVar(&name, "name", name, "common name of the CA")
 	return cmd
 }
 
@@ -67,14 +68,16 @@ func newCertsIssue() *cobra.Command {
 	dir, r := certsDir, certs.Request{Lifetime: issueLifetime}
 	cmd := &cobra.Command{
 		Use:   "issue NAME",
-		Short: "Make a certificate for a server or a client",
-		Long: `issue makes NAME.crt and NAME.key, signed by the authority in the directory. NAME is who connects with it; servers show it to
-operators. It may be a URI such as spiffe://example.org/billing.
+		Short: "Issue a certificate for a server or a client",
+		Long: `Creates NAME.crt and NAME.key, signed by the CA in --dir. NAME is the client's identity, which
+operators see and permissions refer to. It may be a URI such as spiffe://example.org/billing.
 
-With --host the certificate is for servers. All members of a group need the same NAME: they let no other one in. They may share one
-certificate for all of their hosts, or have one each, from directories of their own.
+With --host, the certificate is for servers. All members of a cluster must use the same NAME, because
+they reject peers with any other. They can share one certificate that lists all hosts, or each use its
+own, issued from a separate directory.
 
-A certificate is renewed with --overwrite: programs that use the files read them again, and lose no connection.`,
+To renew a certificate, use --overwrite. Running programs reload the files without dropping
+connections.`,
 		Example: `  dlm certs issue server --host a.example,b.example,10.0.0.3
   dlm certs issue alice --valid 90d`,
 		Args: oneName("certs issue", "name"),
@@ -82,18 +85,18 @@ A certificate is renewed with --overwrite: programs that use the files read them
 			r.Name = args[0]
 			made, cert, err := certs.Issue(dir, r)
 			if errors.Is(err, certs.ErrExists) {
-				return fmt.Errorf("%w\n--overwrite replaces it, and programs that use it read the new one", err)
+				return fmt.Errorf("%w\nUse --overwrite to replace it; running programs reload it automatically", err)
 			}
 			if err != nil {
 				return err
 			}
 			ca := filepath.Join(dir, "ca.crt")
-			until := "; good until " + cert.NotAfter.Local().Format(time.DateOnly)
+			until := "; valid until " + cert.NotAfter.Local().Format(time.DateOnly)
 			if len(r.Hosts) == 0 {
 				return tell(cmd.OutOrStdout(),
 					fmt.Sprintf("%s, %s  for the client %s%s", made.Cert, made.Key, args[0], until),
 					"",
-					"Next, where it connects:",
+					"Next, on the client:",
 					fmt.Sprintf("  export DLM_CA=%s DLM_CERT=%s DLM_KEY=%s", quoted(ca), quoted(made.Cert), quoted(made.Key)))
 			}
 			hosts := cert.DNSNames
@@ -103,24 +106,24 @@ A certificate is renewed with --overwrite: programs that use the files read them
 			return tell(cmd.OutOrStdout(),
 				fmt.Sprintf("%s, %s  for servers on %s%s", made.Cert, made.Key, strings.Join(hosts, ", "), until),
 				"",
-				"Next, on each of them:",
+				"Next, on each server:",
 				fmt.Sprintf("  dlm-server --tls-cert %s --tls-key %s --tls-client-ca %s", quoted(made.Cert), quoted(made.Key), quoted(ca)),
-				"and a certificate for each client:",
+				"Then issue a certificate for each client:",
 				"  dlm certs issue NAME"+dirFlag(dir))
 		},
 	}
 	addCertsFlags(cmd, &dir, &r.Lifetime)
 	f := cmd.Flags()
-	f.StringSliceVar(&r.Hosts, "host", nil, "names and addresses of the servers that it is for, with commas between; localhost is added")
-	f.BoolVar(&r.Replace, "overwrite", false, "replace a certificate of that name")
+	f.StringSliceVar(&r.Hosts, "host", nil, "comma-separated host names and IP addresses of the servers; localhost is always included")
+	f.BoolVar(&r.Replace, "overwrite", false, "replace an existing certificate with that name")
 	return cmd
 }
 
 func addCertsFlags(cmd *cobra.Command, dir *string, lifetime *time.Duration) {
 	f := cmd.Flags()
 	f.SortFlags = false
-	f.StringVar(dir, "dir", *dir, "`directory` of the authority")
-	f.Var(someTime{duration{lifetime}}, "valid", "how long the certificate is good for, such as 90d")
+	f.StringVar(dir, "dir", *dir, "`directory` of the CA")
+	f.Var(someTime{duration{lifetime}}, "valid", "validity period, such as 90d")
 }
 
 // dirFlag repeats a directory that is not the default.

@@ -24,13 +24,15 @@ func newChange(g *globals) *cobra.Command {
 	var export exportFlag
 	cmd := &cobra.Command{
 		Use:   "change [NAME]",
-		Short: "Make a script's lock shared or exclusive, without letting go",
-		Long: `Changes how a script holds a lock. Nobody else gets it in between. With --shared, others that wait to share it join at once. With
---exclusive it waits until nobody else shares the lock, and goes before all others that wait. Of two holders that want it alone each
-would wait for the other: so the second is refused, and still shares it.
+		Short: "Upgrade or downgrade a script's lock without releasing it",
+		Long: `Changes the mode of a script's lock atomically. --shared downgrades it, and shared waiters at
+the front of the queue join immediately. --exclusive upgrades it: the request goes to the front of the
+queue and waits for the other holders to release. Two concurrent upgrades would deadlock, so the second
+one fails and keeps its shared hold.
 
-The hold gets a new token. With --export it prints shell commands that set DLM_TOKEN, as 'acquire' does; other commands that are told
-the old one fail with 70, and say which one the hold has now. After exit code 71 the hold is as it was.
+The hold gets a new token. --export prints shell commands that update DLM_TOKEN, as for 'dlm acquire'.
+Commands that use the old token exit with 70 and report the new one. After exit code 71 the hold is
+unchanged.
 
 ` + sessionHelp + `
 
@@ -46,7 +48,7 @@ the old one fail with 70, and say which one the hold has now. After exit code 71
 				return err
 			}
 			if export != "" && cmd.Flags().Changed("output") {
-				return usagef("--export has a form of its own: it does not go with -o")
+				return usagef("--export cannot be combined with -o")
 			}
 			h, err := which.find(name)
 			if err != nil {
@@ -56,7 +58,7 @@ the old one fail with 70, and say which one the hold has now. After exit code 71
 				if err != nil {
 					return err
 				}
-				return usagef("the dlm lock that runs this command holds %q, and cannot change how\nA script that acquires it by 'dlm acquire' can", h.lock)
+				return usagef("cannot change the mode of %q, which the enclosing 'dlm lock' holds\nAcquire the lock with 'dlm acquire' instead", h.lock)
 			}
 			if h, err = which.mustFind(name); err != nil {
 				return err
@@ -77,15 +79,16 @@ the old one fail with 70, and say which one the hold has now. After exit code 71
 				return fmt.Errorf("lock %q is now held with token %d, but the result could not be printed: %w", v.Lock, v.Token, err)
 			}
 			if old, _ := numberFromEnv("DLM_TOKEN"); old != 0 && h.token == old && old != v.Token && which.token == 0 && out != "json" && export == "" && !g.quiet {
-				fmt.Fprintf(stderr, "dlm: DLM_TOKEN still names the former token: 'export DLM_TOKEN=%d', or the next command fails. --export does that: eval \"$(dlm change ... --export)\"\n", v.Token)
+				fmt.Fprintf(stderr, "dlm: DLM_TOKEN still has the old token, so the next command would fail. Run 'export DLM_TOKEN=%d', "+
+					"or use: eval \"$(dlm change ... --export)\"\n", v.Token)
 			}
 			return nil
 		},
 	}
 	which.add(cmd)
 	flags := cmd.Flags()
-	flags.BoolVar(&f.shared, "shared", false, "hold it together with other shared holders from now on")
-	flags.BoolVar(&f.exclusive, "exclusive", false, "hold it alone from now on")
+	flags.BoolVar(&f.shared, "shared", false, "downgrade to a shared hold")
+	flags.BoolVar(&f.exclusive, "exclusive", false, "upgrade to an exclusive hold")
 	f.addPermits(flags)
 	f.addWait(g, flags)
 	out.add(cmd)
@@ -97,9 +100,9 @@ the old one fail with 70, and say which one the hold has now. After exit code 71
 func (f *changeFlags) check(cmd *cobra.Command) ([]client.LockOption, error) {
 	switch {
 	case f.exclusive && (f.shared || f.permits > 0):
-		return nil, usagef("--exclusive means to have it alone: it does not go with --shared or --permits")
+		return nil, usagef("--exclusive cannot be combined with --shared or --permits")
 	case !f.exclusive && !f.shared && f.permits == 0:
-		return nil, usagef("to what? Give --shared or --exclusive")
+		return nil, usagef("missing mode: pass --shared or --exclusive")
 	}
 	f.shared = !f.exclusive
 	permits, err := f.permitOptions()
@@ -180,7 +183,7 @@ func (g *globals) upgrade(ctx context.Context, on *loan, l *client.Lock, f *chan
 	case errors.Is(err, client.ErrUpgrade):
 		return &exitError{exitNotAcquired, err}
 	case errors.Is(err, client.ErrNotAcquired), errors.Is(err, client.ErrWaitTimeout), timedOut:
-		return &exitError{exitNotAcquired, fmt.Errorf("lock %q: others share it, and go on doing so", l.Name())}
+		return &exitError{exitNotAcquired, fmt.Errorf("lock %q: cannot upgrade while other clients hold it", l.Name())}
 	}
 	return err
 }

@@ -14,10 +14,10 @@ import (
 
 // checkView is what `check` prints.
 type checkView struct {
-	Lock    string      `json:"lock" doc:"its name"`
-	Token   uint64      `json:"token" doc:"that was asked about"`
-	Current bool        `json:"current" doc:"the answer"`
-	Holders []partyView `json:"holders" doc:"who has the lock, if the answer is no"`
+	Lock    string      `json:"lock" doc:"lock name"`
+	Token   uint64      `json:"token" doc:"the token that was checked"`
+	Current bool        `json:"current" doc:"true if the token holds the lock"`
+	Holders []partyView `json:"holders" doc:"the lock's holders, if the token is not current"`
 }
 
 func newCheck(g *globals) *cobra.Command {
@@ -25,19 +25,19 @@ func newCheck(g *globals) *cobra.Command {
 	var quiet bool
 	cmd := &cobra.Command{
 		Use:   "check [NAME TOKEN]",
-		Short: "Say whether a token is the current hold of a lock",
-		Long: `Exits with 0 if TOKEN is a current hold of the lock NAME, and with 70 if not. NAME and TOKEN may be left out where DLM_LOCK and
-DLM_TOKEN are set: under 'dlm lock', and after 'dlm acquire --export'.
+		Short: "Check whether a token currently holds a lock",
+		Long: `Exits with 0 if TOKEN currently holds the lock NAME, and with 70 otherwise. The arguments default
+to DLM_LOCK and DLM_TOKEN, which 'dlm lock' and 'dlm acquire --export' set.
 
-The answer was true at one instant after the question. A resource that must not take anything late from a former holder
-compares tokens itself.
+The result was true at some instant during the call, and may be stale by the time you act on it. To
+reject late writes from a former holder, the resource itself must compare tokens.
 
 ` + exitCodeHelp,
 		Example: `  dlm check
   dlm check nightly 3652135817330689 -q || echo "somebody else has it"`,
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) == 1 || len(args) > 2 {
-				return fmt.Errorf("check: a lock's name and a token are needed, or neither: dlm %s", cmd.Use)
+				return fmt.Errorf("check: expected a lock name and a token, or no arguments; usage: dlm %s", cmd.Use)
 			}
 			return nil
 		},
@@ -67,7 +67,7 @@ compares tokens itself.
 		},
 	}
 	out.add(cmd)
-	cmd.Flags().BoolVarP(&quiet, "quiet", "q", false, "print nothing, only exit")
+	cmd.Flags().BoolVarP(&quiet, "quiet", "q", false, "print nothing; only set the exit code")
 	return cmd
 }
 
@@ -76,14 +76,14 @@ func (g *globals) checked(args []string) (v checkView, err error) {
 	if len(args) == 2 {
 		v.Lock = args[0]
 		if v.Token, err = strconv.ParseUint(args[1], 10, 64); err != nil {
-			return v, usagef("%q is no token: it must be a number, as 'dlm locks' shows it", args[1])
+			return v, usagef("invalid token %q: must be a number, as shown by 'dlm locks'", args[1])
 		}
 		return v, nil
 	}
 	h, err := (&holdFlags{}).find("")
 	v.Lock = h.lock
 	if err == nil && h.token == 0 {
-		err = usagef("which token? Give NAME and TOKEN, or set DLM_TOKEN as 'dlm acquire --export' does")
+		err = usagef("missing token: pass NAME and TOKEN, or set DLM_TOKEN with 'dlm acquire --export'")
 	}
 	v.Token = h.token
 	return v, err
@@ -102,7 +102,7 @@ func (v checkView) table(w io.Writer) {
 			if h.Revoked {
 				state = "is revoked but still blocks"
 			}
-			line(w, fmt.Sprintf("no: token %d %s %s, of %s for %s", h.Token, state, name, h.who(), human.Span(h.age)))
+			line(w, fmt.Sprintf("no: token %d %s %s (%s, for %s)", h.Token, state, name, h.who(), human.Span(h.age)))
 		}
 	}
 }

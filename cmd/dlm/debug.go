@@ -17,8 +17,8 @@ import (
 func newDebug(*globals) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "debug",
-		Short:   "Look into a server's data directory",
-		Long:    `Looks into a server's data directory while no server runs on it.`,
+		Short:   "Inspect a server's data directory",
+		Long:    `Inspects the data directory of a stopped server.`,
 		Example: `  dlm debug wal ./data`,
 		Args:    cobra.NoArgs,
 		RunE:    func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
@@ -29,62 +29,62 @@ func newDebug(*globals) *cobra.Command {
 
 // walView is a data directory as printed.
 type walView struct {
-	Dir        string         `json:"dir" doc:"that was read"`
-	OK         bool           `json:"ok" doc:"a server would start on it, and nothing was found damaged"`
-	Damage     []damageView   `json:"damage" doc:"what is wrong"`
-	State      *stateView     `json:"state,omitempty" doc:"what a server would recover"`
-	Snapshots  []snapshotView `json:"snapshots" doc:"of the lock table; the last one counts"`
-	Segments   []segmentView  `json:"segments" doc:"of the log"`
-	Files      []dataFileView `json:"files" doc:"that the last snapshot counts on"`
-	Unfinished []string       `json:"unfinished" doc:"files that were being made, or removed; a server removes them"`
+	Dir        string         `json:"dir" doc:"the data directory"`
+	OK         bool           `json:"ok" doc:"true if no corruption was found and a server would start"`
+	Damage     []damageView   `json:"damage" doc:"the corruption that was found"`
+	State      *stateView     `json:"state,omitempty" doc:"the state that a server would recover"`
+	Snapshots  []snapshotView `json:"snapshots" doc:"snapshots; recovery uses the last"`
+	Segments   []segmentView  `json:"segments" doc:"log segments"`
+	Files      []dataFileView `json:"files" doc:"stored files that the last snapshot refers to"`
+	Unfinished []string       `json:"unfinished" doc:"leftover temporary files, which a server deletes"`
 }
 
 type damageView struct {
-	File   string `json:"file" doc:"where it is"`
-	Offset int64  `json:"offset" doc:"in bytes from its start"`
-	Why    string `json:"why" doc:"what is wrong there"`
-	Advice string `json:"advice,omitempty" doc:"what can be done"`
+	File   string `json:"file" doc:"the corrupt file"`
+	Offset int64  `json:"offset" doc:"byte offset in the file"`
+	Why    string `json:"why" doc:"what is wrong"`
+	Advice string `json:"advice,omitempty" doc:"what to do"`
 }
 
 type stateView struct {
-	ClusterID   string  `json:"cluster_id" doc:"in hexadecimal"`
-	MemberID    string  `json:"member_id" doc:"in hexadecimal"`
-	Term        uint64  `json:"term" doc:"of the log"`
-	Index       uint64  `json:"index" doc:"of the last entry"`
-	ClusterTime float64 `json:"cluster_time_seconds" doc:"cluster time at the last entry"`
-	Sealed      bool    `json:"sealed" doc:"the last run was stopped in order"`
-	TornBytes   int64   `json:"torn_bytes" doc:"of a batch that was being written when the last run ended, which nobody was told of"`
-	Sessions    uint64  `json:"sessions" doc:"that are open"`
-	Locks       uint64  `json:"locks" doc:"that are held, waited for or in lock-delay"`
-	Waiters     uint64  `json:"waiters" doc:"of all locks"`
-	Files       uint64  `json:"files" doc:"that there are"`
-	LastToken   uint64  `json:"last_token" doc:"greatest token that was granted"`
+	ClusterID   string  `json:"cluster_id" doc:"cluster ID in hexadecimal"`
+	MemberID    string  `json:"member_id" doc:"member ID in hexadecimal"`
+	Term        uint64  `json:"term" doc:"Raft term"`
+	Index       uint64  `json:"index" doc:"index of the last entry"`
+	ClusterTime float64 `json:"cluster_time_seconds" doc:"cluster time of the last entry"`
+	Sealed      bool    `json:"sealed" doc:"true if the server shut down gracefully"`
+	TornBytes   int64   `json:"torn_bytes" doc:"size of an incomplete, unacknowledged write at the end of the log"`
+	Sessions    uint64  `json:"sessions" doc:"open sessions"`
+	Locks       uint64  `json:"locks" doc:"locks that are held, awaited or in lock-delay"`
+	Waiters     uint64  `json:"waiters" doc:"waiters of all locks"`
+	Files       uint64  `json:"files" doc:"number of stored files"`
+	LastToken   uint64  `json:"last_token" doc:"highest token granted"`
 }
 
 type snapshotView struct {
-	File  string `json:"file" doc:"its name in the directory"`
-	Bytes int64  `json:"bytes" doc:"its length"`
-	Index uint64 `json:"index" doc:"of the last entry that is in it"`
-	Term  uint64 `json:"term" doc:"of that entry"`
+	File  string `json:"file" doc:"file name in the directory"`
+	Bytes int64  `json:"bytes" doc:"file size"`
+	Index uint64 `json:"index" doc:"last log index included"`
+	Term  uint64 `json:"term" doc:"Raft term at that index"`
 	State string `json:"state" doc:"newest, older or damaged"`
 }
 
 type segmentView struct {
-	File    string `json:"file" doc:"its name in the directory"`
-	Bytes   int64  `json:"bytes" doc:"its length"`
-	Used    int64  `json:"used" doc:"where its last frame ends"`
-	Frames  int    `json:"frames" doc:"batches and marks"`
-	Entries int    `json:"entries" doc:"in its batches"`
-	First   uint64 `json:"first" doc:"index of the first entry, 0 without any"`
-	Last    uint64 `json:"last" doc:"index of the last entry, 0 without any"`
-	State   string `json:"state" doc:"good, sealed (stopped in order), torn (an unfinished batch at its end, which is no damage), leftover (no longer needed) or damaged"`
+	File    string `json:"file" doc:"file name in the directory"`
+	Bytes   int64  `json:"bytes" doc:"file size"`
+	Used    int64  `json:"used" doc:"offset of the end of the last frame"`
+	Frames  int    `json:"frames" doc:"number of frames (batches and sync markers)"`
+	Entries int    `json:"entries" doc:"number of log entries"`
+	First   uint64 `json:"first" doc:"index of the first entry, or 0"`
+	Last    uint64 `json:"last" doc:"index of the last entry, or 0"`
+	State   string `json:"state" doc:"good, sealed (graceful shutdown), torn (incomplete last write, which is harmless), leftover (no longer needed) or damaged"`
 }
 
 type dataFileView struct {
-	File   string `json:"file" doc:"its name in the directory"`
-	Name   string `json:"name" doc:"its name for clients"`
-	Lock   string `json:"lock" doc:"that guards it"`
-	Length uint64 `json:"length" doc:"as of the last snapshot; what was appended later is in the log"`
+	File   string `json:"file" doc:"file name in the directory"`
+	Name   string `json:"name" doc:"the name that clients use"`
+	Lock   string `json:"lock" doc:"the lock that the file is bound to"`
+	Length uint64 `json:"length" doc:"length at the last snapshot; later appends are in the log"`
 	State  string `json:"state" doc:"good or damaged"`
 }
 
@@ -93,21 +93,21 @@ func newDebugWAL() *cobra.Command {
 	var records bool
 	cmd := &cobra.Command{
 		Use:   "wal DIR",
-		Short: "Read a data directory: segments, snapshots, files, and what is damaged where",
-		Long: `Reads a server's data directory and changes nothing in it: the snapshots of the lock table, the segments of the log, the data
-files with all their checksums, and what a server would recover from them. It refuses to while a server has the directory,
-and no server can start on it meanwhile.
+		Short: "Verify a data directory and list its log, snapshots and files",
+		Long: `Reads a data directory without modifying it. Verifies the snapshots, the write-ahead log and the
+stored files against their checksums, and prints the state that a server would recover. The server
+must be stopped, and cannot start until this command exits.
 
-Exits with 74 if something is damaged, and says which file, where, and what can be done; with 73 if there is no data
-directory of a server.
+If data is corrupt, prints the file, the offset and what to do, and exits with 74. Exits with 73 if
+DIR is not a data directory.
 
---records also prints every entry of the log, those that later ones replaced included.`,
+--records also prints every log entry, including entries that were later overwritten.`,
 		Example: `  dlm debug wal ./data
   dlm debug wal ./data --records
   dlm debug wal ./data -o json`,
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) != 1 {
-				return fmt.Errorf("debug wal: one directory is needed: dlm debug %s", cmd.Use)
+				return fmt.Errorf("debug wal: expected one directory; usage: dlm debug %s", cmd.Use)
 			}
 			return nil
 		},
@@ -117,7 +117,7 @@ directory of a server.
 		RunE: func(_ *cobra.Command, args []string) error { return runDebugWAL(args[0], out, records) },
 	}
 	out.add(cmd)
-	cmd.Flags().BoolVar(&records, "records", false, "print the log's entries first; with -o json one object a line")
+	cmd.Flags().BoolVar(&records, "records", false, "print the log entries first; with -o json, one object per line")
 	return cmd
 }
 
@@ -134,9 +134,9 @@ func runDebugWAL(dir string, out format, records bool) error {
 	r, err := inspect.Inspect(dir, visit)
 	switch {
 	case errors.Is(err, inspect.ErrNoStore):
-		return &exitError{exitAbsent, fmt.Errorf("%s is no data directory of a server", human.Printable(dir))}
+		return &exitError{exitAbsent, fmt.Errorf("%s is not a server's data directory", human.Printable(dir))}
 	case errors.Is(err, inspect.ErrInUse):
-		return fmt.Errorf("%w: stop that server first, or ask it with 'dlm status'", err)
+		return fmt.Errorf("%w: stop the server first, or query it with 'dlm status'", err)
 	case err != nil || failed != nil:
 		return errors.Join(err, failed)
 	}
@@ -235,11 +235,11 @@ func (v walView) table(w io.Writer) {
 	}
 	for _, name := range v.Unfinished {
 		line(w)
-		line(w, name+" was being made, or removed, and is not needed")
+		line(w, name+" is a leftover temporary file and is not needed")
 	}
 	line(w)
 	if v.OK {
-		line(w, "nothing is damaged")
+		line(w, "no corruption found")
 	}
 	for _, d := range v.Damage {
 		line(w, fmt.Sprintf("DAMAGED: %s at offset %d: %s", d.File, d.Offset, d.Why))

@@ -75,11 +75,11 @@ func TestDebugWAL(t *testing.T) {
 	start(t, "127.0.0.1:1", "debug", "wal", dir, "--records").end(0, `acquire "held", exclusive`)
 
 	_, stop := startServerOn(t, dir)
-	start(t, "127.0.0.1:1", "debug", "wal", dir).end(exitFailed, fmt.Sprintf("is held by process %d: stop that server first", os.Getpid()))
+	start(t, "127.0.0.1:1", "debug", "wal", dir).end(exitFailed, fmt.Sprintf("is held by process %d: stop the server first", os.Getpid()))
 	stop()
-	start(t, "127.0.0.1:1", "debug", "wal", t.TempDir()).end(exitAbsent, "is no data directory of a server")
-	start(t, "127.0.0.1:1", "debug", "wal", dir+"/nothing").end(exitAbsent, "is no data directory of a server")
-	start(t, "127.0.0.1:1", "debug", "wal").end(exitUsage, "one directory is needed")
+	start(t, "127.0.0.1:1", "debug", "wal", t.TempDir()).end(exitAbsent, "is not a server's data directory")
+	start(t, "127.0.0.1:1", "debug", "wal", dir+"/nothing").end(exitAbsent, "is not a server's data directory")
+	start(t, "127.0.0.1:1", "debug", "wal").end(exitUsage, "expected one directory")
 }
 
 // Damage anywhere is found, with its place; a server refuses the same directory, or the file.

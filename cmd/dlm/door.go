@@ -60,7 +60,7 @@ func openDoor(l *client.Lock) (*door, error) {
 	// An abstract name leaves no file behind, and needs none.
 	ln, err := net.Listen("unix", "@dlm-"+hex.EncodeToString(random[:]))
 	if err != nil {
-		return nil, fmt.Errorf("the socket for the command: %w", err)
+		return nil, fmt.Errorf("cannot create the control socket: %w", err)
 	}
 	d := &door{l: l, lns: []net.Listener{ln}}
 	d.openPath()
@@ -120,7 +120,7 @@ func (d *door) serve(ln net.Listener) {
 				d.talk(conn)
 				return
 			}
-			_ = json.NewEncoder(conn).Encode(outcome{Code: exitFailed, Error: "the dlm lock that this command runs under belongs to another user, and lets in only that one and root"})
+			_ = json.NewEncoder(conn).Encode(outcome{Code: exitFailed, Error: "the enclosing 'dlm lock' runs as another user and accepts requests only from that user and root"})
 		}()
 	}
 }
@@ -164,7 +164,7 @@ func (d *door) talk(conn net.Conn) {
 // run does not outlive the hold: what it waits for then ends with the session.
 func (d *door) run(ctx context.Context, e errand) (offset uint64, err error) {
 	if e.Token != d.l.Token() {
-		return 0, &exitError{exitLost, fmt.Errorf("token %d is not the current hold of %q, %d is", e.Token, d.l.Name(), d.l.Token())}
+		return 0, &exitError{exitLost, fmt.Errorf("token %d is not current for %q; the current token is %d", e.Token, d.l.Name(), d.l.Token())}
 	}
 	switch e.Op {
 	case "append":
@@ -176,18 +176,18 @@ func (d *door) run(ctx context.Context, e errand) (offset uint64, err error) {
 	case "value":
 		return 0, d.l.SetValue(ctx, e.Data)
 	}
-	return 0, fmt.Errorf("%q is not known here", e.Op)
+	return 0, fmt.Errorf("unknown operation %q", e.Op)
 }
 
 // enter lets a nested `dlm lock` of the same lock in, until nobody has its connection any more: its command inherits that.
 func (d *door) enter(gone <-chan struct{}, out *json.Encoder, e entry) {
 	if d.l.Shared() && !e.Shared {
-		_ = out.Encode(outcome{Code: exitNotAcquired, Error: fmt.Sprintf("lock %q is held with --shared by the dlm lock that runs this: under it nobody gets it alone", d.l.Name())})
+		_ = out.Encode(outcome{Code: exitNotAcquired, Error: fmt.Sprintf("the enclosing 'dlm lock' holds %q with --shared, so a nested command cannot hold it exclusively", d.l.Name())})
 		return
 	}
 	id, ok := d.gate.enter(e, gone)
 	if !ok {
-		_ = out.Encode(outcome{Code: exitNotAcquired, Error: fmt.Sprintf("another command under the same dlm lock has %q now", d.l.Name())})
+		_ = out.Encode(outcome{Code: exitNotAcquired, Error: fmt.Sprintf("another command under the same 'dlm lock' is using %q", d.l.Name())})
 		return
 	}
 	defer d.gate.leave(id)
@@ -264,7 +264,7 @@ type visitor struct {
 }
 
 // errGone: nobody answers at the door.
-var errGone = errors.New("the dlm lock that this command runs under is gone, or out of reach in another container")
+var errGone = errors.New("the enclosing 'dlm lock' has exited, or is unreachable from this container")
 
 // visit knocks at the door of a `dlm lock` that this process runs under.
 func visit(a above) (*visitor, error) {
@@ -294,7 +294,7 @@ func (v *visitor) ask(ctx context.Context, e errand) (outcome, error) {
 	case ctx.Err() != nil:
 		return o, context.Cause(ctx)
 	case err != nil:
-		return o, &exitError{exitLost, fmt.Errorf("the dlm lock that this command runs under has ended: %w", errors.Join(sent, err))}
+		return o, &exitError{exitLost, fmt.Errorf("the enclosing 'dlm lock' has exited: %w", errors.Join(sent, err))}
 	case o.Code != 0:
 		return o, &exitError{o.Code, errors.New(o.Error)}
 	}

@@ -29,17 +29,20 @@ const (
 	exitSignal      = 128 // + the number of the signal that ended the command, or dlm
 )
 
-const exitCodeHelp = `Exit codes
-    0  done                            72  no server answered, or the servers
-    1  another error                       are not one cluster
-    2  wrong usage                     73  no such lock, session or file
-   70  the lock was lost, or the       74  stored bytes are damaged
-       token is not the current hold   75  a limit of the cluster is reached,
-   71  lock not acquired                   or a server's disk is full
-       (--try, --wait)                 76  no right to it, or no trust
-  126  (lock) the command cannot be        between dlm and the server
-       executed                       127  (lock) the command was not found
-                                    128+N  ended by signal N`
+const exitCodeHelp = `Exit codes:
+      0  success
+      1  any other error
+      2  usage error
+     70  the lock was lost, or the token is not current
+     71  the lock was not acquired (--try, --wait)
+     72  no server responded, or the servers belong to different clusters
+     73  no such lock, session or file
+     74  stored data is corrupt
+     75  a limit or quota was reached, or a server's disk is full
+     76  permission denied, or authentication failed
+    126  the command could not be executed (dlm lock)
+    127  the command was not found (dlm lock)
+  128+N  terminated by signal N`
 
 // exitError ends dlm with a code; err may be nil (nothing is printed then).
 type exitError struct {
@@ -125,7 +128,7 @@ func wording(e *client.Error) string {
 	case dlmv1.Reason_REASON_NOT_ACQUIRED:
 		return "the lock is not free"
 	case dlmv1.Reason_REASON_WAIT_TIMEOUT:
-		return "the wait timeout passed"
+		return "the wait timed out"
 	case dlmv1.Reason_REASON_LOCK_REVOKED:
 		return "an operator revoked it" + because(strings.TrimPrefix(e.Detail, "the lock was revoked: "))
 	case dlmv1.Reason_REASON_SESSION_REVOKED:
@@ -137,7 +140,7 @@ func wording(e *client.Error) string {
 	case dlmv1.Reason_REASON_INSTANCE_FENCED:
 		return "another process has taken over the session"
 	case dlmv1.Reason_REASON_HOLD_LIMIT:
-		return "its hold limit passed"
+		return "its hold limit expired"
 	}
 	if e.Detail != "" {
 		return e.Detail
@@ -157,33 +160,33 @@ func hintFor(err error, code int) string {
 	refused := (*client.Error)(nil)
 	switch {
 	case isDenied(err):
-		return "'dlm rights test - VERB NAME' says what you may do; whoever may operate changes it with 'dlm rights set'."
+		return "Check your permissions with 'dlm rights test - VERB NAME'. An operator can change them with 'dlm rights set'."
 	case errors.Is(err, client.ErrInvalid) && errors.As(err, &refused) && strings.HasPrefix(refused.Detail, "line "):
-		return "'dlm rights --help' shows how rights are written."
+		return "See 'dlm rights --help' for the syntax."
 	case errors.Is(err, client.ErrInvalid) && errors.As(err, &refused) && aboutLimit.MatchString(refused.Detail):
-		return "'dlm limits' shows what is allowed."
+		return "Run 'dlm limits' to see the allowed values."
 	case errors.Is(err, client.ErrWrongLock):
-		return "A file belongs to the lock of its first append: 'dlm files' shows it."
+		return "A file is bound to the lock used for its first append. Run 'dlm files' to see which."
 	case errors.Is(err, client.ErrNotExclusive):
-		return "Files are changed under an exclusive hold: acquire the lock without --shared."
+		return "Changing a file requires an exclusive lock. Acquire it without --shared."
 	case errors.Is(err, client.ErrFenced):
-		return "Let the commands that use one session from several machines run one after the other."
+		return "Do not use one session from several machines at the same time."
 	case errors.Is(err, client.ErrUpgrade):
 		return "" // it says what to do
 	case errors.Is(err, client.ErrDiskFull):
-		return "Make room on the server's disk. 'dlm rm' helps too: a file's bytes go with the next snapshot."
+		return "Free up disk space on the server. Files deleted with 'dlm rm' release their space at the next snapshot."
 	case code == exitLimit:
-		return "'dlm limits' shows the limits, 'dlm limits set' changes them."
+		return "Run 'dlm limits' to see the limits, and 'dlm limits set' to change them."
 	case code == exitNotAcquired, errors.Is(err, client.ErrNotAcquired), errors.Is(err, client.ErrWaitTimeout):
-		return "It waits for its turn without --try and with a longer --wait; 'dlm locks' shows who else does."
+		return "To wait for the lock, omit --try or increase --wait. Run 'dlm locks' to see the queue."
 	case errors.Is(err, client.ErrNotFound):
-		return "'dlm locks', 'dlm sessions' and 'dlm files' show what there is."
+		return "Run 'dlm locks', 'dlm sessions' or 'dlm files' to see what exists."
 	case errors.Is(err, client.ErrDamaged):
-		return "'dlm debug wal' reads a data directory and says what can be done; a backup can be restored."
+		return "Stop the affected server and run 'dlm debug wal' on its data directory to locate the corruption."
 	case errors.As(err, &refused) && refused.Reason == dlmv1.Reason_REASON_LOCK_REVOKED:
-		return "Stop what is done under the lock, then 'dlm release': the next holder waits for that."
+		return "Stop the work that the lock protects, then run 'dlm release'. The next holder is waiting for that."
 	case errors.Is(err, client.ErrLost):
-		return "Stop what is done under the lock. To go on, acquire it anew."
+		return "Stop the work that the lock protects. Acquire the lock again before you continue."
 	}
 	return ""
 }
@@ -209,9 +212,10 @@ func refusal(err error) string {
 		_, desc, _ = strings.Cut(desc, "desc = ")
 		text = who + ": " + strings.TrimPrefix(desc, "this server refuses the client: ")
 	}
-	hint := "See 'dlm certs --help' for how to make certificates."
+	hint := "See 'dlm certs --help' for how to create certificates."
 	if errors.As(err, new(*tls.CertificateVerificationError)) {
-		hint = "--ca (or DLM_CA) names the authority that the server's certificate is of, and 'dlm certs issue' --host the names that it is good for."
+		hint = "Check that --ca (or DLM_CA) is the CA that signed the server's certificate, and that the " +
+			"certificate covers this host ('dlm certs issue --host')."
 	}
 	return "dlm: " + text + "\n" + hint
 }

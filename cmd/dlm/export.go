@@ -62,14 +62,14 @@ func (f *exportFlag) Set(s string) error {
 		s = ""
 	case "sh", "fish":
 	default:
-		return errors.New("must be sh (for dash, bash, zsh and their like) or fish")
+		return errors.New("must be sh (for dash, bash, zsh and other POSIX shells) or fish")
 	}
 	*f = exportFlag(s)
 	return nil
 }
 
 func (f *exportFlag) add(cmd *cobra.Command) {
-	cmd.Flags().Var(f, "export", "print shell commands that set DLM_LOCK, DLM_TOKEN and DLM_SESSION, or that fail")
+	cmd.Flags().Var(f, "export", "print shell commands that set DLM_LOCK, DLM_TOKEN and DLM_SESSION, or that fail if dlm does")
 	cmd.Flags().Lookup("export").NoOptDefVal = "sh"
 	_ = cmd.RegisterFlagCompletionFunc("export", cobra.FixedCompletions([]string{"sh", "fish"}, cobra.ShellCompDirectiveNoFileComp))
 }

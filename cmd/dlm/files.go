@@ -20,19 +20,19 @@ import (
 
 // fileView is one file as printed.
 type fileView struct {
-	File     string `json:"file" doc:"its name"`
-	Lock     string `json:"lock" doc:"that guards it"`
-	Length   uint64 `json:"length" doc:"in bytes"`
-	Checksum string `json:"crc32c" doc:"of all its bytes, in hexadecimal"`
+	File     string `json:"file" doc:"file name"`
+	Lock     string `json:"lock" doc:"the lock that the file is bound to"`
+	Length   uint64 `json:"length" doc:"length in bytes"`
+	Checksum string `json:"crc32c" doc:"checksum of the whole file, in hexadecimal"`
 }
 
 func newFiles(g *globals) *cobra.Command {
 	var out format
 	cmd := &cobra.Command{
 		Use:   "files [PREFIX]",
-		Short: "List files, and the locks that guard them",
-		Long: `Lists the files whose names begin with PREFIX (default: all): the lock that guards each (that of its first append), its length in
-bytes, and the CRC-32C of all its bytes.`,
+		Short: "List stored files and their locks",
+		Long: `Lists the stored files whose names start with PREFIX (default: all). Shows each file's lock, its
+length in bytes and its CRC-32C checksum. A file is bound to the lock used for its first append.`,
 		Example: `  dlm files
   dlm files logs/ -o json`,
 		Args:              cobra.MaximumNArgs(1),
@@ -64,11 +64,12 @@ func newCat(g *globals) *cobra.Command {
 	var offset uint64
 	cmd := &cobra.Command{
 		Use:   "cat FILE",
-		Short: "Print a file of the service",
-		Long: `Prints the bytes of FILE as they are. Each piece is read as of one instant and verified by its checksums.
+		Short: "Print a stored file",
+		Long: `Writes the contents of FILE to standard output. Each chunk is a consistent read and is verified
+against its checksums.
 
-With -f it goes on printing what is appended, until it is interrupted, the file is removed (exit code 73), or no server answers
-within --connect-timeout (72).`,
+With -f, keeps printing new data until dlm is interrupted, the file is deleted (exit code 73), or no
+server responds within --connect-timeout (exit code 72).`,
 		Example: `  dlm cat journal.log
   dlm cat journal.log --offset 4096 | tail
   timeout 2s dlm cat -f journal.log || true`,
@@ -80,8 +81,8 @@ within --connect-timeout (72).`,
 			})
 		},
 	}
-	cmd.Flags().BoolVarP(&follow, "follow", "f", false, "go on with what is appended")
-	cmd.Flags().Uint64Var(&offset, "offset", 0, "begin after this many `bytes`")
+	cmd.Flags().BoolVarP(&follow, "follow", "f", false, "keep printing data as it is appended")
+	cmd.Flags().Uint64Var(&offset, "offset", 0, "skip this many `bytes`")
 	return cmd
 }
 
@@ -96,7 +97,7 @@ func (g *globals) cat(ctx context.Context, c *client.Client, name string, offset
 			return err
 		}
 		if length := a.GetFiles()[0].GetLength(); length < offset {
-			return &exitError{exitAbsent, fmt.Errorf("%q has %d bytes, there is nothing at %d (was it removed and made anew?)", name, length, offset)}
+			return &exitError{exitAbsent, fmt.Errorf("%q has only %d bytes, so offset %d is past its end (was it deleted and recreated?)", name, length, offset)}
 		}
 		if _, err := os.Stdout.Write(a.GetData()); err != nil {
 			return err
@@ -263,9 +264,9 @@ func (g *globals) change(ctx context.Context, s *client.Session, lock string, to
 	return a.GetOffset(), err
 }
 
-const guardHelp = `The lock is acquired for it and released after it, unless it is held already: in a command under 'dlm lock NAME', and in a script
-after 'dlm acquire NAME --export' (or with --session), the hold that is there is used. If that was lost nothing is changed,
-and the exit code is 70.`
+const guardHelp = `dlm acquires the lock for the operation and releases it afterwards. If the lock is already held
+by an enclosing 'dlm lock', by 'dlm acquire --export' or by the session in --session, dlm uses that
+hold. If that hold was lost, nothing is changed and the exit code is 70.`
 
 func newAppend(g *globals) *cobra.Command {
 	f, h := &lockFlags{}, &holdFlags{}
@@ -273,9 +274,10 @@ func newAppend(g *globals) *cobra.Command {
 	var out format
 	cmd := &cobra.Command{
 		Use:   "append NAME FILE",
-		Short: "Append to a file of the service under a lock",
-		Long: `Appends standard input (or --data) to FILE under the lock NAME. The first append makes the file, also an empty one, and binds it to
-NAME. More than 256 KiB go in several appends, one after the other under the same hold.
+		Short: "Append to a stored file under a lock",
+		Long: `Appends standard input, or --data, to FILE under the lock NAME. The first append creates the file,
+even without data, and binds it to NAME. Input larger than 256 KiB is sent as several appends under
+the same hold.
 
 ` + guardHelp + `
 
@@ -297,14 +299,14 @@ NAME. More than 256 KiB go in several appends, one after the other under the sam
 	f.add(g, cmd, false)
 	h.add(cmd)
 	out.add(cmd)
-	cmd.Flags().StringVar(&data, "data", "", "what to append, instead of standard input")
+	cmd.Flags().StringVar(&data, "data", "", "data to append instead of standard input")
 	return cmd
 }
 
 func twoNames(verb string) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, args []string) error {
 		if len(args) != 2 {
-			return fmt.Errorf("%s: the name of a lock and of a file are needed: dlm %s", verb, cmd.Use)
+			return fmt.Errorf("%s: expected a lock name and a file name; usage: dlm %s", verb, cmd.Use)
 		}
 		return nil
 	}
@@ -312,11 +314,11 @@ func twoNames(verb string) cobra.PositionalArgs {
 
 // appendView is what `append` prints.
 type appendView struct {
-	File   string `json:"file" doc:"its name"`
-	Lock   string `json:"lock" doc:"under which"`
-	Token  uint64 `json:"token" doc:"of the hold"`
-	Offset uint64 `json:"offset" doc:"where the data begins"`
-	Bytes  uint64 `json:"bytes" doc:"that were appended"`
+	File   string `json:"file" doc:"file name"`
+	Lock   string `json:"lock" doc:"lock name"`
+	Token  uint64 `json:"token" doc:"fencing token of the hold"`
+	Offset uint64 `json:"offset" doc:"offset of the first appended byte"`
+	Bytes  uint64 `json:"bytes" doc:"number of bytes appended"`
 }
 
 func (g *globals) runAppend(cmd *cobra.Command, f *lockFlags, h *holdFlags, name, file string, in io.Reader, out format) error {
@@ -340,7 +342,7 @@ func (g *globals) runAppend(cmd *cobra.Command, f *lockFlags, h *holdFlags, name
 		line(w, fmt.Sprintf("%d bytes at offset %d of %s (token %d)", v.Bytes, v.Offset, human.Printable(v.File), v.Token))
 	})
 	if err != nil {
-		return fmt.Errorf("the data was appended (%d bytes at offset %d, token %d), but that could not be printed: %w", v.Bytes, v.Offset, v.Token, err)
+		return fmt.Errorf("the data was appended (%d bytes at offset %d, token %d), but the result could not be printed: %w", v.Bytes, v.Offset, v.Token, err)
 	}
 	return nil
 }
@@ -374,8 +376,8 @@ func newRm(g *globals) *cobra.Command {
 	f, h := &lockFlags{}, &holdFlags{}
 	cmd := &cobra.Command{
 		Use:   "rm FILE",
-		Short: "Remove a file of the service",
-		Long: `Removes FILE under the lock that guards it ('dlm files' shows which).
+		Short: "Delete a stored file",
+		Long: `Deletes FILE under the lock that it is bound to, which 'dlm files' shows.
 
 ` + guardHelp + `
 
@@ -411,7 +413,7 @@ func (g *globals) guardOf(f *lockFlags, file string) (lock string, err error) {
 		defer enough()
 		ctx, cancel := g.bounded(ctx)
 		defer cancel()
-		a, err := c.Query(ctx, fmt.Sprintf("look for %q", file),
+		a, err := c.Query(ctx, fmt.Sprintf("look up %q", file),
 			&dlmv1.Read{Op: &dlmv1.Read_ReadFile{ReadFile: &dlmv1.ReadFile{File: file, Bytes: 1}}})
 		if err == nil {
 			lock = a.GetFiles()[0].GetLock()

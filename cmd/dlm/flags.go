@@ -45,10 +45,10 @@ func (g *globals) add(root *cobra.Command) {
 	}
 	g.connect = 5 * time.Second
 	flags := root.PersistentFlags()
-	flags.StringVar(&g.server, "server", g.server, "`address` of a server, or several with commas between (DLM_SERVER)")
+	flags.StringVar(&g.server, "server", g.server, "server `address`, or a comma-separated list (DLM_SERVER)")
 	g.keys.add(flags)
-	flags.Var(connectTimeout{duration{&g.connect}, &g.asked}, "connect-timeout", "how long to wait for a server that answers; 0: for ever")
-	flags.BoolVarP(&g.verbose, "verbose", "v", false, "tell about connections and keep-alives on standard error")
+	flags.Var(connectTimeout{duration{&g.connect}, &g.asked}, "connect-timeout", "how long to wait for a server to respond; 0 means no limit")
+	flags.BoolVarP(&g.verbose, "verbose", "v", false, "log connections and keep-alives to standard error")
 }
 
 // dial makes the client; it does not wait for a connection.
@@ -177,7 +177,7 @@ type someTime struct{ duration }
 func (d someTime) Set(text string) error {
 	v, err := human.ParseDuration(text)
 	if err == nil && v == 0 {
-		err = errors.New("must not be 0: without the flag the default holds")
+		err = errors.New("must not be 0; omit the flag to use the default")
 	}
 	if err == nil {
 		*d.to = v
@@ -200,7 +200,7 @@ func (n number) String() string {
 func (n number) Set(text string) error {
 	v, err := strconv.ParseUint(text, 10, 64)
 	if err != nil || v == 0 {
-		return errors.New("must be a number above 0, as 'dlm locks' shows it")
+		return errors.New("must be a positive number, as shown by 'dlm locks'")
 	}
 	*n.to = v
 	return nil
@@ -216,7 +216,7 @@ func (a amount) String() string { return number(a).String() }
 func (a amount) Set(text string) error {
 	v, err := strconv.ParseUint(text, 10, 64)
 	if err != nil || v == 0 {
-		return errors.New("must be a whole number above 0")
+		return errors.New("must be a positive integer")
 	}
 	*a.to = v
 	return nil
@@ -243,21 +243,21 @@ type lockFlags struct {
 // add gives a verb the flags of an acquire; hold: also those that only make sense if the lock is held for a while.
 func (f *lockFlags) add(g *globals, cmd *cobra.Command, hold bool) {
 	flags := cmd.Flags()
-	flags.Var(someTime{duration{&f.ttl}}, "ttl", "how long the lock outlives the last sign of life of its holder (default: the cluster's, 30s)")
+	flags.Var(someTime{duration{&f.ttl}}, "ttl", "lease duration: the lock expires this long after the last renewal (default: the cluster's default-ttl, initially 30s)")
 	f.addWait(g, flags)
-	flags.StringVar(&f.value, "value", "", "a text that 'dlm locks' shows (default: host and process id)")
+	flags.StringVar(&f.value, "value", "", "text to show in 'dlm locks' (default: host name and process ID)")
 	if hold {
-		flags.BoolVar(&f.shared, "shared", false, "hold it together with other shared holders")
+		flags.BoolVar(&f.shared, "shared", false, "acquire the lock in shared mode")
 		f.addPermits(flags)
-		flags.Var(duration{&f.holdLimit}, "hold-limit", "give the lock up after this long, whatever its holder does (default: never)")
-		flags.Var(duration{&f.lockDelay}, "lock-delay", "if the lock is lost, keep it from everybody for this long")
+		flags.Var(duration{&f.holdLimit}, "hold-limit", "expire the lock after this long, even if the session is renewed (default: no limit)")
+		flags.Var(duration{&f.lockDelay}, "lock-delay", "if the lock is lost, grant it to nobody for this long")
 	}
 }
 
 func (f *lockFlags) addWait(g *globals, flags *pflag.FlagSet) {
-	flags.Var(duration{&f.wait}, "wait", "queue for at most this long, then exit with 71 (default: without limit; 0: as --try)")
-	flags.BoolVar(&f.try, "try", false, "do not queue: exit with 71 if the lock is not free")
-	flags.BoolVarP(&g.quiet, "quiet", "q", false, "do not say that the lock is waited for, or is not free")
+	flags.Var(duration{&f.wait}, "wait", "wait at most this long, then exit with 71; 0 is like --try (default: no limit)")
+	flags.BoolVar(&f.try, "try", false, "exit with 71 instead of waiting if the lock is not free")
+	flags.BoolVarP(&g.quiet, "quiet", "q", false, "do not report waiting or a lock that is not free")
 }
 
 // leastReach is how long a server may take for its first word, however short --wait is: the lock may be free.
@@ -286,8 +286,8 @@ func (f *lockFlags) until(now time.Time) time.Time {
 }
 
 func (f *lockFlags) addPermits(flags *pflag.FlagSet) {
-	flags.Var(amount{&f.permits}, "permits", "share it with others as long as all together have at most so many permits: all name the same `number`")
-	flags.Var(amount{&f.weight}, "weight", "take this `number` of the --permits (default: 1)")
+	flags.Var(amount{&f.permits}, "permits", "use the lock as a semaphore with this `number` of permits; all holders must pass the same number")
+	flags.Var(amount{&f.weight}, "weight", "`number` of permits to take (default: 1)")
 }
 
 // options are the library's. pid is whose lock it shall be.
@@ -316,7 +316,7 @@ func (f *lockFlags) permitOptions() ([]client.LockOption, error) {
 	case f.permits > 0:
 		return []client.LockOption{client.Permits(f.permits), client.Weight(max(f.weight, 1))}, nil
 	case f.weight > 0:
-		return nil, usagef("--weight %d of how many? It goes with --permits", f.weight)
+		return nil, usagef("--weight %d requires --permits", f.weight)
 	}
 	return nil, nil
 }
@@ -325,7 +325,7 @@ func (f *lockFlags) waitOptions(cmd *cobra.Command) ([]client.LockOption, error)
 	given := cmd.Flags().Changed("wait")
 	switch {
 	case f.try && given:
-		return nil, usagef("--try means not to wait: it does not go with --wait")
+		return nil, usagef("--try cannot be combined with --wait")
 	case f.try:
 		return []client.LockOption{client.Wait(0)}, nil
 	case given:

@@ -106,7 +106,7 @@ func startGuardian(first record, left estate) (*guardian, error) {
 	go gd.listen()
 	if err != nil {
 		gd.dismiss()
-		return nil, fmt.Errorf("the guardian did not start: %w", err)
+		return nil, fmt.Errorf("the watchdog did not start: %w", err)
 	}
 	return gd, nil
 }
@@ -189,17 +189,17 @@ func guardianMain() int {
 	w := &watch{timer: -1, group: os.Getpid()}
 	var err error
 	if w.timer, err = unix.TimerfdCreate(unix.CLOCK_BOOTTIME, unix.TFD_CLOEXEC); err != nil {
-		fmt.Fprintln(stderr, "dlm: guardian:", err)
+		fmt.Fprintln(stderr, "dlm: watchdog:", err)
 		return exitFailed
 	}
 	if unix.Getpgrp() != w.group {
-		fmt.Fprintln(stderr, "dlm: guardian: must lead a process group; it is not for use by hand")
+		fmt.Fprintln(stderr, "dlm: watchdog: not a process group leader; this subcommand is internal")
 		return exitUsage
 	}
 	for {
 		over, err := w.wait()
 		if err != nil {
-			fmt.Fprintln(stderr, "dlm: guardian:", err)
+			fmt.Fprintln(stderr, "dlm: watchdog:", err)
 			w.gone = true
 		}
 		if over {
@@ -308,11 +308,11 @@ func (w *watch) act(now time.Duration) (over bool) {
 	if !w.told && (w.gone || now >= w.due.term) {
 		w.told = true
 		w.say(sayActed)
-		why := "dlm does not renew the lock any more (stopped?)"
+		why := "dlm has stopped renewing the lock (is it suspended?)"
 		if w.gone {
-			why = "dlm is gone"
+			why = "dlm has exited"
 		}
-		fmt.Fprintf(stderr, "dlm: guardian: %s: ending the command\n", why)
+		fmt.Fprintf(stderr, "dlm: watchdog: %s: terminating the command\n", why)
 		signalGroup(w.group, unix.SIGTERM)
 	}
 	if now >= w.due.kill {

@@ -23,7 +23,7 @@ type holdFlags struct {
 func (f *holdFlags) add(cmd *cobra.Command) {
 	flags := cmd.Flags()
 	flags.Var(number{&f.session}, "session", "`id` of the session that holds the lock (default: DLM_SESSION)")
-	flags.Var(number{&f.token}, "token", "the hold under token `number` (default: DLM_TOKEN, or else the one that the session has now)")
+	flags.Var(number{&f.token}, "token", "fencing token `number` of the hold (default: DLM_TOKEN, or else the session's current token)")
 }
 
 // hold is one that another process has acquired.
@@ -40,7 +40,7 @@ func numberFromEnv(name string) (uint64, error) {
 	}
 	n, err := strconv.ParseUint(text, 10, 64)
 	if err != nil {
-		return 0, usagef("the variable %s is %q, it must be a number", name, text)
+		return 0, usagef("invalid %s %q: must be a number", name, text)
 	}
 	return n, nil
 }
@@ -53,7 +53,7 @@ func (f *holdFlags) find(name string) (h hold, err error) {
 		h.lock = ours
 	}
 	if h.lock == "" {
-		return h, usagef("which lock? Give its name, or set DLM_LOCK as 'dlm acquire --export' does")
+		return h, usagef("missing lock name: pass it as an argument, or set DLM_LOCK with 'dlm acquire --export'")
 	}
 	if h.session == 0 {
 		if h.session, err = numberFromEnv("DLM_SESSION"); err != nil {
@@ -73,7 +73,7 @@ func (f *holdFlags) mustFind(name string) (hold, error) {
 	case err != nil:
 		return h, err
 	case h.session == 0:
-		return h, usagef("which session? Give --session, or set DLM_SESSION as 'dlm acquire --export' does")
+		return h, usagef("missing session: pass --session, or set DLM_SESSION with 'dlm acquire --export'")
 	}
 	return h, refuseOwn(h.session)
 }
@@ -83,7 +83,7 @@ func refuseOwn(session uint64) error {
 	own, _ := numberFromEnv("DLM_SESSION")
 	isOwn := func(a above) bool { return a.session == session }
 	if session != 0 && (session == own && os.Getenv(envDoor) != "" || slices.ContainsFunc(allAbove(), isOwn)) {
-		return usagef("session %d belongs to the dlm lock that runs this command: taking it over would end the command", session)
+		return usagef("session %d belongs to the enclosing 'dlm lock'; attaching to it would terminate the command", session)
 	}
 	return nil
 }
@@ -149,7 +149,7 @@ func (h *hold) in(s *client.Session) *client.Lock {
 // lost is why the hold is not there.
 func (h *hold) lost(ctx context.Context, g *globals, s *client.Session) error {
 	if h.token == 0 {
-		return &exitError{exitLost, fmt.Errorf("session %d does not hold %q\nTo learn why, name the token under which it did: --token or DLM_TOKEN", h.session, h.lock)}
+		return &exitError{exitLost, fmt.Errorf("session %d does not hold %q\nTo find out why, pass the token that it had with --token or DLM_TOKEN", h.session, h.lock)}
 	}
 	ctx, cancel := g.bounded(ctx)
 	defer cancel()
@@ -158,7 +158,7 @@ func (h *hold) lost(ctx context.Context, g *globals, s *client.Session) error {
 		return now
 	}
 	if err == nil {
-		err = fmt.Errorf("lock %q (token %d) is held, but session %d did not know", h.lock, h.token, h.session)
+		err = fmt.Errorf("lock %q (token %d) is held, but is missing from the list of session %d", h.lock, h.token, h.session)
 	}
 	return err
 }
@@ -171,8 +171,8 @@ func (h *hold) replaced(s *client.Session, err error) error {
 	}
 	for _, l := range s.Locks() {
 		if l.Name() == h.lock && l.Token() != h.token {
-			return &exitError{exitLost, fmt.Errorf("session %d holds %q under token %d now, not under %d: 'dlm change' gives a hold a new token, and so does whoever acquires it anew"+
-				"\nIf it is your hold, go on with --token %d, or with 'export DLM_TOKEN=%d'", h.session, h.lock, l.Token(), h.token, l.Token(), l.Token())}
+			return &exitError{exitLost, fmt.Errorf("session %d now holds %q with token %d, not %d; the token changes with 'dlm change' and with every "+
+				"new acquire\nIf this is your hold, continue with --token %d or 'export DLM_TOKEN=%d'", h.session, h.lock, l.Token(), h.token, l.Token(), l.Token())}
 		}
 	}
 	return nil
@@ -184,11 +184,11 @@ func renewal(lock string, token uint64, limit time.Duration) *dlmv1.Request {
 
 // holdView is a hold as printed.
 type holdView struct {
-	Lock     string  `json:"lock" doc:"its name"`
-	Token    uint64  `json:"token" doc:"of the hold"`
-	Session  uint64  `json:"session" doc:"that holds it"`
+	Lock     string  `json:"lock" doc:"lock name"`
+	Token    uint64  `json:"token" doc:"fencing token"`
+	Session  uint64  `json:"session" doc:"ID of the holding session"`
 	Mode     string  `json:"mode" doc:"exclusive or shared"`
-	LeftSecs float64 `json:"lease_seconds" doc:"until the hold ends unless it is renewed"`
+	LeftSecs float64 `json:"lease_seconds" doc:"time until the hold expires unless renewed"`
 
 	left    time.Duration
 	limited bool

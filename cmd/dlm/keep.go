@@ -45,7 +45,7 @@ func keep(signals <-chan os.Signal, asked bool, c *client.Client, locks []*clien
 		until, err := bequeath(ctx, c, locks, end, opts)
 		if err != nil {
 			until = time.Now().Add(ttl)
-			fmt.Fprintf(stderr, "dlm: the lock ends with its TTL, because dlm was ended: %s\n", say(err))
+			fmt.Fprintf(stderr, "dlm: interrupted, and cannot extend the lock; it will expire with its TTL: %s\n", say(err))
 		}
 		fmt.Fprintf(stderr, "dlm: --at-least keeps %s locked for another %s, until %s\n", namesOf(locks), human.Span(time.Until(until)), until.Format(time.TimeOnly))
 		c.Leave()
@@ -55,7 +55,7 @@ func keep(signals <-chan os.Signal, asked bool, c *client.Client, locks []*clien
 	defer cancel()
 	for _, l := range locks {
 		if err := l.Renew(ctx, max(time.Until(end), time.Millisecond)); err != nil {
-			fmt.Fprintf(stderr, "dlm: the lock could not be told when to end, it ends with its TTL: %s\n", say(err))
+			fmt.Fprintf(stderr, "dlm: cannot set the lock's end time; it will expire with its TTL: %s\n", say(err))
 		}
 	}
 	c.Leave()

@@ -27,8 +27,8 @@ func TestPermits(t *testing.T) {
 	if code != 0 || strings.Contains(out, "never") || t.Failed() {
 		t.Errorf("exit code %d:\n%s", code, out)
 	}
-	start(t, addr, "lock", "a", "--weight", "2", "--", "true").end(2, "goes with --permits")
-	start(t, addr, "lock", "a", "--permits", "0", "--", "true").end(2, "must be a whole number above 0")
+	start(t, addr, "lock", "a", "--weight", "2", "--", "true").end(2, "requires --permits")
+	start(t, addr, "lock", "a", "--permits", "0", "--", "true").end(2, "must be a positive integer")
 	start(t, addr, "lock", "a", "--permits", "2", "--weight", "3", "--", "true").end(2, "never granted by a lock that has 2 permits")
 }
 
@@ -54,7 +54,7 @@ func TestHandOver(t *testing.T) {
 		kill $watch
 		echo "lists: $(wc -l <seen)"
 		cat order`)
-	for _, says := range []string{"has it now (token", "chosen", "longer"} {
+	for _, says := range []string{"now holds it (token", "chosen", "longer"} {
 		if !strings.Contains(out, says) {
 			t.Errorf("%q is not in what was printed", says)
 		}
@@ -117,7 +117,7 @@ func TestDeadlock(t *testing.T) {
 		for i in $(seq 300); do dlm locks --deadlock >found 2>&1 || break; sleep 0.1; done
 		cat found
 		kill $one $two; wait`)
-	if !strings.HasPrefix(out, "none\n") || !strings.Contains(out, "wait for each other") || !strings.Contains(out, `waits for "a"`) {
+	if !strings.HasPrefix(out, "none\n") || !strings.Contains(out, "deadlock:") || !strings.Contains(out, `waits for "a"`) {
 		t.Errorf("exit code %d:\n%s", code, out)
 	}
 }
@@ -149,8 +149,8 @@ func TestChange(t *testing.T) {
 		unset DLM_TOKEN; dlm change --exclusive && dlm change --permits 4 && dlm locks book
 		dlm lock under -- dlm change --shared; echo "under dlm lock: $?"`)
 	for _, says := range []string{
-		"old token: 70", "try: 71", "wait: 71", "second: 71", "another holder waits to have the lock alone", "others share it", `"mode": "exclusive"`, "old variables: 70",
-		"shared 1/4", "cannot change how", "under dlm lock: 2",
+		"old token: 70", "try: 71", "wait: 71", "second: 71", "another holder waits to have the lock alone", "while other clients hold it", `"mode": "exclusive"`, "old variables: 70",
+		"shared 1/4", "cannot change the mode", "under dlm lock: 2",
 	} {
 		if !strings.Contains(out, says) {
 			t.Errorf("%q is not in what was printed", says)
@@ -159,7 +159,7 @@ func TestChange(t *testing.T) {
 	if code != 0 || strings.Contains(out, "renew ") || strings.Contains(out, "(exit") || strings.Contains(out, "lost by trying") || strings.Contains(out, "no new token") || t.Failed() {
 		t.Errorf("exit code %d:\n%s", code, out)
 	}
-	start(t, addr, "change", "a").end(2, "Give --shared or --exclusive")
-	start(t, addr, "change", "a", "--exclusive", "--permits", "2").end(2, "it does not go with --shared or --permits")
+	start(t, addr, "change", "a").end(2, "pass --shared or --exclusive")
+	start(t, addr, "change", "a", "--exclusive", "--permits", "2").end(2, "cannot be combined with --shared or --permits")
 	start(t, addr, "change", "a", "--shared", "--session", "7").end(70, "")
 }

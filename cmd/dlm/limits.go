@@ -77,7 +77,7 @@ func (l limit) parse(text string) (uint64, error) {
 	}
 	n, err := strconv.ParseUint(text, 10, 64)
 	if err != nil {
-		return 0, fmt.Errorf("must be a whole number, not negative")
+		return 0, fmt.Errorf("must be a non-negative integer")
 	}
 	return n, nil
 }
@@ -94,11 +94,11 @@ func (l limit) text(v uint64) string {
 
 // limitView is one limit as printed. Value is in nanoseconds for a duration.
 type limitView struct {
-	Limit string `json:"limit" doc:"its name"`
-	Value uint64 `json:"value" doc:"in nanoseconds, bytes, millionths or pieces"`
+	Limit string `json:"limit" doc:"limit name"`
+	Value uint64 `json:"value" doc:"value in nanoseconds, bytes, parts per million or items"`
 	Unit  string `json:"unit" doc:"duration, bytes, ppm or count"`
-	Text  string `json:"text" doc:"the value as it can be given to set"`
-	About string `json:"about" doc:"what it bounds"`
+	Text  string `json:"text" doc:"the value in the syntax of dlm limits set"`
+	About string `json:"about" doc:"what the limit applies to"`
 }
 
 func newLimits(g *globals) *cobra.Command {
@@ -106,8 +106,8 @@ func newLimits(g *globals) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "limits",
 		Short: "Show the cluster's limits",
-		Long: `Shows the limits that the cluster keeps: past them a caller gets an error (exit code 75, or 2 for what is too large in itself).
-They belong to the cluster; 'dlm limits set' changes them. What exceeds a lowered limit already stays.`,
+		Long: `Shows the cluster-wide limits. A request that would exceed one fails with exit code 75, or with 2
+if the request itself is too large. Change a limit with 'dlm limits set'.`,
 		Example: `  dlm limits
   dlm limits -o json
   dlm limits set default-ttl 45s`,
@@ -154,13 +154,14 @@ func newLimitsSet(g *globals) *cobra.Command {
 	return &cobra.Command{
 		Use:   "set LIMIT VALUE",
 		Short: "Change one of the cluster's limits",
-		Long: `Changes one limit, at once and for the whole cluster. Durations are written as 30s, 5m, 1h30m or 7d, sizes as 65536, 64KiB, 16MiB or
-1GiB. A lower limit takes nothing away that is there already.`,
+		Long: `Changes one limit for the whole cluster, effective immediately. Write durations as 30s, 5m, 1h30m
+or 7d, and sizes as 65536, 64KiB, 16MiB or 1GiB. Lowering a limit does not affect existing sessions,
+locks or files.`,
 		Example: `  dlm limits set default-ttl 45s
   dlm limits set append-bytes 512KiB`,
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) != 2 {
-				return fmt.Errorf("limits set: the name of a limit and its value are needed: dlm limits %s", cmd.Use)
+				return fmt.Errorf("limits set: expected a limit and its value; usage: dlm limits %s", cmd.Use)
 			}
 			return nil
 		},
@@ -171,7 +172,7 @@ func newLimitsSet(g *globals) *cobra.Command {
 					return g.setLimit(l, args[1])
 				}
 			}
-			return usagef("there is no limit %q; there are %s", args[0], strings.Join(limitNames(), ", "))
+			return usagef("unknown limit %q; the limits are %s", args[0], strings.Join(limitNames(), ", "))
 		},
 	}
 }

@@ -22,32 +22,39 @@ func newLock(g *globals) *cobra.Command {
 		Use:   "lock NAME... [flags] -- COMMAND [ARG...]",
 		Short: "Run a command while holding a lock",
 		Long: `Acquires the lock NAME, runs COMMAND, releases the lock, and exits with COMMAND's exit code.
+dlm renews the lease while COMMAND runs.
 
-COMMAND runs in a process group of its own, with DLM_LOCK (the name), DLM_TOKEN (the fencing token of this hold, greater
-than every earlier one), DLM_SESSION and DLM_SERVER set. Signals that dlm gets go to the whole group; a terminal is handed
-to it. Within COMMAND, 'dlm append', 'dlm rm' and 'dlm renew' act under this hold, and so does another 'dlm lock NAME': it runs its command at
-once. Several of them that are started side by side exclude each other.
+COMMAND runs in its own process group. dlm forwards signals to that group and gives it the terminal.
+The environment contains DLM_LOCK (the name), DLM_TOKEN (the fencing token), DLM_SESSION and
+DLM_SERVER. Inside COMMAND, 'dlm append', 'dlm rm' and 'dlm renew' use the lock that is already held.
+A nested 'dlm lock NAME' runs its command immediately; nested calls that run concurrently exclude
+each other.
 
-If the lock is about to be lost, the whole group gets TERM when a quarter of the TTL (at most 10s) is left, and KILL when a
-twentieth (at most 2s) is left: both before the lease ends and anybody else can get the lock. When an operator revokes it:
-TERM at once, KILL 2s later; the next holder waits until the group is gone (not if the operator revokes "now"). The same
-happens when dlm itself is killed (TERM at once) or stopped (TERM when the lease nears its end): a small guardian process,
-the leader of the group, sees to it, and releases the lock of a killed dlm when nobody is left in the group. A job that is stopped
-with Ctrl-Z keeps its lock for one TTL.
+If dlm cannot renew the lease, it stops the process group before another client can get the lock. It
+sends SIGTERM when a quarter of the TTL remains (at most 10s), and SIGKILL when a twentieth remains
+(at most 2s). If an operator revokes the lock, dlm sends SIGTERM immediately and SIGKILL 2s later.
+The next holder waits until the group has exited, unless the operator used --now.
 
-When COMMAND exits and leaves processes in its group behind, with & or nohup, these are ended before the lock is released; with
---leave-running they live on without it. Processes that leave the group (setsid, daemons) are not followed. What lives on must check the
-token. Processes that have become another user (sudo) cannot be ended: run dlm itself as that user.
+A watchdog process leads the group. If dlm is killed, the watchdog sends SIGTERM immediately and
+releases the lock once the group has exited. If dlm is suspended, the watchdog stops the group before
+the lease expires. A job suspended with Ctrl-Z therefore keeps its lock for at most one TTL.
 
-For jobs that are started by the clock: -q -E 0 skips a run in silence while the last one still works. --at-least keeps the lock after
-a short COMMAND, so that a second machine whose clock is late does not run it again. Without --ttl the TTL is as long then, if the
-cluster allows that. Else dlm stays until the rest of the time is within the TTL; a signal ends dlm, and the lock is kept all the same.
+When COMMAND exits, dlm terminates any background processes left in its group, including those
+started with nohup, before it releases the lock. With --leave-running they continue without the lock.
+dlm does not track processes that leave the group (setsid, daemons); these must use the fencing token.
+It cannot signal processes of another user (sudo), so run dlm itself as that user.
 
-With several names COMMAND runs under all of these locks, each with a token of its own. They are granted together, or none is: so two that want the
-same ones never wait for each other, in whatever order they name them. Who came first for any of them has it first. DLM_LOCK and DLM_TOKEN are
-those of the last one by name; 'dlm append', 'rm' and 'renew' find the others by theirs. If one is lost the command ends.
+For cron jobs, --try -q -E 0 silently skips a run while the previous one is active. --at-least keeps
+the lock after a short job, so that a machine with a late clock does not repeat it. Without --ttl,
+--at-least also raises the TTL, up to the cluster's max-ttl. If the TTL is shorter, dlm keeps renewing
+until one TTL covers the remaining time. A signal then ends dlm, but the lock stays held.
 
-The exit code is COMMAND's own, or one of these:
+With several names, dlm acquires all locks atomically, each with its own token. Such requests cannot
+deadlock, whatever the order of the names, and are served in arrival order. DLM_LOCK and DLM_TOKEN
+refer to the name that sorts last; pass the other names to 'dlm append' and 'dlm renew' explicitly.
+Losing any of the locks terminates COMMAND.
+
+The exit code is COMMAND's, unless dlm itself fails.
 
 ` + exitCodeHelp,
 		Example: `  dlm lock nightly-report -- ./report.sh
@@ -75,8 +82,8 @@ The exit code is COMMAND's own, or one of these:
 		},
 	}
 	f.add(g, cmd, true)
-	cmd.Flags().Var(duration{&f.atLeast}, "at-least", "keep the lock for at least this long, also when COMMAND ends sooner")
-	cmd.Flags().BoolVar(&f.leave, "leave-running", false, "do not end what COMMAND leaves in the background: it works on without the lock")
+	cmd.Flags().Var(duration{&f.atLeast}, "at-least", "hold the lock for at least this long, even if COMMAND exits earlier")
+	cmd.Flags().BoolVar(&f.leave, "leave-running", false, "let COMMAND's background processes continue without the lock")
 	cmd.Flags().Uint8VarP(&f.conflict, "conflict-exit-code", "E", exitNotAcquired, "exit with this `code` if the lock is not free")
 	return cmd
 }
@@ -87,7 +94,7 @@ func lockSeveral(cmd *cobra.Command, names, argv []string) (together, inner []st
 	names = slices.Sorted(slices.Values(names))
 	for i, name := range names[1:] {
 		if name == names[i] {
-			return nil, nil, usagef("lock: %s is there twice", name)
+			return nil, nil, usagef("lock: %s is named twice", name)
 		}
 	}
 	if !anyAbove(names) {
@@ -117,15 +124,15 @@ func lockArgs(cmd *cobra.Command, args []string) error {
 	switch dash := cmd.ArgsLenAtDash(); {
 	case dash == 0 && len(args) > 2 && args[1] == "--":
 	case len(args) == 0:
-		return errors.New("lock: which lock? usage: dlm " + cmd.Use)
+		return errors.New("lock: missing lock name; usage: dlm " + cmd.Use)
 	case dash < 0 && len(args) == 1:
-		return errors.New("lock: no command: give one after --, or use 'dlm acquire' to keep the lock without one")
+		return errors.New("lock: missing command: put it after --, or use 'dlm acquire' to hold the lock without one")
 	case dash < 0:
-		return errors.New("lock: -- must stand before the command: dlm " + cmd.Use)
+		return errors.New("lock: missing -- before the command; usage: dlm " + cmd.Use)
 	case dash == 0:
-		return errors.New("lock: which lock? Its name goes before --")
+		return errors.New("lock: missing lock name before --")
 	case len(args) == dash:
-		return errors.New("lock: no command after --")
+		return errors.New("lock: missing command after --")
 	}
 	return nil
 }
@@ -135,7 +142,7 @@ func (g *globals) runLock(f *lockFlags, names, argv []string, opts []client.Lock
 	path, err := lookPath(argv[0])
 	if err != nil {
 		if len(argv) == 1 && strings.ContainsAny(argv[0], " ;|&<>$") {
-			err = fmt.Errorf("%w\nA command is given as separate words, without quotes around all of it; for a line of shell: -- sh -c '...'", err)
+			err = fmt.Errorf("%w\nPass the command and its arguments as separate words. To run a shell command line, use: -- sh -c '...'", err)
 		}
 		return err
 	}
@@ -206,9 +213,9 @@ func (g *globals) runLock(f *lockFlags, names, argv []string, opts []client.Lock
 	case err != nil:
 		return err
 	case errors.Is(lost, errBeyondUs):
-		return &exitError{exitLost, fmt.Errorf("lock %q (token %d) lost, the command could NOT be ended: %s", lostOf(locks).Name(), lostOf(locks).Token(), reason(lost))}
+		return &exitError{exitLost, fmt.Errorf("lock %q (token %d) lost, and the command could NOT be terminated: %s", lostOf(locks).Name(), lostOf(locks).Token(), reason(lost))}
 	case lost != nil:
-		return &exitError{exitLost, fmt.Errorf("lock %q (token %d) lost, the command was ended: %s", lostOf(locks).Name(), lostOf(locks).Token(), reason(lost))}
+		return &exitError{exitLost, fmt.Errorf("lock %q (token %d) lost, the command was terminated: %s", lostOf(locks).Name(), lostOf(locks).Token(), reason(lost))}
 	case code != 0:
 		return &exitError{code, nil}
 	}
@@ -224,7 +231,7 @@ func (g *globals) enter(ctx context.Context, a above, f *lockFlags, path string,
 	defer door.close()
 	if f.limited {
 		var enough context.CancelFunc
-		ctx, enough = context.WithTimeoutCause(ctx, f.wait, &exitError{exitNotAcquired, fmt.Errorf("another command under the same dlm lock has %q: the wait timeout passed", a.lock)})
+		ctx, enough = context.WithTimeoutCause(ctx, f.wait, &exitError{exitNotAcquired, fmt.Errorf("the wait timed out: another command under the same 'dlm lock' is using %q", a.lock)})
 		defer enough()
 	}
 	o, err := door.ask(ctx, errand{Op: "enter", entry: entry{Within: a.entry, Shared: f.shared || f.permits > 0, Try: f.try}})
@@ -232,7 +239,7 @@ func (g *globals) enter(ctx context.Context, a above, f *lockFlags, path string,
 		return err
 	}
 	if !g.quiet {
-		fmt.Fprintf(stderr, "dlm: lock %q is held by the dlm lock that runs this: going on under that hold (token %d)\n", a.lock, a.token)
+		fmt.Fprintf(stderr, "dlm: lock %q is already held by the enclosing 'dlm lock'; reusing it (token %d)\n", a.lock, a.token)
 	}
 	stderr.flush(flushBriefly)
 	a.entry = o.Entry
@@ -256,10 +263,10 @@ func reason(err error) string {
 		is   error
 		text string
 	}{
-		{errGuardian, "the guardian had to end it (dlm was stopped?)"},
-		{errLimitClose, "the hold limit is about to pass"},
-		{errTooClose, "no renewal got through, the lease was about to end"},
-		{client.ErrHoldLimit, "the hold limit passed"},
+		{errGuardian, "the watchdog intervened (was dlm suspended?)"},
+		{errLimitClose, "the hold limit is about to expire"},
+		{errTooClose, "renewals failed and the lease was about to expire"},
+		{client.ErrHoldLimit, "the hold limit expired"},
 		{client.ErrExpired, "the session expired"},
 		{client.ErrFenced, "another process took over the session"},
 	} {

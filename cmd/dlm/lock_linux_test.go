@@ -24,7 +24,7 @@ func TestNotAcquired(t *testing.T) {
 	holder := start(t, addr, "lock", "a", "--value", "the holder", "--", "sh", "-c", "touch "+ready+"; sleep 300")
 	waitFor(t, "the holder", exists(ready))
 	start(t, addr, "lock", "a", "--try", "--", "true").end(exitNotAcquired, "not free")
-	start(t, addr, "lock", "a", "--wait", "100ms", "--", "true").end(exitNotAcquired, "the wait timeout passed\nIt is held by")
+	start(t, addr, "lock", "a", "--wait", "100ms", "--", "true").end(exitNotAcquired, "the wait timed out\nIt is held by")
 	start(t, addr, "locks").end(0, "the holder")
 	waiter := start(t, addr, "lock", "a", "--", "true")
 	waitFor(t, "the waiter", func() bool {
@@ -56,7 +56,7 @@ func TestLeftoversAreEnded(t *testing.T) {
 	t.Parallel()
 	addr, _ := startServer(t)
 	began := time.Now()
-	start(t, addr, "lock", "a", "--", "sh", "-c", "sleep 600 & exit 4").end(4, "left 1 process behind (sleep): ending what is left of its group. What shall live on without the lock is started with 'setsid', or")
+	start(t, addr, "lock", "a", "--", "sh", "-c", "sleep 600 & exit 4").end(4, "left 1 process running (sleep); terminating its process group. To keep processes running without the lock, use setsid or")
 	if d := time.Since(began); d > time.Minute {
 		t.Errorf("took %v", d)
 	}
@@ -176,7 +176,7 @@ func TestCommandThatBecameRoot(t *testing.T) {
 	if strings.Contains(string(out), "still "+fmt.Sprint(65534)) {
 		t.Skip("skipped: programs do not become root here")
 	}
-	for _, want := range []string{"IT GOES ON WITHOUT THE LOCK", "could NOT be ended"} {
+	for _, want := range []string{"IT CONTINUES WITHOUT THE LOCK", "could NOT be terminated"} {
 		if !strings.Contains(string(out), want) || cmd.ProcessState.ExitCode() != exitLost {
 			t.Errorf("exit code %d, it does not say %q:\n%s", cmd.ProcessState.ExitCode(), want, out)
 		}
@@ -324,18 +324,18 @@ func TestCommandEndsBeforeTheNextHolder(t *testing.T) {
 		code int
 		says string
 	}{
-		{"dlm killed", nil, func(x *death) { x.signal(syscall.SIGKILL) }, -1, "dlm is gone"},
-		{"dlm stopped", nil, func(x *death) { x.signal(syscall.SIGSTOP) }, exitLost, "stopped?"},
-		{"network cut", nil, func(x *death) { x.wire.cut.Store(true) }, exitLost, "about to end"},
-		{"network cut, dlm stopped", nil, func(x *death) { x.wire.cut.Store(true); x.signal(syscall.SIGSTOP) }, exitLost, "stopped?"},
-		{"network cut, then killed", nil, func(x *death) { x.wire.cut.Store(true); time.Sleep(ttl / 4); x.signal(syscall.SIGKILL) }, -1, "dlm is gone"},
-		{"network cut, command stopped", nil, func(x *death) { x.wire.cut.Store(true); _ = syscall.Kill(-x.group(), syscall.SIGSTOP) }, exitLost, "about to end"},
-		{"network cut, guardian killed", nil, func(x *death) { x.wire.cut.Store(true); killGuardian(x) }, exitLost, "guardian process is gone"},
+		{"dlm killed", nil, func(x *death) { x.signal(syscall.SIGKILL) }, -1, "dlm has exited"},
+		{"dlm stopped", nil, func(x *death) { x.signal(syscall.SIGSTOP) }, exitLost, "suspended?"},
+		{"network cut", nil, func(x *death) { x.wire.cut.Store(true) }, exitLost, "about to expire"},
+		{"network cut, dlm stopped", nil, func(x *death) { x.wire.cut.Store(true); x.signal(syscall.SIGSTOP) }, exitLost, "suspended?"},
+		{"network cut, then killed", nil, func(x *death) { x.wire.cut.Store(true); time.Sleep(ttl / 4); x.signal(syscall.SIGKILL) }, -1, "dlm has exited"},
+		{"network cut, command stopped", nil, func(x *death) { x.wire.cut.Store(true); _ = syscall.Kill(-x.group(), syscall.SIGSTOP) }, exitLost, "about to expire"},
+		{"network cut, guardian killed", nil, func(x *death) { x.wire.cut.Store(true); killGuardian(x) }, exitLost, "the watchdog has exited"},
 		{"hold limit", limited, func(*death) {}, exitLost, "hold limit"},
-		{"hold limit, guardian killed", limited, killGuardian, exitLost, "guardian process is gone"},
+		{"hold limit, guardian killed", limited, killGuardian, exitLost, "the watchdog has exited"},
 		{"revoked", nil, func(x *death) { x.operator("a", "--why", "maintenance") }, exitLost, "an operator revoked it: maintenance"},
 		{"session revoked", nil, func(x *death) { x.operator("--session", x.session(), "--why", "maintenance") }, exitLost, "an operator revoked it: maintenance"},
-		{"revoked, dlm stopped", nil, func(x *death) { x.signal(syscall.SIGSTOP); x.operator("a") }, exitLost, "stopped?"},
+		{"revoked, dlm stopped", nil, func(x *death) { x.signal(syscall.SIGSTOP); x.operator("a") }, exitLost, "suspended?"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
@@ -449,8 +449,8 @@ func TestServerGone(t *testing.T) {
 			t.Errorf("the command ran for %v after the server went, with a TTL of %v", last.Sub(gone), ttl)
 		}
 		// The last renewal was not older than a third of the TTL, and the command is told a quarter before the end.
-		if last.Sub(began) > ttl/3 && strings.Contains(p.text(), "about to end") {
-			p.end(exitLost, "about to end")
+		if last.Sub(began) > ttl/3 && strings.Contains(p.text(), "about to expire") {
+			p.end(exitLost, "about to expire")
 			return
 		}
 		if left == 0 {

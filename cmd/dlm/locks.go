@@ -18,32 +18,32 @@ import (
 
 // lockView is one lock as printed. Durations are in seconds of cluster time.
 type lockView struct {
-	Lock      string      `json:"lock" doc:"its name"`
-	Holders   []partyView `json:"holders" doc:"in the order in which they were granted"`
-	Waiters   []partyView `json:"waiters" doc:"in the order in which they will be granted"`
-	Permits   uint64      `json:"permits,omitempty" doc:"of a lock that is shared by permits: how many it has"`
-	Taken     uint64      `json:"taken,omitempty" doc:"how many of the permits its holders have"`
-	DelaySecs float64     `json:"delay_seconds,omitempty" doc:"how long the lock-delay still keeps the lock from everybody"`
+	Lock      string      `json:"lock" doc:"lock name"`
+	Holders   []partyView `json:"holders" doc:"holders, in grant order"`
+	Waiters   []partyView `json:"waiters" doc:"waiters, in queue order"`
+	Permits   uint64      `json:"permits,omitempty" doc:"semaphores only: total permits"`
+	Taken     uint64      `json:"taken,omitempty" doc:"semaphores only: permits in use"`
+	DelaySecs float64     `json:"delay_seconds,omitempty" doc:"remaining lock-delay"`
 
 	delay time.Duration
 }
 
 // partyView is a holder or a waiter.
 type partyView struct {
-	Session     uint64  `json:"session" doc:"its id"`
-	Label       string  `json:"label,omitempty" doc:"of the session"`
-	Client      string  `json:"client,omitempty" doc:"whose it is, by the certificate"`
+	Session     uint64  `json:"session" doc:"session ID"`
+	Label       string  `json:"label,omitempty" doc:"session label"`
+	Client      string  `json:"client,omitempty" doc:"authenticated client name"`
 	Mode        string  `json:"mode" doc:"exclusive or shared"`
-	Weight      uint64  `json:"weight,omitempty" doc:"how many permits it has, or waits for"`
-	Together    uint64  `json:"together,omitempty" doc:"of a waiter that wants several locks at once: how many"`
-	Replaces    uint64  `json:"replaces,omitempty" doc:"of a waiter that has the lock and wants it in another mode: the token of its hold"`
-	Token       uint64  `json:"token,omitempty" doc:"of a holder"`
-	Value       string  `json:"value,omitempty" doc:"of a holder, if it is UTF-8"`
-	ValueBase64 string  `json:"value_base64,omitempty" doc:"of a holder, if it is not UTF-8"`
-	AgeSecs     float64 `json:"age_seconds" doc:"since the grant, or since the wait began"`
-	LeftSecs    float64 `json:"lease_seconds,omitempty" doc:"of a holder: until the hold ends unless it is renewed"`
-	TimeoutSecs float64 `json:"timeout_seconds,omitempty" doc:"of a waiter with a wait timeout: until that passes"`
-	Revoked     bool    `json:"revoked,omitempty" doc:"the token is invalid, the lock is blocked until that is confirmed or the lease ends"`
+	Weight      uint64  `json:"weight,omitempty" doc:"permits held or requested"`
+	Together    uint64  `json:"together,omitempty" doc:"waiters only: number of locks requested atomically"`
+	Replaces    uint64  `json:"replaces,omitempty" doc:"waiters only: token of the hold being upgraded"`
+	Token       uint64  `json:"token,omitempty" doc:"holders only: fencing token"`
+	Value       string  `json:"value,omitempty" doc:"holders only: the value, if it is UTF-8"`
+	ValueBase64 string  `json:"value_base64,omitempty" doc:"holders only: the value, if it is not UTF-8"`
+	AgeSecs     float64 `json:"age_seconds" doc:"time since the grant or the start of the wait"`
+	LeftSecs    float64 `json:"lease_seconds,omitempty" doc:"holders only: time until the hold expires unless renewed"`
+	TimeoutSecs float64 `json:"timeout_seconds,omitempty" doc:"waiters only: time until the wait times out"`
+	Revoked     bool    `json:"revoked,omitempty" doc:"true if the token is invalid but the lock stays blocked until the holder acknowledges or its lease expires"`
 
 	value     []byte
 	age, left time.Duration
@@ -109,19 +109,21 @@ func newLocks(g *globals) *cobra.Command {
 	interval := time.Second
 	cmd := &cobra.Command{
 		Use:   "locks [PREFIX]",
-		Short: "List locks: who holds them, since when, until when, and who waits",
-		Long: `Lists the locks whose names begin with PREFIX (default: all) that are held, waited for or in lock-delay.
+		Short: "List locks with their holders and waiters",
+		Long: `Lists the locks whose names start with PREFIX (default: all) and that are held, awaited or in
+lock-delay. dlm reads the list in pages of 500, and each page is a consistent snapshot.
 
-SINCE is how long ago a holder got the lock or a waiter began to wait. UNTIL is in how long the lease ends unless it is
-renewed, the hold limit passes ("limit"), a revoke is final ("at most") or the wait times out ("timeout"). Times are cluster time, which stands still while no server
-leads. The list is read page by page of 500; each page is the state of one instant.
+SINCE is the time since the grant or the start of the wait. UNTIL is the time until the lease expires
+unless renewed, the hold limit expires ("limit"), a revocation completes ("at most") or the wait times
+out ("timeout"). Times are in cluster time, which pauses while there is no leader.
 
-With --watch the list is printed again and again, each --interval and as soon as something changes: on a terminal in place, otherwise one
-after the other, with -o json as one line each time.
+--watch prints the list after every change and every --interval. It redraws a terminal in place. With
+-o json it prints one line per update.
 
-With --deadlock it looks for sessions that wait for each other in a circle, each for a lock that the next one has, and exits with 1 if there is one. Waits
-with a timeout and holds with a limit end by themselves and do not count. It goes by sessions: a 'dlm lock' within another has one of its own, so that
-circle is not seen. 'dlm lock' with several names never makes one.`,
+--deadlock looks for a cycle of sessions that wait for each other, and exits with 1 if it finds one. It
+ignores waits with a timeout and holds with a hold limit, because these end by themselves. It cannot
+see cycles through nested 'dlm lock' commands, which use separate sessions. A single 'dlm lock' with
+several names never deadlocks.`,
 		Example: `  dlm locks
   dlm locks db/ -o json
   timeout 2s dlm locks --watch -o json || true
@@ -134,7 +136,7 @@ circle is not seen. 'dlm lock' with several names never makes one.`,
 				prefix = args[0]
 			}
 			if i := slices.Index(os.Args, "-w"); watch && i >= 0 && i+1 < len(os.Args) && os.Args[i+1] == prefix && (prefix == "json" || prefix == "table") {
-				return usagef("-w is --watch, and %[1]q the beginning of names: -o %[1]s is how to print. To watch locks of that name: --watch %[1]s", prefix)
+				return usagef("-w means --watch, so %[1]q would be a prefix. For the output format use -o %[1]s; to watch that prefix use --watch %[1]s", prefix)
 			}
 			if circle {
 				return g.deadlock(len(args) > 0 || watch)
@@ -148,22 +150,22 @@ circle is not seen. 'dlm lock' with several names never makes one.`,
 				err := printList(ctx, g, out, func(ctx context.Context) iter.Seq2[client.LockInfo, error] { return c.Locks(ctx, prefix) },
 					view, locksHead, lockLines)
 				if err == nil && !found && prefix != "" && out != "json" {
-					fmt.Fprintf(stderr, "dlm: %s is free, and so is every lock whose name begins so\n", human.Printable(prefix))
+					fmt.Fprintf(stderr, "dlm: no lock with the prefix %s is in use\n", human.Printable(prefix))
 				}
 				return err
 			})
 		},
 	}
 	out.add(cmd)
-	cmd.Flags().BoolVarP(&watch, "watch", "w", false, "print the list again and again")
-	cmd.Flags().BoolVar(&circle, "deadlock", false, "look for sessions that wait for each other in a circle")
-	cmd.Flags().Var(duration{&interval}, "interval", "how often --watch does when nothing changes")
+	cmd.Flags().BoolVarP(&watch, "watch", "w", false, "keep printing the list as it changes")
+	cmd.Flags().BoolVar(&circle, "deadlock", false, "look for a deadlock between sessions")
+	cmd.Flags().Var(duration{&interval}, "interval", "refresh period of --watch when nothing changes")
 	return cmd
 }
 
 func (g *globals) deadlock(more bool) error {
 	if more {
-		return usagef("--deadlock looks at all locks, once: it does not go with a prefix or --watch")
+		return usagef("--deadlock cannot be combined with a prefix or --watch")
 	}
 	return g.withClient(func(ctx context.Context, c *client.Client) error {
 		ask, enough := g.patient(ctx)
@@ -172,7 +174,7 @@ func (g *globals) deadlock(more bool) error {
 		if err != nil || found == nil {
 			return err
 		}
-		return fmt.Errorf("these wait for each other, for ever:\n%sOne of them has to let go: 'dlm revoke --session' ends a session", human.Plain(found.String()))
+		return fmt.Errorf("deadlock:\n%sBreak it by revoking one of the sessions with 'dlm revoke --session'", human.Plain(found.String()))
 	})
 }
 
@@ -186,7 +188,7 @@ func (g *globals) readLocks(ctx context.Context, c *client.Client, prefix string
 // watchLocks ends with a signal, or when no server answers within --connect-timeout.
 func (g *globals) watchLocks(prefix string, out format, interval time.Duration) error {
 	if interval < 100*time.Millisecond {
-		return usagef("--interval %s: at least 100ms", human.Duration(interval))
+		return usagef("--interval %s: must be at least 100ms", human.Duration(interval))
 	}
 	c, err := g.dial()
 	if err != nil {

@@ -1,4 +1,5 @@
-// Command dlm runs commands under locks of the lock manager, serves scripts, and looks at it. `dlm help` says more.
+// Command dlm is the command-line client of the lock manager. It runs commands under locks, holds
+// locks for scripts, and inspects and administers a cluster. Run `dlm help` for details.
 package main
 
 import (
@@ -61,10 +62,10 @@ func (g *globals) execute(args []string) int {
 		err = unknownCommand(root, m[1])
 	}
 	if m := noArgument.FindStringSubmatch(err.Error()); m != nil && !g.ran && !cmd.HasSubCommands() {
-		err = fmt.Errorf("%s takes no arguments: %q is too much", verbOf(cmd), m[1])
+		err = fmt.Errorf("%s takes no arguments, but got %q", verbOf(cmd), m[1])
 	}
 	if m := misfit.FindStringSubmatch(err.Error()); m != nil && !g.ran {
-		err = fmt.Errorf("%s: the number of arguments is %s, which does not fit: %s", verbOf(cmd), m[1], cmd.UseLine())
+		err = fmt.Errorf("%s: wrong number of arguments (%s); usage: %s", verbOf(cmd), m[1], cmd.UseLine())
 	}
 	code := codeOf(err)
 	if !g.ran {
@@ -92,10 +93,12 @@ func newRoot(g *globals) *cobra.Command {
 	root := &cobra.Command{
 		Use:   "dlm",
 		Short: "Run commands under distributed locks",
-		Long: `dlm runs commands under locks of the lock manager, serves scripts, and looks at it.
+		Long: `dlm is the command-line client of the distributed lock manager. It runs commands under locks,
+holds locks for scripts, and inspects and administers a cluster.
 
-Whoever gets a lock gets a token, a number that grows with every grant of any lock. A resource that refuses tokens below
-the highest that it has seen is safe from holders that have lost the lock and do not know it yet.
+Every grant carries a fencing token, a number that increases with each grant of any lock. A resource
+that rejects tokens below the highest it has seen is safe from clients that have lost their lock
+without noticing.
 
 ` + exitCodeHelp,
 		Example: `  dlm lock nightly-report -- ./report.sh
@@ -113,10 +116,10 @@ the highest that it has seen is safe from holders that have lost the lock and do
 	root.AddCommand(newVersion(root))
 	g.add(root)
 	root.AddGroup(
-		&cobra.Group{ID: groupLocks, Title: "Hold locks:"},
-		&cobra.Group{ID: groupFiles, Title: "Keep files under locks:"},
-		&cobra.Group{ID: groupLook, Title: "Look:"},
-		&cobra.Group{ID: groupRun, Title: "Operate:"},
+		&cobra.Group{ID: groupLocks, Title: "Locks:"},
+		&cobra.Group{ID: groupFiles, Title: "Stored files:"},
+		&cobra.Group{ID: groupLook, Title: "Inspection:"},
+		&cobra.Group{ID: groupRun, Title: "Administration:"},
 	)
 	for _, group := range []struct {
 		id    string

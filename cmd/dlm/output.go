@@ -33,7 +33,7 @@ func (f *format) Set(s string) error {
 
 func (f *format) add(cmd *cobra.Command) {
 	*f = "table"
-	cmd.Flags().VarP(f, "output", "o", "how to print")
+	cmd.Flags().VarP(f, "output", "o", "output format")
 	_ = cmd.RegisterFlagCompletionFunc("output", cobra.FixedCompletions([]string{"table", "json"}, cobra.ShellCompDirectiveNoFileComp))
 }
 

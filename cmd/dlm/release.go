@@ -14,11 +14,11 @@ import (
 
 // releaseView is what `release` prints.
 type releaseView struct {
-	Lock          string `json:"lock" doc:"that was released"`
-	Token         uint64 `json:"token" doc:"of the hold"`
-	Session       uint64 `json:"session" doc:"that held it"`
-	SessionClosed bool   `json:"session_closed" doc:"whether it held nothing else"`
-	NextToken     uint64 `json:"next_token,omitempty" doc:"with --to: of the session that has the lock now; missing if that could not have it"`
+	Lock          string `json:"lock" doc:"lock name"`
+	Token         uint64 `json:"token" doc:"token of the released hold"`
+	Session       uint64 `json:"session" doc:"ID of the session that held it"`
+	SessionClosed bool   `json:"session_closed" doc:"true if the session held nothing else and was closed"`
+	NextToken     uint64 `json:"next_token,omitempty" doc:"with --to: the new holder's token; absent if the handover did not happen"`
 }
 
 func newRelease(g *globals) *cobra.Command {
@@ -27,10 +27,13 @@ func newRelease(g *globals) *cobra.Command {
 	var to uint64
 	cmd := &cobra.Command{
 		Use:   "release [NAME]",
-		Short: "Give a script's lock back",
-		Long: `Releases the lock, and closes the session if it holds nothing else. If an operator has revoked the lock, this confirms that the
-script has stopped: the next holder gets it at once. Exits with 70 if the lock was lost before, and says why. A session that
-was revoked as a whole cannot be taken over any more, so not be released either: the next holder waits for its lease.
+		Short: "Release a script's lock",
+		Long: `Releases the lock, and closes the session if it holds no other lock. If the lock was already
+lost, prints the reason and exits with 70.
+
+Releasing a revoked lock acknowledges that the script has stopped, so the next holder gets the lock
+immediately. If the whole session was revoked, it cannot be attached to or released, and the next
+holder waits for its lease to expire.
 
 ` + exitCodeHelp,
 		Example: `  dlm release
@@ -52,9 +55,9 @@ was revoked as a whole cannot be taken over any more, so not be released either:
 					text += fmt.Sprintf(" and closed session %d", v.Session)
 				}
 				if to != 0 && v.NextToken != 0 {
-					text += fmt.Sprintf("; session %d has it now (token %d)", to, v.NextToken)
+					text += fmt.Sprintf("; session %d now holds it (token %d)", to, v.NextToken)
 				} else if to != 0 {
-					text += fmt.Sprintf("; session %d did not wait for it, or could not have it", to)
+					text += fmt.Sprintf("; session %d was not waiting for it or could not be granted it", to)
 				}
 				line(w, text)
 			})
@@ -62,7 +65,7 @@ was revoked as a whole cannot be taken over any more, so not be released either:
 	}
 	f.add(cmd)
 	out.add(cmd)
-	cmd.Flags().Var(number{&to}, "to", "let the session with this `id` have it next, before those that wait longer")
+	cmd.Flags().Var(number{&to}, "to", "hand the lock to the waiting session with this `id`, ahead of the queue")
 	return cmd
 }
 
@@ -89,7 +92,7 @@ func (g *globals) runRelease(h hold, to uint64) (releaseView, error) {
 		err = h.lost(ctx, g, s)
 	}
 	if errors.Is(err, client.ErrRevoked) {
-		err = &exitError{exitLost, fmt.Errorf("%s\nThat it is no longer used is confirmed: the next holder can have it", say(err))}
+		err = &exitError{exitLost, fmt.Errorf("%s\nThe revocation is acknowledged, so the next holder can proceed", say(err))}
 	}
 	if len(s.Locks()) == 0 {
 		closing := s.Close(ask)

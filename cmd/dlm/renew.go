@@ -21,17 +21,18 @@ func newRenew(g *globals) *cobra.Command {
 	var text string
 	cmd := &cobra.Command{
 		Use:   "renew [NAME]",
-		Short: "Renew a script's lock, and say how long it lasts",
-		Long: `Begins the TTL of the session anew, and with --hold-limit the hold limit of the lock. Exits with 70 if the lock was lost, and
-says why: stop then what is done under it, and 'dlm release' it.
+		Short: "Renew a script's lock and print the remaining lease",
+		Long: `Restarts the session's TTL and, with --hold-limit, the lock's hold limit. If the lock was lost,
+prints the reason and exits with 70. Stop the protected work then, and run 'dlm release'.
 
-A script that works longer than the TTL calls this in time, between its steps. An operator's revoke is noticed here (or by
-'dlm check'); the next holder waits for 'dlm release', at most until the lease ends that was running at the revoke.
+A script that runs longer than the TTL must renew between its steps. 'dlm renew' and 'dlm check' are
+also how a script notices a revocation. The next holder waits for 'dlm release', or until the lease
+that was running at the time of the revocation expires.
 
 ` + sessionHelp + `
 
-In a command under 'dlm lock', which renews the session by itself, this begins the hold limit anew (the same one, unless
---hold-limit is given).
+Inside 'dlm lock', which renews the session automatically, this command restarts the hold limit. The
+limit keeps its length unless --hold-limit is given.
 
 ` + exitCodeHelp,
 		Example: `  dlm renew
@@ -74,8 +75,8 @@ In a command under 'dlm lock', which renews the session by itself, this begins t
 	}
 	f.add(cmd)
 	out.add(cmd)
-	cmd.Flags().StringVar(&text, "value", "", "also have 'dlm locks' and whoever watches show this `text` from now on")
-	cmd.Flags().Var(someTime{duration{&limit}}, "hold-limit", "begin the hold limit anew, with this `duration` (default: it runs on)")
+	cmd.Flags().StringVar(&text, "value", "", "also set the lock's value, which 'dlm locks' and watchers see, to this `text`")
+	cmd.Flags().Var(someTime{duration{&limit}}, "hold-limit", "restart the hold limit with this `duration` (default: leave it running)")
 	return cmd
 }
 

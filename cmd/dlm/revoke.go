@@ -18,12 +18,12 @@ import (
 
 // revokeView is what `revoke` prints.
 type revokeView struct {
-	Lock    string   `json:"lock,omitempty" doc:"that was revoked"`
-	Session uint64   `json:"session,omitempty" doc:"that was revoked"`
-	Tokens  []uint64 `json:"tokens" doc:"of the lock, that are invalid now"`
-	Now     bool     `json:"now" doc:"whether without waiting"`
+	Lock    string   `json:"lock,omitempty" doc:"the revoked lock"`
+	Session uint64   `json:"session,omitempty" doc:"the revoked session"`
+	Tokens  []uint64 `json:"tokens" doc:"the tokens that became invalid"`
+	Now     bool     `json:"now" doc:"true with --now"`
 	// Blocked is how long, at most, a former holder still keeps the next one waiting.
-	BlockedSecs float64 `json:"blocked_seconds" doc:"how long, at most, the next holder waits for a confirmation"`
+	BlockedSecs float64 `json:"blocked_seconds" doc:"longest time that the next holder waits for an acknowledgement"`
 
 	blocked time.Duration
 }
@@ -40,7 +40,7 @@ func newRevoke(g *globals) *cobra.Command {
 	var f revokeFlags
 	cmd := &cobra.Command{
 		Use:   "revoke NAME | revoke --session ID",
-		Short: "Take a lock from its holder, or end a session",
+		Short: "Revoke a lock or a session",
 		Long:  revokeLong + exitCodeHelp,
 		Example: `  dlm revoke nightly --why "the report is wrong, call Ann"
   dlm revoke deploy --token 3652135817330689
@@ -52,22 +52,26 @@ func newRevoke(g *globals) *cobra.Command {
 	}
 	f.out.add(cmd)
 	flags := cmd.Flags()
-	flags.Var(number{&f.session}, "session", "end the session with this `id`")
-	flags.Var(number{&f.token}, "token", "only the hold under token `number` (default: all holds of the lock)")
-	flags.StringVar(&f.why, "why", "", "a reason, told to the holder and logged")
-	flags.BoolVar(&f.now, "now", false, "do not wait until the holder has stopped: see the warning above")
+	flags.Var(number{&f.session}, "session", "revoke the session with this `id`")
+	flags.Var(number{&f.token}, "token", "revoke only the hold with this token `number` (default: all holds of the lock)")
+	flags.StringVar(&f.why, "why", "", "reason to report to the holder and write to the server's log")
+	flags.BoolVar(&f.now, "now", false, "do not wait for the holder to stop; see the warning above")
 	return cmd
 }
 
-const revokeLong = `Revokes the lock NAME from whoever holds it (or the one hold with --token), or ends a session with all that it holds and waits
-for. The tokens are invalid at once: nothing is appended or renewed under them any more. The next holder waits until the
-former one has confirmed that it stopped, at most until the lease ends that was running at the revoke. 'dlm lock' ends its
-command (TERM, 2s later KILL) and then confirms.
+const revokeLong = `Revokes all holds of the lock NAME, or the one selected by --token. With --session, revokes a
+session with all its holds and waits. The tokens become invalid immediately, so appends and renewals
+that use them fail.
 
---why is told to the holder. The server logs it with who asks (user, host and process).
+The next holder waits until the previous one acknowledges that it has stopped, or until the lease that
+was running at the time of the revocation expires. 'dlm lock' acknowledges after terminating its
+command (SIGTERM, then SIGKILL after 2s).
 
-WARNING: --now does not wait for the confirmation. The next holder may get the lock while the former one still works under
-it: until it hears of the revoke, at the longest until its lease ends. Use it when you know that the holder is dead, or when everything that it touches checks tokens.
+The holder receives the text of --why. The server logs it with the caller's user, host and process.
+
+WARNING: --now skips the wait. The next holder may get the lock while the previous one is still
+working, until that one learns of the revocation or its lease expires. Use --now only if the holder is
+dead or every resource that it touches checks fencing tokens.
 
 `
 
@@ -75,13 +79,13 @@ it: until it hears of the revoke, at the longest until its lease ends. Use it wh
 func (f *revokeFlags) check(cmd *cobra.Command, args []string) error {
 	switch {
 	case len(args) > 1:
-		return fmt.Errorf("revoke: one lock at a time, not %d", len(args))
+		return fmt.Errorf("revoke: expected one lock, but got %d", len(args))
 	case len(args) == 1 && f.session != 0:
-		return fmt.Errorf("revoke: either the lock %q or session %d, not both; --token picks a hold of the lock", args[0], f.session)
+		return fmt.Errorf("revoke: specify lock %q or session %d, not both; use --token to select one hold", args[0], f.session)
 	case len(args) == 0 && f.session == 0:
-		return fmt.Errorf("revoke: which lock? Give its name, or --session: dlm %s", cmd.Use)
+		return fmt.Errorf("revoke: missing lock name or --session; usage: dlm %s", cmd.Use)
 	case f.session != 0 && f.token != 0:
-		return fmt.Errorf("revoke: --token is for a lock, a session is revoked as a whole")
+		return fmt.Errorf("revoke: --token cannot be combined with --session")
 	}
 	return nil
 }
@@ -142,7 +146,7 @@ func (v *revokeView) revokeSession(ctx context.Context, c *client.Client, opts [
 	if err := c.RevokeSession(ctx, v.Session, opts...); err != nil {
 		return err
 	}
-	a, err := c.Query(ctx, "look at the session", &dlmv1.Read{Op: &dlmv1.Read_ListSessions{
+	a, err := c.Query(ctx, "look up the session", &dlmv1.Read{Op: &dlmv1.Read_ListSessions{
 		ListSessions: &dlmv1.ListSessions{After: v.Session - 1, Limit: 1},
 	}})
 	for _, s := range a.GetSessions() {
@@ -161,6 +165,6 @@ func (v *revokeView) table(w io.Writer) {
 		line(w, fmt.Sprintf("revoked %s (token %d)", human.Printable(v.Lock), t))
 	}
 	if v.blocked > 0 {
-		line(w, fmt.Sprintf("the next holder waits until the former one confirms, at most %s", human.Span(v.blocked)))
+		line(w, fmt.Sprintf("the next holder waits for the previous one to acknowledge, at most %s", human.Span(v.blocked)))
 	}
 }

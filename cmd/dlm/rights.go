@@ -23,20 +23,24 @@ var rightVerbs = []string{"acquire", "share", "read", "append", "revoke", "opera
 func newRights(g *globals) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "rights",
-		Short: "Show who may do what",
-		Long: `Prints the rights of the cluster, as 'dlm rights set' takes them. Without any, whoever can connect may do everything.
+		Short: "Show the cluster's permissions",
+		Long: `Prints the cluster's permissions (its access control list) in the format that 'dlm rights set'
+reads. Without rules, every client that can connect may do everything. Otherwise, anything that no rule
+allows is denied.
 
-Each line allows something; what no line allows is denied:
+  @deploy = ci bob                     # a role and its members
+  @deploy  acquire,append  deploy/*    # a trailing * matches a prefix
+  alice    operate                     # administration
+  *        read            public/*    # every authenticated client
+  *        quota           locks=1000  # a limit for each client
 
-  @deploy = ci bob                     a role, and who has it
-  @deploy  acquire,append  deploy/*    to which locks and files; * at the end: all that begin so
-  alice    operate                     limits, rights, members, backups; to see and to revoke everything
-  *        read            public/*    everybody who has a certificate or an access token
-  *        quota           locks=1000  how much each client may have: sessions=, locks=, waiters=, requests= (a second)
+The permissions are acquire, share (shared mode only), read, append (append to and delete files),
+revoke and operate. acquire, share and append imply read. operate covers limits, permissions, members
+and backups, and allows reading and revoking everything.
 
-The rights are acquire, share (shared locks only), read, append (to files, and to delete them), revoke and operate. Whoever may acquire,
-share or append may read too. A client is called as in its certificate, or as its access token says. Of several quotas for one client the
-first counts. Lines with 'token' are made by 'dlm rights token'.`,
+A client's name comes from its certificate or access token. Quotas are sessions=N, locks=N, waiters=N
+and requests=N (per second); if several lines set the same quota for a client, the first applies.
+'dlm rights token' adds the lines that contain 'token'.`,
 		Example:           `  dlm rights`,
 		Args:              cobra.NoArgs,
 		ValidArgsFunction: cobra.NoFileCompletions,
@@ -47,7 +51,7 @@ first counts. Lines with 'token' are made by 'dlm rights token'.`,
 					return err
 				}
 				if r == nil {
-					return tell(cmd.OutOrStdout(), "# there are no rights: whoever can connect may do everything")
+					return tell(cmd.OutOrStdout(), "# no permissions are set: every client that can connect may do everything")
 				}
 				text := r.GetText()
 				if text != "" && !strings.HasSuffix(text, "\n") {
@@ -74,13 +78,14 @@ func newRightsSet(g *globals) *cobra.Command {
 	yes := false
 	cmd := &cobra.Command{
 		Use:   "set FILE",
-		Short: "Replace who may do what",
-		Long: `Replaces the rights by those in FILE (- is standard input), at once and for the whole cluster. Whoever does so must be able to
-operate by the new ones as well, so that somebody always can. If the file has the line '# version N', as 'dlm rights' prints it,
-and somebody has changed the rights since, nothing is changed.
+		Short: "Replace the cluster's permissions",
+		Long: `Atomically replaces the cluster's permissions with the contents of FILE, or of standard input if
+FILE is -. The new permissions must give you operate, so that the cluster always has an operator. If
+FILE contains the line '# version N' that 'dlm rights' prints, the command fails if the permissions
+have changed since that version.
 
-The first rights shut everybody out whom they do not name: that has to be confirmed with --yes. Whoever loses a right keeps the locks that
-he has, and can give them back.`,
+The first rules lock out every client that they do not name, so they require --yes. A client that
+loses a permission keeps the locks that it holds and can release them.`,
 		Example: `  dlm rights set rights.txt --yes`,
 		Args:    oneName("rights set", "file"),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -117,7 +122,7 @@ he has, and can give them back.`,
 			})
 		},
 	}
-	cmd.Flags().BoolVar(&yes, "yes", false, "set the first rights: whom they do not name is shut out")
+	cmd.Flags().BoolVar(&yes, "yes", false, "confirm the first rules, which lock out every client that they do not name")
 	return cmd
 }
 
@@ -139,34 +144,36 @@ func confirmFirst(ctx context.Context, c *client.Client) error {
 		}
 		name := s.GetWho()
 		if name == "" {
-			name = "somebody without a certificate or an access token"
+			name = "an unauthenticated client"
 		}
 		if !slices.Contains(who, name) {
 			who = append(who, name)
 		}
 	}
 	slices.Sort(who)
-	connected := "nobody has a session"
+	connected := "No client has a session"
 	if len(who) > 0 {
-		connected = "these have sessions: " + human.Printable(strings.Join(who, ", "))
+		connected = "These clients have sessions: " + human.Printable(strings.Join(who, ", "))
 	}
-	return usagef("these are the first rights, and shut everybody out whom they do not name. Now %s\nNothing is changed. --yes sets them.", connected)
+	return usagef("these are the first rules and will lock out every client that they do not name. %s.\nNothing was "+
+		"changed. Use --yes to apply them.", connected)
 }
 
 // rightView is the answer to a test as printed.
 type rightView struct {
-	Who     string `json:"who" doc:"the client"`
-	Allowed bool   `json:"allowed" doc:"whether it may do that"`
-	Line    uint64 `json:"line" doc:"of the rights that allows it; 0: none does, or there are no rights"`
+	Who     string `json:"who" doc:"client name"`
+	Allowed bool   `json:"allowed" doc:"true if the operation is allowed"`
+	Line    uint64 `json:"line" doc:"line that allows it; 0 if none does or no permissions are set"`
 }
 
 func newRightsTest(g *globals) *cobra.Command {
 	var out format
 	cmd := &cobra.Command{
 		Use:   "test WHO VERB [NAME]",
-		Short: "Say whether a client may do something, and which line decides",
-		Long: `Says whether WHO (- is yourself) may do something with the lock or file NAME, and which line of the rights allows it. The exit code is
-0 if it is allowed, and 76 if not. VERB is acquire, share, read, append, revoke or operate.`,
+		Short: "Check a client's permission and show the matching rule",
+		Long: `Checks whether the client WHO (- for yourself) has the permission VERB on the lock or file NAME,
+and prints the line that allows it. VERB is acquire, share, read, append, revoke or operate. Exits with
+0 if the operation is allowed and with 76 if it is denied.`,
 		Example: `  dlm rights test alice acquire deploy/web
   dlm rights test - operate -o json`,
 		Args: cobra.RangeArgs(2, 3),
@@ -184,7 +191,7 @@ func newRightsTest(g *globals) *cobra.Command {
 			if len(args) > 2 {
 				name = args[2]
 			} else if args[1] != "operate" {
-				return usagef("rights test: the name of a lock or file is needed: dlm rights test %s %s NAME", args[0], args[1])
+				return usagef("rights test: missing lock or file name; usage: dlm rights test %s %s NAME", args[0], args[1])
 			}
 			return g.with(func(ctx context.Context, c *client.Client) error {
 				r, err := c.TestRight(ctx, who, args[1], name)
@@ -196,7 +203,7 @@ func newRightsTest(g *globals) *cobra.Command {
 					case !r.Allowed:
 						fmt.Fprintln(w, "denied: no line allows it")
 					case r.Line == 0:
-						fmt.Fprintln(w, "allowed: there are no rights, everybody may do everything")
+						fmt.Fprintln(w, "allowed: no permissions are set, so every client may do everything")
 					default:
 						fmt.Fprintf(w, "allowed by line %d\n", r.Line)
 					}

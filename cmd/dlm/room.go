@@ -85,7 +85,7 @@ func (g *globals) watchRoom(ctx context.Context, f *lockFlags, need uint64, end 
 		case refuses:
 			why = g.full()
 		case err != nil && need != needSession: // showSilence tells of that
-			why = "no server answers"
+			why = "no server responds"
 		}
 		g.refusing.Store(refuses)
 		waited := time.Since(began)
@@ -114,5 +114,5 @@ func lacksRoom(ctx context.Context, c *client.Client, need uint64) (bool, error)
 }
 
 func (g *globals) full() string {
-	return fmt.Sprintf("the disk of %s is nearly full, and this is refused until there is room", g.server)
+	return fmt.Sprintf("the disk of %s is nearly full; the request is rejected until space is freed", g.server)
 }

@@ -38,7 +38,7 @@ func TestScripts(t *testing.T) {
 			eval "$(dlm acquire a --ttl 1m --export)"
 			dlm acquire a --try`,
 			71,
-			[]string{"the lock is not free", "It is held by", "lease ends in"},
+			[]string{"the lock is not free", "It is held by", "lease expires in"},
 		},
 		{
 			"two locks in one session", `
@@ -51,7 +51,7 @@ func TestScripts(t *testing.T) {
 			dlm check
 			dlm release`,
 			0,
-			[]string{`"lock": "b"`, "open   2 ", "does not hold \"c\"\nTo learn why", "renew 70", "released b", "yes: token", "and closed session"},
+			[]string{`"lock": "b"`, "open   2 ", "does not hold \"c\"\nTo find out why", "renew 70", "released b", "yes: token", "and closed session"},
 		},
 		{
 			"a released lock is lost", `
@@ -91,7 +91,7 @@ func TestScripts(t *testing.T) {
 			dlm lock a -- true
 			dlm renew`,
 			70,
-			[]string{"(hold limit)", "its hold limit passed"},
+			[]string{"(hold limit)", "its hold limit expired"},
 		},
 		{
 			"a lock-delay follows a hold limit", `
@@ -111,7 +111,7 @@ func TestScripts(t *testing.T) {
 			dlm release; echo "release $?"
 			dlm lock a --wait 20s -- echo next`,
 			0,
-			[]string{"at most", "revoked it: call Ann", "then 'dlm release'", "renew 70", "append 70", "check 70", "Revoked from", "try 71", "release 70", "the next holder can have it", "next\n"},
+			[]string{"at most", "revoked it: call Ann", "then run 'dlm release'", "renew 70", "append 70", "check 70", "Revoked from", "try 71", "release 70", "the next holder can proceed", "next\n"},
 		},
 		{
 			"revoked now", `
@@ -148,7 +148,7 @@ func TestScripts(t *testing.T) {
 				dlm acquire b --session "$DLM_SESSION" || echo "acquire $?"
 				DLM_TOKEN=1 dlm append a log --data no || echo "append $?"'`,
 			0,
-			[]string{"4 bytes at offset 0 of log", "ends in  ", `"lease_seconds": `, "yes: token", "one\ntwo\n", "belongs to the dlm lock", "release 2", "acquire 2", "append 70"},
+			[]string{"4 bytes at offset 0 of log", "ends in  ", `"lease_seconds": `, "yes: token", "one\ntwo\n", "belongs to the enclosing 'dlm lock'", "release 2", "acquire 2", "append 70"},
 		},
 		{
 			"nested locks", `
@@ -158,7 +158,7 @@ func TestScripts(t *testing.T) {
 			dlm lock a -- dlm acquire a; echo "acquire $?"
 			dlm lock a -- dlm lock a --wait 3s -- dlm lock a -- sh -c 'dlm append a log --data y; dlm cat log2 || dlm lock b -- dlm append a log2 --data z'`,
 			0,
-			[]string{"released b", "already by the dlm lock", "acquire 71", "held by the dlm lock that runs this: going on", "1 bytes at offset 0 of log2"},
+			[]string{"released b", "already held by the enclosing 'dlm lock'", "acquire 71", "held by the enclosing 'dlm lock'; reusing it", "1 bytes at offset 0 of log2"},
 		},
 		{
 			"nested locks side by side exclude each other", `
@@ -194,7 +194,7 @@ func TestScripts(t *testing.T) {
 			dlm acquire two --session "$DLM_SESSION" || echo "again $?"
 			dlm lock two --wait 1s -- true || echo "itself $?"`,
 			0,
-			[]string{"holds \"two\" already", "again 71", "by this script itself", "itself 71"},
+			[]string{"already holds \"two\"", "again 71", "this script already holds", "itself 71"},
 		},
 		{
 			"a job that is skipped is silent, with an exit code of its own", `
@@ -226,7 +226,7 @@ func TestScripts(t *testing.T) {
 			for verb in release renew "append k f --data x" "change --exclusive"; do dlm $verb; echo "${verb%% *} $?"; done
 			$(dlm renew 2>&1 | grep -o "export DLM_TOKEN=[0-9]*") && dlm release`,
 			0,
-			[]string{"DLM_TOKEN still names the former token: 'export DLM_TOKEN=", "or with 'export DLM_TOKEN=", "release 70", "renew 70", "append 70", "change 70", "released k"},
+			[]string{"DLM_TOKEN still has the old token, so the next command would fail. Run 'export DLM_TOKEN=", "or 'export DLM_TOKEN=", "release 70", "renew 70", "append 70", "change 70", "released k"},
 		},
 		{
 			"a short job keeps its locks though dlm is ended", `
@@ -261,7 +261,7 @@ func TestScripts(t *testing.T) {
 			dlm acquire a --ttl 1m >/dev/full; echo "full $?"
 			dlm acquire a --try -o json`,
 			0,
-			[]string{"given back", "full 1", `"token"`},
+			[]string{"released the lock again", "full 1", `"token"`},
 		},
 		{
 			"shared", `
@@ -286,7 +286,7 @@ func TestScripts(t *testing.T) {
 			DLM_LOCK=a DLM_SESSION=x dlm renew; echo "renew $?"
 			DLM_LOCK=a DLM_HOLD=@gone dlm append a f --data x`,
 			70,
-			[]string{"DLM_SESSION is \"x\", it must be a number", "renew 2", "that this command runs under is gone"},
+			[]string{"invalid DLM_SESSION \"x\": must be a number", "renew 2", "the enclosing 'dlm lock' has exited, or"},
 		},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -475,7 +475,7 @@ func TestWaitIsShown(t *testing.T) {
 	}
 	began := time.Now()
 	code, out := shell(t, addr, t.TempDir(), `script -qec 'dlm lock a --wait 8s -- true' typescript </dev/null; cat typescript`)
-	for _, want := range []string{"dlm: waiting ", ` for "a", 1 before us: held `, "(lease 1h5", "by " + label(os.Getpid()), "the wait timeout passed"} {
+	for _, want := range []string{"dlm: waiting ", ` for "a", 1 ahead in the queue: held `, "(lease 1h5", "by " + label(os.Getpid()), "the wait timed out"} {
 		if !strings.Contains(out, want) {
 			t.Errorf("%q is not shown after %v", want, time.Since(began))
 		}
@@ -494,7 +494,7 @@ func TestSilenceIsShown(t *testing.T) {
 		t.Skip("skipped: no 'script' program here to make a terminal")
 	}
 	code, out := shell(t, "127.0.0.1:1", t.TempDir(), `script -qec 'dlm status --connect-timeout 4s' typescript </dev/null`)
-	if !strings.Contains(out, "dlm: no answer from 127.0.0.1:1 for ") || !strings.Contains(out, "\r\x1b[Kdlm: no answer from 127.0.0.1:1: connection refused") {
+	if !strings.Contains(out, "dlm: no response from 127.0.0.1:1 for ") || !strings.Contains(out, "\r\x1b[Kdlm: no answer from 127.0.0.1:1: connection refused") {
 		t.Errorf("exit code %d: %q", code, out)
 	}
 }

@@ -16,10 +16,10 @@ type keyFiles struct{ ca, cert, key, token string }
 
 // each visits the flags with their variables.
 func (k *keyFiles) each(f func(flag, variable, usage string, value *string)) {
-	f("ca", "DLM_CA", "`file` with the authority of the servers' certificates: connections are encrypted (DLM_CA)", &k.ca)
-	f("cert", "DLM_CERT", "`file` with the certificate that dlm shows to servers (DLM_CERT)", &k.cert)
-	f("key", "DLM_KEY", "`file` with the certificate's private key (DLM_KEY)", &k.key)
-	f("token-file", "DLM_TOKEN_FILE", "`file` with an access token that says who you are, instead of a certificate (DLM_TOKEN_FILE)", &k.token)
+	f("ca", "DLM_CA", "CA certificate `file` for verifying servers; enables TLS (DLM_CA)", &k.ca)
+	f("cert", "DLM_CERT", "client certificate `file` (DLM_CERT)", &k.cert)
+	f("key", "DLM_KEY", "private key `file` of the client certificate (DLM_KEY)", &k.key)
+	f("token-file", "DLM_TOKEN_FILE", "access token `file`, used instead of a client certificate (DLM_TOKEN_FILE)", &k.token)
 }
 
 func (k *keyFiles) add(flags *pflag.FlagSet) {

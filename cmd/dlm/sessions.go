@@ -13,16 +13,16 @@ import (
 
 // sessionView is one session as printed. Durations are in seconds of cluster time.
 type sessionView struct {
-	Session  uint64  `json:"session" doc:"its id"`
-	Label    string  `json:"label" doc:"who it is"`
-	Client   string  `json:"client,omitempty" doc:"whose it is, by the certificate"`
-	Instance uint64  `json:"instance" doc:"how many processes had it so far"`
-	TTLSecs  float64 `json:"ttl_seconds" doc:"its TTL"`
-	AgeSecs  float64 `json:"age_seconds" doc:"since it was opened"`
-	LeftSecs float64 `json:"lease_seconds" doc:"until it ends unless it is renewed"`
-	Holds    uint64  `json:"holds" doc:"locks that it holds"`
-	Waits    uint64  `json:"waits" doc:"locks that it waits for"`
-	Revoked  bool    `json:"revoked" doc:"an operator has ended it, it is not closed yet"`
+	Session  uint64  `json:"session" doc:"session ID"`
+	Label    string  `json:"label" doc:"label chosen by the client"`
+	Client   string  `json:"client,omitempty" doc:"authenticated client name"`
+	Instance uint64  `json:"instance" doc:"number of processes that have attached so far"`
+	TTLSecs  float64 `json:"ttl_seconds" doc:"session TTL"`
+	AgeSecs  float64 `json:"age_seconds" doc:"time since the session was opened"`
+	LeftSecs float64 `json:"lease_seconds" doc:"time until the session expires unless renewed"`
+	Holds    uint64  `json:"holds" doc:"number of locks held"`
+	Waits    uint64  `json:"waits" doc:"number of locks awaited"`
+	Revoked  bool    `json:"revoked" doc:"true if the session was revoked and is not closed yet"`
 
 	ttl, age, left time.Duration
 }
@@ -41,9 +41,9 @@ func newSessions(g *globals) *cobra.Command {
 	var out format
 	cmd := &cobra.Command{
 		Use:   "sessions",
-		Short: "List sessions: whose they are and how long they last",
-		Long: `Lists the open sessions. INSTANCE counts the processes that had the session one after the other (attach). UNTIL is in how long
-it ends unless it is renewed; its holds end with it.`,
+		Short: "List sessions with their owners and leases",
+		Long: `Lists the open sessions. INSTANCE counts the processes that have attached to the session. UNTIL
+is the time until the session and its locks expire unless it is renewed.`,
 		Example: `  dlm sessions
   dlm sessions -o json`,
 		Args:              cobra.NoArgs,

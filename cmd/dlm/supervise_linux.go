@@ -22,10 +22,10 @@ import (
 )
 
 var (
-	errGuardian   = errors.New("the guardian ended the command")
-	errLimitClose = errors.New("the hold limit was about to pass")
-	errTooClose   = errors.New("the lease was about to end")
-	errBeyondUs   = errors.New("some of it belongs to another user")
+	errGuardian   = errors.New("the watchdog terminated the command")
+	errLimitClose = errors.New("the hold limit was about to expire")
+	errTooClose   = errors.New("the lease was about to expire")
+	errBeyondUs   = errors.New("some of its processes belong to another user")
 )
 
 // lookPath finds the command as a shell does.
@@ -279,7 +279,8 @@ func (j *job) tellBeyond() {
 	for _, pid := range members(j.guard.group()) {
 		if errors.Is(unix.Kill(pid, 0), unix.EPERM) {
 			j.beyond = true
-			fmt.Fprintf(stderr, "dlm: process %d (%s) runs as another user and cannot be ended from here: IT GOES ON WITHOUT THE LOCK. Run dlm lock itself as that user, or check the token.\n", pid, processName(pid))
+			fmt.Fprintf(stderr, "dlm: cannot terminate process %d (%s), which runs as another user: IT CONTINUES WITHOUT THE LOCK. "+
+				"Run 'dlm lock' as that user, or use the fencing token.\n", pid, processName(pid))
 		}
 	}
 }
@@ -304,7 +305,7 @@ func (j *job) guardianGone() {
 		return
 	}
 	j.warned = true
-	fmt.Fprintln(stderr, "dlm: the guardian process is gone: if dlm is killed too, nothing ends the command")
+	fmt.Fprintln(stderr, "dlm: the watchdog has exited; if dlm is killed now, nothing will terminate the command")
 }
 
 // endCommand sends TERM once; KILL follows when it is due.
@@ -313,7 +314,7 @@ func (j *job) endCommand(why error) {
 		return
 	}
 	j.lost = why
-	fmt.Fprintf(stderr, "dlm: lock %q (token %d): %s: ending the command\n", j.l.Name(), j.l.Token(), reason(why))
+	fmt.Fprintf(stderr, "dlm: lock %q (token %d): %s: terminating the command\n", j.l.Name(), j.l.Token(), reason(why))
 	signalGroup(j.guard.group(), unix.SIGTERM)
 }
 
@@ -411,7 +412,8 @@ func (j *job) sweep() {
 		return
 	}
 	if j.lost == nil {
-		fmt.Fprintf(stderr, "dlm: the command exited and left %s behind (%s): ending what is left of its group. What shall live on without the lock is started with 'setsid', or dlm lock with --leave-running; nohup is not enough.\n",
+		fmt.Fprintf(stderr, "dlm: the command exited and left %s running (%s); terminating its process group. To keep processes "+
+			"running without the lock, use setsid or --leave-running; nohup is not enough.\n",
 			count(len(left), "process"), processName(left[0]))
 		signalGroup(group, unix.SIGTERM)
 	}

@@ -14,16 +14,16 @@ import (
 const guardianVerb = "__guardian"
 
 var (
-	errGuardian   = errors.New("the guardian ended the command")
-	errLimitClose = errors.New("the hold limit was about to pass")
-	errTooClose   = errors.New("the lease was about to end")
-	errBeyondUs   = errors.New("some of it belongs to another user")
+	errGuardian   = errors.New("the watchdog terminated the command")
+	errLimitClose = errors.New("the hold limit was about to expire")
+	errTooClose   = errors.New("the lease was about to expire")
+	errBeyondUs   = errors.New("some of its processes belong to another user")
 )
 
 func guardianMain() int { return exitUsage }
 
 func lookPath(name string) (string, error) {
-	return "", &exitError{exitCannotRun, errors.New("dlm lock runs on Linux only: elsewhere nothing ends the command in time")}
+	return "", &exitError{exitCannotRun, errors.New("'dlm lock' requires Linux: on other systems it cannot terminate the command in time")}
 }
 
 func replace(net.Conn, string, []string, []string) error { return errors.ErrUnsupported }

@@ -47,7 +47,7 @@ func (g *globals) open(ctx context.Context, f *lockFlags, pid int) (*client.Clie
 }
 
 // errSilent is why a wait ends that would otherwise ride out a server that is away.
-var errSilent = fmt.Errorf("the server does not answer any more: %w", context.DeadlineExceeded)
+var errSilent = fmt.Errorf("the server stopped responding: %w", context.DeadlineExceeded)
 
 // lateness is how much later than the wait timeout, by the cluster's clock, we give up by our own.
 const lateness = 300 * time.Millisecond
@@ -76,7 +76,7 @@ func (g *globals) takeAll(ctx context.Context, c *client.Client, s *client.Sessi
 	timedOut := f.limited && errors.Is(wait.Err(), context.DeadlineExceeded)
 	switch {
 	case errors.Is(err, client.ErrPermits):
-		return nil, &exitError{exitUsage, fmt.Errorf("lock %q: %s\nAll that share a lock at one time name the same --permits, or none. 'dlm locks' shows theirs", name, say(err))}
+		return nil, &exitError{exitUsage, fmt.Errorf("lock %q: %s\nAll concurrent holders must use the same --permits, or none. Run 'dlm locks' to see the current value", name, say(err))}
 	case errors.Is(err, client.ErrDiskFull):
 		return nil, err
 	case errors.Is(err, client.ErrExpired):
@@ -91,7 +91,7 @@ func (g *globals) takeAll(ctx context.Context, c *client.Client, s *client.Sessi
 		defer enough()
 		info, name, e := waitedFor(ask, c, s.ID(), names)
 		if e == nil && timedOut {
-			err = &exitError{exitNotAcquired, fmt.Errorf("lock %q: the wait timeout passed", name)}
+			err = &exitError{exitNotAcquired, fmt.Errorf("lock %q: the wait timed out", name)}
 		}
 		if e == nil {
 			err = fmt.Errorf("%w\n%s", err, capital(describe(info)))
@@ -144,23 +144,23 @@ func describe(l client.LockInfo) string {
 	switch holders := l.GetHolders(); {
 	case len(holders) > 0:
 		h := viewHolder(holders[0], l.Stamp)
-		text = fmt.Sprintf("it is held by %s for %s (lease ends in %s, token %d)", h.who(), human.Span(h.age), human.Span(h.left), h.Token)
+		text = fmt.Sprintf("it is held by %s for %s (lease expires in %s, token %d)", h.who(), human.Span(h.age), human.Span(h.left), h.Token)
 		if h.Revoked {
-			text = fmt.Sprintf("it was revoked from %s, who has not confirmed yet (at most %s)", h.who(), human.Span(h.left))
+			text = fmt.Sprintf("it was revoked from %s, which has not acknowledged yet (at most %s more)", h.who(), human.Span(h.left))
 		}
 		if n := len(holders) - 1; n > 0 {
 			text += fmt.Sprintf(" and %d more", n)
 		}
 	case between(l.Stamp, l.GetDelayedUntil()) > 0:
-		text = fmt.Sprintf("its holder lost it, its lock-delay ends in %s", human.Span(between(l.Stamp, l.GetDelayedUntil())))
+		text = fmt.Sprintf("its last holder lost it, and the lock-delay ends in %s", human.Span(between(l.Stamp, l.GetDelayedUntil())))
 	}
 	switch n := len(l.GetWaiters()); n {
 	case 0:
 		return text
 	case 1:
-		return text + "; 1 waits"
+		return text + "; 1 waiter"
 	default:
-		return fmt.Sprintf("%s; %d wait", text, n)
+		return fmt.Sprintf("%s; %d waiters", text, n)
 	}
 }
 
@@ -204,7 +204,8 @@ func (g *globals) showWait(ctx context.Context, c *client.Client, session uint64
 			}
 			if self && err == nil && heldByScript(info) {
 				line.clear()
-				fmt.Fprintf(stderr, "dlm: lock %q is held under the session in DLM_SESSION, by this script itself: waiting until its lease ends. 'dlm release' gives it back.\n", name)
+				fmt.Fprintf(stderr, "dlm: this script already holds lock %q (session in DLM_SESSION); waiting for its lease to expire. "+
+					"Run 'dlm release' to release it.\n", name)
 				if !line.shown() {
 					return
 				}
@@ -238,7 +239,7 @@ func heldByScript(l client.LockInfo) bool {
 // whom is the reason to wait, the longest part last: the line may be cut.
 func whom(l client.LockInfo, err error, session uint64) string {
 	if err != nil {
-		return ": no server answers"
+		return ": no server responds"
 	}
 	text, ahead := "", 0
 	for _, w := range l.GetWaiters() {
@@ -248,7 +249,7 @@ func whom(l client.LockInfo, err error, session uint64) string {
 		ahead++
 	}
 	if ahead > 0 {
-		text = fmt.Sprintf(", %d before us", ahead)
+		text = fmt.Sprintf(", %d ahead in the queue", ahead)
 	}
 	holders := slices.DeleteFunc(slices.Clone(l.GetHolders()), func(h *dlmv1.Holder) bool { return h.GetSession() == session })
 	if len(holders) == 0 {
@@ -286,7 +287,7 @@ func (g *globals) showSilence(ctx context.Context) (stop func()) {
 			if g.refusing.Load() {
 				line.clear() // that is said elsewhere
 			} else if ctx.Err() == nil {
-				line.set(fmt.Sprintf("dlm: no answer from %s for %s", g.server, human.Span(time.Since(began))))
+				line.set(fmt.Sprintf("dlm: no response from %s for %s", g.server, human.Span(time.Since(began))))
 			}
 		}
 	}()
@@ -323,7 +324,7 @@ func release(l *client.Lock, patience time.Duration) {
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
 	if err := l.Session().Close(ctx); err != nil && !errors.Is(err, client.ErrLost) {
-		fmt.Fprintf(stderr, "dlm: the lock could not be released, it ends with its TTL: %s\n", say(err))
+		fmt.Fprintf(stderr, "dlm: cannot release the lock; it will expire with its TTL: %s\n", say(err))
 	}
 }
 
@@ -331,7 +332,7 @@ func release(l *client.Lock, patience time.Duration) {
 type signalCause struct{ sig syscall.Signal }
 
 func (s *signalCause) Error() string {
-	return "ended by signal " + strconv.Itoa(int(s.sig)) + ", " + s.sig.String()
+	return "interrupted by signal " + strconv.Itoa(int(s.sig)) + ", " + s.sig.String()
 }
 
 // untilSignal is a context that ends with the first signal that means "stop"; ignored ones stay ignored.

@@ -14,12 +14,13 @@ func newRightsToken(g *globals) *cobra.Command {
 	var file string
 	cmd := &cobra.Command{
 		Use:   "token NAME",
-		Short: "Make an access token, by which servers know a client without a certificate",
-		Long: `Makes an access token and prints it, this once: the cluster keeps its hash only, as a line of the rights. Whoever has it is NAME to the servers,
-as with a certificate of that name, and may do what the rights allow NAME. 'dlm rights withdraw' ends that.
+		Short: "Create an access token for a client without a certificate",
+		Long: `Creates an access token and prints it. The token cannot be shown again, because the cluster stores
+only its hash, as a line of the permissions. A client that presents it is authenticated as NAME, as if
+it had a certificate with that name. Revoke it with 'dlm rights withdraw'.
 
-A client shows it with --token-file or DLM_TOKEN_FILE, and over HTTP as 'Authorization: Bearer TOKEN'. It is sent over encrypted connections only
-(--ca), or to this machine.`,
+Pass the token with --token-file or DLM_TOKEN_FILE, or over HTTP as 'Authorization: Bearer TOKEN'. dlm
+sends it only over TLS (--ca) or to the local machine.`,
 		Example: `  dlm rights token ci
   dlm rights token bob --file bob.token && dlm --token-file bob.token locks`,
 		Args: oneName("rights token", "client"),
@@ -46,7 +47,7 @@ A client shows it with --token-file or DLM_TOKEN_FILE, and over HTTP as 'Authori
 			return err
 		},
 	}
-	cmd.Flags().StringVar(&file, "file", "", "write it to this new `file`, which only you can read, instead of printing it")
+	cmd.Flags().StringVar(&file, "file", "", "write the token to this new `file` (mode 0600) instead of printing it")
 	return cmd
 }
 
@@ -54,19 +55,19 @@ func newRightsWithdraw(g *globals) *cobra.Command {
 	var why string
 	cmd := &cobra.Command{
 		Use:   "withdraw NAME|HASH",
-		Short: "Have access tokens not count any more",
-		Long: `Withdraws all access tokens of a client, or the one whose hash begins so ('dlm rights' shows them), with 8 digits or more. It works at once. Who
-has one keeps the locks that he holds, can give them back, and gets nothing more. What the client may do with a certificate or a token that
-counts stays.
+		Short: "Revoke access tokens",
+		Long: `Revokes all access tokens of the client NAME, or the token whose hash starts with HASH (at least 8
+digits; see 'dlm rights'). The change takes effect immediately. A client that uses a revoked token keeps
+its locks and can release them, but cannot acquire more. Certificates and other tokens are unaffected.
 
-The line stays among the rights, so that he is told why. Who has a token whose line is removed is let in no more, and his locks end with
-their lease.`,
+The token's line stays in the permissions, so that the client can be told the reason. If you delete the
+line, the client can no longer connect, and its locks expire with its lease.`,
 		Example: `  dlm rights withdraw ci --why "laptop lost"`,
 		Args:    oneName("rights withdraw", "client"),
 		RunE: func(_ *cobra.Command, args []string) error {
 			return g.with(func(ctx context.Context, c *client.Client) error { return c.WithdrawToken(ctx, args[0], why) })
 		},
 	}
-	cmd.Flags().StringVar(&why, "why", "", "`text` that whoever has it is told")
+	cmd.Flags().StringVar(&why, "why", "", "reason `text` to report to clients that use the token")
 	return cmd
 }

@@ -43,7 +43,7 @@ func unknownCommand(root *cobra.Command, name string) error {
 	if len(meant) == 0 {
 		meant = root.SuggestionsFor(name)
 	}
-	text := fmt.Sprintf("there is no command %q; 'dlm --help' lists what there is", name)
+	text := fmt.Sprintf("unknown command %q; run 'dlm --help' for a list", name)
 	for i, m := range meant {
 		if c, _, err := root.Find([]string{m}); err == nil {
 			text += fmt.Sprintf("\n%s 'dlm %s': %s", []string{"Or", "Did you mean"}[min(1, max(0, 1-i))], m, c.Short)
@@ -52,7 +52,7 @@ func unknownCommand(root *cobra.Command, name string) error {
 	return errors.New(text)
 }
 
-const noFlag = "what is done without a flag"
+const noFlag = "the default, so omit the flag"
 
 // otherFlags are those of flock, consul lock and etcdctl lock, and what does the same here.
 var otherFlags = map[string]string{
@@ -92,7 +92,7 @@ func flagError(cmd *cobra.Command, err error) error {
 		if cmd.Name() == "lock" {
 			example += " -- COMMAND"
 		}
-		return fmt.Errorf("%s is taken for a flag: a name that begins with - goes after --, as in '%s'", m[1], example)
+		return fmt.Errorf("%s looks like a flag; put a name that starts with - after --, as in '%s'", m[1], example)
 	}
 	if m := unknownFlag.FindStringSubmatch(text); m != nil {
 		name := m[1]
@@ -101,7 +101,7 @@ func flagError(cmd *cobra.Command, err error) error {
 		}
 		takes := cmd.Name() == "lock" || cmd.Name() == "acquire" // only they do by default what others ask for
 		if same := otherFlags[name]; same != "" && (takes || same != noFlag) {
-			return fmt.Errorf("%s is no flag of dlm %s: here it is %s", name, verbOf(cmd), same)
+			return fmt.Errorf("unknown flag %s for dlm %s; the equivalent is %s", name, verbOf(cmd), same)
 		}
 	}
 	if m := badValue.FindStringSubmatch(text); m != nil {
@@ -118,13 +118,13 @@ func wanted(cmd *cobra.Command, name string, large bool) string {
 	}
 	switch {
 	case kind == "bool" && name == "watch":
-		return "it takes no value; how often is --interval, as in '--watch --interval 2s'"
+		return "takes no value; set the period with --interval, as in '--watch --interval 2s'"
 	case kind == "bool":
-		return fmt.Sprintf("it takes no value: --%s alone says yes", name)
+		return fmt.Sprintf("takes no value; write just --%s", name)
 	case kind == "uint8":
 		return "must be a whole number from 0 to 255"
 	case large:
-		return "is too large a number"
+		return "the number is too large"
 	case strings.HasPrefix(kind, "float"):
 		return "must be a number"
 	}
@@ -150,7 +150,7 @@ func shorten(text string) string {
 func newHelp(root *cobra.Command) *cobra.Command {
 	return &cobra.Command{
 		Use:   "help [COMMAND]",
-		Short: "Say more about a command",
+		Short: "Show help for a command",
 		ValidArgsFunction: func(_ *cobra.Command, args []string, _ string) (names []string, _ cobra.ShellCompDirective) {
 			at, _, err := root.Find(args)
 			if err == nil {

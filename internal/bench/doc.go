@@ -1,14 +1,15 @@
-// Package bench loads a running server through the client library and says what it did: operations a second, latencies,
-// errors, and CPU time on both sides. `dlm bench` is its command line.
+// Package bench generates load through the client library and reports throughput, latency, errors,
+// and the CPU time of client and server. It implements `dlm bench`.
 //
-//	Options --> world: connections, sessions --> workers: one operation after the other --> Run, Run, Run --> Report
+//	Options --> connections, sessions --> workers --> one Run per repetition --> Report
 //
-// # How it measures
+// # Method
 //
-//  1. A closed loop (Rate 0) starts an operation when the worker's last one ended: its latencies say nothing of waiting
-//     for a worker, its rate is what that many callers get. With a fixed Rate each operation has a time at which it should
-//     start, and its latency counts from then, however late its worker is: a stall is seen by all operations that it held up.
-//  2. Each run has a warm-up that is not counted. The report's figures are medians over the runs, with least and most.
-//  3. Durability, keep-alives, duplicate detection and checksums are whatever the server does always: nothing is switched off.
-//  4. An operation that fails is counted under its reason, and not in rate and latencies.
+//  1. With Rate 0, a worker starts an operation when its previous one completes (closed loop), so
+//     latencies exclude queueing. With a fixed Rate, latency is measured from each operation's
+//     scheduled start, so a stall counts against every operation that it delays.
+//  2. Each run starts with an unmeasured warm-up. The report has the median of each figure over the
+//     runs, and the lowest and highest rate.
+//  3. The server runs normally, with durability, keep-alives, duplicate detection and checksums.
+//  4. Failed operations are counted by reason and excluded from rates and latencies.
 package bench

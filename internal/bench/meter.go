@@ -40,21 +40,21 @@ func serverCPU(admin string) (time.Duration, error) {
 	http := http.Client{Timeout: 5 * time.Second}
 	r, err := http.Get("http://" + admin + "/metrics")
 	if err != nil {
-		return 0, fmt.Errorf("bench: the server's metrics at %s (its --admin address): %w", admin, err)
+		return 0, fmt.Errorf("bench: cannot read the server's metrics at %s (its --admin address): %w", admin, err)
 	}
 	defer r.Body.Close()
 	b, err := io.ReadAll(io.LimitReader(r.Body, 8<<20))
 	if err != nil {
-		return 0, fmt.Errorf("bench: the server's metrics at %s: %w", admin, err)
+		return 0, fmt.Errorf("bench: cannot read the server's metrics at %s: %w", admin, err)
 	}
 	for line := range strings.Lines(string(b)) {
 		if value, ok := strings.CutPrefix(line, "process_cpu_seconds_total "); ok {
 			seconds, err := strconv.ParseFloat(strings.TrimSpace(value), 64)
 			if err != nil {
-				return 0, fmt.Errorf("bench: the server's metrics at %s: %w", admin, err)
+				return 0, fmt.Errorf("bench: cannot read the server's metrics at %s: %w", admin, err)
 			}
 			return time.Duration(seconds * float64(time.Second)), nil
 		}
 	}
-	return 0, fmt.Errorf("bench: %s does not say how much CPU time it has used: is it the server's --admin address?", admin)
+	return 0, fmt.Errorf("bench: %s reports no CPU time; is it the server's --admin address?", admin)
 }

@@ -11,7 +11,7 @@ import (
 )
 
 // ErrOptions is wrapped by errors about the options.
-var ErrOptions = errors.New("bench: bad option")
+var ErrOptions = errors.New("bench: invalid option")
 
 // Options say what to load the server with.
 type Options struct {
@@ -71,7 +71,7 @@ func (o Options) Validate() error {
 		names = append(names, w.Name)
 	}
 	if !slices.Contains(names, o.Workload) {
-		return fmt.Errorf("%w: there is no workload %q; there are %s", ErrOptions, o.Workload, strings.Join(names, ", "))
+		return fmt.Errorf("%w: unknown workload %q; the workloads are %s", ErrOptions, o.Workload, strings.Join(names, ", "))
 	}
 	for _, c := range []struct {
 		what               string
@@ -82,7 +82,7 @@ func (o Options) Validate() error {
 		{"connections", int64(o.Connections), 1, 1000},
 		{"runs", int64(o.Runs), 1, 100},
 		{"locks", int64(o.Locks), 1, 4_000_000},
-		{"bytes of an append", int64(o.Bytes), 1, 1 << 20},
+		{"the append size", int64(o.Bytes), 1, 1 << 20},
 	} {
 		if c.value < c.least || c.value > c.most {
 			return fmt.Errorf("%w: %s must be %d to %d, not %d", ErrOptions, c.what, c.least, c.most, c.value)
@@ -103,7 +103,7 @@ func (o Options) Validate() error {
 		}
 	}
 	if o.Rate < 0 || o.Rate > 1e7 {
-		return fmt.Errorf("%w: the rate must be 0 (as fast as it goes) to 10,000,000 operations a second, not %v", ErrOptions, o.Rate)
+		return fmt.Errorf("%w: the rate must be 0 (unlimited) to 10,000,000 operations per second, not %v", ErrOptions, o.Rate)
 	}
 	return nil
 }

@@ -29,13 +29,13 @@ type Workload struct {
 func Workloads() []Workload { return workloads }
 
 var workloads = []Workload{
-	{Name: "pairs", What: "lock and unlock, each worker a lock of its own", op: pair(ownLock)},
-	{Name: "handoff", What: "lock and unlock, all workers the same lock", apart: true, op: handoff},
-	{Name: "shared", What: "lock and unlock in shared mode, all workers the same lock", apart: true, op: pair(oneLock, client.Shared())},
-	{Name: "reads", What: "a linearizable read of one lock's state", op: read},
-	{Name: "appends", What: "an append under a lock that the worker holds", begin: hold, op: appendOp},
-	{Name: "held", What: "acquire a lock and keep it", once: true, op: keep},
-	{Name: "keepalives", What: "nothing: sessions are kept alive", idle: true},
+	{Name: "pairs", What: "lock and unlock, with a separate lock per worker", op: pair(ownLock)},
+	{Name: "handoff", What: "lock and unlock, with all workers contending for one lock", apart: true, op: handoff},
+	{Name: "shared", What: "lock and unlock one lock in shared mode", apart: true, op: pair(oneLock, client.Shared())},
+	{Name: "reads", What: "read one lock's state (linearizable)", op: read},
+	{Name: "appends", What: "append to a file under a held lock", begin: hold, op: appendOp},
+	{Name: "held", What: "acquire locks and keep them", once: true, op: keep},
+	{Name: "keepalives", What: "only keep sessions alive", idle: true},
 }
 
 func workloadOf(name string) Workload {

@@ -134,11 +134,11 @@ func TestFilesAsPeopleSaveThem(t *testing.T) {
 		"text before it":   {f: Files{CA: write("The authority of example.org\n\n" + text(ca))}},
 		"two authorities":  {f: Files{CA: write(text(ca) + "\n" + text(ca))}},
 		"UTF-16":           {Files{CA: write("\xff\xfe-\x00-\x00")}, "save it as UTF-8"},
-		"DER":              {Files{CA: write("\x30\x82\x01\x01")}, "not in PEM"},
-		"empty":            {Files{CA: write("")}, "no certificate in PEM"},
-		"the key as CA":    {Files{CA: p.Key}, "no certificate in PEM"},
+		"DER":              {Files{CA: write("\x30\x82\x01\x01")}, "not PEM"},
+		"empty":            {Files{CA: write("")}, "no PEM certificate"},
+		"the key as CA":    {Files{CA: p.Key}, "no PEM certificate"},
 		"exchanged":        {Files{ca, p.Key, p.Cert}, "private key"},
-		"only half":        {Files{CA: ca, Cert: p.Cert}, "go together"},
+		"only half":        {Files{CA: ca, Cert: p.Cert}, "specify both"},
 		"another's key":    {Files{ca, p.Cert, filepath.Join(dir, "ca.key")}, "does not match"},
 		"a locked key":     {Files{ca, p.Cert, write("-----BEGIN ENCRYPTED PRIVATE KEY-----\nAA==\n-----END ENCRYPTED PRIVATE KEY-----\n")}, "password"},
 		"no such file":     {Files{CA: filepath.Join(dir, "nothing")}, "no such file"},
@@ -208,13 +208,13 @@ func TestJudge(t *testing.T) {
 		client string // why it is refused as a client's; "" = it is not
 		member string // the same for a member
 	}{
-		"client":                 {of: dir, r: Request{Name: "alice"}, at: now, member: "not made for this use"},
-		"client called a server": {of: dir, r: Request{Name: "server"}, at: now, member: "not made for this use"},
+		"client":                 {of: dir, r: Request{Name: "alice"}, at: now, member: "does not allow this key usage"},
+		"client called a server": {of: dir, r: Request{Name: "server"}, at: now, member: "does not allow this key usage"},
 		"server":                 {of: dir, r: Request{Name: "server", Hosts: []string{"b.example"}}, at: now},
 		"another server":         {of: dir, r: Request{Name: "web", Hosts: []string{"b.example"}}, at: now, member: "the same name"},
-		"stranger":               {of: other, r: Request{Name: "server", Hosts: []string{"a.example"}}, at: now, client: "another authority", member: "another authority"},
-		"ended":                  {of: dir, r: Request{Name: "late"}, at: now.Add(2 * year), client: `"late" ended on `, member: "ended on"},
-		"not begun":              {of: dir, r: Request{Name: "early"}, at: now.Add(-year), client: "is a clock wrong", member: "is a clock wrong"},
+		"stranger":               {of: other, r: Request{Name: "server", Hosts: []string{"a.example"}}, at: now, client: "unknown CA", member: "unknown CA"},
+		"ended":                  {of: dir, r: Request{Name: "late"}, at: now.Add(2 * year), client: `"late" expired on `, member: "expired on"},
+		"not begun":              {of: dir, r: Request{Name: "early"}, at: now.Add(-year), client: "check the clocks", member: "check the clocks"},
 	} {
 		row.r.Replace = true
 		_, cert := issue(t, row.of, row.r)

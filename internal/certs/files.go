@@ -1,11 +1,11 @@
-// Package certs reads certificates, judges those of others, and makes some.
+// Package certs loads TLS certificates, verifies those of peers, and issues new ones.
 //
 //	Files --Open--> Store --Now--> Set --+--> ServerConfig, ClientConfig   what crypto/tls needs
-//	                  ^                  +--> Client, Member               who is at the other end
+//	                  ^                  +--> Client, Member               the identity of the peer
 //	                  changed files
 //
-// A Store looks at its files again when somebody connects, so that a certificate is replaced by replacing the files. What it cannot read
-// leaves it with what it had.
+// A Store checks its files for changes when a connection is made, so replacing the files rotates
+// the certificate. If it cannot load them, it keeps the previous ones.
 package certs
 
 import (
@@ -118,7 +118,7 @@ func (f Files) read() (*Set, error) {
 		return s, nil
 	}
 	if f.Cert == "" || f.Key == "" {
-		return nil, errors.New("a certificate and its private key go together: name both files")
+		return nil, errors.New("specify both the certificate and its private key")
 	}
 	chain, err := readPEM(f.Cert)
 	if err != nil {
@@ -129,7 +129,7 @@ func (f Files) read() (*Set, error) {
 		return nil, err
 	}
 	if bytes.Contains(key, []byte("ENCRYPTED")) {
-		return nil, fmt.Errorf("%s: the key is locked with a password: 'openssl pkey -in %s -out FILE' writes one that is not", f.Key, f.Key)
+		return nil, fmt.Errorf("%s: the key is password-protected; decrypt it with 'openssl pkey -in %s -out FILE'", f.Key, f.Key)
 	}
 	own, err := tls.X509KeyPair(chain, key)
 	if err != nil {
@@ -143,7 +143,7 @@ func (f Files) read() (*Set, error) {
 func ReadText(name string) ([]byte, error) {
 	b, err := os.ReadFile(name)
 	if bytes.HasPrefix(b, []byte("\xff\xfe")) || bytes.HasPrefix(b, []byte("\xfe\xff")) {
-		return nil, fmt.Errorf("%s is text in UTF-16: save it as UTF-8", name)
+		return nil, fmt.Errorf("%s is encoded in UTF-16; save it as UTF-8", name)
 	}
 	return bytes.TrimPrefix(b, []byte("\xef\xbb\xbf")), err
 }
@@ -151,7 +151,7 @@ func ReadText(name string) ([]byte, error) {
 func readPEM(name string) ([]byte, error) {
 	b, err := ReadText(name)
 	if err == nil && len(b) > 0 && b[0] == 0x30 && !bytes.Contains(b, []byte("-----BEGIN")) {
-		err = fmt.Errorf("%s is in DER, not in PEM: 'openssl x509 -inform der -in %s -out FILE' rewrites a certificate", name, name)
+		err = fmt.Errorf("%s is in DER format, not PEM; convert a certificate with 'openssl x509 -inform der -in %s -out FILE'", name, name)
 	}
 	return b, err
 }
@@ -176,7 +176,7 @@ func readCertificates(name string) (all []*x509.Certificate, err error) {
 		all = append(all, c)
 	}
 	if len(all) == 0 {
-		return nil, fmt.Errorf("%s holds no certificate in PEM, which begins with -----BEGIN CERTIFICATE-----", name)
+		return nil, fmt.Errorf("%s contains no PEM certificate (-----BEGIN CERTIFICATE-----)", name)
 	}
 	return all, nil
 }

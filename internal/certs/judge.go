@@ -62,8 +62,8 @@ func (s *Set) MemberConfig() *tls.Config {
 
 // Errors of Client and Member, beside those about one certificate.
 var (
-	ErrNone = errors.New("the client has shown no certificate")
-	errName = errors.New("the certificate names nobody: it needs a common name, or a URI among its alternative names")
+	ErrNone = errors.New("the client presented no certificate")
+	errName = errors.New("the certificate has no identity: it needs a common name or a URI subject alternative name")
 )
 
 // Client says whose certificate is at the other end of a connection. The error is for who has it.
@@ -78,7 +78,7 @@ func (s *Set) Member(state tls.ConnectionState, now time.Time) error {
 		return err
 	}
 	if own := NameOf(s.Own.Leaf); name != own {
-		return fmt.Errorf("its certificate is for %q, and that of this member for %q: all members have to have the same name", name, own)
+		return fmt.Errorf("the peer's certificate is for %q, but this member's is for %q; all members must use the same name", name, own)
 	}
 	return nil
 }
@@ -109,15 +109,15 @@ func explain(err error, name string, leaf *x509.Certificate, now time.Time) erro
 	whose := fmt.Sprintf("the certificate of %.100q", name)
 	switch {
 	case now.After(leaf.NotAfter):
-		return fmt.Errorf("%s ended on %s", whose, day(leaf.NotAfter))
+		return fmt.Errorf("%s expired on %s", whose, day(leaf.NotAfter))
 	case now.Before(leaf.NotBefore):
-		return fmt.Errorf("%s begins on %s, and here it is %s: is a clock wrong?", whose, leaf.NotBefore.UTC().Format(time.DateTime), now.UTC().Format(time.DateTime))
+		return fmt.Errorf("%s is not valid before %s, and the local time is %s; check the clocks", whose, leaf.NotBefore.UTC().Format(time.DateTime), now.UTC().Format(time.DateTime))
 	case errors.As(err, &unknown):
-		return fmt.Errorf("%s is of another authority, %.100q", whose, cmp.Or(leaf.Issuer.CommonName, leaf.Issuer.String()))
+		return fmt.Errorf("%s is signed by an unknown CA, %.100q", whose, cmp.Or(leaf.Issuer.CommonName, leaf.Issuer.String()))
 	case errors.As(err, &invalid) && invalid.Reason == x509.IncompatibleUsage:
-		return fmt.Errorf("%s is not made for this use", whose)
+		return fmt.Errorf("%s does not allow this key usage", whose)
 	}
-	return fmt.Errorf("%s is refused: %w", whose, err)
+	return fmt.Errorf("%s is invalid: %w", whose, err)
 }
 
 func day(t time.Time) string { return t.UTC().Format(time.DateOnly) }

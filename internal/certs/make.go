@@ -61,7 +61,7 @@ func CreateCA(dir, name string, lifetime time.Duration) (Paths, error) {
 	}
 	err = p.write(cert, key, false)
 	if errors.Is(err, fs.ErrExist) {
-		err = fmt.Errorf("there is an authority in %s already: what it has signed would be worth nothing beside a new one. Name another directory, or move it away", dir)
+		err = fmt.Errorf("%s already contains a CA, and replacing it would invalidate its certificates; choose another directory, or move the CA away", dir)
 	}
 	return p, err
 }
@@ -79,7 +79,7 @@ type Request struct {
 }
 
 // ErrExists: the files are there, and the request does not say that they may be replaced.
-var ErrExists = errors.New("it exists already")
+var ErrExists = errors.New("it already exists")
 
 var localHosts = []string{"localhost", "127.0.0.1", "::1"}
 
@@ -114,7 +114,7 @@ func Issue(dir string, r Request) (Paths, *x509.Certificate, error) {
 	}
 	p := pathsOf(dir, fileName(r.Name))
 	if strings.EqualFold(fileName(r.Name), caName) {
-		return p, nil, fmt.Errorf("%s is the authority itself: choose another name", p.Cert)
+		return p, nil, fmt.Errorf("%s is reserved for the CA; choose another name", p.Cert)
 	}
 	if err := p.write(cert, key, r.Replace); errors.Is(err, fs.ErrExist) {
 		return p, nil, fmt.Errorf("%s: %w", p.Cert, ErrExists)
@@ -130,13 +130,13 @@ func loadCA(dir string) (tls.Certificate, error) {
 	ca, err := tls.LoadX509KeyPair(p.Cert, p.Key)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		return ca, fmt.Errorf("there is no authority in %s: 'dlm certs ca' makes one: %w", dir, err)
+		return ca, fmt.Errorf("no CA in %s; create one with 'dlm certs ca': %w", dir, err)
 	case err != nil:
-		return ca, fmt.Errorf("the authority in %s: %w", dir, err)
+		return ca, fmt.Errorf("the CA in %s: %w", dir, err)
 	case !ca.Leaf.IsCA:
-		return ca, fmt.Errorf("%s is no authority's certificate", p.Cert)
+		return ca, fmt.Errorf("%s is not a CA certificate", p.Cert)
 	case time.Now().After(ca.Leaf.NotAfter):
-		return ca, fmt.Errorf("%s ended on %s: make another authority", p.Cert, day(ca.Leaf.NotAfter))
+		return ca, fmt.Errorf("%s expired on %s; create a new CA", p.Cert, day(ca.Leaf.NotAfter))
 	}
 	return ca, nil
 }
@@ -151,13 +151,13 @@ func newTemplate(name string, lifetime time.Duration) (*x509.Certificate, error)
 	case strings.Contains(name, "://"):
 		u, err := url.Parse(name)
 		if err != nil || u.Host == "" {
-			return nil, fmt.Errorf("the name %q is no URI such as spiffe://example.org/billing", name)
+			return nil, fmt.Errorf("the name %q is not a valid URI such as spiffe://example.org/billing", name)
 		}
 		t.URIs = []*url.URL{u}
 	case name == "" || len(name) > longestName:
-		return nil, fmt.Errorf("a name has 1 to %d bytes, %q has %d", longestName, name, len(name))
+		return nil, fmt.Errorf("a name must have 1 to %d bytes, but %q has %d", longestName, name, len(name))
 	case strings.ContainsFunc(name, func(r rune) bool { return !unicode.IsPrint(r) || r == '/' || r == '\\' }) || name[0] == '.' || name[0] == '-':
-		return nil, fmt.Errorf("the name %q cannot be that of a file: use letters and digits", name)
+		return nil, fmt.Errorf("the name %q is not usable as a file name; use letters and digits", name)
 	}
 	if len(t.URIs) == 0 {
 		t.Subject = pkix.Name{CommonName: name}
@@ -186,16 +186,16 @@ func addHosts(t *x509.Certificate, hosts []string) error {
 		seen[h] = true
 		if ip, err := netip.ParseAddr(strings.Trim(h, "[]")); err == nil {
 			if ip.IsUnspecified() {
-				return fmt.Errorf("host %s stands for all addresses of a machine: name those under which clients reach it", h)
+				return fmt.Errorf("host %s is a wildcard address; list the addresses that clients connect to", h)
 			}
 			t.IPAddresses = append(t.IPAddresses, net.IP(ip.WithZone("").AsSlice()))
 			continue
 		}
 		if _, _, err := net.SplitHostPort(h); err == nil {
-			return fmt.Errorf("host %q: a certificate is for a host, whatever the port: leave the port out", h)
+			return fmt.Errorf("host %q: omit the port, because a certificate covers all ports of a host", h)
 		}
 		if !hostName.MatchString(h) {
-			return fmt.Errorf("host %q is neither a name nor an address", h)
+			return fmt.Errorf("host %q is not a valid host name or IP address", h)
 		}
 		t.DNSNames = append(t.DNSNames, h)
 	}

@@ -1,5 +1,5 @@
-// Package human is how the commands speak with people: durations and sizes as they are typed and printed, and errors
-// without the names of packages.
+// Package human parses and formats durations and sizes for the commands, and strips package names
+// from error messages.
 package human
 
 import (
@@ -15,7 +15,7 @@ const day = 24 * time.Hour
 
 // ParseDuration reads a duration of Go, or a number of days before it: 30s, 1h30m, 7d, 1d12h.
 func ParseDuration(text string) (time.Duration, error) {
-	bad := fmt.Errorf("must be a duration with its unit, such as 500ms, 30s, 5m, 1h30m or 7d")
+	bad := fmt.Errorf("must be a duration with a unit, such as 500ms, 30s, 5m, 1h30m or 7d")
 	if text == "0" {
 		return 0, nil
 	}

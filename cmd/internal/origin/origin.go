@@ -1,4 +1,4 @@
-// Package origin says which sources a program was built from, however it was built.
+// Package origin reports the source version of a program, however it was built.
 package origin
 
 import (
