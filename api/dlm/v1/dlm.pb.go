@@ -4334,7 +4334,11 @@ type MemberInfo struct {
 	// An operator wants it out.
 	Leaving bool `protobuf:"varint,10,opt,name=leaving,proto3" json:"leaving,omitempty"`
 	// Its lock table is not that of another member, and too few members agree to say whose is right.
-	Disputed      bool `protobuf:"varint,11,opt,name=disputed,proto3" json:"disputed,omitempty"`
+	Disputed bool `protobuf:"varint,11,opt,name=disputed,proto3" json:"disputed,omitempty"`
+	// The member reports that it is not ready yet: it is catching up, or awaits its promotion.
+	Unready bool `protobuf:"varint,12,opt,name=unready,proto3" json:"unready,omitempty"`
+	// The leader has had no Raft message from the member within the election timeout.
+	Unreachable   bool `protobuf:"varint,13,opt,name=unreachable,proto3" json:"unreachable,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4442,6 +4446,20 @@ func (x *MemberInfo) GetLeaving() bool {
 func (x *MemberInfo) GetDisputed() bool {
 	if x != nil {
 		return x.Disputed
+	}
+	return false
+}
+
+func (x *MemberInfo) GetUnready() bool {
+	if x != nil {
+		return x.Unready
+	}
+	return false
+}
+
+func (x *MemberInfo) GetUnreachable() bool {
+	if x != nil {
+		return x.Unreachable
 	}
 	return false
 }
@@ -5119,7 +5137,10 @@ func (x *ChangeMembersAnswer) GetDone() bool {
 type FoundRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Who asks, for the server's log.
-	By            string `protobuf:"bytes,1,opt,name=by,proto3" json:"by,omitempty"`
+	By string `protobuf:"bytes,1,opt,name=by,proto3" json:"by,omitempty"`
+	// The number of servers that must answer, including this one; 0 = any number. It guards against
+	// a name that does not resolve to all of them yet.
+	Expect        uint32 `protobuf:"varint,2,opt,name=expect,proto3" json:"expect,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5159,6 +5180,13 @@ func (x *FoundRequest) GetBy() string {
 		return x.By
 	}
 	return ""
+}
+
+func (x *FoundRequest) GetExpect() uint32 {
+	if x != nil {
+		return x.Expect
+	}
+	return 0
 }
 
 type FoundAnswer struct {
@@ -5539,7 +5567,7 @@ const file_dlm_v1_dlm_proto_rawDesc = "" +
 	"\x04file\x18\x01 \x01(\tR\x04file\x12\x12\n" +
 	"\x04lock\x18\x02 \x01(\tR\x04lock\x12\x16\n" +
 	"\x06length\x18\x03 \x01(\x04R\x06length\x12\x1a\n" +
-	"\bchecksum\x18\x04 \x01(\rR\bchecksum\"\xd1\x02\n" +
+	"\bchecksum\x18\x04 \x01(\rR\bchecksum\"\x8d\x03\n" +
 	"\n" +
 	"MemberInfo\x12&\n" +
 	"\x06member\x18\x01 \x01(\v2\x0e.dlm.v1.MemberR\x06member\x12\x14\n" +
@@ -5554,7 +5582,9 @@ const file_dlm_v1_dlm_proto_rawDesc = "" +
 	"\tdisk_free\x18\t \x01(\x04R\bdiskFree\x12\x18\n" +
 	"\aleaving\x18\n" +
 	" \x01(\bR\aleaving\x12\x1a\n" +
-	"\bdisputed\x18\v \x01(\bR\bdisputedB\x0f\n" +
+	"\bdisputed\x18\v \x01(\bR\bdisputed\x12\x18\n" +
+	"\aunready\x18\f \x01(\bR\aunready\x12 \n" +
+	"\vunreachable\x18\r \x01(\bR\vunreachableB\x0f\n" +
 	"\r_silent_nanos\"\xd8\x02\n" +
 	"\x06Status\x12\x1d\n" +
 	"\n" +
@@ -5604,9 +5634,10 @@ const file_dlm_v1_dlm_proto_rawDesc = "" +
 	"\x04from\x18\x01 \x01(\x04R\x04from\x12\x0e\n" +
 	"\x02to\x18\x02 \x01(\x04R\x02to\")\n" +
 	"\x13ChangeMembersAnswer\x12\x12\n" +
-	"\x04done\x18\x01 \x01(\bR\x04done\"\x1e\n" +
+	"\x04done\x18\x01 \x01(\bR\x04done\"6\n" +
 	"\fFoundRequest\x12\x0e\n" +
-	"\x02by\x18\x01 \x01(\tR\x02by\",\n" +
+	"\x02by\x18\x01 \x01(\tR\x02by\x12\x16\n" +
+	"\x06expect\x18\x02 \x01(\rR\x06expect\",\n" +
 	"\vFoundAnswer\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\fR\tclusterId*+\n" +
