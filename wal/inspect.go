@@ -98,7 +98,7 @@ func (r *recovery) anySnapshot() error {
 	if len(r.list.snapshots) == 0 {
 		return &DamageError{
 			File: r.dir, Why: "there is a log but no snapshot",
-			Advice: "restore the missing snapshot file, or " + adviceRestore,
+			Advice: "put the missing snapshot file back, or, " + adviceRejoin,
 		}
 	}
 	return nil

@@ -111,7 +111,7 @@ func (r *recovery) findChain() error {
 	if len(r.list.segments) == 0 {
 		return &DamageError{
 			File: r.dir, Why: "there is a snapshot but no log segment",
-			Advice: "restore the missing files, or " + adviceRestore,
+			Advice: "put the missing files back, or, " + adviceRejoin,
 		}
 	}
 	number := r.list.segments[len(r.list.segments)-1]
@@ -138,7 +138,7 @@ func (r *recovery) findChain() error {
 			File: segmentName(r.dir, start.first-1),
 			Why: fmt.Sprintf("it is missing; the snapshot ends at index %d and the next segment begins after %d",
 				r.out.Snapshot.Index, start.lastIndex),
-			Advice: "restore the missing file, or " + adviceRestore,
+			Advice: "put the missing file back, or, " + adviceRejoin,
 		}
 	}
 	r.lastIndex, r.lastTerm, r.hard, r.settled = start.lastIndex, start.lastTerm, start.hard, start.hard.commit

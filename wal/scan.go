@@ -47,7 +47,7 @@ func (h *segmentHeader) scan(name string, w *window, end int64, hard func(hardSt
 		if f.kind == frameEnd {
 			return s, &DamageError{
 				File: segmentName(path.Dir(name), h.number+1), Why: fmt.Sprintf("it is missing; %s says that it was made", name),
-				Advice: "restore the missing file, or " + adviceRestore,
+				Advice: "put the missing file back, or, " + adviceRejoin,
 			}
 		}
 		if f.kind == 0 || f.kind > frameSecond {

@@ -75,6 +75,8 @@ func (s *Store) Close() error {
 //	snapshot-0000000000000001   by index
 //	*.tmp                       unfinished, or next.tmp; removed by Open
 //	restore-unfinished          a restore has not come to its end
+//	FENCED                      the directory must not vote or serve (fence.go)
+//	set-aside-1/                an earlier store (setaside.go)
 //	files/0000000000000001      by file id
 //	files/0000000000000001.crc  its sidecar
 const (
@@ -112,10 +114,14 @@ type listing struct {
 	starts              []uint64
 	temporaries         []string
 	restoring           bool // there is the mark of a restore
+	settingAside        bool // there is the mark of SetAside
 }
 
-// unfinished is ErrUnfinished if a restore has left its mark.
+// unfinished is ErrUnfinished or ErrSettingAside if a restore or SetAside has left its mark.
 func (l *listing) unfinished(dir string) error {
+	if l.settingAside {
+		return ErrSettingAside
+	}
 	if l.restoring {
 		return fmt.Errorf("%w: %s", ErrUnfinished, dir)
 	}
@@ -138,6 +144,8 @@ func list(fsys vfs.FS, dir string) (l listing, err error) {
 			l.temporaries = append(l.temporaries, name)
 		} else if name == restoreMark {
 			l.restoring = true
+		} else if isSetAsideMark(name) {
+			l.settingAside = true
 		}
 	}
 	return l, nil
@@ -220,7 +228,7 @@ func clearForCreate(fsys vfs.FS, dir string) error {
 		if n != 1 || len(image) > sectorSize {
 			return &DamageError{
 				File: name, Why: "there is a log but no snapshot",
-				Advice: "restore the missing snapshot file, or " + adviceRestore,
+				Advice: "put the missing snapshot file back, or, " + adviceRejoin,
 			}
 		}
 		if err := fsys.Remove(name); err != nil {

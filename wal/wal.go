@@ -89,9 +89,11 @@ func (e *DamageError) Error() string {
 
 func (e *DamageError) Unwrap() error { return e.Err }
 
+// The store cannot know whether other members still have a quorum. A restore would then create a
+// second cluster, so the advice does not suggest one.
 const (
-	adviceRestore = "restore a backup, or begin with an empty directory, which loses the files of the service"
-	adviceCheck   = "check the disk; " + adviceRestore
+	adviceRejoin = "if the cluster has other members, start this one with --join and --rejoin, or with --join and an empty directory; for a single server, see docs/recovery.md"
+	adviceCheck  = "check the disk; " + adviceRejoin
 )
 
 // broken is what the store panics with when its own books are wrong: what it wrote next might damage what is durable. What a disk returns

@@ -136,9 +136,25 @@ func (f fileSystem) Rename(from, to string) error {
 		return err
 	}
 	if path.Dir(from) != path.Dir(to) {
-		return &fs.PathError{Op: "rename", Path: to, Err: fs.ErrInvalid}
+		return f.move(n, from, to)
 	}
 	f.d.dirs[path.Clean(path.Dir(from))].change(dirEntry{path.Base(from), nil}, dirEntry{path.Base(to), n})
+	f.d.did("rename", to)
+	return nil
+}
+
+// move renames between directories. A power cut treats each directory by itself and could lose the
+// file, which no journal does, so the move is durable at once.
+func (f fileSystem) move(n *inode, from, to string) error {
+	target, err := f.d.directory("rename", path.Dir(to))
+	if err != nil {
+		return err
+	}
+	source := f.d.dirs[path.Clean(path.Dir(from))]
+	source.change(dirEntry{path.Base(from), nil})
+	target.change(dirEntry{path.Base(to), n})
+	source.sync()
+	target.sync()
 	f.d.did("rename", to)
 	return nil
 }

@@ -55,8 +55,8 @@ type FS interface {
 	Open(name string) (File, error)
 	// Remove removes a file. If there is none the error is fs.ErrNotExist.
 	Remove(name string) error
-	// Rename gives a file another name, in the same directory, in one step;
-	// a file that had it is replaced.
+	// Rename gives a file another name in one step; a file that had it is
+	// replaced. A move between directories is durable after SyncDir of both.
 	Rename(from, to string) error
 	// List returns the names (without dir) of the files and directories in
 	// dir, sorted. If there is no dir the error is fs.ErrNotExist.

@@ -1,0 +1,95 @@
+package wal
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"path"
+	"slices"
+	"strings"
+
+	"dlm/wal/vfs"
+)
+
+const (
+	setAsidePrefix = "set-aside-"
+	setAsideMark   = ".unfinished"
+)
+
+// ErrSettingAside says that SetAside was interrupted. The directory holds part of a store, and must
+// not be taken for an empty one.
+var ErrSettingAside = errors.New("wal: moving the old data aside was interrupted: start the server with --join and --rejoin to finish it")
+
+// SetAside moves the store and its fence into a new subdirectory of dir, whose path it returns. It
+// deletes nothing, and dir may be a mount point. The store must be closed.
+//
+//	set-aside-N.unfinished, synced | files moved into set-aside-N, synced | mark removed, synced
+//
+// After a crash in between, every call that looks for a store returns ErrSettingAside, and the next
+// SetAside finishes the move.
+func SetAside(fsys vfs.FS, dir string) (string, error) {
+	names, err := fsys.List(dir)
+	if err != nil {
+		return "", err
+	}
+	to, err := beginSetAside(fsys, dir, names)
+	if err != nil {
+		return "", err
+	}
+	files, err := fsys.List(path.Join(dir, filesDir))
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return "", err
+	}
+	if err := move(fsys, path.Join(dir, filesDir), path.Join(to, filesDir), files); err != nil {
+		return "", err
+	}
+	if err := move(fsys, dir, to, slices.DeleteFunc(names, func(name string) bool { return !ofStore(name) })); err != nil {
+		return "", err
+	}
+	if err := fsys.Remove(to + setAsideMark); err != nil {
+		return "", err
+	}
+	return to, fsys.SyncDir(dir)
+}
+
+// beginSetAside returns the subdirectory of an interrupted move, or marks a new one.
+func beginSetAside(fsys vfs.FS, dir string, names []string) (string, error) {
+	if i := slices.IndexFunc(names, isSetAsideMark); i >= 0 {
+		return path.Join(dir, strings.TrimSuffix(names[i], setAsideMark)), fsys.SyncDir(dir)
+	}
+	number := 1
+	for slices.Contains(names, fmt.Sprint(setAsidePrefix, number)) {
+		number++
+	}
+	to := path.Join(dir, fmt.Sprint(setAsidePrefix, number))
+	f, err := fsys.Create(to + setAsideMark)
+	if err != nil {
+		return "", fullError(err)
+	}
+	return to, errors.Join(f.Close(), fsys.SyncDir(dir))
+}
+
+func isSetAsideMark(name string) bool {
+	return strings.HasPrefix(name, setAsidePrefix) && strings.HasSuffix(name, setAsideMark)
+}
+
+// ofStore reports whether a file in a store's directory belongs to the store.
+func ofStore(name string) bool {
+	numbered := func(prefix string) bool { _, ok := parseHex(name, prefix); return ok }
+	return name == FenceName || strings.HasSuffix(name, temporary) || numbered(segmentPrefix) || numbered(snapshotPrefix) || numbered(startPrefix)
+}
+
+func move(fsys vfs.FS, from, to string, names []string) error {
+	if len(names) == 0 {
+		return nil
+	}
+	if err := fsys.MkdirAll(to); err != nil {
+		return err
+	}
+	for _, name := range names {
+		if err := fsys.Rename(path.Join(from, name), path.Join(to, name)); err != nil {
+			return err
+		}
+	}
+	return errors.Join(fsys.SyncDir(to), fsys.SyncDir(from))
+}
