@@ -15,16 +15,19 @@ type Contents struct {
 	// Core is the lock table as of the snapshot; after Replay, as of the end of the log.
 	Core    *core.Core
 	entries []*raftpb.Entry
+	used    bool // the log has a client's request, or the snapshot is not a new cluster's
 }
 
 // Understand reads the entries and the snapshot, and refuses what this version does not know before anything is applied. It keeps
 // the entries as they are: decoded, the log of a busy server takes more memory than its lock table.
 func Understand(rec *wal.Recovered) (*Contents, error) {
-	x := &Contents{entries: rec.Entries}
+	x := &Contents{entries: rec.Entries, used: rec.Snapshot.Index > 1}
 	for _, e := range rec.Entries {
-		if _, err := DecodeEntry(e); err != nil {
+		b, err := DecodeEntry(e)
+		if err != nil {
 			return nil, err
 		}
+		x.used = x.used || len(b.GetRequests()) > 0
 	}
 	var err error
 	if x.Core, err = core.Restore(rec.Snapshot.Data); err != nil {

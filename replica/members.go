@@ -17,7 +17,7 @@ import (
 )
 
 // ErrRemoved is wrapped by Effects.Err of a node that was removed from its group.
-var ErrRemoved = errors.New("replica: this server is no member of the group any more: to let it join again start it with an empty data directory")
+var ErrRemoved = errors.New("replica: this server was removed from its cluster")
 
 // memberSide is who belongs to the group. Raft has the ids and their roles, the lock table the names and addresses; one entry of the log
 // changes both.
@@ -32,6 +32,8 @@ type memberSide struct {
 	reports  reports
 	former   formerSide
 	starts   starts
+
+	readiness readiness
 
 	term    uint64        // in which this node led last
 	led     time.Duration // since when

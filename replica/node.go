@@ -155,6 +155,7 @@ type Node struct {
 	lead     clock         // cluster time while leading
 	newest   uint64        // version of batches that this member applies
 	proposed proposals     // batches on their way
+	used     bool          // the data directory holds client requests, or may hold some
 	peers    peerSide
 	watch    watch
 	members  memberSide
@@ -226,6 +227,7 @@ func Start(cfg Config, rec *wal.Recovered, now time.Duration) (*Node, error) {
 		applied: rec.Snapshot.Index, term: rec.Snapshot.Term,
 		forgotten: rec.Snapshot.Index, recovered: slices.Clone(contents.entries),
 	}
+	n.used = contents.used
 	n.requests.init()
 	n.queued.init()
 	n.files.writes.init()
@@ -353,6 +355,7 @@ func (n *Node) Flush(now time.Duration) Effects {
 	if n.err != nil {
 		return Effects{Err: n.err}
 	}
+	n.updateReadiness()
 	n.arrived()
 	n.needless()
 	n.pullRested()

@@ -14,11 +14,11 @@ import (
 
 var (
 	// ErrNotLeading: this node does not lead. Ask the leader.
-	ErrNotLeading = errors.New("this server does not lead")
+	ErrNotLeading = errors.New("this server is not the leader")
 	// ErrNoMember: there is and was no such member.
-	ErrNoMember = errors.New("there is and was no such member")
+	ErrNoMember = errors.New("no such member")
 	// errEarly: who has just begun to lead does not know yet who has the log. Whoever asks asks again.
-	errEarly = errors.New("it is not known yet who has the log")
+	errEarly = errors.New("the new leader has not heard from all members yet")
 )
 
 // Remove has a member leave the group, as soon as that can be done without making the group weaker than it has to be. done says that it is no
@@ -87,10 +87,11 @@ func (n *Node) Group() []*dlmv1.MemberInfo {
 		if r.at < n.members.reports.at {
 			r = report{}
 		}
-		m.SilentNanos = new(uint64(max(0, n.now-max(r.at, n.members.reports.at))))
+		m.SilentNanos = new(uint64(max(0, n.now-max(r.at, n.members.reports.at, n.members.came[id]))))
 		if id == s.self {
 			r, m.Index, m.SilentNanos = report{PeerReport: n.newReport()}, n.applied, new(uint64(0))
 		}
+		m.Unready, m.Unreachable = r.GetUnready(), id != s.self && !n.watch.answers(id) && !s.comes[id]
 		m.Disputed = n.disputed()[id]
 		m.Version, m.DiskLevel, m.DiskFree = r.GetVersion(), r.GetDiskLevel(), r.GetDiskFree()
 		all = append(all, m)
@@ -114,7 +115,7 @@ func (s *standing) mayLeave(id uint64) error {
 		return nil
 	}
 	if len(s.voters) == 1 {
-		return errors.New("no other member has a vote, so nobody could go on without this one: start two more servers with --join first, or stop it if the cluster has to go")
+		return errors.New("it is the only voter: add two more servers with --join first, or stop it to shut the cluster down")
 	}
 	after := *s
 	after.leaving = maps.Clone(s.leaving)
@@ -131,15 +132,15 @@ func (s *standing) mayLeave(id uint64) error {
 	}
 	voters := after.wanted()
 	if !s.early && after.guesses(voters) {
-		return errors.New("two others or more do not answer, and which of them will come back is not known: " +
-			"bring them back, or remove those first that are gone for good")
+		return errors.New("two or more other voters are unreachable, and it is not known which of them will return: " +
+			"restart them, or first remove those that are permanently lost")
 	}
 	if after.working(voters) <= len(voters)/2 {
 		if s.early {
 			return errEarly
 		}
-		return fmt.Errorf("of the %d members that would vote then %d work, which is no majority: nothing could be locked any more; "+
-			"bring the others back, or remove those first that are gone for good", len(voters), after.working(voters))
+		return fmt.Errorf("this removal would lose quorum: of %d remaining voters only %d are healthy; "+
+			"restart the others, or first remove those that are permanently lost", len(voters), after.working(voters))
 	}
 	return nil
 }
@@ -150,13 +151,13 @@ func (s *standing) mayLead(id uint64) error {
 	case s.early && (id == 0 && s.working(s.voters) < 2 || slices.Contains(s.voters, id) && !s.ready[id]):
 		return errEarly
 	case id == 0 && s.working(s.voters) < 2:
-		return errors.New("no other member could lead: none that has a vote answers and has the log")
+		return errors.New("no other member could lead: no other voter is healthy")
 	case id == 0:
 		return nil
 	case !slices.Contains(s.voters, id):
-		return errors.New("it has no vote, so it cannot lead")
+		return errors.New("it is a learner, so it cannot lead")
 	case !s.ready[id]:
-		return errors.New("it does not answer, or has not caught up with the log yet")
+		return errors.New("it is unreachable, or has not caught up with the log yet")
 	}
 	return nil
 }

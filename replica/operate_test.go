@@ -71,7 +71,7 @@ func TestRemoveTheLeader(t *testing.T) {
 		t.Errorf("a repeated removal wrote %d entries", now-applied)
 	}
 	done, err := g.member(next).node.Remove(g.now, next)
-	refused(t, done, err, "no other member has a vote")
+	refused(t, done, err, "it is the only voter")
 	if _, err = g.member(next).node.Remove(g.now, 77); !errors.Is(err, replica.ErrNoMember) {
 		t.Errorf("a stranger: %v", err)
 	}
@@ -93,7 +93,7 @@ func TestRemovalKeepsAMajority(t *testing.T) {
 		t.Fatalf("the first one: %v, %v", done, err)
 	}
 	done, err := n.Remove(g.now, others[3])
-	refused(t, done, err, "no majority")
+	refused(t, done, err, "lose quorum")
 	g.remove(others[2])
 	g.down[others[2]] = true
 	g.remove(others[0])
@@ -121,7 +121,7 @@ func TestTransferLead(t *testing.T) {
 	g.advance(2 * time.Second)
 	n := g.member(to).node
 	done, err := n.TransferLead(g.now, to, other)
-	refused(t, done, err, "does not answer")
+	refused(t, done, err, "is unreachable")
 }
 
 // A member can apply its own removal while its vote for itself is on its way to the disk. Raft does not know it any more when the vote is there.

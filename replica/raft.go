@@ -135,6 +135,7 @@ func (n *Node) applyEntry(e *raftpb.Entry) {
 	if n.leading && own.batch == nil && e.GetType() == raftpb.EntryType_EntryNormal {
 		panic(broken("position %d of term %d is applied while leading, and this node has not proposed it", index, e.GetTerm()))
 	}
+	n.used = n.used || len(batch.GetRequests()) > 0
 	out := n.core.Replay(index, batch)
 	if n.cfg.Observe != nil {
 		n.cfg.Observe(index, batch.GetStamp(), batch.GetRequests(), out)

@@ -42,7 +42,7 @@ func (n *Node) self() *dlmv1.Member {
 func (n *Node) newReport() *dlmv1.PeerReport {
 	return &dlmv1.PeerReport{
 		Member: n.self(), Version: n.cfg.Version, DiskLevel: uint64(n.space.level), DiskFree: n.space.free, Index: n.applied,
-		BatchVersion: n.newest, Digest: n.ownDigest(), Agreed: n.digests.agreed.newest(),
+		BatchVersion: n.newest, Digest: n.ownDigest(), Agreed: n.digests.agreed.newest(), Unready: !n.Ready(),
 	}
 }
 
@@ -56,11 +56,12 @@ func (n *Node) report() {
 	if leader != r.to {
 		r.to, r.at, r.told, r.caught = leader, n.now, 0, false
 	}
-	if leader == 0 || leader == n.cfg.MemberID || n.now < r.at {
+	ready := &n.members.readiness
+	if leader == 0 || leader == n.cfg.MemberID || n.now < r.at && ready.reported == ready.ready {
 		return
 	}
-	r.at = n.now + reportEvery
-	if !n.CaughtUp() {
+	r.at, ready.reported = n.now+reportEvery, ready.ready
+	if !n.CaughtUp() || !ready.ready {
 		r.at = n.now + reportSoon
 	}
 	n.tell(leader, &dlmv1.PeerMessage{Report: n.newReport()})
@@ -79,8 +80,15 @@ func (n *Node) reported(from uint64, p *dlmv1.PeerReport) {
 	n.heardDigests(from, p)
 	switch {
 	case n.leading:
-		n.tell(from, &dlmv1.PeerMessage{Report: n.newReport()})
+		answer := n.newReport()
+		answer.PromotionPending = p.GetUnready() && n.promotionPending(from)
+		n.tell(from, &dlmv1.PeerMessage{Report: answer})
 	case from == r.to:
+		if ready := &n.members.readiness; p.GetPromotionPending() {
+			ready.settledAt = 0
+		} else if ready.settledAt == 0 {
+			ready.settledAt = p.GetIndex()
+		}
 		r.caught = n.CaughtUp() // as of the last time: what the leader has applied since then is on its way
 		r.told = p.GetIndex()
 	}

@@ -13,8 +13,7 @@ import (
 
 // ErrRolledBack is wrapped by Effects.Err of a node whose data directory is an older copy of itself. What this member has acknowledged since may
 // be missing in it, so it must neither vote nor lead.
-var ErrRolledBack = errors.New("replica: this server's data directory was put back to an older state, and the others count on what it has forgotten: " +
-	"start it with an empty data directory, and it joins them anew")
+var ErrRolledBack = errors.New("replica: this server's data directory was rolled back to an older state, or a copy of it has run in its place")
 
 // starts are about directories that were put back to an older state (a member's only: one server alone may go on with a copy).
 //

@@ -161,7 +161,7 @@ func TestStewardDoesNotGuess(t *testing.T) {
 	if change := s.nextChange(); len(change) > 0 {
 		t.Errorf("it begins with %v", change)
 	}
-	if err := s.mayLeave(4); err == nil || !strings.Contains(err.Error(), "remove those first that are gone for good") {
+	if err := s.mayLeave(4); err == nil || !strings.Contains(err.Error(), "first remove those that are permanently lost") {
 		t.Errorf("the operator is told %v", err)
 	}
 	s.leaving[1] = true // the operator says which one does not come back

@@ -1,0 +1,19 @@
+// Package admission decides whether a data directory may vote and serve, and which cluster an empty
+// one belongs to. Its purpose is that no operator's mistake creates a second cluster that grants the
+// same locks.
+//
+// Every decision is a function of the hellos that servers exchange ([dlmv1.PeerHello]). The caller
+// dials, authenticates, reads the clock and stores the outcome.
+//
+//	empty directory ---- Choose, MayBootstrap ----+
+//	                                              v
+//	existing directory -----------------------> starting -- Gate --> running
+//	                                              |                     |
+//	                                              +------- Judge -------+
+//	                                              v
+//	                       empty <-- Rejoin -- fenced
+//
+// Raft protects a cluster with several voters against one bad directory, so another cluster's
+// presence never fences its members. A sole voter commits without asking anybody, so it yields in
+// every conflict that it can detect. docs/guarantees.md lists the conflicts that it cannot.
+package admission

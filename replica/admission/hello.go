@@ -1,0 +1,109 @@
+package admission
+
+import (
+	"bytes"
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	dlmv1 "dlm/api/dlm/v1"
+)
+
+// Hello describes a server process.
+type Hello = dlmv1.PeerHello
+
+// The phases of a start.
+const (
+	New           = dlmv1.PeerPhase_PEER_PHASE_NEW
+	Bootstrapping = dlmv1.PeerPhase_PEER_PHASE_BOOTSTRAPPING
+	Starting      = dlmv1.PeerPhase_PEER_PHASE_STARTING
+	Running       = dlmv1.PeerPhase_PEER_PHASE_RUNNING
+	Rejoining     = dlmv1.PeerPhase_PEER_PHASE_REJOINING
+)
+
+// Answer is the outcome of probing one address.
+type Answer struct {
+	// Name is the HOST:PORT that the operator gave.
+	Name string
+	// Endpoint is one of the addresses of Name. It is empty if Name could not be resolved.
+	Endpoint string
+	// Peer is nil if the probe failed, and Err says why.
+	Peer *Hello
+	Err  error
+}
+
+// String names the address for an operator.
+func (a Answer) String() string {
+	if a.Endpoint == "" || a.Endpoint == a.Name {
+		return a.Name
+	}
+	return fmt.Sprintf("%s (%s)", a.Name, a.Endpoint)
+}
+
+// SoleVoter reports whether the server can commit without any other member.
+func SoleVoter(h *Hello) bool { return slices.Equal(h.GetVoters(), []uint64{h.GetMember()}) }
+
+// InCluster reports whether the server has a data directory that takes part in a cluster, or is
+// about to.
+func InCluster(h *Hello) bool { return h.GetPhase() == Starting || h.GetPhase() == Running }
+
+// SameCluster reports whether both servers belong to one cluster.
+func SameCluster(a, b *Hello) bool {
+	return len(a.GetClusterId()) > 0 && bytes.Equal(a.GetClusterId(), b.GetClusterId())
+}
+
+// Legacy reports whether the server is of a release that sends no hello. Only its cluster and its
+// member ID are known.
+func Legacy(h *Hello) bool { return h.GetProcess() == 0 }
+
+// Replaces reports whether the cluster of h was recovered from a survivor of the cluster of former.
+func Replaces(h, former *Hello) bool {
+	return slices.ContainsFunc(h.GetMembers().GetFormer(), func(f *dlmv1.Former) bool {
+		return bytes.Equal(f.GetClusterId(), former.GetClusterId())
+	})
+}
+
+// AddressOf returns the address that h has on record for a member, or "".
+func AddressOf(h *Hello, member uint64) string { return record(h, member).GetAddress() }
+
+func record(h *Hello, member uint64) *dlmv1.Member {
+	for _, m := range h.GetMembers().GetMembers() {
+		if m.GetId() == member {
+			return m
+		}
+	}
+	return nil
+}
+
+// ListsAddress reports whether h has a member at the address.
+func ListsAddress(h *Hello, address string) bool {
+	return address != "" && slices.ContainsFunc(h.GetMembers().GetMembers(), func(m *dlmv1.Member) bool {
+		return strings.EqualFold(m.GetAddress(), address)
+	})
+}
+
+// hasLeader takes a legacy server's cluster to have one.
+func hasLeader(h *Hello) bool { return h.GetPhase() == Running && (h.GetLeader() != 0 || Legacy(h)) }
+
+// senior reports whether a has the better claim to go on: it has run for longer, or else has more
+// of the log. The process numbers break a tie.
+func senior(a, b *Hello) bool {
+	return cmp.Or(
+		compareBool(a.GetPhase() == Running, b.GetPhase() == Running),
+		cmp.Compare(a.GetRunningNanos(), b.GetRunningNanos()),
+		compareBool(a.GetUsed(), b.GetUsed()),
+		cmp.Compare(a.GetLastIndex(), b.GetLastIndex()),
+		cmp.Compare(a.GetProcess(), b.GetProcess()),
+	) > 0
+}
+
+func compareBool(a, b bool) int {
+	switch {
+	case a == b:
+		return 0
+	case a:
+		return 1
+	}
+	return -1
+}

@@ -1,0 +1,107 @@
+package admission
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+)
+
+// GateTime is how long a starting server waits for addresses that do not answer. It cannot wait
+// until they do: the addresses to join may stay in the command after a cluster has shrunk to one.
+const GateTime = 3 * time.Second
+
+// Gate reports whether a sole voter may serve, after it has probed its addresses to join for the
+// given time and no encounter has fenced it.
+func Gate(answers []Answer, waited time.Duration) bool {
+	return waited >= GateTime || unanswered(answers) == nil
+}
+
+// unanswered returns a failed probe that may hide a server. A name with both IPv4 and IPv6 addresses
+// counts as answered if all addresses of one family have answered, because servers often listen on
+// one family only.
+func unanswered(answers []Answer) *Answer {
+	for i, failed := range answers {
+		if failed.Peer != nil {
+			continue
+		}
+		otherFamily := func(a Answer) bool { return a.Name == failed.Name && isIPv6(a.Endpoint) != isIPv6(failed.Endpoint) }
+		if !slices.ContainsFunc(answers, otherFamily) || slices.ContainsFunc(answers, func(a Answer) bool { return otherFamily(a) && a.Peer == nil }) {
+			return &answers[i]
+		}
+	}
+	return nil
+}
+
+func isIPv6(endpoint string) bool { return strings.HasPrefix(endpoint, "[") }
+
+// Decisive reports whether an answer lets [Choose] decide without waiting for the others.
+func Decisive(a Answer) bool { return hasLeader(a.Peer) && len(a.Peer.GetVoters()) > 1 }
+
+// Choose returns a member of the cluster that an empty server joins, or says what the server waits
+// for. Only a cluster with a leader can add members, and binding the directory to one without a
+// leader would strand it if an operator replaces that cluster.
+func Choose(answers []Answer) (*Hello, error) {
+	if i := slices.IndexFunc(answers, Decisive); i >= 0 {
+		return answers[i].Peer, nil
+	}
+	var chosen, leaderless *Answer
+	for i, a := range answers {
+		switch {
+		case !hasLeader(a.Peer):
+			if InCluster(a.Peer) {
+				leaderless = &answers[i]
+			}
+		case chosen == nil:
+			chosen = &answers[i]
+		case !SameCluster(chosen.Peer, a.Peer):
+			return nil, fmt.Errorf("%v and %v belong to different clusters: stop the one that was started by mistake", chosen, a)
+		}
+	}
+	switch {
+	case chosen != nil:
+		return chosen.Peer, nil
+	case leaderless != nil:
+		return nil, fmt.Errorf("the cluster at %v has no leader", leaderless)
+	}
+	if a := unanswered(answers); a != nil {
+		return nil, fmt.Errorf("%v does not answer: %w", a, a.Err)
+	}
+	return nil, errors.New("no server that --join names belongs to a cluster; if all are new, run 'dlm members bootstrap' once")
+}
+
+// ErrExists is wrapped by the error of [MayBootstrap] if one of the servers belongs to a cluster.
+var ErrExists = errors.New("already belongs to a cluster")
+
+// MayBootstrap returns nil if the server self may create a cluster: every address to join has
+// answered that it is empty. expect is the number of servers that must have answered, including
+// self; 0 accepts any number. The caller announces the phase Bootstrapping before it probes, so of
+// two concurrent attempts at least one sees the other.
+func MayBootstrap(self *Hello, answers []Answer, expect int) error {
+	servers := []uint64{self.GetMember()}
+	var busy error
+	for _, a := range answers {
+		switch {
+		case a.Peer == nil || slices.Contains(servers, a.Peer.GetMember()):
+		case InCluster(a.Peer):
+			return fmt.Errorf("%v %w, %x; the other servers join it automatically", a, ErrExists, a.Peer.GetClusterId())
+		case a.Peer.GetPhase() == New:
+			servers = append(servers, a.Peer.GetMember())
+		case a.Peer.GetPhase() == Bootstrapping:
+			busy = fmt.Errorf("%v is bootstrapping a cluster itself", a)
+		default:
+			busy = fmt.Errorf("%v has the data directory of an earlier cluster", a)
+		}
+	}
+	if busy != nil {
+		return busy
+	}
+	if a := unanswered(answers); a != nil {
+		return fmt.Errorf("%v does not answer (%w); every server that --join names must run, because any of them may belong to a cluster", a, a.Err)
+	}
+	if len(servers) < expect {
+		return fmt.Errorf("only %d of the %d expected servers answer at the addresses that --join names", len(servers), expect)
+	}
+	return nil
+}

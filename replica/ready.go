@@ -1,0 +1,83 @@
+package replica
+
+import (
+	"slices"
+	"time"
+
+	"go.etcd.io/raft/v3"
+)
+
+// readyGrace is how long a ready member stays ready without a leader, or while it lags. It covers an
+// election between distant members: if the leader's failure made the others unready, a load balancer
+// would take the whole cluster out of service.
+const readyGrace = 5 * time.Second
+
+// readiness is what operators wait for before they stop the next member.
+type readiness struct {
+	settledAt uint64        // the leader's applied index when it said that no promotion is pending; 0 = it has not
+	joined    bool          // the member has been ready, so a later promotion does not make it unready
+	until     time.Duration // the end of the grace period
+	ready     bool
+	reported  bool // ready, as of the last report
+}
+
+// Ready reports whether this member knows the leader, has caught up, and awaits no promotion. Once
+// true, it stays true during an election, unless the member knows that no quorum is left.
+func (n *Node) Ready() bool { return n.members.readiness.ready }
+
+// updateReadiness runs in every Flush.
+func (n *Node) updateReadiness() {
+	r := &n.members.readiness
+	switch {
+	case n.members.former.out:
+		r.ready = false
+	case n.leading || n.CaughtUp() && (r.joined || n.hasFinalRole()):
+		r.joined, r.ready, r.until = true, true, n.now+readyGrace
+	case r.ready:
+		r.ready = n.now < r.until && !n.lostQuorum()
+	}
+}
+
+// hasFinalRole reports whether this member is a voter, or a learner that will stay one.
+func (n *Node) hasFinalRole() bool {
+	conf, self := n.members.conf, n.cfg.MemberID
+	if slices.Contains(conf.GetVoters(), self) {
+		return len(conf.GetVotersOutgoing()) == 0 || slices.Contains(conf.GetVotersOutgoing(), self)
+	}
+	// A learner at a voter's address is that voter's replacement. A leader of release d087ab7 does not
+	// announce promotions, so the learner checks this case itself.
+	address := n.self().GetAddress()
+	replaces := address != "" && slices.ContainsFunc(conf.GetVoters(), func(id uint64) bool { return n.record(id).GetAddress() == address })
+	settledAt := n.members.readiness.settledAt
+	return isMember(conf, self) && !replaces && settledAt != 0 && n.applied >= settledAt
+}
+
+// lostQuorum reports whether so many voters' processes have exited that no election can succeed.
+func (n *Node) lostQuorum() bool {
+	if n.rn.BasicStatus().Lead != raft.None {
+		return false
+	}
+	voters, lost := n.members.conf.GetVoters(), 0
+	for _, id := range voters {
+		if _, exited := n.watch.lost[id]; exited {
+			lost++
+		}
+	}
+	return len(voters)-lost <= len(voters)/2
+}
+
+// promotionPending is the leader's answer to whether a member is about to become a voter.
+func (n *Node) promotionPending(id uint64) bool {
+	conf := n.members.conf
+	if len(conf.GetVotersOutgoing()) > 0 {
+		return !slices.Contains(conf.GetVotersOutgoing(), id)
+	}
+	if slices.Contains(conf.GetVoters(), id) {
+		return false
+	}
+	s := n.standing()
+	for _, learner := range s.learners { // learners are promoted in pairs, once both have caught up
+		s.ready[learner] = s.ready[learner] || s.comes[learner] || learner == id
+	}
+	return slices.Contains(s.wanted(), id)
+}
