@@ -1,6 +1,7 @@
 package grpcserver
 
 import (
+	"errors"
 	"fmt"
 	"log/slog"
 	"net"
@@ -12,7 +13,6 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
-	"google.golang.org/grpc/status"
 )
 
 // Admin is what a server shows to operators over HTTP: metrics, health, readiness and profiles. It answers before there is
@@ -80,20 +80,21 @@ func (a *Admin) pages() http.Handler {
 	mux.HandleFunc("GET /debug/pprof/symbol", pprof.Symbol)
 	mux.HandleFunc("GET /debug/pprof/trace", pprof.Trace)
 	mux.HandleFunc("GET /{$}", func(w http.ResponseWriter, _ *http.Request) {
-		fmt.Fprintln(w, "/metrics      for Prometheus\n/healthz      200 while the process runs\n/readyz       200 while it serves: not while it recovers, stops, knows no leader or has not caught up\n/debug/pprof/ profiles")
+		fmt.Fprintln(w, "/metrics      for Prometheus\n/healthz      200 while the process runs\n/readyz       200 while this member knows the leader, has caught up and awaits no promotion\n/debug/pprof/ profiles")
 	})
 	return mux
 }
 
 func (a *Admin) ready(w http.ResponseWriter, _ *http.Request) {
-	switch s := a.server.Load(); {
-	case s == nil:
-		http.Error(w, "not ready: recovering the data directory, or waiting for a server to join", http.StatusServiceUnavailable)
-	case !s.Ready():
-		http.Error(w, "not ready: "+status.Convert(s.why()).Message(), http.StatusServiceUnavailable)
-	default:
-		fmt.Fprintln(w, "ok: serving")
+	why := errors.New("recovering the data directory, or waiting for a cluster to join")
+	if s := a.server.Load(); s != nil {
+		why = s.notReady()
 	}
+	if why != nil {
+		http.Error(w, "not ready: "+why.Error(), http.StatusServiceUnavailable)
+		return
+	}
+	fmt.Fprintln(w, "ok: serving")
 }
 
 // Describe implements prometheus.Collector: unchecked, since the server comes later.

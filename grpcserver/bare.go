@@ -20,6 +20,7 @@ import (
 
 	dlmv1 "dlm/api/dlm/v1"
 	"dlm/core"
+	"dlm/grpcserver/internal/transport"
 	"dlm/wire"
 )
 
@@ -98,10 +99,13 @@ func (d *frontDoor) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthInf
 	if err != nil {
 		return nil, nil, err
 	}
-	if string(first) == peerPreface && d.group != nil {
+	if string(first) == transport.PeerPreface && d.group != nil {
 		return d.dispatch(c, func() { d.group.s.servePeer(c) })
 	}
-	relayed := string(first) == relayPreface && !c.late && d.group != nil
+	if string(first) == readyPreface && d.group != nil {
+		return d.dispatch(c, func() { d.group.s.serveReadiness(c) })
+	}
+	relayed := string(first) == transport.ForwardPreface && !c.late && d.group != nil
 	if relayed {
 		if first, err = d.group.s.relayed(c); err != nil {
 			return nil, nil, err

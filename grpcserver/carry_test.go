@@ -40,7 +40,7 @@ type lonely struct {
 	held    func() // lets the disk go on
 }
 
-func newLonely(t *testing.T, over transport, o Options) *lonely {
+func newLonely(t *testing.T, over connector, o Options) *lonely {
 	disk := &faultyFS{FS: osfs.New()}
 	o.Dir, o.FS = t.TempDir(), disk
 	l := &lonely{running: startInMemory(t, o), t: t, next: 1}
@@ -100,7 +100,7 @@ func (l *lonely) received() <-chan *dlmv1.ServerFrame {
 
 // Nothing is answered before its sync, and while a reader waits for the disk everybody else is served.
 func TestCarriedRequestHoldsNobodyUp(t *testing.T) {
-	overBothInBubbles(t, func(t *testing.T, over transport) {
+	overBothInBubbles(t, func(t *testing.T, over connector) {
 		l := newLonely(t, over, Options{})
 		answer := l.received()
 		other := over(l.running)
@@ -130,7 +130,7 @@ func TestCarriedRequestHoldsNobodyUp(t *testing.T) {
 
 // What a client sends while its former request is at the disk is answered too, in order.
 func TestMoreArrivesWhileOneIsCarried(t *testing.T) {
-	overBothInBubbles(t, func(t *testing.T, over transport) {
+	overBothInBubbles(t, func(t *testing.T, over connector) {
 		l := newLonely(t, over, Options{})
 		for n := range uint64(40) {
 			r := acquire(l.session, l.next+1+n, fmt.Sprint(n), nil)
@@ -153,7 +153,7 @@ func TestMoreArrivesWhileOneIsCarried(t *testing.T) {
 
 // A stop lets a carried request finish.
 func TestStopWhileOneIsCarried(t *testing.T) {
-	overBothInBubbles(t, func(t *testing.T, over transport) {
+	overBothInBubbles(t, func(t *testing.T, over connector) {
 		l := newLonely(t, over, Options{})
 		stopped := make(chan struct{})
 		go func() { l.Stop(); close(stopped) }()
@@ -183,7 +183,7 @@ func TestStopWhileOneIsCarried(t *testing.T) {
 
 // A disk that does not come back while a reader is at it delays a stop for StopTimeout and no longer.
 func TestStopDoesNotWaitForAReaderAtADeadDisk(t *testing.T) {
-	overBothInBubbles(t, func(t *testing.T, over transport) {
+	overBothInBubbles(t, func(t *testing.T, over connector) {
 		l := newLonely(t, over, Options{StopTimeout: 7 * time.Second})
 		began := time.Now()
 		l.Stop()
@@ -252,7 +252,7 @@ func TestHandOffIsCarried(t *testing.T) {
 
 // A sync that fails in a reader stops the server as any other.
 func TestFailedSyncOfACarriedRequest(t *testing.T) {
-	overBothInBubbles(t, func(t *testing.T, over transport) {
+	overBothInBubbles(t, func(t *testing.T, over connector) {
 		l := newLonely(t, over, Options{})
 		l.opts.FS.(*faultyFS).fail.Store(true)
 		l.held()
@@ -290,7 +290,7 @@ func TestHalfClosedWhileOneIsCarried(t *testing.T) {
 
 // With a slow disk the reader leaves the waiting to the log goroutine, so that it can take reads.
 func TestNobodyCarriesToASlowDisk(t *testing.T) {
-	overBothInBubbles(t, func(t *testing.T, over transport) {
+	overBothInBubbles(t, func(t *testing.T, over connector) {
 		l := newLonely(t, over, Options{})
 		time.Sleep(2 * quickSync)
 		l.held()

@@ -10,6 +10,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	dlmv1 "dlm/api/dlm/v1"
+	"dlm/grpcserver/internal/transport"
 	"dlm/internal/rig"
 	"dlm/wire"
 )
@@ -81,7 +82,7 @@ func TestFullLeaderLetsMembersIn(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer raw.Close()
-		if _, err := raw.Write([]byte(peerPreface)); err != nil {
+		if _, err := raw.Write([]byte(transport.PeerPreface)); err != nil {
 			t.Fatal(err)
 		}
 	}

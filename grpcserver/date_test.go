@@ -56,7 +56,7 @@ func TestWallClocksADayApart(t *testing.T) {
 	first, _ := s.LeaseEnd()
 	for range 2 {
 		for _, m := range all {
-			to := m.server().group.self.id
+			to := m.server().group.self.Member
 			for led := uint64(0); led != to; {
 				members, err := c.Members(ctx)
 				if err != nil {
@@ -97,13 +97,14 @@ var dated = map[string]string{
 	"watchCertificates": "certificates end on a date",
 	"Collect":           "certificates end on a date",
 	"encrypt":           "certificates end on a date",
-	"bind":              "certificates end on a date",
+	"prover":            "certificates end on a date",
+	"failed":            "how long ago a connection ended",
 	"warnDispute":       "how often the log speaks of it",
 }
 
 func TestNothingElseGoesByTheDate(t *testing.T) {
 	found := map[string]bool{}
-	for _, pattern := range []string{"*.go", "web/*.go"} {
+	for _, pattern := range []string{"*.go", "web/*.go", "internal/*/*.go"} {
 		names, err := filepath.Glob(pattern)
 		if err != nil {
 			t.Fatal(err)

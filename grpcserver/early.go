@@ -15,6 +15,7 @@ import (
 
 	dlmv1 "dlm/api/dlm/v1"
 	"dlm/api/dlm/v1/dlmv1grpc"
+	"dlm/replica/admission"
 )
 
 // A recovery may take minutes, and whoever supervises the server wants to know meanwhile that it lives and does not serve yet. So
@@ -24,17 +25,16 @@ import (
 // admitPatience is how long that is: shorter than clients wait for the first word of a stream.
 const admitPatience = time.Second
 
-var errFollows = status.Error(codes.Unavailable, "another member of the group leads: connect again")
-
 var (
+	errFollows    = status.Error(codes.Unavailable, "another member is the leader: connect again")
 	errRecovering = status.Error(codes.Unavailable, "the server is recovering its data directory and does not serve yet")
-	errLeaderless = status.Error(codes.Unavailable, "the server runs, but knows no leader of its group: start the other members, until more than half of all run; if they are gone for good, see 'dlm members recover'")
-	errParts      = status.Error(codes.Unavailable, "the server leads its group no more: connect again")
-	errCutOff     = status.Error(codes.Unavailable, "the server runs, but cannot reach the leader of its group: its log says why")
-	errBegins     = status.Error(codes.Unavailable, "the server begins to lead its group, and does not serve yet")
-	errBehind     = status.Error(codes.Unavailable, "the server has not caught up with the leader of its group yet")
-	errNoRoom     = status.Error(codes.Unavailable, "the server has no room for its log: the disk is full; it goes on by itself as soon as there is room")
-	errLonely     = status.Error(codes.Unavailable, "the server belongs to no cluster yet, and waits for one of those that its --join names; if all of them are new, 'dlm members found' makes them a cluster")
+	errChecking   = status.Error(codes.Unavailable, "the server is checking its data directory against the other servers and does not serve yet")
+	errLeaderless = status.Error(codes.Unavailable, "the server runs, but knows no leader: start or reconnect the other members until a majority of the voters can reach each other")
+	errParts      = status.Error(codes.Unavailable, "the server is no longer the leader: connect again")
+	errCutOff     = status.Error(codes.Unavailable, "the server runs, but cannot reach the leader: its log says why")
+	errBegins     = status.Error(codes.Unavailable, "the server has just been elected leader and does not serve yet")
+	errBehind     = status.Error(codes.Unavailable, "the server has not caught up with the leader yet, or is waiting to become a voter")
+	errNoRoom     = status.Error(codes.Unavailable, "the server cannot write its log: the disk is full; it resumes as soon as there is space")
 )
 
 // admit returns when the server can serve, or why it does not.
@@ -65,8 +65,11 @@ func (s *Server) why() error {
 		return errStopping
 	default:
 	}
-	if _, waits := s.group.newcomer.greets(); waits && len(s.opts.Join) > 0 {
-		return errLonely
+	switch phase, waitsFor := s.group.presence.current(), s.group.newcomer.reason(); {
+	case phase == admission.Starting:
+		return errChecking
+	case phase != admission.Running && waitsFor != "":
+		return status.Error(codes.Unavailable, "the server belongs to no cluster yet: "+waitsFor)
 	}
 	if s.noRoom.Load() {
 		return errNoRoom

@@ -17,6 +17,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"dlm/api/dlm/v1/dlmv1grpc"
+	"dlm/grpcserver/internal/transport"
 	"dlm/wal/osfs"
 	"dlm/wire"
 )
@@ -148,7 +149,7 @@ func TestStartFailsWhileMemberCalls(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	if _, err := c.Write([]byte(peerPreface)); err != nil {
+	if _, err := c.Write([]byte(transport.PeerPreface)); err != nil {
 		t.Fatal(err)
 	}
 	time.Sleep(50 * time.Millisecond) // the server has read that

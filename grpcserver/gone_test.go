@@ -8,7 +8,7 @@ import (
 
 // A client whose connection has ended is gone, whatever it still waits for: that may never be answered over this connection.
 func TestClientGoesAwayWhileItWaits(t *testing.T) {
-	overBothInBubbles(t, func(t *testing.T, over transport) {
+	overBothInBubbles(t, func(t *testing.T, over connector) {
 		s := startInMemory(t, Options{Dir: t.TempDir()})
 		c, cc := s.connect()
 		defer cc.Close()

@@ -3,46 +3,12 @@ package grpcserver
 import (
 	"context"
 	"errors"
-	"fmt"
-	"io"
-	"log/slog"
-	"syscall"
 	"testing"
 	"time"
 
 	"dlm/client"
 	"dlm/replica/relay"
 )
-
-// Only a port that refuses after a connection has ended tells that a process is gone, and it tells so once.
-func TestEndOfAProcessIsTold(t *testing.T) {
-	refused := fmt.Errorf("dial: %w", syscall.ECONNREFUSED)
-	long := time.Now().Add(-time.Minute)
-	for _, c := range []struct {
-		name  string
-		other presence
-		errs  []error
-		told  int
-	}{
-		{"never connected", presence{}, []error{refused, refused}, 0},
-		{"ended, then refused", presence{member: 7, since: long}, []error{io.EOF, refused, refused}, 1},
-		{"closed once more before it is refused", presence{member: 7, since: long}, []error{io.EOF, io.EOF, refused}, 1},
-		{"the way breaks", presence{member: 7, since: long}, []error{io.EOF, errors.New("no route to host")}, 0},
-		{"it breaks for longer than a process needs to end", presence{member: 7, since: long, broke: long}, []error{io.EOF, refused}, 0},
-	} {
-		s := &Server{inbox: newInbox(1 << 20), opts: Options{Logger: slog.New(slog.DiscardHandler)}}
-		l := &line{g: &group{s: s}, other: c.other}
-		for i, err := range c.errs {
-			if again := l.watch(err); again != (l.other.member != 0) {
-				t.Errorf("%s: after error %d: the next connection is tried at once: %v", c.name, i+1, again)
-			}
-		}
-		events := s.inbox.take(nil)
-		if len(events) != c.told || c.told > 0 && (events[0].kind != eventPeerLost || events[0].conn != 7) {
-			t.Errorf("%s: the node is told %+v, want %d events about member 7", c.name, events, c.told)
-		}
-	}
-}
 
 // The leader is stopped in order while a client works. The client keeps its lock.
 func TestStopInOrder(t *testing.T) {
@@ -128,7 +94,7 @@ func TestCallWhileTheLeaderStops(t *testing.T) {
 		t.Errorf("while the leader hands over a call is refused with %v, and %d clients are left", err, clients())
 	}
 	s.stopOnce.Do(func() { close(s.stop) })
-	s.group.see(relay.View{Self: s.group.self.id, Leader: other.server().group.self.id}, false, l.node.Core().Members())
+	s.group.see(relay.View{Self: s.group.self.Member, Leader: other.server().group.self.Member}, false, false, l.node.Core().Members())
 	if err := s.leadsAlone(); !errors.Is(err, errFollows) || clients() != 1 {
 		t.Errorf("when it has handed over a call is refused with %v, and %d clients are left", err, clients())
 	}

@@ -1,6 +1,7 @@
 package grpcserver
 
 import (
+	"context"
 	"encoding/binary"
 	"errors"
 	"io"
@@ -89,33 +90,21 @@ func (g *group) route(c *doorConn, first []byte, relayed bool) (pass func(), why
 	}
 }
 
-// greetIn connects to the leader of a view, for as long as that is the node's: a leader that stands still takes connections too.
+// greetIn connects to the leader of a view, and tells it who the client is and what it has sent. It
+// gives up when the view changes, because a frozen leader accepts connections too.
 func (g *group) greetIn(v *view, who string, exposed bool, first []byte) (net.Conn, error) {
-	type greeted struct {
-		leader net.Conn
-		err    error
-	}
-	done := make(chan greeted, 1)
+	ctx, cancel := context.WithCancel(context.Background())
+	defer cancel()
 	go func() {
-		leader, err := g.greetLeader(v.leader, who, exposed, first)
-		done <- greeted{leader, err}
+		select {
+		case <-v.changed:
+			cancel()
+		case <-g.s.cut:
+			cancel()
+		case <-ctx.Done():
+		}
 	}()
-	select {
-	case r := <-done:
-		return r.leader, r.err
-	case <-v.changed:
-		go func() {
-			if r := <-done; r.err == nil {
-				_ = r.leader.Close()
-			}
-		}()
-		return nil, errElsewhere
-	}
-}
-
-// greetLeader connects to the leader, and says who the client is and what it has said.
-func (g *group) greetLeader(address, who string, exposed bool, first []byte) (net.Conn, error) {
-	leader, _, err := g.self.reach(address, relayPreface, g.s.opts)
+	leader, err := g.mesh.DialForward(ctx, v.Leader)
 	if err != nil {
 		return nil, err
 	}
@@ -130,11 +119,12 @@ func (g *group) greetLeader(address, who string, exposed bool, first []byte) (ne
 	return leader, nil
 }
 
-// relayed is the other side of greetLeader, behind the preface: what the client has said. The connection is the client's from then on.
+// relayed is the other side of greetIn, behind the preface: what the client has said. The connection is the client's from then on.
 func (s *Server) relayed(c *doorConn) (first []byte, err error) {
-	if _, err := s.meet(c); err != nil {
+	if err := s.withPeer(c, s.group.mesh.AcceptForward); err != nil {
 		return nil, err
 	}
+	_ = c.SetDeadline(time.Now().Add(connectTimeout))
 	var head [3]byte
 	if _, err := io.ReadFull(c, head[:]); err != nil {
 		return nil, err

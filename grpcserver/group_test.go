@@ -98,6 +98,7 @@ func (c *comrade) run(l net.Listener) {
 			o.Listener = l
 			s, err := Open(o)
 			if err != nil {
+				_ = l.Close()
 				c.ended <- err
 				return
 			}
@@ -201,22 +202,5 @@ func TestGroup(t *testing.T) {
 	}
 	if !lock.Held() || next.Token() <= lock.Token() || lock.Token() <= held.Token() {
 		t.Errorf("held: %v; tokens %d, %d, %d", lock.Held(), held.Token(), lock.Token(), next.Token())
-	}
-}
-
-// Members leave and come back at other addresses. Nobody calls at the old ones for ever.
-func TestLineThatNobodyNeeds(t *testing.T) {
-	g := startMember(t).server().group
-	g.mu.Lock()
-	needed, left := g.lineTo("127.0.0.1:1"), g.lineTo("127.0.0.1:2")
-	g.used[left.address] = time.Now().Add(-lineIdle)
-	g.mu.Unlock()
-	for there := true; there; time.Sleep(time.Millisecond) {
-		g.mu.Lock()
-		there = g.lines[left.address] != nil
-		if g.lines[needed.address] != needed {
-			t.Fatal("a line that was used just now is gone")
-		}
-		g.mu.Unlock()
 	}
 }

@@ -124,7 +124,7 @@ func TestOperateGroup(t *testing.T) {
 	if len(others) != 1 || others[0].GetVotes() {
 		t.Errorf("%v leads %v", leader, others)
 	}
-	if err := c.RemoveMember(ctx, leader.GetMember().GetId(), "test"); !errors.Is(err, client.ErrRefused) || !strings.Contains(err.Error(), "no other member has a vote") {
+	if err := c.RemoveMember(ctx, leader.GetMember().GetId(), "test"); !errors.Is(err, client.ErrRefused) || !strings.Contains(err.Error(), "it is the only voter") {
 		t.Errorf("the last one that votes: %v", err)
 	}
 	if !held.Held() {

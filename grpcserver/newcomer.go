@@ -5,100 +5,103 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
 	dlmv1 "dlm/api/dlm/v1"
+	"dlm/grpcserver/internal/transport"
+	"dlm/replica/admission"
 )
 
-// newcomer is a server whose data directory is empty, until it knows which cluster it belongs to.
+// newcomer is the state of a server with an empty data directory, until it knows its cluster.
 //
-//	started with --join      asks these servers, until one of them belongs to a cluster, or an operator has them found one (Found)
-//	started without          founds a cluster of its own; but if a member of another one calls at its address, it was one of that, has
-//	                         lost its directory, and joins again
-//
-// Meanwhile it greets whoever calls as a member of no cluster.
+//	with Join   it probes those addresses until one has a cluster, or an operator bootstraps one
+//	without     it bootstraps a cluster, unless a member dials it first: then it is a member that
+//	            has lost its directory, and it joins that member's cluster
 type newcomer struct {
-	cancel  context.Context
-	entered chan struct{} // closed when it begins to greet
-	told    chan member   // a member of a cluster that has called
-	found   chan struct{} // an operator wants this server to found the cluster
+	dialed     chan struct{} // has a token after a member has dialed
+	bootstrap  chan struct{} // closed when an operator's bootstrap has passed its checks
+	handshakes atomic.Int64  // incoming ones in progress
 
-	mu    sync.Mutex
-	waits bool
-	self  member
+	mu       sync.Mutex
+	dialer   *dlmv1.PeerHello // the running member that dialed last
+	dialedAt time.Time
+	waitsFor string // why the server has not joined yet
 }
 
-// founding is the cluster of a server that is about to found one: it must not agree to another one meanwhile. Of two that do so at the same
-// time each sees the other, or only one.
-var founding = func() (c [16]byte) {
-	for i := range c {
-		c[i] = 0xff
-	}
-	return c
-}()
-
-// callersTime is how long a server without --join waits for members that know its address: they call every dialEvery, and may have to give up a
-// call first that was made while nobody listened.
-const callersTime = dialTimeout + 2*dialEvery
+const (
+	// dialerWait is how long a server without Join waits for members that know its address. Their
+	// previous dial may have to time out first.
+	dialerWait = 2 * time.Second
+	// handshakeWait extends it while a handshake is in progress, which is slow on a long link.
+	handshakeWait = 2 * time.Second
+	// dialerMemory is how long a dialer counts as evidence of a cluster.
+	dialerMemory = 10 * time.Second
+)
 
 func newNewcomer() *newcomer {
-	return &newcomer{entered: make(chan struct{}), told: make(chan member, 1), found: make(chan struct{}, 1)}
+	return &newcomer{dialed: make(chan struct{}, 1), bootstrap: make(chan struct{})}
 }
 
-// errNewcomer ends a connection of which nothing more is wanted than the greeting.
-var errNewcomer = errors.New("grpcserver: this server belongs to no cluster yet")
+func (n *newcomer) handshaking() (done func()) {
+	n.handshakes.Add(1)
+	return func() { n.handshakes.Add(-1) }
+}
 
-// decide returns the cluster to join, or none: then this server founds one.
-func (n *newcomer) decide(o Options, id uint64) (cluster [16]byte, err error) {
-	if len(o.Join) == 0 && !knownToOthers(o) {
-		return cluster, nil
-	}
+func (n *newcomer) dialedBy(peer *dlmv1.PeerHello) {
 	n.mu.Lock()
-	n.waits, n.self = true, member{id: id, address: advertised(o.Advertise, o.Listener)}
-	close(n.entered)
-	n.mu.Unlock()
-	defer func() {
-		n.mu.Lock()
-		defer n.mu.Unlock()
-		n.waits = false
-	}()
-	var patience <-chan time.Time
-	if len(o.Join) == 0 {
-		patience = time.After(callersTime)
-	}
-	for said := map[string]string{}; ; {
-		for _, address := range o.Join {
-			other, err := introduce(address, o)
-			if err == nil {
-				return other.cluster, nil
-			}
-			if said[address] != err.Error() {
-				said[address] = err.Error()
-				o.Logger.Info("waiting for a server to join", "address", address, "error", err)
-			}
-		}
-		select {
-		case other := <-n.told:
-			o.Logger.Warn("members of a cluster know this address: the server joins them anew, and founds no cluster of its own",
-				"cluster", fmt.Sprintf("%x", other.cluster), "told_by", other.address)
-			return other.cluster, nil
-		case <-n.found:
-			return cluster, nil
-		case <-n.cancel.Done():
-			return cluster, context.Cause(n.cancel)
-		case <-patience:
-			return cluster, nil
-		case <-time.After(dialEvery):
-		}
+	defer n.mu.Unlock()
+	n.dialer, n.dialedAt = peer, time.Now()
+	select {
+	case n.dialed <- struct{}{}:
+	default:
 	}
 }
 
-// knownToOthers says whether other machines may know this server's address. One that only its own machine reaches need not wait, unless it says
-// what its address is.
+// lastDialer returns the member that has dialed recently, or nil.
+func (n *newcomer) lastDialer() *dlmv1.PeerHello {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if time.Since(n.dialedAt) > dialerMemory {
+		return nil
+	}
+	return n.dialer
+}
+
+// waiting records why the server does not serve yet, and reports whether the reason is new.
+func (n *newcomer) waiting(why error) bool {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	changed := n.waitsFor != why.Error()
+	n.waitsFor = why.Error()
+	return changed
+}
+
+func (n *newcomer) reason() string {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.waitsFor
+}
+
+// findCluster returns the cluster that an empty directory joins, or nil if it bootstraps one.
+func (s *Server) findCluster(ctx context.Context, member uint64) ([]byte, error) {
+	if len(s.opts.Join) == 0 && !knownToOthers(s.opts) {
+		return nil, nil
+	}
+	s.group.presence.begin(admission.New, [16]byte{}, member, nil)
+	if len(s.opts.Join) == 0 {
+		return s.awaitDialer(ctx)
+	}
+	return s.awaitCluster(ctx)
+}
+
+// knownToOthers reports whether other servers may have this server's address. One that listens on
+// loopback starts at once, unless it advertises an address.
 func knownToOthers(o Options) bool {
 	if o.Listener == nil {
 		return false
@@ -107,83 +110,94 @@ func knownToOthers(o Options) bool {
 	return o.Advertise != "" || ok && !at.IP.IsLoopback()
 }
 
-// greets is who greets as a newcomer; false if there is none.
-func (n *newcomer) greets() (member, bool) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	return n.self, n.waits
-}
-
-// called takes note of who has greeted.
-func (n *newcomer) called(other member) {
-	if other.cluster != [16]byte{} && other.cluster != founding {
+func (s *Server) awaitDialer(ctx context.Context) ([]byte, error) {
+	n, began := s.group.newcomer, time.Now()
+	for wait := dialerWait; ; wait = handshakeWait / 20 {
 		select {
-		case n.told <- other:
-		default:
+		case <-n.dialed:
+		case <-time.After(wait):
+		case <-ctx.Done():
+			return nil, context.Cause(ctx)
+		}
+		if peer := n.lastDialer(); peer != nil {
+			s.opts.Logger.Warn("members of a cluster know this address, so the server joins that cluster instead of bootstrapping one",
+				"cluster", fmt.Sprintf("%x", peer.GetClusterId()), "told_by", peer.GetAddress())
+			return peer.GetClusterId(), nil
+		}
+		if n.handshakes.Load() == 0 || time.Since(began) >= dialerWait+handshakeWait {
+			return nil, nil
 		}
 	}
 }
 
-// begin has the server greet as one that founds a cluster.
-func (n *newcomer) begin(serves <-chan struct{}) error {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	serving := false
+func (s *Server) awaitCluster(ctx context.Context) ([]byte, error) {
+	g := s.group
+	probing, cancel := context.WithCancel(ctx)
+	defer cancel()
+	go func() {
+		select {
+		case <-g.newcomer.bootstrap:
+			cancel()
+		case <-probing.Done():
+		}
+	}()
+	for {
+		peer, why := admission.Choose(s.probeAsNewcomer(probing, admission.Decisive))
+		if why == nil && g.presence.join(peer.GetClusterId()) {
+			return peer.GetClusterId(), nil
+		}
+		if why != nil && probing.Err() == nil && g.newcomer.waiting(why) {
+			s.opts.Logger.Info("waiting for a cluster to join", "address", s.opts.Join, "error", why)
+		}
+		if !sleep(probing, transport.RedialEvery) {
+			return nil, context.Cause(ctx) // nil after a bootstrap
+		}
+	}
+}
+
+// probeAsNewcomer probes the addresses to join, and a member that has dialed this server as one of
+// its own.
+func (s *Server) probeAsNewcomer(ctx context.Context, enough func(admission.Answer) bool) []admission.Answer {
+	var others []string
+	if peer := s.group.newcomer.lastDialer(); peer != nil && (admission.Legacy(peer) || admission.ListsAddress(peer, s.group.presence.address)) {
+		others = append(others, peer.GetAddress())
+	}
+	return s.group.mesh.Probe(ctx, s.opts.Join, others, enough)
+}
+
+// sleep reports whether the time passed before ctx ended.
+func sleep(ctx context.Context, d time.Duration) bool {
 	select {
-	case <-serves:
-		serving = true
-	default:
+	case <-time.After(d):
+		return ctx.Err() == nil
+	case <-ctx.Done():
+		return false
 	}
-	switch {
-	case !n.waits && !serving:
-		return errRecovering
-	case !n.waits:
-		return status.Error(codes.AlreadyExists, "this server belongs to a cluster already")
-	case n.self.cluster == founding:
-		return status.Error(codes.FailedPrecondition, "it is founding a cluster already")
-	}
-	n.self.cluster = founding
-	return nil
 }
 
-func (n *newcomer) giveUp() {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	n.self.cluster = [16]byte{}
-}
-
-// allAreNew says why a cluster cannot be founded. Who does not answer may belong to one.
-func (n *newcomer) allAreNew(o Options) error {
-	self, _ := n.greets()
-	for _, address := range o.Join {
-		c, other, err := member{}.reach(address, peerPreface, o)
-		if err != nil {
-			return status.Errorf(codes.FailedPrecondition, "%s does not answer (%v): all servers that --join names have to run, for one of them may belong to a cluster", address, err)
-		}
-		_ = c.Close()
-		switch {
-		case other.id == self.id || other.cluster == [16]byte{}:
-		case other.cluster == founding:
-			return status.Errorf(codes.FailedPrecondition, "%s is founding a cluster itself: see what becomes of it", address)
-		default:
-			return status.Errorf(codes.AlreadyExists, "%s belongs to cluster %x: the others join it by themselves", address, other.cluster)
-		}
-	}
-	return nil
-}
-
-// Found implements the rpc. It returns when all that were named belong to the new cluster, durably.
+// Found implements the RPC. It returns when every server that Join names durably belongs to the new
+// cluster.
 func (s groupService) Found(ctx context.Context, r *dlmv1.FoundRequest) (*dlmv1.FoundAnswer, error) {
-	n, o := s.group.newcomer, s.opts
-	if err := n.begin(s.ready); err != nil {
-		return nil, err
+	g := s.group
+	if len(s.opts.Join) == 0 || !g.presence.advance(admission.New, admission.Bootstrapping) {
+		switch g.presence.current() {
+		case admission.Running:
+			return nil, status.Error(codes.AlreadyExists, "this server already belongs to a cluster")
+		case admission.Bootstrapping:
+			return nil, status.Error(codes.FailedPrecondition, "this server is already bootstrapping a cluster")
+		}
+		return nil, s.why()
 	}
-	if err := n.allAreNew(o); err != nil {
-		n.giveUp()
-		return nil, err
+	servers := s.probeAsNewcomer(ctx, nil)
+	if err := admission.MayBootstrap(g.presence.Hello(), servers, int(r.GetExpect())); err != nil {
+		g.presence.advance(admission.Bootstrapping, admission.New)
+		if errors.Is(err, admission.ErrExists) {
+			return nil, status.Error(codes.AlreadyExists, err.Error())
+		}
+		return nil, status.Error(codes.FailedPrecondition, err.Error())
 	}
-	o.Logger.Warn("an operator has this server found a cluster", "audit", "found", "by", r.GetBy(), "with", o.Join)
-	n.found <- struct{}{}
+	s.opts.Logger.Warn("an operator is bootstrapping a cluster on this server", "audit", "found", "by", r.GetBy(), "with", s.opts.Join)
+	close(g.newcomer.bootstrap)
 	select {
 	case <-s.ready:
 	case <-s.stop:
@@ -191,15 +205,24 @@ func (s groupService) Found(ctx context.Context, r *dlmv1.FoundRequest) (*dlmv1.
 	case <-ctx.Done():
 		return nil, status.FromContextError(ctx.Err()).Err()
 	}
-	cluster := s.group.self.cluster
-	for _, address := range o.Join {
-		for other, err := introduce(address, o); err != nil || other.cluster != cluster; other, err = introduce(address, o) {
-			select {
-			case <-time.After(dialEvery):
-			case <-ctx.Done():
-				return nil, status.Errorf(codes.DeadlineExceeded, "the cluster is founded, and %s has not joined yet", address)
-			}
+	self := g.presence.Hello()
+	var waiting []string
+	for _, a := range servers {
+		if a.Peer != nil {
+			waiting = append(waiting, a.Endpoint)
 		}
 	}
-	return &dlmv1.FoundAnswer{ClusterId: cluster[:]}, nil
+	for {
+		for _, a := range g.mesh.Probe(ctx, nil, waiting, nil) {
+			if admission.InCluster(a.Peer) && admission.SameCluster(self, a.Peer) {
+				waiting = slices.DeleteFunc(waiting, func(endpoint string) bool { return endpoint == a.Endpoint })
+			}
+		}
+		if len(waiting) == 0 {
+			return &dlmv1.FoundAnswer{ClusterId: self.GetClusterId()}, nil
+		}
+		if !sleep(ctx, transport.RedialEvery) {
+			return nil, status.Errorf(codes.DeadlineExceeded, "the cluster is bootstrapped, but %s has not joined yet", waiting[0])
+		}
+	}
 }

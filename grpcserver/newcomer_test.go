@@ -76,8 +76,8 @@ func TestFounderIsWiped(t *testing.T) {
 		t.Fatal(err)
 	}
 	again := startMemberAt(t, t.TempDir(), l)
-	if got := again.server().group.self.cluster; got != was.cluster {
-		t.Fatalf("it is of cluster %x, the others of %x", got, was.cluster)
+	if got := again.server().group.self.Cluster; got != was.Cluster {
+		t.Fatalf("it is of cluster %x, the others of %x", got, was.Cluster)
 	}
 	for {
 		members, err := dialAll(t, all[1], all[2]).Members(ctx)
@@ -86,7 +86,7 @@ func TestFounderIsWiped(t *testing.T) {
 		}
 		votes, old := 0, false
 		for _, m := range members {
-			old = old || m.GetMember().GetId() == was.id
+			old = old || m.GetMember().GetId() == was.Member
 			if m.GetVotes() && m.GetWorks() {
 				votes++
 			}

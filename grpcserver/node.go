@@ -9,6 +9,7 @@ import (
 	"google.golang.org/grpc/health"
 	healthpb "google.golang.org/grpc/health/grpc_health_v1"
 
+	dlmv1 "dlm/api/dlm/v1"
 	"dlm/api/dlm/v1/dlmv1grpc"
 	"dlm/core"
 	"dlm/internal/slew"
@@ -19,27 +20,28 @@ import (
 // nodeLoop owns the Node and the connections' peers. What has arrived is taken in turns, one at a time: by the node goroutine, or by
 // a stream's reader that has the only request (carry).
 type nodeLoop struct {
-	clock  func() time.Duration
-	inbox  *inbox
-	logs   chan *replica.LogTask  // holds one: one is on its way at a time
-	files  chan *replica.FileTask // the same
-	health *health.Server
-	ready  chan struct{} // closed when the node can serve
-	leads  atomic.Bool   // what health says
+	clock   func() time.Duration
+	inbox   *inbox
+	logs    chan *replica.LogTask  // holds one: one is on its way at a time
+	files   chan *replica.FileTask // the same
+	health  *health.Server
+	ready   chan struct{} // closed when the node can serve
+	healthy *atomic.Bool  // what health and Server.Ready say
 
-	mu       sync.Mutex // a turn is on its way; guards all below
-	node     *replica.Node
-	events   []event // what the last turn took, for its room
-	peers    map[uint64]peer
-	gone     []uint64 // calls of eventGone of which the node cannot say yet whether their acquires are to be cancelled
-	backups  map[uint64]chan<- replica.BackupPart
-	isReady  bool
-	stopping bool
-	ended    bool  // there are no more turns
-	fatal    error // ends the node goroutine
-	timer    *time.Timer
-	timed    bool          // timer is set
-	timerAt  time.Duration // for when, at the latest
+	mu         sync.Mutex // a turn is on its way; guards all below
+	node       *replica.Node
+	events     []event // what the last turn took, for its room
+	peers      map[uint64]peer
+	gone       []uint64 // calls of eventGone of which the node cannot say yet whether their acquires are to be cancelled
+	backups    map[uint64]chan<- replica.BackupPart
+	isReady    bool
+	wasHealthy bool // at some time in this run
+	stopping   bool
+	ended      bool  // there are no more turns
+	fatal      error // ends the node goroutine
+	timer      *time.Timer
+	timed      bool          // timer is set
+	timerAt    time.Duration // for when, at the latest
 
 	disk     replica.DiskLevel // as it was told
 	tellDisk func(replica.Disk)
@@ -118,6 +120,23 @@ func (l *nodeLoop) turn(own *event, carry bool) (toCarry *replica.LogTask) {
 	l.abandon()
 	l.setTimer(now)
 	return toCarry
+}
+
+// describe returns the node's part of a hello.
+func (l *nodeLoop) describe() *dlmv1.PeerHello {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.node.Describe()
+}
+
+// abort ends the node with a fatal error. Nothing is answered once it has returned.
+func (l *nodeLoop) abort(err error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.fatal == nil {
+		l.fatal = err
+	}
+	l.inbox.nudge()
 }
 
 // setTimer sees to it that the node goroutine has a turn when the node wants one. A timer that is set for earlier stays so: most
@@ -222,7 +241,7 @@ func (l *nodeLoop) perform(e replica.Effects) {
 			l.disconnect(o.Conn)
 		}
 	}
-	l.group.carry(e.Peers, l.node.Core().Members())
+	l.group.mesh.Send(e.Peers)
 	if e.Hangup {
 		l.group.s.door.cutClients()
 	}
@@ -238,19 +257,17 @@ func (l *nodeLoop) perform(e replica.Effects) {
 	}
 }
 
-// announce tells health whether the node leads, or follows well, and Serve when it can begin: a lone voter leads before it is idle, a follower is idle
-// without leading.
+// announce publishes the node's state: the view for routing, the readiness, and for Serve the moment
+// to begin. A sole voter leads before it is idle, and a follower is idle without leading.
 func (l *nodeLoop) announce() {
-	leads := l.node.Leading() && !l.stopping
 	if l.node.Grouped() || l.group.seen.Load() != nil {
-		v := relay.View{Self: l.group.self.id, Leads: leads, Leader: l.node.Leader(), Succeeds: l.node.Succeeds()}
-		l.group.see(v, l.node.Leading(), l.node.Core().Members())
-		// It passes clients on. Until it has caught up it cannot take over, and the next member must not be stopped.
-		leads = leads || v.Leader != 0 && v.Leader != v.Self && l.node.CaughtUp() && !l.stopping
+		v := relay.View{Self: l.group.self.Member, Leads: l.node.Leading() && !l.stopping, Leader: l.node.Leader(), Succeeds: l.node.Succeeds()}
+		l.group.see(v, l.node.Leading(), slices.Equal(l.node.Members().GetVoters(), []uint64{v.Self}), l.node.Core().Members())
 	}
-	if leads != l.leads.Load() {
-		l.leads.Store(leads)
-		setHealth(l.health, leads)
+	if healthy := l.node.Ready() && !l.stopping; healthy != l.healthy.Load() {
+		l.wasHealthy = l.wasHealthy || healthy
+		l.healthy.Store(healthy)
+		setHealth(l.health, healthy)
 	}
 	if t := l.node.Core().AccessTokens(); t != l.tokens {
 		l.tokens = t
@@ -279,7 +296,7 @@ func setHealth(h *health.Server, serving bool) {
 func (l *nodeLoop) end(err error) error {
 	l.ended = true
 	setHealth(l.health, false)
-	l.leads.Store(false)
+	l.healthy.Store(false)
 	late := l.inbox.close()
 	for _, parts := range l.backups {
 		close(parts)

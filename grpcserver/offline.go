@@ -41,7 +41,7 @@ func BackupDir(ctx context.Context, dir string, write func([]byte) error) error 
 	if err != nil {
 		return err
 	}
-	s, err := Open(Options{Dir: dir, Listener: &deafListener{closed: make(chan struct{})}})
+	s, err := Open(Options{Dir: dir, offline: true, Network: noNetwork{}, Listener: &deafListener{closed: make(chan struct{})}})
 	if err != nil {
 		return err
 	}

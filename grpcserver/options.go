@@ -9,6 +9,7 @@ import (
 
 	dlmv1 "dlm/api/dlm/v1"
 	"dlm/core"
+	"dlm/grpcserver/internal/transport"
 	"dlm/internal/steady"
 	"dlm/wal"
 	"dlm/wal/osfs"
@@ -46,8 +47,9 @@ type Options struct {
 	// cluster.
 	Limits *dlmv1.Limits
 
-	// Join has the server become a member of the group to which one of these addresses belongs, HOST:PORT, instead of creating a cluster of
-	// its own. If Dir holds a member already, the group is known, and nothing happens.
+	// Join lists servers of the cluster to join, as HOST:PORT. A name stands for all of its addresses.
+	// With an empty Dir the server joins that cluster, and never bootstraps one by itself. If Dir holds
+	// the only voter of another cluster, it is fenced.
 	Join []string
 	// Rejoin lets a server whose data directory is fenced or corrupt move its contents into a
 	// subdirectory and join the cluster that Join names as a new member. See [ErrFenced].
@@ -92,9 +94,18 @@ type Options struct {
 	// StopTimeout is how long Stop waits for the disk and for clients. Default 10 s.
 	StopTimeout time.Duration
 
-	hazard func(dir string) (string, error) // of the operating system's files
-	near   func(member net.Conn) bool       // it is on this machine
-	keys   *keys                            // what TLS names; nil without it
+	hazard  func(dir string) (string, error) // of the operating system's files
+	near    func(member net.Conn) bool       // it is on this machine
+	keys    *keys                            // what TLS names; nil without it
+	offline bool                             // the directory is only read for a backup, so it may be fenced
+}
+
+func (o Options) credentials() transport.Credentials {
+	c := transport.Credentials{Secret: o.PeerSecret}
+	if o.keys != nil {
+		c.Certificates = o.keys.Store
+	}
+	return c
 }
 
 // maxFrameBytes is the largest message taken from a client, well above one append. gRPC's limit is a little higher, so that
@@ -109,6 +120,9 @@ func (o Options) Validate() error {
 	o = o.withDefaults()
 	if o.Dir == "" {
 		return fmt.Errorf("%w: a data directory is needed", ErrOptions)
+	}
+	if o.Rejoin && len(o.Join) == 0 {
+		return fmt.Errorf("%w: Rejoin needs Join", ErrOptions)
 	}
 	if _, err := core.New(core.Config{Limits: o.Limits}); err != nil {
 		return fmt.Errorf("%w: %w", ErrOptions, err)

@@ -9,7 +9,7 @@ import (
 
 // Of a peer that is gone without a word the kernel tells, since a bare connection has no pings, and sent data no other bound.
 func TestPeersThatVanishAreNoticed(t *testing.T) {
-	overBoth(t, func(t *testing.T, over transport) {
+	overBoth(t, func(t *testing.T, over connector) {
 		s := start(t, Options{Dir: t.TempDir()})
 		defer s.stop()
 		over(s)

@@ -10,7 +10,7 @@ import (
 // A client asks for far more than it reads. The server makes no more answers than one window holds, serves others meanwhile, and the client
 // gets everything once it reads.
 func TestReadsWaitForTheirReader(t *testing.T) {
-	overBothInBubbles(t, func(t *testing.T, over transport) {
+	overBothInBubbles(t, func(t *testing.T, over connector) {
 		const size, reads, window = 250_000, 200, 1 << 20
 		s := startInMemory(t, Options{Dir: t.TempDir()})
 		greedy, other := over(s), over(s)

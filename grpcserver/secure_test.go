@@ -22,6 +22,7 @@ import (
 
 	"dlm/api/dlm/v1/dlmv1grpc"
 	"dlm/client"
+	"dlm/grpcserver/internal/transport"
 	"dlm/internal/certs"
 )
 
@@ -308,13 +309,13 @@ func TestNoMember(t *testing.T) {
 		return &keys{store}
 	}
 	address := s.opts.Listener.Addr().String()
-	for _, preface := range []string{peerPreface, relayPreface} {
+	for _, preface := range []string{transport.PeerPreface, transport.ForwardPreface} {
 		for name, row := range map[string]struct {
 			keys *keys
 			why  string
 		}{
 			"a client":     {of(alice), "does not allow this key usage"},
-			"in the clear": {nil, "it does not encrypt"},
+			"in the clear": {nil, "it does not use TLS"},
 		} {
 			before := len(log.with(row.why))
 			raw, err := s.dial(t.Context(), "")
@@ -324,7 +325,8 @@ func TestNoMember(t *testing.T) {
 			if row.keys != nil {
 				raw = tls.Client(raw, row.keys.Now().MemberConfig())
 			}
-			if _, err := (member{}).call(raw, preface, pact{}); err == nil {
+			_, _ = raw.Write(append([]byte(preface), make([]byte, 42)...)) // a greeting; the server may have closed already
+			if _, err := raw.Read(make([]byte, 1)); err == nil {
 				t.Errorf("%s is a member", name)
 			}
 			_ = raw.Close()
@@ -332,14 +334,11 @@ func TestNoMember(t *testing.T) {
 				time.Sleep(time.Millisecond)
 			}
 		}
-		server := Options{keys: of(certs.Paths{Cert: s.opts.TLS.Cert, Key: s.opts.TLS.Key})}
-		c, _, err := member{}.reach(address, preface, server)
-		if err != nil {
-			t.Errorf("a member is refused: %v", err)
-			continue
-		}
-		_ = c.Close()
 	}
+	if err := probe(t, address, s.opts); err != nil {
+		t.Errorf("a member is refused: %v", err)
+	}
+	forwardTo(timeout(t), t, s.Server)
 }
 
 // With a secret the certificates may have any name, and be of any authority: the proofs are about the encrypted connection itself.
@@ -353,20 +352,14 @@ func TestSecretOverTLS(t *testing.T) {
 		t.Fatal(err)
 	}
 	address := s.opts.Listener.Addr().String()
-	c, _, err := member{}.reach(address, peerPreface, o)
-	if err != nil {
+	if err := probe(t, address, o); err != nil {
 		t.Fatal(err)
 	}
-	_ = c.Close()
 	for _, secret := range []string{"", "another"} {
 		o.PeerSecret = []byte(secret)
-		if _, _, err := (member{}).reach(address, peerPreface, o); err == nil {
+		if err := probe(t, address, o); err == nil {
 			t.Errorf("a member with the secret %q", secret)
 		}
-	}
-	one, another := pact{secret: []byte("s"), channel: []byte("one")}, pact{secret: []byte("s"), channel: []byte("another")}
-	if string(one.proof("caller", nil, nil)) == string(another.proof("caller", nil, nil)) {
-		t.Error("a proof is good for another connection too")
 	}
 }
 

@@ -23,9 +23,6 @@ import (
 	"dlm/replica"
 )
 
-// ErrFenced is wrapped by the error of a server whose data directory must not vote or serve.
-var ErrFenced = errors.New("fenced")
-
 // ErrStopTimeout says that a graceful stop took too long and was cut short.
 var ErrStopTimeout = errors.New("grpcserver: the stop took too long")
 
@@ -53,6 +50,7 @@ type Server struct {
 	loop     *nodeLoop
 	health   *health.Server
 	ready    chan struct{} // closed when the node can serve
+	healthy  atomic.Bool   // what Ready returns
 	early    *earlyAccept  // nil if connections are accepted by Serve only
 	inbox    *inbox
 	grpc     *grpc.Server
@@ -81,7 +79,7 @@ type Server struct {
 	done     chan struct{}            // closed when Serve has returned, or Stop has closed a server that never served
 }
 
-// Open recovers the data directory, or creates it, and prepares to serve. Errors are ErrOptions, osfs.ErrLocked,
+// Open recovers the data directory, or creates it, and prepares to serve. Errors are ErrOptions, ErrFenced, osfs.ErrLocked,
 // *wal.DamageError, replica.ErrUnknownEntry, or the file system's.
 func Open(o Options) (*Server, error) { return OpenContext(context.Background(), o) }
 
@@ -108,9 +106,9 @@ func OpenContext(ctx context.Context, o Options) (*Server, error) {
 	s.door.group, s.door.keys = s.group, o.keys
 	s.grpc = newGRPC(s)
 	s.http, s.web = newHTTP(s)
-	s.group.newcomer.cancel = ctx
 	s.early = s.acceptEarly()
-	if err := s.recover(); err != nil {
+	if err := s.start(ctx); err != nil {
+		s.group.mesh.Close()
 		s.early.end(s)
 		return nil, err
 	}
@@ -119,44 +117,14 @@ func OpenContext(ctx context.Context, o Options) (*Server, error) {
 	return s, nil
 }
 
-// recover takes the data directory and makes the node of what it holds.
-func (s *Server) recover() error {
-	o := s.opts
-	st, err := openStorage(o, s.group.newcomer)
-	if err != nil {
-		return err
-	}
-	id := st.recovered.Identity
-	s.group.self = member{cluster: id.ClusterID, id: id.MemberID, address: advertised(o.Advertise, o.Listener)}
-	self := &dlmv1.Member{Id: id.MemberID, Name: o.Name, Address: s.group.self.address}
-	var join *dlmv1.Member
-	if len(o.Join) > 0 || st.recovered.Snapshot.Index == 0 {
-		join = self
-	}
-	node, err := replica.Start(replica.Config{
-		Self: self, Join: join, StartChance: newChance(),
-		MemberID:      st.recovered.Identity.MemberID,
-		Version:       o.Version,
-		SnapshotBytes: o.SnapshotBytes,
-		ReserveBytes:  o.ReserveBytes, LogReserveBytes: uint64(o.SegmentBytes) / 4,
-		Observe: s.observe, ObserveDispute: s.warnDispute,
-	}, st.recovered, o.Clock())
-	if err == nil {
-		err = st.counted(node.StartNumber())
-	}
-	if err != nil {
-		return errors.Join(fmt.Errorf("grpcserver: the data directory %s: %w", o.Dir, err), st.close())
-	}
-	s.storage = st
-	s.loop = &nodeLoop{
-		node: node, clock: o.Clock, inbox: s.inbox, health: s.health, ready: s.ready,
+func (s *Server) newLoop(node *replica.Node) *nodeLoop {
+	return &nodeLoop{
+		node: node, clock: s.opts.Clock, inbox: s.inbox, health: s.health, ready: s.ready, healthy: &s.healthy,
 		logs: make(chan *replica.LogTask, 1), files: make(chan *replica.FileTask, 1), peers: map[uint64]peer{},
 		backups:  map[uint64]chan<- replica.BackupPart{},
 		tellDisk: s.tellDisk,
 		group:    s.group,
 	}
-	s.warnIgnored(node)
-	return nil
 }
 
 func newGRPC(s *Server) *grpc.Server {
@@ -193,8 +161,9 @@ func (s *Server) observe(_, stamp uint64, requests []*dlmv1.Request, out core.Ou
 // Metrics is what an operator watches, for a prometheus.Registry.
 func (s *Server) Metrics() prometheus.Collector { return collectorsOf{s.metrics, s.opts.keys} }
 
-// Ready says whether the server serves: not while it recovers or stops, nor without a leader.
-func (s *Server) Ready() bool { return s.loop.leads.Load() }
+// Ready reports whether this member knows the leader, has caught up, and awaits no promotion. It is
+// false while the server recovers or stops. It stays true while the other members elect a new leader.
+func (s *Server) Ready() bool { return s.healthy.Load() }
 
 // Serving is closed once the server can serve.
 func (s *Server) Serving() <-chan struct{} { return s.ready }
@@ -260,6 +229,13 @@ func (s *Server) Serve() error {
 	}
 	defer close(s.done)
 	go s.watchCertificates()
+	if len(s.opts.Join) > 0 {
+		ctx, cancel := context.WithCancel(context.Background())
+		var watching sync.WaitGroup
+		watching.Go(func() { s.watchJoin(ctx) })
+		defer watching.Wait()
+		defer cancel()
+	}
 
 	s.running.Go(func() { s.runLogs() })
 	s.running.Go(func() { s.runFiles() })
@@ -316,6 +292,8 @@ func (s *Server) Stop() {
 	s.stopOnce.Do(func() {
 		close(s.stop)
 		if s.started.CompareAndSwap(false, true) {
+			s.inbox.close()
+			s.group.mesh.Close()
 			s.stopNow()
 			if s.opts.Listener != nil {
 				s.warnIf(s.opts.Listener.Close(), "closing the listener")

@@ -241,7 +241,7 @@ func TestClientThatDoesNotRead(t *testing.T) {
 	overBoth(t, testClientThatDoesNotRead)
 }
 
-func testClientThatDoesNotRead(t *testing.T, over transport) {
+func testClientThatDoesNotRead(t *testing.T, over connector) {
 	checkLeaks(t)
 	s := start(t, Options{Dir: t.TempDir(), OutboxBytes: 64 << 10})
 	defer s.stop()
@@ -305,7 +305,7 @@ func TestLimitsOfTheProcess(t *testing.T) {
 
 // What waits in a lock's queue when the server stops is told so at once.
 func TestStopEndsWhoeverWaits(t *testing.T) {
-	overBothInBubbles(t, func(t *testing.T, over transport) {
+	overBothInBubbles(t, func(t *testing.T, over connector) {
 		s := startInMemory(t, Options{Dir: t.TempDir()})
 		c, cc := s.connect()
 		defer cc.Close()

@@ -82,9 +82,10 @@ func (s *Server) shutdown(node <-chan error) error {
 // fail stops at once, after the node goroutine has ended with a fatal error. The log gets no mark: what the disk holds is for
 // the next start to find out.
 func (s *Server) fail(fatal error) error {
+	fatal = s.fenceAfter(fatal)
 	err := fmt.Errorf("grpcserver: fatal: %w", fatal)
-	if errors.Is(fatal, ErrRestart) {
-		s.opts.Logger.Info("starting anew from the state of another member")
+	if errors.Is(fatal, ErrRestart) && !errors.Is(fatal, ErrFenced) {
+		s.opts.Logger.Info("restarting with the state downloaded from another member")
 	} else {
 		s.opts.Logger.Error("stopping at once", "error", fatal)
 	}
@@ -116,7 +117,7 @@ func (s *Server) stopNow() {
 
 // endDisk lets the log and the file goroutine end. The node goroutine, which feeds them, has ended.
 func (s *Server) endDisk() {
-	s.group.end()
+	s.group.mesh.Close()
 	close(s.loop.logs)
 	close(s.loop.files)
 }

@@ -19,7 +19,7 @@ import (
 
 // What was taken when a stop begins is answered, then every stream is told. Nobody waits.
 func TestStopAnswersWhatWasTaken(t *testing.T) {
-	overBothInBubbles(t, func(t *testing.T, over transport) {
+	overBothInBubbles(t, func(t *testing.T, over connector) {
 		disk := &faultyFS{FS: osfs.New()}
 		s := startInMemory(t, Options{Dir: t.TempDir(), FS: disk})
 		st, idle := over(s), over(s)
@@ -188,7 +188,7 @@ func TestStopWhileADeafClientIsSentAway(t *testing.T) {
 
 // After a fatal error no stream is waited for, whatever its client does.
 func TestFailedSyncEndsAllStreams(t *testing.T) {
-	overBothInBubbles(t, func(t *testing.T, over transport) {
+	overBothInBubbles(t, func(t *testing.T, over connector) {
 		disk := &faultyFS{FS: osfs.New()}
 		s := startInMemory(t, Options{Dir: t.TempDir(), FS: disk})
 		st, idle, deaf := over(s), over(s), over(s)

@@ -21,8 +21,8 @@ type storage struct {
 	unlock    func() error
 }
 
-// openStorage takes the directory, makes a cluster in it if it holds none, and recovers what it holds.
-func openStorage(o Options, n *newcomer) (*storage, error) {
+// lockStorage takes the directory for this process.
+func lockStorage(o Options) (*storage, error) {
 	if err := o.FS.MkdirAll(o.Dir); err != nil {
 		return nil, fmt.Errorf("grpcserver: the data directory: %w", advised(err))
 	}
@@ -30,11 +30,7 @@ func openStorage(o Options, n *newcomer) (*storage, error) {
 	if err != nil {
 		return nil, fmt.Errorf("grpcserver: the data directory: %w", advised(err))
 	}
-	st := &storage{unlock: unlock}
-	if err := st.open(o, n); err != nil {
-		return nil, errors.Join(fmt.Errorf("grpcserver: the data directory %s: %w", o.Dir, advised(err)), unlock())
-	}
-	return st, nil
+	return &storage{unlock: unlock}, nil
 }
 
 // advised adds to what the system says what an operator can do about it.
@@ -48,33 +44,25 @@ func advised(err error) error {
 	return err
 }
 
-func (st *storage) open(o Options, n *newcomer) error {
-	exists, err := wal.Exists(o.FS, o.Dir)
-	if err != nil {
-		return err
-	}
-	if !exists {
-		if err := create(o, n); err != nil {
-			return err
-		}
-		st.created = true
-	}
+// open recovers the store.
+func (st *storage) open(o Options) (err error) {
 	st.store, st.recovered, err = wal.Open(o.FS, o.Dir, wal.Options{SegmentBytes: o.SegmentBytes, OpenFiles: o.OpenFiles})
 	return err
 }
 
-// create makes a cluster of one member with ids that no other has, unless there is one to join.
-func create(o Options, n *newcomer) error {
+// create makes a store with a new member ID, in the cluster that findCluster returns, or else in a new one.
+func (st *storage) create(o Options, findCluster func(member uint64) ([]byte, error)) error {
 	id, err := newIdentity()
 	if err != nil {
 		return err
 	}
-	cluster, err := n.decide(o, id.MemberID)
+	cluster, err := findCluster(id.MemberID)
 	if err != nil {
 		return err
 	}
-	if cluster != [16]byte{} {
-		return createBlank(o, wal.Identity{ClusterID: cluster, MemberID: id.MemberID})
+	st.created = true
+	if cluster != nil {
+		return createBlank(o, wal.Identity{ClusterID: [16]byte(cluster), MemberID: id.MemberID})
 	}
 	snap, err := replica.InitialSnapshot(core.Config{
 		Limits:     o.Limits,
@@ -127,6 +115,13 @@ func newChance() uint32 {
 func wallMillis(wall time.Time) uint64 { return uint64(max(wall.UnixMilli(), 0)) }
 
 // close gives the directory back. The caller has made sure that no task runs.
-func (st *storage) close() error {
-	return errors.Join(st.store.Close(), st.unlock())
+func (st *storage) close() error { return errors.Join(st.closeStore(), st.unlock()) }
+
+// closeStore closes the store, if it is open, and keeps the directory.
+func (st *storage) closeStore() error {
+	store := st.store
+	if st.store = nil; store == nil {
+		return nil
+	}
+	return store.Close()
 }

@@ -105,7 +105,7 @@ func (r *RecoveredMember) remake(dir string, o Recovery) (err error) {
 	}
 	defer func() { err = errors.Join(err, store.Close()) }()
 	if held.Snapshot.Index == 0 {
-		return fmt.Errorf("%w: it had nothing of the group's yet; take another member's directory, or restore a backup", ErrNoSurvivor)
+		return fmt.Errorf("%w: it had not received the cluster's state yet; use another member's directory", ErrNoSurvivor)
 	}
 	s, err := replica.Survive(held)
 	if err != nil {

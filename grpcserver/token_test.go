@@ -168,13 +168,8 @@ func TestAccessTokenRefused(t *testing.T) {
 	}
 
 	// A member passes on that a client's token came in the clear.
-	member := Options{keys: s.opts.keys}
 	for _, exposed := range []byte{0, 1} {
-		c, _, err := s.group.self.reach(address, relayPreface, member)
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer c.Close()
+		c := forwardTo(timeout(t), t, s.Server)
 		_ = c.SetDeadline(time.Now().Add(time.Minute))
 		if _, err := c.Write([]byte{exposed, 0, 0}); err != nil {
 			t.Fatal(err)

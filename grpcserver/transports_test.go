@@ -17,8 +17,8 @@ import (
 
 // A client's stream comes over gRPC or over a bare connection, and what is promised of it is the same.
 
-// transport opens a stream over a connection of its own and returns after the hello.
-type transport func(*running) stream
+// connector opens a stream over a connection of its own and returns after the hello.
+type connector func(*running) stream
 
 func overGRPC(r *running) stream {
 	r.t.Helper()
@@ -39,19 +39,19 @@ func overBare(r *running) stream {
 
 var transports = []struct {
 	name string
-	over transport
+	over connector
 }{{"gRPC", overGRPC}, {"bare", overBare}}
 
 // overBoth runs a test for each transport.
-func overBoth(t *testing.T, test func(t *testing.T, over transport)) {
+func overBoth(t *testing.T, test func(t *testing.T, over connector)) {
 	for _, tr := range transports {
 		t.Run(tr.name, func(t *testing.T) { test(t, tr.over) })
 	}
 }
 
 // overBothInBubbles is overBoth with virtual time.
-func overBothInBubbles(t *testing.T, test func(t *testing.T, over transport)) {
-	overBoth(t, func(t *testing.T, over transport) {
+func overBothInBubbles(t *testing.T, test func(t *testing.T, over connector)) {
+	overBoth(t, func(t *testing.T, over connector) {
 		synctest.Test(t, func(t *testing.T) { test(t, over) })
 	})
 }

@@ -42,12 +42,12 @@ func TestUnprovenMember(t *testing.T) {
 	var log lines
 	alone := startOpenMember(t, &log)
 	<-alone.started
-	if _, err := introduce(alone.address, Options{}); err != nil {
+	if err := probe(t, alone.address, Options{}); err != nil {
 		t.Fatal(err)
 	}
 	alone.giveRights()
-	if other, err := introduce(alone.address, Options{}); err == nil {
-		t.Errorf("who has proved nothing is let in by %+v", other)
+	if err := probe(t, alone.address, Options{}); err == nil {
+		t.Error("a server without credentials is admitted")
 	}
 	if got := log.with("another member was refused"); len(got) != 1 || !strings.Contains(got[0], "--peer-secret FILE") {
 		t.Errorf("the log says %q", got)
@@ -101,7 +101,7 @@ func TestSecretComesLater(t *testing.T) {
 	if !held.Held() {
 		t.Error("the lock is lost")
 	}
-	if len(log.with("restart one member after the other with --peer-secret")) == 0 {
+	if len(log.with("restart the members one at a time with --peer-secret")) == 0 {
 		t.Error("no member has warned")
 	}
 }

@@ -75,8 +75,16 @@ var rules = []rule{
 		pure: true,
 	},
 	{
+		pkg: "dlm/replica/admission", why: "whether a data directory may serve is decided from hellos alone",
+		ours: []string{api}, pure: true,
+	},
+	{
+		pkg: "dlm/grpcserver/internal/transport", why: "peer connections move messages and hellos; the server decides what follows from them",
+		ours: []string{api, "dlm/wire", "dlm/replica", "dlm/replica/admission", certs},
+	},
+	{
 		pkg: "dlm/grpcserver/...", why: "the server's shell runs a replica on a disk behind gRPC; it must not reach past the replica into raft, nor know clients or the simulator",
-		ours:   []string{api, stubs, "dlm/wire", "dlm/replica", "dlm/replica/backup", "dlm/replica/relay", "dlm/core", "dlm/wal", "dlm/wal/vfs", "dlm/wal/osfs", "dlm/grpcserver/", certs, slewed, steady},
+		ours:   []string{api, stubs, "dlm/wire", "dlm/replica", "dlm/replica/admission", "dlm/replica/backup", "dlm/replica/relay", "dlm/core", "dlm/wal", "dlm/wal/vfs", "dlm/wal/osfs", "dlm/grpcserver/", certs, slewed, steady},
 		theirs: []string{protobuf, raft + "/raftpb", grpc, grpc + "/", "google.golang.org/genproto/googleapis/rpc/", "golang.org/x/sync/errgroup", "golang.org/x/sys/unix", "github.com/prometheus/client_golang/"},
 	},
 	{

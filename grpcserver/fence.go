@@ -1,0 +1,175 @@
+package grpcserver
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"strings"
+
+	dlmv1 "dlm/api/dlm/v1"
+	"dlm/grpcserver/internal/transport"
+	"dlm/replica"
+	"dlm/replica/admission"
+	"dlm/wal"
+)
+
+// ErrFenced is wrapped by the error of Open or Serve if the data directory must neither vote nor
+// serve: it was removed from its cluster, rolled back or cloned, or it is a cluster's only voter and
+// conflicts with another cluster. The directory stays fenced across restarts; see [Options.Rejoin].
+var ErrFenced = admission.ErrFenced
+
+// fencedError adds to a fence what the operator can do.
+type fencedError struct {
+	fence *admission.Fence
+	dir   string
+}
+
+func (e fencedError) Error() string {
+	advice := "To join the cluster as a new member, start the server with --join and --rejoin, which moves the old data aside, or with --join and an empty directory."
+	if e.fence.Reason == admission.Conflict {
+		advice += fmt.Sprintf(" If this directory is the one to keep, stop the other cluster's servers and delete %s.", filepath.Join(e.dir, wal.FenceName))
+	}
+	return fmt.Sprintf("%v. %s", e.fence, advice)
+}
+
+func (e fencedError) Unwrap() []error {
+	switch e.fence.Reason {
+	case admission.Removed, admission.Replaced:
+		return []error{e.fence, replica.ErrRemoved}
+	case admission.RolledBack:
+		return []error{e.fence, replica.ErrRolledBack}
+	}
+	return []error{e.fence}
+}
+
+// storedFence returns the error of a directory that an earlier run has fenced, or nil.
+func storedFence(o Options) error {
+	fenced, reason, evidence, err := wal.Fenced(o.FS, o.Dir)
+	if !fenced {
+		return err
+	}
+	if reason == "" {
+		reason, evidence = "unknown", "it contains the file "+wal.FenceName
+	}
+	return fencedError{&admission.Fence{Reason: admission.Reason(reason), Evidence: evidence}, o.Dir}
+}
+
+// storeFence makes a fence durable, and returns it as an error.
+func storeFence(o Options, f *admission.Fence) error {
+	if err := wal.Fence(o.FS, o.Dir, string(f.Reason), f.Evidence); err != nil {
+		return fmt.Errorf("%w The fence could not be stored, so do not start this directory again: %w", fencedError{f, o.Dir}, err)
+	}
+	return fencedError{f, o.Dir}
+}
+
+// fenceAfter stores the fence that a fatal error of the node calls for, and returns the error for
+// Serve. With Rejoin it also asks for a restart, except when an operator has just removed the member.
+func (s *Server) fenceAfter(fatal error) error {
+	f := &admission.Fence{Evidence: strings.TrimPrefix(fatal.Error(), "replica: ")}
+	switch {
+	case errors.As(fatal, &f):
+	case errors.Is(fatal, replica.ErrRemoved):
+		f.Reason = admission.Removed
+	case errors.Is(fatal, replica.ErrRolledBack):
+		f.Reason = admission.RolledBack
+	case s.opts.Rejoin && errors.As(fatal, new(*wal.DamageError)) && !admission.SoleVoter(s.loop.describe()):
+		f.Reason = admission.Corrupt // Open does not read the data files, so it needs to be told
+	default:
+		return fatal
+	}
+	err := storeFence(s.opts, f)
+	if s.opts.Rejoin && (f.Reason != admission.Removed || !s.loop.wasHealthy) {
+		return restartError{err}
+	}
+	return err
+}
+
+// restartError is also ErrRestart, without its text.
+type restartError struct{ error }
+
+func (e restartError) Unwrap() []error { return []error{e.error, ErrRestart} }
+
+// rejoin waits until the fenced or corrupt store may be set aside, and does that.
+func (s *Server) rejoin(ctx context.Context, st *storage, cause error) error {
+	o := s.opts
+	if !errors.Is(cause, wal.ErrSettingAside) {
+		o.Logger.Warn("the data directory cannot serve; rejoining once the cluster has a quorum without it", "dir", o.Dir, "error", cause)
+		s.group.presence.begin(admission.Rejoining, [16]byte{}, 0, nil)
+		held, err := s.describeStore(st)
+		if err != nil {
+			return err
+		}
+		if err := s.awaitQuorum(ctx, held); errors.Is(err, admission.ErrKeep) {
+			return keptError{cause, err}
+		} else if err != nil {
+			return err
+		}
+	}
+	aside, err := wal.SetAside(o.FS, o.Dir)
+	if err == nil {
+		o.Logger.Warn("moved the old data aside and joining as a new member; delete that directory when you no longer need it", "audit", "rejoin", "dir", aside)
+	}
+	return err
+}
+
+// keptError says why Rejoin did not act, without the cause's advice to use it.
+type keptError struct{ cause, refusal error }
+
+func (e keptError) Error() string {
+	text := e.cause.Error()
+	var fence *admission.Fence
+	var damage *wal.DamageError
+	if errors.As(e.cause, &fence) {
+		text = fence.Error()
+	} else if errors.As(e.cause, &damage) {
+		text = strings.TrimSuffix(text, "; "+damage.Advice)
+	}
+	return fmt.Sprintf("%s. %v. If you do not need that data, move it away yourself and start the server again.", text, e.refusal)
+}
+
+func (e keptError) Unwrap() []error { return []error{e.cause, e.refusal} }
+
+// describeStore returns what is known about a store that will not serve, and leaves it closed.
+func (s *Server) describeStore(st *storage) (*dlmv1.PeerHello, error) {
+	if err := st.closeStore(); err != nil {
+		return nil, err
+	}
+	node, err := s.recoverNode(st)
+	switch {
+	case err == nil:
+		return node.Describe(), st.closeStore()
+	case !errors.As(err, new(*wal.DamageError)) && !errors.Is(err, wal.ErrNoStore):
+		return nil, err
+	}
+	held := &dlmv1.PeerHello{Used: true}
+	if id, ok := wal.ReadIdentity(s.opts.FS, s.opts.Dir); ok {
+		held.ClusterId, held.Member = id.ClusterID[:], id.MemberID
+	}
+	return held, nil
+}
+
+// awaitQuorum probes the addresses to join, and the leader that they name.
+func (s *Server) awaitQuorum(ctx context.Context, held *dlmv1.PeerHello) error {
+	o, decision := s.opts, admission.Rejoin{Directory: held}
+	var leaders []string
+	for {
+		began := o.Clock()
+		answers := s.group.mesh.Probe(ctx, o.Join, leaders, nil)
+		if ctx.Err() != nil {
+			return context.Cause(ctx)
+		}
+		_, why := decision.Decide(began, o.Clock(), answers)
+		if why == nil || errors.Is(why, admission.ErrKeep) {
+			return why
+		}
+		if s.group.newcomer.waiting(why) {
+			o.Logger.Info("waiting to rejoin", "error", why)
+		}
+		leaders = nil
+		for _, a := range answers {
+			leaders = append(leaders, admission.AddressOf(a.Peer, a.Peer.GetLeader()))
+		}
+		sleep(ctx, transport.RedialEvery)
+	}
+}

@@ -1,0 +1,244 @@
+package transport
+
+import (
+	"bytes"
+	"context"
+	"crypto/hmac"
+	"crypto/rand"
+	"crypto/sha256"
+	"crypto/tls"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"slices"
+	"time"
+
+	"dlm/internal/certs"
+	"dlm/wire"
+)
+
+// Peers connect to the client port, and the preface tells them from clients:
+//
+//	dialer    preface(8) cluster(16) member(8) nonce(16) address(2+n)
+//	listener             cluster(16) member(8) nonce(16) proof(32)
+//	dialer    proof(32)
+//
+// Numbers are little-endian. A proof is the HMAC-SHA-256, keyed with the peer secret, of the
+// speaker's role, the TLS channel if there is one, and both greetings. So the secret is never sent,
+// and a recorded proof is useless. A server without a cluster, and a probe, send the cluster 0.
+//
+// After PeerPreface, if both nonces begin with helloMark, the dialer and then the listener send a
+// PeerHello. Frames follow (conn.go). What follows ForwardPreface is up to the caller.
+const (
+	// PeerPreface begins a link or a probe.
+	PeerPreface = "DLM\x02\r\n\r\n"
+	// ForwardPreface begins a client's connection that a follower forwards to the leader.
+	ForwardPreface = "DLM\x03\r\n\r\n"
+
+	helloMark    = "dlm2"
+	greetingSize = 16 + 8 + 16
+	maxAddress   = 512
+)
+
+var _ = [1]struct{}{}[len(PeerPreface)-len(wire.Preface)] // the listener reads one length for all
+
+const (
+	// dialTimeout is no longer than TCP's first retransmission, so that a host that returns gets a
+	// fresh SYN within a second.
+	dialTimeout = time.Second
+	// handshakeTimeout allows for TLS and the hellos, three round trips, and for a challenge.
+	handshakeTimeout = 4 * time.Second
+)
+
+var (
+	errWrongSecret = errors.New("it does not have the same peer secret")
+	errNoSecret    = errors.New("members on different machines need TLS certificates (--tls-cert) or a shared secret (--peer-secret FILE)")
+	errPlaintext   = errors.New("it does not use TLS")
+	errClosed      = errors.New("it closed the connection; its log says why")
+	errTimeout     = errors.New("it accepted the connection but did not complete the handshake")
+)
+
+// Identity is what a server says about itself in the handshake.
+type Identity struct {
+	Cluster [16]byte
+	Member  uint64
+	Address string // only the dialer sends it
+}
+
+// BootstrappingCluster is the cluster of a server that is about to create one.
+var BootstrappingCluster = [16]byte(bytes.Repeat([]byte{0xff}, 16))
+
+// greeting is an Identity as it was sent.
+type greeting struct {
+	Identity
+	bytes []byte
+}
+
+func (g greeting) sendsHello() bool { return bytes.HasPrefix(g.bytes[24:], []byte(helloMark)) }
+
+func newGreeting(id Identity, withAddress bool) greeting {
+	var nonce [16]byte
+	_, _ = rand.Read(nonce[copy(nonce[:], helloMark):]) // it never fails
+	b := append(binary.LittleEndian.AppendUint64(id.Cluster[:], id.Member), nonce[:]...)
+	if withAddress {
+		b = append(binary.LittleEndian.AppendUint16(b, uint16(len(id.Address))), id.Address...)
+	}
+	return greeting{id, b}
+}
+
+func readGreeting(r io.Reader, withAddress bool) (greeting, error) {
+	b := make([]byte, greetingSize, greetingSize+2)
+	if withAddress {
+		b = b[:greetingSize+2]
+	}
+	if _, err := io.ReadFull(r, b); err != nil {
+		return greeting{}, err
+	}
+	g := greeting{Identity{Cluster: [16]byte(b), Member: binary.LittleEndian.Uint64(b[16:])}, b}
+	if !withAddress {
+		return g, nil
+	}
+	n := binary.LittleEndian.Uint16(b[greetingSize:])
+	if n > maxAddress {
+		return greeting{}, fmt.Errorf("its address has %d bytes", n)
+	}
+	address := make([]byte, n)
+	_, err := io.ReadFull(r, address)
+	g.Address, g.bytes = string(address), append(b, address...)
+	return g, err
+}
+
+// Credentials are what servers prove their membership with. With TLS, either the secret or the
+// certificate is the proof. Without TLS the secret is, and only loopback connections may do without.
+type Credentials struct {
+	Secret []byte
+	// Certificates is nil if connections are not encrypted.
+	Certificates *certs.Store
+}
+
+// Present reports whether peers have to prove anything.
+func (c Credentials) Present() bool { return len(c.Secret) > 0 || c.Certificates != nil }
+
+// prover makes the proofs of one connection.
+type prover struct {
+	secret  []byte
+	channel []byte // identifies the TLS session, so that a man in the middle cannot relay proofs
+}
+
+// prover checks that the connection may carry a handshake. secure is nil without TLS.
+func (c Credentials) prover(raw net.Conn, secure *tls.Conn) (prover, error) {
+	p := prover{secret: c.Secret}
+	switch {
+	case secure == nil && c.Certificates != nil:
+		return p, errPlaintext
+	case secure == nil && len(c.Secret) == 0 && !isLoopback(raw):
+		return p, errNoSecret
+	case secure == nil:
+		return p, nil
+	}
+	state := secure.ConnectionState()
+	if len(c.Secret) == 0 {
+		if err := c.Certificates.Now().Member(state, time.Now()); err != nil {
+			return p, err
+		}
+	}
+	var err error
+	p.channel, err = state.ExportKeyingMaterial("EXPORTER-dlm-member", nil, 32)
+	return p, err
+}
+
+func isLoopback(c net.Conn) bool {
+	remote, ok := c.RemoteAddr().(*net.TCPAddr)
+	return !ok || remote.IP.IsLoopback()
+}
+
+// The roles, as the proofs spell them.
+const dialerRole, listenerRole = "caller", "called"
+
+func (p prover) proof(role string, dialer, listener greeting) []byte {
+	h := hmac.New(sha256.New, p.secret)
+	h.Write(slices.Concat([]byte(role), p.channel, dialer.bytes, listener.bytes))
+	return h.Sum(nil)
+}
+
+func (p prover) verify(r io.Reader, role string, dialer, listener greeting) error {
+	got := make([]byte, sha256.Size)
+	if _, err := io.ReadFull(r, got); err != nil {
+		return err
+	}
+	if !hmac.Equal(got, p.proof(role, dialer, listener)) {
+		return errWrongSecret
+	}
+	return nil
+}
+
+// initiate runs the dialer's side of the handshake, and returns the connection to use from then on.
+func (c Credentials) initiate(raw net.Conn, preface string, self Identity) (net.Conn, greeting, error) {
+	conn, secure := raw, (*tls.Conn)(nil)
+	if c.Certificates != nil {
+		secure = tls.Client(wire.NewUnder(raw, nil), c.Certificates.Now().MemberConfig())
+		if err := secure.Handshake(); err != nil {
+			return nil, greeting{}, fmt.Errorf("the TLS handshake failed: %w", err)
+		}
+		conn = secure
+	}
+	p, err := c.prover(raw, secure)
+	if err != nil {
+		return nil, greeting{}, err
+	}
+	mine := newGreeting(self, true)
+	if _, err := conn.Write(append([]byte(preface), mine.bytes...)); err != nil {
+		return nil, greeting{}, err
+	}
+	theirs, err := readGreeting(conn, false)
+	if err == nil {
+		err = p.verify(conn, listenerRole, mine, theirs)
+	}
+	if err == nil {
+		_, err = conn.Write(p.proof(dialerRole, mine, theirs))
+	}
+	return conn, theirs, err
+}
+
+// Incoming is an accepted connection whose preface has been read.
+type Incoming struct {
+	// Conn reads and writes plaintext. Closing it closes the socket.
+	net.Conn
+	// TLS is the session that Conn uses, or nil.
+	TLS *tls.Conn
+}
+
+// respond runs the listener's side of the handshake.
+func (c Credentials) respond(in Incoming, self Identity) (greeting, error) {
+	p, err := c.prover(in.Conn, in.TLS)
+	if err != nil {
+		return greeting{}, err
+	}
+	theirs, err := readGreeting(in, true)
+	if err != nil {
+		return greeting{}, err
+	}
+	mine := newGreeting(self, false)
+	if _, err := in.Write(slices.Concat(mine.bytes, p.proof(listenerRole, theirs, mine))); err != nil {
+		return greeting{}, err
+	}
+	return theirs, p.verify(in, dialerRole, theirs, mine)
+}
+
+// handshake runs the steps, and closes the socket if they fail, take too long, or ctx ends. It uses
+// no socket deadline, because gRPC clears the deadline of a connection that it hands over.
+func handshake(ctx context.Context, socket io.Closer, steps func(ctx context.Context) error) error {
+	ctx, cancel := context.WithTimeoutCause(ctx, handshakeTimeout, errTimeout)
+	defer cancel()
+	inTime := context.AfterFunc(ctx, func() { _ = socket.Close() })
+	err := steps(ctx)
+	if !inTime() {
+		return context.Cause(ctx)
+	}
+	if err != nil {
+		_ = socket.Close()
+	}
+	return err
+}

@@ -1,0 +1,234 @@
+package transport
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"time"
+
+	"dlm/replica/admission"
+)
+
+const (
+	queueLength = 4096
+	// RedialEvery is the pause between attempts to reach a member.
+	RedialEvery = 300 * time.Millisecond
+	// retryPause is the pause while a member's process seems to be exiting.
+	retryPause = 2 * time.Millisecond
+)
+
+// link sends to one member.
+type link struct {
+	mesh   *Mesh
+	member uint64
+	queue  chan []byte
+	wake   chan struct{} // there is reason to dial now
+
+	// Guarded by mesh.mu.
+	permanent bool
+	used      time.Time
+	conns     map[*conn]struct{} // in both directions
+	announced string             // the address that the member gave when it dialed
+	recorded  string             // its address in the membership table
+	hinted    string             // its address according to another member
+	found     string             // the endpoint at which it last answered
+
+	// Owned by run.
+	resolved map[string][]string // the last successful lookup of each address
+	exit     exitDetector
+	failing  bool // a failure was logged since the last connection
+}
+
+func newLink(m *Mesh, member uint64) *link {
+	return &link{
+		mesh: m, member: member, queue: make(chan []byte, queueLength), wake: make(chan struct{}, 1),
+		conns: map[*conn]struct{}{}, resolved: map[string][]string{},
+	}
+}
+
+func (l *link) send(data []byte) {
+	select {
+	case l.queue <- data:
+	default:
+	}
+}
+
+// note sets one of the link's addresses. The caller holds mesh.mu.
+func (l *link) note(field *string, address string) {
+	if address != "" && address != *field {
+		*field = address
+		signal(l.wake)
+	}
+}
+
+// address is the most recent word on where the member is. The caller holds mesh.mu.
+func (l *link) address() string { return cmp.Or(l.announced, l.recorded, l.hinted, l.found) }
+
+func (l *link) addresses() []string {
+	l.mesh.mu.Lock()
+	defer l.mesh.mu.Unlock()
+	return slices.DeleteFunc([]string{l.announced, l.recorded, l.hinted, l.found}, func(a string) bool { return a == "" })
+}
+
+// rival returns an open connection to another process that can be challenged. The caller holds mesh.mu.
+func (l *link) rival(claimant *conn) *conn {
+	for c := range l.conns {
+		if !admission.Legacy(c.peer) && c.peer.GetProcess() != claimant.peer.GetProcess() && !c.isClosed() {
+			return c
+		}
+	}
+	return nil
+}
+
+func (l *link) run() {
+	m := l.mesh
+	for pause := time.Duration(0); ; {
+		c := l.connect(pause)
+		if c == nil {
+			return
+		}
+		if l.failing {
+			l.failing = false
+			m.log.Info("reached another member again", "member", l.name(), "address", c.endpoint)
+		}
+		began := time.Now()
+		err := c.run(m.ctx, l.queue, func([]byte) bool { return true })
+		m.release(l, c)
+		// Dial again at once, but back off from a peer that keeps closing new connections.
+		if pause = min(2*pause+retryPause, RedialEvery); time.Since(began) > RedialEvery {
+			pause = 0
+		}
+		if l.exit = (exitDetector{}); !errors.Is(err, os.ErrDeadlineExceeded) {
+			l.exit = exitDetector{endpoint: c.endpoint, since: time.Now()}
+		}
+	}
+}
+
+func (l *link) name() string { return fmt.Sprintf("%x", l.member) }
+
+// attempt is the outcome of one lookup or one dial.
+type attempt struct {
+	lookup    string // the address that was looked up
+	endpoints []string
+	dialed    string
+	conn      *conn
+	err       error
+}
+
+// connect dials until the member answers. It returns nil if the link has ended.
+//
+// Lookups and dials run concurrently, and dials use the last lookup that succeeded. So neither a slow
+// name server nor a dead address delays an address that works.
+func (l *link) connect(pause time.Duration) *conn {
+	ctx, cancel := context.WithCancel(l.mesh.ctx)
+	defer cancel()
+	results := make(chan attempt)
+	lookups, dials := map[string]bool{}, map[string]bool{}
+	start := func(busy map[string]bool, target string, try func(context.Context, string) attempt) {
+		if busy[target] {
+			return
+		}
+		busy[target] = true
+		l.mesh.running.Go(func() {
+			a := try(ctx, target)
+			select {
+			case results <- a:
+			case <-ctx.Done():
+				if a.conn != nil {
+					l.mesh.release(l, a.conn)
+				}
+			}
+		})
+	}
+	timer := time.NewTimer(pause)
+	defer timer.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-l.wake:
+		case <-timer.C:
+			if l.mesh.dropIdle(l) {
+				return nil
+			}
+		case a := <-results:
+			delete(lookups, a.lookup)
+			delete(dials, a.dialed)
+			switch {
+			case a.conn != nil:
+				return a.conn
+			case a.err == nil:
+				for _, endpoint := range a.endpoints {
+					if !slices.Contains(l.resolved[a.lookup], endpoint) {
+						start(dials, endpoint, l.dial)
+					}
+				}
+				l.resolved[a.lookup] = a.endpoints
+			case l.failed(a):
+				timer.Reset(retryPause)
+			}
+			continue
+		}
+		for _, address := range l.addresses() {
+			for _, endpoint := range l.resolved[address] {
+				start(dials, endpoint, l.dial)
+			}
+			start(lookups, address, l.lookup)
+		}
+		timer.Reset(RedialEvery)
+	}
+}
+
+func (l *link) lookup(ctx context.Context, address string) attempt {
+	endpoints, err := resolve(ctx, l.mesh.network, address)
+	return attempt{lookup: address, endpoints: endpoints, err: err}
+}
+
+// dial returns a connection only if the link's member answers.
+func (l *link) dial(ctx context.Context, endpoint string) attempt {
+	c, err := l.mesh.dial(ctx, endpoint, l.member, false)
+	if err != nil {
+		return attempt{dialed: endpoint, err: err}
+	}
+	switch self := l.mesh.host.Identity(); {
+	case c.peer.GetPhase() != admission.Running:
+		err = errors.New("the server there does not take part in a cluster yet")
+	case [16]byte(c.peer.GetClusterId()) != self.Cluster:
+		err = fmt.Errorf("the server there belongs to another cluster, %x", c.peer.GetClusterId())
+	case c.peer.GetMember() != l.member:
+		err = fmt.Errorf("another member answers there, %x", c.peer.GetMember())
+	default:
+		err = handshake(ctx, c.socket, func(ctx context.Context) error {
+			_, err := l.mesh.claim(ctx, c)
+			return err
+		})
+	}
+	if err != nil {
+		l.mesh.release(l, c)
+		return attempt{dialed: endpoint, err: err}
+	}
+	return attempt{dialed: endpoint, conn: c}
+}
+
+// failed handles a failed attempt, and reports whether to try again at once.
+func (l *link) failed(a attempt) bool {
+	m := l.mesh
+	exited, retry := l.exit.observe(a.dialed, a.err, time.Now())
+	switch {
+	case retry:
+		return true
+	case exited:
+		m.log.Info("another member's process has exited", "member", l.name(), "address", a.dialed)
+		m.host.PeerLost(l.member)
+	case !l.failing && m.ctx.Err() == nil:
+		l.failing = true
+		m.log.Warn("cannot reach another member", "member", l.name(), "address", cmp.Or(a.dialed, a.lookup), "error", a.err)
+	}
+	for range len(l.queue) { // these are stale, and the node repeats what it still needs
+		<-l.queue
+	}
+	return false
+}
