@@ -42,6 +42,7 @@ type settings struct {
 	snapshotBytes uint64
 	reserveBytes  uint64
 	join          []string
+	rejoin        bool
 	advertise     string
 	name          string
 	peerSecret    string // a file
@@ -54,12 +55,11 @@ func newCommand(env environment) *cobra.Command {
 	s := settings{logFormat: "text", snapshotBytes: 64 << 20, reserveBytes: 128 << 20, lockTimeout: 30 * time.Second}
 	cmd := &cobra.Command{
 		Use:   "server",
-		Short: "A distributed lock manager's server, with embedded storage",
-		Long: "server runs the lock manager on one address with its storage in one directory.\n" +
-			"SIGTERM and SIGINT stop it gracefully; nothing that was acknowledged is ever lost.\n" +
-			"SIGHUP changes nothing.\n\n" +
-			"Each flag can also be given as an environment variable: --lock-timeout is\n" +
-			"DLM_SERVER_LOCK_TIMEOUT. The flag wins.",
+		Short: "Run a lock server, alone or as a member of a Raft cluster",
+		Long: "server runs the distributed lock manager on one address and stores its data in one\n" +
+			"directory. SIGTERM and SIGINT shut it down gracefully. SIGHUP is ignored.\n\n" +
+			"Every flag can also be set with an environment variable: --lock-timeout is\n" +
+			"DLM_SERVER_LOCK_TIMEOUT. A flag takes precedence over its variable.",
 		Version:       version,
 		SilenceErrors: true,
 		SilenceUsage:  true,
@@ -75,21 +75,22 @@ func newCommand(env environment) *cobra.Command {
 	})
 	f := cmd.Flags()
 	f.SortFlags = false
-	f.StringVar(&s.listen, "listen", defaultListen, "address to serve on")
-	f.StringVar(&s.admin, "admin", "", "address for /metrics, /healthz, /readyz and /debug/pprof over HTTP;\nempty for none; it shows much and asks nobody who he is, so keep it local")
-	f.StringVar(&s.data, "data", "./data", "data directory; made if it is missing")
-	f.StringSliceVar(&s.join, "join", nil, "become a member of the group to which one of these servers belongs,\nHOST:PORT,..., instead of creating a cluster; members take over from each other")
-	f.StringVar(&s.advertise, "advertise", "", "HOST:PORT under which clients and other members reach this server;\nempty for the address that it listens on")
-	f.StringVar(&s.name, "name", "", "what 'dlm members' calls this server")
-	f.StringVar(&s.peerSecret, "peer-secret", "", "file with the secret that all members of a group share; needed as soon\nas one of them is on another machine or the cluster has rights, unless they have\ncertificates")
+	f.StringVar(&s.listen, "listen", defaultListen, "address for clients and other members")
+	f.StringVar(&s.admin, "admin", "", "HTTP address for /metrics, /healthz, /readyz and /debug/pprof (default none);\nit is unauthenticated, so bind it to localhost")
+	f.StringVar(&s.data, "data", "./data", "data directory; created if it does not exist")
+	f.StringSliceVar(&s.join, "join", nil, "join the cluster of these servers, HOST:PORT,..., instead of bootstrapping one;\na name stands for all of its addresses")
+	f.BoolVar(&s.rejoin, "rejoin", false, "if the data directory is fenced or corrupt, move its contents into a subdirectory\nand join as a new member, once the cluster has a quorum; needs --join")
+	f.StringVar(&s.advertise, "advertise", "", "HOST:PORT at which clients and other members reach this server\n(default: the listen address)")
+	f.StringVar(&s.name, "name", "", "this server's name in 'dlm members'")
+	f.StringVar(&s.peerSecret, "peer-secret", "", "file with the secret that all members share; without TLS it is required if a\nmember is on another machine or the cluster has rights")
 	addTLS(f, &s.tls)
-	f.StringSliceVar(&s.webNames, "web-name", nil, "NAME,... by which HTTP clients call this server, if it is not localhost, an IP address\nor in --advertise; others are refused, for the page of a stranger may have them")
+	f.StringSliceVar(&s.webNames, "web-name", nil, "host names, NAME,..., that HTTP clients may use besides localhost, IP addresses and\n--advertise; any other Host header is rejected, to prevent DNS rebinding")
 	f.Var(duration{&s.lockTimeout}, "lock-timeout",
-		"how long a session and its locks outlive the last sign of life of\ntheir client, if it asks for nothing else; for a new data directory")
+		"default TTL: how long a session and its locks last after the client's last\nkeep-alive; only used when a cluster is bootstrapped")
 	f.Var(oneOf{&s.logFormat, []string{"text", "json"}}, "log-format", "text or json")
 	f.Var(level{&s.logLevel}, "log-level", "debug, info, warn or error")
-	f.Var(size{&s.reserveBytes}, "disk-reserve", "free disk space that appends must leave, at least 64MiB: renewals and releases\ngo on when the disk is nearly full")
-	f.Var(size{&s.snapshotBytes}, "snapshot-bytes", "how much log to write between snapshots, such as 16MiB")
+	f.Var(size{&s.reserveBytes}, "disk-reserve", "free disk space that appends may not use, at least 64MiB, so that renewals and\nreleases still work on a nearly full disk")
+	f.Var(size{&s.snapshotBytes}, "snapshot-bytes", "amount of log to write between snapshots, such as 16MiB")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		o, err := s.options(f.Changed("lock-timeout"))
 		if err != nil {
@@ -98,11 +99,11 @@ func newCommand(env environment) *cobra.Command {
 		logger := s.logger(cmd.ErrOrStderr())
 		if out, ok := cmd.ErrOrStderr().(*outlet); ok {
 			out.sayLost(func(to io.Writer, lost int) {
-				s.logger(to).Warn("lines of this log are lost: nobody read them", "lines", lost)
+				s.logger(to).Warn("log lines were dropped because standard error was not being read", "lines", lost)
 			})
 		}
 		for _, name := range unknownVariables(f, env) {
-			logger.Warn("a variable that no flag knows is ignored; 'server --help' lists the flags", "name", name)
+			logger.Warn("ignoring a variable that matches no flag; 'server --help' lists the flags", "name", name)
 		}
 		boundMemory(env, logger)
 		err = serve(cmd.Context(), o, s.listen, s.admin, logger, manager(env["NOTIFY_SOCKET"]))
@@ -127,11 +128,14 @@ func noArguments(_ *cobra.Command, args []string) error {
 
 // fromEnv sets the flags that were not given from their variables.
 func fromEnv(flags *pflag.FlagSet, env environment) error {
-	var err error
+	err := checkVariableNames(env)
 	flags.VisitAll(func(f *pflag.Flag) {
 		name := envName(f.Name)
 		value, ok := env[name]
 		if !ok || f.Changed || err != nil || f.Name == "help" || f.Name == "version" {
+			return
+		}
+		if err = checkVariable(f.Name, value); err != nil {
 			return
 		}
 		if e := flags.Set(f.Name, value); e != nil {
@@ -167,6 +171,9 @@ func (s settings) options(timeoutGiven bool) (grpcserver.Options, error) {
 	o := grpcserver.Options{Dir: s.data, Version: version, SnapshotBytes: s.snapshotBytes, ReserveBytes: s.reserveBytes, WebNames: s.webNames}
 	if timeoutGiven {
 		o.Limits = &dlmv1.Limits{DefaultTtlNanos: uint64(s.lockTimeout)}
+	}
+	if err := checkDataPath(s.data); err != nil {
+		return o, err
 	}
 	if err := checkAddress("--listen", s.listen); err != nil {
 		return o, err

@@ -29,7 +29,10 @@ func (s settings) group(o *grpcserver.Options) error {
 	if len(s.name) > longestName {
 		return fmt.Errorf("%w: --name has %d bytes, at most %d are allowed", errUsage, len(s.name), longestName)
 	}
-	o.Join, o.Advertise, o.Name = s.join, s.advertise, s.name
+	if s.rejoin && len(s.join) == 0 {
+		return fmt.Errorf("%w: --rejoin needs --join, which names the cluster to join", errUsage)
+	}
+	o.Join, o.Rejoin, o.Advertise, o.Name = s.join, s.rejoin, s.advertise, s.name
 	if s.peerSecret == "" {
 		return nil
 	}

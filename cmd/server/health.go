@@ -25,9 +25,9 @@ func newHealth(env environment) *cobra.Command {
 	listen := defaultListen
 	cmd := &cobra.Command{
 		Use:   "health",
-		Short: "Ask a server on this machine whether it serves: exit code 0 if so, 1 if not",
-		Long: "health asks the server that listens on an address of this machine whether it serves.\n" +
-			"The exit code is 0 if it does, and 1 if it does not, knows no leader or does not answer. Then it says why.",
+		Short: "Check whether a server on this machine is ready: exit code 0 if so, 1 if not",
+		Long: "health gives the same answer as /readyz. The exit code is 0 if the server knows the leader,\n" +
+			"has caught up and awaits no promotion. Otherwise it is 1, and health prints the reason.",
 		Args:    noArguments,
 		PreRunE: func(cmd *cobra.Command, _ []string) error { return fromEnv(cmd.Flags(), env) },
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -41,13 +41,33 @@ func newHealth(env environment) *cobra.Command {
 			return nil
 		},
 	}
-	cmd.Flags().StringVar(&listen, "listen", listen, "address that the server was told to serve on")
+	cmd.Flags().StringVar(&listen, "listen", listen, "the server's --listen address")
 	return cmd
 }
 
-// askHealth returns nil if the server serves.
+// askHealth returns nil if the server is ready.
 func askHealth(ctx context.Context, listen string) error {
 	address := reachable(listen)
+	asking, cancel := context.WithTimeout(ctx, healthPatience)
+	defer cancel()
+	c, err := new(net.Dialer).DialContext(asking, "tcp", address)
+	if err != nil {
+		return fmt.Errorf("no server answers on %s: %w", address, err)
+	}
+	ready, why, err := grpcserver.AskReady(asking, c)
+	switch {
+	case errors.Is(err, errors.ErrUnsupported):
+		return askGRPCHealth(ctx, address)
+	case err != nil:
+		return fmt.Errorf("something listens on %s, but has not answered within %v", address, healthPatience)
+	case !ready:
+		return errors.New(why)
+	}
+	return nil
+}
+
+// askGRPCHealth asks a server of an earlier release. A follower forwards the question to its leader.
+func askGRPCHealth(ctx context.Context, address string) error {
 	cc, err := grpc.NewClient("passthrough:///"+address, grpc.WithTransportCredentials(insecure.NewCredentials()), grpc.WithNoProxy())
 	if err != nil {
 		return err
@@ -58,8 +78,6 @@ func askHealth(ctx context.Context, listen string) error {
 	var said metadata.MD
 	got, err := healthpb.NewHealthClient(cc).Check(ctx, &healthpb.HealthCheckRequest{}, grpc.Trailer(&said))
 	switch {
-	case err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded) && listens(address):
-		return fmt.Errorf("something listens on %s, but has not said within %v how it is", address, healthPatience)
 	case err != nil:
 		return fmt.Errorf("no server answers on %s: %s", address, status.Convert(err).Message())
 	case got.GetStatus() == healthpb.HealthCheckResponse_SERVING:
@@ -68,17 +86,7 @@ func askHealth(ctx context.Context, listen string) error {
 	if why := said.Get(grpcserver.HealthWhy); len(why) > 0 {
 		return errors.New(why[0])
 	}
-	return errors.New("the server does not serve: it recovers its data directory, or stops")
-}
-
-// listens says whether connections are accepted there.
-func listens(address string) bool {
-	c, err := net.DialTimeout("tcp", address, healthPatience)
-	if err != nil {
-		return false
-	}
-	_ = c.Close()
-	return true
+	return errors.New("the server is not ready: it is recovering its data directory, or shutting down")
 }
 
 // reachable is where a server can be reached that was told to listen there: on all addresses means on the loopback's too.

@@ -14,6 +14,7 @@ import (
 	"runtime"
 	"runtime/debug"
 	"strings"
+	"sync"
 	"syscall"
 	"time"
 
@@ -88,8 +89,11 @@ func serve(ctx context.Context, o grpcserver.Options, listenOn, adminOn string, 
 	defer tellHangups(logger)()
 	for {
 		err := serveOnce(ctx, o, &listenOn, adminOn, logger, boss)
-		if !errors.Is(err, grpcserver.ErrRestart) || ctx.Err() != nil {
+		if !errors.Is(err, grpcserver.ErrRestart) {
 			return err
+		}
+		if ctx.Err() != nil {
+			return nil
 		}
 	}
 }
@@ -147,6 +151,8 @@ const (
 	recoveryNews = 5 * time.Second
 )
 
+const stoppedEarly = "stopped before it served: nothing is lost, the next start begins again"
+
 // open recovers the data directory. It returns no server if the context ends meanwhile: the process may end at any point of a recovery,
 // and the next one begins it again.
 func open(ctx context.Context, o grpcserver.Options) (*grpcserver.Server, error) {
@@ -159,8 +165,12 @@ func open(ctx context.Context, o grpcserver.Options) (*grpcserver.Server, error)
 	go func() {
 		// Nearly everything that a start allocates stays: collecting in the midst of it only delays it.
 		collect := debug.SetGCPercent(-1)
-		s, err := grpcserver.Open(o)
-		debug.SetGCPercent(collect)
+		resume := sync.OnceFunc(func() { debug.SetGCPercent(collect) })
+		if len(o.Join) > 0 { // the wait for other servers has no limit
+			defer time.AfterFunc(recoveryNews, resume).Stop()
+		}
+		s, err := grpcserver.OpenContext(ctx, o)
+		resume()
 		opened <- outcome{s, err}
 	}()
 	stop := ctx.Done()
@@ -171,16 +181,20 @@ func open(ctx context.Context, o grpcserver.Options) (*grpcserver.Server, error)
 	for {
 		select {
 		case got := <-opened:
+			if ctx.Err() != nil && errors.Is(got.err, context.Cause(ctx)) {
+				o.Logger.Info(stoppedEarly, "dir", o.Dir)
+				return nil, nil
+			}
 			return got.s, got.err
 		case <-stop:
 			stop, enough = nil, time.After(recoveryPatience)
 		case <-enough:
-			o.Logger.Info("stopped before it served: nothing is lost, the next start begins again", "dir", o.Dir)
+			o.Logger.Info(stoppedEarly, "dir", o.Dir)
 			return nil, nil
 		case <-news.C:
 			what := "recovering the data directory"
 			if len(o.Join) > 0 {
-				what += ", or waiting for a server to join"
+				what += ", or waiting for a cluster to join"
 			}
 			o.Logger.Info(what, "dir", o.Dir, "for", time.Since(began).Round(time.Second).String())
 			wait *= 2
