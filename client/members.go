@@ -55,12 +55,19 @@ func (c *Client) TransferLead(ctx context.Context, from, to uint64, by string) e
 // Found has servers form a cluster that were all started to join each other. It returns the cluster's id when all belong to it. Errors: ErrRefused
 // if one of them does not answer, ErrExists if one belongs to a cluster: the others join that.
 func (c *Client) Found(ctx context.Context, by string) (cluster []byte, err error) {
+	return c.Bootstrap(ctx, by, 0)
+}
+
+// Bootstrap is like [Client.Found], but also fails with [ErrRefused] unless at least expect servers
+// answer. Use it when the servers join a DNS name that may not list all of them yet. Servers up to
+// release d087ab7 ignore expect.
+func (c *Client) Bootstrap(ctx context.Context, by string, expect int) (cluster []byte, err error) {
 	n, ok := c.net.(*network)
 	if !ok {
 		return nil, fmt.Errorf("client: found a cluster: %w", ErrUnsupported)
 	}
 	for server := 0; ; server++ {
-		a, err := dlmv1grpc.NewGroupClient(n.grpc[server%len(n.grpc)]).Found(ctx, &dlmv1.FoundRequest{By: by})
+		a, err := dlmv1grpc.NewGroupClient(n.grpc[server%len(n.grpc)]).Found(ctx, &dlmv1.FoundRequest{By: by, Expect: uint32(max(expect, 0))})
 		if err = statusError(err); err == nil || ctx.Err() != nil || !errors.Is(err, ErrUnavailable) {
 			if err != nil {
 				err = fmt.Errorf("client: found a cluster: %w", err)

@@ -2,27 +2,86 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
+	"io"
+	"net"
+	"slices"
 	"strings"
+	"sync"
+
+	"dlm/cmd/internal/human"
+	"dlm/grpcserver"
 )
 
-// advise says what an operator should do next, if anything: the most urgent thing, in one line.
+// toleratedFailures is how many ready voters may stop before the quorum is lost.
+func toleratedFailures(all []memberView) int {
+	var voters, ready int
+	for _, v := range all {
+		if v.Role != "learner" {
+			voters++
+			if v.Ready {
+				ready++
+			}
+		}
+	}
+	return max(0, ready-(voters/2+1))
+}
+
+// markSafeToStop sets SafeToStop. A voter that has the log may be part of the quorum before it is ready.
+func markSafeToStop(all []memberView) {
+	for i, v := range all {
+		others := slices.Clone(all)
+		others[i].Ready = true
+		all[i].SafeToStop = v.Role == "learner" || toleratedFailures(others) > 0
+	}
+}
+
+// safeToStop says in one line which members may be stopped.
+func safeToStop(all []memberView) string {
+	var safe []string
+	for _, v := range all {
+		if v.SafeToStop && v.state() != "silent" {
+			safe = append(safe, v.called())
+		}
+	}
+	switch tolerated := toleratedFailures(all); {
+	case tolerated > 0:
+		return "Safe to stop: any " + count(tolerated, "member") + "."
+	case len(safe) > 0:
+		return "Safe to stop: only " + strings.Join(safe, " or ") + ". Stopping any other member would lose quorum."
+	}
+	return "Safe to stop: none. Stopping another member would lose quorum."
+}
+
+// printAdvice prints the lines below a table of members.
+func printAdvice(w io.Writer, all []memberView) {
+	var lines []string
+	if len(all) > 1 {
+		lines = append(lines, safeToStop(all))
+	}
+	if next := nextStep(all); next != "" {
+		lines = append(lines, next)
+	}
+	if len(lines) > 0 {
+		fmt.Fprintln(w, "\n"+strings.Join(lines, "\n"))
+	}
+}
+
+// advise says in one line what an operator should do first, if anything.
 func advise(all []memberView) string {
-	var voters, working int
+	var voters int
 	var silent, behind, tight, leaving []string
 	versions := map[string][]string{}
 	at := map[string][]string{}
 	for _, v := range all {
 		if v.Role != "learner" {
 			voters++
-			if v.Works {
-				working++
-			}
 		}
 		switch v.state() {
 		case "silent":
-			silent = append(silent, v.called())
+			if !slices.ContainsFunc(all, func(o memberView) bool { return o.Address == v.Address && o.state() == "catches up" }) {
+				silent = append(silent, v.called())
+			}
 		case "catches up":
 			behind = append(behind, v.called())
 		case "leaves":
@@ -34,55 +93,72 @@ func advise(all []memberView) string {
 		if v.Version != "" {
 			versions[v.Version] = append(versions[v.Version], v.called())
 		}
+		if v.state() == "silent" {
+			continue // its replacement has the same address
+		}
 		at[v.Address] = append(at[v.Address], v.ID)
 		if twins := at[v.Address]; v.Address != "" && len(twins) == 2 {
-			return fmt.Sprintf("Next: members %s say that they are at %s. Start one of them with its own --advertise, or remove it.", strings.Join(twins, " and "), v.called())
+			return fmt.Sprintf("Next: members %s both advertise %s. Restart one of them with its own --advertise, or remove it.", strings.Join(twins, " and "), v.called())
 		}
 	}
-	spare := working - (voters/2 + 1) // voters that may fail before nothing can be locked
 	switch {
 	case len(tight) > 0:
-		return "Next: make room on the disk of " + strings.Join(tight, " and ") + "."
-	case len(silent) > 0 && spare <= 0 && voters > 1:
-		return fmt.Sprintf("Next: start %s again, now. If one more member fails, nobody gets a lock. If it is gone for good, start another server with its address, --join and an empty data directory.", strings.Join(silent, " and "))
+		return "Next: free space on the disk of " + strings.Join(tight, " and ") + "."
+	case len(silent) > 0 && toleratedFailures(all) == 0 && voters > 1:
+		return fmt.Sprintf("Next: start %s again, now. One more failure would lose quorum. If it is gone for good, start another server with its address, --join and an empty data directory.", strings.Join(silent, " and "))
 	case len(silent) > 0:
 		return fmt.Sprintf("Next: start %s again. If it is gone for good, start another server with its address, --join and an empty data directory.", strings.Join(silent, " and "))
 	case len(behind) > 0:
-		return fmt.Sprintf("Next: wait until %s has caught up, before you stop another member.", strings.Join(behind, " and "))
+		return fmt.Sprintf("Next: wait until %s has caught up before you stop another member.", strings.Join(behind, " and "))
 	case len(leaving) > 0:
 		return fmt.Sprintf("Next: wait until %s has left.", strings.Join(leaving, " and "))
 	case len(all) > 1 && voters == 1:
-		return "Next: start one more server with --join. Of two members only one votes, and nobody takes over from it."
+		return "Next: start one more server with --join. With two members only one votes, so there is no failover."
 	case len(versions) > 1:
-		return "Next: end the upgrade. The members are of " + count(len(versions), "version") + "."
+		return "Next: finish the upgrade. The members run " + count(len(versions), "version") + "."
 	}
 	return ""
 }
 
-// whoRuns says which servers run when none of them answers: without a majority nobody leads. It is empty if none runs.
+// whoRuns reports each server's own status when none of them serves. It is empty if none runs.
+//
+// It never suggests a restore or a recovery: servers that this client cannot reach may have a quorum.
 func (g *globals) whoRuns() string {
-	var run, silent []string
-	all, errs := g.probe(context.Background())
+	all := g.addresses()
+	lines, runs := make([]string, len(all)), make([]bool, len(all))
+	var asking sync.WaitGroup
 	for i, address := range all {
-		switch {
-		case errs[i] == nil:
-			run = append(run, address)
-		case !errors.Is(errs[i], errUnknown):
-			silent = append(silent, address)
-		}
+		asking.Go(func() {
+			var state string
+			state, runs[i] = ownStatus(address)
+			lines[i] = fmt.Sprintf("\n  %s: %s", address, human.Printable(state))
+		})
 	}
-	if len(run) == 0 {
+	asking.Wait()
+	if !slices.Contains(runs, true) {
 		return ""
 	}
-	if len(all) == 1 { // it may be one of a group, or alone, or something else that says nothing
-		return "no answer from " + run[0] + ": it can be reached, but serves nobody: no leader is known there, or it still recovers." +
-			"\nNext: if it is one of a group, start the other members, until more than half of all run; --server takes the addresses of all, HOST:PORT,..." +
-			"\nIf they are gone for good, see 'dlm members recover'. Servers that wait for each other need 'dlm members found' once."
+	return "no answer from " + g.server + ": no server serves requests." + strings.Join(lines, "") +
+		"\nNext: start or reconnect members until a majority of the voters runs. --server takes the addresses of all members, HOST:PORT,..."
+}
+
+// ownStatus asks a server why it does not serve.
+func ownStatus(address string) (state string, runs bool) {
+	if onlyForGRPC(address) {
+		return "not checked", false
 	}
-	text := strings.Join(run, " and ") + " can be reached, but serves nobody: no leader is known there, or it still recovers."
-	if len(silent) > 0 {
-		text += " Nobody answers at " + strings.Join(silent, " and ") + "."
+	ctx, cancel := context.WithTimeout(context.Background(), probeTime)
+	defer cancel()
+	conn, err := new(net.Dialer).DialContext(ctx, "tcp", address)
+	if err != nil {
+		return "unreachable", false
 	}
-	return text + "\nNext: start the other members, until more than half of all run. If they are gone for good, see 'dlm members recover'." +
-		"\nServers that wait for each other need 'dlm members found' once."
+	switch ready, why, err := grpcserver.AskReady(ctx, conn); {
+	case err != nil:
+		return "accepts connections, but knows no leader or is still recovering", true
+	case ready:
+		return "the server was ready a moment ago; an election may be in progress", true
+	default:
+		return why, true
+	}
 }

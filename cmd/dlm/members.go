@@ -18,32 +18,35 @@ import (
 	"dlm/cmd/internal/human"
 )
 
-// memberView is one server as printed.
+// memberView is a member as printed.
 type memberView struct {
-	ID         string  `json:"id" doc:"in hexadecimal, as in the log; a server that has lost its directory is another member"`
-	Name       string  `json:"name" doc:"what the server calls itself (--name)"`
+	ID         string  `json:"id" doc:"in hexadecimal, as in the log; a server that loses its data directory gets a new ID"`
+	Name       string  `json:"name" doc:"the server's --name"`
 	Address    string  `json:"address" doc:"where clients and other members reach it"`
-	Role       string  `json:"role" doc:"leader, voter or learner (a copy without a vote)"`
-	Works      bool    `json:"works" doc:"it answers the leader and has the log"`
-	Leaving    bool    `json:"leaving" doc:"an operator has asked for its removal"`
-	Index      uint64  `json:"index" doc:"position up to which it has the log"`
-	Lag        uint64  `json:"lag" doc:"entries that it lacks, or has not acknowledged yet"`
-	SilentSecs float64 `json:"silent_seconds" doc:"since the leader heard it last, or began to lead; members report once a second"`
-	Version    string  `json:"version" doc:"of the server; empty if the leader has not heard it"`
-	DiskLevel  uint64  `json:"disk_level" doc:"0: room enough; 1: appends are refused; 2: new sessions and locks too; 3: everything"`
-	DiskFree   uint64  `json:"disk_free" doc:"bytes; 0 if it is not known yet, or nothing is left"`
-	Disputed   bool    `json:"disputed" doc:"its lock table differs from another member's, while too few agree to say whose is right"`
+	Role       string  `json:"role" doc:"leader, voter or learner (a member that has the log but no vote)"`
+	Works      bool    `json:"works" doc:"the member is healthy: it answers the leader and has the log"`
+	Ready      bool    `json:"ready" doc:"it is healthy, has applied the log and awaits no promotion"`
+	SafeToStop bool    `json:"safe_to_stop" doc:"the cluster keeps its quorum if this member alone stops"`
+	Leaving    bool    `json:"leaving" doc:"an operator has asked to remove it"`
+	Index      uint64  `json:"index" doc:"the last log index that it is known to have"`
+	Lag        uint64  `json:"lag" doc:"the number of log entries that it has not acknowledged"`
+	SilentSecs float64 `json:"silent_seconds" doc:"time since its last report, or since the leader was elected; members report once a second"`
+	Version    string  `json:"version" doc:"the server's version; empty if it has not reported to this leader"`
+	DiskLevel  uint64  `json:"disk_level" doc:"0: enough space; 1: appends are refused; 2: new sessions and locks too; 3: all requests"`
+	DiskFree   uint64  `json:"disk_free" doc:"free bytes; 0 if unknown or if the disk is full"`
+	Disputed   bool    `json:"disputed" doc:"its lock table has diverged from another member's, and no majority says which is right"`
 
-	id     uint64
-	silent time.Duration
+	id          uint64
+	silent      time.Duration
+	unreachable bool
 }
 
 func viewMember(m client.MemberInfo) memberView {
 	v := memberView{
 		ID: memberID(m.GetMember().GetId()), Name: m.GetMember().GetName(), Address: m.GetMember().GetAddress(), Role: "learner",
-		Works: m.GetWorks(), Leaving: m.GetLeaving(), Index: m.GetIndex(), Lag: m.Lag, Version: m.GetVersion(),
-		DiskLevel: m.GetDiskLevel(), DiskFree: m.GetDiskFree(), Disputed: m.GetDisputed(), id: m.GetMember().GetId(),
-		silent: time.Duration(m.GetSilentNanos()),
+		Works: m.GetWorks(), Ready: m.GetWorks() && !m.GetUnready(), Leaving: m.GetLeaving(), Index: m.GetIndex(), Lag: m.Lag,
+		Version: m.GetVersion(), DiskLevel: m.GetDiskLevel(), DiskFree: m.GetDiskFree(), Disputed: m.GetDisputed(),
+		id: m.GetMember().GetId(), silent: time.Duration(m.GetSilentNanos()), unreachable: m.GetUnreachable(),
 	}
 	v.SilentSecs = secs(v.silent)
 	switch {
@@ -85,9 +88,9 @@ func (v memberView) state() string {
 		return "leaves"
 	case v.Disputed && v.Works:
 		return "differs"
-	case v.Works:
+	case v.Ready:
 		return "works"
-	case v.silent < silence:
+	case v.silent < silence && !v.unreachable:
 		return "catches up"
 	}
 	return "silent"
@@ -108,6 +111,7 @@ func listMembers(ctx context.Context, c *client.Client) ([]memberView, error) {
 	for i, m := range list {
 		all[i] = viewMember(m)
 	}
+	markSafeToStop(all)
 	slices.SortFunc(all, func(a, b memberView) int {
 		return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.Address, b.Address), cmp.Compare(a.id, b.id))
 	})
@@ -135,12 +139,23 @@ func newMembers(g *globals) *cobra.Command {
 	var voters uint
 	cmd := &cobra.Command{
 		Use:   "members",
-		Short: "List the servers of the group, and change them",
-		Long: `Lists the servers that take over from each other, as the leader knows them. A learner has a copy of everything and no vote: the
-leader gives votes to members that have caught up, so that an odd number votes. LAG is how many entries of the log a member lacks.
-STATE is "differs" for members whose lock tables are not the same, while too few agree to say whose is right.
+		Short: "List and change the members of the cluster",
+		Long: `Lists the members of the cluster as the leader sees them, and says which may be stopped.
 
-A server joins by being started with --join; no command is needed for that. Before you stop a member, wait until all others work: --wait does.`,
+ROLE is leader, voter or learner. A learner replicates the log but does not vote. The leader
+promotes learners that have caught up, so that the number of voters is odd.
+
+STATE is one of:
+  works       healthy and ready
+  catches up  replicating the log, or waiting for its promotion
+  silent      unreachable
+  leaves      being removed
+  differs     its lock table has diverged, and no majority says which one is right
+
+LAG is the number of log entries that a member has not acknowledged.
+
+To add a member, start a server with --join. Before you stop a member, use --wait to make sure that
+all others are ready.`,
 		Example: `  dlm members
   dlm members -o json
   dlm members --wait 5m
@@ -155,16 +170,14 @@ A server joins by being started with --join; no command is needed for that. Befo
 				}
 				return out.print(all, func(w io.Writer) {
 					tableOfMembers(w, all)
-					if advice := nextStep(all); advice != "" {
-						fmt.Fprintln(w, "\n"+advice)
-					}
+					printAdvice(w, all)
 				})
 			})
 		},
 	}
 	out.add(cmd)
-	cmd.Flags().Var(duration{&wait}, "wait", "wait until all members work, and as many vote as should; exit code 1 if they do not by then")
-	cmd.Flags().UintVar(&voters, "voters", 0, "with --wait: `number` of members that must have a vote; 0: as many as there are members for")
+	cmd.Flags().Var(duration{&wait}, "wait", "wait up to this long until all members are ready and the expected number vote; else exit with 1")
+	cmd.Flags().UintVar(&voters, "voters", 0, "with --wait: the expected `number` of voters; 0 derives it from the number of members")
 	cmd.AddCommand(newMembersRemove(g), newMembersReplace(g), newMembersTransfer(g), newMembersFound(g), newMembersRecover())
 	return cmd
 }
@@ -176,13 +189,13 @@ func noOtherMembersVerb(cmd *cobra.Command, args []string) error {
 	}
 	switch args[0] {
 	case "add", "join":
-		return errors.New("members: no command adds a server. It joins by being started with an empty data directory and --join, which names a member, HOST:PORT")
+		return errors.New("members: no command adds a server. Start it with an empty data directory and --join HOST:PORT, the address of any member")
 	case "promote":
-		return errors.New("members: no command gives a vote. The leader does, when a member has caught up: 'dlm members --wait 5m' waits for that")
+		return errors.New("members: no command promotes a learner. The leader does so once the learner has caught up; 'dlm members --wait 5m' waits for that")
 	case "list", "ls":
-		return errors.New("members: 'dlm members' alone lists them")
+		return errors.New("members: 'dlm members' without a subcommand lists them")
 	}
-	return fmt.Errorf("members: there is no command %q; 'dlm members --help' lists what there is", args[0])
+	return fmt.Errorf("members: there is no command %q; 'dlm members --help' lists the subcommands", args[0])
 }
 
 // listSettled lists the members once they work, after `wait` at the latest. A group may have no leader meanwhile.
@@ -247,7 +260,7 @@ func unsettled(all []memberView, voters int) string {
 		}
 	}
 	wanted := votersWanted(all, voters)
-	text := fmt.Sprintf("members that work: %d of %d, that vote: %d of %d", work, len(all), vote, wanted)
+	text := fmt.Sprintf("ready members: %d of %d, voters: %d of %d", work, len(all), vote, wanted)
 	if missing := wanted - len(all); missing > 0 {
 		return fmt.Sprintf("%s\nNext: start %s with an empty data directory and --join %s", text, count(missing, "more server"), leaderOf(all).called())
 	}
@@ -282,7 +295,7 @@ func findMember(all []memberView, text string) (memberView, error) {
 	for i, v := range found {
 		ids[i] = v.ID
 	}
-	return memberView{}, usagef("%d members are called %q: name one of them by its id, %s", len(found), human.Printable(text), strings.Join(ids, " or "))
+	return memberView{}, usagef("%d members match %q: name one by its ID, %s", len(found), human.Printable(text), strings.Join(ids, " or "))
 }
 
 func parseMember(text string) (id uint64, ok bool) {
@@ -315,7 +328,7 @@ func (g *globals) listOnce(ctx context.Context, c *client.Client) ([]memberView,
 
 func oneMember(cmd *cobra.Command, args []string) error {
 	if len(args) != 1 {
-		return fmt.Errorf("which member? Its id, name or address is needed: dlm members %s", cmd.Use)
+		return fmt.Errorf("which member? Give its ID, name or address: dlm members %s", cmd.Use)
 	}
 	return nil
 }
@@ -337,12 +350,14 @@ func (g *globals) completeMembers(_ *cobra.Command, args []string, prefix string
 func newMembersRemove(g *globals) *cobra.Command {
 	return &cobra.Command{
 		Use:   "remove MEMBER",
-		Short: "Have a server leave the group",
-		Long: `Removes a member, named by its id, name or address, and returns when it has left. Its server stops; it can come back with an empty data
-directory, as another member. What would leave no majority that works is refused, before anything is changed.
+		Short: "Remove a member from the cluster",
+		Long: `Removes a member, given by its ID, name or address, and returns when it has left. The removed
+server exits, and its data directory is fenced. It can join again as a new member, with an empty
+directory or with --rejoin.
 
-A member that is not silent has to be named by its id: its name and its address may be those of its predecessor, which was removed before. To repeat a removal
-is harmless.`,
+A removal that would lose quorum is refused and changes nothing. A member that is still reachable
+must be given by its ID, because it may have taken over the name or address of the member that you
+mean. Repeating a removal by ID is harmless.`,
 		Example: `  dlm members remove 5f0c8a1be2d94c77
   dlm members remove b.example:50051`,
 		Args:              oneMember,
@@ -356,8 +371,8 @@ is harmless.`,
 					return err
 				case err != nil: // it may have left before
 					m = memberView{id: id, ID: memberID(id)}
-				case m.state() != "silent" && (!byID || m.id != id):
-					return fmt.Errorf("%s is member %s, which is not silent: to remove it all the same, say 'dlm members remove %s'", human.Printable(args[0]), m.ID, m.ID)
+				case (m.state() != "silent" || m.silent < silence) && (!byID || m.id != id):
+					return fmt.Errorf("%s is member %s, which is still reachable: to remove it anyway, run 'dlm members remove %s'", human.Printable(args[0]), m.ID, m.ID)
 				}
 				if err := c.RemoveMember(ctx, m.id, operator()); err != nil {
 					return err
@@ -370,7 +385,7 @@ is harmless.`,
 
 // sayLeft tells what a removal has led to.
 func (g *globals) sayLeft(ctx context.Context, c *client.Client, m memberView) error {
-	fmt.Printf("%s is no member any more\n", m.called())
+	fmt.Printf("%s is no longer a member\n", m.called())
 	all, err := listMembers(ctx, c)
 	if err != nil {
 		return nil // that is another matter
@@ -384,9 +399,9 @@ func (g *globals) sayLeft(ctx context.Context, c *client.Client, m memberView) e
 func newMembersTransfer(g *globals) *cobra.Command {
 	return &cobra.Command{
 		Use:   "transfer [MEMBER]",
-		Short: "Hand the lead over",
-		Long: `Has another member lead: the one that is named, or whoever has most of the log. Clients notice a pause of some milliseconds, and keep
-their sessions, locks and places in queues.`,
+		Short: "Transfer leadership to another voter",
+		Long: `Transfers leadership to MEMBER, or to the voter whose log is most up to date. Clients see a pause of
+a few milliseconds, and keep their sessions, locks and places in queues.`,
 		Example: `  dlm members transfer
   dlm members transfer b.example:50051`,
 		Args:              cobra.MaximumNArgs(1),
@@ -418,7 +433,7 @@ their sessions, locks and places in queues.`,
 				}
 				leader := leaderOf(all)
 				if to.id != 0 && leader.id != to.id {
-					return fmt.Errorf("%s leads, and not %s: somebody else changes that too", leader.called(), to.called())
+					return fmt.Errorf("the leader is %s, not %s: another transfer or an election has interfered", leader.called(), to.called())
 				}
 				fmt.Printf("%s leads\n", leader.called())
 				return nil
@@ -440,13 +455,19 @@ func leaderOf(all []memberView) memberView {
 }
 
 func newMembersFound(g *globals) *cobra.Command {
-	return &cobra.Command{
+	var expect uint16
+	cmd := &cobra.Command{
 		Use:     "found",
 		Aliases: []string{"bootstrap"},
-		Short:   "Have servers that wait for each other form a cluster",
-		Long: `Is needed once if all servers are started by one command, with the addresses of all as --join: such a server never founds a cluster by itself. All
-of them have to run, and none may have anything in its data directory. Servers that belong to a cluster already are left as they are.`,
-		Example:           `  dlm members found`,
+		Short:   "Bootstrap a cluster from servers that all have --join (alias: bootstrap)",
+		Long: `Creates a cluster from servers that were all started with --join and an empty data directory. Such
+servers never bootstrap a cluster by themselves, so run this command once.
+
+Every address of every name in --join must answer, and none may belong to a cluster. If a cluster
+already exists, the command changes nothing and succeeds. If --join is a DNS name that may not list
+all servers yet, use --expect.`,
+		Example: `  dlm members bootstrap
+  dlm members bootstrap --expect 3`,
 		Args:              cobra.NoArgs,
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(*cobra.Command, []string) error {
@@ -456,28 +477,32 @@ of them have to run, and none may have anything in its data directory. Servers t
 				}
 				ctx, cancel := context.WithTimeout(ctx, max(changeTime, g.connect))
 				defer cancel()
-				id, err := c.Found(ctx, operator())
+				id, err := c.Bootstrap(ctx, operator(), int(expect))
 				switch {
 				case errors.Is(err, client.ErrExists):
 					fmt.Println("nothing to do: " + say(err))
 					return nil
 				case err == nil:
-					fmt.Printf("cluster %x is founded\n", id)
+					fmt.Printf("bootstrapped cluster %x\n", id)
 				}
 				return err
 			})
 		},
 	}
+	cmd.Flags().Uint16Var(&expect, "expect", 0, "refuse unless at least this `number` of servers answers")
+	return cmd
 }
 
 func newMembersReplace(g *globals) *cobra.Command {
 	return &cobra.Command{
 		Use:   "replace OLD NEW",
-		Short: "Put one server in the place of another",
-		Long: `Waits until the member NEW has caught up, and then removes OLD; NEW gets its vote in the same step. So the group is never weaker than before.
-Start NEW first, with --join and an empty data directory.
+		Short: "Replace a member with a new one",
+		Long: `Waits until the member NEW has caught up, and then removes OLD. NEW is promoted in the same step, so
+the cluster never tolerates fewer failures than before. Start NEW first, with --join and an empty
+data directory.
 
-A server that is started under the address of a silent member takes its place by itself, without this command.`,
+You do not need this command if the new server has the address of an unreachable member: it replaces
+that member automatically.`,
 		Example:           `  dlm members replace b.example:50051 d.example:50051`,
 		Args:              cobra.MaximumNArgs(2),
 		ValidArgsFunction: g.completeMembers,
@@ -521,7 +546,7 @@ func (g *globals) waitForSuccessor(ctx context.Context, c *client.Client, oldNam
 			return old, err
 		case m.id == old.id:
 			return old, usagef("%s and %s are the same member", human.Printable(oldName), human.Printable(newName))
-		case m.Works:
+		case m.Ready:
 			return old, nil
 		case !told:
 			fmt.Fprintf(os.Stderr, "waiting until %s has caught up: %d entries to go\n", m.called(), m.Lag)
@@ -549,7 +574,7 @@ func howToJoin(old memberView, all []memberView) string {
 		}
 	}
 	if len(others) == 0 {
-		return "No other member works that a new server could join"
+		return "There is no other healthy member that a new server could join"
 	}
-	return "Start the new server with an empty data directory, --peer-secret as the others, and --join " + strings.Join(others, ",")
+	return "Start the new server with an empty data directory, the same --peer-secret or TLS flags as the others, and --join " + strings.Join(others, ",")
 }

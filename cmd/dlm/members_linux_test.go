@@ -119,15 +119,15 @@ func TestMembers(t *testing.T) {
 	must(0, "dlm members", "Next: start "+b+" again, now.")
 	d, _ := startMember(t, a, c)
 	waitFor(t, "the newcomer", func() bool { return list()[d].ID != "" })
-	must(0, "dlm members replace "+b+" "+d, b+" is no member any more")
+	must(0, "dlm members replace "+b+" "+d, b+" is no longer a member")
 	waitFor(t, "three voters again", voters(3))
 	now := list()
 	if len(now) != 3 || now[d].Role == "learner" {
 		t.Errorf("%v", now)
 	}
-	must(0, "dlm members remove "+now[d].ID, d+" is no member any more")
-	must(0, "dlm members remove "+now[d].ID, "is no member any more") // again
-	must(exitFailed, "dlm members remove "+now[a].ID+" && dlm members remove "+now[c].ID, "no other member has a vote")
+	must(0, "dlm members remove "+now[d].ID, d+" is no longer a member")
+	must(0, "dlm members remove "+now[d].ID, "is no longer a member") // again
+	must(exitFailed, "dlm members remove "+now[a].ID+" && dlm members remove "+now[c].ID, "it is the only voter")
 }
 
 // Who looks at a group without a majority learns which servers run, and what to do.
@@ -143,12 +143,12 @@ func TestNoMajority(t *testing.T) {
 	stopB()
 	stopC()
 	code, out := shell(t, a, t.TempDir(), "dlm status --connect-timeout 1500ms")
-	if code != exitUnreachable || !strings.Contains(out, "no answer from "+a+": it can be reached, but serves nobody: no leader is known there") || !strings.Contains(out, "dlm members recover") {
+	if code != exitUnreachable || !strings.Contains(out, a+": the server runs, but knows no leader") || strings.Contains(out, "members recover") {
 		t.Errorf("one of them alone: exit code %d:\n%s", code, out)
 	}
 	for _, verb := range []string{"members", "status", "locks"} {
 		code, out := shell(t, all, t.TempDir(), "dlm "+verb+" --connect-timeout 1500ms")
-		if code != exitUnreachable || !strings.Contains(out, a+" can be reached, but serves nobody: no leader is known there, or it still recovers. Nobody answers at "+b+" and "+c) {
+		if code != exitUnreachable || !strings.Contains(out, a+": the server runs, but knows no leader") || !strings.Contains(out, b+": unreachable") || !strings.Contains(out, c+": unreachable") {
 			t.Errorf("%s: exit code %d:\n%s", verb, code, out)
 		}
 	}

@@ -16,12 +16,12 @@ import (
 // recoveredView is what was made of a survivor's directory.
 type recoveredView struct {
 	Dir          string   `json:"dir" doc:"the data directory of the new cluster"`
-	Old          string   `json:"old" doc:"where the survivor's directory is now"`
+	Old          string   `json:"old" doc:"the new path of the survivor's directory"`
 	NewClusterID string   `json:"new_cluster_id" doc:"in hexadecimal"`
-	FirstToken   uint64   `json:"first_token" doc:"least token that the new cluster will grant"`
-	QuietSecs    float64  `json:"quiet_seconds" doc:"for how long it will grant nothing, from its start on"`
-	LongestTTL   float64  `json:"longest_ttl_seconds" doc:"of the sessions that the survivor knew"`
-	Others       []string `json:"others" doc:"members that must not come back"`
+	FirstToken   uint64   `json:"first_token" doc:"the lowest token that the new cluster will grant"`
+	QuietSecs    float64  `json:"quiet_seconds" doc:"how long after its start it will grant nothing"`
+	LongestTTL   float64  `json:"longest_ttl_seconds" doc:"the longest TTL among the sessions that the survivor knew"`
+	Others       []string `json:"others" doc:"former members, which must not be started with their old data"`
 
 	quiet, ttl time.Duration
 }
@@ -31,24 +31,26 @@ func newMembersRecover() *cobra.Command {
 	var o grpcserver.Recovery
 	cmd := &cobra.Command{
 		Use:   "recover DIR",
-		Short: "Go on with the last member when the majority is gone for good",
-		Long: `Makes a new cluster out of DIR, the data directory of a member whose server is stopped. Use it only if more than half of the members are gone for
-good: if they can be started again, nothing is lost. Of several that are left take the one whose log goes furthest: 'dlm debug wal DIR' tells.
+		Short: "Create a new cluster from a surviving member after quorum is lost for good",
+		Long: `Creates a new cluster from DIR, the data directory of a stopped member. Use it only if a majority of
+the voters is permanently lost. If they can be restarted instead, nothing is lost. If several members
+survive, use the one with the highest log index, which 'dlm debug wal DIR' prints.
 
-Files and limits come along, sessions and locks do not. What the lost members had acknowledged, and this one had not received yet, is lost. Tokens
-go on above all old ones. Former members that come back are told to stop: start them with an empty directory.
+Files and limits survive; sessions and locks do not. Committed writes that had not reached this
+member are lost. New fencing tokens are higher than all old ones. Former members that come back are
+fenced when they reach the new cluster; start them with an empty data directory.
 
-Clients that are cut off may believe that they hold a lock until their lease ends. So the new cluster grants nothing until the longest TTL that
-the limit max-ttl allows has passed. Give --wait if you know that no client asked for so long a TTL, and --now if all of them are dead, or if
-whatever the locks guard checks tokens.
+A client that is partitioned may believe that it holds a lock until its lease expires. So the new
+cluster grants nothing for as long as the limit max-ttl. Use --wait if you know that all TTLs were
+shorter. Use --now if all clients are stopped, or if every protected resource checks fencing tokens.
 
-The old directory stays beside the new one, as DIR.former: remove it when all is well.`,
+The old directory is kept as DIR.former. Delete it when the new cluster works.`,
 		Example: `  dlm members recover /var/lib/dlm/data
   dlm members recover /var/lib/dlm/data --wait 1m`,
 		Args: oneName("members recover", "data directory"),
 		RunE: func(_ *cobra.Command, args []string) error {
 			if o.Now && o.Wait != 0 {
-				return usagef("members recover: --wait does not go with --now")
+				return usagef("members recover: --wait cannot be combined with --now")
 			}
 			r, err := grpcserver.RecoverMember(args[0], o)
 			if err != nil {
@@ -65,9 +67,9 @@ The old directory stays beside the new one, as DIR.former: remove it when all is
 		},
 	}
 	out.add(cmd)
-	cmd.Flags().BoolVar(&o.Now, "now", false, "grant locks at once")
-	cmd.Flags().Var(duration{&o.Wait}, "wait", "for how long to grant nothing; 0: the longest TTL that is allowed")
-	cmd.Flags().StringVar(&o.Into, "data", "", "make the new `directory` here, and leave DIR as it is")
+	cmd.Flags().BoolVar(&o.Now, "now", false, "grant locks immediately")
+	cmd.Flags().Var(duration{&o.Wait}, "wait", "how long to grant nothing after the start; 0 means the limit max-ttl")
+	cmd.Flags().StringVar(&o.Into, "data", "", "create the new cluster in this `directory` and leave DIR unchanged")
 	cmd.Flags().Uint64Var(&o.TokenFloor, "token-floor", 0, "grant no `token` below this one")
 	return cmd
 }
@@ -79,5 +81,5 @@ func (v recoveredView) table(w io.Writer) {
 	}
 	pairs(w, "new cluster", v.NewClusterID, "in", human.Printable(v.Dir), "former state in", human.Printable(v.Old), "first token", v.FirstToken,
 		"grants locks", quiet, "longest TTL known", human.Span(v.ttl), "must not come back", human.Printable(strings.Join(v.Others, ", ")))
-	fmt.Fprintln(w, "\nNext: start the server on it as always, and then others with --join and empty directories.")
+	fmt.Fprintln(w, "\nNext: start the server on this directory, then start the others with --join and empty directories.")
 }

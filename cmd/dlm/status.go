@@ -16,30 +16,32 @@ import (
 // statusView is the status as printed. Ids are in hexadecimal, as in the server's log.
 type statusView struct {
 	Server        string `json:"server" doc:"the address that was asked"`
-	Version       string `json:"version" doc:"of the server"`
+	Version       string `json:"version" doc:"the leader's version"`
 	ClusterID     string `json:"cluster_id" doc:"in hexadecimal, as in the log"`
-	MemberID      string `json:"member_id" doc:"in hexadecimal, as in the log"`
-	Term          uint64 `json:"term" doc:"of the log"`
-	Index         uint64 `json:"index" doc:"last position of the log that was applied"`
-	SnapshotIndex uint64 `json:"snapshot_index" doc:"position up to which the log is no longer needed"`
-	Sessions      uint64 `json:"sessions" doc:"that are open"`
-	Locks         uint64 `json:"locks" doc:"that are held, waited for or in lock-delay"`
-	Waiters       uint64 `json:"waiters" doc:"of all locks"`
-	Files         uint64 `json:"files" doc:"that there are"`
-	LastToken     uint64 `json:"last_token" doc:"greatest token that was granted"`
+	MemberID      string `json:"member_id" doc:"the leader's ID, in hexadecimal"`
+	Term          uint64 `json:"term" doc:"the Raft term"`
+	Index         uint64 `json:"index" doc:"the last log index that was applied"`
+	SnapshotIndex uint64 `json:"snapshot_index" doc:"the log index of the newest snapshot"`
+	Sessions      uint64 `json:"sessions" doc:"the number of open sessions"`
+	Locks         uint64 `json:"locks" doc:"the number of locks that are held, waited for or in lock-delay"`
+	Waiters       uint64 `json:"waiters" doc:"the number of waiters on all locks"`
+	Files         uint64 `json:"files" doc:"the number of files"`
+	LastToken     uint64 `json:"last_token" doc:"the highest fencing token granted so far"`
 
-	Members  []memberView `json:"members" doc:"all servers of the group, the leader among them"`
-	Disputed []string     `json:"disputed,omitempty" doc:"ids of members whose lock tables differ, while too few agree to say whose is right"`
-	Next     string       `json:"next,omitempty" doc:"what an operator should do next"`
+	Members           []memberView `json:"members" doc:"all members, including the leader"`
+	ToleratedFailures int          `json:"tolerated_failures" doc:"how many more ready voters may stop without losing quorum"`
+	Disputed          []string     `json:"disputed,omitempty" doc:"IDs of members whose lock tables have diverged, if no majority says which is right"`
+	Next              string       `json:"next,omitempty" doc:"what an operator should do next"`
 }
 
 func newStatus(g *globals) *cobra.Command {
 	var out format
 	cmd := &cobra.Command{
 		Use:   "status",
-		Short: "Show the group of servers and the size of its tables",
-		Long: `Shows the server that leads, how much there is of everything, and the members of the group, if it has several. Index and term are positions in
-the log; the snapshot is the position up to which the log is no longer needed. The last line says what to do next, if there is anything.`,
+		Short: "Show the cluster's health and the size of its tables",
+		Long: `Shows the leader, its Raft term and log index, and the number of sessions, locks, waiters and files.
+For a cluster it also lists the members and says which of them may be stopped. If something needs
+attention, the last line says what to do next.`,
 		Example: `  dlm status
   dlm status -o json`,
 		Args:              cobra.NoArgs,
@@ -58,7 +60,7 @@ the log; the snapshot is the position up to which the log is no longer needed. T
 				if v.Members, err = listMembers(ctx, c); err != nil && !errors.Is(err, client.ErrUnsupported) {
 					return err
 				}
-				v.Next, v.Disputed = nextStep(v.Members), disputed(v.Members)
+				v.Next, v.Disputed, v.ToleratedFailures = nextStep(v.Members), disputed(v.Members), toleratedFailures(v.Members)
 				return out.print(v, func(w io.Writer) {
 					pairs(w, "server", v.Server, "version", v.Version, "cluster", v.ClusterID, "member", v.MemberID, "term", v.Term,
 						"index", v.Index, "snapshot", v.SnapshotIndex, "sessions", v.Sessions, "locks", v.Locks,
@@ -67,9 +69,7 @@ the log; the snapshot is the position up to which the log is no longer needed. T
 						fmt.Fprintln(w)
 						tableOfMembers(w, v.Members)
 					}
-					if v.Next != "" {
-						fmt.Fprintln(w, "\n"+v.Next)
-					}
+					printAdvice(w, v.Members)
 				})
 			})
 		},
@@ -91,7 +91,7 @@ func disputed(all []memberView) (ids []string) {
 // nextStep is what an operator should do next, if there is anything.
 func nextStep(all []memberView) string {
 	if ids := disputed(all); len(ids) > 0 {
-		return fmt.Sprintf("Next: start the members that are down. The lock tables of %s differ, and too few members agree to say whose is right.", strings.Join(ids, " and "))
+		return fmt.Sprintf("Next: start the members that are down. The lock tables of %s have diverged, and no majority says which is right.", strings.Join(ids, " and "))
 	}
 	return advise(all)
 }
