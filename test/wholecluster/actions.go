@@ -5,8 +5,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net/http"
+	"slices"
 	"strconv"
+	"sync"
 	"time"
 
 	"dlm/client"
@@ -143,43 +146,58 @@ func (w *world) remove(s step) {
 	w.settle()
 	w.redundant = len(w.fleet)-s.count >= 3
 	leaving := []*machine{w.pick(s.machine)}
+	if len(w.fleet) == 2 { // the only voter cannot be removed
+		leaving[0] = w.next(w.leader)
+	}
 	for len(leaving) < s.count {
 		leaving = append(leaving, w.next(leaving[len(leaving)-1]))
 	}
-	var ids []uint64
+	ids := map[uint64]*machine{}
 	for _, m := range leaving {
 		id, _ := strconv.ParseUint(m.dir.id.member, 16, 64)
-		ids, m.dir.defect = append(ids, id), removed
+		ids[id], m.dir.defect, m.retiring = m, removed, s.variant != keepRunning
 	}
 	defer w.startReaders()()
 	w.inject(s)
+	var stays uint64
 	w.await(func() error {
-		return w.ask(w.fleet, func(ctx context.Context, c *client.Client) (err error) {
-			results := make(chan error)
-			for _, id := range ids {
-				go func() { results <- c.RemoveMember(ctx, id, "the operator") }()
-			}
-			for range ids {
-				err = errors.Join(err, <-results)
-			}
+		return w.askFor(20*time.Second, w.fleet, func(ctx context.Context, c *client.Client) (err error) {
+			stays, err = removeAll(ctx, c, slices.Sorted(maps.Keys(ids)))
 			return err
 		})
 	})
-	if s.variant == keepRunning {
-		return
+	if m := ids[stays]; m != nil {
+		m.dir.defect, m.retiring = "", false
 	}
-	// A removed member may be needed until the voters know that the change is committed.
 	w.await(func() error {
 		for _, m := range leaving {
-			if m.dir.defect == removed && m.dir.refused.IsZero() {
+			if m.retiring {
 				return fmt.Errorf("%s was removed and does not stop", m.name)
 			}
 		}
 		return nil
 	})
-	for _, m := range leaving {
-		w.retire(m)
+}
+
+// removeAll removes members concurrently. If the removal of one makes another the only voter, that
+// one has to stay, and is returned.
+func removeAll(ctx context.Context, c *client.Client, ids []uint64) (stays uint64, err error) {
+	errs := make([]error, len(ids))
+	var calls sync.WaitGroup
+	for i, id := range ids {
+		calls.Go(func() { errs[i] = c.RemoveMember(ctx, id, "the operator") })
 	}
+	calls.Wait()
+	for i, id := range ids {
+		if errors.Is(errs[i], client.ErrRefused) {
+			members, _ := c.Members(ctx)
+			voters := slices.DeleteFunc(members, func(m client.MemberInfo) bool { return !m.GetVotes() })
+			if len(voters) == 1 && voters[0].GetMember().GetId() == id {
+				stays, errs[i] = id, nil
+			}
+		}
+	}
+	return stays, errors.Join(errs...)
 }
 
 func (w *world) wipe(s step) {
@@ -293,20 +311,14 @@ func (w *world) clone(s step) {
 	w.calm()
 	original := w.pick(s.machine)
 	c := w.newMachine(w.copyDir(original.dir, cloned))
-	c.called = true
-	w.pause(s.down + time.Second) // the original's log gets ahead of the copy
+	c.called, c.dir.id = true, identity{}
+	w.pause(time.Second) // the original's log gets ahead of the copy
+	w.twins = &twins{original: original, clone: c}
 	w.inject(s)
 	w.start(c, flags{join: s.flags.join})
-	for end := time.Now().Add(4*time.Second + 10*w.plan.rtt); !due(end); w.advance() {
-		w.runTimers()
-		w.noteLinks()
-		for _, o := range w.others(original) {
-			if c.dir.refused.IsZero() && o.process != nil && !w.reaches(original, o) {
-				w.giveUp(originalUnreachable)
-			}
-		}
-	}
+	w.pause(4*time.Second + 10*w.plan.rtt)
 	w.retire(c)
+	w.twins = nil
 }
 
 func (w *world) move(s step) {
@@ -357,6 +369,9 @@ func (w *world) restore(s step) {
 	w.pause(2 * time.Second) // these grants are not in the backup
 	boot := w.stop(s.stop, w.fleet...)
 	first := w.pick(s.machine)
+	if s.flags.join == joinOne {
+		first = w.fleet[0]
+	}
 	survivor := w.next(first).dir
 	w.pause(s.down + w.plan.rtt)
 	w.ledger.forgetHolds()

@@ -64,7 +64,7 @@ func (w *world) checkServing(m *machine, id identity) {
 	if w.cluster == "" && m.called {
 		w.cluster = id.cluster
 	}
-	joined := id.cluster == w.cluster && id != d.id
+	joined := id.cluster == w.cluster && id != d.id && d.defect != cloned
 	switch {
 	case !m.called || w.unjudged:
 	case id == d.id && !d.refused.IsZero():
@@ -107,6 +107,8 @@ func (w *world) checkExit(m *machine, err error) {
 			d.refused = time.Now()
 			w.count("refused directories: " + string(d.defect))
 		}
+	case fenced && w.twins != nil && w.twins.exposed && m == w.twins.original:
+		w.giveUp(originalUnreachable)
 	case fenced && !w.redundant && m.flags.join != joinNone && w.hadStray:
 		w.giveUp(soleVotersConflict)
 	case fenced:

@@ -63,7 +63,9 @@ func (w *world) hasWitness(m *machine) bool {
 		witnesses = w.joinTargets(m)
 	}
 	for _, o := range witnesses {
-		if o != m && o.dir.defect == "" && w.reaches(o, m) {
+		// To the learner of a sole voter, a copy of that voter looks like the voter at a new address.
+		fooled := m.dir.defect == imaged && !w.redundant && o != w.leader
+		if o != m && o.dir.defect == "" && !fooled && w.reaches(o, m) {
 			return true
 		}
 	}
@@ -103,6 +105,27 @@ func (w *world) excuse(m *machine) {
 		s.excused = true
 		w.trace.printf("checker", "%s: exception: %s", m.name, s.exception)
 		w.count("exception: " + string(s.exception))
+	}
+}
+
+// twins are a member and its clone.
+type twins struct {
+	original, clone *machine
+	// exposed: some member could not reach the original before the clone was refused.
+	exposed bool
+}
+
+// watchTwins gives up once a clone serves that the members may take for their member at a new address.
+func (w *world) watchTwins() {
+	t := w.twins
+	if t == nil || w.unjudged || !t.clone.dir.refused.IsZero() {
+		return
+	}
+	for _, o := range w.others(t.original) {
+		t.exposed = t.exposed || o.process != nil && !w.reaches(t.original, o)
+	}
+	if t.exposed && t.clone.dir.id == t.original.dir.id {
+		w.giveUp(originalUnreachable)
 	}
 }
 

@@ -26,8 +26,11 @@ type machine struct {
 	enabled bool // the operator wants the server to run
 	down    int  // how many faults keep it from running
 	off     int  // how many of those are power cuts
-	startAt time.Time
-	process *process // nil if none runs
+	// retiring: the operator switches it off as soon as it has learned that it was removed. Until
+	// then the voters may need it to finish the change.
+	retiring bool
+	startAt  time.Time
+	process  *process // nil if none runs
 }
 
 // identity is a member's cluster ID and member ID, in hexadecimal.
@@ -37,6 +40,8 @@ type identity struct{ cluster, member string }
 type directory struct {
 	disk *disk
 	id   identity // under which it last served; zero if it never has
+	// wasReady: it has reported ready under that identity.
+	wasReady bool
 	// defect says why it must not serve under id. It is empty for a sound directory.
 	defect defect
 	// refused is when a server first exited because of the defect.
@@ -88,12 +93,16 @@ func (w *world) supervise(m *machine) {
 	if p := m.process; p != nil {
 		exit := p.exit.Load()
 		w.observe(m)
+		m.dir.wasReady = m.dir.wasReady || m.ready()
 		if exit != nil {
 			w.trace.printf(m.name, "exits: %v", *exit)
 			w.kill(m)
 			m.startAt = time.Now().Add(restartDelay)
 			w.checkExit(m, *exit)
 		}
+	}
+	if m.retiring && !m.dir.refused.IsZero() {
+		w.retire(m)
 	}
 	if m.process == nil && m.enabled && m.down == 0 && !m.startAt.After(time.Now()) {
 		w.launch(m)

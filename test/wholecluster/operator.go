@@ -24,7 +24,7 @@ func (w *world) enlist(m *machine) *machine {
 // retire switches a machine off for good.
 func (w *world) retire(m *machine) {
 	w.trace.printf("operator", "retires %s", m.name)
-	m.enabled = false
+	m.enabled, m.retiring = false, false
 	w.takeDown(m, powerOff)
 	if slices.Contains(w.fleet, m) {
 		w.fleet = w.others(m)
@@ -78,11 +78,15 @@ func (w *world) cycle(s step, m *machine, change func()) {
 
 // ask runs an operator's command against some machines.
 func (w *world) ask(machines []*machine, command func(context.Context, *client.Client) error) error {
+	return w.askFor(2*time.Second+20*w.plan.rtt, machines, command)
+}
+
+func (w *world) askFor(timeout time.Duration, machines []*machine, command func(context.Context, *client.Client) error) error {
 	var servers []string
 	for _, m := range machines {
 		servers = append(servers, withPort(m.host.ip))
 	}
-	return w.call(2*time.Second+20*w.plan.rtt, func(ctx context.Context) error {
+	return w.call(timeout, func(ctx context.Context) error {
 		c := w.dial(w.opsHost, servers...)
 		defer c.Leave()
 		err := command(ctx, c)
@@ -106,8 +110,8 @@ func (w *world) settle() {
 			if m.dir.defect != "" {
 				return fmt.Errorf("%s keeps a directory that is %s", m.name, m.dir.defect)
 			}
-			if m.dir.id == (identity{}) {
-				return fmt.Errorf("%s has not joined", m.name)
+			if !m.dir.wasReady {
+				return fmt.Errorf("%s has never been ready", m.name)
 			}
 		}
 		err := w.checkMembers()
@@ -133,7 +137,8 @@ func (w *world) checkMembers() error {
 	for _, info := range members {
 		id := fmt.Sprintf("%x", info.GetMember().GetId())
 		i := slices.IndexFunc(w.fleet, func(m *machine) bool { return m.dir.id.member == id })
-		if i < 0 || info.GetLeaving() || info.GetMember().GetAddress() != w.address(w.fleet[i]) {
+		// A member that is alone records a new address only when somebody joins.
+		if i < 0 || info.GetLeaving() || len(members) > 1 && info.GetMember().GetAddress() != w.address(w.fleet[i]) {
 			return fmt.Errorf("the cluster still lists %s as member %s at %s", info.GetMember().GetName(), id, info.GetMember().GetAddress())
 		}
 		if info.GetVotes() {

@@ -38,6 +38,7 @@ type world struct {
 	leader    *machine   // when the operator last looked
 	redundant bool       // the cluster is known to have at least three voters
 	image     *directory // of the first server, while it was alone
+	twins     *twins     // while a clone runs
 	neighbour *machine   // of another cluster, for joinForeign
 
 	timers   []timer
@@ -106,6 +107,7 @@ func (w *world) advance() {
 	w.runTimers()
 	w.noteLinks()
 	w.checkStrays()
+	w.watchTwins()
 	for _, m := range w.machines {
 		w.supervise(m)
 	}
