@@ -47,7 +47,7 @@ func TestGroupWithCertificates(t *testing.T) {
 	follower := second.addressOf("serving")
 
 	stranger := member(issue("web", "b.example"), "--join", address)
-	stranger.log.waitFor(t, `its certificate is for \"server\", and that of this member for \"web\"`)
+	stranger.log.waitFor(t, `certificate is for \"server\", but this member's is for \"web\"`)
 
 	alice := issue("alice")
 	c, err := client.Dial(follower, client.WithTLS(ca, alice.Cert, alice.Key))
