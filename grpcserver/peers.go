@@ -41,7 +41,7 @@ func (h meshHost) Met(e admission.Encounter) error {
 		return f
 	}
 	switch {
-	case !admission.InCluster(self) || !admission.InCluster(peer) || peer.GetProcess() == self.GetProcess():
+	case !admission.InCluster(self) || peer.GetPhase() != admission.Running || peer.GetProcess() == self.GetProcess():
 	case admission.Replaces(self, peer):
 		h.warn("a member of the former cluster is running: stop it, or let it join with an empty data directory",
 			"member", memberName(peer.GetMember()), "address", e.Where)

@@ -87,7 +87,7 @@ func (n *Node) Group() []*dlmv1.MemberInfo {
 		if r.at < n.members.reports.at {
 			r = report{}
 		}
-		m.SilentNanos = new(uint64(max(0, n.now-max(r.at, n.members.reports.at, n.members.came[id]))))
+		m.SilentNanos = new(uint64(max(0, n.now-max(r.at, n.members.reports.at, n.members.led, n.members.came[id]))))
 		if id == s.self {
 			r, m.Index, m.SilentNanos = report{PeerReport: n.newReport()}, n.applied, new(uint64(0))
 		}

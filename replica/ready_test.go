@@ -78,3 +78,15 @@ func TestDescribeBeforeTheLogIsApplied(t *testing.T) {
 		t.Errorf("%v", h)
 	}
 }
+
+// A new leader counts a member's silence from its own election, also before its first tick.
+func TestSilenceCountsFromTheElection(t *testing.T) {
+	g := three(t)
+	g.advance(time.Minute)
+	g.crash(1)
+	for _, m := range g.member(g.leader()).node.Group() {
+		if silent := time.Duration(m.GetSilentNanos()); silent > time.Second {
+			t.Errorf("member %d is silent for %v", m.GetMember().GetId(), silent)
+		}
+	}
+}
