@@ -186,11 +186,11 @@ func TestWhatNeverStartedIsAnError(t *testing.T) {
 func TestBadOptions(t *testing.T) {
 	for says, change := range map[string]func(*Options){
 		`unknown workload "pear"; the workloads are pairs, `: func(o *Options) { o.Workload = "pear" },
-		"workers must be 1 to 100000, not 0":             func(o *Options) { o.Workers = 0 },
-		"the rate must be 0":                             func(o *Options) { o.Rate = -1 },
-		"the duration of a run must be 1ms":              func(o *Options) { o.Duration = 0 },
-		"the warm-up must be 0s":                         func(o *Options) { o.Warmup = -time.Second },
-		"the append size must be 1 to 1048576":        func(o *Options) { o.Bytes = 2 << 20 },
+		"workers must be 1 to 100000, not 0":                 func(o *Options) { o.Workers = 0 },
+		"the rate must be 0":                                 func(o *Options) { o.Rate = -1 },
+		"the duration of a run must be 1ms":                  func(o *Options) { o.Duration = 0 },
+		"the warm-up must be 0s":                             func(o *Options) { o.Warmup = -time.Second },
+		"the append size must be 1 to 1048576":               func(o *Options) { o.Bytes = 2 << 20 },
 	} {
 		o := DefaultOptions()
 		change(&o)
