@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -549,7 +548,7 @@ func (g *globals) waitForSuccessor(ctx context.Context, c *client.Client, oldNam
 		case m.Ready:
 			return old, nil
 		case !told:
-			fmt.Fprintf(os.Stderr, "waiting until %s has caught up: %d entries to go\n", m.called(), m.Lag)
+			fmt.Fprintf(stderr, "waiting until %s has caught up: %d entries to go\n", m.called(), m.Lag)
 		}
 		select {
 		case <-time.After(changeEvery):
