@@ -38,12 +38,12 @@ func (a *Admin) Serve(l net.Listener, logger *slog.Logger) (stop func()) {
 	go func() {
 		defer close(ended)
 		if err := s.Serve(l); err != nil && err != http.ErrServerClosed {
-			logger.Error("metrics, health and profiles are no longer served", "error", err)
+			logger.Error("the admin listener failed; metrics, health and profiles are unavailable", "error", err)
 		}
 	}()
 	return func() {
 		if err := s.Close(); err != nil {
-			logger.Warn("closing the admin address", "error", err)
+			logger.Warn("cannot close the admin listener", "error", err)
 		}
 		<-ended
 	}
@@ -72,7 +72,7 @@ func (a *Admin) pages() http.Handler {
 	registry := prometheus.NewRegistry()
 	registry.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}), a)
 	mux.Handle("GET /metrics", promhttp.HandlerFor(registry, promhttp.HandlerOpts{}))
-	mux.HandleFunc("GET /healthz", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, "ok: the process runs") })
+	mux.HandleFunc("GET /healthz", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, "ok: the process is running") })
 	mux.HandleFunc("GET /readyz", a.ready)
 	mux.HandleFunc("GET /debug/pprof/", pprof.Index)
 	mux.HandleFunc("GET /debug/pprof/cmdline", pprof.Cmdline)
@@ -80,7 +80,7 @@ func (a *Admin) pages() http.Handler {
 	mux.HandleFunc("GET /debug/pprof/symbol", pprof.Symbol)
 	mux.HandleFunc("GET /debug/pprof/trace", pprof.Trace)
 	mux.HandleFunc("GET /{$}", func(w http.ResponseWriter, _ *http.Request) {
-		fmt.Fprintln(w, "/metrics      for Prometheus\n/healthz      200 while the process runs\n/readyz       200 while this member knows the leader, has caught up and awaits no promotion\n/debug/pprof/ profiles")
+		fmt.Fprintln(w, "/metrics      for Prometheus\n/healthz      200 while the process is running\n/readyz       200 while this member knows the leader, has caught up and awaits no promotion\n/debug/pprof/ profiles")
 	})
 	return mux
 }

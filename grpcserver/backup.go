@@ -43,7 +43,7 @@ func (s *Server) Backup(ctx context.Context, write func([]byte) error) error {
 				return errStopping
 			}
 			if p.Reason != dlmv1.Reason_REASON_OK {
-				s.opts.Logger.Warn("no backup", "reason", p.Reason.String(), "detail", p.Detail)
+				s.opts.Logger.Warn("backup failed", "reason", p.Reason.String(), "detail", p.Detail)
 				return status.Error(Code(p.Reason), p.Detail)
 			}
 			if !p.Done && !s.inbox.put(event{kind: eventBackupNext, conn: id}) { // read while these bytes are being sent
@@ -64,7 +64,7 @@ func (s *Server) Backup(ctx context.Context, write func([]byte) error) error {
 				return err
 			}
 			if p.Done {
-				s.opts.Logger.Info("backup made", "index", header.Index, "files", header.Files, "bytes", total,
+				s.opts.Logger.Info("backup completed", "index", header.Index, "files", header.Files, "bytes", total,
 					"took", inWords(time.Since(began)))
 				return nil
 			}
@@ -85,7 +85,7 @@ func (s adminService) Backup(_ *dlmv1.BackupRequest, stream grpc.ServerStreaming
 	}
 	ctx, cancel := context.WithCancelCause(stream.Context())
 	defer cancel(nil)
-	slow := status.Error(codes.DeadlineExceeded, fmt.Sprintf("the backup's bytes were not taken for %v", backupPatience))
+	slow := status.Error(codes.DeadlineExceeded, fmt.Sprintf("backup aborted: the client read nothing for %v", backupPatience))
 	done := make(chan error, 1)
 	patience := time.AfterFunc(backupPatience, func() { cancel(slow) })
 	defer patience.Stop()

@@ -380,7 +380,7 @@ func (b bareStream) Send(f *dlmv1.ServerFrame) error { return b.Conn.Send(f) }
 // and a stream that waited for the answer to an acquire in a queue would outlive its client.
 var errGone = status.Error(codes.Canceled, "the client has closed the connection")
 
-var errSlow = status.Error(codes.Unavailable, "a large message has not arrived whole in time: the network is too slow for it, or the client has stopped in its midst")
+var errSlow = status.Error(codes.Unavailable, "timed out receiving a large message: the network is too slow, or the client stopped sending")
 
 // wireError gives how a connection ended the status that gRPC has for it.
 func wireError(err error) error {

@@ -23,7 +23,7 @@ func (s *Server) watchCertificates() {
 		if now := time.Now(); now.Sub(told) >= 24*time.Hour {
 			for _, c := range s.opts.keys.inUse() {
 				if left, little := certs.Left(c.Certificate, now); little {
-					s.opts.Logger.Warn("a certificate is about to end: nobody can connect afterwards; replace its file, and it is read again",
+					s.opts.Logger.Warn("a certificate expires soon, and new connections will then fail; replace its file, which is reloaded automatically",
 						"of", c.of, "name", certs.NameOf(c.Certificate), "ends", c.NotAfter.UTC().Format(time.RFC3339), "days_left", int(left.Hours()/24))
 					told = now
 				}
@@ -52,7 +52,7 @@ func (k *keys) inUse() []inUse {
 	return all
 }
 
-var descCertificate = prometheus.NewDesc("dlm_certificate_days_left", "Days until a certificate ends, by what it is for: server, or client_ca (the first that ends).", []string{"of"}, nil)
+var descCertificate = prometheus.NewDesc("dlm_certificate_days_left", "Days until a certificate expires: server, or client_ca (the CA that expires first).", []string{"of"}, nil)
 
 // Describe implements prometheus.Collector.
 func (k *keys) Describe(out chan<- *prometheus.Desc) { out <- descCertificate }

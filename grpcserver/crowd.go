@@ -62,7 +62,7 @@ func fileSizeLimit() uint64 {
 }
 
 var errCrowded = status.Error(codes.ResourceExhausted,
-	"the server has as many connections as it may have: close some, or raise its limit on open files (ulimit -n, LimitNOFILE=)")
+	"the server has reached its connection limit: close some connections, or raise its open file limit (ulimit -n, LimitNOFILE=)")
 
 // crowd knows how many connections there may be, and tells of those who were refused.
 type crowd struct {
@@ -84,7 +84,7 @@ func (c *crowd) refuse() {
 	if c.files > 0 {
 		args = append(args, "open_files_limit", c.files)
 	}
-	c.log.Warn("connections are refused: there are too many; raise the limit on open files (ulimit -n, LimitNOFILE=) or find out who opens them", args...)
+	c.log.Warn("refusing connections: the connection limit is reached; raise the open file limit (ulimit -n, LimitNOFILE=) or find the client that opens so many", args...)
 }
 
 // refusal is why a call of a gRPC connection is refused; nil if it is not. Such a connection is open for a moment only, and health is

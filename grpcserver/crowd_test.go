@@ -77,7 +77,7 @@ func TestTooManyConnections(t *testing.T) {
 	first.leave()
 	s.left(2, 2)
 	overBare(s).leave()
-	if got := log.with("connections are refused"); len(got) != 1 || !strings.Contains(got[0], "connections=3") {
+	if got := log.with("refusing connections"); len(got) != 1 || !strings.Contains(got[0], "connections=3") {
 		t.Errorf("the log says %q", got)
 	}
 	_ = cc.Close()

@@ -36,6 +36,6 @@ func (d *disputes) seen(log *slog.Logger, now time.Time, index uint64, members [
 	for i, id := range members {
 		ids[i] = fmt.Sprintf("%016x", id)
 	}
-	log.Error("the lock tables of members differ, and too few agree to say whose is right: start the members that are down; if none is, start these ones anew, one after the other",
+	log.Error("the members' lock tables have diverged, and no majority agrees on one: start any members that are down; if all are up, restart the listed members one at a time",
 		"members", strings.Join(ids, " "), "index", index)
 }

@@ -29,9 +29,9 @@ var (
 	errFollows    = status.Error(codes.Unavailable, "another member is the leader: connect again")
 	errRecovering = status.Error(codes.Unavailable, "the server is recovering its data directory and does not serve yet")
 	errChecking   = status.Error(codes.Unavailable, "the server is checking its data directory against the other servers and does not serve yet")
-	errLeaderless = status.Error(codes.Unavailable, "the server runs, but knows no leader: start or reconnect the other members until a majority of the voters can reach each other")
+	errLeaderless = status.Error(codes.Unavailable, "the server is running but knows no leader: start or reconnect the other members until a majority of the voters can reach each other")
 	errParts      = status.Error(codes.Unavailable, "the server is no longer the leader: connect again")
-	errCutOff     = status.Error(codes.Unavailable, "the server runs, but cannot reach the leader: its log says why")
+	errCutOff     = status.Error(codes.Unavailable, "the server is running but cannot reach the leader: see its log for the cause")
 	errBegins     = status.Error(codes.Unavailable, "the server has just been elected leader and does not serve yet")
 	errBehind     = status.Error(codes.Unavailable, "the server has not caught up with the leader yet, or is waiting to become a voter")
 	errNoRoom     = status.Error(codes.Unavailable, "the server cannot write its log: the disk is full; it resumes as soon as there is space")
@@ -197,5 +197,5 @@ func (e *earlyAccept) end(s *Server) {
 	}
 	s.stopNow()
 	<-e.result
-	s.warnIf(e.SetDeadline(time.Time{}), "giving the listener back")
+	s.warnIf(e.SetDeadline(time.Time{}), "resetting the listener's deadline")
 }

@@ -14,7 +14,7 @@ import (
 
 // ErrRestart is wrapped by the error of Serve when the server has to be opened again: it has downloaded
 // a newer state from another member, or it is about to rejoin. It is not a failure.
-var ErrRestart = errors.New("grpcserver: the data directory now holds another member's newer state: open it again")
+var ErrRestart = errors.New("grpcserver: the server must be reopened to load its new state")
 
 // group is this server's part in its cluster: the connections to other members, and what the routing
 // of clients needs to know.
@@ -96,6 +96,6 @@ func (g *group) see(now relay.View, serves, sole bool, members *dlmv1.Members) {
 		if now.Leader == now.Self {
 			address = g.self.Address
 		}
-		g.s.opts.Logger.Info("the cluster's leader", "member", memberName(now.Leader), "address", address, "this_one", now.Leader == now.Self)
+		g.s.opts.Logger.Info("leader changed", "member", memberName(now.Leader), "address", address, "this_one", now.Leader == now.Self)
 	}
 }

@@ -23,7 +23,7 @@ const (
 )
 
 // errElsewhere ends a connection that another member has passed on and that is not for this one. That member looks for the leader.
-var errElsewhere = errors.New("grpcserver: another member of the group leads")
+var errElsewhere = errors.New("grpcserver: another member is the leader")
 
 // route decides who serves a client that has connected here: this server, or the leader, to whom its connection is then passed on. first is
 // what the client has said so far. It returns when that is decided: pass is nil if this server does. If nobody can, this server tells the client

@@ -22,8 +22,8 @@ import (
 // searched before it goes on.
 
 var errTokenStays = status.Error(codes.Unauthenticated,
-	"this server refuses the client's access token: it does not lead its group, and the connection to the leader is not encrypted, so that whoever is on "+
-		"the way could read the token. Connect to the leader on its own machine, or start the servers with --tls-cert, --tls-key and --tls-client-ca")
+	"this server refuses the client's access token: it is not the leader, and the connection to the leader is not encrypted, "+
+		"so the token could be intercepted. Connect to the leader from the leader's machine, or start the servers with --tls-cert, --tls-key and --tls-client-ca")
 
 // oneMachine says whether both ends of a connection are on this machine.
 func oneMachine(c net.Conn) bool {
@@ -110,7 +110,7 @@ func (g *group) sendOn(leader, client net.Conn, first []byte) {
 		return
 	}
 	if _, err := io.Copy(leader, &tokenless{Reader: client}); errors.Is(err, errTokenStays) {
-		g.strangers.warn(g.s.opts.Logger, "a client's access token was not passed on to the leader: the connection to it is not encrypted", "from", client.RemoteAddr().String())
+		g.strangers.warn(g.s.opts.Logger, "refused to forward a client's access token: the connection to the leader is not encrypted", "from", client.RemoteAddr().String())
 		tellTokenStays(client, first)
 	}
 }

@@ -66,7 +66,7 @@ func TestTokenIsNotPassedOn(t *testing.T) {
 		return err
 	}
 
-	const nobodys, stays = "nobody has its access token", "the connection to the leader is not encrypted"
+	const nobodys, stays = "unknown access token", "the connection to the leader is not encrypted"
 	if err := withToken(); err == nil || !strings.Contains(err.Error(), nobodys) {
 		t.Errorf("the leader on the same machine is not asked: %v", err)
 	}

@@ -143,7 +143,7 @@ type loneListener struct {
 	taken bool
 }
 
-var errServed = errors.New("grpcserver: the connection has ended")
+var errServed = errors.New("grpcserver: the connection is closed")
 
 func (l *loneListener) Accept() (net.Conn, error) {
 	if !l.taken {

@@ -31,7 +31,7 @@ func (l *nodeLoop) ask(what func(now time.Duration, n *replica.Node)) bool {
 	return true
 }
 
-var errNoChange = status.Error(codes.Unimplemented, "this version knows no such change of the members")
+var errNoChange = status.Error(codes.Unimplemented, "this server version does not support the requested membership change")
 
 // ChangeMembers implements the rpc. It begins what was asked, and says whether it is done.
 func (s groupService) ChangeMembers(ctx context.Context, r *dlmv1.ChangeMembersRequest) (*dlmv1.ChangeMembersAnswer, error) {
@@ -52,9 +52,9 @@ func (s groupService) ChangeMembers(ctx context.Context, r *dlmv1.ChangeMembersR
 	}
 	args := []any{"audit", "members", "by", r.GetBy(), "who", callerOf(ctx), "asked", r.String(), "done", done}
 	if err != nil {
-		s.group.strangers.warn(s.opts.Logger, "a change of the members is refused", append(args, "error", err)...)
+		s.group.strangers.warn(s.opts.Logger, "membership change refused", append(args, "error", err)...)
 	} else if text := r.String(); !done && *s.group.asked.Swap(&text) != text { // whoever asks asks again until it is done
-		s.opts.Logger.Warn("an operator changes the members", args...)
+		s.opts.Logger.Warn("membership change requested by an operator", args...)
 	}
 	switch {
 	case err == nil:

@@ -43,13 +43,13 @@ func newMetrics(s *Server) *metrics {
 	m := &metrics{
 		server:   s,
 		grants:   counters("dlm_grants_total", "Locks granted, by mode.", "mode"),
-		losses:   counters("dlm_holds_lost_total", "Holds that ended without their holder's release, by reason.", "reason"),
+		losses:   counters("dlm_holds_lost_total", "Holds that ended without being released by their holder, by reason.", "reason"),
 		gaveUp:   counters("dlm_waits_ended_total", "Acquires that left their queue without a grant, by reason.", "reason"),
 		sessions: counters("dlm_sessions_ended_total", "Sessions that ended, by reason.", "reason"),
 		holds:    histogram("dlm_hold_seconds", "How long locks were held.", seconds),
-		waits:    histogram("dlm_wait_seconds", "How long granted acquires had waited in their lock's queue; those that did not wait are not counted.", seconds),
-		batches:  histogram("dlm_batch_requests", "Requests in one log entry, which costs one sync.", prometheus.ExponentialBuckets(1, 4, 8)),
-		syncs:    histogram("dlm_log_write_seconds", "Time to write and sync one entry of the log.", prometheus.ExponentialBuckets(0.00005, 2, 16)),
+		waits:    histogram("dlm_wait_seconds", "Time that granted acquires spent in the lock's queue. Immediate grants are not counted.", seconds),
+		batches:  histogram("dlm_batch_requests", "Requests per log entry. Each entry costs one sync.", prometheus.ExponentialBuckets(1, 4, 8)),
+		syncs:    histogram("dlm_log_write_seconds", "Time to write and sync one log entry.", prometheus.ExponentialBuckets(0.00005, 2, 16)),
 	}
 	m.exclusive, m.shared = m.grants.WithLabelValues("exclusive"), m.grants.WithLabelValues("shared")
 	// What is rare is there from the start, at 0: an alert can then tell "never" from "not measured".
@@ -81,9 +81,9 @@ func (m *metrics) addGauges() {
 	}
 	table("dlm_sessions", "Open sessions.", (*dlmv1.Status).GetSessions)
 	table("dlm_locks", "Locks that are held, waited for or in lock-delay.", (*dlmv1.Status).GetLocks)
-	table("dlm_waiters", "Acquires that wait in the queues of locks.", (*dlmv1.Status).GetWaiters)
+	table("dlm_waiters", "Acquires waiting in lock queues.", (*dlmv1.Status).GetWaiters)
 	table("dlm_files", "Files.", (*dlmv1.Status).GetFiles)
-	table("dlm_last_token", "The fencing token granted last.", (*dlmv1.Status).GetLastToken)
+	table("dlm_last_token", "The most recently granted fencing token.", (*dlmv1.Status).GetLastToken)
 	yes := func(name, help string, of func(replica.Stats) bool) {
 		add(name, help, prometheus.GaugeValue, func(s replica.Stats) float64 {
 			if of(s) {
@@ -93,39 +93,39 @@ func (m *metrics) addGauges() {
 		})
 	}
 	yes("dlm_leading", "1 while this server serves as the leader.", func(s replica.Stats) bool { return s.Leading })
-	yes("dlm_leader_known", "1 while this server knows who leads.", func(s replica.Stats) bool { return s.Leader })
-	yes("dlm_caught_up", "1 while this server has the log as the leader had it a moment ago.", func(s replica.Stats) bool { return s.CaughtUp })
-	add("dlm_log_lag", "Entries of the log that the leader had a moment ago and this server has not applied.", prometheus.GaugeValue,
+	yes("dlm_leader_known", "1 while this server knows the leader.", func(s replica.Stats) bool { return s.Leader })
+	yes("dlm_caught_up", "1 while this server has caught up with the leader's log.", func(s replica.Stats) bool { return s.CaughtUp })
+	add("dlm_log_lag", "Log entries that the leader recently reported and this server has not applied.", prometheus.GaugeValue,
 		func(s replica.Stats) float64 { return float64(s.Lag) })
-	add("dlm_members", "Servers of the group, as this one knows it.", prometheus.GaugeValue, func(s replica.Stats) float64 { return float64(s.Members) })
-	add("dlm_members_voting", "Those of them that have a vote.", prometheus.GaugeValue, func(s replica.Stats) float64 { return float64(s.Voters) })
-	add("dlm_members_silent", "On the leader: members that do not answer, or have not caught up. 0 on the others.", prometheus.GaugeValue,
+	add("dlm_members", "Cluster members known to this server.", prometheus.GaugeValue, func(s replica.Stats) float64 { return float64(s.Members) })
+	add("dlm_members_voting", "Voting members known to this server.", prometheus.GaugeValue, func(s replica.Stats) float64 { return float64(s.Voters) })
+	add("dlm_members_silent", "Members that are unreachable or have not caught up. 0 except on the leader.", prometheus.GaugeValue,
 		func(s replica.Stats) float64 { return float64(s.Silent) })
-	add("dlm_members_disputed", "On the leader: members whose lock table differs from another's, while no majority says whose is right. 0 on the others.", prometheus.GaugeValue,
+	add("dlm_members_disputed", "Members whose lock tables have diverged while no majority agrees on one. 0 except on the leader.", prometheus.GaugeValue,
 		func(s replica.Stats) float64 { return float64(s.Disputed) })
-	add("dlm_connections", "Open streams, and unary calls under way.", prometheus.GaugeValue,
+	add("dlm_connections", "Open streams and unary calls in flight.", prometheus.GaugeValue,
 		func(s replica.Stats) float64 { return float64(s.Connections) })
-	add("dlm_pending_requests", "Requests and reads that are being dealt with, places in queues of locks aside.", prometheus.GaugeValue,
+	add("dlm_pending_requests", "Requests and reads in progress, excluding acquires that wait in lock queues.", prometheus.GaugeValue,
 		func(s replica.Stats) float64 { return float64(s.Pending) })
 	add("dlm_unwritten_file_bytes", "Appended bytes that are in the log and not yet in their files.", prometheus.GaugeValue,
 		func(s replica.Stats) float64 { return float64(s.UnwrittenBytes) })
-	add("dlm_disk_free_bytes", "Free bytes on the data directory's file system when it was last looked at.", prometheus.GaugeValue,
+	add("dlm_disk_free_bytes", "Free bytes on the data directory's file system at the last check.", prometheus.GaugeValue,
 		func(s replica.Stats) float64 { return float64(s.Disk.Free) })
-	add("dlm_disk_level", "0 enough room; 1 appends are refused; 2 new sessions and acquires too; 3 everything.", prometheus.GaugeValue,
+	add("dlm_disk_level", "Disk pressure: 0 none; 1 appends are refused; 2 new sessions and acquires are also refused; 3 all requests are refused.", prometheus.GaugeValue,
 		func(s replica.Stats) float64 { return float64(s.Disk.Level) })
-	add("dlm_log_index", "Position of the log that is applied.", prometheus.GaugeValue,
+	add("dlm_log_index", "Index of the last applied log entry.", prometheus.GaugeValue,
 		func(s replica.Stats) float64 { return float64(s.Applied) })
-	add("dlm_snapshot_index", "Position of the log that the last snapshot covers.", prometheus.GaugeValue,
+	add("dlm_snapshot_index", "Index of the last log entry in the latest snapshot.", prometheus.GaugeValue,
 		func(s replica.Stats) float64 { return float64(s.SnapshotIndex) })
-	add("dlm_snapshots_total", "Snapshots saved since the start.", prometheus.CounterValue,
+	add("dlm_snapshots_total", "Snapshots saved since the server started.", prometheus.CounterValue,
 		func(s replica.Stats) float64 { return float64(s.Snapshots) })
 	add("dlm_snapshot_seconds", "How long the last snapshot took to become durable.", prometheus.GaugeValue,
 		func(s replica.Stats) float64 { return s.SnapshotTook.Seconds() })
 }
 
 var (
-	descAnswers  = prometheus.NewDesc("dlm_answers_total", "Answers given to requests and reads, duplicates too, by reason: ok, or why refused.", []string{"reason"}, nil)
-	descRecovery = prometheus.NewDesc("dlm_recovery_seconds", "From the start of the process's recovery until it served.", nil, nil)
+	descAnswers  = prometheus.NewDesc("dlm_answers_total", "Responses to requests and reads, including duplicates, by reason: ok, or the reason for the refusal.", []string{"reason"}, nil)
+	descRecovery = prometheus.NewDesc("dlm_recovery_seconds", "Time from the start of recovery until the server began to serve.", nil, nil)
 	descBuild    = prometheus.NewDesc("dlm_build_info", "Always 1; the version is in the label.", []string{"version"}, nil)
 )
 

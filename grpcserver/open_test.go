@@ -21,7 +21,7 @@ func TestBadOptions(t *testing.T) {
 		o    Options
 		says string
 	}{
-		{Options{}, "a data directory is needed"},
+		{Options{}, "a data directory is required"},
 		{Options{Dir: "x", SnapshotBytes: 1}, "bytes between snapshots must be at least 4096, got 1"},
 		{Options{Dir: "x", OutboxBytes: 1 << 20, OutboxesBytes: 1 << 19}, "of all streams must be at least 1048576, got 524288"},
 		{Options{Dir: "x", MaxStreams: -1}, "streams must be at least 1, got -1"},

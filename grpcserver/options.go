@@ -119,7 +119,7 @@ const (
 func (o Options) Validate() error {
 	o = o.withDefaults()
 	if o.Dir == "" {
-		return fmt.Errorf("%w: a data directory is needed", ErrOptions)
+		return fmt.Errorf("%w: a data directory is required", ErrOptions)
 	}
 	if o.Rejoin && len(o.Join) == 0 {
 		return fmt.Errorf("%w: Rejoin needs Join", ErrOptions)
@@ -143,7 +143,7 @@ func (o Options) Validate() error {
 		{"open files", int64(o.OpenFiles), 1},
 		{"streams", o.MaxStreams, 1},
 		{"unary calls", o.MaxCalls, 1},
-		{"nanoseconds to stop", int64(o.StopTimeout), 1},
+		{"stop timeout in nanoseconds", int64(o.StopTimeout), 1},
 	} {
 		if c.value < c.min {
 			return fmt.Errorf("%w: %s must be at least %d, got %d", ErrOptions, c.what, c.min, c.value)
@@ -166,7 +166,7 @@ func (o Options) withDefaults() Options {
 		o.hazard = osfs.Hazard
 		log := o.Logger
 		o.FS = osfs.NewTelling(func(cause error) {
-			log.Warn("the disk's work waits for a file to be closed: raise the limit on open files (ulimit -n, LimitNOFILE=)", "error", cause)
+			log.Warn("disk I/O is waiting for a free file descriptor: raise the open file limit (ulimit -n, LimitNOFILE=)", "error", cause)
 		})
 		if o.Lock == nil {
 			o.Lock = osfs.Lock

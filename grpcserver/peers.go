@@ -72,7 +72,7 @@ func (s *Server) trusts(self *admission.Hello) bool {
 }
 
 // errUnprovenMember: rights would mean nothing if every local user could join as a member.
-var errUnprovenMember = errors.New("the cluster has rights, and the other server has neither a certificate nor a secret: start both with --peer-secret FILE")
+var errUnprovenMember = errors.New("the cluster has permissions, and the other server has neither a certificate nor a secret: start both with --peer-secret FILE")
 
 // servePeer serves another server's connection, after its preface.
 func (s *Server) servePeer(c *doorConn) {
@@ -112,7 +112,7 @@ func (s *Server) checkUnproven(from string) error {
 	case s.group.seen.Load() == nil:
 		return errUnprovenMember
 	}
-	s.group.strangers.warn(s.opts.Logger, "any user of this machine can join the cluster and bypass the rights: "+
+	s.group.strangers.warn(s.opts.Logger, "any user of this machine can join the cluster and bypass the permissions: "+
 		"restart the members one at a time with --peer-secret FILE", "from", from)
 	return nil
 }

@@ -38,7 +38,7 @@ func Restore(dir string, from io.Reader, floor uint64) (Restored, error) {
 
 func restore(dir string, from io.Reader, how core.Rebirth) (_ Restored, err error) {
 	if how.TokenFloor > MaxTokenFloor {
-		return Restored{}, fmt.Errorf("%w: a token floor of %d is above %d: tokens would no longer be exact in a float64", ErrOptions, how.TokenFloor, uint64(MaxTokenFloor))
+		return Restored{}, fmt.Errorf("%w: token floor %d exceeds %d: tokens would no longer be exact in a float64", ErrOptions, how.TokenFloor, uint64(MaxTokenFloor))
 	}
 	r, err := backup.NewReader(from)
 	if err != nil {
@@ -46,7 +46,7 @@ func restore(dir string, from io.Reader, how core.Rebirth) (_ Restored, err erro
 	}
 	now := time.Now()
 	if least := core.FirstToken(wallMillis(now)); how.TokenFloor == 0 && least <= r.Header.LastToken {
-		return Restored{}, fmt.Errorf("%w: it says %s, and token %d was granted by then; set the clock, or give a floor above every token that was granted",
+		return Restored{}, fmt.Errorf("%w: the clock reads %s, but token %d has already been granted; correct the clock, or set a token floor above every token ever granted",
 			ErrClock, now.UTC().Format(time.DateTime), r.Header.LastToken)
 	}
 	id, err := newIdentity()

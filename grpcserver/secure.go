@@ -37,14 +37,14 @@ func openKeys(o Options) (*keys, error) {
 		return nil, nil
 	}
 	if o.TLS.Cert == "" || o.TLS.Key == "" || o.TLS.ClientCA == "" {
-		return nil, fmt.Errorf("%w: TLS needs all of certificate, private key, and the authority of the clients: without the last everybody could connect", ErrOptions)
+		return nil, fmt.Errorf("%w: TLS requires a certificate, a private key and a client CA; without a client CA, anyone could connect", ErrOptions)
 	}
 	store, err := certs.Open(certs.Files{CA: o.TLS.ClientCA, Cert: o.TLS.Cert, Key: o.TLS.Key}, func(err error) {
 		if err != nil {
-			o.Logger.Warn("the files of the certificates have changed and cannot be used; what they held before still is", "error", err)
+			o.Logger.Warn("cannot reload the TLS certificates; still using the previous ones", "error", err)
 			return
 		}
-		o.Logger.Info("the certificates were read again")
+		o.Logger.Info("reloaded the TLS certificates")
 	})
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrOptions, err)
@@ -52,7 +52,7 @@ func openKeys(o Options) (*keys, error) {
 	return &keys{store}, nil
 }
 
-var errPlain = status.Error(codes.Unauthenticated, "this server takes encrypted connections only: give the client an authority and a certificate, with dlm --ca, --cert and --key")
+var errPlain = status.Error(codes.Unauthenticated, "this server accepts only TLS connections: give the client a CA and a certificate (dlm --ca, --cert and --key)")
 
 // recordHandshake begins every connection of TLS. None of our prefaces does, nor HTTP.
 const recordHandshake = 0x16
@@ -122,8 +122,8 @@ func (s *Server) warnOfNetwork() {
 		return
 	}
 	if at, ok := s.opts.Listener.Addr().(*net.TCPAddr); ok && !at.IP.IsLoopback() {
-		s.opts.Logger.Warn("whoever reaches this address can take, revoke and read everything, and nothing is encrypted: "+
-			"make certificates with 'dlm certs ca' and 'dlm certs issue server --host HOST', and start the server with --tls-cert, --tls-key and --tls-client-ca",
+		s.opts.Logger.Warn("TLS is off, so traffic is not encrypted and anyone who can reach this address can acquire, revoke and read everything: "+
+			"create certificates with 'dlm certs ca' and 'dlm certs issue server --host HOST', and start the server with --tls-cert, --tls-key and --tls-client-ca",
 			"address", at.String())
 	}
 }

@@ -73,8 +73,8 @@ func TestWhoMayConnect(t *testing.T) {
 		opt client.Option
 		why string // "" = it is let in
 	}{
-		"in the clear":        {client.WithTLSConfig(nil), "takes encrypted connections only"},
-		"no certificate":      {client.WithTLS(ca, "", ""), "it has shown no certificate"},
+		"in the clear":        {client.WithTLSConfig(nil), "accepts only TLS connections"},
+		"no certificate":      {client.WithTLS(ca, "", ""), "it presented no certificate"},
 		"another authority":   {of(other, certs.Request{Name: "alice"}), `the certificate of "alice" is signed by an unknown CA, "test"`},
 		"ended":               {of(dir, certs.Request{Name: "late", Lifetime: -time.Minute}), `the certificate of "late" expired on `},
 		"an unknown server":   {client.WithTLS(filepath.Join(other, "ca.crt"), "", ""), "unknown authority"},
@@ -198,8 +198,8 @@ func TestHTTPOverTLS(t *testing.T) {
 		config *tls.Config
 		says   string
 	}{
-		"in the clear":   {"http", nil, "takes encrypted connections only"},
-		"no certificate": {"https", nobody, "it has shown no certificate"},
+		"in the clear":   {"http", nil, "accepts only TLS connections"},
+		"no certificate": {"https", nobody, "it presented no certificate"},
 		"a client":       {"https", alice, `"cluster_id"`},
 	} {
 		c := http.Client{Transport: &http.Transport{TLSClientConfig: row.config, ForceAttemptHTTP2: true}}
@@ -260,7 +260,7 @@ func TestCertificateIsReplaced(t *testing.T) {
 	if now := s.lastConn.Load(); now != before {
 		t.Errorf("%d clients have connected since", now-before)
 	}
-	if len(log.with("the certificates were read again")) == 0 {
+	if len(log.with("reloaded the TLS certificates")) == 0 {
 		t.Error("the log does not tell")
 	}
 }
@@ -286,10 +286,10 @@ func TestCertificateAboutToEnd(t *testing.T) {
 		Dir: t.TempDir(), TLS: &TLS{Cert: p.Cert, Key: p.Key, ClientCA: filepath.Join(dir, "ca.crt")}, Logger: slog.New(slog.NewTextHandler(&log, nil)),
 	})
 	defer s.stop()
-	for len(log.with("a certificate is about to end")) == 0 {
+	for len(log.with("a certificate expires soon")) == 0 {
 		time.Sleep(time.Millisecond)
 	}
-	if got := log.with("a certificate is about to end"); len(got) != 1 || !strings.Contains(got[0], "of=server name=server") {
+	if got := log.with("a certificate expires soon"); len(got) != 1 || !strings.Contains(got[0], "of=server name=server") {
 		t.Errorf("the log says %q", got)
 	}
 }
@@ -378,7 +378,7 @@ func TestStrangersBodyIsNotRead(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer r.Body.Close()
-	if body, _ := io.ReadAll(r.Body); r.StatusCode != http.StatusForbidden || !strings.Contains(string(body), "it has shown no certificate") {
+	if body, _ := io.ReadAll(r.Body); r.StatusCode != http.StatusForbidden || !strings.Contains(string(body), "it presented no certificate") {
 		t.Errorf("answered %d %s", r.StatusCode, body)
 	}
 }

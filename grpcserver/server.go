@@ -24,7 +24,7 @@ import (
 )
 
 // ErrStopTimeout says that a graceful stop took too long and was cut short.
-var ErrStopTimeout = errors.New("grpcserver: the stop took too long")
+var ErrStopTimeout = errors.New("grpcserver: graceful shutdown timed out")
 
 // Keepalive: a peer that is gone without a word is noticed after about half a minute, and its streams end. Sessions do not hang on
 // that: they end by their own deadlines.
@@ -189,7 +189,7 @@ func (s *Server) stats() (replica.Stats, bool) {
 func (s *Server) warnIgnored(node *replica.Node) {
 	asked, have := s.opts.Limits.GetDefaultTtlNanos(), node.Core().Limits().GetDefaultTtlNanos()
 	if !s.storage.created && asked != 0 && asked != have {
-		s.opts.Logger.Warn("the lock timeout is ignored: the data directory holds a cluster that has its own",
+		s.opts.Logger.Warn("the lock timeout is ignored: the existing cluster keeps its own default TTL",
 			"ignored", time.Duration(asked).String(), "in_force", time.Duration(have).String(), "dir", s.opts.Dir)
 	}
 }
@@ -197,18 +197,18 @@ func (s *Server) warnIgnored(node *replica.Node) {
 // warnOfHost names what will trouble the server here, before it does.
 func (s *Server) warnOfHost() {
 	if files := filesLimit(); files < fewFiles {
-		s.opts.Logger.Warn("few files may be open: raise the limit (ulimit -n, LimitNOFILE=)",
+		s.opts.Logger.Warn("the open file limit is low: raise it (ulimit -n, LimitNOFILE=)",
 			"open_files_limit", files, "connections_at_most", s.opts.MaxConnections, "data_files_at_once", s.opts.OpenFiles)
 	}
 	if largest := fileSizeLimit(); largest < uint64(s.opts.SegmentBytes) {
-		s.opts.Logger.Warn("files may not be as large as the log's are, which looks like a full disk: raise the limit (ulimit -f, LimitFSIZE=)",
+		s.opts.Logger.Warn("the file size limit is below the size of a log segment, so writes will fail as on a full disk: raise the limit (ulimit -f, LimitFSIZE=)",
 			"file_size_limit", largest, "needed", s.opts.SegmentBytes)
 	}
 	if s.opts.hazard == nil {
 		return
 	}
 	why, err := s.opts.hazard(s.opts.Dir)
-	s.warnIf(err, "looking at the data directory's file system")
+	s.warnIf(err, "checking the data directory's file system")
 	if why != "" {
 		s.opts.Logger.Warn("the data directory is not safe: "+why, "dir", s.opts.Dir)
 	}
@@ -217,14 +217,14 @@ func (s *Server) warnOfHost() {
 // Serve runs until Stop, and returns nil then, or until a fatal error. It may be called once.
 func (s *Server) Serve() error {
 	if s.opts.Listener == nil {
-		return fmt.Errorf("%w: a listener is needed", ErrOptions)
+		return fmt.Errorf("%w: a listener is required", ErrOptions)
 	}
 	if !s.started.CompareAndSwap(false, true) {
 		select {
 		case <-s.stop:
 			return nil // Stop was faster
 		default:
-			return errors.New("grpcserver: Serve was called before")
+			return errors.New("grpcserver: Serve was already called")
 		}
 	}
 	defer close(s.done)

@@ -15,11 +15,11 @@ import (
 
 // What a stream or a call ends with when it is the server that ends it.
 var (
-	errNotReading  = status.Error(codes.ResourceExhausted, "the client does not read its answers: too many bytes wait to be sent")
+	errNotReading  = status.Error(codes.ResourceExhausted, "the client is not reading its responses: the send buffer limit is exceeded")
 	errStopping    = status.Error(codes.Unavailable, "the server is stopping")
-	errFailed      = status.Error(codes.Unavailable, "the server failed and stops")
+	errFailed      = status.Error(codes.Unavailable, "the server has failed and is stopping")
 	errManyStreams = status.Error(codes.ResourceExhausted, "too many streams are open")
-	errManyCalls   = status.Error(codes.ResourceExhausted, "too many calls are under way")
+	errManyCalls   = status.Error(codes.ResourceExhausted, "too many calls are in flight")
 )
 
 // service is what gRPC sees of a Server.
@@ -144,7 +144,7 @@ func (s service) Call(ctx context.Context, r *dlmv1.Request) (*dlmv1.Answer, err
 		return nil, err
 	}
 	if len(f.GetAnswers()) != 1 {
-		return nil, status.Errorf(codes.Internal, "%d answers to one request", len(f.GetAnswers()))
+		return nil, status.Errorf(codes.Internal, "got %d responses to one request", len(f.GetAnswers()))
 	}
 	a := f.GetAnswers()[0]
 	if a.GetReason() != dlmv1.Reason_REASON_OK {
@@ -160,7 +160,7 @@ func (s service) Query(ctx context.Context, r *dlmv1.Read) (*dlmv1.ReadAnswer, e
 		return nil, err
 	}
 	if len(f.GetReads()) != 1 {
-		return nil, status.Errorf(codes.Internal, "%d answers to one read", len(f.GetReads()))
+		return nil, status.Errorf(codes.Internal, "got %d responses to one read", len(f.GetReads()))
 	}
 	a := f.GetReads()[0]
 	if a.GetReason() != dlmv1.Reason_REASON_OK {

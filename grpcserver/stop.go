@@ -53,7 +53,7 @@ func (s *Server) shutdown(node <-chan error) error {
 		<-node
 		s.stopNow()
 		s.endDisk()
-		return fmt.Errorf("%w: the disk has not finished within %v", ErrStopTimeout, s.opts.StopTimeout)
+		return fmt.Errorf("%w: disk I/O did not finish within %v", ErrStopTimeout, s.opts.StopTimeout)
 	}
 	if handsOver {
 		go drain()
@@ -69,7 +69,7 @@ func (s *Server) shutdown(node <-chan error) error {
 	sealed := s.storage.store.Seal()
 	if errors.Is(sealed, wal.ErrFull) {
 		// Nothing is lost without it: it only tells the next start that the last batch is whole.
-		s.opts.Logger.Warn("stopping without the log's last mark", "error", sealed)
+		s.opts.Logger.Warn("cannot mark the log as cleanly closed; stopping anyway", "error", sealed)
 		sealed = nil
 	}
 	if err := errors.Join(sealed, s.storage.close()); err != nil {
@@ -87,7 +87,7 @@ func (s *Server) fail(fatal error) error {
 	if errors.Is(fatal, ErrRestart) && !errors.Is(fatal, ErrFenced) {
 		s.opts.Logger.Info("restarting with the state downloaded from another member")
 	} else {
-		s.opts.Logger.Error("stopping at once", "error", fatal)
+		s.opts.Logger.Error("stopping after a fatal error", "error", fatal)
 	}
 	if e := s.opts.Listener.Close(); e != nil && !errors.Is(e, net.ErrClosed) {
 		err = errors.Join(err, e)

@@ -37,9 +37,9 @@ func lockStorage(o Options) (*storage, error) {
 func advised(err error) error {
 	switch {
 	case errors.Is(err, syscall.EROFS):
-		return fmt.Errorf("%w: mount it so that it can be written, or choose another directory; a disk that failed may have become read-only by itself: see the kernel's log", err)
+		return fmt.Errorf("%w: mount it read-write, or choose another directory; the kernel may remount a failing disk read-only, so check the kernel log", err)
 	case errors.Is(err, syscall.ENOTDIR):
-		return fmt.Errorf("%w: something above it is a file", err)
+		return fmt.Errorf("%w: a component of the path is a file", err)
 	}
 	return err
 }

@@ -36,16 +36,16 @@ var words = map[core.EventKind]string{
 	core.EventOpened:    "session opened",
 	core.EventTakenOver: "session taken over by another instance",
 	core.EventEnded:     "session ended",
-	core.EventQueued:    "waits",
-	core.EventGaveUp:    "no longer waits",
+	core.EventQueued:    "waiting",
+	core.EventGaveUp:    "stopped waiting",
 	core.EventGranted:   "granted",
 	core.EventReleased:  "released",
 	core.EventLost:      "lost",
-	core.EventUnblocked: "revoked hold is over",
+	core.EventUnblocked: "revoked hold ended",
 	core.EventRevoked:   "session revoked",
-	core.EventRevalued:  "another value",
-	core.EventDelayOver: "lock-delay over",
-	core.EventRights:    "the rights were replaced",
+	core.EventRevalued:  "value changed",
+	core.EventDelayOver: "lock-delay ended",
+	core.EventRights:    "permissions replaced",
 }
 
 func (s story) tell(e *core.Event) {

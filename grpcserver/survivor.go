@@ -17,7 +17,7 @@ import (
 )
 
 // ErrNoSurvivor: the data directory is not that of a member whose group has others.
-var ErrNoSurvivor = errors.New("this is no survivor of a group")
+var ErrNoSurvivor = errors.New("the data directory is not from a surviving member of a multi-member cluster")
 
 // Recovery says how RecoverMember goes about it.
 type Recovery struct {
@@ -61,7 +61,7 @@ func RecoverMember(dir string, o Recovery) (r RecoveredMember, err error) {
 		dir = filepath.Clean(dir)
 		r.Dir, r.Old = dir+".new", dir+FormerSuffix
 		if _, err := os.Lstat(r.Old); !errors.Is(err, fs.ErrNotExist) {
-			return r, errors.Join(err, fmt.Errorf("%s is in the way: move it elsewhere", r.Old))
+			return r, errors.Join(err, fmt.Errorf("%s already exists: move it elsewhere", r.Old))
 		}
 	}
 	unlock, err := osfs.Lock(dir)
@@ -86,13 +86,13 @@ func RecoverMember(dir string, o Recovery) (r RecoveredMember, err error) {
 // takePlace puts a directory in the place of another one, which is called old from then on.
 func takePlace(made, dir, old string) error {
 	if err := exchange(made, dir); err != nil {
-		return errors.Join(fmt.Errorf("the new cluster cannot take the place of %s: have it made elsewhere: %w", dir, err), os.RemoveAll(made))
+		return errors.Join(fmt.Errorf("cannot replace %s with the new cluster: recover into another directory: %w", dir, err), os.RemoveAll(made))
 	}
 	if err := os.Rename(made, old); err != nil {
-		return fmt.Errorf("the new cluster is in %s, and the former state in %s, which cannot be called %s: %w", dir, made, old, err)
+		return fmt.Errorf("the new cluster is in %s, but the old state in %s cannot be renamed to %s: %w", dir, made, old, err)
 	}
 	if err := osfs.New().SyncDir(filepath.Dir(dir)); err != nil {
-		return fmt.Errorf("the new cluster is in %s, and the former state in %s; a power cut may undo that: %w", dir, old, err)
+		return fmt.Errorf("the new cluster is in %s, and the old state is in %s, but a power failure may undo the change: %w", dir, old, err)
 	}
 	return nil
 }
@@ -118,7 +118,7 @@ func (r *RecoveredMember) remake(dir string, o Recovery) (err error) {
 		}
 	}
 	if len(r.Others) == 0 {
-		return fmt.Errorf("%w: there is no other member, so it can go on by itself: start the server", ErrNoSurvivor)
+		return fmt.Errorf("%w: it is the only member and needs no recovery: start the server", ErrNoSurvivor)
 	}
 	r.LongestTTL = s.LongestTTL()
 	if r.Quiet = o.Wait; o.Wait == 0 {

@@ -81,7 +81,7 @@ func TestRecoverMember(t *testing.T) {
 	}
 	short, giveUp := context.WithTimeout(ctx, quiet/3)
 	defer giveUp()
-	if _, err := c.OpenSession(short); err == nil || !strings.Contains(err.Error(), "grants nothing for another") {
+	if _, err := c.OpenSession(short); err == nil || !strings.Contains(err.Error(), "grants no locks for another") {
 		t.Errorf("at once: %v", err)
 	}
 	if s, err = c.OpenSession(ctx); err != nil {

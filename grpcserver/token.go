@@ -25,15 +25,15 @@ const bearer = "bearer "
 
 var (
 	errTokenInClear = status.Error(codes.Unauthenticated,
-		"this server refuses the client's access token: the connection is not encrypted, and whoever is on the way could read the token. "+
-			"It takes tokens over encrypted connections (start it with --tls-cert, --tls-key and --tls-client-ca), and from its own machine")
+		"this server refuses the client's access token: the connection is not encrypted, so the token could be intercepted. "+
+			"The server accepts tokens only over TLS (start it with --tls-cert, --tls-key and --tls-client-ca) or from its own machine")
 	errNobodysToken = status.Error(codes.Unauthenticated,
-		"this server refuses the client: nobody has its access token; 'dlm rights token NAME' makes one")
+		"this server refuses the client: unknown access token; create one with 'dlm rights token NAME'")
 )
 
 // errNoCertificate refuses who shows an access token neither.
 var errNoCertificate = status.Error(codes.Unauthenticated,
-	"this server refuses the client: it has shown no certificate; dlm does with --cert and --key, or shows an access token with --token-file")
+	"this server refuses the client: it presented no certificate; use dlm --cert and --key, or an access token with --token-file")
 
 // unproven is a caller who has shown a token that proves nothing: the log refuses whatever he asks.
 const unproven = "\x00"

@@ -152,8 +152,8 @@ func TestAccessTokenRefused(t *testing.T) {
 		how client.Option
 		why string
 	}{
-		"nobody's":     {client.WithTLS(ca, "", ""), "nobody has its access token"},
-		"in the clear": {client.WithTLSConfig(nil), "takes encrypted connections only"},
+		"nobody's":     {client.WithTLS(ca, "", ""), "unknown access token"},
+		"in the clear": {client.WithTLSConfig(nil), "accepts only TLS connections"},
 	} {
 		for _, address := range []string{address, "dns:///" + address} {
 			c, err := client.Dial(address, row.how, invented)

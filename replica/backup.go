@@ -65,7 +65,7 @@ func (n *Node) StartBackup(now time.Duration, id uint64) {
 	n.observeClock(now)
 	reason, detail := n.closedFor()
 	if reason == dlmv1.Reason_REASON_OK && n.backups.running != nil {
-		reason, detail = dlmv1.Reason_REASON_OVERLOADED, "another backup is being made"
+		reason, detail = dlmv1.Reason_REASON_OVERLOADED, "another backup is in progress"
 	}
 	if reason != dlmv1.Reason_REASON_OK {
 		n.backupParts = append(n.backupParts, BackupPart{ID: id, Reason: reason, Detail: detail})

@@ -193,7 +193,7 @@ func TestBackupRefusesDamage(t *testing.T) {
 	appendTo, _ := m.filled(5, 9000)
 	m.ok(m.disk.Flip("data/files/0000000000000002", 5000*8))
 	_, p := m.backupOf(1, func() {})
-	if p.Reason != dlmv1.Reason_REASON_DAMAGED || !strings.Contains(p.Detail, "0000000000000002 is damaged at offset 4096") {
+	if p.Reason != dlmv1.Reason_REASON_DAMAGED || !strings.Contains(p.Detail, "0000000000000002 is corrupt at offset 4096") {
 		t.Fatalf("got %+v", p)
 	}
 	appendTo("f0", 10)

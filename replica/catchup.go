@@ -152,7 +152,7 @@ func (n *Node) understand() error {
 		return err
 	}
 	if id.ClusterID != n.core.ClusterID() || table.ClusterID() != n.core.ClusterID() || snap.Index < c.least {
-		return errors.New("another cluster's, or an old one")
+		return errors.New("the snapshot is too old or belongs to another cluster")
 	}
 	c.file, c.snap = nil, snap
 	n.core.EachFile(func(r core.FileRecord) { c.have[r.ID] = max(c.have[r.ID], r.Length) })
@@ -205,7 +205,7 @@ func (j *installJob) run(s *wal.Store) error {
 		err = s.SaveSnapshot(j.snap)
 	}
 	if err != nil && !errors.Is(err, wal.ErrFull) {
-		return fmt.Errorf("the snapshot of another member: %w", err)
+		return fmt.Errorf("snapshot from another member: %w", err)
 	}
 	return err
 }

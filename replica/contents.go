@@ -31,10 +31,10 @@ func Understand(rec *wal.Recovered) (*Contents, error) {
 	}
 	var err error
 	if x.Core, err = core.Restore(rec.Snapshot.Data); err != nil {
-		return nil, fmt.Errorf("replica: the snapshot at log position %d: %w", rec.Snapshot.Index, err)
+		return nil, fmt.Errorf("replica: the snapshot at index %d: %w", rec.Snapshot.Index, err)
 	}
 	if x.Core.ClusterID() != rec.Identity.ClusterID {
-		return nil, fmt.Errorf("replica: the snapshot is of cluster %x, the data directory of %x", x.Core.ClusterID(), rec.Identity.ClusterID)
+		return nil, fmt.Errorf("replica: the snapshot belongs to cluster %x, but the data directory to cluster %x", x.Core.ClusterID(), rec.Identity.ClusterID)
 	}
 	return x, nil
 }

@@ -38,7 +38,7 @@ type digests struct {
 func (d *digests) start(now time.Duration) { d.markedAt, d.askedAt = now, now-reportEvery }
 
 // ErrDiverged is wrapped by Effects.Err of a node whose lock table is not that of the others.
-var ErrDiverged = errors.New("replica: the lock table of this server is not that of the others")
+var ErrDiverged = errors.New("replica: this server's lock table has diverged from the other members'")
 
 // digestLine are digests in the order of their positions.
 type digestLine []*dlmv1.PeerDigest
@@ -195,8 +195,8 @@ func (n *Node) compare(index uint64) {
 func (n *Node) judge() {
 	for _, a := range n.digests.agreed {
 		if differ(a, n.digests.own.at(a.GetIndex())) {
-			n.fail(fmt.Errorf("%w: at position %d of the log most members have another one, so its memory or its disk has changed something; "+
-				"start it again, and it reads its state from the disk; if it stops once more, start it with an empty data directory and --join, and have the machine's memory tested",
+			n.fail(fmt.Errorf("%w: it differs from the majority's at index %d, which points to memory or disk corruption; "+
+				"restart the server to reload its state from disk; if it diverges again, start it with an empty data directory and --join, and test the machine's memory",
 				ErrDiverged, a.GetIndex()))
 			return
 		}

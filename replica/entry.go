@@ -22,11 +22,11 @@ func DecodeEntry(e *raftpb.Entry) (*dlmv1.Batch, error) {
 		return nil, err
 	}
 	if v := b.GetVersion(); v < core.Version1 || v > core.NewestVersion {
-		return nil, fmt.Errorf("%w: position %d has version %d, this server knows %d to %d; start a newer server",
+		return nil, fmt.Errorf("%w: entry %d has version %d, this server supports %d to %d; start a newer server",
 			ErrUnknownEntry, e.GetIndex(), v, core.Version1, core.NewestVersion)
 	}
 	if hasUnknown(b.ProtoReflect()) {
-		return nil, fmt.Errorf("%w: position %d has fields that this server does not know; start a newer server", ErrUnknownEntry, e.GetIndex())
+		return nil, fmt.Errorf("%w: entry %d has fields that this server does not know; start a newer server", ErrUnknownEntry, e.GetIndex())
 	}
 	return b, nil
 }
@@ -46,7 +46,7 @@ func parseEntry(e *raftpb.Entry) (*dlmv1.Batch, error) {
 	}
 	b := &dlmv1.Batch{}
 	if err := b.UnmarshalVT(data); err != nil {
-		return nil, fmt.Errorf("%w: position %d: %w", ErrUnknownEntry, e.GetIndex(), err)
+		return nil, fmt.Errorf("%w: entry %d: %w", ErrUnknownEntry, e.GetIndex(), err)
 	}
 	return b, nil
 }
@@ -54,11 +54,11 @@ func parseEntry(e *raftpb.Entry) (*dlmv1.Batch, error) {
 // changeOf is the change of the members that an entry makes.
 func changeOf(e *raftpb.Entry) (*raftpb.ConfChangeV2, error) {
 	if e.GetType() != raftpb.EntryType_EntryConfChangeV2 {
-		return nil, fmt.Errorf("%w: position %d is a %v; start a newer server", ErrUnknownEntry, e.GetIndex(), e.GetType())
+		return nil, fmt.Errorf("%w: entry %d has type %v; start a newer server", ErrUnknownEntry, e.GetIndex(), e.GetType())
 	}
 	change := &raftpb.ConfChangeV2{}
 	if err := proto.Unmarshal(e.GetData(), change); err != nil {
-		return nil, fmt.Errorf("%w: position %d: %w", ErrUnknownEntry, e.GetIndex(), err)
+		return nil, fmt.Errorf("%w: entry %d: %w", ErrUnknownEntry, e.GetIndex(), err)
 	}
 	return change, nil
 }

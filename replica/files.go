@@ -151,4 +151,4 @@ func (n *Node) FileDone(now time.Duration, res FileResult) {
 	n.spaceFound(res.space, res.gaveRoom)
 }
 
-const stuckDetail = "the disk is full, and appended bytes wait to be written"
+const stuckDetail = "the disk is full, and earlier appends are waiting for space"

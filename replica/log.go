@@ -140,7 +140,7 @@ func (l *logSide) putBack() {
 }
 
 // diskAdvice ends the error of a disk that failed.
-const diskAdvice = "nothing that was acknowledged is lost: check the disk, then start the server again"
+const diskAdvice = "no acknowledged write is lost: check the disk, then restart the server"
 
 // LogDone hands back the outcome of the LogTask on its way. After an error the node is done for: what the disk holds is
 // unknown until the next start reads it. A batch that does not fit is no error; it waits.

@@ -278,7 +278,7 @@ func (n *Node) changeMembers() {
 		err = n.rn.ProposeConfChange(&raftpb.ConfChangeV2{Changes: changes, Context: data})
 	}
 	if err != nil {
-		n.fail(fmt.Errorf("replica: the leader refused its own change of the members: %w", err))
+		n.fail(fmt.Errorf("replica: the leader rejected its own membership change: %w", err))
 		return
 	}
 	m.changing = true
@@ -295,7 +295,7 @@ func (n *Node) endChange() {
 	}
 	m.lookAt = n.now + n.cfg.Tick
 	if err := n.rn.ProposeConfChange(&raftpb.ConfChangeV2{}); err != nil {
-		n.fail(fmt.Errorf("replica: the leader refused to end a change of the members: %w", err))
+		n.fail(fmt.Errorf("replica: the leader could not complete a membership change: %w", err))
 	}
 }
 

@@ -32,7 +32,7 @@ func (n *Node) quiet(r *dlmv1.Request) string {
 	if now >= until {
 		return ""
 	}
-	return fmt.Sprintf("this cluster was made of the survivor of another one, and grants nothing for another %v: holders of the old one may not know yet",
+	return fmt.Sprintf("this cluster was recovered from a surviving member and grants no locks for another %v, until the old cluster's leases have expired",
 		time.Duration(until-now).Round(time.Second))
 }
 
@@ -41,13 +41,13 @@ func (n *Node) overloaded(r *dlmv1.Request) string {
 	if upkeep(r) {
 		most *= 2
 	} else if wait := n.requests.longestWait(n.now); wait > n.cfg.MaxWait && backlog > n.cfg.MaxPending/64 {
-		return fmt.Sprintf("%d requests wait for the log, the first for %v", backlog, wait.Round(time.Millisecond))
+		return fmt.Sprintf("%d requests are waiting to be logged, the oldest for %v", backlog, wait.Round(time.Millisecond))
 	}
 	switch {
 	case backlog >= most:
-		return fmt.Sprintf("%d requests wait for the log, at most %d may", backlog, most)
+		return fmt.Sprintf("%d requests are waiting to be logged; the limit is %d", backlog, most)
 	case r.GetAppend() != nil && n.files.backlog() >= n.cfg.MaxFileBytes:
-		return fmt.Sprintf("%d appends to %d files, %d bytes, wait for the disk: too many", n.files.writes.n, len(n.files.writes.files), n.files.unwritten)
+		return fmt.Sprintf("too many appends are waiting for the disk: %d appends to %d files, %d bytes", n.files.writes.n, len(n.files.writes.files), n.files.unwritten)
 	}
 	return ""
 }

@@ -125,7 +125,7 @@ func (n *Node) receiveRaft(from uint64, data []byte) {
 		return
 	}
 	if commit := m.GetCommit(); m.GetType() == raftpb.MessageType_MsgHeartbeat && commit > n.log.last {
-		n.fail(fmt.Errorf("%w (member %x knows that it had the log up to index %d, but the log ends at %d)", ErrRolledBack, from, commit, n.log.last))
+		n.fail(fmt.Errorf("%w (member %x knows that this server had the log up to index %d, but the log ends at %d)", ErrRolledBack, from, commit, n.log.last))
 		return
 	}
 	_ = n.rn.Step(m) // an error says that the message was dropped

@@ -59,10 +59,10 @@ func (n *Node) enqueued(p *pending) {
 // refuseQueued refuses what claims to be an acquire that waits, and is not.
 func (n *Node) refuseQueued(conn uint64, r *dlmv1.Request) {
 	if current, ok := n.core.SessionInstance(r.GetSession()); !ok || r.GetInstance() != current {
-		n.refuse(conn, r, dlmv1.Reason_REASON_OVERLOADED, "a request of the former instance with this sequence waits")
+		n.refuse(conn, r, dlmv1.Reason_REASON_OVERLOADED, "a request from the previous instance with this sequence number is still queued")
 		return
 	}
-	n.refuse(conn, r, dlmv1.Reason_REASON_SEQUENCE_REUSED, "another request with this identity waits")
+	n.refuse(conn, r, dlmv1.Reason_REASON_SEQUENCE_REUSED, "a different request with the same identity is queued")
 }
 
 // refuseAll refuses every acquire that waits, in order of session and sequence. They keep their places.

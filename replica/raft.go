@@ -102,7 +102,7 @@ func (n *Node) compact(index uint64) {
 func (n *Node) applyEntry(e *raftpb.Entry) {
 	index := e.GetIndex()
 	if index != n.applied+1 {
-		n.fail(fmt.Errorf("replica: position %d to apply after %d", index, n.applied))
+		n.fail(fmt.Errorf("replica: cannot apply entry %d after entry %d", index, n.applied))
 		return
 	}
 	if index > n.log.synced {
@@ -186,7 +186,7 @@ func (n *Node) followed() {
 	n.proposed = proposals{}
 	n.members.changing = false
 	clear(n.members.leaving) // the next one is asked anew; two who remember that they are to leave would hand over to each other for ever
-	n.queued.refuseAll(n, dlmv1.Reason_REASON_NOT_LEADER, "this server no longer leads")
-	n.requests.refuseAll(n, dlmv1.Reason_REASON_NOT_LEADER, "this server no longer leads")
-	n.reads.refuseAll(n, dlmv1.Reason_REASON_NOT_LEADER, "this server no longer leads")
+	n.queued.refuseAll(n, dlmv1.Reason_REASON_NOT_LEADER, "this server is no longer the leader")
+	n.requests.refuseAll(n, dlmv1.Reason_REASON_NOT_LEADER, "this server is no longer the leader")
+	n.reads.refuseAll(n, dlmv1.Reason_REASON_NOT_LEADER, "this server is no longer the leader")
 }

@@ -42,5 +42,5 @@ func (n *Node) tooFast(conn uint64) string {
 	if most == 0 || n.conns.rates.ask(who, most, n.now) {
 		return ""
 	}
-	return fmt.Sprintf("%q asks for more than %d requests a second, which is its quota (line %d of the rights)", who, most, line)
+	return fmt.Sprintf("%q exceeds its quota of %d requests a second (line %d of the permissions)", who, most, line)
 }

@@ -61,7 +61,7 @@ func (q *readQueue) left() {
 func (n *Node) receiveRead(id uint64, r *dlmv1.Read) {
 	reason, detail := n.closedFor()
 	if reason == dlmv1.Reason_REASON_OK && n.reads.count >= n.cfg.MaxPending {
-		reason, detail = dlmv1.Reason_REASON_OVERLOADED, "too many reads wait"
+		reason, detail = dlmv1.Reason_REASON_OVERLOADED, "too many reads are pending"
 	}
 	if reason == dlmv1.Reason_REASON_OK && !r.GetListHolds().GetExpiring() { // part of a renewal, which no quota refuses
 		if detail = n.tooFast(id); detail != "" {
@@ -141,7 +141,7 @@ func (n *Node) room(c *conn) bool { return c.unary || c.untaken+c.reading < n.cf
 // what waits for it.
 func (n *Node) park(c *conn, r readRequest) {
 	if n.reads.parked >= n.cfg.MaxPending {
-		n.refuseRead(r, dlmv1.Reason_REASON_OVERLOADED, fmt.Sprintf("%d reads wait for clients to take earlier answers", n.reads.parked))
+		n.refuseRead(r, dlmv1.Reason_REASON_OVERLOADED, fmt.Sprintf("%d reads are waiting for clients to receive earlier responses", n.reads.parked))
 		return
 	}
 	n.reads.parked++

@@ -196,7 +196,7 @@ func (n *Node) receiveRequest(id uint64, r *dlmv1.Request) {
 	}
 	key := identityOf(r)
 	if r.GetAcquire().GetCancelWithCall() && n.known(key, r) {
-		n.refuse(id, r, dlmv1.Reason_REASON_SEQUENCE_REUSED, "an acquire with cancel_with_call is sent once; a Cancel says what became of it")
+		n.refuse(id, r, dlmv1.Reason_REASON_SEQUENCE_REUSED, "an acquire with cancel_with_call cannot be retried; send a Cancel to learn its outcome")
 		return
 	}
 	if p := n.requests.find(key); p != nil {
@@ -300,11 +300,11 @@ func (n *Node) fenced(r *dlmv1.Request) *dlmv1.Answer {
 // joinPending adds an asker to a request that is being dealt with.
 func (n *Node) joinPending(id uint64, r *dlmv1.Request, p *pending) {
 	if r.GetInstance() != p.req.GetInstance() {
-		n.refuse(id, r, dlmv1.Reason_REASON_OVERLOADED, "a request of the former instance with this sequence is being dealt with")
+		n.refuse(id, r, dlmv1.Reason_REASON_OVERLOADED, "a request from the previous instance with this sequence number is still in progress")
 		return
 	}
 	if !proto.Equal(&dlmv1.Request{Op: r.GetOp()}, &dlmv1.Request{Op: p.req.GetOp()}) {
-		n.refuse(id, r, dlmv1.Reason_REASON_SEQUENCE_REUSED, "another request with this identity is being dealt with")
+		n.refuse(id, r, dlmv1.Reason_REASON_SEQUENCE_REUSED, "a different request with the same identity is in progress")
 		return
 	}
 	p.conns = slices.DeleteFunc(p.conns, func(c uint64) bool { return n.conns.live[c] == nil || c == id })
@@ -317,7 +317,7 @@ func (n *Node) closedFor() (dlmv1.Reason, string) {
 	case n.stopped && !n.handsOver():
 		return dlmv1.Reason_REASON_UNAVAILABLE, "the server is stopping"
 	case !n.leading:
-		return dlmv1.Reason_REASON_NOT_LEADER, "this server does not lead"
+		return dlmv1.Reason_REASON_NOT_LEADER, "this server is not the leader"
 	}
 	return dlmv1.Reason_REASON_OK, ""
 }

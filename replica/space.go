@@ -95,7 +95,7 @@ func (n *Node) noRoomFor(r *dlmv1.Request) string {
 		n.refreshSpace()
 		n.assess()
 		if n.space.level >= DiskTight {
-			return fmt.Sprintf("the disk is nearly full: %d bytes are free, %d are kept for what renews and gives back", n.space.free, n.reserve())
+			return fmt.Sprintf("the disk is nearly full: %d bytes are free, %d are reserved for renewals and releases", n.space.free, n.reserve())
 		}
 		return ""
 	case *dlmv1.Request_Open, *dlmv1.Request_Acquire, *dlmv1.Request_SetLimits:
@@ -103,9 +103,9 @@ func (n *Node) noRoomFor(r *dlmv1.Request) string {
 	}
 	switch {
 	case n.space.level == DiskFull:
-		return "the disk is full, and the log has no room left"
+		return "the disk is full, and the log has no space left"
 	case n.space.level == DiskLow && grows:
-		return "the disk is full: what is left of the log is kept for what renews and gives back"
+		return "the disk is full: the log's remaining space is reserved for renewals and releases"
 	}
 	return ""
 }

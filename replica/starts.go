@@ -120,7 +120,7 @@ func (n *Node) rolledBack(from, start uint64) bool {
 // isStale takes the word of a member that this one has started with a later number.
 func (n *Node) isStale(m *dlmv1.PeerStale) {
 	if own := n.members.starts.own; own != 0 && m.GetStart() == own {
-		n.fail(fmt.Errorf("%w (this is start %d)", ErrRolledBack, own>>startChance))
+		n.fail(fmt.Errorf("%w (this is start number %d)", ErrRolledBack, own>>startChance))
 	}
 }
 

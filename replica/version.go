@@ -46,5 +46,5 @@ func (n *Node) knows(index, version uint64) error {
 	if version <= n.newest {
 		return nil
 	}
-	return fmt.Errorf("%w: position %d has version %d, this server applies up to %d; start a newer server", ErrUnknownEntry, index, version, n.newest)
+	return fmt.Errorf("%w: entry %d has version %d, this server supports up to %d; start a newer server", ErrUnknownEntry, index, version, n.newest)
 }

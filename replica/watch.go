@@ -202,7 +202,7 @@ func (n *Node) watched(r readRequest) *dlmv1.ReadAnswer {
 	r.after = n.applied
 	switch c := n.conns.live[r.conn]; {
 	case !n.await(c, r):
-		a.Reason, a.Detail = dlmv1.Reason_REASON_OVERLOADED, "too many watches wait"
+		a.Reason, a.Detail = dlmv1.Reason_REASON_OVERLOADED, "too many watches are pending"
 	case c.unary:
 		return nil
 	default:

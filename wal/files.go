@@ -261,7 +261,7 @@ func (s *Store) readTail(id uint64, o *openFile, st *fileState) ([]byte, error) 
 		return nil, err
 	}
 	if blockCRC(id, st.length/BlockSize, tail) != st.crc {
-		return nil, s.fileDamage(id, int64(start), "the last %d bytes are not those that were written", len(tail))
+		return nil, s.fileDamage(id, int64(start), "the last %d bytes differ from what was written", len(tail))
 	}
 	return tail, nil
 }
@@ -340,7 +340,7 @@ func (s *Store) ReadFile(id, length uint64, tailCRC uint32, offset, n uint64) ([
 // blockDamage is the judgement on a full block, nil if it is good.
 func (s *Store) blockDamage(id, block uint64, data []byte, want uint32) error {
 	if got := blockCRC(id, block, data); got != want {
-		return s.fileDamage(id, int64(block*BlockSize), "the block's checksum is %08x and should be %08x", got, want)
+		return s.fileDamage(id, int64(block*BlockSize), "block checksum is %08x, expected %08x", got, want)
 	}
 	return nil
 }
@@ -348,21 +348,21 @@ func (s *Store) blockDamage(id, block uint64, data []byte, want uint32) error {
 // tailDamage is the judgement on what follows the last full block.
 func (s *Store) tailDamage(id, length uint64, tail []byte, want uint32) error {
 	if got := crc32.Checksum(tail, castagnoli); got != want {
-		return s.fileDamage(id, int64(length)-int64(len(tail)), "the tail's checksum is %08x and should be %08x", got, want)
+		return s.fileDamage(id, int64(length)-int64(len(tail)), "tail checksum is %08x, expected %08x", got, want)
 	}
 	return nil
 }
 
 func (s *Store) openDamage(id uint64, err error) error {
 	if errors.Is(err, fs.ErrNotExist) {
-		return s.fileDamage(id, 0, "it or its sidecar is missing: %v", err)
+		return s.fileDamage(id, 0, "the file or its checksum file is missing: %v", err)
 	}
 	return err
 }
 
 func (s *Store) shortDamage(id uint64, f vfs.File, offset int64, want uint64, err error) error {
 	if size, sizeErr := f.Size(); sizeErr == nil && uint64(size) < want {
-		return s.fileDamage(id, size, "it ends here and should have at least %d bytes", want)
+		return s.fileDamage(id, size, "the file is truncated, expected at least %d bytes", want)
 	}
 	return unreadable(fileName(s.dir, id), offset, err)
 }

@@ -64,7 +64,7 @@ func checkFileHeader(name string, covered []byte, f format) (version uint32, err
 		return 0, damaged(name, 0, "it does not begin with %q", f.magic)
 	}
 	if got, want := le.Uint32(covered[crcAt:]), headerCRC(covered); got != want {
-		return 0, damaged(name, crcAt, "checksum is %08x and should be %08x", got, want)
+		return 0, damaged(name, crcAt, "checksum is %08x, expected %08x", got, want)
 	}
 	version = le.Uint32(covered[8:])
 	if version < 1 || version > f.version {
@@ -157,7 +157,7 @@ func (h *segmentHeader) encode() []byte {
 
 func decodeSegmentHeader(name string, number uint64, id Identity, b []byte) (segmentHeader, error) {
 	if len(b) < segmentHeaderSize {
-		return segmentHeader{}, damaged(name, 0, "it has %d bytes, its header %d", len(b), segmentHeaderSize)
+		return segmentHeader{}, damaged(name, 0, "the file has %d bytes, but its header needs %d", len(b), segmentHeaderSize)
 	}
 	b = b[:segmentHeaderSize]
 	version, err := checkFileHeader(name, b, formatSegment)
@@ -172,12 +172,12 @@ func decodeSegmentHeader(name string, number uint64, id Identity, b []byte) (seg
 	}
 	switch {
 	case h.id != id:
-		return h, damaged(name, 40, "it belongs to member %x of cluster %x, the snapshot to member %x of cluster %x",
+		return h, damaged(name, 40, "it belongs to member %x of cluster %x, but the snapshot to member %x of cluster %x",
 			h.id.MemberID, h.id.ClusterID, id.MemberID, id.ClusterID)
 	case h.number != number:
-		return h, damaged(name, 16, "its header says that it is segment %d", h.number)
+		return h, damaged(name, 16, "its header names segment %d", h.number)
 	case h.salt != saltOf(id, number) || h.first == 0 || h.first > h.number || h.size < h.sector() || h.prevEnd < 0:
-		return h, damaged(name, 24, "its header contradicts itself")
+		return h, damaged(name, 24, "its header is inconsistent")
 	}
 	return h, nil
 }

@@ -98,7 +98,7 @@ func (r *recovery) anySnapshot() error {
 	if len(r.list.snapshots) == 0 {
 		return &DamageError{
 			File: r.dir, Why: "there is a log but no snapshot",
-			Advice: "put the missing snapshot file back, or, " + adviceRejoin,
+			Advice: "put back the missing snapshot file, or, " + adviceRejoin,
 		}
 	}
 	return nil

@@ -99,7 +99,7 @@ func (r *recovery) readSnapshot() error {
 		return err
 	}
 	if r.out.Snapshot.Index != index {
-		return damaged(name, 40, "it is the snapshot at %d", r.out.Snapshot.Index)
+		return damaged(name, 40, "its header names the snapshot at index %d", r.out.Snapshot.Index)
 	}
 	return nil
 }
@@ -111,7 +111,7 @@ func (r *recovery) findChain() error {
 	if len(r.list.segments) == 0 {
 		return &DamageError{
 			File: r.dir, Why: "there is a snapshot but no log segment",
-			Advice: "put the missing files back, or, " + adviceRejoin,
+			Advice: "put back the missing files, or, " + adviceRejoin,
 		}
 	}
 	number := r.list.segments[len(r.list.segments)-1]
@@ -138,7 +138,7 @@ func (r *recovery) findChain() error {
 			File: segmentName(r.dir, start.first-1),
 			Why: fmt.Sprintf("it is missing; the snapshot ends at index %d and the next segment begins after %d",
 				r.out.Snapshot.Index, start.lastIndex),
-			Advice: "put the missing file back, or, " + adviceRejoin,
+			Advice: "put back the missing file, or, " + adviceRejoin,
 		}
 	}
 	r.lastIndex, r.lastTerm, r.hard, r.settled = start.lastIndex, start.lastTerm, start.hard, start.hard.commit
@@ -166,7 +166,7 @@ func (r *recovery) readChain() error {
 	for i, h := range r.chain {
 		name := segmentName(r.dir, h.number)
 		if h.lastIndex != r.lastIndex && h.lastIndex > r.out.Snapshot.Index {
-			return damaged(name, 80, "it begins after index %d, the one before ends with %d", h.lastIndex, r.lastIndex)
+			return damaged(name, 80, "it begins after index %d, but the previous segment ends at %d", h.lastIndex, r.lastIndex)
 		}
 		end := int64(endOpen)
 		if i < len(r.chain)-1 {
@@ -242,7 +242,7 @@ func (r *recovery) settle() error {
 	term := sn.Term
 	for _, e := range r.out.Entries {
 		if e.GetTerm() < term {
-			return damaged(r.dir, 0, "entry %d has term %d, the one before it %d", e.GetIndex(), e.GetTerm(), term)
+			return damaged(r.dir, 0, "entry %d has term %d, but the previous entry has term %d", e.GetIndex(), e.GetTerm(), term)
 		}
 		term = e.GetTerm()
 	}
@@ -253,7 +253,7 @@ func (r *recovery) settle() error {
 	r.hard.commit = max(r.hard.commit, sn.Index)
 	if r.hard.commit > r.lastIndex {
 		return damaged(segmentName(r.dir, r.chain[len(r.chain)-1].number), 0,
-			"index %d was committed and the log ends with %d", r.hard.commit, r.lastIndex)
+			"index %d was committed, but the log ends at %d", r.hard.commit, r.lastIndex)
 	}
 	r.out.HardState = r.hard.proto()
 	r.out.Report.Entries = len(r.out.Entries)
@@ -286,7 +286,7 @@ func (r *recovery) copyTail() (activeSegment, error) {
 		f, err = blankSegment(r.fs, name, header.size)
 	}
 	if err != nil {
-		return activeSegment{}, fmt.Errorf("recovery needs %d bytes for a copy of the log's last segment, so make room and start again: %w", header.size, err)
+		return activeSegment{}, fmt.Errorf("recovery needs %d bytes to copy the last log segment; free some disk space and restart: %w", header.size, err)
 	}
 	end := int64(sectorSize)
 	_, err = f.WriteAt(header.encode(), 0)
@@ -327,7 +327,7 @@ func (r *recovery) pack(h segmentHeader, visit func([]byte) error) error {
 			return unreadable(name, at, w.err)
 		}
 		if !ok || f.offset > at {
-			return damaged(name, at, "a frame was read and is gone")
+			return damaged(name, at, "a frame that was valid earlier in this recovery is now invalid")
 		}
 		if len(b) > frameHeaderSize && len(b)+len(f.payload) > packedBytes {
 			if err := visit(b); err != nil {

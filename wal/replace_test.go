@@ -120,7 +120,7 @@ func TestCommittedEntryIsReplacedOnTheDisk(t *testing.T) {
 	w.store.log.hard.commit = 2 // the store forgets what it must not replace
 	mustAppend(t, w, Batch{HardState: hardState{4, 7, 2}.proto(), Entries: span(3, 4, 4)})
 	in := agree(t, "a replaced entry", w)
-	if in.Err == nil || !strings.Contains(in.Err.Error(), "entry 3 would replace one that was committed") {
+	if in.Err == nil || !strings.Contains(in.Err.Error(), "entry 3 would replace a committed entry") {
 		t.Error(in.Err)
 	}
 }

@@ -11,7 +11,7 @@ import (
 
 // ErrUnfinished: a restore into the directory was begun and did not come to its end. What is there is no store, and no
 // server may take it for an empty place either.
-var ErrUnfinished = errors.New("wal: a restore into this directory has not finished: remove the directory, and restore again")
+var ErrUnfinished = errors.New("wal: a restore into this directory did not finish: remove the directory and restore again")
 
 // restoreMark is the file that says so. It is durable before anything else is made, and removed after everything else is
 // durable.
@@ -61,7 +61,7 @@ func vacant(fsys vfs.FS, dir string, allowed map[string]bool) error {
 			return fmt.Errorf("%w: %s", ErrUnfinished, dir)
 		}
 		if !allowed[name] {
-			return fmt.Errorf("wal: %s is not empty: it has %s: %w", dir, name, fs.ErrExist)
+			return fmt.Errorf("wal: %s is not empty: it contains %s: %w", dir, name, fs.ErrExist)
 		}
 	}
 	return nil

@@ -27,7 +27,7 @@ type scan struct {
 func (h *segmentHeader) scan(name string, w *window, end int64, hard func(hardState), entry func(offset int64, e *raftpb.Entry) error) (s scan, err error) {
 	s.end = min(h.sector(), w.size)
 	if w.size < h.size {
-		return s, damaged(name, w.size, "it ends here and should have %d bytes", h.size)
+		return s, damaged(name, w.size, "the file is truncated, expected %d bytes", h.size)
 	}
 	for end < 0 || s.end < end {
 		f, ok, last := h.nextFrame(w, s.end, end)
@@ -39,15 +39,15 @@ func (h *segmentHeader) scan(name string, w *window, end int64, hard func(hardSt
 			return s, nil
 		}
 		if f.offset > s.end { // a batch was written after this place had been synced
-			return s, damaged(name, s.end, "a frame is bad, and a good one follows at offset %d", f.offset)
+			return s, damaged(name, s.end, "an invalid frame is followed by a valid one at offset %d", f.offset)
 		}
 		if f.kind == frameEnd && end == endUnknown {
 			return s, nil
 		}
 		if f.kind == frameEnd {
 			return s, &DamageError{
-				File: segmentName(path.Dir(name), h.number+1), Why: fmt.Sprintf("it is missing; %s says that it was made", name),
-				Advice: "put the missing file back, or, " + adviceRejoin,
+				File: segmentName(path.Dir(name), h.number+1), Why: fmt.Sprintf("it is missing, but %s records that it was created", name),
+				Advice: "put back the missing file, or, " + adviceRejoin,
 			}
 		}
 		if f.kind == 0 || f.kind > frameSecond {
@@ -55,7 +55,7 @@ func (h *segmentHeader) scan(name string, w *window, end int64, hard func(hardSt
 		}
 		err := eachRecord(f.payload, hard, func(e *raftpb.Entry) error { return entry(f.offset, e) })
 		if err != nil {
-			return s, damaged(name, f.offset, "the frame is whole but its content is wrong: %v", err)
+			return s, damaged(name, f.offset, "the frame has a valid checksum but invalid contents: %v", err)
 		}
 		s.end, s.sealed = f.end, f.kind == frameSeal
 		s.frames++
@@ -64,7 +64,7 @@ func (h *segmentHeader) scan(name string, w *window, end int64, hard func(hardSt
 		return s, unreadable(name, w.at, w.err)
 	}
 	if s.end != end { // up to there everything was durable when the successor was begun
-		return s, damaged(name, s.end, "a frame is bad, and segment %d was begun after it", h.number+1)
+		return s, damaged(name, s.end, "an invalid frame is followed by segment %d", h.number+1)
 	}
 	return s, nil
 }

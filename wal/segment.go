@@ -75,7 +75,7 @@ func (s *Store) checkBatch(b Batch) (hard hardState, index, term uint64, err err
 			return hard, index, term, fmt.Errorf("%w: %w", ErrUse, err)
 		}
 		if e.GetIndex() == index+1 && index > covered && e.GetTerm() < term {
-			return hard, index, term, fmt.Errorf("%w: entry %d has term %d, the one before it %d", ErrUse, e.GetIndex(), e.GetTerm(), term)
+			return hard, index, term, fmt.Errorf("%w: entry %d has term %d, but the previous entry has term %d", ErrUse, e.GetIndex(), e.GetTerm(), term)
 		}
 		index, term = e.GetIndex(), e.GetTerm()
 	}
@@ -87,9 +87,9 @@ func (s *Store) checkBatch(b Batch) (hard hardState, index, term uint64, err err
 	case hard.term < old.term:
 		err = fmt.Errorf("%w: term %d after term %d", ErrUse, hard.term, old.term)
 	case hard.term == old.term && old.vote != 0 && hard.vote != old.vote:
-		err = fmt.Errorf("%w: a vote for %x in term %d, which had one for %x", ErrUse, hard.vote, hard.term, old.vote)
+		err = fmt.Errorf("%w: vote for %x in term %d, which already has a vote for %x", ErrUse, hard.vote, hard.term, old.vote)
 	case hard.commit > max(index, covered):
-		err = fmt.Errorf("%w: index %d is committed and the log ends with %d", ErrUse, hard.commit, index)
+		err = fmt.Errorf("%w: index %d is committed, but the log ends at %d", ErrUse, hard.commit, index)
 	}
 	return hard, index, term, err
 }
@@ -97,10 +97,10 @@ func (s *Store) checkBatch(b Batch) (hard hardState, index, term uint64, err err
 // misplaced says why an entry cannot be added to a log that ends with last, and in which nothing up to settled can change any more.
 func misplaced(index, last, settled uint64) error {
 	if index > last+1 {
-		return fmt.Errorf("entry %d leaves a gap, the log ends with %d", index, last)
+		return fmt.Errorf("entry %d leaves a gap: the log ends at %d", index, last)
 	}
 	if index <= settled {
-		return fmt.Errorf("entry %d would replace one that was committed, as all are up to %d", index, settled)
+		return fmt.Errorf("entry %d would replace a committed entry: the log is committed up to %d", index, settled)
 	}
 	return nil
 }

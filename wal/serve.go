@@ -33,5 +33,5 @@ func (s *Store) ReadSnapshot(index uint64, offset, n int64) (data []byte, at uin
 
 // DecodeSnapshot reads the bytes of a snapshot's file that another member of the cluster has sent. Its checksum covers all of it.
 func DecodeSnapshot(b []byte) (Identity, Snapshot, error) {
-	return decodeSnapshot("the snapshot of another member", b)
+	return decodeSnapshot("the snapshot from another member", b)
 }

@@ -97,7 +97,7 @@ func decodeSnapshot(name string, b []byte) (id Identity, sn Snapshot, err error)
 		size = snapshotHeaderSize2
 	}
 	if len(b) < size {
-		return id, sn, damaged(name, int64(len(b)), "it ends within its header")
+		return id, sn, damaged(name, int64(len(b)), "the file is truncated inside its header")
 	}
 	id = getIdentity(b[16:])
 	sn = Snapshot{Index: le.Uint64(b[40:]), Term: le.Uint64(b[48:])}
@@ -217,7 +217,7 @@ func (s *Store) savingSnapshot() (*snapshotWriter, error) {
 		return nil, err
 	}
 	if s.saving == nil {
-		return nil, s.fail(fmt.Errorf("%w: no snapshot was begun", ErrUse))
+		return nil, s.fail(fmt.Errorf("%w: no snapshot is in progress", ErrUse))
 	}
 	return s.saving, nil
 }

@@ -228,7 +228,7 @@ func clearForCreate(fsys vfs.FS, dir string) error {
 		if n != 1 || len(image) > sectorSize {
 			return &DamageError{
 				File: name, Why: "there is a log but no snapshot",
-				Advice: "put the missing snapshot file back, or, " + adviceRejoin,
+				Advice: "put back the missing snapshot file, or, " + adviceRejoin,
 			}
 		}
 		if err := fsys.Remove(name); err != nil {

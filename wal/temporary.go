@@ -47,7 +47,7 @@ func giveUp(fsys vfs.FS, name string, f vfs.File, cause error) error {
 		err = errors.Join(err, e)
 	}
 	if err != nil {
-		return errors.Join(fmt.Errorf("giving up %s: %w", name+temporary, err), cause)
+		return errors.Join(fmt.Errorf("discarding %s: %w", name+temporary, err), cause)
 	}
 	return fullError(cause)
 }

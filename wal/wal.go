@@ -14,13 +14,13 @@ var (
 	// and Open to look.
 	ErrBroken = errors.New("wal: the store is broken")
 	// ErrNoStore: Open found no snapshot.
-	ErrNoStore = errors.New("wal: there is no store")
+	ErrNoStore = errors.New("wal: no store found")
 	// ErrVersion: a file was written by another version of this package. It
 	// is whole, and this program cannot read it.
 	ErrVersion = errors.New("wal: unknown format version")
 	// ErrUse: the caller broke the contract (an index out of order, a gap in
 	// a file, a cut that no snapshot covers).
-	ErrUse = errors.New("wal: wrong use")
+	ErrUse = errors.New("wal: invalid use")
 )
 
 // Identity says whose store it is. It stands in every file's header, so that
@@ -84,7 +84,7 @@ type DamageError struct {
 }
 
 func (e *DamageError) Error() string {
-	return fmt.Sprintf("wal: %s is damaged at offset %d: %s; %s", e.File, e.Offset, e.Why, e.Advice)
+	return fmt.Sprintf("wal: %s is corrupt at offset %d: %s; %s", e.File, e.Offset, e.Why, e.Advice)
 }
 
 func (e *DamageError) Unwrap() error { return e.Err }

@@ -86,13 +86,13 @@ func TestRestoreRefusals(t *testing.T) {
 		code int
 		want string
 	}{
-		{"restore cut --check", 74, "damaged at offset"},
+		{"restore cut --check", 74, "corrupt at offset"},
 		{"restore changed --check", 74, "checksum is"},
 		{"restore changed --data new", 74, "checksum is"},
-		{"restore data/LOCK --check", 1, "no backup"},
-		{"restore b --data used", 1, "used is not empty: it has thing"},
+		{"restore data/LOCK --check", 1, "not a dlm backup"},
+		{"restore b --data used", 1, "used is not empty: it contains thing"},
 		{"restore b --data data", 1, "in use"},
-		{"restore b --data half", 1, "remove the directory, and restore again"},
+		{"restore b --data half", 1, "remove the directory and restore again"},
 		{"restore b", 2, "--check"},
 		{"restore b --check --data new", 2, "--check"},
 		{"restore b --data new --token-floor 9007199254740993", 2, "float64"},

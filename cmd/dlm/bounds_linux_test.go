@@ -88,11 +88,11 @@ func TestFullLog(t *testing.T) {
 		level = leaderOf(all).DiskLevel
 	}
 	for _, c := range []struct{ script, says string }{
-		{"dlm lock a --try -- true", "the disk is full: what is left of the log is kept"},
+		{"dlm lock a --try -- true", "the disk is full: the log's remaining space is reserved"},
 		{"dlm lock a --wait 1500ms -- true", "dlm: waiting 1.0s: the disk of "},
-		{"dlm acquire a --connect-timeout 1500ms", "the disk is full: what is left of the log is kept"},
+		{"dlm acquire a --connect-timeout 1500ms", "the disk is full: the log's remaining space is reserved"},
 		{". ./held; dlm acquire b --session $DLM_SESSION --wait 2500ms", `for "b": the disk of `},
-		{". ./held; dlm acquire b --session $DLM_SESSION --wait 1s", "the disk is full: what is left of the log is kept"},
+		{". ./held; dlm acquire b --session $DLM_SESSION --wait 1s", "the disk is full: the log's remaining space is reserved"},
 	} {
 		if code, out := shell(t, addr, dir, c.script); code != exitLimit || !strings.Contains(out, c.says) || strings.Contains(out, "no answer") {
 			t.Errorf("%s: exit code %d, want %d and %q:\n%s", c.script, code, exitLimit, c.says, out)

@@ -143,12 +143,12 @@ func TestNoMajority(t *testing.T) {
 	stopB()
 	stopC()
 	code, out := shell(t, a, t.TempDir(), "dlm status --connect-timeout 1500ms")
-	if code != exitUnreachable || !strings.Contains(out, a+": the server runs, but knows no leader") || strings.Contains(out, "members recover") {
+	if code != exitUnreachable || !strings.Contains(out, a+": the server is running but knows no leader") || strings.Contains(out, "members recover") {
 		t.Errorf("one of them alone: exit code %d:\n%s", code, out)
 	}
 	for _, verb := range []string{"members", "status", "locks"} {
 		code, out := shell(t, all, t.TempDir(), "dlm "+verb+" --connect-timeout 1500ms")
-		if code != exitUnreachable || !strings.Contains(out, a+": the server runs, but knows no leader") || !strings.Contains(out, b+": unreachable") || !strings.Contains(out, c+": unreachable") {
+		if code != exitUnreachable || !strings.Contains(out, a+": the server is running but knows no leader") || !strings.Contains(out, b+": unreachable") || !strings.Contains(out, c+": unreachable") {
 			t.Errorf("%s: exit code %d:\n%s", verb, code, out)
 		}
 	}

@@ -47,8 +47,8 @@ dlm certs ca --dir other; dlm certs issue alice --dir other`
 		code         int
 		says         string
 	}{
-		{"no encryption", "dlm acquire web/1", exitRefused, "takes encrypted connections only"},
-		{"no certificate", "dlm --ca certs/ca.crt acquire web/1", exitRefused, "it has shown no certificate"},
+		{"no encryption", "dlm acquire web/1", exitRefused, "accepts only TLS connections"},
+		{"no certificate", "dlm --ca certs/ca.crt acquire web/1", exitRefused, "it presented no certificate"},
 		{"another authority", "dlm --ca certs/ca.crt --cert other/alice.crt --key other/alice.key acquire web/1", exitRefused, "is signed by an unknown CA"},
 		{"an ended one", as("late") + "dlm acquire web/1", exitRefused, `"late" expired on`},
 		{"a server that is not trusted", "dlm --ca other/ca.crt --cert other/alice.crt --key other/alice.key acquire web/1", exitRefused, "unknown authority"},
@@ -71,14 +71,14 @@ dlm certs ca --dir other; dlm certs issue alice --dir other`
 		{"a token", as("alice") + "dlm rights token dora --file dora.token && echo 'dora acquire,append its/* db' >more && dlm rights >rights && cat more >>rights && dlm rights set rights", 0, ""},
 		{"instead of a certificate", "export DLM_CA=certs/ca.crt DLM_TOKEN_FILE=dora.token\ndlm acquire db --ttl 5m --export >dora.sh; dlm acquire its/2 --try", 0, ""},
 		{"who it is now", as("alice") + "dlm locks", 0, "dora: "},
-		{"in the clear", "dlm --token-file dora.token acquire its/3", exitRefused, "takes encrypted connections only"},
+		{"in the clear", "dlm --token-file dora.token acquire its/3", exitRefused, "accepts only TLS connections"},
 		{"a quota", as("alice") + "{ dlm rights; echo 'dora quota locks=2'; } >rights; dlm rights set rights", 0, ""},
 		{"that is used up", "dlm --ca certs/ca.crt --token-file dora.token acquire its/4 --try", exitLimit, `"dora" has 2 locks (held or waited for), and its quota is 2 (line `},
 		{"the token is withdrawn", as("alice") + "dlm rights withdraw dora --why 'laptop lost'", 0, ""},
 		{"it gets nothing more", "dlm --ca certs/ca.crt --token-file dora.token acquire its/5 --try", exitRefused, `the token of "dora" was withdrawn: laptop lost`},
 		{"it still holds", as("alice") + "dlm locks db", 0, "dora: "},
 		{"and gives back", "export DLM_CA=certs/ca.crt DLM_TOKEN_FILE=dora.token\n. ./dora.sh; dlm renew && dlm release", 0, ""},
-		{"an unknown token", "echo dlm_invented >invented; dlm --ca certs/ca.crt --token-file invented acquire its/5 --try", exitRefused, "nobody has its access token"},
+		{"an unknown token", "echo dlm_invented >invented; dlm --ca certs/ca.crt --token-file invented acquire its/5 --try", exitRefused, "unknown access token"},
 
 		{"all certificates are new", "for c in 'server --host a.example' alice bob; do dlm certs issue $c --overwrite || exit; done; sleep 1.1", 0, ""},
 		{"the holder holds", as("bob") + ". ./bob.sh; dlm renew && echo x | dlm append web/1 web/log", 0, ""},

@@ -30,7 +30,7 @@ func leftover(value string) (what, clean string) {
 		what, clean = "a comment (put it on a line of its own)", strings.TrimSpace(before)
 	}
 	if unquoted := strings.Trim(clean, `"'“”‘’`); unquoted != clean {
-		what, clean = "quotes that nothing has removed", unquoted
+		what, clean = "literal quotes", unquoted
 	}
 	if what == "" && (strings.HasPrefix(clean, "~/") || strings.HasPrefix(clean, "$") || strings.Contains(clean, "${")) {
 		what, clean = "a ~ or $ that no shell has expanded", ""

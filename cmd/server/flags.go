@@ -82,7 +82,7 @@ func newCommand(env environment) *cobra.Command {
 	f.BoolVar(&s.rejoin, "rejoin", false, "if the data directory is fenced or corrupt, move its contents into a subdirectory\nand join as a new member, once the cluster has a quorum; needs --join")
 	f.StringVar(&s.advertise, "advertise", "", "HOST:PORT at which clients and other members reach this server\n(default: the listen address)")
 	f.StringVar(&s.name, "name", "", "this server's name in 'dlm members'")
-	f.StringVar(&s.peerSecret, "peer-secret", "", "file with the secret that all members share; without TLS it is required if a\nmember is on another machine or the cluster has rights")
+	f.StringVar(&s.peerSecret, "peer-secret", "", "file with the secret that all members share; without TLS it is required if a\nmember is on another machine or the cluster has permissions")
 	addTLS(f, &s.tls)
 	f.StringSliceVar(&s.webNames, "web-name", nil, "host names, NAME,..., that HTTP clients may use besides localhost, IP addresses and\n--advertise; any other Host header is rejected, to prevent DNS rebinding")
 	f.Var(duration{&s.lockTimeout}, "lock-timeout",

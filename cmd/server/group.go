@@ -42,7 +42,7 @@ func (s settings) group(o *grpcserver.Options) error {
 	}
 	// Editors end files with an empty line, and other systems' do that in another way.
 	if secret = bytes.TrimSpace(secret); len(secret) < shortSecret {
-		return fmt.Errorf("%w: --peer-secret: %s has %d bytes, at least %d are needed: make one with 'openssl rand -hex 32 > FILE'", errUsage, s.peerSecret, len(secret), shortSecret)
+		return fmt.Errorf("%w: --peer-secret: %s has %d bytes, at least %d are needed: generate a secret with 'openssl rand -hex 32 > FILE'", errUsage, s.peerSecret, len(secret), shortSecret)
 	}
 	o.PeerSecret = secret
 	return nil

@@ -59,7 +59,7 @@ func askHealth(ctx context.Context, listen string) error {
 	case errors.Is(err, errors.ErrUnsupported):
 		return askGRPCHealth(ctx, address)
 	case err != nil:
-		return fmt.Errorf("something listens on %s, but has not answered within %v", address, healthPatience)
+		return fmt.Errorf("a process listens on %s but did not answer within %v", address, healthPatience)
 	case !ready:
 		return errors.New(why)
 	}

@@ -151,7 +151,7 @@ const (
 	recoveryNews = 5 * time.Second
 )
 
-const stoppedEarly = "stopped before it served: nothing is lost, the next start begins again"
+const stoppedEarly = "stopped during startup; no data is lost"
 
 // open recovers the data directory. It returns no server if the context ends meanwhile: the process may end at any point of a recovery,
 // and the next one begins it again.
@@ -212,7 +212,7 @@ func tellHangups(logger *slog.Logger) (stop func()) {
 	go func() {
 		defer close(ended)
 		for range hangups {
-			logger.Info("SIGHUP changes nothing: flags are read at the start, and the log goes to standard error; SIGTERM stops the server")
+			logger.Info("ignoring SIGHUP: flags are only read at startup, and there is no log file to reopen; use SIGTERM to stop the server")
 		}
 	}()
 	return func() {
@@ -232,13 +232,13 @@ func listen(ctx context.Context, flag, address string) (net.Listener, error) {
 	listener, err := lc.Listen(ctx, "tcp", address)
 	switch {
 	case errors.Is(err, syscall.EADDRINUSE):
-		return nil, fmt.Errorf("cannot listen on %s: something else listens there already; choose another address with %s", address, flag)
+		return nil, fmt.Errorf("cannot listen on %s: the address is already in use; choose another address with %s", address, flag)
 	case errors.Is(err, syscall.EACCES):
-		return nil, fmt.Errorf("cannot listen on %s: not allowed; ports below 1024 are for root", address)
+		return nil, fmt.Errorf("cannot listen on %s: permission denied; ports below 1024 require root", address)
 	case errors.Is(err, syscall.EADDRNOTAVAIL):
-		return nil, fmt.Errorf("cannot listen on %s: this machine has no such address (yet); 0.0.0.0 and [::] are all that it has: %w", address, err)
+		return nil, fmt.Errorf("cannot listen on %s: the address is not assigned to this machine (yet); use 0.0.0.0 or [::] to listen on all interfaces: %w", address, err)
 	case errors.Is(err, syscall.EINVAL) && strings.HasPrefix(address, "[fe80:"):
-		return nil, fmt.Errorf("cannot listen on %s: such an address needs its interface, as in [fe80::1%%eth0]:50051: %w", address, err)
+		return nil, fmt.Errorf("cannot listen on %s: a link-local address needs an interface, as in [fe80::1%%eth0]:50051: %w", address, err)
 	case err != nil:
 		return nil, fmt.Errorf("cannot listen on %s: %w", address, err)
 	}

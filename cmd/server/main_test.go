@@ -61,7 +61,7 @@ func TestUsageErrors(t *testing.T) {
 		{"typo", nil, []string{"--lock-timout", "3s"}, "unknown flag: --lock-timout"},
 		{"argument", nil, []string{"start"}, `unexpected argument "start"`},
 		{"no value", nil, []string{"--data"}, "flag needs an argument: --data"},
-		{"empty directory", nil, []string{"--data", ""}, "a data directory is needed"},
+		{"empty directory", nil, []string{"--data", ""}, "a data directory is required"},
 		{"no duration", nil, []string{"--lock-timeout", "30"}, `invalid argument "30" for "--lock-timeout"`},
 		{"negative", nil, []string{"--lock-timeout", "-3s"}, "must not be negative"},
 		{"no time", nil, []string{"--lock-timeout", "0s"}, "must be positive"},

@@ -19,6 +19,6 @@ func (m manager) tell(logger *slog.Logger, state string) {
 		_, err = conn.Write([]byte(state))
 	}
 	if err != nil {
-		logger.Warn("the service manager could not be told", "state", state, "socket", string(m), "error", err)
+		logger.Warn("cannot notify the service manager", "state", state, "socket", string(m), "error", err)
 	}
 }

@@ -22,7 +22,7 @@ func boundMemory(env environment, logger *slog.Logger) {
 	}
 	if allowed := allowedMemory("/"); allowed < math.MaxInt64 {
 		debug.SetMemoryLimit(allowed / 100 * heapShare)
-		logger.Debug("the collector keeps the heap below what the control group allows", "allowed_bytes", allowed, "heap_percent", heapShare)
+		logger.Debug("set the garbage collector's memory limit from the cgroup limit", "allowed_bytes", allowed, "heap_percent", heapShare)
 	}
 }
 

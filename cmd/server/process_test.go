@@ -63,7 +63,7 @@ func TestHangupDoesNotStop(t *testing.T) {
 		if err := c.Process.Signal(syscall.SIGHUP); err != nil {
 			t.Fatal(err)
 		}
-		log.waitFor(t, "SIGHUP changes nothing")
+		log.waitFor(t, "ignoring SIGHUP")
 	}
 	term(t, c, log.String)
 	if !strings.Contains(log.String(), "msg=stopped") {
@@ -228,7 +228,7 @@ func TestFewDescriptors(t *testing.T) {
 		defer raw.Close()
 		idle = append(idle, raw)
 	}
-	log.waitFor(t, "connections are refused")
+	log.waitFor(t, "refusing connections")
 	for i := range 120 {
 		if _, err := lock.Append(ctx, fmt.Sprintf("file-%d", i), []byte("x")); err != nil {
 			t.Fatalf("file %d: %v\n%s", i, err, log.String())
@@ -238,7 +238,7 @@ func TestFewDescriptors(t *testing.T) {
 		_ = raw.Close()
 	}
 	term(t, c, log.String)
-	if strings.Contains(log.String(), "waits for a file to be closed") {
+	if strings.Contains(log.String(), "waiting for a free file descriptor") {
 		t.Errorf("the disk had no descriptor:\n%s", log.String())
 	}
 }

@@ -10,9 +10,9 @@ import (
 
 // addTLS gives the server the flags that are about certificates.
 func addTLS(f *pflag.FlagSet, t *grpcserver.TLS) {
-	f.StringVar(&t.Cert, "tls-cert", "", "file with the server's certificate: all connections are encrypted, and only\nclients with a certificate are served; 'dlm certs' makes some")
-	f.StringVar(&t.Key, "tls-key", "", "file with the certificate's private key")
-	f.StringVar(&t.ClientCA, "tls-client-ca", "", "file with the authorities whose clients and members are let in")
+	f.StringVar(&t.Cert, "tls-cert", "", "server certificate file; enables TLS on all connections and requires clients\nto authenticate ('dlm certs' creates certificates)")
+	f.StringVar(&t.Key, "tls-key", "", "private key file for --tls-cert")
+	f.StringVar(&t.ClientCA, "tls-client-ca", "", "file with the CA certificates that verify clients and other members")
 }
 
 // checkTLS takes all of the flags, or none: with some of them the server would be half open.
@@ -22,7 +22,7 @@ func checkTLS(t grpcserver.TLS, o *grpcserver.Options) error {
 	}
 	for _, f := range []struct{ flag, value string }{{"--tls-cert", t.Cert}, {"--tls-key", t.Key}, {"--tls-client-ca", t.ClientCA}} {
 		if f.value == "" {
-			return fmt.Errorf("%w: --tls-cert, --tls-key and --tls-client-ca go together: %s is missing", errUsage, f.flag)
+			return fmt.Errorf("%w: --tls-cert, --tls-key and --tls-client-ca must be used together: %s is missing", errUsage, f.flag)
 		}
 	}
 	o.TLS = &t

@@ -58,7 +58,7 @@ func TestInspectRefusesWhatStartRefuses(t *testing.T) {
 		{"a newer batch", 1, &raftpb.Entry{Data: newer}, "start a newer server"},
 		{"an unknown field", 1, &raftpb.Entry{Data: unknownField}, "start a newer server"},
 		{"a change of members in an unknown form", 1, &raftpb.Entry{Type: raftpb.EntryConfChange.Enum(), Data: known}, "start a newer server"},
-		{"another cluster's snapshot", 2, &raftpb.Entry{Data: known}, "the snapshot is of cluster"},
+		{"another cluster's snapshot", 2, &raftpb.Entry{Data: known}, "the snapshot belongs to cluster"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			dir := t.TempDir()

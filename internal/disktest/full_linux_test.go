@@ -134,7 +134,7 @@ func TestDiskFillsUp(t *testing.T) {
 		t.Fatalf("an append to a disk that is nearly full: %v", err)
 	}
 	t.Logf("an append: %v", err)
-	waitFor(t, s, "the disk is nearly full: appends are refused until there is room")
+	waitFor(t, s, "the disk is nearly full: appends are refused until space is freed")
 	other, err := session.Lock(ctx, "other")
 	if err == nil {
 		err = other.Unlock(ctx)
@@ -180,7 +180,7 @@ func TestDiskFillsUp(t *testing.T) {
 	if err := <-done; err != nil {
 		t.Fatalf("an append when there is room again: %v", err)
 	}
-	waitFor(t, s, "the disk has room again: nothing is refused")
+	waitFor(t, s, "the disk has free space again: all requests are accepted")
 	if err := l.Unlock(ctx); err != nil {
 		t.Fatal(err)
 	}
@@ -202,7 +202,7 @@ func TestNoRoomToBegin(t *testing.T) {
 	defer s.Kill()
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
-	waitFor(t, s, "the disk is full and the log has no room left: everything is refused until there is room")
+	waitFor(t, s, "the disk and the log are full: all requests are refused until space is freed")
 	if s.Served() {
 		t.Error("it serves")
 	}

@@ -85,7 +85,7 @@ func TestInjectedFaults(t *testing.T) {
 					stopped++
 					says(t, s, errText(f.errno))
 					if served {
-						says(t, s, "nothing that was acknowledged is lost")
+						says(t, s, "no acknowledged write is lost")
 					}
 					if err := s.Stop(); err == nil {
 						t.Error("it ended with exit code 0")

@@ -118,12 +118,12 @@ func TestErrorsSayWhatIsWrong(t *testing.T) {
 		b    []byte
 		want string
 	}{
-		{nil, "no backup"},
-		{[]byte("short"), "no backup"},
-		{bytes.Repeat([]byte("#!/bin/sh\n"), 99), "no backup"},
+		{nil, "not a dlm backup"},
+		{[]byte("short"), "not a dlm backup"},
+		{bytes.Repeat([]byte("#!/bin/sh\n"), 99), "not a dlm backup"},
 		{next, "version 2, this program reads 1"},
-		{whole[:len(whole)-1], "it ends here and is not whole"},
-		{whole[:50], "it ends here"},
+		{whole[:len(whole)-1], "the file is truncated"},
+		{whole[:50], "truncated"},
 	} {
 		if err := verify(c.b); err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("got %v, want something with %q", err, c.want)

@@ -11,9 +11,9 @@ import (
 
 var (
 	// ErrNotBackup: the bytes do not begin as a backup does.
-	ErrNotBackup = errors.New("this is no backup of a server")
+	ErrNotBackup = errors.New("not a dlm backup")
 	// ErrVersion: the backup was written by another version of this package. It may be whole.
-	ErrVersion = errors.New("unknown version of backup")
+	ErrVersion = errors.New("unknown backup version")
 )
 
 // DamageError says that a backup is not as it was written, and where.
@@ -23,7 +23,7 @@ type DamageError struct {
 }
 
 func (e *DamageError) Error() string {
-	return fmt.Sprintf("the backup is damaged at offset %d: %s", e.Offset, e.Why)
+	return fmt.Sprintf("the backup is corrupt at offset %d: %s", e.Offset, e.Why)
 }
 
 const (
@@ -88,7 +88,7 @@ func decodeHeader(b []byte) (h Header, err error) {
 		return h, fmt.Errorf("%w: it does not begin with %q", ErrNotBackup, magic)
 	}
 	if got, want := le.Uint32(b[12:]), headerCRC(b); got != want {
-		return h, &DamageError{0, fmt.Sprintf("the checksum of its head is %08x and should be %08x", got, want)}
+		return h, &DamageError{0, fmt.Sprintf("header checksum is %08x, expected %08x", got, want)}
 	}
 	if v := le.Uint32(b[8:]); v != version {
 		return h, fmt.Errorf("%w: it has version %d, this program reads %d", ErrVersion, v, version)

@@ -65,7 +65,7 @@ func NewReader(from io.Reader) (*Reader, error) {
 			return nil, err
 		}
 		if kind != kindState {
-			return nil, r.damaged("the state has %d bytes and should have %d", len(r.State), r.Header.StateBytes)
+			return nil, r.damaged("the state has %d bytes, expected %d", len(r.State), r.Header.StateBytes)
 		}
 		r.State = append(r.State, payload...)
 	}
@@ -89,7 +89,7 @@ func (r *Reader) state() error {
 	h := &r.Header
 	if uint64(len(r.State)) != h.StateBytes || uint64(len(r.Files)) != h.Files || bytes != h.FileBytes ||
 		c.ClusterID() != h.ClusterID || c.LastToken() != h.LastToken || c.Index() != h.Index || c.Now() != h.Stamp {
-		return r.damaged("its state is not the one that its head describes")
+		return r.damaged("the state does not match the header")
 	}
 	r.begin()
 	return nil
@@ -102,7 +102,7 @@ func (r *Reader) damaged(format string, args ...any) error {
 // cutOff is the error for bytes that are missing, or cannot be read.
 func (r *Reader) cutOff(err error) error {
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
-		return r.damaged("it ends here and is not whole")
+		return r.damaged("the file is truncated")
 	}
 	return err
 }
@@ -116,7 +116,7 @@ func (r *Reader) frame() (kind uint32, payload []byte, err error) {
 	length := le.Uint32(head[:])
 	kind = le.Uint32(head[4:])
 	if length == 0 || length > frameBytes || kind < kindState || kind > kindEnd || kind == kindEnd && length != sha256.Size {
-		return 0, nil, r.damaged("no frame begins here")
+		return 0, nil, r.damaged("invalid frame header")
 	}
 	if uint32(cap(r.buffer)) < length {
 		r.buffer = make([]byte, length)
@@ -126,11 +126,11 @@ func (r *Reader) frame() (kind uint32, payload []byte, err error) {
 		return 0, nil, r.cutOff(err)
 	}
 	if got, want := frameCRC(r.offset, head[:], payload), le.Uint32(head[8:]); got != want {
-		return 0, nil, r.damaged("the frame's checksum is %08x and should be %08x", got, want)
+		return 0, nil, r.damaged("frame checksum is %08x, expected %08x", got, want)
 	}
 	if kind == kindEnd {
 		if sum := r.sum.Sum(nil); !bytes.Equal(sum, payload) {
-			return 0, nil, r.damaged("the checksum of the whole is %x and should be %x", sum, payload)
+			return 0, nil, r.damaged("overall checksum is %x, expected %x", sum, payload)
 		}
 	}
 	r.sum.Write(head[:])
@@ -161,12 +161,12 @@ func (r *Reader) Next() (Piece, error) {
 			return Piece{}, r.end()
 		}
 		if kind != kindFiles || r.file == len(r.Files) {
-			return Piece{}, r.damaged("there are more bytes than those of the %d files", len(r.Files))
+			return Piece{}, r.damaged("extra data after the last of %d files", len(r.Files))
 		}
 		r.rest = payload
 	}
 	if r.file == len(r.Files) {
-		return Piece{}, r.damaged("there are more bytes than those of the %d files", len(r.Files))
+		return Piece{}, r.damaged("extra data after the last of %d files", len(r.Files))
 	}
 	f := r.Files[r.file]
 	data := r.rest[:min(uint64(len(r.rest)), f.Length-r.at)]
@@ -191,7 +191,7 @@ func (r *Reader) count(f core.FileRecord, data []byte) error {
 		return nil
 	}
 	if r.crc != f.CRC || r.tail != f.TailCRC {
-		return r.damaged("the checksum of file %q is %08x and should be %08x", f.Name, r.crc, f.CRC)
+		return r.damaged("checksum of file %q is %08x, expected %08x", f.Name, r.crc, f.CRC)
 	}
 	r.file++
 	r.begin()
@@ -200,11 +200,11 @@ func (r *Reader) count(f core.FileRecord, data []byte) error {
 
 func (r *Reader) end() error {
 	if r.file != len(r.Files) || r.read != r.Header.FileBytes {
-		return r.damaged("it ends with %d bytes of files and should have %d", r.read, r.Header.FileBytes)
+		return r.damaged("it has %d bytes of file data, expected %d", r.read, r.Header.FileBytes)
 	}
 	var more [1]byte
 	if n, err := io.ReadFull(r.from, more[:]); n > 0 {
-		return r.damaged("something follows its end")
+		return r.damaged("extra data after the end frame")
 	} else if !errors.Is(err, io.EOF) {
 		return err
 	}

@@ -58,12 +58,12 @@ func mending(path string, made bool) string {
 			continue
 		}
 		if info, err := os.Stat(d); err == nil && ownerOf(info) == os.Geteuid() {
-			return fmt.Sprintf("'chown -R %s %s' as root mends it", us, d)
+			return fmt.Sprintf("to fix it, run 'chown -R %s %s' as root", us, d)
 		}
 		return handOver(us, d)
 	}
 	if made {
-		return fmt.Sprintf("'install -d -o %s %s' as root makes the directory", us, path)
+		return fmt.Sprintf("to create the directory, run 'install -d -o %s %s' as root", us, path)
 	}
 	info, err := os.Stat(dir)
 	if err != nil {
@@ -75,13 +75,13 @@ func mending(path string, made bool) string {
 	case err != nil:
 		return ""
 	case len(inside) == 0:
-		return fmt.Sprintf("'chown %s %s' as root mends it", us, dir)
+		return fmt.Sprintf("to fix it, run 'chown %s %s' as root", us, dir)
 	}
-	return fmt.Sprintf("the service needs a directory of its own: 'install -d -o %s %s' as root makes one", us, filepath.Join(dir, "dlm"))
+	return fmt.Sprintf("the service needs its own directory: to create one, run 'install -d -o %s %s' as root", us, filepath.Join(dir, "dlm"))
 }
 
 func handOver(us, dir string) string {
-	return fmt.Sprintf("if that is the data directory of a service that is to run as %s, 'chown -R %s %s' as root mends it", us, us, dir)
+	return fmt.Sprintf("if this is the data directory of a service that should run as %s, run 'chown -R %s %s' as root", us, us, dir)
 }
 
 var plain = regexp.MustCompile(`^[\w/.,:@%+=-]+$`)

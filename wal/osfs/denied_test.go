@@ -26,21 +26,21 @@ func TestDenied(t *testing.T) {
 		_, open := New().Open(in("used/segment"))
 		_, create := New().Create(in("used/files/new"))
 		_, left := New().Open(in("ours/segment"))
-		const handOver = "if that is the data directory of a service that is to run as nobody, 'chown -R nobody "
+		const handOver = "if this is the data directory of a service that should run as nobody, run 'chown -R nobody "
 		for _, c := range []struct {
 			what        string
 			err         error
 			whose, says string
 		}{
-			{"used by root", lock("used"), "used/LOCK", handOver + in("used") + "' as root mends it"},
-			{"a file there", open, "used/segment", handOver + in("used") + "' as root mends it"},
-			{"a directory in it", create, "used/files", handOver + in("used") + "' as root mends it"},
-			{"closed", lock("closed"), "closed", handOver + in("closed") + "' as root mends it"},
+			{"used by root", lock("used"), "used/LOCK", handOver + in("used") + "' as root"},
+			{"a file there", open, "used/segment", handOver + in("used") + "' as root"},
+			{"a directory in it", create, "used/files", handOver + in("used") + "' as root"},
+			{"closed", lock("closed"), "closed", handOver + in("closed") + "' as root"},
 			{"above it is closed", lock("closed/data"), "closed", ""},
-			{"root used ours", left, "ours/segment", "'chown -R nobody " + in("ours") + "' as root mends it"},
-			{"missing", New().MkdirAll(in("new/data")), "", "'install -d -o nobody " + in("new") + "' as root makes the directory"},
-			{"empty", lock("empty"), "empty", "'chown nobody " + in("empty") + "' as root mends it"},
-			{"not ours", lock("."), "", "the service needs a directory of its own: 'install -d -o nobody " + in("dlm") + "' as root makes one"},
+			{"root used ours", left, "ours/segment", "to fix it, run 'chown -R nobody " + in("ours") + "' as root"},
+			{"missing", New().MkdirAll(in("new/data")), "", "to create the directory, run 'install -d -o nobody " + in("new") + "' as root"},
+			{"empty", lock("empty"), "empty", "to fix it, run 'chown nobody " + in("empty") + "' as root"},
+			{"not ours", lock("."), "", "the service needs its own directory: to create one, run 'install -d -o nobody " + in("dlm") + "' as root"},
 			{"in need of quotes", lock("a b"), "a b", ""},
 		} {
 			want := ": " + in(c.whose) + " belongs to root, this process runs as nobody"

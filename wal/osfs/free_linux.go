@@ -48,7 +48,7 @@ func hazardOf(st *syscall.Statfs_t) string {
 	kind := ""
 	switch uint32(st.Type) {
 	case unix.TMPFS_MAGIC, unix.RAMFS_MAGIC:
-		return "it lies in memory: a restart of the machine takes everything"
+		return "it is on an in-memory file system, so a reboot loses all data"
 	case unix.NFS_SUPER_MAGIC:
 		kind = "NFS"
 	case unix.SMB_SUPER_MAGIC, unix.CIFS_SUPER_MAGIC, smb2:
@@ -64,5 +64,5 @@ func hazardOf(st *syscall.Statfs_t) string {
 	default:
 		return ""
 	}
-	return fmt.Sprintf("it lies on %s, which may lose the directory's lock without notice: then two servers could grant the same locks; use a local disk, or a block device of the network that one machine has", kind)
+	return fmt.Sprintf("it is on %s, which can silently lose the directory lock, so two servers could grant the same locks; use a local disk, or a network block device attached to one machine", kind)
 }

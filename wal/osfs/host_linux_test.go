@@ -36,11 +36,11 @@ func TestHazards(t *testing.T) {
 		{0xef53, ""}, // ext4
 		{0x58465342, ""},
 		{0x9123683e, ""}, // btrfs
-		{0x6969, "on NFS, which may lose the directory's lock"},
+		{0x6969, "on NFS, which can silently lose the directory lock"},
 		{0xfe534d42, "on SMB"},
 		{0xff534d42, "on SMB"},
 		{0x65735546, "FUSE"},
-		{0x01021994, "in memory"},
+		{0x01021994, "in-memory"},
 	} {
 		st := syscall.Statfs_t{Type: int64(c.kind)}
 		if got := hazardOf(&st); !strings.Contains(got, c.says) || (got == "") != (c.says == "") {

@@ -48,7 +48,7 @@ func (f osFS) MkdirAll(dir string) error {
 	case err == nil && info.IsDir():
 		return nil
 	case err == nil:
-		return fmt.Errorf("osfs: make directory %s: a file has that name", dir)
+		return fmt.Errorf("osfs: cannot create directory %s: a file with that name exists", dir)
 	case !errors.Is(err, os.ErrNotExist):
 		return denied(err)
 	}
