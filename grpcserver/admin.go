@@ -15,16 +15,16 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 )
 
-// Admin is what a server shows to operators over HTTP: metrics, health, readiness and profiles. It answers before there is
-// a server, while the data directory is recovered.
+// Admin serves metrics, health, readiness and profiles over HTTP. It can run before the [Server]
+// exists, so it also answers while the data directory is being recovered.
 type Admin struct {
 	server atomic.Pointer[Server]
 }
 
-// Show makes s the server that is shown.
+// Show sets the server that a reports on.
 func (a *Admin) Show(s *Server) { a.server.Store(s) }
 
-// Serve answers on l until the returned function is called.
+// Serve serves HTTP on l in the background until stop is called.
 func (a *Admin) Serve(l net.Listener, logger *slog.Logger) (stop func()) {
 	if logger == nil {
 		logger = slog.New(slog.DiscardHandler)
@@ -97,7 +97,8 @@ func (a *Admin) ready(w http.ResponseWriter, _ *http.Request) {
 	fmt.Fprintln(w, "ok: serving")
 }
 
-// Describe implements prometheus.Collector: unchecked, since the server comes later.
+// Describe implements prometheus.Collector. It sends no descriptors, which makes the collector
+// unchecked, because the server may not exist yet.
 func (a *Admin) Describe(chan<- *prometheus.Desc) {}
 
 // Collect implements prometheus.Collector.

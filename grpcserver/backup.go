@@ -21,8 +21,8 @@ const backupPatience = time.Minute
 // backupMessage is how many bytes of a backup travel in one message.
 const backupMessage = 512 << 10
 
-// Backup passes the bytes of a backup to write, in order, as the server is at one log position. write may block: nobody else
-// waits for it. Errors are gRPC statuses, or write's.
+// Backup takes a consistent backup at one log index and passes its bytes to write, in order. write
+// may block without delaying other requests. The error is a gRPC status or an error from write.
 func (s *Server) Backup(ctx context.Context, write func([]byte) error) error {
 	id := s.lastConn.Add(1)
 	parts := make(chan replica.BackupPart, 4)

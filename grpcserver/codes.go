@@ -45,8 +45,8 @@ var codeOf = map[dlmv1.Reason]codes.Code{
 	dlmv1.Reason_REASON_DENIED:          codes.PermissionDenied,
 }
 
-// Code is the gRPC code that a reason becomes in a unary call. A reason that this version does not know is
-// codes.Unknown.
+// Code returns the gRPC status code that a unary call uses for r. It returns codes.Unknown for a
+// reason that this version does not know.
 func Code(r dlmv1.Reason) codes.Code {
 	if c, ok := codeOf[r]; ok {
 		return c

@@ -1,42 +1,68 @@
-// Package grpcserver is the production shell of a replica.Node: the goroutines, the disk, the clock, the gRPC services and
-// the bare connections around it. It decides nothing about locks.
+// Package grpcserver runs a lock server. It is the production shell around a [replica.Node]: it
+// owns the goroutines, the disk, the clock and the network, and makes no decisions about locks.
 //
-//	stream: reader goroutine --+                                   +--> log goroutine  (LogTask.Run, then LogDone)
-//	stream: reader goroutine --+--> inbox --> node goroutine ------+--> file goroutine (FileTask.Run, then FileDone)
-//	unary call ----------------+              |  the one owner     +--> outbox of a stream --> writer goroutine
-//	LogDone, FileDone ---------+              |  of the Node       +--> reply of a unary call
+// # Contract
+//
+//  1. [Open] locks the data directory for this process and recovers it. With an empty directory it
+//     joins a cluster or bootstraps one. It may wait for other servers; [OpenContext] can cancel
+//     that wait. [Server.Serve] runs until [Server.Stop] or a fatal error. Call Stop even if Serve
+//     was never called, because Stop releases the directory.
+//  2. On a TCP or Unix socket listener, Open already accepts connections during recovery. The
+//     health service reports NOT_SERVING, and other calls wait for a second and then fail with the
+//     reason. If Open fails, the caller still owns the listener. On any other listener, Serve
+//     starts to accept once the node is the leader or an idle follower.
+//  3. Stop refuses new requests, lets accepted requests finish, ends every stream with the status
+//     of REASON_UNAVAILABLE, marks the log as cleanly closed and closes the directory. It gives up
+//     after [Options.StopTimeout]. The log then lacks that mark, but no data is lost.
+//  4. After a fatal error (a failed write or sync, a log entry of a newer version, a broken
+//     invariant) the server sends nothing more, and Serve returns the error. The process must then
+//     exit, because only a new process can read what the disk really holds. The exception is an
+//     error that wraps [ErrRestart]: call Open again.
+//  5. A data directory that was removed from its cluster, rolled back or cloned, or whose only
+//     voter conflicts with another cluster, is fenced. Open and Serve then return an error that
+//     wraps [ErrFenced].
+//  6. No client can block the node. Received requests are limited in bytes: at the limit the
+//     readers wait, and TCP or gRPC flow control slows the clients down. Unsent responses are
+//     limited per stream and in total: a client that does not read its responses is disconnected.
+//  7. The limits on connections, streams and buffers protect only this process. Its file
+//     descriptors are divided between data files and connections, so that disk I/O can always get
+//     one. Limits on locks are replicated state: [Options.Limits] initializes a new cluster and is
+//     ignored for an existing one.
+//
+// # Request path
+//
+//	stream: reader goroutine --+                              +--> log goroutine  (LogTask.Run)
+//	stream: reader goroutine --+--> inbox --> node goroutine -+--> file goroutine (FileTask.Run)
+//	unary call ----------------+              | owns the Node +--> stream's outbox --> writer goroutine
+//	LogDone, FileDone ---------+              |               +--> reply to a unary call
 //	                                          +-- one timer, set only while the node has a deadline
 //
-// The node goroutine takes everything that has arrived, reads the clock after that, lets the node receive it, and flushes
-// once. While the log goroutine syncs, the next batch gathers in the node: group commit needs no timer. Nothing polls: an
-// idle server without connections wakes up for deadlines only. Members of a group also wake up for raft, every 50 ms.
+// In each iteration the node goroutine drains the inbox, then reads the clock, passes the events to
+// the node and flushes once. While the log goroutine syncs one batch, the next accumulates in the
+// node, so group commit needs no timer. An idle server without connections wakes up only for
+// deadlines. A member of a larger cluster also wakes up for Raft's tick, every 50 ms.
 //
-// A stream comes over gRPC or over a bare connection (package wire), to the same port: the first bytes tell which (bare.go).
+// Streams use gRPC or the raw TCP transport (package wire). They share one port with HTTP and with
+// the other members; the first bytes of a connection select the protocol (bare.go).
 //
-// Each arrow may wake a thread, which costs more than a request does. So while a client waits for one answer at a time, its stream's
-// reader goes the whole way itself (carry.go): it has the node's turn, does the log's task, and sends what comes of it.
+// Each arrow in the diagram may wake a thread, which costs more than the request itself. So while a
+// client sends one request at a time, its stream's reader takes an inline fast path (carry.go): it
+// runs the node, writes the log and sends the response itself.
 //
-// Several servers are a group (group.go): each has a line to each other one, over the same port, and a client that has connected to one that
-// does not lead is passed on to the leader (group_route.go).
+// # Clusters
 //
-// To follow a request read service (reader and writer of a stream), inbox and node (turns of the node), outbox, then carry. To follow a
-// start read Open in server, then store and early.
+// Package grpcserver/internal/transport keeps one authenticated connection to every other member,
+// and peers.go connects it to the node. A follower forwards client connections to the leader
+// (group_route.go).
 //
-// What the caller may count on, and what it owes
+// Package replica/admission decides whether a data directory may vote and serve. At startup,
+// start.go recovers the directory and checks it against the other servers, newcomer.go finds the
+// cluster for an empty directory, and fence.go stores a fence or rejoins. The node decides when the
+// member is ready (replica/ready.go), and [Server.Ready] reports it.
 //
-//  1. Open takes the directory for this process, creates a cluster in it if it holds none, and recovers. Serve runs
-//     until Stop or a fatal error. Call Stop also if Serve was never called: it gives the directory back.
-//  2. Open accepts connections on a listener of TCP or of a Unix socket while it recovers: health says NOT_SERVING, and who wants more
-//     waits for a second, then hears that the server is recovering (early.go). If Open fails the listener is still the caller's. On
-//     other listeners Serve accepts, once the node leads (or is idle as a follower).
-//  3. Stop refuses new requests, lets what was taken finish, tells every stream REASON_UNAVAILABLE's status, marks the log as
-//     cleanly closed, and closes. It gives up after Options.StopTimeout; the log then lacks its mark, and nothing is lost.
-//  4. After a fatal error (a failed write or sync, an entry of a newer version, an invariant) nothing more is sent, and
-//     Serve returns the error. The process must then end: only a new one may read what the disk really holds.
-//  5. Nothing that a client does or omits blocks the node. What waits to be taken in is limited in bytes (readers
-//     wait, and the flow control of TCP, or of gRPC, makes their clients wait); what waits to be sent is limited for each stream and
-//     for all of them (a client that does not read its answers is disconnected).
-//  6. Server and stream limits guard this process only. What it may have open is divided between data files and connections, so that
-//     the disk always finds a descriptor (crowd.go). What is decided about locks is replicated state: Options.Limits seed
-//     a new cluster and are ignored for an existing one.
+// # Reading order
+//
+// To follow a request, read service.go (a stream's reader and writer), inbox.go, node.go (the event
+// loop), outbox.go and carry.go. To follow a start, read Open in server.go, then start.go,
+// store.go, newcomer.go, fence.go and early.go. crowd.go enforces the connection limit.
 package grpcserver

@@ -110,7 +110,8 @@ func (s *Server) leadsAlone() error {
 	return errFollows
 }
 
-// HealthWhy is the trailer in which an answer of gRPC's health service says why the server does not serve.
+// HealthWhy is the key of the trailer in which the gRPC health service explains why the server is
+// not serving.
 const HealthWhy = "dlm-why"
 
 // ours says whether a method asks for the recovered state. Health and reflection do not.

@@ -4,8 +4,9 @@ import "errors"
 
 var errKilled = errors.New("grpcserver: killed")
 
-// Kill ends a server that serves as a crash of its process would, and returns when Serve has: nothing is finished or marked, and all
-// connections break. It is for tests; the data directory can be opened again.
+// Kill stops a running server as if its process had crashed, and waits for Serve to return. It
+// breaks all connections, finishes no requests and does not mark the log as cleanly closed. The
+// data directory can be opened again. Kill is meant for tests.
 func (s *Server) Kill() {
 	s.inbox.put(event{kind: eventAbort, err: errKilled})
 	<-s.done

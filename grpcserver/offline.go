@@ -16,13 +16,13 @@ import (
 // BackupHeader describes a backup.
 type BackupHeader = backup.Header
 
-// BackupDamage is the error about a backup that is not as it was written.
+// BackupDamage is the error for a corrupt backup.
 type BackupDamage = backup.DamageError
 
-// ErrNoStore: the directory is no data directory of a server.
+// ErrNoStore means that the directory is not a server's data directory.
 var ErrNoStore = wal.ErrNoStore
 
-// CheckBackup reads a whole backup, verifies it, and tells what it is of.
+// CheckBackup reads and verifies a whole backup, and returns its header.
 func CheckBackup(from io.Reader) (BackupHeader, error) {
 	r, err := backup.NewReader(from)
 	if err != nil {
@@ -31,8 +31,9 @@ func CheckBackup(from io.Reader) (BackupHeader, error) {
 	return r.Header, r.Verify()
 }
 
-// BackupDir makes a backup of a data directory that no server has. It recovers the directory as a start of the server does,
-// answers nobody, and seals it again. Errors: ErrNoStore, and those of Open and Server.Backup.
+// BackupDir backs up the data directory of a stopped server. It recovers the directory as a
+// starting server would, serves no clients, and closes it cleanly. It returns [ErrNoStore] or any
+// error of [Open] and [Server.Backup].
 func BackupDir(ctx context.Context, dir string, write func([]byte) error) error {
 	exists, err := wal.Exists(osfs.New(), dir)
 	if err == nil && !exists {

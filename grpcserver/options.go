@@ -16,35 +16,38 @@ import (
 	"dlm/wal/vfs"
 )
 
-// ErrOptions is wrapped by whatever Options.Validate finds.
+// ErrOptions is wrapped by every error from [Options.Validate].
 var ErrOptions = errors.New("grpcserver: bad option")
 
-// Options configure a server. The zero value of a field means its default.
+// Options configures a server. A field's zero value selects its default.
 type Options struct {
-	// Listener is where clients connect. Required for Serve, which closes it.
+	// Listener accepts connections from clients and other members. Serve requires it and closes it.
 	Listener net.Listener
 	// Network resolves and dials the addresses of other servers. Default: the operating system's.
 	Network Network
 	// Dir is the data directory. Required.
 	Dir string
-	// FS is where Dir lies. Default: the operating system's files.
+	// FS is the file system that holds Dir. Default: the operating system's.
 	FS vfs.FS
-	// Lock takes Dir for this process. Default: osfs.Lock if FS is nil, otherwise nothing.
+	// Lock locks Dir for this process. Default: osfs.Lock if FS is nil, otherwise no locking.
 	Lock func(dir string) (unlock func() error, err error)
-	// Clock is a monotonic clock since an arbitrary origin, which the log's stamps and with them all leases go by. Its rate must stay within
-	// the drift bound, so no time daemon may slew it. It may stand still while the machine is suspended: that lengthens
-	// leases and never shortens one. Default: CLOCK_MONOTONIC_RAW on Linux, or else the runtime's monotonic clock. Timers are the runtime's
-	// in any case.
+	// Clock returns monotonic time since an arbitrary origin. Log timestamps, and therefore all
+	// leases, are measured with it. Its rate must stay within the drift bound, so no time daemon
+	// may slew it. It may pause while the machine is suspended, which can only lengthen leases.
+	// Timers always use the Go runtime's clock. Default: CLOCK_MONOTONIC_RAW on Linux, and the
+	// runtime's monotonic clock elsewhere.
 	Clock func() time.Duration
-	// Date is the wall clock. Only the first token of a new cluster goes by it. Default: time.Now.
+	// Date returns the wall-clock time. It only determines a new cluster's first fencing token.
+	// Default: time.Now.
 	Date func() time.Time
-	// Logger gets a line for what an operator wants to know, none for a single request. Default: discarded.
+	// Logger receives the events that matter to an operator; it is not a request log. Default: the
+	// output is discarded.
 	Logger *slog.Logger
 	// Version is shown to clients and operators.
 	Version string
 
-	// Limits seed a new cluster; fields that are 0 take their defaults. Ignored, with a warning if they differ, when Dir holds a
-	// cluster.
+	// Limits are the initial limits of a new cluster; zero fields take their defaults. If Dir
+	// already holds a cluster they are ignored, with a warning if they differ from that cluster's.
 	Limits *dlmv1.Limits
 
 	// Join lists servers of the cluster to join, as HOST:PORT. A name stands for all of its addresses.
@@ -54,41 +57,49 @@ type Options struct {
 	// Rejoin lets a server whose data directory is fenced or corrupt move its contents into a
 	// subdirectory and join the cluster that Join names as a new member. See [ErrFenced].
 	Rejoin bool
-	// Advertise is the address under which clients and other members reach this server. Default: the listener's.
+	// Advertise is the address at which clients and other members reach this server. Default: the
+	// listener's address.
 	Advertise string
-	// Name is what operators call this server among the members; it may be empty.
+	// Name is an optional name for this server in the member list.
 	Name string
-	// WebNames are names under which HTTP clients reach this server, besides localhost and those that members advertise. Under others
-	// it serves them by IP address only: a web page's name may point anywhere.
+	// WebNames lists the host names that HTTP clients may use besides localhost, IP addresses and
+	// the members' advertised names. Any other Host header is rejected, to prevent DNS rebinding.
 	WebNames []string
-	// PeerSecret is the same for all members. A group that reaches beyond one machine needs it, or TLS: who knows it can read and write
-	// everything.
+	// PeerSecret authenticates members to each other, and must be the same on all of them. A
+	// cluster that spans machines needs either PeerSecret or TLS. Anyone who knows the secret can
+	// read and write everything.
 	PeerSecret []byte
-	// TLS has all connections encrypted, and clients served only that have a certificate. Default: neither.
+	// TLS encrypts all connections and requires clients to authenticate. Default: no encryption and
+	// no client certificates.
 	TLS *TLS
 
-	// SnapshotBytes is how much log is written between two snapshots. Default 64 MiB; at least 4 KiB.
+	// SnapshotBytes is the amount of log written between snapshots. Default 64 MiB; at least 4 KiB.
 	SnapshotBytes uint64
-	// ReserveBytes of free disk space are not for appends: below it, and twice the size of a snapshot, they are refused with
-	// REASON_DISK_FULL. Default: two segments; at least one.
+	// ReserveBytes is free disk space that appends may not use. They fail with REASON_DISK_FULL
+	// when less than ReserveBytes plus twice the size of a snapshot is free. Default: two segments;
+	// at least one.
 	ReserveBytes uint64
-	// SegmentBytes is the size of a log segment. Default: package wal's.
+	// SegmentBytes is the size of a log segment. Default: that of package wal.
 	SegmentBytes int64
 
-	// InboxBytes limits the requests that were received and not yet taken in by the node. Default 32 MiB; at least 64 KiB.
+	// InboxBytes limits the size of received requests that the node has not processed yet. Default
+	// 32 MiB; at least 64 KiB.
 	InboxBytes int64
-	// OutboxBytes limits what waits to be sent on one stream; above it the stream is ended. Default 16 MiB; at least 64 KiB.
+	// OutboxBytes limits the unsent data on one stream. A stream that exceeds it is closed. Default
+	// 16 MiB; at least 64 KiB.
 	OutboxBytes int64
-	// OutboxesBytes limits what waits to be sent on all streams; above it a stream is ended that uses more than an equal share.
-	// Default 512 MiB; at least OutboxBytes.
+	// OutboxesBytes limits the unsent data on all streams together. Above it, a stream that uses
+	// more than an equal share is closed. Default 512 MiB; at least OutboxBytes.
 	OutboxesBytes int64
-	// MaxConnections limits the connections that are open together. Default: what the process's limit on open files leaves.
+	// MaxConnections limits the number of open connections. Default: as many as the process's open
+	// file limit leaves room for.
 	MaxConnections int64
-	// OpenFiles limits the data files that are open together, two descriptors each. Default: an eighth of what is left, at most 128.
+	// OpenFiles limits the number of open data files, each of which uses two descriptors. Default:
+	// an eighth of the available descriptors, at most 128.
 	OpenFiles int
-	// MaxStreams limits the streams that are open together. Default 16384.
+	// MaxStreams limits the number of open streams. Default 16384.
 	MaxStreams int64
-	// MaxCalls limits the unary calls that are under way together. Default 65536.
+	// MaxCalls limits the number of unary calls in flight. Default 65536.
 	MaxCalls int64
 
 	// StopTimeout is how long Stop waits for the disk and for clients. Default 10 s.
@@ -115,7 +126,7 @@ const (
 	maxMessageBytes = maxFrameBytes + 64<<10
 )
 
-// Validate says in plain words what is wrong.
+// Validate returns an error that describes the first invalid option, or nil.
 func (o Options) Validate() error {
 	o = o.withDefaults()
 	if o.Dir == "" {

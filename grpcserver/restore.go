@@ -11,27 +11,28 @@ import (
 	"dlm/wal/osfs"
 )
 
-// ErrClock: this machine's wall clock does not lie beyond the tokens of the backup, so the tokens that were granted after the
-// backup are not known to be below what it gives.
+// ErrClock means that this machine's wall clock is not ahead of the tokens in the backup. Tokens
+// derived from that clock might not exceed those granted after the backup was taken.
 var ErrClock = errors.New("the wall clock of this machine is behind the tokens in the backup")
 
-// MaxTokenFloor keeps tokens exact in a float64.
+// MaxTokenFloor is the largest allowed token floor. It keeps tokens exact in a float64.
 const MaxTokenFloor = 1 << 53
 
 // lostAndFound is in the root of a new ext4 file system: a data directory may be a mount point.
 const lostAndFound = "lost+found"
 
-// Restored is what a restore has made.
+// Restored describes the cluster that a restore created.
 type Restored struct {
 	ClusterID [16]byte
-	// FirstToken is the least token that the cluster will grant.
+	// FirstToken is the lowest token that the cluster will grant.
 	FirstToken uint64
 	From       BackupHeader
 }
 
-// Restore makes a data directory out of a backup; dir is missing or empty. No token below floor will be granted; without a
-// floor (0) the wall clock has to be right, as far as that can be seen (ErrClock). Whatever goes wrong, dir is not one
-// that a server would start on.
+// Restore creates a data directory from a backup. dir must be missing or empty. The new cluster
+// grants no token below floor. If floor is 0, the wall clock must be correct, and Restore returns
+// [ErrClock] if it can tell that the clock is behind. After a failed restore, dir holds nothing
+// that a server would start from.
 func Restore(dir string, from io.Reader, floor uint64) (Restored, error) {
 	return restore(dir, from, core.Rebirth{TokenFloor: floor})
 }

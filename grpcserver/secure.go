@@ -15,12 +15,12 @@ import (
 	"dlm/wire"
 )
 
-// TLS names the files, in PEM, by which a server encrypts all connections and knows who is at their other end. They are read again when
-// they have changed; connections that stand are not touched by it.
+// TLS names the PEM files with which a server encrypts connections and authenticates the other
+// side. The files are reloaded when they change, which does not affect existing connections.
 type TLS struct {
-	// Cert is the server's certificate, with those between it and its authority behind it, and Key its private key.
+	// Cert holds the server's certificate followed by any intermediates. Key holds its private key.
 	Cert, Key string
-	// ClientCA has the certificates of the authorities whose clients are served. Nobody else is.
+	// ClientCA holds the CA certificates that client certificates are verified against.
 	ClientCA string
 }
 

@@ -23,7 +23,7 @@ import (
 	"dlm/replica"
 )
 
-// ErrStopTimeout says that a graceful stop took too long and was cut short.
+// ErrStopTimeout means that a graceful shutdown exceeded [Options.StopTimeout] and was cut short.
 var ErrStopTimeout = errors.New("grpcserver: graceful shutdown timed out")
 
 // Keepalive: a peer that is gone without a word is noticed after about half a minute, and its streams end. Sessions do not hang on
@@ -42,7 +42,7 @@ const (
 	connWindow   = 4 << 20
 )
 
-// Server is one running member. Its methods may be called by any goroutine.
+// Server is one cluster member. Its methods are safe for concurrent use.
 type Server struct {
 	opts     Options
 	opened   time.Duration // clock reading when Open began
@@ -79,8 +79,8 @@ type Server struct {
 	done     chan struct{}            // closed when Serve has returned, or Stop has closed a server that never served
 }
 
-// Open recovers the data directory, or creates it, and prepares to serve. Errors are ErrOptions, ErrFenced, osfs.ErrLocked,
-// *wal.DamageError, replica.ErrUnknownEntry, or the file system's.
+// Open recovers or creates the data directory and prepares to serve. Its error wraps [ErrOptions],
+// [ErrFenced], osfs.ErrLocked, a *wal.DamageError, replica.ErrUnknownEntry or a file system error.
 func Open(o Options) (*Server, error) { return OpenContext(context.Background(), o) }
 
 // OpenContext is like [Open], but gives up waiting for other servers when ctx ends. It does not
@@ -158,14 +158,14 @@ func (s *Server) observe(_, stamp uint64, requests []*dlmv1.Request, out core.Ou
 	}
 }
 
-// Metrics is what an operator watches, for a prometheus.Registry.
+// Metrics returns the server's metrics, for a prometheus.Registry.
 func (s *Server) Metrics() prometheus.Collector { return collectorsOf{s.metrics, s.opts.keys} }
 
 // Ready reports whether this member knows the leader, has caught up, and awaits no promotion. It is
 // false while the server recovers or stops. It stays true while the other members elect a new leader.
 func (s *Server) Ready() bool { return s.healthy.Load() }
 
-// Serving is closed once the server can serve.
+// Serving returns a channel that is closed once the server can serve.
 func (s *Server) Serving() <-chan struct{} { return s.ready }
 
 // stats asks the node; false when it has ended or not begun.
@@ -214,7 +214,8 @@ func (s *Server) warnOfHost() {
 	}
 }
 
-// Serve runs until Stop, and returns nil then, or until a fatal error. It may be called once.
+// Serve runs the server. It returns nil after Stop, or the error that stopped the server; see
+// [ErrRestart] and [ErrFenced]. It may be called only once.
 func (s *Server) Serve() error {
 	if s.opts.Listener == nil {
 		return fmt.Errorf("%w: a listener is required", ErrOptions)
@@ -287,7 +288,8 @@ func (s *Server) sayServing() {
 	s.storage.recovered = nil // large, and the node has it
 }
 
-// Stop ends a running Serve gracefully and waits for it. It may be called more than once, and without a Serve.
+// Stop shuts the server down gracefully and waits for Serve to return. It may be called more than
+// once, and without a call to Serve.
 func (s *Server) Stop() {
 	s.stopOnce.Do(func() {
 		close(s.stop)

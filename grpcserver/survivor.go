@@ -16,38 +16,44 @@ import (
 	"dlm/wal/osfs"
 )
 
-// ErrNoSurvivor: the data directory is not that of a member whose group has others.
+// ErrNoSurvivor means that the data directory does not hold the state of a cluster with other
+// members.
 var ErrNoSurvivor = errors.New("the data directory is not from a surviving member of a multi-member cluster")
 
-// Recovery says how RecoverMember goes about it.
+// Recovery holds the options of [RecoverMember].
 type Recovery struct {
-	// Into is the directory of the new cluster, missing or empty. Default: it takes the place of the survivor's, which gets FormerSuffix.
+	// Into is the new cluster's data directory, which must be missing or empty. By default the new
+	// directory replaces the survivor's, which is renamed with [FormerSuffix].
 	Into string
-	// Now grants locks at once. Otherwise nothing is granted until Wait has passed; 0 = the longest time for which a holder of the former
-	// cluster can believe in its lease, which the limit on TTLs bounds.
+	// Now lets the new cluster grant locks immediately. Otherwise it grants none until Wait has
+	// passed. If Wait is 0, it waits as long as a lease from the old cluster can last, which the
+	// TTL limit bounds.
 	Now  bool
 	Wait time.Duration
-	// TokenFloor is as with Restore.
+	// TokenFloor has the same meaning as the floor of [Restore].
 	TokenFloor uint64
 }
 
-// RecoveredMember is what a recovery has made.
+// RecoveredMember describes the cluster that [RecoverMember] created.
 type RecoveredMember struct {
 	Restored
-	// Dir holds the new cluster, Old what the survivor had.
+	// Dir holds the new cluster, and Old holds the survivor's previous state.
 	Dir, Old string
-	// Others are the members that must not come back. They are told to stop if they do.
+	// Others are the old cluster's other members. They must not be restarted, and are told to stop
+	// if they are.
 	Others []*dlmv1.Member
-	// Quiet is for how long nothing is granted, LongestTTL that of the sessions which the survivor knew.
+	// Quiet is how long the new cluster grants no locks. LongestTTL is the longest TTL of the
+	// sessions that the survivor knew.
 	Quiet, LongestTTL time.Duration
 }
 
-// FormerSuffix is added to the name of a directory that was replaced.
+// FormerSuffix is appended to the name of a data directory that [RecoverMember] replaces.
 const FormerSuffix = ".former"
 
-// RecoverMember makes a new cluster, of one member, from the data directory of a group's last member, if the majority is gone for good.
-// Whatever fails, and wherever the process ends, dir holds either the one or the other. Errors: ErrNoStore, ErrNoSurvivor, osfs.ErrLocked while
-// a server has the directory, and those of Restore.
+// RecoverMember creates a new single-member cluster from the data directory of a surviving member.
+// Use it only if the quorum is permanently lost. After any failure or crash, dir holds either the
+// old state or the new cluster. It returns [ErrNoStore], [ErrNoSurvivor], osfs.ErrLocked if a
+// server is using the directory, or any error of [Restore].
 func RecoverMember(dir string, o Recovery) (r RecoveredMember, err error) {
 	exists, err := wal.Exists(osfs.New(), dir)
 	if err == nil && !exists {

@@ -1,5 +1,5 @@
-// Package inspect reads a server's data directory while no server has it, and changes nothing in it: what is there, what a
-// server would recover from it, and what is damaged where.
+// Package inspect examines the data directory of a stopped server without modifying it. It reports
+// the files that exist, the state that a server would recover, and the location of any corruption.
 package inspect
 
 import (
