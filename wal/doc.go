@@ -1,204 +1,198 @@
-// Package wal keeps what a replica must not forget: the raft log, the newest
-// snapshot, and the bytes of data files.
+// Package wal stores a replica's durable state: the Raft log, the latest snapshot, and the contents
+// of data files.
 //
-//	 log goroutine                       file goroutine
-//	Append Cut Seal              Begin-, Write-, FinishSnapshot, WriteFile, SyncFiles, PrepareSegment, Discard
-//	      |                         |                |                   |
-//	      v                         v                v                   v
-//	segment-1 segment-2 ...    snapshot-<index>   files/<id>,      next.tmp
-//	[head|frame|frame|000]     [state at index]   files/<id>.crc  [000]
-//	      ^                                                              |
-//	      +------------------ becomes the next segment ------------------+
+//	 log goroutine                file goroutine
+//	Append, Cut, Seal       BeginSnapshot, WriteSnapshot,  WriteFile,      PrepareSegment
+//	      |                 FinishSnapshot, Discard        SyncFiles            |
+//	      |                         |                         |                 |
+//	      v                         v                         v                 v
+//	segment-1 segment-2 ...    snapshot-<index>          files/<id>,        next.tmp
+//	[header|frame|frame|000]   [state at index]          files/<id>.crc     [000]
+//	      ^                                                                     |
+//	      +--------------------- becomes the next segment ----------------------+
 //
-// # Contract with its caller
+// # Contract
 //
-//  1. One process has the directory (osfs.Lock). In it, Append, Cut and Seal
-//     belong to one goroutine, all other calls of a Store to one other, or to
-//     the same; Close comes last.
-//  2. What Append was given is durable when it returns nil, all of it. If it
-//     fails, or the process ends before, all or nothing of that batch will be
-//     there after Open; never a part, never with a later one and without it.
-//  3. After any error of a call that writes, other than ErrFull, the store is
-//     broken: each later call returns ErrBroken and the process has to stop.
-//     Only Open finds out what the disk holds. Errors of ReadFile break
-//     nothing. ErrFull says that nothing was done, for lack of room.
-//  4. What Open returns is durable. Raft must not have seen anything else.
-//  5. A snapshot is finished after SyncFiles, if its state counts on files; Cut
-//     comes after FinishSnapshot. SaveSnapshot does all of it at once.
-//  6. After Open, RecoverFile is called for each file of the snapshot's state
-//     before anything else touches it; then the log's entries write the rest
-//     again. A file not named so begins anew, empty.
-//  7. What is missing or different, or cannot be read, is a *DamageError with
-//     file, offset and advice. Nothing damaged is ever returned.
-//  8. PrepareSegment is called until it says that it is done, at the start
-//     and whenever Room says that no segment is ready. Without it Append
-//     makes the segment, and its caller waits for the zeros.
+//  1. One process owns the directory (osfs.Lock). One goroutine calls Append, Cut and Seal. One
+//     goroutine, which may be the same, makes all other calls on the Store. Close comes last.
+//  2. When Append returns nil, the whole batch is durable. If Append fails or the process dies
+//     first, Open finds either the whole batch or none of it. It never finds a later batch without
+//     this one.
+//  3. Any error from a call that writes, except ErrFull, breaks the store: every later call returns
+//     ErrBroken, and the process must stop. Only Open can determine what the disk holds. Errors
+//     from ReadFile do not break the store. ErrFull means that the call did nothing, for lack of
+//     disk space.
+//  4. Everything that Open returns is durable. Raft must not have seen anything else.
+//  5. If a snapshot's state depends on data files, call SyncFiles before FinishSnapshot. Call Cut
+//     after FinishSnapshot. SaveSnapshot performs all of these steps.
+//  6. After Open, call RecoverFile for each file in the snapshot's state before any other use of
+//     that file. Replaying the log then rewrites the rest. A file that is not recovered this way
+//     starts empty.
+//  7. Missing, altered or unreadable data is reported as a *DamageError with the file, the offset
+//     and advice. Corrupt data is never returned.
+//  8. Call PrepareSegment repeatedly until it reports that it is done, both at startup and whenever
+//     Room reports that no segment is ready. Otherwise Append creates the segment, and its caller
+//     waits while the segment is filled with zeros.
 //
-// A data file's sidecar (files/ID.crc) has a checksum of each 4 KiB, and two slots with spare copies of the sectors that a power cut may spoil.
+// Each data file has a sidecar (files/ID.crc). It holds a checksum for every 4 KiB block, and two
+// slots with spare copies of the sectors that a power failure may corrupt.
 //
-// To follow a batch read segment, to follow a start recover, and for data files
-// files, sidecar and filerecovery. All layouts are in format and sidecar.
+// To follow a batch, read segment.go. For startup, read recover.go. For data files, read files.go,
+// sidecar.go and filerecovery.go. The layouts are in format.go and sidecar.go. fence.go marks a
+// directory that must not serve, and setaside.go moves a store into a subdirectory.
 //
 // # The log
 //
-// A segment is a file of zeros with a head in its first sector: whose it is,
-// its number and salt, and raft's hard state when it began. A batch is one
-// frame. It begins on a sector boundary (vfs.SectorSize: what a power cut may
-// spoil around a write), so writing it touches no sector that is durable
-// already, and its CRC covers segment, offset and length, so that
-// nothing but this frame in this place is valid. A segment gets its name when
-// head and zeros are durable: a segment with a bad head is damage, never an
-// accident. Numbers are not used twice.
+// A segment is a zero-filled file with a header in its first sector. The header holds the owner's
+// identity, the segment's number and salt, and Raft's hard state at the start of the segment. Each
+// batch is one frame. A frame starts on a sector boundary (vfs.SectorSize, the unit that a power
+// failure may corrupt), so writing it never touches a sector that is already durable. Its CRC
+// covers the segment, offset and length, so a frame is valid only in its own place. A segment gets
+// its final name only after its header and zeros are durable, so an invalid header always means
+// corruption, never a crash. Segment numbers are not reused.
 //
-// The file goroutine makes the next segment's zeros ahead, under a temporary
-// name, syncing each part; the log takes the file when it needs one, gives it
-// head and name, and only then leaves the temporary name to the next. So a batch needs no room on the disk
-// until both the active segment and the one made ahead are full.
+// The file goroutine preallocates the next segment under a temporary name, syncing each part. When
+// the log needs a segment, it takes that file, writes the header and renames it. Only then is the
+// temporary name free for the next one. A batch therefore needs no new disk space until both the
+// active and the preallocated segment are full.
 //
-// Frames keep the order in which batches were appended. After a change of
-// leader, entries replace earlier ones by their index, so whoever reads the log
-// adds them one by one as Append did. What was committed is never replaced:
-// Append refuses it, and Open takes it for damage.
+// Frames are stored in the order in which their batches were appended. After a leader change,
+// entries replace earlier entries with the same index, so a reader must add them one by one, as
+// Append did. A committed entry is never replaced: Append refuses to do so, and Open treats it as
+// corruption.
 //
-// Recovery (Open) reads the newest snapshot, then the segments from the last
-// one down as far as they are there; the lowest must begin at or before the
-// snapshot. In all segments but the last every frame must be good, up to
-// where the successor's head says that they end. In the last one the first
-// bad frame is the end: if no good one follows it is what was being written
-// (one batch is on its way at a time, so whatever a good frame follows had
-// been synced), else it is damage. What the surviving frames hold is copied to
-// a new segment that says which numbers it stands for, many small batches to a
-// frame; after its name is durable the old one is removed. The zeros after the
-// copy take the place of what was torn, which thus never needs to be wiped
-// where it lies.
+// Recovery (Open) reads the newest snapshot, then the segments from the last one backwards until
+// one is missing. The lowest must begin at or before the snapshot. In every segment but the last,
+// all frames must be valid up to the end recorded in the next segment's header. In the last
+// segment, the first invalid frame ends the log. If no valid frame follows it, it is a torn write.
+// Otherwise it is corruption: only one batch is in flight at a time, so everything before a valid
+// frame had been synced.
 //
-// Inspect and InspectFile judge by the same code as Open and RecoverFile (see
-// scan.go, and examine in filerecovery.go).
+// Recovery copies the surviving frames to a new segment, packing many small batches into each
+// frame. The new segment records which segment numbers it replaces, and the old segment is removed
+// once the new name is durable. Zeros follow the copied frames, so a torn write never has to be
+// erased in place.
 //
-// The stated exception: if the very last batch was synced and then damaged,
-// it looks torn. A later frame closes that window: another batch, an empty
-// one (a lazy mark), or Seal; recovery puts one behind its copy. Only the head and the payload
-// of that frame are without protection. Changes to end marks, seals and padding
-// do no harm; any other change is refused.
+// Inspect and InspectFile use the same checks as Open and RecoverFile (see scan.go, and examine in
+// filerecovery.go).
 //
-// A vote cannot wait for a later frame: a member that forgot it would vote
-// again, for another. A mark with the same write would be no help, since a power
-// cut may keep the mark and spoil the batch, and that is no damage. So such a
-// batch (Batch.Twice) is written as two frames with the same payload. If one of
-// them is bad the other counts, whether the write was torn or a sector was
-// damaged later; if both are, it is as with one frame. It costs no second sync.
+// There is one exception to the detection of corruption: if the very last batch is synced and later
+// corrupted, it looks like a torn write. Any later frame closes that window: another batch, an
+// empty batch (a lazy sync marker), or Seal. Recovery writes such a frame after its copy. Only the
+// last frame's header and payload are unprotected. Changes to end markers, seals and padding are
+// harmless, and Open rejects every other change.
+//
+// A vote cannot wait for a later frame, because a member that forgot its vote could vote for
+// another candidate in the same term. Adding a marker to the same write would not help: a power
+// failure may keep the marker and tear the batch, which is not corruption. Such a batch
+// (Batch.Twice) is therefore written as two frames with the same payload. If one is invalid,
+// whether torn or corrupted later, the other counts. If both are invalid, they are treated like a
+// single invalid frame. This needs no second sync.
 //
 // # Format versions
 //
-// Segments and sidecars are written in version 2. In version 1 frames, slots
-// and headers began on 512 bytes, so that a write could spoil durable ones that
-// share its sector. Such files are read and never written to: Open copies the
-// last segment, as it always does, the others go when a snapshot covers them,
-// and a data file gets a new sidecar before the first write to it, or before a
-// repair of its last sector. Snapshots are of version 1 while there is one
-// member, and of version 2 otherwise.
+// Segments and sidecars are written in version 2. Version 1 aligned frames, slots and headers to
+// 512 bytes, so a write could corrupt durable data in the same sector. Version 1 files are read but
+// never written. Open copies the last segment, as it always does, and the others are removed once a
+// snapshot covers them. A data file gets a new sidecar before the first write to it, or before its
+// last sector is repaired. Snapshots use version 1 while the cluster has one member, and version 2
+// otherwise.
 //
 // # A full disk
 //
-// Room is missing only where a file grows or is made, which is never on the
-// way of a batch into a segment that exists. These give ErrFull, and what
-// was there stands:
-//   - Append and Seal, when they need a segment and none was made ahead: the
-//     active one is untouched, the unfinished file is removed.
-//   - PrepareSegment and a snapshot in the making: the unfinished file is removed. The
-//     older snapshot stands, and the log that leads on from it.
-//   - WriteFile: bytes past the file's length may be there in part; they count
-//     for nothing, and the same write puts the same bytes there again.
-//   - SyncFiles, which needs room for a slot that is longer than before: the
-//     slot whose turn it was is spoilt, the other one is whole.
+// Space can run out only when a file is created or grows, which never happens when a batch is
+// written to an existing segment. The following calls return ErrFull and leave existing data
+// intact:
+//   - Append and Seal, when they need a new segment and none is preallocated. The active segment is
+//     untouched, and the unfinished file is removed.
+//   - PrepareSegment and the calls that write a snapshot. The unfinished file is removed. The
+//     previous snapshot and the log after it remain.
+//   - WriteFile. Some bytes may have been written past the file's length. They are ignored, and a
+//     retry writes the same bytes again.
+//   - SyncFiles, when a slot has grown. The slot being written is invalid, and the other is intact.
 //
-// An error of a sync is never taken for lack of room, whatever it says, nor
-// is one of a write into the active segment: then nobody knows what the
-// disk holds.
+// An error from a sync, or from a write to the active segment, is never treated as lack of space,
+// whatever its code. After such an error the disk's contents are unknown.
 //
-// Open removes temporary files before it makes the copy: the segment made
-// ahead thus is the room that recovery has. If that was used up and the disk
-// is full, a copy of no more than the frames will do, since the old segment
-// goes next. If not even that fits, Open fails with ErrFull and has changed
-// nothing.
+// Open removes temporary files before it copies the last segment, so the preallocated segment
+// provides the space for recovery. If that segment was used up and the disk is full, Open makes a
+// copy just large enough for the frames, since the old segment is removed next. If even that does
+// not fit, Open fails with ErrFull and has changed nothing.
 //
-// # Every crash point
+// # Crash points
 //
-// Create makes the first segment, then the snapshot under a temporary name,
-// synced, and renames it.
-//   - Before the rename is durable: Exists may say no, and Create begins
-//     anew; or yes, if the process alone ended, and Open makes it durable.
-//   - After it: there is a store.
+// Each operation is listed with what a crash at each point leaves behind.
 //
-// A restore (Restoration) marks the directory, writes data files, makes the
-// first segment and the snapshot, and removes the mark; each is durable before
-// the next is begun.
-//   - Before the mark is durable: there is nothing else, or the mark too.
-//   - While there is a mark: nothing is opened or created.
-//   - In its removal: a mark that comes back stands beside a whole store, and
-//     the restore has not said that it is done.
+// Create makes the first segment. It then writes the snapshot under a temporary name, syncs it and
+// renames it.
+//   - Before the rename is durable: Exists may report false, and Create starts over. If only the
+//     process died, Exists may report true, and Open makes the rename durable.
+//   - Afterwards: the store exists.
 //
-// Append writes one frame, or two for a batch that is written twice, and syncs.
-//   - Before or in the write: the frame is bad or missing; it is left behind.
-//   - Between write and sync: good, bad or missing. If good, Open makes it
-//     durable and returns it: the batch was not acknowledged, which does not
-//     forbid it.
-//   - The sync fails: the frame may look good until the power goes. Open
-//     copies it elsewhere before raft can count on it.
+// A restore (Restoration) puts a marker in the directory, writes the data files, creates the first
+// segment and the snapshot, and removes the marker. Each step is durable before the next begins.
+//   - Before the marker is durable: the directory holds at most the marker.
+//   - While the marker exists: Open and Create refuse the directory.
+//   - During its removal: the marker may reappear beside a complete store, but the restore has not
+//     reported success.
 //
-// PrepareSegment writes zeros under a temporary name, and syncs each part.
-//   - Anywhere: Open removes the file. Nothing refers to it.
+// Append writes one frame, or two for Batch.Twice, and syncs.
+//   - Before or during the write: the frame is invalid or missing, and recovery drops it.
+//   - Between the write and the sync: the frame is valid, invalid or missing. If it is valid, Open
+//     makes it durable and returns it. That is allowed, although the batch was not acknowledged.
+//   - If the sync fails: the frame may look valid until the power fails. Open copies it elsewhere
+//     before Raft can rely on it.
 //
-// Beginning the next segment: zeros (made ahead or now) and head under a
-// temporary name, sync, rename, sync of the directory, then an end mark in
-// the old segment, synced.
-//   - Before the rename is durable: the old one is the last; the temporary
-//     file is removed.
-//   - Before the end mark, or if that is torn: the new one's head says where
-//     the old one's frames end, and what follows there is not looked at.
-//   - After it: if the new segment is missing, the mark tells so.
+// PrepareSegment writes zeros under a temporary name and syncs each part.
+//   - At any point: Open removes the file. Nothing refers to it.
 //
-// Cut gives segments temporary names, from the lowest up, and syncs the
-// directory; Discard cuts these files shorter and shorter and removes them.
-//   - Within Cut: any of them may be back, whole. What is below a gap is
-//     removed, if the snapshot covers it, which the caller has seen to.
-//   - Within Discard: Open removes the rest.
+// Starting the next segment writes zeros (unless preallocated) and the header under a temporary
+// name, syncs, renames and syncs the directory. It then writes an end marker to the old segment and
+// syncs that.
+//   - Before the rename is durable: the old segment is the last, and the temporary file is removed.
+//   - Before the end marker, or if it is torn: the new header records where the old segment's
+//     frames end, and anything after that point is ignored.
+//   - Afterwards: if the new segment goes missing, the marker reveals it.
 //
-// A snapshot is written under a temporary name, in parts, with a sync now and
-// then and the header last; FinishSnapshot syncs, renames, syncs the
-// directory, and removes the one before as Cut and Discard remove segments.
+// Cut renames segments to temporary names, lowest first, and syncs the directory. Discard truncates
+// those files step by step and removes them.
+//   - During Cut: any of the segments may reappear, intact. Segments below a gap are removed if the
+//     snapshot covers them, which the caller has ensured.
+//   - During Discard: Open removes the rest.
+//
+// A snapshot is written in parts under a temporary name, with periodic syncs and the header last.
+// FinishSnapshot syncs, renames and syncs the directory. It then removes the previous snapshot in
+// the same way as Cut and Discard remove segments.
 //   - Before the rename: Open removes the unfinished file.
-//   - Before the rename is durable: either is the newest; segments and files
-//     still serve both.
-//   - After it: leftovers of the older are removed by Open.
+//   - Before the rename is durable: either snapshot may be the newest. The segments and data files
+//     still support both.
+//   - Afterwards: Open removes what is left of the older snapshot.
 //
-// Open changes nothing before everything is read and believed. Then it
-// removes temporary files: they never count, so it does not matter which of
-// these removals survive. It removes nothing else before the copy's name is
-// durable, and with it all names that were seen: a removal must not outlive
-// the rename that allowed it.
-//   - In the copy: it has a temporary name. The old segment is whole.
-//   - After the copy's name is durable: it says that it stands for the old
-//     number, which from then on nobody reads, so it does not matter what a
-//     power cut makes of pages there that were never on the disk.
-//   - In the removals: the next Open does them again.
+// Open changes nothing until it has read and verified everything. It then removes temporary files.
+// They are always ignored, so it does not matter which of those removals survive. It removes
+// nothing else until the copy's name is durable, and with it every name that Open saw: a removal
+// must not survive a crash that undoes the rename which allowed it.
+//   - During the copy: the copy has a temporary name, and the old segment is intact.
+//   - After the copy's name is durable: the copy replaces the old segment, which is never read
+//     again. It does not matter what a power failure does to the old segment's unsynced pages.
+//   - During the removals: the next Open repeats them.
 //
-// WriteFile overwrites a sector of which the first part may be durable.
-//   - A power cut spoils that sector, or the sector with the last CRCs: the
-//     sidecar's slots have both, as of the last SyncFiles (see sidecar.go).
-//   - Otherwise: what lies past the snapshot's lengths is written again.
+// WriteFile overwrites a sector whose first part may already be durable.
+//   - If a power failure corrupts that sector, or the sector with the last CRCs: the sidecar's
+//     slots hold both, as of the last SyncFiles (see sidecar.go).
+//   - Otherwise: everything past the lengths in the snapshot is written again.
 //
-// SyncFiles writes the slot whose turn it is and syncs.
-//   - Within: the other slot is whole, and nothing in place is older than it.
+// SyncFiles writes the two slots alternately, one per call, and syncs.
+//   - During the write: the other slot is intact, and no data in place is older than that slot.
 //
-// The first write to a file after Open replaces its sidecar by a fresh one:
-// temporary name, sync, rename, sync of the directory.
-//   - Before that is durable: nothing of the old pair was written over,
-//     except a spoilt sector with what a slot says it was. Checksums that
-//     their block confirms stay: a slot may have copied damage.
+// The first write to a file after Open replaces its sidecar: it writes a new one under a temporary
+// name, syncs, renames and syncs the directory.
+//   - Before that is durable: neither the file nor the old sidecar has been overwritten, except
+//     that a corrupt sector may have been repaired from a slot. A checksum that matches its block
+//     is kept, because a slot may hold a copy of corrupt data.
 //
-// # What is taken for granted
+// # Assumptions
 //
-// What package vfs promises; that a failed sync of a directory keeps its
-// changes pending; that durable sectors change only by damage.
+// The store relies on the guarantees of package vfs. It also assumes that a failed directory sync
+// leaves its changes pending, and that durable sectors change only through corruption.
 package wal

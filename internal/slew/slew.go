@@ -1,13 +1,13 @@
-// Package slew says what a time daemon does to the clocks that timers run on, and how to keep a deadline all the same.
+// Package slew bounds a time daemon's effect on timers, so that callers can still meet deadlines.
 //
-// Such a daemon corrects the time of day by the rate at which time passes: CLOCK_MONOTONIC and CLOCK_BOOTTIME go faster or slower with
-// it, and every timer with them. Leases are judged by a clock that nobody slews (package steady), so a timer may ring early or
-// late for them:
+// A time daemon corrects the wall clock by changing its rate. CLOCK_MONOTONIC, CLOCK_BOOTTIME and
+// all timers speed up or slow down with it. Leases are measured with a clock that is never slewed
+// (package steady), so a timer may fire early or late relative to a lease:
 //
 //	steady clock   |----------- d -----------|deadline
-//	slewed clock   |--- Least(d) ---|.....|      in the time d it counts at least so much
+//	slewed clock   |--- Least(d) ---|.....|      it advances by at least Least(d) during d
 //
-// Whoever waits for a deadline sleeps for Nap(d), looks at the steady clock, and sleeps again.
+// To wait for a deadline, sleep for Nap(d), read the steady clock, and repeat.
 package slew
 
 import "time"

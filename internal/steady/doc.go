@@ -1,19 +1,23 @@
-// Package steady reads time that no daemon corrects: what leases and the log's stamps are judged by.
+// Package steady provides clocks that no time daemon adjusts. Leases and log timestamps are
+// measured with them.
 //
-// Whoever keeps the time of day right (chrony, systemd-timesyncd, ntpd) does so by the rate of CLOCK_MONOTONIC and CLOCK_BOOTTIME too,
-// by up to a tenth. CLOCK_MONOTONIC_RAW counts as the hardware does; how far that is off is within the cluster's drift bound. It
-// stands still while the machine sleeps, so for leases that is added. Both of the slewed clocks are slewed alike, so their difference is
-// nothing but sleep:
+// A time daemon (chrony, systemd-timesyncd, ntpd) corrects the wall clock by slewing it, which also
+// changes the rate of CLOCK_MONOTONIC and CLOCK_BOOTTIME by up to 10%. CLOCK_MONOTONIC_RAW runs at
+// the hardware's rate, whose error is within the cluster's drift bound. It stops while the machine
+// is suspended, so a client adds the suspended time for its leases. The two slewed clocks are
+// slewed equally, so their difference is exactly that time:
 //
-//	CLOCK_MONOTONIC_RAW                            Awake: for a server. Cluster time may stand still
-//	 + (CLOCK_BOOTTIME - CLOCK_MONOTONIC)          the length of all sleeps
-//	 + 3 s for each sleep that this process saw    Now: for a client. Its leases go on while it sleeps
+//	CLOCK_MONOTONIC_RAW                        Awake, for servers: cluster time may pause
+//	 + (CLOCK_BOOTTIME - CLOCK_MONOTONIC)      the total time suspended
+//	 + 3 s per suspend seen by this process    Now, for clients: leases run during a suspend
 //
-// The 3 s are for machines whose clock stops with them: the kernel asks the real-time clock then, which knows whole seconds, and it
-// allows for up to two more by which the time of day was set meanwhile.
+// The 3 s are for machines whose clock stops during a suspend. The kernel then consults the
+// real-time clock, which has a resolution of one second, and allows up to two more seconds for
+// adjustments of the wall clock in the meantime.
 //
-// To ask for the difference each time would take three system calls. But a sleep moves the time of day against the monotonic clock, and both
-// of these cost nothing to read: only when their distance has changed is the difference looked at.
+// Reading the difference on every call would take three system calls. But a suspend also shifts the
+// wall clock relative to the monotonic clock, and both of those are cheap to read. The package
+// reads the difference only when their offset has changed.
 //
-// Where there is no CLOCK_MONOTONIC_RAW (not Linux) everything here is Go's monotonic clock.
+// On systems other than Linux, which lack CLOCK_MONOTONIC_RAW, it uses Go's monotonic clock.
 package steady

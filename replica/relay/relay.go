@@ -1,19 +1,21 @@
-// Package relay decides who serves a client that has connected to some member of a group. Clients need to know only one member: it
-// passes their connections on to the leader, whatever they say, and keeps out of it otherwise.
+// Package relay decides which member serves a client connection. A client needs to know only one
+// member, which forwards the connection to the leader without interpreting it.
 //
-//	client ---> member 2 ---> member 1, which leads
-//	            decides here   decides here, too: one hop is the most
+//	client ---> member 2 ---> member 1, the leader
+//	            decides       also decides: a connection is forwarded at most once
 //
-// A Conn makes the decisions for one connection; whoever owns it carries them out. It has no clock and does no I/O, so servers and
-// the simulator share it. It is not safe for concurrent use.
+// A Conn makes the decisions for one connection, and its owner carries them out. It has no clock
+// and does no I/O, so the server and the simulator share it. It is not safe for concurrent use.
 //
-//	accepted --> nobody leads: wait
-//	             this member leads: serve --> it leads no more: close
-//	             another one leads: pass on --> that one closes, or a newer one leads: close if the client has received something,
-//	                                            otherwise begin again
+//	accepted --> no leader: wait
+//	             this member leads: serve --> it loses leadership: close
+//	             another member leads: forward --> it closes, or a newer leader appears:
+//	                                               close if the client has received data,
+//	                                               otherwise start over
 //
-// The client's first bytes are kept until the leader has said something, since until then they may have to be sent to another one. A
-// client that has received something is never moved: the leader before may have answered what the next one would be asked again.
+// The client's first bytes are buffered until the leader responds, because until then they may have
+// to be sent to a different leader. A client that has received data is never moved, because the old
+// leader may already have answered requests that the new one would receive again.
 package relay
 
 import "time"

@@ -1,13 +1,11 @@
-// Package osfs is vfs.FS on the operating system's files.
+// Package osfs implements vfs.FS on the operating system's file system.
 //
-//  1. Names are passed on as they are; a relative one counts from the working
-//     directory.
-//  2. Files are made with mode 0600 and directories with 0700: what they hold
-//     is the service's own.
-//  3. Lock keeps two processes off one directory. Take it before anything is
-//     opened there. Where that may fail, or what is kept may be lost, Hazard
-//     says so.
-//  4. Where the process has no descriptor left, who opens a file waits for one.
+//  1. Paths are used unchanged. A relative path is resolved against the working directory.
+//  2. Files are created with mode 0600 and directories with 0700, because their contents are
+//     private to the service.
+//  3. Lock prevents two processes from using one directory. Call it before opening any file there.
+//     Hazard reports file systems on which the lock is unreliable or data may be lost.
+//  4. If the process has run out of file descriptors, opening a file waits until one is free.
 package osfs
 
 import (

@@ -1,32 +1,27 @@
-// Package vfs is the file system that package wal stands on, small enough
-// for a disk made of memory to keep every promise of it.
+// Package vfs defines the file system interface that package wal uses. It is small enough for an
+// in-memory disk to implement all of its guarantees.
 //
 //	wal ---> vfs.FS ---> osfs     (a real directory)
-//	                \--> simdisk  (memory, which crashes on demand)
+//	                \--> simdisk  (in memory; crashes on demand)
 //
-// What an implementation promises:
+// An implementation guarantees the following:
 //
-//  1. A write is readable at once and durable only after Sync of a handle of
-//     that file has returned nil. Sync covers the file's bytes and length,
-//     never the name under which it can be found. WriteSynced covers its own
-//     bytes and nothing else.
-//  2. Create, Remove and Rename are visible at once and durable only after
-//     SyncDir of their directory. Before that, any subset of them may
-//     survive a power cut. One Rename is never seen half done.
+//  1. A write is readable immediately, but durable only after Sync on a handle of that file has
+//     returned nil. Sync covers the file's contents and length, not its directory entry.
+//     WriteSynced covers only the bytes that it writes.
+//  2. Create, Remove and Rename are visible immediately, but durable only after SyncDir on their
+//     directory. Until then, any subset of them may survive a power failure. Each Rename is atomic.
 //  3. MkdirAll is durable when it returns.
-//  4. After a failed Sync or WriteSynced the file may read back as if nothing had happened
-//     while the disk has lost it, and a later Sync may succeed without having
-//     written anything. A failed SyncDir keeps its changes pending instead
-//     (file systems with a journal turn read-only when it breaks).
-//  5. Sectors are SectorSize bytes, and no two files share one. A power cut
-//     may leave anything in a sector into which something was written and not
-//     synced, also in place of durable bytes that the write did not touch; it
-//     leaves all other sectors as they are.
-//  6. A write into bytes that a file has already needs no space. (On file
-//     systems that never write in place, such as btrfs and ZFS, it may: there
-//     a full disk can make any write fail.)
-//  7. Nothing fails because too many files are open: it waits until one is
-//     closed. So a store keeps few open, and simdisk refuses the one too many.
+//  4. After a failed Sync or WriteSynced, reads may still return data that the disk has lost, and a
+//     later Sync may succeed without writing it. A failed SyncDir instead leaves its changes
+//     pending (a journaling file system turns read-only when its journal fails).
+//  5. A sector has SectorSize bytes and belongs to one file. A power failure may leave arbitrary
+//     data in any sector with an unsynced write, even in durable bytes that the write did not
+//     touch. It changes no other sector.
+//  6. Overwriting a file's existing bytes needs no disk space. (Copy-on-write file systems such as
+//     btrfs and ZFS are an exception: on them a full disk can fail any write.)
+//  7. No call fails because too many files are open; it waits until one is closed. A store must
+//     therefore keep few files open, and simdisk fails an open that exceeds the limit.
 package vfs
 
 import "errors"
