@@ -2,6 +2,7 @@ package web
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -33,7 +34,7 @@ func decode(b []byte, in any) error {
 		return invalid("%s", inWords(err, b, in))
 	}
 	if _, err := d.Token(); !errors.Is(err, io.EOF) {
-		return invalid("something stands behind the JSON object")
+		return invalid("unexpected data after the JSON object")
 	}
 	return nil
 }
@@ -47,26 +48,26 @@ func inWords(err error, b []byte, in any) string {
 			names = append(names, nameOf(f))
 		}
 		if len(names) == 0 {
-			return text + "; nothing can be given here"
+			return text + "; this endpoint takes no fields"
 		}
-		return text + "; there are " + strings.Join(names, ", ")
+		return text + "; valid fields are " + strings.Join(names, ", ")
 	}
 	if wrong := (*json.UnmarshalTypeError)(nil); errors.As(err, &wrong) {
 		if wrong.Field == "" {
-			return "the body has to be a JSON object, it is a " + wrong.Value
+			return "the body must be a JSON object, not a JSON " + wrong.Value
 		}
-		return fmt.Sprintf("%q cannot be a %s, but %s", wrong.Field, wrong.Value, kinds[wrong.Type.Kind()])
+		return fmt.Sprintf("%q must be %s, not a JSON %s", wrong.Field, cmp.Or(kinds[wrong.Type.Kind()], "of another type"), wrong.Value)
 	}
 	if errors.Is(err, io.ErrUnexpectedEOF) {
-		return "the JSON ends too early"
+		return "unexpected end of JSON input"
 	}
 	if wrong := (*json.SyntaxError)(nil); errors.As(err, &wrong) {
-		return fmt.Sprintf("this is not JSON: %s, byte %d", text, wrong.Offset)
+		return fmt.Sprintf("invalid JSON: %s at byte %d", text, wrong.Offset)
 	}
 	return culprit(b, in) + text
 }
 
-var kinds = map[reflect.Kind]string{reflect.String: "text in quotes", reflect.Bool: "true or false"}
+var kinds = map[reflect.Kind]string{reflect.String: "a string", reflect.Bool: "true or false", reflect.Slice: "an array"}
 
 // culprit names the field that a type of ours has refused, which the error does not.
 func culprit(b []byte, in any) string {
@@ -90,7 +91,7 @@ func (n *number) UnmarshalJSON(b []byte) error {
 	text := unquoted(b)
 	v, err := strconv.ParseUint(text, 10, 64)
 	if err != nil {
-		return fmt.Errorf("%s is not a whole number from 0 on", shown(b))
+		return fmt.Errorf("%s is not a non-negative integer", shown(b))
 	}
 	*n = number(v)
 	return nil
@@ -107,7 +108,7 @@ func (s *span) UnmarshalJSON(b []byte) error {
 	}
 	d, err := time.ParseDuration(text)
 	if err != nil || d < 0 {
-		return fmt.Errorf(`%s is not a duration: write "1m30s", or a number of seconds`, shown(b))
+		return fmt.Errorf(`%s is not a duration: use a string such as "1m30s", or a number of seconds`, shown(b))
 	}
 	*s = span(d)
 	return nil
@@ -147,7 +148,7 @@ func (m *mode) UnmarshalJSON(b []byte) error {
 	case "shared":
 		*m = mode(dlmv1.Mode_MODE_SHARED)
 	default:
-		return fmt.Errorf("mode is exclusive or shared, not %s", shown(b))
+		return fmt.Errorf("mode must be exclusive or shared, not %s", shown(b))
 	}
 	return nil
 }

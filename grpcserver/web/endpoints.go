@@ -35,27 +35,27 @@ var endpoints []endpoint
 
 func init() { // the description of all is one of them
 	endpoints = []endpoint{
-		at(post, "/v1/locks/{lock}/acquire", "Wait for a lock and take it", (*Handler).acquire),
-		at(post, "/v1/locks/{lock}/renew", "Keep a lock, or hear how it was lost", (*Handler).renewLock),
-		at(post, "/v1/locks/{lock}/release", "Give a lock back", (*Handler).release),
-		at(post, "/v1/locks/{lock}/check", "Ask whether a token is the one that holds a lock", (*Handler).check),
-		at(post, "/v1/locks/{lock}/revoke", "Take a lock away from whoever has it", (*Handler).revoke),
-		at(get, "/v1/locks/{lock}", "See who has a lock and who waits", (*Handler).lock),
+		at(post, "/v1/locks/{lock}/acquire", "Acquire a lock, waiting for it if necessary", (*Handler).acquire),
+		at(post, "/v1/locks/{lock}/renew", "Renew a lock's lease, or learn why the lock was lost", (*Handler).renewLock),
+		at(post, "/v1/locks/{lock}/release", "Release a lock", (*Handler).release),
+		at(post, "/v1/locks/{lock}/check", "Check whether a fencing token is current", (*Handler).check),
+		at(post, "/v1/locks/{lock}/revoke", "Revoke a lock from its holders", (*Handler).revoke),
+		at(get, "/v1/locks/{lock}", "Get a lock's holders and waiters", (*Handler).lock),
 		at(get, "/v1/locks", "List locks", (*Handler).locks),
-		at(get, "/v1/watch", "Be told what becomes of locks, as server-sent events", (*Handler).watch),
-		at(post, "/v1/sessions", "Open a session for several locks", (*Handler).openSession),
-		at(post, "/v1/sessions/renew", "Keep a session and all its locks", (*Handler).renewSession),
-		at(post, "/v1/sessions/close", "End a session and give all its locks back", (*Handler).closeSession),
-		at(post, "/v1/sessions/{id}/revoke", "End somebody's session", (*Handler).revokeSession),
+		at(get, "/v1/watch", "Watch locks for changes, as server-sent events", (*Handler).watch),
+		at(post, "/v1/sessions", "Open a session that can hold several locks", (*Handler).openSession),
+		at(post, "/v1/sessions/renew", "Renew a session and all of its locks", (*Handler).renewSession),
+		at(post, "/v1/sessions/close", "Close a session and release all of its locks", (*Handler).closeSession),
+		at(post, "/v1/sessions/{id}/revoke", "Revoke a session and all of its locks", (*Handler).revokeSession),
 		at(get, "/v1/sessions", "List sessions", (*Handler).sessions),
 		at(post, "/v1/files/{file}/append", "Append to a file under a lock", (*Handler).append),
 		at(post, "/v1/files/{file}/delete", "Delete a file under its lock", (*Handler).deleteFile),
-		at(get, "/v1/losses", "See which locks were lost lately, and why", (*Handler).losses),
+		at(get, "/v1/losses", "List recently lost locks, with reasons", (*Handler).losses),
 		at(get, "/v1/files/{file}", "Read a file", (*Handler).readFile),
 		at(get, "/v1/files", "List files", (*Handler).files),
-		at(get, "/v1/status", "See the server's state in numbers", (*Handler).status),
-		at(get, "/v1/members", "List the servers of the group", (*Handler).members),
-		at(get, "/openapi.json", "This description", (*Handler).describe),
+		at(get, "/v1/status", "Get the server's status and table sizes", (*Handler).status),
+		at(get, "/v1/members", "List the cluster's members", (*Handler).members),
+		at(get, "/openapi.json", "Get this OpenAPI description", (*Handler).describe),
 	}
 }
 
@@ -74,7 +74,7 @@ var description = sync.OnceValue(func() object {
 	}
 	return object{
 		"openapi": "3.1.0",
-		"info":    object{"title": "Distributed lock manager", "version": "1", "description": "Durations are in seconds, or text like 1m30s."},
+		"info":    object{"title": "Distributed lock manager", "version": "1", "description": "A duration is a number of seconds, or a string such as 1m30s."},
 		"paths":   paths,
 	}
 })
@@ -86,8 +86,8 @@ func (e *endpoint) describe() object {
 		params = append(params, object{"name": name, "in": "path", "required": true, "schema": object{"type": "string"}})
 	}
 	d := object{"summary": e.does, "responses": object{
-		"200":     object{"description": "done", "content": e.content()},
-		"default": object{"description": "not done", "content": inJSON(reflect.TypeFor[failure](), true)},
+		"200":     object{"description": "Success", "content": e.content()},
+		"default": object{"description": "Error", "content": inJSON(reflect.TypeFor[failure](), true)},
 	}}
 	if e.method == get {
 		for _, f := range fields(e.in) {

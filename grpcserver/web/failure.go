@@ -24,10 +24,10 @@ type failure struct {
 	status int
 	allow  []string
 
-	Reason  string `json:"reason" doc:"one word for programs"`
-	Message string `json:"message" doc:"the same for people"`
-	Token   uint64 `json:"token,omitempty" doc:"with already_held that of the hold, with a lost lock that of the present holder"`
-	Limit   uint64 `json:"limit,omitempty" doc:"that is reached"`
+	Reason  string `json:"reason" doc:"Machine-readable error code."`
+	Message string `json:"message" doc:"Human-readable description of the error."`
+	Token   uint64 `json:"token,omitempty" doc:"For already_held, the token of the existing hold. For a lost lock, the token of the current holder."`
+	Limit   uint64 `json:"limit,omitempty" doc:"The value of the limit that was reached."`
 	kind    dlmv1.Reason
 }
 
@@ -93,9 +93,9 @@ func told(r dlmv1.Reason, detail string, token, limit uint64) error {
 
 // plain is for reasons that come without words.
 var plain = map[dlmv1.Reason]string{
-	dlmv1.Reason_REASON_NOT_ACQUIRED: "somebody else has the lock, or waits for it",
-	dlmv1.Reason_REASON_WAIT_TIMEOUT: "the lock was not free in time",
-	dlmv1.Reason_REASON_CANCELLED:    "a newer request has taken this one's place",
+	dlmv1.Reason_REASON_NOT_ACQUIRED: "another client holds the lock or is waiting for it",
+	dlmv1.Reason_REASON_WAIT_TIMEOUT: "timed out waiting for the lock",
+	dlmv1.Reason_REASON_CANCELLED:    "a newer request from the same session replaced this one",
 }
 
 // failureOf is what a caller is told of an error.

@@ -12,19 +12,19 @@ import (
 )
 
 type appendIn struct {
-	Session  string  `json:"session" doc:"the handle"`
-	Lock     string  `json:"lock" doc:"that guards the file; the first append decides which"`
-	Token    number  `json:"token" doc:"of an exclusive hold of it"`
-	Text     *string `json:"text" doc:"what to append, as UTF-8"`
-	Base64   *string `json:"base64" doc:"what to append, if it is not text"`
-	Sequence number  `json:"sequence" doc:"from the last answer about the lock or the file. With it the append can be sent again and happens once"`
+	Session  string  `json:"session" doc:"Session handle."`
+	Lock     string  `json:"lock" doc:"Lock that guards the file. The first append binds the file to it."`
+	Token    number  `json:"token" doc:"Token of an exclusive hold of that lock."`
+	Text     *string `json:"text" doc:"Data to append, as UTF-8 text."`
+	Base64   *string `json:"base64" doc:"Data to append, base64-encoded. Use it instead of text for binary data."`
+	Sequence number  `json:"sequence" doc:"Sequence number from the latest response for this lock or file. With it, the append can be retried and takes effect only once."`
 }
 
 type appendOut struct {
-	File     string `json:"file" doc:"its name"`
-	Offset   uint64 `json:"offset" doc:"where the data begins"`
-	Length   uint64 `json:"length" doc:"of the file after it"`
-	Sequence uint64 `json:"sequence" doc:"for the next append; 0: none is known"`
+	File     string `json:"file" doc:"File name."`
+	Offset   uint64 `json:"offset" doc:"Offset at which the appended data begins."`
+	Length   uint64 `json:"length" doc:"File length after the append, in bytes."`
+	Sequence uint64 `json:"sequence" doc:"Sequence number for the next append, or 0 if none is available."`
 }
 
 func (h *Handler) append(c *call, in *appendIn) (*appendOut, error) {
@@ -56,7 +56,7 @@ func (h *Handler) append(c *call, in *appendIn) (*appendOut, error) {
 func (in *appendIn) data() ([]byte, error) {
 	switch {
 	case (in.Text == nil) == (in.Base64 == nil):
-		return nil, invalid("give what to append as text, or as base64")
+		return nil, invalid("provide the data in exactly one of the fields text and base64")
 	case in.Text != nil:
 		return []byte(*in.Text), nil
 	}
@@ -68,9 +68,9 @@ func (in *appendIn) data() ([]byte, error) {
 }
 
 type deleteIn struct {
-	Session string `json:"session" doc:"the handle"`
-	Lock    string `json:"lock" doc:"that guards the file"`
-	Token   number `json:"token" doc:"of an exclusive hold of it"`
+	Session string `json:"session" doc:"Session handle."`
+	Lock    string `json:"lock" doc:"Lock that guards the file."`
+	Token   number `json:"token" doc:"Token of an exclusive hold of that lock."`
 }
 
 func (h *Handler) deleteFile(c *call, in *deleteIn) (*empty, error) {
@@ -83,7 +83,7 @@ func (h *Handler) deleteFile(c *call, in *deleteIn) (*empty, error) {
 }
 
 type readIn struct {
-	Offset number `json:"offset" doc:"where to begin"`
+	Offset number `json:"offset" doc:"Offset at which to start reading."`
 }
 
 // content is a file's bytes from an offset to the end that it had when the request came.

@@ -16,8 +16,8 @@ const (
 
 type locksIn struct {
 	pageIn
-	Find    string `json:"find" doc:"only locks with this text in their name, or in the label or the certificate of a holder or waiter, or of the session with this id"`
-	Waiters number `json:"waiters" doc:"only locks with so many waiters or more"`
+	Find    string `json:"find" doc:"Return only locks with this text in their name or in a holder's or waiter's label or principal, or locks of the session with this ID."`
+	Waiters number `json:"waiters" doc:"Return only locks with at least this many waiters."`
 }
 
 func (in *locksIn) fits(l *dlmv1.LockInfo) bool {
@@ -95,9 +95,9 @@ func full(n int, limit number) bool {
 }
 
 type sessionsIn struct {
-	After number `json:"after" doc:"go on behind this id: next of the page before"`
-	Limit number `json:"limit" doc:"how many at most: 100 by default, 1000 at most"`
-	Find  string `json:"find" doc:"only sessions with this text in their label or certificate, or with this id"`
+	After number `json:"after" doc:"Start after this session ID. Pass next from the previous page."`
+	Limit number `json:"limit" doc:"Maximum number of results. Default 100, at most 1000."`
+	Find  string `json:"find" doc:"Return only sessions with this text in their label or principal, or with this ID."`
 }
 
 func (h *Handler) sessions(c *call, in *sessionsIn) (*sessionsOut, error) {

@@ -28,7 +28,7 @@ func (h *Handler) admit(r *http.Request) error {
 	host := hostOf(r.Host)
 	if _, err := netip.ParseAddr(host); err != nil && host != "localhost" && !h.Named(host) {
 		return &failure{status: http.StatusMisdirectedRequest, Reason: "unknown_host", Message: fmt.Sprintf(
-			"the server does not know that it is called %q: use its IP address, or start it with --web-name %s", host, host)}
+			"unknown host name %q: use the server's IP address, or start the server with --web-name %s", host, host)}
 	}
 	if origin := r.Header.Get("Origin"); origin != "" {
 		if u, err := url.Parse(origin); err != nil || u.Host != r.Host {
@@ -42,7 +42,7 @@ func (h *Handler) admit(r *http.Request) error {
 }
 
 func foreign(origin string) error {
-	return &failure{status: http.StatusForbidden, Reason: "foreign_page", Message: "web pages of " + origin + " may not use this server"}
+	return &failure{status: http.StatusForbidden, Reason: "foreign_page", Message: "cross-origin requests from " + origin + " are not allowed"}
 }
 
 // hostOf is a Host header without its port, brackets and last dot.
@@ -60,6 +60,6 @@ func checkType(header string) error {
 	}
 	return &failure{
 		status: http.StatusUnsupportedMediaType, Reason: "invalid",
-		Message: "a body has to be JSON and to say so: Content-Type: application/json",
+		Message: "the request body must be JSON, with Content-Type: application/json",
 	}
 }

@@ -12,35 +12,35 @@ import (
 // What `dlm -o json` prints too has the same names here. Durations are in seconds of cluster time.
 
 type pageIn struct {
-	Prefix string `json:"prefix" doc:"only names that begin so"`
-	After  string `json:"after" doc:"go on behind this name: next of the page before"`
-	Limit  number `json:"limit" doc:"how many at most: 100 by default, 1000 at most"`
+	Prefix string `json:"prefix" doc:"Return only names with this prefix."`
+	After  string `json:"after" doc:"Start after this name. Pass next from the previous page."`
+	Limit  number `json:"limit" doc:"Maximum number of results. Default 100, at most 1000."`
 }
 
 type lockInfo struct {
-	Lock      string  `json:"lock" doc:"its name"`
-	Holders   []party `json:"holders" doc:"in the order in which they were granted"`
-	Waiters   []party `json:"waiters" doc:"in the order in which they will be granted"`
-	Permits   uint64  `json:"permits,omitempty" doc:"of a lock that is shared by permits: how many it has"`
-	Taken     uint64  `json:"taken,omitempty" doc:"how many of the permits its holders have"`
-	DelaySecs float64 `json:"delay_seconds,omitempty" doc:"how long the lock-delay still keeps the lock from everybody"`
-	More      bool    `json:"more,omitempty" doc:"there are more holders or waiters than these"`
+	Lock      string  `json:"lock" doc:"Lock name."`
+	Holders   []party `json:"holders" doc:"Holders, in the order in which they were granted the lock."`
+	Waiters   []party `json:"waiters" doc:"Waiters, in queue order."`
+	Permits   uint64  `json:"permits,omitempty" doc:"Total number of permits, if the lock is used as a semaphore."`
+	Taken     uint64  `json:"taken,omitempty" doc:"Number of permits in use."`
+	DelaySecs float64 `json:"delay_seconds,omitempty" doc:"Remaining lock-delay, during which no client can acquire the lock."`
+	More      bool    `json:"more,omitempty" doc:"True if the lock has more holders or waiters than are listed."`
 }
 
 // party is a holder or a waiter.
 type party struct {
-	Session     uint64  `json:"session" doc:"its id"`
-	Label       string  `json:"label,omitempty" doc:"of the session"`
-	Client      string  `json:"client,omitempty" doc:"whose it is, by the certificate"`
-	Mode        string  `json:"mode" doc:"exclusive or shared"`
-	Weight      uint64  `json:"weight,omitempty" doc:"how many permits it has, or waits for"`
-	Token       uint64  `json:"token,omitempty" doc:"of a holder"`
-	Value       string  `json:"value,omitempty" doc:"of a holder, if it is UTF-8"`
-	ValueBase64 string  `json:"value_base64,omitempty" doc:"of a holder, if it is not UTF-8"`
-	AgeSecs     float64 `json:"age_seconds" doc:"since the grant, or since the wait began"`
-	LeftSecs    float64 `json:"lease_seconds,omitempty" doc:"of a holder: until the hold ends unless it is renewed"`
-	TimeoutSecs float64 `json:"timeout_seconds,omitempty" doc:"of a waiter with a wait timeout: until that passes"`
-	Revoked     bool    `json:"revoked,omitempty" doc:"the token is invalid, the lock is blocked until that is confirmed or the lease ends"`
+	Session     uint64  `json:"session" doc:"Session ID."`
+	Label       string  `json:"label,omitempty" doc:"Session label."`
+	Client      string  `json:"client,omitempty" doc:"Authenticated principal that owns the session."`
+	Mode        string  `json:"mode" doc:"Lock mode: exclusive or shared."`
+	Weight      uint64  `json:"weight,omitempty" doc:"Number of permits held or requested."`
+	Token       uint64  `json:"token,omitempty" doc:"Holder's fencing token."`
+	Value       string  `json:"value,omitempty" doc:"Holder's value, if it is valid UTF-8."`
+	ValueBase64 string  `json:"value_base64,omitempty" doc:"Holder's value, base64-encoded, if it is not valid UTF-8."`
+	AgeSecs     float64 `json:"age_seconds" doc:"Time since the grant, or since the wait began."`
+	LeftSecs    float64 `json:"lease_seconds,omitempty" doc:"Time until the hold expires unless it is renewed. Holders only."`
+	TimeoutSecs float64 `json:"timeout_seconds,omitempty" doc:"Time until the wait times out. Only for waiters with a timeout."`
+	Revoked     bool    `json:"revoked,omitempty" doc:"True if the hold was revoked. The lock stays blocked until the holder acknowledges that or its lease expires."`
 }
 
 func lockOf(l *dlmv1.LockInfo, stamp uint64) lockInfo {
@@ -84,8 +84,8 @@ func modeName(m dlmv1.Mode) string {
 func secs(from, to uint64) float64 { return float64(to-min(from, to)) / 1e9 }
 
 type locksOut struct {
-	Locks []lockInfo `json:"locks" doc:"that are held, waited for or in lock-delay, in order of name"`
-	Next  string     `json:"next,omitempty" doc:"there are more: ask again with after set to this"`
+	Locks []lockInfo `json:"locks" doc:"Locks that are held, have waiters or are in a lock-delay, in order of name."`
+	Next  string     `json:"next,omitempty" doc:"Present if there are more results. Pass it as after to get the next page."`
 }
 
 func (h *Handler) lock(c *call, _ *empty) (*lockInfo, error) {
@@ -108,21 +108,21 @@ func after(l *dlmv1.LockInfo) *dlmv1.GetLock {
 }
 
 type sessionInfo struct {
-	Session  uint64  `json:"session" doc:"its id"`
-	Label    string  `json:"label" doc:"who it is"`
-	Client   string  `json:"client,omitempty" doc:"whose it is, by the certificate"`
-	Instance uint64  `json:"instance" doc:"how many processes had it so far"`
-	TTLSecs  float64 `json:"ttl_seconds" doc:"its TTL"`
-	AgeSecs  float64 `json:"age_seconds" doc:"since it was opened"`
-	LeftSecs float64 `json:"lease_seconds" doc:"until it ends unless it is renewed"`
-	Holds    uint64  `json:"holds" doc:"locks that it holds"`
-	Waits    uint64  `json:"waits" doc:"locks that it waits for"`
-	Revoked  bool    `json:"revoked" doc:"an operator has ended it, it is not closed yet"`
+	Session  uint64  `json:"session" doc:"Session ID."`
+	Label    string  `json:"label" doc:"Label that identifies the session to operators."`
+	Client   string  `json:"client,omitempty" doc:"Authenticated principal that owns the session."`
+	Instance uint64  `json:"instance" doc:"Number of processes that have owned the session. Each attach adds one."`
+	TTLSecs  float64 `json:"ttl_seconds" doc:"Session TTL."`
+	AgeSecs  float64 `json:"age_seconds" doc:"Time since the session was opened."`
+	LeftSecs float64 `json:"lease_seconds" doc:"Time until the session expires unless it is renewed."`
+	Holds    uint64  `json:"holds" doc:"Number of locks that the session holds."`
+	Waits    uint64  `json:"waits" doc:"Number of locks that the session is waiting for."`
+	Revoked  bool    `json:"revoked" doc:"True if an operator revoked the session and it has not yet closed or expired."`
 }
 
 type sessionsOut struct {
-	Sessions []sessionInfo `json:"sessions" doc:"that are open, in order of id"`
-	Next     uint64        `json:"next,omitempty" doc:"there are more: ask again with after set to this"`
+	Sessions []sessionInfo `json:"sessions" doc:"Open sessions, in order of ID."`
+	Next     uint64        `json:"next,omitempty" doc:"Present if there are more results. Pass it as after to get the next page."`
 }
 
 func sessionOf(s *dlmv1.SessionInfo, stamp uint64) sessionInfo {
@@ -134,15 +134,15 @@ func sessionOf(s *dlmv1.SessionInfo, stamp uint64) sessionInfo {
 }
 
 type fileInfo struct {
-	File     string `json:"file" doc:"its name"`
-	Lock     string `json:"lock" doc:"that guards it"`
-	Length   uint64 `json:"length" doc:"in bytes"`
-	Checksum string `json:"crc32c" doc:"of all its bytes, in hexadecimal"`
+	File     string `json:"file" doc:"File name."`
+	Lock     string `json:"lock" doc:"Lock that guards the file."`
+	Length   uint64 `json:"length" doc:"File length in bytes."`
+	Checksum string `json:"crc32c" doc:"CRC-32C of the whole file, in hexadecimal."`
 }
 
 type filesOut struct {
-	Files []fileInfo `json:"files" doc:"in order of name"`
-	Next  string     `json:"next,omitempty" doc:"there are more: ask again with after set to this"`
+	Files []fileInfo `json:"files" doc:"Files, in order of name."`
+	Next  string     `json:"next,omitempty" doc:"Present if there are more results. Pass it as after to get the next page."`
 }
 
 func (h *Handler) files(c *call, in *pageIn) (*filesOut, error) {
@@ -161,16 +161,16 @@ func (h *Handler) files(c *call, in *pageIn) (*filesOut, error) {
 }
 
 type statusOut struct {
-	Version   string `json:"version" doc:"of the server"`
-	ClusterID string `json:"cluster_id" doc:"in hexadecimal, as in the log"`
-	MemberID  string `json:"member_id" doc:"in hexadecimal, as in the log"`
-	Term      uint64 `json:"term" doc:"of the log"`
-	Index     uint64 `json:"index" doc:"last position of the log that was applied"`
-	Sessions  uint64 `json:"sessions" doc:"that are open"`
-	Locks     uint64 `json:"locks" doc:"that are held, waited for or in lock-delay"`
-	Waiters   uint64 `json:"waiters" doc:"of all locks"`
-	Files     uint64 `json:"files" doc:"that there are"`
-	LastToken uint64 `json:"last_token" doc:"greatest token that was granted"`
+	Version   string `json:"version" doc:"Server version."`
+	ClusterID string `json:"cluster_id" doc:"Cluster ID in hexadecimal, as in the server's log."`
+	MemberID  string `json:"member_id" doc:"Member ID in hexadecimal, as in the server's log."`
+	Term      uint64 `json:"term" doc:"Current Raft term."`
+	Index     uint64 `json:"index" doc:"Index of the last applied log entry."`
+	Sessions  uint64 `json:"sessions" doc:"Number of open sessions."`
+	Locks     uint64 `json:"locks" doc:"Number of locks that are held, have waiters or are in a lock-delay."`
+	Waiters   uint64 `json:"waiters" doc:"Number of waiters across all locks."`
+	Files     uint64 `json:"files" doc:"Number of files."`
+	LastToken uint64 `json:"last_token" doc:"Highest fencing token granted so far."`
 }
 
 func (h *Handler) status(c *call, _ *empty) (*statusOut, error) {
@@ -187,19 +187,19 @@ func (h *Handler) status(c *call, _ *empty) (*statusOut, error) {
 }
 
 type memberInfo struct {
-	Member  string   `json:"member" doc:"its id, in hexadecimal"`
-	Name    string   `json:"name,omitempty" doc:"what operators call it"`
-	Address string   `json:"address" doc:"where others reach it"`
-	Leads   bool     `json:"leads" doc:"it decides"`
-	Votes   bool     `json:"votes" doc:"or else it has a copy only"`
-	Works   bool     `json:"works" doc:"the leader hears it, and it is up to date"`
-	Silent  *float64 `json:"silent_seconds,omitempty" doc:"since the leader has heard it last"`
-	Version string   `json:"version,omitempty" doc:"of the server"`
-	Leaving bool     `json:"leaving,omitempty" doc:"an operator wants it out"`
+	Member  string   `json:"member" doc:"Member ID in hexadecimal."`
+	Name    string   `json:"name,omitempty" doc:"Member name."`
+	Address string   `json:"address" doc:"Address that the member advertises to peers and clients."`
+	Leads   bool     `json:"leads" doc:"True if the member is the leader."`
+	Votes   bool     `json:"votes" doc:"True for a voter, false for a learner."`
+	Works   bool     `json:"works" doc:"True if the member is healthy: the leader can reach it and it has caught up."`
+	Silent  *float64 `json:"silent_seconds,omitempty" doc:"Time since the leader last heard from the member."`
+	Version string   `json:"version,omitempty" doc:"Server version."`
+	Leaving bool     `json:"leaving,omitempty" doc:"True if an operator has requested the member's removal."`
 }
 
 type membersOut struct {
-	Members []memberInfo `json:"members" doc:"the servers of the group, as the leader knows them"`
+	Members []memberInfo `json:"members" doc:"The cluster's members, as the leader sees them."`
 }
 
 func (h *Handler) members(c *call, _ *empty) (*membersOut, error) {

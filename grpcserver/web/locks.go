@@ -9,35 +9,35 @@ import (
 )
 
 type acquireIn struct {
-	Session   string `json:"session" doc:"a handle; without one the server opens a session for this lock, which release closes"`
-	TTL       *span  `json:"ttl" doc:"how long the lock outlives its last renewal; default: the cluster's. Not with a session, which has its own"`
-	Wait      *span  `json:"wait" doc:"how long to wait at most, 0 = not at all; default: as long as the caller stays connected"`
-	Mode      mode   `json:"mode" doc:"exclusive (default) or shared"`
-	Value     string `json:"value" doc:"shown to whoever asks who has the lock"`
-	Permits   number `json:"permits" doc:"with mode shared: at most so many hold it at once. All who share it have to name the same number"`
-	Weight    number `json:"weight" doc:"how many of the permits to take; default 1"`
-	HoldLimit span   `json:"hold_limit" doc:"after which the lock is lost even if it is renewed; default: never"`
-	LockDelay span   `json:"lock_delay" doc:"for how long nobody gets the lock after it was lost; default 0"`
-	Label     string `json:"label" doc:"of the session that is opened: who this is"`
+	Session   string `json:"session" doc:"Session handle. Without one, the server opens a session for this lock and closes it on release."`
+	TTL       *span  `json:"ttl" doc:"How long the lock survives after its last renewal. Defaults to the cluster's TTL. Not allowed with session, which has its own TTL."`
+	Wait      *span  `json:"wait" doc:"Maximum time to wait; 0 means do not wait. By default, the request waits as long as the caller stays connected."`
+	Mode      mode   `json:"mode" doc:"Lock mode: exclusive (default) or shared."`
+	Value     string `json:"value" doc:"Value that lookups and watches show for this hold."`
+	Permits   number `json:"permits" doc:"Use the lock as a counting semaphore with this many permits. Requires mode shared. All holders and waiters must use the same number."`
+	Weight    number `json:"weight" doc:"Number of permits to take. Default 1."`
+	HoldLimit span   `json:"hold_limit" doc:"Time after which the hold expires even if the session is renewed. By default, there is no limit."`
+	LockDelay span   `json:"lock_delay" doc:"How long no client can acquire the lock after this hold is lost. Default 0."`
+	Label     string `json:"label" doc:"Label that identifies the new session to operators. Not allowed with session."`
 
-	Also     []string `json:"also" doc:"further locks, on the same terms: all are granted together, or none is"`
-	Replaces number   `json:"replaces" doc:"token of the session's hold of the lock, whose mode this changes: at once, or not at all if others share the lock"`
+	Also     []string `json:"also" doc:"Additional locks to acquire with the same options. Either all are granted or none is."`
+	Replaces number   `json:"replaces" doc:"Token of the session's hold of this lock, to upgrade or downgrade it. The change does not wait: an upgrade fails if the lock has other holders."`
 }
 
 // alsoOut is a lock that was granted together with another.
 type alsoOut struct {
-	Lock  string `json:"lock" doc:"its name"`
-	Token uint64 `json:"token" doc:"its own fencing token"`
+	Lock  string `json:"lock" doc:"Lock name."`
+	Token uint64 `json:"token" doc:"Fencing token of this lock."`
 }
 
 type heldOut struct {
-	Lock     string `json:"lock" doc:"its name"`
-	Token    uint64 `json:"token" doc:"the fencing token: greater than every one before. Pass it to whatever the work changes"`
-	Session  string `json:"session" doc:"the handle to renew and release with. Who knows it can do both"`
-	HeldMS   int64  `json:"held_ms" doc:"for so many milliseconds from when the caller sent this request the lock is surely the caller's"`
-	Sequence uint64 `json:"sequence" doc:"a number that the caller may give to one append, to be able to repeat it"`
+	Lock     string `json:"lock" doc:"Lock name."`
+	Token    uint64 `json:"token" doc:"Fencing token, greater than every earlier one. Pass it to the resources that the lock protects."`
+	Session  string `json:"session" doc:"Session handle for renew and release. Anyone who knows it can do both."`
+	HeldMS   int64  `json:"held_ms" doc:"The caller is guaranteed to hold the lock for this many milliseconds, counted from when it sent this request."`
+	Sequence uint64 `json:"sequence" doc:"Sequence number that makes one append safe to retry."`
 
-	Also []alsoOut `json:"also,omitempty" doc:"the further locks that were asked for. Release each"`
+	Also []alsoOut `json:"also,omitempty" doc:"The additional locks that were granted. Release each one separately."`
 }
 
 func (h *Handler) acquire(c *call, in *acquireIn) (*heldOut, error) {
@@ -63,7 +63,7 @@ func (h *Handler) sessionOf(c *call, in *acquireIn) (session, error) {
 		return s, err
 	}
 	if in.TTL != nil || in.Label != "" {
-		return session{}, invalid("ttl and label belong to a session that is opened; the one that is given has its own")
+		return session{}, invalid("ttl and label apply only to a new session and cannot be combined with session")
 	}
 	return parseHandle(in.Session)
 }
@@ -80,7 +80,7 @@ func (h *Handler) acquireIn(c *call, s session, in *acquireIn) (*heldOut, error)
 	}
 	if in.Replaces != 0 {
 		if in.Session == "" || in.Wait.nanos() != 0 {
-			return nil, invalid("a change of mode needs the session that has the lock, and does not wait: try again when it is answered 423")
+			return nil, invalid("replaces requires the session that holds the lock and cannot be combined with wait; retry if the response is 423")
 		}
 		op.CancelWithCall, op.WaitNanos = false, new(uint64)
 	}
@@ -134,7 +134,7 @@ func (h *Handler) takePlace(c *call, s session, op *dlmv1.Acquire) (*dlmv1.Answe
 			return nil, m, err
 		}
 		if a.GetCancelled() == dlmv1.Reason_REASON_OK {
-			return nil, m, told(dlmv1.Reason_REASON_ALREADY_HELD, "the session has got the lock by an earlier request", a.GetToken(), 0)
+			return nil, m, told(dlmv1.Reason_REASON_ALREADY_HELD, "an earlier request from this session has already acquired the lock", a.GetToken(), 0)
 		}
 	}
 	return h.send(c, s, &dlmv1.Request{Op: &dlmv1.Request_Acquire{Acquire: op}})
@@ -175,9 +175,9 @@ func releaseOf(lock string, token uint64) *dlmv1.Request {
 }
 
 type renewIn struct {
-	Session   string `json:"session" doc:"the handle"`
-	Token     number `json:"token" doc:"of the lock"`
-	HoldLimit span   `json:"hold_limit" doc:"begins the hold limit anew, with this length; default: it goes on as it is"`
+	Session   string `json:"session" doc:"Session handle."`
+	Token     number `json:"token" doc:"Fencing token of the hold."`
+	HoldLimit span   `json:"hold_limit" doc:"Restart the hold limit with this duration. By default, the current limit keeps running."`
 }
 
 func (h *Handler) renewLock(c *call, in *renewIn) (*heldOut, error) {
@@ -223,14 +223,14 @@ func (h *Handler) holdLimit(c *call, s session, in *renewIn) (lease, error) {
 }
 
 type releaseIn struct {
-	Session string `json:"session" doc:"the handle"`
-	Token   number `json:"token" doc:"of the lock"`
+	Session string `json:"session" doc:"Session handle."`
+	Token   number `json:"token" doc:"Fencing token of the hold."`
 }
 
 type releaseOut struct {
-	Lock          string `json:"lock" doc:"that was released"`
-	Token         uint64 `json:"token" doc:"of the hold"`
-	SessionClosed bool   `json:"session_closed" doc:"whether the session was opened for the lock and has ended with it"`
+	Lock          string `json:"lock" doc:"Name of the released lock."`
+	Token         uint64 `json:"token" doc:"Token of the released hold."`
+	SessionClosed bool   `json:"session_closed" doc:"True if the session was opened for this lock and has been closed with it."`
 }
 
 func (h *Handler) release(c *call, in *releaseIn) (*releaseOut, error) {
@@ -264,14 +264,14 @@ func (h *Handler) idle(c *call, s session) (bool, error) {
 }
 
 type checkIn struct {
-	Token number `json:"token" doc:"that somebody has come with"`
+	Token number `json:"token" doc:"Fencing token to check."`
 }
 
 type checkOut struct {
-	Lock    string  `json:"lock" doc:"its name"`
-	Token   uint64  `json:"token" doc:"that was asked about"`
-	Current bool    `json:"current" doc:"the answer"`
-	Holders []party `json:"holders" doc:"who has the lock, if the answer is no"`
+	Lock    string  `json:"lock" doc:"Lock name."`
+	Token   uint64  `json:"token" doc:"The token that was checked."`
+	Current bool    `json:"current" doc:"True if the token belongs to a current hold of the lock."`
+	Holders []party `json:"holders" doc:"The lock's holders, if the token is not current."`
 }
 
 func (h *Handler) check(c *call, in *checkIn) (*checkOut, error) {
@@ -285,14 +285,14 @@ func (h *Handler) check(c *call, in *checkIn) (*checkOut, error) {
 }
 
 type revokeIn struct {
-	Token number `json:"token" doc:"of the hold; default: all of the lock"`
-	Why   string `json:"why" doc:"told to the holder"`
-	By    string `json:"by" doc:"who wants it, for the server's log; default: your program and address"`
-	Now   bool   `json:"now" doc:"do not wait until the holder has confirmed or its lease has ended: two may then believe in the lock"`
+	Token number `json:"token" doc:"Token of the hold to revoke. By default, all holds of the lock are revoked."`
+	Why   string `json:"why" doc:"Explanation that the holder receives."`
+	By    string `json:"by" doc:"Requester's name for the server's log. Defaults to the caller's user agent and address."`
+	Now   bool   `json:"now" doc:"Free the lock without waiting for the holder to acknowledge or for its lease to expire. Two clients may then both believe that they hold it."`
 }
 
 type revokeOut struct {
-	Tokens []uint64 `json:"tokens" doc:"that are invalid now"`
+	Tokens []uint64 `json:"tokens" doc:"Tokens of the revoked holds."`
 }
 
 func (h *Handler) revoke(c *call, in *revokeIn) (*revokeOut, error) {
@@ -300,15 +300,15 @@ func (h *Handler) revoke(c *call, in *revokeIn) (*revokeOut, error) {
 }
 
 type revokeSessionIn struct {
-	Why string `json:"why" doc:"told to the session"`
-	By  string `json:"by" doc:"as for a lock"`
-	Now bool   `json:"now" doc:"as for a lock"`
+	Why string `json:"why" doc:"Explanation that the session's client receives."`
+	By  string `json:"by" doc:"Requester's name for the server's log. Defaults to the caller's user agent and address."`
+	Now bool   `json:"now" doc:"Free the session's locks without waiting for it to close or expire. Two clients may then both believe that they hold a lock."`
 }
 
 func (h *Handler) revokeSession(c *call, in *revokeSessionIn) (*revokeOut, error) {
 	var id number
 	if err := id.UnmarshalJSON([]byte(c.name)); err != nil {
-		return nil, invalid("%v", fmt.Errorf("the session: %w", err))
+		return nil, invalid("%v", fmt.Errorf("session ID: %w", err))
 	}
 	return h.asOperator(c, in.By, &dlmv1.Request{Op: &dlmv1.Request_RevokeSession{RevokeSession: &dlmv1.RevokeSession{Session: uint64(id), Why: in.Why, Now: in.Now}}})
 }

@@ -9,7 +9,7 @@ import (
 	dlmv1 "dlm/api/dlm/v1"
 )
 
-// Loss is a lock that was taken from its holder.
+// A Loss describes a hold that ended without being released.
 type Loss struct {
 	Stamp, Granted          uint64 // stamps
 	Token, Session          uint64
@@ -18,19 +18,19 @@ type Loss struct {
 }
 
 type lostLock struct {
-	Lock     string  `json:"lock" doc:"its name"`
-	Token    uint64  `json:"token" doc:"of the hold"`
-	Session  uint64  `json:"session" doc:"that had it"`
-	Label    string  `json:"label,omitempty" doc:"of the session"`
-	Reason   string  `json:"reason" doc:"as in an error"`
-	Why      string  `json:"why,omitempty" doc:"what the operator has said"`
-	By       string  `json:"by,omitempty" doc:"the label of who revoked it"`
-	AgeSecs  float64 `json:"age_seconds" doc:"since the loss"`
-	HeldSecs float64 `json:"held_seconds" doc:"from the grant to the loss"`
+	Lock     string  `json:"lock" doc:"Lock name."`
+	Token    uint64  `json:"token" doc:"Token of the lost hold."`
+	Session  uint64  `json:"session" doc:"ID of the session that held the lock."`
+	Label    string  `json:"label,omitempty" doc:"Session label."`
+	Reason   string  `json:"reason" doc:"Cause of the loss, with the same codes as an error's reason."`
+	Why      string  `json:"why,omitempty" doc:"The operator's explanation, for a revocation."`
+	By       string  `json:"by,omitempty" doc:"Who revoked the lock."`
+	AgeSecs  float64 `json:"age_seconds" doc:"Time since the loss."`
+	HeldSecs float64 `json:"held_seconds" doc:"Time from the grant to the loss."`
 }
 
 type lossesOut struct {
-	Losses []lostLock `json:"losses" doc:"the latest 200, the newest first"`
+	Losses []lostLock `json:"losses" doc:"The 200 most recent losses, newest first."`
 }
 
 func (h *Handler) losses(c *call, _ *empty) (*lossesOut, error) {

@@ -70,7 +70,7 @@ func TestPage(t *testing.T) {
 	b.Eval(`document.querySelector("#detail").close()`, nil)
 
 	for view, has := range map[string]string{
-		"losses": "it was revoked: call Ann", "sessions": "reader A", "members": "leader",
+		"losses": "lock revoked: call Ann", "sessions": "reader A", "members": "leader",
 	} {
 		b.Eval(fmt.Sprintf(`location.hash = %q`, view), nil)
 		b.Until(fmt.Sprintf(`document.querySelector("#rows").innerText.includes(%q)`, has))

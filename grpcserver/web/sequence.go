@@ -21,7 +21,8 @@ type numbers struct {
 	sweepAt int                   // how many make it worth to look for old ones
 }
 
-// Forget is to be called when this server leads no more, before it leads again.
+// Forget discards the cached sequence numbers. Call it when this server loses leadership, before it
+// can lead again.
 func (h *Handler) Forget() {
 	h.numbers.mu.Lock()
 	defer h.numbers.mu.Unlock()
@@ -80,7 +81,7 @@ func (t *numbers) ask(ctx context.Context, h *Handler, s session) error {
 	}
 	// Callers may have numbers for their next append that the lock table has not seen: from another member, or from before a restart.
 	if !t.know(s, a, min(promised, a.GetLimit()/16), led, h.Clock()) {
-		return &failure{status: http.StatusServiceUnavailable, Reason: "not_leader", Message: "another member of the group leads now"}
+		return &failure{status: http.StatusServiceUnavailable, Reason: "not_leader", Message: "this server is no longer the leader"}
 	}
 	return nil
 }

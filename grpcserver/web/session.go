@@ -38,10 +38,10 @@ func (s session) handle() string {
 
 func parseHandle(text string) (s session, err error) {
 	if text == "" {
-		return s, invalid("a session is needed: the handle that acquire has answered, or POST /v1/sessions")
+		return s, invalid("session is required: pass the handle returned by acquire or by POST /v1/sessions")
 	}
 	b, err := base64.RawURLEncoding.DecodeString(text)
-	bad := invalid("this is not the handle of a session: %.60q", text)
+	bad := invalid("invalid session handle: %.60q", text)
 	if err != nil || len(b) < 1+len(s.key) || b[0] != handleShared && b[0] != handleLone {
 		return s, bad
 	}
@@ -66,7 +66,7 @@ func parseHandle(text string) (s session, err error) {
 func (h *Handler) open(c *call, ttl *span, label string, lone bool) (session, lease, error) {
 	s := session{lone: lone}
 	if ttl != nil && *ttl == 0 {
-		return s, 0, invalid("ttl is 0: leave it out for the cluster's default")
+		return s, 0, invalid("ttl must be greater than 0; omit it to use the cluster's default")
 	}
 	_, _ = rand.Read(s.key[:]) // it never fails
 	if label == "" {

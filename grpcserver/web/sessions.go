@@ -10,21 +10,21 @@ import (
 )
 
 type openIn struct {
-	TTL   *span  `json:"ttl" doc:"how long it outlives its last renewal; default: the cluster's"`
-	Label string `json:"label" doc:"who this is, for the eyes of operators"`
+	TTL   *span  `json:"ttl" doc:"How long the session survives after its last renewal. Defaults to the cluster's TTL."`
+	Label string `json:"label" doc:"Label that identifies the session to operators."`
 }
 
 type sessionOut struct {
-	Session string `json:"session" doc:"the handle to use it with. Who knows it can do so"`
-	HeldMS  int64  `json:"held_ms" doc:"for so many milliseconds from when the caller sent this request the session surely lasts, and with it its locks but for those in lost"`
-	Lost    []loss `json:"lost" doc:"locks that were revoked and not released since"`
+	Session string `json:"session" doc:"Session handle. Anyone who knows it can use the session."`
+	HeldMS  int64  `json:"held_ms" doc:"The session and all of its locks, except those in lost, are guaranteed to last this many milliseconds, counted from when the caller sent this request. It never extends past the earliest hold limit."`
+	Lost    []loss `json:"lost" doc:"Locks that were revoked or reached their hold limit. Each stays listed until its token is released."`
 }
 
 type loss struct {
-	Lock   string `json:"lock" doc:"its name"`
-	Token  uint64 `json:"token" doc:"of the hold"`
-	Reason string `json:"reason" doc:"as in an error"`
-	Why    string `json:"why,omitempty" doc:"what the operator has said"`
+	Lock   string `json:"lock" doc:"Lock name."`
+	Token  uint64 `json:"token" doc:"Token of the lost hold."`
+	Reason string `json:"reason" doc:"Cause of the loss, with the same codes as an error's reason."`
+	Why    string `json:"why,omitempty" doc:"The operator's explanation, for a revocation."`
 }
 
 func (h *Handler) openSession(c *call, in *openIn) (*sessionOut, error) {
@@ -38,7 +38,7 @@ func (h *Handler) openSession(c *call, in *openIn) (*sessionOut, error) {
 }
 
 type sessionIn struct {
-	Session string `json:"session" doc:"the handle"`
+	Session string `json:"session" doc:"Session handle."`
 }
 
 func (h *Handler) renewSession(c *call, in *sessionIn) (*sessionOut, error) {

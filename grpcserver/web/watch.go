@@ -18,14 +18,14 @@ import (
 const watchSilent = 15 * time.Second
 
 type watchIn struct {
-	Prefix string `json:"prefix" doc:"only locks whose names begin so"`
-	Lock   string `json:"lock" doc:"only the lock of this name"`
+	Prefix string `json:"prefix" doc:"Watch only locks with this prefix."`
+	Lock   string `json:"lock" doc:"Watch only the lock with this name."`
 }
 
 // watchEvent is what the data of each event is.
 type watchEvent struct {
-	Anew  bool       `json:"anew,omitempty" doc:"forget what was told before: all locks that there are follow, from these on"`
-	Locks []lockInfo `json:"locks" doc:"that have changed; a free one has no holders and no waiters"`
+	Anew  bool       `json:"anew,omitempty" doc:"True if a complete listing starts with this event. Discard all earlier state."`
+	Locks []lockInfo `json:"locks" doc:"Locks that changed. A free lock has no holders and no waiters."`
 }
 
 type watching struct {
@@ -40,7 +40,7 @@ func (h *Handler) watch(c *call, in *watchIn) (*watching, error) {
 	if last := c.http.Header.Get("Last-Event-ID"); last != "" {
 		after, err := strconv.ParseUint(last, 10, 64)
 		if err != nil {
-			return nil, invalid("Last-Event-ID is none of ours: %.40q", last)
+			return nil, invalid("invalid Last-Event-ID: %.40q", last)
 		}
 		w.watch.After = after
 	}

@@ -1,10 +1,13 @@
-// Package web serves locks, sessions and files as JSON over HTTP/1, for programs without a gRPC stack. Each request becomes calls within the
-// server's process, as those of the unary gRPC service: this package decides nothing about locks.
+// Package web serves locks, sessions and files as JSON over HTTP/1, for programs without a gRPC
+// stack. It translates each request into in-process calls of the unary gRPC service, and makes no
+// locking decisions of its own.
 //
-// It does for its callers what authors of clients get wrong. It numbers their requests (sequence.go), renews their session while they
-// wait, and says in each answer for how long their lock is surely theirs (lease.go). guard.go keeps web pages of strangers out.
+// The package handles the parts of the protocol that client authors tend to get wrong. It assigns
+// sequence numbers (sequence.go), renews a session while its caller waits, and tells the caller in
+// each response how long the lock is guaranteed to be held (lease.go). guard.go rejects
+// cross-origin requests from browsers.
 //
-// The table `endpoints` has every request that there is, and the description in openapi.json is made of it.
+// The endpoints table lists every route, and /openapi.json is generated from it.
 package web
 
 import (
@@ -20,28 +23,30 @@ import (
 	dlmv1 "dlm/api/dlm/v1"
 )
 
-// Calls makes calls within this process, as the unary gRPC service does: the error of an answer that is not OK is a gRPC status with the
-// answer as a detail.
+// Calls makes in-process calls with the semantics of the unary gRPC service. An answer that is not
+// OK is returned as a gRPC status error with the answer as a detail.
 type Calls interface {
 	Call(context.Context, *dlmv1.Request) (*dlmv1.Answer, error)
 	Query(context.Context, *dlmv1.Read) (*dlmv1.ReadAnswer, error)
 }
 
-// Options are what a Handler needs, all of it.
+// Options are the dependencies of a [Handler].
 type Options struct {
 	Calls Calls
-	// Clock is the one that the log's stamps go by while this server leads.
+	// Clock is the clock that drives cluster time while this server is the leader.
 	Clock func() time.Duration
-	// Named says whether the server is called so, besides localhost and its IP addresses.
+	// Named reports whether host is one of the server's names, other than localhost and its IP
+	// addresses.
 	Named func(host string) bool
-	// Refused is why nobody is served on the connection of a request, nil if he is. Without it everybody is.
+	// Refused returns the reason for rejecting all requests on a connection, or nil to serve them.
+	// If Refused is nil, every connection is served.
 	Refused func(context.Context) error
-	// Losses are the latest, the newest first.
+	// Losses returns the most recent losses, newest first.
 	Losses func() []Loss
 	Log    *slog.Logger
 }
 
-// Handler serves HTTP. Its methods may be called by any goroutine.
+// Handler serves the HTTP API and the web page. It is safe for concurrent use.
 type Handler struct {
 	Options
 	guard   http.CrossOriginProtection
@@ -49,7 +54,7 @@ type Handler struct {
 	drift   drift
 }
 
-// New makes a handler.
+// New returns a Handler with the given options.
 func New(o Options) *Handler { return &Handler{Options: o} }
 
 const (
@@ -160,15 +165,15 @@ func find(method, path string) (*endpoint, string, error) {
 		}
 	}
 	if nameless != "" {
-		return nil, "", invalid("a name is missing in this path, which has to be %s", nameless)
+		return nil, "", invalid("the path lacks a name; expected %s", nameless)
 	}
 	if len(allow) > 0 {
 		return nil, "", &failure{
 			status: http.StatusMethodNotAllowed, Reason: "invalid", allow: allow,
-			Message: method + " does nothing here; use " + strings.Join(allow, " or "),
+			Message: method + " is not allowed for this path; use " + strings.Join(allow, " or "),
 		}
 	}
-	return nil, "", &failure{status: http.StatusNotFound, Reason: "no_such_path", Message: "there is nothing at this path; /openapi.json lists what there is"}
+	return nil, "", &failure{status: http.StatusNotFound, Reason: "no_such_path", Message: "no such path; see /openapi.json for the available endpoints"}
 }
 
 func (e *endpoint) match(path string) (name string, ok bool) {
@@ -194,7 +199,7 @@ func (c *call) read(in any) error {
 		fields := map[string]string{}
 		for k, v := range c.http.URL.Query() {
 			if len(v) > 1 {
-				return invalid("%q is given %d times", k, len(v))
+				return invalid("parameter %q appears %d times", k, len(v))
 			}
 			fields[k] = v[0]
 		}
@@ -213,7 +218,7 @@ func (c *call) read(in any) error {
 		return &failure{status: http.StatusRequestEntityTooLarge, Reason: "invalid", Message: "the body is larger than 6 MiB"}
 	}
 	if err != nil {
-		return invalid("the body has not come whole: %v", err)
+		return invalid("cannot read the request body: %v", err)
 	}
 	_ = c.answer.SetReadDeadline(time.Time{}) // the caller may wait for long, and is heard if it goes away
 	return decode(b, in)

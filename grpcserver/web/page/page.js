@@ -31,60 +31,60 @@ const some = (list, n) => list.slice(0, n).map(who).join(", ") + (list.length > 
 // A view is a list: its columns have a title and what a row shows there, text or an element. The first one opens the row if there is a detail.
 const views = {
   locks: {
-    path: "/v1/locks", key: l => l.lock, none: "No lock is held.",
+    path: "/v1/locks", key: l => l.lock, none: "No locks are held.",
     columns: [
       ["Lock", l => l.lock],
-      ["held by", l => l.holders.length ? some(l.holders, 2) + (l.holders[0].revoked ? " (revoked, has not stopped yet)" : "") : l.delay_seconds ? `nobody for another ${long(l.delay_seconds)}` : "nobody"],
-      ["for", l => l.holders.length ? ago(l.holders[0].age_seconds) : "", "short"],
-      ["mode", l => l.permits ? `${l.taken} of ${l.permits}` : l.holders.length && l.holders[0].mode === "shared" ? "shared" : "", "short"],
-      ["waiting", l => l.waiters.length ? `${l.waiters.length}${l.more ? "+" : ""}, first ${who(l.waiters[0])}` : ""],
+      ["Held by", l => l.holders.length ? some(l.holders, 2) + (l.holders[0].revoked ? " (revoked, not yet acknowledged)" : "") : l.delay_seconds ? `nobody (lock-delay ends in ${long(l.delay_seconds)})` : "nobody"],
+      ["Held for", l => l.holders.length ? ago(l.holders[0].age_seconds) : "", "short"],
+      ["Mode", l => l.permits ? `${l.taken} of ${l.permits}` : l.holders.length && l.holders[0].mode === "shared" ? "shared" : "", "short"],
+      ["Waiters", l => l.waiters.length ? `${l.waiters.length}${l.more ? "+" : ""}, next: ${who(l.waiters[0])}` : ""],
     ],
     warn: l => l.holders.some(h => h.revoked),
     open: l => `/v1/locks/${encodeURIComponent(l.lock)}`,
     detail: l => [
-      ...l.holders.map(h => part(l.holders.length > 1 ? "One of the holders" : "Holder", [
-        ["Who", who(h)], ["Session", h.session], ["Token", h.token], ["Mode", h.mode], ["Permits", h.weight && `${h.weight} of ${l.permits}`], ["Holds it for", ago(h.age_seconds)],
-        ["Lease", `${long(h.lease_seconds || 0)} unless it is renewed`], ["Value", h.value || h.value_base64],
-        ["State", h.revoked && "revoked; has not stopped yet"],
+      ...l.holders.map(h => part(l.holders.length > 1 ? "Shared holder" : "Holder", [
+        ["Client", who(h)], ["Session", h.session], ["Token", h.token], ["Mode", h.mode], ["Permits", h.weight && `${h.weight} of ${l.permits}`], ["Held for", ago(h.age_seconds)],
+        ["Lease", `expires in ${long(h.lease_seconds || 0)} unless renewed`], ["Value", h.value || h.value_base64],
+        ["State", h.revoked && "revoked, not yet acknowledged"],
       ], !h.revoked && { whom: `Revoke the lock from ${who(h)}`, path: `/v1/locks/${encodeURIComponent(l.lock)}/revoke`, body: { token: h.token } })),
-      ...l.waiters.slice(0, 50).map((w, i) => part(`Waiting, number ${i + 1}`, [
-        ["Who", who(w)], ["Session", w.session], ["Mode", w.mode], ["Permits", w.weight && `wants ${w.weight} of ${l.permits}`], ["Waits for", ago(w.age_seconds)], ["Gives up in", w.timeout_seconds && long(w.timeout_seconds)],
+      ...l.waiters.slice(0, 50).map((w, i) => part(`Waiter ${i + 1}`, [
+        ["Client", who(w)], ["Session", w.session], ["Mode", w.mode], ["Permits", w.weight && `${w.weight} of ${l.permits} requested`], ["Waiting for", ago(w.age_seconds)], ["Times out in", w.timeout_seconds && long(w.timeout_seconds)],
       ])),
-      ...(l.waiters.length > 50 ? [el("p", `${l.waiters.length - 50}${l.more ? " or more" : ""} others wait behind them.`)] : []),
+      ...(l.waiters.length > 50 ? [el("p", `${l.waiters.length - 50}${l.more ? "+" : ""} more waiters are not shown.`)] : []),
       ...(l.holders.length + l.waiters.length ? [] : [el("p", "The lock is free.")]),
     ],
   },
   sessions: {
-    path: "/v1/sessions", key: s => s.session, none: "No session is open.",
+    path: "/v1/sessions", key: s => s.session, none: "No sessions are open.",
     columns: [
-      ["Session", s => s.session], ["of", s => who(s)], ["holds", s => s.holds || "", "short"], ["waits for", s => s.waits || "", "short"],
-      ["open for", s => ago(s.age_seconds), "short"], ["lease", s => long(s.lease_seconds), "short"],
+      ["Session", s => s.session], ["Client", s => who(s)], ["Holds", s => s.holds || "", "short"], ["Waits", s => s.waits || "", "short"],
+      ["Age", s => ago(s.age_seconds), "short"], ["Expires in", s => long(s.lease_seconds), "short"],
     ],
     warn: s => s.revoked,
     detail: s => [part("Session", [
-      ["Who", who(s)], ["Holds", `${s.holds} locks`], ["Waits for", `${s.waits} locks`], ["Open for", ago(s.age_seconds)], ["TTL", long(s.ttl_seconds)],
-      ["State", s.revoked && "revoked; has not stopped yet"],
-    ], !s.revoked && { whom: `End the session of ${who(s)} and take all its locks away`, path: `/v1/sessions/${s.session}/revoke`, body: {} }),
-    el("a", "Its locks", { href: "#locks", onclick: () => { searched = s.session; } })],
+      ["Client", who(s)], ["Locks held", `${s.holds}`], ["Locks awaited", `${s.waits}`], ["Age", ago(s.age_seconds)], ["TTL", long(s.ttl_seconds)],
+      ["State", s.revoked && "revoked, not yet acknowledged"],
+    ], !s.revoked && { whom: `Revoke the session of ${who(s)} and all of its locks`, path: `/v1/sessions/${s.session}/revoke`, body: {} }),
+    el("a", "Show this session's locks", { href: "#locks", onclick: () => { searched = s.session; } })],
   },
   losses: {
-    path: "/v1/losses", key: l => l.lock + " " + l.token, none: "No lock was lost since this server has started.",
+    path: "/v1/losses", key: l => l.lock + " " + l.token, none: "No locks have been lost since this server started.",
     columns: [
-      ["Lock", l => l.lock], ["was lost by", l => who(l)], ["when", l => ago(l.age_seconds, " ago"), "short"], ["because", l => because(l)], ["had it for", l => long(l.held_seconds), "short"],
+      ["Lock", l => l.lock], ["Lost by", l => who(l)], ["When", l => ago(l.age_seconds, " ago"), "short"], ["Reason", l => because(l)], ["Held for", l => long(l.held_seconds), "short"],
     ],
   },
   members: {
     path: "/v1/members", key: m => m.member, none: "",
     columns: [
-      ["Server", m => m.name || m.address], ["is", m => [m.leads ? "leader" : m.votes ? "follower" : "copy without a vote", m.leaving && "leaving"].filter(Boolean).join(", ")],
-      ["works", m => m.works ? "yes" : "no", "short"], ["silent for", m => m.silent_seconds >= 2 ? long(m.silent_seconds) : "", "short"],
-      ["version", m => m.version || ""], ["id", m => m.member],
+      ["Member", m => m.name || m.address], ["Role", m => [m.leads ? "leader" : m.votes ? "follower" : "learner", m.leaving && "leaving"].filter(Boolean).join(", ")],
+      ["Healthy", m => m.works ? "yes" : "no", "short"], ["No contact", m => m.silent_seconds >= 2 ? long(m.silent_seconds) : "", "short"],
+      ["Version", m => m.version || ""], ["ID", m => m.member],
     ],
     warn: m => !m.works,
   },
 };
 
-const causes = { session_expired: "its session was not renewed in time", session_revoked: "its session was revoked", lock_revoked: "it was revoked", hold_limit: "its time limit passed", session_closed: "its session was closed" };
+const causes = { session_expired: "session expired", session_revoked: "session revoked", lock_revoked: "lock revoked", hold_limit: "hold limit reached", session_closed: "session closed" };
 const because = l => (causes[l.reason] || l.reason) + (l.why ? `: ${l.why}` : "") + (l.by ? ` (by ${l.by})` : "");
 
 // part is a table of names and values, with a button to revoke what it is about.
@@ -164,13 +164,13 @@ async function refresh() {
     $("n-sessions").textContent = status.sessions.toLocaleString();
     $("more").hidden = !answer.next || want >= most;
     $("none").hidden = items.length > 0 && !(answer.next && want >= most);
-    $("none").textContent = items.length ? `These are the first ${items.length}: search for others.` : answer.next ? "Nothing found yet: search for the beginning of a name." : query.has("find") || query.has("waiters") ? "Nothing found." : of.none;
+    $("none").textContent = items.length ? `Showing the first ${items.length}. Search to find others.` : answer.next ? "No matches in the part that was searched. Try the beginning of a name." : query.has("find") || query.has("waiters") ? "No matches." : of.none;
     $("state").textContent = `${status.waiters.toLocaleString()} waiting`;
     document.body.classList.remove("stale");
     if ($("detail").open) await show();
   } catch (e) {
     if (mine !== turn) return;
-    $("state").textContent = e instanceof TypeError || e.name === "TimeoutError" ? "The server does not answer" : e.message;
+    $("state").textContent = e instanceof TypeError || e.name === "TimeoutError" ? "The server is not responding" : e.message;
     document.body.classList.add("stale");
   }
 }
@@ -226,7 +226,7 @@ async function show() {
   let item = listed.get(key);
   if (view.open && item) item = await ask(view.open(item));
   if (key !== shown || !$("revoke").hidden) return; // nothing moves while somebody decides
-  const parts = item ? view.detail(item) : [el("p", "It is gone.")];
+  const parts = item ? view.detail(item) : [el("p", "This entry no longer exists.")];
   const before = [...$("parts").querySelectorAll("button, a")].indexOf(document.activeElement);
   $("parts").replaceChildren(...parts);
   if (before >= 0) $("parts").querySelectorAll("button, a")[before]?.focus();
@@ -253,7 +253,7 @@ $("revoke").onsubmit = async e => {
   $("do").disabled = true;
   try {
     await ask(order.path, { ...order.body, why: $("why").value, by: $("by").value, now: $("now").checked });
-    $("said").textContent = "Revoked. The holder is told why.";
+    $("said").textContent = "Revoked. The holder will see your reason.";
   } catch (problem) {
     $("said").textContent = problem.message;
   }
