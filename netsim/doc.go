@@ -1,21 +1,25 @@
-// Package netsim is virtual time and a simulated network: the ground on which the simulator stands.
+// Package netsim provides the virtual time and the simulated network that the simulator is built
+// on.
 //
-// Contract
-//  1. One goroutine. Everything happens inside Sim.Step; nothing reads a clock or draws from global randomness, so the
-//     same calls give the same run.
-//  2. Events run in the order of (time, sequence of scheduling). An event scheduled for the past runs now.
-//  3. The network is lossy in every way that its Faults say, also within one connection: a frame may vanish, come twice
-//     (the second time much later, on whatever connection the same two ends have by then), late, or out of order.
-//     Frames cross as bytes, and each delivery gets its own copy.
-//  4. What happens to a message is decided by a hash of (seed, client, server, direction, number of the message on that
-//     link, fault): to switch one fault off does not reshuffle what the others do.
-//  5. A cut link eats what would be delivered while it is cut; ends hear nothing of it, and of the end of a connection
-//     only when it is mended. A clogged link lets nothing through either, but loses nothing: what has piled up arrives at
-//     once when it is released, in order, or half of it does and the connection breaks.
+// # Contract
 //
-// The two ends of a connection have numbers of their own: the client's was chosen by the client (its engine), the
-// server's by the network, and is never used twice.
+//  1. Everything runs on one goroutine, inside Sim.Step. Nothing reads a real clock or global
+//     randomness, so the same calls produce the same run.
+//  2. Events run in order of time, and then in the order in which they were scheduled. An event
+//     scheduled for the past runs now.
+//  3. The network injects the faults that Faults enables, even within one connection. A frame may
+//     be dropped, delayed, reordered or duplicated. A duplicate may arrive much later, on whichever
+//     connection the same two endpoints have by then. Each delivery gets its own copy of the bytes.
+//  4. A hash of (seed, client, server, direction, message number on the link, fault) decides what
+//     happens to a message. Disabling one fault therefore does not change what the others do.
+//  5. A cut link silently drops everything that would be delivered during the partition. The
+//     endpoints learn that a connection has ended only after it heals. A clogged link also
+//     delivers nothing, but queues the frames. When it clears, either all of them arrive in order,
+//     or half of them arrive and the connection breaks.
+//
+// Each end of a connection has its own ID. The client's engine chooses the client's. The network
+// chooses the server's, and never reuses one.
 //
 //	client 0 --dial--> [ link (0,0): cut? | messages 1, 2, 3 ... ] --> server 0, connection 17
-//	          <------- [       fate(seed, link, way, number)     ] <--
+//	          <------- [    fate(seed, link, direction, number)  ] <--
 package netsim

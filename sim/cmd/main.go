@@ -1,10 +1,10 @@
-// The simulator as a program:
+// Sim is the simulator's command-line program.
 //
-//	sim run -seed=N                one run, and what came of it (or -plan=FILE)
-//	sim draw -seed=N -html=FILE    one run as a picture
-//	sim soak -seeds=A-B            many seeds on all cores
+//	sim run -seed=N                run one seed (or -plan=FILE) and print the result
+//	sim draw -seed=N -html=FILE    run one seed and draw its timeline
+//	sim soak -seeds=A-B            run many seeds on all cores
 //
-// Each verb explains its flags with -help. Flags without a verb are those of soak.
+// Each subcommand lists its flags with -help. The default subcommand is soak.
 package main
 
 import (

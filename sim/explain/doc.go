@@ -1,3 +1,3 @@
-// Package explain tells a person what a failure of the simulator is: the command that repeats it, the promise that broke, in
-// words, the smallest plan that breaks it, and the events that lead there.
+// Package explain reports a simulator failure in readable form: the command that reproduces it, the
+// guarantee that was violated, the smallest plan that violates it, and the events that led there.
 package explain

@@ -1,6 +1,7 @@
-// Package history is what the clients of a run saw of locks and files: calls and answers, in true time, and nothing that the
-// server knows. It is recorded by package sim and judged by package linear, which has goroutines and so cannot be a part
-// of the simulated world.
+// Package history describes what the clients of a run observed of locks and files: their calls and
+// answers, in true time, without any server-side knowledge. Package sim records a history and
+// package linear checks it. The checker uses goroutines, so it cannot be part of the simulated
+// world.
 package history
 
 import "math"

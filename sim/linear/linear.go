@@ -1,29 +1,32 @@
-// Package linear checks recorded histories of locks and files for linearizability (G6), with porcupine.
+// Package linear uses porcupine to check that recorded histories of locks and files are
+// linearizable (G6).
 //
-// What the model covers
+// The model covers:
+//   - Holds. A grant requires that no conflicting holder remains, and tokens increase. A fenced
+//     operation requires a current, exclusive token. Reads see exactly the current holders.
+//   - Files. An append goes to the end of its file, a read sees the appended bytes, and a deleted
+//     file is gone.
+//   - Rejections. A rejected token is no longer current, and "revoked" follows a revoke request.
+//   - Unanswered calls. They may have taken effect at any time since they were made, or never.
+//   - Time. A hold may expire, but not before the time that its client was promised (history.Hold).
+//     Each operation takes effect during its call, so the model tracks the earliest possible time.
 //
-//   - Holds: a grant needs every incompatible holder to be gone; tokens are granted in ascending order; what is done under
-//     a token needs it to be current and exclusive; reads see exactly the holders that there are.
-//   - Files: an append goes to the end of its file, a read sees the bytes that were appended, a deleted file is gone.
-//   - Refusals: the token is not current any more; one that says "revoked" comes after somebody asked for a revoke.
-//   - Calls without an answer: they may have taken place at any instant since their call, or never.
-//   - Time: a hold may end by itself, but not before the clients' own knowledge allows it (history.Hold), and each operation
-//     takes place within its call: the model carries the earliest instant that it may have come to.
+// The model does not cover queue order, failed tries, wait timeouts or lock-delays, because an
+// unanswered acquire reveals nothing about the lock. The simulator's log checker verifies those
+// against the log (G7, L3, G8, G6).
 //
-// What it does not cover: the order of queues, tries that fail and waits that time out, and lock-delays. An acquire that
-// waits says nothing of the lock by not being answered; the simulator's log checker holds them against the log (G7, L3,
-// G8, G6).
+// Locks and files that no operation connects are checked as separate partitions. Each partition has
+// a budget of Steps model steps, so the result depends only on the history and not on the machine.
+// A partition that exceeds the budget is undecided, which counts as a failure. The pruning rules in
+// search.go, outlook.go and unseen.go keep the search far below the budget, and each explains why
+// it is sound:
 //
-// Locks and files that no operation joins are checked apart. Each part may take Steps steps of the model, which depends on
-// the history alone and not on the machine; a part that needs more is undecided, and that is a failure. What keeps the
-// search far from there stands in search.go, outlook.go and unseen.go, each rule with the reason why it loses nothing:
-//
-//	spec      what may follow what
-//	seen      leaves out the unanswered calls of which nobody can tell that they took place
-//	tighten   narrows when grants took place
-//	search    spec, with rules that only say no: no step after which no order can be completed, none that another spares,
-//	          and no state twice that is the same for all that is still to come
-//	porcupine tries the orders
+//	spec      the sequential specification
+//	seen      drops unanswered calls that had no observable effect
+//	tighten   narrows the interval in which each grant took effect
+//	search    the specification plus pruning: it rejects dead ends, redundant steps, and states
+//	          that no remaining operation can tell from one already visited
+//	porcupine searches for a valid order
 package linear
 
 import (

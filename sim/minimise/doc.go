@@ -1,16 +1,20 @@
-// Package minimise makes a plan that fails small: to the few faults and operations that matter.
+// Package minimise shrinks a failing plan to the few faults and operations that matter.
 //
-// Contract
-//  1. The result breaks the same promise as the plan it came from (run.Same): a smaller plan that breaks another one is not
-//     taken. It is another finding, and Outcome.Others holds it.
-//  2. The result is one that was run, never a guess: Outcome.Failure is what it brought about.
-//  3. It is a function of the plan, the bound on runs and the code under test. No clock, no chance, no order of a map.
-//  4. It ends after Options.Runs runs at the latest, with the smallest plan so far; Outcome.Finished says whether it ended
-//     because nothing more could be taken away.
+// # Contract
 //
-// How: delta debugging (Zeller's ddmin) over lists (faults, actors, operations), then every field of the configuration and
-// of what is left is set to zero or to a rounder number; all that again until a round changes nothing. Then the network's
-// rates give way to a list of the messages that they hit, and the list is reduced.
+//  1. The result violates the same guarantee as the original plan (run.Same). A smaller plan that
+//     violates a different one is reported separately, in Outcome.Others.
+//  2. The result has actually been run, and Outcome.Failure is the failure that it produced.
+//  3. The result depends only on the plan, the run budget and the code under test.
+//  4. The search stops after at most Options.Runs runs, with the smallest plan found so far.
+//     Outcome.Finished reports whether it stopped because nothing more could be removed.
+//
+// # Algorithm
+//
+// The search applies delta debugging (Zeller's ddmin) to the lists of faults, actors and
+// operations. It then sets each remaining field to zero or to a rounder number, and repeats until a
+// round changes nothing. Finally, it replaces the network's fault rates with the list of affected
+// messages, and shrinks that list.
 //
 //	plan ─> faults after the failure ─> faults ─> actors ─> operations ─> configuration ─> fields ─┐
 //	         ^                                                                                     │

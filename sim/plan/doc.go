@@ -1,16 +1,16 @@
-// Package plan is what a simulated run depends on, as data: the configuration of its world, what applications do, and which
-// faults strike when.
+// Package plan describes a simulated run as data: the world's configuration, the applications'
+// operations, and the schedule of faults.
 //
 //	seed --Expand--> Plan <--JSON--> file
 //	                  |
-//	                  +--> package sim runs it, package minimise takes parts away
+//	                  +--> package sim runs it, package minimise shrinks it
 //
-// Contract
+// # Contract
 //
-//  1. Expand gives the same plan for a seed in every process. Property tests draw plans from a Chooser of their own (Draw).
-//
-//  2. Check accepts what can be run. Everything that Draw draws passes it, and so does every plan without some of its actors,
-//     operations or faults.
-//
-//  3. A new field is zero in plans that were saved before it, and zero means what was done then.
+//  1. Expand generates the same plan from a seed in every process. Property tests call Draw with
+//     their own Chooser.
+//  2. Check accepts every plan that can be run. That includes every plan from Draw, even after
+//     some of its actors, operations or faults are removed.
+//  3. A new field is zero in plans that were saved before it existed, so its zero value must keep
+//     the earlier behaviour.
 package plan

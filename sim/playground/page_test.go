@@ -63,7 +63,7 @@ func TestPage(t *testing.T) {
 	want(t, b, "a slow disk of the second server, moved by the keyboard", `faults.some(f => f.Kind === "disk" && f.Machine === 1 && f.At === 3.25) && document.activeElement.textContent === "Slow disk"`)
 	b.ClickOn("#run")
 	b.Until(`document.querySelector("#verdict").className !== ""`)
-	want(t, b, "the promises kept", `document.querySelector("#verdict").textContent.startsWith("Every promise was kept")`)
+	want(t, b, "the promises kept", `document.querySelector("#verdict").textContent.startsWith("All guarantees held")`)
 	b.Until(timelineHas("make playground"))
 	b.Eval(`scrollTo(0, 1e9)`, nil)
 	b.Screenshot("playground-run")

@@ -1,11 +1,11 @@
-// Package playground is the simulator for people who look at it in a browser: they choose machines and faults, and see what the real code makes
-// of that.
+// Package playground runs the simulator in a browser. A visitor chooses machines and faults, and
+// sees how the real code handles them.
 //
-//	page/*            the page: a schedule of faults to edit, and below it the timeline of the run
-//	scenario.go       what the page asks for, made into a plan
-//	wasm              the program in the page: scenario in, timeline out
-//	pack              puts it all into one HTML file that needs no server (make playground)
-//	bugs              recorded runs of code with a bug that was planted
+//	page/*            the page: an editable fault schedule above the timeline of the run
+//	scenario.go       converts the page's scenario into a plan
+//	wasm              the WebAssembly program: takes a scenario, returns a timeline
+//	pack              bundles everything into one self-contained HTML file (make playground)
+//	bugs              recorded runs of code with a planted bug
 package playground
 
 import (
@@ -56,7 +56,7 @@ var Kinds = map[string]struct{ server, client plan.Fault }{
 // Plan is what the simulator runs. What it does not check, plan.Check does.
 func (s Scenario) Plan() (plan.Plan, error) {
 	if s.Servers != 1 && s.Servers != 3 && s.Servers != 5 || s.Clients < 1 || s.Clients > 6 || s.Loss < 0 || s.Loss > 50 {
-		return plan.Plan{}, fmt.Errorf("%d servers, %d clients and %d %% loss: there can be 1, 3 or 5 servers, 1 to 6 clients and up to 50 %%", s.Servers, s.Clients, s.Loss)
+		return plan.Plan{}, fmt.Errorf("%d servers, %d clients and %d %% loss: choose 1, 3 or 5 servers, 1 to 6 clients and at most 50 %% loss", s.Servers, s.Clients, s.Loss)
 	}
 	p := plan.Plan{Seed: s.Seed, Config: plan.Config{
 		Clients: s.Clients, Servers: s.Servers, DriftPPM: 10_000, Faulty: Length,
@@ -101,7 +101,7 @@ func (f Fault) strikes(s Scenario) ([]plan.Fault, error) {
 		x = kind.client
 	}
 	if !known || x.Kind == "" {
-		return nil, fmt.Errorf("a fault %q cannot strike this machine", f.Kind)
+		return nil, fmt.Errorf("fault %q does not apply to this machine", f.Kind)
 	}
 	x.At, x.For = time.Duration(f.At*1e9), time.Duration(f.For*1e9)
 	if f.Client {

@@ -1,4 +1,5 @@
-// Package replay runs one plan and tells a person what came of it. `go test ./sim -seed=N` and the program sim/cmd do it alike.
+// Package replay runs one plan and prints the result. Both `go test ./sim -seed=N` and the program
+// in sim/cmd use it.
 package replay
 
 import (

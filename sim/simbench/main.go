@@ -1,5 +1,6 @@
-// Simbench measures the simulator itself: events a second and simulated seconds a second, with all checkers on, on one core,
-// over seeds of the distribution that the tests run: of one server, and of groups of three. `make simbench` starts it.
+// Simbench measures the simulator's own speed, in events per second and simulated seconds per
+// second. It uses one core, all checkers, and the same seeds as the tests, for one server and for
+// clusters of three. Run it with `make simbench`.
 package main
 
 import (

@@ -1,25 +1,23 @@
-// Package simdisk is a disk made of memory that keeps exactly what package
-// vfs promises, and nothing more.
+// Package simdisk is an in-memory disk that provides exactly the durability guarantees of package
+// vfs, and no more.
 //
 //	WriteAt --> cache --Sync--> medium           one pair per file
 //	Create/Remove/Rename --> names --SyncDir--> durable names   per directory
 //
-//	Crash     the process ends: cache and names stay, handles die
-//	PowerCut  the machine ends: what was not synced is drawn by lot
+//	Crash     the process dies: the cache and the names survive, open handles do not
+//	PowerCut  the machine dies: each unsynced change survives or is lost at random
 //
-// Its contract with its caller:
+// # Contract
 //
-//  1. One goroutine uses a Disk. All chance comes from the source given to
-//     New, and is drawn only by PowerCut and by a write that fails half way;
-//     so equal calls give equal disks.
-//  2. A power cut keeps any subset of a directory's pending changes. Of a
-//     file it keeps its length as of the last sync, as of now, or in between,
-//     and each unsynced sector old, new or as garbage. Now and then durable
-//     sectors become garbage too, if they share a block of 4,096 bytes with one
-//     that was not synced.
-//  3. A failed sync leaves its sectors readable and takes them for written:
-//     later syncs pass them over, and the next power cut draws for them.
-//  4. Only changing operations count for StopAfter (see Ops): a crash before
-//     a read is a crash after the change before it.
-//  5. Directories are durable at once, as vfs.FS.MkdirAll promises.
+//  1. A Disk is used by one goroutine. All randomness comes from the source passed to New, and only
+//     PowerCut and partially failed writes use it. The same calls therefore produce the same disk.
+//  2. A power cut keeps an arbitrary subset of a directory's pending changes. A file's length ends
+//     up anywhere between its synced and its current length. Each unsynced sector has its old
+//     contents, its new contents or garbage. Synced sectors are occasionally corrupted too, if they
+//     share a 4,096-byte block with an unsynced one.
+//  3. A failed sync leaves its sectors readable and marks them clean. Later syncs skip them, and
+//     the next power cut treats them as unsynced.
+//  4. StopAfter counts only mutating operations (see Ops), because a crash before a read is
+//     equivalent to a crash after the preceding mutation.
+//  5. New directories are durable immediately, as vfs.FS.MkdirAll guarantees.
 package simdisk

@@ -1,12 +1,12 @@
-// Package timeline draws a run of the simulator as one HTML file that needs nothing else: no network, no framework, no
-// other file. The page's parts (page.html, style.css and the scripts) are embedded as they are written.
+// Package timeline renders a simulator run as one self-contained HTML file, with no framework or
+// network access. It embeds page.html, style.css and the scripts unchanged.
 //
 //	sim.Recorder ──> Write ──> page.html + style.css + *.js + the events as JSON
 //
-//	model.js   what the events amount to: messages, bands, holds, beliefs, waits, calls
-//	layout.js  which row lies where
-//	view.js    what part of it is seen: time, scroll, filters, selection; and its link
-//	draw.js    the canvas
-//	panel.js   details, causes and consequences, search
-//	main.js    pointer, wheel, keyboard, and the start
+//	model.js   derives messages, outages, holds, clients' beliefs, waits and calls from the events
+//	layout.js  positions the rows
+//	view.js    the visible part: time range, scrolling, filters, selection, and their URL
+//	draw.js    draws the canvas
+//	panel.js   details, causes and effects, search
+//	main.js    pointer, wheel and keyboard input, and startup
 package timeline

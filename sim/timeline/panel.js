@@ -57,7 +57,7 @@ function renderPanel(panel, view) {
   const e = view.selected === null ? null : view.model.byId.get(view.selected);
   panel.replaceChildren();
   if (!e) {
-    panel.append(node("p", { class: "none" }, "Click anything to see what it is, what it came from and what came of it."));
+    panel.append(node("p", { class: "none" }, "Click an event to see its details, causes and effects."));
     if (view.model.data.story.length) panel.append(list(view, "What led to the broken promise", view.model.data.story, 60));
     return;
   }
@@ -80,9 +80,9 @@ function renderHeader(model) {
   document.getElementById("verdict").className = failed ? "broken" : "kept";
   document.getElementById("badge").textContent = failed ? d.number : "OK";
   const [name, ...rest] = d.promise.includes(": ") ? d.promise.split(": ") : ["", d.promise];
-  document.getElementById("headline").textContent = failed ? `${d.number} is broken${name ? ": " + name : ""}` : "Every promise was kept";
+  document.getElementById("headline").textContent = failed ? `${d.number} is broken${name ? ": " + name : ""}` : "All guarantees held";
   document.getElementById("promise").textContent = failed ? rest.join(": ") : "";
-  document.getElementById("statement").textContent = failed ? `At ${seconds(model.violation ? model.violation.t : d.virtual)}: ${d.text.split("\n")[0]}` : "The run ended as it must.";
+  document.getElementById("statement").textContent = failed ? `At ${seconds(model.violation ? model.violation.t : d.virtual)}: ${d.text.split("\n")[0]}` : "The run passed every check.";
   const fact = (name, value) => [node("dt", {}, name), node("dd", {}, value)];
   document.getElementById("facts").append(...fact("seed", d.seed), ...fact("events", model.events.length.toLocaleString("en")), ...fact("simulated", d.virtual.toFixed(3) + " s"),
     ...fact("trace", d.hash), ...fact("repeat", d.command));

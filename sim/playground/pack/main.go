@@ -1,4 +1,4 @@
-// Pack makes the playground: one HTML file with the simulator in it.
+// Pack builds the playground, a single HTML file that contains the simulator.
 //
 //	GOOS=js GOARCH=wasm go build -o FILE.wasm ./sim/playground/wasm
 //	go run ./sim/playground/pack -wasm=FILE.wasm -html=FILE.html

@@ -5,7 +5,7 @@ const kinds = {
   crash: { name: "Crash", of: ["server", "client"], lasts: 2 },
   power: { name: "Power cut", of: ["server"], lasts: 2 },
   freeze: { name: "Freeze", of: ["server", "client"], lasts: 3 },
-  cut: { name: "Cut off", of: ["server", "client"], lasts: 3 },
+  cut: { name: "Partition", of: ["server", "client"], lasts: 3 },
   disk: { name: "Slow disk", of: ["server"], lasts: 4 },
 };
 
@@ -74,7 +74,7 @@ function block(f, m) {
   b.fault = f;
   b.tabIndex = 0;
   b.setAttribute("role", "button");
-  b.setAttribute("aria-label", `${kinds[f.Kind].name}, ${m.name}, at ${f.At} seconds, for ${f.For}`);
+  b.setAttribute("aria-label", `${kinds[f.Kind].name}, ${m.name}, at ${f.At} seconds, for ${f.For} seconds`);
   b.title = b.getAttribute("aria-label");
   b.textContent = kinds[f.Kind].name;
   b.style.cssText = `--kind: var(--${f.Kind}); left: ${100 * f.At / length}%; width: ${100 * f.For / length}%`;
@@ -194,8 +194,8 @@ $("choices").onsubmit = e => {
     $("run").disabled = false;
     if (a.error) return say(a.error, "broken");
     const checks = Object.values(a.checks).reduce((x, y) => x + y, 0);
-    if (a.broken) say(`You have found a bug: ${a.broken} is broken. Please report it with this page's address.\n${a.why}`, "broken");
-    else say(`Every promise was kept, in ${a.seconds.toFixed(0)} simulated seconds with ${checks.toLocaleString()} checks.`, "kept");
+    if (a.broken) say(`You found a bug: guarantee ${a.broken} was violated. Please report it with this page's URL.\n${a.why}`, "broken");
+    else say(`All guarantees held: ${checks.toLocaleString()} checks in ${a.seconds.toFixed(0)} simulated seconds.`, "kept");
     show(a.page);
   }), 30);
 };
@@ -223,4 +223,4 @@ async function begin() {
   await go.run(instance);
 }
 load();
-begin().catch(e => say(`The simulator does not start: ${e.message}. It needs a browser of 2023 or later.`, "broken"));
+begin().catch(e => say(`The simulator failed to start: ${e.message}. It needs a browser from 2023 or later.`, "broken"));

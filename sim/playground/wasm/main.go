@@ -1,6 +1,7 @@
 //go:build js && wasm
 
-// The simulator as the page has it: window.simulate takes a scenario as JSON and returns a playground.Answer as JSON.
+// Wasm is the simulator compiled for the playground page. It defines window.simulate, which takes a
+// scenario as JSON and returns a playground.Answer as JSON.
 package main
 
 import (
