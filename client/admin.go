@@ -22,17 +22,19 @@ type revokeOptions struct {
 	by    string
 }
 
-// RevokeToken revokes only the hold with this token. Default: every holder's.
+// RevokeToken revokes only the hold with this token. By default, all holds of the lock are revoked.
 func RevokeToken(token uint64) RevokeOption { return func(o *revokeOptions) { o.token = token } }
 
-// RevokeNow gives the lock on without waiting for the holder to confirm or its lease to end: for that long two clients may
-// both believe that they hold it.
+// RevokeNow frees the lock without waiting for the holder to acknowledge the revocation or for its
+// lease to expire. Until one of those happens, two clients may both believe that they hold the
+// lock.
 func RevokeNow() RevokeOption { return func(o *revokeOptions) { o.now = true } }
 
-// RevokeWhy is told to the holder.
+// RevokeWhy sets the explanation that the holder receives.
 func RevokeWhy(why string) RevokeOption { return func(o *revokeOptions) { o.why = why } }
 
-// RevokeBy says who asks, such as user and host: the server's audit line names it. At most as long as a label may be.
+// RevokeBy names the requester, such as a user and host, in the server's audit log. The length
+// limit of session labels applies.
 func RevokeBy(who string) RevokeOption { return func(o *revokeOptions) { o.by = who } }
 
 func newRevokeOptions(opts []RevokeOption) (o revokeOptions) {
@@ -42,8 +44,9 @@ func newRevokeOptions(opts []RevokeOption) (o revokeOptions) {
 	return o
 }
 
-// Revoke takes a lock away from its holders and tells which holds that were. Their tokens are invalid at once; the next
-// holder waits until they have confirmed or their leases have ended. ErrNotFound if nobody holds it.
+// Revoke takes a lock away from its holders and returns the revoked holds. Their tokens become
+// invalid immediately. The next holder waits until the revoked holders acknowledge the revocation
+// or their leases expire. Revoke returns [ErrNotFound] if the lock is not held.
 func (c *Client) Revoke(ctx context.Context, lock string, opts ...RevokeOption) ([]*dlmv1.Loss, error) {
 	o := newRevokeOptions(opts)
 	a, err := c.operate(ctx, fmt.Sprintf("revoke %q", lock), o.by,
@@ -51,7 +54,8 @@ func (c *Client) Revoke(ctx context.Context, lock string, opts ...RevokeOption) 
 	return a.GetLosses(), err
 }
 
-// RevokeSession ends another session, as Revoke ends a hold. RevokeToken has no effect.
+// RevokeSession ends another session and revokes all of its holds, as [Client.Revoke] does. The
+// [RevokeToken] option is ignored.
 func (c *Client) RevokeSession(ctx context.Context, session uint64, opts ...RevokeOption) error {
 	o := newRevokeOptions(opts)
 	_, err := c.operate(ctx, fmt.Sprintf("revoke session %d", session), o.by,
@@ -59,7 +63,7 @@ func (c *Client) RevokeSession(ctx context.Context, session uint64, opts ...Revo
 	return err
 }
 
-// SetLimits changes those limits of the cluster that are not 0.
+// SetLimits changes the cluster's limits. A zero field leaves that limit unchanged.
 func (c *Client) SetLimits(ctx context.Context, limits *dlmv1.Limits) error {
 	_, err := c.operate(ctx, "set limits", "", &dlmv1.Request{Op: &dlmv1.Request_SetLimits{SetLimits: &dlmv1.SetLimits{Limits: limits}}})
 	return err

@@ -13,11 +13,12 @@ import (
 	"dlm/api/dlm/v1/dlmv1grpc"
 )
 
-// Backup writes a backup of a server to w: its state and the bytes of all files as they are at one log position, while it
-// serves on. The bytes are whole only if the error is nil. patience is how long to wait for the first of them from each server;
-// 0 = for ever.
+// Backup writes a consistent backup to w while the server keeps serving. The backup contains the
+// state and the contents of all files at one log index. It is complete only if Backup returns nil.
+// patience is how long to wait for the first byte from each server; 0 means no limit.
 //
-// Errors: ErrUnavailable, ErrDamaged (it names file and place), those of w and ctx; another backup is being made.
+// Backup returns [ErrUnavailable] if no server responds, [ErrDamaged] with the file and offset if
+// stored data is corrupt, or an error from w or ctx. It also fails while another backup is running.
 func (c *Client) Backup(ctx context.Context, w io.Writer, patience time.Duration) error {
 	if err := checkDuration("patience", patience); err != nil {
 		return err

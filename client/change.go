@@ -10,20 +10,24 @@ import (
 	"dlm/client/engine"
 )
 
-// Upgrade makes a shared hold exclusive without letting go: nobody else gets the lock in between. It waits until nobody else shares the lock, as
-// long as ctx and Wait allow, and goes before all others that wait. When it returns without an error, Token is a new one.
+// Upgrade converts a shared hold to an exclusive one without releasing it, so no other client can
+// acquire the lock in between. It goes to the front of the queue and waits for the other shared
+// holders to release, for as long as ctx and [Wait] allow. On success, the lock has a new token.
+// Upgrading an exclusive hold does nothing. Only the Wait and [Value] options apply.
 //
-// If two holders want to upgrade at once each would wait for the other: so the second fails with ErrUpgrade. It should Unlock, and Lock again,
-// for what it has read may change by then. After an error the hold is as it was, unless Err says that it was lost. Only when ctx has ended the call may
-// it still become exclusive: Shared tells, and Downgrade undoes it. Wait and Value are the options that mean something here. An exclusive hold stays
-// as it is.
+// Two holders that upgraded at the same time would deadlock, so the second one gets [ErrUpgrade].
+// It should unlock, lock again, and reread the protected data, which may have changed by then.
+//
+// After an error the hold is unchanged, unless [Lock.Err] reports that it was lost. There is one
+// exception: if ctx ended the call, the upgrade may still complete. [Lock.Shared] reports whether
+// it did, and [Lock.Downgrade] undoes it.
 func (lk *Lock) Upgrade(ctx context.Context, opts ...LockOption) error {
 	if !lk.Shared() {
 		return lk.Err()
 	}
 	a, _, err := newAcquire(lk.name, opts)
 	if err == nil && a.GetMode() == dlmv1.Mode_MODE_SHARED {
-		err = fmt.Errorf("client: upgrade %q: %w: an exclusive hold has no permits and is not shared", lk.name, ErrInvalid)
+		err = fmt.Errorf("client: upgrade %q: %w: an exclusive hold cannot be shared or have permits", lk.name, ErrInvalid)
 	}
 	if err != nil {
 		return err
@@ -38,11 +42,13 @@ func (lk *Lock) Upgrade(ctx context.Context, opts ...LockOption) error {
 	return err
 }
 
-// Downgrade makes an exclusive hold shared without letting go: nobody changes in between what the lock guards, and others that wait to share
-// it join at once. When it returns without an error, Token is a new one. Permits, Weight and Value are the options that mean something here.
+// Downgrade converts an exclusive hold to a shared one without releasing it, so no other client can
+// change the protected data in between. Shared waiters at the front of the queue are granted the
+// lock immediately. On success, the lock has a new token. Downgrading a shared hold does nothing.
+// Only the [Permits], [Weight] and [Value] options apply.
 //
-// From the call on the lock counts as shared: nothing may be done any more that needs it exclusively. A shared hold stays as it is. While others
-// have the same hold by Reentrant it fails with ErrAlreadyHeld: they count on having the lock alone.
+// Treat the lock as shared from the moment you call Downgrade. It returns [ErrAlreadyHeld] while
+// other callers use the same hold through [Reentrant], because they rely on its being exclusive.
 func (lk *Lock) Downgrade(ctx context.Context, opts ...LockOption) error {
 	if lk.Shared() && !lk.unsure.Load() {
 		return lk.Err()

@@ -19,7 +19,8 @@ import (
 // closeGrace is how long Close tries to close the sessions that are still open.
 const closeGrace = time.Second
 
-// Client is a connection to a cluster that heals itself. Make one per process and share it.
+// A Client is a connection to a cluster. It reconnects and fails over automatically, and is safe
+// for concurrent use. Create one per process and share it.
 type Client struct {
 	log  *journal
 	now  func() time.Duration              // what leases are judged by
@@ -60,8 +61,9 @@ type taskFunc func(l *loop, now time.Duration)
 
 func (f taskFunc) run(l *loop, now time.Duration) { f(l, now) }
 
-// Dial makes a client of the cluster that addr ("host:port", or several with commas between) belongs to. It connects
-// when it is first needed and does not wait here: errors are about the arguments.
+// Dial returns a client for the cluster at addr, which is "host:port" or a comma-separated list of
+// such addresses. Dial does not block: the client connects on first use, so an error here means
+// that an argument is invalid.
 func Dial(addr string, opts ...Option) (*Client, error) {
 	o := options{log: slog.New(slog.DiscardHandler), now: steady.Now, told: steady.Boottime}
 	for _, a := range strings.Split(addr, ",") {
@@ -81,7 +83,7 @@ func Dial(addr string, opts ...Option) (*Client, error) {
 	if o.rng == nil {
 		var seed [32]byte
 		if _, err := crand.Read(seed[:]); err != nil {
-			return nil, fmt.Errorf("client: no randomness: %w", err)
+			return nil, fmt.Errorf("client: cannot read random bytes: %w", err)
 		}
 		o.rng = rand.NewChaCha8(seed)
 	}
@@ -99,8 +101,9 @@ func Dial(addr string, opts ...Option) (*Client, error) {
 	return c, nil
 }
 
-// Close tries for up to a second to close the sessions that are still open, and to give back what else was let go of, then ends every goroutine
-// and connection. Calls that are under way end with ErrClosed. A second Close waits for the first.
+// Close closes the client. It spends up to one second closing open sessions and finishing pending
+// releases, and then stops all goroutines and connections. Calls in flight return [ErrClosed]. A
+// second Close waits for the first to finish.
 func (c *Client) Close() error {
 	c.end(func() {
 		ctx, cancel := context.WithTimeout(context.Background(), closeGrace)
@@ -110,8 +113,9 @@ func (c *Client) Close() error {
 	return nil
 }
 
-// Leave is Close without closing the sessions: they live on, with their locks, until their TTL has passed since the last
-// renewal, and another process can attach them (AttachSession). Here all locks are lost, with ErrClosed.
+// Leave is like [Client.Close] but leaves the sessions open on the server. They keep their locks
+// until one TTL after their last renewal, and another process can take them over with
+// [Client.AttachSession]. In this process, all locks are reported as lost with [ErrClosed].
 func (c *Client) Leave() { c.end(func() {}) }
 
 func (c *Client) end(first func()) {

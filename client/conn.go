@@ -104,7 +104,7 @@ func (cn *conn) send(f *dlmv1.ClientFrame) {
 	full, claimed := len(cn.queue) > maxUnsent, cn.claimed
 	cn.mu.Unlock()
 	if full {
-		cn.cancel(fmt.Errorf("client: %d frames are unsent, at most %d may be: the server takes none", maxUnsent+1, maxUnsent))
+		cn.cancel(fmt.Errorf("client: the server is not reading: %d frames are unsent, the limit is %d", maxUnsent+1, maxUnsent))
 	}
 	if !claimed {
 		cn.signal()

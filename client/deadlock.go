@@ -9,7 +9,8 @@ import (
 	dlmv1 "dlm/api/dlm/v1"
 )
 
-// Stuck is a session that waits for a lock which the next one of the circle holds, or waits for before it.
+// Stuck is one session in a [Deadlock]. It waits for Lock, which the next session in the cycle
+// either holds or is queued for ahead of it.
 type Stuck struct {
 	Session  uint64
 	Label    string
@@ -17,22 +18,25 @@ type Stuck struct {
 	sequence uint64
 }
 
-// Deadlock is a circle of sessions, each of which waits for the next, and the last for the first.
+// A Deadlock is a wait-for cycle. Each session waits for the next, and the last waits for the
+// first.
 type Deadlock []Stuck
 
 func (d Deadlock) String() string {
 	var b strings.Builder
 	for i, s := range d {
-		fmt.Fprintf(&b, "session %d (%s) waits for %q, which is up to session %d\n", s.Session, s.Label, s.Lock, d[(i+1)%len(d)].Session)
+		fmt.Fprintf(&b, "session %d (%s) waits for %q, which is blocked by session %d\n", s.Session, s.Label, s.Lock, d[(i+1)%len(d)].Session)
 	}
 	return b.String()
 }
 
-// FindDeadlock looks for a wait that can never end, because each session of a circle waits for the next. nil = there is none. Waits with a timeout
-// and holds with a limit end by themselves and are not counted.
+// FindDeadlock looks for a cycle of sessions that wait for each other, and returns nil if there is
+// none. It ignores waits with a timeout and holds with a hold limit, because those end by
+// themselves. It reads all locks twice.
 //
-// It takes a session that waits for one that does nothing else. That is so for a program with one goroutine: where others of the same session go on, they may still
-// release what is waited for. So nobody is told unasked. It reads all locks twice.
+// FindDeadlock assumes that a waiting session does nothing else, which is true if one goroutine
+// uses the session. Otherwise another goroutine may still release a lock and break the cycle. That
+// is why the cluster never reports deadlocks on its own.
 func (c *Client) FindDeadlock(ctx context.Context) (Deadlock, error) {
 	var found Deadlock
 	for range 2 { // a list is of several instants: what is in both has lasted

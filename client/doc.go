@@ -1,4 +1,4 @@
-// Package client is the library that applications use to hold locks.
+// Package client is the Go client for dlm, a distributed lock manager.
 //
 //	c, err := client.Dial("127.0.0.1:50051")
 //	s, err := c.OpenSession(ctx)
@@ -6,31 +6,41 @@
 //	defer l.Unlock(ctx)
 //	work(l.Context(), l.Token())
 //
-// A session is what the service knows this program by: it is kept alive in the background, and when that fails for the
-// session's TTL all its locks are lost. A lock's token grows with every grant of any lock; whoever guards a resource can
-// refuse all tokens below the highest that it has seen (the service does that for its own files, see Lock.Append).
+// Locks belong to a [Session], which is a lease that the client renews in the background. If
+// renewals fail for the session's TTL, the session expires and all of its locks are lost.
 //
-// # Contract with the caller
+// Every grant comes with a fencing token that is greater than all earlier tokens of any lock. A
+// resource can protect itself against stale holders by rejecting tokens lower than the highest it
+// has seen. The service does this for its own files; see [Lock.Append].
 //
-//  1. All methods may be called by any number of goroutines at once. Two goroutines that lock the same name in one
-//     session queue behind each other in the library, unless both ask for a shared hold.
-//  2. Calls block until they are done, the session is lost or ctx ends. Lost packets, broken connections and restarting
-//     servers are retried in the background for as long; a caller that wants to hear of them sets a deadline.
-//  3. A Lock call that ends with an error leaves nothing behind: its place in the queue is cancelled, a grant that
-//     crossed with that is given back.
-//  4. Held, and Context not being done, mean that no other client can be told that it has the lock at that instant. Both
-//     end before the server can let the lease end (by the cluster's drift bound), whether the network works or not. A
-//     process that is paused between asking and acting needs the token: that is what fencing is for.
-//  5. After a loss nothing comes back by itself: open a new session, lock again.
-//  6. Errors are told apart with errors.Is and the sentinels of this package. An error after the request may have been sent
-//     (a deadline, a closed client) does not say that it had no effect.
-//  7. Client.Close ends all goroutines. It tries for a moment to close the sessions that are still open; locks that could not
-//     be released that way end with the session's TTL.
+// The package also provides read-write locks ([Shared]), counting semaphores ([Permits]), leader
+// election ([Session.Lead]), atomic acquisition of several locks ([Session.LockAll]) and watches
+// ([Client.Watch]).
 //
-// # How it works
+// # Guarantees
 //
-// All decisions (sequences, retries, leases, which server) are made by package engine, which neither waits nor reads a
-// clock. This package gives it goroutines, a clock and connections:
+//  1. Clients, sessions and locks are safe for concurrent use. Goroutines that lock the same name
+//     in one session queue behind each other, unless they all ask for a shared hold.
+//  2. A call blocks until it completes, its session is lost or its context is done. Until then,
+//     the client retries after lost packets, broken connections and server restarts. Set a
+//     deadline to bound the wait.
+//  3. A Lock call that fails leaves nothing behind. The client cancels its place in the queue, and
+//     releases the lock if the grant arrives too late.
+//  4. While [Lock.Held] returns true, or [Lock.Context] is not done, no other client is told that
+//     it holds a conflicting lock. Both end before the server can expire the lease, even if the
+//     network is down, provided that clock rates stay within the cluster's drift bound. A process
+//     can still be paused between checking and acting; only the fencing token protects against that.
+//  5. The client never reacquires a lost lock. Lock it again, in a new session if necessary.
+//  6. Use [errors.Is] with this package's Err variables to tell errors apart. A request that fails
+//     with a deadline or a closed client may still have taken effect.
+//  7. [Client.Close] stops all goroutines. It briefly tries to close open sessions; if that
+//     fails, their locks expire after the TTL.
+//
+// # Implementation
+//
+// Package engine makes all decisions about sequence numbers, retries, leases and the choice of
+// server. It never blocks or reads a clock. This package supplies its goroutines, clock and
+// connections:
 //
 //	Lock, Unlock, ...      tasks        +-------------+  frames   writer --> wire or gRPC
 //	(callers' goroutines) ------------> |    loop     | --------> (one per connection)
@@ -39,16 +49,20 @@
 //	       +--------------------------- |             | <-------- (one per connection)
 //	                                    +-------------+
 //
-// A connection to HOST:PORT is a bare one (package wire). With WithDialOptions, or an address that gRPC resolves, all goes over gRPC;
-// backups always do (network.go).
+// The client connects to a HOST:PORT address with the raw TCP transport of package wire. It uses
+// gRPC instead if [WithDialOptions] is given or the address has a gRPC scheme. Backups always use
+// gRPC (network.go).
 //
-// A call that is alone takes a shorter way, without the loop's goroutine and the writer: its own goroutine drives the engine and sends,
-// and the reader drives the engine with the answer (visit.go). While such calls follow each other quickly, each also reads its own answer (loan.go).
-// Then a notice between two calls, or the end of a call's context, may be seen up to 4 ms late. The end of a lease is not seen late.
+// When only one call is in flight, it takes an inline fast path: the caller's goroutine drives the
+// engine and sends the request, and the reader drives the engine with the response (visit.go). If
+// such calls follow each other quickly, each also reads its own response (loan.go). A notice that
+// arrives between two calls, or the cancellation of a call's context, may then be seen up to 4 ms
+// late. Lease expiry is never seen late.
 //
-// The loop never blocks, so an abandoned call always gets its completion at once, and the end of a lease is noticed
-// whatever the connections do.
+// The event loop never blocks. A cancelled call therefore returns immediately, and lease expiry is
+// detected regardless of the state of the connections.
 //
-// To follow a call read session and lock (what applications use), call (from its start to its completion), visit and loop (turns with
-// the engine), then conn and network (connections).
+// To follow a call through the source, read session.go and lock.go (the API), call.go (a call from
+// start to completion), visit.go and loop.go (driving the engine), and then conn.go and network.go
+// (connections).
 package client

@@ -8,72 +8,83 @@ import (
 	"dlm/client/engine"
 )
 
-// What a call or a lock can end with, for errors.Is. ErrLost holds for every loss, beside the reason.
+// Errors returned by calls and by [Lock.Err]. Test for them with [errors.Is].
 var (
-	// ErrLost: the session or the lock is gone. Comes with one of the five reasons below.
+	// ErrLost means that the session or the lock is gone. The error also matches the cause, usually
+	// one of the next five.
 	ErrLost = engine.ErrLost
-	// ErrExpired: the session was not renewed in time, by the cluster's clock or by ours.
+	// ErrExpired means that the session was not renewed in time, by the cluster's clock or the
+	// client's.
 	ErrExpired = engine.ErrExpired
-	// ErrRevoked: an operator took the lock or the session away.
+	// ErrRevoked means that an operator revoked the lock or the session.
 	ErrRevoked = engine.ErrRevoked
-	// ErrHoldLimit: the hold's own limit passed.
+	// ErrHoldLimit means that the lock reached its HoldLimit.
 	ErrHoldLimit = engine.ErrHoldLimit
-	// ErrSessionClosed: the session was closed.
+	// ErrSessionClosed means that the session was closed.
 	ErrSessionClosed = engine.ErrSessionClosed
-	// ErrFenced: another process has attached the session.
+	// ErrFenced means that another process took over the session with AttachSession.
 	ErrFenced = engine.ErrFenced
 
-	// ErrNoSession: the cluster knows no such session.
+	// ErrNoSession means that the cluster does not know the session.
 	ErrNoSession = engine.ErrNoSession
-	// ErrNotAcquired: TryLock found the lock taken or waited for.
+	// ErrNotAcquired means that TryLock found the lock held or other clients waiting for it.
 	ErrNotAcquired = engine.ErrNotAcquired
-	// ErrWaitTimeout: the time of Wait passed.
+	// ErrWaitTimeout means that the lock was not granted within the time set by Wait.
 	ErrWaitTimeout = engine.ErrWaitTimeout
-	// ErrCancelled: the acquire was cancelled.
+	// ErrCancelled means that the acquire was cancelled.
 	ErrCancelled = engine.ErrCancelled
-	// ErrAlreadyHeld: the session holds the lock, or waits for it, already.
+	// ErrAlreadyHeld means that the session already holds the lock or is waiting for it.
 	ErrAlreadyHeld = engine.ErrAlreadyHeld
-	// ErrDenied: the client has no right to it. The text says who it is for the server.
+	// ErrDenied means that the client lacks permission. The message names the principal that the
+	// server sees.
 	ErrDenied = engine.ErrDenied
-	// ErrPermits: the lock is shared with another number of permits; the text names both.
+	// ErrPermits means that the semaphore is in use with a different number of permits. The message
+	// gives both numbers.
 	ErrPermits = engine.ErrPermits
-	// ErrUpgrade: another holder waits to have the lock alone already. Unlock, or neither of you gets it.
+	// ErrUpgrade means that another holder is already waiting to upgrade. Unlock to let it proceed.
 	ErrUpgrade = engine.ErrUpgrade
-	// ErrStaleToken: (lock, token) is not the current hold.
+	// ErrStaleToken means that the token does not belong to a current hold of the lock.
 	ErrStaleToken = engine.ErrStaleToken
-	// ErrNotExclusive: the operation needs an exclusive hold.
+	// ErrNotExclusive means that the operation requires an exclusive hold.
 	ErrNotExclusive = engine.ErrNotExclusive
 
-	// ErrUnavailable: no server answered. Comes beside the ctx's error when a call ends while nothing is connected.
+	// ErrUnavailable means that no server responded. If a call's context ends while the client is
+	// disconnected, the error matches both this and the context's error.
 	ErrUnavailable = engine.ErrUnavailable
-	// ErrDeadline: the deadline of ctx passed. Comes with context.DeadlineExceeded.
+	// ErrDeadline means that the context's deadline passed. The error also matches
+	// context.DeadlineExceeded.
 	ErrDeadline = engine.ErrDeadline
-	// ErrInvalid: the request is malformed or past a limit of its own.
+	// ErrInvalid means that the request is malformed or that one of its values is out of range.
 	ErrInvalid = engine.ErrInvalid
-	// ErrUnsupported: the server does not know the operation.
+	// ErrUnsupported means that the server does not support the operation.
 	ErrUnsupported = engine.ErrUnsupported
-	// ErrTooOld: the request was answered and the answer forgotten, or it was given up before it came. It takes no effect (again).
+	// ErrTooOld means that the server has discarded the request's result, or that the request was
+	// abandoned before it arrived. The server does not execute it now.
 	ErrTooOld = engine.ErrTooOld
-	// ErrWrongLock: the file is bound to another lock.
+	// ErrWrongLock means that the file is bound to a different lock.
 	ErrWrongLock = engine.ErrWrongLock
-	// ErrNotFound: no such file or lock, or nothing to revoke.
+	// ErrNotFound means that the file or lock does not exist, or that there is nothing to revoke.
 	ErrNotFound = engine.ErrNotFound
-	// ErrLimit: a table is full or a size limit is reached.
+	// ErrLimit means that a table is full or a size limit has been reached.
 	ErrLimit = engine.ErrLimit
-	// ErrDamaged: stored bytes failed their checksum and were not served.
+	// ErrDamaged means that stored data is corrupt. The server does not return data that fails its
+	// checksum.
 	ErrDamaged = engine.ErrDamaged
-	// ErrDiskFull: the server's disk is full.
+	// ErrDiskFull means that the server's disk is full.
 	ErrDiskFull = engine.ErrDiskFull
-	// ErrCluster: the servers belong to another cluster than before, or to a restored one, or not all to the same.
+	// ErrCluster means that the cluster ID has changed, for example after a restore, or that the
+	// listed servers belong to different clusters.
 	ErrCluster = engine.ErrCluster
 
-	// ErrClosed: the Client was closed.
+	// ErrClosed means that the Client was closed.
 	ErrClosed = errors.New("client: the client is closed")
-	// ErrReleased: the lock was released by Unlock. The cause of its Context from then on.
+	// ErrReleased means that the lock was released by Unlock. It is then the cause of the lock's
+	// context.
 	ErrReleased = errors.New("client: the lock was released")
 )
 
-// Error is a server's refusal, with all that the server said. Use errors.As.
+// Error is an error response from the server, with its reason and details. Extract it with
+// [errors.As].
 type Error = engine.Error
 
 // callError puts into words how a call ended; the result wraps everything that a caller may ask for.

@@ -1,16 +1,18 @@
 package client
 
-// EventKind says what an Event is about.
+// EventKind identifies the type of an [Event].
 type EventKind int
 
 const (
-	// LockLost: Lock under Token is gone; Err says why.
+	// LockLost reports that the hold of Lock with Token was lost. Err gives the cause.
 	LockLost EventKind = iota + 1
-	// SessionLost: the session is gone with all its locks (or was closed); Err says why. The last event of a session.
+	// SessionLost reports that the session was lost or closed, with all of its locks. Err gives the
+	// cause. It is the session's last event.
 	SessionLost
-	// Contended: somebody waits for Lock, which this session holds under Token. A hint, may be missing.
+	// Contended reports that another acquire is waiting for Lock, which this session holds with
+	// Token. Delivery is best effort.
 	Contended
-	// Queued: an acquire of this session waits for Lock. A hint, may be missing.
+	// Queued reports that an acquire by this session is waiting for Lock. Delivery is best effort.
 	Queued
 )
 
@@ -28,20 +30,21 @@ func (k EventKind) String() string {
 	return "unknown"
 }
 
-// Event is something that happened to a session without being asked for.
+// An Event is an asynchronous notification about a session.
 type Event struct {
 	Kind  EventKind
 	Lock  string
 	Token uint64
-	// Err is why something was lost, nil otherwise.
+	// Err is the cause of a loss, and nil for other events.
 	Err error
 }
 
-// Events delivers what happens to the session; it is closed after SessionLost. It keeps a bounded number of unread
-// events (WithEventBuffer); then the oldest is dropped and counted. Losses are never only here: Lock.Context tells too.
+// Events returns the session's event channel, which is closed after [SessionLost]. When its buffer
+// is full (see [WithEventBuffer]), the oldest event is dropped and counted. You do not need to read
+// it to detect losses, because [Lock.Context] reports them too.
 func (s *Session) Events() <-chan Event { return s.events }
 
-// DroppedEvents is how many events were dropped because nobody read them.
+// DroppedEvents returns the number of events that were dropped because the buffer was full.
 func (s *Session) DroppedEvents() uint64 { return s.dropped.Load() }
 
 // push adds an event; only the loop does, so making room cannot race with another sender.

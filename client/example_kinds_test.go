@@ -34,7 +34,7 @@ func ExamplePermits() {
 	ctx, _, s, other, done := example()
 	defer done()
 
-	// At most 4 at a time, of all programs; this one counts for 3.
+	// The semaphore has 4 permits, shared by all clients. This hold takes 3 of them.
 	l, err := s.Lock(ctx, "builds", client.Permits(4), client.Weight(3))
 	if err != nil {
 		log.Fatal(err)
@@ -57,10 +57,10 @@ func ExampleSession_Lead() {
 	ctx, c, one, two, done := example()
 	defer done()
 
-	// Every copy of the program does this; one of them leads.
+	// Every instance of the program campaigns, and one of them becomes the leader.
 	lead := func(s *client.Session, address string) error {
 		return s.Lead(ctx, "scheduler", func(ctx context.Context, l *client.Lock) error {
-			// ctx ends in time to stop before another one leads.
+			// ctx is cancelled early enough to stop before the next leader starts.
 			return schedule(ctx, l.Token())
 		}, client.Value([]byte(address)))
 	}
@@ -68,14 +68,14 @@ func ExampleSession_Lead() {
 		go lead(s, fmt.Sprintf("10.0.0.%d:80", i+1))
 	}
 
-	// Whoever wants to talk to the leader, wherever.
+	// Any client can observe the election to find the leader.
 	seen := 0
 	for l, err := range c.Observe(ctx, "scheduler") {
 		if err != nil {
 			log.Fatal(err)
 		}
 		if l.Token == 0 {
-			continue // nobody leads just now
+			continue // there is no leader at the moment
 		}
 		fmt.Println("a leader at", string(l.Value[:7])+"x:80")
 		if seen++; seen == 2 {
@@ -87,7 +87,7 @@ func ExampleSession_Lead() {
 	// a leader at 10.0.0.x:80
 }
 
-// schedule works until the second that began to has become the leader.
+// schedule works as the leader for a while and then resigns.
 func schedule(ctx context.Context, _ uint64) error {
 	select {
 	case <-ctx.Done():
@@ -127,7 +127,7 @@ func ExampleSession_LockAll() {
 	ctx, c, one, two, done := example()
 	defer done()
 
-	// Both want the same two accounts, in another order.
+	// Both sessions lock the same two accounts, in opposite order.
 	transfers := make(chan error)
 	transfer := func(s *client.Session, from, to string) {
 		locks, err := s.LockAll(ctx, []string{from, to})
@@ -140,7 +140,7 @@ func ExampleSession_LockAll() {
 	go transfer(two, "accounts/3", "accounts/7")
 	fmt.Println(<-transfers, <-transfers)
 
-	// Those who take one lock after the other by themselves may wait for each other for ever. Who asks is told.
+	// Sessions that acquire locks one at a time can deadlock. FindDeadlock detects that.
 	_, _ = one.Lock(ctx, "a")
 	_, _ = two.Lock(ctx, "b")
 	stop, cancel := context.WithCancel(ctx)
@@ -167,7 +167,8 @@ func ExampleLock_Upgrade() {
 	ctx, _, s, other, done := example()
 	defer done()
 
-	// Readers go together. Who finds that something has to be written wants the lock alone, without anybody in between.
+	// Readers share the lock. A reader that needs to write upgrades, so that no other writer gets
+	// in between.
 	l, err := s.Lock(ctx, "catalogue", client.Shared())
 	if err != nil {
 		log.Fatal(err)
@@ -180,11 +181,11 @@ func ExampleLock_Upgrade() {
 		}
 	}
 	if err != nil {
-		log.Fatal(err) // nothing may be written
+		log.Fatal(err) // do not write without the exclusive lock
 	}
 	fmt.Println("shared:", l.Shared())
 
-	// Written. Others may read along from here on, and nobody can have written in between.
+	// The write is done. Other readers may now join, and no writer can get in between.
 	err = l.Downgrade(ctx)
 	_, also := other.TryLock(ctx, "catalogue", client.Shared())
 	fmt.Println(err, "shared:", l.Shared(), also)
@@ -197,7 +198,7 @@ func ExampleReentrant() {
 	ctx, _, s, other, done := example()
 	defer done()
 
-	// save takes the lock for itself, whether its caller has it or not.
+	// save locks for itself, whether or not its caller already holds the lock.
 	save := func() error {
 		l, err := s.Lock(ctx, "catalogue", client.Reentrant())
 		if err != nil {

@@ -82,7 +82,7 @@ func ExampleSession_Do() {
 		log.Fatal(err)
 	}
 	err = s.Do(ctx, "reports/daily", func(ctx context.Context, l *client.Lock) error {
-		// ctx ends when the lock is lost.
+		// ctx is cancelled when the lock is lost.
 		_, err := l.Append(ctx, "journal", []byte("done\n"))
 		return err
 	}, client.Wait(time.Minute))

@@ -64,7 +64,7 @@ func (j *journal) write(done chan struct{}) {
 			}
 		}
 		if dropped > 0 {
-			j.log.Warn("dlm: the log was not written in time", "dropped", dropped)
+			j.log.Warn("dlm: dropped log records because the logger is too slow", "dropped", dropped)
 		}
 	}
 }

@@ -13,18 +13,27 @@ import (
 	"dlm/internal/slew"
 )
 
-// ErrLeadEnds is the cause of the context that Lead gives to its function, when the lease is about to end: the lead is not lost yet.
-var ErrLeadEnds = fmt.Errorf("client: no renewal gets through, the lead is about to end")
+// ErrLeadEnds is the cause with which [Session.Lead] cancels its function's context when the lease
+// is about to expire. The lock is still held at that point.
+var ErrLeadEnds = fmt.Errorf("client: the lease was not renewed, leadership is about to expire")
 
 // mostNotice is the longest that Lead keeps of a lease for its function to stop in.
 const mostNotice = 10 * time.Second
 
-// Lead campaigns for name, and runs f once this session leads. The context of f ends while there is still time to stop: when a quarter of the
-// TTL (or of HoldLimit, if that is shorter; at most 10 s) is left of the lease, because no renewal got through; at once when an operator revokes the lead; and when ctx ends. Return from f to resign.
-// Lead returns f's error. If f went on for longer than it led, the error wraps ErrLost too.
+// Lead runs a leader election on the lock name, and calls f once this session is the leader. Return
+// from f to resign. Lead returns f's error, which also wraps [ErrLost] if leadership was lost
+// before f returned.
 //
-// Value says what observers see of this leader, Lock.SetValue changes it, and Lock.HandOver resigns in favour of another campaigner. To
-// campaign again after a loss, call Lead again, with a new session if the old one is gone.
+// The context passed to f is cancelled:
+//   - when ctx is done;
+//   - with the cause [ErrLeadEnds] when the lease has not been renewed and only a quarter of the
+//     TTL is left (or of the [HoldLimit], if that is shorter; at most 10 s), so that f can stop in time;
+//   - immediately when an operator revokes the lock or the session. Unless the operator used
+//     [RevokeNow], the next leader starts only when f has returned or the lease has expired.
+//
+// The [Value] option sets what observers see of this leader, and [Lock.SetValue] changes it.
+// [Lock.HandOver] transfers leadership to another candidate. To campaign again after a loss, call
+// Lead again, with a new session if the old one has ended.
 func (s *Session) Lead(ctx context.Context, name string, f func(ctx context.Context, l *Lock) error, opts ...LockOption) error {
 	a, _, err := newAcquire(name, opts)
 	if err != nil {
@@ -86,7 +95,7 @@ func (lk *Lock) giveNotice(ctx context.Context, notice time.Duration, end contex
 	}
 }
 
-// SetValue changes what whoever asks for the lock or watches it is shown of this hold.
+// SetValue changes the value that lookups and watches show for this hold.
 func (lk *Lock) SetValue(ctx context.Context, value []byte) error {
 	value = append([]byte(nil), value...)
 	_, err := lk.fenced(ctx, func(token uint64) string { return fmt.Sprintf("set the value of %q (token %d)", lk.name, token) }, func(token uint64) *dlmv1.Request {
@@ -95,10 +104,12 @@ func (lk *Lock) SetValue(ctx context.Context, value []byte) error {
 	return err
 }
 
-// HandOver is Unlock in favour of a session that waits for the lock: it gets it before those that wait longer, and its token is returned. 0: it
-// does not wait, or could not have the lock, which went to whose turn it was. GetLock tells who waits.
+// HandOver releases the lock and grants it to the waiting session to, ahead of earlier waiters. It
+// returns that session's token. If the session is not waiting or cannot have the lock now, the lock
+// goes to the next waiter as usual and the token is 0. [Client.GetLock] lists the waiters.
 //
-// While others have the same hold by Reentrant it fails with ErrAlreadyHeld, and they keep it: they have not let go. Unlock, and leave it to the last one.
+// While other callers use the same hold through [Reentrant], HandOver returns [ErrAlreadyHeld] and
+// does not release it. Call Unlock instead, and let the last caller hand it over.
 func (lk *Lock) HandOver(ctx context.Context, to uint64) (token uint64, err error) {
 	var before error
 	var granted atomic.Uint64
@@ -133,19 +144,22 @@ func (lk *Lock) HandOver(ctx context.Context, to uint64) (token uint64, err erro
 	return granted.Load(), err
 }
 
-// Leader is who holds a lock.
+// A Leader describes the current holder of an election lock.
 type Leader struct {
-	// Token of the hold. 0 = nobody leads.
+	// Token is the leader's fencing token, or 0 if there is no leader.
 	Token uint64
-	// Value is what it shows: Value of its acquire, or what it set since.
+	// Value is the value that the leader set with the Value option or with SetValue.
 	Value []byte
-	// Session and its Label.
+	// Session and Label identify the leader's session.
 	Session uint64
 	Label   string
 }
 
-// Observe yields who leads, at once and then whenever that or the leader's value changes; a Leader without a Token when the lead is vacant. It does not poll. Who is
-// slow misses leaders on the way, and never the last one. The error that ends it comes last: that of ctx, or ErrUnsupported from a server that is too old.
+// Observe yields the current leader of the election on name, and yields again whenever the leader
+// or its value changes. It yields a zero [Leader] while there is none. Observe does not poll. A
+// slow consumer may skip intermediate leaders but always receives the latest one.
+//
+// The sequence ends with an error: that of ctx, or [ErrUnsupported] if the server is too old.
 func (c *Client) Observe(ctx context.Context, name string) iter.Seq2[Leader, error] {
 	return func(yield func(Leader, error) bool) {
 		last, first := Leader{}, true

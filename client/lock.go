@@ -15,7 +15,7 @@ import (
 // unlockGrace is how long Do waits for the release when its ctx has ended already.
 const unlockGrace = time.Second
 
-// Lock is one hold, as one caller has it.
+// A Lock is one caller's handle on a hold of a named lock. It is safe for concurrent use.
 type Lock struct {
 	s       *Session
 	name    string
@@ -120,20 +120,21 @@ func (lk *Lock) end(why error) (before error) {
 	return nil
 }
 
-// Name is the name of the lock.
+// Name returns the name of the lock.
 func (lk *Lock) Name() string { return lk.name }
 
-// Token is the fencing token: greater than every token granted before, of any lock. A change of mode gives the hold a new one.
+// Token returns the fencing token, which is greater than every token granted earlier for any lock.
+// [Lock.Upgrade] and [Lock.Downgrade] give the hold a new token.
 func (lk *Lock) Token() uint64 { return lk.token.Load() }
 
-// Shared reports whether the hold is a shared one.
+// Shared reports whether the lock is held in shared mode.
 func (lk *Lock) Shared() bool { return lk.shared.Load() }
 
-// Session is whose hold it is.
+// Session returns the session that holds the lock.
 func (lk *Lock) Session() *Session { return lk.s }
 
-// Held reports whether the lock is surely held at this instant. It is cheap, and does not wait for the network. Once it says no, Err says
-// why.
+// Held reports whether the lock is guaranteed to be held at this instant. It is cheap and never
+// waits for the network. Once it returns false, [Lock.Err] gives the cause.
 func (lk *Lock) Held() bool {
 	if lk.over.Load() {
 		return false
@@ -156,9 +157,12 @@ func (lk *Lock) Held() bool {
 	return held && !lk.over.Load()
 }
 
-// LeaseEnd is the reading of CLOCK_BOOTTIME (or of WithClock's clock) until which the lock is surely held if nothing more is
-// heard of the cluster; false if it is not held now. Time daemons change the rate of CLOCK_BOOTTIME, so that the reading is early by an
-// eighth of what is left: ask again when it is near.
+// LeaseEnd returns the time until which the lock is guaranteed to be held without further renewals,
+// or false if it is not held. The time is a reading of CLOCK_BOOTTIME, or of the clock set by
+// [WithClock].
+//
+// Because time daemons can slew CLOCK_BOOTTIME, a reading of it is early by one eighth of the
+// remaining time. Call LeaseEnd again as that time approaches.
 func (lk *Lock) LeaseEnd() (time.Duration, bool) {
 	var end time.Duration
 	held := false
@@ -173,8 +177,10 @@ func (lk *Lock) LeaseEnd() (time.Duration, bool) {
 	return lk.s.c.told(end), true
 }
 
-// Context is done as soon as the lock is not held any more: at the latest when the lease ends by this process's clock,
-// which is before the server can give the lock to somebody else. Its cause is why: ErrReleased, or ErrLost with a reason.
+// Context returns a context that is cancelled as soon as the lock is no longer held. That happens
+// at the latest when the lease expires by this process's clock, which is before the server can
+// grant the lock to another client. The context's cause is [ErrReleased], or [ErrLost] with a
+// reason.
 func (lk *Lock) Context() context.Context {
 	lk.mu.Lock()
 	defer lk.mu.Unlock()
@@ -187,7 +193,7 @@ func (lk *Lock) Context() context.Context {
 	return lk.ctx
 }
 
-// Err is nil while the lock is held, then the cause of Context.
+// Err returns nil while the lock is held, and afterwards the cause of [Lock.Context].
 func (lk *Lock) Err() error {
 	lk.Held() // the lease may be over, and nobody has noticed: the process was stopped
 	return lk.ended()
@@ -201,9 +207,12 @@ func (lk *Lock) ended() error {
 	return nil
 }
 
-// Unlock releases the lock. From the call on nothing says "held" any more. It returns when the server has answered; when
-// ctx ends first, the release goes on in the background while the client lives. A lock that was lost before answers why;
-// one that was released before answers ErrReleased. A hold that several callers have by Reentrant is released by the last of them.
+// Unlock releases the lock, which counts as not held from the moment of the call. Unlock returns
+// when the server has responded. If ctx is done first, the release continues in the background
+// until the client is closed.
+//
+// If the lock was already lost, Unlock returns the cause of the loss. If it was already released,
+// Unlock returns [ErrReleased]. A [Reentrant] hold is released when every caller has unlocked it.
 func (lk *Lock) Unlock(ctx context.Context) error {
 	before := lk.end(ErrReleased)
 	k, err := lk.s.c.start((*unlocking)(lk), time.Time{})
@@ -241,7 +250,8 @@ func (lk *Lock) fenced(ctx context.Context, what func(token uint64) string, r fu
 	}
 }
 
-// Renew starts the hold limit anew, with another limit unless it is 0.
+// Renew restarts the lock's [HoldLimit] with the given limit. A limit of 0 means the one that the
+// lock was acquired with.
 func (lk *Lock) Renew(ctx context.Context, limit time.Duration) error {
 	if err := checkDuration("hold limit", limit); err != nil {
 		return err
@@ -252,9 +262,12 @@ func (lk *Lock) Renew(ctx context.Context, limit time.Duration) error {
 	return err
 }
 
-// Append adds data to the end of a file of the service and returns the offset where it begins. It takes effect only if this
-// hold is the current one when the cluster gets to it, and exclusive. The first append binds the file to the lock. The cluster's
-// limits say how much data one append may have (1 MiB unless changed); past 4 MiB it is ErrInvalid before it is sent.
+// Append appends data to a file stored by the service, and returns the offset at which the data
+// begins. The append is fenced: it takes effect only if this hold is exclusive and still current
+// when the cluster applies it. The first append binds the file to this lock.
+//
+// The cluster limits the size of one append, to 1 MiB by default. Data larger than 4 MiB fails with
+// [ErrInvalid] without being sent.
 func (lk *Lock) Append(ctx context.Context, file string, data []byte) (offset uint64, err error) {
 	data = append([]byte(nil), data...)
 	answer, err := lk.fenced(ctx, func(token uint64) string {
@@ -265,7 +278,7 @@ func (lk *Lock) Append(ctx context.Context, file string, data []byte) (offset ui
 	return answer.GetOffset(), err
 }
 
-// Delete removes a file that is bound to this lock, on the same conditions as Append.
+// Delete removes a file that is bound to this lock. It is fenced like [Lock.Append].
 func (lk *Lock) Delete(ctx context.Context, file string) error {
 	_, err := lk.fenced(ctx, func(token uint64) string { return fmt.Sprintf("delete %q under %q (token %d)", file, lk.name, token) }, func(token uint64) *dlmv1.Request {
 		return &dlmv1.Request{Op: &dlmv1.Request_Delete{Delete: &dlmv1.Delete{File: file, Lock: lk.name, Token: token}}}

@@ -14,20 +14,21 @@ import (
 	"dlm/api/dlm/v1/dlmv1grpc"
 )
 
-// ErrRefused: the group of servers cannot be changed so. The text says why; nothing was changed.
+// ErrRefused means that the cluster rejected a membership change and changed nothing. The message
+// gives the reason.
 var ErrRefused = errors.New("refused")
 
-// ErrExists: the servers belong to a cluster already.
-var ErrExists = errors.New("there is a cluster already")
+// ErrExists means that the servers already belong to a cluster.
+var ErrExists = errors.New("a cluster already exists")
 
-// MemberInfo is a server of the group.
+// MemberInfo describes a member of the cluster.
 type MemberInfo struct {
 	*dlmv1.MemberInfo
-	// Lag is how many entries of the log it lacks, or has not acknowledged yet.
+	// Lag is the number of log entries that the member has not yet acknowledged.
 	Lag uint64
 }
 
-// Members tells what the leader knows of the servers.
+// Members returns the cluster's members as the leader sees them.
 func (c *Client) Members(ctx context.Context) ([]MemberInfo, error) {
 	a, err := c.Query(ctx, "list members", &dlmv1.Read{Op: &dlmv1.Read_ListMembers{ListMembers: &dlmv1.ListMembers{}}})
 	all := make([]MemberInfo, len(a.GetMembers()))
@@ -37,23 +38,29 @@ func (c *Client) Members(ctx context.Context) ([]MemberInfo, error) {
 	return all, err
 }
 
-// RemoveMember has a server leave the group, and returns when it has left. by says who asks, for the server's log. It may be repeated: a member that
-// has left is no error. Errors: ErrRefused, ErrNotFound, and that of ctx, after which it may go on.
+// RemoveMember removes a member from the cluster and waits until it has left. The argument by names
+// the requester in the server's log. Removing a member that has already left is not an error.
+//
+// RemoveMember returns [ErrRefused], [ErrNotFound] or the error of ctx. In the last case the
+// removal may still complete.
 func (c *Client) RemoveMember(ctx context.Context, id uint64, by string) error {
 	return c.changeMembers(ctx, "remove a member", &dlmv1.ChangeMembersRequest{
 		By: by, Op: &dlmv1.ChangeMembersRequest_Remove{Remove: &dlmv1.RemoveMember{Id: id}},
 	})
 }
 
-// TransferLead has the server `from` lead no more, but `to`, or with 0 whoever is ready for it. Else as RemoveMember.
+// TransferLead transfers leadership from one member to another. If to is 0, the leader picks a
+// successor. It otherwise behaves like [Client.RemoveMember].
 func (c *Client) TransferLead(ctx context.Context, from, to uint64, by string) error {
-	return c.changeMembers(ctx, "hand the lead over", &dlmv1.ChangeMembersRequest{
+	return c.changeMembers(ctx, "transfer leadership", &dlmv1.ChangeMembersRequest{
 		By: by, Op: &dlmv1.ChangeMembersRequest_Transfer{Transfer: &dlmv1.TransferLead{From: from, To: to}},
 	})
 }
 
-// Found has servers form a cluster that were all started to join each other. It returns the cluster's id when all belong to it. Errors: ErrRefused
-// if one of them does not answer, ErrExists if one belongs to a cluster: the others join that.
+// Found bootstraps a cluster from empty servers that were all started to join each other. It
+// returns the cluster ID once all of them are members. It returns [ErrRefused] if one of the
+// servers does not respond, and [ErrExists] if one already belongs to a cluster, in which case the
+// others join that cluster.
 func (c *Client) Found(ctx context.Context, by string) (cluster []byte, err error) {
 	return c.Bootstrap(ctx, by, 0)
 }
@@ -64,20 +71,20 @@ func (c *Client) Found(ctx context.Context, by string) (cluster []byte, err erro
 func (c *Client) Bootstrap(ctx context.Context, by string, expect int) (cluster []byte, err error) {
 	n, ok := c.net.(*network)
 	if !ok {
-		return nil, fmt.Errorf("client: found a cluster: %w", ErrUnsupported)
+		return nil, fmt.Errorf("client: bootstrap a cluster: %w", ErrUnsupported)
 	}
 	for server := 0; ; server++ {
 		a, err := dlmv1grpc.NewGroupClient(n.grpc[server%len(n.grpc)]).Found(ctx, &dlmv1.FoundRequest{By: by, Expect: uint32(max(expect, 0))})
 		if err = statusError(err); err == nil || ctx.Err() != nil || !errors.Is(err, ErrUnavailable) {
 			if err != nil {
-				err = fmt.Errorf("client: found a cluster: %w", err)
+				err = fmt.Errorf("client: bootstrap a cluster: %w", err)
 			}
 			return a.GetClusterId(), err
 		}
 		select {
 		case <-time.After(changeEvery):
 		case <-ctx.Done():
-			return nil, fmt.Errorf("client: found a cluster: %w: %w", context.Cause(ctx), err)
+			return nil, fmt.Errorf("client: bootstrap a cluster: %w: %w", context.Cause(ctx), err)
 		}
 	}
 }
@@ -103,7 +110,7 @@ func (c *Client) changeMembers(ctx context.Context, what string, r *dlmv1.Change
 		case a.GetDone():
 			return nil
 		case err == nil:
-			last = errors.New("it was begun, and is not done yet")
+			last = errors.New("the change has started but is not complete")
 		case errors.Is(err, ErrUnavailable):
 			last = err
 			server++

@@ -39,22 +39,24 @@ func checkDuration(what string, d time.Duration) error {
 	case d < 0:
 		return fmt.Errorf("client: %s %v: %w: a duration must not be negative", what, d, ErrInvalid)
 	case d > 0 && d < time.Millisecond:
-		return fmt.Errorf("client: %s %v: %w: the shortest is 1ms. A plain number counts nanoseconds: write %d*time.Second, or the unit that you mean",
+		return fmt.Errorf("client: %s %v: %w: the minimum is 1ms; a plain number means nanoseconds, so add a unit, as in %d*time.Second",
 			what, d, ErrInvalid, int64(d))
 	}
 	return nil
 }
 
-// WithServers adds servers beside the one that Dial names. All must belong to one cluster: when two do not, every call ends with
-// ErrCluster.
+// WithServers adds server addresses to those passed to [Dial]. All servers must belong to the same
+// cluster; otherwise every call fails with [ErrCluster].
 func WithServers(addrs ...string) Option {
 	return func(o *options) { o.addrs = append(o.addrs, addrs...) }
 }
 
-// WithLogger has connections, losses and dropped events logged. Default: nothing is.
+// WithLogger sets a logger for connection changes, lost locks and sessions, and dropped events. By
+// default, nothing is logged.
 func WithLogger(log *slog.Logger) Option { return func(o *options) { o.log = log } }
 
-// WithAttemptTimeout sets how long an attempt at a connection or a request may take before another is made beside it. Default 2 s.
+// WithAttemptTimeout sets how long the client waits for a connection or a response before it starts
+// another attempt in parallel. The default is 2 s.
 func WithAttemptTimeout(d time.Duration) Option {
 	return func(o *options) {
 		o.err = cmp.Or(o.err, checkDuration("attempt timeout", d))
@@ -62,8 +64,8 @@ func WithAttemptTimeout(d time.Duration) Option {
 	}
 }
 
-// WithBackoff bounds the pause between attempts, which doubles from least to most and is drawn at random below that.
-// Default 20 ms and 2 s.
+// WithBackoff sets the range of the exponential backoff between attempts. The bound doubles from
+// least to most, and each pause is a random duration below it. The defaults are 20 ms and 2 s.
 func WithBackoff(least, most time.Duration) Option {
 	return func(o *options) {
 		o.err = cmp.Or(o.err, checkDuration("shortest backoff", least), checkDuration("longest backoff", most))
@@ -71,17 +73,21 @@ func WithBackoff(least, most time.Duration) Option {
 	}
 }
 
-// WithClock replaces the clock that leases are judged by: time since any origin. It must not stop while the machine
-// sleeps, and its rate must stay within the cluster's drift bound, which CLOCK_MONOTONIC and CLOCK_BOOTTIME do not while a time daemon
-// corrects them. What LeaseEnd returns are readings of it. Default: on Linux CLOCK_MONOTONIC_RAW, and what the machine sleeps.
+// WithClock replaces the clock that times leases. The function now returns the time since an
+// arbitrary origin, and the LeaseEnd methods return readings of it.
+//
+// The clock must keep running while the machine is suspended, and its rate must stay within the
+// cluster's drift bound. CLOCK_MONOTONIC and CLOCK_BOOTTIME can exceed that bound while a time
+// daemon slews them. The default on Linux is CLOCK_MONOTONIC_RAW plus the time spent suspended.
 func WithClock(now func() time.Duration) Option {
 	return func(o *options) {
 		o.now, o.told = now, func(at time.Duration) time.Duration { return at }
 	}
 }
 
-// WithDialOptions adds gRPC options, and has everything go over gRPC. For encryption alone WithTLS is faster. Default: the
-// client's stream over a bare connection (see package wire) to the same port, unless the address is one of gRPC's, with a scheme.
+// WithDialOptions makes the client use gRPC, with the given options. By default, the client uses
+// the raw TCP transport (see package wire) on the same port, unless the address has a gRPC scheme.
+// If you only need encryption, [WithTLS] is faster.
 func WithDialOptions(opts ...grpc.DialOption) Option {
 	return func(o *options) { o.grpc = append(o.grpc, opts...) }
 }
@@ -104,23 +110,30 @@ type sessionOptions struct {
 	events int
 }
 
-// DefaultEvents is how many events of a session are kept until they are read.
+// DefaultEvents is the default size of a session's event buffer.
 const DefaultEvents = 64
 
-// WithTTL sets how long the session outlives its last renewal. Default: the cluster's (30 s unless changed).
+// WithTTL sets how long the session survives after its last renewal. The default is set by the
+// cluster, and is initially 30 s.
 func WithTTL(ttl time.Duration) SessionOption { return func(o *sessionOptions) { o.TTL = ttl } }
 
-// WithLabel tells operators who this is, such as host and process id.
+// WithLabel sets a label that identifies the session to operators, such as a host name and process
+// ID.
 func WithLabel(label string) SessionOption { return func(o *sessionOptions) { o.Label = label } }
 
-// WithConfirmByHand leaves it to the application to confirm that a lock was revoked, with Lock.Unlock or Session.Close,
-// when it has stopped what it did under the lock. Until then, at most until its lease as of the revoke ends, nobody else
-// is granted the lock. Default: the library confirms as soon as it hears of the revoke.
+// WithConfirmByHand makes the application responsible for acknowledging revocations. When a lock is
+// revoked, stop working under it and then call [Lock.Unlock] or [Session.Close]. The lock is not
+// granted to another client until you do, or until the lease as of the revocation expires. If the
+// whole session is revoked, its locks stay blocked until the lease expires.
+//
+// By default, the client acknowledges a revocation as soon as it learns of it, except under
+// [Session.Lead].
 func WithConfirmByHand() SessionOption {
 	return func(o *sessionOptions) { o.ConfirmByHand = true }
 }
 
-// WithEventBuffer sets how many unread events are kept, at least 1. Default DefaultEvents.
+// WithEventBuffer sets how many unread events the session buffers. The minimum is 1, and the
+// default is [DefaultEvents].
 func WithEventBuffer(n int) SessionOption { return func(o *sessionOptions) { o.events = max(n, 1) } }
 
 func newSessionOptions(opts []SessionOption) (sessionOptions, error) {
@@ -148,23 +161,25 @@ func (o *lockOptions) nanos(what string, d time.Duration) uint64 {
 	return uint64(d)
 }
 
-// Shared asks for a shared hold: any number of them go together, none goes with an exclusive one.
+// Shared requests a shared hold. Any number of shared holds can coexist, but none can coexist with
+// an exclusive hold.
 func Shared() LockOption {
 	return func(o *lockOptions) { o.acquire.Mode = dlmv1.Mode_MODE_SHARED }
 }
 
-// Permits asks for a shared hold of a lock that has n permits: its holders together have at most so many. Each hold takes one, or its
-// Weight. All who share the lock at one time have to name the same n; else it fails with ErrPermits, which names both numbers.
+// Permits uses the lock as a counting semaphore with n permits. It requests a shared hold that
+// takes one permit, or as many as [Weight] sets. All concurrent holders and waiters must use the
+// same n; otherwise the call fails with [ErrPermits].
 func Permits(n uint64) LockOption {
 	return func(o *lockOptions) {
 		if n == 0 {
-			o.err = fmt.Errorf("client: 0 permits: %w: a lock has at least one; without the option any number may share it", ErrInvalid)
+			o.err = fmt.Errorf("client: 0 permits: %w: a semaphore needs at least one permit; use Shared for an unlimited number of holders", ErrInvalid)
 		}
 		o.acquire.Mode, o.acquire.Permits = dlmv1.Mode_MODE_SHARED, n
 	}
 }
 
-// Weight is how many of the Permits the hold takes. Default 1.
+// Weight sets how many of the [Permits] the hold takes. The default is 1.
 func Weight(n uint64) LockOption {
 	return func(o *lockOptions) {
 		if n == 0 {
@@ -174,8 +189,12 @@ func Weight(n uint64) LockOption {
 	}
 }
 
-// Wait bounds how long the acquire may queue; then it fails with ErrWaitTimeout, at once if d is what is left until a time that has passed.
-// 0 tries once, see TryLock. It is counted by the cluster; a ctx with a deadline bounds the call here. Default: no limit.
+// Wait limits how long the acquire may stay in the queue before it fails with [ErrWaitTimeout]. A
+// negative d, such as the time until a deadline that has passed, times out immediately. Wait(0) is
+// the same as [Session.TryLock]. By default, there is no limit.
+//
+// The cluster measures this time. To bound the call while the cluster is unreachable, also give the
+// context a deadline.
 func Wait(d time.Duration) LockOption {
 	return func(o *lockOptions) {
 		nanos := uint64(max(d, 1))
@@ -186,24 +205,33 @@ func Wait(d time.Duration) LockOption {
 	}
 }
 
-// Reentrant is content with the hold that the session has of the lock already, if it has one. Each caller has a Lock of his own for it, and it is
-// released when all of them are unlocked. Any goroutine of the session gets it so, also one that waits while another acquires the lock. A shared hold does not count
-// for an exclusive one: that fails with ErrAlreadyHeld. Other options have no effect on a hold that is there.
+// Reentrant reuses the session's hold of the lock if it has one, and otherwise acquires the lock.
+// Each caller gets its own [Lock], and the hold is released when every caller has unlocked it.
+// Reentrancy is per session, not per goroutine: any goroutine can join the hold, including one that
+// was waiting while another acquired it.
 //
-// Nobody takes the hold from the others: until all but one have unlocked it, Lock.HandOver and Lock.Downgrade fail with ErrAlreadyHeld.
+// Requesting an exclusive hold while the session has a shared one fails with [ErrAlreadyHeld].
+// Other options do not affect an existing hold. While several callers use the hold, [Lock.HandOver]
+// and [Lock.Downgrade] return ErrAlreadyHeld.
 func Reentrant() LockOption { return func(o *lockOptions) { o.again = true } }
 
-// HoldLimit ends the hold this long after the grant (or its last Renew), however alive the session is. Default: never.
+// HoldLimit makes the hold expire d after it was granted or last renewed with [Lock.Renew], even if
+// the session stays alive. By default, there is no limit.
 func HoldLimit(d time.Duration) LockOption {
 	return func(o *lockOptions) { o.acquire.HoldLimitNanos = o.nanos("hold limit", d) }
 }
 
-// LockDelay keeps the lock from everybody for this long after the hold was lost (but not after Unlock). Default 0.
+// LockDelay keeps the lock unavailable to all clients for d after this hold is lost through expiry,
+// its hold limit or a revocation. Releasing a lock that is still held causes no delay. The default
+// is 0.
+//
+// Calling [Lock.Unlock] after the loss does not skip the delay. After a hold limit, call it before
+// [Session.Close], which could otherwise reach the server first and count as a release.
 func LockDelay(d time.Duration) LockOption {
 	return func(o *lockOptions) { o.acquire.LockDelayNanos = o.nanos("lock-delay", d) }
 }
 
-// Value is shown to whoever asks who holds the lock.
+// Value attaches a value to the hold. Lookups and watches of the lock show it.
 func Value(b []byte) LockOption {
 	return func(o *lockOptions) { o.acquire.Value = append([]byte(nil), b...) }
 }

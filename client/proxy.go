@@ -16,7 +16,7 @@ import (
 func dialThrough(ctx context.Context, proxy *url.URL, addr string) (net.Conn, error) {
 	port := map[string]string{"http": "80", "https": "443"}[proxy.Scheme]
 	if port == "" {
-		return nil, fmt.Errorf("proxy %s: only http and https are known", proxy.Redacted())
+		return nil, fmt.Errorf("proxy %s: only http and https proxies are supported", proxy.Redacted())
 	}
 	raw, err := (&net.Dialer{}).DialContext(ctx, "tcp", net.JoinHostPort(proxy.Hostname(), cmp.Or(proxy.Port(), port)))
 	if err != nil {
@@ -54,7 +54,7 @@ func tunnel(raw net.Conn, proxy *url.URL, addr string) (net.Conn, error) {
 	}
 	if answer.StatusCode != http.StatusOK {
 		_ = answer.Body.Close()
-		return nil, fmt.Errorf("no way to %s: %s", addr, answer.Status)
+		return nil, fmt.Errorf("cannot connect to %s: %s", addr, answer.Status)
 	}
 	return &tunnelConn{raw, in}, nil
 }

@@ -19,7 +19,7 @@ const pageSize = 500
 // chunkBytes is how much of a file one read asks for: the most that a server gives.
 const chunkBytes = 256 << 10
 
-// Query makes one linearizable read.
+// Query performs one linearizable read. The argument what describes the read in error messages.
 func (c *Client) Query(ctx context.Context, what string, r *dlmv1.Read) (*dlmv1.ReadAnswer, error) {
 	return c.query(ctx, said(what), r)
 }
@@ -32,15 +32,16 @@ func (c *Client) query(ctx context.Context, what words, r *dlmv1.Read) (*dlmv1.R
 	return d.Read, err
 }
 
-// LockInfo is who holds a lock and who waits for it.
+// LockInfo describes a lock's holders and waiters.
 type LockInfo struct {
 	*dlmv1.LockInfo
-	// Stamp is the cluster time of the read: holds and waits are younger by it.
+	// Stamp is the cluster time of the read. Subtract a hold's or a waiter's start time from it to
+	// get its age.
 	Stamp uint64
 }
 
-// GetLock tells who holds a lock and who waits for it. A name that nobody uses is a free lock, not an error. If there are very many they
-// are read in pages, each of which is the state of one instant.
+// GetLock returns a lock's holders and waiters. An unused name is a free lock, not an error. Very
+// long lists are read in pages, and only each page is a consistent snapshot.
 func (c *Client) GetLock(ctx context.Context, name string) (LockInfo, error) {
 	a, err := c.query(ctx, func() string { return fmt.Sprintf("get lock %q", name) },
 		&dlmv1.Read{Op: &dlmv1.Read_GetLock{GetLock: &dlmv1.GetLock{Lock: name}}})
@@ -80,21 +81,23 @@ func (c *Client) whole(ctx context.Context, first *dlmv1.LockInfo) (*dlmv1.LockI
 	return l, nil
 }
 
-// CheckToken reports whether (lock, token) is the current hold; if not, the LockInfo shows who holds it, or with `more` the first of them.
+// CheckToken reports whether token belongs to a current hold of the lock. If it does not, the
+// [LockInfo] lists the current holders, or only the first of them if its More field is set.
 func (c *Client) CheckToken(ctx context.Context, lock string, token uint64) (bool, LockInfo, error) {
 	a, err := c.query(ctx, func() string { return fmt.Sprintf("check token %d of %q", token, lock) },
 		&dlmv1.Read{Op: &dlmv1.Read_CheckToken{CheckToken: &dlmv1.CheckToken{Lock: lock, Token: token}}})
 	return a.GetCurrent(), LockInfo{a.GetLock(), a.GetStamp()}, err
 }
 
-// Status describes the server that answers and the size of its tables.
+// Status returns information about the responding server and the sizes of its tables.
 func (c *Client) Status(ctx context.Context) (*dlmv1.Status, error) {
 	a, err := c.Query(ctx, "status", &dlmv1.Read{Op: &dlmv1.Read_GetStatus{GetStatus: &dlmv1.GetStatus{}}})
 	return a.GetStatus(), err
 }
 
-// Locks yields the locks whose names begin with prefix, by name. It reads page by page: each page is the state of one
-// instant, all together are not. An error ends it.
+// Locks yields the locks whose names start with prefix, in order of name. It reads them in pages.
+// Each page is a consistent snapshot, but the whole sequence is not. The sequence ends after the
+// first error.
 func (c *Client) Locks(ctx context.Context, prefix string) iter.Seq2[LockInfo, error] {
 	return pages(func(last LockInfo) ([]LockInfo, bool, error) {
 		a, err := c.Query(ctx, "list locks", &dlmv1.Read{Op: &dlmv1.Read_ListLocks{
@@ -118,7 +121,7 @@ type SessionInfo struct {
 	Stamp uint64
 }
 
-// Sessions yields the open sessions, by id, page by page as Locks does.
+// Sessions yields the open sessions in order of ID. It reads them in pages, like [Client.Locks].
 func (c *Client) Sessions(ctx context.Context) iter.Seq2[SessionInfo, error] {
 	return pages(func(last SessionInfo) ([]SessionInfo, bool, error) {
 		a, err := c.Query(ctx, "list sessions", &dlmv1.Read{Op: &dlmv1.Read_ListSessions{
@@ -132,7 +135,8 @@ func (c *Client) Sessions(ctx context.Context) iter.Seq2[SessionInfo, error] {
 	})
 }
 
-// Files yields the files whose names begin with prefix, by name, page by page as Locks does.
+// Files yields the files whose names start with prefix, in order of name. It reads them in pages,
+// like [Client.Locks].
 func (c *Client) Files(ctx context.Context, prefix string) iter.Seq2[*dlmv1.FileInfo, error] {
 	return pages(func(last *dlmv1.FileInfo) ([]*dlmv1.FileInfo, bool, error) {
 		a, err := c.Query(ctx, "list files", &dlmv1.Read{Op: &dlmv1.Read_ListFiles{
@@ -165,8 +169,9 @@ func pages[T any](next func(last T) (items []T, more bool, err error)) iter.Seq2
 	}
 }
 
-// File reads a file of the service from the beginning. It is an io.Reader and io.WriterTo; what is appended while it reads is
-// read too. A file that is deleted meanwhile ends with ErrNotFound. Not for several goroutines at once.
+// A File reads a file stored by the service. It implements [io.Reader] and [io.WriterTo], and also
+// returns data that is appended while it reads. If the file is deleted meanwhile, reading fails
+// with [ErrNotFound]. A File is not safe for concurrent use.
 type File struct {
 	c      *Client
 	ctx    context.Context
@@ -176,12 +181,13 @@ type File struct {
 	err    error
 }
 
-// File begins to read a file; ctx bounds all reads. ErrNotFound comes with the first read.
+// File returns a reader positioned at the start of the named file. ctx applies to all of its reads.
+// If the file does not exist, the first read returns [ErrNotFound].
 func (c *Client) File(ctx context.Context, name string) *File {
 	return &File{c: c, ctx: ctx, name: name}
 }
 
-// Seek continues at an offset, which may be at most the length.
+// Seek sets the offset of the next read. The offset must not exceed the file's length.
 func (f *File) Seek(offset uint64) { f.offset, f.rest, f.err = offset, nil, nil }
 
 // fill gets the next bytes; afterwards there is a rest or an error.
@@ -232,7 +238,7 @@ func (f *File) WriteTo(w io.Writer) (total int64, err error) {
 	}
 }
 
-// ReadFile reads a whole file.
+// ReadFile returns the entire contents of the named file.
 func (c *Client) ReadFile(ctx context.Context, name string) ([]byte, error) {
 	return io.ReadAll(c.File(ctx, name))
 }

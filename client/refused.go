@@ -11,12 +11,13 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// ErrUnauthenticated: no server lets this client in, or it trusts none of them: because of a certificate, or of encryption that only one side wants.
-// The call has ended at once, because to wait helps nothing. What the client holds it tries to keep all the same.
+// ErrUnauthenticated means that authentication failed with every server: a certificate or access
+// token was rejected, or only one side uses TLS. The call fails immediately, because retrying would
+// not help. The client still keeps trying to renew the sessions that it has.
 var ErrUnauthenticated = errors.New("client: refused")
 
 // errNotEncrypted: the server answers, and not with TLS.
-var errNotEncrypted = errors.New("the server does not encrypt: it does when it is started with --tls-cert")
+var errNotEncrypted = errors.New("the server does not encrypt connections: start it with --tls-cert to enable TLS")
 
 // isRefusal tells why a connection ended from what a server's restart or a broken network would look like.
 func isRefusal(err error) bool {

@@ -7,15 +7,19 @@ import (
 	dlmv1 "dlm/api/dlm/v1"
 )
 
-// Rights are who may do what, as an operator has written it; nil if there are none, and everybody may do everything. Only who may operate is
-// told.
+// Rights returns the cluster's permissions as the operator wrote them. It returns nil if none are
+// set, in which case every client may do everything. It requires the operate permission.
 func (c *Client) Rights(ctx context.Context) (*dlmv1.Rights, error) {
-	a, err := c.Query(ctx, "read the rights", &dlmv1.Read{Op: &dlmv1.Read_GetRights{GetRights: &dlmv1.GetRights{}}})
+	a, err := c.Query(ctx, "read the permissions", &dlmv1.Read{Op: &dlmv1.Read_GetRights{GetRights: &dlmv1.GetRights{}}})
 	return a.GetRights(), err
 }
 
-// SetRights replaces the rights of that version (0 = there are none yet) as a whole. The first ones shut everybody out whom they do not name.
-// ErrNotFound: somebody has replaced that version already. ErrDenied: the client could not operate by the new ones, or cannot now.
+// SetRights replaces all permissions with text, provided that their current version is version. Use
+// version 0 if none are set yet. Once permissions are set, clients that they do not name are
+// denied.
+//
+// SetRights returns [ErrNotFound] if that version has already been replaced. It returns [ErrDenied]
+// if the client lacks the operate permission under the current or the new permissions.
 func (c *Client) SetRights(ctx context.Context, version uint64, text string) error {
 	_, err := c.operate(ctx, "set rights", "", &dlmv1.Request{Op: &dlmv1.Request_SetRights{
 		SetRights: &dlmv1.SetRights{Rights: &dlmv1.Rights{Version: version, Text: text}},
@@ -23,17 +27,18 @@ func (c *Client) SetRights(ctx context.Context, version uint64, text string) err
 	return err
 }
 
-// Right says whether a client may do something.
+// A Right is the result of a permission check.
 type Right struct {
-	Who     string // whom it is about, as servers know him
+	Who     string // the principal that was checked, as the servers name it
 	Allowed bool
-	Line    uint64 // of the rights' text that allows it; 0 = none does, or there are no rights
+	Line    uint64 // the line of the permissions that allows it; 0 if none does or none are set
 }
 
-// TestRight asks whether who ("" = this client) may acquire, share, read, append or revoke the lock or file of that name, or operate. Only who
-// may operate can ask about others.
+// TestRight checks whether the principal who may apply verb to the named lock or file. An empty who
+// means this client. The verbs are acquire, share, read, append, revoke and operate. Checking
+// another principal requires the operate permission.
 func (c *Client) TestRight(ctx context.Context, who, verb, name string) (Right, error) {
-	a, err := c.Query(ctx, fmt.Sprintf("test the right to %s", verb), &dlmv1.Read{Op: &dlmv1.Read_GetRights{
+	a, err := c.Query(ctx, fmt.Sprintf("check the permission to %s", verb), &dlmv1.Read{Op: &dlmv1.Read_GetRights{
 		GetRights: &dlmv1.GetRights{Who: who, Verb: verb, Name: name},
 	}})
 	return Right{a.GetWho(), a.GetAllowed(), a.GetLine()}, err

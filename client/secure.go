@@ -20,13 +20,16 @@ type encryption struct {
 	token    secret
 }
 
-// WithTLS has all connections encrypted, for servers with certificates (--tls-cert). The files are in PEM: ca has the authorities by which
-// servers are judged ("" = the system's), cert and key are what the client shows ("" = nothing). They are read again when they have
-// changed: whoever replaces a certificate in time loses no session.
+// WithTLS enables TLS, for servers that were started with --tls-cert. The arguments are paths of
+// PEM files. ca holds the certificate authorities that verify the servers; if it is empty, the
+// system's are used. cert and key are the client's certificate and private key, and may be empty.
+//
+// The client reloads the files when they change, so certificates can be rotated without losing
+// sessions.
 func WithTLS(ca, cert, key string) Option {
 	return func(o *options) {
 		store, err := certs.Open(certs.Files{CA: ca, Cert: cert, Key: key}, func(err error) {
-			o.log.Info("dlm: the files of the certificates have changed", "error", err)
+			o.log.Info("dlm: the TLS certificate files have changed", "error", err)
 		})
 		if err != nil {
 			o.err = cmp.Or(o.err, fmt.Errorf("client: %w: %w", ErrInvalid, err))
@@ -36,8 +39,8 @@ func WithTLS(ca, cert, key string) Option {
 	}
 }
 
-// WithTLSConfig is WithTLS for certificates that are not in files. Each connection gets a copy of the configuration, with the server's name
-// if it has none. nil: no encryption.
+// WithTLSConfig is like [WithTLS] but takes a configuration instead of files. Each connection uses
+// a copy of it, with ServerName filled in if that is empty. A nil config disables TLS.
 func WithTLSConfig(config *tls.Config) Option {
 	return func(o *options) {
 		if o.encryption.settings = nil; config == nil {

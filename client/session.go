@@ -10,7 +10,8 @@ import (
 	"dlm/client/engine"
 )
 
-// Session is what the cluster knows this program by. It is kept alive in the background until it is closed or lost.
+// A Session is a lease that owns locks. The client renews it in the background until it is closed
+// or lost. A Session is safe for concurrent use.
 type Session struct {
 	c       *Client
 	id      uint64
@@ -25,7 +26,7 @@ type Session struct {
 	over     bool             // closed or lost; the engine may know a later instance by its id
 }
 
-// OpenSession begins a session.
+// OpenSession opens a new session.
 func (c *Client) OpenSession(ctx context.Context, opts ...SessionOption) (*Session, error) {
 	o, err := newSessionOptions(opts)
 	if err != nil {
@@ -36,10 +37,12 @@ func (c *Client) OpenSession(ctx context.Context, opts ...SessionOption) (*Sessi
 	})
 }
 
-// AttachSession takes over a session that another process opened. That process is fenced off: its calls fail with
-// ErrFenced, its waits are cancelled. The session's holds stay: see Session.Locks. It is renewed, and keeps the TTL and the
-// label that it was opened with. If several processes attach, the last one has it. A Session that this client has under
-// the id is fenced off in the same way.
+// AttachSession takes over a session that another process opened, and renews it. The session keeps
+// its TTL, its label and its holds, which [Session.Locks] returns.
+//
+// The previous owner is fenced off: its calls fail with [ErrFenced] and its pending acquires are
+// cancelled. This also applies to a Session with the same ID in this client. If several processes
+// attach, the last one wins.
 func (c *Client) AttachSession(ctx context.Context, id uint64, opts ...SessionOption) (*Session, error) {
 	o, err := newSessionOptions(opts)
 	if err != nil {
@@ -73,14 +76,15 @@ func (c *Client) session(ctx context.Context, what string, o sessionOptions, sta
 	return s, nil
 }
 
-// ID names the session in the cluster. Never 0.
+// ID returns the session's ID in the cluster. It is never 0.
 func (s *Session) ID() uint64 { return s.id }
 
-// TTL is how long the session outlives its last renewal.
+// TTL returns how long the session survives after its last renewal.
 func (s *Session) TTL() time.Duration { return s.ttl }
 
-// LeaseEnd is the reading of CLOCK_BOOTTIME (or of WithClock's clock) until which the session surely lives if nothing
-// more is heard of the cluster, early as Lock.LeaseEnd is; false if it does not live now. A hold of it may end before, by its hold limit.
+// LeaseEnd returns the time until which the session is guaranteed to live without further renewals,
+// or false if it has ended. The time uses the same clock and safety margin as [Lock.LeaseEnd]. A
+// lock with a hold limit may expire earlier.
 func (s *Session) LeaseEnd() (time.Duration, bool) {
 	var end time.Duration
 	lives := false
@@ -95,10 +99,12 @@ func (s *Session) LeaseEnd() (time.Duration, bool) {
 	return s.c.told(end), true
 }
 
-// Context is done when the session is closed or lost; its cause says why.
+// Context returns a context that is cancelled when the session is closed or lost. Its cause gives
+// the reason.
 func (s *Session) Context() context.Context { return s.ctx }
 
-// Locks returns the locks that the session holds right now, after AttachSession those of the former process too.
+// Locks returns the locks that the session currently holds, including those taken over by
+// [Client.AttachSession].
 func (s *Session) Locks() []*Lock {
 	var locks []*Lock
 	s.c.ask(func(*loop, time.Duration) {
@@ -112,8 +118,9 @@ func (s *Session) Locks() []*Lock {
 	return locks
 }
 
-// Lock acquires name, queueing for it as long as ctx and Wait allow. It fails with ErrWaitTimeout, with ErrLost (and why)
-// if the session ends meanwhile, or with the error of ctx; then nothing is left behind.
+// Lock acquires the named lock, waiting in its queue for as long as ctx and [Wait] allow. It
+// returns [ErrWaitTimeout] if the wait times out, [ErrLost] with a reason if the session ends, or
+// the error of ctx. A failed call leaves no hold or waiter behind.
 func (s *Session) Lock(ctx context.Context, name string, opts ...LockOption) (*Lock, error) {
 	a, again, err := newAcquire(name, opts)
 	if err != nil {
@@ -130,13 +137,15 @@ func (s *Session) Lock(ctx context.Context, name string, opts ...LockOption) (*L
 	return lk, nil
 }
 
-// TryLock is Lock without queueing: if the lock is taken or waited for it fails with ErrNotAcquired.
+// TryLock is like [Session.Lock] but does not queue. It returns [ErrNotAcquired] if the lock is
+// held in a conflicting mode or other clients are waiting for it.
 func (s *Session) TryLock(ctx context.Context, name string, opts ...LockOption) (*Lock, error) {
 	return s.Lock(ctx, name, append(opts[:len(opts):len(opts)], Wait(0))...)
 }
 
-// Do runs f under a lock. The context of f ends when ctx does, and when the lock is lost; then its cause says why. Do
-// returns f's error; if the lock was lost meanwhile, also that (errors.Is finds both).
+// Do acquires the named lock, calls f and releases the lock. The context passed to f is cancelled
+// when ctx is done or the lock is lost, and its cause gives the reason. Do returns f's error. If
+// the lock was lost, the returned error also wraps the cause of the loss.
 func (s *Session) Do(ctx context.Context, name string, f func(ctx context.Context, l *Lock) error, opts ...LockOption) error {
 	lk, err := s.Lock(ctx, name, opts...)
 	if err != nil {
@@ -157,8 +166,9 @@ func (s *Session) Do(ctx context.Context, name string, f func(ctx context.Contex
 	return err
 }
 
-// Close ends the session and releases all its locks. When ctx ends first, the closing goes on in the background while the
-// client lives; otherwise the session ends with its TTL.
+// Close ends the session and releases all of its locks. If ctx is done first, closing continues in
+// the background until the client is closed. If it never reaches the server, the session expires
+// after its TTL.
 func (s *Session) Close(ctx context.Context) error {
 	k, err := s.c.start(s.closing(), time.Time{})
 	if err != nil {
@@ -178,16 +188,19 @@ func (s *Session) closing() operation {
 	}}
 }
 
-// Request makes one logged request other than to acquire, release, open, attach, close or cancel, which have methods of
-// their own: renew, append, delete, and what operators ask for. Only its op is used, which must not be changed any more. A
-// (lock, token) in it need not be one of Locks: the cluster answers what became of it.
+// Request sends one low-level request: a renew, set-value, append, delete, keep-alive, revoke or
+// set-limits operation. Other operations have their own methods and fail here with [ErrInvalid].
+// The argument what describes the request in error messages.
+//
+// Only r's Op field is used, and the caller must not modify it afterwards. The lock and token in it
+// need not be among [Session.Locks]; for a stale token, the cluster reports how the hold ended.
 func (s *Session) Request(ctx context.Context, what string, r *dlmv1.Request) (*dlmv1.Answer, error) {
 	switch op := r.GetOp().(type) {
 	case *dlmv1.Request_Renew, *dlmv1.Request_SetValue, *dlmv1.Request_Append, *dlmv1.Request_Delete, *dlmv1.Request_KeepAlive,
 		*dlmv1.Request_Revoke, *dlmv1.Request_RevokeSession, *dlmv1.Request_SetLimits:
 		return s.op(ctx, said(what), r)
 	default:
-		return nil, fmt.Errorf("client: %s: %w: %T is not for Request", what, ErrInvalid, op)
+		return nil, fmt.Errorf("client: %s: %w: Request does not accept %T", what, ErrInvalid, op)
 	}
 }
 

@@ -12,20 +12,24 @@ import (
 	"dlm/client/engine"
 )
 
-// LockAll acquires several locks, all or none, and returns them in the order of names, each with a token of its own. The options hold for each;
-// Wait bounds all of it. At most 256 locks can be had at once.
+// LockAll atomically acquires up to 256 locks: either all are granted or none is. It returns them
+// in the order of names, each with its own token. The options apply to every lock, and [Wait]
+// limits the whole call.
 //
-// They are granted in one instant. Until then none of them is held, and the call has a place in the queue of each: it goes before whoever asks
-// later for any of them, and after whoever asked earlier. So it waits for no other LockAll that waits for it, whatever the order of names, and
-// neither those that want one lock nor those that want many are passed over. A lock that is free stays so while the call before it in its
-// queue waits for others. Who takes further locks while it holds some can still wait in a circle: FindDeadlock tells.
+// While it waits, the call holds none of the locks and has a place in the queue of each. It is
+// served after earlier requests for any of them and before later ones, so neither single-lock nor
+// multi-lock requests starve. A free lock stays free while the request at the front of its queue
+// waits for other locks.
 //
-// With Reentrant, locks that the session has already count as they are, and the others are acquired together.
+// LockAll calls never deadlock with each other, whatever the order of names. A session that
+// acquires more locks while it holds some can still deadlock; see [Client.FindDeadlock].
 //
-// A server that is too old to grant several at once is asked for one after the other, in the order of the names' bytes.
+// With [Reentrant], locks that the session already holds are reused, and the rest are acquired
+// together. If the server is too old to grant several locks at once, LockAll acquires them one at a
+// time in lexical order.
 func (s *Session) LockAll(ctx context.Context, names []string, opts ...LockOption) ([]*Lock, error) {
 	if len(slices.Compact(slices.Sorted(slices.Values(names)))) < len(names) {
-		return nil, fmt.Errorf("client: lock %q: %w: a name is there twice", names, ErrInvalid)
+		return nil, fmt.Errorf("client: lock %q: %w: duplicate lock name", names, ErrInvalid)
 	}
 	asked, again, err := newAcquire("", opts)
 	if err != nil {
@@ -44,7 +48,7 @@ func (s *Session) LockAll(ctx context.Context, names []string, opts ...LockOptio
 	}
 	for _, lk := range got {
 		if lk != nil && err == nil && !lk.Held() {
-			err = fmt.Errorf("client: lock %q, lost while others were waited for: %w", lk.name, errors.Join(lk.Err()))
+			err = fmt.Errorf("client: lock %q was lost while waiting for the other locks: %w", lk.name, errors.Join(lk.Err()))
 		}
 	}
 	if err == nil {

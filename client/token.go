@@ -27,9 +27,11 @@ import (
 // secret reads the access token by which the client says who it is. nil: it has none.
 type secret func(ctx context.Context) (string, error)
 
-// WithTokenFile has the client say who it is by the access token in a file, as 'dlm rights token' makes it, instead of by a certificate. It
-// goes over encrypted connections only (WithTLS, which needs no certificate then), or to this machine. The file is read again when it has
-// changed: whoever replaces the token in time loses no session.
+// WithTokenFile authenticates the client with the access token in file, instead of with a
+// certificate. Create a token with 'dlm rights token'. The client sends it only to the local
+// machine or over TLS; use [WithTLS], which then needs no client certificate.
+//
+// The client reloads the file when it changes, so tokens can be rotated without losing sessions.
 func WithTokenFile(file string) Option {
 	return func(o *options) {
 		f := &tokenFile{name: file}
@@ -41,7 +43,8 @@ func WithTokenFile(file string) Option {
 	}
 }
 
-// WithToken is WithTokenFile for a token that is not in a file. It is asked for with each connection and each call over gRPC.
+// WithToken is like [WithTokenFile] but gets the token from a function. The client calls it for
+// each new connection and each gRPC call.
 func WithToken(token func() (string, error)) Option {
 	return func(o *options) {
 		o.encryption.token = func(ctx context.Context) (string, error) {
@@ -69,9 +72,9 @@ func WithToken(token func() (string, error)) Option {
 func checkToken(token string) error {
 	switch {
 	case token == "":
-		return errors.New("there is no access token")
+		return errors.New("the access token is empty")
 	case !strings.HasPrefix(token, wire.TokenPrefix) || len(token) > wire.MaxToken || strings.ContainsFunc(token, func(r rune) bool { return r <= ' ' || r > '~' }):
-		return fmt.Errorf("that is no access token: it is one word that begins with %s; 'dlm rights token NAME' makes one", wire.TokenPrefix)
+		return fmt.Errorf("malformed access token: expected one word that starts with %s; create one with 'dlm rights token NAME'", wire.TokenPrefix)
 	}
 	return nil
 }
@@ -113,8 +116,8 @@ func (f *tokenFile) read() (string, error) {
 
 // errExposed keeps a token from a connection that others can read.
 func errExposed(server string) error {
-	return status.Errorf(codes.Unauthenticated, "the access token is not sent to %s: the connection is not encrypted, and whoever is on the way could read it; "+
-		"name the authority of the servers' certificates, with WithTLS or dlm --ca", server)
+	return status.Errorf(codes.Unauthenticated, "refusing to send the access token to %s: the connection is not encrypted; "+
+		"enable TLS by passing the servers' CA certificate to WithTLS or dlm --ca", server)
 }
 
 // onThisMachine says whether what is sent to a host stays here.
@@ -133,7 +136,7 @@ func (s secret) begin(ctx context.Context, conn net.Conn, encrypted bool, addr s
 	}
 	token, err := s(ctx)
 	if err != nil {
-		return nil, status.Errorf(codes.Unauthenticated, "the client's access token: %v", err)
+		return nil, status.Errorf(codes.Unauthenticated, "cannot get the client's access token: %v", err)
 	}
 	return wire.BeginAs(conn, token, maxMessageBytes)
 }
@@ -155,7 +158,7 @@ func (t tokenForGRPC) GetRequestMetadata(ctx context.Context, uri ...string) (ma
 	}
 	token, err := t.secret(ctx)
 	if err != nil {
-		return nil, status.Errorf(codes.Unauthenticated, "the client's access token: %v", err)
+		return nil, status.Errorf(codes.Unauthenticated, "cannot get the client's access token: %v", err)
 	}
 	return map[string]string{"authorization": "Bearer " + token}, nil
 }
@@ -163,12 +166,13 @@ func (t tokenForGRPC) GetRequestMetadata(ctx context.Context, uri ...string) (ma
 // RequireTransportSecurity is asked by gRPC, which knows nothing of connections within a machine.
 func (t tokenForGRPC) RequireTransportSecurity() bool { return false }
 
-// NewToken makes an access token by which servers know a client of that name. Nobody can ask for it again: the rights have its hash. Only who
-// may operate makes one.
+// NewToken creates an access token that authenticates a client as the principal who. The cluster
+// stores only the token's hash, so the token cannot be retrieved later. NewToken requires the
+// operate permission.
 func (c *Client) NewToken(ctx context.Context, who string) (token string, err error) {
 	var random [32]byte
 	if _, err := rand.Read(random[:]); err != nil {
-		return "", fmt.Errorf("client: no randomness: %w", err)
+		return "", fmt.Errorf("client: cannot read random bytes: %w", err)
 	}
 	token = wire.TokenPrefix + base64.RawURLEncoding.EncodeToString(random[:])
 	line := fmt.Sprintf("%s token %x # made %s\n", rightsField(who), sha256.Sum256([]byte(token)), time.Now().UTC().Format(time.DateOnly))
@@ -183,8 +187,10 @@ func (c *Client) NewToken(ctx context.Context, who string) (token string, err er
 // tokenLine is one of the rights that is about a token which counts: who, and its hash.
 var tokenLine = regexp.MustCompile(`(?m)^([ \t]*("(?:[^"\\\n]|\\.)*"|[^\s"#]+)[ \t]+token[ \t]+([0-9a-f]{64}))[ \t\r]*(#.*)?$`)
 
-// WithdrawToken has access tokens not count any more: all of a client, or the one whose hash begins so, with 8 digits or more. Whoever has one
-// keeps what he holds and can give it back. why is told to him. ErrNotFound: there is no such token, or it was withdrawn before.
+// WithdrawToken revokes access tokens. The argument which is either a principal, to revoke all of
+// its tokens, or the first 8 or more hex digits of one token's hash. A client with a revoked token
+// keeps its locks and can release them, and its errors include why. WithdrawToken returns
+// [ErrNotFound] if no valid token matches.
 func (c *Client) WithdrawToken(ctx context.Context, which, why string) error {
 	return c.changeRights(ctx, func(text string) (string, error) {
 		found := 0
@@ -208,7 +214,7 @@ func (c *Client) WithdrawToken(ctx context.Context, which, why string) error {
 			return line
 		})
 		if found == 0 {
-			return "", fmt.Errorf("client: withdraw the access token of %q: %w: the rights have none that counts", which, ErrNotFound)
+			return "", fmt.Errorf("client: withdraw the access token of %q: %w: no valid token matches", which, ErrNotFound)
 		}
 		return text, nil
 	})

@@ -9,20 +9,23 @@ import (
 	"dlm/client/engine"
 )
 
-// News are locks that have changed, as they are now.
+// News is a batch of changed locks, each in its current state.
 type News struct {
-	// Locks that changed. Of one that became free there are no holders and no waiters.
+	// Locks are the locks that changed. A lock that became free has no holders and no waiters.
 	Locks []LockInfo
-	// All: Locks are all there are. A lock that is not among them is free.
+	// All reports that Locks is a complete listing. Any lock that is not in it is free.
 	All bool
-	// Position of the log up to which this is all. Watch goes on after it.
+	// Position is the log index that this batch is current to. Pass it to Watch to resume.
 	Position uint64
 }
 
-// Watch yields what changes of the locks whose names begin with prefix: that a hold begins, ends, is revoked or gets another value, that
-// somebody begins or ceases to wait, and that a lock-delay ends. With after = 0, or when the server does not know any more what has changed after
-// that position, it first yields all there are. It does not poll, and keeps nothing for who is slow: the next News then has
-// more locks, each as it is by then. The error that ends it comes last.
+// Watch yields changes to the locks whose names start with prefix, beginning after the log index
+// after. A lock changes when a hold starts, ends, is revoked or gets a new value, when a waiter
+// joins or leaves its queue, and when its lock-delay ends. If after is 0 or older than the server's
+// history, Watch first yields a complete listing.
+//
+// Watch does not poll or buffer. A slow consumer may skip intermediate states but always receives
+// the latest state of every changed lock. The sequence ends with an error.
 func (c *Client) Watch(ctx context.Context, prefix string, after uint64) iter.Seq2[News, error] {
 	return func(yield func(News, error) bool) {
 		watch := &dlmv1.WatchLocks{Prefix: prefix, After: after}

@@ -1,4 +1,4 @@
 package client
 
-// Client is the one that the session was opened with, or attached.
+// Client returns the client that opened or attached the session.
 func (s *Session) Client() *Client { return s.c }

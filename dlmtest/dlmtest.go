@@ -1,14 +1,15 @@
-// Package dlmtest runs a lock server inside a test, and does to it and its clients what happens in production: sessions expire, locks are
-// revoked, the network is cut, the server crashes and comes back.
+// Package dlmtest runs a lock server inside a test and injects the faults that occur in production:
+// expired sessions, revoked locks, network partitions, and server crashes and restarts.
 //
 //	func TestReport(t *testing.T) {
 //		synctest.Test(t, func(t *testing.T) {
 //			s := dlmtest.Start(t)
 //			...
 //
-// It is the real server and the real client library. Within testing/synctest time is virtual: a lease of an hour ends at once when everybody
-// waits for it, and no test has to sleep until something has probably happened. Everything works without synctest too, in real time;
-// then programs that want an address can connect to Server.Addr.
+// It uses the real server and the real client library. Under [testing/synctest], time is virtual: a
+// one-hour lease expires as soon as all goroutines are blocked, so tests need no real sleeps. The
+// package also works in real time without synctest, and other programs can then connect to
+// [Server.Addr].
 package dlmtest
 
 import (
@@ -26,7 +27,8 @@ import (
 	"dlm/grpcserver"
 )
 
-// Server is a lock server that lives as long as its test. Its methods end the test if they fail, so they belong to the test's goroutine.
+// A Server is a lock server that runs until its test ends. Its methods fail the test on error, so
+// call them only from the test's goroutine.
 type Server struct {
 	t       testing.TB
 	options grpcserver.Options
@@ -42,7 +44,8 @@ type Server struct {
 	operator *client.Client
 }
 
-// Start starts a server in a directory of the test's own. Each change can set what a test needs otherwise, such as Limits or a Logger.
+// Start starts a server in a temporary directory. Each change function can modify the server's
+// options, such as Limits or Logger.
 func Start(t testing.TB, change ...func(*grpcserver.Options)) *Server {
 	t.Helper()
 	s := &Server{t: t, began: time.Now(), links: map[*client.Client]*link{}}
@@ -92,7 +95,8 @@ func (s *Server) stop() {
 	s.running = nil
 }
 
-// Client connects a client, which is closed at the end of the test. Each has a network of its own, see Cut.
+// Client returns a new client that is closed when the test ends. Each client has its own network
+// link, which [Server.Cut] can partition.
 func (s *Server) Client(opts ...client.Option) *client.Client {
 	s.t.Helper()
 	way := &link{net: &s.net}
@@ -118,15 +122,15 @@ func (s *Server) dial(way *link, opts ...client.Option) *client.Client {
 	return c
 }
 
-// Cut cuts these clients off from the server, or everybody if none is named: nothing arrives any more, and nobody is told, as when a cable
-// is pulled.
+// Cut partitions the given clients from the server, or all clients if none are given. Traffic stops
+// in both directions without any error, as if a cable had been pulled.
 func (s *Server) Cut(clients ...*client.Client) {
 	for _, l := range s.of(clients) {
 		l.cut()
 	}
 }
 
-// Mend undoes Cut. What was under way then arrives.
+// Mend heals a partition made by [Server.Cut]. Data that was in flight is then delivered.
 func (s *Server) Mend(clients ...*client.Client) {
 	for _, l := range s.of(clients) {
 		l.mend()
@@ -152,8 +156,9 @@ func (s *Server) of(clients []*client.Client) (ways []*link) {
 	return ways
 }
 
-// Expire has a session end because the server has not heard of it for too long. It cuts the session's client off until both sides know, so
-// the client's other sessions may end too. That takes the session's TTL: no time within synctest, real time without.
+// Expire makes a session expire. It partitions the session's client until both sides have noticed
+// the expiry, so the client's other sessions may expire too. This takes the session's TTL, in
+// virtual time under synctest and in real time otherwise.
 func (s *Server) Expire(session *client.Session) {
 	s.t.Helper()
 	s.Cut(session.Client())
@@ -177,7 +182,7 @@ func (s *Server) lives(session uint64) bool {
 	return false
 }
 
-// Revoke takes a lock away from whoever holds it, as `dlm revoke` does.
+// Revoke revokes a lock from all of its holders, like `dlm revoke`.
 func (s *Server) Revoke(lock, why string) {
 	s.t.Helper()
 	if _, err := s.operator.Revoke(s.t.Context(), lock, client.RevokeWhy(why), client.RevokeBy("dlmtest")); err != nil {
@@ -185,11 +190,11 @@ func (s *Server) Revoke(lock, why string) {
 	}
 }
 
-// Crash ends the server as `kill -9` does. Clients find nobody until Restart.
+// Crash stops the server abruptly, like `kill -9`. Clients cannot connect until [Server.Restart].
 func (s *Server) Crash() {
 	s.t.Helper()
 	if s.running == nil {
-		s.t.Fatal("dlmtest: the server has crashed already")
+		s.t.Fatal("dlmtest: the server has already crashed")
 	}
 	s.net.serve(nil)
 	s.running.Kill()
@@ -197,7 +202,8 @@ func (s *Server) Crash() {
 	s.running = nil
 }
 
-// Restart starts the server again with the data that it had. One that runs is stopped first, as by an upgrade.
+// Restart starts the server again with its existing data. If the server is running, Restart first
+// shuts it down gracefully, as an upgrade would.
 func (s *Server) Restart() {
 	s.t.Helper()
 	s.stop()
@@ -207,7 +213,7 @@ func (s *Server) Restart() {
 	}
 }
 
-// Logged has the server's log shown with the test's output. It is for Start.
+// Logged returns an option for [Start] that sends the server's log to the test's output.
 func Logged(t testing.TB) func(*grpcserver.Options) {
 	return func(o *grpcserver.Options) { o.Logger = slog.New(slog.NewTextHandler(t.Output(), nil)) }
 }

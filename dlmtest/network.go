@@ -10,7 +10,7 @@ import (
 	"google.golang.org/grpc/test/bufconn"
 )
 
-var errDown = errors.New("dlmtest: the server does not run")
+var errDown = errors.New("dlmtest: the server is not running")
 
 // network leads to the server, if one runs.
 type network struct {
@@ -114,8 +114,9 @@ func (c *conn) Close() error {
 	return c.Conn.Close()
 }
 
-// Addr is an address on this machine by which programs reach the server, over gRPC, HTTP and the library. It stays the same when the server
-// crashes and comes back. It is not for tests within synctest: there time stands still while somebody waits for a real network.
+// Addr returns a local address at which other programs can reach the server with gRPC, HTTP or the
+// client library. The address stays the same across crashes and restarts. Do not use it under
+// synctest, where virtual time stops while a goroutine waits for a real network.
 func (s *Server) Addr() string {
 	s.t.Helper()
 	s.mu.Lock()

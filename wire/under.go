@@ -5,8 +5,9 @@ import (
 	"net"
 )
 
-// Under is the connection below one that encrypts: its reads and writes are those of a bare connection's socket, if it has one. A Conn
-// that is made of the encrypted connection finds that socket again, and can look for the next message too.
+// Under wraps the connection underneath a TLS connection. It reads and writes the socket directly,
+// if there is one, as an unencrypted [Conn] does. A Conn built on the TLS connection finds that
+// socket again, so that [Conn.Look] works with TLS too.
 type Under struct {
 	net.Conn
 	first  []byte    // was read before, and is read again
@@ -15,7 +16,8 @@ type Under struct {
 	to     io.Writer
 }
 
-// NewUnder takes what was read of the connection already.
+// NewUnder wraps raw. The bytes in first have already been read from raw, and are returned by the
+// first reads.
 func NewUnder(raw net.Conn, first []byte) *Under {
 	u := &Under{Conn: raw, first: first, from: raw, to: raw}
 	if s := socketOf(raw); s != nil {
@@ -51,7 +53,7 @@ func socketBelow(c net.Conn) *socket {
 // nothing is the error of a look in vain. It says of itself that it passes: who encrypts would take the connection for broken.
 type nothing struct{}
 
-func (nothing) Error() string   { return "wire: nothing has come" }
+func (nothing) Error() string   { return "wire: no data available" }
 func (nothing) Timeout() bool   { return true }
 func (nothing) Temporary() bool { return true }
 

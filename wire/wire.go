@@ -18,8 +18,9 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// Preface is what a client sends first: the protocol's name and its version. To a server of another kind it is a whole line, even a whole
-// request: such a one answers at once instead of waiting for the rest, and the client knows what it has met.
+// Preface is the first thing that a client sends: the protocol's name and version. It ends like a
+// complete HTTP request, so a server of another kind responds immediately instead of waiting for
+// more, and the client can report the mismatch.
 const Preface = "DLM\x01\r\n\r\n"
 
 // Kinds of messages; the numbers are frozen. HTTP/2's first frame begins with 0, so that neither side takes it for a message.
@@ -35,26 +36,28 @@ const (
 	keepBytes   = 64 << 10
 )
 
-// What Recv ends with beside io.EOF (between two messages), the network's errors and the server's last word, a status error.
+// Errors returned by [Conn.Recv]. It can also return io.EOF between two messages, a network error,
+// or the gRPC status error with which the server ended the stream.
 var (
-	// ErrTooLarge: a message is announced that is larger than may be.
+	// ErrTooLarge means that a header announced a message above the size limit.
 	ErrTooLarge = errors.New("wire: the message is too large")
-	// ErrMalformed: what came is no message of this protocol.
+	// ErrMalformed means that the received bytes are not a valid message of this protocol.
 	ErrMalformed = errors.New("wire: malformed")
 )
 
-// Message is a protobuf message with the codec that vtprotobuf generates, which takes strings that are not UTF-8, other than protobuf's
-// own: to refuse them is for who knows what the message means.
+// A Message is a protobuf message with the codec that vtprotobuf generates. Unlike the standard
+// codec, it accepts strings that are not valid UTF-8, and leaves it to the receiver to reject them.
 type Message interface {
-	// SizeVT is how many bytes the message takes.
+	// SizeVT returns the encoded size of the message, in bytes.
 	SizeVT() int
-	// MarshalToSizedBufferVT encodes it to the end of room, and says how many bytes that took.
+	// MarshalToSizedBufferVT encodes the message at the end of room and returns its size.
 	MarshalToSizedBufferVT(room []byte) (int, error)
-	// UnmarshalVT decodes into an empty message, and keeps nothing of b.
+	// UnmarshalVT decodes b into an empty message. It does not retain b.
 	UnmarshalVT(b []byte) error
 }
 
-// Conn sends and receives messages over one connection, whose owner closes it.
+// A Conn sends and receives messages over one connection. The caller remains responsible for
+// closing that connection.
 type Conn struct {
 	raw    net.Conn
 	socket *socket   // what in and to use, if it is not raw, or what raw itself reads from in the end; may be nil
@@ -69,7 +72,8 @@ type Conn struct {
 	out []byte     // room to encode them
 }
 
-// New is what the preface is followed by. Received messages may have up to most bytes.
+// New returns a Conn for a connection whose preface has already been exchanged. It accepts messages
+// of up to most bytes.
 func New(raw net.Conn, most int) *Conn {
 	if s := socketOf(raw); s != nil {
 		return &Conn{raw: raw, socket: s, most: most, to: s, in: bufio.NewReaderSize(s, bufferBytes)}
@@ -77,7 +81,7 @@ func New(raw net.Conn, most int) *Conn {
 	return &Conn{raw: raw, socket: socketBelow(raw), most: most, to: raw, in: bufio.NewReaderSize(raw, bufferBytes)}
 }
 
-// Begin is New for the client, which announces itself first.
+// Begin is the client's counterpart of [New]. It sends the preface first.
 func Begin(raw net.Conn, most int) (*Conn, error) {
 	if _, err := io.WriteString(raw, Preface); err != nil {
 		return nil, err
@@ -85,14 +89,16 @@ func Begin(raw net.Conn, most int) (*Conn, error) {
 	return New(raw, most), nil
 }
 
-// LimitTime limits how long a message may take to arrive whole that is larger than the buffer that each connection has: what has come of it takes
-// memory. Call it before Recv. It sets the connection's deadline for reading.
+// LimitTime limits how long a message that exceeds the connection's buffer may take to arrive,
+// because a partial message occupies memory. The function most returns the limit for a given
+// length. Call LimitTime before Recv, which enforces it with the connection's read deadline.
 func (c *Conn) LimitTime(most func(length int64) time.Duration) { c.within = most }
 
 // Send sends a frame.
 func (c *Conn) Send(m Message) error { return c.send(kindFrame, m) }
 
-// End sends the last word. The caller closes the connection afterwards, and may do so meanwhile: the other side may not be reading.
+// End sends the status with which the server ends the stream. The caller then closes the
+// connection. It may also do so while End is blocked, because the other side may not be reading.
 func (c *Conn) End(why *status.Status) error { return c.send(kindEnd, lastWord{why.Proto()}) }
 
 func (c *Conn) send(kind byte, m Message) error {
@@ -120,10 +126,12 @@ func (c *Conn) send(kind byte, m Message) error {
 // errNothing: nothing has come while a socket looked.
 var errNothing error = nothing{}
 
-// Look keeps the processor busy until the next message begins to arrive, for so long at most, and says whether one has. It says false at
-// once where there is no socket to look at. The next Recv tells what it was. Only who may call Recv may call Look.
+// Look busy-polls for at most the given duration, and reports whether the next message has started
+// to arrive. It returns false immediately if there is no socket to poll. Only the goroutine that
+// calls Recv may call Look.
 //
-// To wake a goroutine that waits takes longer than a client on a near machine takes to ask again, if the processor sleeps too.
+// Polling pays off because waking a goroutine on a sleeping processor takes longer than a nearby
+// client takes to send its next request.
 func (c *Conn) Look(most time.Duration) bool {
 	if c.socket == nil {
 		return false
@@ -134,8 +142,10 @@ func (c *Conn) Look(most time.Duration) bool {
 	return !errors.Is(err, errNothing)
 }
 
-// Await waits until the next message is here whole, so that Recv will not wait, and takes nothing of it. It says false if it was interrupted,
-// if the message is larger than the connection's buffer, or if the connection has ended, which Recv tells. Only who may call Recv may call Await.
+// Await blocks until the next message has arrived completely, so that Recv will not block. It does
+// not consume the message. It returns false if it was interrupted, if the message exceeds the
+// connection's buffer, or if the connection has ended, which Recv then reports. Only the goroutine
+// that calls Recv may call Await.
 func (c *Conn) Await() bool {
 	header, err := c.in.Peek(headerBytes)
 	if err != nil {
@@ -149,15 +159,16 @@ func (c *Conn) Await() bool {
 	return err == nil
 }
 
-// Interrupt keeps Await from waiting, now and until resume is called. Any goroutine may call it, but not while a Recv may have to wait. It
-// sets the connection's deadline for reading.
+// Interrupt makes current and future calls of [Conn.Await] return without blocking, until resume is
+// called. Any goroutine may call it, but not while a Recv could block, because it sets the
+// connection's read deadline.
 func (c *Conn) Interrupt() (resume func()) {
 	// These fail only on a closed connection, on which nobody waits.
 	_ = c.raw.SetReadDeadline(time.Unix(1, 0))
 	return func() { _ = c.raw.SetReadDeadline(time.Time{}) }
 }
 
-// Recv receives the next frame into m, which is empty.
+// Recv receives the next frame into m, which must be empty.
 func (c *Conn) Recv(m Message) error {
 	header, err := c.in.Peek(headerBytes)
 	if err != nil {
@@ -166,7 +177,7 @@ func (c *Conn) Recv(m Message) error {
 	kind, length := header[0], int64(binary.BigEndian.Uint32(header[1:]))
 	switch {
 	case kind != kindFrame && kind != kindEnd:
-		return fmt.Errorf("%w: a message of kind %d, known are %d and %d", ErrMalformed, kind, kindFrame, kindEnd)
+		return fmt.Errorf("%w: got a message of kind %d, want kind %d or %d", ErrMalformed, kind, kindFrame, kindEnd)
 	case length > int64(c.most):
 		return fmt.Errorf("%w: it has %d bytes, at most %d are allowed", ErrTooLarge, length, c.most)
 	}

@@ -100,7 +100,7 @@ const requestBytes = dlmv1.MaxAppendBytes + 16<<10
 
 func tooLarge(bytes int) string {
 	if bytes > requestBytes {
-		return fmt.Sprintf("the request has %d bytes, at most %d fit into a message; a file can be appended to in pieces", bytes, requestBytes)
+		return fmt.Sprintf("the request is %d bytes, the limit is %d; split a large append into several", bytes, requestBytes)
 	}
 	return ""
 }
@@ -132,7 +132,7 @@ func (e *Engine) Do(now, deadline time.Duration, session uint64, op Op) Call {
 	}
 	switch o := op.GetOp().(type) {
 	case nil, *dlmv1.Request_Open, *dlmv1.Request_Attach, *dlmv1.Request_Cancel:
-		return e.invalid(c, fmt.Sprintf("%T is not an operation of a call", o))
+		return e.invalid(c, fmt.Sprintf("%T cannot be sent as a call", o))
 	case *dlmv1.Request_Renew:
 		h := s.holds[o.Renew.GetToken()]
 		if o.Renew.GetHoldLimitNanos() == 0 && h != nil && !h.limitKnown {
@@ -260,7 +260,7 @@ func (e *Engine) Query(now, deadline time.Duration, r *dlmv1.Read) Call {
 		return c.id
 	}
 	if r.GetOp() == nil {
-		return e.invalid(c, "a read without an operation")
+		return e.invalid(c, "the read has no operation")
 	}
 	if bad := dlmv1.BadReadText(r); bad != "" {
 		return e.invalid(c, bad)
@@ -334,7 +334,7 @@ func (e *Engine) waitedEnough(now time.Duration, c *call) {
 	if s == nil {
 		return
 	}
-	why := &Error{Reason: dlmv1.Reason_REASON_WAIT_TIMEOUT, Detail: "behind other calls of the same session"}
+	why := &Error{Reason: dlmv1.Reason_REASON_WAIT_TIMEOUT, Detail: "queued behind other calls of the same session"}
 	if c.req == nil {
 		s.leaveQueue(now, c)
 	} else {
@@ -372,7 +372,7 @@ func (e *Engine) giveUp(c *call, why error) {
 	switch {
 	case c.kind == callLock && r == nil:
 		// Most often somebody waits for himself.
-		why = fmt.Errorf("%w, behind another hold or call of the same session", why)
+		why = fmt.Errorf("%w while queued behind another hold or call of the same session", why)
 		e.sessions[c.session].leaveQueue(e.now, c)
 	case c.kind == callChange && r == nil:
 		e.sessions[c.session].notLater(c)

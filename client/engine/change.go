@@ -30,7 +30,7 @@ func (e *Engine) Change(now, deadline time.Duration, session uint64, a *dlmv1.Ac
 	}
 	h := s.holds[a.GetReplaces()]
 	if h == nil || h.lock.name != a.GetLock() {
-		e.complete(c, Completion{Session: session, Err: &Error{Reason: dlmv1.Reason_REASON_STALE_TOKEN, Detail: "there is no such hold here"}})
+		e.complete(c, Completion{Session: session, Err: &Error{Reason: dlmv1.Reason_REASON_STALE_TOKEN, Detail: "the session has no such hold"}})
 		return c.id
 	}
 	if bad := tooLarge(len(a.GetLock()) + len(a.GetValue())); bad != "" {
@@ -123,7 +123,7 @@ func (s *session) dispose(l *lock, token, to uint64, c *call) {
 	}
 }
 
-var errChanged = lossError(ErrStaleToken, "it was released or lost while its mode changed")
+var errChanged = lossError(ErrStaleToken, "the lock was released or lost during the mode change")
 
 // changedUnheard is the hold that goes on under this token, of which the server says that it was lost before its answer to the change has come.
 // Its holder believes in it under the old token: so that has to end before the loss is confirmed. nil: there is none.

@@ -53,7 +53,7 @@ func (e *Engine) start(r *request) {
 		e.launch(r)
 		return
 	}
-	r.refusal = &Error{Reason: dlmv1.Reason_REASON_OVERLOADED, Detail: "not sent yet, because the server has more to do than it can"}
+	r.refusal = &Error{Reason: dlmv1.Reason_REASON_OVERLOADED, Detail: "not sent yet because the server is overloaded"}
 	c.holdBack(r)
 	if a := r.op.GetAcquire(); a.GetWaitNanos() > 0 {
 		r.call.armWait(e)

@@ -7,74 +7,78 @@ import (
 	dlmv1 "dlm/api/dlm/v1"
 )
 
-// What a call or a hold can end with. Test for them with errors.Is: what the engine returns is mostly an *Error, or
-// wraps the sentinel together with what was got.
+// Errors with which a call or a hold can end. Test for them with [errors.Is]: the engine usually
+// returns an [*Error] or wraps one of these with details.
 var (
-	// ErrLost is what every loss of a session or of a hold is, besides its own reason below.
+	// ErrLost matches every loss of a session or a hold, in addition to its specific cause.
 	ErrLost = errors.New("engine: lost")
-	// ErrExpired: the session's lease ran out, by the cluster's clock or by ours.
+	// ErrExpired means that the session's lease expired, by the cluster's clock or the local one.
 	ErrExpired = errors.New("engine: the session expired")
-	// ErrRevoked: an operator took the lock or the session away.
+	// ErrRevoked means that an operator revoked the lock or the session.
 	ErrRevoked = errors.New("engine: revoked by an operator")
-	// ErrHoldLimit: the hold's own limit passed.
+	// ErrHoldLimit means that the hold reached its hold limit.
 	ErrHoldLimit = errors.New("engine: the hold limit passed")
-	// ErrSessionClosed: the session was closed.
+	// ErrSessionClosed means that the session was closed.
 	ErrSessionClosed = errors.New("engine: the session was closed")
-	// ErrFenced: another instance has attached the session.
+	// ErrFenced means that another instance has attached to the session.
 	ErrFenced = errors.New("engine: another instance has taken over the session")
-	// ErrNoSession: this engine or this cluster knows no such session.
+	// ErrNoSession means that the engine or the cluster does not know the session.
 	ErrNoSession = errors.New("engine: no such session")
 
-	// ErrNotAcquired: a try found the lock taken or waited for.
+	// ErrNotAcquired means that a try found the lock held or other clients waiting for it.
 	ErrNotAcquired = errors.New("engine: the lock was not free")
-	// ErrWaitTimeout: the wait timeout passed before the lock came free.
+	// ErrWaitTimeout means that the lock was not granted within the wait timeout.
 	ErrWaitTimeout = errors.New("engine: the wait timeout passed")
-	// ErrCancelled: the acquire was cancelled.
+	// ErrCancelled means that the acquire was cancelled.
 	ErrCancelled = errors.New("engine: the acquire was cancelled")
-	// ErrAlreadyHeld: the session holds this lock, or waits for it, already.
-	ErrAlreadyHeld = errors.New("engine: the session has or awaits this lock already")
-	// ErrDenied: whoever asks has no right to it.
-	ErrDenied = errors.New("engine: no right to it")
-	// ErrPermits: the lock is shared with another number of permits.
-	ErrPermits = errors.New("engine: the lock has another number of permits")
-	// ErrUpgrade: another holder of the lock waits to have it alone already.
-	ErrUpgrade = errors.New("engine: another holder waits to have the lock alone")
-	// ErrStaleToken: (lock, token) is not the current hold.
-	ErrStaleToken = errors.New("engine: the token is not the current hold")
-	// ErrNotExclusive: the operation needs an exclusive hold.
+	// ErrAlreadyHeld means that the session already holds the lock or is waiting for it.
+	ErrAlreadyHeld = errors.New("engine: the session already holds or is waiting for this lock")
+	// ErrDenied means that the client lacks permission.
+	ErrDenied = errors.New("engine: permission denied")
+	// ErrPermits means that the semaphore is in use with a different number of permits.
+	ErrPermits = errors.New("engine: the lock has a different number of permits")
+	// ErrUpgrade means that another holder is already waiting to upgrade.
+	ErrUpgrade = errors.New("engine: another holder is already waiting to upgrade")
+	// ErrStaleToken means that the token does not belong to a current hold of the lock.
+	ErrStaleToken = errors.New("engine: stale token")
+	// ErrNotExclusive means that the operation requires an exclusive hold.
 	ErrNotExclusive = errors.New("engine: the hold is not exclusive")
 
-	// ErrUnavailable: no server took the request, or the answer cannot be had.
+	// ErrUnavailable means that no server accepted the request or that its answer cannot be
+	// obtained.
 	ErrUnavailable = errors.New("engine: unavailable")
-	// ErrDeadline: the call's deadline passed. Whether a request took effect is not known.
+	// ErrDeadline means that the call's deadline passed. The request may have taken effect.
 	ErrDeadline = errors.New("engine: deadline exceeded")
-	// ErrAbandoned: the caller gave up.
+	// ErrAbandoned means that the caller abandoned the call.
 	ErrAbandoned = errors.New("engine: abandoned by the caller")
-	// ErrInvalid: the request is malformed or past a limit of its own.
+	// ErrInvalid means that the request is malformed or that one of its values is out of range.
 	ErrInvalid = errors.New("engine: invalid request")
-	// ErrUnsupported: the server does not know the operation.
+	// ErrUnsupported means that the server does not support the operation.
 	ErrUnsupported = errors.New("engine: not supported by the server")
-	// ErrTooOld: answered and forgotten since, or given up before it came; not executed (again).
-	ErrTooOld = errors.New("engine: the answer was forgotten")
-	// ErrWrongLock: the file is bound to another lock.
+	// ErrTooOld means that the server has discarded the request's result, or that the request was
+	// abandoned before it arrived. The server does not execute it now.
+	ErrTooOld = errors.New("engine: the request's result is no longer available")
+	// ErrWrongLock means that the file is bound to a different lock.
 	ErrWrongLock = errors.New("engine: the file is bound to another lock")
-	// ErrNotFound: no such file or lock, or nothing to revoke.
+	// ErrNotFound means that the file or lock does not exist, or that there is nothing to revoke.
 	ErrNotFound = errors.New("engine: not found")
-	// ErrLimit: a table is full or a size limit is reached.
-	ErrLimit = errors.New("engine: a limit is reached")
-	// ErrDamaged: stored bytes failed their checksum and were not served.
-	ErrDamaged = errors.New("engine: stored bytes are damaged")
-	// ErrDiskFull: the server's disk is full.
+	// ErrLimit means that a table is full or a size limit has been reached.
+	ErrLimit = errors.New("engine: limit reached")
+	// ErrDamaged means that stored data failed its checksum and was not returned.
+	ErrDamaged = errors.New("engine: stored data is damaged")
+	// ErrDiskFull means that the server's disk is full.
 	ErrDiskFull = errors.New("engine: the disk is full")
-	// ErrCluster: the servers that answer belong to another cluster than before (or to a restored one), or not all to the same.
-	ErrCluster = errors.New("engine: another cluster answers")
+	// ErrCluster means that the cluster ID has changed, for example after a restore, or that the
+	// servers belong to different clusters.
+	ErrCluster = errors.New("engine: cluster ID mismatch")
 )
 
-// Error is an answer other than OK.
+// Error is an answer with a reason other than OK.
 type Error struct {
 	Reason dlmv1.Reason
 	Detail string
-	// Answer is the whole answer, nil if the verdict did not come as one (a notice, a read). Do not change it.
+	// Answer is the complete answer, or nil if the error came from a notice or a read. It must not
+	// be modified.
 	Answer *dlmv1.Answer
 }
 

@@ -25,8 +25,9 @@ const learnedMost = 16
 // detourMost is for how long a client is content with a detour: most that are over soon need no other way.
 const detourMost = time.Second
 
-// ErrDetour: a connection was given up because the server at its end only passed on what another one answers, which can be reached itself.
-var ErrDetour = errors.New("engine: a straighter way was found")
+// ErrDetour means that the engine closed a connection to a server that only forwarded requests,
+// because it can reach the leader directly.
+var ErrDetour = errors.New("engine: switched to a direct connection to the leader")
 
 // Servers is how many are known: those of the Config, and behind them those of which the cluster has told.
 func (e *Engine) Servers() int { return len(e.servers) }

@@ -255,7 +255,7 @@ func (e *Engine) startOver(now time.Duration, r *request, a *dlmv1.Answer) {
 
 // closeQuietly ends a session that nobody was told of.
 func (s *session) closeQuietly(now time.Duration) {
-	s.finish(lossError(ErrSessionClosed, "nobody wanted it any more"))
+	s.finish(lossError(ErrSessionClosed, "the call that opened it was abandoned"))
 	s.sendClose(nil)
 }
 

@@ -404,7 +404,7 @@ func (s *session) again(l *lock, c *call) {
 func isTry(a *dlmv1.Acquire) bool { return a.WaitNanos != nil && a.GetWaitNanos() == 0 }
 
 func errOwn() error {
-	return &Error{Reason: dlmv1.Reason_REASON_NOT_ACQUIRED, Detail: "this session holds the lock or waits for it itself"}
+	return &Error{Reason: dlmv1.Reason_REASON_NOT_ACQUIRED, Detail: "this session already holds the lock or is waiting for it"}
 }
 
 // answered: the acquire has come to its end. It returns the losses that may be of its grant.

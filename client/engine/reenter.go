@@ -84,7 +84,7 @@ func (s *session) join(l *lock, mode dlmv1.Mode) (h *hold, err error) {
 	case h == nil:
 		return nil, nil
 	case mode == dlmv1.Mode_MODE_EXCLUSIVE && (h.lock.shared || h.downgrades()):
-		return nil, &Error{Reason: dlmv1.Reason_REASON_ALREADY_HELD, Detail: "its hold is shared, and has to be made exclusive first"}
+		return nil, &Error{Reason: dlmv1.Reason_REASON_ALREADY_HELD, Detail: "the existing hold is shared; upgrade it first"}
 	}
 	h.others++
 	return h, nil
@@ -127,7 +127,7 @@ func (h *hold) inUse() error {
 	if h.others == 0 {
 		return nil
 	}
-	return &Error{Reason: dlmv1.Reason_REASON_ALREADY_HELD, Detail: fmt.Sprintf("others in this session have yet to unlock it: %d", h.others)}
+	return &Error{Reason: dlmv1.Reason_REASON_ALREADY_HELD, Detail: fmt.Sprintf("other callers in this session still use the hold: %d", h.others)}
 }
 
 // leave is an Unlock of somebody who is not the last user. It says false if he is.
@@ -147,7 +147,7 @@ func (s *session) leave(name string, token, to uint64, c *call) bool {
 	if s.confirming[token]--; s.confirming[token] == 0 {
 		delete(s.confirming, token)
 	}
-	s.e.complete(c, Completion{Session: s.id, Err: lossError(ErrRevoked, "others in this session have yet to confirm it")})
+	s.e.complete(c, Completion{Session: s.id, Err: lossError(ErrRevoked, "other callers in this session have not unlocked it yet")})
 	return true
 }
 

@@ -304,7 +304,7 @@ func (s *session) lose(now time.Duration, why error, sendClose bool) {
 
 // replaced ends an instance whose place another one of this engine takes. If it is over already, no answer would find its Close any more.
 func (s *session) replaced(now time.Duration) {
-	why := lossError(ErrFenced, "by this engine itself")
+	why := lossError(ErrFenced, "this client attached to it again")
 	s.lose(now, why, false)
 	for _, r := range s.open.all() {
 		s.e.complete(r.call, Completion{Session: s.id, Err: why})

@@ -105,7 +105,7 @@ func (s *session) onAllAcquired(now time.Duration, r *request, a *dlmv1.Answer) 
 		if i >= 0 {
 			done.Err = lossError(&Error{Reason: lost[i].GetReason(), Detail: lost[i].GetWhy(), Answer: a}, "")
 		} else {
-			done.Err = lossError(ErrStaleToken, "one of the locks was lost before the answer came")
+			done.Err = lossError(ErrStaleToken, "one of the locks was lost before the grant arrived")
 		}
 		s.giveAllBack(r.locks, a.GetHolds())
 	case a.GetReason() == dlmv1.Reason_REASON_ALREADY_HELD && r.call != nil && len(a.GetHolds()) == 1 && s.holds[a.GetToken()] == nil:
