@@ -105,9 +105,9 @@ func advise(all []memberView) string {
 	case len(tight) > 0:
 		return "Next: free space on the disk of " + strings.Join(tight, " and ") + "."
 	case len(silent) > 0 && toleratedFailures(all) == 0 && voters > 1:
-		return fmt.Sprintf("Next: start %s again, now. One more failure would lose quorum. If it is gone for good, start another server with its address, --join and an empty data directory.", strings.Join(silent, " and "))
+		return fmt.Sprintf("Next: start %s again, now. One more failure would lose quorum. %s", strings.Join(silent, " and "), howToReplace(all))
 	case len(silent) > 0:
-		return fmt.Sprintf("Next: start %s again. If it is gone for good, start another server with its address, --join and an empty data directory.", strings.Join(silent, " and "))
+		return fmt.Sprintf("Next: start %s again. %s", strings.Join(silent, " and "), howToReplace(all))
 	case len(behind) > 0:
 		return fmt.Sprintf("Next: wait until %s has caught up before you stop another member.", strings.Join(behind, " and "))
 	case len(leaving) > 0:
@@ -120,45 +120,65 @@ func advise(all []memberView) string {
 	return ""
 }
 
+// howToReplace says how to replace a member that will not come back.
+func howToReplace(all []memberView) string {
+	spare := slices.IndexFunc(all, func(v memberView) bool { return v.Role == "learner" && v.Ready })
+	dead := slices.IndexFunc(all, func(v memberView) bool { return v.Role != "learner" && v.state() == "silent" })
+	if spare >= 0 && dead >= 0 {
+		return fmt.Sprintf("If it is permanently lost, run 'dlm members replace %s %s'.", all[dead].called(), all[spare].called())
+	}
+	return "If it is permanently lost, start a new server at the same address, with --join and an empty data directory."
+}
+
 // whoRuns reports each server's own status when none of them serves. It is empty if none runs.
 //
 // It never suggests a restore or a recovery: servers that this client cannot reach may have a quorum.
 func (g *globals) whoRuns() string {
 	all := g.addresses()
-	lines, runs := make([]string, len(all)), make([]bool, len(all))
+	states, lines := make([]string, len(all)), make([]string, len(all))
 	var asking sync.WaitGroup
 	for i, address := range all {
 		asking.Go(func() {
-			var state string
-			state, runs[i] = ownStatus(address)
-			lines[i] = fmt.Sprintf("\n  %s: %s", address, human.Printable(state))
+			states[i] = ownStatus(address)
+			lines[i] = fmt.Sprintf("\n  %s: %s", address, human.Printable(states[i]))
 		})
 	}
 	asking.Wait()
-	if !slices.Contains(runs, true) {
+	states = slices.DeleteFunc(states, func(s string) bool { return s == stateUnchecked || s == stateUnreachable })
+	if len(states) == 0 {
 		return ""
 	}
-	return "no answer from " + g.server + ": no server serves requests." + strings.Join(lines, "") +
-		"\nNext: start or reconnect members until a majority of the voters runs. --server takes the addresses of all members, HOST:PORT,..."
+	head := "no server is ready:"
+	if !slices.ContainsFunc(states, func(s string) bool { return s != stateMute }) {
+		head = "no answer from " + g.server + ":"
+	}
+	return head + strings.Join(lines, "") + "\nIf the cluster has other members, add their addresses to --server, HOST:PORT,..."
 }
 
+// What ownStatus returns for a server that gives no status.
+const (
+	stateUnchecked   = "not checked"
+	stateUnreachable = "unreachable"
+	stateMute        = "accepts connections, but does not respond"
+)
+
 // ownStatus asks a server why it does not serve.
-func ownStatus(address string) (state string, runs bool) {
+func ownStatus(address string) string {
 	if onlyForGRPC(address) {
-		return "not checked", false
+		return stateUnchecked
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), probeTime)
 	defer cancel()
 	conn, err := new(net.Dialer).DialContext(ctx, "tcp", address)
 	if err != nil {
-		return "unreachable", false
+		return stateUnreachable
 	}
 	switch ready, why, err := grpcserver.AskReady(ctx, conn); {
 	case err != nil:
-		return "accepts connections, but knows no leader or is still recovering", true
+		return stateMute
 	case ready:
-		return "the server was ready a moment ago; an election may be in progress", true
+		return "the server was ready a moment ago; an election may be in progress"
 	default:
-		return why, true
+		return why
 	}
 }

@@ -25,6 +25,7 @@ func TestAdvice(t *testing.T) {
 		"two":                       {[]memberView{a, well("b:1", "learner")}, "start one more server"},
 		"one of three is dead":      {[]memberView{a, b, dead}, "start c:1 again, now"},
 		"one of five is dead":       {[]memberView{a, b, well("d:1", "voter"), well("e:1", "voter"), dead}, "start c:1 again. If"},
+		"one is dead, one is spare": {[]memberView{a, b, dead, well("d:1", "learner")}, "dlm members replace c:1 d:1"},
 		"one catches up":            {[]memberView{a, b, with(c, func(v *memberView) { v.Ready = false })}, "until c:1 has caught up"},
 		"one is being replaced":     {[]memberView{a, b, dead, with(well("c:1", "learner"), func(v *memberView) { v.Ready = false })}, "wait until c:1 has caught up"},
 		"one leaves":                {[]memberView{a, b, with(c, func(v *memberView) { v.Leaving = true })}, "until c:1 has left"},

@@ -256,5 +256,5 @@ func (g *globals) unreachable(err error) string {
 	if who := g.whoRuns(); who != "" {
 		return "dlm: " + who
 	}
-	return fmt.Sprintf("dlm: no answer from %s: %s\nIs the server running? --server or DLM_SERVER says where, --connect-timeout how long to try.", g.server, text)
+	return fmt.Sprintf("dlm: no answer from %s: %s\nIs the server running? Set the address with --server or DLM_SERVER, and the timeout with --connect-timeout.", g.server, text)
 }

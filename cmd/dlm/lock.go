@@ -27,8 +27,8 @@ dlm renews the lease while COMMAND runs.
 COMMAND runs in its own process group. dlm forwards signals to that group and gives it the terminal.
 The environment contains DLM_LOCK (the name), DLM_TOKEN (the fencing token), DLM_SESSION and
 DLM_SERVER. Inside COMMAND, 'dlm append', 'dlm rm' and 'dlm renew' use the lock that is already held.
-A nested 'dlm lock NAME' runs its command immediately; nested calls that run concurrently exclude
-each other.
+A nested 'dlm lock NAME' reuses the outer lock.
+Several nested calls run one at a time.
 
 If dlm cannot renew the lease, it stops the process group before another client can get the lock. It
 sends SIGTERM when a quarter of the TTL remains (at most 10s), and SIGKILL when a twentieth remains
@@ -46,8 +46,9 @@ It cannot signal processes of another user (sudo), so run dlm itself as that use
 
 For cron jobs, --try -q -E 0 silently skips a run while the previous one is active. --at-least keeps
 the lock after a short job, so that a machine with a late clock does not repeat it. Without --ttl,
---at-least also raises the TTL, up to the cluster's max-ttl. If the TTL is shorter, dlm keeps renewing
-until one TTL covers the remaining time. A signal then ends dlm, but the lock stays held.
+--at-least also raises the TTL, up to the cluster's max-ttl. If the TTL is shorter than
+--at-least, dlm stays running and renews until at most one TTL is left. If a signal ends dlm during
+that wait, dlm does not release the lock.
 
 With several names, dlm acquires all locks atomically, each with its own token. Such requests cannot
 deadlock, whatever the order of the names, and are served in arrival order. DLM_LOCK and DLM_TOKEN

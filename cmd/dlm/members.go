@@ -479,7 +479,7 @@ all servers yet, use --expect.`,
 				id, err := c.Bootstrap(ctx, operator(), int(expect))
 				switch {
 				case errors.Is(err, client.ErrExists):
-					fmt.Println("nothing to do: " + say(err))
+					fmt.Println("nothing to do: the cluster already exists")
 					return nil
 				case err == nil:
 					fmt.Printf("bootstrapped cluster %x\n", id)

@@ -112,7 +112,7 @@ func TestMembers(t *testing.T) {
 	must(0, "dlm members transfer", " leads")
 	must(0, "dlm status", "VERSION")
 	must(exitAbsent, "dlm members transfer nobody", "no member has")
-	must(exitFailed, "dlm members remove "+b, "which is not silent")
+	must(exitFailed, "dlm members remove "+b, "which is still reachable")
 	must(exitAbsent, "dlm members replace "+b+" 127.0.0.1:1", "--join ")
 	stopB()
 	waitFor(t, "silence", func() bool { return list()[b].state() == "silent" })

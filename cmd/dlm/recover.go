@@ -40,8 +40,8 @@ Files and limits survive; sessions and locks do not. Committed writes that had n
 member are lost. New fencing tokens are higher than all old ones. Former members that come back are
 fenced when they reach the new cluster; start them with an empty data directory.
 
-A client that is partitioned may believe that it holds a lock until its lease expires. So the new
-cluster grants nothing for as long as the limit max-ttl. Use --wait if you know that all TTLs were
+A client that is partitioned may believe that it holds a lock until its lease expires. The new cluster
+therefore waits for max-ttl (one day by default) before it grants locks. Use --wait if all TTLs were
 shorter. Use --now if all clients are stopped, or if every protected resource checks fencing tokens.
 
 The old directory is kept as DIR.former. Delete it when the new cluster works.`,

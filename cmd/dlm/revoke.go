@@ -165,6 +165,6 @@ func (v *revokeView) table(w io.Writer) {
 		line(w, fmt.Sprintf("revoked %s (token %d)", human.Printable(v.Lock), t))
 	}
 	if v.blocked > 0 {
-		line(w, fmt.Sprintf("the next holder waits for the previous one to acknowledge, at most %s", human.Span(v.blocked)))
+		line(w, fmt.Sprintf("the next holder waits up to %s for the previous one to confirm that it has stopped", human.Span(v.blocked)))
 	}
 }

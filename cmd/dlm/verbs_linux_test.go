@@ -137,7 +137,7 @@ func TestUsage(t *testing.T) {
 		{"lock a -E x -- true", 2, "must be a whole number from 0 to 255"},
 		{"bench --rate x", 2, "must be a number"},
 		{"bench --workers x", 2, "must be a whole number"},
-		{"members add 127.0.0.1:2", 2, "It joins by being started with an empty data directory and --join"},
+		{"members add 127.0.0.1:2", 2, "Start it with an empty data directory and --join"},
 		{"members nosuch", 2, "Try 'dlm members --help'."},
 		{"limits set locks -5", 2, "a limit must not be negative"},
 		{"limits set locks 5.5", 2, "must be a non-negative integer"},

@@ -68,7 +68,7 @@ func Choose(answers []Answer) (*Hello, error) {
 	if a := unanswered(answers); a != nil {
 		return nil, fmt.Errorf("%v does not answer: %w", a, a.Err)
 	}
-	return nil, errors.New("no server that --join names belongs to a cluster; if all are new, run 'dlm members bootstrap' once")
+	return nil, errors.New("all servers in the --join list are empty; to create a cluster, run 'dlm members bootstrap' once")
 }
 
 // ErrExists is wrapped by the error of [MayBootstrap] if one of the servers belongs to a cluster.
