@@ -156,7 +156,7 @@ func (s *standing) gone(id uint64) bool { return s.replaced[id] != 0 && id != s.
 // wanted are those who should vote.
 func (s *standing) wanted() []uint64 {
 	// The most wanted first. Of those that do not work, who was heard last is the likeliest to come back. One that is replaced comes last: it
-	// counts for nothing but the number.
+	// counts for nothing but the number, and only until its successor has the log.
 	wanted := []uint64{s.self}
 	add := func(ids []uint64, fits func(id uint64) bool) {
 		for _, id := range ids {
@@ -170,7 +170,7 @@ func (s *standing) wanted() []uint64 {
 	slices.SortStableFunc(idle, func(a, b uint64) int { return cmp.Compare(s.quiet[a], s.quiet[b]) })
 	add(idle, func(id uint64) bool { return !s.ready[id] && !s.gone(id) })
 	add(s.learners, func(id uint64) bool { return s.ready[id] && !s.gone(id) })
-	add(s.voters, s.gone)
+	add(s.voters, func(id uint64) bool { return s.gone(id) && !s.ready[s.replaced[id]] })
 	size := min(len(wanted), mostVoters)
 	return wanted[:size-(1-size%2)]
 }

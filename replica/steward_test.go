@@ -182,3 +182,16 @@ func voters(change []*raftpb.ConfChangeSingle, voters []uint64) []uint64 {
 	slices.Sort(voters)
 	return voters
 }
+
+// With a spare learner, a replaced voter must not be kept to fill up five votes: it would never leave.
+func TestStewardDropsAReplacedVoterDespiteASpare(t *testing.T) {
+	for _, s := range []*standing{
+		{voters: []uint64{1, 2, 3}, learners: []uint64{4, 5}},
+		{voters: []uint64{1, 2, 3, 4, 5}},
+	} {
+		s.self, s.ready, s.replaced = 1, map[uint64]bool{1: true, 2: true, 4: true, 5: true}, map[uint64]uint64{3: 5}
+		if got := voters(s.nextChange(), s.voters); len(got) != 3 || slices.Contains(got, 3) {
+			t.Errorf("the voters %v become %v, want three without member 3", s.voters, got)
+		}
+	}
+}
