@@ -312,11 +312,13 @@ func (n *Node) trusted() bool {
 	return own != nil && len(who) == 0
 }
 
+// newestDigest is the hash that a member has now. After a restart it has none, whatever it reported
+// before, and withholds its snapshot.
 func (n *Node) newestDigest(id uint64) *dlmv1.PeerDigest {
 	if id == n.cfg.MemberID {
 		return n.digests.own.newest()
 	}
-	return n.digests.heard[id].newest()
+	return n.members.reports.heard[id].GetDigest()
 }
 
 // withholds answers a member that asks for a snapshot, if the one of this position may be damaged.

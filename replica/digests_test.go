@@ -2,6 +2,7 @@ package replica_test
 
 import (
 	"errors"
+	"fmt"
 	"testing"
 	"time"
 
@@ -92,5 +93,28 @@ func TestDamageBetweenTwoTriesOfASnapshot(t *testing.T) {
 	g.restart(leader%3 + 1)
 	if m.node.Core().Damaged() {
 		t.Error("the damage has reached its disk")
+	}
+}
+
+// A member forgets its hashes when it restarts, and then withholds its snapshot. If it was the only
+// one that had a hash, the leader has to ask for a new snapshot.
+func TestJoinAfterTheOnlySourceRestarted(t *testing.T) {
+	g := newGroup(t, 1, replica.Config{})
+	s := g.open(1, 1, 1)
+	for i := range uint64(100) { // so that it compacts its log, and the others download a snapshot
+		g.call(1, 1, acquire(s, i+1, fmt.Sprint(i)))
+	}
+	g.join("two")
+	g.join("three")
+	g.wantVoters(1, 2, 3)
+	g.advance(2 * time.Second)
+	g.until(func(n *replica.Node) (bool, error) { return n.TransferLead(g.now, 1, 2) })
+	g.advance(2 * time.Second)
+	g.crash(1)
+	g.restart(1)
+	joiner := g.member(g.join("four"))
+	g.advance(10 * time.Second)
+	if !joiner.node.CaughtUp() {
+		t.Errorf("the new member is at index %d", joiner.node.Applied())
 	}
 }
