@@ -129,11 +129,19 @@ func (n *Node) transfer() {
 	}
 }
 
-// successor is the voter that answers and has most of the log, 0 if none does.
-func (n *Node) successor() (to uint64) {
+// successor is the voter that answers and has most of the log, 0 if none does. One that is to be
+// removed is the last choice, because it would hand leadership on again, possibly back.
+func (n *Node) successor() uint64 {
+	if to := n.mostCurrent(n.members.leaving); to != 0 {
+		return to
+	}
+	return n.mostCurrent(nil)
+}
+
+func (n *Node) mostCurrent(except map[uint64]bool) (to uint64) {
 	var most uint64
 	n.rn.WithProgress(func(id uint64, _ raft.ProgressType, pr tracker.Progress) {
-		if id != n.cfg.MemberID && !pr.IsLearner && n.watch.answers(id) && (pr.Match > most || pr.Match == most && id < to) {
+		if id != n.cfg.MemberID && !except[id] && !pr.IsLearner && n.watch.answers(id) && (pr.Match > most || pr.Match == most && id < to) {
 			to, most = id, pr.Match
 		}
 	})

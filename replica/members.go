@@ -362,6 +362,9 @@ func (n *Node) said(id uint64) *dlmv1.Member {
 // moved says whether the table is wrong about a member's name or address. Two members that say the same address were started so by mistake:
 // the one that the table has there keeps it.
 func (n *Node) moved(table *dlmv1.Members, m *dlmv1.Member) bool {
+	if m.GetId() != n.cfg.MemberID && n.members.reports.heard[m.GetId()].at < n.members.led {
+		return false // an earlier leader may have recorded a move since that report
+	}
 	said := n.said(m.GetId())
 	if said.GetAddress() == "" || said.GetAddress() == m.GetAddress() && said.GetName() == m.GetName() {
 		return false

@@ -231,3 +231,36 @@ func TestClientsKnowTheGroup(t *testing.T) {
 		}
 	}
 }
+
+// If two members that are both to leave handed leadership to each other, neither would be removed.
+func TestLeadershipAvoidsLeavingMembers(t *testing.T) {
+	g := three(t)
+	for _, id := range []uint64{2, 1} {
+		if _, err := g.member(1).node.Remove(g.now, id); err != nil {
+			t.Fatal(err)
+		}
+	}
+	g.advance(200 * time.Millisecond)
+	if leader := g.leader(); leader != 3 {
+		t.Errorf("member %d leads, want 3, the one that stays", leader)
+	}
+}
+
+// A follower hears the leader's address in its reports. That is out of date if the leader moves.
+func TestNewLeaderKeepsAMovedAddress(t *testing.T) {
+	g := three(t)
+	transfer := func(from, to uint64) {
+		g.until(func(n *replica.Node) (bool, error) { return n.TransferLead(g.now, from, to) })
+		g.advance(3 * time.Second)
+	}
+	transfer(1, 2)
+	g.crash(1)
+	g.member(1).cfg.Self = &dlmv1.Member{Id: 1, Name: "a", Address: "moved"}
+	g.restart(1)
+	g.advance(3 * time.Second)
+	g.crash(1)
+	transfer(2, 3)
+	if got := g.member(3).node.Group()[0].GetMember().GetAddress(); got != "moved" {
+		t.Errorf("the new leader has member 1 at %q", got)
+	}
+}
