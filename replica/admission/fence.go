@@ -127,8 +127,9 @@ func hasLaterHistory(self, peer *Hello) bool {
 	if len(peer.GetVoters()) == 0 || slices.Contains(self.GetMembers().GetRemoved(), peer.GetMember()) {
 		return false
 	}
-	if slices.Equal(peer.GetVoters(), self.GetVoters()) && AddressOf(peer, self.GetMember()) != self.GetAddress() {
-		return false // it may be the learner of a copy that runs elsewhere
+	elsewhere := slices.Equal(peer.GetVoters(), self.GetVoters()) && AddressOf(peer, self.GetMember()) != self.GetAddress()
+	if elsewhere && self.GetPhase() == Running {
+		return false // it may be the learner of a copy, which must not stop its running original
 	}
 	return record(self, peer.GetMember()) == nil && record(peer, peer.GetMember()) != nil || peer.GetApplied() > self.GetLastIndex()
 }

@@ -107,7 +107,7 @@ func (w *world) checkExit(m *machine, err error) {
 			d.refused = time.Now()
 			w.count("refused directories: " + string(d.defect))
 		}
-	case fenced && w.twins != nil && w.twins.exposed && m == w.twins.original:
+	case fenced && w.mayYieldToCopy(m):
 		w.giveUp(originalUnreachable)
 	case fenced && !w.redundant && m.flags.join != joinNone && w.hadStray:
 		w.giveUp(soleVotersConflict)

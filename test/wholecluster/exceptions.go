@@ -1,6 +1,9 @@
 package wholecluster
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
 // exception names a situation that no server can detect. The world decides from its own knowledge
 // whether one applies, never from what a server says.
@@ -127,6 +130,16 @@ func (w *world) watchTwins() {
 	if t.exposed && t.clone.dir.id == t.original.dir.id {
 		w.giveUp(originalUnreachable)
 	}
+}
+
+// mayYieldToCopy reports whether a copy of m's directory has run while m was unreachable.
+func (w *world) mayYieldToCopy(m *machine) bool {
+	if t := w.twins; t != nil {
+		return t.exposed && m == t.original
+	}
+	return !w.redundant && slices.ContainsFunc(w.fleet, func(o *machine) bool {
+		return o.dir.defect == imaged && o.dir.id == m.dir.id && o.dir.stray.excused
+	})
 }
 
 // giveUp ends the plan after an exception from which the cluster need not recover.
