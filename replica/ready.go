@@ -44,6 +44,9 @@ func (n *Node) hasFinalRole() bool {
 	if slices.Contains(conf.GetVoters(), self) {
 		return len(conf.GetVotersOutgoing()) == 0 || slices.Contains(conf.GetVotersOutgoing(), self)
 	}
+	if len(conf.GetVotersOutgoing()) > 0 {
+		return false // a spare may be taking the place of the voter that this member replaces
+	}
 	// A learner at a voter's address is that voter's replacement. A leader of release d087ab7 does not
 	// announce promotions, so the learner checks this case itself.
 	address := n.self().GetAddress()

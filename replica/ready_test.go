@@ -50,6 +50,35 @@ func TestSpareIsReady(t *testing.T) {
 	}
 }
 
+// If a spare takes the lost voter's place, the replacement stays a learner. It is ready only when the
+// change is over, because until then the quorum of the old voters is needed too.
+func TestReadyWaitsForTheSparesPromotion(t *testing.T) {
+	g := three(t)
+	g.join("four")
+	g.advance(2 * time.Second)
+	g.crash(3)
+	g.advance(time.Second)
+	replacement := g.join("three")
+	for _, end := range []bool{false, true} { // member 2 lacks the start of the change, and then its end
+		g.alter = func(to uint64, data []byte) []byte {
+			if to == 2 && slices.Contains(g.member(1).node.Members().GetLearners(), replacement) && changeIn(raftMessage(data), end) != 0 {
+				return nil
+			}
+			return data
+		}
+		for range 300 {
+			if g.advance(10 * time.Millisecond); g.member(replacement).node.Ready() {
+				t.Fatalf("it is ready, and the configuration is %v", g.member(1).node.Members())
+			}
+		}
+	}
+	g.alter = nil
+	g.advance(5 * time.Second)
+	if !g.member(replacement).node.Ready() {
+		t.Error("the change is over, and it is not ready")
+	}
+}
+
 func TestReadyWhileAQuorumRemains(t *testing.T) {
 	g := three(t)
 	g.crash(g.leader())
