@@ -258,11 +258,11 @@ func (b bareStream) Recv() (*dlmv1.ServerFrame, error) {
 	f := &dlmv1.ServerFrame{}
 	switch err := b.Conn.Recv(f); {
 	case errors.Is(err, wire.ErrMalformed), errors.Is(err, wire.ErrTooLarge):
-		return nil, fmt.Errorf("this is no lock server, or something between knows HTTP/2 only (then say dns:///HOST:PORT): %w", err)
+		return nil, fmt.Errorf("this is not a lock server, or a proxy in between only speaks HTTP/2 (then use dns:///HOST:PORT): %w", err)
 	case errors.Is(err, io.EOF):
 		return nil, errors.New("the server closed the connection")
 	case errors.Is(err, io.ErrUnexpectedEOF):
-		return nil, errors.New("the connection ended in the midst of a message")
+		return nil, errors.New("the connection ended in the middle of a message")
 	case err != nil:
 		return nil, err
 	}

@@ -191,10 +191,10 @@ var strangers = map[string]struct {
 	want  string
 	most  time.Duration // for an attempt; 0: what no attempt needs
 }{
-	"HTTP":                {serve: serveHTTP, want: "no lock server"},
-	"an echo":             {serve: func(c net.Conn) { _, _ = io.Copy(c, c) }, want: "no lock server"},
-	"noise":               {serve: says("\x01\xff\xff\xff\xff"), want: "no lock server"},
-	"a message cut short": {serve: says("\x01\x00\x00\x00\x05abc"), want: "ended in the midst of a message"},
+	"HTTP":                {serve: serveHTTP, want: "not a lock server"},
+	"an echo":             {serve: func(c net.Conn) { _, _ = io.Copy(c, c) }, want: "not a lock server"},
+	"noise":               {serve: says("\x01\xff\xff\xff\xff"), want: "not a lock server"},
+	"a message cut short": {serve: says("\x01\x00\x00\x00\x05abc"), want: "ended in the middle of a message"},
 	"closes at once":      {serve: says(""), want: "the server closed the connection"},
 	"says nothing":        {serve: func(c net.Conn) { _, _ = io.Copy(io.Discard, c) }, want: "did not answer in time", most: 50 * time.Millisecond},
 }

@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"sync/atomic"
 	"time"
@@ -159,7 +160,10 @@ func (s *Session) Do(ctx context.Context, name string, f func(ctx context.Contex
 	err = f(inner, lk)
 	if lost := lostOr(lk.Err()); lost != nil {
 		if err == nil {
-			return fmt.Errorf("client: lock %q: %w", name, lost)
+			err = lost
+		}
+		if errors.Is(err, lost) { // f may have returned its context's cause
+			return fmt.Errorf("client: lock %q: %w", name, err)
 		}
 		return fmt.Errorf("%w (lock %q: %w)", err, name, lost)
 	}

@@ -74,7 +74,7 @@ func TestWhoMayConnect(t *testing.T) {
 		why string // "" = it is let in
 	}{
 		"in the clear":        {client.WithTLSConfig(nil), "accepts only TLS connections"},
-		"no certificate":      {client.WithTLS(ca, "", ""), "it presented no certificate"},
+		"no certificate":      {client.WithTLS(ca, "", ""), "the client presented no certificate"},
 		"another authority":   {of(other, certs.Request{Name: "alice"}), `the certificate of "alice" is signed by an unknown CA, "test"`},
 		"ended":               {of(dir, certs.Request{Name: "late", Lifetime: -time.Minute}), `the certificate of "late" expired on `},
 		"an unknown server":   {client.WithTLS(filepath.Join(other, "ca.crt"), "", ""), "unknown authority"},
@@ -199,7 +199,7 @@ func TestHTTPOverTLS(t *testing.T) {
 		says   string
 	}{
 		"in the clear":   {"http", nil, "accepts only TLS connections"},
-		"no certificate": {"https", nobody, "it presented no certificate"},
+		"no certificate": {"https", nobody, "the client presented no certificate"},
 		"a client":       {"https", alice, `"cluster_id"`},
 	} {
 		c := http.Client{Transport: &http.Transport{TLSClientConfig: row.config, ForceAttemptHTTP2: true}}
@@ -378,7 +378,7 @@ func TestStrangersBodyIsNotRead(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer r.Body.Close()
-	if body, _ := io.ReadAll(r.Body); r.StatusCode != http.StatusForbidden || !strings.Contains(string(body), "it presented no certificate") {
+	if body, _ := io.ReadAll(r.Body); r.StatusCode != http.StatusForbidden || !strings.Contains(string(body), "the client presented no certificate") {
 		t.Errorf("answered %d %s", r.StatusCode, body)
 	}
 }

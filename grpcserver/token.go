@@ -33,7 +33,7 @@ var (
 
 // errNoCertificate refuses who shows an access token neither.
 var errNoCertificate = status.Error(codes.Unauthenticated,
-	"this server refuses the client: it presented no certificate; use dlm --cert and --key, or an access token with --token-file")
+	"this server refuses the client: the client presented no certificate; use dlm --cert and --key, or an access token with --token-file")
 
 // unproven is a caller who has shown a token that proves nothing: the log refuses whatever he asks.
 const unproven = "\x00"

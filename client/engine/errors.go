@@ -11,66 +11,66 @@ import (
 // returns an [*Error] or wraps one of these with details.
 var (
 	// ErrLost matches every loss of a session or a hold, in addition to its specific cause.
-	ErrLost = errors.New("engine: lost")
+	ErrLost = errors.New("lost")
 	// ErrExpired means that the session's lease expired, by the cluster's clock or the local one.
-	ErrExpired = errors.New("engine: the session expired")
+	ErrExpired = errors.New("the session expired")
 	// ErrRevoked means that an operator revoked the lock or the session.
-	ErrRevoked = errors.New("engine: revoked by an operator")
+	ErrRevoked = errors.New("revoked by an operator")
 	// ErrHoldLimit means that the hold reached its hold limit.
-	ErrHoldLimit = errors.New("engine: the hold limit passed")
+	ErrHoldLimit = errors.New("the hold limit passed")
 	// ErrSessionClosed means that the session was closed.
-	ErrSessionClosed = errors.New("engine: the session was closed")
+	ErrSessionClosed = errors.New("the session was closed")
 	// ErrFenced means that another instance has attached to the session.
-	ErrFenced = errors.New("engine: another instance has taken over the session")
+	ErrFenced = errors.New("another instance has taken over the session")
 	// ErrNoSession means that the engine or the cluster does not know the session.
-	ErrNoSession = errors.New("engine: no such session")
+	ErrNoSession = errors.New("no such session")
 
 	// ErrNotAcquired means that a try found the lock held or other clients waiting for it.
-	ErrNotAcquired = errors.New("engine: the lock was not free")
+	ErrNotAcquired = errors.New("the lock was not free")
 	// ErrWaitTimeout means that the lock was not granted within the wait timeout.
-	ErrWaitTimeout = errors.New("engine: the wait timeout passed")
+	ErrWaitTimeout = errors.New("the wait timeout passed")
 	// ErrCancelled means that the acquire was cancelled.
-	ErrCancelled = errors.New("engine: the acquire was cancelled")
+	ErrCancelled = errors.New("the acquire was cancelled")
 	// ErrAlreadyHeld means that the session already holds the lock or is waiting for it.
-	ErrAlreadyHeld = errors.New("engine: the session already holds or is waiting for this lock")
+	ErrAlreadyHeld = errors.New("the session already holds or is waiting for this lock")
 	// ErrDenied means that the client lacks permission.
-	ErrDenied = errors.New("engine: permission denied")
+	ErrDenied = errors.New("permission denied")
 	// ErrPermits means that the semaphore is in use with a different number of permits.
-	ErrPermits = errors.New("engine: the lock has a different number of permits")
+	ErrPermits = errors.New("the lock has a different number of permits")
 	// ErrUpgrade means that another holder is already waiting to upgrade.
-	ErrUpgrade = errors.New("engine: another holder is already waiting to upgrade")
+	ErrUpgrade = errors.New("another holder is already waiting to upgrade")
 	// ErrStaleToken means that the token does not belong to a current hold of the lock.
-	ErrStaleToken = errors.New("engine: stale token")
+	ErrStaleToken = errors.New("stale token")
 	// ErrNotExclusive means that the operation requires an exclusive hold.
-	ErrNotExclusive = errors.New("engine: the hold is not exclusive")
+	ErrNotExclusive = errors.New("the hold is not exclusive")
 
 	// ErrUnavailable means that no server accepted the request or that its answer cannot be
 	// obtained.
-	ErrUnavailable = errors.New("engine: unavailable")
+	ErrUnavailable = errors.New("unavailable")
 	// ErrDeadline means that the call's deadline passed. The request may have taken effect.
-	ErrDeadline = errors.New("engine: deadline exceeded")
+	ErrDeadline = errors.New("deadline exceeded")
 	// ErrAbandoned means that the caller abandoned the call.
-	ErrAbandoned = errors.New("engine: abandoned by the caller")
+	ErrAbandoned = errors.New("abandoned by the caller")
 	// ErrInvalid means that the request is malformed or that one of its values is out of range.
-	ErrInvalid = errors.New("engine: invalid request")
+	ErrInvalid = errors.New("invalid request")
 	// ErrUnsupported means that the server does not support the operation.
-	ErrUnsupported = errors.New("engine: not supported by the server")
+	ErrUnsupported = errors.New("not supported by the server")
 	// ErrTooOld means that the server has discarded the request's result, or that the request was
 	// abandoned before it arrived. The server does not execute it now.
-	ErrTooOld = errors.New("engine: the request's result is no longer available")
+	ErrTooOld = errors.New("the request's result is no longer available")
 	// ErrWrongLock means that the file is bound to a different lock.
-	ErrWrongLock = errors.New("engine: the file is bound to another lock")
+	ErrWrongLock = errors.New("the file is bound to another lock")
 	// ErrNotFound means that the file or lock does not exist, or that there is nothing to revoke.
-	ErrNotFound = errors.New("engine: not found")
+	ErrNotFound = errors.New("not found")
 	// ErrLimit means that a table is full or a size limit has been reached.
-	ErrLimit = errors.New("engine: limit reached")
+	ErrLimit = errors.New("limit reached")
 	// ErrDamaged means that stored data failed its checksum and was not returned.
-	ErrDamaged = errors.New("engine: stored data is damaged")
+	ErrDamaged = errors.New("stored data is damaged")
 	// ErrDiskFull means that the server's disk is full.
-	ErrDiskFull = errors.New("engine: the disk is full")
+	ErrDiskFull = errors.New("the disk is full")
 	// ErrCluster means that the cluster ID has changed, for example after a restore, or that the
 	// servers belong to different clusters.
-	ErrCluster = errors.New("engine: cluster ID mismatch")
+	ErrCluster = errors.New("cluster ID mismatch")
 )
 
 // Error is an answer with a reason other than OK.
@@ -84,7 +84,7 @@ type Error struct {
 
 func (e *Error) Error() string {
 	s := sentinelOf(e.Reason)
-	text := fmt.Sprintf("engine: unknown reason %d", int32(e.Reason))
+	text := fmt.Sprintf("unknown reason %d", int32(e.Reason))
 	if s != nil {
 		text = s.Error()
 	}

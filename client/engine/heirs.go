@@ -27,7 +27,7 @@ const detourMost = time.Second
 
 // ErrDetour means that the engine closed a connection to a server that only forwarded requests,
 // because it can reach the leader directly.
-var ErrDetour = errors.New("engine: switched to a direct connection to the leader")
+var ErrDetour = errors.New("switched to a direct connection to the leader")
 
 // Servers is how many are known: those of the Config, and behind them those of which the cluster has told.
 func (e *Engine) Servers() int { return len(e.servers) }

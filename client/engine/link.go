@@ -139,7 +139,7 @@ func (e *Engine) suspect(now time.Duration) bool {
 	if !l.answered {
 		l.server.mute++
 	}
-	e.disconnect(now, true, fmt.Errorf("%w: %s has fallen silent", ErrUnavailable, e.nameOf(l.server)))
+	e.disconnect(now, true, fmt.Errorf("%w: %s stopped responding", ErrUnavailable, e.nameOf(l.server)))
 	return true
 }
 
@@ -191,11 +191,11 @@ func (e *Engine) better(now time.Duration, s *server) error {
 	switch {
 	case l.server == nil:
 	case l.silent && now-l.silentSince >= doubtAfter && s.shown.GetMemberId() != l.member:
-		return fmt.Errorf("%w: %s has fallen silent, and another member leads", ErrUnavailable, e.nameOf(l.server))
+		return fmt.Errorf("%w: %s stopped responding, and another member leads", ErrUnavailable, e.nameOf(l.server))
 	case l.successor == s && s.shown.GetMemberId() != l.member:
-		return fmt.Errorf("%w: %s has handed over to %s", ErrUnavailable, e.nameOf(l.server), e.nameOf(s))
+		return fmt.Errorf("%w: %s transferred leadership to %s", ErrUnavailable, e.nameOf(l.server), e.nameOf(s))
 	case l.straight == s && s.shown.GetMemberId() == l.member:
-		return fmt.Errorf("%w: %s only passes on what %s answers", ErrDetour, e.nameOf(l.server), e.nameOf(s))
+		return fmt.Errorf("%w: %s only forwards to %s", ErrDetour, e.nameOf(l.server), e.nameOf(s))
 	}
 	return nil
 }
@@ -231,7 +231,7 @@ func (e *Engine) changeCluster(h *dlmv1.Hello) {
 	if first {
 		return
 	}
-	e.loseAll(lossError(ErrCluster, fmt.Sprintf("its id is %x", e.cluster)))
+	e.loseAll(lossError(ErrCluster, fmt.Sprintf("the new cluster ID is %x", e.cluster)))
 	e.mark, e.seen, e.position, e.missedAt = mark{}, 0, 0, 0
 }
 

@@ -41,8 +41,8 @@ DLM_TOKEN and DLM_SESSION, which are the defaults for renew, change, release, ch
 the lock is not acquired, the printed commands change no variable and fail with dlm's exit code, so
 that 'eval' fails too. If the result cannot be printed within 5s, dlm releases the lock and fails.
 
-With --session, other commands can use the session while this one waits. A temporary second session
-keeps its place in the queue.
+With --session, dlm waits in the queue under a temporary session, so other commands can use your
+session meanwhile.
 
 ` + exitCodeHelp,
 		Example: `  e=$(dlm acquire nightly --ttl 10m --export) || exit; eval "$e"

@@ -122,7 +122,7 @@ func advise(all []memberView) string {
 
 // howToReplace says how to replace a member that will not come back.
 func howToReplace(all []memberView) string {
-	spare := slices.IndexFunc(all, func(v memberView) bool { return v.Role == "learner" && v.Ready })
+	spare := slices.IndexFunc(all, func(v memberView) bool { return v.Role == "learner" && v.state() != "silent" })
 	dead := slices.IndexFunc(all, func(v memberView) bool { return v.Role != "learner" && v.state() == "silent" })
 	if spare >= 0 && dead >= 0 {
 		return fmt.Sprintf("If it is permanently lost, run 'dlm members replace %s %s'.", all[dead].called(), all[spare].called())

@@ -73,8 +73,8 @@ func newCertsIssue() *cobra.Command {
 operators see and permissions refer to. It may be a URI such as spiffe://example.org/billing.
 
 With --host, the certificate is for servers. All members of a cluster must use the same NAME, because
-they reject peers with any other. They can share one certificate that lists all hosts, or each use its
-own, issued from a separate directory.
+they reject peers with any other. They can share one certificate that lists all hosts, or each have its own. Each certificate is written to
+NAME.crt, so in that case copy the CA into one --dir per server.
 
 To renew a certificate, use --overwrite. Running programs reload the files without dropping
 connections.`,

@@ -179,7 +179,7 @@ const programs = `for p in report.sh deploy migrate read-it; do printf '#!/bin/s
 var notRun = map[string]string{
 	"bench":            "it loads the machine for minutes; package bench has tests of its own",
 	"members recover":  "docs/cluster.md has it, on real processes",
-	"members found":    "TestFound has servers that wait",
+	"members bootstrap": "TestFound has servers that wait",
 	"members remove":   "it needs a group, as TestMembers has",
 	"rights set":       "it needs certificates, as TestSecurity has",
 	"members replace":  "the same",

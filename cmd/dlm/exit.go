@@ -199,7 +199,7 @@ var (
 	dialing     = regexp.MustCompile(`dial (?:tcp|unix) \S+ (.*?)"?\)*$`)
 	unavailable = regexp.MustCompile(`\(unavailable: (.*)\)$`)
 	// The first byte of an answer is taken for a kind of message: H of HTTP/1.1, < of a page.
-	stranger = regexp.MustCompile(`this is no lock server.*a message of kind (\d+),`)
+	stranger = regexp.MustCompile(`this is not a lock server.*a message of kind (\d+),`)
 )
 
 // refusal is who refused whom, and why.
@@ -232,7 +232,7 @@ func (g *globals) unreachable(err error) string {
 		return fmt.Sprintf("dlm: %s answers, and refuses for now: %s\n--connect-timeout says how long to try.", g.server, wording(refused))
 	}
 	if m := stranger.FindStringSubmatch(text); m != nil {
-		who := "something that is no lock server"
+		who := "something that is not a lock server"
 		if m[1] == "72" || m[1] == "60" {
 			who = "an HTTP server, not a lock server,"
 		}

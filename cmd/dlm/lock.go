@@ -28,7 +28,7 @@ COMMAND runs in its own process group. dlm forwards signals to that group and gi
 The environment contains DLM_LOCK (the name), DLM_TOKEN (the fencing token), DLM_SESSION and
 DLM_SERVER. Inside COMMAND, 'dlm append', 'dlm rm' and 'dlm renew' use the lock that is already held.
 A nested 'dlm lock NAME' reuses the outer lock.
-Several nested calls run one at a time.
+If COMMAND starts several such calls at once, they run one at a time.
 
 If dlm cannot renew the lease, it stops the process group before another client can get the lock. It
 sends SIGTERM when a quarter of the TTL remains (at most 10s), and SIGKILL when a twentieth remains
@@ -47,7 +47,7 @@ It cannot signal processes of another user (sudo), so run dlm itself as that use
 For cron jobs, --try -q -E 0 silently skips a run while the previous one is active. --at-least keeps
 the lock after a short job, so that a machine with a late clock does not repeat it. Without --ttl,
 --at-least also raises the TTL, up to the cluster's max-ttl. If the TTL is shorter than
---at-least, dlm stays running and renews until at most one TTL is left. If a signal ends dlm during
+--at-least, dlm keeps renewing after COMMAND exits, until the lease covers the rest of that period. If a signal ends dlm during
 that wait, dlm does not release the lock.
 
 With several names, dlm acquires all locks atomically, each with its own token. Such requests cannot

@@ -175,7 +175,7 @@ all others are ready.`,
 		},
 	}
 	out.add(cmd)
-	cmd.Flags().Var(duration{&wait}, "wait", "wait up to this long until all members are ready and the expected number vote; else exit with 1")
+	cmd.Flags().Var(duration{&wait}, "wait", "wait up to this long for all members to be ready and for the expected number of voters; otherwise exit with 1")
 	cmd.Flags().UintVar(&voters, "voters", 0, "with --wait: the expected `number` of voters; 0 derives it from the number of members")
 	cmd.AddCommand(newMembersRemove(g), newMembersReplace(g), newMembersTransfer(g), newMembersFound(g), newMembersRecover())
 	return cmd
@@ -456,9 +456,9 @@ func leaderOf(all []memberView) memberView {
 func newMembersFound(g *globals) *cobra.Command {
 	var expect uint16
 	cmd := &cobra.Command{
-		Use:     "found",
-		Aliases: []string{"bootstrap"},
-		Short:   "Bootstrap a cluster from servers that all have --join (alias: bootstrap)",
+		Use:     "bootstrap",
+		Aliases: []string{"found"},
+		Short:   "Bootstrap a cluster from servers that all have --join  (alias: found)",
 		Long: `Creates a cluster from servers that were all started with --join and an empty data directory. Such
 servers never bootstrap a cluster by themselves, so run this command once.
 

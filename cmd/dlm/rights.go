@@ -40,7 +40,7 @@ and backups, and allows reading and revoking everything.
 
 A client's name comes from its certificate or access token. Quotas are sessions=N, locks=N, waiters=N
 and requests=N (per second); if several lines set the same quota for a client, the first applies.
-'dlm rights token' adds the lines that contain 'token'.`,
+Each access token appears as a 'token' line, which 'dlm rights token' adds.`,
 		Example:           `  dlm rights`,
 		Args:              cobra.NoArgs,
 		ValidArgsFunction: cobra.NoFileCompletions,

@@ -475,7 +475,7 @@ func TestWaitIsShown(t *testing.T) {
 	}
 	began := time.Now()
 	code, out := shell(t, addr, t.TempDir(), `script -qec 'dlm lock a --wait 8s -- true' typescript </dev/null; cat typescript`)
-	for _, want := range []string{"dlm: waiting ", ` for "a", 1 ahead in the queue: held `, "(lease 1h5", "by " + label(os.Getpid()), "the wait timed out"} {
+	for _, want := range []string{"dlm: waiting ", ` for "a", 1 ahead in the queue: held `, "(lease expires in 1h5", "by " + label(os.Getpid()), "the wait timed out"} {
 		if !strings.Contains(out, want) {
 			t.Errorf("%q is not shown after %v", want, time.Since(began))
 		}

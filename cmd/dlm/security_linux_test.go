@@ -48,7 +48,7 @@ dlm certs ca --dir other; dlm certs issue alice --dir other`
 		says         string
 	}{
 		{"no encryption", "dlm acquire web/1", exitRefused, "accepts only TLS connections"},
-		{"no certificate", "dlm --ca certs/ca.crt acquire web/1", exitRefused, "it presented no certificate"},
+		{"no certificate", "dlm --ca certs/ca.crt acquire web/1", exitRefused, "the client presented no certificate"},
 		{"another authority", "dlm --ca certs/ca.crt --cert other/alice.crt --key other/alice.key acquire web/1", exitRefused, "is signed by an unknown CA"},
 		{"an ended one", as("late") + "dlm acquire web/1", exitRefused, `"late" expired on`},
 		{"a server that is not trusted", "dlm --ca other/ca.crt --cert other/alice.crt --key other/alice.key acquire web/1", exitRefused, "unknown authority"},

@@ -217,7 +217,7 @@ func (g *globals) showWait(ctx context.Context, c *client.Client, session uint64
 					why = ": " + g.full()
 				}
 			}
-			text := fmt.Sprintf("dlm: waiting %s for %q%s", human.Span(time.Since(began)), name, why)
+			text := fmt.Sprintf("dlm: waiting %s so far for %q%s", human.Span(time.Since(began)), name, why)
 			switch {
 			case line.shown():
 				line.set(text)
@@ -260,7 +260,7 @@ func whom(l client.LockInfo, err error, session uint64) string {
 	if h.Revoked {
 		state = "revoked, held"
 	}
-	text += fmt.Sprintf(": %s %s (lease %s) by ", state, human.Span(h.age), human.Span(h.left))
+	text += fmt.Sprintf(": %s for %s (lease expires in %s) by ", state, human.Span(h.age), human.Span(h.left))
 	if n := len(holders) - 1; n > 0 {
 		text += fmt.Sprintf("%d others and ", n)
 	}

@@ -56,7 +56,7 @@ func newCommand(env environment) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "server",
 		Short: "Run a lock server, alone or as a member of a Raft cluster",
-		Long: "server runs the distributed lock manager on one address and stores its data in one\n" +
+		Long: "The server runs the distributed lock manager on one address and stores its data in one\n" +
 			"directory. SIGTERM and SIGINT shut it down gracefully. SIGHUP is ignored.\n\n" +
 			"Every flag can also be set with an environment variable: --lock-timeout is\n" +
 			"DLM_SERVER_LOCK_TIMEOUT. A flag takes precedence over its variable.",
