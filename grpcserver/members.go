@@ -51,6 +51,9 @@ func (s groupService) ChangeMembers(ctx context.Context, r *dlmv1.ChangeMembersR
 		return nil, errStopping
 	}
 	args := []any{"audit", "members", "by", r.GetBy(), "who", callerOf(ctx), "asked", r.String(), "done", done}
+	if id := max(r.GetRemove().GetId(), r.GetTransfer().GetTo()); id != 0 {
+		args = append(args, "member", memberName(id))
+	}
 	if err != nil {
 		s.group.strangers.warn(s.opts.Logger, "membership change refused", append(args, "error", err)...)
 	} else if text := r.String(); !done && *s.group.asked.Swap(&text) != text { // whoever asks asks again until it is done

@@ -54,7 +54,8 @@ func (h meshHost) Met(e admission.Encounter) error {
 	return nil
 }
 
-func memberName(id uint64) string { return fmt.Sprintf("%x", id) }
+// memberName is a member ID as 'dlm members' prints it.
+func memberName(id uint64) string { return fmt.Sprintf("%016x", id) }
 
 // trusts accepts a peer without credentials, which must be on this machine, only while any local
 // client may do everything anyway. Before the log is replayed, only an unused directory is known to

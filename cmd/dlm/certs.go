@@ -55,7 +55,7 @@ with ca.key can impersonate any client or server, so do not store it on the serv
 				made.Cert+"  CA certificate: copy it to every server and client",
 				made.Key+"  CA key: keep it secret, and do not store it on the servers",
 				"",
-				"Next, issue a server certificate for every name and address that clients use:",
+				"Next, issue one server certificate that lists every name and address that clients use:",
 				"  dlm certs issue server --host HOST,..."+dirFlag(dir))
 		},
 	}
@@ -73,8 +73,8 @@ func newCertsIssue() *cobra.Command {
 operators see and permissions refer to. It may be a URI such as spiffe://example.org/billing.
 
 With --host, the certificate is for servers. All members of a cluster must use the same NAME, because
-they reject peers with any other. They can share one certificate that lists all hosts, or each have its own. Each certificate is written to
-NAME.crt, so in that case copy the CA into one --dir per server.
+they reject peers with any other. They can share one certificate that lists all hosts, or each have its own. To issue one for each server, copy
+ca.crt and ca.key into a separate --dir for each, because all of them are named NAME.crt.
 
 To renew a certificate, use --overwrite. Running programs reload the files without dropping
 connections.`,
@@ -106,7 +106,7 @@ connections.`,
 			return tell(cmd.OutOrStdout(),
 				fmt.Sprintf("%s, %s  for servers on %s%s", made.Cert, made.Key, strings.Join(hosts, ", "), until),
 				"",
-				"Next, on each server:",
+				"Next, give each server these flags (the members of a cluster also need --join):",
 				fmt.Sprintf("  dlm-server --tls-cert %s --tls-key %s --tls-client-ca %s", quoted(made.Cert), quoted(made.Key), quoted(ca)),
 				"Then issue a certificate for each client:",
 				"  dlm certs issue NAME"+dirFlag(dir))

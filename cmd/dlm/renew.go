@@ -31,8 +31,8 @@ that was running at the time of the revocation expires.
 
 ` + sessionHelp + `
 
-Inside 'dlm lock', which renews the session automatically, this command restarts the hold limit. The
-limit keeps its length unless --hold-limit is given.
+Inside 'dlm lock', the session is renewed automatically. There this command restarts the hold limit
+even without --hold-limit, using its original duration.
 
 ` + exitCodeHelp,
 		Example: `  dlm renew

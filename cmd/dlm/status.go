@@ -39,7 +39,7 @@ func newStatus(g *globals) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "status",
 		Short: "Show the cluster's health and the size of its tables",
-		Long: `Shows the leader, its Raft term and log index, and the number of sessions, locks, waiters and files.
+		Long: `Shows the leader's member ID, its Raft term and log index, and the number of sessions, locks, waiters and files.
 For a cluster it also lists the members and says which of them may be stopped. If something needs
 attention, the last line says what to do next.`,
 		Example: `  dlm status

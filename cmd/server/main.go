@@ -193,8 +193,8 @@ func open(ctx context.Context, o grpcserver.Options) (*grpcserver.Server, error)
 			return nil, nil
 		case <-news.C:
 			what := "recovering the data directory"
-			if len(o.Join) > 0 {
-				what += ", or waiting for a cluster to join"
+			if len(o.Join) > 0 { // Open logs what it waits for
+				what = "still starting"
 			}
 			o.Logger.Info(what, "dir", o.Dir, "for", time.Since(began).Round(time.Second).String())
 			wait *= 2

@@ -107,7 +107,7 @@ func (l *link) run() {
 	}
 }
 
-func (l *link) name() string { return fmt.Sprintf("%x", l.member) }
+func (l *link) name() string { return fmt.Sprintf("%016x", l.member) }
 
 // attempt is the outcome of one lookup or one dial.
 type attempt struct {
