@@ -87,19 +87,19 @@ func (w *world) bootstrap(s step) {
 		})
 	}
 	w.await(func() error {
-		if err := w.found(m); w.cluster == "" {
+		if err := w.tryBootstrap(m, 0); w.cluster == "" {
 			return errors.Join(errors.New("no cluster is bootstrapped"), err)
 		}
 		return nil
 	})
-	_ = w.found(w.next(m)) // as a script that runs on every machine does
+	_ = w.tryBootstrap(w.next(m), 0) // as a script that runs on every machine does
 	w.awaitLease()
 }
 
-// found runs dlm members found. Whether it should have succeeded is for the checkers to say.
-func (w *world) found(m *machine) error {
+// tryBootstrap runs dlm members bootstrap. The checkers judge whether it should have succeeded.
+func (w *world) tryBootstrap(m *machine, expect int) error {
 	return w.ask([]*machine{m}, func(ctx context.Context, c *client.Client) error {
-		_, err := c.Found(ctx, "the operator")
+		_, err := c.Bootstrap(ctx, "the operator", expect)
 		return err
 	})
 }
@@ -220,21 +220,26 @@ func (w *world) wipe(s step) {
 			w.start(o, o.flags)
 		}
 	case bootstrapToo:
-		heals := w.begin(minority, m)
-		_ = w.found(m)
-		for _, heal := range heals {
-			heal()
-		}
+		w.bootstrapAlone(m, 0)
 	case shortDNS:
-		w.dns.publish(w.zone([]*machine{m}))
 		m.dir.defect, m.dir.stray = foreign, &stray{exception: nameOmitsPeers}
 		w.excuse(m)
-		heals := w.begin(minority, m)
-		_ = w.found(m)
-		for _, heal := range heals {
-			heal()
-		}
-		w.publish()
+		w.dns.publish(w.zone([]*machine{m}))
+		w.bootstrapAlone(m, 0)
+	case shortDNSCounted:
+		w.dns.publish(w.zone([]*machine{m}))
+		w.bootstrapAlone(m, len(w.fleet))
+	}
+}
+
+// bootstrapAlone tries to bootstrap on a machine that is cut off from the members for that time.
+// DNS is complete again afterwards.
+func (w *world) bootstrapAlone(m *machine, expect int) {
+	defer w.publish()
+	heals := w.begin(minority, m)
+	_ = w.tryBootstrap(m, expect)
+	for _, heal := range heals {
+		heal()
 	}
 }
 

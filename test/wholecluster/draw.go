@@ -16,7 +16,11 @@ const (
 const maxMachines = 6
 
 // planOf returns the plan of a seed.
-func planOf(seed int) plan { return rapid.Custom(drawPlan).Example(seed) }
+func planOf(seed int) plan {
+	p := rapid.Custom(drawPlan).Example(seed)
+	p.seed = uint64(seed)
+	return p
+}
 
 // oneOf draws uniformly; repeat a value to give it more weight. rapid.SampledFrom prefers the first
 // values, which helps shrinking but would make most plans alike.
@@ -32,7 +36,6 @@ func oneOf[T any](t *rapid.T, values ...T) T {
 
 func drawPlan(t *rapid.T) plan {
 	p := plan{
-		seed:          rapid.Uint64().Draw(t, "seed"),
 		rtt:           oneOf(t, ms/5, ms/5, 2*ms, 20*ms, 20*ms, 80*ms, 150*ms, 300*ms),
 		names:         oneOf(t, false, true),
 		uptime:        oneOf(t, sec, 10*time.Minute, 100*time.Hour),
@@ -97,14 +100,14 @@ func drawStep(t *rapid.T, size int, haveImage bool) step {
 	case actRemove:
 		s.variant, s.count = oneOf(t, "", "", keepRunning), min(oneOf(t, 1, 2, 2), size-1)
 	case actWipe:
-		s.variant = oneOf(t, "", "", "", "", "", coldStart, coldStart, bootstrapToo, bootstrapToo, shortDNS)
+		s.variant = oneOf(t, "", "", "", "", "", coldStart, coldStart, bootstrapToo, bootstrapToo, shortDNS, shortDNSCounted)
 		switch s.variant {
 		case "":
 			s.flags = drawFlags(t, joinNone, joinNone, joinNone, joinAll)
 			s.stop, s.down = oneOf(t, sigkill, powerOff, powerOff), oneOf(t, 0, 7*sec, 14*sec)
 		case coldStart:
 			s.flags = drawFlags(t, joinNone, joinNone, joinNone, joinAll)
-		case shortDNS:
+		case shortDNS, shortDNSCounted:
 			s.flags = drawFlags(t, joinService)
 		}
 	case actReplace:

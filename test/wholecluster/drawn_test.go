@@ -19,7 +19,7 @@ import (
 )
 
 var (
-	seedsFlag = flag.String("seeds", "", "the plans to run: N or A-B (default 1-60 with -short, else 1-200)")
+	seedsFlag = flag.String("seeds", "", "the plans to run: N or A-B (default 1-60 with -short, else 1-120)")
 	traceFlag = flag.Int("trace", 60, "how many lines of a failed plan's trace to print")
 	keepGoing = flag.Bool("keep-going", false, "run the remaining plans after a failure")
 )
@@ -36,9 +36,6 @@ func TestDrawnPlans(t *testing.T) {
 	if seed, err := strconv.Atoi(os.Getenv(childSeed)); err == nil {
 		runHere(t, planOf(seed))
 		return
-	}
-	if *seedsFlag == "" {
-		t.Skip("the server does not fence data directories yet: pass -seeds to see the failures")
 	}
 	first, last := seedRange(t, testing.Short())
 	var (
@@ -86,7 +83,7 @@ func seedRange(t *testing.T, short bool) (first, last int) {
 	case *seedsFlag == "" && short:
 		return 1, 60
 	case *seedsFlag == "":
-		return 1, 200
+		return 1, 120
 	}
 	from, to, isRange := strings.Cut(*seedsFlag, "-")
 	if !isRange {

@@ -16,12 +16,12 @@ const (
 	nameOmitsPeers  exception = "bootstrap while DNS omits the other members"
 )
 
-// These can lose committed grants for good, so the rest of the plan is only watched for panics.
+// These can lose committed grants or the only voter for good, so the rest of the plan is only watched for panics.
 const (
 	originalUnreachable exception = "a clone runs while its original is unreachable"
 	rollbackSameStart   exception = "rollback to a copy made since the last start"
 	rollbackNoWitness   exception = "rollback without a surviving witness"
-	soleVotersConflict  exception = "two sole voters name each other in --join"
+	soleVotersConflict  exception = "the only voter has --join, and meets a second sole voter there"
 )
 
 const (

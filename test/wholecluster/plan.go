@@ -67,6 +67,8 @@ const (
 	coldStart    variant = "while all members are down" // actWipe
 	bootstrapToo variant = "and bootstrap again"
 	shortDNS     variant = "and bootstrap again while DNS omits the others"
+	// shortDNSCounted needs no exception, because the server knows that members are missing.
+	shortDNSCounted variant = "and bootstrap again with an expected count while DNS omits the others"
 
 	memberAway  variant = "while another member is away" // actRollBack
 	sameStart   variant = "to a copy made since its last start"
