@@ -201,7 +201,11 @@ func removeAll(ctx context.Context, c *client.Client, ids []uint64) (stays uint6
 }
 
 func (w *world) wipe(s step) {
-	w.settle()
+	if s.variant == vanished {
+		w.calm() // so that every member has a connection to lose
+	} else {
+		w.settle()
+	}
 	m := w.pick(s.machine)
 	boot := func() {}
 	if s.variant == coldStart {
@@ -281,7 +285,6 @@ func (w *world) rollBack(s step) {
 		w.start(away, away.flags)
 		w.giveUp(rollbackNoWitness)
 	case memberAway:
-		old.noQuorum = len(w.fleet) == 3
 		w.await(func() error {
 			if old.defect != "" && old.refused.IsZero() {
 				return fmt.Errorf("%s is not fenced after a rollback", m.name)
@@ -292,7 +295,9 @@ func (w *world) rollBack(s step) {
 		w.stop(sigkill, witnesses...)()
 		w.start(away, away.flags)
 		w.pause(4 * time.Second)
-		old.noQuorum = false
+		if len(w.fleet) == 3 {
+			w.checkStillInPlace(m, old)
+		}
 		for _, o := range witnesses {
 			w.start(o, o.flags)
 		}

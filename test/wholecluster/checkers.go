@@ -90,7 +90,12 @@ func (w *world) checkRejoin(m *machine) {
 		w.ledger.fail("wrong rejoin: %s gave up a sound directory", m.name)
 	case m.dir.defect == foreignGrants:
 		w.ledger.fail("wrong rejoin: %s gave up a directory that is %s", m.name, m.dir.defect)
-	case m.dir.noQuorum:
+	}
+}
+
+// checkStillInPlace is for the end of a period in which the other members have had no quorum.
+func (w *world) checkStillInPlace(m *machine, d *directory) {
+	if d.defect == "" || len(d.disk.snapshotFiles()) == 0 {
 		w.ledger.fail("wrong rejoin: %s gave up its directory while the others had no quorum", m.name)
 	}
 }

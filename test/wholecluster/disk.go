@@ -31,8 +31,8 @@ type disk struct {
 
 func newDisk(seed uint64) *disk { return &disk{sim: simdisk.New(rand.NewPCG(seed, 0))} }
 
-// snapshot copies the disk as a volume snapshot would: at one instant, even while it is in use.
-func (d *disk) snapshot(seed uint64) *disk {
+// clone copies the disk as a volume snapshot would: at one instant, even while it is in use.
+func (d *disk) clone(seed uint64) *disk {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	c := &disk{sim: d.sim.Clone(rand.NewPCG(seed, 0))}
@@ -63,17 +63,24 @@ func (d *disk) cutPower() {
 	d.sim.PowerCut()
 }
 
-// corrupt flips a bit in every snapshot file.
-func (d *disk) corrupt() error {
+// snapshotFiles returns the paths of the server's snapshots. A directory with data has at least one.
+func (d *disk) snapshotFiles() (paths []string) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	var errs []error
 	for _, name := range d.sim.Names(dataDir) {
-		if path := dataDir + "/" + name; strings.HasPrefix(name, "snapshot-") && !strings.HasSuffix(name, ".tmp") {
-			errs = append(errs, d.sim.Flip(path, int64(len(d.sim.Bytes(path)))*4))
+		if strings.HasPrefix(name, "snapshot-") && !strings.HasSuffix(name, ".tmp") {
+			paths = append(paths, dataDir+"/"+name)
 		}
 	}
-	return errors.Join(errs...)
+	return paths
+}
+
+// corrupt flips a bit in every snapshot of a disk that no process uses.
+func (d *disk) corrupt() (err error) {
+	for _, path := range d.snapshotFiles() {
+		err = errors.Join(err, d.sim.Flip(path, int64(len(d.sim.Bytes(path)))*4))
+	}
+	return err
 }
 
 // mount is one process's view of a disk.

@@ -97,14 +97,16 @@ func drawStep(t *rapid.T, size int, haveImage bool) step {
 			variants = append(variants, fromImage, fromImage, fromImage)
 		}
 		s.variant = oneOf(t, variants...)
+		s.flags.rejoin = oneOf(t, false, true)
 	case actRemove:
 		s.variant, s.count = oneOf(t, "", "", keepRunning), min(oneOf(t, 1, 2, 2), size-1)
 	case actWipe:
-		s.variant = oneOf(t, "", "", "", "", "", coldStart, coldStart, bootstrapToo, bootstrapToo, shortDNS, shortDNSCounted)
+		s.variant = oneOf(t, "", "", "", vanished, vanished, vanished, coldStart, coldStart, coldStart, bootstrapToo, bootstrapToo, shortDNS, shortDNSCounted)
 		switch s.variant {
 		case "":
 			s.flags = drawFlags(t, joinNone, joinNone, joinNone, joinAll)
-			s.stop, s.down = oneOf(t, sigkill, powerOff, powerOff), oneOf(t, 0, 7*sec, 14*sec)
+		case vanished: // it returns when the members' retransmissions have become rare
+			s.stop, s.down, s.flags = powerOff, 19*sec, flags{}
 		case coldStart:
 			s.flags = drawFlags(t, joinNone, joinNone, joinNone, joinAll)
 		case shortDNS, shortDNSCounted:

@@ -94,7 +94,7 @@ func (w *world) checkStrays() {
 		}
 		switch {
 		case !s.witnessed.IsZero() && time.Since(s.witnessed) > fenceDelay:
-			if m.ready() && m.process.served.Load() == nil {
+			if m.ready() && len(m.process.events) == 0 {
 				w.ledger.fail("not fenced: %s still serves from a directory that is %s, %v after members could reach it", m.name, m.dir.defect, fenceDelay)
 			}
 		case s.excused:

@@ -46,9 +46,7 @@ type directory struct {
 	defect defect
 	// refused is when a server first exited because of the defect.
 	refused time.Time
-	// noQuorum: the other members lack a quorum, so --rejoin must not act.
-	noQuorum bool
-	stray    *stray // set if it can serve without the rest of the cluster
+	stray   *stray // set if it can serve without the rest of the cluster
 }
 
 type defect string
@@ -65,7 +63,7 @@ const (
 	imaged        defect = "copied from a sole voter"
 )
 
-// process is one run of the server program. Its goroutines report through the atomic fields.
+// process is one run of the server program. Its goroutines report through the last fields.
 type process struct {
 	sockets *sockets
 	started time.Time
@@ -74,9 +72,14 @@ type process struct {
 
 	killed atomic.Bool
 	server atomic.Pointer[grpcserver.Server]
-	served atomic.Pointer[identity] // set by a "serving" line, until the world has seen it
-	fenced atomic.Pointer[error]    // likewise, set when it is fenced and stays up to rejoin
+	events chan event // until the world has seen them
 	exit   atomic.Pointer[error]
+}
+
+// event says that a process has logged "serving", or that it was fenced and stays up to rejoin.
+type event struct {
+	serves identity
+	fenced error
 }
 
 // ready is what /readyz answers.
@@ -110,17 +113,18 @@ func (w *world) supervise(m *machine) {
 }
 
 func (w *world) observe(m *machine) {
-	if id := m.process.served.Swap(nil); id != nil {
-		w.checkServing(m, *id)
-	}
-	if err := m.process.fenced.Swap(nil); err != nil {
-		w.checkExit(m, *err)
+	for events := m.process.events; len(events) > 0; {
+		if e := <-events; e.fenced != nil {
+			w.checkExit(m, e.fenced)
+		} else {
+			w.checkServing(m, e.serves)
+		}
 	}
 }
 
 func (w *world) launch(m *machine) {
 	ctx, cancel := context.WithCancel(w.ctx)
-	p := &process{sockets: w.socketsOn(m.host), started: time.Now(), cancel: cancel}
+	p := &process{sockets: w.socketsOn(m.host), started: time.Now(), cancel: cancel, events: make(chan event, 64)}
 	m.process = p
 	o := grpcserver.Options{
 		Name: m.name, Advertise: w.address(m), Join: w.joinList(m), Rejoin: m.flags.rejoin,
@@ -139,7 +143,7 @@ func (w *world) launch(m *machine) {
 		err := grpcserver.ErrRestart
 		for errors.Is(err, grpcserver.ErrRestart) && ctx.Err() == nil {
 			if err = p.serve(ctx, o); errors.Is(err, grpcserver.ErrRestart) && errors.Is(err, grpcserver.ErrFenced) {
-				p.fenced.Store(&err)
+				p.events <- event{fenced: err}
 			}
 		}
 		p.exit.Store(&err)

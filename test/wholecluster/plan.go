@@ -64,7 +64,8 @@ const (
 
 	keepRunning variant = "and leave them running" // actRemove
 
-	coldStart    variant = "while all members are down" // actWipe
+	vanished     variant = "of a host that vanishes for a while" // actWipe
+	coldStart    variant = "while all members are down"
 	bootstrapToo variant = "and bootstrap again"
 	shortDNS     variant = "and bootstrap again while DNS omits the others"
 	// shortDNSCounted needs no exception, because the server knows that members are missing.

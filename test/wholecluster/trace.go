@@ -50,7 +50,7 @@ func (l serverLog) Handle(_ context.Context, r slog.Record) error {
 		}
 	}
 	if r.Message == "serving" {
-		l.process.served.Store(&id)
+		l.process.events <- event{serves: id}
 	}
 	l.trace.printf(l.name, "%s%s", r.Message, &line)
 	return nil

@@ -146,7 +146,7 @@ func (w *world) newMachine(dir *directory) *machine {
 func (w *world) emptyDir() *directory { return &directory{disk: newDisk(w.rng.Uint64())} }
 
 func (w *world) copyDir(d *directory, as defect) *directory {
-	return &directory{disk: d.disk.snapshot(w.rng.Uint64()), id: d.id, defect: as}
+	return &directory{disk: d.disk.clone(w.rng.Uint64()), id: d.id, defect: as}
 }
 
 // pick resolves a plan's machine index.
