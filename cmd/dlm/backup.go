@@ -350,7 +350,7 @@ func restoreError(err error) error {
 	case errors.Is(err, grpcserver.ErrClock):
 		return fmt.Errorf("%w (--token-floor)", err)
 	case errors.Is(err, fs.ErrExist):
-		return fmt.Errorf("%w: a restore needs an empty directory", err)
+		return fmt.Errorf("%w\nA restore needs an empty directory. Move the existing data aside, or choose another directory", err)
 	}
 	return err
 }

@@ -28,7 +28,7 @@ COMMAND runs in its own process group. dlm forwards signals to that group and gi
 The environment contains DLM_LOCK (the name), DLM_TOKEN (the fencing token), DLM_SESSION and
 DLM_SERVER. Inside COMMAND, 'dlm append', 'dlm rm' and 'dlm renew' use the lock that is already held.
 A nested 'dlm lock NAME' reuses the outer lock.
-If COMMAND starts several such calls at once, they run one at a time.
+If COMMAND starts several nested 'dlm lock NAME' commands at once, they run one at a time.
 
 If dlm cannot renew the lease, it stops the process group before another client can get the lock. It
 sends SIGTERM when a quarter of the TTL remains (at most 10s), and SIGKILL when a twentieth remains

@@ -462,8 +462,8 @@ func newMembersFound(g *globals) *cobra.Command {
 		Long: `Creates a cluster from servers that were all started with --join and an empty data directory. Such
 servers never bootstrap a cluster by themselves, so run this command once.
 
-Every address of every name in --join must answer, and none may belong to a cluster. If a cluster
-already exists, the command changes nothing and succeeds. If --join is a DNS name that may not list
+If the servers already have a cluster, the command changes nothing and succeeds. Otherwise every
+server in --join must answer, including every address that a DNS name resolves to. If --join is a DNS name that may not list
 all servers yet, use --expect.`,
 		Example: `  dlm members bootstrap
   dlm members bootstrap --expect 3`,
