@@ -115,17 +115,17 @@ mutantslice: $(TOOLS)/mutants
 
 .PHONY: $(TOOLS)/mutants
 $(TOOLS)/mutants:
-	@$(GO) build $(SIMFLAGS) -o $@ ./internal/mutants
+	@$(GO) build $(SIMFLAGS) -o $@ ./test/mutants
 
 .PHONY: releasetest
 releasetest: ## test the packages, the Go module, and compatibility with older releases
-	$(GO) test ./internal/compat ./internal/install -count 1 -v -timeout 1h -args -release
+	$(GO) test ./test/compat ./test/install -count 1 -v -timeout 1h -args -release
 
 goals: build ## run the five acceptance tests on real processes: packet loss, duplicates, timeout, fencing, crash
 	@scripts/goals
 
 crashtest: ## simulate N power cuts on a real server under 64 clients: N=200
-	$(GO) build -o bin/crashtest/ ./internal/crashtest ./internal/crashtest/server
+	$(GO) build -o bin/crashtest/ ./test/crashtest ./test/crashtest/server
 	bin/crashtest/crashtest --rounds '$(N)' --server bin/crashtest/server
 
 .PHONY: chaos
@@ -143,7 +143,7 @@ benchtls: build ## measure the cost of TLS: SECONDS=5 RUNS=5
 	@scripts/benchtls "$(SECONDS)" "$(RUNS)"
 
 benchcheck: ## compare allocations with the recorded baseline; RECORD=1 updates it
-	@set -o pipefail; $(GO) test ./internal/costs -count 1 -run '^TestCosts$$' -v $(if $(RECORD),-args -record) | grep -v '^=== '
+	@set -o pipefail; $(GO) test ./test/perf/costs -count 1 -run '^TestCosts$$' -v $(if $(RECORD),-args -record) | grep -v '^=== '
 
 # A module of its own: what the peers' clients and servers need is no dependency of ours. FLAGS are those of bin/peers/bench.
 PEERS := bin/peers
@@ -166,21 +166,21 @@ $(PEERS)/etcd: bench/etcdserver/go.mod
 
 .PHONY: benchbig
 benchbig: build ## measure how a server scales, up to 1,000,000 locks, including snapshots and restarts
-	$(GO) run ./internal/bigbench -server bin/server
+	$(GO) run ./test/perf/bigbench -server bin/server
 
 .PHONY: overload
 overload: build ## test a server at twice its capacity: throughput, renewals, memory (two minutes, on an idle machine)
-	@mkdir -p bin/tools && $(GO) build -o bin/tools/overload ./internal/overload
+	@mkdir -p bin/tools && $(GO) build -o bin/tools/overload ./test/perf/overload
 	@bin/tools/overload -server bin/server
 
 .PHONY: failover
 failover: build ## measure failover after the leader is killed, frozen or shut down: N=20 (five minutes, on an idle machine)
-	@mkdir -p bin/tools && $(GO) build -o bin/tools/failover ./internal/failover
+	@mkdir -p bin/tools && $(GO) build -o bin/tools/failover ./test/perf/failover
 	@bin/tools/failover -server bin/server $(if $(filter-out file default,$(origin N)),-times '$(N)')
 
 .PHONY: catchup
 catchup: build ## measure how a lagging member catches up: ENTRIES=1000000 MIB=1024 (on an idle machine)
-	@mkdir -p bin/tools && $(GO) build -o bin/tools/catchup ./internal/catchup
+	@mkdir -p bin/tools && $(GO) build -o bin/tools/catchup ./test/perf/catchup
 	@bin/tools/catchup -server bin/server $(if $(ENTRIES),-entries '$(ENTRIES)') $(if $(MIB),-mib '$(MIB)')
 
 simbench: ## measure the simulator's speed on one core
@@ -193,10 +193,10 @@ flips: ## flip each bit of the stored files in turn (minutes); `make test` flips
 	$(GO) test ./wal -v -run 'TestEveryBit|TestCutAtEveryByte|TestTruncatedAtEveryByte' -timeout 30m -args -flips=0/1
 
 disktest: ## test a real server on failing and full disks (needs strace and root)
-	$(GO) test ./internal/disktest -v -timeout 30m -args -all
+	$(GO) test ./test/disktest -v -timeout 30m -args -all
 
 figures: ## run the Go benchmarks of server and client
-	$(GO) test ./internal/figures -run '^$$' -bench . -benchtime 5s -timeout 30m
+	$(GO) test ./test/perf/figures -run '^$$' -bench . -benchtime 5s -timeout 30m
 
 clean: ## remove bin/ (never data/)
 	rm -rf bin

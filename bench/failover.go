@@ -15,10 +15,10 @@ import (
 	"go.etcd.io/etcd/client/v3/concurrency"
 	"go.uber.org/zap"
 
-	"dlm/internal/failover/gap"
+	"dlm/internal/testkit/gap"
 )
 
-// threeEtcds are measured as internal/failover measures ours: the same clients, locks and ways for a leader to go.
+// threeEtcds are measured as test/perf/failover measures ours: the same clients, locks and ways for a leader to go.
 type threeEtcds struct {
 	program       string
 	clients, peer [gap.Members]string

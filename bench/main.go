@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"dlm/bench/side"
-	"dlm/internal/failover/gap"
+	"dlm/internal/testkit/gap"
 )
 
 func main() {

@@ -22,7 +22,7 @@ import (
 
 	"dlm/client"
 	"dlm/grpcserver"
-	"dlm/internal/rig"
+	"dlm/internal/testkit/rig"
 )
 
 // serveOn runs a server on a listener until the end of the test, or until stop.

@@ -11,7 +11,7 @@ import (
 
 	dlmv1 "dlm/api/dlm/v1"
 	"dlm/grpcserver/internal/transport"
-	"dlm/internal/rig"
+	"dlm/internal/testkit/rig"
 	"dlm/wire"
 )
 

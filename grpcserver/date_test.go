@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"dlm/client"
-	"dlm/internal/rig"
+	"dlm/internal/testkit/rig"
 )
 
 // The members' wall clocks are a day apart, and each of them leads in turn: leases go on, and tokens grow.

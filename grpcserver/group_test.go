@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"dlm/client"
-	"dlm/internal/rig"
+	"dlm/internal/testkit/rig"
 )
 
 // comrade is a member of a group on this machine, which is started anew as often as it asks for that.

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"dlm/client"
-	"dlm/internal/rig"
+	"dlm/internal/testkit/rig"
 	"dlm/replica"
 )
 

@@ -19,7 +19,7 @@ import (
 
 	"dlm/client"
 	"dlm/internal/certs"
-	"dlm/internal/rig"
+	"dlm/internal/testkit/rig"
 	"dlm/wire"
 )
 

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"dlm/client"
-	"dlm/internal/rig"
+	"dlm/internal/testkit/rig"
 )
 
 // startOpenMember starts a member that has neither certificates nor a secret.

@@ -12,7 +12,7 @@ import (
 
 	dlmv1 "dlm/api/dlm/v1"
 	"dlm/core"
-	_ "dlm/internal/seeded"
+	_ "dlm/internal/testkit/seeded"
 	"dlm/replica"
 	"dlm/replica/backup"
 	"dlm/sim/simdisk"

@@ -9,7 +9,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 	"pgregory.net/rapid"
 
-	_ "dlm/internal/seeded"
+	_ "dlm/internal/testkit/seeded"
 )
 
 // stops counts the single failures, of members that work, that would leave the voters without a majority.

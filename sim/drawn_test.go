@@ -12,7 +12,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	_ "dlm/internal/seeded"
+	_ "dlm/internal/testkit/seeded"
 	"dlm/netsim"
 	"dlm/sim"
 	"dlm/sim/explain"

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"dlm/grpcserver"
-	"dlm/internal/rig"
+	"dlm/internal/testkit/rig"
 )
 
 // startMember runs a server that may be a member of a group, and starts it anew when it has pulled the state of another one.

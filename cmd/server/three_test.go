@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"dlm/client"
-	"dlm/internal/rig"
+	"dlm/internal/testkit/rig"
 )
 
 // groupServer is a process of a group, which is always started by the same command.

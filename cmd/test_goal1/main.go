@@ -1,6 +1,6 @@
 // Command test_goal1 checks that calls survive packet loss.
 package main
 
-import "dlm/internal/goals"
+import "dlm/cmd/internal/goals"
 
 func main() { goals.Main(goals.Loss) }

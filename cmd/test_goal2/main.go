@@ -1,6 +1,6 @@
 // Command test_goal2 checks that duplicate requests have no effect.
 package main
 
-import "dlm/internal/goals"
+import "dlm/cmd/internal/goals"
 
 func main() { goals.Main(goals.Duplicates) }

@@ -1,6 +1,6 @@
 // Command test_goal3 checks that a lock expires when its holder stops renewing, and no earlier.
 package main
 
-import "dlm/internal/goals"
+import "dlm/cmd/internal/goals"
 
 func main() { goals.Main(goals.Timeout) }

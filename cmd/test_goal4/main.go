@@ -1,6 +1,6 @@
 // Command test_goal4 checks that a former holder's token is rejected.
 package main
 
-import "dlm/internal/goals"
+import "dlm/cmd/internal/goals"
 
 func main() { goals.Main(goals.Fencing) }

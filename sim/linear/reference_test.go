@@ -8,7 +8,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"dlm/internal/seeded"
+	"dlm/internal/testkit/seeded"
 	. "dlm/sim/history"
 )
 

@@ -16,7 +16,7 @@ var files embed.FS
 
 // bug is a recorded run of code with a bug that was planted. The recording is bugs/NAME.json.
 type bug struct {
-	Name  string `json:"-"` // of the mutant in internal/mutants/patches
+	Name  string `json:"-"` // of the mutant in test/mutants/patches
 	Title string `json:"title"`
 	Text  string `json:"text"`
 	Page  string `json:"page"`

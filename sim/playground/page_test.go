@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"dlm/internal/browser"
+	"dlm/internal/testkit/browser"
 )
 
 // build makes the playground, as `make playground` does.

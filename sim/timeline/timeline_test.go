@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"dlm/internal/browser"
+	"dlm/internal/testkit/browser"
 	"dlm/sim"
 	"dlm/sim/plan"
 	"dlm/sim/run"

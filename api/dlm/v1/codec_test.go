@@ -11,7 +11,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoregistry"
 	"pgregory.net/rapid"
 
-	_ "dlm/internal/seeded"
+	_ "dlm/internal/testkit/seeded"
 )
 
 // generated is what the generated codec makes of a message.

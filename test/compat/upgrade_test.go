@@ -1,0 +1,154 @@
+package compat
+
+import (
+	"bufio"
+	"bytes"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"dlm/internal/testkit/rig"
+)
+
+// member is a server that can be restarted with another program.
+type member struct {
+	dir, address, admin, join string
+	process                   *rig.Server
+}
+
+func (m *member) start(t *testing.T, programs string) {
+	t.Helper()
+	args := []string{"--data", m.dir, "--listen", m.address, "--admin", m.admin, "--log-format", "json"}
+	if m.join != "" {
+		args = append(args, "--join", m.join)
+	}
+	process, err := rig.Start(exec.Command(filepath.Join(programs, "server"), args...))
+	if err != nil {
+		t.Fatal(err)
+	}
+	m.process = process
+	t.Cleanup(func() {
+		if process.Kill() && t.Failed() {
+			t.Logf("the log of %s:\n%s", m.address, process.Log())
+		}
+	})
+}
+
+// rollingUpgrade follows the manual's procedure on three members of a release, while that release's
+// dlm holds a lock and another waits for it. The holder appends under its token after each step.
+// The first member is the leader at the start, so both versions lead and follow each other.
+func rollingUpgrade(t *testing.T, old, today string) {
+	var (
+		members           [3]member
+		addresses, admins []string
+	)
+	for i := range members {
+		members[i] = member{dir: t.TempDir(), address: freeAddress(t), admin: freeAddress(t), join: members[0].address}
+		members[i].start(t, old)
+		addresses, admins = append(addresses, members[i].address), append(admins, members[i].admin)
+	}
+	all := strings.Join(addresses, ",")
+	must := func(programs, text string) string {
+		t.Helper()
+		out := script(t, all, programs, `set -eu; dlm() { "$DLM" --connect-timeout 1m "$@"; }; `+text)
+		if t.Failed() {
+			t.FailNow()
+		}
+		return out
+	}
+	const healthy = "dlm members --wait 2m --voters 3"
+	must(old, healthy)
+	oldMetrics := metrics(t, admins...)
+
+	holder := startJob(t, old, all, `while read -r line; do
+		"$DLM" --connect-timeout 1m append journal journal.log --data "$line," >/dev/null || exit
+		echo "$DLM_TOKEN"
+	done`)
+	token, want := holder.step(t, "start"), "start,"
+	waiter := startJob(t, old, all, `echo "$DLM_TOKEN"`)
+	must(old, `for i in $(seq 6000); do dlm locks | grep -q waiting && exit; sleep 0.01; done; exit 1`)
+
+	for _, i := range []int{1, 0, 2} {
+		if err := members[i].process.Stop(); err != nil {
+			t.Fatal(err)
+		}
+		members[i].start(t, today)
+		must(old, healthy)
+		if i == 0 { // an upgraded member leads one that is not
+			must(today, "dlm members transfer "+addresses[1])
+		}
+		step := fmt.Sprint("member ", i)
+		if got := holder.step(t, step); got != token {
+			t.Fatalf("after upgrading %s the holder has token %d, want %d", step, got, token)
+		}
+		want += step + ","
+	}
+	must(today, healthy)
+	noneMissing(t, "a metric of a cluster", oldMetrics, metrics(t, admins...))
+
+	holder.finish(t)
+	if got := waiter.token(t); got != token+1 {
+		t.Errorf("the waiter got token %d, want %d", got, token+1)
+	}
+	waiter.finish(t)
+	if got := must(today, "dlm cat journal.log"); got != want {
+		t.Errorf("the file is %q, want %q", got, want)
+	}
+}
+
+// job is a shell script under `dlm lock journal`.
+type job struct {
+	cmd    *exec.Cmd
+	in     io.WriteCloser
+	out    *bufio.Reader
+	stderr bytes.Buffer
+}
+
+func startJob(t *testing.T, programs, servers, text string) *job {
+	t.Helper()
+	dlm := filepath.Join(programs, "dlm")
+	j := &job{cmd: exec.CommandContext(t.Context(), dlm, "lock", "journal", "--ttl", "1m", "--connect-timeout", "1m", "--", "sh", "-c", text)}
+	j.cmd.Env = append(os.Environ(), "DLM="+dlm, "DLM_SERVER="+servers)
+	j.cmd.Stderr = &j.stderr
+	in, err := j.cmd.StdinPipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	out, err := j.cmd.StdoutPipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	j.in, j.out = in, bufio.NewReader(out)
+	if err := j.cmd.Start(); err != nil {
+		t.Fatal(err)
+	}
+	return j
+}
+
+// step sends the job a line and returns the token with which it replies.
+func (j *job) step(t *testing.T, line string) uint64 {
+	t.Helper()
+	_, _ = fmt.Fprintln(j.in, line) // a job that has ended fails the read
+	return j.token(t)
+}
+
+func (j *job) token(t *testing.T) (token uint64) {
+	t.Helper()
+	if _, err := fmt.Fscanln(j.out, &token); err != nil {
+		j.finish(t)
+		t.Fatal("the job printed no token:", err)
+	}
+	return token
+}
+
+func (j *job) finish(t *testing.T) {
+	t.Helper()
+	_ = j.in.Close()
+	if err := j.cmd.Wait(); err != nil {
+		t.Fatalf("dlm lock: %v\n%s", err, &j.stderr)
+	}
+}

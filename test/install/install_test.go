@@ -1,0 +1,198 @@
+package install
+
+import (
+	"bytes"
+	"context"
+	"flag"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"dlm/internal/testkit/rig"
+)
+
+var release = flag.Bool("release", false, "make the packages and install them; build a program of another module")
+
+func slow(t *testing.T) {
+	t.Helper()
+	if !*release {
+		t.Skip("this builds packages and a module: make releasetest")
+	}
+}
+
+// sources is a clone of this tree as it is, with what is not committed.
+func sources(t *testing.T) string {
+	t.Helper()
+	dir := filepath.Join(t.TempDir(), "clone")
+	sh(t, ".", nil, `
+		root=$(git rev-parse --show-toplevel) || exit
+		git clone --quiet --no-hardlinks "$root" "$0"
+		cd "$root"
+		git ls-files -z --deleted | (cd "$0" && xargs -0 rm -f --)
+		git ls-files -z --modified --others --exclude-standard | while IFS= read -r -d "" f; do [ ! -e "$f" ] || cp --parents -- "$f" "$0"; done
+		cd "$0"
+		git add -A
+		git -c user.name=test -c user.email=test@localhost commit --quiet --allow-empty -m "The tree under test"`, dir)
+	return dir
+}
+
+func sh(t *testing.T, dir string, env []string, script string, args ...string) string {
+	t.Helper()
+	cmd := exec.Command("bash", append([]string{"-euo", "pipefail", "-c", script}, args...)...)
+	cmd.Dir = dir
+	cmd.Env = append(os.Environ(), env...)
+	var out, stderr bytes.Buffer
+	cmd.Stdout, cmd.Stderr = &out, &stderr
+	if err := cmd.Run(); err != nil {
+		t.Fatalf("%v\n%s\n%s%s", err, script, out.String(), stderr.String())
+	}
+	return out.String()
+}
+
+// Who installs the .deb has the programs, a unit that systemd accepts, man pages and completions; and a job runs under a lock.
+func TestPackages(t *testing.T) {
+	slow(t)
+	clone := sources(t)
+	sh(t, clone, nil, `make package && cd bin/package && sha256sum -c SHA256SUMS && ls *.rpm *.deb *.tar.gz`)
+	commit := strings.TrimSpace(sh(t, clone, nil, "git rev-parse --short=7 HEAD"))
+
+	t.Run("tarball", func(t *testing.T) {
+		dir := t.TempDir()
+		sh(t, dir, nil, `tar --strip-components 1 -xzf "$0"/bin/package/*.tar.gz`, clone)
+		works(t, dir, commit)
+	})
+	t.Run("deb", func(t *testing.T) {
+		if _, err := exec.LookPath("dpkg-deb"); err != nil {
+			t.Skip("there is no dpkg-deb to unpack it with")
+		}
+		root := t.TempDir()
+		sh(t, root, nil, `dpkg-deb -x "$0"/bin/package/*.deb .`, clone)
+		works(t, filepath.Join(root, "usr"), commit)
+		if _, err := exec.LookPath("systemd-analyze"); err != nil {
+			t.Skip("there is no systemd-analyze to verify the unit with")
+		}
+		// The unit may use the shell, which every system has and this root has not.
+		if out := sh(t, root, nil, `mkdir -p bin; install -m 755 /bin/sh bin/sh
+			systemd-analyze verify --root . --recursive-errors no dlm.service 2>&1 || true`); strings.Contains(out, "dlm.service") {
+			t.Errorf("systemd does not like the unit:\n%s", out)
+		}
+	})
+}
+
+// works runs a server as the unit does, and a job under a lock, in an empty directory.
+func works(t *testing.T, prefix, commit string) {
+	t.Helper()
+	for _, file := range []string{
+		"share/man/man1/dlm-lock.1", "share/man/man8/dlm-server.8", "share/bash-completion/completions/dlm",
+		"share/doc/dlm/README.md", "share/doc/dlm/docs/operations.md", "share/doc/dlm/docs/img/page.png",
+	} {
+		if _, err := os.Stat(filepath.Join(prefix, file)); err != nil {
+			t.Error(err)
+		}
+	}
+	if programs := strings.Fields(sh(t, prefix, nil, "ls bin")); strings.Join(programs, " ") != "dlm dlm-server" {
+		t.Errorf("installed are %v", programs)
+	}
+	for _, program := range []string{"dlm", "dlm-server"} {
+		if out := sh(t, prefix, nil, `"bin/$0" --version`, program); !strings.Contains(out, commit) {
+			t.Errorf("%s --version: %q, want commit %s", program, out, commit)
+		}
+	}
+	unit, err := os.ReadFile(filepath.Join(prefix, "lib/systemd/system/dlm.service"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	start := regexp.MustCompile(`(?m)^ExecStart=\S*/bin/dlm-server (.*--data /var/lib/dlm.*)$`).FindSubmatch(unit)
+	if start == nil {
+		t.Fatalf("the unit does not start the server on /var/lib/dlm:\n%s", unit)
+	}
+	s, err := rig.StartServer(filepath.Join(prefix, "bin/dlm-server"), filepath.Join(t.TempDir(), "data"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer s.Kill()
+	serving, err := s.Ready(context.Background())
+	if err != nil {
+		t.Fatal(err)
+	}
+	if out := sh(t, t.TempDir(), []string{"DLM_SERVER=" + serving.Address}, `"$0" lock job -- sh -c 'echo "token $DLM_TOKEN"'`, filepath.Join(prefix, "bin/dlm")); !regexp.MustCompile(`^token \d+\n$`).MatchString(out) {
+		t.Errorf("a job under a lock printed %q", out)
+	}
+}
+
+// A program of another module uses the library from a git URL, by the commands in the manual.
+func TestModuleFromGit(t *testing.T) {
+	slow(t)
+	clone := sources(t)
+	page, err := os.ReadFile("../../docs/client.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	block := regexp.MustCompile("(?sm)^```\n(go mod edit -replace dlm=.*?)^```").FindSubmatch(page)
+	if block == nil {
+		t.Fatal("docs/client.md does not say how to use the library from elsewhere")
+	}
+	const url = "git.example.com/team/dlm.git"
+	commit := strings.TrimSpace(sh(t, clone, nil, "git rev-parse --short=12 HEAD"))
+	lines := strings.NewReplacer("HOST/PATH.git", url, "VERSION", commit).Replace(string(block[1]))
+	home := t.TempDir()
+	config := filepath.Join(home, "gitconfig")
+	if err := os.WriteFile(config, []byte("[url \"file://"+clone+"\"]\n\tinsteadOf = https://"+strings.TrimSuffix(url, ".git")+"\n"), 0o644); err != nil {
+		t.Fatal(err)
+	}
+	env := []string{
+		"GIT_CONFIG_GLOBAL=" + config, "GOPRIVATE=git.example.com", "GOBIN=" + filepath.Join(home, "bin"), "GOFLAGS=-trimpath -modcacherw", // -trimpath: what the cache has of other modules serves here too
+		"GIT_TERMINAL_PROMPT=0", "GOWORK=off",
+	}
+	app := t.TempDir()
+	const program = `package main
+
+import (
+	"context"
+	"fmt"
+	"os"
+
+	"dlm/client"
+)
+
+func main() {
+	c, err := client.Dial(os.Args[1])
+	if err != nil {
+		panic(err)
+	}
+	defer c.Close()
+	s, err := c.OpenSession(context.Background())
+	if err != nil {
+		panic(err)
+	}
+	l, err := s.Lock(context.Background(), "job")
+	if err != nil {
+		panic(err)
+	}
+	fmt.Println("token", l.Token())
+}
+`
+	if err := os.WriteFile(filepath.Join(app, "main.go"), []byte(program), 0o644); err != nil {
+		t.Fatal(err)
+	}
+	sh(t, app, env, "go mod init example.com/app\n"+lines+"\ngo mod tidy\ngo build -o app .")
+
+	s, err := rig.StartServer(filepath.Join(home, "bin/server"), filepath.Join(home, "data"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer s.Kill()
+	serving, err := s.Ready(context.Background())
+	if err != nil {
+		t.Fatal(err)
+	}
+	if out := sh(t, app, nil, `./app "$0"`, serving.Address); !regexp.MustCompile(`^token \d+\n$`).MatchString(out) {
+		t.Errorf("the program printed %q", out)
+	}
+	if out := sh(t, home, nil, "bin/dlm --version"); !strings.Contains(out, commit) {
+		t.Errorf("dlm --version: %q, want commit %s", out, commit)
+	}
+}

@@ -1,0 +1,224 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"dlm/client"
+	"dlm/internal/testkit/rig"
+)
+
+const members = 3
+
+// servers are the processes, and a client that knows all of them.
+type servers struct {
+	o         options
+	dir       string
+	addresses [members]string
+	running   [members]*rig.Server
+	c         *client.Client
+}
+
+func measure(ctx context.Context, o options) (err error) {
+	ctx, cancel := context.WithTimeoutCause(ctx, o.most, errors.New("it takes too long"))
+	defer cancel()
+	if err := os.MkdirAll(o.dir, 0o755); err != nil {
+		return err
+	}
+	dir, err := os.MkdirTemp(o.dir, "catchup-")
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
+	s := &servers{o: o, dir: dir}
+	defer s.end()
+	if err := s.startAll(); err != nil {
+		return err
+	}
+	away, err := s.whole(ctx)
+	if err != nil {
+		return err
+	}
+	if err := s.running[away].Stop(); err != nil {
+		return err
+	}
+	began := time.Now()
+	if err := s.write(ctx); err != nil {
+		return err
+	}
+	fmt.Printf("a member misses %d log entries and %d MiB of files, which took %v to write\n", o.entries, o.mib, time.Since(began).Round(time.Second))
+
+	l, err := s.load(ctx)
+	if err != nil {
+		return err
+	}
+	defer l.end()
+	if err := sleep(ctx, o.calm); err != nil {
+		return err
+	}
+	before := l.take()
+	began = time.Now()
+	if err := s.start(away); err != nil {
+		return err
+	}
+	if _, err := s.whole(ctx); err != nil {
+		return err
+	}
+	took := time.Since(began)
+	during := l.take()
+	fmt.Printf("it has caught up after %v\n", took.Round(10*time.Millisecond))
+	fmt.Printf("%-24s %10s %10s %10s %10s\n", "a lock and its release", "times", "median", "p99", "longest")
+	show("while it was away", before)
+	show("while it caught up", during)
+	if l.failed() != nil {
+		return fmt.Errorf("a client got an error meanwhile: %w", l.failed())
+	}
+	return nil
+}
+
+func (s *servers) startAll() error {
+	var free []net.Listener
+	for i := range s.addresses {
+		l, err := rig.Listen()
+		if err != nil {
+			return err
+		}
+		free = append(free, l)
+		s.addresses[i] = l.Addr().String()
+	}
+	for _, l := range free {
+		_ = l.Close()
+	}
+	for i := range s.addresses {
+		if err := s.start(i); err != nil {
+			return err
+		}
+	}
+	var err error
+	s.c, err = client.Dial(s.addresses[0], client.WithServers(s.addresses[1:]...))
+	return err
+}
+
+func (s *servers) start(i int) error {
+	args := []string{"--data", filepath.Join(s.dir, strconv.Itoa(i)), "--listen", s.addresses[i], "--log-format", "json"}
+	if i > 0 {
+		args = append(args, "--join", strings.Join(s.addresses[:], ","))
+	}
+	var err error
+	s.running[i], err = rig.Start(exec.Command(s.o.server, args...))
+	return err
+}
+
+func (s *servers) end() {
+	if s.c != nil {
+		_ = s.c.Close()
+	}
+	for _, p := range s.running {
+		if p != nil {
+			p.Kill()
+		}
+	}
+}
+
+// whole waits until all vote, answer and have the log, and gives one that does not lead.
+func (s *servers) whole(ctx context.Context) (follower int, err error) {
+	for {
+		all, err := s.c.Members(ctx)
+		works := 0
+		for _, m := range all {
+			if m.GetVotes() && m.GetWorks() {
+				works++
+			}
+			if !m.GetLeads() {
+				follower = slices.Index(s.addresses[:], m.GetMember().GetAddress())
+			}
+		}
+		if works == members && follower >= 0 {
+			return follower, nil
+		}
+		if sleep(ctx, 20*time.Millisecond) != nil {
+			return 0, fmt.Errorf("the three servers are no whole group: %w: %v, %v", context.Cause(ctx), all, err)
+		}
+	}
+}
+
+// index is where the leader's log ends.
+func (s *servers) index(ctx context.Context) (uint64, error) {
+	all, err := s.c.Members(ctx)
+	for _, m := range all {
+		if m.GetLeads() {
+			return m.GetIndex(), nil
+		}
+	}
+	return 0, errors.Join(errors.New("nobody leads"), err)
+}
+
+// write appends to files, and then takes locks until there are enough entries.
+func (s *servers) write(ctx context.Context) error {
+	first, err := s.index(ctx)
+	if err != nil {
+		return err
+	}
+	session, err := s.c.OpenSession(ctx)
+	if err != nil {
+		return err
+	}
+	const perFile = 64
+	data := make([]byte, 1<<20-1<<10) // an append may have a MiB
+	for i := range s.o.mib {
+		name := "catchup-" + strconv.Itoa(i/perFile)
+		for j := range data {
+			data[j] = byte(i + j*j>>3)
+		}
+		if err := session.Do(ctx, name, func(ctx context.Context, l *client.Lock) error {
+			_, err := l.Append(ctx, name, data)
+			return err
+		}); err != nil {
+			return err
+		}
+	}
+	// Few callers: requests that arrive together share an entry.
+	more, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	enough := errors.New("enough")
+	var writers sync.WaitGroup
+	for i := range 4 {
+		writers.Go(func() {
+			for more.Err() == nil {
+				if l, err := session.Lock(more, "fill-"+strconv.Itoa(i)); err == nil {
+					_ = l.Unlock(ctx)
+				}
+			}
+		})
+	}
+	defer writers.Wait()
+	for {
+		if now, err := s.index(ctx); err == nil && now >= first+s.o.entries {
+			cancel(enough)
+			return nil
+		}
+		if err := sleep(ctx, 100*time.Millisecond); err != nil {
+			cancel(err)
+			return err
+		}
+	}
+}
+
+func sleep(ctx context.Context, d time.Duration) error {
+	select {
+	case <-time.After(d):
+		return nil
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+}
