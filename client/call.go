@@ -106,7 +106,6 @@ func (c *Client) start(op operation, due time.Time) (*call, error) {
 // await waits for a call that goes on even if the caller does not wait for it.
 func (c *Client) await(ctx context.Context, k *call) error {
 	op := k.op
-	c.readOwn(ctx, k)
 	select {
 	case d := <-k.done:
 		c.spare(k)
@@ -133,7 +132,6 @@ func endedByUnlock(ctx context.Context) bool {
 // finish waits for a call. When ctx ends the call is abandoned, which the loop answers at once: so this never waits long
 // after ctx, and a success that crossed with the end of ctx is still seen here and not lost.
 func (c *Client) finish(ctx context.Context, k *call) engine.Completion {
-	c.readOwn(ctx, k)
 	select {
 	case d := <-k.done:
 		c.spare(k)

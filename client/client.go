@@ -34,9 +34,6 @@ type Client struct {
 	// health is why nothing is connected; nil while something is, or nothing was tried yet.
 	health atomic.Pointer[error]
 
-	// loan is the connection on which a lone caller may read its own answer, or nil.
-	loan atomic.Pointer[loan]
-
 	mu     sync.Mutex
 	inbox  []task
 	closed bool

@@ -38,7 +38,6 @@ type conn struct {
 	ctx     context.Context
 	cancel  context.CancelCauseFunc
 	stream  stream // from connected on
-	loan    *loan  // while callers read instead of the reader, which alone changes it
 
 	// These belong to the loop.
 	up    bool
@@ -87,12 +86,6 @@ func (cn *conn) read() error {
 			return err
 		}
 		cn.received(f, first)
-		if cn.loan != nil {
-			if err := cn.loan.wait(); err != nil {
-				return err
-			}
-			cn.loan = nil
-		}
 	}
 }
 

@@ -54,10 +54,7 @@
 // gRPC (network.go).
 //
 // When only one call is in flight, it takes an inline fast path: the caller's goroutine drives the
-// engine and sends the request, and the reader drives the engine with the response (visit.go). If
-// such calls follow each other quickly, each also reads its own response (loan.go). A notice that
-// arrives between two calls, or the cancellation of a call's context, may then be seen up to 4 ms
-// late. Lease expiry is never seen late.
+// engine and sends the request, and the reader drives the engine with the response (visit.go).
 //
 // The event loop never blocks. A cancelled call therefore returns immediately, and lease expiry is
 // detected regardless of the state of the connections.

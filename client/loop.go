@@ -40,8 +40,6 @@ type loop struct {
 	timer    *time.Timer
 	timed    bool          // timer is set
 	timerAt  time.Duration // for when
-	turnAt   time.Duration // the time of the last turn
-	streak   streak
 	spare    []task        // an inbox that was emptied, to be used again
 	visitor  [1]task       // the room for a visit's
 	settled  chan struct{} // closed when the servers know all that was given back; nil = nobody waits for it
@@ -82,10 +80,6 @@ func (l *loop) ownTurn() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	tasks, closed := l.take()
-	l.c.recall() // this turn may end the call of who reads, or ask for what nobody would read
-	if len(tasks) > 0 {
-		l.streak = streak{}
-	}
 	rest := tasks
 	for ; len(rest) > turnTasks; rest = rest[turnTasks:] {
 		l.turn(rest[:turnTasks], false)
@@ -105,7 +99,6 @@ func (l *loop) turn(tasks []task, alone bool) (claimed *conn) {
 	// Read after the tasks were taken and before anything is sent: later than every frame's arrival, earlier than
 	// every frame's departure. Leases are counted from it.
 	now := l.c.now()
-	l.turnAt = now
 	for _, t := range tasks {
 		t.run(l, now)
 	}

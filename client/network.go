@@ -250,8 +250,6 @@ func (d *dialer) straight(ctx context.Context) (net.Conn, error) {
 // bareStream is a stream over a bare connection.
 type bareStream struct{ *wire.Conn }
 
-var _ lendable = bareStream{}
-
 func (b bareStream) Send(f *dlmv1.ClientFrame) error { return b.Conn.Send(f) }
 
 func (b bareStream) Recv() (*dlmv1.ServerFrame, error) {

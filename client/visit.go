@@ -27,9 +27,6 @@ func (c *Client) visit(t task, from *conn) bool {
 	l.visitor[0] = t
 	claimed := l.turn(l.visitor[:], from == nil)
 	l.visitor[0] = nil
-	if calls == 1 && l.pending == 0 {
-		l.answeredAlone(from)
-	}
 	l.mu.Unlock()
 	if claimed != nil {
 		claimed.sendClaimed()
