@@ -1,4 +1,5 @@
-# The targets that people use carry a comment after two hashes; bare `make` prints them.
+# Bare `make` lists the targets that have a comment after two hashes. The comment begins with the
+# target's group: start, use, test, simulate, measure or generate.
 # Everything that is built goes to bin/, the server's data to data/; git ignores both.
 
 SHELL      := /bin/bash
@@ -31,74 +32,77 @@ COMMIT      = $(shell git rev-parse HEAD)$(shell git status --porcelain -- . ':!
 .DEFAULT_GOAL := help
 .PHONY: help build run test longtest lint docs proto protocheck sim soak simbench mutants mutantslice goals crashtest fuzz flips disktest bench benchcheck figures clean
 
-help: ## print this list
-	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "make %-14s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
+help: ## use: print this list
+	@for group in 'Start here' Use Test Simulate Measure Generate; do \
+		printf '%s%s:\n' "$$gap" "$$group"; gap=$$'\n'; \
+		awk -F ":.*## $$(tr A-Z a-z <<<"$${group%% *}"): " '/^[a-z-]+:/ && NF == 2 { printf "  make %-14s %s\n", $$1, $$2 }' $(MAKEFILE_LIST); \
+	done
 
-build: ## build static binaries: bin/server, bin/dlm and bin/test_goal1 ... 5
+build: ## start: build static binaries: bin/server, bin/dlm and bin/test_goal1 ... 5
 	CGO_ENABLED=0 $(GO) build $(BUILDFLAGS) -o bin/ ./cmd/...
+
+run: ## start: build and start the server: DATA=./data LISTEN=127.0.0.1:50051 ADMIN=127.0.0.1:50052
+	@CGO_ENABLED=0 $(GO) build $(BUILDFLAGS) -o bin/ ./cmd/dlm ./cmd/server
+	exec ./bin/server --data '$(DATA)' --listen '$(LISTEN)' --admin '$(ADMIN)'
+
+.PHONY: cluster
+cluster: ## start: build and start a local three-server cluster: DATA=./data
+	@CGO_ENABLED=0 $(GO) build $(BUILDFLAGS) -o bin/ ./cmd/dlm ./cmd/server
+	@scripts/cluster bin '$(DATA)/cluster'
+
+test: $(TOOLS)/testsum ## start: run the tests, with the long ones shortened
+	@GO='$(GO)' scripts/test '$(TOOLS)/testsum' quick
 
 # As root there may be no Go: then what was built before is installed.
 .PHONY: install package bin/share
-install: $(if $(shell command -v $(GO)),build bin/share) ## install dlm, dlm-server, man pages, completions, the manual and a systemd unit: PREFIX=/usr/local DESTDIR=
+install: $(if $(shell command -v $(GO)),build bin/share) ## start: install dlm, dlm-server, man pages, completions, the manual and a systemd unit: PREFIX=/usr/local DESTDIR=
 	@scripts/install '$(DESTDIR)' '$(PREFIX)'
 
-package: build bin/share $(TOOLS)/nfpm ## build a .deb, an .rpm, a tarball and checksums in bin/package
+package: build bin/share $(TOOLS)/nfpm ## use: build a .deb, an .rpm, a tarball and checksums in bin/package
 	@GO='$(GO)' scripts/package $(TOOLS)/nfpm
 
 bin/share: build
 	@GO='$(GO)' scripts/share $@ '$(VERSION)'
 
-run: ## build and start the server: DATA=./data LISTEN=127.0.0.1:50051 ADMIN=127.0.0.1:50052
-	@CGO_ENABLED=0 $(GO) build $(BUILDFLAGS) -o bin/ ./cmd/dlm ./cmd/server
-	exec ./bin/server --data '$(DATA)' --listen '$(LISTEN)' --admin '$(ADMIN)'
-
-.PHONY: cluster
-cluster: ## build and start a local three-server cluster: DATA=./data
-	@CGO_ENABLED=0 $(GO) build $(BUILDFLAGS) -o bin/ ./cmd/dlm ./cmd/server
-	@scripts/cluster bin '$(DATA)/cluster'
-
-test: $(TOOLS)/testsum ## run the tests, with the long ones shortened
-	@GO='$(GO)' scripts/test '$(TOOLS)/testsum' quick
-
 .PHONY: racetest
-racetest: $(TOOLS)/testsum ## test wire, client and grpcserver under the race detector
+racetest: $(TOOLS)/testsum ## test: test wire, client and grpcserver under the race detector
 	@GO='$(GO)' scripts/test '$(TOOLS)/testsum' race
 
-longtest: $(TOOLS)/testsum ## run what `make test` skips: more seeds and crash points, the examples, the race detector
+longtest: $(TOOLS)/testsum ## test: run what `make test` skips: more seeds and crash points, the examples, the race detector
 	@GO='$(GO)' scripts/test '$(TOOLS)/testsum' thorough
 
-lint: $(TOOLS)/gofumpt $(TOOLS)/staticcheck ## run go vet, gofumpt and staticcheck
+lint: $(TOOLS)/gofumpt $(TOOLS)/staticcheck ## test: run go vet, gofumpt and staticcheck
 	$(GO) vet ./... && $(GO) -C tools vet ./... && $(GO) -C examples vet ./...
 	@bad="$$($(TOOLS)/gofumpt -l .)"; if [ -n "$$bad" ]; then \
 		echo "gofumpt: these files are not formatted; run '$(TOOLS)/gofumpt -w' on them:"; echo "$$bad"; exit 1; fi
 	$(TOOLS)/staticcheck ./... && cd examples && ../$(TOOLS)/staticcheck ./...
 	$(GO) -C bench vet ./side && cd bench && ../$(TOOLS)/staticcheck ./side # the rest of it needs the peers' clients: bench-peers
 
-proto: $(TOOLS)/buf ## lint api/**/*.proto and regenerate the Go code
+proto: $(TOOLS)/buf ## generate: lint api/**/*.proto and regenerate the Go code
 	$(TOOLS)/buf lint
 	$(TOOLS)/buf generate
 	@scripts/protosums > api/proto.sums
 
-protocheck: ## fail if the generated code is out of date with the .proto files
+protocheck: ## test: fail if the generated code is out of date with the .proto files
 	@scripts/protosums | diff api/proto.sums - || \
 		{ echo "protocheck: .proto files, generator settings or generated code were changed alone; run 'make proto' and commit what it changes" >&2; exit 1; }
 
-sim: bin/sim ## simulate seeds on all cores: SEEDS=A-B, or SEEDS=N for 1-N
+sim: bin/sim ## simulate: simulate seeds on all cores: SEEDS=A-B, or SEEDS=N for 1-N
 	@bin/sim soak -seeds='$(SEEDS)'
 
-soak: bin/sim ## simulate a long range of seeds, recorded in sim/LEDGER.tsv; rerun to resume after Ctrl-C
+soak: bin/sim ## simulate: simulate a long range of seeds, recorded in sim/LEDGER.tsv; rerun to resume after Ctrl-C
 	@bin/sim soak -seeds='$(SEEDS)' -ledger=$(LEDGER) -commit='$(COMMIT)'
 
 .PHONY: wholecluster
-wholecluster: ## run real servers and clients under drawn operator actions and faults: SEEDS=A-B FLAGS=-keep-going
+wholecluster: ## simulate: run real servers and clients under drawn operator actions and faults: SEEDS=A-B FLAGS=-keep-going
 	@$(GO) test ./test/wholecluster -count 1 -run '^TestDrawnPlans$$' -v -timeout 0 -args -seeds='$(SEEDS)' $(FLAGS)
 
 .PHONY: timeline
-timeline: bin/sim ## draw a simulated run as an HTML file: SEED=N
+timeline: bin/sim ## simulate: draw a simulated run as an HTML file: SEED=N
 	@bin/sim draw -seed='$(SEED)'
 
 .PHONY: playground
-playground: ## build bin/playground.html, which runs the simulator in a browser
+playground: ## simulate: build bin/playground.html, which runs the simulator in a browser
 	@GOOS=js GOARCH=wasm CGO_ENABLED=0 $(GO) build -trimpath -buildvcs=false -ldflags='-s -w' -o bin/playground.wasm ./sim/playground/wasm
 	@$(GO) run ./sim/playground/pack -wasm=bin/playground.wasm -exec="$$($(GO) env GOROOT)/lib/wasm/wasm_exec.js" -html=bin/playground.html
 
@@ -106,7 +110,7 @@ playground: ## build bin/playground.html, which runs the simulator in a browser
 bin/sim:
 	@$(GO) build $(SIMFLAGS) -o $@ ./sim/cmd
 
-mutants: $(TOOLS)/mutants ## plant bugs one at a time, and require that each is caught: RUN=regexp
+mutants: $(TOOLS)/mutants ## test: plant bugs one at a time, and require that each is caught: RUN=regexp
 	@$< -go='$(GO)' -run='$(RUN)'
 
 # A few of them at each commit, other ones each time: for .ci/run.
@@ -118,43 +122,43 @@ $(TOOLS)/mutants:
 	@$(GO) build $(SIMFLAGS) -o $@ ./test/mutants
 
 .PHONY: releasetest
-releasetest: ## test the packages, the Go module, and compatibility with older releases
+releasetest: ## test: test the packages, the Go module, and compatibility with older releases
 	$(GO) test ./test/compat ./test/install -count 1 -v -timeout 1h -args -release
 
-goals: build ## run the five acceptance tests on real processes: packet loss, duplicates, timeout, fencing, crash
+goals: build ## test: run the five acceptance tests on real processes: packet loss, duplicates, timeout, fencing, crash
 	@scripts/goals
 
-crashtest: ## simulate N power cuts on a real server under 64 clients: N=200
+crashtest: ## test: simulate N power cuts on a real server under 64 clients: N=200
 	$(GO) build -o bin/crashtest/ ./test/crashtest ./test/crashtest/server
 	bin/crashtest/crashtest --rounds '$(N)' --server bin/crashtest/server
 
 .PHONY: chaos
-chaos: ## inject faults into three real servers, and check current and released clients' histories: DURATION=10m SEED=N
+chaos: ## test: inject faults into three real servers, and check current and released clients' histories: DURATION=10m SEED=N
 	@GO='$(GO)' scripts/chaos '$(or $(DURATION),10m)' $(if $(filter command line,$(origin SEED)),'$(SEED)')
 
-fuzz: ## run each fuzz target: TIME=10m; FEW=3 runs only three, chosen by the commit hash
+fuzz: ## test: run each fuzz target: TIME=10m; FEW=3 runs only three, chosen by the commit hash
 	@GO='$(GO)' scripts/fuzz '$(TIME)' $(FEW)
 
-bench: build ## start a server and measure it with dlm bench: SECONDS=5 RUNS=3
+bench: build ## measure: start a server and measure it with dlm bench: SECONDS=5 RUNS=3
 	@scripts/bench "$(SECONDS)" "$(RUNS)"
 
 .PHONY: benchtls
-benchtls: build ## measure the cost of TLS: SECONDS=5 RUNS=5
+benchtls: build ## measure: measure the cost of TLS: SECONDS=5 RUNS=5
 	@scripts/benchtls "$(SECONDS)" "$(RUNS)"
 
-benchcheck: ## compare allocations with the recorded baseline; RECORD=1 updates it
+benchcheck: ## measure: compare allocations with the recorded baseline; RECORD=1 updates it
 	@set -o pipefail; $(GO) test ./test/perf/costs -count 1 -run '^TestCosts$$' -v $(if $(RECORD),-args -record) | grep -v '^=== '
 
 # A module of its own: what the peers' clients and servers need is no dependency of ours. FLAGS are those of bin/peers/bench.
 PEERS := bin/peers
 .PHONY: bench-peers bench-profile bench-document $(PEERS)/bench
-bench-peers: build $(PEERS)/bench $(PEERS)/etcd ## compare with etcd, Redis, ZooKeeper, PostgreSQL: ROUNDS=3 CELL=5s OUT=docs/benchmarks FLAGS=-quick
+bench-peers: build $(PEERS)/bench $(PEERS)/etcd ## measure: compare with etcd, Redis, ZooKeeper, PostgreSQL: ROUNDS=3 CELL=5s OUT=docs/benchmarks FLAGS=-quick
 	$(PEERS)/bench peers $(if $(ROUNDS),-rounds '$(ROUNDS)') $(if $(CELL),-cell '$(CELL)') $(if $(OUT),-out '$(OUT)') $(FLAGS)
 
-bench-profile: build $(PEERS)/bench ## profile CPU time under each workload: CELL=5s OUT=docs/benchmarks FLAGS=
+bench-profile: build $(PEERS)/bench ## measure: profile CPU time under each workload: CELL=5s OUT=docs/benchmarks FLAGS=
 	$(PEERS)/bench profile $(if $(CELL),-cell '$(CELL)') $(if $(OUT),-out '$(OUT)') $(FLAGS)
 
-bench-document: $(PEERS)/bench ## regenerate the plot and tables in docs/benchmarks.md and bench/README.md from the saved results
+bench-document: $(PEERS)/bench ## generate: regenerate the plot and tables in docs/benchmarks.md and bench/README.md from the saved results
 	$(PEERS)/bench document $(if $(OUT),-out '$(OUT)')
 
 $(PEERS)/bench: $(TOOLS)/staticcheck
@@ -165,40 +169,40 @@ $(PEERS)/etcd: bench/etcdserver/go.mod
 	$(GO) -C bench/etcdserver build -trimpath -buildvcs=false -o ../../$@ go.etcd.io/etcd/server/v3
 
 .PHONY: benchbig
-benchbig: build ## measure how a server scales, up to 1,000,000 locks, including snapshots and restarts
+benchbig: build ## measure: measure how a server scales, up to 1,000,000 locks, including snapshots and restarts
 	$(GO) run ./test/perf/bigbench -server bin/server
 
 .PHONY: overload
-overload: build ## test a server at twice its capacity: throughput, renewals, memory (two minutes, on an idle machine)
+overload: build ## measure: test a server at twice its capacity: throughput, renewals, memory (two minutes, on an idle machine)
 	@mkdir -p bin/tools && $(GO) build -o bin/tools/overload ./test/perf/overload
 	@bin/tools/overload -server bin/server
 
 .PHONY: failover
-failover: build ## measure failover after the leader is killed, frozen or shut down: N=20 (five minutes, on an idle machine)
+failover: build ## measure: measure failover after the leader is killed, frozen or shut down: N=20 (five minutes, on an idle machine)
 	@mkdir -p bin/tools && $(GO) build -o bin/tools/failover ./test/perf/failover
 	@bin/tools/failover -server bin/server $(if $(filter-out file default,$(origin N)),-times '$(N)')
 
 .PHONY: catchup
-catchup: build ## measure how a lagging member catches up: ENTRIES=1000000 MIB=1024 (on an idle machine)
+catchup: build ## measure: measure how a lagging member catches up: ENTRIES=1000000 MIB=1024 (on an idle machine)
 	@mkdir -p bin/tools && $(GO) build -o bin/tools/catchup ./test/perf/catchup
 	@bin/tools/catchup -server bin/server $(if $(ENTRIES),-entries '$(ENTRIES)') $(if $(MIB),-mib '$(MIB)')
 
-simbench: ## measure the simulator's speed on one core
+simbench: ## measure: measure the simulator's speed on one core
 	@$(GO) run ./sim/simbench
 
-docs: ## generate docs/cli-reference.md from the help texts
+docs: ## generate: generate docs/cli-reference.md from the help texts
 	$(GO) test ./cmd/dlm -count 1 -run "^TestDocs$$" -args -update
 
-flips: ## flip each bit of the stored files in turn (minutes); `make test` flips one in 61
+flips: ## test: flip each bit of the stored files in turn (minutes); `make test` flips one in 61
 	$(GO) test ./wal -v -run 'TestEveryBit|TestCutAtEveryByte|TestTruncatedAtEveryByte' -timeout 30m -args -flips=0/1
 
-disktest: ## test a real server on failing and full disks (needs strace and root)
+disktest: ## test: test a real server on failing and full disks (needs strace and root)
 	$(GO) test ./test/disktest -v -timeout 30m -args -all
 
-figures: ## run the Go benchmarks of server and client
+figures: ## measure: run the Go benchmarks of server and client
 	$(GO) test ./test/perf/figures -run '^$$' -bench . -benchtime 5s -timeout 30m
 
-clean: ## remove bin/ (never data/)
+clean: ## use: remove bin/ (never data/)
 	rm -rf bin
 
 # The tools are pinned in a module of their own, so that they stay out of the dependencies of what we ship.
