@@ -200,7 +200,7 @@ var kinds = []struct {
 	{"raft", []string{"go.etcd.io/raft"}},
 	{"core: the lock table", []string{"dlm/core."}},
 	{"wal", []string{"dlm/wal"}},
-	{"replica", []string{"dlm/replica."}},
+	{"replica", []string{"dlm/replica.", "dlm/replica/"}},
 	{"grpcserver", []string{"dlm/grpcserver."}},
 	{"engine", []string{"dlm/client/engine."}},
 	{"client", []string{"dlm/client."}},

@@ -45,6 +45,12 @@
 // commit without a timer). A batch of only keep-alives waits for up to Config.KeepAliveDelay, so
 // that many sessions share one entry.
 //
+// # Components
+//
+// The packages under internal each own a part of the node's state, and none of them knows Node.
+//
+//	placement   which members vote, and whether one may leave or lead
+//
 // # Files, in reading order
 //
 //	node                                 the parts of a node, and Flush, which runs each in turn
@@ -60,7 +66,7 @@
 //	failover, handover                   leader failure detection; leadership transfer
 //	report, version                      members' reports to the leader; the common batch version
 //	digests                              detection of diverged lock tables
-//	members, steward, former             membership, the choice of voters, and removed members
+//	members, former                      membership changes, and removed members
 //	hearsay                              how members without a leader learn of membership changes
 //	starts                               detection of rolled-back data directories
 //	describe                             the member's state, as package admission needs it
@@ -128,7 +134,7 @@
 // A new server starts with an empty table (BlankSnapshot) and Config.Join, and asks to join until
 // it is accepted. The leader adds it as a learner, which receives the log but does not vote. The
 // leader promotes learners that have caught up, keeping the number of voters odd and at most five
-// (steward.go). A server that joins at the address of an unreachable member replaces that member.
+// (package placement). A server that joins at the address of an unreachable member replaces that member.
 // Ready reports when a member knows the leader, has caught up and awaits no promotion (ready.go).
 //
 // Remove takes a member out of the cluster. The member keeps running until the voters have its

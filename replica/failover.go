@@ -2,13 +2,13 @@ package replica
 
 import (
 	"cmp"
-	"math"
 	"slices"
 	"time"
 
 	"go.etcd.io/raft/v3/raftpb"
 
 	dlmv1 "dlm/api/dlm/v1"
+	"dlm/replica/internal/placement"
 )
 
 // How a follower finds out that its leader is gone, and what it does then. Raft alone would wait for ten to twenty ticks.
@@ -108,12 +108,10 @@ func (w *watch) answers(id uint64) bool {
 func (w *watch) quiet(id, since uint64) uint64 {
 	last, heard := w.last[id]
 	if !heard || last < since {
-		return unheard
+		return placement.Unheard
 	}
 	return w.ticks - last
 }
-
-const unheard = math.MaxUint64
 
 // listen counts a tick of the leader's silence.
 func (n *Node) listen() {

@@ -13,6 +13,7 @@ import (
 
 	dlmv1 "dlm/api/dlm/v1"
 	"dlm/core"
+	"dlm/replica/internal/placement"
 	"dlm/wal"
 )
 
@@ -197,24 +198,24 @@ func (n *Node) letIn(from uint64, m *dlmv1.Member) {
 func (n *Node) Members() *raftpb.ConfState { return n.members.conf }
 
 // standing is what the leader knows now.
-func (n *Node) standing() *standing {
+func (n *Node) standing() *placement.View {
 	m := &n.members
-	s := &standing{
-		self: n.cfg.MemberID, voters: m.conf.GetVoters(), learners: m.conf.GetLearners(), ready: map[uint64]bool{}, leaving: m.leaving,
-		replaced: map[uint64]uint64{}, comes: map[uint64]bool{}, quiet: map[uint64]uint64{}, away: map[uint64]bool{},
+	s := &placement.View{
+		Self: n.cfg.MemberID, Voters: m.conf.GetVoters(), Learners: m.conf.GetLearners(), Healthy: map[uint64]bool{}, Leaving: m.leaving,
+		Replaced: map[uint64]uint64{}, CatchingUp: map[uint64]bool{}, SilentTicks: map[uint64]uint64{}, Away: map[uint64]bool{},
 	}
 	// Members report once a second. A new leader has not heard all of them yet.
-	s.early = n.now < m.led+arriving
+	s.Early = n.now < m.led+arriving
 	n.rn.WithProgress(func(id uint64, _ raft.ProgressType, pr tracker.Progress) {
 		// A newcomer answers before it has anything: its position is 0 then, which is not far behind in a young log.
-		s.ready[id] = id == s.self || n.watch.answers(id) && pr.State == tracker.StateReplicate && pr.Match > 0 && pr.Match+mostProposals >= n.applied
-		s.quiet[id] = n.watch.quiet(id, m.ledTick)
-		if silent := min(s.quiet[id], n.watch.ticks-m.ledTick); !s.ready[id] && time.Duration(silent)*n.cfg.Tick < returning {
-			s.away[id] = true
+		s.Healthy[id] = id == s.Self || n.watch.answers(id) && pr.State == tracker.StateReplicate && pr.Match > 0 && pr.Match+mostProposals >= n.applied
+		s.SilentTicks[id] = n.watch.quiet(id, m.ledTick)
+		if silent := min(s.SilentTicks[id], n.watch.ticks-m.ledTick); !s.Healthy[id] && time.Duration(silent)*n.cfg.Tick < returning {
+			s.Away[id] = true
 		}
 		r, heard := m.reports.heard[id]
 		came, here := m.came[id]
-		s.comes[id] = pr.IsLearner && !s.ready[id] && (s.early || n.watch.answers(id) || heard && n.now < r.at+arriving || here && n.now < came+arriving)
+		s.CatchingUp[id] = pr.IsLearner && !s.Healthy[id] && (s.Early || n.watch.answers(id) || heard && n.now < r.at+arriving || here && n.now < came+arriving)
 	})
 	all := n.core.Members().GetMembers()
 	for i, old := range all {
@@ -224,14 +225,14 @@ func (n *Node) standing() *standing {
 			}
 			// One that answers has its directory: two servers were given one address by mistake.
 			switch o, l := old.GetId(), later.GetId(); {
-			case !s.ready[o]:
-				s.replaced[o] = l
-			case !s.ready[l] && !s.comes[l]: // it asked to be let in and lost its directory, and was let in late
-				s.replaced[l] = o
+			case !s.Healthy[o]:
+				s.Replaced[o] = l
+			case !s.Healthy[l] && !s.CatchingUp[l]: // it asked to be let in and lost its directory, and was let in late
+				s.Replaced[l] = o
 			}
 		}
 	}
-	s.joining = sortedKeys(m.joining)
+	s.Joining = sortedKeys(m.joining)
 	return s
 }
 
@@ -257,17 +258,17 @@ func (n *Node) changeMembers() {
 	}
 	m.lookAt = n.now + n.cfg.Tick
 	s := n.standing()
-	if m.leaving[s.self] {
-		if s.mayLeave(s.self) == nil {
+	if m.leaving[s.Self] {
+		if s.MayLeave(s.Self) == nil {
 			n.transfer() // who leads next does the rest, when the operator asks again
 			return
 		}
-		delete(m.leaving, s.self) // others have left since, and now it has to stay: the operator is told so when he asks again
+		delete(m.leaving, s.Self) // others have left since, and now it has to stay: the operator is told so when he asks again
 	}
-	changes := s.nextChange()
+	changes := s.NextChange()
 	if len(changes) == 0 && n.peers.several && n.outdated() {
 		// Raft knows no change of an address. So it is told of a change that is none.
-		changes = []*raftpb.ConfChangeSingle{single(raftpb.ConfChangeType_ConfChangeAddNode, n.cfg.MemberID)}
+		changes = []*raftpb.ConfChangeSingle{placement.Change(raftpb.ConfChangeType_ConfChangeAddNode, n.cfg.MemberID)}
 	}
 	if len(changes) == 0 {
 		return

@@ -79,8 +79,8 @@ func (n *Node) promotionPending(id uint64) bool {
 		return false
 	}
 	s := n.standing()
-	for _, learner := range s.learners { // learners are promoted in pairs, once both have caught up
-		s.ready[learner] = s.ready[learner] || s.comes[learner] || learner == id
+	for _, learner := range s.Learners { // learners are promoted in pairs, once both have caught up
+		s.Healthy[learner] = s.Healthy[learner] || s.CatchingUp[learner] || learner == id
 	}
-	return slices.Contains(s.wanted(), id)
+	return slices.Contains(s.WantedVoters(), id)
 }

@@ -64,7 +64,11 @@ var rules = []rule{
 	},
 	{
 		pkg: "dlm/replica", why: "a member is sans-I/O: frames and disk tasks are its outputs, gRPC and files are the shell's",
-		ours: []string{api, "dlm/core", "dlm/wal", "dlm/wal/vfs", "dlm/replica/backup"}, theirs: []string{protobuf, raft, raft + "/"}, pure: true,
+		ours: []string{api, "dlm/core", "dlm/wal", "dlm/wal/vfs", "dlm/replica/backup", "dlm/replica/internal/"}, theirs: []string{protobuf, raft, raft + "/"}, pure: true,
+	},
+	{
+		pkg: "dlm/replica/internal/placement", why: "the choice of voters is a function of what the leader knows",
+		theirs: []string{raft + "/raftpb"}, pure: true,
 	},
 	{
 		pkg: "dlm/replica/backup", why: "a backup is bytes made of the lock table, and a store made of those: who sends and keeps them is the shell's business",
