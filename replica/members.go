@@ -197,8 +197,8 @@ func (n *Node) letIn(from uint64, m *dlmv1.Member) {
 // Members are the group as raft has it. The caller must not change it.
 func (n *Node) Members() *raftpb.ConfState { return n.members.conf }
 
-// standing is what the leader knows now.
-func (n *Node) standing() *placement.View {
+// placementView describes the cluster as the leader sees it now.
+func (n *Node) placementView() *placement.View {
 	m := &n.members
 	s := &placement.View{
 		Self: n.cfg.MemberID, Voters: m.conf.GetVoters(), Learners: m.conf.GetLearners(), Healthy: map[uint64]bool{}, Leaving: m.leaving,
@@ -257,7 +257,7 @@ func (n *Node) changeMembers() {
 		return
 	}
 	m.lookAt = n.now + n.cfg.Tick
-	s := n.standing()
+	s := n.placementView()
 	if m.leaving[s.Self] {
 		if s.MayLeave(s.Self) == nil {
 			n.transfer() // who leads next does the rest, when the operator asks again

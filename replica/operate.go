@@ -32,7 +32,7 @@ func (n *Node) Remove(now time.Duration, id uint64) (done bool, err error) {
 	case m.leaving[id]:
 		return false, nil
 	}
-	if err := n.standing().MayLeave(id); errors.Is(err, placement.ErrEarly) {
+	if err := n.placementView().MayLeave(id); errors.Is(err, placement.ErrEarly) {
 		return false, nil
 	} else if err != nil {
 		return false, err
@@ -52,7 +52,7 @@ func (n *Node) TransferLead(now time.Duration, from, to uint64) (done bool, err 
 	case to != 0 && !isMember(n.members.conf, to):
 		return false, ErrNoMember
 	}
-	if err := n.standing().MayLead(to); errors.Is(err, placement.ErrEarly) {
+	if err := n.placementView().MayLead(to); errors.Is(err, placement.ErrEarly) {
 		return false, nil
 	} else if err != nil {
 		return false, err
@@ -70,7 +70,7 @@ func (n *Node) TransferLead(now time.Duration, from, to uint64) (done bool, err 
 
 // Group is what the leader knows of the members, in the order of their ids.
 func (n *Node) Group() []*dlmv1.MemberInfo {
-	s := n.standing()
+	s := n.placementView()
 	indexes := n.positions()
 	ids := slices.Concat(s.Voters, s.Learners)
 	slices.Sort(ids)

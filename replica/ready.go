@@ -78,7 +78,7 @@ func (n *Node) promotionPending(id uint64) bool {
 	if slices.Contains(conf.GetVoters(), id) {
 		return false
 	}
-	s := n.standing()
+	s := n.placementView()
 	for _, learner := range s.Learners { // learners are promoted in pairs, once both have caught up
 		s.Healthy[learner] = s.Healthy[learner] || s.CatchingUp[learner] || learner == id
 	}

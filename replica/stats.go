@@ -46,7 +46,7 @@ func (n *Node) Stats() Stats {
 		Leader: n.Leader() != 0, CaughtUp: n.CaughtUp(), Disputed: len(n.disputed()),
 	}
 	if n.leading {
-		s.Silent = s.Members - n.standing().CountHealthy(slices.Concat(conf.GetVoters(), conf.GetLearners()))
+		s.Silent = s.Members - n.placementView().CountHealthy(slices.Concat(conf.GetVoters(), conf.GetLearners()))
 	} else {
 		s.Lag = n.members.reports.told - min(n.members.reports.told, n.applied)
 	}

@@ -12,7 +12,7 @@ import (
 	_ "dlm/internal/testkit/seeded"
 )
 
-// stops counts the single failures, of members that work, that would leave the voters without a majority.
+// stops counts the healthy voters whose failure alone would lose the quorum.
 func stops(voters []uint64, works map[uint64]bool) (n int) {
 	up := 0
 	for _, id := range voters {
@@ -31,8 +31,9 @@ func stops(voters []uint64, works map[uint64]bool) (n int) {
 	return n
 }
 
-// From whatever group, the steps end, and no step but one that an operator asked for leaves a group that more single failures stop.
-func TestStewardNeverWeakens(t *testing.T) {
+// From any cluster the steps converge, and only a step that an operator asked for adds a single
+// point of failure.
+func TestNeverWeakens(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		s := &View{Self: 1, Healthy: map[uint64]bool{1: true}, Leaving: map[uint64]bool{}, Replaced: map[uint64]uint64{}, CatchingUp: map[uint64]bool{}}
 		s.Voters = []uint64{1}
@@ -57,7 +58,7 @@ func TestStewardNeverWeakens(t *testing.T) {
 				s.Replaced[id], s.Healthy[id], s.CatchingUp[id] = 99, false, false
 			}
 		}
-		if len(s.Voters)%2 == 0 || len(s.Voters) > mostVoters || stops(s.Voters, s.Healthy) > len(s.Voters) {
+		if len(s.Voters)%2 == 0 || len(s.Voters) > maxVoters || stops(s.Voters, s.Healthy) > len(s.Voters) {
 			t.Skip("no such group comes about, or it has no leader")
 		}
 		asked := len(s.Leaving) > 0
@@ -105,14 +106,14 @@ func TestStewardNeverWeakens(t *testing.T) {
 				t.Fatalf("%s, of which %d single failures stop the group, became %v, with %d", was, before, s.Voters, after)
 			}
 		}
-		if len(s.Voters)%2 == 0 || len(s.Voters) > mostVoters {
+		if len(s.Voters)%2 == 0 || len(s.Voters) > maxVoters {
 			t.Fatalf("%d members vote in the end: %+v", len(s.Voters), s)
 		}
 	})
 }
 
 // A voter that has lost its directory is replaced before another one leaves: both at once would have too few left for a moment.
-func TestStewardReplacesFirst(t *testing.T) {
+func TestReplacesFirst(t *testing.T) {
 	s := &View{
 		Self: 1, Voters: []uint64{1, 2, 3}, Learners: []uint64{4}, Healthy: map[uint64]bool{1: true, 2: true, 4: true},
 		Leaving: map[uint64]bool{2: true}, Replaced: map[uint64]uint64{3: 4},
@@ -122,8 +123,9 @@ func TestStewardReplacesFirst(t *testing.T) {
 	}
 }
 
-// A group of five that has lost one for good, and of which others are away for a moment, is not left with the lost one when it becomes smaller.
-func TestStewardKeepsThoseWhoComeBack(t *testing.T) {
+// Five voters, one lost for good and another briefly away, do not keep the lost one when they
+// shrink.
+func TestKeepsThoseWhoComeBack(t *testing.T) {
 	s := &View{
 		Self: 5, Voters: []uint64{1, 2, 3, 4, 5}, Healthy: map[uint64]bool{2: true, 4: true, 5: true}, Leaving: map[uint64]bool{4: true},
 		SilentTicks: map[uint64]uint64{1: 400, 3: 1}, Early: true,
@@ -137,8 +139,9 @@ func TestStewardKeepsThoseWhoComeBack(t *testing.T) {
 	}
 }
 
-// An operator wants a voter out while all others are away for a moment. It stays until they are back: or else one disk would have all.
-func TestStewardWaitsForThoseWhoAreAway(t *testing.T) {
+// A voter that is to leave while all others are briefly away stays until they return. Otherwise one
+// disk would hold the only copy.
+func TestWaitsForThoseWhoAreAway(t *testing.T) {
 	s := &View{
 		Self: 5, Voters: []uint64{1, 2, 5}, Learners: []uint64{3, 4}, Healthy: map[uint64]bool{1: true, 5: true}, Leaving: map[uint64]bool{1: true},
 		Away: map[uint64]bool{2: true, 3: true, 4: true},
@@ -152,8 +155,9 @@ func TestStewardWaitsForThoseWhoAreAway(t *testing.T) {
 	}
 }
 
-// Who leads since a moment ago does not choose between voters that it has never heard: the one that is gone for good may be among them.
-func TestStewardDoesNotGuess(t *testing.T) {
+// A new leader does not choose between voters that it has never heard from: one of them may be lost
+// for good.
+func TestDoesNotGuess(t *testing.T) {
 	s := &View{
 		Self: 5, Voters: []uint64{1, 2, 3, 4, 5}, Healthy: map[uint64]bool{2: true, 4: true, 5: true}, Leaving: map[uint64]bool{4: true},
 		SilentTicks: map[uint64]uint64{1: Unheard, 3: Unheard},
@@ -184,7 +188,7 @@ func voters(change []*raftpb.ConfChangeSingle, voters []uint64) []uint64 {
 }
 
 // With a spare learner, a replaced voter must not be kept to fill up five votes: it would never leave.
-func TestStewardDropsAReplacedVoterDespiteASpare(t *testing.T) {
+func TestDropsAReplacedVoterDespiteASpare(t *testing.T) {
 	for _, s := range []*View{
 		{Voters: []uint64{1, 2, 3}, Learners: []uint64{4, 5}},
 		{Voters: []uint64{1, 2, 3, 4, 5}},
