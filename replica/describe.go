@@ -55,7 +55,7 @@ func (n *Node) hearsQuorum() bool {
 	heard := func(voters []uint64) bool {
 		count := 0
 		for _, id := range voters {
-			if id == n.cfg.MemberID || n.watch.answers(id) {
+			if id == n.cfg.MemberID || n.detector.Healthy(id) {
 				count++
 			}
 		}

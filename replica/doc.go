@@ -50,6 +50,7 @@
 // The packages under internal each own a part of the node's state, and none of them knows Node.
 //
 //	placement   which members vote, and whether one may leave or lead
+//	failure     the election timeout, which members respond, and when to campaign
 //
 // # Files, in reading order
 //
@@ -63,7 +64,7 @@
 //	overload, space, rate                requests that are refused before they are logged
 //	contents                             a data directory's contents, for Start and for inspection
 //	peers, catchup, catchup_serve        messages between members; catching up after an absence
-//	failover, handover                   leader failure detection; leadership transfer
+//	failover, handover                   acting on a leader's failure; leadership transfer
 //	report, version                      members' reports to the leader; the common batch version
 //	digests                              detection of diverged lock tables
 //	members, former                      membership changes, and removed members

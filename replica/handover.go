@@ -66,12 +66,12 @@ func (n *Node) handOver() {
 		}
 	}
 	switch {
-	case n.now < m.at && n.watch.answers(m.to):
-	case m.where != "" && !m.told && n.watch.answers(m.to):
+	case n.now < m.at && n.detector.Healthy(m.to):
+	case m.where != "" && !m.told && n.detector.Healthy(m.to):
 		m.told = true
 		m.at = n.now + n.sendAhead(m.where)
 	case n.rn.BasicStatus().LeadTransferee != 0:
-	case n.watch.answers(m.to):
+	case n.detector.Healthy(m.to):
 		n.rn.TransferLeader(m.to)
 		n.pump()
 	default:
@@ -96,7 +96,7 @@ func (n *Node) expectLead(from uint64) { n.peers.heir = heir{from, n.now + 2*mov
 // Succeeds says that this member will lead in a moment, in place of the one that does: clients that connect now have come for that.
 func (n *Node) Succeeds() bool {
 	h := n.peers.heir
-	return n.now < h.until && (n.watch.lead == h.of || n.watch.lead == 0)
+	return n.now < h.until && (n.detector.Leader() == h.of || n.detector.Leader() == 0)
 }
 
 // Parting says that this member has handed over, and leaves it to its clients for a moment to go on elsewhere. It says nothing to them any more.
@@ -141,7 +141,7 @@ func (n *Node) successor() uint64 {
 func (n *Node) mostCurrent(except map[uint64]bool) (to uint64) {
 	var most uint64
 	n.rn.WithProgress(func(id uint64, _ raft.ProgressType, pr tracker.Progress) {
-		if id != n.cfg.MemberID && !except[id] && !pr.IsLearner && n.watch.answers(id) && (pr.Match > most || pr.Match == most && id < to) {
+		if id != n.cfg.MemberID && !except[id] && !pr.IsLearner && n.detector.Healthy(id) && (pr.Match > most || pr.Match == most && id < to) {
 			to, most = id, pr.Match
 		}
 	})

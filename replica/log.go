@@ -150,7 +150,7 @@ func (n *Node) LogDone(now time.Duration, res LogResult) {
 		panic(broken("the outcome of a task for the log, and none is on its way"))
 	}
 	n.log.busy = false
-	n.watch.synced(now - n.log.begun)
+	n.detector.Synced(now - n.log.begun)
 	n.log.doneAt = now
 	n.files.aside = append(n.files.aside, res.aside...)
 	n.space.log, n.space.ready = res.room, res.ready

@@ -208,14 +208,17 @@ func (n *Node) placementView() *placement.View {
 	s.Early = n.now < m.led+arriving
 	n.rn.WithProgress(func(id uint64, _ raft.ProgressType, pr tracker.Progress) {
 		// A newcomer answers before it has anything: its position is 0 then, which is not far behind in a young log.
-		s.Healthy[id] = id == s.Self || n.watch.answers(id) && pr.State == tracker.StateReplicate && pr.Match > 0 && pr.Match+mostProposals >= n.applied
-		s.SilentTicks[id] = n.watch.quiet(id, m.ledTick)
-		if silent := min(s.SilentTicks[id], n.watch.ticks-m.ledTick); !s.Healthy[id] && time.Duration(silent)*n.cfg.Tick < returning {
+		s.Healthy[id] = id == s.Self || n.detector.Healthy(id) && pr.State == tracker.StateReplicate && pr.Match > 0 && pr.Match+mostProposals >= n.applied
+		s.SilentTicks[id] = placement.Unheard
+		if ticks, heard := n.detector.SilentTicks(id, m.ledTick); heard {
+			s.SilentTicks[id] = ticks
+		}
+		if silent := min(s.SilentTicks[id], n.detector.Ticks()-m.ledTick); !s.Healthy[id] && time.Duration(silent)*n.cfg.Tick < returning {
 			s.Away[id] = true
 		}
 		r, heard := m.reports.heard[id]
 		came, here := m.came[id]
-		s.CatchingUp[id] = pr.IsLearner && !s.Healthy[id] && (s.Early || n.watch.answers(id) || heard && n.now < r.at+arriving || here && n.now < came+arriving)
+		s.CatchingUp[id] = pr.IsLearner && !s.Healthy[id] && (s.Early || n.detector.Healthy(id) || heard && n.now < r.at+arriving || here && n.now < came+arriving)
 	})
 	all := n.core.Members().GetMembers()
 	for i, old := range all {
@@ -247,7 +250,7 @@ func (n *Node) positions() map[uint64]uint64 {
 func (n *Node) changeMembers() {
 	m := &n.members
 	if n.leading && m.term != n.term {
-		m.term, m.led, m.ledTick = n.term, n.now, n.watch.ticks
+		m.term, m.led, m.ledTick = n.term, n.now, n.detector.Ticks()
 	}
 	if !n.leading || n.err != nil || n.stopped || m.changing || n.log.busy || len(n.log.appends) > 0 || n.proposalsWait() ||
 		len(m.conf.GetVotersOutgoing()) > 0 || n.cfg.BatchVersion < core.Version2 || len(m.joining) == 0 && !n.peers.several {

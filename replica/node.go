@@ -12,6 +12,7 @@ import (
 
 	dlmv1 "dlm/api/dlm/v1"
 	"dlm/core"
+	"dlm/replica/internal/failure"
 	"dlm/wal"
 )
 
@@ -157,7 +158,7 @@ type Node struct {
 	proposed proposals     // batches on their way
 	used     bool          // the data directory holds client requests, or may hold some
 	peers    peerSide
-	watch    watch
+	detector *failure.Detector
 	members  memberSide
 	catchUp  catchUp
 	digests  digests
@@ -175,6 +176,7 @@ type Node struct {
 	space    spaceSide
 	backups  backupSide
 
+	announced   announcement
 	backupParts []BackupPart // for the next Flush
 }
 
@@ -205,7 +207,7 @@ func Start(cfg Config, rec *wal.Recovered, now time.Duration) (*Node, error) {
 	}
 	rn, err := raft.NewRawNode(&raft.Config{
 		ID:                        cfg.MemberID,
-		ElectionTick:              electionTicks,
+		ElectionTick:              failure.ElectionTicks,
 		HeartbeatTick:             1,
 		Storage:                   groupStorage{storage},
 		Applied:                   rec.Snapshot.Index,
@@ -228,6 +230,7 @@ func Start(cfg Config, rec *wal.Recovered, now time.Duration) (*Node, error) {
 		forgotten: rec.Snapshot.Index, recovered: slices.Clone(contents.entries),
 	}
 	n.used = contents.used
+	n.detector = failure.New(cfg.MemberID)
 	n.requests.init()
 	n.queued.init()
 	n.files.writes.init()
@@ -394,8 +397,9 @@ func (n *Node) NextTimer() (at time.Duration, ok bool) {
 		return n.now, true // the next slice
 	}
 	if n.peers.several {
-		if at, ok = n.peers.tickAt, true; n.watch.vacant {
-			at = min(at, n.watch.standAt)
+		at, ok = n.peers.tickAt, true
+		if campaign, scheduled := n.detector.CampaignAt(); scheduled {
+			at = min(at, campaign)
 		}
 		if m := n.peers.move; m.at > n.now && n.handsOver() {
 			at = min(at, m.at)

@@ -88,7 +88,7 @@ func (n *Node) Group() []*dlmv1.MemberInfo {
 		if id == s.Self {
 			r, m.Index, m.SilentNanos = report{PeerReport: n.newReport()}, n.applied, new(uint64(0))
 		}
-		m.Unready, m.Unreachable = r.GetUnready(), id != s.Self && !n.watch.answers(id) && !s.CatchingUp[id]
+		m.Unready, m.Unreachable = r.GetUnready(), id != s.Self && !n.detector.Healthy(id) && !s.CatchingUp[id]
 		m.Disputed = n.disputed()[id]
 		m.Version, m.DiskLevel, m.DiskFree = r.GetVersion(), r.GetDiskLevel(), r.GetDiskFree()
 		all = append(all, m)

@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	dlmv1 "dlm/api/dlm/v1"
+	"dlm/replica/internal/failure"
 )
 
 // peerSide is what concerns the other members of the group. A lone voter has none: it sends nothing, and no timer wakes it for raft.
@@ -34,9 +35,6 @@ type PeerFrame struct {
 	Address string // where the member was said to be, for a sender that does not know; mostly empty
 }
 
-// Raft counts its timeouts in ticks. A follower that hears nothing for ten to twenty of them stands for election.
-const electionTicks = 10
-
 // tick lets raft's clock go on. A process that stood still counts a single tick for that time: what its peers have sent meanwhile is
 // heard before anybody is given up.
 func (n *Node) tick() {
@@ -46,14 +44,16 @@ func (n *Node) tick() {
 	}
 	n.peers.tickAt = n.now + n.cfg.Tick
 	leads := n.rn.BasicStatus().RaftState == raft.StateLeader
-	switch sick := n.log.sick(n.now, electionTicks*n.cfg.Tick); {
+	switch sick := n.log.sick(n.now, failure.ElectionTicks*n.cfg.Tick); {
 	case sick && leads:
 		n.transfer()
 	case sick:
 		return // it hears the others, and stands for no election: it could not log a thing
 	}
 	n.rn.Tick()
-	n.listen()
+	if n.detector.Tick() {
+		n.suspectLeader()
+	}
 	if leads { // it may need the one that is behind to log its first entry
 		n.tellBehind()
 	}
@@ -129,7 +129,11 @@ func (n *Node) receiveRaft(from uint64, data []byte) {
 		return
 	}
 	_ = n.rn.Step(m) // an error says that the message was dropped
-	n.heard(m)
+	st := n.rn.BasicStatus()
+	voted := m.GetType() == raftpb.MessageType_MsgVote && st.GetVote() == from && st.GetTerm() == m.GetTerm()
+	if n.detector.Heard(n.now, from, m.GetTerm(), voted) {
+		n.forgetLeader()
+	}
 }
 
 // Grouped says whether there are other members, or were some a moment ago.

@@ -9,6 +9,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	dlmv1 "dlm/api/dlm/v1"
+	"dlm/replica/internal/failure"
 )
 
 // pump hands raft's output on until there is none: storage appends to the log side, committed entries to the lock table.
@@ -36,7 +37,11 @@ func (n *Node) pump() {
 			}
 		}
 		if rd.SoftState != nil {
-			if n.follows(rd.Lead); rd.RaftState != raft.StateLeader {
+			st := n.rn.BasicStatus()
+			n.detector.LeaderChanged(n.now, failure.RaftState{
+				Leader: rd.Lead, Term: st.GetTerm(), Vote: st.GetVote(), Voters: n.members.conf.GetVoters(), HasPeers: n.peers.several,
+			})
+			if rd.RaftState != raft.StateLeader {
 				n.followed()
 			}
 		}

@@ -62,7 +62,7 @@ func (n *Node) lostQuorum() bool {
 	}
 	voters, lost := n.members.conf.GetVoters(), 0
 	for _, id := range voters {
-		if _, exited := n.watch.lost[id]; exited {
+		if n.detector.Exited(id) {
 			lost++
 		}
 	}

@@ -71,6 +71,10 @@ var rules = []rule{
 		theirs: []string{raft + "/raftpb"}, pure: true,
 	},
 	{
+		pkg: "dlm/replica/internal/failure", why: "the failure detector counts ticks and messages; the node acts on its decisions",
+		pure: true,
+	},
+	{
 		pkg: "dlm/replica/backup", why: "a backup is bytes made of the lock table, and a store made of those: who sends and keeps them is the shell's business",
 		ours: []string{"dlm/core", "dlm/wal", "dlm/wal/vfs"}, pure: true,
 	},
