@@ -68,7 +68,7 @@
 //	report, version                      members' reports to the leader; the common batch version
 //	digests                              detection of diverged lock tables
 //	members, former                      membership changes, and removed members
-//	hearsay                              how members without a leader learn of membership changes
+//	commithint                           how members without a leader learn of membership changes
 //	starts                               detection of rolled-back data directories
 //	describe                             the member's state, as package admission needs it
 //	ready                                readiness: the leader is known, the member has caught up

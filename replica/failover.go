@@ -28,8 +28,8 @@ func (n *Node) suspectLeader() {
 	n.forgetLeader()
 }
 
-// succeed has this member stand for election when it is its turn.
-func (n *Node) succeed() {
+// campaign starts an election if it is this member's turn.
+func (n *Node) campaign() {
 	if n.stopped {
 		n.detector.CancelCampaign()
 	}
@@ -44,7 +44,7 @@ func (n *Node) succeed() {
 }
 
 func (n *Node) forgetLeader() {
-	_ = n.rn.ForgetLeader() // it has no error for a follower, and nobody else has a leader
+	_ = n.rn.ForgetLeader() // it cannot fail on a follower, and only followers have a leader to forget
 }
 
 // announcement is the membership that clients were last told of.
@@ -53,8 +53,8 @@ type announcement struct {
 	conf  *raftpb.ConfState
 }
 
-// introduce tells clients where the members are when the group has changed.
-func (n *Node) introduce() {
+// announceMembers sends clients the members' addresses after a membership change.
+func (n *Node) announceMembers() {
 	w := &n.announced
 	if !n.peers.several || !n.leading || w.table == n.core.Members() && w.conf == n.members.conf {
 		return

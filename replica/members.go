@@ -168,7 +168,7 @@ func (n *Node) leadAlone() {
 
 // joinGroup asks to be let in, as long as the node is no member. A member reports to the leader.
 func (n *Node) joinGroup() {
-	n.introduce()
+	n.announceMembers()
 	n.report()
 	n.stillThere()
 	if n.cfg.Join == nil || n.now < n.members.askAt || isMember(n.members.conf, n.cfg.MemberID) {

@@ -344,7 +344,7 @@ func (n *Node) Flush(now time.Duration) Effects {
 	if n.err == nil {
 		n.tick()
 		n.pump()
-		n.succeed()
+		n.campaign()
 		n.leadAlone()
 		n.handOver()
 		n.parted()

@@ -66,12 +66,12 @@ func (n *Node) send(m *raftpb.Message) {
 		n.fail(fmt.Errorf("replica: %w", err))
 		return
 	}
-	n.tell(m.GetTo(), &dlmv1.PeerMessage{Raft: data, Committed: n.hearsay(m)})
+	n.tell(m.GetTo(), &dlmv1.PeerMessage{Raft: data, Committed: n.commitHint(m)})
 }
 
 func (n *Node) tell(to uint64, m *dlmv1.PeerMessage) { n.tellAt("", to, m) }
 
-// tellAt sends a message to a member that this one may know from hearsay only.
+// tellAt sends a message to a member whose address this one may know only from the leader.
 func (n *Node) tellAt(address string, to uint64, m *dlmv1.PeerMessage) {
 	m.Start = n.members.starts.own
 	data, err := m.MarshalVT()

@@ -49,7 +49,7 @@ func (q *proposals) take(e *raftpb.Entry) proposal {
 // takes over the lead, or for the end of a change of the group. A message ends it, and no timer.
 //
 // The entry that ends a change is the last one that those get who leave. With a longer log than the voters that stay they would refuse them their
-// votes, which these need as long as they have not heard that the change is over. That would cost an election (hearsay.go).
+// votes, which these need as long as they have not heard that the change is over. That would cost an election (commithint.go).
 func (n *Node) proposalsWait() bool {
 	return n.peers.several && (len(n.proposed.line) >= mostProposals || n.rn.BasicStatus().LeadTransferee != 0 || len(n.members.conf.GetVotersOutgoing()) > 0)
 }
