@@ -51,6 +51,7 @@
 //
 //	placement   which members vote, and whether one may leave or lead
 //	failure     the election timeout, which members respond, and when to campaign
+//	digest      comparison of lock table hashes; the source of a verified snapshot
 //
 // # Files, in reading order
 //
@@ -66,7 +67,7 @@
 //	peers, catchup, catchup_serve        messages between members; catching up after an absence
 //	failover, handover                   acting on a leader's failure; leadership transfer
 //	report, version                      members' reports to the leader; the common batch version
-//	digests                              detection of diverged lock tables
+//	digests                              checkpoint entries, and the exchange of their hashes
 //	members, former                      membership changes, and removed members
 //	commithint                           how members without a leader learn of membership changes
 //	starts                               detection of rolled-back data directories

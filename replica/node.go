@@ -12,6 +12,7 @@ import (
 
 	dlmv1 "dlm/api/dlm/v1"
 	"dlm/core"
+	"dlm/replica/internal/digest"
 	"dlm/replica/internal/failure"
 	"dlm/wal"
 )
@@ -161,7 +162,7 @@ type Node struct {
 	detector *failure.Detector
 	members  memberSide
 	catchUp  catchUp
-	digests  digests
+	digests  *digest.Tracker
 
 	forgotten uint64          // index up to which raft has forgotten the entries
 	recovered []*raftpb.Entry // those of the start that are not applied yet, which are known to be understood
@@ -176,6 +177,7 @@ type Node struct {
 	space    spaceSide
 	backups  backupSide
 
+	checkpoints checkpoints
 	announced   announcement
 	backupParts []BackupPart // for the next Flush
 }
@@ -230,7 +232,7 @@ func Start(cfg Config, rec *wal.Recovered, now time.Duration) (*Node, error) {
 		forgotten: rec.Snapshot.Index, recovered: slices.Clone(contents.entries),
 	}
 	n.used = contents.used
-	n.detector = failure.New(cfg.MemberID)
+	n.detector, n.digests = failure.New(cfg.MemberID), digest.New(cfg.MemberID)
 	n.requests.init()
 	n.queued.init()
 	n.files.writes.init()
@@ -249,7 +251,7 @@ func Start(cfg Config, rec *wal.Recovered, now time.Duration) (*Node, error) {
 		return nil, err
 	}
 	n.snap.index, n.snap.size = rec.Snapshot.Index, uint64(len(rec.Snapshot.Data))
-	n.digests.start(now)
+	n.checkpoints.start(now)
 	n.files.recover(c)
 	return n, nil
 }

@@ -98,7 +98,7 @@ func (n *Node) propose() {
 		term: n.rn.BasicStatus().GetTerm(), bytes: len(data), batch: batch, asked: asked,
 	}), stamp
 	if mark {
-		n.digests.marking = n.rn.BasicStatus().GetTerm()
+		n.checkpoints.marking = n.rn.BasicStatus().GetTerm()
 	}
 	n.lead = clock{stamp: stamp, at: n.now}
 }

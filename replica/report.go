@@ -42,7 +42,7 @@ func (n *Node) self() *dlmv1.Member {
 func (n *Node) newReport() *dlmv1.PeerReport {
 	return &dlmv1.PeerReport{
 		Member: n.self(), Version: n.cfg.Version, DiskLevel: uint64(n.space.level), DiskFree: n.space.free, Index: n.applied,
-		BatchVersion: n.newest, Digest: n.ownDigest(), Agreed: n.digests.agreed.newest(), Unready: !n.Ready(),
+		BatchVersion: n.newest, Digest: n.digests.Own(), Agreed: n.digests.Agreed(), Unready: !n.Ready(),
 	}
 }
 

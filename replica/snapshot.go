@@ -144,7 +144,7 @@ const heldMost = 10 * time.Second
 // becomes too long.
 func (n *Node) letsGo() bool {
 	s := &n.snap
-	if n.agrees(s.of.Index) || !n.peers.several {
+	if n.digests.Agrees(s.of.Index) || !n.peers.several {
 		s.alone = 0
 		return true
 	}

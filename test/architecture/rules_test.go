@@ -75,6 +75,10 @@ var rules = []rule{
 		pure: true,
 	},
 	{
+		pkg: "dlm/replica/internal/digest", why: "hashes are compared as values; snapshots and messages belong to the node",
+		ours: []string{api, "dlm/core"}, theirs: []string{raft + "/raftpb"}, pure: true,
+	},
+	{
 		pkg: "dlm/replica/backup", why: "a backup is bytes made of the lock table, and a store made of those: who sends and keeps them is the shell's business",
 		ours: []string{"dlm/core", "dlm/wal", "dlm/wal/vfs"}, pure: true,
 	},
