@@ -14,34 +14,35 @@ var ErrDiverged = digest.ErrDiverged
 // compare its hash (package digest). The snapshot's last part is written only after that, so a
 // member that stops with ErrDiverged keeps its previous snapshot and recovers from it on restart.
 type checkpoints struct {
-	markedAt time.Duration // when the last marked entry was applied, or the node started
-	marking  uint64        // term in which an entry with a mark is on its way; 0 = none is
-	wanted   bool          // a mark, though no snapshot is due
-	askedAt  time.Duration // when one was wanted last
-	behind   time.Duration // until when somebody may be pulling a snapshot
+	appliedAt     time.Duration // when the last checkpoint was applied, or the node started
+	proposedIn    uint64        // the term in which a checkpoint is in flight; 0 = none is
+	wanted        bool          // a checkpoint is needed although no snapshot is due
+	wantedAt      time.Duration // when wanted was last set
+	downloadUntil time.Duration // until when a member may be downloading a snapshot
 }
 
 // start sets the times that would otherwise count from the clock's origin, which is the machine's boot.
-func (d *checkpoints) start(now time.Duration) { d.markedAt, d.askedAt = now, now-reportEvery }
+func (c *checkpoints) start(now time.Duration) { c.appliedAt, c.wantedAt = now, now-reportEvery }
 
-// marks says whether the next batch is to be marked.
-func (n *Node) marks() bool {
-	d, s := &n.checkpoints, &n.snap
-	due := d.wanted || s.since.replay > 0 && n.now >= d.markedAt+n.cfg.CompareEvery
+// checkpointDue reports whether the next batch is to be a checkpoint.
+func (n *Node) checkpointDue() bool {
+	c, s := &n.checkpoints, &n.snap
+	due := c.wanted || s.since.replay > 0 && n.now >= c.appliedAt+n.cfg.CompareEvery
 	if !n.peers.several || !due && s.since.replay < n.cfg.SnapshotBytes || s.taking() && (!s.held || n.now < s.heldAt+2*reportEvery) ||
-		d.marking == n.rn.BasicStatus().GetTerm() {
+		c.proposedIn == n.rn.BasicStatus().GetTerm() {
 		return false
 	}
 	if due {
 		return true
 	}
-	// Who pulls a snapshot would have to begin anew.
-	return !n.noSnapshot() && (n.now >= d.behind || s.since.replay >= 4*n.cfg.SnapshotBytes)
+	// A new snapshot would make a download start over.
+	return !n.noSnapshot() && (n.now >= c.downloadUntil || s.since.replay >= 4*n.cfg.SnapshotBytes)
 }
 
-// marked begins a snapshot at the entry that was just applied. One that nobody will compare makes way, and so does one that nobody has agreed on.
-func (n *Node) marked() {
-	n.checkpoints.marking, n.checkpoints.wanted, n.checkpoints.markedAt = 0, false, n.now
+// applyCheckpoint begins a snapshot at the entry that was just applied. It replaces a snapshot in
+// progress that is not from a checkpoint, or that still waits for agreement.
+func (n *Node) applyCheckpoint() {
+	n.checkpoints.proposedIn, n.checkpoints.wanted, n.checkpoints.appliedAt = 0, false, n.now
 	if n.stopped || n.catchUp.source != 0 {
 		return
 	}
@@ -69,7 +70,7 @@ func (n *Node) hashed(index, hash uint64) {
 	n.fail(n.digests.Check())
 }
 
-// heardDigests takes what another member has reported.
+// heardDigests takes the hashes from another member's report.
 func (n *Node) heardDigests(from uint64, p *dlmv1.PeerReport) {
 	switch {
 	case n.leading:
@@ -116,15 +117,15 @@ func (n *Node) source(behind uint64, current []uint64, minIndex uint64) (from ui
 		Behind: behind, MinIndex: minIndex, Current: current, Conf: n.members.conf, Reported: reported,
 		Leaving: n.members.leaving, Leading: n.leading, Attempt: int(n.now / pullTimeout),
 	})
-	d := &n.checkpoints
-	d.behind = n.now + 2*time.Second
-	if from == 0 && n.now >= d.askedAt+max(reportEvery, 2*n.snap.took) {
-		d.wanted, d.askedAt = true, n.now
+	c := &n.checkpoints
+	c.downloadUntil = n.now + 2*time.Second
+	if from == 0 && n.now >= c.wantedAt+max(reportEvery, 2*n.snap.took) {
+		c.wanted, c.wantedAt = true, n.now
 	}
 	return from, unverified
 }
 
-// withholds answers a member that asks for a snapshot, if the one of this position may be damaged.
+// withholds refuses a download, and returns true, if the snapshot at index is not verified.
 func (n *Node) withholds(to, index uint64, p *dlmv1.PeerPull) bool {
 	if p.GetFile() != 0 || p.GetOffset() != 0 || p.GetAny() || n.digests.Agrees(index) {
 		return false

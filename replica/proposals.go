@@ -66,7 +66,7 @@ func (n *Node) propose() {
 		return
 	}
 	stamp := n.lead.read(n.now)
-	mark := n.marks()
+	mark := n.checkpointDue()
 	if !mark && !n.due(stamp) && !n.requests.ready(n.now, n.cfg.KeepAliveDelay) {
 		return
 	}
@@ -98,7 +98,7 @@ func (n *Node) propose() {
 		term: n.rn.BasicStatus().GetTerm(), bytes: len(data), batch: batch, asked: asked,
 	}), stamp
 	if mark {
-		n.checkpoints.marking = n.rn.BasicStatus().GetTerm()
+		n.checkpoints.proposedIn = n.rn.BasicStatus().GetTerm()
 	}
 	n.lead = clock{stamp: stamp, at: n.now}
 }

@@ -148,7 +148,7 @@ func (n *Node) applyEntry(e *raftpb.Entry) {
 	n.files.write(out.Files)
 	n.route(own.asked, out)
 	if batch.GetMark() {
-		n.marked()
+		n.applyCheckpoint()
 	}
 }
 

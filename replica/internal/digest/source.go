@@ -22,74 +22,77 @@ type Query struct {
 	Attempt  int                          // grows with each download timeout, to rotate the sources
 }
 
-// Source is the member from which one that is behind may pull a snapshot of that position or a later one; 0 = none yet. It is one that most voters
-// have agreed on: if there is none all are to take one. `any` says that the leader's has to do, as nobody could agree:
+// Source returns the member from which q.Behind should download a snapshot: one whose hash a
+// majority has. It returns 0 if there is none; the members must then take a new snapshot. If no
+// agreement is possible, it returns the leader with unverified set. That is the case when:
 //
-//	only one member votes
-//	most voters are away, so nothing can be logged before the one that is behind is back; it votes too
-//	the members are of versions that hash in different ways
-//	an operator wants the others out whose tables differ from this one's
-func (d *Tracker) Source(q Query) (from uint64, any bool) {
+//   - there is only one voter;
+//   - nothing can be committed until q.Behind, a voter, has caught up;
+//   - the members run versions with different hash formats; or
+//   - an operator is removing all members whose hashes differ from the leader's.
+func (t *Tracker) Source(q Query) (from uint64, unverified bool) {
 	voters := q.Conf.GetVoters()
-	there, formats, most := 0, map[uint64]int{}, 0
+	present, formats, most := 0, map[uint64]int{}, 0
 	for _, id := range voters {
-		if id != d.self && !slices.Contains(q.Current, id) {
+		if id != t.self && !slices.Contains(q.Current, id) {
 			continue
 		}
-		there++
+		present++
 		f := q.Reported[id].GetFormat()
-		if id == d.self || f == 0 { // it has not reported yet
+		if id == t.self || f == 0 { // it has not reported yet
 			f = core.HashFormat
 		}
 		formats[f]++
 		most = max(most, formats[f])
 	}
-	few := 2*there <= len(voters)
-	if len(voters) == 1 || few && slices.Contains(voters, q.Behind) || !few && 2*most <= len(voters) || d.awaited(q) || d.trusted(q) {
-		return d.self, true
+	noQuorum := 2*present <= len(voters)
+	if len(voters) == 1 || noQuorum && slices.Contains(voters, q.Behind) || !noQuorum && 2*most <= len(voters) || t.blocksJointConfig(q) || t.othersLeaving(q) {
+		return t.self, true
 	}
-	for _, a := range slices.Backward(d.agreed) {
-		var have []uint64
-		for _, id := range append(slices.Clone(q.Current), d.self) {
-			if a.GetIndex() >= q.MinIndex && same(a, d.digestOf(id, a.GetIndex())) && d.newestDigest(q, id).GetIndex() == a.GetIndex() {
-				have = append(have, id)
+	for _, a := range slices.Backward(t.agreed) {
+		var sources []uint64
+		for _, id := range append(slices.Clone(q.Current), t.self) {
+			if a.GetIndex() >= q.MinIndex && same(a, t.digestOf(id, a.GetIndex())) && t.newestDigest(q, id).GetIndex() == a.GetIndex() {
+				sources = append(sources, id)
 			}
 		}
-		if len(have) > 0 {
-			// A follower spares the leader the work. If it does not answer the next one is asked, and then the leader.
-			return have[q.Attempt%len(have)], false
+		if len(sources) > 0 {
+			// Followers come first, to spare the leader. After a timeout the next source is tried.
+			return sources[q.Attempt%len(sources)], false
 		}
 	}
 	return 0, false
 }
 
-// awaited says whether the group changes, and too few of the voters from before it are there without one that is behind.
-func (d *Tracker) awaited(q Query) bool {
-	before, there := q.Conf.GetVotersOutgoing(), 0
-	for _, id := range before {
-		if id == d.self || slices.Contains(q.Current, id) {
-			there++
+// blocksJointConfig reports whether the outgoing voters of a joint configuration lack a quorum
+// without q.Behind.
+func (t *Tracker) blocksJointConfig(q Query) bool {
+	outgoing, present := q.Conf.GetVotersOutgoing(), 0
+	for _, id := range outgoing {
+		if id == t.self || slices.Contains(q.Current, id) {
+			present++
 		}
 	}
-	return 2*there <= len(before) && slices.Contains(before, q.Behind)
+	return 2*present <= len(outgoing) && slices.Contains(outgoing, q.Behind)
 }
 
-// trusted says whether members differ from this one, and an operator wants all of them out.
-func (d *Tracker) trusted(q Query) bool {
+// othersLeaving reports whether there is a dispute, and all members that differ from this one are
+// being removed.
+func (t *Tracker) othersLeaving(q Query) bool {
 	if !q.Leading {
 		return false
 	}
-	index, who := d.dispute(q.Conf)
-	own := d.own.at(index)
-	maps.DeleteFunc(who, func(id uint64, _ bool) bool { return same(own, d.digestOf(id, index)) || q.Leaving[id] })
-	return own != nil && len(who) == 0
+	index, members := t.dispute(q.Conf)
+	own := t.own.at(index)
+	maps.DeleteFunc(members, func(id uint64, _ bool) bool { return same(own, t.digestOf(id, index)) || q.Leaving[id] })
+	return own != nil && len(members) == 0
 }
 
-// newestDigest is the hash that a member has now. After a restart it has none, whatever it reported
+// newestDigest returns a member's current hash. After a restart it has none, whatever it reported
 // before, and withholds its snapshot.
-func (d *Tracker) newestDigest(q Query, id uint64) *dlmv1.PeerDigest {
-	if id == d.self {
-		return d.own.newest()
+func (t *Tracker) newestDigest(q Query, id uint64) *dlmv1.PeerDigest {
+	if id == t.self {
+		return t.own.newest()
 	}
 	return q.Reported[id]
 }

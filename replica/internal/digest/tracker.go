@@ -30,64 +30,65 @@ var ErrDiverged = errors.New("replica: this server's lock table has diverged fro
 // Tracker holds the latest hashes that one member knows. It is not safe for concurrent use.
 type Tracker struct {
 	self   uint64
-	own    digestLine
-	heard  map[uint64]digestLine // of the other members, if this one leads
-	agreed digestLine
+	own    history
+	heard  map[uint64]history // reported to this member as the leader
+	agreed history
 }
 
 // New returns the tracker of member self.
-func New(self uint64) *Tracker { return &Tracker{self: self, heard: map[uint64]digestLine{}} }
+func New(self uint64) *Tracker { return &Tracker{self: self, heard: map[uint64]history{}} }
 
 // Record takes the hash of this member's snapshot at an index.
-func (d *Tracker) Record(index, hash uint64) {
-	// A snapshot that had no room is taken again, perhaps at the same position. The first one's hash does not vouch for it.
-	d.own = slices.DeleteFunc(d.own, func(o *dlmv1.PeerDigest) bool { return o.GetIndex() == index })
-	d.own.add(&dlmv1.PeerDigest{Index: index, Hash: hash, Format: core.HashFormat})
+func (t *Tracker) Record(index, hash uint64) {
+	// A snapshot that did not fit on disk is taken again, possibly at the same index. The first
+	// attempt's hash says nothing about the second.
+	t.own = slices.DeleteFunc(t.own, func(o *dlmv1.PeerDigest) bool { return o.GetIndex() == index })
+	t.own.add(&dlmv1.PeerDigest{Index: index, Hash: hash, Format: core.HashFormat})
 }
 
 // Heard takes the hash that another member has reported to this leader.
-func (d *Tracker) Heard(from uint64, hash *dlmv1.PeerDigest) {
-	line := d.heard[from]
-	line.add(hash)
-	d.heard[from] = line
+func (t *Tracker) Heard(from uint64, hash *dlmv1.PeerDigest) {
+	hashes := t.heard[from]
+	hashes.add(hash)
+	t.heard[from] = hashes
 }
 
 // HeardAgreed takes the leader's report of a hash that a majority has.
-func (d *Tracker) HeardAgreed(hash *dlmv1.PeerDigest) { d.agreed.add(hash) }
+func (t *Tracker) HeardAgreed(hash *dlmv1.PeerDigest) { t.agreed.add(hash) }
 
 // Agreed returns the newest hash that a majority has, or nil.
-func (d *Tracker) Agreed() *dlmv1.PeerDigest { return d.agreed.newest() }
+func (t *Tracker) Agreed() *dlmv1.PeerDigest { return t.agreed.newest() }
 
 // Compare looks for a majority of all voters with the same hash at an index; only the leader calls
 // it. If it has just found one, it returns the members to notify. If there is none yet, it returns
 // the members whose hashes differ. Both lists are sorted.
-func (d *Tracker) Compare(index uint64, conf *raftpb.ConfState) (notify, disputed []uint64) {
-	if index == 0 || d.agreed.at(index) != nil || len(conf.GetVotersOutgoing()) > 0 {
+func (t *Tracker) Compare(index uint64, conf *raftpb.ConfState) (notify, disputed []uint64) {
+	if index == 0 || t.agreed.at(index) != nil || len(conf.GetVotersOutgoing()) > 0 {
 		return nil, nil
 	}
 	members := slices.Concat(conf.GetVoters(), conf.GetLearners(), conf.GetLearnersNext())
-	maps.DeleteFunc(d.heard, func(id uint64, _ digestLine) bool { return !slices.Contains(members, id) })
+	maps.DeleteFunc(t.heard, func(id uint64, _ history) bool { return !slices.Contains(members, id) })
 	for _, id := range conf.GetVoters() {
-		one, count := d.digestOf(id, index), 0
+		one, count := t.digestOf(id, index), 0
 		for _, other := range conf.GetVoters() {
-			if same(one, d.digestOf(other, index)) {
+			if same(one, t.digestOf(other, index)) {
 				count++
 			}
 		}
 		if 2*count <= len(conf.GetVoters()) {
 			continue
 		}
-		d.agreed.add(one)
-		return sortedKeys(d.heard), nil
+		t.agreed.add(one)
+		return sortedKeys(t.heard), nil
 	}
-	return nil, sortedKeys(d.Disputed(conf))
+	return nil, sortedKeys(t.Disputed(conf))
 }
 
 // Check returns an error that wraps ErrDiverged if one of this member's hashes differs from the
 // majority's.
-func (d *Tracker) Check() error {
-	for _, a := range d.agreed {
-		if differ(a, d.own.at(a.GetIndex())) {
+func (t *Tracker) Check() error {
+	for _, a := range t.agreed {
+		if differ(a, t.own.at(a.GetIndex())) {
 			return fmt.Errorf("%w: it differs from the majority's at index %d, which points to memory or disk corruption; "+
 				"restart the server to reload its state from disk; if it diverges again, start it with an empty data directory and --join, and test the machine's memory",
 				ErrDiverged, a.GetIndex())
@@ -98,78 +99,78 @@ func (d *Tracker) Check() error {
 
 // Disputed returns the members whose hashes differ while no majority settles which is right. Only
 // the leader calls it.
-func (d *Tracker) Disputed(conf *raftpb.ConfState) map[uint64]bool {
-	_, who := d.dispute(conf)
-	return who
+func (t *Tracker) Disputed(conf *raftpb.ConfState) map[uint64]bool {
+	_, members := t.dispute(conf)
+	return members
 }
 
-// Own is what a report says; without a hash it names the format.
-func (d *Tracker) Own() *dlmv1.PeerDigest {
-	if own := d.own.newest(); own != nil {
+// Own returns this member's newest hash for a report. Without one, it names only the format.
+func (t *Tracker) Own() *dlmv1.PeerDigest {
+	if own := t.own.newest(); own != nil {
 		return own
 	}
 	return &dlmv1.PeerDigest{Format: core.HashFormat}
 }
 
-// digestOf is what this node knows of a member's lock table.
-func (d *Tracker) digestOf(id, index uint64) *dlmv1.PeerDigest {
-	if id == d.self {
-		return d.own.at(index)
+// digestOf returns a member's hash at an index, or nil if it is unknown.
+func (t *Tracker) digestOf(id, index uint64) *dlmv1.PeerDigest {
+	if id == t.self {
+		return t.own.at(index)
 	}
-	return d.heard[id].at(index)
+	return t.heard[id].at(index)
 }
 
-// Agrees says whether this member's snapshot of a position is what most voters have.
-func (d *Tracker) Agrees(index uint64) bool {
-	return same(d.own.at(index), d.agreed.at(index))
+// Agrees reports whether a majority has the same hash as this member at an index.
+func (t *Tracker) Agrees(index uint64) bool {
+	return same(t.own.at(index), t.agreed.at(index))
 }
 
-// dispute is where they differ last, and who.
-func (d *Tracker) dispute(conf *raftpb.ConfState) (index uint64, who map[uint64]bool) {
+// dispute returns the latest unsettled index at which hashes differ, and the members involved.
+func (t *Tracker) dispute(conf *raftpb.ConfState) (index uint64, members map[uint64]bool) {
 	all := slices.Concat(conf.GetVoters(), conf.GetLearners())
-	for _, own := range slices.Backward(slices.Concat(d.own, d.heardAll(all))) {
+	for _, own := range slices.Backward(slices.Concat(t.own, t.heardAll(all))) {
 		index := own.GetIndex()
-		if index <= d.agreed.newest().GetIndex() {
+		if index <= t.agreed.newest().GetIndex() {
 			continue
 		}
-		who := map[uint64]bool{}
+		members := map[uint64]bool{}
 		for _, a := range all {
 			for _, b := range all {
-				if differ(d.digestOf(a, index), d.digestOf(b, index)) {
-					who[a] = true
+				if differ(t.digestOf(a, index), t.digestOf(b, index)) {
+					members[a] = true
 				}
 			}
 		}
-		if len(who) > 0 {
-			return index, who
+		if len(members) > 0 {
+			return index, members
 		}
 	}
 	return 0, nil
 }
 
-func (d *Tracker) heardAll(ids []uint64) (all digestLine) {
+func (t *Tracker) heardAll(ids []uint64) (all history) {
 	for _, id := range ids {
-		all = append(all, d.heard[id]...)
+		all = append(all, t.heard[id]...)
 	}
 	return all
 }
 
-// digestLine are digests in the order of their positions.
-type digestLine []*dlmv1.PeerDigest
+// history holds a member's latest hashes in index order.
+type history []*dlmv1.PeerDigest
 
-// digestsKept is how many digests are remembered of each member: some may be late.
-const digestsKept = 4
+// historyLen is the number of hashes kept per member, since reports may arrive late.
+const historyLen = 4
 
-func (l *digestLine) add(d *dlmv1.PeerDigest) {
+func (l *history) add(d *dlmv1.PeerDigest) {
 	if d.GetIndex() == 0 || l.at(d.GetIndex()) != nil {
 		return
 	}
 	*l = append(*l, d)
 	slices.SortFunc(*l, func(a, b *dlmv1.PeerDigest) int { return int(int64(a.GetIndex() - b.GetIndex())) })
-	*l = (*l)[max(0, len(*l)-digestsKept):]
+	*l = (*l)[max(0, len(*l)-historyLen):]
 }
 
-func (l digestLine) at(index uint64) *dlmv1.PeerDigest {
+func (l history) at(index uint64) *dlmv1.PeerDigest {
 	for _, d := range l {
 		if d.GetIndex() == index {
 			return d
@@ -178,7 +179,7 @@ func (l digestLine) at(index uint64) *dlmv1.PeerDigest {
 	return nil
 }
 
-func (l digestLine) newest() *dlmv1.PeerDigest {
+func (l history) newest() *dlmv1.PeerDigest {
 	if len(l) == 0 {
 		return nil
 	}
