@@ -14,7 +14,7 @@ import (
 	"dlm/wal"
 )
 
-// groupStorage is what raft sees of the log. It gives no snapshot: who needs one pulls it (see catchUp).
+// groupStorage is what raft sees of the log. It gives no snapshot: who needs one pulls it (package catchup).
 type groupStorage struct{ *raft.MemoryStorage }
 
 // Snapshot has raft wait, and ask again.

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	dlmv1 "dlm/api/dlm/v1"
+	"dlm/replica/internal/catchup"
 	"dlm/replica/internal/digest"
 )
 
@@ -43,7 +44,7 @@ func (n *Node) checkpointDue() bool {
 // progress that is not from a checkpoint, or that still waits for agreement.
 func (n *Node) applyCheckpoint() {
 	n.checkpoints.proposedIn, n.checkpoints.wanted, n.checkpoints.appliedAt = 0, false, n.now
-	if n.stopped || n.catchUp.source != 0 {
+	if n.stopped || n.download.Active() {
 		return
 	}
 	s := &n.snap
@@ -115,7 +116,7 @@ func (n *Node) source(behind uint64, current []uint64, minIndex uint64) (from ui
 	}
 	from, unverified = n.digests.Source(digest.Query{
 		Behind: behind, MinIndex: minIndex, Current: current, Conf: n.members.conf, Reported: reported,
-		Leaving: n.members.leaving, Leading: n.leading, Attempt: int(n.now / pullTimeout),
+		Leaving: n.members.leaving, Leading: n.leading, Attempt: int(n.now / catchup.Timeout),
 	})
 	c := &n.checkpoints
 	c.downloadUntil = n.now + 2*time.Second

@@ -52,6 +52,7 @@
 //	placement   which members vote, and whether one may leave or lead
 //	failure     the election timeout, which members respond, and when to campaign
 //	digest      comparison of lock table hashes; the source of a verified snapshot
+//	catchup     the download of a snapshot and of the data files' missing tails
 //
 // # Files, in reading order
 //
@@ -128,7 +129,7 @@
 // its second-newest snapshot. If a member needs older ones, the leader names another member, from
 // which it downloads a snapshot and the missing tails of the data files. It pauses after each chunk
 // to limit the load on the others. When the download is durable, the member sets Effects.Restart
-// (catchup.go). Raft itself never sends a snapshot.
+// (package catchup). Raft itself never sends a snapshot.
 //
 // All members take their snapshots at checkpoint entries that the leader chooses, and compare the
 // hashes. A member that differs from a majority of the voters stops with ErrDiverged (digests.go).

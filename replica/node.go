@@ -12,6 +12,7 @@ import (
 
 	dlmv1 "dlm/api/dlm/v1"
 	"dlm/core"
+	"dlm/replica/internal/catchup"
 	"dlm/replica/internal/digest"
 	"dlm/replica/internal/failure"
 	"dlm/wal"
@@ -161,7 +162,7 @@ type Node struct {
 	peers    peerSide
 	detector *failure.Detector
 	members  memberSide
-	catchUp  catchUp
+	download catchup.Download
 	digests  *digest.Tracker
 
 	forgotten uint64          // index up to which raft has forgotten the entries
@@ -361,10 +362,8 @@ func (n *Node) Flush(now time.Duration) Effects {
 		return Effects{Err: n.err}
 	}
 	n.updateReadiness()
-	n.arrived()
-	n.needless()
-	n.pullRested()
-	if n.catchUp.done {
+	n.catchUp()
+	if n.download.Done() {
 		return Effects{Restart: !n.log.busy && !n.files.busy}
 	}
 	due := n.space.due(n.now)
@@ -392,7 +391,7 @@ func (n *Node) Flush(now time.Duration) Effects {
 
 // NextTimer is the clock reading at which Flush is to be called even if nothing happens until then.
 func (n *Node) NextTimer() (at time.Duration, ok bool) {
-	if n.err != nil || n.catchUp.done {
+	if n.err != nil || n.download.Done() {
 		return 0, false
 	}
 	if n.leading && len(n.reads.ready) > 0 || n.snap.onlyHash {
@@ -408,8 +407,8 @@ func (n *Node) NextTimer() (at time.Duration, ok bool) {
 		} else if m.closes != 0 {
 			at = min(at, m.closes)
 		}
-		if n.catchUp.next != nil {
-			at = min(at, n.catchUp.nextAt)
+		if poll, waits := n.download.PollAt(); waits {
+			at = min(at, poll)
 		}
 	}
 	if n.log.busy {

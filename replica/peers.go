@@ -104,7 +104,9 @@ func (n *Node) ReceivePeer(now time.Duration, from uint64, data []byte) {
 	case m.GetPull() != nil:
 		n.serve(from, m.GetPull())
 	case m.GetPiece() != nil:
-		n.piece(from, m.GetPiece())
+		if w := n.download.Piece(n.now, from, m.GetPiece()); w != nil {
+			n.files.jobs = append(n.files.jobs, &tailJob{*w})
+		}
 	case m.GetJoin() != nil:
 		n.letIn(from, startOf(from, m))
 	case m.GetReport() != nil:

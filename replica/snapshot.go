@@ -122,7 +122,7 @@ func (n *Node) takeSnapshot(due bool) {
 	if s.onlyHash {
 		n.hashPart()
 	}
-	if n.files.stuck || n.stopped || n.catchUp.source != 0 {
+	if n.files.stuck || n.stopped || n.download.Active() {
 		return
 	}
 	if s.held && n.letsGo() {

@@ -79,6 +79,10 @@ var rules = []rule{
 		ours: []string{api, "dlm/core"}, theirs: []string{raft + "/raftpb"}, pure: true,
 	},
 	{
+		pkg: "dlm/replica/internal/catchup", why: "a download returns requests and writes; the node sends and performs them",
+		ours: []string{api, "dlm/core", "dlm/wal"}, pure: true,
+	},
+	{
 		pkg: "dlm/replica/backup", why: "a backup is bytes made of the lock table, and a store made of those: who sends and keeps them is the shell's business",
 		ours: []string{"dlm/core", "dlm/wal", "dlm/wal/vfs"}, pure: true,
 	},
