@@ -11,13 +11,14 @@ import (
 	"dlm/wal"
 )
 
-// behind takes the leader's word that it cannot send the next entry.
+// behind handles the leader's notice that it has compacted the entry that this member needs next.
 func (n *Node) behind(from uint64, b *dlmv1.PeerBehind) {
 	st := n.rn.BasicStatus()
 	if st.GetTerm() != b.GetTerm() || st.Lead != from || n.download.Done() {
 		return
 	}
-	// Raft answers an entry from before its commit index with that index. The leader may have missed it.
+	// Raft responds to an append below its commit index with that index, which the leader may have
+	// missed.
 	_ = n.rn.Step(&raftpb.Message{Type: raftpb.MessageType_MsgApp.Enum(), From: new(from), To: new(n.cfg.MemberID), Term: new(b.GetTerm())})
 	if p := n.download.Begin(n.now, st.GetCommit(), b); p != nil {
 		n.dropSnapshot()
@@ -52,7 +53,8 @@ func (f *fileSide) install(snap *wal.Snapshot) {
 	}
 }
 
-// tailJob writes bytes of a file that this member lacks. Where applied appends have put them meanwhile, they are passed over.
+// tailJob writes downloaded bytes to a data file. Bytes that applied appends have written meanwhile
+// are skipped.
 type tailJob struct{ catchup.Write }
 
 func (j *tailJob) run(s *wal.Store) error { return s.WriteFile(j.File, j.Offset, j.Data) }
@@ -61,7 +63,7 @@ func (j *tailJob) done(n *Node) { n.files.install(n.download.Written(n.now, j.Wr
 
 func (j *tailJob) putBack(f *fileSide) { f.jobs = append(f.jobs, j) }
 
-// installJob makes the files durable, then the snapshot that counts on them.
+// installJob syncs the data files, and then saves the snapshot that refers to them.
 type installJob struct{ snap wal.Snapshot }
 
 func (j *installJob) run(s *wal.Store) error {

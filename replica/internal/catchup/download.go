@@ -20,37 +20,39 @@ import (
 	"dlm/wal"
 )
 
+// Download is the state of one member's catch-up. The zero value is idle.
 type Download struct {
-	source  uint64 // 0: not catching up
-	address string // the source's, as the leader knows it
-	least   uint64 // position that the snapshot must have at least
-	asked   *dlmv1.PeerPull
-	askedAt time.Duration
-	next    *dlmv1.PeerPull // to be asked for at nextAt
-	nextAt  time.Duration
-	writing bool // a piece is on its way to its file, or all of it into place
+	source      uint64 // 0 = idle
+	address     string // the source's, as the leader knows it
+	minIndex    uint64 // the oldest acceptable snapshot
+	request     *dlmv1.PeerPull
+	requestedAt time.Duration
+	next        *dlmv1.PeerPull // to be sent at nextAt
+	nextAt      time.Duration
+	writing     bool // waiting for Load, Written or Installed
 
-	file []byte // the snapshot's, as far as it has come
-	snap wal.Snapshot
-	left []core.FileRecord // files whose tails are still to come
+	encoded []byte // the snapshot's bytes so far
+	snap    wal.Snapshot
+	missing []core.FileRecord // files with bytes still to download
 
-	// have: the bytes that this member has of each file. It outlasts the source that they came from, for each of the others may have another
-	// file damaged. It counts as long as the member's commit index stays where it was: meanwhile no file goes.
+	// have is the number of bytes that this member has of each file. It survives a change of
+	// source, because each source may have a different file corrupt. It is valid while the commit
+	// index stays at committed, since no file is deleted until then.
 	have      map[uint64]uint64
 	committed uint64
 
 	done bool
 }
 
-// breakOff gives the source up, and keeps the bytes that it gave.
-func (c *Download) breakOff() { *c = Download{have: c.have, committed: c.committed} }
+// abandon gives up the source, but keeps the file bytes that it delivered.
+func (d *Download) abandon() { *d = Download{have: d.have, committed: d.committed} }
 
-// Timeout is how long a source may be silent before the next one is tried.
+// Timeout is how long a source may be silent before another is tried.
 const Timeout = time.Second
 
-// mostRest is how long a member rests between two pieces at most. It rests twice as long as the last one took, so that who serves clients
-// beside the source, the disk and the line hardly waits for them.
-const mostRest = 50 * time.Millisecond
+// maxPause limits the pause between two requests. The pause is twice as long as the last chunk
+// took, which leaves most of the source's disk and network to its clients.
+const maxPause = 50 * time.Millisecond
 
 // Write is a chunk of a data file. The caller writes it and then calls Written.
 type Write struct {
@@ -59,108 +61,109 @@ type Write struct {
 }
 
 // Active reports whether a download has begun and was not abandoned.
-func (c *Download) Active() bool { return c.source != 0 }
+func (d *Download) Active() bool { return d.source != 0 }
 
 // Done reports whether the snapshot is installed, so that the member must restart.
-func (c *Download) Done() bool { return c.done }
+func (d *Download) Done() bool { return d.done }
 
 // Source returns the member to send requests to, and its address.
-func (c *Download) Source() (id uint64, address string) { return c.source, c.address }
+func (d *Download) Source() (id uint64, address string) { return d.source, d.address }
 
 // Begin takes the leader's notice that this member is behind, and returns the first request. It
 // returns nil if the log suffices after all, or if a download is making progress.
-func (c *Download) Begin(now time.Duration, commit uint64, b *dlmv1.PeerBehind) *dlmv1.PeerPull {
-	if commit+1 >= b.GetFirst() || c.source != 0 && (c.writing || c.next != nil || now < c.askedAt+Timeout) {
+func (d *Download) Begin(now time.Duration, commit uint64, b *dlmv1.PeerBehind) *dlmv1.PeerPull {
+	if commit+1 >= b.GetFirst() || d.source != 0 && (d.writing || d.next != nil || now < d.requestedAt+Timeout) {
 		return nil
 	}
-	if c.breakOff(); c.committed != commit || c.have == nil {
-		c.have, c.committed = map[uint64]uint64{}, commit
+	if d.abandon(); d.committed != commit || d.have == nil {
+		d.have, d.committed = map[uint64]uint64{}, commit
 	}
-	c.source, c.address, c.least = b.GetSource(), b.GetAddress(), b.GetFirst()-1
-	c.asked, c.askedAt = &dlmv1.PeerPull{Least: c.least, Any: b.GetAny()}, now
-	return c.asked
+	d.source, d.address, d.minIndex = b.GetSource(), b.GetAddress(), b.GetFirst()-1
+	d.request, d.requestedAt = &dlmv1.PeerPull{Least: d.minIndex, Any: b.GetAny()}, now
+	return d.request
 }
 
 // Poll returns the next request once its pause is over, or else nil.
-func (c *Download) Poll(now time.Duration) *dlmv1.PeerPull {
-	if c.next == nil || now < c.nextAt {
+func (d *Download) Poll(now time.Duration) *dlmv1.PeerPull {
+	if d.next == nil || now < d.nextAt {
 		return nil
 	}
-	c.asked, c.askedAt, c.next = c.next, now, nil
-	return c.asked
+	d.request, d.requestedAt, d.next = d.next, now, nil
+	return d.request
 }
 
 // PollAt returns the time at which Poll will have a request, if one is waiting.
-func (c *Download) PollAt() (at time.Duration, ok bool) { return c.nextAt, c.next != nil }
+func (d *Download) PollAt() (at time.Duration, ok bool) { return d.nextAt, d.next != nil }
 
 // Committed takes the member's commit index, and abandons the download if Raft has delivered the
 // missing entries after all: a new leader may have them, and sends no notice of that. A write in
 // flight is awaited first, because its result belongs to this download.
-func (c *Download) Committed(commit uint64) {
-	if c.source != 0 && !c.writing && commit >= c.least {
-		*c = Download{}
+func (d *Download) Committed(commit uint64) {
+	if d.source != 0 && !d.writing && commit >= d.minIndex {
+		*d = Download{}
 	}
 }
 
 // Received reports whether the whole snapshot has arrived and waits for Load.
-func (c *Download) Received() bool { return len(c.file) > 0 && c.writing }
+func (d *Download) Received() bool { return len(d.encoded) > 0 && d.writing }
 
 // Load decodes the received snapshot and finds the missing bytes of its files. All appends applied
 // to the member's own table must have reached their files. An invalid snapshot abandons the source.
 // If no bytes are missing, Load returns the snapshot to install.
-func (c *Download) Load(now time.Duration, own *core.Core) (install *wal.Snapshot) {
-	c.writing = false
-	if err := c.understand(own); err != nil {
-		c.breakOff()
+func (d *Download) Load(now time.Duration, own *core.Core) (install *wal.Snapshot) {
+	d.writing = false
+	if err := d.decode(own); err != nil {
+		d.abandon()
 		return nil
 	}
-	return c.pullNext(now)
+	return d.nextChunk(now)
 }
 
 // Written reports a completed Write. After the last one it returns the snapshot to install.
-func (c *Download) Written(now time.Duration, w Write) (install *wal.Snapshot) {
-	c.writing = false
-	c.have[w.File] = max(c.have[w.File], w.Offset+uint64(len(w.Data)))
-	return c.pullNext(now)
+func (d *Download) Written(now time.Duration, w Write) (install *wal.Snapshot) {
+	d.writing = false
+	d.have[w.File] = max(d.have[w.File], w.Offset+uint64(len(w.Data)))
+	return d.nextChunk(now)
 }
 
 // Installed reports that the files, and after them the snapshot, are durable.
-func (c *Download) Installed() { c.done = true }
+func (d *Download) Installed() { d.done = true }
 
-// Piece takes what was asked for. Everything else is late.
-func (c *Download) Piece(now time.Duration, from uint64, p *dlmv1.PeerPiece) *Write {
-	if c.source != from || c.asked == nil || c.writing {
+// Piece takes the response to the last request, and ignores all others. For a chunk of a data file
+// it returns the write to perform.
+func (d *Download) Piece(now time.Duration, from uint64, p *dlmv1.PeerPiece) *Write {
+	if d.source != from || d.request == nil || d.writing {
 		return nil
 	}
-	want, got := c.asked, p.GetOf()
+	want, got := d.request, p.GetOf()
 	if got.GetFile() != want.GetFile() || got.GetOffset() != want.GetOffset() || want.GetSnapshot() != 0 && got.GetSnapshot() != want.GetSnapshot() {
 		return nil
 	}
 	if p.GetGone() {
-		c.breakOff() // the leader says again that this member is behind
+		d.abandon() // the leader will repeat its notice
 		return nil
 	}
 	if want.GetFile() != 0 {
-		c.writing = true
+		d.writing = true
 		return &Write{File: want.GetFile(), Offset: want.GetOffset(), Data: p.GetData()}
 	}
-	c.file = append(c.file, p.GetData()...)
-	if uint64(len(c.file)) < p.GetSize() {
-		c.pullLater(now, &dlmv1.PeerPull{Snapshot: got.GetSnapshot(), Offset: uint64(len(c.file))})
+	d.encoded = append(d.encoded, p.GetData()...)
+	if uint64(len(d.encoded)) < p.GetSize() {
+		d.schedule(now, &dlmv1.PeerPull{Snapshot: got.GetSnapshot(), Offset: uint64(len(d.encoded))})
 		return nil
 	}
-	c.writing = true // until what this member has is in its files
+	d.writing = true // until Load
 	return nil
 }
 
-// pullLater rests before it pulls.
-func (c *Download) pullLater(now time.Duration, p *dlmv1.PeerPull) {
-	c.asked, c.next, c.nextAt = nil, p, now+min(2*(now-c.askedAt), mostRest)
+// schedule makes p the next request, after a pause.
+func (d *Download) schedule(now time.Duration, p *dlmv1.PeerPull) {
+	d.request, d.next, d.nextAt = nil, p, now+min(2*(now-d.requestedAt), maxPause)
 }
 
-// understand reads the snapshot that has arrived whole, and finds out what is missing of its files.
-func (c *Download) understand(own *core.Core) error {
-	id, snap, err := wal.DecodeSnapshot(c.file)
+// decode validates the received snapshot and lists its incomplete files.
+func (d *Download) decode(own *core.Core) error {
+	id, snap, err := wal.DecodeSnapshot(d.encoded)
 	if err != nil {
 		return err
 	}
@@ -168,29 +171,30 @@ func (c *Download) understand(own *core.Core) error {
 	if err != nil {
 		return err
 	}
-	if id.ClusterID != own.ClusterID() || table.ClusterID() != own.ClusterID() || snap.Index < c.least {
+	if id.ClusterID != own.ClusterID() || table.ClusterID() != own.ClusterID() || snap.Index < d.minIndex {
 		return errors.New("the snapshot is too old or belongs to another cluster")
 	}
-	c.file, c.snap = nil, snap
-	own.EachFile(func(r core.FileRecord) { c.have[r.ID] = max(c.have[r.ID], r.Length) })
+	d.encoded, d.snap = nil, snap
+	own.EachFile(func(r core.FileRecord) { d.have[r.ID] = max(d.have[r.ID], r.Length) })
 	table.EachFile(func(r core.FileRecord) {
-		if r.Length > c.have[r.ID] {
-			c.left = append(c.left, r)
+		if r.Length > d.have[r.ID] {
+			d.missing = append(d.missing, r)
 		}
 	})
 	return nil
 }
 
-// pullNext asks for the next bytes of a file. When there are no more, all of it takes effect.
-func (c *Download) pullNext(now time.Duration) (install *wal.Snapshot) {
-	for len(c.left) > 0 && c.have[c.left[0].ID] >= c.left[0].Length {
-		c.left = c.left[1:]
+// nextChunk schedules the request for the next missing bytes, or returns the snapshot if there are
+// none.
+func (d *Download) nextChunk(now time.Duration) (install *wal.Snapshot) {
+	for len(d.missing) > 0 && d.have[d.missing[0].ID] >= d.missing[0].Length {
+		d.missing = d.missing[1:]
 	}
-	if len(c.left) == 0 {
-		c.writing = true
-		return new(c.snap)
+	if len(d.missing) == 0 {
+		d.writing = true
+		return new(d.snap)
 	}
-	f := c.left[0]
-	c.pullLater(now, &dlmv1.PeerPull{Snapshot: c.snap.Index, File: f.ID, Length: f.Length, TailCrc: f.TailCRC, Offset: c.have[f.ID]})
+	f := d.missing[0]
+	d.schedule(now, &dlmv1.PeerPull{Snapshot: d.snap.Index, File: f.ID, Length: f.Length, TailCrc: f.TailCRC, Offset: d.have[f.ID]})
 	return nil
 }
