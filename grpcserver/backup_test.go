@@ -17,6 +17,7 @@ import (
 	dlmv1 "dlm/api/dlm/v1"
 	"dlm/api/dlm/v1/dlmv1grpc"
 	"dlm/core"
+	"dlm/grpcserver/internal/datadir"
 	"dlm/replica/backup"
 	"dlm/wal"
 )
@@ -192,7 +193,7 @@ func TestBackupStopsWithTheServer(t *testing.T) {
 
 // TestRestoreChecksTheClock: a backup whose tokens lie ahead of the clock needs a floor.
 func TestRestoreChecksTheClock(t *testing.T) {
-	ahead := core.FirstToken(wallMillis(time.Now().Add(time.Hour)))
+	ahead := datadir.FirstToken(time.Now().Add(time.Hour))
 	c, err := core.New(core.Config{ClusterID: [16]byte{1}, FirstToken: ahead})
 	if err != nil {
 		t.Fatal(err)

@@ -342,9 +342,9 @@ func TestManyStreamsLeft(t *testing.T) {
 	}
 	// They are gone: there is room again.
 	deadline := time.Now().Add(time.Minute)
-	for s.share.streams.Load() > 0 {
+	for s.share.Streams.Load() > 0 {
 		if time.Now().After(deadline) {
-			t.Fatalf("%d streams are still there", s.share.streams.Load())
+			t.Fatalf("%d streams are still there", s.share.Streams.Load())
 		}
 		time.Sleep(5 * time.Millisecond)
 	}

@@ -11,8 +11,8 @@ import (
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
-	"google.golang.org/grpc/test/bufconn"
 
+	"dlm/grpcserver/internal/listener"
 	"dlm/wire"
 )
 
@@ -35,7 +35,7 @@ func TestSilentConnections(t *testing.T) {
 				t.Errorf("silent connection %d: %v", i, err)
 			}
 		}
-		if took := time.Since(began); took != connectTimeout {
+		if took := time.Since(began); took != listener.ConnectTimeout {
 			t.Errorf("they were sent away after %v", took)
 		}
 		s.left(1, 1)
@@ -132,40 +132,4 @@ func TestLastWordBeforeTheEnd(t *testing.T) {
 	}
 	_ = b.raw.Close()
 	s.left(0, 0)
-}
-
-// Whoever comes while the door is being closed is not let in, however far it has come.
-func TestClosedDoor(t *testing.T) {
-	d := newFrontDoor(&crowd{most: 100}, func(net.Conn) { t.Error("a connection was served") })
-	l := bufconn.Listen(1 << 10)
-	defer l.Close()
-	comes := func() (outside, inside net.Conn) {
-		dialed := make(chan net.Conn)
-		go func() {
-			c, _ := l.Dial()
-			dialed <- c
-		}()
-		inside, err := d.listener(l).Accept()
-		if err != nil {
-			t.Fatal(err)
-		}
-		return <-dialed, inside
-	}
-	early, inside := comes()
-	d.closed = true // and it is not cut off yet
-	if _, err := io.WriteString(early, wire.Preface); err != nil {
-		t.Fatal(err)
-	}
-	if _, _, err := d.ServerHandshake(inside); !errors.Is(err, errStopping) {
-		t.Errorf("the handshake of one that had come before: %v", err)
-	}
-	_ = inside.Close()
-	late, _ := comes()
-	_ = late.SetReadDeadline(time.Now().Add(time.Minute))
-	if _, err := late.Read(make([]byte, 1)); !errors.Is(err, io.EOF) {
-		t.Errorf("one that comes now: %v", err)
-	}
-	if len(d.conns) != 0 {
-		t.Errorf("%d connections are known", len(d.conns))
-	}
 }

@@ -4,6 +4,7 @@ import (
 	"runtime"
 	"time"
 
+	"dlm/grpcserver/internal/outbox"
 	"dlm/replica"
 )
 
@@ -88,12 +89,12 @@ func (a *solitude) looked(found bool) {
 const quickSync = time.Millisecond
 
 // carry takes a frame through the node and the log and sends what comes of it. It says false, with nothing done, if others are at it.
-func (s service) carry(e event, stream frames, out *outbox) bool {
+func (s service) carry(e event, stream frames, out *outbox.Outbox) bool {
 	l := s.loop
-	if !out.claim() {
+	if !out.Claim() {
 		return false
 	}
-	defer out.give()
+	defer out.Unclaim()
 	if !l.mu.TryLock() {
 		return false
 	}
@@ -103,7 +104,7 @@ func (s service) carry(e event, stream frames, out *outbox) bool {
 		l.mu.Lock()
 		l.visit(&e, false)
 	}
-	send(stream, out, true)
+	outbox.Send(stream, out, true)
 	return true
 }
 

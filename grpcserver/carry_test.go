@@ -378,29 +378,3 @@ func TestSolitude(t *testing.T) {
 		}
 	}
 }
-
-// hasty is a client that asks again before the sending of its answer has returned.
-type hasty struct {
-	frames
-	out  *outbox
-	busy int
-}
-
-func (h *hasty) Send(*dlmv1.ServerFrame) error {
-	h.busy = h.out.took(1)
-	return nil
-}
-
-func TestHastyClientIsAlone(t *testing.T) {
-	out := newOutbox(&outboxes{perStream: 1 << 20, total: 1 << 30})
-	out.took(1)
-	out.deliver(&dlmv1.ServerFrame{Answers: []*dlmv1.Answer{{}}}, 1)
-	client := &hasty{out: out}
-	send(client, out, false)
-	if client.busy != 1 {
-		t.Errorf("the server works on %d requests when a client with an answer asks again, want 1", client.busy)
-	}
-	if busy := out.took(0); busy != 1 {
-		t.Errorf("then it works on %d, want 1", busy)
-	}
-}

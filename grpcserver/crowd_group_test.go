@@ -10,6 +10,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	dlmv1 "dlm/api/dlm/v1"
+	"dlm/grpcserver/internal/listener"
 	"dlm/grpcserver/internal/transport"
 	"dlm/internal/testkit/rig"
 	"dlm/wire"
@@ -76,7 +77,7 @@ func TestFullLeaderLetsMembersIn(t *testing.T) {
 	leader := startSmallMember(t, most)
 	for leader.serves() {
 	}
-	for range 2 * lobby { // strangers that claim to be members
+	for range 2 * listener.Overflow { // strangers that claim to be members
 		raw, err := net.Dial("tcp", leader.address)
 		if err != nil {
 			t.Fatal(err)
@@ -86,12 +87,9 @@ func TestFullLeaderLetsMembersIn(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	door := leader.server().door
-	door.mu.Lock()
-	if n := len(door.conns); n > most+lobby {
-		t.Errorf("%d connections are open, and %d may be", n, most+lobby)
+	if open, _ := leader.server().door.Open(); len(open) > most+listener.Overflow {
+		t.Errorf("%d connections are open, and %d may be", len(open), most+listener.Overflow)
 	}
-	door.mu.Unlock()
 	all := []*comrade{leader, startMember(t, leader.address), startMember(t, leader.address)}
 	for _, m := range all {
 		for began := time.Now(); m.voters() != 3; time.Sleep(10 * time.Millisecond) {

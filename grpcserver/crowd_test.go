@@ -10,27 +10,9 @@ import (
 	"google.golang.org/grpc/codes"
 	healthpb "google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/grpc/status"
-)
 
-func TestDivideFiles(t *testing.T) {
-	for _, c := range []struct {
-		limit uint64
-		data  int
-		conns int64
-	}{
-		{1 << 63, 128, 1<<31 - 1 - 64 - 256},
-		{65536, 128, 65216},
-		{1024, 120, 720},
-		{256, 24, 144},
-		{100, 4, 28},
-		{64, 1, 4}, // the disk may have to wait
-		{0, 1, 4},
-	} {
-		if data, conns := divideFiles(c.limit); data != c.data || conns != c.conns {
-			t.Errorf("of %d: %d data files and %d connections, want %d and %d", c.limit, data, conns, c.data, c.conns)
-		}
-	}
-}
+	"dlm/grpcserver/internal/listener"
+)
 
 // Whoever comes when there are enough connections is told so. Those that are there work on, and when one goes there is room.
 func TestTooManyConnections(t *testing.T) {
@@ -40,7 +22,7 @@ func TestTooManyConnections(t *testing.T) {
 	first, second := overBare(s), overBare(s)
 	c, cc := s.connect()
 	third := openStream(t, c)
-	for range 2 * lobby {
+	for range 2 * listener.Overflow {
 		late := s.bare()
 		if _, err := late.Recv(); status.Code(err) != codes.ResourceExhausted {
 			t.Errorf("refused with %v", err)
@@ -63,7 +45,7 @@ func TestTooManyConnections(t *testing.T) {
 	_ = otherConn.Close()
 	s.left(3, 3)
 	var silent []net.Conn
-	for range 2 * lobby { // more than are told of it
+	for range 2 * listener.Overflow { // more than are told of it
 		silent = append(silent, s.dialRaw())
 	}
 	for _, raw := range silent {

@@ -56,7 +56,7 @@ func TestWallClocksADayApart(t *testing.T) {
 	first, _ := s.LeaseEnd()
 	for range 2 {
 		for _, m := range all {
-			to := m.server().group.self.Member
+			to := m.server().self.Member
 			for led := uint64(0); led != to; {
 				members, err := c.Members(ctx)
 				if err != nil {
@@ -91,15 +91,15 @@ func TestWallClocksADayApart(t *testing.T) {
 // dated are the functions that may read the date, or pass it on, and what for. Everything else goes by Options.Clock, or measures how long
 // something takes.
 var dated = map[string]string{
-	"wallMillis":        "the first token",
-	"restore":           "the first token",
-	"refuse":            "how often the log speaks of it",
-	"watchCertificates": "certificates end on a date",
-	"Collect":           "certificates end on a date",
-	"encrypt":           "certificates end on a date",
-	"prover":            "certificates end on a date",
-	"failed":            "how long ago a connection ended",
-	"warnDispute":       "how often the log speaks of it",
+	"wallMillis":  "the first token",
+	"restore":     "the first token",
+	"refuse":      "how often the log speaks of it",
+	"WatchExpiry": "certificates end on a date",
+	"Collect":     "certificates end on a date",
+	"encrypt":     "certificates end on a date",
+	"prover":      "certificates end on a date",
+	"failed":      "how long ago a connection ended",
+	"warnDispute": "how often the log speaks of it",
 }
 
 func TestNothingElseGoesByTheDate(t *testing.T) {

@@ -21,7 +21,7 @@ const (
 )
 
 func (s *Server) warnDispute(index uint64, members []uint64) {
-	s.group.disputes.seen(s.opts.Logger, time.Now(), index, members)
+	s.disputes.seen(s.opts.Logger, time.Now(), index, members)
 }
 
 func (d *disputes) seen(log *slog.Logger, now time.Time, index uint64, members []uint64) {

@@ -15,6 +15,7 @@ import (
 
 	dlmv1 "dlm/api/dlm/v1"
 	"dlm/api/dlm/v1/dlmv1grpc"
+	"dlm/grpcserver/internal/listener"
 	"dlm/replica/admission"
 )
 
@@ -31,7 +32,6 @@ var (
 	errChecking   = status.Error(codes.Unavailable, "the server is checking its data directory against the other servers and does not serve yet")
 	errLeaderless = status.Error(codes.Unavailable, "the server is running but knows no leader: start or reconnect the other members until a majority of the voters can reach each other")
 	errParts      = status.Error(codes.Unavailable, "the server is no longer the leader: connect again")
-	errCutOff     = status.Error(codes.Unavailable, "the server is running but cannot reach the leader: see its log for the cause")
 	errBegins     = status.Error(codes.Unavailable, "the server has just been elected leader and does not serve yet")
 	errBehind     = status.Error(codes.Unavailable, "the server has not caught up with the leader yet, or is waiting to become a voter")
 	errNoRoom     = status.Error(codes.Unavailable, "the server cannot write its log: the disk is full; it resumes as soon as there is space")
@@ -65,7 +65,7 @@ func (s *Server) why() error {
 		return errStopping
 	default:
 	}
-	switch phase, waitsFor := s.group.presence.current(), s.group.newcomer.reason(); {
+	switch phase, waitsFor := s.starter.Phase(), s.starter.WaitsFor(); {
 	case phase == admission.Starting:
 		return errChecking
 	case phase != admission.Running && waitsFor != "":
@@ -74,7 +74,7 @@ func (s *Server) why() error {
 	if s.noRoom.Load() {
 		return errNoRoom
 	}
-	v := s.group.seen.Load()
+	v := s.router.View()
 	if v != nil && v.Leader == 0 {
 		return errLeaderless
 	}
@@ -95,14 +95,14 @@ func (s *Server) why() error {
 // leadsAlone returns nil unless this server is of a group in which it does not lead. Who has come before the server knew that has not been
 // shown the way to the leader. He finds it when he connects again, which he has to.
 func (s *Server) leadsAlone() error {
-	v := s.group.seen.Load()
-	if v == nil || v.serves {
+	v := s.router.View()
+	if v == nil || v.Serves {
 		return nil
 	}
 	select {
 	case <-s.stop: // the node cuts them, once they have had time to go to its successor
 	default:
-		s.door.cutClients()
+		s.closeClients()
 	}
 	if v.Leader == 0 {
 		return errLeaderless
@@ -123,7 +123,7 @@ func aboutHealth(method string) bool { return strings.HasPrefix(method, "/grpc.h
 var dlmPackage = string(dlmv1.File_dlm_v1_dlm_proto.Package()) + "."
 
 func (s *Server) admitCall(ctx context.Context, r any, info *grpc.UnaryServerInfo, call grpc.UnaryHandler) (any, error) {
-	if why := refusal(ctx); why != nil && !aboutHealth(info.FullMethod) {
+	if why := listener.Refusal(ctx); why != nil && !aboutHealth(info.FullMethod) {
 		return nil, why
 	}
 	if ours(info.FullMethod) && info.FullMethod != dlmv1grpc.Group_Found_FullMethodName { // which is for who has no state yet
@@ -139,7 +139,7 @@ func (s *Server) admitCall(ctx context.Context, r any, info *grpc.UnaryServerInf
 }
 
 func (s *Server) admitStream(srv any, st grpc.ServerStream, info *grpc.StreamServerInfo, serve grpc.StreamHandler) error {
-	if why := refusal(st.Context()); why != nil && !aboutHealth(info.FullMethod) {
+	if why := listener.Refusal(st.Context()); why != nil && !aboutHealth(info.FullMethod) {
 		return why
 	}
 	if ours(info.FullMethod) {
@@ -170,7 +170,7 @@ func (s *Server) acceptEarly() *earlyAccept {
 		return nil
 	}
 	e := &earlyAccept{interruptible: l, result: make(chan error, 1)}
-	go func() { e.result <- s.grpc.Serve(s.door.listener(e)) }()
+	go func() { e.result <- s.grpc.Serve(s.door.Wrap(e)) }()
 	return e
 }
 

@@ -41,7 +41,7 @@ func (c *comrade) wantFenced(text string) {
 func (c *comrade) waitUntilReady(ctx context.Context) {
 	c.t.Helper()
 	for !c.server().Ready() {
-		if !sleep(ctx, 10*time.Millisecond) {
+		if time.Sleep(10 * time.Millisecond); ctx.Err() != nil {
 			c.t.Fatalf("%s is not ready: %v", c.address, c.server().why())
 		}
 	}
@@ -72,7 +72,7 @@ func TestJoinAfterFirstStart(t *testing.T) {
 			continue
 		}
 		second.waitUntilReady(ctx)
-		if second.server().group.self.Cluster != first.server().group.self.Cluster {
+		if second.server().self.Cluster != first.server().self.Cluster {
 			t.Error("it has not joined")
 		}
 		if _, err := os.Stat(filepath.Join(second.o.Dir, "set-aside-1", wal.FenceName)); err != nil {
@@ -85,7 +85,7 @@ func TestCorruptMemberRejoins(t *testing.T) {
 	t.Parallel()
 	ctx := timeout(t)
 	all := startGroup(ctx, t)
-	m, was := all[2], all[2].server().group.self
+	m, was := all[2], all[2].server().self
 	m.stop()
 	snapshots, _ := filepath.Glob(filepath.Join(m.o.Dir, "snapshot-*"))
 	if err := os.Truncate(snapshots[len(snapshots)-1], 50); err != nil {
@@ -97,7 +97,7 @@ func TestCorruptMemberRejoins(t *testing.T) {
 	}
 	m = m.restart(func(o *Options) { o.Rejoin = true })
 	m.waitUntilReady(ctx)
-	if now := m.server().group.self; now.Cluster != was.Cluster || now.Member == was.Member || m.voters() != 3 {
+	if now := m.server().self; now.Cluster != was.Cluster || now.Member == was.Member || m.voters() != 3 {
 		t.Errorf("it is ready as %+v with %d voters, and was %+v", now, m.voters(), was)
 	}
 }

@@ -22,7 +22,7 @@ func TestClientGoesAwayWhileItWaits(t *testing.T) {
 		again.recv() // the same place, and the answer goes here
 		st.leave()
 		synctest.Wait()
-		if n := s.share.streams.Load(); n != 1 {
+		if n := s.share.Streams.Load(); n != 1 {
 			t.Errorf("%d streams are there, want the one that goes on", n)
 		}
 		s.stop()

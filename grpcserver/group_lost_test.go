@@ -39,7 +39,7 @@ func TestStopInOrder(t *testing.T) {
 	}
 	leader := all[0]
 	for _, m := range all {
-		if v := m.server().group.seen.Load(); v != nil && v.Leads {
+		if v := m.server().router.View(); v != nil && v.Leads {
 			leader = m
 		}
 	}
@@ -62,7 +62,7 @@ func TestCallWhileTheLeaderStops(t *testing.T) {
 	leader := startMember(t)
 	other := startMember(t, leader.address)
 	other.waitForState()
-	for began := time.Now(); leader.server().group.seen.Load() == nil; time.Sleep(10 * time.Millisecond) {
+	for began := time.Now(); leader.server().router.View() == nil; time.Sleep(10 * time.Millisecond) {
 		if time.Since(began) > time.Minute {
 			t.Fatal("nobody joins the leader")
 		}
@@ -72,10 +72,9 @@ func TestCallWhileTheLeaderStops(t *testing.T) {
 	}
 	s := leader.server()
 	clients := func() (n int) {
-		s.door.mu.Lock()
-		defer s.door.mu.Unlock()
-		for c := range s.door.conns {
-			if _, err := c.Conn.Write(nil); err == nil && c.client.Load() {
+		_, open := s.door.Open()
+		for _, c := range open {
+			if _, err := c.Conn.Write(nil); err == nil {
 				n++
 			}
 		}
@@ -87,14 +86,14 @@ func TestCallWhileTheLeaderStops(t *testing.T) {
 	l.stopping = true
 	defer func() { l.stopping = false }() // or the node's goroutine ends before the server has told it to
 	l.announce()
-	if v := s.group.seen.Load(); v.Leads {
+	if v := s.router.View(); v.Leads {
 		t.Error("a leader that stops takes new clients")
 	}
 	if err := s.leadsAlone(); err != nil || clients() != 1 {
 		t.Errorf("while the leader hands over a call is refused with %v, and %d clients are left", err, clients())
 	}
 	s.stopOnce.Do(func() { close(s.stop) })
-	s.group.see(relay.View{Self: s.group.self.Member, Leader: other.server().group.self.Member}, false, false, l.node.Core().Members())
+	s.router.Publish(relay.View{Self: s.self.Member, Leader: other.server().self.Member}, false, false, l.node.Core().Members())
 	if err := s.leadsAlone(); !errors.Is(err, errFollows) || clients() != 1 {
 		t.Errorf("when it has handed over a call is refused with %v, and %d clients are left", err, clients())
 	}

@@ -4,11 +4,9 @@ import (
 	"io"
 	"net"
 	"net/http"
-	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
-	"testing/iotest"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
@@ -17,15 +15,16 @@ import (
 	dlmv1 "dlm/api/dlm/v1"
 	"dlm/api/dlm/v1/dlmv1grpc"
 	"dlm/client"
+	"dlm/grpcserver/internal/forward"
 )
 
 // TestTokenIsNotPassedOn: the leader is on another machine, and nothing is encrypted. A client on the follower's machine may send it a token, and
 // the follower keeps it.
 func TestTokenIsNotPassedOn(t *testing.T) {
 	var far atomic.Bool
-	all := startGroup(timeout(t), t, func(o *Options) { o.near = func(c net.Conn) bool { return oneMachine(c) && !far.Load() } })
+	all := startGroup(timeout(t), t, func(o *Options) { o.near = func(c net.Conn) bool { return forward.OneMachine(c) && !far.Load() } })
 	leader, follower := all[0], all[1]
-	if v := follower.server().group.seen.Load(); v.Leads {
+	if v := follower.server().router.View(); v.Leads {
 		leader, follower = follower, leader
 	}
 	leader.giveRights()
@@ -91,24 +90,5 @@ func TestTokenIsNotPassedOn(t *testing.T) {
 			t.Errorf("over gRPC, with %q, the client hears %v", word, err)
 		}
 		_ = cc.Close()
-	}
-}
-
-// Whatever pieces it comes in, nothing of a token's secret goes on.
-func TestTokenless(t *testing.T) {
-	for _, sign := range tokenSigns {
-		said := strings.Repeat("x", 20) + string(sign) + "secret"
-		for name, r := range map[string]io.Reader{
-			"at once": strings.NewReader(said), "in bytes": iotest.OneByteReader(strings.NewReader(said)), "in halves": iotest.HalfReader(strings.NewReader(said)),
-		} {
-			got, err := io.ReadAll(&tokenless{Reader: r})
-			if err != errTokenStays || strings.Contains(string(got), string(sign)) {
-				t.Errorf("%q %s: %q went on, then %v", said, name, got, err)
-			}
-		}
-	}
-	plain := slices.Repeat([]byte("authorization: Basic dlm_"), 1000)
-	if got, err := io.ReadAll(&tokenless{Reader: iotest.HalfReader(strings.NewReader(string(plain)))}); err != nil || string(got) != string(plain) {
-		t.Errorf("of %d bytes without a token %d went on, then %v", len(plain), len(got), err)
 	}
 }

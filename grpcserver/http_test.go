@@ -485,7 +485,7 @@ func TestHTTPOtherLeader(t *testing.T) {
 				t.Fatalf("renewed elsewhere: %d %s", w.Code, w.Body)
 			}
 		}
-		s.door.cutClients()
+		s.closeClients()
 		for range renewals {
 			time.Sleep(time.Second)
 			u.must("/v1/sessions/renew", fields{"session": lock.Session})

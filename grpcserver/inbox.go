@@ -4,6 +4,7 @@ import (
 	"sync"
 
 	dlmv1 "dlm/api/dlm/v1"
+	"dlm/grpcserver/internal/outbox"
 	"dlm/replica"
 )
 
@@ -11,7 +12,7 @@ import (
 type event struct {
 	kind  eventKind
 	conn  uint64
-	peer  peer               // of a new connection
+	peer  outbox.Peer        // of a new connection
 	who   string             // at the other end of it
 	frame *dlmv1.ClientFrame // eventCall, eventFrame
 	file  replica.FileResult

@@ -10,7 +10,10 @@ import (
 
 	dlmv1 "dlm/api/dlm/v1"
 	"dlm/api/dlm/v1/dlmv1grpc"
+	"dlm/grpcserver/internal/listener"
+	"dlm/grpcserver/internal/startup"
 	"dlm/replica"
+	"dlm/replica/admission"
 )
 
 // groupService implements the gRPC service Group.
@@ -50,13 +53,13 @@ func (s groupService) ChangeMembers(ctx context.Context, r *dlmv1.ChangeMembersR
 	if !asked {
 		return nil, errStopping
 	}
-	args := []any{"audit", "members", "by", r.GetBy(), "who", callerOf(ctx), "asked", r.String(), "done", done}
+	args := []any{"audit", "members", "by", r.GetBy(), "who", listener.Caller(ctx), "asked", r.String(), "done", done}
 	if id := max(r.GetRemove().GetId(), r.GetTransfer().GetTo()); id != 0 {
-		args = append(args, "member", memberName(id))
+		args = append(args, "member", startup.MemberName(id))
 	}
 	if err != nil {
-		s.group.strangers.warn(s.opts.Logger, "membership change refused", append(args, "error", err)...)
-	} else if text := r.String(); !done && *s.group.asked.Swap(&text) != text { // whoever asks asks again until it is done
+		s.strangers.Warn(s.opts.Logger, "membership change refused", append(args, "error", err)...)
+	} else if text := r.String(); !done && *s.asked.Swap(&text) != text { // whoever asks asks again until it is done
 		s.opts.Logger.Warn("membership change requested by an operator", args...)
 	}
 	switch {
@@ -70,4 +73,38 @@ func (s groupService) ChangeMembers(ctx context.Context, r *dlmv1.ChangeMembersR
 		return nil, err
 	}
 	return nil, status.Error(codes.FailedPrecondition, err.Error())
+}
+
+// mayOperate refuses those who have no right to what the log does not see: backups, and changes of the members.
+func (s *Server) mayOperate(ctx context.Context) error {
+	a, err := service{Server: s}.Query(ctx, &dlmv1.Read{Op: &dlmv1.Read_GetRights{GetRights: &dlmv1.GetRights{Verb: "operate"}}})
+	if err != nil || a.GetAllowed() {
+		return err
+	}
+	return status.Errorf(codes.PermissionDenied, "%q has no right to operate", a.GetWho())
+}
+
+// Found implements the RPC. It returns when every server that Join names durably belongs to the new
+// cluster.
+func (s groupService) Found(ctx context.Context, r *dlmv1.FoundRequest) (*dlmv1.FoundAnswer, error) {
+	servers, err := s.starter.Bootstrap(ctx, int(r.GetExpect()), r.GetBy())
+	switch {
+	case errors.Is(err, startup.ErrBusy):
+		return nil, s.why()
+	case errors.Is(err, admission.ErrExists):
+		return nil, status.Error(codes.AlreadyExists, err.Error())
+	case err != nil:
+		return nil, status.Error(codes.FailedPrecondition, err.Error())
+	}
+	select {
+	case <-s.ready:
+	case <-s.stop:
+		return nil, errStopping
+	case <-ctx.Done():
+		return nil, status.FromContextError(ctx.Err()).Err()
+	}
+	if err := s.starter.AwaitJoined(ctx, servers); err != nil {
+		return nil, status.Error(codes.DeadlineExceeded, err.Error())
+	}
+	return &dlmv1.FoundAnswer{ClusterId: s.self.Cluster[:]}, nil
 }

@@ -2,6 +2,7 @@ package grpcserver
 
 import (
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -14,7 +15,9 @@ import (
 // metrics are what an operator watches. Histograms and counters are kept as things happen; gauges are read from the node
 // when somebody asks. Durations of holds and waits are in cluster time, which stands still while nobody leads.
 type metrics struct {
-	server *Server
+	version  string
+	stats    func() (replica.Stats, bool)
+	recovery *atomic.Int64 // nanoseconds until the server served; 0 = not yet
 
 	grants   *prometheus.CounterVec // by mode
 	losses   *prometheus.CounterVec // by reason
@@ -38,10 +41,10 @@ type gauge struct {
 	of   func(replica.Stats) float64
 }
 
-func newMetrics(s *Server) *metrics {
+func newMetrics(version string, stats func() (replica.Stats, bool), recovery *atomic.Int64) *metrics {
 	seconds := prometheus.ExponentialBuckets(0.001, 4, 12) // 1 ms to 70 min
 	m := &metrics{
-		server:   s,
+		version: version, stats: stats, recovery: recovery,
 		grants:   counters("dlm_grants_total", "Locks granted, by mode.", "mode"),
 		losses:   counters("dlm_holds_lost_total", "Holds that ended without being released by their holder, by reason.", "reason"),
 		gaveUp:   counters("dlm_waits_ended_total", "Acquires that left their queue without a grant, by reason.", "reason"),
@@ -151,11 +154,11 @@ func (m *metrics) Collect(out chan<- prometheus.Metric) {
 	for _, c := range m.kept() {
 		c.Collect(out)
 	}
-	out <- prometheus.MustNewConstMetric(descBuild, prometheus.GaugeValue, 1, m.server.opts.Version)
-	if took := m.server.recovery.Load(); took > 0 {
+	out <- prometheus.MustNewConstMetric(descBuild, prometheus.GaugeValue, 1, m.version)
+	if took := m.recovery.Load(); took > 0 {
 		out <- prometheus.MustNewConstMetric(descRecovery, prometheus.GaugeValue, time.Duration(took).Seconds())
 	}
-	s, ok := m.server.stats()
+	s, ok := m.stats()
 	if !ok {
 		return
 	}
@@ -208,4 +211,21 @@ func between(from, to uint64) float64 {
 // inLabel is a reason as a label and in log lines: session_expired.
 func inLabel(r dlmv1.Reason) string {
 	return strings.ToLower(strings.TrimPrefix(r.String(), "REASON_"))
+}
+
+// collectorsOf are several collectors as one.
+type collectorsOf []prometheus.Collector
+
+// Describe implements prometheus.Collector.
+func (all collectorsOf) Describe(out chan<- *prometheus.Desc) {
+	for _, c := range all {
+		c.Describe(out)
+	}
+}
+
+// Collect implements prometheus.Collector.
+func (all collectorsOf) Collect(out chan<- prometheus.Metric) {
+	for _, c := range all {
+		c.Collect(out)
+	}
 }

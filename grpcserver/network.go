@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"net"
+
+	"dlm/grpcserver/internal/listener"
 )
 
 // Network resolves names and opens connections, as [net.Resolver] and [net.Dialer] do. A dial error
@@ -23,7 +25,7 @@ func (systemNetwork) LookupHost(ctx context.Context, host string) ([]string, err
 func (systemNetwork) DialContext(ctx context.Context, network, address string) (net.Conn, error) {
 	c, err := new(net.Dialer).DialContext(ctx, network, address)
 	if err == nil {
-		noticeSilence(c)
+		listener.DetectSilence(c)
 	}
 	return c, err
 }

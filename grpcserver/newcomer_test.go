@@ -1,10 +1,8 @@
 package grpcserver
 
 import (
-	"bytes"
 	"context"
 	"errors"
-	"log/slog"
 	"net"
 	"strings"
 	"testing"
@@ -69,14 +67,14 @@ func TestFounderIsWiped(t *testing.T) {
 	defer cancel()
 	all := startGroup(ctx, t)
 	first := all[0]
-	was := first.server().group.self
+	was := first.server().self
 	first.stop()
 	l, err := net.Listen("tcp", first.address)
 	if err != nil {
 		t.Fatal(err)
 	}
 	again := startMemberAt(t, t.TempDir(), l)
-	if got := again.server().group.self.Cluster; got != was.Cluster {
+	if got := again.server().self.Cluster; got != was.Cluster {
 		t.Fatalf("it is of cluster %x, the others of %x", got, was.Cluster)
 	}
 	for {
@@ -126,21 +124,5 @@ func TestFormerMembersComeBack(t *testing.T) {
 		case <-ctx.Done():
 			t.Fatal("it goes on")
 		}
-	}
-}
-
-func TestStrangersFillNoLog(t *testing.T) {
-	var log bytes.Buffer
-	var s seldom
-	for range 1000 {
-		s.warn(slog.New(slog.NewTextHandler(&log, nil)), "a stranger")
-	}
-	if lines := strings.Count(log.String(), "\n"); lines != seldomBurst {
-		t.Errorf("%d lines", lines)
-	}
-	s.at = time.Now()
-	s.warn(slog.New(slog.NewTextHandler(&log, nil)), "a stranger")
-	if !strings.Contains(log.String(), "not_logged_before=990") {
-		t.Error("the others are not counted")
 	}
 }

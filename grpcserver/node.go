@@ -1,6 +1,7 @@
 package grpcserver
 
 import (
+	"log/slog"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -12,6 +13,11 @@ import (
 	dlmv1 "dlm/api/dlm/v1"
 	"dlm/api/dlm/v1/dlmv1grpc"
 	"dlm/core"
+	"dlm/grpcserver/internal/forward"
+	"dlm/grpcserver/internal/listener"
+	"dlm/grpcserver/internal/outbox"
+	"dlm/grpcserver/internal/startup"
+	"dlm/grpcserver/internal/transport"
 	"dlm/internal/slew"
 	"dlm/replica"
 	"dlm/replica/relay"
@@ -31,7 +37,7 @@ type nodeLoop struct {
 	mu         sync.Mutex // a turn is on its way; guards all below
 	node       *replica.Node
 	events     []event // what the last turn took, for its room
-	peers      map[uint64]peer
+	peers      map[uint64]outbox.Peer
 	gone       []uint64 // calls of eventGone of which the node cannot say yet whether their acquires are to be cancelled
 	backups    map[uint64]chan<- replica.BackupPart
 	isReady    bool
@@ -46,7 +52,13 @@ type nodeLoop struct {
 	disk     replica.DiskLevel // as it was told
 	tellDisk func(replica.Disk)
 	tokens   *core.AccessTokens // as the door has them
-	group    *group
+
+	self   transport.Identity
+	log    *slog.Logger
+	mesh   *transport.Mesh
+	router *forward.Router
+	door   *listener.Mux
+	hangUp func() // closes the connections of this server's clients
 }
 
 // run is the node goroutine. It returns nil once the node was stopped and is idle, or else what was fatal. Every peer is ended by then.
@@ -122,15 +134,15 @@ func (l *nodeLoop) turn(own *event, carry bool) (toCarry *replica.LogTask) {
 	return toCarry
 }
 
-// describe returns the node's part of a hello.
-func (l *nodeLoop) describe() *dlmv1.PeerHello {
+// Describe returns the node's part of a hello.
+func (l *nodeLoop) Describe() *dlmv1.PeerHello {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.node.Describe()
 }
 
-// abort ends the node with a fatal error. Nothing is answered once it has returned.
-func (l *nodeLoop) abort(err error) {
+// Abort ends the node with a fatal error. Nothing is answered once it has returned.
+func (l *nodeLoop) Abort(err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.fatal == nil {
@@ -168,8 +180,8 @@ func (l *nodeLoop) handle(now time.Duration, e *event) {
 		l.node.Receive(now, e.conn, e.frame)
 	case eventFrame:
 		if p := l.peers[e.conn]; p != nil {
-			if o, ok := p.(*outbox); ok {
-				o.takes(e.frame.GetRequests())
+			if o, ok := p.(*outbox.Outbox); ok {
+				o.Accepted(e.frame.GetRequests())
 			}
 			l.node.Receive(now, e.conn, e.frame)
 		}
@@ -199,7 +211,7 @@ func (l *nodeLoop) handle(now time.Duration, e *event) {
 		l.node.EndBackup(e.conn)
 	case eventStop:
 		l.stopping = true
-		e.leads <- l.node.Leading() && l.group.seen.Load() != nil
+		e.leads <- l.node.Leading() && l.router.View() != nil
 		l.node.Stop()
 	case eventAbort:
 		l.fatal = e.err
@@ -237,17 +249,17 @@ func (l *nodeLoop) perform(e replica.Effects) {
 		l.files <- e.File
 	}
 	for _, o := range e.Frames {
-		if p := l.peers[o.Conn]; p != nil && !p.deliver(o.Frame, int64(o.Bytes)) {
+		if p := l.peers[o.Conn]; p != nil && !p.Deliver(o.Frame, int64(o.Bytes)) {
 			l.disconnect(o.Conn)
 		}
 	}
-	l.group.mesh.Send(e.Peers)
+	l.mesh.Send(e.Peers)
 	if e.Hangup {
-		l.group.s.door.cutClients()
+		l.hangUp()
 	}
 	for _, id := range e.Await {
 		if p := l.peers[id]; p != nil {
-			p.await(func() { l.inbox.put(event{kind: eventTaken, conn: id}) })
+			p.Await(func() { l.inbox.put(event{kind: eventTaken, conn: id}) })
 		}
 	}
 	for _, p := range e.Backup {
@@ -260,9 +272,8 @@ func (l *nodeLoop) perform(e replica.Effects) {
 // announce publishes the node's state: the view for routing, the readiness, and for Serve the moment
 // to begin. A sole voter leads before it is idle, and a follower is idle without leading.
 func (l *nodeLoop) announce() {
-	if l.node.Grouped() || l.group.seen.Load() != nil {
-		v := relay.View{Self: l.group.self.Member, Leads: l.node.Leading() && !l.stopping, Leader: l.node.Leader(), Succeeds: l.node.Succeeds()}
-		l.group.see(v, l.node.Leading(), slices.Equal(l.node.Members().GetVoters(), []uint64{v.Self}), l.node.Core().Members())
+	if l.node.Grouped() || l.router.View() != nil {
+		l.publishView()
 	}
 	if healthy := l.node.Ready() && !l.stopping; healthy != l.healthy.Load() {
 		l.wasHealthy = l.wasHealthy || healthy
@@ -271,7 +282,7 @@ func (l *nodeLoop) announce() {
 	}
 	if t := l.node.Core().AccessTokens(); t != l.tokens {
 		l.tokens = t
-		l.group.s.door.accessTokens.Store(t)
+		l.door.SetTokens(t)
 	}
 	if d := l.node.Disk(); d.Level != l.disk {
 		l.disk = d.Level
@@ -280,6 +291,23 @@ func (l *nodeLoop) announce() {
 	if !l.isReady && (l.node.Leading() || l.node.Idle()) {
 		l.isReady = true
 		close(l.ready)
+	}
+}
+
+func (l *nodeLoop) publishView() {
+	n, old := l.node, l.router.View()
+	v := relay.View{Self: l.self.Member, Leads: n.Leading() && !l.stopping, Leader: n.Leader(), Succeeds: n.Succeeds()}
+	members := n.Core().Members()
+	if old == nil || old.Members != members {
+		l.mesh.SetMembers(v.Self, members.GetMembers())
+	}
+	l.router.Publish(v, n.Leading(), slices.Equal(n.Members().GetVoters(), []uint64{v.Self}), members)
+	if old == nil || old.Leader != v.Leader {
+		address := l.mesh.Address(v.Leader)
+		if v.Leader == v.Self {
+			address = l.self.Address
+		}
+		l.log.Info("leader changed", "member", startup.MemberName(v.Leader), "address", address, "this_one", v.Leader == v.Self)
 	}
 }
 
@@ -311,9 +339,9 @@ func (l *nodeLoop) end(err error) error {
 	}
 	for _, p := range l.peers {
 		if err == nil {
-			p.finish(errStopping)
+			p.Finish(errStopping)
 		} else {
-			p.abort(errFailed)
+			p.Abort(errFailed)
 		}
 	}
 	return err
@@ -328,7 +356,7 @@ func (s *Server) runLogs() {
 
 func (s *Server) runLog(t *replica.LogTask) replica.LogResult {
 	began := time.Now()
-	res := t.Run(s.storage.store)
+	res := t.Run(s.storage.Store)
 	took := time.Since(began)
 	s.lastSync.Store(int64(took))
 	s.metrics.syncs.Observe(took.Seconds())
@@ -338,6 +366,6 @@ func (s *Server) runLog(t *replica.LogTask) replica.LogResult {
 // runFiles is the file goroutine.
 func (s *Server) runFiles() {
 	for t := range s.loop.files {
-		s.inbox.put(event{kind: eventFileDone, file: t.Run(s.storage.store)})
+		s.inbox.put(event{kind: eventFileDone, file: t.Run(s.storage.Store)})
 	}
 }

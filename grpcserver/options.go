@@ -4,12 +4,20 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"math"
 	"net"
+	"os"
+	"syscall"
 	"time"
 
 	dlmv1 "dlm/api/dlm/v1"
 	"dlm/core"
+	"dlm/grpcserver/internal/datadir"
+	"dlm/grpcserver/internal/forward"
+	"dlm/grpcserver/internal/listener"
+	"dlm/grpcserver/internal/startup"
 	"dlm/grpcserver/internal/transport"
+	"dlm/internal/certs"
 	"dlm/internal/steady"
 	"dlm/wal"
 	"dlm/wal/osfs"
@@ -107,7 +115,7 @@ type Options struct {
 
 	hazard  func(dir string) (string, error) // of the operating system's files
 	near    func(member net.Conn) bool       // it is on this machine
-	keys    *keys                            // what TLS names; nil without it
+	keys    *listener.Certificates           // what TLS names; nil without it
 	offline bool                             // the directory is only read for a backup, so it may be fenced
 }
 
@@ -138,7 +146,7 @@ func (o Options) Validate() error {
 	if _, err := core.New(core.Config{Limits: o.Limits}); err != nil {
 		return fmt.Errorf("%w: %w", ErrOptions, err)
 	}
-	if _, err := openKeys(o); err != nil {
+	if _, err := o.certificates(); err != nil {
 		return err
 	}
 	for _, c := range []struct {
@@ -171,7 +179,7 @@ func (o Options) withDefaults() Options {
 		o.Network = systemNetwork{}
 	}
 	if o.near == nil {
-		o.near = oneMachine
+		o.near = forward.OneMachine
 	}
 	if o.FS == nil {
 		o.hazard = osfs.Hazard
@@ -192,7 +200,7 @@ func (o Options) withDefaults() Options {
 	if o.Date == nil {
 		o.Date = time.Now
 	}
-	files, connections := divideFiles(filesLimit())
+	files, connections := listener.DivideFiles(listener.FilesLimit())
 	setDefault(&o.OpenFiles, files)
 	setDefault(&o.MaxConnections, connections)
 	setDefault(&o.SnapshotBytes, 64<<20)
@@ -212,4 +220,77 @@ func setDefault[T comparable](field *T, value T) {
 	if *field == zero {
 		*field = value
 	}
+}
+
+// TLS names the PEM files with which a server encrypts connections and authenticates the other
+// side. The files are reloaded when they change, which does not affect existing connections.
+type TLS struct {
+	// Cert holds the server's certificate followed by any intermediates. Key holds its private key.
+	Cert, Key string
+	// ClientCA holds the CA certificates that client certificates are verified against.
+	ClientCA string
+}
+
+// certificates returns nil without TLS.
+func (o Options) certificates() (*listener.Certificates, error) {
+	if o.TLS == nil {
+		return nil, nil
+	}
+	if o.TLS.Cert == "" || o.TLS.Key == "" || o.TLS.ClientCA == "" {
+		return nil, fmt.Errorf("%w: TLS requires a certificate, a private key and a client CA; without a client CA, anyone could connect", ErrOptions)
+	}
+	c, err := listener.OpenCertificates(certs.Files{CA: o.TLS.ClientCA, Cert: o.TLS.Cert, Key: o.TLS.Key}, o.Logger)
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrOptions, err)
+	}
+	return c, nil
+}
+
+// fileSizeLimit is how many bytes a file of this process may have.
+func fileSizeLimit() uint64 {
+	var l syscall.Rlimit
+	if err := syscall.Getrlimit(syscall.RLIMIT_FSIZE, &l); err != nil {
+		return math.MaxUint64
+	}
+	return uint64(l.Cur)
+}
+
+func (o Options) startup() startup.Config {
+	_, listening := o.Listener.(interruptible)
+	return startup.Config{
+		Dir: datadir.Config{
+			FS: o.FS, Path: o.Dir, Lock: o.Lock, Limits: o.Limits, Date: o.Date,
+			Store: wal.Options{SegmentBytes: o.SegmentBytes, OpenFiles: o.OpenFiles},
+		},
+		Join: o.Join, Rejoin: o.Rejoin, Offline: o.offline, Listening: listening,
+		Address: advertised(o.Advertise, o.Listener), Explicit: o.Advertise != "", KnownToOthers: knownToOthers(o),
+		Network: o.Network, Credentials: o.credentials(), Clock: o.Clock, Log: o.Logger,
+	}
+}
+
+// knownToOthers reports whether other servers may have this server's address. One that listens on
+// loopback starts at once, unless it advertises an address.
+func knownToOthers(o Options) bool {
+	if o.Listener == nil {
+		return false
+	}
+	at, ok := o.Listener.Addr().(*net.TCPAddr)
+	return o.Advertise != "" || ok && !at.IP.IsLoopback()
+}
+
+// advertised is the address under which others reach a listener: a host that stands for all of a machine's addresses is none.
+func advertised(asked string, l net.Listener) string {
+	if asked != "" || l == nil {
+		return asked
+	}
+	host, port, err := net.SplitHostPort(l.Addr().String())
+	if err != nil {
+		return ""
+	}
+	if ip := net.ParseIP(host); ip != nil && ip.IsUnspecified() {
+		if name, err := os.Hostname(); err == nil {
+			host = name
+		}
+	}
+	return net.JoinHostPort(host, port)
 }

@@ -1,10 +1,14 @@
 package grpcserver
 
 import (
+	"net"
+	"strings"
 	"testing"
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"dlm/grpcserver/internal/listener"
 )
 
 // Of a peer that is gone without a word the kernel tells, since a bare connection has no pings, and sent data no other bound.
@@ -13,10 +17,9 @@ func TestPeersThatVanishAreNoticed(t *testing.T) {
 		s := start(t, Options{Dir: t.TempDir()})
 		defer s.stop()
 		over(s)
-		s.door.mu.Lock()
-		defer s.door.mu.Unlock()
-		for c := range s.door.conns {
-			raw, err := tcpOf(c).SyscallConn()
+		open, _ := s.door.Open()
+		for _, c := range open {
+			raw, err := c.Conn.(*net.TCPConn).SyscallConn()
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -27,14 +30,14 @@ func TestPeersThatVanishAreNoticed(t *testing.T) {
 				}
 				return value
 			}
-			if got := time.Duration(option(unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT)) * time.Millisecond; got == 0 || got > pingAfter+pingTimeout {
+			if got := time.Duration(option(unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT)) * time.Millisecond; got == 0 || got > listener.PingAfter+listener.PingTimeout {
 				t.Errorf("data may go unacknowledged for %v", got)
 			}
 			if option(unix.SOL_SOCKET, unix.SO_KEEPALIVE) != 1 {
 				t.Error("there are no keep-alives")
 			}
 			idle, interval, probes := option(unix.IPPROTO_TCP, unix.TCP_KEEPIDLE), option(unix.IPPROTO_TCP, unix.TCP_KEEPINTVL), option(unix.IPPROTO_TCP, unix.TCP_KEEPCNT)
-			if got := time.Duration(idle+interval*probes) * time.Second; c.first == nil && got != pingAfter+pingTimeout {
+			if got := time.Duration(idle+interval*probes) * time.Second; strings.HasSuffix(t.Name(), "/bare") && got != listener.PingAfter+listener.PingTimeout {
 				t.Errorf("keep-alives notice after %d s and %d of %d s", idle, probes, interval)
 			}
 		}

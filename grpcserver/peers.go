@@ -2,60 +2,23 @@ package grpcserver
 
 import (
 	"errors"
-	"fmt"
 	"time"
 
+	dlmv1 "dlm/api/dlm/v1"
+	"dlm/grpcserver/internal/listener"
 	"dlm/grpcserver/internal/transport"
+	"dlm/replica"
 	"dlm/replica/admission"
+	"dlm/wal"
 )
 
-// meshHost connects the mesh with the node and with the admission decisions.
-type meshHost struct {
-	*presence
-	inbox    *inbox
-	newcomer *newcomer
-	// trusts reports whether a peer that has dialed this server is authenticated well enough to fence it.
-	trusts func(self *admission.Hello) bool
-	warn   func(text string, args ...any)
-}
-
 // Deliver implements transport.Host.
-func (h meshHost) Deliver(from uint64, data []byte) bool {
-	return h.inbox.put(event{kind: eventPeer, conn: from, data: data, cost: int64(len(data))})
+func (h startHost) Deliver(from uint64, data []byte) bool {
+	return h.s.inbox.put(event{kind: eventPeer, conn: from, data: data, cost: int64(len(data))})
 }
 
 // PeerLost implements transport.Host.
-func (h meshHost) PeerLost(member uint64) { h.inbox.put(event{kind: eventPeerLost, conn: member}) }
-
-// Met implements transport.Host.
-func (h meshHost) Met(e admission.Encounter) error {
-	self, peer := h.Hello(), e.Peer
-	if self.GetProcess() != e.Sent.GetProcess() {
-		return errors.New("this server has changed its data directory")
-	}
-	if !e.Dialed && !admission.InCluster(self) && peer.GetPhase() == admission.Running {
-		h.newcomer.dialedBy(peer)
-	}
-	if f := admission.Judge(self, e); f != nil && (e.Dialed || h.trusts(self)) {
-		h.setFence(self.GetProcess(), f)
-		return f
-	}
-	switch {
-	case !admission.InCluster(self) || peer.GetPhase() != admission.Running || peer.GetProcess() == self.GetProcess():
-	case admission.Replaces(self, peer):
-		h.warn("a member of the former cluster is running: stop it, or let it join with an empty data directory",
-			"member", memberName(peer.GetMember()), "address", e.Where)
-	case !admission.SameCluster(self, peer):
-		h.warn("a server of another cluster shares an address with this cluster: if clients reach both, locks are granted twice",
-			"address", e.Where, "cluster", fmt.Sprintf("%x", peer.GetClusterId()), "voters", len(peer.GetVoters()))
-	case peer.GetMember() == self.GetMember():
-		h.warn("another process runs on a copy of this server's data directory", "address", e.Where)
-	}
-	return nil
-}
-
-// memberName is a member ID as 'dlm members' prints it.
-func memberName(id uint64) string { return fmt.Sprintf("%016x", id) }
+func (h startHost) PeerLost(member uint64) { h.s.inbox.put(event{kind: eventPeerLost, conn: member}) }
 
 // trusts accepts a peer without credentials, which must be on this machine, only while any local
 // client may do everything anyway. Before the log is replayed, only an unused directory is known to
@@ -66,7 +29,7 @@ func (s *Server) trusts(self *admission.Hello) bool {
 	}
 	select {
 	case <-s.ready:
-		return s.door.tokens() == nil
+		return s.door.Tokens() == nil
 	default:
 		return !self.GetUsed()
 	}
@@ -76,17 +39,17 @@ func (s *Server) trusts(self *admission.Hello) bool {
 var errUnprovenMember = errors.New("the cluster has permissions, and the other server has neither a certificate nor a secret: start both with --peer-secret FILE")
 
 // servePeer serves another server's connection, after its preface.
-func (s *Server) servePeer(c *doorConn) {
-	noticeSilence(c)
-	defer s.group.newcomer.handshaking()()
+func (s *Server) servePeer(c *listener.Conn) {
+	listener.DetectSilence(c)
+	defer s.starter.Handshaking()()
 	_ = s.withPeer(c, func(in transport.Incoming) error {
-		return s.group.mesh.Accept(in, func() bool { return s.door.admitMember(c) })
+		return s.starter.Mesh.Accept(in, func() bool { return s.door.AdmitMember(c) })
 	})
 }
 
 // withPeer runs a handshake once this server can answer one, and logs why it failed. The peer is not
 // told.
-func (s *Server) withPeer(c *doorConn, accept func(transport.Incoming) error) error {
+func (s *Server) withPeer(c *listener.Conn, accept func(transport.Incoming) error) error {
 	if err := s.awaitPresence(); err != nil {
 		return err
 	}
@@ -94,12 +57,12 @@ func (s *Server) withPeer(c *doorConn, accept func(transport.Incoming) error) er
 	from := c.RemoteAddr().String()
 	err := s.checkUnproven(from)
 	if err == nil {
-		err = accept(transport.Incoming{Conn: c, TLS: c.secure})
+		err = accept(transport.Incoming{Conn: c, TLS: c.TLS()})
 	}
 	if transport.HungUp(err) {
 		s.opts.Logger.Debug("another server hung up during the handshake", "from", from)
 	} else if err != nil {
-		s.group.strangers.warn(s.opts.Logger, "another member was refused", "from", from, "error", err)
+		s.strangers.Warn(s.opts.Logger, "another member was refused", "from", from, "error", err)
 	}
 	return err
 }
@@ -108,12 +71,12 @@ func (s *Server) withPeer(c *doorConn, accept func(transport.Incoming) error) er
 // has other members only warns, because it cannot tell them from an intruder.
 func (s *Server) checkUnproven(from string) error {
 	switch {
-	case s.opts.credentials().Present() || s.door.tokens() == nil:
+	case s.opts.credentials().Present() || s.door.Tokens() == nil:
 		return nil
-	case s.group.seen.Load() == nil:
+	case s.router.View() == nil:
 		return errUnprovenMember
 	}
-	s.group.strangers.warn(s.opts.Logger, "any user of this machine can join the cluster and bypass the permissions: "+
+	s.strangers.Warn(s.opts.Logger, "any user of this machine can join the cluster and bypass the permissions: "+
 		"restart the members one at a time with --peer-secret FILE", "from", from)
 	return nil
 }
@@ -121,7 +84,7 @@ func (s *Server) checkUnproven(from string) error {
 // awaitPresence waits until the server knows what its directory holds. A running server also has to
 // know the rights, which are in its log.
 func (s *Server) awaitPresence() error {
-	for _, known := range []<-chan struct{}{s.group.presence.known, s.ready} {
+	for _, known := range []<-chan struct{}{s.starter.Announced(), s.ready} {
 		select {
 		case <-known:
 		case <-s.stop:
@@ -129,9 +92,33 @@ func (s *Server) awaitPresence() error {
 		case <-s.cut:
 			return errStopping
 		}
-		if s.group.presence.current() != admission.Running {
+		if s.starter.Phase() != admission.Running {
 			break
 		}
 	}
 	return nil
+}
+
+// startHost is the server as package startup sees it.
+type startHost struct{ s *Server }
+
+// Trusts implements startup.Host.
+func (h startHost) Trusts(self *admission.Hello) bool { return h.s.trusts(self) }
+
+// NewNode implements startup.Host.
+func (h startHost) NewNode(held *wal.Recovered, start uint32) (*replica.Node, error) {
+	s, o := h.s, h.s.opts
+	self := &dlmv1.Member{Id: held.Identity.MemberID, Name: o.Name, Address: advertised(o.Advertise, o.Listener)}
+	var join *dlmv1.Member
+	if len(o.Join) > 0 || held.Snapshot.Index == 0 {
+		join = self
+	}
+	return replica.Start(replica.Config{
+		Self: self, Join: join, StartChance: start,
+		MemberID:      self.GetId(),
+		Version:       o.Version,
+		SnapshotBytes: o.SnapshotBytes,
+		ReserveBytes:  o.ReserveBytes, LogReserveBytes: uint64(o.SegmentBytes) / 4,
+		Observe: s.observe, ObserveDispute: s.warnDispute,
+	}, held, o.Clock())
 }

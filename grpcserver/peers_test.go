@@ -44,15 +44,15 @@ func probe(t *testing.T, address string, o Options) error {
 func forwardTo(ctx context.Context, t *testing.T, s *Server) net.Conn {
 	t.Helper()
 	<-s.Serving()
-	m := visit(t, s.opts, transport.Identity{Cluster: s.group.self.Cluster, Member: 7})
-	m.SetMembers(7, []*dlmv1.Member{{Id: s.group.self.Member, Address: s.opts.Listener.Addr().String()}})
+	m := visit(t, s.opts, transport.Identity{Cluster: s.self.Cluster, Member: 7})
+	m.SetMembers(7, []*dlmv1.Member{{Id: s.self.Member, Address: s.opts.Listener.Addr().String()}})
 	for {
-		c, err := m.DialForward(ctx, s.group.self.Member)
+		c, err := m.DialForward(ctx, s.self.Member)
 		if err == nil {
 			t.Cleanup(func() { _ = c.Close() })
 			return c
 		}
-		if !sleep(ctx, time.Millisecond) {
+		if time.Sleep(time.Millisecond); ctx.Err() != nil {
 			t.Fatal(err)
 		}
 	}

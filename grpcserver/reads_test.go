@@ -28,7 +28,7 @@ func TestReadsWaitForTheirReader(t *testing.T) {
 			}
 		}
 		synctest.Wait()
-		if waits := s.share.bytes.Load(); waits > window+size {
+		if waits := s.share.Bytes.Load(); waits > window+size {
 			t.Errorf("%d bytes wait to be sent", waits)
 		}
 		if err := other.Send(&dlmv1.ClientFrame{Reads: []*dlmv1.Read{{Id: 1, Op: getLock("l").GetOp()}}}); err != nil {

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"google.golang.org/grpc/status"
+
+	"dlm/grpcserver/internal/listener"
 )
 
 // A follower forwards gRPC health checks to the leader, so a member's own readiness has a protocol of
@@ -29,12 +31,12 @@ func (s *Server) notReady() error {
 	return errors.New(status.Convert(s.why()).Message())
 }
 
-func (s *Server) serveReadiness(c net.Conn) {
+func (s *Server) serveReadiness(c *listener.Conn) {
 	answer := readyAnswer
 	if why := s.notReady(); why != nil {
 		answer = why.Error()
 	}
-	_ = c.SetDeadline(time.Now().Add(lobbyTime))
+	_ = c.SetDeadline(time.Now().Add(listener.RefusalTime))
 	_, _ = io.WriteString(c, readyPreface+answer)
 }
 

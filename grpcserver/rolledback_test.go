@@ -14,7 +14,7 @@ import (
 func (c *comrade) knownStart(ctx context.Context, of *comrade) {
 	c.t.Helper()
 	var want, id uint64
-	of.server().loop.ask(func(_ time.Duration, n *replica.Node) { want, id = n.StartNumber(), of.server().group.self.Member })
+	of.server().loop.ask(func(_ time.Duration, n *replica.Node) { want, id = n.StartNumber(), of.server().self.Member })
 	for known := false; !known; {
 		if ctx.Err() != nil {
 			c.t.Fatalf("%s never knew start %x of %s", c.address, want, of.address)

@@ -22,6 +22,7 @@ import (
 
 	"dlm/api/dlm/v1/dlmv1grpc"
 	"dlm/client"
+	"dlm/grpcserver/internal/listener"
 	"dlm/grpcserver/internal/transport"
 	"dlm/internal/certs"
 )
@@ -301,17 +302,17 @@ func TestNoMember(t *testing.T) {
 	s := start(t, Options{Dir: t.TempDir(), TLS: serverTLS(t, dir), Logger: slog.New(slog.NewTextHandler(&log, nil))})
 	defer s.stop()
 	alice := issue(t, dir, certs.Request{Name: "alice"})
-	of := func(p certs.Paths) *keys {
+	of := func(p certs.Paths) *listener.Certificates {
 		store, err := certs.Open(certs.Files{CA: filepath.Join(dir, "ca.crt"), Cert: p.Cert, Key: p.Key}, nil)
 		if err != nil {
 			t.Fatal(err)
 		}
-		return &keys{store}
+		return &listener.Certificates{Store: store}
 	}
 	address := s.opts.Listener.Addr().String()
 	for _, preface := range []string{transport.PeerPreface, transport.ForwardPreface} {
 		for name, row := range map[string]struct {
-			keys *keys
+			keys *listener.Certificates
 			why  string
 		}{
 			"a client":     {of(alice), "does not allow this key usage"},
@@ -348,7 +349,7 @@ func TestSecretOverTLS(t *testing.T) {
 	defer s.stop()
 	o := Options{TLS: serverTLS(t, other), PeerSecret: []byte("known to all"), Logger: slog.New(slog.DiscardHandler)}
 	var err error
-	if o.keys, err = openKeys(o); err != nil {
+	if o.keys, err = o.certificates(); err != nil {
 		t.Fatal(err)
 	}
 	address := s.opts.Listener.Addr().String()

@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/http"
+	"net"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -19,21 +19,23 @@ import (
 	dlmv1 "dlm/api/dlm/v1"
 	"dlm/api/dlm/v1/dlmv1grpc"
 	"dlm/core"
+	"dlm/grpcserver/internal/datadir"
+	"dlm/grpcserver/internal/forward"
+	"dlm/grpcserver/internal/listener"
+	"dlm/grpcserver/internal/outbox"
+	"dlm/grpcserver/internal/ratelog"
+	"dlm/grpcserver/internal/startup"
+	"dlm/grpcserver/internal/transport"
 	"dlm/grpcserver/web"
 	"dlm/replica"
+	"dlm/replica/admission"
 )
 
 // ErrStopTimeout means that a graceful shutdown exceeded [Options.StopTimeout] and was cut short.
 var ErrStopTimeout = errors.New("grpcserver: graceful shutdown timed out")
 
-// Keepalive: a peer that is gone without a word is noticed after about half a minute, and its streams end. Sessions do not hang on
-// that: they end by their own deadlines.
-const (
-	pingAfter   = 20 * time.Second
-	pingTimeout = 10 * time.Second
-	// How often a client may ping. gRPC's default of 5 minutes would be of no use to leases.
-	minPing = 5 * time.Second
-)
+// minPing is how often a client may ping. gRPC's default of 5 minutes would be of no use to leases.
+const minPing = 5 * time.Second
 
 // Windows of flow control, in bytes. That they are fixed matters more than their size: to find a size by itself gRPC sends a ping with
 // every message that comes after a pause, and the peer answers it: for a client with one request at a time, half of all packets.
@@ -44,24 +46,28 @@ const (
 
 // Server is one cluster member. Its methods are safe for concurrent use.
 type Server struct {
-	opts     Options
-	opened   time.Duration // clock reading when Open began
-	storage  *storage
-	loop     *nodeLoop
-	health   *health.Server
-	ready    chan struct{} // closed when the node can serve
-	healthy  atomic.Bool   // what Ready returns
-	early    *earlyAccept  // nil if connections are accepted by Serve only
-	inbox    *inbox
-	grpc     *grpc.Server
-	http     *http.Server
-	web      *web.Handler
-	door     *frontDoor
-	group    *group
-	share    outboxes
-	calls    atomic.Int64
-	lastConn atomic.Uint64
-	running  sync.WaitGroup // goroutines of streams, and of the disk
+	opts      Options
+	opened    time.Duration // clock reading when Open began
+	storage   *datadir.Dir
+	loop      *nodeLoop
+	health    *health.Server
+	ready     chan struct{} // closed when the node can serve
+	healthy   atomic.Bool   // what Ready returns
+	early     *earlyAccept  // nil if connections are accepted by Serve only
+	inbox     *inbox
+	grpc      *grpc.Server
+	web       *web.Handler
+	door      *listener.Mux
+	starter   *startup.Starter
+	router    *forward.Router
+	self      transport.Identity     // set before the server is ready
+	strangers ratelog.Limiter        // for what anybody who connects can cause
+	disputes  disputes               // used by the event loop only
+	asked     atomic.Pointer[string] // the membership change that an operator has asked for last
+	share     outbox.Budget
+	calls     atomic.Int64
+	lastConn  atomic.Uint64
+	running   sync.WaitGroup // goroutines of streams, and of the disk
 
 	stop     chan struct{} // closed by Stop
 	stopOnce sync.Once
@@ -91,7 +97,7 @@ func OpenContext(ctx context.Context, o Options) (*Server, error) {
 	}
 	o = o.withDefaults()
 	var err error
-	if o.keys, err = openKeys(o); err != nil {
+	if o.keys, err = o.certificates(); err != nil {
 		return nil, err
 	}
 	opened := o.Clock()
@@ -99,19 +105,36 @@ func OpenContext(ctx context.Context, o Options) (*Server, error) {
 		opts: o, opened: opened, health: health.NewServer(), ready: make(chan struct{}), inbox: newInbox(o.InboxBytes),
 		stop: make(chan struct{}), cut: make(chan struct{}), done: make(chan struct{}),
 	}
-	s.metrics, s.story = newMetrics(s), story{o.Logger}
-	s.share.perStream, s.share.total = o.OutboxBytes, o.OutboxesBytes
-	s.door = newFrontDoor(&crowd{most: o.MaxConnections, log: o.Logger, files: filesLimit()}, s.serveBare)
-	s.group = newGroup(s)
-	s.door.group, s.door.keys = s.group, o.keys
+	s.metrics, s.story = newMetrics(o.Version, s.stats, &s.recovery), story{o.Logger}
+	s.share.PerStream, s.share.Total = o.OutboxBytes, o.OutboxesBytes
+	s.asked.Store(new(string))
+	s.web = newWeb(s)
+	s.door = listener.New(listener.Config{
+		Limit: o.MaxConnections, FilesLimit: listener.FilesLimit(), MaxMessage: maxMessageBytes, Certificates: o.keys, Log: o.Logger,
+		Protocols:      map[string]func(*listener.Conn){transport.PeerPreface: s.servePeer, readyPreface: s.serveReadiness},
+		ForwardPreface: transport.ForwardPreface,
+	}, portHandler{s})
+	s.starter = startup.New(o.startup(), startHost{s})
+	s.router = &forward.Router{Config: forward.Config{
+		Mesh: s.starter.Mesh, Mux: s.door, Why: s.why, Stop: s.stop, Cut: s.cut,
+		Private: func(leader net.Conn) bool { return o.keys != nil || o.near(leader) },
+		Warn:    func(text string, args ...any) { s.strangers.Warn(o.Logger, text, args...) },
+	}}
 	s.grpc = newGRPC(s)
-	s.http, s.web = newHTTP(s)
 	s.early = s.acceptEarly()
-	if err := s.start(ctx); err != nil {
-		s.group.mesh.Close()
+	var loop *nodeLoop
+	s.storage, err = s.starter.Open(ctx, func(node *replica.Node) startup.Loop {
+		loop = s.newLoop(node)
+		return loop
+	})
+	if err != nil {
+		s.starter.Mesh.Close()
 		s.early.end(s)
 		return nil, err
 	}
+	s.loop, s.self = loop, s.starter.Identity()
+	loop.self = s.self
+	s.warnIgnored(loop.node)
 	s.warnOfHost()
 	s.warnOfNetwork()
 	return s, nil
@@ -120,21 +143,21 @@ func OpenContext(ctx context.Context, o Options) (*Server, error) {
 func (s *Server) newLoop(node *replica.Node) *nodeLoop {
 	return &nodeLoop{
 		node: node, clock: s.opts.Clock, inbox: s.inbox, health: s.health, ready: s.ready, healthy: &s.healthy,
-		logs: make(chan *replica.LogTask, 1), files: make(chan *replica.FileTask, 1), peers: map[uint64]peer{},
+		logs: make(chan *replica.LogTask, 1), files: make(chan *replica.FileTask, 1), peers: map[uint64]outbox.Peer{},
 		backups:  map[uint64]chan<- replica.BackupPart{},
 		tellDisk: s.tellDisk,
-		group:    s.group,
+		log:      s.opts.Logger, mesh: s.starter.Mesh, router: s.router, door: s.door, hangUp: s.closeClients,
 	}
 }
 
 func newGRPC(s *Server) *grpc.Server {
 	g := grpc.NewServer(
 		grpc.Creds(s.door),
-		grpc.ConnectionTimeout(connectTimeout),
+		grpc.ConnectionTimeout(listener.ConnectTimeout),
 		grpc.MaxRecvMsgSize(maxMessageBytes),
 		grpc.StaticStreamWindowSize(streamWindow),
 		grpc.StaticConnWindowSize(connWindow),
-		grpc.KeepaliveParams(keepalive.ServerParameters{Time: pingAfter, Timeout: pingTimeout}),
+		grpc.KeepaliveParams(keepalive.ServerParameters{Time: listener.PingAfter, Timeout: listener.PingTimeout}),
 		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: minPing, PermitWithoutStream: true}),
 		grpc.WaitForHandlers(true),
 		grpc.UnaryInterceptor(s.admitCall),
@@ -188,7 +211,7 @@ func (s *Server) stats() (replica.Stats, bool) {
 // warnIgnored says which of the limits that were asked for are not the cluster's.
 func (s *Server) warnIgnored(node *replica.Node) {
 	asked, have := s.opts.Limits.GetDefaultTtlNanos(), node.Core().Limits().GetDefaultTtlNanos()
-	if !s.storage.created && asked != 0 && asked != have {
+	if !s.storage.Created && asked != 0 && asked != have {
 		s.opts.Logger.Warn("the lock timeout is ignored: the existing cluster keeps its own default TTL",
 			"ignored", time.Duration(asked).String(), "in_force", time.Duration(have).String(), "dir", s.opts.Dir)
 	}
@@ -196,7 +219,7 @@ func (s *Server) warnIgnored(node *replica.Node) {
 
 // warnOfHost names what will trouble the server here, before it does.
 func (s *Server) warnOfHost() {
-	if files := filesLimit(); files < fewFiles {
+	if files := listener.FilesLimit(); files < listener.FewFiles {
 		s.opts.Logger.Warn("the open file limit is low: raise it (ulimit -n, LimitNOFILE=)",
 			"open_files_limit", files, "connections_at_most", s.opts.MaxConnections, "data_files_at_once", s.opts.OpenFiles)
 	}
@@ -229,11 +252,16 @@ func (s *Server) Serve() error {
 		}
 	}
 	defer close(s.done)
-	go s.watchCertificates()
+	go s.opts.keys.WatchExpiry(s.opts.Logger, s.done)
 	if len(s.opts.Join) > 0 {
 		ctx, cancel := context.WithCancel(context.Background())
 		var watching sync.WaitGroup
-		watching.Go(func() { s.watchJoin(ctx) })
+		watching.Go(func() {
+			s.starter.WatchJoin(ctx, func() (leaderless, sole bool) {
+				v := s.router.View()
+				return v != nil && v.Leader == 0, v == nil || v.Sole
+			})
+		})
 		defer watching.Wait()
 		defer cancel()
 	}
@@ -253,7 +281,7 @@ func (s *Server) Serve() error {
 	accept := s.early.take()
 	if accept == nil {
 		accept = make(chan error, 1)
-		go func() { accept <- s.grpc.Serve(s.door.listener(s.opts.Listener)) }()
+		go func() { accept <- s.grpc.Serve(s.door.Wrap(s.opts.Listener)) }()
 	}
 
 	select {
@@ -268,13 +296,13 @@ func (s *Server) Serve() error {
 
 // sayServing is the line that tells what was found at the start.
 func (s *Server) sayServing() {
-	r := s.storage.recovered
+	r := s.storage.Recovered
 	took := max(s.opts.Clock()-s.opened, 1)
 	s.recovery.Store(int64(took))
 	s.opts.Logger.Info("serving",
 		"address", s.opts.Listener.Addr().String(),
 		"dir", s.opts.Dir,
-		"created", s.storage.created,
+		"created", s.storage.Created,
 		"cluster", fmt.Sprintf("%x", r.Identity.ClusterID),
 		"member", fmt.Sprintf("%x", r.Identity.MemberID),
 		"snapshot_index", r.Snapshot.Index,
@@ -282,10 +310,10 @@ func (s *Server) sayServing() {
 		"entries", r.Report.Entries,
 		"segments", r.Report.Segments,
 		"torn_bytes", r.Report.TornBytes,
-		"clean", s.storage.created || r.Report.Sealed,
+		"clean", s.storage.Created || r.Report.Sealed,
 		"version", s.opts.Version,
 		"took", inWords(took))
-	s.storage.recovered = nil // large, and the node has it
+	s.storage.Recovered = nil // large, and the node has it
 }
 
 // Stop shuts the server down gracefully and waits for Serve to return. It may be called more than
@@ -295,12 +323,12 @@ func (s *Server) Stop() {
 		close(s.stop)
 		if s.started.CompareAndSwap(false, true) {
 			s.inbox.close()
-			s.group.mesh.Close()
+			s.starter.Mesh.Close()
 			s.stopNow()
 			if s.opts.Listener != nil {
 				s.warnIf(s.opts.Listener.Close(), "closing the listener")
 			}
-			s.warnIf(s.storage.close(), "closing the data directory")
+			s.warnIf(s.storage.Close(), "closing the data directory")
 			close(s.done)
 		}
 	})
@@ -315,3 +343,24 @@ func (s *Server) warnIf(err error, doing string) {
 
 // inWords is a duration for log lines: JSON would show it as a bare number.
 func inWords(d time.Duration) string { return d.Round(time.Microsecond).String() }
+
+// warnOfNetwork says what a server risks that others can reach, and that asks nobody who he is.
+func (s *Server) warnOfNetwork() {
+	if s.opts.keys != nil || s.opts.Listener == nil {
+		return
+	}
+	if at, ok := s.opts.Listener.Addr().(*net.TCPAddr); ok && !at.IP.IsLoopback() {
+		s.opts.Logger.Warn("TLS is off, so traffic is not encrypted and anyone who can reach this address can acquire, revoke and read everything: "+
+			"create certificates with 'dlm certs ca' and 'dlm certs issue server --host HOST', and start the server with --tls-cert, --tls-key and --tls-client-ca",
+			"address", at.String())
+	}
+}
+
+// ErrFenced is wrapped by the error of Open or Serve if the data directory must neither vote nor
+// serve: it was removed from its cluster, rolled back or cloned, or it is a cluster's only voter and
+// conflicts with another cluster. The directory stays fenced across restarts; see [Options.Rejoin].
+var ErrFenced = admission.ErrFenced
+
+// ErrRestart is wrapped by the error of Serve when the server has to be opened again: it has downloaded
+// a newer state from another member, or it is about to rejoin. It is not a failure.
+var ErrRestart = errors.New("grpcserver: the server must be reopened to load its new state")

@@ -17,6 +17,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	dlmv1 "dlm/api/dlm/v1"
+	"dlm/grpcserver/internal/outbox"
 	"dlm/wal/osfs"
 )
 
@@ -261,9 +262,9 @@ func testClientThatDoesNotRead(t *testing.T, over connector) {
 		for deaf.Send(&frame) == nil { // blocks once the server has ended the stream, and fails once we know
 		}
 	}()
-	for i := uint64(1); s.share.streams.Load() > 0; i++ {
+	for i := uint64(1); s.share.Streams.Load() > 0; i++ {
 		must(t, c, acquire(session, i, fmt.Sprint("lock", i), nil)) // others are served
-		if waits := s.share.bytes.Load(); waits > s.opts.OutboxBytes+sendBytes {
+		if waits := s.share.Bytes.Load(); waits > s.opts.OutboxBytes+outbox.MergeBytes {
 			t.Errorf("%d bytes wait to be sent", waits)
 		}
 	}
@@ -274,7 +275,7 @@ func testClientThatDoesNotRead(t *testing.T, over connector) {
 	<-sent
 	deaf.leave()
 	s.left(1, 0)
-	if waits := s.share.bytes.Load(); waits != 0 {
+	if waits := s.share.Bytes.Load(); waits != 0 {
 		t.Errorf("%d bytes wait for nobody", waits)
 	}
 }

@@ -11,12 +11,13 @@ import (
 
 	dlmv1 "dlm/api/dlm/v1"
 	"dlm/api/dlm/v1/dlmv1grpc"
+	"dlm/grpcserver/internal/listener"
+	"dlm/grpcserver/internal/outbox"
 )
 
 // What a stream or a call ends with when it is the server that ends it.
 var (
-	errNotReading  = status.Error(codes.ResourceExhausted, "the client is not reading its responses: the send buffer limit is exceeded")
-	errStopping    = status.Error(codes.Unavailable, "the server is stopping")
+	errStopping    = listener.ErrStopping
 	errFailed      = status.Error(codes.Unavailable, "the server has failed and is stopping")
 	errManyStreams = status.Error(codes.ResourceExhausted, "too many streams are open")
 	errManyCalls   = status.Error(codes.ResourceExhausted, "too many calls are in flight")
@@ -42,46 +43,46 @@ func (s service) Stream(st grpc.BidiStreamingServer[dlmv1.ClientFrame, dlmv1.Ser
 // stream serves one client. It only waits: reader and writer are goroutines of their own. They end, wherever they are blocked, when what
 // carries the stream does, and its owner ends that when stream has returned.
 func (s service) stream(ctx context.Context, stream frames) error {
-	defer s.share.streams.Add(-1)
-	if s.share.streams.Add(1) > s.opts.MaxStreams {
+	defer s.share.Streams.Add(-1)
+	if s.share.Streams.Add(1) > s.opts.MaxStreams {
 		return errManyStreams
 	}
-	out := newOutbox(&s.share)
-	if _, bare := stream.(bareStream); !bare {
-		out.remembers()
+	out := outbox.New(&s.share)
+	if _, bare := stream.(listener.RawStream); !bare {
+		out.TrackRequests()
 	}
 	id := s.lastConn.Add(1)
-	if !s.inbox.put(event{kind: eventStream, conn: id, peer: out, who: callerOf(ctx)}) {
+	if !s.inbox.put(event{kind: eventStream, conn: id, peer: out, who: listener.Caller(ctx)}) {
 		return errStopping
 	}
 	defer s.inbox.put(event{kind: eventDisconnect, conn: id})
 	s.running.Go(func() { s.read(stream, id, out) })
-	s.running.Go(func() { write(stream, out) })
+	s.running.Go(func() { outbox.Write(stream, out) })
 	select {
-	case <-out.done:
+	case <-out.Done():
 	case <-ctx.Done():
-		out.abort(ctx.Err())
+		out.Abort(ctx.Err())
 	}
-	return out.err()
+	return out.Err()
 }
 
 // read brings what the client sends to the node, one frame at a time.
-func (s service) read(stream frames, id uint64, out *outbox) {
+func (s service) read(stream frames, id uint64, out *outbox.Outbox) {
 	var alone solitude
 	for {
 		f, err := stream.Recv()
 		if errors.Is(err, io.EOF) {
 			// The client has said everything and may still want its answers.
-			out.halfClose()
+			out.HalfClose()
 			return
 		}
 		if err != nil {
-			out.abort(err)
+			out.Abort(err)
 			return
 		}
 		n := len(f.GetRequests()) + len(f.GetReads())
 		e := event{kind: eventFrame, conn: id, frame: f}
-		if only := s.only(&alone); alone.frame(n, out.took(n)) && only && s.carry(e, stream, out) {
+		if only := s.only(&alone); alone.frame(n, out.Received(n)) && only && s.carry(e, stream, out) {
 			s.look(stream, &alone)
 			continue
 		}
@@ -89,49 +90,6 @@ func (s service) read(stream frames, id uint64, out *outbox) {
 			return // the node goroutine ends the stream
 		}
 	}
-}
-
-// write is the stream's writer.
-func write(stream frames, out *outbox) {
-	for send(stream, out, false) {
-		select {
-		case <-out.wake:
-		case <-out.done:
-			return
-		}
-	}
-}
-
-// send sends whatever is ready in as few messages as it can. It says false if the stream has failed.
-func send(stream frames, out *outbox, claimer bool) bool {
-	for f := out.next(claimer); f != nil; f = out.next(claimer) {
-		answers, waits := counts(f)
-		out.sends(answers, waits)
-		if err := stream.Send(f); err != nil {
-			out.abort(err)
-			return false
-		}
-		if out.asked != nil {
-			out.answered(answers - len(f.GetAnswers()))
-		}
-	}
-	return true
-}
-
-// counts are the answers in a frame, and how often it says that an acquire or a watch waits.
-func counts(f *dlmv1.ServerFrame) (answers, waits int) {
-	for _, a := range f.GetReads() {
-		if a.GetWaits() {
-			waits++
-			answers--
-		}
-	}
-	for _, m := range f.GetNotices() {
-		if m.GetKind() == dlmv1.Notice_KIND_QUEUED {
-			waits++
-		}
-	}
-	return answers + len(f.GetAnswers()) + len(f.GetReads()), waits
 }
 
 // Call makes one request.
@@ -176,24 +134,24 @@ func (s service) unary(ctx context.Context, f *dlmv1.ClientFrame) (*dlmv1.Server
 	if s.calls.Add(1) > s.opts.MaxCalls {
 		return nil, errManyCalls
 	}
-	r := newReply()
-	r.stays = len(f.GetRequests()) == 1 && f.GetRequests()[0].GetAcquire().GetCancelWithCall()
+	r := outbox.NewReply()
+	r.Stays = len(f.GetRequests()) == 1 && f.GetRequests()[0].GetAcquire().GetCancelWithCall()
 	id := s.lastConn.Add(1)
-	if !s.inbox.put(event{kind: eventCall, conn: id, peer: r, who: callerOf(ctx), frame: f}) {
+	if !s.inbox.put(event{kind: eventCall, conn: id, peer: r, who: listener.Caller(ctx), frame: f}) {
 		return nil, errStopping
 	}
 	var got *dlmv1.ServerFrame
 	var err error
 	select {
-	case got = <-r.frame:
-	case err = <-r.err:
+	case got = <-r.Frame:
+	case err = <-r.Err:
 	case <-ctx.Done():
 		err = status.FromContextError(ctx.Err()).Err()
-		if !r.stays {
+		if !r.Stays {
 			s.inbox.put(event{kind: eventDisconnect, conn: id})
 		}
 	}
-	if !r.stays {
+	if !r.Stays {
 		return got, err
 	}
 	if ctx.Err() != nil { // whatever has come, the caller does not hear it

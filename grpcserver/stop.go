@@ -6,6 +6,7 @@ import (
 	"net"
 	"time"
 
+	"dlm/replica/admission"
 	"dlm/wal"
 )
 
@@ -22,9 +23,9 @@ func (s *Server) shutdown(node <-chan error) error {
 	drained := make(chan struct{})
 	drain := func() {
 		defer close(drained)
-		s.door.close()
+		s.door.Shutdown()
 		s.grpc.GracefulStop() // closes the listener, and tells clients to go elsewhere
-		s.door.bare.Wait()
+		s.door.Wait()
 	}
 	handsOver, leads := false, make(chan bool, 1)
 	if s.inbox.put(event{kind: eventStop, leads: leads}) {
@@ -66,13 +67,13 @@ func (s *Server) shutdown(node <-chan error) error {
 	}
 	s.endDisk()
 	s.running.Wait()
-	sealed := s.storage.store.Seal()
+	sealed := s.storage.Store.Seal()
 	if errors.Is(sealed, wal.ErrFull) {
 		// Nothing is lost without it: it only tells the next start that the last batch is whole.
 		s.opts.Logger.Warn("cannot mark the log as cleanly closed; stopping anyway", "error", sealed)
 		sealed = nil
 	}
-	if err := errors.Join(sealed, s.storage.close()); err != nil {
+	if err := errors.Join(sealed, s.storage.Close()); err != nil {
 		return fmt.Errorf("grpcserver: closing the data directory: %w", err)
 	}
 	s.opts.Logger.Info("stopped", "took", inWords(time.Since(began)))
@@ -82,7 +83,10 @@ func (s *Server) shutdown(node <-chan error) error {
 // fail stops at once, after the node goroutine has ended with a fatal error. The log gets no mark: what the disk holds is for
 // the next start to find out.
 func (s *Server) fail(fatal error) error {
-	fatal = s.fenceAfter(fatal)
+	restart, fatal := s.starter.FenceAfter(fatal, admission.SoleVoter(s.loop.Describe()), s.loop.wasHealthy)
+	if restart {
+		fatal = restartError{fatal}
+	}
 	err := fmt.Errorf("grpcserver: fatal: %w", fatal)
 	if errors.Is(fatal, ErrRestart) && !errors.Is(fatal, ErrFenced) {
 		s.opts.Logger.Info("restarting with the state downloaded from another member")
@@ -101,7 +105,7 @@ func (s *Server) fail(fatal error) error {
 	}()
 	select {
 	case <-ended:
-		return errors.Join(err, s.storage.close())
+		return errors.Join(err, s.storage.Close())
 	case <-time.After(s.opts.StopTimeout):
 		return err // a task hangs in the disk, and the process ends
 	}
@@ -110,14 +114,19 @@ func (s *Server) fail(fatal error) error {
 // stopNow ends all connections, whatever they are doing, and waits for what serves them.
 func (s *Server) stopNow() {
 	s.cutOnce.Do(func() { close(s.cut) })
-	s.door.cutAll()
+	s.door.CloseAll()
 	s.grpc.Stop()
-	s.door.bare.Wait()
+	s.door.Wait()
 }
 
 // endDisk lets the log and the file goroutine end. The node goroutine, which feeds them, has ended.
 func (s *Server) endDisk() {
-	s.group.mesh.Close()
+	s.starter.Mesh.Close()
 	close(s.loop.logs)
 	close(s.loop.files)
 }
+
+// restartError is also ErrRestart, without its text.
+type restartError struct{ error }
+
+func (e restartError) Unwrap() []error { return []error{e.error, ErrRestart} }

@@ -145,7 +145,7 @@ func TestStopDoesNotWaitForLong(t *testing.T) {
 			// The answers are more than the connection takes, in however many messages, and less than ends the stream.
 			sendDeaf(overBare(s), 300)
 			synctest.Wait()
-			if n := s.share.streams.Load(); n != 1 {
+			if n := s.share.Streams.Load(); n != 1 {
 				t.Fatalf("%d streams are open", n)
 			}
 		},
@@ -172,7 +172,7 @@ func TestStopWhileADeafClientIsSentAway(t *testing.T) {
 	s := start(t, Options{Dir: t.TempDir(), OutboxBytes: 64 << 10})
 	deaf := overBare(s)
 	sendDeaf(deaf, 10_000)
-	for began := time.Now(); s.share.streams.Load() > 0; time.Sleep(time.Millisecond) {
+	for began := time.Now(); s.share.Streams.Load() > 0; time.Sleep(time.Millisecond) {
 		if time.Since(began) > time.Minute {
 			t.Fatal("it is not sent away")
 		}

@@ -1,11 +1,9 @@
 package grpcserver
 
 import (
-	"context"
 	"encoding/json"
 	"errors"
 	"io"
-	"net"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -18,6 +16,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"dlm/client"
+	"dlm/grpcserver/internal/listener"
 	"dlm/internal/certs"
 	"dlm/internal/testkit/rig"
 	"dlm/wire"
@@ -178,8 +177,8 @@ func TestAccessTokenRefused(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		_, err = bareStream{w}.Recv()
-		if want := []error{errNobodysToken, errTokenInClear}[exposed]; status.Code(err) != codes.Unauthenticated || err.Error() != want.Error() {
+		_, err = listener.RawStream{Conn: w}.Recv()
+		if want := []string{"unknown access token", "the connection is not encrypted"}[exposed]; status.Code(err) != codes.Unauthenticated || !strings.Contains(err.Error(), want) {
 			t.Errorf("exposed %d: %v, want %v", exposed, err, want)
 		}
 	}
@@ -246,41 +245,5 @@ func TestLossesAreThoseOneMayRead(t *testing.T) {
 		if !slices.Equal(locks, want) {
 			t.Errorf("%s sees the losses of %q, want %q", who, locks, want)
 		}
-	}
-}
-
-type remote struct {
-	net.Conn
-	at net.Addr
-}
-
-func (r remote) RemoteAddr() net.Addr { return r.at }
-
-func TestTokensStayPrivate(t *testing.T) {
-	for at, want := range map[net.Addr]bool{
-		&net.TCPAddr{IP: net.IPv4(127, 0, 0, 9)}: true, &net.TCPAddr{IP: net.IPv6loopback}: true, &net.UnixAddr{Name: "@"}: true,
-		&net.TCPAddr{IP: net.IPv4(192, 0, 2, 1)}: false,
-	} {
-		if got := isPrivate(&doorConn{Conn: remote{at: at}}); got != want {
-			t.Errorf("from %v: %v", at, got)
-		}
-	}
-	for header, want := range map[string]string{
-		"Bearer dlm_x": "dlm_x", "bearer  dlm_x ": "dlm_x", "Bearer eyJ": "", "Basic dlm_x": "", "Bearer": "", "": "",
-	} {
-		if token, shown := tokenOf(header); shown != (want != "") || shown && token != want {
-			t.Errorf("%q: %q, %v", header, token, shown)
-		}
-	}
-	for _, bad := range []string{"", "\x01\x00\x00\x00\x01x", "\x03\x00\x00\x00\x00", "\x03\xff\xff\xff\xff", "\x03\x00\x00\x00\x09half"} {
-		if token, err := wire.ReadToken(strings.NewReader(bad)); err == nil {
-			t.Errorf("%q: the token %q", bad, token)
-		}
-	}
-	if _, err := wire.ReadToken(io.MultiReader(strings.NewReader("\x03\x00\x00\x00\x01x"), nil)); err != nil {
-		t.Error(err)
-	}
-	if who := callerOf(context.Background()); who != "" {
-		t.Errorf("nobody is %q", who)
 	}
 }

@@ -127,13 +127,12 @@ func cutOrUnavailable(err error) bool { return cut(err) || status.Code(err) == c
 func (r *running) left(connections int, streams int64) {
 	r.t.Helper()
 	count := func() int {
-		r.door.mu.Lock()
-		defer r.door.mu.Unlock()
-		return len(r.door.conns)
+		open, _ := r.door.Open()
+		return len(open)
 	}
-	for began := time.Now(); count() != connections || r.share.streams.Load() != streams; time.Sleep(5 * time.Millisecond) {
+	for began := time.Now(); count() != connections || r.share.Streams.Load() != streams; time.Sleep(5 * time.Millisecond) {
 		if time.Since(began) > time.Minute {
-			r.t.Fatalf("the door knows %d connections, want %d; %d streams are open, want %d", count(), connections, r.share.streams.Load(), streams)
+			r.t.Fatalf("the door knows %d connections, want %d; %d streams are open, want %d", count(), connections, r.share.Streams.Load(), streams)
 		}
 	}
 }

@@ -18,6 +18,8 @@ import (
 
 	dlmv1 "dlm/api/dlm/v1"
 	"dlm/client"
+	"dlm/grpcserver/internal/forward"
+	"dlm/grpcserver/internal/outbox"
 	"dlm/wal/osfs"
 	"dlm/wal/vfs"
 )
@@ -52,7 +54,7 @@ func saysWhy(t *testing.T, s *Server, address, reason string) {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	ctx, cancel := context.WithTimeout(t.Context(), 2*electionTime)
+	ctx, cancel := context.WithTimeout(t.Context(), 2*forward.ElectionTime)
 	defer cancel()
 	if _, err := c.Status(ctx); err == nil || !strings.Contains(err.Error(), reason) {
 		t.Errorf("a client of the library: %v", err)
@@ -100,13 +102,13 @@ func TestNoLeaderIsTold(t *testing.T) {
 
 // witness is a call that looks at the server at the instant of its answer.
 type witness struct {
-	*reply
+	*outbox.Reply
 	look func()
 }
 
-func (w witness) deliver(f *dlmv1.ServerFrame, size int64) bool {
+func (w witness) Deliver(f *dlmv1.ServerFrame, size int64) bool {
 	w.look()
-	return w.reply.deliver(f, size)
+	return w.Reply.Deliver(f, size)
 }
 
 // A client that hears of the end of a lead connects again at once. The door must not let it in to the same server.
@@ -117,11 +119,11 @@ func TestDoorKnowsBeforeClients(t *testing.T) {
 	abort(all[1:])
 	s := all[0].server()
 	var letsIn bool
-	w := witness{newReply(), func() { letsIn = s.group.seen.Load().Leads || s.Ready() }}
+	w := witness{outbox.NewReply(), func() { letsIn = s.router.View().Leads || s.Ready() }}
 	open := &dlmv1.Request{Op: &dlmv1.Request_Open{Open: &dlmv1.Open{Key: []byte("0123456789abcdef")}}}
 	s.inbox.put(event{kind: eventCall, conn: s.lastConn.Add(1), peer: w, frame: &dlmv1.ClientFrame{Requests: []*dlmv1.Request{open}}})
 	select {
-	case f := <-w.frame:
+	case f := <-w.Frame:
 		if why := f.GetAnswers()[0].GetReason(); why != dlmv1.Reason_REASON_NOT_LEADER || letsIn {
 			t.Errorf("the answer is %v; the door lets clients in meanwhile: %v", why, letsIn)
 		}

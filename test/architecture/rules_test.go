@@ -99,6 +99,34 @@ var rules = []rule{
 		ours: []string{api, "dlm/wire", "dlm/replica", "dlm/replica/admission", certs},
 	},
 	{
+		pkg: "dlm/grpcserver/internal/ratelog", why: "a rate limit for log lines knows nothing of what they say",
+	},
+	{
+		pkg: "dlm/grpcserver/internal/outbox", why: "a send queue knows frames, and neither the node that fills it nor the connection that drains it",
+		ours: []string{api}, theirs: []string{grpc + "/codes", grpc + "/status"},
+	},
+	{
+		pkg: "dlm/grpcserver/internal/datadir", why: "a data directory is created, opened and restored without the network",
+		ours: []string{api, "dlm/core", "dlm/replica", "dlm/replica/backup", "dlm/wal", "dlm/wal/"}, theirs: []string{"golang.org/x/sys/unix"},
+	},
+	{
+		pkg: "dlm/grpcserver/internal/listener", why: "the port classifies and authenticates connections; it knows neither the node nor the other members",
+		ours: []string{api, "dlm/core", "dlm/wal", "dlm/wire", certs}, theirs: []string{grpc + "/", "golang.org/x/sys/unix", "github.com/prometheus/client_golang/"},
+	},
+	{
+		pkg: "dlm/grpcserver/internal/forward", why: "forwarding follows the view that it is given, and never asks the node",
+		ours:   []string{api, "dlm/wire", "dlm/replica/relay", "dlm/grpcserver/internal/listener", "dlm/grpcserver/internal/transport"},
+		theirs: []string{grpc + "/codes", grpc + "/status"},
+	},
+	{
+		pkg: "dlm/grpcserver/internal/startup", why: "a start carries out the admission decisions, and serves no client",
+		ours: []string{
+			api, "dlm/replica", "dlm/replica/admission", "dlm/wal",
+			"dlm/grpcserver/internal/datadir", "dlm/grpcserver/internal/ratelog", "dlm/grpcserver/internal/transport",
+		},
+		theirs: []string{protobuf},
+	},
+	{
 		pkg: "dlm/grpcserver/...", why: "the server's shell runs a replica on a disk behind gRPC; it must not reach past the replica into raft, nor know clients or the simulator",
 		ours:   []string{api, stubs, "dlm/wire", "dlm/replica", "dlm/replica/admission", "dlm/replica/backup", "dlm/replica/relay", "dlm/core", "dlm/wal", "dlm/wal/vfs", "dlm/wal/osfs", "dlm/grpcserver/", certs, slewed, steady},
 		theirs: []string{protobuf, raft + "/raftpb", grpc, grpc + "/", "google.golang.org/genproto/googleapis/rpc/", "golang.org/x/sync/errgroup", "golang.org/x/sys/unix", "github.com/prometheus/client_golang/"},

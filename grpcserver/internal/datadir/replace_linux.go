@@ -1,4 +1,4 @@
-package grpcserver
+package datadir
 
 import (
 	"io/fs"
@@ -15,7 +15,7 @@ func exchange(a, b string) error {
 }
 
 // ownAs gives what is in a directory to the owner of another one: an operator is often root, and the server is not.
-func ownAs(dir, like string) error {
+func ChownLike(dir, like string) error {
 	info, err := os.Stat(like)
 	if err != nil {
 		return err

@@ -1,6 +1,6 @@
 //go:build !linux
 
-package grpcserver
+package listener
 
 import "net"
 

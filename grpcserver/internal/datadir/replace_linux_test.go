@@ -1,4 +1,4 @@
-package grpcserver
+package datadir
 
 import (
 	"errors"
@@ -31,12 +31,12 @@ func TestTakenPlaceThatCannotBeSynced(t *testing.T) {
 	err := make(chan error)
 	go func() {
 		runtime.LockOSThread() // and never unlocked: the thread ends with the goroutine
-		err <- errors.Join(syscall.Setfsuid(65534), takePlace(a, b, b+FormerSuffix))
+		err <- errors.Join(syscall.Setfsuid(65534), Replace(a, b, b+".former"))
 	}()
 	if err := <-err; !errors.Is(err, fs.ErrPermission) {
 		t.Errorf("it ends with %v", err)
 	}
-	for dir, want := range map[string]string{b: a, b + FormerSuffix: b} {
+	for dir, want := range map[string]string{b: a, b + ".former": b} {
 		if was, err := os.ReadFile(filepath.Join(dir, "was")); err != nil || string(was) != want {
 			t.Errorf("%s has what was in %q, %v", dir, was, err)
 		}

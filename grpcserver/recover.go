@@ -11,6 +11,7 @@ import (
 
 	dlmv1 "dlm/api/dlm/v1"
 	"dlm/core"
+	"dlm/grpcserver/internal/datadir"
 	"dlm/replica"
 	"dlm/wal"
 	"dlm/wal/osfs"
@@ -78,7 +79,7 @@ func RecoverMember(dir string, o Recovery) (r RecoveredMember, err error) {
 	if err := r.remake(dir, o); err != nil {
 		return r, err
 	}
-	if err := ownAs(r.Dir, dir); err != nil {
+	if err := datadir.ChownLike(r.Dir, dir); err != nil {
 		return r, err
 	}
 	if o.Into != "" {
@@ -86,21 +87,7 @@ func RecoverMember(dir string, o Recovery) (r RecoveredMember, err error) {
 	}
 	made := r.Dir
 	r.Dir = dir
-	return r, takePlace(made, dir, r.Old)
-}
-
-// takePlace puts a directory in the place of another one, which is called old from then on.
-func takePlace(made, dir, old string) error {
-	if err := exchange(made, dir); err != nil {
-		return errors.Join(fmt.Errorf("cannot replace %s with the new cluster: recover into another directory: %w", dir, err), os.RemoveAll(made))
-	}
-	if err := os.Rename(made, old); err != nil {
-		return fmt.Errorf("the new cluster is in %s, but the old state in %s cannot be renamed to %s: %w", dir, made, old, err)
-	}
-	if err := osfs.New().SyncDir(filepath.Dir(dir)); err != nil {
-		return fmt.Errorf("the new cluster is in %s, and the old state is in %s, but a power failure may undo the change: %w", dir, old, err)
-	}
-	return nil
+	return r, datadir.Replace(made, dir, r.Old)
 }
 
 // remake makes r.Dir.

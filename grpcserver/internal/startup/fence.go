@@ -1,4 +1,4 @@
-package grpcserver
+package startup
 
 import (
 	"context"
@@ -8,16 +8,12 @@ import (
 	"strings"
 
 	dlmv1 "dlm/api/dlm/v1"
+	"dlm/grpcserver/internal/datadir"
 	"dlm/grpcserver/internal/transport"
 	"dlm/replica"
 	"dlm/replica/admission"
 	"dlm/wal"
 )
-
-// ErrFenced is wrapped by the error of Open or Serve if the data directory must neither vote nor
-// serve: it was removed from its cluster, rolled back or cloned, or it is a cluster's only voter and
-// conflicts with another cluster. The directory stays fenced across restarts; see [Options.Rejoin].
-var ErrFenced = admission.ErrFenced
 
 // fencedError adds to a fence what the operator can do.
 type fencedError struct {
@@ -44,28 +40,28 @@ func (e fencedError) Unwrap() []error {
 }
 
 // storedFence returns the error of a directory that an earlier run has fenced, or nil.
-func storedFence(o Options) error {
-	fenced, reason, evidence, err := wal.Fenced(o.FS, o.Dir)
+func storedFence(o Config) error {
+	fenced, reason, evidence, err := wal.Fenced(o.Dir.FS, o.Dir.Path)
 	if !fenced {
 		return err
 	}
 	if reason == "" {
 		reason, evidence = "unknown", "it contains the file "+wal.FenceName
 	}
-	return fencedError{&admission.Fence{Reason: admission.Reason(reason), Evidence: evidence}, o.Dir}
+	return fencedError{&admission.Fence{Reason: admission.Reason(reason), Evidence: evidence}, o.Dir.Path}
 }
 
 // storeFence makes a fence durable, and returns it as an error.
-func storeFence(o Options, f *admission.Fence) error {
-	if err := wal.Fence(o.FS, o.Dir, string(f.Reason), f.Evidence); err != nil {
-		return fmt.Errorf("%w The fence could not be stored, so do not start this directory again: %w", fencedError{f, o.Dir}, err)
+func storeFence(o Config, f *admission.Fence) error {
+	if err := wal.Fence(o.Dir.FS, o.Dir.Path, string(f.Reason), f.Evidence); err != nil {
+		return fmt.Errorf("%w The fence could not be stored, so do not start this directory again: %w", fencedError{f, o.Dir.Path}, err)
 	}
-	return fencedError{f, o.Dir}
+	return fencedError{f, o.Dir.Path}
 }
 
 // fenceAfter stores the fence that a fatal error of the node calls for, and returns the error for
 // Serve. With Rejoin it also asks for a restart, except when an operator has just removed the member.
-func (s *Server) fenceAfter(fatal error) error {
+func (s *Starter) FenceAfter(fatal error, sole, wasReady bool) (restart bool, err error) {
 	f := &admission.Fence{Evidence: strings.TrimPrefix(fatal.Error(), "replica: ")}
 	switch {
 	case errors.As(fatal, &f):
@@ -73,29 +69,20 @@ func (s *Server) fenceAfter(fatal error) error {
 		f.Reason = admission.Removed
 	case errors.Is(fatal, replica.ErrRolledBack):
 		f.Reason = admission.RolledBack
-	case s.opts.Rejoin && errors.As(fatal, new(*wal.DamageError)) && !admission.SoleVoter(s.loop.describe()):
+	case s.config.Rejoin && errors.As(fatal, new(*wal.DamageError)) && !sole:
 		f.Reason = admission.Corrupt // Open does not read the data files, so it needs to be told
 	default:
-		return fatal
+		return false, fatal
 	}
-	err := storeFence(s.opts, f)
-	if s.opts.Rejoin && (f.Reason != admission.Removed || !s.loop.wasHealthy) {
-		return restartError{err}
-	}
-	return err
+	return s.config.Rejoin && (f.Reason != admission.Removed || !wasReady), storeFence(s.config, f)
 }
 
-// restartError is also ErrRestart, without its text.
-type restartError struct{ error }
-
-func (e restartError) Unwrap() []error { return []error{e.error, ErrRestart} }
-
 // rejoin waits until the fenced or corrupt store may be set aside, and does that.
-func (s *Server) rejoin(ctx context.Context, st *storage, cause error) error {
-	o := s.opts
+func (s *Starter) rejoin(ctx context.Context, st *datadir.Dir, cause error) error {
+	o := s.config
 	if !errors.Is(cause, wal.ErrSettingAside) {
-		o.Logger.Warn("the data directory cannot serve; rejoining once the cluster has a quorum without it", "dir", o.Dir, "error", cause)
-		s.group.presence.begin(admission.Rejoining, [16]byte{}, 0, nil)
+		o.Log.Warn("the data directory cannot serve; rejoining once the cluster has a quorum without it", "dir", o.Dir.Path, "error", cause)
+		s.presence.begin(admission.Rejoining, [16]byte{}, 0, nil)
 		held, err := s.describeStore(st)
 		if err != nil {
 			return err
@@ -106,9 +93,9 @@ func (s *Server) rejoin(ctx context.Context, st *storage, cause error) error {
 			return err
 		}
 	}
-	aside, err := wal.SetAside(o.FS, o.Dir)
+	aside, err := wal.SetAside(o.Dir.FS, o.Dir.Path)
 	if err == nil {
-		o.Logger.Warn("moved the old data aside and joining as a new member; delete that directory when you no longer need it", "audit", "rejoin", "dir", aside)
+		o.Log.Warn("moved the old data aside and joining as a new member; delete that directory when you no longer need it", "audit", "rejoin", "dir", aside)
 	}
 	return err
 }
@@ -131,31 +118,31 @@ func (e keptError) Error() string {
 func (e keptError) Unwrap() []error { return []error{e.cause, e.refusal} }
 
 // describeStore returns what is known about a store that will not serve, and leaves it closed.
-func (s *Server) describeStore(st *storage) (*dlmv1.PeerHello, error) {
-	if err := st.closeStore(); err != nil {
+func (s *Starter) describeStore(st *datadir.Dir) (*dlmv1.PeerHello, error) {
+	if err := st.CloseStore(); err != nil {
 		return nil, err
 	}
 	node, err := s.recoverNode(st)
 	switch {
 	case err == nil:
-		return node.Describe(), st.closeStore()
+		return node.Describe(), st.CloseStore()
 	case !errors.As(err, new(*wal.DamageError)) && !errors.Is(err, wal.ErrNoStore):
 		return nil, err
 	}
 	held := &dlmv1.PeerHello{Used: true}
-	if id, ok := wal.ReadIdentity(s.opts.FS, s.opts.Dir); ok {
+	if id, ok := wal.ReadIdentity(s.config.Dir.FS, s.config.Dir.Path); ok {
 		held.ClusterId, held.Member = id.ClusterID[:], id.MemberID
 	}
 	return held, nil
 }
 
 // awaitQuorum probes the addresses to join, and the leader that they name.
-func (s *Server) awaitQuorum(ctx context.Context, held *dlmv1.PeerHello) error {
-	o, decision := s.opts, admission.Rejoin{Directory: held}
+func (s *Starter) awaitQuorum(ctx context.Context, held *dlmv1.PeerHello) error {
+	o, decision := s.config, admission.Rejoin{Directory: held}
 	var leaders []string
 	for {
 		began := o.Clock()
-		answers := s.group.mesh.Probe(ctx, o.Join, leaders, nil)
+		answers := s.Mesh.Probe(ctx, o.Join, leaders, nil)
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
 		}
@@ -163,8 +150,8 @@ func (s *Server) awaitQuorum(ctx context.Context, held *dlmv1.PeerHello) error {
 		if why == nil || errors.Is(why, admission.ErrKeep) {
 			return why
 		}
-		if s.group.newcomer.waiting(why) {
-			o.Logger.Info("waiting to rejoin", "error", why)
+		if s.newcomer.waiting(why) {
+			o.Log.Info("waiting to rejoin", "error", why)
 		}
 		leaders = nil
 		for _, a := range answers {

@@ -1,9 +1,9 @@
 //go:build !linux
 
-package grpcserver
+package datadir
 
 import "errors"
 
 func exchange(string, string) error { return errors.ErrUnsupported }
 
-func ownAs(string, string) error { return nil }
+func ChownLike(string, string) error { return nil }

@@ -1,14 +1,20 @@
-package grpcserver
+package forward
 
 import (
 	"context"
-	"encoding/binary"
 	"errors"
 	"io"
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	dlmv1 "dlm/api/dlm/v1"
+	"dlm/grpcserver/internal/listener"
+	"dlm/grpcserver/internal/transport"
 	"dlm/replica/relay"
 	"dlm/wire"
 )
@@ -17,7 +23,7 @@ import (
 const (
 	// electionTime is how long a member may know no leader before it says so: an election takes less. The library's clients wait as long at
 	// each attempt, whoever leads: that is shorter than they wait for the first word, so they hear why.
-	electionTime = 1500 * time.Millisecond
+	ElectionTime = 1500 * time.Millisecond
 	// leaderPatience is how long others wait for a leader that is known.
 	leaderPatience = 5 * time.Second
 )
@@ -28,7 +34,7 @@ var errElsewhere = errors.New("grpcserver: another member is the leader")
 // route decides who serves a client that has connected here: this server, or the leader, to whom its connection is then passed on. first is
 // what the client has said so far. It returns when that is decided: pass is nil if this server does. If nobody can, this server tells the client
 // why.
-func (g *group) route(c *doorConn, first []byte, relayed bool) (pass func(), why, err error) {
+func (g *Router) Route(c *listener.Conn, first []byte, relayed bool) (pass func(), why, err error) {
 	if g.seen.Load() == nil {
 		return nil, nil, nil // alone
 	}
@@ -39,7 +45,7 @@ func (g *group) route(c *doorConn, first []byte, relayed bool) (pass func(), why
 	room := false // for a connection to the leader, that nobody has yet
 	defer func() {
 		if room {
-			g.s.door.endPass()
+			g.Mux.EndForward()
 		}
 	}()
 	for {
@@ -50,17 +56,17 @@ func (g *group) route(c *doorConn, first []byte, relayed bool) (pass func(), why
 		case relay.Close:
 			return nil, nil, errElsewhere
 		case relay.Pass:
-			if room = room || g.s.door.beginPass(); !room {
-				return nil, errCrowded, nil
+			if room = room || g.Mux.BeginForward(); !room {
+				return nil, listener.ErrFull, nil
 			}
-			if leader, err := g.greetIn(v, c.who, c.exposed, first); err == nil {
-				if string(first) == wire.TokenPreface && !g.isPrivate(leader) {
+			if leader, err := g.greetIn(v, c, first); err == nil {
+				if string(first) == wire.TokenPreface && !g.Private(leader) {
 					_ = leader.Close()
 					return nil, errTokenStays, nil
 				}
 				room = false
 				return func() {
-					defer g.s.door.endPass()
+					defer g.Mux.EndForward()
 					g.pass(c, leader, conn, first)
 				}, nil, nil
 			}
@@ -69,88 +75,55 @@ func (g *group) route(c *doorConn, first []byte, relayed bool) (pass func(), why
 			}
 		}
 		waited := time.Since(began)
-		enough := waited >= leaderPatience || library && waited >= electionTime ||
-			!library && v.Leader == 0 && time.Since(v.since) >= electionTime
+		enough := waited >= leaderPatience || library && waited >= ElectionTime ||
+			!library && v.Leader == 0 && time.Since(v.since) >= ElectionTime
 		switch {
 		case enough && v.Leader != 0 && v.Leader != v.Self:
 			return nil, errCutOff, nil
 		case enough:
-			return nil, g.s.why(), nil
+			return nil, g.Why(), nil
 		}
 		decide = conn.Decide
 		select {
 		case <-v.changed:
 		case <-time.After(relay.Pause):
 			decide = conn.Retry
-		case <-g.s.stop:
-			return nil, nil, errStopping
-		case <-g.s.cut:
-			return nil, nil, errStopping
+		case <-g.Stop:
+			return nil, nil, listener.ErrStopping
+		case <-g.Cut:
+			return nil, nil, listener.ErrStopping
 		}
 	}
 }
 
 // greetIn connects to the leader of a view, and tells it who the client is and what it has sent. It
 // gives up when the view changes, because a frozen leader accepts connections too.
-func (g *group) greetIn(v *view, who string, exposed bool, first []byte) (net.Conn, error) {
+func (g *Router) greetIn(v *View, client *listener.Conn, first []byte) (net.Conn, error) {
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
 	go func() {
 		select {
 		case <-v.changed:
 			cancel()
-		case <-g.s.cut:
+		case <-g.Cut:
 			cancel()
 		case <-ctx.Done():
 		}
 	}()
-	leader, err := g.mesh.DialForward(ctx, v.Leader)
+	leader, err := g.Mesh.DialForward(ctx, v.Leader)
 	if err != nil {
 		return nil, err
 	}
-	said := []byte{0}
-	if exposed {
-		said[0] = 1
-	}
-	said = binary.LittleEndian.AppendUint16(said, uint16(len(who)))
-	if _, err := leader.Write(append(append(said, who...), first...)); err != nil {
+	if _, err := leader.Write(client.ForwardHeader(first)); err != nil {
 		return nil, errors.Join(err, leader.Close())
 	}
 	return leader, nil
 }
 
-// relayed is the other side of greetIn, behind the preface: what the client has said. The connection is the client's from then on.
-func (s *Server) relayed(c *doorConn) (first []byte, err error) {
-	if err := s.withPeer(c, s.group.mesh.AcceptForward); err != nil {
-		return nil, err
-	}
-	_ = c.SetDeadline(time.Now().Add(connectTimeout))
-	var head [3]byte
-	if _, err := io.ReadFull(c, head[:]); err != nil {
-		return nil, err
-	}
-	c.exposed = head[0] != 0
-	who, first := make([]byte, binary.LittleEndian.Uint16(head[1:])), make([]byte, len(wire.Preface))
-	if _, err := io.ReadFull(c, who); err != nil {
-		return nil, err
-	}
-	if _, err := io.ReadFull(c, first); err != nil {
-		return nil, err
-	}
-	c.refused = nil // the certificate at the other end was the member's
-	if c.who = ""; c.secure != nil {
-		c.who = string(who) // a member that does not encrypt has seen no client's certificate
-	}
-	if c.secure != nil && c.who == "" {
-		c.refused = errNoCertificate
-	}
-	return first, c.SetDeadline(time.Now().Add(connectTimeout))
-}
-
 // pass connects the client with the leader until one of them ends it, or a newer one leads: the client then connects again.
-func (g *group) pass(client, leader net.Conn, conn *relay.Conn, first []byte) {
-	noticeSilence(client)
-	noticeSilence(leader)
+func (g *Router) pass(client, leader net.Conn, conn *relay.Conn, first []byte) {
+	listener.DetectSilence(client)
+	listener.DetectSilence(leader)
 	_ = client.SetDeadline(time.Time{}) // that of the handshake
 	var mu sync.Mutex                   // guards conn
 	ended := make(chan struct{})
@@ -178,7 +151,7 @@ func (g *group) pass(client, leader net.Conn, conn *relay.Conn, first []byte) {
 			case <-v.changed:
 			case <-ended:
 				return
-			case <-g.s.stop: // another member takes the client
+			case <-g.Stop: // another member takes the client
 				end()
 				return
 			}
@@ -204,3 +177,54 @@ func (h heardFirst) Read(b []byte) (int, error) {
 	}
 	return n, err
 }
+
+// view is what the node knows of the group, until changed is closed.
+type View struct {
+	relay.View
+	Serves  bool // it answers those who are connected, also while it hands over: Leads is for those who come anew
+	Sole    bool // it is the only voter
+	Members *dlmv1.Members
+	since   time.Time // when this leader became known, or the one before unknown
+	changed chan struct{}
+}
+
+// Config connects a Router with its server.
+type Config struct {
+	Mesh *transport.Mesh
+	Mux  *listener.Mux
+	// Private reports whether nobody else can read what is sent on a connection to the leader.
+	Private func(leader net.Conn) bool
+	// Why says why the server does not serve.
+	Why func() error
+	// Warn logs what a client can cause, at a limited rate.
+	Warn func(text string, args ...any)
+	// Stop is closed when the server begins to shut down, and Cut when it ends all connections.
+	Stop, Cut <-chan struct{}
+}
+
+// Router serves or forwards each client connection. It is safe for concurrent use.
+type Router struct {
+	Config
+	seen atomic.Pointer[View]
+}
+
+// View returns the last view that was published, or nil while the server is alone.
+func (g *Router) View() *View { return g.seen.Load() }
+
+// Publish replaces the view, unless nothing has changed. Only one goroutine at a time may call it.
+func (g *Router) Publish(now relay.View, serves, sole bool, members *dlmv1.Members) {
+	old := g.seen.Load()
+	if old != nil && old.View == now && old.Serves == serves && old.Sole == sole && old.Members == members {
+		return
+	}
+	next := &View{View: now, Serves: serves, Sole: sole, Members: members, since: time.Now(), changed: make(chan struct{})}
+	if old != nil && old.Leader == now.Leader {
+		next.since = old.since
+	}
+	g.seen.Store(next)
+	if old != nil {
+		close(old.changed)
+	}
+}
+
+var errCutOff = status.Error(codes.Unavailable, "the server is running but cannot reach the leader: see its log for the cause")

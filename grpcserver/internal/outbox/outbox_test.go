@@ -1,4 +1,4 @@
-package grpcserver
+package outbox
 
 import (
 	"errors"
@@ -7,7 +7,7 @@ import (
 	dlmv1 "dlm/api/dlm/v1"
 )
 
-func deliver(o *outbox, f *dlmv1.ServerFrame) bool { return o.deliver(f, int64(f.SizeVT())) }
+func deliver(o *Outbox, f *dlmv1.ServerFrame) bool { return o.Deliver(f, int64(f.SizeVT())) }
 
 func answers(sequences ...uint64) *dlmv1.ServerFrame {
 	f := &dlmv1.ServerFrame{}
@@ -18,7 +18,7 @@ func answers(sequences ...uint64) *dlmv1.ServerFrame {
 }
 
 func TestOutboxPutsFramesTogether(t *testing.T) {
-	o := newOutbox(&outboxes{perStream: 1 << 20, total: 1 << 30})
+	o := New(&Budget{PerStream: 1 << 20, Total: 1 << 30})
 	deliver(o, &dlmv1.ServerFrame{Hello: &dlmv1.Hello{MemberId: 1}})
 	deliver(o, answers(1))
 	deliver(o, answers(2, 3))
@@ -36,13 +36,13 @@ func TestOutboxPutsFramesTogether(t *testing.T) {
 	if a, h, b := o.next(false), o.next(false), o.next(false); len(a.GetAnswers()) != 1 || h.GetHello() == nil || len(b.GetAnswers()) != 1 {
 		t.Fatalf("got %v, %v, %v: a later hello travels alone too", a, h, b)
 	}
-	if o.next(false) != nil || o.bytes != 0 || o.share.bytes.Load() != 0 {
-		t.Fatalf("something is left: %d bytes, %d shared", o.bytes, o.share.bytes.Load())
+	if o.next(false) != nil || o.bytes != 0 || o.share.Bytes.Load() != 0 {
+		t.Fatalf("something is left: %d bytes, %d shared", o.bytes, o.share.Bytes.Load())
 	}
 }
 
 func TestOutboxKeepsFramesSmall(t *testing.T) {
-	o := newOutbox(&outboxes{perStream: 8 << 20, total: 1 << 30})
+	o := New(&Budget{PerStream: 8 << 20, Total: 1 << 30})
 	for range 5 {
 		deliver(o, &dlmv1.ServerFrame{Reads: []*dlmv1.ReadAnswer{{Data: make([]byte, 400<<10)}}})
 	}
@@ -56,12 +56,12 @@ func TestOutboxKeepsFramesSmall(t *testing.T) {
 }
 
 func TestOutboxEndsAStreamThatDoesNotRead(t *testing.T) {
-	share := &outboxes{perStream: 64 << 10, total: 100 << 10}
+	share := &Budget{PerStream: 64 << 10, Total: 100 << 10}
 	big := func() *dlmv1.ServerFrame {
 		return &dlmv1.ServerFrame{Reads: []*dlmv1.ReadAnswer{{Data: make([]byte, 60<<10)}}}
 	}
-	share.streams.Store(2)
-	one, two := newOutbox(share), newOutbox(share)
+	share.Streams.Store(2)
+	one, two := New(share), New(share)
 	if !deliver(one, big()) || deliver(one, big()) {
 		t.Fatal("the first frame is always taken, the second is over the limit of the stream")
 	}
@@ -70,11 +70,11 @@ func TestOutboxEndsAStreamThatDoesNotRead(t *testing.T) {
 	default:
 		t.Fatal("the stream goes on")
 	}
-	if !errors.Is(one.err(), errNotReading) || one.next(false) != nil || share.bytes.Load() != 0 {
-		t.Fatalf("err %v, %d bytes shared", one.err(), share.bytes.Load())
+	if !errors.Is(one.Err(), ErrNotReading) || one.next(false) != nil || share.Bytes.Load() != 0 {
+		t.Fatalf("err %v, %d bytes shared", one.Err(), share.Bytes.Load())
 	}
 	// Memory is short: the share of a stream is now less than its own limit.
-	share.bytes.Add(100 << 10)
+	share.Bytes.Add(100 << 10)
 	small := &dlmv1.ServerFrame{Reads: []*dlmv1.ReadAnswer{{Data: make([]byte, 45<<10)}}}
 	if !deliver(two, small) || deliver(two, answers(1, 2)) == false {
 		t.Fatal("less than an equal share must be let in")
@@ -85,8 +85,8 @@ func TestOutboxEndsAStreamThatDoesNotRead(t *testing.T) {
 }
 
 func TestOutboxEnds(t *testing.T) {
-	share := &outboxes{perStream: 1 << 20, total: 1 << 30}
-	ended := func(o *outbox) bool {
+	share := &Budget{PerStream: 1 << 20, Total: 1 << 30}
+	ended := func(o *Outbox) bool {
 		select {
 		case <-o.done:
 			return true
@@ -95,22 +95,22 @@ func TestOutboxEnds(t *testing.T) {
 		}
 	}
 	t.Run("finish sends what is there first", func(t *testing.T) {
-		o := newOutbox(share)
+		o := New(share)
 		deliver(o, answers(1))
-		o.finish(errStopping)
+		o.Finish(errStopping)
 		if ended(o) || deliver(o, answers(2)) {
 			t.Fatal("ended too early, or took more")
 		}
-		if f := o.next(false); len(f.GetAnswers()) != 1 || o.next(false) != nil || !ended(o) || !errors.Is(o.err(), errStopping) {
-			t.Fatalf("ended %v with %v", ended(o), o.err())
+		if f := o.next(false); len(f.GetAnswers()) != 1 || o.next(false) != nil || !ended(o) || !errors.Is(o.Err(), errStopping) {
+			t.Fatalf("ended %v with %v", ended(o), o.Err())
 		}
 	})
 	t.Run("a half-closed stream ends when nothing is owed", func(t *testing.T) {
-		o := newOutbox(share)
-		o.remembers()
-		o.took(4)
-		o.halfClose()
-		o.takes([]*dlmv1.Request{{Sequence: 1}, {Sequence: 2}, {Sequence: 2}}) // the fourth is a read
+		o := New(share)
+		o.TrackRequests()
+		o.Received(4)
+		o.HalfClose()
+		o.Accepted([]*dlmv1.Request{{Sequence: 1}, {Sequence: 2}, {Sequence: 2}}) // the fourth is a read
 		deliver(o, answers(1))
 		o.next(false)
 		if o.next(false) != nil || ended(o) {
@@ -127,18 +127,45 @@ func TestOutboxEnds(t *testing.T) {
 		if ended(o) {
 			t.Fatal("ended while the last answer was being sent")
 		}
-		if o.next(false) != nil || !ended(o) || o.err() != nil {
-			t.Fatalf("ended %v with %v", ended(o), o.err())
+		if o.next(false) != nil || !ended(o) || o.Err() != nil {
+			t.Fatalf("ended %v with %v", ended(o), o.Err())
 		}
 	})
 	t.Run("abort is at once and once", func(t *testing.T) {
-		o := newOutbox(share)
+		o := New(share)
 		deliver(o, answers(1))
-		o.abort(errFailed)
-		o.abort(errStopping)
-		o.finish(errStopping)
-		if !ended(o) || !errors.Is(o.err(), errFailed) || o.next(false) != nil || share.bytes.Load() != 0 {
-			t.Fatalf("ended %v with %v", ended(o), o.err())
+		o.Abort(errFailed)
+		o.Abort(errStopping)
+		o.Finish(errStopping)
+		if !ended(o) || !errors.Is(o.Err(), errFailed) || o.next(false) != nil || share.Bytes.Load() != 0 {
+			t.Fatalf("ended %v with %v", ended(o), o.Err())
 		}
 	})
 }
+
+// hasty is a client that asks again before the sending of its answer has returned.
+type hasty struct {
+	out  *Outbox
+	busy int
+}
+
+func (h *hasty) Send(*dlmv1.ServerFrame) error {
+	h.busy = h.out.Received(1)
+	return nil
+}
+
+func TestHastyClientIsAlone(t *testing.T) {
+	out := New(&Budget{PerStream: 1 << 20, Total: 1 << 30})
+	out.Received(1)
+	out.Deliver(&dlmv1.ServerFrame{Answers: []*dlmv1.Answer{{}}}, 1)
+	client := &hasty{out: out}
+	Send(client, out, false)
+	if client.busy != 1 {
+		t.Errorf("the server works on %d requests when a client with an answer asks again, want 1", client.busy)
+	}
+	if busy := out.Received(0); busy != 1 {
+		t.Errorf("then it works on %d, want 1", busy)
+	}
+}
+
+var errStopping, errFailed = errors.New("stopping"), errors.New("failed")

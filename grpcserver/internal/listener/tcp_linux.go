@@ -1,4 +1,4 @@
-package grpcserver
+package listener
 
 import (
 	"net"
@@ -14,7 +14,7 @@ func boundUnacknowledged(tcp *net.TCPConn) {
 		return // it is closed
 	}
 	_ = raw.Control(func(fd uintptr) {
-		most := int((pingAfter + pingTimeout) / time.Millisecond)
+		most := int((PingAfter + PingTimeout) / time.Millisecond)
 		_ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, most)
 	})
 }

@@ -1,4 +1,4 @@
-package grpcserver
+package listener
 
 import (
 	"context"
@@ -21,7 +21,7 @@ import (
 //	token --AccessTokens--> caller --log--> may it? a withdrawn one may only give back
 //	                  \--> nobody's: refused here, and nothing comes into the log
 
-const bearer = "bearer "
+const Bearer = "bearer "
 
 var (
 	errTokenInClear = status.Error(codes.Unauthenticated,
@@ -39,7 +39,7 @@ var errNoCertificate = status.Error(codes.Unauthenticated,
 const unproven = "\x00"
 
 // isPrivate says whether nobody on a network can read what comes over the connection.
-func isPrivate(c *doorConn) bool {
+func isPrivate(c *Conn) bool {
 	if c.secure != nil {
 		return true
 	}
@@ -53,17 +53,17 @@ func isPrivate(c *doorConn) bool {
 }
 
 // tokens are those that count in the applied state. The node goroutine puts them here.
-func (d *frontDoor) tokens() *core.AccessTokens { return d.accessTokens.Load() }
+func (d *Mux) Tokens() *core.AccessTokens { return d.accessTokens.Load() }
 
 // prove says whose token it is that has come over the connection.
-func (c *doorConn) prove(ctx context.Context, token string) (who string, err error) {
+func (c *Conn) prove(ctx context.Context, token string) (who string, err error) {
 	if c.exposed {
 		return unproven, errTokenInClear
 	}
-	if err := c.door.group.s.admit(ctx); err != nil { // before, the tokens are not known
+	if err := c.door.handler.Admit(ctx); err != nil { // before, the tokens are not known
 		return unproven, err
 	}
-	if who = c.door.tokens().Caller(token); who == "" {
+	if who = c.door.Tokens().Caller(token); who == "" {
 		return unproven, errNobodysToken
 	}
 	c.proven.Store(true)
@@ -71,7 +71,7 @@ func (c *doorConn) prove(ctx context.Context, token string) (who string, err err
 }
 
 // readToken reads the access token behind the preface. refused is why the client is, or nobody is served; the result may be another reason.
-func (c *doorConn) readToken(refused error) (why, err error) {
+func (c *Conn) readToken(refused error) (why, err error) {
 	token, err := wire.ReadToken(c)
 	if err != nil {
 		return nil, err
@@ -84,7 +84,7 @@ func (c *doorConn) readToken(refused error) (why, err error) {
 }
 
 // leaveUnproven ends a connection in a moment on which nobody has shown who he is.
-func (c *doorConn) leaveUnproven() {
+func (c *Conn) leaveUnproven() {
 	if !c.proven.Load() {
 		_ = c.Close()
 	}
@@ -92,10 +92,10 @@ func (c *doorConn) leaveUnproven() {
 
 // tokenOf is the access token in an authorization header, if it is one of ours.
 func tokenOf(header string) (token string, shown bool) {
-	if len(header) < len(bearer) || !strings.EqualFold(header[:len(bearer)], bearer) {
+	if len(header) < len(Bearer) || !strings.EqualFold(header[:len(Bearer)], Bearer) {
 		return "", false
 	}
-	token = strings.TrimSpace(header[len(bearer):])
+	token = strings.TrimSpace(header[len(Bearer):])
 	return token, strings.HasPrefix(token, wire.TokenPrefix)
 }
 
@@ -124,9 +124,9 @@ func proveCall(ctx context.Context) (who string, err error) {
 }
 
 // proveRequest is the same for HTTP: its context has who asks, or why he is refused.
-func (s *Server) proveRequest(r *http.Request) *http.Request {
+func proveRequest(r *http.Request) *http.Request {
 	ctx := r.Context()
-	c, ok := ctx.Value(connKey{}).(*doorConn)
+	c, ok := ctx.Value(connKey{}).(*Conn)
 	refused, _ := ctx.Value(refusedKey{}).(error)
 	token, shown := tokenOf(r.Header.Get("Authorization"))
 	if !ok || !shown || refused != nil && refused != errNoCertificate {
@@ -139,3 +139,32 @@ func (s *Server) proveRequest(r *http.Request) *http.Request {
 
 // connKey is where a request's context has its connection.
 type connKey struct{}
+
+// callerKey is where a context has the name of who asks, on connections that are not gRPC's.
+type callerKey struct{}
+
+func withCaller(ctx context.Context, who string) context.Context {
+	if who == "" {
+		return ctx
+	}
+	return context.WithValue(ctx, callerKey{}, who)
+}
+
+// callerOf is who asks, as his certificate or his access token names him; "" if he has neither.
+func Caller(ctx context.Context) string {
+	if who, ok := ctx.Value(callerKey{}).(string); ok {
+		return who
+	}
+	who, _ := proveCall(ctx) // its error was told before the call was let in
+	return who
+}
+
+// refusal is why a call of a gRPC connection is refused; nil if it is not. Such a connection is open for a moment only, and health is
+// answered on it: a server with many clients is not one to be restarted.
+func Refusal(ctx context.Context) error {
+	_, err := proveCall(ctx)
+	return err
+}
+
+// SetTokens is told the access tokens of the applied state.
+func (d *Mux) SetTokens(t *core.AccessTokens) { d.accessTokens.Store(t) }

@@ -1,4 +1,4 @@
-package grpcserver
+package ratelog
 
 import (
 	"log/slog"
@@ -7,7 +7,7 @@ import (
 )
 
 // seldom warns of what strangers can bring about as often as they like: they must not fill the disk with log lines.
-type seldom struct {
+type Limiter struct {
 	mu     sync.Mutex
 	lines  int       // that may still be written before it is time for one again
 	at     time.Time // when that is
@@ -15,19 +15,19 @@ type seldom struct {
 }
 
 const (
-	seldomBurst = 10
-	seldomEvery = time.Minute
+	burst = 10
+	every = time.Minute
 )
 
-func (s *seldom) warn(log *slog.Logger, text string, args ...any) {
+func (s *Limiter) Warn(log *slog.Logger, text string, args ...any) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	now := time.Now()
 	if s.at.IsZero() {
-		s.lines = seldomBurst
+		s.lines = burst
 	}
 	if !now.Before(s.at) {
-		s.lines, s.at = max(s.lines, 1), now.Add(seldomEvery)
+		s.lines, s.at = max(s.lines, 1), now.Add(every)
 	}
 	if s.lines == 0 {
 		s.unsaid++

@@ -1,17 +1,13 @@
-package grpcserver
+package startup
 
 import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
-
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 
 	dlmv1 "dlm/api/dlm/v1"
 	"dlm/grpcserver/internal/transport"
@@ -89,29 +85,19 @@ func (n *newcomer) reason() string {
 }
 
 // findCluster returns the cluster that an empty directory joins, or nil if it bootstraps one.
-func (s *Server) findCluster(ctx context.Context, member uint64) ([]byte, error) {
-	if len(s.opts.Join) == 0 && !knownToOthers(s.opts) {
+func (s *Starter) findCluster(ctx context.Context, member uint64) ([]byte, error) {
+	if len(s.config.Join) == 0 && !s.config.KnownToOthers {
 		return nil, nil
 	}
-	s.group.presence.begin(admission.New, [16]byte{}, member, nil)
-	if len(s.opts.Join) == 0 {
+	s.presence.begin(admission.New, [16]byte{}, member, nil)
+	if len(s.config.Join) == 0 {
 		return s.awaitDialer(ctx)
 	}
 	return s.awaitCluster(ctx)
 }
 
-// knownToOthers reports whether other servers may have this server's address. One that listens on
-// loopback starts at once, unless it advertises an address.
-func knownToOthers(o Options) bool {
-	if o.Listener == nil {
-		return false
-	}
-	at, ok := o.Listener.Addr().(*net.TCPAddr)
-	return o.Advertise != "" || ok && !at.IP.IsLoopback()
-}
-
-func (s *Server) awaitDialer(ctx context.Context) ([]byte, error) {
-	n, began := s.group.newcomer, time.Now()
+func (s *Starter) awaitDialer(ctx context.Context) ([]byte, error) {
+	n, began := s.newcomer, time.Now()
 	for wait := dialerWait; ; wait = handshakeWait / 20 {
 		select {
 		case <-n.dialed:
@@ -120,7 +106,7 @@ func (s *Server) awaitDialer(ctx context.Context) ([]byte, error) {
 			return nil, context.Cause(ctx)
 		}
 		if peer := n.lastDialer(); peer != nil {
-			s.opts.Logger.Warn("members of a cluster know this address, so the server joins that cluster instead of bootstrapping one",
+			s.config.Log.Warn("members of a cluster know this address, so the server joins that cluster instead of bootstrapping one",
 				"cluster", fmt.Sprintf("%x", peer.GetClusterId()), "told_by", peer.GetAddress())
 			return peer.GetClusterId(), nil
 		}
@@ -130,24 +116,23 @@ func (s *Server) awaitDialer(ctx context.Context) ([]byte, error) {
 	}
 }
 
-func (s *Server) awaitCluster(ctx context.Context) ([]byte, error) {
-	g := s.group
+func (s *Starter) awaitCluster(ctx context.Context) ([]byte, error) {
 	probing, cancel := context.WithCancel(ctx)
 	defer cancel()
 	go func() {
 		select {
-		case <-g.newcomer.bootstrap:
+		case <-s.newcomer.bootstrap:
 			cancel()
 		case <-probing.Done():
 		}
 	}()
 	for {
 		peer, why := admission.Choose(s.probeAsNewcomer(probing, admission.Decisive))
-		if why == nil && g.presence.join(peer.GetClusterId()) {
+		if why == nil && s.presence.join(peer.GetClusterId()) {
 			return peer.GetClusterId(), nil
 		}
-		if why != nil && probing.Err() == nil && g.newcomer.waiting(why) {
-			s.opts.Logger.Info("waiting for a cluster to join", "address", s.opts.Join, "error", why)
+		if why != nil && probing.Err() == nil && s.newcomer.waiting(why) {
+			s.config.Log.Info("waiting for a cluster to join", "address", s.config.Join, "error", why)
 		}
 		if !sleep(probing, transport.RedialEvery) {
 			return nil, context.Cause(ctx) // nil after a bootstrap
@@ -157,12 +142,12 @@ func (s *Server) awaitCluster(ctx context.Context) ([]byte, error) {
 
 // probeAsNewcomer probes the addresses to join, and a member that has dialed this server as one of
 // its own.
-func (s *Server) probeAsNewcomer(ctx context.Context, enough func(admission.Answer) bool) []admission.Answer {
+func (s *Starter) probeAsNewcomer(ctx context.Context, enough func(admission.Answer) bool) []admission.Answer {
 	var others []string
-	if peer := s.group.newcomer.lastDialer(); peer != nil && (admission.Legacy(peer) || admission.ListsAddress(peer, s.group.presence.address)) {
+	if peer := s.newcomer.lastDialer(); peer != nil && (admission.Legacy(peer) || admission.ListsAddress(peer, s.presence.address)) {
 		others = append(others, peer.GetAddress())
 	}
-	return s.group.mesh.Probe(ctx, s.opts.Join, others, enough)
+	return s.Mesh.Probe(ctx, s.config.Join, others, enough)
 }
 
 // sleep reports whether the time passed before ctx ended.
@@ -175,54 +160,50 @@ func sleep(ctx context.Context, d time.Duration) bool {
 	}
 }
 
-// Found implements the RPC. It returns when every server that Join names durably belongs to the new
-// cluster.
-func (s groupService) Found(ctx context.Context, r *dlmv1.FoundRequest) (*dlmv1.FoundAnswer, error) {
-	g := s.group
-	if len(s.opts.Join) == 0 || !g.presence.advance(admission.New, admission.Bootstrapping) {
-		switch g.presence.current() {
+// ErrBusy is returned by Bootstrap while the server is busy with its data directory.
+var ErrBusy = errors.New("the server is not waiting for a cluster")
+
+// Bootstrap has Open create a cluster, if all servers that Join names are empty, and returns their
+// endpoints. by is who asks, for the log.
+func (s *Starter) Bootstrap(ctx context.Context, expect int, by string) (servers []string, err error) {
+	if len(s.config.Join) == 0 || !s.presence.advance(admission.New, admission.Bootstrapping) {
+		switch s.presence.current() {
 		case admission.Running:
-			return nil, status.Error(codes.AlreadyExists, "this server already belongs to a cluster")
+			return nil, fmt.Errorf("this server %w", admission.ErrExists)
 		case admission.Bootstrapping:
-			return nil, status.Error(codes.FailedPrecondition, "this server is already bootstrapping a cluster")
+			return nil, errors.New("this server is already bootstrapping a cluster")
 		}
-		return nil, s.why()
+		return nil, ErrBusy
 	}
-	servers := s.probeAsNewcomer(ctx, nil)
-	if err := admission.MayBootstrap(g.presence.Hello(), servers, int(r.GetExpect())); err != nil {
-		g.presence.advance(admission.Bootstrapping, admission.New)
-		if errors.Is(err, admission.ErrExists) {
-			return nil, status.Error(codes.AlreadyExists, err.Error())
-		}
-		return nil, status.Error(codes.FailedPrecondition, err.Error())
+	answers := s.probeAsNewcomer(ctx, nil)
+	if err := admission.MayBootstrap(s.presence.Hello(), answers, expect); err != nil {
+		s.presence.advance(admission.Bootstrapping, admission.New)
+		return nil, err
 	}
-	s.opts.Logger.Warn("an operator is bootstrapping a cluster on this server", "audit", "found", "by", r.GetBy(), "with", s.opts.Join)
-	close(g.newcomer.bootstrap)
-	select {
-	case <-s.ready:
-	case <-s.stop:
-		return nil, errStopping
-	case <-ctx.Done():
-		return nil, status.FromContextError(ctx.Err()).Err()
-	}
-	self := g.presence.Hello()
-	var waiting []string
-	for _, a := range servers {
+	s.config.Log.Warn("an operator is bootstrapping a cluster on this server", "audit", "found", "by", by, "with", s.config.Join)
+	close(s.newcomer.bootstrap)
+	for _, a := range answers {
 		if a.Peer != nil {
-			waiting = append(waiting, a.Endpoint)
+			servers = append(servers, a.Endpoint)
 		}
 	}
+	return servers, nil
+}
+
+// AwaitJoined returns when the servers at all endpoints belong to this server's cluster.
+func (s *Starter) AwaitJoined(ctx context.Context, waiting []string) error {
+	self := s.presence.Hello()
 	for {
-		for _, a := range g.mesh.Probe(ctx, nil, waiting, nil) {
+		for _, a := range s.Mesh.Probe(ctx, nil, waiting, nil) {
 			if admission.InCluster(a.Peer) && admission.SameCluster(self, a.Peer) {
 				waiting = slices.DeleteFunc(waiting, func(endpoint string) bool { return endpoint == a.Endpoint })
 			}
 		}
 		if len(waiting) == 0 {
-			return &dlmv1.FoundAnswer{ClusterId: self.GetClusterId()}, nil
+			return nil
 		}
 		if !sleep(ctx, transport.RedialEvery) {
-			return nil, status.Errorf(codes.DeadlineExceeded, "the cluster is bootstrapped, but %s has not joined yet", waiting[0])
+			return fmt.Errorf("the cluster is bootstrapped, but %s has not joined yet", waiting[0])
 		}
 	}
 }

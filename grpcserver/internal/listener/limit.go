@@ -1,7 +1,6 @@
-package grpcserver
+package listener
 
 import (
-	"context"
 	"log/slog"
 	"math"
 	"sync/atomic"
@@ -12,7 +11,6 @@ import (
 	"google.golang.org/grpc/status"
 
 	"dlm/wal"
-	"dlm/wire"
 )
 
 // A process may have so many files open and no more, and a server whose disk finds no descriptor stands still. So they are divided:
@@ -25,26 +23,26 @@ const (
 	// some to spare.
 	ownFiles = 64
 	// lobby is how many connections are open beyond the limit: to be told of it, or to prove that they are of another member.
-	lobby = 8
+	Overflow = 8
 	// memberRoom is how many connections of other members do not count for the limit. A leader full of clients must not lose them.
 	memberRoom = 12
 	// lobbyTime is how long that may take.
-	lobbyTime = time.Second
+	RefusalTime = time.Second
 	// fewFiles: a limit below it is worth a warning.
-	fewFiles = 256
+	FewFiles = 256
 	// crowdNews is how often the log says that connections are refused.
 	crowdNews = 10 * time.Second
 )
 
 // divideFiles says how many data files and connections may be open if the process may have limit files open.
-func divideFiles(limit uint64) (dataFiles int, connections int64) {
+func DivideFiles(limit uint64) (dataFiles int, connections int64) {
 	left := int64(min(limit, math.MaxInt32)) - ownFiles
 	dataFiles = int(min(max(left/8, 1), wal.DefaultOpenFiles))
 	return dataFiles, max(left-2*int64(dataFiles), 4)
 }
 
 // filesLimit is how many files this process may have open. Go's runtime has raised it as far as it may.
-func filesLimit() uint64 {
+func FilesLimit() uint64 {
 	var l syscall.Rlimit
 	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &l); err != nil {
 		return 1024 // what most systems allow
@@ -52,16 +50,7 @@ func filesLimit() uint64 {
 	return uint64(l.Cur)
 }
 
-// fileSizeLimit is how many bytes a file of this process may have.
-func fileSizeLimit() uint64 {
-	var l syscall.Rlimit
-	if err := syscall.Getrlimit(syscall.RLIMIT_FSIZE, &l); err != nil {
-		return math.MaxUint64
-	}
-	return uint64(l.Cur)
-}
-
-var errCrowded = status.Error(codes.ResourceExhausted,
+var ErrFull = status.Error(codes.ResourceExhausted,
 	"the server has reached its connection limit: close some connections, or raise its open file limit (ulimit -n, LimitNOFILE=)")
 
 // crowd knows how many connections there may be, and tells of those who were refused.
@@ -85,19 +74,4 @@ func (c *crowd) refuse() {
 		args = append(args, "open_files_limit", c.files)
 	}
 	c.log.Warn("refusing connections: the connection limit is reached; raise the open file limit (ulimit -n, LimitNOFILE=) or find the client that opens so many", args...)
-}
-
-// refusal is why a call of a gRPC connection is refused; nil if it is not. Such a connection is open for a moment only, and health is
-// answered on it: a server with many clients is not one to be restarted.
-func refusal(ctx context.Context) error {
-	_, err := proveCall(ctx)
-	return err
-}
-
-// tellRefused tells a client that speaks wire why it is sent away.
-func tellRefused(c *doorConn, why error) {
-	_ = c.SetDeadline(time.Now().Add(lobbyTime))
-	if wire.New(carrier(c), maxMessageBytes).End(status.Convert(why)) == nil {
-		finishWriting(c)
-	}
 }

@@ -1,4 +1,4 @@
-package grpcserver
+package forward
 
 import (
 	"bytes"
@@ -14,6 +14,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"dlm/grpcserver/internal/listener"
 	"dlm/wire"
 )
 
@@ -26,7 +27,7 @@ var errTokenStays = status.Error(codes.Unauthenticated,
 		"so the token could be intercepted. Connect to the leader from the leader's machine, or start the servers with --tls-cert, --tls-key and --tls-client-ca")
 
 // oneMachine says whether both ends of a connection are on this machine.
-func oneMachine(c net.Conn) bool {
+func OneMachine(c net.Conn) bool {
 	here, _ := c.LocalAddr().(*net.TCPAddr)
 	there, ok := c.RemoteAddr().(*net.TCPAddr)
 	return !ok || there.IP.IsLoopback() || here != nil && here.IP.Equal(there.IP)
@@ -35,7 +36,7 @@ func oneMachine(c net.Conn) bool {
 // tokenSigns are what an authorization header with an access token begins with: as text, in lower case, and as HTTP/2 compresses it. That takes whole
 // bytes for "Bearer dlm_", and leaves a bit to the next letter for "bearer dlm_".
 var tokenSigns = [][]byte{
-	[]byte(bearer + wire.TokenPrefix),
+	[]byte(listener.Bearer + wire.TokenPrefix),
 	[]byte("\xba\x51\xd8\x5b\x14\x92\x8a\x62"),
 	[]byte("\x8c\xa3\xb0\xb6\x29\x25\x14\xc4"),
 	[]byte("\x8c\xa3\xb0\xb6\x29\x25\x14\xc5"),
@@ -67,16 +68,16 @@ func (t *tokenless) Read(b []byte) (int, error) {
 func tellTokenStays(client net.Conn, first []byte) {
 	why := status.Convert(errTokenStays).Message()
 	var said []byte
-	if isHTTP(first) {
+	if listener.IsHTTP(first) {
 		body := fmt.Sprintf("{\"reason\":\"forbidden\",\"message\":%q}\n", why)
 		said = fmt.Appendf(nil, "HTTP/1.1 %d Forbidden\r\nContent-Type: application/json\r\nContent-Length: %d\r\nConnection: close\r\n\r\n%s",
 			http.StatusForbidden, len(body), body)
 	} else {
 		said = refusedCall(why)
 	}
-	_ = client.SetDeadline(time.Now().Add(lobbyTime))
+	_ = client.SetDeadline(time.Now().Add(listener.RefusalTime))
 	if _, err := client.Write(said); err == nil {
-		finishWriting(client)
+		listener.FinishWriting(client)
 	}
 }
 
@@ -104,16 +105,13 @@ func refusedCall(why string) []byte {
 }
 
 // sendOn copies what a client sends to the leader.
-func (g *group) sendOn(leader, client net.Conn, first []byte) {
-	if g.isPrivate(leader) {
+func (g *Router) sendOn(leader, client net.Conn, first []byte) {
+	if g.Private(leader) {
 		_, _ = io.Copy(leader, client)
 		return
 	}
 	if _, err := io.Copy(leader, &tokenless{Reader: client}); errors.Is(err, errTokenStays) {
-		g.strangers.warn(g.s.opts.Logger, "refused to forward a client's access token: the connection to the leader is not encrypted", "from", client.RemoteAddr().String())
+		g.Warn("refused to forward a client's access token: the connection to the leader is not encrypted", "from", client.RemoteAddr().String())
 		tellTokenStays(client, first)
 	}
 }
-
-// isPrivate says whether nobody can read what goes to the leader.
-func (g *group) isPrivate(leader net.Conn) bool { return g.s.opts.keys != nil || g.s.opts.near(leader) }

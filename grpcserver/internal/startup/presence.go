@@ -1,4 +1,4 @@
-package grpcserver
+package startup
 
 import (
 	"crypto/rand"
@@ -29,8 +29,8 @@ type presence struct {
 	onFence  func(*admission.Fence)
 }
 
-func newPresence(o Options) *presence {
-	return &presence{clock: o.Clock, address: advertised(o.Advertise, o.Listener), joins: len(o.Join) > 0, known: make(chan struct{})}
+func newPresence(o Config) *presence {
+	return &presence{clock: o.Clock, address: o.Address, joins: len(o.Join) > 0, known: make(chan struct{})}
 }
 
 // begin announces a data directory, or with no cluster an empty one. It forgets the previous one.

@@ -1,7 +1,8 @@
-package grpcserver
+package listener
 
 import (
 	"crypto/x509"
+	"log/slog"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -13,17 +14,17 @@ import (
 const certificateLook = time.Minute
 
 // watchCertificates warns once a day while one of them is about to end.
-func (s *Server) watchCertificates() {
-	if s.opts.keys == nil {
+func (k *Certificates) WatchExpiry(log *slog.Logger, done <-chan struct{}) {
+	if k == nil {
 		return
 	}
 	tick := time.NewTicker(certificateLook)
 	defer tick.Stop()
 	for told := (time.Time{}); ; {
 		if now := time.Now(); now.Sub(told) >= 24*time.Hour {
-			for _, c := range s.opts.keys.inUse() {
+			for _, c := range k.inUse() {
 				if left, little := certs.Left(c.Certificate, now); little {
-					s.opts.Logger.Warn("a certificate expires soon, and new connections will then fail; replace its file, which is reloaded automatically",
+					log.Warn("a certificate expires soon, and new connections will then fail; replace its file, which is reloaded automatically",
 						"of", c.of, "name", certs.NameOf(c.Certificate), "ends", c.NotAfter.UTC().Format(time.RFC3339), "days_left", int(left.Hours()/24))
 					told = now
 				}
@@ -31,7 +32,7 @@ func (s *Server) watchCertificates() {
 		}
 		select {
 		case <-tick.C:
-		case <-s.done:
+		case <-done:
 			return
 		}
 	}
@@ -43,7 +44,7 @@ type inUse struct {
 	of string
 }
 
-func (k *keys) inUse() []inUse {
+func (k *Certificates) inUse() []inUse {
 	set := k.Now()
 	all := []inUse{{set.Own.Leaf, "server"}}
 	for _, a := range set.Authorities {
@@ -55,10 +56,10 @@ func (k *keys) inUse() []inUse {
 var descCertificate = prometheus.NewDesc("dlm_certificate_days_left", "Days until a certificate expires: server, or client_ca (the CA that expires first).", []string{"of"}, nil)
 
 // Describe implements prometheus.Collector.
-func (k *keys) Describe(out chan<- *prometheus.Desc) { out <- descCertificate }
+func (k *Certificates) Describe(out chan<- *prometheus.Desc) { out <- descCertificate }
 
 // Collect implements prometheus.Collector.
-func (k *keys) Collect(out chan<- prometheus.Metric) {
+func (k *Certificates) Collect(out chan<- prometheus.Metric) {
 	if k == nil {
 		return
 	}
@@ -71,22 +72,5 @@ func (k *keys) Collect(out chan<- prometheus.Metric) {
 	}
 	for of, days := range least {
 		out <- prometheus.MustNewConstMetric(descCertificate, prometheus.GaugeValue, days, of)
-	}
-}
-
-// collectorsOf are several collectors as one.
-type collectorsOf []prometheus.Collector
-
-// Describe implements prometheus.Collector.
-func (all collectorsOf) Describe(out chan<- *prometheus.Desc) {
-	for _, c := range all {
-		c.Describe(out)
-	}
-}
-
-// Collect implements prometheus.Collector.
-func (all collectorsOf) Collect(out chan<- prometheus.Metric) {
-	for _, c := range all {
-		c.Collect(out)
 	}
 }

@@ -1,0 +1,54 @@
+package datadir
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"time"
+
+	"dlm/core"
+	"dlm/replica/backup"
+	"dlm/wal/osfs"
+)
+
+// lostAndFound is in the root of a new ext4 file system: a data directory may be a mount point.
+const lostAndFound = "lost+found"
+
+// Restore creates a single-member cluster in dir from a backup, and returns its ID and the lowest token
+// that it will grant.
+func Restore(dir string, r *backup.Reader, how core.Rebirth, now time.Time) (cluster [16]byte, firstToken uint64, err error) {
+	id, err := newIdentity()
+	if err != nil {
+		return cluster, 0, err
+	}
+	fsys := osfs.New()
+	if err := fsys.MkdirAll(dir); err != nil {
+		return cluster, 0, err
+	}
+	unlock, err := osfs.Lock(dir)
+	if err != nil {
+		return cluster, 0, err
+	}
+	defer func() { err = errors.Join(err, unlock()) }()
+	how.ClusterID, how.WallMillis = id.ClusterID, wallMillis(now)
+	c, err := backup.Restore(fsys, dir, r, backup.Target{Rebirth: how, MemberID: id.MemberID}, osfs.LockName, lostAndFound)
+	if err != nil {
+		return cluster, 0, err
+	}
+	return id.ClusterID, c.LastToken() + 1, nil
+}
+
+// takePlace puts a directory in the place of another one, which is called old from then on.
+func Replace(made, dir, old string) error {
+	if err := exchange(made, dir); err != nil {
+		return errors.Join(fmt.Errorf("cannot replace %s with the new cluster: recover into another directory: %w", dir, err), os.RemoveAll(made))
+	}
+	if err := os.Rename(made, old); err != nil {
+		return fmt.Errorf("the new cluster is in %s, but the old state in %s cannot be renamed to %s: %w", dir, made, old, err)
+	}
+	if err := osfs.New().SyncDir(filepath.Dir(dir)); err != nil {
+		return fmt.Errorf("the new cluster is in %s, and the old state is in %s, but a power failure may undo the change: %w", dir, old, err)
+	}
+	return nil
+}

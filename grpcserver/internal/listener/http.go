@@ -1,0 +1,124 @@
+package listener
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"log/slog"
+	"net"
+	"net/http"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+)
+
+var httpMethods = []string{http.MethodGet, http.MethodHead, http.MethodPost, http.MethodPut, http.MethodPatch, http.MethodDelete, http.MethodOptions}
+
+// isHTTP says whether a connection that begins so speaks HTTP/1.
+func IsHTTP(first []byte) bool {
+	method, _, ok := strings.Cut(string(first), " ")
+	return ok && slices.Contains(httpMethods, method)
+}
+
+// refusedKey is where a request's context has the reason for which nobody is served on its connection.
+type refusedKey struct{}
+
+func Refused(ctx context.Context) error {
+	err, _ := ctx.Value(refusedKey{}).(error)
+	return err
+}
+
+// serveHTTP serves a connection until it ends. refused is why its requests are not carried out, nil if they are.
+func (d *Mux) serveHTTP(c *Conn, first []byte, refused error) {
+	DetectSilence(c)
+	_ = c.SetDeadline(time.Time{}) // that of the handshake
+	if refused != nil {
+		defer time.AfterFunc(RefusalTime, c.leaveUnproven).Stop()
+	}
+	c.first = bytes.NewReader(first)
+	l := &loneListener{conn: &httpConn{Conn: c, refused: refused, closed: make(chan struct{})}}
+	_ = d.http.Serve(l)
+}
+
+// httpConn tells its listener that it is closed.
+type httpConn struct {
+	*Conn
+	refused error
+	once    sync.Once
+	closed  chan struct{}
+}
+
+func (c *httpConn) Close() error {
+	c.once.Do(func() { close(c.closed) })
+	return c.Conn.Close()
+}
+
+// loneListener accepts one connection, and ends with it.
+type loneListener struct {
+	conn  *httpConn
+	taken bool
+}
+
+var errServed = errors.New("grpcserver: the connection is closed")
+
+func (l *loneListener) Accept() (net.Conn, error) {
+	if !l.taken {
+		l.taken = true
+		return l.conn, nil
+	}
+	<-l.conn.closed
+	return nil, errServed
+}
+
+func (l *loneListener) Close() error { return nil }
+
+func (l *loneListener) Addr() net.Addr { return l.conn.LocalAddr() }
+
+// rests takes note that nothing is under way on a connection, so that a server that stops need not wait for it, or that something is.
+func (d *Mux) rests(c *Conn, so bool) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if _, open := d.conns[c]; open {
+		d.conns[c] = so
+	}
+	if d.closed && so {
+		_ = c.Conn.Close()
+	}
+}
+
+const (
+	// httpIdle is how long a connection may wait for its next request. Browsers keep some.
+	httpIdle       = 2 * time.Minute
+	maxHeaderBytes = 16 << 10
+)
+
+func (d *Mux) newHTTP() *http.Server {
+	return &http.Server{
+		Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			r = proveRequest(r)
+			if r.Context().Value(refusedKey{}) != nil {
+				w.Header().Set("Connection", "close")
+			}
+			d.handler.ServeHTTP(w, r)
+		}),
+		ReadHeaderTimeout: ConnectTimeout,
+		IdleTimeout:       httpIdle,
+		MaxHeaderBytes:    maxHeaderBytes,
+		ErrorLog:          slog.NewLogLogger(d.config.Log.Handler(), slog.LevelDebug),
+		ConnContext: func(ctx context.Context, c net.Conn) context.Context {
+			ctx, part := context.WithCancelCause(ctx)
+			c.(*httpConn).part.Store(&part)
+			ctx = context.WithValue(ctx, connKey{}, c.(*httpConn).Conn)
+			if err := c.(*httpConn).refused; err != nil {
+				return context.WithValue(ctx, refusedKey{}, err)
+			}
+			return withCaller(ctx, c.(*httpConn).who)
+		},
+		ConnState: func(c net.Conn, state http.ConnState) {
+			if state == http.StateIdle || state == http.StateActive {
+				d.rests(c.(*httpConn).Conn, state == http.StateIdle)
+			}
+		},
+	}
+}
