@@ -42,27 +42,22 @@
 // node, so group commit needs no timer. An idle server without connections wakes up only for
 // deadlines. A member of a larger cluster also wakes up for Raft's tick, every 50 ms.
 //
-// Streams use gRPC or the raw TCP transport (package wire). They share one port with HTTP and with
-// the other members; the first bytes of a connection select the protocol (bare.go).
-//
 // Each arrow in the diagram may wake a thread, which costs more than the request itself. So while a
-// client sends one request at a time, its stream's reader takes an inline fast path (carry.go): it
+// client sends one request at a time, its stream's reader takes an inline fast path (inline.go): it
 // runs the node, writes the log and sends the response itself.
 //
-// # Clusters
+// # Components
 //
-// Package grpcserver/internal/transport keeps one authenticated connection to every other member,
-// and peers.go connects it to the node. A follower forwards client connections to the leader
-// (group_route.go).
+// This package holds the event loop and the services. The rest is in packages under internal, none
+// of which knows the Server:
 //
-// Package replica/admission decides whether a data directory may vote and serve. At startup,
-// start.go recovers the directory and checks it against the other servers, newcomer.go finds the
-// cluster for an empty directory, and fence.go stores a fence or rejoins. The node decides when the
-// member is ready (replica/ready.go), and [Server.Ready] reports it.
+//	listener    the one port: connection limit, TLS, authentication, choice of protocol
+//	forward     forwards clients from a follower to the leader
+//	transport   one authenticated link to every other member
+//	startup     carries out the decisions of replica/admission: join, fence, rejoin
+//	datadir     locks, creates and restores the data directory
+//	outbox      the send queue of each stream
 //
-// # Reading order
-//
-// To follow a request, read service.go (a stream's reader and writer), inbox.go, node.go (the event
-// loop), outbox.go and carry.go. To follow a start, read Open in server.go, then start.go,
-// store.go, newcomer.go, fence.go and early.go. crowd.go enforces the connection limit.
+// To follow a request, read service.go (a stream's reader), inbox.go, node.go (the event loop) and
+// inline.go. To follow a start, read Open in server.go, then package startup and admit.go.
 package grpcserver

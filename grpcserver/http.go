@@ -85,6 +85,6 @@ func (h portHandler) ServeHTTP(w http.ResponseWriter, r *http.Request) { h.s.web
 
 // closeClients sends this server's clients to the new leader.
 func (s *Server) closeClients() {
-	s.door.CloseClients(errParts)
+	s.mux.CloseClients(errParts)
 	s.web.Forget()
 }

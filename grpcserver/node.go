@@ -51,13 +51,13 @@ type nodeLoop struct {
 
 	disk     replica.DiskLevel // as it was told
 	tellDisk func(replica.Disk)
-	tokens   *core.AccessTokens // as the door has them
+	tokens   *core.AccessTokens // as the listener has them
 
 	self   transport.Identity
 	log    *slog.Logger
 	mesh   *transport.Mesh
 	router *forward.Router
-	door   *listener.Mux
+	mux    *listener.Mux
 	hangUp func() // closes the connections of this server's clients
 }
 
@@ -125,7 +125,7 @@ func (l *nodeLoop) turn(own *event, carry bool) (toCarry *replica.LogTask) {
 	} else if effects.Log != nil {
 		l.logs <- effects.Log
 	}
-	// The door learns before clients do. A client that acts on its answer at once must meet the state that gave it: another leader, or
+	// The listener learns before clients do. A client that acts on its answer at once must meet the state that gave it: another leader, or
 	// a new access token.
 	l.announce()
 	l.perform(effects)
@@ -282,7 +282,7 @@ func (l *nodeLoop) announce() {
 	}
 	if t := l.node.Core().AccessTokens(); t != l.tokens {
 		l.tokens = t
-		l.door.SetTokens(t)
+		l.mux.SetTokens(t)
 	}
 	if d := l.node.Disk(); d.Level != l.disk {
 		l.disk = d.Level

@@ -17,7 +17,7 @@ func TestPeersThatVanishAreNoticed(t *testing.T) {
 		s := start(t, Options{Dir: t.TempDir()})
 		defer s.stop()
 		over(s)
-		open, _ := s.door.Open()
+		open, _ := s.mux.Open()
 		for _, c := range open {
 			raw, err := c.Conn.(*net.TCPConn).SyscallConn()
 			if err != nil {

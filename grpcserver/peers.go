@@ -29,7 +29,7 @@ func (s *Server) trusts(self *admission.Hello) bool {
 	}
 	select {
 	case <-s.ready:
-		return s.door.Tokens() == nil
+		return s.mux.Tokens() == nil
 	default:
 		return !self.GetUsed()
 	}
@@ -43,7 +43,7 @@ func (s *Server) servePeer(c *listener.Conn) {
 	listener.DetectSilence(c)
 	defer s.starter.Handshaking()()
 	_ = s.withPeer(c, func(in transport.Incoming) error {
-		return s.starter.Mesh.Accept(in, func() bool { return s.door.AdmitMember(c) })
+		return s.starter.Mesh.Accept(in, func() bool { return s.mux.AdmitMember(c) })
 	})
 }
 
@@ -71,7 +71,7 @@ func (s *Server) withPeer(c *listener.Conn, accept func(transport.Incoming) erro
 // has other members only warns, because it cannot tell them from an intruder.
 func (s *Server) checkUnproven(from string) error {
 	switch {
-	case s.opts.credentials().Present() || s.door.Tokens() == nil:
+	case s.opts.credentials().Present() || s.mux.Tokens() == nil:
 		return nil
 	case s.router.View() == nil:
 		return errUnprovenMember

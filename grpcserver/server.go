@@ -57,7 +57,7 @@ type Server struct {
 	inbox     *inbox
 	grpc      *grpc.Server
 	web       *web.Handler
-	door      *listener.Mux
+	mux       *listener.Mux
 	starter   *startup.Starter
 	router    *forward.Router
 	self      transport.Identity     // set before the server is ready
@@ -109,14 +109,14 @@ func OpenContext(ctx context.Context, o Options) (*Server, error) {
 	s.share.PerStream, s.share.Total = o.OutboxBytes, o.OutboxesBytes
 	s.asked.Store(new(string))
 	s.web = newWeb(s)
-	s.door = listener.New(listener.Config{
+	s.mux = listener.New(listener.Config{
 		Limit: o.MaxConnections, FilesLimit: listener.FilesLimit(), MaxMessage: maxMessageBytes, Certificates: o.keys, Log: o.Logger,
 		Protocols:      map[string]func(*listener.Conn){transport.PeerPreface: s.servePeer, readyPreface: s.serveReadiness},
 		ForwardPreface: transport.ForwardPreface,
 	}, portHandler{s})
 	s.starter = startup.New(o.startup(), startHost{s})
 	s.router = &forward.Router{Config: forward.Config{
-		Mesh: s.starter.Mesh, Mux: s.door, Why: s.why, Stop: s.stop, Cut: s.cut,
+		Mesh: s.starter.Mesh, Mux: s.mux, Why: s.why, Stop: s.stop, Cut: s.cut,
 		Private: func(leader net.Conn) bool { return o.keys != nil || o.near(leader) },
 		Warn:    func(text string, args ...any) { s.strangers.Warn(o.Logger, text, args...) },
 	}}
@@ -146,13 +146,13 @@ func (s *Server) newLoop(node *replica.Node) *nodeLoop {
 		logs: make(chan *replica.LogTask, 1), files: make(chan *replica.FileTask, 1), peers: map[uint64]outbox.Peer{},
 		backups:  map[uint64]chan<- replica.BackupPart{},
 		tellDisk: s.tellDisk,
-		log:      s.opts.Logger, mesh: s.starter.Mesh, router: s.router, door: s.door, hangUp: s.closeClients,
+		log:      s.opts.Logger, mesh: s.starter.Mesh, router: s.router, mux: s.mux, hangUp: s.closeClients,
 	}
 }
 
 func newGRPC(s *Server) *grpc.Server {
 	g := grpc.NewServer(
-		grpc.Creds(s.door),
+		grpc.Creds(s.mux),
 		grpc.ConnectionTimeout(listener.ConnectTimeout),
 		grpc.MaxRecvMsgSize(maxMessageBytes),
 		grpc.StaticStreamWindowSize(streamWindow),
@@ -281,7 +281,7 @@ func (s *Server) Serve() error {
 	accept := s.early.take()
 	if accept == nil {
 		accept = make(chan error, 1)
-		go func() { accept <- s.grpc.Serve(s.door.Wrap(s.opts.Listener)) }()
+		go func() { accept <- s.grpc.Serve(s.mux.Wrap(s.opts.Listener)) }()
 	}
 
 	select {

@@ -23,9 +23,9 @@ func (s *Server) shutdown(node <-chan error) error {
 	drained := make(chan struct{})
 	drain := func() {
 		defer close(drained)
-		s.door.Shutdown()
+		s.mux.Shutdown()
 		s.grpc.GracefulStop() // closes the listener, and tells clients to go elsewhere
-		s.door.Wait()
+		s.mux.Wait()
 	}
 	handsOver, leads := false, make(chan bool, 1)
 	if s.inbox.put(event{kind: eventStop, leads: leads}) {
@@ -114,9 +114,9 @@ func (s *Server) fail(fatal error) error {
 // stopNow ends all connections, whatever they are doing, and waits for what serves them.
 func (s *Server) stopNow() {
 	s.cutOnce.Do(func() { close(s.cut) })
-	s.door.CloseAll()
+	s.mux.CloseAll()
 	s.grpc.Stop()
-	s.door.Wait()
+	s.mux.Wait()
 }
 
 // endDisk lets the log and the file goroutine end. The node goroutine, which feeds them, has ended.

@@ -127,7 +127,7 @@ func cutOrUnavailable(err error) bool { return cut(err) || status.Code(err) == c
 func (r *running) left(connections int, streams int64) {
 	r.t.Helper()
 	count := func() int {
-		open, _ := r.door.Open()
+		open, _ := r.mux.Open()
 		return len(open)
 	}
 	for began := time.Now(); count() != connections || r.share.Streams.Load() != streams; time.Sleep(5 * time.Millisecond) {

@@ -15,7 +15,7 @@ import (
 	"dlm/wal/vfs"
 )
 
-// storage is an open data directory.
+// Dir is a locked data directory. Store and Recovered are set by Open.
 type Dir struct {
 	config    Config
 	Store     *wal.Store
@@ -24,7 +24,7 @@ type Dir struct {
 	unlock    func() error
 }
 
-// lockStorage takes the directory for this process.
+// Lock takes the directory for this process, and creates it if it is missing.
 func Lock(o Config) (*Dir, error) {
 	if err := o.FS.MkdirAll(o.Path); err != nil {
 		return nil, fmt.Errorf("grpcserver: the data directory: %w", Advised(err))
@@ -36,7 +36,7 @@ func Lock(o Config) (*Dir, error) {
 	return &Dir{config: o, unlock: unlock}, nil
 }
 
-// advised adds to what the system says what an operator can do about it.
+// Advised adds to a file system's error what an operator can do about it.
 func Advised(err error) error {
 	switch {
 	case errors.Is(err, syscall.EROFS):
@@ -47,16 +47,17 @@ func Advised(err error) error {
 	return err
 }
 
-// open recovers the store.
-func (st *Dir) Open() (err error) {
-	o := st.config
-	st.Store, st.Recovered, err = wal.Open(o.FS, o.Path, o.Store)
+// Open recovers the store.
+func (d *Dir) Open() (err error) {
+	o := d.config
+	d.Store, d.Recovered, err = wal.Open(o.FS, o.Path, o.Store)
 	return err
 }
 
-// create makes a store with a new member ID, in the cluster that findCluster returns, or else in a new one.
-func (st *Dir) Create(findCluster func(member uint64) ([]byte, error)) error {
-	o := st.config
+// Create makes a store with a new member ID. It belongs to the cluster that findCluster returns, or
+// to a new cluster if that is nil.
+func (d *Dir) Create(findCluster func(member uint64) ([]byte, error)) error {
+	o := d.config
 	id, err := newIdentity()
 	if err != nil {
 		return err
@@ -65,7 +66,7 @@ func (st *Dir) Create(findCluster func(member uint64) ([]byte, error)) error {
 	if err != nil {
 		return err
 	}
-	st.Created = true
+	d.Created = true
 	if cluster != nil {
 		return createBlank(o, wal.Identity{ClusterID: [16]byte(cluster), MemberID: id.MemberID})
 	}
@@ -80,7 +81,7 @@ func (st *Dir) Create(findCluster func(member uint64) ([]byte, error)) error {
 	return wal.Create(o.FS, o.Path, id, snap)
 }
 
-// createBlank makes the directory of a server that joins a group: it has nothing of its own but its id.
+// createBlank makes the store of a joining server, which holds nothing but its identity.
 func createBlank(o Config, id wal.Identity) error {
 	snap, err := replica.BlankSnapshot(id.ClusterID)
 	if err != nil {
@@ -96,29 +97,29 @@ func newIdentity() (wal.Identity, error) {
 	}
 	return wal.Identity{
 		ClusterID: [16]byte(random[:16]),
-		MemberID:  max(binary.BigEndian.Uint64(random[16:]), 1), // 0 is nobody
+		MemberID:  max(binary.BigEndian.Uint64(random[16:]), 1), // 0 is not a valid ID
 	}, nil
 }
 
-// counted keeps the number of this start, which other members are told.
-func (st *Dir) KeepStart(start uint64) error {
-	if start == st.Recovered.Start {
+// KeepStart stores this start's incarnation number.
+func (d *Dir) KeepStart(start uint64) error {
+	if start == d.Recovered.Start {
 		return nil
 	}
-	return st.Store.SetStart(start)
+	return d.Store.SetStart(start)
 }
 
-// wallMillis is the one reading of a wall clock that anything is decided by: where the counter of tokens starts, at the
-// creation of a cluster and after a restore (core.FirstToken).
+// wallMillis is the only use of the wall clock in a decision: it sets the first token of a new or
+// restored cluster.
 func wallMillis(wall time.Time) uint64 { return uint64(max(wall.UnixMilli(), 0)) }
 
-// close gives the directory back. The caller has made sure that no task runs.
-func (st *Dir) Close() error { return errors.Join(st.CloseStore(), st.unlock()) }
+// Close releases the directory. No disk task may be running.
+func (d *Dir) Close() error { return errors.Join(d.CloseStore(), d.unlock()) }
 
-// closeStore closes the store, if it is open, and keeps the directory.
-func (st *Dir) CloseStore() error {
-	store := st.Store
-	if st.Store = nil; store == nil {
+// CloseStore closes the store, if it is open, and keeps the directory locked.
+func (d *Dir) CloseStore() error {
+	store := d.Store
+	if d.Store = nil; store == nil {
 		return nil
 	}
 	return store.Close()

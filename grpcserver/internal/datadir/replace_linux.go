@@ -9,12 +9,13 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// exchange has two directories change places in one step, so that a server which is started meanwhile finds one of them.
+// exchange swaps two directories atomically, so a server that starts meanwhile finds one of them.
 func exchange(a, b string) error {
 	return unix.Renameat2(unix.AT_FDCWD, a, unix.AT_FDCWD, b, unix.RENAME_EXCHANGE)
 }
 
-// ownAs gives what is in a directory to the owner of another one: an operator is often root, and the server is not.
+// ChownLike gives the contents of dir to the owner of like. An operator is often root, and the
+// server is not.
 func ChownLike(dir, like string) error {
 	info, err := os.Stat(like)
 	if err != nil {

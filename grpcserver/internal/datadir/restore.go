@@ -39,7 +39,7 @@ func Restore(dir string, r *backup.Reader, how core.Rebirth, now time.Time) (clu
 	return id.ClusterID, c.LastToken() + 1, nil
 }
 
-// takePlace puts a directory in the place of another one, which is called old from then on.
+// Replace puts the directory made in the place of dir, which is renamed to old.
 func Replace(made, dir, old string) error {
 	if err := exchange(made, dir); err != nil {
 		return errors.Join(fmt.Errorf("cannot replace %s with the new cluster: recover into another directory: %w", dir, err), os.RemoveAll(made))

@@ -19,55 +19,56 @@ import (
 	"dlm/wire"
 )
 
-// A client waits at the door for a leader, and is told after a while why there is none.
+// A client waits for a leader for this long, and is then told why there is none.
 const (
-	// electionTime is how long a member may know no leader before it says so: an election takes less. The library's clients wait as long at
-	// each attempt, whoever leads: that is shorter than they wait for the first word, so they hear why.
+	// ElectionTime is how long a member may lack a leader before it says so; an election is
+	// shorter. Go clients never wait longer than this, so that they get the reason before their own
+	// timeout.
 	ElectionTime = 1500 * time.Millisecond
-	// leaderPatience is how long others wait for a leader that is known.
-	leaderPatience = 5 * time.Second
+	// leaderTime is how long other clients wait for a leader that is known.
+	leaderTime = 5 * time.Second
 )
 
-// errElsewhere ends a connection that another member has passed on and that is not for this one. That member looks for the leader.
+// errElsewhere closes a forwarded connection when this member does not lead. The follower then
+// looks for the leader.
 var errElsewhere = errors.New("grpcserver: another member is the leader")
 
-// route decides who serves a client that has connected here: this server, or the leader, to whom its connection is then passed on. first is
-// what the client has said so far. It returns when that is decided: pass is nil if this server does. If nobody can, this server tells the client
-// why.
-func (g *Router) Route(c *listener.Conn, first []byte, relayed bool) (pass func(), why, err error) {
-	if g.seen.Load() == nil {
+// Route implements the method of listener.Handler. It blocks until this server leads, the leader is
+// reached, or the client has waited long enough.
+func (rt *Router) Route(c *listener.Conn, first []byte, forwarded bool) (forward func(), why, err error) {
+	if rt.seen.Load() == nil {
 		return nil, nil, nil // alone
 	}
-	conn := relay.New(relayed)
+	conn := relay.New(forwarded)
 	began := time.Now()
 	library := string(first) == wire.Preface || string(first) == wire.TokenPreface
 	decide := conn.Decide
-	room := false // for a connection to the leader, that nobody has yet
+	reserved := false // a connection to the leader is reserved and not in use yet
 	defer func() {
-		if room {
-			g.Mux.EndForward()
+		if reserved {
+			rt.Mux.EndForward()
 		}
 	}()
 	for {
-		v := g.seen.Load()
+		v := rt.seen.Load()
 		switch decide(v.View) {
 		case relay.Serve:
 			return nil, nil, nil
 		case relay.Close:
 			return nil, nil, errElsewhere
 		case relay.Pass:
-			if room = room || g.Mux.BeginForward(); !room {
+			if reserved = reserved || rt.Mux.BeginForward(); !reserved {
 				return nil, listener.ErrFull, nil
 			}
-			if leader, err := g.greetIn(v, c, first); err == nil {
-				if string(first) == wire.TokenPreface && !g.Private(leader) {
+			if leader, err := rt.dialLeader(v, c, first); err == nil {
+				if string(first) == wire.TokenPreface && !rt.Private(leader) {
 					_ = leader.Close()
 					return nil, errTokenStays, nil
 				}
-				room = false
+				reserved = false
 				return func() {
-					defer g.Mux.EndForward()
-					g.pass(c, leader, conn, first)
+					defer rt.Mux.EndForward()
+					rt.proxy(c, leader, conn, first)
 				}, nil, nil
 			}
 			if conn.Broke() == relay.Close {
@@ -75,42 +76,42 @@ func (g *Router) Route(c *listener.Conn, first []byte, relayed bool) (pass func(
 			}
 		}
 		waited := time.Since(began)
-		enough := waited >= leaderPatience || library && waited >= ElectionTime ||
+		enough := waited >= leaderTime || library && waited >= ElectionTime ||
 			!library && v.Leader == 0 && time.Since(v.since) >= ElectionTime
 		switch {
 		case enough && v.Leader != 0 && v.Leader != v.Self:
 			return nil, errCutOff, nil
 		case enough:
-			return nil, g.Why(), nil
+			return nil, rt.Why(), nil
 		}
 		decide = conn.Decide
 		select {
 		case <-v.changed:
 		case <-time.After(relay.Pause):
 			decide = conn.Retry
-		case <-g.Stop:
+		case <-rt.Stop:
 			return nil, nil, listener.ErrStopping
-		case <-g.Cut:
+		case <-rt.Cut:
 			return nil, nil, listener.ErrStopping
 		}
 	}
 }
 
-// greetIn connects to the leader of a view, and tells it who the client is and what it has sent. It
-// gives up when the view changes, because a frozen leader accepts connections too.
-func (g *Router) greetIn(v *View, client *listener.Conn, first []byte) (net.Conn, error) {
+// dialLeader connects to the leader of a view and sends the client's header. It gives up when the
+// view changes, because a frozen leader accepts connections too.
+func (rt *Router) dialLeader(v *View, client *listener.Conn, first []byte) (net.Conn, error) {
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
 	go func() {
 		select {
 		case <-v.changed:
 			cancel()
-		case <-g.Cut:
+		case <-rt.Cut:
 			cancel()
 		case <-ctx.Done():
 		}
 	}()
-	leader, err := g.Mesh.DialForward(ctx, v.Leader)
+	leader, err := rt.Mesh.DialForward(ctx, v.Leader)
 	if err != nil {
 		return nil, err
 	}
@@ -120,8 +121,9 @@ func (g *Router) greetIn(v *View, client *listener.Conn, first []byte) (net.Conn
 	return leader, nil
 }
 
-// pass connects the client with the leader until one of them ends it, or a newer one leads: the client then connects again.
-func (g *Router) pass(client, leader net.Conn, conn *relay.Conn, first []byte) {
+// proxy copies between client and leader until one of them closes, or the leader changes. The
+// client then reconnects.
+func (rt *Router) proxy(client, leader net.Conn, conn *relay.Conn, first []byte) {
 	listener.DetectSilence(client)
 	listener.DetectSilence(leader)
 	_ = client.SetDeadline(time.Time{}) // that of the handshake
@@ -135,11 +137,11 @@ func (g *Router) pass(client, leader net.Conn, conn *relay.Conn, first []byte) {
 	defer end()
 	go func() {
 		defer end()
-		g.sendOn(leader, client, first)
+		rt.sendOn(leader, client, first)
 	}()
 	go func() {
 		for {
-			v := g.seen.Load()
+			v := rt.seen.Load()
 			mu.Lock()
 			action := conn.Decide(v.View)
 			mu.Unlock()
@@ -151,26 +153,26 @@ func (g *Router) pass(client, leader net.Conn, conn *relay.Conn, first []byte) {
 			case <-v.changed:
 			case <-ended:
 				return
-			case <-g.Stop: // another member takes the client
+			case <-rt.Stop: // another member takes the client
 				end()
 				return
 			}
 		}
 	}()
-	_, _ = io.Copy(client, heardFirst{leader, func() {
+	_, _ = io.Copy(client, notifyingReader{leader, func() {
 		mu.Lock()
 		conn.Heard()
 		mu.Unlock()
 	}})
 }
 
-// heardFirst tells of the first bytes that come.
-type heardFirst struct {
+// notifyingReader calls tell whenever bytes arrive.
+type notifyingReader struct {
 	io.Reader
 	tell func()
 }
 
-func (h heardFirst) Read(b []byte) (int, error) {
+func (h notifyingReader) Read(b []byte) (int, error) {
 	n, err := h.Reader.Read(b)
 	if n > 0 {
 		h.tell()
@@ -178,13 +180,13 @@ func (h heardFirst) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// view is what the node knows of the group, until changed is closed.
+// View is what the node knows about the cluster. changed is closed when it is replaced.
 type View struct {
 	relay.View
-	Serves  bool // it answers those who are connected, also while it hands over: Leads is for those who come anew
+	Serves  bool // it serves existing connections, even during a transfer; Leads is for new ones
 	Sole    bool // it is the only voter
 	Members *dlmv1.Members
-	since   time.Time // when this leader became known, or the one before unknown
+	since   time.Time // when Leader last changed
 	changed chan struct{}
 }
 
@@ -209,11 +211,11 @@ type Router struct {
 }
 
 // View returns the last view that was published, or nil while the server is alone.
-func (g *Router) View() *View { return g.seen.Load() }
+func (rt *Router) View() *View { return rt.seen.Load() }
 
 // Publish replaces the view, unless nothing has changed. Only one goroutine at a time may call it.
-func (g *Router) Publish(now relay.View, serves, sole bool, members *dlmv1.Members) {
-	old := g.seen.Load()
+func (rt *Router) Publish(now relay.View, serves, sole bool, members *dlmv1.Members) {
+	old := rt.seen.Load()
 	if old != nil && old.View == now && old.Serves == serves && old.Sole == sole && old.Members == members {
 		return
 	}
@@ -221,7 +223,7 @@ func (g *Router) Publish(now relay.View, serves, sole bool, members *dlmv1.Membe
 	if old != nil && old.Leader == now.Leader {
 		next.since = old.since
 	}
-	g.seen.Store(next)
+	rt.seen.Store(next)
 	if old != nil {
 		close(old.changed)
 	}

@@ -18,23 +18,24 @@ import (
 	"dlm/wire"
 )
 
-// A follower without certificates passes clients on in the clear. An access token must not go that way to another machine, where others could read
-// it. A bare connection says first that a token follows. Over HTTP and gRPC one may come in the header of any request, so what the client sends is
-// searched before it goes on.
+// Without TLS a follower forwards in plaintext, and an access token must not travel to another
+// machine that way. The raw TCP transport announces a token in its preface. HTTP and gRPC can carry
+// one in any request, so their bytes are scanned before they are forwarded.
 
 var errTokenStays = status.Error(codes.Unauthenticated,
 	"this server refuses the client's access token: it is not the leader, and the connection to the leader is not encrypted, "+
 		"so the token could be intercepted. Connect to the leader from the leader's machine, or start the servers with --tls-cert, --tls-key and --tls-client-ca")
 
-// oneMachine says whether both ends of a connection are on this machine.
+// OneMachine reports whether both ends of a connection are on this machine.
 func OneMachine(c net.Conn) bool {
 	here, _ := c.LocalAddr().(*net.TCPAddr)
 	there, ok := c.RemoteAddr().(*net.TCPAddr)
 	return !ok || there.IP.IsLoopback() || here != nil && here.IP.Equal(there.IP)
 }
 
-// tokenSigns are what an authorization header with an access token begins with: as text, in lower case, and as HTTP/2 compresses it. That takes whole
-// bytes for "Bearer dlm_", and leaves a bit to the next letter for "bearer dlm_".
+// tokenSigns are the beginnings of an authorization header with an access token: as lower-case
+// text, and Huffman-coded by HTTP/2. The code of "Bearer dlm_" fills whole bytes. That of "bearer
+// dlm_" shares a bit with the next letter, so it has two forms.
 var tokenSigns = [][]byte{
 	[]byte(listener.Bearer + wire.TokenPrefix),
 	[]byte("\xba\x51\xd8\x5b\x14\x92\x8a\x62"),
@@ -42,10 +43,10 @@ var tokenSigns = [][]byte{
 	[]byte("\x8c\xa3\xb0\xb6\x29\x25\x14\xc5"),
 }
 
-// tokenless reads from a client until an access token comes, which it keeps.
+// tokenless reads from a client, and fails instead of returning an access token.
 type tokenless struct {
 	io.Reader
-	last []byte // of what was read before, as long as the longest sign but for a byte
+	last []byte // the end of the previous read, in case a sign spans two reads
 }
 
 func (t *tokenless) Read(b []byte) (int, error) {
@@ -64,7 +65,7 @@ func (t *tokenless) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// tellTokenStays tells a client that speaks HTTP, of whichever version, why its connection ends.
+// tellTokenStays tells an HTTP or gRPC client why its connection ends.
 func tellTokenStays(client net.Conn, first []byte) {
 	why := status.Convert(errTokenStays).Message()
 	var said []byte
@@ -81,10 +82,11 @@ func tellTokenStays(client net.Conn, first []byte) {
 	}
 }
 
-// refusedCall is the answer of gRPC to the first call on a connection, in frames of HTTP/2. Who has a token shows it in each call.
+// refusedCall returns the HTTP/2 frames that fail the first gRPC call of a connection. A client
+// with a token sends it in every call.
 func refusedCall(why string) []byte {
 	const headers, goAway, endsStreamAndHeaders, firstCall, status200 = 1, 7, 0x05, 1, 0x88
-	text := func(b []byte, s string) []byte { // as HPACK has it
+	text := func(b []byte, s string) []byte { // an HPACK string
 		if len(s) < 127 {
 			return append(append(b, byte(len(s))), s...)
 		}
@@ -105,13 +107,13 @@ func refusedCall(why string) []byte {
 }
 
 // sendOn copies what a client sends to the leader.
-func (g *Router) sendOn(leader, client net.Conn, first []byte) {
-	if g.Private(leader) {
+func (rt *Router) sendOn(leader, client net.Conn, first []byte) {
+	if rt.Private(leader) {
 		_, _ = io.Copy(leader, client)
 		return
 	}
 	if _, err := io.Copy(leader, &tokenless{Reader: client}); errors.Is(err, errTokenStays) {
-		g.Warn("refused to forward a client's access token: the connection to the leader is not encrypted", "from", client.RemoteAddr().String())
+		rt.Warn("refused to forward a client's access token: the connection to the leader is not encrypted", "from", client.RemoteAddr().String())
 		tellTokenStays(client, first)
 	}
 }

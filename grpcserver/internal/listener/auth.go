@@ -15,30 +15,31 @@ import (
 	"dlm/wire"
 )
 
-// A client without a certificate may say who it is by an access token: over a bare connection behind its preface, over gRPC and HTTP in each
-// request, as "authorization: Bearer TOKEN". It counts for more than a certificate. The leader judges it, by the hashes among the rights:
-//
-//	token --AccessTokens--> caller --log--> may it? a withdrawn one may only give back
-//	                  \--> nobody's: refused here, and nothing comes into the log
+// Instead of a certificate a client may send an access token: after the preface on the raw TCP
+// transport, and as "authorization: Bearer TOKEN" in each gRPC or HTTP request. A token takes
+// precedence over a certificate. The leader looks its hash up in the permissions. An unknown token
+// is refused here and never reaches the log; what a revoked one may still do is decided by the lock
+// table.
 
+// Bearer begins an authorization header, in lower case.
 const Bearer = "bearer "
 
 var (
 	errTokenInClear = status.Error(codes.Unauthenticated,
 		"this server refuses the client's access token: the connection is not encrypted, so the token could be intercepted. "+
 			"The server accepts tokens only over TLS (start it with --tls-cert, --tls-key and --tls-client-ca) or from its own machine")
-	errNobodysToken = status.Error(codes.Unauthenticated,
+	errUnknownToken = status.Error(codes.Unauthenticated,
 		"this server refuses the client: unknown access token; create one with 'dlm rights token NAME'")
 )
 
-// errNoCertificate refuses who shows an access token neither.
+// errNoCertificate refuses a client that has no access token either.
 var errNoCertificate = status.Error(codes.Unauthenticated,
 	"this server refuses the client: the client presented no certificate; use dlm --cert and --key, or an access token with --token-file")
 
-// unproven is a caller who has shown a token that proves nothing: the log refuses whatever he asks.
+// unproven names a caller whose token is invalid. The lock table refuses all of its requests.
 const unproven = "\x00"
 
-// isPrivate says whether nobody on a network can read what comes over the connection.
+// isPrivate reports whether the connection is safe from eavesdropping.
 func isPrivate(c *Conn) bool {
 	if c.secure != nil {
 		return true
@@ -52,25 +53,26 @@ func isPrivate(c *Conn) bool {
 	return false
 }
 
-// tokens are those that count in the applied state. The node goroutine puts them here.
-func (d *Mux) Tokens() *core.AccessTokens { return d.accessTokens.Load() }
+// Tokens returns the access tokens of the applied state, or nil if there are no permissions.
+func (m *Mux) Tokens() *core.AccessTokens { return m.accessTokens.Load() }
 
-// prove says whose token it is that has come over the connection.
+// prove returns the owner of an access token that has arrived on the connection.
 func (c *Conn) prove(ctx context.Context, token string) (who string, err error) {
 	if c.exposed {
 		return unproven, errTokenInClear
 	}
-	if err := c.door.handler.Admit(ctx); err != nil { // before, the tokens are not known
+	if err := c.mux.handler.Admit(ctx); err != nil { // the tokens are not known earlier
 		return unproven, err
 	}
-	if who = c.door.Tokens().Caller(token); who == "" {
-		return unproven, errNobodysToken
+	if who = c.mux.Tokens().Caller(token); who == "" {
+		return unproven, errUnknownToken
 	}
 	c.proven.Store(true)
 	return who, nil
 }
 
-// readToken reads the access token behind the preface. refused is why the client is, or nobody is served; the result may be another reason.
+// readToken reads the access token after the preface. It takes the reason to refuse the connection
+// so far, and returns the one that applies now.
 func (c *Conn) readToken(refused error) (why, err error) {
 	token, err := wire.ReadToken(c)
 	if err != nil {
@@ -83,14 +85,14 @@ func (c *Conn) readToken(refused error) (why, err error) {
 	return why, nil
 }
 
-// leaveUnproven ends a connection in a moment on which nobody has shown who he is.
-func (c *Conn) leaveUnproven() {
+// closeIfUnproven closes the connection unless a valid token has arrived.
+func (c *Conn) closeIfUnproven() {
 	if !c.proven.Load() {
 		_ = c.Close()
 	}
 }
 
-// tokenOf is the access token in an authorization header, if it is one of ours.
+// tokenOf returns the access token in an authorization header, if it has our prefix.
 func tokenOf(header string) (token string, shown bool) {
 	if len(header) < len(Bearer) || !strings.EqualFold(header[:len(Bearer)], Bearer) {
 		return "", false
@@ -99,7 +101,8 @@ func tokenOf(header string) (token string, shown bool) {
 	return token, strings.HasPrefix(token, wire.TokenPrefix)
 }
 
-// proveCall says who makes a call of gRPC. Of a connection that was refused for another reason than a missing certificate a token changes nothing.
+// proveCall authenticates a gRPC call. A token can make up for a missing certificate, but not for
+// any other reason to refuse the connection.
 func proveCall(ctx context.Context) (who string, err error) {
 	p, ok := grpcpeer.FromContext(ctx)
 	if !ok {
@@ -123,7 +126,7 @@ func proveCall(ctx context.Context) (who string, err error) {
 	return info.who, nil
 }
 
-// proveRequest is the same for HTTP: its context has who asks, or why he is refused.
+// proveRequest authenticates an HTTP request, and puts the caller or the refusal into its context.
 func proveRequest(r *http.Request) *http.Request {
 	ctx := r.Context()
 	c, ok := ctx.Value(connKey{}).(*Conn)
@@ -137,10 +140,10 @@ func proveRequest(r *http.Request) *http.Request {
 	return r.WithContext(context.WithValue(ctx, callerKey{}, who))
 }
 
-// connKey is where a request's context has its connection.
+// connKey is the context key of an HTTP request's connection.
 type connKey struct{}
 
-// callerKey is where a context has the name of who asks, on connections that are not gRPC's.
+// callerKey is the context key of the caller's name, except on gRPC connections.
 type callerKey struct{}
 
 func withCaller(ctx context.Context, who string) context.Context {
@@ -150,21 +153,21 @@ func withCaller(ctx context.Context, who string) context.Context {
 	return context.WithValue(ctx, callerKey{}, who)
 }
 
-// callerOf is who asks, as his certificate or his access token names him; "" if he has neither.
+// Caller returns the name in the certificate or access token of a request, or "" if it has neither.
 func Caller(ctx context.Context) string {
 	if who, ok := ctx.Value(callerKey{}).(string); ok {
 		return who
 	}
-	who, _ := proveCall(ctx) // its error was told before the call was let in
+	who, _ := proveCall(ctx) // Refusal has already reported any error
 	return who
 }
 
-// refusal is why a call of a gRPC connection is refused; nil if it is not. Such a connection is open for a moment only, and health is
-// answered on it: a server with many clients is not one to be restarted.
+// Refusal returns why a gRPC call is refused, or nil. Health checks should be answered regardless:
+// a server with too many clients does not need a restart.
 func Refusal(ctx context.Context) error {
 	_, err := proveCall(ctx)
 	return err
 }
 
 // SetTokens is told the access tokens of the applied state.
-func (d *Mux) SetTokens(t *core.AccessTokens) { d.accessTokens.Store(t) }
+func (m *Mux) SetTokens(t *core.AccessTokens) { m.accessTokens.Store(t) }

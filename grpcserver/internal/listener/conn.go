@@ -13,22 +13,22 @@ import (
 	"dlm/wire"
 )
 
-// doorConn is a connection that has come through the door.
+// Conn is an accepted connection. It reads and writes plaintext.
 type Conn struct {
 	net.Conn
-	door   *Mux
-	first  *bytes.Reader // what was read to know it; may be nil
-	late   bool          // it came when there were enough
-	member bool          // another member has proved itself on it; guarded by the door's mu
-	secure *tls.Conn     // over Conn; nil: it is not encrypted
+	mux      *Mux
+	first    *bytes.Reader // bytes that classification has consumed; may be nil
+	overflow bool          // it has an overflow slot
+	member   bool          // a member has authenticated on it; guarded by mux.mu
+	secure   *tls.Conn     // nil without TLS
 
-	who     string      // whose certificate the client has, "" if it has none
-	refused error       // why nobody is served on it; may be nil
-	exposed bool        // others may read what comes over it: no access token counts
-	proven  atomic.Bool // one has counted
+	who     string      // the authenticated client; empty if there is none
+	refused error       // why its requests are refused; may be nil
+	exposed bool        // others may read its traffic, so access tokens are refused
+	proven  atomic.Bool // a valid access token has arrived on it
 
 	client atomic.Bool                             // this server serves a client on it
-	part   atomic.Pointer[context.CancelCauseFunc] // ends its requests of HTTP, and says why
+	cancel atomic.Pointer[context.CancelCauseFunc] // cancels its HTTP requests
 }
 
 func (c *Conn) Read(b []byte) (int, error) {
@@ -49,7 +49,7 @@ func (c *Conn) Write(b []byte) (int, error) {
 }
 
 func (c *Conn) Close() error {
-	c.door.leave(c)
+	c.mux.leave(c)
 	return c.Conn.Close()
 }
 
@@ -71,7 +71,8 @@ func (c *Conn) ForwardHeader(first []byte) []byte {
 	return append(append(header, c.who...), first...)
 }
 
-// relayed is the other side of greetIn, behind the preface: what the client has said. The connection is the client's from then on.
+// readForwardHeader reads a ForwardHeader and returns the client's first bytes. From then on the
+// connection represents that client.
 func (c *Conn) readForwardHeader() (first []byte, err error) {
 	_ = c.SetDeadline(time.Now().Add(ConnectTimeout))
 	var head [3]byte
@@ -88,7 +89,7 @@ func (c *Conn) readForwardHeader() (first []byte, err error) {
 	}
 	c.refused = nil // the certificate at the other end was the member's
 	if c.who = ""; c.secure != nil {
-		c.who = string(who) // a member that does not encrypt has seen no client's certificate
+		c.who = string(who) // without TLS the follower has seen no certificate
 	}
 	if c.secure != nil && c.who == "" {
 		c.refused = errNoCertificate

@@ -10,15 +10,15 @@ import (
 	"dlm/internal/certs"
 )
 
-// certificateLook is how often a server looks at its certificates that nobody connects to.
-const certificateLook = time.Minute
+// checkEvery is how often the certificates are checked when no client connects.
+const checkEvery = time.Minute
 
-// watchCertificates warns once a day while one of them is about to end.
+// WatchExpiry warns once a day while a certificate is about to expire, until done is closed.
 func (k *Certificates) WatchExpiry(log *slog.Logger, done <-chan struct{}) {
 	if k == nil {
 		return
 	}
-	tick := time.NewTicker(certificateLook)
+	tick := time.NewTicker(checkEvery)
 	defer tick.Stop()
 	for told := (time.Time{}); ; {
 		if now := time.Now(); now.Sub(told) >= 24*time.Hour {
@@ -38,7 +38,7 @@ func (k *Certificates) WatchExpiry(log *slog.Logger, done <-chan struct{}) {
 	}
 }
 
-// inUse is a certificate, and what it is for.
+// inUse is a certificate and its role.
 type inUse struct {
 	*x509.Certificate
 	of string

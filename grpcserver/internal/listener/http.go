@@ -15,30 +15,32 @@ import (
 
 var httpMethods = []string{http.MethodGet, http.MethodHead, http.MethodPost, http.MethodPut, http.MethodPatch, http.MethodDelete, http.MethodOptions}
 
-// isHTTP says whether a connection that begins so speaks HTTP/1.
+// IsHTTP reports whether a connection that begins with first speaks HTTP/1.
 func IsHTTP(first []byte) bool {
 	method, _, ok := strings.Cut(string(first), " ")
 	return ok && slices.Contains(httpMethods, method)
 }
 
-// refusedKey is where a request's context has the reason for which nobody is served on its connection.
+// refusedKey is the context key of the reason to refuse an HTTP request.
 type refusedKey struct{}
 
+// Refused returns why an HTTP request is refused, or nil.
 func Refused(ctx context.Context) error {
 	err, _ := ctx.Value(refusedKey{}).(error)
 	return err
 }
 
-// serveHTTP serves a connection until it ends. refused is why its requests are not carried out, nil if they are.
-func (d *Mux) serveHTTP(c *Conn, first []byte, refused error) {
+// serveHTTP serves a connection until it ends. Each connection gets a listener of its own, so
+// net/http needs no further goroutine. If refused is not nil, requests fail with it.
+func (m *Mux) serveHTTP(c *Conn, first []byte, refused error) {
 	DetectSilence(c)
 	_ = c.SetDeadline(time.Time{}) // that of the handshake
 	if refused != nil {
-		defer time.AfterFunc(RefusalTime, c.leaveUnproven).Stop()
+		defer time.AfterFunc(RefusalTime, c.closeIfUnproven).Stop()
 	}
 	c.first = bytes.NewReader(first)
 	l := &loneListener{conn: &httpConn{Conn: c, refused: refused, closed: make(chan struct{})}}
-	_ = d.http.Serve(l)
+	_ = m.http.Serve(l)
 }
 
 // httpConn tells its listener that it is closed.
@@ -75,14 +77,15 @@ func (l *loneListener) Close() error { return nil }
 
 func (l *loneListener) Addr() net.Addr { return l.conn.LocalAddr() }
 
-// rests takes note that nothing is under way on a connection, so that a server that stops need not wait for it, or that something is.
-func (d *Mux) rests(c *Conn, so bool) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if _, open := d.conns[c]; open {
-		d.conns[c] = so
+// setIdle records whether a request is in flight on a connection. Shutdown does not wait for idle
+// ones.
+func (m *Mux) setIdle(c *Conn, idle bool) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if _, open := m.conns[c]; open {
+		m.conns[c] = idle
 	}
-	if d.closed && so {
+	if m.closed && idle {
 		_ = c.Conn.Close()
 	}
 }
@@ -93,22 +96,22 @@ const (
 	maxHeaderBytes = 16 << 10
 )
 
-func (d *Mux) newHTTP() *http.Server {
+func (m *Mux) newHTTP() *http.Server {
 	return &http.Server{
 		Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			r = proveRequest(r)
 			if r.Context().Value(refusedKey{}) != nil {
 				w.Header().Set("Connection", "close")
 			}
-			d.handler.ServeHTTP(w, r)
+			m.handler.ServeHTTP(w, r)
 		}),
 		ReadHeaderTimeout: ConnectTimeout,
 		IdleTimeout:       httpIdle,
 		MaxHeaderBytes:    maxHeaderBytes,
-		ErrorLog:          slog.NewLogLogger(d.config.Log.Handler(), slog.LevelDebug),
+		ErrorLog:          slog.NewLogLogger(m.config.Log.Handler(), slog.LevelDebug),
 		ConnContext: func(ctx context.Context, c net.Conn) context.Context {
-			ctx, part := context.WithCancelCause(ctx)
-			c.(*httpConn).part.Store(&part)
+			ctx, cancel := context.WithCancelCause(ctx)
+			c.(*httpConn).cancel.Store(&cancel)
 			ctx = context.WithValue(ctx, connKey{}, c.(*httpConn).Conn)
 			if err := c.(*httpConn).refused; err != nil {
 				return context.WithValue(ctx, refusedKey{}, err)
@@ -117,7 +120,7 @@ func (d *Mux) newHTTP() *http.Server {
 		},
 		ConnState: func(c net.Conn, state http.ConnState) {
 			if state == http.StateIdle || state == http.StateActive {
-				d.rests(c.(*httpConn).Conn, state == http.StateIdle)
+				m.setIdle(c.(*httpConn).Conn, state == http.StateIdle)
 			}
 		},
 	}

@@ -13,35 +13,37 @@ import (
 	"dlm/wal"
 )
 
-// A process may have so many files open and no more, and a server whose disk finds no descriptor stands still. So they are divided:
-// the server keeps ownFiles and two for each data file that may be open, and connections get the rest. One that comes beyond that is
-// told so, or closed: whoever is connected keeps what he has.
+// A server stalls if disk I/O cannot get a file descriptor, so descriptors are divided in advance.
+// The server reserves ownFiles, plus two for each open data file, and connections get the rest. A
+// connection beyond the limit is refused; existing ones are never evicted.
 
 const (
-	// ownFiles are for all but data files and connections: the log, a snapshot, the directory and its lock, standard streams, the
-	// listeners, those who ask for metrics (adminConns), other members (memberRoom), those who are told that there is no room (lobby), and
-	// some to spare.
+	// ownFiles covers the log, a snapshot, the directory and its lock, standard streams, listeners,
+	// admin connections, member slots, overflow slots and a few spares.
 	ownFiles = 64
-	// lobby is how many connections are open beyond the limit: to be told of it, or to prove that they are of another member.
+	// Overflow is how many connections may be open beyond the limit, either to be told of it or to
+	// authenticate as a member.
 	Overflow = 8
-	// memberRoom is how many connections of other members do not count for the limit. A leader full of clients must not lose them.
-	memberRoom = 12
-	// lobbyTime is how long that may take.
+	// memberSlots is how many connections of members do not count against the limit. A leader that
+	// is full of clients must stay reachable for them.
+	memberSlots = 12
+	// RefusalTime is how long a connection stays open to be refused.
 	RefusalTime = time.Second
-	// fewFiles: a limit below it is worth a warning.
+	// FewFiles is the descriptor limit below which the server warns.
 	FewFiles = 256
-	// crowdNews is how often the log says that connections are refused.
-	crowdNews = 10 * time.Second
+	// warnEvery is how often refused connections are logged.
+	warnEvery = 10 * time.Second
 )
 
-// divideFiles says how many data files and connections may be open if the process may have limit files open.
+// DivideFiles returns how many data files and connections may be open under a descriptor limit.
 func DivideFiles(limit uint64) (dataFiles int, connections int64) {
 	left := int64(min(limit, math.MaxInt32)) - ownFiles
 	dataFiles = int(min(max(left/8, 1), wal.DefaultOpenFiles))
 	return dataFiles, max(left-2*int64(dataFiles), 4)
 }
 
-// filesLimit is how many files this process may have open. Go's runtime has raised it as far as it may.
+// FilesLimit returns this process's descriptor limit, which Go's runtime has already raised as far
+// as it can.
 func FilesLimit() uint64 {
 	var l syscall.Rlimit
 	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &l); err != nil {
@@ -50,23 +52,24 @@ func FilesLimit() uint64 {
 	return uint64(l.Cur)
 }
 
+// ErrFull refuses a connection beyond the limit.
 var ErrFull = status.Error(codes.ResourceExhausted,
 	"the server has reached its connection limit: close some connections, or raise its open file limit (ulimit -n, LimitNOFILE=)")
 
-// crowd knows how many connections there may be, and tells of those who were refused.
-type crowd struct {
+// connLimit holds the connection limit and logs refusals.
+type connLimit struct {
 	most    int64
-	files   uint64 // the limit that it comes from, 0 if somebody has chosen another
+	files   uint64 // the descriptor limit that it derives from, or 0
 	log     *slog.Logger
 	refused atomic.Int64
-	told    atomic.Int64 // when the log spoke of it last, in nanoseconds of the wall clock
+	told    atomic.Int64 // when a refusal was last logged, in Unix nanoseconds
 }
 
-// refuse takes note of a connection that was refused.
-func (c *crowd) refuse() {
+// refuse counts a refused connection.
+func (c *connLimit) refuse() {
 	n := c.refused.Add(1)
 	now := time.Now().UnixNano()
-	if last := c.told.Load(); now-last < int64(crowdNews) || !c.told.CompareAndSwap(last, now) {
+	if last := c.told.Load(); now-last < int64(warnEvery) || !c.told.CompareAndSwap(last, now) {
 		return
 	}
 	args := []any{"connections", c.most, "refused", n}

@@ -16,8 +16,8 @@ import (
 )
 
 // Whoever comes while the door is being closed is not let in, however far it has come.
-func TestClosedDoor(t *testing.T) {
-	d := New(Config{Limit: 100, Protocols: map[string]func(*Conn){wire.Preface: func(*Conn) { t.Error("a connection was served") }}, Log: slog.New(slog.DiscardHandler)}, nil)
+func TestShutdownRefusesConnections(t *testing.T) {
+	m := New(Config{Limit: 100, Protocols: map[string]func(*Conn){wire.Preface: func(*Conn) { t.Error("a connection was served") }}, Log: slog.New(slog.DiscardHandler)}, nil)
 	l := bufconn.Listen(1 << 10)
 	defer l.Close()
 	comes := func() (outside, inside net.Conn) {
@@ -26,18 +26,18 @@ func TestClosedDoor(t *testing.T) {
 			c, _ := l.Dial()
 			dialed <- c
 		}()
-		inside, err := d.Wrap(l).Accept()
+		inside, err := m.Wrap(l).Accept()
 		if err != nil {
 			t.Fatal(err)
 		}
 		return <-dialed, inside
 	}
 	early, inside := comes()
-	d.closed = true // and it is not cut off yet
+	m.closed = true // and it is not cut off yet
 	if _, err := io.WriteString(early, wire.Preface); err != nil {
 		t.Fatal(err)
 	}
-	if _, _, err := d.ServerHandshake(inside); !errors.Is(err, ErrStopping) {
+	if _, _, err := m.ServerHandshake(inside); !errors.Is(err, ErrStopping) {
 		t.Errorf("the handshake of one that had come before: %v", err)
 	}
 	_ = inside.Close()
@@ -46,8 +46,8 @@ func TestClosedDoor(t *testing.T) {
 	if _, err := late.Read(make([]byte, 1)); !errors.Is(err, io.EOF) {
 		t.Errorf("one that comes now: %v", err)
 	}
-	if len(d.conns) != 0 {
-		t.Errorf("%d connections are known", len(d.conns))
+	if len(m.conns) != 0 {
+		t.Errorf("%d connections are known", len(m.conns))
 	}
 }
 

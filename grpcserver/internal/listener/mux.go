@@ -21,35 +21,35 @@ import (
 	"dlm/wire"
 )
 
-// Clients' streams come over gRPC or over bare connections (package wire), encrypted or not, on one port: the first bytes tell which. gRPC's own reader
-// and writer goroutines are two wake-ups a request, and a wake-up costs more than the request does.
-
 const (
-	// connectTimeout is how long a connection may take to say what it is, and gRPC's to shake hands.
+	// ConnectTimeout is how long a connection may take to identify its protocol, and a gRPC
+	// connection to complete its handshake.
 	ConnectTimeout = 10 * time.Second
-	// lastWordTimeout is how long the last word of a bare stream may take to be sent.
-	lastWordTimeout = time.Second
-	// A large message may take largeTime to arrive, and more at slowestLink bytes a second: 4 MiB have 158 s.
+	// statusTimeout is how long the final status of a raw stream may take to be sent.
+	statusTimeout = time.Second
+	// A large message has largeTime to arrive, plus one second for every slowestLink bytes. That is
+	// 158 s for 4 MiB.
 	largeTime   = 30 * time.Second
 	slowestLink = 32 << 10
 )
 
-// frontDoor looks at the first bytes of each connection. To gRPC it is transport credentials, which may take a connection for themselves.
+// Mux classifies each connection by its first bytes. To gRPC it acts as transport credentials,
+// which are allowed to take a connection over. It is safe for concurrent use.
 type Mux struct {
-	credentials.TransportCredentials // what gRPC's connections get
+	credentials.TransportCredentials // for the connections that gRPC serves
 	config                           Config
 	handler                          Handler
 	http                             *http.Server
-	crowd                            *crowd
+	limit                            *connLimit
 	accessTokens                     atomic.Pointer[core.AccessTokens]
-	bare                             sync.WaitGroup // bare connections that are being served
+	dispatched                       sync.WaitGroup // connections that gRPC does not serve
 
-	mu     sync.Mutex
-	conns  map[*Conn]bool // all that are open; true: nobody waits for an answer on it
-	passed int64          // connections to the leader, each for one of conns that is passed on
-	late   []*Conn        // those of conns that came when there were enough, the oldest first
-	closed bool
-	// members is how many of conns are those of other members that have proved themselves.
+	mu         sync.Mutex
+	conns      map[*Conn]bool // open connections; true if no request is in flight
+	forwarding int64          // connections to the leader, one for each forwarded client
+	overflow   []*Conn        // connections in overflow slots, oldest first
+	closed     bool
+	// members counts the authenticated connections of other members.
 	members int64
 }
 
@@ -88,22 +88,22 @@ var ErrStopping = status.Error(codes.Unavailable, "the server is stopping")
 
 // New returns a Mux without connections.
 func New(config Config, handler Handler) *Mux {
-	d := &Mux{
+	m := &Mux{
 		TransportCredentials: insecure.NewCredentials(), config: config, handler: handler, conns: map[*Conn]bool{},
-		crowd: &crowd{most: config.Limit, files: config.FilesLimit, log: config.Log},
+		limit: &connLimit{most: config.Limit, files: config.FilesLimit, log: config.Log},
 	}
-	d.http = d.newHTTP()
-	return d
+	m.http = m.newHTTP()
+	return m
 }
 
 // Wait returns when all connections have ended that gRPC does not serve.
-func (d *Mux) Wait() { d.bare.Wait() }
+func (m *Mux) Wait() { m.dispatched.Wait() }
 
 // Open returns the open connections, and those of them on which this server serves a client.
-func (d *Mux) Open() (all, clients []*Conn) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	for c := range d.conns {
+func (m *Mux) Open() (all, clients []*Conn) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for c := range m.conns {
 		if all = append(all, c); c.client.Load() {
 			clients = append(clients, c)
 		}
@@ -111,47 +111,48 @@ func (d *Mux) Open() (all, clients []*Conn) {
 	return all, clients
 }
 
-// Clone is asked for by the interface; a door is one.
-func (d *Mux) Clone() credentials.TransportCredentials { return d }
+// Clone implements credentials.TransportCredentials. The Mux is shared, not copied.
+func (m *Mux) Clone() credentials.TransportCredentials { return m }
 
-// listener is l with everybody who comes through it known to the door.
-func (d *Mux) Wrap(l net.Listener) net.Listener { return doorListener{l, d} }
+// Wrap returns a listener whose connections the Mux tracks.
+func (m *Mux) Wrap(l net.Listener) net.Listener { return muxListener{l, m} }
 
-type doorListener struct {
+type muxListener struct {
 	net.Listener
-	door *Mux
+	mux *Mux
 }
 
-func (l doorListener) Accept() (net.Conn, error) {
+func (l muxListener) Accept() (net.Conn, error) {
 	for {
 		raw, err := l.Listener.Accept()
 		if err != nil {
 			return nil, err
 		}
-		c := &Conn{Conn: raw, door: l.door}
-		if l.door.enter(c) {
+		c := &Conn{Conn: raw, mux: l.mux}
+		if l.mux.track(c) {
 			return c, nil
 		}
 		_ = raw.Close()
 	}
 }
 
-// ServerHandshake is called by gRPC in a goroutine of the connection, with a deadline. After an error gRPC closes it.
-func (d *Mux) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthInfo, error) {
+// ServerHandshake classifies a connection. gRPC calls it with a deadline, in the connection's own
+// goroutine, and closes the connection after an error.
+func (m *Mux) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthInfo, error) {
 	c := raw.(*Conn) // from our listener
-	if c.late {
+	if c.overflow {
 		_ = raw.SetDeadline(time.Now().Add(RefusalTime))
 	}
-	first, err := d.listen(c)
+	first, err := m.readPreface(c)
 	if err != nil {
 		return nil, nil, err
 	}
-	if serve := d.config.Protocols[string(first)]; serve != nil {
-		return d.dispatch(c, func() { serve(c) })
+	if serve := m.config.Protocols[string(first)]; serve != nil {
+		return m.dispatch(c, func() { serve(c) })
 	}
-	relayed := string(first) == d.config.ForwardPreface && !c.late
-	if relayed {
-		if err = d.handler.AcceptForward(c); err == nil {
+	forwarded := string(first) == m.config.ForwardPreface && !c.overflow
+	if forwarded {
+		if err = m.handler.AcceptForward(c); err == nil {
 			first, err = c.readForwardHeader()
 		}
 		if err != nil {
@@ -161,18 +162,18 @@ func (d *Mux) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthInfo, err
 	c.exposed = c.exposed || !isPrivate(c)
 	withToken := string(first) == wire.TokenPreface
 	refused := c.refused
-	if c.late {
+	if c.overflow {
 		refused = ErrFull
 	}
-	bare := string(first) == wire.Preface
-	// Who has no certificate may still show a token; only the leader can judge that.
-	if refused == nil || refused == errNoCertificate && !bare {
-		pass, why, err := d.handler.Route(c, first, relayed)
+	isRaw := string(first) == wire.Preface
+	// A client without a certificate may still send a token, which only the leader can check.
+	if refused == nil || refused == errNoCertificate && !isRaw {
+		forward, why, err := m.handler.Route(c, first, forwarded)
 		if err != nil {
 			return nil, nil, err
 		}
-		if pass != nil {
-			return d.dispatch(c, pass)
+		if forward != nil {
+			return m.dispatch(c, forward)
 		}
 		if why != nil {
 			refused = why
@@ -180,42 +181,42 @@ func (d *Mux) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthInfo, err
 	}
 	if IsHTTP(first) {
 		c.client.Store(true)
-		return d.dispatch(c, func() { d.serveHTTP(c, first, refused) })
+		return m.dispatch(c, func() { m.serveHTTP(c, first, refused) })
 	}
 	if withToken {
 		if refused, err = c.readToken(refused); err != nil {
 			return nil, nil, err
 		}
-		bare = true
+		isRaw = true
 	}
-	if refused != nil && bare {
+	if refused != nil && isRaw {
 		tellRefused(c, refused)
 		return nil, nil, refused
 	}
 	c.client.Store(true)
-	if bare {
-		return d.dispatch(c, func() { d.serveRaw(c) })
+	if isRaw {
+		return m.dispatch(c, func() { m.serveRaw(c) })
 	}
-	if !d.known(c, false) {
+	if !m.activate(c, false) {
 		return nil, nil, ErrStopping
 	}
 	c.first = bytes.NewReader(first)
 	if tcp := tcpOf(c); tcp != nil {
-		boundUnacknowledged(tcp) // gRPC would, if it saw that it is one
+		boundUnacknowledged(tcp) // gRPC does this only for an unwrapped connection
 	}
 	if refused != nil {
-		time.AfterFunc(RefusalTime, c.leaveUnproven)
+		time.AfterFunc(RefusalTime, c.closeIfUnproven)
 	}
 	return c, infoOf(c, refused), nil
 }
 
-// listen reads what a connection says first: in the clear, or what is encrypted.
-func (d *Mux) listen(c *Conn) ([]byte, error) {
+// readPreface returns the first bytes of a connection, after the TLS handshake if there is one.
+func (m *Mux) readPreface(c *Conn) ([]byte, error) {
 	first := make([]byte, len(wire.Preface))
-	if _, err := io.ReadFull(c, first); err != nil || d.config.Certificates == nil {
+	if _, err := io.ReadFull(c, first); err != nil || m.config.Certificates == nil {
 		return first, err
 	}
-	if err := d.config.Certificates.encrypt(c, first); err != nil || c.secure == nil {
+	if err := m.config.Certificates.encrypt(c, first); err != nil || c.secure == nil {
 		return first, err
 	}
 	_, err := io.ReadFull(c, first)
@@ -223,134 +224,138 @@ func (d *Mux) listen(c *Conn) ([]byte, error) {
 }
 
 // dispatch takes a connection away from gRPC.
-func (d *Mux) dispatch(c *Conn, serve func()) (net.Conn, credentials.AuthInfo, error) {
-	if !d.known(c, true) {
+func (m *Mux) dispatch(c *Conn, serve func()) (net.Conn, credentials.AuthInfo, error) {
+	if !m.activate(c, true) {
 		return nil, nil, ErrStopping
 	}
 	go func() {
-		defer d.bare.Done()
+		defer m.dispatched.Done()
 		defer c.Close()
 		serve()
 	}()
 	return nil, nil, credentials.ErrConnDispatched
 }
 
-// enter takes note of a connection, of which nothing is known. It says false if there is no room for it, not even to be told so.
-func (d *Mux) enter(c *Conn) bool {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if d.closed {
+// track registers a new connection. It reports false if not even an overflow slot is free.
+func (m *Mux) track(c *Conn) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.closed {
 		_ = c.Conn.Close()
 		return true
 	}
-	if beyond := d.taken() - d.crowd.most; beyond >= 0 {
-		d.crowd.refuse()
+	if beyond := m.taken() - m.limit.most; beyond >= 0 {
+		m.limit.refuse()
 		if beyond >= Overflow {
-			if len(d.late) == 0 {
+			if len(m.overflow) == 0 {
 				return false
 			}
-			// Who has been there for longest has heard why, or is silent. So a member gets through a crowd.
-			oldest := d.late[0]
-			d.leaves(oldest)
+			// The oldest one has been refused already, or is silent. Evicting it lets a member
+			// connect.
+			oldest := m.overflow[0]
+			m.forget(oldest)
 			_ = oldest.Conn.Close()
 		}
-		c.late = true
-		d.late = append(d.late, c)
+		c.overflow = true
+		m.overflow = append(m.overflow, c)
 	}
-	d.conns[c] = true
+	m.conns[c] = true
 	return true
 }
 
-// taken is how many connections count for the limit. The caller has mu.
-func (d *Mux) taken() int64 { return int64(len(d.conns)) + d.passed - min(d.members, memberRoom) }
+// taken returns how many connections count against the limit. The caller holds mu.
+func (m *Mux) taken() int64 { return int64(len(m.conns)) + m.forwarding - min(m.members, memberSlots) }
 
-// beginPass takes room for a connection to the leader, if there is any: a client that is passed on needs two descriptors.
-func (d *Mux) BeginForward() bool {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if d.taken() >= d.crowd.most {
-		d.crowd.refuse()
+// BeginForward reserves a connection to the leader, because a forwarded client needs two
+// descriptors. It reports false at the limit.
+func (m *Mux) BeginForward() bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.taken() >= m.limit.most {
+		m.limit.refuse()
 		return false
 	}
-	d.passed++
+	m.forwarding++
 	return true
 }
 
-func (d *Mux) EndForward() {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	d.passed--
+// EndForward returns what BeginForward has reserved.
+func (m *Mux) EndForward() {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.forwarding--
 }
 
-// known takes note of what a connection is, unless the door is closed.
-func (d *Mux) known(c *Conn, bare bool) bool {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if _, open := d.conns[c]; d.closed || !open {
+// activate marks a connection as being served. It reports false after Shutdown.
+func (m *Mux) activate(c *Conn, isRaw bool) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if _, open := m.conns[c]; m.closed || !open {
 		return false
 	}
-	d.conns[c] = false
-	if bare {
-		d.bare.Add(1)
+	m.conns[c] = false
+	if isRaw {
+		m.dispatched.Add(1)
 	}
 	return true
 }
 
-// admitMember lets another member stay that has proved itself, and says false if there is no room. Nobody waits for its connection when the door
-// is closed: it asks nothing.
-func (d *Mux) AdmitMember(c *Conn) bool {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if _, open := d.conns[c]; !open || c.late && d.members >= memberRoom {
+// AdmitMember keeps an authenticated member's connection, and reports false if no slot is free.
+// Shutdown does not wait for such a connection.
+func (m *Mux) AdmitMember(c *Conn) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if _, open := m.conns[c]; !open || c.overflow && m.members >= memberSlots {
 		return false
 	}
-	d.conns[c] = true
-	d.members++
+	m.conns[c] = true
+	m.members++
 	c.member = true
-	d.notLate(c)
+	m.leaveOverflow(c)
 	return true
 }
 
-func (d *Mux) leave(c *Conn) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	d.leaves(c)
+func (m *Mux) leave(c *Conn) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.forget(c)
 }
 
-// leaves forgets a connection. The caller has mu.
-func (d *Mux) leaves(c *Conn) {
-	if _, open := d.conns[c]; !open {
+// forget removes a connection. The caller holds mu.
+func (m *Mux) forget(c *Conn) {
+	if _, open := m.conns[c]; !open {
 		return
 	}
-	delete(d.conns, c)
+	delete(m.conns, c)
 	if c.member {
-		d.members--
+		m.members--
 	}
-	d.notLate(c)
+	m.leaveOverflow(c)
 }
 
-func (d *Mux) notLate(c *Conn) {
-	if c.late {
-		d.late = slices.DeleteFunc(d.late, func(o *Conn) bool { return o == c })
+func (m *Mux) leaveOverflow(c *Conn) {
+	if c.overflow {
+		m.overflow = slices.DeleteFunc(m.overflow, func(o *Conn) bool { return o == c })
 	}
 }
 
-// close lets nobody in any more, and sends those away who have said nothing yet.
-func (d *Mux) Shutdown() { d.cut(func(silent bool) bool { return silent }) }
+// Shutdown refuses new connections, and closes those without a request in flight.
+func (m *Mux) Shutdown() { m.closeWhere(func(idle bool) bool { return idle }) }
 
-// cutAll ends all connections at once, whatever they are.
-func (d *Mux) CloseAll() { d.cut(func(bool) bool { return true }) }
+// CloseAll closes every connection immediately.
+func (m *Mux) CloseAll() { m.closeWhere(func(bool) bool { return true }) }
 
-// cutClients ends the connections of clients that this server serves: another one leads, and they find it. Over HTTP who waits for an answer is told.
-func (d *Mux) CloseClients(why error) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	for c, idle := range d.conns {
+// CloseClients closes the connections of the clients that this server serves, so that they find the
+// new leader. An HTTP request in flight is first answered with why.
+func (m *Mux) CloseClients(why error) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for c, idle := range m.conns {
 		if !c.client.Load() {
 			continue
 		}
-		if part := c.part.Load(); part != nil && !idle {
-			(*part)(why)
+		if cancel := c.cancel.Load(); cancel != nil && !idle {
+			(*cancel)(why)
 			time.AfterFunc(RefusalTime, func() { _ = c.Conn.Close() })
 			continue
 		}
@@ -358,12 +363,12 @@ func (d *Mux) CloseClients(why error) {
 	}
 }
 
-func (d *Mux) cut(which func(silent bool) bool) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	d.closed = true
-	for c, silent := range d.conns {
-		if which(silent) {
+func (m *Mux) closeWhere(which func(idle bool) bool) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.closed = true
+	for c, idle := range m.conns {
+		if which(idle) {
 			_ = c.Conn.Close()
 		}
 	}

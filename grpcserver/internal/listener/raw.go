@@ -18,7 +18,7 @@ func timeToArrive(length int64) time.Duration {
 	return largeTime + time.Duration(length)*time.Second/slowestLink
 }
 
-// bareStream is a stream over a bare connection.
+// RawStream is a client's stream on the raw TCP transport.
 type RawStream struct{ *wire.Conn }
 
 func (b RawStream) Recv() (*dlmv1.ClientFrame, error) {
@@ -31,13 +31,13 @@ func (b RawStream) Recv() (*dlmv1.ClientFrame, error) {
 
 func (b RawStream) Send(f *dlmv1.ServerFrame) error { return b.Conn.Send(f) }
 
-// errGone: gRPC's clients can end their side alone and wait for what they asked, but of a connection nobody can tell one from the other,
-// and a stream that waited for the answer to an acquire in a queue would outlive its client.
+// errGone ends a raw stream at EOF. Unlike gRPC, TCP cannot tell a half-close from a dead client,
+// and a stream that waited for a queued acquire would outlive its client.
 var errGone = status.Error(codes.Canceled, "the client has closed the connection")
 
 var errSlow = status.Error(codes.Unavailable, "timed out receiving a large message: the network is too slow, or the client stopped sending")
 
-// wireError gives how a connection ended the status that gRPC has for it.
+// wireError converts the error that ended a connection to the status that gRPC would use.
 func wireError(err error) error {
 	switch {
 	case errors.Is(err, io.EOF):
@@ -52,24 +52,24 @@ func wireError(err error) error {
 	return err
 }
 
-// serveBare serves a bare connection; its caller closes it.
-func (d *Mux) serveRaw(raw *Conn) {
+// serveRaw serves a raw TCP connection. The caller closes it.
+func (m *Mux) serveRaw(raw *Conn) {
 	DetectSilence(raw)
-	conn := wire.New(carrier(raw), d.config.MaxMessage) // the door has read the preface and nothing behind it
+	conn := wire.New(carrier(raw), m.config.MaxMessage) // only the preface has been read
 	conn.LimitTime(timeToArrive)
-	err := d.handler.ServeStream(withCaller(context.Background(), raw.who), RawStream{conn})
-	// The client may not be reading; then the writer is in the midst of a message.
-	defer time.AfterFunc(lastWordTimeout, func() { _ = raw.Close() }).Stop()
+	err := m.handler.ServeStream(withCaller(context.Background(), raw.who), RawStream{conn})
+	// If the client does not read, the writer is blocked in the middle of a message.
+	defer time.AfterFunc(statusTimeout, func() { _ = raw.Close() }).Stop()
 	if conn.End(status.Convert(err)) != nil {
 		return
 	}
 	FinishWriting(raw)
 }
 
-// tellRefused tells a client that speaks wire why it is sent away.
+// tellRefused sends a client of the raw TCP transport the reason why it is refused.
 func tellRefused(c *Conn, why error) {
 	_ = c.SetDeadline(time.Now().Add(RefusalTime))
-	if wire.New(carrier(c), c.door.config.MaxMessage).End(status.Convert(why)) == nil {
+	if wire.New(carrier(c), c.mux.config.MaxMessage).End(status.Convert(why)) == nil {
 		FinishWriting(c)
 	}
 }

@@ -9,15 +9,15 @@ import (
 	"dlm/wire"
 )
 
-// Keepalive: a peer that is gone without a word is noticed after about half a minute, and its streams end. Sessions do not hang on
-// that: they end by their own deadlines.
+// With these keep-alive settings, a peer that vanishes is noticed after about 30 s, and its streams
+// end. Sessions do not depend on that: they expire by their own deadlines.
 const (
 	PingAfter   = 20 * time.Second
 	PingTimeout = 10 * time.Second
 )
 
-// finishWriting waits until the other side has closed the connection: one that is closed with something unread is reset, and the last
-// word with it may be lost.
+// FinishWriting waits until the other side closes the connection. Closing it with unread data would
+// send a reset, which can destroy the final message.
 func FinishWriting(raw net.Conn) {
 	if c, ok := raw.(*Conn); ok && c.secure != nil {
 		_ = c.secure.CloseWrite()
@@ -27,10 +27,10 @@ func FinishWriting(raw net.Conn) {
 	}
 }
 
-// tcpOf is the TCP connection below, nil if it is another one.
+// tcpOf returns the underlying TCP connection, or nil.
 func tcpOf(c net.Conn) *net.TCPConn {
-	if d, ok := c.(*Conn); ok {
-		c = d.Conn
+	if m, ok := c.(*Conn); ok {
+		c = m.Conn
 	}
 	if secure, ok := c.(*tls.Conn); ok {
 		c = secure.NetConn()
@@ -42,7 +42,7 @@ func tcpOf(c net.Conn) *net.TCPConn {
 	return tcp
 }
 
-// noticeSilence has a connection end soon after the other side is gone without a word.
+// DetectSilence makes a TCP connection fail soon after its peer vanishes.
 func DetectSilence(c net.Conn) {
 	if tcp := tcpOf(c); tcp != nil {
 		keepAlive(tcp)

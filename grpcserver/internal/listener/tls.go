@@ -15,19 +15,21 @@ import (
 	"dlm/wire"
 )
 
-// The door of a server with certificates judges each connection after its handshake. One that is refused hears why, in its own protocol;
-// calls of gRPC's health service are answered all the same, so that whoever supervises the server needs no certificate. That says whether
-// it serves or why not, and nothing else.
+// A client's certificate is checked after the TLS handshake, so that a refused client learns the
+// reason in its own protocol. gRPC health checks are answered regardless, so a supervisor needs no
+// certificate.
 
-// keys are the server's certificates, and what it holds others against.
+// Certificates are the server's certificate and the CAs that it trusts. A nil *Certificates means
+// no TLS.
 type Certificates struct{ *certs.Store }
 
 var errPlain = status.Error(codes.Unauthenticated, "this server accepts only TLS connections: give the client a CA and a certificate (dlm --ca, --cert and --key)")
 
-// recordHandshake begins every connection of TLS. None of our prefaces does, nor HTTP.
+// recordHandshake is the first byte of a TLS connection, and of no other protocol on this port.
 const recordHandshake = 0x16
 
-// encrypt carries the handshake out of a connection that has begun with first, and notes who is at the other end, or why he is refused.
+// encrypt runs the TLS handshake of a connection that began with first, and records the client's
+// name or the reason to refuse it.
 func (k *Certificates) encrypt(c *Conn, first []byte) error {
 	if first[0] != recordHandshake {
 		c.refused = errPlain
@@ -49,7 +51,7 @@ func (k *Certificates) encrypt(c *Conn, first []byte) error {
 	return nil
 }
 
-// carrier is the quickest connection that speaks for this one. Nothing may be read of the one below an encrypted one.
+// carrier returns the fastest net.Conn that carries the plaintext of raw.
 func carrier(raw net.Conn) net.Conn {
 	if c, ok := raw.(*Conn); ok && c.secure != nil {
 		return c.secure
@@ -60,11 +62,11 @@ func carrier(raw net.Conn) net.Conn {
 	return raw
 }
 
-// callerInfo is what gRPC's calls can learn of their connection.
+// callerInfo is what a gRPC call knows about its connection.
 type callerInfo struct {
 	credentials.CommonAuthInfo
 	who     string // as the certificate has it
-	refused error  // for all calls but those about health; may be nil
+	refused error  // applies to all calls except health checks; may be nil
 	conn    *Conn
 }
 

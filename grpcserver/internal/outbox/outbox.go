@@ -10,31 +10,32 @@ import (
 	dlmv1 "dlm/api/dlm/v1"
 )
 
-// peer is the far end of a connection as the node goroutine sees it. None of its methods blocks.
+// Peer is a client's connection as the event loop sees it. None of its methods blocks.
 type Peer interface {
-	// deliver hands a frame of so many bytes over. False: the peer has had its last frame, the connection is over for the node.
+	// Deliver queues a frame of the given size. It reports false if the connection takes no more.
 	Deliver(f *dlmv1.ServerFrame, size int64) bool
-	// await calls taken once everything that was handed over so far has been sent, or at once. taken does not block either.
+	// Await calls taken once all frames so far have been sent, perhaps immediately. taken must not
+	// block.
 	Await(taken func())
-	// finish ends the connection with a status, once what was delivered is sent.
+	// Finish ends the connection with a status after the queued frames are sent.
 	Finish(err error)
-	// abort ends it at once.
+	// Abort ends it immediately.
 	Abort(err error)
 }
 
-// sendBytes is about how large a frame may grow when frames are put together. One frame may always be larger by itself.
+// MergeBytes is roughly how large a merged frame may become. A single frame may be larger.
 const MergeBytes = 1 << 20
 
-// outbox holds the frames that wait to be sent on one stream.
+// Outbox is the send queue of one stream.
 type Outbox struct {
 	share *Budget
-	wake  chan struct{} // holds a token when something changed that the writer wants to know
+	wake  chan struct{} // has a token when the writer has work
 	done  chan struct{} // closed when the stream is to end
 
 	mu       sync.Mutex
-	owed     int                  // requests that the node has not taken yet, and reads without an answer
-	asked    map[askedID]struct{} // requests without an answer, of streams that can be half closed; nil: of any other
-	busy     int                  // those of them that the server works on: not the acquires that wait in queues, about
+	owed     int                  // requests that the node has not taken yet, and unanswered reads
+	asked    map[askedID]struct{} // unanswered requests; nil unless the stream can be half-closed
+	busy     int                  // roughly, the requests in progress, excluding queued acquires
 	frames   []sized
 	bytes    int64
 	lastErr  error // the status, once finishing or done
@@ -42,9 +43,9 @@ type Outbox struct {
 	ended    bool
 	// The client sends nothing more.
 	halfClosed bool
-	sending    bool   // somebody has what next gave out last
-	claimed    bool   // by the reader, see claim
-	taken      func() // to be called when nothing waits and nothing is being sent; may be nil
+	sending    bool   // the frame that next returned last is being sent
+	claimed    bool   // the reader sends instead of the writer
+	taken      func() // called when the queue is empty and nothing is being sent; may be nil
 }
 
 type sized struct {
@@ -52,7 +53,7 @@ type sized struct {
 	bytes int64
 }
 
-// outboxes is what all streams share.
+// Budget limits the unsent bytes of each stream and of all streams together.
 type Budget struct {
 	PerStream int64
 	Total     int64
@@ -60,7 +61,8 @@ type Budget struct {
 	Bytes     atomic.Int64
 }
 
-// limit is how much one stream may have waiting now: everybody gets an equal share once memory is short.
+// limit returns how many bytes one stream may have queued. When memory is short, all get an equal
+// share.
 func (o *Budget) limit() int64 {
 	if o.Bytes.Load() < o.Total {
 		return o.PerStream
@@ -68,11 +70,13 @@ func (o *Budget) limit() int64 {
 	return min(o.PerStream, o.Total/max(o.Streams.Load(), 1))
 }
 
+// New returns an empty Outbox that counts against share.
 func New(share *Budget) *Outbox {
 	return &Outbox{share: share, wake: make(chan struct{}, 1), done: make(chan struct{})}
 }
 
-// askedID is what a request and its answer have in common, and all copies of it. Copies that come before the answer are answered once.
+// askedID identifies a request, its duplicates and its response. Duplicates that arrive before the
+// response are answered once.
 type askedID struct {
 	session, sequence uint64
 	key               string // of Open and Attach
@@ -85,10 +89,10 @@ func askedIn(session, sequence uint64, key []byte) askedID {
 	return askedID{session: session, sequence: sequence}
 }
 
-// remembers has the outbox of a new stream know when nothing more is to be answered on it.
+// TrackRequests makes a new Outbox track unanswered requests, which HalfClose needs.
 func (o *Outbox) TrackRequests() { o.asked = map[askedID]struct{}{} }
 
-// takes is told which requests the node takes, in the turn in which it does.
+// Accepted is told which requests the node has taken, in the same event-loop iteration.
 func (o *Outbox) Accepted(requests []*dlmv1.Request) {
 	if o.asked == nil {
 		return
@@ -112,8 +116,8 @@ func (o *Outbox) signal() {
 	}
 }
 
-// deliver queues a frame. A stream whose client has not read what waits already is ended: one frame is always taken,
-// however large.
+// Deliver implements Peer. It ends a stream that is over its limit, but an empty queue accepts a
+// frame of any size.
 func (o *Outbox) Deliver(f *dlmv1.ServerFrame, size int64) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -138,8 +142,8 @@ func (o *Outbox) Deliver(f *dlmv1.ServerFrame, size int64) bool {
 	return true
 }
 
-// claim makes what is delivered from now on the caller's to send, instead of the writer's. It fails if something is being sent, or
-// waits. Until give, next is the caller's alone.
+// Claim makes the caller, not the writer, responsible for sending until Unclaim. It fails unless
+// the queue is empty and nothing is being sent.
 func (o *Outbox) Claim() bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -150,7 +154,7 @@ func (o *Outbox) Claim() bool {
 	return true
 }
 
-// give ends a claim.
+// Unclaim ends a Claim.
 func (o *Outbox) Unclaim() {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -202,15 +206,16 @@ func (o *Outbox) endLocked(err error) {
 	close(o.done)
 }
 
-// err is the status to end the stream with.
+// Err returns the status to end the stream with.
 func (o *Outbox) Err() error {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return o.lastErr
 }
 
-// next returns everything that can be sent as one frame, nil if nothing waits; the writer (claimer is false) gets nothing from a claimed
-// outbox. What it gave out last is sent by then. With the last frame of a finishing stream sent, it ends the stream.
+// next merges queued frames into one, and returns nil if there are none or if the writer asks a
+// claimed Outbox. Calling it means that the previous frame was sent. It ends a finishing stream
+// after its last frame.
 func (o *Outbox) next(claimer bool) *dlmv1.ServerFrame {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -241,7 +246,8 @@ func (o *Outbox) next(claimer bool) *dlmv1.ServerFrame {
 	return f
 }
 
-// merge puts frames without a hello together. Those it is given may belong to nobody else; the answers in them are shared and only read.
+// merge appends frames without a hello to the first. It modifies that frame, but not the responses
+// in it, which are shared.
 func merge(frames []sized) *dlmv1.ServerFrame {
 	f := frames[0].frame
 	for _, more := range frames[1:] {
@@ -252,13 +258,14 @@ func merge(frames []sized) *dlmv1.ServerFrame {
 	return f
 }
 
-// reply is the peer of a unary call: it takes one frame.
+// Reply is the Peer of a unary call. It takes one frame.
 type Reply struct {
 	Frame chan *dlmv1.ServerFrame // holds one
 	Err   chan error              // holds one
-	Stays bool                    // the call says itself when it is over, because that cancels its acquire if the caller has heard nothing
+	Stays bool                    // the call disconnects itself, so that an undelivered grant can be canceled
 }
 
+// NewReply returns a Reply without a frame.
 func NewReply() *Reply {
 	return &Reply{Frame: make(chan *dlmv1.ServerFrame, 1), Err: make(chan error, 1)}
 }
@@ -282,7 +289,7 @@ func (r *Reply) Abort(err error) {
 	}
 }
 
-// took counts what the client asked for, and returns how much the server works on now.
+// Received counts requests from the client, and returns how many are in progress.
 func (o *Outbox) Received(n int) (busy int) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -293,22 +300,24 @@ func (o *Outbox) Received(n int) (busy int) {
 	return o.busy
 }
 
-// sends counts what is about to be sent: so many answers, and notices that acquires wait. The answer to one that waited counts twice for busy,
-// which may so be too low, never too high. It is called before the sending, because the client may ask again before that has returned.
+// sends counts responses and queue notifications. A queued acquire is counted twice, so busy may be
+// too low but never too high. It is called before the send, because the client may ask again before
+// the send returns.
 func (o *Outbox) sends(answers, waits int) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.busy = max(o.busy-answers-waits, 0)
 }
 
-// answered counts answers to reads that were sent.
+// answered counts the responses to reads that were sent.
 func (o *Outbox) answered(reads int) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.owed -= reads
 }
 
-// halfClose is told that the client sends nothing more: the stream ends when it owes no more answers.
+// HalfClose is told that the client sends nothing more. The stream ends once everything is
+// answered.
 func (o *Outbox) HalfClose() {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -323,7 +332,7 @@ func (o *Outbox) endIfDone() {
 	}
 }
 
-// write is the stream's writer.
+// Write is the stream's writer. It returns when the stream ends.
 func Write(stream Sender, out *Outbox) {
 	for Send(stream, out, false) {
 		select {
@@ -334,7 +343,8 @@ func Write(stream Sender, out *Outbox) {
 	}
 }
 
-// send sends whatever is ready in as few messages as it can. It says false if the stream has failed.
+// Send sends the queued frames in as few messages as possible. It reports false if the stream has
+// failed. claimer says that the caller holds a Claim.
 func Send(stream Sender, out *Outbox, claimer bool) bool {
 	for f := out.next(claimer); f != nil; f = out.next(claimer) {
 		answers, waits := counts(f)
@@ -350,7 +360,8 @@ func Send(stream Sender, out *Outbox, claimer bool) bool {
 	return true
 }
 
-// counts are the answers in a frame, and how often it says that an acquire or a watch waits.
+// counts returns the number of responses in a frame, and of notifications that an acquire or a
+// watch waits.
 func counts(f *dlmv1.ServerFrame) (answers, waits int) {
 	for _, a := range f.GetReads() {
 		if a.GetWaits() {
@@ -366,7 +377,7 @@ func counts(f *dlmv1.ServerFrame) (answers, waits int) {
 	return answers + len(f.GetAnswers()) + len(f.GetReads()), waits
 }
 
-// ErrNotReading ends a stream whose client lets too much wait.
+// ErrNotReading ends a stream whose queue is over its limit.
 var ErrNotReading = status.Error(codes.ResourceExhausted, "the client is not reading its responses: the send buffer limit is exceeded")
 
 // Sender sends frames on a stream.

@@ -1,3 +1,5 @@
+// Package ratelog limits warnings that anybody who can connect may cause, so that they cannot fill
+// the disk.
 package ratelog
 
 import (
@@ -6,12 +8,12 @@ import (
 	"time"
 )
 
-// seldom warns of what strangers can bring about as often as they like: they must not fill the disk with log lines.
+// Limiter logs a burst of warnings, and then one a minute. Its zero value is ready to use.
 type Limiter struct {
-	mu     sync.Mutex
-	lines  int       // that may still be written before it is time for one again
-	at     time.Time // when that is
-	unsaid int
+	mu      sync.Mutex
+	lines   int       // lines that may still be written before the next refill
+	at      time.Time // the time of the next refill
+	dropped int
 }
 
 const (
@@ -19,6 +21,7 @@ const (
 	every = time.Minute
 )
 
+// Warn logs a warning, or counts it for the next line if there were too many.
 func (s *Limiter) Warn(log *slog.Logger, text string, args ...any) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -30,13 +33,13 @@ func (s *Limiter) Warn(log *slog.Logger, text string, args ...any) {
 		s.lines, s.at = max(s.lines, 1), now.Add(every)
 	}
 	if s.lines == 0 {
-		s.unsaid++
+		s.dropped++
 		return
 	}
 	s.lines--
-	if s.unsaid > 0 {
-		args = append(args, "not_logged_before", s.unsaid)
-		s.unsaid = 0
+	if s.dropped > 0 {
+		args = append(args, "not_logged_before", s.dropped)
+		s.dropped = 0
 	}
 	log.Warn(text, args...)
 }

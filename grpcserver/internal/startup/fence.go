@@ -59,8 +59,8 @@ func storeFence(o Config, f *admission.Fence) error {
 	return fencedError{f, o.Dir.Path}
 }
 
-// fenceAfter stores the fence that a fatal error of the node calls for, and returns the error for
-// Serve. With Rejoin it also asks for a restart, except when an operator has just removed the member.
+// FenceAfter stores the fence that a fatal error of the node calls for, and returns the error for
+// Serve. With Rejoin it asks for a restart, unless the member was removed after it had been ready.
 func (s *Starter) FenceAfter(fatal error, sole, wasReady bool) (restart bool, err error) {
 	f := &admission.Fence{Evidence: strings.TrimPrefix(fatal.Error(), "replica: ")}
 	switch {

@@ -72,7 +72,7 @@ func TestCallWhileTheLeaderStops(t *testing.T) {
 	}
 	s := leader.server()
 	clients := func() (n int) {
-		_, open := s.door.Open()
+		_, open := s.mux.Open()
 		for _, c := range open {
 			if _, err := c.Conn.Write(nil); err == nil {
 				n++

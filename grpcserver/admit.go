@@ -20,8 +20,8 @@ import (
 )
 
 // A recovery may take minutes, and whoever supervises the server wants to know meanwhile that it lives and does not serve yet. So
-// connections are accepted from the start: health is answered at once, and all else waits at the door for as long as a short recovery
-// takes, then hears why. Clients that have given up are gone from the door by then as well.
+// connections are accepted from the start: health is answered at once, and all else waits for as long as a short recovery
+// takes, then hears why. Clients that have given up are gone by then as well.
 
 // admitPatience is how long that is: shorter than clients wait for the first word of a stream.
 const admitPatience = time.Second
@@ -170,7 +170,7 @@ func (s *Server) acceptEarly() *earlyAccept {
 		return nil
 	}
 	e := &earlyAccept{interruptible: l, result: make(chan error, 1)}
-	go func() { e.result <- s.grpc.Serve(s.door.Wrap(e)) }()
+	go func() { e.result <- s.grpc.Serve(s.mux.Wrap(e)) }()
 	return e
 }
 

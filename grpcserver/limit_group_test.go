@@ -87,7 +87,7 @@ func TestFullLeaderLetsMembersIn(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if open, _ := leader.server().door.Open(); len(open) > most+listener.Overflow {
+	if open, _ := leader.server().mux.Open(); len(open) > most+listener.Overflow {
 		t.Errorf("%d connections are open, and %d may be", len(open), most+listener.Overflow)
 	}
 	all := []*comrade{leader, startMember(t, leader.address), startMember(t, leader.address)}

@@ -1,0 +1,6 @@
+// Package forward lets a client connect to any member: a follower forwards the connection to the
+// leader, byte for byte and over one hop.
+//
+// The event loop publishes a [View], and package relay decides from it. This package waits, dials and
+// copies. It never forwards an access token over a connection that others could read.
+package forward
