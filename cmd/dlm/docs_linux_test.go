@@ -177,13 +177,13 @@ const programs = `for p in report.sh deploy migrate read-it; do printf '#!/bin/s
 
 // notRun are the verbs whose examples no test runs, and why.
 var notRun = map[string]string{
-	"bench":            "it loads the machine for minutes; package bench has tests of its own",
-	"members recover":  "docs/cluster.md has it, on real processes",
+	"bench":             "it loads the machine for minutes; package bench has tests of its own",
+	"members recover":   "docs/cluster.md has it, on real processes",
 	"members bootstrap": "TestFound has servers that wait",
-	"members remove":   "it needs a group, as TestMembers has",
-	"rights set":       "it needs certificates, as TestSecurity has",
-	"members replace":  "the same",
-	"members transfer": "the same",
+	"members remove":    "it needs a group, as TestMembers has",
+	"rights set":        "it needs certificates, as TestSecurity has",
+	"members replace":   "the same",
+	"members transfer":  "the same",
 }
 
 // Every example of every verb does what it says, in a directory and on a server of its own.

@@ -10,6 +10,7 @@ import (
 
 	dlmv1 "dlm/api/dlm/v1"
 	"dlm/client"
+	"dlm/cmd/dlm/internal/supervise"
 	"dlm/cmd/internal/human"
 )
 
@@ -24,8 +25,6 @@ const (
 	exitDamaged     = 74  // stored bytes are damaged
 	exitLimit       = 75  // a limit of the cluster is reached, or a server's disk is full
 	exitRefused     = 76  // no right to it, or no trust between dlm and the server
-	exitCannotRun   = 126 // the command was found but could not be executed
-	exitNotFound    = 127 // the command was not found
 	exitSignal      = 128 // + the number of the signal that ended the command, or dlm
 )
 
@@ -61,10 +60,13 @@ func usagef(format string, args ...any) error {
 // codeOf is the exit code for an error.
 func codeOf(err error) int {
 	var exit *exitError
+	var start *supervise.StartError
 	sig := (*signalCause)(nil)
 	switch {
 	case errors.As(err, &exit):
 		return exit.code
+	case errors.As(err, &start):
+		return start.Code
 	case errors.Is(err, client.ErrUnauthenticated), isDenied(err):
 		return exitRefused
 	case errors.As(err, &sig):

@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"dlm/client"
+	"dlm/cmd/dlm/internal/supervise"
 )
 
 func newLock(g *globals) *cobra.Command {
@@ -101,7 +102,7 @@ func lockSeveral(cmd *cobra.Command, names, argv []string) (together, inner []st
 	if !anyAbove(names) {
 		return names, argv, nil
 	}
-	if _, err := lookPath(argv[0]); err != nil {
+	if _, err := supervise.LookPath(argv[0]); err != nil {
 		return nil, nil, err // before anything is waited for
 	}
 	self, err := os.Executable()
@@ -140,7 +141,7 @@ func lockArgs(cmd *cobra.Command, args []string) error {
 
 // runLock is `dlm lock`.
 func (g *globals) runLock(f *lockFlags, names, argv []string, opts []client.LockOption) error {
-	path, err := lookPath(argv[0])
+	path, err := supervise.LookPath(argv[0])
 	if err != nil {
 		if len(argv) == 1 && strings.ContainsAny(argv[0], " ;|&<>$") {
 			err = fmt.Errorf("%w\nPass the command and its arguments as separate words. To run a shell command line, use: -- sh -c '...'", err)
@@ -171,7 +172,7 @@ func (g *globals) runLock(f *lockFlags, names, argv []string, opts []client.Lock
 	granted, l := time.Now(), locks[len(locks)-1]
 	// From here on signals belong to the command: none is missed in between.
 	arriving := make(chan os.Signal, 16)
-	notify(arriving)
+	supervise.Notify(arriving)
 	defer signal.Stop(arriving)
 	signals, asked := notedEnd(arriving)
 	stop()
@@ -194,10 +195,14 @@ func (g *globals) runLock(f *lockFlags, names, argv []string, opts []client.Lock
 	if f.atLeast > 0 {
 		left.session = 0 // if we are killed the lock stays until the TTL has passed
 	}
-	code, lost, err := supervise(signals, locks, f, left, path, argv, env)
+	code, lost, err := supervise.Run(supervise.Command{
+		Path: path, Args: argv, Env: env,
+		Locks: locks, HoldLimit: f.holdLimit, LeaveRunning: f.leave,
+		Signals: signals, WatchdogEnv: left.environment(), Stderr: stderr, Explain: reason,
+	})
 	doors.close() // before the release, which may take long: who is killed then leaves no socket behind
 	if lost == nil {
-		lost = lossOf(locks)
+		lost = supervise.Loss(locks)
 	}
 	switch left := f.atLeast - time.Since(granted); {
 	case lost != nil:
@@ -213,7 +218,7 @@ func (g *globals) runLock(f *lockFlags, names, argv []string, opts []client.Lock
 	switch {
 	case err != nil:
 		return err
-	case errors.Is(lost, errBeyondUs):
+	case errors.Is(lost, supervise.ErrOtherUser):
 		return &exitError{exitLost, fmt.Errorf("lock %q (token %d) lost, and the command could NOT be terminated: %s", lostOf(locks).Name(), lostOf(locks).Token(), reason(lost))}
 	case lost != nil:
 		return &exitError{exitLost, fmt.Errorf("lock %q (token %d) lost, the command was terminated: %s", lostOf(locks).Name(), lostOf(locks).Token(), reason(lost))}
@@ -244,7 +249,7 @@ func (g *globals) enter(ctx context.Context, a above, f *lockFlags, path string,
 	}
 	stderr.flush(flushBriefly)
 	a.entry = o.Entry
-	return replace(door.conn, path, argv, a.environment())
+	return supervise.Exec(door.conn, path, argv, a.environment())
 }
 
 // conflicted is a failed acquire with the exit code that the user wants for it.
@@ -264,9 +269,9 @@ func reason(err error) string {
 		is   error
 		text string
 	}{
-		{errGuardian, "the watchdog intervened (was dlm suspended?)"},
-		{errLimitClose, "the hold limit is about to expire"},
-		{errTooClose, "renewals failed and the lease was about to expire"},
+		{supervise.ErrWatchdog, "the watchdog intervened (was dlm suspended?)"},
+		{supervise.ErrHoldLimitNear, "the hold limit is about to expire"},
+		{supervise.ErrLeaseNear, "renewals failed and the lease was about to expire"},
 		{client.ErrHoldLimit, "the hold limit expired"},
 		{client.ErrExpired, "the session expired"},
 		{client.ErrFenced, "another process took over the session"},

@@ -215,8 +215,8 @@ func (s stubborn) group() int {
 	if err != nil {
 		s.t.Fatal(err)
 	}
-	_, group, _, ok := stat(pid)
-	if !ok {
+	group, err := syscall.Getpgid(pid)
+	if err != nil {
 		s.t.Fatalf("process %d is not there", pid)
 	}
 	return group
@@ -384,8 +384,8 @@ func (x *death) runs() bool {
 	x.t.Helper()
 	runs := func() bool { return exists(x.dir+"/child")() && exists(x.dir+"/parent")() }
 	waitFor(x.t, "the command", func() bool {
-		state, _, _, _ := stat(x.p.Process.Pid)
-		return runs() || state == "Z"
+		stat, _ := os.ReadFile(fmt.Sprintf("/proc/%d/stat", x.p.Process.Pid))
+		return runs() || strings.Contains(string(stat), ") Z ")
 	})
 	return runs()
 }

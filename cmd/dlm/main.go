@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"dlm/cmd/dlm/internal/supervise"
 	"dlm/cmd/internal/origin"
 )
 
@@ -22,9 +23,9 @@ func main() {
 }
 
 func run(args []string) int {
-	if len(args) == 1 && args[0] == guardianVerb {
+	if len(args) == 1 && args[0] == supervise.WatchdogVerb {
 		defer stderr.flush(flushBriefly) // dlm waits for it before the release
-		return guardianMain()
+		return supervise.Watchdog(stderr, settleEstate)
 	}
 	g := &globals{}
 	code := g.execute(args)

@@ -16,6 +16,7 @@ import (
 	"testing"
 	"time"
 
+	"dlm/cmd/dlm/internal/supervise"
 	"dlm/grpcserver"
 )
 
@@ -37,7 +38,7 @@ func TestMain(m *testing.M) {
 	}
 	if os.Getenv(asDLM) != "" {
 		args := os.Args[1:]
-		if len(args) > 0 && args[0] != guardianVerb {
+		if len(args) > 0 && args[0] != supervise.WatchdogVerb {
 			args = append([]string{"--connect-timeout", "1m"}, args...) // a machine may be slow
 		}
 		os.Exit(run(args))

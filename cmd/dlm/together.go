@@ -4,36 +4,11 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"time"
 
 	"dlm/client"
 )
 
 // A command may run under several locks. They are acquired together, and it ends when any of them is lost.
-
-// leaseEnd is until when all of them are held.
-func leaseEnd(locks []*client.Lock) (first time.Duration, held bool) {
-	for i, l := range locks {
-		end, held := l.LeaseEnd()
-		if !held {
-			return 0, false
-		}
-		if i == 0 || end < first {
-			first = end
-		}
-	}
-	return first, true
-}
-
-// lossOf is how one of them was lost; nil: all are held.
-func lossOf(locks []*client.Lock) error {
-	for _, l := range locks {
-		if l.Err() != nil {
-			return l.Err()
-		}
-	}
-	return nil
-}
 
 // lostOf is the one that was lost first, as far as we know; or else the last.
 func lostOf(locks []*client.Lock) *client.Lock {
@@ -41,15 +16,6 @@ func lostOf(locks []*client.Lock) *client.Lock {
 		return locks[i]
 	}
 	return locks[len(locks)-1]
-}
-
-// firstLost tells which one is lost.
-func firstLost(locks []*client.Lock) <-chan *client.Lock {
-	lost := make(chan *client.Lock, len(locks))
-	for _, l := range locks {
-		context.AfterFunc(l.Context(), func() { lost <- l })
-	}
-	return lost
 }
 
 // doors has one for each lock.

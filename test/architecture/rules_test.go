@@ -194,6 +194,10 @@ var rules = []rule{
 		theirs: []string{protobuf, raft, raft + "/", "pgregory.net/rapid", "github.com/anishathalye/porcupine", "golang.org/x/sync/errgroup"},
 	},
 	{
+		pkg: "dlm/cmd/dlm/internal/supervise", why: "it runs a command under locks that are already held, and knows no flags or subcommands",
+		ours: []string{"dlm/client", "dlm/cmd/internal/human", slewed, steady}, theirs: []string{"golang.org/x/sys/unix"},
+	},
+	{
 		pkg: "dlm/cmd/internal/goals", why: "the goal programs use what applications use, and the rig",
 		ours: []string{api, "dlm/client", "dlm/internal/testkit/rig"}, theirs: []string{protobuf + "proto"},
 	},

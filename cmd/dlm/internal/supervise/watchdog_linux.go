@@ -1,7 +1,6 @@
-package main
+package supervise
 
 import (
-	"bufio"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -9,8 +8,6 @@ import (
 	"os"
 	"os/exec"
 	"os/signal"
-	"strconv"
-	"strings"
 	"syscall"
 	"time"
 
@@ -30,9 +27,6 @@ import (
 // and no doubt whom a signal goes to: a group's number cannot be used again while its leader lives or was not reaped,
 // and dlm reaps the guardian last. The price: it gets every signal that goes to the group. It ignores all that can be
 // ignored; KILL ends it with everybody else, which is right, and STOP stops it with everybody else, until CONT.
-
-// guardianVerb is not for people.
-const guardianVerb = "__guardian"
 
 // What the guardian says to dlm.
 const (
@@ -74,7 +68,7 @@ type guardian struct {
 }
 
 // startGuardian returns when the group is guarded.
-func startGuardian(first record, left estate) (*guardian, error) {
+func startGuardian(first record, env []string) (*guardian, error) {
 	orders, to, err := os.Pipe()
 	if err != nil {
 		return nil, err
@@ -85,10 +79,10 @@ func startGuardian(first record, left estate) (*guardian, error) {
 		to.Close()
 		return nil, err
 	}
-	cmd := exec.Command("/proc/self/exe", guardianVerb)
+	cmd := exec.Command("/proc/self/exe", WatchdogVerb)
 	cmd.Args[0] = "dlm-guardian"
 	cmd.Stderr = os.Stderr
-	cmd.Env = left.environment()
+	cmd.Env = env
 	cmd.ExtraFiles = []*os.File{orders, ready}
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	err = cmd.Start()
@@ -174,8 +168,8 @@ func (gd *guardian) dismiss() (acted bool) {
 	return gd.acted
 }
 
-// guardianMain is the guardian's end. Its own group is the one that it guards.
-func guardianMain() int {
+// Watchdog is the guardian's end. Its own group is the one that it guards.
+func Watchdog(stderr io.Writer, cleanUp func()) int {
 	for sig := syscall.Signal(1); sig < 65; sig++ {
 		switch sig {
 		case syscall.SIGKILL, syscall.SIGSTOP, syscall.SIGCHLD, syscall.SIGURG, syscall.SIGPROF,
@@ -186,7 +180,7 @@ func guardianMain() int {
 	}
 	hear()
 	_ = os.Chdir("/") // keep no file system busy
-	w := &watch{timer: -1, group: os.Getpid()}
+	w := &watch{stderr: stderr, timer: -1, group: os.Getpid()}
 	var err error
 	if w.timer, err = unix.TimerfdCreate(unix.CLOCK_BOOTTIME, unix.TFD_CLOEXEC); err != nil {
 		fmt.Fprintln(stderr, "dlm: watchdog:", err)
@@ -206,7 +200,7 @@ func guardianMain() int {
 			return 0
 		}
 		if w.act(steady.Now()) {
-			settleEstate()
+			cleanUp()
 			return 0
 		}
 	}
@@ -227,13 +221,14 @@ func hear() {
 
 // watch is what the guardian knows.
 type watch struct {
-	timer int
-	group int
-	due   record
-	buf   []byte
-	armed bool // "ready" was said
-	gone  bool // dlm is
-	told  bool // the group was sent TERM
+	stderr io.Writer
+	timer  int
+	group  int
+	due    record
+	buf    []byte
+	armed  bool // "ready" was said
+	gone   bool // dlm is
+	told   bool // the group was sent TERM
 }
 
 // lookAround is how often a guardian that has sent TERM looks whether anybody is left.
@@ -312,7 +307,7 @@ func (w *watch) act(now time.Duration) (over bool) {
 		if w.gone {
 			why = "dlm has exited"
 		}
-		fmt.Fprintf(stderr, "dlm: watchdog: %s: terminating the command\n", why)
+		fmt.Fprintf(w.stderr, "dlm: watchdog: %s: terminating the command\n", why)
 		signalGroup(w.group, unix.SIGTERM)
 	}
 	if now >= w.due.kill {
@@ -327,49 +322,3 @@ func (w *watch) act(now time.Duration) (over bool) {
 }
 
 func (w *watch) say(b byte) { _, _ = unix.Write(4, []byte{b}) }
-
-// signalGroup also wakes stopped processes, which would not notice anything but KILL.
-func signalGroup(group int, sig syscall.Signal) {
-	_ = unix.Kill(-group, sig)
-	if sig == unix.SIGTERM {
-		_ = unix.Kill(-group, unix.SIGCONT)
-	}
-}
-
-// members are the processes of a group that live, without its leader (the guardian).
-func members(group int) []int {
-	dir, err := os.Open("/proc")
-	if err != nil {
-		return nil
-	}
-	defer dir.Close()
-	names, _ := dir.Readdirnames(-1)
-	var pids []int
-	for _, name := range names {
-		pid, err := strconv.Atoi(name)
-		if err != nil || pid == group {
-			continue
-		}
-		if state, pgrp, _, ok := stat(pid); ok && pgrp == group && state != "Z" && state != "X" {
-			pids = append(pids, pid)
-		}
-	}
-	return pids
-}
-
-// stat reads /proc/PID/stat: "PID (name) STATE PPID PGRP ...", where the name may hold anything.
-func stat(pid int) (state string, pgrp, parent int, ok bool) {
-	f, err := os.Open(fmt.Sprintf("/proc/%d/stat", pid))
-	if err != nil {
-		return "", 0, 0, false
-	}
-	defer f.Close()
-	line, _ := bufio.NewReader(f).ReadString(0)
-	fields := strings.Fields(line[strings.LastIndexByte(line, ')')+1:])
-	if len(fields) < 3 {
-		return "", 0, 0, false
-	}
-	parent, err = strconv.Atoi(fields[1])
-	pgrp, err2 := strconv.Atoi(fields[2])
-	return fields[0], pgrp, parent, err == nil && err2 == nil
-}

@@ -5,9 +5,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"time"
-
-	"golang.org/x/sys/unix"
 
 	"dlm/client"
 )
@@ -55,20 +52,4 @@ func settleEstate() {
 	if s, err := c.AttachSession(ctx, session); err == nil {
 		_ = s.Close(ctx)
 	}
-}
-
-// killMembers kills all of a group but its leader, which has still something to do. They may start others meanwhile, so it looks again.
-// It gives up on a group that grows faster.
-func killMembers(group int) (gone bool) {
-	for end := time.Now().Add(100 * time.Millisecond); time.Now().Before(end); {
-		left := members(group)
-		if len(left) == 0 {
-			return true
-		}
-		for _, pid := range left {
-			_ = unix.Kill(pid, unix.SIGKILL)
-		}
-		time.Sleep(time.Millisecond)
-	}
-	return false
 }

@@ -1,48 +1,40 @@
-package main
+package supervise
 
 import (
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"net"
 	"os"
 	"os/exec"
 	"os/signal"
 	"slices"
-	"strings"
 	"syscall"
 	"time"
 
 	"golang.org/x/sys/unix"
 
 	"dlm/client"
-	"dlm/cmd/internal/human"
 	"dlm/internal/slew"
 	"dlm/internal/steady"
 )
 
-var (
-	errGuardian   = errors.New("the watchdog terminated the command")
-	errLimitClose = errors.New("the hold limit was about to expire")
-	errTooClose   = errors.New("the lease was about to expire")
-	errBeyondUs   = errors.New("some of its processes belong to another user")
-)
-
-// lookPath finds the command as a shell does.
-func lookPath(name string) (string, error) {
+// LookPath finds the command as a shell does.
+func LookPath(name string) (string, error) {
 	path, err := exec.LookPath(name)
 	switch {
 	case err == nil, errors.Is(err, exec.ErrDot):
 		return path, nil
 	case errors.Is(err, exec.ErrNotFound), errors.Is(err, fs.ErrNotExist):
-		return "", &exitError{exitNotFound, err}
+		return "", &StartError{ExitNotFound, err}
 	}
-	return "", &exitError{exitCannotRun, err}
+	return "", &StartError{ExitCannotRun, err}
 }
 
-// replace makes this process the command. The command, and what it starts, inherit the connection; its number is one that scripts do not
+// Exec makes this process the command. The command, and what it starts, inherit the connection; its number is one that scripts do not
 // use for themselves.
-func replace(conn net.Conn, path string, argv, env []string) error {
+func Exec(conn net.Conn, path string, argv, env []string) error {
 	f, err := conn.(*net.UnixConn).File()
 	if err != nil {
 		return err
@@ -51,7 +43,7 @@ func replace(conn net.Conn, path string, argv, env []string) error {
 	if _, err = unix.FcntlInt(f.Fd(), unix.F_DUPFD, 200); err != nil {
 		return err
 	}
-	return &exitError{exitCannotRun, fmt.Errorf("%s: %w", path, unix.Exec(path, argv, env))}
+	return &StartError{ExitCannotRun, fmt.Errorf("%s: %w", path, unix.Exec(path, argv, env))}
 }
 
 // passedOn are the signals that go to the command's group.
@@ -75,6 +67,9 @@ const leftoverGrace = 2 * time.Second
 
 // job is a command that runs under a lock.
 type job struct {
+	stderr  io.Writer
+	explain func(error) string
+
 	l     *client.Lock   // the one that is lost, once one is
 	locks []*client.Lock // all that the command runs under
 	span  time.Duration  // a full lease: TTL or hold limit
@@ -99,33 +94,35 @@ type job struct {
 	code   int
 }
 
-// supervise runs the command and returns its exit code and, if it had to be ended, why.
-func supervise(signals <-chan os.Signal, locks []*client.Lock, f *lockFlags, left estate, path string, argv, env []string) (code int, lost, err error) {
+// Run runs the command and returns its exit code and, if it had to be ended, why.
+func Run(c Command) (code int, lost, err error) {
+	locks := c.Locks
 	l := locks[len(locks)-1]
 	end, held := leaseEnd(locks)
 	if !held {
-		return 0, lossOf(locks), nil
+		return 0, Loss(locks), nil
 	}
 	j := &job{
-		signals: signals, l: l, locks: locks, span: l.Session().TTL(), end: end, leave: f.leave,
+		stderr: c.Stderr, explain: c.Explain,
+		signals: c.Signals, l: l, locks: locks, span: l.Session().TTL(), end: end, leave: c.LeaveRunning,
 		waiting: map[syscall.Signal]int{}, sent: map[syscall.Signal]time.Time{}, elsewhere: map[syscall.Signal]time.Time{},
 		overdue: make(chan syscall.Signal, 64),
 	}
-	if f.holdLimit > 0 {
-		j.span = min(j.span, f.holdLimit)
+	if c.HoldLimit > 0 {
+		j.span = min(j.span, c.HoldLimit)
 	}
-	if j.guard, err = startGuardian(j.guardianDue(), left); err != nil {
+	if j.guard, err = startGuardian(j.guardianDue(), c.WatchdogEnv); err != nil {
 		return 0, nil, err
 	}
 	j.tty = openTerminal(j.guard.group())
 	defer j.tty.close()
-	err = j.run(path, argv, env)
+	err = j.run(c.Path, c.Args, c.Env)
 	j.tty.reclaim()
 	if j.guard.dismiss() && j.lost == nil {
-		j.lost = errGuardian
+		j.lost = ErrWatchdog
 	}
 	if j.beyond {
-		j.lost = fmt.Errorf("%w: %w", errBeyondUs, j.lost)
+		j.lost = fmt.Errorf("%w: %w", ErrOtherUser, j.lost)
 	}
 	return j.code, j.lost, err
 }
@@ -156,11 +153,11 @@ func (j *job) run(path string, argv, env []string) error {
 		Sys:   &syscall.SysProcAttr{Setpgid: true, Pgid: j.guard.group()},
 	})
 	if err != nil {
-		code := exitCannotRun
+		code := ExitCannotRun
 		if errors.Is(err, fs.ErrNotExist) {
-			code = exitNotFound
+			code = ExitNotFound
 		}
-		return &exitError{code, err}
+		return &StartError{code, err}
 	}
 	j.child = p.Pid
 	_ = p.Release() // stops are wanted too: waitChild reaps it
@@ -172,8 +169,8 @@ func (j *job) run(path string, argv, env []string) error {
 	return nil
 }
 
-// notify has signals delivered, but for those that whoever started dlm had ignored: the command shall ignore them too.
-func notify(signals chan<- os.Signal) {
+// Notify has signals delivered, but for those that whoever started dlm had ignored: the command shall ignore them too.
+func Notify(signals chan<- os.Signal) {
 	for _, sig := range passedOn {
 		if !signal.Ignored(sig) {
 			signal.Notify(signals, sig)
@@ -221,7 +218,7 @@ func (j *job) watch(changes <-chan syscall.WaitStatus) {
 			case ws.Stopped():
 				j.stopped(ws.StopSignal())
 			case ws.Signaled():
-				j.code = exitSignal + int(ws.Signal())
+				j.code = ExitSignal + int(ws.Signal())
 				return
 			default:
 				j.code = ws.ExitStatus()
@@ -279,24 +276,18 @@ func (j *job) tellBeyond() {
 	for _, pid := range members(j.guard.group()) {
 		if errors.Is(unix.Kill(pid, 0), unix.EPERM) {
 			j.beyond = true
-			fmt.Fprintf(stderr, "dlm: cannot terminate process %d (%s), which runs as another user: IT CONTINUES WITHOUT THE LOCK. "+
+			fmt.Fprintf(j.stderr, "dlm: cannot terminate process %d (%s), which runs as another user: IT CONTINUES WITHOUT THE LOCK. "+
 				"Run 'dlm lock' as that user, or use the fencing token.\n", pid, processName(pid))
 		}
 	}
 }
 
-// processName is what ps shows of a process.
-func processName(pid int) string {
-	name, _ := os.ReadFile(fmt.Sprintf("/proc/%d/comm", pid))
-	return human.Printable(strings.TrimSpace(string(name)))
-}
-
 // whyClose is why the lease is about to end: either the session's does too, or it is the hold limit.
 func (j *job) whyClose() error {
 	if end, lives := j.l.Session().LeaseEnd(); lives && end > j.end {
-		return errLimitClose
+		return ErrHoldLimitNear
 	}
-	return errTooClose
+	return ErrLeaseNear
 }
 
 // guardianGone: without it the command would outlive a killed dlm under a lost lock.
@@ -305,7 +296,7 @@ func (j *job) guardianGone() {
 		return
 	}
 	j.warned = true
-	fmt.Fprintln(stderr, "dlm: the watchdog has exited; if dlm is killed now, nothing will terminate the command")
+	fmt.Fprintln(j.stderr, "dlm: the watchdog has exited; if dlm is killed now, nothing will terminate the command")
 }
 
 // endCommand sends TERM once; KILL follows when it is due.
@@ -314,7 +305,7 @@ func (j *job) endCommand(why error) {
 		return
 	}
 	j.lost = why
-	fmt.Fprintf(stderr, "dlm: lock %q (token %d): %s: terminating the command\n", j.l.Name(), j.l.Token(), reason(why))
+	fmt.Fprintf(j.stderr, "dlm: lock %q (token %d): %s: terminating the command\n", j.l.Name(), j.l.Token(), j.explain(why))
 	signalGroup(j.guard.group(), unix.SIGTERM)
 }
 
@@ -412,9 +403,13 @@ func (j *job) sweep() {
 		return
 	}
 	if j.lost == nil {
-		fmt.Fprintf(stderr, "dlm: the command exited and left %s running (%s); terminating its process group. To keep processes "+
+		what := "1 process"
+		if len(left) > 1 {
+			what = fmt.Sprintf("%d processes", len(left))
+		}
+		fmt.Fprintf(j.stderr, "dlm: the command exited and left %s running (%s); terminating its process group. To keep processes "+
 			"running without the lock, use setsid or --leave-running; nohup is not enough.\n",
-			count(len(left), "process"), processName(left[0]))
+			what, processName(left[0]))
 		signalGroup(group, unix.SIGTERM)
 	}
 	grace := steady.Now() + leftoverGrace

@@ -1,4 +1,4 @@
-package main
+package supervise
 
 import (
 	"fmt"
@@ -35,7 +35,9 @@ func TestGuardianIsTold(t *testing.T) {
 	}
 	_ = from.Close()
 	// A process that another test has just forked, and that is not yet its program, has the pipe open too.
-	waitFor(t, "nobody reads, and that is noticed", func() bool { return gd.tell(want) != nil })
+	for gd.tell(want) == nil {
+		time.Sleep(time.Millisecond)
+	}
 }
 
 // A timer that a time daemon slows down does not ring after the command should have ended, and the guardian looks again when it was

@@ -1,0 +1,41 @@
+package supervise
+
+import (
+	"context"
+	"time"
+
+	"dlm/client"
+)
+
+// leaseEnd is until when all of them are held.
+func leaseEnd(locks []*client.Lock) (first time.Duration, held bool) {
+	for i, l := range locks {
+		end, held := l.LeaseEnd()
+		if !held {
+			return 0, false
+		}
+		if i == 0 || end < first {
+			first = end
+		}
+	}
+	return first, true
+}
+
+// Loss is how one of them was lost; nil: all are held.
+func Loss(locks []*client.Lock) error {
+	for _, l := range locks {
+		if l.Err() != nil {
+			return l.Err()
+		}
+	}
+	return nil
+}
+
+// firstLost tells which one is lost.
+func firstLost(locks []*client.Lock) <-chan *client.Lock {
+	lost := make(chan *client.Lock, len(locks))
+	for _, l := range locks {
+		context.AfterFunc(l.Context(), func() { lost <- l })
+	}
+	return lost
+}

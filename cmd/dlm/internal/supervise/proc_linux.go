@@ -1,0 +1,83 @@
+package supervise
+
+import (
+	"bufio"
+	"fmt"
+	"os"
+	"strconv"
+	"strings"
+	"syscall"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"dlm/cmd/internal/human"
+)
+
+// signalGroup also wakes stopped processes, which would not notice anything but KILL.
+func signalGroup(group int, sig syscall.Signal) {
+	_ = unix.Kill(-group, sig)
+	if sig == unix.SIGTERM {
+		_ = unix.Kill(-group, unix.SIGCONT)
+	}
+}
+
+// members are the processes of a group that live, without its leader (the guardian).
+func members(group int) []int {
+	dir, err := os.Open("/proc")
+	if err != nil {
+		return nil
+	}
+	defer dir.Close()
+	names, _ := dir.Readdirnames(-1)
+	var pids []int
+	for _, name := range names {
+		pid, err := strconv.Atoi(name)
+		if err != nil || pid == group {
+			continue
+		}
+		if state, pgrp, _, ok := stat(pid); ok && pgrp == group && state != "Z" && state != "X" {
+			pids = append(pids, pid)
+		}
+	}
+	return pids
+}
+
+// killMembers kills all of a group but its leader, which has still something to do. They may start others meanwhile, so it looks again.
+// It gives up on a group that grows faster.
+func killMembers(group int) (gone bool) {
+	for end := time.Now().Add(100 * time.Millisecond); time.Now().Before(end); {
+		left := members(group)
+		if len(left) == 0 {
+			return true
+		}
+		for _, pid := range left {
+			_ = unix.Kill(pid, unix.SIGKILL)
+		}
+		time.Sleep(time.Millisecond)
+	}
+	return false
+}
+
+// stat reads /proc/PID/stat: "PID (name) STATE PPID PGRP ...", where the name may hold anything.
+func stat(pid int) (state string, pgrp, parent int, ok bool) {
+	f, err := os.Open(fmt.Sprintf("/proc/%d/stat", pid))
+	if err != nil {
+		return "", 0, 0, false
+	}
+	defer f.Close()
+	line, _ := bufio.NewReader(f).ReadString(0)
+	fields := strings.Fields(line[strings.LastIndexByte(line, ')')+1:])
+	if len(fields) < 3 {
+		return "", 0, 0, false
+	}
+	parent, err = strconv.Atoi(fields[1])
+	pgrp, err2 := strconv.Atoi(fields[2])
+	return fields[0], pgrp, parent, err == nil && err2 == nil
+}
+
+// processName is what ps shows of a process.
+func processName(pid int) string {
+	name, _ := os.ReadFile(fmt.Sprintf("/proc/%d/comm", pid))
+	return human.Printable(strings.TrimSpace(string(name)))
+}

@@ -1,0 +1,67 @@
+// Package supervise runs a command under locks that the caller already holds, and terminates the
+// command's process group before another client can acquire any of them.
+//
+// [Run] forwards signals, hands over the terminal, and sends SIGTERM and then SIGKILL as the lease
+// nears its end. A watchdog process does the same if the caller is killed or suspended. The
+// watchdog is the caller's own executable, which must call [Watchdog] when its only argument is
+// [WatchdogVerb]. The package neither acquires nor releases locks, and works only on Linux.
+package supervise
+
+import (
+	"errors"
+	"io"
+	"os"
+	"time"
+
+	"dlm/client"
+)
+
+// Command describes what [Run] runs.
+type Command struct {
+	Path      string
+	Args, Env []string
+	// Locks belong to one session. Losing any of them terminates the command.
+	Locks []*client.Lock
+	// HoldLimit is the locks' hold limit, or 0 if they have none.
+	HoldLimit time.Duration
+	// LeaveRunning lets background processes outlive the command, unless a lock was lost.
+	LeaveRunning bool
+	// Signals delivers the signals to forward. See [Notify].
+	Signals <-chan os.Signal
+	// WatchdogEnv is the watchdog's environment.
+	WatchdogEnv []string
+	// Stderr receives messages for the user. Writing to it must never block.
+	Stderr io.Writer
+	// Explain words the loss of a lock for those messages.
+	Explain func(error) string
+}
+
+// WatchdogVerb is the hidden subcommand that starts the watchdog.
+const WatchdogVerb = "__guardian"
+
+// Reasons for which [Run] terminates a command, besides the errors of a lost lock.
+var (
+	ErrWatchdog      = errors.New("the watchdog terminated the command")
+	ErrHoldLimitNear = errors.New("the hold limit was about to expire")
+	ErrLeaseNear     = errors.New("the lease was about to expire")
+	// ErrOtherUser accompanies the reason if part of the command could not be terminated.
+	ErrOtherUser = errors.New("some of its processes belong to another user")
+)
+
+// Exit codes, as a shell uses them.
+const (
+	exitFailed    = 1
+	exitUsage     = 2
+	ExitCannotRun = 126 // the command was found but could not be executed
+	ExitNotFound  = 127 // the command was not found
+	ExitSignal    = 128 // plus the number of the signal that ended the command
+)
+
+// StartError reports that a command could not be started.
+type StartError struct {
+	Code int // ExitCannotRun or ExitNotFound
+	Err  error
+}
+
+func (e *StartError) Error() string { return e.Err.Error() }
+func (e *StartError) Unwrap() error { return e.Err }
