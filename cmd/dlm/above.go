@@ -22,7 +22,7 @@ const envHeld = "DLM_HELD"
 type above struct {
 	lock           string
 	token, session uint64
-	address, path  string // of its door
+	address, path  string // of its control socket
 	server         string // as it was named to that dlm
 	entry          uint64 // under which this process shares the hold, 0 = it is the command's own
 }
@@ -70,7 +70,7 @@ func (g *globals) findAbove(lock string) (a above, ok bool, err error) {
 func findAbove(lock string) (a above, ok bool, err error) {
 	all := allAbove()
 	if os.Getenv("DLM_LOCK") == lock {
-		address := os.Getenv(envDoor)
+		address := os.Getenv(envControl)
 		if address == "" && os.Getenv("DLM_SESSION") != "" {
 			return a, false, nil // a script has acquired it since
 		}
@@ -104,7 +104,7 @@ func (a above) environment(others ...above) []string {
 		fmt.Sprintf("DLM_TOKEN=%d", a.token),
 		fmt.Sprintf("DLM_SESSION=%d", a.session),
 		"DLM_SERVER="+a.server,
-		envDoor+"="+a.address,
+		envControl+"="+a.address,
 		envHeld+"="+strings.TrimSpace(held.String()),
 	)
 }

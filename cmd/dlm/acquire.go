@@ -114,8 +114,8 @@ func (g *globals) runAcquire(f *lockFlags, name string, session uint64, opts []c
 		return err
 	}
 	if ok {
-		if door, err := visit(a); err == nil { // else that dlm lock has ended, and we are what it left behind
-			door.close()
+		if control, err := dialControl(a); err == nil { // else that dlm lock has ended, and we are what it left behind
+			control.close()
 			return &exitError{exitNotAcquired, fmt.Errorf("lock %q is already held by the enclosing 'dlm lock' (token %d); there is no need to acquire it", name, a.token)}
 		}
 	}

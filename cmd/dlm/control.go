@@ -16,63 +16,63 @@ import (
 	"dlm/client"
 )
 
-// A command under `dlm lock` acts under its hold through a door: a local socket whose other end is the dlm that has the
-// session. The session cannot be attached instead, which would fence that dlm off and cost it the lock.
+// A command under `dlm lock` uses the lock through a control socket, served by the dlm that owns
+// the session. Attaching to the session instead would fence that dlm and cost it the lock.
 //
 //	dlm lock --socket (DLM_HOLD)-- dlm append, rm, renew, lock
 //	   |                           (in the command)
 //	   +-- session --> server
 
-// envDoor names the door's address.
-const envDoor = "DLM_HOLD"
+// envControl is the variable that holds the control socket's address.
+const envControl = "DLM_HOLD"
 
-// errand is what comes in by the door, answered by an outcome. Both as JSON, one after the other.
-type errand struct {
+// controlRequest is answered by one controlResponse. Both are sent as JSON.
+type controlRequest struct {
 	Op    string // "append", "delete", "renew", "value" or "enter"
-	Token uint64 // the sender believes in
+	Token uint64 // the token that the sender expects to be current
 	File  string
 	Data  []byte
 	Limit time.Duration
-	entry // to enter
+	entry // for "enter"
 }
 
-type outcome struct {
+type controlResponse struct {
 	Offset uint64
 	Entry  uint64
 	Code   int
 	Error  string
 }
 
-// door is the holder's end.
-type door struct {
+// controlSocket is the server side of the control socket, for one lock.
+type controlSocket struct {
 	l    *client.Lock
 	lns  []net.Listener
-	dir  string // of the socket that has a path; "" without it
+	dir  string // holds the socket that has a path; "" if there is none
 	gate gate
 }
 
-// openDoor listens where only processes of this user on this machine are let in.
-func openDoor(l *client.Lock) (*door, error) {
+// listenControl opens a control socket that accepts only this user and root.
+func listenControl(l *client.Lock) (*controlSocket, error) {
 	var random [16]byte
 	if _, err := rand.Read(random[:]); err != nil {
 		return nil, err
 	}
-	// An abstract name leaves no file behind, and needs none.
+	// An abstract socket needs no file, and leaves none behind.
 	ln, err := net.Listen("unix", "@dlm-"+hex.EncodeToString(random[:]))
 	if err != nil {
 		return nil, fmt.Errorf("cannot create the control socket: %w", err)
 	}
-	d := &door{l: l, lns: []net.Listener{ln}}
-	d.openPath()
+	d := &controlSocket{l: l, lns: []net.Listener{ln}}
+	d.listenOnPath()
 	for _, ln := range d.lns {
 		go d.serve(ln)
 	}
 	return d, nil
 }
 
-// openPath adds a socket with a path: abstract names end at the network namespace, in which a command may have one of its own. It is
-// in a directory that only this user can enter. Without it the other one does.
-func (d *door) openPath() {
+// listenOnPath adds a second socket in a private directory, because a command in another network
+// namespace cannot reach the abstract one. Failure is not an error.
+func (d *controlSocket) listenOnPath() {
 	for _, parent := range []string{os.Getenv("XDG_RUNTIME_DIR"), os.TempDir()} {
 		if !filepath.IsAbs(parent) || len(parent) > 70 { // a socket's path has at most 107 bytes
 			continue
@@ -89,17 +89,17 @@ func (d *door) openPath() {
 	}
 }
 
-func (d *door) address() string { return d.lns[0].Addr().String() }
+func (d *controlSocket) address() string { return d.lns[0].Addr().String() }
 
-// path is that of the second socket.
-func (d *door) path() string {
+// path returns the path of the second socket, or "".
+func (d *controlSocket) path() string {
 	if d.dir == "" {
 		return ""
 	}
 	return filepath.Join(d.dir, "hold")
 }
 
-func (d *door) close() {
+func (d *controlSocket) close() {
 	for _, ln := range d.lns {
 		_ = ln.Close()
 	}
@@ -108,7 +108,7 @@ func (d *door) close() {
 	}
 }
 
-func (d *door) serve(ln net.Listener) {
+func (d *controlSocket) serve(ln net.Listener) {
 	for {
 		conn, err := ln.Accept()
 		if err != nil {
@@ -116,41 +116,42 @@ func (d *door) serve(ln net.Listener) {
 		}
 		go func() {
 			defer conn.Close()
-			if samePerson(conn) {
-				d.talk(conn)
+			if sameUserOrRoot(conn) {
+				d.handle(conn)
 				return
 			}
-			_ = json.NewEncoder(conn).Encode(outcome{Code: exitFailed, Error: "the enclosing 'dlm lock' runs as another user and accepts requests only from that user and root"})
+			_ = json.NewEncoder(conn).Encode(controlResponse{Code: exitFailed, Error: "the enclosing 'dlm lock' runs as another user and accepts requests only from that user and root"})
 		}()
 	}
 }
 
-// talk does errands one after the other. One whose sender has gone is given up: it must not take effect when nobody expects that any more.
-func (d *door) talk(conn net.Conn) {
+// handle serves requests in order. It cancels a request whose sender has disconnected, so that the
+// request does not take effect unexpectedly later.
+func (d *controlSocket) handle(conn net.Conn) {
 	ctx, gone := context.WithCancel(context.Background())
 	defer gone()
-	errands, out := make(chan errand), json.NewEncoder(conn)
+	requests, out := make(chan controlRequest), json.NewEncoder(conn)
 	go func() {
-		defer close(errands)
+		defer close(requests)
 		defer gone()
 		for in := json.NewDecoder(conn); ; {
-			var e errand
+			var e controlRequest
 			if err := in.Decode(&e); err != nil {
 				return
 			}
 			select {
-			case errands <- e:
+			case requests <- e:
 			case <-ctx.Done():
 				return
 			}
 		}
 	}()
-	for e := range errands {
+	for e := range requests {
 		if e.Op == "enter" && e.Token == d.l.Token() {
 			d.enter(ctx.Done(), out, e.entry)
 			return
 		}
-		var o outcome
+		var o controlResponse
 		var err error
 		if o.Offset, err = d.run(ctx, e); err != nil {
 			o.Code, o.Error = codeOf(err), say(err)
@@ -161,8 +162,8 @@ func (d *door) talk(conn net.Conn) {
 	}
 }
 
-// run does not outlive the hold: what it waits for then ends with the session.
-func (d *door) run(ctx context.Context, e errand) (offset uint64, err error) {
+// run executes a request. Any wait ends with the session at the latest.
+func (d *controlSocket) run(ctx context.Context, e controlRequest) (offset uint64, err error) {
 	if e.Token != d.l.Token() {
 		return 0, &exitError{exitLost, fmt.Errorf("token %d is not current for %q; the current token is %d", e.Token, d.l.Name(), d.l.Token())}
 	}
@@ -179,37 +180,38 @@ func (d *door) run(ctx context.Context, e errand) (offset uint64, err error) {
 	return 0, fmt.Errorf("unknown operation %q", e.Op)
 }
 
-// enter lets a nested `dlm lock` of the same lock in, until nobody has its connection any more: its command inherits that.
-func (d *door) enter(gone <-chan struct{}, out *json.Encoder, e entry) {
+// enter admits a nested `dlm lock` of the same lock until its connection closes. The nested command
+// and its children inherit that connection.
+func (d *controlSocket) enter(gone <-chan struct{}, out *json.Encoder, e entry) {
 	if d.l.Shared() && !e.Shared {
-		_ = out.Encode(outcome{Code: exitNotAcquired, Error: fmt.Sprintf("the enclosing 'dlm lock' holds %q with --shared, so a nested command cannot hold it exclusively", d.l.Name())})
+		_ = out.Encode(controlResponse{Code: exitNotAcquired, Error: fmt.Sprintf("the enclosing 'dlm lock' holds %q with --shared, so a nested command cannot hold it exclusively", d.l.Name())})
 		return
 	}
 	id, ok := d.gate.enter(e, gone)
 	if !ok {
-		_ = out.Encode(outcome{Code: exitNotAcquired, Error: fmt.Sprintf("another command under the same 'dlm lock' is using %q", d.l.Name())})
+		_ = out.Encode(controlResponse{Code: exitNotAcquired, Error: fmt.Sprintf("another command under the same 'dlm lock' is using %q", d.l.Name())})
 		return
 	}
 	defer d.gate.leave(id)
-	if out.Encode(outcome{Entry: id}) == nil {
+	if out.Encode(controlResponse{Entry: id}) == nil {
 		<-gone
 	}
 }
 
-// entry is how a nested `dlm lock` wants to share its caller's hold.
+// entry describes how a nested `dlm lock` wants to share the enclosing hold.
 type entry struct {
-	Within uint64 // the entry that it was started under; 0: the command itself
+	Within uint64 // the entry that it runs under, or 0 for the outermost command
 	Shared bool
 	Try    bool
 }
 
-// gate keeps commands apart that were started side by side under one hold and each want the lock. One that was started within another
-// is part of it.
+// gate serializes sibling commands that each lock the same enclosing hold. A command nested in
+// another does not wait for it.
 type gate struct {
 	mu     sync.Mutex
 	last   uint64
 	inside map[uint64]entry
-	left   chan struct{} // closed when somebody leaves
+	left   chan struct{} // closed when an entry leaves
 }
 
 func (g *gate) enter(e entry, gone <-chan struct{}) (id uint64, ok bool) {
@@ -255,19 +257,19 @@ func (g *gate) leave(id uint64) {
 	}
 }
 
-// visitor is the command's end.
-type visitor struct {
+// controlClient is the command's side of the control socket.
+type controlClient struct {
 	conn  net.Conn
 	in    *json.Decoder
 	out   *json.Encoder
 	token uint64
 }
 
-// errGone: nobody answers at the door.
+// errGone means that the control socket does not answer.
 var errGone = errors.New("the enclosing 'dlm lock' has exited, or is unreachable from this container")
 
-// visit knocks at the door of a `dlm lock` that this process runs under.
-func visit(a above) (*visitor, error) {
+// dialControl connects to an enclosing `dlm lock`.
+func dialControl(a above) (*controlClient, error) {
 	conn, err := net.Dial("unix", a.address)
 	if err != nil && a.path != "" {
 		conn, err = net.Dial("unix", a.path)
@@ -275,21 +277,21 @@ func visit(a above) (*visitor, error) {
 	if err != nil {
 		return nil, &exitError{exitLost, fmt.Errorf("%w: %w", errGone, errors.Unwrap(err))}
 	}
-	return &visitor{conn, json.NewDecoder(conn), json.NewEncoder(conn), a.token}, nil
+	return &controlClient{conn, json.NewDecoder(conn), json.NewEncoder(conn), a.token}, nil
 }
 
-func (v *visitor) send(ctx context.Context, e errand) (uint64, error) {
-	o, err := v.ask(ctx, e)
+func (v *controlClient) send(ctx context.Context, e controlRequest) (uint64, error) {
+	o, err := v.roundTrip(ctx, e)
 	return o.Offset, err
 }
 
-func (v *visitor) ask(ctx context.Context, e errand) (outcome, error) {
+func (v *controlClient) roundTrip(ctx context.Context, e controlRequest) (controlResponse, error) {
 	stop := context.AfterFunc(ctx, func() { _ = v.conn.Close() })
 	defer stop()
 	e.Token = v.token
-	var o outcome
+	var o controlResponse
 	sent := v.out.Encode(e)
-	err := v.in.Decode(&o) // who is not let in is told so, whether or not the errand was taken
+	err := v.in.Decode(&o) // a refusal arrives even if sending failed
 	switch {
 	case ctx.Err() != nil:
 		return o, context.Cause(ctx)
@@ -301,4 +303,4 @@ func (v *visitor) ask(ctx context.Context, e errand) (outcome, error) {
 	return o, nil
 }
 
-func (v *visitor) close() { _ = v.conn.Close() }
+func (v *controlClient) close() { _ = v.conn.Close() }

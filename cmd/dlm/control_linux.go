@@ -7,8 +7,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// samePerson: the other end of the socket belongs to our user, or to root.
-func samePerson(conn net.Conn) bool {
+// sameUserOrRoot reports whether the peer runs as our user or as root.
+func sameUserOrRoot(conn net.Conn) bool {
 	raw, err := conn.(*net.UnixConn).SyscallConn()
 	if err != nil {
 		return false

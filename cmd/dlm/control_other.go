@@ -4,4 +4,4 @@ package main
 
 import "net"
 
-func samePerson(net.Conn) bool { return false }
+func sameUserOrRoot(net.Conn) bool { return false }

@@ -45,7 +45,7 @@ func (s dialect) export(v holdView, given []variable) string {
 	for _, o := range given {
 		code = append(code, s.set(o.name, o.value))
 	}
-	return strings.Join(append(code, s.unset(envDoor)), "; ")
+	return strings.Join(append(code, s.unset(envControl)), "; ")
 }
 
 // exportFlag is the shell for which --export prints; "" without the flag.

@@ -124,7 +124,7 @@ const chunkBytes = 256 << 10
 type guard struct {
 	lock  string
 	token uint64
-	send  func(ctx context.Context, e errand) (offset uint64, err error)
+	send  func(ctx context.Context, e controlRequest) (offset uint64, err error)
 	end   func()
 }
 
@@ -135,7 +135,7 @@ func (g *globals) guard(ctx context.Context, cmd *cobra.Command, name string, f 
 		return nil, err
 	}
 	send := gd.send
-	gd.send = func(ctx context.Context, e errand) (offset uint64, err error) {
+	gd.send = func(ctx context.Context, e controlRequest) (offset uint64, err error) {
 		need := uint64(needAny)
 		if e.Op == "append" {
 			need = needAppend
@@ -157,11 +157,11 @@ func (g *globals) findGuard(ctx context.Context, cmd *cobra.Command, name string
 		if h.token != 0 {
 			a.token = h.token
 		}
-		v, err := visit(a)
+		v, err := dialControl(a)
 		if err != nil {
 			return nil, err
 		}
-		return &guard{name, a.token, func(ctx context.Context, e errand) (uint64, error) {
+		return &guard{name, a.token, func(ctx context.Context, e controlRequest) (uint64, error) {
 			ctx, cancel := g.patient(ctx)
 			defer cancel()
 			return v.send(ctx, e)
@@ -194,7 +194,9 @@ func (g *globals) findGuard(ctx context.Context, cmd *cobra.Command, name string
 		_ = c.Close()
 		return nil, err
 	}
-	send := func(ctx context.Context, e errand) (uint64, error) { return g.change(ctx, s, name, l.Token(), e) }
+	send := func(ctx context.Context, e controlRequest) (uint64, error) {
+		return g.change(ctx, s, name, l.Token(), e)
+	}
 	return &guard{name, l.Token(), send, func() { release(l, releaseTimeout); _ = c.Close() }}, nil
 }
 
@@ -234,7 +236,7 @@ func (g *globals) scriptGuard(ctx context.Context, h hold) (*guard, error) {
 		}
 	}
 	// The session is taken over for each change alone: what comes in may be slow, and the script renews meanwhile.
-	send := func(ctx context.Context, e errand) (uint64, error) {
+	send := func(ctx context.Context, e controlRequest) (uint64, error) {
 		loan, err := g.attach(ctx, h.session, client.WithConfirmByHand())
 		if err != nil {
 			return 0, err
@@ -249,8 +251,8 @@ func (g *globals) scriptGuard(ctx context.Context, h hold) (*guard, error) {
 	return &guard{h.lock, h.token, send, func() {}}, nil
 }
 
-// change runs an errand under a hold of a session.
-func (g *globals) change(ctx context.Context, s *client.Session, lock string, token uint64, e errand) (offset uint64, err error) {
+// change runs a request under a hold of a session.
+func (g *globals) change(ctx context.Context, s *client.Session, lock string, token uint64, e controlRequest) (offset uint64, err error) {
 	ctx, cancel := g.patient(ctx)
 	defer cancel()
 	what := fmt.Sprintf("append to %q under %q (token %d)", e.File, lock, token)
@@ -357,7 +359,7 @@ func (gd *guard) copy(ctx context.Context, v *appendView, in io.Reader) error {
 			return fmt.Errorf("standard input: %w", end)
 		}
 		if n > 0 || first {
-			offset, err := gd.send(ctx, errand{Op: "append", File: v.File, Data: buf[:n]})
+			offset, err := gd.send(ctx, controlRequest{Op: "append", File: v.File, Data: buf[:n]})
 			if err != nil {
 				return err
 			}
@@ -397,7 +399,7 @@ func newRm(g *globals) *cobra.Command {
 				return err
 			}
 			defer gd.end()
-			_, err = gd.send(ctx, errand{Op: "delete", File: args[0]})
+			_, err = gd.send(ctx, controlRequest{Op: "delete", File: args[0]})
 			return err
 		},
 	}

@@ -68,7 +68,7 @@ func (g *globals) dialTo(servers string) (*client.Client, error) {
 	}
 	c, err := client.Dial(servers, append(opts,
 		client.WithLogger(slog.New(slog.NewTextHandler(stderr, &slog.HandlerOptions{Level: level}))),
-		client.WithClock(steady.Now), // as by default, but LeaseEnd says it exactly: supervise and the guardian go by it
+		client.WithClock(steady.Now), // as by default, but LeaseEnd says it exactly: supervise and the watchdog go by it
 	)...)
 	if errors.Is(err, client.ErrInvalid) && strings.Contains(err.Error(), "access token") {
 		return nil, usagef("--token-file (or DLM_TOKEN_FILE): %w", err)

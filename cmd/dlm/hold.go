@@ -82,7 +82,7 @@ func (f *holdFlags) mustFind(name string) (hold, error) {
 func refuseOwn(session uint64) error {
 	own, _ := numberFromEnv("DLM_SESSION")
 	isOwn := func(a above) bool { return a.session == session }
-	if session != 0 && (session == own && os.Getenv(envDoor) != "" || slices.ContainsFunc(allAbove(), isOwn)) {
+	if session != 0 && (session == own && os.Getenv(envControl) != "" || slices.ContainsFunc(allAbove(), isOwn)) {
 		return usagef("session %d belongs to the enclosing 'dlm lock'; attaching to it would terminate the command", session)
 	}
 	return nil

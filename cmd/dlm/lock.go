@@ -180,18 +180,18 @@ func (g *globals) runLock(f *lockFlags, names, argv []string, opts []client.Lock
 		release(l, releaseTimeout)
 		return sig
 	}
-	doors, err := openDoors(locks)
+	sockets, err := listenControls(locks)
 	if err != nil {
 		release(l, releaseTimeout)
 		return err
 	}
 	var held []above
 	for i, l := range locks {
-		held = append(held, above{lock: l.Name(), token: l.Token(), session: s.ID(), address: doors[i].address(), path: doors[i].path(), server: g.server})
+		held = append(held, above{lock: l.Name(), token: l.Token(), session: s.ID(), address: sockets[i].address(), path: sockets[i].path(), server: g.server})
 	}
 	last := len(held) - 1
 	env := held[last].environment(held[:last]...)
-	left := estate{session: s.ID(), server: g.server, socket: held[last].path}
+	left := orphan{session: s.ID(), server: g.server, socket: held[last].path}
 	if f.atLeast > 0 {
 		left.session = 0 // if we are killed the lock stays until the TTL has passed
 	}
@@ -200,7 +200,7 @@ func (g *globals) runLock(f *lockFlags, names, argv []string, opts []client.Lock
 		Locks: locks, HoldLimit: f.holdLimit, LeaveRunning: f.leave,
 		Signals: signals, WatchdogEnv: left.environment(), Stderr: stderr, Explain: reason,
 	})
-	doors.close() // before the release, which may take long: who is killed then leaves no socket behind
+	sockets.close() // before the release, which may take long: who is killed then leaves no socket behind
 	if lost == nil {
 		lost = supervise.Loss(locks)
 	}
@@ -230,17 +230,17 @@ func (g *globals) runLock(f *lockFlags, names, argv []string, opts []client.Lock
 
 // enter runs the command under the hold of a `dlm lock` above us: it becomes the command, in that one's group. It returns if that fails.
 func (g *globals) enter(ctx context.Context, a above, f *lockFlags, path string, argv []string) error {
-	door, err := visit(a)
+	control, err := dialControl(a)
 	if err != nil {
 		return err
 	}
-	defer door.close()
+	defer control.close()
 	if f.limited {
 		var enough context.CancelFunc
 		ctx, enough = context.WithTimeoutCause(ctx, f.wait, &exitError{exitNotAcquired, fmt.Errorf("the wait timed out: another command under the same 'dlm lock' is using %q", a.lock)})
 		defer enough()
 	}
-	o, err := door.ask(ctx, errand{Op: "enter", entry: entry{Within: a.entry, Shared: f.shared || f.permits > 0, Try: f.try}})
+	o, err := control.roundTrip(ctx, controlRequest{Op: "enter", entry: entry{Within: a.entry, Shared: f.shared || f.permits > 0, Try: f.try}})
 	if err != nil {
 		return err
 	}
@@ -249,7 +249,7 @@ func (g *globals) enter(ctx context.Context, a above, f *lockFlags, path string,
 	}
 	stderr.flush(flushBriefly)
 	a.entry = o.Entry
-	return supervise.Exec(door.conn, path, argv, a.environment())
+	return supervise.Exec(control.conn, path, argv, a.environment())
 }
 
 // conflicted is a failed acquire with the exit code that the user wants for it.

@@ -204,7 +204,7 @@ func (s stubborn) wait() {
 	waitFor(s.t, "the command", func() bool { return exists(s.dir+"/child")() && exists(s.dir+"/parent")() })
 }
 
-// group is the process group of the command; its leader is the guardian.
+// group is the process group of the command; its leader is the watchdog.
 func (s stubborn) group() int {
 	s.t.Helper()
 	text, err := os.ReadFile(s.dir + "/pid")
@@ -316,7 +316,7 @@ func TestCommandEndsBeforeTheNextHolder(t *testing.T) {
 	t.Parallel()
 	const ttl = 8 * time.Second
 	limited := []string{"--ttl", "1m", "--hold-limit", "4s"}
-	killGuardian := func(x *death) { _ = syscall.Kill(x.group(), syscall.SIGKILL) }
+	killWatchdog := func(x *death) { _ = syscall.Kill(x.group(), syscall.SIGKILL) }
 	for _, c := range []struct {
 		name string
 		args []string
@@ -330,9 +330,9 @@ func TestCommandEndsBeforeTheNextHolder(t *testing.T) {
 		{"network cut, dlm stopped", nil, func(x *death) { x.wire.cut.Store(true); x.signal(syscall.SIGSTOP) }, exitLost, "suspended?"},
 		{"network cut, then killed", nil, func(x *death) { x.wire.cut.Store(true); time.Sleep(ttl / 4); x.signal(syscall.SIGKILL) }, -1, "dlm has exited"},
 		{"network cut, command stopped", nil, func(x *death) { x.wire.cut.Store(true); _ = syscall.Kill(-x.group(), syscall.SIGSTOP) }, exitLost, "about to expire"},
-		{"network cut, guardian killed", nil, func(x *death) { x.wire.cut.Store(true); killGuardian(x) }, exitLost, "the watchdog has exited"},
+		{"network cut, watchdog killed", nil, func(x *death) { x.wire.cut.Store(true); killWatchdog(x) }, exitLost, "the watchdog has exited"},
 		{"hold limit", limited, func(*death) {}, exitLost, "hold limit"},
-		{"hold limit, guardian killed", limited, killGuardian, exitLost, "the watchdog has exited"},
+		{"hold limit, watchdog killed", limited, killWatchdog, exitLost, "the watchdog has exited"},
 		{"revoked", nil, func(x *death) { x.operator("a", "--why", "maintenance") }, exitLost, "an operator revoked it: maintenance"},
 		{"session revoked", nil, func(x *death) { x.operator("--session", x.session(), "--why", "maintenance") }, exitLost, "an operator revoked it: maintenance"},
 		{"revoked, dlm stopped", nil, func(x *death) { x.signal(syscall.SIGSTOP); x.operator("a") }, exitLost, "suspended?"},
@@ -359,7 +359,7 @@ func TestCommandEndsBeforeTheNextHolder(t *testing.T) {
 }
 
 // deathTries is how often a command may end in another way than it should: a machine that stands still while dlm should end
-// it has the guardian do that, or the lease end before. Never may it end too late.
+// it has the watchdog do that, or the lease end before. Never may it end too late.
 const deathTries = 4
 
 // death is a command under a lock that something happens to.

@@ -25,7 +25,7 @@ func main() {
 func run(args []string) int {
 	if len(args) == 1 && args[0] == supervise.WatchdogVerb {
 		defer stderr.flush(flushBriefly) // dlm waits for it before the release
-		return supervise.Watchdog(stderr, settleEstate)
+		return supervise.Watchdog(stderr, cleanUpOrphan)
 	}
 	g := &globals{}
 	code := g.execute(args)

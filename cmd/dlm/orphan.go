@@ -9,31 +9,32 @@ import (
 	"dlm/client"
 )
 
-// estate is what a killed dlm leaves behind: a session that has the lock until its TTL has passed, and the directory of a socket. The
-// guardian sees to both when nobody is left who works under the lock.
-type estate struct {
-	session uint64 // 0: the lock is to be kept
+// orphan is what a killed dlm leaves behind: a session that holds the lock until its TTL expires,
+// and the directory of a control socket. The watchdog cleans up both once the command has exited.
+type orphan struct {
+	session uint64 // 0 keeps the lock until the TTL expires
 	server  string
-	socket  string // with a path; "" = there is none
+	socket  string // path of the control socket, or ""
 }
 
-// The guardian gets it as variables.
+// The watchdog receives the orphan in these variables.
 const (
-	envEstateSession = "DLM_GUARDED_SESSION"
-	envEstateSocket  = "DLM_GUARDED_SOCKET"
+	envOrphanSession = "DLM_GUARDED_SESSION"
+	envOrphanSocket  = "DLM_GUARDED_SOCKET"
 )
 
-func (e estate) environment() []string {
-	return environ("DLM_SERVER="+e.server, fmt.Sprintf("%s=%d", envEstateSession, e.session), envEstateSocket+"="+e.socket)
+func (e orphan) environment() []string {
+	return environ("DLM_SERVER="+e.server, fmt.Sprintf("%s=%d", envOrphanSession, e.session), envOrphanSocket+"="+e.socket)
 }
 
-// settleEstate takes the session over from the dead and closes it: the lock is free at once. If no server answers it ends with its TTL.
-func settleEstate() {
-	if socket := os.Getenv(envEstateSocket); socket != "" {
+// cleanUpOrphan attaches to the orphaned session and closes it, which frees the lock immediately.
+// If no server responds, the session expires with its TTL.
+func cleanUpOrphan() {
+	if socket := os.Getenv(envOrphanSocket); socket != "" {
 		_ = os.Remove(socket)
 		_ = os.Remove(filepath.Dir(socket))
 	}
-	session, err := numberFromEnv(envEstateSession)
+	session, err := numberFromEnv(envOrphanSession)
 	if err != nil || session == 0 {
 		return
 	}

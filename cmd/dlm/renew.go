@@ -103,20 +103,20 @@ func (g *globals) renewScript(ctx context.Context, h *hold, limit time.Duration,
 
 // renewInside is for a command under `dlm lock`.
 func (g *globals) renewInside(a above, limit time.Duration, value *string, out format) error {
-	door, err := visit(a)
+	control, err := dialControl(a)
 	if err != nil {
 		return err
 	}
-	defer door.close()
+	defer control.close()
 	return g.withClient(func(ctx context.Context, c *client.Client) error {
 		ask, enough := g.patient(ctx)
 		defer enough()
 		if value != nil {
-			if _, err := door.send(ask, errand{Op: "value", Data: []byte(*value)}); err != nil {
+			if _, err := control.send(ask, controlRequest{Op: "value", Data: []byte(*value)}); err != nil {
 				return err
 			}
 		}
-		if _, err := door.send(ask, errand{Op: "renew", Limit: limit}); err != nil {
+		if _, err := control.send(ask, controlRequest{Op: "renew", Limit: limit}); err != nil {
 			return err
 		}
 		v, ok, err := g.look(ctx, c, a.lock, a.token)

@@ -37,7 +37,7 @@ func (g *globals) heed(ctx context.Context, f *lockFlags, need uint64, run func(
 	cancel(nil)
 	<-done
 	ended := errors.Is(context.Cause(ctx), errNoRoom) || errors.Is(err, context.DeadlineExceeded) && g.refusing.Load()
-	if err != nil && ended && !errors.Is(err, client.ErrDiskFull) { // who answers at a door does not say why it took so long
+	if err != nil && ended && !errors.Is(err, client.ErrDiskFull) { // a control socket does not say why it took so long
 		err = &client.Error{Reason: dlmv1.Reason_REASON_DISK_FULL, Detail: g.full()}
 	}
 	return err

@@ -29,7 +29,7 @@ func (k *keyFiles) add(flags *pflag.FlagSet) {
 	})
 }
 
-// share has the variables say what the flags do, for whatever dlm starts: commands under a lock, and its guardian.
+// share has the variables say what the flags do, for whatever dlm starts: commands under a lock, and its watchdog.
 func (k *keyFiles) share() {
 	k.each(func(_, variable, _ string, value *string) {
 		if *value == "" {

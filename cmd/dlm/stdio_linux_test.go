@@ -131,12 +131,12 @@ func TestBrokenOutputRevokedJobEnds(t *testing.T) {
 	})
 }
 
-func TestBrokenOutputGuardianEndsJob(t *testing.T) {
+func TestBrokenOutputWatchdogEndsJob(t *testing.T) {
 	forBrokenStreams(t, func(b brokenOutput) {
 		cmd, terminated := b.startJob()
 		_ = cmd.Process.Kill()
 		_ = cmd.Wait()
-		waitFor(b.T, "SIGTERM from the guardian", terminated)
+		waitFor(b.T, "SIGTERM from the watchdog", terminated)
 		b.await("a", 0, 0)
 	})
 }

@@ -18,12 +18,12 @@ func lostOf(locks []*client.Lock) *client.Lock {
 	return locks[len(locks)-1]
 }
 
-// doors has one for each lock.
-type doors []*door
+// controlSockets has one socket for each lock.
+type controlSockets []*controlSocket
 
-func openDoors(locks []*client.Lock) (all doors, err error) {
+func listenControls(locks []*client.Lock) (all controlSockets, err error) {
 	for _, l := range locks {
-		d, err := openDoor(l)
+		d, err := listenControl(l)
 		if err != nil {
 			all.close()
 			return nil, err
@@ -33,7 +33,7 @@ func openDoors(locks []*client.Lock) (all doors, err error) {
 	return all, nil
 }
 
-func (all doors) close() {
+func (all controlSockets) close() {
 	for _, d := range all {
 		d.close()
 	}

@@ -34,7 +34,7 @@ func takeTurn(ctx context.Context, server string, session uint64) (done func()) 
 			time.Sleep(time.Millisecond)
 			continue
 		}
-		ours := samePerson(conn)
+		ours := sameUserOrRoot(conn)
 		if ours {
 			stop := context.AfterFunc(ctx, func() { _ = conn.Close() })
 			_, _ = conn.Read(make([]byte, 1)) // ends with the listener

@@ -20,7 +20,7 @@ import (
 	"dlm/internal/steady"
 )
 
-// LookPath finds the command as a shell does.
+// LookPath finds a command as a shell does. Its error is a [*StartError].
 func LookPath(name string) (string, error) {
 	path, err := exec.LookPath(name)
 	switch {
@@ -32,8 +32,8 @@ func LookPath(name string) (string, error) {
 	return "", &StartError{ExitCannotRun, err}
 }
 
-// Exec makes this process the command. The command, and what it starts, inherit the connection; its number is one that scripts do not
-// use for themselves.
+// Exec replaces this process with the command, and returns only on failure. The command and its
+// children inherit conn, at a descriptor above those that scripts use.
 func Exec(conn net.Conn, path string, argv, env []string) error {
 	f, err := conn.(*net.UnixConn).File()
 	if err != nil {
@@ -46,23 +46,23 @@ func Exec(conn net.Conn, path string, argv, env []string) error {
 	return &StartError{ExitCannotRun, fmt.Errorf("%s: %w", path, unix.Exec(path, argv, env))}
 }
 
-// passedOn are the signals that go to the command's group.
-var passedOn = []os.Signal{
+// forwarded lists the signals that are forwarded to the command's process group.
+var forwarded = []os.Signal{
 	unix.SIGHUP, unix.SIGINT, unix.SIGQUIT, unix.SIGTERM, unix.SIGUSR1, unix.SIGUSR2, unix.SIGALRM,
 	unix.SIGWINCH, unix.SIGTSTP, unix.SIGCONT,
 }
 
-// broadcast are those that somebody may send to dlm and to the command alike, as systemd does when it stops a unit. A command that gets the
-// second one may take it for "at once".
+// broadcast lists the signals that may be sent to both dlm and the command, as systemd does when it
+// stops a unit. They must not arrive twice: a command may treat a second one as "exit now".
 var broadcast = []os.Signal{unix.SIGHUP, unix.SIGINT, unix.SIGQUIT, unix.SIGTERM}
 
-// broadcastTime is how far apart the processes of a unit get their signals.
+// broadcastTime is the longest expected delay between two processes receiving one broadcast.
 const broadcastTime = 250 * time.Millisecond
 
-// lostGrace is how long the command has between TERM and KILL when the lock is lost without notice (revoked).
+// lostGrace is the time between SIGTERM and SIGKILL after a sudden loss, such as a revocation.
 const lostGrace = 2 * time.Second
 
-// leftoverGrace is how long processes that the command left behind have between TERM and KILL.
+// leftoverGrace is the time between SIGTERM and SIGKILL for processes that outlive the command.
 const leftoverGrace = 2 * time.Second
 
 // job is a command that runs under a lock.
@@ -70,31 +70,32 @@ type job struct {
 	stderr  io.Writer
 	explain func(error) string
 
-	l     *client.Lock   // the one that is lost, once one is
-	locks []*client.Lock // all that the command runs under
-	span  time.Duration  // a full lease: TTL or hold limit
-	leave bool           // what the command leaves behind
-	hurry time.Duration  // the latest time for KILL once the lock is lost; 0 = it is not
-	guard *guardian
-	tty   *terminal
-	child int
-	// signals that dlm gets.
+	l            *client.Lock   // the lost lock, or the last one while all are held
+	locks        []*client.Lock // all locks that the command runs under
+	span         time.Duration  // a full lease: TTL or hold limit
+	leaveRunning bool           // see Command.LeaveRunning
+	killBy       time.Duration  // deadline for SIGKILL after a loss; 0 before
+	watchdog     *watchdog
+	tty          *terminal
+	child        int
+	// signals delivers the signals that dlm receives.
 	signals <-chan os.Signal
-	// What a service manager sends to all processes of a unit the command gets from there: see got.
-	waiting   map[syscall.Signal]int       // that we got, and the group perhaps too
-	sent      map[syscall.Signal]time.Time // when we handed one on
-	elsewhere map[syscall.Signal]time.Time // when the group got one that was not ours
-	overdue   chan syscall.Signal
-	end       time.Duration // last known end of the lease
-	// lost is why the command is being ended; nil while all is well.
-	lost   error
-	killed bool
-	beyond bool // part of the command may not be ended by us
-	warned bool
-	code   int
+	// These deduplicate broadcast signals. See onSignal.
+	waiting  map[syscall.Signal]int       // received by dlm, not yet seen in the group
+	sent     map[syscall.Signal]time.Time // when dlm last forwarded each
+	external map[syscall.Signal]time.Time // when the group last received each from another sender
+	overdue  chan syscall.Signal
+	end      time.Duration // last known end of the lease
+	// lost is why the command is being terminated, or nil.
+	lost       error
+	killed     bool
+	unkillable bool // some process belongs to another user
+	warned     bool
+	code       int
 }
 
-// Run runs the command and returns its exit code and, if it had to be ended, why.
+// Run runs the command and returns its exit code. If the command had to be terminated, or never
+// started because a lock was already lost, lost is the reason.
 func Run(c Command) (code int, lost, err error) {
 	locks := c.Locks
 	l := locks[len(locks)-1]
@@ -104,53 +105,53 @@ func Run(c Command) (code int, lost, err error) {
 	}
 	j := &job{
 		stderr: c.Stderr, explain: c.Explain,
-		signals: c.Signals, l: l, locks: locks, span: l.Session().TTL(), end: end, leave: c.LeaveRunning,
-		waiting: map[syscall.Signal]int{}, sent: map[syscall.Signal]time.Time{}, elsewhere: map[syscall.Signal]time.Time{},
+		signals: c.Signals, l: l, locks: locks, span: l.Session().TTL(), end: end, leaveRunning: c.LeaveRunning,
+		waiting: map[syscall.Signal]int{}, sent: map[syscall.Signal]time.Time{}, external: map[syscall.Signal]time.Time{},
 		overdue: make(chan syscall.Signal, 64),
 	}
 	if c.HoldLimit > 0 {
 		j.span = min(j.span, c.HoldLimit)
 	}
-	if j.guard, err = startGuardian(j.guardianDue(), c.WatchdogEnv); err != nil {
+	if j.watchdog, err = startWatchdog(j.watchdogDue(), c.WatchdogEnv); err != nil {
 		return 0, nil, err
 	}
-	j.tty = openTerminal(j.guard.group())
+	j.tty = openTerminal(j.watchdog.group())
 	defer j.tty.close()
 	err = j.run(c.Path, c.Args, c.Env)
 	j.tty.reclaim()
-	if j.guard.dismiss() && j.lost == nil {
+	if j.watchdog.stop() && j.lost == nil {
 		j.lost = ErrWatchdog
 	}
-	if j.beyond {
+	if j.unkillable {
 		j.lost = fmt.Errorf("%w: %w", ErrOtherUser, j.lost)
 	}
 	return j.code, j.lost, err
 }
 
-// due is when the command must be told and when it must be gone, by the last known lease.
-func (j *job) due() record {
-	r := record{
+// due returns the deadlines for SIGTERM and SIGKILL under the last known lease.
+func (j *job) due() deadlines {
+	r := deadlines{
 		term: max(j.end-min(j.span/4, 10*time.Second), 1),
 		kill: max(j.end-min(j.span/20, 2*time.Second), 1),
 	}
-	if j.hurry > 0 {
-		r.kill = min(r.kill, j.hurry)
+	if j.killBy > 0 {
+		r.kill = min(r.kill, j.killBy)
 	}
 	return r
 }
 
-// guardianDue is a little later: the guardian is for when we are not there.
-func (j *job) guardianDue() record {
+// watchdogDue is slightly later than due, so that the watchdog acts only if dlm does not.
+func (j *job) watchdogDue() deadlines {
 	due, slack := j.due(), min(j.span/50, 200*time.Millisecond)
-	return record{due.term + slack, due.kill + slack}
+	return deadlines{due.term + slack, due.kill + slack}
 }
 
 func (j *job) run(path string, argv, env []string) error {
-	j.tty.hand()
+	j.tty.giveIfInteractive()
 	p, err := os.StartProcess(path, argv, &os.ProcAttr{
 		Env:   env,
 		Files: []*os.File{os.Stdin, os.Stdout, os.Stderr},
-		Sys:   &syscall.SysProcAttr{Setpgid: true, Pgid: j.guard.group()},
+		Sys:   &syscall.SysProcAttr{Setpgid: true, Pgid: j.watchdog.group()},
 	})
 	if err != nil {
 		code := ExitCannotRun
@@ -160,18 +161,19 @@ func (j *job) run(path string, argv, env []string) error {
 		return &StartError{code, err}
 	}
 	j.child = p.Pid
-	_ = p.Release() // stops are wanted too: waitChild reaps it
-	defer reapOrphans(j.child, j.guard.group())()
+	_ = p.Release() // waitChild reaps it, because it must see stops too
+	defer reapOrphans(j.child, j.watchdog.group())()
 	changes := make(chan syscall.WaitStatus)
 	go waitChild(j.child, changes)
-	j.watch(changes)
-	j.sweep()
+	j.wait(changes)
+	j.endLeftovers()
 	return nil
 }
 
-// Notify has signals delivered, but for those that whoever started dlm had ignored: the command shall ignore them too.
+// Notify relays the forwarded signals to the channel. Signals that dlm's parent ignored stay
+// ignored, so that the command inherits that setting.
 func Notify(signals chan<- os.Signal) {
-	for _, sig := range passedOn {
+	for _, sig := range forwarded {
 		if !signal.Ignored(sig) {
 			signal.Notify(signals, sig)
 		}
@@ -187,7 +189,7 @@ func waitChild(pid int, changes chan<- syscall.WaitStatus) {
 			continue
 		}
 		if err != nil {
-			ws = exitFailed << 8 // cannot be: it is our child
+			ws = exitFailed << 8 // unreachable: it is our child
 		}
 		changes <- ws
 		if err != nil || !ws.Stopped() {
@@ -196,8 +198,9 @@ func waitChild(pid int, changes chan<- syscall.WaitStatus) {
 	}
 }
 
-// grace is how long the command may go on after a loss that was not foreseen. After a revoke the next holder waits for our release.
-// When time has run out and we did not see it come, since the machine was stopped, somebody else may have the lock already.
+// grace is how long the command may continue after an unexpected loss. After a revocation the next
+// holder waits for our release. After an unnoticed expiry, such as when the machine was suspended,
+// another client may already hold the lock.
 func grace(why error) time.Duration {
 	if errors.Is(why, client.ErrExpired) || errors.Is(why, client.ErrHoldLimit) {
 		return 0
@@ -205,18 +208,18 @@ func grace(why error) time.Duration {
 	return lostGrace
 }
 
-// watch returns when the command has exited.
-func (j *job) watch(changes <-chan syscall.WaitStatus) {
+// wait supervises the command until it exits.
+func (j *job) wait(changes <-chan syscall.WaitStatus) {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	lost := firstLost(j.locks)
-	heard := j.guard.heard
+	groupSignals := j.watchdog.groupSignals
 	for {
 		select {
 		case ws := <-changes:
 			switch {
 			case ws.Stopped():
-				j.stopped(ws.StopSignal())
+				j.onStop(ws.StopSignal())
 			case ws.Signaled():
 				j.code = ExitSignal + int(ws.Signal())
 				return
@@ -225,41 +228,42 @@ func (j *job) watch(changes <-chan syscall.WaitStatus) {
 				return
 			}
 		case sig := <-j.signals:
-			j.got(sig.(syscall.Signal))
-		case sig, ok := <-heard:
+			j.onSignal(sig.(syscall.Signal))
+		case sig, ok := <-groupSignals:
 			if !ok {
-				heard = nil
+				groupSignals = nil
 				continue
 			}
-			j.heard(sig)
+			j.onGroupSignal(sig)
 		case sig := <-j.overdue:
-			j.passLate(sig)
+			j.forwardOverdue(sig)
 		case j.l = <-lost:
 			lost = nil
-			j.hurry = steady.Now() + grace(j.l.Err())
-			j.endCommand(j.l.Err())
+			j.killBy = steady.Now() + grace(j.l.Err())
+			j.terminate(j.l.Err())
 		case <-timer.C:
 		}
 		timer.Reset(j.check())
 	}
 }
 
-// check renews what is known of the lease, does what is due, and says when to look again.
+// check refreshes the lease end, sends any signal that is due, and returns the time until the next
+// check.
 func (j *job) check() time.Duration {
 	if end, held := leaseEnd(j.locks); held && j.lost == nil {
 		j.end = end
-		if err := j.guard.tell(j.guardianDue()); err != nil {
-			j.guardianGone()
+		if err := j.watchdog.send(j.watchdogDue()); err != nil {
+			j.warnWatchdogGone()
 		}
 	}
 	due, now := j.due(), steady.Now()
 	if now >= due.term {
-		j.endCommand(j.whyClose())
+		j.terminate(j.expiryReason())
 	}
 	if now >= due.kill && !j.killed {
 		j.killed = true
-		signalGroup(j.guard.group(), unix.SIGKILL)
-		j.tellBeyond()
+		signalGroup(j.watchdog.group(), unix.SIGKILL)
+		j.reportUnkillable()
 	}
 	if j.killed {
 		return time.Second
@@ -267,31 +271,32 @@ func (j *job) check() time.Duration {
 	if j.lost != nil {
 		return max(min(slew.Nap(due.kill-now), time.Second), time.Millisecond)
 	}
-	// Renewals come every third of the TTL; the guardian should know of each early.
+	// The lease is renewed every third of the TTL. Pass each renewal to the watchdog promptly.
 	return max(min(slew.Nap(due.term-now), j.span/20, time.Second), 5*time.Millisecond)
 }
 
-// tellBeyond names what of the command we may not end: what has become root, say with sudo, works on without the lock.
-func (j *job) tellBeyond() {
-	for _, pid := range members(j.guard.group()) {
+// reportUnkillable warns of processes that dlm may not signal, such as those started with sudo.
+// They continue without the lock.
+func (j *job) reportUnkillable() {
+	for _, pid := range groupMembers(j.watchdog.group()) {
 		if errors.Is(unix.Kill(pid, 0), unix.EPERM) {
-			j.beyond = true
+			j.unkillable = true
 			fmt.Fprintf(j.stderr, "dlm: cannot terminate process %d (%s), which runs as another user: IT CONTINUES WITHOUT THE LOCK. "+
 				"Run 'dlm lock' as that user, or use the fencing token.\n", pid, processName(pid))
 		}
 	}
 }
 
-// whyClose is why the lease is about to end: either the session's does too, or it is the hold limit.
-func (j *job) whyClose() error {
+// expiryReason says whether the session's lease or the hold limit is about to expire.
+func (j *job) expiryReason() error {
 	if end, lives := j.l.Session().LeaseEnd(); lives && end > j.end {
 		return ErrHoldLimitNear
 	}
 	return ErrLeaseNear
 }
 
-// guardianGone: without it the command would outlive a killed dlm under a lost lock.
-func (j *job) guardianGone() {
+// warnWatchdogGone warns, once, that the command would now outlive a killed dlm.
+func (j *job) warnWatchdogGone() {
 	if j.warned {
 		return
 	}
@@ -299,85 +304,88 @@ func (j *job) guardianGone() {
 	fmt.Fprintln(j.stderr, "dlm: the watchdog has exited; if dlm is killed now, nothing will terminate the command")
 }
 
-// endCommand sends TERM once; KILL follows when it is due.
-func (j *job) endCommand(why error) {
+// terminate sends SIGTERM once. SIGKILL follows from check.
+func (j *job) terminate(why error) {
 	if j.lost != nil {
 		return
 	}
 	j.lost = why
 	fmt.Fprintf(j.stderr, "dlm: lock %q (token %d): %s: terminating the command\n", j.l.Name(), j.l.Token(), j.explain(why))
-	signalGroup(j.guard.group(), unix.SIGTERM)
+	signalGroup(j.watchdog.group(), unix.SIGTERM)
 }
 
-// got is a signal of ours. The command gets it, unless it has it already.
-func (j *job) got(sig syscall.Signal) {
+// onSignal forwards a signal that dlm received. A broadcast signal is delayed by broadcastTime, and
+// dropped if the group receives it directly.
+func (j *job) onSignal(sig syscall.Signal) {
 	if !slices.Contains(broadcast, os.Signal(sig)) {
-		j.pass(sig)
+		j.forward(sig)
 		return
 	}
-	if time.Since(j.elsewhere[sig]) < broadcastTime {
-		delete(j.elsewhere, sig) // one is one
+	if time.Since(j.external[sig]) < broadcastTime {
+		delete(j.external, sig) // each broadcast cancels only one signal
 		return
 	}
 	j.waiting[sig]++
 	time.AfterFunc(broadcastTime, func() { j.overdue <- sig })
 }
 
-// heard is a signal that the group got, from us or from elsewhere.
-func (j *job) heard(sig syscall.Signal) {
+// onGroupSignal records a signal that the watchdog saw in the group, whoever sent it.
+func (j *job) onGroupSignal(sig syscall.Signal) {
 	switch {
 	case time.Since(j.sent[sig]) < broadcastTime:
 	case j.waiting[sig] > 0:
 		j.waiting[sig]--
 	default:
-		j.elsewhere[sig] = time.Now()
+		j.external[sig] = time.Now()
 	}
 }
 
-// passLate hands on what the group has not got from elsewhere.
-func (j *job) passLate(sig syscall.Signal) {
+// forwardOverdue forwards a delayed signal that the group has not received directly.
+func (j *job) forwardOverdue(sig syscall.Signal) {
 	if j.waiting[sig] > 0 {
 		j.waiting[sig]--
 		j.sent[sig] = time.Now()
-		j.pass(sig)
+		j.forward(sig)
 	}
 }
 
-// pass hands a signal of ours on.
-func (j *job) pass(sig syscall.Signal) {
+// forward sends a signal to the command's group.
+func (j *job) forward(sig syscall.Signal) {
 	if sig == unix.SIGCONT {
-		// The shell's fg or bg. Whoever was stopped goes on.
-		j.tty.hand()
+		// The shell's fg or bg resumes the job.
+		j.tty.giveIfInteractive()
 	}
-	_ = unix.Kill(-j.guard.group(), sig)
+	_ = unix.Kill(-j.watchdog.group(), sig)
 }
 
-// stopped: the command was stopped (Ctrl-Z, or it wants a terminal that it does not have). Like every job it stops as a
-// whole, so that the shell notices: dlm too. Nothing is renewed meanwhile; the guardian watches the lease.
-func (j *job) stopped(sig syscall.Signal) {
+// onStop handles a command that was stopped by Ctrl-Z or by terminal access from the background.
+// dlm stops too, so that the shell sees the whole job stop. The lease is not renewed meanwhile, and
+// the watchdog enforces it.
+func (j *job) onStop(sig syscall.Signal) {
 	if j.lost != nil {
-		signalGroup(j.guard.group(), unix.SIGTERM) // wakes it
+		signalGroup(j.watchdog.group(), unix.SIGTERM) // wakes it
 		return
 	}
-	if (sig == unix.SIGTTIN || sig == unix.SIGTTOU) && j.tty.lend() {
-		_ = unix.Kill(-j.guard.group(), unix.SIGCONT)
+	if (sig == unix.SIGTTIN || sig == unix.SIGTTOU) && j.tty.give() {
+		_ = unix.Kill(-j.watchdog.group(), unix.SIGCONT)
 		return
 	}
-	if sig == unix.SIGSTOP || !j.tty.there() {
-		// Somebody's deliberate doing, or nobody to tell: the lock is kept.
+	if sig == unix.SIGSTOP || !j.tty.exists() {
+		// The stop was deliberate, or there is no shell to notify: keep renewing the lock.
 		return
 	}
 	j.tty.reclaim()
 	if jobControl() {
-		// The rest of our job too, as with any Ctrl-Z. STOP, because Go keeps its handler for TSTP.
+		// Stop our own group, as Ctrl-Z would. Use SIGSTOP because Go keeps its SIGTSTP handler.
 		_ = unix.Kill(0, unix.SIGSTOP)
-		time.Sleep(20 * time.Millisecond) // here we stand still until CONT
+		time.Sleep(20 * time.Millisecond) // the process stops here until SIGCONT
 	}
-	j.tty.hand()
-	_ = unix.Kill(-j.guard.group(), unix.SIGCONT)
+	j.tty.giveIfInteractive()
+	_ = unix.Kill(-j.watchdog.group(), unix.SIGCONT)
 }
 
-// jobControl: is there a shell above us, in our session, that could continue us? (If not the kernel would ignore TSTP.)
+// jobControl reports whether an ancestor in our session, normally a shell, could resume us. Without
+// one the kernel would ignore SIGTSTP.
 func jobControl() bool {
 	own := unix.Getpgrp()
 	for pid := os.Getppid(); pid > 1; {
@@ -395,11 +403,12 @@ func jobControl() bool {
 	return false
 }
 
-// sweep ends what the command left in its group: it would run on without the lock. With --leave-running it may, unless the lock was lost.
-func (j *job) sweep() {
-	group := j.guard.group()
-	left := members(group)
-	if len(left) == 0 || j.leave && j.lost == nil {
+// endLeftovers terminates the processes that remain in the command's group, which would otherwise
+// run without the lock. Command.LeaveRunning spares them, unless the lock was lost.
+func (j *job) endLeftovers() {
+	group := j.watchdog.group()
+	left := groupMembers(group)
+	if len(left) == 0 || j.leaveRunning && j.lost == nil {
 		return
 	}
 	if j.lost == nil {
@@ -416,18 +425,18 @@ func (j *job) sweep() {
 	for len(left) > 0 {
 		if end, held := leaseEnd(j.locks); held {
 			j.end = end
-			_ = j.guard.tell(j.guardianDue())
+			_ = j.watchdog.send(j.watchdogDue())
 		}
 		kill := j.due().kill
 		if j.lost == nil {
 			kill = min(kill, grace)
 		}
 		if steady.Now() >= kill {
-			for _, pid := range left { // not the guardian: it is still needed
+			for _, pid := range left { // not the whole group: the watchdog is still needed
 				_ = unix.Kill(pid, unix.SIGKILL)
 			}
 		}
 		time.Sleep(20 * time.Millisecond)
-		left = members(group)
+		left = groupMembers(group)
 	}
 }

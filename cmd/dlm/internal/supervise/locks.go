@@ -7,7 +7,7 @@ import (
 	"dlm/client"
 )
 
-// leaseEnd is until when all of them are held.
+// leaseEnd returns the earliest lease end of the locks. held is false if any is lost.
 func leaseEnd(locks []*client.Lock) (first time.Duration, held bool) {
 	for i, l := range locks {
 		end, held := l.LeaseEnd()
@@ -21,7 +21,7 @@ func leaseEnd(locks []*client.Lock) (first time.Duration, held bool) {
 	return first, true
 }
 
-// Loss is how one of them was lost; nil: all are held.
+// Loss returns the error of a lost lock, or nil if all are held.
 func Loss(locks []*client.Lock) error {
 	for _, l := range locks {
 		if l.Err() != nil {
@@ -31,7 +31,7 @@ func Loss(locks []*client.Lock) error {
 	return nil
 }
 
-// firstLost tells which one is lost.
+// firstLost delivers each lock as it is lost.
 func firstLost(locks []*client.Lock) <-chan *client.Lock {
 	lost := make(chan *client.Lock, len(locks))
 	for _, l := range locks {

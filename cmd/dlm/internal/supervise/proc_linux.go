@@ -14,7 +14,8 @@ import (
 	"dlm/cmd/internal/human"
 )
 
-// signalGroup also wakes stopped processes, which would not notice anything but KILL.
+// signalGroup signals a process group. After SIGTERM it resumes stopped processes, so that they can
+// handle the signal.
 func signalGroup(group int, sig syscall.Signal) {
 	_ = unix.Kill(-group, sig)
 	if sig == unix.SIGTERM {
@@ -22,8 +23,8 @@ func signalGroup(group int, sig syscall.Signal) {
 	}
 }
 
-// members are the processes of a group that live, without its leader (the guardian).
-func members(group int) []int {
+// groupMembers returns the live processes of a group, except its leader, the watchdog.
+func groupMembers(group int) []int {
 	dir, err := os.Open("/proc")
 	if err != nil {
 		return nil
@@ -43,11 +44,11 @@ func members(group int) []int {
 	return pids
 }
 
-// killMembers kills all of a group but its leader, which has still something to do. They may start others meanwhile, so it looks again.
-// It gives up on a group that grows faster.
+// killMembers kills all processes of a group except its leader. It repeats because they may fork
+// meanwhile, and gives up after 100 ms.
 func killMembers(group int) (gone bool) {
 	for end := time.Now().Add(100 * time.Millisecond); time.Now().Before(end); {
-		left := members(group)
+		left := groupMembers(group)
 		if len(left) == 0 {
 			return true
 		}
@@ -76,7 +77,7 @@ func stat(pid int) (state string, pgrp, parent int, ok bool) {
 	return fields[0], pgrp, parent, err == nil && err2 == nil
 }
 
-// processName is what ps shows of a process.
+// processName returns the name that ps shows.
 func processName(pid int) string {
 	name, _ := os.ReadFile(fmt.Sprintf("/proc/%d/comm", pid))
 	return human.Printable(strings.TrimSpace(string(name)))

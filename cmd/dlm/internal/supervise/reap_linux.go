@@ -10,8 +10,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// reapOrphans does the duty of the first process of a container: it gets every process whose parent has ended, and must ask for their exit
-// codes, or they stay as zombies. ours are waited for elsewhere.
+// reapOrphans reaps orphaned processes if dlm is process 1 of a container; they would otherwise
+// remain zombies. It skips the processes in ours, which are waited for elsewhere.
 func reapOrphans(ours ...int) (stop func()) {
 	if os.Getpid() != 1 {
 		return func() {}
@@ -27,7 +27,7 @@ func reapOrphans(ours ...int) (stop func()) {
 				return
 			}
 			reap(ours)
-			time.Sleep(10 * time.Millisecond) // many that end together are one search
+			time.Sleep(10 * time.Millisecond) // one scan covers a burst of exits
 		}
 	}()
 	return func() { signal.Stop(ended); close(done) }

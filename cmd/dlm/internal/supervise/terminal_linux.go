@@ -7,19 +7,19 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// terminal is the controlling terminal, if there is one, and the question of whose it is.
+// terminal tracks which process group is in the foreground of the controlling terminal, if any.
 //
-// A group other than the terminal's foreground group cannot read from it, and does not get Ctrl-C. So the command's group
-// becomes the foreground group if dlm's was. When dlm is part of a pipeline (`dlm ... | less`), the neighbours are in dlm's
-// group and may need the terminal more: then it is handed over only when the command asks for it, and Ctrl-C, which dlm
-// gets, is passed on.
+// Only the foreground group can read from the terminal and receives Ctrl-C, so the command's group
+// takes over the foreground from dlm's. In a pipeline (`dlm ... | less`) the other commands share
+// dlm's group and may need the terminal. Then the command gets it only when it tries to use it, and
+// dlm forwards Ctrl-C.
 type terminal struct {
-	f     *os.File
-	group int // the command's
-	own   int // ours
-	eager bool
-	// handed: the command's group was made the foreground group by us.
-	handed bool
+	f           *os.File
+	group       int // the command's
+	own         int // ours
+	interactive bool
+	// given is set while dlm has put the command's group in the foreground.
+	given bool
 }
 
 func openTerminal(group int) *terminal {
@@ -29,7 +29,7 @@ func openTerminal(group int) *terminal {
 		return t
 	}
 	t.f = f
-	t.eager = isTerminal(os.Stdin) && isTerminal(os.Stdout)
+	t.interactive = isTerminal(os.Stdin) && isTerminal(os.Stdout)
 	return t
 }
 
@@ -38,7 +38,7 @@ func isTerminal(f *os.File) bool {
 	return err == nil
 }
 
-func (t *terminal) there() bool { return t.f != nil }
+func (t *terminal) exists() bool { return t.f != nil }
 
 func (t *terminal) foreground() int {
 	pgrp, err := unix.IoctlGetInt(int(t.f.Fd()), unix.TIOCGPGRP)
@@ -48,31 +48,31 @@ func (t *terminal) foreground() int {
 	return pgrp
 }
 
-// hand gives the terminal to the command, if it is ours to give and the command is alone on it.
-func (t *terminal) hand() {
-	if t.f != nil && t.eager {
-		t.lend()
+// giveIfInteractive calls give unless dlm's input or output is redirected.
+func (t *terminal) giveIfInteractive() {
+	if t.f != nil && t.interactive {
+		t.give()
 	}
 }
 
-// lend gives the terminal to the command, if it is ours to give.
-func (t *terminal) lend() bool {
+// give puts the command's group in the foreground, if dlm's group is there now.
+func (t *terminal) give() bool {
 	if t.f == nil || t.foreground() != t.own {
 		return false
 	}
-	t.handed = t.set(t.group)
-	return t.handed
+	t.given = t.set(t.group)
+	return t.given
 }
 
-// reclaim takes it back, if the command still has it.
+// reclaim returns dlm's group to the foreground, if the command's is still there.
 func (t *terminal) reclaim() {
-	if t.f != nil && t.handed && t.foreground() == t.group {
+	if t.f != nil && t.given && t.foreground() == t.group {
 		t.set(t.own)
 	}
-	t.handed = false
+	t.given = false
 }
 
-// set is tcsetpgrp. Somebody in the background who calls it would be stopped by SIGTTOU.
+// set is tcsetpgrp. It ignores SIGTTOU, which would stop a caller in the background.
 func (t *terminal) set(pgrp int) bool {
 	if !signal.Ignored(unix.SIGTTOU) {
 		signal.Ignore(unix.SIGTTOU)

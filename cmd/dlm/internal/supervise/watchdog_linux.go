@@ -17,58 +17,60 @@ import (
 	"dlm/internal/steady"
 )
 
-// The guardian ends the command when dlm cannot: when dlm was killed or stopped.
+// The watchdog terminates the command when dlm cannot, because dlm was killed or suspended.
 //
-//	dlm --pipe (fd 3): lease ends--> guardian     (leader of the command's process group)
-//	 |    <--(fd 4): ready, acted--     | TERM, KILL
+//	dlm --(fd 3): deadlines---------> watchdog    (leader of the command's process group)
+//	 |  <-(fd 4): ready, acted, signals-- | SIGTERM, SIGKILL
 //	 +--------- starts ------------> command and its children (same group)
 //
-// It leads the group so that there is no moment without protection (the group is guarded before the command is in it)
-// and no doubt whom a signal goes to: a group's number cannot be used again while its leader lives or was not reaped,
-// and dlm reaps the guardian last. The price: it gets every signal that goes to the group. It ignores all that can be
-// ignored; KILL ends it with everybody else, which is right, and STOP stops it with everybody else, until CONT.
+// The watchdog leads the group for two reasons. The group is protected before the command joins it.
+// And signals cannot reach the wrong group: a group's ID is not reused until its leader has been
+// reaped, and dlm reaps the watchdog last. In return the watchdog receives every signal sent to
+// the group, so it ignores all that it can. SIGKILL and SIGSTOP affect it along with the command.
 
-// What the guardian says to dlm.
+// One-byte messages from the watchdog to dlm.
 const (
-	sayReady = 'r'
-	sayActed = 't' // before it sends the group a signal
-	sayHeard = 128 // plus the number of a signal that it got
+	msgReady  = 'r'
+	msgActed  = 't' // sent before it signals the group
+	msgSignal = 128 // plus the number of a signal that it received
 )
 
-// record is one message to the guardian: when to send TERM and KILL, by package steady's clock (on the pipe: as it is shared). Both 0:
-// the command has ended, go. The pipe's end without that: dlm is gone.
-type record struct{ term, kill time.Duration }
+// deadlines tells the watchdog when to send SIGTERM and SIGKILL. The times are by steady.Now, and
+// by steady.Shared on the pipe. The zero value tells it to exit because the command has ended. If
+// the pipe closes without that message, dlm has died.
+type deadlines struct{ term, kill time.Duration }
 
-const recordBytes = 16
+const deadlinesBytes = 16
 
-func (r record) encode() []byte {
-	if r != (record{}) {
-		r = record{steady.Shared(r.term), steady.Shared(r.kill)}
+func (r deadlines) encode() []byte {
+	if r != (deadlines{}) {
+		r = deadlines{steady.Shared(r.term), steady.Shared(r.kill)}
 	}
-	b := binary.LittleEndian.AppendUint64(make([]byte, 0, recordBytes), uint64(r.term))
+	b := binary.LittleEndian.AppendUint64(make([]byte, 0, deadlinesBytes), uint64(r.term))
 	return binary.LittleEndian.AppendUint64(b, uint64(r.kill))
 }
 
-func decodeRecord(b []byte) record {
-	r := record{time.Duration(binary.LittleEndian.Uint64(b)), time.Duration(binary.LittleEndian.Uint64(b[8:]))}
-	if r != (record{}) {
-		r = record{steady.Own(r.term), steady.Own(r.kill)}
+func decodeDeadlines(b []byte) deadlines {
+	r := deadlines{time.Duration(binary.LittleEndian.Uint64(b)), time.Duration(binary.LittleEndian.Uint64(b[8:]))}
+	if r != (deadlines{}) {
+		r = deadlines{steady.Own(r.term), steady.Own(r.kill)}
 	}
 	return r
 }
 
-// guardian is dlm's end.
-type guardian struct {
+// watchdog is dlm's handle on the watchdog process.
+type watchdog struct {
 	cmd  *exec.Cmd
 	to   *os.File
 	from *os.File
-	// heard are the signals that it got, closed at its end; acted is true then if it had to act.
-	heard chan syscall.Signal
-	acted bool
+	// groupSignals delivers the signals that the watchdog received, and is closed when it exits.
+	// After that, acted says whether it signalled the group.
+	groupSignals chan syscall.Signal
+	acted        bool
 }
 
-// startGuardian returns when the group is guarded.
-func startGuardian(first record, env []string) (*guardian, error) {
+// startWatchdog returns once the watchdog has its first deadlines.
+func startWatchdog(first deadlines, env []string) (*watchdog, error) {
 	orders, to, err := os.Pipe()
 	if err != nil {
 		return nil, err
@@ -92,52 +94,53 @@ func startGuardian(first record, env []string) (*guardian, error) {
 		from.Close()
 		return nil, err
 	}
-	gd := &guardian{cmd: cmd, to: to, from: from, heard: make(chan syscall.Signal, 64)}
-	err = gd.tell(first)
+	wd := &watchdog{cmd: cmd, to: to, from: from, groupSignals: make(chan syscall.Signal, 64)}
+	err = wd.send(first)
 	if err == nil {
 		_, err = io.ReadFull(from, make([]byte, 1))
 	}
-	go gd.listen()
+	go wd.listen()
 	if err != nil {
-		gd.dismiss()
+		wd.stop()
 		return nil, fmt.Errorf("the watchdog did not start: %w", err)
 	}
-	return gd, nil
+	return wd, nil
 }
 
-// listen takes what the guardian says until it ends.
-func (gd *guardian) listen() {
-	defer close(gd.heard)
-	for said := make([]byte, 1); ; {
-		if _, err := io.ReadFull(gd.from, said); err != nil {
+// listen reads the watchdog's messages until it exits.
+func (wd *watchdog) listen() {
+	defer close(wd.groupSignals)
+	for msg := make([]byte, 1); ; {
+		if _, err := io.ReadFull(wd.from, msg); err != nil {
 			return
 		}
 		switch {
-		case said[0] == sayActed:
-			gd.acted = true
-		case said[0] >= sayHeard:
+		case msg[0] == msgActed:
+			wd.acted = true
+		case msg[0] >= msgSignal:
 			select {
-			case gd.heard <- syscall.Signal(said[0] - sayHeard):
+			case wd.groupSignals <- syscall.Signal(msg[0] - msgSignal):
 			default:
 			}
 		}
 	}
 }
 
-// group is the process group that it guards.
-func (gd *guardian) group() int { return gd.cmd.Process.Pid }
+// group returns the ID of the command's process group.
+func (wd *watchdog) group() int { return wd.cmd.Process.Pid }
 
-// tell fails when the guardian is gone. A stopped guardian reads nothing: then the pipe gets full, and what does not go in
-// is left out, because dlm must not get stuck. There is no deadline, which may pass before anything was tried.
-func (gd *guardian) tell(r record) error {
-	raw, err := gd.to.SyscallConn()
+// send passes on new deadlines, and fails if the watchdog has exited. It never blocks: if a
+// suspended watchdog lets the pipe fill up, the message is dropped. A write deadline would not do,
+// because it can pass before the write is attempted.
+func (wd *watchdog) send(r deadlines) error {
+	raw, err := wd.to.SyscallConn()
 	if err != nil {
 		return err
 	}
 	var failed error
 	err = raw.Write(func(fd uintptr) bool {
 		for failed = unix.EINTR; errors.Is(failed, unix.EINTR); {
-			_, failed = unix.Write(int(fd), r.encode()) // the pipe does not block, and takes a record whole or not at all
+			_, failed = unix.Write(int(fd), r.encode()) // non-blocking and atomic
 		}
 		return true
 	})
@@ -147,28 +150,30 @@ func (gd *guardian) tell(r record) error {
 	return errors.Join(err, failed)
 }
 
-// dismiss ends the guardian and reports whether it had to act.
-func (gd *guardian) dismiss() (acted bool) {
-	_ = gd.tell(record{})
-	gd.to.Close()
+// stop ends the watchdog and reports whether it signalled the group.
+func (wd *watchdog) stop() (acted bool) {
+	_ = wd.send(deadlines{})
+	wd.to.Close()
 	ended := make(chan struct{})
 	go func() {
 		// It may have been stopped together with the group.
 		select {
 		case <-ended:
 		case <-time.After(time.Second):
-			_ = gd.cmd.Process.Kill()
+			_ = wd.cmd.Process.Kill()
 		}
 	}()
-	for range gd.heard { // ends with the guardian
+	for range wd.groupSignals { // closed when the watchdog exits
 	}
-	gd.from.Close()
-	_ = gd.cmd.Wait()
+	wd.from.Close()
+	_ = wd.cmd.Wait()
 	close(ended)
-	return gd.acted
+	return wd.acted
 }
 
-// Watchdog is the guardian's end. Its own group is the one that it guards.
+// Watchdog is the main function of the watchdog process, and returns its exit code. It calls
+// cleanUp if dlm has died and no process of the command remains. Writing to stderr must never
+// block.
 func Watchdog(stderr io.Writer, cleanUp func()) int {
 	for sig := syscall.Signal(1); sig < 65; sig++ {
 		switch sig {
@@ -178,9 +183,9 @@ func Watchdog(stderr io.Writer, cleanUp func()) int {
 			signal.Ignore(sig)
 		}
 	}
-	hear()
+	reportSignals()
 	_ = os.Chdir("/") // keep no file system busy
-	w := &watch{stderr: stderr, timer: -1, group: os.Getpid()}
+	w := &watchdogState{stderr: stderr, timer: -1, group: os.Getpid()}
 	var err error
 	if w.timer, err = unix.TimerfdCreate(unix.CLOCK_BOOTTIME, unix.TFD_CLOEXEC); err != nil {
 		fmt.Fprintln(stderr, "dlm: watchdog:", err)
@@ -194,7 +199,7 @@ func Watchdog(stderr io.Writer, cleanUp func()) int {
 		over, err := w.wait()
 		if err != nil {
 			fmt.Fprintln(stderr, "dlm: watchdog:", err)
-			w.gone = true
+			w.parentGone = true
 		}
 		if over {
 			return 0
@@ -206,72 +211,75 @@ func Watchdog(stderr io.Writer, cleanUp func()) int {
 	}
 }
 
-// hear tells dlm of the signals that a service manager sends to every process of a unit: the command has those already.
-func hear() {
+// reportSignals tells dlm of each broadcast signal that reaches the group, so that dlm does not
+// forward a duplicate.
+func reportSignals() {
 	got := make(chan os.Signal, 16)
 	for _, sig := range broadcast {
 		signal.Notify(got, sig)
 	}
 	go func() {
 		for sig := range got {
-			_, _ = unix.Write(4, []byte{sayHeard + byte(sig.(syscall.Signal))})
+			_, _ = unix.Write(4, []byte{msgSignal + byte(sig.(syscall.Signal))})
 		}
 	}()
 }
 
-// watch is what the guardian knows.
-type watch struct {
-	stderr io.Writer
-	timer  int
-	group  int
-	due    record
-	buf    []byte
-	armed  bool // "ready" was said
-	gone   bool // dlm is
-	told   bool // the group was sent TERM
+// watchdogState is the state inside the watchdog process.
+type watchdogState struct {
+	stderr     io.Writer
+	timer      int
+	group      int
+	due        deadlines
+	buf        []byte
+	armed      bool // msgReady was sent
+	parentGone bool // dlm has exited
+	termSent   bool // the group was sent SIGTERM
 }
 
-// lookAround is how often a guardian that has sent TERM looks whether anybody is left.
-const lookAround = 50 * time.Millisecond
+// exitPollInterval is how often the watchdog checks for remaining processes after SIGTERM.
+const exitPollInterval = 50 * time.Millisecond
 
-// lookAgain is how often it looks at the clock at least. The timer runs on while the machine sleeps, but it may count less of that than
-// the clock does.
-const lookAgain = time.Second
+// maxSleep is the longest time between two readings of the clock. The timer runs while the machine
+// is suspended, but may count less of that time than the clock does.
+const maxSleep = time.Second
 
-// nap is how long to wait at a time: time daemons change the rate of the timer, not of the clock.
-func (w *watch) nap(now time.Duration) time.Duration {
+// sleepTime returns how long to wait next. It errs short, because time daemons slew the timer but
+// not the clock.
+func (w *watchdogState) sleepTime(now time.Duration) time.Duration {
 	left := w.due.term - now
-	if w.told {
-		left = min(lookAround, w.due.kill-now)
+	if w.termSent {
+		left = min(exitPollInterval, w.due.kill-now)
 	}
-	return min(slew.Nap(left), lookAgain)
+	return min(slew.Nap(left), maxSleep)
 }
 
-// wait until dlm says something, or goes, or it is time to look whether something is due. over: dlm says that all is done.
-func (w *watch) wait() (over bool, err error) {
+// wait blocks until dlm sends a message, dlm exits, or the timer fires. over means that the
+// watchdog can exit.
+func (w *watchdogState) wait() (over bool, err error) {
 	var spec unix.ItimerSpec // disarmed: nothing is known yet
-	if w.due != (record{}) {
-		spec.Value = unix.NsecToTimespec(int64(max(w.nap(steady.Now()), 1)))
+	if w.due != (deadlines{}) {
+		spec.Value = unix.NsecToTimespec(int64(max(w.sleepTime(steady.Now()), 1)))
 	}
 	if err := unix.TimerfdSettime(w.timer, 0, &spec, nil); err != nil {
 		return false, fmt.Errorf("timer: %w", err)
 	}
 	fds := []unix.PollFd{{Fd: int32(w.timer), Events: unix.POLLIN}, {Fd: 3, Events: unix.POLLIN}}
-	if w.gone {
+	if w.parentGone {
 		fds = fds[:1]
 	}
 	if _, err := unix.Poll(fds, -1); err != nil && !errors.Is(err, unix.EINTR) {
 		return false, fmt.Errorf("poll: %w", err)
 	}
-	if w.gone || fds[1].Revents == 0 {
+	if w.parentGone || fds[1].Revents == 0 {
 		return false, nil
 	}
 	return w.read()
 }
 
-// read takes what dlm has sent.
-func (w *watch) read() (over bool, err error) {
-	chunk := make([]byte, 64*recordBytes)
+// read consumes dlm's messages.
+func (w *watchdogState) read() (over bool, err error) {
+	chunk := make([]byte, 64*deadlinesBytes)
 	n, err := unix.Read(3, chunk)
 	switch {
 	case errors.Is(err, unix.EINTR):
@@ -279,46 +287,46 @@ func (w *watch) read() (over bool, err error) {
 	case err != nil:
 		return false, fmt.Errorf("read: %w", err)
 	case n == 0:
-		w.gone = true
-		return w.due == (record{}), nil // before the first lease there is no command
+		w.parentGone = true
+		return w.due == (deadlines{}), nil // before the first lease there is no command
 	}
 	w.buf = append(w.buf, chunk[:n]...)
-	for ; len(w.buf) >= recordBytes; w.buf = w.buf[recordBytes:] {
-		if w.due = decodeRecord(w.buf); w.due == (record{}) {
+	for ; len(w.buf) >= deadlinesBytes; w.buf = w.buf[deadlinesBytes:] {
+		if w.due = decodeDeadlines(w.buf); w.due == (deadlines{}) {
 			return true, nil
 		}
 	}
-	if !w.armed && w.due != (record{}) {
+	if !w.armed && w.due != (deadlines{}) {
 		w.armed = true
-		w.say(sayReady)
+		w.report(msgReady)
 	}
 	return false, nil
 }
 
-// act does what is due. over: nobody is left.
-func (w *watch) act(now time.Duration) (over bool) {
-	if w.due == (record{}) {
+// act sends the signals that are due. over means that no process of the command remains.
+func (w *watchdogState) act(now time.Duration) (over bool) {
+	if w.due == (deadlines{}) {
 		return false
 	}
-	if !w.told && (w.gone || now >= w.due.term) {
-		w.told = true
-		w.say(sayActed)
+	if !w.termSent && (w.parentGone || now >= w.due.term) {
+		w.termSent = true
+		w.report(msgActed)
 		why := "dlm has stopped renewing the lock (is it suspended?)"
-		if w.gone {
+		if w.parentGone {
 			why = "dlm has exited"
 		}
 		fmt.Fprintf(w.stderr, "dlm: watchdog: %s: terminating the command\n", why)
 		signalGroup(w.group, unix.SIGTERM)
 	}
 	if now >= w.due.kill {
-		if w.gone && killMembers(w.group) {
+		if w.parentGone && killMembers(w.group) {
 			return true
 		}
-		// Ends the guardian too.
+		// This kills the watchdog too.
 		signalGroup(w.group, unix.SIGKILL)
 		return true
 	}
-	return w.told && w.gone && len(members(w.group)) == 0
+	return w.termSent && w.parentGone && len(groupMembers(w.group)) == 0
 }
 
-func (w *watch) say(b byte) { _, _ = unix.Write(4, []byte{b}) }
+func (w *watchdogState) report(b byte) { _, _ = unix.Write(4, []byte{b}) }
