@@ -72,8 +72,7 @@ func (n *Node) StartBackup(now time.Duration, id uint64) {
 		return
 	}
 	n.backups.running = &runningBackup{id: id}
-	n.reads.fresh = append(n.reads.fresh, readRequest{conn: id, backup: true})
-	n.reads.count++
+	n.front.QueueBackup(id)
 }
 
 // NextBackup asks for the part after the one that the caller has got.

@@ -49,6 +49,7 @@
 //
 // The packages under internal each own a part of the node's state, and none of them knows Node.
 //
+//	frontend    client connections, pending requests, reads and watches, outgoing frames
 //	placement   which members vote, and whether one may leave or lead
 //	failure     the election timeout, which members respond, and when to campaign
 //	digest      comparison of lock table hashes; the source of a verified snapshot
@@ -57,13 +58,12 @@
 // # Files, in reading order
 //
 //	node                                 the parts of a node, and Flush, which runs each in turn
-//	requests, route, queued              a request from its arrival to its response
+//	clients                              the calls into the front end, and its view of the node
 //	proposals, raft, entry, log, clock   proposing a batch, and applying it once it is durable
-//	reads, fileread, watch               linearizable reads, and reads that wait for a change
-//	conns, bound                         frames to clients
 //	files, filetask, filewrites          the file goroutine's jobs, and what follows each
+//	fileread                             clients' reads of data files
 //	snapshot, backup                     incremental copies of the state
-//	overload, space, rate                requests that are refused before they are logged
+//	overload, space                      requests that are refused before they are logged
 //	contents                             a data directory's contents, for Start and for inspection
 //	peers, catchup, catchup_serve        messages between members; catching up after an absence
 //	failover, handover                   acting on a leader's failure; leadership transfer

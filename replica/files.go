@@ -89,8 +89,8 @@ func (f *fileSide) start(try, stopped bool) *FileTask {
 	n := 0
 	for bytes := uint64(0); n < len(f.reads) && bytes < taskBytes; n++ {
 		r := f.reads[n]
-		bytes += r.bytes
-		behind(r.record.ID)
+		bytes += r.Bytes
+		behind(r.Record.ID)
 		t.jobs = append(t.jobs, r)
 	}
 	f.reads = slices.Delete(f.reads, 0, n)

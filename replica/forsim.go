@@ -25,7 +25,7 @@ func (n *Node) Snapshotting() (index uint64, encoding bool) {
 }
 
 // ReadsWait says whether reads wait until this node knows that it still leads.
-func (n *Node) ReadsWait() bool { return len(n.reads.groups)+len(n.reads.fresh) > 0 }
+func (n *Node) ReadsWait() bool { return n.front.Load().ReadsWait }
 
 // Indexes are the first and the last log position that the task writes; 0, 0 = none.
 func (t *LogTask) Indexes() (first, last uint64) {

@@ -60,7 +60,7 @@ func (n *Node) handOver() {
 	if m.to == 0 {
 		m.at = n.now
 		m.to = n.successor()
-		if m.where = n.record(m.to).GetAddress(); m.where != "" && n.conns.streams() > 0 {
+		if m.where = n.record(m.to).GetAddress(); m.where != "" && n.front.Streams() > 0 {
 			n.tell(m.to, &dlmv1.PeerMessage{Succeed: true})
 			m.at += heirFirst
 		}
@@ -83,8 +83,8 @@ func (n *Node) handOver() {
 func (n *Node) sendAhead(where string) time.Duration {
 	hello := n.hello()
 	hello.Next = where
-	n.greetAll(hello)
-	if streams := n.conns.streams(); streams > 0 {
+	n.front.GreetAll(hello)
+	if streams := n.front.Streams(); streams > 0 {
 		return min(movesLeast+time.Duration(streams)*movesEach, movesMost)
 	}
 	return 0
@@ -104,8 +104,9 @@ func (n *Node) Parting() bool { return n.peers.move.closes != 0 }
 
 // part closes the connections of clients: at once if they know of no other server.
 func (n *Node) part() {
-	if n.stopped && n.peers.move.told && n.conns.streams() > 0 {
-		n.conns.mute, n.peers.move.closes = true, n.now+leaveTime
+	if n.stopped && n.peers.move.told && n.front.Streams() > 0 {
+		n.front.Mute(true)
+		n.peers.move.closes = n.now + leaveTime
 		return
 	}
 	n.peers.hangup = true
@@ -113,8 +114,9 @@ func (n *Node) part() {
 
 // parted does so later, when time is up or all have left.
 func (n *Node) parted() {
-	if m := &n.peers.move; m.closes != 0 && (n.now >= m.closes || n.conns.streams() == 0) {
-		n.conns.mute, m.closes, n.peers.hangup = false, 0, true
+	if m := &n.peers.move; m.closes != 0 && (n.now >= m.closes || n.front.Streams() == 0) {
+		n.front.Mute(false)
+		m.closes, n.peers.hangup = 0, true
 	}
 }
 

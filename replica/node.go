@@ -15,6 +15,7 @@ import (
 	"dlm/replica/internal/catchup"
 	"dlm/replica/internal/digest"
 	"dlm/replica/internal/failure"
+	"dlm/replica/internal/frontend"
 	"dlm/wal"
 )
 
@@ -168,15 +169,12 @@ type Node struct {
 	forgotten uint64          // index up to which raft has forgotten the entries
 	recovered []*raftpb.Entry // those of the start that are not applied yet, which are known to be understood
 
-	requests requestTable
-	queued   queuedTable
-	conns    connTable
-	reads    readQueue
-	log      logSide
-	files    fileSide
-	snap     snapshotSide
-	space    spaceSide
-	backups  backupSide
+	front   *frontend.Frontend
+	log     logSide
+	files   fileSide
+	snap    snapshotSide
+	space   spaceSide
+	backups backupSide
 
 	checkpoints checkpoints
 	announced   announcement
@@ -234,10 +232,11 @@ func Start(cfg Config, rec *wal.Recovered, now time.Duration) (*Node, error) {
 	}
 	n.used = contents.used
 	n.detector, n.digests = failure.New(cfg.MemberID), digest.New(cfg.MemberID)
-	n.requests.init()
-	n.queued.init()
+	n.front = frontend.New(frontend.Config{
+		EntryBytes: cfg.EntryBytes, MaxPending: cfg.MaxPending, ReadSlice: cfg.ReadSlice, ReadWindow: cfg.ReadWindow,
+		MaxWait: cfg.MaxWait, KeepAliveDelay: cfg.KeepAliveDelay,
+	}, c, frontendHost{n})
 	n.files.writes.init()
-	n.conns.init()
 	n.log.hard, n.log.written = rec.HardState, rec.HardState
 	n.log.synced = rec.Snapshot.Index
 	if k := len(rec.Entries); k > 0 {
@@ -306,11 +305,11 @@ func (n *Node) Idle() bool {
 	if n.stopped && n.peers.several && !alone(n.members.conf, n.cfg.MemberID) {
 		return !n.log.busy && !n.files.busy && !n.handsOver() && !n.Parting()
 	}
-	if n.stopped && !n.log.busy && !n.files.busy && (n.log.stuck || n.files.stuck && n.requests.unlogged() == 0) {
+	if n.stopped && !n.log.busy && !n.files.busy && (n.log.stuck || n.files.stuck && n.front.Load().Requests == 0) {
 		return true
 	}
 	return !n.log.busy && !n.files.busy && !n.log.wants() && !n.files.wants() && (n.stopped || n.files.writes.oldest() == nil) &&
-		n.requests.unlogged() == 0 && n.reads.empty() && (!n.snap.taking() || n.snap.held)
+		n.front.Load().Requests == 0 && n.front.Load().Reads == 0 && (!n.snap.taking() || n.snap.held)
 }
 
 // Effects are what a Flush wants done; see the package's documentation for the duties.
@@ -334,13 +333,6 @@ type Effects struct {
 	Err error
 }
 
-// Outgoing is a frame for one connection.
-type Outgoing struct {
-	Conn  uint64
-	Frame *dlmv1.ServerFrame
-	Bytes int // that it takes
-}
-
 // Flush lets everything that has arrived take effect and says what is to be done outside.
 func (n *Node) Flush(now time.Duration) Effects {
 	n.observeClock(now)
@@ -355,7 +347,9 @@ func (n *Node) Flush(now time.Duration) Effects {
 		n.endChange()
 		n.propose()
 		n.pump()
-		n.serveReads()
+		if n.leading {
+			n.front.ServeReads(n.members.conf)
+		}
 		n.pump()
 	}
 	if n.err != nil {
@@ -372,8 +366,8 @@ func (n *Node) Flush(now time.Duration) Effects {
 	if n.err != nil { // a snapshot whose hash shows damage must not be written
 		return Effects{Err: n.err}
 	}
-	parts, awaits := n.backupParts, n.conns.awaits
-	n.backupParts, n.conns.awaits = nil, nil
+	parts := n.backupParts
+	n.backupParts = nil
 	log := n.log.start(n.now, n.cfg.MarkDelay, due, n.peers.several)
 	if log != nil && log.cut > n.snap.index {
 		panic(broken("the log is to be cut up to position %d, and the durable snapshot is of %d", log.cut, n.snap.index))
@@ -384,8 +378,9 @@ func (n *Node) Flush(now time.Duration) Effects {
 	}
 	peers, hangup := n.peers.out, n.peers.hangup
 	n.peers.out, n.peers.hangup = nil, false
+	frames, awaits := n.front.Drain()
 	return Effects{
-		Log: log, File: n.files.start(due, n.stopped), Frames: n.conns.drain(), Await: awaits, Backup: parts, Peers: peers, Hangup: hangup,
+		Log: log, File: n.files.start(due, n.stopped), Frames: frames, Await: awaits, Backup: parts, Peers: peers, Hangup: hangup,
 	}
 }
 
@@ -394,7 +389,7 @@ func (n *Node) NextTimer() (at time.Duration, ok bool) {
 	if n.err != nil || n.download.Done() {
 		return 0, false
 	}
-	if n.leading && len(n.reads.ready) > 0 || n.snap.onlyHash {
+	if n.leading && n.front.Load().ReadsReady || n.snap.onlyHash {
 		return n.now, true // the next slice
 	}
 	if n.peers.several {
@@ -428,8 +423,8 @@ func (n *Node) NextTimer() (at time.Duration, ok bool) {
 			at, ok = when, true
 		}
 	}
-	if since, lazy := n.requests.lazySince(); lazy && (!ok || since+n.cfg.KeepAliveDelay < at) {
-		at, ok = since+n.cfg.KeepAliveDelay, true
+	if due, lazy := n.front.KeepAlivesDue(); lazy && (!ok || due < at) {
+		at, ok = due, true
 	}
 	return at, ok
 }

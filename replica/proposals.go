@@ -6,6 +6,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	dlmv1 "dlm/api/dlm/v1"
+	"dlm/replica/internal/frontend"
 )
 
 // proposal is a batch that this node has proposed. When its entry comes back committed it need not be decoded.
@@ -13,7 +14,7 @@ type proposal struct {
 	term  uint64
 	bytes int
 	batch *dlmv1.Batch
-	asked []*pending // its requests
+	asked frontend.Proposal // its requests
 }
 
 // proposals are those on their way, in the order of the log. A commit frees the first one, and so does the end of leading. A lone voter
@@ -67,24 +68,15 @@ func (n *Node) propose() {
 	}
 	stamp := n.lead.read(n.now)
 	mark := n.checkpointDue()
-	if !mark && !n.due(stamp) && !n.requests.ready(n.now, n.cfg.KeepAliveDelay) {
+	if !mark && !n.due(stamp) && !n.front.BatchDue(n.now) {
 		return
 	}
-	if stamp < n.core.Now() || !n.peers.several && (n.requests.onWay != 0 || len(n.proposed.line) != 0) {
-		panic(broken("a batch of stamp %d is proposed after %d, and %d requests are on their way", stamp, n.core.Now(), n.requests.onWay))
+	if stamp < n.core.Now() || !n.peers.several && (n.front.Load().InFlight != 0 || len(n.proposed.line) != 0) {
+		panic(broken("a batch of stamp %d is proposed after %d, and %d requests are on their way", stamp, n.core.Now(), n.front.Load().InFlight))
 	}
 	n.raiseVersion()
-	asked := n.requests.take(n.cfg.EntryBytes)
-	batch := &dlmv1.Batch{Version: n.cfg.BatchVersion, Stamp: stamp, Requests: make([]*dlmv1.Request, len(asked)), Mark: mark}
-	for i, p := range asked {
-		batch.Requests[i] = p.req
-		if p.who != "" {
-			if batch.Callers == nil {
-				batch.Callers = make([]string, len(asked))
-			}
-			batch.Callers[i] = p.who
-		}
-	}
+	batch := &dlmv1.Batch{Version: n.cfg.BatchVersion, Stamp: stamp, Mark: mark}
+	asked := n.front.TakeBatch(batch)
 	data, err := encodeEntry(batch)
 	if err != nil {
 		n.fail(fmt.Errorf("replica: %w", err))

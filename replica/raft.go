@@ -17,7 +17,7 @@ func (n *Node) pump() {
 	for n.err == nil && n.rn.HasReady() {
 		rd := n.rn.Ready()
 		for _, rs := range rd.ReadStates {
-			n.reads.confirmed(binary.BigEndian.Uint64(rs.RequestCtx), rs.Index)
+			n.front.ConfirmReads(binary.BigEndian.Uint64(rs.RequestCtx), rs.Index)
 		}
 		for _, m := range rd.Messages {
 			switch m.GetTo() {
@@ -146,7 +146,7 @@ func (n *Node) applyEntry(e *raftpb.Entry) {
 		n.cfg.Observe(index, batch.GetStamp(), batch.GetRequests(), out)
 	}
 	n.files.write(out.Files)
-	n.route(own.asked, out)
+	n.front.Route(own.asked, out)
 	if batch.GetMark() {
 		n.applyCheckpoint()
 	}
@@ -191,7 +191,5 @@ func (n *Node) followed() {
 	n.proposed = proposals{}
 	n.members.changing = false
 	clear(n.members.leaving) // the next one is asked anew; two who remember that they are to leave would hand over to each other for ever
-	n.queued.refuseAll(n, dlmv1.Reason_REASON_NOT_LEADER, "this server is no longer the leader")
-	n.requests.refuseAll(n, dlmv1.Reason_REASON_NOT_LEADER, "this server is no longer the leader")
-	n.reads.refuseAll(n, dlmv1.Reason_REASON_NOT_LEADER, "this server is no longer the leader")
+	n.front.RefuseAll(dlmv1.Reason_REASON_NOT_LEADER, "this server is no longer the leader")
 }

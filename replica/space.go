@@ -61,7 +61,7 @@ func (s *spaceSide) due(now time.Duration) bool { return s.level != DiskOK && no
 // reserve is the room that appends must leave: for a segment and more of log, for the next snapshot beside the last, and for
 // what was promised already.
 func (n *Node) reserve() uint64 {
-	return n.cfg.ReserveBytes + 2*n.snap.size + uint64(n.files.unwritten) + uint64(n.requests.appendBytes)
+	return n.cfg.ReserveBytes + 2*n.snap.size + uint64(n.files.unwritten) + uint64(n.front.Load().AppendBytes)
 }
 
 // assess sets the level.

@@ -35,12 +35,12 @@ type Stats struct {
 
 // Stats takes stock. It costs a few hundred bytes and changes nothing.
 func (n *Node) Stats() Stats {
-	conf := n.members.conf
+	conf, load := n.members.conf, n.front.Load()
 	s := Stats{
 		Leading: n.leading, Applied: n.applied,
 		Table:       n.core.Read(&dlmv1.Read{Op: &dlmv1.Read_GetStatus{GetStatus: &dlmv1.GetStatus{}}}).GetStatus(),
-		Connections: len(n.conns.live), Pending: n.requests.unlogged() + n.reads.count,
-		UnwrittenBytes: n.files.unwritten, Disk: n.Disk(), Answers: n.conns.given,
+		Connections: load.Connections, Pending: load.Requests + load.Reads,
+		UnwrittenBytes: n.files.unwritten, Disk: n.Disk(), Answers: n.front.Answers(),
 		Snapshots: n.snap.count, SnapshotIndex: n.snap.index, SnapshotTook: n.snap.took,
 		Members: len(conf.GetVoters()) + len(conf.GetLearners()), Voters: len(conf.GetVoters()),
 		Leader: n.Leader() != 0, CaughtUp: n.CaughtUp(), Disputed: len(n.disputed()),
@@ -51,13 +51,4 @@ func (n *Node) Stats() Stats {
 		s.Lag = n.members.reports.told - min(n.members.reports.told, n.applied)
 	}
 	return s
-}
-
-// Answers counts answers by their reason, also those to reads and to duplicates.
-type Answers [64]uint64
-
-func (a *Answers) add(r dlmv1.Reason) {
-	if r >= 0 && int(r) < len(a) {
-		a[r]++
-	}
 }

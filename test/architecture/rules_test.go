@@ -83,6 +83,10 @@ var rules = []rule{
 		ours: []string{api, "dlm/core", "dlm/wal"}, pure: true,
 	},
 	{
+		pkg: "dlm/replica/internal/frontend", why: "the front end tracks requests, reads and frames; Raft and the disk are behind its Host interface",
+		ours: []string{api, "dlm/core"}, theirs: []string{protobuf, raft + "/raftpb"}, pure: true,
+	},
+	{
 		pkg: "dlm/replica/backup", why: "a backup is bytes made of the lock table, and a store made of those: who sends and keeps them is the shell's business",
 		ours: []string{"dlm/core", "dlm/wal", "dlm/wal/vfs"}, pure: true,
 	},

@@ -1,8 +1,8 @@
-package replica
+package frontend
 
 import (
-	"encoding/binary"
 	"fmt"
+	"time"
 
 	"go.etcd.io/raft/v3/raftpb"
 
@@ -49,8 +49,6 @@ type readQueue struct {
 // keptReads bounds the memory of answered reads that the next ones use again.
 const keptReads = 1024
 
-func (q *readQueue) empty() bool { return q.count == 0 }
-
 // left counts one less.
 func (q *readQueue) left() {
 	if q.count--; q.count < 0 {
@@ -58,30 +56,30 @@ func (q *readQueue) left() {
 	}
 }
 
-func (n *Node) receiveRead(id uint64, r *dlmv1.Read) {
-	reason, detail := n.closedFor()
-	if reason == dlmv1.Reason_REASON_OK && n.reads.count >= n.cfg.MaxPending {
+func (f *Frontend) receiveRead(now time.Duration, id uint64, r *dlmv1.Read) {
+	reason, detail := f.host.Closed()
+	if reason == dlmv1.Reason_REASON_OK && f.reads.count >= f.cfg.MaxPending {
 		reason, detail = dlmv1.Reason_REASON_OVERLOADED, "too many reads are pending"
 	}
 	if reason == dlmv1.Reason_REASON_OK && !r.GetListHolds().GetExpiring() { // part of a renewal, which no quota refuses
-		if detail = n.tooFast(id); detail != "" {
+		if detail = f.tooFast(now, id); detail != "" {
 			reason = dlmv1.Reason_REASON_OVERLOADED
 		}
 	}
 	if reason != dlmv1.Reason_REASON_OK {
-		n.refuseRead(readRequest{conn: id, read: r}, reason, detail)
+		f.refuseRead(readRequest{conn: id, read: r}, reason, detail)
 		return
 	}
-	n.reads.fresh = append(n.reads.fresh, readRequest{conn: id, read: r})
-	n.reads.count++
+	f.reads.fresh = append(f.reads.fresh, readRequest{conn: id, read: r})
+	f.reads.count++
 }
 
-func (n *Node) refuseRead(r readRequest, reason dlmv1.Reason, detail string) {
+func (f *Frontend) refuseRead(r readRequest, reason dlmv1.Reason, detail string) {
 	if r.backup {
-		n.endBackup(reason, detail)
+		f.host.EndBackup(reason, detail)
 		return
 	}
-	n.conns.read(r.conn, &dlmv1.ReadAnswer{Id: r.read.GetId(), Reason: reason, Detail: detail})
+	f.conns.read(r.conn, &dlmv1.ReadAnswer{Id: r.read.GetId(), Reason: reason, Detail: detail})
 }
 
 // confirmed is raft's answer: a read at or after the index is linearizable. That holds for every
@@ -94,23 +92,19 @@ func (q *readQueue) confirmed(ctx, index uint64) {
 	}
 }
 
-// serveReads asks raft for a read index for the reads that have arrived, and answers some of those whose index is applied. It is
+// ServeReads asks raft for a read index for the reads that have arrived, and answers some of those whose index is applied. It is
 // called only while leading: before the empty entry of the term is applied, raft would let a lone voter read too early.
-func (n *Node) serveReads() {
-	if !n.leading {
-		return
-	}
-	q := &n.reads
+func (f *Frontend) ServeReads(conf *raftpb.ConfState) {
+	q := &f.reads
 	// Raft resends a pending request with every heartbeat, but checks the quorum only when a response
 	// arrives. After a configuration change nobody may be left to respond, so ask again.
-	if len(q.fresh) > 0 || len(q.groups) > 0 && q.conf != n.members.conf {
-		q.lastCtx, q.conf = q.lastCtx+1, n.members.conf
+	if len(q.fresh) > 0 || len(q.groups) > 0 && q.conf != conf {
+		q.lastCtx, q.conf = q.lastCtx+1, conf
 		q.groups = append(q.groups, &readGroup{ctx: q.lastCtx, reads: q.fresh})
 		q.fresh = nil
-		n.rn.ReadIndex(binary.BigEndian.AppendUint64(nil, q.lastCtx))
-		n.pump()
+		f.host.ReadIndex(q.lastCtx)
 	}
-	for len(q.groups) > 0 && q.groups[0].confirmed && q.groups[0].index <= n.applied {
+	for len(q.groups) > 0 && q.groups[0].confirmed && q.groups[0].index <= f.host.Applied() {
 		if len(q.ready) == 0 {
 			q.ready = q.groups[0].reads
 		} else {
@@ -119,12 +113,12 @@ func (n *Node) serveReads() {
 		q.groups = q.groups[1:]
 	}
 	spent := q.ready[:0]
-	for end := n.conns.readBytes + uint64(n.cfg.ReadSlice); len(q.ready) > 0 && n.conns.readBytes < end; {
+	for end := f.conns.readBytes + uint64(f.cfg.ReadSlice); len(q.ready) > 0 && f.conns.readBytes < end; {
 		r := q.ready[0]
 		q.ready[0] = readRequest{}
 		q.ready = q.ready[1:]
 		q.left()
-		n.serveRead(r)
+		f.serveRead(r)
 	}
 	if len(q.ready) == 0 {
 		q.ready = nil
@@ -135,120 +129,119 @@ func (n *Node) serveReads() {
 }
 
 // room says whether an answer to a read may be made for the connection.
-func (n *Node) room(c *conn) bool { return c.unary || c.untaken+c.reading < n.cfg.ReadWindow }
+func (f *Frontend) room(c *conn) bool { return c.unary || c.untaken+c.reading < f.cfg.ReadWindow }
 
 // park lets a read wait until there is room for its answer. With too many of them it is refused: one who never reads is found out by
 // what waits for it.
-func (n *Node) park(c *conn, r readRequest) {
-	if n.reads.parked >= n.cfg.MaxPending {
-		n.refuseRead(r, dlmv1.Reason_REASON_OVERLOADED, fmt.Sprintf("%d reads are waiting for clients to receive earlier responses", n.reads.parked))
+func (f *Frontend) park(c *conn, r readRequest) {
+	if f.reads.parked >= f.cfg.MaxPending {
+		f.refuseRead(r, dlmv1.Reason_REASON_OVERLOADED, fmt.Sprintf("%d reads are waiting for clients to receive earlier responses", f.reads.parked))
 		return
 	}
-	n.reads.parked++
+	f.reads.parked++
 	c.parked = append(c.parked, r)
-	n.waitForRoom(c)
+	f.waitForRoom(c)
 }
 
 // waitForRoom has the connection's parked reads looked at again when there may be room. What the file goroutine still reads for it comes
 // back by itself.
-func (n *Node) waitForRoom(c *conn) {
+func (f *Frontend) waitForRoom(c *conn) {
 	if c.untaken > 0 && !c.awaited {
 		c.awaited = true
-		n.conns.awaits = append(n.conns.awaits, c.id)
+		f.conns.awaits = append(f.conns.awaits, c.id)
 	}
 }
 
 // resume puts the connection's parked reads in line, of which one is served at a time.
-func (n *Node) resume(c *conn) {
+func (f *Frontend) resume(c *conn) {
 	if len(c.parked) > 0 && !c.resumed {
 		c.resumed = true
-		n.reads.ready = append(n.reads.ready, readRequest{conn: c.id, next: true})
-		n.reads.count++
+		f.reads.ready = append(f.reads.ready, readRequest{conn: c.id, next: true})
+		f.reads.count++
 	}
 }
 
-func (n *Node) serveParked(c *conn) {
+func (f *Frontend) serveParked(c *conn) {
 	c.resumed = false
 	switch {
 	case len(c.parked) == 0:
-	case !n.room(c):
-		n.waitForRoom(c)
+	case !f.room(c):
+		f.waitForRoom(c)
 	default:
 		r := c.parked[0]
 		c.parked[0] = readRequest{}
 		c.parked = c.parked[1:]
-		n.reads.parked--
-		n.answerRead(r)
-		n.resume(c)
+		f.reads.parked--
+		f.answerRead(r)
+		f.resume(c)
 	}
 }
 
 // Taken says that all has been sent that was handed out for the connection up to the Effects.Await that named it.
-func (n *Node) Taken(id uint64) {
-	if c := n.conns.live[id]; c != nil {
+func (f *Frontend) Taken(id uint64) {
+	if c := f.conns.live[id]; c != nil {
 		c.untaken, c.awaited = 0, false
-		n.resume(c)
+		f.resume(c)
 	}
 }
 
 // serveRead deals with what is next in line.
-func (n *Node) serveRead(r readRequest) {
+func (f *Frontend) serveRead(r readRequest) {
 	if r.backup {
-		n.beginBackup(r.conn)
+		f.host.BeginBackup(r.conn)
 		return
 	}
-	switch c := n.conns.live[r.conn]; {
+	switch c := f.conns.live[r.conn]; {
 	case c == nil: // nobody wants to know any more
 	case r.next:
-		n.serveParked(c)
-	case len(c.parked) > 0 || !n.room(c):
-		n.park(c, r)
+		f.serveParked(c)
+	case len(c.parked) > 0 || !f.room(c):
+		f.park(c, r)
 	default:
-		n.answerRead(r)
+		f.answerRead(r)
 	}
 }
 
-func (n *Node) answerRead(r readRequest) {
-	a := n.core.DeniedRead(n.conns.who(r.conn), r.read)
+func (f *Frontend) answerRead(r readRequest) {
+	a := f.core.DeniedRead(f.conns.who(r.conn), r.read)
 	switch {
 	case a != nil: // or told what depends on who asks
 	case r.read.GetListMembers() != nil:
-		a = &dlmv1.ReadAnswer{Members: n.Group()}
+		a = &dlmv1.ReadAnswer{Members: f.host.Members()}
 	case r.read.GetWatchLocks() != nil:
-		if a = n.watched(r); a == nil {
+		if a = f.watched(r); a == nil {
 			return
 		}
 	default:
-		a = n.core.Read(r.read)
+		a = f.core.Read(r.read)
 	}
 	// The time of the read, which may be long after that of the last entry: an idle server writes none.
-	a.Id, a.Index, a.Stamp = r.read.GetId(), n.applied, max(n.core.Now(), n.lead.read(n.now))
+	a.Id, a.Index, a.Stamp = r.read.GetId(), f.host.Applied(), max(f.core.Now(), f.host.Stamp())
 	if a.GetReason() != dlmv1.Reason_REASON_OK {
-		n.conns.read(r.conn, a)
+		f.conns.read(r.conn, a)
 		return
 	}
 	if op := r.read.GetReadFile(); op != nil {
-		n.serveFileRead(r, op, a)
+		f.serveFileRead(r, op, a)
 		return
 	}
 	if st := a.GetStatus(); st != nil {
-		st.MemberId, st.Version = n.cfg.MemberID, n.cfg.Version
-		st.Term, st.Index, st.SnapshotIndex = n.term, n.applied, n.snap.index
+		f.host.FillStatus(st)
 	}
-	n.conns.read(r.conn, a)
+	f.conns.read(r.conn, a)
 }
 
 // refuseAll refuses every read that waits, but for those that the file goroutine has.
-func (q *readQueue) refuseAll(n *Node, reason dlmv1.Reason, detail string) {
-	for _, id := range sortedConns(n.conns.live) {
-		c := n.conns.live[id]
+func (q *readQueue) refuseAll(f *Frontend, reason dlmv1.Reason, detail string) {
+	for _, id := range sortedConns(f.conns.live) {
+		c := f.conns.live[id]
 		parked := c.parked
 		q.parked, c.parked = q.parked-len(parked), nil
 		for _, r := range parked {
-			n.refuseRead(r, reason, detail)
+			f.refuseRead(r, reason, detail)
 		}
 		for _, x := range c.watches {
-			n.refuseRead(x.readRequest, reason, detail)
+			f.refuseRead(x.readRequest, reason, detail)
 		}
 		c.watches = nil
 	}
@@ -260,7 +253,7 @@ func (q *readQueue) refuseAll(n *Node, reason dlmv1.Reason, detail string) {
 	for _, r := range append(all, q.fresh...) {
 		q.left()
 		if !r.next {
-			n.refuseRead(r, reason, detail)
+			f.refuseRead(r, reason, detail)
 		}
 	}
 	q.fresh, q.groups, q.ready = nil, nil, nil

@@ -1,4 +1,4 @@
-package replica
+package frontend
 
 import (
 	"slices"
@@ -49,27 +49,27 @@ func (t *queuedTable) remove(id seqID) {
 }
 
 // enqueued moves a request that was applied and has no answer: it waits in its lock's queue.
-func (n *Node) enqueued(p *pending) {
-	n.requests.forget(p)
+func (f *Frontend) enqueued(p *pending) {
+	f.requests.forget(p)
 	for _, c := range p.conns {
-		n.queued.add(seqID{p.id.session, p.id.sequence}, c, n.conns.live)
+		f.queued.add(seqID{p.id.session, p.id.sequence}, c, f.conns.live)
 	}
 }
 
 // refuseQueued refuses what claims to be an acquire that waits, and is not.
-func (n *Node) refuseQueued(conn uint64, r *dlmv1.Request) {
-	if current, ok := n.core.SessionInstance(r.GetSession()); !ok || r.GetInstance() != current {
-		n.refuse(conn, r, dlmv1.Reason_REASON_OVERLOADED, "a request from the previous instance with this sequence number is still queued")
+func (f *Frontend) refuseQueued(conn uint64, r *dlmv1.Request) {
+	if current, ok := f.core.SessionInstance(r.GetSession()); !ok || r.GetInstance() != current {
+		f.refuse(conn, r, dlmv1.Reason_REASON_OVERLOADED, "a request from the previous instance with this sequence number is still queued")
 		return
 	}
-	n.refuse(conn, r, dlmv1.Reason_REASON_SEQUENCE_REUSED, "a different request with the same identity is queued")
+	f.refuse(conn, r, dlmv1.Reason_REASON_SEQUENCE_REUSED, "a different request with the same identity is queued")
 }
 
 // refuseAll refuses every acquire that waits, in order of session and sequence. They keep their places.
-func (t *queuedTable) refuseAll(n *Node, reason dlmv1.Reason, detail string) {
+func (t *queuedTable) refuseAll(f *Frontend, reason dlmv1.Reason, detail string) {
 	for _, id := range sortedIDs(t.asker) {
 		for _, c := range t.conns(id) {
-			n.refuse(c, &dlmv1.Request{Session: id.session, Sequence: id.sequence}, reason, detail)
+			f.refuse(c, &dlmv1.Request{Session: id.session, Sequence: id.sequence}, reason, detail)
 		}
 	}
 	t.init()

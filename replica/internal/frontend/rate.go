@@ -1,4 +1,4 @@
-package replica
+package frontend
 
 import (
 	"fmt"
@@ -37,9 +37,9 @@ func (r *rates) ask(who string, most uint64, now time.Duration) bool {
 }
 
 // tooFast says why a client that asks too much is refused; "" = it is not.
-func (n *Node) tooFast(conn uint64) string {
-	who, most, line := n.core.RequestQuota(n.conns.who(conn))
-	if most == 0 || n.conns.rates.ask(who, most, n.now) {
+func (f *Frontend) tooFast(now time.Duration, conn uint64) string {
+	who, most, line := f.core.RequestQuota(f.conns.who(conn))
+	if most == 0 || f.conns.rates.ask(who, most, now) {
 		return ""
 	}
 	return fmt.Sprintf("%q exceeds its quota of %d requests a second (line %d of the permissions)", who, most, line)

@@ -1,4 +1,4 @@
-package replica
+package frontend
 
 import (
 	"fmt"
@@ -168,90 +168,93 @@ func (t *requestTable) take(limit uint64) []*pending {
 }
 
 // Receive takes a frame that arrived on a connection; the clock was read after it arrived.
-func (n *Node) Receive(now time.Duration, id uint64, f *dlmv1.ClientFrame) {
-	n.observeClock(now)
-	if n.conns.live[id] == nil {
+func (f *Frontend) Receive(now time.Duration, id uint64, frame *dlmv1.ClientFrame) {
+	if f.conns.live[id] == nil {
 		return
 	}
-	for _, r := range f.GetRequests() {
-		n.receiveRequest(id, r)
+	for _, r := range frame.GetRequests() {
+		f.receiveRequest(now, id, r)
 	}
-	for _, r := range f.GetReads() {
-		n.receiveRead(id, r)
+	for _, r := range frame.GetReads() {
+		f.receiveRead(now, id, r)
 	}
 }
 
-func (n *Node) receiveRequest(id uint64, r *dlmv1.Request) {
-	if reason, detail := n.closedFor(); reason != dlmv1.Reason_REASON_OK {
-		n.refuse(id, r, reason, detail)
+func (f *Frontend) receiveRequest(now time.Duration, id uint64, r *dlmv1.Request) {
+	if reason, detail := f.host.Closed(); reason != dlmv1.Reason_REASON_OK {
+		f.refuse(id, r, reason, detail)
 		return
 	}
-	if a := n.fenced(r); a != nil {
-		n.conns.answer(id, a)
+	if a := f.fenced(r); a != nil {
+		f.conns.answer(id, a)
 		return
 	}
-	if a := n.core.Denied(n.conns.who(id), r); a != nil {
-		n.conns.answer(id, a)
+	if a := f.core.Denied(f.conns.who(id), r); a != nil {
+		f.conns.answer(id, a)
 		return
 	}
 	key := identityOf(r)
-	if r.GetAcquire().GetCancelWithCall() && n.known(key, r) {
-		n.refuse(id, r, dlmv1.Reason_REASON_SEQUENCE_REUSED, "an acquire with cancel_with_call cannot be retried; send a Cancel to learn its outcome")
+	if r.GetAcquire().GetCancelWithCall() && f.known(key, r) {
+		f.refuse(id, r, dlmv1.Reason_REASON_SEQUENCE_REUSED, "an acquire with cancel_with_call cannot be retried; send a Cancel to learn its outcome")
 		return
 	}
-	if p := n.requests.find(key); p != nil {
-		n.joinPending(id, r, p)
+	if p := f.requests.find(key); p != nil {
+		f.joinPending(id, r, p)
 		return
 	}
-	answer, notice := n.core.Lookup(r)
+	answer, notice := f.core.Lookup(r)
 	if answer != nil {
-		n.conns.answer(id, answer)
-		n.bindIfOpened(id, r, answer)
+		f.conns.answer(id, answer)
+		f.bindIfOpened(id, r, answer)
 		return
 	}
 	if notice != nil {
-		n.queued.add(seqID{key.session, key.sequence}, id, n.conns.live)
-		n.conns.notice(id, notice)
+		f.queued.add(seqID{key.session, key.sequence}, id, f.conns.live)
+		f.conns.notice(id, notice)
 		return
 	}
-	if n.queued.has(key) {
-		n.refuseQueued(id, r)
+	if f.queued.has(key) {
+		f.refuseQueued(id, r)
 		return
 	}
 	// Only now: limits may have been lowered since the first copy of a request, which its duplicates must not be told.
-	if a := n.core.Validate(r); a != nil {
-		n.conns.answer(id, a)
+	if a := f.core.Validate(r); a != nil {
+		f.conns.answer(id, a)
 		return
 	}
-	if a := n.core.CheckUnits(r); a != nil {
-		n.conns.answer(id, a)
+	if a := f.core.CheckUnits(r); a != nil {
+		f.conns.answer(id, a)
 		return
 	}
 	if !upkeep(r) && r.GetAttach() == nil { // what keeps and gives back what the client has counts for nothing, or else it could do nothing else
-		if detail := n.tooFast(id); detail != "" {
-			n.refuse(id, r, dlmv1.Reason_REASON_OVERLOADED, detail)
+		if detail := f.tooFast(now, id); detail != "" {
+			f.refuse(id, r, dlmv1.Reason_REASON_OVERLOADED, detail)
 			return
 		}
 	}
-	if reason, detail := n.noRoom(r); reason != dlmv1.Reason_REASON_OK {
-		n.refuse(id, r, reason, detail)
+	if detail := f.overloaded(now, r); detail != "" {
+		f.refuse(id, r, dlmv1.Reason_REASON_OVERLOADED, detail)
 		return
 	}
-	who := n.conns.who(id)
-	p := &pending{id: key, req: r, who: who, first: [1]uint64{id}, since: n.now, size: r.SizeVT() + len(who)}
+	if reason, detail := f.host.Admit(r); reason != dlmv1.Reason_REASON_OK {
+		f.refuse(id, r, reason, detail)
+		return
+	}
+	who := f.conns.who(id)
+	p := &pending{id: key, req: r, who: who, first: [1]uint64{id}, since: now, size: r.SizeVT() + len(who)}
 	p.conns = p.first[:]
-	n.requests.add(p)
+	f.requests.add(p)
 	if r.GetAcquire().GetCancelWithCall() {
-		n.conns.asks(id, r, n.core.LastToken())
+		f.conns.asks(id, r, f.core.LastToken())
 	} else if c := r.GetCancel(); c != nil {
-		delete(n.conns.asked, seqID{r.GetSession(), c.GetSequence()}) // its answer tells what became of the acquire
+		delete(f.conns.asked, seqID{r.GetSession(), c.GetSequence()}) // its answer tells what became of the acquire
 	}
 }
 
 // known says whether another copy of the acquire waits or was granted.
-func (n *Node) known(key identity, r *dlmv1.Request) bool {
-	answer, queued := n.core.Lookup(r)
-	return n.requests.find(key) != nil || queued != nil || answer.GetToken() != 0
+func (f *Frontend) known(key identity, r *dlmv1.Request) bool {
+	answer, queued := f.core.Lookup(r)
+	return f.requests.find(key) != nil || queued != nil || answer.GetToken() != 0
 }
 
 // Abandon is told that a unary call has ended, and that its caller has not heard what became of its acquire with cancel_with_call. If nobody
@@ -260,25 +263,25 @@ func (n *Node) known(key identity, r *dlmv1.Request) bool {
 //
 // Only the call that the acquire was taken from can abandon it. The caller of a copy may be a stranger, or a proxy whose first copy was granted
 // the lock and answered.
-func (n *Node) Abandon(id uint64) (decided bool) {
-	c := n.conns.live[id]
-	if reason, _ := n.closedFor(); c == nil || !n.conns.onlyAsker(c) || reason != dlmv1.Reason_REASON_OK {
+func (f *Frontend) Abandon(now time.Duration, id uint64) (decided bool) {
+	c := f.conns.live[id]
+	if reason, _ := f.host.Closed(); c == nil || !f.conns.onlyAsker(c) || reason != dlmv1.Reason_REASON_OK {
 		return true
 	}
 	r := c.acquire
-	if n.requests.find(identityOf(r)) != nil {
+	if f.requests.find(identityOf(r)) != nil {
 		return false // it may turn out to be a copy of one whose first answer was forgotten
 	}
-	if _, queued := n.core.Lookup(r); queued == nil && !c.granted {
+	if _, queued := f.core.Lookup(r); queued == nil && !c.granted {
 		return true
 	}
 	op := r.GetAcquire()
 	gone := &dlmv1.Request{Session: r.GetSession(), Instance: r.GetInstance(), Op: &dlmv1.Request_Abandon{
 		Abandon: &dlmv1.Abandon{Lock: op.GetLock(), Also: op.GetAlso(), Sequence: r.GetSequence()},
 	}}
-	p := &pending{id: identity{session: r.GetSession(), key: fmt.Sprintf("abandon %d", r.GetSequence())}, req: gone, since: n.now, size: gone.SizeVT()}
-	if n.requests.find(p.id) == nil {
-		n.requests.add(p)
+	p := &pending{id: identity{session: r.GetSession(), key: fmt.Sprintf("abandon %d", r.GetSequence())}, req: gone, since: now, size: gone.SizeVT()}
+	if f.requests.find(p.id) == nil {
+		f.requests.add(p)
 	}
 	return true
 }
@@ -286,56 +289,45 @@ func (n *Node) Abandon(id uint64) (decided bool) {
 // fenced answers a request of an instance that the applied log has fenced off already. That is for good (instances only
 // grow), so the answer is final and needs no log entry; and what such an instance still sends cannot get into the way
 // of the new one's requests, which use the same sequences.
-func (n *Node) fenced(r *dlmv1.Request) *dlmv1.Answer {
-	current, ok := n.core.SessionInstance(r.GetSession())
+func (f *Frontend) fenced(r *dlmv1.Request) *dlmv1.Answer {
+	current, ok := f.core.SessionInstance(r.GetSession())
 	if !ok || r.GetSequence() == 0 || r.GetInstance() >= current {
 		return nil
 	}
 	return &dlmv1.Answer{
-		Session: r.GetSession(), Sequence: r.GetSequence(), Index: n.applied, Stamp: n.core.Now(),
+		Session: r.GetSession(), Sequence: r.GetSequence(), Index: f.host.Applied(), Stamp: f.core.Now(),
 		Reason: dlmv1.Reason_REASON_INSTANCE_FENCED, Detail: "another instance of the session has attached", Instance: current,
 	}
 }
 
 // joinPending adds an asker to a request that is being dealt with.
-func (n *Node) joinPending(id uint64, r *dlmv1.Request, p *pending) {
+func (f *Frontend) joinPending(id uint64, r *dlmv1.Request, p *pending) {
 	if r.GetInstance() != p.req.GetInstance() {
-		n.refuse(id, r, dlmv1.Reason_REASON_OVERLOADED, "a request from the previous instance with this sequence number is still in progress")
+		f.refuse(id, r, dlmv1.Reason_REASON_OVERLOADED, "a request from the previous instance with this sequence number is still in progress")
 		return
 	}
 	if !proto.Equal(&dlmv1.Request{Op: r.GetOp()}, &dlmv1.Request{Op: p.req.GetOp()}) {
-		n.refuse(id, r, dlmv1.Reason_REASON_SEQUENCE_REUSED, "a different request with the same identity is in progress")
+		f.refuse(id, r, dlmv1.Reason_REASON_SEQUENCE_REUSED, "a different request with the same identity is in progress")
 		return
 	}
-	p.conns = slices.DeleteFunc(p.conns, func(c uint64) bool { return n.conns.live[c] == nil || c == id })
+	p.conns = slices.DeleteFunc(p.conns, func(c uint64) bool { return f.conns.live[c] == nil || c == id })
 	p.conns = append(p.conns, id)
 }
 
-// closedFor is the reason for which nothing is taken now, if there is one.
-func (n *Node) closedFor() (dlmv1.Reason, string) {
-	switch {
-	case n.stopped && !n.handsOver():
-		return dlmv1.Reason_REASON_UNAVAILABLE, "the server is stopping"
-	case !n.leading:
-		return dlmv1.Reason_REASON_NOT_LEADER, "this server is not the leader"
-	}
-	return dlmv1.Reason_REASON_OK, ""
-}
-
 // refuse answers before the log: index 0, not the request's result.
-func (n *Node) refuse(id uint64, r *dlmv1.Request, reason dlmv1.Reason, detail string) {
+func (f *Frontend) refuse(id uint64, r *dlmv1.Request, reason dlmv1.Reason, detail string) {
 	a := &dlmv1.Answer{Session: r.GetSession(), Sequence: r.GetSequence(), Reason: reason, Detail: detail}
 	if key := identityOf(r).key; key != "" {
 		a.Key = []byte(key)
 	}
-	n.conns.answer(id, a)
+	f.conns.answer(id, a)
 }
 
 // refuseAll refuses every request that has no answer, in order of identity.
-func (t *requestTable) refuseAll(n *Node, reason dlmv1.Reason, detail string) {
+func (t *requestTable) refuseAll(f *Frontend, reason dlmv1.Reason, detail string) {
 	for _, p := range t.sorted() {
 		for _, c := range p.conns {
-			n.refuse(c, p.req, reason, detail)
+			f.refuse(c, p.req, reason, detail)
 		}
 	}
 	t.init()

@@ -1,4 +1,4 @@
-package replica
+package frontend
 
 import (
 	"slices"
@@ -72,8 +72,8 @@ func changedBy(k core.EventKind) (lock, holders bool) {
 }
 
 // noteChanges remembers what an entry has changed, and wakes those who wait for it.
-func (n *Node) noteChanges(events []core.Event) {
-	w := &n.reads.watches
+func (f *Frontend) noteChanges(events []core.Event) {
+	w := &f.reads.watches
 	if !w.recording {
 		return
 	}
@@ -82,41 +82,41 @@ func (n *Node) noteChanges(events []core.Event) {
 		if !changes {
 			continue
 		}
-		c := change{n.applied, events[i].Lock, holders}
+		c := change{f.host.Applied(), events[i].Lock, holders}
 		if k := len(w.recent); k == 0 || w.recent[k-1] != c {
 			w.recent = append(w.recent, c)
 			w.ignored++
 		}
 		if in := w.byLock[c.lock]; in != nil {
-			n.wake(in, c)
+			f.wake(in, c)
 		}
-		n.wake(&w.byPrefix, c)
+		f.wake(&w.byPrefix, c)
 	}
-	if keep := n.cfg.MaxPending; len(w.recent) > 2*keep {
+	if keep := f.cfg.MaxPending; len(w.recent) > 2*keep {
 		w.known = w.recent[len(w.recent)-keep-1].index
 		w.recent = slices.Delete(w.recent, 0, len(w.recent)-keep)
 	}
-	if w.count == 0 && w.ignored > n.cfg.MaxPending {
+	if w.count == 0 && w.ignored > f.cfg.MaxPending {
 		*w = watches{} // nobody watches any more
 	}
 }
 
 // wake has the watches of a change answered.
-func (n *Node) wake(in *watchers, c change) {
+func (f *Frontend) wake(in *watchers, c change) {
 	for _, x := range in.all {
 		op := x.read.GetWatchLocks()
 		if x.over || op.GetHolders() && !c.holders || op.GetLock() == "" && !strings.HasPrefix(c.lock, op.GetPrefix()) {
 			continue
 		}
-		if at := n.conns.live[x.conn]; at != nil {
+		if at := f.conns.live[x.conn]; at != nil {
 			at.watches = slices.DeleteFunc(at.watches, func(o *lockWatch) bool { return o == x })
 		}
-		x.after = n.applied - 1
-		n.reads.watches.end(x)
-		n.reads.ready = append(n.reads.ready, x.readRequest)
-		n.reads.count++
+		x.after = f.host.Applied() - 1
+		f.reads.watches.end(x)
+		f.reads.ready = append(f.reads.ready, x.readRequest)
+		f.reads.count++
 	}
-	n.reads.watches.tidy(in)
+	f.reads.watches.tidy(in)
 }
 
 // end has a watch wait no longer. Its list has to be tidied.
@@ -153,8 +153,8 @@ func (w *watches) drop(c *conn, which func(*lockWatch) bool) {
 }
 
 // await has a watch wait. It says false if too many do.
-func (n *Node) await(c *conn, r readRequest) bool {
-	w := &n.reads.watches
+func (f *Frontend) await(c *conn, r readRequest) bool {
+	w := &f.reads.watches
 	w.drop(c, func(x *lockWatch) bool { return x.read.GetId() == r.read.GetId() }) // the client asks again
 	if len(c.watches) >= mostWatches {
 		first := c.watches[0]
@@ -177,31 +177,31 @@ func (n *Node) await(c *conn, r readRequest) bool {
 }
 
 // watched answers a watch, with what is new or with the word that it waits; nil: a unary call has one answer, which is still to come.
-func (n *Node) watched(r readRequest) *dlmv1.ReadAnswer {
-	op, w := r.read.GetWatchLocks(), &n.reads.watches
-	a := n.core.Read(r.read) // says what is wrong with it
+func (f *Frontend) watched(r readRequest) *dlmv1.ReadAnswer {
+	op, w := r.read.GetWatchLocks(), &f.reads.watches
+	a := f.core.Read(r.read) // says what is wrong with it
 	if a.GetReason() != dlmv1.Reason_REASON_OK {
 		return a
 	}
 	if !w.recording {
-		*w = watches{recording: true, known: n.applied, byLock: map[string]*watchers{}}
+		*w = watches{recording: true, known: f.host.Applied(), byLock: map[string]*watchers{}}
 	}
 	w.ignored = 0
 	after := max(op.GetAfter(), r.after)
-	if op.GetAfter() == 0 || after < w.known || after > n.applied {
-		a.Anew, a.Resume = true, n.applied
+	if op.GetAfter() == 0 || after < w.known || after > f.host.Applied() {
+		a.Anew, a.Resume = true, f.host.Applied()
 		if op.GetLock() != "" {
-			a.Locks = []*dlmv1.LockInfo{n.core.Glance(op.GetLock(), op.GetHolders())}
+			a.Locks = []*dlmv1.LockInfo{f.core.Glance(op.GetLock(), op.GetHolders())}
 		}
 		return a
 	}
-	n.news(a, op, after)
+	f.news(a, op, after)
 	if len(a.GetLocks()) > 0 || a.GetAnew() {
 		return a
 	}
-	r.after = n.applied
-	switch c := n.conns.live[r.conn]; {
-	case !n.await(c, r):
+	r.after = f.host.Applied()
+	switch c := f.conns.live[r.conn]; {
+	case !f.await(c, r):
 		a.Reason, a.Detail = dlmv1.Reason_REASON_OVERLOADED, "too many watches are pending"
 	case c.unary:
 		return nil
@@ -212,8 +212,8 @@ func (n *Node) watched(r readRequest) *dlmv1.ReadAnswer {
 }
 
 // news are the locks that have changed after a log position, as they are now. If that is much, some are left for the next answer.
-func (n *Node) news(a *dlmv1.ReadAnswer, op *dlmv1.WatchLocks, after uint64) {
-	recent := n.reads.watches.recent
+func (f *Frontend) news(a *dlmv1.ReadAnswer, op *dlmv1.WatchLocks, after uint64) {
+	recent := f.reads.watches.recent
 	from, _ := slices.BinarySearchFunc(recent, after+1, func(c change, index uint64) int {
 		if c.index < index {
 			return -1
@@ -221,7 +221,7 @@ func (n *Node) news(a *dlmv1.ReadAnswer, op *dlmv1.WatchLocks, after uint64) {
 		return 1
 	})
 	told, size, whole := map[string]bool{}, 0, 0
-	a.Resume = n.applied
+	a.Resume = f.host.Applied()
 	for i, c := range recent[from:] {
 		if i > 0 && c.index != recent[from+i-1].index {
 			if whole = len(a.Locks); size > watchBytes {
@@ -233,10 +233,10 @@ func (n *Node) news(a *dlmv1.ReadAnswer, op *dlmv1.WatchLocks, after uint64) {
 			continue
 		}
 		told[c.lock] = true
-		l := n.core.Glance(c.lock, op.GetHolders())
+		l := f.core.Glance(c.lock, op.GetHolders())
 		if size += l.SizeVT(); size > watchMost && len(a.Locks) > 0 {
 			if whole == 0 { // all of it is of one entry
-				a.Anew, a.Resume, a.Locks = true, n.applied, nil
+				a.Anew, a.Resume, a.Locks = true, f.host.Applied(), nil
 				return
 			}
 			a.Resume, a.Locks = c.index-1, a.Locks[:whole]

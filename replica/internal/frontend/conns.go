@@ -1,8 +1,6 @@
-package replica
+package frontend
 
 import (
-	"time"
-
 	"google.golang.org/protobuf/encoding/protowire"
 
 	dlmv1 "dlm/api/dlm/v1"
@@ -56,36 +54,21 @@ func (t *connTable) init() {
 }
 
 // Connect tells of a new stream. Its first frame is the hello.
-func (n *Node) Connect(now time.Duration, id uint64) {
-	n.observeClock(now)
+func (f *Frontend) Connect(id uint64, hello *dlmv1.Hello) {
 	c := &conn{id: id}
-	n.conns.live[id] = c
-	n.conns.greet(c, n.hello())
-}
-
-// hello is the first word to a client.
-func (n *Node) hello() *dlmv1.Hello {
-	cluster := n.core.ClusterID()
-	limits := n.core.Limits()
-	return &dlmv1.Hello{
-		ClusterId: cluster[:],
-		MemberId:  n.cfg.MemberID,
-		Version:   n.cfg.Version,
-		DriftPpm:  limits.GetDriftPpm(),
-		Window:    limits.GetWindow(),
-		Members:   n.addresses(),
-	}
+	f.conns.live[id] = c
+	f.conns.greet(c, hello)
 }
 
 func (t *connTable) greet(c *conn, h *dlmv1.Hello) { t.begin(c).add(h.SizeVT()).Hello = h }
 
 // ConnectUnary tells of a unary call: a connection without a hello, to which no notices are sent.
-func (n *Node) ConnectUnary(id uint64) {
-	n.conns.live[id] = &conn{id: id, unary: true}
+func (f *Frontend) ConnectUnary(id uint64) {
+	f.conns.live[id] = &conn{id: id, unary: true}
 }
 
 // Knows says who is at the other end of a connection. Call it before anything is received on it. Rights go by it, so it has to be proved.
-func (n *Node) Knows(id uint64, who string) { n.conns.live[id].who = who }
+func (f *Frontend) Knows(id uint64, who string) { f.conns.live[id].who = who }
 
 // who is at the other end of a connection, "" if it is gone.
 func (t *connTable) who(id uint64) string {
@@ -96,13 +79,13 @@ func (t *connTable) who(id uint64) string {
 }
 
 // Disconnect forgets a connection. Requests that it sent take effect all the same.
-func (n *Node) Disconnect(id uint64) {
-	if c := n.conns.live[id]; c != nil {
-		n.reads.parked -= len(c.parked)
-		n.reads.watches.drop(c, func(*lockWatch) bool { return true })
-		delete(n.conns.live, id)
-		if n.conns.onlyAsker(c) {
-			delete(n.conns.asked, c.acquires())
+func (f *Frontend) Disconnect(id uint64) {
+	if c := f.conns.live[id]; c != nil {
+		f.reads.parked -= len(c.parked)
+		f.reads.watches.drop(c, func(*lockWatch) bool { return true })
+		delete(f.conns.live, id)
+		if f.conns.onlyAsker(c) {
+			delete(f.conns.asked, c.acquires())
 		}
 	}
 }
@@ -122,7 +105,7 @@ func (t *connTable) onlyAsker(c *conn) bool { return c.acquire != nil && t.asked
 
 // streams counts the connections that are no unary calls.
 func (t *connTable) streams() (count int) {
-	for _, id := range sortedKeys(t.live) {
+	for _, id := range sortedConns(t.live) {
 		if !t.live[id].unary {
 			count++
 		}
@@ -214,4 +197,29 @@ func (t *connTable) drain() []Outgoing {
 	}
 	t.dirty = t.dirty[:0]
 	return out
+}
+
+// GreetAll sends a hello to all who have had one.
+func (f *Frontend) GreetAll(h *dlmv1.Hello) {
+	for _, id := range sortedConns(f.conns.live) {
+		if c := f.conns.live[id]; !c.unary {
+			f.conns.greet(c, h)
+		}
+	}
+}
+
+// Outgoing is a frame for one connection.
+type Outgoing struct {
+	Conn  uint64
+	Frame *dlmv1.ServerFrame
+	Bytes int // that it takes
+}
+
+// Answers counts answers by their reason, also those to reads and to duplicates.
+type Answers [64]uint64
+
+func (a *Answers) add(r dlmv1.Reason) {
+	if r >= 0 && int(r) < len(a) {
+		a[r]++
+	}
 }

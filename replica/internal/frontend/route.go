@@ -1,33 +1,33 @@
-package replica
+package frontend
 
 import (
 	dlmv1 "dlm/api/dlm/v1"
 	"dlm/core"
 )
 
-// route sends what a batch brought forth to those who asked. asked are its requests, if they came to this node.
-func (n *Node) route(asked []*pending, out core.Output) {
+// Route sends what a batch brought forth to those who asked. asked are its requests, if they came to this node.
+func (f *Frontend) Route(asked Proposal, out core.Output) {
 	for _, a := range out.Answers {
-		if p := n.requests.answered(a); p != nil {
-			n.deliver(p, a)
+		if p := f.requests.answered(a); p != nil {
+			f.deliver(p, a)
 			continue
 		}
 		id := seqID{a.GetSession(), a.GetSequence()}
-		for _, c := range n.queued.conns(id) {
-			n.conns.answer(c, a)
+		for _, c := range f.queued.conns(id) {
+			f.conns.answer(c, a)
 		}
-		n.queued.remove(id)
+		f.queued.remove(id)
 	}
-	for _, p := range asked {
+	for _, p := range asked.requests {
 		// What has no answer by now waits in its lock's queue.
 		if p.state == logged {
-			n.enqueued(p)
+			f.enqueued(p)
 		}
 	}
 	for _, m := range out.Notices {
-		n.routeNotice(m)
+		f.routeNotice(m)
 	}
-	n.noteChanges(out.Events)
+	f.noteChanges(out.Events)
 }
 
 // answered finds and removes the request that the answer is for.
@@ -53,34 +53,34 @@ func (t *requestTable) answered(a *dlmv1.Answer) *pending {
 	return p
 }
 
-func (n *Node) deliver(p *pending, a *dlmv1.Answer) {
+func (f *Frontend) deliver(p *pending, a *dlmv1.Answer) {
 	for _, c := range p.conns {
-		n.conns.answer(c, a)
+		f.conns.answer(c, a)
 	}
 	if len(p.conns) > 0 {
-		n.bindIfOpened(p.conns[len(p.conns)-1], p.req, a)
+		f.bindIfOpened(p.conns[len(p.conns)-1], p.req, a)
 	}
 	if p.req.GetClose() != nil {
-		delete(n.conns.bound, a.GetSession())
+		delete(f.conns.bound, a.GetSession())
 	}
 }
 
 // bindIfOpened makes the connection that opened or attached a session the one for its notices.
-func (n *Node) bindIfOpened(id uint64, r *dlmv1.Request, a *dlmv1.Answer) {
+func (f *Frontend) bindIfOpened(id uint64, r *dlmv1.Request, a *dlmv1.Answer) {
 	if a.GetReason() == dlmv1.Reason_REASON_OK && (r.GetOpen() != nil || r.GetAttach() != nil) {
-		n.conns.bind(a.GetSession(), id)
+		f.conns.bind(a.GetSession(), id)
 	}
 }
 
-func (n *Node) routeNotice(m *dlmv1.Notice) {
+func (f *Frontend) routeNotice(m *dlmv1.Notice) {
 	if m.GetKind() == dlmv1.Notice_KIND_QUEUED {
-		for _, c := range n.queued.conns(seqID{m.GetSession(), m.GetSequence()}) {
-			n.conns.notice(c, m)
+		for _, c := range f.queued.conns(seqID{m.GetSession(), m.GetSequence()}) {
+			f.conns.notice(c, m)
 		}
 		return
 	}
-	n.conns.notice(n.conns.bound[m.GetSession()], m)
+	f.conns.notice(f.conns.bound[m.GetSession()], m)
 	if m.GetKind() == dlmv1.Notice_KIND_SESSION_LOST {
-		delete(n.conns.bound, m.GetSession())
+		delete(f.conns.bound, m.GetSession())
 	}
 }

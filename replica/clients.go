@@ -1,0 +1,147 @@
+package replica
+
+import (
+	"encoding/binary"
+	"slices"
+	"time"
+
+	"go.etcd.io/raft/v3/raftpb"
+
+	dlmv1 "dlm/api/dlm/v1"
+	"dlm/replica/internal/frontend"
+)
+
+// Outgoing is a frame for one connection: Frame goes to Conn, and takes about Bytes on the wire.
+type Outgoing = frontend.Outgoing
+
+// Answers counts responses by their reason, including those to reads and duplicates.
+type Answers = frontend.Answers
+
+// Connect registers a new stream. Its first frame is the hello.
+func (n *Node) Connect(now time.Duration, id uint64) {
+	n.observeClock(now)
+	n.front.Connect(id, n.hello())
+}
+
+// ConnectUnary registers a unary call: a connection that gets no hello and no notices.
+func (n *Node) ConnectUnary(id uint64) { n.front.ConnectUnary(id) }
+
+// Knows sets a connection's principal, which must be authenticated: permissions depend on it. Call
+// it before the connection's first Receive.
+func (n *Node) Knows(id uint64, who string) { n.front.Knows(id, who) }
+
+// Disconnect forgets a connection. The requests that it sent still take effect.
+func (n *Node) Disconnect(id uint64) { n.front.Disconnect(id) }
+
+// Receive takes a frame from a connection. The clock must have been read after the frame arrived.
+func (n *Node) Receive(now time.Duration, id uint64, f *dlmv1.ClientFrame) {
+	n.observeClock(now)
+	n.front.Receive(n.now, id, f)
+}
+
+// Taken reports that a connection's frames have been sent, up to the Effects.Await that named it.
+func (n *Node) Taken(id uint64) { n.front.Taken(id) }
+
+// Abandon reports that a unary call has ended before its caller learned the outcome of its acquire
+// with cancel_with_call. Unless another caller was told, the node logs the acquire's cancellation.
+// If it returns false, that is not certain yet: call it again after the next Flush.
+func (n *Node) Abandon(id uint64) (decided bool) { return n.front.Abandon(n.now, id) }
+
+// closedFor is the reason for which nothing is taken now, if there is one.
+func (n *Node) closedFor() (dlmv1.Reason, string) {
+	switch {
+	case n.stopped && !n.handsOver():
+		return dlmv1.Reason_REASON_UNAVAILABLE, "the server is stopping"
+	case !n.leading:
+		return dlmv1.Reason_REASON_NOT_LEADER, "this server is not the leader"
+	}
+	return dlmv1.Reason_REASON_OK, ""
+}
+
+// hello is the first word to a client.
+func (n *Node) hello() *dlmv1.Hello {
+	cluster := n.core.ClusterID()
+	limits := n.core.Limits()
+	return &dlmv1.Hello{
+		ClusterId: cluster[:],
+		MemberId:  n.cfg.MemberID,
+		Version:   n.cfg.Version,
+		DriftPpm:  limits.GetDriftPpm(),
+		Window:    limits.GetWindow(),
+		Members:   n.addresses(),
+	}
+}
+
+// announcement is the membership that clients were last told of.
+type announcement struct {
+	table *dlmv1.Members
+	conf  *raftpb.ConfState
+}
+
+// announceMembers sends clients the members' addresses after a membership change.
+func (n *Node) announceMembers() {
+	w := &n.announced
+	if !n.peers.several || !n.leading || w.table == n.core.Members() && w.conf == n.members.conf {
+		return
+	}
+	w.table, w.conf = n.core.Members(), n.members.conf
+	n.front.GreetAll(n.hello())
+}
+
+// addresses are those of the group's members, for clients: this one's, then the others' in the order in which they would take its place.
+func (n *Node) addresses() []string {
+	if !n.peers.several {
+		return nil
+	}
+	at := map[uint64]string{}
+	for _, m := range n.core.Members().GetMembers() {
+		at[m.GetId()] = m.GetAddress()
+	}
+	if len(at) == 0 {
+		return nil
+	}
+	all := []string{at[n.cfg.MemberID]}
+	if next := n.peers.move.to; at[next] != "" {
+		all = append(all, at[next])
+	}
+	for _, ids := range [][]uint64{n.members.conf.GetVoters(), n.members.conf.GetLearners()} {
+		ids = slices.Clone(ids)
+		slices.Sort(ids)
+		for _, id := range ids {
+			if id != n.cfg.MemberID && id != n.peers.move.to && at[id] != "" {
+				all = append(all, at[id])
+			}
+		}
+	}
+	return all
+}
+
+// frontendHost is the node as its front end sees it.
+type frontendHost struct{ n *Node }
+
+func (h frontendHost) Closed() (dlmv1.Reason, string)                { return h.n.closedFor() }
+func (h frontendHost) Admit(r *dlmv1.Request) (dlmv1.Reason, string) { return h.n.noRoom(r) }
+func (h frontendHost) Applied() uint64                               { return h.n.applied }
+func (h frontendHost) Stamp() uint64                                 { return h.n.lead.read(h.n.now) }
+func (h frontendHost) Members() []*dlmv1.MemberInfo                  { return h.n.Group() }
+func (h frontendHost) BeginBackup(id uint64)                         { h.n.beginBackup(id) }
+func (h frontendHost) EndBackup(reason dlmv1.Reason, detail string)  { h.n.endBackup(reason, detail) }
+
+func (h frontendHost) FillStatus(st *dlmv1.Status) {
+	st.MemberId, st.Version = h.n.cfg.MemberID, h.n.cfg.Version
+	st.Term, st.Index, st.SnapshotIndex = h.n.term, h.n.applied, h.n.snap.index
+}
+
+func (h frontendHost) ReadIndex(ctx uint64) {
+	h.n.rn.ReadIndex(binary.BigEndian.AppendUint64(nil, ctx))
+	h.n.pump()
+}
+
+func (h frontendHost) ReadFile(r frontend.FileRead) (dlmv1.Reason, string) {
+	files := &h.n.files
+	if files.stuck {
+		return dlmv1.Reason_REASON_DISK_FULL, stuckDetail
+	}
+	files.reads = append(files.reads, &fileRead{r})
+	return dlmv1.Reason_REASON_OK, ""
+}

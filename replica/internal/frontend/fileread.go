@@ -1,0 +1,54 @@
+package frontend
+
+import (
+	dlmv1 "dlm/api/dlm/v1"
+	"dlm/core"
+)
+
+// defaultReadBytes is what a read of a file gets that names no length.
+const defaultReadBytes = 64 << 10
+
+// FileRead is a read of a data file's bytes. The host puts them into Answer.
+type FileRead struct {
+	Answer        *dlmv1.ReadAnswer
+	Record        core.FileRecord
+	Offset, Bytes uint64
+
+	conn uint64
+}
+
+// serveFileRead adds the bytes to the answer of the core, which has accepted the read.
+func (f *Frontend) serveFileRead(r readRequest, op *dlmv1.ReadFile, a *dlmv1.ReadAnswer) {
+	rec, ok := f.core.File(op.GetFile())
+	if !ok {
+		panic(broken("the core lets file %q be read, and has none of that name", op.GetFile()))
+	}
+	if op.GetOffset() >= rec.Length {
+		f.conns.read(r.conn, a)
+		return
+	}
+	bytes := op.GetBytes()
+	if bytes == 0 {
+		bytes = defaultReadBytes
+	}
+	bytes = min(bytes, rec.Length-op.GetOffset())
+	read := FileRead{conn: r.conn, Answer: a, Record: rec, Offset: op.GetOffset(), Bytes: bytes}
+	if reason, detail := f.host.ReadFile(read); reason != dlmv1.Reason_REASON_OK {
+		f.refuseRead(r, reason, detail)
+		return
+	}
+	f.conns.live[r.conn].reading += int(bytes)
+	f.reads.count++
+}
+
+// FileReadDone sends the answer to a read that waited for the file goroutine.
+func (f *Frontend) FileReadDone(r *FileRead, a *dlmv1.ReadAnswer) {
+	f.reads.left()
+	if c := f.conns.live[r.conn]; c != nil {
+		if c.reading -= int(r.Bytes); c.reading < 0 {
+			panic(broken("connection %d: %d bytes were read, %d more than it awaited", r.conn, r.Bytes, -c.reading))
+		}
+		defer f.resume(c)
+	}
+	f.conns.read(r.conn, a)
+}

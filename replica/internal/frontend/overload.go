@@ -1,0 +1,39 @@
+package frontend
+
+import (
+	"fmt"
+	"time"
+
+	dlmv1 "dlm/api/dlm/v1"
+)
+
+func (f *Frontend) overloaded(now time.Duration, r *dlmv1.Request) string {
+	backlog, most := f.requests.unlogged(), f.cfg.MaxPending
+	if upkeep(r) {
+		most *= 2
+	} else if wait := f.requests.longestWait(now); wait > f.cfg.MaxWait && backlog > f.cfg.MaxPending/64 {
+		return fmt.Sprintf("%d requests are waiting to be logged, the oldest for %v", backlog, wait.Round(time.Millisecond))
+	}
+	if backlog >= most {
+		return fmt.Sprintf("%d requests are waiting to be logged; the limit is %d", backlog, most)
+	}
+	return ""
+}
+
+// upkeep says whether a request keeps what its session has, or gives it back. A server that is asked for more than it can do
+// goes on doing these: it must not take leases away, nor keep locks from those who wait for them.
+func upkeep(r *dlmv1.Request) bool {
+	switch r.GetOp().(type) {
+	case *dlmv1.Request_KeepAlive, *dlmv1.Request_Renew, *dlmv1.Request_Release, *dlmv1.Request_Cancel, *dlmv1.Request_Close:
+		return true
+	}
+	return false
+}
+
+// longestWait is how long the oldest of the small requests has waited for the next batch.
+func (t *requestTable) longestWait(now time.Duration) time.Duration {
+	if len(t.small) == 0 {
+		return 0
+	}
+	return now - t.small[0].since
+}
