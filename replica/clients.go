@@ -28,7 +28,7 @@ func (n *Node) ConnectUnary(id uint64) { n.front.ConnectUnary(id) }
 
 // Knows sets a connection's principal, which must be authenticated: permissions depend on it. Call
 // it before the connection's first Receive.
-func (n *Node) Knows(id uint64, who string) { n.front.Knows(id, who) }
+func (n *Node) Knows(id uint64, who string) { n.front.SetPrincipal(id, who) }
 
 // Disconnect forgets a connection. The requests that it sent still take effect.
 func (n *Node) Disconnect(id uint64) { n.front.Disconnect(id) }

@@ -6,45 +6,47 @@ import (
 	dlmv1 "dlm/api/dlm/v1"
 )
 
-// frameBytes is about how large a frame may grow before another one is begun, far below gRPC's default limit of 4 MiB.
+// frameBytes is the approximate size at which a new frame begins, far below gRPC's default limit of
+// 4 MiB.
 const frameBytes = 1 << 20
 
-// eachRead is what an answer to a read costs at least, counted in bytes of a large one.
-const eachRead = 128
+// readOverhead is the fixed cost of a response to a read, expressed in bytes.
+const readOverhead = 128
 
 // conn is one stream, or one unary call (which is a stream that gets a single answer and no hello).
 type conn struct {
-	id     uint64
-	unary  bool
-	who    string     // at the other end, "" if nobody knows
-	frames []Outgoing // ready to be sent
+	id        uint64
+	unary     bool
+	principal string     // "" = unauthenticated
+	frames    []Outgoing // ready to be sent
 
-	// Reads: bytes of answers that were handed out, and may not have left; bytes that the file goroutine reads for it; what waits
-	// until there is room for more.
-	untaken, reading int
-	parked           []readRequest
-	resumed          bool // parked has its place in line
-	awaited          bool // Taken will come
+	// Flow control of reads: response bytes that may not have been sent yet, bytes that the host is
+	// reading from files, and the reads that wait for the window to open.
+	unsent, reading int
+	parked          []readRequest
+	resumed         bool // parked has an entry in readQueue.ready
+	awaited         bool // Taken will come
 
-	watches []*lockWatch // that wait, in the order in which they came
+	watches []*lockWatch // waiting, in order of arrival
 
-	acquire *dlmv1.Request // with cancel_with_call, that was taken from this unary call
-	before  uint64         // the last token then
-	granted bool           // it was granted, and this is its first answer
+	acquire     *dlmv1.Request // the acquire with cancel_with_call that this unary call submitted
+	tokenBefore uint64         // the last fencing token at that time
+	granted     bool           // this call got the grant's first response
 }
 
-// connTable knows the live connections, which of them each session's notices go to, and what waits to be sent.
+// connTable holds the live connections, their unsent frames, and the connection that gets each
+// session's notices.
 type connTable struct {
-	live  map[uint64]*conn
-	bound map[uint64]uint64 // session -> connection of its last open or attach; may name a dead one
-	asked map[seqID]uint64  // acquire with cancel_with_call -> the unary call that alone may hear what became of it
-	dirty []*conn           // with frames to send, in the order in which they got the first
-	mute  bool              // streams are told nothing any more
-	given Answers
-	rates rates
+	live   map[uint64]*conn
+	bound  map[uint64]uint64 // session -> connection of its last open or attach; may name a dead one
+	asked  map[seqID]uint64  // acquire with cancel_with_call -> the only call that can learn its outcome
+	dirty  []*conn           // with unsent frames, in the order of their first frame
+	mute   bool              // drop responses and notices to streams
+	counts Answers
+	rates  rateLimiter
 
-	readBytes uint64   // of all answers to reads so far, and something for each
-	awaits    []uint64 // for the next Flush
+	readBytes uint64   // total of all responses to reads, with readOverhead
+	awaits    []uint64 // for the next Drain
 }
 
 func (t *connTable) init() {
@@ -53,7 +55,7 @@ func (t *connTable) init() {
 	t.asked = map[seqID]uint64{}
 }
 
-// Connect tells of a new stream. Its first frame is the hello.
+// Connect registers a stream, and sends hello as its first frame.
 func (f *Frontend) Connect(id uint64, hello *dlmv1.Hello) {
 	c := &conn{id: id}
 	f.conns.live[id] = c
@@ -62,18 +64,19 @@ func (f *Frontend) Connect(id uint64, hello *dlmv1.Hello) {
 
 func (t *connTable) greet(c *conn, h *dlmv1.Hello) { t.begin(c).add(h.SizeVT()).Hello = h }
 
-// ConnectUnary tells of a unary call: a connection without a hello, to which no notices are sent.
+// ConnectUnary registers a unary call: a connection that gets no hello and no notices.
 func (f *Frontend) ConnectUnary(id uint64) {
 	f.conns.live[id] = &conn{id: id, unary: true}
 }
 
-// Knows says who is at the other end of a connection. Call it before anything is received on it. Rights go by it, so it has to be proved.
-func (f *Frontend) Knows(id uint64, who string) { f.conns.live[id].who = who }
+// SetPrincipal sets a connection's authenticated principal. Call it before the connection's first
+// Receive.
+func (f *Frontend) SetPrincipal(id uint64, principal string) { f.conns.live[id].principal = principal }
 
-// who is at the other end of a connection, "" if it is gone.
-func (t *connTable) who(id uint64) string {
+// principal returns a connection's principal, or "" if the connection is closed.
+func (t *connTable) principal(id uint64) string {
 	if c := t.live[id]; c != nil {
-		return c.who
+		return c.principal
 	}
 	return ""
 }
@@ -84,26 +87,28 @@ func (f *Frontend) Disconnect(id uint64) {
 		f.reads.parked -= len(c.parked)
 		f.reads.watches.drop(c, func(*lockWatch) bool { return true })
 		delete(f.conns.live, id)
-		if f.conns.onlyAsker(c) {
-			delete(f.conns.asked, c.acquires())
+		if f.conns.ownsAcquire(c) {
+			delete(f.conns.asked, c.acquireID())
 		}
 	}
 }
 
-// asks notes that an acquire with cancel_with_call was taken from a connection.
-func (t *connTable) asks(id uint64, r *dlmv1.Request, lastToken uint64) {
+// trackAcquire records that a connection submitted an acquire with cancel_with_call.
+func (t *connTable) trackAcquire(id uint64, r *dlmv1.Request, lastToken uint64) {
 	if c := t.live[id]; c.unary {
-		c.acquire, c.before = r, lastToken
-		t.asked[c.acquires()] = id
+		c.acquire, c.tokenBefore = r, lastToken
+		t.asked[c.acquireID()] = id
 	}
 }
 
-func (c *conn) acquires() seqID { return seqID{c.acquire.GetSession(), c.acquire.GetSequence()} }
+func (c *conn) acquireID() seqID { return seqID{c.acquire.GetSession(), c.acquire.GetSequence()} }
 
-// onlyAsker says whether a call alone may hear what became of its acquire.
-func (t *connTable) onlyAsker(c *conn) bool { return c.acquire != nil && t.asked[c.acquires()] == c.id }
+// ownsAcquire reports whether only this call can learn the outcome of its acquire.
+func (t *connTable) ownsAcquire(c *conn) bool {
+	return c.acquire != nil && t.asked[c.acquireID()] == c.id
+}
 
-// streams counts the connections that are no unary calls.
+// streams counts the connections that are not unary calls.
 func (t *connTable) streams() (count int) {
 	for _, id := range sortedConns(t.live) {
 		if !t.live[id].unary {
@@ -113,7 +118,7 @@ func (t *connTable) streams() (count int) {
 	return count
 }
 
-// begin begins another frame.
+// begin starts a new frame.
 func (t *connTable) begin(c *conn) *Outgoing {
 	if len(c.frames) == 0 {
 		t.dirty = append(t.dirty, c)
@@ -122,13 +127,13 @@ func (t *connTable) begin(c *conn) *Outgoing {
 	return &c.frames[len(c.frames)-1]
 }
 
-// add counts something of the given size, with its tag and its length, and returns the frame to add it to.
+// add accounts for a field of the given size, with its tag and length, and returns the frame.
 func (o *Outgoing) add(size int) *dlmv1.ServerFrame {
 	o.Bytes += size + 1 + protowire.SizeVarint(uint64(size))
 	return o.Frame
 }
 
-// frame is the one to add something of the given size to, nil if the connection is gone.
+// frame returns a frame with space for size bytes, or nil if the connection is closed or muted.
 func (t *connTable) frame(id uint64, size int) *dlmv1.ServerFrame {
 	c := t.live[id]
 	if c == nil || t.mute && !c.unary {
@@ -144,15 +149,15 @@ func (t *connTable) frame(id uint64, size int) *dlmv1.ServerFrame {
 }
 
 func (t *connTable) answer(id uint64, a *dlmv1.Answer) {
-	t.given.add(a.GetReason())
+	t.counts.add(a.GetReason())
 	if len(t.asked) > 0 && a.GetReason() == dlmv1.Reason_REASON_OK {
 		if c := t.live[id]; c != nil && c.acquire != nil {
-			c.granted = a.GetToken() > c.before // else it is a copy of one whose first answer was forgotten
+			c.granted = a.GetToken() > c.tokenBefore // otherwise it is a duplicate whose first response was dropped
 		}
 	}
 	size := a.SizeVT()
-	if size > answerBytes {
-		a = bounded(a, answerBytes)
+	if size > maxAnswerBytes {
+		a = truncate(a, maxAnswerBytes)
 		size = a.SizeVT()
 	}
 	if f := t.frame(id, size); f != nil {
@@ -161,13 +166,13 @@ func (t *connTable) answer(id uint64, a *dlmv1.Answer) {
 }
 
 func (t *connTable) read(id uint64, a *dlmv1.ReadAnswer) {
-	t.given.add(a.GetReason())
+	t.counts.add(a.GetReason())
 	size := a.SizeVT()
 	if f := t.frame(id, size); f != nil {
 		f.Reads = append(f.Reads, a)
-		t.live[id].untaken += size
+		t.live[id].unsent += size
 	}
-	t.readBytes += uint64(size) + eachRead
+	t.readBytes += uint64(size) + readOverhead
 }
 
 func (t *connTable) notice(id uint64, m *dlmv1.Notice) {
@@ -186,7 +191,7 @@ func (t *connTable) bind(session, id uint64) {
 	}
 }
 
-// drain hands out what is to be sent, connection by connection. A connection that has gone since gets nothing.
+// drain returns the unsent frames, grouped by connection. It skips connections that have closed.
 func (t *connTable) drain() []Outgoing {
 	var out []Outgoing
 	for _, c := range t.dirty {
@@ -199,7 +204,7 @@ func (t *connTable) drain() []Outgoing {
 	return out
 }
 
-// GreetAll sends a hello to all who have had one.
+// GreetAll sends a new hello to every stream.
 func (f *Frontend) GreetAll(h *dlmv1.Hello) {
 	for _, id := range sortedConns(f.conns.live) {
 		if c := f.conns.live[id]; !c.unary {
@@ -212,10 +217,10 @@ func (f *Frontend) GreetAll(h *dlmv1.Hello) {
 type Outgoing struct {
 	Conn  uint64
 	Frame *dlmv1.ServerFrame
-	Bytes int // that it takes
+	Bytes int // the encoded size of Frame
 }
 
-// Answers counts answers by their reason, also those to reads and to duplicates.
+// Answers counts responses by their reason, including those to reads and duplicates.
 type Answers [64]uint64
 
 func (a *Answers) add(r dlmv1.Reason) {

@@ -5,7 +5,7 @@ import (
 	"dlm/core"
 )
 
-// defaultReadBytes is what a read of a file gets that names no length.
+// defaultReadBytes is the length of a file read that specifies none.
 const defaultReadBytes = 64 << 10
 
 // FileRead is a read of a data file's bytes. The host puts them into Answer.
@@ -17,7 +17,7 @@ type FileRead struct {
 	conn uint64
 }
 
-// serveFileRead adds the bytes to the answer of the core, which has accepted the read.
+// serveFileRead has the host add the bytes to a read that the lock table has accepted.
 func (f *Frontend) serveFileRead(r readRequest, op *dlmv1.ReadFile, a *dlmv1.ReadAnswer) {
 	rec, ok := f.core.File(op.GetFile())
 	if !ok {
@@ -41,9 +41,9 @@ func (f *Frontend) serveFileRead(r readRequest, op *dlmv1.ReadFile, a *dlmv1.Rea
 	f.reads.count++
 }
 
-// FileReadDone sends the answer to a read that waited for the file goroutine.
+// FileReadDone sends the response to a read that Host.ReadFile accepted.
 func (f *Frontend) FileReadDone(r *FileRead, a *dlmv1.ReadAnswer) {
-	f.reads.left()
+	f.reads.finish()
 	if c := f.conns.live[r.conn]; c != nil {
 		if c.reading -= int(r.Bytes); c.reading < 0 {
 			panic(broken("connection %d: %d bytes were read, %d more than it awaited", r.conn, r.Bytes, -c.reading))

@@ -85,7 +85,7 @@ func (f *Frontend) BatchDue(now time.Duration) bool {
 
 // KeepAlivesDue returns when a batch is due, if only keep-alives are waiting.
 func (f *Frontend) KeepAlivesDue() (at time.Duration, ok bool) {
-	since, ok := f.requests.lazySince()
+	since, ok := f.requests.keepAlivesSince()
 	return since + f.cfg.KeepAliveDelay, ok
 }
 
@@ -96,11 +96,11 @@ func (f *Frontend) TakeBatch(batch *dlmv1.Batch) Proposal {
 	batch.Requests = make([]*dlmv1.Request, len(asked))
 	for i, p := range asked {
 		batch.Requests[i] = p.req
-		if p.who != "" {
+		if p.principal != "" {
 			if batch.Callers == nil {
 				batch.Callers = make([]string, len(asked))
 			}
-			batch.Callers[i] = p.who
+			batch.Callers[i] = p.principal
 		}
 	}
 	return Proposal{asked}
@@ -147,7 +147,7 @@ type Load struct {
 // Load returns the current load in constant time.
 func (f *Frontend) Load() Load {
 	return Load{
-		Connections: len(f.conns.live), Requests: f.requests.unlogged(), InFlight: f.requests.onWay, AppendBytes: f.requests.appendBytes,
+		Connections: len(f.conns.live), Requests: f.requests.unlogged(), InFlight: f.requests.inFlight, AppendBytes: f.requests.appendBytes,
 		Reads: f.reads.count, ReadsWait: len(f.reads.groups)+len(f.reads.fresh) > 0, ReadsReady: len(f.reads.ready) > 0,
 	}
 }
@@ -156,7 +156,7 @@ func (f *Frontend) Load() Load {
 func (f *Frontend) Streams() int { return f.conns.streams() }
 
 // Answers returns the counts of all responses so far.
-func (f *Frontend) Answers() Answers { return f.conns.given }
+func (f *Frontend) Answers() Answers { return f.conns.counts }
 
 // broken is the panic value for a violated invariant. No client input can cause one.
 func broken(format string, args ...any) error {

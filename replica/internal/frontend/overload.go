@@ -8,21 +8,21 @@ import (
 )
 
 func (f *Frontend) overloaded(now time.Duration, r *dlmv1.Request) string {
-	backlog, most := f.requests.unlogged(), f.cfg.MaxPending
-	if upkeep(r) {
-		most *= 2
+	backlog, limit := f.requests.unlogged(), f.cfg.MaxPending
+	if renewsOrReleases(r) {
+		limit *= 2
 	} else if wait := f.requests.longestWait(now); wait > f.cfg.MaxWait && backlog > f.cfg.MaxPending/64 {
 		return fmt.Sprintf("%d requests are waiting to be logged, the oldest for %v", backlog, wait.Round(time.Millisecond))
 	}
-	if backlog >= most {
-		return fmt.Sprintf("%d requests are waiting to be logged; the limit is %d", backlog, most)
+	if backlog >= limit {
+		return fmt.Sprintf("%d requests are waiting to be logged; the limit is %d", backlog, limit)
 	}
 	return ""
 }
 
-// upkeep says whether a request keeps what its session has, or gives it back. A server that is asked for more than it can do
-// goes on doing these: it must not take leases away, nor keep locks from those who wait for them.
-func upkeep(r *dlmv1.Request) bool {
+// renewsOrReleases reports whether a request keeps or releases what its session holds. An
+// overloaded server still takes these, so that leases do not expire and waiters get their locks.
+func renewsOrReleases(r *dlmv1.Request) bool {
 	switch r.GetOp().(type) {
 	case *dlmv1.Request_KeepAlive, *dlmv1.Request_Renew, *dlmv1.Request_Release, *dlmv1.Request_Cancel, *dlmv1.Request_Close:
 		return true

@@ -5,42 +5,42 @@ import (
 	"time"
 )
 
-// rates holds each client to its quota of requests a second. Whoever leads counts, beginning anew: it bounds what one client costs, and decides
-// nothing that has to be the same everywhere. Of what was saved up to a second's worth can be asked for at once.
+// rateLimiter enforces each principal's quota of requests a second, with bursts of up to one
+// second's worth. It is not replicated, and a new leader starts from zero.
 //
-//	since a client asked last, time pays back what its requests cost
-//	|--- paid back ---|--- at most a second ahead ---|
-//	                 now                            paid
-type rates struct {
-	paid, former map[string]time.Duration // by client, when all it has asked for is paid back; who is in neither owes nothing
-	turned       time.Duration            // when the present one became the former
+//	each request adds to the principal's debt, and time pays it off
+//	|--- paid off ---|--- at most a second ahead ---|
+//	                now                            paid
+type rateLimiter struct {
+	paid, previous map[string]time.Duration // by principal, when its debt is paid off; absent = no debt
+	rotatedAt      time.Duration            // when paid became previous
 }
 
-// ask says whether a request may be carried out, and counts it then.
-func (r *rates) ask(who string, most uint64, now time.Duration) bool {
-	if r.paid == nil || now-r.turned >= time.Second { // nobody owes more than that
-		if now-r.turned >= 2*time.Second {
+// allow reports whether a request is within the limit, and if so counts it.
+func (r *rateLimiter) allow(principal string, limit uint64, now time.Duration) bool {
+	if r.paid == nil || now-r.rotatedAt >= time.Second { // no debt lasts longer
+		if now-r.rotatedAt >= 2*time.Second {
 			r.paid = nil
 		}
-		r.former, r.paid, r.turned = r.paid, map[string]time.Duration{}, now
+		r.previous, r.paid, r.rotatedAt = r.paid, map[string]time.Duration{}, now
 	}
-	paid, ok := r.paid[who]
+	paid, ok := r.paid[principal]
 	if !ok {
-		paid = r.former[who]
+		paid = r.previous[principal]
 	}
-	paid = max(paid, now) + time.Second/time.Duration(most)
+	paid = max(paid, now) + time.Second/time.Duration(limit)
 	if paid > now+time.Second {
 		return false
 	}
-	r.paid[who] = paid
+	r.paid[principal] = paid
 	return true
 }
 
-// tooFast says why a client that asks too much is refused; "" = it is not.
-func (f *Frontend) tooFast(now time.Duration, conn uint64) string {
-	who, most, line := f.core.RequestQuota(f.conns.who(conn))
-	if most == 0 || f.conns.rates.ask(who, most, now) {
+// overQuota returns why a client is over its request quota, or "" if it is not.
+func (f *Frontend) overQuota(now time.Duration, conn uint64) string {
+	principal, limit, line := f.core.RequestQuota(f.conns.principal(conn))
+	if limit == 0 || f.conns.rates.allow(principal, limit, now) {
 		return ""
 	}
-	return fmt.Sprintf("%q exceeds its quota of %d requests a second (line %d of the permissions)", who, most, line)
+	return fmt.Sprintf("%q exceeds its quota of %d requests a second (line %d of the permissions)", principal, limit, line)
 }

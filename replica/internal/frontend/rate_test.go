@@ -7,11 +7,11 @@ import (
 
 // A client gets what its quota is in the long run, and a second's worth at once after a rest. Others notice nothing.
 func TestRates(t *testing.T) {
-	var r rates
+	var r rateLimiter
 	now := time.Hour
-	many := func(who string, most uint64, tries int) (n int) {
+	many := func(principal string, limit uint64, tries int) (n int) {
 		for range tries {
-			if r.ask(who, most, now) {
+			if r.allow(principal, limit, now) {
 				n++
 			}
 		}
@@ -37,15 +37,15 @@ func TestRates(t *testing.T) {
 			t.Errorf("after %v %d are let in, want %d", rest, got, want)
 		}
 	}
-	if len(r.paid)+len(r.former) > 2 {
-		t.Errorf("it remembers %v and %v", r.paid, r.former)
+	if len(r.paid)+len(r.previous) > 2 {
+		t.Errorf("it remembers %v and %v", r.paid, r.previous)
 	}
 }
 
 // The first request is counted even if the clock has only just started.
 func TestRatesJustAfterBoot(t *testing.T) {
-	var r rates
-	if !r.ask("ci", 1, time.Millisecond) || r.ask("ci", 1, 2*time.Millisecond) {
+	var r rateLimiter
+	if !r.allow("ci", 1, time.Millisecond) || r.allow("ci", 1, 2*time.Millisecond) {
 		t.Error("a quota of one request a second did not admit exactly the first of two")
 	}
 }

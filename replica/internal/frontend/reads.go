@@ -9,16 +9,16 @@ import (
 	dlmv1 "dlm/api/dlm/v1"
 )
 
-// readRequest is a linearizable read and who asked.
+// readRequest is a linearizable read and its connection.
 type readRequest struct {
 	conn   uint64
 	read   *dlmv1.Read
-	backup bool   // not a read: the backup of that id is to begin
-	next   bool   // not a read: the first one that is parked for the connection
-	after  uint64 // of a watch: up to this log position there is nothing new, as is known by now
+	backup bool   // not a read: begin the backup whose ID is conn
+	next   bool   // not a read: serve the connection's first parked read
+	after  uint64 // for a watch: no change up to this index concerns it
 }
 
-// readGroup is the reads that one read index of raft's is for.
+// readGroup holds the reads that share one read index request.
 type readGroup struct {
 	ctx       uint64
 	confirmed bool
@@ -26,31 +26,32 @@ type readGroup struct {
 	reads     []readRequest
 }
 
-// readQueue holds the reads that wait.
+// readQueue holds the pending reads.
 //
 //	fresh --> groups --> ready ------------------> answered
 //	                       |  ^        |               ^
-//	                       v  |        +--> fileSide --+
-//	                      parked: the asker has not taken what it was given
+//	                       v  |        +--> ReadFile --+
+//	                      parked: the connection's window is full
 //
-// An answer is made when there is room to send it, and a Flush makes about Config.ReadSlice bytes of them: so neither one who asks for
-// much nor one who takes nothing keeps others waiting, or costs more memory than the requests.
+// A response is built only when it can be sent, and one ServeReads builds about Config.ReadSlice
+// bytes. So a client that reads a lot, or receives nothing, neither delays others nor costs more
+// memory than its requests.
 type readQueue struct {
 	fresh   []readRequest // wait for a read index
 	groups  []*readGroup  // wait for the lock table to reach it
 	ready   []readRequest
 	lastCtx uint64
 	conf    *raftpb.ConfState // the configuration under which lastCtx was requested
-	count   int               // of all these
-	parked  int               // reads of all connections that wait for room
+	count   int               // of all these, and of file reads in flight
+	parked  int               // of all connections
 	watches watches
 }
 
-// keptReads bounds the memory of answered reads that the next ones use again.
-const keptReads = 1024
+// maxSpareReads limits the capacity of the slice that is reused for new reads.
+const maxSpareReads = 1024
 
-// left counts one less.
-func (q *readQueue) left() {
+// finish counts one read as no longer pending.
+func (q *readQueue) finish() {
 	if q.count--; q.count < 0 {
 		panic(broken("more reads are dealt with than waited"))
 	}
@@ -62,7 +63,7 @@ func (f *Frontend) receiveRead(now time.Duration, id uint64, r *dlmv1.Read) {
 		reason, detail = dlmv1.Reason_REASON_OVERLOADED, "too many reads are pending"
 	}
 	if reason == dlmv1.Reason_REASON_OK && !r.GetListHolds().GetExpiring() { // part of a renewal, which no quota refuses
-		if detail = f.tooFast(now, id); detail != "" {
+		if detail = f.overQuota(now, id); detail != "" {
 			reason = dlmv1.Reason_REASON_OVERLOADED
 		}
 	}
@@ -92,8 +93,10 @@ func (q *readQueue) confirmed(ctx, index uint64) {
 	}
 }
 
-// ServeReads asks raft for a read index for the reads that have arrived, and answers some of those whose index is applied. It is
-// called only while leading: before the empty entry of the term is applied, raft would let a lone voter read too early.
+// ServeReads requests a read index for new reads, and serves some of those whose index is applied.
+// conf is the current configuration; a different pointer means that it has changed. Call it only on
+// a leader that has applied the first entry of its term: before that, Raft would let a sole voter
+// read too early.
 func (f *Frontend) ServeReads(conf *raftpb.ConfState) {
 	q := &f.reads
 	// Raft resends a pending request with every heartbeat, but checks the quorum only when a response
@@ -117,22 +120,21 @@ func (f *Frontend) ServeReads(conf *raftpb.ConfState) {
 		r := q.ready[0]
 		q.ready[0] = readRequest{}
 		q.ready = q.ready[1:]
-		q.left()
+		q.finish()
 		f.serveRead(r)
 	}
 	if len(q.ready) == 0 {
 		q.ready = nil
-		if q.fresh == nil && cap(spent) <= keptReads {
+		if q.fresh == nil && cap(spent) <= maxSpareReads {
 			q.fresh = spent
 		}
 	}
 }
 
-// room says whether an answer to a read may be made for the connection.
-func (f *Frontend) room(c *conn) bool { return c.unary || c.untaken+c.reading < f.cfg.ReadWindow }
+// hasWindow reports whether flow control allows another response to a read.
+func (f *Frontend) hasWindow(c *conn) bool { return c.unary || c.unsent+c.reading < f.cfg.ReadWindow }
 
-// park lets a read wait until there is room for its answer. With too many of them it is refused: one who never reads is found out by
-// what waits for it.
+// park holds a read back until the window opens. If too many are parked, it refuses the read.
 func (f *Frontend) park(c *conn, r readRequest) {
 	if f.reads.parked >= f.cfg.MaxPending {
 		f.refuseRead(r, dlmv1.Reason_REASON_OVERLOADED, fmt.Sprintf("%d reads are waiting for clients to receive earlier responses", f.reads.parked))
@@ -140,19 +142,18 @@ func (f *Frontend) park(c *conn, r readRequest) {
 	}
 	f.reads.parked++
 	c.parked = append(c.parked, r)
-	f.waitForRoom(c)
+	f.waitForWindow(c)
 }
 
-// waitForRoom has the connection's parked reads looked at again when there may be room. What the file goroutine still reads for it comes
-// back by itself.
-func (f *Frontend) waitForRoom(c *conn) {
-	if c.untaken > 0 && !c.awaited {
+// waitForWindow asks for a call to Taken. File reads in flight resume the connection by themselves.
+func (f *Frontend) waitForWindow(c *conn) {
+	if c.unsent > 0 && !c.awaited {
 		c.awaited = true
 		f.conns.awaits = append(f.conns.awaits, c.id)
 	}
 }
 
-// resume puts the connection's parked reads in line, of which one is served at a time.
+// resume schedules the connection's next parked read.
 func (f *Frontend) resume(c *conn) {
 	if len(c.parked) > 0 && !c.resumed {
 		c.resumed = true
@@ -165,8 +166,8 @@ func (f *Frontend) serveParked(c *conn) {
 	c.resumed = false
 	switch {
 	case len(c.parked) == 0:
-	case !f.room(c):
-		f.waitForRoom(c)
+	case !f.hasWindow(c):
+		f.waitForWindow(c)
 	default:
 		r := c.parked[0]
 		c.parked[0] = readRequest{}
@@ -177,25 +178,25 @@ func (f *Frontend) serveParked(c *conn) {
 	}
 }
 
-// Taken says that all has been sent that was handed out for the connection up to the Effects.Await that named it.
+// Taken reports that a connection's frames have been sent, up to the Drain that named it.
 func (f *Frontend) Taken(id uint64) {
 	if c := f.conns.live[id]; c != nil {
-		c.untaken, c.awaited = 0, false
+		c.unsent, c.awaited = 0, false
 		f.resume(c)
 	}
 }
 
-// serveRead deals with what is next in line.
+// serveRead serves the next entry of the ready queue.
 func (f *Frontend) serveRead(r readRequest) {
 	if r.backup {
 		f.host.BeginBackup(r.conn)
 		return
 	}
 	switch c := f.conns.live[r.conn]; {
-	case c == nil: // nobody wants to know any more
+	case c == nil: // the connection has closed
 	case r.next:
 		f.serveParked(c)
-	case len(c.parked) > 0 || !f.room(c):
+	case len(c.parked) > 0 || !f.hasWindow(c):
 		f.park(c, r)
 	default:
 		f.answerRead(r)
@@ -203,13 +204,13 @@ func (f *Frontend) serveRead(r readRequest) {
 }
 
 func (f *Frontend) answerRead(r readRequest) {
-	a := f.core.DeniedRead(f.conns.who(r.conn), r.read)
+	a := f.core.DeniedRead(f.conns.principal(r.conn), r.read)
 	switch {
-	case a != nil: // or told what depends on who asks
+	case a != nil: // denied, or a response that depends on the principal
 	case r.read.GetListMembers() != nil:
 		a = &dlmv1.ReadAnswer{Members: f.host.Members()}
 	case r.read.GetWatchLocks() != nil:
-		if a = f.watched(r); a == nil {
+		if a = f.serveWatch(r); a == nil {
 			return
 		}
 	default:
@@ -231,7 +232,7 @@ func (f *Frontend) answerRead(r readRequest) {
 	f.conns.read(r.conn, a)
 }
 
-// refuseAll refuses every read that waits, but for those that the file goroutine has.
+// refuseAll refuses every pending read, except file reads that the host has accepted.
 func (q *readQueue) refuseAll(f *Frontend, reason dlmv1.Reason, detail string) {
 	for _, id := range sortedConns(f.conns.live) {
 		c := f.conns.live[id]
@@ -251,7 +252,7 @@ func (q *readQueue) refuseAll(f *Frontend, reason dlmv1.Reason, detail string) {
 		all = append(all, g.reads...)
 	}
 	for _, r := range append(all, q.fresh...) {
-		q.left()
+		q.finish()
 		if !r.next {
 			f.refuseRead(r, reason, detail)
 		}

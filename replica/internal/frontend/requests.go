@@ -27,38 +27,39 @@ func identityOf(r *dlmv1.Request) identity {
 	}
 }
 
-// pending is a request that has no answer yet, and who asked.
+// pending is a request without a response, and the connections that sent it.
 type pending struct {
-	id    identity
-	req   *dlmv1.Request
-	who   string // has sent it first
-	conns []uint64
-	first [1]uint64     // room for the one that conns mostly holds
-	since time.Duration // when it arrived
-	state pendingState
-	size  int
+	id        identity
+	req       *dlmv1.Request
+	principal string // of the first sender
+	conns     []uint64
+	first     [1]uint64     // backs conns, which usually has one element
+	since     time.Duration // when it arrived
+	state     pendingState
+	size      int
 }
 
 type pendingState int
 
 const (
 	waiting pendingState = iota // for the next batch
-	logged                      // in the batch on its way
-	done                        // answered, or in a queue
+	logged                      // in a batch in flight
+	done                        // answered, or in a lock's queue
 )
 
-// bulkBytes: requests larger than this wait in a line of their own, so that a large append never queues ahead of a keep-alive.
+// bulkBytes is the size above which requests use a separate queue, so that a large append never
+// delays a keep-alive.
 const bulkBytes = 16 << 10
 
-// requestTable holds every request that has no answer yet, but for those in queues of locks.
+// requestTable holds all requests without a response, except acquires in lock queues.
 type requestTable struct {
-	open  map[seqID]*pending    // those with a sequence
-	keyed map[identity]*pending // the others
-	small []*pending            // waiting, in order of arrival
-	bulk  []*pending            // waiting and large, in order of arrival
-	eager int                   // waiting requests that are not keep-alives
-	onWay int                   // logged
-	// appendBytes is what the appends among them will add to files, about.
+	open     map[seqID]*pending    // those with a sequence
+	keyed    map[identity]*pending // the others
+	small    []*pending            // waiting, in order of arrival
+	bulk     []*pending            // waiting and large, in order of arrival
+	urgent   int                   // waiting requests that are not keep-alives
+	inFlight int                   // logged
+	// appendBytes is the approximate size of the pending appends.
 	appendBytes int
 }
 
@@ -73,13 +74,13 @@ func (t *requestTable) find(id identity) *pending {
 	return t.keyed[id]
 }
 
-// forget removes a request that is dealt with.
-func (t *requestTable) forget(p *pending) {
+// remove drops a request that was answered or has entered a lock's queue.
+func (t *requestTable) remove(p *pending) {
 	if p.state == logged {
-		t.onWay--
+		t.inFlight--
 	}
-	if p.state == done || t.onWay < 0 {
-		panic(broken("request %+v is dealt with twice, or %d are on their way", p.id, t.onWay))
+	if p.state == done || t.inFlight < 0 {
+		panic(broken("request %+v is dealt with twice, or %d are on their way", p.id, t.inFlight))
 	}
 	p.state = done
 	if p.id.key == "" {
@@ -89,10 +90,10 @@ func (t *requestTable) forget(p *pending) {
 	}
 }
 
-// unlogged counts what waits for the log or is on its way into it.
-func (t *requestTable) unlogged() int { return len(t.small) + len(t.bulk) + t.onWay }
+// unlogged counts the requests that wait for a batch or are in flight.
+func (t *requestTable) unlogged() int { return len(t.small) + len(t.bulk) + t.inFlight }
 
-func lazy(r *dlmv1.Request) bool {
+func isKeepAlive(r *dlmv1.Request) bool {
 	_, is := r.GetOp().(*dlmv1.Request_KeepAlive)
 	return is
 }
@@ -112,17 +113,18 @@ func (t *requestTable) add(p *pending) {
 	} else {
 		t.small = append(t.small, p)
 	}
-	if !lazy(p.req) {
-		t.eager++
+	if !isKeepAlive(p.req) {
+		t.urgent++
 	}
 	if p.req.GetAppend() != nil {
 		t.appendBytes += p.size
 	}
 }
 
-// lazySince is when the oldest of the waiting keep-alives arrived, if nothing but keep-alives waits.
-func (t *requestTable) lazySince() (time.Duration, bool) {
-	if t.eager > 0 || len(t.small) == 0 {
+// keepAlivesSince returns the arrival time of the oldest waiting request, if all of them are
+// keep-alives.
+func (t *requestTable) keepAlivesSince() (time.Duration, bool) {
+	if t.urgent > 0 || len(t.small) == 0 {
 		return 0, false
 	}
 	return t.small[0].since, true
@@ -130,10 +132,10 @@ func (t *requestTable) lazySince() (time.Duration, bool) {
 
 // ready says whether the waiting requests are worth a batch.
 func (t *requestTable) ready(now, delay time.Duration) bool {
-	if t.eager > 0 {
+	if t.urgent > 0 {
 		return true
 	}
-	since, ok := t.lazySince()
+	since, ok := t.keepAlivesSince()
 	return ok && now >= since+delay
 }
 
@@ -148,9 +150,9 @@ func (t *requestTable) take(limit uint64) []*pending {
 			}
 			bytes += uint64(p.size)
 			p.state = logged
-			t.onWay++
-			if !lazy(p.req) {
-				t.eager--
+			t.inFlight++
+			if !isKeepAlive(p.req) {
+				t.urgent--
 			}
 			out = append(out, p)
 		}
@@ -161,13 +163,13 @@ func (t *requestTable) take(limit uint64) []*pending {
 	if len(t.small) == 0 {
 		t.bulk = fill(t.bulk)
 	}
-	if t.eager < 0 || len(t.small)+len(t.bulk) == 0 && t.eager != 0 {
-		panic(broken("%d requests wait, %d of them no keep-alives", len(t.small)+len(t.bulk), t.eager))
+	if t.urgent < 0 || len(t.small)+len(t.bulk) == 0 && t.urgent != 0 {
+		panic(broken("%d requests wait, %d of them no keep-alives", len(t.small)+len(t.bulk), t.urgent))
 	}
 	return out
 }
 
-// Receive takes a frame that arrived on a connection; the clock was read after it arrived.
+// Receive takes a frame from a connection. The clock must have been read after the frame arrived.
 func (f *Frontend) Receive(now time.Duration, id uint64, frame *dlmv1.ClientFrame) {
 	if f.conns.live[id] == nil {
 		return
@@ -189,7 +191,7 @@ func (f *Frontend) receiveRequest(now time.Duration, id uint64, r *dlmv1.Request
 		f.conns.answer(id, a)
 		return
 	}
-	if a := f.core.Denied(f.conns.who(id), r); a != nil {
+	if a := f.core.Denied(f.conns.principal(id), r); a != nil {
 		f.conns.answer(id, a)
 		return
 	}
@@ -217,7 +219,8 @@ func (f *Frontend) receiveRequest(now time.Duration, id uint64, r *dlmv1.Request
 		f.refuseQueued(id, r)
 		return
 	}
-	// Only now: limits may have been lowered since the first copy of a request, which its duplicates must not be told.
+	// Validate only after the duplicate checks: a limit that was lowered since the first copy must
+	// not reject a retry.
 	if a := f.core.Validate(r); a != nil {
 		f.conns.answer(id, a)
 		return
@@ -226,8 +229,8 @@ func (f *Frontend) receiveRequest(now time.Duration, id uint64, r *dlmv1.Request
 		f.conns.answer(id, a)
 		return
 	}
-	if !upkeep(r) && r.GetAttach() == nil { // what keeps and gives back what the client has counts for nothing, or else it could do nothing else
-		if detail := f.tooFast(now, id); detail != "" {
+	if !renewsOrReleases(r) && r.GetAttach() == nil { // exempt, so that a throttled client keeps its locks
+		if detail := f.overQuota(now, id); detail != "" {
 			f.refuse(id, r, dlmv1.Reason_REASON_OVERLOADED, detail)
 			return
 		}
@@ -240,37 +243,36 @@ func (f *Frontend) receiveRequest(now time.Duration, id uint64, r *dlmv1.Request
 		f.refuse(id, r, reason, detail)
 		return
 	}
-	who := f.conns.who(id)
-	p := &pending{id: key, req: r, who: who, first: [1]uint64{id}, since: now, size: r.SizeVT() + len(who)}
+	principal := f.conns.principal(id)
+	p := &pending{id: key, req: r, principal: principal, first: [1]uint64{id}, since: now, size: r.SizeVT() + len(principal)}
 	p.conns = p.first[:]
 	f.requests.add(p)
 	if r.GetAcquire().GetCancelWithCall() {
-		f.conns.asks(id, r, f.core.LastToken())
+		f.conns.trackAcquire(id, r, f.core.LastToken())
 	} else if c := r.GetCancel(); c != nil {
 		delete(f.conns.asked, seqID{r.GetSession(), c.GetSequence()}) // its answer tells what became of the acquire
 	}
 }
 
-// known says whether another copy of the acquire waits or was granted.
+// known reports whether another copy of the acquire is pending, queued or granted.
 func (f *Frontend) known(key identity, r *dlmv1.Request) bool {
 	answer, queued := f.core.Lookup(r)
 	return f.requests.find(key) != nil || queued != nil || answer.GetToken() != 0
 }
 
-// Abandon is told that a unary call has ended, and that its caller has not heard what became of its acquire with cancel_with_call. If nobody
-// else was told either, the node logs that nobody awaits the acquire any more. It says false if that is not certain yet: ask again after the
-// next Flush.
-//
-// Only the call that the acquire was taken from can abandon it. The caller of a copy may be a stranger, or a proxy whose first copy was granted
-// the lock and answered.
+// Abandon reports that a unary call has ended before its caller learned the outcome of its acquire
+// with cancel_with_call. Unless another caller was told, it queues a request that cancels the
+// acquire. If it returns false, that is not certain yet: call it again after the next batch. Only
+// the call that submitted the acquire can abandon it. A duplicate may come from another client, or
+// from a proxy whose first copy was granted and answered.
 func (f *Frontend) Abandon(now time.Duration, id uint64) (decided bool) {
 	c := f.conns.live[id]
-	if reason, _ := f.host.Closed(); c == nil || !f.conns.onlyAsker(c) || reason != dlmv1.Reason_REASON_OK {
+	if reason, _ := f.host.Closed(); c == nil || !f.conns.ownsAcquire(c) || reason != dlmv1.Reason_REASON_OK {
 		return true
 	}
 	r := c.acquire
 	if f.requests.find(identityOf(r)) != nil {
-		return false // it may turn out to be a copy of one whose first answer was forgotten
+		return false // it may be a duplicate whose first response was dropped
 	}
 	if _, queued := f.core.Lookup(r); queued == nil && !c.granted {
 		return true
@@ -286,9 +288,9 @@ func (f *Frontend) Abandon(now time.Duration, id uint64) (decided bool) {
 	return true
 }
 
-// fenced answers a request of an instance that the applied log has fenced off already. That is for good (instances only
-// grow), so the answer is final and needs no log entry; and what such an instance still sends cannot get into the way
-// of the new one's requests, which use the same sequences.
+// fenced answers a request from a session instance that has been superseded. Instances only grow,
+// so the response is final and needs no log entry. This also keeps the old instance's requests from
+// colliding with the new one's, which reuse its sequence numbers.
 func (f *Frontend) fenced(r *dlmv1.Request) *dlmv1.Answer {
 	current, ok := f.core.SessionInstance(r.GetSession())
 	if !ok || r.GetSequence() == 0 || r.GetInstance() >= current {
@@ -300,7 +302,7 @@ func (f *Frontend) fenced(r *dlmv1.Request) *dlmv1.Answer {
 	}
 }
 
-// joinPending adds an asker to a request that is being dealt with.
+// joinPending adds a connection to a pending request of which it has sent a duplicate.
 func (f *Frontend) joinPending(id uint64, r *dlmv1.Request, p *pending) {
 	if r.GetInstance() != p.req.GetInstance() {
 		f.refuse(id, r, dlmv1.Reason_REASON_OVERLOADED, "a request from the previous instance with this sequence number is still in progress")
@@ -314,7 +316,7 @@ func (f *Frontend) joinPending(id uint64, r *dlmv1.Request, p *pending) {
 	p.conns = append(p.conns, id)
 }
 
-// refuse answers before the log: index 0, not the request's result.
+// refuse answers without logging. The response has index 0 and is not the request's final result.
 func (f *Frontend) refuse(id uint64, r *dlmv1.Request, reason dlmv1.Reason, detail string) {
 	a := &dlmv1.Answer{Session: r.GetSession(), Sequence: r.GetSequence(), Reason: reason, Detail: detail}
 	if key := identityOf(r).key; key != "" {
@@ -331,5 +333,5 @@ func (t *requestTable) refuseAll(f *Frontend, reason dlmv1.Reason, detail string
 		}
 	}
 	t.init()
-	t.small, t.bulk, t.eager, t.onWay, t.appendBytes = nil, nil, 0, 0, 0
+	t.small, t.bulk, t.urgent, t.inFlight, t.appendBytes = nil, nil, 0, 0, 0
 }

@@ -5,7 +5,8 @@ import (
 	"dlm/core"
 )
 
-// Route sends what a batch brought forth to those who asked. asked are its requests, if they came to this node.
+// Route sends the responses and notices of an applied batch to their connections, and wakes
+// watches.
 func (f *Frontend) Route(asked Proposal, out core.Output) {
 	for _, a := range out.Answers {
 		if p := f.requests.answered(a); p != nil {
@@ -19,7 +20,7 @@ func (f *Frontend) Route(asked Proposal, out core.Output) {
 		f.queued.remove(id)
 	}
 	for _, p := range asked.requests {
-		// What has no answer by now waits in its lock's queue.
+		// A request without a response has entered its lock's queue.
 		if p.state == logged {
 			f.enqueued(p)
 		}
@@ -34,7 +35,7 @@ func (f *Frontend) Route(asked Proposal, out core.Output) {
 func (t *requestTable) answered(a *dlmv1.Answer) *pending {
 	id := identity{session: a.GetSession(), sequence: a.GetSequence()}
 	if id.sequence == 0 {
-		// An open's answer names the session that it made, which its request could not.
+		// The response to an open names the new session, which the request could not.
 		id = identity{session: a.GetSession(), key: string(a.GetKey())}
 		if p := t.find(id); p == nil || p.state == waiting {
 			id.session = 0
@@ -49,7 +50,7 @@ func (t *requestTable) answered(a *dlmv1.Answer) *pending {
 			panic(broken("an append of %d bytes was applied, %d more than waited", p.size, -t.appendBytes))
 		}
 	}
-	t.forget(p)
+	t.remove(p)
 	return p
 }
 

@@ -6,7 +6,8 @@ import (
 	"slices"
 )
 
-// These are the only places where this package visits a map: in order, so that nothing depends on map order.
+// These are the only places where this package iterates over a map, so that nothing depends on map
+// order.
 
 // sorted is all requests in order of identity.
 func (t *requestTable) sorted() []*pending {

@@ -8,59 +8,61 @@ import (
 	"dlm/core"
 )
 
-// watches are the reads that wait until something is new of some locks, and the latest changes: what is new since a log position. They are no
-// part of the replicated state. Only the leader has them, from the first watch on, and another leader knows nothing of what was before it.
+// watches holds the reads that wait for locks to change, and the recent changes. They are not
+// replicated: the leader records changes from its first watch on, and a new leader knows none.
 //
 //	read --> anything newer than `after`? --yes--> answered
 //	           | no                                   ^
 //	           v                                      |
 //	         waits <-- a change of its locks --> readQueue.ready
 //
-// A client that is slow finds fewer steps in its next answer, or has to list anew; it costs no memory meanwhile.
+// A slow client skips intermediate states or has to list again. It costs no memory meanwhile.
 type watches struct {
 	recording bool
-	known     uint64   // every change after this log position is in recent
+	known     uint64   // every change after this index is in recent
 	recent    []change // at most twice Config.MaxPending
-	ignored   int      // changes since anybody has watched
+	ignored   int      // changes since the last watch request
 	byLock    map[string]*watchers
 	byPrefix  watchers
 	count     int
 }
 
-// change is that a lock is another one since a log position.
+// change records that a lock changed at a log index.
 type change struct {
 	index   uint64
 	lock    string
-	holders bool // it concerns more than those who wait
+	holders bool // the holders changed, not only the queue
 }
 
-// lockWatch is a read that waits.
+// lockWatch is a watch that waits for a change.
 type lockWatch struct {
 	readRequest
-	in   *watchers
-	over bool // it waits no longer
+	in    *watchers
+	ended bool // woken or dropped
 }
 
-// watchers are in the order in which they came. Those that are over go when they are half of all.
+// watchers is a list of watches in order of arrival. Ended ones are removed once they outnumber the
+// rest.
 type watchers struct {
-	all  []*lockWatch
-	over int
+	all   []*lockWatch
+	ended int
 }
 
 const (
-	// mostWatches is how many watches one connection can have. With more the one that came first is forgotten: its client sends it again.
-	mostWatches = 1024
-	// allWatches is how many there can be of all connections. Each takes about 300 bytes.
-	allWatches = 1 << 17
+	// maxWatchesPerConn limits one connection's watches. Beyond it the oldest is dropped, and its
+	// client sends it again.
+	maxWatchesPerConn = 1024
+	// maxWatches limits the watches of all connections. Each takes about 300 bytes.
+	maxWatches = 1 << 17
 )
 
-// watchBytes is about how large an answer may get before the rest is left to the next one.
+// watchBytes is the approximate size at which further changes are left to the next response.
 const watchBytes = 256 << 10
 
-// watchMost is the most that the changes of one log entry may take in an answer. They cannot be told in pieces.
-const watchMost = 2 << 20
+// maxEntryChangeBytes limits the changes of one log entry in a response. They cannot be split.
+const maxEntryChangeBytes = 2 << 20
 
-// changedBy says what an event changes of a lock.
+// changedBy reports whether an event changes a lock, and whether it changes its holders.
 func changedBy(k core.EventKind) (lock, holders bool) {
 	switch k {
 	case core.EventGranted, core.EventReleased, core.EventLost, core.EventUnblocked, core.EventRevalued:
@@ -71,7 +73,7 @@ func changedBy(k core.EventKind) (lock, holders bool) {
 	return false, false
 }
 
-// noteChanges remembers what an entry has changed, and wakes those who wait for it.
+// noteChanges records an entry's changes and wakes the watches that match.
 func (f *Frontend) noteChanges(events []core.Event) {
 	w := &f.reads.watches
 	if !w.recording {
@@ -97,15 +99,15 @@ func (f *Frontend) noteChanges(events []core.Event) {
 		w.recent = slices.Delete(w.recent, 0, len(w.recent)-keep)
 	}
 	if w.count == 0 && w.ignored > f.cfg.MaxPending {
-		*w = watches{} // nobody watches any more
+		*w = watches{} // no client watches any more
 	}
 }
 
-// wake has the watches of a change answered.
+// wake moves the watches that match a change to the ready queue.
 func (f *Frontend) wake(in *watchers, c change) {
 	for _, x := range in.all {
 		op := x.read.GetWatchLocks()
-		if x.over || op.GetHolders() && !c.holders || op.GetLock() == "" && !strings.HasPrefix(c.lock, op.GetPrefix()) {
+		if x.ended || op.GetHolders() && !c.holders || op.GetLock() == "" && !strings.HasPrefix(c.lock, op.GetPrefix()) {
 			continue
 		}
 		if at := f.conns.live[x.conn]; at != nil {
@@ -116,51 +118,51 @@ func (f *Frontend) wake(in *watchers, c change) {
 		f.reads.ready = append(f.reads.ready, x.readRequest)
 		f.reads.count++
 	}
-	f.reads.watches.tidy(in)
+	f.reads.watches.compact(in)
 }
 
-// end has a watch wait no longer. Its list has to be tidied.
+// end marks a watch as ended. The caller must compact its list.
 func (w *watches) end(x *lockWatch) {
-	if x.over {
+	if x.ended {
 		panic(broken("a watch of connection %d ends twice", x.conn))
 	}
-	x.over = true
-	x.in.over++
+	x.ended = true
+	x.in.ended++
 	w.count--
 }
 
-func (w *watches) tidy(in *watchers) {
-	if in.over*2 <= len(in.all) {
+func (w *watches) compact(in *watchers) {
+	if in.ended*2 <= len(in.all) {
 		return
 	}
 	lock := in.all[0].read.GetWatchLocks().GetLock()
-	in.all = slices.DeleteFunc(in.all, func(x *lockWatch) bool { return x.over })
-	if in.over = 0; len(in.all) == 0 && lock != "" {
+	in.all = slices.DeleteFunc(in.all, func(x *lockWatch) bool { return x.ended })
+	if in.ended = 0; len(in.all) == 0 && lock != "" {
 		delete(w.byLock, lock)
 	}
 }
 
-// drop forgets some of a connection's watches.
+// drop removes a connection's matching watches.
 func (w *watches) drop(c *conn, which func(*lockWatch) bool) {
 	c.watches = slices.DeleteFunc(c.watches, func(x *lockWatch) bool {
 		if !which(x) {
 			return false
 		}
 		w.end(x)
-		w.tidy(x.in)
+		w.compact(x.in)
 		return true
 	})
 }
 
-// await has a watch wait. It says false if too many do.
+// await registers a watch. It returns false if there are too many.
 func (f *Frontend) await(c *conn, r readRequest) bool {
 	w := &f.reads.watches
-	w.drop(c, func(x *lockWatch) bool { return x.read.GetId() == r.read.GetId() }) // the client asks again
-	if len(c.watches) >= mostWatches {
+	w.drop(c, func(x *lockWatch) bool { return x.read.GetId() == r.read.GetId() }) // a retry replaces the original
+	if len(c.watches) >= maxWatchesPerConn {
 		first := c.watches[0]
 		w.drop(c, func(x *lockWatch) bool { return x == first })
 	}
-	if w.count >= allWatches {
+	if w.count >= maxWatches {
 		return false
 	}
 	in := &w.byPrefix
@@ -176,10 +178,11 @@ func (f *Frontend) await(c *conn, r readRequest) bool {
 	return true
 }
 
-// watched answers a watch, with what is new or with the word that it waits; nil: a unary call has one answer, which is still to come.
-func (f *Frontend) watched(r readRequest) *dlmv1.ReadAnswer {
+// serveWatch returns the changes for a watch, or a response saying that it waits. It returns nil
+// for a waiting unary call, whose only response is still to come.
+func (f *Frontend) serveWatch(r readRequest) *dlmv1.ReadAnswer {
 	op, w := r.read.GetWatchLocks(), &f.reads.watches
-	a := f.core.Read(r.read) // says what is wrong with it
+	a := f.core.Read(r.read) // validates the request
 	if a.GetReason() != dlmv1.Reason_REASON_OK {
 		return a
 	}
@@ -195,7 +198,7 @@ func (f *Frontend) watched(r readRequest) *dlmv1.ReadAnswer {
 		}
 		return a
 	}
-	f.news(a, op, after)
+	f.collectChanges(a, op, after)
 	if len(a.GetLocks()) > 0 || a.GetAnew() {
 		return a
 	}
@@ -211,8 +214,9 @@ func (f *Frontend) watched(r readRequest) *dlmv1.ReadAnswer {
 	return a
 }
 
-// news are the locks that have changed after a log position, as they are now. If that is much, some are left for the next answer.
-func (f *Frontend) news(a *dlmv1.ReadAnswer, op *dlmv1.WatchLocks, after uint64) {
+// collectChanges adds the current state of the locks that changed after an index. If that is too
+// much, it leaves some for the next response.
+func (f *Frontend) collectChanges(a *dlmv1.ReadAnswer, op *dlmv1.WatchLocks, after uint64) {
 	recent := f.reads.watches.recent
 	from, _ := slices.BinarySearchFunc(recent, after+1, func(c change, index uint64) int {
 		if c.index < index {
@@ -234,8 +238,8 @@ func (f *Frontend) news(a *dlmv1.ReadAnswer, op *dlmv1.WatchLocks, after uint64)
 		}
 		told[c.lock] = true
 		l := f.core.Glance(c.lock, op.GetHolders())
-		if size += l.SizeVT(); size > watchMost && len(a.Locks) > 0 {
-			if whole == 0 { // all of it is of one entry
+		if size += l.SizeVT(); size > maxEntryChangeBytes && len(a.Locks) > 0 {
+			if whole == 0 { // a single entry's changes are too large
 				a.Anew, a.Resume, a.Locks = true, f.host.Applied(), nil
 				return
 			}
