@@ -2,13 +2,11 @@ package side
 
 import (
 	"context"
-	"fmt"
 	"path/filepath"
-	"strconv"
 	"strings"
-	"time"
 
 	"dlm/client"
+	"dlm/internal/testkit/rig"
 )
 
 // Members is how many servers a group has.
@@ -32,47 +30,37 @@ func Group(bin string) Peer {
 	s := *DLM(bin)
 	server := filepath.Join(bin, "server")
 	s.Name, s.Setup, s.Ports = "dlm-three", "three of them: the others with `--join`", Members
+	var addresses []string // of the cluster that was started last
 	s.Start = func(dir string, ports []int) Command {
+		addresses = nil
+		for _, port := range ports {
+			addresses = append(addresses, local(port))
+		}
 		var all []Command
 		for i := range Members {
-			args := []string{"--data", filepath.Join(dir, strconv.Itoa(i+1)), "--listen", local(ports[i]), "--log-level", "warn"}
-			if i > 0 {
-				args = append(args, "--join", local(ports[0]))
-			}
-			all = append(all, Command{Path: server, Args: args})
+			args := rig.MemberArgs(rig.MemberDir(dir, i), addresses, i)
+			all = append(all, Command{Path: server, Args: append(args, "--log-level", "warn")})
 		}
 		return Together(all...)
 	}
 	return Peer{
 		Name: "dlm-three", Title: "dlm, three members", How: "as dlm; two of three members have each lock on the disk",
-		Service: &s, Only: []string{"pairs-1", "pairs-64", "pairs-1024"}, Dial: dialGroup,
+		Service: &s, Only: []string{"pairs-1", "pairs-64", "pairs-1024"},
+		Dial: func(ctx context.Context, _ string, use Use) (Client, error) { return dialGroup(ctx, addresses, use) },
 	}
 }
 
 // dialGroup waits until all vote, and names all of them to the client.
-func dialGroup(ctx context.Context, addr string, use Use) (Client, error) {
+func dialGroup(ctx context.Context, addresses []string, use Use) (Client, error) {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	c, err := client.Dial(addr)
+	c, err := client.Dial(addresses[0])
 	if err != nil {
 		return nil, err
 	}
 	defer c.Close()
-	for {
-		all, err := c.Members(ctx)
-		var work []string
-		for _, m := range all {
-			if m.GetVotes() && m.GetWorks() {
-				work = append(work, m.GetMember().GetAddress())
-			}
-		}
-		if len(work) == Members {
-			return dialLibrary(ctx, strings.Join(work, ","), use)
-		}
-		select {
-		case <-ctx.Done():
-			return nil, fmt.Errorf("the three servers are no whole group: %w: %v, %v", context.Cause(ctx), all, err)
-		case <-time.After(50 * time.Millisecond):
-		}
+	if _, err := rig.WaitHealthy(ctx, c, addresses); err != nil {
+		return nil, err
 	}
+	return dialLibrary(ctx, strings.Join(addresses, ","), use)
 }

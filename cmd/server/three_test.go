@@ -3,11 +3,9 @@ package main
 import (
 	"context"
 	"errors"
-	"net"
 	"net/http"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -17,43 +15,11 @@ import (
 	"dlm/internal/testkit/rig"
 )
 
-// groupServer is a process of a group, which is always started by the same command.
-type groupServer struct {
-	t       *testing.T
-	address string
-	admin   string
-	dir     string
-	args    []string
-	running *rig.Server
-}
-
-func (s *groupServer) start() {
-	s.t.Helper()
-	cmd := exec.Command(os.Args[0], append([]string{"--data", s.dir, "--listen", s.address, "--admin", s.admin, "--log-format", "json"}, s.args...)...)
-	cmd.Env = append(os.Environ(), asProcess+"=1")
-	var err error
-	if s.running, err = rig.Start(cmd); err != nil {
-		s.t.Fatal(err)
-	}
-}
-
-// stop asks the process to end, which has to take seconds at most.
-func (s *groupServer) stop() {
-	s.t.Helper()
-	began := time.Now()
-	if err := s.running.Stop(); err != nil {
-		s.t.Fatal(err)
-	}
-	if took := time.Since(began); took > 15*time.Second {
-		s.t.Errorf("%s took %v to stop:\n%s", s.address, took, s.running.Log())
-	}
-}
-
-// ready is what somebody waits for who knows nothing but /readyz.
-func (s *groupServer) ready(ctx context.Context) {
-	s.t.Helper()
+// waitReady polls /readyz, as an orchestrator would.
+func waitReady(ctx context.Context, t *testing.T, s *rig.Server, admin string) {
+	t.Helper()
 	for {
-		if r, err := http.Get("http://" + s.admin + "/readyz"); err == nil {
+		if r, err := http.Get("http://" + admin + "/readyz"); err == nil {
 			_ = r.Body.Close()
 			if r.StatusCode == http.StatusOK {
 				return
@@ -61,23 +27,10 @@ func (s *groupServer) ready(ctx context.Context) {
 		}
 		select {
 		case <-ctx.Done():
-			s.t.Fatalf("%s does not become ready:\n%s", s.address, s.running.Log())
+			t.Fatalf("%s does not become ready:\n%s", admin, s.Log())
 		case <-time.After(20 * time.Millisecond):
 		}
 	}
-}
-
-func freeAddresses(t *testing.T, n int) (all []string) {
-	t.Helper()
-	for range n {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer l.Close()
-		all = append(all, l.Addr().String())
-	}
-	return all
 }
 
 // What operators do with three servers, while somebody holds a lock and others come and go: a directory is lost, a server joins that nobody can reach, all
@@ -86,18 +39,38 @@ func TestThreeServers(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
-	free := freeAddresses(t, 8)
-	var all []*groupServer
-	add := func(args ...string) *groupServer {
-		s := &groupServer{t: t, address: free[0], admin: free[1], dir: filepath.Join(t.TempDir(), "data"), args: args}
-		free = free[2:]
-		s.start()
-		t.Cleanup(func() { s.running.Kill() })
-		return s
+	must := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
 	}
-	first := add()
-	all = append(all, first, add("--join", first.address), add("--join", first.address))
-	c, err := client.Dial(first.address) // it learns of the others
+	const stray, nowhere = 3, "127.0.0.1:1" // a fourth server, and the address that it advertises
+	free, err := rig.FreeAddresses(8)
+	must(err)
+	dir, first, listen, admin := t.TempDir(), free[0], free[:4], free[4:]
+	cluster := &rig.Cluster{Addresses: listen[:3], Command: func(member int) *exec.Cmd {
+		cmd := exec.Command(os.Args[0], "--data", rig.MemberDir(dir, member), "--listen", listen[member], "--admin", admin[member], "--log-format", "json")
+		if member > 0 {
+			cmd.Args = append(cmd.Args, "--join", first)
+		}
+		if member == stray {
+			cmd.Args = append(cmd.Args, "--advertise", nowhere)
+		}
+		cmd.Env = append(os.Environ(), asProcess+"=1")
+		return cmd
+	}}
+	defer cluster.Close()
+	must(cluster.StartAll())
+	stop := func(member int) {
+		t.Helper()
+		s, began := cluster.Server(member), time.Now()
+		must(cluster.Stop(member))
+		if took := time.Since(began); took > 15*time.Second {
+			t.Errorf("%s took %v to stop:\n%s", listen[member], took, s.Log())
+		}
+	}
+	c, err := client.Dial(first) // it learns of the others
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -117,16 +90,13 @@ func TestThreeServers(t *testing.T) {
 			}
 		}
 	}
-	whole := func(members []client.MemberInfo) bool {
-		votes := 0
-		for _, m := range members {
-			if m.GetVotes() && m.GetWorks() {
-				votes++
-			}
+	healthy := func(when string) {
+		t.Helper()
+		if _, err := rig.WaitHealthy(ctx, c, cluster.Addresses); err != nil {
+			t.Fatalf("%s: %v", when, err)
 		}
-		return votes == 3 && len(members) == 3
 	}
-	until("three voters", whole)
+	healthy("three voters")
 
 	session, err := c.OpenSession(ctx)
 	if err != nil {
@@ -171,17 +141,13 @@ func TestThreeServers(t *testing.T) {
 		}
 	}
 
-	lost := all[1]
-	lost.running.Kill()
-	if err := os.RemoveAll(lost.dir); err != nil {
-		t.Fatal(err)
-	}
-	lost.start()
-	until("three voters after a directory was lost", whole)
+	must(cluster.Kill(1))
+	must(os.RemoveAll(rig.MemberDir(dir, 1)))
+	must(cluster.Start(1))
+	healthy("three voters after a directory was lost")
 	well("a directory was lost")
 
-	const nowhere = "127.0.0.1:1"
-	stray := add("--join", first.address, "--advertise", nowhere)
+	must(cluster.Start(stray))
 	var id uint64
 	until("a server that nobody can reach", func(members []client.MemberInfo) bool {
 		for _, m := range members {
@@ -195,16 +161,16 @@ func TestThreeServers(t *testing.T) {
 	if err := c.RemoveMember(ctx, id, "a test"); err != nil {
 		t.Fatal(err)
 	}
-	stray.running.Kill()
-	until("three voters without it", whole)
+	_ = cluster.Kill(stray) // it may have exited on its removal
+	healthy("three voters without it")
 
-	for _, s := range all {
-		s.stop()
+	for member := range cluster.Addresses {
+		stop(member)
 		well("a server was stopped")
-		s.start()
-		s.ready(ctx)
+		must(cluster.Start(member))
+		waitReady(ctx, t, cluster.Server(member), admin[member])
 	}
-	until("three voters after a restart of each", whole)
+	healthy("three voters after a restart of each")
 	well("each was restarted")
 
 	close(over)
@@ -214,12 +180,12 @@ func TestThreeServers(t *testing.T) {
 	if err := errors.Join(held.Unlock(ctx), session.Close(ctx)); err != nil {
 		t.Error(err)
 	}
-	for _, s := range all { // the last one has nobody to hand over to
-		s.stop()
+	for member := range cluster.Addresses { // the last one has nobody to hand over to
+		stop(member)
 	}
 	soon, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
-	if _, err := c.OpenSession(soon); err == nil || !strings.Contains(err.Error(), first.address) {
+	if _, err := c.OpenSession(soon); err == nil || !strings.Contains(err.Error(), first) {
 		t.Errorf("all are stopped: %v, wanted an error that names the server that the client was told of", err)
 	}
 }

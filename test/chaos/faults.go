@@ -20,41 +20,35 @@ func between(r *rand.Rand, least, most time.Duration) time.Duration {
 	return least + time.Duration(r.Int64N(int64(most-least)))
 }
 
-func send(g *group, member int, sig syscall.Signal) error {
-	return syscall.Kill(g.running[member].Pid(), sig)
-}
-
 var faults = []fault{
 	{"killed", func(g *group, member int, r *rand.Rand) error {
-		if err := g.kill(member); err != nil {
+		if err := g.Kill(member); err != nil {
 			return err
 		}
 		time.Sleep(between(r, 0, 3*time.Second))
-		return g.start(member)
+		return g.Start(member)
 	}},
 	{"stopped in order", func(g *group, member int, r *rand.Rand) error {
-		s := g.running[member]
-		g.running[member] = nil
-		if err := s.Stop(); err != nil {
+		if err := g.Stop(member); err != nil {
 			return err
 		}
 		time.Sleep(between(r, 0, time.Second))
-		return g.start(member)
+		return g.Start(member)
 	}},
 	{"frozen", func(g *group, member int, r *rand.Rand) error {
-		if err := send(g, member, syscall.SIGSTOP); err != nil {
+		if err := g.Signal(member, syscall.SIGSTOP); err != nil {
 			return err
 		}
 		time.Sleep(between(r, 100*time.Millisecond, 5*time.Second))
-		return send(g, member, syscall.SIGCONT)
+		return g.Signal(member, syscall.SIGCONT)
 	}},
 	{"slow", func(g *group, member int, r *rand.Rand) error {
 		for range 60 {
-			if err := send(g, member, syscall.SIGSTOP); err != nil {
+			if err := g.Signal(member, syscall.SIGSTOP); err != nil {
 				return err
 			}
 			time.Sleep(between(r, 10*time.Millisecond, 60*time.Millisecond))
-			if err := send(g, member, syscall.SIGCONT); err != nil {
+			if err := g.Signal(member, syscall.SIGCONT); err != nil {
 				return err
 			}
 			time.Sleep(between(r, time.Millisecond, 20*time.Millisecond))
@@ -99,17 +93,12 @@ var faults = []fault{
 	}},
 	{"killed, and all others", func(g *group, _ int, r *rand.Rand) error {
 		for i := range members {
-			if err := g.kill(i); err != nil {
+			if err := g.Kill(i); err != nil {
 				return err
 			}
 		}
 		time.Sleep(between(r, 0, time.Second))
-		for _, i := range r.Perm(members) {
-			if err := g.start(i); err != nil {
-				return err
-			}
-		}
-		return nil
+		return g.Start(r.Perm(members)...)
 	}},
 }
 

@@ -101,12 +101,10 @@ func run(ctx context.Context, c config) (err error) {
 			fmt.Printf("the data directories are kept: %s\n", dir)
 		}
 	}()
-	for i := range members {
-		if err := g.start(i); err != nil {
-			return err
-		}
+	if err := g.StartAll(); err != nil {
+		return err
 	}
-	if _, err := g.whole(ctx); err != nil {
+	if _, err := g.healthy(ctx); err != nil {
 		return err
 	}
 	w := &workers{lost: map[string]int{}}
@@ -138,7 +136,7 @@ func shake(ctx context.Context, c config, g *group, w *workers) error {
 	}
 	gaps := map[string][]time.Duration{}
 	for over := time.Now().Add(c.duration); time.Now().Before(over) && ctx.Err() == nil; {
-		leader, err := g.whole(ctx)
+		leader, err := g.healthy(ctx)
 		if err != nil {
 			return err
 		}
@@ -161,7 +159,7 @@ func shake(ctx context.Context, c config, g *group, w *workers) error {
 		if err := f.do(g, member, r); err != nil {
 			return fmt.Errorf("%s: %w", what, err)
 		}
-		if _, err := g.whole(ctx); err != nil {
+		if _, err := g.healthy(ctx); err != nil {
 			return fmt.Errorf("after member %d was %s: %w", member+1, f.name, err)
 		}
 		gaps[what] = append(gaps[what], gap())
@@ -174,7 +172,7 @@ func shake(ctx context.Context, c config, g *group, w *workers) error {
 	}
 	before := w.grants.Load()
 	for w.grants.Load() == before { // the clients have survived
-		if err := g.alive(); err != nil {
+		if err := g.Check(); err != nil {
 			return err
 		}
 		time.Sleep(time.Millisecond)

@@ -14,42 +14,30 @@ import (
 	"dlm/internal/testkit/rig"
 )
 
-// member is a server that can be restarted with another program.
-type member struct {
-	dir, address, admin, join string
-	process                   *rig.Server
-}
-
-func (m *member) start(t *testing.T, programs string) {
-	t.Helper()
-	args := []string{"--data", m.dir, "--listen", m.address, "--admin", m.admin, "--log-format", "json"}
-	if m.join != "" {
-		args = append(args, "--join", m.join)
-	}
-	process, err := rig.Start(exec.Command(filepath.Join(programs, "server"), args...))
-	if err != nil {
-		t.Fatal(err)
-	}
-	m.process = process
-	t.Cleanup(func() {
-		if process.Kill() && t.Failed() {
-			t.Logf("the log of %s:\n%s", m.address, process.Log())
-		}
-	})
-}
-
 // rollingUpgrade follows the manual's procedure on three members of a release, while that release's
 // dlm holds a lock and another waits for it. The holder appends under its token after each step.
 // The first member is the leader at the start, so both versions lead and follow each other.
 func rollingUpgrade(t *testing.T, old, today string) {
-	var (
-		members           [3]member
-		addresses, admins []string
-	)
-	for i := range members {
-		members[i] = member{dir: t.TempDir(), address: freeAddress(t), admin: freeAddress(t), join: members[0].address}
-		members[i].start(t, old)
-		addresses, admins = append(addresses, members[i].address), append(admins, members[i].admin)
+	free, err := rig.FreeAddresses(6)
+	if err != nil {
+		t.Fatal(err)
+	}
+	dir, addresses, admins := t.TempDir(), free[:3], free[3:]
+	version := old // of the next member to start
+	cluster := &rig.Cluster{Addresses: addresses, Command: func(member int) *exec.Cmd {
+		args := rig.MemberArgs(rig.MemberDir(dir, member), addresses, member)
+		return exec.Command(filepath.Join(version, "server"), append(args, "--admin", admins[member])...)
+	}}
+	defer func() {
+		for i, address := range addresses {
+			if s := cluster.Server(i); s != nil && t.Failed() {
+				t.Logf("the log of %s:\n%s", address, s.Log())
+			}
+		}
+		cluster.Close()
+	}()
+	if err := cluster.StartAll(); err != nil {
+		t.Fatal(err)
 	}
 	all := strings.Join(addresses, ",")
 	must := func(programs, text string) string {
@@ -72,11 +60,14 @@ func rollingUpgrade(t *testing.T, old, today string) {
 	waiter := startJob(t, old, all, `echo "$DLM_TOKEN"`)
 	must(old, `for i in $(seq 6000); do dlm locks | grep -q waiting && exit; sleep 0.01; done; exit 1`)
 
+	version = today
 	for _, i := range []int{1, 0, 2} {
-		if err := members[i].process.Stop(); err != nil {
+		if err := cluster.Stop(i); err != nil {
 			t.Fatal(err)
 		}
-		members[i].start(t, today)
+		if err := cluster.Start(i); err != nil {
+			t.Fatal(err)
+		}
 		must(old, healthy)
 		if i == 0 { // an upgraded member leads one that is not
 			must(today, "dlm members transfer "+addresses[1])

@@ -5,7 +5,6 @@ package docs
 import (
 	"context"
 	"fmt"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -116,39 +115,24 @@ func freePort(t *testing.T) string {
 	return l.Addr().String()
 }
 
-// process is a server process of its own, as an operator starts it.
+// process is a server process.
 type process struct {
+	*rig.Server
 	addr string
-	cmd  *exec.Cmd
-	log  *strings.Builder
 }
 
-func startProcess(t *testing.T, bin, data, addr string) *process {
+// startProcess returns once the server serves.
+func startProcess(t *testing.T, bin, data, addr string) process {
 	t.Helper()
-	p := &process{addr: addr, log: &strings.Builder{}}
-	p.cmd = exec.Command(filepath.Join(bin, "server"), "--listen", addr, "--data", data)
-	p.cmd.Stderr = p.log
-	if err := p.cmd.Start(); err != nil {
+	s, err := rig.Start(exec.Command(filepath.Join(bin, "server"), "--listen", addr, "--data", data, "--log-format", "json"))
+	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() {
-		if p.cmd.ProcessState == nil {
-			_ = p.cmd.Process.Kill()
-			_ = p.cmd.Wait()
-		}
-	})
-	for deadline := time.Now().Add(2 * time.Minute); ; time.Sleep(10 * time.Millisecond) {
-		c, err := net.Dial("tcp", addr)
-		if err == nil {
-			_ = c.Close()
-			return p
-		}
-		if time.Now().After(deadline) {
-			_ = p.cmd.Process.Kill()
-			_ = p.cmd.Wait()
-			t.Fatalf("the server does not serve: %v\n%s", err, p.log)
-		}
+	t.Cleanup(func() { s.Kill() })
+	if _, err := s.Ready(t.Context()); err != nil {
+		t.Fatal(err)
 	}
+	return process{s, addr}
 }
 
 // shell runs a script that must succeed, each part of each pipe of it.

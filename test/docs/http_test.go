@@ -25,8 +25,7 @@ func TestHTTPExamples(t *testing.T) {
 			server := startProcess(t, filepath.Join(dir, "bin"), data, addr)
 			e := runExample(t, c.program, c.file, addr)
 			first := e.step("step 1 token ")
-			_ = server.cmd.Process.Kill()
-			_ = server.cmd.Wait()
+			server.Kill()
 			startProcess(t, filepath.Join(dir, "bin"), data, addr)
 			if last := e.step("step 5 token "); last != first {
 				t.Errorf("the token was %s and is %s", first, last)

@@ -2,13 +2,9 @@ package gap
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strconv"
-	"syscall"
 	"time"
 
 	"dlm/internal/testkit/rig"
@@ -38,70 +34,41 @@ type Phase struct {
 
 // group is the processes of a subject.
 type group struct {
-	of      Subject
-	dir     string
-	members [Members]*process
+	rig.Cluster
+	of   Subject
+	dir  string
+	logs []*os.File // by member
 }
-
-type process struct {
-	cmd    *exec.Cmd
-	exited chan struct{}
-}
-
-func (g *group) start(member int) error {
-	dir := MemberDir(g.dir, member)
-	if err := os.MkdirAll(dir, 0o755); err != nil {
-		return err
-	}
-	log, err := os.OpenFile(filepath.Join(dir, "log"), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
-	if err != nil {
-		return err
-	}
-	defer log.Close()
-	p := &process{cmd: g.of.Command(member, dir), exited: make(chan struct{})}
-	p.cmd.Stdout, p.cmd.Stderr, p.cmd.SysProcAttr = log, log, rig.DieWithParent()
-	if err := p.cmd.Start(); err != nil {
-		return err
-	}
-	go func() {
-		_ = p.cmd.Wait()
-		close(p.exited)
-	}()
-	g.members[member] = p
-	return nil
-}
-
-// MemberDir is where a member has its files, and its log.
-func MemberDir(dir string, member int) string { return filepath.Join(dir, strconv.Itoa(member+1)) }
 
 func (g *group) startAll() error {
-	for i := range g.members {
-		if err := g.start(i); err != nil {
+	g.Command = func(member int) *exec.Cmd {
+		cmd := g.of.Command(member, rig.MemberDir(g.dir, member))
+		cmd.Stdout, cmd.Stderr = g.logs[member], g.logs[member]
+		return cmd
+	}
+	for member := range Members {
+		if err := os.MkdirAll(rig.MemberDir(g.dir, member), 0o755); err != nil {
+			return err
+		}
+		log, err := os.OpenFile(LogFile(g.dir, member), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
+		if err != nil {
+			return err
+		}
+		g.logs = append(g.logs, log)
+		if err := g.Start(member); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (p *process) signal(s syscall.Signal) error { return p.cmd.Process.Signal(s) }
+// LogFile returns the path of a member's log.
+func LogFile(dir string, member int) string { return filepath.Join(rig.MemberDir(dir, member), "log") }
 
-// gone waits for the end of the process.
-func (p *process) gone(ctx context.Context) error {
-	select {
-	case <-p.exited:
-		return nil
-	case <-ctx.Done():
-		return fmt.Errorf("%s does not end: %w", p.cmd.Path, context.Cause(ctx))
-	}
-}
-
-// end kills whoever is left.
+// end kills the members and closes their logs.
 func (g *group) end() {
-	for _, p := range g.members {
-		if p != nil {
-			if err := p.signal(syscall.SIGKILL); err == nil || errors.Is(err, os.ErrProcessDone) {
-				<-p.exited
-			}
-		}
+	g.Close()
+	for _, log := range g.logs {
+		_ = log.Close()
 	}
 }

@@ -101,9 +101,8 @@ func (g *group) once(ctx context.Context, l *load, w way) (r result, err error) 
 	if err := sleep(ctx, calmBefore); err != nil {
 		return r, err
 	}
-	p := g.members[leader]
 	r.since = time.Now()
-	if err := p.signal(w.signal); err != nil {
+	if err := g.Signal(leader, w.signal); err != nil {
 		return r, err
 	}
 	for {
@@ -134,14 +133,14 @@ func (g *group) once(ctx context.Context, l *load, w way) (r result, err error) 
 
 func (g *group) bringBack(ctx context.Context, member int, w way) error {
 	if w.signal == syscall.SIGSTOP {
-		return g.members[member].signal(syscall.SIGCONT)
+		return g.Signal(member, syscall.SIGCONT)
 	}
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	if err := g.members[member].gone(ctx); err != nil {
+	if err := g.Wait(ctx, member); err != nil {
 		return err
 	}
-	return g.start(member)
+	return g.Start(member)
 }
 
 func sleep(ctx context.Context, d time.Duration) error {

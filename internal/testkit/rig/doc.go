@@ -1,5 +1,5 @@
-// Package rig is what the goal programs and the crash test have in common: ways to break the path between a client and a
-// server, server processes that can be killed, and a ledger that knows what must be true afterwards.
+// Package rig is the harness for tests and benchmarks on real processes. It launches one Server or a
+// Cluster, injects faults between client and server, and keeps a ledger of what must hold afterwards.
 //
 //	client library ── Tap ── gRPC ── TCP ── Proxy ── TCP ── Server (a process)
 //	                   │                      │

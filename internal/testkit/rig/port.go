@@ -16,3 +16,16 @@ func Listen() (l net.Listener, err error) {
 	}
 	return nil, fmt.Errorf("100 ports from 15000 to 29999 cannot be listened on: %w", err)
 }
+
+// FreeAddresses returns n different addresses from [Listen], on which nothing listens any more.
+func FreeAddresses(n int) (addresses []string, err error) {
+	for range n {
+		l, err := Listen()
+		if err != nil {
+			return nil, err
+		}
+		defer l.Close()
+		addresses = append(addresses, l.Addr().String())
+	}
+	return addresses, nil
+}

@@ -16,8 +16,9 @@ import (
 
 // Server is a server process that can be killed.
 type Server struct {
-	cmd    *exec.Cmd
-	exited chan struct{}
+	cmd     *exec.Cmd
+	exited  chan struct{}
+	logCopy io.Writer // may be nil
 
 	mu      sync.Mutex
 	serving *Serving
@@ -39,9 +40,10 @@ func StartServer(program, dir string, args ...string) (*Server, error) {
 	return Start(exec.Command(program, append([]string{"--data", dir, "--listen", "127.0.0.1:0", "--log-format", "json"}, args...)...))
 }
 
-// Start starts a server whose log is JSON. It does not wait.
+// Start starts a server and does not wait. Ready works only if the server logs JSON. If cmd.Stderr
+// is set, it gets a copy of the log.
 func Start(cmd *exec.Cmd) (*Server, error) {
-	s := &Server{cmd: cmd, exited: make(chan struct{}), ready: make(chan struct{})}
+	s := &Server{cmd: cmd, logCopy: cmd.Stderr, exited: make(chan struct{}), ready: make(chan struct{})}
 	s.cmd.SysProcAttr = DieWithParent()
 	r, w, err := os.Pipe()
 	if err != nil {
@@ -62,6 +64,9 @@ func (s *Server) follow(r io.ReadCloser) {
 	lines := bufio.NewScanner(r)
 	for lines.Scan() {
 		s.line(lines.Bytes())
+		if s.logCopy != nil {
+			fmt.Fprintln(s.logCopy, lines.Text())
+		}
 	}
 	_ = r.Close()
 	_ = s.cmd.Wait()

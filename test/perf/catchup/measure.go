@@ -4,11 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"os"
-	"os/exec"
-	"path/filepath"
-	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -20,13 +16,10 @@ import (
 
 const members = 3
 
-// servers are the processes, and a client that knows all of them.
+// servers generates load through a client that knows all members.
 type servers struct {
-	o         options
-	dir       string
-	addresses [members]string
-	running   [members]*rig.Server
-	c         *client.Client
+	o options
+	c *client.Client
 }
 
 func measure(ctx context.Context, o options) (err error) {
@@ -40,16 +33,29 @@ func measure(ctx context.Context, o options) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
-	s := &servers{o: o, dir: dir}
-	defer s.end()
-	if err := s.startAll(); err != nil {
-		return err
-	}
-	away, err := s.whole(ctx)
+	cluster, err := rig.NewCluster(o.server, dir, members)
 	if err != nil {
 		return err
 	}
-	if err := s.running[away].Stop(); err != nil {
+	defer cluster.Close()
+	if err := cluster.StartAll(); err != nil {
+		return err
+	}
+	leader, err := cluster.WaitHealthy(ctx)
+	if err != nil {
+		return err
+	}
+	c, err := client.Dial(strings.Join(cluster.Addresses, ","))
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	s := &servers{o: o, c: c}
+	away := members - 1
+	if away == leader {
+		away--
+	}
+	if err := cluster.Stop(away); err != nil {
 		return err
 	}
 	began := time.Now()
@@ -68,10 +74,10 @@ func measure(ctx context.Context, o options) (err error) {
 	}
 	before := l.take()
 	began = time.Now()
-	if err := s.start(away); err != nil {
+	if err := cluster.Start(away); err != nil {
 		return err
 	}
-	if _, err := s.whole(ctx); err != nil {
+	if _, err := cluster.WaitHealthy(ctx); err != nil {
 		return err
 	}
 	took := time.Since(began)
@@ -84,72 +90,6 @@ func measure(ctx context.Context, o options) (err error) {
 		return fmt.Errorf("a client got an error meanwhile: %w", l.failed())
 	}
 	return nil
-}
-
-func (s *servers) startAll() error {
-	var free []net.Listener
-	for i := range s.addresses {
-		l, err := rig.Listen()
-		if err != nil {
-			return err
-		}
-		free = append(free, l)
-		s.addresses[i] = l.Addr().String()
-	}
-	for _, l := range free {
-		_ = l.Close()
-	}
-	for i := range s.addresses {
-		if err := s.start(i); err != nil {
-			return err
-		}
-	}
-	var err error
-	s.c, err = client.Dial(s.addresses[0], client.WithServers(s.addresses[1:]...))
-	return err
-}
-
-func (s *servers) start(i int) error {
-	args := []string{"--data", filepath.Join(s.dir, strconv.Itoa(i)), "--listen", s.addresses[i], "--log-format", "json"}
-	if i > 0 {
-		args = append(args, "--join", strings.Join(s.addresses[:], ","))
-	}
-	var err error
-	s.running[i], err = rig.Start(exec.Command(s.o.server, args...))
-	return err
-}
-
-func (s *servers) end() {
-	if s.c != nil {
-		_ = s.c.Close()
-	}
-	for _, p := range s.running {
-		if p != nil {
-			p.Kill()
-		}
-	}
-}
-
-// whole waits until all vote, answer and have the log, and gives one that does not lead.
-func (s *servers) whole(ctx context.Context) (follower int, err error) {
-	for {
-		all, err := s.c.Members(ctx)
-		works := 0
-		for _, m := range all {
-			if m.GetVotes() && m.GetWorks() {
-				works++
-			}
-			if !m.GetLeads() {
-				follower = slices.Index(s.addresses[:], m.GetMember().GetAddress())
-			}
-		}
-		if works == members && follower >= 0 {
-			return follower, nil
-		}
-		if sleep(ctx, 20*time.Millisecond) != nil {
-			return 0, fmt.Errorf("the three servers are no whole group: %w: %v, %v", context.Cause(ctx), all, err)
-		}
-	}
 }
 
 // index is where the leader's log ends.

@@ -5,14 +5,11 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"log/slog"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strconv"
-	"strings"
 	"sync"
 	"time"
 
@@ -25,7 +22,7 @@ import (
 type servers struct {
 	program   string
 	one       bool
-	addresses [gap.Members]string
+	addresses []string
 	watcher   *client.Client
 
 	mu      sync.Mutex
@@ -34,20 +31,11 @@ type servers struct {
 }
 
 func newServers(program string, one bool) (*servers, error) {
-	s := &servers{program: program, one: one}
-	var free []net.Listener
-	for i := range s.addresses {
-		l, err := rig.Listen()
-		if err != nil {
-			return nil, err
-		}
-		free = append(free, l)
-		s.addresses[i] = l.Addr().String()
+	addresses, err := rig.FreeAddresses(gap.Members)
+	if err != nil {
+		return nil, err
 	}
-	for _, l := range free {
-		_ = l.Close()
-	}
-	var err error
+	s := &servers{program: program, one: one, addresses: addresses}
 	s.watcher, err = client.Dial(s.addresses[0], client.WithServers(s.addresses[1:]...))
 	return s, err
 }
@@ -57,39 +45,11 @@ func (s *servers) subject() gap.Subject {
 }
 
 func (s *servers) command(member int, dir string) *exec.Cmd {
-	args := []string{"--data", filepath.Join(dir, "data"), "--listen", s.addresses[member], "--log-format", "json"}
-	if member > 0 {
-		args = append(args, "--join", strings.Join(s.addresses[:], ","))
-	}
-	return exec.Command(s.program, args...)
+	return exec.Command(s.program, rig.MemberArgs(filepath.Join(dir, "data"), s.addresses, member)...)
 }
 
-// leader waits until three vote, answer and have the log.
 func (s *servers) leader(ctx context.Context) (int, error) {
-	for {
-		all, err := s.watcher.Members(ctx)
-		leads, whole := -1, 0
-		for _, m := range all {
-			if m.GetVotes() && m.GetWorks() {
-				whole++
-			}
-			if m.GetLeads() {
-				for i, address := range s.addresses {
-					if m.GetMember().GetAddress() == address {
-						leads = i
-					}
-				}
-			}
-		}
-		if whole == gap.Members && leads >= 0 {
-			return leads, nil
-		}
-		select {
-		case <-time.After(50 * time.Millisecond):
-		case <-ctx.Done():
-			return 0, fmt.Errorf("the three servers are no whole group: %w: %v, %v", context.Cause(ctx), all, err)
-		}
-	}
+	return rig.WaitHealthy(ctx, s.watcher, s.addresses)
 }
 
 func (s *servers) client(ctx context.Context, number int) (func(context.Context) error, error) {
@@ -146,7 +106,7 @@ func (c connects) Handle(_ context.Context, r slog.Record) error {
 func (s *servers) phases(dir string, since time.Time) []gap.Phase {
 	noticed, elected := time.Time{}, time.Time{}
 	for i := range s.addresses {
-		f, err := os.Open(filepath.Join(gap.MemberDir(dir, i), "log"))
+		f, err := os.Open(gap.LogFile(dir, i))
 		if err != nil {
 			continue
 		}
