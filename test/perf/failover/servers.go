@@ -118,7 +118,7 @@ func (s *servers) phases(dir string, since time.Time) []gap.Phase {
 				Address string
 				Self    bool `json:"this_one"`
 			}
-			if json.Unmarshal(lines.Bytes(), &m) != nil || m.Time.Before(since) || m.Msg != "the group's leader" {
+			if json.Unmarshal(lines.Bytes(), &m) != nil || m.Time.Before(since) || m.Msg != "leader changed" {
 				continue
 			}
 			if m.Address == "" {
