@@ -6,6 +6,7 @@ import (
 	"net"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 
@@ -33,7 +34,14 @@ func startMember(t *testing.T, join ...string) (addr string, stop func()) {
 			return nil
 		}
 		if ln == nil {
-			if ln, err = net.Listen("tcp", addr); err != nil {
+			// A process that a parallel test has just forked holds the old socket until its exec.
+			for range 1000 {
+				if ln, err = net.Listen("tcp", addr); !errors.Is(err, syscall.EADDRINUSE) {
+					break
+				}
+				time.Sleep(10 * time.Millisecond)
+			}
+			if err != nil {
 				t.Error(err)
 				return nil
 			}
