@@ -200,7 +200,7 @@ disktest: ## test: test a real server on failing and full disks (needs strace an
 	$(GO) test ./test/disktest -v -timeout 30m -args -all
 
 figures: ## measure: run the Go benchmarks of server and client
-	$(GO) test ./test/perf/figures -run '^$$' -bench . -benchtime 5s -timeout 30m
+	$(GO) test -p 1 ./client ./grpcserver -run '^$$' -bench 'Pairs|ThousandWaiters' -benchtime 5s -timeout 30m
 
 clean: ## use: remove bin/ (never data/)
 	rm -rf bin

@@ -278,9 +278,6 @@ var rules = []rule{
 		pkg: "dlm/test/perf/costs", why: "this package is tests only",
 	},
 	{
-		pkg: "dlm/test/perf/figures", why: "this package is benchmarks only",
-	},
-	{
 		pkg: "dlm/test/architecture", why: "this package is a test only",
 	},
 	{
