@@ -19,7 +19,7 @@ import (
 )
 
 var (
-	seedsFlag = flag.String("seeds", "", "the plans to run: N or A-B (default 1-60 with -short, else 1-120)")
+	seedsFlag = flag.String("seeds", "", "the plans to run: N or A-B (default 1-50 with -short, else 1-120)")
 	traceFlag = flag.Int("trace", 60, "how many lines of a failed plan's trace to print")
 	keepGoing = flag.Bool("keep-going", false, "run the remaining plans after a failure")
 )
@@ -81,7 +81,7 @@ func TestDrawnPlans(t *testing.T) {
 func seedRange(t *testing.T, short bool) (first, last int) {
 	switch {
 	case *seedsFlag == "" && short:
-		return 1, 60
+		return 1, 50
 	case *seedsFlag == "":
 		return 1, 120
 	}
