@@ -62,7 +62,7 @@ type Config struct {
 	KeepAliveDelay time.Duration
 	// MarkDelay is how long the log rests before the last batch is marked as not torn. Default 1 s.
 	MarkDelay time.Duration
-	// Tick is the unit of raft's timeouts in a group of several voters: a leader is heard every tick, and given up after ten to twenty.
+	// Tick is the unit of raft's timeouts in a group of several voters: a leader is heard every tick, and given up after ten.
 	// Default 50 ms.
 	Tick time.Duration
 	// CompareEvery is how long changes of the lock table may go without the members of a group comparing their tables. They do so with each
