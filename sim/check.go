@@ -12,3 +12,18 @@ func Required() []string {
 		"L1", "L1 sole voter", "L2", "L3", "L3 watch", "L4", "L5",
 	}
 }
+
+// watcher is what the checkers in this package report to: the World, or a test.
+type watcher interface {
+	fail(number, format string, args ...any)
+	checked(number string)
+}
+
+// reporter is the World as package check sees it.
+type reporter struct{ w *World }
+
+func (r reporter) Fail(number, format string, args ...any) { r.w.fail(number, format, args...) }
+func (r reporter) Checked(number string)                   { r.w.checked(number) }
+
+// Begun counts how often a server has become the leader. Each leader restarts the request quotas.
+func (r reporter) Begun() uint64 { return uint64(r.w.counts["a server begins to lead"]) }

@@ -9,7 +9,7 @@ import "dlm/core"
 //
 // That their logs are the same, entry by entry, is the logChecker's.
 type groupChecker struct {
-	w       watcher
+	w       Reporter
 	states  map[uint64]uint64 // hash, by marked position
 	durable []uint64          // the last position on each server's disk
 	// Of a group that changes: whether a majority of its members has a position, and up to where that was so once.
@@ -20,7 +20,7 @@ type groupChecker struct {
 // stateEvery is the distance of marked positions.
 const stateEvery = 8
 
-func newGroupChecker(w watcher, servers int) *groupChecker {
+func newGroupChecker(w Reporter, servers int) *groupChecker {
 	return &groupChecker{w: w, states: map[uint64]uint64{}, durable: make([]uint64, servers)}
 }
 
@@ -34,9 +34,9 @@ func (g *groupChecker) applied(server int, index uint64, table *core.Core) {
 		g.states[index] = table.Hash()
 		return
 	}
-	g.w.checked("G5 same state")
+	g.w.Checked("G5 same state")
 	if table.Hash() != hash {
-		g.w.fail("G5", "the state of server %d at position %d is not that which others had there", server, index)
+		g.w.Fail("G5", "the state of server %d at position %d is not that which others had there", server, index)
 	}
 }
 
@@ -48,14 +48,14 @@ func (g *groupChecker) answered(index uint64) {
 	if len(g.durable) == 1 {
 		return
 	}
-	g.w.checked("G5 majority")
+	g.w.Checked("G5 majority")
 	if g.majority != nil {
 		switch {
 		case index <= g.safe:
 		case g.majority(index, g.durable):
 			g.safe = index
 		default:
-			g.w.fail("G5", "an answer of position %d leaves, and no majority of the members has it on the disk: theirs end at %d", index, g.durable)
+			g.w.Fail("G5", "an answer of position %d leaves, and no majority of the members has it on the disk: theirs end at %d", index, g.durable)
 		}
 		return
 	}
@@ -66,6 +66,6 @@ func (g *groupChecker) answered(index uint64) {
 		}
 	}
 	if have <= len(g.durable)/2 {
-		g.w.fail("G5", "an answer of position %d leaves, and %d of %d servers have it on the disk", index, have, len(g.durable))
+		g.w.Fail("G5", "an answer of position %d leaves, and %d of %d servers have it on the disk", index, have, len(g.durable))
 	}
 }

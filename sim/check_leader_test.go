@@ -19,7 +19,7 @@ func TestLeaderWatchRejects(t *testing.T) {
 		{"nobody leads, and one of three is well", func(time.Duration) bool { return false }, func(a, b int) bool { return a == 1 && b == 1 }, false},
 		{"nobody leads, and each hears the next one only", func(time.Duration) bool { return false }, func(a, b int) bool { return a == b || b == (a+1)%3 }, false},
 	} {
-		w := &complaints{}
+		w := &failures{}
 		l := &leaderWatch{w: w, servers: 3}
 		for at := lookEvery; at < 2*leaderlessMost; at += lookEvery {
 			l.look(at, c.led(at), c.hears)

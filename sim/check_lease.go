@@ -6,7 +6,7 @@ import "slices"
 // share it, and within its permits. It asks whenever anything has happened, and inside an event when an application is told of a hold. That is
 // every instant: between two events nothing can begin to be held, only end.
 type leaseChecker struct {
-	w      watcher
+	w      Reporter
 	claims []*claim
 	said   []*claim // those that were said to be held when all or these were asked last
 	// stirred: a process with a library has run since all were asked. Otherwise none that said no can say yes.
@@ -22,7 +22,7 @@ type leaseChecker struct {
 // claim is a hold that a library has told its application of.
 type claim struct {
 	client   int
-	naive    *naive // or else a client with an engine
+	naive    func(*claim) bool // asks a client without an engine whether it holds this; else nil
 	life     uint64
 	session  uint64
 	instance uint64
@@ -63,7 +63,7 @@ func (l *leaseChecker) check() {
 	}
 	for _, c := range l.said {
 		if c.lapsed {
-			l.w.fail("G2", "client %d holds %q under token %d again, after it had said that it does not", c.client, c.lock, c.token)
+			l.w.Fail("G2", "client %d holds %q under token %d again, after it had said that it does not", c.client, c.lock, c.token)
 		}
 	}
 }
@@ -75,7 +75,7 @@ func (l *leaseChecker) ask(claims []*claim) {
 		if c.yes = l.held(c); c.yes {
 			said = append(said, c)
 			if l.late(c) {
-				l.w.fail("G2", "client %d says that it holds %q under token %d, and in the log the time of that hold is over",
+				l.w.Fail("G2", "client %d says that it holds %q under token %d, and in the log the time of that hold is over",
 					c.client, c.lock, c.token)
 			}
 		} else {
@@ -86,7 +86,7 @@ func (l *leaseChecker) ask(claims []*claim) {
 	if len(said) == 0 {
 		return
 	}
-	l.w.checked("G2")
+	l.w.Checked("G2")
 	if len(said) == 1 {
 		return
 	}
@@ -122,16 +122,16 @@ func (l *leaseChecker) together(a *claim) {
 		}
 	}
 	if taken > a.permits {
-		l.w.fail("G2", "clients say that they hold %d permits of %q, it has %d; one is client %d under token %d", taken, a.lock, a.permits, a.client, a.token)
+		l.w.Fail("G2", "clients say that they hold %d permits of %q, it has %d; one is client %d under token %d", taken, a.lock, a.permits, a.client, a.token)
 	}
 }
 
 func (l *leaseChecker) clash(a, b *claim) {
 	if l.excused(a) || l.excused(b) {
-		l.w.checked("G2 excused")
+		l.w.Checked("G2 excused")
 		return
 	}
-	l.w.fail("G2", "client %d says that it holds %q under token %d, and so does client %d under token %d",
+	l.w.Fail("G2", "client %d says that it holds %q under token %d, and so does client %d under token %d",
 		a.client, a.lock, a.token, b.client, b.token)
 }
 

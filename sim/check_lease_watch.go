@@ -11,7 +11,7 @@ type leaseWatch struct {
 
 func newLeaseWatch(w *World) *leaseWatch {
 	l := &leaseWatch{world: w}
-	l.leaseChecker = leaseChecker{w: w, held: l.says, excused: l.excuse, late: l.outlived}
+	l.leaseChecker = leaseChecker{w: reporter{w}, held: l.says, excused: l.excuse, late: l.outlived}
 	return l
 }
 
@@ -38,7 +38,7 @@ func (l *leaseWatch) granted(c *client, session uint64, lock string, token uint6
 
 func (l *leaseWatch) says(k *claim) bool {
 	if k.naive != nil {
-		return k.naive.holds(k)
+		return k.naive(k)
 	}
 	c := l.world.clients[k.client]
 	if c.frozen != nil && k.lapsed {

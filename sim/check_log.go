@@ -12,10 +12,10 @@ import (
 	"dlm/core"
 )
 
-// watcher is whom the checkers report to: the World, or a test of theirs.
-type watcher interface {
-	fail(number, format string, args ...any)
-	checked(number string)
+// Reporter is whom the checkers report to: the World, or a test of theirs.
+type Reporter interface {
+	Fail(number, format string, args ...any)
+	Checked(number string)
 }
 
 // wire knows what clients have sent.
@@ -28,7 +28,7 @@ type wire interface {
 // answered, and holds G1, G3, G4, G5, G7, G8, G9, G10 and L3 against that, entry by entry. Nothing of it comes from core
 // but the answers that it judges.
 type logChecker struct {
-	w     watcher
+	w     Reporter
 	wire  wire
 	rates uint64 // by how much the rates of two clocks differ at most, in millionths
 
@@ -57,7 +57,7 @@ type logChecker struct {
 
 // newLogChecker makes one for a cluster that begins with these limits. rates says by how much the rates of any two clocks
 // really differ at most, in millionths, whatever the limits tell the cluster.
-func newLogChecker(w watcher, wire wire, limits *dlmv1.Limits, rates uint64) *logChecker {
+func newLogChecker(w Reporter, wire wire, limits *dlmv1.Limits, rates uint64) *logChecker {
 	return &logChecker{
 		w: w, wire: wire, rates: rates, limits: limits, revokedNow: map[uint64]unblocked{}, ranOut: map[uint64]time.Duration{},
 		opens: map[string]*dlmv1.Answer{}, openOps: map[string]uint64{},
@@ -68,9 +68,9 @@ func newLogChecker(w watcher, wire wire, limits *dlmv1.Limits, rates uint64) *lo
 // entry takes one applied entry, whose hash covers its outputs.
 func (l *logChecker) entry(trueNow time.Duration, index, stamp, hash uint64, reqs []*dlmv1.Request, out core.Output) {
 	if index <= l.index {
-		l.w.checked("G5")
+		l.w.Checked("G5")
 		if l.entries[index] != hash {
-			l.w.fail("G5", "log position %d was applied again and brought about something else", index)
+			l.w.Fail("G5", "log position %d was applied again and brought about something else", index)
 		}
 		return
 	}
@@ -78,7 +78,7 @@ func (l *logChecker) entry(trueNow time.Duration, index, stamp, hash uint64, req
 	l.entries[index] = hash
 	l.answers[index] = out.Answers
 	if stamp < l.now {
-		l.w.fail("G9", "position %d is stamped %d, after %d: cluster time went back", index, stamp, l.now)
+		l.w.Fail("G9", "position %d is stamped %d, after %d: cluster time went back", index, stamp, l.now)
 	}
 	l.now = max(l.now, stamp)
 	l.due(trueNow)
@@ -211,9 +211,9 @@ func refusal(a *dlmv1.Answer) bool {
 // request takes a request and its own answer; nil = it waits.
 func (l *logChecker) request(r *dlmv1.Request, a *dlmv1.Answer) {
 	at, op, ok := l.wire.sent(r)
-	l.w.checked("G4 sent")
+	l.w.Checked("G4 sent")
 	if !ok || op != hashOp(r) {
-		l.w.fail("G4", "position %d: request (%d, %d) is in the log, and nobody has sent it: %v", l.index, r.GetSession(), r.GetSequence(), r)
+		l.w.Fail("G4", "position %d: request (%d, %d) is in the log, and nobody has sent it: %v", l.index, r.GetSession(), r.GetSequence(), r)
 	}
 	switch op := r.GetOp().(type) {
 	case *dlmv1.Request_Open:
@@ -254,7 +254,7 @@ func (l *logChecker) request(r *dlmv1.Request, a *dlmv1.Answer) {
 			if want == dlmv1.Reason_REASON_LIMIT || want == dlmv1.Reason_REASON_INVALID {
 				number = "G10"
 			}
-			l.w.fail(number, "position %d: (%d, %d) waits, by the log before it the answer is %v", l.index, s.id, r.GetSequence(), want)
+			l.w.Fail(number, "position %d: (%d, %d) waits, by the log before it the answer is %v", l.index, s.id, r.GetSequence(), want)
 		}
 		l.enqueue(s, r)
 		return
@@ -270,14 +270,14 @@ func (l *logChecker) fresh(s *logSession, r *dlmv1.Request, a *dlmv1.Answer) boo
 	old := a.GetReason() == dlmv1.Reason_REASON_TOO_OLD
 	switch {
 	case s.passedOver(r.GetSequence()):
-		l.w.checked("G4 passed over")
+		l.w.Checked("G4 passed over")
 		if !old {
-			l.w.fail("G4", "position %d: (%d, %d) is awaited no longer and is not refused as too old: %v", l.index, s.id, r.GetSequence(), a)
+			l.w.Fail("G4", "position %d: (%d, %d) is awaited no longer and is not refused as too old: %v", l.index, s.id, r.GetSequence(), a)
 		}
 		return false
 	case s.revoked && !closes:
 		if a == nil || a.GetReason() != dlmv1.Reason_REASON_SESSION_REVOKED {
-			l.w.fail("G8", "position %d: request (%d, %d) of a revoked session got through: %v", l.index, s.id, r.GetSequence(), a)
+			l.w.Fail("G8", "position %d: request (%d, %d) of a revoked session got through: %v", l.index, s.id, r.GetSequence(), a)
 		}
 		return false
 	case a == nil || !refusal(a):
@@ -293,13 +293,13 @@ func (l *logChecker) fresh(s *logSession, r *dlmv1.Request, a *dlmv1.Answer) boo
 	if a.GetReason() == dlmv1.Reason_REASON_SESSION_EXPIRED {
 		number = "G9"
 	}
-	l.w.fail(number, "position %d: request (%d, %d) is refused with %v; its session lives and its sequence is new", l.index, s.id, r.GetSequence(), a.GetReason())
+	l.w.Fail(number, "position %d: request (%d, %d) is refused with %v; its session lives and its sequence is new", l.index, s.id, r.GetSequence(), a.GetReason())
 	return false
 }
 
 // gone judges the answer to a session or an instance that is no more.
 func (l *logChecker) gone(s *logSession, r *dlmv1.Request, a *dlmv1.Answer) {
-	l.w.checked("G8")
+	l.w.Checked("G8")
 	want := dlmv1.Reason_REASON_INSTANCE_FENCED
 	switch {
 	case s == nil:
@@ -309,47 +309,47 @@ func (l *logChecker) gone(s *logSession, r *dlmv1.Request, a *dlmv1.Answer) {
 	}
 	switch {
 	case a == nil || !refusal(a):
-		l.w.fail("G8", "position %d: request (%d, %d) of a session or instance that is no more got through", l.index, r.GetSession(), r.GetSequence())
+		l.w.Fail("G8", "position %d: request (%d, %d) of a session or instance that is no more got through", l.index, r.GetSession(), r.GetSequence())
 	case a.GetReason() != want:
 		number := "G8"
 		if a.GetReason() == dlmv1.Reason_REASON_SESSION_EXPIRED {
 			number = "G9"
 		}
-		l.w.fail(number, "position %d: request (%d, %d) is told %v, and the truth is %v", l.index, r.GetSession(), r.GetSequence(), a.GetReason(), want)
+		l.w.Fail(number, "position %d: request (%d, %d) is told %v, and the truth is %v", l.index, r.GetSession(), r.GetSequence(), a.GetReason(), want)
 	}
 }
 
 func (l *logChecker) duplicate(r *dlmv1.Request, a *dlmv1.Answer, slot *logSlot) {
-	l.w.checked("G4")
+	l.w.Checked("G4")
 	reason := a.GetReason()
 	switch {
 	case a == nil:
 		if !slot.waits() {
-			l.w.fail("G4", "position %d: (%d, %d) has an answer and now waits", l.index, r.GetSession(), r.GetSequence())
+			l.w.Fail("G4", "position %d: (%d, %d) has an answer and now waits", l.index, r.GetSession(), r.GetSequence())
 		}
 	case slot.forgettable && l.heldBy(r, slot) != nil && !proto.Equal(a, slot.answer):
 		// Forgotten, and yet in force: it is said anew.
-		l.w.checked("G8 said anew")
+		l.w.Checked("G8 said anew")
 		if h := l.heldBy(r, slot); reason != dlmv1.Reason_REASON_OK || !names(a, h) {
-			l.w.fail("G8", "position %d: (%d, %d) asks again for a lock that it holds under token %d, and is answered %v", l.index, r.GetSession(), r.GetSequence(), h.token, a)
+			l.w.Fail("G8", "position %d: (%d, %d) asks again for a lock that it holds under token %d, and is answered %v", l.index, r.GetSession(), r.GetSequence(), h.token, a)
 		}
 	case reason == dlmv1.Reason_REASON_TOO_OLD && !proto.Equal(a, slot.answer): // not its own result: a cancel's may be that
 		if !slot.forgettable || slot.waits() {
-			l.w.fail("G4", "position %d: (%d, %d) is awaited and was forgotten", l.index, r.GetSession(), r.GetSequence())
+			l.w.Fail("G4", "position %d: (%d, %d) is awaited and was forgotten", l.index, r.GetSession(), r.GetSequence())
 		}
 	case reason == dlmv1.Reason_REASON_SEQUENCE_REUSED:
 		if slot.digest == hashOp(r) {
-			l.w.fail("G4", "position %d: (%d, %d) is the same request and said to be another", l.index, r.GetSession(), r.GetSequence())
+			l.w.Fail("G4", "position %d: (%d, %d) is the same request and said to be another", l.index, r.GetSession(), r.GetSequence())
 		}
 	case slot.cancelledAt != 0 && slot.answer == nil:
 		// The first copy that comes after its cancel: it takes no effect and renews nothing.
-		l.w.checked("G8 cancel")
+		l.w.Checked("G8 cancel")
 		if reason != dlmv1.Reason_REASON_CANCELLED || a.GetIndex() != slot.cancelledAt {
-			l.w.fail("G8", "position %d: (%d, %d) was cancelled before it came, and is answered %v", l.index, r.GetSession(), r.GetSequence(), a)
+			l.w.Fail("G8", "position %d: (%d, %d) was cancelled before it came, and is answered %v", l.index, r.GetSession(), r.GetSequence(), a)
 		}
 		slot.answer, slot.digest = a, hashOp(r)
 	case slot.answer == nil || !proto.Equal(a, slot.answer):
-		l.w.fail("G4", "position %d: a duplicate of (%d, %d) got another answer: %v, first %v", l.index, r.GetSession(), r.GetSequence(), a, slot.answer)
+		l.w.Fail("G4", "position %d: a duplicate of (%d, %d) got another answer: %v, first %v", l.index, r.GetSession(), r.GetSequence(), a, slot.answer)
 	}
 }
 
@@ -369,17 +369,17 @@ func (l *logChecker) heldBy(r *dlmv1.Request, slot *logSlot) *logHold {
 func (l *logChecker) open(r *dlmv1.Request, op *dlmv1.Open, a *dlmv1.Answer, at time.Duration) {
 	key := string(op.GetKey())
 	if first := l.opens[key]; first != nil && !l.session(first.GetSession()).ended && l.wellFormed(r) {
-		l.w.checked("G4")
+		l.w.Checked("G4")
 		switch {
 		case a.GetReason() == dlmv1.Reason_REASON_SEQUENCE_REUSED && l.openOps[key] != hashOp(r):
 		case !proto.Equal(first, a):
-			l.w.fail("G4", "position %d: a duplicate of an open got another answer", l.index)
+			l.w.Fail("G4", "position %d: a duplicate of an open got another answer", l.index)
 		}
 		return
 	}
 	alive := uint64(0)
 	for _, s := range l.sessions {
-		alive += b2u(!s.ended)
+		alive += bit(!s.ended)
 	}
 	want := dlmv1.Reason_REASON_OK
 	if !l.wellFormed(r) {
@@ -394,7 +394,7 @@ func (l *logChecker) open(r *dlmv1.Request, op *dlmv1.Open, a *dlmv1.Answer, at 
 		return
 	}
 	if a.GetSession() <= l.lastSession {
-		l.w.fail("G3", "position %d: session id %d is given after %d: it may have been used", l.index, a.GetSession(), l.lastSession)
+		l.w.Fail("G3", "position %d: session id %d is given after %d: it may have been used", l.index, a.GetSession(), l.lastSession)
 		return
 	}
 	l.lastSession = a.GetSession()
@@ -403,9 +403,9 @@ func (l *logChecker) open(r *dlmv1.Request, op *dlmv1.Open, a *dlmv1.Answer, at 
 		ttl = l.limits.GetDefaultTtlNanos()
 	}
 	s := &logSession{id: a.GetSession(), who: l.rights.caller, ttl: ttl, deadline: l.now + ttl, instance: 1, lastSent: at, born: l.index, window: max(l.limits.GetWindow(), leastWindow)}
-	l.w.checked("G9")
+	l.w.Checked("G9")
 	if a.GetTtlNanos() != ttl || a.GetSessionDeadline() != s.deadline || a.GetInstance() != 1 {
-		l.w.fail("G9", "position %d: session %d with a TTL of %d opens at %d and is told: %v", l.index, s.id, ttl, l.now, a)
+		l.w.Fail("G9", "position %d: session %d with a TTL of %d opens at %d and is told: %v", l.index, s.id, ttl, l.now, a)
 	}
 	l.opens[key], l.openOps[key] = a, hashOp(r)
 	l.sessions = append(l.sessions, s)
@@ -424,17 +424,17 @@ func (l *logChecker) attach(r *dlmv1.Request, op *dlmv1.Attach, a *dlmv1.Answer,
 		l.gone(s, r, a)
 		return
 	}
-	l.w.checked("G8")
+	l.w.Checked("G8")
 	if a.GetReason() != dlmv1.Reason_REASON_OK {
 		if op.GetReplaces() == s.instance && l.wellFormed(r) {
-			l.w.fail("G8", "position %d: session %d lives, instance %d is to be replaced, and the attach is refused with %v", l.index, s.id, s.instance, a.GetReason())
+			l.w.Fail("G8", "position %d: session %d lives, instance %d is to be replaced, and the attach is refused with %v", l.index, s.id, s.instance, a.GetReason())
 		}
 		return
 	}
 	l.proven(s)
 	if a.GetInstance() != s.instance {
 		if a.GetInstance() != s.instance+1 || op.GetReplaces() != s.instance {
-			l.w.fail("G4", "position %d: an attach that replaces instance %d makes instance %d; the current one is %d",
+			l.w.Fail("G4", "position %d: an attach that replaces instance %d makes instance %d; the current one is %d",
 				l.index, op.GetReplaces(), a.GetInstance(), s.instance)
 		}
 		s.takeovers = append(s.takeovers, takeover{a.GetInstance(), l.index, s.deadline})
@@ -456,7 +456,7 @@ func (l *logChecker) attach(r *dlmv1.Request, op *dlmv1.Attach, a *dlmv1.Answer,
 	}
 	slices.SortFunc(have, func(a, b [2]uint64) int { return cmp.Compare(a[0], b[0]) })
 	if !slices.Equal(have, got) {
-		l.w.fail("G8", "position %d: attach to session %d answers the tokens and deadlines %v, it has %v", l.index, s.id, got, have)
+		l.w.Fail("G8", "position %d: attach to session %d answers the tokens and deadlines %v, it has %v", l.index, s.id, got, have)
 	}
 	l.lossesTold(s, a)
 	l.leaseTold(s, a, true)

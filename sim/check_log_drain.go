@@ -91,9 +91,9 @@ func (d *drainWatch) left(l *logChecker, w *logWait) {
 	if w.bound == 0 {
 		return
 	}
-	l.w.checked("L2")
+	l.w.Checked("L2")
 	if l.trueNow > w.bound {
-		l.w.fail("L2", "position %d: (%d, %d) waited until %v, it should have left its queue by %v", l.index, w.session, w.sequence, l.trueNow, w.bound)
+		l.w.Fail("L2", "position %d: (%d, %d) waited until %v, it should have left its queue by %v", l.index, w.session, w.sequence, l.trueNow, w.bound)
 	}
 }
 
@@ -103,7 +103,7 @@ func (d *drainWatch) overdue(l *logChecker, now time.Duration) (waiting bool) {
 		for _, w := range k.queue {
 			waiting = true
 			if w.bound != 0 && now > w.bound {
-				l.w.fail("L2", "(%d, %d) waits for %q at %v, it should have left its queue by %v", w.session, w.sequence, k.name, now, w.bound)
+				l.w.Fail("L2", "(%d, %d) waits for %q at %v, it should have left its queue by %v", w.session, w.sequence, k.name, now, w.bound)
 			}
 		}
 	}

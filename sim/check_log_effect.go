@@ -10,7 +10,7 @@ import (
 func (l *logChecker) enqueue(s *logSession, r *dlmv1.Request) {
 	op := r.GetAcquire()
 	if op == nil || op.WaitNanos != nil && op.GetWaitNanos() == 0 {
-		l.w.fail("G8", "position %d: (%d, %d) waits, but is no acquire that may", l.index, s.id, r.GetSequence())
+		l.w.Fail("G8", "position %d: (%d, %d) waits, but is no acquire that may", l.index, s.id, r.GetSequence())
 		return
 	}
 	var places []place
@@ -44,35 +44,35 @@ func (l *logChecker) enqueue(s *logSession, r *dlmv1.Request) {
 
 // grant checks G1, G3, G7 and that the grantee lives, and notes the hold.
 func (l *logChecker) grant(k *logLock, s *logSession, a *dlmv1.Answer, h *logHold, before []*logWait) {
-	l.w.checked("G1")
-	l.w.checked("G3")
-	l.w.checked("G7")
+	l.w.Checked("G1")
+	l.w.Checked("G3")
+	l.w.Checked("G7")
 	l.granted(k, s, h)
 	for _, other := range k.holds {
 		if !(other.shared && h.shared) {
-			l.w.fail("G1", "position %d: %q is granted under token %d while token %d holds it", l.index, k.name, a.GetToken(), other.token)
+			l.w.Fail("G1", "position %d: %q is granted under token %d while token %d holds it", l.index, k.name, a.GetToken(), other.token)
 		}
 	}
 	if h.permits > 0 {
-		l.w.checked("G1 permits")
+		l.w.Checked("G1 permits")
 		if !k.admits(h.manner) {
-			l.w.fail("G1", "position %d: %q has %d permits, and token %d gets %d beside those that are taken", l.index, k.name, h.permits, a.GetToken(), h.weight)
+			l.w.Fail("G1", "position %d: %q has %d permits, and token %d gets %d beside those that are taken", l.index, k.name, h.permits, a.GetToken(), h.weight)
 		}
 	}
 	if k.barred(l.now, h.shared) {
-		l.w.fail("G1", "position %d: %q is granted at %d, its lock-delay runs until %d", l.index, k.name, l.now, k.delayed)
+		l.w.Fail("G1", "position %d: %q is granted at %d, its lock-delay runs until %d", l.index, k.name, l.now, k.delayed)
 	}
 	if a.GetToken() <= l.lastToken {
-		l.w.fail("G3", "position %d: token %d is granted after token %d", l.index, a.GetToken(), l.lastToken)
+		l.w.Fail("G3", "position %d: token %d is granted after token %d", l.index, a.GetToken(), l.lastToken)
 	}
 	for _, w := range before {
 		if w.gone || w.deadline != 0 && w.deadline <= l.now {
 			continue
 		}
-		l.w.fail("G7", "position %d: (%d, %d) gets %q before (%d, %d), which waits longer", l.index, s.id, a.GetSequence(), k.name, w.session, w.sequence)
+		l.w.Fail("G7", "position %d: (%d, %d) gets %q before (%d, %d), which waits longer", l.index, s.id, a.GetSequence(), k.name, w.session, w.sequence)
 	}
 	if s.ended {
-		l.w.fail("G8", "position %d: %q is granted to session %d, which has ended", l.index, k.name, s.id)
+		l.w.Fail("G8", "position %d: %q is granted to session %d, which has ended", l.index, k.name, s.id)
 	}
 	l.lastToken = max(l.lastToken, a.GetToken())
 	h.session, h.token = s.id, a.GetToken()
@@ -83,7 +83,7 @@ func (l *logChecker) grant(k *logLock, s *logSession, a *dlmv1.Answer, h *logHol
 		h.deadline = l.now + h.limit
 	}
 	if h.deadline != a.GetHoldDeadline() {
-		l.w.fail("G9", "position %d: token %d is said to end at %d, its hold limit passes at %d", l.index, h.token, a.GetHoldDeadline(), h.deadline)
+		l.w.Fail("G9", "position %d: token %d is said to end at %d, its hold limit passes at %d", l.index, h.token, a.GetHoldDeadline(), h.deadline)
 	}
 	k.holds, k.changed = append(k.holds, h), true
 }
@@ -122,7 +122,7 @@ func (l *logChecker) waiting(a *dlmv1.Answer) (*logLock, *logWait, int) {
 func (l *logChecker) other(a *dlmv1.Answer) {
 	all := l.places(a)
 	if len(all) == 0 {
-		l.w.fail("G4", "position %d: an answer for (%d, %d), which neither asked nor waits", l.index, a.GetSession(), a.GetSequence())
+		l.w.Fail("G4", "position %d: an answer for (%d, %d), which neither asked nor waits", l.index, a.GetSession(), a.GetSequence())
 		return
 	}
 	w := all[0].w
@@ -147,9 +147,9 @@ func (l *logChecker) other(a *dlmv1.Answer) {
 	case dlmv1.Reason_REASON_OK:
 		l.grantAll(s, a, all, ahead)
 	case dlmv1.Reason_REASON_WAIT_TIMEOUT:
-		l.w.checked("G8")
+		l.w.Checked("G8")
 		if w.deadline == 0 || w.deadline > l.now {
-			l.w.fail("G8", "position %d: (%d, %d) times out at %d, its deadline is %d", l.index, w.session, w.sequence, l.now, w.deadline)
+			l.w.Fail("G8", "position %d: (%d, %d) times out at %d, its deadline is %d", l.index, w.session, w.sequence, l.now, w.deadline)
 		}
 	default:
 		l.waitsEnded = append(l.waitsEnded, endedWait{a, slot})
@@ -185,19 +185,19 @@ func (l *logChecker) rightlyEnded(a endedWait, reqs []*dlmv1.Request) {
 		slot := a.asked // the hold that was to be replaced is no more
 		right = slot != nil && slot.replaces != 0 && (s.ended || l.expectHold(s, slot.lock, slot.replaces, false) == reason)
 	}
-	l.w.checked(number)
+	l.w.Checked(number)
 	if !right {
-		l.w.fail(number, "position %d: (%d, %d) stops waiting at %d with %v, which is not so", l.index, s.id, a.GetSequence(), l.now, a.GetReason())
+		l.w.Fail(number, "position %d: (%d, %d) stops waiting at %d with %v, which is not so", l.index, s.id, a.GetSequence(), l.now, a.GetReason())
 	}
 }
 
 // current: is (lock, token) the session's hold? Otherwise an accepted operation breaks G3.
 func (l *logChecker) current(s *logSession, what, lock string, token uint64, exclusive bool) (*logLock, *logHold) {
-	l.w.checked("G3")
+	l.w.Checked("G3")
 	k := l.lock(lock)
 	h := k.hold(token)
 	if h == nil || h.session != s.id || h.revoked || exclusive && h.shared {
-		l.w.fail("G3", "position %d: %s under (%q, token %d) of session %d is accepted, it is not the current hold", l.index, what, lock, token, s.id)
+		l.w.Fail("G3", "position %d: %s under (%q, token %d) of session %d is accepted, it is not the current hold", l.index, what, lock, token, s.id)
 		return k, nil
 	}
 	return k, h
@@ -270,11 +270,11 @@ func (l *logChecker) effect(s *logSession, r *dlmv1.Request, a *dlmv1.Answer) {
 
 // cancel checks what a cancel says about its acquire: nobody must be left with a hold that nobody knows of.
 func (l *logChecker) cancel(s *logSession, op *dlmv1.Cancel, a *dlmv1.Answer) {
-	l.w.checked("G8 cancel")
+	l.w.Checked("G8 cancel")
 	target := s.slot(op.GetSequence())
 	if target == nil {
 		if a.GetCancelled() != dlmv1.Reason_REASON_CANCELLED {
-			l.w.fail("G8", "position %d: the cancel of (%d, %d), which has not come, is answered %v", l.index, s.id, op.GetSequence(), a)
+			l.w.Fail("G8", "position %d: the cancel of (%d, %d), which has not come, is answered %v", l.index, s.id, op.GetSequence(), a)
 		}
 		s.add(&logSlot{sequence: op.GetSequence(), cancelledAt: l.index})
 		return
@@ -286,7 +286,7 @@ func (l *logChecker) cancel(s *logSession, op *dlmv1.Cancel, a *dlmv1.Answer) {
 		}
 	}
 	if a.GetCancelled() != want || a.GetToken() != token || target.waits() || token != 0 && len(a.GetHolds()) != len(target.answer.GetHolds()) {
-		l.w.fail("G8", "position %d: the cancel of (%d, %d) is answered %v under token %d; what became of it is %v under token %d",
+		l.w.Fail("G8", "position %d: the cancel of (%d, %d) is answered %v under token %d; what became of it is %v under token %d",
 			l.index, s.id, op.GetSequence(), a.GetCancelled(), a.GetToken(), want, token)
 	}
 }
@@ -305,7 +305,7 @@ func (l *logChecker) renew(s *logSession, op *dlmv1.Renew, a *dlmv1.Answer) {
 		h.deadline = l.now + limit
 	}
 	if a.GetHoldDeadline() != h.deadline {
-		l.w.fail("G9", "position %d: token %d is renewed and said to end at %d, its hold limit passes at %d", l.index, h.token, a.GetHoldDeadline(), h.deadline)
+		l.w.Fail("G9", "position %d: token %d is renewed and said to end at %d, its hold limit passes at %d", l.index, h.token, a.GetHoldDeadline(), h.deadline)
 	}
 }
 
@@ -322,7 +322,7 @@ func (l *logChecker) revokeLock(op *dlmv1.Revoke, a *dlmv1.Answer) {
 		got = append(got, loss.GetToken())
 	}
 	if !slices.Equal(want, got) {
-		l.w.fail("G6", "position %d: a revoke of %q took the tokens %v, to take were %v", l.index, k.name, got, want)
+		l.w.Fail("G6", "position %d: a revoke of %q took the tokens %v, to take were %v", l.index, k.name, got, want)
 	}
 	for _, token := range want {
 		l.revoke(k, k.hold(token), op.GetNow())
@@ -332,7 +332,7 @@ func (l *logChecker) revokeLock(op *dlmv1.Revoke, a *dlmv1.Answer) {
 func (l *logChecker) revokeSession(op *dlmv1.RevokeSession) {
 	s := l.session(op.GetSession())
 	if s == nil || s.ended {
-		l.w.fail("G8", "position %d: session %d is no more and was revoked", l.index, op.GetSession())
+		l.w.Fail("G8", "position %d: session %d is no more and was revoked", l.index, op.GetSession())
 		return
 	}
 	s.revoked = true
@@ -357,15 +357,15 @@ func (l *logChecker) append(s *logSession, op *dlmv1.Append, a *dlmv1.Answer) {
 		l.files = append(l.files, f)
 		l.bounded("files", l.liveFiles(), l.limits.GetFiles())
 	}
-	l.w.checked("G4")
+	l.w.Checked("G4")
 	l.once(op.GetData())
 	if f.lock != op.GetLock() {
-		l.w.fail("G3", "position %d: an append to %q under %q is accepted, the file is bound to %q", l.index, f.name, op.GetLock(), f.lock)
+		l.w.Fail("G3", "position %d: an append to %q under %q is accepted, the file is bound to %q", l.index, f.name, op.GetLock(), f.lock)
 	}
 	length := uint64(len(f.data))
 	f.data = append(f.data, op.GetData()...)
 	if a.GetOffset() != length || a.GetLength() != uint64(len(f.data)) {
-		l.w.fail("G4", "position %d: an append of %d bytes to %q is answered offset %d and length %d, the file had %d bytes",
+		l.w.Fail("G4", "position %d: an append of %d bytes to %q is answered offset %d and length %d, the file had %d bytes",
 			l.index, len(op.GetData()), f.name, a.GetOffset(), a.GetLength(), length)
 	}
 	f.lengths = append(f.lengths, fileLength{l.index, uint64(len(f.data))})
@@ -376,7 +376,7 @@ func (l *logChecker) delete(s *logSession, op *dlmv1.Delete) {
 	l.current(s, "a delete", op.GetLock(), op.GetToken(), true)
 	f := l.file(op.GetFile())
 	if f == nil || f.lock != op.GetLock() {
-		l.w.fail("G3", "position %d: a delete of %q under %q is accepted; there is no such file of that lock", l.index, op.GetFile(), op.GetLock())
+		l.w.Fail("G3", "position %d: a delete of %q under %q is accepted; there is no such file of that lock", l.index, op.GetFile(), op.GetLock())
 		return
 	}
 	f.died = l.index
@@ -401,7 +401,7 @@ func (l *logChecker) lossesTold(s *logSession, a *dlmv1.Answer) {
 	}
 	slices.Sort(want)
 	if !slices.Equal(want, got) {
-		l.w.fail("G2", "position %d: session %d is renewed and told of the revoked tokens %v, they are %v", l.index, s.id, got, want)
+		l.w.Fail("G2", "position %d: session %d is renewed and told of the revoked tokens %v, they are %v", l.index, s.id, got, want)
 	}
 }
 
@@ -410,15 +410,15 @@ func (l *logChecker) notice(n *dlmv1.Notice) {
 	s := l.session(n.GetSession())
 	switch n.GetKind() {
 	case dlmv1.Notice_KIND_SESSION_LOST:
-		l.w.checked("G9")
+		l.w.Checked("G9")
 		right := s != nil && (s.ended && s.why == n.GetReason() || s.revoked && n.GetReason() == dlmv1.Reason_REASON_SESSION_REVOKED)
 		if !right {
-			l.w.fail("G9", "position %d: session %d is told that it is lost (%v) at %d, and it is not", l.index, n.GetSession(), n.GetReason(), l.now)
+			l.w.Fail("G9", "position %d: session %d is told that it is lost (%v) at %d, and it is not", l.index, n.GetSession(), n.GetReason(), l.now)
 		}
 	case dlmv1.Notice_KIND_LOCK_LOST:
-		l.w.checked("G9")
+		l.w.Checked("G9")
 		if h := l.lock(n.GetLock()).hold(n.GetToken()); h != nil && !h.revoked {
-			l.w.fail("G9", "position %d: session %d is told that it lost %q under token %d, and it did not", l.index, n.GetSession(), n.GetLock(), n.GetToken())
+			l.w.Fail("G9", "position %d: session %d is told that it lost %q under token %d, and it did not", l.index, n.GetSession(), n.GetLock(), n.GetToken())
 		}
 	}
 }
@@ -427,19 +427,19 @@ func (l *logChecker) notice(n *dlmv1.Notice) {
 func (l *logChecker) settled() {
 	for _, k := range l.locks {
 		for i, w := range k.queue {
-			l.w.checked("L3")
+			l.w.Checked("L3")
 			if w.gone {
-				l.w.fail("G8", "position %d: (%d, %d) still waits for %q, its session has ended", l.index, w.session, w.sequence, k.name)
+				l.w.Fail("G8", "position %d: (%d, %d) still waits for %q, its session has ended", l.index, w.session, w.sequence, k.name)
 			}
 			if w.deadline != 0 && w.deadline <= l.now {
-				l.w.fail("G8", "position %d: (%d, %d) still waits for %q after its time", l.index, w.session, w.sequence, k.name)
+				l.w.Fail("G8", "position %d: (%d, %d) still waits for %q after its time", l.index, w.session, w.sequence, k.name)
 			}
 			if l.couldHave(place{k, w, i}) {
-				l.w.fail("L3", "position %d: (%d, %d) waits for %q, which it could have", l.index, w.session, w.sequence, k.name)
+				l.w.Fail("L3", "position %d: (%d, %d) waits for %q, which it could have", l.index, w.session, w.sequence, k.name)
 			}
 		}
 		if k.handed.session != 0 {
-			l.w.fail("G7", "position %d: %q was handed over to session %d under token %d, which did not get it", l.index, k.name, k.handed.session, k.handed.token)
+			l.w.Fail("G7", "position %d: %q was handed over to session %d under token %d, which did not get it", l.index, k.name, k.handed.session, k.handed.token)
 			k.handed = handing{}
 		}
 		if k.changed {

@@ -70,7 +70,7 @@ func (l *logChecker) expectAcquire(s *logSession, op *dlmv1.Acquire) dlmv1.Reaso
 		}
 		free = free && len(k.queue) == 0 && k.delayed == 0 && k.admits(m)
 		full = full || uint64(len(k.queue)) >= l.limits.GetWaitersPerLock()
-		unused += b2u(!k.used())
+		unused += bit(!k.used())
 	}
 	switch {
 	case l.quotaExceeded(s.who, "locks", len(all)), l.placesOf(s)+uint64(len(all)) > l.limits.GetHoldsPerSession(), unused > 0 && l.usedLocks()+unused > l.limits.GetLocks():
@@ -152,27 +152,27 @@ func (l *logChecker) judge(s *logSession, r *dlmv1.Request, a *dlmv1.Answer, wan
 		got == dlmv1.Reason_REASON_LIMIT || got == dlmv1.Reason_REASON_INVALID
 	switch {
 	case limited:
-		l.w.checked("G10")
+		l.w.Checked("G10")
 		if got != want {
-			l.w.fail("G10", "position %d: (%d, %d) is answered %v; by the limits in force it is %v: %v", l.index, r.GetSession(), r.GetSequence(), got, want, r)
+			l.w.Fail("G10", "position %d: (%d, %d) is answered %v; by the limits in force it is %v: %v", l.index, r.GetSession(), r.GetSequence(), got, want, r)
 		}
 		if a.GetDetail() == "" || got == dlmv1.Reason_REASON_LIMIT && a.GetLimit() == 0 {
-			l.w.fail("G10", "position %d: (%d, %d) is over a limit and is not told which: %v", l.index, r.GetSession(), r.GetSequence(), a)
+			l.w.Fail("G10", "position %d: (%d, %d) is over a limit and is not told which: %v", l.index, r.GetSession(), r.GetSequence(), a)
 		}
 	case want == either && (got == dlmv1.Reason_REASON_OK || got == dlmv1.Reason_REASON_TOO_OLD):
 	default:
-		l.w.checked("G6")
+		l.w.Checked("G6")
 		if got != want {
-			l.w.fail("G6", "position %d: (%d, %d) is answered %v; by the log before it the answer is %v: %v", l.index, r.GetSession(), r.GetSequence(), got, want, r)
+			l.w.Fail("G6", "position %d: (%d, %d) is answered %v; by the log before it the answer is %v: %v", l.index, r.GetSession(), r.GetSequence(), got, want, r)
 		}
 	}
 	if got == dlmv1.Reason_REASON_OTHER_PERMITS {
 		if n, _ := l.lock(r.GetAcquire().GetLock()).named(); n != a.GetLimit() {
-			l.w.fail("G6", "position %d: (%d, %d) is told that the lock has %d permits, it has %d", l.index, r.GetSession(), r.GetSequence(), a.GetLimit(), n)
+			l.w.Fail("G6", "position %d: (%d, %d) is told that the lock has %d permits, it has %d", l.index, r.GetSession(), r.GetSequence(), a.GetLimit(), n)
 		}
 	}
 	if got != dlmv1.Reason_REASON_OK && a.GetDetail() == "" {
-		l.w.fail("G10", "position %d: (%d, %d) is refused with %v and without a word", l.index, r.GetSession(), r.GetSequence(), got)
+		l.w.Fail("G10", "position %d: (%d, %d) is refused with %v and without a word", l.index, r.GetSession(), r.GetSequence(), got)
 	}
 	if s == nil {
 		return
@@ -187,9 +187,9 @@ func (l *logChecker) judge(s *logSession, r *dlmv1.Request, a *dlmv1.Answer, wan
 
 // bounded checks that what has grown is within its limit.
 func (l *logChecker) bounded(what string, n, limit uint64) {
-	l.w.checked("G10")
+	l.w.Checked("G10")
 	if n > limit {
-		l.w.fail("G10", "position %d: there are %d %s, at most %d are allowed", l.index, n, what, limit)
+		l.w.Fail("G10", "position %d: there are %d %s, at most %d are allowed", l.index, n, what, limit)
 	}
 }
 
@@ -198,10 +198,10 @@ func (l *logChecker) placesOf(s *logSession) (n uint64) {
 	n = uint64(len(l.unconfirmed(s)))
 	for _, k := range l.locks {
 		for _, h := range k.holds {
-			n += b2u(h.session == s.id)
+			n += bit(h.session == s.id)
 		}
 		for _, w := range k.queue {
-			n += b2u(w.session == s.id)
+			n += bit(w.session == s.id)
 		}
 	}
 	return n
@@ -209,14 +209,14 @@ func (l *logChecker) placesOf(s *logSession) (n uint64) {
 
 func (l *logChecker) usedLocks() (n uint64) {
 	for _, k := range l.locks {
-		n += b2u(k.used())
+		n += bit(k.used())
 	}
 	return n
 }
 
 func (l *logChecker) liveFiles() (n uint64) {
 	for _, f := range l.files {
-		n += b2u(f.died == 0)
+		n += bit(f.died == 0)
 	}
 	return n
 }

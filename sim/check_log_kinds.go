@@ -64,7 +64,7 @@ func wellCounted(a *dlmv1.Acquire) bool {
 // asGranted checks that a client which was told of a hold has it in the manner that its application asked for.
 func (l *logChecker) asGranted(lock string, token uint64, a *dlmv1.Acquire) {
 	if h := l.lock(lock).hold(token); h != nil && h.manner != mannerOf(a) {
-		l.w.fail("G6", "an application that asked for %q as %+v has it under token %d as %+v", lock, mannerOf(a), token, h.manner)
+		l.w.Fail("G6", "an application that asked for %q as %+v has it under token %d as %+v", lock, mannerOf(a), token, h.manner)
 	}
 }
 
@@ -94,10 +94,10 @@ func (l *logChecker) handOver(k *logLock, op *dlmv1.Release, a *dlmv1.Answer) {
 		}
 	}
 	if can != (a.GetToken() != 0) {
-		l.w.fail("G7", "position %d: %q is released in favour of session %d, which could have it: %v; it is said to get token %d", l.index, k.name, op.GetTo(), can, a.GetToken())
+		l.w.Fail("G7", "position %d: %q is released in favour of session %d, which could have it: %v; it is said to get token %d", l.index, k.name, op.GetTo(), can, a.GetToken())
 	}
 	if can {
-		l.w.checked("G7 handed over")
+		l.w.Checked("G7 handed over")
 		k.handed = handing{op.GetTo(), a.GetToken()}
 	}
 }

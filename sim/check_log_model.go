@@ -349,18 +349,18 @@ func (l *logChecker) renewed(s *logSession, sent time.Duration) {
 
 // leaseTold judges the lease that an answer tells. lists: it names the lost holds.
 func (l *logChecker) leaseTold(s *logSession, a *dlmv1.Answer, lists bool) {
-	l.w.checked("G2 told")
+	l.w.Checked("G2 told")
 	if lease, unsure := l.revokedLease(s); unsure && !lists && a.GetSessionDeadline() > lease && l.version != core.Version1 {
-		l.w.fail("G2", "position %d: session %d is told the deadline %d, and not that a hold was revoked when its lease ended at %d: it could believe in it beside the next holder",
+		l.w.Fail("G2", "position %d: session %d is told the deadline %d, and not that a hold was revoked when its lease ended at %d: it could believe in it beside the next holder",
 			l.index, s.id, a.GetSessionDeadline(), lease)
 	}
 	want := s.deadline
 	if s.frozen != 0 && !lists {
 		want = s.frozen
 	}
-	l.w.checked("G9")
+	l.w.Checked("G9")
 	if a.GetSessionDeadline() != want {
-		l.w.fail("G9", "position %d: session %d is told the deadline %d, by its renewals it is %d", l.index, s.id, a.GetSessionDeadline(), want)
+		l.w.Fail("G9", "position %d: session %d is told the deadline %d, by its renewals it is %d", l.index, s.id, a.GetSessionDeadline(), want)
 	}
 }
 
@@ -374,9 +374,9 @@ func (l *logChecker) due(trueNow time.Duration) {
 		if s.ended || s.deadline > l.now {
 			continue
 		}
-		l.w.checked("G9")
+		l.w.Checked("G9")
 		if early := s.lastSent + time.Duration(float64(s.ttl)/(1+float64(l.rates)/1e6)) - trueNow; early > time.Microsecond {
-			l.w.fail("G9", "session %d expires %v before TTL/rho has passed since its last renewal was sent", s.id, early)
+			l.w.Fail("G9", "session %d expires %v before TTL/rho has passed since its last renewal was sent", s.id, early)
 		}
 		why := dlmv1.Reason_REASON_SESSION_EXPIRED
 		if s.revoked {

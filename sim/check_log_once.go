@@ -12,10 +12,10 @@ func (l *logChecker) once(data []byte) {
 	if l.written == nil {
 		l.written = map[string]uint64{}
 	}
-	l.w.checked("G4 once")
+	l.w.Checked("G4 once")
 	key := string(data[:min(len(data), 4*distinctBytes)])
 	if at, twice := l.written[key]; twice {
-		l.w.fail("G4", "position %d: bytes are appended that were appended at position %d: one call took effect under two sequences", l.index, at)
+		l.w.Fail("G4", "position %d: bytes are appended that were appended at position %d: one call took effect under two sequences", l.index, at)
 	}
 	l.written[key] = l.index
 }

@@ -17,12 +17,12 @@ func (l *logChecker) read(r *dlmv1.Read, a *dlmv1.ReadAnswer, acked uint64) {
 	if a.GetIndex() == 0 {
 		return
 	}
-	l.w.checked("G6 read")
+	l.w.Checked("G6 read")
 	if a.GetIndex() < acked {
-		l.w.fail("G6", "a read saw position %d, though position %d had been answered before it began", a.GetIndex(), acked)
+		l.w.Fail("G6", "a read saw position %d, though position %d had been answered before it began", a.GetIndex(), acked)
 	}
 	if wrong := l.wrong(r, a); wrong != "" {
-		l.w.fail("G6", "a read at position %d saw %s", a.GetIndex(), wrong)
+		l.w.Fail("G6", "a read at position %d saw %s", a.GetIndex(), wrong)
 	}
 }
 

@@ -17,8 +17,8 @@ import (
 // complaints collects what a checker reports.
 type complaints struct{ got []string }
 
-func (c *complaints) checked(string) {}
-func (c *complaints) fail(number, format string, args ...any) {
+func (c *complaints) Checked(string) {}
+func (c *complaints) Fail(number, format string, args ...any) {
 	c.got = append(c.got, number+" "+fmt.Sprintf(format, args...))
 }
 
@@ -167,7 +167,7 @@ type sentAll struct{}
 
 func (sentAll) sent(r *dlmv1.Request) (time.Duration, uint64, bool) { return 0, hashOp(r), true }
 
-func testLog(w watcher) *logChecker {
+func testLog(w Reporter) *logChecker {
 	limits := core.DefaultLimits()
 	limits.MinTtlNanos = 1
 	return newLogChecker(w, sentAll{}, limits, 0)

@@ -137,9 +137,9 @@ func (l *logChecker) acquired(s *logSession, op *dlmv1.Acquire, a *dlmv1.Answer)
 func (l *logChecker) grantAll(s *logSession, a *dlmv1.Answer, all []place, ahead [][]*logWait) {
 	holds := a.GetHolds()
 	if len(all) > 1 || all[0].w.replaces != 0 {
-		l.w.checked("G1 together")
+		l.w.Checked("G1 together")
 		if len(holds) != len(all) || a.GetToken() != holds[0].GetToken() {
-			l.w.fail("G1", "position %d: (%d, %d) asks for %d locks, all or none, and is answered %v", l.index, s.id, a.GetSequence(), len(all), a)
+			l.w.Fail("G1", "position %d: (%d, %d) asks for %d locks, all or none, and is answered %v", l.index, s.id, a.GetSequence(), len(all), a)
 			return
 		}
 	} else {
@@ -148,7 +148,7 @@ func (l *logChecker) grantAll(s *logSession, a *dlmv1.Answer, all []place, ahead
 	for i, p := range all {
 		x := holds[i]
 		if x.GetLock() != p.k.name {
-			l.w.fail("G1", "position %d: (%d, %d) asks for %q and is answered %v", l.index, s.id, a.GetSequence(), p.k.name, a)
+			l.w.Fail("G1", "position %d: (%d, %d) asks for %q and is answered %v", l.index, s.id, a.GetSequence(), p.k.name, a)
 			return
 		}
 		h := &logHold{limit: p.w.limit, delay: p.w.delay, manner: p.w.manner, value: p.w.value}
@@ -165,7 +165,7 @@ func (l *logChecker) replace(k *logLock, s *logSession, w *logWait, now *logHold
 	if old == nil {
 		return
 	}
-	l.w.checked("G1 change of mode")
+	l.w.Checked("G1 change of mode")
 	k.drop(old, l.now, false)
 	now.limit, now.deadline, now.goesOn, now.former = old.limit, old.deadline, true, append(old.former, old.token)
 	if now.delay == 0 {
@@ -211,6 +211,6 @@ func (l *logChecker) quotaExceeded(caller, of string, more int) bool {
 	if most == 0 {
 		return false
 	}
-	l.w.checked("G10 quotas")
+	l.w.Checked("G10 quotas")
 	return l.clientHas(caller, of)+uint64(more) > most
 }

@@ -12,7 +12,7 @@ import (
 // replyChecker watches what crosses the wire: equal replies to equal requests (G4), that every reply is in the log (G5),
 // and that what takes effect after a call began lies behind everything that had been answered by then (G6).
 type replyChecker struct {
-	w     watcher
+	w     Reporter
 	log   *logChecker
 	first map[requestID]*dlmv1.Answer
 	out   map[requestID]*sending
@@ -38,7 +38,7 @@ type sending struct {
 	lives bool   // it is a keep-alive of the library, which minds its window
 }
 
-func newReplyChecker(w watcher) *replyChecker {
+func newReplyChecker(w Reporter) *replyChecker {
 	return &replyChecker{w: w, first: map[requestID]*dlmv1.Answer{}, out: map[requestID]*sending{}}
 }
 
@@ -51,7 +51,7 @@ func (c *replyChecker) request(now time.Duration, r *dlmv1.Request) {
 		return
 	}
 	if before.op != hashOp(r) {
-		c.w.fail("G4", "(%d, %d) is sent for two different operations, now %v", id.session, id.sequence, r)
+		c.w.Fail("G4", "(%d, %d) is sent for two different operations, now %v", id.session, id.sequence, r)
 	}
 }
 
@@ -70,13 +70,13 @@ func (c *replyChecker) answer(a *dlmv1.Answer) {
 		return
 	}
 	c.acked = max(c.acked, a.GetIndex())
-	c.w.checked("G5 reply")
+	c.w.Checked("G5 reply")
 	found := false
 	for _, logged := range c.log.answers[a.GetIndex()] {
 		found = found || proto.Equal(logged, a)
 	}
 	if !found && !c.log.told(a) {
-		c.w.fail("G5", "an answer that the log does not hold at position %d: %v", a.GetIndex(), a)
+		c.w.Fail("G5", "an answer that the log does not hold at position %d: %v", a.GetIndex(), a)
 	}
 	if refusal(a) || a.GetSequence() == 0 {
 		return // opens and attaches are compared in the log
@@ -87,7 +87,7 @@ func (c *replyChecker) answer(a *dlmv1.Answer) {
 		c.first[id] = a
 		return
 	}
-	c.w.checked("G4 reply")
+	c.w.Checked("G4 reply")
 	if a.GetToken() != 0 && a.GetToken() == first.GetToken() && a.GetReason() == first.GetReason() {
 		return // a grant that was forgotten is said anew: the log checker has judged it
 	}
@@ -95,31 +95,31 @@ func (c *replyChecker) answer(a *dlmv1.Answer) {
 		return // likewise, of several locks
 	}
 	if !proto.Equal(first, a) {
-		c.w.fail("G4", "two answers to (%d, %d): %v and %v", a.GetSession(), a.GetSequence(), first, a)
+		c.w.Fail("G4", "two answers to (%d, %d): %v and %v", a.GetSession(), a.GetSequence(), first, a)
 	}
 }
 
 // refused: only these may be said before the log, for any of them leaves the request as if it had never come.
 func (c *replyChecker) refused(a *dlmv1.Answer) {
-	c.w.checked("G4 reply")
+	c.w.Checked("G4 reply")
 	switch a.GetReason() {
 	case dlmv1.Reason_REASON_INVALID, dlmv1.Reason_REASON_UNSUPPORTED, dlmv1.Reason_REASON_NOT_LEADER,
 		dlmv1.Reason_REASON_OVERLOADED, dlmv1.Reason_REASON_UNAVAILABLE, dlmv1.Reason_REASON_WINDOW_FULL,
 		dlmv1.Reason_REASON_SEQUENCE_REUSED, dlmv1.Reason_REASON_DISK_FULL:
 		if a.GetReason() == dlmv1.Reason_REASON_INVALID && a.GetLimit() != 0 && a.GetSequence() != 0 {
-			c.w.fail("G4", "(%d, %d) is refused for good by a limit that may be raised, and not in the log: a copy of it could take effect later: %v",
+			c.w.Fail("G4", "(%d, %d) is refused for good by a limit that may be raised, and not in the log: a copy of it could take effect later: %v",
 				a.GetSession(), a.GetSequence(), a)
 		}
 		// The library keeps room for keep-alives in the window that its session was opened with.
 		if a.GetReason() == dlmv1.Reason_REASON_WINDOW_FULL && c.keepAlive(a) {
-			c.w.fail("L4", "the keep-alive (%d, %d) is refused, for want of room in the window: a client that renews would lose its session: %v",
+			c.w.Fail("L4", "the keep-alive (%d, %d) is refused, for want of room in the window: a client that renews would lose its session: %v",
 				a.GetSession(), a.GetSequence(), a)
 		}
 		if a.GetDetail() == "" {
-			c.w.fail("G10", "(%d, %d) is refused with %v and without a word", a.GetSession(), a.GetSequence(), a.GetReason())
+			c.w.Fail("G10", "(%d, %d) is refused with %v and without a word", a.GetSession(), a.GetSequence(), a.GetReason())
 		}
 	default:
-		c.w.fail("G4", "(%d, %d) is answered before the log with what only the log may say: %v", a.GetSession(), a.GetSequence(), a)
+		c.w.Fail("G4", "(%d, %d) is answered before the log with what only the log may say: %v", a.GetSession(), a.GetSequence(), a)
 	}
 }
 
@@ -140,21 +140,28 @@ func (c *replyChecker) keepAlive(a *dlmv1.Answer) bool {
 	return only
 }
 
+// callStart is the state of the run when a client made a call.
+type callStart struct {
+	op    *dlmv1.Request
+	made  time.Duration
+	acked uint64 // the highest index that any client had been answered from
+}
+
 // ended: a call ends with an answer. It took effect after everything that had been answered when the call was made.
-func (c *replyChecker) ended(k *call, a *dlmv1.Answer) {
+func (c *replyChecker) ended(k callStart, a *dlmv1.Answer) {
 	if a.GetIndex() == 0 {
 		return
 	}
-	c.w.checked("G6 order")
+	c.w.Checked("G6 order")
 	before := a.GetIndex() <= k.acked
 	if a.GetReason() == dlmv1.Reason_REASON_INSTANCE_FENCED {
 		before = a.GetIndex() < k.acked // may be said from applied state
 	}
-	if before && k.asked.op.GetRelease() != nil {
+	if before && k.op.GetRelease() != nil {
 		before = !c.sentBefore(a, k.made) // the engine was giving it back already, and the call has joined
 	}
 	if before {
-		c.w.fail("G6", "a call took effect at position %d, though position %d had been answered before it was made: %v", a.GetIndex(), k.acked, a)
+		c.w.Fail("G6", "a call took effect at position %d, though position %d had been answered before it was made: %v", a.GetIndex(), k.acked, a)
 	}
 }
 

@@ -73,7 +73,7 @@ func TestReplyCheckerComparesCopies(t *testing.T) {
 // What had been answered when a call was made lies before it.
 func TestReplyCheckerKnowsTheOrder(t *testing.T) {
 	w, c := replies()
-	k := &call{acked: 5, made: time.Second, asked: asked{op: write("a", 10)}}
+	k := callStart{acked: 5, made: time.Second, op: write("a", 10)}
 	c.ended(k, answered(1, 1, 6, 0))
 	if len(w.got) != 0 {
 		t.Fatalf("complains %q of a call that took effect after what came before it", w.got)

@@ -3,7 +3,7 @@ package sim
 // termChecker checks that no two processes lead in one term, and that none leads in a term before one that its server led in (G5). Whoever
 // leads has the votes of a majority, its own among them, and a vote must not be forgotten.
 type termChecker struct {
-	w       watcher
+	w       Reporter
 	led     map[uint64]reign // by term
 	highest map[int]uint64   // term, by server
 	newest  uint64           // of all
@@ -27,12 +27,12 @@ func (t *termChecker) leads(server int, life, term uint64) bool {
 	if t.led == nil {
 		t.led, t.highest = map[uint64]reign{}, map[int]uint64{}
 	}
-	t.w.checked("G5 term")
+	t.w.Checked("G5 term")
 	if other, led := t.led[term]; led && other.server != server {
-		t.w.fail("G5", "server %d leads in term %d, and server %d led in it", server, term, other.server)
+		t.w.Fail("G5", "server %d leads in term %d, and server %d led in it", server, term, other.server)
 	}
 	if term <= t.highest[server] {
-		t.w.fail("G5", "the server leads in term %d, and its former process led in term %d: a vote was forgotten", term, t.highest[server])
+		t.w.Fail("G5", "the server leads in term %d, and its former process led in term %d: a vote was forgotten", term, t.highest[server])
 	}
 	t.led[term], t.highest[server] = now, max(t.highest[server], term)
 	t.newest = max(t.newest, term)

@@ -12,7 +12,7 @@ import (
 //	twin    snapshot --entries--> compare, snapshot --entries--> compare, snapshot --entries-->
 //	server  snapshot of its disk --entries of its disk--> compare at each start and each comparison of the twin
 type twinChecker struct {
-	w         watcher
+	w         Reporter
 	log, twin *core.Core
 	index     uint64 // of the newest entry
 	since     int    // entries since the twin's snapshot
@@ -23,7 +23,7 @@ type twinChecker struct {
 // twinEvery is how many entries the twin gets after each snapshot: enough for what a snapshot lost to be asked for.
 const twinEvery = 24
 
-func newTwinChecker(w watcher, cfg core.Config) (*twinChecker, error) {
+func newTwinChecker(w Reporter, cfg core.Config) (*twinChecker, error) {
 	log, err := core.New(cfg)
 	if err != nil {
 		return nil, err
@@ -43,16 +43,16 @@ func (t *twinChecker) entry(index uint64, b *dlmv1.Batch, hash uint64, server *c
 	}
 	t.index = index
 	if hashEntry(b.GetStamp(), b.GetRequests(), t.log.Replay(index, b)) != hash {
-		t.w.fail("G5", "position %d brings about something else by the whole log than by the server's snapshot and the log after it", index)
+		t.w.Fail("G5", "position %d brings about something else by the whole log than by the server's snapshot and the log after it", index)
 	}
-	t.w.checked("G5 twin")
+	t.w.Checked("G5 twin")
 	if hashEntry(b.GetStamp(), b.GetRequests(), t.twin.Replay(index, b)) != hash {
-		t.w.fail("G5", "position %d brings about something else by a snapshot of position %d and the log after it than by the whole log", index, index-uint64(t.since)-1)
+		t.w.Fail("G5", "position %d brings about something else by a snapshot of position %d and the log after it than by the whole log", index, index-uint64(t.since)-1)
 	}
 	if t.since++; t.since >= twinEvery {
 		t.compare(server)
 		if t.twin.Hash() != t.logState() {
-			t.w.fail("G5", "the state at position %d is another by a snapshot of about %d entries before and the log after it than by the whole log", index, t.since)
+			t.w.Fail("G5", "the state at position %d is another by a snapshot of about %d entries before and the log after it than by the whole log", index, t.since)
 		}
 		t.renew()
 	}
@@ -62,12 +62,12 @@ func (t *twinChecker) entry(index uint64, b *dlmv1.Batch, hash uint64, server *c
 func (t *twinChecker) renew() {
 	twin, err := core.Restore(t.log.Snapshot())
 	if err != nil {
-		t.w.fail("G5", "the snapshot of position %d cannot be restored: %v", t.index, err)
+		t.w.Fail("G5", "the snapshot of position %d cannot be restored: %v", t.index, err)
 		return
 	}
 	t.twin, t.since = twin, 0
 	if t.twin.Hash() != t.logState() {
-		t.w.fail("G5", "the state at position %d is another one after a snapshot", t.index)
+		t.w.Fail("G5", "the state at position %d is another one after a snapshot", t.index)
 	}
 }
 
@@ -76,9 +76,9 @@ func (t *twinChecker) compare(server *core.Core) {
 	if server.Damaged() {
 		return // the other servers have to find that out
 	}
-	t.w.checked("G5 state")
+	t.w.Checked("G5 state")
 	if server.Hash() != t.logState() {
-		t.w.fail("G5", "the server's state at position %d is not that of the whole log", t.index)
+		t.w.Fail("G5", "the server's state at position %d is not that of the whole log", t.index)
 	}
 }
 

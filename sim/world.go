@@ -89,8 +89,8 @@ func New(p plan.Plan, rec *Recorder) *World {
 	if w.scribe = newScribe(w, rec); w.scribe != nil {
 		w.net.Observe = w.scribe.passage
 	}
-	w.terms.w = w
-	w.group = newGroupChecker(w, p.Config.Members())
+	w.terms.w = reporter{w}
+	w.group = newGroupChecker(reporter{w}, p.Config.Members())
 	w.leading = leaderWatch{w: w, servers: p.Config.Members()}
 	w.members = newMembersChecker(w)
 	if p.Config.Grows {
@@ -102,8 +102,8 @@ func New(p plan.Plan, rec *Recorder) *World {
 	for i := range p.Config.Members() {
 		w.servers = append(w.servers, newServer(w, i))
 	}
-	w.replies = newReplyChecker(w)
-	w.logCheck = newLogChecker(w, w.replies, merged(core.DefaultLimits(), w.founding().Limits), p.Config.RateBound())
+	w.replies = newReplyChecker(reporter{w})
+	w.logCheck = newLogChecker(reporter{w}, w.replies, merged(core.DefaultLimits(), w.founding().Limits), p.Config.RateBound())
 	w.logCheck.lastSession = firstToken - 1 // an older cluster may have given those
 	w.replies.log = w.logCheck
 	w.leases = newLeaseWatch(w)
@@ -164,7 +164,7 @@ func (w *World) Run() error {
 		w.sim.At(0, func() { s.start(nil) })
 	}
 	var err error
-	if w.twins, err = newTwinChecker(w, w.founding()); err != nil {
+	if w.twins, err = newTwinChecker(reporter{w}, w.founding()); err != nil {
 		return err
 	}
 	for _, c := range w.clients {
@@ -286,8 +286,8 @@ func (w *World) completed(c *client, k *call, d engine.Completion) {
 	w.guarded.opened(c, k, d)
 	w.users.ended(c, k, d)
 	if d.Answer != nil {
-		w.replies.ended(k, d.Answer)
-		w.acked.ended(k, d.Answer)
+		w.replies.ended(callStart{op: k.asked.op, made: k.made, acked: k.acked}, d.Answer)
+		w.acked.ended(k.asked.op, d.Answer)
 	}
 	if d.Read != nil {
 		if !w.logCheck.mayRead(c.id, k.asked.read, d.Read) {

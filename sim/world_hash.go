@@ -48,7 +48,7 @@ func (d *digest) op(r *dlmv1.Request) {
 		d.num(19)
 	case *dlmv1.Request_Acquire:
 		a := op.Acquire
-		d.num(20, uint64(a.GetMode()), b2u(a.WaitNanos != nil), a.GetWaitNanos(), a.GetHoldLimitNanos(), a.GetLockDelayNanos())
+		d.num(20, uint64(a.GetMode()), bit(a.WaitNanos != nil), a.GetWaitNanos(), a.GetHoldLimitNanos(), a.GetLockDelayNanos())
 		d.text(a.GetLock())
 		d.bytes(a.GetValue())
 		if a.GetPermits()|a.GetWeight() != 0 {
@@ -76,11 +76,11 @@ func (d *digest) op(r *dlmv1.Request) {
 		d.num(23, op.Renew.GetToken(), op.Renew.GetHoldLimitNanos())
 		d.text(op.Renew.GetLock())
 	case *dlmv1.Request_Revoke:
-		d.num(24, op.Revoke.GetToken(), b2u(op.Revoke.GetNow()))
+		d.num(24, op.Revoke.GetToken(), bit(op.Revoke.GetNow()))
 		d.text(op.Revoke.GetLock())
 		d.text(op.Revoke.GetWhy())
 	case *dlmv1.Request_RevokeSession:
-		d.num(25, op.RevokeSession.GetSession(), b2u(op.RevokeSession.GetNow()))
+		d.num(25, op.RevokeSession.GetSession(), bit(op.RevokeSession.GetNow()))
 		d.text(op.RevokeSession.GetWhy())
 	case *dlmv1.Request_Append:
 		d.num(26, op.Append.GetToken())
@@ -129,7 +129,7 @@ func (d *digest) notice(n *dlmv1.Notice) {
 }
 
 func (d *digest) read(a *dlmv1.ReadAnswer) {
-	d.num(a.GetId(), a.GetIndex(), a.GetStamp(), uint64(a.GetReason()), b2u(a.GetCurrent()), uint64(len(a.GetLocks())), uint64(len(a.GetSessions())))
+	d.num(a.GetId(), a.GetIndex(), a.GetStamp(), uint64(a.GetReason()), bit(a.GetCurrent()), uint64(len(a.GetLocks())), uint64(len(a.GetSessions())))
 	for _, h := range a.GetLock().GetHolders() {
 		d.num(h.GetToken())
 	}
@@ -149,7 +149,7 @@ func hashClientFrame(f *dlmv1.ClientFrame) uint64 {
 
 func hashServerFrame(f *dlmv1.ServerFrame) uint64 {
 	d := newDigest()
-	d.num(b2u(f.GetHello() != nil))
+	d.num(bit(f.GetHello() != nil))
 	for _, a := range f.GetAnswers() {
 		d.answer(a)
 	}
@@ -179,4 +179,11 @@ func hashEntry(stamp uint64, reqs []*dlmv1.Request, out core.Output) uint64 {
 		d.bytes(f.Data)
 	}
 	return uint64(d)
+}
+
+func bit(b bool) uint64 {
+	if b {
+		return 1
+	}
+	return 0
 }

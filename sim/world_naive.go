@@ -240,6 +240,6 @@ func (n *naive) took(r *dlmv1.Request, a *dlmv1.Answer) {
 		}
 		n.token = a.GetToken()
 		n.w.count("naive grant")
-		n.w.leases.add(&claim{client: n.id, naive: n, session: n.session, instance: n.instance, lock: n.lock, token: n.token})
+		n.w.leases.add(&claim{client: n.id, naive: n.holds, session: n.session, instance: n.instance, lock: n.lock, token: n.token})
 	}
 }

@@ -8,26 +8,6 @@ import (
 	"dlm/sim/plan"
 )
 
-// Who the clients are, and what they may do. A simulated client has the name that the plan gives it, on each of its connections.
-
-// passed is a connection of a server to another one, which it made for a client.
-type passed struct {
-	dialler int
-	own     uint64
-}
-
-// caller is who is at the other end of a server's connection, "" in a plan without rights.
-func (w *World) caller(conn uint64) string {
-	if !w.plan.Config.Rights {
-		return ""
-	}
-	client, own := w.net.Origin(conn)
-	if client < 0 {
-		return w.passed[passed{client, own}]
-	}
-	return plan.CallerName(client)
-}
-
 // logRights are the rights by the log. The checker reads their text anew for each question.
 type logRights struct {
 	version uint64 // 0 = there are none
@@ -84,9 +64,9 @@ func (l *logChecker) mayRead(client int, r *dlmv1.Read, a *dlmv1.ReadAnswer) (de
 		may = may || allowedBy(text, who, verb, name)
 	}
 	may = may || allowedBy(text, who, "operate", "")
-	l.w.checked("G6 rights to read")
+	l.w.Checked("G6 rights to read")
 	if may == denied {
-		l.w.fail("G6", "a read at position %d is answered %v to %q, whose right to it is %v: %v", a.GetIndex(), a.GetReason(), who, may, r)
+		l.w.Fail("G6", "a read at position %d is answered %v to %q, whose right to it is %v: %v", a.GetIndex(), a.GetReason(), who, may, r)
 	}
 	return denied
 }
@@ -151,7 +131,7 @@ func (l *logChecker) mayAsk(r *dlmv1.Request) bool {
 	if verb != "" {
 		l.tooFast(r)
 	}
-	l.w.checked("G6 rights")
+	l.w.Checked("G6 rights")
 	return l.rights.allows(l.rights.caller, verb, name)
 }
 
@@ -164,7 +144,7 @@ func (l *logChecker) strange(s *logSession) bool {
 // stranger judges what is answered to somebody who acts for another's session.
 func (l *logChecker) stranger(s *logSession, r *dlmv1.Request, a *dlmv1.Answer) {
 	if a.GetReason() != dlmv1.Reason_REASON_DENIED {
-		l.w.fail("G6", "position %d: %q acts for session %d, which is that of %q, and is answered %v: %v", l.index, l.rights.caller, s.id, s.who, a.GetReason(), r)
+		l.w.Fail("G6", "position %d: %q acts for session %d, which is that of %q, and is answered %v: %v", l.index, l.rights.caller, s.id, s.who, a.GetReason(), r)
 	}
 }
 
@@ -187,9 +167,9 @@ func (l *logChecker) entitled(reqs []*dlmv1.Request) {
 	}
 	for _, k := range l.locks {
 		for _, w := range k.queue {
-			l.w.checked("G6 rights of waiters")
+			l.w.Checked("G6 rights of waiters")
 			if who := l.session(w.session).who; !l.rights.allows(who, verbFor(w.shared), k.name) {
-				l.w.fail("G6", "position %d: (%d, %d) still waits for %q, to which %q has lost the right", l.index, w.session, w.sequence, k.name, who)
+				l.w.Fail("G6", "position %d: (%d, %d) still waits for %q, to which %q has lost the right", l.index, w.session, w.sequence, k.name, who)
 			}
 		}
 	}
@@ -198,6 +178,6 @@ func (l *logChecker) entitled(reqs []*dlmv1.Request) {
 // granted is asked for each grant: also for one that somebody has waited for.
 func (l *logChecker) granted(k *logLock, s *logSession, h *logHold) {
 	if !l.rights.allows(s.who, verbFor(h.shared), k.name) {
-		l.w.fail("G6", "position %d: %q is granted to session %d, and %q has no right to it", l.index, k.name, s.id, s.who)
+		l.w.Fail("G6", "position %d: %q is granted to session %d, and %q has no right to it", l.index, k.name, s.id, s.who)
 	}
 }

@@ -10,7 +10,7 @@ import (
 // leader is a watcher of a run in which a server has begun to lead once.
 type leader struct{ complaints }
 
-func (*leader) begun() uint64 { return 1 }
+func (*leader) Begun() uint64 { return 1 }
 
 // sentAt is a wire on which everything was sent at this time.
 type sentAt time.Duration

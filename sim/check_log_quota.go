@@ -6,22 +6,7 @@ import (
 	"time"
 
 	dlmv1 "dlm/api/dlm/v1"
-	"dlm/sim/plan"
 )
-
-// What the rights say of clients besides their rights: by which tokens servers know them, and how much each may have.
-
-// proved is who the server takes the client at the other end of a connection for.
-func (s *server) proved(conn uint64) string {
-	name := s.w.caller(conn)
-	if s.w.plan.Config.Tokens {
-		if caller := s.node.Core().AccessTokens().Caller(plan.AccessToken(name, conn)); caller != "" {
-			s.w.count("tokens shown")
-			return caller
-		}
-	}
-	return name
-}
 
 // named is the name of who asks; the log has the beginning of his token's hash behind it.
 func named(caller string) string {
@@ -86,7 +71,7 @@ func (l *logChecker) quotaSpent(caller, of string) bool {
 	if most == 0 {
 		return false
 	}
-	l.w.checked("G10 quotas")
+	l.w.Checked("G10 quotas")
 	return l.clientHas(caller, of) >= most
 }
 
@@ -95,14 +80,14 @@ func (l *logChecker) clientHas(caller, of string) (n uint64) {
 	its := map[uint64]bool{}
 	for _, s := range l.sessions {
 		its[s.id] = !s.ended && named(s.who) == named(caller)
-		n += b2u(its[s.id] && of == "sessions")
+		n += bit(its[s.id] && of == "sessions")
 	}
 	for _, k := range l.locks {
 		for _, h := range k.holds {
-			n += b2u(its[h.session] && of == "locks")
+			n += bit(its[h.session] && of == "locks")
 		}
 		for _, w := range k.queue {
-			n += b2u(its[w.session] && !w.gone && of != "sessions")
+			n += bit(its[w.session] && !w.gone && of != "sessions")
 		}
 	}
 	return n
@@ -122,13 +107,10 @@ type pace struct {
 	n       uint64
 }
 
-// begun says how often a server has begun to lead: each begins to count anew.
-func (w *World) begun() uint64 { return uint64(w.counts["a server begins to lead"]) }
-
 // tooFast checks that a client makes no more requests a second than it may, in the long run. What it has sent before the quota was set does not
 // count, nor what is only refused.
 func (l *logChecker) tooFast(r *dlmv1.Request) {
-	w, ok := l.w.(interface{ begun() uint64 })
+	w, ok := l.w.(interface{ Begun() uint64 })
 	who := named(l.rights.caller)
 	most := l.rights.quota(who, "requests")
 	if !ok || most == 0 {
@@ -146,9 +128,9 @@ func (l *logChecker) tooFast(r *dlmv1.Request) {
 		return
 	}
 	p.n++
-	l.w.checked("G10 requests")
+	l.w.Checked("G10 requests")
 	seconds := (l.trueNow - p.from).Seconds() * (1 + float64(l.rates)/1e6) // by the fastest clock that a server can have
-	if float64(p.n) > float64(most)*(seconds+1+float64(w.begun())) {
-		l.w.fail("G10", "position %d: %q has made %d requests in %.1f s, its quota is %d a second", l.index, who, p.n, seconds, most)
+	if float64(p.n) > float64(most)*(seconds+1+float64(w.Begun())) {
+		l.w.Fail("G10", "position %d: %q has made %d requests in %.1f s, its quota is %d a second", l.index, who, p.n, seconds, most)
 	}
 }

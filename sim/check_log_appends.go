@@ -1,0 +1,62 @@
+package sim
+
+import (
+	"bytes"
+	"cmp"
+	"slices"
+
+	dlmv1 "dlm/api/dlm/v1"
+)
+
+// ackedAppends are the appends that clients were told of, to be looked for in the bytes on the disk (G3, G4, G5).
+type ackedAppends struct{ list []ackedAppend }
+
+type ackedAppend struct {
+	file                 string
+	token, offset, index uint64
+	data                 []byte
+}
+
+func (c *ackedAppends) ended(r *dlmv1.Request, a *dlmv1.Answer) {
+	op := r.GetAppend()
+	if op == nil || a.GetReason() != dlmv1.Reason_REASON_OK {
+		return
+	}
+	c.list = append(c.list, ackedAppend{op.GetFile(), op.GetToken(), a.GetOffset(), a.GetIndex(), op.GetData()})
+}
+
+// check looks for every acknowledged append to the present life of a file (from position born on) in its bytes: each at
+// the place that it was told, no two at one place, and in the order of their tokens, which is what fencing is for.
+func (c *ackedAppends) check(w Reporter, file string, born uint64, disk []byte) {
+	var here []ackedAppend
+	for _, a := range c.list {
+		if a.file == file && a.index >= born {
+			here = append(here, a)
+		}
+	}
+	slices.SortStableFunc(here, func(a, b ackedAppend) int {
+		return cmp.Or(cmp.Compare(a.offset, b.offset), cmp.Compare(len(a.data), len(b.data)))
+	})
+	end, token := uint64(0), uint64(0)
+	for _, a := range here {
+		w.Checked("G3 file")
+		last := a.offset + uint64(len(a.data))
+		if last > uint64(len(disk)) || !bytes.Equal(disk[a.offset:last], a.data) {
+			w.Fail("G5", "the %d bytes that were appended to %q at %d under token %d and acknowledged are not on the disk, which has %d bytes",
+				len(a.data), file, a.offset, a.token, len(disk))
+			return
+		}
+		if a.offset < end {
+			w.Fail("G4", "two acknowledged appends to %q lie over each other at %d", file, a.offset)
+		}
+		if a.token < token {
+			w.Fail("G3", "in %q bytes of token %d lie before those of token %d at %d", file, token, a.token, a.offset)
+		}
+		end, token = last, a.token
+	}
+}
+
+// diedIn says whether a file of that name was deleted in an entry.
+func (l *logChecker) diedIn(name string, index uint64) bool {
+	return slices.ContainsFunc(l.files, func(f *logFile) bool { return f.name == name && f.died == index })
+}

@@ -1,0 +1,66 @@
+package sim
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	dlmv1 "dlm/api/dlm/v1"
+)
+
+func matches(op *dlmv1.WatchLocks, name string) bool {
+	return op.GetLock() == name || op.GetLock() == "" && strings.HasPrefix(name, op.GetPrefix())
+}
+
+// seen is the version as somebody sees it who watches.
+func (v lockVersion) seen(op *dlmv1.WatchLocks) string {
+	if op.GetHolders() {
+		v.waits, v.delayed = nil, 0
+	}
+	return v.describe()
+}
+
+// news says whether the lock has changed after the watch's position, up to another one.
+func (k *logLock) news(op *dlmv1.WatchLocks, upTo uint64) bool {
+	before := lockVersion{}
+	for _, v := range k.history {
+		if v.index > op.GetAfter() && v.index <= upTo && v.seen(op) != before.seen(op) {
+			return true
+		}
+		before = v
+	}
+	return false
+}
+
+// wrongWatch says what is wrong with what a watch was told: each lock as it is, and none left out that has changed.
+func (l *logChecker) wrongWatch(op *dlmv1.WatchLocks, a *dlmv1.ReadAnswer) string {
+	if a.GetReason() != dlmv1.Reason_REASON_OK {
+		return ""
+	}
+	l.w.Checked("G6 watch")
+	told := map[string]bool{}
+	for _, i := range a.GetLocks() {
+		told[i.GetLock()] = true
+		v := l.lock(i.GetLock()).at(a.GetIndex())
+		got := i
+		if op.GetHolders() {
+			got = &dlmv1.LockInfo{Lock: i.GetLock(), Holders: i.GetHolders(), Waiters: i.GetWaiters(), Permits: i.GetPermits()}
+		}
+		if want, have := v.seen(op), describeLock(got); want != have {
+			return fmt.Sprintf("%q: %s; the log says: %s", i.GetLock(), have, want)
+		}
+	}
+	switch {
+	case a.GetWaits() || a.GetResume() > a.GetIndex() || a.GetResume() < op.GetAfter():
+		return fmt.Sprintf("a watch that is to go on after position %d", a.GetResume())
+	case a.GetAnew() && op.GetLock() != "" && !told[op.GetLock()]:
+		return "nothing of the one lock that is watched"
+	case a.GetAnew():
+		return ""
+	}
+	i := slices.IndexFunc(l.locks, func(k *logLock) bool { return matches(op, k.name) && !told[k.name] && k.news(op, a.GetResume()) })
+	if i >= 0 {
+		return fmt.Sprintf("nothing of %q, which has changed after position %d", l.locks[i].name, op.GetAfter())
+	}
+	return ""
+}
