@@ -140,15 +140,15 @@ func (b *backups) made(file []byte) {
 // compare says whether files are those of the log at a position.
 func (b *backups) compare(what string, index uint64, records []core.FileRecord, got map[string][]byte) bool {
 	want := 0
-	for _, f := range b.w.logCheck.files {
-		if !f.lives(index) {
+	for _, f := range b.w.logCheck.Files {
+		if !f.Lives(index) {
 			continue
 		}
 		want++
-		data := f.data[:f.at(index)]
-		there := slices.ContainsFunc(records, func(r core.FileRecord) bool { return r.Name == f.name && r.Lock == f.lock })
-		if !there || !bytes.Equal(got[f.name], data) {
-			b.w.fail("G5", "%s of position %d has %d bytes of %q (lock %q) that are not the %d of the log", what, index, len(got[f.name]), f.name, f.lock, len(data))
+		data := f.Data[:f.At(index)]
+		there := slices.ContainsFunc(records, func(r core.FileRecord) bool { return r.Name == f.Name && r.Lock == f.Lock })
+		if !there || !bytes.Equal(got[f.Name], data) {
+			b.w.fail("G5", "%s of position %d has %d bytes of %q (lock %q) that are not the %d of the log", what, index, len(got[f.Name]), f.Name, f.Lock, len(data))
 			return false
 		}
 	}
@@ -263,12 +263,12 @@ func (b *backups) judge(c *core.Core, store *wal.Store, r *backup.Reader) {
 		r.Session, r.Instance, r.Sequence, r.Watermark = session, 1, sequence, sequence
 		return c.Apply(c.Index()+1, c.Now(), []*dlmv1.Request{r}).Answers[0]
 	}
-	if session <= l.lastSession {
-		b.w.fail("G8", "session %d is given after a restore, and %d was given before it", session, l.lastSession)
+	if session <= l.LastSession {
+		b.w.fail("G8", "session %d is given after a restore, and %d was given before it", session, l.LastSession)
 	}
 	token := ask(1, &dlmv1.Request{Op: &dlmv1.Request_Acquire{Acquire: &dlmv1.Acquire{Lock: "lock-0"}}}).GetToken()
-	if token <= l.lastToken {
-		b.w.fail("G3", "token %d is granted after a restore, and %d was granted before it", token, l.lastToken)
+	if token <= l.LastToken {
+		b.w.fail("G3", "token %d is granted after a restore, and %d was granted before it", token, l.LastToken)
 	}
 	got := map[string][]byte{}
 	for _, f := range r.Files {

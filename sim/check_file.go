@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"dlm/core"
+	"dlm/sim/internal/check"
 	"dlm/wal"
 	"dlm/wal/vfs"
 )
@@ -14,14 +15,14 @@ import (
 // it is repaired.
 func (s *server) checkFiles() {
 	w := s.w
-	for _, f := range w.logCheck.files {
-		if f.died != 0 {
+	for _, f := range w.logCheck.Files {
+		if f.Died != 0 {
 			continue
 		}
 		w.checked("G5 file")
-		rec, ok := s.node.Core().File(f.name)
+		rec, ok := s.node.Core().File(f.Name)
 		if !ok {
-			w.fail("G5", "file %q is missing", f.name)
+			w.fail("G5", "file %q is missing", f.Name)
 			return
 		}
 		got, err := readAll(s.store, rec)
@@ -32,32 +33,32 @@ func (s *server) checkFiles() {
 			w.count("a file is refused for damage that a recovery met")
 			continue
 		}
-		if err != nil || !bytes.Equal(got, f.data) {
-			w.fail("G5", "file %q is served with %d bytes that are not the %d acknowledged ones: %v", f.name, len(got), len(f.data), err)
+		if err != nil || !bytes.Equal(got, f.Data) {
+			w.fail("G5", "file %q is served with %d bytes that are not the %d acknowledged ones: %v", f.Name, len(got), len(f.Data), err)
 			return
 		}
-		got, err = diskFile(s.disk.FS(), f.id)
+		got, err = diskFile(s.disk.FS(), f.ID)
 		if err != nil {
-			w.fail("G5", "file %q: %v", f.name, err)
+			w.fail("G5", "file %q: %v", f.Name, err)
 			return
 		}
-		if len(got) < len(f.data) || !bytes.Equal(got[:len(f.data)], f.data) {
-			w.fail("G5", "file %q has %d bytes on the disk that are not the %d acknowledged ones", f.name, len(got), len(f.data))
+		if len(got) < len(f.Data) || !bytes.Equal(got[:len(f.Data)], f.Data) {
+			w.fail("G5", "file %q has %d bytes on the disk that are not the %d acknowledged ones", f.Name, len(got), len(f.Data))
 			return
 		}
-		born := f.born
-		if w.logCheck.diedIn(f.name, born) {
+		born := f.Born
+		if w.logCheck.DiedIn(f.Name, born) {
 			born++ // appends of that entry may be to the former life
 		}
-		w.acked.check(reporter{w}, f.name, born, got[:len(f.data)])
-		w.past.disk(f.name, got[:len(f.data)])
+		w.acked.Check(reporter{w}, f.Name, born, got[:len(f.Data)])
+		w.past.disk(f.Name, got[:len(f.Data)])
 	}
 }
 
 func readAll(store *wal.Store, r core.FileRecord) ([]byte, error) {
 	var all []byte
 	for uint64(len(all)) < r.Length {
-		got, err := store.ReadFile(r.ID, r.Length, r.TailCRC, uint64(len(all)), readMost)
+		got, err := store.ReadFile(r.ID, r.Length, r.TailCRC, uint64(len(all)), check.ReadMost)
 		if err != nil {
 			return nil, err
 		}

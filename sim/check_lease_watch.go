@@ -1,17 +1,21 @@
 package sim
 
-import "time"
+import (
+	"time"
 
-// leaseWatch is a leaseChecker that asks the world's engines.
+	"dlm/sim/internal/check"
+)
+
+// leaseWatch is a LeaseChecker that asks the world's engines.
 type leaseWatch struct {
-	leaseChecker
+	check.LeaseChecker
 	world *World
-	told  []*claim // all that there ever were
+	told  []*check.Claim // all that there ever were
 }
 
 func newLeaseWatch(w *World) *leaseWatch {
 	l := &leaseWatch{world: w}
-	l.leaseChecker = leaseChecker{w: reporter{w}, held: l.says, excused: l.excuse, late: l.outlived}
+	l.LeaseChecker = check.LeaseChecker{Report: reporter{w}, Held: l.says, Excused: l.excuse, Late: l.outlived}
 	return l
 }
 
@@ -19,14 +23,14 @@ func (l *leaseWatch) claim(c *client, session uint64, lock string, token uint64,
 	l.world.tokens, l.world.holders = append(l.world.tokens, token), append(l.world.holders, session)
 	l.world.scribe.claims(c, session, lock, token, shared)
 	l.world.probes.claimed[token] = true
-	k := &claim{
-		client: c.id, life: c.life, session: session, instance: c.instances[session], lock: lock, token: token, shared: shared,
+	k := &check.Claim{
+		Client: c.id, Life: c.life, Session: session, Instance: c.instances[session], Lock: lock, Token: token, Shared: shared,
 	}
-	if h := l.world.logCheck.lock(lock).hold(token); h != nil {
-		k.permits, k.weight = h.permits, h.weight
+	if h := l.world.logCheck.Lock(lock).Hold(token); h != nil {
+		k.Permits, k.Weight = h.Permits, h.Weight
 	}
 	l.told = append(l.told, k)
-	l.add(k)
+	l.Add(k)
 }
 
 // granted takes until when a grant said that it lasts, which the library believes without asking the engine again.
@@ -36,32 +40,32 @@ func (l *leaseWatch) granted(c *client, session uint64, lock string, token uint6
 	}
 }
 
-func (l *leaseWatch) says(k *claim) bool {
-	if k.naive != nil {
-		return k.naive(k)
+func (l *leaseWatch) says(k *check.Claim) bool {
+	if k.Naive != nil {
+		return k.Naive(k)
 	}
-	c := l.world.clients[k.client]
-	if c.frozen != nil && k.lapsed {
+	c := l.world.clients[k.Client]
+	if c.frozen != nil && k.Lapsed {
 		return false // what it has back by now it has not been told of yet
 	}
 	// If the process has taken the session over from itself, what its former instance held is not what it holds now.
-	return c.up && c.life == k.life && c.instances[k.session] == k.instance && c.engine.Held(c.read(), k.session, k.lock, k.token)
+	return c.up && c.life == k.Life && c.instances[k.Session] == k.Instance && c.engine.Held(c.read(), k.Session, k.Lock, k.Token)
 }
 
 // excuse says whether a risk that somebody took lasts: an operator's, or that of clocks which go at rates that the cluster
 // was not told of, or stand still. Then G2 is not promised. What fencing is for is promised all the same: the files are checked for it
-// (ackedAppends).
-func (l *leaseWatch) excuse(k *claim) bool {
+// (check.AckedAppends).
+func (l *leaseWatch) excuse(k *check.Claim) bool {
 	log := l.world.logCheck
 	switch {
 	case l.world.plan.Config.ClocksBeyondRho:
-		l.world.probes.overlap(beyondRho, k.token)
-	case log.revokedNow[k.token].until > log.now:
-		l.world.probes.overlap(revokeNowOverlap, k.token)
-	case log.takenUntil(k) > log.now:
-		l.world.probes.overlap(takeOverOverlap, k.token)
+		l.world.probes.overlap(beyondRho, k.Token)
+	case log.RevokedNow[k.Token].Until > log.Now:
+		l.world.probes.overlap(revokeNowOverlap, k.Token)
+	case log.TakenUntil(k) > log.Now:
+		l.world.probes.overlap(takeOverOverlap, k.Token)
 	case l.misled(k):
-		l.world.probes.overlap(stoppedOverlap, k.token)
+		l.world.probes.overlap(stoppedOverlap, k.Token)
 	default:
 		return false
 	}
@@ -71,12 +75,12 @@ func (l *leaseWatch) excuse(k *claim) bool {
 // outlived says whether the log has let time end the hold: its session's lease, its hold limit, or, after a revoke, the
 // lease as of then, which nothing prolongs without telling the holder. The library has to stop before, whether there is a
 // next holder or not. Where somebody took a risk, it has until the risk is over.
-func (l *leaseWatch) outlived(k *claim) bool {
+func (l *leaseWatch) outlived(k *check.Claim) bool {
 	log := l.world.logCheck
-	if l.world.plan.Config.ClocksBeyondRho || log.takenUntil(k) > log.now || l.misled(k) {
+	if l.world.plan.Config.ClocksBeyondRho || log.TakenUntil(k) > log.Now || l.misled(k) {
 		return false
 	}
-	u, now := log.revokedNow[k.token]
-	_, over := log.ranOut[k.token]
-	return over || now && log.now >= u.until
+	u, now := log.RevokedNow[k.Token]
+	_, over := log.RanOut[k.Token]
+	return over || now && log.Now >= u.Until
 }

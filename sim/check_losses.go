@@ -89,7 +89,7 @@ func (x *lossChecker) sent(c *client, r *dlmv1.Request) {
 			continue
 		}
 		x.w.checked("G1 lock-delay")
-		if h := x.w.logCheck.lock(l.lock).hold(l.token); h != nil && h.delay > 0 && !h.revoked {
+		if h := x.w.logCheck.Lock(l.lock).Hold(l.token); h != nil && h.Delay > 0 && !h.Revoked {
 			x.w.fail("G1", "client %d has lost token %d of %q and gives it back as if voluntarily, which skips its lock-delay", c.id, l.token, l.lock)
 		}
 	}

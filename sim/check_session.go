@@ -7,6 +7,7 @@ import (
 
 	dlmv1 "dlm/api/dlm/v1"
 	"dlm/client/engine"
+	"dlm/sim/internal/check"
 )
 
 // reconnected is how long after the last fault a client may still give up a connection from before.
@@ -38,19 +39,19 @@ func (g *sessionGuard) answer(c *client, a *dlmv1.Answer) {
 	if w.healedAt == 0 || w.plan.Config.ClocksBeyondRho || a.GetReason() != dlmv1.Reason_REASON_OK || a.GetIndex() < w.healedAt {
 		return
 	}
-	s := w.logCheck.session(a.GetSession())
-	if s == nil || s.ended || s.revoked || c.instances[s.id] != s.instance {
+	s := w.logCheck.Session(a.GetSession())
+	if s == nil || s.Ended || s.Revoked || c.instances[s.ID] != s.Instance {
 		return
 	}
-	if _, lives := c.engine.SessionEnd(s.id); !lives { // its lease ran out before this answer came
+	if _, lives := c.engine.SessionEnd(s.ID); !lives { // its lease ran out before this answer came
 		return
 	}
-	asked := w.replies.out[requestID{session: s.id, instance: s.instance, sequence: a.GetSequence()}]
-	if asked == nil || asked.at <= w.healedFrom || asked.op != keepAliveDigest { // in the same instant it may have met the last faults
+	asked := w.replies.Out[check.RequestID{Session: s.ID, Instance: s.Instance, Sequence: a.GetSequence()}]
+	if asked == nil || asked.At <= w.healedFrom || asked.Op != keepAliveDigest { // in the same instant it may have met the last faults
 		return
 	}
 	g.protect(s, c)
-	g.fresh = append(g.fresh, s.id)
+	g.fresh = append(g.fresh, s.ID)
 }
 
 // opened makes a session safe that the application has opened since the world was healed: to renew it is the library's job.
@@ -59,25 +60,25 @@ func (g *sessionGuard) opened(c *client, k *call, d engine.Completion) {
 	if d.Err != nil || k.asked.op.GetOpen() == nil || w.healedAt == 0 || w.plan.Config.ClocksBeyondRho || k.made <= w.healedFrom {
 		return
 	}
-	if s := w.logCheck.session(d.Session); s != nil && !s.ended && !s.revoked && s.instance == d.Answer.GetInstance() {
+	if s := w.logCheck.Session(d.Session); s != nil && !s.Ended && !s.Revoked && s.Instance == d.Answer.GetInstance() {
 		g.protect(s, c)
 	}
 }
 
-func (g *sessionGuard) protect(s *logSession, c *client) {
+func (g *sessionGuard) protect(s *check.LogSession, c *client) {
 	if g.safe == nil {
 		g.safe = map[uint64]renewer{}
 	}
-	g.safe[s.id] = renewer{c.id, s.instance}
+	g.safe[s.ID] = renewer{c.id, s.Instance}
 }
 
-var keepAliveDigest = hashOp(&dlmv1.Request{Op: &dlmv1.Request_KeepAlive{KeepAlive: &dlmv1.KeepAlive{}}})
+var keepAliveDigest = check.HashOp(&dlmv1.Request{Op: &dlmv1.Request_KeepAlive{KeepAlive: &dlmv1.KeepAlive{}}})
 
 // dropped: the process ends, or the application gives the session up.
 func (g *sessionGuard) dropped(c *client) {
-	for _, s := range g.world.logCheck.sessions {
-		if by, ok := g.safe[s.id]; ok && by.client == c.id {
-			delete(g.safe, s.id)
+	for _, s := range g.world.logCheck.Sessions {
+		if by, ok := g.safe[s.ID]; ok && by.client == c.id {
+			delete(g.safe, s.ID)
 		}
 	}
 }
@@ -111,14 +112,14 @@ func (g *sessionGuard) event(c *client, e engine.Event) {
 // change of its mode, and is not lost then.
 func (g *sessionGuard) stale(c *client, e engine.Event) {
 	l := g.world.logCheck
-	s := l.session(e.Session)
-	if s == nil || s.ended || c.instances[s.id] != s.instance {
+	s := l.Session(e.Session)
+	if s == nil || s.Ended || c.instances[s.ID] != s.Instance {
 		return
 	}
 	g.world.checked("L4 changed holds")
-	for _, h := range l.lock(e.Lock).holds {
-		if h.session == s.id && !h.revoked && slices.Contains(h.former, e.Token) {
-			g.world.fail("L4", "client %d takes token %d of %q for lost, and session %d goes on to hold it as token %d: %v", c.id, e.Token, e.Lock, s.id, h.token, e.Err)
+	for _, h := range l.Lock(e.Lock).Holds {
+		if h.Session == s.ID && !h.Revoked && slices.Contains(h.Former, e.Token) {
+			g.world.fail("L4", "client %d takes token %d of %q for lost, and session %d goes on to hold it as token %d: %v", c.id, e.Token, e.Lock, s.ID, h.Token, e.Err)
 		}
 	}
 }
@@ -128,9 +129,9 @@ func (g *sessionGuard) step() { g.fresh = g.fresh[:0] }
 
 // entry looks at the sessions that the newest entry has let expire.
 func (g *sessionGuard) entry() {
-	expired := g.world.logCheck.expired
+	expired := g.world.logCheck.Expired
 	for _, id := range expired[g.expired:] {
-		if by, ok := g.safe[id]; ok && by.instance == g.world.logCheck.session(id).instance {
+		if by, ok := g.safe[id]; ok && by.instance == g.world.logCheck.Session(id).Instance {
 			g.world.fail("L4", "session %d of client %d expires, though all is well and it renews", id, by.client)
 		}
 	}

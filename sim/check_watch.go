@@ -7,6 +7,7 @@ import (
 
 	dlmv1 "dlm/api/dlm/v1"
 	"dlm/client/engine"
+	"dlm/sim/internal/check"
 	"dlm/sim/plan"
 )
 
@@ -64,9 +65,9 @@ func (w *World) missed() string {
 				continue
 			}
 			w.checked("L3 watch")
-			for _, k := range w.logCheck.locks {
-				if matches(s.op, k.name) && k.news(s.op, w.logCheck.index) {
-					return fmt.Sprintf("client %d watches %v, and has not heard how %q is now", c.id, s.op, k.name)
+			for _, k := range w.logCheck.Locks {
+				if check.Matches(s.op, k.Name) && k.News(s.op, w.logCheck.Index) {
+					return fmt.Sprintf("client %d watches %v, and has not heard how %q is now", c.id, s.op, k.Name)
 				}
 			}
 		}

@@ -5,8 +5,10 @@
 //	Plan --> World: [ client engine + actors ] x n <== netsim ==> [ replica.Node + wal.Store on simdisk ] x m
 //	                     | Held(), answers, calls                     | entries and outputs, state hashes
 //	                     v                                            v
-//	                leaseChecker, replyChecker, sessionGuard     logChecker, twinChecker, groupChecker, drainWatch --> Failure{G2, ...}
-//	                World.History -> package linear              ackedAppends: the bytes on the disk
+//	                LeaseChecker, ReplyChecker, sessionGuard     LogChecker, TwinChecker, GroupChecker --> Failure{G2, ...}
+//	                World.History -> package linear              AckedAppends: the bytes on the disk
+//
+// The capitalized checkers and the reference model are in package internal/check.
 //
 // # Contract
 //

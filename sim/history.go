@@ -8,6 +8,7 @@ import (
 	dlmv1 "dlm/api/dlm/v1"
 	"dlm/client/engine"
 	"dlm/sim/history"
+	"dlm/sim/internal/check"
 )
 
 // past records the history of a run: what clients called, in true time, and what they were told. Nothing in it comes from
@@ -68,7 +69,7 @@ func (p *past) ended(k *call, d engine.Completion) {
 		c.asked.op = nil
 	case d.Err != nil || d.Answer == nil:
 	case op != nil:
-		for _, x := range grantsOf(op, d.Answer) {
+		for _, x := range check.GrantsOf(op, d.Answer) {
 			p.hold(x.GetToken(), &pastHold{
 				session: c.asked.session, lock: x.GetLock(), shared: op.GetMode() == dlmv1.Mode_MODE_SHARED, call: c.made, limit: op.GetHoldLimitNanos(),
 				changed: op.GetReplaces() != 0,
@@ -108,7 +109,7 @@ func (p *past) sighted(c *pastCall, token, session uint64, lock string, shared b
 		return
 	}
 	for _, k := range p.calls {
-		if op := k.asked.op.GetAcquire(); op != nil && k.asked.session == session && slices.Contains(locksOf(op), lock) {
+		if op := k.asked.op.GetAcquire(); op != nil && k.asked.session == session && slices.Contains(check.LocksOf(op), lock) {
 			p.hold(token, &pastHold{session: session, lock: lock, shared: shared, unsought: true, call: k.made})
 			return
 		}
@@ -187,8 +188,8 @@ func (p *past) answered(c *client, a *dlmv1.Answer) {
 	if a.GetReason() != dlmv1.Reason_REASON_OK || a.GetIndex() == 0 || a.GetSequence() == 0 {
 		return
 	}
-	s := p.w.replies.out[requestID{session: a.GetSession(), instance: c.instances[a.GetSession()], sequence: a.GetSequence()}]
+	s := p.w.replies.Out[check.RequestID{Session: a.GetSession(), Instance: c.instances[a.GetSession()], Sequence: a.GetSequence()}]
 	if s != nil {
-		p.renewed[a.GetSession()] = max(p.renewed[a.GetSession()], s.at)
+		p.renewed[a.GetSession()] = max(p.renewed[a.GetSession()], s.At)
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	dlmv1 "dlm/api/dlm/v1"
+	"dlm/sim/internal/check"
 	"dlm/sim/plan"
 )
 
@@ -84,11 +85,11 @@ func (c *client) heard(f *dlmv1.ServerFrame, missed time.Duration) {
 }
 
 // misled says whether a claim may be wrong because its client's machine was stopped.
-func (l *leaseWatch) misled(k *claim) bool {
-	if k.naive != nil { // no machine of its own
+func (l *leaseWatch) misled(k *check.Claim) bool {
+	if k.Naive != nil { // no machine of its own
 		return false
 	}
-	p := l.world.clients[k.client].pause
+	p := l.world.clients[k.Client].pause
 	if !p.struck {
 		return false
 	}
@@ -97,9 +98,9 @@ func (l *leaseWatch) misled(k *claim) bool {
 	}
 	most := p.way + p.way/4 + time.Millisecond // the server's clock may be faster, by rho
 	log := l.world.logCheck
-	if u, now := log.revokedNow[k.token]; now && log.now >= u.until {
-		return log.now < u.until+uint64(most)
+	if u, now := log.RevokedNow[k.Token]; now && log.Now >= u.Until {
+		return log.Now < u.Until+uint64(most)
 	}
-	over, is := log.ranOut[k.token]
+	over, is := log.RanOut[k.Token]
 	return is && l.world.sim.Now() < over+most
 }

@@ -8,6 +8,7 @@ import (
 
 	dlmv1 "dlm/api/dlm/v1"
 	"dlm/client/engine"
+	"dlm/sim/internal/check"
 )
 
 // openCall is a call of an application whose request has not been seen yet.
@@ -37,7 +38,7 @@ func opKey(r *dlmv1.Request) string {
 		return ""
 	case *dlmv1.Request_Close:
 	default:
-		k += strconv.FormatUint(hashOp(r), 16)
+		k += strconv.FormatUint(check.HashOp(r), 16)
 	}
 	return strconv.FormatUint(r.GetSession(), 10) + " " + k
 }

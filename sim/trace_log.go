@@ -6,6 +6,7 @@ import (
 
 	dlmv1 "dlm/api/dlm/v1"
 	"dlm/core"
+	"dlm/sim/internal/check"
 )
 
 // lockRecord is a lock as the lock table shows it after an entry.
@@ -35,7 +36,7 @@ func (s *scribe) entry(v *server, index, stamp uint64, reqs []*dlmv1.Request, ou
 		return
 	}
 	s.by = v
-	hash := hashEntry(stamp, reqs, out)
+	hash := check.HashEntry(stamp, reqs, out)
 	old, known := s.entries[index]
 	if known && old.hash == hash {
 		return
@@ -55,7 +56,7 @@ func (s *scribe) entry(v *server, index, stamp uint64, reqs []*dlmv1.Request, ou
 	s.entries[index] = logRecord{hash, id}
 	answers := out.Answers
 	for _, r := range reqs {
-		if n := ownAnswer(answers, r); n >= 0 && !isQueued(out.Notices, r) {
+		if n := check.OwnAnswer(answers, r); n >= 0 && !check.IsQueued(out.Notices, r) {
 			s.applied(id, index, r, answers[n])
 		} else {
 			s.applied(id, index, r, nil)

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	dlmv1 "dlm/api/dlm/v1"
+	"dlm/sim/internal/check"
 )
 
 // opKeepAlive is the name of what events speak of most.
@@ -217,7 +218,7 @@ func (e *Event) about(r *dlmv1.Request) {
 	addTo(&e.Sessions, r.GetSession())
 	switch op := r.GetOp().(type) {
 	case *dlmv1.Request_Acquire:
-		for _, name := range locksOf(op.Acquire) {
+		for _, name := range check.LocksOf(op.Acquire) {
 			addTo(&e.Locks, name)
 		}
 		addTo(&e.Tokens, op.Acquire.GetReplaces())

@@ -11,6 +11,7 @@ import (
 	"dlm/client/engine"
 	"dlm/core"
 	"dlm/netsim"
+	"dlm/sim/internal/check"
 	"dlm/sim/plan"
 )
 
@@ -38,23 +39,23 @@ type World struct {
 	raft    *netsim.RNG
 	gives   givesBack
 
-	logCheck *logChecker
-	twins    *twinChecker
-	replies  *replyChecker
-	stale    staleRefusals
+	logCheck *check.LogChecker
+	twins    *check.TwinChecker
+	replies  *check.ReplyChecker
+	stale    check.StaleRefusals
 	version  uint64        // of the newest batch
 	written  time.Duration // when a batch took effect last
 	upgrade  time.Duration // when a server was started last with another program than before
 	leases   *leaseWatch
-	terms    termChecker
-	group    *groupChecker
+	terms    check.TermChecker
+	group    *check.GroupChecker
 	members  *membersChecker
 	enrolled []enrolment   // by server
 	removing []*plan.Fault // why an operator has a server removed
 	leading  leaderWatch
 	data     uint64 // how often bytes to append were made
 	probes   *prober
-	acked    ackedAppends
+	acked    check.AckedAppends
 	users    *userChecker
 	losses   *lossChecker
 	past     *past
@@ -68,7 +69,7 @@ type World struct {
 	healedFrom, outage time.Duration
 	spread             bool // more than one server has the same damage in its lock table
 	failure            *Failure
-	hash               digest
+	hash               check.Digest
 	scribe             *scribe
 	counts             map[string]int
 	checks             map[string]int
@@ -80,21 +81,21 @@ type World struct {
 // New makes the world of a plan. rec may be nil; otherwise it gets what happens.
 func New(p plan.Plan, rec *Recorder) *World {
 	w := &World{
-		plan: p, sim: netsim.NewSim(), raft: netsim.NewRNG(p.Seed, plan.StreamRaft), hash: newDigest(),
+		plan: p, sim: netsim.NewSim(), raft: netsim.NewRNG(p.Seed, plan.StreamRaft), hash: check.NewDigest(),
 		counts: map[string]int{}, checks: map[string]int{}, gives: givesBack{}, made: map[uint64]making{},
 	}
-	w.passed, w.stale = map[passed]string{}, staleRefusals{}
+	w.passed, w.stale = map[passed]string{}, check.StaleRefusals{}
 	w.net = netsim.NewNetwork(w.sim, netsim.Hash(p.Seed, plan.StreamNet), p.Config.Net, w)
 	w.net.SetPeerFaults(p.Config.Peers)
 	if w.scribe = newScribe(w, rec); w.scribe != nil {
 		w.net.Observe = w.scribe.passage
 	}
-	w.terms.w = reporter{w}
-	w.group = newGroupChecker(reporter{w}, p.Config.Members())
+	w.terms.Report = reporter{w}
+	w.group = check.NewGroupChecker(reporter{w}, p.Config.Members())
 	w.leading = leaderWatch{w: w, servers: p.Config.Members()}
 	w.members = newMembersChecker(w)
 	if p.Config.Grows {
-		w.group.majority = w.members.majority
+		w.group.Majority = w.members.majority
 		w.leading.quorum = func(set int) bool { return w.members.quorum(set, w.knownMembers) }
 	}
 	w.enrolled, w.removing = make([]enrolment, p.Config.Members()), make([]*plan.Fault, p.Config.Members())
@@ -102,10 +103,10 @@ func New(p plan.Plan, rec *Recorder) *World {
 	for i := range p.Config.Members() {
 		w.servers = append(w.servers, newServer(w, i))
 	}
-	w.replies = newReplyChecker(reporter{w})
-	w.logCheck = newLogChecker(reporter{w}, w.replies, merged(core.DefaultLimits(), w.founding().Limits), p.Config.RateBound())
-	w.logCheck.lastSession = firstToken - 1 // an older cluster may have given those
-	w.replies.log = w.logCheck
+	w.replies = check.NewReplyChecker(reporter{w})
+	w.logCheck = check.NewLogChecker(reporter{w}, w.replies, check.Merged(core.DefaultLimits(), w.founding().Limits), p.Config.RateBound())
+	w.logCheck.LastSession = firstToken - 1 // an older cluster may have given those
+	w.replies.Log = w.logCheck
 	w.leases = newLeaseWatch(w)
 	w.guarded.world = w
 	w.users = newUserChecker(w)
@@ -164,7 +165,7 @@ func (w *World) Run() error {
 		w.sim.At(0, func() { s.start(nil) })
 	}
 	var err error
-	if w.twins, err = newTwinChecker(reporter{w}, w.founding()); err != nil {
+	if w.twins, err = check.NewTwinChecker(reporter{w}, w.founding()); err != nil {
 		return err
 	}
 	for _, c := range w.clients {
@@ -205,7 +206,7 @@ func (w *World) runUntil(end time.Duration, done func() bool) bool {
 		}
 		w.sim.Step()
 		w.scribe.look()
-		w.leases.check()
+		w.leases.Check()
 		w.guarded.step()
 		w.users.check()
 	}
@@ -224,8 +225,8 @@ func (w *World) count(what string)     { w.counts[what]++ }
 
 // mark adds to the hash of the run what a Recorder gets an event of its own for.
 func (w *World) mark(what string, a, b, c uint64) {
-	w.hash.num(uint64(w.sim.Now()), a, b, c)
-	w.hash.text(what)
+	w.hash.Num(uint64(w.sim.Now()), a, b, c)
+	w.hash.Text(what)
 }
 
 // note is mark for what has no event of its own.
@@ -250,9 +251,9 @@ func (w *World) gap() time.Duration {
 
 // sent sees every frame that a client sends, delivered every one that a client looks at.
 func (w *World) sent(c *client, f *dlmv1.ClientFrame) {
-	w.mark("client sends", uint64(c.id), uint64(len(f.GetRequests())), hashClientFrame(f))
+	w.mark("client sends", uint64(c.id), uint64(len(f.GetRequests())), check.HashClientFrame(f))
 	for _, r := range f.GetRequests() {
-		w.replies.request(w.sim.Now(), r)
+		w.replies.Request(w.sim.Now(), r)
 		w.gives.sent(r)
 		w.users.sent(c, r)
 		w.losses.sent(c, r)
@@ -261,11 +262,11 @@ func (w *World) sent(c *client, f *dlmv1.ClientFrame) {
 }
 
 func (w *World) delivered(c *client, f *dlmv1.ServerFrame) {
-	w.mark("client gets", uint64(c.id), uint64(len(f.GetAnswers())), hashServerFrame(f))
+	w.mark("client gets", uint64(c.id), uint64(len(f.GetAnswers())), check.HashServerFrame(f))
 	w.scribe.took(c, f)
 	for _, a := range f.GetAnswers() {
-		if !w.stale.has(a) {
-			w.replies.answer(a)
+		if !w.stale.Has(a) {
+			w.replies.Answer(a)
 		}
 		w.guarded.answer(c, a)
 		w.past.answered(c, a)
@@ -286,18 +287,18 @@ func (w *World) completed(c *client, k *call, d engine.Completion) {
 	w.guarded.opened(c, k, d)
 	w.users.ended(c, k, d)
 	if d.Answer != nil {
-		w.replies.ended(callStart{op: k.asked.op, made: k.made, acked: k.acked}, d.Answer)
-		w.acked.ended(k.asked.op, d.Answer)
+		w.replies.Ended(check.CallStart{Op: k.asked.op, Made: k.made, Acked: k.acked}, d.Answer)
+		w.acked.Ended(k.asked.op, d.Answer)
 	}
 	if d.Read != nil {
-		if !w.logCheck.mayRead(c.id, k.asked.read, d.Read) {
-			w.logCheck.read(k.asked.read, d.Read, k.acked)
+		if !w.logCheck.MayRead(c.id, k.asked.read, d.Read) {
+			w.logCheck.Read(k.asked.read, d.Read, k.acked)
 		}
 		w.probes.read(k.asked.read, d.Read)
 		if d.Read.GetReason() == dlmv1.Reason_REASON_DAMAGED {
 			w.damagedRead(d.Read)
 		}
-		w.replies.acked = max(w.replies.acked, d.Read.GetIndex())
+		w.replies.Acked = max(w.replies.Acked, d.Read.GetIndex())
 	}
 	if d.Err != nil && errors.Is(d.Err, engine.ErrTooOld) {
 		w.count("too old")
@@ -356,8 +357,8 @@ func (w *World) recentToken(which uint64) uint64 {
 func (w *World) tokenOf(lock string, which uint64) uint64 {
 	var last []uint64
 	for i := len(w.leases.told) - 1; i >= 0 && len(last) < 4; i-- {
-		if k := w.leases.told[i]; k.lock == lock && !slices.Contains(last, k.token) {
-			last = append(last, k.token)
+		if k := w.leases.told[i]; k.Lock == lock && !slices.Contains(last, k.Token) {
+			last = append(last, k.Token)
 		}
 	}
 	if len(last) == 0 {

@@ -8,6 +8,7 @@ import (
 
 	dlmv1 "dlm/api/dlm/v1"
 	"dlm/client/engine"
+	"dlm/sim/internal/check"
 	"dlm/sim/plan"
 )
 
@@ -158,7 +159,7 @@ func (a *actor) run(op *plan.Op) {
 	case plan.OpWatch:
 		a.watch(op)
 	case plan.OpSetRights:
-		rights := &dlmv1.Rights{Version: a.c.w.logCheck.rights.version, Text: op.Rights}
+		rights := &dlmv1.Rights{Version: a.c.w.logCheck.Rights.Version, Text: op.Rights}
 		a.do(op, a.session, &dlmv1.Request{Op: &dlmv1.Request_SetRights{SetRights: &dlmv1.SetRights{Rights: rights}}}, func(engine.Completion) { a.finished(op) })
 	case plan.OpSetLimits:
 		req := &dlmv1.Request{Op: &dlmv1.Request_SetLimits{SetLimits: &dlmv1.SetLimits{Limits: op.Limits.Message()}}}
@@ -231,7 +232,7 @@ func (a *actor) takeOver(op *plan.Op) {
 		// What was begun under the first hold goes on; the others last as long as the session, or until the world drains.
 		for _, x := range holds[1:] {
 			if a.closed {
-				a.c.letGo(&claim{session: d.Session, lock: x.GetLock(), token: x.GetToken(), yes: true})
+				a.c.letGo(&check.Claim{Session: d.Session, Lock: x.GetLock(), Token: x.GetToken(), Yes: true})
 			}
 		}
 		own := *op
@@ -295,9 +296,9 @@ func (a *actor) lock(op *plan.Op) {
 			h.joins(a.c.w.sim.Now() > made)
 			return
 		}
-		for _, x := range grantsOf(req, d.Answer) {
+		for _, x := range check.GrantsOf(req, d.Answer) {
 			a.c.w.users.granted(a.c, session, x.GetLock(), x.GetToken())
-			a.c.w.logCheck.asGranted(x.GetLock(), x.GetToken(), req)
+			a.c.w.logCheck.AsGranted(x.GetLock(), x.GetToken(), req)
 			a.c.w.leases.granted(a.c, session, x.GetLock(), x.GetToken(), d.LeaseEnd)
 			a.c.w.leases.claim(a.c, session, x.GetLock(), x.GetToken(), op.Shared)
 			if x.GetToken() != h.token {
@@ -437,7 +438,7 @@ func (h *hold) release(handOver bool) {
 	a, session, deadline := h.a, h.under(), h.a.deadlineIn(h.op.Deadline)
 	to := uint64(0)
 	if handOver && !a.closed {
-		to = a.c.w.logCheck.candidate(h.op.Lock, h.op.Which)
+		to = a.c.w.logCheck.Candidate(h.op.Lock, h.op.Which)
 		if h.op.Which%4 == 0 {
 			to = a.c.w.recentSession(h.op.Which / 4) // who may not wait at all
 		}

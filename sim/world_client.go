@@ -76,7 +76,7 @@ func newClient(w *World, id int) *client {
 
 func (c *client) start() {
 	cfg := c.w.plan.Config
-	c.w.leases.stir()
+	c.w.leases.Stir()
 	c.life++
 	// A process draws its session keys from a source of its own.
 	rng := netsim.NewRNG(c.w.plan.Seed, plan.StreamClient, uint64(c.id), c.life)
@@ -105,7 +105,7 @@ func (c *client) crash(back time.Duration, silent time.Duration) {
 	c.dies()
 	c.engine, c.calls, c.sights, c.freezeFor, c.frozen = nil, nil, nil, 0, nil
 	c.resume() // a machine that was stopped is started anew: nothing runs beside a clock that stands still
-	c.w.leases.clientDied(c.id)
+	c.w.leases.ClientDied(c.id)
 	c.w.net.CloseClient(c.id, silent)
 	c.w.sim.After(back, func() {
 		if !c.up {
@@ -121,7 +121,7 @@ func (c *client) later(d time.Duration, f func()) {
 
 // woken implements program.
 func (c *client) woken() bool {
-	c.w.leases.stir()
+	c.w.leases.Stir()
 	if c.frozen != nil {
 		c.thaw()
 	}
@@ -254,7 +254,7 @@ func (c *client) made(id engine.Call, deadline time.Duration, asked asked, done 
 			c.w.fail("sim", "client %d: calls %d and %d have one place", c.id, o.id, id)
 		}
 	}
-	k := &call{id: id, made: c.w.sim.Now(), deadline: deadline, acked: c.w.replies.acked, asked: asked, done: done}
+	k := &call{id: id, made: c.w.sim.Now(), deadline: deadline, acked: c.w.replies.Acked, asked: asked, done: done}
 	c.w.past.made(c, k)
 	c.w.users.called(c, k)
 	c.w.losses.called(k)

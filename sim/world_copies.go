@@ -88,7 +88,7 @@ func (w *World) putBack(s *server, f *plan.Fault) {
 	c := fit[f.Which%uint64(len(fit))]
 	s.end(true, f)
 	w.note("its disk is put back", uint64(s.id), s.member(), c.start)
-	w.members.lost(w.sim.Now(), s.member(), w.group.durable[s.id])
+	w.members.lost(w.sim.Now(), s.member(), w.group.Durable[s.id])
 	s.replaceDisk(c.disk)
 	s.isOld, s.copies = true, nil
 	s.after(f.Down, func() { s.start(nil) })

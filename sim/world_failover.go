@@ -180,9 +180,9 @@ func (w *World) rumour(who uint64) {
 
 // only keeps the sessions that must live through a failover.
 func (g *sessionGuard) only(ttl time.Duration) {
-	for _, s := range g.world.logCheck.sessions {
-		if s.ttl < uint64(ttl) {
-			delete(g.safe, s.id)
+	for _, s := range g.world.logCheck.Sessions {
+		if s.TTL < uint64(ttl) {
+			delete(g.safe, s.ID)
 		}
 	}
 	g.world.checks["L4 failover"] += len(g.safe)

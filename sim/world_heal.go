@@ -10,6 +10,7 @@ import (
 	"dlm/client/engine"
 	"dlm/netsim"
 	"dlm/replica"
+	"dlm/sim/internal/check"
 	"dlm/sim/plan"
 )
 
@@ -36,7 +37,7 @@ func (w *World) settle() {
 	if !w.noticed() {
 		return
 	}
-	w.healedAt, w.healedFrom = w.logCheck.index+1, max(w.healedFrom, w.sim.Now())
+	w.healedAt, w.healedFrom = w.logCheck.Index+1, max(w.healedFrom, w.sim.Now())
 	most := w.leadMost()
 	if !w.runUntil(w.sim.Now()+most, w.led) {
 		w.fail("L5", "nobody leads %v after the last fault", most)
@@ -110,21 +111,21 @@ func (w *World) outageBegins() {
 
 func (w *World) outageEnds() {
 	w.healedFrom = max(w.healedFrom, w.sim.Now())
-	w.logCheck.drain.extend(w.logCheck, w.sim.Now()-w.outage+leaderMost)
+	w.logCheck.Drain.Extend(w.logCheck, w.sim.Now()-w.outage+leaderMost)
 }
 
 // drain ends the plan's operations, lets every live holder let go, sends more acquires into the queues, kills a process in
 // the midst of it, and waits until the queues are empty.
 func (w *World) drain() {
 	rng := netsim.NewRNG(w.plan.Seed, plan.StreamDrain)
-	w.logCheck.drain.begin(w.logCheck, w.sim.Now(), w.drainSmall())
+	w.logCheck.Drain.Begin(w.logCheck, w.sim.Now(), w.drainSmall())
 	for _, c := range w.clients {
 		for _, a := range c.actors {
 			a.closed = true
 		}
 	}
 	for _, k := range w.leases.told {
-		if c := w.clients[k.client]; c.life == k.life {
+		if c := w.clients[k.Client]; c.life == k.Life {
 			c.letGo(k)
 		}
 	}
@@ -143,7 +144,7 @@ func (w *World) drain() {
 		}
 	})
 	w.runUntil(w.sim.Now()+drainSlack, nil)
-	w.runUntil(w.sim.Now()+24*time.Hour, func() bool { return !w.logCheck.drain.overdue(w.logCheck, w.sim.Now()) })
+	w.runUntil(w.sim.Now()+24*time.Hour, func() bool { return !w.logCheck.Drain.Overdue(w.logCheck, w.sim.Now()) })
 	w.endWatches()
 	if !w.runUntil(w.sim.Now()+time.Minute, func() bool { return !w.calling() }) {
 		w.fail("L1", "%s, a minute after the last queue has emptied", w.openCalls())
@@ -161,17 +162,17 @@ func (w *World) drainSmall() time.Duration {
 const queuedRetryMost = 6250 * time.Millisecond
 
 // letGo unlocks what is held, and also what was lost if its session waits for the application to confirm that.
-func (c *client) letGo(k *claim) {
+func (c *client) letGo(k *check.Claim) {
 	byHand := false
 	for _, a := range c.actors {
-		byHand = byHand || a.session == k.session && a.plan.ByHand
+		byHand = byHand || a.session == k.Session && a.plan.ByHand
 	}
-	if !byHand && !k.yes {
+	if !byHand && !k.Yes {
 		return
 	}
 	c.later(time.Millisecond, func() {
-		what := asked{session: k.session, op: &dlmv1.Request{Op: &dlmv1.Request_Release{Release: &dlmv1.Release{Lock: k.lock, Token: k.token}}}}
-		c.made(c.engine.Unlock(c.read(), 0, k.session, k.lock, k.token), 0, what, func(engine.Completion) {})
+		what := asked{session: k.Session, op: &dlmv1.Request{Op: &dlmv1.Request_Release{Release: &dlmv1.Release{Lock: k.Lock, Token: k.Token}}}}
+		c.made(c.engine.Unlock(c.read(), 0, k.Session, k.Lock, k.Token), 0, what, func(engine.Completion) {})
 	})
 }
 
@@ -232,10 +233,10 @@ func (w *World) noOrphans() {
 				continue
 			}
 			w.checked("G8 orphans")
-			for _, k := range w.logCheck.locks {
-				for _, h := range k.holds {
-					if h.session == a.session && !h.revoked {
-						w.fail("G8", "session %d holds %q under token %d, and nobody of client %d knows of it", h.session, k.name, h.token, c.id)
+			for _, k := range w.logCheck.Locks {
+				for _, h := range k.Holds {
+					if h.Session == a.session && !h.Revoked {
+						w.fail("G8", "session %d holds %q under token %d, and nobody of client %d knows of it", h.Session, k.Name, h.Token, c.id)
 					}
 				}
 			}
@@ -258,13 +259,13 @@ func (w *World) ghost() string {
 		if !c.up {
 			continue
 		}
-		for _, s := range w.logCheck.sessions {
-			if s.ended || s.revoked || w.losses.delays[s.id] || c.instances[s.id] != s.instance {
+		for _, s := range w.logCheck.Sessions {
+			if s.Ended || s.Revoked || w.losses.delays[s.ID] || c.instances[s.ID] != s.Instance {
 				continue
 			}
 			w.checked("G8 ghosts")
-			if _, lives := c.engine.SessionEnd(s.id); !lives {
-				return fmt.Sprintf("session %d lives until cluster time %d, and client %d has given it up", s.id, s.deadline, c.id)
+			if _, lives := c.engine.SessionEnd(s.ID); !lives {
+				return fmt.Sprintf("session %d lives until cluster time %d, and client %d has given it up", s.ID, s.Deadline, c.id)
 			}
 		}
 	}
@@ -281,15 +282,15 @@ func (w *World) unfinished() string {
 	if open := w.openCalls(); open != "" {
 		return open
 	}
-	for _, k := range w.logCheck.locks {
-		if k.used() {
-			v := k.at(w.logCheck.index)
-			return fmt.Sprintf("%q is not free (G8): %s", k.name, v.describe())
+	for _, k := range w.logCheck.Locks {
+		if k.Used() {
+			v := k.At(w.logCheck.Index)
+			return fmt.Sprintf("%q is not free (G8): %s", k.Name, v.Describe())
 		}
 	}
-	for _, s := range w.logCheck.sessions {
-		if !s.ended {
-			return fmt.Sprintf("session %d lives (G8)", s.id)
+	for _, s := range w.logCheck.Sessions {
+		if !s.Ended {
+			return fmt.Sprintf("session %d lives (G8)", s.ID)
 		}
 	}
 	if wrong := w.incomplete(); wrong != "" {
@@ -369,7 +370,7 @@ func (s *server) tables() {
 		{Op: &dlmv1.Read_ListSessions{ListSessions: &dlmv1.ListSessions{}}},
 		{Op: &dlmv1.Read_ListFiles{ListFiles: &dlmv1.ListFiles{}}},
 	} {
-		if wrong := s.w.logCheck.wrong(r, s.node.Core().Read(r)); wrong != "" {
+		if wrong := s.w.logCheck.Wrong(r, s.node.Core().Read(r)); wrong != "" {
 			s.w.fail("G6", "server %d has %s", s.id, wrong)
 		}
 	}

@@ -119,8 +119,8 @@ func (s *server) wipe(down time.Duration) {
 		s.dies()
 	}
 	w.note("loses its disk", uint64(s.id), s.member(), 0)
-	w.members.lost(w.sim.Now(), s.member(), w.group.durable[s.id])
-	w.group.synced(s.id, 0)
+	w.members.lost(w.sim.Now(), s.member(), w.group.Durable[s.id])
+	w.group.Synced(s.id, 0)
 	w.enrolled[s.id].has = false
 	s.replaceDisk(simdisk.New(netsim.NewRNG(w.plan.Seed, plan.StreamDisk, uint64(s.id), w.enrolled[s.id].directories)))
 	s.isOld, s.copies = false, nil

@@ -6,6 +6,7 @@ import (
 
 	dlmv1 "dlm/api/dlm/v1"
 	"dlm/netsim"
+	"dlm/sim/internal/check"
 	"dlm/sim/plan"
 )
 
@@ -58,16 +59,16 @@ func newNaive(w *World, id int) *naive {
 func (n *naive) read() time.Duration { return n.clock.read(n.w.sim.Now()) }
 
 // holds is what it says of a claim.
-func (n *naive) holds(k *claim) bool {
-	return n.up && n.session == k.session && n.token == k.token && n.read() < n.until
+func (n *naive) holds(k *check.Claim) bool {
+	return n.up && n.session == k.Session && n.token == k.Token && n.read() < n.until
 }
 
 // tick does what is due, again and again.
 func (n *naive) tick() {
-	n.w.leases.stir()
+	n.w.leases.Stir()
 	if n.w.healed {
 		n.up = false
-		n.w.leases.clientDied(n.id)
+		n.w.leases.ClientDied(n.id)
 		n.w.net.CloseClient(n.id, 0)
 		return
 	}
@@ -149,8 +150,8 @@ func (n *naive) ask(r *dlmv1.Request) {
 func (n *naive) send(r *naiveRequest) {
 	r.last = n.read()
 	f := &dlmv1.ClientFrame{Requests: []*dlmv1.Request{r.message}}
-	n.w.mark("naive client sends", uint64(n.id), 1, hashClientFrame(f))
-	n.w.replies.request(n.w.sim.Now(), r.message)
+	n.w.mark("naive client sends", uint64(n.id), 1, check.HashClientFrame(f))
+	n.w.replies.Request(n.w.sim.Now(), r.message)
 	n.w.gives.sent(r.message)
 	b, err := f.MarshalVT()
 	if err != nil {
@@ -181,7 +182,7 @@ func (n *naive) receive(conn uint64, frame []byte) {
 	if !n.up || conn != n.conn {
 		return
 	}
-	n.w.leases.stir()
+	n.w.leases.Stir()
 	var f dlmv1.ServerFrame
 	if err := f.UnmarshalVT(frame); err != nil {
 		n.w.fail("sim", "a frame does not decode: %v", err)
@@ -194,7 +195,7 @@ func (n *naive) receive(conn uint64, frame []byte) {
 		}
 	}
 	for _, a := range f.GetAnswers() {
-		n.w.replies.answer(a)
+		n.w.replies.Answer(a)
 		n.lapse()
 		n.answer(a)
 	}
@@ -240,6 +241,6 @@ func (n *naive) took(r *dlmv1.Request, a *dlmv1.Answer) {
 		}
 		n.token = a.GetToken()
 		n.w.count("naive grant")
-		n.w.leases.add(&claim{client: n.id, naive: n.holds, session: n.session, instance: n.instance, lock: n.lock, token: n.token})
+		n.w.leases.Add(&check.Claim{Client: n.id, Naive: n.holds, Session: n.session, Instance: n.instance, Lock: n.lock, Token: n.token})
 	}
 }

@@ -133,8 +133,8 @@ func (s *server) start(again *plan.Fault) {
 	s.store, s.up, s.off = store, true, false
 	s.restarts++
 	s.contained()
-	s.w.twins.started(s.node.Core())
-	s.w.group.synced(s.id, rec.Snapshot.Index+uint64(len(rec.Entries)))
+	s.w.twins.Started(s.node.Core())
+	s.w.group.Synced(s.id, rec.Snapshot.Index+uint64(len(rec.Entries)))
 	s.w.outageEnds()
 	s.w.mark("server up", s.life, rec.Snapshot.Index, uint64(len(rec.Entries)))
 	s.w.scribe.up(s.lane, "the server starts from the snapshot at position %d and %d entries after it", rec.Snapshot.Index, len(rec.Entries))
@@ -273,9 +273,9 @@ func (s *server) flush() {
 	for _, o := range eff.Frames {
 		for _, a := range o.Frame.GetAnswers() {
 			s.disks.answered(a)
-			s.w.stale.leaves(a, s.w.leader() != s || s.w.terms.later(s.node.Term()))
+			s.w.stale.Leaves(a, s.w.leader() != s || s.w.terms.Later(s.node.Term()))
 			if a.GetIndex() != 0 {
-				s.w.group.answered(a.GetIndex())
+				s.w.group.Answered(a.GetIndex())
 			}
 		}
 		b, err := o.Frame.MarshalVT()
@@ -358,7 +358,7 @@ func (s *server) startLog(t *replica.LogTask) {
 		s.log = nil
 		s.w.scribe.diskDone(s, task, "log", res.Err())
 		if _, last := t.Indexes(); last > 0 && res.Wrote() {
-			s.w.group.synced(s.id, last)
+			s.w.group.Synced(s.id, last)
 		}
 		if res.Err() == nil && s.crashHere(plan.PointSynced) {
 			return

@@ -35,7 +35,7 @@ func (w *World) flip(s *server, f *plan.Fault) {
 		w.count("a bit flips while a member is replaced")
 	}
 	w.note("a bit flips", uint64(s.id), s.member(), f.Which)
-	s.flipped, s.flippedAt = true, w.logCheck.index
+	s.flipped, s.flippedAt = true, w.logCheck.Index
 	s.node.Core().Damage(f.Which)
 	w.operate(0)
 }
@@ -146,7 +146,7 @@ const noticeMost = 4*compareEvery + restartMost
 // noticed requires that no damage is left. It says false if the run ends here: a directory is damaged for good, which was noticed, and no server can
 // join in its place; or most servers have the damage; or nothing was logged since, and an idle group compares nothing.
 func (w *World) noticed() bool {
-	idle := func(s *server) bool { return s.flipped && s.flippedAt == w.logCheck.index }
+	idle := func(s *server) bool { return s.flipped && s.flippedAt == w.logCheck.Index }
 	if w.damaged() && slices.ContainsFunc(w.servers, idle) {
 		w.runUntil(w.sim.Now()+noticeMost, func() bool { return !slices.ContainsFunc(w.servers, idle) })
 	}

@@ -3,6 +3,7 @@ package sim
 import (
 	dlmv1 "dlm/api/dlm/v1"
 	"dlm/core"
+	"dlm/sim/internal/check"
 )
 
 // What the checkers see of a server at work.
@@ -13,15 +14,15 @@ const twoLead = "two servers believe that they lead"
 // observe is replica.Config.Observe.
 func (s *server) observe(index, stamp uint64, reqs []*dlmv1.Request, out core.Output) {
 	w := s.w
-	hash := hashEntry(stamp, reqs, out)
+	hash := check.HashEntry(stamp, reqs, out)
 	w.mark("entry", index, stamp, hash)
 	w.scribe.entry(s, index, stamp, reqs, out)
-	w.logCheck.entry(w.sim.Now(), index, stamp, hash, reqs, out)
-	w.twins.entry(index, &dlmv1.Batch{
+	w.logCheck.Entry(w.sim.Now(), index, stamp, hash, reqs, out)
+	w.twins.Entry(index, &dlmv1.Batch{
 		Version: out.Version, Stamp: stamp, Requests: reqs, Callers: out.Callers, Members: s.node.Core().Members(),
 	}, hash, s.node.Core())
 	w.wrote(out.Version)
-	w.group.applied(s.id, index, s.node.Core())
+	w.group.Applied(s.id, index, s.node.Core())
 	w.probes.entry(index, stamp, reqs, out)
 	w.probes.image(s.node, out)
 	w.guarded.entry()
@@ -39,7 +40,7 @@ func (s *server) stepped() {
 	w.scribe.leads(s, n.Leading(), n.Term())
 	if n.Leading() {
 		w.scribe.restored(s, applied)
-		if w.terms.leads(int(s.member()-firstMember), s.life, n.Term()) {
+		if w.terms.Leads(int(s.member()-firstMember), s.life, n.Term()) {
 			w.members.leads(s.member(), n.Term(), n.Members())
 			w.count("a server begins to lead")
 			for _, o := range w.servers {

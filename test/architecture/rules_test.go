@@ -185,12 +185,16 @@ var rules = []rule{
 	},
 	{
 		pkg: "dlm/sim", why: "the simulated world joins the real replica and the real engine by the simulated network and disk; the shells with their goroutines cannot live in it",
-		ours:   []string{api, "dlm/netsim", "dlm/sim/simdisk", "dlm/sim/history", "dlm/sim/plan", "dlm/core", "dlm/wal", "dlm/wal/vfs", "dlm/replica", "dlm/replica/backup", "dlm/replica/relay", "dlm/client/engine", slewed},
+		ours:   []string{api, "dlm/netsim", "dlm/sim/simdisk", "dlm/sim/history", "dlm/sim/internal/check", "dlm/sim/plan", "dlm/core", "dlm/wal", "dlm/wal/vfs", "dlm/replica", "dlm/replica/backup", "dlm/replica/relay", "dlm/client/engine", slewed},
 		theirs: []string{protobuf, raft, raft + "/"}, pure: true,
 		except: map[string]string{
 			"crypto/rand": "raft draws election timeouts from crypto/rand.Reader: the world puts a seeded reader there",
 			"io":          "the type of that reader",
 		},
+	},
+	{
+		pkg: "dlm/sim/internal/check", why: "the reference model must not share code with the replica and the engine that it judges",
+		ours: []string{api, "dlm/core", "dlm/sim/plan"}, theirs: []string{protobuf}, pure: true,
 	},
 	{
 		pkg: "dlm/sim/...", why: "runners and reports of the simulator",

@@ -1,4 +1,4 @@
-package sim
+package check
 
 import (
 	"testing"
@@ -19,14 +19,14 @@ func TestGroupCheckerComparesStates(t *testing.T) {
 		return c
 	}
 	w := &complaints{}
-	g := newGroupChecker(w, 3)
-	g.applied(0, stateEvery, table(true))
-	g.applied(2, stateEvery, table(true))
-	g.applied(1, stateEvery-1, table(false)) // not there yet
+	g := NewGroupChecker(w, 3)
+	g.Applied(0, stateEvery, table(true))
+	g.Applied(2, stateEvery, table(true))
+	g.Applied(1, stateEvery-1, table(false)) // not there yet
 	if len(w.got) != 0 {
 		t.Fatalf("complains %q of servers that agree", w.got)
 	}
-	g.applied(1, stateEvery, table(false))
+	g.Applied(1, stateEvery, table(false))
 	if !w.first("G5") {
 		t.Errorf("complains %q of a server with another state, want G5", w.got)
 	}
@@ -34,21 +34,21 @@ func TestGroupCheckerComparesStates(t *testing.T) {
 
 func TestGroupCheckerCountsDisks(t *testing.T) {
 	w := &complaints{}
-	g := newGroupChecker(w, 5)
+	g := NewGroupChecker(w, 5)
 	for server, last := range []uint64{9, 7, 9, 7, 6} {
-		g.synced(server, last)
+		g.Synced(server, last)
 	}
-	g.answered(7)
+	g.Answered(7)
 	if len(w.got) != 0 {
 		t.Fatalf("complains %q of an answer that four of five have on the disk", w.got)
 	}
-	g.synced(0, 8)
-	g.synced(2, 6) // replaced by another leader's
-	g.answered(7)
+	g.Synced(0, 8)
+	g.Synced(2, 6) // replaced by another leader's
+	g.Answered(7)
 	if len(w.got) != 0 {
 		t.Fatalf("complains %q of an answer that three of five have on the disk", w.got)
 	}
-	g.answered(8)
+	g.Answered(8)
 	if !w.first("G5") {
 		t.Errorf("complains %q of an answer that one of five has on the disk, want G5", w.got)
 	}

@@ -1,19 +1,19 @@
-package sim
+package check
 
 import "testing"
 
 // libraries answers for each claim what the test says.
-func libraries(claims ...*claim) (*complaints, *leaseChecker, map[*claim]bool) {
-	c, yes, excused := &complaints{}, map[*claim]bool{}, map[*claim]bool{}
-	l := &leaseChecker{
-		w:       c,
-		held:    func(k *claim) bool { return yes[k] },
-		excused: func(k *claim) bool { return excused[k] },
-		late:    func(k *claim) bool { return false },
+func libraries(claims ...*Claim) (*complaints, *LeaseChecker, map[*Claim]bool) {
+	c, yes, excused := &complaints{}, map[*Claim]bool{}, map[*Claim]bool{}
+	l := &LeaseChecker{
+		Report:  c,
+		Held:    func(k *Claim) bool { return yes[k] },
+		Excused: func(k *Claim) bool { return excused[k] },
+		Late:    func(k *Claim) bool { return false },
 	}
 	for _, k := range claims {
 		yes[k] = true
-		l.add(k)
+		l.Add(k)
 	}
 	return c, l, yes
 }
@@ -21,16 +21,16 @@ func libraries(claims ...*claim) (*complaints, *leaseChecker, map[*claim]bool) {
 func TestLeaseChecker(t *testing.T) {
 	for _, c := range []struct {
 		name  string
-		a, b  claim
+		a, b  Claim
 		wrong bool
 	}{
-		{"two exclusive", claim{lock: "a", token: 1}, claim{client: 1, lock: "a", token: 2}, true},
-		{"shared and exclusive", claim{lock: "a", token: 1, shared: true}, claim{client: 1, lock: "a", token: 2}, true},
-		{"both shared", claim{lock: "a", token: 1, shared: true}, claim{client: 1, lock: "a", token: 2, shared: true}, false},
-		{"within the permits", claim{lock: "a", token: 1, shared: true, permits: 3, weight: 1}, claim{client: 1, lock: "a", token: 2, shared: true, permits: 3, weight: 2}, false},
-		{"more than the permits", claim{lock: "a", token: 1, shared: true, permits: 3, weight: 2}, claim{client: 1, lock: "a", token: 2, shared: true, permits: 3, weight: 2}, true},
-		{"two locks", claim{lock: "a", token: 1}, claim{client: 1, lock: "b", token: 2}, false},
-		{"one session's, before and after a takeover", claim{lock: "a", token: 1}, claim{client: 1, lock: "a", token: 1}, false},
+		{"two exclusive", Claim{Lock: "a", Token: 1}, Claim{Client: 1, Lock: "a", Token: 2}, true},
+		{"shared and exclusive", Claim{Lock: "a", Token: 1, Shared: true}, Claim{Client: 1, Lock: "a", Token: 2}, true},
+		{"both shared", Claim{Lock: "a", Token: 1, Shared: true}, Claim{Client: 1, Lock: "a", Token: 2, Shared: true}, false},
+		{"within the permits", Claim{Lock: "a", Token: 1, Shared: true, Permits: 3, Weight: 1}, Claim{Client: 1, Lock: "a", Token: 2, Shared: true, Permits: 3, Weight: 2}, false},
+		{"more than the permits", Claim{Lock: "a", Token: 1, Shared: true, Permits: 3, Weight: 2}, Claim{Client: 1, Lock: "a", Token: 2, Shared: true, Permits: 3, Weight: 2}, true},
+		{"two locks", Claim{Lock: "a", Token: 1}, Claim{Client: 1, Lock: "b", Token: 2}, false},
+		{"one session's, before and after a takeover", Claim{Lock: "a", Token: 1}, Claim{Client: 1, Lock: "a", Token: 1}, false},
 	} {
 		// Told at once: what is only true inside an event is seen too.
 		got, _, _ := libraries(&c.a, &c.b)
@@ -41,18 +41,18 @@ func TestLeaseChecker(t *testing.T) {
 }
 
 func TestLeaseCheckerLooksAgain(t *testing.T) {
-	a, b := &claim{lock: "a", token: 1}, &claim{client: 1, lock: "a", token: 2}
+	a, b := &Claim{Lock: "a", Token: 1}, &Claim{Client: 1, Lock: "a", Token: 2}
 	c, l, yes := libraries(a)
 	yes[a] = false
-	l.check()
+	l.Check()
 	yes[b] = true
-	l.add(b)
+	l.Add(b)
 	if len(c.got) > 0 {
 		t.Fatalf("complains %q of one holder after the other", c.got)
 	}
 	yes[b], yes[a] = false, true
-	l.stir()
-	l.check()
+	l.Stir()
+	l.Check()
 	if !c.first("G2") {
 		t.Errorf("a hold that comes back after it had lapsed: complains %q, want G2", c.got)
 	}
@@ -61,17 +61,17 @@ func TestLeaseCheckerLooksAgain(t *testing.T) {
 // Libraries that have said no are not asked while no process has run, but now and then.
 func TestLeaseCheckerAsksWhoMayHaveChanged(t *testing.T) {
 	asked := 0
-	l := &leaseChecker{
-		w: &complaints{}, late: func(*claim) bool { return false },
-		held: func(*claim) bool {
+	l := &LeaseChecker{
+		Report: &complaints{}, Late: func(*Claim) bool { return false },
+		Held: func(*Claim) bool {
 			asked++
 			return false
 		},
 	}
-	l.add(&claim{lock: "a", token: 1})
-	l.stir()
+	l.Add(&Claim{Lock: "a", Token: 1})
+	l.Stir()
 	for range 640 {
-		l.check()
+		l.Check()
 	}
 	if asked != 1+1+10 {
 		t.Errorf("it asked %d times in 640 events of which one let a process run, want 12", asked)
@@ -87,11 +87,11 @@ func TestLeaseCheckerExcuses(t *testing.T) {
 	} {
 		log.enter(uint64(i+1), e)
 	}
-	former, second := &claim{session: 1, instance: 1, token: 10}, &claim{session: 1, instance: 2, token: 10}
-	if got := log.takenUntil(former); got != 1002 {
+	former, second := &Claim{Session: 1, Instance: 1, Token: 10}, &Claim{Session: 1, Instance: 2, Token: 10}
+	if got := log.TakenUntil(former); got != 1002 {
 		t.Errorf("a taken-over session's former instance is excused until %d, its lease was until 1002", got)
 	}
-	if got := log.takenUntil(second); got != 0 {
+	if got := log.TakenUntil(second); got != 0 {
 		t.Errorf("the present instance is excused until %d", got)
 	}
 }
@@ -100,16 +100,16 @@ func TestLeaseCheckerExcuses(t *testing.T) {
 func TestLeaseCheckerEndsTheExcuseOfRevokeNow(t *testing.T) {
 	c := &complaints{}
 	late := false
-	l := &leaseChecker{
-		w: c, held: func(*claim) bool { return true }, excused: func(*claim) bool { return true },
-		late: func(k *claim) bool { return late },
+	l := &LeaseChecker{
+		Report: c, Held: func(*Claim) bool { return true }, Excused: func(*Claim) bool { return true },
+		Late: func(k *Claim) bool { return late },
 	}
-	l.add(&claim{lock: "a", token: 1})
+	l.Add(&Claim{Lock: "a", Token: 1})
 	if len(c.got) > 0 {
 		t.Fatalf("complains %q of one holder", c.got)
 	}
 	late = true
-	l.check()
+	l.Check()
 	if !c.first("G2") {
 		t.Errorf("a library that was never told: complains %q, want G2", c.got)
 	}

@@ -1,4 +1,4 @@
-package sim
+package check
 
 import (
 	"slices"
@@ -10,7 +10,7 @@ import (
 
 // logRights are the rights by the log. The checker reads their text anew for each question.
 type logRights struct {
-	version uint64 // 0 = there are none
+	Version uint64 // 0 = there are none
 	text    string
 	caller  string // of the request
 	paces   map[string]*pace
@@ -24,14 +24,14 @@ type pastRights struct {
 }
 
 func (l *logRights) change(index uint64, text string) {
-	l.version, l.text = l.version+1, text
+	l.Version, l.text = l.Version+1, text
 	l.former = append(l.former, pastRights{index, text})
 }
 
-// mayRead judges whether a client is told what it has read. It says whether that was denied, so that there is nothing else to judge.
-func (l *logChecker) mayRead(client int, r *dlmv1.Read, a *dlmv1.ReadAnswer) (denied bool) {
+// MayRead judges whether a client is told what it has read. It says whether that was denied, so that there is nothing else to judge.
+func (l *LogChecker) MayRead(client int, r *dlmv1.Read, a *dlmv1.ReadAnswer) (denied bool) {
 	text, some := "", false
-	for _, p := range l.rights.former {
+	for _, p := range l.Rights.former {
 		if p.index <= a.GetIndex() {
 			text, some = p.text, true
 		}
@@ -73,7 +73,7 @@ func (l *logChecker) mayRead(client int, r *dlmv1.Read, a *dlmv1.ReadAnswer) (de
 
 // allows says whether who may do it.
 func (l *logRights) allows(who, verb, name string) bool {
-	if l.version == 0 || verb == "" {
+	if l.Version == 0 || verb == "" {
 		return true
 	}
 	return !lapsed(l.text, who) && (!restricts(l.text) || allowedBy(l.text, named(who), verb, name))
@@ -110,7 +110,7 @@ func verbFor(shared bool) string {
 }
 
 // mayAsk says whether the caller has the right to what he asks for.
-func (l *logChecker) mayAsk(r *dlmv1.Request) bool {
+func (l *LogChecker) mayAsk(r *dlmv1.Request) bool {
 	verb, name := "", ""
 	switch op := r.GetOp().(type) {
 	case *dlmv1.Request_Open:
@@ -132,52 +132,52 @@ func (l *logChecker) mayAsk(r *dlmv1.Request) bool {
 		l.tooFast(r)
 	}
 	l.w.Checked("G6 rights")
-	return l.rights.allows(l.rights.caller, verb, name)
+	return l.Rights.allows(l.Rights.caller, verb, name)
 }
 
 // strange says whether the caller acts for a session that is another's.
-func (l *logChecker) strange(s *logSession) bool {
-	return l.rights.version > 0 && s != nil && !s.ended && s.who != "" && named(s.who) != named(l.rights.caller) &&
-		(restricts(l.rights.text) || lapsed(l.rights.text, l.rights.caller))
+func (l *LogChecker) strange(s *LogSession) bool {
+	return l.Rights.Version > 0 && s != nil && !s.Ended && s.who != "" && named(s.who) != named(l.Rights.caller) &&
+		(restricts(l.Rights.text) || lapsed(l.Rights.text, l.Rights.caller))
 }
 
 // stranger judges what is answered to somebody who acts for another's session.
-func (l *logChecker) stranger(s *logSession, r *dlmv1.Request, a *dlmv1.Answer) {
+func (l *LogChecker) stranger(s *LogSession, r *dlmv1.Request, a *dlmv1.Answer) {
 	if a.GetReason() != dlmv1.Reason_REASON_DENIED {
-		l.w.Fail("G6", "position %d: %q acts for session %d, which is that of %q, and is answered %v: %v", l.index, l.rights.caller, s.id, s.who, a.GetReason(), r)
+		l.w.Fail("G6", "position %d: %q acts for session %d, which is that of %q, and is answered %v: %v", l.Index, l.Rights.caller, s.ID, s.who, a.GetReason(), r)
 	}
 }
 
-func (l *logChecker) expectRights(op *dlmv1.SetRights) dlmv1.Reason {
-	text, caller := op.GetRights().GetText(), l.rights.caller
-	free := !restricts(text) && !restricts(l.rights.text)
+func (l *LogChecker) expectRights(op *dlmv1.SetRights) dlmv1.Reason {
+	text, caller := op.GetRights().GetText(), l.Rights.caller
+	free := !restricts(text) && !restricts(l.Rights.text)
 	switch {
 	case lapsed(text, caller), !free && !allowedBy(text, named(caller), "operate", ""):
 		return dlmv1.Reason_REASON_DENIED
-	case op.GetRights().GetVersion() != l.rights.version:
+	case op.GetRights().GetVersion() != l.Rights.Version:
 		return dlmv1.Reason_REASON_NOT_FOUND
 	}
 	return dlmv1.Reason_REASON_OK
 }
 
 // entitled: nobody has been granted a lock, or waits for one, in this entry who has no right to it.
-func (l *logChecker) entitled(reqs []*dlmv1.Request) {
-	if l.rights.version == 0 || !slices.ContainsFunc(reqs, func(r *dlmv1.Request) bool { return r.GetSetRights() != nil }) {
+func (l *LogChecker) entitled(reqs []*dlmv1.Request) {
+	if l.Rights.Version == 0 || !slices.ContainsFunc(reqs, func(r *dlmv1.Request) bool { return r.GetSetRights() != nil }) {
 		return
 	}
-	for _, k := range l.locks {
+	for _, k := range l.Locks {
 		for _, w := range k.queue {
 			l.w.Checked("G6 rights of waiters")
-			if who := l.session(w.session).who; !l.rights.allows(who, verbFor(w.shared), k.name) {
-				l.w.Fail("G6", "position %d: (%d, %d) still waits for %q, to which %q has lost the right", l.index, w.session, w.sequence, k.name, who)
+			if who := l.Session(w.session).who; !l.Rights.allows(who, verbFor(w.shared), k.Name) {
+				l.w.Fail("G6", "position %d: (%d, %d) still waits for %q, to which %q has lost the right", l.Index, w.session, w.sequence, k.Name, who)
 			}
 		}
 	}
 }
 
 // granted is asked for each grant: also for one that somebody has waited for.
-func (l *logChecker) granted(k *logLock, s *logSession, h *logHold) {
-	if !l.rights.allows(s.who, verbFor(h.shared), k.name) {
-		l.w.Fail("G6", "position %d: %q is granted to session %d, and %q has no right to it", l.index, k.name, s.id, s.who)
+func (l *LogChecker) granted(k *logLock, s *LogSession, h *logHold) {
+	if !l.Rights.allows(s.who, verbFor(h.shared), k.Name) {
+		l.w.Fail("G6", "position %d: %q is granted to session %d, and %q has no right to it", l.Index, k.Name, s.ID, s.who)
 	}
 }

@@ -1,4 +1,4 @@
-package sim
+package check
 
 import (
 	"slices"
@@ -9,79 +9,79 @@ import (
 	dlmv1 "dlm/api/dlm/v1"
 )
 
-// replyChecker watches what crosses the wire: equal replies to equal requests (G4), that every reply is in the log (G5),
+// ReplyChecker watches what crosses the wire: equal replies to equal requests (G4), that every reply is in the log (G5),
 // and that what takes effect after a call began lies behind everything that had been answered by then (G6).
-type replyChecker struct {
+type ReplyChecker struct {
 	w     Reporter
-	log   *logChecker
-	first map[requestID]*dlmv1.Answer
-	out   map[requestID]*sending
-	acked uint64 // highest log position that a client has had an answer from
+	Log   *LogChecker
+	first map[RequestID]*dlmv1.Answer
+	Out   map[RequestID]*sending
+	Acked uint64 // highest log position that a client has had an answer from
 }
 
-// requestID is what makes two copies of a request the same request. Two instances of a session count their sequences from
+// RequestID is what makes two copies of a request the same request. Two instances of a session count their sequences from
 // one number, of which the log accepts only the current one's.
-type requestID struct {
-	session, instance, sequence uint64
+type RequestID struct {
+	Session, Instance, Sequence uint64
 	key                         string // of an open or an attach
 }
 
 // idOf: an attach that is told that another instance is there is sent again to replace that one, under the same key.
-func idOf(r *dlmv1.Request) requestID {
-	return requestID{r.GetSession(), r.GetInstance() + r.GetAttach().GetReplaces(), r.GetSequence(), string(idempotencyKey(r))}
+func idOf(r *dlmv1.Request) RequestID {
+	return RequestID{r.GetSession(), r.GetInstance() + r.GetAttach().GetReplaces(), r.GetSequence(), string(idempotencyKey(r))}
 }
 
 // sending is the first time that a request went out.
 type sending struct {
-	at    time.Duration
-	op    uint64 // digest
+	At    time.Duration
+	Op    uint64 // digest
 	lives bool   // it is a keep-alive of the library, which minds its window
 }
 
-func newReplyChecker(w Reporter) *replyChecker {
-	return &replyChecker{w: w, first: map[requestID]*dlmv1.Answer{}, out: map[requestID]*sending{}}
+func NewReplyChecker(w Reporter) *ReplyChecker {
+	return &ReplyChecker{w: w, first: map[RequestID]*dlmv1.Answer{}, Out: map[RequestID]*sending{}}
 }
 
-// request notes when a request is sent for the first time, and that its copies are equal.
-func (c *replyChecker) request(now time.Duration, r *dlmv1.Request) {
+// Request notes when a request is sent for the first time, and that its copies are equal.
+func (c *ReplyChecker) Request(now time.Duration, r *dlmv1.Request) {
 	id := idOf(r)
-	before := c.out[id]
+	before := c.Out[id]
 	if before == nil {
-		c.out[id] = &sending{now, hashOp(r), r.GetKeepAlive() != nil && r.GetWatermark() != 0}
+		c.Out[id] = &sending{now, HashOp(r), r.GetKeepAlive() != nil && r.GetWatermark() != 0}
 		return
 	}
-	if before.op != hashOp(r) {
-		c.w.Fail("G4", "(%d, %d) is sent for two different operations, now %v", id.session, id.sequence, r)
+	if before.Op != HashOp(r) {
+		c.w.Fail("G4", "(%d, %d) is sent for two different operations, now %v", id.Session, id.Sequence, r)
 	}
 }
 
-func (c *replyChecker) sent(r *dlmv1.Request) (at time.Duration, op uint64, ok bool) {
-	s := c.out[idOf(r)]
+func (c *ReplyChecker) sent(r *dlmv1.Request) (at time.Duration, op uint64, ok bool) {
+	s := c.Out[idOf(r)]
 	if s == nil {
 		return 0, 0, false
 	}
-	return s.at, s.op, true
+	return s.At, s.Op, true
 }
 
-// answer takes one that has reached a client.
-func (c *replyChecker) answer(a *dlmv1.Answer) {
+// Answer takes one that has reached a client.
+func (c *ReplyChecker) Answer(a *dlmv1.Answer) {
 	if a.GetIndex() == 0 {
 		c.refused(a)
 		return
 	}
-	c.acked = max(c.acked, a.GetIndex())
+	c.Acked = max(c.Acked, a.GetIndex())
 	c.w.Checked("G5 reply")
 	found := false
-	for _, logged := range c.log.answers[a.GetIndex()] {
+	for _, logged := range c.Log.answers[a.GetIndex()] {
 		found = found || proto.Equal(logged, a)
 	}
-	if !found && !c.log.told(a) {
+	if !found && !c.Log.told(a) {
 		c.w.Fail("G5", "an answer that the log does not hold at position %d: %v", a.GetIndex(), a)
 	}
 	if refusal(a) || a.GetSequence() == 0 {
 		return // opens and attaches are compared in the log
 	}
-	id := requestID{session: a.GetSession(), sequence: a.GetSequence()}
+	id := RequestID{Session: a.GetSession(), Sequence: a.GetSequence()}
 	first := c.first[id]
 	if first == nil {
 		c.first[id] = a
@@ -100,7 +100,7 @@ func (c *replyChecker) answer(a *dlmv1.Answer) {
 }
 
 // refused: only these may be said before the log, for any of them leaves the request as if it had never come.
-func (c *replyChecker) refused(a *dlmv1.Answer) {
+func (c *ReplyChecker) refused(a *dlmv1.Answer) {
 	c.w.Checked("G4 reply")
 	switch a.GetReason() {
 	case dlmv1.Reason_REASON_INVALID, dlmv1.Reason_REASON_UNSUPPORTED, dlmv1.Reason_REASON_NOT_LEADER,
@@ -124,13 +124,13 @@ func (c *replyChecker) refused(a *dlmv1.Answer) {
 }
 
 // keepAlive says whether a sequence of a session was used for a keep-alive and nothing else.
-func (c *replyChecker) keepAlive(a *dlmv1.Answer) bool {
-	s, only := c.log.session(a.GetSession()), false
+func (c *ReplyChecker) keepAlive(a *dlmv1.Answer) bool {
+	s, only := c.Log.Session(a.GetSession()), false
 	if s == nil {
 		return false
 	}
-	for instance := s.instance; instance > 0; instance-- {
-		if x := c.out[requestID{session: s.id, instance: instance, sequence: a.GetSequence()}]; x != nil {
+	for instance := s.Instance; instance > 0; instance-- {
+		if x := c.Out[RequestID{Session: s.ID, Instance: instance, Sequence: a.GetSequence()}]; x != nil {
 			if !x.lives {
 				return false
 			}
@@ -140,40 +140,40 @@ func (c *replyChecker) keepAlive(a *dlmv1.Answer) bool {
 	return only
 }
 
-// callStart is the state of the run when a client made a call.
-type callStart struct {
-	op    *dlmv1.Request
-	made  time.Duration
-	acked uint64 // the highest index that any client had been answered from
+// CallStart is the state of the run when a client made a call.
+type CallStart struct {
+	Op    *dlmv1.Request
+	Made  time.Duration
+	Acked uint64 // the highest index that any client had been answered from
 }
 
-// ended: a call ends with an answer. It took effect after everything that had been answered when the call was made.
-func (c *replyChecker) ended(k callStart, a *dlmv1.Answer) {
+// Ended: a call ends with an answer. It took effect after everything that had been answered when the call was made.
+func (c *ReplyChecker) Ended(k CallStart, a *dlmv1.Answer) {
 	if a.GetIndex() == 0 {
 		return
 	}
 	c.w.Checked("G6 order")
-	before := a.GetIndex() <= k.acked
+	before := a.GetIndex() <= k.Acked
 	if a.GetReason() == dlmv1.Reason_REASON_INSTANCE_FENCED {
-		before = a.GetIndex() < k.acked // may be said from applied state
+		before = a.GetIndex() < k.Acked // may be said from applied state
 	}
-	if before && k.op.GetRelease() != nil {
-		before = !c.sentBefore(a, k.made) // the engine was giving it back already, and the call has joined
+	if before && k.Op.GetRelease() != nil {
+		before = !c.sentBefore(a, k.Made) // the engine was giving it back already, and the call has joined
 	}
 	if before {
-		c.w.Fail("G6", "a call took effect at position %d, though position %d had been answered before it was made: %v", a.GetIndex(), k.acked, a)
+		c.w.Fail("G6", "a call took effect at position %d, though position %d had been answered before it was made: %v", a.GetIndex(), k.Acked, a)
 	}
 }
 
 // sentBefore says whether the request that is answered went out before a time.
-func (c *replyChecker) sentBefore(a *dlmv1.Answer, at time.Duration) bool {
-	s := c.log.session(a.GetSession())
+func (c *ReplyChecker) sentBefore(a *dlmv1.Answer, at time.Duration) bool {
+	s := c.Log.Session(a.GetSession())
 	if s == nil {
 		return false
 	}
-	for instance := s.instance; instance > 0; instance-- {
-		if x := c.out[requestID{session: s.id, instance: instance, sequence: a.GetSequence()}]; x != nil {
-			return x.at < at
+	for instance := s.Instance; instance > 0; instance-- {
+		if x := c.Out[RequestID{Session: s.ID, Instance: instance, Sequence: a.GetSequence()}]; x != nil {
+			return x.At < at
 		}
 	}
 	return false
@@ -182,17 +182,17 @@ func (c *replyChecker) sentBefore(a *dlmv1.Answer, at time.Duration) bool {
 // told: two kinds of answers need not lie in the log as they are. The result of a sequence that was cancelled before it
 // came is a part of the cancel's; and that an instance was fenced off is never undone, so a server may say it from
 // applied state.
-func (l *logChecker) told(a *dlmv1.Answer) bool {
-	s := l.session(a.GetSession())
+func (l *LogChecker) told(a *dlmv1.Answer) bool {
+	s := l.Session(a.GetSession())
 	if s == nil {
 		return false
 	}
 	switch a.GetReason() {
 	case dlmv1.Reason_REASON_CANCELLED:
 		slot := s.slot(a.GetSequence())
-		return slot == nil && s.instance > 1 || slot != nil && slot.cancelledAt == a.GetIndex()
+		return slot == nil && s.Instance > 1 || slot != nil && slot.cancelledAt == a.GetIndex()
 	case dlmv1.Reason_REASON_DENIED:
-		return l.rights.version > 0 && s.who != "" // to somebody else, who is told before the log
+		return l.Rights.Version > 0 && s.who != "" // to somebody else, who is told before the log
 	case dlmv1.Reason_REASON_INSTANCE_FENCED:
 		for _, t := range s.takeovers {
 			if t.instance == a.GetInstance() && t.index <= a.GetIndex() {

@@ -1,4 +1,4 @@
-package sim
+package check
 
 import (
 	"bytes"
@@ -11,9 +11,9 @@ import (
 	dlmv1 "dlm/api/dlm/v1"
 )
 
-// read checks an answer to a read: it shows the log as it was at one position (G6), which is not before what had been
+// Read checks an answer to a read: it shows the log as it was at one position (G6), which is not before what had been
 // answered when the read began, and it shows it rightly.
-func (l *logChecker) read(r *dlmv1.Read, a *dlmv1.ReadAnswer, acked uint64) {
+func (l *LogChecker) Read(r *dlmv1.Read, a *dlmv1.ReadAnswer, acked uint64) {
 	if a.GetIndex() == 0 {
 		return
 	}
@@ -21,13 +21,13 @@ func (l *logChecker) read(r *dlmv1.Read, a *dlmv1.ReadAnswer, acked uint64) {
 	if a.GetIndex() < acked {
 		l.w.Fail("G6", "a read saw position %d, though position %d had been answered before it began", a.GetIndex(), acked)
 	}
-	if wrong := l.wrong(r, a); wrong != "" {
+	if wrong := l.Wrong(r, a); wrong != "" {
 		l.w.Fail("G6", "a read at position %d saw %s", a.GetIndex(), wrong)
 	}
 }
 
-// wrong says in words what is wrong with a read's answer; "" = nothing.
-func (l *logChecker) wrong(r *dlmv1.Read, a *dlmv1.ReadAnswer) string {
+// Wrong says in words what is wrong with a read's answer; "" = nothing.
+func (l *LogChecker) Wrong(r *dlmv1.Read, a *dlmv1.ReadAnswer) string {
 	at := a.GetIndex()
 	switch op := r.GetOp().(type) {
 	case *dlmv1.Read_GetLock:
@@ -39,9 +39,9 @@ func (l *logChecker) wrong(r *dlmv1.Read, a *dlmv1.ReadAnswer) string {
 		}
 	case *dlmv1.Read_CheckToken:
 		current := false
-		v := l.lock(op.CheckToken.GetLock()).at(at)
+		v := l.Lock(op.CheckToken.GetLock()).At(at)
 		for _, h := range v.holds {
-			current = current || h.token == op.CheckToken.GetToken() && !h.revoked
+			current = current || h.Token == op.CheckToken.GetToken() && !h.Revoked
 		}
 		if a.GetReason() == dlmv1.Reason_REASON_OK && current != a.GetCurrent() {
 			return fmt.Sprintf("token %d of %q as current %v, the log says %v", op.CheckToken.GetToken(), op.CheckToken.GetLock(), a.GetCurrent(), current)
@@ -60,8 +60,8 @@ func (l *logChecker) wrong(r *dlmv1.Read, a *dlmv1.ReadAnswer) string {
 	return ""
 }
 
-// at is the lock as it was at a log position.
-func (k *logLock) at(index uint64) (v lockVersion) {
+// At is the lock as it was at a log position.
+func (k *logLock) At(index uint64) (v lockVersion) {
 	for i := len(k.history) - 1; i >= 0; i-- {
 		if k.history[i].index <= index {
 			return k.history[i]
@@ -70,22 +70,22 @@ func (k *logLock) at(index uint64) (v lockVersion) {
 	return v
 }
 
-func (l *logChecker) wrongLock(name string, got *dlmv1.LockInfo, at uint64) string {
-	v := l.lock(name).at(at)
-	want, have := v.describe(), describeLock(got)
+func (l *LogChecker) wrongLock(name string, got *dlmv1.LockInfo, at uint64) string {
+	v := l.Lock(name).At(at)
+	want, have := v.Describe(), describeLock(got)
 	if want != have || got.GetLock() != name {
 		return fmt.Sprintf("%q as %q: %s; the log says: %s", name, got.GetLock(), have, want)
 	}
 	return ""
 }
 
-func (v *lockVersion) describe() string {
+func (v *lockVersion) Describe() string {
 	var b strings.Builder
 	for _, h := range v.holds {
-		fmt.Fprintf(&b, "session %d holds it under token %d (shared %v, %d of %d permits, revoked %v, value %q), ", h.session, h.token, h.shared, h.weight, h.permits, h.revoked, h.value)
+		fmt.Fprintf(&b, "session %d holds it under token %d (shared %v, %d of %d permits, revoked %v, value %q), ", h.Session, h.Token, h.shared, h.Weight, h.Permits, h.Revoked, h.value)
 	}
 	for _, w := range v.waits {
-		fmt.Fprintf(&b, "(%d, %d) waits (shared %v, %d of %d permits, for %d locks, in place of %d), ", w.session, w.sequence, w.shared, w.weight, w.permits, w.together, w.replaces)
+		fmt.Fprintf(&b, "(%d, %d) waits (shared %v, %d of %d permits, for %d locks, in place of %d), ", w.session, w.sequence, w.shared, w.Weight, w.Permits, w.together, w.replaces)
 	}
 	fmt.Fprintf(&b, "delay until %d", v.delayed)
 	return b.String()
@@ -97,11 +97,11 @@ func describeLock(i *dlmv1.LockInfo) string {
 		if mode != dlmv1.Mode_MODE_SHARED {
 			return manner{}
 		}
-		return manner{shared: true, permits: i.GetPermits(), weight: weight}
+		return manner{shared: true, Permits: i.GetPermits(), Weight: weight}
 	}
 	for _, h := range i.GetHolders() {
 		v.holds = append(v.holds, logHold{
-			session: h.GetSession(), token: h.GetToken(), manner: mannerOf(h.GetMode(), h.GetWeight()), revoked: h.GetRevoked(), value: string(h.GetValue()),
+			Session: h.GetSession(), Token: h.GetToken(), manner: mannerOf(h.GetMode(), h.GetWeight()), Revoked: h.GetRevoked(), value: string(h.GetValue()),
 		})
 	}
 	for _, w := range i.GetWaiters() {
@@ -110,7 +110,7 @@ func describeLock(i *dlmv1.LockInfo) string {
 			together: int(w.GetTogether()), replaces: w.GetReplaces(),
 		})
 	}
-	return v.describe()
+	return v.Describe()
 }
 
 // The defaults of the lists, as the protocol says.
@@ -123,12 +123,12 @@ func pageOf(limit uint64) int {
 	return int(limit)
 }
 
-func (l *logChecker) wrongLocks(op *dlmv1.ListLocks, a *dlmv1.ReadAnswer) string {
+func (l *LogChecker) wrongLocks(op *dlmv1.ListLocks, a *dlmv1.ReadAnswer) string {
 	var names []string
-	for _, k := range l.locks {
-		v := k.at(a.GetIndex())
+	for _, k := range l.Locks {
+		v := k.At(a.GetIndex())
 		if len(v.holds)+len(v.waits) > 0 || v.delayed > 0 {
-			names = append(names, k.name)
+			names = append(names, k.Name)
 		}
 	}
 	var got []string
@@ -154,11 +154,11 @@ func wrongPage(what string, want, got []string) string {
 	return fmt.Sprintf("the %s %v, the log says %v", what, got, want)
 }
 
-func (l *logChecker) wrongSessions(op *dlmv1.ListSessions, a *dlmv1.ReadAnswer) string {
+func (l *LogChecker) wrongSessions(op *dlmv1.ListSessions, a *dlmv1.ReadAnswer) string {
 	var want, got []uint64
-	for _, s := range l.sessions {
-		if s.born <= a.GetIndex() && (s.died == 0 || s.died > a.GetIndex()) && s.id > op.GetAfter() {
-			want = append(want, s.id)
+	for _, s := range l.Sessions {
+		if s.born <= a.GetIndex() && (s.died == 0 || s.died > a.GetIndex()) && s.ID > op.GetAfter() {
+			want = append(want, s.ID)
 		}
 	}
 	for _, s := range a.GetSessions() {
@@ -171,8 +171,8 @@ func (l *logChecker) wrongSessions(op *dlmv1.ListSessions, a *dlmv1.ReadAnswer) 
 	return ""
 }
 
-// at is the file's length at a log position.
-func (f *logFile) at(index uint64) (n uint64) {
+// At is the file's length at a log position.
+func (f *logFile) At(index uint64) (n uint64) {
 	i, found := slices.BinarySearchFunc(f.lengths, index, func(v fileLength, index uint64) int { return cmp.Compare(v.index, index) })
 	for found && i+1 < len(f.lengths) && f.lengths[i+1].index == index {
 		i++ // several appends of one entry
@@ -186,15 +186,15 @@ func (f *logFile) at(index uint64) (n uint64) {
 	return f.lengths[i].length
 }
 
-func (f *logFile) lives(index uint64) bool {
-	return f.born <= index && (f.died == 0 || f.died > index)
+func (f *logFile) Lives(index uint64) bool {
+	return f.Born <= index && (f.Died == 0 || f.Died > index)
 }
 
-func (l *logChecker) wrongFiles(op *dlmv1.ListFiles, a *dlmv1.ReadAnswer) string {
+func (l *LogChecker) wrongFiles(op *dlmv1.ListFiles, a *dlmv1.ReadAnswer) string {
 	var names, got []string
-	for _, f := range l.files {
-		if f.lives(a.GetIndex()) {
-			names = append(names, f.name)
+	for _, f := range l.Files {
+		if f.Lives(a.GetIndex()) {
+			names = append(names, f.Name)
 		}
 	}
 	for _, i := range a.GetFiles() {
@@ -206,9 +206,9 @@ func (l *logChecker) wrongFiles(op *dlmv1.ListFiles, a *dlmv1.ReadAnswer) string
 	return wrongPage("files", page(names, op.GetPrefix(), op.GetAfter(), pageOf(op.GetLimit())), got)
 }
 
-func (l *logChecker) fileAt(name string, index uint64) *logFile {
-	for _, f := range l.files {
-		if f.name == name && f.lives(index) {
+func (l *LogChecker) fileAt(name string, index uint64) *logFile {
+	for _, f := range l.Files {
+		if f.Name == name && f.Lives(index) {
 			return f
 		}
 	}
@@ -217,15 +217,15 @@ func (l *logChecker) fileAt(name string, index uint64) *logFile {
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-func (l *logChecker) wrongFile(i *dlmv1.FileInfo, index uint64) string {
+func (l *LogChecker) wrongFile(i *dlmv1.FileInfo, index uint64) string {
 	f := l.fileAt(i.GetFile(), index)
 	if f == nil {
 		return fmt.Sprintf("a file %q that is not there", i.GetFile())
 	}
-	data := f.data[:f.at(index)]
-	if sum := crc32.Checksum(data, castagnoli); i.GetLength() != uint64(len(data)) || i.GetChecksum() != sum || i.GetLock() != f.lock {
+	data := f.Data[:f.At(index)]
+	if sum := crc32.Checksum(data, castagnoli); i.GetLength() != uint64(len(data)) || i.GetChecksum() != sum || i.GetLock() != f.Lock {
 		return fmt.Sprintf("file %q with %d bytes, checksum %x, lock %q; by the appends in the log it has %d, %x, %q",
-			f.name, i.GetLength(), i.GetChecksum(), i.GetLock(), len(data), sum, f.lock)
+			f.Name, i.GetLength(), i.GetChecksum(), i.GetLock(), len(data), sum, f.Lock)
 	}
 	return ""
 }
@@ -233,13 +233,13 @@ func (l *logChecker) wrongFile(i *dlmv1.FileInfo, index uint64) string {
 // The sizes of a file's read, as the protocol says.
 const (
 	readDefault = 64 << 10
-	readMost    = 256 << 10
+	ReadMost    = 256 << 10
 )
 
-func (l *logChecker) wrongBytes(op *dlmv1.ReadFile, a *dlmv1.ReadAnswer) string {
+func (l *LogChecker) wrongBytes(op *dlmv1.ReadFile, a *dlmv1.ReadAnswer) string {
 	f := l.fileAt(op.GetFile(), a.GetIndex())
 	switch {
-	case a.GetReason() == dlmv1.Reason_REASON_NOT_FOUND && f == nil, op.GetBytes() > readMost:
+	case a.GetReason() == dlmv1.Reason_REASON_NOT_FOUND && f == nil, op.GetBytes() > ReadMost:
 		return ""
 	case f != nil && a.GetReason() == dlmv1.Reason_REASON_DAMAGED:
 		return "" // whoever does the damage says whether that is right
@@ -250,10 +250,10 @@ func (l *logChecker) wrongBytes(op *dlmv1.ReadFile, a *dlmv1.ReadAnswer) string 
 	if n == 0 {
 		n = readDefault
 	}
-	length := f.at(a.GetIndex())
+	length := f.At(a.GetIndex())
 	from := min(op.GetOffset(), length)
-	if want := f.data[from:min(from+n, length)]; !bytes.Equal(want, a.GetData()) {
-		return fmt.Sprintf("%d bytes of %q from %d on that are not the %d that were appended there", len(a.GetData()), f.name, from, len(want))
+	if want := f.Data[from:min(from+n, length)]; !bytes.Equal(want, a.GetData()) {
+		return fmt.Sprintf("%d bytes of %q from %d on that are not the %d that were appended there", len(a.GetData()), f.Name, from, len(want))
 	}
 	return ""
 }

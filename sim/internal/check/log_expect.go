@@ -1,4 +1,4 @@
-package sim
+package check
 
 import (
 	"slices"
@@ -13,7 +13,7 @@ import (
 const mustWait = dlmv1.Reason(-1)
 
 // expect says what a request that is new to the log has to be answered, by everything that the log holds before it.
-func (l *logChecker) expect(s *logSession, r *dlmv1.Request) dlmv1.Reason {
+func (l *LogChecker) expect(s *LogSession, r *dlmv1.Request) dlmv1.Reason {
 	if !l.wellFormed(r) {
 		return dlmv1.Reason_REASON_INVALID
 	}
@@ -34,15 +34,15 @@ func (l *logChecker) expect(s *logSession, r *dlmv1.Request) dlmv1.Reason {
 	case *dlmv1.Request_Renew:
 		return l.expectHold(s, op.Renew.GetLock(), op.Renew.GetToken(), false)
 	case *dlmv1.Request_Revoke:
-		for _, h := range l.lock(op.Revoke.GetLock()).holds {
-			if (op.Revoke.GetToken() == 0 || h.token == op.Revoke.GetToken()) && (!h.revoked || op.Revoke.GetNow()) {
+		for _, h := range l.Lock(op.Revoke.GetLock()).Holds {
+			if (op.Revoke.GetToken() == 0 || h.Token == op.Revoke.GetToken()) && (!h.Revoked || op.Revoke.GetNow()) {
 				return dlmv1.Reason_REASON_OK
 			}
 		}
 		return dlmv1.Reason_REASON_NOT_FOUND
 	case *dlmv1.Request_RevokeSession:
-		target := l.session(op.RevokeSession.GetSession())
-		if target == nil || target.ended || target.revoked && !op.RevokeSession.GetNow() {
+		target := l.Session(op.RevokeSession.GetSession())
+		if target == nil || target.Ended || target.Revoked && !op.RevokeSession.GetNow() {
 			return dlmv1.Reason_REASON_NOT_FOUND
 		}
 	case *dlmv1.Request_Append:
@@ -57,20 +57,20 @@ func (l *logChecker) expect(s *logSession, r *dlmv1.Request) dlmv1.Reason {
 	return dlmv1.Reason_REASON_OK
 }
 
-func (l *logChecker) expectAcquire(s *logSession, op *dlmv1.Acquire) dlmv1.Reason {
+func (l *LogChecker) expectAcquire(s *LogSession, op *dlmv1.Acquire) dlmv1.Reason {
 	if op.GetReplaces() != 0 {
 		return l.expectChange(s, op)
 	}
-	m, all := mannerOf(op), locksOf(op)
+	m, all := mannerOf(op), LocksOf(op)
 	free, full, unused := true, false, uint64(0)
 	for _, name := range all {
-		k := l.lock(name)
+		k := l.Lock(name)
 		if no := k.inTheWay(s, op, m); no != dlmv1.Reason_REASON_OK {
 			return no
 		}
 		free = free && len(k.queue) == 0 && k.delayed == 0 && k.admits(m)
 		full = full || uint64(len(k.queue)) >= l.limits.GetWaitersPerLock()
-		unused += bit(!k.used())
+		unused += bit(!k.Used())
 	}
 	switch {
 	case l.quotaExceeded(s.who, "locks", len(all)), l.placesOf(s)+uint64(len(all)) > l.limits.GetHoldsPerSession(), unused > 0 && l.usedLocks()+unused > l.limits.GetLocks():
@@ -85,7 +85,7 @@ func (l *logChecker) expectAcquire(s *logSession, op *dlmv1.Acquire) dlmv1.Reaso
 	return mustWait
 }
 
-func (l *logChecker) expectCancel(s *logSession, op *dlmv1.Cancel) dlmv1.Reason {
+func (l *LogChecker) expectCancel(s *LogSession, op *dlmv1.Cancel) dlmv1.Reason {
 	target := s.slot(op.GetSequence())
 	switch {
 	case target == nil && s.passedOver(op.GetSequence()):
@@ -100,10 +100,10 @@ func (l *logChecker) expectCancel(s *logSession, op *dlmv1.Cancel) dlmv1.Reason 
 const either = dlmv1.Reason(-2)
 
 // expectHold says why (lock, token) is not the session's hold; OK: it is.
-func (l *logChecker) expectHold(s *logSession, lock string, token uint64, exclusive bool) dlmv1.Reason {
-	h := l.lock(lock).hold(token)
+func (l *LogChecker) expectHold(s *LogSession, lock string, token uint64, exclusive bool) dlmv1.Reason {
+	h := l.Lock(lock).Hold(token)
 	switch {
-	case h == nil || h.session != s.id:
+	case h == nil || h.Session != s.ID:
 		if l.atOnce(s, lock, token) {
 			return dlmv1.Reason_REASON_LOCK_REVOKED
 		}
@@ -113,7 +113,7 @@ func (l *logChecker) expectHold(s *logSession, lock string, token uint64, exclus
 			}
 		}
 		return dlmv1.Reason_REASON_STALE_TOKEN
-	case h.revoked:
+	case h.Revoked:
 		return dlmv1.Reason_REASON_LOCK_REVOKED
 	case exclusive && h.shared:
 		return dlmv1.Reason_REASON_NOT_EXCLUSIVE
@@ -121,21 +121,21 @@ func (l *logChecker) expectHold(s *logSession, lock string, token uint64, exclus
 	return dlmv1.Reason_REASON_OK
 }
 
-func (l *logChecker) expectFile(s *logSession, f *logFile, lock string, token uint64) dlmv1.Reason {
-	if f != nil && f.lock != lock {
+func (l *LogChecker) expectFile(s *LogSession, f *logFile, lock string, token uint64) dlmv1.Reason {
+	if f != nil && f.Lock != lock {
 		return dlmv1.Reason_REASON_WRONG_LOCK
 	}
 	return l.expectHold(s, lock, token, true)
 }
 
-func (l *logChecker) expectAppend(s *logSession, op *dlmv1.Append) dlmv1.Reason {
+func (l *LogChecker) expectAppend(s *LogSession, op *dlmv1.Append) dlmv1.Reason {
 	f := l.file(op.GetFile())
 	if no := l.expectFile(s, f, op.GetLock(), op.GetToken()); no != dlmv1.Reason_REASON_OK {
 		return no
 	}
 	length := uint64(0)
 	if f != nil {
-		length = uint64(len(f.data))
+		length = uint64(len(f.Data))
 	}
 	if f == nil && l.liveFiles() >= l.limits.GetFiles() || length+uint64(len(op.GetData())) > l.limits.GetFileBytes() {
 		return dlmv1.Reason_REASON_LIMIT
@@ -146,7 +146,7 @@ func (l *logChecker) expectAppend(s *logSession, op *dlmv1.Append) dlmv1.Reason 
 // judge compares an answer with what it has to be. An operation that should have been refused and was not breaks what its
 // effect breaks, and that was said first; here it is at least a history that no order of operations explains (G6), or a
 // limit that does not hold (G10).
-func (l *logChecker) judge(s *logSession, r *dlmv1.Request, a *dlmv1.Answer, want dlmv1.Reason) {
+func (l *LogChecker) judge(s *LogSession, r *dlmv1.Request, a *dlmv1.Answer, want dlmv1.Reason) {
 	got := a.GetReason()
 	limited := want == dlmv1.Reason_REASON_LIMIT || want == dlmv1.Reason_REASON_INVALID ||
 		got == dlmv1.Reason_REASON_LIMIT || got == dlmv1.Reason_REASON_INVALID
@@ -154,30 +154,30 @@ func (l *logChecker) judge(s *logSession, r *dlmv1.Request, a *dlmv1.Answer, wan
 	case limited:
 		l.w.Checked("G10")
 		if got != want {
-			l.w.Fail("G10", "position %d: (%d, %d) is answered %v; by the limits in force it is %v: %v", l.index, r.GetSession(), r.GetSequence(), got, want, r)
+			l.w.Fail("G10", "position %d: (%d, %d) is answered %v; by the limits in force it is %v: %v", l.Index, r.GetSession(), r.GetSequence(), got, want, r)
 		}
 		if a.GetDetail() == "" || got == dlmv1.Reason_REASON_LIMIT && a.GetLimit() == 0 {
-			l.w.Fail("G10", "position %d: (%d, %d) is over a limit and is not told which: %v", l.index, r.GetSession(), r.GetSequence(), a)
+			l.w.Fail("G10", "position %d: (%d, %d) is over a limit and is not told which: %v", l.Index, r.GetSession(), r.GetSequence(), a)
 		}
 	case want == either && (got == dlmv1.Reason_REASON_OK || got == dlmv1.Reason_REASON_TOO_OLD):
 	default:
 		l.w.Checked("G6")
 		if got != want {
-			l.w.Fail("G6", "position %d: (%d, %d) is answered %v; by the log before it the answer is %v: %v", l.index, r.GetSession(), r.GetSequence(), got, want, r)
+			l.w.Fail("G6", "position %d: (%d, %d) is answered %v; by the log before it the answer is %v: %v", l.Index, r.GetSession(), r.GetSequence(), got, want, r)
 		}
 	}
 	if got == dlmv1.Reason_REASON_OTHER_PERMITS {
-		if n, _ := l.lock(r.GetAcquire().GetLock()).named(); n != a.GetLimit() {
-			l.w.Fail("G6", "position %d: (%d, %d) is told that the lock has %d permits, it has %d", l.index, r.GetSession(), r.GetSequence(), a.GetLimit(), n)
+		if n, _ := l.Lock(r.GetAcquire().GetLock()).named(); n != a.GetLimit() {
+			l.w.Fail("G6", "position %d: (%d, %d) is told that the lock has %d permits, it has %d", l.Index, r.GetSession(), r.GetSequence(), a.GetLimit(), n)
 		}
 	}
 	if got != dlmv1.Reason_REASON_OK && a.GetDetail() == "" {
-		l.w.Fail("G10", "position %d: (%d, %d) is refused with %v and without a word", l.index, r.GetSession(), r.GetSequence(), got)
+		l.w.Fail("G10", "position %d: (%d, %d) is refused with %v and without a word", l.Index, r.GetSession(), r.GetSequence(), got)
 	}
 	if s == nil {
 		return
 	}
-	if !s.ended {
+	if !s.Ended {
 		l.leaseTold(s, a, got == dlmv1.Reason_REASON_OK && r.GetKeepAlive() != nil && (r.GetWatermark() != 0 || l.version == core.Version1))
 	}
 }
@@ -186,43 +186,43 @@ func (l *logChecker) judge(s *logSession, r *dlmv1.Request, a *dlmv1.Answer, wan
 // Limits
 
 // bounded checks that what has grown is within its limit.
-func (l *logChecker) bounded(what string, n, limit uint64) {
+func (l *LogChecker) bounded(what string, n, limit uint64) {
 	l.w.Checked("G10")
 	if n > limit {
-		l.w.Fail("G10", "position %d: there are %d %s, at most %d are allowed", l.index, n, what, limit)
+		l.w.Fail("G10", "position %d: there are %d %s, at most %d are allowed", l.Index, n, what, limit)
 	}
 }
 
 // placesOf counts the locks that the session holds (until it has confirmed that it does no longer) or waits for.
-func (l *logChecker) placesOf(s *logSession) (n uint64) {
+func (l *LogChecker) placesOf(s *LogSession) (n uint64) {
 	n = uint64(len(l.unconfirmed(s)))
-	for _, k := range l.locks {
-		for _, h := range k.holds {
-			n += bit(h.session == s.id)
+	for _, k := range l.Locks {
+		for _, h := range k.Holds {
+			n += bit(h.Session == s.ID)
 		}
 		for _, w := range k.queue {
-			n += bit(w.session == s.id)
+			n += bit(w.session == s.ID)
 		}
 	}
 	return n
 }
 
-func (l *logChecker) usedLocks() (n uint64) {
-	for _, k := range l.locks {
-		n += bit(k.used())
+func (l *LogChecker) usedLocks() (n uint64) {
+	for _, k := range l.Locks {
+		n += bit(k.Used())
 	}
 	return n
 }
 
-func (l *logChecker) liveFiles() (n uint64) {
-	for _, f := range l.files {
-		n += bit(f.died == 0)
+func (l *LogChecker) liveFiles() (n uint64) {
+	for _, f := range l.Files {
+		n += bit(f.Died == 0)
 	}
 	return n
 }
 
 // wellFormed says whether a request is within the limits of its own: names, sizes, durations.
-func (l *logChecker) wellFormed(r *dlmv1.Request) bool {
+func (l *LogChecker) wellFormed(r *dlmv1.Request) bool {
 	m := l.limits
 	name := func(s string) bool { return goodName(s, m.GetNameBytes()) }
 	text := func(s string) bool { return uint64(len(s)) <= m.GetTextBytes() && utf8.ValidString(s) }
@@ -254,7 +254,7 @@ func (l *logChecker) wellFormed(r *dlmv1.Request) bool {
 	case *dlmv1.Request_Delete:
 		return name(op.Delete.GetFile()) && name(op.Delete.GetLock())
 	case *dlmv1.Request_SetLimits:
-		n := merged(m, op.SetLimits.GetLimits())
+		n := Merged(m, op.SetLimits.GetLimits())
 		return n.GetDefaultTtlNanos() >= n.GetMinTtlNanos() && n.GetDefaultTtlNanos() <= n.GetMaxTtlNanos()
 	}
 	return true
@@ -272,8 +272,8 @@ func goodName(s string, limit uint64) bool {
 	return true
 }
 
-// merged are the limits after a change: fields that are not 0 replace the present ones.
-func merged(base, change *dlmv1.Limits) *dlmv1.Limits {
+// Merged are the limits after a change: fields that are not 0 replace the present ones.
+func Merged(base, change *dlmv1.Limits) *dlmv1.Limits {
 	or := func(now, next uint64) uint64 {
 		if next != 0 {
 			return next

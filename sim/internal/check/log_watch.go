@@ -1,4 +1,4 @@
-package sim
+package check
 
 import (
 	"fmt"
@@ -8,7 +8,7 @@ import (
 	dlmv1 "dlm/api/dlm/v1"
 )
 
-func matches(op *dlmv1.WatchLocks, name string) bool {
+func Matches(op *dlmv1.WatchLocks, name string) bool {
 	return op.GetLock() == name || op.GetLock() == "" && strings.HasPrefix(name, op.GetPrefix())
 }
 
@@ -17,11 +17,11 @@ func (v lockVersion) seen(op *dlmv1.WatchLocks) string {
 	if op.GetHolders() {
 		v.waits, v.delayed = nil, 0
 	}
-	return v.describe()
+	return v.Describe()
 }
 
-// news says whether the lock has changed after the watch's position, up to another one.
-func (k *logLock) news(op *dlmv1.WatchLocks, upTo uint64) bool {
+// News says whether the lock has changed after the watch's position, up to another one.
+func (k *logLock) News(op *dlmv1.WatchLocks, upTo uint64) bool {
 	before := lockVersion{}
 	for _, v := range k.history {
 		if v.index > op.GetAfter() && v.index <= upTo && v.seen(op) != before.seen(op) {
@@ -33,7 +33,7 @@ func (k *logLock) news(op *dlmv1.WatchLocks, upTo uint64) bool {
 }
 
 // wrongWatch says what is wrong with what a watch was told: each lock as it is, and none left out that has changed.
-func (l *logChecker) wrongWatch(op *dlmv1.WatchLocks, a *dlmv1.ReadAnswer) string {
+func (l *LogChecker) wrongWatch(op *dlmv1.WatchLocks, a *dlmv1.ReadAnswer) string {
 	if a.GetReason() != dlmv1.Reason_REASON_OK {
 		return ""
 	}
@@ -41,7 +41,7 @@ func (l *logChecker) wrongWatch(op *dlmv1.WatchLocks, a *dlmv1.ReadAnswer) strin
 	told := map[string]bool{}
 	for _, i := range a.GetLocks() {
 		told[i.GetLock()] = true
-		v := l.lock(i.GetLock()).at(a.GetIndex())
+		v := l.Lock(i.GetLock()).At(a.GetIndex())
 		got := i
 		if op.GetHolders() {
 			got = &dlmv1.LockInfo{Lock: i.GetLock(), Holders: i.GetHolders(), Waiters: i.GetWaiters(), Permits: i.GetPermits()}
@@ -58,9 +58,9 @@ func (l *logChecker) wrongWatch(op *dlmv1.WatchLocks, a *dlmv1.ReadAnswer) strin
 	case a.GetAnew():
 		return ""
 	}
-	i := slices.IndexFunc(l.locks, func(k *logLock) bool { return matches(op, k.name) && !told[k.name] && k.news(op, a.GetResume()) })
+	i := slices.IndexFunc(l.Locks, func(k *logLock) bool { return Matches(op, k.Name) && !told[k.Name] && k.News(op, a.GetResume()) })
 	if i >= 0 {
-		return fmt.Sprintf("nothing of %q, which has changed after position %d", l.locks[i].name, op.GetAfter())
+		return fmt.Sprintf("nothing of %q, which has changed after position %d", l.Locks[i].Name, op.GetAfter())
 	}
 	return ""
 }

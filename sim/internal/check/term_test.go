@@ -1,4 +1,4 @@
-package sim
+package check
 
 import "testing"
 
@@ -17,14 +17,14 @@ func TestTermCheckerRejects(t *testing.T) {
 		{"another server, in the same term", 1, 1, 4, true},
 	} {
 		w := &complaints{}
-		k := &termChecker{w: w}
-		k.leads(0, 1, 2)
-		k.leads(0, 1, 2)
-		k.leads(0, 5, 4)
+		k := &TermChecker{Report: w}
+		k.Leads(0, 1, 2)
+		k.Leads(0, 1, 2)
+		k.Leads(0, 5, 4)
 		if len(w.got) != 0 {
 			t.Fatalf("complains %q of terms that grow", w.got)
 		}
-		k.leads(c.server, c.life, c.term)
+		k.Leads(c.server, c.life, c.term)
 		if wrong := len(w.got) != 0; wrong != c.wrongHistory || wrong && !w.first("G5") {
 			t.Errorf("%s: complains %q", c.name, w.got)
 		}

@@ -1,4 +1,4 @@
-package sim
+package check
 
 import (
 	"slices"
@@ -7,23 +7,23 @@ import (
 	"dlm/core"
 )
 
-func (l *logChecker) enqueue(s *logSession, r *dlmv1.Request) {
+func (l *LogChecker) enqueue(s *LogSession, r *dlmv1.Request) {
 	op := r.GetAcquire()
 	if op == nil || op.WaitNanos != nil && op.GetWaitNanos() == 0 {
-		l.w.Fail("G8", "position %d: (%d, %d) waits, but is no acquire that may", l.index, s.id, r.GetSequence())
+		l.w.Fail("G8", "position %d: (%d, %d) waits, but is no acquire that may", l.Index, s.ID, r.GetSequence())
 		return
 	}
 	var places []place
-	for _, name := range locksOf(op) {
-		k, w := l.lock(name), &logWait{
-			session: s.id, sequence: r.GetSequence(), limit: op.GetHoldLimitNanos(), delay: op.GetLockDelayNanos(), manner: mannerOf(op),
+	for _, name := range LocksOf(op) {
+		k, w := l.Lock(name), &logWait{
+			session: s.ID, sequence: r.GetSequence(), limit: op.GetHoldLimitNanos(), delay: op.GetLockDelayNanos(), manner: mannerOf(op),
 			value: string(op.GetValue()), replaces: op.GetReplaces(),
 		}
 		if len(op.GetAlso()) > 0 {
-			w.together = len(locksOf(op))
+			w.together = len(LocksOf(op))
 		}
 		if op.WaitNanos != nil {
-			w.deadline = l.now + op.GetWaitNanos()
+			w.deadline = l.Now + op.GetWaitNanos()
 		}
 		k.queue, k.changed = append(k.queue, w), true
 		places = append(places, place{k, w, len(k.queue) - 1})
@@ -38,72 +38,72 @@ func (l *logChecker) enqueue(s *logSession, r *dlmv1.Request) {
 		l.bounded("holds and waits of a session", l.placesOf(s), l.limits.GetHoldsPerSession())
 	}
 	for _, p := range places {
-		l.drain.queued(l, p.k, p.w)
+		l.Drain.queued(l, p.k, p.w)
 	}
 }
 
 // grant checks G1, G3, G7 and that the grantee lives, and notes the hold.
-func (l *logChecker) grant(k *logLock, s *logSession, a *dlmv1.Answer, h *logHold, before []*logWait) {
+func (l *LogChecker) grant(k *logLock, s *LogSession, a *dlmv1.Answer, h *logHold, before []*logWait) {
 	l.w.Checked("G1")
 	l.w.Checked("G3")
 	l.w.Checked("G7")
 	l.granted(k, s, h)
-	for _, other := range k.holds {
+	for _, other := range k.Holds {
 		if !(other.shared && h.shared) {
-			l.w.Fail("G1", "position %d: %q is granted under token %d while token %d holds it", l.index, k.name, a.GetToken(), other.token)
+			l.w.Fail("G1", "position %d: %q is granted under token %d while token %d holds it", l.Index, k.Name, a.GetToken(), other.Token)
 		}
 	}
-	if h.permits > 0 {
+	if h.Permits > 0 {
 		l.w.Checked("G1 permits")
 		if !k.admits(h.manner) {
-			l.w.Fail("G1", "position %d: %q has %d permits, and token %d gets %d beside those that are taken", l.index, k.name, h.permits, a.GetToken(), h.weight)
+			l.w.Fail("G1", "position %d: %q has %d permits, and token %d gets %d beside those that are taken", l.Index, k.Name, h.Permits, a.GetToken(), h.Weight)
 		}
 	}
-	if k.barred(l.now, h.shared) {
-		l.w.Fail("G1", "position %d: %q is granted at %d, its lock-delay runs until %d", l.index, k.name, l.now, k.delayed)
+	if k.barred(l.Now, h.shared) {
+		l.w.Fail("G1", "position %d: %q is granted at %d, its lock-delay runs until %d", l.Index, k.Name, l.Now, k.delayed)
 	}
-	if a.GetToken() <= l.lastToken {
-		l.w.Fail("G3", "position %d: token %d is granted after token %d", l.index, a.GetToken(), l.lastToken)
+	if a.GetToken() <= l.LastToken {
+		l.w.Fail("G3", "position %d: token %d is granted after token %d", l.Index, a.GetToken(), l.LastToken)
 	}
 	for _, w := range before {
-		if w.gone || w.deadline != 0 && w.deadline <= l.now {
+		if w.gone || w.deadline != 0 && w.deadline <= l.Now {
 			continue
 		}
-		l.w.Fail("G7", "position %d: (%d, %d) gets %q before (%d, %d), which waits longer", l.index, s.id, a.GetSequence(), k.name, w.session, w.sequence)
+		l.w.Fail("G7", "position %d: (%d, %d) gets %q before (%d, %d), which waits longer", l.Index, s.ID, a.GetSequence(), k.Name, w.session, w.sequence)
 	}
-	if s.ended {
-		l.w.Fail("G8", "position %d: %q is granted to session %d, which has ended", l.index, k.name, s.id)
+	if s.Ended {
+		l.w.Fail("G8", "position %d: %q is granted to session %d, which has ended", l.Index, k.Name, s.ID)
 	}
-	l.lastToken = max(l.lastToken, a.GetToken())
-	h.session, h.token = s.id, a.GetToken()
+	l.LastToken = max(l.LastToken, a.GetToken())
+	h.Session, h.Token = s.ID, a.GetToken()
 	if l.version != core.Version1 {
 		h.sequence = a.GetSequence()
 	}
 	if h.limit > 0 && !h.goesOn {
-		h.deadline = l.now + h.limit
+		h.deadline = l.Now + h.limit
 	}
 	if h.deadline != a.GetHoldDeadline() {
-		l.w.Fail("G9", "position %d: token %d is said to end at %d, its hold limit passes at %d", l.index, h.token, a.GetHoldDeadline(), h.deadline)
+		l.w.Fail("G9", "position %d: token %d is said to end at %d, its hold limit passes at %d", l.Index, h.Token, a.GetHoldDeadline(), h.deadline)
 	}
-	k.holds, k.changed = append(k.holds, h), true
+	k.Holds, k.changed = append(k.Holds, h), true
 }
 
 // possible: could this answer for somebody who waits be given in the present state?
-func (l *logChecker) possible(a *dlmv1.Answer) bool {
+func (l *LogChecker) possible(a *dlmv1.Answer) bool {
 	switch a.GetReason() {
 	case dlmv1.Reason_REASON_OK:
 	case dlmv1.Reason_REASON_STALE_TOKEN, dlmv1.Reason_REASON_LOCK_REVOKED, dlmv1.Reason_REASON_HOLD_LIMIT:
 		k, w, _ := l.waiting(a) // the hold that was to be replaced has to be gone
-		return w == nil || k.hold(w.replaces) == nil || k.hold(w.replaces).revoked
+		return w == nil || k.Hold(w.replaces) == nil || k.Hold(w.replaces).Revoked
 	default:
 		return true
 	}
 	for _, p := range l.places(a) {
-		if p.w.gone || !p.k.could(l.now, p.w) {
+		if p.w.gone || !p.k.could(l.Now, p.w) {
 			return false
 		}
 		for _, b := range p.ahead() {
-			if !b.gone && (b.deadline == 0 || b.deadline > l.now) {
+			if !b.gone && (b.deadline == 0 || b.deadline > l.Now) {
 				return false
 			}
 		}
@@ -111,7 +111,7 @@ func (l *logChecker) possible(a *dlmv1.Answer) bool {
 	return true
 }
 
-func (l *logChecker) waiting(a *dlmv1.Answer) (*logLock, *logWait, int) {
+func (l *LogChecker) waiting(a *dlmv1.Answer) (*logLock, *logWait, int) {
 	if all := l.places(a); len(all) > 0 {
 		return all[0].k, all[0].w, all[0].i
 	}
@@ -119,14 +119,14 @@ func (l *logChecker) waiting(a *dlmv1.Answer) (*logLock, *logWait, int) {
 }
 
 // other takes an answer that no request of the entry asked for: that of an acquire that waited.
-func (l *logChecker) other(a *dlmv1.Answer) {
+func (l *LogChecker) other(a *dlmv1.Answer) {
 	all := l.places(a)
 	if len(all) == 0 {
-		l.w.Fail("G4", "position %d: an answer for (%d, %d), which neither asked nor waits", l.index, a.GetSession(), a.GetSequence())
+		l.w.Fail("G4", "position %d: an answer for (%d, %d), which neither asked nor waits", l.Index, a.GetSession(), a.GetSequence())
 		return
 	}
 	w := all[0].w
-	s := l.session(w.session)
+	s := l.Session(w.session)
 	slot := s.slot(w.sequence)
 	if slot != nil {
 		slot.answer = a
@@ -134,22 +134,22 @@ func (l *logChecker) other(a *dlmv1.Answer) {
 	var ahead [][]*logWait
 	for _, p := range all {
 		before := slices.Clone(p.ahead())
-		if p.k.handed.taken(a, p.k.name) {
+		if p.k.handed.taken(a, p.k.Name) {
 			before = nil
 		}
 		ahead = append(ahead, before)
 	}
 	for _, p := range all {
 		p.k.unqueue(p.w)
-		l.drain.left(l, p.w)
+		l.Drain.left(l, p.w)
 	}
 	switch a.GetReason() {
 	case dlmv1.Reason_REASON_OK:
 		l.grantAll(s, a, all, ahead)
 	case dlmv1.Reason_REASON_WAIT_TIMEOUT:
 		l.w.Checked("G8")
-		if w.deadline == 0 || w.deadline > l.now {
-			l.w.Fail("G8", "position %d: (%d, %d) times out at %d, its deadline is %d", l.index, w.session, w.sequence, l.now, w.deadline)
+		if w.deadline == 0 || w.deadline > l.Now {
+			l.w.Fail("G8", "position %d: (%d, %d) times out at %d, its deadline is %d", l.Index, w.session, w.sequence, l.Now, w.deadline)
 		}
 	default:
 		l.waitsEnded = append(l.waitsEnded, endedWait{a, slot})
@@ -163,55 +163,55 @@ type endedWait struct {
 }
 
 // rightlyEnded: a wait that ends without a grant, before its time, was cancelled, or its session or instance is no more.
-func (l *logChecker) rightlyEnded(a endedWait, reqs []*dlmv1.Request) {
-	s, right, number := l.session(a.GetSession()), false, "G8"
+func (l *LogChecker) rightlyEnded(a endedWait, reqs []*dlmv1.Request) {
+	s, right, number := l.Session(a.GetSession()), false, "G8"
 	switch reason := a.GetReason(); reason {
 	case dlmv1.Reason_REASON_CANCELLED:
 		right = slices.ContainsFunc(reqs, func(r *dlmv1.Request) bool {
-			return r.GetSession() == s.id && r.GetCancel().GetSequence() == a.GetSequence()
+			return r.GetSession() == s.ID && r.GetCancel().GetSequence() == a.GetSequence()
 		})
 	case dlmv1.Reason_REASON_INSTANCE_FENCED:
 		n := len(s.takeovers)
-		right = n > 0 && s.takeovers[n-1].index == l.index
+		right = n > 0 && s.takeovers[n-1].index == l.Index
 	case dlmv1.Reason_REASON_SESSION_EXPIRED:
-		right, number = s.ended && s.why == reason, "G9"
+		right, number = s.Ended && s.why == reason, "G9"
 	case dlmv1.Reason_REASON_SESSION_CLOSED:
-		right = s.ended && s.why == reason
+		right = s.Ended && s.why == reason
 	case dlmv1.Reason_REASON_SESSION_REVOKED:
-		right = s.revoked
+		right = s.Revoked
 	case dlmv1.Reason_REASON_DENIED:
 		right = slices.ContainsFunc(reqs, func(r *dlmv1.Request) bool { return r.GetSetRights() != nil })
 	case dlmv1.Reason_REASON_STALE_TOKEN, dlmv1.Reason_REASON_LOCK_REVOKED, dlmv1.Reason_REASON_HOLD_LIMIT:
 		slot := a.asked // the hold that was to be replaced is no more
-		right = slot != nil && slot.replaces != 0 && (s.ended || l.expectHold(s, slot.lock, slot.replaces, false) == reason)
+		right = slot != nil && slot.replaces != 0 && (s.Ended || l.expectHold(s, slot.lock, slot.replaces, false) == reason)
 	}
 	l.w.Checked(number)
 	if !right {
-		l.w.Fail(number, "position %d: (%d, %d) stops waiting at %d with %v, which is not so", l.index, s.id, a.GetSequence(), l.now, a.GetReason())
+		l.w.Fail(number, "position %d: (%d, %d) stops waiting at %d with %v, which is not so", l.Index, s.ID, a.GetSequence(), l.Now, a.GetReason())
 	}
 }
 
 // current: is (lock, token) the session's hold? Otherwise an accepted operation breaks G3.
-func (l *logChecker) current(s *logSession, what, lock string, token uint64, exclusive bool) (*logLock, *logHold) {
+func (l *LogChecker) current(s *LogSession, what, lock string, token uint64, exclusive bool) (*logLock, *logHold) {
 	l.w.Checked("G3")
-	k := l.lock(lock)
-	h := k.hold(token)
-	if h == nil || h.session != s.id || h.revoked || exclusive && h.shared {
-		l.w.Fail("G3", "position %d: %s under (%q, token %d) of session %d is accepted, it is not the current hold", l.index, what, lock, token, s.id)
+	k := l.Lock(lock)
+	h := k.Hold(token)
+	if h == nil || h.Session != s.ID || h.Revoked || exclusive && h.shared {
+		l.w.Fail("G3", "position %d: %s under (%q, token %d) of session %d is accepted, it is not the current hold", l.Index, what, lock, token, s.ID)
 		return k, nil
 	}
 	return k, h
 }
 
 // effect carries out a request that was answered OK (or released a revoked hold).
-func (l *logChecker) effect(s *logSession, r *dlmv1.Request, a *dlmv1.Answer) {
+func (l *LogChecker) effect(s *LogSession, r *dlmv1.Request, a *dlmv1.Answer) {
 	switch a.GetReason() {
 	case dlmv1.Reason_REASON_OK:
 	case dlmv1.Reason_REASON_LOCK_REVOKED:
 		if op := r.GetRelease(); op != nil {
-			k := l.lock(op.GetLock())
-			if h := k.hold(op.GetToken()); h != nil && h.session == s.id && h.revoked {
-				k.drop(h, l.now, true)
+			k := l.Lock(op.GetLock())
+			if h := k.Hold(op.GetToken()); h != nil && h.Session == s.ID && h.Revoked {
+				k.drop(h, l.Now, true)
 			}
 			s.unblocked = slices.DeleteFunc(s.unblocked, func(u unblocked) bool { return u.lock == op.GetLock() && u.token == op.GetToken() })
 			if _, unsure := l.revokedLease(s); !unsure {
@@ -241,7 +241,7 @@ func (l *logChecker) effect(s *logSession, r *dlmv1.Request, a *dlmv1.Answer) {
 		l.cancel(s, op.Cancel, a)
 	case *dlmv1.Request_Release:
 		if k, h := l.current(s, "a release", op.Release.GetLock(), op.Release.GetToken(), false); h != nil {
-			k.drop(h, l.now, false)
+			k.drop(h, l.Now, false)
 			l.handOver(k, op.Release, a)
 		}
 	case *dlmv1.Request_SetValue:
@@ -259,24 +259,24 @@ func (l *logChecker) effect(s *logSession, r *dlmv1.Request, a *dlmv1.Answer) {
 	case *dlmv1.Request_Delete:
 		l.delete(s, op.Delete)
 	case *dlmv1.Request_SetRights:
-		l.rights.change(l.index, op.SetRights.GetRights().GetText())
+		l.Rights.change(l.Index, op.SetRights.GetRights().GetText())
 	case *dlmv1.Request_SetLimits:
-		l.limits = merged(l.limits, op.SetLimits.GetLimits())
-		for _, s := range l.sessions {
+		l.limits = Merged(l.limits, op.SetLimits.GetLimits())
+		for _, s := range l.Sessions {
 			s.window = max(s.window, l.limits.GetWindow())
 		}
 	}
 }
 
 // cancel checks what a cancel says about its acquire: nobody must be left with a hold that nobody knows of.
-func (l *logChecker) cancel(s *logSession, op *dlmv1.Cancel, a *dlmv1.Answer) {
+func (l *LogChecker) cancel(s *LogSession, op *dlmv1.Cancel, a *dlmv1.Answer) {
 	l.w.Checked("G8 cancel")
 	target := s.slot(op.GetSequence())
 	if target == nil {
 		if a.GetCancelled() != dlmv1.Reason_REASON_CANCELLED {
-			l.w.Fail("G8", "position %d: the cancel of (%d, %d), which has not come, is answered %v", l.index, s.id, op.GetSequence(), a)
+			l.w.Fail("G8", "position %d: the cancel of (%d, %d), which has not come, is answered %v", l.Index, s.ID, op.GetSequence(), a)
 		}
-		s.add(&logSlot{sequence: op.GetSequence(), cancelledAt: l.index})
+		s.add(&logSlot{sequence: op.GetSequence(), cancelledAt: l.Index})
 		return
 	}
 	want, token := dlmv1.Reason_REASON_CANCELLED, uint64(0)
@@ -287,11 +287,11 @@ func (l *logChecker) cancel(s *logSession, op *dlmv1.Cancel, a *dlmv1.Answer) {
 	}
 	if a.GetCancelled() != want || a.GetToken() != token || target.waits() || token != 0 && len(a.GetHolds()) != len(target.answer.GetHolds()) {
 		l.w.Fail("G8", "position %d: the cancel of (%d, %d) is answered %v under token %d; what became of it is %v under token %d",
-			l.index, s.id, op.GetSequence(), a.GetCancelled(), a.GetToken(), want, token)
+			l.Index, s.ID, op.GetSequence(), a.GetCancelled(), a.GetToken(), want, token)
 	}
 }
 
-func (l *logChecker) renew(s *logSession, op *dlmv1.Renew, a *dlmv1.Answer) {
+func (l *LogChecker) renew(s *LogSession, op *dlmv1.Renew, a *dlmv1.Answer) {
 	k, h := l.current(s, "a renewal", op.GetLock(), op.GetToken(), false)
 	if h == nil {
 		return
@@ -302,44 +302,44 @@ func (l *logChecker) renew(s *logSession, op *dlmv1.Renew, a *dlmv1.Answer) {
 	}
 	h.deadline, k.changed = 0, true
 	if limit > 0 {
-		h.deadline = l.now + limit
+		h.deadline = l.Now + limit
 	}
 	if a.GetHoldDeadline() != h.deadline {
-		l.w.Fail("G9", "position %d: token %d is renewed and said to end at %d, its hold limit passes at %d", l.index, h.token, a.GetHoldDeadline(), h.deadline)
+		l.w.Fail("G9", "position %d: token %d is renewed and said to end at %d, its hold limit passes at %d", l.Index, h.Token, a.GetHoldDeadline(), h.deadline)
 	}
 }
 
 // revokeLock checks which holds a revoke took, and takes them.
-func (l *logChecker) revokeLock(op *dlmv1.Revoke, a *dlmv1.Answer) {
-	k := l.lock(op.GetLock())
+func (l *LogChecker) revokeLock(op *dlmv1.Revoke, a *dlmv1.Answer) {
+	k := l.Lock(op.GetLock())
 	var want, got []uint64
-	for _, h := range slices.Clone(k.holds) {
-		if (op.GetToken() == 0 || h.token == op.GetToken()) && (!h.revoked || op.GetNow()) {
-			want = append(want, h.token)
+	for _, h := range slices.Clone(k.Holds) {
+		if (op.GetToken() == 0 || h.Token == op.GetToken()) && (!h.Revoked || op.GetNow()) {
+			want = append(want, h.Token)
 		}
 	}
 	for _, loss := range a.GetLosses() {
 		got = append(got, loss.GetToken())
 	}
 	if !slices.Equal(want, got) {
-		l.w.Fail("G6", "position %d: a revoke of %q took the tokens %v, to take were %v", l.index, k.name, got, want)
+		l.w.Fail("G6", "position %d: a revoke of %q took the tokens %v, to take were %v", l.Index, k.Name, got, want)
 	}
 	for _, token := range want {
-		l.revoke(k, k.hold(token), op.GetNow())
+		l.revoke(k, k.Hold(token), op.GetNow())
 	}
 }
 
-func (l *logChecker) revokeSession(op *dlmv1.RevokeSession) {
-	s := l.session(op.GetSession())
-	if s == nil || s.ended {
-		l.w.Fail("G8", "position %d: session %d is no more and was revoked", l.index, op.GetSession())
+func (l *LogChecker) revokeSession(op *dlmv1.RevokeSession) {
+	s := l.Session(op.GetSession())
+	if s == nil || s.Ended {
+		l.w.Fail("G8", "position %d: session %d is no more and was revoked", l.Index, op.GetSession())
 		return
 	}
-	s.revoked = true
+	s.Revoked = true
 	l.endWaits(s)
-	for _, k := range l.locks {
-		for _, h := range slices.Clone(k.holds) {
-			if h.session == s.id {
+	for _, k := range l.Locks {
+		for _, h := range slices.Clone(k.Holds) {
+			if h.Session == s.ID {
 				l.revoke(k, h, op.GetNow())
 			}
 		}
@@ -349,47 +349,47 @@ func (l *logChecker) revokeSession(op *dlmv1.RevokeSession) {
 	}
 }
 
-func (l *logChecker) append(s *logSession, op *dlmv1.Append, a *dlmv1.Answer) {
+func (l *LogChecker) append(s *LogSession, op *dlmv1.Append, a *dlmv1.Answer) {
 	l.current(s, "an append", op.GetLock(), op.GetToken(), true)
 	f := l.file(op.GetFile())
 	if f == nil {
-		f = &logFile{name: op.GetFile(), lock: op.GetLock(), id: uint64(len(l.files)) + 1, born: l.index}
-		l.files = append(l.files, f)
+		f = &logFile{Name: op.GetFile(), Lock: op.GetLock(), ID: uint64(len(l.Files)) + 1, Born: l.Index}
+		l.Files = append(l.Files, f)
 		l.bounded("files", l.liveFiles(), l.limits.GetFiles())
 	}
 	l.w.Checked("G4")
 	l.once(op.GetData())
-	if f.lock != op.GetLock() {
-		l.w.Fail("G3", "position %d: an append to %q under %q is accepted, the file is bound to %q", l.index, f.name, op.GetLock(), f.lock)
+	if f.Lock != op.GetLock() {
+		l.w.Fail("G3", "position %d: an append to %q under %q is accepted, the file is bound to %q", l.Index, f.Name, op.GetLock(), f.Lock)
 	}
-	length := uint64(len(f.data))
-	f.data = append(f.data, op.GetData()...)
-	if a.GetOffset() != length || a.GetLength() != uint64(len(f.data)) {
+	length := uint64(len(f.Data))
+	f.Data = append(f.Data, op.GetData()...)
+	if a.GetOffset() != length || a.GetLength() != uint64(len(f.Data)) {
 		l.w.Fail("G4", "position %d: an append of %d bytes to %q is answered offset %d and length %d, the file had %d bytes",
-			l.index, len(op.GetData()), f.name, a.GetOffset(), a.GetLength(), length)
+			l.Index, len(op.GetData()), f.Name, a.GetOffset(), a.GetLength(), length)
 	}
-	f.lengths = append(f.lengths, fileLength{l.index, uint64(len(f.data))})
-	l.bounded("bytes of a file", uint64(len(f.data)), l.limits.GetFileBytes())
+	f.lengths = append(f.lengths, fileLength{l.Index, uint64(len(f.Data))})
+	l.bounded("bytes of a file", uint64(len(f.Data)), l.limits.GetFileBytes())
 }
 
-func (l *logChecker) delete(s *logSession, op *dlmv1.Delete) {
+func (l *LogChecker) delete(s *LogSession, op *dlmv1.Delete) {
 	l.current(s, "a delete", op.GetLock(), op.GetToken(), true)
 	f := l.file(op.GetFile())
-	if f == nil || f.lock != op.GetLock() {
-		l.w.Fail("G3", "position %d: a delete of %q under %q is accepted; there is no such file of that lock", l.index, op.GetFile(), op.GetLock())
+	if f == nil || f.Lock != op.GetLock() {
+		l.w.Fail("G3", "position %d: a delete of %q under %q is accepted; there is no such file of that lock", l.Index, op.GetFile(), op.GetLock())
 		return
 	}
-	f.died = l.index
+	f.Died = l.Index
 }
 
 // lossesTold: an answer that extends a lease must name every hold that was revoked and not confirmed, or its holder could
 // believe in it for ever (G2).
-func (l *logChecker) lossesTold(s *logSession, a *dlmv1.Answer) {
+func (l *LogChecker) lossesTold(s *LogSession, a *dlmv1.Answer) {
 	var want, got []uint64
-	for _, k := range l.locks {
-		for _, h := range k.holds {
-			if h.session == s.id && h.revoked {
-				want = append(want, h.token)
+	for _, k := range l.Locks {
+		for _, h := range k.Holds {
+			if h.Session == s.ID && h.Revoked {
+				want = append(want, h.Token)
 			}
 		}
 	}
@@ -401,49 +401,49 @@ func (l *logChecker) lossesTold(s *logSession, a *dlmv1.Answer) {
 	}
 	slices.Sort(want)
 	if !slices.Equal(want, got) {
-		l.w.Fail("G2", "position %d: session %d is renewed and told of the revoked tokens %v, they are %v", l.index, s.id, got, want)
+		l.w.Fail("G2", "position %d: session %d is renewed and told of the revoked tokens %v, they are %v", l.Index, s.ID, got, want)
 	}
 }
 
 // notice: what clients are told without asking must be true, or they would give up what they have.
-func (l *logChecker) notice(n *dlmv1.Notice) {
-	s := l.session(n.GetSession())
+func (l *LogChecker) notice(n *dlmv1.Notice) {
+	s := l.Session(n.GetSession())
 	switch n.GetKind() {
 	case dlmv1.Notice_KIND_SESSION_LOST:
 		l.w.Checked("G9")
-		right := s != nil && (s.ended && s.why == n.GetReason() || s.revoked && n.GetReason() == dlmv1.Reason_REASON_SESSION_REVOKED)
+		right := s != nil && (s.Ended && s.why == n.GetReason() || s.Revoked && n.GetReason() == dlmv1.Reason_REASON_SESSION_REVOKED)
 		if !right {
-			l.w.Fail("G9", "position %d: session %d is told that it is lost (%v) at %d, and it is not", l.index, n.GetSession(), n.GetReason(), l.now)
+			l.w.Fail("G9", "position %d: session %d is told that it is lost (%v) at %d, and it is not", l.Index, n.GetSession(), n.GetReason(), l.Now)
 		}
 	case dlmv1.Notice_KIND_LOCK_LOST:
 		l.w.Checked("G9")
-		if h := l.lock(n.GetLock()).hold(n.GetToken()); h != nil && !h.revoked {
-			l.w.Fail("G9", "position %d: session %d is told that it lost %q under token %d, and it did not", l.index, n.GetSession(), n.GetLock(), n.GetToken())
+		if h := l.Lock(n.GetLock()).Hold(n.GetToken()); h != nil && !h.Revoked {
+			l.w.Fail("G9", "position %d: session %d is told that it lost %q under token %d, and it did not", l.Index, n.GetSession(), n.GetLock(), n.GetToken())
 		}
 	}
 }
 
 // settled: after an entry nobody waits who need not (L3), or whose session or time is over (G8).
-func (l *logChecker) settled() {
-	for _, k := range l.locks {
+func (l *LogChecker) settled() {
+	for _, k := range l.Locks {
 		for i, w := range k.queue {
 			l.w.Checked("L3")
 			if w.gone {
-				l.w.Fail("G8", "position %d: (%d, %d) still waits for %q, its session has ended", l.index, w.session, w.sequence, k.name)
+				l.w.Fail("G8", "position %d: (%d, %d) still waits for %q, its session has ended", l.Index, w.session, w.sequence, k.Name)
 			}
-			if w.deadline != 0 && w.deadline <= l.now {
-				l.w.Fail("G8", "position %d: (%d, %d) still waits for %q after its time", l.index, w.session, w.sequence, k.name)
+			if w.deadline != 0 && w.deadline <= l.Now {
+				l.w.Fail("G8", "position %d: (%d, %d) still waits for %q after its time", l.Index, w.session, w.sequence, k.Name)
 			}
 			if l.couldHave(place{k, w, i}) {
-				l.w.Fail("L3", "position %d: (%d, %d) waits for %q, which it could have", l.index, w.session, w.sequence, k.name)
+				l.w.Fail("L3", "position %d: (%d, %d) waits for %q, which it could have", l.Index, w.session, w.sequence, k.Name)
 			}
 		}
 		if k.handed.session != 0 {
-			l.w.Fail("G7", "position %d: %q was handed over to session %d under token %d, which did not get it", l.index, k.name, k.handed.session, k.handed.token)
+			l.w.Fail("G7", "position %d: %q was handed over to session %d under token %d, which did not get it", l.Index, k.Name, k.handed.session, k.handed.token)
 			k.handed = handing{}
 		}
 		if k.changed {
-			k.keep(l.index)
+			k.keep(l.Index)
 		}
 	}
 }
@@ -451,7 +451,7 @@ func (l *logChecker) settled() {
 // keep notes the lock as it is after the entry.
 func (k *logLock) keep(index uint64) {
 	v := lockVersion{index: index, delayed: k.delayed}
-	for _, h := range k.holds {
+	for _, h := range k.Holds {
 		v.holds = append(v.holds, *h)
 	}
 	for _, w := range k.queue {

@@ -1,4 +1,4 @@
-package sim
+package check
 
 import (
 	"testing"
@@ -16,12 +16,12 @@ func answered(session, seq, index, token uint64) *dlmv1.Answer {
 	return &dlmv1.Answer{Session: session, Sequence: seq, Index: index, Token: token}
 }
 
-func replies(logged ...*dlmv1.Answer) (*complaints, *replyChecker) {
+func replies(logged ...*dlmv1.Answer) (*complaints, *ReplyChecker) {
 	w := &complaints{}
-	c := newReplyChecker(w)
-	c.log = newLogChecker(w, c, testLog(w).limits, 0)
+	c := NewReplyChecker(w)
+	c.Log = NewLogChecker(w, c, testLog(w).limits, 0)
 	for _, a := range logged {
-		c.log.answers[a.GetIndex()] = append(c.log.answers[a.GetIndex()], a)
+		c.Log.answers[a.GetIndex()] = append(c.Log.answers[a.GetIndex()], a)
 	}
 	return w, c
 }
@@ -29,9 +29,9 @@ func replies(logged ...*dlmv1.Answer) (*complaints, *replyChecker) {
 func TestReplyChecker(t *testing.T) {
 	a, b := answered(1, 1, 5, 10), answered(1, 1, 6, 11)
 	w, c := replies(a, b)
-	c.answer(a)
-	c.answer(a)
-	c.answer(&dlmv1.Answer{Session: 1, Sequence: 2, Reason: dlmv1.Reason_REASON_OVERLOADED, Detail: "busy"})
+	c.Answer(a)
+	c.Answer(a)
+	c.Answer(&dlmv1.Answer{Session: 1, Sequence: 2, Reason: dlmv1.Reason_REASON_OVERLOADED, Detail: "busy"})
 	if len(w.got) != 0 {
 		t.Fatalf("complains %q of equal answers and a refusal", w.got)
 	}
@@ -48,8 +48,8 @@ func TestReplyChecker(t *testing.T) {
 		{"a refusal without a word", "G10", &dlmv1.Answer{Session: 1, Sequence: 3, Reason: dlmv1.Reason_REASON_OVERLOADED}},
 	} {
 		w, c := replies(a, b)
-		c.answer(a)
-		c.answer(bad.answer)
+		c.Answer(a)
+		c.Answer(bad.answer)
 		if !w.first(bad.number) {
 			t.Errorf("%s: complains %q, want %s", bad.name, w.got, bad.number)
 		}
@@ -58,7 +58,7 @@ func TestReplyChecker(t *testing.T) {
 
 func TestReplyCheckerComparesCopies(t *testing.T) {
 	w, c := replies()
-	send := func(r *dlmv1.Request) { c.request(time.Second, ask(1, 1, r, ok()).req) }
+	send := func(r *dlmv1.Request) { c.Request(time.Second, ask(1, 1, r, ok()).req) }
 	send(release("a", 10))
 	send(release("a", 10))
 	if len(w.got) != 0 {
@@ -73,12 +73,12 @@ func TestReplyCheckerComparesCopies(t *testing.T) {
 // What had been answered when a call was made lies before it.
 func TestReplyCheckerKnowsTheOrder(t *testing.T) {
 	w, c := replies()
-	k := callStart{acked: 5, made: time.Second, op: write("a", 10)}
-	c.ended(k, answered(1, 1, 6, 0))
+	k := CallStart{Acked: 5, Made: time.Second, Op: write("a", 10)}
+	c.Ended(k, answered(1, 1, 6, 0))
 	if len(w.got) != 0 {
 		t.Fatalf("complains %q of a call that took effect after what came before it", w.got)
 	}
-	c.ended(k, answered(1, 1, 5, 0))
+	c.Ended(k, answered(1, 1, 5, 0))
 	if !w.first("G6") {
 		t.Errorf("complains %q of a call that took effect before it was made, want G6", w.got)
 	}
@@ -133,7 +133,7 @@ func TestReadsAreCompared(t *testing.T) {
 		} {
 			l.enter(uint64(i+1), e)
 		}
-		l.read(c.read, c.a, c.acked)
+		l.Read(c.read, c.a, c.acked)
 		if w.first("G6") != c.wrong || !c.wrong && len(w.got) > 0 {
 			t.Errorf("%s: complains %q", c.name, w.got)
 		}

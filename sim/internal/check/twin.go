@@ -1,17 +1,17 @@
-package sim
+package check
 
 import (
 	dlmv1 "dlm/api/dlm/v1"
 	"dlm/core"
 )
 
-// twinChecker checks that a snapshot and the log after it are worth as much as the whole log (G5): state hash for state
+// TwinChecker checks that a snapshot and the log after it are worth as much as the whole log (G5): state hash for state
 // hash, answer for answer.
 //
 //	log     whole log, from the first entry on ------------------------------------------>
 //	twin    snapshot --entries--> compare, snapshot --entries--> compare, snapshot --entries-->
 //	server  snapshot of its disk --entries of its disk--> compare at each start and each comparison of the twin
-type twinChecker struct {
+type TwinChecker struct {
 	w         Reporter
 	log, twin *core.Core
 	index     uint64 // of the newest entry
@@ -23,18 +23,18 @@ type twinChecker struct {
 // twinEvery is how many entries the twin gets after each snapshot: enough for what a snapshot lost to be asked for.
 const twinEvery = 24
 
-func newTwinChecker(w Reporter, cfg core.Config) (*twinChecker, error) {
+func NewTwinChecker(w Reporter, cfg core.Config) (*TwinChecker, error) {
 	log, err := core.New(cfg)
 	if err != nil {
 		return nil, err
 	}
-	t := &twinChecker{w: w, log: log}
+	t := &TwinChecker{w: w, log: log}
 	t.renew()
 	return t, nil
 }
 
-// entry applies one that the server has applied; hash is that of the server's outputs, state the server's lock table.
-func (t *twinChecker) entry(index uint64, b *dlmv1.Batch, hash uint64, server *core.Core) {
+// Entry applies one that the server has applied; hash is that of the server's outputs, state the server's lock table.
+func (t *TwinChecker) Entry(index uint64, b *dlmv1.Batch, hash uint64, server *core.Core) {
 	if index <= t.index {
 		if index == t.index {
 			t.compare(server)
@@ -42,11 +42,11 @@ func (t *twinChecker) entry(index uint64, b *dlmv1.Batch, hash uint64, server *c
 		return
 	}
 	t.index = index
-	if hashEntry(b.GetStamp(), b.GetRequests(), t.log.Replay(index, b)) != hash {
+	if HashEntry(b.GetStamp(), b.GetRequests(), t.log.Replay(index, b)) != hash {
 		t.w.Fail("G5", "position %d brings about something else by the whole log than by the server's snapshot and the log after it", index)
 	}
 	t.w.Checked("G5 twin")
-	if hashEntry(b.GetStamp(), b.GetRequests(), t.twin.Replay(index, b)) != hash {
+	if HashEntry(b.GetStamp(), b.GetRequests(), t.twin.Replay(index, b)) != hash {
 		t.w.Fail("G5", "position %d brings about something else by a snapshot of position %d and the log after it than by the whole log", index, index-uint64(t.since)-1)
 	}
 	if t.since++; t.since >= twinEvery {
@@ -59,7 +59,7 @@ func (t *twinChecker) entry(index uint64, b *dlmv1.Batch, hash uint64, server *c
 }
 
 // renew gives the twin a new snapshot to begin with.
-func (t *twinChecker) renew() {
+func (t *TwinChecker) renew() {
 	twin, err := core.Restore(t.log.Snapshot())
 	if err != nil {
 		t.w.Fail("G5", "the snapshot of position %d cannot be restored: %v", t.index, err)
@@ -72,7 +72,7 @@ func (t *twinChecker) renew() {
 }
 
 // compare holds the server's lock table, which has come to the newest entry, against the whole log's.
-func (t *twinChecker) compare(server *core.Core) {
+func (t *TwinChecker) compare(server *core.Core) {
 	if server.Damaged() {
 		return // the other servers have to find that out
 	}
@@ -83,15 +83,15 @@ func (t *twinChecker) compare(server *core.Core) {
 }
 
 // logState is the hash of the whole log's lock table, which every server is held against.
-func (t *twinChecker) logState() uint64 {
+func (t *TwinChecker) logState() uint64 {
 	if t.stateAt != t.index || t.index == 0 {
 		t.state, t.stateAt = t.log.Hash(), t.index
 	}
 	return t.state
 }
 
-// started compares a server that has just started, if its snapshot alone holds everything.
-func (t *twinChecker) started(server *core.Core) {
+// Started compares a server that has just started, if its snapshot alone holds everything.
+func (t *TwinChecker) Started(server *core.Core) {
 	if at := server.Read(&dlmv1.Read{Op: &dlmv1.Read_GetStatus{GetStatus: &dlmv1.GetStatus{}}}).GetIndex(); at == t.index && at > 0 {
 		t.compare(server)
 	}

@@ -1,4 +1,4 @@
-package sim
+package check
 
 import (
 	"bytes"
@@ -8,8 +8,8 @@ import (
 	dlmv1 "dlm/api/dlm/v1"
 )
 
-// ackedAppends are the appends that clients were told of, to be looked for in the bytes on the disk (G3, G4, G5).
-type ackedAppends struct{ list []ackedAppend }
+// AckedAppends are the appends that clients were told of, to be looked for in the bytes on the disk (G3, G4, G5).
+type AckedAppends struct{ list []ackedAppend }
 
 type ackedAppend struct {
 	file                 string
@@ -17,7 +17,7 @@ type ackedAppend struct {
 	data                 []byte
 }
 
-func (c *ackedAppends) ended(r *dlmv1.Request, a *dlmv1.Answer) {
+func (c *AckedAppends) Ended(r *dlmv1.Request, a *dlmv1.Answer) {
 	op := r.GetAppend()
 	if op == nil || a.GetReason() != dlmv1.Reason_REASON_OK {
 		return
@@ -25,9 +25,9 @@ func (c *ackedAppends) ended(r *dlmv1.Request, a *dlmv1.Answer) {
 	c.list = append(c.list, ackedAppend{op.GetFile(), op.GetToken(), a.GetOffset(), a.GetIndex(), op.GetData()})
 }
 
-// check looks for every acknowledged append to the present life of a file (from position born on) in its bytes: each at
+// Check looks for every acknowledged append to the present life of a file (from position born on) in its bytes: each at
 // the place that it was told, no two at one place, and in the order of their tokens, which is what fencing is for.
-func (c *ackedAppends) check(w Reporter, file string, born uint64, disk []byte) {
+func (c *AckedAppends) Check(w Reporter, file string, born uint64, disk []byte) {
 	var here []ackedAppend
 	for _, a := range c.list {
 		if a.file == file && a.index >= born {
@@ -56,7 +56,7 @@ func (c *ackedAppends) check(w Reporter, file string, born uint64, disk []byte) 
 	}
 }
 
-// diedIn says whether a file of that name was deleted in an entry.
-func (l *logChecker) diedIn(name string, index uint64) bool {
-	return slices.ContainsFunc(l.files, func(f *logFile) bool { return f.name == name && f.died == index })
+// DiedIn says whether a file of that name was deleted in an entry.
+func (l *LogChecker) DiedIn(name string, index uint64) bool {
+	return slices.ContainsFunc(l.Files, func(f *logFile) bool { return f.Name == name && f.Died == index })
 }

@@ -1,4 +1,4 @@
-package sim
+package check
 
 import (
 	"slices"
@@ -9,39 +9,39 @@ import (
 // manner is how a hold has its lock, or an acquire wants it.
 type manner struct {
 	shared          bool
-	permits, weight uint64 // 0 = the lock has none
+	Permits, Weight uint64 // 0 = the lock has none
 }
 
 func mannerOf(a *dlmv1.Acquire) manner {
-	m := manner{shared: a.GetMode() == dlmv1.Mode_MODE_SHARED, permits: a.GetPermits(), weight: a.GetWeight()}
-	if m.permits > 0 {
-		m.weight = max(m.weight, 1)
+	m := manner{shared: a.GetMode() == dlmv1.Mode_MODE_SHARED, Permits: a.GetPermits(), Weight: a.GetWeight()}
+	if m.Permits > 0 {
+		m.Weight = max(m.Weight, 1)
 	}
 	return m
 }
 
 // admits says whether one more holder may have the lock beside those there are.
 func (k *logLock) admits(m manner) bool {
-	taken := m.weight
-	for _, h := range k.holds {
+	taken := m.Weight
+	for _, h := range k.Holds {
 		if !h.shared || !m.shared {
 			return false
 		}
-		taken += h.weight
+		taken += h.Weight
 	}
-	return taken <= m.permits || m.permits == 0
+	return taken <= m.Permits || m.Permits == 0
 }
 
 // named is the number of permits that those who share the lock, or wait to, have named; there may be nobody.
 func (k *logLock) named() (permits uint64, some bool) {
-	for _, h := range k.holds {
+	for _, h := range k.Holds {
 		if h.shared {
-			return h.permits, true
+			return h.Permits, true
 		}
 	}
 	for _, w := range k.queue {
 		if w.shared {
-			return w.permits, true
+			return w.Permits, true
 		}
 	}
 	return 0, false
@@ -50,20 +50,20 @@ func (k *logLock) named() (permits uint64, some bool) {
 // otherPermits says whether the acquire would share the lock in another way than those who do.
 func (k *logLock) otherPermits(m manner) bool {
 	permits, some := k.named()
-	return m.shared && some && permits != m.permits
+	return m.shared && some && permits != m.Permits
 }
 
 func wellCounted(a *dlmv1.Acquire) bool {
-	all := slices.Sorted(slices.Values(locksOf(a)))
+	all := slices.Sorted(slices.Values(LocksOf(a)))
 	if len(slices.Compact(all)) <= len(a.GetAlso()) || a.GetReplaces() != 0 && (a.GetHoldLimitNanos() != 0 || a.GetSeveral() || len(a.GetAlso()) > 0) {
 		return false
 	}
 	return a.GetWeight() <= a.GetPermits() && (a.GetPermits() == 0 || a.GetMode() == dlmv1.Mode_MODE_SHARED)
 }
 
-// asGranted checks that a client which was told of a hold has it in the manner that its application asked for.
-func (l *logChecker) asGranted(lock string, token uint64, a *dlmv1.Acquire) {
-	if h := l.lock(lock).hold(token); h != nil && h.manner != mannerOf(a) {
+// AsGranted checks that a client which was told of a hold has it in the manner that its application asked for.
+func (l *LogChecker) AsGranted(lock string, token uint64, a *dlmv1.Acquire) {
+	if h := l.Lock(lock).Hold(token); h != nil && h.manner != mannerOf(a) {
 		l.w.Fail("G6", "an application that asked for %q as %+v has it under token %d as %+v", lock, mannerOf(a), token, h.manner)
 	}
 }
@@ -82,19 +82,19 @@ func (h *handing) taken(a *dlmv1.Answer, lock string) bool {
 }
 
 // handOver checks who a lock was handed over to: whom its holder has named, if that one waits and could have it.
-func (l *logChecker) handOver(k *logLock, op *dlmv1.Release, a *dlmv1.Answer) {
+func (l *LogChecker) handOver(k *logLock, op *dlmv1.Release, a *dlmv1.Answer) {
 	if op.GetTo() == 0 {
 		return
 	}
 	can := false
 	for _, w := range k.queue {
 		if w.session == op.GetTo() {
-			can = !w.gone && (w.deadline == 0 || w.deadline > l.now) && l.nextButFor(k, w)
+			can = !w.gone && (w.deadline == 0 || w.deadline > l.Now) && l.nextButFor(k, w)
 			break
 		}
 	}
 	if can != (a.GetToken() != 0) {
-		l.w.Fail("G7", "position %d: %q is released in favour of session %d, which could have it: %v; it is said to get token %d", l.index, k.name, op.GetTo(), can, a.GetToken())
+		l.w.Fail("G7", "position %d: %q is released in favour of session %d, which could have it: %v; it is said to get token %d", l.Index, k.Name, op.GetTo(), can, a.GetToken())
 	}
 	if can {
 		l.w.Checked("G7 handed over")
@@ -102,9 +102,9 @@ func (l *logChecker) handOver(k *logLock, op *dlmv1.Release, a *dlmv1.Answer) {
 	}
 }
 
-// candidate is a session that waits for the lock; 0 = nobody does.
-func (l *logChecker) candidate(lock string, which uint64) uint64 {
-	if q := l.lock(lock).queue; len(q) > 0 {
+// Candidate is a session that waits for the lock; 0 = nobody does.
+func (l *LogChecker) Candidate(lock string, which uint64) uint64 {
+	if q := l.Lock(lock).queue; len(q) > 0 {
 		return q[which%uint64(len(q))].session
 	}
 	return 0

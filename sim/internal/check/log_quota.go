@@ -1,4 +1,4 @@
-package sim
+package check
 
 import (
 	"strconv"
@@ -29,9 +29,9 @@ func lapsed(text, caller string) bool {
 }
 
 // proven: a session goes by what its client has proved last.
-func (l *logChecker) proven(s *logSession) {
-	if !lapsed(l.rights.text, l.rights.caller) {
-		s.who = l.rights.caller
+func (l *LogChecker) proven(s *LogSession) {
+	if !lapsed(l.Rights.text, l.Rights.caller) {
+		s.who = l.Rights.caller
 	}
 }
 
@@ -66,8 +66,8 @@ func (l *logRights) quota(caller, of string) uint64 {
 }
 
 // quotaSpent says whether the client has all that it may have of sessions, locks or waiters.
-func (l *logChecker) quotaSpent(caller, of string) bool {
-	most := l.rights.quota(caller, of)
+func (l *LogChecker) quotaSpent(caller, of string) bool {
+	most := l.Rights.quota(caller, of)
 	if most == 0 {
 		return false
 	}
@@ -76,15 +76,15 @@ func (l *logChecker) quotaSpent(caller, of string) bool {
 }
 
 // clientHas counts it in all sessions of the client.
-func (l *logChecker) clientHas(caller, of string) (n uint64) {
+func (l *LogChecker) clientHas(caller, of string) (n uint64) {
 	its := map[uint64]bool{}
-	for _, s := range l.sessions {
-		its[s.id] = !s.ended && named(s.who) == named(caller)
-		n += bit(its[s.id] && of == "sessions")
+	for _, s := range l.Sessions {
+		its[s.ID] = !s.Ended && named(s.who) == named(caller)
+		n += bit(its[s.ID] && of == "sessions")
 	}
-	for _, k := range l.locks {
-		for _, h := range k.holds {
-			n += bit(its[h.session] && of == "locks")
+	for _, k := range l.Locks {
+		for _, h := range k.Holds {
+			n += bit(its[h.Session] && of == "locks")
 		}
 		for _, w := range k.queue {
 			n += bit(its[w.session] && !w.gone && of != "sessions")
@@ -94,8 +94,8 @@ func (l *logChecker) clientHas(caller, of string) (n uint64) {
 }
 
 // withinQuota checks what a client has after it was given something.
-func (l *logChecker) withinQuota(caller, of string) {
-	if most := l.rights.quota(caller, of); most != 0 {
+func (l *LogChecker) withinQuota(caller, of string) {
+	if most := l.Rights.quota(caller, of); most != 0 {
 		l.bounded(of+" of "+named(caller), l.clientHas(caller, of), most)
 	}
 }
@@ -109,20 +109,20 @@ type pace struct {
 
 // tooFast checks that a client makes no more requests a second than it may, in the long run. What it has sent before the quota was set does not
 // count, nor what is only refused.
-func (l *logChecker) tooFast(r *dlmv1.Request) {
+func (l *LogChecker) tooFast(r *dlmv1.Request) {
 	w, ok := l.w.(interface{ Begun() uint64 })
-	who := named(l.rights.caller)
-	most := l.rights.quota(who, "requests")
+	who := named(l.Rights.caller)
+	most := l.Rights.quota(who, "requests")
 	if !ok || most == 0 {
 		return
 	}
-	p := l.rights.paces[who]
-	if p == nil || p.version != l.rights.version {
-		p = &pace{version: l.rights.version, from: l.trueNow}
-		if l.rights.paces == nil {
-			l.rights.paces = map[string]*pace{}
+	p := l.Rights.paces[who]
+	if p == nil || p.version != l.Rights.Version {
+		p = &pace{version: l.Rights.Version, from: l.trueNow}
+		if l.Rights.paces == nil {
+			l.Rights.paces = map[string]*pace{}
 		}
-		l.rights.paces[who] = p
+		l.Rights.paces[who] = p
 	}
 	if sent, _, _ := l.wire.sent(r); sent <= p.from {
 		return
@@ -131,6 +131,6 @@ func (l *logChecker) tooFast(r *dlmv1.Request) {
 	l.w.Checked("G10 requests")
 	seconds := (l.trueNow - p.from).Seconds() * (1 + float64(l.rates)/1e6) // by the fastest clock that a server can have
 	if float64(p.n) > float64(most)*(seconds+1+float64(w.Begun())) {
-		l.w.Fail("G10", "position %d: %q has made %d requests in %.1f s, its quota is %d a second", l.index, who, p.n, seconds, most)
+		l.w.Fail("G10", "position %d: %q has made %d requests in %.1f s, its quota is %d a second", l.Index, who, p.n, seconds, most)
 	}
 }

@@ -1,10 +1,10 @@
-package sim
+package check
 
 import "testing"
 
 func TestBytesAreAppendedOnce(t *testing.T) {
 	w := &complaints{}
-	l := &logChecker{w: w}
+	l := &LogChecker{w: w}
 	for _, data := range []string{"short", "short", "long enough to be told apart", "long enough to be told apar!"} {
 		l.once([]byte(data))
 	}

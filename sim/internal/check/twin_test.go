@@ -1,4 +1,4 @@
-package sim
+package check
 
 import (
 	"testing"
@@ -12,7 +12,7 @@ func TestTwinCheckerComparesStates(t *testing.T) {
 	cfg := core.Config{Limits: core.DefaultLimits()}
 	cfg.Limits.MinTtlNanos = 1
 	w := &complaints{}
-	checker, err := newTwinChecker(w, cfg)
+	checker, err := NewTwinChecker(w, cfg)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -32,7 +32,7 @@ func TestTwinCheckerComparesStates(t *testing.T) {
 			t.Fatalf("complains %q before it has compared states", w.got)
 		}
 		b := &dlmv1.Batch{Version: core.NewestVersion, Stamp: i, Requests: reqs}
-		checker.entry(i+1, b, hashEntry(i, reqs, server.Replay(i+1, b)), server)
+		checker.Entry(i+1, b, HashEntry(i, reqs, server.Replay(i+1, b)), server)
 	}
 	if !w.first("G5") {
 		t.Errorf("complains %q of a twin in another state, want G5", w.got)

@@ -1,4 +1,4 @@
-package sim
+package check
 
 import (
 	"math"
@@ -15,14 +15,14 @@ import (
 // leastWindow is the smallest window that a session gets, whatever the limit is.
 const leastWindow = 4
 
-type logSession struct {
-	id, ttl, deadline, instance uint64
+type LogSession struct {
+	ID, TTL, Deadline, Instance uint64
 	who                         string // has opened it, or attached to it
 	window                      uint64 // how many sequences the server remembers
 	// frozen is what answers say instead of deadline, if it is not 0: the lease as of a revoke that is not confirmed.
 	frozen         uint64
 	highest        uint64
-	ended, revoked bool
+	Ended, Revoked bool
 	why            dlmv1.Reason // that it ended for
 	slots          []*logSlot   // by sequence
 	kept           int          // all slots before it are forgettable
@@ -66,19 +66,19 @@ type logLoss struct {
 // answer names the hold.
 type unblocked struct {
 	lock               string
-	token, until, from uint64 // from: log position of the revoke
+	token, Until, from uint64 // from: log position of the revoke
 	lease              uint64 // as of the revoke
 }
 
 type logHold struct {
-	session, token, deadline, limit, delay uint64
+	Session, Token, deadline, limit, Delay uint64
 	manner
-	revoked  bool
+	Revoked  bool
 	sequence uint64 // of its acquire; 0 in version 1
 	lease    uint64 // of the session, as of the revoke
 	value    string
 	goesOn   bool     // its deadline is that of the hold that it replaced
-	former   []uint64 // tokens that it had before its changes of mode; its holder may still go by them
+	Former   []uint64 // tokens that it had before its changes of mode; its holder may still go by them
 }
 
 type logWait struct {
@@ -92,8 +92,8 @@ type logWait struct {
 }
 
 type logLock struct {
-	name    string
-	holds   []*logHold
+	Name    string
+	Holds   []*logHold
 	queue   []*logWait
 	delayed uint64 // end of the lock-delay
 	// The loss that began it: when, and of a shared hold?
@@ -114,33 +114,33 @@ type lockVersion struct {
 
 // logFile is one life of a file.
 type logFile struct {
-	name, lock string
-	id         uint64
-	data       []byte
+	Name, Lock string
+	ID         uint64
+	Data       []byte
 	lengths    []fileLength
-	born, died uint64 // log positions; died 0 = lives
+	Born, Died uint64 // log positions; died 0 = lives
 }
 
 // fileLength is the file's length from a log position on.
 type fileLength struct{ index, length uint64 }
 
-func (l *logChecker) session(id uint64) *logSession {
-	for i := len(l.sessions) - 1; i >= 0; i-- {
-		if l.sessions[i].id == id {
-			return l.sessions[i]
+func (l *LogChecker) Session(id uint64) *LogSession {
+	for i := len(l.Sessions) - 1; i >= 0; i-- {
+		if l.Sessions[i].ID == id {
+			return l.Sessions[i]
 		}
 	}
 	return nil
 }
 
-func (s *logSession) slot(sequence uint64) *logSlot {
+func (s *LogSession) slot(sequence uint64) *logSlot {
 	if i, ok := s.find(sequence); ok {
 		return s.slots[i]
 	}
 	return nil
 }
 
-func (s *logSession) find(sequence uint64) (int, bool) {
+func (s *LogSession) find(sequence uint64) (int, bool) {
 	return slices.BinarySearchFunc(s.slots, sequence, func(a *logSlot, b uint64) int {
 		switch {
 		case a.sequence < b:
@@ -152,14 +152,14 @@ func (s *logSession) find(sequence uint64) (int, bool) {
 	})
 }
 
-func (s *logSession) add(slot *logSlot) {
+func (s *LogSession) add(slot *logSlot) {
 	i, _ := s.find(slot.sequence)
 	s.slots = slices.Insert(s.slots, i, slot)
 	s.kept = min(s.kept, i)
 }
 
 // take gives a request its place: what it passes over stays open only if its client says that it still awaits it.
-func (s *logSession) take(r *dlmv1.Request, slot *logSlot, version uint64) {
+func (s *LogSession) take(r *dlmv1.Request, slot *logSlot, version uint64) {
 	watermark := r.GetWatermark()
 	if half := s.window / 2; watermark == 0 && version != core.Version1 && slot.sequence > half {
 		watermark = slot.sequence - half // the server keeps the books
@@ -174,13 +174,13 @@ func (s *logSession) take(r *dlmv1.Request, slot *logSlot, version uint64) {
 
 // passedOver says whether a sequence that the log has not seen can take effect no more: a later one has come, and the
 // client has said that it awaits this one no longer.
-func (s *logSession) passedOver(sequence uint64) bool {
+func (s *LogSession) passedOver(sequence uint64) bool {
 	_, open := slices.BinarySearch(s.gaps, sequence)
 	return sequence <= s.highest && !open
 }
 
 // forget marks what the client awaits no longer.
-func (s *logSession) forget(watermark uint64, awaited []uint64) {
+func (s *LogSession) forget(watermark uint64, awaited []uint64) {
 	s.gaps = slices.DeleteFunc(s.gaps, func(n uint64) bool { return n < watermark && !slices.Contains(awaited, n) })
 	whole := true
 	for i := s.kept; i < len(s.slots) && s.slots[i].sequence < watermark; i++ {
@@ -194,39 +194,39 @@ func (s *logSession) forget(watermark uint64, awaited []uint64) {
 }
 
 // lose remembers an involuntary loss.
-func (s *logSession) lose(lock string, token uint64, reason dlmv1.Reason) {
+func (s *LogSession) lose(lock string, token uint64, reason dlmv1.Reason) {
 	if len(s.losses) == lossesKept {
 		s.losses = s.losses[1:]
 	}
 	s.losses = append(s.losses, logLoss{lock, token, reason})
 }
 
-func (l *logChecker) lock(name string) *logLock {
-	for _, k := range l.locks {
-		if k.name == name {
+func (l *LogChecker) Lock(name string) *logLock {
+	for _, k := range l.Locks {
+		if k.Name == name {
 			return k
 		}
 	}
-	k := &logLock{name: name}
-	l.locks = append(l.locks, k)
+	k := &logLock{Name: name}
+	l.Locks = append(l.Locks, k)
 	return k
 }
 
-// used says whether the lock is held, waited for, or in lock-delay.
-func (k *logLock) used() bool { return len(k.holds)+len(k.queue) > 0 || k.delayed > 0 }
+// Used says whether the lock is held, waited for, or in lock-delay.
+func (k *logLock) Used() bool { return len(k.Holds)+len(k.queue) > 0 || k.delayed > 0 }
 
-func (l *logChecker) file(name string) *logFile {
-	for i := len(l.files) - 1; i >= 0; i-- {
-		if f := l.files[i]; f.name == name && f.died == 0 {
+func (l *LogChecker) file(name string) *logFile {
+	for i := len(l.Files) - 1; i >= 0; i-- {
+		if f := l.Files[i]; f.Name == name && f.Died == 0 {
 			return f
 		}
 	}
 	return nil
 }
 
-func (k *logLock) hold(token uint64) *logHold {
-	for _, h := range k.holds {
-		if h.token == token {
+func (k *logLock) Hold(token uint64) *logHold {
+	for _, h := range k.Holds {
+		if h.Token == token {
 			return h
 		}
 	}
@@ -236,14 +236,14 @@ func (k *logLock) hold(token uint64) *logHold {
 // drop ends a hold.
 func (k *logLock) drop(h *logHold, now uint64, involuntary bool) {
 	k.changed = true
-	for i, x := range k.holds {
+	for i, x := range k.Holds {
 		if x == h {
-			k.holds = append(k.holds[:i:i], k.holds[i+1:]...)
+			k.Holds = append(k.Holds[:i:i], k.Holds[i+1:]...)
 			break
 		}
 	}
-	if involuntary && h.delay > 0 && now+h.delay > k.delayed {
-		k.delayed, k.delayBegan, k.delayShared = now+h.delay, now, h.shared
+	if involuntary && h.Delay > 0 && now+h.Delay > k.delayed {
+		k.delayed, k.delayBegan, k.delayShared = now+h.Delay, now, h.shared
 	}
 }
 
@@ -265,70 +265,70 @@ func (k *logLock) unqueue(w *logWait) {
 
 // endSession takes the session's holds along. Its places in queues stay until the log answers them (G8 says that it does
 // so in the same entry).
-func (l *logChecker) endSession(s *logSession, why dlmv1.Reason) {
-	s.ended, s.why, s.died = true, why, l.index
+func (l *LogChecker) endSession(s *LogSession, why dlmv1.Reason) {
+	s.Ended, s.why, s.died = true, why, l.Index
 	l.endWaits(s)
-	for _, k := range l.locks {
-		for _, h := range append([]*logHold(nil), k.holds...) {
-			if h.session == s.id {
-				k.drop(h, l.now, why != dlmv1.Reason_REASON_SESSION_CLOSED || h.revoked)
+	for _, k := range l.Locks {
+		for _, h := range append([]*logHold(nil), k.Holds...) {
+			if h.Session == s.ID {
+				k.drop(h, l.Now, why != dlmv1.Reason_REASON_SESSION_CLOSED || h.Revoked)
 			}
 		}
 	}
 }
 
 // endWaits: the session's places in queues mean nothing any more.
-func (l *logChecker) endWaits(s *logSession) {
-	for _, k := range l.locks {
+func (l *LogChecker) endWaits(s *LogSession) {
+	for _, k := range l.Locks {
 		for _, w := range k.queue {
-			w.gone = w.gone || w.session == s.id
+			w.gone = w.gone || w.session == s.ID
 		}
 	}
 }
 
 // revoke invalidates a hold; it blocks until its lease as of now has ended.
-func (l *logChecker) revoke(k *logLock, h *logHold, atOnce bool) {
+func (l *LogChecker) revoke(k *logLock, h *logHold, atOnce bool) {
 	k.changed = true
-	if !h.revoked {
-		h.revoked = true
-		if s := l.session(h.session); s != nil {
-			if h.lease = s.deadline; l.version == core.Version1 {
+	if !h.Revoked {
+		h.Revoked = true
+		if s := l.Session(h.Session); s != nil {
+			if h.lease = s.Deadline; l.version == core.Version1 {
 				h.lease = math.MaxUint64 // answers of that version may have gone beyond it
 			}
-			s.lose(k.name, h.token, dlmv1.Reason_REASON_LOCK_REVOKED)
-			if h.deadline == 0 || s.deadline < h.deadline {
-				h.deadline = s.deadline
+			s.lose(k.Name, h.Token, dlmv1.Reason_REASON_LOCK_REVOKED)
+			if h.deadline == 0 || s.Deadline < h.deadline {
+				h.deadline = s.Deadline
 			}
 		}
 	}
 	if atOnce {
-		if s := l.session(h.session); s != nil {
-			u := unblocked{k.name, h.token, h.deadline, l.index, h.lease}
+		if s := l.Session(h.Session); s != nil {
+			u := unblocked{k.Name, h.Token, h.deadline, l.Index, h.lease}
 			s.unblocked = append(s.unblocked, u)
-			for _, token := range append(h.former, h.token) {
-				l.revokedNow[token] = u
+			for _, token := range append(h.Former, h.Token) {
+				l.RevokedNow[token] = u
 			}
 		}
-		k.drop(h, l.now, true)
+		k.drop(h, l.Now, true)
 	}
 }
 
 // unconfirmed are the session's revoked holds whose locks have moved on, and which its client has not confirmed. Version 1 forgets
 // them with the lease as of the revoke.
-func (l *logChecker) unconfirmed(s *logSession) []unblocked {
+func (l *LogChecker) unconfirmed(s *LogSession) []unblocked {
 	if l.version == core.Version1 {
-		s.unblocked = slices.DeleteFunc(s.unblocked, func(u unblocked) bool { return u.until <= l.now })
+		s.unblocked = slices.DeleteFunc(s.unblocked, func(u unblocked) bool { return u.Until <= l.Now })
 	}
 	return s.unblocked
 }
 
 // revokedLease is the lease as of the first revoke that the session's client has not confirmed, if there is one. Nothing but an answer
 // that names the lost holds may let it believe in a later one (G2).
-func (l *logChecker) revokedLease(s *logSession) (lease uint64, ok bool) {
+func (l *LogChecker) revokedLease(s *LogSession) (lease uint64, ok bool) {
 	lease = math.MaxUint64
-	for _, k := range l.locks {
-		for _, h := range k.holds {
-			if h.session == s.id && h.revoked {
+	for _, k := range l.Locks {
+		for _, h := range k.Holds {
+			if h.Session == s.ID && h.Revoked {
 				lease, ok = min(lease, h.lease), true
 			}
 		}
@@ -340,82 +340,82 @@ func (l *logChecker) revokedLease(s *logSession) (lease uint64, ok bool) {
 }
 
 // renewed prolongs the lease. From the first renewal after a revoke on answers say the lease as it was before, until all is confirmed.
-func (l *logChecker) renewed(s *logSession, sent time.Duration) {
+func (l *LogChecker) renewed(s *LogSession, sent time.Duration) {
 	if _, unsure := l.revokedLease(s); unsure && s.frozen == 0 && l.version != core.Version1 {
-		s.frozen = s.deadline
+		s.frozen = s.Deadline
 	}
-	s.deadline, s.lastSent = max(s.deadline, l.now+s.ttl), sent
+	s.Deadline, s.lastSent = max(s.Deadline, l.Now+s.TTL), sent
 }
 
 // leaseTold judges the lease that an answer tells. lists: it names the lost holds.
-func (l *logChecker) leaseTold(s *logSession, a *dlmv1.Answer, lists bool) {
+func (l *LogChecker) leaseTold(s *LogSession, a *dlmv1.Answer, lists bool) {
 	l.w.Checked("G2 told")
 	if lease, unsure := l.revokedLease(s); unsure && !lists && a.GetSessionDeadline() > lease && l.version != core.Version1 {
 		l.w.Fail("G2", "position %d: session %d is told the deadline %d, and not that a hold was revoked when its lease ended at %d: it could believe in it beside the next holder",
-			l.index, s.id, a.GetSessionDeadline(), lease)
+			l.Index, s.ID, a.GetSessionDeadline(), lease)
 	}
-	want := s.deadline
+	want := s.Deadline
 	if s.frozen != 0 && !lists {
 		want = s.frozen
 	}
 	l.w.Checked("G9")
 	if a.GetSessionDeadline() != want {
-		l.w.Fail("G9", "position %d: session %d is told the deadline %d, by its renewals it is %d", l.index, s.id, a.GetSessionDeadline(), want)
+		l.w.Fail("G9", "position %d: session %d is told the deadline %d, by its renewals it is %d", l.Index, s.ID, a.GetSessionDeadline(), want)
 	}
 }
 
-func (l *logChecker) atOnce(s *logSession, lock string, token uint64) bool {
+func (l *LogChecker) atOnce(s *LogSession, lock string, token uint64) bool {
 	return slices.ContainsFunc(l.unconfirmed(s), func(u unblocked) bool { return u.lock == lock && u.token == token })
 }
 
 // due lets everything happen that the stamp has reached.
-func (l *logChecker) due(trueNow time.Duration) {
-	for _, s := range l.sessions {
-		if s.ended || s.deadline > l.now {
+func (l *LogChecker) due(trueNow time.Duration) {
+	for _, s := range l.Sessions {
+		if s.Ended || s.Deadline > l.Now {
 			continue
 		}
 		l.w.Checked("G9")
-		if early := s.lastSent + time.Duration(float64(s.ttl)/(1+float64(l.rates)/1e6)) - trueNow; early > time.Microsecond {
-			l.w.Fail("G9", "session %d expires %v before TTL/rho has passed since its last renewal was sent", s.id, early)
+		if early := s.lastSent + time.Duration(float64(s.TTL)/(1+float64(l.rates)/1e6)) - trueNow; early > time.Microsecond {
+			l.w.Fail("G9", "session %d expires %v before TTL/rho has passed since its last renewal was sent", s.ID, early)
 		}
 		why := dlmv1.Reason_REASON_SESSION_EXPIRED
-		if s.revoked {
+		if s.Revoked {
 			why = dlmv1.Reason_REASON_SESSION_REVOKED
 		} else {
-			l.expired = append(l.expired, s.id)
+			l.Expired = append(l.Expired, s.ID)
 		}
-		for _, k := range l.locks {
-			for _, h := range k.holds {
-				if h.session == s.id {
+		for _, k := range l.Locks {
+			for _, h := range k.Holds {
+				if h.Session == s.ID {
 					l.runsOut(h, trueNow)
 				}
 			}
 		}
 		l.endSession(s, why)
 	}
-	for _, k := range l.locks {
-		for _, h := range append([]*logHold(nil), k.holds...) {
-			if h.deadline > 0 && h.deadline <= l.now {
+	for _, k := range l.Locks {
+		for _, h := range append([]*logHold(nil), k.Holds...) {
+			if h.deadline > 0 && h.deadline <= l.Now {
 				l.runsOut(h, trueNow)
-				switch s := l.session(h.session); {
+				switch s := l.Session(h.Session); {
 				case s == nil:
-				case !h.revoked:
-					s.lose(k.name, h.token, dlmv1.Reason_REASON_HOLD_LIMIT)
+				case !h.Revoked:
+					s.lose(k.Name, h.Token, dlmv1.Reason_REASON_HOLD_LIMIT)
 				case l.version != core.Version1:
-					s.unblocked = append(s.unblocked, unblocked{k.name, h.token, h.deadline, l.index, h.lease})
+					s.unblocked = append(s.unblocked, unblocked{k.Name, h.Token, h.deadline, l.Index, h.lease})
 				}
-				k.drop(h, l.now, true)
+				k.drop(h, l.Now, true)
 			}
 		}
-		if k.delayed > 0 && k.delayed <= l.now {
+		if k.delayed > 0 && k.delayed <= l.Now {
 			k.delayed, k.changed = 0, true
 		}
 	}
 }
 
 // runsOut notes that time ends a hold.
-func (l *logChecker) runsOut(h *logHold, trueNow time.Duration) {
-	if _, over := l.ranOut[h.token]; !over {
-		l.ranOut[h.token] = trueNow
+func (l *LogChecker) runsOut(h *logHold, trueNow time.Duration) {
+	if _, over := l.RanOut[h.Token]; !over {
+		l.RanOut[h.Token] = trueNow
 	}
 }

@@ -1,4 +1,4 @@
-package sim
+package check
 
 import (
 	"cmp"
@@ -165,17 +165,17 @@ func takingOver(session, replaces uint64, a *dlmv1.Answer) step {
 // sentAll is a wire on which everything was sent at once.
 type sentAll struct{}
 
-func (sentAll) sent(r *dlmv1.Request) (time.Duration, uint64, bool) { return 0, hashOp(r), true }
+func (sentAll) sent(r *dlmv1.Request) (time.Duration, uint64, bool) { return 0, HashOp(r), true }
 
-func testLog(w Reporter) *logChecker {
+func testLog(w Reporter) *LogChecker {
 	limits := core.DefaultLimits()
 	limits.MinTtlNanos = 1
-	return newLogChecker(w, sentAll{}, limits, 0)
+	return NewLogChecker(w, sentAll{}, limits, 0)
 }
 
 // enter adds an entry. What its answers leave out is filled in: their position and stamp, the deadline that a renewal at the
 // stamp gives, a word with each refusal.
-func (l *logChecker) enter(index uint64, e entry) {
+func (l *LogChecker) enter(index uint64, e entry) {
 	var reqs []*dlmv1.Request
 	out := core.Output{Version: cmp.Or(e.version, core.NewestVersion)}
 	for _, s := range e.steps {
@@ -200,7 +200,7 @@ func (l *logChecker) enter(index uint64, e entry) {
 		}
 		out.Answers = append(out.Answers, a)
 	}
-	l.entry(time.Duration(e.stamp), index, e.stamp, hashEntry(e.stamp, reqs, out), reqs, out)
+	l.Entry(time.Duration(e.stamp), index, e.stamp, HashEntry(e.stamp, reqs, out), reqs, out)
 }
 
 func play(entries []entry) *complaints {
@@ -589,7 +589,7 @@ func TestLogCheckerMeasuresTrueTime(t *testing.T) {
 	open.req.GetOpen().TtlNanos, open.answer.TtlNanos = uint64(time.Second), uint64(time.Second)
 	open.answer.SessionDeadline = uint64(time.Second) + 1
 	l.enter(1, at(1, open))
-	l.entry(time.Second/2, 2, uint64(2*time.Second), 0, nil, core.Output{})
+	l.Entry(time.Second/2, 2, uint64(2*time.Second), 0, nil, core.Output{})
 	if !c.first("G9") {
 		t.Fatalf("complains %q of a stamp that outran true time, want G9", c.got)
 	}

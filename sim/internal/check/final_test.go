@@ -1,4 +1,4 @@
-package sim
+package check
 
 import (
 	"testing"
@@ -27,7 +27,7 @@ func TestAckedAppendsAreLookedFor(t *testing.T) {
 		{"an old token after a new one", "G3", "aabbb", []ackedAppend{x(8, 0, "aa"), x(7, 2, "bbb")}},
 	} {
 		w := &complaints{}
-		(&ackedAppends{c.list}).check(w, "f", 2, []byte(c.disk))
+		(&AckedAppends{c.list}).Check(w, "f", 2, []byte(c.disk))
 		if c.number == "" && len(w.got) > 0 || c.number != "" && !w.first(c.number) {
 			t.Errorf("%s: complains %q, want %q", c.name, w.got, c.number)
 		}
@@ -41,7 +41,7 @@ func TestTwinChecker(t *testing.T) {
 	// run applies entries to a server and to the checker; spoil may change what the server says or is.
 	run := func(spoil func(index uint64, hash *uint64, server **core.Core)) *complaints {
 		w := &complaints{}
-		checker, err := newTwinChecker(w, cfg)
+		checker, err := NewTwinChecker(w, cfg)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -52,11 +52,11 @@ func TestTwinChecker(t *testing.T) {
 		for i := range uint64(3 * twinEvery) {
 			reqs := []*dlmv1.Request{opening(i).req}
 			b := &dlmv1.Batch{Version: core.NewestVersion, Stamp: i, Requests: reqs}
-			hash := hashEntry(i, reqs, server.Replay(i+1, b))
+			hash := HashEntry(i, reqs, server.Replay(i+1, b))
 			spoil(i, &hash, &server)
-			checker.entry(i+1, b, hash, server)
+			checker.Entry(i+1, b, hash, server)
 		}
-		checker.entry(3*twinEvery, nil, 0, server) // once more, as after a restart
+		checker.Entry(3*twinEvery, nil, 0, server) // once more, as after a restart
 		return w
 	}
 	if w := run(func(uint64, *uint64, **core.Core) {}); len(w.got) > 0 {
@@ -83,18 +83,18 @@ func TestDrainWatch(t *testing.T) {
 	} {
 		l.enter(uint64(i+1), e)
 	}
-	l.drain.begin(l, 3, 10)
+	l.Drain.Begin(l, 3, 10)
 	l.enter(4, at(4, queue(3, 1, acquire("a"))))
-	if got := l.locks[0].queue[0].bound; got != 3+1010 {
+	if got := l.Locks[0].queue[0].bound; got != 3+1010 {
 		t.Errorf("the first may wait until %d, want 1013", got)
 	}
-	if got := l.locks[0].queue[1].bound; got != 4+2*1010 {
+	if got := l.Locks[0].queue[1].bound; got != 4+2*1010 {
 		t.Errorf("the second may wait until %d, want 2024", got)
 	}
-	if !l.drain.overdue(l, 1013) || len(w.got) > 0 {
+	if !l.Drain.Overdue(l, 1013) || len(w.got) > 0 {
 		t.Errorf("complains %q of waiters in time", w.got)
 	}
-	l.drain.overdue(l, 1014)
+	l.Drain.Overdue(l, 1014)
 	if !w.first("L2") {
 		t.Errorf("complains %q of one that waits too long, want L2", w.got)
 	}

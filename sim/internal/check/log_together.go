@@ -1,4 +1,4 @@
-package sim
+package check
 
 import (
 	"slices"
@@ -8,10 +8,10 @@ import (
 
 // What the log's checker knows of acquires of several locks, and of those that replace a hold.
 
-func locksOf(a *dlmv1.Acquire) []string { return append([]string{a.GetLock()}, a.GetAlso()...) }
+func LocksOf(a *dlmv1.Acquire) []string { return append([]string{a.GetLock()}, a.GetAlso()...) }
 
-// grantsOf are the holds that an acquire was granted, by its answer.
-func grantsOf(op *dlmv1.Acquire, a *dlmv1.Answer) []*dlmv1.Hold {
+// GrantsOf are the holds that an acquire was granted, by its answer.
+func GrantsOf(op *dlmv1.Acquire, a *dlmv1.Answer) []*dlmv1.Hold {
 	if len(a.GetHolds()) > 0 {
 		return a.GetHolds()
 	}
@@ -20,8 +20,8 @@ func grantsOf(op *dlmv1.Acquire, a *dlmv1.Answer) []*dlmv1.Hold {
 
 // names says whether an answer tells of the hold.
 func names(a *dlmv1.Answer, h *logHold) bool {
-	return a.GetToken() == h.token && a.GetHoldDeadline() == h.deadline || slices.ContainsFunc(a.GetHolds(), func(x *dlmv1.Hold) bool {
-		return x.GetToken() == h.token && x.GetHoldDeadline() == h.deadline
+	return a.GetToken() == h.Token && a.GetHoldDeadline() == h.deadline || slices.ContainsFunc(a.GetHolds(), func(x *dlmv1.Hold) bool {
+		return x.GetToken() == h.Token && x.GetHoldDeadline() == h.deadline
 	})
 }
 
@@ -33,8 +33,8 @@ type place struct {
 }
 
 // places are all of the acquire that is answered, in the order in which it names the locks.
-func (l *logChecker) places(a *dlmv1.Answer) (all []place) {
-	for _, k := range l.locks {
+func (l *LogChecker) places(a *dlmv1.Answer) (all []place) {
+	for _, k := range l.Locks {
 		for i, w := range k.queue {
 			if w.session == a.GetSession() && w.sequence == a.GetSequence() {
 				all = append(all, place{k, w, i})
@@ -43,7 +43,7 @@ func (l *logChecker) places(a *dlmv1.Answer) (all []place) {
 	}
 	if holds := a.GetHolds(); len(holds) > 1 {
 		at := func(p place) int {
-			return slices.IndexFunc(holds, func(h *dlmv1.Hold) bool { return h.GetLock() == p.k.name })
+			return slices.IndexFunc(holds, func(h *dlmv1.Hold) bool { return h.GetLock() == p.k.Name })
 		}
 		slices.SortFunc(all, func(a, b place) int { return at(a) - at(b) })
 	}
@@ -70,21 +70,21 @@ func (k *logLock) could(now uint64, w *logWait) bool {
 		return false
 	}
 	if w.replaces != 0 {
-		return len(k.holds) == 1 && k.hold(w.replaces) != nil
+		return len(k.Holds) == 1 && k.Hold(w.replaces) != nil
 	}
 	return k.admits(w.manner)
 }
 
 // couldHave says whether an acquire that still waits after an entry could have all its locks.
-func (l *logChecker) couldHave(p place) bool {
-	delayed := slices.ContainsFunc(l.places(&dlmv1.Answer{Session: p.w.session, Sequence: p.w.sequence}), func(o place) bool { return o.k.delayed > l.now })
+func (l *LogChecker) couldHave(p place) bool {
+	delayed := slices.ContainsFunc(l.places(&dlmv1.Answer{Session: p.w.session, Sequence: p.w.sequence}), func(o place) bool { return o.k.delayed > l.Now })
 	return !delayed && len(p.ahead()) == 0 && l.nextButFor(p.k, p.w)
 }
 
 // nextButFor says the same if its place in the queue of this lock does not count.
-func (l *logChecker) nextButFor(k *logLock, w *logWait) bool {
+func (l *LogChecker) nextButFor(k *logLock, w *logWait) bool {
 	for _, p := range l.places(&dlmv1.Answer{Session: w.session, Sequence: w.sequence}) {
-		if !p.k.could(l.now, p.w) || p.k != k && len(p.ahead()) > 0 {
+		if !p.k.could(l.Now, p.w) || p.k != k && len(p.ahead()) > 0 {
 			return false
 		}
 	}
@@ -92,13 +92,13 @@ func (l *logChecker) nextButFor(k *logLock, w *logWait) bool {
 }
 
 // inTheWay is what keeps the session from asking for the lock.
-func (k *logLock) inTheWay(s *logSession, op *dlmv1.Acquire, m manner) dlmv1.Reason {
-	for _, h := range k.holds {
-		if h.session == s.id && !h.revoked && !(op.GetSeveral() && h.shared) {
+func (k *logLock) inTheWay(s *LogSession, op *dlmv1.Acquire, m manner) dlmv1.Reason {
+	for _, h := range k.Holds {
+		if h.Session == s.ID && !h.Revoked && !(op.GetSeveral() && h.shared) {
 			return dlmv1.Reason_REASON_ALREADY_HELD
 		}
 	}
-	if i := slices.IndexFunc(k.queue, func(w *logWait) bool { return w.session == s.id }); i >= 0 && !(op.GetSeveral() && k.queue[i].shared) {
+	if i := slices.IndexFunc(k.queue, func(w *logWait) bool { return w.session == s.ID }); i >= 0 && !(op.GetSeveral() && k.queue[i].shared) {
 		return dlmv1.Reason_REASON_ALREADY_WAITING // what it has asked for first counts: it may want another hold alone since
 	}
 	if k.otherPermits(m) {
@@ -108,20 +108,20 @@ func (k *logLock) inTheWay(s *logSession, op *dlmv1.Acquire, m manner) dlmv1.Rea
 }
 
 // mayHaveAll says whether the caller has the right to the further locks of an acquire.
-func (l *logChecker) mayHaveAll(op *dlmv1.Acquire) bool {
+func (l *LogChecker) mayHaveAll(op *dlmv1.Acquire) bool {
 	return !slices.ContainsFunc(op.GetAlso(), func(name string) bool {
-		return !l.rights.allows(l.rights.caller, verbFor(op.GetMode() == dlmv1.Mode_MODE_SHARED), name)
+		return !l.Rights.allows(l.Rights.caller, verbFor(op.GetMode() == dlmv1.Mode_MODE_SHARED), name)
 	})
 }
 
 // acquired takes the grant of a request that did not wait.
-func (l *logChecker) acquired(s *logSession, op *dlmv1.Acquire, a *dlmv1.Answer) {
+func (l *LogChecker) acquired(s *LogSession, op *dlmv1.Acquire, a *dlmv1.Answer) {
 	var all []place
 	var ahead [][]*logWait
-	for _, name := range locksOf(op) {
-		k := l.lock(name)
+	for _, name := range LocksOf(op) {
+		k := l.Lock(name)
 		all = append(all, place{k, &logWait{
-			session: s.id, sequence: a.GetSequence(), limit: op.GetHoldLimitNanos(), delay: op.GetLockDelayNanos(), manner: mannerOf(op),
+			session: s.ID, sequence: a.GetSequence(), limit: op.GetHoldLimitNanos(), delay: op.GetLockDelayNanos(), manner: mannerOf(op),
 			value: string(op.GetValue()), replaces: op.GetReplaces(),
 		}, 0})
 		if op.GetReplaces() == 0 {
@@ -134,24 +134,24 @@ func (l *logChecker) acquired(s *logSession, op *dlmv1.Acquire, a *dlmv1.Answer)
 }
 
 // grantAll takes the grant of an acquire: all of it, or it is wrong.
-func (l *logChecker) grantAll(s *logSession, a *dlmv1.Answer, all []place, ahead [][]*logWait) {
+func (l *LogChecker) grantAll(s *LogSession, a *dlmv1.Answer, all []place, ahead [][]*logWait) {
 	holds := a.GetHolds()
 	if len(all) > 1 || all[0].w.replaces != 0 {
 		l.w.Checked("G1 together")
 		if len(holds) != len(all) || a.GetToken() != holds[0].GetToken() {
-			l.w.Fail("G1", "position %d: (%d, %d) asks for %d locks, all or none, and is answered %v", l.index, s.id, a.GetSequence(), len(all), a)
+			l.w.Fail("G1", "position %d: (%d, %d) asks for %d locks, all or none, and is answered %v", l.Index, s.ID, a.GetSequence(), len(all), a)
 			return
 		}
 	} else {
-		holds = grantsOf(&dlmv1.Acquire{Lock: all[0].k.name}, a)
+		holds = GrantsOf(&dlmv1.Acquire{Lock: all[0].k.Name}, a)
 	}
 	for i, p := range all {
 		x := holds[i]
-		if x.GetLock() != p.k.name {
-			l.w.Fail("G1", "position %d: (%d, %d) asks for %q and is answered %v", l.index, s.id, a.GetSequence(), p.k.name, a)
+		if x.GetLock() != p.k.Name {
+			l.w.Fail("G1", "position %d: (%d, %d) asks for %q and is answered %v", l.Index, s.ID, a.GetSequence(), p.k.Name, a)
 			return
 		}
-		h := &logHold{limit: p.w.limit, delay: p.w.delay, manner: p.w.manner, value: p.w.value}
+		h := &logHold{limit: p.w.limit, Delay: p.w.delay, manner: p.w.manner, value: p.w.value}
 		if p.w.replaces != 0 {
 			l.replace(p.k, s, p.w, h)
 		}
@@ -160,16 +160,16 @@ func (l *logChecker) grantAll(s *logSession, a *dlmv1.Answer, all []place, ahead
 }
 
 // replace ends the hold that another one takes the place of, and has that go on as it was.
-func (l *logChecker) replace(k *logLock, s *logSession, w *logWait, now *logHold) {
-	_, old := l.current(s, "a change of mode", k.name, w.replaces, false)
+func (l *LogChecker) replace(k *logLock, s *LogSession, w *logWait, now *logHold) {
+	_, old := l.current(s, "a change of mode", k.Name, w.replaces, false)
 	if old == nil {
 		return
 	}
 	l.w.Checked("G1 change of mode")
-	k.drop(old, l.now, false)
-	now.limit, now.deadline, now.goesOn, now.former = old.limit, old.deadline, true, append(old.former, old.token)
-	if now.delay == 0 {
-		now.delay = old.delay
+	k.drop(old, l.Now, false)
+	now.limit, now.deadline, now.goesOn, now.Former = old.limit, old.deadline, true, append(old.Former, old.Token)
+	if now.Delay == 0 {
+		now.Delay = old.Delay
 	}
 	if now.value == "" {
 		now.value = old.value
@@ -177,18 +177,18 @@ func (l *logChecker) replace(k *logLock, s *logSession, w *logWait, now *logHold
 }
 
 // expectChange is expect for an acquire that replaces a hold.
-func (l *logChecker) expectChange(s *logSession, op *dlmv1.Acquire) dlmv1.Reason {
+func (l *LogChecker) expectChange(s *LogSession, op *dlmv1.Acquire) dlmv1.Reason {
 	if no := l.expectHold(s, op.GetLock(), op.GetReplaces(), false); no != dlmv1.Reason_REASON_OK {
 		return no
 	}
-	k, m := l.lock(op.GetLock()), mannerOf(op)
-	if k.hold(op.GetReplaces()).shared == m.shared {
+	k, m := l.Lock(op.GetLock()), mannerOf(op)
+	if k.Hold(op.GetReplaces()).shared == m.shared {
 		return dlmv1.Reason_REASON_ALREADY_HELD
 	}
 	for _, w := range k.queue {
 		switch {
 		case w.replaces == 0:
-		case w.session == s.id:
+		case w.session == s.ID:
 			return dlmv1.Reason_REASON_ALREADY_WAITING
 		default:
 			return dlmv1.Reason_REASON_OTHER_UPGRADE
@@ -197,7 +197,7 @@ func (l *logChecker) expectChange(s *logSession, op *dlmv1.Acquire) dlmv1.Reason
 	switch {
 	case k.otherPermits(m):
 		return dlmv1.Reason_REASON_OTHER_PERMITS
-	case m.shared, len(k.holds) == 1 && k.delayed == 0:
+	case m.shared, len(k.Holds) == 1 && k.delayed == 0:
 		return dlmv1.Reason_REASON_OK
 	case op.WaitNanos != nil && op.GetWaitNanos() == 0:
 		return dlmv1.Reason_REASON_NOT_ACQUIRED
@@ -206,8 +206,8 @@ func (l *logChecker) expectChange(s *logSession, op *dlmv1.Acquire) dlmv1.Reason
 }
 
 // quotaExceeded says whether the client may not have so many more locks or waiters.
-func (l *logChecker) quotaExceeded(caller, of string, more int) bool {
-	most := l.rights.quota(caller, of)
+func (l *LogChecker) quotaExceeded(caller, of string, more int) bool {
+	most := l.Rights.quota(caller, of)
 	if most == 0 {
 		return false
 	}

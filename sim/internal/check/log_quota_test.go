@@ -1,4 +1,4 @@
-package sim
+package check
 
 import (
 	"testing"
@@ -16,7 +16,7 @@ func (*leader) Begun() uint64 { return 1 }
 type sentAt time.Duration
 
 func (a sentAt) sent(r *dlmv1.Request) (time.Duration, uint64, bool) {
-	return time.Duration(a), hashOp(r), true
+	return time.Duration(a), HashOp(r), true
 }
 
 // A server counts the second of a quota by its own clock. So how many requests a client may have made depends on how fast that can go, which in
@@ -29,7 +29,7 @@ func TestQuotaGoesByTheServersClock(t *testing.T) {
 		w := &leader{}
 		l := testLog(w)
 		l.rates = c.rates
-		l.rights = logRights{caller: "ci", version: 1, text: "ci quota requests=4"}
+		l.Rights = logRights{caller: "ci", Version: 1, text: "ci quota requests=4"}
 		l.tooFast(&dlmv1.Request{}) // begins to count
 		l.wire, l.trueNow = sentAt(time.Second), 10*time.Second
 		for range c.allowed {

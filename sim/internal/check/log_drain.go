@@ -1,4 +1,4 @@
-package sim
+package check
 
 import (
 	"time"
@@ -14,19 +14,19 @@ type drainWatch struct {
 	small time.Duration
 }
 
-// begin sets the bound of everybody who waits now.
-func (d *drainWatch) begin(l *logChecker, now, small time.Duration) {
+// Begin sets the bound of everybody who waits now.
+func (d *drainWatch) Begin(l *LogChecker, now, small time.Duration) {
 	d.on, d.small, l.trueNow = true, small, now
-	for _, k := range l.locks {
+	for _, k := range l.Locks {
 		for i, w := range k.queue {
 			w.bound = now + d.within(l, k, k.queue[:i])
 		}
 	}
 }
 
-// extend moves every bound on by an outage.
-func (d *drainWatch) extend(l *logChecker, by time.Duration) {
-	for _, k := range l.locks {
+// Extend moves every bound on by an outage.
+func (d *drainWatch) Extend(l *LogChecker, by time.Duration) {
+	for _, k := range l.Locks {
 		for _, w := range k.queue {
 			if w.bound != 0 {
 				w.bound += by
@@ -36,17 +36,17 @@ func (d *drainWatch) extend(l *logChecker, by time.Duration) {
 }
 
 // queued sets the bound of one that begins to wait.
-func (d *drainWatch) queued(l *logChecker, k *logLock, w *logWait) {
+func (d *drainWatch) queued(l *LogChecker, k *logLock, w *logWait) {
 	if d.on {
 		w.bound = l.trueNow + d.within(l, k, k.queue[:len(k.queue)-1])
 	}
 }
 
 // within is how long one may wait behind these and the holders. Who waits for several locks waits in all their queues, and so do those behind it.
-func (d *drainWatch) within(l *logChecker, k *logLock, before []*logWait) time.Duration {
+func (d *drainWatch) within(l *LogChecker, k *logLock, before []*logWait) time.Duration {
 	ttl, delay := uint64(0), uint64(0)
 	of := func(session, lockDelay uint64) {
-		ttl, delay = max(ttl, l.session(session).ttl), max(delay, lockDelay)
+		ttl, delay = max(ttl, l.Session(session).TTL), max(delay, lockDelay)
 	}
 	turns := 0
 	seen := map[*logLock]int{} // how far its queue was gone through
@@ -59,9 +59,9 @@ func (d *drainWatch) within(l *logChecker, k *logLock, before []*logWait) time.D
 		seen[k] = len(before)
 		if !known {
 			turns++
-			delay = max(delay, k.delayed-min(k.delayed, l.now))
-			for _, h := range k.holds {
-				of(h.session, h.delay)
+			delay = max(delay, k.delayed-min(k.delayed, l.Now))
+			for _, h := range k.Holds {
+				of(h.Session, h.Delay)
 			}
 		}
 		for _, w := range before[from:] {
@@ -87,23 +87,23 @@ func (d *drainWatch) within(l *logChecker, k *logLock, before []*logWait) time.D
 }
 
 // left: it waits no longer.
-func (d *drainWatch) left(l *logChecker, w *logWait) {
+func (d *drainWatch) left(l *LogChecker, w *logWait) {
 	if w.bound == 0 {
 		return
 	}
 	l.w.Checked("L2")
 	if l.trueNow > w.bound {
-		l.w.Fail("L2", "position %d: (%d, %d) waited until %v, it should have left its queue by %v", l.index, w.session, w.sequence, l.trueNow, w.bound)
+		l.w.Fail("L2", "position %d: (%d, %d) waited until %v, it should have left its queue by %v", l.Index, w.session, w.sequence, l.trueNow, w.bound)
 	}
 }
 
-// overdue fails for whoever waits longer than that, and says whether anybody waits.
-func (d *drainWatch) overdue(l *logChecker, now time.Duration) (waiting bool) {
-	for _, k := range l.locks {
+// Overdue fails for whoever waits longer than that, and says whether anybody waits.
+func (d *drainWatch) Overdue(l *LogChecker, now time.Duration) (waiting bool) {
+	for _, k := range l.Locks {
 		for _, w := range k.queue {
 			waiting = true
 			if w.bound != 0 && now > w.bound {
-				l.w.Fail("L2", "(%d, %d) waits for %q at %v, it should have left its queue by %v", w.session, w.sequence, k.name, now, w.bound)
+				l.w.Fail("L2", "(%d, %d) waits for %q at %v, it should have left its queue by %v", w.session, w.sequence, k.Name, now, w.bound)
 			}
 		}
 	}

@@ -1,0 +1,189 @@
+package check
+
+import (
+	dlmv1 "dlm/api/dlm/v1"
+	"dlm/core"
+)
+
+// Digest is FNV-1a over our own canonical bytes: never over protobuf's, whose encoding is not promised to stay.
+type Digest uint64
+
+func NewDigest() Digest { return 14695981039346656037 }
+
+func (d *Digest) Num(values ...uint64) {
+	h := uint64(*d)
+	for _, v := range values {
+		for range 8 {
+			h = (h ^ v&0xff) * 1099511628211
+			v >>= 8
+		}
+	}
+	*d = Digest(h)
+}
+
+func (d *Digest) Text(s string) {
+	d.Num(uint64(len(s)))
+	h := uint64(*d)
+	for i := range len(s) {
+		h = (h ^ uint64(s[i])) * 1099511628211
+	}
+	*d = Digest(h)
+}
+
+func (d *Digest) bytes(b []byte) { d.Text(string(b)) }
+
+// op adds a request's operation.
+func (d *Digest) op(r *dlmv1.Request) {
+	switch op := r.GetOp().(type) {
+	case *dlmv1.Request_Open:
+		d.Num(16, op.Open.GetTtlNanos())
+		d.bytes(op.Open.GetKey())
+		d.Text(op.Open.GetLabel())
+	case *dlmv1.Request_Attach:
+		d.Num(17, op.Attach.GetReplaces())
+		d.bytes(op.Attach.GetKey())
+	case *dlmv1.Request_KeepAlive:
+		d.Num(18)
+	case *dlmv1.Request_Close:
+		d.Num(19)
+	case *dlmv1.Request_Acquire:
+		a := op.Acquire
+		d.Num(20, uint64(a.GetMode()), bit(a.WaitNanos != nil), a.GetWaitNanos(), a.GetHoldLimitNanos(), a.GetLockDelayNanos())
+		d.Text(a.GetLock())
+		d.bytes(a.GetValue())
+		if a.GetPermits()|a.GetWeight() != 0 {
+			d.Num(a.GetPermits(), a.GetWeight())
+		}
+		for _, name := range a.GetAlso() {
+			d.Text(name)
+		}
+		if a.GetReplaces() != 0 {
+			d.Num(32, a.GetReplaces())
+		}
+	case *dlmv1.Request_Cancel:
+		d.Num(21, op.Cancel.GetSequence())
+	case *dlmv1.Request_Release:
+		d.Num(22, op.Release.GetToken())
+		d.Text(op.Release.GetLock())
+		if to := op.Release.GetTo(); to != 0 {
+			d.Num(to)
+		}
+	case *dlmv1.Request_SetValue:
+		d.Num(30, op.SetValue.GetToken())
+		d.Text(op.SetValue.GetLock())
+		d.bytes(op.SetValue.GetValue())
+	case *dlmv1.Request_Renew:
+		d.Num(23, op.Renew.GetToken(), op.Renew.GetHoldLimitNanos())
+		d.Text(op.Renew.GetLock())
+	case *dlmv1.Request_Revoke:
+		d.Num(24, op.Revoke.GetToken(), bit(op.Revoke.GetNow()))
+		d.Text(op.Revoke.GetLock())
+		d.Text(op.Revoke.GetWhy())
+	case *dlmv1.Request_RevokeSession:
+		d.Num(25, op.RevokeSession.GetSession(), bit(op.RevokeSession.GetNow()))
+		d.Text(op.RevokeSession.GetWhy())
+	case *dlmv1.Request_Append:
+		d.Num(26, op.Append.GetToken())
+		d.Text(op.Append.GetFile())
+		d.Text(op.Append.GetLock())
+		d.bytes(op.Append.GetData())
+	case *dlmv1.Request_Delete:
+		d.Num(27, op.Delete.GetToken())
+		d.Text(op.Delete.GetFile())
+		d.Text(op.Delete.GetLock())
+	default:
+		d.Num(99)
+	}
+}
+
+func HashOp(r *dlmv1.Request) uint64 {
+	d := NewDigest()
+	d.op(r)
+	return uint64(d)
+}
+
+func (d *Digest) request(r *dlmv1.Request) {
+	d.Num(r.GetSession(), r.GetInstance(), r.GetSequence(), r.GetWatermark(), uint64(len(r.GetAwaited())))
+	d.Num(r.GetAwaited()...)
+	d.op(r)
+}
+
+func (d *Digest) answer(a *dlmv1.Answer) {
+	d.Num(a.GetSession(), a.GetSequence(), a.GetIndex(), a.GetStamp(), a.GetSessionDeadline(), uint64(a.GetReason()), a.GetToken(),
+		a.GetHoldDeadline(), a.GetOffset(), a.GetLength(), a.GetLimit(), a.GetInstance(), a.GetTtlNanos(), a.GetNextSequence(),
+		uint64(a.GetCancelled()), uint64(len(a.GetHolds())), uint64(len(a.GetLosses())))
+	d.bytes(a.GetKey())
+	for _, h := range a.GetHolds() {
+		d.Num(uint64(h.GetMode()), h.GetToken(), h.GetHoldDeadline())
+		d.Text(h.GetLock())
+	}
+	for _, l := range a.GetLosses() {
+		d.Num(l.GetToken(), uint64(l.GetReason()))
+		d.Text(l.GetLock())
+	}
+}
+
+func (d *Digest) notice(n *dlmv1.Notice) {
+	d.Num(uint64(n.GetKind()), n.GetSession(), n.GetSequence(), n.GetStamp(), n.GetToken(), uint64(n.GetReason()))
+	d.Text(n.GetLock())
+}
+
+func (d *Digest) read(a *dlmv1.ReadAnswer) {
+	d.Num(a.GetId(), a.GetIndex(), a.GetStamp(), uint64(a.GetReason()), bit(a.GetCurrent()), uint64(len(a.GetLocks())), uint64(len(a.GetSessions())))
+	for _, h := range a.GetLock().GetHolders() {
+		d.Num(h.GetToken())
+	}
+	d.bytes(a.GetData())
+}
+
+func HashClientFrame(f *dlmv1.ClientFrame) uint64 {
+	d := NewDigest()
+	for _, r := range f.GetRequests() {
+		d.request(r)
+	}
+	for _, r := range f.GetReads() {
+		d.Num(r.GetId())
+	}
+	return uint64(d)
+}
+
+func HashServerFrame(f *dlmv1.ServerFrame) uint64 {
+	d := NewDigest()
+	d.Num(bit(f.GetHello() != nil))
+	for _, a := range f.GetAnswers() {
+		d.answer(a)
+	}
+	for _, n := range f.GetNotices() {
+		d.notice(n)
+	}
+	for _, r := range f.GetReads() {
+		d.read(r)
+	}
+	return uint64(d)
+}
+
+func HashEntry(stamp uint64, reqs []*dlmv1.Request, out core.Output) uint64 {
+	d := NewDigest()
+	d.Num(stamp, uint64(len(reqs)))
+	for _, r := range reqs {
+		d.request(r)
+	}
+	for _, a := range out.Answers {
+		d.answer(a)
+	}
+	for _, n := range out.Notices {
+		d.notice(n)
+	}
+	for _, f := range out.Files {
+		d.Num(f.ID, f.Offset)
+		d.bytes(f.Data)
+	}
+	return uint64(d)
+}
+
+func bit(b bool) uint64 {
+	if b {
+		return 1
+	}
+	return 0
+}

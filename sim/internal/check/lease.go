@@ -1,0 +1,177 @@
+package check
+
+import "slices"
+
+// LeaseChecker checks G2: at no instant do two libraries of running clients say that they hold the same lock, unless both
+// share it, and within its permits. It asks whenever anything has happened, and inside an event when an application is told of a hold. That is
+// every instant: between two events nothing can begin to be held, only end.
+type LeaseChecker struct {
+	Report Reporter
+	claims []*Claim
+	said   []*Claim // those that were said to be held when all or these were asked last
+	// stirred: a process with a library has run since all were asked. Otherwise none that said no can say yes.
+	stirred bool
+	checks  int
+	// Held asks a library; excused says that an operator took the risk for this claim: a revoke at once, or a takeover from
+	// a process that still runs.
+	Held, Excused func(*Claim) bool
+	// Late says that time has ended the hold in the log, so that anybody else may have the lock.
+	Late func(*Claim) bool
+}
+
+// Claim is a hold that a library has told its application of.
+type Claim struct {
+	Client   int
+	Naive    func(*Claim) bool // asks a client without an engine whether it holds this; else nil
+	Life     uint64
+	Session  uint64
+	Instance uint64
+	Lock     string
+	Token    uint64
+	Shared   bool
+	Permits  uint64 // of the lock; 0 = it has none
+	Weight   uint64 // how many of them it takes
+	Yes      bool   // as it was asked last
+	Lapsed   bool   // it said no once
+}
+
+// Add notes a hold: a new one, or one that came back with an attach.
+func (l *LeaseChecker) Add(c *Claim) {
+	for i, old := range l.claims {
+		if old.Token == c.Token && old.Client == c.Client && old.Life == c.Life {
+			l.claims = append(l.claims[:i], l.claims[i+1:]...)
+			break
+		}
+	}
+	l.claims = append(l.claims, c)
+	l.ask(l.claims)
+	l.forget()
+}
+
+// Stir has all be asked after this event.
+func (l *LeaseChecker) Stir() { l.stirred = true }
+
+// Check is called after each event. A process may take a session over from itself, and then hold anew what it had lost; in
+// the midst of an event it may not have been told yet.
+func (l *LeaseChecker) Check() {
+	// Now and then all are asked without need, so that it would be seen if one said yes again by itself.
+	if l.checks++; l.stirred || l.checks%64 == 0 {
+		l.ask(l.claims)
+		l.stirred = false
+	} else {
+		l.ask(l.said)
+	}
+	for _, c := range l.said {
+		if c.Lapsed {
+			l.Report.Fail("G2", "client %d holds %q under token %d again, after it had said that it does not", c.Client, c.Lock, c.Token)
+		}
+	}
+}
+
+// ask asks the libraries about some claims: all, or those that were held when it asked last.
+func (l *LeaseChecker) ask(claims []*Claim) {
+	said := l.said[:0]
+	for _, c := range claims {
+		if c.Yes = l.Held(c); c.Yes {
+			said = append(said, c)
+			if l.Late(c) {
+				l.Report.Fail("G2", "client %d says that it holds %q under token %d, and in the log the time of that hold is over",
+					c.Client, c.Lock, c.Token)
+			}
+		} else {
+			c.Lapsed = true
+		}
+	}
+	l.said = said
+	if len(said) == 0 {
+		return
+	}
+	l.Report.Checked("G2")
+	if len(said) == 1 {
+		return
+	}
+	for i, a := range said {
+		for _, b := range said[i+1:] {
+			if a.Lock == b.Lock && a.Token != b.Token && !(a.Shared && b.Shared) {
+				l.clash(a, b)
+			}
+		}
+		if a.Permits > 0 {
+			l.together(a)
+		}
+	}
+}
+
+// together checks that those who believe in permits of a lock do not believe in more than it has. What somebody took the risk for does not
+// count.
+func (l *LeaseChecker) together(a *Claim) {
+	taken, believed := uint64(0), map[uint64]bool{}
+	for _, b := range l.said {
+		if b.Lock == a.Lock && !believed[b.Token] {
+			believed[b.Token] = true
+			taken += b.Weight
+		}
+	}
+	if taken <= a.Permits {
+		return
+	}
+	for _, b := range l.said {
+		if b.Lock == a.Lock && believed[b.Token] && l.Excused(b) {
+			believed[b.Token] = false
+			taken -= b.Weight
+		}
+	}
+	if taken > a.Permits {
+		l.Report.Fail("G2", "clients say that they hold %d permits of %q, it has %d; one is client %d under token %d", taken, a.Lock, a.Permits, a.Client, a.Token)
+	}
+}
+
+func (l *LeaseChecker) clash(a, b *Claim) {
+	if l.Excused(a) || l.Excused(b) {
+		l.Report.Checked("G2 excused")
+		return
+	}
+	l.Report.Fail("G2", "client %d says that it holds %q under token %d, and so does client %d under token %d",
+		a.Client, a.Lock, a.Token, b.Client, b.Token)
+}
+
+// forget drops the oldest lapsed claims; some are kept, to see whether they come back.
+func (l *LeaseChecker) forget() {
+	const kept = 24
+	for i := 0; i < len(l.claims) && len(l.claims) > kept; {
+		if l.claims[i].Lapsed {
+			l.claims = append(l.claims[:i], l.claims[i+1:]...)
+			continue
+		}
+		i++
+	}
+}
+
+// ClientDied: a process that is gone says nothing any more.
+func (l *LeaseChecker) ClientDied(client int) {
+	its := func(c *Claim) bool { return c.Client == client }
+	l.claims = slices.DeleteFunc(l.claims, its)
+	l.said = slices.DeleteFunc(l.said, its)
+}
+
+// TakenUntil is the cluster time until which a claim may outlive its instance: the end of the lease as it was when another
+// instance took the session over. 0 = none did.
+func (l *LogChecker) TakenUntil(c *Claim) uint64 {
+	if s := l.Session(c.Session); s != nil {
+		for _, t := range s.takeovers {
+			if t.instance == c.Instance+1 {
+				return t.formerLease
+			}
+		}
+	}
+	return 0
+}
+
+// Shares: an application gives up having the lock alone. Its library may say that it is held until the answer has come.
+func (l *LeaseChecker) Shares(client int, token, permits, weight uint64) {
+	for _, c := range l.claims {
+		if c.Client == client && c.Token == token {
+			c.Shared, c.Permits, c.Weight = true, permits, weight
+		}
+	}
+}
