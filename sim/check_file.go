@@ -47,7 +47,7 @@ func (s *server) checkFiles() {
 			return
 		}
 		born := f.Born
-		if w.logCheck.DiedIn(f.Name, born) {
+		if w.logCheck.DeletedAt(f.Name, born) {
 			born++ // appends of that entry may be to the former life
 		}
 		w.acked.Check(reporter{w}, f.Name, born, got[:len(f.Data)])

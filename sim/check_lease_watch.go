@@ -81,6 +81,6 @@ func (l *leaseWatch) outlived(k *check.Claim) bool {
 		return false
 	}
 	u, now := log.RevokedNow[k.Token]
-	_, over := log.RanOut[k.Token]
+	_, over := log.ExpiredAt[k.Token]
 	return over || now && log.Now >= u.Until
 }

@@ -66,7 +66,7 @@ func (w *World) missed() string {
 			}
 			w.checked("L3 watch")
 			for _, k := range w.logCheck.Locks {
-				if check.Matches(s.op, k.Name) && k.News(s.op, w.logCheck.Index) {
+				if check.Matches(s.op, k.Name) && k.ChangedSince(s.op, w.logCheck.Index) {
 					return fmt.Sprintf("client %d watches %v, and has not heard how %q is now", c.id, s.op, k.Name)
 				}
 			}

@@ -101,6 +101,6 @@ func (l *leaseWatch) misled(k *check.Claim) bool {
 	if u, now := log.RevokedNow[k.Token]; now && log.Now >= u.Until {
 		return log.Now < u.Until+uint64(most)
 	}
-	over, is := log.RanOut[k.Token]
+	over, is := log.ExpiredAt[k.Token]
 	return is && l.world.sim.Now() < over+most
 }

@@ -75,7 +75,7 @@ func (h *hold) change() *dlmv1.Request {
 	}
 	if !h.shared && !h.a.c.replaced(h.session, h.instance) {
 		h.a.c.w.users.weakens(h.a.c, h.session, token)
-		h.a.c.w.leases.Shares(h.a.c.id, token, req.Permits, min(req.Permits, 1))
+		h.a.c.w.leases.Downgrade(h.a.c.id, token, req.Permits, min(req.Permits, 1))
 	}
 	if h.op.Wait >= 0 {
 		wait := uint64(h.op.Wait)

@@ -76,7 +76,7 @@ func newClient(w *World, id int) *client {
 
 func (c *client) start() {
 	cfg := c.w.plan.Config
-	c.w.leases.Stir()
+	c.w.leases.Invalidate()
 	c.life++
 	// A process draws its session keys from a source of its own.
 	rng := netsim.NewRNG(c.w.plan.Seed, plan.StreamClient, uint64(c.id), c.life)
@@ -121,7 +121,7 @@ func (c *client) later(d time.Duration, f func()) {
 
 // woken implements program.
 func (c *client) woken() bool {
-	c.w.leases.Stir()
+	c.w.leases.Invalidate()
 	if c.frozen != nil {
 		c.thaw()
 	}

@@ -370,7 +370,7 @@ func (s *server) tables() {
 		{Op: &dlmv1.Read_ListSessions{ListSessions: &dlmv1.ListSessions{}}},
 		{Op: &dlmv1.Read_ListFiles{ListFiles: &dlmv1.ListFiles{}}},
 	} {
-		if wrong := s.w.logCheck.Wrong(r, s.node.Core().Read(r)); wrong != "" {
+		if wrong := s.w.logCheck.ReadError(r, s.node.Core().Read(r)); wrong != "" {
 			s.w.fail("G6", "server %d has %s", s.id, wrong)
 		}
 	}

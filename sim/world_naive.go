@@ -65,7 +65,7 @@ func (n *naive) holds(k *check.Claim) bool {
 
 // tick does what is due, again and again.
 func (n *naive) tick() {
-	n.w.leases.Stir()
+	n.w.leases.Invalidate()
 	if n.w.healed {
 		n.up = false
 		n.w.leases.ClientDied(n.id)
@@ -182,7 +182,7 @@ func (n *naive) receive(conn uint64, frame []byte) {
 	if !n.up || conn != n.conn {
 		return
 	}
-	n.w.leases.Stir()
+	n.w.leases.Invalidate()
 	var f dlmv1.ServerFrame
 	if err := f.UnmarshalVT(frame); err != nil {
 		n.w.fail("sim", "a frame does not decode: %v", err)

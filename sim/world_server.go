@@ -273,7 +273,7 @@ func (s *server) flush() {
 	for _, o := range eff.Frames {
 		for _, a := range o.Frame.GetAnswers() {
 			s.disks.answered(a)
-			s.w.stale.Leaves(a, s.w.leader() != s || s.w.terms.Later(s.node.Term()))
+			s.w.stale.Sent(a, s.w.leader() != s || s.w.terms.Later(s.node.Term()))
 			if a.GetIndex() != 0 {
 				s.w.group.Answered(a.GetIndex())
 			}

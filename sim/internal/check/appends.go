@@ -8,7 +8,7 @@ import (
 	dlmv1 "dlm/api/dlm/v1"
 )
 
-// AckedAppends are the appends that clients were told of, to be looked for in the bytes on the disk (G3, G4, G5).
+// AckedAppends holds the acknowledged appends, which must all be found on disk (G3, G4, G5).
 type AckedAppends struct{ list []ackedAppend }
 
 type ackedAppend struct {
@@ -17,6 +17,7 @@ type ackedAppend struct {
 	data                 []byte
 }
 
+// Ended records a request if it is an append that succeeded.
 func (c *AckedAppends) Ended(r *dlmv1.Request, a *dlmv1.Answer) {
 	op := r.GetAppend()
 	if op == nil || a.GetReason() != dlmv1.Reason_REASON_OK {
@@ -25,8 +26,8 @@ func (c *AckedAppends) Ended(r *dlmv1.Request, a *dlmv1.Answer) {
 	c.list = append(c.list, ackedAppend{op.GetFile(), op.GetToken(), a.GetOffset(), a.GetIndex(), op.GetData()})
 }
 
-// Check looks for every acknowledged append to the present life of a file (from position born on) in its bytes: each at
-// the place that it was told, no two at one place, and in the order of their tokens, which is what fencing is for.
+// Check looks for every acknowledged append since index born in a file's bytes. Each must be at the
+// offset in its response, none may overlap, and their fencing tokens must not decrease.
 func (c *AckedAppends) Check(w Reporter, file string, born uint64, disk []byte) {
 	var here []ackedAppend
 	for _, a := range c.list {
@@ -56,7 +57,7 @@ func (c *AckedAppends) Check(w Reporter, file string, born uint64, disk []byte) 
 	}
 }
 
-// DiedIn says whether a file of that name was deleted in an entry.
-func (l *LogChecker) DiedIn(name string, index uint64) bool {
+// DeletedAt reports whether the entry at index deleted a file of that name.
+func (l *LogChecker) DeletedAt(name string, index uint64) bool {
 	return slices.ContainsFunc(l.Files, func(f *logFile) bool { return f.Name == name && f.Died == index })
 }

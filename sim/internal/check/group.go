@@ -2,12 +2,12 @@ package check
 
 import "dlm/core"
 
-// GroupChecker holds the servers of a group against each other (G5):
+// GroupChecker compares the servers of a cluster (G5):
 //
-//	state      at marked positions of the log all have the same lock table
-//	majority   an answer leaves only when a majority has its entry on the disk: then it outlives any minority
+//	state      at sampled log indexes all have the same lock table
+//	majority   a response is sent only once a majority has its entry on disk
 //
-// That their logs are the same, entry by entry, is the LogChecker's.
+// LogChecker checks that their logs are equal, entry by entry.
 type GroupChecker struct {
 	w       Reporter
 	states  map[uint64]uint64 // hash, by marked position
@@ -17,14 +17,15 @@ type GroupChecker struct {
 	safe     uint64
 }
 
-// stateEvery is the distance of marked positions.
+// stateEvery is the distance between the indexes at which states are compared.
 const stateEvery = 8
 
+// NewGroupChecker returns a checker for a cluster of that many servers.
 func NewGroupChecker(w Reporter, servers int) *GroupChecker {
 	return &GroupChecker{w: w, states: map[uint64]uint64{}, Durable: make([]uint64, servers)}
 }
 
-// Applied looks at the lock table of a server that has just applied an entry.
+// Applied checks the lock table of a server that has just applied an entry.
 func (g *GroupChecker) Applied(server int, index uint64, table *core.Core) {
 	if index%stateEvery != 0 || len(g.Durable) == 1 || table.Damaged() {
 		return
@@ -40,10 +41,11 @@ func (g *GroupChecker) Applied(server int, index uint64, table *core.Core) {
 	}
 }
 
-// Synced notes that the log on a server's disk ends at a position now: entries of another leader may have taken the place of later ones.
+// Synced records the last index on a server's disk. It can decrease, when a new leader overwrites
+// entries.
 func (g *GroupChecker) Synced(server int, last uint64) { g.Durable[server] = last }
 
-// Answered is called before an answer leaves that tells of a position of the log.
+// Answered checks a response from a log index, just before it is sent.
 func (g *GroupChecker) Answered(index uint64) {
 	if len(g.Durable) == 1 {
 		return

@@ -5,11 +5,14 @@ import (
 	"dlm/core"
 )
 
-// Digest is FNV-1a over our own canonical bytes: never over protobuf's, whose encoding is not promised to stay.
+// Digest is an FNV-1a hash over a canonical encoding. Protobuf's encoding is not stable enough for
+// that.
 type Digest uint64
 
+// NewDigest returns the hash of no input.
 func NewDigest() Digest { return 14695981039346656037 }
 
+// Num adds numbers to the hash.
 func (d *Digest) Num(values ...uint64) {
 	h := uint64(*d)
 	for _, v := range values {
@@ -21,6 +24,7 @@ func (d *Digest) Num(values ...uint64) {
 	*d = Digest(h)
 }
 
+// Text adds a string to the hash.
 func (d *Digest) Text(s string) {
 	d.Num(uint64(len(s)))
 	h := uint64(*d)
@@ -96,6 +100,7 @@ func (d *Digest) op(r *dlmv1.Request) {
 	}
 }
 
+// HashOp returns the hash of a request's operation.
 func HashOp(r *dlmv1.Request) uint64 {
 	d := NewDigest()
 	d.op(r)
@@ -136,6 +141,7 @@ func (d *Digest) read(a *dlmv1.ReadAnswer) {
 	d.bytes(a.GetData())
 }
 
+// HashClientFrame returns the hash of a frame from a client.
 func HashClientFrame(f *dlmv1.ClientFrame) uint64 {
 	d := NewDigest()
 	for _, r := range f.GetRequests() {
@@ -147,6 +153,7 @@ func HashClientFrame(f *dlmv1.ClientFrame) uint64 {
 	return uint64(d)
 }
 
+// HashServerFrame returns the hash of a frame to a client.
 func HashServerFrame(f *dlmv1.ServerFrame) uint64 {
 	d := NewDigest()
 	d.Num(bit(f.GetHello() != nil))
@@ -162,6 +169,7 @@ func HashServerFrame(f *dlmv1.ServerFrame) uint64 {
 	return uint64(d)
 }
 
+// HashEntry returns the hash of a log entry and its outputs.
 func HashEntry(stamp uint64, reqs []*dlmv1.Request, out core.Output) uint64 {
 	d := NewDigest()
 	d.Num(stamp, uint64(len(reqs)))

@@ -2,15 +2,15 @@ package check
 
 import "slices"
 
-// LeaseChecker checks G2: at no instant do two libraries of running clients say that they hold the same lock, unless both
-// share it, and within its permits. It asks whenever anything has happened, and inside an event when an application is told of a hold. That is
-// every instant: between two events nothing can begin to be held, only end.
+// LeaseChecker checks G2: no two running clients ever claim the same lock, unless both share it
+// within its permits. It asks them after every event, and during an event when an application is
+// told of a hold. That covers every instant, since holds can only end between events.
 type LeaseChecker struct {
 	Report Reporter
 	claims []*Claim
 	said   []*Claim // those that were said to be held when all or these were asked last
-	// stirred: a process with a library has run since all were asked. Otherwise none that said no can say yes.
-	stirred bool
+	// invalid: a process with a library has run since all were asked. Otherwise none that said no can say yes.
+	invalid bool
 	checks  int
 	// Held asks a library; excused says that an operator took the risk for this claim: a revoke at once, or a takeover from
 	// a process that still runs.
@@ -19,7 +19,7 @@ type LeaseChecker struct {
 	Late func(*Claim) bool
 }
 
-// Claim is a hold that a library has told its application of.
+// Claim is a hold that a client library has reported to its application.
 type Claim struct {
 	Client   int
 	Naive    func(*Claim) bool // asks a client without an engine whether it holds this; else nil
@@ -35,7 +35,7 @@ type Claim struct {
 	Lapsed   bool   // it said no once
 }
 
-// Add notes a hold: a new one, or one that came back with an attach.
+// Add records a hold that is new, or that an attach has recovered.
 func (l *LeaseChecker) Add(c *Claim) {
 	for i, old := range l.claims {
 		if old.Token == c.Token && old.Client == c.Client && old.Life == c.Life {
@@ -48,16 +48,16 @@ func (l *LeaseChecker) Add(c *Claim) {
 	l.forget()
 }
 
-// Stir has all be asked after this event.
-func (l *LeaseChecker) Stir() { l.stirred = true }
+// Invalidate makes the next Check ask about every claim.
+func (l *LeaseChecker) Invalidate() { l.invalid = true }
 
-// Check is called after each event. A process may take a session over from itself, and then hold anew what it had lost; in
-// the midst of an event it may not have been told yet.
+// Check is called after each event. During an event, a process that has taken over its own session
+// may hold a lost lock again without having been told yet.
 func (l *LeaseChecker) Check() {
 	// Now and then all are asked without need, so that it would be seen if one said yes again by itself.
-	if l.checks++; l.stirred || l.checks%64 == 0 {
+	if l.checks++; l.invalid || l.checks%64 == 0 {
 		l.ask(l.claims)
-		l.stirred = false
+		l.invalid = false
 	} else {
 		l.ask(l.said)
 	}
@@ -147,15 +147,15 @@ func (l *LeaseChecker) forget() {
 	}
 }
 
-// ClientDied: a process that is gone says nothing any more.
+// ClientDied drops the claims of a process that has exited.
 func (l *LeaseChecker) ClientDied(client int) {
 	its := func(c *Claim) bool { return c.Client == client }
 	l.claims = slices.DeleteFunc(l.claims, its)
 	l.said = slices.DeleteFunc(l.said, its)
 }
 
-// TakenUntil is the cluster time until which a claim may outlive its instance: the end of the lease as it was when another
-// instance took the session over. 0 = none did.
+// TakenUntil returns the cluster time until which a claim may outlive its instance: the end of the
+// lease when another instance took the session over. It is 0 if none did.
 func (l *LogChecker) TakenUntil(c *Claim) uint64 {
 	if s := l.Session(c.Session); s != nil {
 		for _, t := range s.takeovers {
@@ -167,8 +167,9 @@ func (l *LogChecker) TakenUntil(c *Claim) uint64 {
 	return 0
 }
 
-// Shares: an application gives up having the lock alone. Its library may say that it is held until the answer has come.
-func (l *LeaseChecker) Shares(client int, token, permits, weight uint64) {
+// Downgrade records that an application has asked to share an exclusive hold. Its library may
+// report the hold until the response arrives.
+func (l *LeaseChecker) Downgrade(client int, token, permits, weight uint64) {
 	for _, c := range l.claims {
 		if c.Client == client && c.Token == token {
 			c.Shared, c.Permits, c.Weight = true, permits, weight

@@ -51,7 +51,7 @@ func TestLeaseCheckerLooksAgain(t *testing.T) {
 		t.Fatalf("complains %q of one holder after the other", c.got)
 	}
 	yes[b], yes[a] = false, true
-	l.Stir()
+	l.Invalidate()
 	l.Check()
 	if !c.first("G2") {
 		t.Errorf("a hold that comes back after it had lapsed: complains %q, want G2", c.got)
@@ -69,7 +69,7 @@ func TestLeaseCheckerAsksWhoMayHaveChanged(t *testing.T) {
 		},
 	}
 	l.Add(&Claim{Lock: "a", Token: 1})
-	l.Stir()
+	l.Invalidate()
 	for range 640 {
 		l.Check()
 	}

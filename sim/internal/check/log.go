@@ -12,7 +12,7 @@ import (
 	"dlm/core"
 )
 
-// Reporter is whom the checkers report to: the World, or a test of theirs.
+// Reporter receives the checkers' results: the simulator, or a test.
 type Reporter interface {
 	Fail(number, format string, args ...any)
 	Checked(number string)
@@ -24,9 +24,9 @@ type wire interface {
 	sent(r *dlmv1.Request) (at time.Duration, op uint64, ok bool)
 }
 
-// LogChecker is a lock table of its own: it recomputes from the entries of the log what each request must have been
-// answered, and holds G1, G3, G4, G5, G7, G8, G9, G10 and L3 against that, entry by entry. Nothing of it comes from core
-// but the answers that it judges.
+// LogChecker is the reference model of the lock table. It recomputes from the log what each
+// response must be, and so checks G1, G3, G4, G5, G7, G8, G9, G10 and L3, entry by entry. It takes
+// nothing from core but the outputs that it judges.
 type LogChecker struct {
 	w     Reporter
 	wire  wire
@@ -44,7 +44,7 @@ type LogChecker struct {
 	Locks       []*logLock
 	Files       []*logFile
 	RevokedNow  map[uint64]unblocked     // by token
-	RanOut      map[uint64]time.Duration // when time alone ended a token's hold
+	ExpiredAt   map[uint64]time.Duration // when time alone ended a token's hold
 	Expired     []uint64                 // sessions, in order
 	opens       map[string]*dlmv1.Answer
 	openOps     map[string]uint64 // digest of the open
@@ -55,11 +55,11 @@ type LogChecker struct {
 	written     map[string]uint64 // where bytes were appended, by how they begin
 }
 
-// NewLogChecker makes one for a cluster that begins with these limits. rates says by how much the rates of any two clocks
-// really differ at most, in millionths, whatever the limits tell the cluster.
+// NewLogChecker returns the model of a cluster that starts with these limits. rates is the real
+// maximum drift between any two clocks, in parts per million, whatever the limits say.
 func NewLogChecker(w Reporter, wire wire, limits *dlmv1.Limits, rates uint64) *LogChecker {
 	return &LogChecker{
-		w: w, wire: wire, rates: rates, limits: limits, RevokedNow: map[uint64]unblocked{}, RanOut: map[uint64]time.Duration{},
+		w: w, wire: wire, rates: rates, limits: limits, RevokedNow: map[uint64]unblocked{}, ExpiredAt: map[uint64]time.Duration{},
 		opens: map[string]*dlmv1.Answer{}, openOps: map[string]uint64{},
 		entries: map[uint64]uint64{}, answers: map[uint64][]*dlmv1.Answer{},
 	}
@@ -162,7 +162,7 @@ func (l *LogChecker) placeOfAnswer(answers []*dlmv1.Answer, notices []*dlmv1.Not
 	return n
 }
 
-// OwnAnswer finds the first answer that names the request.
+// OwnAnswer returns the index of the first response to r, or -1.
 func OwnAnswer(answers []*dlmv1.Answer, r *dlmv1.Request) int {
 	key := idempotencyKey(r)
 	for i, a := range answers {
@@ -188,6 +188,7 @@ func idempotencyKey(r *dlmv1.Request) []byte {
 	return nil
 }
 
+// IsQueued reports whether a notice says that r has entered a queue.
 func IsQueued(notices []*dlmv1.Notice, r *dlmv1.Request) bool {
 	for _, n := range notices {
 		if n.GetKind() == dlmv1.Notice_KIND_QUEUED && n.GetSession() == r.GetSession() && n.GetSequence() == r.GetSequence() {

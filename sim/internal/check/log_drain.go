@@ -14,7 +14,7 @@ type drainWatch struct {
 	small time.Duration
 }
 
-// Begin sets the bound of everybody who waits now.
+// Begin sets the deadline of every current waiter.
 func (d *drainWatch) Begin(l *LogChecker, now, small time.Duration) {
 	d.on, d.small, l.trueNow = true, small, now
 	for _, k := range l.Locks {
@@ -24,7 +24,7 @@ func (d *drainWatch) Begin(l *LogChecker, now, small time.Duration) {
 	}
 }
 
-// Extend moves every bound on by an outage.
+// Extend postpones every deadline by the length of an outage.
 func (d *drainWatch) Extend(l *LogChecker, by time.Duration) {
 	for _, k := range l.Locks {
 		for _, w := range k.queue {
@@ -97,7 +97,7 @@ func (d *drainWatch) left(l *LogChecker, w *logWait) {
 	}
 }
 
-// Overdue fails for whoever waits longer than that, and says whether anybody waits.
+// Overdue reports waiters past their deadline as failures, and returns whether any waiter is left.
 func (d *drainWatch) Overdue(l *LogChecker, now time.Duration) (waiting bool) {
 	for _, k := range l.Locks {
 		for _, w := range k.queue {

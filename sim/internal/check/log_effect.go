@@ -13,10 +13,10 @@ func (l *LogChecker) enqueue(s *LogSession, r *dlmv1.Request) {
 		l.w.Fail("G8", "position %d: (%d, %d) waits, but is no acquire that may", l.Index, s.ID, r.GetSequence())
 		return
 	}
-	var places []place
+	var places []queuePosition
 	for _, name := range LocksOf(op) {
 		k, w := l.Lock(name), &logWait{
-			session: s.ID, sequence: r.GetSequence(), limit: op.GetHoldLimitNanos(), delay: op.GetLockDelayNanos(), manner: mannerOf(op),
+			session: s.ID, sequence: r.GetSequence(), limit: op.GetHoldLimitNanos(), delay: op.GetLockDelayNanos(), holdMode: holdModeOf(op),
 			value: string(op.GetValue()), replaces: op.GetReplaces(),
 		}
 		if len(op.GetAlso()) > 0 {
@@ -26,7 +26,7 @@ func (l *LogChecker) enqueue(s *LogSession, r *dlmv1.Request) {
 			w.deadline = l.Now + op.GetWaitNanos()
 		}
 		k.queue, k.changed = append(k.queue, w), true
-		places = append(places, place{k, w, len(k.queue) - 1})
+		places = append(places, queuePosition{k, w, len(k.queue) - 1})
 		if op.GetReplaces() == 0 {
 			l.bounded("waiters of a lock", uint64(len(k.queue)), l.limits.GetWaitersPerLock())
 		}
@@ -55,7 +55,7 @@ func (l *LogChecker) grant(k *logLock, s *LogSession, a *dlmv1.Answer, h *logHol
 	}
 	if h.Permits > 0 {
 		l.w.Checked("G1 permits")
-		if !k.admits(h.manner) {
+		if !k.admits(h.holdMode) {
 			l.w.Fail("G1", "position %d: %q has %d permits, and token %d gets %d beside those that are taken", l.Index, k.Name, h.Permits, a.GetToken(), h.Weight)
 		}
 	}
@@ -434,13 +434,13 @@ func (l *LogChecker) settled() {
 			if w.deadline != 0 && w.deadline <= l.Now {
 				l.w.Fail("G8", "position %d: (%d, %d) still waits for %q after its time", l.Index, w.session, w.sequence, k.Name)
 			}
-			if l.couldHave(place{k, w, i}) {
+			if l.couldHave(queuePosition{k, w, i}) {
 				l.w.Fail("L3", "position %d: (%d, %d) waits for %q, which it could have", l.Index, w.session, w.sequence, k.Name)
 			}
 		}
 		if k.handed.session != 0 {
 			l.w.Fail("G7", "position %d: %q was handed over to session %d under token %d, which did not get it", l.Index, k.Name, k.handed.session, k.handed.token)
-			k.handed = handing{}
+			k.handed = handOverTarget{}
 		}
 		if k.changed {
 			k.keep(l.Index)

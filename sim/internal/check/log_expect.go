@@ -61,7 +61,7 @@ func (l *LogChecker) expectAcquire(s *LogSession, op *dlmv1.Acquire) dlmv1.Reaso
 	if op.GetReplaces() != 0 {
 		return l.expectChange(s, op)
 	}
-	m, all := mannerOf(op), LocksOf(op)
+	m, all := holdModeOf(op), LocksOf(op)
 	free, full, unused := true, false, uint64(0)
 	for _, name := range all {
 		k := l.Lock(name)
@@ -272,7 +272,7 @@ func goodName(s string, limit uint64) bool {
 	return true
 }
 
-// Merged are the limits after a change: fields that are not 0 replace the present ones.
+// Merged returns the limits after a change: non-zero fields replace the current ones.
 func Merged(base, change *dlmv1.Limits) *dlmv1.Limits {
 	or := func(now, next uint64) uint64 {
 		if next != 0 {

@@ -15,6 +15,7 @@ import (
 // leastWindow is the smallest window that a session gets, whatever the limit is.
 const leastWindow = 4
 
+// LogSession is a session in the model.
 type LogSession struct {
 	ID, TTL, Deadline, Instance uint64
 	who                         string // has opened it, or attached to it
@@ -72,7 +73,7 @@ type unblocked struct {
 
 type logHold struct {
 	Session, Token, deadline, limit, Delay uint64
-	manner
+	holdMode
 	Revoked  bool
 	sequence uint64 // of its acquire; 0 in version 1
 	lease    uint64 // of the session, as of the revoke
@@ -83,7 +84,7 @@ type logHold struct {
 
 type logWait struct {
 	session, sequence, deadline, limit, delay uint64
-	manner
+	holdMode
 	together int    // so many locks are granted at once; 0 = this one alone
 	replaces uint64 // token of the hold that it takes the place of
 	value    string
@@ -100,11 +101,11 @@ type logLock struct {
 	delayBegan  uint64
 	delayShared bool
 	changed     bool // since the last version
-	handed      handing
+	handed      handOverTarget
 	history     []lockVersion
 }
 
-// lockVersion is the lock from a log position on.
+// lockVersion is a lock's state from a log index on.
 type lockVersion struct {
 	index   uint64
 	holds   []logHold
@@ -112,7 +113,7 @@ type lockVersion struct {
 	delayed uint64
 }
 
-// logFile is one life of a file.
+// logFile is a file from its creation to its deletion.
 type logFile struct {
 	Name, Lock string
 	ID         uint64
@@ -124,6 +125,7 @@ type logFile struct {
 // fileLength is the file's length from a log position on.
 type fileLength struct{ index, length uint64 }
 
+// Session looks up a session by its ID.
 func (l *LogChecker) Session(id uint64) *LogSession {
 	for i := len(l.Sessions) - 1; i >= 0; i-- {
 		if l.Sessions[i].ID == id {
@@ -201,6 +203,7 @@ func (s *LogSession) lose(lock string, token uint64, reason dlmv1.Reason) {
 	s.losses = append(s.losses, logLoss{lock, token, reason})
 }
 
+// Lock looks up a lock by its name.
 func (l *LogChecker) Lock(name string) *logLock {
 	for _, k := range l.Locks {
 		if k.Name == name {
@@ -224,6 +227,7 @@ func (l *LogChecker) file(name string) *logFile {
 	return nil
 }
 
+// Hold looks up a hold by its token.
 func (k *logLock) Hold(token uint64) *logHold {
 	for _, h := range k.Holds {
 		if h.Token == token {
@@ -415,7 +419,7 @@ func (l *LogChecker) due(trueNow time.Duration) {
 
 // runsOut notes that time ends a hold.
 func (l *LogChecker) runsOut(h *logHold, trueNow time.Duration) {
-	if _, over := l.RanOut[h.Token]; !over {
-		l.RanOut[h.Token] = trueNow
+	if _, over := l.ExpiredAt[h.Token]; !over {
+		l.ExpiredAt[h.Token] = trueNow
 	}
 }

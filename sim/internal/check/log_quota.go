@@ -100,8 +100,8 @@ func (l *LogChecker) withinQuota(caller, of string) {
 	}
 }
 
-// pace is how many requests of a client have come into the log since its quota of them is in force.
-type pace struct {
+// requestCount counts a client's logged requests since its quota took effect.
+type requestCount struct {
 	version uint64
 	from    time.Duration
 	n       uint64
@@ -118,9 +118,9 @@ func (l *LogChecker) tooFast(r *dlmv1.Request) {
 	}
 	p := l.Rights.paces[who]
 	if p == nil || p.version != l.Rights.Version {
-		p = &pace{version: l.Rights.Version, from: l.trueNow}
+		p = &requestCount{version: l.Rights.Version, from: l.trueNow}
 		if l.Rights.paces == nil {
-			l.Rights.paces = map[string]*pace{}
+			l.Rights.paces = map[string]*requestCount{}
 		}
 		l.Rights.paces[who] = p
 	}

@@ -11,8 +11,8 @@ import (
 	dlmv1 "dlm/api/dlm/v1"
 )
 
-// Read checks an answer to a read: it shows the log as it was at one position (G6), which is not before what had been
-// answered when the read began, and it shows it rightly.
+// Read checks the response to a read (G6). It must show the state at one log index, which is not
+// before acked, the highest index answered when the read began.
 func (l *LogChecker) Read(r *dlmv1.Read, a *dlmv1.ReadAnswer, acked uint64) {
 	if a.GetIndex() == 0 {
 		return
@@ -21,13 +21,13 @@ func (l *LogChecker) Read(r *dlmv1.Read, a *dlmv1.ReadAnswer, acked uint64) {
 	if a.GetIndex() < acked {
 		l.w.Fail("G6", "a read saw position %d, though position %d had been answered before it began", a.GetIndex(), acked)
 	}
-	if wrong := l.Wrong(r, a); wrong != "" {
+	if wrong := l.ReadError(r, a); wrong != "" {
 		l.w.Fail("G6", "a read at position %d saw %s", a.GetIndex(), wrong)
 	}
 }
 
-// Wrong says in words what is wrong with a read's answer; "" = nothing.
-func (l *LogChecker) Wrong(r *dlmv1.Read, a *dlmv1.ReadAnswer) string {
+// ReadError describes what is wrong with the response to a read, or returns "".
+func (l *LogChecker) ReadError(r *dlmv1.Read, a *dlmv1.ReadAnswer) string {
 	at := a.GetIndex()
 	switch op := r.GetOp().(type) {
 	case *dlmv1.Read_GetLock:
@@ -60,7 +60,7 @@ func (l *LogChecker) Wrong(r *dlmv1.Read, a *dlmv1.ReadAnswer) string {
 	return ""
 }
 
-// At is the lock as it was at a log position.
+// At returns the lock's state at a log index.
 func (k *logLock) At(index uint64) (v lockVersion) {
 	for i := len(k.history) - 1; i >= 0; i-- {
 		if k.history[i].index <= index {
@@ -93,20 +93,20 @@ func (v *lockVersion) Describe() string {
 
 func describeLock(i *dlmv1.LockInfo) string {
 	v := lockVersion{delayed: i.GetDelayedUntil()}
-	mannerOf := func(mode dlmv1.Mode, weight uint64) manner {
+	holdModeOf := func(mode dlmv1.Mode, weight uint64) holdMode {
 		if mode != dlmv1.Mode_MODE_SHARED {
-			return manner{}
+			return holdMode{}
 		}
-		return manner{shared: true, Permits: i.GetPermits(), Weight: weight}
+		return holdMode{shared: true, Permits: i.GetPermits(), Weight: weight}
 	}
 	for _, h := range i.GetHolders() {
 		v.holds = append(v.holds, logHold{
-			Session: h.GetSession(), Token: h.GetToken(), manner: mannerOf(h.GetMode(), h.GetWeight()), Revoked: h.GetRevoked(), value: string(h.GetValue()),
+			Session: h.GetSession(), Token: h.GetToken(), holdMode: holdModeOf(h.GetMode(), h.GetWeight()), Revoked: h.GetRevoked(), value: string(h.GetValue()),
 		})
 	}
 	for _, w := range i.GetWaiters() {
 		v.waits = append(v.waits, logWait{
-			session: w.GetSession(), sequence: w.GetSequence(), manner: mannerOf(w.GetMode(), w.GetWeight()),
+			session: w.GetSession(), sequence: w.GetSequence(), holdMode: holdModeOf(w.GetMode(), w.GetWeight()),
 			together: int(w.GetTogether()), replaces: w.GetReplaces(),
 		})
 	}
@@ -171,7 +171,7 @@ func (l *LogChecker) wrongSessions(op *dlmv1.ListSessions, a *dlmv1.ReadAnswer) 
 	return ""
 }
 
-// At is the file's length at a log position.
+// At returns the file's length at a log index.
 func (f *logFile) At(index uint64) (n uint64) {
 	i, found := slices.BinarySearchFunc(f.lengths, index, func(v fileLength, index uint64) int { return cmp.Compare(v.index, index) })
 	for found && i+1 < len(f.lengths) && f.lengths[i+1].index == index {
@@ -186,6 +186,7 @@ func (f *logFile) At(index uint64) (n uint64) {
 	return f.lengths[i].length
 }
 
+// Lives reports whether the file exists at a log index.
 func (f *logFile) Lives(index uint64) bool {
 	return f.Born <= index && (f.Died == 0 || f.Died > index)
 }

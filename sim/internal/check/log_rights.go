@@ -8,16 +8,16 @@ import (
 	"dlm/sim/plan"
 )
 
-// logRights are the rights by the log. The checker reads their text anew for each question.
+// logRights holds the permissions according to the log. Their text is parsed again for each check.
 type logRights struct {
 	Version uint64 // 0 = there are none
 	text    string
 	caller  string // of the request
-	paces   map[string]*pace
+	paces   map[string]*requestCount
 	former  []pastRights
 }
 
-// pastRights were in force from a log position on.
+// pastRights holds the permissions that were in force from a log index on.
 type pastRights struct {
 	index uint64
 	text  string
@@ -28,7 +28,8 @@ func (l *logRights) change(index uint64, text string) {
 	l.former = append(l.former, pastRights{index, text})
 }
 
-// MayRead judges whether a client is told what it has read. It says whether that was denied, so that there is nothing else to judge.
+// MayRead checks that a read was allowed or denied correctly. If it was denied, there is nothing
+// else to check.
 func (l *LogChecker) MayRead(client int, r *dlmv1.Read, a *dlmv1.ReadAnswer) (denied bool) {
 	text, some := "", false
 	for _, p := range l.Rights.former {

@@ -8,6 +8,7 @@ import (
 	dlmv1 "dlm/api/dlm/v1"
 )
 
+// Matches reports whether a watch covers a lock.
 func Matches(op *dlmv1.WatchLocks, name string) bool {
 	return op.GetLock() == name || op.GetLock() == "" && strings.HasPrefix(name, op.GetPrefix())
 }
@@ -20,8 +21,8 @@ func (v lockVersion) seen(op *dlmv1.WatchLocks) string {
 	return v.Describe()
 }
 
-// News says whether the lock has changed after the watch's position, up to another one.
-func (k *logLock) News(op *dlmv1.WatchLocks, upTo uint64) bool {
+// ChangedSince reports whether the lock changed after the watch's index, up to upTo.
+func (k *logLock) ChangedSince(op *dlmv1.WatchLocks, upTo uint64) bool {
 	before := lockVersion{}
 	for _, v := range k.history {
 		if v.index > op.GetAfter() && v.index <= upTo && v.seen(op) != before.seen(op) {
@@ -58,7 +59,9 @@ func (l *LogChecker) wrongWatch(op *dlmv1.WatchLocks, a *dlmv1.ReadAnswer) strin
 	case a.GetAnew():
 		return ""
 	}
-	i := slices.IndexFunc(l.Locks, func(k *logLock) bool { return Matches(op, k.Name) && !told[k.Name] && k.News(op, a.GetResume()) })
+	i := slices.IndexFunc(l.Locks, func(k *logLock) bool {
+		return Matches(op, k.Name) && !told[k.Name] && k.ChangedSince(op, a.GetResume())
+	})
 	if i >= 0 {
 		return fmt.Sprintf("nothing of %q, which has changed after position %d", l.Locks[i].Name, op.GetAfter())
 	}

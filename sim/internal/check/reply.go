@@ -9,18 +9,19 @@ import (
 	dlmv1 "dlm/api/dlm/v1"
 )
 
-// ReplyChecker watches what crosses the wire: equal replies to equal requests (G4), that every reply is in the log (G5),
-// and that what takes effect after a call began lies behind everything that had been answered by then (G6).
+// ReplyChecker checks the messages between clients and servers: equal requests get equal responses
+// (G4), every response is in the log (G5), and a call takes effect after everything that was
+// answered before it began (G6).
 type ReplyChecker struct {
 	w     Reporter
 	Log   *LogChecker
 	first map[RequestID]*dlmv1.Answer
-	Out   map[RequestID]*sending
+	Out   map[RequestID]*firstSend
 	Acked uint64 // highest log position that a client has had an answer from
 }
 
-// RequestID is what makes two copies of a request the same request. Two instances of a session count their sequences from
-// one number, of which the log accepts only the current one's.
+// RequestID identifies the copies of one request. Two instances of a session use the same sequence
+// numbers, and the log accepts only the current one's.
 type RequestID struct {
 	Session, Instance, Sequence uint64
 	key                         string // of an open or an attach
@@ -31,15 +32,16 @@ func idOf(r *dlmv1.Request) RequestID {
 	return RequestID{r.GetSession(), r.GetInstance() + r.GetAttach().GetReplaces(), r.GetSequence(), string(idempotencyKey(r))}
 }
 
-// sending is the first time that a request went out.
-type sending struct {
+// firstSend records the first transmission of a request.
+type firstSend struct {
 	At    time.Duration
 	Op    uint64 // digest
 	lives bool   // it is a keep-alive of the library, which minds its window
 }
 
+// NewReplyChecker returns a checker whose Log the caller must set.
 func NewReplyChecker(w Reporter) *ReplyChecker {
-	return &ReplyChecker{w: w, first: map[RequestID]*dlmv1.Answer{}, Out: map[RequestID]*sending{}}
+	return &ReplyChecker{w: w, first: map[RequestID]*dlmv1.Answer{}, Out: map[RequestID]*firstSend{}}
 }
 
 // Request notes when a request is sent for the first time, and that its copies are equal.
@@ -47,7 +49,7 @@ func (c *ReplyChecker) Request(now time.Duration, r *dlmv1.Request) {
 	id := idOf(r)
 	before := c.Out[id]
 	if before == nil {
-		c.Out[id] = &sending{now, HashOp(r), r.GetKeepAlive() != nil && r.GetWatermark() != 0}
+		c.Out[id] = &firstSend{now, HashOp(r), r.GetKeepAlive() != nil && r.GetWatermark() != 0}
 		return
 	}
 	if before.Op != HashOp(r) {
@@ -63,7 +65,7 @@ func (c *ReplyChecker) sent(r *dlmv1.Request) (at time.Duration, op uint64, ok b
 	return s.At, s.Op, true
 }
 
-// Answer takes one that has reached a client.
+// Answer checks a response that has reached a client.
 func (c *ReplyChecker) Answer(a *dlmv1.Answer) {
 	if a.GetIndex() == 0 {
 		c.refused(a)
@@ -147,7 +149,7 @@ type CallStart struct {
 	Acked uint64 // the highest index that any client had been answered from
 }
 
-// Ended: a call ends with an answer. It took effect after everything that had been answered when the call was made.
+// Ended checks that a call took effect after everything that was answered before it began.
 func (c *ReplyChecker) Ended(k CallStart, a *dlmv1.Answer) {
 	if a.GetIndex() == 0 {
 		return

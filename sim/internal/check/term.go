@@ -1,31 +1,32 @@
 package check
 
-// TermChecker checks that no two processes lead in one term, and that none leads in a term before one that its server led in (G5). Whoever
-// leads has the votes of a majority, its own among them, and a vote must not be forgotten.
+// TermChecker checks that each term has at most one leader, and that a server's terms as leader
+// only increase (G5). A leader has a majority's votes, including its own, and no vote may be
+// forgotten.
 type TermChecker struct {
 	Report  Reporter
-	led     map[uint64]reign // by term
-	highest map[int]uint64   // term, by server
-	newest  uint64           // of all
+	led     map[uint64]leaderProcess // by term
+	highest map[int]uint64           // term, by server
+	newest  uint64                   // of all
 }
 
-// Later says whether somebody has led in a later term. He may be gone again.
+// Later reports whether any server has led in a later term.
 func (t *TermChecker) Later(term uint64) bool { return t.newest > term }
 
-// reign is a process that leads.
-type reign struct {
+// leaderProcess identifies one run of a server that has led.
+type leaderProcess struct {
 	server int
 	life   uint64
 }
 
-// Leads notes that the process of that life of a server leads, and says whether that is news.
+// Leads records that a run of a server leads in a term, and reports whether that is new.
 func (t *TermChecker) Leads(server int, life, term uint64) bool {
-	now := reign{server, life}
+	now := leaderProcess{server, life}
 	if t.led[term] == now {
 		return false
 	}
 	if t.led == nil {
-		t.led, t.highest = map[uint64]reign{}, map[int]uint64{}
+		t.led, t.highest = map[uint64]leaderProcess{}, map[int]uint64{}
 	}
 	t.Report.Checked("G5 term")
 	if other, led := t.led[term]; led && other.server != server {

@@ -5,8 +5,8 @@ import (
 	"dlm/core"
 )
 
-// TwinChecker checks that a snapshot and the log after it are worth as much as the whole log (G5): state hash for state
-// hash, answer for answer.
+// TwinChecker checks that a snapshot and the log after it give the same state hashes and
+// responses as the whole log (G5).
 //
 //	log     whole log, from the first entry on ------------------------------------------>
 //	twin    snapshot --entries--> compare, snapshot --entries--> compare, snapshot --entries-->
@@ -23,6 +23,7 @@ type TwinChecker struct {
 // twinEvery is how many entries the twin gets after each snapshot: enough for what a snapshot lost to be asked for.
 const twinEvery = 24
 
+// NewTwinChecker returns a checker for a cluster with this initial configuration.
 func NewTwinChecker(w Reporter, cfg core.Config) (*TwinChecker, error) {
 	log, err := core.New(cfg)
 	if err != nil {
@@ -33,7 +34,7 @@ func NewTwinChecker(w Reporter, cfg core.Config) (*TwinChecker, error) {
 	return t, nil
 }
 
-// Entry applies one that the server has applied; hash is that of the server's outputs, state the server's lock table.
+// Entry replays an entry that a server has applied. hash covers the server's outputs.
 func (t *TwinChecker) Entry(index uint64, b *dlmv1.Batch, hash uint64, server *core.Core) {
 	if index <= t.index {
 		if index == t.index {

@@ -8,9 +8,10 @@ import (
 
 // What the log's checker knows of acquires of several locks, and of those that replace a hold.
 
+// LocksOf returns the names of all locks that an acquire asks for.
 func LocksOf(a *dlmv1.Acquire) []string { return append([]string{a.GetLock()}, a.GetAlso()...) }
 
-// GrantsOf are the holds that an acquire was granted, by its answer.
+// GrantsOf returns the holds that the response to an acquire grants.
 func GrantsOf(op *dlmv1.Acquire, a *dlmv1.Answer) []*dlmv1.Hold {
 	if len(a.GetHolds()) > 0 {
 		return a.GetHolds()
@@ -25,33 +26,33 @@ func names(a *dlmv1.Answer, h *logHold) bool {
 	})
 }
 
-// place is where an acquire waits: one of its places, if it is of several locks.
-type place struct {
+// queuePosition is an acquire's place in one lock's queue. An acquire of several locks has several.
+type queuePosition struct {
 	k *logLock
 	w *logWait
 	i int
 }
 
 // places are all of the acquire that is answered, in the order in which it names the locks.
-func (l *LogChecker) places(a *dlmv1.Answer) (all []place) {
+func (l *LogChecker) places(a *dlmv1.Answer) (all []queuePosition) {
 	for _, k := range l.Locks {
 		for i, w := range k.queue {
 			if w.session == a.GetSession() && w.sequence == a.GetSequence() {
-				all = append(all, place{k, w, i})
+				all = append(all, queuePosition{k, w, i})
 			}
 		}
 	}
 	if holds := a.GetHolds(); len(holds) > 1 {
-		at := func(p place) int {
+		at := func(p queuePosition) int {
 			return slices.IndexFunc(holds, func(h *dlmv1.Hold) bool { return h.GetLock() == p.k.Name })
 		}
-		slices.SortFunc(all, func(a, b place) int { return at(a) - at(b) })
+		slices.SortFunc(all, func(a, b queuePosition) int { return at(a) - at(b) })
 	}
 	return all
 }
 
 // ahead are those who are served before: those who wait longer, and who has the lock and waits to have it alone.
-func (p place) ahead() []*logWait {
+func (p queuePosition) ahead() []*logWait {
 	if p.w.replaces != 0 {
 		return nil
 	}
@@ -72,12 +73,12 @@ func (k *logLock) could(now uint64, w *logWait) bool {
 	if w.replaces != 0 {
 		return len(k.Holds) == 1 && k.Hold(w.replaces) != nil
 	}
-	return k.admits(w.manner)
+	return k.admits(w.holdMode)
 }
 
 // couldHave says whether an acquire that still waits after an entry could have all its locks.
-func (l *LogChecker) couldHave(p place) bool {
-	delayed := slices.ContainsFunc(l.places(&dlmv1.Answer{Session: p.w.session, Sequence: p.w.sequence}), func(o place) bool { return o.k.delayed > l.Now })
+func (l *LogChecker) couldHave(p queuePosition) bool {
+	delayed := slices.ContainsFunc(l.places(&dlmv1.Answer{Session: p.w.session, Sequence: p.w.sequence}), func(o queuePosition) bool { return o.k.delayed > l.Now })
 	return !delayed && len(p.ahead()) == 0 && l.nextButFor(p.k, p.w)
 }
 
@@ -92,7 +93,7 @@ func (l *LogChecker) nextButFor(k *logLock, w *logWait) bool {
 }
 
 // inTheWay is what keeps the session from asking for the lock.
-func (k *logLock) inTheWay(s *LogSession, op *dlmv1.Acquire, m manner) dlmv1.Reason {
+func (k *logLock) inTheWay(s *LogSession, op *dlmv1.Acquire, m holdMode) dlmv1.Reason {
 	for _, h := range k.Holds {
 		if h.Session == s.ID && !h.Revoked && !(op.GetSeveral() && h.shared) {
 			return dlmv1.Reason_REASON_ALREADY_HELD
@@ -116,12 +117,12 @@ func (l *LogChecker) mayHaveAll(op *dlmv1.Acquire) bool {
 
 // acquired takes the grant of a request that did not wait.
 func (l *LogChecker) acquired(s *LogSession, op *dlmv1.Acquire, a *dlmv1.Answer) {
-	var all []place
+	var all []queuePosition
 	var ahead [][]*logWait
 	for _, name := range LocksOf(op) {
 		k := l.Lock(name)
-		all = append(all, place{k, &logWait{
-			session: s.ID, sequence: a.GetSequence(), limit: op.GetHoldLimitNanos(), delay: op.GetLockDelayNanos(), manner: mannerOf(op),
+		all = append(all, queuePosition{k, &logWait{
+			session: s.ID, sequence: a.GetSequence(), limit: op.GetHoldLimitNanos(), delay: op.GetLockDelayNanos(), holdMode: holdModeOf(op),
 			value: string(op.GetValue()), replaces: op.GetReplaces(),
 		}, 0})
 		if op.GetReplaces() == 0 {
@@ -134,7 +135,7 @@ func (l *LogChecker) acquired(s *LogSession, op *dlmv1.Acquire, a *dlmv1.Answer)
 }
 
 // grantAll takes the grant of an acquire: all of it, or it is wrong.
-func (l *LogChecker) grantAll(s *LogSession, a *dlmv1.Answer, all []place, ahead [][]*logWait) {
+func (l *LogChecker) grantAll(s *LogSession, a *dlmv1.Answer, all []queuePosition, ahead [][]*logWait) {
 	holds := a.GetHolds()
 	if len(all) > 1 || all[0].w.replaces != 0 {
 		l.w.Checked("G1 together")
@@ -151,7 +152,7 @@ func (l *LogChecker) grantAll(s *LogSession, a *dlmv1.Answer, all []place, ahead
 			l.w.Fail("G1", "position %d: (%d, %d) asks for %q and is answered %v", l.Index, s.ID, a.GetSequence(), p.k.Name, a)
 			return
 		}
-		h := &logHold{limit: p.w.limit, Delay: p.w.delay, manner: p.w.manner, value: p.w.value}
+		h := &logHold{limit: p.w.limit, Delay: p.w.delay, holdMode: p.w.holdMode, value: p.w.value}
 		if p.w.replaces != 0 {
 			l.replace(p.k, s, p.w, h)
 		}
@@ -181,7 +182,7 @@ func (l *LogChecker) expectChange(s *LogSession, op *dlmv1.Acquire) dlmv1.Reason
 	if no := l.expectHold(s, op.GetLock(), op.GetReplaces(), false); no != dlmv1.Reason_REASON_OK {
 		return no
 	}
-	k, m := l.Lock(op.GetLock()), mannerOf(op)
+	k, m := l.Lock(op.GetLock()), holdModeOf(op)
 	if k.Hold(op.GetReplaces()).shared == m.shared {
 		return dlmv1.Reason_REASON_ALREADY_HELD
 	}

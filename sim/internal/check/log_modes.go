@@ -6,14 +6,14 @@ import (
 	dlmv1 "dlm/api/dlm/v1"
 )
 
-// manner is how a hold has its lock, or an acquire wants it.
-type manner struct {
+// holdMode is the mode of a hold or an acquire.
+type holdMode struct {
 	shared          bool
 	Permits, Weight uint64 // 0 = the lock has none
 }
 
-func mannerOf(a *dlmv1.Acquire) manner {
-	m := manner{shared: a.GetMode() == dlmv1.Mode_MODE_SHARED, Permits: a.GetPermits(), Weight: a.GetWeight()}
+func holdModeOf(a *dlmv1.Acquire) holdMode {
+	m := holdMode{shared: a.GetMode() == dlmv1.Mode_MODE_SHARED, Permits: a.GetPermits(), Weight: a.GetWeight()}
 	if m.Permits > 0 {
 		m.Weight = max(m.Weight, 1)
 	}
@@ -21,7 +21,7 @@ func mannerOf(a *dlmv1.Acquire) manner {
 }
 
 // admits says whether one more holder may have the lock beside those there are.
-func (k *logLock) admits(m manner) bool {
+func (k *logLock) admits(m holdMode) bool {
 	taken := m.Weight
 	for _, h := range k.Holds {
 		if !h.shared || !m.shared {
@@ -48,7 +48,7 @@ func (k *logLock) named() (permits uint64, some bool) {
 }
 
 // otherPermits says whether the acquire would share the lock in another way than those who do.
-func (k *logLock) otherPermits(m manner) bool {
+func (k *logLock) otherPermits(m holdMode) bool {
 	permits, some := k.named()
 	return m.shared && some && permits != m.Permits
 }
@@ -61,23 +61,23 @@ func wellCounted(a *dlmv1.Acquire) bool {
 	return a.GetWeight() <= a.GetPermits() && (a.GetPermits() == 0 || a.GetMode() == dlmv1.Mode_MODE_SHARED)
 }
 
-// AsGranted checks that a client which was told of a hold has it in the manner that its application asked for.
+// AsGranted checks that a hold reported to a client has the mode that its application asked for.
 func (l *LogChecker) AsGranted(lock string, token uint64, a *dlmv1.Acquire) {
-	if h := l.Lock(lock).Hold(token); h != nil && h.manner != mannerOf(a) {
-		l.w.Fail("G6", "an application that asked for %q as %+v has it under token %d as %+v", lock, mannerOf(a), token, h.manner)
+	if h := l.Lock(lock).Hold(token); h != nil && h.holdMode != holdModeOf(a) {
+		l.w.Fail("G6", "an application that asked for %q as %+v has it under token %d as %+v", lock, holdModeOf(a), token, h.holdMode)
 	}
 }
 
-// handing is a lock that was released in favour of a session.
-type handing struct{ session, token uint64 }
+// handOverTarget records that a lock was released in favor of a session.
+type handOverTarget struct{ session, token uint64 }
 
 // taken says whether the answer is the grant that somebody was promised.
-func (h *handing) taken(a *dlmv1.Answer, lock string) bool {
+func (h *handOverTarget) taken(a *dlmv1.Answer, lock string) bool {
 	mine := a.GetToken() == h.token || slices.ContainsFunc(a.GetHolds(), func(x *dlmv1.Hold) bool { return x.GetLock() == lock })
 	if h.session == 0 || h.session != a.GetSession() || !mine {
 		return false
 	}
-	*h = handing{}
+	*h = handOverTarget{}
 	return true
 }
 
@@ -98,11 +98,11 @@ func (l *LogChecker) handOver(k *logLock, op *dlmv1.Release, a *dlmv1.Answer) {
 	}
 	if can {
 		l.w.Checked("G7 handed over")
-		k.handed = handing{op.GetTo(), a.GetToken()}
+		k.handed = handOverTarget{op.GetTo(), a.GetToken()}
 	}
 }
 
-// Candidate is a session that waits for the lock; 0 = nobody does.
+// Candidate returns a session that waits for the lock, or 0.
 func (l *LogChecker) Candidate(lock string, which uint64) uint64 {
 	if q := l.Lock(lock).queue; len(q) > 0 {
 		return q[which%uint64(len(q))].session
