@@ -1,7 +1,9 @@
 package sim_test
 
 import (
-	"runtime"
+	"iter"
+	"runtime/pprof"
+	"strings"
 	"testing"
 
 	"dlm/sim/plan"
@@ -11,7 +13,13 @@ import (
 // TestDiskTasksEnd: a task that a crash, or the end of a run, has caught in the midst of its work ends too: its coroutine
 // would stay in memory for ever.
 func TestDiskTasksEnd(t *testing.T) {
-	before := runtime.NumGoroutine()
+	before := coroutines()
+	next, stop := iter.Pull(func(yield func(int) bool) { yield(0) })
+	next()
+	if coroutines() != before+1 {
+		t.Fatal("a suspended coroutine is not counted")
+	}
+	stop()
 	crashes := 0
 	for seed := uint64(1); seed <= 30; seed++ {
 		p := plan.Expand(seed)
@@ -25,7 +33,14 @@ func TestDiskTasksEnd(t *testing.T) {
 	if crashes == 0 {
 		t.Error("no task was caught in the midst: this tests nothing")
 	}
-	if after := runtime.NumGoroutine(); after > before {
-		t.Errorf("%d goroutines before, %d after", before, after)
+	if after := coroutines(); after > before {
+		t.Errorf("%d coroutines before, %d after", before, after)
 	}
+}
+
+// coroutines counts the suspended coroutines. Other goroutines come and go at any time.
+func coroutines() int {
+	var stacks strings.Builder
+	_ = pprof.Lookup("goroutine").WriteTo(&stacks, 2) // a Builder has no errors
+	return strings.Count(stacks.String(), "[coroutine")
 }
