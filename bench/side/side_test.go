@@ -126,7 +126,7 @@ func TestNotInstalled(t *testing.T) {
 	if err != nil || len(peers) != 0 || len(r.Skipped) != 1 || r.Skipped[0].Why != missing.Error() || len(said) != 1 {
 		t.Errorf("%v, %v, %+v, said %q", peers, err, r, said)
 	}
-	if !strings.Contains(r.machine(), "Not measured: pear") {
+	if !strings.Contains(r.setup(), "Not measured: pear") {
 		t.Error("the document does not say so")
 	}
 	s := &Service{Name: "false", Ports: 1, Start: func(string, []int) Command {
