@@ -1,7 +1,9 @@
 package grpcserver
 
 import (
+	"context"
 	"errors"
+	"net"
 	"time"
 
 	dlmv1 "dlm/api/dlm/v1"
@@ -59,7 +61,7 @@ func (s *Server) withPeer(c *listener.Conn, accept func(transport.Incoming) erro
 	if err == nil {
 		err = accept(transport.Incoming{Conn: c, TLS: c.TLS()})
 	}
-	if transport.HungUp(err) {
+	if transport.HungUp(err) || errors.Is(err, net.ErrClosed) || errors.Is(err, context.Canceled) { // or this server stops
 		s.opts.Logger.Debug("another server hung up during the handshake", "from", from)
 	} else if err != nil {
 		s.strangers.Warn(s.opts.Logger, "another member was refused", "from", from, "error", err)
