@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	dlmv1 "dlm/api/dlm/v1"
 	"dlm/replica"
 )
 
@@ -116,5 +117,29 @@ func TestJoinAfterTheOnlySourceRestarted(t *testing.T) {
 	g.advance(10 * time.Second)
 	if !joiner.node.CaughtUp() {
 		t.Errorf("the new member is at index %d", joiner.node.Applied())
+	}
+}
+
+// A member gives out a snapshot that no majority has confirmed only if it is told that any will do.
+func TestUnverifiedSnapshotIsWithheld(t *testing.T) {
+	for _, unverified := range []bool{false, true} {
+		g := newGroup(t, 3, replica.Config{})
+		leader := g.leader()
+		var piece *dlmv1.PeerPiece
+		g.alter = func(_ uint64, data []byte) []byte {
+			if m := new(dlmv1.PeerMessage); m.UnmarshalVT(data) == nil && m.GetPiece() != nil {
+				piece = m.GetPiece()
+			}
+			return data
+		}
+		pull, err := (&dlmv1.PeerMessage{Pull: &dlmv1.PeerPull{Any: unverified}}).MarshalVT()
+		if err != nil {
+			t.Fatal(err)
+		}
+		g.member(leader).node.ReceivePeer(g.now, leader%3+1, pull)
+		g.settle()
+		if piece == nil || (len(piece.GetData()) > 0) != unverified {
+			t.Errorf("any snapshot will do: %v; the answer is %v", unverified, piece)
+		}
 	}
 }
