@@ -88,7 +88,8 @@ func (PeerPhase) EnumDescriptor() ([]byte, []int) {
 }
 
 // PeerMessage is one message from member to member. It may be lost, duplicated or delayed. Apart
-// from start and committed, exactly one field is set. A member ignores fields that it does not know.
+// from start, committed, ping and pong, at most one field is set. A member ignores fields that it does
+// not know.
 type PeerMessage struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// An encoded Raft message.
@@ -109,7 +110,10 @@ type PeerMessage struct {
 	// early, and it holds their connections until it leads.
 	Succeed bool `protobuf:"varint,10,opt,name=succeed,proto3" json:"succeed,omitempty"`
 	// Accompanies a pre-vote request or its rejection.
-	Committed     *PeerCommitted `protobuf:"bytes,11,opt,name=committed,proto3" json:"committed,omitempty"`
+	Committed *PeerCommitted `protobuf:"bytes,11,opt,name=committed,proto3" json:"committed,omitempty"`
+	// Asks for a pong, to measure the round-trip time: a reading of the sender's clock. 0 = none.
+	Ping          uint64    `protobuf:"varint,20,opt,name=ping,proto3" json:"ping,omitempty"`
+	Pong          *PeerPong `protobuf:"bytes,21,opt,name=pong,proto3" json:"pong,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -221,6 +225,74 @@ func (x *PeerMessage) GetCommitted() *PeerCommitted {
 	return nil
 }
 
+func (x *PeerMessage) GetPing() uint64 {
+	if x != nil {
+		return x.Ping
+	}
+	return 0
+}
+
+func (x *PeerMessage) GetPong() *PeerPong {
+	if x != nil {
+		return x.Pong
+	}
+	return nil
+}
+
+// PeerPong answers a ping at once. Election timeouts follow from it.
+type PeerPong struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Ping  uint64                 `protobuf:"varint,1,opt,name=ping,proto3" json:"ping,omitempty"`
+	// How long the sender's recent log writes took.
+	SyncNanos     uint64 `protobuf:"varint,2,opt,name=sync_nanos,json=syncNanos,proto3" json:"sync_nanos,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PeerPong) Reset() {
+	*x = PeerPong{}
+	mi := &file_dlm_v1_peer_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PeerPong) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PeerPong) ProtoMessage() {}
+
+func (x *PeerPong) ProtoReflect() protoreflect.Message {
+	mi := &file_dlm_v1_peer_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PeerPong.ProtoReflect.Descriptor instead.
+func (*PeerPong) Descriptor() ([]byte, []int) {
+	return file_dlm_v1_peer_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *PeerPong) GetPing() uint64 {
+	if x != nil {
+		return x.Ping
+	}
+	return 0
+}
+
+func (x *PeerPong) GetSyncNanos() uint64 {
+	if x != nil {
+		return x.SyncNanos
+	}
+	return 0
+}
+
 // PeerHello describes a server process. Both sides send one when a peer connection opens, and the
 // admission decisions are made from it.
 type PeerHello struct {
@@ -263,7 +335,7 @@ type PeerHello struct {
 
 func (x *PeerHello) Reset() {
 	*x = PeerHello{}
-	mi := &file_dlm_v1_peer_proto_msgTypes[1]
+	mi := &file_dlm_v1_peer_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -275,7 +347,7 @@ func (x *PeerHello) String() string {
 func (*PeerHello) ProtoMessage() {}
 
 func (x *PeerHello) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_peer_proto_msgTypes[1]
+	mi := &file_dlm_v1_peer_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -288,7 +360,7 @@ func (x *PeerHello) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerHello.ProtoReflect.Descriptor instead.
 func (*PeerHello) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_peer_proto_rawDescGZIP(), []int{1}
+	return file_dlm_v1_peer_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *PeerHello) GetClusterId() []byte {
@@ -422,7 +494,7 @@ type PeerCommitted struct {
 
 func (x *PeerCommitted) Reset() {
 	*x = PeerCommitted{}
-	mi := &file_dlm_v1_peer_proto_msgTypes[2]
+	mi := &file_dlm_v1_peer_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -434,7 +506,7 @@ func (x *PeerCommitted) String() string {
 func (*PeerCommitted) ProtoMessage() {}
 
 func (x *PeerCommitted) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_peer_proto_msgTypes[2]
+	mi := &file_dlm_v1_peer_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -447,7 +519,7 @@ func (x *PeerCommitted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerCommitted.ProtoReflect.Descriptor instead.
 func (*PeerCommitted) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_peer_proto_rawDescGZIP(), []int{2}
+	return file_dlm_v1_peer_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *PeerCommitted) GetIndex() uint64 {
@@ -475,7 +547,7 @@ type PeerStale struct {
 
 func (x *PeerStale) Reset() {
 	*x = PeerStale{}
-	mi := &file_dlm_v1_peer_proto_msgTypes[3]
+	mi := &file_dlm_v1_peer_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -487,7 +559,7 @@ func (x *PeerStale) String() string {
 func (*PeerStale) ProtoMessage() {}
 
 func (x *PeerStale) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_peer_proto_msgTypes[3]
+	mi := &file_dlm_v1_peer_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -500,7 +572,7 @@ func (x *PeerStale) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerStale.ProtoReflect.Descriptor instead.
 func (*PeerStale) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_peer_proto_rawDescGZIP(), []int{3}
+	return file_dlm_v1_peer_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *PeerStale) GetStart() uint64 {
@@ -536,7 +608,7 @@ type PeerReport struct {
 
 func (x *PeerReport) Reset() {
 	*x = PeerReport{}
-	mi := &file_dlm_v1_peer_proto_msgTypes[4]
+	mi := &file_dlm_v1_peer_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -548,7 +620,7 @@ func (x *PeerReport) String() string {
 func (*PeerReport) ProtoMessage() {}
 
 func (x *PeerReport) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_peer_proto_msgTypes[4]
+	mi := &file_dlm_v1_peer_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -561,7 +633,7 @@ func (x *PeerReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerReport.ProtoReflect.Descriptor instead.
 func (*PeerReport) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_peer_proto_rawDescGZIP(), []int{4}
+	return file_dlm_v1_peer_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *PeerReport) GetMember() *Member {
@@ -644,7 +716,7 @@ type PeerJoin struct {
 
 func (x *PeerJoin) Reset() {
 	*x = PeerJoin{}
-	mi := &file_dlm_v1_peer_proto_msgTypes[5]
+	mi := &file_dlm_v1_peer_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -656,7 +728,7 @@ func (x *PeerJoin) String() string {
 func (*PeerJoin) ProtoMessage() {}
 
 func (x *PeerJoin) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_peer_proto_msgTypes[5]
+	mi := &file_dlm_v1_peer_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -669,7 +741,7 @@ func (x *PeerJoin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerJoin.ProtoReflect.Descriptor instead.
 func (*PeerJoin) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_peer_proto_rawDescGZIP(), []int{5}
+	return file_dlm_v1_peer_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *PeerJoin) GetMember() *Member {
@@ -694,7 +766,7 @@ type PeerRemoved struct {
 
 func (x *PeerRemoved) Reset() {
 	*x = PeerRemoved{}
-	mi := &file_dlm_v1_peer_proto_msgTypes[6]
+	mi := &file_dlm_v1_peer_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -706,7 +778,7 @@ func (x *PeerRemoved) String() string {
 func (*PeerRemoved) ProtoMessage() {}
 
 func (x *PeerRemoved) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_peer_proto_msgTypes[6]
+	mi := &file_dlm_v1_peer_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -719,7 +791,7 @@ func (x *PeerRemoved) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerRemoved.ProtoReflect.Descriptor instead.
 func (*PeerRemoved) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_peer_proto_rawDescGZIP(), []int{6}
+	return file_dlm_v1_peer_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *PeerRemoved) GetClusterId() []byte {
@@ -756,7 +828,7 @@ type PeerDigest struct {
 
 func (x *PeerDigest) Reset() {
 	*x = PeerDigest{}
-	mi := &file_dlm_v1_peer_proto_msgTypes[7]
+	mi := &file_dlm_v1_peer_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -768,7 +840,7 @@ func (x *PeerDigest) String() string {
 func (*PeerDigest) ProtoMessage() {}
 
 func (x *PeerDigest) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_peer_proto_msgTypes[7]
+	mi := &file_dlm_v1_peer_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -781,7 +853,7 @@ func (x *PeerDigest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerDigest.ProtoReflect.Descriptor instead.
 func (*PeerDigest) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_peer_proto_rawDescGZIP(), []int{7}
+	return file_dlm_v1_peer_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *PeerDigest) GetIndex() uint64 {
@@ -825,7 +897,7 @@ type PeerBehind struct {
 
 func (x *PeerBehind) Reset() {
 	*x = PeerBehind{}
-	mi := &file_dlm_v1_peer_proto_msgTypes[8]
+	mi := &file_dlm_v1_peer_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -837,7 +909,7 @@ func (x *PeerBehind) String() string {
 func (*PeerBehind) ProtoMessage() {}
 
 func (x *PeerBehind) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_peer_proto_msgTypes[8]
+	mi := &file_dlm_v1_peer_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -850,7 +922,7 @@ func (x *PeerBehind) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerBehind.ProtoReflect.Descriptor instead.
 func (*PeerBehind) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_peer_proto_rawDescGZIP(), []int{8}
+	return file_dlm_v1_peer_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *PeerBehind) GetTerm() uint64 {
@@ -907,7 +979,7 @@ type PeerPull struct {
 
 func (x *PeerPull) Reset() {
 	*x = PeerPull{}
-	mi := &file_dlm_v1_peer_proto_msgTypes[9]
+	mi := &file_dlm_v1_peer_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -919,7 +991,7 @@ func (x *PeerPull) String() string {
 func (*PeerPull) ProtoMessage() {}
 
 func (x *PeerPull) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_peer_proto_msgTypes[9]
+	mi := &file_dlm_v1_peer_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -932,7 +1004,7 @@ func (x *PeerPull) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerPull.ProtoReflect.Descriptor instead.
 func (*PeerPull) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_peer_proto_rawDescGZIP(), []int{9}
+	return file_dlm_v1_peer_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *PeerPull) GetSnapshot() uint64 {
@@ -1000,7 +1072,7 @@ type PeerPiece struct {
 
 func (x *PeerPiece) Reset() {
 	*x = PeerPiece{}
-	mi := &file_dlm_v1_peer_proto_msgTypes[10]
+	mi := &file_dlm_v1_peer_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1012,7 +1084,7 @@ func (x *PeerPiece) String() string {
 func (*PeerPiece) ProtoMessage() {}
 
 func (x *PeerPiece) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_peer_proto_msgTypes[10]
+	mi := &file_dlm_v1_peer_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1025,7 +1097,7 @@ func (x *PeerPiece) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerPiece.ProtoReflect.Descriptor instead.
 func (*PeerPiece) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_peer_proto_rawDescGZIP(), []int{10}
+	return file_dlm_v1_peer_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *PeerPiece) GetOf() *PeerPull {
@@ -1060,7 +1132,7 @@ var File_dlm_v1_peer_proto protoreflect.FileDescriptor
 
 const file_dlm_v1_peer_proto_rawDesc = "" +
 	"\n" +
-	"\x11dlm/v1/peer.proto\x12\x06dlm.v1\x1a\x10dlm/v1/dlm.proto\"\xab\x03\n" +
+	"\x11dlm/v1/peer.proto\x12\x06dlm.v1\x1a\x10dlm/v1/dlm.proto\"\xe5\x03\n" +
 	"\vPeerMessage\x12\x12\n" +
 	"\x04raft\x18\x01 \x01(\fR\x04raft\x12*\n" +
 	"\x06behind\x18\x02 \x01(\v2\x12.dlm.v1.PeerBehindR\x06behind\x12$\n" +
@@ -1073,7 +1145,13 @@ const file_dlm_v1_peer_proto_rawDesc = "" +
 	"\x05stale\x18\t \x01(\v2\x11.dlm.v1.PeerStaleR\x05stale\x12\x18\n" +
 	"\asucceed\x18\n" +
 	" \x01(\bR\asucceed\x123\n" +
-	"\tcommitted\x18\v \x01(\v2\x15.dlm.v1.PeerCommittedR\tcommitted\"\xe6\x03\n" +
+	"\tcommitted\x18\v \x01(\v2\x15.dlm.v1.PeerCommittedR\tcommitted\x12\x12\n" +
+	"\x04ping\x18\x14 \x01(\x04R\x04ping\x12$\n" +
+	"\x04pong\x18\x15 \x01(\v2\x10.dlm.v1.PeerPongR\x04pong\"=\n" +
+	"\bPeerPong\x12\x12\n" +
+	"\x04ping\x18\x01 \x01(\x04R\x04ping\x12\x1d\n" +
+	"\n" +
+	"sync_nanos\x18\x02 \x01(\x04R\tsyncNanos\"\xe6\x03\n" +
 	"\tPeerHello\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\fR\tclusterId\x12\x16\n" +
@@ -1167,45 +1245,47 @@ func file_dlm_v1_peer_proto_rawDescGZIP() []byte {
 }
 
 var file_dlm_v1_peer_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_dlm_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
+var file_dlm_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 12)
 var file_dlm_v1_peer_proto_goTypes = []any{
 	(PeerPhase)(0),        // 0: dlm.v1.PeerPhase
 	(*PeerMessage)(nil),   // 1: dlm.v1.PeerMessage
-	(*PeerHello)(nil),     // 2: dlm.v1.PeerHello
-	(*PeerCommitted)(nil), // 3: dlm.v1.PeerCommitted
-	(*PeerStale)(nil),     // 4: dlm.v1.PeerStale
-	(*PeerReport)(nil),    // 5: dlm.v1.PeerReport
-	(*PeerJoin)(nil),      // 6: dlm.v1.PeerJoin
-	(*PeerRemoved)(nil),   // 7: dlm.v1.PeerRemoved
-	(*PeerDigest)(nil),    // 8: dlm.v1.PeerDigest
-	(*PeerBehind)(nil),    // 9: dlm.v1.PeerBehind
-	(*PeerPull)(nil),      // 10: dlm.v1.PeerPull
-	(*PeerPiece)(nil),     // 11: dlm.v1.PeerPiece
-	(*Members)(nil),       // 12: dlm.v1.Members
-	(*Member)(nil),        // 13: dlm.v1.Member
+	(*PeerPong)(nil),      // 2: dlm.v1.PeerPong
+	(*PeerHello)(nil),     // 3: dlm.v1.PeerHello
+	(*PeerCommitted)(nil), // 4: dlm.v1.PeerCommitted
+	(*PeerStale)(nil),     // 5: dlm.v1.PeerStale
+	(*PeerReport)(nil),    // 6: dlm.v1.PeerReport
+	(*PeerJoin)(nil),      // 7: dlm.v1.PeerJoin
+	(*PeerRemoved)(nil),   // 8: dlm.v1.PeerRemoved
+	(*PeerDigest)(nil),    // 9: dlm.v1.PeerDigest
+	(*PeerBehind)(nil),    // 10: dlm.v1.PeerBehind
+	(*PeerPull)(nil),      // 11: dlm.v1.PeerPull
+	(*PeerPiece)(nil),     // 12: dlm.v1.PeerPiece
+	(*Members)(nil),       // 13: dlm.v1.Members
+	(*Member)(nil),        // 14: dlm.v1.Member
 }
 var file_dlm_v1_peer_proto_depIdxs = []int32{
-	9,  // 0: dlm.v1.PeerMessage.behind:type_name -> dlm.v1.PeerBehind
-	10, // 1: dlm.v1.PeerMessage.pull:type_name -> dlm.v1.PeerPull
-	11, // 2: dlm.v1.PeerMessage.piece:type_name -> dlm.v1.PeerPiece
-	6,  // 3: dlm.v1.PeerMessage.join:type_name -> dlm.v1.PeerJoin
-	7,  // 4: dlm.v1.PeerMessage.removed:type_name -> dlm.v1.PeerRemoved
-	5,  // 5: dlm.v1.PeerMessage.report:type_name -> dlm.v1.PeerReport
-	4,  // 6: dlm.v1.PeerMessage.stale:type_name -> dlm.v1.PeerStale
-	3,  // 7: dlm.v1.PeerMessage.committed:type_name -> dlm.v1.PeerCommitted
-	0,  // 8: dlm.v1.PeerHello.phase:type_name -> dlm.v1.PeerPhase
-	12, // 9: dlm.v1.PeerHello.members:type_name -> dlm.v1.Members
-	13, // 10: dlm.v1.PeerReport.member:type_name -> dlm.v1.Member
-	8,  // 11: dlm.v1.PeerReport.digest:type_name -> dlm.v1.PeerDigest
-	8,  // 12: dlm.v1.PeerReport.agreed:type_name -> dlm.v1.PeerDigest
-	13, // 13: dlm.v1.PeerJoin.member:type_name -> dlm.v1.Member
-	13, // 14: dlm.v1.PeerRemoved.voters:type_name -> dlm.v1.Member
-	10, // 15: dlm.v1.PeerPiece.of:type_name -> dlm.v1.PeerPull
-	16, // [16:16] is the sub-list for method output_type
-	16, // [16:16] is the sub-list for method input_type
-	16, // [16:16] is the sub-list for extension type_name
-	16, // [16:16] is the sub-list for extension extendee
-	0,  // [0:16] is the sub-list for field type_name
+	10, // 0: dlm.v1.PeerMessage.behind:type_name -> dlm.v1.PeerBehind
+	11, // 1: dlm.v1.PeerMessage.pull:type_name -> dlm.v1.PeerPull
+	12, // 2: dlm.v1.PeerMessage.piece:type_name -> dlm.v1.PeerPiece
+	7,  // 3: dlm.v1.PeerMessage.join:type_name -> dlm.v1.PeerJoin
+	8,  // 4: dlm.v1.PeerMessage.removed:type_name -> dlm.v1.PeerRemoved
+	6,  // 5: dlm.v1.PeerMessage.report:type_name -> dlm.v1.PeerReport
+	5,  // 6: dlm.v1.PeerMessage.stale:type_name -> dlm.v1.PeerStale
+	4,  // 7: dlm.v1.PeerMessage.committed:type_name -> dlm.v1.PeerCommitted
+	2,  // 8: dlm.v1.PeerMessage.pong:type_name -> dlm.v1.PeerPong
+	0,  // 9: dlm.v1.PeerHello.phase:type_name -> dlm.v1.PeerPhase
+	13, // 10: dlm.v1.PeerHello.members:type_name -> dlm.v1.Members
+	14, // 11: dlm.v1.PeerReport.member:type_name -> dlm.v1.Member
+	9,  // 12: dlm.v1.PeerReport.digest:type_name -> dlm.v1.PeerDigest
+	9,  // 13: dlm.v1.PeerReport.agreed:type_name -> dlm.v1.PeerDigest
+	14, // 14: dlm.v1.PeerJoin.member:type_name -> dlm.v1.Member
+	14, // 15: dlm.v1.PeerRemoved.voters:type_name -> dlm.v1.Member
+	11, // 16: dlm.v1.PeerPiece.of:type_name -> dlm.v1.PeerPull
+	17, // [17:17] is the sub-list for method output_type
+	17, // [17:17] is the sub-list for method input_type
+	17, // [17:17] is the sub-list for extension type_name
+	17, // [17:17] is the sub-list for extension extendee
+	0,  // [0:17] is the sub-list for field type_name
 }
 
 func init() { file_dlm_v1_peer_proto_init() }
@@ -1220,7 +1300,7 @@ func file_dlm_v1_peer_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_dlm_v1_peer_proto_rawDesc), len(file_dlm_v1_peer_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   11,
+			NumMessages:   12,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
