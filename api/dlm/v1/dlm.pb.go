@@ -4441,7 +4441,11 @@ type MemberInfo struct {
 	// The member reports that it is not ready yet: it is catching up, or awaits its promotion.
 	Unready bool `protobuf:"varint,12,opt,name=unready,proto3" json:"unready,omitempty"`
 	// The leader has had no Raft message from the member within the election timeout.
-	Unreachable   bool `protobuf:"varint,13,opt,name=unreachable,proto3" json:"unreachable,omitempty"`
+	Unreachable bool `protobuf:"varint,13,opt,name=unreachable,proto3" json:"unreachable,omitempty"`
+	// How long a write to the member's log currently takes, including its sync. 0 = unknown.
+	SyncNanos uint64 `protobuf:"varint,14,opt,name=sync_nanos,json=syncNanos,proto3" json:"sync_nanos,omitempty"`
+	// The member's disk is clearly slower than those of a majority of the voters.
+	SlowDisk      bool `protobuf:"varint,15,opt,name=slow_disk,json=slowDisk,proto3" json:"slow_disk,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4563,6 +4567,20 @@ func (x *MemberInfo) GetUnready() bool {
 func (x *MemberInfo) GetUnreachable() bool {
 	if x != nil {
 		return x.Unreachable
+	}
+	return false
+}
+
+func (x *MemberInfo) GetSyncNanos() uint64 {
+	if x != nil {
+		return x.SyncNanos
+	}
+	return 0
+}
+
+func (x *MemberInfo) GetSlowDisk() bool {
+	if x != nil {
+		return x.SlowDisk
 	}
 	return false
 }
@@ -5676,7 +5694,7 @@ const file_dlm_v1_dlm_proto_rawDesc = "" +
 	"\x04file\x18\x01 \x01(\tR\x04file\x12\x12\n" +
 	"\x04lock\x18\x02 \x01(\tR\x04lock\x12\x16\n" +
 	"\x06length\x18\x03 \x01(\x04R\x06length\x12\x1a\n" +
-	"\bchecksum\x18\x04 \x01(\rR\bchecksum\"\x8d\x03\n" +
+	"\bchecksum\x18\x04 \x01(\rR\bchecksum\"\xc9\x03\n" +
 	"\n" +
 	"MemberInfo\x12&\n" +
 	"\x06member\x18\x01 \x01(\v2\x0e.dlm.v1.MemberR\x06member\x12\x14\n" +
@@ -5693,7 +5711,10 @@ const file_dlm_v1_dlm_proto_rawDesc = "" +
 	" \x01(\bR\aleaving\x12\x1a\n" +
 	"\bdisputed\x18\v \x01(\bR\bdisputed\x12\x18\n" +
 	"\aunready\x18\f \x01(\bR\aunready\x12 \n" +
-	"\vunreachable\x18\r \x01(\bR\vunreachableB\x0f\n" +
+	"\vunreachable\x18\r \x01(\bR\vunreachable\x12\x1d\n" +
+	"\n" +
+	"sync_nanos\x18\x0e \x01(\x04R\tsyncNanos\x12\x1b\n" +
+	"\tslow_disk\x18\x0f \x01(\bR\bslowDiskB\x0f\n" +
 	"\r_silent_nanos\"\xd8\x02\n" +
 	"\x06Status\x12\x1d\n" +
 	"\n" +

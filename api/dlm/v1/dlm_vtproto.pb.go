@@ -3789,6 +3789,21 @@ func (m *MemberInfo) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.SlowDisk {
+		i--
+		if m.SlowDisk {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x78
+	}
+	if m.SyncNanos != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.SyncNanos))
+		i--
+		dAtA[i] = 0x70
+	}
 	if m.Unreachable {
 		i--
 		if m.Unreachable {
@@ -6250,6 +6265,12 @@ func (m *MemberInfo) SizeVT() (n int) {
 		n += 2
 	}
 	if m.Unreachable {
+		n += 2
+	}
+	if m.SyncNanos != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.SyncNanos))
+	}
+	if m.SlowDisk {
 		n += 2
 	}
 	n += len(m.unknownFields)
@@ -15669,6 +15690,45 @@ func (m *MemberInfo) UnmarshalVT(dAtA []byte) error {
 				}
 			}
 			m.Unreachable = bool(v != 0)
+		case 14:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field SyncNanos", wireType)
+			}
+			m.SyncNanos = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.SyncNanos |= uint64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+		case 15:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field SlowDisk", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.SlowDisk = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

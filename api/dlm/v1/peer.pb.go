@@ -601,7 +601,12 @@ type PeerReport struct {
 	// From the leader only: the receiver is going to be promoted to a voter.
 	PromotionPending bool `protobuf:"varint,9,opt,name=promotion_pending,json=promotionPending,proto3" json:"promotion_pending,omitempty"`
 	// The sender is not ready yet: it is catching up, or awaits its promotion.
-	Unready       bool `protobuf:"varint,10,opt,name=unready,proto3" json:"unready,omitempty"`
+	Unready bool `protobuf:"varint,10,opt,name=unready,proto3" json:"unready,omitempty"`
+	// How long a write to the sender's log currently takes. 0 = unknown.
+	SyncNanos uint64 `protobuf:"varint,11,opt,name=sync_nanos,json=syncNanos,proto3" json:"sync_nanos,omitempty"`
+	// The sender has recently given up leadership because of its slow disk. For this much longer, no
+	// leader should do the same.
+	CooldownNanos uint64 `protobuf:"varint,12,opt,name=cooldown_nanos,json=cooldownNanos,proto3" json:"cooldown_nanos,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -704,6 +709,20 @@ func (x *PeerReport) GetUnready() bool {
 		return x.Unready
 	}
 	return false
+}
+
+func (x *PeerReport) GetSyncNanos() uint64 {
+	if x != nil {
+		return x.SyncNanos
+	}
+	return 0
+}
+
+func (x *PeerReport) GetCooldownNanos() uint64 {
+	if x != nil {
+		return x.CooldownNanos
+	}
+	return 0
 }
 
 // PeerJoin asks the leader to add the sender as a member.
@@ -1177,7 +1196,7 @@ const file_dlm_v1_peer_proto_rawDesc = "" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\x12\x12\n" +
 	"\x04term\x18\x02 \x01(\x04R\x04term\"!\n" +
 	"\tPeerStale\x12\x14\n" +
-	"\x05start\x18\x01 \x01(\x04R\x05start\"\xe4\x02\n" +
+	"\x05start\x18\x01 \x01(\x04R\x05start\"\xaa\x03\n" +
 	"\n" +
 	"PeerReport\x12&\n" +
 	"\x06member\x18\x01 \x01(\v2\x0e.dlm.v1.MemberR\x06member\x12\x18\n" +
@@ -1191,7 +1210,10 @@ const file_dlm_v1_peer_proto_rawDesc = "" +
 	"\x06agreed\x18\b \x01(\v2\x12.dlm.v1.PeerDigestR\x06agreed\x12+\n" +
 	"\x11promotion_pending\x18\t \x01(\bR\x10promotionPending\x12\x18\n" +
 	"\aunready\x18\n" +
-	" \x01(\bR\aunready\"2\n" +
+	" \x01(\bR\aunready\x12\x1d\n" +
+	"\n" +
+	"sync_nanos\x18\v \x01(\x04R\tsyncNanos\x12%\n" +
+	"\x0ecooldown_nanos\x18\f \x01(\x04R\rcooldownNanos\"2\n" +
 	"\bPeerJoin\x12&\n" +
 	"\x06member\x18\x01 \x01(\v2\x0e.dlm.v1.MemberR\x06member\"l\n" +
 	"\vPeerRemoved\x12\x1d\n" +

@@ -497,6 +497,16 @@ func (m *PeerReport) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.CooldownNanos != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.CooldownNanos))
+		i--
+		dAtA[i] = 0x60
+	}
+	if m.SyncNanos != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.SyncNanos))
+		i--
+		dAtA[i] = 0x58
+	}
 	if m.Unready {
 		i--
 		if m.Unready {
@@ -1139,6 +1149,12 @@ func (m *PeerReport) SizeVT() (n int) {
 	}
 	if m.Unready {
 		n += 2
+	}
+	if m.SyncNanos != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.SyncNanos))
+	}
+	if m.CooldownNanos != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.CooldownNanos))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -2762,6 +2778,44 @@ func (m *PeerReport) UnmarshalVT(dAtA []byte) error {
 				}
 			}
 			m.Unready = bool(v != 0)
+		case 11:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field SyncNanos", wireType)
+			}
+			m.SyncNanos = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.SyncNanos |= uint64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+		case 12:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field CooldownNanos", wireType)
+			}
+			m.CooldownNanos = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.CooldownNanos |= uint64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
