@@ -1,7 +1,6 @@
 package grpcserver
 
 import (
-	"runtime"
 	"time"
 
 	"dlm/grpcserver/internal/outbox"
@@ -18,8 +17,6 @@ import (
 // solitude tells a stream whose client waits for what it asked.
 type solitude struct {
 	frames int
-	rest   int // so many frames more are carried without a look for the next one
-	rested int // how long the last rest was; 0 if the last look found something
 }
 
 const (
@@ -49,39 +46,6 @@ func (s service) only(alone *solitude) bool {
 	}
 	s.last.Store(alone)
 	return false
-}
-
-const (
-	// lookFor is how long a reader that has carried a frame looks for the next one before it sleeps. A client that has its answer asks
-	// again within that time, or is in no hurry.
-	lookFor = 200 * time.Microsecond
-	// mostRest is how many frames of a client in no hurry are carried without a look.
-	mostRest = 64
-)
-
-// look looks for the next frame, if that is worth a processor: there is another one for everybody else, no other reader looks, and this
-// client has mostly been there in time. Each look in vain doubles the rest that follows.
-func (s service) look(stream frames, alone *solitude) {
-	if alone.rest > 0 {
-		alone.rest--
-		return
-	}
-	l, ok := stream.(interface{ Look(most time.Duration) bool })
-	if !ok || runtime.GOMAXPROCS(0) == 1 || !s.looking.CompareAndSwap(false, true) {
-		return
-	}
-	found := l.Look(lookFor)
-	s.looking.Store(false)
-	alone.looked(found)
-}
-
-func (a *solitude) looked(found bool) {
-	if found {
-		a.rested = 0
-		return
-	}
-	a.rested = min(max(2*a.rested, 1), mostRest)
-	a.rest = a.rested
 }
 
 // quickSync is how long a sync may take for a reader to wait for it. With a slower disk hand-overs do not matter, and reads, which need

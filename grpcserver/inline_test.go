@@ -378,3 +378,17 @@ func TestSolitude(t *testing.T) {
 		}
 	}
 }
+
+// A client is alone when the last frame was its own too.
+func TestOnlyOneClientAsks(t *testing.T) {
+	s := service{Server: &Server{}}
+	var a, b solitude
+	for i, row := range []struct {
+		who  *solitude
+		only bool
+	}{{&a, false}, {&a, true}, {&b, false}, {&a, false}, {&a, true}} {
+		if got := s.only(row.who); got != row.only {
+			t.Errorf("frame %d: %v, want %v", i, got, row.only)
+		}
+	}
+}

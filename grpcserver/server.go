@@ -81,7 +81,6 @@ type Server struct {
 	lastSync atomic.Int64             // nanoseconds that the log's last task took
 	noRoom   atomic.Bool              // the log has none on the disk
 	last     atomic.Pointer[solitude] // of the stream that has sent the last frame
-	looking  atomic.Bool              // a stream's reader keeps a processor busy (look)
 	done     chan struct{}            // closed when Serve has returned, or Stop has closed a server that never served
 }
 

@@ -83,7 +83,6 @@ func (s service) read(stream frames, id uint64, out *outbox.Outbox) {
 		n := len(f.GetRequests()) + len(f.GetReads())
 		e := event{kind: eventFrame, conn: id, frame: f}
 		if only := s.only(&alone); alone.frame(n, out.Received(n)) && only && s.carry(e, stream, out) {
-			s.look(stream, &alone)
 			continue
 		}
 		if !s.inbox.put(e) {

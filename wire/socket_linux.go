@@ -6,15 +6,14 @@ import (
 	"net"
 	"os"
 	"syscall"
-	"time"
 	"unsafe"
 )
 
-// socket reads and writes a TCP connection by system calls of which Go's scheduler is not told.
+// socket reads and writes a TCP connection with raw system calls, which bypass Go's scheduler.
 //
-// The scheduler expects that a system call may block. So the first one after a pause wakes its monitor thread, which costs more than the
-// call. These here cannot block: Go's sockets are non-blocking. Whoever finds nothing to read, or no room to write, waits in Go's poller
-// as ever.
+// The scheduler assumes that a system call may block, so the first one after a pause wakes its
+// monitor thread. That costs more than the call itself. These calls cannot block, because Go's
+// sockets are non-blocking: a caller that finds no data or no buffer space waits in Go's poller.
 type socket struct {
 	tcp *net.TCPConn
 	raw syscall.RawConn
@@ -24,8 +23,7 @@ type socket struct {
 	got     int
 	gotErr  syscall.Errno
 	tryRead func(fd uintptr) bool
-	look    time.Duration // if it is set, Read looks for bytes for that long and ends with errNothing instead of waiting
-	failed  error         // the system tells of a failure once, and the read that hears of it may be one that only looks
+	failed  error // the system reports a failure only once
 
 	// For the one writer, the same.
 	out      []byte
@@ -53,23 +51,11 @@ func socketOf(c net.Conn) *socket {
 
 // readFrom says whether the read is over. Otherwise the poller calls it again when there are bytes.
 func (s *socket) readFrom(fd uintptr) bool {
-	if s.look == 0 {
-		s.readOnce(fd)
-		return s.gotErr != syscall.EAGAIN
-	}
-	for began := time.Now(); ; {
-		if s.readOnce(fd); s.gotErr != syscall.EAGAIN || time.Since(began) >= s.look {
-			return true
-		}
-	}
-}
-
-func (s *socket) readOnce(fd uintptr) {
 	for {
 		n, _, err := syscall.RawSyscall(syscall.SYS_READ, fd, uintptr(unsafe.Pointer(unsafe.SliceData(s.in))), uintptr(len(s.in)))
 		if err != syscall.EINTR {
 			s.got, s.gotErr = int(n), err
-			return
+			return err != syscall.EAGAIN
 		}
 	}
 }
@@ -84,8 +70,6 @@ func (s *socket) Read(b []byte) (int, error) {
 	switch {
 	case err != nil:
 		return 0, s.named("read", err)
-	case s.gotErr == syscall.EAGAIN:
-		return 0, errNothing
 	case s.gotErr != 0:
 		s.failed = s.named("read", os.NewSyscallError("read", s.gotErr))
 		return 0, s.failed

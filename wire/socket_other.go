@@ -2,15 +2,9 @@
 
 package wire
 
-import (
-	"net"
-	"time"
-)
+import "net"
 
-// socket is for systems on which somebody has measured that it is faster.
-type socket struct {
-	net.Conn
-	look time.Duration
-}
+// socket has an implementation only on Linux, where its gain was measured.
+type socket struct{ net.Conn }
 
 func socketOf(net.Conn) *socket { return nil }

@@ -9,7 +9,6 @@ import (
 	"regexp"
 	"runtime"
 	"sync"
-	"syscall"
 	"testing"
 	"time"
 
@@ -57,15 +56,19 @@ func encrypted(t *testing.T, one, other net.Conn) (client, server *tls.Conn) {
 }
 
 func TestSocketIsUsed(t *testing.T) {
-	one, other := tcpPair(t)
-	if client, _ := encrypted(t, one, other); New(client, testMost).socket == nil != (runtime.GOOS != "linux") {
-		t.Error("the socket below an encrypted connection is not found")
-	}
-	if used := New(one, testMost).socket != nil; used != (runtime.GOOS == "linux") {
-		t.Errorf("a socket of its own: %v", used)
-	}
-	if New(plainly{one}, testMost).socket != nil {
-		t.Error("the socket of a connection is used whose methods may do more")
+	one, _ := tcpPair(t)
+	for _, row := range []struct {
+		name string
+		to   io.Writer
+		want bool
+	}{
+		{"TCP", New(one, testMost).to, runtime.GOOS == "linux"},
+		{"underneath TLS", NewUnder(one, nil).to, runtime.GOOS == "linux"},
+		{"a wrapper with its own methods", New(plainly{one}, testMost).to, false},
+	} {
+		if _, used := row.to.(*socket); used != row.want {
+			t.Errorf("%s: raw system calls are used: %v, want %v", row.name, used, row.want)
+		}
 	}
 }
 
@@ -188,46 +191,19 @@ func TestCloseEndsCallsOverTCP(t *testing.T) {
 	}
 }
 
-// Whatever a look sees is still there for Recv, and so is what comes after a look in vain.
-func TestLook(t *testing.T) {
-	if runtime.GOOS != "linux" {
-		t.Skip("there are no looks here")
-	}
+func TestLookSeesBufferedMessages(t *testing.T) {
 	one, other := tcpPair(t)
-	looks(t, other, New(one, testMost), New(other, testMost))
-	if c := New(plainly{one}, testMost); c.Look(time.Minute) {
-		t.Error("it sees something without a socket")
+	c := New(one, testMost)
+	if c.Look(time.Hour) {
+		t.Fatal("Look reports a message before any was sent")
 	}
-	one, other = tcpPair(t)
-	client, server := encrypted(t, one, other)
-	looks(t, other, New(client, testMost), New(server, testMost))
-}
-
-func looks(t *testing.T, other *net.TCPConn, c, from *Conn) {
-	recv := func() error { return c.Recv(&dlmv1.BackupPart{}) }
-	for range 3 {
-		if c.Look(time.Millisecond) {
-			t.Fatal("it sees something where nothing is")
-		}
-		if err := errors.Join(from.Send(sized(t, 100)), from.Send(sized(t, keepBytes))); err != nil {
-			t.Fatal(err)
-		}
-		for range 2 {
-			if !c.Look(time.Minute) {
-				t.Fatal("it does not see a message")
-			}
-			if err := recv(); err != nil {
-				t.Fatal(err)
-			}
-		}
-	}
-	if err := errors.Join(other.SetLinger(0), other.Close()); err != nil {
+	if err := New(other, testMost).Send(sized(t, 100)); err != nil {
 		t.Fatal(err)
 	}
-	if !c.Look(time.Minute) {
-		t.Error("it does not see that the connection ends")
+	if !c.Await() || !c.Look(0) {
+		t.Fatal("Look does not report a buffered message")
 	}
-	if err := recv(); !errors.Is(err, syscall.ECONNRESET) {
-		t.Errorf("after a look at a reset: %v", err)
+	if err := c.Recv(&dlmv1.BackupPart{}); err != nil || c.Look(0) {
+		t.Errorf("Recv returned %v, and Look then %v", err, c.Look(0))
 	}
 }

@@ -59,10 +59,9 @@ type Message interface {
 // A Conn sends and receives messages over one connection. The caller remains responsible for
 // closing that connection.
 type Conn struct {
-	raw    net.Conn
-	socket *socket   // what in and to use, if it is not raw, or what raw itself reads from in the end; may be nil
-	most   int       // bytes of a message that is received
-	to     io.Writer // raw or socket
+	raw  net.Conn
+	most int       // bytes of a message that is received
+	to   io.Writer // raw, or its socket
 
 	in     *bufio.Reader
 	large  bytes.Buffer                            // for what does not fit into in
@@ -76,9 +75,9 @@ type Conn struct {
 // of up to most bytes.
 func New(raw net.Conn, most int) *Conn {
 	if s := socketOf(raw); s != nil {
-		return &Conn{raw: raw, socket: s, most: most, to: s, in: bufio.NewReaderSize(s, bufferBytes)}
+		return &Conn{raw: raw, most: most, to: s, in: bufio.NewReaderSize(s, bufferBytes)}
 	}
-	return &Conn{raw: raw, socket: socketBelow(raw), most: most, to: raw, in: bufio.NewReaderSize(raw, bufferBytes)}
+	return &Conn{raw: raw, most: most, to: raw, in: bufio.NewReaderSize(raw, bufferBytes)}
 }
 
 // Begin is the client's counterpart of [New]. It sends the preface first.
@@ -123,24 +122,11 @@ func (c *Conn) send(kind byte, m Message) error {
 	return err
 }
 
-// errNothing: nothing has come while a socket looked.
-var errNothing error = nothing{}
-
-// Look busy-polls for at most the given duration, and reports whether the next message has started
-// to arrive. It returns false immediately if there is no socket to poll. Only the goroutine that
-// calls Recv may call Look.
+// Look reports whether the start of the next message is already in the connection's buffer. It
+// never waits. Only the goroutine that calls Recv may call Look.
 //
-// Polling pays off because waking a goroutine on a sleeping processor takes longer than a nearby
-// client takes to send its next request.
-func (c *Conn) Look(most time.Duration) bool {
-	if c.socket == nil {
-		return false
-	}
-	c.socket.look = most
-	_, err := c.in.Peek(1)
-	c.socket.look = 0
-	return !errors.Is(err, errNothing)
-}
+// Deprecated: call [Conn.Recv] or [Conn.Await], which wait for the message.
+func (c *Conn) Look(time.Duration) bool { return c.in.Buffered() > 0 }
 
 // Await blocks until the next message has arrived completely, so that Recv will not block. It does
 // not consume the message. It returns false if it was interrupted, if the message exceeds the
