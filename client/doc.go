@@ -54,12 +54,12 @@
 // gRPC (network.go).
 //
 // When only one call is in flight, it takes an inline fast path: the caller's goroutine drives the
-// engine and sends the request, and the reader drives the engine with the response (visit.go).
+// engine and sends the request, and the reader drives the engine with the response (inline.go).
 //
 // The event loop never blocks. A cancelled call therefore returns immediately, and lease expiry is
 // detected regardless of the state of the connections.
 //
 // To follow a call through the source, read session.go and lock.go (the API), call.go (a call from
-// start to completion), visit.go and loop.go (driving the engine), and then conn.go and network.go
+// start to completion), inline.go and loop.go (driving the engine), and then conn.go and network.go
 // (connections).
 package client

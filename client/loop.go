@@ -21,7 +21,7 @@ const lookAgain = time.Second
 const turnTasks = 256
 
 // loop owns the engine. What has been posted is dealt with in turns, one at a time: by the loop's goroutine, or by one that has the
-// only news (visit).
+// only news (inline.go).
 type loop struct {
 	c *Client
 
@@ -41,7 +41,7 @@ type loop struct {
 	timed    bool          // timer is set
 	timerAt  time.Duration // for when
 	spare    []task        // an inbox that was emptied, to be used again
-	visitor  [1]task       // the room for a visit's
+	inline   [1]task       // the task of runInline, without an allocation
 	settled  chan struct{} // closed when the servers know all that was given back; nil = nobody waits for it
 }
 

@@ -7,53 +7,58 @@ import (
 	"dlm/replica"
 )
 
-// A client that waits for what it asked before it asks again costs a server with nothing else to do little but its hand-overs: from the
-// stream's reader to the node goroutine, to the log goroutine, back, to the writer; each of them may wake a thread. So the reader carries
-// such a frame itself: it has the node's turn, writes and syncs the log, has the turn that makes the answers, and sends them. The order is
-// the same, and so is the code; only the goroutine is another. Meanwhile it does not read: whatever else its client sends waits for
-// the sync, as it would have to anyway, but does not gather for the next batch. That is why only those carry who have been alone. An
-// acquire that waits in a queue asks for nothing.
-
-// solitude tells a stream whose client waits for what it asked.
-type solitude struct {
-	frames int
-}
+// The inline fast path. When one client sends one request at a time, most of the server's cost is
+// goroutine handoffs: from the stream's reader to the event loop, to the log writer, back, and to
+// the stream's writer. Each may wake a thread. So the reader runs all of these steps itself, in the
+// same order and with the same code.
+//
+// Meanwhile the reader does not read, so further requests of its client cannot form a batch. That
+// is why only a stream that has had one frame in flight for a while takes this path. An acquire that
+// waits in a queue does not count as in flight.
 
 const (
-	// aloneAfter is how many frames in a row must have been the only one under way.
-	aloneAfter = 8
-	// lookEvery: who carries does not see whether more has arrived, so one frame of so many is not carried.
-	lookEvery = 64
-	// carryMost is how many requests and reads such a frame may have. With more, hand-overs cost little beside the requests.
-	carryMost = 16
+	// inlineAfter is how many consecutive frames must have been the only one in flight.
+	inlineAfter = 8
+	// recheckEvery sends every so many frames through the event loop, because an inline reader
+	// cannot see whether more requests have arrived.
+	recheckEvery = 64
+	// maxInlineItems limits the requests and reads in an inline frame. With more, the handoffs cost
+	// little in comparison.
+	maxInlineItems = 16
+	// maxInlineSync is the longest sync that a reader waits for. On a slower disk the handoffs do not
+	// matter, and reads must not wait behind the sync.
+	maxInlineSync = time.Millisecond
 )
 
-// frame takes note of a frame with n requests and reads, with which the server works on busy. It says whether the frame may be carried.
-func (a *solitude) frame(n, busy int) bool {
-	if n == 0 || n > carryMost || n != busy {
-		a.frames = 0
-		return false
-	}
-	a.frames++
-	return a.frames > aloneAfter && a.frames%lookEvery != 0
+// serialDetector detects a stream whose client waits for each response before it sends again.
+type serialDetector struct {
+	frames int // consecutive frames that were the only one in flight
 }
 
-// only says whether nobody else has sent a frame since this client's last one. Several clients of whom each waits for its answer do better with one
-// log entry for all of them, and with both processors.
-func (s service) only(alone *solitude) bool {
-	if s.last.Load() == alone {
+// observe records a frame with the given number of requests and reads. inFlight is the stream's
+// total, including this frame. It reports whether the frame may be handled inline.
+func (d *serialDetector) observe(items, inFlight int) bool {
+	if items == 0 || items > maxInlineItems || items != inFlight {
+		d.frames = 0
+		return false
+	}
+	d.frames++
+	return d.frames > inlineAfter && d.frames%recheckEvery != 0
+}
+
+// soleSender reports whether no other stream has sent a frame since this one's last. Several serial
+// clients are served faster by one log entry for all of them, and by more than one core.
+func (s service) soleSender(stream *serialDetector) bool {
+	if s.last.Load() == stream {
 		return true
 	}
-	s.last.Store(alone)
+	s.last.Store(stream)
 	return false
 }
 
-// quickSync is how long a sync may take for a reader to wait for it. With a slower disk hand-overs do not matter, and reads, which need
-// no disk, must not wait for it.
-const quickSync = time.Millisecond
-
-// carry takes a frame through the node and the log and sends what comes of it. It says false, with nothing done, if others are at it.
-func (s service) carry(e event, stream frames, out *outbox.Outbox) bool {
+// serveInline passes a frame through the node and the log, and sends the responses. It returns false,
+// and does nothing, if the node or the outbox is busy.
+func (s service) serveInline(e event, stream frames, out *outbox.Outbox) bool {
 	l := s.loop
 	if !out.Claim() {
 		return false
@@ -62,24 +67,24 @@ func (s service) carry(e event, stream frames, out *outbox.Outbox) bool {
 	if !l.mu.TryLock() {
 		return false
 	}
-	task := l.visit(&e, time.Duration(s.lastSync.Load()) < quickSync)
+	task := l.inlineTurn(&e, time.Duration(s.lastSync.Load()) < maxInlineSync)
 	if task != nil {
 		e = event{kind: eventLogDone, log: s.runLog(task)}
 		l.mu.Lock()
-		l.visit(&e, false)
+		l.inlineTurn(&e, false)
 	}
 	outbox.Send(stream, out, true)
 	return true
 }
 
-// visit is a turn of somebody else than the node goroutine, which learns of it if it was the last. The caller has mu, and has it no
-// more in the end.
-func (l *nodeLoop) visit(e *event, carry bool) *replica.LogTask {
+// inlineTurn runs a turn on the caller's goroutine, and wakes the event loop if the node has to stop.
+// The caller holds mu, and inlineTurn releases it.
+func (l *nodeLoop) inlineTurn(e *event, takeLog bool) *replica.LogTask {
 	defer l.mu.Unlock()
 	if l.ended {
 		return nil
 	}
-	task := l.turn(e, carry)
+	task := l.turn(e, takeLog)
 	if l.fatal != nil || l.stopping {
 		l.inbox.nudge()
 	}

@@ -22,7 +22,7 @@ import (
 func carried() bool {
 	stacks := make([]byte, 1<<20)
 	for _, s := range strings.Split(string(stacks[:runtime.Stack(stacks, true)]), "\n\n") {
-		if strings.Contains(s, "service.carry") && strings.Contains(s, "faultyFile.Sync") {
+		if strings.Contains(s, "service.serveInline") && strings.Contains(s, "faultyFile.Sync") {
 			return true
 		}
 	}
@@ -47,7 +47,7 @@ func newLonely(t *testing.T, over connector, o Options) *lonely {
 	l.stream = over(l.running)
 	l.stream.send(open("l", 0))
 	l.session = l.stream.answer().GetSession()
-	for range aloneAfter {
+	for range inlineAfter {
 		l.pair()
 	}
 	for !l.mayCarry() {
@@ -66,7 +66,7 @@ func newLonely(t *testing.T, over connector, o Options) *lonely {
 // mayCarry: the stream has had the open and all pairs; neither of the next two frames is the one that is not carried.
 func (l *lonely) mayCarry() bool {
 	frames := int(l.next)
-	return (frames+1)%lookEvery != 0 && (frames+2)%lookEvery != 0
+	return (frames+1)%recheckEvery != 0 && (frames+2)%recheckEvery != 0
 }
 
 func (l *lonely) acquire() {
@@ -234,7 +234,7 @@ func TestHandOffIsCarried(t *testing.T) {
 			}
 			synctest.Wait()
 		}
-		for n := range aloneAfter + 2 {
+		for n := range inlineAfter + 2 {
 			change(&sides[n%2])
 			granted(&sides[(n+1)%2])
 		}
@@ -292,7 +292,7 @@ func TestHalfClosedWhileOneIsCarried(t *testing.T) {
 func TestNobodyCarriesToASlowDisk(t *testing.T) {
 	overBothInBubbles(t, func(t *testing.T, over connector) {
 		l := newLonely(t, over, Options{})
-		time.Sleep(2 * quickSync)
+		time.Sleep(2 * maxInlineSync)
 		l.held()
 		if a := l.stream.answer(); a.GetSequence() != l.next {
 			t.Errorf("answered %v", a)
@@ -357,23 +357,23 @@ func TestCarriersRace(t *testing.T) {
 	s.stop()
 }
 
-func TestSolitude(t *testing.T) {
-	var a solitude
+func TestSerialDetector(t *testing.T) {
+	var a serialDetector
 	for n := 1; n <= 100; n++ {
-		if got, want := a.frame(1, 1), n > aloneAfter && n%lookEvery != 0; got != want {
+		if got, want := a.observe(1, 1), n > inlineAfter && n%recheckEvery != 0; got != want {
 			t.Fatalf("frame %d alone: %v", n, got)
 		}
 	}
 	for _, others := range []func() bool{
-		func() bool { return a.frame(1, 2) },
-		func() bool { return a.frame(2, 3) },
-		func() bool { return a.frame(carryMost+1, carryMost+1) },
+		func() bool { return a.observe(1, 2) },
+		func() bool { return a.observe(2, 3) },
+		func() bool { return a.observe(maxInlineItems+1, maxInlineItems+1) },
 	} {
-		a.frames = aloneAfter
+		a.frames = inlineAfter
 		if others() {
 			t.Error("a frame beside others may be carried")
 		}
-		if a.frame(1, 1) {
+		if a.observe(1, 1) {
 			t.Error("the next one may be carried at once")
 		}
 	}
@@ -382,12 +382,12 @@ func TestSolitude(t *testing.T) {
 // A client is alone when the last frame was its own too.
 func TestOnlyOneClientAsks(t *testing.T) {
 	s := service{Server: &Server{}}
-	var a, b solitude
+	var a, b serialDetector
 	for i, row := range []struct {
-		who  *solitude
+		who  *serialDetector
 		only bool
 	}{{&a, false}, {&a, true}, {&b, false}, {&a, false}, {&a, true}} {
-		if got := s.only(row.who); got != row.only {
+		if got := s.soleSender(row.who); got != row.only {
 			t.Errorf("frame %d: %v, want %v", i, got, row.only)
 		}
 	}

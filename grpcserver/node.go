@@ -24,7 +24,7 @@ import (
 )
 
 // nodeLoop owns the Node and the connections' peers. What has arrived is taken in turns, one at a time: by the node goroutine, or by
-// a stream's reader that has the only request (carry).
+// a stream's reader that has the only request (inline.go).
 type nodeLoop struct {
 	clock   func() time.Duration
 	inbox   *inbox
@@ -91,9 +91,10 @@ func (l *nodeLoop) ownTurn() (ended bool, err error) {
 	return false, nil
 }
 
-// turn lets the node take what has arrived, and last an event of the caller's own if there is one, and carries out what follows. The
-// caller has mu. If it would do the log's task itself and nothing else has arrived, it gets it.
-func (l *nodeLoop) turn(own *event, carry bool) (toCarry *replica.LogTask) {
+// turn passes the pending events to the node, then the caller's own event if there is one, and
+// carries out the effects. The caller holds mu. With takeLog, and if no other event was pending, it
+// returns the log task for the caller to run.
+func (l *nodeLoop) turn(own *event, takeLog bool) (taken *replica.LogTask) {
 	if l.fatal != nil {
 		return nil
 	}
@@ -120,8 +121,8 @@ func (l *nodeLoop) turn(own *event, carry bool) (toCarry *replica.LogTask) {
 		return nil
 	}
 	// The disk goes first: it is what everybody waits for.
-	if carry && len(l.events) == 0 {
-		toCarry = effects.Log
+	if takeLog && len(l.events) == 0 {
+		taken = effects.Log
 	} else if effects.Log != nil {
 		l.logs <- effects.Log
 	}
@@ -131,7 +132,7 @@ func (l *nodeLoop) turn(own *event, carry bool) (toCarry *replica.LogTask) {
 	l.perform(effects)
 	l.abandon()
 	l.setTimer(now)
-	return toCarry
+	return taken
 }
 
 // Describe returns the node's part of a hello.

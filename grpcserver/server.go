@@ -77,11 +77,11 @@ type Server struct {
 	metrics  *metrics
 	story    story
 	lost     losses
-	recovery atomic.Int64             // nanoseconds from Open until it served; 0 = not yet
-	lastSync atomic.Int64             // nanoseconds that the log's last task took
-	noRoom   atomic.Bool              // the log has none on the disk
-	last     atomic.Pointer[solitude] // of the stream that has sent the last frame
-	done     chan struct{}            // closed when Serve has returned, or Stop has closed a server that never served
+	recovery atomic.Int64                   // nanoseconds from Open until it served; 0 = not yet
+	lastSync atomic.Int64                   // nanoseconds that the log's last task took
+	noRoom   atomic.Bool                    // the log has none on the disk
+	last     atomic.Pointer[serialDetector] // of the stream that has sent the last frame
+	done     chan struct{}                  // closed when Serve has returned, or Stop has closed a server that never served
 }
 
 // Open recovers or creates the data directory and prepares to serve. Its error wraps [ErrOptions],

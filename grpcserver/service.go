@@ -68,7 +68,7 @@ func (s service) stream(ctx context.Context, stream frames) error {
 
 // read brings what the client sends to the node, one frame at a time.
 func (s service) read(stream frames, id uint64, out *outbox.Outbox) {
-	var alone solitude
+	var serial serialDetector
 	for {
 		f, err := stream.Recv()
 		if errors.Is(err, io.EOF) {
@@ -82,7 +82,7 @@ func (s service) read(stream frames, id uint64, out *outbox.Outbox) {
 		}
 		n := len(f.GetRequests()) + len(f.GetReads())
 		e := event{kind: eventFrame, conn: id, frame: f}
-		if only := s.only(&alone); alone.frame(n, out.Received(n)) && only && s.carry(e, stream, out) {
+		if sole := s.soleSender(&serial); serial.observe(n, out.Received(n)) && sole && s.serveInline(e, stream, out) {
 			continue
 		}
 		if !s.inbox.put(e) {

@@ -6,15 +6,16 @@ import (
 	dlmv1 "dlm/api/dlm/v1"
 )
 
-// A program that has one call under way at a time costs little but hand-overs: from the caller to the loop, to the connection's writer,
-// from its reader to the loop, to the caller; each of them may wake a thread. So the caller takes its call to the engine itself and
-// sends what comes of it, and the reader takes the answer there. Where calls meet they go through the loop's goroutine as ever, which
-// makes one frame of many.
+// The inline fast path. When a program makes one call at a time, most of the client's cost is
+// goroutine handoffs: from the caller to the loop, to the connection's writer, from its reader to the
+// loop, and to the caller. Each may wake a thread. So the caller runs the engine and sends the request
+// itself, and the reader runs the engine with the response. Concurrent calls go through the loop,
+// which batches them into one frame.
 
-// visit carries a task out at once, in the caller's goroutine, if nobody else wants the engine. A task that begins a call must find no
-// other call under way, and its visitor sends what comes of it. One with a frame from a connection may find one call. If visit says false
-// nothing was done.
-func (c *Client) visit(t task, from *conn) bool {
+// runInline runs a task on the caller's goroutine if the engine is free, and reports whether it did.
+// A task that starts a call (from is nil) requires that no other call is in flight, and its frame is
+// sent at once. A task that delivers a frame from a connection allows one call in flight.
+func (c *Client) runInline(t task, from *conn) bool {
 	l := c.loop
 	if !l.mu.TryLock() {
 		return false
@@ -24,9 +25,9 @@ func (c *Client) visit(t task, from *conn) bool {
 		l.mu.Unlock()
 		return false
 	}
-	l.visitor[0] = t
-	claimed := l.turn(l.visitor[:], from == nil)
-	l.visitor[0] = nil
+	l.inline[0] = t
+	claimed := l.turn(l.inline[:], from == nil)
+	l.inline[0] = nil
 	l.mu.Unlock()
 	if claimed != nil {
 		claimed.sendClaimed()
@@ -42,7 +43,7 @@ func (c *Client) idle() bool {
 }
 
 // submit is post for what begins a call.
-func (c *Client) submit(t task) bool { return c.visit(t, nil) || c.post(t) }
+func (c *Client) submit(t task) bool { return c.runInline(t, nil) || c.post(t) }
 
 // received is post for a frame of a connection.
 func (cn *conn) received(f *dlmv1.ServerFrame, first bool) {
@@ -56,7 +57,7 @@ func (cn *conn) received(f *dlmv1.ServerFrame, first bool) {
 			l.hear(now, cn.id, f)
 		}
 	})
-	if !cn.c.visit(t, cn) {
+	if !cn.c.runInline(t, cn) {
 		cn.c.post(t)
 	}
 }

@@ -194,7 +194,7 @@ func TestACallerDoesNotWaitForTheWire(t *testing.T) {
 }
 
 // Callers that come and go, alone and together, over connections that break.
-func TestVisitsRace(t *testing.T) {
+func TestInlineCallsRace(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w, c, s := watch(t)
 		var all sync.WaitGroup
