@@ -4857,7 +4857,10 @@ type Hello struct {
 	Members []string `protobuf:"bytes,6,rep,name=members,proto3" json:"members,omitempty"`
 	// Set only when this server is about to shut down: the address of the next leader. A client can
 	// connect to it in advance, and keep using this connection until the new leader sends its hello.
-	Next          string `protobuf:"bytes,7,opt,name=next,proto3" json:"next,omitempty"`
+	Next string `protobuf:"bytes,7,opt,name=next,proto3" json:"next,omitempty"`
+	// Set only in a follower's answer to a probe of the raw TCP transport (see package wire). Only
+	// cluster_id is set with it, and the follower then closes the connection.
+	Follower      bool `protobuf:"varint,8,opt,name=follower,proto3" json:"follower,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4939,6 +4942,13 @@ func (x *Hello) GetNext() string {
 		return x.Next
 	}
 	return ""
+}
+
+func (x *Hello) GetFollower() bool {
+	if x != nil {
+		return x.Follower
+	}
+	return false
 }
 
 type BackupRequest struct {
@@ -5739,7 +5749,7 @@ const file_dlm_v1_dlm_proto_rawDesc = "" +
 	"\x05hello\x18\x01 \x01(\v2\r.dlm.v1.HelloR\x05hello\x12(\n" +
 	"\aanswers\x18\x02 \x03(\v2\x0e.dlm.v1.AnswerR\aanswers\x12(\n" +
 	"\x05reads\x18\x03 \x03(\v2\x12.dlm.v1.ReadAnswerR\x05reads\x12(\n" +
-	"\anotices\x18\x04 \x03(\v2\x0e.dlm.v1.NoticeR\anotices\"\xc0\x01\n" +
+	"\anotices\x18\x04 \x03(\v2\x0e.dlm.v1.NoticeR\anotices\"\xdc\x01\n" +
 	"\x05Hello\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\fR\tclusterId\x12\x1b\n" +
@@ -5748,7 +5758,8 @@ const file_dlm_v1_dlm_proto_rawDesc = "" +
 	"\tdrift_ppm\x18\x04 \x01(\x04R\bdriftPpm\x12\x16\n" +
 	"\x06window\x18\x05 \x01(\x04R\x06window\x12\x18\n" +
 	"\amembers\x18\x06 \x03(\tR\amembers\x12\x12\n" +
-	"\x04next\x18\a \x01(\tR\x04next\"\x0f\n" +
+	"\x04next\x18\a \x01(\tR\x04next\x12\x1a\n" +
+	"\bfollower\x18\b \x01(\bR\bfollower\"\x0f\n" +
 	"\rBackupRequest\" \n" +
 	"\n" +
 	"BackupPart\x12\x12\n" +
