@@ -73,7 +73,7 @@ func (n *Network) pass(l *link, way Way, ends bool, f func()) {
 func (n *Network) endDelay(c *conn, way Way) time.Duration {
 	h := Hash(n.seed, uint64(c.client), uint64(c.server), 5+uint64(way), c.id)
 	f := n.of(c.client)
-	return between(Hash(h, saltEnd), f.DelayMin, f.DelayMax)
+	return n.link(c.client, c.server).path.RoundTrip/2 + between(Hash(h, saltEnd), f.DelayMin, f.DelayMax)
 }
 
 func (n *Network) endClientLater(c *conn) {

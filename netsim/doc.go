@@ -16,6 +16,7 @@
 //     endpoints learn that a connection has ended only after it heals. A clogged link also
 //     delivers nothing, but queues the frames. When it clears, either all of them arrive in order,
 //     or half of them arrive and the connection breaks.
+//  6. A link's Path adds a round-trip time and limits its bandwidth.
 //
 // Each end of a connection has its own ID. The client's engine chooses the client's. The network
 // chooses the server's, and never reuses one.

@@ -73,6 +73,8 @@ type Network struct {
 	// Observe, if set, is told of every step of every message before anything comes of it. It must not use the network.
 	Observe func(*Passage)
 	struck  []Hit
+
+	straggler time.Duration // see LastStraggler
 }
 
 // Stats counts what the network did.
@@ -97,9 +99,11 @@ type link struct {
 	// clogged ways let nothing through; piled is what will arrive at once when they do, in order.
 	clogged [2]bool
 	piled   [2][]func()
-	live    *conn // the newest established one, nil if none
-	posts   *conn // stands for what comes without one, nil if nothing has
-	line    *conn // the newest line, nil if there was none
+	live    *conn    // the newest established one, nil if none
+	posts   [2]*conn // stand for what comes without one, by Lane; nil if nothing has
+	line    *conn    // the newest line, nil if there was none
+	path    Path
+	busy    [2]time.Duration // until when the path transmits
 }
 
 type conn struct {
@@ -112,6 +116,7 @@ type conn struct {
 	connected            bool             // the client has heard so
 	early                []message        // to the client, came before that
 	last                 [2]time.Duration // latest delivery, for InOrder
+	busy                 [2]time.Duration // until when the path transmits its frames
 	newest               [2]uint64        // highest number that has arrived
 }
 
@@ -173,8 +178,8 @@ func (n *Network) dial(c *conn) {
 	n.byOwn[clientConn{client, own}] = c
 	h := Hash(n.seed, uint64(client), uint64(server), 3, l.dials)
 	f := n.of(client)
-	there := between(Hash(h, saltDelay), f.DelayMin, f.DelayMax)
-	back := between(Hash(h, saltDialBy), f.DelayMin, f.DelayMax)
+	there := l.path.RoundTrip/2 + between(Hash(h, saltDelay), f.DelayMin, f.DelayMax)
+	back := l.path.RoundTrip/2 + between(Hash(h, saltDialBy), f.DelayMin, f.DelayMax)
 	refused := n.strikes(h, saltDial, f.DialFailPPM, Hit{HitRefuse, client, server, ToServer, l.dials})
 	connected := func() {
 		if l.cut[ToClient] || !c.clientOpen {
@@ -252,16 +257,19 @@ func (n *Network) send(c *conn, way Way, frame []byte) {
 	hit := func(salt uint64, ppm int, kind HitKind) bool {
 		return n.strikes(h, salt, ppm, Hit{kind, c.client, c.server, way, l.number[way]})
 	}
-	delay := between(Hash(h, saltDelay), f.DelayMin, f.DelayMax)
+	delay := n.transit(l, c, way, len(frame)) + between(Hash(h, saltDelay), f.DelayMin, f.DelayMax)
 	if hit(saltSlow, f.SlowPPM, HitSlow) {
 		n.Stats.Slow++
 		delay += tail(Hash(h, saltSlowBy), 0, f.SlowMax)
+		n.straggles(c, delay)
 	}
 	m := message{id: n.sent, c: c, way: way, number: l.number[way], frame: bytes.Clone(frame)}
 	n.passing(&m, StepSent, n.sim.Now()+delay)
 	if hit(saltLate, f.LatePPM, HitLate) {
 		n.Stats.Late++
-		n.sim.After(delay+between(Hash(h, saltLateBy), 0, f.LateMax), func() {
+		late := delay + between(Hash(h, saltLateBy), 0, f.LateMax)
+		n.straggles(c, late)
+		n.sim.After(late, func() {
 			live := l.live
 			if _, relayed := ServerOf(c.client); c.posts || relayed {
 				live = c // another connection between two servers is that of another client

@@ -24,14 +24,23 @@ func (n *Network) of(client int) *Faults {
 	return &n.faults
 }
 
-// Post sends a frame from one server to another, without a connection: it may be lost, and nobody hears of that. The frame may be changed
-// afterwards.
-func (n *Network) Post(from, to int, frame []byte) {
+// Lane is one of the two streams from a server to another. Neither waits for the other's backlog.
+type Lane int
+
+// The lanes.
+const (
+	Control Lane = iota
+	Bulk
+)
+
+// Post sends a frame from one server to another, without a connection: it may be lost, and nobody
+// hears of that. The frame may be changed afterwards.
+func (n *Network) Post(from, to int, lane Lane, frame []byte) {
 	l := n.link(Dialler(from), to)
-	if l.posts == nil {
-		l.posts = &conn{client: Dialler(from), server: to, posts: true, serverUp: true}
+	if l.posts[lane] == nil {
+		l.posts[lane] = &conn{client: Dialler(from), server: to, posts: true, serverUp: true}
 	}
-	n.send(l.posts, ToServer, frame)
+	n.send(l.posts[lane], ToServer, frame)
 }
 
 // HangUp ends a connection from its server's side; the client hears of it later.

@@ -12,7 +12,7 @@ func TestPostsMeetFaultsOfTheirOwn(t *testing.T) {
 	e.got = nil
 	e.n.SetPeerFaults(Faults{DelayMin: 1, DelayMax: time.Millisecond, InOrder: true})
 	for _, m := range []string{"1", "2", "3"} {
-		e.n.Post(0, 1, []byte(m))
+		e.n.Post(0, 1, Control, []byte(m))
 	}
 	e.n.SendToServer(0, 7, []byte("lost"))
 	run(s)
@@ -25,7 +25,7 @@ func TestPostsComeTwiceAndLate(t *testing.T) {
 	s, e := setup(Faults{})
 	e.got = nil
 	e.n.SetPeerFaults(Faults{DupPPM: 1_000_000, LatePPM: 1_000_000, LateMax: time.Second})
-	e.n.Post(1, 0, []byte("x"))
+	e.n.Post(1, 0, Control, []byte("x"))
 	run(s)
 	if got := strings.Join(e.got, " "); got != "1>0:x 1>0:x 1>0:x" {
 		t.Errorf("got %q, want the post, its duplicate and its late copy", got)
@@ -37,11 +37,11 @@ func TestPostsAreCutOneWay(t *testing.T) {
 	s, e := setup(Faults{})
 	e.got = nil
 	e.n.Cut(Dialler(0), 1, ToServer, true)
-	e.n.Post(0, 1, []byte("eaten"))
-	e.n.Post(1, 0, []byte("arrives"))
+	e.n.Post(0, 1, Control, []byte("eaten"))
+	e.n.Post(1, 0, Control, []byte("arrives"))
 	run(s)
 	e.n.Cut(Dialler(0), 1, ToServer, false)
-	e.n.Post(0, 1, []byte("arrives, too"))
+	e.n.Post(0, 1, Control, []byte("arrives, too"))
 	run(s)
 	if want := []string{"1>0:arrives", "0>1:arrives, too"}; !slices.Equal(e.got, want) {
 		t.Errorf("got %q, want %q", e.got, want)
@@ -68,8 +68,8 @@ func TestLine(t *testing.T) {
 	}{
 		{"it stands", func(*ends) {}, 0},
 		{"the process ends", func(e *ends) { e.n.CloseServer(1, false) }, 1},
-		{"the machine is switched off", func(e *ends) { e.n.CloseServer(1, true); e.off = true; e.n.Post(0, 1, []byte("x")) }, 0},
-		{"the machine is back", func(e *ends) { e.n.CloseServer(1, true); e.n.Post(0, 1, []byte("x")) }, 1},
+		{"the machine is switched off", func(e *ends) { e.n.CloseServer(1, true); e.off = true; e.n.Post(0, 1, Control, []byte("x")) }, 0},
+		{"the machine is back", func(e *ends) { e.n.CloseServer(1, true); e.n.Post(0, 1, Control, []byte("x")) }, 1},
 		{"the link is cut", func(e *ends) { e.n.Cut(Dialler(0), 1, ToClient, true); e.n.CloseServer(1, false) }, 0},
 		{"nobody listens any more", func(e *ends) { e.accept = false; e.n.Line(0, 9, 1) }, 1},
 		{"nobody answers any more", func(e *ends) { e.off = true; e.n.Line(0, 9, 1) }, 0},

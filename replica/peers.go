@@ -33,6 +33,8 @@ type PeerFrame struct {
 	To      uint64
 	Data    []byte
 	Address string // where the member was said to be, for a sender that does not know; mostly empty
+	// Bulk frames keep their order, and must not delay the others, which keep theirs.
+	Bulk bool
 }
 
 // tick lets raft's clock go on. A process that stood still counts a single tick for that time: what its peers have sent meanwhile is

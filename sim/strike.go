@@ -197,5 +197,9 @@ func (w *World) heal() {
 		// Clients are promised their time by a group that is whole.
 		w.runUntil(w.sim.Now()+time.Minute, func() bool { return w.allUp() && w.incomplete() == "" })
 	}
+	if len(w.servers) > 1 {
+		w.elections.look()
+	}
+	w.stayApart()
 	w.settle()
 }

@@ -39,28 +39,31 @@ type World struct {
 	raft    *netsim.RNG
 	gives   givesBack
 
-	logCheck *check.LogChecker
-	twins    *check.TwinChecker
-	replies  *check.ReplyChecker
-	stale    check.StaleRefusals
-	version  uint64        // of the newest batch
-	written  time.Duration // when a batch took effect last
-	upgrade  time.Duration // when a server was started last with another program than before
-	leases   *leaseWatch
-	terms    check.TermChecker
-	group    *check.GroupChecker
-	members  *membersChecker
-	enrolled []enrolment   // by server
-	removing []*plan.Fault // why an operator has a server removed
-	leading  leaderWatch
-	data     uint64 // how often bytes to append were made
-	probes   *prober
-	acked    check.AckedAppends
-	users    *userChecker
-	losses   *lossChecker
-	past     *past
-	guarded  sessionGuard
-	made     map[uint64]making // when each log position was
+	logCheck  *check.LogChecker
+	twins     *check.TwinChecker
+	replies   *check.ReplyChecker
+	stale     check.StaleRefusals
+	version   uint64        // of the newest batch
+	written   time.Duration // when a batch took effect last
+	upgrade   time.Duration // when a server was started last with another program than before
+	leases    *leaseWatch
+	terms     check.TermChecker
+	group     *check.GroupChecker
+	members   *membersChecker
+	enrolled  []enrolment   // by server
+	removing  []*plan.Fault // why an operator has a server removed
+	leading   leaderWatch
+	elections electionWatch
+	data      uint64 // how often bytes to append were made
+	probes    *prober
+	acked     check.AckedAppends
+	users     *userChecker
+	losses    *lossChecker
+	past      *past
+	guarded   sessionGuard
+	made      map[uint64]making // when each log position was
+
+	geography plan.Geography // in force now
 
 	failover bool // a leader is being killed that others replace
 	healed   bool
@@ -118,6 +121,8 @@ func New(p plan.Plan, rec *Recorder) *World {
 	for i := range p.Config.Naive {
 		w.naives = append(w.naives, newNaive(w, p.Config.Clients+i))
 	}
+	w.elections.w = w
+	w.layPaths(p.Config.Geography)
 	for i := range p.Actors {
 		a := &p.Actors[i]
 		if a.Client < len(w.clients) {

@@ -27,11 +27,24 @@ const (
 
 var exitNames = [exits]string{"killed", "switched off", "frozen", "stopped", "left by its disk", "told to hand over"}
 
-// succession is how long it may take until the next one leads, in a healed world with all members well, from when the leader was heard
-// last. Raft's own timeouts take 500 ms at least, and a second at most.
-var succession = [exits]time.Duration{
-	exitCrash: 100 * time.Millisecond, exitPower: 650 * time.Millisecond, exitStall: 650 * time.Millisecond, exitStop: 150 * time.Millisecond,
-	exitDisk: 700 * time.Millisecond, exitWish: 300 * time.Millisecond,
+// successions is how long it may take until the next one leads, in a healed world with all members
+// well, from when the leader was heard last: a fixed time and a number of round trips. An election
+// takes three: the pre-vote, the vote, and the new leader's first entry.
+var successions = [exits]struct{ fixed, roundTrips time.Duration }{
+	exitCrash: {100 * time.Millisecond, 7},
+	exitPower: {650 * time.Millisecond, 7},
+	exitStall: {650 * time.Millisecond, 7},
+	exitStop:  {150 * time.Millisecond, 7},
+	exitDisk:  {700 * time.Millisecond, 7},
+	exitWish:  {300 * time.Millisecond, 7},
+}
+
+func (w *World) succession(how exit) time.Duration {
+	roundTrip := w.geography.Longest()
+	if w.geography.Bandwidth == plan.ThinLink {
+		roundTrip += 50 * time.Millisecond // even small messages take time
+	}
+	return successions[how].fixed + successions[how].roundTrips*roundTrip
 }
 
 // busyDisks is how long the disks may stand still while an operator's successor is elected: it is late, and must lead all the same.
@@ -76,6 +89,7 @@ func (w *World) exits(s *server, how exit, back time.Duration) {
 	w.count("leader " + exitNames[how] + " in the calm")
 	w.mark("leader "+exitNames[how], uint64(s.id), 0, 0)
 	term := s.node.Term()
+	w.elections.expectOne(s)
 	gone := func() {
 		w.failover = true
 		s.end(how == exitPower, nil)
@@ -87,11 +101,11 @@ func (w *World) exits(s *server, how exit, back time.Duration) {
 		gone()
 	case exitStall:
 		w.guarded.only(survivesFailover)
-		s.stall(max(back, 2*succession[how]))
+		s.stall(max(back, 2*w.succession(how)))
 		w.healedFrom = s.stalled // its clients give it up
 	case exitDisk:
 		w.guarded.only(survivesFailover)
-		s.stuck, s.stuckAt = w.sim.Now()+max(back, 2*succession[how]), 0
+		s.stuck, s.stuckAt = w.sim.Now()+max(back, 2*w.succession(how)), 0
 		w.healedFrom = s.stuck
 	case exitStop:
 		s.atRest = gone
@@ -121,12 +135,12 @@ func (w *World) transfers(s *server, term uint64, busy time.Duration) {
 		}
 	})
 	before, life := s.life, to.life
-	w.sim.After(succession[exitWish], func() {
+	w.sim.After(w.succession(exitWish), func() {
 		if s.life != before || to.life != life { // one has found old damage
 			return
 		}
 		if next := w.leader(); next != to || next.node.Term() != term+1 {
-			w.fail("L5", "server %d was to lead in term %d, after server %d, and does not after %v", to.id, term+1, s.id, succession[exitWish])
+			w.fail("L5", "server %d was to lead in term %d, after server %d, and does not after %v", to.id, term+1, s.id, w.succession(exitWish))
 		}
 		w.checked("L5 wish")
 	})
@@ -135,18 +149,22 @@ func (w *World) transfers(s *server, term uint64, busy time.Duration) {
 // succeeded requires that somebody leads in a term after the leader's, soon after the others could know that it was gone. A late copy of
 // what it has said tells them that it lives.
 func (w *World) succeeded(s *server, how exit, term uint64, since time.Duration) {
-	w.sim.At(since+succession[how], func() {
+	most, distant := w.succession(how), w.geography.Longest() > 0
+	w.sim.At(since+most, func() {
 		next := w.leader()
 		switch {
 		case next != nil && next.node.Term() > term:
 			w.checked("L5 succession")
+			if distant {
+				w.checked("L5 round trips")
+			}
 		case how == exitDisk && s.stuckAt == 0: // it had nothing to write
 		case how == exitDisk && s.stuckAt > since:
 			w.succeeded(s, how, term, s.stuckAt)
 		case how != exitStop && how != exitDisk && s.heard > since:
 			w.succeeded(s, how, term, s.heard)
 		default:
-			w.fail("L5", "the leader, server %d, was %s, and nobody has led for %v since", s.id, exitNames[how], succession[how])
+			w.fail("L5", "the leader, server %d, was %s, and nobody has led for %v since", s.id, exitNames[how], most)
 		}
 	})
 }

@@ -245,9 +245,13 @@ func (s *server) post(f replica.PeerFrame) {
 	if !s.reaches(f) {
 		return
 	}
+	lane := netsim.Control
+	if f.Bulk {
+		lane = netsim.Bulk
+	}
 	for _, o := range s.w.servers {
 		if o != s && (f.To == 0 && o == s.told() || f.To != 0 && serverOf(f.To) == o.id) {
-			s.w.net.Post(s.id, o.id, frame)
+			s.w.net.Post(s.id, o.id, lane, frame)
 		}
 	}
 }

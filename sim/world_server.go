@@ -62,6 +62,7 @@ type server struct {
 	atRest   func()        // what follows when the node was stopped and is idle
 	stuck    time.Duration // until then its disk stands still
 	stuckAt  time.Duration // when a task for the log began meanwhile
+	logDue   time.Duration // when the latest task for the log ends
 
 	disks   *diskFaults
 	images  imageChecker
@@ -349,6 +350,7 @@ func (s *server) startLog(t *replica.LogTask) {
 	if s.stuck > s.w.sim.Now() && s.stuckAt == 0 {
 		s.stuckAt = s.w.sim.Now()
 	}
+	s.logDue = s.w.sim.Now() + d
 	task := s.w.scribe.diskTask(s, "log", d, t)
 	if s.diskCrash != nil && s.diskCrash.Task == plan.TaskAny {
 		s.maybeDiskCrash(d)

@@ -113,6 +113,9 @@ func (c *Config) check() error {
 			return err
 		}
 	}
+	if err := c.Geography.check(); err != nil {
+		return fmt.Errorf("Geography: %w", err)
+	}
 	if c.CalmResets != 0 {
 		if err := within("CalmResets", c.CalmResets, calmResetsLeast, maxDuration); err != nil {
 			return err

@@ -29,6 +29,9 @@ func Expand(seed uint64) Plan {
 		drawCopies(from(StreamCopies), &p)
 		drawResize(from(StreamResize), &p)
 	}
+	if r := from(StreamGeography); p.Config.Members() > 1 && r.Chance(250_000) {
+		drawGeography(r, &p)
+	}
 	p.Seed = seed
 	return p
 }

@@ -27,6 +27,8 @@ type Config struct {
 	Addresses int `json:",omitempty"`
 	// Peers is in force between servers until the world heals. Its list of hits is that of Net.
 	Peers netsim.Faults `json:",omitzero"`
+	// Geography is the distance and the bandwidth between the machines.
+	Geography Geography `json:",omitzero"`
 	// DriftPPM is rho - 1 in millionths, as the cluster is told. Simulated 100 .. 100,000.
 	DriftPPM uint64
 	// ClocksBeyondRho: clock rates leave that bound (see RateBound). Then leases may overlap, and fencing alone protects what

@@ -29,4 +29,5 @@ const (
 	StreamPulls
 	StreamUptime
 	StreamResize
+	StreamGeography
 )
