@@ -119,6 +119,7 @@ func (n *Node) addresses() []string {
 // frontendHost is the node as its front end sees it.
 type frontendHost struct{ n *Node }
 
+func (h frontendHost) BulkWindow() int                               { return h.n.bulkWindow() }
 func (h frontendHost) Closed() (dlmv1.Reason, string)                { return h.n.closedFor() }
 func (h frontendHost) Admit(r *dlmv1.Request) (dlmv1.Reason, string) { return h.n.noRoom(r) }
 func (h frontendHost) Applied() uint64                               { return h.n.applied }

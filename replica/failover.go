@@ -4,42 +4,128 @@ import (
 	"slices"
 	"time"
 
+	"go.etcd.io/raft/v3"
+	"go.etcd.io/raft/v3/raftpb"
+
+	dlmv1 "dlm/api/dlm/v1"
 	"dlm/replica/internal/failure"
 )
 
-// PeerLost says that the process of another member is gone: its end of a connection was closed, and so was the next one before it had
-// greeted, or refused. The caller says nothing about a member that is only silent. If it is the leader, its successor is elected at once.
+// This file connects Raft to package failure, which decides when to give up a leader and when to
+// campaign.
+
+// earlyPreVote is a request that Raft ignored because this member still followed a leader. Members
+// notice a failure at slightly different times, and the first one should not have to ask again.
+type earlyPreVote struct {
+	request *raftpb.Message
+	at      time.Duration
+}
+
+// PeerLost reports that another member's process has exited: its connection was closed, and the
+// next one refused. A member that is merely silent is not reported. If it was the leader, the
+// election begins at once.
 func (n *Node) PeerLost(now time.Duration, id uint64) {
 	n.observeClock(now)
 	if n.err != nil || !n.peers.several || id == n.cfg.MemberID {
 		return
 	}
-	if n.detector.Lost(id) {
+	if n.detector.Lost(now, id, n.rn.BasicStatus().GetTerm()) {
 		n.suspectLeader()
 	}
 }
 
+// tickElections advances the timeouts by one tick.
+func (n *Node) tickElections() {
+	if st := n.rn.BasicStatus(); st.RaftState == raft.StateLeader {
+		if n.detector.RaftTickDue(n.now, st.LeadTransferee != 0) {
+			n.rn.Tick()
+		} else { // heartbeats keep their pace; Raft takes this message only from a local sender
+			_ = n.rn.Step(&raftpb.Message{Type: raftpb.MessageType_MsgBeat.Enum(), From: new(raft.LocalApplyThread)})
+		}
+	}
+	if n.detector.Tick() {
+		n.suspectLeader()
+	}
+	for _, id := range n.detector.Pings(n.now) {
+		n.tell(id, &dlmv1.PeerMessage{Ping: uint64(n.now)})
+	}
+}
+
+func (n *Node) answerPing(from, ping uint64) {
+	n.tell(from, &dlmv1.PeerMessage{Pong: &dlmv1.PeerPong{Ping: ping, SyncNanos: uint64(n.detector.SyncTime())}})
+}
+
 // suspectLeader treats the leader as failed.
 func (n *Node) suspectLeader() {
-	n.detector.Suspect(n.now, n.rn.BasicStatus().GetTerm())
 	n.forgetLeader()
+	n.pump()
+	early := n.peers.early
+	n.peers.early = nil
+	for _, e := range early {
+		if n.now < e.at+failure.ElectionTicks*n.cfg.Tick {
+			n.stepPeer(e.request)
+		}
+	}
+}
+
+func (n *Node) forgetLeader() {
+	_ = n.rn.ForgetLeader() // it cannot fail on a follower, and only followers have a leader to forget
 }
 
 // campaign starts an election if it is this member's turn.
 func (n *Node) campaign() {
-	if n.stopped {
-		n.detector.CancelCampaign()
-	}
-	voters := n.members.conf.GetVoters()
-	if !n.detector.CampaignDue(n.now, voters) || !slices.Contains(voters, n.cfg.MemberID) || n.log.sick(n.now, failure.ElectionTicks*n.cfg.Tick) {
+	if !n.peers.several || !n.detector.CampaignDue(n.now) || !n.mayCampaign() {
 		return
 	}
 	if err := n.rn.Campaign(); err != nil {
 		n.fail(err)
 	}
+	n.detector.Campaigned(n.now)
 	n.pump()
 }
 
-func (n *Node) forgetLeader() {
-	_ = n.rn.ForgetLeader() // it cannot fail on a follower, and only followers have a leader to forget
+func (n *Node) mayCampaign() bool {
+	return !n.stopped && !n.log.sick(n.now, failure.ElectionTicks*n.cfg.Tick) && !n.writesVote()
+}
+
+// writesVote reports whether a vote of this member has yet to reach the disk.
+func (n *Node) writesVote() bool {
+	hasVote := func(m *raftpb.Message) bool { return slices.ContainsFunc(m.GetResponses(), isVote) }
+	return slices.ContainsFunc(n.log.running, hasVote) || slices.ContainsFunc(n.log.appends, hasVote)
+}
+
+func isVote(m *raftpb.Message) bool {
+	return m.GetType() == raftpb.MessageType_MsgVoteResp && !m.GetReject()
+}
+
+// stepPeer passes another member's message to Raft, unless that would split the votes.
+func (n *Node) stepPeer(m *raftpb.Message) {
+	switch from := m.GetFrom(); m.GetType() {
+	case raftpb.MessageType_MsgPreVote:
+		if n.rn.BasicStatus().Lead != raft.None {
+			others := slices.DeleteFunc(n.peers.early, func(e earlyPreVote) bool { return e.request.GetFrom() == from })
+			n.peers.early = append(others, earlyPreVote{m, n.now})
+		} else if m.GetIndex() == n.log.last && n.detector.Prevails(n.now, from, m.GetTerm()) {
+			return
+		}
+		defer n.pump() // a grant must take effect before the next message
+	case raftpb.MessageType_MsgPreVoteResp:
+		if !m.GetReject() && n.detector.Withdrawn() {
+			return
+		}
+	}
+	_ = n.rn.Step(m) // an error says that the message was dropped
+}
+
+// noteVote tells the detector of a response that leaves this member, if it is a vote or a pre-vote.
+func (n *Node) noteVote(r *raftpb.Message) {
+	switch {
+	case isVote(r):
+		n.detector.Voted(n.now)
+	case r.GetType() != raftpb.MessageType_MsgPreVoteResp || r.GetTo() == n.cfg.MemberID:
+	case r.GetReject():
+		n.detector.RejectedPreVote(n.now)
+	default:
+		n.detector.GrantedPreVote(n.now, r.GetTo(), r.GetTerm())
+	}
 }

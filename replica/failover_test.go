@@ -17,6 +17,9 @@ func (m *member) raftMessages() (sent []*raftpb.Message) {
 	for _, f := range m.peers {
 		p, r := &dlmv1.PeerMessage{}, &raftpb.Message{}
 		m.ok(p.UnmarshalVT(f.Data))
+		if len(p.GetRaft()) == 0 {
+			continue
+		}
 		m.ok(proto.Unmarshal(p.GetRaft(), r))
 		sent = append(sent, r)
 	}

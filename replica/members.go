@@ -97,6 +97,7 @@ func committedAlone(conf *raftpb.ConfState, id uint64, entries []*raftpb.Entry) 
 func (n *Node) setConf(conf *raftpb.ConfState) {
 	m := &n.members
 	m.conf = conf
+	n.detector.SetVoters(conf.GetVoters(), conf.GetVotersOutgoing())
 	m.former.out = m.former.out || n.wasMember(n.cfg.MemberID) // it may be started again
 	several := !alone(conf, n.cfg.MemberID) || len(conf.GetLearners()) > 0
 	if several && !n.peers.several {

@@ -62,8 +62,8 @@ type Config struct {
 	KeepAliveDelay time.Duration
 	// MarkDelay is how long the log rests before the last batch is marked as not torn. Default 1 s.
 	MarkDelay time.Duration
-	// Tick is the unit of raft's timeouts in a group of several voters: a leader is heard every tick, and given up after ten.
-	// Default 50 ms.
+	// Tick is the interval between a leader's heartbeats. The election timeout is at least ten ticks,
+	// and longer between distant members. Default 50 ms.
 	Tick time.Duration
 	// CompareEvery is how long changes of the lock table may go without the members of a group comparing their tables. They do so with each
 	// snapshot too. Default 1 h.
@@ -216,6 +216,7 @@ func Start(cfg Config, rec *wal.Recovered, now time.Duration) (*Node, error) {
 		MaxSizePerMsg:             1 << 20,
 		MaxCommittedSizePerReady:  64 << 20,
 		MaxInflightMsgs:           256,
+		MaxInflightBytes:          maxInflightBytes,
 		CheckQuorum:               true,
 		PreVote:                   true,
 		DisableProposalForwarding: true,
@@ -231,7 +232,7 @@ func Start(cfg Config, rec *wal.Recovered, now time.Duration) (*Node, error) {
 		forgotten: rec.Snapshot.Index, recovered: slices.Clone(contents.entries),
 	}
 	n.used = contents.used
-	n.detector, n.digests = failure.New(cfg.MemberID), digest.New(cfg.MemberID)
+	n.detector, n.digests = failure.New(cfg.MemberID, cfg.Tick, now), digest.New(cfg.MemberID)
 	n.front = frontend.New(frontend.Config{
 		EntryBytes: cfg.EntryBytes, MaxPending: cfg.MaxPending, ReadSlice: cfg.ReadSlice, ReadWindow: cfg.ReadWindow,
 		MaxWait: cfg.MaxWait, KeepAliveDelay: cfg.KeepAliveDelay,
@@ -322,7 +323,7 @@ type Effects struct {
 	Await []uint64
 	// Backup holds parts for those who make backups: at most one for each StartBackup and NextBackup.
 	Backup []BackupPart
-	// Peers are messages for the other members of the group, in order for each.
+	// Peers are messages for the other members.
 	Peers []PeerFrame
 	// Hangup: the node leads no more. Its caller closes every client's connection, so that clients find the new leader.
 	Hangup bool

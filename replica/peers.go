@@ -19,6 +19,9 @@ type peerSide struct {
 	tickAt  time.Duration // the next tick of raft's clock
 	hangup  bool          // for the next Flush
 
+	early      []earlyPreVote // at most one from each member
+	bulkWindow int            // see Node.bulkWindow
+
 	stopAt time.Duration // when the node was told to stop
 	move   move
 	heir   heir
@@ -52,10 +55,7 @@ func (n *Node) tick() {
 	case sick:
 		return // it hears the others, and stands for no election: it could not log a thing
 	}
-	n.rn.Tick()
-	if n.detector.Tick() {
-		n.suspectLeader()
-	}
+	n.tickElections()
 	if leads { // it may need the one that is behind to log its first entry
 		n.tellBehind()
 	}
@@ -63,25 +63,32 @@ func (n *Node) tick() {
 
 // send encodes a message for a peer, so that members share no memory.
 func (n *Node) send(m *raftpb.Message) {
+	n.trimProbe(m)
 	data, err := proto.Marshal(m)
 	if err != nil {
 		n.fail(fmt.Errorf("replica: %w", err))
 		return
 	}
-	n.tell(m.GetTo(), &dlmv1.PeerMessage{Raft: data, Committed: n.commitHint(m)})
+	n.post(PeerFrame{To: m.GetTo(), Bulk: isBulk(m)}, &dlmv1.PeerMessage{Raft: data, Committed: n.commitHint(m)})
 }
 
 func (n *Node) tell(to uint64, m *dlmv1.PeerMessage) { n.tellAt("", to, m) }
 
 // tellAt sends a message to a member whose address this one may know only from the leader.
 func (n *Node) tellAt(address string, to uint64, m *dlmv1.PeerMessage) {
+	n.post(PeerFrame{To: to, Address: address}, m)
+}
+
+// post completes a frame with its message, and queues it for the next Flush.
+func (n *Node) post(f PeerFrame, m *dlmv1.PeerMessage) {
 	m.Start = n.members.starts.own
 	data, err := m.MarshalVT()
 	if err != nil {
 		n.fail(fmt.Errorf("replica: %w", err))
 		return
 	}
-	n.peers.out = append(n.peers.out, PeerFrame{To: to, Data: data, Address: address})
+	f.Data, f.Bulk = data, f.Bulk || len(data) > maxControlBytes
+	n.peers.out = append(n.peers.out, f)
 }
 
 // ReceivePeer takes a message that arrived from another member.
@@ -101,6 +108,10 @@ func (n *Node) ReceivePeer(now time.Duration, from uint64, data []byte) {
 	case len(m.GetRaft()) > 0:
 		n.receiveRaft(from, m.GetRaft())
 		n.learnCommit(from, m.GetCommitted())
+	case m.GetPing() != 0:
+		n.answerPing(from, m.GetPing())
+	case m.GetPong() != nil:
+		n.detector.Pong(now, from, time.Duration(m.GetPong().GetPing()), time.Duration(m.GetPong().GetSyncNanos()))
 	case m.GetBehind() != nil:
 		n.behind(from, m.GetBehind())
 	case m.GetPull() != nil:
@@ -132,10 +143,8 @@ func (n *Node) receiveRaft(from uint64, data []byte) {
 		n.fail(fmt.Errorf("%w (member %x knows that this server had the log up to index %d, but the log ends at %d)", ErrRolledBack, from, commit, n.log.last))
 		return
 	}
-	_ = n.rn.Step(m) // an error says that the message was dropped
-	st := n.rn.BasicStatus()
-	voted := m.GetType() == raftpb.MessageType_MsgVote && st.GetVote() == from && st.GetTerm() == m.GetTerm()
-	if n.detector.Heard(n.now, from, m.GetTerm(), voted) {
+	n.stepPeer(m)
+	if n.detector.Heard(n.now, from, m.GetTerm(), m.GetType() == raftpb.MessageType_MsgHeartbeat) {
 		n.forgetLeader()
 	}
 }

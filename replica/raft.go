@@ -9,7 +9,6 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	dlmv1 "dlm/api/dlm/v1"
-	"dlm/replica/internal/failure"
 )
 
 // pump hands raft's output on until there is none: storage appends to the log side, committed entries to the lock table.
@@ -37,10 +36,7 @@ func (n *Node) pump() {
 			}
 		}
 		if rd.SoftState != nil {
-			st := n.rn.BasicStatus()
-			n.detector.LeaderChanged(n.now, failure.RaftState{
-				Leader: rd.Lead, Term: st.GetTerm(), Vote: st.GetVote(), Voters: n.members.conf.GetVoters(), HasPeers: n.peers.several,
-			})
+			n.detector.LeaderChanged(n.now, rd.Lead)
 			if rd.RaftState != raft.StateLeader {
 				n.followed()
 			}
@@ -51,6 +47,7 @@ func (n *Node) pump() {
 // step returns what raft attached to a finished storage message: to raft, or to the peer that waited for it.
 func (n *Node) step(responses []*raftpb.Message) {
 	for _, r := range responses {
+		n.noteVote(r)
 		if r.GetTo() != n.cfg.MemberID {
 			n.send(r)
 			continue
@@ -146,6 +143,7 @@ func (n *Node) applyEntry(e *raftpb.Entry) {
 		n.cfg.Observe(index, batch.GetStamp(), batch.GetRequests(), out)
 	}
 	n.files.write(out.Files)
+	n.resizeBulkWindow(own)
 	n.front.Route(own.asked, out)
 	if batch.GetMark() {
 		n.applyCheckpoint()

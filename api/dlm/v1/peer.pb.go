@@ -88,8 +88,7 @@ func (PeerPhase) EnumDescriptor() ([]byte, []int) {
 }
 
 // PeerMessage is one message from member to member. It may be lost, duplicated or delayed. Apart
-// from start, committed, ping and pong, at most one field is set. A member ignores fields that it does
-// not know.
+// from start and committed, exactly one field is set. A member ignores fields that it does not know.
 type PeerMessage struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// An encoded Raft message.

@@ -1,74 +1,87 @@
-// Package failure is a member's failure detector. It tracks which members respond, decides when the
-// leader has failed, and schedules this member's campaigns. Raft alone would wait for one to two
-// election timeouts.
+// Package failure is a member's failure detector and election timer. It measures the round trips to
+// the voters and their sync times, decides when the leader has failed, and schedules this member's
+// campaigns. Raft's own timeouts are fixed at its start, so only a leader ticks Raft.
 //
 //	the leader's process has exited (Lost) --+
-//	it was silent for ElectionTicks (Tick) --+--> forget it --> campaign in ID order until one wins
+//	it was silent for too long (Tick) -------+--> forget it --> campaign in ID order until one wins
 //
 // The detector never calls Raft. Its caller reports ticks, messages and leader changes, and acts on
 // the results. Forgetting the leader frees a member to vote, which Raft refuses while it knows one.
 // Members that still hear the leader ignore pre-votes, so one mistaken follower does no harm and
 // soon follows the leader again.
+//
+// timing.go has the measurements and the timeouts that follow from them, and campaign.go the rules
+// by which one failure costs one election.
 package failure
 
 import (
-	"cmp"
 	"slices"
 	"time"
 )
 
-// ElectionTicks is the election timeout, in ticks of replica.Config.Tick. The detector suspects a
-// leader after this much silence. Raft's own randomized timeout is one to two times as long.
+// ElectionTicks is the shortest election timeout, in ticks of replica.Config.Tick.
 const ElectionTicks = 10
+
+// maxLate is how long heartbeats from a leader that has exited count as late. One after that shows
+// that the leader is alive.
+const maxLate = 250 * time.Millisecond
 
 // Detector is one member's knowledge of the health of the others. It is not safe for concurrent
 // use.
 type Detector struct {
 	self   uint64
+	tick   time.Duration
+	voters []uint64 // in the order in which they campaign
+	peers  map[uint64]*peer
+	syncs  samples // durations of this member's log writes
+
 	leader uint64 // according to Raft; 0 = none
-	term   uint64 // of the current or last leader
 	silent int    // ticks since the leader's last message
 
-	suspected   leadership    // the last one that was considered failed
-	suspectedAt time.Duration // when it was suspected
-	vacant      bool          // the last leader is gone, and no new one is known
-	vacantSince time.Duration // when the vacancy began
-	campaignAt  time.Duration // this member's next campaign
-	rank        int           // the number of voters that campaign before this one
+	exited   leadership    // the last one whose process was seen to exit
+	exitedAt time.Duration // when it was
+	vacancy  vacancy       // valid while leader is 0
 
-	syncs    [5]time.Duration    // durations of the latest log writes
-	nextSync int                 // the index in syncs to overwrite next
-	lost     map[uint64]struct{} // members whose process has exited
+	ticks    uint64        // since the start
+	raftOwed time.Duration // time for which a leader has not ticked Raft yet
+}
 
-	ticks     uint64            // since the start
-	lastHeard map[uint64]uint64 // the value of ticks at each member's last message
+// peer is what is known of another member.
+type peer struct {
+	heard   bool   // it has sent a Raft message
+	heardAt uint64 // the value of ticks at the last one
+	lost    bool   // its process has exited since
+	path
 }
 
 // leadership is one member's time as the leader of one term. It ends with the process: a restarted
 // member can lead only in a later term.
 type leadership struct{ id, term uint64 }
 
-const (
-	// maxLate is how long messages from a suspected leader count as late. A message after that
-	// shows that the leader is alive.
-	maxLate = 250 * time.Millisecond
-	// campaignFor is how long a member repeats its campaign. After that a quorum is probably
-	// missing, and Raft's own timeouts take over.
-	campaignFor = time.Second
-	// campaignGap plus three syncs is the time that an election may take, and so separates two
-	// candidates.
-	campaignGap = 10 * time.Millisecond
-	// maxSync caps the estimated duration of a sync. defaultSync stands in for missing samples.
-	maxSync     = 100 * time.Millisecond
-	defaultSync = 3 * time.Millisecond
-	// electionGrace is how long a member that has just voted refrains from campaigning. The
-	// candidate was alive a moment ago, and on a busy machine needs much longer than its slot.
-	electionGrace = 250 * time.Millisecond
-)
+// New returns the detector of member self, which starts now and is ticked at the given interval.
+func New(self uint64, tick, now time.Duration) *Detector {
+	d := &Detector{self: self, tick: tick, peers: map[uint64]*peer{}}
+	d.vacancy = vacancy{since: now, campaignAt: now + ElectionTicks*tick} // there may be a leader
+	return d
+}
 
-// New returns the detector of member self.
-func New(self uint64) *Detector {
-	return &Detector{self: self, lost: map[uint64]struct{}{}, lastHeard: map[uint64]uint64{}}
+// SetVoters records who votes. outgoing are the former voters of a joint configuration.
+func (d *Detector) SetVoters(voters, outgoing []uint64) {
+	d.voters = slices.Sorted(slices.Values(voters))
+	for _, id := range slices.Sorted(slices.Values(outgoing)) {
+		if !slices.Contains(voters, id) {
+			d.voters = append(d.voters, id)
+		}
+	}
+}
+
+func (d *Detector) peer(id uint64) *peer {
+	p := d.peers[id]
+	if p == nil {
+		p = &peer{}
+		d.peers[id] = p
+	}
+	return p
 }
 
 // Leader returns the leader from the last LeaderChanged, or 0.
@@ -77,122 +90,73 @@ func (d *Detector) Leader() uint64 { return d.leader }
 // Ticks returns the number of calls to Tick.
 func (d *Detector) Ticks() uint64 { return d.ticks }
 
-// Lost records that a member's process has exited. It returns true if that member is the leader;
-// the caller must then call Suspect.
-func (d *Detector) Lost(id uint64) (leader bool) {
-	d.lost[id] = struct{}{}
-	return id == d.leader
+// LeaderChanged records Raft's current leader. If none is left, it schedules a campaign.
+func (d *Detector) LeaderChanged(now time.Duration, leader uint64) {
+	if leader == d.leader {
+		return
+	}
+	former := d.leader
+	if d.leader, d.silent = leader, 0; leader == 0 {
+		d.openVacancy(now, former)
+	}
+}
+
+// Lost records that a member's process has exited in the given term. It returns true if that member
+// is the leader; the caller must then make Raft forget it.
+func (d *Detector) Lost(now time.Duration, id, term uint64) (leader bool) {
+	d.peer(id).lost = true
+	if id != d.leader {
+		return false
+	}
+	d.exited, d.exitedAt = leadership{id, term}, now
+	return true
 }
 
 // Exited reports whether a member was lost and has not been heard since.
-func (d *Detector) Exited(id uint64) bool {
-	_, lost := d.lost[id]
-	return lost
-}
+func (d *Detector) Exited(id uint64) bool { return d.peer(id).lost }
 
-// Heard records a Raft message that Raft has already processed. voted says that it was a vote
-// request which this member granted. The result is true for a late message from the suspected
-// leader: Raft follows that leader again, and must be made to forget it once more.
-func (d *Detector) Heard(now time.Duration, from, term uint64, voted bool) (late bool) {
-	delete(d.lost, from)
-	d.lastHeard[from] = d.ticks
+// Heard records a Raft message that Raft has already processed. The result is true for a late
+// message from a leader that has exited: Raft follows that leader again, and must be made to forget
+// it once more. Only a heartbeat can refute the exit, because appends may have been queued for long.
+func (d *Detector) Heard(now time.Duration, from, term uint64, heartbeat bool) (late bool) {
+	if d.exited == (leadership{from, term}) {
+		if !heartbeat || now < d.exitedAt+maxLate {
+			return true
+		}
+		d.exited = leadership{}
+	}
+	p := d.peer(from)
+	p.heard, p.heardAt, p.lost = true, d.ticks, false
 	if from == d.leader {
 		d.silent = 0
 	}
-	if voted {
-		d.campaignAt = max(d.campaignAt, now+electionGrace) // a campaign now could depose the candidate
-	}
-	return d.suspected == (leadership{from, term}) && now < d.suspectedAt+maxLate
+	return false
 }
 
-// Tick counts one tick. It returns true if the leader has timed out; the caller must then call
-// Suspect.
+// Tick counts one tick. It returns true if the leader has timed out; the caller must then make Raft
+// forget it.
 func (d *Detector) Tick() (timedOut bool) {
 	d.ticks++
 	if d.leader == 0 || d.leader == d.self {
-		d.silent = 0
 		return false
 	}
 	d.silent++
-	return d.silent >= ElectionTicks
-}
-
-// Suspect records that the leader of the given term is considered failed. The caller must make Raft
-// forget that leader.
-func (d *Detector) Suspect(now time.Duration, term uint64) {
-	d.suspected, d.suspectedAt, d.silent = leadership{d.leader, term}, now, 0
-}
-
-// RaftState is what LeaderChanged needs to know of Raft.
-type RaftState struct {
-	Leader, Term, Vote uint64
-	Voters             []uint64
-	HasPeers           bool // the cluster has other members
-}
-
-// LeaderChanged records Raft's current leader. If none is left, it schedules a campaign: the voters
-// take turns in the order of their IDs.
-func (d *Detector) LeaderChanged(now time.Duration, st RaftState) {
-	if st.Leader == 0 && d.leader != 0 && st.HasPeers {
-		voters := slices.DeleteFunc(slices.Clone(st.Voters), func(id uint64) bool { return id == d.leader })
-		slices.Sort(voters)
-		d.vacant, d.vacantSince, d.rank = true, now, max(0, slices.Index(voters, d.self))
-		d.campaignAt = now + time.Duration(d.rank)*d.campaignSlot()
-		if st.Term > d.term && st.Vote != 0 {
-			d.campaignAt = now + electionGrace // a leadership transfer is in progress
-		}
-	}
-	d.vacant = d.vacant && st.Leader == 0
-	if d.leader = st.Leader; st.Leader != 0 {
-		d.term = st.Term
-	}
-}
-
-// CampaignAt returns the time of the next campaign, if one is scheduled.
-func (d *Detector) CampaignAt() (at time.Duration, ok bool) { return d.campaignAt, d.vacant }
-
-// CancelCampaign ends the campaigns for the current vacancy.
-func (d *Detector) CancelCampaign() { d.vacant = false }
-
-// CampaignDue reports whether it is this member's turn to campaign, and if so schedules the next one.
-func (d *Detector) CampaignDue(now time.Duration, voters []uint64) bool {
-	if d.vacant = d.vacant && now < d.vacantSince+campaignFor; !d.vacant || now < d.campaignAt {
-		return false
-	}
-	d.campaignAt = now + time.Duration(max(1, len(voters)-1)+d.rank)*d.campaignSlot() // the rank separates candidates that collided
-	return true
+	return time.Duration(d.silent)*d.tick >= d.silenceLimit(d.RoundTrip(d.leader))
 }
 
 // Healthy reports whether a member was heard within the election timeout and has not exited since.
 // Raft tracks this too, but resets it once per timeout.
 func (d *Detector) Healthy(id uint64) bool {
-	last, heard := d.lastHeard[id]
-	_, lost := d.lost[id]
-	return heard && !lost && d.ticks <= last+ElectionTicks
+	p := d.peer(id)
+	return p.heard && !p.lost && time.Duration(d.ticks-p.heardAt)*d.tick <= d.silenceLimit(d.RoundTrip(id))
 }
 
 // SilentTicks returns the ticks since a member's last message. heard is false if it has sent none
 // since the given value of Ticks.
 func (d *Detector) SilentTicks(id, since uint64) (ticks uint64, heard bool) {
-	last, heard := d.lastHeard[id]
-	if !heard || last < since {
+	p := d.peer(id)
+	if !p.heard || p.heardAt < since {
 		return 0, false
 	}
-	return d.ticks - last, true
-}
-
-// Synced records the duration of a log write.
-func (d *Detector) Synced(took time.Duration) {
-	d.syncs[d.nextSync] = took
-	d.nextSync = (d.nextSync + 1) % len(d.syncs)
-}
-
-// campaignSlot is the time that a candidate has before the next one campaigns.
-func (d *Detector) campaignSlot() time.Duration {
-	syncs := d.syncs
-	for i := range syncs {
-		syncs[i] = cmp.Or(syncs[i], defaultSync)
-	}
-	slices.Sort(syncs[:])
-	return campaignGap + 3*min(syncs[len(syncs)/2], maxSync)
+	return d.ticks - p.heardAt, true
 }

@@ -27,6 +27,9 @@ type Host interface {
 	// Admit returns why a new, valid request cannot be logged now, or REASON_OK.
 	Admit(r *dlmv1.Request) (reason dlmv1.Reason, detail string)
 
+	// BulkWindow returns how many bytes of large requests may be in flight. One always may.
+	BulkWindow() int
+
 	// Applied returns the index of the last applied entry.
 	Applied() uint64
 	// Stamp returns the current cluster time.
@@ -78,9 +81,14 @@ func New(cfg Config, table *core.Core, host Host) *Frontend {
 // leader proposed.
 type Proposal struct{ requests []*pending }
 
+// HasBulk reports whether the batch has a large request. Those come last.
+func (p Proposal) HasBulk() bool {
+	return len(p.requests) > 0 && p.requests[len(p.requests)-1].isBulk()
+}
+
 // BatchDue reports whether the waiting requests are worth a log entry.
 func (f *Frontend) BatchDue(now time.Duration) bool {
-	return f.requests.ready(now, f.cfg.KeepAliveDelay)
+	return f.requests.ready(now, f.cfg.KeepAliveDelay, f.host.BulkWindow())
 }
 
 // KeepAlivesDue returns when a batch is due, if only keep-alives are waiting.
@@ -92,7 +100,7 @@ func (f *Frontend) KeepAlivesDue() (at time.Duration, ok bool) {
 // TakeBatch moves the next requests and their callers into batch. The host passes the result to
 // Route once it has applied the batch.
 func (f *Frontend) TakeBatch(batch *dlmv1.Batch) Proposal {
-	asked := f.requests.take(f.cfg.EntryBytes)
+	asked := f.requests.take(f.cfg.EntryBytes, f.host.BulkWindow())
 	batch.Requests = make([]*dlmv1.Request, len(asked))
 	for i, p := range asked {
 		batch.Requests[i] = p.req
@@ -135,20 +143,22 @@ func (f *Frontend) Drain() (frames []Outgoing, await []uint64) {
 
 // Load is the amount of work inside the front end.
 type Load struct {
-	Connections int
-	Requests    int  // waiting for a batch or in flight; acquires in lock queues do not count
-	InFlight    int  // requests in batches that are not applied yet
-	AppendBytes int  // the approximate size of the appends among Requests
-	Reads       int  // pending, except watches and reads held back by flow control
-	ReadsWait   bool // some reads wait for a read index, or for it to be applied
-	ReadsReady  bool // ServeReads has more to serve now
+	Connections  int
+	Requests     int  // waiting for a batch or in flight; acquires in lock queues do not count
+	InFlight     int  // requests in batches that are not applied yet
+	BulkInFlight int  // the bytes of the large ones among them
+	AppendBytes  int  // the approximate size of the appends among Requests
+	Reads        int  // pending, except watches and reads held back by flow control
+	ReadsWait    bool // some reads wait for a read index, or for it to be applied
+	ReadsReady   bool // ServeReads has more to serve now
 }
 
 // Load returns the current load in constant time.
 func (f *Frontend) Load() Load {
 	return Load{
 		Connections: len(f.conns.live), Requests: f.requests.unlogged(), InFlight: f.requests.inFlight, AppendBytes: f.requests.appendBytes,
-		Reads: f.reads.count, ReadsWait: len(f.reads.groups)+len(f.reads.fresh) > 0, ReadsReady: len(f.reads.ready) > 0,
+		BulkInFlight: f.requests.bulkInFlight,
+		Reads:        f.reads.count, ReadsWait: len(f.reads.groups)+len(f.reads.fresh) > 0, ReadsReady: len(f.reads.ready) > 0,
 	}
 }
 

@@ -51,14 +51,21 @@ const (
 // delays a keep-alive.
 const bulkBytes = 16 << 10
 
+func (p *pending) isBulk() bool { return p.size > bulkBytes }
+
+// isUrgent reports whether a request is worth a batch of its own at any time.
+func (p *pending) isUrgent() bool { return !p.isBulk() && !isKeepAlive(p.req) }
+
 // requestTable holds all requests without a response, except acquires in lock queues.
 type requestTable struct {
 	open     map[seqID]*pending    // those with a sequence
 	keyed    map[identity]*pending // the others
 	small    []*pending            // waiting, in order of arrival
 	bulk     []*pending            // waiting and large, in order of arrival
-	urgent   int                   // waiting requests that are not keep-alives
+	urgent   int                   // waiting small requests that are not keep-alives
 	inFlight int                   // logged
+	// bulkInFlight is the size of the large requests that are logged.
+	bulkInFlight int
 	// appendBytes is the approximate size of the pending appends.
 	appendBytes int
 }
@@ -78,6 +85,9 @@ func (t *requestTable) find(id identity) *pending {
 func (t *requestTable) remove(p *pending) {
 	if p.state == logged {
 		t.inFlight--
+		if p.isBulk() {
+			t.bulkInFlight -= p.size
+		}
 	}
 	if p.state == done || t.inFlight < 0 {
 		panic(broken("request %+v is dealt with twice, or %d are on their way", p.id, t.inFlight))
@@ -108,12 +118,12 @@ func (t *requestTable) add(p *pending) {
 	if len(t.open)+len(t.keyed) == before {
 		panic(broken("request %+v waits twice", p.id))
 	}
-	if p.size > bulkBytes {
+	if p.isBulk() {
 		t.bulk = append(t.bulk, p)
 	} else {
 		t.small = append(t.small, p)
 	}
-	if !isKeepAlive(p.req) {
+	if p.isUrgent() {
 		t.urgent++
 	}
 	if p.req.GetAppend() != nil {
@@ -131,27 +141,35 @@ func (t *requestTable) keepAlivesSince() (time.Duration, bool) {
 }
 
 // ready says whether the waiting requests are worth a batch.
-func (t *requestTable) ready(now, delay time.Duration) bool {
-	if t.urgent > 0 {
+func (t *requestTable) ready(now, delay time.Duration, window int) bool {
+	if t.urgent > 0 || len(t.bulk) > 0 && t.fits(t.bulk[0], window) {
 		return true
 	}
 	since, ok := t.keepAlivesSince()
 	return ok && now >= since+delay
 }
 
-// take removes the requests of the next batch: at most about `limit` bytes, but at least one if any waits.
-func (t *requestTable) take(limit uint64) []*pending {
+// fits reports whether the window for large requests lets a request be logged now.
+func (t *requestTable) fits(p *pending, window int) bool {
+	return !p.isBulk() || t.bulkInFlight == 0 || p.size <= window-t.bulkInFlight
+}
+
+// take removes the requests of the next batch: at most about limit bytes, but at least one request
+// if any fits the window.
+func (t *requestTable) take(limit uint64, window int) []*pending {
 	out := make([]*pending, 0, len(t.small))
 	var bytes uint64
 	fill := func(line []*pending) (rest []*pending) {
 		for i, p := range line {
-			if len(out) > 0 && bytes+uint64(p.size) > limit {
+			if len(out) > 0 && bytes+uint64(p.size) > limit || !t.fits(p, window) {
 				return slices.Delete(line, 0, i)
 			}
 			bytes += uint64(p.size)
 			p.state = logged
 			t.inFlight++
-			if !isKeepAlive(p.req) {
+			if p.isBulk() {
+				t.bulkInFlight += p.size
+			} else if p.isUrgent() {
 				t.urgent--
 			}
 			out = append(out, p)
@@ -333,5 +351,5 @@ func (t *requestTable) refuseAll(f *Frontend, reason dlmv1.Reason, detail string
 		}
 	}
 	t.init()
-	t.small, t.bulk, t.urgent, t.inFlight, t.appendBytes = nil, nil, 0, 0, 0
+	t.small, t.bulk, t.urgent, t.inFlight, t.bulkInFlight, t.appendBytes = nil, nil, 0, 0, 0, 0
 }

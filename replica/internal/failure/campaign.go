@@ -1,0 +1,136 @@
+package failure
+
+import (
+	"slices"
+	"time"
+)
+
+// A second election follows when votes are split, or when a campaign begins while the votes of
+// another one are on their way. Three rules prevent both:
+//
+//  1. The voters campaign in turns, a round trip apart.
+//  2. A member that grants a pre-vote or a vote waits for that election's result. So does a
+//     candidate, which has voted for itself.
+//  3. If the pre-votes of two members with equal logs cross, the lower ID prevails.
+//
+// A member gives way to another, or prevails over it, once per term. Otherwise a member that can
+// send but not receive would keep all others from campaigning.
+
+const (
+	// campaignGap plus a round trip separates two turns.
+	campaignGap = 10 * time.Millisecond
+	// eagerFor is how long a member campaigns at each of its turns. After that a quorum is probably
+	// missing, and it campaigns once per election timeout.
+	eagerFor = time.Second
+	// minPatience is the least wait for an election's result. On a busy machine that takes much
+	// longer than the measurements suggest.
+	minPatience = 250 * time.Millisecond
+	// maxDoublings bounds how often failed elections double the wait, and maxPatience the result.
+	maxDoublings = 2
+	maxPatience  = 10 * time.Second
+)
+
+// vacancy is a time without a known leader.
+type vacancy struct {
+	since      time.Duration
+	former     uint64        // the last leader
+	campaignAt time.Duration // this member's next turn
+	waitUntil  time.Duration // it awaits an election's result until then
+	votes      int           // the elections in which it has voted
+
+	hadTurn   bool
+	openUntil time.Duration // its pre-vote requests are on their way until then
+	withdrawn bool          // it has given way since its last turn
+	settled   []leadership  // the rivals that it has given way to or prevailed over, by term
+}
+
+func (d *Detector) openVacancy(now time.Duration, former uint64) {
+	d.vacancy = vacancy{since: now, former: former}
+	d.vacancy.campaignAt = now + time.Duration(d.rank())*d.turn()
+}
+
+// rank returns the number of voters that campaign before this one.
+func (d *Detector) rank() (rank int) {
+	for _, id := range d.voters {
+		if id == d.self {
+			break
+		}
+		if id != d.vacancy.former && !d.Exited(id) {
+			rank++
+		}
+	}
+	return rank
+}
+
+// turn is the time that a pre-vote takes. It involves no disk.
+func (d *Detector) turn() time.Duration { return campaignGap + d.farthest(d.vacancy.former) }
+
+// CampaignAt returns the time of the next campaign, if one is scheduled.
+func (d *Detector) CampaignAt() (at time.Duration, ok bool) {
+	return max(d.vacancy.campaignAt, d.vacancy.waitUntil), d.leader == 0 && slices.Contains(d.voters, d.self)
+}
+
+// CampaignDue reports whether it is this member's turn to campaign, and if so schedules the next one.
+func (d *Detector) CampaignDue(now time.Duration) bool {
+	if at, ok := d.CampaignAt(); !ok || now < at {
+		return false
+	}
+	v, turn := &d.vacancy, d.turn()
+	pause := time.Duration(max(2, len(d.voters)-1)) * turn
+	if now >= v.since+eagerFor {
+		pause = max(pause, ElectionTicks*d.tick)
+	}
+	v.campaignAt = now + pause + time.Duration(d.rank())*turn // the rank separates candidates that collided
+	v.hadTurn, v.withdrawn = true, false
+	return true
+}
+
+// Campaigned records that this member has asked for pre-votes.
+func (d *Detector) Campaigned(now time.Duration) { d.vacancy.openUntil = now + 2*d.turn() }
+
+// Prevails reports whether to ignore the pre-vote request of a rival whose log is as long as this
+// member's. The rival is about to receive this member's request, and will give way.
+func (d *Detector) Prevails(now time.Duration, rival, term uint64) bool {
+	v := &d.vacancy
+	return d.leader == 0 && now < v.openUntil && !v.withdrawn && d.self < rival && v.settle(rival, term)
+}
+
+// GrantedPreVote records that this member supports a rival, and gives way to it.
+func (d *Detector) GrantedPreVote(now time.Duration, rival, term uint64) {
+	if v := &d.vacancy; d.leader == 0 && v.settle(rival, term) {
+		v.withdrawn = true
+		d.await(now)
+	}
+}
+
+// Withdrawn reports whether to ignore the pre-votes that this member is granted.
+func (d *Detector) Withdrawn() bool { return d.vacancy.withdrawn }
+
+// RejectedPreVote records that a rival is behind this member, which need not wait for it any longer.
+func (d *Detector) RejectedPreVote(now time.Duration) {
+	if v := &d.vacancy; !v.hadTurn && v.former != 0 {
+		v.campaignAt = min(v.campaignAt, now)
+	}
+}
+
+// Voted records that this member's vote, for itself or another, has become durable.
+func (d *Detector) Voted(now time.Duration) {
+	d.await(now)
+	d.vacancy.votes++
+}
+
+// await postpones this member's campaigns until the election in progress must have ended.
+func (d *Detector) await(now time.Duration) {
+	v := &d.vacancy
+	patience := min(max(minPatience, d.QuorumTime(now))<<min(v.votes, maxDoublings), maxPatience)
+	v.waitUntil = max(v.waitUntil, now+patience+time.Duration(d.rank())*d.turn())
+}
+
+// settle reports whether this is the first contest with a rival for a term.
+func (v *vacancy) settle(rival, term uint64) bool {
+	if slices.Contains(v.settled, leadership{rival, term}) {
+		return false
+	}
+	v.settled = append(slices.DeleteFunc(v.settled, func(l leadership) bool { return l.id == rival }), leadership{rival, term})
+	return true
+}

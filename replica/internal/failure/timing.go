@@ -1,0 +1,132 @@
+package failure
+
+import (
+	"slices"
+	"time"
+)
+
+const (
+	pingEvery = time.Second
+	// surprise is the least deviation of a round trip that has the next one measured at once.
+	surprise = 20 * time.Millisecond
+	// reportLasts is how long a voter's sync time counts after its last pong.
+	reportLasts = 3 * pingEvery
+	// maxRoundTrip and maxSync cap the samples, and so the timeouts.
+	maxRoundTrip = time.Second
+	maxSync      = 2 * time.Second
+)
+
+// samples are the latest measurements of a duration.
+type samples struct {
+	ring   [5]time.Duration
+	count  int
+	latest time.Duration
+	median time.Duration // the lower one; 0 without samples
+}
+
+func (s *samples) add(d time.Duration) {
+	s.ring[s.count%len(s.ring)] = d
+	s.count++
+	sorted, n := s.ring, min(s.count, len(s.ring))
+	slices.Sort(sorted[:n])
+	s.latest, s.median = d, sorted[(n-1)/2]
+}
+
+// path holds the measurements of one peer. Members of release d087ab7 answer no pings, and count as
+// near and fast.
+type path struct {
+	roundTrips samples
+	sync       time.Duration // as it last reported
+	pingAt     time.Duration // when the next ping is due
+	pongAt     time.Duration // when the last sample was taken
+}
+
+// Pings returns the voters that are due for a ping.
+func (d *Detector) Pings(now time.Duration) (due []uint64) {
+	for _, id := range d.voters {
+		if p := d.peer(id); id != d.self && now >= p.pingAt {
+			p.pingAt = now + pingEvery
+			due = append(due, id)
+		}
+	}
+	return due
+}
+
+// Pong records the response to a ping that was sent at the given time, and the peer's sync time.
+func (d *Detector) Pong(now time.Duration, from uint64, sent, sync time.Duration) {
+	p := d.peer(from)
+	// At most one sample per round trip, so that a pause of either process yields a single outlier.
+	if sent < p.pongAt || sent > now {
+		return
+	}
+	took := min(now-sent, maxRoundTrip)
+	p.roundTrips.add(took)
+	p.sync, p.pongAt = min(max(sync, 0), maxSync), now
+	usual := p.roundTrips.median
+	if p.roundTrips.count < 3 || (took-usual).Abs() > max(surprise, max(took, usual)/2) {
+		p.pingAt = now
+	}
+}
+
+// RoundTrip returns the usual round-trip time to a member, or 0 if it is unknown.
+func (d *Detector) RoundTrip(id uint64) time.Duration { return d.peer(id).roundTrips.median }
+
+// Synced records the duration of a log write.
+func (d *Detector) Synced(took time.Duration) { d.syncs.add(min(took, maxSync)) }
+
+// SyncTime returns how long this member's next log write may take.
+func (d *Detector) SyncTime() time.Duration { return max(d.syncs.median, d.syncs.latest) }
+
+// farthest returns the longest round trip to a voter. A quorum may need any of them.
+func (d *Detector) farthest(except uint64) (roundTrip time.Duration) {
+	for _, id := range d.voters {
+		if id != except {
+			roundTrip = max(roundTrip, d.RoundTrip(id))
+		}
+	}
+	return roundTrip
+}
+
+// slowest returns the longest sync time among the voters that respond.
+func (d *Detector) slowest(now time.Duration) time.Duration {
+	sync := d.SyncTime()
+	for _, id := range d.voters {
+		if p := d.peer(id); !p.lost && now < p.pongAt+reportLasts {
+			sync = max(sync, p.sync)
+		}
+	}
+	return sync
+}
+
+// silenceLimit is how long a member at the given distance may be silent. Four round trips let TCP
+// retransmit a heartbeat twice. Disks do not count, because no heartbeat waits for one.
+func (d *Detector) silenceLimit(roundTrip time.Duration) time.Duration {
+	return max(ElectionTicks*d.tick, 4*roundTrip)
+}
+
+// QuorumTime returns how long a quorum may take to make something durable and say so, with a
+// margin: a vote is written twice, and may wait for a write in progress.
+func (d *Detector) QuorumTime(now time.Duration) time.Duration {
+	return 2*d.farthest(0) + 4*d.slowest(now)
+}
+
+// ElectionTimeout returns how long an election or a leadership transfer may take.
+func (d *Detector) ElectionTimeout(now time.Duration) time.Duration {
+	return max(d.silenceLimit(d.farthest(0)), d.QuorumTime(now))
+}
+
+// RaftTickDue is called at each tick of a leader, and reports whether to tick Raft too. Raft checks
+// its quorum and aborts a transfer after ElectionTicks of its ticks, which are thus stretched to
+// the measured timeout.
+func (d *Detector) RaftTickDue(now time.Duration, transferring bool) bool {
+	timeout := d.silenceLimit(d.farthest(0))
+	if transferring {
+		timeout = d.ElectionTimeout(now)
+	}
+	interval := timeout / ElectionTicks
+	if d.raftOwed += d.tick; d.raftOwed < interval {
+		return false
+	}
+	d.raftOwed %= interval
+	return true
+}
