@@ -1,6 +1,7 @@
 package grpcserver
 
 import (
+	"slices"
 	"sync"
 
 	dlmv1 "dlm/api/dlm/v1"
@@ -46,15 +47,36 @@ const (
 	eventAbort      // end now
 )
 
-// inbox is what has arrived for the node goroutine. Frames are limited by their bytes: who brings one more waits. Everything
-// else is limited by its nature (one for each connection, one for each task) and never waits.
+// budget is a class of events whose bytes are limited together. Each has the whole limit, so that
+// neither clients nor large appends keep a heartbeat or a vote waiting.
+type budget int
+
+const (
+	clientBudget budget = iota
+	bulkBudget
+	controlBudget
+	budgets
+)
+
+func (e *event) budget() budget {
+	switch {
+	case e.kind != eventPeer:
+		return clientBudget
+	case len(e.data) > replica.MaxControlBytes:
+		return bulkBudget
+	}
+	return controlBudget
+}
+
+// inbox holds the events for the node goroutine. Frames and members' messages are limited by their
+// bytes, and wait for space. Other events are few by nature, and never wait.
 type inbox struct {
 	wake chan struct{} // holds one token if events is not empty, or after a nudge
 
 	mu     sync.Mutex
 	space  sync.Cond // signalled when bytes falls or closed is set
 	events []event
-	bytes  int64 // of the frames in events; above limit only by one frame for each who did not have to wait
+	bytes  [budgets]int64 // of the events; above limit by at most one event
 	limit  int64
 	closed bool
 }
@@ -72,13 +94,14 @@ func (b *inbox) put(e event) bool {
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	for e.cost > 0 && b.bytes >= b.limit && !b.closed {
+	used := &b.bytes[e.budget()]
+	for e.cost > 0 && *used >= b.limit && !b.closed {
 		b.space.Wait()
 	}
 	if b.closed {
 		return false
 	}
-	b.bytes += e.cost
+	*used += e.cost
 	b.events = append(b.events, e)
 	if len(b.events) == 1 {
 		b.nudge()
@@ -102,10 +125,10 @@ func (b *inbox) take(reuse []event) []event {
 	defer b.mu.Unlock()
 	taken := b.events
 	b.events = reuse[:0]
-	if b.bytes >= b.limit {
+	if slices.Max(b.bytes[:]) >= b.limit {
 		b.space.Broadcast()
 	}
-	b.bytes = 0
+	clear(b.bytes[:])
 	select {
 	case <-b.wake:
 	default:

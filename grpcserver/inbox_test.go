@@ -65,3 +65,17 @@ func TestInboxLimitsFramesAndNothingElse(t *testing.T) {
 		}
 	})
 }
+
+// A put that had to wait would deadlock the bubble.
+func TestHeartbeatsPassAFullInbox(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const limit = 1 << 20
+		b := newInbox(limit)
+		b.put(event{kind: eventFrame, cost: limit})
+		b.put(event{kind: eventPeer, data: make([]byte, limit), cost: limit})
+		b.put(event{kind: eventPeer, data: make([]byte, 40), cost: 40})
+		if got := len(b.take(nil)); got != 3 {
+			t.Errorf("took %d events", got)
+		}
+	})
+}

@@ -14,8 +14,8 @@ import (
 // so the leader proposes no more large requests at once than its links carry in a short time.
 
 const (
-	// maxControlBytes is the size above which any message counts as bulk.
-	maxControlBytes = 4 << 10
+	// MaxControlBytes is the size above which any message counts as bulk.
+	MaxControlBytes = 4 << 10
 	// maxInflightBytes bounds the entries that are on their way to one follower.
 	maxInflightBytes = 8 << 20
 	// bulkDelay is how much large requests may add to a commit, if there are several of them.
@@ -34,7 +34,7 @@ func (n *Node) trimProbe(m *raftpb.Message) {
 	for _, e := range m.GetEntries() {
 		bytes += len(e.GetData())
 	}
-	if bytes <= maxControlBytes {
+	if bytes <= MaxControlBytes {
 		return
 	}
 	n.rn.WithProgress(func(id uint64, _ raft.ProgressType, pr tracker.Progress) {

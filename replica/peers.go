@@ -87,7 +87,7 @@ func (n *Node) post(f PeerFrame, m *dlmv1.PeerMessage) {
 		n.fail(fmt.Errorf("replica: %w", err))
 		return
 	}
-	f.Data, f.Bulk = data, f.Bulk || len(data) > maxControlBytes
+	f.Data, f.Bulk = data, f.Bulk || len(data) > MaxControlBytes
 	n.peers.out = append(n.peers.out, f)
 }
 

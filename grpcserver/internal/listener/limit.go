@@ -26,7 +26,7 @@ const (
 	Overflow = 8
 	// memberSlots is how many connections of members do not count against the limit. A leader that
 	// is full of clients must stay reachable for them.
-	memberSlots = 12
+	memberSlots = 20
 	// RefusalTime is how long a connection stays open to be refused.
 	RefusalTime = time.Second
 	// FewFiles is the descriptor limit below which the server warns.

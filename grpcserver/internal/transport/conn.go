@@ -78,14 +78,14 @@ func (c *conn) isClosed() bool {
 	}
 }
 
-// run sends what arrives in queue, which may be nil, and delivers what it receives. It returns the
-// first error, after the connection is closed.
-func (c *conn) run(ctx context.Context, queue <-chan []byte, deliver func([]byte) bool) error {
+// run sends what arrives in the queues, and delivers what it receives. It returns the first error,
+// after the connection is closed.
+func (c *conn) run(ctx context.Context, q queues, deliver func([]byte) bool) error {
 	defer context.AfterFunc(ctx, c.close)()
 	written := make(chan error, 1)
 	go func() {
 		defer c.close()
-		written <- c.write(queue)
+		written <- c.write(q)
 	}()
 	err := c.read(deliver)
 	writerFirst := c.isClosed()
@@ -96,7 +96,7 @@ func (c *conn) run(ctx context.Context, queue <-chan []byte, deliver func([]byte
 	return err
 }
 
-func (c *conn) write(queue <-chan []byte) error {
+func (c *conn) write(q queues) error {
 	legacy := admission.Legacy(c.peer)
 	var tick <-chan time.Time
 	if !legacy {
@@ -105,7 +105,20 @@ func (c *conn) write(queue <-chan []byte) error {
 		tick = ticker.C
 	}
 	w := bufio.NewWriterSize(c.stream, bufferSize)
+	message := func(data []byte) error {
+		if legacy {
+			_ = c.stream.SetWriteDeadline(time.Now().Add(legacyWriteTimeout))
+		}
+		if err := writeFrame(w, data); err != nil || len(q.control)+len(q.bulk) > 0 {
+			return err
+		}
+		return w.Flush()
+	}
 	for {
+		bulk := q.bulk
+		if len(q.control) > 0 {
+			bulk = nil // control messages go first
+		}
 		var err error
 		select {
 		case <-c.closed:
@@ -114,13 +127,10 @@ func (c *conn) write(queue <-chan []byte) error {
 			err = c.writeKeepAlive(w)
 		case <-c.urgent:
 			err = c.writeKeepAlive(w)
-		case data := <-queue:
-			if legacy {
-				_ = c.stream.SetWriteDeadline(time.Now().Add(legacyWriteTimeout))
-			}
-			if err = writeFrame(w, data); err == nil && len(queue) == 0 {
-				err = w.Flush()
-			}
+		case data := <-q.control:
+			err = message(data)
+		case data := <-bulk:
+			err = message(data)
 		}
 		if err != nil {
 			return err

@@ -7,12 +7,15 @@
 // A [Mesh] keeps one link to every other member. A link is keyed by member ID, not by address: it
 // tries every address known for the member and keeps the connection on which that member answers.
 // Both ends send keep-alives and drop a silent connection, so recovery from a partition never waits
-// for TCP's retransmission backoff. Messages may be lost, but those that arrive on one connection
-// keep their order.
+// for TCP's retransmission backoff.
+//
+// A link has two connections: one for bulk data, and one for heartbeats, votes and other control
+// messages, which thus wait neither in a queue nor in a socket buffer behind a large append.
+// Messages may be lost, but those that arrive on one connection keep their order.
 //
 // At most one process speaks for a member. A process that claims a member ID is refused while the
 // process that had it still answers a challenge.
 //
 // Servers of release d087ab7 send neither hellos nor keep-alives. They are recognized in the
-// handshake, and their connections rely on TCP to detect failures.
+// handshake, get a single connection, and rely on TCP to detect failures.
 package transport

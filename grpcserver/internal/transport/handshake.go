@@ -44,13 +44,8 @@ const (
 
 var _ = [1]struct{}{}[len(PeerPreface)-len(wire.Preface)] // the listener reads one length for all
 
-const (
-	// dialTimeout is no longer than TCP's first retransmission, so that a host that returns gets a
-	// fresh SYN within a second.
-	dialTimeout = time.Second
-	// handshakeTimeout allows for TLS and the hellos, three round trips, and for a challenge.
-	handshakeTimeout = 4 * time.Second
-)
+// handshakeTimeout allows for TLS and the hellos, three round trips, and for a challenge.
+const handshakeTimeout = 4 * time.Second
 
 var (
 	errWrongSecret = errors.New("it does not have the same peer secret")

@@ -15,7 +15,11 @@ import (
 // dial opens a peer connection and exchanges hellos. wanted is the member that should answer, or 0
 // for a probe. named says that the endpoint is one of the addresses to join.
 func (m *Mesh) dial(ctx context.Context, endpoint string, wanted uint64, named bool) (*conn, error) {
-	raw, err := m.connect(ctx, endpoint)
+	connect := m.connect
+	if wanted != 0 {
+		connect = m.connectPatiently
+	}
+	raw, err := connect(ctx, endpoint)
 	if err != nil {
 		return nil, err
 	}
@@ -49,12 +53,6 @@ func (m *Mesh) dial(ctx context.Context, endpoint string, wanted uint64, named b
 		err = errClosed
 	}
 	return c, err
-}
-
-func (m *Mesh) connect(ctx context.Context, endpoint string) (net.Conn, error) {
-	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
-	defer cancel()
-	return m.network.DialContext(ctx, "tcp", endpoint)
 }
 
 // meet tells the host of an encounter, and remembers where a member was found.
@@ -116,7 +114,7 @@ func (m *Mesh) Accept(in Incoming, established func() bool) error {
 	}
 	defer m.release(l, c)
 	if err == nil && established() {
-		_ = c.run(m.ctx, nil, func(data []byte) bool { return m.host.Deliver(l.member, data) })
+		_ = c.run(m.ctx, queues{}, func(data []byte) bool { return m.host.Deliver(l.member, data) })
 	}
 	return err
 }

@@ -7,8 +7,10 @@ import (
 	"fmt"
 	"os"
 	"slices"
+	"sync"
 	"time"
 
+	"dlm/replica"
 	"dlm/replica/admission"
 )
 
@@ -20,11 +22,21 @@ const (
 	retryPause = 2 * time.Millisecond
 )
 
+// queues hold the messages for one connection. A nil queue is not that connection's.
+type queues struct{ control, bulk chan []byte }
+
+// discard empties a queue whose messages are stale. The node repeats what it still needs.
+func discard(queue <-chan []byte) {
+	for range len(queue) {
+		<-queue
+	}
+}
+
 // link sends to one member.
 type link struct {
 	mesh   *Mesh
 	member uint64
-	queue  chan []byte
+	queues queues
 	wake   chan struct{} // there is reason to dial now
 
 	// Guarded by mesh.mu.
@@ -44,14 +56,19 @@ type link struct {
 
 func newLink(m *Mesh, member uint64) *link {
 	return &link{
-		mesh: m, member: member, queue: make(chan []byte, queueLength), wake: make(chan struct{}, 1),
-		conns: map[*conn]struct{}{}, resolved: map[string][]string{},
+		mesh: m, member: member, wake: make(chan struct{}, 1),
+		queues: queues{control: make(chan []byte, queueLength), bulk: make(chan []byte, queueLength)},
+		conns:  map[*conn]struct{}{}, resolved: map[string][]string{},
 	}
 }
 
-func (l *link) send(data []byte) {
+func (l *link) send(f replica.PeerFrame) {
+	queue := l.queues.control
+	if f.Bulk {
+		queue = l.queues.bulk
+	}
 	select {
-	case l.queue <- data:
+	case queue <- f.Data:
 	default:
 	}
 }
@@ -95,8 +112,8 @@ func (l *link) run() {
 			m.log.Info("reached another member again", "member", l.name(), "address", c.endpoint)
 		}
 		began := time.Now()
-		err := c.run(m.ctx, l.queue, func([]byte) bool { return true })
-		m.release(l, c)
+		err := l.serve(c)
+		discard(l.queues.bulk) // appends after a gap would be rejected
 		// Dial again at once, but back off from a peer that keeps closing new connections.
 		if pause = min(2*pause+retryPause, RedialEvery); time.Since(began) > RedialEvery {
 			pause = 0
@@ -105,6 +122,37 @@ func (l *link) run() {
 			l.exit = exitDetector{endpoint: c.endpoint, since: time.Now()}
 		}
 	}
+}
+
+// serve sends control messages on a connection, and bulk data on a second one to the same endpoint.
+// The two end together, so a member that gets heartbeats also gets entries. A legacy server gets
+// everything on the first.
+func (l *link) serve(c *conn) error {
+	if admission.Legacy(c.peer) {
+		return l.transmit(l.mesh.ctx, c, l.queues)
+	}
+	ctx, end := context.WithCancelCause(l.mesh.ctx)
+	var bulk sync.WaitGroup
+	bulk.Go(func() {
+		a := l.dial(ctx, c.endpoint)
+		if a.err == nil {
+			a.err = l.transmit(ctx, a.conn, queues{bulk: l.queues.bulk})
+		}
+		end(a.err)
+	})
+	end(l.transmit(ctx, c, queues{control: l.queues.control}))
+	bulk.Wait()
+	return context.Cause(ctx)
+}
+
+func (l *link) transmit(ctx context.Context, c *conn, q queues) error {
+	defer l.mesh.release(l, c)
+	return c.run(ctx, q, func([]byte) bool { return true })
+}
+
+func (l *link) discardQueued() {
+	discard(l.queues.control)
+	discard(l.queues.bulk)
 }
 
 func (l *link) name() string { return fmt.Sprintf("%016x", l.member) }
@@ -143,7 +191,7 @@ func (l *link) connect(pause time.Duration) *conn {
 			}
 		})
 	}
-	timer := time.NewTimer(pause)
+	began, timer := time.Now(), time.NewTimer(pause)
 	defer timer.Stop()
 	for {
 		select {
@@ -153,6 +201,9 @@ func (l *link) connect(pause time.Duration) *conn {
 		case <-timer.C:
 			if l.mesh.dropIdle(l) {
 				return nil
+			}
+			if time.Since(began) > dialTimeout {
+				l.discardQueued()
 			}
 		case a := <-results:
 			delete(lookups, a.lookup)
@@ -227,8 +278,6 @@ func (l *link) failed(a attempt) bool {
 		l.failing = true
 		m.log.Warn("cannot reach another member", "member", l.name(), "address", cmp.Or(a.dialed, a.lookup), "error", a.err)
 	}
-	for range len(l.queue) { // these are stale, and the node repeats what it still needs
-		<-l.queue
-	}
+	l.discardQueued()
 	return false
 }

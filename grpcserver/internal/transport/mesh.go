@@ -91,11 +91,11 @@ func (m *Mesh) Send(frames []replica.PeerFrame) {
 	for _, f := range frames {
 		if f.To == 0 {
 			for _, l := range m.links {
-				l.send(f.Data)
+				l.send(f)
 			}
 		} else if l := m.link(f.To); l != nil {
 			l.note(&l.hinted, f.Address)
-			l.send(f.Data)
+			l.send(f)
 		}
 	}
 }

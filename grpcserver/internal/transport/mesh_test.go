@@ -30,6 +30,7 @@ type pipes struct {
 	lookup    time.Duration
 	blackhole *atomic.Bool // of the connections made so far
 	processes uint64
+	dialTakes time.Duration
 }
 
 func withPipes(t *testing.T, test func(*pipes)) {
@@ -71,10 +72,15 @@ func (c lossy) Close() error {
 	return c.Conn.Close()
 }
 
-func (p *pipes) DialContext(_ context.Context, _, address string) (net.Conn, error) {
+func (p *pipes) DialContext(ctx context.Context, _, address string) (net.Conn, error) {
 	p.mu.Lock()
-	s, drops := p.servers[address], p.blackhole
+	s, drops, takes := p.servers[address], p.blackhole, p.dialTakes
 	p.mu.Unlock()
+	select {
+	case <-time.After(takes):
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
 	if s == nil || s.ctx.Err() != nil {
 		return nil, syscall.ECONNREFUSED
 	}
@@ -132,7 +138,13 @@ func (s *server) Met(e admission.Encounter) error {
 	return nil
 }
 
+// slowMessage takes a second to receive.
+const slowMessage = "slow"
+
 func (s *server) Deliver(_ uint64, data []byte) bool {
+	if string(data) == slowMessage {
+		time.Sleep(time.Second)
+	}
 	s.notes.Lock()
 	defer s.notes.Unlock()
 	s.got = append(s.got, string(data))
@@ -180,6 +192,46 @@ func TestSilentConnectionIsReplaced(t *testing.T) {
 			p.t.Error("silence was taken for an exit")
 		}
 	})
+}
+
+func TestControlOvertakesBulk(t *testing.T) {
+	withPipes(t, func(p *pipes) {
+		b, a := p.start(1, 2, addressB), p.start(1, 1, addressA, at(2, addressB))
+		time.Sleep(time.Second)
+		a.Send([]replica.PeerFrame{{To: 2, Data: []byte(slowMessage), Bulk: true}, {To: 2, Data: []byte("next"), Bulk: true}})
+		if !a.reaches(b, time.Millisecond) {
+			p.t.Error("a control message waits behind bulk data")
+		}
+		if got, _, _ := b.after(time.Second); !slices.Equal(got, []string{"hello", slowMessage, "next"}) {
+			p.t.Errorf("received %q", got)
+		}
+	})
+}
+
+func TestSlowPathIsConnected(t *testing.T) {
+	withPipes(t, func(p *pipes) {
+		p.dialTakes = 2 * dialTimeout
+		b, a := p.start(1, 2, addressB), p.start(1, 1, addressA, at(2, addressB))
+		if !a.reaches(b, p.dialTakes) {
+			p.t.Error("no link")
+		}
+	})
+}
+
+func TestHealedPathIsFoundSoon(t *testing.T) {
+	for outage := 5 * time.Second; outage < 10*time.Second; outage += 170 * time.Millisecond {
+		withPipes(t, func(p *pipes) {
+			p.dialTakes = time.Hour
+			b, a := p.start(1, 2, addressB), p.start(1, 1, addressA, at(2, addressB))
+			time.Sleep(outage)
+			p.mu.Lock()
+			p.dialTakes = 0
+			p.mu.Unlock()
+			if !a.reaches(b, synEvery+RedialEvery) {
+				p.t.Errorf("no link after an outage of %v", outage)
+			}
+		})
+	}
 }
 
 // The name lists a dead address, another member and another cluster first, and resolves slowly.
@@ -240,7 +292,7 @@ func TestStaleKeepAliveProvesNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		here, there := net.Pipe()
 		c := newConn(here, here, &dlmv1.PeerHello{Process: 1}, "")
-		go func() { _ = c.run(t.Context(), nil, nil) }()
+		go func() { _ = c.run(t.Context(), queues{}, nil) }()
 		go func() { _, _ = io.Copy(io.Discard, there) }()
 		go func() { _, _ = there.Write(slices.Concat(bytes.Repeat([]byte{0xff}, 4), make([]byte, 8))) }()
 		if alive, err := c.alive(t.Context()); alive || err != nil {
