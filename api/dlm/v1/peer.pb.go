@@ -978,7 +978,8 @@ func (x *PeerBehind) GetAny() bool {
 	return false
 }
 
-// PeerPull requests a piece of a snapshot, or of one of its files.
+// PeerPull requests a piece of a snapshot, or ranges of data files. A pull for a file that names no
+// snapshot asks for blocks that are corrupt on the sender's disk.
 type PeerPull struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The snapshot's log index; 0 = the newest snapshot, if its index is at least `least`.
@@ -990,7 +991,13 @@ type PeerPull struct {
 	TailCrc uint32 `protobuf:"varint,5,opt,name=tail_crc,json=tailCrc,proto3" json:"tail_crc,omitempty"`
 	Offset  uint64 `protobuf:"varint,6,opt,name=offset,proto3" json:"offset,omitempty"`
 	// See PeerBehind.
-	Any           bool `protobuf:"varint,7,opt,name=any,proto3" json:"any,omitempty"`
+	Any bool `protobuf:"varint,7,opt,name=any,proto3" json:"any,omitempty"`
+	// How many bytes are wanted from offset on; 0 = 256 KiB.
+	Bytes uint64 `protobuf:"varint,8,opt,name=bytes,proto3" json:"bytes,omitempty"`
+	// Ranges of further files.
+	More []*PeerRange `protobuf:"bytes,9,rep,name=more,proto3" json:"more,omitempty"`
+	// The pull is sent again after a silence. If this copy is answered first, pulls were lost.
+	Resent        bool `protobuf:"varint,10,opt,name=resent,proto3" json:"resent,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1074,23 +1081,127 @@ func (x *PeerPull) GetAny() bool {
 	return false
 }
 
+func (x *PeerPull) GetBytes() uint64 {
+	if x != nil {
+		return x.Bytes
+	}
+	return 0
+}
+
+func (x *PeerPull) GetMore() []*PeerRange {
+	if x != nil {
+		return x.More
+	}
+	return nil
+}
+
+func (x *PeerPull) GetResent() bool {
+	if x != nil {
+		return x.Resent
+	}
+	return false
+}
+
+// PeerRange is a range of a data file. The fields are those of PeerPull.
+type PeerRange struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	File          uint64                 `protobuf:"varint,1,opt,name=file,proto3" json:"file,omitempty"`
+	Length        uint64                 `protobuf:"varint,2,opt,name=length,proto3" json:"length,omitempty"`
+	TailCrc       uint32                 `protobuf:"varint,3,opt,name=tail_crc,json=tailCrc,proto3" json:"tail_crc,omitempty"`
+	Offset        uint64                 `protobuf:"varint,4,opt,name=offset,proto3" json:"offset,omitempty"`
+	Bytes         uint64                 `protobuf:"varint,5,opt,name=bytes,proto3" json:"bytes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PeerRange) Reset() {
+	*x = PeerRange{}
+	mi := &file_dlm_v1_peer_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PeerRange) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PeerRange) ProtoMessage() {}
+
+func (x *PeerRange) ProtoReflect() protoreflect.Message {
+	mi := &file_dlm_v1_peer_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PeerRange.ProtoReflect.Descriptor instead.
+func (*PeerRange) Descriptor() ([]byte, []int) {
+	return file_dlm_v1_peer_proto_rawDescGZIP(), []int{11}
+}
+
+func (x *PeerRange) GetFile() uint64 {
+	if x != nil {
+		return x.File
+	}
+	return 0
+}
+
+func (x *PeerRange) GetLength() uint64 {
+	if x != nil {
+		return x.Length
+	}
+	return 0
+}
+
+func (x *PeerRange) GetTailCrc() uint32 {
+	if x != nil {
+		return x.TailCrc
+	}
+	return 0
+}
+
+func (x *PeerRange) GetOffset() uint64 {
+	if x != nil {
+		return x.Offset
+	}
+	return 0
+}
+
+func (x *PeerRange) GetBytes() uint64 {
+	if x != nil {
+		return x.Bytes
+	}
+	return 0
+}
+
 // PeerPiece answers a PeerPull.
 type PeerPiece struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The request, with the snapshot's index filled in.
 	Of *PeerPull `protobuf:"bytes,1,opt,name=of,proto3" json:"of,omitempty"`
 	// The source does not have that snapshot or file: start the download again.
-	Gone bool   `protobuf:"varint,2,opt,name=gone,proto3" json:"gone,omitempty"`
+	Gone bool `protobuf:"varint,2,opt,name=gone,proto3" json:"gone,omitempty"`
+	// The bytes of the first range. Those of a file end early, before a corrupt block.
 	Data []byte `protobuf:"bytes,3,opt,name=data,proto3" json:"data,omitempty"`
 	// The size of the snapshot.
-	Size          uint64 `protobuf:"varint,4,opt,name=size,proto3" json:"size,omitempty"`
+	Size uint64 `protobuf:"varint,4,opt,name=size,proto3" json:"size,omitempty"`
+	// The bytes of each range in PeerPull.more.
+	More [][]byte `protobuf:"bytes,5,rep,name=more,proto3" json:"more,omitempty"`
+	// The source queues pulls, and knows their fields bytes and more. Release d087ab7 does not: it
+	// drops a pull while it reads another.
+	Pipelined     bool `protobuf:"varint,6,opt,name=pipelined,proto3" json:"pipelined,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *PeerPiece) Reset() {
 	*x = PeerPiece{}
-	mi := &file_dlm_v1_peer_proto_msgTypes[11]
+	mi := &file_dlm_v1_peer_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1102,7 +1213,7 @@ func (x *PeerPiece) String() string {
 func (*PeerPiece) ProtoMessage() {}
 
 func (x *PeerPiece) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_peer_proto_msgTypes[11]
+	mi := &file_dlm_v1_peer_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1115,7 +1226,7 @@ func (x *PeerPiece) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerPiece.ProtoReflect.Descriptor instead.
 func (*PeerPiece) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_peer_proto_rawDescGZIP(), []int{11}
+	return file_dlm_v1_peer_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *PeerPiece) GetOf() *PeerPull {
@@ -1144,6 +1255,20 @@ func (x *PeerPiece) GetSize() uint64 {
 		return x.Size
 	}
 	return 0
+}
+
+func (x *PeerPiece) GetMore() [][]byte {
+	if x != nil {
+		return x.More
+	}
+	return nil
+}
+
+func (x *PeerPiece) GetPipelined() bool {
+	if x != nil {
+		return x.Pipelined
+	}
+	return false
 }
 
 var File_dlm_v1_peer_proto protoreflect.FileDescriptor
@@ -1231,7 +1356,7 @@ const file_dlm_v1_peer_proto_rawDesc = "" +
 	"\x05first\x18\x02 \x01(\x04R\x05first\x12\x16\n" +
 	"\x06source\x18\x03 \x01(\x04R\x06source\x12\x18\n" +
 	"\aaddress\x18\x05 \x01(\tR\aaddress\x12\x10\n" +
-	"\x03any\x18\x04 \x01(\bR\x03any\"\xad\x01\n" +
+	"\x03any\x18\x04 \x01(\bR\x03any\"\x82\x02\n" +
 	"\bPeerPull\x12\x1a\n" +
 	"\bsnapshot\x18\x01 \x01(\x04R\bsnapshot\x12\x14\n" +
 	"\x05least\x18\x02 \x01(\x04R\x05least\x12\x12\n" +
@@ -1239,12 +1364,24 @@ const file_dlm_v1_peer_proto_rawDesc = "" +
 	"\x06length\x18\x04 \x01(\x04R\x06length\x12\x19\n" +
 	"\btail_crc\x18\x05 \x01(\rR\atailCrc\x12\x16\n" +
 	"\x06offset\x18\x06 \x01(\x04R\x06offset\x12\x10\n" +
-	"\x03any\x18\a \x01(\bR\x03any\"i\n" +
+	"\x03any\x18\a \x01(\bR\x03any\x12\x14\n" +
+	"\x05bytes\x18\b \x01(\x04R\x05bytes\x12%\n" +
+	"\x04more\x18\t \x03(\v2\x11.dlm.v1.PeerRangeR\x04more\x12\x16\n" +
+	"\x06resent\x18\n" +
+	" \x01(\bR\x06resent\"\x80\x01\n" +
+	"\tPeerRange\x12\x12\n" +
+	"\x04file\x18\x01 \x01(\x04R\x04file\x12\x16\n" +
+	"\x06length\x18\x02 \x01(\x04R\x06length\x12\x19\n" +
+	"\btail_crc\x18\x03 \x01(\rR\atailCrc\x12\x16\n" +
+	"\x06offset\x18\x04 \x01(\x04R\x06offset\x12\x14\n" +
+	"\x05bytes\x18\x05 \x01(\x04R\x05bytes\"\x9b\x01\n" +
 	"\tPeerPiece\x12 \n" +
 	"\x02of\x18\x01 \x01(\v2\x10.dlm.v1.PeerPullR\x02of\x12\x12\n" +
 	"\x04gone\x18\x02 \x01(\bR\x04gone\x12\x12\n" +
 	"\x04data\x18\x03 \x01(\fR\x04data\x12\x12\n" +
-	"\x04size\x18\x04 \x01(\x04R\x04size*\xa4\x01\n" +
+	"\x04size\x18\x04 \x01(\x04R\x04size\x12\x12\n" +
+	"\x04more\x18\x05 \x03(\fR\x04more\x12\x1c\n" +
+	"\tpipelined\x18\x06 \x01(\bR\tpipelined*\xa4\x01\n" +
 	"\tPeerPhase\x12\x1a\n" +
 	"\x16PEER_PHASE_UNSPECIFIED\x10\x00\x12\x12\n" +
 	"\x0ePEER_PHASE_NEW\x10\x01\x12\x1c\n" +
@@ -1266,7 +1403,7 @@ func file_dlm_v1_peer_proto_rawDescGZIP() []byte {
 }
 
 var file_dlm_v1_peer_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_dlm_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 12)
+var file_dlm_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 13)
 var file_dlm_v1_peer_proto_goTypes = []any{
 	(PeerPhase)(0),        // 0: dlm.v1.PeerPhase
 	(*PeerMessage)(nil),   // 1: dlm.v1.PeerMessage
@@ -1280,14 +1417,15 @@ var file_dlm_v1_peer_proto_goTypes = []any{
 	(*PeerDigest)(nil),    // 9: dlm.v1.PeerDigest
 	(*PeerBehind)(nil),    // 10: dlm.v1.PeerBehind
 	(*PeerPull)(nil),      // 11: dlm.v1.PeerPull
-	(*PeerPiece)(nil),     // 12: dlm.v1.PeerPiece
-	(*Members)(nil),       // 13: dlm.v1.Members
-	(*Member)(nil),        // 14: dlm.v1.Member
+	(*PeerRange)(nil),     // 12: dlm.v1.PeerRange
+	(*PeerPiece)(nil),     // 13: dlm.v1.PeerPiece
+	(*Members)(nil),       // 14: dlm.v1.Members
+	(*Member)(nil),        // 15: dlm.v1.Member
 }
 var file_dlm_v1_peer_proto_depIdxs = []int32{
 	10, // 0: dlm.v1.PeerMessage.behind:type_name -> dlm.v1.PeerBehind
 	11, // 1: dlm.v1.PeerMessage.pull:type_name -> dlm.v1.PeerPull
-	12, // 2: dlm.v1.PeerMessage.piece:type_name -> dlm.v1.PeerPiece
+	13, // 2: dlm.v1.PeerMessage.piece:type_name -> dlm.v1.PeerPiece
 	7,  // 3: dlm.v1.PeerMessage.join:type_name -> dlm.v1.PeerJoin
 	8,  // 4: dlm.v1.PeerMessage.removed:type_name -> dlm.v1.PeerRemoved
 	6,  // 5: dlm.v1.PeerMessage.report:type_name -> dlm.v1.PeerReport
@@ -1295,18 +1433,19 @@ var file_dlm_v1_peer_proto_depIdxs = []int32{
 	4,  // 7: dlm.v1.PeerMessage.committed:type_name -> dlm.v1.PeerCommitted
 	2,  // 8: dlm.v1.PeerMessage.pong:type_name -> dlm.v1.PeerPong
 	0,  // 9: dlm.v1.PeerHello.phase:type_name -> dlm.v1.PeerPhase
-	13, // 10: dlm.v1.PeerHello.members:type_name -> dlm.v1.Members
-	14, // 11: dlm.v1.PeerReport.member:type_name -> dlm.v1.Member
+	14, // 10: dlm.v1.PeerHello.members:type_name -> dlm.v1.Members
+	15, // 11: dlm.v1.PeerReport.member:type_name -> dlm.v1.Member
 	9,  // 12: dlm.v1.PeerReport.digest:type_name -> dlm.v1.PeerDigest
 	9,  // 13: dlm.v1.PeerReport.agreed:type_name -> dlm.v1.PeerDigest
-	14, // 14: dlm.v1.PeerJoin.member:type_name -> dlm.v1.Member
-	14, // 15: dlm.v1.PeerRemoved.voters:type_name -> dlm.v1.Member
-	11, // 16: dlm.v1.PeerPiece.of:type_name -> dlm.v1.PeerPull
-	17, // [17:17] is the sub-list for method output_type
-	17, // [17:17] is the sub-list for method input_type
-	17, // [17:17] is the sub-list for extension type_name
-	17, // [17:17] is the sub-list for extension extendee
-	0,  // [0:17] is the sub-list for field type_name
+	15, // 14: dlm.v1.PeerJoin.member:type_name -> dlm.v1.Member
+	15, // 15: dlm.v1.PeerRemoved.voters:type_name -> dlm.v1.Member
+	12, // 16: dlm.v1.PeerPull.more:type_name -> dlm.v1.PeerRange
+	11, // 17: dlm.v1.PeerPiece.of:type_name -> dlm.v1.PeerPull
+	18, // [18:18] is the sub-list for method output_type
+	18, // [18:18] is the sub-list for method input_type
+	18, // [18:18] is the sub-list for extension type_name
+	18, // [18:18] is the sub-list for extension extendee
+	0,  // [0:18] is the sub-list for field type_name
 }
 
 func init() { file_dlm_v1_peer_proto_init() }
@@ -1321,7 +1460,7 @@ func file_dlm_v1_peer_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_dlm_v1_peer_proto_rawDesc), len(file_dlm_v1_peer_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   12,
+			NumMessages:   13,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
