@@ -47,8 +47,8 @@ func (f countingFile) Sync() error {
 	return f.File.Sync()
 }
 
-// A server that nobody asks anything writes nothing and has next to no turns, however long that lasts: with what is held until its session
-// ends, and with a client that is connected and has no session.
+// While a lock is held, a server that nobody asks anything only logs the time now and then. Without
+// sessions it writes nothing and has no turns, however long that lasts, even with a client connected.
 func TestIdleServerDoesNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		disk := &countingFS{FS: osfs.New()}
@@ -65,26 +65,27 @@ func TestIdleServerDoesNothing(t *testing.T) {
 		}
 		session := must(t, c, open("a", 10*time.Minute)).GetSession()
 		must(t, c, acquire(session, 1, "held", nil))
-		rest := func(what string, d time.Duration, most int64) {
+		rest := func(what string, d time.Duration, writes, most int64) {
 			t.Helper()
 			turns.Store(0)
 			disk.writes.Store(0)
 			disk.syncs.Store(0)
 			time.Sleep(d)
 			synctest.Wait()
-			if n, w, f := turns.Load(), disk.writes.Load(), disk.syncs.Load(); w != 0 || f != 0 || n > most {
-				t.Errorf("%s: %d writes, %d syncs, %d readings of the clock, of which %d may be", what, w, f, n, most)
+			if n, w, f := turns.Load(), disk.writes.Load(), disk.syncs.Load(); w > writes || f > writes || n > most {
+				t.Errorf("%s: %d writes, %d syncs, %d readings of the clock, but at most %d writes and %d readings may be", what, w, f, n, writes, most)
 			}
 		}
-		time.Sleep(10 * time.Second)                   // the mark after the last batch
-		rest("while a lock is held", 9*time.Minute, 1) // a timer may be slow, so it looks once before the session ends
-		time.Sleep(time.Minute)                        // the session ends
+		time.Sleep(10 * time.Second)
+		const writes = 3 * int64(9*time.Minute/(5*time.Second)) // every 5 s a stamp, its mark, and zeros for the next segment
+		rest("while a lock is held", 9*time.Minute, writes, 6*writes)
+		time.Sleep(time.Minute) // the session ends
 		read, err := c.Query(timeout(t), getLock("held"))
 		if err != nil || len(read.GetLock().GetHolders()) != 0 {
 			t.Fatalf("the session has not ended: %v %v", read, err)
 		}
 		time.Sleep(10 * time.Second)
-		rest("with nothing held", 2*time.Hour, 0)
+		rest("with nothing held", 2*time.Hour, 0, 0)
 		s.stop()
 	})
 }

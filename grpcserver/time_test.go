@@ -50,21 +50,20 @@ func TestIdleServerSleeps(t *testing.T) {
 			return time.Since(origin)
 		}})
 		c, cc := s.connect()
-		session := must(t, c, open("a", 2*time.Hour)).GetSession()
+		session := must(t, c, open("a", 30*time.Second)).GetSession()
 		must(t, c, acquire(session, 1, "x", nil))
 		cc.Close()
-		time.Sleep(time.Minute) // the log gets the mark that it is at rest
+		opened := readings.Load()
+		time.Sleep(time.Minute) // the session ends, and the log gets the mark that it is at rest
 		synctest.Wait()
 		before := readings.Load()
+		if n := before - opened; n == 0 || n > 200 {
+			t.Errorf("the node looked at the clock %d times to count and end one session", n)
+		}
 		time.Sleep(time.Hour)
 		synctest.Wait()
 		if n := readings.Load() - before; n != 0 {
 			t.Errorf("the node looked at the clock %d times within an hour in which nothing was due", n)
-		}
-		time.Sleep(time.Hour)
-		synctest.Wait()
-		if n := readings.Load() - before; n == 0 || n > 20 {
-			t.Errorf("the node looked at the clock %d times to end one session", n)
 		}
 		s.stop()
 	})

@@ -1,9 +1,26 @@
 package replica
 
-import "time"
+import (
+	"time"
 
-// clock is cluster time as its leader counts it: the stamp at the moment its base was taken, plus what the leader's
-// monotonic clock has counted since. So cluster time never outruns a leader's clock and never jumps.
+	dlmv1 "dlm/api/dlm/v1"
+	"dlm/replica/internal/frontend"
+)
+
+// A new leader resumes cluster time from the last stamp in the log, because only a logged stamp is
+// known to every later leader. Time that a leader has counted but not logged is therefore added to
+// every lease when it goes. While the lock table has deadlines, empty batches limit that time.
+const (
+	// stampEvery is the most time that is lost when a leader dies.
+	stampEvery = 5 * time.Second
+	// stampSlack is the most that is lost when it stops or transfers leadership. A busy leader has
+	// just logged a stamp, and its clients need not wait for another.
+	stampSlack = 100 * time.Millisecond
+)
+
+// clock is cluster time as the leader counts it: the last stamp that it has proposed or resumed
+// from, plus what its monotonic clock has counted since. So cluster time never outruns a leader's
+// clock and never jumps.
 type clock struct {
 	stamp uint64
 	at    time.Duration
@@ -27,4 +44,26 @@ func (c clock) when(stamp uint64) time.Duration {
 		ahead = 1 << 62 // farther than any process lives
 	}
 	return c.at + time.Duration(ahead)
+}
+
+// stampAt returns the clock reading at which a batch is due only to log the time, if one is.
+func (n *Node) stampAt() (at time.Duration, ok bool) {
+	switch _, deadlines := n.core.NextDeadline(); {
+	case !deadlines:
+		return 0, false
+	case n.stopped:
+		return n.peers.stopAt, n.peers.stopAt >= n.lead.at+stampSlack
+	}
+	// What is left of a nearly full log is for renewals and releases.
+	return n.lead.at + stampEvery, n.space.level < DiskLow
+}
+
+// transferLeader starts a leadership transfer, and logs the time first. Raft lets the successor
+// campaign only when it has that entry, so this does not wait for the leader's own disk.
+func (n *Node) transferLeader(to uint64) {
+	if _, deadlines := n.core.NextDeadline(); deadlines && n.leading && !n.proposalsWait() && n.now >= n.lead.at+stampSlack {
+		n.proposeBatch(&dlmv1.Batch{Version: n.cfg.BatchVersion, Stamp: n.lead.read(n.now)}, frontend.Proposal{})
+	}
+	n.rn.TransferLeader(to)
+	n.pump()
 }

@@ -72,8 +72,7 @@ func (n *Node) handOver() {
 		m.at = n.now + n.sendAhead(m.where)
 	case n.rn.BasicStatus().LeadTransferee != 0:
 	case n.detector.Healthy(m.to):
-		n.rn.TransferLeader(m.to)
-		n.pump()
+		n.transferLeader(m.to)
 	default:
 		n.transfer()
 	}
@@ -126,8 +125,7 @@ func (n *Node) transfer() {
 		return
 	}
 	if to := n.successor(); to != 0 {
-		n.rn.TransferLeader(to)
-		n.pump()
+		n.transferLeader(to)
 	}
 }
 

@@ -419,10 +419,8 @@ func (n *Node) NextTimer() (at time.Duration, ok bool) {
 	if !n.leading || n.log.stuck || n.proposalsWait() {
 		return at, ok
 	}
-	if stamp, due := n.core.NextDeadline(); due && (len(n.proposed.line) == 0 || stamp > n.proposed.last) {
-		if when := n.lead.when(stamp); !ok || when < at {
-			at, ok = when, true
-		}
+	if when, due := n.dueAt(); due && (!ok || when < at) {
+		at, ok = when, true
 	}
 	if due, lazy := n.front.KeepAlivesDue(); lazy && (!ok || due < at) {
 		at, ok = due, true

@@ -363,7 +363,7 @@ func TestKeepAlivesWaitForCompany(t *testing.T) {
 	if m.logs != logs+1 {
 		t.Errorf("%d log writes after the delay", m.logs-logs)
 	}
-	m.advance(10 * time.Second)
+	m.advance(4 * time.Second) // before the time is logged
 	if m.logs != logs+2 {
 		t.Errorf("an idle node made %d log writes, not just the mark behind its last batch", m.logs-logs-1)
 	}

@@ -62,8 +62,7 @@ func (n *Node) TransferLead(now time.Duration, from, to uint64) (done bool, err 
 	case to == 0:
 		n.transfer()
 	default:
-		n.rn.TransferLeader(to)
-		n.pump()
+		n.transferLeader(to)
 	}
 	return false, nil
 }

@@ -2,6 +2,7 @@ package replica
 
 import (
 	"fmt"
+	"time"
 
 	"go.etcd.io/raft/v3/raftpb"
 
@@ -55,10 +56,16 @@ func (n *Node) proposalsWait() bool {
 	return n.peers.several && (len(n.proposed.line) >= mostProposals || n.rn.BasicStatus().LeadTransferee != 0 || len(n.members.conf.GetVotersOutgoing()) > 0)
 }
 
-// due says whether the lock table has a deadline that an entry at the stamp would meet, and none on its way does.
-func (n *Node) due(stamp uint64) bool {
-	at, ok := n.core.NextDeadline()
-	return ok && at <= stamp && (len(n.proposed.line) == 0 || at > n.proposed.last)
+// dueAt returns the clock reading at which a batch is needed even without requests: to log the time,
+// or to meet a deadline of the lock table that no batch in flight meets.
+func (n *Node) dueAt() (at time.Duration, ok bool) {
+	at, ok = n.stampAt()
+	if stamp, due := n.core.NextDeadline(); due && (len(n.proposed.line) == 0 || stamp > n.proposed.last) {
+		if when := n.lead.when(stamp); !ok || when < at {
+			at, ok = when, true
+		}
+	}
+	return at, ok
 }
 
 // propose logs the next batch, if the disk is free and there is something to log.
@@ -68,7 +75,7 @@ func (n *Node) propose() {
 	}
 	stamp := n.lead.read(n.now)
 	mark := n.checkpointDue()
-	if !mark && !n.due(stamp) && !n.front.BatchDue(n.now) {
+	if at, due := n.dueAt(); !mark && (!due || n.now < at) && !n.front.BatchDue(n.now) {
 		return
 	}
 	if stamp < n.core.Now() || !n.peers.several && (n.front.Load().InFlight != 0 || len(n.proposed.line) != 0) {
@@ -76,7 +83,12 @@ func (n *Node) propose() {
 	}
 	n.raiseVersion()
 	batch := &dlmv1.Batch{Version: n.cfg.BatchVersion, Stamp: stamp, Mark: mark}
-	asked := n.front.TakeBatch(batch)
+	n.proposeBatch(batch, n.front.TakeBatch(batch))
+}
+
+// proposeBatch hands Raft a batch that is stamped with the present time.
+func (n *Node) proposeBatch(batch *dlmv1.Batch, asked frontend.Proposal) {
+	stamp := batch.GetStamp()
 	data, err := encodeEntry(batch)
 	if err != nil {
 		n.fail(fmt.Errorf("replica: %w", err))
@@ -89,7 +101,7 @@ func (n *Node) propose() {
 	n.proposed.line, n.proposed.last = append(n.proposed.line, proposal{
 		term: n.rn.BasicStatus().GetTerm(), bytes: len(data), batch: batch, asked: asked,
 	}), stamp
-	if mark {
+	if batch.GetMark() {
 		n.checkpoints.proposedIn = n.rn.BasicStatus().GetTerm()
 	}
 	n.lead = clock{stamp: stamp, at: n.now}
