@@ -151,9 +151,13 @@ benchcheck: ## measure: compare allocations with the recorded baseline; RECORD=1
 
 # A module of its own: what the peers' clients and servers need is no dependency of ours. FLAGS are those of bin/peers/bench.
 PEERS := bin/peers
-.PHONY: bench-peers bench-profile bench-document $(PEERS)/bench
+.PHONY: bench-peers bench-failover bench-profile bench-document $(PEERS)/bench
 bench-peers: build $(PEERS)/bench $(PEERS)/etcd ## measure: compare with etcd, Redis, ZooKeeper, PostgreSQL: ROUNDS=3 CELL=5s OUT=docs/benchmarks FLAGS=-quick
 	$(PEERS)/bench peers $(if $(ROUNDS),-rounds '$(ROUNDS)') $(if $(CELL),-cell '$(CELL)') $(if $(OUT),-out '$(OUT)') $(FLAGS)
+
+RTT := 2ms,30ms,80ms,150ms
+bench-failover: build $(PEERS)/bench $(PEERS)/etcd ## measure: compare failover with etcd at each RTT, in a network namespace: RTT=2ms,30ms,80ms,150ms N=5
+	$(PEERS)/bench failover -rtt '$(RTT)' -times '$(if $(filter-out file default,$(origin N)),$(N),5)' $(FLAGS)
 
 bench-profile: build $(PEERS)/bench ## measure: profile CPU time under each workload: CELL=5s OUT=docs/benchmarks FLAGS=
 	$(PEERS)/bench profile $(if $(CELL),-cell '$(CELL)') $(if $(OUT),-out '$(OUT)') $(FLAGS)

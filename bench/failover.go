@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"strconv"
@@ -15,39 +15,71 @@ import (
 	"go.etcd.io/etcd/client/v3/concurrency"
 	"go.uber.org/zap"
 
+	"dlm/internal/testkit/delaynet"
 	"dlm/internal/testkit/gap"
+	"dlm/internal/testkit/rig"
 )
 
-// threeEtcds are measured as test/perf/failover measures ours: the same clients, locks and ways for a leader to go.
-type threeEtcds struct {
-	program       string
-	clients, peer [gap.Members]string
-	watcher       *clientv3.Client
+// failover compares dlm and etcd: on the loopback, or at each RTT of the flag -rtt.
+func (o *options) failover(ctx context.Context) error {
+	var network *delaynet.Network
+	hosts := gap.Loopback
+	if len(o.rtts) > 0 {
+		var err error
+		if network, err = delaynet.Enter(ctx); err != nil {
+			return err
+		}
+		hosts = gap.Delayed
+	}
+	dlm, err := gap.DLM(filepath.Join(o.bin, "server"), hosts, false)
+	if err != nil {
+		return err
+	}
+	etcd, err := etcdCluster(filepath.Join(o.bin, "peers"), hosts)
+	if err != nil {
+		return err
+	}
+	subjects, err := pick([]gap.Subject{dlm, etcd}, o.peers, "peer", func(s gap.Subject) string { return s.Name })
+	if err != nil {
+		return err
+	}
+	return o.withDir(func() error {
+		run := gap.Options{Dir: o.dir, Clients: 64, Times: o.times, Out: os.Stdout}
+		if network != nil {
+			return gap.CompareByRTT(ctx, network, o.rtts, subjects, run)
+		}
+		for _, s := range subjects {
+			run.Dir = filepath.Join(o.dir, s.Name)
+			if err := gap.Measure(ctx, s, run); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
 }
 
-func newThreeEtcds(bin string) (*threeEtcds, error) {
-	e := &threeEtcds{program: filepath.Join(bin, "etcd")}
-	var free []net.Listener
-	defer func() {
-		for _, l := range free {
-			_ = l.Close()
-		}
-	}()
-	for i := range 2 * gap.Members {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			return nil, err
-		}
-		free = append(free, l)
-		to := &e.clients
-		if i >= gap.Members {
-			to = &e.peer
-		}
-		to[i%gap.Members] = "http://" + l.Addr().String()
+// threeEtcds is an etcd cluster with the same clients and locks as gap.DLM.
+type threeEtcds struct {
+	program                   string
+	clients, peer             [gap.Members]string // advertised URLs
+	listenClients, listenPeer [gap.Members]string
+}
+
+func etcdCluster(bin string, on gap.Hosts) (gap.Subject, error) {
+	free, err := rig.FreeAddresses(2 * gap.Members)
+	if err != nil {
+		return gap.Subject{}, err
 	}
-	var err error
-	e.watcher, err = e.dial(0)
-	return e, err
+	urls := func(address string) (listen, reach string) {
+		listen, reach = on.Addresses(address)
+		return "http://" + listen, "http://" + reach
+	}
+	e := &threeEtcds{program: filepath.Join(bin, "etcd")}
+	for i := range gap.Members {
+		e.listenClients[i], e.clients[i] = urls(free[i])
+		e.listenPeer[i], e.peer[i] = urls(free[gap.Members+i])
+	}
+	return gap.Subject{Name: "etcd", Command: e.command, Leader: e.leader, Client: e.client}, nil
 }
 
 func (e *threeEtcds) dial(first int) (*clientv3.Client, error) {
@@ -56,29 +88,30 @@ func (e *threeEtcds) dial(first int) (*clientv3.Client, error) {
 	})
 }
 
-func (e *threeEtcds) subject() gap.Subject {
-	return gap.Subject{Name: "etcd", Command: e.command, Leader: e.leader, Client: e.client}
-}
-
 func (e *threeEtcds) command(member int, dir string) *exec.Cmd {
 	var cluster []string
 	for i, url := range e.peer {
 		cluster = append(cluster, fmt.Sprintf("n%d=%s", i+1, url))
 	}
 	return exec.Command(e.program, "--name", fmt.Sprint("n", member+1), "--data-dir", filepath.Join(dir, "data"), "--log-level", "error",
-		"--listen-client-urls", e.clients[member], "--advertise-client-urls", e.clients[member],
-		"--listen-peer-urls", e.peer[member], "--initial-advertise-peer-urls", e.peer[member], "--initial-cluster", strings.Join(cluster, ","))
+		"--listen-client-urls", e.listenClients[member], "--advertise-client-urls", e.clients[member],
+		"--listen-peer-urls", e.listenPeer[member], "--initial-advertise-peer-urls", e.peer[member], "--initial-cluster", strings.Join(cluster, ","))
 }
 
 // leader waits until three answer and have the log.
 func (e *threeEtcds) leader(ctx context.Context) (int, error) {
 	const late = 1000 // entries that may be on their way under the load
+	watcher, err := e.dial(0)
+	if err != nil {
+		return 0, err
+	}
+	defer watcher.Close()
 	for {
 		leads, whole, newest := -1, 0, uint64(0)
 		var errs error
 		for i, url := range e.clients {
 			soon, cancel := context.WithTimeout(ctx, time.Second)
-			s, err := e.watcher.Status(soon, url)
+			s, err := watcher.Status(soon, url)
 			cancel()
 			if err != nil {
 				errs = errors.Join(errs, err)
@@ -105,17 +138,18 @@ func (e *threeEtcds) leader(ctx context.Context) (int, error) {
 // etcdPatience is how long a client waits before it asks another member: elections take a second and more.
 const etcdPatience = 2 * time.Second
 
-func (e *threeEtcds) client(ctx context.Context, number int) (func(context.Context) error, error) {
+func (e *threeEtcds) client(ctx context.Context, number int) (gap.Pair, error) {
 	c, err := e.dial(number % gap.Members)
 	if err != nil {
 		return nil, err
 	}
-	s, err := concurrency.NewSession(c, concurrency.WithTTL(30), concurrency.WithContext(context.WithoutCancel(ctx)))
+	context.AfterFunc(ctx, func() { _ = c.Close() })
+	s, err := concurrency.NewSession(c, concurrency.WithTTL(30), concurrency.WithContext(ctx))
 	if err != nil {
-		return nil, errors.Join(err, c.Close())
+		return nil, err
 	}
 	name := "failover-" + strconv.Itoa(number)
-	return func(ctx context.Context) error {
+	return func(ctx context.Context, granted func()) error {
 		// Its client would wait for ever for a member that stands still.
 		ctx, cancel := context.WithTimeout(ctx, etcdPatience)
 		defer cancel()
@@ -123,6 +157,7 @@ func (e *threeEtcds) client(ctx context.Context, number int) (func(context.Conte
 		if err := m.Lock(ctx); err != nil {
 			return err
 		}
+		granted()
 		return m.Unlock(ctx)
 	}, nil
 }

@@ -16,7 +16,6 @@ import (
 	"time"
 
 	"dlm/bench/side"
-	"dlm/internal/testkit/gap"
 )
 
 func main() {
@@ -34,6 +33,7 @@ type options struct {
 	rounds, locks    int
 	times            int
 	cell, warmup     time.Duration
+	rtts             []time.Duration
 	quick            bool
 	peers, workloads string
 }
@@ -42,7 +42,7 @@ const usage = `usage: bench peers|profile|document|failover [flags]
   peers     measure all services in turns, write results, plot and document
   profile   measure where the time of ours goes, write the document
   document  write plot and document again from the results
-  failover  measure for how long clients of three etcd servers get no lock when their leader goes
+  failover  measure how long clients of dlm and etcd get no lock when the leader fails
 `
 
 func run(ctx context.Context, args []string) error {
@@ -59,6 +59,16 @@ func run(ctx context.Context, args []string) error {
 	f.DurationVar(&o.warmup, "warmup", 1500*time.Millisecond, "before each of these")
 	f.IntVar(&o.locks, "locks", 100_000, "how many locks the workload held acquires")
 	f.IntVar(&o.times, "times", 20, "with failover: how often a leader goes, in each way")
+	f.Func("rtt", "with failover: round-trip times, such as 2ms,80ms (default: the loopback)", func(list string) error {
+		for text := range strings.SplitSeq(list, ",") {
+			rtt, err := time.ParseDuration(text)
+			if err != nil || rtt < 0 || rtt > time.Second {
+				return fmt.Errorf("%q is not a duration from 0 to 1s", text)
+			}
+			o.rtts = append(o.rtts, rtt)
+		}
+		return nil
+	})
 	f.BoolVar(&o.quick, "quick", false, "a short try that shows that all works: one round of one second each")
 	f.StringVar(&o.peers, "peers", "", "only these, with commas between (default: all but groups of three servers)")
 	f.StringVar(&o.workloads, "workloads", "", "only these, with commas between")
@@ -76,8 +86,8 @@ func run(ctx context.Context, args []string) error {
 		}
 		o.rounds, o.cell, o.warmup, o.locks = 1, time.Second, 200*time.Millisecond, 5000
 	}
-	if o.rounds < 1 || o.cell < 100*time.Millisecond || o.warmup < 0 || o.locks < 1 {
-		return errors.New("-rounds and -locks must be at least 1, -cell at least 100ms, -warmup not negative")
+	if o.rounds < 1 || o.times < 1 || o.cell < 100*time.Millisecond || o.warmup < 0 || o.locks < 1 {
+		return errors.New("-rounds, -times and -locks must be at least 1, -cell at least 100ms, -warmup not negative")
 	}
 	bin, err := filepath.Abs(o.bin)
 	if err != nil {
@@ -92,7 +102,7 @@ func run(ctx context.Context, args []string) error {
 	case "document":
 		return o.write()
 	case "failover":
-		return o.withDir(func() error { return o.failover(ctx) })
+		return o.failover(ctx)
 	}
 	return fmt.Errorf("there is no command %q\n%s", args[0], usage)
 }
@@ -174,14 +184,6 @@ func (o *options) write() error {
 		return side.Write(o.out, "bench/README.md")
 	}
 	return side.Write(o.out)
-}
-
-func (o *options) failover(ctx context.Context) error {
-	e, err := newThreeEtcds(filepath.Join(o.bin, "peers"))
-	if err != nil {
-		return err
-	}
-	return gap.Measure(ctx, e.subject(), gap.Options{Dir: o.dir, Clients: 64, Times: o.times, Out: os.Stdout})
 }
 
 // pick takes the named ones; all if none is named.

@@ -259,11 +259,14 @@ var rules = []rule{
 	},
 	{
 		pkg: "dlm/test/perf/failover", why: "its clients are applications, and its servers processes",
-		ours: []string{"dlm/client", "dlm/internal/testkit/gap", "dlm/internal/testkit/rig"},
+		ours: []string{"dlm/internal/testkit/gap"},
 	},
 	{
 		pkg: "dlm/internal/testkit/gap", why: "what is measured of one lock service can be measured of another",
-		ours: []string{"dlm/internal/testkit/rig"},
+		ours: []string{"dlm/client", "dlm/internal/testkit/delaynet", "dlm/internal/testkit/rig"},
+	},
+	{
+		pkg: "dlm/internal/testkit/delaynet", why: "the delayed network moves packets, and knows no program", theirs: []string{"golang.org/x/sys/unix"},
 	},
 	{
 		pkg: "dlm/test/docs", why: "this package is a test only",

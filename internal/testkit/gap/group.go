@@ -20,11 +20,14 @@ type Subject struct {
 	Command func(member int, dir string) *exec.Cmd
 	// Leader is the member that leads, once all of them work and have what there is.
 	Leader func(ctx context.Context) (int, error)
-	// Client makes one; grant takes a lock of its own and gives it back.
-	Client func(ctx context.Context, number int) (grant func(ctx context.Context) error, err error)
+	// Client creates a client that lives until ctx ends. Calls may be concurrent.
+	Client func(ctx context.Context, number int) (Pair, error)
 	// Phases says when it was known that the leader is gone, and so on, in order; it may be nil.
 	Phases func(dir string, since time.Time) []Phase
 }
+
+// Pair takes a client's own lock, calls granted, and releases the lock.
+type Pair func(ctx context.Context, granted func()) error
 
 // Phase is something on the way from a leader's end to the next grant.
 type Phase struct {

@@ -1,6 +1,7 @@
 package gap
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"sync"
@@ -29,20 +30,22 @@ const retryAfter = 5 * time.Millisecond
 func startLoad(ctx context.Context, of Subject, clients int) (*load, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	l := &load{clients: clients, cancel: cancel}
+	pairs, errs := make([]Pair, clients), make([]error, clients)
 	for i := range clients {
-		grant, err := of.Client(ctx, i)
-		if err != nil {
-			l.end()
-			return nil, err
-		}
+		l.workers.Go(func() { pairs[i], errs[i] = of.Client(ctx, i) })
+	}
+	l.workers.Wait()
+	if err := cmp.Or(errs...); err != nil {
+		l.end()
+		return nil, err
+	}
+	for i, pair := range pairs {
 		l.workers.Go(func() {
 			for ctx.Err() == nil {
-				if err := grant(ctx); err != nil {
+				if err := pair(ctx, func() { l.granted(i) }); err != nil {
 					l.failed(err)
 					time.Sleep(retryAfter)
-					continue
 				}
-				l.granted(i)
 			}
 		})
 	}

@@ -17,6 +17,8 @@ type Options struct {
 	Times   int // each
 	Only    string
 	Out     io.Writer
+
+	rtt time.Duration // between any two processes
 }
 
 // way is a way for a leader to go.
@@ -52,8 +54,15 @@ type result struct {
 	since  time.Time
 }
 
-// Measure starts the servers, lets leaders go, and prints what clients saw.
+// Measure starts the servers, makes leaders fail, and prints what clients saw.
 func Measure(ctx context.Context, of Subject, o Options) error {
+	chosen := slices.DeleteFunc(slices.Clone(ways), func(w way) bool { return o.Only != "" && o.Only != w.name })
+	fmt.Fprintf(o.Out, "%s, three members, %d clients, %d times each; milliseconds: median (least to most)\n", of.Name, o.Clients, o.Times)
+	return measure(ctx, of, chosen, o, func(w int, all []result) { report(o.Out, chosen[w], all) })
+}
+
+// measure passes the results of each of the ways to done, with the way's index.
+func measure(ctx context.Context, of Subject, ways []way, o Options, done func(way int, all []result)) error {
 	g := &group{of: of, dir: o.Dir}
 	defer g.end()
 	if err := g.startAll(); err != nil {
@@ -67,11 +76,8 @@ func Measure(ctx context.Context, of Subject, o Options) error {
 		return err
 	}
 	defer l.end()
-	fmt.Fprintf(o.Out, "%s, three members, %d clients, %d times each; milliseconds: median (least to most)\n", of.Name, o.Clients, o.Times)
-	for _, w := range ways {
-		if o.Only != "" && o.Only != w.name {
-			continue
-		}
+	for i, w := range ways {
+		w.begins += o.rtt // the last responses are still in flight
 		var all []result
 		for range o.Times {
 			r, err := g.once(ctx, l, w)
@@ -80,7 +86,7 @@ func Measure(ctx context.Context, of Subject, o Options) error {
 			}
 			all = append(all, r)
 		}
-		report(o.Out, w, all)
+		done(i, all)
 	}
 	return nil
 }
@@ -154,13 +160,7 @@ func sleep(ctx context.Context, d time.Duration) error {
 
 func report(out io.Writer, w way, all []result) {
 	line := func(what string, of func(result) time.Duration) {
-		var values []time.Duration
-		for _, r := range all {
-			if v := of(r); v >= 0 {
-				values = append(values, v)
-			}
-		}
-		if len(values) > 0 {
+		if values := values(all, of); len(values) > 0 {
 			fmt.Fprintf(out, "  %-44s %s\n", what, spread(values))
 		}
 	}
@@ -182,11 +182,22 @@ func report(out io.Writer, w way, all []result) {
 	}
 }
 
+// values returns one figure of each result, except where it is negative, which means not seen.
+func values(all []result, of func(result) time.Duration) (seen []time.Duration) {
+	for _, r := range all {
+		if v := of(r); v >= 0 {
+			seen = append(seen, v)
+		}
+	}
+	return seen
+}
+
 // spread is the median, the least and the most, in milliseconds.
 func spread(values []time.Duration) string {
 	slices.Sort(values)
-	ms := func(d time.Duration) string {
-		return strings.TrimSuffix(fmt.Sprintf("%.1f", float64(d)/float64(time.Millisecond)), ".0")
-	}
-	return fmt.Sprintf("%s (%s to %s)", ms(values[len(values)/2]), ms(values[0]), ms(values[len(values)-1]))
+	return fmt.Sprintf("%s (%s to %s)", milliseconds(values[len(values)/2]), milliseconds(values[0]), milliseconds(values[len(values)-1]))
+}
+
+func milliseconds(d time.Duration) string {
+	return strings.TrimSuffix(fmt.Sprintf("%.1f", float64(d)/float64(time.Millisecond)), ".0")
 }

@@ -1,4 +1,4 @@
-package main
+package gap
 
 import (
 	"bufio"
@@ -14,77 +14,74 @@ import (
 	"time"
 
 	"dlm/client"
-	"dlm/internal/testkit/gap"
 	"dlm/internal/testkit/rig"
 )
 
-// servers are three of ours, and their clients.
+// servers are three dlm servers and their clients.
 type servers struct {
 	program   string
 	one       bool
-	addresses []string
-	watcher   *client.Client
+	listen    []string
+	addresses []string // as advertised
 
-	mu      sync.Mutex
-	clients []*client.Client
-	linked  []time.Time // when a client had found a server
+	mu     sync.Mutex
+	linked []time.Time // when a client had found a server
 }
 
-func newServers(program string, one bool) (*servers, error) {
-	addresses, err := rig.FreeAddresses(gap.Members)
-	if err != nil {
-		return nil, err
+// DLM returns a cluster of the given server program. With oneAddress, each client is given only one
+// member's address.
+func DLM(program string, on Hosts, oneAddress bool) (Subject, error) {
+	free, err := rig.FreeAddresses(Members)
+	s := &servers{program: program, one: oneAddress}
+	for _, address := range free {
+		listen, reach := on.Addresses(address)
+		s.listen, s.addresses = append(s.listen, listen), append(s.addresses, reach)
 	}
-	s := &servers{program: program, one: one, addresses: addresses}
-	s.watcher, err = client.Dial(s.addresses[0], client.WithServers(s.addresses[1:]...))
-	return s, err
-}
-
-func (s *servers) subject() gap.Subject {
-	return gap.Subject{Name: "dlm", Command: s.command, Leader: s.leader, Client: s.client, Phases: s.phases}
+	return Subject{Name: "dlm", Command: s.command, Leader: s.leader, Client: s.client, Phases: s.phases}, err
 }
 
 func (s *servers) command(member int, dir string) *exec.Cmd {
-	return exec.Command(s.program, rig.MemberArgs(filepath.Join(dir, "data"), s.addresses, member)...)
+	secret := filepath.Join(dir, "secret") // required outside the loopback
+	args := append(rig.MemberArgs(filepath.Join(dir, "data"), s.addresses, member),
+		"--listen", s.listen[member], "--advertise", s.addresses[member], "--peer-secret", secret)
+	cmd := exec.Command(s.program, args...)
+	cmd.Err = errors.Join(cmd.Err, os.WriteFile(secret, []byte("the secret of a benchmark cluster"), 0o600))
+	return cmd
 }
 
 func (s *servers) leader(ctx context.Context) (int, error) {
-	return rig.WaitHealthy(ctx, s.watcher, s.addresses)
+	watcher, err := client.Dial(s.addresses[0], client.WithServers(s.addresses[1:]...))
+	if err != nil {
+		return 0, err
+	}
+	defer watcher.Leave()
+	return rig.WaitHealthy(ctx, watcher, s.addresses)
 }
 
-func (s *servers) client(ctx context.Context, number int) (func(context.Context) error, error) {
-	first := number % gap.Members
+func (s *servers) client(ctx context.Context, number int) (Pair, error) {
+	first := number % Members
 	options := []client.Option{client.WithLogger(slog.New(connects{s}))}
 	if !s.one {
-		options = append(options, client.WithServers(s.addresses[(first+1)%gap.Members], s.addresses[(first+2)%gap.Members]))
+		options = append(options, client.WithServers(s.addresses[(first+1)%Members], s.addresses[(first+2)%Members]))
 	}
 	c, err := client.Dial(s.addresses[first], options...)
 	if err != nil {
 		return nil, err
 	}
-	s.mu.Lock()
-	s.clients = append(s.clients, c)
-	s.mu.Unlock()
+	context.AfterFunc(ctx, c.Leave)
 	session, err := c.OpenSession(ctx)
 	if err != nil {
 		return nil, err
 	}
 	name := "failover-" + strconv.Itoa(number)
-	return func(ctx context.Context) error {
+	return func(ctx context.Context, granted func()) error {
 		lock, err := session.Lock(ctx, name)
 		if err != nil {
 			return err
 		}
+		granted()
 		return lock.Unlock(ctx)
 	}, nil
-}
-
-func (s *servers) end() {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for _, c := range append(s.clients, s.watcher) {
-		_ = c.Close()
-	}
 }
 
 // connects is a log that notes when clients connect.
@@ -103,10 +100,10 @@ func (c connects) Handle(_ context.Context, r slog.Record) error {
 }
 
 // phases reads what the servers have logged.
-func (s *servers) phases(dir string, since time.Time) []gap.Phase {
+func (s *servers) phases(dir string, since time.Time) []Phase {
 	noticed, elected := time.Time{}, time.Time{}
 	for i := range s.addresses {
-		f, err := os.Open(gap.LogFile(dir, i))
+		f, err := os.Open(LogFile(dir, i))
 		if err != nil {
 			continue
 		}
@@ -138,7 +135,7 @@ func (s *servers) phases(dir string, since time.Time) []gap.Phase {
 		}
 	}
 	s.linked = nil
-	return []gap.Phase{{Name: "noticed", At: noticed}, {Name: "elected", At: elected}, {Name: "first client connected", At: linked}}
+	return []Phase{{Name: "noticed", At: noticed}, {Name: "elected", At: elected}, {Name: "first client connected", At: linked}}
 }
 
 func earliest(a, b time.Time) time.Time {
