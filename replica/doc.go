@@ -51,7 +51,7 @@
 //
 //	frontend    client connections, pending requests, reads and watches, outgoing frames
 //	placement   which members vote, and whether one may leave or lead
-//	failure     the election timeout, which members respond, and when to campaign
+//	failure     measured timeouts, which members respond, and when to campaign
 //	digest      comparison of lock table hashes; the source of a verified snapshot
 //	catchup     the download of a snapshot and of the data files' missing tails
 //
@@ -67,6 +67,7 @@
 //	contents                             a data directory's contents, for Start and for inspection
 //	peers, catchup, catchup_serve        messages between members; catching up after an absence
 //	failover, handover                   acting on a leader's failure; leadership transfer
+//	bulk                                 large appends beside heartbeats and renewals
 //	report, version                      members' reports to the leader; the common batch version
 //	digests                              checkpoint entries, and the exchange of their hashes
 //	members, former                      membership changes, and removed members
@@ -108,8 +109,9 @@
 //
 // # Clusters
 //
-//  7. Send each of Effects.Peers to the member that it names, in order. Messages may be lost,
-//     duplicated or delayed. Core().Members() has the addresses of the members that have joined.
+//  7. Send each of Effects.Peers to the member that it names. Bulk frames must not delay the
+//     others; keep the order within each kind. Messages may be lost, duplicated or delayed.
+//     Core().Members() has the addresses of the members that have joined.
 //     Member 0 stands for all servers that this one was told to join.
 //  8. Pass each incoming message to ReceivePeer, with the sender's member ID.
 //  9. On Effects.Hangup, close all connections that this node serves. It is no longer the leader,
