@@ -1,6 +1,8 @@
 package replica_test
 
 import (
+	"errors"
+	"strings"
 	"testing"
 	"time"
 
@@ -163,5 +165,82 @@ func TestStandsApart(t *testing.T) {
 	}
 	if d := waits[1] - waits[0]; d < 10*time.Millisecond {
 		t.Errorf("they stand again after %v", waits)
+	}
+}
+
+// followers returns the two other members of a group of three, in the order of their IDs.
+func (g *group) followers(leader uint64) (low, high uint64) {
+	a, b := leader%3+1, (leader+1)%3+1
+	return min(a, b), max(a, b)
+}
+
+func TestCrossingPreVotesElectOneLeader(t *testing.T) {
+	g := newGroup(t, 3, replica.Config{})
+	leader := g.leader()
+	g.advance(time.Second)
+	low, high := g.followers(leader)
+	term := g.member(leader).node.Term()
+	g.crash(leader)
+	for _, id := range []uint64{low, high} {
+		g.member(id).node.PeerLost(g.now, leader)
+		g.member(id).advance(15 * time.Millisecond) // both have asked, and nothing has arrived
+	}
+	g.now += 15 * time.Millisecond
+	g.settle()
+	if n := g.member(low).node; !n.Leading() || n.Term() != term+1 {
+		t.Errorf("member %d leads: %v, in term %d after %d", low, n.Leading(), n.Term(), term)
+	}
+}
+
+// A request that comes before a member has noticed the failure is answered when it does.
+func TestEarlyPreVoteIsKept(t *testing.T) {
+	g := newGroup(t, 3, replica.Config{})
+	leader := g.leader()
+	g.advance(time.Second)
+	low, high := g.followers(leader)
+	g.crash(leader)
+	for _, id := range []uint64{low, high} {
+		g.member(id).node.PeerLost(g.now, leader)
+		g.settle()
+	}
+	if !g.member(low).node.Leading() {
+		t.Errorf("member %d has to ask again", low)
+	}
+}
+
+// Heartbeats overtake appends, and Raft repeats a probe after each of them.
+func TestLargeEntryIsNotRepeatedWithEachHeartbeat(t *testing.T) {
+	g := newGroup(t, 3, replica.Config{})
+	leader := g.leader()
+	slow, _ := g.followers(leader)
+	s := g.open(leader, 1, 1)
+	token := g.call(leader, 1, acquire(s, 1, "l")).GetToken()
+	g.alter = func(to uint64, data []byte) []byte {
+		if to == slow && len(data) > 100_000 {
+			return nil
+		}
+		return data
+	}
+	g.call(leader, 1, appendTo(s, 2, "f", "l", token, strings.Repeat("x", 100_000)))
+
+	// From the rejection on, the slow member's appends are stuck in a queue.
+	rejected, copies := false, 0
+	g.alter = func(to uint64, data []byte) []byte {
+		p, r := &dlmv1.PeerMessage{}, &raftpb.Message{}
+		g.member(to).ok(errors.Join(p.UnmarshalVT(data), proto.Unmarshal(p.GetRaft(), r)))
+		if rejected = rejected || r.GetReject(); !rejected || to != slow || r.GetType() != raftpb.MessageType_MsgApp {
+			return data
+		}
+		copies += len(r.GetEntries())
+		return nil
+	}
+	g.advance(time.Second)
+	if !rejected || copies > 0 {
+		t.Errorf("rejected: %v; %d copies were sent", rejected, copies)
+	}
+	g.alter = nil
+	g.advance(time.Second)
+	if got, want := g.member(slow).node.Applied(), g.member(leader).node.Applied(); got != want {
+		t.Errorf("the member has applied %d of %d entries", got, want)
 	}
 }

@@ -46,6 +46,11 @@ func TestClusters(t *testing.T) {
 				t.Errorf("seeds %v never check %q", seeds, check)
 			}
 		}
+		for _, check := range []string{"L5 no election", "L5 one election", "L5 round trips"} {
+			if total.Checks[check] == 0 && !testing.Short() {
+				t.Errorf("seeds %v never check %q", seeds, check)
+			}
+		}
 		for _, situation := range []string{
 			"two servers believe that they lead", "leader killed in the calm", "started anew with the state of another server", "connections passed on",
 		} {

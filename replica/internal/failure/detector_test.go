@@ -1,0 +1,114 @@
+package failure
+
+import (
+	"testing"
+	"time"
+)
+
+const (
+	ms   = time.Millisecond
+	tick = 50 * ms
+)
+
+// follower is member 2 of three. It follows member 3, and has measured the others.
+func follower(roundTrip, sync time.Duration) (d *Detector, now time.Duration) {
+	d = New(2, tick, 0)
+	d.SetVoters([]uint64{1, 2, 3}, nil)
+	d.LeaderChanged(0, 3)
+	for range 5 {
+		now += time.Second
+		for _, id := range d.Pings(now) {
+			d.Pong(now+roundTrip, id, now, sync)
+		}
+	}
+	return d, now + roundTrip
+}
+
+func TestTimeoutsFollowMeasurements(t *testing.T) {
+	for _, c := range []struct{ roundTrip, sync, silence, election time.Duration }{
+		{ms, ms, 500 * ms, 500 * ms},
+		{300 * ms, ms, 1200 * ms, 1200 * ms},
+		{50 * ms, 400 * ms, 500 * ms, 1700 * ms},
+	} {
+		d, now := follower(c.roundTrip, c.sync)
+		silence := tick
+		for !d.Tick() {
+			silence += tick
+		}
+		if election := d.ElectionTimeout(now); silence != c.silence || election != c.election {
+			t.Errorf("%+v: suspects after %v, and allows an election %v", c, silence, election)
+		}
+		var transfer time.Duration
+		for raftTicks := 0; raftTicks < ElectionTicks; transfer += tick {
+			if d.RaftTickDue(now, true) {
+				raftTicks++
+			}
+		}
+		if transfer != c.election {
+			t.Errorf("%+v: Raft aborts a transfer after %v", c, transfer)
+		}
+	}
+}
+
+func TestPauseIsNoDistance(t *testing.T) {
+	d, now := follower(2*ms, 0)
+	resumes := now + 5*time.Second
+	for sent := now; sent < resumes; sent += time.Second {
+		d.Pong(resumes, 1, sent, 0)
+	}
+	d.Pong(resumes, 1, resumes+time.Hour, 0) // for an earlier process with another clock
+	if got := d.RoundTrip(1); got != 2*ms {
+		t.Errorf("the round trip is %v", got)
+	}
+}
+
+func TestChangedRouteIsMeasuredAtOnce(t *testing.T) {
+	d, now := follower(2*ms, 0)
+	for end := now + pingEvery + 4*tick; now < end; now += tick {
+		for _, id := range d.Pings(now) {
+			d.Pong(now+40*ms, id, now, 0)
+		}
+	}
+	if got := d.RoundTrip(1); got != 40*ms {
+		t.Errorf("the round trip is %v", got)
+	}
+}
+
+func TestFailedElectionsDoubleTheWait(t *testing.T) {
+	d, now := follower(0, 0)
+	d.LeaderChanged(now, 0)
+	for _, want := range []time.Duration{250 * ms, 500 * ms, time.Second, time.Second} {
+		d.Voted(now)
+		at, _ := d.CampaignAt()
+		if wait := at - now - campaignGap; wait != want { // member 1 goes first
+			t.Errorf("waits for %v instead of %v", wait, want)
+		}
+		now = at
+	}
+}
+
+// Member 1 can send but not receive, so it asks for pre-votes for ever.
+func TestGivesWayOncePerTerm(t *testing.T) {
+	d, now := follower(0, 0)
+	d.LeaderChanged(now, 0)
+	for end := now + 2*minPatience; !d.CampaignDue(now); now += 10 * ms {
+		if d.GrantedPreVote(now, 1, 2); now > end {
+			t.Fatal("it never campaigns")
+		}
+	}
+	if d.GrantedPreVote(now, 1, 2); d.Withdrawn() {
+		t.Error("it withdraws again")
+	}
+}
+
+func TestOnlyAHeartbeatRefutesAnExit(t *testing.T) {
+	d, now := follower(0, 0)
+	d.Lost(now, 3, 1)
+	later := now + time.Second
+	if !d.Heard(now, 3, 1, true) || !d.Heard(later, 3, 1, false) || d.Healthy(3) {
+		t.Error("a message that was on its way has revived the leader")
+	}
+	if d.Heard(later, 3, 1, true) || d.Heard(later, 3, 1, false) || !d.Healthy(3) {
+		t.Error("the leader still counts as gone")
+	}
+}
