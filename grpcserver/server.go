@@ -116,6 +116,7 @@ func OpenContext(ctx context.Context, o Options) (*Server, error) {
 	s.starter = startup.New(o.startup(), startHost{s})
 	s.router = &forward.Router{Config: forward.Config{
 		Mesh: s.starter.Mesh, Mux: s.mux, Why: s.why, Stop: s.stop, Cut: s.cut,
+		Cluster: func() []byte { id := s.starter.Identity().Cluster; return id[:] },
 		Private: func(leader net.Conn) bool { return o.keys != nil || o.near(leader) },
 		Warn:    func(text string, args ...any) { s.strangers.Warn(o.Logger, text, args...) },
 	}}

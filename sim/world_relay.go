@@ -187,7 +187,7 @@ func (s *server) relayBreaks(now time.Duration, own uint64) {
 	if act != relay.Wait {
 		return
 	}
-	s.after(relay.Pause, func() {
+	s.after(a.conn.Pause(), func() {
 		s.deliver(func(now time.Duration) {
 			if s.byID(a.id) == a {
 				s.do(now, a, a.conn.Retry(s.viewed()))

@@ -24,15 +24,14 @@ const MaxToken = 4 << 10
 // BeginAs is like [Begin] but also sends an access token. The token travels in the clear unless the
 // connection is encrypted.
 func BeginAs(raw net.Conn, token string, most int) (*Conn, error) {
-	if token == "" || len(token) > MaxToken {
-		return nil, fmt.Errorf("%w: the access token is %d bytes, want 1 to %d", ErrTooLarge, len(token), MaxToken)
+	if token == "" {
+		return nil, tokenSizeError(token)
 	}
-	said := append([]byte(TokenPreface), kindToken)
-	said = binary.BigEndian.AppendUint32(said, uint32(len(token)))
-	if _, err := raw.Write(append(said, token...)); err != nil {
-		return nil, err
-	}
-	return New(raw, most), nil
+	return Opening{Token: token}.Begin(raw, most)
+}
+
+func tokenSizeError(token string) error {
+	return fmt.Errorf("%w: the access token is %d bytes, want 1 to %d", ErrTooLarge, len(token), MaxToken)
 }
 
 // ReadToken reads the token that follows [TokenPreface]. It does not read past the token.

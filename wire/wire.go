@@ -81,12 +81,36 @@ func New(raw net.Conn, most int) *Conn {
 }
 
 // Begin is the client's counterpart of [New]. It sends the preface first.
-func Begin(raw net.Conn, most int) (*Conn, error) {
-	if _, err := io.WriteString(raw, Preface); err != nil {
+func Begin(raw net.Conn, most int) (*Conn, error) { return Opening{}.Begin(raw, most) }
+
+// Opening is what a client sends with its preface.
+type Opening struct {
+	Token string // an access token; empty if there is none
+	Probe bool   // see [Probe]
+}
+
+// Begin sends the opening in one write, and returns the client's Conn.
+func (o Opening) Begin(raw net.Conn, most int) (*Conn, error) {
+	said := []byte(Preface)
+	if len(o.Token) > MaxToken {
+		return nil, tokenSizeError(o.Token)
+	}
+	if o.Token != "" {
+		said = binary.BigEndian.AppendUint32(append([]byte(TokenPreface), kindToken), uint32(len(o.Token)))
+		said = append(said, o.Token...)
+	}
+	if o.Probe {
+		said = append(said, Probe...)
+	}
+	if _, err := raw.Write(said); err != nil {
 		return nil, err
 	}
 	return New(raw, most), nil
 }
+
+// Probe is an empty frame. Sent together with the preface and the token, it tells a follower that the
+// client only wants to know the cluster ID.
+const Probe = "\x01\x00\x00\x00\x00"
 
 // LimitTime limits how long a message that exceeds the connection's buffer may take to arrive,
 // because a partial message occupies memory. The function most returns the limit for a given

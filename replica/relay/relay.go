@@ -12,6 +12,7 @@
 //	             another member leads: forward --> it closes, or a newer leader appears:
 //	                                               close if the client has received data,
 //	                                               otherwise start over
+//	             another member leads, and the client only probes: name the cluster, and close
 //
 // The client's first bytes are buffered until the leader responds, because until then they may have
 // to be sent to a different leader. A client that has received data is never moved, because the old
@@ -20,8 +21,11 @@ package relay
 
 import "time"
 
-// Pause is how long the owner waits before it calls Retry when Broke has said Wait.
-const Pause = 20 * time.Millisecond
+// The pause before a leader is tried again doubles from minPause, maxDoublings times.
+const (
+	minPause     = 20 * time.Millisecond
+	maxDoublings = 4
+)
 
 // KeepMost is how many bytes of a client are kept while no leader has said anything. Clients say little before they are greeted.
 const KeepMost = 64 << 10
@@ -51,16 +55,20 @@ const (
 	Pass
 	// Close the client's connection, and that to another member.
 	Close
+	// Identify: send a follower's hello, and close the client's connection.
+	Identify
 )
 
 func (a Action) String() string {
-	return [...]string{"wait", "stay", "serve", "pass", "close"}[a]
+	return [...]string{"wait", "stay", "serve", "pass", "close", "identify"}[a]
 }
 
 // Conn is one connection, as the member that accepted it sees it.
 type Conn struct {
 	relayed bool   // by another member
+	probe   bool   // the client does not want to be passed on
 	serves  bool   // this member does
+	breaks  int    // tries that have ended
 	to      uint64 // the member that it is passed on to, 0 = none
 	broke   uint64 // the member that ended the last try; it is left alone until Retry
 	heard   bool   // the client has received something
@@ -70,6 +78,14 @@ type Conn struct {
 
 // New is for a connection that has just been accepted; relayed says that another member passes it on. Call Decide next.
 func New(relayed bool) *Conn { return &Conn{relayed: relayed} }
+
+// NewProbe is like New for a client that wants to be served by the leader only, and asks any other
+// member for the cluster ID. A member without a leader does not answer: it may be left over from
+// a cluster that no longer grants anything.
+func NewProbe() *Conn { return &Conn{probe: true} }
+
+// Pause is how long the owner waits before it calls Retry when Broke has said Wait.
+func (c *Conn) Pause() time.Duration { return minPause << min(max(c.breaks-1, 0), maxDoublings) }
 
 // To is the member that the connection is passed on to, 0 = none.
 func (c *Conn) To() uint64 { return c.to }
@@ -105,6 +121,9 @@ func (c *Conn) Decide(v View) Action {
 		return Wait
 	case v.Leader == c.broke:
 		return Wait
+	case c.probe:
+		c.close()
+		return Identify
 	}
 	c.to, c.broke = v.Leader, 0
 	return Pass
@@ -124,6 +143,7 @@ func (c *Conn) Broke() Action {
 		return c.close()
 	}
 	c.to, c.broke = 0, c.to
+	c.breaks++
 	return Wait
 }
 

@@ -40,6 +40,9 @@ func (rt *Router) Route(c *listener.Conn, first []byte, forwarded bool) (forward
 		return nil, nil, nil // alone
 	}
 	conn := relay.New(forwarded)
+	if !forwarded && c.IsProbe(first) {
+		conn = relay.NewProbe()
+	}
 	began := time.Now()
 	library := string(first) == wire.Preface || string(first) == wire.TokenPreface
 	decide := conn.Decide
@@ -49,18 +52,30 @@ func (rt *Router) Route(c *listener.Conn, first []byte, forwarded bool) (forward
 			rt.Mux.EndForward()
 		}
 	}()
-	for {
+	var gone <-chan struct{}   // closed when the client has left
+	var retry <-chan time.Time // fires when the leader may be tried again
+	for watched := !library; ; {
 		v := rt.seen.Load()
-		switch decide(v.View) {
+		action := decide(v.View)
+		switch action {
 		case relay.Serve:
 			return nil, nil, nil
 		case relay.Close:
 			return nil, nil, errElsewhere
-		case relay.Pass:
+		case relay.Identify:
+			return func() { c.Identify(rt.Cluster()) }, nil, nil
+		}
+		if !watched {
+			var stop func()
+			gone, stop = c.WatchHangUp()
+			defer stop()
+			watched = true
+		}
+		if action == relay.Pass {
 			if reserved = reserved || rt.Mux.BeginForward(); !reserved {
 				return nil, listener.ErrFull, nil
 			}
-			if leader, err := rt.dialLeader(v, c, first); err == nil {
+			if leader, err := rt.dialLeader(v, c, first, gone); err == nil {
 				if string(first) == wire.TokenPreface && !rt.Private(leader) {
 					_ = leader.Close()
 					return nil, errTokenStays, nil
@@ -74,21 +89,23 @@ func (rt *Router) Route(c *listener.Conn, first []byte, forwarded bool) (forward
 			if conn.Broke() == relay.Close {
 				return nil, nil, errElsewhere
 			}
+			retry = time.After(conn.Pause())
 		}
-		waited := time.Since(began)
-		enough := waited >= leaderTime || library && waited >= ElectionTime ||
-			!library && v.Leader == 0 && time.Since(v.since) >= ElectionTime
+		left := time.Until(waitsUntil(v, began, library))
 		switch {
-		case enough && v.Leader != 0 && v.Leader != v.Self:
+		case left <= 0 && v.Leader != 0 && v.Leader != v.Self:
 			return nil, errCutOff, nil
-		case enough:
+		case left <= 0:
 			return nil, rt.Why(), nil
 		}
 		decide = conn.Decide
 		select {
 		case <-v.changed:
-		case <-time.After(relay.Pause):
+		case <-time.After(left):
+		case <-retry:
 			decide = conn.Retry
+		case <-gone:
+			return nil, nil, io.EOF
 		case <-rt.Stop:
 			return nil, nil, listener.ErrStopping
 		case <-rt.Cut:
@@ -97,14 +114,27 @@ func (rt *Router) Route(c *listener.Conn, first []byte, forwarded bool) (forward
 	}
 }
 
+// waitsUntil returns when a client that connected at began has waited long enough.
+func waitsUntil(v *View, began time.Time, library bool) time.Time {
+	switch {
+	case library:
+		return began.Add(ElectionTime)
+	case v.Leader == 0 && v.since.Add(ElectionTime).Before(began.Add(leaderTime)):
+		return v.since.Add(ElectionTime)
+	}
+	return began.Add(leaderTime)
+}
+
 // dialLeader connects to the leader of a view and sends the client's header. It gives up when the
-// view changes, because a frozen leader accepts connections too.
-func (rt *Router) dialLeader(v *View, client *listener.Conn, first []byte) (net.Conn, error) {
+// client leaves or the view changes, because a frozen leader accepts connections too.
+func (rt *Router) dialLeader(v *View, client *listener.Conn, first []byte, gone <-chan struct{}) (net.Conn, error) {
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
 	go func() {
 		select {
 		case <-v.changed:
+			cancel()
+		case <-gone:
 			cancel()
 		case <-rt.Cut:
 			cancel()
@@ -196,6 +226,8 @@ type Config struct {
 	Mux  *listener.Mux
 	// Private reports whether nobody else can read what is sent on a connection to the leader.
 	Private func(leader net.Conn) bool
+	// Cluster returns the cluster ID. It is called only after a view has been published.
+	Cluster func() []byte
 	// Why says why the server does not serve.
 	Why func() error
 	// Warn logs what a client can cause, at a limited rate.

@@ -1,12 +1,14 @@
 package listener
 
 import (
-	"bytes"
 	"context"
 	"crypto/tls"
 	"encoding/binary"
+	"errors"
 	"io"
 	"net"
+	"os"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -17,10 +19,10 @@ import (
 type Conn struct {
 	net.Conn
 	mux      *Mux
-	first    *bytes.Reader // bytes that classification has consumed; may be nil
-	overflow bool          // it has an overflow slot
-	member   bool          // a member has authenticated on it; guarded by mux.mu
-	secure   *tls.Conn     // nil without TLS
+	unread   []byte    // has been received, and is what Read returns next
+	overflow bool      // it has an overflow slot
+	member   bool      // a member has authenticated on it; guarded by mux.mu
+	secure   *tls.Conn // nil without TLS
 
 	who     string      // the authenticated client; empty if there is none
 	refused error       // why its requests are refused; may be nil
@@ -32,8 +34,12 @@ type Conn struct {
 }
 
 func (c *Conn) Read(b []byte) (int, error) {
-	if c.first != nil && c.first.Len() > 0 {
-		return c.first.Read(b)
+	if len(c.unread) > 0 {
+		n := copy(b, c.unread)
+		if c.unread = c.unread[n:]; len(c.unread) == 0 {
+			c.unread = nil
+		}
+		return n, nil
 	}
 	if c.secure != nil {
 		return c.secure.Read(b)
@@ -51,6 +57,47 @@ func (c *Conn) Write(b []byte) (int, error) {
 func (c *Conn) Close() error {
 	c.mux.leave(c)
 	return c.Conn.Close()
+}
+
+// readAhead is how much is read together with a preface: enough for an access token and a probe.
+const readAhead = 128
+
+// readFirst returns the next len(wire.Preface) bytes. What has arrived with them stays unread.
+func (c *Conn) readFirst() ([]byte, error) {
+	b := make([]byte, readAhead)
+	n, err := io.ReadAtLeast(c, b, len(wire.Preface))
+	if err != nil {
+		return nil, err
+	}
+	c.putBack(b[len(wire.Preface):n])
+	return b[:len(wire.Preface)], nil
+}
+
+// putBack makes Read return b next.
+func (c *Conn) putBack(b []byte) { c.unread = slices.Concat(b, c.unread) }
+
+// WatchHangUp closes gone if the client closes the connection before it sends anything more. The
+// connection must not be read until stop has been called.
+func (c *Conn) WatchHangUp() (gone <-chan struct{}, stop func()) {
+	if len(c.unread) > 0 && string(c.unread) != wire.Probe {
+		return nil, func() {}
+	}
+	left, done, earlier := make(chan struct{}), make(chan struct{}), c.unread
+	c.unread = nil
+	go func() {
+		defer close(done)
+		var b [1]byte
+		n, err := c.Read(b[:])
+		c.unread = append(earlier, b[:n]...)
+		if n == 0 && !errors.Is(err, os.ErrDeadlineExceeded) {
+			close(left)
+		}
+	}()
+	return left, func() {
+		_ = c.SetReadDeadline(time.Unix(1, 0))
+		<-done
+		_ = c.SetReadDeadline(time.Now().Add(ConnectTimeout))
+	}
 }
 
 // TLS returns the connection's TLS session, or nil.

@@ -1,7 +1,6 @@
 package listener
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"log/slog"
@@ -38,7 +37,7 @@ func (m *Mux) serveHTTP(c *Conn, first []byte, refused error) {
 	if refused != nil {
 		defer time.AfterFunc(RefusalTime, c.closeIfUnproven).Stop()
 	}
-	c.first = bytes.NewReader(first)
+	c.putBack(first)
 	l := &loneListener{conn: &httpConn{Conn: c, refused: refused, closed: make(chan struct{})}}
 	_ = m.http.Serve(l)
 }

@@ -1,9 +1,7 @@
 package listener
 
 import (
-	"bytes"
 	"context"
-	"io"
 	"log/slog"
 	"net"
 	"net/http"
@@ -200,7 +198,7 @@ func (m *Mux) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthInfo, err
 	if !m.activate(c, false) {
 		return nil, nil, ErrStopping
 	}
-	c.first = bytes.NewReader(first)
+	c.putBack(first)
 	if tcp := tcpOf(c); tcp != nil {
 		boundUnacknowledged(tcp) // gRPC does this only for an unwrapped connection
 	}
@@ -212,15 +210,14 @@ func (m *Mux) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthInfo, err
 
 // readPreface returns the first bytes of a connection, after the TLS handshake if there is one.
 func (m *Mux) readPreface(c *Conn) ([]byte, error) {
-	first := make([]byte, len(wire.Preface))
-	if _, err := io.ReadFull(c, first); err != nil || m.config.Certificates == nil {
+	first, err := c.readFirst()
+	if err != nil || m.config.Certificates == nil {
 		return first, err
 	}
 	if err := m.config.Certificates.encrypt(c, first); err != nil || c.secure == nil {
 		return first, err
 	}
-	_, err := io.ReadFull(c, first)
-	return first, err
+	return c.readFirst()
 }
 
 // dispatch takes a connection away from gRPC.

@@ -1,6 +1,7 @@
 package listener
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"io"
@@ -55,6 +56,9 @@ func wireError(err error) error {
 // serveRaw serves a raw TCP connection. The caller closes it.
 func (m *Mux) serveRaw(raw *Conn) {
 	DetectSilence(raw)
+	if string(raw.unread) == wire.Probe {
+		raw.unread = nil
+	}
 	conn := wire.New(carrier(raw), m.config.MaxMessage) // only the preface has been read
 	conn.LimitTime(timeToArrive)
 	err := m.handler.ServeStream(withCaller(context.Background(), raw.who), RawStream{conn})
@@ -64,6 +68,30 @@ func (m *Mux) serveRaw(raw *Conn) {
 		return
 	}
 	FinishWriting(raw)
+}
+
+// IsProbe reports whether a client that began with first has sent a wire.Probe, and may be told the
+// cluster ID. A token that this server does not know is left to the leader to judge.
+func (c *Conn) IsProbe(first []byte) bool {
+	rest := bytes.NewBuffer(c.unread)
+	switch string(first) {
+	case wire.Preface:
+	case wire.TokenPreface:
+		if token, err := wire.ReadToken(rest); err != nil || c.exposed || c.mux.Tokens().Caller(token) == "" {
+			return false
+		}
+	default:
+		return false
+	}
+	return rest.String() == wire.Probe
+}
+
+// Identify answers a probe as a follower.
+func (c *Conn) Identify(cluster []byte) {
+	c.unread = nil
+	_ = c.SetDeadline(time.Now().Add(RefusalTime))
+	hello := &dlmv1.ServerFrame{Hello: &dlmv1.Hello{ClusterId: cluster, Follower: true}}
+	_ = wire.New(carrier(c), c.mux.config.MaxMessage).Send(hello)
 }
 
 // tellRefused sends a client of the raw TCP transport the reason why it is refused.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"log/slog"
 	"net"
+	"slices"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -36,7 +37,8 @@ func (k *Certificates) encrypt(c *Conn, first []byte) error {
 		return nil
 	}
 	set := k.Now()
-	secure := tls.Server(wire.NewUnder(c.Conn, first), set.ServerConfig())
+	secure := tls.Server(wire.NewUnder(c.Conn, slices.Concat(first, c.unread)), set.ServerConfig())
+	c.unread = nil
 	if err := secure.Handshake(); err != nil { // its caller has set a deadline
 		return err
 	}
@@ -53,6 +55,9 @@ func (k *Certificates) encrypt(c *Conn, first []byte) error {
 
 // carrier returns the fastest net.Conn that carries the plaintext of raw.
 func carrier(raw net.Conn) net.Conn {
+	if c, ok := raw.(*Conn); ok && len(c.unread) > 0 {
+		return c // the client has not waited for the hello
+	}
 	if c, ok := raw.(*Conn); ok && c.secure != nil {
 		return c.secure
 	}
