@@ -15,7 +15,7 @@ import (
 
 // Backup writes a consistent backup to w while the server keeps serving. The backup contains the
 // state and the contents of all files at one log index. It is complete only if Backup returns nil.
-// patience is how long to wait for the first byte from each server; 0 means no limit.
+// patience is how long to wait for the first byte; 0 means no limit.
 //
 // Backup returns [ErrUnavailable] if no server responds, [ErrDamaged] with the file and offset if
 // stored data is corrupt, or an error from w or ctx. It also fails while another backup is running.
@@ -28,33 +28,44 @@ func (c *Client) Backup(ctx context.Context, w io.Writer, patience time.Duration
 		return fmt.Errorf("client: backup: %w", ErrUnsupported)
 	}
 	var err error
-	for _, cc := range n.grpc {
+	for turn := range max(len(n.listed), backupTries) {
 		var began bool
-		if began, err = backupFrom(ctx, cc, w, patience); err == nil {
+		if began, err = backupFrom(ctx, n, turn, w, patience); err == nil {
 			return nil
 		}
-		if began || !errors.Is(err, ErrUnavailable) {
+		if began || !errors.Is(err, ErrUnavailable) || errors.Is(err, errNoBackup) || ctx.Err() != nil {
 			break
 		}
 	}
 	return fmt.Errorf("client: backup: %w", err)
 }
 
+// backupTries is the least number of servers that may turn a backup away: a name can stand for several.
+const backupTries = 3
+
+var errNoBackup = errors.New("the server did not answer in time")
+
 // backupFrom says whether anything was written.
-func backupFrom(ctx context.Context, cc *grpc.ClientConn, w io.Writer, patience time.Duration) (began bool, err error) {
+func backupFrom(ctx context.Context, n *network, turn int, w io.Writer, patience time.Duration) (began bool, err error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	if patience == 0 {
-		return copyBackup(ctx, cc, w, func() {})
+	first := func() {}
+	if patience > 0 {
+		timer := time.AfterFunc(patience, func() { cancel(fmt.Errorf("%w: %w", ErrUnavailable, errNoBackup)) })
+		defer timer.Stop()
+		first = func() { timer.Stop() }
 	}
-	timer := time.AfterFunc(patience, func() { cancel(fmt.Errorf("%w: the server did not answer in time", ErrUnavailable)) })
-	defer timer.Stop()
-	return copyBackup(ctx, cc, w, func() { timer.Stop() })
+	cc, err := n.connect(ctx, turn)
+	if err != nil {
+		return false, fmt.Errorf("%w: %w", context.Cause(ctx), err)
+	}
+	defer cc.Close()
+	return copyBackup(ctx, cc, w, first)
 }
 
 // copyBackup calls first when the first bytes have come.
 func copyBackup(ctx context.Context, cc *grpc.ClientConn, w io.Writer, first func()) (began bool, err error) {
-	stream, err := dlmv1grpc.NewAdminClient(cc).Backup(ctx, &dlmv1.BackupRequest{}, grpc.WaitForReady(true))
+	stream, err := dlmv1grpc.NewAdminClient(cc).Backup(ctx, &dlmv1.BackupRequest{})
 	for err == nil {
 		var p *dlmv1.BackupPart
 		if p, err = stream.Recv(); err != nil {

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -86,10 +87,12 @@ func Dial(addr string, opts ...Option) (*Client, error) {
 	}
 	net := o.transport
 	if net == nil {
-		var err error
-		if net, err = newNetwork(o.addrs, o.grpc, o.encryption, o.network); err != nil {
+		n, err := newNetwork(o.addrs, o.grpc, o.encryption, o.network)
+		if err != nil {
 			return nil, err
 		}
+		// A route that the application has chosen may not apply to the members' own addresses.
+		net, o.engine.ListedOnly = n, slices.ContainsFunc(o.addrs, n.needsGRPC)
 	}
 	o.engine.Servers, o.engine.Names = len(o.addrs), o.addrs
 	c := &Client{log: &journal{log: o.log}, now: o.now, told: o.told, net: net, wake: make(chan struct{}, 1), ended: make(chan struct{})}

@@ -2,11 +2,13 @@ package client
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"sync"
 	"time"
 
 	dlmv1 "dlm/api/dlm/v1"
+	"dlm/client/engine"
 )
 
 // maxUnsent is how many frames may wait to be written. More means that the server takes none: the connection is given up,
@@ -25,19 +27,18 @@ type stream interface {
 
 // transport makes connections. Tests have one without a network.
 type transport interface {
-	dial(ctx context.Context, server int, address string) (stream, error)
+	dial(context.Context, engine.Dial) (stream, error)
 	close()
 }
 
 // conn is one connection: run is its reader, write its writer.
 type conn struct {
-	c       *Client
-	id      uint64
-	server  int
-	address string
-	ctx     context.Context
-	cancel  context.CancelCauseFunc
-	stream  stream // from connected on
+	c      *Client
+	id     uint64
+	to     engine.Dial // belongs to the loop once the connection runs
+	ctx    context.Context
+	cancel context.CancelCauseFunc
+	stream stream // from connected on
 
 	// These belong to the loop.
 	up    bool
@@ -52,25 +53,64 @@ type conn struct {
 }
 
 // run dials, reads until the end, and reports it.
-func (cn *conn) run() {
-	err := cn.read()
+func (cn *conn) run(d engine.Dial) {
+	err := cn.read(d)
 	cn.cancel(err)
 	cn.c.post(taskFunc(func(l *loop, now time.Duration) {
 		if l.conns[cn.id] == cn {
-			l.c.log.Debug("dlm: connection ended", "server", cn.address, "why", err)
-			why := l.c.health.Load()
-			l.forget(cn.id, err)
-			if cn.server >= l.servers && why != nil {
-				l.c.health.Store(why) // of a server that the application knows
-			}
+			l.c.log.Debug("dlm: connection ended", "server", d.Address, "why", err)
+			l.forget(cn.id)
 			l.engine.Disconnected(now, cn.id)
+			l.blame(cause{d.Server, cn.to.Endpoint, cn.up, err})
 			l.refusedBy(cn, err, now)
 		}
 	}))
 }
 
-func (cn *conn) read() error {
-	st, err := cn.c.net.dial(cn.ctx, cn.server, cn.address)
+// resolve looks the name of a dial up, and returns what the engine wants dialed then. If the name
+// server is slow or down, an address from an earlier lookup is used.
+func (cn *conn) resolve(n *network, d engine.Dial) (engine.Dial, error) {
+	var err error
+	done, resolved := make(chan struct{}), d
+	cn.c.conns.Go(func() {
+		defer close(done)
+		var addresses []string
+		if addresses, err = n.routes.Resolve(cn.ctx, d.Address); err == nil {
+			cn.c.ask(func(l *loop, now time.Duration) {
+				var wanted bool
+				if resolved, wanted = l.engine.Resolved(now, d, addresses); wanted {
+					cn.to = resolved
+				} else {
+					err = errUnwanted
+				}
+			})
+		}
+	})
+	var grace <-chan time.Time
+	if d.Endpoint != "" {
+		grace = time.After(lookupGrace)
+	}
+	select {
+	case <-grace:
+		return d, nil
+	case <-done:
+	}
+	if err != errUnwanted && d.Endpoint != "" {
+		return resolved, nil
+	}
+	return resolved, err
+}
+
+// errUnwanted ends a connection that the engine has closed.
+var errUnwanted = errors.New("the address is no longer in use")
+
+func (cn *conn) read(d engine.Dial) (err error) {
+	if n, ok := cn.c.net.(*network); ok && d.Lookup && n.resolves(d.Address) {
+		if d, err = cn.resolve(n, d); err != nil {
+			return err
+		}
+	}
+	st, err := cn.c.net.dial(cn.ctx, d)
 	if err != nil {
 		return err
 	}
@@ -80,12 +120,12 @@ func (cn *conn) read() error {
 	cn.stream = st
 	writer.Go(cn.write)
 	cn.c.post(taskFunc(func(l *loop, now time.Duration) { l.connected(cn, now) }))
-	for first := true; ; first = false {
+	for {
 		f, err := st.Recv()
 		if err != nil {
 			return err
 		}
-		cn.received(f, first)
+		cn.received(f)
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	dlmv1 "dlm/api/dlm/v1"
+	"dlm/client/engine"
 )
 
 // yesServer answers every request at once that it is done: what is left is what the client itself costs.
@@ -22,7 +23,7 @@ type yesStream struct {
 
 func (yesServer) close() {}
 
-func (yesServer) dial(ctx context.Context, _ int, _ string) (stream, error) {
+func (yesServer) dial(ctx context.Context, _ engine.Dial) (stream, error) {
 	st := &yesStream{ctx: ctx, out: make(chan *dlmv1.ServerFrame, maxUnsent)}
 	st.out <- &dlmv1.ServerFrame{Hello: &dlmv1.Hello{ClusterId: make([]byte, 16), MemberId: 1, Window: 1 << 14}}
 	return st, nil

@@ -12,9 +12,7 @@ func ThroughProxy(proxy *url.URL) Option {
 		if err != nil {
 			panic(err)
 		}
-		for _, d := range net.bare {
-			d.proxy = http.ProxyURL(proxy)
-		}
+		net.routes.Proxy = http.ProxyURL(proxy)
 		o.transport = net
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	dlmv1 "dlm/api/dlm/v1"
+	"dlm/client/engine"
 	"dlm/core"
 )
 
@@ -68,7 +69,7 @@ var errDown = errors.New("fake: connection refused")
 
 func (f *fakeCluster) close() {}
 
-func (f *fakeCluster) dial(ctx context.Context, _ int, _ string) (stream, error) {
+func (f *fakeCluster) dial(ctx context.Context, _ engine.Dial) (stream, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.down {

@@ -46,15 +46,11 @@ func (c *Client) idle() bool {
 func (c *Client) submit(t task) bool { return c.runInline(t, nil) || c.post(t) }
 
 // received is post for a frame of a connection.
-func (cn *conn) received(f *dlmv1.ServerFrame, first bool) {
+func (cn *conn) received(f *dlmv1.ServerFrame) {
 	t := taskFunc(func(l *loop, now time.Duration) {
-		if first {
-			// Not before the first frame: a proxy may accept for a server that is not there.
-			l.c.health.Store(nil)
-		}
 		if l.conns[cn.id] == cn {
 			cn.clear = cn.clear || cn.last.answeredBy(f)
-			l.hear(now, cn.id, f)
+			l.engine.Receive(now, cn.id, f)
 		}
 	})
 	if !cn.c.runInline(t, cn) {

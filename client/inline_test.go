@@ -12,6 +12,7 @@ import (
 	"time"
 
 	dlmv1 "dlm/api/dlm/v1"
+	"dlm/client/engine"
 )
 
 // watched is a transport that tells who sends, and can hold sends.
@@ -30,8 +31,8 @@ type watchedStream struct {
 	ctx context.Context
 }
 
-func (w *watched) dial(ctx context.Context, server int, address string) (stream, error) {
-	st, err := w.fakeCluster.dial(ctx, server, address)
+func (w *watched) dial(ctx context.Context, d engine.Dial) (stream, error) {
+	st, err := w.fakeCluster.dial(ctx, d)
 	if err != nil {
 		return nil, err
 	}

@@ -31,9 +31,9 @@ type loop struct {
 	pending  int     // calls that do not only wait
 	sessions map[uint64]*Session
 	conns    map[uint64]*conn
-	held     int  // locks of all sessions
-	up       int  // connections that stand
-	linked   bool // the engine uses one of them
+	held     int     // locks of all sessions
+	up       int     // connections that stand
+	causes   []cause // why the engine has no link, oldest first
 	servers  int
 	dialled  uint64         // the last connection that was begun
 	refused  map[int]uint64 // by server: the last connection to it, if it did not let this client in
@@ -137,7 +137,7 @@ func (l *loop) take() (tasks []task, closed bool) {
 // The callers of what is done are woken last, when the frames are on their way.
 func (l *loop) perform(eff engine.Effects, alone bool) (claimed *conn) {
 	for _, id := range eff.Close {
-		l.forget(id, nil)
+		l.forget(id)
 	}
 	for _, d := range eff.Dial {
 		l.dial(d)
@@ -184,15 +184,16 @@ func (l *loop) event(ev engine.Event) {
 	s := l.sessions[ev.Session]
 	switch ev.Kind {
 	case engine.EventConnected:
-		l.linked = true
+		l.causes = nil
+		l.c.health.Store(nil)
 		l.c.log.Info("dlm: connected", "server", l.engine.Address(ev.Server))
 	case engine.EventDisconnected:
-		l.linked = false
+		if errors.Is(ev.Err, engine.ErrUnavailable) {
+			l.blame(cause{server: ev.Server, endpoint: ev.Endpoint, err: errSilent})
+		}
 		l.c.log.Info("dlm: disconnected", "server", l.engine.Address(ev.Server), "why", ev.Err)
 	case engine.EventSilent:
-		if !l.linked {
-			l.sick(l.engine.Address(ev.Server), errSilent)
-		}
+		l.blame(cause{server: ev.Server, endpoint: ev.Endpoint, err: errSilent})
 	case engine.EventSessionLost:
 		if s != nil {
 			locks := len(s.locks)
@@ -307,44 +308,28 @@ func (l *loop) shutdown() {
 		l.end(s, fmt.Errorf("%w: %w", ErrLost, ErrClosed))
 	}
 	for id := range l.conns {
-		l.forget(id, ErrClosed)
+		l.forget(id)
 	}
 }
 
 // dial begins a connection; its goroutines report through tasks.
 func (l *loop) dial(d engine.Dial) {
 	ctx, cancel := context.WithCancelCause(context.Background())
-	cn := &conn{c: l.c, id: d.Conn, server: d.Server, address: d.Address, ctx: ctx, cancel: cancel, wake: make(chan struct{}, 1)}
+	cn := &conn{c: l.c, id: d.Conn, to: d, ctx: ctx, cancel: cancel, wake: make(chan struct{}, 1)}
 	l.conns[d.Conn] = cn
 	l.dialled = d.Conn
-	l.c.conns.Go(cn.run)
+	l.c.conns.Go(func() { cn.run(d) })
 }
 
 // forget ends a connection that is no longer wanted or no longer there.
-func (l *loop) forget(id uint64, why error) {
-	cn := l.conns[id]
-	if cn == nil {
-		return
+func (l *loop) forget(id uint64) {
+	if cn := l.conns[id]; cn != nil {
+		delete(l.conns, id)
+		if cn.up {
+			l.up--
+		}
+		cn.cancel(nil)
 	}
-	delete(l.conns, id)
-	if cn.up {
-		l.up--
-	}
-	if why == nil {
-		why = errSilent
-	}
-	if l.up == 0 {
-		l.sick(cn.address, why)
-	}
-	cn.cancel(fmt.Errorf("%s: %w", cn.address, why))
-}
-
-var errSilent = errors.New("client: the server did not answer in time")
-
-// sick notes why nothing is connected.
-func (l *loop) sick(address string, why error) {
-	why = fmt.Errorf("%s: %w", address, why)
-	l.c.health.Store(&why)
 }
 
 // connected notes that a connection stands.

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -69,24 +70,12 @@ func (c *Client) Found(ctx context.Context, by string) (cluster []byte, err erro
 // answer. Use it when the servers join a DNS name that may not list all of them yet. Servers up to
 // release d087ab7 ignore expect.
 func (c *Client) Bootstrap(ctx context.Context, by string, expect int) (cluster []byte, err error) {
-	n, ok := c.net.(*network)
-	if !ok {
-		return nil, fmt.Errorf("client: bootstrap a cluster: %w", ErrUnsupported)
-	}
-	for server := 0; ; server++ {
-		a, err := dlmv1grpc.NewGroupClient(n.grpc[server%len(n.grpc)]).Found(ctx, &dlmv1.FoundRequest{By: by, Expect: uint32(max(expect, 0))})
-		if err = statusError(err); err == nil || ctx.Err() != nil || !errors.Is(err, ErrUnavailable) {
-			if err != nil {
-				err = fmt.Errorf("client: bootstrap a cluster: %w", err)
-			}
-			return a.GetClusterId(), err
-		}
-		select {
-		case <-time.After(changeEvery):
-		case <-ctx.Done():
-			return nil, fmt.Errorf("client: bootstrap a cluster: %w: %w", context.Cause(ctx), err)
-		}
-	}
+	err = c.administer(ctx, "bootstrap a cluster", func(cc *grpc.ClientConn) error {
+		a, err := dlmv1grpc.NewGroupClient(cc).Found(ctx, &dlmv1.FoundRequest{By: by, Expect: uint32(max(expect, 0))})
+		cluster = a.GetClusterId()
+		return statusError(err)
+	})
+	return cluster, err
 }
 
 const (
@@ -95,34 +84,54 @@ const (
 	changeEvery    = 100 * time.Millisecond
 )
 
+var errIncomplete = errors.New("the change has started but is not complete")
+
 // changeMembers asks until it is done: another leader than before does not know what was asked.
 func (c *Client) changeMembers(ctx context.Context, what string, r *dlmv1.ChangeMembersRequest) error {
+	return c.administer(ctx, what, func(cc *grpc.ClientConn) error {
+		try, cancel := context.WithTimeout(ctx, changePatience)
+		defer cancel()
+		a, err := dlmv1grpc.NewGroupClient(cc).ChangeMembers(try, r)
+		if err == nil && !a.GetDone() {
+			return errIncomplete
+		}
+		return statusError(err)
+	})
+}
+
+// administer repeats a call while it is incomplete, and with another server while it is unavailable.
+func (c *Client) administer(ctx context.Context, what string, call func(*grpc.ClientConn) error) error {
 	n, ok := c.net.(*network)
 	if !ok {
 		return fmt.Errorf("client: %s: %w", what, ErrUnsupported)
 	}
-	var last error
-	for server := 0; ; {
-		try, cancel := context.WithTimeout(ctx, changePatience)
-		a, err := dlmv1grpc.NewGroupClient(n.grpc[server%len(n.grpc)]).ChangeMembers(try, r, grpc.WaitForReady(true))
-		cancel()
-		switch err = statusError(err); {
-		case a.GetDone():
-			return nil
-		case err == nil:
-			last = errors.New("the change has started but is not complete")
-		case errors.Is(err, ErrUnavailable):
-			last = err
-			server++
-		default:
-			return fmt.Errorf("client: %s: %w", what, err)
-		}
+	again := func() bool {
 		select {
 		case <-time.After(changeEvery):
+			return true
 		case <-ctx.Done():
-			return fmt.Errorf("client: %s: %w: %w", what, context.Cause(ctx), last)
+			return false
 		}
 	}
+	var last error
+	for turn := 0; turn == 0 || again(); turn++ {
+		cc, err := n.connect(ctx, turn)
+		if err != nil {
+			last = cmp.Or(last, err)
+			break
+		}
+		for err = call(cc); err == errIncomplete && again(); {
+			err = call(cc)
+		}
+		_ = cc.Close()
+		switch last = err; {
+		case err == nil:
+			return nil
+		case err != errIncomplete && !errors.Is(err, ErrUnavailable):
+			return fmt.Errorf("client: %s: %w", what, err)
+		}
+	}
+	return fmt.Errorf("client: %s: %w: %w", what, context.Cause(ctx), last)
 }
 
 // statusError makes an error of this package of what a call by gRPC ended with.

@@ -1,15 +1,11 @@
 package client
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"net"
-	"net/http"
-	"net/url"
-	"slices"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -21,6 +17,8 @@ import (
 	"google.golang.org/grpc/resolver"
 
 	dlmv1 "dlm/api/dlm/v1"
+	"dlm/client/engine"
+	"dlm/internal/reach"
 	"dlm/wire"
 )
 
@@ -35,21 +33,26 @@ const (
 // session in one answer.
 const maxMessageBytes = 512 << 20
 
-// network reaches the servers: their streams over bare connections where nothing else was asked for, everything else over gRPC.
+// lookupGrace is how long a dial waits for a lookup if the name's earlier addresses are known.
+const lookupGrace = 50 * time.Millisecond
+
+// network connects to the servers: streams use the raw TCP transport unless the application has
+// asked for gRPC, and administrative calls always use gRPC.
 type network struct {
-	grpc []*grpc.ClientConn // for backups from each server; each connects when it is first used
-	bare []*dialer          // of servers whose streams need no gRPC; nil for the others
-	over overGRPC           // makes the streams of the others
+	routes  reach.Routes
+	secure  encryption
+	listed  []string
+	ownOpts bool // the application has given dial options
+	over    overGRPC
+	turn    atomic.Int32 // varies which of a name's addresses is dialed first
 }
 
 // newNetwork takes HOST:PORT, and targets with a scheme, which are gRPC's to resolve. With options of the caller's all goes over gRPC:
 // they may be about credentials, or the way there.
 func newNetwork(addrs []string, opts []grpc.DialOption, secure encryption, via Network) (*network, error) {
-	n := &network{}
-	own := len(opts) > 0
-	way := route{via: systemNetwork{net.DefaultResolver, &net.Dialer{}}, proxy: http.ProxyFromEnvironment, secure: secure}
+	n := &network{routes: reach.System(), secure: secure, listed: addrs, ownOpts: len(opts) > 0}
 	if via != nil {
-		way.via, way.proxy = via, http.ProxyURL(nil)
+		n.routes = reach.Routes{Network: via}
 		opts = append(dialOptionsFor(via), opts...)
 	}
 	creds := insecure.NewCredentials()
@@ -59,7 +62,7 @@ func newNetwork(addrs []string, opts []grpc.DialOption, secure encryption, via N
 	if secure.token != nil {
 		opts = append([]grpc.DialOption{grpc.WithPerRPCCredentials(tokenForGRPC{secure.token})}, opts...)
 	}
-	opts = append([]grpc.DialOption{
+	n.over.opts = append([]grpc.DialOption{
 		grpc.WithTransportCredentials(creds),
 		// The engine decides when to try again; gRPC's own pauses would only hold it up.
 		grpc.WithConnectParams(grpc.ConnectParams{
@@ -71,37 +74,16 @@ func newNetwork(addrs []string, opts []grpc.DialOption, secure encryption, via N
 		grpc.WithStaticConnWindowSize(connWindow),
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxMessageBytes)),
 	}, opts...)
-	n.over.opts = opts
-	opts = append([]grpc.DialOption{grpc.WithKeepaliveParams(pings)}, opts...)
 	for _, addr := range addrs {
-		scheme := hasScheme(addr)
-		var cc *grpc.ClientConn
-		var err error
-		if !scheme {
-			err = checkAddress(addr)
-		}
-		if err == nil {
-			cc, err = grpc.NewClient(addr, opts...)
-		}
-		if err != nil {
-			n.close()
+		if err := n.check(addr); err != nil {
 			return nil, fmt.Errorf("client: server address %q: %w: %w", addr, ErrInvalid, err)
 		}
-		n.grpc = append(n.grpc, cc)
-		var bare *dialer
-		if !own && !scheme {
-			bare = &dialer{addr: addr, route: way}
-		}
-		n.bare = append(n.bare, bare)
 	}
 	return n, nil
 }
 
-// systemNetwork is the default Network.
-type systemNetwork struct {
-	*net.Resolver
-	*net.Dialer
-}
+// needsGRPC reports whether gRPC resolves and dials the address.
+func (n *network) needsGRPC(addr string) bool { return n.ownOpts || hasScheme(addr) }
 
 // dialOptionsFor makes gRPC hand names to a Network unresolved. A custom dialer is not enough:
 // gRPC's "dns" resolver would still ask the operating system.
@@ -124,128 +106,59 @@ func hasScheme(addr string) bool {
 	return strings.Contains(addr, "://") || notPort != nil && resolver.Get(scheme) != nil
 }
 
-// checkAddress refuses an address without a port, for which gRPC would try 443.
-func checkAddress(addr string) error {
-	_, port, err := net.SplitHostPort(addr)
-	if err != nil || port == "" {
+// check refuses an address without a port, for which gRPC would try 443, and what gRPC refuses.
+func (n *network) check(addr string) error {
+	if _, port, err := net.SplitHostPort(addr); !hasScheme(addr) && (err != nil || port == "") {
 		return errors.New("it must be HOST:PORT, such as 127.0.0.1:50051")
 	}
-	return nil
-}
-
-// dial connects to a server that the application named, or to one that the cluster advertised,
-// which is reached in the same way as the first.
-func (n *network) dial(ctx context.Context, server int, address string) (stream, error) {
-	var st stream
-	var err error
-	switch {
-	case server >= len(n.bare):
-		st, err = (&dialer{addr: address, route: n.bare[0].route}).dial(ctx)
-	case n.bare[server] != nil:
-		st, err = n.bare[server].dial(ctx)
-	default:
-		st, err = n.over.dial(ctx, address)
+	if !n.needsGRPC(addr) {
+		return nil
 	}
+	cc, err := grpc.NewClient(addr, n.over.opts...)
 	if err != nil {
-		if cause := context.Cause(ctx); cause != nil && !errors.Is(cause, context.Canceled) {
-			return nil, cause
-		}
-		return nil, err
+		return err
 	}
-	return st, nil
+	return cc.Close()
 }
 
-func (n *network) close() {
-	for _, cc := range n.grpc {
-		_ = cc.Close()
-	}
-	n.over.streams.Wait()
-}
-
-// dialer makes bare connections to one server.
-type dialer struct {
-	route
-	addr   string
-	failed atomic.Uint64 // dials
-}
-
-// route is what the bare connections to all servers have in common.
-type route struct {
-	via    Network
-	proxy  func(*http.Request) (*url.URL, error) // as of http.Transport
-	secure encryption
+// resolves reports whether the engine is to know the addresses of a name. gRPC and proxies resolve
+// names themselves.
+func (n *network) resolves(addr string) bool {
+	proxy, err := n.routes.ProxyFor(addr)
+	return reach.HasName(addr) && !n.needsGRPC(addr) && proxy == nil && err == nil
 }
 
 // dial connects. The connection ends with the context.
-func (d *dialer) dial(ctx context.Context) (stream, error) {
-	raw, err := d.connect(ctx)
+func (n *network) dial(ctx context.Context, d engine.Dial) (stream, error) {
+	if n.needsGRPC(d.Address) {
+		st, err := n.over.dial(ctx, d.Address)
+		return st, n.blameProxy(d.Address, err)
+	}
+	var raw net.Conn
+	var err error
+	if d.Endpoint != "" {
+		raw, err = n.routes.DialContext(ctx, "tcp", d.Endpoint)
+	} else {
+		raw, err = n.routes.Dial(ctx, d.Address, int(uint16(n.turn.Add(1)-1)))
+	}
 	if err != nil {
-		d.failed.Add(1)
 		return nil, err
 	}
 	context.AfterFunc(ctx, func() { _ = raw.Close() })
-	host, _, _ := net.SplitHostPort(d.addr) // it was checked
-	secure, err := d.secure.encrypt(ctx, raw, host)
-	if err != nil {
-		d.failed.Add(1)
-		return nil, err
-	}
-	conn, err := d.secure.token.begin(ctx, secure, d.secure.settings != nil, d.addr)
+	host, _, _ := net.SplitHostPort(d.Address)
+	secure, err := n.secure.encrypt(ctx, raw, host)
 	if err != nil {
 		return nil, err
 	}
-	return bareStream{conn}, nil
+	token, err := n.secure.token.showTo(ctx, d.Address, n.secure.settings != nil)
+	if err != nil {
+		return nil, err
+	}
+	conn, err := wire.Opening{Token: token, Probe: d.Probe}.Begin(secure, maxMessageBytes)
+	return bareStream{conn}, err
 }
 
-// connect takes the way through the proxy that is to be used, if there is one, and the straight one. Each may lead nowhere, and the
-// context, which bounds an attempt, may end there: so after each failure the other comes first.
-func (d *dialer) connect(ctx context.Context) (net.Conn, error) {
-	proxy, err := d.proxy(&http.Request{URL: &url.URL{Scheme: "https", Host: d.addr}})
-	if err != nil {
-		return nil, err
-	}
-	if proxy == nil {
-		return d.straight(ctx)
-	}
-	through := func(ctx context.Context) (net.Conn, error) { return dialThrough(ctx, proxy, d.addr) }
-	ways := []func(context.Context) (net.Conn, error){through, d.straight}
-	if d.failed.Load()%2 == 1 {
-		slices.Reverse(ways)
-	}
-	raw, err := ways[0](ctx)
-	if err == nil {
-		return raw, nil
-	}
-	raw, other := ways[1](ctx)
-	if other == nil {
-		return raw, nil
-	}
-	return nil, fmt.Errorf("%w; %w", err, other)
-}
-
-// straight tries the addresses of a name in turn, after each failure from another one on.
-func (d *dialer) straight(ctx context.Context) (net.Conn, error) {
-	host, port, err := net.SplitHostPort(d.addr)
-	if err != nil {
-		return nil, err
-	}
-	hosts := []string{host}
-	if host != "" { // else it is this machine
-		if hosts, err = d.via.LookupHost(ctx, host); err != nil {
-			return nil, err
-		}
-	}
-	var refused error
-	for i := range uint64(len(hosts)) {
-		at := hosts[(d.failed.Load()+i)%uint64(len(hosts))]
-		raw, err := d.via.DialContext(ctx, "tcp", net.JoinHostPort(at, port))
-		if err == nil {
-			return raw, nil
-		}
-		refused = cmp.Or(refused, err)
-	}
-	return nil, refused
-}
+func (n *network) close() { n.over.streams.Wait() }
 
 // bareStream is a stream over a bare connection.
 type bareStream struct{ *wire.Conn }

@@ -33,14 +33,14 @@ var brokeTrust = regexp.MustCompile("authentication handshake failed: .*(tls: |x
 // refusedBy takes note of how a connection to a server ended. A call ends when all servers have refused the client since it began: one
 // that refused it before may have changed its mind.
 func (l *loop) refusedBy(cn *conn, why error, now time.Duration) {
-	if cn.server >= l.servers {
+	if cn.to.Server >= l.servers {
 		return // only the cluster has named it
 	}
 	if !isRefusal(why) {
-		delete(l.refused, cn.server)
+		delete(l.refused, cn.to.Server)
 		return
 	}
-	l.refused[cn.server] = cn.id
+	l.refused[cn.to.Server] = cn.id
 	if len(l.refused) < l.servers || l.up > 0 {
 		return
 	}
@@ -48,7 +48,7 @@ func (l *loop) refusedBy(cn *conn, why error, now time.Duration) {
 	for _, id := range l.refused {
 		first = min(first, id)
 	}
-	why = fmt.Errorf("%w by %s: %w", ErrUnauthenticated, cn.address, why)
+	why = fmt.Errorf("%w by %s: %w", ErrUnauthenticated, cn.to.Address, why)
 	for _, k := range l.calls {
 		if k != nil && k.after < first {
 			k.refused = why

@@ -9,6 +9,8 @@ import (
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+
+	"dlm/client/engine"
 )
 
 // guarded is a cluster of which some servers refuse everybody for who he is.
@@ -17,11 +19,11 @@ type guarded struct {
 	refuse func(server int) bool
 }
 
-func (g *guarded) dial(ctx context.Context, server int, address string) (stream, error) {
-	if g.refuse(server) {
+func (g *guarded) dial(ctx context.Context, d engine.Dial) (stream, error) {
+	if g.refuse(d.Server) {
 		return nil, status.Error(codes.Unauthenticated, "your certificate has ended")
 	}
-	return g.fakeCluster.dial(ctx, server, address)
+	return g.fakeCluster.dial(ctx, d)
 }
 
 // A client that no server lets in is told at once, and goes on as soon as one does. What it holds it keeps meanwhile.

@@ -126,19 +126,19 @@ func onThisMachine(host string) bool {
 	return host == "" || strings.EqualFold(host, "localhost") || ip != nil && ip.IsLoopback()
 }
 
-// begin begins a bare connection, with the token if there is one.
-func (s secret) begin(ctx context.Context, conn net.Conn, encrypted bool, addr string) (*wire.Conn, error) {
+// showTo returns the token for a raw TCP connection to addr, or "" if the client has none.
+func (s secret) showTo(ctx context.Context, addr string, encrypted bool) (string, error) {
 	if s == nil {
-		return wire.Begin(conn, maxMessageBytes)
+		return "", nil
 	}
 	if host, _, _ := net.SplitHostPort(addr); !encrypted && !onThisMachine(host) {
-		return nil, errExposed(addr)
+		return "", errExposed(addr)
 	}
 	token, err := s(ctx)
 	if err != nil {
-		return nil, status.Errorf(codes.Unauthenticated, "cannot get the client's access token: %v", err)
+		return "", status.Errorf(codes.Unauthenticated, "cannot get the client's access token: %v", err)
 	}
-	return wire.BeginAs(conn, token, maxMessageBytes)
+	return token, nil
 }
 
 // tokenForGRPC sends the token with each call.

@@ -20,16 +20,8 @@ func TestTokenStaysHere(t *testing.T) {
 		"127.0.0.1:1": true, "[::1]:1": true, "localhost:1": true, "LocalHost:1": true, ":1": true,
 		"a.example:1": false, "192.0.2.1:1": false, "127.0.0.1.example:1": false,
 	} {
-		near, far := net.Pipe()
-		said := make(chan string, 1)
-		go func() {
-			b := make([]byte, 64)
-			n, _ := far.Read(b)
-			said <- string(b[:n])
-		}()
-		_, err := token.begin(t.Context(), near, false, addr)
-		_ = near.Close()
-		if got := <-said; (err == nil) != here || strings.Contains(got, "dlm_secret") != here {
+		got, err := token.showTo(t.Context(), addr, false)
+		if (err == nil) != here || (got == "dlm_secret") != here {
 			t.Errorf("%s: %v, sent %q", addr, err, got)
 		}
 		if err != nil && (!isRefusal(err) || !strings.Contains(err.Error(), "is not encrypted")) {

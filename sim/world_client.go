@@ -22,6 +22,7 @@ type client struct {
 	instances map[uint64]uint64
 	over      map[uint64]uint64 // by session: the last instance of whose end the process knows
 	calls     []*call           // open, in the order in which they were made
+	probes    map[uint64]bool   // the connections that were dialed as probes
 	sights    []*sight
 	changed   map[uint64]changed // by the token before
 }
@@ -86,6 +87,7 @@ func (c *client) start() {
 		UnderWay: cfg.UnderWay,
 	}, rng)
 	c.up, c.instances, c.over, c.changed = true, map[uint64]uint64{}, map[uint64]uint64{}, map[uint64]changed{}
+	c.probes = map[uint64]bool{}
 	c.w.mark("client up", uint64(c.id), c.life, 0)
 	c.w.scribe.up(c.lane, "the client's process starts")
 	for _, a := range c.actors {
@@ -166,6 +168,7 @@ func (c *client) perform(eff engine.Effects) bool {
 		c.w.net.Close(c.id, conn)
 	}
 	for _, d := range eff.Dial {
+		c.probes[d.Conn] = d.Probe
 		c.w.net.Dial(c.id, d.Conn, (c.id+d.Server)%len(c.w.servers))
 	}
 	// The library knows of a change of mode before the caller who asked for it goes on.

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	dlmv1 "dlm/api/dlm/v1"
 	"dlm/netsim"
 	"dlm/replica/relay"
 )
@@ -36,6 +37,9 @@ func (s *server) accept(now time.Duration, conn uint64, peer bool) {
 		return
 	}
 	a := &accepted{id: conn, conn: relay.New(peer)}
+	if client, own := s.w.net.Origin(conn); !peer && client >= 0 && client < len(s.w.clients) && s.w.clients[client].probes[own] {
+		a.conn = relay.NewProbe()
+	}
 	s.accepted = append(s.accepted, a)
 	if s.node.Succeeds() && !peer {
 		s.w.count("connections held by the next leader")
@@ -97,6 +101,13 @@ func (s *server) do(now time.Duration, a *accepted, act relay.Action) {
 		s.w.passed[passed{netsim.Dialler(s.id), a.own}] = s.w.caller(a.id)
 		s.w.net.Dial(netsim.Dialler(s.id), a.own, serverOf(a.conn.To()))
 		s.w.count("connections passed on")
+	case relay.Identify:
+		cluster := s.node.Core().ClusterID()
+		frame, _ := (&dlmv1.ServerFrame{Hello: &dlmv1.Hello{ClusterId: cluster[:], Follower: true}}).MarshalVT()
+		s.w.net.SendToClient(a.id, frame)
+		s.w.net.HangUp(a.id)
+		s.forget(a)
+		s.w.count("probes answered by a follower")
 	case relay.Close:
 		s.w.net.HangUp(a.id)
 		s.forget(a)

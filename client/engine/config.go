@@ -6,8 +6,10 @@ import "time"
 type Config struct {
 	// Servers is how many servers there are; they are numbered 0..Servers-1. Default 1.
 	Servers int
-	// Names of the servers, for errors.
+	// Names are the servers' addresses, for Dial.Address and for errors.
 	Names []string
+	// ListedOnly ignores the addresses that the cluster advertises.
+	ListedOnly bool
 	// AttemptTimeout is how long an attempt (a connection, a request, a read) may stay unanswered before another is made beside it.
 	// A connection on which nothing came for one and a half times as long is given up, but not before 300 ms: servers let keep-alives
 	// wait. Servers that were found to answer slowly get more time. Default 2 s; simulated 50 ms .. 5 s.

@@ -7,51 +7,103 @@ import (
 	dlmv1 "dlm/api/dlm/v1"
 )
 
-// A server that leads freezes. The client asks the others before it gives up the connection, and moves only to another member: a path
-// that leads to the same one is no better.
+// A link falls silent with a call in flight, and another route answers. The client moves at once if
+// another member leads. If the same one does, it first gives the link more time.
 func TestSilentLeaderIsLeftForTheNext(t *testing.T) {
 	for _, c := range []struct {
-		name   string
-		member uint64
-		moves  bool
-	}{{"another member leads", 2, true}, {"the same one answers there", 0, false}} {
-		s := newScript(t, Config{Servers: 2})
-		s.open()
+		name              string
+		member            uint64
+		recovers, movesAt time.Duration
+	}{
+		{name: "another member leads", member: 2},
+		{name: "the same one answers there", member: 1, movesAt: 2 * doubtAfter},
+		{name: "the same one was only slow", member: 1, recovers: 2*doubtAfter - 1},
+	} {
+		s := grouped(t, []string{"a:1"}, "a:1", "b:1")
+		s.answerAfter(0)
 		link, start := s.conn, s.now
-		s.e.Query(s.now, 0, &dlmv1.Read{Op: &dlmv1.Read_GetStatus{GetStatus: &dlmv1.GetStatus{}}})
+		s.query()
 		s.dialed()
-		if d := s.now - start; d != doubtAfter || s.e.link.conn != link {
+		if d := s.now - start; d < doubtAfter || d > doubtAfter+minGap/2 || len(s.beside) > 0 || s.e.link.conn != link {
 			t.Errorf("%s: asked after %v, and the link is connection %d, want %d", c.name, d, s.e.link.conn, link)
 		}
-		s.e.Connected(s.now, s.conn)
-		s.receive(&dlmv1.ServerFrame{Hello: &dlmv1.Hello{ClusterId: []byte("one"), DriftPpm: 10_000, Window: 64, MemberId: c.member}})
-		moved := s.conn
-		if !c.moves {
-			moved = link
+		s.tells(s.conn, c.member, "a:1", "b:1")
+		if wait := max(c.movesAt-1, c.recovers); wait > 0 {
+			if more := s.dials(start + wait - s.now); len(more) > 0 || s.e.link.conn != link {
+				t.Errorf("%s: it dials %v, and the link is connection %d, want %d", c.name, more, s.e.link.conn, link)
+			}
+			s.now++
 		}
-		if s.e.link.conn != moved {
-			t.Errorf("%s: the link is connection %d, want %d", c.name, s.e.link.conn, moved)
-		}
-		if fx := s.flush(); c.moves != (len(fx.Frames) == 1 && len(fx.Frames[0].Frame.Reads) == 1) {
-			t.Errorf("%s: %+v was sent", c.name, fx.Frames)
+		if c.recovers > 0 {
+			s.e.Receive(s.now, link, &dlmv1.ServerFrame{})
+			if fx := s.flush(); s.e.link.conn != link || len(fx.Close) != 1 || fx.Close[0] != s.conn {
+				t.Errorf("%s: it closes %v, want the extra connection", c.name, fx.Close)
+			}
+		} else if fx := s.flush(); len(fx.Frames) != 1 || fx.Frames[0].Conn != s.conn || len(fx.Frames[0].Frame.Reads) != 1 {
+			t.Errorf("%s: %+v was sent, want the read on connection %d", c.name, fx.Frames, s.conn)
 		}
 	}
 }
 
-// Slow answers make the client more patient, but not for longer than an election takes: its leases run meanwhile.
+// answerAfter makes a call that the link answers after d. It returns the number of dials meanwhile.
+func (s *script) answerAfter(d time.Duration) int {
+	s.query()
+	id := s.flush().Frames[0].Frame.GetReads()[0].GetId()
+	dials := s.dials(d)
+	s.e.Receive(s.now, s.e.link.conn, &dlmv1.ServerFrame{Reads: []*dlmv1.ReadAnswer{{Id: id}}})
+	s.flush()
+	return len(dials)
+}
+
+// One late answer does not delay the next failover, because the leases run meanwhile.
 func TestDoubtAfterSlowAnswers(t *testing.T) {
-	for slowest, want := range map[time.Duration]time.Duration{
-		200 * time.Millisecond: 400 * time.Millisecond,
-		5 * time.Second:        500 * time.Millisecond,
-	} {
-		s := newScript(t, Config{Servers: 2})
-		s.open()
-		s.e.link.server.slowest = slowest
-		start := s.now
-		s.e.Query(s.now, 0, &dlmv1.Read{Op: &dlmv1.Read_GetStatus{GetStatus: &dlmv1.GetStatus{}}})
-		s.dialed()
-		if d := s.now - start; d != want {
-			t.Errorf("after an answer that took %v the others are asked after %v, want %v", slowest, d, want)
+	s := grouped(t, []string{"a:1"}, "a:1", "b:1")
+	s.answerAfter(1900 * time.Millisecond)
+	if s.answerAfter(doubtAfter+minGap/2) != 1 {
+		t.Error("after one late answer, silence no longer causes a dial")
+	}
+}
+
+func TestSlowLeaderStopsCausingDials(t *testing.T) {
+	s := grouped(t, []string{"a:1"}, "a:1", "b:1", "c:1")
+	for i := range 20 {
+		if n := s.answerAfter(700 * time.Millisecond); i >= 5 && n > 0 {
+			t.Fatalf("slow call %d still causes %d dials", i, n)
 		}
+	}
+}
+
+// renewal runs the time until a keep-alive is sent.
+func (s *script) renewal() {
+	for len(s.requests()) == 0 {
+		s.now, _ = s.e.NextTimer()
+	}
+}
+
+func TestPauseCausesNoDialWhileTheLeaseIsLong(t *testing.T) {
+	s := newScript(t, Config{Servers: 3})
+	s.open()
+	s.renewal()
+	if early := s.dials(800 * time.Millisecond); len(early) > 0 {
+		t.Errorf("it dials %v with 6 s of its lease left", early)
+	}
+	if later := s.dials(700 * time.Millisecond); len(later) == 0 || len(later) > 2 {
+		t.Errorf("then it dials %v", later)
+	}
+}
+
+// A load balancer may pass several connections in a row to the frozen leader.
+func TestBalancerIsDialedAgain(t *testing.T) {
+	s := grouped(t, []string{"balancer:1"}, "a:1", "b:1", "c:1")
+	s.query()
+	dials, at := s.flushDials(detourTime)
+	var again []time.Duration
+	for i, d := range dials {
+		if d.Address == "balancer:1" {
+			again = append(again, at[i])
+		}
+	}
+	if len(again) < 2 || len(again) > 3 || dials[0].Address != "balancer:1" {
+		t.Errorf("it dials %+v after %v", dials, at)
 	}
 }

@@ -33,6 +33,14 @@ type Dial struct {
 	// Address is the server's entry in Config.Names, or what the cluster advertises for it. The
 	// engine can learn of a server during any call, so its caller keeps no list of its own.
 	Address string
+	// Endpoint is the one of Address's resolved addresses to connect to. It is empty until the caller
+	// has passed some to Resolved.
+	Endpoint string
+	// Lookup asks the caller to resolve Address, because that has not been done lately.
+	Lookup bool
+	// Probe means that a follower need not forward the connection, and may instead answer with a
+	// hello that has Follower set. The caller is free to ignore it.
+	Probe bool
 }
 
 // Outgoing is a frame to send.
@@ -93,6 +101,8 @@ type Event struct {
 	Shared  bool // the mode of To
 	Call    Call
 	Server  int
+	// Endpoint is the resolved address of Server, as in Dial.
+	Endpoint string
 	// Err is why something was lost.
 	Err error
 }

@@ -21,10 +21,15 @@ type Engine struct {
 	now    time.Duration
 	timers timers
 
-	servers  []*server
-	attempts []*attempt
-	lastConn uint64
-	link     link
+	names     []string // of the servers, by number
+	endpoints []*endpoint
+	members   []string // the addresses in the last hello, unless Config.ListedOnly
+	grouped   bool     // that hello named any
+	search    search
+	lastConn  uint64
+	link      link
+	pulse     pulse
+
 	cluster  []byte // of the last hello; nil before the first
 	window   int    // of the last hello
 	driftPPM uint64
@@ -70,7 +75,7 @@ func New(cfg Config, rng Rand) *Engine {
 
 		congestion: congestion{limit: cfg.UnderWay, free: cfg.UnderWay},
 	}
-	e.newServers()
+	e.listServers()
 	// Reads are named by their calls, and nothing else tells whose they are: a late answer to a former process must not find one.
 	e.calls.serial = rng.Uint64() >> 32
 	return e

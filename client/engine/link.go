@@ -2,6 +2,7 @@ package engine
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"time"
 
@@ -14,72 +15,90 @@ const defaultWindow = 64
 // maxWindow is as large as the protocol lets a window be.
 const maxWindow = 1 << 16
 
-// link is the one connection that requests go over. Nothing is sent before the hello: session ids mean something else in another
-// cluster, such as a restored one.
+const (
+	// doubtAfter is the least silence after which the engine looks for another route. A frozen
+	// leader's successor is elected in about twice that time.
+	doubtAfter = 250 * time.Millisecond
+	// lazyAnswer is how long a healthy server may stay silent: it holds keep-alives back for 100 ms
+	// to batch them, and then has to write them.
+	lazyAnswer = 300 * time.Millisecond
+	// maxMute bounds how often the patience with links that answer nothing doubles.
+	maxMute = 2
+	// detourTime is how long a link through a follower is used before the leader is dialed directly.
+	// Most short-lived clients are done by then.
+	detourTime = time.Second
+	// reconnectJitter spreads the first dials of clients whose links end together.
+	reconnectJitter = 5 * time.Millisecond
+)
+
+// ErrDetour means that the engine closed a connection to a server that only forwarded requests,
+// because it can reach the leader directly.
+var ErrDetour = errors.New("switched to a direct connection to the leader")
+
+// link is the one connection that requests go over. Nothing is sent before the hello, because
+// session IDs mean something else in another cluster, such as a restored one.
 type link struct {
-	server *server // nil: there is no link
+	to     *endpoint // nil: there is no link
 	conn   uint64
 	since  time.Duration
-	next   int // the server that is preferred for the next one
-	// unity ends the time for which silent servers are waited for; waited: it is over.
-	unity  timer
-	waited bool
+	member uint64 // the leader at the other end
+	next   string // the address of its successor, if it has announced one
 	// silent: something was sent at silentSince, and nothing has come since.
 	silent      bool
 	silentSince time.Duration
-	doubt       timer // when the other servers are asked, if it is still silent
-	doubted     bool  // they are
-	detour      timer // when the leader is asked itself
-	straight    *server
-	successor   *server // leads in a moment, as the one at the other end has said
-	member      uint64  // who answers at the other end
-	answered    bool    // a request, on this connection
-	single      bool    // the server does not know Acquire.several
+	doubt       timer
+	doubted     bool // it has been silent for so long that the engine searches for another
+	detour      timer
+	answered    bool // a request, on this connection
+	single      bool // the server does not know Acquire.several
+}
+
+// pulse is what the engine has measured of the cluster's response time.
+type pulse struct {
+	usual   time.Duration // a moving average that one late answer hardly changes
+	slowest time.Duration // a maximum that decays
+	mute    int           // consecutive links that were left without any answer
 }
 
 func (l *link) expire(e *Engine, now time.Duration, t *timer) {
-	switch t {
-	case &l.doubt:
-		e.doubtLink(now)
-		return
-	case &l.detour:
-		e.straighten()
-		return
-	}
-	l.waited = true
-	e.choose(now)
-}
-
-// heard: the server has done what it was asked, so the next pause is short again.
-func (l *link) heard() {
-	if l.server != nil { // another answer of the same frame may have ended the link
-		l.server.backoff.reset()
+	if t == &l.detour {
+		e.visit(e.members[0])
+	} else if l.silent && !l.doubted {
+		e.doubt(now)
 	}
 }
 
-// needed: is there anything to talk about?
+// Linked reports whether the engine has a connection to the leader.
+func (e *Engine) Linked() bool { return e.link.to != nil }
+
+// needed reports whether there is anything to talk about.
 func (e *Engine) needed() bool {
 	return e.calls.size > 0 || len(e.sessions) > 0
 }
 
 // connect makes the attempt the link. All live sessions attach before anything else is said.
 func (e *Engine) connect(now time.Duration, a *attempt) {
-	e.drop(a, false)
-	e.timers.disarm(&e.link.unity)
-	h := a.server.shown
-	e.link = link{server: a.server, conn: a.conn, since: now, next: a.server.number, member: h.GetMemberId()}
+	e.drop(a)
+	e.stopSearch()
+	e.timers.disarm(&e.search.unity)
+	h := a.hello
+	e.link = link{to: a.to, conn: a.conn, since: now, member: h.GetMemberId()}
 	e.congestion.connected(now)
 	e.window = defaultWindow
 	if h.GetWindow() > 0 {
 		e.window = int(min(h.GetWindow(), maxWindow))
 	}
+	e.search.recheckPause = recheckShare * e.cfg.BackoffMax // a fleet that has just moved is load enough
 	if !bytes.Equal(e.cluster, h.GetClusterId()) {
 		e.changeCluster(h)
+		e.pulse.usual, e.pulse.slowest = min(a.greeted-a.since, doubtAfter), a.greeted-a.since
+		e.search.recheckPause = 0
 	}
+	a.to.shown = append([]byte{}, e.cluster...)
 	e.changeDrift(h.GetDriftPpm())
-	e.event(Event{Kind: EventConnected, Server: a.server.number})
-	e.askLater(now)
-	e.learn(now, h)
+	e.event(Event{Kind: EventConnected, Server: a.to.server, Endpoint: a.to.address})
+	e.regroup(now, h)
+	e.recheckLater(now)
 	for _, id := range sortedKeys(e.sessions) {
 		if s := e.sessions[id]; s.err == nil {
 			s.reattach()
@@ -88,136 +107,163 @@ func (e *Engine) connect(now time.Duration, a *attempt) {
 	}
 }
 
-// disconnect ends the link. Its server gets a pause; the next one is asked at once, and the others soon.
+// regroup takes what a hello on the link says about the members.
+func (e *Engine) regroup(now time.Duration, h *dlmv1.Hello) {
+	l := &e.link
+	if e.grouped = len(h.GetMembers()) > 0; !e.cfg.ListedOnly {
+		e.learn(h.GetMembers())
+	}
+	e.timers.disarm(&l.detour)
+	if len(e.members) > 0 && e.rank(l.to) != 0 {
+		e.timers.arm(&l.detour, l, now+e.jittered(detourTime))
+	}
+	if h.GetNext() != "" { // the successor holds the connection until it leads
+		l.next = h.GetNext()
+		e.visit(l.next)
+	}
+}
+
+// disconnect ends the link, and begins the search for the next.
 func (e *Engine) disconnect(now time.Duration, closeIt bool, why error) {
 	l := &e.link
 	if closeIt {
 		e.closes = append(e.closes, l.conn)
 	}
-	e.event(Event{Kind: EventDisconnected, Server: l.server.number, Err: why})
-	lost := l.server
-	e.timers.disarm(&l.doubt)
-	e.timers.disarm(&l.detour)
-	*l = link{next: (lost.number + 1) % len(e.servers), successor: l.successor}
-	for _, s := range e.servers {
-		s.shown = nil
-		if at, resting := e.timers.when(&s.rest); resting && s.missed == 0 {
-			e.timers.disarm(&s.rest) // it was not needed
-		} else if resting { // while there was a link it was left alone for long
-			e.timers.arm(&s.rest, s, min(at, now+uniform(e.rng, 0, e.cfg.BackoffMax)))
+	e.event(Event{Kind: EventDisconnected, Server: l.to.server, Endpoint: l.to.address, Err: why})
+	if !l.answered && l.silent && now-l.silentSince >= lazyAnswer {
+		e.pulse.mute++
+	}
+	gap := uniform(e.rng, 0, reconnectJitter)
+	for _, a := range e.search.attempts {
+		if e.isAt(a.to, l.next) {
+			gap = e.jittered(e.gap())
 		}
 	}
-	e.rest(now, lost)
-	e.askFirst(now, lost)
+	for _, p := range e.endpoints {
+		p.shown = nil
+	}
+	e.leave()
+	e.backOff(now, l.to)
+	e.pace(now, gap, 0)
+	e.timers.disarm(&l.doubt)
+	e.timers.disarm(&l.detour)
+	e.timers.disarm(&e.search.recheck)
+	*l = link{}
 	e.requeue()
 }
 
-// lazyAnswer is how long a server may keep silent though all is well: it lets keep-alives wait for company for a tenth of
-// a second, and then has to write them. A client that gives up sooner would give up every connection on which it has
-// nothing else to ask, and with it in the end its sessions.
-const lazyAnswer = 300 * time.Millisecond
-
-// muteMost bounds how often the patience with a server doubles that greets and answers nothing.
-const muteMost = 2
-
-// patience is how long the link may be silent: one lost message is not a lost connection, two are. A server whose answers take longer
-// than that gets more time: as was measured, or while nothing is known and no lease can be lost, twice as long each time.
-func (e *Engine) patience() time.Duration {
-	s, patience := e.link.server, e.cfg.AttemptTimeout*3/2
-	if e.live == 0 && !e.link.answered {
-		patience <<= min(s.mute, muteMost)
+// leave sends a member's endpoint to the end of the search. Any other address keeps its place,
+// because it may lead to another member next time.
+func (e *Engine) leave() {
+	if p := e.link.to; e.rank(p) >= 0 || len(e.members) == 0 {
+		p.turn, e.search.turns = max(p.turn, e.link.conn), true
 	}
-	return max(patience, lazyAnswer, 2*s.slowest)
 }
 
-// suspect ends a connection that has been silent for too long.
-func (e *Engine) suspect(now time.Duration) bool {
-	l := &e.link
-	if l.server == nil || !l.silent || now-l.silentSince < e.patience() {
-		return false
-	}
-	if !l.answered {
-		l.server.mute++
-	}
-	e.disconnect(now, true, fmt.Errorf("%w: %s stopped responding", ErrUnavailable, e.nameOf(l.server)))
-	return true
-}
-
-// doubtAfter is how long a link may be silent before the other servers are asked who leads: a leader that stands still says nothing, and its
-// successor is elected within half a second. Where answers take longer it is twice what they take.
-const doubtAfter = 250 * time.Millisecond
-
-// doubtMost bounds that. An answer that an outage has held up says little about the next one, and a lease may end meanwhile. To ask too
-// early costs a connection, never the link.
-const doubtMost = 500 * time.Millisecond
-
-// doubtAt is when the others are asked if the link stays silent.
-func (l *link) doubtAt() time.Duration {
-	return l.silentSince + min(max(doubtAfter, 2*l.server.slowest), doubtMost)
-}
-
-// fallsSilent: something was sent, and nothing has come since.
+// fallsSilent notes that something was sent. With a single server there is no other route to doubt it for.
 func (e *Engine) fallsSilent(now time.Duration) {
 	l := &e.link
-	l.silent, l.silentSince, l.doubted = true, now, false
-	if len(e.servers) > 1 && !l.doubt.armed() {
-		e.timers.arm(&l.doubt, l, l.doubtAt())
+	l.silent, l.silentSince = true, now
+	if (e.grouped || len(e.endpoints) > 1) && !l.doubt.armed() {
+		e.timers.arm(&l.doubt, l, now+doubtAfter)
 	}
 }
 
-// doubtLink asks the other servers, if the link is still silent. It stays the link unless another member answers: see succeeded.
-func (e *Engine) doubtLink(now time.Duration) {
+// speaks notes that a frame has come on the link.
+func (e *Engine) speaks() {
 	l := &e.link
-	if l.server == nil || !l.silent {
-		return
+	if l.silent = false; l.doubted {
+		l.doubted = false
+		e.timers.disarm(&l.doubt)
+		e.stopSearch()
 	}
-	if at := l.doubtAt(); now < at {
+}
+
+// doubt begins a search beside a link that has been silent for twice the usual response time, or
+// for a third of the remaining lease.
+func (e *Engine) doubt(now time.Duration) {
+	l := &e.link
+	at := l.silentSince + doubtAfter
+	if now >= at {
+		at = l.silentSince + min(2*e.pulse.usual, e.leaseLeft(l.silentSince)/3)
+	}
+	if now < at {
 		e.timers.arm(&l.doubt, l, at)
 		return
 	}
 	l.doubted = true
-	for _, s := range e.servers {
-		if s != l.server {
-			s.shown = nil
-			e.timers.disarm(&s.rest)
-		}
-	}
+	e.leave()
+	e.pace(now, uniform(e.rng, 0, minGap/2), e.slack(now)/2)
 }
 
-// better says why the link is to be left for a server that has answered; nil: it is not. Only who leads answers. So if the link is silent and that
-// is another member, it has succeeded the one at the other end. And the leader itself is better than a detour to it.
-func (e *Engine) better(now time.Duration, s *server) error {
-	l := &e.link
+// replaces returns why an attempt that the leader has answered takes the link's place, or nil.
+func (e *Engine) replaces(now time.Duration, a *attempt) error {
+	l, same := &e.link, a.hello.GetMemberId() == e.link.member
 	switch {
-	case l.server == nil:
-	case l.silent && now-l.silentSince >= doubtAfter && s.shown.GetMemberId() != l.member:
-		return fmt.Errorf("%w: %s stopped responding, and another member leads", ErrUnavailable, e.nameOf(l.server))
-	case l.successor == s && s.shown.GetMemberId() != l.member:
-		return fmt.Errorf("%w: %s transferred leadership to %s", ErrUnavailable, e.nameOf(l.server), e.nameOf(s))
-	case l.straight == s && s.shown.GetMemberId() == l.member:
-		return fmt.Errorf("%w: %s only forwards to %s", ErrDetour, e.nameOf(l.server), e.nameOf(s))
+	case !same && e.isAt(a.to, l.next):
+		return fmt.Errorf("%w: %s transferred leadership to %s", ErrUnavailable, e.nameOf(l.to), e.nameOf(a.to))
+	case !same && l.silent && now-l.silentSince >= doubtAfter:
+		return fmt.Errorf("%w: %s stopped responding, and another member leads", ErrUnavailable, e.nameOf(l.to))
+	case same && e.rank(a.to) == 0 && e.rank(l.to) != 0:
+		return fmt.Errorf("%w: %s only forwards to %s", ErrDetour, e.nameOf(l.to), e.nameOf(a.to))
+	case !l.doubted:
+		return nil
 	}
-	return nil
+	// The same leader answers on another route. It may just be slow, and then a switch only repeats
+	// the requests. So the link gets one more round trip, and more time after each futile switch.
+	wait := 2 * max(doubtAfter, e.pulse.slowest)
+	if !l.answered {
+		wait <<= 1 + min(e.pulse.mute, maxMute)
+	}
+	if e.largeOut > 0 { // the link may be busy sending
+		wait = e.patience()
+	}
+	if at := max(l.silentSince+wait, a.greeted+(a.greeted-a.since)); now < at {
+		e.timers.arm(&l.doubt, l, at)
+		return nil
+	}
+	return fmt.Errorf("%w: %s stopped responding, and the leader answers at %s", ErrUnavailable, e.nameOf(l.to), e.nameOf(a.to))
+}
+
+// patience is how long the link may be silent even if no other route answers: one lost message is
+// not a lost connection, two are. A slow server gets more time: as measured, or, while nothing is
+// known and no lease can be lost, twice as long each time.
+func (e *Engine) patience() time.Duration {
+	patience := e.cfg.AttemptTimeout * 3 / 2
+	if e.live == 0 && !e.link.answered {
+		patience <<= min(e.pulse.mute, maxMute)
+	}
+	return max(patience, lazyAnswer, 2*e.pulse.slowest)
+}
+
+// suspect ends a link that has been silent for too long.
+func (e *Engine) suspect(now time.Duration) bool {
+	l := &e.link
+	if l.to == nil || !l.silent || now-l.silentSince < e.patience() {
+		return false
+	}
+	e.disconnect(now, true, fmt.Errorf("%w: %s stopped responding", ErrUnavailable, e.nameOf(l.to)))
+	return true
 }
 
 // timed notes how long an answer took. An acquire tells nothing: it may have waited for its lock.
 func (e *Engine) timed(now time.Duration, r *request) {
-	s := e.link.server
-	if s == nil || !r.sent || r.kind == kindAcquire {
+	if e.link.to == nil || !r.sent || r.kind == kindAcquire {
 		return
 	}
-	e.link.answered, s.mute = true, 0
-	took := min(now-max(r.firstSent, e.link.since), lateShare*e.cfg.AttemptTimeout)
-	s.slowest = max(took, s.slowest-s.slowest/8)
+	p, took := &e.pulse, min(now-max(r.firstSent, e.link.since), lateShare*e.cfg.AttemptTimeout)
+	e.link.answered, p.mute = true, 0
+	p.usual += (min(took, 2*p.usual+doubtAfter) - p.usual) / 4
+	p.slowest = max(took, p.slowest-p.slowest/8)
 }
 
-// elsewhere moves on from a server that says it cannot help, if there is another.
+// elsewhere leaves a server that says it cannot help, if there is another.
 func (e *Engine) elsewhere(now time.Duration, reason dlmv1.Reason) bool {
 	turnedAway := reason == dlmv1.Reason_REASON_NOT_LEADER || reason == dlmv1.Reason_REASON_UNAVAILABLE
-	if !turnedAway || len(e.servers) == 1 || e.link.server == nil {
+	if !turnedAway || !e.grouped && len(e.endpoints) == 1 || e.link.to == nil {
 		return false
 	}
-	e.disconnect(now, true, fmt.Errorf("%w: %s: %v", ErrUnavailable, e.nameOf(e.link.server), reason))
+	e.disconnect(now, true, fmt.Errorf("%w: %s: %v", ErrUnavailable, e.nameOf(e.link.to), reason))
 	return true
 }
 
@@ -225,9 +271,6 @@ func (e *Engine) elsewhere(now time.Duration, reason dlmv1.Reason) bool {
 func (e *Engine) changeCluster(h *dlmv1.Hello) {
 	first := e.cluster == nil
 	e.cluster = bytes.Clone(h.GetClusterId())
-	for _, s := range e.servers {
-		s.heir, s.foreign = 0, false
-	}
 	if first {
 		return
 	}

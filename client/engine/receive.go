@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"bytes"
 	"time"
 
 	dlmv1 "dlm/api/dlm/v1"
@@ -10,14 +11,16 @@ import (
 // again on the next one.
 func (e *Engine) Receive(now time.Duration, conn uint64, f *dlmv1.ServerFrame) {
 	now = e.advance(now)
-	if e.link.server == nil || conn != e.link.conn {
+	if e.link.to == nil || conn != e.link.conn {
 		if a := e.attemptOf(conn); a != nil && f.GetHello() != nil {
 			e.hello(now, a, f.GetHello())
 		}
 		return // nothing else was asked there
 	}
-	e.link.silent = false
-	e.regroup(now, f.GetHello())
+	e.speaks()
+	if h := f.GetHello(); h != nil && bytes.Equal(e.cluster, h.GetClusterId()) {
+		e.regroup(now, h)
+	}
 	e.showed(now, e.newest(f))
 	for _, a := range f.GetAnswers() {
 		e.onAnswer(now, a)
@@ -69,7 +72,7 @@ func (e *Engine) sight(m mark) {
 
 func (e *Engine) onAnswer(now time.Duration, a *dlmv1.Answer) {
 	if !isRefusal(a) {
-		e.link.heard()
+		e.found()
 	}
 	if len(a.GetKey()) > 0 {
 		if r := e.keyed[string(a.GetKey())]; r != nil {
@@ -202,7 +205,7 @@ func (e *Engine) onRead(now time.Duration, a *dlmv1.ReadAnswer) {
 		e.refused(now, r, a.GetReason(), a.GetDetail())
 		return
 	}
-	e.link.heard()
+	e.found()
 	e.answered(now, r)
 	if a.GetWaits() {
 		e.watches(now, r)

@@ -124,7 +124,7 @@ func TestRedirects(t *testing.T) {
 		}
 		keys = append(keys, string(r[0].GetOpen().GetKey()))
 		s.answer(&dlmv1.Answer{Key: r[0].GetOpen().Key, Reason: dlmv1.Reason_REASON_NOT_LEADER})
-		if s.e.link.server != nil {
+		if s.e.link.to != nil {
 			t.Fatal("it stays with a server that cannot help")
 		}
 		asked[s.dialed()] = true

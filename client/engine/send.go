@@ -27,7 +27,7 @@ func (f *frames) room(size int) *dlmv1.ClientFrame {
 }
 
 func (e *Engine) wantsSend() bool {
-	if e.link.server == nil {
+	if e.link.to == nil {
 		return false
 	}
 	for _, s := range e.keepDue {
@@ -55,7 +55,7 @@ func (e *Engine) largeFits(r *request) bool {
 
 // send hands over what is ready, class by class.
 func (e *Engine) send(now time.Duration) []Outgoing {
-	if e.link.server == nil {
+	if e.link.to == nil {
 		return nil
 	}
 	due := e.keepDue

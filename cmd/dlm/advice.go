@@ -4,13 +4,13 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"net"
 	"slices"
 	"strings"
 	"sync"
 
 	"dlm/cmd/internal/human"
 	"dlm/grpcserver"
+	"dlm/internal/reach"
 )
 
 // toleratedFailures is how many ready voters may stop before the quorum is lost.
@@ -169,7 +169,7 @@ func ownStatus(address string) string {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), probeTime)
 	defer cancel()
-	conn, err := new(net.Dialer).DialContext(ctx, "tcp", address)
+	conn, err := reach.System().Dial(ctx, address, 0)
 	if err != nil {
 		return stateUnreachable
 	}

@@ -14,7 +14,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"dlm/client"
 	"dlm/cmd/internal/human"
 	"dlm/grpcserver"
 )
@@ -100,49 +99,14 @@ If dlm finds corrupt data, it reports the file and offset, writes no backup and 
 	return cmd
 }
 
-// backup has one of the servers send a backup. --connect-timeout bounds the wait for its first bytes, whichever of them sends it: so none may take
-// all of that time while others are left, and those that can be reached come first.
+// backup has one of the servers send a backup. --connect-timeout bounds the wait for its first bytes.
 func (g *globals) backup(ctx context.Context, w io.Writer) error {
-	servers := g.runningFirst(ctx)
-	if len(servers) == 0 {
-		servers = []string{g.server} // to dial says what is wrong with that
-	}
-	out := &countingWriter{w: w}
-	end := time.Now().Add(g.connect)
-	var err error
-	for i, server := range servers {
-		patience := max(time.Until(end), time.Millisecond)
-		if i < len(servers)-1 {
-			patience = max(patience/2, time.Millisecond)
-		}
-		if g.connect == 0 {
-			patience = 0
-		}
-		if err = g.backupFrom(ctx, server, out, patience); out.n > 0 || !errors.Is(err, client.ErrUnavailable) || ctx.Err() != nil {
-			break
-		}
-	}
-	return err
-}
-
-func (g *globals) backupFrom(ctx context.Context, server string, w io.Writer, patience time.Duration) error {
-	c, err := g.dialTo(server)
+	c, err := g.dial()
 	if err != nil {
 		return err
 	}
 	defer func() { _ = c.Close() }()
-	return c.Backup(ctx, w, patience)
-}
-
-type countingWriter struct {
-	w io.Writer
-	n int64
-}
-
-func (c *countingWriter) Write(b []byte) (int, error) {
-	n, err := c.w.Write(b)
-	c.n += int64(n)
-	return n, err
+	return c.Backup(ctx, w, g.connect)
 }
 
 func backupDir(ctx context.Context, dir string, w io.Writer) error {

@@ -52,10 +52,8 @@ func (g *globals) add(root *cobra.Command) {
 }
 
 // dial makes the client; it does not wait for a connection.
-func (g *globals) dial() (*client.Client, error) { return g.dialTo(g.server) }
-
-func (g *globals) dialTo(servers string) (*client.Client, error) {
-	if err := checkServers(servers); err != nil {
+func (g *globals) dial() (*client.Client, error) {
+	if err := checkServers(g.server); err != nil {
 		return nil, usagef("--server (or DLM_SERVER): %w", err)
 	}
 	level := slog.LevelError
@@ -66,7 +64,7 @@ func (g *globals) dialTo(servers string) (*client.Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	c, err := client.Dial(servers, append(opts,
+	c, err := client.Dial(g.server, append(opts,
 		client.WithLogger(slog.New(slog.NewTextHandler(stderr, &slog.HandlerOptions{Level: level}))),
 		client.WithClock(steady.Now), // as by default, but LeaseEnd says it exactly: supervise and the watchdog go by it
 	)...)

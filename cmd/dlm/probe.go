@@ -4,12 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"strings"
 	"sync"
 	"time"
 
 	"dlm/client"
+	"dlm/internal/reach"
 )
 
 // probeTime is how long a server may take to accept a connection.
@@ -35,7 +35,7 @@ func accepts(ctx context.Context, address string) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, probeTime)
 	defer cancel()
-	conn, err := new(net.Dialer).DialContext(ctx, "tcp", address)
+	conn, err := reach.System().Dial(ctx, address, 0)
 	if err == nil {
 		_ = conn.Close()
 	}
@@ -52,20 +52,6 @@ func (g *globals) probe(ctx context.Context) (all []string, errs []error) {
 	}
 	wg.Wait()
 	return all, errs
-}
-
-// runningFirst are the addresses of --server, those first that can be reached.
-func (g *globals) runningFirst(ctx context.Context) []string {
-	all, errs := g.probe(ctx)
-	var run, silent []string
-	for i, address := range all {
-		if errs[i] == nil || errors.Is(errs[i], errUnknown) {
-			run = append(run, address)
-		} else {
-			silent = append(silent, address)
-		}
-	}
-	return append(run, silent...)
 }
 
 // awaitServer waits within --connect-timeout until one of the servers can be reached.

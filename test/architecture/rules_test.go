@@ -27,6 +27,7 @@ const (
 	slewed   = "dlm/internal/slew"
 	steady   = "dlm/internal/steady"
 	certs    = "dlm/internal/certs"
+	reach    = "dlm/internal/reach"
 )
 
 // rules is the table of the layers, from the bottom up.
@@ -141,7 +142,7 @@ var rules = []rule{
 	},
 	{
 		pkg: "dlm/client/...", why: "applications import the client: it must not bring the server along",
-		ours:   []string{api, stubs, "dlm/wire", "dlm/client/", certs, slewed, steady},
+		ours:   []string{api, stubs, "dlm/wire", "dlm/client/", certs, reach, slewed, steady},
 		theirs: []string{protobuf, grpc, grpc + "/", "golang.org/x/sync/errgroup", "golang.org/x/sys/unix"},
 	},
 	{
@@ -165,6 +166,7 @@ var rules = []rule{
 	{
 		pkg: "dlm/internal/slew", why: "what slewed timers mean for a deadline is arithmetic, for the shells and the simulator alike", pure: true,
 	},
+	{pkg: reach, why: "it connects to an address, and does not know what listens there"},
 	{
 		pkg: "dlm/internal/steady", why: "a clock knows nobody who reads it",
 		ours: []string{slewed}, theirs: []string{"golang.org/x/sys/unix"},
@@ -211,7 +213,7 @@ var rules = []rule{
 	},
 	{
 		pkg: "dlm/cmd/...", why: "commands are thin: they start the server's shell, use the client, or run the simulator, and reach below these for nothing",
-		ours:   []string{api, "dlm/grpcserver", "dlm/grpcserver/", "dlm/client", "dlm/sim", "dlm/sim/", "dlm/internal/bench", "dlm/cmd/", certs, slewed, steady},
+		ours:   []string{api, "dlm/grpcserver", "dlm/grpcserver/", "dlm/client", "dlm/sim", "dlm/sim/", "dlm/internal/bench", "dlm/cmd/", certs, reach, slewed, steady},
 		theirs: []string{"github.com/spf13/cobra", "github.com/spf13/cobra/doc", "github.com/spf13/pflag", "golang.org/x/sys/unix", "golang.org/x/sync/errgroup", grpc, grpc + "/", protobuf},
 	},
 	{
