@@ -17,7 +17,7 @@ import (
 	"dlm/replica/backup"
 )
 
-// procedures holds what the operator does for each action. Each calls inject once. Most return
+// procedures holds what the operator does for each action. Each with faults calls inject once. Most return
 // without waiting for the outcome, so their faults reach into the next step.
 var procedures = map[action]func(*world, step){
 	actGrow:      (*world).grow,
@@ -33,6 +33,7 @@ var procedures = map[action]func(*world, step){
 	actMove:      (*world).move,
 	actMisjoin:   (*world).misjoin,
 	actRestore:   (*world).restore,
+	actReroute:   (*world).reroute,
 }
 
 func (w *world) grow(s step) {

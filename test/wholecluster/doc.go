@@ -5,6 +5,7 @@
 //	draw.go, plan.go             a seed becomes a plan: steps, each with its faults
 //	actions.go, operator.go      what the operator does in a step, and how it waits and repairs
 //	faults.go                    what breaks meanwhile
+//	routes.go                    dead addresses, a load balancer, and clients that must get past them
 //	machine.go                   a data directory, a server process and its supervisor
 //	network.go, tcp.go           hosts, partitions, latency, retransmission
 //	resolver.go, disk.go         DNS; the simulator's disk
@@ -19,6 +20,8 @@
 //   - Nothing panics, and no goroutine outlives its server or client.
 //   - Within 60 seconds after the last fault has healed, the members are exactly the machines in
 //     service, each is ready, and every client gets a lock.
+//   - If a route to a working cluster exists, a client finds it within 2.5 seconds and 50 round
+//     trips, and a session that only renews survives the search.
 //   - Only a server with a defective directory exits. So a clone never stops its original, and
 //     another cluster never fences a member of a cluster with several voters.
 //   - A defective directory is refused once a witness can reach it, and stays refused.

@@ -63,6 +63,10 @@ func drawPlan(t *rapid.T) plan {
 		}
 		p.steps = append(p.steps, s)
 	}
+	if size >= 3 && oneOf(t, false, true, true) {
+		v := oneOf(t, deadInName, deadInList, withoutDNS, throughFollower, balancedFrozen, balancedCutOff)
+		p.steps = append(p.steps, step{action: actReroute, variant: v, machine: leader})
+	}
 	return p
 }
 

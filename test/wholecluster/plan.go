@@ -48,6 +48,7 @@ const (
 	actMove      action = "move an address"
 	actMisjoin   action = "point --join at another cluster"
 	actRestore   action = "restore a backup"
+	actReroute   action = "make clients find another route"
 )
 
 // variant selects a form of an action. The empty variant is the plain form.
@@ -78,6 +79,13 @@ const (
 	swapTwo variant = "by swapping it with another member's" // actMove
 
 	oldMemberReturns variant = "before a member of the old cluster returns" // actRestore
+
+	deadInName      variant = "by a name with dead entries" // actReroute
+	deadInList      variant = "by a list with dead entries"
+	withoutDNS      variant = "while DNS is slow or down"
+	throughFollower variant = "to a leader that only followers reach"
+	balancedFrozen  variant = "behind a load balancer, from a silent leader"
+	balancedCutOff  variant = "behind a load balancer, from a leader without quorum"
 )
 
 // stopKind is how a process is ended.

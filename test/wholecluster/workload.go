@@ -67,7 +67,7 @@ func (w *world) startApps() {
 		for ; w.ctx.Err() == nil; job.think(w.ctx, 4*time.Second) {
 			list := w.listed.Load()
 			one := job.rng.IntN(len(list.addresses))
-			ways := [][]string{list.names, list.names, {withPort(serviceName)}, list.addresses[one : one+1]}
+			ways := [][]string{list.names, {withPort(untidyName)}, {withPort(serviceName)}, list.addresses[one : one+1]}
 			c := w.dial(w.appHost, ways[job.rng.IntN(len(ways))]...)
 			w.useSession(job, c, 1)
 			_ = c.Close()

@@ -226,5 +226,6 @@ func (w *world) zone(service []*machine) map[string][]string {
 	for _, m := range service {
 		zone[serviceName] = append(zone[serviceName], m.host.ip)
 	}
+	zone[untidyName] = slices.Concat(deadAddresses[:2], zone[serviceName], deadAddresses[2:])
 	return zone
 }
