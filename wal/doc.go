@@ -20,8 +20,8 @@
 //     this one.
 //  3. Any error from a call that writes, except ErrFull, breaks the store: every later call returns
 //     ErrBroken, and the process must stop. Only Open can determine what the disk holds. Errors
-//     from ReadFile do not break the store. ErrFull means that the call did nothing, for lack of
-//     disk space.
+//     from ReadFile do not break the store, nor does ErrUnverified. ErrFull means that the call did
+//     nothing, for lack of disk space.
 //  4. Everything that Open returns is durable. Raft must not have seen anything else.
 //  5. If a snapshot's state depends on data files, call SyncFiles before FinishSnapshot. Call Cut
 //     after FinishSnapshot. SaveSnapshot performs all of these steps.
@@ -38,8 +38,8 @@
 // slots with spare copies of the sectors that a power failure may corrupt.
 //
 // To follow a batch, read segment.go. For startup, read recover.go. For data files, read files.go,
-// sidecar.go and filerecovery.go. The layouts are in format.go and sidecar.go. fence.go marks a
-// directory that must not serve, and setaside.go moves a store into a subdirectory.
+// sidecar.go, filerecovery.go and repair.go. The layouts are in format.go and sidecar.go. fence.go
+// marks a directory that must not serve, and setaside.go moves a store into a subdirectory.
 //
 // # The log
 //
@@ -190,6 +190,10 @@
 //   - Before that is durable: neither the file nor the old sidecar has been overwritten, except
 //     that a corrupt sector may have been repaired from a slot. A checksum that matches its block
 //     is kept, because a slot may hold a copy of corrupt data.
+//
+// RepairFile overwrites corrupt blocks in place and syncs. For corrupt checksums it then replaces
+// the sidecar, in the same way.
+//   - Before that is durable: the blocks are repaired or still corrupt, and no other has changed.
 //
 // # Assumptions
 //

@@ -52,6 +52,9 @@ type examination struct {
 	tailSpoilt, crcsSpoilt bool
 }
 
+// firstCRC is the block of the first checksum in crcs.
+func (x *examination) firstCRC() uint64 { return uint64(x.layout.lastCRCs(x.length)-x.layout.crcs) / 4 }
+
 // examine returns what it knows also with the error of a damaged tail.
 func (s *Store) examine(id, length uint64, tailCRC uint32, o *openFile) (*examination, error) {
 	name := fileName(s.dir, id) + sidecarSuffix
@@ -111,7 +114,7 @@ func (s *Store) mendTail(x *examination, tailCRC uint32) error {
 // place then, and that may have been damaged: it must not take the place of
 // what is right.
 func (s *Store) mendCRCs(x *examination, o *openFile) error {
-	first := uint64(x.layout.lastCRCs(x.length)-x.layout.crcs) / 4
+	first := x.firstCRC()
 	mended := slices.Clone(x.crcs)
 	for at := 0; at < len(mended); at += 4 {
 		crc := mended[at : at+4]
@@ -161,7 +164,7 @@ func (s *Store) sumBlock(id, block uint64, o *openFile) (uint32, error) {
 // spoil, so a new sidecar comes first.
 func (s *Store) repair(x *examination, o *openFile) error {
 	if x.layout == &oldLayout && (x.tailSpoilt || x.crcsSpoilt) {
-		if err := s.replaceSidecar(x.id, x.length, o, x.layout, x.crcs, x.tail); err != nil {
+		if err := s.replaceSidecar(x.id, x.length, o, x.layout, crcRun{x.firstCRC(), x.crcs}, x.tail); err != nil {
 			return err
 		}
 		x.layout, x.crcsSpoilt = &newLayout, false
@@ -189,7 +192,7 @@ func (s *Store) adopt(id uint64, o *openFile, st *fileState) error {
 	if err != nil {
 		return err
 	}
-	if err := s.replaceSidecar(id, st.length, o, st.layout(), nil, tail); err != nil {
+	if err := s.replaceSidecar(id, st.length, o, st.layout(), crcRun{}, tail); err != nil {
 		return err
 	}
 	st.inherited, st.old, st.nextSlot = false, false, 1
@@ -202,14 +205,14 @@ func (s *Store) adopt(id uint64, o *openFile, st *fileState) error {
 }
 
 // replaceSidecar makes a sidecar of the newest version durable in place of the
-// one that o has. lastCRCs, if there are any, are better than those there.
-func (s *Store) replaceSidecar(id, length uint64, o *openFile, from *layout, lastCRCs, tail []byte) error {
+// one that o has. The checksums in better replace those there.
+func (s *Store) replaceSidecar(id, length uint64, o *openFile, from *layout, better crcRun, tail []byte) error {
 	name := fileName(s.dir, id) + sidecarSuffix
 	f, err := createTemporary(s.fs, name)
 	if err != nil {
 		return err
 	}
-	if err = copyCRCs(o.side, f, from, length, lastCRCs); err == nil {
+	if err = copyCRCs(o.side, f, from, length, better); err == nil {
 		err = beginSidecar(f, id, length, tail)
 	}
 	if err == nil {
@@ -223,7 +226,7 @@ func (s *Store) replaceSidecar(id, length uint64, o *openFile, from *layout, las
 	return old.Close()
 }
 
-func copyCRCs(side, to vfs.File, from *layout, length uint64, last []byte) error {
+func copyCRCs(side, to vfs.File, from *layout, length uint64, better crcRun) error {
 	size := from.placeOf(length/BlockSize) - from.crcs
 	buffer := make([]byte, min(1<<20, size))
 	for at := int64(0); at < size; at += int64(len(buffer)) {
@@ -235,10 +238,10 @@ func copyCRCs(side, to vfs.File, from *layout, length uint64, last []byte) error
 			return err
 		}
 	}
-	if len(last) == 0 {
+	if len(better.crcs) == 0 {
 		return nil
 	}
-	_, err := to.WriteAt(last, newLayout.crcs+size-int64(len(last)))
+	_, err := to.WriteAt(better.crcs, newLayout.placeOf(better.first))
 	return err
 }
 
