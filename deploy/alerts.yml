@@ -49,6 +49,12 @@ groups:
         annotations:
           summary: "{{ $value }} locks were lost to session expiry in ten minutes"
           description: Clients are crashing, or the network is stalling. The server's log names the sessions.
+      - alert: LockServerFoundCorruptFiles
+        expr: increase(dlm_file_blocks_repaired_total[1h]) + increase(dlm_file_repairs_failed_total[1h]) > 0
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ $labels.instance }} found corrupt blocks in stored files"
+          description: Check its disk. Its log names the files, and says whether they were repaired.
       - alert: LockServerHasASlowDisk
         expr: histogram_quantile(0.99, sum by (job, instance, le) (rate(dlm_log_write_seconds_bucket[5m]))) > 0.5
         for: 5m

@@ -122,6 +122,10 @@ func (m *metrics) addGauges() {
 		func(s replica.Stats) float64 { return float64(s.SnapshotIndex) })
 	add("dlm_snapshots_total", "Snapshots saved since the server started.", prometheus.CounterValue,
 		func(s replica.Stats) float64 { return float64(s.Snapshots) })
+	add("dlm_file_blocks_repaired_total", "Corrupt file blocks that were replaced with another member's copy.", prometheus.CounterValue,
+		func(s replica.Stats) float64 { return float64(s.RepairedBlocks) })
+	add("dlm_file_repairs_failed_total", "Times that corrupt file blocks were found and no member supplied an intact copy.", prometheus.CounterValue,
+		func(s replica.Stats) float64 { return float64(s.FailedRepairs) })
 	add("dlm_snapshot_seconds", "How long the last snapshot took to become durable.", prometheus.GaugeValue,
 		func(s replica.Stats) float64 { return s.SnapshotTook.Seconds() })
 }

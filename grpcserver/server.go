@@ -46,28 +46,29 @@ const (
 
 // Server is one cluster member. Its methods are safe for concurrent use.
 type Server struct {
-	opts      Options
-	opened    time.Duration // clock reading when Open began
-	storage   *datadir.Dir
-	loop      *nodeLoop
-	health    *health.Server
-	ready     chan struct{} // closed when the node can serve
-	healthy   atomic.Bool   // what Ready returns
-	early     *earlyAccept  // nil if connections are accepted by Serve only
-	inbox     *inbox
-	grpc      *grpc.Server
-	web       *web.Handler
-	mux       *listener.Mux
-	starter   *startup.Starter
-	router    *forward.Router
-	self      transport.Identity     // set before the server is ready
-	strangers ratelog.Limiter        // for what anybody who connects can cause
-	disputes  disputes               // used by the event loop only
-	asked     atomic.Pointer[string] // the membership change that an operator has asked for last
-	share     outbox.Budget
-	calls     atomic.Int64
-	lastConn  atomic.Uint64
-	running   sync.WaitGroup // goroutines of streams, and of the disk
+	opts              Options
+	opened            time.Duration // clock reading when Open began
+	storage           *datadir.Dir
+	loop              *nodeLoop
+	health            *health.Server
+	ready             chan struct{} // closed when the node can serve
+	healthy           atomic.Bool   // what Ready returns
+	early             *earlyAccept  // nil if connections are accepted by Serve only
+	inbox             *inbox
+	grpc              *grpc.Server
+	web               *web.Handler
+	mux               *listener.Mux
+	starter           *startup.Starter
+	router            *forward.Router
+	self              transport.Identity     // set before the server is ready
+	repaired, corrupt ratelog.Limiter        // for corrupt file blocks, which every read may meet again
+	strangers         ratelog.Limiter        // for what anybody who connects can cause
+	disputes          disputes               // used by the event loop only
+	asked             atomic.Pointer[string] // the membership change that an operator has asked for last
+	share             outbox.Budget
+	calls             atomic.Int64
+	lastConn          atomic.Uint64
+	running           sync.WaitGroup // goroutines of streams, and of the disk
 
 	stop     chan struct{} // closed by Stop
 	stopOnce sync.Once

@@ -1,12 +1,13 @@
 package replica
 
 import (
-	"errors"
+	"slices"
 	"time"
 
 	dlmv1 "dlm/api/dlm/v1"
 	"dlm/core"
 	"dlm/replica/backup"
+	"dlm/replica/internal/repair"
 	"dlm/wal"
 )
 
@@ -18,7 +19,10 @@ import (
 //
 // A file may grow meanwhile: of what is behind its length nothing is read, and what is before it does not change. It may
 // be deleted: its bytes stay until the backup has ended, since no snapshot lets them go before (backupSide.keep).
-type backupSide struct{ running *runningBackup }
+type backupSide struct {
+	running *runningBackup
+	parts   []BackupPart // for the next Flush
+}
 
 type runningBackup struct {
 	id      uint64
@@ -52,7 +56,7 @@ type backupRead struct {
 	id     uint64
 	pieces []backupPiece
 	data   []byte
-	damage error
+	reader repair.Reader
 }
 
 type backupPiece struct {
@@ -68,7 +72,7 @@ func (n *Node) StartBackup(now time.Duration, id uint64) {
 		reason, detail = dlmv1.Reason_REASON_OVERLOADED, "another backup is in progress"
 	}
 	if reason != dlmv1.Reason_REASON_OK {
-		n.backupParts = append(n.backupParts, BackupPart{ID: id, Reason: reason, Detail: detail})
+		n.backups.parts = append(n.backups.parts, BackupPart{ID: id, Reason: reason, Detail: detail})
 		return
 	}
 	n.backups.running = &runningBackup{id: id}
@@ -84,12 +88,12 @@ func (n *Node) NextBackup(now time.Duration, id uint64) {
 	}
 	switch {
 	case n.stopped:
-		n.endBackup(dlmv1.Reason_REASON_UNAVAILABLE, "the server is stopping")
+		n.backups.refuse(dlmv1.Reason_REASON_UNAVAILABLE, "the server is stopping")
 	case n.files.stuck:
-		n.endBackup(dlmv1.Reason_REASON_DISK_FULL, stuckDetail)
+		n.backups.refuse(dlmv1.Reason_REASON_DISK_FULL, stuckDetail)
 	case len(b.files) == 0:
 		n.backups.running = nil
-		n.backupParts = append(n.backupParts, BackupPart{ID: id, Done: true})
+		n.backups.parts = append(n.backups.parts, BackupPart{ID: id, Done: true})
 	default:
 		b.reading = true
 		n.files.backup = b.next()
@@ -103,28 +107,27 @@ func (n *Node) EndBackup(id uint64) {
 	}
 }
 
-// endBackup ends the one that runs with a refusal.
-func (n *Node) endBackup(reason dlmv1.Reason, detail string) {
-	if b := n.backups.running; b != nil {
-		n.backups.running = nil
-		n.backupParts = append(n.backupParts, BackupPart{ID: b.id, Reason: reason, Detail: detail})
+// refuse ends the one that runs with a refusal.
+func (s *backupSide) refuse(reason dlmv1.Reason, detail string) {
+	if b := s.running; b != nil {
+		s.running = nil
+		s.parts = append(s.parts, BackupPart{ID: b.id, Reason: reason, Detail: detail})
 	}
 }
 
-// beginBackup takes the state. It is called when a read would be served.
-func (n *Node) beginBackup(id uint64) {
-	b := n.backups.running
+// begin takes the state. It is called when a read would be served.
+func (s *backupSide) begin(id uint64, c *core.Core, member, term uint64) {
+	b := s.running
 	if b == nil || b.id != id {
 		return // its caller has gone
 	}
-	h := newHeader(n.core, n.cfg.MemberID, n.term)
-	n.core.EachFile(func(r core.FileRecord) {
+	c.EachFile(func(r core.FileRecord) {
 		if r.Length > 0 {
 			b.all = append(b.all, r)
 		}
 	})
 	b.files, b.begun = b.all, true
-	n.backupParts = append(n.backupParts, BackupPart{ID: id, Header: h, State: n.core.Backup()})
+	s.parts = append(s.parts, BackupPart{ID: id, Header: newHeader(c, member, term), State: c.Backup()})
 }
 
 func newHeader(c *core.Core, member, term uint64) *backup.Header {
@@ -152,15 +155,12 @@ func (b *runningBackup) next() *backupRead {
 	return r
 }
 
-// run reads; damage ends the backup and nothing else.
+// run reads, up to the first corruption.
 func (r *backupRead) run(s *wal.Store) error {
+	r.data = nil
 	for _, p := range r.pieces {
-		data, err := s.ReadFile(p.record.ID, p.record.Length, p.record.TailCRC, p.offset, p.bytes)
-		if damage := (*wal.DamageError)(nil); errors.As(err, &damage) {
-			r.damage = err
-			return nil
-		}
-		if err != nil {
+		data, err := r.reader.Read(s, repair.Sums(p.record), p.offset, p.bytes)
+		if err != nil || r.reader.Fault() != nil {
 			return err
 		}
 		r.data = append(r.data, data...)
@@ -168,18 +168,28 @@ func (r *backupRead) run(s *wal.Store) error {
 	return nil
 }
 
-// done hands the bytes that were read on.
+// done hands on the bytes that were read. Corruption that cannot be repaired ends the backup and
+// nothing else.
 func (r *backupRead) done(n *Node) {
 	b := n.backups.running
 	if b == nil || b.id != r.id {
 		return
 	}
-	b.reading = false
-	if r.damage != nil {
-		n.endBackup(dlmv1.Reason_REASON_DAMAGED, r.damage.Error())
+	fault := r.reader.Fault()
+	if fault == nil {
+		b.reading = false
+		n.backups.parts = append(n.backups.parts, BackupPart{ID: b.id, Data: r.data})
 		return
 	}
-	n.backupParts = append(n.backupParts, BackupPart{ID: b.id, Data: r.data})
+	corrupt := r.pieces[slices.IndexFunc(r.pieces, func(p backupPiece) bool { return p.record.ID == fault.File })]
+	resume := func() {
+		if n.backups.running == b { // the read of a later backup must not be replaced
+			r.putBack(&n.files)
+		}
+	}
+	if !n.files.repairs.Begin(&r.reader, corrupt.record, 0, resume) {
+		n.backups.refuse(dlmv1.Reason_REASON_DAMAGED, r.reader.Detail())
+	}
 }
 
 func (r *backupRead) putBack(f *fileSide) { f.backup = r }
@@ -190,13 +200,5 @@ func (s *backupSide) keep(live map[uint64]bool) {
 		for _, f := range s.running.all {
 			live[f.ID] = true
 		}
-	}
-}
-
-// dropBackupReads ends a backup that waits behind writes which do not fit.
-func (n *Node) dropBackupReads() {
-	n.files.backup = nil
-	if b := n.backups.running; b != nil && b.reading {
-		n.endBackup(dlmv1.Reason_REASON_DISK_FULL, stuckDetail)
 	}
 }

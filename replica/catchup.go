@@ -20,48 +20,50 @@ func (n *Node) behind(from uint64, b *dlmv1.PeerBehind) {
 	// Raft responds to an append below its commit index with that index, which the leader may have
 	// missed.
 	_ = n.rn.Step(&raftpb.Message{Type: raftpb.MessageType_MsgApp.Enum(), From: new(from), To: new(n.cfg.MemberID), Term: new(b.GetTerm())})
-	if p := n.download.Begin(n.now, st.GetCommit(), b); p != nil {
+	if n.download.Begin(n.now, st.GetCommit(), b) {
 		n.dropSnapshot()
-		n.pull(p)
 	}
 }
 
-func (n *Node) pull(p *dlmv1.PeerPull) {
-	source, address := n.download.Source()
-	n.tellAt(address, source, &dlmv1.PeerMessage{Pull: p})
-}
-
-// catchUp advances the download in each Flush.
+// catchUp advances the download in each Flush. The ticks provide its timer.
 func (n *Node) catchUp() {
 	d := &n.download
+	if !d.Active() {
+		return
+	}
+	d.Committed(n.rn.BasicStatus().GetCommit())
 	// Only bytes that have reached their files count as present.
 	if d.Received() && !n.files.busy && n.files.writes.oldest() == nil {
-		n.files.install(d.Load(n.now, n.core))
+		d.Load(n.core)
 	}
-	if d.Active() {
-		d.Committed(n.rn.BasicStatus().GetCommit())
+	if writes := d.Writes(); len(writes) > 0 {
+		n.files.jobs = append(n.files.jobs, tailJob(writes))
 	}
-	if p := d.Poll(n.now); p != nil {
-		n.pull(p)
+	if snap := d.Install(); snap != nil {
+		n.files.jobs = append(n.files.jobs, &installJob{snap: *snap})
 	}
-}
-
-// install queues the installation of a downloaded snapshot, unless it is nil.
-func (f *fileSide) install(snap *wal.Snapshot) {
-	if snap != nil {
-		f.jobs = append(f.jobs, &installJob{snap: *snap})
+	source, address := d.Source()
+	for _, p := range d.Poll(n.now) {
+		n.tellAt(address, source, &dlmv1.PeerMessage{Pull: p})
 	}
 }
 
-// tailJob writes downloaded bytes to a data file. Bytes that applied appends have written meanwhile
-// are skipped.
-type tailJob struct{ catchup.Write }
+// tailJob writes downloaded bytes to data files. Bytes that are there already are skipped: applied
+// appends may have written them meanwhile, or this job before the disk was full.
+type tailJob []catchup.Write
 
-func (j *tailJob) run(s *wal.Store) error { return s.WriteFile(j.File, j.Offset, j.Data) }
+func (j tailJob) run(s *wal.Store) error {
+	for _, w := range j {
+		if err := s.WriteFile(w.File, w.Offset, w.Data); err != nil {
+			return err
+		}
+	}
+	return nil
+}
 
-func (j *tailJob) done(n *Node) { n.files.install(n.download.Written(n.now, j.Write)) }
+func (j tailJob) done(n *Node) { n.download.Written(j) }
 
-func (j *tailJob) putBack(f *fileSide) { f.jobs = append(f.jobs, j) }
+func (j tailJob) putBack(f *fileSide) { f.jobs = append(f.jobs, j) }
 
 // installJob syncs the data files, and then saves the snapshot that refers to them.
 type installJob struct{ snap wal.Snapshot }

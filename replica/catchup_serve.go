@@ -1,16 +1,16 @@
 package replica
 
 import (
-	"errors"
 	"fmt"
 	"slices"
-	"time"
 
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
 	"go.etcd.io/raft/v3/tracker"
 
 	dlmv1 "dlm/api/dlm/v1"
+	"dlm/core"
+	"dlm/replica/internal/catchup"
 	"dlm/wal"
 )
 
@@ -52,73 +52,43 @@ func (n *Node) tellBehind() {
 	}
 }
 
-// pieceBytes is how much of a snapshot or a file goes into one message.
-const pieceBytes = 256 << 10
-
-// serveJob reads a piece for a member that catches up.
-type serveJob struct {
-	to    uint64
-	piece *dlmv1.PeerPiece
-}
-
-// serve queues what a member asks for. One piece for each is enough: who asks again has lost the last one.
+// serve queues what a member asks for.
 func (n *Node) serve(to uint64, p *dlmv1.PeerPull) {
-	if n.peers.serving[to] || n.stopped || n.files.stuck {
-		return
+	if !n.stopped && !n.files.stuck && !n.withholds(to, n.snap.index, p) {
+		n.files.source.Ask(n.now, to, p)
 	}
-	if n.withholds(to, n.snap.index, p) {
-		return
-	}
-	n.peers.serving[to] = true
-	n.peers.servedAt, n.peers.served = n.now, true
-	n.files.jobs = append(n.files.jobs, &serveJob{to: to, piece: &dlmv1.PeerPiece{Of: p}})
 }
 
-func (j *serveJob) run(s *wal.Store) error {
-	p := j.piece
-	if id := p.Of.GetFile(); id != 0 {
-		read := func(n uint64) ([]byte, error) {
-			return s.ReadFile(id, p.Of.GetLength(), p.Of.GetTailCrc(), p.Of.GetOffset(), n)
+// serveJob reads pieces for another member.
+type serveJob struct{ *catchup.Reading }
+
+func (j serveJob) run(s *wal.Store) error { return j.Run(s) }
+
+func (j serveJob) done(n *Node) {
+	if fault := j.Reader.Fault(); fault != nil {
+		// A file that has been deleted since the snapshot may be gone, which is no corruption.
+		file, ok := fileByID(n.core, fault.File)
+		// If the repair takes long, the member gets the intact bytes before it turns to another source.
+		if ok && fault.Offset < file.Length && n.files.repairs.Begin(&j.Reader, file, n.now+catchup.Timeout, func() { j.putBack(&n.files) }) {
+			return
 		}
-		data, err := read(pieceBytes)
-		// Damage here is no reason to stop: another member may have these bytes whole. What comes before them is good.
-		damage := (*wal.DamageError)(nil)
-		if errors.As(err, &damage) && damage.Offset > int64(p.Of.GetOffset()) {
-			data, err = read(uint64(damage.Offset) - p.Of.GetOffset())
+	}
+	n.files.source.Done(j.Reading)
+	for _, piece := range j.Pieces {
+		// Another snapshot may have become the newest while the job waited.
+		if !n.withholds(j.To, piece.Of.GetSnapshot(), piece.Of) {
+			n.tell(j.To, &dlmv1.PeerMessage{Piece: piece})
 		}
-		if errors.As(err, &damage) {
-			p.Gone = true
-			return nil
-		}
-		p.Data = data
-		return err
 	}
-	data, at, size, ok, err := s.ReadSnapshot(p.Of.GetSnapshot(), int64(p.Of.GetOffset()), pieceBytes)
-	if damage := (*wal.DamageError)(nil); errors.As(err, &damage) {
-		ok, err = false, nil
-	}
-	if err != nil {
-		return err
-	}
-	p.Gone = !ok || at < p.Of.GetLeast()
-	if !p.Gone {
-		p.Of.Snapshot, p.Data, p.Size = at, data, uint64(size)
-	}
-	return nil
 }
 
-func (j *serveJob) done(n *Node) {
-	delete(n.peers.serving, j.to)
-	// Another snapshot may have become the newest while the job waited.
-	if n.withholds(j.to, j.piece.Of.GetSnapshot(), j.piece.Of) {
-		return
-	}
-	n.tell(j.to, &dlmv1.PeerMessage{Piece: j.piece})
-}
+func (j serveJob) putBack(f *fileSide) { f.jobs = append(f.jobs, j) }
 
-func (j *serveJob) putBack(f *fileSide) { f.jobs = append(f.jobs, j) }
-
-// servesSnapshot says whether a member is pulling the newest snapshot. The next one then waits, but not until the log is much too long.
-func (n *Node) servesSnapshot() bool {
-	return n.peers.served && n.now < n.peers.servedAt+2*time.Second && n.snap.since.replay < 4*n.cfg.SnapshotBytes
+func fileByID(c *core.Core, id uint64) (file core.FileRecord, ok bool) {
+	c.EachFile(func(r core.FileRecord) {
+		if r.ID == id {
+			file, ok = r, true
+		}
+	})
+	return file, ok
 }

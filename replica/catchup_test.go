@@ -2,10 +2,13 @@ package replica_test
 
 import (
 	"fmt"
+	"hash/crc32"
+	"strings"
 	"testing"
 	"time"
 
 	dlmv1 "dlm/api/dlm/v1"
+	"dlm/core"
 	"dlm/replica"
 	"dlm/wal"
 )
@@ -85,8 +88,10 @@ func TestCatchUpFromDamagedMembers(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
+		// The sources cannot repair their files, as in release d087ab7.
+		g.alter = editPeerMessages(t, func(m *dlmv1.PeerMessage) bool { return m.GetPull().GetFile() == 0 || m.GetPull().GetSnapshot() != 0 })
 		g.restart(away)
-		g.advance(10 * time.Second)
+		g.advance(20 * time.Second)
 		if has, want := g.member(away).node.Applied(), g.member(leader).node.Applied(); has != want {
 			t.Errorf("damage %v: the member has applied the log up to %d, the leader up to %d", damage, has, want)
 		}
@@ -107,5 +112,107 @@ func TestCatchUpIsNeedless(t *testing.T) {
 	g.advance(time.Second)
 	if m.node.Stats().Snapshots == 0 {
 		t.Error("the member takes no snapshot any more")
+	}
+}
+
+// appendFiles appends to some files in turn.
+func (g *group) appendFiles(leader uint64, files, appends, size int) {
+	g.t.Helper()
+	s := g.open(leader, 1, 1)
+	token := g.call(leader, 1, acquire(s, 1, "l")).GetToken()
+	for i := range appends {
+		data := strings.Repeat(fmt.Sprintf("%09d\n", i), size/10)
+		g.call(leader, 1, appendTo(s, uint64(i)+2, fmt.Sprint("file-", i%files), "l", token, data))
+	}
+	g.advance(time.Second)
+}
+
+// sameFiles requires that a member has downloaded a snapshot, and has all the leader's files.
+func (g *group) sameFiles(id, leader uint64) {
+	g.t.Helper()
+	m := g.member(id)
+	if want := g.member(leader).node.Applied(); m.restarts == 0 || m.node.Applied() != want {
+		g.t.Fatalf("after %d downloads the member has applied the log up to %d, the leader up to %d", m.restarts, m.node.Applied(), want)
+	}
+	g.member(leader).node.Core().EachFile(func(r core.FileRecord) {
+		data, err := m.st.ReadFile(r.ID, r.Length, r.TailCRC, 0, r.Length)
+		if err != nil || crc32.Checksum(data, crc32.MakeTable(crc32.Castagnoli)) != r.CRC {
+			g.t.Fatalf("file %q differs: %v", r.Name, err)
+		}
+	})
+}
+
+// editPeerMessages is for group.alter. edit returns false for a message that is lost.
+func editPeerMessages(t *testing.T, edit func(*dlmv1.PeerMessage) bool) func(uint64, []byte) []byte {
+	return func(_ uint64, data []byte) []byte {
+		m := &dlmv1.PeerMessage{}
+		if err := m.UnmarshalVT(data); err != nil {
+			t.Fatal(err)
+		}
+		if !edit(m) {
+			return nil
+		}
+		data, err := m.MarshalVT()
+		if err != nil {
+			t.Fatal(err)
+		}
+		return data
+	}
+}
+
+// asLastRelease makes every source look like release d087ab7, which knows no newer fields, and drops
+// a pull while it reads another.
+func asLastRelease(t *testing.T) func(uint64, []byte) []byte {
+	reading := 0
+	return editPeerMessages(t, func(m *dlmv1.PeerMessage) bool {
+		if p := m.GetPull(); p != nil {
+			if p.Bytes, p.More, p.Resent = 0, nil, false; p.GetSnapshot() != 0 && reading > 0 {
+				t.Errorf("a pull is sent before the last one was answered: %v", p)
+			}
+			reading++
+		}
+		if p := m.GetPiece(); p != nil {
+			p.Pipelined = false
+			reading--
+		}
+		return true
+	})
+}
+
+func TestCatchUpInPieces(t *testing.T) {
+	var pulls, pieces int
+	for _, c := range []struct {
+		name                 string
+		files, appends, size int
+		alter                func(uint64, []byte) []byte
+	}{
+		{"from the last release", 3, 40, 30_000, asLastRelease(t)},
+		{"many files", 600, 600, 10, editPeerMessages(t, func(m *dlmv1.PeerMessage) bool {
+			if m.GetPull() != nil {
+				pulls++
+			}
+			return true
+		})},
+		{"a connection breaks", 3, 40, 30_000, editPeerMessages(t, func(m *dlmv1.PeerMessage) bool {
+			if m.GetPiece() == nil {
+				return true
+			}
+			pieces++
+			return pieces < 3 || pieces > 6
+		})},
+	} {
+		g := newGroup(t, 3, replica.Config{SnapshotBytes: 32 << 10})
+		leader := g.leader()
+		away := leader%3 + 1
+		g.crash(away)
+		g.appendFiles(leader, c.files, c.appends, c.size)
+		g.alter = c.alter
+		g.restart(away)
+		g.advance(1500 * time.Millisecond) // enough for one timeout
+		t.Log(c.name)
+		g.sameFiles(away, leader)
+	}
+	if pulls > 10 {
+		t.Errorf("600 small files took %d pulls", pulls)
 	}
 }

@@ -125,8 +125,13 @@ func (h frontendHost) Admit(r *dlmv1.Request) (dlmv1.Reason, string) { return h.
 func (h frontendHost) Applied() uint64                               { return h.n.applied }
 func (h frontendHost) Stamp() uint64                                 { return h.n.lead.read(h.n.now) }
 func (h frontendHost) Members() []*dlmv1.MemberInfo                  { return h.n.Group() }
-func (h frontendHost) BeginBackup(id uint64)                         { h.n.beginBackup(id) }
-func (h frontendHost) EndBackup(reason dlmv1.Reason, detail string)  { h.n.endBackup(reason, detail) }
+func (h frontendHost) BeginBackup(id uint64) {
+	h.n.backups.begin(id, h.n.core, h.n.cfg.MemberID, h.n.term)
+}
+
+func (h frontendHost) EndBackup(reason dlmv1.Reason, detail string) {
+	h.n.backups.refuse(reason, detail)
+}
 
 func (h frontendHost) FillStatus(st *dlmv1.Status) {
 	st.MemberId, st.Version = h.n.cfg.MemberID, h.n.cfg.Version
@@ -143,6 +148,6 @@ func (h frontendHost) ReadFile(r frontend.FileRead) (dlmv1.Reason, string) {
 	if files.stuck {
 		return dlmv1.Reason_REASON_DISK_FULL, stuckDetail
 	}
-	files.reads = append(files.reads, &fileRead{r})
+	files.reads = append(files.reads, &fileRead{FileRead: r})
 	return dlmv1.Reason_REASON_OK, ""
 }

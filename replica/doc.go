@@ -53,7 +53,8 @@
 //	placement   which members vote, and whether one may leave or lead
 //	failure     measured timeouts, which members respond, and when to campaign
 //	digest      comparison of lock table hashes; the source of a verified snapshot
-//	catchup     the download of a snapshot and of the data files' missing tails
+//	catchup     both sides of the transfer of a snapshot and of the data files' missing tails
+//	repair      the replacement of corrupt file blocks with another member's copy
 //
 // # Files, in reading order
 //
@@ -61,7 +62,7 @@
 //	clients                              the calls into the front end, and its view of the node
 //	proposals, raft, entry, log, clock   proposing a batch, and applying it once it is durable
 //	files, filetask, filewrites          the file goroutine's jobs, and what follows each
-//	fileread                             clients' reads of data files
+//	fileread, filerepair                 clients' reads of data files; the repair of corrupt blocks
 //	snapshot, backup                     incremental copies of the state
 //	overload, space                      requests that are refused before they are logged
 //	contents                             a data directory's contents, for Start and for inspection
@@ -129,9 +130,8 @@
 //
 // A member that was away receives the entries that it missed. The leader keeps the entries since
 // its second-newest snapshot. If a member needs older ones, the leader names another member, from
-// which it downloads a snapshot and the missing tails of the data files. It pauses after each chunk
-// to limit the load on the others. When the download is durable, the member sets Effects.Restart
-// (package catchup). Raft itself never sends a snapshot.
+// which it downloads a snapshot and the missing tails of the data files. When the download is
+// durable, the member sets Effects.Restart (package catchup). Raft itself never sends a snapshot.
 //
 // All members take their snapshots at checkpoint entries that the leader chooses, and compare the
 // hashes. A member that differs from a majority of the voters stops with ErrDiverged (digests.go).

@@ -8,13 +8,16 @@ import (
 
 	dlmv1 "dlm/api/dlm/v1"
 	"dlm/core"
+	"dlm/replica/internal/catchup"
+	"dlm/replica/internal/repair"
 	"dlm/wal"
 )
 
 // fileSide is what the node wants from the file goroutine: the bytes of appends, reads of them, snapshots and backups. A task is a part
 // of that, so that nobody waits long behind much of something else.
 //
-//	jobs       need nothing that waits here, and go first
+//	jobs       go first; only a repair needs the writes to its file before it
+//	source     pieces for other members
 //	reads      in order, each behind the writes to its file
 //	writes     file by file, so that many small ones to a file share what a file costs
 //	backup     behind the writes to its files
@@ -22,6 +25,8 @@ import (
 type fileSide struct {
 	busy      bool
 	jobs      []fileJob
+	source    catchup.Source
+	repairs   repair.Repairer // with the jobs that wait for them
 	reads     []*fileRead
 	writes    writeLine
 	backup    *backupRead
@@ -75,17 +80,26 @@ func (f *fileSide) backlog() int { return f.unwritten + 128*f.writes.n + 4096*le
 // start begins a task, if there is one. try: what did not fit may be tried again. A node that stops writes only what somebody still
 // wants to read: the rest is in the log, and there may be minutes of it.
 func (f *fileSide) start(try, stopped bool) *FileTask {
+	for _, r := range f.source.Next() {
+		f.jobs = append(f.jobs, serveJob{r})
+	}
 	waits := !stopped && f.writes.oldest() != nil
 	if f.busy || !f.wants() && !waits || f.stuck && !try && len(f.aside) == 0 {
 		return nil
 	}
-	t := &FileTask{aside: f.aside, jobs: f.jobs}
-	f.aside, f.jobs, f.busy = nil, nil, true
+	t := &FileTask{aside: f.aside}
 	behind := func(id uint64) {
 		if w := f.writes.take(id); w != nil {
 			t.jobs = append(t.jobs, w)
 		}
 	}
+	for _, j := range f.jobs {
+		if r, is := j.(repairJob); is {
+			behind(r.File())
+		}
+		t.jobs = append(t.jobs, j)
+	}
+	f.aside, f.jobs, f.busy = nil, nil, true
 	n := 0
 	for bytes := uint64(0); n < len(f.reads) && bytes < taskBytes; n++ {
 		r := f.reads[n]
@@ -145,8 +159,15 @@ func (n *Node) FileDone(now time.Duration, res FileResult) {
 		for _, j := range res.undone {
 			j.putBack(f)
 		}
-		n.refuseFileReads(dlmv1.Reason_REASON_DISK_FULL, stuckDetail)
-		n.dropBackupReads()
+		// Reads wait behind writes, which do not go on.
+		reads := f.reads
+		f.reads, f.backup = nil, nil
+		for _, r := range reads {
+			n.front.FileReadDone(&r.FileRead, &dlmv1.ReadAnswer{Id: r.Answer.GetId(), Reason: dlmv1.Reason_REASON_DISK_FULL, Detail: stuckDetail})
+		}
+		if b := n.backups.running; b != nil && b.reading {
+			n.backups.refuse(dlmv1.Reason_REASON_DISK_FULL, stuckDetail)
+		}
 	}
 	n.spaceFound(res.space, res.gaveRoom)
 }

@@ -24,8 +24,9 @@ type FileTask struct {
 //	fileWrites   appends to one file
 //	backupRead   a part of a backup
 //	snapshotPart a part of a snapshot
-//	serveJob     a piece of a snapshot or a file, for a member that catches up
-//	tailJob      bytes of a file that this member lacks
+//	serveJob     pieces of a snapshot or of files, for another member
+//	tailJob      bytes of files that this member lacks
+//	repairJob    another member's copy of corrupt blocks
 //	installJob   the snapshot of another member, in the place of the own log
 type fileJob interface {
 	// run does it. wal.ErrFull says that it did not fit: it and those behind it are put back. Any other error stops the process.

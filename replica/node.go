@@ -86,6 +86,8 @@ type Config struct {
 	ObserveSnapshot func(index uint64)
 	// ObserveDispute is told of members whose lock tables differ at a position of the log, while too few agree to say whose is right.
 	ObserveDispute func(index uint64, members []uint64)
+	// ObserveRepair is told of every corruption in a data file, when its repair has succeeded or failed.
+	ObserveRepair func(Repair)
 }
 
 func (c Config) withDefaults() Config {
@@ -178,7 +180,6 @@ type Node struct {
 
 	checkpoints checkpoints
 	announced   announcement
-	backupParts []BackupPart // for the next Flush
 }
 
 // InitialSnapshot is the state that a new cluster begins with: log position 1, term 1. All voters begin with the same.
@@ -238,13 +239,13 @@ func Start(cfg Config, rec *wal.Recovered, now time.Duration) (*Node, error) {
 		MaxWait: cfg.MaxWait, KeepAliveDelay: cfg.KeepAliveDelay,
 	}, c, frontendHost{n})
 	n.files.writes.init()
+	n.files.repairs.Observe = cfg.ObserveRepair
 	n.log.hard, n.log.written = rec.HardState, rec.HardState
 	n.log.synced = rec.Snapshot.Index
 	if k := len(rec.Entries); k > 0 {
 		n.log.synced = rec.Entries[k-1].GetIndex()
 	}
 	n.log.last = n.log.synced
-	n.peers.serving = map[uint64]bool{}
 	n.members.joining, n.members.leaving = map[uint64]*dlmv1.Member{}, map[uint64]bool{}
 	n.members.came = map[uint64]time.Duration{}
 	n.setConf(rec.Snapshot.ConfState())
@@ -300,7 +301,7 @@ func (n *Node) Stop() {
 // Idle says that no task is on its way and nothing waits to be logged, read or written. A node that was told to stop does not
 // wait for room on the disk: what did not fit into the log was not acknowledged, and what is not in its file is in the log.
 func (n *Node) Idle() bool {
-	if len(n.backupParts) > 0 {
+	if len(n.backups.parts) > 0 {
 		return false
 	}
 	if n.stopped && n.peers.several && !alone(n.members.conf, n.cfg.MemberID) {
@@ -358,6 +359,7 @@ func (n *Node) Flush(now time.Duration) Effects {
 	}
 	n.updateReadiness()
 	n.catchUp()
+	n.repairFiles()
 	if n.download.Done() {
 		return Effects{Restart: !n.log.busy && !n.files.busy}
 	}
@@ -367,8 +369,8 @@ func (n *Node) Flush(now time.Duration) Effects {
 	if n.err != nil { // a snapshot whose hash shows damage must not be written
 		return Effects{Err: n.err}
 	}
-	parts := n.backupParts
-	n.backupParts = nil
+	parts := n.backups.parts
+	n.backups.parts = nil
 	log := n.log.start(n.now, n.cfg.MarkDelay, due, n.peers.several)
 	if log != nil && log.cut > n.snap.index {
 		panic(broken("the log is to be cut up to position %d, and the durable snapshot is of %d", log.cut, n.snap.index))
@@ -402,9 +404,6 @@ func (n *Node) NextTimer() (at time.Duration, ok bool) {
 			at = min(at, m.at)
 		} else if m.closes != 0 {
 			at = min(at, m.closes)
-		}
-		if poll, waits := n.download.PollAt(); waits {
-			at = min(at, poll)
 		}
 	}
 	if n.log.busy {

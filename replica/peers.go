@@ -25,10 +25,6 @@ type peerSide struct {
 	stopAt time.Duration // when the node was told to stop
 	move   move
 	heir   heir
-
-	serving  map[uint64]bool // members for which a piece is being read
-	served   bool            // some member has asked for one, the last time at servedAt
-	servedAt time.Duration
 }
 
 // PeerFrame is a PeerMessage for another member. It may be lost, doubled or late. To 0 means all servers that this one was told to join.
@@ -117,8 +113,9 @@ func (n *Node) ReceivePeer(now time.Duration, from uint64, data []byte) {
 	case m.GetPull() != nil:
 		n.serve(from, m.GetPull())
 	case m.GetPiece() != nil:
-		if w := n.download.Piece(n.now, from, m.GetPiece()); w != nil {
-			n.files.jobs = append(n.files.jobs, &tailJob{*w})
+		n.download.Piece(n.now, from, m.GetPiece())
+		if w := n.files.repairs.Piece(from, m.GetPiece()); w != nil {
+			n.files.jobs = append(n.files.jobs, repairJob{w})
 		}
 	case m.GetJoin() != nil:
 		n.letIn(from, startOf(from, m))

@@ -128,7 +128,9 @@ func (n *Node) takeSnapshot(due bool) {
 	if s.held && n.letsGo() {
 		s.held, n.files.snapshot = false, s.part
 	}
-	if !s.taking() && n.snapshotDue(due) && (n.uncovered() || !n.servesSnapshot()) {
+	// A new snapshot waits for members that download the last one, but not until the log is much too long.
+	waits := n.files.source.Serving(n.now) && s.since.replay < 4*n.cfg.SnapshotBytes
+	if !s.taking() && n.snapshotDue(due) && (n.uncovered() || !waits) {
 		s.marked = false
 		n.beginSnapshot()
 	}

@@ -22,6 +22,8 @@ type Stats struct {
 	// Snapshots saved, the position of the last one, and how long it took from its beginning until it was durable.
 	Snapshots, SnapshotIndex uint64
 	SnapshotTook             time.Duration
+	// RepairedBlocks were corrupt in data files and fetched from other members. FailedRepairs found no intact copy.
+	RepairedBlocks, FailedRepairs uint64
 	// Members of the group as this one knows it, and those that have a vote.
 	Members, Voters int
 	// Silent is how many of them do not work as far as the leader knows; 0 on all others.
@@ -41,6 +43,7 @@ func (n *Node) Stats() Stats {
 		Table:       n.core.Read(&dlmv1.Read{Op: &dlmv1.Read_GetStatus{GetStatus: &dlmv1.GetStatus{}}}).GetStatus(),
 		Connections: load.Connections, Pending: load.Requests + load.Reads,
 		UnwrittenBytes: n.files.unwritten, Disk: n.Disk(), Answers: n.front.Answers(),
+		RepairedBlocks: n.files.repairs.Repaired, FailedRepairs: n.files.repairs.Failed,
 		Snapshots: n.snap.count, SnapshotIndex: n.snap.index, SnapshotTook: n.snap.took,
 		Members: len(conf.GetVoters()) + len(conf.GetLearners()), Voters: len(conf.GetVoters()),
 		Leader: n.Leader() != 0, CaughtUp: n.CaughtUp(), Disputed: len(n.disputed()),

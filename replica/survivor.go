@@ -72,7 +72,7 @@ func (s *Survivor) Backup(from *wal.Store, write func([]byte) error) error {
 
 func (s *Survivor) file(from *wal.Store, had core.FileRecord, grown [][]byte, write func([]byte) error) error {
 	for at := uint64(0); at < had.Length; {
-		data, err := from.ReadFile(had.ID, had.Length, had.TailCRC, at, min(pieceBytes, had.Length-at))
+		data, err := from.ReadFile(had.ID, had.Length, had.TailCRC, at, min(backupJobBytes, had.Length-at))
 		if err == nil {
 			err = write(data)
 		}

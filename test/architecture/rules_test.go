@@ -81,6 +81,10 @@ var rules = []rule{
 	},
 	{
 		pkg: "dlm/replica/internal/catchup", why: "a download returns requests and writes; the node sends and performs them",
+		ours: []string{api, "dlm/core", "dlm/wal", "dlm/replica/internal/repair"}, pure: true,
+	},
+	{
+		pkg: "dlm/replica/internal/repair", why: "a repair returns requests and writes; the node sends and performs them",
 		ours: []string{api, "dlm/core", "dlm/wal"}, pure: true,
 	},
 	{

@@ -1,18 +1,8 @@
-// Package catchup downloads a snapshot for a member that needs log entries which the leader has
-// compacted. It also downloads the missing tail of each data file. Files only grow and their IDs are
-// never reused, so a member's copy of a file is always a prefix of the others'.
-//
-//	Begin --> Piece ... Piece --> Load --> (Piece, Written) per chunk of a file --> Installed
-//	          the snapshot                 the files' tails
-//
-// A Download does no I/O. It returns the requests to send to the source and the writes to perform,
-// one at a time, and Poll paces the requests. The member takes part in Raft as usual meanwhile, and
-// restarts from its data directory once the snapshot is installed. A download that is interrupted
-// at any point leaves only valid bytes behind.
 package catchup
 
 import (
 	"errors"
+	"slices"
 	"time"
 
 	dlmv1 "dlm/api/dlm/v1"
@@ -22,143 +12,233 @@ import (
 
 // Download is the state of one member's catch-up. The zero value is idle.
 type Download struct {
-	source      uint64 // 0 = idle
-	address     string // the source's, as the leader knows it
-	minIndex    uint64 // the oldest acceptable snapshot
-	request     *dlmv1.PeerPull
-	requestedAt time.Duration
-	next        *dlmv1.PeerPull // to be sent at nextAt
-	nextAt      time.Duration
-	writing     bool // waiting for Load, Written or Installed
+	phase      phase
+	source     uint64
+	address    string // the source's, as the leader knows it
+	minIndex   uint64 // the oldest acceptable snapshot
+	unverified bool   // see PeerBehind.any
+
+	index     uint64 // of the snapshot; 0 until the first piece
+	pipelined bool   // see PeerPiece.pipelined
+	window    window
+	missing   []span        // what has not been requested yet
+	pulls     []*pull       // what has, in order, until it is handed on
+	heardAt   time.Duration // the last piece, or the first pull after a rest
+	firstWait time.Duration // how long the first piece may take
+	resentAt  time.Duration
+	writing   bool // waiting for Written or Installed
+	refused   bool // the source lacks the bytes after those being written
 
 	encoded []byte // the snapshot's bytes so far
 	snap    wal.Snapshot
-	missing []core.FileRecord // files with bytes still to download
 
 	// have is the number of bytes that this member has of each file. It survives a change of
 	// source, because each source may have a different file corrupt. It is valid while the commit
 	// index stays at committed, since no file is deleted until then.
 	have      map[uint64]uint64
 	committed uint64
-
-	done bool
 }
 
-// abandon gives up the source, but keeps the file bytes that it delivered.
-func (d *Download) abandon() { *d = Download{have: d.have, committed: d.committed} }
+type phase int
 
-// Timeout is how long a source may be silent before another is tried.
-const Timeout = time.Second
+const (
+	idle         phase = iota
+	snapshotting       // the snapshot's bytes are being fetched
+	received           // they wait for Load
+	filling            // the files' bytes are being fetched
+	installed
+)
 
-// maxPause limits the pause between two requests. The pause is twice as long as the last chunk
-// took, which leaves most of the source's disk and network to its clients.
-const maxPause = 50 * time.Millisecond
+// pull is a request in flight, or its response.
+type pull struct {
+	spans  []span
+	bytes  uint64
+	sentAt time.Duration
+	lost   bool // it is to be sent again
+	piece  *dlmv1.PeerPiece
+}
 
-// Write is a chunk of a data file. The caller writes it and then calls Written.
+// Write is a chunk of a data file.
 type Write struct {
 	File, Offset uint64
 	Data         []byte
 }
 
+// About the most that Writes returns at once, so that other work gets its turn on the disk.
+const (
+	writeBytes = 4 << 20
+	writeFiles = 1024
+)
+
+// abandon gives up the source, but keeps the file bytes that it delivered. The leader will repeat
+// its notice.
+func (d *Download) abandon() { *d = Download{have: d.have, committed: d.committed} }
+
 // Active reports whether a download has begun and was not abandoned.
-func (d *Download) Active() bool { return d.source != 0 }
+func (d *Download) Active() bool { return d.phase != idle }
 
 // Done reports whether the snapshot is installed, so that the member must restart.
-func (d *Download) Done() bool { return d.done }
+func (d *Download) Done() bool { return d.phase == installed }
 
-// Source returns the member to send requests to, and its address.
+// Source returns the member to send pulls to, and its address.
 func (d *Download) Source() (id uint64, address string) { return d.source, d.address }
 
-// Begin takes the leader's notice that this member is behind, and returns the first request. It
-// returns nil if the log suffices after all, or if a download is making progress.
-func (d *Download) Begin(now time.Duration, commit uint64, b *dlmv1.PeerBehind) *dlmv1.PeerPull {
-	if commit+1 >= b.GetFirst() || d.source != 0 && (d.writing || d.next != nil || now < d.requestedAt+Timeout) {
-		return nil
+// Begin takes the leader's notice that this member is behind, and reports whether a new download
+// begins. None does if the log suffices after all, or if a download is making progress.
+func (d *Download) Begin(now time.Duration, commit uint64, b *dlmv1.PeerBehind) bool {
+	if commit+1 >= b.GetFirst() || d.Active() && !d.stalled(now, b.GetSource()) {
+		return false
+	}
+	// On a slow link or disk, every source needs more time for the first piece.
+	firstWait := Timeout
+	if d.Active() && d.index == 0 {
+		firstWait = min(d.firstWait+Timeout*3/4, Timeout*5/2)
 	}
 	if d.abandon(); d.committed != commit || d.have == nil {
 		d.have, d.committed = map[uint64]uint64{}, commit
 	}
-	d.source, d.address, d.minIndex = b.GetSource(), b.GetAddress(), b.GetFirst()-1
-	d.request, d.requestedAt = &dlmv1.PeerPull{Least: d.minIndex, Any: b.GetAny()}, now
-	return d.request
+	d.phase, d.source, d.address, d.minIndex, d.unverified = snapshotting, b.GetSource(), b.GetAddress(), b.GetFirst()-1, b.GetAny()
+	// The first piece is small, because it measures the round trip.
+	d.window.bytes, d.missing, d.heardAt, d.firstWait = firstWindow, []span{{bytes: minWindow / 4}}, now, firstWait
+	return true
 }
 
-// Poll returns the next request once its pause is over, or else nil.
-func (d *Download) Poll(now time.Duration) *dlmv1.PeerPull {
-	if d.next == nil || now < d.nextAt {
-		return nil
+// stalled reports whether starting over with another source is better than waiting for this one.
+func (d *Download) stalled(now time.Duration, other uint64) bool {
+	if d.index == 0 {
+		return now >= d.heardAt+d.firstWait
 	}
-	d.request, d.requestedAt, d.next = d.next, now, nil
-	return d.request
+	return !d.writing && d.awaited() != nil && other != d.source && now >= d.heardAt+2*d.window.timeout()
 }
 
-// PollAt returns the time at which Poll will have a request, if one is waiting.
-func (d *Download) PollAt() (at time.Duration, ok bool) { return d.nextAt, d.next != nil }
+// awaited returns the oldest pull without a response, or nil.
+func (d *Download) awaited() *pull {
+	if i := slices.IndexFunc(d.pulls, func(p *pull) bool { return p.piece == nil }); i >= 0 {
+		return d.pulls[i]
+	}
+	return nil
+}
 
 // Committed takes the member's commit index, and abandons the download if Raft has delivered the
 // missing entries after all: a new leader may have them, and sends no notice of that. A write in
 // flight is awaited first, because its result belongs to this download.
 func (d *Download) Committed(commit uint64) {
-	if d.source != 0 && !d.writing && commit >= d.minIndex {
+	if d.Active() && !d.writing && commit >= d.minIndex {
 		*d = Download{}
 	}
 }
 
+// Poll returns the pulls to send: those that were lost, and new ones until the window is full.
+func (d *Download) Poll(now time.Duration) (send []*dlmv1.PeerPull) {
+	// After a silence only one pull is repeated. The others may merely be slow.
+	if p := d.awaited(); p == nil {
+		d.heardAt = now
+	} else if d.index != 0 && now >= max(d.heardAt, d.resentAt)+d.window.timeout() {
+		d.resentAt = now
+		send = append(send, d.message(p))
+		send[0].Resent = true
+	}
+	var used uint64
+	for _, p := range d.pulls {
+		if used += p.bytes; p.lost {
+			p.lost, p.sentAt = false, now
+			send = append(send, d.message(p))
+		}
+	}
+	for len(d.missing) > 0 && (len(d.pulls) == 0 || d.pipelined && used < d.window.bytes && len(d.pulls) < maxPulls) {
+		p := d.nextPull()
+		p.sentAt, used = now, used+p.bytes
+		d.pulls, send = append(d.pulls, p), append(send, d.message(p))
+	}
+	return send
+}
+
+// nextPull takes the next bytes off the missing ones.
+func (d *Download) nextPull() *pull {
+	room, ranges := uint64(PieceBytes), 1
+	if d.pipelined {
+		room, ranges = d.window.piece(), maxRanges
+	}
+	p := &pull{}
+	for len(d.missing) > 0 && p.bytes < room && len(p.spans) < ranges {
+		rest := &d.missing[0]
+		s := *rest
+		s.bytes = min(s.bytes, room-p.bytes)
+		p.spans, p.bytes = append(p.spans, s), p.bytes+s.bytes
+		if rest.offset, rest.bytes = rest.offset+s.bytes, rest.bytes-s.bytes; rest.bytes == 0 {
+			d.missing = d.missing[1:]
+		}
+	}
+	return p
+}
+
+func (d *Download) message(p *pull) *dlmv1.PeerPull {
+	m := newPull(d.index, p.spans)
+	m.Least, m.Any = d.minIndex, d.unverified
+	return m
+}
+
+// Piece takes the response to a pull in flight, and ignores all others.
+func (d *Download) Piece(now time.Duration, from uint64, piece *dlmv1.PeerPiece) {
+	of, spans := piece.GetOf(), spansOf(piece.GetOf())
+	i := slices.IndexFunc(d.pulls, func(p *pull) bool { return p.piece == nil && sameSpans(p.spans, spans) })
+	if from != d.source || i < 0 || d.index != 0 && of.GetSnapshot() != d.index {
+		return
+	}
+	p := d.pulls[i]
+	p.piece, p.lost, d.heardAt = piece, false, now
+	if of.GetResent() {
+		for _, other := range d.pulls {
+			other.lost = other.piece == nil && other.sentAt < d.resentAt
+		}
+	} else {
+		d.window.answered(p.bytes, now-p.sentAt)
+	}
+	// A source that was restarted as another release must not be mistaken for a corrupt one.
+	if d.index != 0 && d.pipelined != piece.GetPipelined() {
+		d.refuse()
+	} else if d.phase == snapshotting {
+		d.assemble()
+	}
+}
+
+// refuse abandons the source as soon as no write is in flight.
+func (d *Download) refuse() {
+	if d.refused, d.pulls, d.missing = true, nil, nil; !d.writing {
+		d.abandon()
+	}
+}
+
+// assemble joins the pieces of the snapshot that have arrived in order.
+func (d *Download) assemble() {
+	for len(d.pulls) > 0 && d.pulls[0].piece != nil {
+		piece := d.pulls[0].piece
+		if piece.GetGone() {
+			d.abandon()
+			return
+		}
+		d.pulls, d.encoded = slices.Delete(d.pulls, 0, 1), append(d.encoded, piece.GetData()...)
+		if got := uint64(len(d.encoded)); d.index == 0 {
+			d.index, d.pipelined = piece.GetOf().GetSnapshot(), piece.GetPipelined()
+			if got < piece.GetSize() {
+				d.missing = []span{{offset: got, bytes: piece.GetSize() - got}}
+			}
+		}
+	}
+	if len(d.pulls)+len(d.missing) == 0 {
+		d.phase = received
+	}
+}
+
 // Received reports whether the whole snapshot has arrived and waits for Load.
-func (d *Download) Received() bool { return len(d.encoded) > 0 && d.writing }
+func (d *Download) Received() bool { return d.phase == received }
 
 // Load decodes the received snapshot and finds the missing bytes of its files. All appends applied
 // to the member's own table must have reached their files. An invalid snapshot abandons the source.
-// If no bytes are missing, Load returns the snapshot to install.
-func (d *Download) Load(now time.Duration, own *core.Core) (install *wal.Snapshot) {
-	d.writing = false
+func (d *Download) Load(own *core.Core) {
 	if err := d.decode(own); err != nil {
 		d.abandon()
-		return nil
 	}
-	return d.nextChunk(now)
-}
-
-// Written reports a completed Write. After the last one it returns the snapshot to install.
-func (d *Download) Written(now time.Duration, w Write) (install *wal.Snapshot) {
-	d.writing = false
-	d.have[w.File] = max(d.have[w.File], w.Offset+uint64(len(w.Data)))
-	return d.nextChunk(now)
-}
-
-// Installed reports that the files, and after them the snapshot, are durable.
-func (d *Download) Installed() { d.done = true }
-
-// Piece takes the response to the last request, and ignores all others. For a chunk of a data file
-// it returns the write to perform.
-func (d *Download) Piece(now time.Duration, from uint64, p *dlmv1.PeerPiece) *Write {
-	if d.source != from || d.request == nil || d.writing {
-		return nil
-	}
-	want, got := d.request, p.GetOf()
-	if got.GetFile() != want.GetFile() || got.GetOffset() != want.GetOffset() || want.GetSnapshot() != 0 && got.GetSnapshot() != want.GetSnapshot() {
-		return nil
-	}
-	if p.GetGone() {
-		d.abandon() // the leader will repeat its notice
-		return nil
-	}
-	if want.GetFile() != 0 {
-		d.writing = true
-		return &Write{File: want.GetFile(), Offset: want.GetOffset(), Data: p.GetData()}
-	}
-	d.encoded = append(d.encoded, p.GetData()...)
-	if uint64(len(d.encoded)) < p.GetSize() {
-		d.schedule(now, &dlmv1.PeerPull{Snapshot: got.GetSnapshot(), Offset: uint64(len(d.encoded))})
-		return nil
-	}
-	d.writing = true // until Load
-	return nil
-}
-
-// schedule makes p the next request, after a pause.
-func (d *Download) schedule(now time.Duration, p *dlmv1.PeerPull) {
-	d.request, d.next, d.nextAt = nil, p, now+min(2*(now-d.requestedAt), maxPause)
 }
 
 // decode validates the received snapshot and lists its incomplete files.
@@ -174,27 +254,68 @@ func (d *Download) decode(own *core.Core) error {
 	if id.ClusterID != own.ClusterID() || table.ClusterID() != own.ClusterID() || snap.Index < d.minIndex {
 		return errors.New("the snapshot is too old or belongs to another cluster")
 	}
-	d.encoded, d.snap = nil, snap
+	d.phase, d.encoded, d.snap = filling, nil, snap
 	own.EachFile(func(r core.FileRecord) { d.have[r.ID] = max(d.have[r.ID], r.Length) })
 	table.EachFile(func(r core.FileRecord) {
-		if r.Length > d.have[r.ID] {
-			d.missing = append(d.missing, r)
+		if have := d.have[r.ID]; r.Length > have {
+			d.missing = append(d.missing, span{r.ID, r.Length, r.TailCRC, have, r.Length - have})
 		}
 	})
 	return nil
 }
 
-// nextChunk schedules the request for the next missing bytes, or returns the snapshot if there are
-// none.
-func (d *Download) nextChunk(now time.Duration) (install *wal.Snapshot) {
-	for len(d.missing) > 0 && d.have[d.missing[0].ID] >= d.missing[0].Length {
-		d.missing = d.missing[1:]
+// Writes returns the file bytes that have arrived in order, unless earlier ones are being written.
+// The caller writes them and then calls Written. Adjacent chunks are joined, so that a slow disk
+// gets fewer and larger writes.
+func (d *Download) Writes() (writes []Write) {
+	if d.phase != filling || d.writing {
+		return nil
 	}
-	if len(d.missing) == 0 {
-		d.writing = true
-		return new(d.snap)
+	whole := true
+	for bytes := uint64(0); whole && bytes < writeBytes && len(writes) < writeFiles && len(d.pulls) > 0 && d.pulls[0].piece != nil; {
+		p := d.pulls[0]
+		d.pulls, bytes = slices.Delete(d.pulls, 0, 1), bytes+p.bytes
+		chunks := append([][]byte{p.piece.GetData()}, p.piece.GetMore()...)
+		for i := 0; whole && i < len(p.spans); i++ {
+			s, data := p.spans[i], []byte(nil)
+			if i < len(chunks) {
+				data = chunks[i]
+			}
+			if whole = uint64(len(data)) == s.bytes; len(data) == 0 {
+				break
+			}
+			if last := len(writes) - 1; last >= 0 && writes[last].File == s.file {
+				writes[last].Data = append(writes[last].Data, data...)
+			} else {
+				writes = append(writes, Write{File: s.file, Offset: s.offset, Data: data})
+			}
+		}
 	}
-	f := d.missing[0]
-	d.schedule(now, &dlmv1.PeerPull{Snapshot: d.snap.Index, File: f.ID, Length: f.Length, TailCrc: f.TailCRC, Offset: d.have[f.ID]})
-	return nil
+	if d.writing = len(writes) > 0; !whole {
+		d.refuse()
+	}
+	return writes
 }
+
+// Written reports that the result of Writes is in the files.
+func (d *Download) Written(writes []Write) {
+	for _, w := range writes {
+		d.have[w.File] = max(d.have[w.File], w.Offset+uint64(len(w.Data)))
+	}
+	if d.writing = false; d.refused {
+		d.abandon()
+	}
+}
+
+// Install returns the snapshot once all of its files are written, and otherwise nil. The caller
+// makes the files durable, then the snapshot, and calls Installed.
+func (d *Download) Install() *wal.Snapshot {
+	if d.phase != filling || d.writing || len(d.pulls)+len(d.missing) > 0 {
+		return nil
+	}
+	d.writing = true
+	return new(d.snap)
+}
+
+// Installed reports that the snapshot is durable.
+func (d *Download) Installed() { d.phase = installed }

@@ -1,0 +1,18 @@
+// Package catchup transfers a snapshot to a member that needs log entries which the leader has
+// compacted. It also transfers the missing tail of each data file. Files only grow and their IDs are
+// never reused, so a member's copy of a file is always a prefix of the others'.
+//
+//	Download                                                     Source
+//	Begin
+//	Poll, Piece ...            the snapshot  -- pulls -->        Ask, Next, Reading.Run, Done
+//	Load                                     <-- pieces --
+//	Poll, Piece, Writes ...    the files' tails
+//	Install, Installed
+//
+// Neither side sends or writes anything itself. A pull asks for ranges of many files, and as many
+// pulls are in flight as the window allows, so the time depends on the bytes and not on the number of
+// files or on the distance.
+//
+// The member takes part in Raft as usual meanwhile, and restarts from its data directory once the
+// snapshot is installed. A download that is interrupted at any point leaves only valid bytes behind.
+package catchup

@@ -1,0 +1,49 @@
+package catchup
+
+import (
+	"slices"
+
+	dlmv1 "dlm/api/dlm/v1"
+)
+
+const (
+	// PieceBytes is the most bytes in one piece. Release d087ab7 always sends that many.
+	PieceBytes = 256 << 10
+	// maxRanges is the most ranges in one pull.
+	maxRanges = 256
+	// maxPulls is the most pulls that a member has in flight.
+	maxPulls = 64
+)
+
+// span is a range of a data file, or of the snapshot if file is 0.
+type span struct {
+	file, length  uint64
+	tailCRC       uint32
+	offset, bytes uint64
+}
+
+// newPull asks for spans of the snapshot at an index, or of its files.
+func newPull(snapshot uint64, spans []span) *dlmv1.PeerPull {
+	s := spans[0]
+	p := &dlmv1.PeerPull{Snapshot: snapshot, File: s.file, Length: s.length, TailCrc: s.tailCRC, Offset: s.offset, Bytes: s.bytes}
+	for _, s := range spans[1:] {
+		p.More = append(p.More, &dlmv1.PeerRange{File: s.file, Length: s.length, TailCrc: s.tailCRC, Offset: s.offset, Bytes: s.bytes})
+	}
+	return p
+}
+
+// spansOf returns what a pull asks for.
+func spansOf(p *dlmv1.PeerPull) []span {
+	spans := []span{{p.GetFile(), p.GetLength(), p.GetTailCrc(), p.GetOffset(), p.GetBytes()}}
+	for _, r := range p.GetMore() {
+		spans = append(spans, span{r.GetFile(), r.GetLength(), r.GetTailCrc(), r.GetOffset(), r.GetBytes()})
+	}
+	return spans
+}
+
+// sameSpans compares pulls. Release d087ab7 does not know the field for a span's size.
+func sameSpans(a, b []span) bool {
+	return slices.EqualFunc(a, b, func(a, b span) bool {
+		return a.file == b.file && a.offset == b.offset && (a.bytes == b.bytes || b.bytes == 0)
+	})
+}

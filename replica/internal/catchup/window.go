@@ -1,0 +1,46 @@
+package catchup
+
+import "time"
+
+// Bounds of the window, in bytes. The largest fills 850 Mbit/s at a round trip of 150 ms.
+const (
+	minWindow   = 64 << 10
+	firstWindow = 256 << 10
+	maxWindow   = 16 << 20
+)
+
+// maxQueueing is how long a piece may wait behind others. It is long enough that TCP always has
+// bytes to send, and short enough that a thin link does not look like a silent source.
+const maxQueueing = 500 * time.Millisecond
+
+// Timeout is how long a source may be silent at least before a pull is sent again, or another
+// source is tried.
+const Timeout = time.Second
+
+// maxTimeout is that time on the slowest link.
+const maxTimeout = 3 * time.Second
+
+// window decides how many bytes may be requested and not yet written. It doubles with each round
+// trip while pieces come back promptly, and halves while they queue.
+type window struct {
+	bytes         uint64
+	fastest, last time.Duration // from a pull to its piece
+}
+
+// answered takes the size and the latency of a piece.
+func (w *window) answered(bytes uint64, took time.Duration) {
+	if w.last = took; w.fastest == 0 || took < w.fastest {
+		w.fastest = took
+	}
+	if took <= 2*w.fastest+maxQueueing {
+		w.bytes = min(w.bytes+bytes, maxWindow)
+	} else {
+		w.bytes = max(w.bytes-min(w.bytes, bytes/2), minWindow)
+	}
+}
+
+// piece returns how many bytes one pull asks for. Several fit, so that the link is never idle.
+func (w *window) piece() uint64 { return min(w.bytes/4, PieceBytes) }
+
+// timeout returns how long the source may be silent.
+func (w *window) timeout() time.Duration { return min(max(Timeout, 2*w.last), maxTimeout) }
