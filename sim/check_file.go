@@ -72,7 +72,7 @@ func readAll(store *wal.Store, r core.FileRecord) ([]byte, error) {
 
 // diskFile reads a data file. Ids are given in the order in which files came to be.
 func diskFile(fsys vfs.FS, id uint64) ([]byte, error) {
-	f, err := fsys.Open(fmt.Sprintf("%s/files/%016x", dataDir, id))
+	f, err := fsys.Open(dataFileName(id))
 	if err != nil {
 		return nil, err
 	}

@@ -21,7 +21,14 @@ func Situations(changing bool) []Probe {
 		{"a damaged server stops", "and only that one"},
 	}
 	if !changing {
-		return append(all, Probe{"members of different versions", "nobody may write what another one does not know"})
+		return append(all, []Probe{
+			{"members of different versions", "nobody may write what another one does not know"},
+			{"L2 time after a stop", "an idle leader passes on the time that has elapsed"},
+			{"L2 time after a crash", "or all but a few seconds of it"},
+			{"L5 catch-up", "many files take no more round trips than one"},
+			{"a corrupt block is repaired", "from a member that has it"},
+			{"a corrupt block cannot be repaired", "the reader is told so"},
+		}...)
 	}
 	return append(all, []Probe{
 		{"a server loses its disk", "and with it what it has acknowledged"},

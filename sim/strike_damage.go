@@ -38,8 +38,14 @@ func (d *diskFaults) damage(f *plan.Fault) {
 	r := netsim.NewRNG(f.Which)
 	for range 20 {
 		h := d.choose(r)
-		if f.Place != plan.PlaceAny {
+		head := f.Place == plan.PlaceHead || f.Place == plan.PlaceLastHead
+		switch {
+		case head:
 			h = d.chooseHead(r, f.Place == plan.PlaceLastHead)
+		case f.Place == plan.PlaceBlock:
+			h = d.chooseIn(r, "data file")
+		case f.Place == plan.PlaceChecksum:
+			h = d.chooseChecksum(r)
 		}
 		if h == nil {
 			continue
@@ -73,7 +79,7 @@ func (d *diskFaults) damage(f *plan.Fault) {
 		d.w.note("damage", uint64(g.Offset), uint64(g.Last()), b2u(x.must))
 		d.w.logf("    %s at %d .. %d, must be noticed: %v", name, g.Offset, g.Last(), x.must)
 		d.w.count("damage to a " + x.place)
-		if x.head = f.Place != plan.PlaceAny; x.head {
+		if x.head = head; x.head {
 			d.w.count("damage to the head of a frame")
 		}
 		return
@@ -166,6 +172,16 @@ func (d *diskFaults) chooseHead(r *netsim.RNG, last bool) *target {
 		n = len(heads) - 1
 	}
 	t.from, t.to = heads[n]+4, heads[n]+12
+	return t
+}
+
+// chooseChecksum draws a sidecar's table of checksums.
+func (d *diskFaults) chooseChecksum(r *netsim.RNG) *target {
+	t := d.chooseIn(r, "sidecar")
+	if t == nil || t.to <= crcTable {
+		return nil
+	}
+	t.from = crcTable
 	return t
 }
 
@@ -289,7 +305,7 @@ func (d *diskFaults) refused(err error) bool {
 			return true
 		}
 	}
-	return false
+	return d.restoreTornRepair(e)
 }
 
 // spoiled says whether a refusal comes of damage to a file's sidecar that was there when the server recovered last. Recovery needs

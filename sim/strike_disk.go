@@ -18,6 +18,7 @@ type diskFaults struct {
 	w         *World
 	s         *server // whose disk it is
 	harm      []*harm
+	fetched   []string // the data files for which the server has asked others for blocks
 	slowUntil time.Duration
 	openings  int           // recoveries that succeeded
 	slowTask  time.Duration // when the last of the tasks that take longer will have ended, about

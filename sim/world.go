@@ -53,6 +53,7 @@ type World struct {
 	enrolled  []enrolment   // by server
 	removing  []*plan.Fault // why an operator has a server removed
 	leading   leaderWatch
+	elapsed   timeChecker
 	elections electionWatch
 	data      uint64 // how often bytes to append were made
 	probes    *prober
@@ -112,6 +113,7 @@ func New(p plan.Plan, rec *Recorder) *World {
 	w.replies.Log = w.logCheck
 	w.leases = newLeaseWatch(w)
 	w.guarded.world = w
+	w.elapsed.w = w
 	w.users = newUserChecker(w)
 	w.losses = &lossChecker{w: w, delays: map[uint64]bool{}}
 	w.past = newPast(w)

@@ -25,8 +25,13 @@ func (s *server) pulls(data []byte) {
 	if m.UnmarshalVT(data) != nil || m.GetPull() == nil {
 		return
 	}
-	if m.GetPull().GetFile() == 0 && m.GetPull().GetOffset() == 0 {
-		s.begun++
+	switch p := m.GetPull(); {
+	case p.GetFile() == 0 && p.GetOffset() == 0:
+		if s.begun++; s.begun == 1 {
+			s.begunAt = s.w.sim.Now()
+		}
+	case p.GetSnapshot() == 0:
+		s.disks.fetched = append(s.disks.fetched, dataFileName(p.GetFile()))
 	}
 	if s.begun > 0 && s.begun <= s.w.plan.Config.BrokenPulls && s.rng.Chance(700_000) {
 		s.breakPull()
@@ -48,7 +53,20 @@ func (s *server) caughtUp(pulled bool) {
 	if pulled && s.begun >= oftenBegun {
 		s.w.count("a catching up that was broken off again and again has ended")
 	}
+	if pulled && s.w.plan.Config.Quiet {
+		s.checkCatchUpTime()
+	}
 	s.begun = 0
+}
+
+// checkCatchUpTime requires that a download takes a few round trips, however many files it has. The
+// two seconds allow for a source that first needs a new snapshot.
+func (s *server) checkCatchUpTime() {
+	s.w.checked("L5 catch-up")
+	roundTrip := 2 * s.w.plan.Config.Peers.DelayMax
+	if took, most := s.w.sim.Now()-s.begunAt, 20*roundTrip+2*time.Second; took > most {
+		s.w.fail("L5", "server %d took %v to catch up, with round trips of %v; at most %v are allowed", s.id, took, roundTrip, most)
+	}
 }
 
 // restoreLostBlocks is an operator who repairs, from a backup, the blocks of files that are damaged on every server which has them. Until then nobody

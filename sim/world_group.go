@@ -54,6 +54,7 @@ func (w *World) allUp() bool {
 // damagedRead takes an answer that says that a file is damaged. It is right if that of any server is: which one has answered is not
 // known here.
 func (w *World) damagedRead(a *dlmv1.ReadAnswer) {
+	w.mustRepair(a)
 	for _, s := range w.servers {
 		if s.disks.explainsRead(a) {
 			return

@@ -41,11 +41,12 @@ type server struct {
 	loopFault   *plan.Fault
 	restarts    int
 	lastApplied uint64
-	version     uint64 // of batches that its program applies
-	flipped     bool   // a bit of its lock table is not as it should be
-	flippedAt   uint64 // the last log position before that
-	stops       int    // how often it has stopped for that
-	begun       int    // how often it has begun to pull the state of another one
+	version     uint64        // of batches that its program applies
+	flipped     bool          // a bit of its lock table is not as it should be
+	flippedAt   uint64        // the last log position before that
+	stops       int           // how often it has stopped for that
+	begun       int           // how often it has begun to pull the state of another one
+	begunAt     time.Duration // when it first did
 	copies      []olderCopy
 	isOld       bool // its disk was put back to one of them
 	trusts      bool // it was told to take a state that most members have not agreed on
@@ -114,7 +115,7 @@ func (s *server) start(again *plan.Fault) {
 		BatchVersion: version, OldestVersion: s.w.oldest(),
 		MemberID: s.member(), Version: "sim", SnapshotBytes: cfg.SnapshotBytes, EntryBytes: cfg.EntryBytes, SnapshotSlice: cfg.SnapshotSlice,
 		ReadWindow: cfg.ReadWindow, ReadSlice: cfg.ReadWindow / 4,
-		MaxPending: cfg.MaxPending, MaxWait: cfg.MaxWait, MaxFileBytes: cfg.MaxFileBytes, Observe: s.observe,
+		MaxPending: cfg.MaxPending, MaxWait: cfg.MaxWait, MaxFileBytes: cfg.MaxFileBytes, Observe: s.observe, ObserveRepair: s.repaired,
 		CompareEvery: cmp.Or(cfg.CompareEvery, compareEvery), ObserveSnapshot: func(index uint64) { s.images.begins(s.node, index) },
 		ReserveBytes: cfg.ReserveBytes, LogReserveBytes: uint64(cfg.SegmentBytes) / 4,
 	}
@@ -191,6 +192,7 @@ var downNames = map[bool]string{false: "crash", true: "power cut"}
 
 // end is the end of the process; why may be nil.
 func (s *server) end(power bool, why *plan.Fault) {
+	s.w.elapsed.look(s)
 	s.w.mark("server down", s.life, b2u(power), 0)
 	s.w.scribe.down(s.lane, downNames[power], why, "the server is down: "+downNames[power])
 	s.tasks.drop()

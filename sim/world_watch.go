@@ -37,6 +37,7 @@ func (s *server) stepped() {
 			w.logf("the members are {%v}", n.Members())
 		}
 	}
+	w.elapsed.look(s)
 	w.scribe.leads(s, n.Leading(), n.Term())
 	if n.Leading() {
 		w.scribe.restored(s, applied)

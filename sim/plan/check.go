@@ -220,7 +220,7 @@ func (f *Fault) check(c *Config) error {
 		oneOf("Point", f.Point, crashPoints...),
 		oneOf("Toward", f.Toward, TowardServer, TowardClient, TowardBoth),
 		oneOf("Task", f.Task, TaskAny, TaskFiles, TaskSnapshot),
-		oneOf("Place", f.Place, PlaceAny, PlaceHead, PlaceLastHead),
+		oneOf("Place", f.Place, PlaceAny, PlaceHead, PlaceLastHead, PlaceBlock, PlaceChecksum),
 		oneOf("Fills", f.Fills, FillsNow, FillsAtWrite, FillsBetween),
 	} {
 		if err != nil {

@@ -32,6 +32,12 @@ func Expand(seed uint64) Plan {
 	if r := from(StreamGeography); p.Config.Members() > 1 && r.Chance(250_000) {
 		drawGeography(r, &p)
 	}
+	if r := from(StreamRot); p.Config.Members() > 1 && !p.Config.Grows && r.Chance(150_000) {
+		rotFiles(r, &p, p.Config.Faulty/4)
+	}
+	if r := from(StreamQuiet); !p.Config.Grows && r.Chance(quietShare(&p.Config)) { // last, because it replaces the plan
+		drawQuiet(r, &p)
+	}
 	p.Seed = seed
 	return p
 }

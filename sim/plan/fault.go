@@ -99,6 +99,8 @@ const (
 	PlaceAny      Place = ""
 	PlaceHead     Place = "frame-head"      // the head of a frame of the log
 	PlaceLastHead Place = "last-frame-head" // of the last one that must not be lost
+	PlaceBlock    Place = "file-block"      // a data file
+	PlaceChecksum Place = "block-checksum"  // the checksum of one of its blocks
 )
 
 // Filling is when a disk becomes full.

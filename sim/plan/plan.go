@@ -40,6 +40,9 @@ type Config struct {
 	// CompareEvery is the longest interval between two comparisons of the members' lock tables.
 	// 0 = five seconds.
 	CompareEvery time.Duration `json:",omitempty"`
+	// Quiet: networks and disks are healthy, and the faults leave the cluster time to recover from
+	// each. Bounds on lost cluster time and on catching up then apply, and repairs must succeed.
+	Quiet bool `json:",omitempty"`
 	// Faulty is how long faults strike; then the world heals.
 	Faulty time.Duration
 	// Net is in force until then.

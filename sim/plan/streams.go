@@ -30,4 +30,6 @@ const (
 	StreamUptime
 	StreamResize
 	StreamGeography
+	StreamRot
+	StreamQuiet
 )

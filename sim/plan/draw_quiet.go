@@ -1,0 +1,110 @@
+package plan
+
+import (
+	"strconv"
+	"time"
+
+	"dlm/netsim"
+)
+
+// quietShare is how many of a million plans are quiet. A cluster has more kinds of them.
+func quietShare(c *Config) int {
+	if c.Members() > 1 {
+		return 90_000
+	}
+	return 20_000
+}
+
+// drawQuiet replaces a plan with one in which only one kind of thing goes wrong (Config.Quiet).
+// Among other faults, no checker could say how long something may take, or that it must succeed.
+func drawQuiet(r Chooser, p *Plan) {
+	old := p.Config
+	healthy := netsim.Faults{DelayMin: 20 * time.Microsecond, DelayMax: time.Millisecond, InOrder: true}
+	*p = Plan{Config: Config{
+		Quiet: true, Servers: old.Servers, Clients: 2, DriftPPM: old.DriftPPM, Uptime: old.Uptime, CompareEvery: time.Hour,
+		Net: healthy, DiskMin: old.DiskMin, DiskMax: old.DiskMax, Interleave: old.Interleave, GapMax: time.Millisecond,
+		SegmentBytes: 64 << 10, SnapshotBytes: 16 << 10, EntryBytes: 1 << 20, ReserveBytes: 128 << 10,
+		AttemptTimeout: 500 * time.Millisecond, BackoffMin: old.BackoffMin, BackoffMax: old.BackoffMax,
+	}}
+	if old.Members() == 1 {
+		idleLease(r, p)
+		return
+	}
+	p.Config.Peers = healthy
+	netsim.Pick(r, idleLease, missManyFiles, corruptBlocks)(r, p)
+}
+
+// idleLease: a holder dies with a long lease, so that nothing is logged, and leaders come and go.
+func idleLease(r Chooser, p *Plan) {
+	p.Actors = []Actor{{TTL: 50 * time.Second, Ops: []Op{{Kind: OpLock, Lock: "lock-0", File: "file-0", Wait: -1, Steps: 1, Bytes: 10, Forget: true}}}}
+	at := 4 * time.Second
+	p.Faults = []Fault{{At: at, Kind: FaultClientCrash, For: time.Hour}}
+	r.Times(2, 4, func(r Chooser) {
+		at += r.Between(6*time.Second, 12*time.Second)
+		f := Fault{At: at, Kind: FaultServerStop, Member: TheLeader, Client: -1, For: 5 * time.Second}
+		if r.Chance(500_000) {
+			f.Kind, f.For, f.Power = FaultServerCrash, 0, r.Chance(500_000)
+		}
+		p.Faults = append(p.Faults, f)
+	})
+	p.Config.Faulty = at + 6*time.Second
+}
+
+// missManyFiles: a distant member is down while many small files are created.
+func missManyFiles(r Chooser, p *Plan) {
+	c := &p.Config
+	delay := r.Between(8*time.Millisecond, 15*time.Millisecond)
+	c.Peers.DelayMin, c.Peers.DelayMax = delay, delay
+	c.Faulty, c.OpenFiles = 16*time.Second, netsim.Pick(r, 0, 4)
+	p.Faults = []Fault{{At: 100 * time.Millisecond, Kind: FaultServerCrash, Member: r.IntN(c.Servers), Client: -1, Down: 9 * time.Second}}
+	for i := range 4 {
+		a := Actor{Client: i % c.Clients}
+		r.Times(30, 40, func(r Chooser) {
+			a.Ops = append(a.Ops, Op{
+				Kind: OpLock, Lock: "lock-" + strconv.Itoa(i), File: "file-" + strconv.Itoa(i+4*len(a.Ops)), Wait: -1, Steps: 1,
+				Bytes: 1 + r.IntN(netsim.Pick(r, 100, 100, 100, 20_000)),
+			})
+		})
+		p.Actors = append(p.Actors, a)
+	}
+}
+
+// corruptBlocks: files are written, and later become corrupt while they are read and backed up.
+func corruptBlocks(r Chooser, p *Plan) {
+	c := &p.Config
+	c.Faulty, c.SnapshotBytes = 12*time.Second, 4<<10
+	writer := Actor{}
+	r.Times(3, 8, func(r Chooser) {
+		n := strconv.Itoa(r.IntN(2))
+		writer.Ops = append(writer.Ops, Op{Kind: OpLock, Lock: "lock-" + n, File: "file-" + n, Wait: -1, Steps: 1, Bytes: 1 + r.IntN(10_000)})
+	})
+	for range 8 { // entries for the snapshot that syncs the files
+		writer.Ops = append(writer.Ops, Op{Kind: OpLock, Lock: "lock-0", Wait: -1})
+	}
+	p.Actors = []Actor{writer}
+	rotFiles(r, p, 5*time.Second)
+}
+
+// rotFiles corrupts blocks and checksums of data files from a time on, mostly on the leader. Reads
+// and backups then meet them.
+func rotFiles(r Chooser, p *Plan, from time.Duration) {
+	c := &p.Config
+	r.Times(3, 10, func(r Chooser) {
+		at := r.Between(from, c.Faulty)
+		p.Faults = append(p.Faults, Fault{
+			At: at, Kind: FaultRot, Member: netsim.Pick(r, TheLeader, TheLeader, r.IntN(c.Servers)), Client: -1,
+			Place: netsim.Pick(r, PlaceBlock, PlaceBlock, PlaceChecksum), Which: r.Uint64() >> 1,
+		})
+		if r.Chance(500_000) {
+			p.Faults = append(p.Faults, Fault{At: at + r.Tail(0, time.Second), Kind: FaultBackup, Member: TheLeader, Client: -1})
+		}
+	})
+	reader := Actor{Client: r.IntN(c.Clients), Start: from}
+	r.Times(20, 40, func(r Chooser) {
+		reader.Ops = append(reader.Ops, Op{
+			Kind: OpRead, File: "file-" + strconv.Itoa(r.IntN(2)), Think: r.Between(0, (c.Faulty-from)/15), Deadline: 5 * time.Second,
+			Which: r.Uint64()>>4<<3 | 5, // a read of a file
+		})
+	})
+	p.Actors = append(p.Actors, reader)
+}
