@@ -19,6 +19,12 @@ import (
 // BackupHeader describes a backup.
 type BackupHeader = backup.Header
 
+// BackupHeaderSize is how many bytes [ParseBackupHeader] needs.
+const BackupHeaderSize = backup.HeaderSize
+
+// ParseBackupHeader reads the header from the first bytes of a backup. It does not verify the rest.
+func ParseBackupHeader(head []byte) (BackupHeader, error) { return backup.ParseHeader(head) }
+
 // BackupDamage is the error for a corrupt backup.
 type BackupDamage = backup.DamageError
 

@@ -63,10 +63,14 @@ dlm writes to a temporary file and renames it to FILE after syncing and verifyin
 is replaced only with --force. A backup on standard output may be truncated by a failure, so verify it
 with 'dlm restore --check'.
 
+If the leader changes meanwhile, a backup to FILE starts over, up to five times. A backup on standard
+output cannot, so dlm says that the leader has changed and exits with 72.
+
 With --data, dlm backs up the data directory of a stopped server. This runs crash recovery on the
 directory, as starting the server would.
 
-If dlm finds corrupt data, it reports the file and offset, writes no backup and exits with 74.`,
+If a block is corrupt and no member has an intact copy, dlm reports the file and offset, writes no
+backup and exits with 74.`,
 		Example: `  dlm backup dlm.backup
   dlm backup - | gzip > dlm.backup.gz
   dlm backup dlm.backup --data ./data --force`,
@@ -78,12 +82,12 @@ If dlm finds corrupt data, it reports the file and offset, writes no backup and 
 				if data != "" {
 					return backupDir(ctx, data, w)
 				}
-				return g.backup(ctx, w)
+				return g.backupOnce(ctx, w)
 			}
 			if args[0] == "-" {
 				return take(os.Stdout)
 			}
-			v, err := backupTo(args[0], force, take)
+			v, err := backupToFile(args[0], force, take)
 			if err != nil {
 				if cause := context.Cause(ctx); cause != nil {
 					return cause

@@ -2,6 +2,8 @@ package main
 
 import (
 	"encoding/json"
+	"errors"
+	"io"
 	"os"
 	"path/filepath"
 	"strings"
@@ -113,5 +115,43 @@ func TestRestoreRefusals(t *testing.T) {
 	}
 	if _, err := os.Stat(filepath.Join(dir, "new")); err == nil {
 		t.Error("a refused restore has made a directory")
+	}
+}
+
+// A backup to a stream cannot start over, so it names the change of leader. One to a file ends whole.
+func TestBackupDuringTransfer(t *testing.T) {
+	t.Parallel()
+	a, _ := startMember(t)
+	b, _ := startMember(t, a)
+	c, _ := startMember(t, a)
+	all, dir := strings.Join([]string{a, b, c}, ","), t.TempDir()
+	// The file is larger than all buffers on its way, so the backup waits for its reader.
+	code, out := shell(t, all, dir, `
+		dlm members --wait 1m --voters 3 > /dev/null && head -c 24000000 /dev/zero | dlm append j f > /dev/null || exit 1
+		dlm backup - | { head -c 1 && dlm members transfer && cat; } > /dev/null
+		exit ${PIPESTATUS[0]}`)
+	if code != exitUnreachable || !strings.Contains(out, "the leader has changed") || !strings.Contains(out, "Run the backup again") {
+		t.Fatalf("exit code %d:\n%s", code, out)
+	}
+
+	whole := filepath.Join(dir, "whole")
+	if code, out := shell(t, all, dir, "dlm backup whole"); code != 0 {
+		t.Fatalf("exit code %d:\n%s", code, out)
+	}
+	content, err := os.ReadFile(whole)
+	if err != nil {
+		t.Fatal(err)
+	}
+	attempts := 0
+	v, err := backupToFile(whole, true, func(w io.Writer) error {
+		if attempts++; attempts < 3 {
+			_, err := w.Write(content[:1000])
+			return errors.Join(err, &interruptedBackup{leaderChanged: true})
+		}
+		_, err := w.Write(content)
+		return err
+	})
+	if err != nil || v.Bytes != int64(len(content)) {
+		t.Errorf("after %d attempts the backup has %d of %d bytes: %v", attempts, v.Bytes, len(content), err)
 	}
 }

@@ -101,6 +101,9 @@ func (g *globals) report(err error, code int) string {
 	if code == exitRefused && !isDenied(err) {
 		return refusal(err)
 	}
+	if errors.As(err, new(*interruptedBackup)) {
+		return "dlm: " + err.Error() + "\nThe cluster is serving. Run the backup again, and discard any output of this one."
+	}
 	if code == exitUnreachable && !errors.Is(err, client.ErrCluster) {
 		return g.unreachable(err)
 	}

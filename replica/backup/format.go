@@ -83,6 +83,17 @@ func headerCRC(b []byte) uint32 {
 	return crc32.Update(crc, castagnoli, b[16:])
 }
 
+// HeaderSize is how many bytes ParseHeader needs.
+const HeaderSize = headerSize
+
+// ParseHeader reads the header from the first bytes of a backup.
+func ParseHeader(head []byte) (Header, error) {
+	if len(head) < headerSize {
+		return Header{}, &DamageError{int64(len(head)), "the file is truncated"}
+	}
+	return decodeHeader(head[:headerSize])
+}
+
 func decodeHeader(b []byte) (h Header, err error) {
 	if string(b[:8]) != magic {
 		return h, fmt.Errorf("%w: it does not begin with %q", ErrNotBackup, magic)

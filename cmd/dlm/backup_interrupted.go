@@ -1,0 +1,72 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+
+	"dlm/client"
+	"dlm/grpcserver"
+)
+
+// backupAttempts lets a backup to a file outlast a rolling restart of five voters.
+const backupAttempts = 6
+
+// interruptedBackup is the error for a backup that broke off although the cluster still serves.
+type interruptedBackup struct {
+	leaderChanged bool
+	bytes         int64
+}
+
+func (e *interruptedBackup) Error() string {
+	cause := "the connection to the leader broke"
+	if e.leaderChanged {
+		cause = "the leader has changed or restarted"
+	}
+	return fmt.Sprintf("the backup was interrupted after %d bytes, because %s", e.bytes, cause)
+}
+
+// backupOnce is backup, and finds out why one that had begun broke off. A leader that steps down
+// just closes its connections, so only the next one can tell.
+func (g *globals) backupOnce(ctx context.Context, w io.Writer) error {
+	out := &headWriter{w: w}
+	err := g.backup(ctx, out)
+	header, headerErr := grpcserver.ParseBackupHeader(out.head)
+	if !errors.Is(err, client.ErrUnavailable) || headerErr != nil || ctx.Err() != nil {
+		return err
+	}
+	return g.with(func(ctx context.Context, c *client.Client) error {
+		status, err := c.Status(ctx)
+		if err != nil && !isDenied(err) {
+			return fmt.Errorf("the backup was interrupted: %w", err)
+		}
+		return &exitError{exitUnreachable, &interruptedBackup{leaderChanged: status.GetTerm() > header.Term, bytes: out.bytes}}
+	})
+}
+
+// backupToFile is backupTo, and starts over after an interruption.
+func backupToFile(name string, force bool, take func(io.Writer) error) (backupView, error) {
+	for attempt := 1; ; attempt++ {
+		v, err := backupTo(name, force, take)
+		if !errors.As(err, new(*interruptedBackup)) || attempt == backupAttempts {
+			return v, err
+		}
+		fmt.Fprintf(os.Stderr, "dlm: %v; starting over\n", err)
+	}
+}
+
+// headWriter counts the bytes of a backup, and keeps its header.
+type headWriter struct {
+	w     io.Writer
+	head  []byte
+	bytes int64
+}
+
+func (h *headWriter) Write(b []byte) (int, error) {
+	h.head = append(h.head, b[:min(len(b), grpcserver.BackupHeaderSize-len(h.head))]...)
+	n, err := h.w.Write(b)
+	h.bytes += int64(n)
+	return n, err
+}
