@@ -124,8 +124,11 @@ func TestOperateGroup(t *testing.T) {
 	if len(others) != 1 || others[0].GetVotes() {
 		t.Errorf("%v leads %v", leader, others)
 	}
-	if err := c.RemoveMember(ctx, leader.GetMember().GetId(), "test"); !errors.Is(err, client.ErrRefused) || !strings.Contains(err.Error(), "it is the only voter") {
-		t.Errorf("the last one that votes: %v", err)
+	if err := c.RemoveMember(ctx, leader.GetMember().GetId(), "test"); err != nil {
+		t.Fatalf("the only voter, beside a learner: %v", err)
+	}
+	if err := c.RemoveMember(ctx, others[0].GetMember().GetId(), "test"); !errors.Is(err, client.ErrRefused) || !strings.Contains(err.Error(), "it is the only voter") {
+		t.Errorf("the last member: %v", err)
 	}
 	if !held.Held() {
 		t.Error("a lock was lost on the way")

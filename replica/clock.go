@@ -60,7 +60,11 @@ func (n *Node) stampAt() (at time.Duration, ok bool) {
 
 // transferLeader starts a leadership transfer, and logs the time first. Raft lets the successor
 // campaign only when it has that entry, so this does not wait for the leader's own disk.
+// It does nothing without a successor (0), or while another transfer is in progress.
 func (n *Node) transferLeader(to uint64) {
+	if to == 0 || n.rn.BasicStatus().LeadTransferee != 0 {
+		return
+	}
 	if _, deadlines := n.core.NextDeadline(); deadlines && n.leading && !n.proposalsWait() && n.now >= n.lead.at+stampSlack {
 		n.proposeBatch(&dlmv1.Batch{Version: n.cfg.BatchVersion, Stamp: n.lead.read(n.now)}, frontend.Proposal{})
 	}

@@ -50,7 +50,7 @@
 // The packages under internal each own a part of the node's state, and none of them knows Node.
 //
 //	frontend    client connections, pending requests, reads and watches, outgoing frames
-//	placement   which members vote, and whether one may leave or lead
+//	placement   which members vote, whether one may leave or lead, and when leadership moves
 //	failure     measured timeouts, which members respond, and when to campaign
 //	digest      comparison of lock table hashes; the source of a verified snapshot
 //	catchup     both sides of the transfer of a snapshot and of the data files' missing tails
@@ -149,9 +149,9 @@
 //
 // # A full disk
 //
-// The node checks the free space after every file task, and when an append arrives after a pause. A
-// request that it refuses for lack of space is never logged. The response has REASON_DISK_FULL and
-// index 0, and the same request may succeed later.
+// The node checks the free space after every file task, when an append arrives after a pause, and
+// in any Flush after SpaceInterval. A request that it refuses for lack of space is never logged. The
+// response has REASON_DISK_FULL and index 0, and the same request may succeed later.
 //
 //	level      condition                          refused
 //	DiskTight  less than the reserve is free      appends

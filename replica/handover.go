@@ -3,9 +3,6 @@ package replica
 import (
 	"time"
 
-	"go.etcd.io/raft/v3"
-	"go.etcd.io/raft/v3/tracker"
-
 	dlmv1 "dlm/api/dlm/v1"
 )
 
@@ -59,7 +56,7 @@ func (n *Node) handOver() {
 	m := &n.peers.move
 	if m.to == 0 {
 		m.at = n.now
-		m.to = n.successor()
+		m.to = n.placementView().Successor()
 		if m.where = n.record(m.to).GetAddress(); m.where != "" && n.front.Streams() > 0 {
 			n.tell(m.to, &dlmv1.PeerMessage{Succeed: true})
 			m.at += heirFirst
@@ -70,11 +67,10 @@ func (n *Node) handOver() {
 	case m.where != "" && !m.told && n.detector.Healthy(m.to):
 		m.told = true
 		m.at = n.now + n.sendAhead(m.where)
-	case n.rn.BasicStatus().LeadTransferee != 0:
 	case n.detector.Healthy(m.to):
 		n.transferLeader(m.to)
 	default:
-		n.transfer()
+		n.transferLeader(n.placementView().Successor())
 	}
 }
 
@@ -119,31 +115,16 @@ func (n *Node) parted() {
 	}
 }
 
-// transfer gives the lead away at once. Raft gives up after an election timeout.
-func (n *Node) transfer() {
-	if n.rn.BasicStatus().LeadTransferee != 0 {
+// watchDisks is the leader's part of a tick. It hands over if its disk is stalled, full or slow, and
+// a quorum has better ones.
+func (n *Node) watchDisks() {
+	st := n.rn.BasicStatus()
+	move := n.members.monitor.Tick(n.now, n.cfg.Tick, st.GetTerm(), n.placementView(), n.log.state())
+	if move.To == 0 || st.LeadTransferee != 0 {
 		return
 	}
-	if to := n.successor(); to != 0 {
-		n.transferLeader(to)
+	if n.cfg.ObserveDiskMove != nil {
+		n.cfg.ObserveDiskMove(move.To, string(move.Reason))
 	}
-}
-
-// successor is the voter that answers and has most of the log, 0 if none does. One that is to be
-// removed is the last choice, because it would hand leadership on again, possibly back.
-func (n *Node) successor() uint64 {
-	if to := n.mostCurrent(n.members.leaving); to != 0 {
-		return to
-	}
-	return n.mostCurrent(nil)
-}
-
-func (n *Node) mostCurrent(except map[uint64]bool) (to uint64) {
-	var most uint64
-	n.rn.WithProgress(func(id uint64, _ raft.ProgressType, pr tracker.Progress) {
-		if id != n.cfg.MemberID && !except[id] && !pr.IsLearner && n.detector.Healthy(id) && (pr.Match > most || pr.Match == most && id < to) {
-			to, most = id, pr.Match
-		}
-	})
-	return to
+	n.transferLeader(move.To)
 }

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -8,6 +9,7 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 
+	"dlm/replica/internal/placement"
 	"dlm/wal"
 )
 
@@ -28,7 +30,8 @@ type logSide struct {
 	doneAt   time.Duration
 	begun    time.Duration // when the task on its way was
 	// stuck: there was no room for the last task's batch. It is among the appends again, and waits.
-	stuck bool
+	stuck   bool
+	latency placement.Latency
 }
 
 // LogTask writes one batch to the log and syncs it, and drops what a snapshot has made superfluous.
@@ -42,6 +45,10 @@ type LogTask struct {
 
 // LogResult is the outcome of a LogTask.
 type LogResult struct {
+	// Took may be set by the caller to the time that Run took. Otherwise the node counts until
+	// LogDone, and takes a busy event loop for a slow disk.
+	Took time.Duration
+
 	err   error
 	wrote bool
 	aside []string // files that were cut off, for the file goroutine to remove
@@ -72,6 +79,23 @@ func (t *LogTask) Run(s *wal.Store) (res LogResult) {
 	res.wrote = t.write
 	res.room, res.ready = s.Room()
 	return res
+}
+
+// takePreVotes removes the answers to pre-votes from a storage append. They promise nothing, so they
+// need not wait for earlier entries. Held back by slow disks, they would all be released at once,
+// and several candidates would split the vote.
+func (l *logSide) takePreVotes(m *raftpb.Message) (answers []*raftpb.Message) {
+	if l.mustSync() {
+		return nil
+	}
+	m.Responses = slices.DeleteFunc(m.Responses, func(r *raftpb.Message) bool {
+		is := r.GetType() == raftpb.MessageType_MsgPreVoteResp
+		if is {
+			answers = append(answers, r)
+		}
+		return is
+	})
+	return answers
 }
 
 // add takes a storage append of raft's. One that moves nothing but the commit index needs no sync (raft waits for no response): it goes
@@ -130,6 +154,18 @@ func (l *logSide) sick(now, patience time.Duration) bool {
 	return l.stuck || l.busy && now >= l.begun+patience
 }
 
+// syncTime is how long a write takes now; 0 = unknown.
+func (l *logSide) syncTime(now time.Duration) time.Duration {
+	if l.busy {
+		return l.latency.Current(now, now-l.begun)
+	}
+	return l.latency.Current(now, 0)
+}
+
+func (l *logSide) state() placement.Log {
+	return placement.Log{Latency: &l.latency, Last: l.last, Busy: l.busy, Begun: l.begun, Full: l.stuck}
+}
+
 // putBack returns what did not fit to what is to be written.
 func (l *logSide) putBack() {
 	l.stuck, l.written = true, l.before
@@ -165,6 +201,9 @@ func (n *Node) LogDone(now time.Duration, res LogResult) {
 	if res.err != nil {
 		n.fail(fmt.Errorf("replica: the log: %w; %s", res.err, diskAdvice))
 		return
+	}
+	if res.wrote {
+		n.log.latency.Add(now, cmp.Or(res.Took, now-n.log.begun))
 	}
 	if n.log.stuck && !res.wrote {
 		n.space.checkAt = n.now // segments were cut, so there may be room now

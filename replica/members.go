@@ -35,6 +35,8 @@ type memberSide struct {
 	starts   starts
 
 	readiness readiness
+	monitor   placement.Monitor
+	resignsBy time.Duration // until then an operator is waiting for another leader
 
 	term    uint64        // in which this node led last
 	led     time.Duration // since when
@@ -204,9 +206,11 @@ func (n *Node) placementView() *placement.View {
 	s := &placement.View{
 		Self: n.cfg.MemberID, Voters: m.conf.GetVoters(), Learners: m.conf.GetLearners(), Healthy: map[uint64]bool{}, Leaving: m.leaving,
 		Replaced: map[uint64]uint64{}, CatchingUp: map[uint64]bool{}, SilentTicks: map[uint64]uint64{}, Away: map[uint64]bool{},
+		Outgoing: m.conf.GetVotersOutgoing(), Peers: map[uint64]placement.Peer{}, Dead: map[uint64]bool{}, Resigning: n.now < m.resignsBy,
 	}
 	// Members report once a second. A new leader has not heard all of them yet.
 	s.Early = n.now < m.led+arriving
+	term := n.rn.BasicStatus().GetTerm()
 	n.rn.WithProgress(func(id uint64, _ raft.ProgressType, pr tracker.Progress) {
 		// A newcomer answers before it has anything: its position is 0 then, which is not far behind in a young log.
 		s.Healthy[id] = id == s.Self || n.detector.Healthy(id) && pr.State == tracker.StateReplicate && pr.Match > 0 && pr.Match+mostProposals >= n.applied
@@ -217,7 +221,16 @@ func (n *Node) placementView() *placement.View {
 		if silent := min(s.SilentTicks[id], n.detector.Ticks()-m.ledTick); !s.Healthy[id] && time.Duration(silent)*n.cfg.Tick < returning {
 			s.Away[id] = true
 		}
+		s.Dead[id] = m.monitor.Dead(term, id)
 		r, heard := m.reports.heard[id]
+		peer := placement.Peer{Responds: n.detector.Healthy(id), Match: pr.Match, RoundTrip: n.detector.RoundTrip(id)}
+		if id == s.Self {
+			peer.Disk = placement.Disk{Level: uint64(n.space.level), Sync: n.log.syncTime(n.now)}
+		} else if heard && n.now < r.at+arriving {
+			peer.Disk = placement.Disk{Level: r.GetDiskLevel(), Sync: time.Duration(r.GetSyncNanos())}
+			peer.Cooldown = time.Duration(r.GetCooldownNanos())
+		}
+		s.Peers[id] = peer
 		came, here := m.came[id]
 		s.CatchingUp[id] = pr.IsLearner && !s.Healthy[id] && (s.Early || n.detector.Healthy(id) || heard && n.now < r.at+arriving || here && n.now < came+arriving)
 	})
@@ -240,18 +253,11 @@ func (n *Node) placementView() *placement.View {
 	return s
 }
 
-// positions are the last log positions that the members are known to have.
-func (n *Node) positions() map[uint64]uint64 {
-	all := map[uint64]uint64{}
-	n.rn.WithProgress(func(id uint64, _ raft.ProgressType, pr tracker.Progress) { all[id] = pr.Match })
-	return all
-}
-
 // changeMembers proposes the next change of the group, if one is due. It takes its turn like a batch, and one is on its way at a time.
 func (n *Node) changeMembers() {
 	m := &n.members
 	if n.leading && m.term != n.term {
-		m.term, m.led, m.ledTick = n.term, n.now, n.detector.Ticks()
+		m.term, m.led, m.ledTick, m.resignsBy = n.term, n.now, n.detector.Ticks(), 0
 	}
 	if !n.leading || n.err != nil || n.stopped || m.changing || n.log.busy || len(n.log.appends) > 0 || n.proposalsWait() ||
 		len(m.conf.GetVotersOutgoing()) > 0 || n.cfg.BatchVersion < core.Version2 || len(m.joining) == 0 && !n.peers.several {
@@ -263,11 +269,12 @@ func (n *Node) changeMembers() {
 	m.lookAt = n.now + n.cfg.Tick
 	s := n.placementView()
 	if m.leaving[s.Self] {
-		if s.MayLeave(s.Self) == nil {
-			n.transfer() // who leads next does the rest, when the operator asks again
+		if s.MayLeave(s.Self) != nil {
+			delete(m.leaving, s.Self) // others have left since, and now it has to stay: the operator is told so when he asks again
+		} else if len(s.Voters) > 1 {
+			n.transferLeader(s.Successor()) // who leads next does the rest, when the operator asks again
 			return
 		}
-		delete(m.leaving, s.Self) // others have left since, and now it has to stay: the operator is told so when he asks again
 	}
 	changes := s.NextChange()
 	if len(changes) == 0 && n.peers.several && n.outdated() {
@@ -295,7 +302,7 @@ func (n *Node) changeMembers() {
 func (n *Node) endChange() {
 	m := &n.members
 	if !n.leading || n.err != nil || n.stopped || len(m.conf.GetVotersOutgoing()) == 0 || n.log.busy || len(n.log.appends) > 0 || n.now < m.lookAt ||
-		n.rn.BasicStatus().LeadTransferee != 0 || n.positions()[n.cfg.MemberID] != n.applied { // its entry is on its way
+		n.rn.BasicStatus().LeadTransferee != 0 || n.placementView().Peers[n.cfg.MemberID].Match != n.applied { // its entry is on its way
 		return
 	}
 	m.lookAt = n.now + n.cfg.Tick

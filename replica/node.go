@@ -88,6 +88,8 @@ type Config struct {
 	ObserveDispute func(index uint64, members []uint64)
 	// ObserveRepair is told of every corruption in a data file, when its repair has succeeded or failed.
 	ObserveRepair func(Repair)
+	// ObserveDiskMove is told when this leader begins to hand over because its disk is "stalled", "full" or "slow".
+	ObserveDiskMove func(to uint64, reason string)
 }
 
 func (c Config) withDefaults() Config {

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"errors"
 	"slices"
 	"time"
@@ -41,7 +42,7 @@ func (n *Node) Remove(now time.Duration, id uint64) (done bool, err error) {
 	return false, nil
 }
 
-// TransferLead has `from` lead no more, but `to`; 0 = whoever has most of the log. done says that it leads no more. Errors are as with Remove.
+// TransferLead has `from` lead no more, but `to`; 0 = the best successor. done says that it leads no more. Errors are as with Remove.
 func (n *Node) TransferLead(now time.Duration, from, to uint64) (done bool, err error) {
 	n.observeClock(now)
 	switch {
@@ -52,31 +53,31 @@ func (n *Node) TransferLead(now time.Duration, from, to uint64) (done bool, err 
 	case to != 0 && !isMember(n.members.conf, to):
 		return false, ErrNoMember
 	}
-	if err := n.placementView().MayLead(to); errors.Is(err, placement.ErrEarly) {
+	view := n.placementView()
+	if err := view.MayLead(to); errors.Is(err, placement.ErrEarly) {
 		return false, nil
 	} else if err != nil {
 		return false, err
 	}
-	switch {
-	case n.rn.BasicStatus().LeadTransferee != 0: // it is on its way, or given up after an election timeout
-	case to == 0:
-		n.transfer()
-	default:
-		n.transferLeader(to)
+	n.members.resignsBy = n.now + resignFor
+	if len(view.Voters) > 1 { // otherwise changeMembers promotes the successor first
+		n.transferLeader(cmp.Or(to, view.Successor()))
 	}
 	return false, nil
 }
 
+// resignFor is how long a request for another leader holds. The operator's client repeats it sooner.
+const resignFor = 2 * time.Second
+
 // Group is what the leader knows of the members, in the order of their ids.
 func (n *Node) Group() []*dlmv1.MemberInfo {
 	s := n.placementView()
-	indexes := n.positions()
 	ids := slices.Concat(s.Voters, s.Learners)
 	slices.Sort(ids)
 	all := make([]*dlmv1.MemberInfo, 0, len(ids))
 	for _, id := range ids {
 		m := &dlmv1.MemberInfo{
-			Member: n.record(id), Leads: id == s.Self, Votes: slices.Contains(s.Voters, id), Works: s.Healthy[id], Index: indexes[id], Leaving: s.Leaving[id],
+			Member: n.record(id), Leads: id == s.Self, Votes: slices.Contains(s.Voters, id), Works: s.Healthy[id], Index: s.Peers[id].Match, Leaving: s.Leaving[id],
 		}
 		// Whoever is there reports to a new leader at once.
 		r := n.members.reports.heard[id]
@@ -90,6 +91,7 @@ func (n *Node) Group() []*dlmv1.MemberInfo {
 		m.Unready, m.Unreachable = r.GetUnready(), id != s.Self && !n.detector.Healthy(id) && !s.CatchingUp[id]
 		m.Disputed = n.disputed()[id]
 		m.Version, m.DiskLevel, m.DiskFree = r.GetVersion(), r.GetDiskLevel(), r.GetDiskFree()
+		m.SyncNanos, m.SlowDisk = uint64(s.Peers[id].Disk.Sync), s.SlowDisk(id)
 		all = append(all, m)
 	}
 	return all

@@ -70,6 +70,8 @@ func TestRemoveTheLeader(t *testing.T) {
 	if now := g.member(next).node.Applied(); now != applied {
 		t.Errorf("a repeated removal wrote %d entries", now-applied)
 	}
+	g.crash(6 - first - next)
+	g.advance(3 * time.Second)
 	done, err := g.member(next).node.Remove(g.now, next)
 	refused(t, done, err, "it is the only voter")
 	if _, err = g.member(next).node.Remove(g.now, 77); !errors.Is(err, replica.ErrNoMember) {
@@ -205,7 +207,7 @@ func TestWishToANewLeader(t *testing.T) {
 	}
 	g.advance(3 * time.Second)
 	done, err := n.TransferLead(g.now, next, first) // of two that are left one votes
-	refused(t, done, err, "cannot lead")
+	refused(t, done, err, "is unreachable")
 }
 
 // Clients are told where the members are: in the first word, and again when the group has changed.
@@ -263,4 +265,33 @@ func TestNewLeaderKeepsAMovedAddress(t *testing.T) {
 	if got := g.member(3).node.Group()[0].GetMember().GetAddress(); got != "moved" {
 		t.Errorf("the new leader has member 1 at %q", got)
 	}
+}
+
+// A cluster of two can shrink to either member.
+func TestSoleVoterHandsOver(t *testing.T) {
+	g := newGroup(t, 1, replica.Config{Self: &dlmv1.Member{Id: 1, Address: "one"}})
+	g.join("two")
+	g.advance(3 * time.Second)
+	g.until(func(n *replica.Node) (bool, error) { return n.TransferLead(g.now, 1, 2) })
+	g.wantVoters(2)
+	g.remove(2)
+	g.crash(2)
+	g.wantVoters(1)
+	g.open(g.leader(), 1, 1)
+}
+
+// The dead voter stays a member, and is the spare when it returns.
+func TestSpareTakesADeadVotersPlace(t *testing.T) {
+	g := three(t)
+	spare := g.join("four")
+	g.crash(3)
+	g.advance(14 * time.Second)
+	g.wantVoters(1, 2, 3)
+	g.advance(2 * time.Second)
+	g.wantVoters(1, 2, spare)
+	g.crash(1)
+	g.open(g.leader(), 1, 1)
+	g.restart(3)
+	g.advance(17 * time.Second)
+	g.wantVoters(2, 3, spare)
 }

@@ -9,7 +9,6 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	dlmv1 "dlm/api/dlm/v1"
-	"dlm/replica/internal/failure"
 )
 
 // peerSide is what concerns the other members of the group. A lone voter has none: it sends nothing, and no timer wakes it for raft.
@@ -45,11 +44,8 @@ func (n *Node) tick() {
 	}
 	n.peers.tickAt = n.now + n.cfg.Tick
 	leads := n.rn.BasicStatus().RaftState == raft.StateLeader
-	switch sick := n.log.sick(n.now, failure.ElectionTicks*n.cfg.Tick); {
-	case sick && leads:
-		n.transfer()
-	case sick:
-		return // it hears the others, and stands for no election: it could not log a thing
+	if leads {
+		n.watchDisks()
 	}
 	n.tickElections()
 	if leads { // it may need the one that is behind to log its first entry

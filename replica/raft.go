@@ -23,6 +23,8 @@ func (n *Node) pump() {
 			case raft.LocalAppendThread:
 				if !n.log.add(m) {
 					n.step(m.GetResponses())
+				} else {
+					n.step(n.log.takePreVotes(m))
 				}
 				if err := n.members.starts.noteEntries(m.GetEntries()); err != nil {
 					n.fail(err)

@@ -4,9 +4,10 @@ import (
 	"time"
 
 	dlmv1 "dlm/api/dlm/v1"
+	"dlm/replica/internal/placement"
 )
 
-// Members tell the leader once in a while what the log does not have: their address, their version, the room on their disk. The leader
+// Members tell the leader once in a while what the log does not have: their address, their version, the state of their disk. The leader
 // answers with the position up to which it has applied the log. So both know who has caught up: the leader before it gives somebody a
 // vote or the lead, the member before it says that it is ready.
 
@@ -21,6 +22,7 @@ type reports struct {
 	heard map[uint64]report
 	at    time.Duration // when to tell again; for a leader, since when it knows that it leads
 	to    uint64        // the leader that was told last
+	sync  time.Duration // the sync time that it was told
 
 	told   uint64 // position that the leader had last
 	caught bool   // this node has reached it
@@ -43,6 +45,7 @@ func (n *Node) newReport() *dlmv1.PeerReport {
 	return &dlmv1.PeerReport{
 		Member: n.self(), Version: n.cfg.Version, DiskLevel: uint64(n.space.level), DiskFree: n.space.free, Index: n.applied,
 		BatchVersion: n.newest, Digest: n.digests.Own(), Agreed: n.digests.Agreed(), Unready: !n.Ready(),
+		SyncNanos: uint64(n.log.syncTime(n.now)), CooldownNanos: uint64(n.members.monitor.Cooldown(n.now)),
 	}
 }
 
@@ -57,10 +60,12 @@ func (n *Node) report() {
 		r.to, r.at, r.told, r.caught = leader, n.now, 0, false
 	}
 	ready := &n.members.readiness
-	if leader == 0 || leader == n.cfg.MemberID || n.now < r.at && ready.reported == ready.ready {
+	sync := n.log.syncTime(n.now)
+	news := ready.reported != ready.ready || sync >= r.sync+placement.LongWrite
+	if leader == 0 || leader == n.cfg.MemberID || n.now < r.at && !news {
 		return
 	}
-	r.at, ready.reported = n.now+reportEvery, ready.ready
+	r.at, r.sync, ready.reported = n.now+reportEvery, sync, ready.ready
 	if !n.CaughtUp() || !ready.ready {
 		r.at = n.now + reportSoon
 	}

@@ -27,18 +27,20 @@ func (l DiskLevel) String() string {
 	return [...]string{"ok", "tight", "low", "full"}[l]
 }
 
-// Disk is what a node knows of its disk's room.
+// Disk is what a node knows of its disk.
 type Disk struct {
 	Level DiskLevel
 	// Free is how many bytes the file system had left when it was last asked, Reserve how many of them are not for appends.
 	Free, Reserve uint64
 	// Log is how many bytes the log takes before it needs another segment.
 	Log int64
+	// Sync is how long a write to the log takes: the median of the latest ones, or a long one that is pending or has just ended. 0 = unknown.
+	Sync time.Duration
 }
 
-// Disk returns what the node knows of its disk's room.
+// Disk returns what the node knows of its disk.
 func (n *Node) Disk() Disk {
-	return Disk{Level: n.space.level, Free: n.space.free, Reserve: n.reserve(), Log: n.space.log}
+	return Disk{Level: n.space.level, Free: n.space.free, Reserve: n.reserve(), Log: n.space.log, Sync: n.log.syncTime(n.now)}
 }
 
 // spaceSide is what is known of the disk's room, and the rhythm in which what did not fit is tried again.
@@ -92,7 +94,7 @@ func (n *Node) noRoomFor(r *dlmv1.Request) string {
 	grows := false
 	switch r.GetOp().(type) {
 	case *dlmv1.Request_Append:
-		n.refreshSpace()
+		n.refreshSpace(n.cfg.SpaceRetry)
 		n.assess()
 		if n.space.level >= DiskTight {
 			return fmt.Sprintf("the disk is nearly full: %d bytes are free, %d are reserved for renewals and releases", n.space.free, n.reserve())
@@ -110,10 +112,10 @@ func (n *Node) noRoomFor(r *dlmv1.Request) string {
 	return ""
 }
 
-// refreshSpace has the disk looked at if that was long ago.
-func (n *Node) refreshSpace() {
+// refreshSpace has the disk looked at if that was longer ago than age.
+func (n *Node) refreshSpace(age time.Duration) {
 	s := &n.space
-	if s.known && n.now >= s.at+n.cfg.SpaceRetry {
+	if s.known && n.now >= s.at+age {
 		n.measure()
 	}
 }
@@ -125,7 +127,11 @@ func (n *Node) measure() {
 	}
 }
 
-// watchSpace has the log's next segment made ahead, and looks again at a disk that was short of room.
+// SpaceInterval is how old the measurement of free space may become. Other programs fill disks too,
+// so any Flush after that measures again, which writes nothing. NextTimer does not ask for it.
+const SpaceInterval = 5 * time.Second
+
+// watchSpace has the log's next segment made ahead, and keeps the measurement of free space current.
 func (n *Node) watchSpace(due bool) {
 	s := &n.space
 	if !s.ready && !s.preparing && !n.stopped && (!s.noRoom || due) {
@@ -135,6 +141,8 @@ func (n *Node) watchSpace(due bool) {
 	if due {
 		s.checkAt = n.now + n.cfg.SpaceRetry
 		n.measure()
+	} else if !n.stopped {
+		n.refreshSpace(SpaceInterval)
 	}
 }
 

@@ -135,7 +135,9 @@ func TestMembers(t *testing.T) {
 	}
 	must(0, "dlm members remove "+now[d].ID, d+" is no longer a member")
 	must(0, "dlm members remove "+now[d].ID, "is no longer a member") // again
-	must(exitFailed, "dlm members remove "+now[a].ID+" && dlm members remove "+now[c].ID, "it is the only voter")
+	must(0, "dlm members transfer "+a, a+" leads")
+	must(0, "dlm members replace "+a+" "+c, a+" is no longer a member")
+	must(exitFailed, "dlm members remove "+now[c].ID, "it is the only voter")
 }
 
 // Who looks at a group without a majority learns which servers run, and what to do.

@@ -147,9 +147,6 @@ func (w *world) remove(s step) {
 	w.settle()
 	w.redundant = len(w.fleet)-s.count >= 3
 	leaving := []*machine{w.pick(s.machine)}
-	if len(w.fleet) == 2 { // the only voter cannot be removed
-		leaving[0] = w.next(w.leader)
-	}
 	for len(leaving) < s.count {
 		leaving = append(leaving, w.next(leaving[len(leaving)-1]))
 	}
@@ -160,16 +157,11 @@ func (w *world) remove(s step) {
 	}
 	defer w.startReaders()()
 	w.inject(s)
-	var stays uint64
 	w.await(func() error {
-		return w.askFor(20*time.Second, w.fleet, func(ctx context.Context, c *client.Client) (err error) {
-			stays, err = removeAll(ctx, c, slices.Sorted(maps.Keys(ids)))
-			return err
+		return w.askFor(20*time.Second, w.fleet, func(ctx context.Context, c *client.Client) error {
+			return removeAll(ctx, c, slices.Sorted(maps.Keys(ids)))
 		})
 	})
-	if m := ids[stays]; m != nil {
-		m.dir.defect, m.retiring = "", false
-	}
 	w.await(func() error {
 		for _, m := range leaving {
 			if m.retiring {
@@ -180,25 +172,15 @@ func (w *world) remove(s step) {
 	})
 }
 
-// removeAll removes members concurrently. If the removal of one makes another the only voter, that
-// one has to stay, and is returned.
-func removeAll(ctx context.Context, c *client.Client, ids []uint64) (stays uint64, err error) {
+// removeAll removes members concurrently.
+func removeAll(ctx context.Context, c *client.Client, ids []uint64) error {
 	errs := make([]error, len(ids))
 	var calls sync.WaitGroup
 	for i, id := range ids {
 		calls.Go(func() { errs[i] = c.RemoveMember(ctx, id, "the operator") })
 	}
 	calls.Wait()
-	for i, id := range ids {
-		if errors.Is(errs[i], client.ErrRefused) {
-			members, _ := c.Members(ctx)
-			voters := slices.DeleteFunc(members, func(m client.MemberInfo) bool { return !m.GetVotes() })
-			if len(voters) == 1 && voters[0].GetMember().GetId() == id {
-				stays, errs[i] = id, nil
-			}
-		}
-	}
-	return stays, errors.Join(errs...)
+	return errors.Join(errs...)
 }
 
 func (w *world) wipe(s step) {

@@ -1,7 +1,10 @@
-// Package placement decides which members vote. It holds no state: the leader describes the cluster
-// in a View, and gets the next configuration change, or the reason why a member may not leave or
-// lead. Repeating NextChange converges on an odd number of voters, at most five, with all other
-// members as learners. No step leaves the voters without a healthy quorum.
+// Package placement decides which members vote, and which one should lead. The leader describes the
+// cluster in a View, and gets the next configuration change, or the reason why a member may not
+// leave or lead. Repeating NextChange converges on an odd number of voters, at most five, with all
+// other members as learners. No step leaves the voters without a healthy quorum.
+//
+// A Monitor sees a View on every tick. It finds the voters that stay out of service, and moves
+// leadership away from a disk that is stalled, full or slow while a quorum has better ones.
 package placement
 
 import (
@@ -29,13 +32,17 @@ const Unheard = math.MaxUint64
 type View struct {
 	Self             uint64
 	Voters, Learners []uint64
+	Outgoing         []uint64 // the voters before a change that is still in progress
+	Peers            map[uint64]Peer
 	Healthy          map[uint64]bool   // members that respond and have caught up
 	CatchingUp       map[uint64]bool   // learners that respond but have not caught up
 	SilentTicks      map[uint64]uint64 // ticks since each member's last message, or Unheard
 	Away             map[uint64]bool   // unhealthy members that were heard recently and may return
+	Dead             map[uint64]bool   // voters that have been out of service for Grace
 	Joining          []uint64          // servers that have asked to join
 	Leaving          map[uint64]bool   // members that an operator has asked to remove
 	Replaced         map[uint64]uint64 // member that lost its data directory -> its replacement
+	Resigning        bool              // an operator has asked for another leader
 	Early            bool              // the leader is new and may not have heard from all members
 }
 
@@ -47,6 +54,8 @@ type View struct {
 //	a leaving voter stays while a learner is catching up
 //	a replaced voter stays until its successor is ready {1 2 3} - 3 + 4  ->  {1 2 4}, in one step
 //	without a successor, another voter is demoted too   {1 2 3} - 3      ->  {1} and learner 2, in one step
+//	a spare takes the vote of a dead voter              {1 2 3} and 4   ->  {1 2 4} and learner 3
+//	the only voter promotes its successor to hand over  {1} and 2       ->  {1 2}, which 2 makes {2}
 func (v *View) NextChange() []*raftpb.ConfChangeSingle {
 	for _, id := range v.Joining {
 		if !slices.Contains(v.Voters, id) && !slices.Contains(v.Learners, id) {
@@ -71,13 +80,13 @@ func (v *View) change() []*raftpb.ConfChangeSingle {
 	if v.CountHealthy(wanted) <= len(wanted)/2 {
 		return nil // no healthy quorum would remain
 	}
-	if len(wanted) < len(v.Voters) && slices.ContainsFunc(v.Learners, func(id uint64) bool { return v.CatchingUp[id] && !v.isLeaving(id) && !v.isReplaced(id) }) {
+	if len(wanted) < len(v.Voters) && len(v.Voters) > 2 && slices.ContainsFunc(v.Learners, func(id uint64) bool { return v.CatchingUp[id] && !v.isLeaving(id) && !v.isReplaced(id) }) {
 		return nil // a learner will soon be able to take the vote
 	}
 	if len(wanted) < len(v.Voters) && v.Early && v.CountHealthy(wanted) < len(wanted) {
 		return nil // a new leader does not know yet which members are dispensable
 	}
-	if v.guesses(wanted) || v.weakens(wanted) || v.withAwayBack().weakens(wanted) {
+	if handsOver := len(wanted) == 2; !handsOver && (v.guesses(wanted) || v.weakens(wanted) || v.withAwayBack().weakens(wanted)) {
 		return nil // wait until absent members return, or the lost ones are removed
 	}
 
@@ -122,13 +131,13 @@ func (v *View) withAwayBack() *View {
 	return &o
 }
 
-// guesses reports whether the step would keep one voter and drop another although the leader has
-// heard from neither. The one that it keeps might be lost for good.
+// guesses reports whether the step would keep one voter and drop another without a substitute,
+// although the leader has heard from neither. The one that it keeps might be lost for good.
 func (v *View) guesses(wanted []uint64) bool {
 	silent := func(id uint64) bool {
 		return !v.Healthy[id] && v.SilentTicks[id] == Unheard && !v.isLeaving(id) && !v.isReplaced(id)
 	}
-	return slices.ContainsFunc(wanted, silent) &&
+	return len(wanted) < len(v.Voters) && slices.ContainsFunc(wanted, silent) &&
 		slices.ContainsFunc(v.Voters, func(id uint64) bool { return silent(id) && !slices.Contains(wanted, id) })
 }
 
@@ -174,7 +183,7 @@ func (v *View) isReplaced(id uint64) bool { return v.Replaced[id] != 0 && id != 
 // WantedVoters returns the members that should vote.
 func (v *View) WantedVoters() []uint64 {
 	// In order of preference. Among unhealthy voters, the one heard last is the most likely to
-	// return. A replaced voter comes last: it only fills up the number until its successor has
+	// return. Dead and replaced voters come last: they only fill up the number until a learner has
 	// caught up.
 	wanted := []uint64{v.Self}
 	add := func(ids []uint64, fits func(id uint64) bool) {
@@ -187,9 +196,13 @@ func (v *View) WantedVoters() []uint64 {
 	add(v.Voters, func(id uint64) bool { return v.Healthy[id] && !v.isReplaced(id) })
 	idle := slices.Clone(v.Voters)
 	slices.SortStableFunc(idle, func(a, b uint64) int { return cmp.Compare(v.SilentTicks[a], v.SilentTicks[b]) })
-	add(idle, func(id uint64) bool { return !v.Healthy[id] && !v.isReplaced(id) })
+	add(idle, func(id uint64) bool { return !v.Healthy[id] && !v.Dead[id] && !v.isReplaced(id) })
 	add(v.Learners, func(id uint64) bool { return v.Healthy[id] && !v.isReplaced(id) })
+	add(idle, func(id uint64) bool { return !v.Healthy[id] && v.Dead[id] && !v.isReplaced(id) })
 	add(v.Voters, func(id uint64) bool { return v.isReplaced(id) && !v.Healthy[v.Replaced[id]] })
+	if len(wanted) == 2 && len(v.Voters) <= 2 && v.Healthy[wanted[1]] && (v.Resigning || v.Leaving[v.Self]) {
+		return wanted // only a voter can take over
+	}
 	size := min(len(wanted), maxVoters)
 	return wanted[:size-(1-size%2)]
 }
@@ -215,7 +228,10 @@ func (v *View) MayLeave(id uint64) error {
 		return nil
 	}
 	if len(v.Voters) == 1 {
-		return errors.New("it is the only voter: add two more servers with --join first, or stop it to shut the cluster down")
+		if err := v.MayLead(0); err == nil || errors.Is(err, ErrEarly) && len(v.Learners) > 0 {
+			return err
+		}
+		return errors.New("it is the only voter, and no healthy member could take over: add a server with --join first, or stop this one to shut the cluster down")
 	}
 	after := *v
 	after.Leaving = maps.Clone(v.Leaving)
@@ -246,16 +262,23 @@ func (v *View) MayLeave(id uint64) error {
 }
 
 // MayLead returns nil if leadership can be transferred to a member (0 = any), or else the reason
-// why not.
+// why not. A learner qualifies only beside a sole voter, which then promotes it first.
 func (v *View) MayLead(id uint64) error {
+	succeeds := func(learner uint64) bool {
+		return (id == 0 || id == learner) && v.Healthy[learner] && !v.isLeaving(learner) && !v.isReplaced(learner)
+	}
 	switch {
+	case len(v.Voters) == 1 && slices.ContainsFunc(v.Learners, succeeds):
+		return nil
+	case len(v.Voters) == 1 && slices.Contains(v.Learners, id) && v.Early:
+		return ErrEarly
 	case v.Early && (id == 0 && v.CountHealthy(v.Voters) < 2 || slices.Contains(v.Voters, id) && !v.Healthy[id]):
 		return ErrEarly
 	case id == 0 && v.CountHealthy(v.Voters) < 2:
 		return errors.New("no other member could lead: no other voter is healthy")
 	case id == 0:
 		return nil
-	case !slices.Contains(v.Voters, id):
+	case !slices.Contains(v.Voters, id) && (len(v.Voters) > 1 || v.Healthy[id]):
 		return errors.New("it is a learner, so it cannot lead")
 	case !v.Healthy[id]:
 		return errors.New("it is unreachable, or has not caught up with the log yet")

@@ -36,7 +36,7 @@ func stops(voters []uint64, works map[uint64]bool) (n int) {
 func TestNeverWeakens(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		s := &View{Self: 1, Healthy: map[uint64]bool{1: true}, Leaving: map[uint64]bool{}, Replaced: map[uint64]uint64{}, CatchingUp: map[uint64]bool{}}
-		s.Voters = []uint64{1}
+		s.Voters, s.Dead = []uint64{1}, map[uint64]bool{}
 		for id := uint64(2); id <= 8; id++ {
 			switch rapid.IntRange(0, 4).Draw(t, "role") {
 			case 0, 1:
@@ -51,6 +51,7 @@ func TestNeverWeakens(t *testing.T) {
 			}
 			s.Healthy[id] = rapid.IntRange(0, 3).Draw(t, "works") > 0
 			s.CatchingUp[id] = slices.Contains(s.Learners, id) && !s.Healthy[id] && rapid.Bool().Draw(t, "comes")
+			s.Dead[id] = !s.Healthy[id] && rapid.Bool().Draw(t, "dead")
 			switch rapid.IntRange(0, 9).Draw(t, "fate") {
 			case 0:
 				s.Leaving[id], s.CatchingUp[id] = true, false
