@@ -80,5 +80,5 @@ func (w *World) watchLeader() {
 // well says whether a server runs, and has a disk that can be written.
 func (s *server) well() bool {
 	now := s.w.sim.Now()
-	return s.up && s.stalled <= now && s.disks.slowUntil <= now && !s.disk.Limited()
+	return s.up && s.stalled <= now && s.disks.slowUntil <= now && s.disks.latency() == 0 && !s.disk.Limited()
 }

@@ -26,11 +26,14 @@ type membersChecker struct {
 	had     map[uint64]uint64        // and the last log position that was in it
 	now     time.Duration
 	removed map[uint64]bool
+	asked   map[uint64]bool // an operator has asked for their removal
 	seen    *dlmv1.Members
+
+	sole, soleUntil uint64 // the last sole voter that promoted a successor, and the position that did so
 }
 
 func newMembersChecker(w watcher) *membersChecker {
-	return &membersChecker{w: w, gone: map[uint64]time.Duration{}, had: map[uint64]uint64{}, removed: map[uint64]bool{}}
+	return &membersChecker{w: w, gone: map[uint64]time.Duration{}, had: map[uint64]uint64{}, removed: map[uint64]bool{}, asked: map[uint64]bool{}}
 }
 
 // lost notes that the directory of a member is no more, in which the log ended at a position.
@@ -76,7 +79,7 @@ func (m *membersChecker) look(now time.Duration, applied uint64, conf *raftpb.Co
 	if m.conf != nil {
 		m.w.checked("G5 members")
 		before, after := m.fatal(m.conf), m.fatal(conf)
-		if least := m.least(conf); after > max(before, least) {
+		if least := m.least(conf); after > max(before, least) && !m.handsOver(conf) {
 			m.w.fail("G5", "by position %d the group becomes one that any of %d failures stops, and %d would have before: {%v} after {%v}", applied, after, before, conf, m.conf)
 		}
 	}
@@ -85,6 +88,19 @@ func (m *membersChecker) look(now time.Duration, applied uint64, conf *raftpb.Co
 	}
 	m.conf = conf
 	return true
+}
+
+// handsOver says whether conf has a second voter because the only one is to be removed.
+func (m *membersChecker) handsOver(conf *raftpb.ConfState) bool {
+	if len(conf.GetVoters()) != 2 {
+		return false
+	}
+	if len(m.conf.GetVoters()) == 1 && m.asked[m.conf.GetVoters()[0]] {
+		m.w.checked("G5 sole voter hands over")
+		m.sole, m.soleUntil = m.conf.GetVoters()[0], m.applied
+		return true
+	}
+	return slices.Equal(conf.GetVoters(), m.conf.GetVoters())
 }
 
 func sameMembers(a, b *raftpb.ConfState) bool {
@@ -169,6 +185,9 @@ func (m *membersChecker) majority(index uint64, durable []uint64) bool {
 			return m.had[id] >= index
 		}
 		return durable[serverOf(id)] >= index
+	}
+	if index <= m.soleUntil && has(m.sole) { // that change has no joint phase
+		return true
 	}
 	return m.conf == nil || slices.ContainsFunc(halves(m.conf), func(voters []uint64) bool { return most(voters, has) })
 }

@@ -19,6 +19,7 @@ func (w *World) strike(f *plan.Fault) {
 	w.mark("fault: "+string(f.Kind), uint64(f.Client+1), uint64(f.For), b2u(f.Power))
 	w.count("fault " + string(f.Kind))
 	w.scribe.fault(s, f)
+	w.placement.struck(w.sim.Now(), f)
 	var c *client
 	if f.Client >= 0 && f.Client < len(w.clients) {
 		c = w.clients[f.Client]
@@ -200,6 +201,7 @@ func (w *World) heal() {
 	if len(w.servers) > 1 {
 		w.elections.look()
 	}
+	w.staySlow()
 	w.stayApart()
 	w.settle()
 }

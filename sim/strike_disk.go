@@ -23,6 +23,11 @@ type diskFaults struct {
 	openings  int           // recoveries that succeeded
 	slowTask  time.Duration // when the last of the tasks that take longer will have ended, about
 
+	degraded      time.Duration // what each task takes longer
+	degradedUntil time.Duration
+	writes        int // to the log
+	quickWrites   int // since the last one that a fault made slow
+
 	fullUntil time.Duration // of the newest FaultFull
 	fullSoon  *plan.Fault   // strikes before the next file task with a write
 	limited   time.Duration // when the room was limited last
@@ -50,6 +55,8 @@ func (d *diskFaults) strike(f *plan.Fault) {
 		disk.FailRead(f.Operations)
 	case plan.FaultSlow:
 		d.slowUntil = max(d.slowUntil, d.w.sim.Now()+f.For)
+	case plan.FaultDegraded:
+		d.degraded, d.degradedUntil = f.Latency, d.w.sim.Now()+f.For
 	case plan.FaultFull:
 		if f.Fills != plan.FillsNow {
 			d.fullSoon = f
@@ -66,21 +73,42 @@ func (d *diskFaults) heal() {
 	disk.FailSync(-1)
 	disk.FailWrite(-1)
 	disk.FailRead(-1)
-	d.slowUntil, d.fullUntil, d.fullSoon = 0, 0, nil
+	d.slowUntil, d.degradedUntil, d.fullUntil, d.fullSoon = 0, 0, 0, nil
 	d.w.healedFrom = max(d.w.healedFrom, d.slowTask) // one of them may be under way
 	d.roomAgain()
 }
 
-// slow is what a task takes longer now.
-func (d *diskFaults) slow(r *netsim.RNG) time.Duration {
-	if d.w.sim.Now() >= d.slowUntil {
+// latency is what a degraded disk adds to each task now.
+func (d *diskFaults) latency() time.Duration {
+	if d.w.sim.Now() >= d.degradedUntil {
 		return 0
 	}
-	d.w.count("slow disk task")
-	longer := r.Between(0, time.Second)
-	d.slowTask = max(d.slowTask, d.w.sim.Now()+longer)
+	return d.degraded
+}
+
+// slow is what a task takes longer now.
+func (d *diskFaults) slow(r *netsim.RNG) time.Duration {
+	longer := d.latency()
+	if d.w.sim.Now() < d.slowUntil {
+		d.w.count("slow disk task")
+		longer += r.Between(0, time.Second)
+	}
+	if longer > 0 {
+		d.slowTask = max(d.slowTask, d.w.sim.Now()+longer)
+	}
 	return longer
 }
+
+// wrote counts a write to the log.
+func (d *diskFaults) wrote(took time.Duration) {
+	d.writes++
+	if d.quickWrites++; took > busyDisks {
+		d.quickWrites = 0
+	}
+}
+
+// knownQuick says whether the disk's recent writes give the servers no reason to think it slow.
+func (d *diskFaults) knownQuick() bool { return d.quickWrites >= 5 }
 
 // inForce takes the term of the newest applied entry, and whether the server leads in it.
 func (d *diskFaults) inForce(term uint64, leads bool) {

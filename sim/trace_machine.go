@@ -57,7 +57,7 @@ func (s *scribe) fault(v *server, f *plan.Fault) {
 			e.Lane = clientLane(f.Client)
 		}
 		e.Text += fmt.Sprintf(", timers go by %+d ppm", f.Slew())
-	case plan.FaultDiskCrash, plan.FaultSync, plan.FaultWrite, plan.FaultRead, plan.FaultSlow, plan.FaultFull, plan.FaultRot, plan.FaultStray, plan.FaultStale:
+	case plan.FaultDiskCrash, plan.FaultSync, plan.FaultWrite, plan.FaultRead, plan.FaultSlow, plan.FaultDegraded, plan.FaultFull, plan.FaultRot, plan.FaultStray, plan.FaultStale:
 		e.Lane = diskLane(v.id)
 	}
 	switch f.Kind {
@@ -71,6 +71,9 @@ func (s *scribe) fault(v *server, f *plan.Fault) {
 				e.Text += fmt.Sprintf(" server %d", o.id)
 			}
 		}
+	case plan.FaultDegraded:
+		e.Until = f.At + f.For
+		e.Text += ", " + ms(f.Latency) + " per task, for " + ms(f.For)
 	case plan.FaultClog, plan.FaultSlow, plan.FaultFull:
 		e.Until = f.At + f.For
 		e.Text += ", for " + ms(f.For)

@@ -66,6 +66,8 @@ type World struct {
 
 	geography plan.Geography // in force now
 
+	placement placementChecker
+
 	failover bool // a leader is being killed that others replace
 	healed   bool
 	healedAt uint64 // the first log position after it, 0 as long as servers that join or leave keep clients from what they are promised
@@ -98,6 +100,7 @@ func New(p plan.Plan, rec *Recorder) *World {
 	w.group = check.NewGroupChecker(reporter{w}, p.Config.Members())
 	w.leading = leaderWatch{w: w, servers: p.Config.Members()}
 	w.members = newMembersChecker(w)
+	w.placement.w = w
 	if p.Config.Grows {
 		w.group.Majority = w.members.majority
 		w.leading.quorum = func(set int) bool { return w.members.quorum(set, w.knownMembers) }
@@ -186,6 +189,7 @@ func (w *World) Run() error {
 		w.sim.At(f.At, func() { w.strike(f) })
 	}
 	w.watchLeader()
+	w.watchPlacement()
 	w.runUntil(w.plan.Config.Faulty, nil)
 	w.heal()
 	if w.failure != nil {

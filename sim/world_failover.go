@@ -104,6 +104,9 @@ func (w *World) exits(s *server, how exit, back time.Duration) {
 		s.stall(max(back, 2*w.succession(how)))
 		w.healedFrom = s.stalled // its clients give it up
 	case exitDisk:
+		if slices.ContainsFunc(w.servers, func(o *server) bool { return !o.disks.knownQuick() }) {
+			return // a stall takes longer to stand out from slow writes
+		}
 		w.guarded.only(survivesFailover)
 		s.stuck, s.stuckAt = w.sim.Now()+max(back, 2*w.succession(how)), 0
 		w.healedFrom = s.stuck
@@ -204,4 +207,37 @@ func (g *sessionGuard) only(ttl time.Duration) {
 		}
 	}
 	g.world.checks["L4 failover"] += len(g.safe)
+}
+
+// staySlow slows down all disks of a healed cluster alike. That is no reason for an election, and
+// the death of the leader is a reason for only one (L5).
+func (w *World) staySlow() {
+	latency := w.plan.Config.CalmLatency
+	quiet := func() bool {
+		return w.elections.watching() && w.calm() && !slices.ContainsFunc(w.servers, func(s *server) bool { return s.log != nil })
+	}
+	if latency == 0 || len(w.servers) == 1 || !w.runUntil(w.sim.Now()+15*time.Second, quiet) {
+		return
+	}
+	enough := make([]int, len(w.servers))
+	for i, s := range w.servers {
+		s.disks.degraded, s.disks.degradedUntil, enough[i] = latency, w.sim.Now()+time.Hour, s.disks.writes+5
+	}
+	measured := w.runUntil(w.sim.Now()+20*time.Second, func() bool {
+		return !slices.ContainsFunc(w.servers, func(s *server) bool { return s.disks.writes < enough[s.id] })
+	})
+	if s := w.leader(); measured && s != nil && w.elections.watching() && w.allUp() {
+		w.count("a leader dies while all disks are slow")
+		w.elections.expectOne(s)
+		s.end(false, nil)
+		most := 2*time.Second + 12*latency + 8*w.geography.Longest()
+		if !w.runUntil(w.sim.Now()+most, func() bool { return w.leader() != nil }) && w.elections.most != 0 {
+			w.fail("L5", "nobody leads %v after the leader died, on disks that take %v", most, latency)
+		}
+		s.start(nil)
+	}
+	for _, s := range w.servers {
+		s.disks.heal()
+	}
+	w.runUntil(w.healedFrom+2*latency, nil)
 }

@@ -175,7 +175,7 @@ func (w *World) remove(s *server, member uint64, f *plan.Fault) {
 	if w.healed || s.member() != member || !w.enrolled[s.id].has || w.members.removed[member] {
 		return
 	}
-	w.removing[s.id] = f
+	w.removing[s.id], w.members.asked[member] = f, true
 	if leader := w.leader(); leader != nil {
 		leader.deliver(func(now time.Duration) { leader.node.Remove(now, member) })
 	}

@@ -65,6 +65,8 @@ type server struct {
 	stuckAt  time.Duration // when a task for the log began meanwhile
 	logDue   time.Duration // when the latest task for the log ends
 
+	downSince time.Duration // when its process ended last
+
 	disks   *diskFaults
 	images  imageChecker
 	backups *backups
@@ -197,6 +199,7 @@ func (s *server) end(power bool, why *plan.Fault) {
 	s.w.scribe.down(s.lane, downNames[power], why, "the server is down: "+downNames[power])
 	s.tasks.drop()
 	s.images.down()
+	s.downSince = s.w.sim.Now()
 	s.dies()
 	s.node, s.store, s.log, s.file, s.crashAt = nil, nil, nil, nil, nil
 	s.accepted, s.view, s.lines, s.off = nil, relay.View{}, nil, power
@@ -358,8 +361,11 @@ func (s *server) startLog(t *replica.LogTask) {
 		s.maybeDiskCrash(d)
 	}
 	var res replica.LogResult
+	began := s.w.sim.Now()
 	s.tasks.start(true, d, func() { res = t.Run(s.store) }, func() {
 		s.log = nil
+		res.Took = s.w.sim.Now() - began
+		s.disks.wrote(res.Took)
 		s.w.scribe.diskDone(s, task, "log", res.Err())
 		if _, last := t.Indexes(); last > 0 && res.Wrote() {
 			s.w.group.Synced(s.id, last)

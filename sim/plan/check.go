@@ -27,6 +27,7 @@ var faultKinds = []FaultKind{
 	FaultServerCrash, FaultCrashLoop, FaultDiskCrash, FaultServerStall, FaultSync, FaultWrite, FaultClientCrash,
 	FaultClientStall, FaultCut, FaultIsolate, FaultClog, FaultReset, FaultRate, FaultSlew, FaultClientStop, FaultBackup, FaultRot, FaultStray, FaultStale, FaultRead,
 	FaultSlow, FaultFull, FaultPeersCut, FaultPeersClog, FaultJoin, FaultWipe, FaultRemove, FaultFlip, FaultPutBack, FaultServerStop,
+	FaultDegraded,
 }
 
 // Check says what is wrong with a plan that was not drawn here but written by hand or by another version.
@@ -74,6 +75,7 @@ func (c *Config) check() error {
 		{"DiskMin", c.DiskMin},
 		{"DiskMax", c.DiskMax},
 		{"DiskSlow", c.DiskSlow},
+		{"CalmLatency", c.CalmLatency},
 		{"GapMax", c.GapMax},
 		{"AttemptTimeout", c.AttemptTimeout},
 		{"BackoffMin", c.BackoffMin},
@@ -242,6 +244,9 @@ func (f *Fault) check(c *Config) error {
 		return err
 	}
 	if err := within("Down", f.Down, 0, maxDuration); err != nil {
+		return err
+	}
+	if err := within("Latency", f.Latency, 0, maxDuration); err != nil {
 		return err
 	}
 	if err := within("Member", f.Member, TheLeader, c.Members()-1); err != nil {

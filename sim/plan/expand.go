@@ -35,6 +35,9 @@ func Expand(seed uint64) Plan {
 	if r := from(StreamRot); p.Config.Members() > 1 && !p.Config.Grows && r.Chance(150_000) {
 		rotFiles(r, &p, p.Config.Faulty/4)
 	}
+	if p.Config.Members() > 1 {
+		drawPlacement(from(StreamPlacement), &p)
+	}
 	if r := from(StreamQuiet); !p.Config.Grows && r.Chance(quietShare(&p.Config)) { // last, because it replaces the plan
 		drawQuiet(r, &p)
 	}

@@ -60,6 +60,9 @@ const (
 	FaultFull  FaultKind = "disk-full"       // only Free bytes are left, for For, from when Fills says
 )
 
+// FaultDegraded makes every task of Member's disk take Latency longer, for For, as on a throttled volume.
+const FaultDegraded FaultKind = "degraded-disk"
+
 // CrashPoint is where in its work the server dies. The zero value is wherever it happens to be.
 type CrashPoint string
 
@@ -152,6 +155,8 @@ type Fault struct {
 	Fills  Filling `json:",omitempty"`
 	Free   int     `json:",omitempty"`
 	Writes int     `json:",omitempty"`
+	// Latency is what a degraded disk adds to each task.
+	Latency time.Duration `json:",omitempty"`
 	// Which draws the place of damage.
 	Which uint64 `json:",omitempty"`
 }

@@ -52,6 +52,8 @@ type Config struct {
 	CalmResets time.Duration `json:",omitempty"`
 	// CalmKills: whichever server leads dies about so often for some time after all is healed. 0 = never; at least calmKillsLeast.
 	CalmKills time.Duration `json:",omitempty"`
+	// CalmLatency: all disks take this much longer for some time after all is healed, and then the leader dies. 0 = they do not.
+	CalmLatency time.Duration `json:",omitempty"`
 	// BrokenPulls: a server dies in most of its first so many tries to pull the state of another one, as long as faults strike.
 	BrokenPulls int `json:",omitempty"`
 	// DiskMin and DiskMax bound how long a task takes on the disk (a tail reaches DiskSlow).

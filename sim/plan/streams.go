@@ -32,4 +32,5 @@ const (
 	StreamGeography
 	StreamRot
 	StreamQuiet
+	StreamPlacement
 )

@@ -1,0 +1,123 @@
+package plan
+
+import (
+	"slices"
+	"time"
+
+	"dlm/netsim"
+)
+
+// drawPlacement gives some plans of a cluster a reason to move leadership or a vote, or a false one.
+// Half of them get nothing else that befalls servers, because only then is it certain where both
+// belong.
+func drawPlacement(r Chooser, p *Plan) {
+	if !r.Chance(240_000) {
+		return
+	}
+	c := &p.Config
+	from := r.Between(time.Second, 4*time.Second)
+	if c.Grows {
+		from += 3 * time.Second // the others join first
+	}
+	if r.Chance(500_000) {
+		steady(r, p, from)
+	}
+	shapes := []func(Chooser, *Plan, time.Duration){degradeOne, degradeAll, degradeLeaders, fillOne}
+	if c.Grows {
+		shapes = append(shapes, outliveVoter, outliveVoter, outliveVoter, removeLeaders)
+	}
+	netsim.Pick(r, shapes...)(r, p, from)
+}
+
+// steady removes all faults of servers and between them, and adds a client that locks from the given
+// time on.
+func steady(r Chooser, p *Plan, from time.Duration) {
+	c := &p.Config
+	c.Faulty, c.DiskSlow, c.ClocksBeyondRho, c.BrokenPulls = from+r.Between(20*time.Second, 25*time.Second), 0, false, 0
+	c.Peers = netsim.Faults{DelayMin: c.Peers.DelayMin, DelayMax: c.Peers.DelayMax, InOrder: true}
+	c.SnapshotBytes = 64 << 10 // or a slow follower would keep restarting from snapshots
+	p.Faults = slices.DeleteFunc(p.Faults, func(f Fault) bool { return !f.Kind.OfClients() && f.Kind != FaultJoin })
+	for i := range p.Faults {
+		if f := &p.Faults[i]; f.Kind == FaultJoin {
+			f.At = min(f.At, time.Second)
+		}
+	}
+	a := Actor{Client: r.IntN(c.Clients), Start: from}
+	r.Times(80, 100, func(r Chooser) {
+		a.Ops = append(a.Ops, Op{Kind: OpLock, Lock: "lock-1", File: "file-1", Think: r.Between(0, 400*time.Millisecond), Deadline: 5 * time.Second})
+	})
+	p.Actors = append(p.Actors, a)
+}
+
+// OfClients says whether a kind of fault leaves the servers and the links between them alone.
+func (k FaultKind) OfClients() bool {
+	return slices.Contains([]FaultKind{FaultClientCrash, FaultClientStall, FaultClientStop, FaultCut, FaultIsolate, FaultClog, FaultReset}, k)
+}
+
+func drawLatency(r Chooser) time.Duration {
+	return r.Between(60*time.Millisecond, netsim.Pick(r, 300*time.Millisecond, 1200*time.Millisecond))
+}
+
+// degradeOne slows one disk down for good, mostly the leader's.
+func degradeOne(r Chooser, p *Plan, from time.Duration) {
+	member := netsim.Pick(r, TheLeader, TheLeader, r.IntN(p.Config.Servers))
+	p.Faults = append(p.Faults, Fault{At: from, Kind: FaultDegraded, Member: member, For: p.Config.Faulty, Latency: drawLatency(r)})
+}
+
+// degradeAll slows all disks down by about as much, as when the storage under them is overloaded.
+func degradeAll(r Chooser, p *Plan, from time.Duration) {
+	latency := max(drawLatency(r), drawLatency(r))
+	if p.Config.Geography.Bandwidth != ThinLink {
+		p.Config.CalmLatency = latency
+	}
+	for member := range p.Config.Servers {
+		p.Faults = append(p.Faults, Fault{
+			At: from, Kind: FaultDegraded, Member: member, For: p.Config.Faulty, Latency: r.Between(latency*4/5, latency),
+		})
+	}
+}
+
+// degradeLeaders slows down the disk of whoever leads, again and again, as when leading is the cause.
+func degradeLeaders(r Chooser, p *Plan, from time.Duration) {
+	latency, every := r.Between(60*time.Millisecond, 250*time.Millisecond), r.Between(6*time.Second, 8*time.Second)
+	for at := from; at < p.Config.Faulty; at += every {
+		p.Faults = append(p.Faults, Fault{At: at, Kind: FaultDegraded, Member: TheLeader, For: every, Latency: latency})
+	}
+}
+
+// fillOne has another program fill a disk for good, while no client appends.
+func fillOne(r Chooser, p *Plan, from time.Duration) {
+	c := &p.Config
+	for _, a := range p.Actors {
+		for i := range a.Ops {
+			a.Ops[i].Steps = 0
+		}
+	}
+	if r.Chance(500_000) { // the log lasts, so no write fails
+		c.SegmentBytes, c.ReserveBytes, c.SnapshotBytes, c.CompareEvery = 1<<20, 2<<20, 1<<20, time.Hour
+		p.Faults = slices.DeleteFunc(p.Faults, func(f Fault) bool { return f.Kind == FaultFlip || f.Kind == FaultFull })
+	}
+	p.Faults = append(p.Faults, Fault{
+		At: from, Kind: FaultFull, Member: netsim.Pick(r, TheLeader, r.IntN(c.Servers)), For: c.Faulty, Free: r.IntN(4 << 10), Which: 1,
+	})
+}
+
+// outliveVoter adds a spare, and keeps a server down for a long time, or only for a restart.
+func outliveVoter(r Chooser, p *Plan, from time.Duration) {
+	c := &p.Config
+	p.Faults = append(p.Faults, Fault{At: r.Between(2*time.Second, from+5*time.Second), Kind: FaultJoin, Member: c.Servers})
+	down := netsim.Pick(r, 4*time.Second, 28*time.Second, 28*time.Second, 28*time.Second)
+	p.Faults = append(p.Faults, Fault{At: from, Kind: FaultServerCrash, Member: drawMember(r, c.Servers), Power: r.Chance(500_000), Down: down})
+	c.Servers++
+	c.Faulty = max(c.Faulty, from+down)
+}
+
+// removeLeaders shrinks the cluster by removing whoever leads, down to the last server.
+func removeLeaders(r Chooser, p *Plan, from time.Duration) {
+	c := &p.Config
+	c.Faulty = max(c.Faulty, from+time.Duration(c.Servers)*3*time.Second)
+	for range c.Servers - 1 {
+		p.Faults = append(p.Faults, Fault{At: from, Kind: FaultRemove, Member: TheLeader, For: c.Faulty - from})
+		from += r.Between(time.Second, 3*time.Second)
+	}
+}
