@@ -11,7 +11,7 @@ import (
 func (s *Server) logRepair(r replica.Repair) {
 	args := []any{"file", r.File, "offset", r.Offset, "bytes", r.Bytes}
 	if r.Source == 0 {
-		s.corrupt.Warn(s.opts.Logger, "a stored file is damaged and cannot be repaired: "+r.Verdict, append(args, "error", r.Cause)...)
+		s.corrupt.Warn(s.opts.Logger, "a stored file is damaged and cannot be repaired", append(args, "error", r.Err)...)
 		return
 	}
 	s.repaired.Warn(s.opts.Logger, "repaired a damaged file from another member: check this server's disk", append(args, "member", fmt.Sprintf("%016x", r.Source))...)

@@ -187,7 +187,7 @@ func hintFor(err error, code int) string {
 	case errors.Is(err, client.ErrNotFound):
 		return "Run 'dlm locks', 'dlm sessions' or 'dlm files' to see what exists."
 	case errors.Is(err, client.ErrDamaged):
-		return "Stop the affected server and run 'dlm debug wal' on its data directory to locate the corruption."
+		return "Start any members that are down, and try again. If none has an intact copy, delete the file and append it again from a backup."
 	case errors.As(err, &refused) && refused.Reason == dlmv1.Reason_REASON_LOCK_REVOKED:
 		return "Stop the work that the lock protects, then run 'dlm release'. The next holder is waiting for that."
 	case errors.Is(err, client.ErrLost):

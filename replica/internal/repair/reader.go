@@ -12,11 +12,18 @@ const maxRun = 64 * wal.BlockSize
 // Fault is a run of corrupt blocks in a data file.
 type Fault struct {
 	File, Offset, Bytes uint64
-	Err                 error // what the store says about the first block
+	Err                 *wal.DamageError // what the store says about the first block
 }
 
 func (f *Fault) is(other *Fault) bool {
 	return other != nil && f.File == other.File && f.Offset == other.Offset
+}
+
+// unrepaired replaces the store's advice to rejoin, which helps only if another member has the blocks.
+func (f *Fault) unrepaired(verdict string) error {
+	err := *f.Err
+	err.Advice = verdict + "; see docs/recovery.md"
+	return &err
 }
 
 // Reader reads data files for a job that is run again after each repair. The zero value is ready.
@@ -35,14 +42,14 @@ func (r *Reader) Detail() string {
 	if r.verdict == "" || !r.fault.is(r.tried) {
 		return r.fault.Err.Error()
 	}
-	return r.verdict + ": " + r.fault.Err.Error()
+	return r.fault.unrepaired(r.verdict).Error()
 }
 
 // Read is wal.Store.ReadFile, except that corruption is no error. It returns the bytes before the
 // first corrupt block, and records the fault.
 func (r *Reader) Read(s *wal.Store, f wal.FileSums, offset, n uint64) ([]byte, error) {
 	data, err := s.ReadFile(f.ID, f.Length, f.TailCRC, offset, n)
-	if !isDamage(err) {
+	if damageIn(err) == nil {
 		return data, err
 	}
 	// An I/O error does not say which block is bad, and no error says how many are.
@@ -51,14 +58,14 @@ func (r *Reader) Read(s *wal.Store, f wal.FileSums, offset, n uint64) ([]byte, e
 		start := at / wal.BlockSize * wal.BlockSize
 		next := min(start+wal.BlockSize, f.Length)
 		block, err := s.ReadFile(f.ID, f.Length, f.TailCRC, at, min(next, end)-at)
-		if err != nil && !isDamage(err) {
+		if err != nil && damageIn(err) == nil {
 			return nil, err
 		}
 		if err == nil && fault != nil {
 			break
 		}
 		if err != nil && fault == nil {
-			fault = &Fault{File: f.ID, Offset: start, Err: err}
+			fault = &Fault{File: f.ID, Offset: start, Err: damageIn(err)}
 		}
 		if fault != nil {
 			fault.Bytes = next - fault.Offset
@@ -71,4 +78,7 @@ func (r *Reader) Read(s *wal.Store, f wal.FileSums, offset, n uint64) ([]byte, e
 	return data, nil
 }
 
-func isDamage(err error) bool { return errors.As(err, new(*wal.DamageError)) }
+func damageIn(err error) *wal.DamageError {
+	damage, _ := errors.AsType[*wal.DamageError](err)
+	return damage
+}

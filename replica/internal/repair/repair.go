@@ -34,8 +34,7 @@ type Outcome struct {
 	File          string // its name
 	Offset, Bytes uint64 // the blocks that were replaced, or that remain corrupt
 	Source        uint64 // the member that supplied them; 0 if the repair failed
-	Verdict       string // why it failed
-	Cause         error  // the corruption
+	Err           error  // the corruption, and why it remains; nil if it was repaired
 }
 
 // Pull is a request to send.
@@ -113,7 +112,7 @@ func (r *Repairer) Poll(now time.Duration, others []uint64) (pulls []Pull) {
 		}
 		open := slices.DeleteFunc(slices.Clone(others), func(id uint64) bool { return x.refused[id] >= refusals })
 		if len(open) == 0 || x.asked && now >= x.began+patience {
-			r.end(x, Outcome{Bytes: x.fault.Bytes, Verdict: verdict(len(others), len(open))})
+			r.fail(x, verdict(len(others), len(open)))
 			i--
 			continue
 		}
@@ -197,21 +196,24 @@ func (r *Repairer) Written(w *Write) {
 		x.refused[w.source]++
 		return
 	}
+	r.Repaired += (uint64(len(w.data)) + wal.BlockSize - 1) / wal.BlockSize
 	r.end(x, Outcome{Bytes: uint64(len(w.data)), Source: w.source})
+}
+
+func (r *Repairer) fail(x *repair, verdict string) {
+	r.Failed++
+	for _, w := range x.waiters {
+		w.reader.verdict = verdict
+	}
+	r.end(x, Outcome{Bytes: x.fault.Bytes, Err: x.fault.unrepaired(verdict)})
 }
 
 func (r *Repairer) end(x *repair, o Outcome) {
 	r.repairs = slices.DeleteFunc(r.repairs, func(other *repair) bool { return other == x })
-	if o.Source == 0 {
-		r.Failed++
-	} else {
-		r.Repaired += (o.Bytes + wal.BlockSize - 1) / wal.BlockSize
-	}
-	if o.File, o.Offset, o.Cause = x.file.Name, x.fault.Offset, x.fault.Err; r.Observe != nil {
+	if o.File, o.Offset = x.file.Name, x.fault.Offset; r.Observe != nil {
 		r.Observe(o)
 	}
 	for _, w := range x.waiters {
-		w.reader.verdict = o.Verdict
 		w.resume()
 	}
 }
