@@ -15,6 +15,10 @@ import (
 // (Jacobson, Congestion Avoidance and Control, 1988), with the time that is spent in queues as the sign, as in Vegas (Brakmo and
 // Peterson, 1995). What is held back has no sequence and costs the server nothing; if its caller gives up, that was all.
 //
+// Late answers may also come from a slow disk or a long path, where holding back only adds delay. A few requests share one write,
+// so they cause no queue: the time that they take is the base that more of them are measured by, and only a refusal lowers the
+// limit below a few.
+//
 // Of those whose callers wait until a deadline the newest goes first: its caller will wait the longest, while the oldest first
 // would be answered just when it is too late, each of them. Those without a deadline go in order, turn by turn with the others.
 //
@@ -28,6 +32,7 @@ type congestion struct {
 	cut       time.Duration // when the limit fell last, or was last exceeded after that: what was sent before tells nothing about it
 	round     round
 	fastest   time.Duration // answer on this connection
+	base      time.Duration // mean of the last round with few requests
 	patient   []*request    // held back, without a deadline, in order of coming; those that have ended are skipped
 	hurried   []*request    // likewise, with a deadline
 	turn      bool          // of the hurried
@@ -36,6 +41,9 @@ type congestion struct {
 
 // restShare: for this part of the attempt timeout a request may rest in the server's queues.
 const restShare = 14
+
+// few is how many requests may be under way however late the answers are.
+func (c *congestion) few() int { return c.free / 16 }
 
 // limited: is it a request that is held back when the server has too much to do?
 func (r *request) limited() bool {
@@ -134,7 +142,9 @@ func (e *Engine) landed(r *request) {
 }
 
 // connected begins to watch another connection. The limit stays: the server may be the same.
-func (c *congestion) connected(now time.Duration) { c.fastest, c.round = 0, round{began: now} }
+func (c *congestion) connected(now time.Duration) {
+	c.fastest, c.base, c.round = 0, 0, round{began: now}
+}
 
 // refusedAsOverloaded takes the surest sign of congestion, from an attempt that was made at the given time.
 func (e *Engine) refusedAsOverloaded(now, attempt time.Duration) {
@@ -181,15 +191,21 @@ func (e *Engine) endRound(now time.Duration) {
 	if c.round.answers == 0 || now-c.round.began < rest {
 		return
 	}
-	mean, most := c.round.took/c.round.answers, rest+min(c.fastest, rest)
+	mean := c.round.took / c.round.answers
+	if c.round.peak <= c.few() || mean < c.base/2 {
+		c.base = mean
+	}
+	most := max(rest+min(c.fastest, rest), c.base*5/4)
 	switch {
 	case mean > most:
 		// By Little's law that many would have taken just as long as they may. But a round is no law.
+		least := min(c.limit, c.few())
 		c.fall(now, min(max(most, mean/2), mean*7/8), mean)
+		c.limit = max(c.limit, least)
 		return
 	case !c.round.pressed:
 		c.limit = max(c.limit, c.free)
-	case mean < most/2:
+	case mean < most/2, mean <= c.base && c.limit >= c.few():
 		c.limit += 1 + c.limit/4
 	default:
 		c.limit += 1 + c.limit/16

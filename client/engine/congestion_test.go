@@ -142,15 +142,16 @@ func TestSentIsNotCalledHeldBack(t *testing.T) {
 	}
 }
 
-// limitAfter is the limit after some rounds with as many calls as may be under way, each answered after the given time.
-func (s *script) limitAfter(rounds int, took time.Duration) int {
+// limitAfter is the limit after some rounds with as many calls as may be under way, each answered after the given time, plus some for
+// each call.
+func (s *script) limitAfter(rounds int, took, each time.Duration) int {
 	id := uint64(7)
 	for range rounds {
 		for s.e.calls.size < 4096 {
 			s.e.Lock(s.now, 0, id, acquire(time.Duration(s.e.calls.serial).String()))
 		}
 		_, all := s.asked()
-		s.now += took
+		s.now += took + each*time.Duration(len(all))
 		frame := &dlmv1.ServerFrame{}
 		for _, r := range all {
 			frame.Answers = append(frame.Answers, &dlmv1.Answer{
@@ -166,20 +167,35 @@ func TestLimitFollowsTheServer(t *testing.T) {
 	s := newScript(t, Config{UnderWay: 512})
 	s.open()
 	s.e.sessions[7].window = 4096
-	if n := s.limitAfter(20, 10*time.Millisecond); n <= 512 {
+	if n := s.limitAfter(20, 10*time.Millisecond, 0); n <= 512 {
 		t.Errorf("%d may be under way of a fast server, want more than at first", n)
 	}
 	before := s.e.congestion.limit
-	if n := s.limitAfter(20, 400*time.Millisecond); n > before/4 || n < 2 {
+	if n := s.limitAfter(20, 10*time.Millisecond, 2*time.Millisecond); n > before/4 || n < 2 {
 		t.Errorf("%d may be under way of a slow server, %d of a fast one", n, before)
 	}
 	slow := s.e.congestion.limit
-	if n := s.limitAfter(300, 10*time.Millisecond); n < 4*slow {
+	if n := s.limitAfter(300, 10*time.Millisecond, 0); n < 4*slow {
 		t.Errorf("%d may be under way when the server is fast again, it was %d", n, slow)
 	}
 	r, _ := s.asked()
 	if len(r) == 0 {
 		t.Fatal("nothing is asked for")
+	}
+}
+
+// Answers that are late however few are asked for come from a slow disk or from far away.
+func TestSlowIsNotOverloaded(t *testing.T) {
+	s := newScript(t, Config{UnderWay: 1024})
+	s.open()
+	s.e.sessions[7].window = 4096
+	s.limitAfter(3, time.Millisecond, 0)
+	least := s.e.congestion.limit
+	for range 35 {
+		least = min(least, s.limitAfter(1, 400*time.Millisecond, 0))
+	}
+	if n := s.e.congestion.limit; least < 64 || n < 1024 {
+		t.Errorf("the limit fell to %d, and is %d in the end", least, n)
 	}
 }
 
