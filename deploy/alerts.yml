@@ -36,7 +36,19 @@ groups:
         for: 1m
         labels: {severity: page}
         annotations:
-          summary: "{{ $labels.instance }} is rejecting requests because its disk is nearly full"
+          summary: "{{ $labels.instance }} is short of disk space, and rejects requests while it leads"
+          description: Free some space. The leader hands over to another member only while a majority has enough.
+      - alert: LockServerDiskIsStalled
+        expr: dlm_disk_sync_seconds > 10
+        labels: {severity: page}
+        annotations:
+          summary: "{{ $labels.instance }} has been waiting {{ $value | humanizeDuration }} for its disk"
+      - alert: LockLeaderLeftItsDisk
+        expr: increase(dlm_disk_transfers_total{reason="slow"}[30m]) > 0
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ $labels.instance }} gave up leadership because its disk is much slower than the others'"
+          description: If another member fails, every request will wait for this disk.
       - alert: LockServerIsOverloaded
         expr: sum by (job) (rate(dlm_answers_total{reason="overloaded"}[5m])) > 1
         for: 5m

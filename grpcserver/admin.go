@@ -74,19 +74,30 @@ func (a *Admin) pages() http.Handler {
 	mux.Handle("GET /metrics", promhttp.HandlerFor(registry, promhttp.HandlerOpts{}))
 	mux.HandleFunc("GET /healthz", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, "ok: the process is running") })
 	mux.HandleFunc("GET /readyz", a.ready)
+	mux.HandleFunc("GET /status", a.status)
 	mux.HandleFunc("GET /debug/pprof/", pprof.Index)
 	mux.HandleFunc("GET /debug/pprof/cmdline", pprof.Cmdline)
 	mux.HandleFunc("GET /debug/pprof/profile", pprof.Profile)
 	mux.HandleFunc("GET /debug/pprof/symbol", pprof.Symbol)
 	mux.HandleFunc("GET /debug/pprof/trace", pprof.Trace)
 	mux.HandleFunc("GET /{$}", func(w http.ResponseWriter, _ *http.Request) {
-		fmt.Fprintln(w, "/metrics      for Prometheus\n/healthz      200 while the process is running\n/readyz       200 while this member knows the leader, has caught up and awaits no promotion\n/debug/pprof/ profiles")
+		fmt.Fprintln(w, "/metrics      for Prometheus\n/healthz      200 while the process is running\n/readyz       200 while this member knows the leader, has caught up and awaits no promotion\n/status       this member's own view of its disk and of the other members\n/debug/pprof/ profiles")
 	})
 	return mux
 }
 
+var errNoServer = errors.New("recovering the data directory, or waiting for a cluster to join")
+
+func (a *Admin) status(w http.ResponseWriter, r *http.Request) {
+	if s := a.server.Load(); s != nil {
+		s.writeStatus(r.Context(), w)
+	} else {
+		fmt.Fprintln(w, "not ready:", errNoServer)
+	}
+}
+
 func (a *Admin) ready(w http.ResponseWriter, _ *http.Request) {
-	why := errors.New("recovering the data directory, or waiting for a cluster to join")
+	why := errNoServer
 	if s := a.server.Load(); s != nil {
 		why = s.notReady()
 	}

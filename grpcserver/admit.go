@@ -30,7 +30,6 @@ var (
 	errFollows    = status.Error(codes.Unavailable, "another member is the leader: connect again")
 	errRecovering = status.Error(codes.Unavailable, "the server is recovering its data directory and does not serve yet")
 	errChecking   = status.Error(codes.Unavailable, "the server is checking its data directory against the other servers and does not serve yet")
-	errLeaderless = status.Error(codes.Unavailable, "the server is running but knows no leader: start or reconnect the other members until a majority of the voters can reach each other")
 	errParts      = status.Error(codes.Unavailable, "the server is no longer the leader: connect again")
 	errBegins     = status.Error(codes.Unavailable, "the server has just been elected leader and does not serve yet")
 	errBehind     = status.Error(codes.Unavailable, "the server has not caught up with the leader yet, or is waiting to become a voter")
@@ -76,7 +75,7 @@ func (s *Server) why() error {
 	}
 	v := s.router.View()
 	if v != nil && v.Leader == 0 {
-		return errLeaderless
+		return s.diagnosis.err()
 	}
 	select {
 	case <-s.ready:
@@ -105,7 +104,7 @@ func (s *Server) leadsAlone() error {
 		s.closeClients()
 	}
 	if v.Leader == 0 {
-		return errLeaderless
+		return s.diagnosis.err()
 	}
 	return errFollows
 }

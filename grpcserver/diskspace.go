@@ -1,6 +1,7 @@
 package grpcserver
 
 import (
+	"dlm/grpcserver/internal/startup"
 	"dlm/replica"
 )
 
@@ -18,4 +19,10 @@ func (s *Server) tellDisk(d replica.Disk) {
 	case replica.DiskFull:
 		s.opts.Logger.Error("the disk and the log are full: all requests are refused until space is freed", args...)
 	}
+}
+
+// tellDiskMove logs and counts that this leader hands over because of its disk.
+func (s *Server) tellDiskMove(to uint64, reason string) {
+	s.metrics.diskMoves.WithLabelValues(reason).Inc()
+	s.opts.Logger.Warn("transferring leadership to a member with a better disk", "reason", reason, "member", startup.MemberName(to), "dir", s.opts.Dir)
 }

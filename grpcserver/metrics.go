@@ -28,6 +28,8 @@ type metrics struct {
 	batches  prometheus.Histogram
 	syncs    prometheus.Histogram
 
+	diskMoves *prometheus.CounterVec // by reason
+
 	// The counters of the modes, so that a grant looks up no label.
 	exclusive, shared prometheus.Counter
 
@@ -62,6 +64,10 @@ func newMetrics(version string, stats func() (replica.Stats, bool), recovery *at
 	}
 	for _, r := range []dlmv1.Reason{dlmv1.Reason_REASON_LOCK_REVOKED, dlmv1.Reason_REASON_HOLD_LIMIT} {
 		m.losses.WithLabelValues(inLabel(r))
+	}
+	m.diskMoves = counters("dlm_disk_transfers_total", "Leadership transfers that this server began because of its disk, by reason.", "reason")
+	for _, reason := range []string{"stalled", "full", "slow"} {
+		m.diskMoves.WithLabelValues(reason)
 	}
 	m.addGauges()
 	return m
@@ -112,10 +118,12 @@ func (m *metrics) addGauges() {
 		func(s replica.Stats) float64 { return float64(s.Pending) })
 	add("dlm_unwritten_file_bytes", "Appended bytes that are in the log and not yet in their files.", prometheus.GaugeValue,
 		func(s replica.Stats) float64 { return float64(s.UnwrittenBytes) })
-	add("dlm_disk_free_bytes", "Free bytes on the data directory's file system at the last check.", prometheus.GaugeValue,
+	add("dlm_disk_free_bytes", "Free bytes on the data directory's file system, measured every few seconds.", prometheus.GaugeValue,
 		func(s replica.Stats) float64 { return float64(s.Disk.Free) })
 	add("dlm_disk_level", "Disk pressure: 0 none; 1 appends are refused; 2 new sessions and acquires are also refused; 3 all requests are refused.", prometheus.GaugeValue,
 		func(s replica.Stats) float64 { return float64(s.Disk.Level) })
+	add("dlm_disk_sync_seconds", "Time that a write to the log takes now: the median of the latest, or a long one, even while it is pending. 0 if unknown.", prometheus.GaugeValue,
+		func(s replica.Stats) float64 { return s.Disk.Sync.Seconds() })
 	add("dlm_log_index", "Index of the last applied log entry.", prometheus.GaugeValue,
 		func(s replica.Stats) float64 { return float64(s.Applied) })
 	add("dlm_snapshot_index", "Index of the last log entry in the latest snapshot.", prometheus.GaugeValue,
@@ -137,7 +145,7 @@ var (
 )
 
 func (m *metrics) kept() []prometheus.Collector {
-	return []prometheus.Collector{m.grants, m.losses, m.gaveUp, m.sessions, m.holds, m.waits, m.batches, m.syncs}
+	return []prometheus.Collector{m.grants, m.losses, m.gaveUp, m.sessions, m.holds, m.waits, m.batches, m.syncs, m.diskMoves}
 }
 
 // Describe implements prometheus.Collector.

@@ -59,6 +59,8 @@ type nodeLoop struct {
 	router *forward.Router
 	mux    *listener.Mux
 	hangUp func() // closes the connections of this server's clients
+
+	leaderLost func()
 }
 
 // run is the node goroutine. It returns nil once the node was stopped and is idle, or else what was fatal. Every peer is ended by then.
@@ -156,7 +158,10 @@ func (l *nodeLoop) Abort(err error) {
 // deadlines move on before they come, and a turn too many does nothing. So it is set for a nap: time daemons change the rate of timers.
 func (l *nodeLoop) setTimer(now time.Duration) {
 	at, ok := l.node.NextTimer()
-	if !ok || l.timed && at >= l.timerAt {
+	if !ok {
+		at = now + replica.SpaceInterval // an idle server notices a full disk too
+	}
+	if l.timed && at >= l.timerAt {
 		return
 	}
 	left := at - now
@@ -309,6 +314,9 @@ func (l *nodeLoop) publishView() {
 			address = l.self.Address
 		}
 		l.log.Info("leader changed", "member", startup.MemberName(v.Leader), "address", address, "this_one", v.Leader == v.Self)
+		if v.Leader == 0 {
+			l.leaderLost()
+		}
 	}
 }
 
@@ -361,6 +369,7 @@ func (s *Server) runLog(t *replica.LogTask) replica.LogResult {
 	took := time.Since(began)
 	s.lastSync.Store(int64(took))
 	s.metrics.syncs.Observe(took.Seconds())
+	res.Took = took
 	return res
 }
 

@@ -121,6 +121,6 @@ func (h startHost) NewNode(held *wal.Recovered, start uint32) (*replica.Node, er
 		Version:       o.Version,
 		SnapshotBytes: o.SnapshotBytes,
 		ReserveBytes:  o.ReserveBytes, LogReserveBytes: uint64(o.SegmentBytes) / 4,
-		Observe: s.observe, ObserveDispute: s.warnDispute, ObserveRepair: s.logRepair,
+		Observe: s.observe, ObserveDispute: s.warnDispute, ObserveRepair: s.logRepair, ObserveDiskMove: s.tellDiskMove,
 	}, held, o.Clock())
 }

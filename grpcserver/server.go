@@ -60,9 +60,10 @@ type Server struct {
 	mux               *listener.Mux
 	starter           *startup.Starter
 	router            *forward.Router
-	self              transport.Identity     // set before the server is ready
-	repaired, corrupt ratelog.Limiter        // for corrupt file blocks, which every read may meet again
-	strangers         ratelog.Limiter        // for what anybody who connects can cause
+	self              transport.Identity // set before the server is ready
+	repaired, corrupt ratelog.Limiter    // for corrupt file blocks, which every read may meet again
+	strangers         ratelog.Limiter    // for what anybody who connects can cause
+	diagnosis         diagnosis
 	disputes          disputes               // used by the event loop only
 	asked             atomic.Pointer[string] // the membership change that an operator has asked for last
 	share             outbox.Budget
@@ -114,6 +115,7 @@ func OpenContext(ctx context.Context, o Options) (*Server, error) {
 		Protocols:      map[string]func(*listener.Conn){transport.PeerPreface: s.servePeer, readyPreface: s.serveReadiness},
 		ForwardPreface: transport.ForwardPreface,
 	}, portHandler{s})
+	s.diagnosis.due = make(chan struct{}, 1)
 	s.starter = startup.New(o.startup(), startHost{s})
 	s.router = &forward.Router{Config: forward.Config{
 		Mesh: s.starter.Mesh, Mux: s.mux, Why: s.why, Stop: s.stop, Cut: s.cut,
@@ -146,8 +148,8 @@ func (s *Server) newLoop(node *replica.Node) *nodeLoop {
 		node: node, clock: s.opts.Clock, inbox: s.inbox, health: s.health, ready: s.ready, healthy: &s.healthy,
 		logs: make(chan *replica.LogTask, 1), files: make(chan *replica.FileTask, 1), peers: map[uint64]outbox.Peer{},
 		backups:  map[uint64]chan<- replica.BackupPart{},
-		tellDisk: s.tellDisk,
-		log:      s.opts.Logger, mesh: s.starter.Mesh, router: s.router, mux: s.mux, hangUp: s.closeClients,
+		tellDisk: s.tellDisk, leaderLost: s.diagnosis.leaderLost,
+		log: s.opts.Logger, mesh: s.starter.Mesh, router: s.router, mux: s.mux, hangUp: s.closeClients,
 	}
 }
 
@@ -254,17 +256,18 @@ func (s *Server) Serve() error {
 	}
 	defer close(s.done)
 	go s.opts.keys.WatchExpiry(s.opts.Logger, s.done)
+	ctx, cancel := context.WithCancel(context.Background())
+	var watching sync.WaitGroup
+	defer watching.Wait()
+	defer cancel()
+	watching.Go(func() { s.diagnose(ctx) })
 	if len(s.opts.Join) > 0 {
-		ctx, cancel := context.WithCancel(context.Background())
-		var watching sync.WaitGroup
 		watching.Go(func() {
 			s.starter.WatchJoin(ctx, func() (leaderless, sole bool) {
 				v := s.router.View()
 				return v != nil && v.Leader == 0, v == nil || v.Sole
 			})
 		})
-		defer watching.Wait()
-		defer cancel()
 	}
 
 	s.running.Go(func() { s.runLogs() })

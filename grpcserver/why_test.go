@@ -88,6 +88,19 @@ func TestNoLeaderIsTold(t *testing.T) {
 		t.Errorf("a request from before it knew: %v, %v", a, err)
 	}
 	saysWhy(t, last.server(), last.address, "knows no leader")
+	for !strings.Contains(last.server().why().Error(), "start or reconnect") {
+		if ctx.Err() != nil {
+			t.Fatalf("no advice: %v", last.server().why())
+		}
+		time.Sleep(10 * time.Millisecond)
+	}
+	var page strings.Builder
+	last.server().writeStatus(ctx, &page)
+	for _, want := range []string{"disk: ok", last.address + " is running", all[1].address + " does not answer", all[2].address + " does not answer"} {
+		if !strings.Contains(page.String(), want) {
+			t.Errorf("no %q in its status:\n%s", want, &page)
+		}
+	}
 	all[1].again()
 	for !last.server().Ready() {
 		if ctx.Err() != nil {

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"dlm/cmd/internal/human"
 	"dlm/grpcserver"
@@ -67,10 +68,13 @@ func printAdvice(w io.Writer, all []memberView) {
 	}
 }
 
+// slowSync is slow even if all disks take as long. The shipped alert has the same threshold.
+const slowSync = 500 * time.Millisecond
+
 // advise says in one line what an operator should do first, if anything.
 func advise(all []memberView) string {
 	var voters int
-	var silent, behind, tight, leaving []string
+	var silent, spares, behind, tight, slow, leaving []string
 	versions := map[string][]string{}
 	at := map[string][]string{}
 	for _, v := range all {
@@ -79,7 +83,11 @@ func advise(all []memberView) string {
 		}
 		switch v.state() {
 		case "silent":
-			if !slices.ContainsFunc(all, func(o memberView) bool { return o.Address == v.Address && o.state() == "catches up" }) {
+			switch {
+			case slices.ContainsFunc(all, func(o memberView) bool { return o.Address == v.Address && o.state() == "catches up" }):
+			case v.Role == "learner":
+				spares = append(spares, v.called())
+			default:
 				silent = append(silent, v.called())
 			}
 		case "catches up":
@@ -87,8 +95,11 @@ func advise(all []memberView) string {
 		case "leaves":
 			leaving = append(leaving, v.called())
 		}
-		if v.DiskLevel > 0 {
-			tight = append(tight, v.called())
+		if v.DiskLevel > 0 && v.state() != "silent" {
+			tight = append(tight, fmt.Sprintf("%s (%dMiB free)", v.called(), v.DiskFree>>20))
+		}
+		if v.SlowDisk || v.SyncSecs >= slowSync.Seconds() {
+			slow = append(slow, fmt.Sprintf("%s (%.0f ms per sync)", v.called(), v.SyncSecs*1000))
 		}
 		if v.Version != "" {
 			versions[v.Version] = append(versions[v.Version], v.called())
@@ -108,10 +119,14 @@ func advise(all []memberView) string {
 		return fmt.Sprintf("Next: start %s again, now. One more failure would lose quorum. %s", strings.Join(silent, " and "), howToReplace(all))
 	case len(silent) > 0:
 		return fmt.Sprintf("Next: start %s again. %s", strings.Join(silent, " and "), howToReplace(all))
+	case len(slow) > 0:
+		return "Next: check the slow disk of " + strings.Join(slow, " and ") + "."
 	case len(behind) > 0:
 		return fmt.Sprintf("Next: wait until %s has caught up before you stop another member.", strings.Join(behind, " and "))
 	case len(leaving) > 0:
 		return fmt.Sprintf("Next: wait until %s has left.", strings.Join(leaving, " and "))
+	case len(spares) > 0:
+		return fmt.Sprintf("Next: start %s again. If it is permanently lost, run 'dlm members remove %s'.", strings.Join(spares, " and "), spares[0])
 	case len(all) > 1 && voters == 1:
 		return "Next: start one more server with --join. With two members only one votes, so there is no failover."
 	case len(versions) > 1:
@@ -125,14 +140,15 @@ func howToReplace(all []memberView) string {
 	spare := slices.IndexFunc(all, func(v memberView) bool { return v.Role == "learner" && v.state() != "silent" })
 	dead := slices.IndexFunc(all, func(v memberView) bool { return v.Role != "learner" && v.state() == "silent" })
 	if spare >= 0 && dead >= 0 {
-		return fmt.Sprintf("If it is permanently lost, run 'dlm members replace %s %s'.", all[dead].called(), all[spare].called())
+		return fmt.Sprintf("Otherwise %[2]s will take its vote. If it is permanently lost, run 'dlm members replace %[1]s %[2]s'.",
+			all[dead].called(), all[spare].called())
 	}
 	return "If it is permanently lost, start a new server at the same address, with --join and an empty data directory."
 }
 
 // whoRuns reports each server's own status when none of them serves. It is empty if none runs.
 //
-// It never suggests a restore or a recovery: servers that this client cannot reach may have a quorum.
+// It adds no advice of its own: servers that this client cannot reach may have a quorum.
 func (g *globals) whoRuns() string {
 	all := g.addresses()
 	states, lines := make([]string, len(all)), make([]string, len(all))

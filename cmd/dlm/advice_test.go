@@ -30,6 +30,8 @@ func TestAdvice(t *testing.T) {
 		"one is being replaced":     {[]memberView{a, b, dead, with(well("c:1", "learner"), func(v *memberView) { v.Ready = false })}, "wait until c:1 has caught up"},
 		"one leaves":                {[]memberView{a, b, with(c, func(v *memberView) { v.Leaving = true })}, "until c:1 has left"},
 		"a disk is full, one dead":  {[]memberView{a, with(b, func(v *memberView) { v.DiskLevel = 2 }), dead}, "space on the disk of b:1"},
+		"a disk is slow":            {[]memberView{a, b, with(c, func(v *memberView) { v.SlowDisk, v.SyncSecs = true, 0.25 })}, "slow disk of c:1 (250 ms"},
+		"a spare has taken over":    {[]memberView{a, b, well("d:1", "voter"), with(dead, func(v *memberView) { v.Role = "learner" })}, "dlm members remove c:1"},
 		"an upgrade is not over":    {[]memberView{a, b, with(c, func(v *memberView) { v.Version = "2" })}, "finish the upgrade"},
 		"two say the same address":  {[]memberView{a, b, with(b, func(v *memberView) { v.ID = "other" })}, "members id-b:1 and other both advertise"},
 		"a member nobody has heard": {[]memberView{a, b, with(c, func(v *memberView) { v.Version = "" })}, ""},

@@ -33,6 +33,8 @@ type memberView struct {
 	Version    string  `json:"version" doc:"the server's version; empty if it has not reported to this leader"`
 	DiskLevel  uint64  `json:"disk_level" doc:"0: enough space; 1: appends are refused; 2: new sessions and locks too; 3: all requests"`
 	DiskFree   uint64  `json:"disk_free" doc:"free bytes; 0 if unknown or if the disk is full"`
+	SyncSecs   float64 `json:"sync_seconds" doc:"how long a write to its log takes; 0 if unknown"`
+	SlowDisk   bool    `json:"slow_disk" doc:"its disk is clearly slower than those of a majority of the voters"`
 	Disputed   bool    `json:"disputed" doc:"its lock table has diverged from another member's, and no majority says which is right"`
 
 	id          uint64
@@ -45,6 +47,7 @@ func viewMember(m client.MemberInfo) memberView {
 		ID: memberID(m.GetMember().GetId()), Name: m.GetMember().GetName(), Address: m.GetMember().GetAddress(), Role: "learner",
 		Works: m.GetWorks(), Ready: m.GetWorks() && !m.GetUnready(), Leaving: m.GetLeaving(), Index: m.GetIndex(), Lag: m.Lag,
 		Version: m.GetVersion(), DiskLevel: m.GetDiskLevel(), DiskFree: m.GetDiskFree(), Disputed: m.GetDisputed(),
+		SyncSecs: time.Duration(m.GetSyncNanos()).Seconds(), SlowDisk: m.GetSlowDisk(),
 		id: m.GetMember().GetId(), silent: time.Duration(m.GetSilentNanos()), unreachable: m.GetUnreachable(),
 	}
 	v.SilentSecs = secs(v.silent)
@@ -142,7 +145,8 @@ func newMembers(g *globals) *cobra.Command {
 		Long: `Lists the members of the cluster as the leader sees them, and says which may be stopped.
 
 ROLE is leader, voter or learner. A learner replicates the log but does not vote. The leader
-promotes learners that have caught up, so that the number of voters is odd.
+promotes learners that have caught up, so that the number of voters is odd. A ready learner takes
+the vote of a member that has been out of service for 15 s.
 
 STATE is one of:
   works       healthy and ready
@@ -400,7 +404,8 @@ func newMembersTransfer(g *globals) *cobra.Command {
 		Use:   "transfer [MEMBER]",
 		Short: "Transfer leadership to another voter",
 		Long: `Transfers leadership to MEMBER, or to the voter whose log is most up to date. Clients see a pause of
-a few milliseconds, and keep their sessions, locks and places in queues.`,
+a few milliseconds, and keep their sessions, locks and places in queues. In a cluster of two, the
+learner becomes the voter. A leader whose disk is clearly worse than the others' hands over again.`,
 		Example: `  dlm members transfer
   dlm members transfer b.example:50051`,
 		Args:              cobra.MaximumNArgs(1),

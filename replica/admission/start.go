@@ -63,7 +63,7 @@ func Choose(answers []Answer) (*Hello, error) {
 	case chosen != nil:
 		return chosen.Peer, nil
 	case leaderless != nil:
-		return nil, fmt.Errorf("the cluster at %v has no leader", leaderless)
+		return nil, fmt.Errorf("the cluster at %v has no leader; 'dlm status --server %s' says why", leaderless, leaderless.Name)
 	}
 	if a := unanswered(answers); a != nil {
 		return nil, fmt.Errorf("%v does not answer: %w", a, a.Err)

@@ -127,6 +127,12 @@ func (s *Starter) WatchJoin(ctx context.Context, state func() (leaderless, sole 
 	}
 }
 
+// Survey probes the other members, and returns what this server finds of each.
+func (s *Starter) Survey(ctx context.Context) admission.Survey {
+	answers := s.Mesh.Probe(ctx, nil, admission.Addresses(s.presence.Hello()), nil)
+	return admission.NewSurvey(s.presence.Hello(), answers)
+}
+
 // newChance is what tells this start from those of a copy of the directory.
 func newChance() uint32 {
 	var random [4]byte
