@@ -103,7 +103,7 @@ func (s Survey) Explain() string {
 		}
 	}
 	if len(found) == 0 {
-		return "it has not been added to its cluster yet. Next: check the servers that --join names"
+		return "it has no data yet, and waits for a leader to add it. Next: ask the members that have their data for their status"
 	}
 	return strings.Join(found, "; ") + ". Next: " + s.Advice()
 }
