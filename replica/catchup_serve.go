@@ -46,7 +46,7 @@ func (n *Node) tellBehind() {
 	slices.Sort(well)
 	for _, id := range late {
 		if source, any := n.source(id, well, first-1); source != 0 {
-			address := n.record(source).GetAddress()
+			address := n.roster().record(source).GetAddress()
 			n.tell(id, &dlmv1.PeerMessage{Behind: &dlmv1.PeerBehind{Term: n.rn.BasicStatus().GetTerm(), First: first, Source: source, Address: address, Any: any}})
 		}
 	}

@@ -72,6 +72,7 @@
 //	report, version                      members' reports to the leader; the common batch version
 //	digests                              checkpoint entries, and the exchange of their hashes
 //	members, former                      membership changes, and removed members
+//	roster                               the table of members: its next version, and the list for operators
 //	commithint                           how members without a leader learn of membership changes
 //	starts                               detection of rolled-back data directories
 //	describe                             the member's state, as package admission needs it

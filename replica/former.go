@@ -33,7 +33,7 @@ func (n *Node) formerMember(from uint64) bool {
 	cluster := n.core.ClusterID()
 	r := &dlmv1.PeerRemoved{ClusterId: cluster[:], Member: from}
 	for _, id := range n.members.conf.GetVoters() {
-		r.Voters = append(r.Voters, n.record(id))
+		r.Voters = append(r.Voters, n.roster().record(id))
 	}
 	n.tell(from, &dlmv1.PeerMessage{Removed: r})
 	return true

@@ -57,7 +57,7 @@ func (n *Node) handOver() {
 	if m.to == 0 {
 		m.at = n.now
 		m.to = n.placementView().Successor()
-		if m.where = n.record(m.to).GetAddress(); m.where != "" && n.front.Streams() > 0 {
+		if m.where = n.roster().record(m.to).GetAddress(); m.where != "" && n.front.Streams() > 0 {
 			n.tell(m.to, &dlmv1.PeerMessage{Succeed: true})
 			m.at += heirFirst
 		}

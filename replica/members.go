@@ -9,7 +9,6 @@ import (
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
 	"go.etcd.io/raft/v3/tracker"
-	"google.golang.org/protobuf/proto"
 
 	dlmv1 "dlm/api/dlm/v1"
 	"dlm/core"
@@ -277,7 +276,7 @@ func (n *Node) changeMembers() {
 		}
 	}
 	changes := s.NextChange()
-	if len(changes) == 0 && n.peers.several && n.outdated() {
+	if len(changes) == 0 && n.peers.several && n.roster().outdated() {
 		// Raft knows no change of an address. So it is told of a change that is none.
 		changes = []*raftpb.ConfChangeSingle{placement.Change(raftpb.ConfChangeType_ConfChangeAddNode, n.cfg.MemberID)}
 	}
@@ -285,7 +284,7 @@ func (n *Node) changeMembers() {
 		return
 	}
 	stamp := n.lead.read(n.now)
-	data, err := encodeEntry(&dlmv1.Batch{Version: n.cfg.BatchVersion, Stamp: stamp, Members: n.membersAfter(changes)})
+	data, err := encodeEntry(&dlmv1.Batch{Version: n.cfg.BatchVersion, Stamp: stamp, Members: n.roster().after(changes)})
 	if err == nil {
 		err = n.rn.ProposeConfChange(&raftpb.ConfChangeV2{Changes: changes, Context: data})
 	}
@@ -308,101 +307,5 @@ func (n *Node) endChange() {
 	m.lookAt = n.now + n.cfg.Tick
 	if err := n.rn.ProposeConfChange(&raftpb.ConfChangeV2{}); err != nil {
 		n.fail(fmt.Errorf("replica: the leader could not complete a membership change: %w", err))
-	}
-}
-
-// membersAfter is the table of members that goes with a change.
-func (n *Node) membersAfter(changes []*raftpb.ConfChangeSingle) *dlmv1.Members {
-	old := n.core.Members()
-	after := &dlmv1.Members{Removed: slices.Clone(old.GetRemoved()), Former: old.GetFormer()}
-	ids := slices.Concat(n.members.conf.GetVoters(), n.members.conf.GetLearners())
-	slices.Sort(ids)
-	// In the order in which they came, so that of two with one address the later one counts.
-	for _, m := range old.GetMembers() {
-		ids = slices.DeleteFunc(ids, func(id uint64) bool { return id == m.GetId() })
-	}
-	var order []uint64
-	for _, m := range old.GetMembers() {
-		order = append(order, m.GetId())
-	}
-	order = append(order, ids...)
-	for _, c := range changes {
-		switch {
-		case c.GetType() == raftpb.ConfChangeType_ConfChangeRemoveNode:
-			order = slices.DeleteFunc(order, func(id uint64) bool { return id == c.GetNodeId() })
-			after.Removed = append(after.Removed, c.GetNodeId())
-		case !slices.Contains(order, c.GetNodeId()):
-			order = append(order, c.GetNodeId())
-		}
-	}
-	after.Removed = after.Removed[max(0, len(after.Removed)-removedKept):]
-	for _, id := range order {
-		after.Members = append(after.Members, n.record(id))
-	}
-	n.correct(after)
-	n.noteStarts(after)
-	return after
-}
-
-// record is what the table of members says of one, or will say.
-func (n *Node) record(id uint64) *dlmv1.Member {
-	m := n.members.joining[id]
-	if id == n.cfg.MemberID {
-		m = n.cfg.Self
-	}
-	for _, known := range n.core.Members().GetMembers() {
-		if known.GetId() == id {
-			m = known
-		}
-	}
-	if m == nil {
-		return &dlmv1.Member{Id: id}
-	}
-	m = proto.CloneOf(m)
-	m.Id = id
-	return m
-}
-
-// said is what a member says of itself; nil if this node has not heard it.
-func (n *Node) said(id uint64) *dlmv1.Member {
-	if id == n.cfg.MemberID {
-		return n.cfg.Self
-	}
-	return n.members.reports.heard[id].GetMember()
-}
-
-// moved says whether the table is wrong about a member's name or address. Two members that say the same address were started so by mistake:
-// the one that the table has there keeps it.
-func (n *Node) moved(table *dlmv1.Members, m *dlmv1.Member) bool {
-	if m.GetId() != n.cfg.MemberID && n.members.reports.heard[m.GetId()].at < n.members.led {
-		return false // an earlier leader may have recorded a move since that report
-	}
-	said := n.said(m.GetId())
-	if said.GetAddress() == "" || said.GetAddress() == m.GetAddress() && said.GetName() == m.GetName() {
-		return false
-	}
-	return !slices.ContainsFunc(table.GetMembers(), func(other *dlmv1.Member) bool {
-		return other != m && other.GetAddress() == said.GetAddress() && n.said(other.GetId()).GetAddress() == said.GetAddress()
-	})
-}
-
-func (n *Node) outdated() bool {
-	table := n.core.Members()
-	return n.unnoted(table) || slices.ContainsFunc(table.GetMembers(), func(m *dlmv1.Member) bool { return n.moved(table, m) })
-}
-
-// correct puts into the table what the members say of themselves. Who was at an address to which another one has come is somewhere else.
-func (n *Node) correct(table *dlmv1.Members) {
-	for _, m := range table.GetMembers() {
-		if !n.moved(table, m) {
-			continue
-		}
-		said := n.said(m.GetId())
-		for _, other := range table.GetMembers() {
-			if other != m && other.GetAddress() == said.GetAddress() {
-				other.Address = ""
-			}
-		}
-		m.Name, m.Address = said.GetName(), said.GetAddress()
 	}
 }

@@ -71,28 +71,5 @@ const resignFor = 2 * time.Second
 
 // Group is what the leader knows of the members, in the order of their ids.
 func (n *Node) Group() []*dlmv1.MemberInfo {
-	s := n.placementView()
-	ids := slices.Concat(s.Voters, s.Learners)
-	slices.Sort(ids)
-	all := make([]*dlmv1.MemberInfo, 0, len(ids))
-	for _, id := range ids {
-		m := &dlmv1.MemberInfo{
-			Member: n.record(id), Leads: id == s.Self, Votes: slices.Contains(s.Voters, id), Works: s.Healthy[id], Index: s.Peers[id].Match, Leaving: s.Leaving[id],
-		}
-		// Whoever is there reports to a new leader at once.
-		r := n.members.reports.heard[id]
-		if r.at < n.members.reports.at {
-			r = report{}
-		}
-		m.SilentNanos = new(uint64(max(0, n.now-max(r.at, n.members.reports.at, n.members.led, n.members.came[id]))))
-		if id == s.Self {
-			r, m.Index, m.SilentNanos = report{PeerReport: n.newReport()}, n.applied, new(uint64(0))
-		}
-		m.Unready, m.Unreachable = r.GetUnready(), id != s.Self && !n.detector.Healthy(id) && !s.CatchingUp[id]
-		m.Disputed = n.disputed()[id]
-		m.Version, m.DiskLevel, m.DiskFree = r.GetVersion(), r.GetDiskLevel(), r.GetDiskFree()
-		m.SyncNanos, m.SlowDisk = uint64(s.Peers[id].Disk.Sync), s.SlowDisk(id)
-		all = append(all, m)
-	}
-	return all
+	return n.roster().describe(n.now, n.placementView(), n.newReport(), n.disputed())
 }

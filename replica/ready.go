@@ -31,7 +31,7 @@ func (n *Node) updateReadiness() {
 	switch {
 	case n.members.former.out:
 		r.ready = false
-	case n.leading || n.CaughtUp() && (r.joined || n.hasFinalRole()):
+	case n.leading || n.CaughtUp() && (r.joined || n.roster().hasFinalRole(n.applied)):
 		r.joined, r.ready, r.until = true, true, n.now+readyGrace
 	case r.ready:
 		r.ready = n.now < r.until && !n.lostQuorum()
@@ -39,8 +39,8 @@ func (n *Node) updateReadiness() {
 }
 
 // hasFinalRole reports whether this member is a voter, or a learner that will stay one.
-func (n *Node) hasFinalRole() bool {
-	conf, self := n.members.conf, n.cfg.MemberID
+func (r roster) hasFinalRole(applied uint64) bool {
+	conf, self := r.conf, r.self
 	if slices.Contains(conf.GetVoters(), self) {
 		return len(conf.GetVotersOutgoing()) == 0 || slices.Contains(conf.GetVotersOutgoing(), self)
 	}
@@ -49,10 +49,10 @@ func (n *Node) hasFinalRole() bool {
 	}
 	// A learner at a voter's address is that voter's replacement. A leader of release d087ab7 does not
 	// announce promotions, so the learner checks this case itself.
-	address := n.self().GetAddress()
-	replaces := address != "" && slices.ContainsFunc(conf.GetVoters(), func(id uint64) bool { return n.record(id).GetAddress() == address })
-	settledAt := n.members.readiness.settledAt
-	return isMember(conf, self) && !replaces && settledAt != 0 && n.applied >= settledAt
+	address := r.own.GetAddress()
+	replaces := address != "" && slices.ContainsFunc(conf.GetVoters(), func(id uint64) bool { return r.record(id).GetAddress() == address })
+	settledAt := r.readiness.settledAt
+	return isMember(conf, self) && !replaces && settledAt != 0 && applied >= settledAt
 }
 
 // lostQuorum reports whether so many voters' processes have exited that no election can succeed.
@@ -67,20 +67,4 @@ func (n *Node) lostQuorum() bool {
 		}
 	}
 	return len(voters)-lost <= len(voters)/2
-}
-
-// promotionPending is the leader's answer to whether a member is about to become a voter.
-func (n *Node) promotionPending(id uint64) bool {
-	conf := n.members.conf
-	if len(conf.GetVotersOutgoing()) > 0 {
-		return !slices.Contains(conf.GetVotersOutgoing(), id)
-	}
-	if slices.Contains(conf.GetVoters(), id) {
-		return false
-	}
-	s := n.placementView()
-	for _, learner := range s.Learners { // learners are promoted in pairs, once both have caught up
-		s.Healthy[learner] = s.Healthy[learner] || s.CatchingUp[learner] || learner == id
-	}
-	return slices.Contains(s.WantedVoters(), id)
 }

@@ -86,7 +86,7 @@ func (n *Node) reported(from uint64, p *dlmv1.PeerReport) {
 	switch {
 	case n.leading:
 		answer := n.newReport()
-		answer.PromotionPending = p.GetUnready() && n.promotionPending(from)
+		answer.PromotionPending = p.GetUnready() && n.placementView().PromotionPending(from)
 		n.tell(from, &dlmv1.PeerMessage{Report: answer})
 	case from == r.to:
 		if ready := &n.members.readiness; p.GetPromotionPending() {

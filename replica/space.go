@@ -94,7 +94,7 @@ func (n *Node) noRoomFor(r *dlmv1.Request) string {
 	grows := false
 	switch r.GetOp().(type) {
 	case *dlmv1.Request_Append:
-		n.refreshSpace(n.cfg.SpaceRetry)
+		n.space.refresh(&n.files, n.now-n.cfg.SpaceRetry)
 		n.assess()
 		if n.space.level >= DiskTight {
 			return fmt.Sprintf("the disk is nearly full: %d bytes are free, %d are reserved for renewals and releases", n.space.free, n.reserve())
@@ -112,17 +112,17 @@ func (n *Node) noRoomFor(r *dlmv1.Request) string {
 	return ""
 }
 
-// refreshSpace has the disk looked at if that was longer ago than age.
-func (n *Node) refreshSpace(age time.Duration) {
-	s := &n.space
-	if s.known && n.now >= s.at+age {
-		n.measure()
+// refresh has the disk measured if that was last done before the given time.
+func (s *spaceSide) refresh(f *fileSide, before time.Duration) {
+	if s.known && s.at <= before {
+		s.measure(f)
 	}
 }
 
-func (n *Node) measure() {
-	if f := &n.files; !f.busy && !f.wants() && !n.space.measuring {
-		n.space.measuring = true
+// measure starts a file task, unless one is coming anyway: each ends with a measurement.
+func (s *spaceSide) measure(f *fileSide) {
+	if !f.busy && !f.wants() && !s.measuring {
+		s.measuring = true
 		f.jobs = append(f.jobs, measureJob{})
 	}
 }
@@ -140,9 +140,9 @@ func (n *Node) watchSpace(due bool) {
 	}
 	if due {
 		s.checkAt = n.now + n.cfg.SpaceRetry
-		n.measure()
+		s.measure(&n.files)
 	} else if !n.stopped {
-		n.refreshSpace(SpaceInterval)
+		s.refresh(&n.files, n.now-SpaceInterval)
 	}
 }
 

@@ -126,9 +126,9 @@ func (n *Node) isStale(m *dlmv1.PeerStale) {
 
 // unnoted says whether the table lacks the number of somebody's latest start. Nobody's is logged as long as one member has none: its program may
 // not know them.
-func (n *Node) unnoted(table *dlmv1.Members) (lacks bool) {
+func (r roster) unnoted(table *dlmv1.Members) (lacks bool) {
 	for _, m := range table.GetMembers() {
-		said := n.said(m.GetId()).GetStart()
+		said := r.said(m.GetId()).GetStart()
 		if said == 0 && m.GetStart() == 0 {
 			return false
 		}
@@ -138,10 +138,10 @@ func (n *Node) unnoted(table *dlmv1.Members) (lacks bool) {
 }
 
 // noteStarts puts the numbers into a new table.
-func (n *Node) noteStarts(table *dlmv1.Members) {
+func (r roster) noteStarts(table *dlmv1.Members) {
 	all := true
 	for _, m := range table.GetMembers() {
-		if said := n.said(m.GetId()).GetStart(); LaterStart(said, m.GetStart()) {
+		if said := r.said(m.GetId()).GetStart(); LaterStart(said, m.GetStart()) {
 			m.Start = said
 		}
 		all = all && m.GetStart() != 0

@@ -207,6 +207,22 @@ func (v *View) WantedVoters() []uint64 {
 	return wanted[:size-(1-size%2)]
 }
 
+// PromotionPending reports whether a member is about to become a voter.
+func (v *View) PromotionPending(id uint64) bool {
+	if len(v.Outgoing) > 0 {
+		return !slices.Contains(v.Outgoing, id)
+	}
+	if slices.Contains(v.Voters, id) {
+		return false
+	}
+	soon := *v
+	soon.Healthy = maps.Clone(v.Healthy)
+	for _, learner := range v.Learners { // learners are promoted in pairs, once both have caught up
+		soon.Healthy[learner] = v.Healthy[learner] || v.CatchingUp[learner] || learner == id
+	}
+	return slices.Contains(soon.WantedVoters(), id)
+}
+
 // Change returns a configuration change for one member.
 func Change(kind raftpb.ConfChangeType, id uint64) *raftpb.ConfChangeSingle {
 	return &raftpb.ConfChangeSingle{Type: kind.Enum(), NodeId: new(id)}
