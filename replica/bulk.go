@@ -44,7 +44,7 @@ func (n *Node) trimProbe(m *raftpb.Message) {
 	})
 }
 
-// bulkWindow returns how many bytes of large requests may await a quorum. One request always may.
+// bulkWindow returns how many bytes of large requests that await a quorum keep further ones waiting.
 func (n *Node) bulkWindow() int {
 	if !n.peers.several {
 		return math.MaxInt

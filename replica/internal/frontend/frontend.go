@@ -27,7 +27,7 @@ type Host interface {
 	// Admit returns why a new, valid request cannot be logged now, or REASON_OK.
 	Admit(r *dlmv1.Request) (reason dlmv1.Reason, detail string)
 
-	// BulkWindow returns how many bytes of large requests may be in flight. One always may.
+	// BulkWindow returns how many bytes of large requests in flight keep further ones waiting.
 	BulkWindow() int
 
 	// Applied returns the index of the last applied entry.

@@ -142,26 +142,25 @@ func (t *requestTable) keepAlivesSince() (time.Duration, bool) {
 
 // ready says whether the waiting requests are worth a batch.
 func (t *requestTable) ready(now, delay time.Duration, window int) bool {
-	if t.urgent > 0 || len(t.bulk) > 0 && t.fits(t.bulk[0], window) {
+	if t.urgent > 0 || len(t.bulk) > 0 && t.bulkMayStart(window) {
 		return true
 	}
 	since, ok := t.keepAlivesSince()
 	return ok && now >= since+delay
 }
 
-// fits reports whether the window for large requests lets a request be logged now.
-func (t *requestTable) fits(p *pending, window int) bool {
-	return !p.isBulk() || t.bulkInFlight == 0 || p.size <= window-t.bulkInFlight
-}
+// bulkMayStart reports whether the window lets another large request be logged. The last one may
+// exceed it.
+func (t *requestTable) bulkMayStart(window int) bool { return t.bulkInFlight < max(window, 1) }
 
 // take removes the requests of the next batch: at most about limit bytes, but at least one request
-// if any fits the window.
+// if any may start.
 func (t *requestTable) take(limit uint64, window int) []*pending {
 	out := make([]*pending, 0, len(t.small))
 	var bytes uint64
 	fill := func(line []*pending) (rest []*pending) {
 		for i, p := range line {
-			if len(out) > 0 && bytes+uint64(p.size) > limit || !t.fits(p, window) {
+			if len(out) > 0 && bytes+uint64(p.size) > limit || p.isBulk() && !t.bulkMayStart(window) {
 				return slices.Delete(line, 0, i)
 			}
 			bytes += uint64(p.size)
