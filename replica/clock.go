@@ -22,8 +22,9 @@ const (
 // from, plus what its monotonic clock has counted since. So cluster time never outruns a leader's
 // clock and never jumps.
 type clock struct {
-	stamp uint64
-	at    time.Duration
+	stamp    uint64
+	at       time.Duration
+	stopping bool // the node has been told to stop since
 }
 
 // read is the stamp at a clock reading that is not before the base.
@@ -46,16 +47,13 @@ func (c clock) when(stamp uint64) time.Duration {
 	return c.at + time.Duration(ahead)
 }
 
-// stampAt returns the clock reading at which a batch is due only to log the time, if one is.
-func (n *Node) stampAt() (at time.Duration, ok bool) {
-	switch _, deadlines := n.core.NextDeadline(); {
-	case !deadlines:
-		return 0, false
-	case n.stopped:
-		return n.peers.stopAt, n.peers.stopAt >= n.lead.at+stampSlack
+// nextStamp returns the clock reading at which a batch is due only to log the time, if one is. What
+// is left of a nearly full log is for renewals and releases.
+func (c clock) nextStamp(disk DiskLevel) (at time.Duration, ok bool) {
+	if c.stopping {
+		return c.at + stampSlack, true
 	}
-	// What is left of a nearly full log is for renewals and releases.
-	return n.lead.at + stampEvery, n.space.level < DiskLow
+	return c.at + stampEvery, disk < DiskLow
 }
 
 // transferLeader starts a leadership transfer, and logs the time first. Raft lets the successor

@@ -36,6 +36,19 @@ func TestNextLeaderResumesTime(t *testing.T) {
 	}
 }
 
+// A server that is alone has no ticks, so its last reading of the clock may be old when it stops.
+func TestSingleServerLogsTimeAtStop(t *testing.T) {
+	m := newMember(t, replica.Config{})
+	m.open(1, 1)
+	opened := m.node.Core().Now()
+	m.now += 3 * time.Second
+	m.node.Stop()
+	m.settle()
+	if counted := time.Duration(m.node.Core().Now() - opened); counted < 3*time.Second || !m.node.Idle() {
+		t.Errorf("it has logged %v of 3 s; idle: %v", counted, m.node.Idle())
+	}
+}
+
 // Without sessions there is no lease to count, so neither time nor a stop makes the leader write.
 func TestNoStampsWithoutDeadlines(t *testing.T) {
 	g := newGroup(t, 1, replica.Config{})

@@ -297,6 +297,7 @@ func (n *Node) Leading() bool { return n.leading }
 // its clients ask the next one. Call Flush and run its effects until Idle.
 func (n *Node) Stop() {
 	n.stopped, n.peers.stopAt = true, n.now
+	n.lead.stopping = true
 	n.dropSnapshot() // it may have minutes of writes before it
 }
 

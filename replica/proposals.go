@@ -59,9 +59,13 @@ func (n *Node) proposalsWait() bool {
 // dueAt returns the clock reading at which a batch is needed even without requests: to log the time,
 // or to meet a deadline of the lock table that no batch in flight meets.
 func (n *Node) dueAt() (at time.Duration, ok bool) {
-	at, ok = n.stampAt()
-	if stamp, due := n.core.NextDeadline(); due && (len(n.proposed.line) == 0 || stamp > n.proposed.last) {
-		if when := n.lead.when(stamp); !ok || when < at {
+	deadline, pending := n.core.NextDeadline()
+	if !pending {
+		return 0, false
+	}
+	at, ok = n.lead.nextStamp(n.space.level)
+	if len(n.proposed.line) == 0 || deadline > n.proposed.last {
+		if when := n.lead.when(deadline); !ok || when < at {
 			at, ok = when, true
 		}
 	}

@@ -9,8 +9,8 @@ import (
 
 // How much of its time in office a leader may fail to pass on to the next one.
 const (
-	lostInOrder = 300 * time.Millisecond      // it stops in order
-	lostInCrash = 5*time.Second + lostInOrder // it dies
+	lostInOrder = 300 * time.Millisecond // it stops in order
+	lostInCrash = 6 * time.Second        // it dies, perhaps while it writes the next stamp
 )
 
 // timeChecker checks in quiet plans that a change of leader does not restart leases: while sessions
@@ -20,8 +20,8 @@ type timeChecker struct {
 
 	term         uint64        // of the last leader; 0 = there was none
 	stamp        uint64        // the cluster time at which it began
-	since, until time.Duration // when it was first and last seen leading
-	stopping     bool          // it had been told to stop by then
+	since, until time.Duration // when it began, and when it was last seen leading or told to stop
+	stopping     bool
 }
 
 // look is called whenever a server has acted, and before its process ends.
@@ -33,9 +33,11 @@ func (t *timeChecker) look(s *server) {
 	if s.node.Term() > t.term {
 		stamp := s.node.Core().Now()
 		t.resumed(stamp)
-		t.term, t.stamp, t.since = s.node.Term(), stamp, now
+		t.term, t.stamp, t.since, t.stopping = s.node.Term(), stamp, now, false
 	}
-	t.until, t.stopping = now, s.atRest != nil
+	if !t.stopping {
+		t.until, t.stopping = now, s.atRest != nil
+	}
 }
 
 // resumed judges the cluster time at which a new leader begins. No clock is slower than true time.
