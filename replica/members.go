@@ -259,7 +259,7 @@ func (n *Node) changeMembers() {
 		m.term, m.led, m.ledTick, m.resignsBy = n.term, n.now, n.detector.Ticks(), 0
 	}
 	if !n.leading || n.err != nil || n.stopped || m.changing || n.log.busy || len(n.log.appends) > 0 || n.proposalsWait() ||
-		len(m.conf.GetVotersOutgoing()) > 0 || n.cfg.BatchVersion < core.Version2 || len(m.joining) == 0 && !n.peers.several {
+		len(m.conf.GetVotersOutgoing()) > 0 || n.cfg.BatchVersion < core.Version2 || len(m.joining) == 0 && !n.peers.several && !n.roster().anyMoved() {
 		return
 	}
 	if n.now < m.lookAt {
@@ -276,7 +276,7 @@ func (n *Node) changeMembers() {
 		}
 	}
 	changes := s.NextChange()
-	if len(changes) == 0 && n.peers.several && n.roster().outdated() {
+	if len(changes) == 0 && (n.peers.several && n.roster().outdated() || n.roster().anyMoved()) {
 		// Raft knows no change of an address. So it is told of a change that is none.
 		changes = []*raftpb.ConfChangeSingle{placement.Change(raftpb.ConfChangeType_ConfChangeAddNode, n.cfg.MemberID)}
 	}

@@ -126,9 +126,11 @@ func (r roster) moved(table *dlmv1.Members, m *dlmv1.Member) bool {
 	})
 }
 
-func (r roster) outdated() bool {
-	table := r.table
-	return r.unnoted(table) || slices.ContainsFunc(table.GetMembers(), func(m *dlmv1.Member) bool { return r.moved(table, m) })
+func (r roster) outdated() bool { return r.unnoted(r.table) || r.anyMoved() }
+
+// anyMoved reports whether the table is wrong about a name or an address. A lone member corrects that too.
+func (r roster) anyMoved() bool {
+	return slices.ContainsFunc(r.table.GetMembers(), func(m *dlmv1.Member) bool { return r.moved(r.table, m) })
 }
 
 // correct puts into the table what the members say of themselves. Who was at an address to which another one has come is somewhere else.

@@ -137,8 +137,7 @@ func (w *world) checkMembers() error {
 	for _, info := range members {
 		id := fmt.Sprintf("%x", info.GetMember().GetId())
 		i := slices.IndexFunc(w.fleet, func(m *machine) bool { return m.dir.id.member == id })
-		// A member that is alone records a new address only when somebody joins.
-		if i < 0 || info.GetLeaving() || len(members) > 1 && info.GetMember().GetAddress() != w.address(w.fleet[i]) {
+		if i < 0 || info.GetLeaving() || info.GetMember().GetAddress() != w.address(w.fleet[i]) {
 			return fmt.Errorf("the cluster still lists %s as member %s at %s", info.GetMember().GetName(), id, info.GetMember().GetAddress())
 		}
 		if info.GetVotes() {
