@@ -94,3 +94,22 @@ func TestTooMuchIsNotKept(t *testing.T) {
 		t.Errorf("one more: %v, want the connection closed", got)
 	}
 }
+
+func TestProbeIsAnsweredOnlyBesideALeader(t *testing.T) {
+	for v, want := range map[View]Action{nobody: Wait, elected: Wait, heir: Wait, leads: Serve, oneDoes: Identify} {
+		if got := NewProbe().Decide(v); got != want {
+			t.Errorf("%+v: got %v, want %v", v, got, want)
+		}
+	}
+}
+
+func TestPauseGrows(t *testing.T) {
+	c := New(false)
+	for i := range 10 {
+		c.Retry(oneDoes)
+		c.Broke()
+		if got, want := c.Pause(), minPause<<min(i, maxDoublings); got != want {
+			t.Errorf("after %d failures: got %v, want %v", i+1, got, want)
+		}
+	}
+}

@@ -1,0 +1,55 @@
+package grpcserver
+
+import (
+	"bytes"
+	"net"
+	"testing"
+
+	dlmv1 "dlm/api/dlm/v1"
+	"dlm/wire"
+)
+
+// A follower answers a probe itself, and forwards everything else. The leader serves either.
+func TestProbe(t *testing.T) {
+	all := startGroup(timeout(t), t, func(*Options) {})
+	leader, follower := all[0], all[1]
+	if follower.server().router.View().Leads {
+		leader, follower = follower, leader
+	}
+	open := func(address string, o wire.Opening) (*wire.Conn, *dlmv1.Hello, error) {
+		raw, err := net.Dial("tcp", address)
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { _ = raw.Close() })
+		conn, err := o.Begin(raw, 1<<20)
+		if err != nil {
+			t.Fatal(err)
+		}
+		var f dlmv1.ServerFrame
+		err = conn.Recv(&f)
+		return conn, f.GetHello(), err
+	}
+	cluster := leader.server().starter.Identity().Cluster
+	for _, c := range []struct {
+		address      string
+		probe, local bool
+	}{{follower.address, true, true}, {follower.address, false, false}, {leader.address, true, false}} {
+		conn, hello, err := open(c.address, wire.Opening{Probe: c.probe})
+		if err != nil || hello.GetFollower() != c.local || !bytes.Equal(hello.GetClusterId(), cluster[:]) {
+			t.Fatalf("%+v: got %v, %v", c, hello, err)
+		}
+		var f dlmv1.ServerFrame
+		err = conn.Send(&dlmv1.ClientFrame{Reads: []*dlmv1.Read{{Id: 1, Op: &dlmv1.Read_GetStatus{GetStatus: &dlmv1.GetStatus{}}}}})
+		for err == nil && len(f.GetReads()) == 0 {
+			err = conn.Recv(&f)
+		}
+		if (err != nil) != c.local {
+			t.Errorf("%+v: a read on the connection ends with %v", c, err)
+		}
+	}
+	leader.giveRights()
+	if _, hello, err := open(follower.address, wire.Opening{Probe: true, Token: "dlm_nobodys"}); err == nil {
+		t.Errorf("a client with an unknown token is told %v", hello)
+	}
+}
