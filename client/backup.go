@@ -43,7 +43,7 @@ func (c *Client) Backup(ctx context.Context, w io.Writer, patience time.Duration
 // backupTries is the least number of servers that may turn a backup away: a name can stand for several.
 const backupTries = 3
 
-var errNoBackup = errors.New("the server did not answer in time")
+var errNoBackup = fmt.Errorf("%w: the server did not answer in time", ErrUnavailable)
 
 // backupFrom says whether anything was written.
 func backupFrom(ctx context.Context, n *network, turn int, w io.Writer, patience time.Duration) (began bool, err error) {
@@ -51,13 +51,13 @@ func backupFrom(ctx context.Context, n *network, turn int, w io.Writer, patience
 	defer cancel(nil)
 	first := func() {}
 	if patience > 0 {
-		timer := time.AfterFunc(patience, func() { cancel(fmt.Errorf("%w: %w", ErrUnavailable, errNoBackup)) })
+		timer := time.AfterFunc(patience, func() { cancel(errNoBackup) })
 		defer timer.Stop()
 		first = func() { timer.Stop() }
 	}
 	cc, err := n.connect(ctx, turn)
 	if err != nil {
-		return false, fmt.Errorf("%w: %w", context.Cause(ctx), err)
+		return false, fmt.Errorf("%w (%w: %w)", context.Cause(ctx), ErrUnavailable, err)
 	}
 	defer cc.Close()
 	return copyBackup(ctx, cc, w, first)

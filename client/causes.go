@@ -4,6 +4,10 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
 	"dlm/internal/reach"
 )
@@ -30,11 +34,41 @@ func (l *loop) blame(c cause) {
 	l.causes = append(slices.DeleteFunc(l.causes, func(o cause) bool { return o.server == c.server || o.server >= l.servers }), c)
 	var all error
 	for _, c := range l.causes {
-		why := c.err
-		if name := l.engine.Address(c.server); why == errSilent && c.endpoint != "" && c.endpoint != name {
-			why = fmt.Errorf("%s: %w", c.endpoint, why)
+		name, why := l.engine.Address(c.server), c.err
+		if n, ok := l.c.net.(*network); ok && why == errSilent {
+			why = n.silence(name, c.endpoint)
 		}
-		all = reach.Join(all, fmt.Errorf("%s: %w", l.engine.Address(c.server), why))
+		all = reach.Join(all, fmt.Errorf("%s: %w", name, why))
 	}
 	l.c.health.Store(&all)
+}
+
+// silence says who has not answered an attempt at an address.
+func (n *network) silence(addr, endpoint string) error {
+	switch {
+	case endpoint != "":
+		return fmt.Errorf("%s: %w", endpoint, errSilent)
+	case n.resolves(addr):
+		return errors.New("the name server did not answer in time")
+	case n.proxyHint(addr) != "":
+		return fmt.Errorf("%w%s", errSilent, n.proxyHint(addr))
+	}
+	return errSilent
+}
+
+// blameProxy adds the proxy to an error of gRPC's dialer, which uses it without saying so.
+func (n *network) blameProxy(target string, err error) error {
+	if status.Code(err) == codes.Unavailable && strings.Contains(err.Error(), "Error while dialing") {
+		return status.Error(codes.Unavailable, status.Convert(err).Message()+n.proxyHint(target))
+	}
+	return err
+}
+
+// proxyHint names the proxy that applies to an address or a gRPC target. It is empty if none does.
+func (n *network) proxyHint(target string) string {
+	proxy, _ := n.routes.ProxyFor(strings.TrimPrefix(target[strings.LastIndex(target, "/")+1:], "dns:"))
+	if proxy == nil || strings.HasPrefix(target, "unix") && hasScheme(target) {
+		return ""
+	}
+	return fmt.Sprintf("; the environment names the proxy %s for it: see NO_PROXY", proxy.Redacted())
 }

@@ -117,7 +117,7 @@ func (c *Client) administer(ctx context.Context, what string, call func(*grpc.Cl
 	for turn := 0; turn == 0 || again(); turn++ {
 		cc, err := n.connect(ctx, turn)
 		if err != nil {
-			last = cmp.Or(last, err)
+			last = cmp.Or(last, fmt.Errorf("%w: %w", ErrUnavailable, err))
 			break
 		}
 		for err = call(cc); err == errIncomplete && again(); {

@@ -16,6 +16,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"google.golang.org/grpc"
@@ -551,6 +552,41 @@ func (n oneName) DialContext(ctx context.Context, network, address string) (net.
 		return nil, fmt.Errorf("no route to %s", address)
 	}
 	return (&net.Dialer{}).DialContext(ctx, network, n.address)
+}
+
+// troubled is a Network with a name that is never resolved, one that is unknown, and a dead address.
+type troubled struct{}
+
+func (troubled) LookupHost(ctx context.Context, host string) ([]string, error) {
+	switch host {
+	case "slow.invalid":
+		<-ctx.Done()
+		return nil, ctx.Err()
+	case "dead.invalid":
+		return []string{"192.0.2.1"}, nil
+	}
+	return nil, errors.New("no such host")
+}
+
+func (troubled) DialContext(ctx context.Context, _, _ string) (net.Conn, error) {
+	<-ctx.Done()
+	return nil, ctx.Err()
+}
+
+func TestErrorNamesEachAddress(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		start := time.Now()
+		c := dial(t, "slow.invalid:1,dead.invalid:1,unknown.invalid:1", client.WithNetwork(troubled{}),
+			client.WithClock(func() time.Duration { return time.Since(start) }))
+		_, err := c.Status(minute(t))
+		for _, want := range []string{
+			"slow.invalid:1: the name server did not answer", "dead.invalid:1: 192.0.2.1:1: ", "unknown.invalid:1: no such host",
+		} {
+			if !errors.Is(err, client.ErrUnavailable) || !strings.Contains(err.Error(), want) {
+				t.Errorf("got %v, want it to say %q", err, want)
+			}
+		}
+	})
 }
 
 func TestWithNetwork(t *testing.T) {

@@ -7,7 +7,6 @@ import (
 	"net"
 	"net/url"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -47,17 +46,6 @@ func (o *overGRPC) dial(ctx context.Context, addr string) (stream, error) {
 	return dlmv1grpc.NewLocksClient(cc).Stream(ctx)
 }
 
-// blameProxy adds the proxy to an error of gRPC's dialer, which uses it without saying so.
-func (n *network) blameProxy(target string, err error) error {
-	if status.Code(err) != codes.Unavailable || !strings.Contains(err.Error(), "Error while dialing") || strings.HasPrefix(target, "unix") {
-		return err
-	}
-	if proxy, _ := n.routes.ProxyFor(strings.TrimPrefix(target[strings.LastIndex(target, "/")+1:], "dns:")); proxy != nil {
-		return status.Errorf(codes.Unavailable, "%s; the environment names the proxy %s for it: see NO_PROXY", status.Convert(err).Message(), proxy.Redacted())
-	}
-	return err
-}
-
 // Administrative calls start over after roundTime, and allow twice as long each time: a load
 // balancer may have picked a frozen server, or the network may just be slow.
 const (
@@ -86,7 +74,7 @@ func (n *network) connect(ctx context.Context, turn int) (*grpc.ClientConn, erro
 		select {
 		case <-time.After(pause/2 + rand.N(pause/2)):
 		case <-ctx.Done():
-			return nil, fmt.Errorf("%w: %w", ErrUnavailable, last)
+			return nil, last
 		}
 	}
 }

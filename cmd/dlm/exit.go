@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 
 	dlmv1 "dlm/api/dlm/v1"
@@ -201,7 +202,8 @@ var aboutLimit = regexp.MustCompile(`allowed|at most|shortest`)
 
 // How the library and gRPC say that they got no connection, or no answer.
 var (
-	dialing     = regexp.MustCompile(`dial (?:tcp|unix) \S+ (.*?)"?\)*$`)
+	dialing     = regexp.MustCompile(`.*dial (?:tcp|unix) \S+ (.*?)"?\)*$`)
+	rpcPrefix   = regexp.MustCompile(`rpc error: code = \w+ desc = |connection error: desc = |transport: Error while dialing: `)
 	unavailable = regexp.MustCompile(`\(unavailable: (.*)\)$`)
 	// The first byte of an answer is taken for a kind of message: H of HTTP/1.1, < of a page.
 	stranger = regexp.MustCompile(`this is not a lock server.*a message of kind (\d+),`)
@@ -228,11 +230,6 @@ func refusal(err error) string {
 // unreachable leaves out of the story what only its authors can read.
 func (g *globals) unreachable(err error) string {
 	text := say(err)
-	if i := strings.LastIndex(text, "rpc error: "); i >= 0 {
-		if _, desc, ok := strings.Cut(text[i:], "desc = "); ok {
-			text = strings.TrimRight(desc, ")")
-		}
-	}
 	if refused := (*client.Error)(nil); errors.As(err, &refused) && refused.Reason == dlmv1.Reason_REASON_OVERLOADED {
 		return fmt.Sprintf("dlm: %s answers, and refuses for now: %s\n--connect-timeout says how long to try.", g.server, wording(refused))
 	}
@@ -243,17 +240,12 @@ func (g *globals) unreachable(err error) string {
 		}
 		return fmt.Sprintf("dlm: %s answers at %s\nClients go to the address that the server was given as --listen; --admin is for browsers and metrics.", who, g.server)
 	}
+	causes := causesOf(text, g.addresses())
 	if m := unavailable.FindStringSubmatch(text); m != nil {
 		text = strings.TrimPrefix(m[1], g.server+": ")
 	}
-	if m := dialing.FindStringSubmatch(text); m != nil {
-		text = strings.TrimPrefix(m[1], "connect: ")
-	}
-	if strings.Contains(text, context.DeadlineExceeded.Error()) || strings.HasSuffix(text, " did not answer in time") {
-		text = "it did not answer in time"
-	}
-	if strings.HasSuffix(text, " closed the connection") {
-		text = "it closed the connection"
+	if text = plainCause(text); len(causes) == 1 {
+		text = strings.TrimPrefix(causes[0], g.server+": ")
 	}
 	if strings.HasPrefix(text, "the server ") && !strings.Contains(g.server, ",") {
 		return fmt.Sprintf("dlm: %s answers: %s", g.server, text)
@@ -261,5 +253,45 @@ func (g *globals) unreachable(err error) string {
 	if who := g.whoRuns(); who != "" {
 		return "dlm: " + who
 	}
-	return fmt.Sprintf("dlm: no answer from %s: %s\nIs the server running? Set the address with --server or DLM_SERVER, and the timeout with --connect-timeout.", g.server, text)
+	if text = " " + text; len(causes) > 1 {
+		text = "\n  " + strings.Join(causes, "\n  ")
+	}
+	return fmt.Sprintf("dlm: no answer from %s:%s\nIs the server running? Set the address with --server or DLM_SERVER, and the timeout with --connect-timeout.", g.server, text)
+}
+
+// causesOf finds each address's cause in an error of the library, which lists them as "A: why; B: why".
+func causesOf(text string, addresses []string) (causes []string) {
+	quoted := make([]string, len(addresses))
+	for i, address := range addresses {
+		quoted[i] = regexp.QuoteMeta(address)
+	}
+	starts := regexp.MustCompile(`(?:unavailable:|;) (`+strings.Join(quoted, "|")+`): `).FindAllStringSubmatchIndex(text, -1)
+	for _, at := range slices.Backward(starts) {
+		causes = append(causes, text[at[2]:at[1]]+plainCause(strings.TrimRight(text[at[1]:], ")")))
+		text = text[:at[0]]
+	}
+	slices.Sort(causes)
+	return causes
+}
+
+// plainCause shortens the reason why an address does not work. One that involves a proxy stays whole.
+func plainCause(text string) string {
+	if strings.Contains(text, "proxy ") || strings.Contains(text, "name server") {
+		return rpcPrefix.ReplaceAllString(text, "")
+	}
+	if i := strings.LastIndex(text, "rpc error: "); i >= 0 {
+		if _, desc, ok := strings.Cut(text[i:], "desc = "); ok {
+			text = strings.TrimRight(desc, ")")
+		}
+	}
+	if m := dialing.FindStringSubmatch(text); m != nil {
+		text = strings.TrimPrefix(m[1], "connect: ")
+	}
+	switch {
+	case strings.Contains(text, context.DeadlineExceeded.Error()), strings.HasSuffix(text, " did not answer in time"):
+		return "it did not answer in time"
+	case strings.HasSuffix(text, " closed the connection"):
+		return "it closed the connection"
+	}
+	return text
 }

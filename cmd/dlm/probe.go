@@ -59,11 +59,13 @@ func (g *globals) awaitServer(ctx context.Context) error {
 	ctx, cancel := g.bounded(ctx)
 	defer cancel()
 	for {
-		_, errs := g.probe(ctx)
-		for _, err := range errs {
+		var causes error
+		all, errs := g.probe(ctx)
+		for i, err := range errs {
 			if err == nil || errors.Is(err, errUnknown) {
 				return nil
 			}
+			causes = reach.Join(causes, fmt.Errorf("%s: %w", all[i], err))
 		}
 		select {
 		case <-time.After(changeEvery):
@@ -71,7 +73,7 @@ func (g *globals) awaitServer(ctx context.Context) error {
 			if cause := context.Cause(ctx); !errors.Is(cause, context.DeadlineExceeded) {
 				return cause
 			}
-			return fmt.Errorf("%w: %w", client.ErrUnavailable, errors.Join(errs...))
+			return fmt.Errorf("%w: %w", client.ErrUnavailable, causes)
 		}
 	}
 }

@@ -161,6 +161,7 @@ func TestUsage(t *testing.T) {
 		{"status --server foo:1,bar", 2, `"bar"`},
 		{"status --server http://127.0.0.1:50051", 2, "without http://: 127.0.0.1:50051"},
 		{"lock a --server 127.0.0.1:99999 -- true", 2, "invalid port"},
+		{"status --server 127.0.0.1:2,127.0.0.1:1 --connect-timeout 2s", 72, ":\n  127.0.0.1:1: connection refused\n  127.0.0.1:2: connection refused\nIs the"},
 		{"status --server 127.0.0.1:1 --connect-timeout 2s", 72, "dlm: no answer from 127.0.0.1:1: connection refused\nIs the server running?"},
 		{"lock a --server 127.0.0.1:1 --connect-timeout 2s -- true", 72, "127.0.0.1:1"},
 		{"acquire a --server 127.0.0.1:1 --connect-timeout 2s", 72, "127.0.0.1:1"},
