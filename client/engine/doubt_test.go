@@ -84,10 +84,10 @@ func TestPauseCausesNoDialWhileTheLeaseIsLong(t *testing.T) {
 	s := newScript(t, Config{Servers: 3})
 	s.open()
 	s.renewal()
-	if early := s.dials(800 * time.Millisecond); len(early) > 0 {
+	if early := s.dials(time.Second); len(early) > 0 {
 		t.Errorf("it dials %v with 6 s of its lease left", early)
 	}
-	if later := s.dials(700 * time.Millisecond); len(later) == 0 || len(later) > 2 {
+	if later := s.dials(1800 * time.Millisecond); len(later) == 0 || len(later) > 2 {
 		t.Errorf("then it dials %v", later)
 	}
 }

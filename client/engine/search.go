@@ -182,10 +182,10 @@ func (e *Engine) hurry() {
 // slack is how long a client that only renews can put off a dial. It spreads a fleet's connections
 // over time, and spares them when the leader only pauses.
 func (e *Engine) slack(now time.Duration) time.Duration {
-	if e.live == 0 {
+	if e.live == 0 || e.GivesBack() { // others may be waiting for a release
 		return 0
 	}
-	return min(max(e.leaseLeft(now)-leaseReserve-8*e.pulse.usual, 0)/4, e.cfg.BackoffMax)
+	return min(max(e.leaseLeft(now)-leaseReserve-8*e.pulse.usual, 0)/2, 2*e.cfg.BackoffMax)
 }
 
 // leaseLeft is the time until the first session expires.

@@ -101,7 +101,7 @@ func TestIdleClientsSpreadTheirDials(t *testing.T) {
 		s := grouped(t, []string{"a:1"}, "a:1", "b:1")
 		s.e.rng = rand.New(rand.NewPCG(seed, 0))
 		s.e.Disconnected(s.now, s.e.link.conn)
-		_, at := s.flushDials(2 * time.Second)
+		_, at := s.flushDials(4 * time.Second)
 		times = append(times, at[0])
 	}
 	slices.Sort(times)
