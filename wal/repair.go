@@ -7,8 +7,8 @@ import (
 	"hash/crc32"
 )
 
-// ErrUnverified means that RepairFile has changed nothing, because no checksum confirms the bytes
-// that it was given, or because it cannot get at the file.
+// ErrUnverified means that RepairFile cannot repair the file: no checksum confirms the bytes that it
+// was given, or it cannot read what it needs. It has written nothing that is not verified.
 var ErrUnverified = errors.New("wal: the replacement blocks cannot be verified")
 
 // FileSums describes a data file as the replicated state knows it.
@@ -33,7 +33,7 @@ func (s *Store) RepairFile(f FileSums, offset uint64, data []byte) error {
 	}
 	crcs, err := s.repairBlocks(f, offset, data)
 	if err == nil && len(crcs.crcs) > 0 {
-		err = s.repairCRCs(f.ID, crcs)
+		err = s.repairCRCs(f, crcs)
 	}
 	if err != nil && !errors.Is(err, ErrUnverified) {
 		return s.fail(err)
@@ -120,20 +120,26 @@ func (o *openFile) matchesWith(f FileSums, offset uint64, data []byte) bool {
 // repairCRCs replaces the whole sidecar, because a write in place would put the other checksums in
 // its sector at risk. The new sidecar has a slot only for the file's present end, so everything
 // before that has to be durable first.
-func (s *Store) repairCRCs(id uint64, right crcRun) error {
+func (s *Store) repairCRCs(f FileSums, right crcRun) error {
 	if err := s.syncFiles(); err != nil {
 		return err
 	}
-	o, err := s.openPair(id)
+	o, err := s.openPair(f.ID)
 	if err != nil {
 		return err
 	}
-	st := s.files.state[id]
-	tail, err := s.readTail(id, o, st)
-	if err != nil { // the tail is corrupt too, and must not get into a slot
+	st := s.files.state[f.ID]
+	tail, err := s.readTail(f.ID, o, st)
+	if err != nil && st.length == f.Length { // the tail is corrupt too, but a slot has a copy
+		var x *examination
+		if x, err = s.examine(f.ID, f.Length, f.TailCRC, o); err == nil {
+			tail = x.tail
+		}
+	}
+	if err != nil {
 		return errors.Join(ErrUnverified, err, o.close())
 	}
-	if err = s.replaceSidecar(id, st.length, o, st.layout(), right, tail); err == nil {
+	if err = s.replaceSidecar(f.ID, st.length, o, st.layout(), right, tail); err == nil {
 		st.old, st.nextSlot = false, 1
 	}
 	return errors.Join(err, o.close())

@@ -49,6 +49,7 @@ func TestRepairFile(t *testing.T) {
 		{"the tail", []int64{5*BlockSize + 7}, nil, 5 * BlockSize, 5*BlockSize + 100},
 		{"a checksum", nil, []uint64{2}, 2 * BlockSize, 3 * BlockSize},
 		{"a block and its checksum", []int64{5000}, []uint64{1}, BlockSize, 2 * BlockSize},
+		{"a checksum, while the tail is corrupt", []int64{5 * BlockSize}, []uint64{2}, 2 * BlockSize, 3 * BlockSize},
 		{"a run", []int64{3 * BlockSize, 5 * BlockSize}, []uint64{4}, 3 * BlockSize, 5*BlockSize + 100},
 	} {
 		t.Run(c.name, func(t *testing.T) {
