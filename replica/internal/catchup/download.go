@@ -98,8 +98,7 @@ func (d *Download) Begin(now time.Duration, commit uint64, b *dlmv1.PeerBehind) 
 		d.have, d.committed = map[uint64]uint64{}, commit
 	}
 	d.phase, d.source, d.address, d.minIndex, d.unverified = snapshotting, b.GetSource(), b.GetAddress(), b.GetFirst()-1, b.GetAny()
-	// The first piece is small, because it measures the round trip.
-	d.window.bytes, d.missing, d.heardAt, d.firstWait = firstWindow, []span{{bytes: minWindow / 4}}, now, firstWait
+	d.window.bytes, d.missing, d.heardAt, d.firstWait = firstWindow, []span{{bytes: firstPiece}}, now, firstWait
 	return true
 }
 

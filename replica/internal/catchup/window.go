@@ -2,12 +2,15 @@ package catchup
 
 import "time"
 
-// Bounds of the window, in bytes. The largest fills 850 Mbit/s at a round trip of 150 ms.
+// Bounds of the window, in bytes. The largest allows about 900 Mbit/s at a round trip of 150 ms.
 const (
 	minWindow   = 64 << 10
 	firstWindow = 256 << 10
 	maxWindow   = 16 << 20
 )
+
+// firstPiece measures the round trip, so it fits into what TCP sends on a new connection at once.
+const firstPiece = 12 << 10
 
 // maxQueueing is how long a piece may wait behind others. It is long enough that TCP always has
 // bytes to send, and short enough that a thin link does not look like a silent source.
