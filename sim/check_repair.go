@@ -26,7 +26,7 @@ func (s *server) repaired(r replica.Repair) {
 // mustRepair takes a response that calls a file corrupt. In a quiet plan that is wrong if some
 // server's copy of the file was never harmed.
 func (w *World) mustRepair(a *dlmv1.ReadAnswer) {
-	if !w.plan.Config.Quiet {
+	if !w.plan.Config.Quiet || slices.ContainsFunc(w.servers, func(s *server) bool { return s.disks.cannotVerify(a.GetDetail()) }) {
 		return
 	}
 	for _, s := range w.servers {
@@ -34,6 +34,18 @@ func (w *World) mustRepair(a *dlmv1.ReadAnswer) {
 			w.fail("G5", "a read or a backup is refused, although server %d has the file intact: %s", s.id, a.GetDetail())
 		}
 	}
+}
+
+// cannotVerify reports whether the file that a refusal names was harmed in a block, in that block's
+// checksum, and in another place. Only the checksum of the whole file could confirm a copy of that
+// block, and the third harm spoils it.
+func (d *diskFaults) cannotVerify(detail string) bool {
+	harms := slices.DeleteFunc(slices.Clone(d.harm), func(h *harm) bool { return !strings.Contains(detail, stem(h.File)) })
+	return len(harms) > 2 && slices.ContainsFunc(harms, func(sum *harm) bool {
+		return sum.place == "sidecar" && slices.ContainsFunc(harms, func(h *harm) bool {
+			return h.place == "data file" && h.Offset/wal.BlockSize == (sum.Offset-crcTable)/4
+		})
+	})
 }
 
 // restoreTornRepair reports whether a refusal is about a corrupt block that the server has begun to

@@ -62,6 +62,7 @@ type repair struct {
 	began, askedAt time.Duration
 	refused        map[uint64]int // by member
 	writing        bool
+	unverified     bool // a copy was rejected
 }
 
 type waiter struct {
@@ -112,7 +113,7 @@ func (r *Repairer) Poll(now time.Duration, others []uint64) (pulls []Pull) {
 		}
 		open := slices.DeleteFunc(slices.Clone(others), func(id uint64) bool { return x.refused[id] >= refusals })
 		if len(open) == 0 || x.asked && now >= x.began+patience {
-			r.fail(x, verdict(len(others), len(open)))
+			r.fail(x, x.verdict(len(others), len(open)))
 			i--
 			continue
 		}
@@ -130,8 +131,10 @@ func (r *Repairer) Poll(now time.Duration, others []uint64) (pulls []Pull) {
 	return pulls
 }
 
-func verdict(members, silent int) string {
+func (x *repair) verdict(members, silent int) string {
 	switch {
+	case x.unverified:
+		return "another member has a copy, but too much is corrupt here to verify it: transfer leadership away, and replace this member"
 	case members == 0:
 		return "there is no other member to repair the file from"
 	case silent == 0:
@@ -194,6 +197,7 @@ func (r *Repairer) Written(w *Write) {
 	x := w.repair
 	if x.writing = false; w.rejected {
 		x.refused[w.source]++
+		x.unverified = true
 		return
 	}
 	r.Repaired += (uint64(len(w.data)) + wal.BlockSize - 1) / wal.BlockSize
