@@ -117,6 +117,16 @@ func (n *Node) stepPeer(m *raftpb.Message) {
 	_ = n.rn.Step(m) // an error says that the message was dropped
 }
 
+func kindOf(m *raftpb.Message) failure.Message {
+	switch m.GetType() {
+	case raftpb.MessageType_MsgHeartbeat:
+		return failure.Heartbeat
+	case raftpb.MessageType_MsgApp:
+		return failure.Append
+	}
+	return failure.Other
+}
+
 // noteVote tells the detector of a response that leaves this member, if it is a vote or a pre-vote.
 func (n *Node) noteVote(r *raftpb.Message) {
 	switch {

@@ -244,3 +244,39 @@ func TestLargeEntryIsNotRepeatedWithEachHeartbeat(t *testing.T) {
 		t.Errorf("the member has applied %d of %d entries", got, want)
 	}
 }
+
+// The leader restarts unnoticed, and its log is too short to win. Its pre-votes are no heartbeats.
+func TestFormerLeaderDoesNotKeepItsFollowers(t *testing.T) {
+	g := newGroup(t, 3, replica.Config{})
+	leader := g.leader()
+	g.advance(time.Second)
+	low, high := g.followers(leader)
+	term := g.member(leader).node.Term()
+	g.crash(leader)
+	for range 7 {
+		for _, id := range []uint64{low, high} {
+			g.member(id).deliverRaft(&raftpb.Message{Type: raftpb.MessageType_MsgPreVote.Enum(), From: new(leader), To: new(id), Term: new(term + 1)})
+		}
+		g.advance(100 * time.Millisecond)
+	}
+	if !g.member(low).node.Leading() && !g.member(high).node.Leading() {
+		t.Error("nobody leads")
+	}
+}
+
+func TestLateAppendLeavesTheNextLeader(t *testing.T) {
+	g := newGroup(t, 3, replica.Config{})
+	leader := g.leader()
+	g.advance(time.Second)
+	low, high := g.followers(leader)
+	term := g.member(leader).node.Term()
+	g.crash(leader)
+	g.member(low).node.PeerLost(g.now, leader)
+	g.member(high).node.PeerLost(g.now, leader)
+	g.advance(100 * time.Millisecond)
+	m := g.member(high)
+	m.receiveRaft(&raftpb.Message{Type: raftpb.MessageType_MsgApp.Enum(), From: new(leader), To: new(high), Term: new(term)})
+	if got := m.node.Leader(); got != low {
+		t.Errorf("it follows member %d instead of %d", got, low)
+	}
+}

@@ -137,7 +137,7 @@ func (n *Node) receiveRaft(from uint64, data []byte) {
 		return
 	}
 	n.stepPeer(m)
-	if n.detector.Heard(n.now, from, m.GetTerm(), m.GetType() == raftpb.MessageType_MsgHeartbeat) {
+	if n.detector.Heard(n.now, from, m.GetTerm(), kindOf(m)) && n.Leader() == from {
 		n.forgetLeader()
 	}
 }

@@ -115,19 +115,30 @@ func (d *Detector) Lost(now time.Duration, id, term uint64) (leader bool) {
 // Exited reports whether a member was lost and has not been heard since.
 func (d *Detector) Exited(id uint64) bool { return d.peer(id).lost }
 
+// Message is the kind of a Raft message, as far as it says something about a leader.
+type Message int
+
+// Only a leader sends heartbeats and appends. Other messages show that their sender runs, but not
+// that it still leads: it may have restarted.
+const (
+	Other Message = iota
+	Heartbeat
+	Append
+)
+
 // Heard records a Raft message that Raft has already processed. The result is true for a late
-// message from a leader that has exited: Raft follows that leader again, and must be made to forget
+// message from a leader that has exited: if Raft follows that leader again, it must be made to forget
 // it once more. Only a heartbeat can refute the exit, because appends may have been queued for long.
-func (d *Detector) Heard(now time.Duration, from, term uint64, heartbeat bool) (late bool) {
-	if d.exited == (leadership{from, term}) {
-		if !heartbeat || now < d.exitedAt+maxLate {
+func (d *Detector) Heard(now time.Duration, from, term uint64, kind Message) (late bool) {
+	if kind != Other && d.exited == (leadership{from, term}) {
+		if kind == Append || now < d.exitedAt+maxLate {
 			return true
 		}
 		d.exited = leadership{}
 	}
 	p := d.peer(from)
 	p.heard, p.heardAt, p.lost = true, d.ticks, false
-	if from == d.leader {
+	if from == d.leader && kind != Other {
 		d.silent = 0
 	}
 	return false

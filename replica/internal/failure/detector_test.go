@@ -105,10 +105,10 @@ func TestOnlyAHeartbeatRefutesAnExit(t *testing.T) {
 	d, now := follower(0, 0)
 	d.Lost(now, 3, 1)
 	later := now + time.Second
-	if !d.Heard(now, 3, 1, true) || !d.Heard(later, 3, 1, false) || d.Healthy(3) {
+	if !d.Heard(now, 3, 1, Heartbeat) || !d.Heard(later, 3, 1, Append) || d.Healthy(3) {
 		t.Error("a message that was on its way has revived the leader")
 	}
-	if d.Heard(later, 3, 1, true) || d.Heard(later, 3, 1, false) || !d.Healthy(3) {
+	if d.Heard(later, 3, 1, Heartbeat) || d.Heard(later, 3, 1, Append) || !d.Healthy(3) {
 		t.Error("the leader still counts as gone")
 	}
 }
