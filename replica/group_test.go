@@ -581,3 +581,18 @@ func TestWorkingMemberIsNotReplaced(t *testing.T) {
 		t.Errorf("the members are %v", conf)
 	}
 }
+
+// A follower does not write again only to record that an entry is committed.
+func TestFollowerWritesOncePerEntry(t *testing.T) {
+	g := newGroup(t, 3, replica.Config{})
+	leader := g.leader()
+	s := g.open(leader, 1, 1)
+	follower := g.member(leader%3 + 1)
+	before := follower.logs
+	for seq := uint64(1); seq <= 10; seq++ {
+		g.call(leader, 1, release(s, seq, "l", 1))
+	}
+	if writes := follower.logs - before; writes != 10 || follower.node.Applied() != g.member(leader).node.Applied() {
+		t.Errorf("%d writes for 10 entries, and it has applied the log up to %d", writes, follower.node.Applied())
+	}
+}

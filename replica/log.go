@@ -23,6 +23,7 @@ type logSide struct {
 	before  *raftpb.HardState // the one that was given before it
 	synced  uint64            // position up to which the log is durable; nothing beyond it is applied
 	last    uint64            // position of the last entry that raft has given to the log
+	change  uint64            // position of the last one that changes the members, or that a start has found
 	cut     uint64            // a durable snapshot covers the log up to here; 0 = nothing to cut
 	// unmarked: the last batch has no frame after it yet, so damage to it would look like a torn tail (G5's exception).
 	// An empty frame follows when nothing else has for MarkDelay since doneAt; then an idle node writes nothing more.
@@ -81,13 +82,44 @@ func (t *LogTask) Run(s *wal.Store) (res LogResult) {
 	return res
 }
 
+// add takes a storage append of raft's, and returns those of its responses that need not wait.
+//
+// One that moves nothing but the commit index needs no write of its own, which would double a
+// follower's syncs: the index goes along with the next batch, and recovery finds the rest out. Its
+// responses wait only for the writes before it. The exception is a change of the members, whose
+// commit decides whom a restarted member asks for votes.
+func (l *logSide) add(m *raftpb.Message) (ready []*raftpb.Message) {
+	if m.Term != nil {
+		l.hard = &raftpb.HardState{Term: m.Term, Vote: m.Vote, Commit: m.Commit}
+	}
+	for _, e := range m.GetEntries() {
+		if l.last = e.GetIndex(); e.GetType() != raftpb.EntryType_EntryNormal {
+			l.change = l.last
+		}
+	}
+	if !l.mustSync() {
+		ready = takePreVotes(m)
+	}
+	earlier := l.appends
+	if len(earlier) == 0 {
+		earlier = l.running
+	}
+	switch {
+	case len(m.GetEntries()) > 0, l.mustSync(), slices.ContainsFunc(m.Responses, isVote), len(m.Responses) > 0 && l.change > l.written.GetCommit():
+		l.appends = append(l.appends, m)
+	case len(earlier) > 0:
+		last := earlier[len(earlier)-1]
+		last.Responses = append(last.Responses, m.Responses...)
+	default:
+		ready = append(ready, m.Responses...)
+	}
+	return ready
+}
+
 // takePreVotes removes the answers to pre-votes from a storage append. They promise nothing, so they
 // need not wait for earlier entries. Held back by slow disks, they would all be released at once,
 // and several candidates would split the vote.
-func (l *logSide) takePreVotes(m *raftpb.Message) (answers []*raftpb.Message) {
-	if l.mustSync() {
-		return nil
-	}
+func takePreVotes(m *raftpb.Message) (answers []*raftpb.Message) {
 	m.Responses = slices.DeleteFunc(m.Responses, func(r *raftpb.Message) bool {
 		is := r.GetType() == raftpb.MessageType_MsgPreVoteResp
 		if is {
@@ -96,25 +128,6 @@ func (l *logSide) takePreVotes(m *raftpb.Message) (answers []*raftpb.Message) {
 		return is
 	})
 	return answers
-}
-
-// add takes a storage append of raft's. One that moves nothing but the commit index needs no sync (raft waits for no response): it goes
-// along with the next batch, and recovery finds the rest out. It says false if the responses need not wait: who says in advance how it
-// would vote has promised nothing.
-func (l *logSide) add(m *raftpb.Message) (waits bool) {
-	if m.Term != nil {
-		l.hard = &raftpb.HardState{Term: m.Term, Vote: m.Vote, Commit: m.Commit}
-	}
-	if k := len(m.GetEntries()); k > 0 {
-		l.last = m.GetEntries()[k-1].GetIndex()
-	}
-	if len(m.GetEntries()) == 0 && !l.mustSync() && !slices.ContainsFunc(m.GetResponses(), func(r *raftpb.Message) bool {
-		return r.GetType() != raftpb.MessageType_MsgPreVoteResp
-	}) {
-		return false
-	}
-	l.appends = append(l.appends, m)
-	return true
 }
 
 func (l *logSide) mustSync() bool {

@@ -21,11 +21,7 @@ func (n *Node) pump() {
 		for _, m := range rd.Messages {
 			switch m.GetTo() {
 			case raft.LocalAppendThread:
-				if !n.log.add(m) {
-					n.step(m.GetResponses())
-				} else {
-					n.step(n.log.takePreVotes(m))
-				}
+				n.step(n.log.add(m))
 				if err := n.members.starts.noteEntries(m.GetEntries()); err != nil {
 					n.fail(err)
 				}
