@@ -8,6 +8,7 @@ import (
 
 	dlmv1 "dlm/api/dlm/v1"
 	"dlm/replica"
+	"dlm/wal"
 )
 
 // twins is a group of three that has compared its lock tables, a follower whose table is damaged then, and the third. write has them go on.
@@ -141,5 +142,37 @@ func TestUnverifiedSnapshotIsWithheld(t *testing.T) {
 		if piece == nil || (len(piece.GetData()) > 0) != unverified {
 			t.Errorf("any snapshot will do: %v; the answer is %v", unverified, piece)
 		}
+	}
+}
+
+// A pull is accepted for a verified snapshot, and a newer one becomes durable before the read.
+func TestSnapshotReplacedBeforeTheReadIsWithheld(t *testing.T) {
+	g, _, source, _ := twins(t)
+	var piece *dlmv1.PeerPiece
+	g.alter = func(_ uint64, data []byte) []byte {
+		if m := new(dlmv1.PeerMessage); m.UnmarshalVT(data) == nil && m.GetPiece() != nil {
+			piece = m.GetPiece()
+		}
+		return data
+	}
+	m := g.member(source)
+	pull := func() {
+		data, err := (&dlmv1.PeerMessage{Pull: &dlmv1.PeerPull{}}).MarshalVT()
+		if err != nil {
+			t.Fatal(err)
+		}
+		m.node.ReceivePeer(g.now, g.leader(), data)
+	}
+	pull()
+	if g.settle(); len(piece.GetData()) == 0 {
+		t.Fatalf("the verified snapshot is not served: %v", piece)
+	}
+	pull()
+	newer := wal.Snapshot{Index: piece.GetOf().GetSnapshot() + 1, Term: 1, Data: []byte("unverified")}
+	if err := errors.Join(m.st.BeginSnapshot(newer), m.st.FinishSnapshot()); err != nil {
+		t.Fatal(err)
+	}
+	if g.settle(); !piece.GetGone() || len(piece.GetData()) > 0 {
+		t.Errorf("the newer snapshot is served: %v", piece)
 	}
 }
