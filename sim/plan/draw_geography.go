@@ -99,7 +99,7 @@ func saturate(r Chooser, p *Plan) {
 	for i := range 1 + r.IntN(5) {
 		name := fmt.Sprint("bulk-", i)
 		p.Actors = append(p.Actors, Actor{Client: i % c.Clients, Start: start, TTL: 10 * time.Second, Ops: []Op{
-			{Kind: OpLock, Lock: name, File: name, Wait: -1, Steps: 1, Bytes: LargeAppend, Delete: true},
+			{Kind: OpLock, Lock: name, File: name, Wait: -1, Steps: 1, Bytes: LargeAppend},
 		}})
 	}
 }
