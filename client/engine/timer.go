@@ -52,14 +52,6 @@ func (ts *timers) disarm(t *timer) {
 	}
 }
 
-// when says for when the timer is armed.
-func (ts *timers) when(t *timer) (at time.Duration, armed bool) {
-	if t.pos == 0 {
-		return 0, false
-	}
-	return ts.heap[t.pos-1].at, true
-}
-
 func (ts *timers) next() (time.Duration, bool) {
 	if len(ts.heap) == 0 {
 		return 0, false
