@@ -596,3 +596,22 @@ func TestFollowerWritesOncePerEntry(t *testing.T) {
 		t.Errorf("%d writes for 10 entries, and it has applied the log up to %d", writes, follower.node.Applied())
 	}
 }
+
+// Another program fills the leader's disk while nobody asks for anything.
+func TestIdleMemberNoticesAFullDisk(t *testing.T) {
+	g := newGroup(t, 3, replica.Config{})
+	first := g.leader()
+	g.advance(3 * time.Second)
+	m := g.member(first)
+	m.disk.SetFree(0)
+	logs := m.logs
+	for end := g.now + replica.SpaceInterval + time.Second; m.node.Disk().Level == replica.DiskOK && g.now < end; {
+		g.advance(10 * time.Millisecond)
+	}
+	if disk := m.node.Disk(); disk.Level != replica.DiskTight || disk.Free != 0 || m.logs != logs {
+		t.Errorf("it says %+v, after %d writes", disk, m.logs-logs)
+	}
+	if g.advance(4 * time.Second); g.leader() == first {
+		t.Error("it still leads")
+	}
+}
