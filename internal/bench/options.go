@@ -28,7 +28,7 @@ type Options struct {
 	// Sessions are shared by the workers. 0 = one for each connection, or for each worker where they want the same lock. At most
 	// 1,000,000.
 	Sessions int `json:"sessions"`
-	// Connections are shared by the sessions. 1 .. 1,000.
+	// Connections are shared by the sessions. 1 .. 100,000.
 	Connections int `json:"connections"`
 	// Rate is the number of operations a second that should start. 0 = closed loop.
 	Rate float64 `json:"rate"`
@@ -79,7 +79,7 @@ func (o Options) Validate() error {
 	}{
 		{"workers", int64(o.Workers), 1, 100_000},
 		{"sessions", int64(o.Sessions), 0, 1_000_000},
-		{"connections", int64(o.Connections), 1, 1000},
+		{"connections", int64(o.Connections), 1, 100_000},
 		{"runs", int64(o.Runs), 1, 100},
 		{"locks", int64(o.Locks), 1, 4_000_000},
 		{"the append size", int64(o.Bytes), 1, 1 << 20},
