@@ -31,7 +31,9 @@ func postgres() side.Peer {
 	}
 	as, asErr := unprivileged()
 	return side.Peer{
-		Only: side.Plain(), Name: "postgres", Title: "PostgreSQL", How: "a row for each lock, with owner, token and expiry; pgx, a pool of up to 64 connections; polls 1 to 3 ms",
+		// The server accepts 100 connections.
+		Only: slices.DeleteFunc(side.Plain(), func(w string) bool { return w == "clients-1024" }),
+		Name: "postgres", Title: "PostgreSQL", How: "a row for each lock, with owner, token and expiry; pgx, a pool of up to 64 connections; polls 1 to 3 ms",
 		Service: &side.Service{
 			Name: "postgres", Setup: "default settings (`synchronous_commit` and `fsync` on), with 100 connections", Ports: 1, Stop: syscall.SIGINT,
 			Find: func() error { _, err := program("postgres"); return errors.Join(err, asErr) },

@@ -72,7 +72,7 @@ func (o *options) profile(ctx context.Context) (err error) {
 		if err := o.shares(ctx, server, j.peer, j.Workload, keep, &row); err != nil {
 			return fmt.Errorf("%s: %w", j.Name, err)
 		}
-		fmt.Printf("%-11s %8.0f operations/s, %6.0f syncs/s of %5.0f µs, server %.1f µs, client %.1f µs of CPU\n", j.Name, row.Rate, row.Syncs, row.SyncMicros,
+		fmt.Printf("%-12s %8.0f operations/s, %6.0f syncs/s of %5.0f µs, server %.1f µs, client %.1f µs of CPU\n", j.Name, row.Rate, row.Syncs, row.SyncMicros,
 			row.Server.CPU, row.Client.CPU)
 		p.Rows = append(p.Rows, row)
 	}

@@ -152,7 +152,11 @@ func (p Plan) others(server *Running) time.Duration {
 
 // Once dials, runs the workload and closes. Rate, Warmup and Duration are the job's.
 func Once(ctx context.Context, server *Running, peer Peer, w Workload, j bench.Job, prefix string) (bench.Run, error) {
-	client, err := dial(ctx, server.Addr, peer, w.Use)
+	connect := dial
+	if w.Use.Each {
+		connect = dialEach
+	}
+	client, err := connect(ctx, server.Addr, peer, w.Use)
 	if err != nil {
 		return bench.Run{}, fmt.Errorf("connecting: %w", err)
 	}
@@ -239,10 +243,10 @@ func dial(ctx context.Context, addr string, peer Peer, use Use) (Client, error) 
 // String is the cell in one line.
 func (c Cell) String() string {
 	if c.Failed != "" {
-		return fmt.Sprintf("%-11s %-16s FAILED: %s", c.Workload, c.Peer, c.Failed)
+		return fmt.Sprintf("%-12s %-16s FAILED: %s", c.Workload, c.Peer, c.Failed)
 	}
 	r := c.Run
-	s := fmt.Sprintf("%-11s %-16s %8.0f/s  p50 %6.0f µs  p99 %6.0f µs  CPU µs: server %5.1f, client %5.1f", c.Workload, c.Peer, r.Rate,
+	s := fmt.Sprintf("%-12s %-16s %8.0f/s  p50 %6.0f µs  p99 %6.0f µs  CPU µs: server %5.1f, client %5.1f", c.Workload, c.Peer, r.Rate,
 		r.Latency.P50, r.Latency.P99, r.ServerCPU, r.ClientCPU)
 	if r.OwnerChanges > 0 {
 		s += fmt.Sprintf("  %.0f owner changes/s", r.OwnerChanges)

@@ -23,6 +23,8 @@ type Use struct {
 	Workers int
 	// Apart: the workers want the same lock, as if they were processes of their own. Otherwise they may share sessions.
 	Apart bool
+	// Each: every worker has a client of its own, with its own connection and session.
+	Each bool
 	// One: everything is held by one session.
 	One bool
 	// Permits of the one lock that all workers want. 0 = it has none.
@@ -66,6 +68,8 @@ func Workloads(locks int) []Workload {
 		{Name: "pairs-1", What: "Uncontended pairs, 1 worker", Use: Use{Workers: 1}},
 		{Name: "pairs-64", What: "Uncontended pairs, 64 workers", Use: Use{Workers: 64}},
 		{Name: "pairs-1024", What: "Uncontended pairs, 1,024 workers", Use: Use{Workers: 1024}},
+		{Name: "clients-64", What: "Uncontended pairs, 64 clients with a connection each", Use: Use{Workers: 64, Each: true}},
+		{Name: "clients-1024", What: "Uncontended pairs, 1,024 clients with a connection each", Use: Use{Workers: 1024, Each: true}},
 		{Name: "half", What: "Uncontended pairs at half of the peak rate, up to 1,024 at once", Use: Use{Workers: 1024}, Half: "pairs-1024"},
 		{Name: "handoff-8", What: "One lock, 8 workers", Use: Use{Workers: 8, Apart: true}},
 		{Name: "permits-64", What: "One lock with 8 permits, 64 workers", Use: Use{Workers: 64, Apart: true, Permits: 8}},
