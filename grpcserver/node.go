@@ -158,10 +158,7 @@ func (l *nodeLoop) Abort(err error) {
 // deadlines move on before they come, and a turn too many does nothing. So it is set for a nap: time daemons change the rate of timers.
 func (l *nodeLoop) setTimer(now time.Duration) {
 	at, ok := l.node.NextTimer()
-	if !ok {
-		at = now + replica.SpaceInterval // an idle server notices a full disk too
-	}
-	if l.timed && at >= l.timerAt {
+	if !ok || l.timed && at >= l.timerAt {
 		return
 	}
 	left := at - now
