@@ -57,7 +57,7 @@ func (d *diskFaults) restoreTornRepair(e *wal.DamageError) bool {
 		return h.File == e.File && h.Offset/wal.BlockSize == block && !h.Live() && h.repaired == 0
 	}
 	h := slices.IndexFunc(d.harm, overwritten)
-	if d.w.plan.Config.Quiet || h < 0 || !slices.Contains(d.fetched, e.File) {
+	if h < 0 || !slices.Contains(d.fetched, e.File) || d.w.plan.Config.Quiet {
 		return false
 	}
 	var logged []byte
