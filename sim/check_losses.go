@@ -69,6 +69,9 @@ func (x *lossChecker) event(c *client, e *engine.Event) {
 // own statement that it has stopped.
 func (x *lossChecker) called(k *call) {
 	op := k.asked.op
+	if op.GetClose() != nil { // also for a loss that the engine has not told yet
+		x.guards = slices.DeleteFunc(x.guards, func(h *hold) bool { return h.session == k.asked.session })
+	}
 	x.losses = slices.DeleteFunc(x.losses, func(l toldLoss) bool {
 		return l.session == k.asked.session && (op.GetClose() != nil || l.guard != nil && op.GetRelease().GetToken() == l.token)
 	})

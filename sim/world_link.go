@@ -102,7 +102,7 @@ func (w *World) ServerPosted(server, from int, frame []byte) {
 	member, data := posted(frame)
 	s.deliver(func(now time.Duration) {
 		s.met(member)
-		s.mustTrust(data)
+		s.mustTrust(member, data)
 		s.node.ReceivePeer(now, member, data)
 	})
 }

@@ -48,8 +48,9 @@ type server struct {
 	begun       int           // how often it has begun to pull the state of another one
 	begunAt     time.Duration // when it first did
 	copies      []olderCopy
-	isOld       bool // its disk was put back to one of them
-	trusts      bool // it was told to take a state that most members have not agreed on
+	isOld       bool   // its disk was put back to one of them
+	unverified  uint64 // the last member from which it was told to take an unverified snapshot
+	trusts      bool   // it was told to take a state that most members have not agreed on
 
 	accepted []*accepted   // connections, if there are other servers
 	view     relay.View    // by which it was decided about them

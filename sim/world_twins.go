@@ -110,11 +110,18 @@ func (s *server) contained() {
 	}
 }
 
-// mustTrust notes what the leader says to a server that is behind.
-func (s *server) mustTrust(data []byte) {
+// mustTrust notes whether the snapshot that a server downloads comes from the source from which the
+// leader told it to take an unverified one. A notice that names another source does not end a download.
+func (s *server) mustTrust(from uint64, data []byte) {
 	m := &dlmv1.PeerMessage{}
-	if err := m.UnmarshalVT(data); err == nil && m.GetBehind() != nil {
-		s.trusts = m.GetBehind().GetAny()
+	if m.UnmarshalVT(data) != nil {
+		return
+	}
+	if b := m.GetBehind(); b.GetAny() {
+		s.unverified = b.GetSource()
+	}
+	if p := m.GetPiece(); len(p.GetData()) > 0 && p.GetOf().GetFile() == 0 {
+		s.trusts = p.GetOf().GetAny() && from == s.unverified
 	}
 }
 
