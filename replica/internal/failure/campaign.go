@@ -10,7 +10,7 @@ import (
 //
 //  1. The voters campaign in turns, a round trip apart.
 //  2. A member that grants a pre-vote or a vote waits for that election's result. So does a
-//     candidate, which has voted for itself.
+//     candidate, which has voted for itself, and a leader that has stepped down.
 //  3. If the pre-votes of two members with equal logs cross, the lower ID prevails.
 //
 // A member gives way to another, or prevails over it, once per term. Otherwise a member that can
@@ -47,6 +47,9 @@ type vacancy struct {
 func (d *Detector) openVacancy(now time.Duration, former uint64) {
 	d.vacancy = vacancy{since: now, former: former}
 	d.vacancy.campaignAt = now + time.Duration(d.rank())*d.turn()
+	if former == d.self { // it may have heard of a later term before the candidate's request arrives
+		d.await(now)
+	}
 }
 
 // rank returns the number of voters that campaign before this one.

@@ -112,3 +112,14 @@ func TestOnlyAHeartbeatRefutesAnExit(t *testing.T) {
 		t.Error("the leader still counts as gone")
 	}
 }
+
+// A leader may learn of its successor's term from a response, before the vote request arrives.
+func TestDeposedLeaderAwaitsTheElection(t *testing.T) {
+	d := New(1, tick, 0)
+	d.SetVoters([]uint64{1, 2, 3}, nil)
+	d.LeaderChanged(0, 1)
+	d.LeaderChanged(time.Second, 0)
+	if at, ok := d.CampaignAt(); !ok || at != time.Second+minPatience {
+		t.Errorf("it steps down at 1s, and campaigns at %v (%v)", at, ok)
+	}
+}
