@@ -25,6 +25,7 @@ type membersChecker struct {
 	gone    map[uint64]time.Duration // when members have lost their directory
 	had     map[uint64]uint64        // and the last log position that was in it
 	now     time.Duration
+	logged  time.Duration // when a leader logged the entry at applied
 	removed map[uint64]bool
 	asked   map[uint64]bool // an operator has asked for their removal
 	seen    *dlmv1.Members
@@ -64,7 +65,8 @@ func (m *membersChecker) look(now time.Duration, applied uint64, conf *raftpb.Co
 	}
 	m.now = now
 	for i := m.applied + 1; i <= applied; i++ {
-		m.now = min(m.now, made(i))
+		m.logged = made(i)
+		m.now = min(m.now, m.logged)
 	}
 	m.applied = applied
 	if table != m.seen {
@@ -166,15 +168,27 @@ func (m *membersChecker) bears(now time.Duration, member uint64, known []*raftpb
 	return true
 }
 
-// promotes says whether the leader may be giving a vote to so many members that are lost that the group would stop: nobody can tell it of losses so
-// soon.
+// promotes says whether the leader may be giving a vote to so many members that are lost that the group would stop.
 func (m *membersChecker) promotes(now time.Duration, member uint64) bool {
 	all, lost := slices.Concat(m.conf.GetVoters(), m.conf.GetLearners()), 0
 	for _, id := range all {
-		at, gone := m.gone[id]
-		lost += int(b2u(id == member || gone && now < at+noticed))
+		lost += int(b2u(id == member || m.unnoticed(now, id)))
 	}
 	return len(m.conf.GetLearners()) > 0 && len(all) > 2 && lost > (len(all)-1)/2
+}
+
+// unnoticed reports whether a member has lost its directory and may be promoted all the same: the
+// leader cannot know yet, or it logged the promotion earlier and nothing has been committed since.
+func (m *membersChecker) unnoticed(now time.Duration, id uint64) bool {
+	at, gone := m.gone[id]
+	return gone && (now < at+noticed || m.logged < at)
+}
+
+// mayHandOver reports whether a member can be removed now. A sole voter first promotes a learner,
+// and two voters do not survive the loss of either.
+func (m *membersChecker) mayHandOver(now time.Duration, member uint64) bool {
+	return !slices.Equal(m.conf.GetVoters(), []uint64{member}) ||
+		!slices.ContainsFunc(m.conf.GetLearners(), func(id uint64) bool { return m.isGone(id) && now < m.gone[id]+noticed })
 }
 
 // majority says whether one had a position of the log on its disk, of either set of voters: until the group has changed no leader is elected

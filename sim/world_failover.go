@@ -59,7 +59,7 @@ func (w *World) killLeaders() (end time.Duration) {
 	for range times {
 		how, back := exit(rng.IntN(int(exits))), rng.Between(10*time.Millisecond, every/2)
 		w.sim.At(at, func() {
-			if s := w.leader(); s != nil && w.calm() {
+			if s := w.leader(); s != nil && w.calm() && w.allFollow(s) {
 				w.exits(s, how, back)
 			}
 		})
@@ -82,6 +82,13 @@ func (w *World) calm() bool {
 		}
 	}
 	return true
+}
+
+// allFollow reports whether all servers know the leader. One that has just started does not, nor
+// will one that is about to restart with a downloaded snapshot: it votes for any candidate, and has
+// no connection whose end would tell it that the leader has died.
+func (w *World) allFollow(leader *server) bool {
+	return !slices.ContainsFunc(w.servers, func(s *server) bool { return s.node.Leader() != leader.member() || s.begun > 0 })
 }
 
 // exits lets the leader go, and requires that another one soon leads (L5).
@@ -175,11 +182,7 @@ func (w *World) succeeded(s *server, how exit, term uint64, since time.Duration)
 // rumour has a follower believe that the leader is gone: its connection breaks, and the next one is refused. The group must not mind (L5).
 func (w *World) rumour(who uint64) {
 	leader := w.leader()
-	if leader == nil || !w.calm() {
-		return
-	}
-	// A server that has just started knows no leader, and rightly votes for another. So may one that is about to, with the state that it pulls.
-	if slices.ContainsFunc(w.servers, func(s *server) bool { return s.node.Leader() != leader.member() || s.begun > 0 }) {
+	if leader == nil || !w.calm() || !w.allFollow(leader) {
 		return
 	}
 	others := uint64(len(w.servers) - 1)

@@ -176,7 +176,7 @@ func (w *World) remove(s *server, member uint64, f *plan.Fault) {
 		return
 	}
 	w.removing[s.id], w.members.asked[member] = f, true
-	if leader := w.leader(); leader != nil {
+	if leader := w.leader(); leader != nil && w.members.mayHandOver(w.sim.Now(), member) {
 		leader.deliver(func(now time.Duration) { leader.node.Remove(now, member) })
 	}
 	w.sim.After(removeEvery, func() { w.remove(s, member, f) })
