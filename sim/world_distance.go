@@ -34,8 +34,12 @@ func (w *World) stayApart() {
 	}
 	w.runUntil(w.sim.Now()+undisturbed, nil)
 	rng := netsim.NewRNG(w.plan.Seed, plan.StreamCalm, 2)
+	settled := func() bool {
+		leader := w.leader()
+		return leader != nil && w.elections.watching() && w.calm() && w.allFollow(leader) && w.linksIdle()
+	}
 	for range 2 {
-		if !w.runUntil(w.sim.Now()+patience, func() bool { return w.elections.watching() && w.calm() && w.linksIdle() }) {
+		if !w.runUntil(w.sim.Now()+patience, settled) {
 			break
 		}
 		how := netsim.Pick(rng, exitCrash, exitCrash, exitPower, exitStall, exitStop)

@@ -84,11 +84,14 @@ func (w *World) calm() bool {
 	return true
 }
 
-// allFollow reports whether all servers know the leader. One that has just started does not, nor
-// will one that is about to restart with a downloaded snapshot: it votes for any candidate, and has
-// no connection whose end would tell it that the leader has died.
+// allFollow reports whether all servers know the leader and are connected to it. One that has just
+// started is not, nor will one be that is about to restart with a downloaded snapshot: it votes for
+// any candidate, and has no connection whose end would tell it that the leader has died.
 func (w *World) allFollow(leader *server) bool {
-	return !slices.ContainsFunc(w.servers, func(s *server) bool { return s.node.Leader() != leader.member() || s.begun > 0 })
+	return !slices.ContainsFunc(w.servers, func(s *server) bool {
+		return s.node.Leader() != leader.member() || s.begun > 0 ||
+			slices.ContainsFunc(s.lines, func(l *line) bool { return l.to == leader && !l.stands })
+	})
 }
 
 // exits lets the leader go, and requires that another one soon leads (L5).
@@ -160,6 +163,7 @@ func (w *World) transfers(s *server, term uint64, busy time.Duration) {
 // what it has said tells them that it lives.
 func (w *World) succeeded(s *server, how exit, term uint64, since time.Duration) {
 	most, distant := w.succession(how), w.geography.Longest() > 0
+	lives := w.livesBeside(s)
 	w.sim.At(since+most, func() {
 		next := w.leader()
 		switch {
@@ -168,6 +172,7 @@ func (w *World) succeeded(s *server, how exit, term uint64, since time.Duration)
 			if distant {
 				w.checked("L5 round trips")
 			}
+		case w.livesBeside(s) != lives: // another server has found old damage, and stopped
 		case how == exitDisk && s.stuckAt == 0: // it had nothing to write
 		case how == exitDisk && s.stuckAt > since:
 			w.succeeded(s, how, term, s.stuckAt)
@@ -177,6 +182,16 @@ func (w *World) succeeded(s *server, how exit, term uint64, since time.Duration)
 			w.fail("L5", "the leader, server %d, was %s, and nobody has led for %v since", s.id, exitNames[how], most)
 		}
 	})
+}
+
+// livesBeside returns a number that changes whenever the process of a server other than s ends.
+func (w *World) livesBeside(s *server) (sum uint64) {
+	for _, o := range w.servers {
+		if o != s {
+			sum += o.life
+		}
+	}
+	return sum
 }
 
 // rumour has a follower believe that the leader is gone: its connection breaks, and the next one is refused. The group must not mind (L5).
