@@ -100,12 +100,13 @@ type Options struct {
 	// more than an equal share is closed. Default 512 MiB; at least OutboxBytes.
 	OutboxesBytes int64
 	// MaxConnections limits the number of open connections. Default: as many as the process's open
-	// file limit leaves room for.
+	// file limit and its memory leave room for; see MaxStreams.
 	MaxConnections int64
 	// OpenFiles limits the number of open data files, each of which uses two descriptors. Default:
 	// an eighth of the available descriptors, at most 128.
 	OpenFiles int
-	// MaxStreams limits the number of open streams. Default 16384.
+	// MaxStreams limits the number of open streams. Default: one for every 48 KiB of the Go
+	// runtime's memory limit, or of the machine's memory if that is less; at least 256.
 	MaxStreams int64
 	// MaxCalls limits the number of unary calls in flight. Default 65536.
 	MaxCalls int64
@@ -202,14 +203,15 @@ func (o Options) withDefaults() Options {
 	}
 	files, connections := listener.DivideFiles(listener.FilesLimit())
 	setDefault(&o.OpenFiles, files)
-	setDefault(&o.MaxConnections, connections)
+	clients := listener.ClientsIn(listener.MemoryLimit())
+	setDefault(&o.MaxConnections, min(connections, clients))
 	setDefault(&o.SnapshotBytes, 64<<20)
 	setDefault(&o.SegmentBytes, wal.DefaultSegmentBytes)
 	setDefault(&o.ReserveBytes, uint64(2*o.SegmentBytes))
 	setDefault(&o.InboxBytes, 32<<20)
 	setDefault(&o.OutboxBytes, 16<<20)
 	setDefault(&o.OutboxesBytes, 512<<20)
-	setDefault(&o.MaxStreams, 16<<10)
+	setDefault(&o.MaxStreams, clients) // gRPC streams can share a descriptor
 	setDefault(&o.MaxCalls, 64<<10)
 	setDefault(&o.StopTimeout, 10*time.Second)
 	return o

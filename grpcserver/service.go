@@ -19,7 +19,7 @@ import (
 var (
 	errStopping    = listener.ErrStopping
 	errFailed      = status.Error(codes.Unavailable, "the server has failed and is stopping")
-	errManyStreams = status.Error(codes.ResourceExhausted, "too many streams are open")
+	errManyStreams = status.Error(codes.ResourceExhausted, "too many streams are open: close some clients, or give the server more memory")
 	errManyCalls   = status.Error(codes.ResourceExhausted, "too many calls are in flight")
 )
 

@@ -3,6 +3,7 @@ package listener
 import (
 	"log/slog"
 	"math"
+	"runtime/debug"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -52,9 +53,26 @@ func FilesLimit() uint64 {
 	return uint64(l.Cur)
 }
 
+const (
+	// clientBytes is the memory that is set aside for each client. An idle one with a session and a
+	// lock takes about 28 KiB without TLS.
+	clientBytes = 48 << 10
+	// minClients keeps a server with a tiny memory limit usable.
+	minClients = 256
+	// assumedMemory stands in for a machine's memory if that is unknown.
+	assumedMemory = 4 << 30
+)
+
+// ClientsIn returns how many clients fit into so many bytes of memory.
+func ClientsIn(memory int64) int64 { return max(memory/clientBytes, minClients) }
+
+// MemoryLimit returns how many bytes this process may use: the Go runtime's limit, which cmd/server
+// derives from the cgroup, or the machine's memory if that is less.
+func MemoryLimit() int64 { return min(debug.SetMemoryLimit(-1), physicalMemory()) }
+
 // ErrFull refuses a connection beyond the limit.
 var ErrFull = status.Error(codes.ResourceExhausted,
-	"the server has reached its connection limit: close some connections, or raise its open file limit (ulimit -n, LimitNOFILE=)")
+	"the server has reached its connection limit: close some connections, or raise its open file limit (ulimit -n, LimitNOFILE=) or its memory limit")
 
 // connLimit holds the connection limit and logs refusals.
 type connLimit struct {
@@ -76,5 +94,6 @@ func (c *connLimit) refuse() {
 	if c.files > 0 {
 		args = append(args, "open_files_limit", c.files)
 	}
-	c.log.Warn("refusing connections: the connection limit is reached; raise the open file limit (ulimit -n, LimitNOFILE=) or find the client that opens so many", args...)
+	args = append(args, "memory_limit", MemoryLimit())
+	c.log.Warn("refusing connections: the connection limit is reached; raise the open file limit (ulimit -n, LimitNOFILE=) or the memory limit, or find the client that opens so many", args...)
 }

@@ -6,6 +6,7 @@ import (
 	"io"
 	"log/slog"
 	"net"
+	"runtime/debug"
 	"strings"
 	"testing"
 	"time"
@@ -104,5 +105,17 @@ func TestTokensStayPrivate(t *testing.T) {
 	}
 	if who := Caller(context.Background()); who != "" {
 		t.Errorf("nobody is %q", who)
+	}
+}
+
+func TestClientsFollowFromMemory(t *testing.T) {
+	for memory, want := range map[int64]int64{0: 256, 1 << 30: 21845, 8 << 30: 174762} {
+		if got := ClientsIn(memory); got != want {
+			t.Errorf("%d clients fit into %d bytes, want %d", got, memory, want)
+		}
+	}
+	defer debug.SetMemoryLimit(debug.SetMemoryLimit(100 << 20))
+	if got := MemoryLimit(); got != 100<<20 {
+		t.Errorf("the memory limit is %d, want that of the runtime", got)
 	}
 }
