@@ -102,3 +102,14 @@ func TestFullLeaderLetsMembersIn(t *testing.T) {
 		t.Error("members have made room for clients")
 	}
 }
+
+// A client of a follower learns that the leader is full, not that it cannot be reached.
+func TestFullLeaderRefusesForwardedClients(t *testing.T) {
+	leader := startSmallMember(t, 6)
+	follower := startMember(t, leader.address)
+	follower.waitForState()
+	for leader.serves() {
+	}
+	for follower.serves() { // it checks the refusal's code
+	}
+}

@@ -148,8 +148,8 @@ func (m *Mux) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthInfo, err
 	if serve := m.config.Protocols[string(first)]; serve != nil {
 		return m.dispatch(c, func() { serve(c) })
 	}
-	forwarded := string(first) == m.config.ForwardPreface && !c.overflow
-	if forwarded {
+	forwarded := string(first) == m.config.ForwardPreface
+	if forwarded { // also at the limit, so that the follower's client learns why it is refused
 		if err = m.handler.AcceptForward(c); err == nil {
 			first, err = c.readForwardHeader()
 		}
