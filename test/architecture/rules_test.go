@@ -108,6 +108,9 @@ var rules = []rule{
 		ours: []string{api, "dlm/wire", "dlm/replica", "dlm/replica/admission", certs},
 	},
 	{
+		pkg: "dlm/grpcserver/internal/gate", why: "a semaphore knows nothing of the work that it limits",
+	},
+	{
 		pkg: "dlm/grpcserver/internal/ratelog", why: "a rate limit for log lines knows nothing of what they say",
 	},
 	{
@@ -124,7 +127,7 @@ var rules = []rule{
 	},
 	{
 		pkg: "dlm/grpcserver/internal/forward", why: "forwarding follows the view that it is given, and never asks the node",
-		ours:   []string{api, "dlm/wire", "dlm/replica/relay", "dlm/grpcserver/internal/listener", "dlm/grpcserver/internal/transport"},
+		ours:   []string{api, "dlm/wire", "dlm/replica/relay", "dlm/grpcserver/internal/gate", "dlm/grpcserver/internal/listener", "dlm/grpcserver/internal/transport"},
 		theirs: []string{grpc + "/codes", grpc + "/status"},
 	},
 	{

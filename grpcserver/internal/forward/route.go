@@ -13,6 +13,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	dlmv1 "dlm/api/dlm/v1"
+	"dlm/grpcserver/internal/gate"
 	"dlm/grpcserver/internal/listener"
 	"dlm/grpcserver/internal/transport"
 	"dlm/replica/relay"
@@ -43,18 +44,10 @@ func (rt *Router) Route(c *listener.Conn, first []byte, forwarded bool) (forward
 	if !forwarded && c.IsProbe(first) {
 		conn = relay.NewProbe()
 	}
-	began := time.Now()
-	library := string(first) == wire.Preface || string(first) == wire.TokenPreface
+	w := &waiter{Conn: c, first: first, began: time.Now()}
 	decide := conn.Decide
-	reserved := false // a connection to the leader is reserved and not in use yet
-	defer func() {
-		if reserved {
-			rt.Mux.EndForward()
-		}
-	}()
-	var gone <-chan struct{}   // closed when the client has left
 	var retry <-chan time.Time // fires when the leader may be tried again
-	for watched := !library; ; {
+	for {
 		v := rt.seen.Load()
 		action := decide(v.View)
 		switch action {
@@ -65,38 +58,36 @@ func (rt *Router) Route(c *listener.Conn, first []byte, forwarded bool) (forward
 		case relay.Identify:
 			return func() { c.Identify(rt.Cluster()) }, nil, nil
 		}
-		if !watched {
+		if w.gone == nil {
 			var stop func()
-			gone, stop = c.WatchHangUp()
+			w.gone, stop = c.WatchHangUp()
 			defer stop()
-			watched = true
 		}
 		if action == relay.Pass {
-			if reserved = reserved || rt.Mux.BeginForward(); !reserved {
-				return nil, listener.ErrFull, nil
-			}
-			if leader, err := rt.dialLeader(v, c, first, gone); err == nil {
-				if string(first) == wire.TokenPreface && !rt.Private(leader) {
-					_ = leader.Close()
-					return nil, errTokenStays, nil
-				}
-				reserved = false
+			leader, err := rt.dialInTurn(v, w)
+			switch err {
+			case nil:
 				return func() {
 					defer rt.Mux.EndForward()
 					rt.proxy(c, leader, conn, first)
 				}, nil, nil
+			case listener.ErrFull, errTokenStays:
+				return nil, err, nil
 			}
 			if conn.Broke() == relay.Close {
 				return nil, nil, errElsewhere
 			}
 			retry = time.After(conn.Pause())
 		}
-		left := time.Until(waitsUntil(v, began, library))
+		left := time.Until(w.deadline(v))
 		switch {
-		case left <= 0 && v.Leader != 0 && v.Leader != v.Self:
-			return nil, errCutOff, nil
-		case left <= 0:
+		case left > 0:
+		case v.Leader == 0 || v.Leader == v.Self:
 			return nil, rt.Why(), nil
+		case v.handshakes.succeededSince(w.began):
+			return nil, errCrowded, nil
+		default:
+			return nil, errCutOff, nil
 		}
 		decide = conn.Decide
 		select {
@@ -104,7 +95,7 @@ func (rt *Router) Route(c *listener.Conn, first []byte, forwarded bool) (forward
 		case <-time.After(left):
 		case <-retry:
 			decide = conn.Retry
-		case <-gone:
+		case <-w.gone:
 			return nil, nil, io.EOF
 		case <-rt.Stop:
 			return nil, nil, listener.ErrStopping
@@ -114,27 +105,64 @@ func (rt *Router) Route(c *listener.Conn, first []byte, forwarded bool) (forward
 	}
 }
 
-// waitsUntil returns when a client that connected at began has waited long enough.
-func waitsUntil(v *View, began time.Time, library bool) time.Time {
+// waiter is a client that is neither served nor forwarded yet.
+type waiter struct {
+	*listener.Conn
+	first []byte
+	began time.Time
+	gone  <-chan struct{} // closed when it has left
+}
+
+// deadline returns when the client has waited long enough.
+func (w *waiter) deadline(v *View) time.Time {
 	switch {
-	case library:
-		return began.Add(ElectionTime)
-	case v.Leader == 0 && v.since.Add(ElectionTime).Before(began.Add(leaderTime)):
+	case string(w.first) == wire.Preface || string(w.first) == wire.TokenPreface:
+		return w.began.Add(ElectionTime)
+	case v.Leader == 0 && v.since.Add(ElectionTime).Before(w.began.Add(leaderTime)):
 		return v.since.Add(ElectionTime)
 	}
-	return began.Add(leaderTime)
+	return w.began.Add(leaderTime)
+}
+
+// dialInTurn waits until another handshake with the leader may begin, and then dials it. After a
+// success the caller must call Mux.EndForward.
+func (rt *Router) dialInTurn(v *View, w *waiter) (net.Conn, error) {
+	turn := v.handshakes.Enter(gate.Normal)
+	defer turn.Leave()
+	select {
+	case <-turn.Admitted:
+	case <-time.After(time.Until(w.deadline(v))):
+		return nil, errCrowded
+	case <-v.changed:
+		return nil, context.Canceled
+	case <-w.gone:
+		return nil, io.EOF
+	case <-rt.Cut:
+		return nil, listener.ErrStopping
+	}
+	if !rt.Mux.BeginForward() {
+		return nil, listener.ErrFull
+	}
+	began := time.Now()
+	leader, err := rt.dialLeader(v, w)
+	if err != nil {
+		rt.Mux.EndForward()
+		return nil, err
+	}
+	v.handshakes.succeeded(time.Since(began))
+	return leader, nil
 }
 
 // dialLeader connects to the leader of a view and sends the client's header. It gives up when the
 // client leaves or the view changes, because a frozen leader accepts connections too.
-func (rt *Router) dialLeader(v *View, client *listener.Conn, first []byte, gone <-chan struct{}) (net.Conn, error) {
+func (rt *Router) dialLeader(v *View, w *waiter) (net.Conn, error) {
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
 	go func() {
 		select {
 		case <-v.changed:
 			cancel()
-		case <-gone:
+		case <-w.gone:
 			cancel()
 		case <-rt.Cut:
 			cancel()
@@ -145,7 +173,11 @@ func (rt *Router) dialLeader(v *View, client *listener.Conn, first []byte, gone 
 	if err != nil {
 		return nil, err
 	}
-	if _, err := leader.Write(client.ForwardHeader(first)); err != nil {
+	if string(w.first) == wire.TokenPreface && !rt.Private(leader) {
+		_ = leader.Close()
+		return nil, errTokenStays
+	}
+	if _, err := leader.Write(w.ForwardHeader(w.first)); err != nil {
 		return nil, errors.Join(err, leader.Close())
 	}
 	return leader, nil
@@ -189,11 +221,31 @@ func (rt *Router) proxy(client, leader net.Conn, conn *relay.Conn, first []byte)
 			}
 		}
 	}()
-	_, _ = io.Copy(client, notifyingReader{leader, func() {
+	_ = pipe(client, notifyingReader{leader, func() {
 		mu.Lock()
 		conn.Heard()
 		mu.Unlock()
 	}})
+}
+
+// pipe copies until reading or writing fails. Unlike io.Copy it begins with a small buffer, because
+// most clients only renew.
+func pipe(to io.Writer, from io.Reader) error {
+	const smallest, largest = 512, 32 << 10
+	for buffer := make([]byte, smallest); ; {
+		n, err := from.Read(buffer)
+		if n > 0 {
+			if _, err := to.Write(buffer[:n]); err != nil {
+				return err
+			}
+		}
+		if err != nil {
+			return err
+		}
+		if n == len(buffer) && n < largest {
+			buffer = make([]byte, 4*n)
+		}
+	}
 }
 
 // notifyingReader calls tell whenever bytes arrive.
@@ -218,6 +270,8 @@ type View struct {
 	Members *dlmv1.Members
 	since   time.Time // when Leader last changed
 	changed chan struct{}
+
+	handshakes *handshakes // with Leader
 }
 
 // Config connects a Router with its server.
@@ -253,7 +307,9 @@ func (rt *Router) Publish(now relay.View, serves, sole bool, members *dlmv1.Memb
 	}
 	next := &View{View: now, Serves: serves, Sole: sole, Members: members, since: time.Now(), changed: make(chan struct{})}
 	if old != nil && old.Leader == now.Leader {
-		next.since = old.since
+		next.since, next.handshakes = old.since, old.handshakes
+	} else {
+		next.handshakes = newHandshakes()
 	}
 	rt.seen.Store(next)
 	if old != nil {
@@ -261,4 +317,7 @@ func (rt *Router) Publish(now relay.View, serves, sole bool, members *dlmv1.Memb
 	}
 }
 
-var errCutOff = status.Error(codes.Unavailable, "the server is running but cannot reach the leader: see its log for the cause")
+var (
+	errCutOff  = status.Error(codes.Unavailable, "the server is running but cannot reach the leader: see its log for the cause")
+	errCrowded = status.Error(codes.Unavailable, "too many clients are connecting to the leader through this server: try again")
+)

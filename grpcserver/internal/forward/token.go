@@ -109,10 +109,10 @@ func refusedCall(why string) []byte {
 // sendOn copies what a client sends to the leader.
 func (rt *Router) sendOn(leader, client net.Conn, first []byte) {
 	if rt.Private(leader) {
-		_, _ = io.Copy(leader, client)
+		_ = pipe(leader, client)
 		return
 	}
-	if _, err := io.Copy(leader, &tokenless{Reader: client}); errors.Is(err, errTokenStays) {
+	if err := pipe(leader, &tokenless{Reader: client}); errors.Is(err, errTokenStays) {
 		rt.Warn("refused to forward a client's access token: the connection to the leader is not encrypted", "from", client.RemoteAddr().String())
 		tellTokenStays(client, first)
 	}

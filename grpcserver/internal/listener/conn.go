@@ -76,20 +76,18 @@ func (c *Conn) readFirst() ([]byte, error) {
 // putBack makes Read return b next.
 func (c *Conn) putBack(b []byte) { c.unread = slices.Concat(b, c.unread) }
 
-// WatchHangUp closes gone if the client closes the connection before it sends anything more. The
-// connection must not be read until stop has been called.
+// watchedBytes is how much WatchHangUp reads ahead. That covers the first request of most clients.
+const watchedBytes = 16 << 10
+
+// WatchHangUp closes gone if the client closes the connection, having sent less than watchedBytes.
+// The connection must not be read until stop has been called; nothing that it sent is lost.
 func (c *Conn) WatchHangUp() (gone <-chan struct{}, stop func()) {
-	if len(c.unread) > 0 && string(c.unread) != wire.Probe {
-		return nil, func() {}
-	}
-	left, done, earlier := make(chan struct{}), make(chan struct{}), c.unread
-	c.unread = nil
+	left, done := make(chan struct{}), make(chan struct{})
 	go func() {
 		defer close(done)
-		var b [1]byte
-		n, err := c.Read(b[:])
-		c.unread = append(earlier, b[:n]...)
-		if n == 0 && !errors.Is(err, os.ErrDeadlineExceeded) {
+		sent, err := io.ReadAll(io.LimitReader(c, watchedBytes))
+		c.putBack(sent)
+		if len(sent) < watchedBytes && !errors.Is(err, os.ErrDeadlineExceeded) {
 			close(left)
 		}
 	}()
