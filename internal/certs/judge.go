@@ -16,6 +16,10 @@ import (
 // certificate.
 const protocol = "dlm"
 
+// PeerHint is offered as a further protocol by a member that opens a link to another, and is never
+// chosen. It proves nothing: it only lets the handshake go ahead of those of clients.
+const PeerHint = "dlm-peer"
+
 // protocols are all that a server speaks, the first that a client knows too is taken. Who speaks HTTP/1 may speak HTTP/2 as well, which here
 // is gRPC's alone.
 var protocols = []string{protocol, "http/1.1", "h2"}

@@ -16,6 +16,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"dlm/core"
+	"dlm/grpcserver/internal/gate"
 	"dlm/wire"
 )
 
@@ -39,6 +40,7 @@ type Mux struct {
 	handler                          Handler
 	http                             *http.Server
 	limit                            *connLimit
+	handshakes                       *gate.Gate // of TLS
 	accessTokens                     atomic.Pointer[core.AccessTokens]
 	dispatched                       sync.WaitGroup // connections that gRPC does not serve
 
@@ -88,7 +90,8 @@ var ErrStopping = status.Error(codes.Unavailable, "the server is stopping")
 func New(config Config, handler Handler) *Mux {
 	m := &Mux{
 		TransportCredentials: insecure.NewCredentials(), config: config, handler: handler, conns: map[*Conn]bool{},
-		limit: &connLimit{most: config.Limit, files: config.FilesLimit, log: config.Log},
+		handshakes: newHandshakeGate(),
+		limit:      &connLimit{most: config.Limit, files: config.FilesLimit, log: config.Log},
 	}
 	m.http = m.newHTTP()
 	return m
@@ -214,7 +217,7 @@ func (m *Mux) readPreface(c *Conn) ([]byte, error) {
 	if err != nil || m.config.Certificates == nil {
 		return first, err
 	}
-	if err := m.config.Certificates.encrypt(c, first); err != nil || c.secure == nil {
+	if err := m.config.Certificates.encrypt(c, first, m.handshakes); err != nil || c.secure == nil {
 		return first, err
 	}
 	return c.readFirst()

@@ -173,7 +173,11 @@ func (p prover) verify(r io.Reader, role string, dialer, listener greeting) erro
 func (c Credentials) initiate(raw net.Conn, preface string, self Identity) (net.Conn, greeting, error) {
 	conn, secure := raw, (*tls.Conn)(nil)
 	if c.Certificates != nil {
-		secure = tls.Client(wire.NewUnder(raw, nil), c.Certificates.Now().MemberConfig())
+		config := c.Certificates.Now().MemberConfig()
+		if preface == PeerPreface {
+			config.NextProtos = append(config.NextProtos, certs.PeerHint)
+		}
+		secure = tls.Client(wire.NewUnder(raw, nil), config)
 		if err := secure.Handshake(); err != nil {
 			return nil, greeting{}, fmt.Errorf("the TLS handshake failed: %w", err)
 		}
