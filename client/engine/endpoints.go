@@ -26,7 +26,7 @@ type endpoint struct {
 	address  string        // what the server's name resolved to; "" if it was not resolved
 	resolved time.Duration // when it last did
 
-	shown  []byte // the cluster ID that it has shown since the last link ended
+	shown  []byte // the cluster ID that it has shown since the last link failed
 	met    bool   // it has answered at some time
 	failed bool   // its last attempt failed, or is late
 

@@ -139,8 +139,10 @@ func (e *Engine) disconnect(now time.Duration, closeIt bool, why error) {
 			gap = e.jittered(e.gap())
 		}
 	}
-	for _, p := range e.endpoints {
-		p.shown = nil
+	if !errors.Is(why, ErrDetour) { // a server may have been replaced
+		for _, p := range e.endpoints {
+			p.shown = nil
+		}
 	}
 	e.leave()
 	e.backOff(now, l.to)

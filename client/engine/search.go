@@ -22,7 +22,7 @@ import (
 //
 // Probes. Two clusters would each grant the same lock, so every listed endpoint has to show the same
 // cluster ID. Before it trusts a new ID, the engine asks them all and waits briefly. It asks again
-// now and then those that have not answered since the last link ended. A follower answers a probe
+// now and then those that have not answered since the last link failed. A follower answers a probe
 // itself; the leader's answer is an ordinary hello, so that connection can become the link.
 
 const (

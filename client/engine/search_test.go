@@ -208,6 +208,16 @@ func TestOneNameForAllMembers(t *testing.T) {
 	})
 }
 
+// Nothing has failed when a client leaves a follower for the leader, so it asks nobody again.
+func TestDetourKeepsClusterIDs(t *testing.T) {
+	s := grouped(t, []string{"b:1"}, "a:1", "b:1")
+	s.dials(detourTime * 5 / 4)
+	s.tells(s.conn, 1, "a:1", "b:1")
+	if s.flush(); s.e.link.conn != s.conn || slices.ContainsFunc(s.e.endpoints, s.e.unchecked) {
+		t.Errorf("the link is %d, want %d with no endpoint left to probe", s.e.link.conn, s.conn)
+	}
+}
+
 // Who reaches the leader by way of another server goes there itself after a while, if there is such a way.
 func TestDetourEnds(t *testing.T) {
 	for _, there := range []bool{true, false} {
