@@ -34,6 +34,10 @@ var procedures = map[action]func(*world, step){
 	actMisjoin:   (*world).misjoin,
 	actRestore:   (*world).restore,
 	actReroute:   (*world).reroute,
+
+	actStartHolders: (*world).startHolders,
+	actPauseLeader:  (*world).pauseLeader,
+	actKillLeader:   (*world).killLeader,
 }
 
 func (w *world) grow(s step) {

@@ -6,6 +6,7 @@
 //	actions.go, operator.go      what the operator does in a step, and how it waits and repairs
 //	faults.go                    what breaks meanwhile
 //	routes.go                    dead addresses, a load balancer, and clients that must get past them
+//	holders.go                   fleet plans: hundreds of clients, and the connections that they open
 //	machine.go                   a data directory, a server process and its supervisor
 //	network.go, tcp.go           hosts, partitions, latency, retransmission
 //	resolver.go, disk.go         DNS; the simulator's disk
@@ -22,6 +23,8 @@
 //     service, each is ready, and every client gets a lock.
 //   - If a route to a working cluster exists, a client finds it within 2.5 seconds and 50 round
 //     trips, and a session that only renews survives the search.
+//   - In a fleet plan no holder loses its lock, and the start, a pause and a kill of the leader each
+//     cause a bounded number of connections per client.
 //   - Only a server with a defective directory exits. So a clone never stops its original, and
 //     another cluster never fences a member of a cluster with several voters.
 //   - A defective directory is refused once a witness can reach it, and stays refused.
@@ -32,7 +35,7 @@
 //
 // A seed fixes the plan and all randomness, but not the order of goroutines within an instant, so a
 // rare failure may need -count to repeat. Computing takes no virtual time, and links have unlimited
-// bandwidth. A process cannot be frozen, only cut off. Code that needs a *net.TCPConn does not run,
-// and neither does cmd/server. Virtual time stands still while a goroutine waits for a sync.Mutex,
-// so nothing may sleep while it holds one.
+// bandwidth. A process cannot be frozen: a pause only delays its traffic. Code that needs a
+// *net.TCPConn does not run, and neither does cmd/server. Virtual time stands still while a goroutine
+// waits for a sync.Mutex, so nothing may sleep while it holds one.
 package wholecluster

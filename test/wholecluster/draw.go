@@ -16,8 +16,13 @@ const (
 const maxMachines = 6
 
 // planOf returns the plan of a seed.
-func planOf(seed int) plan {
-	p := rapid.Custom(drawPlan).Example(seed)
+func planOf(seed int) plan { return example(drawPlan, seed) }
+
+// fleetPlanOf returns the fleet plan of a seed.
+func fleetPlanOf(seed int) plan { return example(drawFleetPlan, seed) }
+
+func example(draw func(*rapid.T) plan, seed int) plan {
+	p := rapid.Custom(draw).Example(seed)
 	p.seed = uint64(seed)
 	return p
 }
@@ -67,6 +72,19 @@ func drawPlan(t *rapid.T) plan {
 		v := oneOf(t, deadInName, deadInList, withoutDNS, throughFollower, balancedFrozen, balancedCutOff)
 		p.steps = append(p.steps, step{action: actReroute, variant: v, machine: leader})
 	}
+	return p
+}
+
+// drawFleetPlan draws hundreds of clients that only renew, and a pause and a kill of their leader.
+// Nothing else breaks, so that each connection has a known cause.
+func drawFleetPlan(t *rapid.T) plan {
+	p := plan{rtt: oneOf(t, ms/5, 2*ms, 20*ms, 80*ms, 150*ms), names: oneOf(t, false, true), uptime: 10 * time.Minute}
+	pause := step{action: actPauseLeader, machine: leader, stop: sigstop, down: 400 * ms}
+	kill := step{action: actKillLeader, machine: leader, stop: oneOf(t, sigkill, sigkill, powerOff), down: oneOf(t, sec, holderTTL)}
+	p.steps = append([]step{
+		{action: actGrow, count: oneOf(t, 3, 3, 5), flags: flags{join: joinAll}},
+		{action: actStartHolders, variant: oneOf(t, "", "", byServiceName, byOneAddress), holders: 200},
+	}, oneOf(t, []step{pause, kill}, []step{kill, pause})...)
 	return p
 }
 

@@ -19,25 +19,30 @@ import (
 )
 
 var (
-	seedsFlag = flag.String("seeds", "", "the plans to run: N or A-B (default 1-50 with -short, else 1-120)")
+	seedsFlag = flag.String("seeds", "", "the plans to run: N or A-B (default: the first few, and fewer with -short)")
 	traceFlag = flag.Int("trace", 60, "how many lines of a failed plan's trace to print")
 	keepGoing = flag.Bool("keep-going", false, "run the remaining plans after a failure")
 )
 
 const (
-	// childSeed, in the environment, makes TestDrawnPlans run that one plan itself.
+	// childSeed, in the environment, makes a test run that one plan itself.
 	childSeed    = "DLM_WHOLECLUSTER_SEED"
 	resultPrefix = "result: "
 )
 
-// Each plan runs in a process of its own. A panic in a server's or a client's goroutine cannot be
-// recovered, and crypto/rand can only be seeded for a whole process.
-func TestDrawnPlans(t *testing.T) {
+func TestDrawnPlans(t *testing.T) { runPlans(t, planOf, "make wholecluster", 50, 120) }
+
+func TestDrawnFleets(t *testing.T) { runPlans(t, fleetPlanOf, "make wholecluster FLEETS=1", 2, 12) }
+
+// runPlans runs each plan in a process of its own. A panic in a server's or a client's goroutine cannot
+// be recovered, and crypto/rand can only be seeded for a whole process. Without -seeds it runs short
+// plans with -short, and else long.
+func runPlans(t *testing.T, planOf func(seed int) plan, command string, short, long int) {
 	if seed, err := strconv.Atoi(os.Getenv(childSeed)); err == nil {
 		runHere(t, planOf(seed))
 		return
 	}
-	first, last := seedRange(t, testing.Short())
+	first, last := seedRange(t, short, long)
 	var (
 		mu      sync.Mutex
 		next    = first
@@ -61,7 +66,7 @@ func TestDrawnPlans(t *testing.T) {
 				}
 				if r.Violation != "" {
 					counts["plans failed"]++
-					t.Errorf("make wholecluster SEEDS=%d-%d\n%s\n\n%v\n%s", seed, seed, r.Violation, planOf(seed), lastLines(trace, *traceFlag))
+					t.Errorf("%s SEEDS=%d-%d\n%s\n\n%v\n%s", command, seed, seed, r.Violation, planOf(seed), lastLines(trace, *traceFlag))
 				}
 				mu.Unlock()
 			}
@@ -78,12 +83,12 @@ func TestDrawnPlans(t *testing.T) {
 	}
 }
 
-func seedRange(t *testing.T, short bool) (first, last int) {
+func seedRange(t *testing.T, short, long int) (first, last int) {
 	switch {
-	case *seedsFlag == "" && short:
-		return 1, 50
+	case *seedsFlag == "" && testing.Short():
+		return 1, short
 	case *seedsFlag == "":
-		return 1, 120
+		return 1, long
 	}
 	from, to, isRange := strings.Cut(*seedsFlag, "-")
 	if !isRange {
@@ -109,7 +114,7 @@ func runHere(t *testing.T, p plan) {
 }
 
 func runInChild(t *testing.T, seed int) (r result, trace string) {
-	args := []string{"-test.run=^TestDrawnPlans$"}
+	args := []string{"-test.run=^" + t.Name() + "$"}
 	if deadline, ok := t.Deadline(); ok { // a child that hangs shows its goroutines first
 		args = append(args, fmt.Sprint("-test.timeout=", time.Until(deadline)*9/10))
 	}

@@ -8,6 +8,7 @@ import (
 	"os"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 )
@@ -36,6 +37,8 @@ type host struct {
 	listener *listener
 	// timeout is how long a connection may go unacknowledged before the kernel gives it up.
 	timeout time.Duration
+	// stalled: until then, nothing that is sent to it or by it arrives. Its kernel still accepts.
+	stalled time.Time
 }
 
 // Values of host.timeout. The server sets keep-alives and TCP_USER_TIMEOUT on real sockets only, so
@@ -73,6 +76,13 @@ func (n *network) setOff(h *host, off bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	h.off = off
+}
+
+// stall makes a host look like one whose process is paused for d.
+func (n *network) stall(h *host, d time.Duration) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	h.stalled = time.Now().Add(d)
 }
 
 // cut drops all packets between two hosts until heal is called.
@@ -115,7 +125,8 @@ type sockets struct {
 	net    *network
 	host   *host
 	conns  []*conn
-	closed bool // the process has ended
+	closed bool         // the process has ended
+	dials  atomic.Int64 // connections attempted
 }
 
 // DialContext connects after one round trip. Like Linux it repeats a lost SYN after 1, 2, 4... s.
@@ -139,6 +150,7 @@ func (s *sockets) DialContext(ctx context.Context, _, address string) (net.Conn,
 }
 
 func (s *sockets) connect(ctx context.Context, ip string) (net.Conn, error) {
+	s.dials.Add(1)
 	for backoff := time.Second; backoff <= 64*time.Second; backoff *= 2 {
 		s.net.mu.Lock()
 		sent, rtt := s.net.route(s.host, ip) != nil, s.net.delay()+s.net.delay()

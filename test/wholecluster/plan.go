@@ -22,6 +22,7 @@ type step struct {
 	variant variant
 	machine int // index among the machines in service, modulo their number, or leader
 	count   int // of machines, for the actions that take several
+	holders int // for actStartHolders
 	stop    stopKind
 	down    time.Duration // between the stop and the next start
 	flags   flags
@@ -49,6 +50,10 @@ const (
 	actMisjoin   action = "point --join at another cluster"
 	actRestore   action = "restore a backup"
 	actReroute   action = "make clients find another route"
+
+	actStartHolders action = "start clients that only renew"
+	actPauseLeader  action = "pause the leader under those clients"
+	actKillLeader   action = "kill the leader under those clients"
 )
 
 // variant selects a form of an action. The empty variant is the plain form.
@@ -86,6 +91,9 @@ const (
 	throughFollower variant = "to a leader that only followers reach"
 	balancedFrozen  variant = "behind a load balancer, from a silent leader"
 	balancedCutOff  variant = "behind a load balancer, from a leader without quorum"
+
+	byServiceName variant = "and know one name for all members" // actStartHolders
+	byOneAddress  variant = "and know one member each"
 )
 
 // stopKind is how a process is ended.
@@ -95,6 +103,7 @@ const (
 	sigterm  stopKind = "SIGTERM"
 	sigkill  stopKind = "SIGKILL"
 	powerOff stopKind = "power off" // unsynced writes are lost, and peers get no FIN or RST
+	sigstop  stopKind = "SIGSTOP"   // only for actPauseLeader
 )
 
 // flags are the command-line flags that an operator can get wrong.
@@ -149,6 +158,9 @@ func (s step) String() string {
 	details := []string{machineName(s.machine), s.flags.String()}
 	if s.count > 0 {
 		details = append(details, fmt.Sprint(s.count, " machines"))
+	}
+	if s.holders > 0 {
+		details = append(details, fmt.Sprint(s.holders, " clients"))
 	}
 	if s.stop != "" {
 		details = append(details, fmt.Sprintf("%s, down for %v", s.stop, s.down))

@@ -133,7 +133,7 @@ func (c *conn) deliver(s segment, delay time.Duration) {
 	if c.resetSent() {
 		return
 	}
-	s.arrives = time.Now().Add(delay)
+	s.arrives = time.Now().Add(max(delay, time.Until(c.owner.host.stalled), time.Until(c.peer.owner.host.stalled)))
 	if c.in = append(c.in, s); len(c.in) == 1 {
 		c.signal()
 	}

@@ -33,6 +33,7 @@ type world struct {
 	appHost  *host // of the Go applications
 	opsHost  *host // of the operator and the HTTP callers, which no partition affects
 	apps     []*worker
+	holders  []*sockets // of the clients that only renew
 
 	cluster   string     // the ID of the one cluster that the operator means to run
 	leader    *machine   // when the operator last looked

@@ -1,0 +1,128 @@
+package wholecluster
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"sync/atomic"
+
+	"dlm/client"
+)
+
+const (
+	holderTTL = 10 * sec
+	// aftermath is how long connections are counted after clients have moved. Within 30 s of that, each
+	// asks the other members on its list for their cluster ID.
+	aftermath = 30*sec + holderTTL/2
+	// pauses is how often the leader pauses in one step. One pause meets the renewals of few clients.
+	pauses = 8
+	// unlucky is how many connections one client may open above the bound on the average.
+	unlucky = 3
+)
+
+// startHolders starts clients that each take a lock and then only renew, all at the same moment.
+func (w *world) startHolders(s step) {
+	w.calm()
+	remote, list := w.net.addHost(clientTimeout), w.listed.Load()
+	for range s.holders {
+		w.holders = append(w.holders, w.socketsOn(remote))
+	}
+	// A client asks each member on its list for the cluster ID. A follower may forward it, and it may
+	// then move to the address that the leader advertises.
+	w.boundConnections("the start", float64(len(w.fleet))+2, func() {
+		var holding atomic.Int64
+		for i, own := range w.holders {
+			servers := list.addresses
+			switch s.variant {
+			case byServiceName:
+				servers = []string{withPort(serviceName)}
+			case byOneAddress:
+				servers = servers[i%len(servers):][:1]
+			}
+			k := w.newWorker(fmt.Sprint("holder-", i))
+			w.running.Go(func() { w.hold(k, own, servers, &holding) })
+		}
+		w.await(func() error {
+			if n := int(holding.Load()); n < s.holders {
+				return fmt.Errorf("only %d of %d clients hold their locks", n, s.holders)
+			}
+			return nil
+		})
+		w.pause(aftermath)
+	})
+}
+
+// hold takes a lock, and must keep it until the run ends.
+func (w *world) hold(k *worker, own *sockets, servers []string, holding *atomic.Int64) {
+	c, err := client.Dial(strings.Join(servers, ","), client.WithNetwork(own), client.WithClock(w.clock))
+	if err != nil {
+		panic(err)
+	}
+	defer c.Leave()
+	var lock *client.Lock
+	session, err := c.OpenSession(w.ctx, client.WithTTL(holderTTL))
+	if err == nil {
+		k.think(w.ctx, holderTTL/3) // spreads the renewals
+		lock, err = session.Lock(w.ctx, k.name)
+	}
+	if err == nil {
+		holding.Add(1)
+		select {
+		case <-lock.Context().Done():
+			err = context.Cause(lock.Context())
+		case <-w.ctx.Done():
+		}
+	}
+	if w.ctx.Err() == nil {
+		w.ledger.fail("lock lost: %s only renews: %v", k.name, err)
+	}
+}
+
+// pauseLeader stalls the leader for less than the members' patience. Clients with time to spare
+// should wait for it.
+func (w *world) pauseLeader(s step) {
+	w.calm()
+	w.boundConnections("pausing", 0.2, func() {
+		for range pauses {
+			w.net.stall(w.leader.host, s.down)
+			w.pause(s.down + 850*ms)
+		}
+	})
+}
+
+func (w *world) killLeader(s step) {
+	w.calm()
+	// A search may meet the dead leader and a follower, which dials too, before the new leader.
+	w.boundConnections("a kill", float64(len(w.fleet))+4.5, func() {
+		w.disturb(s.down)
+		w.after(s.down, w.takeDown(w.leader, s.stop))
+		w.pause(aftermath)
+	})
+}
+
+// boundConnections requires that an event causes at most so many connection attempts per holder, on
+// average. Those of the servers count too, because followers dial the leader for their clients.
+func (w *world) boundConnections(event string, perClient float64, happen func()) {
+	dialers := slices.Clone(w.holders)
+	for _, m := range w.fleet {
+		dialers = append(dialers, m.process.sockets)
+	}
+	for _, d := range dialers {
+		d.dials.Store(0)
+	}
+	happen()
+	var sum, most int64
+	for i, d := range dialers {
+		sum += d.dials.Load()
+		if i < len(w.holders) {
+			most = max(most, d.dials.Load())
+		}
+	}
+	w.counts["fleet, "+event+": connections"] += int(sum)
+	w.counts["fleet, "+event+": clients"] += len(w.holders)
+	if mean := float64(sum) / float64(len(w.holders)); mean > perClient || float64(most) > perClient+unlucky {
+		w.ledger.fail("connection storm: %s causes %.2f connections per client and up to %d, but the bounds are %.1f and %d",
+			event, mean, most, perClient, int(perClient+unlucky))
+	}
+}
