@@ -94,8 +94,8 @@ soak: bin/sim ## simulate: simulate a long range of seeds, recorded in sim/LEDGE
 	@bin/sim soak -seeds='$(SEEDS)' -ledger=$(LEDGER) -commit='$(COMMIT)'
 
 .PHONY: wholecluster
-wholecluster: ## simulate: run real servers and clients under drawn operator actions and faults: SEEDS=A-B FLAGS=-keep-going
-	@$(GO) test ./test/wholecluster -count 1 -run '^TestDrawnPlans$$' -v -timeout 0 -args -seeds='$(SEEDS)' $(FLAGS)
+wholecluster: ## simulate: run real servers and clients under drawn operator actions and faults: SEEDS=A-B FLAGS=-keep-going FLEETS=1
+	@$(GO) test ./test/wholecluster -count 1 -run '^TestDrawn$(if $(FLEETS),Fleets,Plans)$$' -v -timeout 0 -args -seeds='$(SEEDS)' $(FLAGS)
 
 .PHONY: timeline
 timeline: bin/sim ## simulate: draw a simulated run as an HTML file: SEED=N
@@ -185,6 +185,13 @@ overload: build ## measure: test a server at twice its capacity: throughput, ren
 failover: build ## measure: measure failover after the leader is killed, frozen or shut down: N=20 (five minutes, on an idle machine)
 	@mkdir -p bin/tools && $(GO) build -o bin/tools/failover ./test/perf/failover
 	@bin/tools/failover -server bin/server $(if $(filter-out file default,$(origin N)),-times '$(N)')
+
+.PHONY: bench-fleet
+bench-fleet: build ## measure: measure clients with a connection each, through a pause, a kill and a crowd: CLIENTS=10000 (five minutes, on an idle machine)
+	@mkdir -p bin/tools && $(GO) build -o bin/tools/fleet ./test/perf/fleet
+	@bin/tools/fleet -server bin/server -clients '$(or $(CLIENTS),10000)'
+	@bin/tools/fleet -server bin/server -clients '$(or $(CLIENTS),10000)' -tls
+	@bin/tools/fleet -server bin/server -clients 500 -ttl 2s -tls -crowd '$(or $(CLIENTS),10000)'
 
 .PHONY: catchup
 catchup: build ## measure: measure how a lagging member catches up: ENTRIES=1000000 MIB=1024 (on an idle machine)

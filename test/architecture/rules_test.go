@@ -123,7 +123,7 @@ var rules = []rule{
 	},
 	{
 		pkg: "dlm/grpcserver/internal/listener", why: "the port classifies and authenticates connections; it knows neither the node nor the other members",
-		ours: []string{api, "dlm/core", "dlm/wal", "dlm/wire", certs}, theirs: []string{grpc + "/", "golang.org/x/sys/unix", "github.com/prometheus/client_golang/"},
+		ours: []string{api, "dlm/core", "dlm/wal", "dlm/wire", "dlm/grpcserver/internal/gate", certs}, theirs: []string{grpc + "/", "golang.org/x/sys/unix", "github.com/prometheus/client_golang/"},
 	},
 	{
 		pkg: "dlm/grpcserver/internal/forward", why: "forwarding follows the view that it is given, and never asks the node",
@@ -265,6 +265,10 @@ var rules = []rule{
 	{
 		pkg: "dlm/test/perf/catchup", why: "its clients are applications, and its servers processes",
 		ours: []string{"dlm/client", "dlm/internal/testkit/rig"},
+	},
+	{
+		pkg: "dlm/test/perf/fleet", why: "its clients are applications, and its servers processes; its crowd only connects, without the library",
+		ours: []string{api, "dlm/client", "dlm/wire", certs, "dlm/internal/testkit/delaynet", "dlm/internal/testkit/rig"},
 	},
 	{
 		pkg: "dlm/test/perf/failover", why: "its clients are applications, and its servers processes",
