@@ -33,7 +33,7 @@
 //
 //	stream: reader goroutine --+                              +--> log goroutine  (LogTask.Run)
 //	stream: reader goroutine --+--> inbox --> node goroutine -+--> file goroutine (FileTask.Run)
-//	unary call ----------------+              | owns the Node +--> stream's outbox --> writer goroutine
+//	unary call ----------------+              | owns the Node +--> stream's outbox --> socket
 //	LogDone, FileDone ---------+              |               +--> reply to a unary call
 //	                                          +-- one timer, set only while the node has a deadline
 //
@@ -42,7 +42,9 @@
 // node, so group commit needs no timer. An idle server without connections wakes up only for
 // deadlines. A member of a larger cluster also wakes up for Raft's tick, every 50 ms.
 //
-// Each arrow in the diagram may wake a thread, which costs more than the request itself. So while a
+// Each arrow in the diagram may wake a thread, which costs more than the request itself. So the node
+// goroutine writes responses to the sockets itself, without blocking. A stream gets a writer
+// goroutine only while a send may block: when its socket is full, or with TLS or gRPC. And while a
 // client sends one request at a time, its stream's reader takes an inline fast path (inline.go): it
 // runs the node, writes the log and sends the response itself.
 //

@@ -8,9 +8,9 @@ import (
 )
 
 // The inline fast path. When one client sends one request at a time, most of the server's cost is
-// goroutine handoffs: from the stream's reader to the event loop, to the log writer, back, and to
-// the stream's writer. Each may wake a thread. So the reader runs all of these steps itself, in the
-// same order and with the same code.
+// goroutine handoffs: from the stream's reader to the event loop, to the log writer, and back.
+// Each may wake a thread. So the reader runs all of these steps itself, in the same order and with
+// the same code.
 //
 // Meanwhile the reader does not read, so further requests of its client cannot form a batch. That
 // is why only a stream that has had one frame in flight for a while takes this path. An acquire that
@@ -58,12 +58,12 @@ func (s service) soleSender(stream *serialDetector) bool {
 
 // serveInline passes a frame through the node and the log, and sends the responses. It returns false,
 // and does nothing, if the node or the outbox is busy.
-func (s service) serveInline(e event, stream frames, out *outbox.Outbox) bool {
+func (s service) serveInline(e event, out *outbox.Outbox) bool {
 	l := s.loop
 	if !out.Claim() {
 		return false
 	}
-	defer out.Unclaim()
+	defer out.Drain()
 	if !l.mu.TryLock() {
 		return false
 	}
@@ -73,14 +73,13 @@ func (s service) serveInline(e event, stream frames, out *outbox.Outbox) bool {
 		l.mu.Lock()
 		l.inlineTurn(&e, false)
 	}
-	outbox.Send(stream, out, true)
 	return true
 }
 
 // inlineTurn runs a turn on the caller's goroutine, and wakes the event loop if the node has to stop.
 // The caller holds mu, and inlineTurn releases it.
 func (l *nodeLoop) inlineTurn(e *event, takeLog bool) *replica.LogTask {
-	defer l.mu.Unlock()
+	defer l.unlockAndFlush()
 	if l.ended {
 		return nil
 	}

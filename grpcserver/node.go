@@ -38,7 +38,8 @@ type nodeLoop struct {
 	node       *replica.Node
 	events     []event // what the last turn took, for its room
 	peers      map[uint64]outbox.Peer
-	gone       []uint64 // calls of eventGone of which the node cannot say yet whether their acquires are to be cancelled
+	unflushed  []outbox.Peer // have been given frames in this turn
+	gone       []uint64      // calls of eventGone of which the node cannot say yet whether their acquires are to be cancelled
 	backups    map[uint64]chan<- replica.BackupPart
 	isReady    bool
 	wasHealthy bool // at some time in this run
@@ -85,12 +86,33 @@ func (l *nodeLoop) run() error {
 // ownTurn is a turn of the node goroutine. It says whether that was the last one, and why.
 func (l *nodeLoop) ownTurn() (ended bool, err error) {
 	l.mu.Lock()
-	defer l.mu.Unlock()
+	defer l.unlockAndFlush()
 	l.turn(nil, false)
 	if l.fatal != nil || l.stopping && l.node.Idle() {
 		return true, l.end(l.fatal)
 	}
 	return false, nil
+}
+
+// flushGroup is how many connections one goroutine writes to after a turn. A write takes several
+// microseconds, so more would delay the next turn and leave other cores idle.
+const flushGroup = 32
+
+// unlockAndFlush ends a turn: it releases mu and sends the turn's frames.
+func (l *nodeLoop) unlockAndFlush() {
+	peers := l.unflushed
+	l.unflushed = nil
+	l.mu.Unlock()
+	for ; len(peers) > flushGroup; peers = peers[flushGroup:] {
+		go flush(peers[:flushGroup])
+	}
+	flush(peers)
+}
+
+func flush(peers []outbox.Peer) {
+	for _, p := range peers {
+		p.Flush()
+	}
 }
 
 // turn passes the pending events to the node, then the caller's own event if there is one, and
@@ -252,7 +274,11 @@ func (l *nodeLoop) perform(e replica.Effects) {
 		l.files <- e.File
 	}
 	for _, o := range e.Frames {
-		if p := l.peers[o.Conn]; p != nil && !p.Deliver(o.Frame, int64(o.Bytes)) {
+		switch p := l.peers[o.Conn]; {
+		case p == nil:
+		case p.Deliver(o.Frame, int64(o.Bytes)):
+			l.unflushed = append(l.unflushed, p)
+		default:
 			l.disconnect(o.Conn)
 		}
 	}

@@ -40,14 +40,14 @@ func (s service) Stream(st grpc.BidiStreamingServer[dlmv1.ClientFrame, dlmv1.Ser
 	return s.stream(st.Context(), st)
 }
 
-// stream serves one client. It only waits: reader and writer are goroutines of their own. They end, wherever they are blocked, when what
-// carries the stream does, and its owner ends that when stream has returned.
+// stream serves one client. It only waits, so that it can return while the reader or a send is
+// blocked. Its caller then closes what carries the stream, which unblocks them.
 func (s service) stream(ctx context.Context, stream frames) error {
 	defer s.share.Streams.Add(-1)
 	if s.share.Streams.Add(1) > s.opts.MaxStreams {
 		return errManyStreams
 	}
-	out := outbox.New(&s.share)
+	out := outbox.New(&s.share, stream)
 	if _, bare := stream.(listener.RawStream); !bare {
 		out.TrackRequests()
 	}
@@ -57,7 +57,6 @@ func (s service) stream(ctx context.Context, stream frames) error {
 	}
 	defer s.inbox.put(event{kind: eventDisconnect, conn: id})
 	s.running.Go(func() { s.read(stream, id, out) })
-	s.running.Go(func() { outbox.Write(stream, out) })
 	select {
 	case <-out.Done():
 	case <-ctx.Done():
@@ -82,7 +81,7 @@ func (s service) read(stream frames, id uint64, out *outbox.Outbox) {
 		}
 		n := len(f.GetRequests()) + len(f.GetReads())
 		e := event{kind: eventFrame, conn: id, frame: f}
-		if sole := s.soleSender(&serial); serial.observe(n, out.Received(n)) && sole && s.serveInline(e, stream, out) {
+		if sole := s.soleSender(&serial); serial.observe(n, out.Received(n)) && sole && s.serveInline(e, out) {
 			continue
 		}
 		if !s.inbox.put(e) {

@@ -25,7 +25,7 @@
 //
 // # Contract
 //
-//  1. Any number of goroutines may call Send and End concurrently, while one goroutine calls Recv.
+//  1. Any number of goroutines may call Send, StartSend and End concurrently, while one goroutine calls Recv.
 //  2. Recv allocates at most about twice the bytes that have actually arrived, whatever length a
 //     header announces. It rejects lengths above its limit.
 //  3. Closing the underlying connection unblocks all calls.

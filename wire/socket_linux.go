@@ -28,6 +28,7 @@ type socket struct {
 	// For the one writer, the same.
 	out      []byte
 	outErr   syscall.Errno
+	waits    bool // for buffer space
 	tryWrite func(fd uintptr) bool
 }
 
@@ -88,7 +89,7 @@ func (s *socket) writeTo(fd uintptr) bool {
 			s.out = s.out[n:]
 		case syscall.EINTR:
 		case syscall.EAGAIN:
-			return false
+			return !s.waits
 		default:
 			s.outErr = err
 			return true
@@ -101,7 +102,17 @@ func (s *socket) Write(b []byte) (int, error) {
 	if len(b) > atOnce {
 		return s.tcp.Write(b)
 	}
-	s.out, s.outErr = b, 0
+	return s.write(b, true)
+}
+
+// writeNow writes what the socket takes without waiting. After an error, the next Write fails too.
+func (s *socket) writeNow(b []byte) int {
+	n, _ := s.write(b[:min(len(b), atOnce)], false)
+	return n
+}
+
+func (s *socket) write(b []byte, waits bool) (int, error) {
+	s.out, s.outErr, s.waits = b, 0, waits
 	err := s.raw.Write(s.tryWrite)
 	n := len(b) - len(s.out)
 	s.out = nil

@@ -8,3 +8,5 @@ import "net"
 type socket struct{ net.Conn }
 
 func socketOf(net.Conn) *socket { return nil }
+
+func (*socket) writeNow([]byte) int { return 0 }

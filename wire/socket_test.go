@@ -113,6 +113,50 @@ func crossing(t *testing.T, one, other net.Conn) {
 	all.Wait()
 }
 
+// StartSend fills the socket without blocking, and no later frame overtakes the unfinished one.
+func TestStartSendOnAFullSocket(t *testing.T) {
+	one, other := tcpPair(t)
+	from, to, frame := New(one, testMost), New(other, testMost), sized(t, 10_007)
+	var finish func() error
+	frames := 0
+	for ; finish == nil; frames++ {
+		finish = from.StartSend(frame)
+	}
+	if runtime.GOOS == "linux" && frames == 1 {
+		t.Error("an empty socket did not take a frame at once")
+	}
+	later := from.StartSend(frame)
+	sent := make(chan error, 2)
+	go func() { sent <- later() }()
+	go func() { sent <- finish() }()
+	for i := range frames + 1 {
+		var m dlmv1.BackupPart
+		if err := to.Recv(&m); err != nil || !proto.Equal(&m, frame) {
+			t.Fatalf("frame %d of %d: %v", i, frames+1, err)
+		}
+	}
+	if err := errors.Join(<-sent, <-sent); err != nil {
+		t.Error(err)
+	}
+	_ = one.Close()
+	if finish = from.StartSend(frame); finish == nil || !errors.Is(finish(), net.ErrClosed) {
+		t.Error("a closed connection reports no error")
+	}
+}
+
+func TestReadBufferGrowsOnDemand(t *testing.T) {
+	one, other := tcpPair(t)
+	from, to := New(one, testMost), New(other, testMost)
+	for _, row := range []struct{ message, buffer int }{{100, firstBytes}, {100, firstBytes}, {firstBytes + 1, bufferBytes}} {
+		if err := errors.Join(from.Send(sized(t, row.message)), to.Recv(&dlmv1.BackupPart{})); err != nil {
+			t.Fatal(err)
+		}
+		if got := to.in.Size(); got != row.buffer {
+			t.Errorf("after a message of %d bytes the buffer has %d, want %d", row.message, got, row.buffer)
+		}
+	}
+}
+
 var ports = regexp.MustCompile(`:\d+`)
 
 // Whoever reads why a connection ended reads the same as of the connection's own methods.

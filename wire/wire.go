@@ -31,9 +31,12 @@ const (
 
 const (
 	headerBytes = 5
-	// bufferBytes is read at once, and kept for each connection; larger messages get a buffer of their own, which is kept up to keepBytes.
+	// A connection's read buffer has firstBytes until a message fills it, and bufferBytes from then on:
+	// most connections of a large fleet only ever carry small messages.
+	firstBytes  = 512
 	bufferBytes = 16 << 10
-	keepBytes   = 64 << 10
+	// keepBytes limits the buffers that are kept for encoding, and for messages above bufferBytes.
+	keepBytes = 64 << 10
 )
 
 // Errors returned by [Conn.Recv]. It can also return io.EOF between two messages, a network error,
@@ -75,9 +78,9 @@ type Conn struct {
 // of up to most bytes.
 func New(raw net.Conn, most int) *Conn {
 	if s := socketOf(raw); s != nil {
-		return &Conn{raw: raw, most: most, to: s, in: bufio.NewReaderSize(s, bufferBytes)}
+		return &Conn{raw: raw, most: most, to: s, in: bufio.NewReaderSize(s, firstBytes)}
 	}
-	return &Conn{raw: raw, most: most, to: raw, in: bufio.NewReaderSize(raw, bufferBytes)}
+	return &Conn{raw: raw, most: most, to: raw, in: bufio.NewReaderSize(raw, firstBytes)}
 }
 
 // Begin is the client's counterpart of [New]. It sends the preface first.
@@ -124,9 +127,44 @@ func (c *Conn) Send(m Message) error { return c.send(kindFrame, m) }
 // connection. It may also do so while End is blocked, because the other side may not be reading.
 func (c *Conn) End(why *status.Status) error { return c.send(kindEnd, lastWord{why.Proto()}) }
 
+// StartSend is Send for a caller that must not block. It returns nil if the frame has been sent.
+// Otherwise some goroutine must call finish, which sends the rest, may block, and reports any error.
+// Only unencrypted TCP connections on Linux send anything before that.
+func (c *Conn) StartSend(m Message) (finish func() error) {
+	s, direct := c.to.(*socket)
+	if !direct || !c.mu.TryLock() {
+		return func() error { return c.Send(m) }
+	}
+	out, err := c.encode(kindFrame, m)
+	if err != nil {
+		c.mu.Unlock()
+		return func() error { return c.fail(err) }
+	}
+	rest := out[s.writeNow(out):]
+	if len(rest) == 0 {
+		c.mu.Unlock()
+		return nil
+	}
+	return func() error {
+		defer c.mu.Unlock()
+		_, err := s.Write(rest)
+		return err
+	}
+}
+
 func (c *Conn) send(kind byte, m Message) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	out, err := c.encode(kind, m)
+	if err != nil {
+		return c.fail(err)
+	}
+	_, err = c.to.Write(out)
+	return err
+}
+
+// encode returns a message with its header. The caller holds mu for as long as it uses the result.
+func (c *Conn) encode(kind byte, m Message) ([]byte, error) {
 	size := m.SizeVT()
 	out := slices.Grow(c.out[:0], headerBytes+size)[:headerBytes+size]
 	out[0] = kind
@@ -135,15 +173,25 @@ func (c *Conn) send(kind byte, m Message) error {
 	if err == nil && n != size {
 		err = fmt.Errorf("it has %d bytes, %d were expected", n, size)
 	}
-	if err != nil {
-		_ = c.raw.Close() // who receives would wait in vain for what cannot be said
-		return fmt.Errorf("wire: encoding a message: %w", err)
-	}
 	if cap(out) <= keepBytes {
 		c.out = out
 	}
-	_, err = c.to.Write(out)
-	return err
+	return out, err
+}
+
+// fail closes the connection after an encoding error, because the receiver would wait in vain.
+func (c *Conn) fail(err error) error {
+	_ = c.raw.Close()
+	return fmt.Errorf("wire: encoding a message: %w", err)
+}
+
+// peek returns the next n bytes, at most bufferBytes, without consuming them.
+func (c *Conn) peek(n int) ([]byte, error) {
+	if size := c.in.Size(); size < bufferBytes && (n > size || c.in.Buffered() == size) {
+		// Once the small buffer is empty, large reads bypass it.
+		c.in = bufio.NewReaderSize(c.in, bufferBytes)
+	}
+	return c.in.Peek(n)
 }
 
 // Look reports whether the start of the next message is already in the connection's buffer. It
@@ -157,7 +205,7 @@ func (c *Conn) Look(time.Duration) bool { return c.in.Buffered() > 0 }
 // connection's buffer, or if the connection has ended, which Recv then reports. Only the goroutine
 // that calls Recv may call Await.
 func (c *Conn) Await() bool {
-	header, err := c.in.Peek(headerBytes)
+	header, err := c.peek(headerBytes)
 	if err != nil {
 		return false
 	}
@@ -165,7 +213,7 @@ func (c *Conn) Await() bool {
 	if length > bufferBytes-headerBytes {
 		return false
 	}
-	_, err = c.in.Peek(headerBytes + int(length))
+	_, err = c.peek(headerBytes + int(length))
 	return err == nil
 }
 
@@ -180,7 +228,7 @@ func (c *Conn) Interrupt() (resume func()) {
 
 // Recv receives the next frame into m, which must be empty.
 func (c *Conn) Recv(m Message) error {
-	header, err := c.in.Peek(headerBytes)
+	header, err := c.peek(headerBytes)
 	if err != nil {
 		return cut(err, len(header))
 	}
@@ -201,7 +249,7 @@ func (c *Conn) Recv(m Message) error {
 // read reads a message of so many bytes.
 func (c *Conn) read(m Message, length int64) error {
 	if length <= bufferBytes {
-		b, err := c.in.Peek(int(length))
+		b, err := c.peek(int(length))
 		if err != nil {
 			return cut(err, headerBytes)
 		}

@@ -70,7 +70,8 @@ func sized(t testing.TB, bytes int) *dlmv1.BackupPart {
 
 // sizes are those at which something changes, and their neighbours.
 var sizes = []int{
-	0, 3, 4, 100, bufferBytes - headerBytes, bufferBytes - 1, bufferBytes, bufferBytes + 1, bufferBytes + headerBytes,
+	0, 3, 4, 100, firstBytes - headerBytes, firstBytes, firstBytes + 1,
+	bufferBytes - headerBytes, bufferBytes - 1, bufferBytes, bufferBytes + 1, bufferBytes + headerBytes,
 	keepBytes - headerBytes, keepBytes, keepBytes + 1, 3*keepBytes + 11, testMost - 1, testMost,
 }
 

@@ -32,6 +32,8 @@ func (b RawStream) Recv() (*dlmv1.ClientFrame, error) {
 
 func (b RawStream) Send(f *dlmv1.ServerFrame) error { return b.Conn.Send(f) }
 
+func (b RawStream) StartSend(f *dlmv1.ServerFrame) (finish func() error) { return b.Conn.StartSend(f) }
+
 // errGone ends a raw stream at EOF. Unlike gRPC, TCP cannot tell a half-close from a dead client,
 // and a stream that waited for a queued acquire would outlive its client.
 var errGone = status.Error(codes.Canceled, "the client has closed the connection")

@@ -14,6 +14,8 @@ import (
 type Peer interface {
 	// Deliver queues a frame of the given size. It reports false if the connection takes no more.
 	Deliver(f *dlmv1.ServerFrame, size int64) bool
+	// Flush starts to send the queued frames.
+	Flush()
 	// Await calls taken once all frames so far have been sent, perhaps immediately. taken must not
 	// block.
 	Await(taken func())
@@ -28,23 +30,23 @@ const MergeBytes = 1 << 20
 
 // Outbox is the send queue of one stream.
 type Outbox struct {
-	share *Budget
-	wake  chan struct{} // has a token when the writer has work
-	done  chan struct{} // closed when the stream is to end
+	share  *Budget
+	stream Sender
+	done   chan struct{} // closed when the stream is to end
 
 	mu       sync.Mutex
 	owed     int                  // requests that the node has not taken yet, and unanswered reads
 	asked    map[askedID]struct{} // unanswered requests; nil unless the stream can be half-closed
 	busy     int                  // roughly, the requests in progress, excluding queued acquires
 	frames   []sized
+	first    [1]sized // backs frames while they are few, which saves an allocation
 	bytes    int64
 	lastErr  error // the status, once finishing or done
 	finishes bool
 	ended    bool
 	// The client sends nothing more.
 	halfClosed bool
-	sending    bool   // the frame that next returned last is being sent
-	claimed    bool   // the reader sends instead of the writer
+	sending    bool   // some goroutine has the sole right to send, until next returns nil
 	taken      func() // called when the queue is empty and nothing is being sent; may be nil
 }
 
@@ -70,9 +72,9 @@ func (o *Budget) limit() int64 {
 	return min(o.PerStream, o.Total/max(o.Streams.Load(), 1))
 }
 
-// New returns an empty Outbox that counts against share.
-func New(share *Budget) *Outbox {
-	return &Outbox{share: share, wake: make(chan struct{}, 1), done: make(chan struct{})}
+// New returns an empty Outbox for a stream. It counts against share.
+func New(share *Budget, stream Sender) *Outbox {
+	return &Outbox{share: share, stream: stream, done: make(chan struct{})}
 }
 
 // askedID identifies a request, its duplicates and its response. Duplicates that arrive before the
@@ -109,13 +111,6 @@ func (o *Outbox) Accepted(requests []*dlmv1.Request) {
 	}
 }
 
-func (o *Outbox) signal() {
-	select {
-	case o.wake <- struct{}{}:
-	default:
-	}
-}
-
 // Deliver implements Peer. It ends a stream that is over its limit, but an empty queue accepts a
 // frame of any size.
 func (o *Outbox) Deliver(f *dlmv1.ServerFrame, size int64) bool {
@@ -136,32 +131,7 @@ func (o *Outbox) Deliver(f *dlmv1.ServerFrame, size int64) bool {
 	o.frames = append(o.frames, sized{f, size})
 	o.bytes += size
 	o.share.Bytes.Add(size)
-	if !o.claimed {
-		o.signal()
-	}
 	return true
-}
-
-// Claim makes the caller, not the writer, responsible for sending until Unclaim. It fails unless
-// the queue is empty and nothing is being sent.
-func (o *Outbox) Claim() bool {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	if o.sending || len(o.frames) > 0 || o.finishes || o.ended {
-		return false
-	}
-	o.claimed = true
-	return true
-}
-
-// Unclaim ends a Claim.
-func (o *Outbox) Unclaim() {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	o.claimed = false
-	if len(o.frames) > 0 || o.finishes {
-		o.signal()
-	}
 }
 
 func (o *Outbox) Await(taken func()) {
@@ -187,7 +157,10 @@ func (o *Outbox) Finish(err error) {
 		return
 	}
 	o.finishes, o.lastErr = true, err
-	o.signal()
+	if !o.sending {
+		o.sending = true
+		go o.Drain()
+	}
 }
 
 func (o *Outbox) Abort(err error) {
@@ -213,15 +186,12 @@ func (o *Outbox) Err() error {
 	return o.lastErr
 }
 
-// next merges queued frames into one, and returns nil if there are none or if the writer asks a
-// claimed Outbox. Calling it means that the previous frame was sent. It ends a finishing stream
-// after its last frame.
-func (o *Outbox) next(claimer bool) *dlmv1.ServerFrame {
+// next merges queued frames into one. Only the goroutine that has the right to send calls it, after
+// it has sent the previous frame. If there are none, next returns nil, takes that right away, and
+// ends a finishing stream.
+func (o *Outbox) next() (f *dlmv1.ServerFrame, size int64) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if o.claimed && !claimer {
-		return nil
-	}
 	o.sending = len(o.frames) > 0
 	if !o.sending {
 		o.tellTaken()
@@ -229,21 +199,22 @@ func (o *Outbox) next(claimer bool) *dlmv1.ServerFrame {
 			o.endLocked(o.lastErr)
 		}
 		o.endIfDone()
-		return nil
+		return nil, 0
 	}
 	n, size := 1, o.frames[0].bytes
 	for n < len(o.frames) && size+o.frames[n].bytes <= MergeBytes && o.frames[n-1].frame.GetHello() == nil && o.frames[n].frame.GetHello() == nil {
 		size += o.frames[n].bytes
 		n++
 	}
-	f := merge(o.frames[:n])
-	o.frames = o.frames[n:]
-	if len(o.frames) == 0 {
-		o.frames = nil
+	f = merge(o.frames[:n])
+	if o.frames = o.frames[n:]; len(o.frames) == 0 {
+		clear(o.first[:])
+		o.frames = o.first[:0]
 	}
 	o.bytes -= size
 	o.share.Bytes.Add(-size)
-	return f
+	o.sends(f)
+	return f, size
 }
 
 // merge appends frames without a hello to the first. It modifies that frame, but not the responses
@@ -258,37 +229,6 @@ func merge(frames []sized) *dlmv1.ServerFrame {
 	return f
 }
 
-// Reply is the Peer of a unary call. It takes one frame.
-type Reply struct {
-	Frame chan *dlmv1.ServerFrame // holds one
-	Err   chan error              // holds one
-	Stays bool                    // the call disconnects itself, so that an undelivered grant can be canceled
-}
-
-// NewReply returns a Reply without a frame.
-func NewReply() *Reply {
-	return &Reply{Frame: make(chan *dlmv1.ServerFrame, 1), Err: make(chan error, 1)}
-}
-
-func (r *Reply) Deliver(f *dlmv1.ServerFrame, _ int64) bool {
-	select {
-	case r.Frame <- f:
-	default:
-	}
-	return r.Stays
-}
-
-func (r *Reply) Await(func()) {} // it gets one answer
-
-func (r *Reply) Finish(err error) { r.Abort(err) }
-
-func (r *Reply) Abort(err error) {
-	select {
-	case r.Err <- err:
-	default:
-	}
-}
-
 // Received counts requests from the client, and returns how many are in progress.
 func (o *Outbox) Received(n int) (busy int) {
 	o.mu.Lock()
@@ -300,20 +240,22 @@ func (o *Outbox) Received(n int) (busy int) {
 	return o.busy
 }
 
-// sends counts responses and queue notifications. A queued acquire is counted twice, so busy may be
-// too low but never too high. It is called before the send, because the client may ask again before
-// the send returns.
-func (o *Outbox) sends(answers, waits int) {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	o.busy = max(o.busy-answers-waits, 0)
-}
-
-// answered counts the responses to reads that were sent.
-func (o *Outbox) answered(reads int) {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	o.owed -= reads
+// sends counts the responses and queue notifications in a frame. A queued acquire is counted twice,
+// so busy may be too low but never too high. It is called before the send, because the client may
+// ask again before the send returns. The caller holds mu.
+func (o *Outbox) sends(f *dlmv1.ServerFrame) {
+	done := len(f.GetAnswers()) + len(f.GetReads())
+	for _, m := range f.GetNotices() {
+		if m.GetKind() == dlmv1.Notice_KIND_QUEUED {
+			done++
+		}
+	}
+	o.busy = max(o.busy-done, 0)
+	for _, a := range f.GetReads() {
+		if o.asked != nil && !a.GetWaits() {
+			o.owed--
+		}
+	}
 }
 
 // HalfClose is told that the client sends nothing more. The stream ends once everything is
@@ -332,58 +274,8 @@ func (o *Outbox) endIfDone() {
 	}
 }
 
-// Write is the stream's writer. It returns when the stream ends.
-func Write(stream Sender, out *Outbox) {
-	for Send(stream, out, false) {
-		select {
-		case <-out.wake:
-		case <-out.done:
-			return
-		}
-	}
-}
-
-// Send sends the queued frames in as few messages as possible. It reports false if the stream has
-// failed. claimer says that the caller holds a Claim.
-func Send(stream Sender, out *Outbox, claimer bool) bool {
-	for f := out.next(claimer); f != nil; f = out.next(claimer) {
-		answers, waits := counts(f)
-		out.sends(answers, waits)
-		if err := stream.Send(f); err != nil {
-			out.Abort(err)
-			return false
-		}
-		if out.asked != nil {
-			out.answered(answers - len(f.GetAnswers()))
-		}
-	}
-	return true
-}
-
-// counts returns the number of responses in a frame, and of notifications that an acquire or a
-// watch waits.
-func counts(f *dlmv1.ServerFrame) (answers, waits int) {
-	for _, a := range f.GetReads() {
-		if a.GetWaits() {
-			waits++
-			answers--
-		}
-	}
-	for _, m := range f.GetNotices() {
-		if m.GetKind() == dlmv1.Notice_KIND_QUEUED {
-			waits++
-		}
-	}
-	return answers + len(f.GetAnswers()) + len(f.GetReads()), waits
-}
-
 // ErrNotReading ends a stream whose queue is over its limit.
 var ErrNotReading = status.Error(codes.ResourceExhausted, "the client is not reading its responses: the send buffer limit is exceeded")
-
-// Sender sends frames on a stream.
-type Sender interface {
-	Send(*dlmv1.ServerFrame) error
-}
 
 // Done is closed when the stream is to end.
 func (o *Outbox) Done() <-chan struct{} { return o.done }

@@ -9,6 +9,11 @@ import (
 
 func deliver(o *Outbox, f *dlmv1.ServerFrame) bool { return o.Deliver(f, int64(f.SizeVT())) }
 
+func take(o *Outbox) *dlmv1.ServerFrame {
+	f, _ := o.next()
+	return f
+}
+
 func answers(sequences ...uint64) *dlmv1.ServerFrame {
 	f := &dlmv1.ServerFrame{}
 	for _, s := range sequences {
@@ -18,36 +23,36 @@ func answers(sequences ...uint64) *dlmv1.ServerFrame {
 }
 
 func TestOutboxPutsFramesTogether(t *testing.T) {
-	o := New(&Budget{PerStream: 1 << 20, Total: 1 << 30})
+	o := New(&Budget{PerStream: 1 << 20, Total: 1 << 30}, nil)
 	deliver(o, &dlmv1.ServerFrame{Hello: &dlmv1.Hello{MemberId: 1}})
 	deliver(o, answers(1))
 	deliver(o, answers(2, 3))
 	deliver(o, &dlmv1.ServerFrame{Notices: []*dlmv1.Notice{{Lock: "a"}}})
-	if f := o.next(false); f.GetHello() == nil || len(f.GetAnswers()) > 0 {
+	if f := take(o); f.GetHello() == nil || len(f.GetAnswers()) > 0 {
 		t.Fatalf("the hello must travel alone, got %v", f)
 	}
-	f := o.next(false)
+	f := take(o)
 	if len(f.GetAnswers()) != 3 || len(f.GetNotices()) != 1 || f.GetAnswers()[2].GetSequence() != 3 {
 		t.Fatalf("got %v, want all the rest in order", f)
 	}
 	deliver(o, answers(4))
 	deliver(o, &dlmv1.ServerFrame{Hello: &dlmv1.Hello{MemberId: 1}})
 	deliver(o, answers(5))
-	if a, h, b := o.next(false), o.next(false), o.next(false); len(a.GetAnswers()) != 1 || h.GetHello() == nil || len(b.GetAnswers()) != 1 {
+	if a, h, b := take(o), take(o), take(o); len(a.GetAnswers()) != 1 || h.GetHello() == nil || len(b.GetAnswers()) != 1 {
 		t.Fatalf("got %v, %v, %v: a later hello travels alone too", a, h, b)
 	}
-	if o.next(false) != nil || o.bytes != 0 || o.share.Bytes.Load() != 0 {
+	if take(o) != nil || o.bytes != 0 || o.share.Bytes.Load() != 0 {
 		t.Fatalf("something is left: %d bytes, %d shared", o.bytes, o.share.Bytes.Load())
 	}
 }
 
 func TestOutboxKeepsFramesSmall(t *testing.T) {
-	o := New(&Budget{PerStream: 8 << 20, Total: 1 << 30})
+	o := New(&Budget{PerStream: 8 << 20, Total: 1 << 30}, nil)
 	for range 5 {
 		deliver(o, &dlmv1.ServerFrame{Reads: []*dlmv1.ReadAnswer{{Data: make([]byte, 400<<10)}}})
 	}
 	var got []int
-	for f := o.next(false); f != nil; f = o.next(false) {
+	for f := take(o); f != nil; f = take(o) {
 		got = append(got, len(f.GetReads()))
 	}
 	if len(got) != 3 || got[0] != 2 || got[2] != 1 {
@@ -61,7 +66,7 @@ func TestOutboxEndsAStreamThatDoesNotRead(t *testing.T) {
 		return &dlmv1.ServerFrame{Reads: []*dlmv1.ReadAnswer{{Data: make([]byte, 60<<10)}}}
 	}
 	share.Streams.Store(2)
-	one, two := New(share), New(share)
+	one, two := New(share, nil), New(share, nil)
 	if !deliver(one, big()) || deliver(one, big()) {
 		t.Fatal("the first frame is always taken, the second is over the limit of the stream")
 	}
@@ -70,7 +75,7 @@ func TestOutboxEndsAStreamThatDoesNotRead(t *testing.T) {
 	default:
 		t.Fatal("the stream goes on")
 	}
-	if !errors.Is(one.Err(), ErrNotReading) || one.next(false) != nil || share.Bytes.Load() != 0 {
+	if !errors.Is(one.Err(), ErrNotReading) || take(one) != nil || share.Bytes.Load() != 0 {
 		t.Fatalf("err %v, %d bytes shared", one.Err(), share.Bytes.Load())
 	}
 	// Memory is short: the share of a stream is now less than its own limit.
@@ -95,49 +100,49 @@ func TestOutboxEnds(t *testing.T) {
 		}
 	}
 	t.Run("finish sends what is there first", func(t *testing.T) {
-		o := New(share)
+		o := New(share, nil)
 		deliver(o, answers(1))
+		o.Claim()
 		o.Finish(errStopping)
 		if ended(o) || deliver(o, answers(2)) {
 			t.Fatal("ended too early, or took more")
 		}
-		if f := o.next(false); len(f.GetAnswers()) != 1 || o.next(false) != nil || !ended(o) || !errors.Is(o.Err(), errStopping) {
+		if f := take(o); len(f.GetAnswers()) != 1 || take(o) != nil || !ended(o) || !errors.Is(o.Err(), errStopping) {
 			t.Fatalf("ended %v with %v", ended(o), o.Err())
 		}
 	})
 	t.Run("a half-closed stream ends when nothing is owed", func(t *testing.T) {
-		o := New(share)
+		o := New(share, nil)
 		o.TrackRequests()
 		o.Received(4)
 		o.HalfClose()
 		o.Accepted([]*dlmv1.Request{{Sequence: 1}, {Sequence: 2}, {Sequence: 2}}) // the fourth is a read
 		deliver(o, answers(1))
-		o.next(false)
-		if o.next(false) != nil || ended(o) {
+		take(o)
+		if take(o) != nil || ended(o) {
 			t.Fatal("ended with two answers to come")
 		}
 		deliver(o, answers(2)) // to both copies
-		o.next(false)
-		if o.next(false) != nil || ended(o) {
+		take(o)
+		if take(o) != nil || ended(o) {
 			t.Fatal("ended with the answer to a read to come")
 		}
 		deliver(o, &dlmv1.ServerFrame{Reads: []*dlmv1.ReadAnswer{{}}})
-		o.next(false)
-		o.answered(1)
+		take(o)
 		if ended(o) {
 			t.Fatal("ended while the last answer was being sent")
 		}
-		if o.next(false) != nil || !ended(o) || o.Err() != nil {
+		if take(o) != nil || !ended(o) || o.Err() != nil {
 			t.Fatalf("ended %v with %v", ended(o), o.Err())
 		}
 	})
 	t.Run("abort is at once and once", func(t *testing.T) {
-		o := New(share)
+		o := New(share, nil)
 		deliver(o, answers(1))
 		o.Abort(errFailed)
 		o.Abort(errStopping)
 		o.Finish(errStopping)
-		if !ended(o) || !errors.Is(o.Err(), errFailed) || o.next(false) != nil || share.Bytes.Load() != 0 {
+		if !ended(o) || !errors.Is(o.Err(), errFailed) || take(o) != nil || share.Bytes.Load() != 0 {
 			t.Fatalf("ended %v with %v", ended(o), o.Err())
 		}
 	})
@@ -155,11 +160,13 @@ func (h *hasty) Send(*dlmv1.ServerFrame) error {
 }
 
 func TestHastyClientIsAlone(t *testing.T) {
-	out := New(&Budget{PerStream: 1 << 20, Total: 1 << 30})
+	out := New(&Budget{PerStream: 1 << 20, Total: 1 << 30}, nil)
 	out.Received(1)
 	out.Deliver(&dlmv1.ServerFrame{Answers: []*dlmv1.Answer{{}}}, 1)
 	client := &hasty{out: out}
-	Send(client, out, false)
+	out.stream = client
+	out.Claim()
+	out.Drain()
 	if client.busy != 1 {
 		t.Errorf("the server works on %d requests when a client with an answer asks again, want 1", client.busy)
 	}

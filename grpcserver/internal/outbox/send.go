@@ -1,0 +1,71 @@
+package outbox
+
+import dlmv1 "dlm/api/dlm/v1"
+
+// Sender sends frames on a stream.
+type Sender interface {
+	Send(*dlmv1.ServerFrame) error
+}
+
+// starter is a Sender that can send without blocking, as wire.Conn.StartSend does.
+type starter interface {
+	StartSend(*dlmv1.ServerFrame) (finish func() error)
+}
+
+// flushBytes is the largest frame that Flush encodes on its caller's goroutine.
+const flushBytes = 16 << 10
+
+// Flush implements Peer. It sends what the connection takes at once, and starts a goroutine for the
+// rest.
+func (o *Outbox) Flush() {
+	if !o.Claim() {
+		return
+	}
+	stream, ok := o.stream.(starter)
+	if !ok {
+		go o.Drain()
+		return
+	}
+	for f, size := o.next(); f != nil; f, size = o.next() {
+		if size > flushBytes {
+			go o.drainAfter(func() error { return o.stream.Send(f) })
+			return
+		}
+		if finish := stream.StartSend(f); finish != nil {
+			go o.drainAfter(finish)
+			return
+		}
+	}
+}
+
+// Claim gives the caller the sole right to send, unless another goroutine has it or the stream has
+// ended. After a successful Claim the caller must call Drain.
+func (o *Outbox) Claim() bool {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.sending || o.ended {
+		return false
+	}
+	o.sending = true
+	return true
+}
+
+// Drain sends until the queue is empty, which ends the Claim. It blocks while the client does not
+// read.
+func (o *Outbox) Drain() {
+	for f, _ := o.next(); f != nil; f, _ = o.next() {
+		if err := o.stream.Send(f); err != nil {
+			o.Abort(err)
+			return
+		}
+	}
+}
+
+// drainAfter completes a send, and then drains the queue.
+func (o *Outbox) drainAfter(finish func() error) {
+	if err := finish(); err != nil {
+		o.Abort(err)
+		return
+	}
+	o.Drain()
+}
