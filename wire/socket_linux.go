@@ -7,6 +7,8 @@ import (
 	"os"
 	"syscall"
 	"unsafe"
+
+	"golang.org/x/sys/unix"
 )
 
 // socket reads and writes a TCP connection with raw system calls, which bypass Go's scheduler.
@@ -50,12 +52,19 @@ func socketOf(c net.Conn) *socket {
 	return s
 }
 
+// transfer calls recvfrom or sendto. Unlike read and write, they bypass the kernel's file layer and
+// its permission checks.
+func transfer(call, fd uintptr, b []byte, flags uintptr) (int, syscall.Errno) {
+	n, _, err := syscall.RawSyscall6(call, fd, uintptr(unsafe.Pointer(unsafe.SliceData(b))), uintptr(len(b)), flags, 0, 0)
+	return int(n), err
+}
+
 // readFrom says whether the read is over. Otherwise the poller calls it again when there are bytes.
 func (s *socket) readFrom(fd uintptr) bool {
 	for {
-		n, _, err := syscall.RawSyscall(syscall.SYS_READ, fd, uintptr(unsafe.Pointer(unsafe.SliceData(s.in))), uintptr(len(s.in)))
+		n, err := transfer(unix.SYS_RECVFROM, fd, s.in, 0)
 		if err != syscall.EINTR {
-			s.got, s.gotErr = int(n), err
+			s.got, s.gotErr = n, err
 			return err != syscall.EAGAIN
 		}
 	}
@@ -83,7 +92,7 @@ func (s *socket) Read(b []byte) (int, error) {
 // writeTo says whether the write is over. Otherwise the poller calls it again when there is room.
 func (s *socket) writeTo(fd uintptr) bool {
 	for len(s.out) > 0 {
-		n, _, err := syscall.RawSyscall(syscall.SYS_WRITE, fd, uintptr(unsafe.Pointer(unsafe.SliceData(s.out))), uintptr(len(s.out)))
+		n, err := transfer(unix.SYS_SENDTO, fd, s.out, unix.MSG_NOSIGNAL)
 		switch err {
 		case 0:
 			s.out = s.out[n:]

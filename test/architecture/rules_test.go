@@ -42,7 +42,7 @@ var rules = []rule{
 	},
 	{
 		pkg: "dlm/wire", why: "what carries messages over a connection knows neither who sends them nor what they mean",
-		theirs: []string{protobuf, grpc + "/codes", grpc + "/status", "google.golang.org/genproto/googleapis/rpc/"},
+		theirs: []string{protobuf, grpc + "/codes", grpc + "/status", "google.golang.org/genproto/googleapis/rpc/", "golang.org/x/sys/unix"},
 	},
 	{
 		pkg: "dlm/core", why: "the lock table is a function of the log: it must not know how entries are stored, replicated or sent",
