@@ -2,6 +2,7 @@ package grpcserver
 
 import (
 	"log/slog"
+	"runtime"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -33,6 +34,7 @@ type nodeLoop struct {
 	health  *health.Server
 	ready   chan struct{} // closed when the node can serve
 	healthy *atomic.Bool  // what health and Server.Ready say
+	crowded atomic.Bool   // the last turn that sent anything had frames for crowdPeers connections
 
 	mu         sync.Mutex // a turn is on its way; guards all below
 	node       *replica.Node
@@ -64,6 +66,11 @@ type nodeLoop struct {
 	leaderLost func()
 }
 
+// crowdPeers is the number of active connections from which the event loop lets other readers run
+// before a turn. Go runs a woken goroutine next, so the loop would otherwise take a turn for almost
+// every frame. With few connections, yielding only adds latency.
+const crowdPeers = 8
+
 // run is the node goroutine. It returns nil once the node was stopped and is idle, or else what was fatal. Every peer is ended by then.
 func (l *nodeLoop) run() error {
 	l.timer = time.NewTimer(time.Hour)
@@ -75,6 +82,9 @@ func (l *nodeLoop) run() error {
 		}
 		select {
 		case <-l.inbox.wake:
+			if l.crowded.Load() {
+				runtime.Gosched()
+			}
 		case <-l.timer.C:
 			l.mu.Lock()
 			l.timed = false
@@ -102,6 +112,9 @@ const flushGroup = 32
 func (l *nodeLoop) unlockAndFlush() {
 	peers := l.unflushed
 	l.unflushed = nil
+	if len(peers) > 0 {
+		l.crowded.Store(len(peers) >= crowdPeers)
+	}
 	l.mu.Unlock()
 	for ; len(peers) > flushGroup; peers = peers[flushGroup:] {
 		go flush(peers[:flushGroup])
