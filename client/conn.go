@@ -38,7 +38,8 @@ type conn struct {
 	to     engine.Dial // belongs to the loop once the connection runs
 	ctx    context.Context
 	cancel context.CancelCauseFunc
-	stream stream // from connected on
+	stream stream  // from connected on
+	inline arrival // the reader's task for runInline, without an allocation
 
 	// These belong to the loop.
 	up    bool
@@ -178,21 +179,24 @@ func (cn *conn) sendClaimed() {
 }
 
 // take empties the queue. What was taken before is sent by then. For the writer a claimed queue is empty.
-func (cn *conn) take(claimer bool) (frames []*dlmv1.ClientFrame) {
+// The slice that it returned before, if any, becomes the new queue.
+func (cn *conn) take(claimer bool, sent []*dlmv1.ClientFrame) (frames []*dlmv1.ClientFrame) {
+	clear(sent)
 	cn.mu.Lock()
 	defer cn.mu.Unlock()
 	if cn.claimed && !claimer {
 		return nil
 	}
-	frames, cn.queue = cn.queue, nil
+	frames, cn.queue = cn.queue, sent[:0]
 	cn.sending = len(frames) > 0
 	return frames
 }
 
 // sendAll sends until the queue is empty.
 func (cn *conn) sendAll(claimer bool) error {
+	var frames []*dlmv1.ClientFrame
 	for {
-		frames := cn.take(claimer)
+		frames = cn.take(claimer, frames)
 		if len(frames) == 0 {
 			return nil
 		}

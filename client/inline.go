@@ -47,14 +47,23 @@ func (c *Client) submit(t task) bool { return c.runInline(t, nil) || c.post(t) }
 
 // received is post for a frame of a connection.
 func (cn *conn) received(f *dlmv1.ServerFrame) {
-	t := taskFunc(func(l *loop, now time.Duration) {
-		if l.conns[cn.id] == cn {
-			cn.clear = cn.clear || cn.last.answeredBy(f)
-			l.engine.Receive(now, cn.id, f)
-		}
-	})
-	if !cn.c.runInline(t, cn) {
-		cn.c.post(t)
+	cn.inline = arrival{cn, f}
+	if !cn.c.runInline(&cn.inline, cn) {
+		cn.c.post(&arrival{cn, f})
+	}
+	cn.inline = arrival{}
+}
+
+// arrival is the task that passes a frame to the engine.
+type arrival struct {
+	from  *conn
+	frame *dlmv1.ServerFrame
+}
+
+func (a *arrival) run(l *loop, now time.Duration) {
+	if cn := a.from; l.conns[cn.id] == cn {
+		cn.clear = cn.clear || cn.last.answeredBy(a.frame)
+		l.engine.Receive(now, cn.id, a.frame)
 	}
 }
 
