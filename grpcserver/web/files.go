@@ -12,9 +12,9 @@ import (
 )
 
 type appendIn struct {
-	Session  string  `json:"session" doc:"Session handle."`
-	Lock     string  `json:"lock" doc:"Lock that guards the file. The first append binds the file to it."`
-	Token    number  `json:"token" doc:"Token of an exclusive hold of that lock."`
+	Session  string  `json:"session" required:"true" doc:"Session handle."`
+	Lock     string  `json:"lock" required:"true" doc:"Lock that guards the file. The first append binds the file to it."`
+	Token    number  `json:"token" required:"true" doc:"Token of an exclusive hold of that lock."`
 	Text     *string `json:"text" doc:"Data to append, as UTF-8 text."`
 	Base64   *string `json:"base64" doc:"Data to append, base64-encoded. Use it instead of text for binary data."`
 	Sequence number  `json:"sequence" doc:"Sequence number from the latest response for this lock or file. With it, the append can be retried and takes effect only once."`
@@ -68,9 +68,9 @@ func (in *appendIn) data() ([]byte, error) {
 }
 
 type deleteIn struct {
-	Session string `json:"session" doc:"Session handle."`
-	Lock    string `json:"lock" doc:"Lock that guards the file."`
-	Token   number `json:"token" doc:"Token of an exclusive hold of that lock."`
+	Session string `json:"session" required:"true" doc:"Session handle."`
+	Lock    string `json:"lock" required:"true" doc:"Lock that guards the file."`
+	Token   number `json:"token" required:"true" doc:"Token of an exclusive hold of that lock."`
 }
 
 func (h *Handler) deleteFile(c *call, in *deleteIn) (*empty, error) {

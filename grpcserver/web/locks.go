@@ -175,8 +175,8 @@ func releaseOf(lock string, token uint64) *dlmv1.Request {
 }
 
 type renewIn struct {
-	Session   string `json:"session" doc:"Session handle."`
-	Token     number `json:"token" doc:"Fencing token of the hold."`
+	Session   string `json:"session" required:"true" doc:"Session handle."`
+	Token     number `json:"token" required:"true" doc:"Fencing token of the hold."`
 	HoldLimit span   `json:"hold_limit" doc:"Restart the hold limit with this duration. By default, the current limit keeps running."`
 }
 
@@ -223,8 +223,8 @@ func (h *Handler) holdLimit(c *call, s session, in *renewIn) (lease, error) {
 }
 
 type releaseIn struct {
-	Session string `json:"session" doc:"Session handle."`
-	Token   number `json:"token" doc:"Fencing token of the hold."`
+	Session string `json:"session" required:"true" doc:"Session handle."`
+	Token   number `json:"token" required:"true" doc:"Fencing token of the hold."`
 }
 
 type releaseOut struct {
@@ -264,7 +264,7 @@ func (h *Handler) idle(c *call, s session) (bool, error) {
 }
 
 type checkIn struct {
-	Token number `json:"token" doc:"Fencing token to check."`
+	Token number `json:"token" required:"true" doc:"Fencing token to check."`
 }
 
 type checkOut struct {

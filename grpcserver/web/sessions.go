@@ -38,7 +38,7 @@ func (h *Handler) openSession(c *call, in *openIn) (*sessionOut, error) {
 }
 
 type sessionIn struct {
-	Session string `json:"session" doc:"Session handle."`
+	Session string `json:"session" required:"true" doc:"Session handle."`
 }
 
 func (h *Handler) renewSession(c *call, in *sessionIn) (*sessionOut, error) {
