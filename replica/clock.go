@@ -63,9 +63,16 @@ func (n *Node) transferLeader(to uint64) {
 	if to == 0 || n.rn.BasicStatus().LeadTransferee != 0 {
 		return
 	}
-	if _, deadlines := n.core.NextDeadline(); deadlines && n.leading && !n.proposalsWait() && n.now >= n.lead.at+stampSlack {
-		n.proposeBatch(&dlmv1.Batch{Version: n.cfg.BatchVersion, Stamp: n.lead.read(n.now)}, frontend.Proposal{})
+	if _, deadlines := n.core.NextDeadline(); deadlines && n.now >= n.lead.at+stampSlack {
+		n.proposeStamp()
 	}
 	n.rn.TransferLeader(to)
 	n.pump()
+}
+
+// proposeStamp logs an empty batch if proposals are possible, even while the leader's disk is busy.
+func (n *Node) proposeStamp() {
+	if n.leading && !n.proposalsWait() {
+		n.proposeBatch(&dlmv1.Batch{Version: n.cfg.BatchVersion, Stamp: n.lead.read(n.now)}, frontend.Proposal{})
+	}
 }

@@ -176,7 +176,7 @@ func (l *logSide) syncTime(now time.Duration) time.Duration {
 }
 
 func (l *logSide) state() placement.Log {
-	return placement.Log{Latency: &l.latency, Last: l.last, Busy: l.busy, Begun: l.begun, Full: l.stuck}
+	return placement.Log{Latency: &l.latency, Last: l.last, Synced: l.synced, Busy: l.busy, Begun: l.begun, Full: l.stuck}
 }
 
 // putBack returns what did not fit to what is to be written.

@@ -44,9 +44,17 @@ type Move struct {
 type Log struct {
 	Latency *Latency
 	Last    uint64        // the index of its last entry, whether written or not
+	Synced  uint64        // the index of its last durable entry
 	Busy    bool          // a write is in flight,
 	Begun   time.Duration // since this time
 	Full    bool          // the last write did not fit
+}
+
+// NeedsEntry reports whether the leader should log an empty batch to try the other disks. A write
+// without entries has no counterpart on the followers, so their acknowledgements cannot show
+// whether its stall is the only one.
+func (l Log) NeedsEntry(now time.Duration) bool {
+	return l.Busy && l.Synced >= l.Last && now-l.Begun >= max(LongWrite, slowFactor*l.Latency.Usual())
 }
 
 // Monitor follows the cluster over time, and decides what one View cannot: whether the leader's

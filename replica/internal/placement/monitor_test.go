@@ -126,6 +126,28 @@ func TestStall(t *testing.T) {
 	}
 }
 
+func TestStallWithoutEntriesTriesTheOtherDisks(t *testing.T) {
+	for _, tc := range []struct {
+		name           string
+		usual, pending time.Duration
+		last           uint64
+		want           bool
+	}{
+		{"a stall", ms, LongWrite, 10, true},
+		{"a short write", ms, LongWrite - ms, 10, false},
+		{"the followers write an entry too", ms, time.Second, 11, false},
+		{"a slow disk, which would never come to rest", 200 * ms, 200 * ms, 10, false},
+	} {
+		log := Log{Latency: new(Latency), Last: tc.last, Synced: 10, Busy: true}
+		for range 3 {
+			log.Latency.Add(0, tc.usual)
+		}
+		if got := log.NeedsEntry(tc.pending); got != tc.want {
+			t.Errorf("%s: got %v", tc.name, got)
+		}
+	}
+}
+
 func TestOutages(t *testing.T) {
 	c := newCluster(Disk{}, Disk{}, Disk{}, Disk{}, Disk{})
 	const silent, stuck, distant = 2, 3, 4
