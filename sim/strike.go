@@ -165,7 +165,7 @@ func (w *World) heal() {
 	}
 	w.mark("heal", 0, 0, 0)
 	w.scribe.heal()
-	w.healed = true
+	w.healed, w.faultsEnded = true, w.sim.Now()
 	cfg := w.plan.Config.Net
 	w.net.SetFaults(netsim.Faults{DelayMin: cfg.DelayMin, DelayMax: cfg.DelayMax, InOrder: true})
 	cfg = w.plan.Config.Peers

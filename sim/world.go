@@ -73,6 +73,7 @@ type World struct {
 	healedAt uint64 // the first log position after it, 0 as long as servers that join or leave keep clients from what they are promised
 	// healedFrom is when it was, or when the server came up last if that is later; outage is when it went down last.
 	healedFrom, outage time.Duration
+	faultsEnded        time.Duration
 	spread             bool // more than one server has the same damage in its lock table
 	failure            *Failure
 	hash               check.Digest

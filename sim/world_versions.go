@@ -40,12 +40,13 @@ func (w *World) wrote(version uint64) {
 	w.version = max(w.version, version)
 }
 
-// heardAll is how long the leader may take to hear from all members that they are upgraded.
+// heardAll is how long the leader may take to hear from all members that they are upgraded,
+// once no fault keeps one of them silent.
 const heardAll = 3 * time.Second
 
 // raised requires that a group whose members are all upgraded has gone on with the newer version, if it has gone on.
 func (w *World) raised() {
-	if len(w.servers) == 1 || w.written < w.upgrade+heardAll {
+	if len(w.servers) == 1 || w.written < max(w.upgrade, w.faultsEnded)+heardAll {
 		return
 	}
 	all := uint64(core.NewestVersion)
