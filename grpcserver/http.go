@@ -10,6 +10,7 @@ import (
 	dlmv1 "dlm/api/dlm/v1"
 	"dlm/grpcserver/internal/listener"
 	"dlm/grpcserver/web"
+	"dlm/replica"
 )
 
 // named says whether a member of the group is called so.
@@ -52,8 +53,30 @@ func (a admitted) Query(ctx context.Context, r *dlmv1.Read) (*dlmv1.ReadAnswer, 
 	return a.service.Query(ctx, r)
 }
 
+// bookkeeping makes a read for the web layer's own use.
+func (a admitted) bookkeeping(ctx context.Context, r *dlmv1.Read) (*dlmv1.ReadAnswer, error) {
+	return a.Query(withOrigin(ctx, replica.Origin{Bookkeeping: true}), r)
+}
+
+// originKey is the context key of a call's origin. Only this file sets it; headers and gRPC metadata
+// cannot.
+type originKey struct{}
+
+func withOrigin(ctx context.Context, o replica.Origin) context.Context {
+	return context.WithValue(ctx, originKey{}, o)
+}
+
+func originOf(ctx context.Context) replica.Origin {
+	o, _ := ctx.Value(originKey{}).(replica.Origin)
+	return o
+}
+
 func newWeb(s *Server) *web.Handler {
-	return web.New(web.Options{Calls: admitted{service{Server: s}}, Clock: s.opts.Clock, Named: s.named, Refused: listener.Refused, Losses: s.lost.latest, Log: s.opts.Logger})
+	calls := admitted{service{Server: s}}
+	return web.New(web.Options{
+		Calls: calls, Bookkeeping: calls.bookkeeping,
+		Clock: s.opts.Clock, Named: s.named, Refused: listener.Refused, Losses: s.lost.latest, Log: s.opts.Logger,
+	})
 }
 
 // portHandler is the server as package listener sees it.
@@ -80,8 +103,11 @@ func (h portHandler) ServeStream(ctx context.Context, stream listener.RawStream)
 	return service{Server: h.s}.stream(ctx, stream)
 }
 
-// ServeHTTP implements listener.Handler.
-func (h portHandler) ServeHTTP(w http.ResponseWriter, r *http.Request) { h.s.web.ServeHTTP(w, r) }
+// ServeHTTP implements listener.Handler. A request counts once for the quota, however many calls it
+// takes.
+func (h portHandler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	h.s.web.ServeHTTP(w, r.WithContext(withOrigin(r.Context(), replica.Origin{Charge: new(replica.Charge)})))
+}
 
 // closeClients sends this server's clients to the new leader.
 func (s *Server) closeClients() {

@@ -133,7 +133,7 @@ type pipes struct {
 func (p pipes) dial(ctx context.Context, _ string) (net.Conn, error) {
 	near, far := net.Pipe()
 	select {
-	case p.dialled <- far:
+	case p.dialled <- localPipe{far}:
 		return near, nil
 	case <-p.closed:
 		return nil, net.ErrClosed
@@ -141,6 +141,11 @@ func (p pipes) dial(ctx context.Context, _ string) (net.Conn, error) {
 		return nil, ctx.Err()
 	}
 }
+
+// localPipe comes from the server's own machine, so it may carry access tokens without TLS.
+type localPipe struct{ net.Conn }
+
+func (localPipe) RemoteAddr() net.Addr { return &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)} }
 
 func (p pipes) Accept() (net.Conn, error) {
 	select {

@@ -215,6 +215,7 @@ func (l *nodeLoop) handle(now time.Duration, e *event) {
 		l.peers[e.conn] = e.peer
 		l.node.ConnectUnary(e.conn)
 		l.node.Knows(e.conn, e.who)
+		l.node.SetOrigin(e.conn, e.from)
 		l.node.Receive(now, e.conn, e.frame)
 	case eventFrame:
 		if p := l.peers[e.conn]; p != nil {

@@ -135,7 +135,7 @@ func (s service) unary(ctx context.Context, f *dlmv1.ClientFrame) (*dlmv1.Server
 	r := outbox.NewReply()
 	r.Stays = len(f.GetRequests()) == 1 && f.GetRequests()[0].GetAcquire().GetCancelWithCall()
 	id := s.lastConn.Add(1)
-	if !s.inbox.put(event{kind: eventCall, conn: id, peer: r, who: listener.Caller(ctx), frame: f}) {
+	if !s.inbox.put(event{kind: eventCall, conn: id, peer: r, who: listener.Caller(ctx), from: originOf(ctx), frame: f}) {
 		return nil, errStopping
 	}
 	var got *dlmv1.ServerFrame

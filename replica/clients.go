@@ -30,6 +30,15 @@ func (n *Node) ConnectUnary(id uint64) { n.front.ConnectUnary(id) }
 // it before the connection's first Receive.
 func (n *Node) Knows(id uint64, who string) { n.front.SetPrincipal(id, who) }
 
+// Origin describes a unary call that the server makes itself, to serve a request from outside.
+type Origin = frontend.Origin
+
+// Charge makes all calls that share it count as one request for the quota.
+type Charge = frontend.Charge
+
+// SetOrigin sets the origin of a unary call. Call it before the call's Receive.
+func (n *Node) SetOrigin(id uint64, o Origin) { n.front.SetOrigin(id, o) }
+
 // Disconnect forgets a connection. The requests that it sent still take effect.
 func (n *Node) Disconnect(id uint64) { n.front.Disconnect(id) }
 

@@ -238,17 +238,12 @@ func (g *globals) renewHold(ctx context.Context, c *client.Client, s *client.Ses
 	if err != nil {
 		return holdView{}, err
 	}
-	v, ok, err := g.look(ctx, c, l.Name(), l.Token())
-	if errors.Is(err, client.ErrDenied) { // who has lost his rights keeps what he holds, and is told what the library knows
+	v, ok, err := look(ctx, c, l.Name(), l.Token())
+	if err != nil {
 		end, held := l.LeaseEnd()
-		mode := dlmv1.Mode_MODE_EXCLUSIVE
-		if l.Shared() {
-			mode = dlmv1.Mode_MODE_SHARED
-		}
-		left := end - steady.Now()
-		v, ok, err = holdView{Lock: l.Name(), Token: l.Token(), Session: s.ID(), Mode: modeName(mode), LeftSecs: left.Seconds(), left: left}, held, nil
+		v, ok, err = localView(l.Name(), l.Token(), s.ID(), l.Shared(), end-steady.Now()), held, nil
 	}
-	if err == nil && !ok {
+	if !ok {
 		h := hold{lock: l.Name(), session: s.ID(), token: l.Token()}
 		err = h.lost(ctx, g, s)
 	}

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"dlm/client"
+	"dlm/internal/steady"
 )
 
 // A command under `dlm lock` uses the lock through a control socket, served by the dlm that owns
@@ -28,7 +29,7 @@ const envControl = "DLM_HOLD"
 
 // controlRequest is answered by one controlResponse. Both are sent as JSON.
 type controlRequest struct {
-	Op    string // "append", "delete", "renew", "value" or "enter"
+	Op    string // "append", "delete", "renew", "value", "lease" or "enter"
 	Token uint64 // the token that the sender expects to be current
 	File  string
 	Data  []byte
@@ -39,6 +40,8 @@ type controlRequest struct {
 type controlResponse struct {
 	Offset uint64
 	Entry  uint64
+	Left   time.Duration // of the hold's lease
+	Shared bool
 	Code   int
 	Error  string
 }
@@ -156,6 +159,9 @@ func (d *controlSocket) handle(conn net.Conn) {
 		if o.Offset, err = d.run(ctx, e); err != nil {
 			o.Code, o.Error = codeOf(err), say(err)
 		}
+		if end, held := d.l.LeaseEnd(); held {
+			o.Left, o.Shared = end-steady.Now(), d.l.Shared()
+		}
 		if err := out.Encode(o); err != nil {
 			return
 		}
@@ -176,6 +182,8 @@ func (d *controlSocket) run(ctx context.Context, e controlRequest) (offset uint6
 		return 0, d.l.Renew(ctx, e.Limit)
 	case "value":
 		return 0, d.l.SetValue(ctx, e.Data)
+	case "lease": // every response has it
+		return 0, nil
 	}
 	return 0, fmt.Errorf("unknown operation %q", e.Op)
 }

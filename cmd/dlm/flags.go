@@ -109,6 +109,12 @@ func (g *globals) withClient(f func(ctx context.Context, c *client.Client) error
 	return f(ctx, c)
 }
 
+// optional bounds a read that only adds detail to a command's result. The caller may lack the
+// permission or the quota for that read, so its failure must not fail the command.
+func optional(ctx context.Context) (context.Context, context.CancelFunc) {
+	return context.WithTimeout(ctx, 2*time.Second)
+}
+
 // with is withClient within --connect-timeout.
 func (g *globals) with(f func(ctx context.Context, c *client.Client) error) error {
 	return g.withClient(func(ctx context.Context, c *client.Client) error {

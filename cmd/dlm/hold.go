@@ -194,9 +194,18 @@ type holdView struct {
 	limited bool
 }
 
-// look reads how long a hold will last; not there: false.
-func (g *globals) look(ctx context.Context, c *client.Client, lock string, token uint64) (v holdView, ok bool, err error) {
-	ctx, cancel := g.bounded(ctx)
+// localView describes a hold from what its client knows, for when look fails.
+func localView(lock string, token, session uint64, shared bool, left time.Duration) holdView {
+	mode := dlmv1.Mode_MODE_EXCLUSIVE
+	if shared {
+		mode = dlmv1.Mode_MODE_SHARED
+	}
+	return holdView{Lock: lock, Token: token, Session: session, Mode: modeName(mode), LeftSecs: left.Seconds(), left: left}
+}
+
+// look reads how long a hold will last; not there: false. The read is optional.
+func look(ctx context.Context, c *client.Client, lock string, token uint64) (v holdView, ok bool, err error) {
+	ctx, cancel := optional(ctx)
 	defer cancel()
 	info, err := c.GetLock(ctx, lock)
 	if err != nil {

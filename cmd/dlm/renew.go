@@ -119,7 +119,12 @@ func (g *globals) renewInside(a above, limit time.Duration, value *string, out f
 		if _, err := control.send(ask, controlRequest{Op: "renew", Limit: limit}); err != nil {
 			return err
 		}
-		v, ok, err := g.look(ctx, c, a.lock, a.token)
+		v, ok, err := look(ctx, c, a.lock, a.token)
+		if err != nil {
+			var o controlResponse
+			o, err = control.roundTrip(ask, controlRequest{Op: "lease"})
+			v, ok = localView(a.lock, a.token, a.session, o.Shared, o.Left), o.Left > 0
+		}
 		if err == nil && !ok {
 			err = &exitError{exitLost, fmt.Errorf("lock %q (token %d) was lost", a.lock, a.token)}
 		}

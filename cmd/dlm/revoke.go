@@ -23,7 +23,7 @@ type revokeView struct {
 	Tokens  []uint64 `json:"tokens" doc:"the tokens that became invalid"`
 	Now     bool     `json:"now" doc:"true with --now"`
 	// Blocked is how long, at most, a former holder still keeps the next one waiting.
-	BlockedSecs float64 `json:"blocked_seconds" doc:"longest time that the next holder waits for an acknowledgement"`
+	BlockedSecs float64 `json:"blocked_seconds" doc:"longest time that the next holder waits for an acknowledgement; 0 if the caller may not read it"`
 
 	blocked time.Duration
 }
@@ -130,10 +130,9 @@ func (v *revokeView) revokeLock(ctx context.Context, c *client.Client, opts []cl
 	for _, l := range losses {
 		v.Tokens = append(v.Tokens, l.GetToken())
 	}
-	info, err := c.GetLock(ctx, v.Lock)
-	if err != nil {
-		return err
-	}
+	ctx, cancel := optional(ctx)
+	defer cancel()
+	info, _ := c.GetLock(ctx, v.Lock)
 	for _, h := range info.GetHolders() {
 		if p := viewHolder(h, info.Stamp); p.Revoked {
 			v.blocked = max(v.blocked, p.left)
@@ -146,7 +145,9 @@ func (v *revokeView) revokeSession(ctx context.Context, c *client.Client, opts [
 	if err := c.RevokeSession(ctx, v.Session, opts...); err != nil {
 		return err
 	}
-	a, err := c.Query(ctx, "look up the session", &dlmv1.Read{Op: &dlmv1.Read_ListSessions{
+	ctx, cancel := optional(ctx)
+	defer cancel()
+	a, _ := c.Query(ctx, "look up the session", &dlmv1.Read{Op: &dlmv1.Read_ListSessions{
 		ListSessions: &dlmv1.ListSessions{After: v.Session - 1, Limit: 1},
 	}})
 	for _, s := range a.GetSessions() {
@@ -154,7 +155,7 @@ func (v *revokeView) revokeSession(ctx context.Context, c *client.Client, opts [
 			v.blocked = between(a.GetStamp(), s.GetSessionDeadline())
 		}
 	}
-	return err
+	return nil
 }
 
 func (v *revokeView) table(w io.Writer) {

@@ -86,6 +86,11 @@ dlm certs ca --dir other; dlm certs issue alice --dir other`
 		{"nothing more is written", as("bob") + ". ./bob.sh; echo y | dlm append web/1 web/log", exitRefused, `"bob" has no right to append "web/log"`},
 		{"and the lock given back", as("bob") + ". ./bob.sh; dlm release", 0, ""},
 		{"it is free", as("carol") + "dlm locks web/ -o json; dlm cat web/log", 0, "[]\nx"},
+
+		{"narrow rights", as("alice") + "{ dlm rights; echo 'bob acquire job/*'; echo 'carol revoke job/*'; } >rights; dlm rights set rights", 0, ""},
+		{"a holder", as("bob") + "dlm acquire job/1 --ttl 5m", 0, ""},
+		{"revoking needs no right to read", as("carol") + "dlm revoke job/1", 0, "revoked job/1"},
+		{"nor does renewing under dlm lock", as("bob") + "dlm lock job/2 -- sh -c '(" + as("alice") + "dlm rights | grep -v ^bob >rights; dlm rights set rights) && dlm renew -o json'", 0, `"lock": "job/2"`},
 	} {
 		code, out := shell(t, ln.Addr().String(), dir, step.script)
 		if code != step.code || !strings.Contains(out, step.says) {

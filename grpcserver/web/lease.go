@@ -69,7 +69,7 @@ func (d *drift) rho(ctx context.Context, h *Handler) (float64, error) {
 	if fresh {
 		return value, nil
 	}
-	a, err := h.Calls.Query(ctx, &dlmv1.Read{Op: &dlmv1.Read_GetStatus{GetStatus: &dlmv1.GetStatus{}}})
+	a, err := h.Bookkeeping(ctx, &dlmv1.Read{Op: &dlmv1.Read_GetStatus{GetStatus: &dlmv1.GetStatus{}}})
 	if err != nil {
 		return 0, err
 	}

@@ -144,7 +144,7 @@ func (h *Handler) takePlace(c *call, s session, op *dlmv1.Acquire) (*dlmv1.Answe
 func (h *Handler) waiting(c *call, s session) (uint64, error) {
 	from := &dlmv1.GetLock{Lock: c.name}
 	for {
-		a, err := h.Calls.Query(c, &dlmv1.Read{Op: &dlmv1.Read_GetLock{GetLock: from}})
+		a, err := h.Bookkeeping(c, &dlmv1.Read{Op: &dlmv1.Read_GetLock{GetLock: from}})
 		if err != nil {
 			return 0, err
 		}
@@ -205,7 +205,7 @@ func (h *Handler) renewLock(c *call, in *renewIn) (*heldOut, error) {
 func (h *Handler) holdLimit(c *call, s session, in *renewIn) (lease, error) {
 	if in.HoldLimit == 0 && in.Token != 0 {
 		began := h.Clock()
-		a, err := h.Calls.Query(c, &dlmv1.Read{Op: &dlmv1.Read_ListHolds{ListHolds: &dlmv1.ListHolds{
+		a, err := h.Bookkeeping(c, &dlmv1.Read{Op: &dlmv1.Read_ListHolds{ListHolds: &dlmv1.ListHolds{
 			Session: s.id, After: &dlmv1.Hold{Lock: c.name, Token: uint64(in.Token) - 1},
 		}}})
 		if err != nil {
@@ -240,7 +240,7 @@ func (h *Handler) release(c *call, in *releaseIn) (*releaseOut, error) {
 	}
 	out := &releaseOut{Lock: c.name, Token: uint64(in.Token)}
 	_, _, err = h.send(c, s, releaseOf(c.name, uint64(in.Token)))
-	if !s.lone {
+	if !s.lone || because(err, dlmv1.Reason_REASON_DENIED) {
 		return out, err
 	}
 	if because(err, dlmv1.Reason_REASON_SESSION_CLOSED) { // the answer to an earlier release was lost
@@ -255,7 +255,7 @@ func (h *Handler) release(c *call, in *releaseIn) (*releaseOut, error) {
 
 // idle says whether a session has nothing and waits for nothing.
 func (h *Handler) idle(c *call, s session) (bool, error) {
-	a, err := h.Calls.Query(c, &dlmv1.Read{Op: &dlmv1.Read_ListSessions{ListSessions: &dlmv1.ListSessions{After: s.id - 1, Limit: 1}}})
+	a, err := h.Bookkeeping(c, &dlmv1.Read{Op: &dlmv1.Read_ListSessions{ListSessions: &dlmv1.ListSessions{After: s.id - 1, Limit: 1}}})
 	if err != nil || len(a.GetSessions()) == 0 {
 		return false, err
 	}

@@ -52,7 +52,7 @@ func (h *Handler) renewSession(c *call, in *sessionIn) (*sessionOut, error) {
 	}
 	// The keep-alive says nothing about hold limits. A hold that is revoked after this read still
 	// blocks its lock until the earlier of the two deadlines.
-	holds, err := h.Calls.Query(c, &dlmv1.Read{Op: &dlmv1.Read_ListHolds{ListHolds: &dlmv1.ListHolds{Session: s.id, Expiring: true}}})
+	holds, err := h.Bookkeeping(c, &dlmv1.Read{Op: &dlmv1.Read_ListHolds{ListHolds: &dlmv1.ListHolds{Session: s.id, Expiring: true}}})
 	if err != nil {
 		return nil, err
 	}

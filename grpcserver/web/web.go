@@ -33,6 +33,10 @@ type Calls interface {
 // Options are the dependencies of a [Handler].
 type Options struct {
 	Calls Calls
+	// Bookkeeping makes a read that the caller did not ask for, so it needs neither permission nor
+	// quota. Use it only after a call has shown that the session is the caller's, and pass on nothing
+	// about other sessions. If Bookkeeping is nil, Calls.Query is used.
+	Bookkeeping func(context.Context, *dlmv1.Read) (*dlmv1.ReadAnswer, error)
 	// Clock is the clock that drives cluster time while this server is the leader.
 	Clock func() time.Duration
 	// Named reports whether host is one of the server's names, other than localhost and its IP
@@ -55,7 +59,12 @@ type Handler struct {
 }
 
 // New returns a Handler with the given options.
-func New(o Options) *Handler { return &Handler{Options: o} }
+func New(o Options) *Handler {
+	if o.Bookkeeping == nil && o.Calls != nil {
+		o.Bookkeeping = o.Calls.Query
+	}
+	return &Handler{Options: o}
+}
 
 const (
 	// maxBody is room for an append of the largest message, in base64.

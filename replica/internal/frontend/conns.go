@@ -17,7 +17,8 @@ const readOverhead = 128
 type conn struct {
 	id        uint64
 	unary     bool
-	principal string     // "" = unauthenticated
+	principal string // "" = unauthenticated
+	origin    Origin
 	frames    []Outgoing // ready to be sent
 
 	// Flow control of reads: response bytes that may not have been sent yet, bytes that the host is

@@ -36,10 +36,45 @@ func (r *rateLimiter) allow(principal string, limit uint64, now time.Duration) b
 	return true
 }
 
+// Origin describes a unary call that the server makes itself, to serve a request from outside. No
+// field of the protocol sets it, so a client cannot claim it. The zero value is a client's own call.
+type Origin struct {
+	// Charge is shared by all calls for one outside request, of which only one counts for the quota.
+	Charge *Charge
+	// Bookkeeping marks a read whose result the client does not see. It needs no permission and no
+	// quota.
+	Bookkeeping bool
+}
+
+// Charge records whether an outside request has counted for its principal's quota. Only the node
+// reads and writes it.
+type Charge struct{ paid bool }
+
+// SetOrigin sets the origin of a unary call. Call it before the call's Receive.
+func (f *Frontend) SetOrigin(id uint64, o Origin) { f.conns.live[id].origin = o }
+
+// origin returns a connection's origin, or the zero value if the connection is closed.
+func (t *connTable) origin(id uint64) Origin {
+	if c := t.live[id]; c != nil {
+		return c.origin
+	}
+	return Origin{}
+}
+
 // overQuota returns why a client is over its request quota, or "" if it is not.
 func (f *Frontend) overQuota(now time.Duration, conn uint64) string {
 	principal, limit, line := f.core.RequestQuota(f.conns.principal(conn))
-	if limit == 0 || f.conns.rates.allow(principal, limit, now) {
+	if limit == 0 {
+		return ""
+	}
+	o := f.conns.origin(conn)
+	if o.Bookkeeping || o.Charge != nil && o.Charge.paid {
+		return ""
+	}
+	if f.conns.rates.allow(principal, limit, now) {
+		if o.Charge != nil {
+			o.Charge.paid = true
+		}
 		return ""
 	}
 	return fmt.Sprintf("%q exceeds its quota of %d requests a second (line %d of the permissions)", principal, limit, line)

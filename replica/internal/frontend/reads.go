@@ -204,7 +204,10 @@ func (f *Frontend) serveRead(r readRequest) {
 }
 
 func (f *Frontend) answerRead(r readRequest) {
-	a := f.core.DeniedRead(f.conns.principal(r.conn), r.read)
+	var a *dlmv1.ReadAnswer
+	if !f.conns.origin(r.conn).Bookkeeping {
+		a = f.core.DeniedRead(f.conns.principal(r.conn), r.read)
+	}
 	switch {
 	case a != nil: // denied, or a response that depends on the principal
 	case r.read.GetListMembers() != nil:
