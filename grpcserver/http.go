@@ -71,10 +71,16 @@ func originOf(ctx context.Context) replica.Origin {
 	return o
 }
 
+// clusterID returns the cluster's ID in hexadecimal, or "" until Open has read or received it.
+func (s *Server) clusterID() string {
+	id, _ := s.cluster.Load().(string)
+	return id
+}
+
 func newWeb(s *Server) *web.Handler {
 	calls := admitted{service{Server: s}}
 	return web.New(web.Options{
-		Calls: calls, Bookkeeping: calls.bookkeeping,
+		Calls: calls, Bookkeeping: calls.bookkeeping, Cluster: s.clusterID,
 		Clock: s.opts.Clock, Named: s.named, Refused: listener.Refused, Losses: s.lost.latest, Log: s.opts.Logger,
 	})
 }

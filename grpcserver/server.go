@@ -61,6 +61,7 @@ type Server struct {
 	starter           *startup.Starter
 	router            *forward.Router
 	self              transport.Identity // set before the server is ready
+	cluster           atomic.Value       // self.Cluster as a string, for HTTP requests, which may come earlier
 	repaired, corrupt ratelog.Limiter    // for corrupt file blocks, which every read may meet again
 	strangers         ratelog.Limiter    // for what anybody who connects can cause
 	diagnosis         diagnosis
@@ -137,6 +138,7 @@ func OpenContext(ctx context.Context, o Options) (*Server, error) {
 	}
 	s.loop, s.self = loop, s.starter.Identity()
 	loop.self = s.self
+	s.cluster.Store(fmt.Sprintf("%x", s.self.Cluster))
 	s.warnIgnored(loop.node)
 	s.warnOfHost()
 	s.warnOfNetwork()

@@ -17,14 +17,14 @@ type appendIn struct {
 	Token    number  `json:"token" required:"true" doc:"Token of an exclusive hold of that lock."`
 	Text     *string `json:"text" doc:"Data to append, as UTF-8 text."`
 	Base64   *string `json:"base64" doc:"Data to append, base64-encoded. Use it instead of text for binary data."`
-	Sequence number  `json:"sequence" doc:"Sequence number from the latest response for this lock or file. With it, the append can be retried and takes effect only once."`
+	Sequence number  `json:"sequence" doc:"Unused sequence number from an earlier response. With it, the request can be repeated and takes effect only once."`
 }
 
 type appendOut struct {
 	File     string `json:"file" doc:"File name."`
 	Offset   uint64 `json:"offset" doc:"Offset at which the appended data begins."`
 	Length   uint64 `json:"length" doc:"File length after the append, in bytes."`
-	Sequence uint64 `json:"sequence" doc:"Sequence number for the next append, or 0 if none is available."`
+	Sequence uint64 `json:"sequence" doc:"Sequence number for a later request, or 0 if none is available."`
 }
 
 func (h *Handler) append(c *call, in *appendIn) (*appendOut, error) {
@@ -37,19 +37,11 @@ func (h *Handler) append(c *call, in *appendIn) (*appendOut, error) {
 		return nil, err
 	}
 	r := &dlmv1.Request{Op: &dlmv1.Request_Append{Append: &dlmv1.Append{File: c.name, Lock: in.Lock, Token: uint64(in.Token), Data: data}}}
-	var a *dlmv1.Answer
-	if in.Sequence != 0 {
-		a, _, err = h.sendAs(c, s, r, uint64(in.Sequence))
-	} else {
-		a, _, err = h.send(c, s, r)
-	}
+	a, err := h.sendOnce(c, s, r, in.Sequence)
 	if err != nil {
 		return nil, err
 	}
-	next, _, err := h.numbers.next(c, h, s)
-	if in.Sequence == 0 {
-		err = nil // it has happened, and whoever sent it again would have it happen twice
-	}
+	next, err := h.following(c, s, in.Sequence)
 	return &appendOut{File: c.name, Offset: a.GetOffset(), Length: a.GetLength(), Sequence: next}, err
 }
 
@@ -68,18 +60,27 @@ func (in *appendIn) data() ([]byte, error) {
 }
 
 type deleteIn struct {
-	Session string `json:"session" required:"true" doc:"Session handle."`
-	Lock    string `json:"lock" required:"true" doc:"Lock that guards the file."`
-	Token   number `json:"token" required:"true" doc:"Token of an exclusive hold of that lock."`
+	Session  string `json:"session" required:"true" doc:"Session handle."`
+	Lock     string `json:"lock" required:"true" doc:"Lock that guards the file."`
+	Token    number `json:"token" required:"true" doc:"Token of an exclusive hold of that lock."`
+	Sequence number `json:"sequence" doc:"Unused sequence number from an earlier response. With it, the request can be repeated and takes effect only once."`
 }
 
-func (h *Handler) deleteFile(c *call, in *deleteIn) (*empty, error) {
+type deleteOut struct {
+	Sequence uint64 `json:"sequence" doc:"Sequence number for a later request, or 0 if none is available."`
+}
+
+func (h *Handler) deleteFile(c *call, in *deleteIn) (*deleteOut, error) {
 	s, err := parseHandle(in.Session)
 	if err != nil {
 		return nil, err
 	}
-	_, _, err = h.send(c, s, &dlmv1.Request{Op: &dlmv1.Request_Delete{Delete: &dlmv1.Delete{File: c.name, Lock: in.Lock, Token: uint64(in.Token)}}})
-	return &empty{}, err
+	r := &dlmv1.Request{Op: &dlmv1.Request_Delete{Delete: &dlmv1.Delete{File: c.name, Lock: in.Lock, Token: uint64(in.Token)}}}
+	if _, err := h.sendOnce(c, s, r, in.Sequence); err != nil {
+		return nil, err
+	}
+	next, err := h.following(c, s, in.Sequence)
+	return &deleteOut{Sequence: next}, err
 }
 
 type readIn struct {

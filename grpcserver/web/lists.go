@@ -171,6 +171,8 @@ type statusOut struct {
 	Waiters   uint64 `json:"waiters" doc:"Number of waiters across all locks."`
 	Files     uint64 `json:"files" doc:"Number of files."`
 	LastToken uint64 `json:"last_token" doc:"Highest fencing token granted so far."`
+
+	Features []string `json:"features" doc:"Optional features of this server: sequence, poll, value, handover and upgrade_wait. Servers that lack this field have none of them."`
 }
 
 func (h *Handler) status(c *call, _ *empty) (*statusOut, error) {
@@ -182,7 +184,7 @@ func (h *Handler) status(c *call, _ *empty) (*statusOut, error) {
 	return &statusOut{
 		Version: s.GetVersion(), ClusterID: hex.EncodeToString(s.GetClusterId()), MemberID: fmt.Sprintf("%x", s.GetMemberId()),
 		Term: s.GetTerm(), Index: s.GetIndex(), Sessions: s.GetSessions(), Locks: s.GetLocks(), Waiters: s.GetWaiters(), Files: s.GetFiles(),
-		LastToken: s.GetLastToken(),
+		LastToken: s.GetLastToken(), Features: features,
 	}, nil
 }
 

@@ -14,6 +14,9 @@ import (
 //
 // It has to be forgotten when another member of the group leads, for that gives out numbers too. Otherwise a renewal could get the number of
 // an earlier one, and the earlier one's answer, and would renew nothing although it says so.
+//
+// The server's own requests have odd numbers, and callers are offered even ones. So no leader uses up a
+// number that an earlier leader has offered, and a number in a lock's queue shows who can repeat it.
 type numbers struct {
 	mu      sync.Mutex
 	lead    uint64                // grows whenever all is forgotten
@@ -39,6 +42,7 @@ func (t *numbers) led() uint64 {
 
 type numbering struct {
 	last   uint64
+	unsent uint64 // the number offered last, until a request brings it back
 	window uint64 // of the session
 	used   time.Duration
 }
@@ -48,10 +52,22 @@ const (
 	fewNumbered  = 1024
 )
 
+func isInternal(n uint64) bool { return n%2 == 1 }
+
 // next is a number that no request of the session had. books is how many answers the lock table keeps for it.
 func (t *numbers) next(ctx context.Context, h *Handler, s session) (n, books uint64, err error) {
+	return t.draw(ctx, h, s, true)
+}
+
+// offer returns a number for a later request of the caller.
+func (t *numbers) offer(ctx context.Context, h *Handler, s session) (uint64, error) {
+	n, _, err := t.draw(ctx, h, s, false)
+	return n, err
+}
+
+func (t *numbers) draw(ctx context.Context, h *Handler, s session, internal bool) (n, books uint64, err error) {
 	for {
-		if n, books, ok := t.take(s, h.Clock()); ok {
+		if n, books, ok := t.take(s, h.Clock(), internal); ok {
 			return n, books, nil
 		}
 		if err := t.ask(ctx, h, s); err != nil {
@@ -60,16 +76,33 @@ func (t *numbers) next(ctx context.Context, h *Handler, s session) (n, books uin
 	}
 }
 
-func (t *numbers) take(s session, now time.Duration) (n, books uint64, ok bool) {
+func (t *numbers) take(s session, now time.Duration, internal bool) (n, books uint64, ok bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	x := t.of[s.id]
 	if x == nil {
 		return 0, 0, false
 	}
-	x.last++
+	if x.last++; isInternal(x.last) != internal {
+		x.last++
+	}
+	if !internal {
+		x.unsent = x.last
+	}
 	x.used = now
 	return x.last, x.window / 2, true
+}
+
+// redeem notes that a caller has sent n. It returns true only if no request had that number before.
+func (t *numbers) redeem(s session, n uint64) (first bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	x := t.of[s.id]
+	if x == nil || x.unsent != n {
+		return false
+	}
+	x.unsent = 0
+	return true
 }
 
 // ask asks the lock table.
@@ -79,7 +112,7 @@ func (t *numbers) ask(ctx context.Context, h *Handler, s session) error {
 	if err != nil {
 		return err
 	}
-	// Callers may have numbers for their next append that the lock table has not seen: from another member, or from before a restart.
+	// Callers may have numbers for their next request that the lock table has not seen: from another member, or from before a restart.
 	if !t.know(s, a, min(promised, a.GetLimit()/16), led, h.Clock()) {
 		return &failure{status: http.StatusServiceUnavailable, Reason: "not_leader", Message: "this server is no longer the leader"}
 	}
@@ -87,7 +120,7 @@ func (t *numbers) ask(ctx context.Context, h *Handler, s session) error {
 }
 
 // promised is how many numbers are left out for them.
-const promised = 8
+const promised = 32
 
 // know takes the word of an answer to Open or Attach, which the lock table keeps and nobody may change, and leaves some numbers out, unless all has been forgotten since it was asked for. A number that was given out here
 // and has not been seen there stays used.

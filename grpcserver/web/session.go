@@ -84,7 +84,7 @@ func (h *Handler) open(c *call, ttl *span, label string, lone bool) (session, le
 
 // send makes a new request of a session, and says when.
 func (h *Handler) send(ctx context.Context, s session, r *dlmv1.Request) (*dlmv1.Answer, mark, error) {
-	const tries = 4
+	const tries = 8
 	for try := 1; ; try++ {
 		n, books, err := h.numbers.next(ctx, h, s)
 		if err != nil {
@@ -117,6 +117,27 @@ func (h *Handler) sendAs(ctx context.Context, s session, r *dlmv1.Request, n uin
 	began := h.Clock()
 	a, err := h.Calls.Call(ctx, r)
 	return a, mark{began, a.GetStamp()}, err
+}
+
+// sendOnce makes a request under the caller's sequence number, or under a new one if that is 0. The
+// answer may be a replay, so it must not be used to compute a lease.
+func (h *Handler) sendOnce(ctx context.Context, s session, r *dlmv1.Request, n number) (a *dlmv1.Answer, err error) {
+	if n == 0 {
+		a, _, err = h.send(ctx, s, r)
+		return a, err
+	}
+	h.numbers.redeem(s, uint64(n))
+	a, _, err = h.sendAs(ctx, s, r, uint64(n))
+	return a, err
+}
+
+// following returns the sequence number for the response to a request that has taken effect.
+func (h *Handler) following(ctx context.Context, s session, used number) (uint64, error) {
+	n, err := h.numbers.offer(ctx, h, s)
+	if used == 0 {
+		err = nil // an error would invite a repeat, which would take effect again
+	}
+	return n, err
 }
 
 // renew renews a session, and says until when it lasts and which of its locks are lost.
@@ -161,6 +182,10 @@ const giveBackTime = 10 * time.Second
 func (h *Handler) close(c context.Context, s session) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(c), giveBackTime)
 	defer cancel()
-	_, _, err := h.send(ctx, s, &dlmv1.Request{Op: &dlmv1.Request_Close{Close: &dlmv1.Close{}}})
+	_, _, err := h.send(ctx, s, closeRequest())
 	return err
+}
+
+func closeRequest() *dlmv1.Request {
+	return &dlmv1.Request{Op: &dlmv1.Request_Close{Close: &dlmv1.Close{}}}
 }

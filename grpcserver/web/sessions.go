@@ -9,6 +9,10 @@ import (
 	dlmv1 "dlm/api/dlm/v1"
 )
 
+// features names what later releases have added to the requests. A server rejects fields that it does
+// not know, so a caller that must work with older servers looks here first.
+var features = []string{"sequence", "poll", "value", "handover", "upgrade_wait"}
+
 type openIn struct {
 	TTL   *span  `json:"ttl" doc:"How long the session survives after its last renewal. Defaults to the cluster's TTL."`
 	Label string `json:"label" doc:"Label that identifies the session to operators."`
@@ -18,6 +22,9 @@ type sessionOut struct {
 	Session string `json:"session" doc:"Session handle. Anyone who knows it can use the session."`
 	HeldMS  int64  `json:"held_ms" doc:"The session and all of its locks, except those in lost, are guaranteed to last this many milliseconds, counted from when the caller sent this request. It never extends past the earliest hold limit."`
 	Lost    []loss `json:"lost" doc:"Locks that were revoked or reached their hold limit. Each stays listed until its token is released."`
+
+	Sequence uint64   `json:"sequence" doc:"Sequence number that makes one later request of this session safe to repeat."`
+	Features []string `json:"features,omitempty" doc:"Optional features of this server, as in the status. Only in the response that opens the session."`
 }
 
 type loss struct {
@@ -32,8 +39,10 @@ func (h *Handler) openSession(c *call, in *openIn) (*sessionOut, error) {
 	if err != nil {
 		return nil, err
 	}
-	out := &sessionOut{Session: s.handle(), Lost: []loss{}}
-	out.HeldMS, err = h.left(c, until)
+	out := &sessionOut{Session: s.handle(), Lost: []loss{}, Features: features}
+	if out.HeldMS, err = h.left(c, until); err == nil {
+		out.Sequence, err = h.numbers.offer(c, h, s)
+	}
 	return out, err
 }
 
@@ -67,18 +76,35 @@ func (h *Handler) renewSession(c *call, in *sessionIn) (*sessionOut, error) {
 	for _, l := range holds.GetLosses() {
 		out.Lost = append(out.Lost, loss{Lock: l.GetLock(), Token: l.GetToken(), Reason: word(l.GetReason()), Why: l.GetWhy()})
 	}
-	out.HeldMS, err = h.left(c, until)
+	if out.HeldMS, err = h.left(c, until); err == nil {
+		out.Sequence, err = h.numbers.offer(c, h, s)
+	}
 	return out, err
 }
 
 type empty struct{}
 
-func (h *Handler) closeSession(c *call, in *sessionIn) (*empty, error) {
+type closeIn struct {
+	Session  string `json:"session" required:"true" doc:"Session handle."`
+	Sequence number `json:"sequence" doc:"Unused sequence number from an earlier response. With it, the request also succeeds if the session is already closed."`
+}
+
+func (h *Handler) closeSession(c *call, in *closeIn) (*empty, error) {
 	s, err := parseHandle(in.Session)
 	if err != nil {
 		return nil, err
 	}
-	return &empty{}, h.close(c, s)
+	if in.Sequence == 0 {
+		return &empty{}, h.close(c, s)
+	}
+	_, err = h.sendOnce(c, s, closeRequest(), in.Sequence)
+	if because(err, dlmv1.Reason_REASON_SEQUENCE_REUSED, dlmv1.Reason_REASON_TOO_OLD, dlmv1.Reason_REASON_WINDOW_FULL) {
+		err = h.close(c, s) // a session closes only once, so any number will do
+	}
+	if because(err, dlmv1.Reason_REASON_SESSION_CLOSED) {
+		err = nil
+	}
+	return &empty{}, err
 }
 
 // labelOf names a caller that has not named itself: its program and where it connects from.

@@ -39,6 +39,9 @@ type Options struct {
 	Bookkeeping func(context.Context, *dlmv1.Read) (*dlmv1.ReadAnswer, error)
 	// Clock is the clock that drives cluster time while this server is the leader.
 	Clock func() time.Duration
+	// Cluster returns the cluster's ID in hexadecimal, or "" while the server does not know it. It may
+	// be nil.
+	Cluster func() string
 	// Named reports whether host is one of the server's names, other than localhost and its IP
 	// addresses.
 	Named func(host string) bool
@@ -55,6 +58,7 @@ type Handler struct {
 	Options
 	guard   http.CrossOriginProtection
 	numbers numbers
+	claims  claims
 	drift   drift
 }
 
@@ -86,6 +90,9 @@ type call struct {
 func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	c := &call{Context: r.Context(), http: r, answer: http.NewResponseController(w), arrived: h.Clock()}
 	protect(w.Header())
+	if id := h.clusterID(); id != "" {
+		w.Header().Set("Dlm-Cluster-Id", id)
+	}
 	if h.admit(r) == nil && servePage(w, r) {
 		return
 	}
@@ -107,11 +114,22 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		raw.respond(c, w)
 		return
 	}
+	if queued, ok := errors.AsType[*queuedOut](err); ok {
+		tell(w, http.StatusAccepted, queued)
+		return
+	}
 	if err != nil {
 		h.refuse(c, w, err)
 		return
 	}
 	tell(w, http.StatusOK, out)
+}
+
+func (h *Handler) clusterID() string {
+	if h.Cluster == nil {
+		return ""
+	}
+	return h.Cluster()
 }
 
 // refuse answers that something was not done, and why.

@@ -1,0 +1,277 @@
+package web
+
+import (
+	"cmp"
+	"context"
+	"net/http"
+	"sync"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	dlmv1 "dlm/api/dlm/v1"
+)
+
+// An acquire without a sequence number may be a repeat, or may come from a second task that shares
+// the session. The server cannot tell which. So the newer request takes over from the older one: it
+// resends the older one's acquire under the same number, which keeps the place in the queue, and the
+// older request fails. At most one of them is told that it holds the lock.
+//
+// Every request reaches the leader, so the leader's memory is enough to order them. A new leader
+// finds the number in the lock's queue.
+
+const (
+	// repeatTime is how long an acquire outlives its connection. If the lock is granted meanwhile and
+	// no repeat comes, the next waiter is delayed by at most this long.
+	repeatTime = 2 * time.Second
+	// withdrawTries bounds the attempts to withdraw an acquire from an overloaded server.
+	withdrawTries = 5
+)
+
+// A claim is one request's turn to deal with the session's acquire of a lock.
+type claim struct {
+	session   session // includes the key, so a made-up handle disturbs nobody
+	target    target
+	lead      uint64 // see numbers.led
+	supersede context.CancelFunc
+	done      chan struct{}   // closed when the turn is over
+	disclosed map[uint64]bool // tokens that already_held has revealed; guarded by claims.mu
+
+	// pending is an acquire that may be queued or granted, and whose result no caller has been told.
+	// It belongs to the claim's request until done is closed, and then to the next one.
+	pending *attempt
+}
+
+type target struct {
+	lock     string
+	replaces uint64
+}
+
+type attempt struct {
+	op       *dlmv1.Acquire
+	sequence uint64
+}
+
+// claims holds the latest claim for each session and target, while it runs or has an acquire pending.
+type claims struct {
+	mu sync.Mutex
+	of map[session]map[target]*claim
+}
+
+// enter makes k the latest claim, ends the previous one's turn and inherits its pending acquire. If
+// only is set and is no longer the latest claim, enter does nothing and returns false.
+func (t *claims) enter(k, only *claim) bool {
+	t.mu.Lock()
+	previous := t.of[k.session][k.target]
+	if only != nil && previous != only {
+		t.mu.Unlock()
+		return false
+	}
+	if t.of == nil {
+		t.of = map[session]map[target]*claim{}
+	}
+	if t.of[k.session] == nil {
+		t.of[k.session] = map[target]*claim{}
+	}
+	t.of[k.session][k.target] = k
+	k.done, k.disclosed = make(chan struct{}), map[uint64]bool{}
+	if previous != nil {
+		k.disclosed = previous.disclosed
+	}
+	t.mu.Unlock()
+	if previous != nil {
+		previous.supersede()
+		<-previous.done
+		if previous.lead == k.lead { // otherwise another leader may have told the result
+			k.pending = previous.pending
+		}
+	}
+	return true
+}
+
+// leave ends k's turn.
+func (t *claims) leave(k *claim) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if all := t.of[k.session]; k.pending == nil && all[k.target] == k {
+		if delete(all, k.target); len(all) == 0 {
+			delete(t.of, k.session)
+		}
+	}
+	close(k.done)
+}
+
+// disclose records that a caller has learned a token. It may now work under that hold, so the server
+// must not release it.
+func (t *claims) disclose(s session, token uint64) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, k := range t.of[s] {
+		k.disclosed[token] = true
+	}
+}
+
+func (t *claims) isDisclosed(k *claim, token uint64) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return k.disclosed[token]
+}
+
+// acquireClaimed serves an acquire that has a session but no sequence number.
+func (h *Handler) acquireClaimed(c *call, s session, op *dlmv1.Acquire) (out *heldOut, err error) {
+	ctx, supersede := context.WithCancel(c)
+	defer supersede()
+	k := &claim{session: s, target: target{op.GetLock(), op.GetReplaces()}, lead: h.numbers.led(), supersede: supersede}
+	h.claims.enter(k, nil)
+	defer h.endTurn(context.WithoutCancel(c), k, withdrawTries)
+
+	stop := h.renewing(ctx, s)
+	g, err := h.contend(ctx, k, op)
+	stop()
+	if err == nil {
+		out, err = h.held(c, s, op, g)
+	}
+	if err = cmp.Or(err, c.Err()); err == nil {
+		k.pending = nil
+	} else if ctx.Err() != nil && c.Err() == nil {
+		err = told(dlmv1.Reason_REASON_CANCELLED, "", 0, 0)
+	}
+	return out, err
+}
+
+// endTurn ends k's turn. An acquire that is still pending is withdrawn unless a repeat comes in time.
+func (h *Handler) endTurn(ctx context.Context, k *claim, tries int) {
+	if tries == 0 {
+		k.pending = nil // it ends with its session
+	}
+	if k.pending != nil {
+		time.AfterFunc(repeatTime, func() {
+			next := &claim{session: k.session, target: k.target, lead: h.numbers.led(), supersede: func() {}}
+			if h.claims.enter(next, k) {
+				_ = h.withdraw(ctx, next) // on failure, the acquire stays pending
+				h.endTurn(ctx, next, tries-1)
+			}
+		})
+	}
+	h.claims.leave(k)
+}
+
+// contend waits for the lock, in the place of an identical earlier acquire if there is one.
+func (h *Handler) contend(ctx context.Context, k *claim, op *dlmv1.Acquire) (grant, error) {
+	if k.pending != nil && proto.Equal(k.pending.op, op) {
+		if g, err := h.resume(ctx, k); !unrelated(err) {
+			return g, err
+		}
+	}
+	if err := h.withdraw(ctx, k); err != nil {
+		return grant{}, err
+	}
+	g, err := h.begin(ctx, k, op)
+	if !because(err, dlmv1.Reason_REASON_ALREADY_WAITING) {
+		return g, err
+	}
+	n, err := h.waiting(ctx, k.session, op.GetLock())
+	if err != nil {
+		return grant{}, err
+	}
+	if isInternal(n) { // a caller's own number stays its own: it may repeat it and be told the grant
+		k.pending = &attempt{op, n}
+		if g, err := h.resume(ctx, k); !unrelated(err) {
+			return g, err
+		}
+	}
+	if n != 0 {
+		if _, _, err := h.send(ctx, k.session, cancelOf(n)); err != nil {
+			return grant{}, err
+		}
+	}
+	return h.begin(ctx, k, op) // already_held, if the earlier acquire was granted meanwhile
+}
+
+// unrelated reports whether resending an acquire has found no place or grant to take over.
+func unrelated(err error) bool {
+	return because(err, dlmv1.Reason_REASON_SEQUENCE_REUSED, dlmv1.Reason_REASON_TOO_OLD, dlmv1.Reason_REASON_ALREADY_WAITING)
+}
+
+// undecided reports whether a request that failed with err may have taken effect all the same.
+func undecided(err error) bool {
+	return err != nil && failureOf(err).status == http.StatusServiceUnavailable
+}
+
+// begin sends op as a new acquire.
+func (h *Handler) begin(ctx context.Context, k *claim, op *dlmv1.Acquire) (grant, error) {
+	if err := ctx.Err(); err != nil {
+		return grant{}, err
+	}
+	r := acquireOf(op)
+	a, m, err := h.send(ctx, k.session, r)
+	if err == nil || ctx.Err() != nil && r.GetSequence() != 0 {
+		k.pending = &attempt{op, r.GetSequence()}
+	}
+	return grant{a, &m}, err
+}
+
+// resume resends the pending acquire.
+func (h *Handler) resume(ctx context.Context, k *claim) (grant, error) {
+	a, _, err := h.sendAs(ctx, k.session, acquireOf(k.pending.op), k.pending.sequence)
+	if err != nil && !undecided(err) {
+		k.pending = nil
+	}
+	return grant{Answer: a}, err
+}
+
+// withdraw takes the pending acquire out of the queue, or releases what it was granted.
+func (h *Handler) withdraw(ctx context.Context, k *claim) error {
+	p := k.pending
+	if p == nil {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), giveBackTime)
+	defer cancel()
+	a, _, err := h.send(ctx, k.session, cancelOf(p.sequence))
+	if undecided(err) {
+		return err
+	}
+	mayHold := err == nil && a.GetCancelled() == dlmv1.Reason_REASON_OK || because(err, dlmv1.Reason_REASON_TOO_OLD)
+	if !mayHold || p.op.GetReplaces() != 0 { // a change of mode cannot be undone
+		k.pending = nil
+		return nil
+	}
+	// Unlike the answer to the cancel, a replay shows that the number was used for this very acquire,
+	// and names its holds even if the stored answer has been discarded.
+	g, err := h.resume(ctx, k)
+	if undecided(err) {
+		return err
+	}
+	for _, x := range g.holds(p.op) {
+		if x.Token == 0 || h.claims.isDisclosed(k, x.Token) || h.numbers.led() != k.lead {
+			continue
+		}
+		if _, _, err := h.send(ctx, k.session, releaseOf(x.Lock, x.Token, 0)); undecided(err) {
+			return err
+		}
+	}
+	k.pending = nil
+	return nil
+}
+
+// waiting returns the sequence number of the session's acquire in a lock's queue, or 0.
+func (h *Handler) waiting(ctx context.Context, s session, lock string) (uint64, error) {
+	from := &dlmv1.GetLock{Lock: lock}
+	for {
+		a, err := h.Bookkeeping(ctx, &dlmv1.Read{Op: &dlmv1.Read_GetLock{GetLock: from}})
+		if err != nil {
+			return 0, err
+		}
+		l := a.GetLock()
+		for _, w := range l.GetWaiters() {
+			if w.GetSession() == s.id {
+				return w.GetSequence(), nil
+			}
+		}
+		if !l.GetMore() {
+			return 0, nil
+		}
+		from = after(l)
+	}
+}
