@@ -1,31 +1,65 @@
-"""Runs five steps of work under a lock, using the HTTP API."""
-import json, math, os, time, urllib.error, urllib.request
+"""Runs five steps of work under a lock, using the HTTP API. DLM_SERVER is HOST:PORT[,HOST:PORT...]."""
+import contextlib, http.client, json, os, signal, sys, time
 
-SERVER = "http://" + os.environ.get("DLM_SERVER", "127.0.0.1:50051")
+SERVERS = [s.strip() for s in os.environ.get("DLM_SERVER", "127.0.0.1:50051").split(",")]
+TTL, STEP = 30, 0.5  # seconds; a step must take less than a third of the TTL
+
+class Failed(Exception):
+    def __init__(self, message, reason=None):
+        super().__init__(message)
+        self.reason = reason
 
 def now():
-    return time.clock_gettime(time.CLOCK_MONOTONIC_RAW)  # not adjusted by NTP
+    return time.clock_gettime(time.CLOCK_BOOTTIME)  # keeps counting while the machine is suspended
 
-def ask(path, until=math.inf, **body):
-    while (sent := now()) < until:
+def ask(path, patience=TTL, **body):
+    """Repeats a request until a server answers. Adds "until", the end of the lease, to the answer."""
+    give_up = now() + patience
+    while (sent := now()) < give_up:
         try:
-            request = urllib.request.Request(SERVER + path, json.dumps(body).encode(), {"Content-Type": "application/json"})
-            answer = json.load(urllib.request.urlopen(request, timeout=None if until == math.inf else until - sent))
-            return answer, sent + answer.get("held_ms", 0) / 1000
-        except urllib.error.HTTPError as e:
-            if e.code != 503:
-                raise SystemExit(json.load(e)["message"])  # the lock is lost
-        except (OSError, ValueError):
-            pass  # the server is unavailable: retry
+            with contextlib.closing(http.client.HTTPConnection(SERVERS[0], timeout=5)) as c:
+                c.request("POST", path, json.dumps(body), {"Content-Type": "application/json"})
+                response = c.getresponse()
+                if response.status not in (502, 503, 504):
+                    answer = json.load(response)
+                    if response.status >= 300:
+                        raise Failed(answer["message"], answer["reason"])
+                    return {**answer, "until": sent + 0.9 * answer.get("held_ms", 0) / 1000}  # NTP may slow the clock by 10%
+        except (OSError, ValueError, http.client.HTTPException):
+            pass
+        SERVERS.append(SERVERS.pop(0))  # try the next server
         time.sleep(0.2)
-    raise SystemExit("the lock may be lost: no answer in time")
+    raise Failed("no server answered " + path + " in time")
 
-lock, _ = ask("/v1/locks/reports/acquire", ttl=30)
-mine, until = {"session": lock["session"], "token": lock["token"]}, math.inf
+def acquire(session, sequence):
+    """Waits for the lock. Requests with the same sequence keep one place in the queue."""
+    while True:
+        try:
+            answer = ask("/v1/locks/reports/acquire", session=session, sequence=sequence, poll=3)
+            if "token" in answer:  # otherwise 202: still waiting
+                return answer["token"]
+        except Failed as e:
+            if e.reason not in ("sequence_reused", "too_old"):
+                raise
+            sequence = ask("/v1/sessions/renew", session=session)["sequence"]
+
+def main():
+    opened = ask("/v1/sessions", ttl=TTL)
+    session = opened["session"]
+    try:
+        token = acquire(session, opened["sequence"])
+        for step in range(1, 6):
+            lease = ask("/v1/locks/reports/renew", session=session, token=token)  # fails if the lock is lost
+            if now() + STEP >= lease["until"]:
+                raise Failed("the lock may be lost: the lease ends before the next step would")
+            print("step", step, "token", token, flush=True)  # pass the token to the resource you change
+            time.sleep(STEP)
+    finally:  # releases the lock or leaves the queue; if it fails, the session expires
+        with contextlib.suppress(Failed):
+            ask("/v1/sessions/close", patience=10, session=session)
+
+signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
 try:
-    for step in range(1, 6):
-        _, until = ask("/v1/locks/reports/renew", until, **mine)  # renew at least every third of the TTL
-        print("step", step, "token", lock["token"], flush=True)  # pass the token to the resource you change
-        time.sleep(0.5)
-finally:  # release even after a loss: the next holder may be waiting for it
-    ask("/v1/locks/reports/release", until, **mine)
+    main()
+except Failed as e:
+    sys.exit(str(e))

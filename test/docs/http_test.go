@@ -2,28 +2,40 @@ package docs
 
 import (
 	"bufio"
+	"io"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
+	"time"
 )
+
+var httpExamples = []struct{ program, file string }{{"python3", "lock.py"}, {"node", "lock.mjs"}, {"bash", "lock.sh"}}
+
+func needsPrograms(t *testing.T, programs ...string) {
+	t.Helper()
+	for _, program := range programs {
+		if _, err := exec.LookPath(program); err != nil {
+			t.Skipf("SKIPPED: there is no %s here to run the example", program)
+		}
+	}
+}
 
 // TestHTTPExamples runs the programs that docs/http.md links to. A server that is killed and comes back does not stop them; a lock that is
 // revoked does, and they say why.
 func TestHTTPExamples(t *testing.T) {
 	dir := binaries(t)
-	for _, c := range []struct{ program, file string }{{"python3", "lock.py"}, {"node", "lock.mjs"}, {"bash", "lock.sh"}} {
+	for _, c := range httpExamples {
 		t.Run(c.program, func(t *testing.T) {
 			t.Parallel()
-			for _, program := range []string{c.program, "curl"} {
-				if _, err := exec.LookPath(program); err != nil {
-					t.Skipf("SKIPPED: there is no %s here to run examples/http/%s", program, c.file)
-				}
-			}
+			needsPrograms(t, c.program, "curl")
 			data, addr := filepath.Join(t.TempDir(), "data"), freePort(t)
 			server := startProcess(t, filepath.Join(dir, "bin"), data, addr)
-			e := runExample(t, c.program, c.file, addr)
+			e := runExample(t, c.program, c.file, freePort(t)+","+addr) // the first server is down
 			first := e.step("step 1 token ")
 			server.Kill()
 			startProcess(t, filepath.Join(dir, "bin"), data, addr)
@@ -49,6 +61,58 @@ func TestHTTPExamples(t *testing.T) {
 			}
 			if now := shell(t, dir, addr, `curl -s -f http://$DLM_SERVER/v1/locks/reports`); !strings.Contains(now, `"holders":[]`) {
 				t.Errorf("it keeps the next one waiting: %s", now)
+			}
+		})
+	}
+}
+
+// TestHTTPExamplesOnBadNetwork scripts the server. The examples must repeat an acquire unchanged until
+// its sequence is refused, and must not work under a lease that expired while its response was late.
+func TestHTTPExamplesOnBadNetwork(t *testing.T) {
+	const token = "9007199254740993" // 2^53 + 1
+	script := []struct {
+		path, has string
+		status    int // 0 drops the connection
+		body      string
+		delay     time.Duration
+	}{
+		{"sessions", "", 200, `{"session":"s","sequence":41,"held_ms":30000}`, 0},
+		{"locks/reports/acquire", "41", 0, "", 0},
+		{"locks/reports/acquire", "41", 504, "<html>", 0},
+		{"locks/reports/acquire", "41", 202, `{"session":"s","sequence":41}`, 0},
+		{"locks/reports/acquire", "41", 409, `{"reason":"too_old","message":"forgotten"}`, 0},
+		{"sessions/renew", "", 200, `{"session":"s","sequence":42,"held_ms":30000}`, 0},
+		{"locks/reports/acquire", "42", 200, `{"token":` + token + `,"held_ms":1000}`, 0},
+		{"locks/reports/renew", token, 200, `{"token":` + token + `,"held_ms":1000}`, time.Second},
+		{"sessions/close", "", 200, `{}`, 0},
+	}
+	for _, c := range httpExamples {
+		t.Run(c.program, func(t *testing.T) {
+			t.Parallel()
+			needsPrograms(t, c.program, "curl")
+			var requests atomic.Int64
+			server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+				n := int(requests.Add(1))
+				step := script[min(n, len(script))-1]
+				if body, _ := io.ReadAll(r.Body); r.URL.Path != "/v1/"+step.path || !strings.Contains(string(body), step.has) {
+					t.Errorf("request %d is %s %s, want %s with %q", n, r.URL.Path, body, step.path, step.has)
+					http.Error(w, `{"reason":"invalid","message":"unexpected"}`, http.StatusBadRequest)
+					return
+				}
+				if step.status == 0 {
+					panic(http.ErrAbortHandler)
+				}
+				time.Sleep(step.delay)
+				w.WriteHeader(step.status)
+				_, _ = io.WriteString(w, step.body)
+			}))
+			defer server.Close()
+			e := runExample(t, c.program, c.file, server.Listener.Addr().String())
+			for e.out.Scan() {
+				t.Errorf("it works without a lease: %s", e.out.Text())
+			}
+			if err := e.cmd.Wait(); err == nil || !strings.Contains(e.errors.String(), "may be lost") || int(requests.Load()) != len(script) {
+				t.Errorf("after %d requests: %v\n%s", requests.Load(), err, e.errors)
 			}
 		})
 	}
