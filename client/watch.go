@@ -15,7 +15,8 @@ type News struct {
 	Locks []LockInfo
 	// All reports that Locks is a complete listing. Any lock that is not in it is free.
 	All bool
-	// Position is the log index that this batch is current to. Pass it to Watch to resume.
+	// Position is the log index that this batch is current to. Pass it to Watch to resume. It
+	// is valid only in the same cluster: if the cluster ID has changed, as after a restore, pass 0.
 	Position uint64
 }
 
