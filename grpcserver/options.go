@@ -71,7 +71,8 @@ type Options struct {
 	// Name is an optional name for this server in the member list.
 	Name string
 	// WebNames lists the host names that HTTP clients may use besides localhost, IP addresses and
-	// the members' advertised names. Any other Host header is rejected, to prevent DNS rebinding.
+	// the members' advertised names. Without TLS, GETs and browsers that use any other name are
+	// rejected, to prevent DNS rebinding.
 	WebNames []string
 	// PeerSecret authenticates members to each other, and must be the same on all of them. A
 	// cluster that spans machines needs either PeerSecret or TLS. Anyone who knows the secret can

@@ -90,6 +90,7 @@ func TestAccessToken(t *testing.T) {
 	ask := func(member int, file string) string {
 		token, _ := os.ReadFile(file)
 		r, _ := http.NewRequestWithContext(timeout(t), http.MethodGet, "https://"+members[member].address+"/v1/locks", nil)
+		r.Host = "unlisted.example" // under TLS any name will do, also through a follower
 		r.Header.Set("Authorization", "Bearer "+strings.TrimSpace(string(token)))
 		answer, err := web.Do(r)
 		for err != nil && r.Context().Err() == nil { // as above

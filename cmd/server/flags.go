@@ -84,7 +84,7 @@ func newCommand(env environment) *cobra.Command {
 	f.StringVar(&s.name, "name", "", "this server's name in 'dlm members'")
 	f.StringVar(&s.peerSecret, "peer-secret", "", "file with the secret that all members share; without TLS it is required if a\nmember is on another machine or the cluster has permissions")
 	addTLS(f, &s.tls)
-	f.StringSliceVar(&s.webNames, "web-name", nil, "host names, NAME,..., that HTTP clients may use besides localhost, IP addresses and\n--advertise; any other Host header is rejected, to prevent DNS rebinding")
+	f.StringSliceVar(&s.webNames, "web-name", nil, "host names, NAME,..., that HTTP clients may use besides localhost, IP addresses and\n--advertise; without TLS, GETs and browsers that use any other name are rejected,\nto prevent DNS rebinding")
 	f.Var(duration{&s.lockTimeout}, "lock-timeout",
 		"default TTL: how long a session and its locks last after the client's last\nkeep-alive; only used when a cluster is bootstrapped")
 	f.Var(oneOf{&s.logFormat, []string{"text", "json"}}, "log-format", "text or json")

@@ -9,6 +9,7 @@ import (
 	"io"
 	"maps"
 	"math"
+	"net/url"
 	"reflect"
 	"slices"
 	"strconv"
@@ -37,6 +38,30 @@ func decode(b []byte, in any) error {
 		return invalid("unexpected data after the JSON object")
 	}
 	return nil
+}
+
+// decodeQuery reads a URL's query into a struct. It rejects a malformed parameter, because ignoring
+// a filter would return everything.
+func decodeQuery(query string, in any) error {
+	values, err := url.ParseQuery(query)
+	if err != nil {
+		return invalid("malformed query: %v; percent-encode special characters, such as %%3B for ; and %%25 for %%", err)
+	}
+	fields := map[string]string{}
+	for name, v := range values {
+		if len(v) > 1 {
+			return invalid("parameter %q appears %d times", name, len(v))
+		}
+		if !utf8.ValidString(v[0]) {
+			return invalid("parameter %q is not UTF-8", name)
+		}
+		fields[name] = v[0]
+	}
+	b, err := json.Marshal(fields)
+	if err != nil {
+		return err
+	}
+	return decode(b, in)
 }
 
 // inWords says what is wrong with JSON without the names of our types.
@@ -88,6 +113,9 @@ func culprit(b []byte, in any) string {
 type number uint64
 
 func (n *number) UnmarshalJSON(b []byte) error {
+	if isNull(b) {
+		return nil
+	}
 	text := unquoted(b)
 	v, err := strconv.ParseUint(text, 10, 64)
 	if err != nil {
@@ -101,6 +129,9 @@ func (n *number) UnmarshalJSON(b []byte) error {
 type span time.Duration
 
 func (s *span) UnmarshalJSON(b []byte) error {
+	if isNull(b) {
+		return nil
+	}
 	text := unquoted(b)
 	if secs, err := strconv.ParseFloat(text, 64); err == nil && secs >= 0 && secs < math.MaxInt64/1e9 {
 		*s = span(math.Round(secs * 1e9))
@@ -122,6 +153,9 @@ func (s *span) nanos() uint64 {
 	return uint64(*s)
 }
 
+// isNull reports whether a field is null, which is how many generated clients leave it unset.
+func isNull(b []byte) bool { return string(b) == "null" }
+
 func unquoted(b []byte) string {
 	var text string
 	if json.Unmarshal(b, &text) == nil && len(b) > 0 && b[0] == '"' {
@@ -142,6 +176,9 @@ func shown(b []byte) string {
 type mode dlmv1.Mode
 
 func (m *mode) UnmarshalJSON(b []byte) error {
+	if isNull(b) {
+		return nil
+	}
 	switch text := strings.ToLower(unquoted(b)); text {
 	case "exclusive", "":
 		*m = mode(dlmv1.Mode_MODE_EXCLUSIVE)

@@ -10,10 +10,12 @@ import (
 	"strings"
 )
 
-// A web page that somebody happens to open can have the browser send requests to any address that the machine reaches, and to this server
-// with them. Three things stop it. A page of another origin is named by Origin or Sec-Fetch-Site, and refused. Its name may have been made to
-// point to this machine, so that the browser takes the server for the page's own: then Host is a name that the server does not have. And a
-// request without either, such as an old browser's form would send, has no body of JSON.
+// Any web page can make its visitor's browser send requests to this server. Three checks stop them:
+//
+//   - Origin or Sec-Fetch-Site reveals a page of another origin.
+//   - Host reveals DNS rebinding, where the page's own name resolves to this server, so that the
+//     browser sees only one origin.
+//   - Content-Type reveals an old browser's form, which has neither header but cannot send JSON.
 
 // protect tells browsers to take an answer as what it is, and for nobody else.
 func protect(h http.Header) {
@@ -23,22 +25,37 @@ func protect(h http.Header) {
 	h.Set("Cache-Control", "no-store")
 }
 
-// admit refuses what a page of a stranger may have sent.
+// admit rejects a request that a foreign page may have sent.
 func (h *Handler) admit(r *http.Request) error {
-	host := hostOf(r.Host)
-	if _, err := netip.ParseAddr(host); err != nil && host != "localhost" && !h.Named(host) {
+	if host := hostOf(r.Host); mayBeRebound(r) && !h.knows(host) {
 		return &failure{status: http.StatusMisdirectedRequest, Reason: "unknown_host", Message: fmt.Sprintf(
 			"unknown host name %q: use the server's IP address, or start the server with --web-name %s", host, host)}
 	}
-	if origin := r.Header.Get("Origin"); origin != "" {
+	// A proxy may have replaced Host, so the browser's own verdict comes first. Pages cannot set it.
+	if origin := r.Header.Get("Origin"); origin != "" && r.Header.Get("Sec-Fetch-Site") != "same-origin" {
 		if u, err := url.Parse(origin); err != nil || u.Host != r.Host {
-			return foreign(origin)
+			return foreign(origin + " to " + r.Host)
 		}
 	}
 	if h.guard.Check(r) != nil {
 		return foreign("another site")
 	}
 	return nil
+}
+
+// mayBeRebound reports whether a page could have sent the request by DNS rebinding. Under TLS it
+// could not, because the certificate lacks the page's name. A browser adds Origin to every POST,
+// but its same-origin GET looks like a program's.
+func mayBeRebound(r *http.Request) bool {
+	fromProgram := r.Method == http.MethodPost && checkType(r.Header.Get("Content-Type")) == nil &&
+		r.Header.Get("Origin") == "" && r.Header.Get("Sec-Fetch-Site") == ""
+	return r.TLS == nil && !fromProgram
+}
+
+// knows reports whether host names this server. HAProxy's health checks send no Host at all.
+func (h *Handler) knows(host string) bool {
+	_, err := netip.ParseAddr(host)
+	return err == nil || host == "" || host == "localhost" || h.Named(host)
 }
 
 func foreign(origin string) error {

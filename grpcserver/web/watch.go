@@ -1,21 +1,30 @@
 package web
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
+	"hash/fnv"
+	"io"
 	"net/http"
 	"strconv"
+	"strings"
 	"time"
 
 	dlmv1 "dlm/api/dlm/v1"
 )
 
-// A watch is a stream of server-sent events, which a browser's EventSource reads, and so does `curl -N`. Each has the log position up to which
-// all is told as its id, but for those of a list that goes on: whoever connects again says it, and is told what was missed.
+// A watch is a stream of server-sent events, for a browser's EventSource or `curl -N`. An event's ID
+// names the cluster and the log index that the watcher is now current to. A watcher that reconnects
+// sends it back, and receives what it has missed.
 
-// watchSilent is how long nothing is sent at most. A line without meaning then shows that the connection lives.
-const watchSilent = 15 * time.Second
+const (
+	watchPath   = "/v1/watch"
+	eventStream = "text/event-stream"
+	// watchSilent is the longest silence. A comment line then keeps proxies from timing out.
+	watchSilent = 15 * time.Second
+)
 
 type watchIn struct {
 	Prefix string `json:"prefix" doc:"Watch only locks with this prefix."`
@@ -35,30 +44,65 @@ type watching struct {
 	to    http.ResponseWriter
 }
 
-func (h *Handler) watch(c *call, in *watchIn) (*watching, error) {
-	w := &watching{h: h, watch: &dlmv1.WatchLocks{Prefix: in.Prefix, Lock: in.Lock}}
-	if last := c.http.Header.Get("Last-Event-ID"); last != "" {
-		after, err := strconv.ParseUint(last, 10, 64)
-		if err != nil {
-			return nil, invalid("invalid Last-Event-ID: %.40q", last)
-		}
-		w.watch.After = after
-	}
-	var err error
-	w.first, err = w.news(c) // what is wrong with the request is told as for any other
-	return w, err
+// leastTaggedID separates event IDs from the bare log indexes that older servers use as IDs.
+const leastTaggedID = 1 << 62
+
+// idBase is added to a log index to make an event ID. It has 61 bits of the cluster ID, so another
+// cluster's event ID maps to an index far outside this log, and the watch starts over. IDs remain
+// numbers because an older server, which may lead during an upgrade, rejects anything else.
+func (h *Handler) idBase() uint64 {
+	sum := fnv.New64a()
+	_, _ = io.WriteString(sum, h.clusterID())
+	return leastTaggedID | sum.Sum64()>>3
 }
 
-func (w *watching) contentType() string { return "text/event-stream" }
+func (h *Handler) watch(c *call, in *watchIn) (*watching, error) {
+	text := c.http.Header.Get("Last-Event-ID")
+	last, err := strconv.ParseUint(cmp.Or(text, "0"), 10, 64)
+	if err != nil {
+		return nil, invalid("invalid Last-Event-ID: %.40q", text)
+	}
+	// A new watch is answered at once. So even a resumed one starts with that, to find out whether
+	// the request is valid without delaying the headers until the next change.
+	w := &watching{h: h, watch: &dlmv1.WatchLocks{Prefix: in.Prefix, Lock: in.Lock}}
+	if w.first, err = w.news(c); err != nil || last == 0 {
+		return w, err
+	}
+	if last >= leastTaggedID {
+		last -= h.idBase()
+	}
+	w.first, w.watch.After = nil, last
+	return w, nil
+}
+
+func (w *watching) contentType() string { return eventStream }
 
 func (w *watching) respond(c *call, to http.ResponseWriter) {
-	to.Header().Set("Content-Type", w.contentType())
+	to.Header().Set("Content-Type", eventStream)
+	to.Header().Set("X-Accel-Buffering", "no") // or nginx holds events back until its buffer is full
 	w.to = to
-	for a, err := w.first, error(nil); err == nil && c.Err() == nil; a, err = w.news(c) {
-		if err := w.tell(c, a); err != nil {
-			return // the caller connects again
+	err := w.send(c, "") // the headers
+	if err == nil && w.first != nil {
+		err = w.tell(c, w.first)
+	}
+	for err == nil && c.Err() == nil { // after an error the watcher reconnects
+		var a *dlmv1.ReadAnswer
+		if a, err = w.news(c); err == nil {
+			err = w.tell(c, a)
 		}
 	}
+}
+
+// isEventSource reports whether a request is a watch from a client that follows the HTML standard.
+func isEventSource(r *http.Request) bool {
+	return r.URL.Path == watchPath && strings.Contains(r.Header.Get("Accept"), eventStream)
+}
+
+// askToReconnect replaces a 503 with a stream that ends at once. An EventSource reconnects after
+// that, but gives up for good on any status other than 200.
+func askToReconnect(w http.ResponseWriter, f *failure) {
+	w.Header().Set("Content-Type", eventStream)
+	_, _ = fmt.Fprintf(w, ": %s %q\n\n", f.Reason, f.Message)
 }
 
 // news is the next answer, nil if there is none for some time.
@@ -93,18 +137,18 @@ func (w *watching) tellAll(c *call, resume uint64) error {
 		if err != nil {
 			return err
 		}
-		locks, id := a.GetLocks(), resume
+		locks, index := a.GetLocks(), resume
 		more := a.GetMore() && len(locks) > 0
 		if more {
-			list.After, id = locks[len(locks)-1].GetLock(), 0
+			list.After, index = locks[len(locks)-1].GetLock(), 0
 		}
-		if err := w.event(c, locks, a.GetStamp(), anew, id); err != nil || !more {
+		if err := w.event(c, locks, a.GetStamp(), anew, index); err != nil || !more {
 			return err
 		}
 	}
 }
 
-func (w *watching) event(c *call, locks []*dlmv1.LockInfo, stamp uint64, anew bool, id uint64) error {
+func (w *watching) event(c *call, locks []*dlmv1.LockInfo, stamp uint64, anew bool, index uint64) error {
 	e := watchEvent{Anew: anew, Locks: []lockInfo{}}
 	for _, l := range locks {
 		e.Locks = append(e.Locks, lockOf(l, stamp))
@@ -113,11 +157,11 @@ func (w *watching) event(c *call, locks []*dlmv1.LockInfo, stamp uint64, anew bo
 	if err != nil {
 		return err
 	}
-	text := fmt.Sprintf("data: %s\n\n", b)
-	if id != 0 {
-		text = fmt.Sprintf("id: %d\n%s", id, text)
+	id := uint64(0) // a watcher that is interrupted in the middle of a listing must start over
+	if index != 0 {
+		id = w.h.idBase() + index
 	}
-	return w.send(c, text)
+	return w.send(c, fmt.Sprintf("id: %d\ndata: %s\n\n", id, b))
 }
 
 func (w *watching) send(c *call, text string) error {

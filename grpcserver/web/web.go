@@ -7,7 +7,7 @@
 // each response how long the lock is guaranteed to be held (lease.go). guard.go rejects
 // cross-origin requests from browsers.
 //
-// The endpoints table lists every route, and /openapi.json is generated from it.
+// The endpoints table lists every route, and /openapi.json is generated from it (openapi.go).
 package web
 
 import (
@@ -17,6 +17,7 @@ import (
 	"io"
 	"log/slog"
 	"net/http"
+	"slices"
 	"strings"
 	"time"
 
@@ -99,7 +100,7 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	out, err := h.serve(c)
 	if c.Err() != nil {
 		why := context.Cause(c)
-		if why == context.Canceled || err != nil && r.Method != http.MethodGet {
+		if why == context.Canceled || err != nil && !c.reads() {
 			// Nobody is there any more, and an empty answer would say that all went well. Or what was asked for may have been logged, and still take
 			// effect: 503 would say that it did not.
 			panic(http.ErrAbortHandler)
@@ -111,6 +112,9 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	_ = c.answer.SetWriteDeadline(time.Now().Add(transferTime))
 	if raw, ok := out.(responder); ok && err == nil {
+		if r.Method == http.MethodHead {
+			w = headersOnly{w}
+		}
 		raw.respond(c, w)
 		return
 	}
@@ -138,10 +142,17 @@ func (h *Handler) refuse(c *call, w http.ResponseWriter, err error) {
 	if f.status == http.StatusServiceUnavailable {
 		w.Header().Set("Retry-After", "1")
 	}
+	if slices.Contains(f.allow, http.MethodGet) {
+		f.allow = append(f.allow, http.MethodHead)
+	}
 	if len(f.allow) > 0 {
 		w.Header().Set("Allow", strings.Join(f.allow, ", "))
 	}
 	h.Log.Debug("http request refused", "method", c.http.Method, "path", c.http.URL.Path, "reason", f.Reason, "message", f.Message)
+	if f.status == http.StatusServiceUnavailable && isEventSource(c.http) {
+		askToReconnect(w, f)
+		return
+	}
 	tell(w, f.status, f)
 }
 
@@ -157,6 +168,16 @@ type responder interface {
 	respond(c *call, w http.ResponseWriter)
 }
 
+// headersOnly stops a responder at its first write, so that a HEAD does not read a whole file.
+type headersOnly struct{ http.ResponseWriter }
+
+func (headersOnly) Write([]byte) (int, error) { return 0, http.ErrBodyNotAllowed }
+
+// reads reports whether the request is a GET or a HEAD.
+func (c *call) reads() bool {
+	return c.http.Method == http.MethodGet || c.http.Method == http.MethodHead
+}
+
 func (h *Handler) serve(c *call) (any, error) {
 	if err := h.admit(c.http); err != nil {
 		return nil, err
@@ -165,7 +186,7 @@ func (h *Handler) serve(c *call) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	if h.Refused != nil && c.http.Method != http.MethodGet {
+	if h.Refused != nil && !c.reads() {
 		if err := h.Refused(c); err != nil { // before the body is read: a stranger's takes no memory
 			return nil, err
 		}
@@ -185,7 +206,7 @@ func find(method, path string) (*endpoint, string, error) {
 		case !ok:
 		case name == "" && e.names():
 			nameless = e.path
-		case e.method == method:
+		case e.method == method, e.method == http.MethodGet && method == http.MethodHead:
 			return e, name, nil
 		default:
 			allow = append(allow, e.method)
@@ -222,19 +243,8 @@ func (e *endpoint) names() bool { return strings.Contains(e.path, "{") }
 
 // read takes the body, or what a GET has behind its question mark.
 func (c *call) read(in any) error {
-	if c.http.Method == http.MethodGet {
-		fields := map[string]string{}
-		for k, v := range c.http.URL.Query() {
-			if len(v) > 1 {
-				return invalid("parameter %q appears %d times", k, len(v))
-			}
-			fields[k] = v[0]
-		}
-		b, err := json.Marshal(fields)
-		if err != nil {
-			return err
-		}
-		return decode(b, in)
+	if c.reads() {
+		return decodeQuery(c.http.URL.RawQuery, in)
 	}
 	if err := checkType(c.http.Header.Get("Content-Type")); err != nil {
 		return err

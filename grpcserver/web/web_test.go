@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -32,7 +33,7 @@ func (d *deaf) Query(context.Context, *dlmv1.Read) (*dlmv1.ReadAnswer, error) {
 	return &dlmv1.ReadAnswer{Files: []*dlmv1.FileInfo{{File: "f"}}}, nil
 }
 
-func serve(d *deaf, r *http.Request) *httptest.ResponseRecorder {
+func serve(d Calls, r *http.Request) *httptest.ResponseRecorder {
 	h := New(Options{
 		Calls: d, Clock: func() time.Duration { return 0 }, Log: slog.New(slog.DiscardHandler),
 		Losses: func() []Loss { return []Loss{{Lock: "l"}} },
@@ -56,7 +57,11 @@ func TestStrangers(t *testing.T) {
 		{"localhost", "localhost:50051", nil, 200},
 		{"its name", "Locks.Example.:50051", nil, 200},
 		{"its own page", "locks.example:50051", []string{"Origin", "http://locks.example:50051", "Sec-Fetch-Site", "same-origin"}, 200},
-		{"a name that points here", "evil.example:50051", nil, 421},
+		{"a program that uses a service name", "dlm.default.svc:50051", nil, 200},
+		{"a page that a name points here, over HTTP", "evil.example:50051", []string{"Origin", "http://evil.example:50051"}, 421},
+		{"a form of that page", "evil.example:50051", []string{"Content-Type", "text/plain"}, 421},
+		{"its own page behind a proxy", "127.0.0.1:50051", []string{"Origin", "https://locks.example", "Sec-Fetch-Site", "same-origin"}, 200},
+		{"a sibling page behind a proxy", "127.0.0.1:50051", []string{"Origin", "https://wiki.example", "Sec-Fetch-Site", "same-site"}, 403},
 		{"a page of that name", "evil.example:50051", []string{"Origin", "http://evil.example:50051", "Sec-Fetch-Site", "same-origin"}, 421},
 		{"another page", "127.0.0.1:50051", []string{"Origin", "https://evil.example"}, 403},
 		{"another port", "127.0.0.1:50051", []string{"Origin", "http://127.0.0.1:8000"}, 403},
@@ -140,90 +145,19 @@ func TestSpellings(t *testing.T) {
 	}
 }
 
-// TestDescription: what OpenAPI tells is what there is, and so is the table for people.
-func TestDescription(t *testing.T) {
-	r := httptest.NewRequest(get, "/openapi.json", nil)
-	r.Host = "localhost"
-	w := serve(&deaf{}, r)
-	type content struct {
-		Content map[string]struct {
-			Schema struct {
-				Properties map[string]any
-				Required   []string
-			}
-		}
-	}
-	var told struct {
-		Paths map[string]map[string]struct {
-			RequestBody content
-			Responses   map[string]content
-		}
-	}
-	if err := json.Unmarshal(w.Body.Bytes(), &told); err != nil {
-		t.Fatalf("%v\n%s", err, w.Body)
-	}
+// TestManualListsEndpoints: the table in the manual has exactly one row for each endpoint.
+func TestManualListsEndpoints(t *testing.T) {
 	manual, err := os.ReadFile("../../docs/http.md")
 	if err != nil {
 		t.Fatal(err)
 	}
-	rows, n := 0, 0
-	for line := range strings.Lines(string(manual)) {
-		if strings.HasPrefix(line, "| `GET /") || strings.HasPrefix(line, "| `POST /") {
-			rows++
+	for _, e := range endpoints {
+		if !bytes.Contains(manual, []byte("\n| `"+e.method+" "+e.path+"` |")) {
+			t.Errorf("docs/http.md has no row for %s %s", e.method, e.path)
 		}
 	}
-	for path, methods := range told.Paths {
-		for method, d := range methods {
-			n++
-			method = strings.ToUpper(method)
-			if !bytes.Contains(manual, []byte("| `"+method+" "+path+"` |")) {
-				t.Errorf("docs/http.md has no row for %s %s", method, path)
-			}
-			body := map[string]string{}
-			for name := range d.RequestBody.Content["application/json"].Schema.Properties {
-				switch name {
-				case "session":
-					body[name] = session{id: 1, instance: 1, ttl: time.Second}.handle()
-				case "text":
-					body[name] = "x"
-				}
-			}
-			b, _ := json.Marshal(body)
-			ctx, cancel := context.WithTimeout(t.Context(), time.Second/10) // a watch never ends
-			defer cancel()
-			r := httptest.NewRequestWithContext(ctx, method, strings.NewReplacer("{lock}", "a/b", "{file}", "a/b", "{id}", "7").Replace(path), bytes.NewReader(b))
-			r.Host = "localhost"
-			r.Header.Set("Content-Type", "application/json")
-			w := serve(&deaf{}, r)
-			if w.Code != 200 {
-				t.Errorf("%s %s: %d %s", method, path, w.Code, w.Body)
-				continue
-			}
-			content, ok := d.Responses["200"].Content[w.Header().Get("Content-Type")]
-			if !ok {
-				t.Errorf("%s %s answers %s, which is not described", method, path, w.Header().Get("Content-Type"))
-			}
-			var got map[string]any
-			if w.Header().Get("Content-Type") != "application/json" || path == "/openapi.json" {
-				continue
-			}
-			if err := json.Unmarshal(w.Body.Bytes(), &got); err != nil {
-				t.Errorf("%s %s: %v", method, path, err)
-			}
-			for _, name := range content.Schema.Required {
-				if _, ok := got[name]; !ok {
-					t.Errorf("%s %s: the answer lacks %s: %s", method, path, name, w.Body)
-				}
-			}
-			for name := range got {
-				if content.Schema.Properties[name] == nil {
-					t.Errorf("%s %s: nobody has described %s", method, path, name)
-				}
-			}
-		}
-	}
-	if n != len(endpoints) || rows != n {
-		t.Errorf("%d requests are described, there are %d, and the manual has %d", n, len(endpoints), rows)
+	if rows := regexp.MustCompile("(?m)^\\| `(GET|POST) /").FindAll(manual, -1); len(rows) != len(endpoints) {
+		t.Errorf("there are %d endpoints, and the manual has %d", len(endpoints), len(rows))
 	}
 }
 

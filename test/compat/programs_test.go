@@ -314,29 +314,39 @@ func sameHTTP(t *testing.T, old, today string, hasAPI bool) {
 	}
 	describe := func(address string) map[string]bool {
 		_, page := get(t, address, "/openapi.json")
-		var document struct{ Paths map[string]any }
+		var document struct {
+			Paths      map[string]any
+			Components struct{ Schemas map[string]any }
+		}
 		if err := json.Unmarshal(page, &document); err != nil || len(document.Paths) == 0 {
 			t.Fatalf("/openapi.json has no paths: %v\n%s", err, page)
 		}
 		facts := map[string]bool{}
-		flatten("", document.Paths, facts)
+		flatten("", document.Paths, document.Components.Schemas, facts)
 		return facts
 	}
 	noneMissing(t, "a part of the HTTP API", describe(oldAddress), describe(address))
 }
 
-// flatten lists every value of an OpenAPI document with its path, except for prose.
-func flatten(at string, v any, facts map[string]bool) {
+// flatten lists every value of an OpenAPI document with its path, except for prose. It follows
+// references to schemas.
+func flatten(at string, v any, schemas map[string]any, facts map[string]bool) {
 	switch v := v.(type) {
 	case map[string]any:
 		for key, value := range v {
-			if _, text := value.(string); !text || key != "description" && key != "summary" {
-				flatten(at+" "+key, value, facts)
+			switch text, isText := value.(string); {
+			case key == "$ref":
+				flatten(at, schemas[strings.TrimPrefix(text, "#/components/schemas/")], schemas, facts)
+			case key == "type" && fmt.Sprint(value) == "[integer string]":
+				// The server still accepts an integer as a string, but generators need one type.
+				flatten(at+" "+key, "integer", schemas, facts)
+			case !isText || key != "description" && key != "summary":
+				flatten(at+" "+key, value, schemas, facts)
 			}
 		}
 	case []any:
 		for _, value := range v {
-			flatten(at, value, facts)
+			flatten(at, value, schemas, facts)
 		}
 	default:
 		facts[fmt.Sprint(at, " = ", v)] = true

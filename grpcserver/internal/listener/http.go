@@ -102,6 +102,9 @@ func (m *Mux) newHTTP() *http.Server {
 			if r.Context().Value(refusedKey{}) != nil {
 				w.Header().Set("Connection", "close")
 			}
+			if c := r.Context().Value(connKey{}).(*Conn); c.secure != nil {
+				r.TLS = new(c.secure.ConnectionState()) // net/http does not see the handshake
+			}
 			m.handler.ServeHTTP(w, r)
 		}),
 		ReadHeaderTimeout: ConnectTimeout,

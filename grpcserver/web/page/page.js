@@ -9,9 +9,11 @@ function el(tag, text, set) {
   return Object.assign(e, set);
 }
 
+// ask uses relative URLs, because a proxy may serve the page under a path prefix.
 async function ask(path, body) {
   const post = body && { method: "POST", headers: { "Content-Type": "application/json" }, body: JSON.stringify(body) };
-  const r = await fetch(path, { signal: AbortSignal.timeout(10000), ...post });
+  const r = await fetch("." + path, { signal: AbortSignal.timeout(10000), ...post });
+  if (r.headers.get("Content-Type") !== "application/json") throw new Error(`The server is not responding (the proxy reports ${r.status})`);
   const text = await r.text();
   // Tokens and ids have more digits than numbers have here: they stay text.
   const answer = JSON.parse(text.replace(/("(?:token|session|next|last_token)":|"tokens":\[)(\d+(?:,\d+)*)/g, (_, name, n) => name + n.split(",").map(d => `"${d}"`).join()));
@@ -26,6 +28,7 @@ function long(s) {
 }
 const ago = (s, text = "") => el("time", long(s) + text, { title: new Date(Date.now() - s * 1000).toLocaleString() });
 const who = p => (p.client ? `${p.client}: ` : "") + (p.label || `session ${p.session}`);
+const permits = (p, l) => l.permits ? `${p.weight} of ${l.permits}` : `${p.weight}`;
 const some = (list, n) => list.slice(0, n).map(who).join(", ") + (list.length > n ? ` and ${list.length - n} more` : "");
 
 // A view is a list: its columns have a title and what a row shows there, text or an element. The first one opens the row if there is a detail.
@@ -36,19 +39,19 @@ const views = {
       ["Lock", l => l.lock],
       ["Held by", l => l.holders.length ? some(l.holders, 2) + (l.holders[0].revoked ? " (revoked, not yet acknowledged)" : "") : l.delay_seconds ? `nobody (lock-delay ends in ${long(l.delay_seconds)})` : "nobody"],
       ["Held for", l => l.holders.length ? ago(l.holders[0].age_seconds) : "", "short"],
-      ["Mode", l => l.permits ? `${l.taken} of ${l.permits}` : l.holders.length && l.holders[0].mode === "shared" ? "shared" : "", "short"],
+      ["Mode", l => l.holders[0]?.mode === "exclusive" ? (l.permits ? "exclusive" : "") : l.permits ? `${l.taken ?? 0} of ${l.permits}` : l.holders.length ? "shared" : "", "short"],
       ["Waiters", l => l.waiters.length ? `${l.waiters.length}${l.more ? "+" : ""}, next: ${who(l.waiters[0])}` : ""],
     ],
     warn: l => l.holders.some(h => h.revoked),
     open: l => `/v1/locks/${encodeURIComponent(l.lock)}`,
     detail: l => [
       ...l.holders.map(h => part(l.holders.length > 1 ? "Shared holder" : "Holder", [
-        ["Client", who(h)], ["Session", h.session], ["Token", h.token], ["Mode", h.mode], ["Permits", h.weight && `${h.weight} of ${l.permits}`], ["Held for", ago(h.age_seconds)],
+        ["Client", who(h)], ["Session", h.session], ["Token", h.token], ["Mode", h.mode], ["Permits", h.weight && permits(h, l)], ["Held for", ago(h.age_seconds)],
         ["Lease", `expires in ${long(h.lease_seconds || 0)} unless renewed`], ["Value", h.value || h.value_base64],
         ["State", h.revoked && "revoked, not yet acknowledged"],
       ], !h.revoked && { whom: `Revoke the lock from ${who(h)}`, path: `/v1/locks/${encodeURIComponent(l.lock)}/revoke`, body: { token: h.token } })),
       ...l.waiters.slice(0, 50).map((w, i) => part(`Waiter ${i + 1}`, [
-        ["Client", who(w)], ["Session", w.session], ["Mode", w.mode], ["Permits", w.weight && `${w.weight} of ${l.permits} requested`], ["Waiting for", ago(w.age_seconds)], ["Times out in", w.timeout_seconds && long(w.timeout_seconds)],
+        ["Client", who(w)], ["Session", w.session], ["Mode", w.mode], ["Permits", w.weight && `${permits(w, l)} requested`], ["Waiting for", ago(w.age_seconds)], ["Times out in", w.timeout_seconds && long(w.timeout_seconds)],
       ])),
       ...(l.waiters.length > 50 ? [el("p", `${l.waiters.length - 50}${l.more ? "+" : ""} more waiters are not shown.`)] : []),
       ...(l.holders.length + l.waiters.length ? [] : [el("p", "The lock is free.")]),
@@ -130,7 +133,7 @@ function fill(items) {
 function put(cell, value) {
   const text = value instanceof Node ? value.textContent : String(value ?? "");
   if (cell.textContent !== text) cell.textContent = text;
-  if (value.title) cell.title = value.title;
+  if (value?.title) cell.title = value.title;
 }
 
 function newRow(key) {
