@@ -38,6 +38,10 @@ var procedures = map[action]func(*world, step){
 	actStartHolders: (*world).startHolders,
 	actPauseLeader:  (*world).pauseLeader,
 	actKillLeader:   (*world).killLeader,
+
+	actStartCallers:   (*world).startCallers,
+	actDisturbCallers: (*world).disturbCallers,
+	actCheckFile:      (*world).checkFile,
 }
 
 func (w *world) grow(s step) {

@@ -7,6 +7,8 @@
 //	faults.go                    what breaks meanwhile
 //	routes.go                    dead addresses, a load balancer, and clients that must get past them
 //	holders.go                   fleet plans: hundreds of clients, and the connections that they open
+//	callers.go, courier.go       HTTP plans: callers whose requests are lost, repeated and delayed
+//	audit.go                     what must hold for those callers
 //	machine.go                   a data directory, a server process and its supervisor
 //	network.go, tcp.go           hosts, partitions, latency, retransmission
 //	resolver.go, disk.go         DNS; the simulator's disk
@@ -25,6 +27,9 @@
 //     trips, and a session that only renews survives the search.
 //   - In a fleet plan no holder loses its lock, and the start, a pause and a kill of the leader each
 //     cause a bounded number of connections per client.
+//   - In an HTTP plan no held_ms outlasts the next grant (G2), all copies of a request have one
+//     result and one effect (G4), a waiter keeps its place (G7), and a caller that has finished
+//     neither holds nor waits (G8).
 //   - Only a server with a defective directory exits. So a clone never stops its original, and
 //     another cluster never fences a member of a cluster with several voters.
 //   - A defective directory is refused once a witness can reach it, and stays refused.

@@ -21,6 +21,9 @@ func planOf(seed int) plan { return example(drawPlan, seed) }
 // fleetPlanOf returns the fleet plan of a seed.
 func fleetPlanOf(seed int) plan { return example(drawFleetPlan, seed) }
 
+// httpPlanOf returns the HTTP plan of a seed.
+func httpPlanOf(seed int) plan { return example(drawHTTPPlan, seed) }
+
 func example(draw func(*rapid.T) plan, seed int) plan {
 	p := rapid.Custom(draw).Example(seed)
 	p.seed = uint64(seed)
@@ -85,6 +88,28 @@ func drawFleetPlan(t *rapid.T) plan {
 		{action: actGrow, count: oneOf(t, 3, 3, 5), flags: flags{join: joinAll}},
 		{action: actStartHolders, variant: oneOf(t, "", "", byServiceName, byOneAddress), holders: 200},
 	}, oneOf(t, []step{pause, kill}, []step{kill, pause})...)
+	return p
+}
+
+// drawHTTPPlan draws HTTP callers whose requests are lost, repeated and delayed, while leaders
+// change and faults strike. No directory is touched, so no exception limits what is judged.
+func drawHTTPPlan(t *rapid.T) plan {
+	p := plan{
+		rtt: oneOf(t, ms/5, 2*ms, 20*ms, 80*ms, 150*ms), names: oneOf(t, false, true), uptime: 10 * time.Minute,
+		snapshotBytes: oneOf[uint64](t, 0, 8<<10),
+	}
+	size := oneOf(t, 1, 3, 3, 3)
+	p.steps = []step{
+		{action: actGrow, count: size, flags: flags{join: joinAll}},
+		{action: actStartCallers, count: oneOf(t, 3, 4, 6), mishaps: oneOf(t, 10, 25, 40)},
+	}
+	for range 3 {
+		p.steps = append(p.steps, step{
+			action: actDisturbCallers, machine: leader, stop: oneOf(t, "", sigterm, sigkill, powerOff), down: oneOf(t, sec, 4*sec),
+			faults: drawFaults(t, oneOf(t, 0, 0, 1, 2)),
+		})
+	}
+	p.steps = append(p.steps, step{action: actCheckFile})
 	return p
 }
 

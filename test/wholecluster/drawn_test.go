@@ -34,6 +34,8 @@ func TestDrawnPlans(t *testing.T) { runPlans(t, planOf, "make wholecluster", 50,
 
 func TestDrawnFleets(t *testing.T) { runPlans(t, fleetPlanOf, "make wholecluster FLEETS=1", 2, 12) }
 
+func TestDrawnHTTP(t *testing.T) { runPlans(t, httpPlanOf, "make wholecluster HTTP=1", 10, 60) }
+
 // runPlans runs each plan in a process of its own. A panic in a server's or a client's goroutine cannot
 // be recovered, and crypto/rand can only be seeded for a whole process. Without -seeds it runs short
 // plans with -short, and else long.

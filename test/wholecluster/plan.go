@@ -21,8 +21,9 @@ type step struct {
 	action  action
 	variant variant
 	machine int // index among the machines in service, modulo their number, or leader
-	count   int // of machines, for the actions that take several
+	count   int // of machines or callers, for the actions that take several
 	holders int // for actStartHolders
+	mishaps int // for actStartCallers: the percentage of requests that have one
 	stop    stopKind
 	down    time.Duration // between the stop and the next start
 	flags   flags
@@ -54,6 +55,10 @@ const (
 	actStartHolders action = "start clients that only renew"
 	actPauseLeader  action = "pause the leader under those clients"
 	actKillLeader   action = "kill the leader under those clients"
+
+	actStartCallers   action = "start HTTP callers on an unreliable path"
+	actDisturbCallers action = "change the leader under those callers"
+	actCheckFile      action = "read the callers' file"
 )
 
 // variant selects a form of an action. The empty variant is the plain form.
@@ -156,7 +161,9 @@ func (s step) name() string { return strings.TrimSpace(string(s.action) + " " + 
 
 func (s step) String() string {
 	details := []string{machineName(s.machine), s.flags.String()}
-	if s.count > 0 {
+	if s.mishaps > 0 {
+		details = append(details, fmt.Sprintf("%d callers, %d%% mishaps", s.count, s.mishaps))
+	} else if s.count > 0 {
 		details = append(details, fmt.Sprint(s.count, " machines"))
 	}
 	if s.holders > 0 {

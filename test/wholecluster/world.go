@@ -34,6 +34,8 @@ type world struct {
 	opsHost  *host // of the operator and the HTTP callers, which no partition affects
 	apps     []*worker
 	holders  []*sockets // of the clients that only renew
+	courier  *courier   // of the HTTP callers on an unreliable path
+	audit    *audit     // of those
 
 	cluster   string     // the ID of the one cluster that the operator means to run
 	leader    *machine   // when the operator last looked
@@ -78,6 +80,14 @@ func run(p plan, out io.Writer) result {
 	w.running.Wait()
 	time.Sleep(time.Minute) // the bubble reports a goroutine that still sleeps as leaked
 	w.counts["grants judged"], w.counts["grants excused"] = w.ledger.judged, w.ledger.excused
+	if w.audit != nil {
+		for what, n := range w.audit.counts {
+			w.counts["HTTP, judged: "+what] = n
+		}
+		for what, n := range w.courier.counts {
+			w.counts["HTTP, "+string(what)] = n
+		}
+	}
 	return result{Violation: w.ledger.verdict(), Counts: w.counts}
 }
 
