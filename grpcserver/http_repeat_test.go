@@ -227,14 +227,14 @@ func TestHTTPRepeatedAcquireKeepsItsPlace(t *testing.T) {
 // Without a sequence, a caller that hangs up has a moment to come back. After that nothing is left.
 func TestHTTPAcquireAfterHangUp(t *testing.T) {
 	for name, c := range map[string]struct {
-		waited  time.Duration
-		granted bool
-		next    func(t *testing.T, u httpUser, me said)
-		want    string
+		renewals int // enough of them make the server discard the acquire's answer
+		granted  bool
+		next     func(t *testing.T, u httpUser, me said)
+		want     string
 	}{
 		"queued":                    {want: "holder |"},
 		"granted":                   {granted: true, want: "|"},
-		"granted after a long wait": {granted: true, waited: 50 * time.Minute, want: "|"},
+		"granted after a long wait": {granted: true, renewals: 270, want: "|"},
 		"repeated": {granted: true, want: "me |", next: func(t *testing.T, u httpUser, me said) {
 			u.must("/v1/locks/l/acquire", me.with(nil))
 		}},
@@ -249,7 +249,9 @@ func TestHTTPAcquireAfterHangUp(t *testing.T) {
 			inHTTPWorld(t, func(t *testing.T, _ *running, u httpUser) {
 				holder, me := u.holder("l"), u.session("me")
 				w := u.begin("/v1/locks/l/acquire", me.with(nil))
-				time.Sleep(c.waited)
+				for range c.renewals {
+					u.must("/v1/sessions/renew", me.with(nil))
+				}
 				w.hangUp()
 				time.Sleep(time.Second)
 				if c.granted {
