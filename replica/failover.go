@@ -47,7 +47,7 @@ func (n *Node) tickElections() {
 		n.suspectLeader()
 	}
 	for _, id := range n.detector.Pings(n.now) {
-		n.tell(id, &dlmv1.PeerMessage{Ping: uint64(n.now)})
+		n.tell(id, &dlmv1.PeerMessage{Ping: uint64(n.now - n.detector.Origin())})
 	}
 }
 

@@ -103,7 +103,7 @@ func (n *Node) ReceivePeer(now time.Duration, from uint64, data []byte) {
 	case m.GetPing() != 0:
 		n.answerPing(from, m.GetPing())
 	case m.GetPong() != nil:
-		n.detector.Pong(now, from, time.Duration(m.GetPong().GetPing()), time.Duration(m.GetPong().GetSyncNanos()))
+		n.detector.Pong(now, from, n.detector.Origin()+time.Duration(m.GetPong().GetPing()), time.Duration(m.GetPong().GetSyncNanos()))
 	case m.GetBehind() != nil:
 		n.behind(from, m.GetBehind())
 	case m.GetPull() != nil:

@@ -31,6 +31,7 @@ const maxLate = 250 * time.Millisecond
 type Detector struct {
 	self   uint64
 	tick   time.Duration
+	origin time.Duration
 	voters []uint64 // in the order in which they campaign
 	peers  map[uint64]*peer
 	syncs  samples // durations of this member's log writes
@@ -60,7 +61,7 @@ type leadership struct{ id, term uint64 }
 
 // New returns the detector of member self, which starts now and is ticked at the given interval.
 func New(self uint64, tick, now time.Duration) *Detector {
-	d := &Detector{self: self, tick: tick, peers: map[uint64]*peer{}}
+	d := &Detector{self: self, tick: tick, origin: now - 1, peers: map[uint64]*peer{}}
 	d.vacancy = vacancy{since: now, campaignAt: now + ElectionTicks*tick} // there may be a leader
 	return d
 }
@@ -86,6 +87,10 @@ func (d *Detector) peer(id uint64) *peer {
 
 // Leader returns the leader from the last LeaderChanged, or 0.
 func (d *Detector) Leader() uint64 { return d.leader }
+
+// Origin returns a clock reading just before the start. Pings carry the time since then, which is
+// never 0 and does not depend on the machine's uptime.
+func (d *Detector) Origin() time.Duration { return d.origin }
 
 // Ticks returns the number of calls to Tick.
 func (d *Detector) Ticks() uint64 { return d.ticks }
