@@ -45,7 +45,8 @@ func (lk *Lock) Upgrade(ctx context.Context, opts ...LockOption) error {
 // Downgrade converts an exclusive hold to a shared one without releasing it, so no other client can
 // change the protected data in between. Shared waiters at the front of the queue are granted the
 // lock immediately. On success, the lock has a new token. Downgrading a shared hold does nothing.
-// Only the [Permits], [Weight] and [Value] options apply.
+// Only the [Permits], [Weight] and [Value] options apply. Without Permits, a hold that was upgraded
+// from a semaphore hold gets its permits and weight back.
 //
 // Treat the lock as shared from the moment you call Downgrade. It returns [ErrAlreadyHeld] while
 // other callers use the same hold through [Reentrant], because they rely on its being exclusive.

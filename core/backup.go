@@ -44,7 +44,7 @@ type Rebirth struct {
 // depend on how many of these there are. Without them nothing in it is younger than the oldest version, so older releases open it too.
 func (c *Core) Backup() []byte {
 	if c.rights != nil {
-		return c.estate().snapshot(snapshotVersion) // an older release would restore a cluster that is open to everybody
+		return c.estate().snapshot(snapshot6) // an older release would restore a cluster that is open to everybody
 	}
 	return c.estate().snapshot(oldestSnapshot)
 }

@@ -1,6 +1,8 @@
 package core
 
 import (
+	"google.golang.org/protobuf/proto"
+
 	dlmv1 "dlm/api/dlm/v1"
 )
 
@@ -8,6 +10,8 @@ import (
 //
 //	exclusive --at once--------------------------> shared        those who wait to share the lock join
 //	shared    --once nobody else shares the lock--> exclusive     waits beside the queue, and is served before it
+//
+// A semaphore hold that is upgraded keeps its share suspended, and a downgrade that names no permits resumes it.
 //
 // Of two holders that want the lock alone each would wait for the other: so the second is refused. Whoever replaces a hold that ends
 // meanwhile has nothing to replace, and is told why.
@@ -34,6 +38,10 @@ func (c *Core) change(s *session, at *slot, seq uint64, op *dlmv1.Acquire) *dlmv
 		return c.no(s, seq, f)
 	}
 	l := h.lock
+	if was := h.terms.get().suspended; was.permits != 0 && op.Mode == dlmv1.Mode_MODE_SHARED && op.Permits == 0 {
+		op = proto.CloneOf(op)
+		op.Permits, op.Weight = was.permits, was.weight
+	}
 	up := c.locks.upgrades[l]
 	switch {
 	case h.mode == op.Mode:
@@ -83,6 +91,9 @@ func (c *Core) replace(w *waiter, token uint64) *dlmv1.Answer {
 	}
 	if t.permits == 0 {
 		t.weight = 0
+	}
+	if c.version >= Version3 && old.counted() {
+		t.suspended = share{old.permits, old.weight}
 	}
 	c.dropOnly(h, false)
 	a := c.grant(w)

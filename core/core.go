@@ -104,7 +104,7 @@ func newCore() *Core {
 //
 // Whatever is decided while an entry is applied asks c.version, also what is due in it. Lookup, Validate and Read decide no state
 // and follow the newest version. Changes join the newest version until it is released; the first one after that adds another.
-// A gate needs a case in testdata/version1 (see replay_test.go) and the same gate in the model of this package's tests and in
+// A gate needs a case recorded by the older code (see replay_test.go and upgrade_test.go) and the same gate in the model of this package's tests and in
 // the simulator's log checker.
 const (
 	Version1 = 1
@@ -116,8 +116,11 @@ const (
 	//   - gives every session a window of leastWindow or more;
 	//   - knows Abandon.
 	Version2 = 2
+	// Version3 lets an upgraded semaphore hold remember its permits (terms.suspended): a downgrade
+	// restores them, and until then the semaphore keeps its size.
+	Version3 = 3
 
-	NewestVersion = Version2
+	NewestVersion = Version3
 )
 
 // Apply applies one log entry of the newest version: time advances to stamp, what is due at it happens in the order (deadline,

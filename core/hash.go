@@ -1,8 +1,8 @@
 package core
 
 // HashFormat names what Hash is made of. Servers compare their hashes only if these are the same, so it grows with every change of what a
-// snapshot says of a record, and of the sums below.
-const HashFormat = snapshotVersion
+// snapshot says of a record, and of the sums below. Snapshot format 7 did not raise it: a state that both 6 and 7 can hold has one hash.
+const HashFormat = snapshot6
 
 // Hash is a digest of the state: servers with different hashes at one index have diverged. It is the sum of the digests of all records, so the
 // order of sessions, locks and files does not count, nothing acts on that. A lock's holders and waiters count one by one, because an Image may

@@ -6,6 +6,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	dlmv1 "dlm/api/dlm/v1"
+	"dlm/core"
 )
 
 // What the model knows of acquires of several locks, and of changes of mode.
@@ -38,7 +39,7 @@ func (m *model) freeNow(ask *dlmv1.Acquire) bool {
 }
 
 // replace ends the hold that an acquire takes the place of, and returns what is held now.
-func (m *model) replace(ask *dlmv1.Acquire) (now *dlmv1.Acquire, until uint64) {
+func (m *model) replace(ask *dlmv1.Acquire) (now *dlmv1.Acquire, until uint64, suspended *dlmv1.Acquire) {
 	i := slices.IndexFunc(m.holds, func(h *mHold) bool { return h.token == ask.GetReplaces() })
 	old := m.holds[i]
 	m.holds = slices.Delete(m.holds, i, i+1)
@@ -51,7 +52,10 @@ func (m *model) replace(ask *dlmv1.Acquire) (now *dlmv1.Acquire, until uint64) {
 	if len(ask.GetValue()) == 0 {
 		ask.Value = old.value
 	}
-	return ask, old.deadline
+	if m.version >= core.Version3 && old.ask.GetPermits() > 0 {
+		suspended = old.ask
+	}
+	return ask, old.deadline, suspended
 }
 
 // unreplaceable answers the acquire that was to take the place of a hold which is no good any more.
@@ -87,6 +91,10 @@ func (m *model) change(s *mSession, sequence uint64, ask *dlmv1.Acquire, no func
 		a := no(dlmv1.Reason_REASON_OTHER_UPGRADE)
 		a.Token = w.ask.GetReplaces()
 		return a
+	}
+	if h.suspended != nil && ask.GetPermits() == 0 {
+		ask = proto.CloneOf(ask)
+		ask.Permits, ask.Weight = h.suspended.GetPermits(), h.suspended.GetWeight()
 	}
 	if others := m.sharers(ask.GetLock()); ask.GetMode() == dlmv1.Mode_MODE_SHARED && len(others) > 0 && others[0].GetPermits() != ask.GetPermits() {
 		a := no(dlmv1.Reason_REASON_OTHER_PERMITS)

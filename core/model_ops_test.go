@@ -356,7 +356,13 @@ func (m *model) inTheWay(s *mSession, ask *dlmv1.Acquire, no func(dlmv1.Reason) 
 			return no(dlmv1.Reason_REASON_ALREADY_WAITING)
 		}
 	}
-	if others := m.sharers(ask.GetLock()); ask.GetMode() == dlmv1.Mode_MODE_SHARED && len(others) > 0 && others[0].GetPermits() != ask.GetPermits() {
+	others := m.sharers(ask.GetLock())
+	for _, h := range m.holds {
+		if h.suspended != nil && h.ask.GetLock() == ask.GetLock() && !h.revoked {
+			others = append(others, h.suspended)
+		}
+	}
+	if ask.GetMode() == dlmv1.Mode_MODE_SHARED && len(others) > 0 && others[0].GetPermits() != ask.GetPermits() {
 		a := no(dlmv1.Reason_REASON_OTHER_PERMITS)
 		a.Limit = others[0].GetPermits()
 		return a

@@ -71,6 +71,7 @@ type mHold struct {
 	session, token uint64
 	sequence       uint64 // of ask
 	ask            *dlmv1.Acquire
+	suspended      *dlmv1.Acquire // the semaphore hold that it was upgraded from
 	value          []byte
 	revalued       bool // value is not the one that was asked for
 	granted        uint64
@@ -331,10 +332,11 @@ func (m *model) grant(session, sequence uint64, ask *dlmv1.Acquire) *dlmv1.Answe
 		return first
 	}
 	changes, until := ask.GetReplaces() != 0, uint64(0)
+	var suspended *dlmv1.Acquire
 	if changes {
-		ask, until = m.replace(ask)
+		ask, until, suspended = m.replace(ask)
 	}
-	h := &mHold{session: session, sequence: sequence, token: m.nextToken, ask: ask, granted: m.now, value: ask.GetValue()}
+	h := &mHold{suspended: suspended, session: session, sequence: sequence, token: m.nextToken, ask: ask, granted: m.now, value: ask.GetValue()}
 	if m.version == core.Version1 {
 		h.sequence = 0 // not remembered
 	}

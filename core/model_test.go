@@ -54,7 +54,7 @@ func tightLimits() *dlmv1.Limits {
 // run is three lock tables side by side.
 type run struct {
 	t      *rapid.T
-	old    int // so many entries have version 1, the others the newest
+	old    int // so many entries have version 1, half as many version 2, the others the newest
 	driver *driver
 	model  *model
 	core   *core.Core
@@ -88,6 +88,8 @@ func (r *run) step(i int, s step) {
 	version := uint64(core.NewestVersion)
 	if i < r.old {
 		version = core.Version1
+	} else if i < r.old*3/2 {
+		version = core.Version2
 	}
 	want := r.model.apply(version, index, stamp, requests)
 	got := r.core.Replay(index, &dlmv1.Batch{Version: version, Stamp: stamp, Requests: requests})

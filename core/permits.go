@@ -78,6 +78,8 @@ func (c *Core) otherPermits(l *lock, op *dlmv1.Acquire) refusal {
 	theirs := uint64(0)
 	if p := c.permits(l); p != nil {
 		theirs = p.total
+	} else if h := l.holds.head(); h != nil && h.terms.get().suspended.permits != 0 && !h.revoked && op.Replaces == 0 {
+		theirs = h.terms.suspended.permits // a waiter with another number would make the downgrade fail
 	} else if op.Permits == 0 || !l.shared() {
 		return refusal{}
 	}
@@ -128,6 +130,9 @@ func checkPermits(m *dlmv1.Acquire) refusal {
 func (c *Core) checkCounted(l *lock) error {
 	var got permits
 	see := func(t *terms, mode dlmv1.Mode, holds bool) error {
+		if was := t.get().suspended; was != (share{}) && (!holds || mode == dlmv1.Mode_MODE_SHARED || was.weight == 0 || was.weight > was.permits) {
+			return broken("the lock %q: mode %v, with %d of %d permits suspended", l.name, mode, was.weight, was.permits)
+		}
 		if !t.counted() {
 			if got.named > 0 && mode == dlmv1.Mode_MODE_SHARED {
 				return broken("the lock %q is shared with %d permits and without", l.name, got.total)

@@ -43,6 +43,7 @@ import (
 //	          list of hold, by token:    session mode token sequence(4) granted terms deadline revoked:flag text:why
 //	          list of waiter, by place:  id session sequence mode terms since deadline
 //	terms     limit delay text:value permits(6) weight(6) revalued:flag(6)
+//	          (7) in an exclusive hold, permits and weight are its suspended share
 //	file      id text:name text:lock length crc tailCRC
 //	answer    session sequence index stamp sessionDeadline reason text:detail token holdDeadline offset length limit
 //	          instance ttl nextSequence cancelled text:key
@@ -52,7 +53,8 @@ import (
 // What follows from the rest is left out: indexes, counters, the heap of deadlines.
 const (
 	snapshotMagic   = "dlmcore"
-	snapshotVersion = 6
+	snapshotVersion = 7
+	snapshot6       = 6 // the newest that release d087ab7 reads
 	oldestSnapshot  = 3 // what release 5ce0ff2 wrote: without what is marked with a greater number
 	snapshotFrame   = len(snapshotMagic) + 1 + crc32.Size
 )
@@ -66,7 +68,16 @@ var (
 )
 
 // Snapshot is the whole state, at once. See Image for a large one.
-func (c *Core) Snapshot() []byte { return c.snapshot(snapshotVersion) }
+func (c *Core) Snapshot() []byte { return c.snapshot(c.snapshotFormat()) }
+
+// snapshotFormat stays at 6 while the log has version 2, because older members may still download
+// the snapshot.
+func (c *Core) snapshotFormat() byte {
+	if c.version < Version3 {
+		return snapshot6
+	}
+	return snapshotVersion
+}
 
 func (c *Core) snapshot(version byte) []byte {
 	e := &encoder{}
@@ -148,13 +159,14 @@ func (e *encoder) tail(c *Core) {
 func (e *encoder) head(c *Core) {
 	from := len(e.b)
 	e.b = append(e.b, snapshotMagic...)
-	e.b = append(e.b, snapshotVersion)
+	e.b = append(e.b, HashFormat)
 	e.numbers(c.now, c.index, c.lastToken, c.sessions.last, c.lastWaiter, c.lastFile)
 	e.b = append(e.b, c.clusterID[:]...)
 	for _, f := range limitFields {
 		e.number(*f.of(c.limits))
 	}
 	e.summed(sumHead, from)
+	e.b[from+len(snapshotMagic)] = c.snapshotFormat() // not summed, like c.version
 }
 
 func (e *encoder) ended(c *Core) {
@@ -266,7 +278,7 @@ func (e *encoder) waiter(w *waiter) {
 func (e *encoder) terms(t *terms) {
 	e.numbers(t.limit, t.delay)
 	e.bytes(t.value)
-	e.numbers(t.permits, t.weight)
+	e.numbers(t.permits+t.suspended.permits, t.weight+t.suspended.weight) // only one pair is set
 	e.flag(t.revalued)
 }
 
@@ -591,6 +603,9 @@ func (d *decoder) hold(c *Core, l *lock) *hold {
 	h := &hold{
 		lock: l, session: d.owner(c), mode: d.mode(), token: d.number(), sequence: d.since(4), granted: d.number(),
 		terms: d.terms(c),
+	}
+	if t := h.terms; d.version >= 7 && h.mode == dlmv1.Mode_MODE_EXCLUSIVE && t.counted() {
+		t.suspended, t.permits, t.weight = share{t.permits, t.weight}, 0, 0
 	}
 	until := d.number()
 	h.revoked = d.flag()

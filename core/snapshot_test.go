@@ -106,7 +106,7 @@ func TestRestoreRefusesDamage(t *testing.T) {
 		}
 	}
 	other := bytes.Clone(data[:len(data)-crc32.Size])
-	other[len(snapshotMagic)]++
+	other[len(snapshotMagic)] = snapshotVersion + 1
 	if _, err := Restore(seal(other)); !errors.Is(err, ErrSnapshotVersion) || errors.Is(err, ErrSnapshot) {
 		t.Fatalf("another version: %v", err)
 	}

@@ -48,8 +48,13 @@ type terms struct {
 	permits uint64 // that the lock has; 0 = any number may share it
 	weight  uint64 // how many of them it takes; without permits, of a waiter: see replaces
 
+	suspended share // of an exclusive hold: what it had of a semaphore before its upgrade
+
 	revalued bool // the value is no longer that of the acquire
 }
+
+// share is a hold's part of a semaphore. The zero value means none.
+type share struct{ permits, weight uint64 }
 
 var noTerms terms
 

@@ -78,7 +78,8 @@ type Config struct {
 	// BatchVersion is the newest version of batches that this member applies, and writes once all others apply it. Default core.NewestVersion; the
 	// simulator also has older members.
 	BatchVersion uint64
-	// OldestVersion is what a group writes that has written nothing yet. Default BatchVersion.
+	// OldestVersion is what a group writes until it has heard that all members apply more. Default
+	// core.Version2, which every release that can form a group applies.
 	OldestVersion uint64
 	// Observe is told of every applied batch; for checkers and metrics. It must not keep or change what it is given.
 	Observe func(index, stamp uint64, requests []*dlmv1.Request, out core.Output)
@@ -142,7 +143,7 @@ func (c Config) withDefaults() Config {
 		c.BatchVersion = core.NewestVersion
 	}
 	if c.OldestVersion == 0 {
-		c.OldestVersion = c.BatchVersion
+		c.OldestVersion = min(c.BatchVersion, core.Version2)
 	}
 	return c
 }

@@ -10,13 +10,18 @@ import (
 
 // While members are upgraded one after the other, the group writes what all of them apply, whoever leads; and the newer version once all do.
 func TestVersionFollowsTheLastMember(t *testing.T) {
-	g := newGroup(t, 3, replica.Config{BatchVersion: core.Version1})
+	t.Run("1 to 2", func(t *testing.T) { upgradeMembers(t, core.Version1, core.Version2, core.Version1) })
+	t.Run("2 to 3, by default", func(t *testing.T) { upgradeMembers(t, core.Version2, core.Version3, 0) })
+}
+
+func upgradeMembers(t *testing.T, from, to, oldest uint64) {
+	g := newGroup(t, 3, replica.Config{BatchVersion: from})
 	leader := g.leader()
 	s := g.open(leader, 1, 1)
-	for i, want := range []uint64{core.Version1, core.Version1, core.Version2} {
+	for i, want := range []uint64{from, from, to} {
 		id := uint64(i + 1)
 		g.crash(id)
-		g.member(id).cfg.BatchVersion, g.member(id).cfg.OldestVersion = core.Version2, core.Version1
+		g.member(id).cfg.BatchVersion, g.member(id).cfg.OldestVersion = to, oldest
 		g.advance(time.Second)
 		g.restart(id)
 		g.advance(3 * time.Second)

@@ -70,12 +70,17 @@ func (h *hold) atOnce() {
 func (h *hold) change() *dlmv1.Request {
 	token := h.current()
 	req := &dlmv1.Acquire{Lock: h.op.Lock, Replaces: token}
+	permits, weight := h.op.Permits, min(h.op.Permits, 1)
 	if !h.shared {
-		req.Mode, req.Permits = dlmv1.Mode_MODE_SHARED, h.op.Permits
+		req.Mode, req.Permits = dlmv1.Mode_MODE_SHARED, permits
+		logged := h.a.c.w.logCheck.Lock(h.op.Lock).Hold(token)
+		if logged != nil && logged.Suspended.Permits > 0 && (permits == 0 || token%2 == 0) { // leave it to the server
+			req.Permits, permits, weight = 0, logged.Suspended.Permits, logged.Suspended.Weight
+		}
 	}
 	if !h.shared && !h.a.c.replaced(h.session, h.instance) {
 		h.a.c.w.users.weakens(h.a.c, h.session, token)
-		h.a.c.w.leases.Downgrade(h.a.c.id, token, req.Permits, min(req.Permits, 1))
+		h.a.c.w.leases.Downgrade(h.a.c.id, token, permits, weight)
 	}
 	if h.op.Wait >= 0 {
 		wait := uint64(h.op.Wait)

@@ -112,6 +112,8 @@ func (s *server) start(again *plan.Fault) {
 	version := uint64(core.NewestVersion)
 	if s.restarts < cfg.OldLives {
 		version = core.Version1
+	} else if cfg.OldLives > 0 && s.restarts == cfg.OldLives {
+		version = core.Version2
 	}
 	s.w.upgraded(s, version)
 	self := replica.Config{

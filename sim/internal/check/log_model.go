@@ -74,12 +74,13 @@ type unblocked struct {
 type logHold struct {
 	Session, Token, deadline, limit, Delay uint64
 	holdMode
-	Revoked  bool
-	sequence uint64 // of its acquire; 0 in version 1
-	lease    uint64 // of the session, as of the revoke
-	value    string
-	goesOn   bool     // its deadline is that of the hold that it replaced
-	Former   []uint64 // tokens that it had before its changes of mode; its holder may still go by them
+	Suspended holdMode // the semaphore hold that it was upgraded from
+	Revoked   bool
+	sequence  uint64 // of its acquire; 0 in version 1
+	lease     uint64 // of the session, as of the revoke
+	value     string
+	goesOn    bool     // its deadline is that of the hold that it replaced
+	Former    []uint64 // tokens that it had before its changes of mode; its holder may still go by them
 }
 
 type logWait struct {

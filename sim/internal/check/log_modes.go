@@ -47,9 +47,15 @@ func (k *logLock) named() (permits uint64, some bool) {
 	return 0, false
 }
 
-// otherPermits says whether the acquire would share the lock in another way than those who do.
+// otherPermits says whether the acquire would share the lock in another way than those who do, or
+// who did before an upgrade.
 func (k *logLock) otherPermits(m holdMode) bool {
 	permits, some := k.named()
+	for _, h := range k.Holds {
+		if h.Suspended.Permits > 0 && !h.Revoked {
+			permits, some = h.Suspended.Permits, true
+		}
+	}
 	return m.shared && some && permits != m.Permits
 }
 

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	dlmv1 "dlm/api/dlm/v1"
+	"dlm/core"
 )
 
 // What the log's checker knows of acquires of several locks, and of those that replace a hold.
@@ -169,6 +170,13 @@ func (l *LogChecker) replace(k *logLock, s *LogSession, w *logWait, now *logHold
 	l.w.Checked("G1 change of mode")
 	k.drop(old, l.Now, false)
 	now.limit, now.deadline, now.goesOn, now.Former = old.limit, old.deadline, true, append(old.Former, old.Token)
+	if l.version >= core.Version3 && old.Permits > 0 {
+		now.Suspended = old.holdMode
+	}
+	if old.Suspended.Permits > 0 && now.Permits == 0 {
+		l.w.Checked("G1 a downgrade restores permits")
+		now.holdMode = old.Suspended
+	}
 	if now.Delay == 0 {
 		now.Delay = old.Delay
 	}
@@ -195,8 +203,13 @@ func (l *LogChecker) expectChange(s *LogSession, op *dlmv1.Acquire) dlmv1.Reason
 			return dlmv1.Reason_REASON_OTHER_UPGRADE
 		}
 	}
+	was := k.Hold(op.GetReplaces()).Suspended
+	if was.Permits > 0 && m.Permits == 0 {
+		m = was
+	}
+	permits, some := k.named()
 	switch {
-	case k.otherPermits(m):
+	case m.shared && some && permits != m.Permits:
 		return dlmv1.Reason_REASON_OTHER_PERMITS
 	case m.shared, len(k.Holds) == 1 && k.delayed == 0:
 		return dlmv1.Reason_REASON_OK
