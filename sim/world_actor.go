@@ -287,6 +287,9 @@ func (a *actor) lock(op *plan.Op) {
 	a.c.made(id, deadline, what, func(d engine.Completion) {
 		ended = true
 		a.check(session, d.Err)
+		if op.Shared && errors.Is(d.Err, engine.ErrAlreadyHeld) {
+			a.c.w.fail("G7", "a shared acquire of %q in session %d fails instead of waiting for its turn: %v", op.Lock, session, d.Err)
+		}
 		if d.Err != nil {
 			a.finished(op)
 			return

@@ -69,6 +69,7 @@ func (s *session) change(h *hold, c *call) {
 	m.op.Acquire, m.message.Op = a, &m.op
 	m.request.op = &m.message
 	c.req = &m.request
+	h.lock.cross()
 	first := h.lock.withMore()
 	first.more.changing = append(first.more.changing, c.req)
 	s.e.start(c.req)

@@ -254,3 +254,91 @@ func TestTwoUnlocksWhileItChanges(t *testing.T) {
 		}
 	}
 }
+
+// sharedAcquire starts a shared Lock of "a", and returns the call and its request.
+func (s *script) sharedAcquire(session uint64, wait *uint64) (Call, []*dlmv1.Request) {
+	c := s.e.Lock(s.now, 0, session, &dlmv1.Acquire{Lock: "a", Mode: dlmv1.Mode_MODE_SHARED, WaitNanos: wait})
+	return c, s.requests()
+}
+
+// The session's second shared hold is upgraded after its first was released. A shared Lock must wait
+// here, because the server would refuse it.
+func TestReaderWaitsForUpgradedSecondHold(t *testing.T) {
+	s := newScript(t, Config{})
+	session := s.open()
+	for _, token := range []uint64{5, 6} {
+		_, r := s.sharedAcquire(session, nil)
+		s.logged(session, r[0], &dlmv1.Answer{Token: token})
+	}
+	s.e.Unlock(s.now, 0, session, "a", 5)
+	s.logged(session, s.requests()[0], &dlmv1.Answer{})
+	s.e.Change(s.now, 0, session, &dlmv1.Acquire{Lock: "a", Replaces: 6})
+	s.logged(session, s.requests()[0], &dlmv1.Answer{Token: 7, Holds: []*dlmv1.Hold{{Lock: "a", Token: 7}}})
+	s.flush()
+	if _, r := s.sharedAcquire(session, nil); len(r) != 0 {
+		t.Fatalf("asked beside an exclusive hold: %v", r)
+	}
+	s.e.Unlock(s.now, 0, session, "a", 7)
+	s.logged(session, s.requests()[0], &dlmv1.Answer{})
+	if r := s.requests(); len(r) != 1 || r[0].GetAcquire() == nil {
+		t.Errorf("got %v after the release, want an acquire", r)
+	}
+}
+
+// An upgrade overtakes a shared acquire of the same session, which the server therefore refuses. In
+// whichever order the answers arrive, a Lock waits and a try ends as not acquired.
+func TestReaderOvertakenByUpgrade(t *testing.T) {
+	for _, c := range []struct {
+		name     string
+		refusal  *dlmv1.Answer
+		upgraded bool // the upgrade's answer arrives first
+		wait     *uint64
+	}{
+		{"granted", &dlmv1.Answer{Reason: dlmv1.Reason_REASON_ALREADY_HELD, Token: 6}, true, nil},
+		{"waiting", &dlmv1.Answer{Reason: dlmv1.Reason_REASON_ALREADY_WAITING}, false, nil},
+		{"waiting, then granted", &dlmv1.Answer{Reason: dlmv1.Reason_REASON_ALREADY_WAITING}, true, nil},
+		{"a try", &dlmv1.Answer{Reason: dlmv1.Reason_REASON_ALREADY_HELD, Token: 6}, false, new(uint64)},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			s := newScript(t, Config{})
+			session := s.open()
+			_, r := s.sharedAcquire(session, nil)
+			s.logged(session, r[0], &dlmv1.Answer{Token: 5})
+			reader, r := s.sharedAcquire(session, c.wait)
+			s.e.Change(s.now, 0, session, &dlmv1.Acquire{Lock: "a", Replaces: 5})
+			upgrade := s.requests()[0]
+			if c.upgraded {
+				s.logged(session, upgrade, &dlmv1.Answer{Token: 6, Holds: []*dlmv1.Hold{{Lock: "a", Token: 6}}})
+				s.flush()
+			}
+			s.logged(session, r[0], c.refusal)
+			done := s.flush().Done
+			i := slices.IndexFunc(done, func(d Completion) bool { return d.Call == reader })
+			if try := c.wait != nil; try != (i >= 0) || try && !errors.Is(done[i].Err, ErrNotAcquired) {
+				t.Fatalf("completions: %+v", done)
+			}
+			if !c.upgraded {
+				return
+			}
+			s.e.Unlock(s.now, 0, session, "a", 6)
+			s.logged(session, s.requests()[0], &dlmv1.Answer{})
+			if r := s.requests(); len(r) != 1 || r[0].GetAcquire() == nil {
+				t.Errorf("got %v after the release, want an acquire", r)
+			}
+		})
+	}
+}
+
+// The first shared acquire does not say `several`, so the server refuses it if a second overtakes it.
+func TestReaderOvertakenByReader(t *testing.T) {
+	for _, wait := range []*uint64{nil, new(uint64)} {
+		s := newScript(t, Config{})
+		session := s.open()
+		_, first := s.sharedAcquire(session, wait)
+		s.sharedAcquire(session, nil)
+		s.logged(session, first[0], &dlmv1.Answer{Reason: dlmv1.Reason_REASON_ALREADY_WAITING})
+		if r := s.requests(); len(r) != 1 || !r[0].GetAcquire().GetSeveral() {
+			t.Errorf("got %v, want the acquire again, as one of several", r)
+		}
+	}
+}

@@ -97,11 +97,11 @@ func (s *session) canAsk(l *lock, a *dlmv1.Acquire) bool {
 		return false // the session may have it in another mode, or still have what it has given back
 	case !l.busy() && l.alone():
 		return true
-	case a.GetMode() != dlmv1.Mode_MODE_SHARED || !l.shared || s.e.link.single:
+	case a.GetMode() != dlmv1.Mode_MODE_SHARED || s.e.link.single:
 		return false
 	}
-	// Whoever revoked it waits for all of it.
-	return !slices.ContainsFunc(l.all(), func(o *lock) bool { return s.unconfirmed[o.ending] })
+	// Any of the holds may have been upgraded. And whoever revoked the lock waits for all of it.
+	return !slices.ContainsFunc(l.all(), func(o *lock) bool { return o.busy() && !o.shared || s.unconfirmed[o.ending] })
 }
 
 // another is a lock beside the first.
@@ -286,6 +286,7 @@ func (s *session) ask(now time.Duration, l *lock, c *call) {
 	m.message.Op = &m.op
 	r := &m.request
 	r.op = &m.message
+	l.cross()
 	l.asking, c.req, l.shared = r, r, c.acquire.GetMode() == dlmv1.Mode_MODE_SHARED
 	s.e.start(r)
 }
@@ -362,13 +363,9 @@ func (s *session) onAcquired(now time.Duration, r *request, a *dlmv1.Answer) {
 		h := s.newHold(l, token, a.GetHoldDeadline(), a.GetIndex())
 		h.acquiredBy(r.op.GetAcquire())
 		done.LeaseEnd = h.leaseEnd()
-	case a.GetReason() == dlmv1.Reason_REASON_ALREADY_HELD && r.call != nil && !r.op.GetAcquire().GetSeveral() && l.asks():
-		// Another acquire has overtaken it, and its grant is still to come: ask for one more hold beside that.
-		s.again(l, r.call)
-		s.startNext(now, l)
-		return
-	case a.GetReason() == dlmv1.Reason_REASON_ALREADY_HELD && r.call != nil && l.changes():
-		// By a hold whose change was quicker. What it is now is still to come.
+	case r.overtaken(a) && s.tryWouldWait(r):
+		done.Err = errOwn()
+	case r.overtaken(a):
 		s.again(l, r.call)
 		s.startNext(now, l)
 		return

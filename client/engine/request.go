@@ -76,6 +76,7 @@ type request struct {
 	sent      bool      // at least once
 	firstSent time.Duration
 	queued    bool          // the server said that it waits
+	crossed   bool          // an acquire: another one of its lock, or a change of mode, began before its answer came
 	counted   bool          // in Engine.largeOut
 	underWay  bool          // in congestion.underWay
 	attempt   time.Duration // when the last attempt was made

@@ -63,6 +63,7 @@ func (s *session) askAll(now time.Duration, c *call) bool {
 		l := s.locks[name]
 		l.queue = slices.Delete(l.queue, 0, 1)
 		at := s.askable(l, c.acquire)
+		at.cross()
 		at.asking, at.shared = r, c.acquire.GetMode() == dlmv1.Mode_MODE_SHARED
 		r.locks = append(r.locks, at)
 	}
@@ -108,9 +109,11 @@ func (s *session) onAllAcquired(now time.Duration, r *request, a *dlmv1.Answer) 
 			done.Err = lossError(ErrStaleToken, "one of the locks was lost before the grant arrived")
 		}
 		s.giveAllBack(r.locks, a.GetHolds())
-	case a.GetReason() == dlmv1.Reason_REASON_ALREADY_HELD && r.call != nil && len(a.GetHolds()) == 1 && s.holds[a.GetToken()] == nil:
-		// A hold that nobody here knows of: away with it, and again. But if it is one whose change was quicker, that is still to come.
-		if !slices.ContainsFunc(r.locks, (*lock).changes) {
+	case r.overtaken(a) && s.tryWouldWait(r):
+		done.Err = errOwn()
+	case r.overtaken(a), a.GetReason() == dlmv1.Reason_REASON_ALREADY_HELD && r.call != nil && len(a.GetHolds()) == 1 && s.holds[a.GetToken()] == nil:
+		// A hold that nobody here knows of: away with it, and again. But that of a request which overtook this one stays.
+		if !r.crossed {
 			s.giveAllBack(r.locks, a.GetHolds())
 		}
 		c := r.call
