@@ -10,7 +10,6 @@ import (
 	"net"
 	"os"
 	"path/filepath"
-	"sync"
 	"time"
 
 	"dlm/client"
@@ -54,8 +53,9 @@ type controlSocket struct {
 	gate gate
 }
 
-// listenControl opens a control socket that accepts only this user and root.
-func listenControl(l *client.Lock) (*controlSocket, error) {
+// listenControl opens a control socket that accepts only this user and root. held says how the lock is
+// held.
+func listenControl(l *client.Lock, held entry) (*controlSocket, error) {
 	var random [16]byte
 	if _, err := rand.Read(random[:]); err != nil {
 		return nil, err
@@ -65,7 +65,7 @@ func listenControl(l *client.Lock) (*controlSocket, error) {
 	if err != nil {
 		return nil, fmt.Errorf("cannot create the control socket: %w", err)
 	}
-	d := &controlSocket{l: l, lns: []net.Listener{ln}}
+	d := &controlSocket{l: l, lns: []net.Listener{ln}, gate: gate{lock: l.Name(), outer: held}}
 	d.listenOnPath()
 	for _, ln := range d.lns {
 		go d.serve(ln)
@@ -195,73 +195,14 @@ func (d *controlSocket) enter(gone <-chan struct{}, out *json.Encoder, e entry) 
 		_ = out.Encode(controlResponse{Code: exitNotAcquired, Error: fmt.Sprintf("the enclosing 'dlm lock' holds %q with --shared, so a nested command cannot hold it exclusively", d.l.Name())})
 		return
 	}
-	id, ok := d.gate.enter(e, gone)
-	if !ok {
-		_ = out.Encode(controlResponse{Code: exitNotAcquired, Error: fmt.Sprintf("another command under the same 'dlm lock' is using %q", d.l.Name())})
+	id, err := d.gate.enter(e, gone)
+	if err != nil {
+		_ = out.Encode(controlResponse{Code: codeOf(err), Error: err.Error()})
 		return
 	}
 	defer d.gate.leave(id)
 	if out.Encode(controlResponse{Entry: id}) == nil {
 		<-gone
-	}
-}
-
-// entry describes how a nested `dlm lock` wants to share the enclosing hold.
-type entry struct {
-	Within uint64 // the entry that it runs under, or 0 for the outermost command
-	Shared bool
-	Try    bool
-}
-
-// gate serializes sibling commands that each lock the same enclosing hold. A command nested in
-// another does not wait for it.
-type gate struct {
-	mu     sync.Mutex
-	last   uint64
-	inside map[uint64]entry
-	left   chan struct{} // closed when an entry leaves
-}
-
-func (g *gate) enter(e entry, gone <-chan struct{}) (id uint64, ok bool) {
-	for {
-		id, left := g.try(e)
-		if id != 0 || e.Try {
-			return id, id != 0
-		}
-		select {
-		case <-left:
-		case <-gone:
-			return 0, false
-		}
-	}
-}
-
-func (g *gate) try(e entry) (id uint64, left <-chan struct{}) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	for _, o := range g.inside {
-		if o.Within == e.Within && !(o.Shared && e.Shared) {
-			if g.left == nil {
-				g.left = make(chan struct{})
-			}
-			return 0, g.left
-		}
-	}
-	if g.inside == nil {
-		g.inside = map[uint64]entry{}
-	}
-	g.last++
-	g.inside[g.last] = e
-	return g.last, nil
-}
-
-func (g *gate) leave(id uint64) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	delete(g.inside, id)
-	if g.left != nil {
-		close(g.left)
-		g.left = nil
 	}
 }
 

@@ -163,3 +163,26 @@ func TestChange(t *testing.T) {
 	start(t, addr, "change", "a", "--exclusive", "--permits", "2").end(2, "cannot be combined with --shared or --permits")
 	start(t, addr, "change", "a", "--shared", "--session", "7").end(70, "")
 }
+
+// Nested commands take turns with the one permit of the enclosing command, and a script gets its
+// permits back with a downgrade.
+func TestPermitsCompose(t *testing.T) {
+	t.Parallel()
+	addr, _ := startServer(t)
+	code, out := shell(t, addr, t.TempDir(), `
+		set -e
+		dlm lock pool --permits 2 -- sh -c '
+			for i in 1 2 3; do dlm lock pool -q --permits 2 -- sh -c "mkdir inside || echo both; until test -e go; do sleep 0.02; done; rmdir inside; echo one" & done
+			until test -d inside; do sleep 0.02; done
+			dlm lock pool --permits 2 --try -- echo both || echo "try $?"
+			touch go; wait'
+		eval "$(dlm acquire pool --permits 3 --weight 2 --ttl 1m --export)"
+		eval "$(dlm change --exclusive --export)"
+		eval "$(dlm change --shared --export)"
+		dlm locks pool`)
+	for _, says := range []string{"try 71", "one\none\none\n", "shared 2/3"} {
+		if code != 0 || !strings.Contains(out, says) || strings.Contains(out, "both") {
+			t.Fatalf("exit code %d, want 0 and %q:\n%s", code, says, out)
+		}
+	}
+}

@@ -29,7 +29,8 @@ COMMAND runs in its own process group. dlm forwards signals to that group and gi
 The environment contains DLM_LOCK (the name), DLM_TOKEN (the fencing token), DLM_SESSION and
 DLM_SERVER. Inside COMMAND, 'dlm append', 'dlm rm' and 'dlm renew' use the lock that is already held.
 A nested 'dlm lock NAME' reuses the outer lock.
-If COMMAND starts several nested 'dlm lock NAME' commands at once, they run one at a time.
+If COMMAND starts several nested 'dlm lock NAME' commands at once, they run one at a time; with
+--permits, they share the permits that the outer command took.
 
 If dlm cannot renew the lease, it stops the process group before another client can get the lock. It
 sends SIGTERM when a quarter of the TTL remains (at most 10s), and SIGKILL when a twentieth remains
@@ -180,7 +181,7 @@ func (g *globals) runLock(f *lockFlags, names, argv []string, opts []client.Lock
 		release(l, releaseTimeout)
 		return sig
 	}
-	sockets, err := listenControls(locks)
+	sockets, err := listenControls(locks, f.entry(0))
 	if err != nil {
 		release(l, releaseTimeout)
 		return err
@@ -240,7 +241,7 @@ func (g *globals) enter(ctx context.Context, a above, f *lockFlags, path string,
 		ctx, enough = context.WithTimeoutCause(ctx, f.wait, &exitError{exitNotAcquired, fmt.Errorf("the wait timed out: another command under the same 'dlm lock' is using %q", a.lock)})
 		defer enough()
 	}
-	o, err := control.roundTrip(ctx, controlRequest{Op: "enter", entry: entry{Within: a.entry, Shared: f.shared || f.permits > 0, Try: f.try}})
+	o, err := control.roundTrip(ctx, controlRequest{Op: "enter", entry: f.entry(a.entry)})
 	if err != nil {
 		return err
 	}

@@ -21,9 +21,9 @@ func lostOf(locks []*client.Lock) *client.Lock {
 // controlSockets has one socket for each lock.
 type controlSockets []*controlSocket
 
-func listenControls(locks []*client.Lock) (all controlSockets, err error) {
+func listenControls(locks []*client.Lock, held entry) (all controlSockets, err error) {
 	for _, l := range locks {
-		d, err := listenControl(l)
+		d, err := listenControl(l, held)
 		if err != nil {
 			all.close()
 			return nil, err

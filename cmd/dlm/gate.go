@@ -1,0 +1,141 @@
+package main
+
+import (
+	"fmt"
+	"sync"
+)
+
+// entry describes how a `dlm lock` wants to hold a lock.
+type entry struct {
+	Within          uint64 // the entry that it runs under, or 0 for the outermost command
+	Shared          bool
+	Permits, Weight uint64 // 0 unless it uses the lock as a semaphore
+	Try             bool
+}
+
+func (f *lockFlags) entry(within uint64) entry {
+	e := entry{Within: within, Shared: f.shared || f.permits > 0, Permits: f.permits, Try: f.try}
+	if f.permits > 0 {
+		e.Weight = max(f.weight, 1)
+	}
+	return e
+}
+
+// gate admits nested commands that each lock the same enclosing hold. Siblings exclude each other as
+// they would on the server, and a command nested in another does not wait for it.
+//
+// Commands with --permits divide the weight of the nearest enclosing command with --permits, or all
+// permits under an exclusive hold. They never ask the server for more: outer commands that hold all
+// permits and wait for one more would deadlock.
+type gate struct {
+	lock  string
+	outer entry // the hold on the server
+
+	mu     sync.Mutex
+	last   uint64
+	inside map[uint64]admitted
+	left   chan struct{} // closed when an entry leaves
+}
+
+type admitted struct {
+	entry
+	lender uint64 // the entry whose permits it uses, or 0 for the outer hold
+}
+
+// enter waits until the entry is admitted, unless it is a try or its command is gone.
+func (g *gate) enter(e entry, gone <-chan struct{}) (id uint64, err error) {
+	for {
+		id, left, err := g.try(e)
+		if id != 0 || err != nil {
+			return id, err
+		}
+		if !e.Try {
+			select {
+			case <-left:
+				continue
+			case <-gone:
+			}
+		}
+		return 0, &exitError{exitNotAcquired, fmt.Errorf("another command under the same 'dlm lock' is using %q", g.lock)}
+	}
+}
+
+// try admits the entry, or returns a channel to wait for, or says why it can never be admitted.
+func (g *gate) try(e entry) (id uint64, left <-chan struct{}, err error) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	lender := g.lenderOf(e)
+	free, err := g.budget(lender, e)
+	if err != nil {
+		return 0, nil, err
+	}
+	blocked := false
+	for _, o := range g.inside {
+		blocked = blocked || o.Within == e.Within && !(o.Shared && e.Shared)
+		if o.lender == lender && o.Permits > 0 && e.Permits > 0 {
+			if o.Permits != e.Permits {
+				return 0, nil, g.otherPermits(e, o.Permits)
+			}
+			free -= min(free, o.Weight)
+		}
+	}
+	if blocked || e.Weight > free {
+		if g.left == nil {
+			g.left = make(chan struct{})
+		}
+		return 0, g.left, nil
+	}
+	if g.inside == nil {
+		g.inside = map[uint64]admitted{}
+	}
+	g.last++
+	g.inside[g.last] = admitted{e, lender}
+	return g.last, nil, nil
+}
+
+// lenderOf returns the nearest enclosing entry that has permits, or 0.
+func (g *gate) lenderOf(e entry) uint64 {
+	parent := g.inside[e.Within]
+	if parent.Permits > 0 {
+		return e.Within
+	}
+	return parent.lender
+}
+
+// budget returns how many permits the lender has for all commands under it.
+func (g *gate) budget(lender uint64, e entry) (uint64, error) {
+	from, ok := g.inside[lender]
+	if !ok {
+		from.entry = g.outer
+	}
+	switch {
+	case e.Permits == 0:
+		return 0, nil
+	case e.Weight > e.Permits:
+		return 0, &exitError{exitUsage, fmt.Errorf("lock %q: --weight %d exceeds --permits %d", g.lock, e.Weight, e.Permits)}
+	case !from.Shared:
+		return e.Permits, nil
+	case from.Permits == 0:
+		return 0, &exitError{exitUsage, fmt.Errorf("the enclosing 'dlm lock' holds %q with --shared, so a nested command cannot use --permits", g.lock)}
+	case from.Permits != e.Permits:
+		return 0, g.otherPermits(e, from.Permits)
+	case e.Weight > from.Weight:
+		return 0, &exitError{exitNotAcquired, fmt.Errorf("this command needs %d permits of %q, but the enclosing 'dlm lock' has only %d\n"+
+			"Nested commands share the permits of the enclosing one, so give that one --weight %d or more", e.Weight, g.lock, from.Weight, e.Weight)}
+	}
+	return from.Weight, nil
+}
+
+func (g *gate) otherPermits(e entry, theirs uint64) error {
+	return &exitError{exitUsage, fmt.Errorf("lock %q: this command has --permits %d, but an enclosing or concurrent 'dlm lock' has --permits %d", g.lock, e.Permits, theirs)}
+}
+
+func (g *gate) leave(id uint64) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	delete(g.inside, id)
+	if g.left != nil {
+		close(g.left)
+		g.left = nil
+	}
+}

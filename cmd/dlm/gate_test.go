@@ -1,0 +1,42 @@
+package main
+
+import "testing"
+
+func TestGateCountsPermits(t *testing.T) {
+	counted := func(within, permits, weight uint64) entry {
+		return entry{Within: within, Shared: true, Permits: permits, Weight: weight}
+	}
+	const busy = exitNotAcquired
+	for _, c := range []struct {
+		name    string
+		outer   entry
+		entries []entry // admitted ones get the IDs 1, 2, ...
+		last    int     // exit code of the last entry; all others are admitted
+	}{
+		{"siblings share the outer weight", counted(0, 4, 2), []entry{counted(0, 4, 1), counted(0, 4, 1), counted(0, 4, 1)}, busy},
+		{"more than the outer weight", counted(0, 2, 1), []entry{counted(0, 2, 2)}, busy},
+		{"a child does not wait for its parent", counted(0, 2, 1), []entry{counted(0, 2, 1), counted(1, 2, 1), counted(2, 2, 1)}, 0},
+		{"children share their parent's weight", counted(0, 4, 4), []entry{counted(0, 4, 1), counted(1, 4, 1), counted(1, 4, 1)}, busy},
+		{"--shared in between adds no permits", counted(0, 2, 1), []entry{{Shared: true}, {Shared: true}, counted(1, 2, 1), counted(2, 2, 1)}, busy},
+		{"an exclusive hold has all permits", entry{}, []entry{counted(0, 3, 2), counted(0, 3, 1), counted(0, 3, 1)}, busy},
+		{"siblings disagree", entry{}, []entry{counted(0, 3, 1), counted(0, 4, 1)}, exitUsage},
+		{"another size", counted(0, 2, 1), []entry{counted(0, 3, 1)}, exitUsage},
+		{"a weight above the size", entry{}, []entry{counted(0, 2, 3)}, exitUsage},
+		{"under a hold without permits", entry{Shared: true}, []entry{counted(0, 2, 1)}, exitUsage},
+	} {
+		g := &gate{outer: c.outer}
+		for i, e := range c.entries {
+			e.Try = true
+			got, want := 0, 0
+			if _, err := g.enter(e, nil); err != nil {
+				got = codeOf(err)
+			}
+			if i == len(c.entries)-1 {
+				want = c.last
+			}
+			if got != want {
+				t.Errorf("%s: entry %d has exit code %d, want %d", c.name, i+1, got, want)
+			}
+		}
+	}
+}
