@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"iter"
 	"sync/atomic"
 	"time"
 
@@ -142,52 +141,4 @@ func (lk *Lock) HandOver(ctx context.Context, to uint64) (token uint64, err erro
 		return 0, fmt.Errorf("client: %s: %w", what(), before)
 	}
 	return granted.Load(), err
-}
-
-// A Leader describes the current holder of an election lock.
-type Leader struct {
-	// Token is the leader's fencing token, or 0 if there is no leader.
-	Token uint64
-	// Value is the value that the leader set with the Value option or with SetValue.
-	Value []byte
-	// Session and Label identify the leader's session.
-	Session uint64
-	Label   string
-}
-
-// Observe yields the current leader of the election on name, and yields again whenever the leader
-// or its value changes. It yields a zero [Leader] while there is none. Observe does not poll. A
-// slow consumer may skip intermediate leaders but always receives the latest one.
-//
-// The sequence ends with an error: that of ctx, or [ErrUnsupported] if the server is too old.
-func (c *Client) Observe(ctx context.Context, name string) iter.Seq2[Leader, error] {
-	return func(yield func(Leader, error) bool) {
-		last, first := Leader{}, true
-		watch := &dlmv1.WatchLocks{Lock: name, Holders: true}
-		for {
-			a, err := c.watch(ctx, fmt.Sprintf("observe %q", name), watch)
-			if err != nil {
-				yield(Leader{}, err)
-				return
-			}
-			for _, l := range a.GetLocks() {
-				if now := leaderOf(l); first || now.Token != last.Token || string(now.Value) != string(last.Value) {
-					last, first = now, false
-					if !yield(now, nil) {
-						return
-					}
-				}
-			}
-		}
-	}
-}
-
-// leaderOf is the first of its holders whose token is valid.
-func leaderOf(l *dlmv1.LockInfo) Leader {
-	for _, h := range l.GetHolders() {
-		if !h.GetRevoked() {
-			return Leader{Token: h.GetToken(), Value: h.GetValue(), Session: h.GetSession(), Label: h.GetLabel()}
-		}
-	}
-	return Leader{}
 }

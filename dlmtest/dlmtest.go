@@ -25,6 +25,7 @@ import (
 
 	"dlm/client"
 	"dlm/grpcserver"
+	"dlm/internal/testhook"
 )
 
 // A Server is a lock server that runs until its test ends. Its methods fail the test on error, so
@@ -40,6 +41,7 @@ type Server struct {
 	mu       sync.Mutex
 	links    map[*client.Client]*link
 	outside  *link // of those who have come by Addr
+	allCut   bool  // new clients start partitioned
 	addr     string
 	operator *client.Client
 }
@@ -100,6 +102,11 @@ func (s *Server) stop() {
 func (s *Server) Client(opts ...client.Option) *client.Client {
 	s.t.Helper()
 	way := &link{net: &s.net}
+	s.mu.Lock()
+	if s.allCut {
+		way.cut()
+	}
+	s.mu.Unlock()
 	c := s.dial(way, opts...)
 	s.mu.Lock()
 	s.links[c] = way
@@ -122,19 +129,33 @@ func (s *Server) dial(way *link, opts ...client.Option) *client.Client {
 	return c
 }
 
-// Cut partitions the given clients from the server, or all clients if none are given. Traffic stops
-// in both directions without any error, as if a cable had been pulled.
+// Cut partitions the given clients from the server. If none are given, it partitions all clients,
+// including those created before the next Mend of all. Traffic stops in both directions without any
+// error, as if a cable had been pulled.
 func (s *Server) Cut(clients ...*client.Client) {
+	if len(clients) == 0 {
+		s.setAllCut(true)
+	}
 	for _, l := range s.of(clients) {
 		l.cut()
 	}
 }
 
-// Mend heals a partition made by [Server.Cut]. Data that was in flight is then delivered.
+// Mend heals a partition made by [Server.Cut], for all clients if none are given. Data that was in
+// flight is then delivered.
 func (s *Server) Mend(clients ...*client.Client) {
+	if len(clients) == 0 {
+		s.setAllCut(false)
+	}
 	for _, l := range s.of(clients) {
 		l.mend()
 	}
+}
+
+func (s *Server) setAllCut(cut bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.allCut = cut
 }
 
 func (s *Server) of(clients []*client.Client) (ways []*link) {
@@ -158,13 +179,19 @@ func (s *Server) of(clients []*client.Client) (ways []*link) {
 
 // Expire makes a session expire. It partitions the session's client until both sides have noticed
 // the expiry, so the client's other sessions may expire too. This takes the session's TTL, in
-// virtual time under synctest and in real time otherwise.
+// virtual time under synctest and in real time otherwise. A client that was already partitioned stays
+// so.
+//
+// After [Server.Crash], only the client can notice. As in production, the restarted server then keeps
+// the session's locks for up to one more TTL.
 func (s *Server) Expire(session *client.Session) {
 	s.t.Helper()
-	s.Cut(session.Client())
-	defer s.Mend(session.Client())
+	if way := s.of([]*client.Client{session.Client()})[0]; !way.isCut() {
+		way.cut()
+		defer way.mend()
+	}
 	<-session.Context().Done()
-	for s.lives(session.ID()) {
+	for s.running != nil && s.lives(session.ID()) {
 		time.Sleep(max(session.TTL()/100, time.Millisecond)) // clocks may differ by so much
 	}
 }
@@ -182,12 +209,38 @@ func (s *Server) lives(session uint64) bool {
 	return false
 }
 
-// Revoke revokes a lock from all of its holders, like `dlm revoke`.
+// Revoke revokes a lock from all of its holders, like `dlm revoke`. When it returns, the holders that
+// use a client from [Server.Client] know, unless they are partitioned: [client.Lock.Held] is false and
+// the lock's context is done. The server must be running.
 func (s *Server) Revoke(lock, why string) {
 	s.t.Helper()
-	if _, err := s.operator.Revoke(s.t.Context(), lock, client.RevokeWhy(why), client.RevokeBy("dlmtest")); err != nil {
+	if s.running == nil {
+		s.t.Fatalf("dlmtest: cannot revoke %q while the server is down; call Restart first", lock)
+	}
+	losses, err := s.operator.Revoke(s.t.Context(), lock, client.RevokeWhy(why), client.RevokeBy("dlmtest"))
+	if err != nil {
 		s.t.Fatalf("dlmtest: revoking %q: %v", lock, err)
 	}
+	for _, c := range s.reachable() {
+		holds := testhook.Holds(c, lock)
+		for _, loss := range losses {
+			for _, ctx := range holds[loss.GetToken()] {
+				<-ctx.Done()
+			}
+		}
+	}
+}
+
+// reachable returns the clients that are not partitioned.
+func (s *Server) reachable() (clients []*client.Client) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for c, way := range s.links {
+		if !way.isCut() {
+			clients = append(clients, c)
+		}
+	}
+	return clients
 }
 
 // Crash stops the server abruptly, like `kill -9`. Clients cannot connect until [Server.Restart].

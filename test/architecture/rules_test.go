@@ -28,6 +28,7 @@ const (
 	steady   = "dlm/internal/steady"
 	certs    = "dlm/internal/certs"
 	reach    = "dlm/internal/reach"
+	testhook = "dlm/internal/testhook"
 )
 
 // rules is the table of the layers, from the bottom up.
@@ -149,12 +150,12 @@ var rules = []rule{
 	},
 	{
 		pkg: "dlm/client/...", why: "applications import the client: it must not bring the server along",
-		ours:   []string{api, stubs, "dlm/wire", "dlm/client/", certs, reach, slewed, steady},
+		ours:   []string{api, stubs, "dlm/wire", "dlm/client/", certs, reach, slewed, steady, testhook},
 		theirs: []string{protobuf, grpc, grpc + "/", "golang.org/x/sync/errgroup", "golang.org/x/sys/unix"},
 	},
 	{
 		pkg: "dlm/dlmtest", why: "tests of applications run the real server and the real client, as they are",
-		ours: []string{"dlm/client", "dlm/grpcserver"}, theirs: []string{grpc, grpc + "/"},
+		ours: []string{"dlm/client", "dlm/grpcserver", testhook}, theirs: []string{grpc, grpc + "/"},
 	},
 	{
 		pkg: "dlm/test/wholecluster", why: "it runs real servers and clients through their public API, on the simulator's disk; core and backup are for restoring onto that disk",
@@ -173,6 +174,7 @@ var rules = []rule{
 	{
 		pkg: "dlm/internal/slew", why: "what slewed timers mean for a deadline is arithmetic, for the shells and the simulator alike", pure: true,
 	},
+	{pkg: testhook, why: "both the client and dlmtest import it"},
 	{pkg: reach, why: "it connects to an address, and does not know what listens there"},
 	{
 		pkg: "dlm/internal/steady", why: "a clock knows nobody who reads it",
