@@ -1,9 +1,12 @@
 package client_test
 
 import (
+	"context"
 	"errors"
 	"net"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -53,4 +56,56 @@ func TestSecondClusterAppears(t *testing.T) {
 	if err := l.Err(); !errors.Is(err, client.ErrLost) || !errors.Is(err, client.ErrCluster) || !strings.Contains(err.Error(), address) {
 		t.Errorf("lost for %v, want the two clusters", err)
 	}
+}
+
+// The new cluster's log has passed the observer's position, and the lock has not changed in it.
+func TestObserverStartsOverInAnotherCluster(t *testing.T) {
+	for _, waiting := range []bool{true, false} { // whether a read is pending when the cluster changes
+		old, next := listen(t, "tcp", "127.0.0.1:0"), listen(t, "tcp", "127.0.0.1:0")
+		stop := serveOn(t, old, grpcserver.Options{})
+		serveOn(t, next, grpcserver.Options{})
+		for range 10 {
+			lockOnce(t, dial(t, next.Addr().String()))
+		}
+		s, err := dial(t, old.Addr().String()).OpenSession(minute(t))
+		if err == nil {
+			_, err = s.Lock(minute(t), "primary")
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		route := &switchedNetwork{}
+		route.address.Store(old.Addr().String())
+		c := dial(t, "127.0.0.1:1", client.WithNetwork(route))
+		restore := func() {
+			route.address.Store(next.Addr().String())
+			stop()
+		}
+		var restoring sync.WaitGroup
+		for leader, err := range c.Observe(minute(t), "primary") {
+			if err != nil {
+				t.Fatalf("waiting %t: %v", waiting, err)
+			}
+			if leader.Token == 0 {
+				break
+			}
+			if waiting {
+				restoring.Go(restore)
+				continue
+			}
+			restore()
+			lockOnce(t, c)
+		}
+		restoring.Wait()
+	}
+}
+
+// switchedNetwork connects every address to the one that is stored.
+type switchedNetwork struct {
+	net.Resolver
+	address atomic.Value
+}
+
+func (n *switchedNetwork) DialContext(ctx context.Context, network, _ string) (net.Conn, error) {
+	return new(net.Dialer).DialContext(ctx, network, n.address.Load().(string))
 }

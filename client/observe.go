@@ -33,7 +33,7 @@ type Leader struct {
 func (c *Client) Observe(ctx context.Context, name string) iter.Seq2[Leader, error] {
 	return func(yield func(Leader, error) bool) {
 		last, first := Leader{}, true
-		watch := &dlmv1.WatchLocks{Lock: name, Holders: true}
+		watch := &watcher{WatchLocks: &dlmv1.WatchLocks{Lock: name, Holders: true}}
 		for {
 			a, err := c.watch(ctx, fmt.Sprintf("observe %q", name), watch)
 			if err != nil {
@@ -92,7 +92,7 @@ func (c *Client) confirmContact(ctx context.Context, name string, limit time.Dur
 		sent := time.Now()
 		read, cancel := context.WithDeadline(ctx, confirmed.Add(limit))
 		// A watch without a position is answered at once, and needs the same permission as Observe.
-		_, err := c.watch(read, fmt.Sprintf("observe %q", name), &dlmv1.WatchLocks{Lock: name, Holders: true})
+		_, err := c.watch(read, fmt.Sprintf("observe %q", name), &watcher{WatchLocks: &dlmv1.WatchLocks{Lock: name, Holders: true}})
 		cancel()
 		switch {
 		case errors.Is(err, context.DeadlineExceeded), errors.Is(err, ErrDeadline):

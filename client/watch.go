@@ -23,13 +23,13 @@ type News struct {
 // Watch yields changes to the locks whose names start with prefix, beginning after the log index
 // after. A lock changes when a hold starts, ends, is revoked or gets a new value, when a waiter
 // joins or leaves its queue, and when its lock-delay ends. If after is 0 or older than the server's
-// history, Watch first yields a complete listing.
+// history, Watch first yields a complete listing. It does so again if the client meets a new cluster.
 //
 // Watch does not poll or buffer. A slow consumer may skip intermediate states but always receives
 // the latest state of every changed lock. The sequence ends with an error.
 func (c *Client) Watch(ctx context.Context, prefix string, after uint64) iter.Seq2[News, error] {
 	return func(yield func(News, error) bool) {
-		watch := &dlmv1.WatchLocks{Prefix: prefix, After: after}
+		watch := &watcher{WatchLocks: &dlmv1.WatchLocks{Prefix: prefix, After: after}}
 		for {
 			a, err := c.watch(ctx, "watch locks", watch)
 			news := News{All: a.GetAnew(), Position: a.GetResume()}
@@ -58,13 +58,21 @@ func (c *Client) Watch(ctx context.Context, prefix string, after uint64) iter.Se
 	}
 }
 
-// watch waits for the next answer to a watch, and has it go on from there.
-func (c *Client) watch(ctx context.Context, what string, w *dlmv1.WatchLocks) (*dlmv1.ReadAnswer, error) {
-	r := &dlmv1.Read{Op: &dlmv1.Read_WatchLocks{WatchLocks: &dlmv1.WatchLocks{
-		Lock: w.GetLock(), Prefix: w.GetPrefix(), Holders: w.GetHolders(), After: w.GetAfter(),
-	}}}
+// watcher is a watch in progress.
+type watcher struct {
+	*dlmv1.WatchLocks
+	clusterChanges int // when its last read began; only the event loop uses it
+}
+
+// watch waits for the next answer to a watch, and has it go on from there. In another cluster it
+// starts over.
+func (c *Client) watch(ctx context.Context, what string, w *watcher) (*dlmv1.ReadAnswer, error) {
+	op := &dlmv1.WatchLocks{Lock: w.GetLock(), Prefix: w.GetPrefix(), Holders: w.GetHolders(), After: w.GetAfter()}
 	d, err := c.do(ctx, &request{what: said(what), waits: true, start: func(l *loop, now, deadline time.Duration) engine.Call {
-		return l.engine.Query(now, deadline, r)
+		if changes := l.engine.ClusterChanges(); changes != w.clusterChanges {
+			op.After, w.clusterChanges = 0, changes
+		}
+		return l.engine.Query(now, deadline, &dlmv1.Read{Op: &dlmv1.Read_WatchLocks{WatchLocks: op}})
 	}})
 	if err == nil {
 		w.After = d.Read.GetResume()

@@ -30,6 +30,8 @@ type Engine struct {
 	link      link
 	pulse     pulse
 
+	clusterChanges int
+
 	cluster  []byte // of the last hello; nil before the first
 	window   int    // of the last hello
 	driftPPM uint64

@@ -278,7 +278,20 @@ func (e *Engine) changeCluster(h *dlmv1.Hello) {
 	}
 	e.loseAll(lossError(ErrCluster, fmt.Sprintf("the new cluster ID is %x", e.cluster)))
 	e.mark, e.seen, e.position, e.missedAt = mark{}, 0, 0, 0
+	e.clusterChanges++
+	for _, id := range sortedKeys(e.reads) {
+		r := e.reads[id]
+		if w := r.read.GetWatchLocks(); w != nil { // its position is one of the old cluster's log
+			r.read = &dlmv1.Read{Id: id, Op: &dlmv1.Read_WatchLocks{WatchLocks: &dlmv1.WatchLocks{
+				Lock: w.GetLock(), Prefix: w.GetPrefix(), Holders: w.GetHolders(),
+			}}}
+		}
+	}
 }
+
+// ClusterChanges counts how often another cluster has taken the place of the previous one, as after
+// a restore. A log position from before a change means nothing after it.
+func (e *Engine) ClusterChanges() int { return e.clusterChanges }
 
 // loseAll ends all sessions, and takeovers of others.
 func (e *Engine) loseAll(why error) {
