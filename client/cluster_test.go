@@ -64,8 +64,15 @@ func TestObserverStartsOverInAnotherCluster(t *testing.T) {
 		old, next := listen(t, "tcp", "127.0.0.1:0"), listen(t, "tcp", "127.0.0.1:0")
 		stop := serveOn(t, old, grpcserver.Options{})
 		serveOn(t, next, grpcserver.Options{})
+		other := dial(t, next.Addr().String())
+		for _, err := range other.Watch(minute(t), "", 0) { // a server keeps history only once it is watched
+			if err != nil {
+				t.Fatal(err)
+			}
+			break
+		}
 		for range 10 {
-			lockOnce(t, dial(t, next.Addr().String()))
+			lockOnce(t, other)
 		}
 		s, err := dial(t, old.Addr().String()).OpenSession(minute(t))
 		if err == nil {
