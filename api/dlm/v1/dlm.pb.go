@@ -923,10 +923,13 @@ type Acquire struct {
 	// hold's limit and its remaining time. It also inherits the lock-delay and the value, unless this
 	// request sets them. The answer lists the new hold in `holds`.
 	//
-	// A downgrade to MODE_SHARED is granted immediately. An upgrade to MODE_EXCLUSIVE goes to the
-	// front of the queue and waits for the other shared holders to release. Two pending upgrades
-	// would deadlock, so the second fails with REASON_OTHER_UPGRADE. If the old hold ends first, the
-	// acquire fails with the reason why it ended.
+	// A downgrade to MODE_SHARED is granted immediately. Unless it names permits, it restores the
+	// permits and the weight that the hold had before an upgrade (since Batch.version 3).
+	//
+	// An upgrade to MODE_EXCLUSIVE goes to the front of the queue and waits for the other shared
+	// holders to release. Two pending upgrades would deadlock, so the second fails with
+	// REASON_OTHER_UPGRADE. If the old hold ends first, the acquire fails with the reason why it
+	// ended.
 	Replaces      uint64 `protobuf:"varint,12,opt,name=replaces,proto3" json:"replaces,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
