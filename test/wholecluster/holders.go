@@ -29,8 +29,8 @@ func (w *world) startHolders(s step) {
 		w.holders = append(w.holders, w.socketsOn(remote))
 	}
 	// A client asks each member on its list for the cluster ID. A follower may forward it, and it may
-	// then move to the address that the leader advertises.
-	w.boundConnections("the start", float64(len(w.fleet))+2, func() {
+	// then move to the address that the leader advertises. A few distant clients try once more.
+	w.boundConnections("the start", float64(len(w.fleet))+2.5, func() {
 		var holding atomic.Int64
 		for i, own := range w.holders {
 			servers := list.addresses
