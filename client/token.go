@@ -20,7 +20,7 @@ import (
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/status"
 
-	"dlm/internal/certs"
+	"dlm/internal/textfile"
 	"dlm/wire"
 )
 
@@ -98,7 +98,7 @@ func (f *tokenFile) read() (string, error) {
 		return f.token, nil
 	}
 	f.looked = time.Now()
-	b, err := certs.ReadText(f.name)
+	b, err := textfile.Read(f.name)
 	token := strings.TrimSpace(string(b))
 	if err == nil {
 		if err = checkToken(token); err != nil {

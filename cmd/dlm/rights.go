@@ -14,7 +14,7 @@ import (
 
 	"dlm/client"
 	"dlm/cmd/internal/human"
-	"dlm/internal/certs"
+	"dlm/internal/textfile"
 )
 
 // What there is a right to.
@@ -128,10 +128,10 @@ loses a permission keeps the locks that it holds and can release them.`,
 
 func readRights(in io.Reader, name string) (string, error) {
 	if name != "-" {
-		b, err := certs.ReadText(name)
+		b, err := textfile.Read(name)
 		return string(b), err
 	}
-	b, err := io.ReadAll(in)
+	b, err := textfile.ReadFrom(in, "standard input")
 	return string(b), err
 }
 

@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"dlm/grpcserver"
-	"dlm/internal/certs"
+	"dlm/internal/textfile"
 )
 
 // shortSecret could be guessed.
@@ -36,7 +36,7 @@ func (s settings) group(o *grpcserver.Options) error {
 	if s.peerSecret == "" {
 		return nil
 	}
-	secret, err := certs.ReadText(s.peerSecret)
+	secret, err := textfile.Read(s.peerSecret)
 	if err != nil {
 		return fmt.Errorf("%w: --peer-secret: %w", errUsage, err)
 	}

@@ -18,6 +18,8 @@ import (
 	"os"
 	"sync"
 	"time"
+
+	"dlm/internal/textfile"
 )
 
 // Files are names of files in PEM. Which of them are needed depends on who asks.
@@ -120,36 +122,34 @@ func (f Files) read() (*Set, error) {
 	if f.Cert == "" || f.Key == "" {
 		return nil, errors.New("specify both the certificate and its private key")
 	}
-	chain, err := readPEM(f.Cert)
+	own, err := readPair(f.Cert, f.Key)
 	if err != nil {
 		return nil, err
-	}
-	key, err := readPEM(f.Key)
-	if err != nil {
-		return nil, err
-	}
-	if bytes.Contains(key, []byte("ENCRYPTED")) {
-		return nil, fmt.Errorf("%s: the key is password-protected; decrypt it with 'openssl pkey -in %s -out FILE'", f.Key, f.Key)
-	}
-	own, err := tls.X509KeyPair(chain, key)
-	if err != nil {
-		return nil, fmt.Errorf("%s with %s: %w", f.Cert, f.Key, err)
 	}
 	s.Own = &own
 	return s, nil
 }
 
-// ReadText reads a file as people save it: without the mark that some editors begin it with.
-func ReadText(name string) ([]byte, error) {
-	b, err := os.ReadFile(name)
-	if bytes.HasPrefix(b, []byte("\xff\xfe")) || bytes.HasPrefix(b, []byte("\xfe\xff")) {
-		return nil, fmt.Errorf("%s is encoded in UTF-16; save it as UTF-8", name)
+func readPair(certFile, keyFile string) (pair tls.Certificate, err error) {
+	chain, err := readPEM(certFile)
+	if err != nil {
+		return pair, err
 	}
-	return bytes.TrimPrefix(b, []byte("\xef\xbb\xbf")), err
+	key, err := readPEM(keyFile)
+	if err != nil {
+		return pair, err
+	}
+	if bytes.Contains(key, []byte("ENCRYPTED")) {
+		return pair, fmt.Errorf("%s: the key is password-protected; decrypt it with 'openssl pkey -in %s -out FILE'", keyFile, keyFile)
+	}
+	if pair, err = tls.X509KeyPair(chain, key); err != nil {
+		return pair, fmt.Errorf("%s with %s: %w", certFile, keyFile, err)
+	}
+	return pair, nil
 }
 
 func readPEM(name string) ([]byte, error) {
-	b, err := ReadText(name)
+	b, err := textfile.Read(name)
 	if err == nil && len(b) > 0 && b[0] == 0x30 && !bytes.Contains(b, []byte("-----BEGIN")) {
 		err = fmt.Errorf("%s is in DER format, not PEM; convert a certificate with 'openssl x509 -inform der -in %s -out FILE'", name, name)
 	}

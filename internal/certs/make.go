@@ -127,7 +127,7 @@ func Issue(dir string, r Request) (Paths, *x509.Certificate, error) {
 
 func loadCA(dir string) (tls.Certificate, error) {
 	p := pathsOf(dir, caName)
-	ca, err := tls.LoadX509KeyPair(p.Cert, p.Key)
+	ca, err := readPair(p.Cert, p.Key)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		return ca, fmt.Errorf("no CA in %s; create one with 'dlm certs ca': %w", dir, err)

@@ -28,6 +28,7 @@ const (
 	steady   = "dlm/internal/steady"
 	certs    = "dlm/internal/certs"
 	reach    = "dlm/internal/reach"
+	textfile = "dlm/internal/textfile"
 	testhook = "dlm/internal/testhook"
 )
 
@@ -141,7 +142,7 @@ var rules = []rule{
 	},
 	{
 		pkg: "dlm/grpcserver/...", why: "the server's shell runs a replica on a disk behind gRPC; it must not reach past the replica into raft, nor know clients or the simulator",
-		ours:   []string{api, stubs, "dlm/wire", "dlm/replica", "dlm/replica/admission", "dlm/replica/backup", "dlm/replica/relay", "dlm/core", "dlm/wal", "dlm/wal/vfs", "dlm/wal/osfs", "dlm/grpcserver/", certs, slewed, steady},
+		ours:   []string{api, stubs, "dlm/wire", "dlm/replica", "dlm/replica/admission", "dlm/replica/backup", "dlm/replica/relay", "dlm/core", "dlm/wal", "dlm/wal/vfs", "dlm/wal/osfs", "dlm/grpcserver/", certs, slewed, steady, textfile},
 		theirs: []string{protobuf, raft + "/raftpb", grpc, grpc + "/", "google.golang.org/genproto/googleapis/rpc/", "golang.org/x/sync/errgroup", "golang.org/x/sys/unix", "github.com/prometheus/client_golang/"},
 	},
 	{
@@ -150,7 +151,7 @@ var rules = []rule{
 	},
 	{
 		pkg: "dlm/client/...", why: "applications import the client: it must not bring the server along",
-		ours:   []string{api, stubs, "dlm/wire", "dlm/client/", certs, reach, slewed, steady, testhook},
+		ours:   []string{api, stubs, "dlm/wire", "dlm/client/", certs, reach, slewed, steady, testhook, textfile},
 		theirs: []string{protobuf, grpc, grpc + "/", "golang.org/x/sync/errgroup", "golang.org/x/sys/unix"},
 	},
 	{
@@ -169,8 +170,9 @@ var rules = []rule{
 		pkg: "dlm/internal/testkit/seeded", why: "a seed for rapid, and nothing else", theirs: []string{"pgregory.net/rapid"},
 	},
 	{
-		pkg: certs, why: "certificates are made and judged without knowing for whom",
+		pkg: certs, why: "certificates are made and judged without knowing for whom", ours: []string{textfile},
 	},
+	{pkg: textfile, why: "it reads a file, and does not know what the text means"},
 	{
 		pkg: "dlm/internal/slew", why: "what slewed timers mean for a deadline is arithmetic, for the shells and the simulator alike", pure: true,
 	},
@@ -222,7 +224,7 @@ var rules = []rule{
 	},
 	{
 		pkg: "dlm/cmd/...", why: "commands are thin: they start the server's shell, use the client, or run the simulator, and reach below these for nothing",
-		ours:   []string{api, "dlm/grpcserver", "dlm/grpcserver/", "dlm/client", "dlm/sim", "dlm/sim/", "dlm/internal/bench", "dlm/cmd/", certs, reach, slewed, steady},
+		ours:   []string{api, "dlm/grpcserver", "dlm/grpcserver/", "dlm/client", "dlm/sim", "dlm/sim/", "dlm/internal/bench", "dlm/cmd/", certs, reach, slewed, steady, textfile},
 		theirs: []string{"github.com/spf13/cobra", "github.com/spf13/cobra/doc", "github.com/spf13/pflag", "golang.org/x/sys/unix", "golang.org/x/sync/errgroup", grpc, grpc + "/", protobuf},
 	},
 	{
