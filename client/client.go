@@ -85,19 +85,25 @@ func Dial(addr string, opts ...Option) (*Client, error) {
 		}
 		o.rng = rand.NewChaCha8(seed)
 	}
-	net := o.transport
-	if net == nil {
+	c := &Client{log: &journal{log: o.log}, now: o.now, told: o.told, net: o.transport, wake: make(chan struct{}, 1), ended: make(chan struct{})}
+	var pollToken func()
+	if o.encryption.token != nil {
+		o.encryption.token, pollToken = c.followToken(o.encryption.token, o.tokenEvery)
+	}
+	if c.net == nil {
 		n, err := newNetwork(o.addrs, o.grpc, o.encryption, o.network)
 		if err != nil {
 			return nil, err
 		}
 		// A route that the application has chosen may not apply to the members' own addresses.
-		net, o.engine.ListedOnly = n, slices.ContainsFunc(o.addrs, n.needsGRPC)
+		c.net, o.engine.ListedOnly = n, slices.ContainsFunc(o.addrs, n.needsGRPC)
 	}
 	o.engine.Servers, o.engine.Names = len(o.addrs), o.addrs
-	c := &Client{log: &journal{log: o.log}, now: o.now, told: o.told, net: net, wake: make(chan struct{}, 1), ended: make(chan struct{})}
 	c.loop = newLoop(c, engine.New(o.engine, o.rng), len(o.addrs))
 	go c.loop.run()
+	if pollToken != nil {
+		c.conns.Go(pollToken)
+	}
 	return c, nil
 }
 

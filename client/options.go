@@ -18,6 +18,8 @@ import (
 type Option func(*options)
 
 type options struct {
+	tokenEvery time.Duration // how often the access token is checked for a change
+
 	addrs     []string
 	log       *slog.Logger
 	now       func() time.Duration

@@ -14,6 +14,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -31,7 +32,8 @@ type secret func(ctx context.Context) (string, error)
 // certificate. Create a token with 'dlm rights token'. The client sends it only to the local
 // machine or over TLS; use [WithTLS], which then needs no client certificate.
 //
-// The client reloads the file when it changes, so tokens can be rotated without losing sessions.
+// The client reads the file every second. When the token changes, it moves its sessions to a new
+// connection, so a token can be replaced by another of the same name without losing a lock.
 func WithTokenFile(file string) Option {
 	return func(o *options) {
 		f := &tokenFile{name: file}
@@ -40,13 +42,15 @@ func WithTokenFile(file string) Option {
 			return
 		}
 		o.encryption.token = func(context.Context) (string, error) { return f.read() }
+		o.tokenEvery = lookEvery
 	}
 }
 
 // WithToken is like [WithTokenFile] but gets the token from a function. The client calls it for
-// each new connection and each gRPC call.
+// each new connection and each gRPC call, and every ten seconds to notice a new token.
 func WithToken(token func() (string, error)) Option {
 	return func(o *options) {
+		o.tokenEvery = askEvery
 		o.encryption.token = func(ctx context.Context) (string, error) {
 			var t string
 			var err error
@@ -79,8 +83,50 @@ func checkToken(token string) error {
 	return nil
 }
 
-// lookEvery bounds how often a file is looked at.
-const lookEvery = time.Second
+const (
+	lookEvery = time.Second      // bounds how often a file is read
+	askEvery  = 10 * time.Second // between calls of a function, which may be expensive
+)
+
+// onChange returns a secret that calls changed whenever s returns another token than before.
+func (s secret) onChange(changed func()) secret {
+	var last atomic.Pointer[string]
+	return func(ctx context.Context) (string, error) {
+		token, err := s(ctx)
+		if err == nil {
+			if before := last.Swap(&token); before != nil && *before != token {
+				changed()
+			}
+		}
+		return token, err
+	}
+}
+
+// followToken makes the client reconnect when its token changes. It returns the secret for new
+// connections, and a function that polls it until the client has ended.
+func (c *Client) followToken(s secret, every time.Duration) (followed secret, poll func()) {
+	followed = s.onChange(func() {
+		c.post(taskFunc(func(l *loop, now time.Duration) {
+			c.log.Info("dlm: the access token has changed")
+			l.engine.CredentialsChanged(now)
+		}))
+	})
+	return followed, func() {
+		ctx, cancel := context.WithCancel(context.Background())
+		go func() {
+			<-c.ended
+			cancel()
+		}()
+		for {
+			select {
+			case <-time.After(every):
+				_, _ = followed(ctx) // the next connection reports an error
+			case <-ctx.Done():
+				return
+			}
+		}
+	}
+}
 
 // tokenFile has the token that a file holds now, and if it cannot be read, the one that it held before.
 type tokenFile struct {

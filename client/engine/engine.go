@@ -28,6 +28,7 @@ type Engine struct {
 	search    search
 	lastConn  uint64
 	link      link
+	relink    relink
 	pulse     pulse
 
 	clusterChanges int

@@ -83,6 +83,8 @@ func (e *Engine) connect(now time.Duration, a *attempt) {
 	e.timers.disarm(&e.search.unity)
 	h := a.hello
 	e.link = link{to: a.to, conn: a.conn, since: now, member: h.GetMemberId()}
+	e.timers.disarm(&e.relink.timer)
+	e.relink.due = e.linkOutdated()
 	e.congestion.connected(now)
 	e.window = defaultWindow
 	if h.GetWindow() > 0 {
@@ -139,7 +141,7 @@ func (e *Engine) disconnect(now time.Duration, closeIt bool, why error) {
 			gap = e.jittered(e.gap())
 		}
 	}
-	if !errors.Is(why, ErrDetour) { // a server may have been replaced
+	if !errors.Is(why, ErrDetour) && !errors.Is(why, ErrCredentials) { // a server may have been replaced
 		for _, p := range e.endpoints {
 			p.shown = nil
 		}
@@ -208,6 +210,8 @@ func (e *Engine) replaces(now time.Duration, a *attempt) error {
 		return fmt.Errorf("%w: %s stopped responding, and another member leads", ErrUnavailable, e.nameOf(l.to))
 	case same && e.rank(a.to) == 0 && e.rank(l.to) != 0:
 		return fmt.Errorf("%w: %s only forwards to %s", ErrDetour, e.nameOf(l.to), e.nameOf(a.to))
+	case same && e.linkOutdated() && a.conn > e.relink.outdated:
+		return ErrCredentials
 	case !l.doubted:
 		return nil
 	}

@@ -70,7 +70,7 @@ type wake struct{}
 func (wake) expire(*Engine, time.Duration, *timer) {}
 
 func (e *Engine) wantsDial() bool {
-	return e.needed() && (slices.ContainsFunc(e.endpoints, func(p *endpoint) bool { return p.due }) || e.nextInSearch() != nil)
+	return e.needed() && (e.relink.due || slices.ContainsFunc(e.endpoints, func(p *endpoint) bool { return p.due }) || e.nextInSearch() != nil)
 }
 
 // dial returns the connections to make now.
@@ -83,6 +83,9 @@ func (e *Engine) dial(now time.Duration) (dials []Dial) {
 		if p.due {
 			dials = append(dials, e.attempt(now, p))
 		}
+	}
+	if d, ok := e.dialRelink(now); ok {
+		dials = append(dials, d)
 	}
 	if p := e.nextInSearch(); p != nil {
 		dials = append(dials, e.attempt(now, p))
@@ -125,13 +128,8 @@ func (e *Engine) prospect(p *endpoint) int {
 // attempt starts an attempt.
 func (e *Engine) attempt(now time.Duration, p *endpoint) Dial {
 	s, open := &e.search, e.attemptsAt(p)
-	if len(open) >= maxAttempts {
-		e.cancel(open[1]) // the oldest goes on, in case the route is just very slow
-	}
-	e.lastConn++
-	a := &attempt{conn: e.lastConn, to: p, survey: p.due, probe: p.due && (e.link.to != nil || e.severalListed()), dialed: now}
-	s.attempts, p.due = append(s.attempts, a), false
-	e.timers.arm(&a.timer, a, now+e.cfg.AttemptTimeout)
+	a := e.newAttempt(now, p)
+	a.survey, a.probe, p.due = p.due, p.due && (e.link.to != nil || e.severalListed()), false
 	if e.link.to != nil && a.survey {
 		e.recheckLater(now)
 		return e.dialOf(now, a)
@@ -140,6 +138,17 @@ func (e *Engine) attempt(now time.Duration, p *endpoint) Dial {
 	e.timers.arm(&p.rest, wake{}, now+e.jittered(e.redialAfter(now, p, len(open))))
 	e.pace(now, e.jittered(e.gap()), e.slack(now)/2)
 	return e.dialOf(now, a)
+}
+
+func (e *Engine) newAttempt(now time.Duration, p *endpoint) *attempt {
+	if open := e.attemptsAt(p); len(open) >= maxAttempts {
+		e.cancel(open[1]) // the oldest goes on, in case the route is just very slow
+	}
+	e.lastConn++
+	a := &attempt{conn: e.lastConn, to: p, dialed: now}
+	e.search.attempts = append(e.search.attempts, a)
+	e.timers.arm(&a.timer, a, now+e.cfg.AttemptTimeout)
+	return a
 }
 
 func (e *Engine) dialOf(now time.Duration, a *attempt) Dial {
