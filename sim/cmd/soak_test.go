@@ -28,7 +28,6 @@ func TestMain(m *testing.M) {
 			if seed%10 == 0 {
 				failure = `, "Failure": {"Number": "G3", "Text": "planted\nmore", "At": 5}`
 			}
-			time.Sleep(2 * time.Millisecond)
 			fmt.Printf("{\"Seed\": %d, \"Steps\": 10, \"Virtual\": 3600000000000, \"Counts\": {\"fault cut\": 2, \"probe a herd waits\": 1}%s}\n", seed, failure)
 		}
 	case os.Getenv("DLM_SOAK_TEST_MAIN") != "":
@@ -73,6 +72,19 @@ func TestSoakWithFailures(t *testing.T) {
 	}
 }
 
+// stopAtFailure interrupts a soak when it reports a planted failure, so always after some seeds are done.
+type stopAtFailure struct {
+	bytes.Buffer
+	stop func()
+}
+
+func (w *stopAtFailure) Write(p []byte) (int, error) {
+	if bytes.Contains(p, []byte("G3: planted")) {
+		w.stop()
+	}
+	return w.Buffer.Write(p)
+}
+
 // A soak that was stopped several times ends with the same numbers as one that was not.
 func TestSoakStoppedAndResumed(t *testing.T) {
 	o := planted(t, run.Range{First: 1, Last: 60})
@@ -80,9 +92,8 @@ func TestSoakStoppedAndResumed(t *testing.T) {
 		if sitting > 60 {
 			t.Fatal("it does not get on")
 		}
-		// Twice as long after every four, so that a machine that is slow to start processes gets on too.
-		ctx, stop := context.WithTimeout(context.Background(), 30*time.Millisecond<<(sitting/4))
-		var out bytes.Buffer
+		ctx, stop := context.WithCancel(context.Background())
+		out := stopAtFailure{stop: stop}
 		code := soak(ctx, o, &out)
 		stop()
 		if code == 130 {
@@ -92,7 +103,7 @@ func TestSoakStoppedAndResumed(t *testing.T) {
 			continue
 		}
 		if sitting == 0 {
-			t.Skip("this machine is so fast that nothing was there to be stopped")
+			t.Fatal("the soak was never stopped")
 		}
 		if code != 1 || !strings.Contains(out.String(), "goes on after") || !strings.Contains(out.String(), "60 runs, 6 failed") ||
 			!strings.Contains(out.String(), "faults: cut 120") {
