@@ -263,6 +263,14 @@ var rules = []rule{
 		ours: []string{api, "dlm/client", "dlm/test/chaos/seen", "dlm/internal/testkit/rig", "dlm/sim/history", "dlm/sim/linear"}, theirs: []string{"golang.org/x/sys/unix"},
 	},
 	{
+		pkg: "dlm/test/conformance/drivers/go", why: "a driver uses only what applications use",
+		ours: []string{"dlm/client", "dlm/test/conformance/protocol"},
+	},
+	{
+		pkg: "dlm/test/conformance/...", why: "the proxy knows the messages, and no client library",
+		ours: []string{api, "dlm/wire"},
+	},
+	{
 		pkg: "dlm/test/crashtest", why: "the crash test uses what applications use, and the rig",
 		ours: []string{"dlm/client", "dlm/internal/testkit/rig"},
 	},

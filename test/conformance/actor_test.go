@@ -1,0 +1,227 @@
+package conformance
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"dlm/test/conformance/protocol"
+	"dlm/test/conformance/proxy"
+)
+
+// actor is one client object in a driver, with a proxy of its own.
+type actor struct {
+	run     *run
+	process *process
+	name    string
+	id      int
+	ttl     time.Duration
+	proxy   *proxy.Proxy // nil if the client takes its servers from the environment
+}
+
+// actor creates a client that lists the cluster's members in their usual order.
+func (p *process) actor(name string, ttl time.Duration) *actor {
+	return p.actorFor(p.run.cluster.Addresses, name, ttl)
+}
+
+func (p *process) actorFor(members []string, name string, ttl time.Duration) *actor {
+	through, err := proxy.New(p.library.protocol, members)
+	p.run.must(harness, err)
+	p.run.onExit(through.Close)
+	return p.connect(through, name, ttl)
+}
+
+func (p *process) connect(through *proxy.Proxy, name string, ttl time.Duration) *actor {
+	r := p.run
+	a := &actor{run: r, process: p, name: r.prefix + p.library.name + "/" + name, ttl: ttl, proxy: through}
+	command := protocol.Command{Op: "connect", Label: a.name}
+	if through != nil {
+		command.Servers = strings.Join(through.Addresses, ",")
+	}
+	a.id = p.send(command).ok().ID
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.actors = append(r.actors, a)
+	return a
+}
+
+// rival returns a Go client in a process of its own, which no fault touches.
+func (r *run) rival() *actor { return r.start(r.reference).actor("rival", forever) }
+
+func (a *actor) close() { a.process.send(protocol.Command{Op: "close", Client: a.id}).ok() }
+
+// inject replaces the proxy's rule, and traces the faults.
+func (a *actor) inject(rule proxy.Rule) {
+	a.proxy.SetRule(func(m proxy.Message) proxy.Fate {
+		fate := rule(m)
+		if fate.Fault != proxy.Pass {
+			a.run.logf("%s: %s %+v %v", a.name, fate.Fault, m, fate.After)
+		}
+		return fate
+	})
+}
+
+// heal ends all faults, and the connections on which a dropped message is still awaited.
+func (a *actor) heal() {
+	a.proxy.SetRule(nil)
+	a.proxy.Disconnect()
+}
+
+// untilInjected waits for the proxy's nth fault.
+func (a *actor) untilInjected(n int) {
+	a.run.until(staged, func() string { return unless(a.proxy.Injected() >= n, "%s sent nothing to hit", a.name) })
+}
+
+// The messages that scenarios wait for.
+var (
+	acquireRequest = proxy.Message{Kind: proxy.Acquire}
+	grantAnswer    = proxy.Message{Kind: proxy.Acquire, Answer: true, OK: true}
+	renewedAnswer  = proxy.Message{Kind: proxy.Renew, Answer: true, OK: true}
+	closeRequest   = proxy.Message{Kind: proxy.Close}
+)
+
+// attempt is an acquire in flight.
+type attempt struct {
+	*call
+	actor *actor
+	lock  string
+	floor uint64 // the highest token that had been reported before
+}
+
+func (a *actor) ask(request protocol.Request) *attempt {
+	at := &attempt{actor: a, lock: request.Lock, floor: a.run.ledger.Floor()}
+	request.Lock, request.TTL = a.run.prefix+request.Lock, a.ttl.Seconds()
+	at.call = a.process.send(protocol.Command{Op: "acquire", Client: a.id, Request: request})
+	return at
+}
+
+func (a *actor) acquire(request protocol.Request) *hold { return a.ask(request).granted() }
+
+// enqueue returns when the server lists the actor as a waiter.
+func (a *actor) enqueue(request protocol.Request) *attempt {
+	at := a.ask(request)
+	a.run.until(progress, func() string {
+		if len(at.replies) > 0 {
+			at.expect() // fails, with the driver's error
+		}
+		_, waiters := a.run.labels(request.Lock)
+		return unless(slices.Contains(waiters, a.name), "%s is not in the queue", a.name)
+	})
+	return at
+}
+
+func (at *attempt) cancel() {
+	at.process.send(protocol.Command{Op: "cancel", Hold: at.command.ID}).ok()
+}
+
+func (at *attempt) granted() *hold { return at.outcome("") }
+
+// outcome waits for one of the errors, and returns the hold if the acquire succeeded. A grant is the
+// instant at which no rival may say "held" any more, so every holder of the lock is asked then.
+func (at *attempt) outcome(errors ...protocol.Error) *hold {
+	a, r, got := at.actor, at.actor.run, at.expect(errors...)
+	if got.Error != "" {
+		return nil
+	}
+	r.must(fencing, r.ledger.Granted(at.lock, got.Token, at.floor))
+	r.require(a.proxy == nil || a.proxy.Granted(got.Token), harness, "%s got token %d past the proxy", a.name, got.Token)
+	h := &hold{actor: a, id: got.ID, lock: at.lock}
+	h.grant = grant{Request: at.command.Request, who: a.name, token: got.Token, reported: got.arrived}
+	r.mu.Lock()
+	r.holds = append(r.holds, h)
+	others := slices.DeleteFunc(slices.Clone(r.holds), func(o *hold) bool {
+		return o == h || o.lock != h.lock || o.over || o.actor.process.stalled.Load()
+	})
+	r.mu.Unlock()
+	together(r, others, func(o *hold) { o.held() })
+	return h
+}
+
+// hold is a lock that a driver has been granted.
+type hold struct {
+	actor *actor
+	id    int
+	lock  string
+	// The run's mutex guards these two.
+	grant grant
+	over  bool // the client has said that it does not hold the lock
+}
+
+func grantsOf(holds []*hold) (grants []grant) {
+	for _, h := range holds {
+		grants = append(grants, h.grant)
+	}
+	return grants
+}
+
+func (h *hold) send(op string) *call {
+	return h.actor.process.send(protocol.Command{Op: op, Hold: h.id})
+}
+
+func (h *hold) held() bool {
+	c := h.send("held")
+	return h.record(c.sent, c.ok().Held)
+}
+
+// record notes what the client said at some time after since.
+func (h *hold) record(since time.Time, held bool) bool {
+	h.actor.run.mu.Lock()
+	defer h.actor.run.mu.Unlock()
+	if h.over = h.over || !held; held && since.After(h.grant.claimed) {
+		h.grant.claimed = since
+	}
+	return held
+}
+
+func (h *hold) requireHeld() {
+	h.actor.run.require(h.held(), leaseKept, "%s has lost %q", h.actor.name, h.lock)
+}
+
+// untilRenewed waits for n more renewals, during which the lock must stay held.
+func (h *hold) untilRenewed(n int) {
+	a := h.actor
+	n += a.proxy.Seen(renewedAnswer)
+	a.run.until(leaseKept, func() string {
+		renewed := a.proxy.Seen(renewedAnswer) >= n
+		h.requireHeld()
+		return unless(renewed, "%s does not renew", a.name)
+	})
+}
+
+// append appends a unique line to the lock's file, and expects one of the errors.
+func (h *hold) append(errors ...protocol.Error) {
+	r := h.actor.run
+	write := r.ledger.Try(r.prefix+h.lock+".log", h.grant.token, h.actor.name, 0)
+	c := h.actor.process.send(protocol.Command{Op: "append", Hold: h.id, File: write.File, Text: write.Line})
+	if got := c.expect(errors...); got.Error == "" {
+		write.Acked(got.Offset)
+	}
+}
+
+// finish appends under a lock that must still be held, and releases it.
+func (h *hold) finish() {
+	h.requireHeld()
+	h.append("")
+	h.release()
+}
+
+func (h *hold) release() {
+	h.send("release").ok()
+	h.actor.run.require(!h.held(), result, "%s holds %q after its release", h.actor.name, h.lock)
+}
+
+// block blocks the driver's event loop, or keeps its GIL. The returned function ends that, and
+// reports what the library says before anything else has had a turn.
+func (h *hold) block(gil bool) (unblock func() (held bool)) {
+	p := h.actor.process
+	p.stalled.Store(true)
+	c := p.send(protocol.Command{Op: "block", Hold: h.id, GIL: gil})
+	c.ok()
+	return func() bool {
+		defer p.stalled.Store(false)
+		since := time.Now()
+		_, err := p.unblock.Write([]byte{0})
+		p.run.must(harness, err)
+		return h.record(since, c.ok().Held)
+	}
+}

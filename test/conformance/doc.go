@@ -1,0 +1,24 @@
+// Package conformance runs the Go, Python and TypeScript clients through the same scenarios, against
+// real server processes, and judges them from outside. Run it with `make conformance`.
+//
+//	runner ── JSON lines ── driver + library ── proxy ── three servers
+//	   └────────────── reads tables and files directly ──────────┘
+//
+// Package protocol describes the drivers, and package proxy the faults. Every scenario ends with
+// the same checks:
+//
+//	G2  no client says "held" after a conflicting grant has been reported
+//	G3  tokens grow
+//	G4  a file has each acknowledged append once, at its offset, and in the order of the tokens
+//	G7  waiters are served in the order in which the server listed them
+//	G8  no lock, waiter or session remains
+//
+// Only the runner reads a clock, and only to order its own commands and replies. These checks
+// therefore hold under any delay.
+//
+// A scenario waits for conditions, each for up to a minute. Some need a lease to last, or a fault
+// to hit before a lease ends, which a starved machine can prevent. Only those two outcomes make a
+// scenario start again, once, with leases three times as long.
+//
+// Each client in broken_test.go has one planted bug, and must fail the check that is meant for it.
+package conformance

@@ -1,0 +1,245 @@
+package conformance
+
+// The scenarios of this file break the network and the servers.
+
+import (
+	"fmt"
+	"hash/fnv"
+	"math/rand/v2"
+	"slices"
+	"syscall"
+	"time"
+
+	"dlm/test/conformance/protocol"
+	"dlm/test/conformance/proxy"
+)
+
+// eachMessage gives each fault to each kind of request and answer, for one client each. No single
+// fault may cost a lock, or fail a call.
+func eachMessage(r *run) {
+	type cell struct {
+		message proxy.Message
+		fault   proxy.Fault
+	}
+	var cells []cell
+	for _, kind := range proxy.Kinds {
+		for _, fault := range proxy.Faults {
+			cells = append(cells, cell{proxy.Message{Kind: kind}, fault}, cell{proxy.Message{Kind: kind, Answer: true, OK: true}, fault})
+		}
+	}
+	p := r.start(r.library)
+	together(r, cells, func(c cell) {
+		name := fmt.Sprintf("%s-%s-%s", c.fault, c.message.Kind, map[bool]string{false: "request", true: "answer"}[c.message.Answer])
+		// A session whose ID never reached the client can only expire, and renewals have to fall due.
+		// A client may also scale its timeouts with the TTL.
+		ttl := r.lease(15 * time.Second)
+		if c.message.Kind == proxy.Close {
+			ttl = forever
+		}
+		a := p.actor(name, ttl)
+		a.inject(proxy.First(1, c.message, proxy.Fate{Fault: c.fault, After: 700 * time.Millisecond}))
+		h := a.acquire(request{Lock: name + "/"})
+		h.append("")
+		if c.message.Kind == proxy.Renew {
+			a.untilInjected(1)
+			h.untilRenewed(1)
+		}
+		r.until(harness, func() string { return unless(a.proxy.Settled(), "%s has late requests", name) })
+		h.finish()
+		a.untilInjected(1)
+		r.untilNoLocks(name + "/")
+	})
+}
+
+// cancellation cancels an acquire at each point where that can cross something else.
+func cancellation(r *run) {
+	p, rival := r.start(r.library), r.rival()
+	cancel := func(at *attempt) {
+		at.cancel()
+		at.outcome(protocol.Cancelled)
+	}
+
+	a := p.actor("queued", forever)
+	blocker := rival.acquire(request{Lock: "queued"})
+	cancel(a.enqueue(request{Lock: "queued", Cancellable: true}))
+	blocker.release()
+	r.untilNoLocks("")
+
+	// The lock is granted, but the client gives up before it knows.
+	a, late := p.actor("crossing", forever), make(chan struct{})
+	a.inject(proxy.Every(grantAnswer, proxy.Fate{Fault: proxy.Delay, Until: late}))
+	at := a.ask(request{Lock: "crossing", Cancellable: true})
+	a.untilInjected(1)
+	cancel(at)
+	close(late)
+	r.untilNoLocks("")
+
+	// The cancellation reaches the server before its acquire.
+	a, late = p.actor("overtaking", forever), make(chan struct{})
+	a.inject(proxy.Every(acquireRequest, proxy.Fate{Fault: proxy.Delay, Until: late}))
+	at = a.ask(request{Lock: "overtaking", Cancellable: true})
+	a.untilInjected(1)
+	cancel(at)
+	r.until(noOrphans, func() string {
+		return unless(a.proxy.Seen(proxy.Message{Kind: proxy.Close, Answer: true, OK: true}) > 0, "the server is not told")
+	})
+	close(late)
+
+	// The cleanup fails at first, and has to go on after the caller has left.
+	a = p.actor("unreachable", forever)
+	blocker = rival.acquire(request{Lock: "unreachable"})
+	at = a.enqueue(request{Lock: "unreachable", Cancellable: true})
+	a.inject(proxy.Every(closeRequest, proxy.Fate{Fault: proxy.Cut}))
+	cancel(at)
+	blocker.release()
+	a.untilInjected(3)
+	a.heal()
+}
+
+// partition cuts a holder off until a rival has its lock.
+func partition(r *run) {
+	a, rival := r.start(r.library).actor("holder", r.lease(shortLease)), r.rival()
+	h := a.acquire(theLock)
+	signal := h.send("lost")
+	a.inject(proxy.Partition)
+	next := rival.acquire(theLock)
+	next.append("")
+	signal.ok() // without any help from the network
+	a.heal()
+	h.requireLost(signal.again())
+	next.finish()
+}
+
+// again sends the same command once more.
+func (c *call) again() *call { return c.process.send(c.command) }
+
+// lateRenewal delays the answer to a renewal, and then cuts the holder off. The lease that this
+// answer describes began when the request was sent.
+func lateRenewal(r *run) {
+	ttl := r.lease(6 * time.Second)
+	a, rival := r.start(r.library).actor("holder", ttl), r.rival()
+	h := a.acquire(theLock)
+	waiter := rival.enqueue(theLock)
+	cutOff := false
+	a.inject(func(m proxy.Message) proxy.Fate {
+		switch {
+		case cutOff:
+			return proxy.Partition(m)
+		case m == renewedAnswer:
+			cutOff = true
+			return proxy.Fate{Fault: proxy.Delay, After: ttl / 4}
+		}
+		return proxy.Fate{}
+	})
+	next := waiter.granted()
+	a.heal()
+	h.send("release").expect(protocol.Lost)
+	next.finish()
+	r.require(a.proxy.Injected() > 0, staged, "the holder never renewed")
+}
+
+// failover fails the leader under a holder and two waiters of each library. Nobody may lose a lock
+// or a place in the queue.
+func failover(signal syscall.Signal) func(*run) {
+	return func(r *run) {
+		r.ownCluster(clusterSpec{program: r.server, size: 3})
+		type party struct {
+			holder   *hold
+			queue    []*attempt
+			observer *observer
+		}
+		findLeader := func() int {
+			ctx, cancel := r.bounded(harness)
+			defer cancel()
+			leader, err := r.cluster.leader(ctx)
+			r.must(harness, err)
+			return leader
+		}
+		leader, ttl := findLeader(), r.lease(20*time.Second)
+		from := func(first int) []string {
+			return slices.Concat(r.cluster.Addresses[first%3:], r.cluster.Addresses[:first%3])
+		}
+		var parties []*party
+		for _, l := range r.libraries {
+			p, lock := r.start(l), request{Lock: l.name, Lead: "here"}
+			parties = append(parties, &party{
+				holder: p.actorFor(from(leader), "holder", ttl).acquire(lock),
+				queue: []*attempt{
+					p.actorFor(from(leader), "direct", ttl).enqueue(lock),
+					p.actorFor(from(leader+1), "forwarded", ttl).enqueue(lock),
+				},
+				observer: p.actorFor(from(leader), "observer", ttl).observe(l.name),
+			})
+		}
+		together(r, parties, func(p *party) { p.observer.until(p.holder) })
+		r.require(findLeader() == leader, staged, "the leader changed by itself")
+		r.logf("member %d: %v", leader+1, signal)
+		r.must(harness, r.cluster.Signal(leader, signal))
+		together(r, parties, func(p *party) {
+			p.holder.append("")
+			p.holder.untilRenewed(2)
+			p.holder.finish()
+			r.serve(p.queue)
+			// Over HTTP, only missing heartbeats reveal a frozen watch, and they are 15 s apart.
+			if signal == syscall.SIGKILL || *long {
+				p.observer.until(nil)
+			}
+		})
+		if signal == syscall.SIGSTOP { // the requests in its buffers must do no harm now
+			r.must(harness, r.cluster.Signal(leader, syscall.SIGCONT))
+			findLeader()
+		}
+	}
+}
+
+// drawn lets two clients of each library compete for a read-write lock and a semaphore, while
+// faults hit one message in six. Locks may be lost, but no guarantee may break.
+func drawn(seed uint64) func(*run) {
+	return func(r *run) {
+		var workers []*actor
+		for _, l := range r.libraries {
+			p := r.start(l)
+			workers = append(workers, p.actor("canceller", r.lease(shortLease)), p.actor("worker", r.lease(shortLease)))
+		}
+		together(r, workers, func(a *actor) {
+			name := a.name[len(r.prefix):]
+			a.inject(proxy.Drawn(seed, name, 6, shortLease/2))
+			h := fnv.New64a()
+			fmt.Fprint(h, name)
+			source := rand.New(rand.NewPCG(seed, h.Sum64()))
+			for range 3 {
+				a.drawnRound(source, slices.Index(workers, a)%2 == 0)
+			}
+			// Once the faults are over, everybody gets a turn.
+			a.proxy.SetRule(nil)
+			a.acquire(request{Lock: name}).finish()
+		})
+		r.require(slices.ContainsFunc(workers, func(a *actor) bool { return a.proxy.Injected() > 0 }), staged, "no fault was drawn")
+	}
+}
+
+func (a *actor) drawnRound(source *rand.Rand, mayCancel bool) {
+	// All is drawn first, so that an outcome does not change the later rounds.
+	asked := []request{theLock, theLock, {Lock: "lock", Shared: true}, {Lock: "pool", Permits: 3, Weight: 2}, {Lock: "pool", Permits: 3}}[source.IntN(5)]
+	asked.Wait = []*float64{nil, nil, new(1.0), try}[source.IntN(4)]
+	asked.Cancellable = source.IntN(2) == 0 && mayCancel
+	pause, appends := time.Duration(source.Int64N(int64(200*time.Millisecond))), source.IntN(3)
+
+	at := a.ask(asked)
+	if asked.Cancellable {
+		a.run.sleep(pause)
+		at.cancel()
+	}
+	h := at.outcome("", protocol.Busy, protocol.Cancelled, protocol.Lost, protocol.Unavailable)
+	if h == nil {
+		return
+	}
+	for range appends {
+		if h.grant.exclusive() {
+			h.append("", protocol.Lost, protocol.Unavailable)
+		}
+	}
+	a.run.sleep(pause)
+	h.held()
+	h.send("release").expect("", protocol.Lost)
+}

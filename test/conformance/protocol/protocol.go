@@ -1,0 +1,80 @@
+// Package protocol defines the JSON lines between the conformance runner and a driver.
+//
+// A driver is a thin program around one client library. It reads commands from its standard input,
+// runs them concurrently, and writes one reply for each to its standard output. It exits at the end
+// of its input. It neither retries nor reads a clock, so that only the library is judged.
+//
+//	op       fields               what the driver does, and replies
+//	ping                          nothing
+//	connect  servers, label       creates a client; without servers, from the environment
+//	close    client               closes the client
+//	acquire  client, lock, ...    waits for the lock: token
+//	cancel   hold                 cancels the acquire, whose own reply says how it ended
+//	held     hold                 asks the library: held
+//	lost     hold                 waits for the library's signal that the lock is lost
+//	append   hold, file, text     appends: offset
+//	release  hold                 releases the lock, or resigns
+//	observe  client, lock         begins to observe an election
+//	next     observer             waits for the next leader: token and value, or neither
+//	block    hold, gil            replies, and blocks its event loop or keeps the GIL until it has
+//	                              read a byte from descriptor 3; then at once replies again: held
+//	fork     hold                 forks a child that tries to release the lock and exits normally:
+//	                              held, as the child saw it
+//
+// The fields client, hold and observer are the ID of the command that created the object.
+package protocol
+
+// Command is one line to a driver.
+type Command struct {
+	ID       int    `json:"id"`
+	Op       string `json:"op"`
+	Client   int    `json:"client,omitempty"`
+	Hold     int    `json:"hold,omitempty"`
+	Observer int    `json:"observer,omitempty"`
+	Servers  string `json:"servers,omitempty"`
+	Label    string `json:"label,omitempty"`
+	File     string `json:"file,omitempty"`
+	Text     string `json:"text,omitempty"`
+	GIL      bool   `json:"gil,omitempty"`
+	Request
+}
+
+// Request has the fields of an acquire. Durations are in seconds.
+type Request struct {
+	Lock    string   `json:"lock,omitempty"`
+	TTL     float64  `json:"ttl,omitempty"`
+	Wait    *float64 `json:"wait,omitempty"` // absent: no limit; 0: try
+	Shared  bool     `json:"shared,omitempty"`
+	Permits uint64   `json:"permits,omitempty"`
+	Weight  uint64   `json:"weight,omitempty"`
+	// Lead campaigns with the library's election API, and is the value that observers see.
+	Lead string `json:"lead,omitempty"`
+	// Cancellable announces a cancel. Blocking Python can interrupt only its main thread, so a
+	// process has at most one such acquire at a time.
+	Cancellable bool `json:"cancellable,omitempty"`
+}
+
+// Reply is one line from a driver.
+type Reply struct {
+	ID      int    `json:"id"`
+	Error   Error  `json:"error,omitempty"`
+	Message string `json:"message,omitempty"`
+	Token   uint64 `json:"token,omitempty,string"`
+	Value   string `json:"value,omitempty"`
+	Held    bool   `json:"held,omitempty"`
+	Offset  uint64 `json:"offset,omitempty"`
+}
+
+// Error classifies a library's error by its type, never by its text.
+type Error string
+
+// Busy covers a failed try and a wait that timed out. Refused is a failed authentication.
+const (
+	Busy        Error = "busy"
+	Cancelled   Error = "cancelled"
+	Lost        Error = "lost"
+	Unavailable Error = "unavailable"
+	Refused     Error = "refused"
+	TooOld      Error = "too_old"
+	Other       Error = "other"
+)

@@ -1,0 +1,178 @@
+package proxy
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"io"
+	"maps"
+	"net"
+	"net/http"
+	"path"
+	"strconv"
+	"time"
+)
+
+// linger is how long a late request stays connected to the server without a client behind it.
+const linger = time.Second
+
+// upstream makes a connection for each request, so that it never repeats one by itself.
+var upstream = &http.Transport{DisableKeepAlives: true, DisableCompression: true}
+
+func (p *Proxy) serveHTTP(l net.Listener, member string) {
+	server := http.Server{
+		Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			body, err := io.ReadAll(r.Body)
+			if err != nil || !(&exchange{p, member, w, r, body}).run() {
+				panic(http.ErrAbortHandler) // closes the connection
+			}
+		}),
+		ConnState: func(c net.Conn, state http.ConnState) { p.track(c, state != http.StateClosed) },
+	}
+	_ = server.Serve(l)
+}
+
+// exchange is one HTTP request with its response.
+type exchange struct {
+	proxy  *Proxy
+	member string
+	w      http.ResponseWriter
+	r      *http.Request
+	body   []byte
+}
+
+func (e *exchange) kind() Kind {
+	if e.r.Method != http.MethodPost {
+		return Other
+	}
+	switch path.Base(e.r.URL.Path) {
+	case "sessions":
+		return Open
+	case "acquire":
+		return Acquire
+	case "renew":
+		return Renew
+	case "append":
+		return Append
+	case "close", "release":
+		return Close
+	}
+	return Other
+}
+
+// run reports whether the client got a complete response.
+func (e *exchange) run() bool {
+	p, ctx := e.proxy, e.r.Context()
+	switch fate := p.decide(Message{Kind: e.kind()}, 0); fate.Fault {
+	case Drop:
+		<-ctx.Done()
+		return false
+	case Cut:
+		return false
+	case Duplicate:
+		orphan := e.request(p.ctx)
+		go func() {
+			p.wait(fate)
+			p.sendOrphan(orphan)
+		}()
+	case Delay:
+		p.wait(fate)
+		if ctx.Err() != nil {
+			p.sendOrphan(e.request(p.ctx))
+			return false
+		}
+		p.delivered()
+	}
+	response, err := upstream.RoundTrip(e.request(ctx))
+	if err != nil {
+		return false
+	}
+	defer response.Body.Close()
+	if e.r.URL.Path == "/v1/watch" {
+		return e.stream(response)
+	}
+	return e.respond(response)
+}
+
+func (e *exchange) request(ctx context.Context) *http.Request {
+	r := e.r.Clone(ctx)
+	r.RequestURI, r.URL.Scheme, r.URL.Host = "", "http", e.member
+	r.Body, r.ContentLength, r.TransferEncoding = http.NoBody, int64(len(e.body)), nil
+	if len(e.body) > 0 {
+		r.Body = io.NopCloser(bytes.NewReader(e.body))
+	}
+	return r
+}
+
+// sendOrphan delivers a late request whose response nobody awaits.
+func (p *Proxy) sendOrphan(r *http.Request) {
+	defer p.delivered()
+	ctx, cancel := context.WithTimeout(r.Context(), linger)
+	defer cancel()
+	if response, err := upstream.RoundTrip(r.WithContext(ctx)); err == nil {
+		_ = response.Body.Close()
+	}
+}
+
+func (e *exchange) respond(response *http.Response) bool {
+	body, fate, err := e.read(response)
+	if err == nil && fate.Fault == Duplicate {
+		if response, err = upstream.RoundTrip(e.request(e.r.Context())); err != nil {
+			return false
+		}
+		defer response.Body.Close()
+		body, fate, err = e.read(response)
+	}
+	if err != nil {
+		return false
+	}
+	length := len(body)
+	switch fate.Fault {
+	case Drop:
+		<-e.r.Context().Done()
+		return false
+	case Cut:
+		body = body[:length/2]
+	case Delay:
+		e.proxy.wait(fate)
+	}
+	maps.Copy(e.w.Header(), response.Header)
+	e.w.Header().Set("Content-Length", strconv.Itoa(length))
+	e.w.WriteHeader(response.StatusCode)
+	return e.write(body) && fate.Fault != Cut
+}
+
+// read returns the body of a response, and its fate.
+func (e *exchange) read(response *http.Response) ([]byte, Fate, error) {
+	body, err := io.ReadAll(response.Body)
+	if err != nil {
+		return nil, Fate{}, err
+	}
+	var grant struct{ Token uint64 }
+	_ = json.Unmarshal(body, &grant) // other responses have no token
+	ok := response.StatusCode < 300 && response.StatusCode != http.StatusAccepted
+	return body, e.proxy.decide(Message{Kind: e.kind(), Answer: true, OK: ok}, grant.Token), nil
+}
+
+// stream passes on a watch. TCP leaves no gaps, so a drop silences the rest of it.
+func (e *exchange) stream(response *http.Response) bool {
+	maps.Copy(e.w.Header(), response.Header)
+	e.w.WriteHeader(response.StatusCode)
+	buffer := make([]byte, 4096)
+	for chunk := buffer[:0]; e.write(chunk); {
+		n, err := response.Body.Read(buffer)
+		if n == 0 && err != nil {
+			return err == io.EOF
+		}
+		if chunk = buffer[:n]; e.proxy.decide(Message{Kind: Other, Answer: true}, 0).Fault == Drop {
+			<-e.r.Context().Done()
+			break
+		}
+	}
+	return false
+}
+
+func (e *exchange) write(b []byte) bool {
+	_, err := e.w.Write(b)
+	return err == nil && http.NewResponseController(e.w).Flush() == nil
+}

@@ -1,0 +1,217 @@
+// Package proxy stands between one client and the members of a cluster, and decides the fate of
+// each request and answer. It understands both HTTP and the Go client's stream, so that one [Rule]
+// means the same for every client.
+package proxy
+
+import (
+	"context"
+	"net"
+	"sync"
+	"time"
+)
+
+// Kind is the purpose of a request, and of its answer.
+type Kind string
+
+// Close stands for every request that gives something up: a release, a cancellation, or closing a
+// session. Other stands for reads, watches, greetings and notices.
+const (
+	Open    Kind = "open"
+	Acquire Kind = "acquire"
+	Renew   Kind = "renew"
+	Append  Kind = "append"
+	Close   Kind = "close"
+	Other   Kind = "other"
+)
+
+// Kinds lists all kinds but Other.
+var Kinds = []Kind{Open, Acquire, Renew, Append, Close}
+
+// Message describes a request or an answer.
+type Message struct {
+	Kind   Kind
+	Answer bool
+	OK     bool // an answer that reports success; to an acquire, a grant
+}
+
+// Fault is what happens to a message.
+type Fault string
+
+const (
+	// Pass delivers the message.
+	Pass Fault = ""
+	// Drop discards the message and leaves the connection open, so that only a timeout helps.
+	Drop Fault = "drop"
+	// Cut closes the connection in the middle of the message.
+	Cut Fault = "cut"
+	// Delay delivers the message late, even if the client has hung up by then.
+	Delay Fault = "delay"
+	// Duplicate delivers the message, and a late copy. HTTP has one response for each request, so a
+	// duplicated answer there means that the client gets the response to a second copy.
+	Duplicate Fault = "duplicate"
+)
+
+// Faults lists all faults but Pass.
+var Faults = []Fault{Drop, Cut, Delay, Duplicate}
+
+// Fate is a fault with its timing. A late message waits for After, and then for Until if it is set.
+type Fate struct {
+	Fault Fault
+	After time.Duration
+	Until <-chan struct{}
+}
+
+// Rule chooses the fate of each message. A proxy never calls it concurrently.
+type Rule func(Message) Fate
+
+// Protocol is what a client speaks.
+type Protocol int
+
+// Stream is the raw TCP transport of package wire.
+const (
+	HTTP Protocol = iota
+	Stream
+)
+
+// Proxy has one address for each member. It is safe for concurrent use.
+type Proxy struct {
+	Addresses []string // in the order of the members
+
+	members []string
+	ctx     context.Context // ends with Close
+	stop    context.CancelFunc
+
+	mu     sync.Mutex
+	rule   Rule
+	conns  map[net.Conn]bool // of the client
+	seen   map[Message]int
+	tokens map[uint64]bool
+	faults int
+	late   int // requests that have yet to be delivered
+}
+
+// New listens on the loopback, and passes every message until a rule is set.
+func New(protocol Protocol, members []string) (*Proxy, error) {
+	p := &Proxy{members: members, conns: map[net.Conn]bool{}, seen: map[Message]int{}, tokens: map[uint64]bool{}}
+	p.ctx, p.stop = context.WithCancel(context.Background())
+	var listeners []net.Listener
+	for range members {
+		l, err := net.Listen("tcp", "127.0.0.1:0")
+		if err != nil {
+			p.Close()
+			return nil, err
+		}
+		context.AfterFunc(p.ctx, func() { _ = l.Close() })
+		listeners = append(listeners, l)
+		p.Addresses = append(p.Addresses, l.Addr().String())
+	}
+	for i, l := range listeners {
+		if protocol == HTTP {
+			go p.serveHTTP(l, members[i])
+		} else {
+			go p.serveStreams(l, members[i])
+		}
+	}
+	return p, nil
+}
+
+// SetRule replaces the rule. A nil rule passes everything.
+func (p *Proxy) SetRule(rule Rule) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.rule = rule
+}
+
+// Disconnect closes the client's connections.
+func (p *Proxy) Disconnect() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for c := range p.conns {
+		_ = c.Close()
+	}
+}
+
+// Close stops listening, and discards the late messages.
+func (p *Proxy) Close() {
+	p.stop()
+	p.Disconnect()
+}
+
+// Seen returns how many such messages have arrived, whatever their fate.
+func (p *Proxy) Seen(m Message) int {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.seen[m]
+}
+
+// Granted reports whether a grant of this token came through the proxy.
+func (p *Proxy) Granted(token uint64) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.tokens[token]
+}
+
+// Injected returns the number of faults so far.
+func (p *Proxy) Injected() int {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.faults
+}
+
+// Settled reports whether all late requests have been delivered.
+func (p *Proxy) Settled() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.late == 0
+}
+
+// decide records a message, with the token that it carries, and returns its fate.
+func (p *Proxy) decide(m Message, token uint64) (f Fate) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.seen[m]++
+	if token != 0 {
+		p.tokens[token] = true
+	}
+	if p.rule != nil {
+		f = p.rule(m)
+	}
+	if f.Fault != Pass {
+		p.faults++
+	}
+	if !m.Answer && (f.Fault == Delay || f.Fault == Duplicate) {
+		p.late++
+	}
+	return f
+}
+
+// delivered must follow each decision to delay or duplicate a request.
+func (p *Proxy) delivered() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.late--
+}
+
+// wait returns when a late message is due, or the proxy is closed.
+func (p *Proxy) wait(f Fate) {
+	select {
+	case <-time.After(f.After):
+	case <-p.ctx.Done():
+	}
+	if f.Until != nil {
+		select {
+		case <-f.Until:
+		case <-p.ctx.Done():
+		}
+	}
+}
+
+func (p *Proxy) track(c net.Conn, open bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if open {
+		p.conns[c] = true
+	} else {
+		delete(p.conns, c)
+	}
+}

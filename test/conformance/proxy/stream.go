@@ -1,0 +1,198 @@
+package proxy
+
+import (
+	"bufio"
+	"context"
+	"encoding/binary"
+	"io"
+	"net"
+	"slices"
+	"sync"
+
+	dlmv1 "dlm/api/dlm/v1"
+	"dlm/wire"
+)
+
+// The header of a message of package wire is its kind and its length.
+const (
+	headerBytes = 5
+	kindFrame   = 1
+)
+
+func (p *Proxy) serveStreams(l net.Listener, member string) {
+	for {
+		client, err := l.Accept()
+		if err != nil {
+			return
+		}
+		go func() {
+			p.track(client, true)
+			defer p.track(client, false)
+			defer client.Close()
+			if server, err := net.Dial("tcp", member); err == nil {
+				(&stream{proxy: p, client: client, server: server}).run()
+			}
+		}()
+	}
+}
+
+// stream is one connection of the Go client. The proxy puts each request and answer into a frame of
+// its own, so that each can have its own fate.
+type stream struct {
+	proxy          *Proxy
+	client, server net.Conn
+	kinds          sync.Map       // requestID to Kind, because an answer does not name its operation
+	late           sync.WaitGroup // requests that keep the connection to the server open
+}
+
+type requestID struct{ session, sequence uint64 }
+
+func (s *stream) run() {
+	defer s.server.Close()
+	defer context.AfterFunc(s.proxy.ctx, func() { _ = s.server.Close() })()
+	go func() {
+		s.answers()
+		_ = s.client.Close()
+	}()
+	s.requests()
+	s.late.Wait()
+}
+
+func (s *stream) requests() {
+	in := bufio.NewReader(s.client)
+	if _, err := in.Peek(len(wire.Preface)); err != nil {
+		return
+	}
+	// A probe counts only if it arrives together with the preface.
+	opening := len(wire.Preface)
+	if first, _ := in.Peek(in.Buffered()); string(first) == wire.Preface+wire.Probe {
+		opening = len(first)
+	}
+	if _, err := io.CopyN(s.server, in, int64(opening)); err != nil {
+		return
+	}
+	for {
+		var frame dlmv1.ClientFrame
+		if raw, err := readMessage(in); err != nil || frame.UnmarshalVT(raw[headerBytes:]) != nil {
+			return
+		}
+		for _, r := range frame.GetRequests() {
+			kind := kindOf(r)
+			s.kinds.Store(requestID{r.GetSession(), r.GetSequence()}, kind)
+			s.send(Message{Kind: kind}, 0, &dlmv1.ClientFrame{Requests: []*dlmv1.Request{r}})
+		}
+		if frame.Requests = nil; frame.SizeVT() > 0 {
+			s.send(Message{Kind: Other}, 0, &frame)
+		}
+	}
+}
+
+func kindOf(r *dlmv1.Request) Kind {
+	switch r.GetOp().(type) {
+	case *dlmv1.Request_Open:
+		return Open
+	case *dlmv1.Request_Acquire:
+		return Acquire
+	case *dlmv1.Request_KeepAlive, *dlmv1.Request_Renew:
+		return Renew
+	case *dlmv1.Request_Append:
+		return Append
+	case *dlmv1.Request_Close, *dlmv1.Request_Release, *dlmv1.Request_Cancel, *dlmv1.Request_Abandon:
+		return Close
+	}
+	return Other
+}
+
+func (s *stream) answers() {
+	in := bufio.NewReader(s.server)
+	for {
+		raw, err := readMessage(in)
+		if err != nil {
+			return
+		}
+		var frame dlmv1.ServerFrame
+		if raw[0] != kindFrame || frame.UnmarshalVT(raw[headerBytes:]) != nil {
+			_, _ = s.client.Write(raw) // why the server ends the stream
+			return
+		}
+		answers := frame.GetAnswers()
+		if frame.Answers = nil; frame.SizeVT() > 0 {
+			s.proxy.disguise(frame.GetHello())
+			s.send(Message{Kind: Other, Answer: true}, 0, &frame)
+		}
+		for _, a := range answers {
+			m := Message{Kind: Other, Answer: true, OK: a.GetReason() == dlmv1.Reason_REASON_OK}
+			if len(a.GetKey()) > 0 {
+				m.Kind = Open
+			} else if kind, ok := s.kinds.Load(requestID{a.GetSession(), a.GetSequence()}); ok {
+				m.Kind = kind.(Kind)
+			}
+			s.send(m, a.GetToken(), &dlmv1.ServerFrame{Answers: []*dlmv1.Answer{a}})
+		}
+	}
+}
+
+// disguise replaces the members' addresses with the proxy's. The client would otherwise dial the
+// leader directly.
+func (p *Proxy) disguise(hello *dlmv1.Hello) {
+	if hello == nil {
+		return
+	}
+	ours := func(address string) string {
+		if i := slices.Index(p.members, address); i >= 0 {
+			return p.Addresses[i]
+		}
+		return address
+	}
+	hello.Next = ours(hello.GetNext())
+	for i, address := range hello.GetMembers() {
+		hello.Members[i] = ours(address)
+	}
+}
+
+// send gives a frame its fate. It ignores write errors, because the connection's reader gets them
+// too. Concurrent writes to a TCP connection do not interleave.
+func (s *stream) send(m Message, token uint64, frame wire.Message) {
+	raw := make([]byte, headerBytes+frame.SizeVT())
+	raw[0] = kindFrame
+	binary.BigEndian.PutUint32(raw[1:], uint32(len(raw)-headerBytes))
+	_, _ = frame.MarshalToSizedBufferVT(raw[headerBytes:]) // it fits
+	to := s.server
+	if m.Answer {
+		to = s.client
+	}
+	fate := s.proxy.decide(m, token)
+	switch fate.Fault {
+	case Pass, Duplicate:
+		_, _ = to.Write(raw)
+	case Cut:
+		_, _ = to.Write(raw[:len(raw)/2])
+		_, _ = s.client.Close(), s.server.Close()
+	}
+	if fate.Fault != Delay && fate.Fault != Duplicate {
+		return
+	}
+	deliver := func() {
+		s.proxy.wait(fate)
+		_, _ = to.Write(raw)
+	}
+	if m.Answer {
+		go deliver()
+		return
+	}
+	s.late.Go(func() {
+		deliver()
+		s.proxy.delivered()
+	})
+}
+
+// readMessage returns the next message with its header.
+func readMessage(in *bufio.Reader) ([]byte, error) {
+	header, err := in.Peek(headerBytes)
+	if err != nil {
+		return nil, err
+	}
+	raw := make([]byte, headerBytes+int(binary.BigEndian.Uint32(header[1:])))
+	_, err = io.ReadFull(in, raw)
+	return raw, err
+}

@@ -1,0 +1,81 @@
+package conformance
+
+// The scenarios of this file use other servers than the shared ones. They inject no faults, so
+// the clients connect directly, with the environment variables of the dlm command.
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"dlm/client"
+	"dlm/internal/certs"
+	"dlm/test/conformance/protocol"
+)
+
+// direct starts a driver that takes all of its settings from the environment.
+func (r *run) direct(l *library, name string, env ...string) *actor {
+	return r.start(l, append(env, "DLM_SERVER="+strings.Join(r.cluster.Addresses, ","))...).connect(nil, name, forever)
+}
+
+func security(r *run) {
+	dir := r.tempDir()
+	ca, err := certs.CreateCA(dir, "test", 24*time.Hour)
+	r.must(harness, err)
+	otherCA, err := certs.CreateCA(r.tempDir(), "other", 24*time.Hour)
+	r.must(harness, err)
+	server, _, err := certs.Issue(dir, certs.Request{Name: "server", Hosts: []string{"127.0.0.1"}, Lifetime: time.Hour})
+	r.must(harness, err)
+	alice, _, err := certs.Issue(dir, certs.Request{Name: "alice", Lifetime: time.Hour})
+	r.must(harness, err)
+	r.ownCluster(clusterSpec{
+		program: r.server, size: 3,
+		flags:   []string{"--tls-cert", server.Cert, "--tls-key", server.Key, "--tls-client-ca", ca.Cert},
+		options: []client.Option{client.WithTLS(ca.Cert, alice.Cert, alice.Key)},
+	})
+	ctx, cancel := r.bounded(harness)
+	defer cancel()
+	token, err := r.cluster.admin.NewToken(ctx, "ci")
+	r.must(harness, err)
+	tokenFile := func(name, token string) string {
+		r.must(harness, os.WriteFile(filepath.Join(dir, name), []byte(token+"\n"), 0o600))
+		return "DLM_TOKEN_FILE=" + filepath.Join(dir, name)
+	}
+	trust, cert, key := "DLM_CA="+ca.Cert, "DLM_CERT="+alice.Cert, "DLM_KEY="+alice.Key
+	good, unknown := tokenFile("good", token), tokenFile("unknown", token[:len(token)-8]+"aaaaaaaa")
+
+	together(r, r.libraries, func(l *library) {
+		for who, env := range map[string][]string{"alice": {trust, cert, key}, "ci": {trust, good}} {
+			h := r.direct(l, who, env...).acquire(request{Lock: l.name})
+			ctx, cancel := r.bounded(harness)
+			defer cancel()
+			info, err := r.cluster.admin.GetLock(ctx, h.grant.Lock)
+			r.must(harness, err)
+			r.require(len(info.GetHolders()) == 1 && info.GetHolders()[0].GetWho() == who, result, "%s should hold %v", who, info.LockInfo)
+			h.finish()
+		}
+		for name, env := range map[string][]string{
+			"unknown-token": {trust, unknown},
+			"anonymous":     {trust},
+			"other-ca":      {"DLM_CA=" + otherCA.Cert, cert, key},
+			"plaintext":     nil,
+		} {
+			r.direct(l, name, env...).ask(request{Lock: l.name}).outcome(protocol.Refused)
+		}
+	})
+}
+
+// oldServer uses a release whose HTTP requests cannot be repeated. The Go client works with it.
+func oldServer(r *run) {
+	r.ownCluster(clusterSpec{program: r.oldServer, size: 1})
+	together(r, r.libraries, func(l *library) {
+		a := r.direct(l, "client")
+		if l == r.reference {
+			a.acquire(theLock).finish()
+			return
+		}
+		got := a.ask(theLock).expect(protocol.TooOld)
+		r.require(strings.Contains(strings.ToLower(got.Message), "upgrade"), result, "the error does not say what to do: %s", got.Message)
+	})
+}
