@@ -1,0 +1,154 @@
+"""Addresses and credentials, from arguments or from the environment variables of the dlm command."""
+
+import contextlib
+import ipaddress
+import os
+import re
+import ssl
+import urllib.parse
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass
+from typing import Generic, NoReturn, TypeVar
+
+from ._errors import InvalidArgument
+
+T = TypeVar("T")
+Path = str | os.PathLike[str]
+
+_FILE_LIMIT = 1 << 20
+
+
+@dataclass(frozen=True)
+class Address:
+    host: str
+    port: int
+    scheme: str  # "http", "https" or ""
+
+    def __str__(self) -> str:
+        return f"[{self.host}]:{self.port}" if ":" in self.host else f"{self.host}:{self.port}"
+
+    def is_local(self) -> bool:
+        with contextlib.suppress(ValueError):
+            return ipaddress.ip_address(self.host).is_loopback
+        return self.host == "localhost"
+
+
+def parse_address(text: str) -> Address:
+    with contextlib.suppress(ValueError):
+        url = urllib.parse.urlsplit(text if "://" in text else "//" + text)
+        port = url.port or {"http": 80, "https": 443}.get(url.scheme)
+        plain = url.path in ("", "/") and not (url.query or url.username or re.search(r"\s", text))
+        if url.hostname and port and plain and url.scheme in ("", "http", "https"):
+            return Address(url.hostname.encode("idna").decode(), port, url.scheme)
+    raise InvalidArgument(f"invalid server address {text!r}: expected HOST:PORT or https://HOST:PORT")
+
+
+class Reloading(Generic[T]):
+    """A value that is loaded again when its files change. A failed reload keeps the previous value."""
+
+    def __init__(self, paths: Sequence[Path], load: Callable[[], T]) -> None:
+        self._paths, self._load = paths, load
+        self._version = self._stat()
+        self._value = load()
+
+    def get(self) -> T:
+        with contextlib.suppress(InvalidArgument):
+            if (version := self._stat()) != self._version:
+                self._value, self._version = self._load(), version
+        return self._value
+
+    def _stat(self) -> list[tuple[int, int, int]]:
+        versions = []
+        for path in self._paths:
+            try:
+                info = os.stat(path)
+            except OSError as e:
+                raise InvalidArgument(f"cannot read {path}: {e.strerror}") from e
+            if info.st_size > _FILE_LIMIT:
+                raise InvalidArgument(f"{path} is larger than 1 MiB, too large for a certificate or a token")
+            versions.append((info.st_ino, info.st_size, info.st_mtime_ns))
+        return versions
+
+
+def _read_text(path: Path) -> str:
+    try:
+        with open(path, "rb") as file:
+            data = file.read(_FILE_LIMIT)
+    except OSError as e:
+        raise InvalidArgument(f"cannot read {path}: {e.strerror}") from e
+    return data.decode("utf-16" if data[:2] in (b"\xff\xfe", b"\xfe\xff") else "utf-8-sig", "replace")
+
+
+def _checked_token(text: str, source: Path) -> str:
+    if not re.fullmatch(r"dlm_[!-~]{1,4092}", text := text.strip()):  # never quoted: it may be another secret
+        raise InvalidArgument(f"{source}: malformed access token: expected one word that starts with dlm_")
+    return text
+
+
+def _load_tls(ca: Path | None, cert: Path | None, key: Path | None) -> ssl.SSLContext:
+    def refuse_password() -> NoReturn:
+        raise InvalidArgument(f"{key} is encrypted; decrypt it, or pass an ssl_context")
+
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    try:
+        if ca:
+            context.load_verify_locations(cadata=_read_text(ca).encode("ascii", "ignore").decode() or " ")
+        else:
+            context.load_default_certs()
+    except ssl.SSLError as e:
+        raise InvalidArgument(f"{ca} holds no CA certificate in PEM format") from e
+    try:
+        if cert:
+            context.load_cert_chain(cert, key, refuse_password)
+    except OSError as e:
+        raise InvalidArgument(f"cannot use the certificate {cert} with the key {key or cert}: {e}") from e
+    return context
+
+
+class Settings:
+    """What a client needs to reach its servers. Mistakes are reported here, before any request."""
+
+    def __init__(
+        self,
+        servers: str | Sequence[str] | None,
+        ca: Path | None,
+        cert: Path | None,
+        key: Path | None,
+        ssl_context: ssl.SSLContext | None,
+        token: str | None,
+        token_file: Path | None,
+    ) -> None:
+        env = os.environ.get
+        if servers is None:
+            servers = env("DLM_SERVER") or "127.0.0.1:50051"
+        texts = servers.split(",") if isinstance(servers, str) else servers
+        self.addresses = list(dict.fromkeys(parse_address(t.strip()) for t in texts if t.strip()))
+        if not self.addresses:
+            raise InvalidArgument("the list of servers is empty")
+
+        self.tls: Callable[[], ssl.SSLContext] | None = None
+        ca, cert, key = ca or env("DLM_CA"), cert or env("DLM_CERT"), key or env("DLM_KEY")
+        if ssl_context:
+            self.tls = lambda: ssl_context
+        elif key and not cert:
+            raise InvalidArgument("a key (DLM_KEY) needs its certificate (DLM_CERT)")
+        elif ca or cert or any(a.scheme == "https" for a in self.addresses):
+            files = [path for path in (ca, cert, key) if path]
+            self.tls = Reloading(files, lambda: _load_tls(ca, cert, key or None)).get
+
+        self.token: Callable[[], str] | None = None
+        if token is not None:
+            checked = _checked_token(token, "token")
+            self.token = lambda: checked
+        elif path := token_file or env("DLM_TOKEN_FILE"):
+            self.token = Reloading([path], lambda: _checked_token(_read_text(path), path)).get
+
+        for address in self.addresses:
+            if self.tls and address.scheme == "http":
+                raise InvalidArgument(
+                    f"http://{address} is not encrypted, but the other settings ask for TLS"
+                )
+            if self.token and not self.tls and not address.is_local():
+                raise InvalidArgument(
+                    f"refusing to send the access token to {address} without TLS: set DLM_CA, or use https://"
+                )

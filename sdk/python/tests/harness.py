@@ -1,0 +1,109 @@
+"""A real server, and a scripted one for responses that a real server gives only after faults."""
+
+import contextlib
+import http.client
+import http.server
+import json
+import os
+import pathlib
+import socket
+import subprocess
+import tempfile
+import threading
+import time
+
+ROOT = pathlib.Path(__file__).resolve().parents[3]
+BIN = pathlib.Path(os.environ.get("SDK_TEST_BIN", ROOT / "bin"))
+
+for variable in [name for name in os.environ if name.startswith("DLM_")]:
+    del os.environ[variable]
+
+
+def eventually(condition):
+    deadline = time.monotonic() + 60
+    while not (result := condition()):
+        assert time.monotonic() < deadline, "the condition never became true"
+        time.sleep(0.01)
+    return result
+
+
+def command(*args, **options):
+    return subprocess.run([BIN / "dlm", *args], check=True, capture_output=True, text=True, **options).stdout
+
+
+def dead_address(stack):
+    """Returns an address that refuses connections, and that no other process can take."""
+    bound = stack.enter_context(socket.socket())
+    bound.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+    bound.bind(("127.0.0.1", 0))
+    return f"127.0.0.1:{bound.getsockname()[1]}"
+
+
+class Server(contextlib.ExitStack):
+    def __init__(self, *flags):
+        super().__init__()
+        data, self.address = self.enter_context(tempfile.TemporaryDirectory()), dead_address(self)
+        args = ["--data", data + "/data", "--listen", self.address, *flags]
+        process = self.enter_context(subprocess.Popen([BIN / "server", *args], stderr=subprocess.DEVNULL))
+        self.callback(process.kill)
+        health = [BIN / "server", "health", "--listen", self.address]
+        eventually(lambda: subprocess.run(health, capture_output=True).returncode == 0)
+
+    def dlm(self, *args):
+        return command(*args, "--server", self.address)
+
+    def lock(self, name):
+        with contextlib.closing(http.client.HTTPConnection(self.address)) as connection:
+            connection.request("GET", "/v1/locks/" + name)
+            return json.load(connection.getresponse())
+
+
+OPENED = {"session": "s", "held_ms": 600_000, "sequence": 2, "features": ["sequence", "poll"]}
+GRANTED = {"token": 2**63 + 1, "held_ms": 600_000, "sequence": 4}
+
+
+def failure(status, reason):
+    return status, {"reason": reason, "message": reason}
+
+
+class Scripted(contextlib.ExitStack):
+    """Answers by the path's last word: with the listed responses in turn, and then the last again.
+
+    A response is (status, body), None to hang up, or a function that returns one of those.
+    """
+
+    def __init__(self, cluster="aa", **script):
+        super().__init__()
+        script = {"sessions": [(200, OPENED)], "acquire": [(200, GRANTED)], "close": [(200, {})], **script}
+        self.requests, self.cluster, self.ended = [], cluster, threading.Event()
+        outer = self
+
+        class Handler(http.server.BaseHTTPRequestHandler):
+            def do_POST(self):
+                action = self.path.rpartition("/")[2]
+                outer.requests.append(
+                    (action, json.loads(self.rfile.read(int(self.headers["Content-Length"]))))
+                )
+                outer.headers, responses = self.headers, script[action]
+                response = responses.pop(0) if len(responses) > 1 else responses[0]
+                if response := response() if callable(response) else response:
+                    self.send_response(response[0])
+                    self.send_header("Dlm-Cluster-Id", outer.cluster)
+                    self.end_headers()
+                    self.wfile.write(json.dumps(response[1]).encode())
+
+            def log_message(self, *_):
+                pass
+
+        server = self.enter_context(http.server.ThreadingHTTPServer(("127.0.0.1", 0), Handler))
+        server.handle_error = lambda *_: None  # the client hangs up on copies that it no longer needs
+        threading.Thread(target=server.serve_forever, args=[0.01], daemon=True).start()
+        self.callback(server.shutdown)
+        self.callback(self.ended.set)
+        self.address = f"127.0.0.1:{server.server_port}"
+
+    def freeze(self):
+        self.ended.wait()
+
+    def sent(self, action):
+        return [body for name, body in self.requests if name == action]

@@ -1,0 +1,160 @@
+"""What the library sends and concludes, against scripted responses and a clock that the test moves."""
+
+import contextlib
+import logging
+import os
+import pathlib
+import random
+import tempfile
+import unittest
+from unittest import mock
+
+from harness import GRANTED, Scripted, dead_address, eventually, failure
+
+import dlm
+from dlm import _clock
+
+logging.getLogger("dlm").setLevel(logging.ERROR)
+
+
+class Protocol(unittest.TestCase):
+    def setUp(self):
+        self.stack, self.skipped, real = contextlib.ExitStack(), 0, _clock.now
+        self.addCleanup(self.stack.close)
+        self.stack.enter_context(mock.patch.object(_clock, "now", lambda: real() + self.skipped))
+
+    def serve(self, **script):
+        return self.stack.enter_context(Scripted(**script))
+
+    def client(self, *servers, **settings):
+        return self.stack.enter_context(dlm.Client([s.address for s in servers], retry_for=None, **settings))
+
+    def after(self, seconds, response):
+        def respond():
+            self.skipped += seconds
+            return response
+
+        return respond
+
+    def test_copies_of_an_acquire_are_identical(self):
+        script = [None, failure(503, "not_leader"), (502, "proxy"), (202, {"sequence": 2}), (200, GRANTED)]
+        server = self.serve(acquire=script)
+        with self.client(server).lock("a", wait=1000) as lock:
+            self.assertEqual(lock.token, GRANTED["token"])
+        copies = server.sent("acquire")
+        self.assertEqual(copies, [copies[0]] * 5)
+
+    def test_reused_number_is_replaced(self):
+        server = self.serve(
+            append=[None, failure(409, "sequence_reused"), (200, {"offset": 7, "sequence": 4})],
+            renew=[(200, {**GRANTED, "sequence": 40})],
+        )
+        with self.client(server).lock("a") as lock:
+            self.assertEqual(lock.append("f", "x"), 7)
+        self.assertEqual([body["sequence"] for body in server.sent("append")], [4, 4, 40])
+
+    def test_lease_is_nine_tenths_from_the_request(self):
+        for kind, end in [("lock", 540), ("lead", 530)]:
+            server = self.serve(acquire=[self.after(100, (200, GRANTED))], renew=[None])
+            lock = getattr(self.client(server), kind)("a")
+            sent = _clock.now()
+            lock.acquire()
+            self.assertTrue(sent + end <= lock._hold._until <= _clock.now() - 100 + end)
+            self.skipped += 440
+            self.assertTrue(lock.lost.is_set() and not lock.held())
+
+    def test_late_grant_is_renewed_before_it_is_returned(self):
+        server = self.serve(acquire=[(200, {**GRANTED, "held_ms": 0})], renew=[(200, GRANTED)])
+        with self.client(server).lock("a") as lock:
+            self.assertTrue(lock.held())
+
+    def test_late_renewal_does_not_revive_the_lock(self):
+        server = self.serve(renew=[self.after(345, (200, GRANTED))])
+        lock = self.client(server).lock("a")
+        lock.acquire()
+        self.skipped += 200
+        self.assertTrue(lock.lost.wait(60))
+        self.assertRaisesRegex(dlm.LockLost, "lost the lock 'a'", lock.release)
+
+    def test_expired_waiter_queues_again_and_a_revoked_one_does_not(self):
+        server = self.serve(acquire=[failure(410, "session_expired"), failure(410, "session_revoked")])
+        self.assertRaisesRegex(dlm.LockLost, "session_revoked", self.client(server).lock("a").acquire)
+        self.assertEqual(len(server.sent("acquire")), 2)
+
+    def test_frozen_server_is_bypassed(self):
+        frozen, healthy = self.serve(sessions=[lambda: frozen.freeze()]), self.serve()
+        self.assertTrue(self.client(frozen, healthy).lock("a").acquire())
+
+    def test_unavailable_names_each_server(self):
+        dead = dead_address(self.stack)
+        busy = self.serve(sessions=[failure(503, "overloaded")] * 2 + [self.after(1000, None)])
+        with self.assertRaisesRegex(dlm.Unavailable, f"{dead}: Connection refused; {busy.address}: "):
+            dlm.Client([dead, busy.address], retry_for=900).lock("a").acquire()
+
+    def test_two_clusters_are_refused_and_a_restored_one_is_not(self):
+        first = self.serve()
+        second = self.serve(cluster="bb")
+        client = self.client(first, second)
+        self.assertTrue(client.lock("a").acquire())
+        client._cluster.preferred = client._cluster.servers[1]
+        self.assertRaises(dlm.ClusterMismatch, client.lock("b").acquire)
+        first.cluster = "bb"
+        self.assertTrue(client.lock("b").acquire())
+
+    def test_old_server(self):
+        server = self.serve(sessions=[(200, {"session": "s", "held_ms": 30_000})])
+        self.assertRaisesRegex(dlm.ServerTooOld, "upgrade", self.client(server).lock("a").acquire)
+        self.assertEqual(eventually(lambda: server.sent("close"))[0], {"session": "s"})
+
+    def test_token_file_is_reloaded(self):
+        file = pathlib.Path(self.stack.enter_context(tempfile.TemporaryDirectory()), "token")
+        file.write_text("dlm_first\r\n", "utf-16")
+        server = self.serve()
+        client = self.client(server, token_file=file)
+        for text, expected in [("", "dlm_first"), ("\ufeffdlm_second\n", "dlm_second")]:
+            file.write_text(text, "utf-8")
+            client.lock("a").acquire()
+            self.assertEqual(server.headers["Authorization"], "Bearer " + expected)
+
+
+class Mistakes(unittest.TestCase):
+    def test_settings(self):
+        for settings, message in [
+            ({"servers": "a.example"}, "HOST:PORT"),
+            ({"servers": "redis://a.example:1"}, "HOST:PORT"),
+            ({"servers": "a.example:99999"}, "HOST:PORT"),
+            ({"servers": " , "}, "empty"),
+            ({"servers": "a.example:1", "token": "dlm_x"}, "without TLS"),
+            ({"servers": "http://a.example,https://b.example"}, "not encrypted"),
+            ({"token": "dlm_x\r\nHost: b"}, "malformed"),
+            ({"token_file": "/no/such/file"}, "/no/such/file"),
+            ({"ca": __file__}, "PEM"),
+            ({"ca": os.devnull}, "PEM"),
+            ({"cert": __file__}, "cannot use the certificate"),
+            ({"key": __file__}, "needs its certificate"),
+            ({"retry_for": "30"}, "seconds"),
+        ]:
+            with self.subTest(settings), self.assertRaisesRegex(dlm.InvalidArgument, message):
+                dlm.Client(**settings)
+
+    def test_arguments(self):
+        client = dlm.Client()
+        for name, options in [("", {}), (b"a", {}), ("a", {"ttl": 0}), ("a", {"wait": float("nan")})]:
+            self.assertRaises(dlm.InvalidArgument, client.lock, name, **options)
+        self.assertRaises(ValueError, client.lock("a").acquire, False, 1)
+        self.assertRaises(ValueError, client.semaphore, "a", 0)
+
+
+class Clock(unittest.TestCase):
+    def test_counts_suspends_and_ignores_steps_back(self):
+        draw, times = random.Random(1), {"wall": 1e9, "monotonic": 5.0}
+        fake = mock.Mock(time=lambda: times["wall"], monotonic=lambda: times["monotonic"])
+        with mock.patch.object(_clock, "time", fake):
+            clock = _clock.SuspendAwareClock()
+            expected = clock.now()
+            for _ in range(1000):
+                running, jump = draw.randrange(10), draw.choice([0, 0, 60, -3600])
+                times["monotonic"] += running
+                times["wall"] += running + jump
+                expected += running + max(0, jump)
+                self.assertEqual(clock.now(), expected)

@@ -1,0 +1,171 @@
+"""The API against a real server. Faults are the business of test/conformance."""
+
+import asyncio
+import os
+import pickle
+import re
+import subprocess
+import sys
+import tempfile
+import threading
+import unittest
+
+from harness import ROOT, Server, command, eventually
+
+import dlm
+
+
+def setUpModule():
+    global server
+    server = Server()
+    unittest.addModuleCleanup(server.close)
+
+
+class Blocking(unittest.TestCase):
+    def setUp(self):
+        self.client = dlm.Client(server.address)
+        self.addCleanup(self.client.close)
+
+    def test_readme(self):
+        text = (ROOT / "sdk/python/README.md").read_text()
+        examples = re.findall(r"```python\n(.*?)```", text, re.DOTALL)
+        self.assertEqual(len(examples[0].splitlines()), 5)
+        env = {**os.environ, "DLM_SERVER": server.address}
+        program = [sys.executable, "-W", "error", "-c", "\n".join(examples)]
+        result = subprocess.run(program, env=env, capture_output=True, text=True)
+        self.assertEqual((result.returncode, result.stderr), (0, ""))
+        self.assertEqual(server.dlm("cat", "import.log"), "a\nb\n")
+
+    def test_try_wait_and_reuse(self):
+        second = self.client.lock("try")
+        with self.client.lock("try") as first:
+            self.assertFalse(second.acquire(blocking=False))
+            self.assertFalse(second.acquire(timeout=0.05))
+            with self.assertRaises(dlm.NotAcquired), self.client.lock("try", wait=0):
+                pass
+            self.assertRaises(RuntimeError, first.acquire)
+            self.assertTrue(first.held())
+        self.assertFalse(first.held() or first.lost.is_set())
+        self.assertRaises(RuntimeError, first.release)
+        self.assertRaises(dlm.LockLost, first.append, "file", "late")
+        self.assertTrue(second.acquire(timeout=None))
+        self.assertGreater(second.token, first.token)
+
+    def test_semaphore(self):
+        with self.client.semaphore("pool", 3, weight=2), self.client.semaphore("pool", 3):
+            self.assertFalse(self.client.semaphore("pool", 3).acquire(blocking=False))
+            with self.assertRaises(dlm.InvalidArgument) as caught:
+                self.client.semaphore("pool", 4).acquire()
+        self.assertEqual(pickle.loads(pickle.dumps(caught.exception)).reason, "other_permits")
+
+    def test_names_and_data_are_kept(self):
+        for name in ["a/b/acquire", "50% ?#&;+", "żółć 🔒"]:
+            with self.subTest(name), self.client.lead(name, name) as lock:
+                self.assertEqual(next(self.client.observe(name)), dlm.Leader(lock.token, name))
+        with self.client.lock("bytes") as lock:
+            self.assertEqual(
+                [lock.append("dir/f", data) for data in ("é", b"\xff\0", bytearray(3))], [0, 2, 4]
+            )
+
+    def test_loss_does_not_mask_the_error_of_the_body(self):
+        for body_fails, expected in [(False, dlm.LockLost), (True, KeyError)]:
+            with self.assertRaises(expected), self.client.lock("revoked") as lock:
+                server.dlm("revoke", "revoked", "--why", "call Ann")
+                with self.assertRaisesRegex(dlm.LockLost, "call Ann"):
+                    lock.append("revoked.log", "late")
+                self.assertTrue(lock.lost.wait(60))
+                self.assertTrue(server.lock("revoked")["holders"], "released while the body still runs")
+                if body_fails:
+                    raise KeyError
+
+    def test_hold_limit_keeps_the_lock_delay(self):
+        lock = self.client.lock("limited", hold_limit=3, lock_delay=60)
+        with self.assertRaises(dlm.LockLost) as caught, lock:
+            lock.lost.wait(60)
+        self.assertEqual(caught.exception.reason, "hold_limit")
+        eventually(lambda: server.lock("limited").get("delay_seconds"))
+
+    def test_observer_sees_each_leader(self):
+        leaders = self.client.observe("election", within=None)
+        self.assertIsNone(next(leaders))
+        with self.client.lead("election", "a") as lock:
+            self.assertEqual(next(leaders), dlm.Leader(lock.token, "a"))
+        self.assertIsNone(next(leaders))
+
+    def test_close_ends_holders_and_waiters(self):
+        lock, errors = self.client.lock("closed"), []
+        lock.acquire()
+
+        def wait():
+            try:
+                self.client.lock("closed").acquire()
+            except dlm.LockLost as e:
+                errors.append(e.reason)
+
+        waiter = threading.Thread(target=wait)
+        waiter.start()
+        eventually(lambda: server.lock("closed")["waiters"])
+        self.client.close()
+        waiter.join()
+        self.assertEqual((errors, lock.lost.wait(60)), (["client_closed"], True))
+        eventually(lambda: not server.lock("closed")["holders"])
+        self.assertRaisesRegex(dlm.Error, "closed", self.client.lock("closed").acquire)
+
+    def test_thread_outlives_the_main_thread(self):
+        program = f"""
+import dlm, threading
+client = dlm.Client("localhost:{server.address.partition(":")[2]}")
+with client.lock("late"): pass
+def work():
+    threading.main_thread().join()
+    dlm._background.current().loop.call_soon_threadsafe(client._cluster.servers[0].close)
+    with client.lock("late"): print("done")
+threading.Thread(target=work).start()
+"""
+        result = subprocess.run([sys.executable, "-c", program], capture_output=True, text=True)
+        self.assertEqual((result.stdout, result.stderr), ("done\n", ""))
+
+
+class Asyncio(unittest.IsolatedAsyncioTestCase):
+    async def test_cancelled_waiter_leaves_the_queue(self):
+        async with dlm.aio.Client(server.address) as client, client.lock("cancel"):
+            waiter = asyncio.create_task(client.lock("cancel", ttl=300).acquire())
+            await asyncio.to_thread(eventually, lambda: server.lock("cancel")["waiters"])
+            waiter.cancel()
+            await asyncio.to_thread(eventually, lambda: not server.lock("cancel")["waiters"])
+
+    async def test_lost_wakes_a_waiting_task(self):
+        client = dlm.aio.Client(server.address)
+        lock = client.lock("woken")
+        await lock.acquire()
+        await asyncio.wait_for(asyncio.gather(lock.lost.wait(), client.close()), 60)
+        with self.assertRaises(dlm.LockLost):
+            await lock.release()
+
+
+class TLS(unittest.TestCase):
+    def test_errors_name_the_cause(self):
+        with tempfile.TemporaryDirectory() as ours, tempfile.TemporaryDirectory() as other:
+            for directory in (ours, other):
+                command("certs", "ca", cwd=directory)
+                command("certs", "issue", "server", "--host", "a.example", cwd=directory)
+                command("certs", "issue", "alice", cwd=directory)
+            ca, flags = f"{ours}/certs/ca.crt", ["--tls-cert", f"{ours}/certs/server.crt"]
+
+            def alice(directory):
+                return {"cert": f"{directory}/certs/alice.crt", "key": f"{directory}/certs/alice.key"}
+
+            with Server(*flags, "--tls-key", f"{ours}/certs/server.key", "--tls-client-ca", ca) as secure:
+                with dlm.Client(secure.address, ca=ca, **alice(ours)) as client:
+                    self.assertTrue(client.lock("tls").acquire())
+                for address, settings, kind, message in [
+                    (secure.address, {"ca": f"{other}/certs/ca.crt"}, dlm.TLSError, "server's certificate"),
+                    ("https://" + secure.address, {}, dlm.TLSError, "server's certificate"),
+                    (secure.address, {"ca": ca}, dlm.AccessDenied, "certificate"),
+                    (secure.address, {"ca": ca, **alice(other)}, dlm.Error, "certificate"),
+                    (secure.address, {"ca": ca, "token": "dlm_wrong"}, dlm.AccessDenied, "token"),
+                    (secure.address, {}, dlm.Error, "TLS"),
+                    (server.address, {"ca": ca}, dlm.TLSError, "does not use TLS"),
+                ]:
+                    with self.subTest(settings), self.assertRaisesRegex(kind, message):
+                        dlm.Client(address, **settings).lock("tls").acquire()
