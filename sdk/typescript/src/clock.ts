@@ -1,0 +1,70 @@
+/** The clock for leases, and waiting by it. All times are milliseconds. */
+
+/** The longest sleep. Timers stand still during a suspend, so a sleeper must read the clock again. */
+export const TICK = 500;
+
+const NOISE = 20;
+const monotonic = (): number => Number(process.hrtime.bigint()) / 1e6;
+let offset = Date.now() - monotonic();
+let jumped = 0;
+
+/**
+ * Returns monotonic time plus the wall clock's forward jumps, because Node's monotonic clock does not
+ * count a suspend. A jump can only shorten a lease.
+ */
+export function now(): number {
+  const [before, wall, after] = [monotonic(), Date.now(), monotonic()];
+  // The process may be paused between the readings, so only a jump beyond both bounds is certain.
+  if (wall - after > offset + NOISE) {
+    jumped += wall - after - offset;
+    offset = wall - after;
+  } else if (wall - before < offset - NOISE) {
+    offset = wall - before;
+  }
+  return after + jumped;
+}
+
+export function jitter(low: number, high: number): number {
+  return low + Math.random() * (high - low);
+}
+
+/** Lets one task sleep until a moment, or until something wakes it. */
+export class Alarm {
+  #rung = false;
+  #wake = (): void => {};
+
+  readonly ring = (): void => {
+    this.#rung = true;
+    this.#wake();
+  };
+
+  /** Throws the signal's reason if it aborts. With `unref`, the sleep lets the process exit. */
+  async sleepUntil(moment: number, signal?: AbortSignal, unref = false): Promise<void> {
+    signal?.addEventListener("abort", this.ring);
+    while (!this.#rung && !signal?.aborted && now() < moment) {
+      await new Promise<void>((resolve) => {
+        const timer = setTimeout(resolve, Math.max(1, Math.min(moment - now(), TICK)));
+        if (unref) timer.unref();
+        this.#wake = () => {
+          clearTimeout(timer);
+          resolve();
+        };
+      });
+    }
+    signal?.removeEventListener("abort", this.ring);
+    this.#rung = false;
+    signal?.throwIfAborted();
+  }
+}
+
+export function sleepUntil(moment: number, signal: AbortSignal): Promise<void> {
+  return new Alarm().sleepUntil(moment, signal);
+}
+
+/** Aborts a controller when a signal aborts, until the returned function is called. */
+export function link(signal: AbortSignal | undefined, controller: AbortController): () => void {
+  const abort = (): void => controller.abort(signal?.reason);
+  if (signal?.aborted) abort();
+  signal?.addEventListener("abort", abort);
+  return () => signal?.removeEventListener("abort", abort);
+}

@@ -1,0 +1,60 @@
+/** Base class of all dlm errors. */
+export class DlmError extends Error {
+  /** A stable code, such as "session_expired". */
+  readonly reason: string;
+
+  constructor(message: string, reason: string) {
+    super(message);
+    this.name = new.target.name;
+    this.reason = reason;
+  }
+}
+
+/** Another client had the lock for all of `waitMs`. */
+export class NotAcquiredError extends DlmError {}
+
+/** The lock expired or was revoked. Another client may have it. */
+export class LockLostError extends DlmError {}
+
+/** No server answered in time. */
+export class UnavailableError extends DlmError {}
+
+/** The server does not accept the client's credentials, or the client lacks a permission. */
+export class AccessDeniedError extends DlmError {}
+
+/** The client and the servers cannot agree on TLS, for example because of an expired certificate. */
+export class TlsError extends DlmError {}
+
+/** A setting or an argument is wrong, or conflicts with how others use the lock or file. */
+export class InvalidArgumentError extends DlmError {
+  constructor(message: string, reason = "invalid") {
+    super(message, reason);
+  }
+}
+
+/** A limit or quota of the cluster is reached, or its disk is full. */
+export class LimitExceededError extends DlmError {}
+
+/** The server lacks features that this library needs. */
+export class ServerTooOldError extends DlmError {}
+
+/** The addresses belong to different clusters, whose locks do not exclude each other. */
+export class ClusterMismatchError extends DlmError {}
+
+const byStatus: Record<number, typeof DlmError> = {
+  403: AccessDeniedError,
+  410: LockLostError,
+  423: NotAcquiredError,
+  501: ServerTooOldError,
+  507: LimitExceededError,
+};
+
+/** Returns the error for a server's error response. */
+export function fromResponse(status: number, message: string, reason: string): DlmError {
+  const Kind = byStatus[status] ?? (status >= 400 && status < 500 ? InvalidArgumentError : DlmError);
+  return new Kind(message, reason);
+}
+
+export function hasReason(error: unknown, ...reasons: string[]): error is DlmError {
+  return error instanceof DlmError && reasons.includes(error.reason);
+}

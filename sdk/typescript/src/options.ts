@@ -1,0 +1,56 @@
+/** Settings of a client. Addresses and files default to the environment variables of the dlm command. */
+export interface ClientOptions {
+  /** HOST:PORT addresses, as a list or separated by commas. Default: DLM_SERVER. */
+  servers?: string | readonly string[];
+  /** File with the CA certificate of the servers; enables TLS. Default: DLM_CA. */
+  ca?: string;
+  /** File with the client's certificate. Default: DLM_CERT. */
+  cert?: string;
+  /** File with the key of that certificate. Default: DLM_KEY. */
+  key?: string;
+  /** An access token. */
+  token?: string;
+  /** File with an access token. Default: DLM_TOKEN_FILE. */
+  tokenFile?: string;
+  /** Identifies this client to operators. Default: program, host and process ID. */
+  label?: string;
+  /** How long a request is retried before it fails with UnavailableError. Default: 30,000. */
+  retryForMs?: number;
+}
+
+export interface LeadOptions {
+  /** How long the lock outlives this process. Default: the cluster's, normally 30,000. */
+  ttlMs?: number;
+  /** How long to wait for the lock before failing with NotAcquiredError. Default: no limit. */
+  waitMs?: number;
+  /** Cancels the wait. It has no effect once the lock is granted. */
+  signal?: AbortSignal;
+  /** Text that lookups and observers see. */
+  value?: string;
+}
+
+export interface LockOptions extends LeadOptions {
+  /** Default: "exclusive", or "shared" with `permits`. */
+  mode?: "exclusive" | "shared";
+  /** Makes the lock a semaphore with this many permits. All users must agree on the number. */
+  permits?: number;
+  /** How many permits to take. Default: 1. */
+  weight?: number;
+  /** Lose the lock after this long, even though the process is alive. */
+  holdLimitMs?: number;
+  /** How long nobody gets the lock after this hold is lost. */
+  lockDelayMs?: number;
+  ifAvailable?: false;
+}
+
+export interface TryOptions extends Omit<LockOptions, "ifAvailable"> {
+  /** Do not wait. If others have the lock, the result is null instead of a lock. */
+  ifAvailable: boolean;
+}
+
+export interface ObserveOptions {
+  /** Fail with UnavailableError if the state could not be confirmed for this long. Default: 15,000. */
+  withinMs?: number;
+  /** Ends the observation with the signal's reason. */
+  signal?: AbortSignal;
+}

@@ -1,0 +1,127 @@
+/** Addresses and credentials. Mistakes are reported here, before any request. */
+
+import { readFileSync, statSync } from "node:fs";
+import { createSecureContext, type SecureContext } from "node:tls";
+import { InvalidArgumentError } from "./errors";
+import type { ClientOptions } from "./options";
+
+const FILE_LIMIT = 1 << 20;
+
+export interface Address {
+  host: string;
+  port: number;
+  scheme: string; // "http", "https" or ""
+  text: string;
+}
+
+export interface Settings {
+  addresses: Address[];
+  tls?: () => SecureContext;
+  token?: () => string;
+}
+
+export function parseAddress(text: string): Address {
+  const match = /^(?:(https?):\/\/)?(\[[\da-f:.]+\]|[^\s:/@?#[\]]+)(?::(\d+))?\/?$/.exec(text.toLowerCase());
+  const [, scheme = "", host, digits] = match ?? [];
+  const port = digits ? Number(digits) : { http: 80, https: 443 }[scheme];
+  if (!host || !port || port > 65535) {
+    throw new InvalidArgumentError(`invalid server address "${text}": expected HOST:PORT or https://HOST:PORT`);
+  }
+  return { host: host.replace(/^\[|\]$/g, ""), port, scheme, text: `${host}:${port}` };
+}
+
+function readingFile<T>(path: string, read: () => T): T {
+  try {
+    return read();
+  } catch (error) {
+    throw new InvalidArgumentError(`cannot read ${path}: ${(error as Error).message}`);
+  }
+}
+
+function versionOf(path: string): string {
+  const info = readingFile(path, () => statSync(path));
+  if (info.size > FILE_LIMIT) {
+    throw new InvalidArgumentError(`${path} is larger than 1 MiB, too large for a certificate or a token`);
+  }
+  if (info.isCharacterDevice()) throw new InvalidArgumentError(`${path} is a device, not a file`);
+  return `${info.ino} ${info.size} ${info.mtimeMs}`;
+}
+
+function readText(path: string): string {
+  const data = readingFile(path, () => readFileSync(path));
+  return new TextDecoder(data[0] === 0xff && data[1] === 0xfe ? "utf-16le" : "utf-8").decode(data);
+}
+
+/** Loads a value again when its files change. A failed reload keeps the previous value. */
+function reloading<T>(paths: string[], load: () => T): () => T {
+  let version = paths.map(versionOf).join();
+  let value = load();
+  return () => {
+    try {
+      const current = paths.map(versionOf).join();
+      if (current !== version) [value, version] = [load(), current];
+    } catch {
+      // the file is being replaced; the next request tries again
+    }
+    return value;
+  };
+}
+
+function checkedToken(text: string, source: string): string {
+  if (!/^dlm_[!-~]{1,4092}$/.test(text.trim())) {
+    // The text is never quoted: it may be another secret.
+    throw new InvalidArgumentError(`${source}: malformed access token: expected one word that starts with dlm_`);
+  }
+  return text.trim();
+}
+
+function loadTls(ca?: string, cert?: string, key = cert): SecureContext {
+  const pem = { ca: ca && readText(ca), cert: cert && readText(cert), key: key && readText(key) };
+  for (const [path, text] of [
+    [ca, pem.ca],
+    [cert, pem.cert],
+  ]) {
+    if (path && !text?.includes("-----BEGIN CERTIFICATE-----")) {
+      throw new InvalidArgumentError(`${path} holds no certificate in PEM format`);
+    }
+  }
+  try {
+    if (pem.key === "") throw new Error("the key file is empty");
+    return createSecureContext(pem);
+  } catch (error) {
+    throw new InvalidArgumentError(`cannot use the certificate ${cert} with the key ${key}: ${(error as Error).message}`);
+  }
+}
+
+export function settingsOf(options: ClientOptions): Settings {
+  const env = (name: string): string | undefined => process.env[name] || undefined;
+  const servers = options.servers ?? env("DLM_SERVER") ?? "127.0.0.1:50051";
+  const texts = (typeof servers === "string" ? servers.split(",") : servers).map((text) => text.trim());
+  const settings: Settings = { addresses: [...new Set(texts)].filter(Boolean).map(parseAddress) };
+  if (settings.addresses.length === 0) throw new InvalidArgumentError("the list of servers is empty");
+
+  const [ca, cert, key] = [options.ca || env("DLM_CA"), options.cert || env("DLM_CERT"), options.key || env("DLM_KEY")];
+  if (key && !cert) throw new InvalidArgumentError("a key (DLM_KEY) needs its certificate (DLM_CERT)");
+  if (ca || cert || settings.addresses.some((address) => address.scheme === "https")) {
+    const files = [ca, cert, key].filter((path) => path !== undefined);
+    settings.tls = reloading(files, () => loadTls(ca, cert, key));
+  }
+
+  const tokenFile = options.tokenFile || env("DLM_TOKEN_FILE");
+  if (options.token !== undefined) {
+    const token = checkedToken(options.token, "token");
+    settings.token = () => token;
+  } else if (tokenFile) {
+    settings.token = reloading([tokenFile], () => checkedToken(readText(tokenFile), tokenFile));
+  }
+
+  for (const { host, scheme, text } of settings.addresses) {
+    if (settings.tls && scheme === "http") {
+      throw new InvalidArgumentError(`http://${text} is not encrypted, but the other settings ask for TLS`);
+    }
+    if (settings.token && !settings.tls && !/^(localhost|::1|127(\.\d+){3})$/.test(host)) {
+      throw new InvalidArgumentError(`refusing to send the access token to ${text} without TLS: set DLM_CA, or use https://`);
+    }
+  }
+  return settings;
+}

@@ -1,0 +1,79 @@
+// A real server, and a scripted one for responses that a real server gives only after faults.
+
+import assert from "node:assert/strict";
+import { execFileSync, spawn, spawnSync } from "node:child_process";
+import { once } from "node:events";
+import { mkdtempSync, rmSync } from "node:fs";
+import { createServer } from "node:http";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { json } from "node:stream/consumers";
+import { setTimeout as sleep } from "node:timers/promises";
+import { fileURLToPath } from "node:url";
+
+const bin = process.env.SDK_TEST_BIN ?? fileURLToPath(new URL("../../../bin", import.meta.url));
+
+for (const name of Object.keys(process.env)) if (name.startsWith("DLM_")) delete process.env[name];
+
+export async function eventually(condition) {
+  for (const deadline = Date.now() + 60_000; !(await condition()); await sleep(10)) {
+    assert(Date.now() < deadline, "the condition never became true");
+  }
+}
+
+export function temporary() {
+  const directory = mkdtempSync(join(tmpdir(), "dlm-"));
+  process.on("exit", () => rmSync(directory, { recursive: true, force: true, maxRetries: 3 }));
+  return directory;
+}
+
+export function command(args, cwd) {
+  return execFileSync(join(bin, "dlm"), args, { cwd, encoding: "utf8", stdio: "pipe" });
+}
+
+export async function realServer(...flags) {
+  const args = ["--data", join(temporary(), "data"), "--listen", "127.0.0.1:0", ...flags];
+  const child = spawn(join(bin, "server"), args, { stdio: ["ignore", "ignore", "pipe"] });
+  let log = "";
+  child.stderr.on("data", (piece) => (log += piece)).unref();
+  child.unref();
+  process.prependListener("exit", () => child.kill("SIGKILL"));
+  let address;
+  await eventually(() => (address = /127\.0\.0\.1:[1-9]\d*\b/.exec(log)?.[0]));
+  await eventually(() => spawnSync(join(bin, "server"), ["health", "--listen", address]).status === 0);
+  return {
+    address,
+    dlm: (...args) => command([...args, "--server", address]),
+    lock: async (name) => (await fetch(`http://${address}/v1/locks/${name}`)).json(),
+  };
+}
+
+export const TOKEN = 2n ** 63n + 1n;
+export const opened = [200, { session: "s", held_ms: 600_000, sequence: 2, features: ["sequence", "poll"] }];
+export const granted = (held = 600_000, sequence = 4) => [200, `{"token":${TOKEN},"held_ms":${held},"sequence":${sequence}}`];
+export const failure = (status, reason) => [status, { reason, message: reason }];
+
+// Answers by the path's last word: with the listed responses in turn, and then the last again.
+// A response is [status, body], null to hang up, or a function that returns one of those.
+export async function scripted(t, script = {}) {
+  script = { sessions: [opened], acquire: [granted()], close: [[200, {}]], ...script };
+  const requests = [];
+  const server = createServer(async (request, response) => {
+    const action = request.url.split("/").at(-1);
+    requests.push({ action, body: await json(request).catch(() => {}) });
+    result.headers = request.headers;
+    const next = script[action].length > 1 ? script[action].shift() : script[action][0];
+    const [status, body] = (typeof next === "function" ? await next() : next) ?? [];
+    if (!status) return response.destroy();
+    response.writeHead(status, { "Dlm-Cluster-Id": result.cluster });
+    response.end(typeof body === "string" ? body : JSON.stringify(body));
+  });
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  t.after(() => server.close().closeAllConnections());
+  const result = {
+    address: `127.0.0.1:${server.address().port}`,
+    cluster: "aa",
+    sent: (action) => requests.filter((r) => r.action === action).map((r) => r.body),
+  };
+  return result;
+}

@@ -1,0 +1,133 @@
+// What the library sends and concludes, against scripted responses. A step of the wall clock stands for a suspend.
+
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { writeFileSync } from "node:fs";
+import { createRequire } from "node:module";
+import { test } from "node:test";
+import { Client, ClusterMismatchError, InvalidArgumentError, LockLostError, ServerTooOldError } from "dlm-client";
+import { failure, granted, opened, scripted, temporary, TOKEN } from "./harness.mjs";
+
+let skipped = 0;
+const realNow = Date.now;
+Date.now = () => realNow() + skipped;
+
+const after = (seconds, response) => () => {
+  skipped += seconds * 1000;
+  return response;
+};
+const clientOf = (servers, options) => new Client({ servers: servers.map((s) => s.address), retryForMs: Infinity, ...options });
+
+test("require and import give the same classes", () => {
+  assert.equal(createRequire(import.meta.url)("dlm-client").Client, Client);
+});
+
+test("copies of an acquire are identical, and the token keeps 64 bits", async (t) => {
+  const server = await scripted(t, { acquire: [null, failure(503, "not_leader"), [502, "proxy"], [202, { sequence: 2 }], granted()] });
+  assert.equal(await clientOf([server]).request("a", { waitMs: 1e6 }, (lock) => lock.token), TOKEN);
+  const copies = server.sent("acquire");
+  assert.deepEqual(copies, Array(5).fill(copies[0]));
+});
+
+test("a reused number is replaced", async (t) => {
+  const append = [null, failure(409, "sequence_reused"), [200, { offset: 7 }]];
+  const server = await scripted(t, { append, renew: [granted(600_000, 40)] });
+  assert.equal(await clientOf([server]).request("a", (lock) => lock.append("f", "x")), 7);
+  assert.deepEqual(server.sent("append").map((body) => body.sequence), ["4", "4", "40"]);
+});
+
+test("the lease is nine tenths from the request, and is read without the event loop", async (t) => {
+  for (const [method, end] of [["request", 540], ["lead", 530]]) {
+    const server = await scripted(t, { acquire: [after(100, granted())] });
+    const work = clientOf([server])[method]("a", {}, ({ signal }) => {
+      skipped += (end - 160) * 1000;
+      assert(!signal.aborted);
+      skipped += 60_100;
+      assert(signal.aborted);
+      skipped -= 3_600_000; // a step back revives nothing
+      assert.throws(() => signal.throwIfAborted(), LockLostError);
+    });
+    await assert.rejects(work, { reason: "lease_expired" });
+  }
+});
+
+test("a late grant is renewed before it is returned", async (t) => {
+  const server = await scripted(t, { acquire: [granted(0)], renew: [granted()] });
+  assert(await clientOf([server]).request("a", (lock) => lock.held()));
+});
+
+test("a late renewal does not revive the lock", async (t) => {
+  const server = await scripted(t, { renew: [after(345, granted())] });
+  const work = clientOf([server]).request("a", (lock) => once(lock.signal, "abort", after(200)()));
+  await assert.rejects(work, { reason: "lease_expired" });
+});
+
+test("an expired waiter queues again, and a revoked one does not", async (t) => {
+  const server = await scripted(t, { acquire: [failure(410, "session_expired"), failure(410, "session_revoked")] });
+  await assert.rejects(clientOf([server]).acquire("a"), { reason: "session_revoked" });
+  assert.equal(server.sent("acquire").length, 2);
+});
+
+test("a frozen server is bypassed", async (t) => {
+  const servers = [await scripted(t, { sessions: [() => new Promise(() => {})] }), await scripted(t)];
+  assert(await clientOf(servers).request("a", (lock) => lock.held()));
+});
+
+test("UnavailableError names each server", async (t) => {
+  const busy = failure(503, "overloaded");
+  const servers = [await scripted(t, { sessions: [null] }), await scripted(t, { sessions: [busy, busy, after(1000, busy)] })];
+  const message = new RegExp(`${servers[0].address}: socket hang up.*${servers[1].address}: overloaded`);
+  await assert.rejects(clientOf(servers, { retryForMs: 900_000 }).acquire("a"), { name: "UnavailableError", message });
+});
+
+test("two clusters are refused, and a restored one is not", async (t) => {
+  const [first, second] = [await scripted(t, { sessions: [failure(503, "overloaded"), opened] }), await scripted(t)];
+  second.cluster = "bb";
+  const client = clientOf([first, second]);
+  await assert.rejects(client.acquire("a"), ClusterMismatchError);
+  first.cluster = "bb";
+  assert(await client.request("a", (lock) => lock.held()));
+});
+
+test("an old server", async (t) => {
+  const server = await scripted(t, { sessions: [[200, { session: "s", held_ms: 30_000 }]] });
+  await assert.rejects(clientOf([server]).acquire("a"), ServerTooOldError);
+  assert.deepEqual(server.sent("close")[0], { session: "s" });
+});
+
+test("the token file is reloaded", async (t) => {
+  const tokenFile = `${temporary()}/token`;
+  writeFileSync(tokenFile, "\ufeffdlm_first\r\n", "utf16le");
+  const server = await scripted(t);
+  const client = clientOf([server], { tokenFile });
+  for (const [text, expected] of [["", "dlm_first"], ["\ufeffdlm_second\n", "dlm_second"]]) {
+    writeFileSync(tokenFile, text);
+    await client.request("a", () => {});
+    assert.equal(server.headers.authorization, `Bearer ${expected}`);
+  }
+});
+
+test("mistakes are reported before any request", async (t) => {
+  const text = new URL("../package.json", import.meta.url).pathname;
+  for (const [options, message] of [
+    [{ servers: "a.example" }, /HOST:PORT/],
+    [{ servers: "redis://a.example:1" }, /HOST:PORT/],
+    [{ servers: "a.example:99999" }, /HOST:PORT/],
+    [{ servers: " , " }, /empty/],
+    [{ servers: "127.0.0.1.example:1", token: "dlm_x" }, /without TLS/],
+    [{ servers: "http://a.example,https://b.example" }, /not encrypted/],
+    [{ token: "dlm_x\r\nHost: b" }, /malformed/],
+    [{ tokenFile: "/no/such/file" }, /no\/such\/file/],
+    [{ ca: text }, /PEM/],
+    [{ key: text }, /needs its certificate/],
+    [{ retryForMs: "30" }, /milliseconds/],
+    ["a.example:1", /object/],
+  ]) {
+    assert.throws(() => new Client(options), { name: "InvalidArgumentError", message });
+  }
+  const server = await scripted(t);
+  for (const [name, options] of [[""], ["\ud800"], ["a", { ttl: 30 }], ["a", { waitMs: NaN }], ["a", { permits: 0 }]]) {
+    await assert.rejects(clientOf([server]).acquire(name, options), InvalidArgumentError);
+  }
+  assert.deepEqual(server.sent("sessions"), []);
+});

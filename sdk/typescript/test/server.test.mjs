@@ -1,0 +1,132 @@
+// The API against a real server. Faults are the business of test/conformance.
+
+import assert from "node:assert/strict";
+import { spawnSync } from "node:child_process";
+import { once } from "node:events";
+import { readFileSync } from "node:fs";
+import { after, test } from "node:test";
+import { Client, NotAcquiredError } from "dlm-client";
+import { command, eventually, realServer, temporary } from "./harness.mjs";
+
+const server = await realServer();
+const client = new Client({ servers: server.address });
+after(() => client.close());
+
+test("the README's examples run, and the process exits by itself", () => {
+  const text = readFileSync(new URL("../README.md", import.meta.url), "utf8");
+  const examples = [...text.matchAll(/```js\n(.*?)\n```/gs)].map((match) => match[1]);
+  assert.equal(examples[0].split("\n").length, 5);
+  const env = { ...process.env, DLM_SERVER: server.address };
+  const args = ["--input-type=module", "-e", examples.join("\n")];
+  const { status, stderr } = spawnSync(process.execPath, args, { env, encoding: "utf8", timeout: 120_000 });
+  assert.deepEqual([status, stderr], [0, ""]);
+  assert.equal(server.dlm("cat", "import.log"), "a\nb\n");
+});
+
+test("try, wait and release", async () => {
+  const first = await client.acquire("try");
+  assert.equal(await client.request("try", { ifAvailable: true }, (lock) => lock), null);
+  await assert.rejects(client.acquire("try", { waitMs: 50 }), NotAcquiredError);
+  assert(first.held());
+  await first[Symbol.asyncDispose]();
+  await first.release();
+  assert(!first.held() && !first.signal.aborted);
+  await assert.rejects(first.append("file", "late"), { reason: "not_held" });
+  assert((await client.request("try", (lock) => lock.token)) > first.token);
+});
+
+test("semaphore", async () => {
+  await client.acquire("pool", { permits: 3, weight: 2 });
+  await client.acquire("pool", { permits: 3 });
+  assert.equal(await client.acquire("pool", { permits: 3, ifAvailable: true }), null);
+  await assert.rejects(client.acquire("pool", { permits: 4 }), { name: "InvalidArgumentError", reason: "other_permits" });
+});
+
+test("names and data are kept, and appends stay in order", async () => {
+  for (const name of ["a/b/acquire", "50% ?#&;+", "żółć 🔒", '{"token":1}']) {
+    await client.lead(name, { value: name }, async ({ token }) => {
+      for await (const leader of client.observe(name)) return assert.deepEqual(leader, { token, value: name });
+    });
+  }
+  const pieces = ["é", new Uint8Array([255, 0]), "x"];
+  const offsets = await client.request("bytes", (lock) => Promise.all(pieces.map((data) => lock.append("dir/f", data))));
+  assert.deepEqual(offsets, [0, 2, 4]);
+});
+
+test("a loss does not mask the callback's error", async () => {
+  for (const own of [undefined, new RangeError("own")]) {
+    const request = client.request("revoked", async (lock) => {
+      server.dlm("revoke", "revoked", "--why", "call Ann");
+      await assert.rejects(lock.append("revoked.log", "late"), /call Ann/);
+      assert.throws(() => lock.signal.throwIfAborted(), /call Ann/);
+      assert.equal((await server.lock("revoked")).holders.length, 1, "released while the callback still runs");
+      if (own) throw own;
+    });
+    await assert.rejects(request, own ?? { name: "LockLostError", reason: "lock_revoked" });
+  }
+});
+
+test("a hold limit keeps the lock-delay", async () => {
+  const options = { holdLimitMs: 3000, lockDelayMs: 60_000 };
+  await assert.rejects(client.request("limited", options, (lock) => once(lock.signal, "abort")), { reason: "hold_limit" });
+  await eventually(async () => (await server.lock("limited")).delay_seconds);
+});
+
+test("an observer sees each leader", async () => {
+  const stop = new AbortController();
+  const leaders = client.observe("election", { withinMs: Infinity, signal: stop.signal });
+  assert.equal((await leaders.next()).value, null);
+  await client.lead("election", { value: "a" }, async ({ token }) => {
+    assert.deepEqual((await leaders.next()).value, { token, value: "a" });
+  });
+  assert.equal((await leaders.next()).value, null);
+  const next = leaders.next();
+  stop.abort();
+  await assert.rejects(next, { name: "AbortError" });
+});
+
+test("a signal cancels the wait, but not the hold", async () => {
+  const [early, late] = [new AbortController(), new AbortController()];
+  const lock = await client.acquire("cancel", { signal: late.signal });
+  late.abort();
+  const waiter = client.acquire("cancel", { signal: early.signal, ttlMs: 300_000 });
+  await eventually(async () => (await server.lock("cancel")).waiters.length === 1);
+  early.abort(new RangeError("own"));
+  await assert.rejects(waiter, RangeError);
+  await eventually(async () => (await server.lock("cancel")).waiters.length === 0);
+  assert.equal(await lock.append("cancel.log", "still held"), 0);
+});
+
+test("close ends holders and waiters", async () => {
+  const closing = new Client({ servers: [server.address] });
+  const lock = await closing.acquire("closed");
+  const waiter = assert.rejects(closing.acquire("closed"), { reason: "client_closed" });
+  await eventually(async () => (await server.lock("closed")).waiters.length === 1);
+  await Promise.all([closing.close(), waiter]);
+  assert.equal(lock.signal.reason.reason, "client_closed");
+  await eventually(async () => (await server.lock("closed")).holders.length === 0);
+  await assert.rejects(closing.acquire("closed"), { reason: "closed" });
+});
+
+test("TLS errors name the cause", async () => {
+  const [ours, other] = [temporary(), temporary()];
+  for (const directory of [ours, other]) {
+    for (const args of ["ca", "issue server --host a.example", "issue alice"]) command(["certs", ...args.split(" ")], directory);
+  }
+  const ca = `${ours}/certs/ca.crt`;
+  const alice = (directory) => ({ cert: `${directory}/certs/alice.crt`, key: `${directory}/certs/alice.key` });
+  const flags = ["--tls-cert", `${ours}/certs/server.crt`, "--tls-key", `${ours}/certs/server.key`, "--tls-client-ca", ca];
+  const { address: servers } = await realServer(...flags);
+  await new Client({ servers, ca, ...alice(ours) }).request("tls", () => {});
+  for (const [options, expected] of [
+    [{ servers, ca: `${other}/certs/ca.crt` }, /TlsError.*server's certificate/],
+    [{ servers: `https://${servers}` }, /TlsError.*server's certificate/],
+    [{ servers, ca }, /AccessDenied.*certificate/],
+    [{ servers, ca, ...alice(other) }, /(Tls|AccessDenied)Error.*certificate/],
+    [{ servers, ca, token: "dlm_wrong" }, /AccessDenied.*token/],
+    [{ servers }, /TLS/],
+    [{ servers: server.address, ca }, /TlsError.*does not use TLS/],
+  ]) {
+    await assert.rejects(new Client(options).acquire("tls"), expected);
+  }
+});
