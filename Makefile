@@ -136,6 +136,10 @@ crashtest: ## test: simulate N power cuts on a real server under 64 clients: N=2
 chaos: ## test: inject faults into three real servers, and check current and released clients' histories: DURATION=10m SEED=N
 	@GO='$(GO)' scripts/chaos '$(or $(DURATION),10m)' $(if $(filter command line,$(origin SEED)),'$(SEED)')
 
+.PHONY: sdktest
+sdktest: build ## test: lint, type-check and unit-test the Python and TypeScript libraries (needs Python and Node)
+	@scripts/sdktest
+
 .PHONY: conformance longconformance
 conformance: ## test: test the Go, Python and TypeScript clients through a fault proxy: RUN=/python/fork FLAGS=-seeds=7-7
 	@CGO_ENABLED=0 $(GO) test ./test/conformance -count 1 -vet=off -timeout 0 -run '$(RUN)' -args -conformance $(FLAGS)

@@ -1,4 +1,5 @@
 // Runs five steps of work under a lock, using the HTTP API. DLM_SERVER is HOST:PORT[,HOST:PORT...].
+// This shows the protocol. In a program, use the library in sdk/typescript.
 import { uptime as now } from "node:os"; // unlike performance.now, it keeps counting while the machine is suspended
 import { setTimeout as sleep } from "node:timers/promises";
 

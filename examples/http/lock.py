@@ -1,4 +1,7 @@
-"""Runs five steps of work under a lock, using the HTTP API. DLM_SERVER is HOST:PORT[,HOST:PORT...]."""
+"""Runs five steps of work under a lock, using the HTTP API. DLM_SERVER is HOST:PORT[,HOST:PORT...].
+
+This shows the protocol. In a program, use the library in sdk/python.
+"""
 import contextlib, http.client, json, os, signal, sys, time
 
 SERVERS = [s.strip() for s in os.environ.get("DLM_SERVER", "127.0.0.1:50051").split(",")]
