@@ -139,7 +139,13 @@ class Mistakes(unittest.TestCase):
 
     def test_arguments(self):
         client = dlm.Client()
-        for name, options in [("", {}), (b"a", {}), ("a", {"ttl": 0}), ("a", {"wait": float("nan")})]:
+        for name, options in [
+            ("", {}),
+            (b"a", {}),
+            ("a", {"ttl": 0}),
+            ("a", {"value": b"x"}),
+            ("a", {"wait": float("nan")}),
+        ]:
             self.assertRaises(dlm.InvalidArgument, client.lock, name, **options)
         self.assertRaises(ValueError, client.lock("a").acquire, False, 1)
         self.assertRaises(ValueError, client.semaphore, "a", 0)

@@ -128,6 +128,8 @@ class BaseClient(abc.ABC, Generic[L]):
     def _lock(
         self, name: str, ttl: float | None, wait: float | None, fields: dict[str, Any], leads: bool = False
     ) -> L:
+        if not isinstance(value := fields.get("value", ""), str):
+            raise InvalidArgument(f"value must be a string, not {type(value).__name__}")
         program = os.path.basename(sys.argv[0]) if sys.argv else ""
         label = self._label or f"{program[:40] or 'python'} {socket.gethostname()[:64]} pid {os.getpid()}"
         request = Request(_checked_name(name), {"label": label, **_durations(ttl=ttl)}, fields, leads)
