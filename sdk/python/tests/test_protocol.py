@@ -12,7 +12,7 @@ from unittest import mock
 from harness import GRANTED, Scripted, dead_address, eventually, failure
 
 import dlm
-from dlm import _clock
+from dlm import _clock, _http
 
 logging.getLogger("dlm").setLevel(logging.ERROR)
 
@@ -35,6 +35,15 @@ class Protocol(unittest.TestCase):
             return response
 
         return respond
+
+    def test_connections_share_a_lookup(self):
+        server = self.serve()  # it closes each connection after one response
+        self.stack.enter_context(mock.patch.object(_http, "_LOOKUP_INTERVAL", 3600))
+        for host, lookups in ("127.0.0.1", 0), ("localhost", 1):
+            client = self.stack.enter_context(dlm.Client(server.address.replace("127.0.0.1", host)))
+            found = [(0, 0, 0, "", ("127.0.0.1", 0))]
+            with mock.patch("socket.getaddrinfo", return_value=found) as look_up, client.lock("a"):
+                self.assertEqual(look_up.call_count, lookups)
 
     def test_copies_of_an_acquire_are_identical(self):
         script = [None, failure(503, "not_leader"), (502, "proxy"), (202, {"sequence": 2}), (200, GRANTED)]

@@ -3,8 +3,11 @@
 import asyncio
 import concurrent.futures
 import contextlib
+import ipaddress
+import math
 import socket
 import threading
+import time
 from collections.abc import AsyncIterator
 
 from ._settings import Address, Settings
@@ -12,6 +15,7 @@ from ._settings import Address, Settings
 _MAX_BODY = 16 << 20
 _MAX_IDLE = 32  # connections
 _IDLE_TIME = 25.0  # less than the servers and common proxies allow
+_LOOKUP_INTERVAL = 1.0
 
 
 class NotHTTP(OSError):
@@ -97,6 +101,9 @@ class Server:
         self.address, self._settings = address, settings
         self._idle: list[Connection] = []
         self._ips: list[str] = []
+        self._fresh_until = 0.0
+        with contextlib.suppress(ValueError):
+            self._ips, self._fresh_until = [str(ipaddress.ip_address(address.host))], math.inf
         self._lookup: concurrent.futures.Future[list[str]] | None = None
 
     @contextlib.asynccontextmanager
@@ -161,8 +168,12 @@ class Server:
     async def _resolve(self) -> None:
         """Looks up the host, and falls back on the previous result while DNS is slow or down.
 
-        asyncio would use an executor, which stops working when the main thread ends.
+        asyncio would use an executor, which stops working when the main thread ends. Starting a thread
+        blocks the loop until the thread runs, so on a busy machine it must not happen for each connection.
         """
+        if self._ips and time.monotonic() < self._fresh_until:
+            return
+        self._fresh_until = time.monotonic() + _LOOKUP_INTERVAL
         try:
             if self._lookup is None or self._lookup.done():
                 lookup: concurrent.futures.Future[list[str]] = concurrent.futures.Future()
