@@ -28,13 +28,13 @@ func (p *process) actorFor(members []string, name string, ttl time.Duration) *ac
 	through, err := proxy.New(p.library.protocol, members)
 	p.run.must(harness, err)
 	p.run.onExit(through.Close)
-	return p.connect(through, name, ttl)
+	return p.connect(through, name, ttl, nil)
 }
 
-func (p *process) connect(through *proxy.Proxy, name string, ttl time.Duration) *actor {
+func (p *process) connect(through *proxy.Proxy, name string, ttl time.Duration, env map[string]string) *actor {
 	r := p.run
 	a := &actor{run: r, process: p, name: r.prefix + p.library.name + "/" + name, ttl: ttl, proxy: through}
-	command := protocol.Command{Op: "connect", Label: a.name}
+	command := protocol.Command{Op: "connect", Label: a.name, Env: env}
 	if through != nil {
 		command.Servers = strings.Join(through.Addresses, ",")
 	}
@@ -45,8 +45,8 @@ func (p *process) connect(through *proxy.Proxy, name string, ttl time.Duration) 
 	return a
 }
 
-// rival returns a Go client in a process of its own, which no fault touches.
-func (r *run) rival() *actor { return r.start(r.reference).actor("rival", forever) }
+// rival returns a Go client that no fault touches.
+func (r *run) rival() *actor { return r.join(r.reference).actor("rival", forever) }
 
 func (a *actor) close() { a.process.send(protocol.Command{Op: "close", Client: a.id}).ok() }
 
@@ -97,6 +97,18 @@ func (a *actor) ask(request protocol.Request) *attempt {
 
 func (a *actor) acquire(request protocol.Request) *hold { return a.ask(request).granted() }
 
+// requireBusy makes a request with a limited wait, which must end without the lock. It returns how
+// long that took. A starved server may miss the limit, and then it asks again.
+func (a *actor) requireBusy(request protocol.Request) (took time.Duration) {
+	a.run.until(progress, func() string {
+		at := a.ask(request)
+		got := at.expect(protocol.Busy, protocol.Unavailable)
+		took = got.arrived.Sub(at.sent)
+		return unless(got.Error == protocol.Busy, "%s", got.Message)
+	})
+	return took
+}
+
 // enqueue returns when the server lists the actor as a waiter.
 func (a *actor) enqueue(request protocol.Request) *attempt {
 	at := a.ask(request)
@@ -111,7 +123,7 @@ func (a *actor) enqueue(request protocol.Request) *attempt {
 }
 
 func (at *attempt) cancel() {
-	at.process.send(protocol.Command{Op: "cancel", Hold: at.command.ID}).ok()
+	at.actor.process.send(protocol.Command{Op: "cancel", Hold: at.command.ID}).ok()
 }
 
 func (at *attempt) granted() *hold { return at.outcome("") }
@@ -122,6 +134,9 @@ func (at *attempt) outcome(errors ...protocol.Error) *hold {
 	a, r, got := at.actor, at.actor.run, at.expect(errors...)
 	if got.Error != "" {
 		return nil
+	}
+	if !r.startsSlowly {
+		r.underWay()
 	}
 	r.must(fencing, r.ledger.Granted(at.lock, got.Token, at.floor))
 	r.require(a.proxy == nil || a.proxy.Granted(got.Token), harness, "%s got token %d past the proxy", a.name, got.Token)

@@ -1,9 +1,13 @@
 package conformance
 
 import (
+	"cmp"
+	"fmt"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 
 	"dlm/test/conformance/proxy"
@@ -22,12 +26,27 @@ type library struct {
 	protocol proxy.Protocol
 	// keepsSession is set if a session outlives its locks, until the client is closed.
 	keepsSession bool
+	shared       func() (*driver, error)
+}
+
+// finish gives the library a shared driver, which starts on first use and ends with the test.
+func (l *library) finish(t *testing.T) *library {
+	l.shared = sync.OnceValues(func() (*driver, error) {
+		d, err := startDriver(l)
+		if err == nil {
+			t.Cleanup(d.kill)
+		}
+		return d, err
+	})
+	return l
 }
 
 // suite is what all scenarios share.
 type suite struct {
 	dir                            string
 	server, oldServer, suspendShim string // programs
+	nodeProject                    string // has the TypeScript library installed
+	firstSeed, lastSeed            uint64
 	libraries                      []*library
 	reference                      *library // Go, which also plays the rivals
 	shared                         *cluster
@@ -39,6 +58,9 @@ func newSuite(t *testing.T) *suite {
 		t.Skip("this needs Python and Node: make conformance")
 	}
 	s := &suite{dir: t.TempDir()}
+	if _, err := fmt.Sscanf(*seeds, "%d-%d", &s.firstSeed, &s.lastSeed); err != nil || s.lastSeed < s.firstSeed {
+		t.Fatalf("-seeds=%s: want A-B, such as 1-20 or 7-7", *seeds)
+	}
 	s.server, s.suspendShim = filepath.Join(s.dir, "server"), filepath.Join(s.dir, "suspend.so")
 	goBuild(t, root, s.server, "./cmd/server")
 	command(t, ".", "cc", "-shared", "-fPIC", "-o", s.suspendShim, "testdata/suspend.c")
@@ -48,6 +70,11 @@ func newSuite(t *testing.T) *suite {
 		switch name {
 		case "go":
 			s.libraries = append(s.libraries, s.reference)
+		case "python", "asyncio":
+			s.libraries = append(s.libraries, pythonLibrary(t, name, copyOf(t, sources[name])))
+		case "typescript":
+			s.nodeProject = installTarball(t)
+			s.libraries = append(s.libraries, nodeLibrary(t, s.nodeProject))
 		default:
 			t.Fatalf("-clients: %q is not go, python, asyncio or typescript", name)
 		}
@@ -63,7 +90,38 @@ func newSuite(t *testing.T) *suite {
 func goLibrary(t *testing.T, flags ...string) *library {
 	driver := filepath.Join(t.TempDir(), "driver")
 	goBuild(t, root, driver, append(flags, "./test/conformance/drivers/go")...)
-	return &library{name: "go", command: []string{driver}, protocol: proxy.Stream, keepsSession: true}
+	return (&library{name: "go", command: []string{driver}, protocol: proxy.Stream, keepsSession: true}).finish(t)
+}
+
+// interpreter is the path of Python itself. A version manager's wrapper would start slowly, and
+// take the signals that are meant for the driver.
+var interpreter = sync.OnceValues(func() ([]byte, error) {
+	return exec.Command(cmp.Or(os.Getenv("PYTHON"), "python3"), "-c", "import sys; print(end=sys.executable)").Output()
+})
+
+func pythonProgram(t *testing.T) string {
+	path, err := interpreter()
+	if err != nil {
+		t.Fatalf("cannot run Python (set PYTHON to choose one): %v", err)
+	}
+	return string(path)
+}
+
+// pythonLibrary uses the package in dir. Without its site directory, Python finds no other one.
+func pythonLibrary(t *testing.T, name, dir string) *library {
+	driver := map[string]string{"python": "blocking.py", "asyncio": "asynchronous.py"}[name]
+	return (&library{
+		name:    name,
+		command: []string{pythonProgram(t), "-S", filepath.Join(copyOf(t, "drivers/python"), driver)},
+		env:     []string{"PYTHONPATH=" + filepath.Dir(dir), "PYTHONDONTWRITEBYTECODE="},
+	}).finish(t)
+}
+
+// nodeLibrary uses the package that is installed in a project.
+func nodeLibrary(t *testing.T, project string) *library {
+	command(t, ".", "cp", "drivers/typescript/driver.mjs", project)
+	node := command(t, ".", "node", "--print", "process.execPath")
+	return (&library{name: "typescript", command: []string{node, filepath.Join(project, "driver.mjs")}}).finish(t)
 }
 
 // buildOldServer returns "" if the clone is too shallow.
@@ -80,6 +138,26 @@ func buildOldServer(t *testing.T) string {
 // goBuild leaves out paths, so that the build cache also serves sources in a temporary directory.
 func goBuild(t *testing.T, dir, output string, args ...string) {
 	command(t, dir, "go", append([]string{"build", "-trimpath", "-buildvcs=false", "-o", output}, args...)...)
+}
+
+// copyOf copies a directory under its own name, so that nothing is written into the checkout.
+func copyOf(t *testing.T, dir string) string {
+	copied := filepath.Join(t.TempDir(), filepath.Base(dir))
+	must(t, os.CopyFS(copied, os.DirFS(dir)))
+	return copied
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func absolute(t *testing.T, path string) string {
+	path, err := filepath.Abs(path)
+	must(t, err)
+	return path
 }
 
 func command(t *testing.T, dir, program string, args ...string) string {

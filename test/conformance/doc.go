@@ -18,7 +18,7 @@
 //
 // A scenario waits for conditions, each for up to a minute. Some need a lease to last, or a fault
 // to hit before a lease ends, which a starved machine can prevent. Only those two outcomes make a
-// scenario start again, once, with leases three times as long.
+// scenario start again, at most twice, with leases twice as long.
 //
 // Each client in broken_test.go has one planted bug, and must fail the check that is meant for it.
 package conformance

@@ -14,27 +14,27 @@ import (
 	"dlm/test/conformance/proxy"
 )
 
-// eachMessage gives each fault to each kind of request and answer, for one client each. No single
-// fault may cost a lock, or fail a call.
-func eachMessage(r *run) {
+// eachFault gives each fault to the request and to the answer of a kind, with a client for each
+// case. No single fault may cost a lock, or fail a call.
+func eachFault(kind proxy.Kind) func(*run) {
+	return func(r *run) { r.eachFault(kind) }
+}
+
+func (r *run) eachFault(kind proxy.Kind) {
 	type cell struct {
 		message proxy.Message
 		fault   proxy.Fault
 	}
 	var cells []cell
-	for _, kind := range proxy.Kinds {
-		for _, fault := range proxy.Faults {
-			cells = append(cells, cell{proxy.Message{Kind: kind}, fault}, cell{proxy.Message{Kind: kind, Answer: true, OK: true}, fault})
-		}
+	for _, fault := range proxy.Faults {
+		cells = append(cells, cell{proxy.Message{Kind: kind}, fault}, cell{proxy.Message{Kind: kind, Answer: true, OK: true}, fault})
 	}
-	p := r.start(r.library)
+	p := r.join(r.library)
 	together(r, cells, func(c cell) {
 		name := fmt.Sprintf("%s-%s-%s", c.fault, c.message.Kind, map[bool]string{false: "request", true: "answer"}[c.message.Answer])
-		// A session whose ID never reached the client can only expire, and renewals have to fall due.
-		// A client may also scale its timeouts with the TTL.
-		ttl := r.lease(15 * time.Second)
-		if c.message.Kind == proxy.Close {
-			ttl = forever
+		ttl := forever
+		if c.message.Kind == proxy.Renew || c.message.Kind == proxy.Acquire {
+			ttl = r.lease(20 * time.Second) // a renewal falls due, or a long poll ends, after a third of it
 		}
 		a := p.actor(name, ttl)
 		a.inject(proxy.First(1, c.message, proxy.Fate{Fault: c.fault, After: 700 * time.Millisecond}))
@@ -98,7 +98,7 @@ func cancellation(r *run) {
 
 // partition cuts a holder off until a rival has its lock.
 func partition(r *run) {
-	a, rival := r.start(r.library).actor("holder", r.lease(shortLease)), r.rival()
+	a, rival := r.join(r.library).actor("holder", r.lease(shortLease)), r.rival()
 	h := a.acquire(theLock)
 	signal := h.send("lost")
 	a.inject(proxy.Partition)
@@ -110,14 +110,11 @@ func partition(r *run) {
 	next.finish()
 }
 
-// again sends the same command once more.
-func (c *call) again() *call { return c.process.send(c.command) }
-
 // lateRenewal delays the answer to a renewal, and then cuts the holder off. The lease that this
 // answer describes began when the request was sent.
 func lateRenewal(r *run) {
 	ttl := r.lease(6 * time.Second)
-	a, rival := r.start(r.library).actor("holder", ttl), r.rival()
+	a, rival := r.join(r.library).actor("holder", ttl), r.rival()
 	h := a.acquire(theLock)
 	waiter := rival.enqueue(theLock)
 	cutOff := false
@@ -142,6 +139,7 @@ func lateRenewal(r *run) {
 // or a place in the queue.
 func failover(signal syscall.Signal) func(*run) {
 	return func(r *run) {
+		r.startsSlowly = true
 		r.ownCluster(clusterSpec{program: r.server, size: 3})
 		type party struct {
 			holder   *hold
@@ -161,7 +159,7 @@ func failover(signal syscall.Signal) func(*run) {
 		}
 		var parties []*party
 		for _, l := range r.libraries {
-			p, lock := r.start(l), request{Lock: l.name, Lead: "here"}
+			p, lock := r.join(l), request{Lock: l.name, Lead: "here"}
 			parties = append(parties, &party{
 				holder: p.actorFor(from(leader), "holder", ttl).acquire(lock),
 				queue: []*attempt{
@@ -172,6 +170,7 @@ func failover(signal syscall.Signal) func(*run) {
 			})
 		}
 		together(r, parties, func(p *party) { p.observer.until(p.holder) })
+		r.underWay()
 		r.require(findLeader() == leader, staged, "the leader changed by itself")
 		r.logf("member %d: %v", leader+1, signal)
 		r.must(harness, r.cluster.Signal(leader, signal))
@@ -180,10 +179,7 @@ func failover(signal syscall.Signal) func(*run) {
 			p.holder.untilRenewed(2)
 			p.holder.finish()
 			r.serve(p.queue)
-			// Over HTTP, only missing heartbeats reveal a frozen watch, and they are 15 s apart.
-			if signal == syscall.SIGKILL || *long {
-				p.observer.until(nil)
-			}
+			p.observer.until(nil)
 		})
 		if signal == syscall.SIGSTOP { // the requests in its buffers must do no harm now
 			r.must(harness, r.cluster.Signal(leader, syscall.SIGCONT))

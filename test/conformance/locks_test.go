@@ -28,11 +28,10 @@ func (p *process) actors(n int) (all []*actor) {
 }
 
 func exclusiveLock(r *run) {
-	a := r.start(r.library).actors(2)
+	a := r.join(r.library).actors(2)
 	first := a[0].acquire(request{Lock: "lock", Wait: try})
-	a[1].ask(request{Lock: "lock", Wait: try}).outcome(protocol.Busy)
-	timed := a[1].ask(request{Lock: "lock", Wait: new(0.3)})
-	waited := timed.expect(protocol.Busy).arrived.Sub(timed.sent)
+	a[1].requireBusy(request{Lock: "lock", Wait: try})
+	waited := a[1].requireBusy(request{Lock: "lock", Wait: new(0.3)})
 	r.require(waited > 250*time.Millisecond, result, "a wait of 300 ms ended after %v", waited)
 	waiter := a[1].enqueue(request{Lock: "lock", Wait: new(forever.Seconds())})
 	first.finish()
@@ -41,11 +40,11 @@ func exclusiveLock(r *run) {
 }
 
 func sharedLock(r *run) {
-	a := r.start(r.library).actors(4)
+	a := r.join(r.library).actors(4)
 	shared := request{Lock: "lock", Shared: true}
 	one, two := a[0].acquire(shared), a[1].acquire(shared)
 	writer := a[2].enqueue(theLock)
-	a[3].ask(request{Lock: "lock", Shared: true, Wait: try}).outcome(protocol.Busy)
+	a[3].requireBusy(request{Lock: "lock", Shared: true, Wait: try})
 	reader := a[3].enqueue(shared)
 	one.release()
 	two.requireHeld()
@@ -55,10 +54,10 @@ func sharedLock(r *run) {
 }
 
 func semaphore(r *run) {
-	a := r.start(r.library).actors(3)
+	a := r.join(r.library).actors(3)
 	heavy := a[0].acquire(request{Lock: "lock", Permits: 3, Weight: 2})
 	light := a[1].acquire(request{Lock: "lock", Permits: 3})
-	a[2].ask(request{Lock: "lock", Permits: 3, Wait: try}).outcome(protocol.Busy)
+	a[2].requireBusy(request{Lock: "lock", Permits: 3, Wait: try})
 	waiter := a[2].enqueue(request{Lock: "lock", Permits: 3, Weight: 2})
 	heavy.release()
 	last := waiter.granted()
@@ -69,7 +68,7 @@ func semaphore(r *run) {
 
 // queueOrder breaks the waiters' connections, last to first. Each must keep its place.
 func queueOrder(r *run) {
-	a := r.start(r.library).actors(4)
+	a := r.join(r.library).actors(4)
 	holder := a[0].acquire(theLock)
 	var queue []*attempt
 	for _, waiter := range a[1:] {
@@ -103,7 +102,7 @@ func (r *run) serve(queue []*attempt) {
 }
 
 func election(r *run) {
-	a := r.start(r.library).actors(3)
+	a := r.join(r.library).actors(3)
 	observer := a[2].observe("lock")
 	observer.until(nil)
 	first := a[0].acquire(request{Lock: "lock", Lead: "first:80"})
@@ -153,7 +152,7 @@ func (o *observer) until(leader *hold) {
 // revocation takes a lock from a holder that goes on renewing. The holder must learn of it before
 // the next one is granted the lock.
 func revocation(r *run) {
-	a, rival := r.start(r.library).actor("holder", r.lease(6*time.Second)), r.rival()
+	a, rival := r.join(r.library).actor("holder", r.lease(6*time.Second)), r.rival()
 	h := a.acquire(theLock)
 	signal := h.send("lost")
 	h.append("")
@@ -167,7 +166,7 @@ func revocation(r *run) {
 
 // fencedAppend delays an append until another client has the lock.
 func fencedAppend(r *run) {
-	a, rival := r.start(r.library).actor("holder", forever), r.rival()
+	a, rival := r.join(r.library).actor("holder", forever), r.rival()
 	h := a.acquire(theLock)
 	h.append("")
 	late := make(chan struct{})
@@ -203,13 +202,21 @@ func (h *hold) requireLost(signal *call) {
 
 // manyLocks holds 200 locks for several lease periods.
 func manyLocks(r *run) {
-	const locks, mostThreads = 200, 40
-	ttl := r.lease(12 * time.Second)
+	const locks, batch, mostThreads = 200, 20, 40
+	ttl := r.lease(15 * time.Second)
 	a := r.start(r.library).actor("holder", ttl)
+	r.startsSlowly = true
 	var holds []*hold
-	for i := range locks {
-		holds = append(holds, a.acquire(request{Lock: fmt.Sprint(i)}))
+	for len(holds) < locks {
+		var asked []*attempt
+		for i := range batch {
+			asked = append(asked, a.ask(request{Lock: fmt.Sprint(len(holds) + i)}))
+		}
+		for _, at := range asked {
+			holds = append(holds, at.granted())
+		}
 	}
+	r.underWay()
 	period := 2 * ttl
 	if *long {
 		period = max(period, time.Minute)
@@ -219,8 +226,10 @@ func manyLocks(r *run) {
 		threads := a.process.threads()
 		r.require(threads <= mostThreads, result, "%d threads for %d locks", threads, locks)
 	}
-	for _, h := range holds {
-		h.requireHeld()
-		h.release()
+	for some := range slices.Chunk(holds, batch) {
+		together(r, some, func(h *hold) {
+			h.requireHeld()
+			h.release()
+		})
 	}
 }

@@ -27,6 +27,9 @@ type run struct {
 	library *library // under test; nil if the scenario takes all of them
 	cluster *cluster
 	stretch time.Duration // multiplies leases
+	// underWay lets the next scenario start. The first grant calls it, unless startsSlowly is set.
+	underWay     func()
+	startsSlowly bool
 	// awaited is the check that a broken client should fail. Waits under it are short.
 	awaited check
 
@@ -114,7 +117,7 @@ func (r *run) lastLines() string {
 	return strings.Join(r.trace[max(0, len(r.trace)-*traceLines):], "\n")
 }
 
-// lease returns a TTL that is longer in a second attempt.
+// lease returns a TTL that is longer in each further attempt.
 func (r *run) lease(d time.Duration) time.Duration { return d * r.stretch }
 
 // bounded returns the context for one wait under a check.
@@ -180,10 +183,14 @@ func (r *run) checkTables() {
 	r.until(noOrphans, func() string {
 		ctx, cancel := r.bounded(harness)
 		defer cancel()
+		open := map[string]int{}
 		for s, err := range r.cluster.admin.Sessions(ctx) {
 			r.must(harness, err)
-			if strings.HasPrefix(s.GetLabel(), r.prefix) {
-				return fmt.Sprintf("a session remains: %v", s.SessionInfo)
+			open[s.GetLabel()]++
+		}
+		for _, a := range r.actors {
+			if a.proxy != nil && open[a.name] > a.proxy.SpareSessions() {
+				return fmt.Sprintf("%s has left a session open", a.name)
 			}
 		}
 		return ""

@@ -14,9 +14,16 @@ import (
 	"dlm/test/conformance/protocol"
 )
 
-// direct starts a driver that takes all of its settings from the environment.
-func (r *run) direct(l *library, name string, env ...string) *actor {
-	return r.start(l, append(env, "DLM_SERVER="+strings.Join(r.cluster.Addresses, ","))...).connect(nil, name, forever)
+// direct creates a client that takes all of its settings from the environment. The calls for one
+// process must not overlap.
+func (p *process) direct(name string, variables ...string) *actor {
+	env := map[string]string{"DLM_CA": "", "DLM_CERT": "", "DLM_KEY": "", "DLM_TOKEN_FILE": ""}
+	env["DLM_SERVER"] = strings.Join(p.run.cluster.Addresses, ",")
+	for _, v := range variables {
+		name, value, _ := strings.Cut(v, "=")
+		env[name] = value
+	}
+	return p.connect(nil, name, forever, env)
 }
 
 func security(r *run) {
@@ -46,8 +53,9 @@ func security(r *run) {
 	good, unknown := tokenFile("good", token), tokenFile("unknown", token[:len(token)-8]+"aaaaaaaa")
 
 	together(r, r.libraries, func(l *library) {
+		p := r.start(l)
 		for who, env := range map[string][]string{"alice": {trust, cert, key}, "ci": {trust, good}} {
-			h := r.direct(l, who, env...).acquire(request{Lock: l.name})
+			h := p.direct(who, env...).acquire(request{Lock: l.name})
 			ctx, cancel := r.bounded(harness)
 			defer cancel()
 			info, err := r.cluster.admin.GetLock(ctx, h.grant.Lock)
@@ -61,7 +69,7 @@ func security(r *run) {
 			"other-ca":      {"DLM_CA=" + otherCA.Cert, cert, key},
 			"plaintext":     nil,
 		} {
-			r.direct(l, name, env...).ask(request{Lock: l.name}).outcome(protocol.Refused)
+			p.direct(name, env...).ask(request{Lock: l.name}).outcome(protocol.Refused)
 		}
 	})
 }
@@ -70,7 +78,7 @@ func security(r *run) {
 func oldServer(r *run) {
 	r.ownCluster(clusterSpec{program: r.oldServer, size: 1})
 	together(r, r.libraries, func(l *library) {
-		a := r.direct(l, "client")
+		a := r.start(l).direct("client")
 		if l == r.reference {
 			a.acquire(theLock).finish()
 			return

@@ -5,9 +5,13 @@ import (
 	"fmt"
 	"os"
 	"slices"
+	"strings"
 	"sync"
 	"syscall"
 	"testing"
+	"time"
+
+	"dlm/test/conformance/proxy"
 )
 
 var (
@@ -34,11 +38,16 @@ var (
 
 // scenarios run once for each library. The slowest come first.
 var scenarios = []scenario{
-	{"200-locks", manyLocks, nil},
+	{"200-locks", manyLocks, []string{"go", "python", "typescript"}}, // asyncio renews in the same thread
 	{"long-wait", longWait, nil},
-	{"each-message", eachMessage, nil},
 	{"gil-within-lease", blockedWithinLease(true), python},
-	{"loop-blocked-within-lease", blockedWithinLease(false), eventLoops},
+	{"loop-blocked-within-lease", blockedWithinLease(false), []string{"typescript"}},
+	{"loop-blocked-keeps-lock", renewsWhileBlocked, []string{"asyncio"}},
+	{"faults-in-renew", eachFault(proxy.Renew), nil},
+	{"faults-in-acquire", eachFault(proxy.Acquire), nil},
+	{"faults-in-open", eachFault(proxy.Open), nil},
+	{"faults-in-append", eachFault(proxy.Append), nil},
+	{"faults-in-close", eachFault(proxy.Close), nil},
 	{"cancellation", cancellation, nil},
 	{"late-renewal", lateRenewal, nil},
 	{"revocation", revocation, nil},
@@ -65,55 +74,85 @@ var jointScenarios = []scenario{
 	{"old-server", oldServer, nil},
 }
 
-// TestConformance runs all scenarios at once, because they mostly wait.
+// job is a scenario for one library or all of them, with the outcome that it must have.
+type job struct {
+	name    string
+	library *library
+	play    func(*run)
+	want    check // "" for a library that is not broken
+}
+
+// TestConformance lets the scenarios overlap, because they mostly wait. Their beginnings take most
+// of the CPU time, so only a few begin at once, and a slow machine gets them at a slower pace.
 func TestConformance(t *testing.T) {
 	s := newSuite(t)
 	var all sync.WaitGroup
 	defer all.Wait()
-	for _, sc := range jointScenarios {
+	beginning, running := make(chan struct{}, 3), make(chan struct{}, 3)
+	launch := func(j job, done func()) {
+		beginning <- struct{}{}
+		underWay := sync.OnceFunc(func() { <-beginning })
 		all.Go(func() {
-			t.Run("all/"+sc.name, func(t *testing.T) {
-				if sc.name == "old-server" && s.oldServer == "" {
-					t.Skipf("this clone has no commit %s (git fetch --unshallow gets it)", oldRelease)
-				}
-				s.pass(t, nil, sc.play)
-			})
+			defer done()
+			defer underWay()
+			t.Run(j.name, func(t *testing.T) { s.perform(t, j, underWay) })
 		})
+	}
+	for _, j := range s.jobs(t) {
+		launch(j, func() {})
+	}
+	all.Go(func() { s.testInstallation(t) })
+	for seed := s.firstSeed; seed <= s.lastSeed; seed++ {
+		running <- struct{}{} // these are busy throughout
+		launch(job{name: fmt.Sprint("all/drawn-", seed), play: drawn(seed)}, func() { <-running })
+	}
+}
+
+func (s *suite) jobs(t *testing.T) (jobs []job) {
+	for _, sc := range jointScenarios {
+		if sc.name == "old-server" && s.oldServer == "" {
+			fmt.Printf("skipping old-server: this clone has no commit %s (git fetch --unshallow gets it)\n", oldRelease)
+			continue
+		}
+		jobs = append(jobs, job{name: "all/" + sc.name, play: sc.play})
 	}
 	for _, sc := range scenarios {
 		for _, l := range s.libraries {
 			if sc.only == nil || slices.Contains(sc.only, l.name) {
-				all.Go(func() { t.Run(l.name+"/"+sc.name, func(t *testing.T) { s.pass(t, l, sc.play) }) })
+				jobs = append(jobs, job{name: l.name + "/" + sc.name, library: l, play: sc.play})
 			}
 		}
 	}
-	var first, last uint64
-	if _, err := fmt.Sscanf(*seeds, "%d-%d", &first, &last); err != nil || last < first {
-		t.Fatalf("-seeds=%s: want A-B, such as 1-20 or 7-7", *seeds)
+	for _, b := range bugs {
+		if slices.Contains(strings.Split(*clients, ","), b.library) && (b.library != "go" || *long) {
+			jobs = append(jobs, job{b.library + "/broken-" + b.name, s.plant(t, b), b.play, b.check})
+		}
 	}
-	slots := make(chan struct{}, 8)
-	for seed := first; seed <= last; seed++ {
-		slots <- struct{}{}
-		all.Go(func() {
-			defer func() { <-slots }()
-			t.Run(fmt.Sprint("all/drawn-", seed), func(t *testing.T) { s.pass(t, nil, drawn(seed)) })
-		})
-	}
+	return jobs
 }
 
-// pass requires that a scenario passes.
-func (s *suite) pass(t *testing.T, l *library, play func(*run)) {
-	r := &run{suite: s, library: l, cluster: s.shared, stretch: 1}
-	err := r.execute(t.Context(), play)
-	if c := checkOf(err); c == leaseKept || c == staged {
-		// Printed even without -v: if this is common, it is a bug and not a starved machine.
+// perform runs a job, and repeats it with longer leases if a starved machine may explain the outcome.
+// Such a machine can also miss the short overlap that a broken client causes.
+func (s *suite) perform(t *testing.T, j job, underWay func()) {
+	for stretch := time.Duration(1); ; stretch *= 2 {
+		r := &run{suite: s, library: j.library, cluster: s.shared, stretch: stretch, underWay: underWay, awaited: j.want}
+		err := r.execute(t.Context(), j.play)
+		got := checkOf(err)
+		switch {
+		case err == nil && j.want == "":
+			return
+		case j.want != "" && got == j.want:
+			t.Log("caught:", err)
+			return
+		case err == nil:
+			err = fmt.Errorf("the broken client passed, but should fail %q", j.want)
+		}
+		if stretch == 4 || j.want == "" && got != leaseKept && got != staged {
+			t.Fatalf("%v\n%s", err, r.lastLines())
+		}
+		// If this line is common on an idle machine, it shows a bug.
 		fmt.Printf("%s: starting again with longer leases after: %v\n", t.Name(), err)
 		t.Log(r.lastLines())
-		r = &run{suite: s, library: l, cluster: s.shared, stretch: 3}
-		err = r.execute(t.Context(), play)
-	}
-	if err != nil {
-		t.Errorf("%v\n%s", err, r.lastLines())
 	}
 }
 

@@ -68,21 +68,32 @@ func blockedPastLease(gil bool) func(*run) {
 	}
 }
 
-// blockedWithinLease makes a renewal late, but not too late. Python has to warn of that.
+// blockedWithinLease makes a renewal late, but not too late. The library has to warn of that.
 func blockedWithinLease(gil bool) func(*run) {
 	return func(r *run) {
-		ttl := r.lease(20 * time.Second)
-		a := r.start(r.library).actor("holder", ttl)
-		h := a.acquire(theLock)
-		unblock := h.block(gil)
-		r.sleep(ttl * 6 / 10)
-		unblock()
-		h.untilRenewed(1)
-		h.finish()
-		if gil {
-			r.until(result, func() string { return unless(a.process.warned(), "no warning of the late renewal") })
-		}
+		p := r.blockedHolder(r.lease(30*time.Second), r.lease(17*time.Second), gil)
+		r.until(result, func() string { return unless(len(p.warnings()) > 0, "no warning of the late renewal") })
 	}
+}
+
+// renewsWhileBlocked is for a library that renews without the application's event loop.
+func renewsWhileBlocked(r *run) {
+	r.blockedHolder(r.lease(15*time.Second), r.lease(20*time.Second), false)
+}
+
+func (r *run) blockedHolder(ttl, blocked time.Duration, gil bool) *process {
+	a := r.start(r.library).actor("holder", ttl)
+	h := a.acquire(theLock)
+	renewals := a.proxy.Seen(renewedAnswer)
+	unblock := h.block(gil)
+	r.sleep(blocked)
+	unblock()
+	r.until(leaseKept, func() string {
+		h.requireHeld()
+		return unless(a.proxy.Seen(renewedAnswer) > renewals, "the holder does not renew")
+	})
+	h.finish()
+	return a.process
 }
 
 // fork lets a child leave the lock's block and exit. The parent must keep its lock.
@@ -121,8 +132,8 @@ func suspend(r *run) {
 
 // longWait queues for more than two leases. The waiter must keep its place, and get a whole lease.
 func longWait(r *run) {
-	ttl := r.lease(8 * time.Second)
-	p := r.start(r.library)
+	ttl := r.lease(10 * time.Second)
+	p := r.join(r.library)
 	blocker := p.actor("blocker", forever).acquire(theLock)
 	first, second := p.actor("first", ttl).enqueue(theLock), p.actor("second", forever).enqueue(theLock)
 	r.sleep(ttl * 5 / 2)

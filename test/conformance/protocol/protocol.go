@@ -6,7 +6,8 @@
 //
 //	op       fields               what the driver does, and replies
 //	ping                          nothing
-//	connect  servers, label       creates a client; without servers, from the environment
+//	connect  servers, label, env  sets the variables in env, or unsets the empty ones, and creates a
+//	                              client; without servers, it takes them from the environment
 //	close    client               closes the client
 //	acquire  client, lock, ...    waits for the lock: token
 //	cancel   hold                 cancels the acquire, whose own reply says how it ended
@@ -17,9 +18,10 @@
 //	observe  client, lock         begins to observe an election
 //	next     observer             waits for the next leader: token and value, or neither
 //	block    hold, gil            replies, and blocks its event loop or keeps the GIL until it has
-//	                              read a byte from descriptor 3; then at once replies again: held
-//	fork     hold                 forks a child that tries to release the lock and exits normally:
-//	                              held, as the child saw it
+//	                              read a byte from descriptor 3; then at once replies again: held,
+//	                              which is also set if the signal of the loss is not
+//	fork     hold                 forks a child that leaves the lock's block, uses the client for
+//	                              another lock, and exits normally: held, as the child saw it
 //
 // The fields client, hold and observer are the ID of the command that created the object.
 package protocol
@@ -36,6 +38,8 @@ type Command struct {
 	File     string `json:"file,omitempty"`
 	Text     string `json:"text,omitempty"`
 	GIL      bool   `json:"gil,omitempty"`
+
+	Env map[string]string `json:"env,omitempty"`
 	Request
 }
 

@@ -16,8 +16,8 @@ import (
 // linger is how long a late request stays connected to the server without a client behind it.
 const linger = time.Second
 
-// upstream makes a connection for each request, so that it never repeats one by itself.
-var upstream = &http.Transport{DisableKeepAlives: true, DisableCompression: true}
+// upstream connects to the members. It repeats a POST only if it has sent none of it.
+var upstream = &http.Transport{MaxIdleConnsPerHost: 256, DisableCompression: true}
 
 func (p *Proxy) serveHTTP(l net.Listener, member string) {
 	server := http.Server{
@@ -63,6 +63,10 @@ func (e *exchange) kind() Kind {
 // run reports whether the client got a complete response.
 func (e *exchange) run() bool {
 	p, ctx := e.proxy, e.r.Context()
+	var request struct{ Session string }
+	if e.kind() == Acquire && json.Unmarshal(e.body, &request) == nil && request.Session != "" {
+		p.use(request.Session)
+	}
 	switch fate := p.decide(Message{Kind: e.kind()}, 0); fate.Fault {
 	case Drop:
 		<-ctx.Done()

@@ -24,9 +24,6 @@ const (
 	Other   Kind = "other"
 )
 
-// Kinds lists all kinds but Other.
-var Kinds = []Kind{Open, Acquire, Renew, Append, Close}
-
 // Message describes a request or an answer.
 type Message struct {
 	Kind   Kind
@@ -86,13 +83,15 @@ type Proxy struct {
 	conns  map[net.Conn]bool // of the client
 	seen   map[Message]int
 	tokens map[uint64]bool
+	used   map[string]bool // the sessions that have asked for a lock
+	opens  int             // requests, with the proxy's own copies
 	faults int
 	late   int // requests that have yet to be delivered
 }
 
 // New listens on the loopback, and passes every message until a rule is set.
 func New(protocol Protocol, members []string) (*Proxy, error) {
-	p := &Proxy{members: members, conns: map[net.Conn]bool{}, seen: map[Message]int{}, tokens: map[uint64]bool{}}
+	p := &Proxy{members: members, conns: map[net.Conn]bool{}, seen: map[Message]int{}, tokens: map[uint64]bool{}, used: map[string]bool{}}
 	p.ctx, p.stop = context.WithCancel(context.Background())
 	var listeners []net.Listener
 	for range members {
@@ -151,6 +150,21 @@ func (p *Proxy) Granted(token uint64) bool {
 	return p.tokens[token]
 }
 
+// SpareSessions returns how many sessions may have been opened and never used. A client cannot
+// close a session whose ID did not reach it, so such a session can only expire.
+func (p *Proxy) SpareSessions() int {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.opens - len(p.used)
+}
+
+// use records that a session asks for a lock.
+func (p *Proxy) use(session string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.used[session] = true
+}
+
 // Injected returns the number of faults so far.
 func (p *Proxy) Injected() int {
 	p.mu.Lock()
@@ -178,6 +192,12 @@ func (p *Proxy) decide(m Message, token uint64) (f Fate) {
 	}
 	if f.Fault != Pass {
 		p.faults++
+	}
+	if m.Kind == Open && !m.Answer {
+		p.opens++
+	}
+	if m.Kind == Open && f.Fault == Duplicate {
+		p.opens++
 	}
 	if !m.Answer && (f.Fault == Delay || f.Fault == Duplicate) {
 		p.late++

@@ -7,6 +7,7 @@ import (
 	"io"
 	"net"
 	"slices"
+	"strconv"
 	"sync"
 
 	dlmv1 "dlm/api/dlm/v1"
@@ -78,6 +79,9 @@ func (s *stream) requests() {
 		}
 		for _, r := range frame.GetRequests() {
 			kind := kindOf(r)
+			if kind == Acquire {
+				s.proxy.use(strconv.FormatUint(r.GetSession(), 10))
+			}
 			s.kinds.Store(requestID{r.GetSession(), r.GetSequence()}, kind)
 			s.send(Message{Kind: kind}, 0, &dlmv1.ClientFrame{Requests: []*dlmv1.Request{r}})
 		}

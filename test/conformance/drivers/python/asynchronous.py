@@ -1,0 +1,82 @@
+"""The conformance driver for dlm.aio.Client."""
+
+import asyncio
+import contextlib
+import os
+
+import common
+
+import dlm
+
+objects = {}
+tasks = {}
+
+
+async def in_child(lock):
+    held = lock.held()
+    with contextlib.suppress(dlm.LockLost):
+        await lock.__aexit__(None, None, None)
+    async with lock.client as client, client.lock(lock.name + "/child"):
+        pass
+    return held
+
+
+def fork(lock):
+    if pid := os.fork():
+        return common.wait_for_child(pid)
+    common.leave_child(asyncio.run(in_child(lock)))
+
+
+async def do(command):
+    client, lock = objects.get(command.get("client")), objects.get(command.get("hold"))
+    match command["op"]:
+        case "ping":
+            pass
+        case "connect":
+            objects[command["id"]] = common.new_client(dlm.aio.Client, command)
+        case "close":
+            await client.close()
+        case "acquire":
+            lock = objects[command["id"]] = common.new_lock(client, command)
+            lock.client = client
+            await lock.__aenter__()
+            return {"token": str(lock.token)}
+        case "cancel":
+            tasks[command["hold"]].cancel()
+        case "held":
+            return {"held": lock.held()}
+        case "lost":
+            await lock.lost.wait()
+        case "append":
+            return {"offset": await lock.append(command["file"], command["text"])}
+        case "release":
+            await lock.__aexit__(None, None, None)
+        case "observe":
+            objects[command["id"]] = client.observe(command["lock"], within=common.OBSERVE_WITHIN)
+        case "next":
+            return common.describe_leader(await anext(objects[command["observer"]]))
+        case "block":
+            return common.block(command, lock)
+        case "fork":
+            return fork(lock)
+        case unknown:
+            raise ValueError(f"unknown op {unknown!r}")
+
+
+async def run(command):
+    try:
+        fields = await do(command)
+    except (Exception, asyncio.CancelledError) as e:
+        if os.getpid() != parent:
+            raise SystemExit(repr(e)) from e
+        fields = common.describe_error(e)
+    common.reply(command, fields)
+
+
+def start(command):
+    tasks[command["id"]] = loop.create_task(run(command))
+
+
+parent, loop = os.getpid(), asyncio.new_event_loop()
+common.read_commands(lambda command: loop.call_soon_threadsafe(start, command))
+loop.run_forever()

@@ -1,0 +1,114 @@
+"""The conformance driver for dlm.Client."""
+
+import contextlib
+import os
+import queue
+import signal
+import threading
+
+import common
+
+import dlm
+
+objects = {}
+for_main_thread = queue.SimpleQueue()
+cancelled = set()
+interruptible = None  # the ID of the acquire that the main thread is in
+
+
+def interrupt(*_):
+    global interruptible
+    if interruptible in cancelled:
+        interruptible = None
+        raise KeyboardInterrupt
+
+
+def acquire(client, command):
+    global interruptible
+    lock = objects[command["id"]] = common.new_lock(client, command)
+    lock.client = client
+    if not command.get("cancellable"):
+        return lock.__enter__()
+    entered = False
+    try:
+        interruptible = command["id"]
+        interrupt()
+        entered = lock.__enter__()
+        interruptible = None
+    except KeyboardInterrupt:
+        if not entered:
+            raise
+    finally:
+        interruptible = None
+    return lock
+
+
+def fork(lock):
+    if pid := os.fork():
+        return common.wait_for_child(pid)
+    held = lock.held()
+    with contextlib.suppress(dlm.LockLost):
+        lock.__exit__(None, None, None)
+    with lock.client as client, client.lock(lock.name + "/child"):
+        pass
+    common.leave_child(held)
+
+
+def do(command):
+    client, lock = objects.get(command.get("client")), objects.get(command.get("hold"))
+    match command["op"]:
+        case "ping":
+            pass
+        case "connect":
+            objects[command["id"]] = common.new_client(dlm.Client, command)
+        case "close":
+            client.close()
+        case "acquire":
+            return {"token": str(acquire(client, command).token)}
+        case "cancel":
+            cancelled.add(command["hold"])
+            signal.pthread_kill(threading.main_thread().ident, signal.SIGINT)
+        case "held":
+            return {"held": lock.held()}
+        case "lost":
+            lock.lost.wait()
+        case "append":
+            return {"offset": lock.append(command["file"], command["text"])}
+        case "release":
+            lock.__exit__(None, None, None)
+        case "observe":
+            objects[command["id"]] = client.observe(command["lock"], within=common.OBSERVE_WITHIN)
+        case "next":
+            return common.describe_leader(next(objects[command["observer"]]))
+        case "block":
+            return common.block(command, lock)
+        case "fork":
+            return fork(lock)
+        case unknown:
+            raise ValueError(f"unknown op {unknown!r}")
+
+
+def run(command):
+    try:
+        fields = do(command)
+    except (Exception, KeyboardInterrupt) as e:
+        if os.getpid() != parent:
+            raise
+        fields = common.describe_error(e)
+    common.reply(command, fields)
+
+
+def dispatch(command):
+    if command.get("cancellable") or command["op"] == "fork":
+        for_main_thread.put(command)
+    elif command["op"] == "held":  # at once, to get ahead of the library's thread after a pause
+        run(command)
+    else:
+        threading.Thread(target=run, args=[command], daemon=True).start()
+
+
+parent = os.getpid()
+signal.signal(signal.SIGINT, interrupt)
+common.read_commands(dispatch)
+while True:
+    run(for_main_thread.get())

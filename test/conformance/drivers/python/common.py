@@ -1,0 +1,96 @@
+"""What the two Python drivers share. See package protocol for the commands."""
+
+import asyncio
+import ctypes
+import json
+import os
+import sys
+import threading
+
+import dlm
+
+# A starved machine must not look like an outage.
+RETRY_FOR = 120
+OBSERVE_WITHIN = 45
+
+_ERRORS = [
+    (dlm.NotAcquired, "busy"),
+    ((KeyboardInterrupt, asyncio.CancelledError), "cancelled"),
+    (dlm.LockLost, "lost"),
+    (dlm.Unavailable, "unavailable"),
+    ((dlm.AccessDenied, dlm.TLSError), "refused"),
+    (dlm.ServerTooOld, "too_old"),
+    (BaseException, "other"),
+]
+
+
+def read_commands(handle):
+    """Calls handle from a thread. It avoids sys.stdin, whose mutex a forked child would inherit."""
+
+    def read():
+        rest = b""
+        while chunk := os.read(0, 1 << 16):
+            *lines, rest = (rest + chunk).split(b"\n")
+            for line in lines:
+                handle(json.loads(line))
+        os._exit(0)
+
+    threading.Thread(target=read, daemon=True).start()
+
+
+def reply(command, fields=None):
+    os.write(1, json.dumps({"id": command["id"], **(fields or {})}).encode() + b"\n")
+
+
+def describe_error(error):
+    kind = next(name for types, name in _ERRORS if isinstance(error, types))
+    return {"error": kind, "message": f"{type(error).__name__}: {error}"}
+
+
+def describe_leader(leader):
+    return leader and {"token": str(leader.token), "value": leader.value}
+
+
+def new_client(kind, command):
+    for name, value in command.get("env", {}).items():
+        os.environ[name] = value
+        if not value:
+            del os.environ[name]
+    return kind(command.get("servers"), label=command["label"], retry_for=RETRY_FOR)
+
+
+def new_lock(client, command):
+    name, times = command["lock"], {"ttl": command["ttl"], "wait": command.get("wait")}
+    if "lead" in command:
+        return client.lead(name, command["lead"], **times)
+    if "permits" in command:
+        return client.semaphore(name, command["permits"], weight=command.get("weight", 1), **times)
+    return client.lock(name, shared=command.get("shared", False), **times)
+
+
+def block(command, lock):
+    # A call through PyDLL keeps the GIL. The long interval keeps it until the library has answered.
+    read = (ctypes.PyDLL if command.get("gil") else ctypes.CDLL)(None).read
+    interval = sys.getswitchinterval()
+    sys.setswitchinterval(1000)
+    try:
+        reply(command)
+        read(3, ctypes.create_string_buffer(1), 1)
+        return {"held": lock.held() or not lock.lost.is_set()}
+    finally:
+        sys.setswitchinterval(interval)
+
+
+_CHILD_HELD = 10  # an exit code
+
+
+def leave_child(held):
+    """Exits as a program does, with its atexit handlers and finalizers."""
+    sys.exit(_CHILD_HELD if held else 0)
+
+
+def wait_for_child(pid):
+    code = os.waitstatus_to_exitcode(os.waitpid(pid, 0)[1])
+    if code not in (0, _CHILD_HELD):
+        raise RuntimeError(f"the child exited with code {code}")
+    return {"held": code == _CHILD_HELD}

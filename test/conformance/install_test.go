@@ -1,0 +1,96 @@
+package conformance
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// testInstallation installs each package outside the checkout, and runs its README's first example.
+func (s *suite) testInstallation(t *testing.T) {
+	if slices.ContainsFunc(s.libraries, func(l *library) bool { return l.name == "python" }) {
+		t.Run("python/install-wheel", func(t *testing.T) {
+			dir := copyOf(t, root+"/sdk/python")
+			pip(t, dir, "wheel", "--wheel-dir", "wheels", ".")
+			s.pythonExample(t, onlyMatch(t, dir+"/wheels/*.whl"))
+		})
+		t.Run("python/install-from-git", func(t *testing.T) { // of the last commit
+			s.pythonExample(t, "git+file://"+absolute(t, root)+"#subdirectory=sdk/python")
+		})
+	}
+	if s.nodeProject != "" {
+		t.Run("typescript/install-tarball", func(t *testing.T) {
+			example := filepath.Join(s.nodeProject, "example.mjs")
+			must(t, os.WriteFile(example, firstExample(t, "typescript"), 0o600))
+			s.runExample(t, s.nodeProject, nil, "node", example)
+		})
+	}
+}
+
+// pip builds with the machine's setuptools and wheel, and downloads nothing.
+func pip(t *testing.T, dir string, args ...string) {
+	command(t, dir, pythonProgram(t), slices.Concat([]string{"-m", "pip"}, args, []string{"--no-index", "--no-build-isolation", "--no-cache-dir"})...)
+}
+
+func (s *suite) pythonExample(t *testing.T, requirement string) {
+	dir := t.TempDir()
+	pip(t, dir, "install", "--target", "packages", requirement)
+	onlyMatch(t, dir+"/packages/dlm/py.typed")
+	s.runExample(t, dir, []string{"PYTHONPATH=packages"}, pythonProgram(t), "-S", "-c", string(firstExample(t, "python")))
+}
+
+// installTarball packs the TypeScript library, and returns a new project that has installed it.
+func installTarball(t *testing.T) string {
+	source, copied := absolute(t, root+"/sdk/typescript"), t.TempDir()
+	command(t, source, "bash", "-c", `set -o pipefail; tar -c --exclude ./node_modules --exclude ./dist --exclude '*.tgz' . | tar -x -C "$0"`, copied)
+	if _, err := os.Stat(source + "/node_modules/typescript"); err == nil {
+		must(t, os.Symlink(source+"/node_modules", copied+"/node_modules"))
+	} else {
+		command(t, copied, "npm", "ci", "--no-audit", "--no-fund")
+	}
+	command(t, copied, "npm", "pack")
+	project := t.TempDir()
+	must(t, os.WriteFile(project+"/package.json", []byte("{}"), 0o600))
+	command(t, project, "npm", "install", "--offline", "--no-audit", "--no-fund", onlyMatch(t, copied+"/*.tgz"))
+	onlyMatch(t, project+"/node_modules/dlm-client/dist/index.d.ts")
+	return project
+}
+
+func onlyMatch(t *testing.T, pattern string) string {
+	t.Helper()
+	matches, _ := filepath.Glob(pattern)
+	if len(matches) != 1 {
+		t.Fatalf("%s matches %q, want one file", pattern, matches)
+	}
+	return matches[0]
+}
+
+func firstExample(t *testing.T, language string) []byte {
+	readme, err := os.ReadFile(filepath.Join(root, "sdk", language, "README.md"))
+	must(t, err)
+	block := regexp.MustCompile("(?s)```\\w*\n(.*?)```").FindSubmatch(readme)
+	if block == nil {
+		t.Fatalf("the README for %s has no example", language)
+	}
+	return block[1]
+}
+
+// runExample requires that the program prints a token and exits by itself.
+func (s *suite) runExample(t *testing.T, dir string, env []string, program string, args ...string) {
+	for attempt := 1; ; attempt++ {
+		cmd := exec.Command("timeout", slices.Concat([]string{"120", program}, args)...)
+		cmd.Dir, cmd.Env = dir, slices.Concat(cleanEnvironment(), env, []string{"DLM_SERVER=" + strings.Join(s.shared.Addresses, ",")})
+		out, err := cmd.CombinedOutput()
+		if err == nil && regexp.MustCompile(`token \d{10,}`).Match(out) {
+			return
+		}
+		// The examples wait for only five seconds.
+		if attempt == 3 || !strings.Contains(string(out), "Unavailable") {
+			t.Fatalf("the example ended with %v:\n%s", err, out)
+		}
+	}
+}
