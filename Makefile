@@ -142,7 +142,7 @@ sdktest: build ## test: lint, type-check and unit-test the Python and TypeScript
 
 .PHONY: conformance longconformance
 conformance: ## test: test the Go, Python and TypeScript clients through a fault proxy: RUN=/python/fork FLAGS=-seeds=7-7
-	@CGO_ENABLED=0 $(GO) test ./test/conformance -count 1 -vet=off -timeout 0 -run '$(RUN)' -args -conformance $(FLAGS)
+	@CGO_ENABLED=0 $(GO) -C test/conformance test -count 1 -vet=off -timeout 0 -run '$(RUN)' -args -conformance $(FLAGS)
 
 longconformance: ## test: the same with more seeds, longer holds and more broken clients: SEEDS=1-200
 	@$(MAKE) -s conformance FLAGS='-long -seeds=$(SEEDS) $(FLAGS)'

@@ -96,7 +96,8 @@ func goLibrary(t *testing.T, flags ...string) *library {
 // interpreter is the path of Python itself. A version manager's wrapper would start slowly, and
 // take the signals that are meant for the driver.
 var interpreter = sync.OnceValues(func() ([]byte, error) {
-	return exec.Command(cmp.Or(os.Getenv("PYTHON"), "python3"), "-c", "import sys; print(end=sys.executable)").Output()
+	installed, _ := exec.LookPath(root + "/bin/tools/python/bin/python") // by make sdktest
+	return exec.Command(cmp.Or(os.Getenv("PYTHON"), installed, "python3"), "-c", "import os, sys; print(end=os.path.abspath(sys.executable))").Output()
 })
 
 func pythonProgram(t *testing.T) string {
