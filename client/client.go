@@ -78,6 +78,9 @@ func Dial(addr string, opts ...Option) (*Client, error) {
 	if len(o.addrs) == 0 {
 		return nil, fmt.Errorf("client: %w: no server address", ErrInvalid)
 	}
+	if err := o.useHTTPS(); err != nil {
+		return nil, err
+	}
 	if o.rng == nil {
 		var seed [32]byte
 		if _, err := crand.Read(seed[:]); err != nil {

@@ -19,9 +19,12 @@ var ErrUnauthenticated = errors.New("client: refused")
 // errNotEncrypted: the server answers, and not with TLS.
 var errNotEncrypted = errors.New("the server does not encrypt connections: start it with --tls-cert to enable TLS")
 
+// errHandshakeRefused: the server speaks TLS, but none of our versions or protocols.
+var errHandshakeRefused = errors.New("the server refused the TLS handshake")
+
 // isRefusal tells why a connection ended from what a server's restart or a broken network would look like.
 func isRefusal(err error) bool {
-	return err != nil && (status.Code(err) == codes.Unauthenticated || errors.Is(err, errNotEncrypted) ||
+	return err != nil && (status.Code(err) == codes.Unauthenticated || errors.Is(err, errNotEncrypted) || errors.Is(err, errHandshakeRefused) ||
 		errors.As(err, new(*tls.CertificateVerificationError)) || errors.As(err, new(tls.AlertError)) ||
 		status.Code(err) == codes.Unavailable && brokeTrust.MatchString(err.Error()))
 }

@@ -7,10 +7,13 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"regexp"
+	"strings"
 
 	"google.golang.org/grpc/credentials"
 
 	"dlm/internal/certs"
+	"dlm/internal/reach"
 	"dlm/wire"
 )
 
@@ -25,11 +28,17 @@ type encryption struct {
 // system's are used. cert and key are the client's certificate and private key, and may be empty.
 //
 // The client reloads the files when they change, so certificates can be rotated without losing
-// sessions.
+// sessions. While the new files are unreadable or expired, it keeps the previous ones.
+//
+// An address of the form https://HOST[:PORT] implies WithTLS("", "", ""), for all servers.
 func WithTLS(ca, cert, key string) Option {
 	return func(o *options) {
 		store, err := certs.Open(certs.Files{CA: ca, Cert: cert, Key: key}, func(err error) {
-			o.log.Info("dlm: the TLS certificate files have changed", "error", err)
+			if err != nil {
+				o.log.Warn("dlm: cannot reload the TLS certificates; still using the previous ones, and retrying", "error", err)
+				return
+			}
+			o.log.Info("dlm: reloaded the TLS certificates")
 		})
 		if err != nil {
 			o.err = cmp.Or(o.err, fmt.Errorf("client: %w: %w", ErrInvalid, err))
@@ -54,6 +63,24 @@ func WithTLSConfig(config *tls.Config) Option {
 	}
 }
 
+// useHTTPS removes https:// from the addresses, and enables TLS if one had it. That applies to the
+// whole cluster, because the addresses that the client learns from it have no scheme.
+func (o *options) useHTTPS() error {
+	for i, listed := range o.addrs {
+		addr, https := reach.CutHTTPS(listed)
+		if !https {
+			continue
+		}
+		if addr == "" || strings.ContainsAny(addr, "/@?#") {
+			return fmt.Errorf("client: server address %q: %w: it must be https://HOST:PORT, without a user or a path", listed, ErrInvalid)
+		}
+		if o.addrs[i] = addr; o.encryption.settings == nil {
+			o.encryption.settings = new(certs.Set).ClientConfig
+		}
+	}
+	return nil
+}
+
 // encrypt shakes hands over a connection to host, and ends it after an error.
 func (e encryption) encrypt(ctx context.Context, raw net.Conn, host string) (net.Conn, error) {
 	if e.settings == nil {
@@ -67,10 +94,18 @@ func (e encryption) encrypt(ctx context.Context, raw net.Conn, host string) (net
 	return secure, nil
 }
 
+// lastingAlert matches the TLS alerts that another attempt would get too.
+var lastingAlert = regexp.MustCompile("no application protocol|protocol version not supported|handshake failure")
+
 // handshakeError names what is wrong with a server that does not even shake hands.
 func handshakeError(err error) error {
 	if errors.As(err, new(tls.RecordHeaderError)) {
 		return errNotEncrypted
+	}
+	// crypto/tls does not export the type of an alert that it has received.
+	var alert *net.OpError
+	if errors.As(err, &alert) && alert.Op == "remote error" && lastingAlert.MatchString(alert.Err.Error()) {
+		return fmt.Errorf("%w (%w): if a proxy terminates TLS, it needs TLS 1.3 and HTTP/2, and the address dns:///HOST:PORT", errHandshakeRefused, alert.Err)
 	}
 	return err
 }

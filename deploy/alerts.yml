@@ -74,3 +74,17 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} takes {{ $value | humanizeDuration }} to sync its log (p99)"
           description: Set this rule's threshold to a tenth of your shortest TTL.
+      - alert: LockServerCertificateExpiresSoon
+        expr: dlm_certificate_days_left < 14
+        for: 10m
+        labels: {severity: ticket}
+        annotations:
+          summary: "A certificate of {{ $labels.instance }} ({{ $labels.of }}) expires in {{ $value | humanize }} days"
+          description: Replace its file. The server's log names the certificate, and says why a reload failed. For short-lived certificates, lower the thresholds of this rule and the next.
+      - alert: LockServerCertificateIsExpiring
+        expr: dlm_certificate_days_left{of="server"} < 2
+        for: 10m
+        labels: {severity: page}
+        annotations:
+          summary: "The certificate chain of {{ $labels.instance }} has {{ $value | humanize }} days left"
+          description: After it expires, no client or member can connect, and the next failover loses all locks.

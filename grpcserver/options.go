@@ -18,6 +18,7 @@ import (
 	"dlm/grpcserver/internal/startup"
 	"dlm/grpcserver/internal/transport"
 	"dlm/internal/certs"
+	"dlm/internal/peersecret"
 	"dlm/internal/steady"
 	"dlm/wal"
 	"dlm/wal/osfs"
@@ -76,7 +77,8 @@ type Options struct {
 	WebNames []string
 	// PeerSecret authenticates members to each other, and must be the same on all of them. A
 	// cluster that spans machines needs either PeerSecret or TLS. Anyone who knows the secret can
-	// read and write everything.
+	// read and write everything. During a rotation it holds two secrets, like the file of the
+	// --peer-secret flag; see docs/certificates.md.
 	PeerSecret []byte
 	// TLS encrypts all connections and requires clients to authenticate. Default: no encryption and
 	// no client certificates.
@@ -122,7 +124,7 @@ type Options struct {
 }
 
 func (o Options) credentials() transport.Credentials {
-	c := transport.Credentials{Secret: o.PeerSecret}
+	c := transport.Credentials{Secrets: peersecret.Parse(o.PeerSecret)}
 	if o.keys != nil {
 		c.Certificates = o.keys.Store
 	}
@@ -148,8 +150,12 @@ func (o Options) Validate() error {
 	if _, err := core.New(core.Config{Limits: o.Limits}); err != nil {
 		return fmt.Errorf("%w: %w", ErrOptions, err)
 	}
+	o.Logger = slog.New(slog.DiscardHandler) // Open logs the warnings about the certificates
 	if _, err := o.certificates(); err != nil {
 		return err
+	}
+	if err := peersecret.Parse(o.PeerSecret).Check(); err != nil {
+		return fmt.Errorf("%w: the peer secret: %w", ErrOptions, err)
 	}
 	for _, c := range []struct {
 		what       string
@@ -242,7 +248,7 @@ func (o Options) certificates() (*listener.Certificates, error) {
 	if o.TLS.Cert == "" || o.TLS.Key == "" || o.TLS.ClientCA == "" {
 		return nil, fmt.Errorf("%w: TLS requires a certificate, a private key and a client CA; without a client CA, anyone could connect", ErrOptions)
 	}
-	c, err := listener.OpenCertificates(certs.Files{CA: o.TLS.ClientCA, Cert: o.TLS.Cert, Key: o.TLS.Key}, o.Logger)
+	c, err := listener.OpenCertificates(certs.Files{CA: o.TLS.ClientCA, Cert: o.TLS.Cert, Key: o.TLS.Key}, len(o.PeerSecret) > 0, o.Logger)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrOptions, err)
 	}

@@ -5,6 +5,8 @@ import (
 	"net"
 	"strconv"
 	"strings"
+
+	"dlm/internal/reach"
 )
 
 // checkServers refuses what cannot be an address of a server. It would be tried until --connect-timeout otherwise, as one whose name is not
@@ -28,9 +30,10 @@ func onlyForGRPC(a string) bool {
 
 func checkServer(a string) error {
 	const form = "expected HOST:PORT, such as 127.0.0.1:50051"
+	a, _ = reach.CutHTTPS(a)
 	scheme, rest, ok := strings.Cut(a, "://")
 	switch {
-	case ok && (strings.EqualFold(scheme, "http") || strings.EqualFold(scheme, "https") || strings.EqualFold(scheme, "tcp") || strings.EqualFold(scheme, "grpc")):
+	case ok && (strings.EqualFold(scheme, "http") || strings.EqualFold(scheme, "tcp") || strings.EqualFold(scheme, "grpc")):
 		return fmt.Errorf("%s, without %s://: %s", form, scheme, strings.TrimRight(rest, "/"))
 	case onlyForGRPC(a):
 		return nil

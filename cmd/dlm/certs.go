@@ -76,8 +76,8 @@ With --host, the certificate is for servers. All members of a cluster must use t
 they reject peers with any other. They can share one certificate that lists all hosts, or each have its own. To issue one for each server, copy
 ca.crt and ca.key into a separate --dir for each, because all of them are named NAME.crt.
 
-To renew a certificate, use --overwrite. Running programs reload the files without dropping
-connections.`,
+To renew a certificate, use --overwrite, which keeps its hosts unless you pass --host. Running
+programs reload the files without dropping connections.`,
 		Example: `  dlm certs issue server --host a.example,b.example,10.0.0.3
   dlm certs issue alice --valid 90d`,
 		Args: oneName("certs issue", "name"),
@@ -92,16 +92,13 @@ connections.`,
 			}
 			ca := filepath.Join(dir, "ca.crt")
 			until := "; valid until " + cert.NotAfter.Local().Format(time.DateOnly)
-			if len(r.Hosts) == 0 {
+			hosts := certs.Hosts(cert)
+			if len(hosts) == 0 {
 				return tell(cmd.OutOrStdout(),
 					fmt.Sprintf("%s, %s  for the client %s%s", made.Cert, made.Key, args[0], until),
 					"",
 					"Next, on the client:",
 					fmt.Sprintf("  export DLM_CA=%s DLM_CERT=%s DLM_KEY=%s", quoted(ca), quoted(made.Cert), quoted(made.Key)))
-			}
-			hosts := cert.DNSNames
-			for _, ip := range cert.IPAddresses {
-				hosts = append(hosts, ip.String())
 			}
 			return tell(cmd.OutOrStdout(),
 				fmt.Sprintf("%s, %s  for servers on %s%s", made.Cert, made.Key, strings.Join(hosts, ", "), until),

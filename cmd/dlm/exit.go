@@ -219,6 +219,9 @@ func refusal(err error) string {
 		_, desc, _ = strings.Cut(desc, "desc = ")
 		text = who + ": " + strings.TrimPrefix(desc, "this server refuses the client: ")
 	}
+	if strings.Contains(text, "refused the TLS handshake") { // certificates are not the cause
+		return "dlm: " + text
+	}
 	hint := "See 'dlm certs --help' for how to create certificates."
 	if errors.As(err, new(*tls.CertificateVerificationError)) {
 		hint = "Check that --ca (or DLM_CA) is the CA that signed the server's certificate, and that the " +

@@ -45,7 +45,7 @@ func (g *globals) add(root *cobra.Command) {
 	}
 	g.connect = 5 * time.Second
 	flags := root.PersistentFlags()
-	flags.StringVar(&g.server, "server", g.server, "server `address`, or a comma-separated list (DLM_SERVER)")
+	flags.StringVar(&g.server, "server", g.server, "server `address`, or a comma-separated list; https:// enables TLS (DLM_SERVER)")
 	g.keys.add(flags)
 	flags.Var(connectTimeout{duration{&g.connect}, &g.asked}, "connect-timeout", "how long to wait for a server to respond; 0 means no limit")
 	flags.BoolVarP(&g.verbose, "verbose", "v", false, "log connections and keep-alives to standard error")

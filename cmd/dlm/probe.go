@@ -15,10 +15,11 @@ import (
 // probeTime is how long a server may take to accept a connection.
 const probeTime = time.Second
 
-// addresses are those of --server.
+// addresses are those of --server, without https://.
 func (g *globals) addresses() (all []string) {
 	for _, a := range strings.Split(g.server, ",") {
 		if a = strings.TrimSpace(a); a != "" {
+			a, _ = reach.CutHTTPS(a)
 			all = append(all, a)
 		}
 	}

@@ -17,6 +17,7 @@ import (
 	dlmv1 "dlm/api/dlm/v1"
 	"dlm/cmd/internal/human"
 	"dlm/grpcserver"
+	"dlm/internal/peersecret"
 )
 
 // environment is the process's variables by name.
@@ -54,7 +55,7 @@ type settings struct {
 func newCommand(env environment) *cobra.Command {
 	s := settings{logFormat: "text", snapshotBytes: 64 << 20, reserveBytes: 128 << 20, lockTimeout: 30 * time.Second}
 	cmd := &cobra.Command{
-		Use:   "server",
+		Use:   program,
 		Short: "Run a lock server, alone or as a member of a Raft cluster",
 		Long: "The server runs the distributed lock manager on one address and stores its data in one\n" +
 			"directory. SIGTERM and SIGINT shut it down gracefully. SIGHUP is ignored.\n\n" +
@@ -82,7 +83,7 @@ func newCommand(env environment) *cobra.Command {
 	f.BoolVar(&s.rejoin, "rejoin", false, "if the data directory is fenced or corrupt, move its contents into a subdirectory\nand join as a new member, once the cluster has a quorum; needs --join")
 	f.StringVar(&s.advertise, "advertise", "", "HOST:PORT at which clients and other members reach this server\n(default: the listen address)")
 	f.StringVar(&s.name, "name", "", "this server's name in 'dlm members'")
-	f.StringVar(&s.peerSecret, "peer-secret", "", "file with the secret that all members share; without TLS it is required if a\nmember is on another machine or the cluster has permissions")
+	f.StringVar(&s.peerSecret, "peer-secret", "", "file with the secret that all members share; without TLS it is required if a\nmember is on another machine or the cluster has permissions; during a rotation\nit has two lines, and both are accepted")
 	addTLS(f, &s.tls)
 	f.StringSliceVar(&s.webNames, "web-name", nil, "host names, NAME,..., that HTTP clients may use besides localhost, IP addresses and\n--advertise; without TLS, GETs and browsers that use any other name are rejected,\nto prevent DNS rebinding")
 	f.Var(duration{&s.lockTimeout}, "lock-timeout",
@@ -103,7 +104,10 @@ func newCommand(env environment) *cobra.Command {
 			})
 		}
 		for _, name := range unknownVariables(f, env) {
-			logger.Warn("ignoring a variable that matches no flag; 'server --help' lists the flags", "name", name)
+			logger.Warn("ignoring a variable that matches no flag; '"+program+" --help' lists the flags", "name", name)
+		}
+		if reading := peersecret.Parse(o.PeerSecret).Explain(); reading != "" {
+			logger.Warn(reading, "file", s.peerSecret)
 		}
 		boundMemory(env, logger)
 		err = serve(cmd.Context(), o, s.listen, s.admin, logger, manager(env["NOTIFY_SOCKET"]))

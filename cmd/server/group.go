@@ -5,11 +5,9 @@ import (
 	"fmt"
 
 	"dlm/grpcserver"
+	"dlm/internal/peersecret"
 	"dlm/internal/textfile"
 )
-
-// shortSecret could be guessed.
-const shortSecret = 16
 
 // longestName fits a table.
 const longestName = 64
@@ -41,8 +39,11 @@ func (s settings) group(o *grpcserver.Options) error {
 		return fmt.Errorf("%w: --peer-secret: %w", errUsage, err)
 	}
 	// Editors end files with an empty line, and other systems' do that in another way.
-	if secret = bytes.TrimSpace(secret); len(secret) < shortSecret {
-		return fmt.Errorf("%w: --peer-secret: %s has %d bytes, at least %d are needed: generate a secret with 'openssl rand -hex 32 > FILE'", errUsage, s.peerSecret, len(secret), shortSecret)
+	if secret = bytes.TrimSpace(secret); len(secret) < peersecret.MinSize {
+		return fmt.Errorf("%w: --peer-secret: %s has %d bytes, at least %d are needed: generate a secret with 'openssl rand -hex 32 > FILE'", errUsage, s.peerSecret, len(secret), peersecret.MinSize)
+	}
+	if err := peersecret.Parse(secret).Check(); err != nil {
+		return fmt.Errorf("%w: --peer-secret: %s: %w", errUsage, s.peerSecret, err)
 	}
 	o.PeerSecret = secret
 	return nil

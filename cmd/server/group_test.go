@@ -15,8 +15,9 @@ func TestSecretFromAnyEditor(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "secret")
 	for text, want := range map[string]string{
 		secret: "", secret + "\n": "", "\xef\xbb\xbf" + secret + "\r\n": "",
-		"\xff\xfe0\x001\x00": "save it as UTF-8",
-		"short\n":            "has 5 bytes, at least 16",
+		"\xff\xfe0\x001\x00":     "save it as UTF-8",
+		secret + "\nor\nshort\n": "secret 2 of 2 has 5 bytes",
+		"short\n":                "has 5 bytes, at least 16",
 	} {
 		if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 			t.Fatal(err)

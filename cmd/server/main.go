@@ -11,6 +11,7 @@ import (
 	"net"
 	"os"
 	"os/signal"
+	"path/filepath"
 	"runtime"
 	"runtime/debug"
 	"strings"
@@ -27,6 +28,16 @@ import (
 
 // version is set by the linker, or found out by main.
 var version = "dev"
+
+// program is the name in help and messages. It is built as server, and installed as dlm-server.
+var program = programName(os.Args[0])
+
+func programName(path string) string {
+	if strings.HasPrefix(filepath.Base(path), "dlm-server") {
+		return "dlm-server"
+	}
+	return "server"
+}
 
 // Exit codes.
 const (
@@ -73,12 +84,12 @@ func run(ctx context.Context, args []string, env environment, stdout, stderr io.
 		return 0
 	case errors.Is(err, errUsage):
 		text := strings.TrimPrefix(err.Error(), errUsage.Error()+": ")
-		fmt.Fprintf(stderr, "server: %s\nRun 'server --help' for the flags.\n", human.Plain(text))
+		fmt.Fprintf(stderr, "%s: %s\nRun '%[1]s --help' for the flags.\n", program, human.Plain(text))
 		return exitUsage
 	case errors.As(err, new(loggedError)):
 		return exitFailed
 	default:
-		fmt.Fprintf(stderr, "server: %s\n", human.Plain(err.Error()))
+		fmt.Fprintf(stderr, "%s: %s\n", program, human.Plain(err.Error()))
 		return exitFailed
 	}
 }
@@ -212,7 +223,7 @@ func tellHangups(logger *slog.Logger) (stop func()) {
 	go func() {
 		defer close(ended)
 		for range hangups {
-			logger.Info("ignoring SIGHUP: flags are only read at startup, and there is no log file to reopen; use SIGTERM to stop the server")
+			logger.Info("ignoring SIGHUP: flags are only read at startup, certificates are reloaded when they change, and there is no log file to reopen; use SIGTERM to stop the server")
 		}
 	}()
 	return func() {

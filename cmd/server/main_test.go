@@ -194,3 +194,16 @@ func TestListenErrors(t *testing.T) {
 		t.Errorf("got %v", l.Addr())
 	}
 }
+
+func TestHelpUsesTheInstalledName(t *testing.T) {
+	defer func(built string) { program = built }(program)
+	for path, name := range map[string]string{"/usr/bin/dlm-server": "dlm-server", "bin/server": "server"} {
+		program = programName(path)
+		if _, help, _ := command(nil, "--help"); !strings.Contains(help, "\n  "+name+" [flags]") {
+			t.Errorf("the help of %s:\n%s", path, help)
+		}
+		if _, _, stderr := command(nil, "--no-such-flag"); !strings.Contains(stderr, "Run '"+name+" --help'") {
+			t.Errorf("an error of %s: %s", path, stderr)
+		}
+	}
+}

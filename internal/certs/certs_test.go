@@ -91,6 +91,7 @@ func TestNamesAndHosts(t *testing.T) {
 		{Name: "a\nb"},
 		{Name: "ca", Replace: true},
 		{Name: "CA"},
+		{Name: "test"}, // the CA's
 		{Name: strings.Repeat("x", 65)},
 		{Name: "spiffe://"},
 		{Name: "x", Hosts: []string{"a.example:50051"}},
@@ -129,21 +130,26 @@ func TestFilesAsPeopleSaveThem(t *testing.T) {
 		f   Files
 		why string // "" = it works
 	}{
-		"as made":          {f: Files{ca, p.Cert, p.Key}},
-		"line ends, BOM":   {f: Files{write("\ufeff" + crlf.Replace(text(ca))), write("\ufeff" + crlf.Replace(text(p.Cert))), write(crlf.Replace(text(p.Key)))}},
-		"text before it":   {f: Files{CA: write("The authority of example.org\n\n" + text(ca))}},
-		"two authorities":  {f: Files{CA: write(text(ca) + "\n" + text(ca))}},
-		"UTF-16":           {Files{CA: write("\xff\xfe-\x00-\x00")}, "save it as UTF-8"},
-		"DER":              {Files{CA: write("\x30\x82\x01\x01")}, "not PEM"},
-		"empty":            {Files{CA: write("")}, "no PEM certificate"},
-		"the key as CA":    {Files{CA: p.Key}, "no PEM certificate"},
-		"exchanged":        {Files{ca, p.Key, p.Cert}, "private key"},
-		"only half":        {Files{CA: ca, Cert: p.Cert}, "specify both"},
-		"another's key":    {Files{ca, p.Cert, filepath.Join(dir, "ca.key")}, "does not match"},
-		"a locked key":     {Files{ca, p.Cert, write("-----BEGIN ENCRYPTED PRIVATE KEY-----\nAA==\n-----END ENCRYPTED PRIVATE KEY-----\n")}, "password"},
-		"no such file":     {Files{CA: filepath.Join(dir, "nothing")}, "no such file"},
-		"a directory":      {Files{CA: dir}, "directory"},
-		"damaged in there": {Files{CA: write("-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n")}, "malformed"},
+		"as made":           {f: Files{ca, p.Cert, p.Key}},
+		"line ends, BOM":    {f: Files{write("\ufeff" + crlf.Replace(text(ca))), write("\ufeff" + crlf.Replace(text(p.Cert))), write(crlf.Replace(text(p.Key)))}},
+		"text before it":    {f: Files{CA: write("The authority of example.org\n\n" + text(ca))}},
+		"two authorities":   {f: Files{CA: write(text(ca) + "\n" + text(ca))}},
+		"in one file":       {f: Files{ca, write(text(p.Key) + text(p.Cert)), write(text(p.Key) + text(p.Cert))}},
+		"truncated":         {Files{CA: write(text(ca) + text(ca)[:200])}, "only 1 of its 2"},
+		"without its start": {Files{CA: write(text(ca) + text(ca)[200:])}, "only 1 of its 2"},
+		"the CA first":      {Files{ca, write(text(ca) + text(p.Cert)), p.Key}, "begins with a CA"},
+		"huge":              {Files{CA: write(strings.Repeat("x", 5<<20))}, "too large"},
+		"UTF-16":            {Files{CA: write("\xff\xfe-\x00-\x00")}, "save it as UTF-8"},
+		"DER":               {Files{CA: write("\x30\x82\x01\x01")}, "not PEM"},
+		"empty":             {Files{CA: write("")}, "no PEM certificate"},
+		"the key as CA":     {Files{CA: p.Key}, "no PEM certificate"},
+		"exchanged":         {Files{ca, p.Key, p.Cert}, "private key"},
+		"only half":         {Files{CA: ca, Cert: p.Cert}, "specify both"},
+		"another's key":     {Files{ca, p.Cert, filepath.Join(dir, "ca.key")}, "does not match"},
+		"a locked key":      {Files{ca, p.Cert, write("-----BEGIN ENCRYPTED PRIVATE KEY-----\nAA==\n-----END ENCRYPTED PRIVATE KEY-----\n")}, "password"},
+		"no such file":      {Files{CA: filepath.Join(dir, "nothing")}, "no such file"},
+		"a directory":       {Files{CA: dir}, "directory"},
+		"damaged in there":  {Files{CA: write("-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n")}, "malformed"},
 	} {
 		_, err := Open(row.f, nil)
 		if (row.why == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), row.why) {
@@ -216,6 +222,7 @@ func TestJudge(t *testing.T) {
 		"ended":                  {of: dir, r: Request{Name: "late"}, at: now.Add(2 * year), client: `"late" expired on `, member: "expired on"},
 		"not begun":              {of: dir, r: Request{Name: "early"}, at: now.Add(-year), client: "check the clocks", member: "check the clocks"},
 	} {
+		_ = os.Remove(filepath.Join(row.of, row.r.Name+".crt")) // or its hosts would be kept
 		row.r.Replace = true
 		_, cert := issue(t, row.of, row.r)
 		state := tls.ConnectionState{PeerCertificates: []*x509.Certificate{cert}}
@@ -223,7 +230,7 @@ func TestJudge(t *testing.T) {
 		if (row.client == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), row.client) || err == nil && who != row.r.Name {
 			t.Errorf("%s as a client: %q, %v; want %q", name, who, err, row.client)
 		}
-		if err := set.Member(state, row.at); (row.member == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), row.member) {
+		if _, err := set.Member(state, row.at); (row.member == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), row.member) {
 			t.Errorf("%s as a member: %v, want %q", name, err, row.member)
 		}
 	}

@@ -2,10 +2,9 @@
 //
 //	Files --Open--> Store --Now--> Set --+--> ServerConfig, ClientConfig   what crypto/tls needs
 //	                  ^                  +--> Client, Member               the identity of the peer
-//	                  changed files
+//	                  changed files      +--> Usable, Chain, Warnings      the state of our own files
 //
-// A Store checks its files for changes when a connection is made, so replacing the files rotates
-// the certificate. If it cannot load them, it keeps the previous ones.
+// A Store does the I/O. The decisions are methods of Set, and depend only on their arguments.
 package certs
 
 import (
@@ -15,9 +14,8 @@ import (
 	"encoding/pem"
 	"errors"
 	"fmt"
-	"os"
-	"sync"
-	"time"
+	"regexp"
+	"strings"
 
 	"dlm/internal/textfile"
 )
@@ -34,87 +32,18 @@ type Set struct {
 	Roots       *x509.CertPool      // nil: the system's
 	Authorities []*x509.Certificate // what Roots is made of
 	Own         *tls.Certificate    // with its Leaf; nil if there is none
-}
 
-// lookEvery bounds how often a Store looks whether files have changed.
-const lookEvery = time.Second
-
-// Store has what the files hold now. Its methods may be called by any goroutine.
-type Store struct {
-	files Files
-	now   func() time.Time
-	tell  func(error)
-
-	mu     sync.Mutex
-	looked time.Time
-	stamps [3]stamp
-	set    *Set
-}
-
-// stamp tells a file from the one that had its name before.
-type stamp struct {
-	size     int64
-	modified time.Time
-	file     os.FileInfo
-}
-
-func (s stamp) same(o stamp) bool {
-	return s.size == o.size && s.modified.Equal(o.modified) && (s.file == nil) == (o.file == nil) && (s.file == nil || os.SameFile(s.file, o.file))
-}
-
-// Open reads the files. Later tell hears of each time that they had changed: nil, or why what they held before is still used.
-func Open(f Files, tell func(error)) (*Store, error) {
-	s := &Store{files: f, now: time.Now, tell: tell}
-	s.looked, s.stamps = s.now(), s.look()
-	set, err := f.read()
-	s.set = set
-	return s, err
-}
-
-// Now is what the files hold.
-func (s *Store) Now() *Set {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	now := s.now()
-	if now.Sub(s.looked).Abs() < lookEvery {
-		return s.set
-	}
-	s.looked = now
-	stamps := s.look()
-	if changed := !stamps[0].same(s.stamps[0]) || !stamps[1].same(s.stamps[1]) || !stamps[2].same(s.stamps[2]); !changed {
-		return s.set
-	}
-	s.stamps = stamps // what cannot be read now is read when it has changed once more: a key may come after its certificate
-	set, err := s.files.read()
-	if err == nil {
-		s.set = set
-	}
-	if s.tell != nil {
-		s.tell(err)
-	}
-	return s.set
-}
-
-func (s *Store) look() (stamps [3]stamp) {
-	for i, name := range []string{s.files.CA, s.files.Cert, s.files.Key} {
-		if info, err := os.Stat(name); err == nil {
-			stamps[i] = stamp{info.Size(), info.ModTime(), info}
-		}
-	}
-	return stamps
+	presented []*x509.Certificate // Own, parsed: the leaf, then the intermediates
 }
 
 func (f Files) read() (*Set, error) {
 	s := &Set{}
 	if f.CA != "" {
-		all, err := readCertificates(f.CA)
+		all, _, err := readCertificates(f.CA)
 		if err != nil {
 			return nil, err
 		}
-		s.Roots, s.Authorities = x509.NewCertPool(), all
-		for _, c := range all {
-			s.Roots.AddCert(c)
-		}
+		s.Roots, s.Authorities = poolOf(all), all
 	}
 	if f.Cert == "" && f.Key == "" {
 		return s, nil
@@ -122,61 +51,93 @@ func (f Files) read() (*Set, error) {
 	if f.Cert == "" || f.Key == "" {
 		return nil, errors.New("specify both the certificate and its private key")
 	}
-	own, err := readPair(f.Cert, f.Key)
+	own, presented, err := readPair(f.Cert, f.Key)
 	if err != nil {
 		return nil, err
 	}
-	s.Own = &own
+	s.Own, s.presented = &own, presented
 	return s, nil
 }
 
-func readPair(certFile, keyFile string) (pair tls.Certificate, err error) {
-	chain, err := readPEM(certFile)
+func poolOf(all []*x509.Certificate) *x509.CertPool {
+	pool := x509.NewCertPool()
+	for _, c := range all {
+		pool.AddCert(c)
+	}
+	return pool
+}
+
+// pairError says that a key is not that of the certificate.
+type pairError struct{ error }
+
+func readPair(certFile, keyFile string) (pair tls.Certificate, chain []*x509.Certificate, err error) {
+	chain, text, err := readCertificates(certFile)
 	if err != nil {
-		return pair, err
+		return pair, nil, err
 	}
 	key, err := readPEM(keyFile)
 	if err != nil {
-		return pair, err
+		return pair, nil, err
 	}
-	if bytes.Contains(key, []byte("ENCRYPTED")) {
-		return pair, fmt.Errorf("%s: the key is password-protected; decrypt it with 'openssl pkey -in %s -out FILE'", keyFile, keyFile)
+	if bytes.Contains(key, []byte("BEGIN ENCRYPTED")) || bytes.Contains(key, []byte(",ENCRYPTED")) {
+		return pair, nil, fmt.Errorf("%s: the key is password-protected; decrypt it with 'openssl pkey -in %s -out FILE'", keyFile, keyFile)
 	}
-	if pair, err = tls.X509KeyPair(chain, key); err != nil {
-		return pair, fmt.Errorf("%s with %s: %w", certFile, keyFile, err)
+	if pair, err = tls.X509KeyPair(text, key); err != nil {
+		if len(chain) > 1 && chain[0].IsCA {
+			err = fmt.Errorf("%w; the file begins with a CA certificate, which belongs after the one it signed", err)
+		}
+		return pair, nil, pairError{fmt.Errorf("%s with %s: %w", certFile, keyFile, err)}
 	}
-	return pair, nil
+	return pair, chain, nil
 }
 
+// tidy undoes what editors and cat do to PEM files: other line ends, and a byte order mark or a
+// missing line end between two files. encoding/pem would skip such blocks in silence.
+var tidy = strings.NewReplacer("\r\n", "\n", "\r", "\n", "\ufeff", "\n", "----------BEGIN", "-----\n-----BEGIN")
+
+// readPEM keeps only lines that are neither empty nor comments, and removes their indentation.
 func readPEM(name string) ([]byte, error) {
 	b, err := textfile.Read(name)
-	if err == nil && len(b) > 0 && b[0] == 0x30 && !bytes.Contains(b, []byte("-----BEGIN")) {
-		err = fmt.Errorf("%s is in DER format, not PEM; convert a certificate with 'openssl x509 -inform der -in %s -out FILE'", name, name)
-	}
-	return b, err
-}
-
-func readCertificates(name string) (all []*x509.Certificate, err error) {
-	b, err := readPEM(name)
 	if err != nil {
 		return nil, err
 	}
-	for {
-		var block *pem.Block
-		if block, b = pem.Decode(b); block == nil {
-			break
+	if len(b) > 0 && b[0] == 0x30 && !bytes.Contains(b, []byte("-----BEGIN")) {
+		return nil, fmt.Errorf("%s is in DER format, not PEM; convert a certificate with 'openssl x509 -inform der -in %s -out FILE'", name, name)
+	}
+	var text []byte
+	for line := range strings.Lines(tidy.Replace(string(b))) {
+		if line = strings.TrimSpace(line); line != "" && line[0] != '#' {
+			text = append(append(text, line...), '\n')
 		}
+	}
+	return text, nil
+}
+
+var certificateBorder = regexp.MustCompile(`(BEGIN|END) [A-Z0-9 ]*CERTIFICATE-`)
+
+// readCertificates fails unless it understands every certificate in the file. One that was skipped
+// would show only later, as clients that are refused.
+func readCertificates(name string) (all []*x509.Certificate, text []byte, err error) {
+	if text, err = readPEM(name); err != nil {
+		return nil, nil, err
+	}
+	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
 		if block.Type != "CERTIFICATE" {
 			continue
 		}
 		c, err := x509.ParseCertificate(block.Bytes)
 		if err != nil {
-			return nil, fmt.Errorf("%s: %w", name, err)
+			return nil, nil, fmt.Errorf("%s: certificate %d: %w", name, len(all)+1, err)
 		}
 		all = append(all, c)
 	}
-	if len(all) == 0 {
-		return nil, fmt.Errorf("%s contains no PEM certificate (-----BEGIN CERTIFICATE-----)", name)
+	switch found := (len(certificateBorder.FindAll(text, -1)) + 1) / 2; {
+	case found > len(all):
+		return nil, nil, fmt.Errorf("%s: only %d of its %d certificates can be read; one is truncated, corrupt or not plain PEM", name, len(all), found)
+	case len(all) > 0:
+		return all, text, nil
+	case bytes.Contains(text, []byte("PRIVATE KEY-----")):
+		return nil, nil, fmt.Errorf("%s contains a private key, but no PEM certificate", name)
 	}
-	return all, nil
+	return nil, nil, fmt.Errorf("%s contains no PEM certificate (-----BEGIN CERTIFICATE-----)", name)
 }

@@ -1,6 +1,7 @@
 package certs
 
 import (
+	"bytes"
 	"cmp"
 	"crypto/tls"
 	"crypto/x509"
@@ -67,81 +68,122 @@ func (s *Set) MemberConfig() *tls.Config {
 // Errors of Client and Member, beside those about one certificate.
 var (
 	ErrNone = errors.New("the client presented no certificate")
-	errName = errors.New("the certificate has no identity: it needs a common name or a URI subject alternative name")
+	errName = errors.New("the certificate has no identity: it needs a common name, or a URI or DNS subject alternative name")
 )
 
 // Client says whose certificate is at the other end of a connection. The error is for who has it.
 func (s *Set) Client(state tls.ConnectionState, now time.Time) (name string, err error) {
-	return s.judge(state, now, x509.ExtKeyUsageClientAuth)
+	name, _, err = s.judge(state, now, x509.ExtKeyUsageClientAuth)
+	return name, err
 }
 
-// Member returns nil if the other end has proved to be a member: its certificate is of the same authority and has the same name as ours.
-func (s *Set) Member(state tls.ConnectionState, now time.Time) error {
-	name, err := s.judge(state, now, x509.ExtKeyUsageServerAuth)
+// Member returns no error if the other end has a trusted server certificate with the same name as
+// ours. sameCA says whether it also leads to the same CA as ours. If not, it is either a member in
+// the middle of a CA rotation or a server of a CA that we trust only for its clients.
+func (s *Set) Member(state tls.ConnectionState, now time.Time) (sameCA bool, err error) {
+	name, paths, err := s.judge(state, now, x509.ExtKeyUsageServerAuth)
 	if err != nil {
-		return err
+		return false, err
 	}
 	if own := NameOf(s.Own.Leaf); name != own {
-		return fmt.Errorf("the peer's certificate is for %q, but this member's is for %q; all members must use the same name", name, own)
+		return false, fmt.Errorf("the peer's certificate is for %.100q, but this member's is for %q; all members must use the same name, or else %s", name, own, secretRemedy)
 	}
-	return nil
+	return shareRoot(paths, s.paths(now)), nil
 }
 
-func (s *Set) judge(state tls.ConnectionState, now time.Time, use x509.ExtKeyUsage) (string, error) {
-	if len(state.PeerCertificates) == 0 {
-		return "", ErrNone
+// shareRoot compares keys. Names would not do, because two CAs may have the same, and neither would
+// certificates, because a CA may be renewed with its key.
+func shareRoot(a, b [][]*x509.Certificate) bool {
+	for _, x := range a {
+		for _, y := range b {
+			if bytes.Equal(x[len(x)-1].RawSubjectPublicKeyInfo, y[len(y)-1].RawSubjectPublicKeyInfo) {
+				return true
+			}
+		}
 	}
-	leaf, between := state.PeerCertificates[0], x509.NewCertPool()
-	for _, c := range state.PeerCertificates[1:] {
-		between.AddCert(c)
+	return false
+}
+
+func (s *Set) judge(state tls.ConnectionState, now time.Time, use x509.ExtKeyUsage) (name string, paths [][]*x509.Certificate, err error) {
+	chain := state.PeerCertificates
+	if len(chain) == 0 {
+		return "", nil, ErrNone
 	}
-	_, err := leaf.Verify(x509.VerifyOptions{Roots: s.Roots, Intermediates: between, CurrentTime: now, KeyUsages: []x509.ExtKeyUsage{use}})
-	name := NameOf(leaf)
-	if err != nil {
-		return "", explain(err, name, leaf, now)
+	if paths, err = s.verify(chain, now, use); err != nil {
+		return "", nil, explain(err, chain, now)
 	}
-	if name == "" {
-		return "", errName
+	if name = NameOf(chain[0]); name == "" {
+		return "", nil, errName
 	}
-	return name, nil
+	return name, paths, nil
+}
+
+func (s *Set) verify(chain []*x509.Certificate, now time.Time, use x509.ExtKeyUsage) ([][]*x509.Certificate, error) {
+	return chain[0].Verify(x509.VerifyOptions{Roots: s.Roots, Intermediates: poolOf(chain[1:]), CurrentTime: now, KeyUsages: []x509.ExtKeyUsage{use}})
 }
 
 // explain says what is wrong with a certificate, and what would help.
-func explain(err error, name string, leaf *x509.Certificate, now time.Time) error {
-	var unknown x509.UnknownAuthorityError
+func explain(err error, chain []*x509.Certificate, now time.Time) error {
+	if err := checkChainDates(chain, now); err != nil {
+		return err
+	}
 	var invalid x509.CertificateInvalidError
-	whose := fmt.Sprintf("the certificate of %.100q", name)
+	whose, issuer := describe(chain[0], 0), chain[len(chain)-1].Issuer
 	switch {
-	case now.After(leaf.NotAfter):
-		return fmt.Errorf("%s expired on %s", whose, day(leaf.NotAfter))
-	case now.Before(leaf.NotBefore):
-		return fmt.Errorf("%s is not valid before %s, and the local time is %s; check the clocks", whose, leaf.NotBefore.UTC().Format(time.DateTime), now.UTC().Format(time.DateTime))
-	case errors.As(err, &unknown):
-		return fmt.Errorf("%s is signed by an unknown CA, %.100q", whose, cmp.Or(leaf.Issuer.CommonName, leaf.Issuer.String()))
+	case errors.As(err, new(x509.UnknownAuthorityError)):
+		return fmt.Errorf("%s is signed by an unknown CA, %.100q", whose, cmp.Or(issuer.CommonName, issuer.String()))
 	case errors.As(err, &invalid) && invalid.Reason == x509.IncompatibleUsage:
-		return fmt.Errorf("%s does not allow this key usage", whose)
+		return fmt.Errorf("%s %w", whose, ErrUsage)
+	case errors.As(err, &invalid) && invalid.Reason == x509.Expired: // the chain is valid, so it is the root
+		return cmp.Or(checkDates(invalid.Cert, describe(invalid.Cert, 1), now), err)
 	}
 	return fmt.Errorf("%s is invalid: %w", whose, err)
 }
 
+func checkChainDates(chain []*x509.Certificate, now time.Time) error {
+	for i, c := range chain {
+		if err := checkDates(c, describe(c, i), now); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func checkDates(c *x509.Certificate, which string, now time.Time) error {
+	switch {
+	case now.After(c.NotAfter):
+		return fmt.Errorf("%s expired on %s", which, day(c.NotAfter))
+	case now.Before(c.NotBefore):
+		return fmt.Errorf("%s is not valid before %s UTC; check the clocks", which, c.NotBefore.UTC().Format(time.DateTime))
+	}
+	return nil
+}
+
+// describe names the certificate at a depth of its chain. The leaf has depth 0.
+func describe(c *x509.Certificate, depth int) string {
+	if depth == 0 {
+		return fmt.Sprintf("the certificate of %.100q", NameOf(c))
+	}
+	return fmt.Sprintf("the certificate of the CA %.100q", subject(c))
+}
+
+func subject(c *x509.Certificate) string { return cmp.Or(c.Subject.CommonName, c.Subject.String()) }
+
 func day(t time.Time) string { return t.UTC().Format(time.DateOnly) }
 
-// NameOf is whom a certificate is for: its URI, as SPIFFE has it, or else the common name. A common name that looks like a URI, or has
-// control characters, is none: not every authority looks at these as closely, and the lock table sets a zero byte behind a client's name.
-// "" = nobody.
+// NameOf returns whom a certificate is for: its first URI, as in SPIFFE, or else its common name,
+// or else its first DNS name. It returns "" for a name that poses as a URI or has control
+// characters: not every CA rejects those, and the lock table ends a client's name with a zero byte.
 func NameOf(c *x509.Certificate) string {
 	if len(c.URIs) > 0 {
 		return c.URIs[0].String()
 	}
 	name := c.Subject.CommonName
+	if name == "" && len(c.DNSNames) > 0 {
+		name = c.DNSNames[0]
+	}
 	if strings.Contains(name, "://") || !utf8.ValidString(name) || strings.ContainsFunc(name, unicode.IsControl) {
 		return ""
 	}
 	return name
-}
-
-// Left is how long a certificate is still good for, and whether that is little: two weeks, or a quarter of the time that it is made for.
-func Left(c *x509.Certificate, now time.Time) (left time.Duration, little bool) {
-	left = c.NotAfter.Sub(now)
-	return left, left < min(14*24*time.Hour, c.NotAfter.Sub(c.NotBefore)/4)
 }

@@ -17,6 +17,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"time"
 	"unicode"
@@ -74,7 +75,7 @@ type Request struct {
 	Hosts []string
 	// Lifetime ends with the authority's at the latest.
 	Lifetime time.Duration
-	// Replace allows that the files exist.
+	// Replace allows that the files exist. Without Hosts, it keeps those of the replaced certificate.
 	Replace bool
 }
 
@@ -92,6 +93,18 @@ func Issue(dir string, r Request) (Paths, *x509.Certificate, error) {
 	template, err := newTemplate(r.Name, r.Lifetime)
 	if err != nil {
 		return Paths{}, nil, err
+	}
+	if template.Subject.String() == ca.Leaf.Subject.String() {
+		return Paths{}, nil, fmt.Errorf("%q is the name of the CA, so OpenSSL and curl would reject the certificate as self-signed; choose another name", r.Name)
+	}
+	p := pathsOf(dir, fileName(r.Name))
+	if strings.EqualFold(fileName(r.Name), caName) {
+		return p, nil, fmt.Errorf("%s is reserved for the CA; choose another name", p.Cert)
+	}
+	if r.Replace && len(r.Hosts) == 0 {
+		if r.Hosts, err = hostsIn(p.Cert); err != nil {
+			return p, nil, err
+		}
 	}
 	if template.NotAfter.After(ca.Leaf.NotAfter) {
 		template.NotAfter = ca.Leaf.NotAfter
@@ -112,10 +125,6 @@ func Issue(dir string, r Request) (Paths, *x509.Certificate, error) {
 	if err != nil {
 		return Paths{}, nil, err
 	}
-	p := pathsOf(dir, fileName(r.Name))
-	if strings.EqualFold(fileName(r.Name), caName) {
-		return p, nil, fmt.Errorf("%s is reserved for the CA; choose another name", p.Cert)
-	}
 	if err := p.write(cert, key, r.Replace); errors.Is(err, fs.ErrExist) {
 		return p, nil, fmt.Errorf("%s: %w", p.Cert, ErrExists)
 	} else if err != nil {
@@ -125,9 +134,30 @@ func Issue(dir string, r Request) (Paths, *x509.Certificate, error) {
 	return p, made, err
 }
 
+// hostsIn returns the hosts of the certificate in a file, which need not exist.
+func hostsIn(name string) ([]string, error) {
+	chain, _, err := readCertificates(name)
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		return nil, nil
+	case err != nil:
+		return nil, fmt.Errorf("cannot keep the hosts of the previous certificate; pass --host, or delete the file: %w", err)
+	}
+	return Hosts(chain[0]), nil
+}
+
+// Hosts returns the names and addresses that a certificate is valid for.
+func Hosts(c *x509.Certificate) []string {
+	hosts := slices.Clone(c.DNSNames)
+	for _, ip := range c.IPAddresses {
+		hosts = append(hosts, ip.String())
+	}
+	return hosts
+}
+
 func loadCA(dir string) (tls.Certificate, error) {
 	p := pathsOf(dir, caName)
-	ca, err := readPair(p.Cert, p.Key)
+	ca, _, err := readPair(p.Cert, p.Key)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		return ca, fmt.Errorf("no CA in %s; create one with 'dlm certs ca': %w", dir, err)

@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"net/netip"
 	"net/url"
+	"strings"
 	"time"
 )
 
@@ -50,6 +51,19 @@ func HasName(address string) bool {
 	host, _, err := net.SplitHostPort(address)
 	_, notIP := netip.ParseAddr(host)
 	return err == nil && host != "" && notIP != nil
+}
+
+// CutHTTPS returns the HOST:PORT of https://HOST[:PORT], and any other address as it is. The default
+// port is 443.
+func CutHTTPS(address string) (hostPort string, found bool) {
+	scheme, rest, found := strings.Cut(address, "://")
+	if !found || !strings.EqualFold(scheme, "https") {
+		return address, false
+	}
+	if rest = strings.TrimSuffix(rest, "/"); rest != "" && !strings.Contains(rest, ":") || strings.HasSuffix(rest, "]") {
+		rest += ":443"
+	}
+	return rest, true
 }
 
 // Resolve returns the HOST:PORT addresses that an address stands for; at least one.

@@ -83,6 +83,17 @@ func ListsAddress(h *Hello, address string) bool {
 	})
 }
 
+// AcceptsOtherCA reports whether a server takes messages from a peer whose certificate is from
+// another trusted CA than its own. That is so for members, or a CA could not be rotated, and for
+// removed ones, which must learn of their removal. A joiner has to share the CA of a member, so a
+// CA that is trusted for its clients does not admit its servers. A server that knows no members yet
+// has nothing to give away, and needs the leader's state whichever CA the leader has.
+func AcceptsOtherCA(self *Hello, peer uint64) bool {
+	known := self.GetMembers()
+	stateless := len(self.GetVoters()) == 0 && len(known.GetMembers()) == 0
+	return stateless || record(self, peer) != nil || slices.Contains(self.GetVoters(), peer) || slices.Contains(known.GetRemoved(), peer)
+}
+
 // hasLeader takes a legacy server's cluster to have one.
 func hasLeader(h *Hello) bool { return h.GetPhase() == Running && (h.GetLeader() != 0 || Legacy(h)) }
 

@@ -28,6 +28,7 @@ const (
 	steady   = "dlm/internal/steady"
 	certs    = "dlm/internal/certs"
 	reach    = "dlm/internal/reach"
+	secrets  = "dlm/internal/peersecret"
 	textfile = "dlm/internal/textfile"
 	testhook = "dlm/internal/testhook"
 )
@@ -107,7 +108,7 @@ var rules = []rule{
 	},
 	{
 		pkg: "dlm/grpcserver/internal/transport", why: "peer connections move messages and hellos; the server decides what follows from them",
-		ours: []string{api, "dlm/wire", "dlm/replica", "dlm/replica/admission", certs},
+		ours: []string{api, "dlm/wire", "dlm/replica", "dlm/replica/admission", certs, secrets},
 	},
 	{
 		pkg: "dlm/grpcserver/internal/gate", why: "a semaphore knows nothing of the work that it limits",
@@ -142,7 +143,7 @@ var rules = []rule{
 	},
 	{
 		pkg: "dlm/grpcserver/...", why: "the server's shell runs a replica on a disk behind gRPC; it must not reach past the replica into raft, nor know clients or the simulator",
-		ours:   []string{api, stubs, "dlm/wire", "dlm/replica", "dlm/replica/admission", "dlm/replica/backup", "dlm/replica/relay", "dlm/core", "dlm/wal", "dlm/wal/vfs", "dlm/wal/osfs", "dlm/grpcserver/", certs, slewed, steady, textfile},
+		ours:   []string{api, stubs, "dlm/wire", "dlm/replica", "dlm/replica/admission", "dlm/replica/backup", "dlm/replica/relay", "dlm/core", "dlm/wal", "dlm/wal/vfs", "dlm/wal/osfs", "dlm/grpcserver/", certs, secrets, slewed, steady, textfile},
 		theirs: []string{protobuf, raft + "/raftpb", grpc, grpc + "/", "google.golang.org/genproto/googleapis/rpc/", "golang.org/x/sync/errgroup", "golang.org/x/sys/unix", "github.com/prometheus/client_golang/"},
 	},
 	{
@@ -172,6 +173,7 @@ var rules = []rule{
 	{
 		pkg: certs, why: "certificates are made and judged without knowing for whom", ours: []string{textfile},
 	},
+	{pkg: secrets, why: "which secrets match is a function of the text of their file", pure: true},
 	{pkg: textfile, why: "it reads a file, and does not know what the text means"},
 	{
 		pkg: "dlm/internal/slew", why: "what slewed timers mean for a deadline is arithmetic, for the shells and the simulator alike", pure: true,
@@ -224,7 +226,7 @@ var rules = []rule{
 	},
 	{
 		pkg: "dlm/cmd/...", why: "commands are thin: they start the server's shell, use the client, or run the simulator, and reach below these for nothing",
-		ours:   []string{api, "dlm/grpcserver", "dlm/grpcserver/", "dlm/client", "dlm/sim", "dlm/sim/", "dlm/internal/bench", "dlm/cmd/", certs, reach, slewed, steady, textfile},
+		ours:   []string{api, "dlm/grpcserver", "dlm/grpcserver/", "dlm/client", "dlm/sim", "dlm/sim/", "dlm/internal/bench", "dlm/cmd/", certs, reach, secrets, slewed, steady, textfile},
 		theirs: []string{"github.com/spf13/cobra", "github.com/spf13/cobra/doc", "github.com/spf13/pflag", "golang.org/x/sys/unix", "golang.org/x/sync/errgroup", grpc, grpc + "/", protobuf},
 	},
 	{

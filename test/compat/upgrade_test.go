@@ -23,10 +23,14 @@ func rollingUpgrade(t *testing.T, old, today string) {
 		t.Fatal(err)
 	}
 	dir, addresses, admins := t.TempDir(), free[:3], free[3:]
+	secret := filepath.Join(dir, "secret") // one secret to the release, and two today
+	if err := os.WriteFile(secret, []byte("the-first-line-of-the-secret\r\nthe-second-line-of-the-secret\r\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
 	version := old // of the next member to start
 	cluster := &rig.Cluster{Addresses: addresses, Command: func(member int) *exec.Cmd {
 		args := rig.MemberArgs(rig.MemberDir(dir, member), addresses, member)
-		return exec.Command(filepath.Join(version, "server"), append(args, "--admin", admins[member])...)
+		return exec.Command(filepath.Join(version, "server"), append(args, "--admin", admins[member], "--peer-secret", secret)...)
 	}}
 	defer func() {
 		for i, address := range addresses {

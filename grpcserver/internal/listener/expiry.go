@@ -1,8 +1,10 @@
 package listener
 
 import (
+	"context"
 	"crypto/x509"
 	"log/slog"
+	"maps"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -13,20 +15,28 @@ import (
 // checkEvery is how often the certificates are checked when no client connects.
 const checkEvery = time.Minute
 
-// WatchExpiry warns once a day while a certificate is about to expire, until done is closed.
+// WatchExpiry warns once a day of each certificate that is about to expire, and at once when it
+// has, until done is closed.
 func (k *Certificates) WatchExpiry(log *slog.Logger, done <-chan struct{}) {
 	if k == nil {
 		return
 	}
 	tick := time.NewTicker(checkEvery)
 	defer tick.Stop()
-	for told := (time.Time{}); ; {
-		if now := time.Now(); now.Sub(told) >= 24*time.Hour {
-			for _, c := range k.inUse() {
-				if left, little := certs.Left(c.Certificate, now); little {
-					log.Warn("a certificate expires soon, and new connections will then fail; replace its file, which is reloaded automatically",
-						"of", c.of, "name", certs.NameOf(c.Certificate), "ends", c.NotAfter.UTC().Format(time.RFC3339), "days_left", int(left.Hours()/24))
-					told = now
+	for told := map[string]time.Time{}; ; {
+		now := time.Now()
+		maps.DeleteFunc(told, func(_ string, at time.Time) bool { return now.Sub(at) >= 24*time.Hour })
+		for _, g := range k.inUse(now) {
+			for _, c := range g.certificates {
+				left, little := certs.Left(c, now)
+				level, text := slog.LevelWarn, "a certificate expires soon, and new connections will then fail"
+				if left < 0 {
+					level, text = slog.LevelError, "a certificate has expired, and new connections that depend on it fail"
+				}
+				if key := text + string(c.Raw); little && told[key].IsZero() {
+					told[key] = now
+					log.Log(context.Background(), level, text+"; replace its file, which is reloaded automatically",
+						"of", g.of, "name", certs.NameOf(c), "ends", c.NotAfter.UTC().Format(time.RFC3339), "days_left", int(left.Hours()/24))
 				}
 			}
 		}
@@ -38,39 +48,39 @@ func (k *Certificates) WatchExpiry(log *slog.Logger, done <-chan struct{}) {
 	}
 }
 
-// inUse is a certificate and its role.
-type inUse struct {
-	*x509.Certificate
-	of string
+// group is the certificates that have one role.
+type group struct {
+	of           string
+	certificates []*x509.Certificate
 }
 
-func (k *Certificates) inUse() []inUse {
+func (k *Certificates) inUse(now time.Time) []group {
 	set := k.Now()
-	all := []inUse{{set.Own.Leaf, "server"}}
-	for _, a := range set.Authorities {
-		all = append(all, inUse{a, "client_ca"})
-	}
-	return all
+	return []group{{"client_ca", set.Authorities}, {"server", set.Chain(now)}}
 }
 
-var descCertificate = prometheus.NewDesc("dlm_certificate_days_left", "Days until a certificate expires: server, or client_ca (the CA that expires first).", []string{"of"}, nil)
+const ofHelp = "server (the first of its chain to expire), or client_ca (the first CA to expire)."
+
+var (
+	descDaysLeft = prometheus.NewDesc("dlm_certificate_days_left", "Days until a certificate expires: "+ofHelp, []string{"of"}, nil)
+	descExpiry   = prometheus.NewDesc("dlm_certificate_expiry_timestamp_seconds", "Unix time at which a certificate expires: "+ofHelp, []string{"of"}, nil)
+)
 
 // Describe implements prometheus.Collector.
-func (k *Certificates) Describe(out chan<- *prometheus.Desc) { out <- descCertificate }
+func (k *Certificates) Describe(out chan<- *prometheus.Desc) {
+	out <- descDaysLeft
+	out <- descExpiry
+}
 
 // Collect implements prometheus.Collector.
 func (k *Certificates) Collect(out chan<- prometheus.Metric) {
 	if k == nil {
 		return
 	}
-	least := map[string]float64{}
-	for _, c := range k.inUse() {
-		left, _ := certs.Left(c.Certificate, time.Now())
-		if days, there := least[c.of]; !there || left.Hours()/24 < days {
-			least[c.of] = left.Hours() / 24
-		}
-	}
-	for of, days := range least {
-		out <- prometheus.MustNewConstMetric(descCertificate, prometheus.GaugeValue, days, of)
+	now := time.Now()
+	for _, g := range k.inUse(now) {
+		expiry := certs.Expiry(g.certificates)
+		out <- prometheus.MustNewConstMetric(descDaysLeft, prometheus.GaugeValue, expiry.Sub(now).Hours()/24, g.of)
+		out <- prometheus.MustNewConstMetric(descExpiry, prometheus.GaugeValue, float64(expiry.Unix()), g.of)
 	}
 }

@@ -31,7 +31,7 @@ func newPacedPort(t *testing.T) pacedPort {
 	if err != nil {
 		t.Fatal(err)
 	}
-	store, err := OpenCertificates(certs.Files{CA: ca.Cert, Cert: own.Cert, Key: own.Key}, log)
+	store, err := OpenCertificates(certs.Files{CA: ca.Cert, Cert: own.Cert, Key: own.Key}, false, log)
 	if err != nil {
 		t.Fatal(err)
 	}

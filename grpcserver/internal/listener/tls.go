@@ -2,7 +2,9 @@ package listener
 
 import (
 	"crypto/tls"
+	"crypto/x509"
 	"errors"
+	"fmt"
 	"log/slog"
 	"net"
 	"slices"
@@ -25,7 +27,7 @@ import (
 // no TLS.
 type Certificates struct{ *certs.Store }
 
-var errPlain = status.Error(codes.Unauthenticated, "this server accepts only TLS connections: give the client a CA and a certificate (dlm --ca, --cert and --key)")
+var errPlain = status.Error(codes.Unauthenticated, "this server accepts only TLS connections: give the client a CA and a certificate (dlm --ca, --cert and --key), or an https:// address if the system trusts the CA")
 
 // recordHandshake is the first byte of a TLS connection, and of no other protocol on this port.
 const recordHandshake = 0x16
@@ -91,17 +93,33 @@ func infoOf(c *Conn, refused error) callerInfo {
 	return callerInfo{credentials.CommonAuthInfo{SecurityLevel: level}, c.who, refused, c}
 }
 
-// OpenCertificates loads the files, and logs each later reload.
-func OpenCertificates(files certs.Files, log *slog.Logger) (*Certificates, error) {
-	store, err := certs.Open(files, func(err error) {
+// OpenCertificates loads the files, and logs what is wrong with them, now and at each reload.
+//
+// It refuses a certificate that was not issued for a server. An expired one is only logged: it can
+// be replaced while the server runs, and with a peer secret the member still counts for the quorum.
+func OpenCertificates(files certs.Files, peerSecret bool, log *slog.Logger) (*Certificates, error) {
+	review := func(set *certs.Set) {
+		if err := set.Usable(x509.ExtKeyUsageServerAuth, time.Now()); err != nil {
+			log.Error("the TLS certificates are not usable, so new connections fail; replace their files, which are reloaded automatically", "error", err)
+		}
+		for _, warning := range set.Warnings(peerSecret, time.Now()) {
+			log.Warn(warning)
+		}
+	}
+	store, err := certs.OpenServer(files, func(set *certs.Set, err error) {
 		if err != nil {
-			log.Warn("cannot reload the TLS certificates; still using the previous ones", "error", err)
+			log.Warn("cannot reload the TLS certificates; still using the previous ones, and retrying", "error", err)
 			return
 		}
-		log.Info("reloaded the TLS certificates")
+		log.Info("reloaded the TLS certificates", "expires", certs.Expiry(set.Chain(time.Now())).UTC().Format(time.RFC3339))
+		review(set)
 	})
 	if err != nil {
 		return nil, err
 	}
+	if err := store.Now().Usable(x509.ExtKeyUsageServerAuth, time.Now()); errors.Is(err, certs.ErrUsage) {
+		return nil, fmt.Errorf("%s: %w", files.Cert, err)
+	}
+	review(store.Now())
 	return &Certificates{store}, nil
 }

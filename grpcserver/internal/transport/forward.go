@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"net"
+
+	"dlm/replica/admission"
 )
 
 var errNotConnected = errors.New("there is no connection to the member")
@@ -43,9 +45,14 @@ func (m *Mesh) AcceptForward(in Incoming) error {
 	return handshake(m.ctx, in, func(context.Context) error {
 		self := m.host.Identity()
 		theirs, err := m.credentials.respond(in, self)
-		if err == nil && theirs.Cluster != self.Cluster {
-			err = fmt.Errorf("it forwards a client of another cluster, %x", theirs.Cluster)
+		switch {
+		case err != nil:
+			return err
+		case theirs.Cluster != self.Cluster:
+			return fmt.Errorf("it forwards a client of another cluster, %x", theirs.Cluster)
+		case theirs.otherCA && !admission.AcceptsOtherCA(m.host.Hello(), theirs.Member):
+			return errOtherCA
 		}
-		return err
+		return nil
 	})
 }

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"dlm/internal/certs"
+	"dlm/internal/peersecret"
 	"dlm/wire"
 )
 
@@ -28,6 +29,7 @@ import (
 // Numbers are little-endian. A proof is the HMAC-SHA-256, keyed with the peer secret, of the
 // speaker's role, the TLS channel if there is one, and both greetings. So the secret is never sent,
 // and a recorded proof is useless. A server without a cluster, and a probe, send the cluster 0.
+// During a rotation the listener chooses among its secrets, and the dialer answers with the same.
 //
 // After PeerPreface, if both nonces begin with helloMark, the dialer and then the listener send a
 // PeerHello. Frames follow (conn.go). What follows ForwardPreface is up to the caller.
@@ -48,11 +50,13 @@ var _ = [1]struct{}{}[len(PeerPreface)-len(wire.Preface)] // the listener reads 
 const handshakeTimeout = 4 * time.Second
 
 var (
-	errWrongSecret = errors.New("it does not have the same peer secret")
+	errWrongSecret = errors.New("it does not have the same peer secret: compare the files given to --peer-secret")
 	errNoSecret    = errors.New("members on different machines need TLS certificates (--tls-cert) or a shared secret (--peer-secret FILE)")
-	errPlaintext   = errors.New("it does not use TLS")
-	errClosed      = errors.New("it closed the connection; its log says why")
-	errTimeout     = errors.New("it accepted the connection but did not complete the handshake")
+	errOtherCA     = errors.New("its certificate is from another CA than this server's, which is not enough to join: " +
+		"issue both from one CA, or give all members the same --peer-secret FILE")
+	errPlaintext = errors.New("it does not use TLS")
+	errClosed    = errors.New("it closed the connection; its log says why")
+	errTimeout   = errors.New("it accepted the connection but did not complete the handshake")
 )
 
 // Identity is what a server says about itself in the handshake.
@@ -69,6 +73,9 @@ var BootstrappingCluster = [16]byte(bytes.Repeat([]byte{0xff}, 16))
 type greeting struct {
 	Identity
 	bytes []byte
+	// otherCA is not sent. It says that the peer's only proof is a certificate from a CA that we
+	// trust, but that did not issue ours.
+	otherCA bool
 }
 
 func (g greeting) sendsHello() bool { return bytes.HasPrefix(g.bytes[24:], []byte(helloMark)) }
@@ -80,7 +87,7 @@ func newGreeting(id Identity, withAddress bool) greeting {
 	if withAddress {
 		b = append(binary.LittleEndian.AppendUint16(b, uint16(len(id.Address))), id.Address...)
 	}
-	return greeting{id, b}
+	return greeting{Identity: id, bytes: b}
 }
 
 func readGreeting(r io.Reader, withAddress bool) (greeting, error) {
@@ -91,7 +98,7 @@ func readGreeting(r io.Reader, withAddress bool) (greeting, error) {
 	if _, err := io.ReadFull(r, b); err != nil {
 		return greeting{}, err
 	}
-	g := greeting{Identity{Cluster: [16]byte(b), Member: binary.LittleEndian.Uint64(b[16:])}, b}
+	g := greeting{Identity: Identity{Cluster: [16]byte(b), Member: binary.LittleEndian.Uint64(b[16:])}, bytes: b}
 	if !withAddress {
 		return g, nil
 	}
@@ -108,36 +115,38 @@ func readGreeting(r io.Reader, withAddress bool) (greeting, error) {
 // Credentials are what servers prove their membership with. With TLS, either the secret or the
 // certificate is the proof. Without TLS the secret is, and only loopback connections may do without.
 type Credentials struct {
-	Secret []byte
+	Secrets peersecret.Secrets
 	// Certificates is nil if connections are not encrypted.
 	Certificates *certs.Store
 }
 
 // Present reports whether peers have to prove anything.
-func (c Credentials) Present() bool { return len(c.Secret) > 0 || c.Certificates != nil }
+func (c Credentials) Present() bool { return c.Secrets.Present() || c.Certificates != nil }
 
 // prover makes the proofs of one connection.
 type prover struct {
-	secret  []byte
+	otherCA bool
 	channel []byte // identifies the TLS session, so that a man in the middle cannot relay proofs
 }
 
 // prover checks that the connection may carry a handshake. secure is nil without TLS.
 func (c Credentials) prover(raw net.Conn, secure *tls.Conn) (prover, error) {
-	p := prover{secret: c.Secret}
+	var p prover
 	switch {
 	case secure == nil && c.Certificates != nil:
 		return p, errPlaintext
-	case secure == nil && len(c.Secret) == 0 && !isLoopback(raw):
+	case secure == nil && !c.Secrets.Present() && !isLoopback(raw):
 		return p, errNoSecret
 	case secure == nil:
 		return p, nil
 	}
 	state := secure.ConnectionState()
-	if len(c.Secret) == 0 {
-		if err := c.Certificates.Now().Member(state, time.Now()); err != nil {
+	if !c.Secrets.Present() {
+		sameCA, err := c.Certificates.Now().Member(state, time.Now())
+		if err != nil {
 			return p, err
 		}
+		p.otherCA = !sameCA
 	}
 	var err error
 	p.channel, err = state.ExportKeyingMaterial("EXPORTER-dlm-member", nil, 32)
@@ -152,21 +161,24 @@ func isLoopback(c net.Conn) bool {
 // The roles, as the proofs spell them.
 const dialerRole, listenerRole = "caller", "called"
 
-func (p prover) proof(role string, dialer, listener greeting) []byte {
-	h := hmac.New(sha256.New, p.secret)
+func (p prover) proof(secret []byte, role string, dialer, listener greeting) []byte {
+	h := hmac.New(sha256.New, secret)
 	h.Write(slices.Concat([]byte(role), p.channel, dialer.bytes, listener.bytes))
 	return h.Sum(nil)
 }
 
-func (p prover) verify(r io.Reader, role string, dialer, listener greeting) error {
+// verify reads a proof, and returns the secret with which it was made.
+func (p prover) verify(r io.Reader, accepted [][]byte, role string, dialer, listener greeting) ([]byte, error) {
 	got := make([]byte, sha256.Size)
 	if _, err := io.ReadFull(r, got); err != nil {
-		return err
+		return nil, err
 	}
-	if !hmac.Equal(got, p.proof(role, dialer, listener)) {
-		return errWrongSecret
+	for _, secret := range accepted {
+		if hmac.Equal(got, p.proof(secret, role, dialer, listener)) {
+			return secret, nil
+		}
 	}
-	return nil
+	return nil, errWrongSecret
 }
 
 // initiate runs the dialer's side of the handshake, and returns the connection to use from then on.
@@ -192,12 +204,14 @@ func (c Credentials) initiate(raw net.Conn, preface string, self Identity) (net.
 		return nil, greeting{}, err
 	}
 	theirs, err := readGreeting(conn, false)
-	if err == nil {
-		err = p.verify(conn, listenerRole, mine, theirs)
+	if err != nil {
+		return nil, greeting{}, err
 	}
+	secret, err := p.verify(conn, c.Secrets.Accepted(), listenerRole, mine, theirs)
 	if err == nil {
-		_, err = conn.Write(p.proof(dialerRole, mine, theirs))
+		_, err = conn.Write(p.proof(secret, dialerRole, mine, theirs))
 	}
+	theirs.otherCA = p.otherCA
 	return conn, theirs, err
 }
 
@@ -219,11 +233,13 @@ func (c Credentials) respond(in Incoming, self Identity) (greeting, error) {
 	if err != nil {
 		return greeting{}, err
 	}
-	mine := newGreeting(self, false)
-	if _, err := in.Write(slices.Concat(mine.bytes, p.proof(listenerRole, theirs, mine))); err != nil {
+	mine, secret := newGreeting(self, false), c.Secrets.Offered(!theirs.sendsHello())
+	if _, err := in.Write(slices.Concat(mine.bytes, p.proof(secret, listenerRole, theirs, mine))); err != nil {
 		return greeting{}, err
 	}
-	return theirs, p.verify(in, dialerRole, theirs, mine)
+	_, err = p.verify(in, [][]byte{secret}, dialerRole, theirs, mine)
+	theirs.otherCA = p.otherCA
+	return theirs, err
 }
 
 // handshake runs the steps, and closes the socket if they fail, take too long, or ctx ends. It uses

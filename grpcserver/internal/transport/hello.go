@@ -36,6 +36,9 @@ func (m *Mesh) dial(ctx context.Context, endpoint string, wanted uint64, named b
 		}
 		e := admission.Encounter{Sent: m.host.Hello(), Peer: legacyHello(theirs.Identity), Dialed: true, Where: endpoint}
 		e.Sent.Wanted, e.Sent.Named = wanted, named
+		if theirs.otherCA && !admission.InCluster(e.Sent) {
+			return errOtherCA // before the data directory is bound to a cluster that would refuse it
+		}
 		if theirs.sendsHello() {
 			if err = writeHello(stream, e.Sent); err == nil {
 				e.Peer, err = readHello(stream)
@@ -95,6 +98,9 @@ func (m *Mesh) Accept(in Incoming, established func() bool) error {
 		e.Sent = m.host.Hello()
 		// The hello goes out even if the encounter has fenced this server: the peer decides by it too.
 		if m.meet(e) == nil && mayExchange(e.Sent, e.Peer) && (admission.Legacy(e.Peer) || e.Peer.GetWanted() == e.Sent.GetMember()) {
+			if theirs.otherCA && !admission.AcceptsOtherCA(e.Sent, e.Peer.GetMember()) {
+				return errOtherCA
+			}
 			c = newConn(in.Conn, in, e.Peer, "")
 			l, err = m.claim(ctx, c)
 			if e.Sent.Duplicate = errors.Is(err, errDuplicate); err != nil && !e.Sent.Duplicate {

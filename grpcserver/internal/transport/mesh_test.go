@@ -16,6 +16,7 @@ import (
 	"time"
 
 	dlmv1 "dlm/api/dlm/v1"
+	"dlm/internal/peersecret"
 	"dlm/replica"
 	"dlm/replica/admission"
 )
@@ -117,7 +118,7 @@ func (p *pipes) start(cluster byte, member uint64, address string, members ...*d
 	p.mu.Lock()
 	p.processes++
 	s := &server{id: Identity{[16]byte{cluster}, member, address}, process: p.processes}
-	s.Mesh = New(s, p, Credentials{Secret: []byte("secret")}, slog.New(slog.DiscardHandler))
+	s.Mesh = New(s, p, Credentials{Secrets: peersecret.Parse([]byte("secret"))}, slog.New(slog.DiscardHandler))
 	p.servers[address] = s
 	p.mu.Unlock()
 	p.t.Cleanup(s.Close)
@@ -325,8 +326,8 @@ func TestProbeAsksEveryAddress(t *testing.T) {
 }
 
 func TestProofIsBoundToItsChannel(t *testing.T) {
-	one, other := prover{[]byte("s"), []byte("one")}, prover{[]byte("s"), []byte("other")}
-	if bytes.Equal(one.proof(dialerRole, greeting{}, greeting{}), other.proof(dialerRole, greeting{}, greeting{})) {
+	one, other := prover{channel: []byte("one")}, prover{channel: []byte("other")}
+	if bytes.Equal(one.proof([]byte("s"), dialerRole, greeting{}, greeting{}), other.proof([]byte("s"), dialerRole, greeting{}, greeting{})) {
 		t.Error("a proof is valid on another connection")
 	}
 }
