@@ -39,6 +39,8 @@ var procedures = map[action]func(*world, step){
 	actPauseLeader:  (*world).pauseLeader,
 	actKillLeader:   (*world).killLeader,
 
+	actRotateSecret: (*world).rotateSecret,
+
 	actStartCallers:   (*world).startCallers,
 	actDisturbCallers: (*world).disturbCallers,
 	actCheckFile:      (*world).checkFile,
@@ -121,6 +123,28 @@ func (w *world) restart(s step) {
 	}
 	w.inject(s)
 	w.cycle(s, m, func() {})
+}
+
+// secretFiles are the contents of the peer secret's file before a rotation, and after each step.
+var secretFiles = []string{
+	"the-first-peer-secret",
+	"the-first-peer-secret\nthe-second-peer-secret",
+	"the-second-peer-secret\nthe-first-peer-secret",
+	"the-second-peer-secret",
+}
+
+// rotateSecret is a rolling restart with the next file. All members must be healthy after each
+// restart, so those in neighbouring steps have to authenticate each other.
+func (w *world) rotateSecret(s step) {
+	w.settle()
+	w.inject(s)
+	m := w.pick(s.machine)
+	for range w.fleet {
+		w.cycle(s, m, func() { m.secret++ })
+		w.awaitReady(m)
+		w.settle()
+		m = w.next(m)
+	}
 }
 
 func (w *world) add(s step) {

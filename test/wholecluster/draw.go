@@ -24,6 +24,9 @@ func fleetPlanOf(seed int) plan { return example(drawFleetPlan, seed) }
 // httpPlanOf returns the HTTP plan of a seed.
 func httpPlanOf(seed int) plan { return example(drawHTTPPlan, seed) }
 
+// rotationPlanOf returns the rotation plan of a seed.
+func rotationPlanOf(seed int) plan { return example(drawRotationPlan, seed) }
+
 func example(draw func(*rapid.T) plan, seed int) plan {
 	p := rapid.Custom(draw).Example(seed)
 	p.seed = uint64(seed)
@@ -110,6 +113,19 @@ func drawHTTPPlan(t *rapid.T) plan {
 		})
 	}
 	p.steps = append(p.steps, step{action: actCheckFile})
+	return p
+}
+
+// drawRotationPlan draws a rotation of the peer secret while faults strike.
+func drawRotationPlan(t *rapid.T) plan {
+	p := plan{rtt: oneOf(t, ms/5, 2*ms, 20*ms, 80*ms, 150*ms), names: oneOf(t, false, true), uptime: 10 * time.Minute}
+	p.steps = []step{{action: actGrow, count: oneOf(t, 3, 3, 4, 5), flags: flags{join: joinAll}}}
+	for range secretFiles[1:] {
+		p.steps = append(p.steps, step{
+			action: actRotateSecret, machine: drawMachine(t), flags: drawFlags(t, joinNone, joinAll, joinService),
+			stop: oneOf(t, sigterm, sigterm, sigkill, powerOff), down: oneOf(t, 0, 0, sec), faults: drawFaults(t, oneOf(t, 0, 1, 2)),
+		})
+	}
 	return p
 }
 

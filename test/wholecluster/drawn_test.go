@@ -36,6 +36,10 @@ func TestDrawnFleets(t *testing.T) { runPlans(t, fleetPlanOf, "make wholecluster
 
 func TestDrawnHTTP(t *testing.T) { runPlans(t, httpPlanOf, "make wholecluster HTTP=1", 10, 60) }
 
+func TestDrawnRotations(t *testing.T) {
+	runPlans(t, rotationPlanOf, "make wholecluster ROTATIONS=1", 3, 10)
+}
+
 // runPlans runs each plan in a process of its own. A panic in a server's or a client's goroutine cannot
 // be recovered, and crypto/rand can only be seeded for a whole process. Without -seeds it runs short
 // plans with -short, and else long.

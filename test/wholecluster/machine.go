@@ -19,6 +19,7 @@ type machine struct {
 	host     *host
 	dir      *directory
 	flags    flags
+	secret   int          // index into secretFiles
 	slowDisk atomic.Int32 // counts active faults
 
 	// called: HTTP callers use it. That holds for all machines in service, and for clones.
@@ -128,7 +129,7 @@ func (w *world) launch(m *machine) {
 	m.process = p
 	o := grpcserver.Options{
 		Name: m.name, Advertise: w.address(m), Join: w.joinList(m), Rejoin: m.flags.rejoin,
-		PeerSecret: []byte("the same on every machine"),
+		PeerSecret: []byte(secretFiles[m.secret]),
 
 		Network: p.sockets, Dir: dataDir, FS: m.dir.disk.mount(&m.slowDisk),
 		Clock: w.clock, Logger: slog.New(serverLog{w.trace, m.name, p}),

@@ -56,6 +56,8 @@ const (
 	actPauseLeader  action = "pause the leader under those clients"
 	actKillLeader   action = "kill the leader under those clients"
 
+	actRotateSecret action = "take the next step of a peer secret's rotation"
+
 	actStartCallers   action = "start HTTP callers on an unreliable path"
 	actDisturbCallers action = "change the leader under those callers"
 	actCheckFile      action = "read the callers' file"
