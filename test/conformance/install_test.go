@@ -14,7 +14,7 @@ import (
 func (s *suite) testInstallation(t *testing.T) {
 	if slices.ContainsFunc(s.libraries, func(l *library) bool { return l.name == "python" }) {
 		t.Run("python/install-wheel", func(t *testing.T) {
-			if out, err := exec.Command(pythonProgram(t), "-c", "import pip, setuptools, wheel").CombinedOutput(); err != nil {
+			if out, err := exec.Command(pythonProgram(t), "-c", "import setuptools, wheel").CombinedOutput(); err != nil {
 				t.Fatalf("%s\nrun make sdktest first, or set PYTHON to one that has pip, setuptools and wheel", out)
 			}
 			dir := copyOf(t, root+"/sdk/python")

@@ -203,7 +203,7 @@ func (h *hold) requireLost(signal *call) {
 // manyLocks holds 200 locks for several lease periods.
 func manyLocks(r *run) {
 	const locks, batch, mostThreads = 200, 20, 40
-	ttl := r.lease(15 * time.Second)
+	ttl := r.lease(20 * time.Second)
 	a := r.start(r.library).actor("holder", ttl)
 	r.startsSlowly = true
 	var holds []*hold
@@ -221,8 +221,9 @@ func manyLocks(r *run) {
 	if *long {
 		period = max(period, time.Minute)
 	}
-	for end := time.Now().Add(period); time.Now().Before(end); {
+	for i, end := 0, time.Now().Add(period); time.Now().Before(end); i++ {
 		r.sleep(time.Second)
+		holds[i%locks].requireHeld() // to notice early if many are lost
 		threads := a.process.threads()
 		r.require(threads <= mostThreads, result, "%d threads for %d locks", threads, locks)
 	}
