@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"dlm/internal/textfile"
 	"dlm/sim/plan"
 )
 
@@ -100,10 +101,10 @@ func jsonProblem(b []byte, err error) string {
 // LoadPlan reads a plan file. A relative name may start at the working directory or at the module's root, since `go test`
 // runs a package's tests inside the package.
 func LoadPlan(name string) (PlanFile, error) {
-	b, err := os.ReadFile(name)
+	b, err := textfile.Read(name)
 	if errors.Is(err, os.ErrNotExist) && !filepath.IsAbs(name) {
 		if root, rootErr := moduleRoot(); rootErr == nil {
-			if again, againErr := os.ReadFile(filepath.Join(root, name)); againErr == nil {
+			if again, againErr := textfile.Read(filepath.Join(root, name)); againErr == nil {
 				b, err = again, nil
 			}
 		}

@@ -213,7 +213,7 @@ var rules = []rule{
 	},
 	{
 		pkg: "dlm/sim/...", why: "runners and reports of the simulator",
-		ours:   []string{api, "dlm/netsim", "dlm/sim", "dlm/sim/", "dlm/core", "dlm/wal", "dlm/wal/vfs", "dlm/replica", "dlm/replica/backup", "dlm/replica/relay", "dlm/client/engine"},
+		ours:   []string{api, "dlm/netsim", "dlm/sim", "dlm/sim/", "dlm/core", "dlm/wal", "dlm/wal/vfs", "dlm/replica", "dlm/replica/backup", "dlm/replica/relay", "dlm/client/engine", textfile},
 		theirs: []string{protobuf, raft, raft + "/", "pgregory.net/rapid", "github.com/anishathalye/porcupine", "golang.org/x/sync/errgroup"},
 	},
 	{
