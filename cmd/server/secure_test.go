@@ -2,6 +2,9 @@ package main
 
 import (
 	"context"
+	"fmt"
+	"io"
+	"net/http"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -96,5 +99,41 @@ func TestWarnsOfOpenAddress(t *testing.T) {
 	}
 	if code, _, stderr := command(nil, "--tls-cert", p.Cert, "--tls-key", p.Key); code != exitUsage || !strings.Contains(stderr, "--tls-client-ca is missing") {
 		t.Errorf("half of the flags: exit code %d, %s", code, stderr)
+	}
+}
+
+// A server says at its start that a certificate is of no use, and does not leave that to its clients.
+func TestUnusableCertificateAtStart(t *testing.T) {
+	ca, issue := authority(t)
+	flags := func(p certs.Paths) []string {
+		return []string{"--data", t.TempDir(), "--listen", "127.0.0.1:0", "--tls-cert", p.Cert, "--tls-key", p.Key, "--tls-client-ca", ca}
+	}
+	alice := issue("alice")
+	if code, _, stderr := command(nil, flags(alice)...); code != exitUsage || !strings.Contains(stderr, alice.Cert) || !strings.Contains(stderr, "serverAuth") {
+		t.Errorf("a client's certificate: exit code %d, %s", code, stderr)
+	}
+
+	expired, cert, err := certs.Issue(filepath.Dir(ca), certs.Request{Name: "server", Hosts: []string{"a.example"}, Lifetime: -time.Minute})
+	if err != nil {
+		t.Fatal(err)
+	}
+	s := launch(t, nil, append(flags(expired), "--admin", "127.0.0.1:0", "--log-format", "json")...)
+	defer s.stop()
+	s.log.waitFor(t, `the certificate of \"server\" expired on`)
+	s.log.waitFor(t, "a certificate has expired")
+	s.log.waitFor(t, `"msg":"serving",`)
+	r, err := http.Get("http://" + s.addressOf("serving metrics, health and profiles") + "/metrics")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer r.Body.Close()
+	metrics, _ := io.ReadAll(r.Body)
+	for _, want := range []string{
+		`dlm_certificate_days_left{of="server"} -0.`,
+		fmt.Sprintf(`dlm_certificate_expiry_timestamp_seconds{of="server"} %g`, float64(cert.NotAfter.Unix())),
+	} {
+		if !strings.Contains(string(metrics), want) {
+			t.Errorf("the metrics lack %s", want)
+		}
 	}
 }

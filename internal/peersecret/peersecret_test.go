@@ -24,11 +24,12 @@ func linked(a, b string) bool {
 
 var (
 	key = rapid.StringMatching(`[A-Za-z0-9+/]{16,64}={0,2}`)
-	// public are lines that an outsider could know.
-	public = rapid.SampledFrom([]string{
+	// publicLines are lines that an outsider could know.
+	publicLines = []string{
 		"-----BEGIN PRIVATE KEY-----", "-----END PRIVATE KEY-----", "# the secret of the lock cluster", "#do-not-edit-this-file",
 		"Peer secret of production", "cluster: production-eu", "CLUSTER=production-eu", "short", "",
-	})
+	}
+	public = rapid.SampledFrom(publicLines)
 	// legacyFile is one secret of release d087ab7, with at least one key among its lines.
 	legacyFile = rapid.Custom(func(t *rapid.T) string {
 		lines := append(rapid.SliceOfN(rapid.OneOf(key, public), 0, 4).Draw(t, "lines"), key.Draw(t, "key"))
@@ -48,9 +49,11 @@ func TestTheWholeTextStaysASecret(t *testing.T) {
 func TestPublicLinesAreNoSecret(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		text := legacyFile.Draw(t, "text")
-		guess := strings.Join(rapid.SliceOfN(public, 1, 3).Draw(t, "guess"), "\n")
-		if s := parse(text); s.accepts([]byte(guess)) || string(s.Offered(false)) == guess {
-			t.Fatalf("%q is admitted by %q", guess, text)
+		for _, secret := range parse(text).Accepted() {
+			unknown := func(line string) bool { return !slices.Contains(publicLines, strings.TrimSpace(line)) }
+			if !slices.ContainsFunc(strings.Split(string(secret), "\n"), unknown) {
+				t.Fatalf("%q is admitted by %q", secret, text)
+			}
 		}
 	})
 }
