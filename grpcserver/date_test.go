@@ -91,15 +91,16 @@ func TestWallClocksADayApart(t *testing.T) {
 // dated are the functions that may read the date, or pass it on, and what for. Everything else goes by Options.Clock, or measures how long
 // something takes.
 var dated = map[string]string{
-	"wallMillis":  "the first token",
-	"restore":     "the first token",
-	"refuse":      "how often the log speaks of it",
-	"WatchExpiry": "certificates end on a date",
-	"Collect":     "certificates end on a date",
-	"encrypt":     "certificates end on a date",
-	"prover":      "certificates end on a date",
-	"failed":      "how long ago a connection ended",
-	"warnDispute": "how often the log speaks of it",
+	"wallMillis":       "the first token",
+	"restore":          "the first token",
+	"refuse":           "how often the log speaks of it",
+	"WatchExpiry":      "certificates end on a date",
+	"OpenCertificates": "reports a certificate that has expired",
+	"Collect":          "certificates end on a date",
+	"encrypt":          "certificates end on a date",
+	"prover":           "certificates end on a date",
+	"failed":           "how long ago a connection ended",
+	"warnDispute":      "how often the log speaks of it",
 }
 
 func TestNothingElseGoesByTheDate(t *testing.T) {
