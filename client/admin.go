@@ -4,13 +4,12 @@ import (
 	"context"
 	"fmt"
 	"strings"
-	"time"
 
 	dlmv1 "dlm/api/dlm/v1"
 )
 
-// Operators' requests go through the log as all others do, so they need a session: one that is opened for the request and
-// closed after it.
+// Operators' requests go through the log as all others do, so they need a session: an operator session (see
+// dlmv1.OperatorKey) that is opened for the request and closed after it.
 
 // RevokeOption configures Revoke and RevokeSession.
 type RevokeOption func(*revokeOptions)
@@ -69,9 +68,6 @@ func (c *Client) SetLimits(ctx context.Context, limits *dlmv1.Limits) error {
 	return err
 }
 
-// operatorTTL is how long an operator's session may be left behind when it could not be closed.
-const operatorTTL = 5 * time.Second
-
 // operate opens a session labelled with who asks; "" = with what is asked.
 func (c *Client) operate(ctx context.Context, what, who string, r *dlmv1.Request) (*dlmv1.Answer, error) {
 	// What is done to whom is in the request: a long name in the label would only run into the limit of labels.
@@ -79,7 +75,7 @@ func (c *Client) operate(ctx context.Context, what, who string, r *dlmv1.Request
 		kind, _, _ := strings.Cut(what, " ")
 		who = "operator: " + kind
 	}
-	s, err := c.OpenSession(ctx, WithTTL(operatorTTL), WithLabel(who))
+	s, err := c.OpenSession(ctx, WithLabel(who), func(o *sessionOptions) { o.Operator = true })
 	if err != nil {
 		return nil, fmt.Errorf("client: %s: %w", what, err)
 	}

@@ -20,6 +20,7 @@ import (
 // accessToken is a line of the rights.
 type accessToken struct {
 	who       string
+	id        string // the first tokenID digits of the hash
 	hash      [sha256.Size]byte
 	withdrawn bool
 	why       string
@@ -61,7 +62,7 @@ func (t *rightsTable) addToken(f []string) (bad string) {
 	if t.tokens.byID[id] != nil {
 		return "the token " + id + " is listed twice"
 	}
-	t.tokens.byID[id] = a
+	a.id, t.tokens.byID[id], t.tokens.order = id, a, append(t.tokens.order, a)
 	return ""
 }
 
@@ -92,7 +93,10 @@ func (c *Core) lapsed(caller string) string {
 }
 
 // AccessTokens are those of one version of the rights. Any goroutine may use them.
-type AccessTokens struct{ byID map[string]*accessToken }
+type AccessTokens struct {
+	byID  map[string]*accessToken
+	order []*accessToken // as in the text
+}
 
 // AccessTokens are those that the rights have now: the same pointer until the rights change. nil: there are no rights.
 func (c *Core) AccessTokens() *AccessTokens {
@@ -114,4 +118,31 @@ func (t *AccessTokens) Caller(token string) string {
 		return ""
 	}
 	return a.who + callerSplit + id
+}
+
+// valid reports whether the token authenticates the same client here, and is not withdrawn.
+func (t *AccessTokens) valid(a *accessToken) bool {
+	b := t.byID[a.id]
+	return b != nil && b.who == a.who && !b.withdrawn
+}
+
+// tokenEvents reports each token that a change of the rights has made valid or invalid.
+func (c *Core) tokenEvents(by *session, before, after *AccessTokens) {
+	if before == nil {
+		before = &AccessTokens{}
+	}
+	for _, a := range before.order {
+		if !a.withdrawn && !after.valid(a) {
+			e := Event{Kind: EventTokenRevoked, By: by.id, Who: a.who, Hash: a.id}
+			if b := after.byID[a.id]; b != nil {
+				e.Why = b.why
+			}
+			c.event(e)
+		}
+	}
+	for _, a := range after.order {
+		if !a.withdrawn && !before.valid(a) {
+			c.event(Event{Kind: EventTokenAdded, By: by.id, Who: a.who, Hash: a.id})
+		}
+	}
 }

@@ -58,7 +58,9 @@ func TestAccessTokens(t *testing.T) {
 	p.expect(p.ask(one, one, &dlmv1.Request{Op: &dlmv1.Request_KeepAlive{KeepAlive: &dlmv1.KeepAlive{}}}), ok)
 	p.expect(p.ask(one, one, release("x", x)), ok)
 	p.expect(p.ask(two, one, release("y", y)), ok) // the same client, by its other token
-	p.expect(p.ask(one, one, &dlmv1.Request{Op: &dlmv1.Request_Close{Close: &dlmv1.Close{}}}), ok)
+	if a := p.expect(p.ask(one, one, &dlmv1.Request{Op: &dlmv1.Request_Close{Close: &dlmv1.Close{}}}), denied); a.GetIndex() != 0 {
+		t.Errorf("the other token could still send this request, and its refusal is final: %v", a)
+	}
 	if a := c.DeniedRead(one, &dlmv1.Read{Op: &dlmv1.Read_GetRights{GetRights: &dlmv1.GetRights{Verb: "operate"}}}); a.GetAllowed() || a.GetWho() != "ci" {
 		t.Errorf("it may still operate: %v", a)
 	}
@@ -77,6 +79,34 @@ func TestAccessTokens(t *testing.T) {
 	} {
 		if _, bad := parseRights(text); !strings.Contains(bad, want) {
 			t.Errorf("%q: %q, want %q", text, bad, want)
+		}
+	}
+}
+
+// A withdrawn token releases, and does not choose the next holder. Entries of version 2 let it do
+// that, and act for a session that another token of its name has opened.
+func TestWithdrawnTokenByVersion(t *testing.T) {
+	for version, allowed := range map[uint64]bool{Version2: true, Version3: false} {
+		c, _ := New(Config{})
+		p := &people{T: t, c: c, sessions: map[string]uint64{}, version: version}
+		old, lines := byToken("ci", "old"), "ci token "+TokenHash("new")+"\nci token "+TokenHash("old")
+		p.open("alice")
+		p.ask("alice", "alice", setRightsTo(0, lines))
+		for _, who := range []string{old, byToken("ci", "new"), "bob"} {
+			p.open(who)
+		}
+		token := p.ask(old, old, acquireOf("a")).GetToken()
+		p.ask("alice", "alice", acquireOf("a"))
+		p.ask("bob", "bob", acquireOf("a"))
+		p.ask("alice", "alice", setRightsTo(1, lines+" withdrawn"))
+
+		a := p.ask(old, byToken("ci", "new"), &dlmv1.Request{Op: &dlmv1.Request_KeepAlive{KeepAlive: &dlmv1.KeepAlive{}}})
+		if (a.GetReason() == dlmv1.Reason_REASON_OK) != allowed {
+			t.Errorf("version %d, in the session of the new token: %v", version, a)
+		}
+		a = p.ask(old, old, &dlmv1.Request{Op: &dlmv1.Request_Release{Release: &dlmv1.Release{Lock: "a", Token: token, To: p.sessions["bob"]}}})
+		if next := c.locks.byName["a"].holds.first.session.who; a.GetReason() != dlmv1.Reason_REASON_OK || (next == "bob") != allowed {
+			t.Errorf("version %d: the lock goes to %s: %v", version, next, a)
 		}
 	}
 }

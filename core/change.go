@@ -66,6 +66,10 @@ func (c *Core) change(s *session, at *slot, seq uint64, op *dlmv1.Acquire) *dlmv
 		c.locks.dropTerms(w.terms)
 		return c.no(s, seq, refusal{reason: dlmv1.Reason_REASON_NOT_ACQUIRED, detail: "others share the lock"})
 	}
+	if f := c.spentWaiters(s); f.reason != dlmv1.Reason_REASON_OK && c.version >= Version3 {
+		c.locks.dropTerms(w.terms)
+		return c.no(s, seq, f)
+	}
 	c.enqueue(&w, at, op)
 	return nil
 }

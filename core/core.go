@@ -116,8 +116,15 @@ const (
 	//   - gives every session a window of leastWindow or more;
 	//   - knows Abandon.
 	Version2 = 2
-	// Version3 lets an upgraded semaphore hold remember its permits (terms.suspended): a downgrade
-	// restores them, and until then the semaphore keeps its size.
+	// Version3
+	//   - lets an upgraded semaphore hold remember its permits (terms.suspended): a downgrade
+	//     restores them, and until then the semaphore keeps its size;
+	//   - has one rule for who may act for a session (owner.go);
+	//   - needs a permission to change a lock's value or to hand it over (needToUse);
+	//   - counts lock-delays, unconfirmed revocations and waiting upgrades towards quotas;
+	//   - knows operator sessions (operator.go);
+	//   - parses rights only for a caller that may set them, and leaves room to withdraw tokens;
+	//   - tells an attach to a revoked session the next sequence, which a Close needs.
 	Version3 = 3
 
 	NewestVersion = Version3
@@ -207,7 +214,7 @@ func (c *Core) sequenced(r *dlmv1.Request) *dlmv1.Answer {
 		return c.refuse(s, r, fenced(s))
 	}
 	if c.strange(s, c.caller) {
-		return c.refuse(nil, r, strangers(c.caller))
+		return c.Denied(c.caller, r)
 	}
 	if r.Sequence == 0 {
 		return c.refuse(s, r, refusal{reason: dlmv1.Reason_REASON_INVALID, detail: "sequences start at 1"})
@@ -249,7 +256,7 @@ func (c *Core) sequenced(r *dlmv1.Request) *dlmv1.Answer {
 		bad = c.checkOp(r)
 	}
 	if bad.reason == dlmv1.Reason_REASON_OK {
-		bad = c.denied(c.caller, needOf(r))
+		bad = c.denied(c.caller, c.needOf(r))
 	}
 	for _, name := range r.GetAcquire().GetAlso() {
 		if bad.reason == dlmv1.Reason_REASON_OK {

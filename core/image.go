@@ -106,6 +106,7 @@ func (c *Core) BeginImage(slice int) *Image {
 		slice:    slice,
 		live:     map[uint64]bool{},
 	}
+	i.out.version, i.heldLocks.version = c.snapshotFormat(), c.snapshotFormat()
 	i.out.head(c)
 	i.out.count(i.sessions.left)
 	i.heldLocks.count(i.locks.left)

@@ -119,6 +119,13 @@ func nanosText(nanos uint64) string {
 // window is for sessions opened from now on.
 func (c *Core) setLimits(s *session, seq uint64, op *dlmv1.SetLimits) *dlmv1.Answer {
 	before := c.limits.Window // no session has a smaller one
+	var changes []string
+	for _, f := range limitFields {
+		if to := *f.of(op.GetLimits()); to != 0 {
+			changes = append(changes, fmt.Sprintf("%s from %s to %s", f.title(), f.text(*f.of(c.limits)), f.text(to)))
+		}
+	}
+	c.event(Event{Kind: EventLimits, Session: s.id, By: s.id, Why: strings.Join(changes, ", ")})
 	c.limits = mergeLimits(c.limits, op.GetLimits())
 	if c.limits.Window > before {
 		for s := range c.sessions.order.all() {

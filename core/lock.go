@@ -111,6 +111,9 @@ func (l *lock) grantedBy(s *session, sequence uint64) *hold {
 
 // acquire grants the lock, refuses it, or queues the request (nil).
 func (c *Core) acquire(s *session, at *slot, seq uint64, op *dlmv1.Acquire) *dlmv1.Answer {
+	if c.isOperatorKey(s.openKey[:]) {
+		return c.no(s, seq, invalid("an operator session cannot acquire locks"))
+	}
 	if op.Replaces != 0 {
 		return c.change(s, at, seq, op)
 	}
@@ -127,7 +130,7 @@ func (c *Core) acquire(s *session, at *slot, seq uint64, op *dlmv1.Acquire) *dlm
 		return c.no(s, seq, limitReached(c.limits.HoldsPerSession,
 			"the session holds or waits for %d locks (revoked ones count until they are confirmed), at most %d are allowed", n))
 	}
-	if f := c.spentLocks(s); f.reason != dlmv1.Reason_REASON_OK {
+	if f := c.spentLocks(s, l); f.reason != dlmv1.Reason_REASON_OK {
 		return c.no(s, seq, f)
 	}
 	if l == nil {
@@ -509,6 +512,9 @@ func (c *Core) dropOnly(h *hold, involuntary bool) {
 	if delay := h.terms.get().delay; involuntary && delay != 0 {
 		if until := c.after(delay); until > l.delayed() {
 			c.delay(l, h.token, until)
+			if c.version >= Version3 {
+				c.locks.chargeDelay(l.delay, nameOf(h.session.who))
+			}
 		}
 	}
 	c.nothingToReplace(l, h.token)
@@ -519,7 +525,7 @@ func (c *Core) dropOnly(h *hold, involuntary bool) {
 // due ends a lock-delay.
 func (l *lock) due(c *Core) {
 	c.preserveLock(l)
-	c.locks.spareTimers.put(l.delay)
+	c.locks.chargeDelay(l.delay, "")
 	l.delay = nil
 	c.event(Event{Kind: EventDelayOver, Lock: l.name})
 	c.serve(l)
@@ -588,7 +594,7 @@ func (c *Core) releaseOp(s *session, seq uint64, op *dlmv1.Release) *dlmv1.Answe
 	}
 	if !h.revoked {
 		c.holdEvent(EventReleased, h, dlmv1.Reason_REASON_OK, 0)
-		if op.To != 0 {
+		if op.To != 0 && c.denied(c.caller, c.needToUse(op.Lock)).reason == dlmv1.Reason_REASON_OK {
 			token := c.handOver(h, op.To)
 			a := c.reply(s, seq, dlmv1.Reason_REASON_OK)
 			a.Token = token

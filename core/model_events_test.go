@@ -79,7 +79,7 @@ func (s *story) event(e core.Event, now uint64) error {
 			return fmt.Errorf("the hold is %+v (%v)", h, known)
 		}
 	case core.EventDelayOver:
-	case core.EventTakenOver, core.EventRevoked:
+	case core.EventTakenOver, core.EventRevoked, core.EventLimits:
 		if _, ok := s.sessions[e.Session]; !ok {
 			return fmt.Errorf("there is no such session")
 		}

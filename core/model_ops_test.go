@@ -182,7 +182,11 @@ func (m *model) open(o *dlmv1.Open) *dlmv1.Answer {
 func (m *model) attach(s *mSession, at *dlmv1.Attach, no func(dlmv1.Reason) *dlmv1.Answer) *dlmv1.Answer {
 	switch {
 	case s.revoked:
-		return no(dlmv1.Reason_REASON_SESSION_REVOKED)
+		a := no(dlmv1.Reason_REASON_SESSION_REVOKED)
+		if m.version >= core.Version3 {
+			a.NextSequence, a.Limit = s.highest+1, s.window
+		}
+		return a
 	case len(at.GetKey()) != 16:
 		return no(dlmv1.Reason_REASON_INVALID)
 	case string(at.GetKey()) == s.key:

@@ -2,6 +2,7 @@ package core
 
 import (
 	"fmt"
+	"maps"
 	"math"
 	"strconv"
 	"strings"
@@ -16,6 +17,9 @@ import (
 //
 // A client is who the server knows, with all its sessions. Sessions, locks and waiters are judged here, by the log; requests a second
 // before it, by who leads. What exceeds a quota that was lowered stays. Nobody counts those whom the server does not know.
+//
+// A lost hold counts as a lock for as long as it takes memory: until its lock-delay has ended, even
+// after its session, and until its revocation is confirmed.
 
 // quota is what one client may have at once, or a second; 0 = no line says so.
 type quota struct {
@@ -30,6 +34,7 @@ type allowance struct {
 // usage is what all sessions of one client have together.
 type usage struct {
 	sessions, holds, waits int
+	unblocked              int // see unblocked
 }
 
 func (q *quota) field(name string) *allowance {
@@ -114,11 +119,55 @@ func (c *Core) spentSessions(who string) refusal {
 }
 
 // spentLocks counts places in queues too: each may become a hold at any time.
-func (c *Core) spentLocks(s *session) refusal {
-	if s.use == nil {
+func (c *Core) spentLocks(s *session, l *lock) refusal {
+	most := c.quotaFor(s.who).locks
+	if most.most == 0 {
 		return refusal{}
 	}
-	return spent(s.who, s.use.holds+s.use.waits, c.quotaFor(s.who).locks, "locks (held or waited for)")
+	has, what := c.locksCharged(s, l)
+	return spent(s.who, has, most, what)
+}
+
+// locksCharged is what counts towards the locks quota when the session asks for some locks, of which
+// those that are free are nil. A client may wait for the end of its own lock-delay, as a leader does
+// after a restart.
+func (c *Core) locksCharged(s *session, asked ...*lock) (n int, what string) {
+	const inUse = "locks (held or waited for)"
+	if s.use == nil {
+		return 0, inUse
+	}
+	name := nameOf(s.who)
+	n = s.use.holds + s.use.waits
+	lost := c.locks.delays[name] + s.use.unblocked
+	for _, l := range asked {
+		if l != nil && l.delay != nil && l.delay.who == name {
+			lost--
+		}
+	}
+	if lost == 0 || c.version < Version3 {
+		return n, inUse
+	}
+	return n + lost, fmt.Sprintf("locks (held or waited for, and %d in lock-delay or revoked and not released)", lost)
+}
+
+// chargeDelay counts a lock-delay for another client than before. "" is nobody.
+func (t *lockTable) chargeDelay(d *lockDelay, who string) {
+	if d.who != "" {
+		if t.delays[d.who]--; t.delays[d.who] == 0 {
+			delete(t.delays, d.who)
+		}
+	}
+	if d.who = who; who != "" {
+		t.delays[who]++
+	}
+}
+
+// setUnblocked replaces the list and counts the difference.
+func (s *session) setUnblocked(list []unblocked) {
+	if s.use != nil {
+		s.use.unblocked += len(list) - len(s.unblocked)
+	}
+	s.unblocked = list
 }
 
 func (c *Core) spentWaiters(s *session) refusal {
@@ -131,7 +180,9 @@ func (c *Core) spentWaiters(s *session) refusal {
 // belongs counts a session, with what it has, for another client than before. "" is nobody.
 func (t *sessionTable) belongs(s *session, who string) {
 	t.uncount(s)
+	t.countOperator(s, -1)
 	s.who = who
+	t.countOperator(s, 1)
 	name := nameOf(who)
 	if name == "" {
 		return
@@ -141,6 +192,7 @@ func (t *sessionTable) belongs(s *session, who string) {
 		t.usage[name] = s.use
 	}
 	s.use.sessions++
+	s.use.unblocked += len(s.unblocked)
 	s.use.add(s.holds.n, s.waits.n)
 }
 
@@ -150,6 +202,7 @@ func (t *sessionTable) uncount(s *session) {
 		return
 	}
 	s.use.sessions--
+	s.use.unblocked -= len(s.unblocked)
 	s.use.add(-s.holds.n, -s.waits.n)
 	if s.use.sessions == 0 {
 		delete(t.usage, nameOf(s.who))
@@ -171,7 +224,7 @@ func (c *Core) checkUsage() error {
 	for s := range c.sessions.order.all() {
 		if name := nameOf(s.who); name != "" {
 			u := got[name]
-			got[name] = usage{u.sessions + 1, u.holds + s.holds.n, u.waits + s.waits.n}
+			got[name] = usage{u.sessions + 1, u.holds + s.holds.n, u.waits + s.waits.n, u.unblocked + len(s.unblocked)}
 			if s.use != c.sessions.usage[name] {
 				return broken("session %d is not counted for %q", s.id, name)
 			}
@@ -186,6 +239,18 @@ func (c *Core) checkUsage() error {
 	}
 	if len(c.sessions.usage) != len(got) {
 		return broken("%d clients have sessions, counted are %d", len(got), len(c.sessions.usage))
+	}
+	operators, delays := newSessionTable(), map[string]int{}
+	for s := range c.sessions.order.all() {
+		operators.countOperator(s, 1)
+	}
+	for l := range c.locks.order.all() {
+		if l.delay != nil && l.delay.who != "" {
+			delays[l.delay.who]++
+		}
+	}
+	if !maps.Equal(operators.operators, c.sessions.operators) || !maps.Equal(delays, c.locks.delays) {
+		return broken("operator sessions are %v and counted as %v, lock-delays %v and %v", operators.operators, c.sessions.operators, delays, c.locks.delays)
 	}
 	return nil
 }

@@ -85,3 +85,37 @@ ci    quota locks=9 sessions=2
 		}
 	}
 }
+
+// What a client has lost counts while it takes memory, and an upgrade waits like any other acquire.
+func TestQuotasCountWhatIsLeftBehind(t *testing.T) {
+	const ok, limit = dlmv1.Reason_REASON_OK, dlmv1.Reason_REASON_LIMIT
+	c, _ := New(Config{})
+	p := &people{T: t, c: c, sessions: map[string]uint64{}}
+	for _, who := range []string{"alice", "ci", "bob"} {
+		p.open(who)
+	}
+	p.expect(p.ask("alice", "alice", setRightsTo(0, "ci quota locks=1\nbob quota waiters=1")), ok)
+	acquire := func(who string, op *dlmv1.Acquire) *dlmv1.Answer {
+		return p.ask(who, who, &dlmv1.Request{Op: &dlmv1.Request_Acquire{Acquire: op}})
+	}
+
+	token := p.expect(acquire("ci", &dlmv1.Acquire{Lock: "a"}), ok).GetToken()
+	p.expect(p.ask("alice", "alice", &dlmv1.Request{Op: &dlmv1.Request_Revoke{Revoke: &dlmv1.Revoke{Lock: "a", Now: true}}}), ok)
+	p.expect(acquire("ci", &dlmv1.Acquire{Lock: "b"}), limit)
+	p.ask("ci", "ci", &dlmv1.Request{Op: &dlmv1.Request_Release{Release: &dlmv1.Release{Lock: "a", Token: token}}})
+
+	p.expect(acquire("ci", &dlmv1.Acquire{Lock: "b", HoldLimitNanos: 1, LockDelayNanos: 1000}), ok)
+	p.expect(p.ask("ci", "ci", &dlmv1.Request{Op: &dlmv1.Request_Close{Close: &dlmv1.Close{}}}), ok)
+	p.open("ci")
+	if a := p.expect(acquire("ci", &dlmv1.Acquire{Lock: "c"}), limit); !strings.Contains(a.GetDetail(), "1 in lock-delay") {
+		t.Errorf("it says %q", a.GetDetail())
+	}
+	if a := acquire("ci", &dlmv1.Acquire{Lock: "b"}); a != nil {
+		t.Errorf("it cannot wait for the end of its own lock-delay: %v", a)
+	}
+
+	p.expect(acquire("alice", &dlmv1.Acquire{Lock: "s", Mode: dlmv1.Mode_MODE_SHARED}), ok)
+	token = p.expect(acquire("bob", &dlmv1.Acquire{Lock: "s", Mode: dlmv1.Mode_MODE_SHARED}), ok).GetToken()
+	acquire("bob", &dlmv1.Acquire{Lock: "b"})
+	p.expect(acquire("bob", &dlmv1.Acquire{Lock: "s", Replaces: token}), limit)
+}

@@ -15,7 +15,7 @@ import (
 //	                            +--> denied --> REASON_DENIED, recorded as any result
 //	SetRights --> rights -------+
 //
-// A session belongs to whoever opened it, and nobody else can act for it. Whoever loses a right keeps what is held under it: that he can keep
+// A session belongs to whoever opened it, and nobody else can act for it (owner.go). Whoever loses a right keeps what is held under it: that he can keep
 // alive, release and close. What he waits for is refused. A token that was withdrawn has lost all rights.
 
 // rights are what the last SetRights has left.
@@ -32,8 +32,10 @@ type need struct {
 	whole bool   // all names that begin so
 }
 
-func needOf(r *dlmv1.Request) need {
+func (c *Core) needOf(r *dlmv1.Request) need {
 	switch op := r.GetOp().(type) {
+	case *dlmv1.Request_SetValue:
+		return c.needToUse(op.SetValue.GetLock())
 	case *dlmv1.Request_Open:
 		return need{verb: verbAny}
 	case *dlmv1.Request_Acquire:
@@ -50,6 +52,15 @@ func needOf(r *dlmv1.Request) need {
 		return need{verb: verbOperate}
 	}
 	return need{}
+}
+
+// needToUse is what a holder needs for more than renewing and releasing: to change the lock's value,
+// or to choose its next holder.
+func (c *Core) needToUse(lock string) need {
+	if c.version < Version3 {
+		return need{}
+	}
+	return need{verb: verbShare, name: lock}
 }
 
 func verbOf(m dlmv1.Mode) verb {
@@ -110,35 +121,6 @@ func (c *Core) denied(caller string, n need) refusal {
 		f.detail = fmt.Sprintf("%q has no right to %s %q", who, n.verb, n.name)
 	}
 	return f
-}
-
-// strange says whether the caller acts for a session that is somebody else's.
-func (c *Core) strange(s *session, caller string) bool {
-	return s != nil && s.who != "" && nameOf(s.who) != nameOf(caller) &&
-		(c.rights != nil && c.rights.table.restricts || c.lapsed(caller) != "")
-}
-
-// proven has a session go by what its client has proved last, who may have replaced the token that he opened it with. One that does not count
-// any more proves nothing.
-func (c *Core) proven(s *session) {
-	if s.who != c.caller && c.lapsed(c.caller) == "" {
-		c.sessions.belongs(s, c.caller)
-	}
-}
-
-func strangers(caller string) refusal {
-	return refusal{reason: dlmv1.Reason_REASON_DENIED, detail: fmt.Sprintf("the session is not that of %q", nameOf(caller))}
-}
-
-// Denied refuses, before the log, what somebody asks in the name of a session that is not his. That is for good, since a session's owner does
-// not change while there are rights; and what he asks must not get into the way of the owner's requests. nil: it is for the log to judge.
-func (c *Core) Denied(who string, r *dlmv1.Request) *dlmv1.Answer {
-	if r.GetAttach() != nil || !c.strange(c.sessions.byID[r.GetSession()], who) {
-		return nil
-	}
-	a := refused(r, strangers(who))
-	a.Index, a.Stamp = c.index, c.now
-	return a
 }
 
 // DeniedRead refuses a read to which somebody has no right, and answers GetRights, which depends on who asks. nil: neither.
@@ -204,26 +186,56 @@ func (c *Core) Rights() *dlmv1.Rights {
 // mostRights is how long the text may be, in bytes.
 const mostRights = 256 << 10
 
-func checkRights(m *dlmv1.SetRights) refusal {
+// withdrawnBytes is what the word "withdrawn" adds to a token's line. It does not count towards
+// mostRights, so that a token can always be withdrawn.
+const withdrawnBytes = len(" withdrawn")
+
+func tooManyRights(text string) refusal {
+	return invalid("the permissions have %d bytes, at most %d are allowed", len(text), mostRights)
+}
+
+// checkRights does not parse the text, which is too much work to do for any client that asks.
+func (c *Core) checkRights(m *dlmv1.SetRights) refusal {
 	if !m.GetRights().Understood() {
 		return unsupported("the permissions have a field that this version does not know")
 	}
 	text := m.GetRights().GetText()
-	if len(text) > mostRights {
-		return invalid("the permissions have %d bytes, at most %d are allowed", len(text), mostRights)
+	if len(text) > 2*mostRights || len(text) > mostRights && c.version < Version3 {
+		return tooManyRights(text)
 	}
 	if bad := dlmv1.FirstBad("rights", text); bad != "" {
 		return invalid("%s", bad)
 	}
-	if _, bad := parseRights(text); bad != "" {
-		return invalid("%s", bad)
+	if c.version < Version3 { // these entries report a syntax error before a missing permission
+		_, f := readRights(text)
+		return f
 	}
 	return refusal{}
 }
 
+func readRights(text string) (rightsTable, refusal) {
+	table, bad := parseRights(text)
+	if bad != "" {
+		return table, invalid("%s", bad)
+	}
+	size := len(text)
+	for _, a := range table.tokens.order {
+		if a.withdrawn {
+			size -= withdrawnBytes
+		}
+	}
+	if size > mostRights {
+		return table, tooManyRights(text)
+	}
+	return table, refusal{}
+}
+
 // setRights replaces the rights. Who does so can operate afterwards: so nobody locks the last operator out.
 func (c *Core) setRights(s *session, seq uint64, op *dlmv1.SetRights) *dlmv1.Answer {
-	table, _ := parseRights(op.GetRights().GetText())
+	table, f := readRights(op.GetRights().GetText())
+	if f.reason != dlmv1.Reason_REASON_OK {
+		return c.no(s, seq, f)
+	}
 	if bad := c.locksOut(&table); bad != "" {
 		return c.no(s, seq, refusal{reason: dlmv1.Reason_REASON_DENIED, detail: bad})
 	}
@@ -233,8 +245,10 @@ func (c *Core) setRights(s *session, seq uint64, op *dlmv1.SetRights) *dlmv1.Ans
 			detail: fmt.Sprintf("version %d of the rights was to be replaced, and version %d is in force: somebody has changed them meanwhile", op.GetRights().GetVersion(), has),
 		})
 	}
+	before := c.AccessTokens()
 	c.rights = &rights{version: op.GetRights().GetVersion() + 1, text: op.GetRights().GetText(), table: table}
 	c.event(Event{Kind: EventRights, Session: s.id, By: s.id, Why: fmt.Sprintf("version %d", c.rights.version)})
+	c.tokenEvents(s, before, c.AccessTokens())
 	c.refuseWaiters()
 	return c.reply(s, seq, dlmv1.Reason_REASON_OK)
 }

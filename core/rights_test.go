@@ -1,6 +1,7 @@
 package core
 
 import (
+	"cmp"
 	"fmt"
 	"runtime"
 	"strings"
@@ -85,12 +86,13 @@ type people struct {
 	c        *Core
 	sessions map[string]uint64
 	sequence uint64
+	version  uint64 // of the entries; 0 = the newest
 }
 
 func (p *people) apply(who string, r *dlmv1.Request) *dlmv1.Answer {
 	p.Helper()
 	index := p.c.Index() + 1
-	out := p.c.Replay(index, &dlmv1.Batch{Version: NewestVersion, Stamp: index, Requests: []*dlmv1.Request{r}, Callers: []string{who}})
+	out := p.c.Replay(index, &dlmv1.Batch{Version: cmp.Or(p.version, NewestVersion), Stamp: index, Requests: []*dlmv1.Request{r}, Callers: []string{who}})
 	if err := p.c.Check(); err != nil {
 		p.Fatal(err)
 	}

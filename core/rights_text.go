@@ -61,8 +61,12 @@ type rightsTable struct {
 	everybody subject
 	clients   map[string]*principal
 	restricts bool // some line allows something
+	quotas    bool // some line is a quota
 	tokens    AccessTokens
 }
+
+// binds reports whether it matters who a client is.
+func (t *rightsTable) binds() bool { return t.restricts || t.quotas }
 
 // subject is what the lines that begin with one name, one role or * say.
 type subject struct {
@@ -223,6 +227,7 @@ func (t *rightsTable) add(to *subject, s statement) (bad string) {
 	case len(f) > 1 && f[1] == "quota":
 		q, bad := quotaOf(s.line, f[2:])
 		to.quota.also(q)
+		t.quotas = true
 		return bad
 	case len(f) > 1 && f[1] == "token":
 		return t.addToken(f)

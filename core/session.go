@@ -68,7 +68,8 @@ type sessionTable struct {
 	oldest  int
 	reasons map[uint64]dlmv1.Reason // of ended
 
-	usage map[string]*usage // by name of client, of those that have a session
+	usage     map[string]*usage // by name of client, of those that have a session
+	operators map[string]int    // operator sessions by session.who
 
 	expired expiredHolds
 }
@@ -81,7 +82,7 @@ type endedSession struct {
 func newSessionTable() sessionTable {
 	return sessionTable{
 		byID: map[uint64]*session{}, byKey: map[key]*session{}, reasons: map[uint64]dlmv1.Reason{}, usage: map[string]*usage{},
-		expired: expiredHolds{},
+		expired: expiredHolds{}, operators: map[string]int{},
 	}
 }
 
@@ -89,6 +90,7 @@ func (t *sessionTable) add(s *session) {
 	t.byID[s.id] = s
 	t.byKey[s.openKey] = s
 	t.order.push(s)
+	t.countOperator(s, 1)
 	for _, l := range s.losses { // only a restored session has any
 		t.expired.add(s.id, l)
 	}
@@ -107,6 +109,7 @@ func (t *sessionTable) remove(s *session, reason dlmv1.Reason) {
 	delete(t.expired, s.id)
 	t.order.remove(s)
 	t.uncount(s)
+	t.countOperator(s, -1)
 	t.counted()
 	t.remember(endedSession{s.id, reason})
 }
@@ -142,7 +145,7 @@ func (c *Core) open(r *dlmv1.Request, op *dlmv1.Open) *dlmv1.Answer {
 				return s.openAnswer
 			}
 			f = reused()
-		} else if f = c.denied(c.caller, needOf(r)); f.reason != dlmv1.Reason_REASON_OK {
+		} else if f = c.denied(c.caller, c.needOf(r)); f.reason != dlmv1.Reason_REASON_OK || c.reserved(op) {
 		} else if f = c.spentSessions(c.caller); f.reason != dlmv1.Reason_REASON_OK {
 		} else if n := uint64(len(c.sessions.byID)); n >= c.limits.Sessions {
 			f = refusal{
@@ -162,7 +165,9 @@ func (c *Core) open(r *dlmv1.Request, op *dlmv1.Open) *dlmv1.Answer {
 		id: c.sessions.last, instance: 1, ttl: op.TtlNanos, opened: c.now, label: op.Label,
 		openKey: toKey(op.Key), openDigest: digestOpen(op), key: toKey(op.Key), mark: c.imageMark,
 	}
-	if s.ttl == 0 {
+	if s.ttl == 0 && c.isOperatorKey(op.Key) {
+		s.ttl = operatorTTL
+	} else if s.ttl == 0 {
 		s.ttl = c.limits.DefaultTtlNanos
 	}
 	c.widen(s)
@@ -197,7 +202,7 @@ func (c *Core) attach(r *dlmv1.Request, op *dlmv1.Attach) *dlmv1.Answer {
 	case s == nil:
 		f = c.sessions.gone(r.Session)
 	case c.strange(s, c.caller):
-		f = strangers(c.caller)
+		f = c.strangers(c.caller)
 	case s.revoked:
 		f = refusal{reason: dlmv1.Reason_REASON_SESSION_REVOKED, detail: s.why}
 	default:
@@ -215,6 +220,9 @@ func (c *Core) attach(r *dlmv1.Request, op *dlmv1.Attach) *dlmv1.Answer {
 		a := c.refuse(s, r, f)
 		a.Sequence = 0
 		a.Key = append([]byte(nil), op.GetKey()...)
+		if f.reason == dlmv1.Reason_REASON_SESSION_REVOKED && s != nil && c.version >= Version3 {
+			a.NextSequence, a.Limit = s.window.highest+1, s.window.size // its client may still close it
+		}
 		return a
 	}
 	c.preserveSession(s)

@@ -39,7 +39,7 @@ import (
 //	          list of revoked hold whose lock has moved on, by token: text:lock token text:why until
 //	          frozen(4)
 //	          window  highest  list of slot: sequence kind(0 gap, 1 waiting, 2 answered) digest [answer if 2]
-//	lock      text:name delayed delayToken                            (5) one with many holds and waiters has several records
+//	lock      text:name delayed delayToken [(8) text:who if delayed]   (5) one with many holds and waiters has several records
 //	          list of hold, by token:    session mode token sequence(4) granted terms deadline revoked:flag text:why
 //	          list of waiter, by place:  id session sequence mode terms since deadline
 //	terms     limit delay text:value permits(6) weight(6) revalued:flag(6)
@@ -53,7 +53,7 @@ import (
 // What follows from the rest is left out: indexes, counters, the heap of deadlines.
 const (
 	snapshotMagic   = "dlmcore"
-	snapshotVersion = 7
+	snapshotVersion = 8
 	snapshot6       = 6 // the newest that release d087ab7 reads
 	oldestSnapshot  = 3 // what release 5ce0ff2 wrote: without what is marked with a greater number
 	snapshotFrame   = len(snapshotMagic) + 1 + crc32.Size
@@ -80,7 +80,7 @@ func (c *Core) snapshotFormat() byte {
 }
 
 func (c *Core) snapshot(version byte) []byte {
-	e := &encoder{}
+	e := &encoder{version: version}
 	e.head(c)
 	e.b[len(snapshotMagic)] = version
 	e.count(c.sessions.order.n)
@@ -111,9 +111,10 @@ func (c *Core) snapshot(version byte) []byte {
 
 // encoder appends records, and adds their digests up; see Hash.
 type encoder struct {
-	b   []byte
-	sum uint64
-	of  digest // the lock whose holders and waiters come
+	version byte // of the snapshot; a Hash is the same for all
+	b       []byte
+	sum     uint64
+	of      digest // the lock whose holders and waiters come
 }
 
 func (e *encoder) number(x uint64) { e.b = binary.AppendUvarint(e.b, x) }
@@ -232,7 +233,7 @@ func (e *encoder) lock(l *lock) {
 }
 
 // lockPart encodes one of several records of a lock. One of them has the lock-delay.
-func (e *encoder) lockPart(l *lock, delay *deadline, holds []*hold, waiters []*waiter) {
+func (e *encoder) lockPart(l *lock, delay *lockDelay, holds []*hold, waiters []*waiter) {
 	e.lockHead(l, delay)
 	e.count(len(holds))
 	for _, h := range holds {
@@ -247,11 +248,14 @@ func (e *encoder) lockPart(l *lock, delay *deadline, holds []*hold, waiters []*w
 // noLock ends the records of locks: no lock has an empty name.
 func (e *encoder) noLock() { e.text("") }
 
-func (e *encoder) lockHead(l *lock, delay *deadline) {
+func (e *encoder) lockHead(l *lock, delay *lockDelay) {
 	e.text(l.name)
 	e.of = newDigest(sumLock).text(l.name)
 	if delay != nil {
 		e.numbers(delay.at, delay.id)
+		if e.version >= 8 {
+			e.text(delay.who)
+		}
 	} else {
 		e.numbers(0, 0)
 	}
@@ -581,6 +585,7 @@ func (d *decoder) lock(c *Core, name string, all *lockItems) {
 			return
 		}
 		c.delay(l, token, until)
+		c.locks.chargeDelay(l.delay, d.textSince(8))
 	}
 	for n := d.count(); n > 0 && d.err == nil; n-- {
 		all.holds = append(all.holds, d.hold(c, l))

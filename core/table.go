@@ -11,7 +11,7 @@ type lock struct {
 	name    string
 	holds   list[hold, holdInLock]     // in order of token. G1: one exclusive hold, or shared ones only
 	waiters list[waiter, waiterInLock] // in order of id. L3: the first cannot be granted now
-	delay   *deadline                  // nobody is granted the lock before it; nil = no delay runs
+	delay   *lockDelay                 // nobody is granted the lock before it; nil = no delay runs
 	link    node[lock]
 	mark    uint32 // see Image
 	settled bool   // see lockNames
@@ -20,7 +20,18 @@ type lock struct {
 }
 
 // delayed is the end of the lock-delay that runs; 0 = none does.
-func (l *lock) delayed() uint64 { return l.delay.stamp() }
+func (l *lock) delayed() uint64 {
+	if l.delay == nil {
+		return 0
+	}
+	return l.delay.at
+}
+
+// lockDelay keeps a lock from being granted after the loss of a hold.
+type lockDelay struct {
+	deadline
+	who string // the client that lost the hold, and whose quota it counts for; "" = nobody
+}
 
 // hold is one session's hold of a lock.
 type hold struct {
@@ -128,6 +139,7 @@ type lockTable struct {
 
 	permits  map[*lock]*permits // of those that are counted
 	upgrades map[*lock]*waiter  // who shares a lock and waits to have it alone
+	delays   map[string]int     // lock-delays by lockDelay.who
 	refusing bool               // who has lost the right to wait is being refused: see entitled
 	joined   []*lock            // that were granted with others, and whose queues may move: see serveJoined
 
@@ -140,7 +152,7 @@ type lockTable struct {
 }
 
 func newLockTable() lockTable {
-	return lockTable{byName: map[string]*lock{}, permits: map[*lock]*permits{}, upgrades: map[*lock]*waiter{}}
+	return lockTable{byName: map[string]*lock{}, permits: map[*lock]*permits{}, upgrades: map[*lock]*waiter{}, delays: map[string]int{}}
 }
 
 func (t *lockTable) add(name string) *lock {
@@ -238,11 +250,11 @@ func (c *Core) endNever(h *hold) {
 // delay lets nobody have the lock before the stamp, for the loss of the hold under that token.
 func (c *Core) delay(l *lock, token, until uint64) {
 	if l.delay == nil {
-		l.delay = c.locks.spareTimers.get()
+		l.delay = &lockDelay{}
 	}
-	c.deadlines.remove(l.delay)
-	*l.delay = deadline{kind: dueDelay, id: token, owner: l}
-	c.deadlines.set(l.delay, until)
+	c.deadlines.remove(&l.delay.deadline)
+	l.delay.deadline = deadline{kind: dueDelay, id: token, owner: l}
+	c.deadlines.set(&l.delay.deadline, until)
 }
 
 // timeOut makes the acquire leave its queue at the stamp.

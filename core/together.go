@@ -79,7 +79,8 @@ func (c *Core) acquireAll(s *session, at *slot, seq uint64, op *dlmv1.Acquire) *
 			"the session holds or waits for %d locks (revoked ones count until they are confirmed) and asks for %d more, at most %d are allowed",
 			n, len(names), c.limits.HoldsPerSession)})
 	}
-	if f := c.spentTogether(s, len(names), s.use.hasLocks(), c.quotaFor(s.who).locks, "locks (held or waited for)"); f.reason != dlmv1.Reason_REASON_OK {
+	has, what := c.locksCharged(s, locks...)
+	if f := c.spentTogether(s, len(names), has, c.quotaFor(s.who).locks, what); f.reason != dlmv1.Reason_REASON_OK {
 		return c.no(s, seq, f)
 	}
 	if n := uint64(len(c.locks.byName)); unused > 0 && n+unused > c.limits.Locks {
@@ -126,13 +127,6 @@ func (c *Core) spentTogether(s *session, more, has int, a allowance, what string
 	}
 	return refusal{reason: dlmv1.Reason_REASON_LIMIT, limit: a.most, detail: fmt.Sprintf(
 		"%q has %d %s and asks for %d more, and its quota is %d (line %d of the rights)", nameOf(s.who), has, what, more, a.most, a.line)}
-}
-
-func (u *usage) hasLocks() int {
-	if u == nil {
-		return 0
-	}
-	return u.holds + u.waits
 }
 
 func (u *usage) hasWaiters() int {

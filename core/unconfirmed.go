@@ -25,7 +25,7 @@ func (u *unblocked) loss() *dlmv1.Loss {
 // forgetUnblocked drops, in entries of version 1, those whose old lease has ended. It comes before every use of the list.
 func (c *Core) forgetUnblocked(s *session) {
 	if c.version < Version2 && len(s.unblocked) > 0 {
-		s.unblocked = slices.DeleteFunc(s.unblocked, func(u unblocked) bool { return u.until <= c.now })
+		s.setUnblocked(slices.DeleteFunc(s.unblocked, func(u unblocked) bool { return u.until <= c.now }))
 	}
 }
 
@@ -38,7 +38,7 @@ func (c *Core) unblock(h *hold) {
 	if found || !h.revoked {
 		panic(broken("hold %d, revoked %v, is unblocked, and was before: %v", h.token, h.revoked, found))
 	}
-	s.unblocked = slices.Insert(s.unblocked, at, unblocked{lock: h.lock.name, token: h.token, why: h.why(), until: h.deadline()})
+	s.setUnblocked(slices.Insert(s.unblocked, at, unblocked{lock: h.lock.name, token: h.token, why: h.why(), until: h.deadline()}))
 }
 
 func (s *session) findUnblocked(token uint64) (int, bool) {
@@ -56,7 +56,7 @@ func (s *session) revokedAtOnce(lock string, token uint64) *unblocked {
 // confirm takes the client's word that it believes in the hold no longer.
 func (s *session) confirm(lock string, token uint64) {
 	if s.revokedAtOnce(lock, token) != nil {
-		s.unblocked = slices.DeleteFunc(s.unblocked, func(u unblocked) bool { return u.token == token })
+		s.setUnblocked(slices.DeleteFunc(s.unblocked, func(u unblocked) bool { return u.token == token }))
 	}
 }
 

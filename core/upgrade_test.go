@@ -68,7 +68,7 @@ func TestDowngradeRestoresPermits(t *testing.T) {
 	u, token := upgradedPool(t, Version3)
 	data := u.c.Snapshot()
 	var err error
-	if u.c, err = Restore(data); err != nil || data[len(snapshotMagic)] != 7 {
+	if u.c, err = Restore(data); err != nil || data[len(snapshotMagic)] != snapshotVersion {
 		t.Fatalf("a snapshot of format %d: %v", data[len(snapshotMagic)], err)
 	}
 	other := newPoolUser(u.c, Version3)
@@ -105,5 +105,17 @@ func TestFormat6(t *testing.T) {
 		}
 		u.acquire(dlmv1.Mode_MODE_SHARED, 0, 0, token)
 		u.wantPermits(t, 0, 0)
+	}
+}
+
+// testdata/snapshot7.gz is upgradedPool as the code before format 8 wrote it. It has a lock-delay.
+func TestRestoresFormat7(t *testing.T) {
+	old := unzipped(t, "testdata/snapshot7.gz")
+	c, err := Restore(old)
+	if err != nil || old[len(snapshotMagic)] != 7 {
+		t.Fatalf("a snapshot of format %d: %v", old[len(snapshotMagic)], err)
+	}
+	if u, _ := upgradedPool(t, Version3); c.Hash() != u.c.Hash() {
+		t.Error("it is another state than the one that was written")
 	}
 }

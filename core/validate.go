@@ -190,7 +190,7 @@ func (c *Core) checkOp(r *dlmv1.Request) refusal {
 	case *dlmv1.Request_SetValue:
 		return checkMessage(op.SetValue, c.checkSetValue)
 	case *dlmv1.Request_SetRights:
-		return checkMessage(op.SetRights, checkRights)
+		return checkMessage(op.SetRights, c.checkRights)
 	case *dlmv1.Request_SetLimits:
 		return checkMessage(op.SetLimits, c.checkSetLimits)
 	}
@@ -241,6 +241,9 @@ func (c *Core) checkOpen(m *dlmv1.Open) refusal {
 	}
 	if m.TtlNanos > most {
 		return tooMuch(most, "the TTL is %s, allowed are %s to %s", nanosText(m.TtlNanos), nanosText(least), nanosText(most))
+	}
+	if c.isOperatorKey(m.Key) && len(m.Label) <= operatorLabelBytes && utf8.ValidString(m.Label) {
+		return refusal{}
 	}
 	return c.checkText("the label", m.Label)
 }

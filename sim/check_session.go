@@ -87,6 +87,8 @@ func (g *sessionGuard) event(c *client, e engine.Event) {
 	w := g.world
 	if errors.Is(e.Err, engine.ErrDetour) {
 		w.count("a client ends a detour")
+	} else if errors.Is(e.Err, engine.ErrCredentials) {
+		w.count("a client replaces its token")
 	} else if e.Kind == engine.EventDisconnected && e.Err != nil && w.healedAt > 0 && w.allUp() && w.sim.Now() > w.healedFrom+reconnected {
 		w.fail("L4", "client %d gives up its connection, though all is well: %v", c.id, e.Err)
 	}
@@ -103,7 +105,7 @@ func (g *sessionGuard) event(c *client, e engine.Event) {
 		delete(g.safe, e.Session) // its lease was over before the answer came
 		return
 	}
-	if by, ok := g.safe[e.Session]; ok && by.client == c.id && errors.Is(e.Err, engine.ErrExpired) {
+	if by, ok := g.safe[e.Session]; ok && by.client == c.id && errors.Is(e.Err, engine.ErrExpired) && !slices.Contains(w.replies.Withdrawn, e.Session) {
 		g.world.fail("L4", "client %d lost session %d, though all is well and it renews: %v", c.id, e.Session, e.Err)
 	}
 }
@@ -131,7 +133,7 @@ func (g *sessionGuard) step() { g.fresh = g.fresh[:0] }
 func (g *sessionGuard) entry() {
 	expired := g.world.logCheck.Expired
 	for _, id := range expired[g.expired:] {
-		if by, ok := g.safe[id]; ok && by.instance == g.world.logCheck.Session(id).Instance {
+		if by, ok := g.safe[id]; ok && by.instance == g.world.logCheck.Session(id).Instance && !slices.Contains(g.world.replies.Withdrawn, id) {
 			g.world.fail("L4", "session %d of client %d expires, though all is well and it renews", id, by.client)
 		}
 	}

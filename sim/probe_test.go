@@ -77,6 +77,7 @@ func TestProbesAreQuietWhereNothingBreaks(t *testing.T) {
 		p := plan.Expand(seed)
 		p.Faults = nil
 		p.Config.ClocksBeyondRho = false
+		p.Config.Tokens = false // a client that goes back to a withdrawn token loses its sessions
 		p.Config.Net = netsim.Faults{DelayMin: time.Millisecond, DelayMax: time.Millisecond, InOrder: true}
 		p.Config.DiskMax, p.Config.DiskSlow, p.Config.GapMax = 0, 0, time.Millisecond
 		p.Config.AttemptTimeout = time.Second

@@ -159,6 +159,9 @@ func (a *actor) run(op *plan.Op) {
 	case plan.OpWatch:
 		a.watch(op)
 	case plan.OpSetRights:
+		if a.c.w.plan.Config.Tokens { // the next connection shows another token
+			a.eng().CredentialsChanged(a.c.read())
+		}
 		rights := &dlmv1.Rights{Version: a.c.w.logCheck.Rights.Version, Text: op.Rights}
 		a.do(op, a.session, &dlmv1.Request{Op: &dlmv1.Request_SetRights{SetRights: &dlmv1.SetRights{Rights: rights}}}, func(engine.Completion) { a.finished(op) })
 	case plan.OpSetLimits:

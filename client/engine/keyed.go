@@ -17,6 +17,15 @@ func (e *Engine) newKey() []byte {
 	return key
 }
 
+// newOpenKey is newKey for an open with these options.
+func (e *Engine) newOpenKey(o SessionOptions) []byte {
+	key := e.newKey()
+	if o.Operator {
+		copy(key, dlmv1.OperatorKey)
+	}
+	return key
+}
+
 func (e *Engine) submitKeyed(r *request) {
 	r.class = classKeyed
 	r.size = opSize(r.op) + 512 // a label
@@ -34,6 +43,8 @@ type SessionOptions struct {
 	// it did under the lock; until then (at most until the lease as of the revoke ends) nobody else is granted the lock.
 	// The session's next Lock of that name waits for it too. Otherwise a revoke is confirmed as soon as it is heard of.
 	ConfirmByHand bool
+	// Operator opens a session for administrative requests only: see dlmv1.OperatorKey.
+	Operator bool
 }
 
 func openOp(key []byte, o SessionOptions) *dlmv1.Request {
@@ -58,7 +69,7 @@ func (e *Engine) OpenSession(now, deadline time.Duration, o SessionOptions) Call
 	if bad := tooLarge(len(o.Label)); bad != "" {
 		return e.invalid(c, bad)
 	}
-	key := e.newKey()
+	key := e.newOpenKey(o)
 	c.options = o
 	c.req = &request{kind: kindOpen, key: key, op: openOp(key, o), call: c}
 	e.submitKeyed(c.req)
@@ -232,7 +243,7 @@ func (e *Engine) rekey(r *request, why dlmv1.Reason) {
 		return
 	}
 	delete(e.keyed, string(r.key))
-	r.key, r.sent = e.newKey(), false
+	r.key, r.sent = e.newOpenKey(r.call.options), false
 	r.op = openOp(r.key, r.call.options)
 	e.keyed[string(r.key)] = r
 }
@@ -241,7 +252,7 @@ func (e *Engine) rekey(r *request, why dlmv1.Reason) {
 // count from the same first sending again.
 func (e *Engine) startOver(now time.Duration, r *request, a *dlmv1.Answer) {
 	e.dropRequest(r)
-	key := e.newKey()
+	key := e.newOpenKey(r.call.options)
 	again := &request{kind: r.kind, key: key, session: r.session, call: r.call}
 	if r.kind == kindOpen {
 		e.newSession(r, a).closeQuietly(now)

@@ -136,7 +136,7 @@ func (g grant) holds(op *dlmv1.Acquire) []alsoOut {
 
 // acquireAlone acquires a lock in a session of its own.
 func (h *Handler) acquireAlone(c *call, in *acquireIn, op *dlmv1.Acquire) (out *heldOut, err error) {
-	s, _, err := h.open(c, in.TTL, in.Label, true)
+	s, _, err := h.open(c, in.TTL, in.Label, forOneLock)
 	if err != nil {
 		return nil, err
 	}

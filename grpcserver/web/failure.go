@@ -124,6 +124,16 @@ func failureOf(err error) *failure {
 	return &failure{status: http.StatusInternalServerError, Reason: "internal", Message: st.Message()}
 }
 
+// answerOf returns the answer that a call has failed with, or nil.
+func answerOf(err error) *dlmv1.Answer {
+	for _, d := range status.Convert(err).Details() {
+		if a, ok := d.(*dlmv1.Answer); ok {
+			return a
+		}
+	}
+	return nil
+}
+
 // because says whether an answer was not OK for one of these reasons.
 func because(err error, reasons ...dlmv1.Reason) bool {
 	if err == nil {

@@ -183,7 +183,7 @@ func (h *Handler) revokeSession(c *call, in *revokeSessionIn) (*revokeOut, error
 
 // asOperator makes a request in a session of its own, whose label the log of the server names.
 func (h *Handler) asOperator(c *call, by string, r *dlmv1.Request) (*revokeOut, error) {
-	s, _, err := h.open(c, nil, by, false)
+	s, _, err := h.open(c, nil, by, forOperator)
 	if err != nil {
 		return nil, err
 	}

@@ -110,7 +110,10 @@ func (t *numbers) ask(ctx context.Context, h *Handler, s session) error {
 	led := t.led()
 	a, err := h.Calls.Call(ctx, &dlmv1.Request{Session: s.id, Op: &dlmv1.Request_Attach{Attach: &dlmv1.Attach{Key: s.key[:]}}})
 	if err != nil {
-		return err
+		// A revoked session refuses the attach, but still needs a number to be closed with.
+		if a = answerOf(err); a.GetNextSequence() == 0 {
+			return err
+		}
 	}
 	// Callers may have numbers for their next request that the lock table has not seen: from another member, or from before a restart.
 	if !t.know(s, a, min(promised, a.GetLimit()/16), led, h.Clock()) {

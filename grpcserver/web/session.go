@@ -62,13 +62,25 @@ func parseHandle(text string) (s session, err error) {
 	return s, nil
 }
 
+// purpose is what a session is opened for.
+type purpose int
+
+const (
+	forCaller purpose = iota
+	forOneLock
+	forOperator // see dlmv1.OperatorKey
+)
+
 // open begins a session.
-func (h *Handler) open(c *call, ttl *span, label string, lone bool) (session, lease, error) {
-	s := session{lone: lone}
+func (h *Handler) open(c *call, ttl *span, label string, p purpose) (session, lease, error) {
+	s := session{lone: p == forOneLock}
 	if ttl != nil && *ttl == 0 {
 		return s, 0, invalid("ttl must be greater than 0; omit it to use the cluster's default")
 	}
 	_, _ = rand.Read(s.key[:]) // it never fails
+	if p == forOperator {
+		copy(s.key[:], dlmv1.OperatorKey)
+	}
 	if label == "" {
 		label = labelOf(c.http)
 	}

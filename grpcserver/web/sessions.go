@@ -35,7 +35,7 @@ type loss struct {
 }
 
 func (h *Handler) openSession(c *call, in *openIn) (*sessionOut, error) {
-	s, until, err := h.open(c, in.TTL, in.Label, false)
+	s, until, err := h.open(c, in.TTL, in.Label, forCaller)
 	if err != nil {
 		return nil, err
 	}

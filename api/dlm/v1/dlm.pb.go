@@ -662,6 +662,10 @@ func (*Request_SetRights) isRequest_Op() {}
 type Open struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Exactly 16 random bytes, chosen by the client. This is also the key of the first instance.
+	//
+	// If the first 8 bytes are the ASCII text "operator" instead, the session is for administrative
+	// requests. It cannot acquire locks, and its default TTL is 30 s. A client with the operate
+	// permission can open 16 such sessions even if limits or quotas allow no more.
 	Key []byte `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
 	// How long the session survives after its last renewal. 0 selects the cluster's default.
 	TtlNanos uint64 `protobuf:"varint,2,opt,name=ttl_nanos,json=ttlNanos,proto3" json:"ttl_nanos,omitempty"`

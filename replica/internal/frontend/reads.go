@@ -62,7 +62,8 @@ func (f *Frontend) receiveRead(now time.Duration, id uint64, r *dlmv1.Read) {
 	if reason == dlmv1.Reason_REASON_OK && f.reads.count >= f.cfg.MaxPending {
 		reason, detail = dlmv1.Reason_REASON_OVERLOADED, "too many reads are pending"
 	}
-	if reason == dlmv1.Reason_REASON_OK && !r.GetListHolds().GetExpiring() { // part of a renewal, which no quota refuses
+	// Expiring holds are read as part of a renewal, which no quota refuses.
+	if reason == dlmv1.Reason_REASON_OK && !r.GetListHolds().GetExpiring() && !f.core.AdministrativeRead(f.conns.principal(id), r) {
 		if detail = f.overQuota(now, id); detail != "" {
 			reason = dlmv1.Reason_REASON_OVERLOADED
 		}

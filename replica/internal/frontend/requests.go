@@ -246,7 +246,8 @@ func (f *Frontend) receiveRequest(now time.Duration, id uint64, r *dlmv1.Request
 		f.conns.answer(id, a)
 		return
 	}
-	if !renewsOrReleases(r) && r.GetAttach() == nil { // exempt, so that a throttled client keeps its locks
+	// A throttled client must keep its locks, and an operator must be able to lift the quota.
+	if !renewsOrReleases(r) && r.GetAttach() == nil && !f.core.Administrative(f.conns.principal(id), r) {
 		if detail := f.overQuota(now, id); detail != "" {
 			f.refuse(id, r, dlmv1.Reason_REASON_OVERLOADED, detail)
 			return

@@ -211,7 +211,7 @@ func (l *LogChecker) effect(s *LogSession, r *dlmv1.Request, a *dlmv1.Answer) {
 		if op := r.GetRelease(); op != nil {
 			k := l.Lock(op.GetLock())
 			if h := k.Hold(op.GetToken()); h != nil && h.Session == s.ID && h.Revoked {
-				k.drop(h, l.Now, true)
+				l.drop(k, h, true)
 			}
 			s.unblocked = slices.DeleteFunc(s.unblocked, func(u unblocked) bool { return u.lock == op.GetLock() && u.token == op.GetToken() })
 			if _, unsure := l.revokedLease(s); !unsure {
@@ -241,7 +241,7 @@ func (l *LogChecker) effect(s *LogSession, r *dlmv1.Request, a *dlmv1.Answer) {
 		l.cancel(s, op.Cancel, a)
 	case *dlmv1.Request_Release:
 		if k, h := l.current(s, "a release", op.Release.GetLock(), op.Release.GetToken(), false); h != nil {
-			k.drop(h, l.Now, false)
+			l.drop(k, h, false)
 			l.handOver(k, op.Release, a)
 		}
 	case *dlmv1.Request_SetValue:

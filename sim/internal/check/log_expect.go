@@ -73,13 +73,13 @@ func (l *LogChecker) expectAcquire(s *LogSession, op *dlmv1.Acquire) dlmv1.Reaso
 		unused += bit(!k.Used())
 	}
 	switch {
-	case l.quotaExceeded(s.who, "locks", len(all)), l.placesOf(s)+uint64(len(all)) > l.limits.GetHoldsPerSession(), unused > 0 && l.usedLocks()+unused > l.limits.GetLocks():
+	case l.quotaExceeded(s.who, "locks", all), l.placesOf(s)+uint64(len(all)) > l.limits.GetHoldsPerSession(), unused > 0 && l.usedLocks()+unused > l.limits.GetLocks():
 		return dlmv1.Reason_REASON_LIMIT
 	case free:
 		return dlmv1.Reason_REASON_OK
 	case op.WaitNanos != nil && op.GetWaitNanos() == 0:
 		return dlmv1.Reason_REASON_NOT_ACQUIRED
-	case l.quotaExceeded(s.who, "waiters", len(all)), full:
+	case l.quotaExceeded(s.who, "waiters", all), full:
 		return dlmv1.Reason_REASON_LIMIT
 	}
 	return mustWait

@@ -98,6 +98,7 @@ type logLock struct {
 	Holds   []*logHold
 	queue   []*logWait
 	delayed uint64 // end of the lock-delay
+	delayOf string // the client for whose quota it counts
 	// The loss that began it: when, and of a shared hold?
 	delayBegan  uint64
 	delayShared bool
@@ -239,7 +240,8 @@ func (k *logLock) Hold(token uint64) *logHold {
 }
 
 // drop ends a hold.
-func (k *logLock) drop(h *logHold, now uint64, involuntary bool) {
+func (l *LogChecker) drop(k *logLock, h *logHold, involuntary bool) {
+	now := l.Now
 	k.changed = true
 	for i, x := range k.Holds {
 		if x == h {
@@ -249,6 +251,9 @@ func (k *logLock) drop(h *logHold, now uint64, involuntary bool) {
 	}
 	if involuntary && h.Delay > 0 && now+h.Delay > k.delayed {
 		k.delayed, k.delayBegan, k.delayShared = now+h.Delay, now, h.shared
+		if s := l.Session(h.Session); s != nil && l.version >= core.Version3 {
+			k.delayOf = named(s.who)
+		}
 	}
 }
 
@@ -276,7 +281,7 @@ func (l *LogChecker) endSession(s *LogSession, why dlmv1.Reason) {
 	for _, k := range l.Locks {
 		for _, h := range append([]*logHold(nil), k.Holds...) {
 			if h.Session == s.ID {
-				k.drop(h, l.Now, why != dlmv1.Reason_REASON_SESSION_CLOSED || h.Revoked)
+				l.drop(k, h, why != dlmv1.Reason_REASON_SESSION_CLOSED || h.Revoked)
 			}
 		}
 	}
@@ -314,7 +319,7 @@ func (l *LogChecker) revoke(k *logLock, h *logHold, atOnce bool) {
 				l.RevokedNow[token] = u
 			}
 		}
-		k.drop(h, l.Now, true)
+		l.drop(k, h, true)
 	}
 }
 
@@ -409,11 +414,11 @@ func (l *LogChecker) due(trueNow time.Duration) {
 				case l.version != core.Version1:
 					s.unblocked = append(s.unblocked, unblocked{k.Name, h.Token, h.deadline, l.Index, h.lease})
 				}
-				k.drop(h, l.Now, true)
+				l.drop(k, h, true)
 			}
 		}
 		if k.delayed > 0 && k.delayed <= l.Now {
-			k.delayed, k.changed = 0, true
+			k.delayed, k.delayOf, k.changed = 0, "", true
 		}
 	}
 }

@@ -95,7 +95,7 @@ func (l *LogChecker) handOver(k *logLock, op *dlmv1.Release, a *dlmv1.Answer) {
 	can := false
 	for _, w := range k.queue {
 		if w.session == op.GetTo() {
-			can = !w.gone && (w.deadline == 0 || w.deadline > l.Now) && l.nextButFor(k, w)
+			can = l.mayUse(k.Name) && !w.gone && (w.deadline == 0 || w.deadline > l.Now) && l.nextButFor(k, w)
 			break
 		}
 	}

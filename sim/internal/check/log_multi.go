@@ -168,7 +168,7 @@ func (l *LogChecker) replace(k *logLock, s *LogSession, w *logWait, now *logHold
 		return
 	}
 	l.w.Checked("G1 change of mode")
-	k.drop(old, l.Now, false)
+	l.drop(k, old, false)
 	now.limit, now.deadline, now.goesOn, now.Former = old.limit, old.deadline, true, append(old.Former, old.Token)
 	if l.version >= core.Version3 && old.Permits > 0 {
 		now.Suspended = old.holdMode
@@ -215,16 +215,22 @@ func (l *LogChecker) expectChange(s *LogSession, op *dlmv1.Acquire) dlmv1.Reason
 		return dlmv1.Reason_REASON_OK
 	case op.WaitNanos != nil && op.GetWaitNanos() == 0:
 		return dlmv1.Reason_REASON_NOT_ACQUIRED
+	case l.version >= core.Version3 && l.quotaSpent(s.who, "waiters"):
+		return dlmv1.Reason_REASON_LIMIT
 	}
 	return mustWait
 }
 
-// quotaExceeded says whether the client may not have so many more locks or waiters.
-func (l *LogChecker) quotaExceeded(caller, of string, more int) bool {
+// quotaExceeded says whether the client may not hold, or wait for, these locks too.
+func (l *LogChecker) quotaExceeded(caller, of string, locks []string) bool {
 	most := l.Rights.quota(caller, of)
 	if most == 0 {
 		return false
 	}
 	l.w.Checked("G10 quotas")
-	return l.clientHas(caller, of)+uint64(more) > most
+	more := uint64(len(locks))
+	for _, name := range locks { // its own lock-delay does not keep it from waiting
+		more -= bit(of == "locks" && l.Lock(name).chargedTo(caller))
+	}
+	return l.clientHas(caller, of)+more > most
 }

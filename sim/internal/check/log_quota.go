@@ -6,6 +6,7 @@ import (
 	"time"
 
 	dlmv1 "dlm/api/dlm/v1"
+	"dlm/core"
 )
 
 // named is the name of who asks; the log has the beginning of his token's hash behind it.
@@ -81,8 +82,12 @@ func (l *LogChecker) clientHas(caller, of string) (n uint64) {
 	for _, s := range l.Sessions {
 		its[s.ID] = !s.Ended && named(s.who) == named(caller)
 		n += bit(its[s.ID] && of == "sessions")
+		if its[s.ID] && of == "locks" && l.version >= core.Version3 {
+			n += uint64(len(l.unconfirmed(s)))
+		}
 	}
 	for _, k := range l.Locks {
+		n += bit(of == "locks" && k.chargedTo(caller))
 		for _, h := range k.Holds {
 			n += bit(its[h.Session] && of == "locks")
 		}
@@ -92,6 +97,9 @@ func (l *LogChecker) clientHas(caller, of string) (n uint64) {
 	}
 	return n
 }
+
+// chargedTo says whether the lock is in a lock-delay that counts for the client.
+func (k *logLock) chargedTo(caller string) bool { return k.delayed > 0 && k.delayOf == named(caller) }
 
 // withinQuota checks what a client has after it was given something.
 func (l *LogChecker) withinQuota(caller, of string) {

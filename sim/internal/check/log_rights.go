@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	dlmv1 "dlm/api/dlm/v1"
+	"dlm/core"
 	"dlm/sim/plan"
 )
 
@@ -133,13 +134,31 @@ func (l *LogChecker) mayAsk(r *dlmv1.Request) bool {
 		l.tooFast(r)
 	}
 	l.w.Checked("G6 rights")
+	if op := r.GetSetValue(); op != nil {
+		return l.mayUse(op.GetLock())
+	}
 	return l.Rights.allows(l.Rights.caller, verb, name)
+}
+
+// mayUse says whether the caller may do more with a lock than renew and release it.
+func (l *LogChecker) mayUse(lock string) bool {
+	return l.version < core.Version3 || l.Rights.allows(l.Rights.caller, "share", lock)
 }
 
 // strange says whether the caller acts for a session that is another's.
 func (l *LogChecker) strange(s *LogSession) bool {
-	return l.Rights.Version > 0 && s != nil && !s.Ended && s.who != "" && named(s.who) != named(l.Rights.caller) &&
-		(restricts(l.Rights.text) || lapsed(l.Rights.text, l.Rights.caller))
+	if l.Rights.Version == 0 || s == nil || s.Ended {
+		return false
+	}
+	text, caller := l.Rights.text, l.Rights.caller
+	switch {
+	case l.version < core.Version3:
+		return s.who != "" && named(s.who) != named(caller) && (restricts(text) || lapsed(text, caller))
+	case lapsed(text, caller):
+		l.w.Checked("G6 withdrawn tokens")
+		return s.who != caller
+	}
+	return named(s.who) != named(caller) && (restricts(text) || strings.Contains(text, " quota "))
 }
 
 // stranger judges what is answered to somebody who acts for another's session.

@@ -2,6 +2,7 @@ package check
 
 import (
 	"slices"
+	"strings"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -18,6 +19,8 @@ type ReplyChecker struct {
 	first map[RequestID]*dlmv1.Answer
 	Out   map[RequestID]*firstSend
 	Acked uint64 // highest log position that a client has had an answer from
+	// Withdrawn are the sessions whose client went back to a withdrawn token, and could not renew.
+	Withdrawn []uint64
 }
 
 // RequestID identifies the copies of one request. Two instances of a session use the same sequence
@@ -119,6 +122,13 @@ func (c *ReplyChecker) refused(a *dlmv1.Answer) {
 		}
 		if a.GetDetail() == "" {
 			c.w.Fail("G10", "(%d, %d) is refused with %v and without a word", a.GetSession(), a.GetSequence(), a.GetReason())
+		}
+	case dlmv1.Reason_REASON_DENIED: // to a withdrawn token, whose client has another
+		if !slices.Contains(c.Withdrawn, a.GetSession()) {
+			c.Withdrawn = append(c.Withdrawn, a.GetSession())
+		}
+		if !strings.Contains(a.GetDetail(), "the token of") {
+			c.w.Fail("G4", "(%d, %d) is denied without a result, and not because of its token: %v", a.GetSession(), a.GetSequence(), a)
 		}
 	default:
 		c.w.Fail("G4", "(%d, %d) is answered before the log with what only the log may say: %v", a.GetSession(), a.GetSequence(), a)
