@@ -10,8 +10,6 @@ import (
 	"fmt"
 	"net"
 	"net/url"
-	"regexp"
-	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -21,6 +19,7 @@ import (
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/status"
 
+	"dlm/internal/acl"
 	"dlm/internal/textfile"
 	"dlm/wire"
 )
@@ -221,7 +220,7 @@ func (c *Client) NewToken(ctx context.Context, who string) (token string, err er
 		return "", fmt.Errorf("client: cannot read random bytes: %w", err)
 	}
 	token = wire.TokenPrefix + base64.RawURLEncoding.EncodeToString(random[:])
-	line := fmt.Sprintf("%s token %x # made %s\n", rightsField(who), sha256.Sum256([]byte(token)), time.Now().UTC().Format(time.DateOnly))
+	line := fmt.Sprintf("%s token %x # made %s\n", acl.Quote(who), sha256.Sum256([]byte(token)), time.Now().UTC().Format(time.DateOnly))
 	return token, c.changeRights(ctx, func(text string) (string, error) {
 		if text != "" && !strings.HasSuffix(text, "\n") {
 			text += "\n"
@@ -230,40 +229,26 @@ func (c *Client) NewToken(ctx context.Context, who string) (token string, err er
 	})
 }
 
-// tokenLine is one of the rights that is about a token which counts: who, and its hash.
-var tokenLine = regexp.MustCompile(`(?m)^([ \t]*("(?:[^"\\\n]|\\.)*"|[^\s"#]+)[ \t]+token[ \t]+([0-9a-f]{64}))[ \t\r]*(#.*)?$`)
-
 // WithdrawToken revokes access tokens. The argument which is either a principal, to revoke all of
 // its tokens, or the first 8 or more hex digits of one token's hash. A client with a revoked token
 // keeps its locks and can release them, and its errors include why. WithdrawToken returns
-// [ErrNotFound] if no valid token matches.
-func (c *Client) WithdrawToken(ctx context.Context, which, why string) error {
-	return c.changeRights(ctx, func(text string) (string, error) {
-		found := 0
-		text = tokenLine.ReplaceAllStringFunc(text, func(line string) string {
-			f := tokenLine.FindStringSubmatch(line)
-			who, err := strconv.Unquote(f[2])
-			if err != nil {
-				who = f[2]
+// [ErrNotFound] if no valid token matches. If the permissions have no room for why, it revokes the
+// tokens without a reason.
+func (c *Client) WithdrawToken(ctx context.Context, which, why string) (err error) {
+	// Servers always leave room for the bare mark. Those of earlier releases need the comment's.
+	for _, how := range []acl.Withdrawal{{Why: why}, {}, {DropComment: true}} {
+		err = c.changeRights(ctx, func(text string) (string, error) {
+			text, found := acl.Withdraw(text, which, how)
+			if found == 0 {
+				return "", fmt.Errorf("client: withdraw the access token of %q: %w: no valid token matches", which, ErrNotFound)
 			}
-			if who != which && (len(which) < 8 || !strings.HasPrefix(f[3], which)) {
-				return line
-			}
-			found++
-			line = f[1] + " withdrawn"
-			if why != "" {
-				line += " " + strconv.Quote(why)
-			}
-			if f[4] != "" {
-				line += " " + f[4]
-			}
-			return line
+			return text, nil
 		})
-		if found == 0 {
-			return "", fmt.Errorf("client: withdraw the access token of %q: %w: no valid token matches", which, ErrNotFound)
+		if !errors.Is(err, ErrInvalid) {
+			break
 		}
-		return text, nil
-	})
+	}
+	return err
 }
 
 // changeRights changes the text of the rights. Others may do so at the same time.
@@ -282,12 +267,4 @@ func (c *Client) changeRights(ctx context.Context, change func(string) (string, 
 			return err
 		}
 	}
-}
-
-// rightsField is a name as it stands in the rights.
-func rightsField(name string) string {
-	if name != "" && !strings.ContainsFunc(name, func(r rune) bool { return r <= ' ' || r == '"' || r == '#' || r == '\\' || !strconv.IsPrint(r) }) {
-		return name
-	}
-	return strconv.Quote(name)
 }

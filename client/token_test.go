@@ -72,7 +72,4 @@ func TestTokenFile(t *testing.T) {
 	if _, err := Dial("localhost:1", WithTokenFile(f.name)); !errors.Is(err, ErrInvalid) {
 		t.Errorf("a client without a token: %v", err)
 	}
-	if got := tokenLine.FindStringSubmatch(rightsField("a #\"b") + " token " + strings.Repeat("0a", 32) + "   # made today"); got == nil || got[4] != "# made today" {
-		t.Errorf("a line of a strange name: %q", got)
-	}
 }

@@ -1,6 +1,7 @@
 package core
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -211,6 +212,14 @@ func (c *Core) checkRights(m *dlmv1.SetRights) refusal {
 		return f
 	}
 	return refusal{}
+}
+
+// CheckRights returns why a cluster would refuse a text of rights as invalid, or nil.
+func CheckRights(text string) error {
+	if _, f := readRights(text); f.reason != dlmv1.Reason_REASON_OK {
+		return errors.New(f.detail)
+	}
+	return nil
 }
 
 func readRights(text string) (rightsTable, refusal) {

@@ -3,8 +3,9 @@ package core
 import (
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
+
+	"dlm/internal/acl"
 )
 
 // Rights are written as text, one line for each:
@@ -169,10 +170,8 @@ func parseRights(text string) (t rightsTable, bad string) {
 		role   *subject
 	}
 	known := map[membership]bool{}
-	number := 0
-	for line := range strings.SplitSeq(strings.TrimPrefix(text, "\ufeff"), "\n") {
-		number++
-		f, err := fieldsOf(line)
+	for _, line := range acl.Lines(text) {
+		number, f, err := line.Number, line.Words, line.Err
 		switch {
 		case err != nil:
 			return t, fmt.Sprintf("line %d: %v", number, err)
@@ -256,31 +255,4 @@ func rulesOf(line int, f []string) (rules []rule, bad string) {
 		}
 	}
 	return rules, ""
-}
-
-// fieldsOf splits a line at spaces. What has spaces in it stands between quotes, as in Go.
-func fieldsOf(line string) (all []string, err error) {
-	for {
-		line = strings.TrimLeft(line, " \t\r")
-		if line == "" || line[0] == '#' {
-			return all, nil
-		}
-		if line[0] == '"' {
-			quoted, err := strconv.QuotedPrefix(line)
-			if err != nil {
-				return nil, fmt.Errorf("unterminated quote")
-			}
-			field, err := strconv.Unquote(quoted)
-			if err != nil {
-				return nil, err
-			}
-			all, line = append(all, field), line[len(quoted):]
-			continue
-		}
-		end := strings.IndexAny(line, " \t\r")
-		if end < 0 {
-			end = len(line)
-		}
-		all, line = append(all, line[:end]), line[end:]
-	}
 }

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"strings"
 	"testing"
 	"time"
 
@@ -39,6 +40,21 @@ func TestOperatorIsNeverLockedOut(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestWithdrawWhenRightsAreFull(t *testing.T) {
+	inHTTPWorld(t, func(t *testing.T, s *running, u httpUser) {
+		ci, _ := withRights(t, s, u, "ci read *\n")
+		ctx, root := t.Context(), dialPipe(t, s, "127.0.0.1:1", as("root"))
+		defer root.Close()
+		now, err := root.Rights(ctx)
+		check(t, err)
+		check(t, root.SetRights(ctx, now.GetVersion(), now.GetText()+strings.Repeat("#", 256<<10-len(now.GetText()))))
+		check(t, root.WithdrawToken(ctx, "ci", "a reason for which there is no room"))
+		if got := ci.get("/v1/locks"); !strings.Contains(got.body, "was withdrawn") {
+			t.Errorf("%d %s", got.Status, got.body)
+		}
+	})
 }
 
 // A new leader does not know which sequence numbers a session has used, and must find one to close

@@ -123,3 +123,6 @@ func restore(dir string, from io.Reader, how core.Rebirth) (Restored, error) {
 	}
 	return Restored{ClusterID: cluster, FirstToken: first, From: r.Header}, nil
 }
+
+// CheckRights returns why a server would refuse a text of permissions as invalid, or nil.
+func CheckRights(text string) error { return core.CheckRights(text) }

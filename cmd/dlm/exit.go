@@ -122,7 +122,7 @@ func say(err error) string {
 		text = strings.Replace(text, refused.Error(), wording(refused), 1)
 		text = givenUp.ReplaceAllString(text, "")
 	}
-	return human.Plain(text)
+	return human.Inert(human.Plain(text))
 }
 
 // givenUp is how the library begins when it tells how a server has refused a call until that was given up.
@@ -149,7 +149,7 @@ func wording(e *client.Error) string {
 		return "its hold limit expired"
 	}
 	if e.Detail != "" {
-		return e.Detail
+		return strings.ReplaceAll(e.Detail, "\n", `\n`) // it may quote an operator, who must not add lines
 	}
 	return e.Error()
 }

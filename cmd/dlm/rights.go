@@ -5,20 +5,15 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"regexp"
-	"slices"
-	"strconv"
+	"os"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"dlm/client"
 	"dlm/cmd/internal/human"
-	"dlm/internal/textfile"
+	"dlm/internal/acl"
 )
-
-// What there is a right to.
-var rightVerbs = []string{"acquire", "share", "read", "append", "revoke", "operate"}
 
 func newRights(g *globals) *cobra.Command {
 	cmd := &cobra.Command{
@@ -57,6 +52,9 @@ Each access token appears as a 'token' line, which 'dlm rights token' adds.`,
 				if text != "" && !strings.HasSuffix(text, "\n") {
 					text += "\n"
 				}
+				if isTerminal(os.Stdout) {
+					text = human.Inert(acl.LineFeeds(text))
+				}
 				_, err = fmt.Fprintf(cmd.OutOrStdout(), "%s%s%d\n", text, versionLine, r.GetVersion())
 				return err
 			})
@@ -68,96 +66,6 @@ Each access token appears as a 'token' line, which 'dlm rights token' adds.`,
 
 // versionLine ends what is printed, so that lines have their numbers. It is a comment to the cluster.
 const versionLine = "# version "
-
-var versionOf = regexp.MustCompile(`(?m)^` + versionLine + `(\d+)[ \t\r]*$\n?`)
-
-// allowing finds a line that allows something: with that all else is denied.
-var allowing = regexp.MustCompile(`(?m)^[ \t]*("(?:[^"\\\n]|\\.)*"|[^\s"#]+)[ \t]+(acquire|share|read|append|revoke|operate)\b`)
-
-func newRightsSet(g *globals) *cobra.Command {
-	yes := false
-	cmd := &cobra.Command{
-		Use:   "set FILE",
-		Short: "Replace the cluster's permissions",
-		Long: `Atomically replaces the cluster's permissions with the contents of FILE, or of standard input if
-FILE is -. The new permissions must give you operate, so that the cluster always has an operator. If
-FILE contains the line '# version N' that 'dlm rights' prints, the command fails if the permissions
-have changed since that version.
-
-The first rules lock out every client that they do not name, so they require --yes. A client that
-loses a permission keeps the locks that it holds and can release them.`,
-		Example: `  dlm rights set rights.txt --yes`,
-		Args:    oneName("rights set", "file"),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			text, err := readRights(cmd.InOrStdin(), args[0])
-			if err != nil {
-				return usagef("%w", err)
-			}
-			return g.with(func(ctx context.Context, c *client.Client) error {
-				r, err := c.Rights(ctx)
-				if err != nil {
-					return err
-				}
-				version := r.GetVersion()
-				if !yes && allowing.MatchString(text) {
-					now, err := c.TestRight(ctx, "", "operate", "")
-					if err != nil {
-						return err
-					}
-					if now.Allowed && now.Line == 0 { // everybody may do everything
-						return confirmFirst(ctx, c)
-					}
-				}
-				if at := versionOf.FindStringSubmatchIndex(text); at != nil {
-					if version, err = strconv.ParseUint(text[at[2]:at[3]], 10, 64); err != nil {
-						return usagef("%s: %w", args[0], err)
-					}
-					if rest := text[at[1]:]; rest != "" {
-						text = text[:at[0]] + "\n" + rest // the lines behind it keep their numbers
-					} else {
-						text = text[:at[0]]
-					}
-				}
-				return c.SetRights(ctx, version, text)
-			})
-		},
-	}
-	cmd.Flags().BoolVar(&yes, "yes", false, "confirm the first rules, which lock out every client that they do not name")
-	return cmd
-}
-
-func readRights(in io.Reader, name string) (string, error) {
-	if name != "-" {
-		b, err := textfile.Read(name)
-		return string(b), err
-	}
-	b, err := textfile.ReadFrom(in, "standard input")
-	return string(b), err
-}
-
-// confirmFirst says who is there and may be shut out.
-func confirmFirst(ctx context.Context, c *client.Client) error {
-	var who []string
-	for s, err := range c.Sessions(ctx) {
-		if err != nil {
-			return err
-		}
-		name := s.GetWho()
-		if name == "" {
-			name = "an unauthenticated client"
-		}
-		if !slices.Contains(who, name) {
-			who = append(who, name)
-		}
-	}
-	slices.Sort(who)
-	connected := "No client has a session"
-	if len(who) > 0 {
-		connected = "These clients have sessions: " + human.Printable(strings.Join(who, ", "))
-	}
-	return usagef("these are the first rules and will lock out every client that they do not name. %s.\nNothing was "+
-		"changed. Use --yes to apply them.", connected)
-}
 
 // rightView is the answer to a test as printed.
 type rightView struct {
@@ -179,7 +87,7 @@ and prints the line that allows it. VERB is acquire, share, read, append, revoke
 		Args: cobra.RangeArgs(2, 3),
 		ValidArgsFunction: func(_ *cobra.Command, args []string, _ string) ([]string, cobra.ShellCompDirective) {
 			if len(args) == 1 {
-				return rightVerbs, cobra.ShellCompDirectiveNoFileComp
+				return acl.Verbs, cobra.ShellCompDirectiveNoFileComp
 			}
 			return nil, cobra.ShellCompDirectiveNoFileComp
 		},

@@ -58,6 +58,7 @@ dlm certs ca --dir other; dlm certs issue alice --dir other`
 		{"who it is", as("alice") + "dlm locks", 0, "bob: "},
 		{"the first rights", "printf '@web = bob\n@web acquire,append web/*\nalice operate\n' >rights\n" + as("alice") + "dlm rights set rights", exitUsage, "These clients have sessions: bob"},
 		{"are not there", as("carol") + "dlm acquire db --ttl 1s --value x && dlm rights", 0, "no permissions are set"},
+		{"an empty file", as("alice") + "dlm rights set /dev/null", exitUsage, "may still do everything"},
 		{"by one who would be shut out", as("carol") + "dlm rights set rights --yes", exitRefused, `you, "carol", could no longer operate`},
 		{"confirmed", as("alice") + "dlm rights set rights --yes && dlm rights", 0, "# version 1"},
 		{"a stranger", as("carol") + "dlm acquire web/1 --try", exitRefused, `"carol" has no right to anything here`},
@@ -86,6 +87,15 @@ dlm certs ca --dir other; dlm certs issue alice --dir other`
 		{"nothing more is written", as("bob") + ". ./bob.sh; echo y | dlm append web/1 web/log", exitRefused, `"bob" has no right to append "web/log"`},
 		{"and the lock given back", as("bob") + ". ./bob.sh; dlm release", 0, ""},
 		{"it is free", as("carol") + "dlm locks web/ -o json; dlm cat web/log", 0, "[]\nx"},
+
+		{"a mistake", as("alice") + "printf 'alice operate\\r@web = bob, carol\\r' | dlm rights set - --yes", exitUsage, `standard input: line 2: "bob,": separate names`},
+		{"another token", as("alice") + "dlm rights token erik --file erik.token; dlm rights | grep -v '^#' >old; grep -v token old >plain", 0, ""},
+		{"a file without tokens", as("alice") + "dlm rights set plain", exitUsage, "of erik is dropped"},
+		{"a dry run", as("alice") + "echo 'erik read x*' >>plain; dlm rights set plain --dry-run", 0, "+ erik read x"},
+		{"keeping them", as("alice") + "dlm rights set plain --keep-tokens && dlm --token-file erik.token locks x", 0, "+ erik read x*\n"},
+		{"a reason that is text", as("alice") + `dlm rights withdraw erik --why "$(printf 'a\033[2J\nb')"; dlm --token-file erik.token locks x`, exitRefused, `withdrawn: a\x1b[2J\nb`},
+		{"an older copy", as("alice") + "dlm rights set old", exitUsage, "of erik was revoked, and becomes valid again"},
+		{"a stale export", as("alice") + "{ cat old; echo '# version 1'; } | dlm rights set - --yes", exitAbsent, "somebody has changed them meanwhile"},
 
 		{"narrow rights", as("alice") + "{ dlm rights; echo 'bob acquire job/*'; echo 'carol revoke job/*'; } >rights; dlm rights set rights", 0, ""},
 		{"a holder", as("bob") + "dlm acquire job/1 --ttl 5m", 0, ""},

@@ -30,6 +30,7 @@ const (
 	reach    = "dlm/internal/reach"
 	secrets  = "dlm/internal/peersecret"
 	textfile = "dlm/internal/textfile"
+	acl      = "dlm/internal/acl"
 	testhook = "dlm/internal/testhook"
 )
 
@@ -49,7 +50,7 @@ var rules = []rule{
 	},
 	{
 		pkg: "dlm/core", why: "the lock table is a function of the log: it must not know how entries are stored, replicated or sent",
-		ours: []string{api}, theirs: []string{protobuf}, pure: true,
+		ours: []string{api, acl}, theirs: []string{protobuf}, pure: true,
 	},
 	{
 		pkg: "dlm/wal/vfs", why: "the file system that is injected must not know who provides or uses it", pure: true,
@@ -152,7 +153,7 @@ var rules = []rule{
 	},
 	{
 		pkg: "dlm/client/...", why: "applications import the client: it must not bring the server along",
-		ours:   []string{api, stubs, "dlm/wire", "dlm/client/", certs, reach, slewed, steady, testhook, textfile},
+		ours:   []string{api, stubs, "dlm/wire", "dlm/client/", acl, certs, reach, slewed, steady, testhook, textfile},
 		theirs: []string{protobuf, grpc, grpc + "/", "golang.org/x/sync/errgroup", "golang.org/x/sys/unix"},
 	},
 	{
@@ -174,6 +175,7 @@ var rules = []rule{
 		pkg: certs, why: "certificates are made and judged without knowing for whom", ours: []string{textfile},
 	},
 	{pkg: secrets, why: "which secrets match is a function of the text of their file", pure: true},
+	{pkg: acl, why: "the text of the permissions is split in one way for the lock table, the client and the command line", pure: true},
 	{pkg: textfile, why: "it reads a file, and does not know what the text means"},
 	{
 		pkg: "dlm/internal/slew", why: "what slewed timers mean for a deadline is arithmetic, for the shells and the simulator alike", pure: true,
@@ -226,7 +228,7 @@ var rules = []rule{
 	},
 	{
 		pkg: "dlm/cmd/...", why: "commands are thin: they start the server's shell, use the client, or run the simulator, and reach below these for nothing",
-		ours:   []string{api, "dlm/grpcserver", "dlm/grpcserver/", "dlm/client", "dlm/sim", "dlm/sim/", "dlm/internal/bench", "dlm/cmd/", certs, reach, secrets, slewed, steady, textfile},
+		ours:   []string{api, "dlm/grpcserver", "dlm/grpcserver/", "dlm/client", "dlm/sim", "dlm/sim/", "dlm/internal/bench", "dlm/cmd/", acl, certs, reach, secrets, slewed, steady, textfile},
 		theirs: []string{"github.com/spf13/cobra", "github.com/spf13/cobra/doc", "github.com/spf13/pflag", "golang.org/x/sys/unix", "golang.org/x/sync/errgroup", grpc, grpc + "/", protobuf},
 	},
 	{

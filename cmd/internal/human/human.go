@@ -121,6 +121,20 @@ func Printable(text string) string {
 	return text
 }
 
+// Inert escapes the characters that a terminal would act on, other than line feeds and tabs. It is for
+// whole messages, of which some part may come from another user.
+func Inert(text string) string {
+	var b strings.Builder
+	for _, r := range text {
+		if r == '\n' || r == '\t' || strconv.IsGraphic(r) {
+			b.WriteRune(r)
+		} else {
+			b.WriteString(strings.Trim(strconv.QuoteRune(r), "'"))
+		}
+	}
+	return b.String()
+}
+
 // packages are the prefixes that tell a programmer where an error comes from.
 var packages = regexp.MustCompile(`(^|: |\(|: \()(?:client|engine|core|grpcserver|replica|wal|osfs): `)
 

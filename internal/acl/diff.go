@@ -1,0 +1,75 @@
+package acl
+
+// A Diff is what replacing one text by another changes. Comments and spacing do not count.
+type Diff struct {
+	Removed, Added []Line // other than tokens
+
+	NewTokens []Token // valid, and not listed before
+	Withdrawn []Token // valid before, and marked now
+	Dropped   []Token // valid before, and not listed now
+	Revived   []Token // withdrawn before, and valid now
+	Forgotten []Token // withdrawn before, and not listed now
+
+	// Reordered is set if quotas that both texts have come in another order. The first one applies.
+	Reordered bool
+}
+
+// Compare returns what changes from the text before to the text after.
+func Compare(before, after string) (d Diff) {
+	var quotasBefore, quotasAfter string
+	d.Removed, quotasBefore = missing(before, after)
+	d.Added, quotasAfter = missing(after, before)
+	d.Reordered = quotasBefore != quotasAfter
+
+	was, old := tokens(before)
+	is, now := tokens(after)
+	for _, t := range old {
+		next, listed := is[t.Hash]
+		switch {
+		case t.Withdrawn && !listed:
+			d.Forgotten = append(d.Forgotten, t)
+		case t.Withdrawn:
+		case !listed || next.Who != t.Who:
+			d.Dropped = append(d.Dropped, t)
+		case next.Withdrawn:
+			d.Withdrawn = append(d.Withdrawn, t)
+		}
+	}
+	for _, t := range now {
+		former, listed := was[t.Hash]
+		switch {
+		case t.Withdrawn:
+		case former.Withdrawn:
+			d.Revived = append(d.Revived, t)
+		case !listed || former.Who != t.Who:
+			d.NewTokens = append(d.NewTokens, t)
+		}
+	}
+	return d
+}
+
+// missing returns the lines of text that other lacks, and the quotas that both have.
+func missing(text, other string) (lines []Line, quotas string) {
+	has := statements(other)
+	var common []byte
+	for _, l := range Lines(text) {
+		switch {
+		case len(l.Words) == 0 || l.is("token"):
+		case !has[l.String()]:
+			lines = append(lines, l)
+		case l.is("quota"):
+			common = append(common, l.String()+"\n"...)
+		}
+	}
+	return lines, string(common)
+}
+
+func tokens(text string) (byHash map[string]Token, all []Token) {
+	byHash = map[string]Token{}
+	for _, l := range Lines(text) {
+		if t, ok := l.token(); ok {
+			byHash[t.Hash], all = t, append(all, t)
+		}
+	}
+	return byHash, all
+}

@@ -1,0 +1,75 @@
+package acl
+
+import (
+	"strconv"
+	"strings"
+)
+
+// A Token is the line of an access token: NAME token HASH [withdrawn [REASON]].
+type Token struct {
+	Who, Hash string
+	Withdrawn bool
+}
+
+func (l Line) token() (t Token, ok bool) {
+	if !l.is("token") || len(l.Words) < 3 {
+		return t, false
+	}
+	return Token{l.Words[0], strings.ToLower(l.Words[2]), len(l.Words) > 3}, true
+}
+
+// hashDigits is how much of a hash names a token, here as in the servers' logs.
+const hashDigits = 16
+
+func (t Token) String() string {
+	return "token " + Quote(t.Hash[:min(len(t.Hash), hashDigits)]) + " of " + Quote(t.Who)
+}
+
+// Withdrawal says how Withdraw rewrites a line.
+type Withdrawal struct {
+	Why         string
+	DropComment bool
+}
+
+// Withdraw marks the valid tokens that belong to the client which, or whose hash starts with which
+// and at least 8 digits. It returns the new text and how many it has marked.
+func Withdraw(text, which string, how Withdrawal) (string, int) {
+	var lines []string
+	found := 0
+	for _, l := range Lines(text) {
+		t, ok := l.token()
+		if ok && !t.Withdrawn && (t.Who == which || len(which) >= 8 && strings.HasPrefix(t.Hash, strings.ToLower(which))) {
+			found++
+			mark, comment := " withdrawn", l.Text[l.wordEnd:]
+			if how.Why != "" {
+				mark += " " + strconv.Quote(how.Why)
+			}
+			if how.DropComment || strings.HasPrefix(comment, "#") { // after a quote; it would join the mark
+				comment = ""
+			}
+			l.Text = l.Text[:l.wordEnd] + mark + comment
+		}
+		lines = append(lines, l.Text)
+	}
+	return strings.Join(lines, "\n"), found
+}
+
+// KeepTokens returns text with the token lines of current in place of its own. Its other lines keep
+// their numbers.
+func KeepTokens(text, current string) string {
+	var b strings.Builder
+	for _, l := range Lines(strings.TrimSuffix(text, "\n")) {
+		if !l.is("token") {
+			b.WriteString(l.Text)
+		}
+		b.WriteByte('\n')
+	}
+	kept := strings.TrimRight(b.String(), "\n") + "\n"
+	b.Reset()
+	for _, l := range Lines(current) {
+		if l.is("token") {
+			b.WriteString(l.Text + "\n")
+		}
+	}
+	return kept + b.String()
+}
