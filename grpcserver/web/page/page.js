@@ -9,15 +9,20 @@ function el(tag, text, set) {
   return Object.assign(e, set);
 }
 
+// The access token is no cookie, so no other site can make the browser send it. It outlives a reload, unless the browser forbids storage.
+let token = "";
+try { token = sessionStorage.getItem("token") || ""; } catch { /* it lasts as long as the page */ }
+
 // ask uses relative URLs, because a proxy may serve the page under a path prefix.
 async function ask(path, body) {
-  const post = body && { method: "POST", headers: { "Content-Type": "application/json" }, body: JSON.stringify(body) };
-  const r = await fetch("." + path, { signal: AbortSignal.timeout(10000), ...post });
+  const headers = { ...(token && { Authorization: "Bearer " + token }), ...(body && { "Content-Type": "application/json" }) };
+  const post = body && { method: "POST", body: JSON.stringify(body) };
+  const r = await fetch("." + path, { signal: AbortSignal.timeout(10000), headers, ...post });
   if (r.headers.get("Content-Type") !== "application/json") throw new Error(`The server is not responding (the proxy reports ${r.status})`);
   const text = await r.text();
   // Tokens and ids have more digits than numbers have here: they stay text.
   const answer = JSON.parse(text.replace(/("(?:token|session|next|last_token)":|"tokens":\[)(\d+(?:,\d+)*)/g, (_, name, n) => name + n.split(",").map(d => `"${d}"`).join()));
-  if (!r.ok) throw new Error(answer.message);
+  if (!r.ok) throw Object.assign(new Error(answer.message), { refused: r.status === 403 });
   return answer;
 }
 
@@ -170,13 +175,60 @@ async function refresh() {
     $("none").textContent = items.length ? `Showing the first ${items.length}. Search to find others.` : answer.next ? "No matches in the part that was searched. Try the beginning of a name." : query.has("find") || query.has("waiters") ? "No matches." : of.none;
     $("state").textContent = `${status.waiters.toLocaleString()} waiting`;
     document.body.classList.remove("stale");
+    if (refused) askForToken("", false);
     if ($("detail").open) await show();
   } catch (e) {
     if (mine !== turn) return;
+    if (e.refused) return refuse(e.message);
     $("state").textContent = e instanceof TypeError || e.name === "TimeoutError" ? "The server is not responding" : e.message;
     document.body.classList.add("stale");
   }
 }
+
+// Signing in.
+let refused = ""; // why the server has refused the last refresh
+
+// refuse shows why, in place of what this client may no longer see.
+function refuse(why) {
+  if ($("detail").open) $("detail").close();
+  fill([]);
+  for (const id of ["n-locks", "n-sessions", "state"]) $(id).textContent = "";
+  document.body.classList.remove("stale");
+  if (why !== refused) askForToken(why, true);
+}
+
+function askForToken(why, open) {
+  refused = why;
+  $("refusal").textContent = why;
+  $("signin").hidden = !open;
+  document.body.classList.toggle("refused", Boolean(why));
+  if (open) $("token").focus();
+}
+
+function useToken(text) {
+  token = text;
+  try { text ? sessionStorage.setItem("token", text) : sessionStorage.removeItem("token"); } catch { /* as above */ }
+  $("account").textContent = text ? "Sign out" : "Sign in";
+  $("token").value = "";
+  first = true;
+}
+
+$("signin").onsubmit = e => {
+  e.preventDefault();
+  const text = $("token").value.trim();
+  if (!isSecureContext) $("refusal").textContent = "This connection is not encrypted, so others could read the token. Open the page with https.";
+  else if (!/^dlm_[!-~]+$/.test(text)) $("refusal").textContent = "An access token is one word that starts with dlm_.";
+  else {
+    useToken(text);
+    askForToken("", false);
+    live();
+  }
+};
+$("account").onclick = () => {
+  if (!token) return askForToken(refused, Boolean(refused) || $("signin").hidden);
+  useToken("");
+  live();
+};
 
 let timer;
 async function live() {
@@ -184,6 +236,7 @@ async function live() {
   const began = performance.now();
   if (!document.hidden) await refresh();
   clearTimeout(timer); // another one may have begun meanwhile
+  if (refused) return; // each attempt would be a line in the server's audit log
   timer = setTimeout(live, Math.max(2000, 10 * (performance.now() - began))); // a search through very many locks costs the server something
 }
 
@@ -273,7 +326,7 @@ $("search").onsubmit = e => { e.preventDefault(); live(); };
 $("search").oninput = () => { want = page; first = true; soon(); };
 
 document.onkeydown = e => {
-  if ($("detail").open || e.ctrlKey || e.metaKey || e.altKey) return;
+  if ($("detail").open || e.ctrlKey || e.metaKey || e.altKey || e.target === $("token")) return;
   const typing = e.target === $("find");
   if (e.key === "/" && !typing && !$("search").hidden) {
     e.preventDefault();
@@ -288,4 +341,5 @@ document.onkeydown = e => {
 };
 document.onvisibilitychange = () => { if (!document.hidden) live(); };
 window.onhashchange = turnTo;
+useToken(token);
 turnTo();
