@@ -37,6 +37,12 @@ func nameOf(caller string) string {
 	return name
 }
 
+// SplitCaller returns a caller's name, and the first digits of its token's hash if it has shown one.
+func SplitCaller(caller string) (name, hash string) {
+	name, hash, _ = strings.Cut(caller, callerSplit)
+	return name, hash
+}
+
 // TokenHash is what the rights have of an access token.
 func TokenHash(token string) string {
 	hash := sha256.Sum256([]byte(token))

@@ -118,11 +118,19 @@ func ours(method string) bool { return strings.HasPrefix(method, "/"+dlmPackage)
 
 func aboutHealth(method string) bool { return strings.HasPrefix(method, "/grpc.health.v1.Health/") }
 
+// refusal returns why a call is refused, or nil. Health checks never are.
+func refusal(ctx context.Context, method string) error {
+	if aboutHealth(method) {
+		return nil
+	}
+	return listener.Refusal(ctx)
+}
+
 // dlmPackage begins the names of our services.
 var dlmPackage = string(dlmv1.File_dlm_v1_dlm_proto.Package()) + "."
 
 func (s *Server) admitCall(ctx context.Context, r any, info *grpc.UnaryServerInfo, call grpc.UnaryHandler) (any, error) {
-	if why := listener.Refusal(ctx); why != nil && !aboutHealth(info.FullMethod) {
+	if why := refusal(ctx, info.FullMethod); why != nil {
 		return nil, why
 	}
 	if ours(info.FullMethod) && info.FullMethod != dlmv1grpc.Group_Found_FullMethodName { // which is for who has no state yet
@@ -138,7 +146,7 @@ func (s *Server) admitCall(ctx context.Context, r any, info *grpc.UnaryServerInf
 }
 
 func (s *Server) admitStream(srv any, st grpc.ServerStream, info *grpc.StreamServerInfo, serve grpc.StreamHandler) error {
-	if why := listener.Refusal(st.Context()); why != nil && !aboutHealth(info.FullMethod) {
+	if why := refusal(st.Context(), info.FullMethod); why != nil {
 		return why
 	}
 	if ours(info.FullMethod) {

@@ -11,6 +11,7 @@ import (
 
 	dlmv1 "dlm/api/dlm/v1"
 	"dlm/api/dlm/v1/dlmv1grpc"
+	"dlm/grpcserver/internal/listener"
 	"dlm/replica"
 	"dlm/replica/backup"
 )
@@ -80,9 +81,10 @@ type adminService struct {
 
 // Backup implements the rpc. A client that takes nothing for backupPatience is given up.
 func (s adminService) Backup(_ *dlmv1.BackupRequest, stream grpc.ServerStreamingServer[dlmv1.BackupPart]) error {
-	if err := s.mayOperate(stream.Context()); err != nil {
+	if err := s.mayOperate(stream.Context(), "take a backup"); err != nil {
 		return err
 	}
+	s.audit.action("backup", "backup started", listener.Caller(stream.Context()))
 	ctx, cancel := context.WithCancelCause(stream.Context())
 	defer cancel(nil)
 	slow := status.Error(codes.DeadlineExceeded, fmt.Sprintf("backup aborted: the client read nothing for %v", backupPatience))

@@ -1,6 +1,7 @@
 package grpcserver
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 
@@ -9,8 +10,8 @@ import (
 )
 
 // story writes the life of locks and sessions to the log, so that it can be followed by name, token or session. What goes as
-// its clients wish is told at level debug, what was taken from them at info, and each revoke, which is somebody's decision,
-// at warn, with audit=revoke.
+// its clients wish is told at level debug, what was taken from them at info, and each administrative action
+// at warn, with the attribute audit.
 type story struct{ log *slog.Logger }
 
 func (s story) entry(events []core.Event) {
@@ -33,32 +34,39 @@ func (story) level(e *core.Event) slog.Level {
 
 // words are the messages, by kind.
 var words = map[core.EventKind]string{
-	core.EventOpened:    "session opened",
-	core.EventTakenOver: "session taken over by another instance",
-	core.EventEnded:     "session ended",
-	core.EventQueued:    "waiting",
-	core.EventGaveUp:    "stopped waiting",
-	core.EventGranted:   "granted",
-	core.EventReleased:  "released",
-	core.EventLost:      "lost",
-	core.EventUnblocked: "revoked hold ended",
-	core.EventRevoked:   "session revoked",
-	core.EventRevalued:  "value changed",
-	core.EventDelayOver: "lock-delay ended",
-	core.EventRights:    "permissions replaced",
+	core.EventOpened:       "session opened",
+	core.EventTakenOver:    "session taken over by another instance",
+	core.EventEnded:        "session ended",
+	core.EventQueued:       "waiting",
+	core.EventGaveUp:       "stopped waiting",
+	core.EventGranted:      "granted",
+	core.EventReleased:     "released",
+	core.EventLost:         "lost",
+	core.EventUnblocked:    "revoked hold ended",
+	core.EventRevoked:      "session revoked",
+	core.EventRevalued:     "value changed",
+	core.EventDelayOver:    "lock-delay ended",
+	core.EventRights:       "permissions replaced",
+	core.EventLimits:       "limits changed",
+	core.EventTokenAdded:   "access token added",
+	core.EventTokenRevoked: "access token revoked",
+}
+
+// audits are the values of the attribute audit, other than "revoke".
+var audits = map[core.EventKind]string{
+	core.EventRights: "rights", core.EventLimits: "limits", core.EventTokenAdded: "token", core.EventTokenRevoked: "token",
 }
 
 func (s story) tell(e *core.Event) {
 	attrs := make([]slog.Attr, 0, 8)
 	if e.By != 0 {
-		audit := "revoke"
-		if e.Kind == core.EventRights {
-			audit = "rights"
-		}
-		attrs = append(attrs, slog.String("audit", audit), slog.String("by", e.ByLabel), slog.Uint64("by_session", e.By))
+		attrs = append(attrs, slog.String("audit", cmp.Or(audits[e.Kind], "revoke")), slog.String("by", e.ByLabel), slog.Uint64("by_session", e.By))
 		if e.ByWho != "" {
 			attrs = append(attrs, slog.String("by_who", e.ByWho))
 		}
+	}
+	if e.Hash != "" {
+		attrs = append(attrs, slog.String("client", e.Who), slog.String("client_hash", e.Hash))
 	}
 	if e.Lock != "" {
 		mode := "exclusive"

@@ -80,7 +80,7 @@ func (s *Server) clusterID() string {
 func newWeb(s *Server) *web.Handler {
 	calls := admitted{service{Server: s}}
 	return web.New(web.Options{
-		Calls: calls, Bookkeeping: calls.bookkeeping, Cluster: s.clusterID,
+		Calls: calls, Bookkeeping: calls.bookkeeping, Cluster: s.clusterID, Rejected: s.audit.rejected,
 		Clock: s.opts.Clock, Named: s.named, Refused: listener.Refused, Losses: s.lost.latest, Log: s.opts.Logger,
 	})
 }

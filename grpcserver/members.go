@@ -3,6 +3,7 @@ package grpcserver
 import (
 	"context"
 	"errors"
+	"fmt"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -38,7 +39,7 @@ var errNoChange = status.Error(codes.Unimplemented, "this server version does no
 
 // ChangeMembers implements the rpc. It begins what was asked, and says whether it is done.
 func (s groupService) ChangeMembers(ctx context.Context, r *dlmv1.ChangeMembersRequest) (*dlmv1.ChangeMembersAnswer, error) {
-	if err := s.mayOperate(ctx); err != nil {
+	if err := s.mayOperate(ctx, "change the members"); err != nil {
 		return nil, err
 	}
 	done, err := false, errNoChange
@@ -53,14 +54,14 @@ func (s groupService) ChangeMembers(ctx context.Context, r *dlmv1.ChangeMembersR
 	if !asked {
 		return nil, errStopping
 	}
-	args := []any{"audit", "members", "by", r.GetBy(), "who", listener.Caller(ctx), "asked", r.String(), "done", done}
+	caller, args := listener.Caller(ctx), []any{"by", clip(r.GetBy()), "asked", clip(r.String()), "done", done}
 	if id := max(r.GetRemove().GetId(), r.GetTransfer().GetTo()); id != 0 {
 		args = append(args, "member", startup.MemberName(id))
 	}
 	if err != nil {
-		s.strangers.Warn(s.opts.Logger, "membership change refused", append(args, "error", err)...)
+		s.audit.refused("members", "membership change refused", caller, append(args, "error", err)...)
 	} else if text := r.String(); !done && *s.asked.Swap(&text) != text { // whoever asks asks again until it is done
-		s.opts.Logger.Warn("membership change requested by an operator", args...)
+		s.audit.action("members", "membership change requested by an operator", caller, args...)
 	}
 	switch {
 	case err == nil:
@@ -76,18 +77,24 @@ func (s groupService) ChangeMembers(ctx context.Context, r *dlmv1.ChangeMembersR
 }
 
 // mayOperate refuses those who have no right to what the log does not see: backups, and changes of the members.
-func (s *Server) mayOperate(ctx context.Context) error {
+func (s *Server) mayOperate(ctx context.Context, what string) error {
 	a, err := service{Server: s}.Query(ctx, &dlmv1.Read{Op: &dlmv1.Read_GetRights{GetRights: &dlmv1.GetRights{Verb: "operate"}}})
 	if err != nil || a.GetAllowed() {
 		return err
 	}
+	s.audit.denied(listener.Caller(ctx), fmt.Sprintf("%q has no right to operate, and asks to %s", a.GetWho(), what))
 	return status.Errorf(codes.PermissionDenied, "%q has no right to operate", a.GetWho())
 }
 
 // Found implements the RPC. It returns when every server that Join names durably belongs to the new
 // cluster.
 func (s groupService) Found(ctx context.Context, r *dlmv1.FoundRequest) (*dlmv1.FoundAnswer, error) {
-	servers, err := s.starter.Bootstrap(ctx, int(r.GetExpect()), r.GetBy())
+	servers, err := s.starter.Bootstrap(ctx, int(r.GetExpect()))
+	if caller := listener.Caller(ctx); err == nil {
+		s.audit.action("found", "an operator is bootstrapping a cluster on this server", caller, "by", clip(r.GetBy()), "with", s.opts.Join)
+	} else if !errors.Is(err, startup.ErrBusy) {
+		s.audit.refused("found", "bootstrap refused", caller, "by", clip(r.GetBy()), "error", err)
+	}
 	switch {
 	case errors.Is(err, startup.ErrBusy):
 		return nil, s.why()

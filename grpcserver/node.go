@@ -58,6 +58,7 @@ type nodeLoop struct {
 
 	self   transport.Identity
 	log    *slog.Logger
+	audit  *auditLog
 	mesh   *transport.Mesh
 	router *forward.Router
 	mux    *listener.Mux
@@ -297,6 +298,9 @@ func (l *nodeLoop) perform(e replica.Effects) {
 		}
 	}
 	l.mesh.Send(e.Peers)
+	for _, d := range e.Denials {
+		l.audit.denied(d.Principal, d.Detail)
+	}
 	if e.Hangup {
 		l.hangUp()
 	}

@@ -79,6 +79,7 @@ type Server struct {
 	started  atomic.Bool
 	metrics  *metrics
 	story    story
+	audit    *auditLog
 	lost     losses
 	recovery atomic.Int64                   // nanoseconds from Open until it served; 0 = not yet
 	lastSync atomic.Int64                   // nanoseconds that the log's last task took
@@ -108,6 +109,7 @@ func OpenContext(ctx context.Context, o Options) (*Server, error) {
 		stop: make(chan struct{}), cut: make(chan struct{}), done: make(chan struct{}),
 	}
 	s.metrics, s.story = newMetrics(o.Version, s.stats, &s.recovery), story{o.Logger}
+	s.audit = newAuditLog(o.Logger)
 	s.share.PerStream, s.share.Total = o.OutboxBytes, o.OutboxesBytes
 	s.asked.Store(new(string))
 	s.web = newWeb(s)
@@ -115,6 +117,7 @@ func OpenContext(ctx context.Context, o Options) (*Server, error) {
 		Limit: o.MaxConnections, FilesLimit: listener.FilesLimit(), MaxMessage: maxMessageBytes, Certificates: o.keys, Log: o.Logger,
 		Protocols:      map[string]func(*listener.Conn){transport.PeerPreface: s.servePeer, readyPreface: s.serveReadiness},
 		ForwardPreface: transport.ForwardPreface,
+		Rejected:       s.audit.rejected,
 	}, portHandler{s})
 	s.diagnosis.due = make(chan struct{}, 1)
 	s.starter = startup.New(o.startup(), startHost{s})
@@ -151,7 +154,7 @@ func (s *Server) newLoop(node *replica.Node) *nodeLoop {
 		logs: make(chan *replica.LogTask, 1), files: make(chan *replica.FileTask, 1), peers: map[uint64]outbox.Peer{},
 		backups:  map[uint64]chan<- replica.BackupPart{},
 		tellDisk: s.tellDisk, leaderLost: s.diagnosis.leaderLost,
-		log: s.opts.Logger, mesh: s.starter.Mesh, router: s.router, mux: s.mux, hangUp: s.closeClients,
+		log: s.opts.Logger, audit: s.audit, mesh: s.starter.Mesh, router: s.router, mux: s.mux, hangUp: s.closeClients,
 	}
 }
 

@@ -17,6 +17,9 @@ type Outgoing = frontend.Outgoing
 // Answers counts responses by their reason, including those to reads and duplicates.
 type Answers = frontend.Answers
 
+// A Denial is a response with REASON_DENIED, and the principal that got it.
+type Denial = frontend.Denial
+
 // Connect registers a new stream. Its first frame is the hello.
 func (n *Node) Connect(now time.Duration, id uint64) {
 	n.observeClock(now)

@@ -326,6 +326,8 @@ type Effects struct {
 	// Await names connections for which Taken is to be called once all frames that were handed out for them have been sent, these ones
 	// included. One that takes nothing is told no more.
 	Await []uint64
+	// Denials are for the audit log.
+	Denials []Denial
 	// Backup holds parts for those who make backups: at most one for each StartBackup and NextBackup.
 	Backup []BackupPart
 	// Peers are messages for the other members.
@@ -388,6 +390,7 @@ func (n *Node) Flush(now time.Duration) Effects {
 	frames, awaits := n.front.Drain()
 	return Effects{
 		Log: log, File: n.files.start(due, n.stopped), Frames: frames, Await: awaits, Backup: parts, Peers: peers, Hangup: hangup,
+		Denials: n.front.Denials(),
 	}
 }
 

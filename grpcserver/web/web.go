@@ -49,6 +49,8 @@ type Options struct {
 	// Refused returns the reason for rejecting all requests on a connection, or nil to serve them.
 	// If Refused is nil, every connection is served.
 	Refused func(context.Context) error
+	// Rejected is told of each request that another site's page may have sent. It may be nil.
+	Rejected func(from, why string)
 	// Losses returns the most recent losses, newest first.
 	Losses func() []Loss
 	Log    *slog.Logger
@@ -180,6 +182,9 @@ func (c *call) reads() bool {
 
 func (h *Handler) serve(c *call) (any, error) {
 	if err := h.admit(c.http); err != nil {
+		if h.Rejected != nil {
+			h.Rejected(c.http.RemoteAddr, failureOf(err).Message)
+		}
 		return nil, err
 	}
 	e, name, err := find(c.http.Method, c.http.URL.Path)

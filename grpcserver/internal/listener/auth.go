@@ -85,6 +85,15 @@ func (c *Conn) readToken(refused error) (why, err error) {
 	return why, nil
 }
 
+// reject reports a request that is refused for why, if that is a failed authentication, and returns
+// why. It is not called for a connection as such: one that closes without a request is no refusal.
+func (c *Conn) reject(why error) error {
+	if report := c.mux.config.Rejected; report != nil && status.Code(why) == codes.Unauthenticated {
+		report(c.RemoteAddr().String(), strings.TrimPrefix(status.Convert(why).Message(), "this server refuses the client: "))
+	}
+	return why
+}
+
 // closeIfUnproven closes the connection unless a valid token has arrived.
 func (c *Conn) closeIfUnproven() {
 	if !c.proven.Load() {
@@ -162,11 +171,15 @@ func Caller(ctx context.Context) string {
 	return who
 }
 
-// Refusal returns why a gRPC call is refused, or nil. Health checks should be answered regardless:
-// a server with too many clients does not need a restart.
+// Refusal returns why a gRPC call is refused, or nil, and reports it to Config.Rejected. Do not ask
+// it for health checks: a server with too many clients does not need a restart.
 func Refusal(ctx context.Context) error {
 	_, err := proveCall(ctx)
-	return err
+	if err == nil {
+		return nil
+	}
+	p, _ := grpcpeer.FromContext(ctx) // only a connection of ours is refused
+	return p.AuthInfo.(callerInfo).conn.reject(err)
 }
 
 // SetTokens is told the access tokens of the applied state.

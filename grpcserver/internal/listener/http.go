@@ -23,9 +23,12 @@ func IsHTTP(first []byte) bool {
 // refusedKey is the context key of the reason to refuse an HTTP request.
 type refusedKey struct{}
 
-// Refused returns why an HTTP request is refused, or nil.
+// Refused returns why an HTTP request is refused, or nil, and reports it to Config.Rejected.
 func Refused(ctx context.Context) error {
 	err, _ := ctx.Value(refusedKey{}).(error)
+	if c, ok := ctx.Value(connKey{}).(*Conn); ok && err != nil {
+		return c.reject(err)
+	}
 	return err
 }
 

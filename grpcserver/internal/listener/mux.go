@@ -67,6 +67,8 @@ type Config struct {
 	// ForwardPreface begins a client's connection that another member forwards.
 	ForwardPreface string
 	Log            *slog.Logger
+	// Rejected is told of each request that fails authentication. It may be nil.
+	Rejected func(from, why string)
 }
 
 // Handler is the server behind a port. gRPC's connections go to the gRPC server instead.
@@ -191,7 +193,7 @@ func (m *Mux) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthInfo, err
 		isRaw = true
 	}
 	if refused != nil && isRaw {
-		tellRefused(c, refused)
+		tellRefused(c, c.reject(refused))
 		return nil, nil, refused
 	}
 	c.client.Store(true)

@@ -3,13 +3,18 @@
 package ratelog
 
 import (
+	"cmp"
 	"log/slog"
 	"sync"
 	"time"
 )
 
-// Limiter logs a burst of warnings, and then one a minute. Its zero value is ready to use.
+// Limiter logs a burst of warnings, and then one at intervals. Intervals without a warning restore
+// the burst. Its zero value is ready to use.
 type Limiter struct {
+	Burst int           // 0 means 10
+	Every time.Duration // 0 means a minute
+
 	mu      sync.Mutex
 	lines   int       // lines that may still be written before the next refill
 	at      time.Time // the time of the next refill
@@ -26,11 +31,9 @@ func (s *Limiter) Warn(log *slog.Logger, text string, args ...any) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	now := time.Now()
-	if s.at.IsZero() {
-		s.lines = burst
-	}
-	if !now.Before(s.at) {
-		s.lines, s.at = max(s.lines, 1), now.Add(every)
+	if late := now.Sub(s.at); late >= 0 { // very late the first time
+		most, pause := cmp.Or(s.Burst, burst), cmp.Or(s.Every, every)
+		s.lines, s.at = min(s.lines+1+int(min(late/pause, time.Duration(most))), most), now.Add(pause)
 	}
 	if s.lines == 0 {
 		s.dropped++

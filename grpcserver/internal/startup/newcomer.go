@@ -164,8 +164,8 @@ func sleep(ctx context.Context, d time.Duration) bool {
 var ErrBusy = errors.New("the server is not waiting for a cluster")
 
 // Bootstrap has Open create a cluster, if all servers that Join names are empty, and returns their
-// endpoints. by is who asks, for the log.
-func (s *Starter) Bootstrap(ctx context.Context, expect int, by string) (servers []string, err error) {
+// endpoints.
+func (s *Starter) Bootstrap(ctx context.Context, expect int) (servers []string, err error) {
 	if len(s.config.Join) == 0 || !s.presence.advance(admission.New, admission.Bootstrapping) {
 		switch s.presence.current() {
 		case admission.Running:
@@ -180,7 +180,6 @@ func (s *Starter) Bootstrap(ctx context.Context, expect int, by string) (servers
 		s.presence.advance(admission.Bootstrapping, admission.New)
 		return nil, err
 	}
-	s.config.Log.Warn("an operator is bootstrapping a cluster on this server", "audit", "found", "by", by, "with", s.config.Join)
 	close(s.newcomer.bootstrap)
 	for _, a := range answers {
 		if a.Peer != nil {

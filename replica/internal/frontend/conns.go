@@ -38,13 +38,14 @@ type conn struct {
 // connTable holds the live connections, their unsent frames, and the connection that gets each
 // session's notices.
 type connTable struct {
-	live   map[uint64]*conn
-	bound  map[uint64]uint64 // session -> connection of its last open or attach; may name a dead one
-	asked  map[seqID]uint64  // acquire with cancel_with_call -> the only call that can learn its outcome
-	dirty  []*conn           // with unsent frames, in the order of their first frame
-	mute   bool              // drop responses and notices to streams
-	counts Answers
-	rates  rateLimiter
+	live    map[uint64]*conn
+	bound   map[uint64]uint64 // session -> connection of its last open or attach; may name a dead one
+	asked   map[seqID]uint64  // acquire with cancel_with_call -> the only call that can learn its outcome
+	dirty   []*conn           // with unsent frames, in the order of their first frame
+	mute    bool              // drop responses and notices to streams
+	counts  Answers
+	rates   rateLimiter
+	denials []Denial // for the next Denials
 
 	readBytes uint64   // total of all responses to reads, with readOverhead
 	awaits    []uint64 // for the next Drain
@@ -149,8 +150,25 @@ func (t *connTable) frame(id uint64, size int) *dlmv1.ServerFrame {
 	return t.begin(c).add(size)
 }
 
+// A Denial is a response with REASON_DENIED, for the audit log.
+type Denial struct{ Principal, Detail string }
+
+// Denials returns those since the last call.
+func (f *Frontend) Denials() (all []Denial) {
+	all, f.conns.denials = f.conns.denials, nil
+	return all
+}
+
+// count notes a response.
+func (t *connTable) count(id uint64, reason dlmv1.Reason, detail string) {
+	t.counts.add(reason)
+	if reason == dlmv1.Reason_REASON_DENIED && t.live[id] != nil {
+		t.denials = append(t.denials, Denial{t.principal(id), detail})
+	}
+}
+
 func (t *connTable) answer(id uint64, a *dlmv1.Answer) {
-	t.counts.add(a.GetReason())
+	t.count(id, a.GetReason(), a.GetDetail())
 	if len(t.asked) > 0 && a.GetReason() == dlmv1.Reason_REASON_OK {
 		if c := t.live[id]; c != nil && c.acquire != nil {
 			c.granted = a.GetToken() > c.tokenBefore // otherwise it is a duplicate whose first response was dropped
@@ -167,7 +185,7 @@ func (t *connTable) answer(id uint64, a *dlmv1.Answer) {
 }
 
 func (t *connTable) read(id uint64, a *dlmv1.ReadAnswer) {
-	t.counts.add(a.GetReason())
+	t.count(id, a.GetReason(), a.GetDetail())
 	size := a.SizeVT()
 	if f := t.frame(id, size); f != nil {
 		f.Reads = append(f.Reads, a)

@@ -1,6 +1,8 @@
 package frontend
 
 import (
+	"slices"
+
 	dlmv1 "dlm/api/dlm/v1"
 	"dlm/core"
 )
@@ -57,6 +59,9 @@ func (t *requestTable) answered(a *dlmv1.Answer) *pending {
 func (f *Frontend) deliver(p *pending, a *dlmv1.Answer) {
 	for _, c := range p.conns {
 		f.conns.answer(c, a)
+	}
+	if a.GetReason() == dlmv1.Reason_REASON_DENIED && !slices.ContainsFunc(p.conns, func(c uint64) bool { return f.conns.live[c] != nil }) {
+		f.conns.denials = append(f.conns.denials, Denial{p.principal, a.GetDetail()}) // hanging up does not hide it
 	}
 	if len(p.conns) > 0 {
 		f.bindIfOpened(p.conns[len(p.conns)-1], p.req, a)
