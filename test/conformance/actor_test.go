@@ -114,7 +114,8 @@ func (a *actor) enqueue(request protocol.Request) *attempt {
 	at := a.ask(request)
 	a.run.until(progress, func() string {
 		if len(at.replies) > 0 {
-			at.expect() // fails, with the driver's error
+			at.ok()
+			panic(failed(leaseKept, "%s did not have to wait", a.name))
 		}
 		_, waiters := a.run.labels(request.Lock)
 		return unless(slices.Contains(waiters, a.name), "%s is not in the queue", a.name)

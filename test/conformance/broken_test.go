@@ -73,6 +73,7 @@ var bugs = []bug{
 	// Each of these needs a compilation, so only the long run has them.
 	{"go", "lease-from-answer", lateRenewal, safeLeases, []edit{
 		{"engine/receive.go", "sight(mark{r.firstSent, ", "sight(mark{now, "},
+		{"engine/receive.go", "s.onFormer(a)", "s.e.sight(mark{now, a.GetStamp()})\ns.onFormer(a)"},
 	}},
 	{"go", "retry-with-new-sequence", eachFault(proxy.Append), exactlyOnce, []edit{
 		{"engine/send.go", "	first := !r.sent\n", `	first := !r.sent

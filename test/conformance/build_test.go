@@ -90,7 +90,8 @@ func newSuite(t *testing.T) *suite {
 func goLibrary(t *testing.T, flags ...string) *library {
 	driver := filepath.Join(t.TempDir(), "driver")
 	goBuild(t, root, driver, append(flags, "./test/conformance/drivers/go")...)
-	return (&library{name: "go", command: []string{driver}, protocol: proxy.Stream, keepsSession: true}).finish(t)
+	env := []string{"GOMAXPROCS=2"} // so that the number of threads does not depend on the machine
+	return (&library{name: "go", command: []string{driver}, env: env, protocol: proxy.Stream, keepsSession: true}).finish(t)
 }
 
 // interpreter is the path of Python itself. A version manager's wrapper would start slowly, and

@@ -3,10 +3,12 @@ package conformance
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 
 	"dlm/test/conformance/protocol"
+	"dlm/test/conformance/proxy"
 )
 
 // check names what a client has to satisfy.
@@ -125,5 +127,22 @@ func TestJudgeOrder(t *testing.T) {
 	}
 	if err := judgeOrder([]grant{{token: 1}, {token: 6}, {token: 5}}); checkOf(err) != fairness {
 		t.Errorf("an overtaken waiter: got %v", err)
+	}
+}
+
+func TestSeedRepeatsFaults(t *testing.T) {
+	draw := func(seed uint64, between proxy.Message) (fates []proxy.Fate) {
+		rule := proxy.Drawn(seed, "client", 2, time.Second)
+		for range 50 {
+			rule(between)
+			fates = append(fates, rule(acquireRequest))
+		}
+		return fates
+	}
+	if !slices.Equal(draw(1, renewedAnswer), draw(1, closeRequest)) {
+		t.Error("the faults of one kind depend on the messages of another")
+	}
+	if slices.Equal(draw(1, renewedAnswer), draw(2, renewedAnswer)) {
+		t.Error("two seeds have the same faults")
 	}
 }

@@ -60,6 +60,7 @@ func (r *run) execute(ctx context.Context, scenario func(*run)) error {
 	}()
 	r.protect(func() {
 		scenario(r)
+		r.settle()
 		r.checkFiles()
 		r.checkTables()
 	})
@@ -166,14 +167,18 @@ func (r *run) checkFiles() {
 	r.must(exactlyOnce, err)
 }
 
-// checkTables checks G8. Closing a client could hide a leak, so it comes as late as possible.
-func (r *run) checkTables() {
+// settle ends all faults, and waits until the late requests have had their effect.
+func (r *run) settle() {
 	for _, a := range r.actors {
 		if a.proxy != nil {
 			a.proxy.SetRule(nil)
 			r.until(harness, func() string { return unless(a.proxy.Settled(), "%s has late requests", a.name) })
 		}
 	}
+}
+
+// checkTables checks G8. Closing a client could hide a leak, so it comes as late as possible.
+func (r *run) checkTables() {
 	r.untilNoLocks("")
 	together(r, r.actors, func(a *actor) {
 		if a.process.library.keepsSession {

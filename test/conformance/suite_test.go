@@ -38,7 +38,7 @@ var (
 
 // scenarios run once for each library. The slowest come first.
 var scenarios = []scenario{
-	{"200-locks", manyLocks, []string{"go", "python", "typescript"}}, // asyncio renews in the same thread
+	{"200-locks", manyLocks, []string{"go", "python", "typescript"}},
 	{"long-wait", longWait, nil},
 	{"gil-within-lease", blockedWithinLease(true), python},
 	{"loop-blocked-within-lease", blockedWithinLease(false), []string{"typescript"}},
@@ -64,6 +64,11 @@ var scenarios = []scenario{
 	{"queue-order", queueOrder, nil},
 	{"election", election, nil},
 	{"fenced-append", fencedAppend, nil},
+}
+
+// longScenarios are left out of the quick run. Both Python APIs share the code that renews.
+var longScenarios = []scenario{
+	{"200-locks", manyLocks, []string{"asyncio"}},
 }
 
 // jointScenarios run once, with all libraries.
@@ -116,7 +121,11 @@ func (s *suite) jobs(t *testing.T) (jobs []job) {
 		}
 		jobs = append(jobs, job{name: "all/" + sc.name, play: sc.play})
 	}
-	for _, sc := range scenarios {
+	selected := scenarios
+	if *long {
+		selected = slices.Concat(longScenarios, scenarios)
+	}
+	for _, sc := range selected {
 		for _, l := range s.libraries {
 			if sc.only == nil || slices.Contains(sc.only, l.name) {
 				jobs = append(jobs, job{name: l.name + "/" + sc.name, library: l, play: sc.play})

@@ -72,7 +72,8 @@ func blockedPastLease(gil bool) func(*run) {
 func blockedWithinLease(gil bool) func(*run) {
 	return func(r *run) {
 		p := r.blockedHolder(r.lease(30*time.Second), r.lease(17*time.Second), gil)
-		r.until(result, func() string { return unless(len(p.warnings()) > 0, "no warning of the late renewal") })
+		// A renewal that was already in flight is not late, so another attempt is allowed.
+		r.require(len(p.warnings()) > 0, staged, "no warning of the late renewal")
 	}
 }
 

@@ -29,14 +29,13 @@ def acquire(client, command):
     lock.client = client
     if not command.get("cancellable"):
         return lock.__enter__()
-    entered = False
     try:
         interruptible = command["id"]
         interrupt()
-        entered = lock.__enter__()
+        lock.__enter__()
         interruptible = None
     except KeyboardInterrupt:
-        if not entered:
+        if not lock.held():  # else the signal came just after the library had returned
             raise
     finally:
         interruptible = None
