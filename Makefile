@@ -58,6 +58,13 @@ test: $(TOOLS)/testsum ## start: run the tests, with the long ones shortened
 install: $(if $(shell command -v $(GO)),build bin/share) ## start: install dlm, dlm-server, man pages, completions, the manual and a systemd unit: PREFIX=/usr/local DESTDIR=
 	@scripts/install '$(DESTDIR)' '$(PREFIX)'
 
+ARCHS ?= amd64 arm64
+.PHONY: static $(ARCHS:%=bin/linux-%)
+static: $(ARCHS:%=bin/linux-%) ## use: build server and dlm in bin/linux-ARCH, for images and packages: ARCHS='amd64 arm64'
+
+$(ARCHS:%=bin/linux-%): bin/linux-%:
+	CGO_ENABLED=0 GOOS=linux GOARCH=$* $(GO) build $(BUILDFLAGS) -o $@/ ./cmd/server ./cmd/dlm
+
 package: build bin/share $(TOOLS)/nfpm ## use: build a .deb, an .rpm, a tarball and checksums in bin/package
 	@GO='$(GO)' scripts/package $(TOOLS)/nfpm
 
