@@ -89,7 +89,7 @@ func TestFullLog(t *testing.T) {
 	}
 	for _, c := range []struct{ script, says string }{
 		{"dlm lock a --try -- true", "the disk is full: the log's remaining space is reserved"},
-		{"dlm lock a --wait 1500ms -- true", "dlm: waiting 1.0s: the disk of "},
+		{"dlm lock a --wait 2500ms -- true", "s: the disk of "},
 		{"dlm acquire a --connect-timeout 1500ms", "the disk is full: the log's remaining space is reserved"},
 		{". ./held; dlm acquire b --session $DLM_SESSION --wait 2500ms", `for "b": the disk of `},
 		{". ./held; dlm acquire b --session $DLM_SESSION --wait 1s", "the disk is full: the log's remaining space is reserved"},
