@@ -2,6 +2,9 @@ module dlm
 
 go 1.26.0
 
+// An npm package may contain Go code.
+ignore ./sdk/typescript/node_modules
+
 require (
 	github.com/HdrHistogram/hdrhistogram-go v1.4.0
 	github.com/anishathalye/porcupine v1.3.0
