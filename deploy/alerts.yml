@@ -1,31 +1,48 @@
 # Prometheus alerting rules. Load them with `rule_files: [alerts.yml]`, and scrape the --admin port of
-# all members of a cluster in one job. Only the leader counts events, so the rules sum over members.
+# all members. The members of one cluster must share the labels job and namespace (which may be absent),
+# and no other cluster may have the same pair. Only the leader counts events, so the rules sum over members.
 groups:
   - name: dlm
     rules:
       - alert: LocksHaveNoLeader
-        expr: sum by (job) (dlm_leading) < 1 or absent(dlm_leading)
+        # Servers that are down have no metrics, so a cluster is known by what it exported earlier: for a
+        # week while Prometheus still has its targets, and for an hour after they are gone.
+        expr: |
+          (
+              group by (job, namespace) (last_over_time(dlm_build_info[1h]))
+            or
+              group by (job, namespace) (last_over_time(dlm_build_info[7d])) and group by (job, namespace) (up)
+          )
+          unless on (job, namespace) dlm_leading == 1
+          or on () absent(dlm_leading)
         for: 10s
         labels: {severity: page}
         annotations:
           summary: The lock cluster has no leader
           description: Locks cannot be granted or renewed. A majority of the voters must be running and able to reach each other. Run 'dlm status'.
+      - alert: LocksHaveSeveralLeaders
+        expr: sum by (job, namespace) (dlm_leading) > 1
+        for: 2m
+        labels: {severity: page}
+        annotations:
+          summary: "{{ $value }} lock servers lead, so they belong to different clusters"
+          description: Their locks do not exclude each other. If the clusters are meant to be separate, scrape each in its own job.
       - alert: LockServerIsSilent
-        expr: max by (job) (dlm_members_silent) > 0
+        expr: max by (job, namespace) (dlm_members_silent) > 0
         for: 1m
         labels: {severity: ticket}
         annotations:
           summary: "{{ $value }} lock server(s) are unreachable or lagging"
           description: Another failure could lose quorum. 'dlm members' shows which member is affected and what to do.
       - alert: LockServersCannotTakeOver
-        expr: max by (job) (dlm_members) > 1 and max by (job) (dlm_members_voting) < 3
+        expr: max by (job, namespace) (dlm_members) > 1 and max by (job, namespace) (dlm_members_voting) < 3
         for: 15m
         labels: {severity: ticket}
         annotations:
           summary: The lock cluster has only one voter
           description: It cannot fail over. Add servers with --join until there are three.
       - alert: LockServersDiffer
-        expr: max by (job) (dlm_members_disputed) > 0
+        expr: max by (job, namespace) (dlm_members_disputed) > 0
         for: 1m
         labels: {severity: page}
         annotations:
@@ -50,13 +67,19 @@ groups:
           summary: "{{ $labels.instance }} gave up leadership because its disk is much slower than the others'"
           description: If another member fails, every request will wait for this disk.
       - alert: LockServerIsOverloaded
-        expr: sum by (job) (rate(dlm_answers_total{reason="overloaded"}[5m])) > 1
+        # A client that exceeds its quota gets the same response. Release d087ab7 does not count those.
+        expr: |
+          sum by (job, namespace) (
+              rate(dlm_answers_total{reason="overloaded"}[5m]) - ignoring (reason) rate(dlm_quota_refusals_total[5m])
+            or ignoring (reason)
+              rate(dlm_answers_total{reason="overloaded"}[5m])
+          ) > 1
         for: 5m
         labels: {severity: ticket}
         annotations:
           summary: Lock servers are overloaded and rejecting requests
       - alert: LocksAreLost
-        expr: sum by (job) (increase(dlm_holds_lost_total{reason="session_expired"}[10m])) > 5
+        expr: sum by (job, namespace) (increase(dlm_holds_lost_total{reason="session_expired"}[10m])) > 5
         labels: {severity: ticket}
         annotations:
           summary: "{{ $value }} locks were lost to session expiry in ten minutes"
@@ -68,7 +91,7 @@ groups:
           summary: "{{ $labels.instance }} found corrupt blocks in stored files"
           description: Check its disk. Its log names the files, and says whether they were repaired.
       - alert: LockServerHasASlowDisk
-        expr: histogram_quantile(0.99, sum by (job, instance, le) (rate(dlm_log_write_seconds_bucket[5m]))) > 0.5
+        expr: histogram_quantile(0.99, sum by (job, namespace, instance, le) (rate(dlm_log_write_seconds_bucket[5m]))) > 0.5
         for: 5m
         labels: {severity: ticket}
         annotations:

@@ -130,6 +130,8 @@ func (m *metrics) addGauges() {
 		func(s replica.Stats) float64 { return float64(s.SnapshotIndex) })
 	add("dlm_snapshots_total", "Snapshots saved since the server started.", prometheus.CounterValue,
 		func(s replica.Stats) float64 { return float64(s.Snapshots) })
+	add("dlm_quota_refusals_total", "Requests and reads refused by a client's quota of requests. dlm_answers_total counts them as overloaded.", prometheus.CounterValue,
+		func(s replica.Stats) float64 { return float64(s.QuotaRefusals) })
 	add("dlm_file_blocks_repaired_total", "Corrupt file blocks that were replaced with another member's copy.", prometheus.CounterValue,
 		func(s replica.Stats) float64 { return float64(s.RepairedBlocks) })
 	add("dlm_file_repairs_failed_total", "Times that corrupt file blocks were found and no member supplied an intact copy.", prometheus.CounterValue,

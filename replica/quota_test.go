@@ -31,4 +31,7 @@ func TestQuotaSparesTheReadOfARenewal(t *testing.T) {
 	if got[1].GetReason() != dlmv1.Reason_REASON_OVERLOADED || !got[2].GetCurrent() {
 		t.Errorf("beyond the quota an ordinary read got %v, and that of a renewal %v", got[1], got[2])
 	}
+	if s := m.node.Stats(); s.QuotaRefusals == 0 || s.QuotaRefusals != s.Answers[dlmv1.Reason_REASON_OVERLOADED] {
+		t.Errorf("%d refusals are counted for quotas, of %d", s.QuotaRefusals, s.Answers[dlmv1.Reason_REASON_OVERLOADED])
+	}
 }

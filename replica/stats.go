@@ -19,6 +19,8 @@ type Stats struct {
 	UnwrittenBytes int
 	Disk           Disk
 	Answers        Answers
+	// QuotaRefusals are the "overloaded" answers that a quota of requests caused.
+	QuotaRefusals uint64
 	// Snapshots saved, the position of the last one, and how long it took from its beginning until it was durable.
 	Snapshots, SnapshotIndex uint64
 	SnapshotTook             time.Duration
@@ -42,7 +44,7 @@ func (n *Node) Stats() Stats {
 		Leading: n.leading, Applied: n.applied,
 		Table:       n.core.Read(&dlmv1.Read{Op: &dlmv1.Read_GetStatus{GetStatus: &dlmv1.GetStatus{}}}).GetStatus(),
 		Connections: load.Connections, Pending: load.Requests + load.Reads,
-		UnwrittenBytes: n.files.unwritten, Disk: n.Disk(), Answers: n.front.Answers(),
+		UnwrittenBytes: n.files.unwritten, Disk: n.Disk(), Answers: n.front.Answers(), QuotaRefusals: n.front.QuotaRefusals(),
 		RepairedBlocks: n.files.repairs.Repaired, FailedRepairs: n.files.repairs.Failed,
 		Snapshots: n.snap.count, SnapshotIndex: n.snap.index, SnapshotTook: n.snap.took,
 		Members: len(conf.GetVoters()) + len(conf.GetLearners()), Voters: len(conf.GetVoters()),

@@ -168,6 +168,9 @@ func (f *Frontend) Streams() int { return f.conns.streams() }
 // Answers returns the counts of all responses so far.
 func (f *Frontend) Answers() Answers { return f.conns.counts }
 
+// QuotaRefusals returns how many of the "overloaded" responses were caused by a quota of requests.
+func (f *Frontend) QuotaRefusals() uint64 { return f.conns.rates.refused }
+
 // broken is the panic value for a violated invariant. No client input can cause one.
 func broken(format string, args ...any) error {
 	return fmt.Errorf("replica: broken invariant: %s", fmt.Sprintf(format, args...))

@@ -12,6 +12,8 @@ import (
 //	|--- paid off ---|--- at most a second ahead ---|
 //	                now                            paid
 type rateLimiter struct {
+	refused uint64 // see QuotaRefusals
+
 	paid, previous map[string]time.Duration // by principal, when its debt is paid off; absent = no debt
 	rotatedAt      time.Duration            // when paid became previous
 }
@@ -77,5 +79,6 @@ func (f *Frontend) overQuota(now time.Duration, conn uint64) string {
 		}
 		return ""
 	}
+	f.conns.rates.refused++
 	return fmt.Sprintf("%q exceeds its quota of %d requests a second (line %d of the permissions)", principal, limit, line)
 }

@@ -1,0 +1,214 @@
+# Each test has a healthy cluster beside the faulty one, and lists every alert that fires.
+rule_files: [../../deploy/alerts.yml]
+evaluation_interval: 1m
+tests:
+  - name: a cluster has no leader
+    interval: 1m
+    input_series:
+      - {series: 'dlm_leading{job="dlm", namespace="a", instance="1"}', values: 1x200}
+      - {series: 'dlm_build_info{job="dlm", namespace="a", instance="1"}', values: 1x200}
+      - {series: 'dlm_leading{job="dlm", namespace="b", instance="1"}', values: 0x200}
+      - {series: 'dlm_build_info{job="dlm", namespace="b", instance="1"}', values: 1x200}
+    promql_expr_test:
+      - expr: group by (alertname, job, namespace) (ALERTS{alertstate="firing"})
+        eval_time: 5m
+        exp_samples:
+          - {labels: '{alertname="LocksHaveNoLeader", job="dlm", namespace="b"}', value: 1}
+
+  - name: all servers of a cluster are down for hours
+    interval: 1m
+    input_series:
+      - {series: 'dlm_leading{job="dlm", namespace="a", instance="1"}', values: 1x200}
+      - {series: 'dlm_build_info{job="dlm", namespace="a", instance="1"}', values: 1x200}
+      - {series: 'dlm_leading{job="dlm", namespace="b", instance="1"}', values: 1x5 stale}
+      - {series: 'dlm_build_info{job="dlm", namespace="b", instance="1"}', values: 1x5 stale}
+      - {series: 'up{job="dlm", namespace="b", instance="1"}', values: 1x5 0x200}
+    promql_expr_test:
+      - expr: group by (alertname, job, namespace) (ALERTS{alertstate="firing"})
+        eval_time: 4m
+        exp_samples: []
+      - expr: group by (alertname, job, namespace) (ALERTS{alertstate="firing"})
+        eval_time: 8m
+        exp_samples:
+          - {labels: '{alertname="LocksHaveNoLeader", job="dlm", namespace="b"}', value: 1}
+      - expr: group by (alertname, job, namespace) (ALERTS{alertstate="firing"})
+        eval_time: 3h
+        exp_samples:
+          - {labels: '{alertname="LocksHaveNoLeader", job="dlm", namespace="b"}', value: 1}
+
+  - name: the targets of a cluster vanish
+    interval: 1m
+    input_series:
+      - {series: 'dlm_leading{job="dlm", namespace="a", instance="1"}', values: 1x200}
+      - {series: 'dlm_build_info{job="dlm", namespace="a", instance="1"}', values: 1x200}
+      - {series: 'dlm_leading{job="dlm", namespace="b", instance="1"}', values: 1x5 stale}
+      - {series: 'dlm_build_info{job="dlm", namespace="b", instance="1"}', values: 1x5 stale}
+      - {series: 'up{job="other", instance="1"}', values: 0x200}
+    promql_expr_test:
+      - expr: group by (alertname, job, namespace) (ALERTS{alertstate="firing"})
+        eval_time: 8m
+        exp_samples:
+          - {labels: '{alertname="LocksHaveNoLeader", job="dlm", namespace="b"}', value: 1}
+      - expr: group by (alertname, job, namespace) (ALERTS{alertstate="firing"})
+        eval_time: 2h
+        exp_samples: []
+
+  - name: nothing was ever scraped
+    interval: 1m
+    input_series: []
+    promql_expr_test:
+      - expr: group by (alertname, job, namespace) (ALERTS{alertstate="firing"})
+        eval_time: 5m
+        exp_samples:
+          - {labels: '{alertname="LocksHaveNoLeader"}', value: 1}
+
+  - name: clusters differ only by job
+    interval: 1m
+    input_series:
+      - {series: 'dlm_leading{job="x", instance="1"}', values: 1x200}
+      - {series: 'dlm_build_info{job="x", instance="1"}', values: 1x200}
+      - {series: 'dlm_leading{job="y", instance="1"}', values: 0x200}
+      - {series: 'dlm_build_info{job="y", instance="1"}', values: 1x200}
+    promql_expr_test:
+      - expr: group by (alertname, job, namespace) (ALERTS{alertstate="firing"})
+        eval_time: 5m
+        exp_samples:
+          - {labels: '{alertname="LocksHaveNoLeader", job="y"}', value: 1}
+
+  - name: two clusters share their labels
+    interval: 1m
+    input_series:
+      - {series: 'dlm_leading{job="dlm", namespace="a", instance="1"}', values: 1x200}
+      - {series: 'dlm_build_info{job="dlm", namespace="a", instance="1"}', values: 1x200}
+      - {series: 'dlm_leading{job="dlm", namespace="b", instance="1"}', values: 1x200}
+      - {series: 'dlm_build_info{job="dlm", namespace="b", instance="1"}', values: 1x200}
+      - {series: 'dlm_leading{job="dlm", namespace="b", instance="2"}', values: 1x200}
+      - {series: 'dlm_build_info{job="dlm", namespace="b", instance="2"}', values: 1x200}
+    promql_expr_test:
+      - expr: group by (alertname, job, namespace) (ALERTS{alertstate="firing"})
+        eval_time: 5m
+        exp_samples:
+          - {labels: '{alertname="LocksHaveSeveralLeaders", job="dlm", namespace="b"}', value: 1}
+
+  - name: members are unhealthy
+    interval: 1m
+    input_series:
+      - {series: 'dlm_leading{job="dlm", namespace="a", instance="1"}', values: 1x200}
+      - {series: 'dlm_build_info{job="dlm", namespace="a", instance="1"}', values: 1x200}
+      - {series: 'dlm_leading{job="dlm", namespace="b", instance="1"}', values: 1x200}
+      - {series: 'dlm_build_info{job="dlm", namespace="b", instance="1"}', values: 1x200}
+      - {series: 'dlm_members{job="dlm", namespace="a", instance="1"}', values: 3x30}
+      - {series: 'dlm_members{job="dlm", namespace="b", instance="1"}', values: 2x30}
+      - {series: 'dlm_members_voting{job="dlm", namespace="a", instance="1"}', values: 3x30}
+      - {series: 'dlm_members_voting{job="dlm", namespace="b", instance="1"}', values: 1x30}
+      - {series: 'dlm_members_silent{job="dlm", namespace="a", instance="1"}', values: 0x30}
+      - {series: 'dlm_members_silent{job="dlm", namespace="b", instance="1"}', values: 1x30}
+      - {series: 'dlm_members_disputed{job="dlm", namespace="a", instance="1"}', values: 0x30}
+      - {series: 'dlm_members_disputed{job="dlm", namespace="b", instance="1"}', values: 2x30}
+    promql_expr_test:
+      - expr: group by (alertname, job, namespace) (ALERTS{alertstate="firing"})
+        eval_time: 20m
+        exp_samples:
+          - {labels: '{alertname="LockServerIsSilent", job="dlm", namespace="b"}', value: 1}
+          - {labels: '{alertname="LockServersCannotTakeOver", job="dlm", namespace="b"}', value: 1}
+          - {labels: '{alertname="LockServersDiffer", job="dlm", namespace="b"}', value: 1}
+
+  - name: a quota is not overload
+    interval: 1m
+    input_series:
+      - {series: 'dlm_leading{job="dlm", namespace="a", instance="1"}', values: 1x200}
+      - {series: 'dlm_build_info{job="dlm", namespace="a", instance="1"}', values: 1x200}
+      - {series: 'dlm_leading{job="dlm", namespace="b", instance="1"}', values: 1x200}
+      - {series: 'dlm_build_info{job="dlm", namespace="b", instance="1"}', values: 1x200}
+      - {series: 'dlm_answers_total{job="dlm", namespace="a", instance="1", reason="overloaded"}', values: 0+6000x30}
+      - {series: 'dlm_answers_total{job="dlm", namespace="b", instance="1", reason="overloaded"}', values: 0+6600x30}
+      - {series: 'dlm_quota_refusals_total{job="dlm", namespace="a", instance="1"}', values: 0+6000x30}
+      - {series: 'dlm_quota_refusals_total{job="dlm", namespace="b", instance="1"}', values: 0+6000x30}
+    promql_expr_test:
+      - expr: group by (alertname, job, namespace) (ALERTS{alertstate="firing"})
+        eval_time: 20m
+        exp_samples:
+          - {labels: '{alertname="LockServerIsOverloaded", job="dlm", namespace="b"}', value: 1}
+
+  - name: an older server counts no quota refusals
+    interval: 1m
+    input_series:
+      - {series: 'dlm_leading{job="dlm", namespace="a", instance="1"}', values: 1x200}
+      - {series: 'dlm_build_info{job="dlm", namespace="a", instance="1"}', values: 1x200}
+      - {series: 'dlm_leading{job="dlm", namespace="b", instance="1"}', values: 1x200}
+      - {series: 'dlm_build_info{job="dlm", namespace="b", instance="1"}', values: 1x200}
+      - {series: 'dlm_answers_total{job="dlm", namespace="a", instance="1", reason="overloaded"}', values: 0x30}
+      - {series: 'dlm_answers_total{job="dlm", namespace="b", instance="1", reason="overloaded"}', values: 0+600x30}
+    promql_expr_test:
+      - expr: group by (alertname, job, namespace) (ALERTS{alertstate="firing"})
+        eval_time: 20m
+        exp_samples:
+          - {labels: '{alertname="LockServerIsOverloaded", job="dlm", namespace="b"}', value: 1}
+
+  - name: locks are lost
+    interval: 1m
+    input_series:
+      - {series: 'dlm_leading{job="dlm", namespace="a", instance="1"}', values: 1x200}
+      - {series: 'dlm_build_info{job="dlm", namespace="a", instance="1"}', values: 1x200}
+      - {series: 'dlm_leading{job="dlm", namespace="b", instance="1"}', values: 1x200}
+      - {series: 'dlm_build_info{job="dlm", namespace="b", instance="1"}', values: 1x200}
+      - {series: 'dlm_holds_lost_total{job="dlm", namespace="a", instance="1", reason="session_expired"}', values: 0+0.4x30}
+      - {series: 'dlm_holds_lost_total{job="dlm", namespace="b", instance="1", reason="session_expired"}', values: 0+1x30}
+    promql_expr_test:
+      - expr: group by (alertname, job, namespace) (ALERTS{alertstate="firing"})
+        eval_time: 20m
+        exp_samples:
+          - {labels: '{alertname="LocksAreLost", job="dlm", namespace="b"}', value: 1}
+
+  - name: disks fail
+    interval: 1m
+    input_series:
+      - {series: 'dlm_leading{job="dlm", namespace="a", instance="1"}', values: 1x200}
+      - {series: 'dlm_build_info{job="dlm", namespace="a", instance="1"}', values: 1x200}
+      - {series: 'dlm_leading{job="dlm", namespace="b", instance="1"}', values: 1x200}
+      - {series: 'dlm_build_info{job="dlm", namespace="b", instance="1"}', values: 1x200}
+      - {series: 'dlm_disk_level{job="dlm", namespace="a", instance="1"}', values: 0x30}
+      - {series: 'dlm_disk_level{job="dlm", namespace="b", instance="1"}', values: 1x30}
+      - {series: 'dlm_disk_sync_seconds{job="dlm", namespace="a", instance="1"}', values: 0.01x30}
+      - {series: 'dlm_disk_sync_seconds{job="dlm", namespace="b", instance="1"}', values: 20x30}
+      - {series: 'dlm_disk_transfers_total{job="dlm", namespace="a", instance="1", reason="slow"}', values: 0x30}
+      - {series: 'dlm_disk_transfers_total{job="dlm", namespace="b", instance="1", reason="slow"}', values: 0x10 1x20}
+      - {series: 'dlm_file_blocks_repaired_total{job="dlm", namespace="a", instance="1"}', values: 0x30}
+      - {series: 'dlm_file_blocks_repaired_total{job="dlm", namespace="b", instance="1"}', values: 0x10 1x20}
+      - {series: 'dlm_file_repairs_failed_total{job="dlm", namespace="a", instance="1"}', values: 0x30}
+      - {series: 'dlm_file_repairs_failed_total{job="dlm", namespace="b", instance="1"}', values: 0x30}
+      - {series: 'dlm_log_write_seconds_bucket{job="dlm", namespace="a", instance="1", le="0.1"}', values: 0+60x30}
+      - {series: 'dlm_log_write_seconds_bucket{job="dlm", namespace="b", instance="1", le="0.1"}', values: 0x30}
+      - {series: 'dlm_log_write_seconds_bucket{job="dlm", namespace="a", instance="1", le="1.6"}', values: 0+60x30}
+      - {series: 'dlm_log_write_seconds_bucket{job="dlm", namespace="b", instance="1", le="1.6"}', values: 0+60x30}
+      - {series: 'dlm_log_write_seconds_bucket{job="dlm", namespace="a", instance="1", le="+Inf"}', values: 0+60x30}
+      - {series: 'dlm_log_write_seconds_bucket{job="dlm", namespace="b", instance="1", le="+Inf"}', values: 0+60x30}
+    promql_expr_test:
+      - expr: group by (alertname, job, namespace) (ALERTS{alertstate="firing"})
+        eval_time: 20m
+        exp_samples:
+          - {labels: '{alertname="LockServerHasNoRoom", job="dlm", namespace="b"}', value: 1}
+          - {labels: '{alertname="LockServerDiskIsStalled", job="dlm", namespace="b"}', value: 1}
+          - {labels: '{alertname="LockLeaderLeftItsDisk", job="dlm", namespace="b"}', value: 1}
+          - {labels: '{alertname="LockServerFoundCorruptFiles", job="dlm", namespace="b"}', value: 1}
+          - {labels: '{alertname="LockServerHasASlowDisk", job="dlm", namespace="b"}', value: 1}
+
+  - name: a certificate expires
+    interval: 1m
+    input_series:
+      - {series: 'dlm_leading{job="dlm", namespace="a", instance="1"}', values: 1x200}
+      - {series: 'dlm_build_info{job="dlm", namespace="a", instance="1"}', values: 1x200}
+      - {series: 'dlm_leading{job="dlm", namespace="b", instance="1"}', values: 1x200}
+      - {series: 'dlm_build_info{job="dlm", namespace="b", instance="1"}', values: 1x200}
+      - {series: 'dlm_certificate_days_left{job="dlm", namespace="a", instance="1", of="server"}', values: 300x60}
+      - {series: 'dlm_certificate_days_left{job="dlm", namespace="b", instance="1", of="server"}', values: 10x20 1x40}
+    promql_expr_test:
+      - expr: group by (alertname, job, namespace) (ALERTS{alertstate="firing"})
+        eval_time: 15m
+        exp_samples:
+          - {labels: '{alertname="LockServerCertificateExpiresSoon", job="dlm", namespace="b"}', value: 1}
+      - expr: group by (alertname, job, namespace) (ALERTS{alertstate="firing"})
+        eval_time: 45m
+        exp_samples:
+          - {labels: '{alertname="LockServerCertificateExpiresSoon", job="dlm", namespace="b"}', value: 1}
+          - {labels: '{alertname="LockServerCertificateIsExpiring", job="dlm", namespace="b"}', value: 1}
