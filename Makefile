@@ -65,6 +65,17 @@ static: $(ARCHS:%=bin/linux-%) ## use: build server and dlm in bin/linux-ARCH, f
 $(ARCHS:%=bin/linux-%): bin/linux-%:
 	CGO_ENABLED=0 GOOS=linux GOARCH=$* $(GO) build $(BUILDFLAGS) -o $@/ ./cmd/server ./cmd/dlm
 
+ARCH   ?= $(shell $(GO) env GOARCH)
+IMAGE  ?= dlm
+ENGINE ?= docker
+.PHONY: image imageroot
+image: imageroot ## use: build a container image: IMAGE=dlm ARCH=arm64 ENGINE=docker (or podman, buildah)
+	BUILDAH_FORMAT=docker $(ENGINE) build --platform linux/$(ARCH) --build-context root=bin/imageroot -f deploy/Dockerfile -t '$(IMAGE)' .
+
+imageroot:
+	@$(MAKE) -s static ARCHS='$(ARCH)'
+	@scripts/imageroot 'bin/linux-$(ARCH)' bin/imageroot
+
 package: build bin/share $(TOOLS)/nfpm ## use: build a .deb, an .rpm, a tarball and checksums in bin/package
 	@GO='$(GO)' scripts/package $(TOOLS)/nfpm
 
@@ -80,7 +91,7 @@ longtest: $(TOOLS)/testsum ## test: run what `make test` skips: more seeds and c
 
 lint: $(TOOLS)/gofumpt $(TOOLS)/staticcheck ## test: run go vet, gofumpt and staticcheck
 	$(GO) vet ./... && $(GO) -C tools vet ./... && $(GO) -C examples vet ./...
-	@bad="$$($(TOOLS)/gofumpt -l .)"; if [ -n "$$bad" ]; then \
+	@bad="$$($(TOOLS)/gofumpt -l $$(git ls-files -co --exclude-standard "*.go" ":!*.pb.go" ":!*/testdata/*"))"; if [ -n "$$bad" ]; then \
 		echo "gofumpt: these files are not formatted; run '$(TOOLS)/gofumpt -w' on them:"; echo "$$bad"; exit 1; fi
 	$(TOOLS)/staticcheck ./... && cd examples && ../$(TOOLS)/staticcheck ./...
 	$(GO) -C bench vet ./side && cd bench && ../$(TOOLS)/staticcheck ./side # the rest of it needs the peers' clients: bench-peers
@@ -142,6 +153,10 @@ crashtest: ## test: simulate N power cuts on a real server under 64 clients: N=2
 .PHONY: chaos
 chaos: ## test: inject faults into three real servers, and check current and released clients' histories: DURATION=10m SEED=N
 	@GO='$(GO)' scripts/chaos '$(or $(DURATION),10m)' $(if $(filter command line,$(origin SEED)),'$(SEED)')
+
+.PHONY: deploytest
+deploytest: build ## test: test the image, the Compose file, the alerts and the dashboard (needs root, buildah, Compose and Prometheus)
+	$(GO) test ./test/container ./test/monitoring -count 1 -vet=off -args -deploy
 
 .PHONY: sdktest
 sdktest: build ## test: lint, type-check and unit-test the Python and TypeScript libraries (needs Python and Node)

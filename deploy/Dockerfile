@@ -1,16 +1,24 @@
 # docker build -f deploy/Dockerfile -t dlm . && docker run -v dlm:/data -p 127.0.0.1:50051:50051 dlm
-FROM golang:1.26 AS build
+#
+# The first two stages build the image's files. `make image` builds them outside a container instead,
+# and replaces the stage "root", so it pulls nothing.
+FROM --platform=$BUILDPLATFORM golang:1.26 AS build
+ARG TARGETARCH
 WORKDIR /src
 COPY . .
-RUN make build && mkdir -p /empty
+RUN make imageroot ARCH=$TARGETARCH
+
+FROM scratch AS root
+COPY --from=build /src/bin/imageroot /
 
 FROM scratch
-COPY --from=build /src/bin/server /src/bin/dlm /bin/
-COPY --from=build --chown=65534:65534 /empty /data
+COPY --from=root /bin /bin
+COPY --from=root /etc /etc
+COPY --from=root --chown=65534:65534 /data /data
 USER 65534:65534
 VOLUME /data
 EXPOSE 50051
-ENV DLM_SERVER_DATA=/data/dlm DLM_SERVER_LISTEN=0.0.0.0:50051
+ENV DLM_SERVER_DATA=/data/dlm DLM_SERVER_LISTEN=0.0.0.0:50051 PATH=/bin
 ENTRYPOINT ["/bin/server"]
 # The health check reads DLM_SERVER_LISTEN, so change the address there and not with --listen.
 # The long start period allows for crash recovery.

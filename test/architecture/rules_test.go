@@ -274,6 +274,8 @@ var rules = []rule{
 		pkg: "dlm/test/conformance/...", why: "the proxy knows the messages, and no client library",
 		ours: []string{api, "dlm/wire"},
 	},
+	{pkg: "dlm/test/container", why: "it has only tests, which know the server as an image"},
+	{pkg: "dlm/test/monitoring", why: "it has only tests, which know the server as a process"},
 	{
 		pkg: "dlm/test/crashtest", why: "the crash test uses what applications use, and the rig",
 		ours: []string{"dlm/client", "dlm/internal/testkit/rig"},
