@@ -4,10 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"math"
 	"net"
 	"os"
-	"syscall"
 	"time"
 
 	dlmv1 "dlm/api/dlm/v1"
@@ -253,15 +251,6 @@ func (o Options) certificates() (*listener.Certificates, error) {
 		return nil, fmt.Errorf("%w: %w", ErrOptions, err)
 	}
 	return c, nil
-}
-
-// fileSizeLimit is how many bytes a file of this process may have.
-func fileSizeLimit() uint64 {
-	var l syscall.Rlimit
-	if err := syscall.Getrlimit(syscall.RLIMIT_FSIZE, &l); err != nil {
-		return math.MaxUint64
-	}
-	return uint64(l.Cur)
 }
 
 func (o Options) startup() startup.Config {

@@ -231,7 +231,7 @@ func (s *Server) warnOfHost() {
 		s.opts.Logger.Warn("the open file limit is low: raise it (ulimit -n, LimitNOFILE=)",
 			"open_files_limit", files, "connections_at_most", s.opts.MaxConnections, "data_files_at_once", s.opts.OpenFiles)
 	}
-	if largest := fileSizeLimit(); largest < uint64(s.opts.SegmentBytes) {
+	if largest := listener.FileSizeLimit(); largest < uint64(s.opts.SegmentBytes) {
 		s.opts.Logger.Warn("the file size limit is below the size of a log segment, so writes will fail as on a full disk: raise the limit (ulimit -f, LimitFSIZE=)",
 			"file_size_limit", largest, "needed", s.opts.SegmentBytes)
 	}

@@ -10,6 +10,8 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
+	"strings"
 	"time"
 
 	"dlm/client"
@@ -56,28 +58,38 @@ type controlSocket struct {
 // listenControl opens a control socket that accepts only this user and root. held says how the lock is
 // held.
 func listenControl(l *client.Lock, held entry) (*controlSocket, error) {
-	var random [16]byte
-	if _, err := rand.Read(random[:]); err != nil {
-		return nil, err
+	d := &controlSocket{l: l, gate: gate{lock: l.Name(), outer: held}}
+	parents := []string{os.Getenv("XDG_RUNTIME_DIR"), os.TempDir()}
+	if abstractSockets {
+		var random [16]byte
+		if _, err := rand.Read(random[:]); err != nil {
+			return nil, err
+		}
+		// An abstract socket needs no file, and leaves none behind.
+		ln, err := net.Listen("unix", "@dlm-"+hex.EncodeToString(random[:]))
+		if err != nil {
+			return nil, fmt.Errorf("cannot create the control socket: %w", err)
+		}
+		d.lns = append(d.lns, ln)
+	} else {
+		// The path is the address then, which must not contain the separators of above.String.
+		parents = slices.DeleteFunc(append(parents, "/tmp"), func(p string) bool { return strings.ContainsAny(p, ", \t\n") })
 	}
-	// An abstract socket needs no file, and leaves none behind.
-	ln, err := net.Listen("unix", "@dlm-"+hex.EncodeToString(random[:]))
-	if err != nil {
-		return nil, fmt.Errorf("cannot create the control socket: %w", err)
+	d.listenOnPath(parents)
+	if len(d.lns) == 0 {
+		return nil, errors.New("cannot create the control socket: set TMPDIR to a writable directory with a short path")
 	}
-	d := &controlSocket{l: l, lns: []net.Listener{ln}, gate: gate{lock: l.Name(), outer: held}}
-	d.listenOnPath()
 	for _, ln := range d.lns {
 		go d.serve(ln)
 	}
 	return d, nil
 }
 
-// listenOnPath adds a second socket in a private directory, because a command in another network
-// namespace cannot reach the abstract one. Failure is not an error.
-func (d *controlSocket) listenOnPath() {
-	for _, parent := range []string{os.Getenv("XDG_RUNTIME_DIR"), os.TempDir()} {
-		if !filepath.IsAbs(parent) || len(parent) > 70 { // a socket's path has at most 107 bytes
+// listenOnPath adds a socket in a private directory below one of parents, if it can. A command in
+// another network namespace cannot reach an abstract socket.
+func (d *controlSocket) listenOnPath(parents []string) {
+	for _, parent := range parents {
+		if !filepath.IsAbs(parent) || len(parent) > 70 { // a socket's path has at most 103 bytes on macOS
 			continue
 		}
 		dir, err := os.MkdirTemp(parent, "dlm-")
@@ -94,7 +106,7 @@ func (d *controlSocket) listenOnPath() {
 
 func (d *controlSocket) address() string { return d.lns[0].Addr().String() }
 
-// path returns the path of the second socket, or "".
+// path returns the path of the socket that has one, or "".
 func (d *controlSocket) path() string {
 	if d.dir == "" {
 		return ""

@@ -116,6 +116,9 @@ func (g *globals) attachFor(ctx context.Context, f *lockFlags, first bool, sessi
 	return g.attachWithin(ctx, f, session, client.WithConfirmByHand())
 }
 
+// mostTurn is how long a command waits for its turn at most: another one may have been stopped while it had it.
+const mostTurn = 10 * time.Second
+
 func (g *globals) attachWithin(ctx context.Context, f *lockFlags, session uint64, opts ...client.SessionOption) (*loan, error) {
 	c, err := g.dial()
 	if err != nil {

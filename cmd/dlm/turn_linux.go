@@ -12,9 +12,6 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// mostTurn is how long a command waits for its turn at most: another one may have been stopped while it had it.
-const mostTurn = 10 * time.Second
-
 // takeTurn waits until no other command on this machine has taken the session over. They would fence each other off. Who has a socket of
 // that name has the turn, and gives it back when it ends, however that happens. Where that is not to be had, the turn is not waited for.
 func takeTurn(ctx context.Context, server string, session uint64) (done func()) {

@@ -6,7 +6,6 @@ import (
 	"net/http"
 	"strconv"
 	"strings"
-	"syscall"
 	"time"
 )
 
@@ -21,11 +20,9 @@ func (m meter) since(before meter) meter {
 }
 
 func (j Job) read() (m meter, err error) {
-	var use syscall.Rusage
-	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &use); err != nil {
+	if m.client, err = ownCPU(); err != nil {
 		return m, fmt.Errorf("bench: CPU time: %w", err)
 	}
-	m.client = time.Duration(use.Utime.Nano() + use.Stime.Nano())
 	if j.Changes != nil {
 		m.changes = j.Changes()
 	}

@@ -19,5 +19,6 @@
 // wall clock relative to the monotonic clock, and both of those are cheap to read. The package
 // reads the difference only when their offset has changed.
 //
-// On systems other than Linux, which lack CLOCK_MONOTONIC_RAW, it uses Go's monotonic clock.
+// macOS and Windows each have a pair of unslewed clocks, of which one counts suspended time. The
+// same sum is made from those. Any other system has only Go's clocks: see system_other.go.
 package steady

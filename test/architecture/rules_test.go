@@ -57,7 +57,7 @@ var rules = []rule{
 	},
 	{
 		pkg: "dlm/wal/osfs", why: "the real file system knows the interface it provides, nothing of who uses it",
-		ours: []string{"dlm/wal/vfs"}, theirs: []string{"golang.org/x/sys/unix"},
+		ours: []string{"dlm/wal/vfs"}, theirs: []string{"golang.org/x/sys/unix", "golang.org/x/sys/windows"},
 	},
 	{
 		pkg: "dlm/wal", why: "the log stores raft's entries as bytes and must not know what they mean; all its I/O goes through vfs",
@@ -184,7 +184,7 @@ var rules = []rule{
 	{pkg: reach, why: "it connects to an address, and does not know what listens there"},
 	{
 		pkg: "dlm/internal/steady", why: "a clock knows nobody who reads it",
-		ours: []string{slewed}, theirs: []string{"golang.org/x/sys/unix"},
+		ours: []string{slewed}, theirs: []string{"golang.org/x/sys/unix", "golang.org/x/sys/windows"},
 	},
 	{
 		pkg: "dlm/netsim", why: "virtual time and the network carry bytes and know nobody who sends them", pure: true,
@@ -228,7 +228,7 @@ var rules = []rule{
 	},
 	{
 		pkg: "dlm/cmd/...", why: "commands are thin: they start the server's shell, use the client, or run the simulator, and reach below these for nothing",
-		ours:   []string{api, "dlm/grpcserver", "dlm/grpcserver/", "dlm/client", "dlm/sim", "dlm/sim/", "dlm/internal/bench", "dlm/cmd/", acl, certs, reach, secrets, slewed, steady, textfile},
+		ours:   []string{api, "dlm/grpcserver", "dlm/grpcserver/", "dlm/client", "dlm/sim", "dlm/sim/", "dlm/internal/bench", "dlm/cmd/", "dlm/wal/osfs", acl, certs, reach, secrets, slewed, steady, textfile},
 		theirs: []string{"github.com/spf13/cobra", "github.com/spf13/cobra/doc", "github.com/spf13/pflag", "golang.org/x/sys/unix", "golang.org/x/sync/errgroup", grpc, grpc + "/", protobuf},
 	},
 	{

@@ -1,5 +1,3 @@
-//go:build unix
-
 package osfs
 
 import (
@@ -11,7 +9,6 @@ import (
 	"path/filepath"
 	"regexp"
 	"strconv"
-	"syscall"
 )
 
 // denied adds to a permission error whose the file is, or the nearest directory above it that can be looked at, and what mends that.
@@ -88,10 +85,8 @@ var plain = regexp.MustCompile(`^[\w/.,:@%+=-]+$`)
 
 // ownerOf is -1 if it is not known.
 func ownerOf(info fs.FileInfo) int {
-	if st, ok := info.Sys().(*syscall.Stat_t); ok {
-		return int(st.Uid)
-	}
-	return -1
+	uid, _ := idsOf(info)
+	return uid
 }
 
 func isHome(dir string, owner int) bool {

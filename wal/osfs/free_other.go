@@ -2,10 +2,15 @@
 
 package osfs
 
-import "math"
+import (
+	"math"
+	"runtime"
+)
 
 // Free does not know.
 func (osFS) Free(string) (uint64, error) { return math.MaxInt64, nil }
 
-// Hazard does not know either.
-func Hazard(string) (string, error) { return "", nil }
+// Hazard objects to every directory, because crash recovery is tested only on Linux.
+func Hazard(string) (string, error) {
+	return "the server is not tested on " + runtime.GOOS + ", and cannot tell there when the disk fills up; use it only for development", nil
+}

@@ -68,9 +68,9 @@ func (f osFS) Create(name string) (vfs.File, error) {
 
 func (f osFS) Open(name string) (vfs.File, error) { return f.open(name, os.O_RDWR) }
 
-func (osFS) Remove(name string) error { return os.Remove(name) }
+func (osFS) Remove(name string) error { return remove(name) }
 
-func (osFS) Rename(from, to string) error { return noSpace(os.Rename(from, to)) }
+func (osFS) Rename(from, to string) error { return noSpace(rename(from, to)) }
 
 func (f osFS) List(dir string) (names []string, err error) {
 	var entries []os.DirEntry
@@ -92,7 +92,7 @@ func (f osFS) List(dir string) (names []string, err error) {
 func (f osFS) SyncDir(dir string) error {
 	var d *os.File
 	err := f.patiently(func() (err error) {
-		d, err = os.Open(dir)
+		d, err = openToSync(dir)
 		return err
 	})
 	if err != nil {
@@ -110,7 +110,7 @@ type file struct {
 func (f osFS) open(name string, flag int) (vfs.File, error) {
 	var o *os.File
 	err := f.patiently(func() (err error) {
-		o, err = os.OpenFile(name, flag, 0o600)
+		o, err = openFile(name, flag)
 		return err
 	})
 	if err != nil {

@@ -1,9 +1,7 @@
 package osfs
 
 import (
-	"errors"
 	"fmt"
-	"syscall"
 
 	"dlm/wal/vfs"
 )
@@ -12,7 +10,7 @@ import (
 // or of a file that may not be larger (ulimit -f, or the file system's own
 // limit), for whoever does not know this system's error numbers.
 func noSpace(err error) error {
-	if errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) || errors.Is(err, syscall.EFBIG) {
+	if isFull(err) {
 		return fmt.Errorf("%w: %w", vfs.ErrNoSpace, err)
 	}
 	return err

@@ -5,7 +5,6 @@ import (
 	"math"
 	"runtime/debug"
 	"sync/atomic"
-	"syscall"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -41,16 +40,6 @@ func DivideFiles(limit uint64) (dataFiles int, connections int64) {
 	left := int64(min(limit, math.MaxInt32)) - ownFiles
 	dataFiles = int(min(max(left/8, 1), wal.DefaultOpenFiles))
 	return dataFiles, max(left-2*int64(dataFiles), 4)
-}
-
-// FilesLimit returns this process's descriptor limit, which Go's runtime has already raised as far
-// as it can.
-func FilesLimit() uint64 {
-	var l syscall.Rlimit
-	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &l); err != nil {
-		return 1024 // what most systems allow
-	}
-	return uint64(l.Cur)
 }
 
 const (

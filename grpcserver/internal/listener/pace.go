@@ -2,7 +2,6 @@ package listener
 
 import (
 	"crypto/tls"
-	"errors"
 	"io"
 	"net"
 	"runtime"
@@ -87,8 +86,7 @@ func hasHungUp(c net.Conn) (gone bool) {
 	raw, err := socket.SyscallConn()
 	if err == nil {
 		err = raw.Read(func(fd uintptr) bool {
-			n, _, err := syscall.Recvfrom(int(fd), make([]byte, 1), syscall.MSG_PEEK)
-			gone = n == 0 && err == nil || errors.Is(err, syscall.ECONNRESET)
+			gone = peekEnded(fd)
 			return true
 		})
 	}

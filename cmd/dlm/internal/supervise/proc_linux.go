@@ -6,22 +6,16 @@ import (
 	"os"
 	"strconv"
 	"strings"
-	"syscall"
-	"time"
 
 	"golang.org/x/sys/unix"
 
 	"dlm/cmd/internal/human"
 )
 
-// signalGroup signals a process group. After SIGTERM it resumes stopped processes, so that they can
-// handle the signal.
-func signalGroup(group int, sig syscall.Signal) {
-	_ = unix.Kill(-group, sig)
-	if sig == unix.SIGTERM {
-		_ = unix.Kill(-group, unix.SIGCONT)
-	}
-}
+const getTermios = unix.TCGETS
+
+// ownExecutable works even if an upgrade has replaced the file.
+func ownExecutable() (string, error) { return "/proc/self/exe", nil }
 
 // groupMembers returns the live processes of a group, except its leader, the watchdog.
 func groupMembers(group int) []int {
@@ -44,22 +38,6 @@ func groupMembers(group int) []int {
 	return pids
 }
 
-// killMembers kills all processes of a group except its leader. It repeats because they may fork
-// meanwhile, and gives up after 100 ms.
-func killMembers(group int) (gone bool) {
-	for end := time.Now().Add(100 * time.Millisecond); time.Now().Before(end); {
-		left := groupMembers(group)
-		if len(left) == 0 {
-			return true
-		}
-		for _, pid := range left {
-			_ = unix.Kill(pid, unix.SIGKILL)
-		}
-		time.Sleep(time.Millisecond)
-	}
-	return false
-}
-
 // stat reads /proc/PID/stat: "PID (name) STATE PPID PGRP ...", where the name may hold anything.
 func stat(pid int) (state string, pgrp, parent int, ok bool) {
 	f, err := os.Open(fmt.Sprintf("/proc/%d/stat", pid))
@@ -75,6 +53,12 @@ func stat(pid int) (state string, pgrp, parent int, ok bool) {
 	parent, err = strconv.Atoi(fields[1])
 	pgrp, err2 := strconv.Atoi(fields[2])
 	return fields[0], pgrp, parent, err == nil && err2 == nil
+}
+
+// family returns a process's group and parent.
+func family(pid int) (pgrp, parent int, ok bool) {
+	_, pgrp, parent, ok = stat(pid)
+	return pgrp, parent, ok
 }
 
 // processName returns the name that ps shows.

@@ -4,7 +4,7 @@
 // [Run] forwards signals, hands over the terminal, and sends SIGTERM and then SIGKILL as the lease
 // nears its end. A watchdog process does the same if the caller is killed or suspended. The
 // watchdog is the caller's own executable, which must call [Watchdog] when its only argument is
-// [WatchdogVerb]. The package neither acquires nor releases locks, and works only on Linux.
+// [WatchdogVerb]. The package neither acquires nor releases locks, and works on Linux and macOS.
 package supervise
 
 import (

@@ -1,4 +1,4 @@
-//go:build !linux
+//go:build !linux && !darwin
 
 package supervise
 
@@ -11,17 +11,18 @@ import (
 
 // LookPath always fails, so that 'dlm lock' ends before it acquires anything.
 func LookPath(string) (string, error) {
-	return "", &StartError{ExitCannotRun, errors.New("'dlm lock' requires Linux: on other systems it cannot terminate the command in time")}
+	return "", &StartError{ExitCannotRun, errors.New("'dlm lock' requires Linux or macOS: on this system it could not terminate the command " +
+		"before the lock is lost. Use 'dlm acquire' and check the fencing token, or a client library")}
 }
 
-// Run requires Linux.
+// Run requires Linux or macOS.
 func Run(Command) (code int, lost, err error) { return 0, nil, errors.ErrUnsupported }
 
-// Exec requires Linux.
+// Exec requires Linux or macOS.
 func Exec(net.Conn, string, []string, []string) error { return errors.ErrUnsupported }
 
-// Notify requires Linux.
+// Notify requires Linux or macOS.
 func Notify(chan<- os.Signal) {}
 
-// Watchdog requires Linux.
+// Watchdog requires Linux or macOS.
 func Watchdog(io.Writer, func()) int { return exitUsage }

@@ -1,3 +1,5 @@
+//go:build linux || darwin
+
 package supervise
 
 import (
@@ -71,6 +73,10 @@ type watchdog struct {
 
 // startWatchdog returns once the watchdog has its first deadlines.
 func startWatchdog(first deadlines, env []string) (*watchdog, error) {
+	self, err := ownExecutable()
+	if err != nil {
+		return nil, err
+	}
 	orders, to, err := os.Pipe()
 	if err != nil {
 		return nil, err
@@ -81,7 +87,7 @@ func startWatchdog(first deadlines, env []string) (*watchdog, error) {
 		to.Close()
 		return nil, err
 	}
-	cmd := exec.Command("/proc/self/exe", WatchdogVerb)
+	cmd := exec.Command(self, WatchdogVerb)
 	cmd.Args[0] = "dlm-guardian"
 	cmd.Stderr = os.Stderr
 	cmd.Env = env
@@ -185,9 +191,9 @@ func Watchdog(stderr io.Writer, cleanUp func()) int {
 	}
 	reportSignals()
 	_ = os.Chdir("/") // keep no file system busy
-	w := &watchdogState{stderr: stderr, timer: -1, group: os.Getpid()}
+	w := &watchdogState{stderr: stderr, group: os.Getpid()}
 	var err error
-	if w.timer, err = unix.TimerfdCreate(unix.CLOCK_BOOTTIME, unix.TFD_CLOEXEC); err != nil {
+	if w.timer, err = newAlarm(); err != nil {
 		fmt.Fprintln(stderr, "dlm: watchdog:", err)
 		return exitFailed
 	}
@@ -228,7 +234,7 @@ func reportSignals() {
 // watchdogState is the state inside the watchdog process.
 type watchdogState struct {
 	stderr     io.Writer
-	timer      int
+	timer      alarm
 	group      int
 	due        deadlines
 	buf        []byte
@@ -257,22 +263,16 @@ func (w *watchdogState) sleepTime(now time.Duration) time.Duration {
 // wait blocks until dlm sends a message, dlm exits, or the timer fires. over means that the
 // watchdog can exit.
 func (w *watchdogState) wait() (over bool, err error) {
-	var spec unix.ItimerSpec // disarmed: nothing is known yet
+	var sleep time.Duration // no limit: nothing is known yet
 	if w.due != (deadlines{}) {
-		spec.Value = unix.NsecToTimespec(int64(max(w.sleepTime(steady.Now()), 1)))
+		sleep = max(w.sleepTime(steady.Now()), 1)
 	}
-	if err := unix.TimerfdSettime(w.timer, 0, &spec, nil); err != nil {
-		return false, fmt.Errorf("timer: %w", err)
-	}
-	fds := []unix.PollFd{{Fd: int32(w.timer), Events: unix.POLLIN}, {Fd: 3, Events: unix.POLLIN}}
+	orders := []unix.PollFd{{Fd: 3, Events: unix.POLLIN}}
 	if w.parentGone {
-		fds = fds[:1]
+		orders = nil
 	}
-	if _, err := unix.Poll(fds, -1); err != nil && !errors.Is(err, unix.EINTR) {
-		return false, fmt.Errorf("poll: %w", err)
-	}
-	if w.parentGone || fds[1].Revents == 0 {
-		return false, nil
+	if readable, err := w.timer.poll(orders, sleep); !readable {
+		return false, err
 	}
 	return w.read()
 }

@@ -1,5 +1,3 @@
-//go:build unix
-
 package osfs
 
 import (
@@ -9,7 +7,6 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"syscall"
 )
 
 // Lock takes the directory for this process, until unlock or the end of the
@@ -20,7 +17,7 @@ func Lock(dir string) (unlock func() error, err error) {
 	if err != nil {
 		return nil, denied(err)
 	}
-	if err := flock(f, syscall.LOCK_EX); err != nil {
+	if err := lockFile(f, true); err != nil {
 		return nil, errors.Join(heldBy(f, dir, err), f.Close())
 	}
 	// The process id is for the reader of the error above, and for whoever has to end the process (the README does).
@@ -41,7 +38,7 @@ func LockToRead(dir string) (unlock func() error, err error) {
 	if err != nil {
 		return nil, denied(err)
 	}
-	if err := flock(f, syscall.LOCK_SH); err != nil {
+	if err := lockFile(f, false); err != nil {
 		return nil, errors.Join(heldBy(f, dir, err), f.Close())
 	}
 	return unlocker(f), nil
@@ -50,14 +47,12 @@ func LockToRead(dir string) (unlock func() error, err error) {
 // unlocker does not leave it to the close: a child of this process that was forked and has not executed its program yet has
 // the file open too, and the lock would last until then.
 func unlocker(f *os.File) func() error {
-	return func() error { return errors.Join(flock(f, syscall.LOCK_UN), f.Close()) }
+	return func() error { return errors.Join(unlockFile(f), f.Close()) }
 }
-
-func flock(f *os.File, how int) error { return syscall.Flock(int(f.Fd()), how|syscall.LOCK_NB) }
 
 // heldBy puts into words why the lock could not be had.
 func heldBy(f *os.File, dir string, err error) error {
-	if !errors.Is(err, syscall.EWOULDBLOCK) {
+	if !errors.Is(err, errHeld) {
 		return fmt.Errorf("osfs: lock %s: %w", f.Name(), err)
 	}
 	owner, _ := io.ReadAll(io.LimitReader(f, 64))

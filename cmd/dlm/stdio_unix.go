@@ -1,21 +1,20 @@
+//go:build linux || darwin
+
 package main
 
 import (
 	"io"
 	"os"
-	"runtime"
 
 	"golang.org/x/sys/unix"
+
+	"dlm/cmd/dlm/internal/supervise"
 )
 
 // openStderr returns standard error for the calling goroutine. It is a duplicate, because Go ends
-// the process when a write to descriptor 2 hits a closed pipe. SIGTTOU is blocked on the goroutine's
-// thread, because with `stty tostop` a write would stop dlm while its job has the terminal.
+// the process when a write to descriptor 2 hits a closed pipe.
 func openStderr() io.Writer {
-	runtime.LockOSThread()
-	var ttou unix.Sigset_t
-	ttou.Val[0] = 1 << (unix.SIGTTOU - 1)
-	_ = unix.PthreadSigmask(unix.SIG_BLOCK, &ttou, nil)
+	blockTTOU()
 	fd, err := unix.FcntlInt(2, unix.F_DUPFD_CLOEXEC, 3)
 	if err != nil {
 		return os.Stderr
@@ -23,10 +22,7 @@ func openStderr() io.Writer {
 	return os.NewFile(uintptr(fd), "stderr")
 }
 
-func isTerminal(f *os.File) bool {
-	_, err := unix.IoctlGetTermios(int(f.Fd()), unix.TCGETS)
-	return err == nil
-}
+func isTerminal(f *os.File) bool { return supervise.IsTerminal(f) }
 
 // terminalWidth is how many columns there are.
 func terminalWidth(f *os.File) int {

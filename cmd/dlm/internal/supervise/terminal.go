@@ -1,3 +1,5 @@
+//go:build linux || darwin
+
 package supervise
 
 import (
@@ -29,12 +31,13 @@ func openTerminal(group int) *terminal {
 		return t
 	}
 	t.f = f
-	t.interactive = isTerminal(os.Stdin) && isTerminal(os.Stdout)
+	t.interactive = IsTerminal(os.Stdin) && IsTerminal(os.Stdout)
 	return t
 }
 
-func isTerminal(f *os.File) bool {
-	_, err := unix.IoctlGetTermios(int(f.Fd()), unix.TCGETS)
+// IsTerminal reports whether f is a terminal.
+func IsTerminal(f *os.File) bool {
+	_, err := unix.IoctlGetTermios(int(f.Fd()), getTermios)
 	return err == nil
 }
 

@@ -4,23 +4,20 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
-	"unsafe"
-
-	"golang.org/x/sys/unix"
 
 	"dlm/internal/slew"
 )
 
 // Awake is how long the machine has been awake, since any origin.
-func Awake() time.Duration { return read(unix.CLOCK_MONOTONIC_RAW) }
+func Awake() time.Duration { return system{}.awake() }
 
 // Now counts sleep too, and never too little.
 func Now() time.Duration { return machine().now() }
 
-// Boottime is the reading of CLOCK_BOOTTIME at which Now surely does not show more than at, however the two part until then. The
-// nearer it is the less is taken off.
+// Boottime is the reading of CLOCK_BOOTTIME, or of this system's equivalent, at which Now surely
+// does not show more than at, however the two part until then. The nearer it is the less is taken off.
 func Boottime(at time.Duration) time.Duration {
-	boot := read(unix.CLOCK_BOOTTIME) // first: what passes in between makes the result smaller
+	boot := system{}.boottime() // first: what passes in between makes the result smaller
 	left := at - Now()
 	if left > 0 {
 		left = slew.Least(left)
@@ -84,7 +81,7 @@ func (c *clock) now() time.Duration {
 func (c *clock) look(offset int64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if least, most := c.sleep(); least > c.slept {
+	if least, most := c.sleep(); least > c.slept+rounding {
 		c.slept = most
 		c.sleeps++
 		c.asleep.Store(int64(c.slept + spare*c.sleeps))
@@ -110,29 +107,4 @@ func (c *clock) spared() time.Duration {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return spare * c.sleeps
-}
-
-// system is this machine.
-type system struct{}
-
-var origin = time.Now()
-
-func (system) awake() time.Duration     { return read(unix.CLOCK_MONOTONIC_RAW) }
-func (system) monotonic() time.Duration { return read(unix.CLOCK_MONOTONIC) }
-func (system) boottime() time.Duration  { return read(unix.CLOCK_BOOTTIME) }
-
-func (system) offset() int64 {
-	now := time.Now() // both clocks, without a system call
-	return now.UnixNano() - int64(now.Sub(origin))
-}
-
-// read reads a clock of the kernel. Go's scheduler is not told of the call, because it never blocks: to be told of one after a pause
-// wakes its monitor thread, which costs more than the call.
-func read(id int32) time.Duration {
-	var ts unix.Timespec
-	if _, _, err := unix.RawSyscall(unix.SYS_CLOCK_GETTIME, uintptr(id), uintptr(unsafe.Pointer(&ts)), 0); err != 0 {
-		// Linux has had them all since 2.6.39; without a clock no lease can be judged.
-		panic("steady: clock_gettime: " + err.Error())
-	}
-	return time.Duration(ts.Nano())
 }

@@ -1,3 +1,5 @@
+//go:build linux || darwin
+
 package supervise
 
 import (
@@ -389,7 +391,7 @@ func (j *job) onStop(sig syscall.Signal) {
 func jobControl() bool {
 	own := unix.Getpgrp()
 	for pid := os.Getppid(); pid > 1; {
-		_, pgrp, parent, ok := stat(pid)
+		pgrp, parent, ok := family(pid)
 		if !ok {
 			return false
 		}

@@ -3,9 +3,13 @@ package main
 import (
 	"net"
 	"os"
+	"runtime"
 
 	"golang.org/x/sys/unix"
 )
+
+// abstractSockets says that a Unix socket can have a name without a file.
+const abstractSockets = true
 
 // sameUserOrRoot reports whether the peer runs as our user or as root.
 func sameUserOrRoot(conn net.Conn) bool {
@@ -18,4 +22,13 @@ func sameUserOrRoot(conn net.Conn) bool {
 		return false
 	}
 	return cred.Uid == uint32(os.Geteuid()) || cred.Uid == 0
+}
+
+// blockTTOU blocks SIGTTOU on the calling goroutine's thread, because with `stty tostop` a write
+// would stop dlm while its job has the terminal.
+func blockTTOU() {
+	runtime.LockOSThread()
+	var ttou unix.Sigset_t
+	ttou.Val[0] = 1 << (unix.SIGTTOU - 1)
+	_ = unix.PthreadSigmask(unix.SIG_BLOCK, &ttou, nil)
 }

@@ -1,0 +1,49 @@
+package supervise
+
+import (
+	"os"
+
+	"golang.org/x/sys/unix"
+
+	"dlm/cmd/internal/human"
+)
+
+const getTermios = unix.TIOCGETA
+
+// zombie is SZOMB in sys/proc.h.
+const zombie = 5
+
+func ownExecutable() (string, error) { return os.Executable() }
+
+// groupMembers returns the live processes of a group, except its leader, the watchdog.
+func groupMembers(group int) []int {
+	procs, _ := unix.SysctlKinfoProcSlice("kern.proc.pgrp", group)
+	var pids []int
+	for i := range procs {
+		if p := &procs[i].Proc; int(p.P_pid) != group && p.P_stat != zombie {
+			pids = append(pids, int(p.P_pid))
+		}
+	}
+	return pids
+}
+
+// family returns a process's group and parent.
+func family(pid int) (pgrp, parent int, ok bool) {
+	p, err := unix.SysctlKinfoProc("kern.proc.pid", pid)
+	if err != nil {
+		return 0, 0, false
+	}
+	return int(p.Eproc.Pgid), int(p.Eproc.Ppid), true
+}
+
+// processName returns the name that ps shows.
+func processName(pid int) string {
+	p, err := unix.SysctlKinfoProc("kern.proc.pid", pid)
+	if err != nil {
+		return ""
+	}
+	return human.Printable(unix.ByteSliceToString(p.Proc.P_comm[:]))
+}
+
+// reapOrphans has nothing to do: process 1 is always launchd.
+func reapOrphans(...int) (stop func()) { return func() {} }
