@@ -96,6 +96,11 @@ lint: $(TOOLS)/gofumpt $(TOOLS)/staticcheck ## test: run go vet, gofumpt and sta
 	$(TOOLS)/staticcheck ./... && cd examples && ../$(TOOLS)/staticcheck ./...
 	$(GO) -C bench vet ./side && cd bench && ../$(TOOLS)/staticcheck ./side # the rest of it needs the peers' clients: bench-peers
 
+.PHONY: crosscheck
+crosscheck: $(TOOLS)/crosscheck ## test: type-check client, dlmtest and dlm for macOS, Windows and 32-bit ARM, without compiling them
+	@$(GO) -C tools test -vet=off ./crosscheck
+	@GO='$(GO)' $< -platforms darwin/arm64,windows/amd64,linux/arm ./client ./dlmtest ./cmd/dlm
+
 proto: $(TOOLS)/buf ## generate: lint api/**/*.proto and regenerate the Go code
 	$(TOOLS)/buf lint
 	$(TOOLS)/buf generate
@@ -261,3 +266,5 @@ $(TOOLS)/nfpm: tools/nfpm/go.mod # a module of its own: it needs more than all o
 	$(GO) -C tools/nfpm build -buildvcs=false -o ../../$@ github.com/goreleaser/nfpm/v2/cmd/nfpm
 $(TOOLS)/testsum: tools/go.mod tools/testsum/main.go
 	$(GO) -C tools build -buildvcs=false -o ../$@ ./testsum
+$(TOOLS)/crosscheck: tools/go.mod tools/crosscheck/main.go
+	$(GO) -C tools build -buildvcs=false -o ../$@ ./crosscheck
