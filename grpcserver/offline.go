@@ -41,8 +41,8 @@ func CheckBackup(from io.Reader) (BackupHeader, error) {
 }
 
 // BackupDir backs up the data directory of a stopped server. It recovers the directory as a
-// starting server would, serves no clients, and closes it cleanly. It returns [ErrNoStore] or any
-// error of [Open] and [Server.Backup].
+// starting server would, serves no clients, and closes it cleanly. New files in dir belong to the
+// owner of the others. It returns [ErrNoStore] or any error of [Open] and [Server.Backup].
 func BackupDir(ctx context.Context, dir string, write func([]byte) error) error {
 	exists, err := wal.Exists(osfs.New(), dir)
 	if err == nil && !exists {
@@ -51,7 +51,11 @@ func BackupDir(ctx context.Context, dir string, write func([]byte) error) error 
 	if err != nil {
 		return err
 	}
-	s, err := Open(Options{Dir: dir, offline: true, Network: noNetwork{}, Listener: &deafListener{closed: make(chan struct{})}})
+	owner := osfs.OwnerOf(dir)
+	s, err := Open(Options{
+		Dir: dir, FS: owner.FS(), Lock: owner.Lock,
+		offline: true, Network: noNetwork{}, Listener: &deafListener{closed: make(chan struct{})},
+	})
 	if err != nil {
 		return err
 	}
@@ -99,12 +103,13 @@ type Restored struct {
 // Restore creates a data directory from a backup. dir must be missing or empty. The new cluster
 // grants no token below floor. If floor is 0, the wall clock must be correct, and Restore returns
 // [ErrClock] if it can tell that the clock is behind. After a failed restore, dir holds nothing
-// that a server would start from.
+// that a server would start from. If the caller is root, the files belong to the owner of dir, or
+// of its parent if dir is missing.
 func Restore(dir string, from io.Reader, floor uint64) (Restored, error) {
-	return restore(dir, from, core.Rebirth{TokenFloor: floor})
+	return restore(dir, osfs.OwnerOf(dir), from, core.Rebirth{TokenFloor: floor})
 }
 
-func restore(dir string, from io.Reader, how core.Rebirth) (Restored, error) {
+func restore(dir string, owner osfs.Owner, from io.Reader, how core.Rebirth) (Restored, error) {
 	if how.TokenFloor > MaxTokenFloor {
 		return Restored{}, fmt.Errorf("%w: token floor %d exceeds %d: tokens would no longer be exact in a float64", ErrOptions, how.TokenFloor, uint64(MaxTokenFloor))
 	}
@@ -117,7 +122,7 @@ func restore(dir string, from io.Reader, how core.Rebirth) (Restored, error) {
 		return Restored{}, fmt.Errorf("%w: the clock reads %s, but token %d has already been granted; correct the clock, or set a token floor above every token ever granted",
 			ErrClock, now.UTC().Format(time.DateTime), r.Header.LastToken)
 	}
-	cluster, first, err := datadir.Restore(dir, r, how, now)
+	cluster, first, err := datadir.Restore(dir, owner, r, how, now)
 	if err != nil {
 		return Restored{}, err
 	}

@@ -71,15 +71,13 @@ func RecoverMember(dir string, o Recovery) (r RecoveredMember, err error) {
 			return r, errors.Join(err, fmt.Errorf("%s already exists: move it elsewhere", r.Old))
 		}
 	}
-	unlock, err := osfs.Lock(dir)
+	owner := osfs.OwnerOf(dir)
+	unlock, err := owner.Lock(dir)
 	if err != nil {
 		return r, err
 	}
 	defer func() { err = errors.Join(err, unlock()) }()
-	if err := r.remake(dir, o); err != nil {
-		return r, err
-	}
-	if err := datadir.ChownLike(r.Dir, dir); err != nil {
+	if err := r.remake(dir, owner, o); err != nil {
 		return r, err
 	}
 	if o.Into != "" {
@@ -91,8 +89,8 @@ func RecoverMember(dir string, o Recovery) (r RecoveredMember, err error) {
 }
 
 // remake makes r.Dir.
-func (r *RecoveredMember) remake(dir string, o Recovery) (err error) {
-	store, held, err := wal.Open(osfs.New(), dir, wal.Options{})
+func (r *RecoveredMember) remake(dir string, owner osfs.Owner, o Recovery) (err error) {
+	store, held, err := wal.Open(owner.FS(), dir, wal.Options{})
 	if err != nil {
 		return err
 	}
@@ -128,7 +126,7 @@ func (r *RecoveredMember) remake(dir string, o Recovery) (err error) {
 		_ = in.CloseWithError(err)
 		wrote <- err
 	}()
-	r.Restored, err = restore(r.Dir, out, core.Rebirth{
+	r.Restored, err = restore(r.Dir, owner, out, core.Rebirth{
 		TokenFloor: o.TokenFloor, QuietFor: r.Quiet,
 		Former: &dlmv1.Former{ClusterId: held.Identity.ClusterID[:], Survivor: held.Identity.MemberID, Members: members},
 	})

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -46,9 +47,11 @@ func TestRecoverMember(t *testing.T) {
 	for _, m := range all {
 		m.stop()
 	}
+	stillOwned := giveAway(t, unstopped)
 	if _, err := RecoverMember(unstopped, Recovery{Now: true}); err != nil {
 		t.Fatal(err)
 	}
+	stillOwned(unstopped, unstopped+FormerSuffix)
 	one := startMemberOn(t, unstopped)
 	if got, err := dialAll(t, one).ReadFile(ctx, "journal.log"); err != nil || string(got) != want {
 		t.Errorf("after a power cut: %d bytes, %v", len(got), err)
@@ -96,4 +99,16 @@ func (l *nodeLoop) appliedIndex() uint64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.node.Core().Index()
+}
+
+// giveAway makes dir another user's, if the test runs as root. check fails if anything in dirs is not that user's.
+func giveAway(t *testing.T, dir string) (check func(dirs ...string)) {
+	if exec.Command("chown", "-R", "4242", dir).Run() != nil {
+		return func(...string) {}
+	}
+	return func(dirs ...string) {
+		if out, err := exec.Command("find", append(dirs, "!", "-user", "4242")...).CombinedOutput(); err != nil || len(out) > 0 {
+			t.Errorf("these have changed hands: %s (%v)", out, err)
+		}
+	}
 }

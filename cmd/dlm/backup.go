@@ -16,6 +16,7 @@ import (
 
 	"dlm/cmd/internal/human"
 	"dlm/grpcserver"
+	"dlm/internal/wholefile"
 )
 
 // backupView is a backup as printed.
@@ -67,7 +68,7 @@ If the leader changes meanwhile, a backup to FILE starts over, up to five times.
 output cannot, so dlm says that the leader has changed and exits with 72.
 
 With --data, dlm backs up the data directory of a stopped server. This runs crash recovery on the
-directory, as starting the server would.
+directory, as starting the server would. Its files keep their owner, even if you are root.
 
 If a block is corrupt and no member has an intact copy, dlm reports the file and offset, writes no
 backup and exits with 74.`,
@@ -146,37 +147,31 @@ func backupTo(name string, force bool, take func(io.Writer) error) (v backupView
 	if err := take(f); err != nil {
 		return v, err
 	}
-	if err := f.Sync(); err != nil {
+	if err := wholefile.Finish(f); err != nil {
 		return v, err
 	}
-	size, err := f.Seek(0, io.SeekEnd)
-	if err == nil {
-		_, err = f.Seek(0, io.SeekStart)
-	}
-	if err != nil {
-		return v, err
-	}
-	h, err := grpcserver.CheckBackup(bufio.NewReaderSize(f, 1<<20))
-	if err != nil {
+	if v, err = verifyWritten(f.Name(), name); err != nil {
 		return v, fmt.Errorf("the backup written to %s failed verification: %w", filepath.Dir(name), err)
 	}
-	if force {
-		err = os.Rename(f.Name(), name)
-	} else if err = os.Link(f.Name(), name); errors.Is(err, fs.ErrExist) {
+	switch err = wholefile.Publish(f.Name(), name, force); {
+	case errors.Is(err, fs.ErrExist) && !force:
 		err = exists
+	case errors.Is(err, errors.ErrUnsupported):
+		err = fmt.Errorf("%w\nThis file system cannot rename files. Use 'dlm backup - > FILE', and verify it with 'dlm restore FILE --check'", err)
 	}
-	if err == nil {
-		err = syncDir(filepath.Dir(name))
-	}
-	return newBackupView(name, size, h), err
+	return v, err
 }
 
-func syncDir(dir string) error {
-	d, err := os.Open(dir)
+// verifyWritten opens the temporary file anew, because some shares cannot read a file that is being written.
+func verifyWritten(temp, name string) (backupView, error) {
+	f, err := os.Open(temp)
 	if err != nil {
-		return err
+		return backupView{}, err
 	}
-	return errors.Join(d.Sync(), d.Close())
+	defer func() { _ = f.Close() }()
+	in := &counter{r: f}
+	h, err := grpcserver.CheckBackup(bufio.NewReaderSize(in, 1<<20))
+	return newBackupView(name, in.n, h), err
 }
 
 // restoredView is what a restore has made, as printed.
@@ -197,7 +192,8 @@ func newRestore(*globals) *cobra.Command {
 		Use:   "restore BACKUP",
 		Short: "Create a data directory from a backup",
 		Long: `Creates a data directory from BACKUP, a file written by 'dlm backup', or from standard input if
-BACKUP is -. The directory must be empty or not exist. Start the server on it as usual.
+BACKUP is -. The directory must be empty or not exist. Start the server on it as usual. If you
+are root, the files belong to the owner of the directory, or of its parent if it does not exist.
 
 A restore brings back the stored files, their lock bindings, the limits and the permissions. Sessions,
 locks and all changes after the backup are lost. The cluster gets a new ID, which tells clients that

@@ -4,7 +4,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"time"
 
@@ -51,6 +53,7 @@ with ca.key can impersonate any client or server, so do not store it on the serv
 			if err != nil {
 				return err
 			}
+			warnIfExposed(made.Key)
 			return tell(cmd.OutOrStdout(),
 				made.Cert+"  CA certificate: copy it to every server and client",
 				made.Key+"  CA key: keep it secret, and do not store it on the servers",
@@ -90,6 +93,7 @@ programs reload the files without dropping connections.`,
 			if err != nil {
 				return err
 			}
+			warnIfExposed(made.Key)
 			ca := filepath.Join(dir, "ca.crt")
 			until := "; valid until " + cert.NotAfter.Local().Format(time.DateOnly)
 			hosts := certs.Hosts(cert)
@@ -144,4 +148,12 @@ func quoted(word string) string {
 func tell(w io.Writer, lines ...string) error {
 	_, err := fmt.Fprintln(w, strings.Join(lines, "\n"))
 	return err
+}
+
+// warnIfExposed tells of a key on a file system that ignores modes, such as FAT or an SMB share.
+// On Windows the mode says nothing about who can read a file.
+func warnIfExposed(key string) {
+	if info, err := os.Stat(key); err == nil && info.Mode()&0o004 != 0 && runtime.GOOS != "windows" {
+		fmt.Fprintf(stderr, "dlm: warning: this file system lets every user read %s; move the key to a private directory\n", key)
+	}
 }

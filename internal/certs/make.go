@@ -21,6 +21,8 @@ import (
 	"strings"
 	"time"
 	"unicode"
+
+	"dlm/internal/wholefile"
 )
 
 // The files of an authority in its directory. A certificate that it issues lies beside them, as NAME.crt and NAME.key.
@@ -262,12 +264,12 @@ func writeFile(name, kind string, content []byte, mode fs.FileMode, replace bool
 		return err
 	}
 	defer os.Remove(f.Name())
-	err = errors.Join(pem.Encode(f, &pem.Block{Type: kind, Bytes: content}), f.Chmod(mode), f.Sync(), f.Close())
-	if err != nil {
+	_ = f.Chmod(mode) // a share may have no modes; elsewhere the file stays private
+	if replace {
+		wholefile.Inherit(f, name)
+	}
+	if err := errors.Join(pem.Encode(f, &pem.Block{Type: kind, Bytes: content}), wholefile.Finish(f)); err != nil {
 		return err
 	}
-	if replace {
-		return os.Rename(f.Name(), name)
-	}
-	return os.Link(f.Name(), name) // fails if there is a file
+	return wholefile.Publish(f.Name(), name, replace)
 }

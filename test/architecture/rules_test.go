@@ -30,6 +30,7 @@ const (
 	reach    = "dlm/internal/reach"
 	secrets  = "dlm/internal/peersecret"
 	textfile = "dlm/internal/textfile"
+	whole    = "dlm/internal/wholefile"
 	acl      = "dlm/internal/acl"
 	testhook = "dlm/internal/testhook"
 )
@@ -172,10 +173,11 @@ var rules = []rule{
 		pkg: "dlm/internal/testkit/seeded", why: "a seed for rapid, and nothing else", theirs: []string{"pgregory.net/rapid"},
 	},
 	{
-		pkg: certs, why: "certificates are made and judged without knowing for whom", ours: []string{textfile},
+		pkg: certs, why: "certificates are made and judged without knowing for whom", ours: []string{textfile, whole},
 	},
 	{pkg: secrets, why: "which secrets match is a function of the text of their file", pure: true},
 	{pkg: acl, why: "the text of the permissions is split in one way for the lock table, the client and the command line", pure: true},
+	{pkg: whole, why: "it names a file, and does not know what is in it", theirs: []string{"golang.org/x/sys/unix"}},
 	{pkg: textfile, why: "it reads a file, and does not know what the text means"},
 	{
 		pkg: "dlm/internal/slew", why: "what slewed timers mean for a deadline is arithmetic, for the shells and the simulator alike", pure: true,
@@ -228,7 +230,7 @@ var rules = []rule{
 	},
 	{
 		pkg: "dlm/cmd/...", why: "commands are thin: they start the server's shell, use the client, or run the simulator, and reach below these for nothing",
-		ours:   []string{api, "dlm/grpcserver", "dlm/grpcserver/", "dlm/client", "dlm/sim", "dlm/sim/", "dlm/internal/bench", "dlm/cmd/", "dlm/wal/osfs", acl, certs, reach, secrets, slewed, steady, textfile},
+		ours:   []string{api, "dlm/grpcserver", "dlm/grpcserver/", "dlm/client", "dlm/sim", "dlm/sim/", "dlm/internal/bench", "dlm/cmd/", "dlm/wal/osfs", acl, certs, reach, secrets, slewed, steady, textfile, whole},
 		theirs: []string{"github.com/spf13/cobra", "github.com/spf13/cobra/doc", "github.com/spf13/pflag", "golang.org/x/sys/unix", "golang.org/x/sync/errgroup", grpc, grpc + "/", protobuf},
 	},
 	{

@@ -6,6 +6,7 @@
 //  3. Lock prevents two processes from using one directory. Call it before opening any file there.
 //     Hazard reports file systems on which the lock is unreliable or data may be lost.
 //  4. If the process has run out of file descriptors, opening a file waits until one is free.
+//  5. A command that another user may run on a server's directory goes through [OwnerOf].
 package osfs
 
 import (
@@ -28,6 +29,7 @@ const LockName = "LOCK"
 
 type osFS struct {
 	waits func(cause error)
+	owner Owner
 }
 
 // New returns the file system of this machine.
@@ -35,7 +37,7 @@ func New() vfs.FS { return osFS{} }
 
 // NewTelling is New; waits is told when something begins to wait for a
 // descriptor, and every ten seconds until it has one.
-func NewTelling(waits func(cause error)) vfs.FS { return osFS{waits} }
+func NewTelling(waits func(cause error)) vfs.FS { return osFS{waits: waits} }
 
 // MkdirAll also syncs the parent of each directory that it makes, so that
 // none of them is lost with what is stored in it.
@@ -56,7 +58,11 @@ func (f osFS) MkdirAll(dir string) error {
 			return err
 		}
 	}
-	if err := os.Mkdir(dir, 0o700); err != nil && !errors.Is(err, os.ErrExist) {
+	if err := os.Mkdir(dir, 0o700); err == nil {
+		if err := f.owner.giveNew(dir, func(uid, gid int) error { return os.Lchown(dir, uid, gid) }); err != nil {
+			return err
+		}
+	} else if !errors.Is(err, os.ErrExist) {
 		return denied(noSpace(err))
 	}
 	return f.SyncDir(parent)
@@ -115,6 +121,11 @@ func (f osFS) open(name string, flag int) (vfs.File, error) {
 	})
 	if err != nil {
 		return nil, denied(noSpace(err))
+	}
+	if flag&os.O_EXCL != 0 {
+		if err := f.owner.giveNew(name, o.Chown); err != nil {
+			return nil, errors.Join(err, o.Close())
+		}
 	}
 	return &file{File: o, writable: flag&os.O_RDWR != 0}, nil
 }

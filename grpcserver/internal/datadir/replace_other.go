@@ -5,5 +5,3 @@ package datadir
 import "errors"
 
 func exchange(string, string) error { return errors.ErrUnsupported }
-
-func ChownLike(string, string) error { return nil }

@@ -12,31 +12,28 @@ import (
 	"dlm/wal/osfs"
 )
 
-// lostAndFound is in the root of a new ext4 file system: a data directory may be a mount point.
-const lostAndFound = "lost+found"
-
 // Restore creates a single-member cluster in dir from a backup, and returns its ID and the lowest token
 // that it will grant.
-func Restore(dir string, r *backup.Reader, how core.Rebirth, now time.Time) (cluster [16]byte, firstToken uint64, err error) {
+func Restore(dir string, owner osfs.Owner, r *backup.Reader, how core.Rebirth, now time.Time) (cluster [16]byte, firstToken uint64, err error) {
 	id, err := newIdentity()
 	if err != nil {
 		return cluster, 0, err
 	}
-	fsys := osfs.New()
+	fsys := owner.FS()
 	if err := fsys.MkdirAll(dir); err != nil {
 		return cluster, 0, err
 	}
-	unlock, err := osfs.Lock(dir)
+	unlock, err := owner.Lock(dir)
 	if err != nil {
 		return cluster, 0, err
 	}
 	defer func() { err = errors.Join(err, unlock()) }()
 	how.ClusterID, how.WallMillis = id.ClusterID, wallMillis(now)
-	c, err := backup.Restore(fsys, dir, r, backup.Target{Rebirth: how, MemberID: id.MemberID}, osfs.LockName, lostAndFound)
+	c, err := backup.Restore(fsys, dir, r, backup.Target{Rebirth: how, MemberID: id.MemberID}, osfs.LockName, osfs.LostAndFound)
 	if err != nil {
 		return cluster, 0, err
 	}
-	return id.ClusterID, c.LastToken() + 1, nil
+	return id.ClusterID, c.LastToken() + 1, owner.Give(dir)
 }
 
 // Replace puts the directory made in the place of dir, which is renamed to old.

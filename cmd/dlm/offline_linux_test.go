@@ -1,0 +1,68 @@
+package main
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"testing"
+)
+
+func mustRun(t *testing.T, addr, dir, script string) {
+	t.Helper()
+	if code, out := shell(t, addr, dir, "set -ex -o pipefail\n"+script); code != 0 {
+		t.Fatalf("exit code %d:\n%s", code, out)
+	}
+}
+
+// Whatever root does to a stopped server's files, they all still belong to the service's user.
+func TestOfflineCommandsAsRoot(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	if err := os.Chown(dir, 4242, 4243); err != nil {
+		t.Skip("SKIPPED: only root can give files away")
+	}
+	addr, stop := startServerOn(t, filepath.Join(dir, "service/data"))
+	mustRun(t, addr, dir, `dlm append journal file --data kept`)
+	stop()
+	mustRun(t, addr, dir, `
+		owned() { test -z "$(find "$@" ! -uid 4242 -o ! -gid 4243)"; }
+		chown 0:0 .
+		chown -R 4242:4243 service
+		dlm backup a.backup --data service/data; owned service
+		if dlm backup - --data service/data > /dev/full; then false; fi; owned service
+		dlm debug wal service/data; owned service
+		rm service/data/LOCK
+		if dlm members recover service/data; then false; fi; owned service
+		dlm restore a.backup --data service/new/data; owned service
+		install -d -o 4242 -g 4243 empty; dlm restore a.backup --data empty; owned empty
+
+		# A volume of root's, which the service writes to through its group.
+		chown 0 service/data; rm service/data/LOCK
+		dlm backup b.backup --data service/data; owned service/data/*
+
+		dlm restore a.backup --data ours; test -z "$(find ours ! -uid 0)"
+		install -d -o 4242 -m 1777 public; dlm restore a.backup --data public/data; test -z "$(find public/data ! -uid 0)"
+
+		dlm certs ca --dir ca; dlm certs issue one --dir ca
+		chown 4242:4243 ca/one.*; chmod 640 ca/one.key
+		dlm certs issue one --dir ca --overwrite; owned ca/one.*; test $(stat -c %a ca/one.key) = 640`)
+}
+
+// strace makes system calls fail as they do on SMB shares and FUSE mounts.
+func TestFilesOnAShare(t *testing.T) {
+	t.Parallel()
+	if err := exec.Command("strace", "-o", os.DevNull, "true").Run(); err != nil {
+		t.Skip("SKIPPED: strace does not work here:", err)
+	}
+	addr, _ := startServer(t)
+	mustRun(t, addr, t.TempDir(), `
+		share() { strace -f -o /dev/null -e inject=linkat,fchmod,fchown:error=EPERM -e inject=fsync:error=EINVAL "$@"; }
+		mkdir share; cd share
+		share dlm backup a; dlm restore a --check
+		if share dlm backup a; then false; fi
+		share dlm backup a --force; dlm restore a --check
+		if strace -f -o /dev/null -e inject=fsync:error=EIO dlm backup b; then false; fi
+		test "$(ls -A)" = a
+		share dlm certs ca --dir ca; share dlm certs issue one --dir ca; share dlm certs issue one --dir ca --overwrite
+		test "$(ls -A ca | xargs)" = "ca.crt ca.key one.crt one.key"`)
+}

@@ -1,0 +1,25 @@
+//go:build unix
+
+package wholefile
+
+import (
+	"os"
+	"syscall"
+)
+
+// Inherit gives f the owner and group of the file name that it will replace, and lets that group
+// read it if it could before. Otherwise a service could not read what root has renewed. It does as
+// much of that as this user and the file system allow.
+func Inherit(f *os.File, name string) {
+	old, err := os.Stat(name)
+	if err != nil {
+		return
+	}
+	ids := old.Sys().(*syscall.Stat_t)
+	if f.Chown(int(ids.Uid), int(ids.Gid)) != nil && f.Chown(-1, int(ids.Gid)) != nil {
+		return
+	}
+	if info, err := f.Stat(); err == nil {
+		_ = f.Chmod(info.Mode() | old.Mode()&0o040)
+	}
+}
