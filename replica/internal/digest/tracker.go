@@ -13,6 +13,7 @@
 package digest
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -166,7 +167,7 @@ func (l *history) add(d *dlmv1.PeerDigest) {
 		return
 	}
 	*l = append(*l, d)
-	slices.SortFunc(*l, func(a, b *dlmv1.PeerDigest) int { return int(int64(a.GetIndex() - b.GetIndex())) })
+	slices.SortFunc(*l, func(a, b *dlmv1.PeerDigest) int { return cmp.Compare(a.GetIndex(), b.GetIndex()) })
 	*l = (*l)[max(0, len(*l)-historyLen):]
 }
 
