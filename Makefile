@@ -58,26 +58,21 @@ test: $(TOOLS)/testsum ## start: run the tests, with the long ones shortened
 install: $(if $(shell command -v $(GO)),build bin/share) ## start: install dlm, dlm-server, man pages, completions, the manual and a systemd unit: PREFIX=/usr/local DESTDIR=
 	@scripts/install '$(DESTDIR)' '$(PREFIX)'
 
-ARCHS ?= amd64 arm64
-.PHONY: static $(ARCHS:%=bin/linux-%)
-static: $(ARCHS:%=bin/linux-%) ## use: build server and dlm in bin/linux-ARCH, for images and packages: ARCHS='amd64 arm64'
+ARCHS     ?= amd64 arm64
+MAC_ARCHS ?= amd64 arm64
+LINUX     := $(ARCHS:%=bin/linux-%)
+MACOS     := $(MAC_ARCHS:%=bin/darwin-%)
+.PHONY: static $(LINUX) $(MACOS)
+static: $(LINUX) ## use: build server and dlm in bin/linux-ARCH, for images and packages: ARCHS='amd64 arm64'
 
-$(ARCHS:%=bin/linux-%): bin/linux-%:
+$(LINUX): bin/linux-%:
 	CGO_ENABLED=0 GOOS=linux GOARCH=$* $(GO) build $(BUILDFLAGS) -o $@/ ./cmd/server ./cmd/dlm
 
-ARCH   ?= $(shell $(GO) env GOARCH)
-IMAGE  ?= dlm
-ENGINE ?= docker
-.PHONY: image imageroot
-image: imageroot ## use: build a container image: IMAGE=dlm ARCH=arm64 ENGINE=docker (or podman, buildah)
-	BUILDAH_FORMAT=docker $(ENGINE) build --platform linux/$(ARCH) --build-context root=bin/imageroot -f deploy/Dockerfile -t '$(IMAGE)' .
+$(MACOS): bin/darwin-%:
+	CGO_ENABLED=0 GOOS=darwin GOARCH=$* $(GO) build $(BUILDFLAGS) -o $@/ ./cmd/dlm
 
-imageroot:
-	@$(MAKE) -s static ARCHS='$(ARCH)'
-	@scripts/imageroot 'bin/linux-$(ARCH)' bin/imageroot
-
-package: build bin/share $(TOOLS)/nfpm ## use: build a .deb, an .rpm, a tarball and checksums in bin/package
-	@GO='$(GO)' scripts/package $(TOOLS)/nfpm
+package: $(LINUX) $(MACOS) bin/share $(TOOLS)/nfpm ## use: build Linux packages and dlm for macOS in bin/package: ARCHS='amd64 arm64' MAC_ARCHS='amd64 arm64'
+	@scripts/package $(TOOLS)/nfpm $(LINUX) $(MACOS)
 
 bin/share: build
 	@GO='$(GO)' scripts/share $@ '$(VERSION)'

@@ -8,6 +8,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"runtime"
 	"strings"
 	"testing"
 
@@ -56,7 +57,7 @@ func sh(t *testing.T, dir string, env []string, script string, args ...string) s
 func TestPackages(t *testing.T) {
 	slow(t)
 	clone := sources(t)
-	sh(t, clone, nil, `make package && cd bin/package && sha256sum -c SHA256SUMS && ls *.rpm *.deb *.tar.gz`)
+	sh(t, clone, nil, `make package ARCHS="$0" MAC_ARCHS= && cd bin/package && sha256sum -c SHA256SUMS && ls *.rpm *.deb *.tar.gz`, runtime.GOARCH)
 	commit := strings.TrimSpace(sh(t, clone, nil, "git rev-parse --short=7 HEAD"))
 
 	t.Run("tarball", func(t *testing.T) {
@@ -79,6 +80,23 @@ func TestPackages(t *testing.T) {
 			systemd-analyze verify --root . --recursive-errors no dlm.service 2>&1 || true`); strings.Contains(out, "dlm.service") {
 			t.Errorf("systemd does not like the unit:\n%s", out)
 		}
+	})
+	// Compiling for the other platforms takes minutes, so their programs are text files here.
+	t.Run("each platform gets its own programs", func(t *testing.T) {
+		sh(t, clone, nil, `
+			all=$(make -n package | sed -n 's|^scripts/package bin/tools/nfpm ||p')
+			test "$all" = "bin/linux-amd64 bin/linux-arm64 bin/darwin-amd64 bin/darwin-arm64"
+			for dir in $all; do mkdir -p $dir; echo $dir >$dir/dlm; echo $dir >$dir/server; done
+			scripts/package bin/tools/nfpm $all
+			cd bin/package
+			sha256sum -c SHA256SUMS
+			test $(wc -l <SHA256SUMS) = 8
+			ls dlm_*_amd64.deb dlm_*_arm64.deb dlm-*.x86_64.rpm dlm-*.aarch64.rpm
+			for dir in $all; do test "$(tar -xzOf dlm-*-${dir#bin/}.tar.gz --wildcards '*/bin/dlm')" = $dir; done
+			test -z "$(tar -tzf dlm-*-darwin-arm64.tar.gz | grep -e dlm-server -e lib/systemd)"
+			if command -v dpkg-deb; then
+				test "$(dpkg-deb --fsys-tarfile dlm_*_arm64.deb | tar -xO ./usr/bin/dlm-server)" = bin/linux-arm64
+			fi`)
 	})
 }
 
