@@ -181,7 +181,7 @@ all others are ready.`,
 	out.add(cmd)
 	cmd.Flags().Var(duration{&wait}, "wait", "wait up to this long for all members to be ready and for the expected number of voters; otherwise exit with 1")
 	cmd.Flags().UintVar(&voters, "voters", 0, "with --wait: the expected `number` of voters; 0 derives it from the number of members")
-	cmd.AddCommand(newMembersRemove(g), newMembersReplace(g), newMembersTransfer(g), newMembersFound(g), newMembersRecover())
+	cmd.AddCommand(newMembersRemove(g), newMembersKeep(g), newMembersReplace(g), newMembersTransfer(g), newMembersFound(g), newMembersRecover())
 	return cmd
 }
 
@@ -460,6 +460,7 @@ func leaderOf(all []memberView) memberView {
 
 func newMembersFound(g *globals) *cobra.Command {
 	var expect uint16
+	var wait time.Duration
 	cmd := &cobra.Command{
 		Use:     "bootstrap",
 		Aliases: []string{"found"},
@@ -469,32 +470,57 @@ servers never bootstrap a cluster by themselves, so run this command once.
 
 If the servers already have a cluster, the command changes nothing and succeeds. Otherwise every
 server in --join must answer, including every address that a DNS name resolves to. If --join is a DNS name that may not list
-all servers yet, use --expect.`,
+all servers yet, use --expect. If the servers may still be starting, use --wait.`,
 		Example: `  dlm members bootstrap
-  dlm members bootstrap --expect 3`,
+  dlm members bootstrap --expect 3 --wait 5m`,
 		Args:              cobra.NoArgs,
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(*cobra.Command, []string) error {
 			return g.withClient(func(ctx context.Context, c *client.Client) error {
-				if err := g.awaitServer(ctx); err != nil {
-					return err
-				}
-				ctx, cancel := context.WithTimeout(ctx, max(changeTime, g.connect))
-				defer cancel()
-				id, err := c.Bootstrap(ctx, operator(), int(expect))
-				switch {
-				case errors.Is(err, client.ErrExists):
-					fmt.Println("nothing to do: the cluster already exists")
-					return nil
-				case err == nil:
-					fmt.Printf("bootstrapped cluster %x\n", id)
-				}
-				return err
+				return keepTrying(ctx, wait, func() error { return g.bootstrap(ctx, c, int(expect)) })
 			})
 		},
 	}
 	cmd.Flags().Uint16Var(&expect, "expect", 0, "refuse unless at least this `number` of servers answers")
+	cmd.Flags().Var(duration{&wait}, "wait", "keep trying for this long while servers are missing")
 	return cmd
+}
+
+func (g *globals) bootstrap(ctx context.Context, c *client.Client, expect int) error {
+	if err := g.awaitServer(ctx); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, max(changeTime, g.connect))
+	defer cancel()
+	id, err := c.Bootstrap(ctx, operator(), expect)
+	switch {
+	case errors.Is(err, client.ErrExists):
+		fmt.Println("nothing to do: the cluster already exists")
+		return nil
+	case err == nil:
+		fmt.Printf("bootstrapped cluster %x\n", id)
+	}
+	return err
+}
+
+// keepTrying repeats an idempotent change until it succeeds or wait has passed, and reports each new
+// reason for waiting. It does not wait for a permission.
+func keepTrying(ctx context.Context, wait time.Duration, change func() error) error {
+	for began, told := time.Now(), ""; ; {
+		err := change()
+		if err == nil || time.Since(began) >= wait || codeOf(err) == exitRefused {
+			return err
+		}
+		if why := human.Plain(err.Error()); why != told {
+			told = why
+			fmt.Fprintln(stderr, "waiting:", why)
+		}
+		select {
+		case <-time.After(time.Second):
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		}
+	}
 }
 
 func newMembersReplace(g *globals) *cobra.Command {

@@ -163,3 +163,33 @@ func TestNoMajority(t *testing.T) {
 		}
 	}
 }
+
+// A cluster shrinks from five members to three and to one while a member that leaves is the leader.
+func TestMembersKeep(t *testing.T) {
+	t.Parallel()
+	first, _ := startMember(t)
+	at, stops := []string{first}, []func(){nil}
+	for range 4 {
+		addr, stop := startMember(t, first)
+		at, stops = append(at, addr), append(stops, stop)
+	}
+	must := func(want int, script, says string) {
+		t.Helper()
+		if code, out := shell(t, first, t.TempDir(), script); code != want || !strings.Contains(out, says) {
+			t.Fatalf("%s\nexit code %d, wanted %d and %q:\n%s", script, code, want, says, out)
+		}
+	}
+	must(0, "dlm members --wait 2m --voters 5", "")
+	must(exitUsage, "dlm members keep", "which members stay?")
+	must(exitAbsent, "dlm members keep "+first+" typo", "no member has")
+	for _, size := range []int{3, 1} {
+		must(0, "dlm members --wait 2m && dlm members transfer "+at[len(at)-1], " leads")
+		keep := "dlm members keep --wait 2m " + strings.Join(at[:size], " ")
+		must(0, keep, at[len(at)-1]+" is no longer a member")
+		for _, stop := range stops[size:len(at)] {
+			stop()
+		}
+		at = at[:size]
+		must(0, keep+" && dlm lock job -- true", "the cluster has "+count(size, "member"))
+	}
+}
