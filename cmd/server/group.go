@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 
 	"dlm/grpcserver"
@@ -30,6 +31,9 @@ func (s settings) group(o *grpcserver.Options) error {
 	if s.rejoin && len(s.join) == 0 {
 		return fmt.Errorf("%w: --rejoin needs --join, which names the cluster to join", errUsage)
 	}
+	if s.linger && !s.rejoin {
+		return fmt.Errorf("%w: --linger needs --rejoin; without it a removed member cannot return anyway", errUsage)
+	}
 	o.Join, o.Rejoin, o.Advertise, o.Name = s.join, s.rejoin, s.advertise, s.name
 	if s.peerSecret == "" {
 		return nil
@@ -47,4 +51,10 @@ func (s settings) group(o *grpcserver.Options) error {
 	}
 	o.PeerSecret = secret
 	return nil
+}
+
+// removed reports whether Serve has ended because an operator removed a member that had been ready.
+// With --rejoin, every other fence asks for a restart.
+func removed(err error) bool {
+	return errors.Is(err, grpcserver.ErrFenced) && !errors.Is(err, grpcserver.ErrRestart)
 }

@@ -95,11 +95,11 @@ func run(ctx context.Context, args []string, env environment, stdout, stderr io.
 }
 
 // serve runs until the context ends. A member that has pulled another one's state begins anew, on the same address.
-func serve(ctx context.Context, o grpcserver.Options, listenOn, adminOn string, logger *slog.Logger, boss manager) error {
+func serve(ctx context.Context, o grpcserver.Options, listenOn, adminOn string, linger bool, logger *slog.Logger, boss manager) error {
 	o.Logger = logger
 	defer tellHangups(logger)()
 	for {
-		err := serveOnce(ctx, o, &listenOn, adminOn, logger, boss)
+		err := serveOnce(ctx, o, &listenOn, adminOn, linger, logger, boss)
 		if !errors.Is(err, grpcserver.ErrRestart) {
 			return err
 		}
@@ -110,7 +110,7 @@ func serve(ctx context.Context, o grpcserver.Options, listenOn, adminOn string, 
 }
 
 // serveOnce leaves in listenOn what it has listened on.
-func serveOnce(ctx context.Context, o grpcserver.Options, listenOn *string, adminOn string, logger *slog.Logger, boss manager) error {
+func serveOnce(ctx context.Context, o grpcserver.Options, listenOn *string, adminOn string, linger bool, logger *slog.Logger, boss manager) error {
 	listener, err := listen(ctx, "--listen", *listenOn)
 	if ctx.Err() != nil && err != nil {
 		return nil // told to stop before it had begun
@@ -152,7 +152,13 @@ func serveOnce(ctx context.Context, o grpcserver.Options, listenOn *string, admi
 		boss.tell(logger, "STOPPING=1")
 		s.Stop()
 	})()
-	return s.Serve()
+	if err = s.Serve(); !linger || !removed(err) {
+		return err
+	}
+	// The admin port stays open, so a liveness probe passes and a readiness probe fails.
+	logger.Warn("this member was removed, and stays idle until it is stopped; if it is started again, it rejoins as a new member")
+	<-ctx.Done()
+	return nil
 }
 
 const (
