@@ -143,6 +143,13 @@ $(TOOLS)/mutants:
 releasetest: ## test: test the packages, the Go module, and compatibility with older releases
 	$(GO) test ./test/compat ./test/install -count 1 -v -timeout 1h -args -release
 
+.PHONY: charttest kubetest
+charttest: build ## test: lint and render the Helm chart, and run its commands on loopback (needs helm)
+	$(GO) test ./test/kube -count 1 -vet=off -args -chart
+
+kubetest: build imageroot ## test: install, upgrade, break and scale the Helm chart on a private Kubernetes (needs root): RUN=daytwo
+	@GO='$(GO)' scripts/kubetest '$(RUN)'
+
 goals: build ## test: run the five acceptance tests on real processes: packet loss, duplicates, timeout, fencing, crash
 	@scripts/goals
 

@@ -277,6 +277,8 @@ var rules = []rule{
 		ours: []string{api, "dlm/wire"},
 	},
 	{pkg: "dlm/test/container", why: "it has only tests, which know the server as an image"},
+	{pkg: "dlm/test/kube", why: "it has only tests, which know the chart as helm renders it"},
+	{pkg: "dlm/test/kube/holder", why: "it is an application", ours: []string{"dlm/client"}},
 	{pkg: "dlm/test/monitoring", why: "it has only tests, which know the server as a process"},
 	{
 		pkg: "dlm/test/crashtest", why: "the crash test uses what applications use, and the rig",

@@ -1,0 +1,113 @@
+# Prometheus alerting rules. Load them with `rule_files: [alerts.yml]`, and scrape the --admin port of
+# all members. The members of one cluster must share the labels job and namespace (which may be absent),
+# and no other cluster may have the same pair. Only the leader counts events, so the rules sum over members.
+groups:
+  - name: dlm
+    rules:
+      - alert: LocksHaveNoLeader
+        # Servers that are down have no metrics, so a cluster is known by what it exported earlier: for a
+        # week while Prometheus still has its targets, and for an hour after they are gone.
+        expr: |
+          (
+              group by (job, namespace) (last_over_time(dlm_build_info[1h]))
+            or
+              group by (job, namespace) (last_over_time(dlm_build_info[7d])) and group by (job, namespace) (up)
+          )
+          unless on (job, namespace) dlm_leading == 1
+          or on () absent(dlm_leading)
+        for: 10s
+        labels: {severity: page}
+        annotations:
+          summary: The lock cluster has no leader
+          description: Locks cannot be granted or renewed. A majority of the voters must be running and able to reach each other. Run 'dlm status'.
+      - alert: LocksHaveSeveralLeaders
+        expr: sum by (job, namespace) (dlm_leading) > 1
+        for: 2m
+        labels: {severity: page}
+        annotations:
+          summary: "{{ $value }} lock servers lead, so they belong to different clusters"
+          description: Their locks do not exclude each other. If the clusters are meant to be separate, scrape each in its own job.
+      - alert: LockServerIsSilent
+        expr: max by (job, namespace) (dlm_members_silent) > 0
+        for: 1m
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ $value }} lock server(s) are unreachable or lagging"
+          description: Another failure could lose quorum. 'dlm members' shows which member is affected and what to do.
+      - alert: LockServersCannotTakeOver
+        expr: max by (job, namespace) (dlm_members) > 1 and max by (job, namespace) (dlm_members_voting) < 3
+        for: 15m
+        labels: {severity: ticket}
+        annotations:
+          summary: The lock cluster has only one voter
+          description: It cannot fail over. Add servers with --join until there are three.
+      - alert: LockServersDiffer
+        expr: max by (job, namespace) (dlm_members_disputed) > 0
+        for: 1m
+        labels: {severity: page}
+        annotations:
+          summary: Lock servers have diverged, and no majority can decide which is correct
+          description: Start the members that are down. The leader's log names the diverged members.
+      - alert: LockServerHasNoRoom
+        expr: dlm_disk_level > 0
+        for: 1m
+        labels: {severity: page}
+        annotations:
+          summary: "{{ $labels.instance }} is short of disk space, and rejects requests while it leads"
+          description: Free some space. The leader hands over to another member only while a majority has enough.
+      - alert: LockServerDiskIsStalled
+        expr: dlm_disk_sync_seconds > 10
+        labels: {severity: page}
+        annotations:
+          summary: "{{ $labels.instance }} has been waiting {{ $value | humanizeDuration }} for its disk"
+      - alert: LockLeaderLeftItsDisk
+        expr: increase(dlm_disk_transfers_total{reason="slow"}[30m]) > 0
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ $labels.instance }} gave up leadership because its disk is much slower than the others'"
+          description: If another member fails, every request will wait for this disk.
+      - alert: LockServerIsOverloaded
+        # A client that exceeds its quota gets the same response. Release d087ab7 does not count those.
+        expr: |
+          sum by (job, namespace) (
+              rate(dlm_answers_total{reason="overloaded"}[5m]) - ignoring (reason) rate(dlm_quota_refusals_total[5m])
+            or ignoring (reason)
+              rate(dlm_answers_total{reason="overloaded"}[5m])
+          ) > 1
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: Lock servers are overloaded and rejecting requests
+      - alert: LocksAreLost
+        expr: sum by (job, namespace) (increase(dlm_holds_lost_total{reason="session_expired"}[10m])) > 5
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ $value }} locks were lost to session expiry in ten minutes"
+          description: Clients are crashing, or the network is stalling. The server's log names the sessions.
+      - alert: LockServerFoundCorruptFiles
+        expr: increase(dlm_file_blocks_repaired_total[1h]) + increase(dlm_file_repairs_failed_total[1h]) > 0
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ $labels.instance }} found corrupt blocks in stored files"
+          description: Check its disk. Its log names the files, and says whether they were repaired.
+      - alert: LockServerHasASlowDisk
+        expr: histogram_quantile(0.99, sum by (job, namespace, instance, le) (rate(dlm_log_write_seconds_bucket[5m]))) > 0.5
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ $labels.instance }} takes {{ $value | humanizeDuration }} to sync its log (p99)"
+          description: Set this rule's threshold to a tenth of your shortest TTL.
+      - alert: LockServerCertificateExpiresSoon
+        expr: dlm_certificate_days_left < 14
+        for: 10m
+        labels: {severity: ticket}
+        annotations:
+          summary: "A certificate of {{ $labels.instance }} ({{ $labels.of }}) expires in {{ $value | humanize }} days"
+          description: Replace its file. The server's log names the certificate, and says why a reload failed. For short-lived certificates, lower the thresholds of this rule and the next.
+      - alert: LockServerCertificateIsExpiring
+        expr: dlm_certificate_days_left{of="server"} < 2
+        for: 10m
+        labels: {severity: page}
+        annotations:
+          summary: "The certificate chain of {{ $labels.instance }} has {{ $value | humanize }} days left"
+          description: After it expires, no client or member can connect, and the next failover loses all locks.

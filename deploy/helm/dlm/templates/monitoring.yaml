@@ -1,0 +1,55 @@
+{{- $name := include "dlm.name" . }}
+{{- $monitoring := .Values.monitoring }}
+{{- $labels := include "dlm.labels" . | fromYaml }}
+{{- if $monitoring.podMonitor.enabled }}
+---
+# Unlike a ServiceMonitor it needs no Service for the unauthenticated admin port.
+apiVersion: monitoring.coreos.com/v1
+kind: PodMonitor
+metadata:
+  name: {{ $name }}
+  namespace: {{ .Release.Namespace | quote }}
+  labels: {{- merge dict $monitoring.podMonitor.labels $labels | toYaml | nindent 4 }}
+spec:
+  selector:
+    matchLabels: {{- include "dlm.selector" . | nindent 6 }}
+  podMetricsEndpoints:
+    - port: admin
+      interval: {{ $monitoring.podMonitor.interval }}
+      relabelings:
+        - {action: replace, targetLabel: job, replacement: "{{ $name }}"}
+        # A member keeps its name when its pod gets a new IP address.
+        - {action: replace, targetLabel: instance, sourceLabels: [__meta_kubernetes_pod_name]}
+{{- end }}
+{{- if $monitoring.prometheusRule.enabled }}
+{{- if not $monitoring.podMonitor.enabled }}
+{{- fail "monitoring.prometheusRule needs monitoring.podMonitor, whose labels the rules select" }}
+{{- end }}
+{{- /* Each selector is restricted to this release, or two releases would raise every alert twice. */}}
+{{- $rules := .Files.Get "files/alerts.yml" | fromYaml }}
+{{- $scoped := printf "${1}{job=%q,namespace=%q}" $name .Release.Namespace }}
+{{- range $rules.groups }}
+{{- range .rules }}
+{{- $_ := set . "expr" (regexReplaceAll "\\b(dlm_[a-z_]+|up)\\b" .expr $scoped | replace "}{" ",") }}
+{{- end }}
+{{- end }}
+---
+apiVersion: monitoring.coreos.com/v1
+kind: PrometheusRule
+metadata:
+  name: {{ $name }}
+  namespace: {{ .Release.Namespace | quote }}
+  labels: {{- merge dict $monitoring.prometheusRule.labels $labels | toYaml | nindent 4 }}
+spec: {{- toYaml $rules | nindent 2 }}
+{{- end }}
+{{- if $monitoring.dashboard.enabled }}
+---
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: {{ $name }}-dashboard
+  namespace: {{ .Release.Namespace | quote }}
+  labels: {{- merge dict $monitoring.dashboard.labels $labels | toYaml | nindent 4 }}
+data:
+  dlm.json: {{ .Files.Get "files/dashboard.json" | required "files/dashboard.json is missing" | quote }}
+{{- end }}

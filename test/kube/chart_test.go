@@ -1,0 +1,207 @@
+package kube
+
+import (
+	"bytes"
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"reflect"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"go.yaml.in/yaml/v3"
+)
+
+var enabled = flag.Bool("chart", false, "test the Helm chart; needs helm, and the programs in bin/")
+
+const (
+	chart      = "../../deploy/helm/dlm"
+	withTLS    = "tls.serverSecret=server,tls.adminSecret=admin"
+	monitoring = "monitoring.podMonitor.enabled=true,monitoring.prometheusRule.enabled=true,monitoring.dashboard.enabled=true"
+	everything = withTLS + "," + monitoring + ",scaleGuard.enabled=true,antiAffinity=required,webNames={locks.example}," +
+		"extraArgs={--lock-timeout=1m},extraEnv[0].name=GOGC,extraEnv[0].value=off,imagePullSecrets[0].name=pull," +
+		"nodeSelector.disk=ssd,tolerations[0].operator=Exists,priorityClassName=high,podLabels.a=b,podAnnotations.a=b," +
+		"persistence.storageClass=ssd,service.annotations.a=b,logLevel=debug,logFormat=text"
+)
+
+func needHelm(t *testing.T) {
+	t.Helper()
+	if !*enabled {
+		t.Skip("run by 'make charttest'")
+	}
+	if _, err := exec.LookPath("helm"); err != nil {
+		t.Fatal("helm is not in PATH; install it from https://helm.sh or as conda-forge's kubernetes-helm")
+	}
+	t.Parallel()
+}
+
+// helm runs without a cluster, whatever the developer's kubeconfig says.
+func helm(args ...string) ([]byte, error) {
+	cmd := exec.Command("helm", args...)
+	cmd.Env = append(os.Environ(), "KUBECONFIG="+os.DevNull)
+	var stderr bytes.Buffer
+	cmd.Stderr = &stderr
+	out, err := cmd.Output()
+	if err != nil {
+		return nil, fmt.Errorf("helm %s: %w\n%s%s", strings.Join(args, " "), err, out, &stderr)
+	}
+	return out, nil
+}
+
+// object has the fields that the tests look at, of all kinds.
+type object struct {
+	Kind     string
+	Metadata struct {
+		Name        string
+		Annotations map[string]string
+	}
+	Data map[string]string
+	Spec struct {
+		Template yaml.Node
+		Groups   []struct {
+			Rules []struct{ Alert, Expr string }
+		}
+	}
+}
+
+// render returns the objects of a release "dlm" in the namespace "locks", by "Kind/name".
+func render(t *testing.T, values string, flags ...string) map[string]object {
+	t.Helper()
+	out, err := helm(append([]string{"template", "dlm", chart, "--namespace=locks", "--kube-version=1.34.0", "--set=" + values}, flags...)...)
+	if err != nil {
+		t.Fatal(err)
+	}
+	objects := map[string]object{}
+	for d := yaml.NewDecoder(bytes.NewReader(out)); ; {
+		var o object
+		if err := d.Decode(&o); errors.Is(err, io.EOF) {
+			return objects
+		} else if err != nil {
+			t.Fatal(err)
+		}
+		objects[o.Kind+"/"+o.Metadata.Name] = o
+	}
+}
+
+func decode[T any](t *testing.T, n yaml.Node) (v T) {
+	t.Helper()
+	if err := n.Decode(&v); err != nil {
+		t.Fatal(err)
+	}
+	return v
+}
+
+func TestLint(t *testing.T) {
+	needHelm(t)
+	for _, values := range []string{"", everything, "offline=test-release-dlm-0"} {
+		if _, err := helm("lint", "--strict", "--kube-version=1.34.0", chart, "--set="+values); err != nil {
+			t.Error(err)
+		}
+	}
+}
+
+func TestObjects(t *testing.T) {
+	needHelm(t)
+	const job, secret, budget = "Job/dlm-bootstrap-1", "Secret/dlm-peer", "PodDisruptionBudget/dlm"
+	always := []string{"StatefulSet/dlm", "Service/dlm", "Service/dlm-peers", "Job/dlm-shrink"}
+	for _, c := range []struct {
+		values      string
+		flags, want []string
+	}{
+		{"", nil, []string{job, secret, budget}},
+		{"", []string{"--is-upgrade"}, []string{secret, budget}},
+		{"replicas=1", nil, []string{job, secret}},
+		{"replicas=2", nil, []string{job, secret}},
+		{"bootstrap.enabled=false,peerSecret.existingSecret=mine", nil, []string{budget}},
+		{"offline=dlm-1", []string{"--is-upgrade"}, []string{secret, budget, "Pod/dlm-1-offline"}},
+		{everything, nil, []string{
+			job, secret, budget, "PodMonitor/dlm", "PrometheusRule/dlm", "ConfigMap/dlm-dashboard",
+			"ValidatingAdmissionPolicy/dlm.locks.scale-guard", "ValidatingAdmissionPolicyBinding/dlm.locks.scale-guard",
+		}},
+	} {
+		var got []string
+		for name, o := range render(t, c.values, c.flags...) {
+			got = append(got, name)
+			if hook := o.Metadata.Annotations["helm.sh/hook"]; strings.Contains(hook, "install") {
+				t.Errorf("%s is a hook (%s), which 'helm install --wait' would run too early or too late", name, hook)
+			}
+		}
+		slices.Sort(got)
+		if want := slices.Sorted(slices.Values(slices.Concat(always, c.want))); !slices.Equal(got, want) {
+			t.Errorf("%q %s:\ngot  %s\nwant %s", c.values, c.flags, got, want)
+		}
+	}
+}
+
+func TestScalingRestartsNoPod(t *testing.T) {
+	needHelm(t)
+	template := func(replicas string) any {
+		return decode[any](t, render(t, everything+",replicas="+replicas)["StatefulSet/dlm"].Spec.Template)
+	}
+	if one, five := template("1"), template("5"); one == nil || !reflect.DeepEqual(one, five) {
+		t.Errorf("the pod template depends on the replicas:\n%v\n%v", one, five)
+	}
+}
+
+func TestMistakesAreRefused(t *testing.T) {
+	needHelm(t)
+	for values, want := range map[string]string{
+		"replicas=0":                             "replicas",
+		"replicas=three":                         "replicas",
+		"replicaCount=5":                         "replicaCount",
+		"bootstrap.enable=false":                 "enable",
+		"persistence.size=8":                     "size",
+		"logLevel=verbose":                       "logLevel",
+		"webNames={https://locks.example}":       "webNames",
+		"tls.serverSecret=server":                "set both",
+		"extraArgs={--join=}":                    "sets that flag itself",
+		"offline=0a":                             "such as dlm-0",
+		"monitoring.prometheusRule.enabled=true": "needs monitoring.podMonitor",
+	} {
+		_, err := helm("template", "dlm", chart, "--kube-version=1.34.0", "--set="+values)
+		if _, said, _ := strings.Cut(fmt.Sprint(err), "\n"); !strings.Contains(said, want) {
+			t.Errorf("%s: got %v, want an error with %q", values, err, want)
+		}
+	}
+}
+
+func TestMonitoring(t *testing.T) {
+	needHelm(t)
+	objects := render(t, monitoring)
+	selector := regexp.MustCompile(`\b(dlm_\w+|up)\b(\{[^}]*\})?`)
+	groups := objects["PrometheusRule/dlm"].Spec.Groups
+	if len(groups) == 0 {
+		t.Error("there are no rules")
+	}
+	for _, group := range groups {
+		for _, rule := range group.Rules {
+			selectors := selector.FindAllStringSubmatch(rule.Expr, -1)
+			unscoped := func(s []string) bool { return !strings.HasPrefix(s[2], `{job="dlm",namespace="locks"`) }
+			if len(selectors) == 0 || slices.ContainsFunc(selectors, unscoped) || strings.Contains(rule.Expr, "}{") {
+				t.Errorf("%s is not restricted to the release: %s", rule.Alert, rule.Expr)
+			}
+		}
+	}
+	want, err := os.ReadFile(chart + "/files/dashboard.json")
+	if err != nil || objects["ConfigMap/dlm-dashboard"].Data["dlm.json"] != string(want) {
+		t.Errorf("the ConfigMap differs from the dashboard (%v)", err)
+	}
+}
+
+// A chart can only embed files inside its own directory.
+func TestCopiesAreCurrent(t *testing.T) {
+	for _, name := range []string{"alerts.yml", "dashboard.json"} {
+		original, err := os.ReadFile("../../deploy/" + name)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if copied, err := os.ReadFile(chart + "/files/" + name); err != nil || !bytes.Equal(copied, original) {
+			t.Errorf("run 'cp deploy/%s deploy/helm/dlm/files/'", name)
+		}
+	}
+}
