@@ -71,6 +71,17 @@ $(LINUX): bin/linux-%:
 $(MACOS): bin/darwin-%:
 	CGO_ENABLED=0 GOOS=darwin GOARCH=$* $(GO) build $(BUILDFLAGS) -o $@/ ./cmd/dlm
 
+ARCH   ?= $(shell $(GO) env GOARCH)
+IMAGE  ?= dlm
+ENGINE ?= docker
+.PHONY: image imageroot
+image: imageroot ## use: build a container image: IMAGE=dlm ARCH=arm64 ENGINE=docker (or podman, buildah)
+	BUILDAH_FORMAT=docker $(ENGINE) build --platform linux/$(ARCH) --build-context root=bin/imageroot -f deploy/Dockerfile -t '$(IMAGE)' .
+
+imageroot:
+	@$(MAKE) -s static ARCHS='$(ARCH)'
+	@scripts/imageroot 'bin/linux-$(ARCH)' bin/imageroot
+
 package: $(LINUX) $(MACOS) bin/share $(TOOLS)/nfpm ## use: build Linux packages and dlm for macOS in bin/package: ARCHS='amd64 arm64' MAC_ARCHS='amd64 arm64'
 	@scripts/package $(TOOLS)/nfpm $(LINUX) $(MACOS)
 
