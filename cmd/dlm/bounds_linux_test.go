@@ -27,7 +27,6 @@ func TestFullDisk(t *testing.T) {
 	for _, c := range []struct{ script, says string }{
 		{"dlm append a f --data x --try", says},
 		{"dlm append a f --data x --wait 1500ms", says},
-		{"dlm append a f --data x --wait 1500ms", "dlm: waiting 1.0s: the disk of " + addr + " is nearly full"},
 		{"dlm append a f --data x --connect-timeout 1500ms", says},
 		{"dlm lock a -- dlm append a f --data x --wait 1s", "the disk of " + addr + " is nearly full"},
 		{"dlm lock a -- dlm append a f --data x --connect-timeout 1500ms", "the disk of " + addr + " is nearly full"},
@@ -38,8 +37,19 @@ func TestFullDisk(t *testing.T) {
 			t.Errorf("%s: exit code %d, want %d and %q:\n%s", c.script, code, exitLimit, c.says, out)
 		}
 	}
+	expectNotice(t, addr, dir, "dlm append a f --data x --wait 1m", "s: the disk of "+addr+" is nearly full")
 	if code, out := shell(t, addr, dir, "dlm lock a --try -- dlm files"); code != 0 || strings.Contains(out, " a ") {
 		t.Errorf("exit code %d:\n%s", code, out)
+	}
+}
+
+// expectNotice runs a command until it says what it waits for, however long that takes, and then stops it.
+func expectNotice(t *testing.T, addr, dir, command, says string) {
+	t.Helper()
+	_, out := shell(t, addr, dir, ": >notice; "+command+` 2>>notice &
+		until grep -q 'waiting.*the disk' notice || ! kill -0 $!; do sleep 0.05; done; kill $!; wait; cat notice`)
+	if !strings.Contains(out, "dlm: waiting ") || !strings.Contains(out, says) {
+		t.Errorf("%s does not say %q while it waits:\n%s", command, says, out)
 	}
 }
 
@@ -89,15 +99,16 @@ func TestFullLog(t *testing.T) {
 	}
 	for _, c := range []struct{ script, says string }{
 		{"dlm lock a --try -- true", "the disk is full: the log's remaining space is reserved"},
-		{"dlm lock a --wait 2500ms -- true", "s: the disk of "},
+		{"dlm lock a --wait 1500ms -- true", "the disk is full: the log's remaining space is reserved"},
 		{"dlm acquire a --connect-timeout 1500ms", "the disk is full: the log's remaining space is reserved"},
-		{". ./held; dlm acquire b --session $DLM_SESSION --wait 2500ms", `for "b": the disk of `},
 		{". ./held; dlm acquire b --session $DLM_SESSION --wait 1s", "the disk is full: the log's remaining space is reserved"},
 	} {
 		if code, out := shell(t, addr, dir, c.script); code != exitLimit || !strings.Contains(out, c.says) || strings.Contains(out, "no answer") {
 			t.Errorf("%s: exit code %d, want %d and %q:\n%s", c.script, code, exitLimit, c.says, out)
 		}
 	}
+	expectNotice(t, addr, dir, "dlm lock a --wait 1m -- true", "s: the disk of ")
+	expectNotice(t, addr, dir, ". ./held; dlm acquire b --session $DLM_SESSION --wait 1m", `for "b": the disk of `)
 	disk.full.Store(false)
 	if code, out := shell(t, addr, dir, ". ./held; dlm release && dlm lock a -- true"); code != 0 {
 		t.Errorf("exit code %d:\n%s", code, out)

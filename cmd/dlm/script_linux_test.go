@@ -201,11 +201,13 @@ func TestScripts(t *testing.T) {
 			dlm acquire a --ttl 1m >/dev/null
 			dlm lock a --try -q -E 0 -- echo no; echo "cron $?"
 			dlm lock a --try -E 99 -- echo no; echo "told $?"
-			dlm lock a --wait 1500ms -- true; echo "log $?"
+			dlm lock a --wait 100ms -- true; echo "log $?"
 			dlm acquire a --try -q; echo "quiet $?"
-			dlm lock b -E 99 -- sh -c 'exit 71'; echo "own $?"`,
+			dlm lock b -E 99 -- sh -c 'exit 71'; echo "own $?"
+			: >notice; dlm lock a -- true 2>>notice &
+			until [ -s notice ]; do sleep 0.05; done; kill $!; wait; cat notice`,
 			0,
-			[]string{"cron 0\n", "the lock is not free", "told 99", "waiting 1.", "log 71\nquiet 71\nown 71"},
+			[]string{"cron 0\n", "the lock is not free", "told 99", "dlm: waiting ", "log 71\nquiet 71\nown 71"},
 		},
 		{
 			"a short job runs once", `
