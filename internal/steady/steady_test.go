@@ -4,8 +4,6 @@ import (
 	"math/rand/v2"
 	"testing"
 	"time"
-
-	"golang.org/x/sys/unix"
 )
 
 // world is a machine whose clocks a daemon slews, whose time of day somebody sets, and that sleeps.
@@ -107,12 +105,12 @@ func TestThisMachine(t *testing.T) {
 	if d := Awake() - awake; d < 0 || d > 10*time.Second {
 		t.Errorf("Awake counts %v between two calls", d)
 	}
-	boot := read(unix.CLOCK_BOOTTIME)
-	if got := Boottime(before); got > read(unix.CLOCK_BOOTTIME) || got < boot-10*time.Second {
+	boot := (system{}).boottime()
+	if got := Boottime(before); got > (system{}).boottime() || got < boot-10*time.Second {
 		t.Errorf("what is past was at %v, and now it is %v", got, boot)
 	}
 	const hour = time.Hour
-	if got := Boottime(Now() + hour); got < boot+hour*7/8-time.Second || got > read(unix.CLOCK_BOOTTIME)+hour*7/8 {
+	if got := Boottime(Now() + hour); got < boot+hour*7/8-time.Second || got > (system{}).boottime()+hour*7/8 {
 		t.Errorf("an hour from now is at %v, and now it is %v", got, boot)
 	}
 	if got := Own(Shared(before)); got != before {
