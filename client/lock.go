@@ -158,8 +158,8 @@ func (lk *Lock) Held() bool {
 }
 
 // LeaseEnd returns the time until which the lock is guaranteed to be held without further renewals,
-// or false if it is not held. The time is a reading of CLOCK_BOOTTIME, or of the clock set by
-// [WithClock].
+// or false if it is not held. The time is a reading of CLOCK_BOOTTIME (on macOS, CLOCK_MONOTONIC_RAW;
+// on Windows, the interrupt time), or of the clock set by [WithClock].
 //
 // Because time daemons can slew CLOCK_BOOTTIME, a reading of it is early by one eighth of the
 // remaining time. Call LeaseEnd again as that time approaches.
