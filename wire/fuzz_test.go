@@ -104,7 +104,7 @@ func reading(b []byte, m proto.Message) (rest []byte, _ error) {
 	if kind != kindFrame && kind != kindEnd {
 		return nil, ErrMalformed
 	}
-	if length > testMost {
+	if length < 0 || length > testMost { // negative where an int has 32 bits
 		return nil, ErrTooLarge
 	}
 	if len(b) < length {

@@ -42,7 +42,8 @@ func TestHazards(t *testing.T) {
 		{0x65735546, "FUSE"},
 		{0x01021994, "in-memory"},
 	} {
-		st := syscall.Statfs_t{Type: int64(c.kind)}
+		var st syscall.Statfs_t
+		setInt(&st.Type, uint32(c.kind))
 		if got := hazardOf(&st); !strings.Contains(got, c.says) || (got == "") != (c.says == "") {
 			t.Errorf("%#x: got %q, want %q", c.kind, got, c.says)
 		}
@@ -99,3 +100,6 @@ func closed(f vfs.File, err error) error {
 	}
 	return f.Close()
 }
+
+// setInt sets a field whose type depends on the architecture.
+func setInt[T int32 | int64 | uint32](field *T, value uint32) { *field = T(value) }
