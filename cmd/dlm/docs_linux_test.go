@@ -181,6 +181,7 @@ var notRun = map[string]string{
 	"members recover":   "docs/cluster.md has it, on real processes",
 	"members bootstrap": "TestFound has servers that wait",
 	"members remove":    "it needs a group, as TestMembers has",
+	"members keep":      "the same",
 	"rights set":        "it needs certificates, as TestSecurity has",
 	"members replace":   "the same",
 	"members transfer":  "the same",
