@@ -144,7 +144,7 @@ mutants: $(TOOLS)/mutants ## test: plant bugs one at a time, and require that ea
 
 # A few of them at each commit, other ones each time: for .ci/run.
 mutantslice: $(TOOLS)/mutants
-	@$< -go='$(GO)' -slice=3
+	@$< -go='$(GO)' -slice=2
 
 .PHONY: $(TOOLS)/mutants
 $(TOOLS)/mutants:
