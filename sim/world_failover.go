@@ -94,12 +94,25 @@ func (w *World) allFollow(leader *server) bool {
 	})
 }
 
+// excuseClientsOf waives L4 for clients that can reach the cluster only through s. Members advertise
+// their addresses only in plans that grow, so in the others a client knows just what it was given.
+func (w *World) excuseClientsOf(s *server) {
+	for _, c := range w.clients {
+		if !w.plan.Config.Grows && w.plan.Config.Known() == 1 && c.id%len(w.servers) == s.id {
+			w.guarded.dropped(c)
+		}
+	}
+}
+
 // exits lets the leader go, and requires that another one soon leads (L5).
 func (w *World) exits(s *server, how exit, back time.Duration) {
 	w.count("leader " + exitNames[how] + " in the calm")
 	w.mark("leader "+exitNames[how], uint64(s.id), 0, 0)
 	term := s.node.Term()
 	w.elections.expectOne(s)
+	if how != exitDisk && how != exitWish && back > time.Second {
+		w.excuseClientsOf(s)
+	}
 	gone := func() {
 		w.failover = true
 		s.end(how == exitPower, nil)
