@@ -70,7 +70,7 @@ func (s *Server) start() {
 	s.t.Helper()
 	o := s.options
 	l := bufconn.Listen(64 << 10)
-	o.Listener = l
+	o.Listener = listener{l}
 	running, err := grpcserver.Open(o)
 	if err != nil {
 		s.t.Fatalf("dlmtest: %v", err)
