@@ -224,7 +224,8 @@ func TestHTTPRepeatedAcquireKeepsItsPlace(t *testing.T) {
 	}
 }
 
-// Without a sequence, a caller that hangs up has a moment to come back. After that nothing is left.
+// Without a sequence, a caller that hangs up has a moment to come back. After that it leaves the
+// queue. A lock that was granted meanwhile stays with the session, because held_ms may cover it.
 func TestHTTPAcquireAfterHangUp(t *testing.T) {
 	for name, c := range map[string]struct {
 		renewals int // enough of them make the server discard the acquire's answer
@@ -232,14 +233,35 @@ func TestHTTPAcquireAfterHangUp(t *testing.T) {
 		next     func(t *testing.T, u httpUser, me said)
 		want     string
 	}{
-		"queued":                    {want: "holder |"},
-		"granted":                   {granted: true, want: "|"},
-		"granted after a long wait": {granted: true, renewals: 270, want: "|"},
+		"queued": {want: "holder |"},
 		"repeated": {granted: true, want: "me |", next: func(t *testing.T, u httpUser, me said) {
 			u.must("/v1/locks/l/acquire", me.with(nil))
 		}},
+		"repeated after a long wait": {granted: true, renewals: 270, want: "me |", next: func(t *testing.T, u httpUser, me said) {
+			u.must("/v1/locks/l/acquire", me.with(nil))
+		}},
+		"repeated late": {granted: true, want: "|", next: func(t *testing.T, u httpUser, me said) {
+			time.Sleep(5 * time.Second)
+			held := u.post("/v1/locks/l/acquire", me.with(nil)).want(t, http.StatusConflict, "already_held")
+			u.must("/v1/locks/l/release", me.with(fields{"token": held.Token}))
+		}},
+		"never renewed": {granted: true, want: "|", next: func(*testing.T, httpUser, said) {
+			time.Sleep(30 * time.Second)
+		}},
+		"lock renewed": {granted: true, want: "me |", next: func(t *testing.T, u httpUser, me said) {
+			u.must("/v1/locks/l/renew", me.with(fields{"token": u.parties("l").Holders[0].Token}))
+		}},
+		"session renewed": {granted: true, want: "me |", next: func(t *testing.T, u httpUser, me said) {
+			u.must("/v1/sessions/renew", me.with(nil))
+		}},
 		"replaced by a try": {granted: true, want: "me |", next: func(t *testing.T, u httpUser, me said) {
-			u.must("/v1/locks/l/acquire", me.with(fields{"wait": 0}))
+			token := u.parties("l").Holders[0].Token
+			if got := u.must("/v1/locks/l/acquire", me.with(fields{"wait": 0})); got.Token != token {
+				t.Errorf("the hold with token %d was replaced: %s", token, got.body)
+			}
+		}},
+		"replaced by other options": {granted: true, want: "me |", next: func(t *testing.T, u httpUser, me said) {
+			u.post("/v1/locks/l/acquire", me.with(fields{"mode": "shared"})).want(t, http.StatusConflict, "already_held")
 		}},
 		"token revealed": {granted: true, want: "me |", next: func(t *testing.T, u httpUser, me said) {
 			u.post("/v1/locks/l/acquire", me.numbered(nil)).want(t, http.StatusConflict, "already_held")

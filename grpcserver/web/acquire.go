@@ -298,11 +298,9 @@ func (h *Handler) alreadyHeld(c *call, s session, op *dlmv1.Acquire, refusal *fa
 		for _, name := range op.GetAlso() {
 			if hold := current[name]; hold != nil {
 				refusal.Also = append(refusal.Also, alsoOut{name, hold.GetToken()})
-				h.claims.disclose(s, hold.GetToken())
 			}
 		}
 	}
-	h.claims.disclose(s, refusal.Token)
 	return refusal
 }
 

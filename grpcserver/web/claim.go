@@ -19,10 +19,12 @@ import (
 //
 // Every request reaches the leader, so the leader's memory is enough to order them. A new leader
 // finds the number in the lock's queue.
+//
+// Nothing here releases a lock. A caller can find its grant by a lookup, and any renewal of the
+// session then promises that hold for held_ms. So only the caller may end it sooner.
 
 const (
-	// repeatTime is how long an acquire outlives its connection. If the lock is granted meanwhile and
-	// no repeat comes, the next waiter is delayed by at most this long.
+	// repeatTime is how long an acquire keeps its place in the queue after its connection closes.
 	repeatTime = 2 * time.Second
 	// withdrawTries bounds the attempts to withdraw an acquire from an overloaded server.
 	withdrawTries = 5
@@ -34,8 +36,7 @@ type claim struct {
 	target    target
 	lead      uint64 // see numbers.led
 	supersede context.CancelFunc
-	done      chan struct{}   // closed when the turn is over
-	disclosed map[uint64]bool // tokens that already_held has revealed; guarded by claims.mu
+	done      chan struct{} // closed when the turn is over
 
 	// pending is an acquire that may be queued or granted, and whose result no caller has been told.
 	// It belongs to the claim's request until done is closed, and then to the next one.
@@ -74,10 +75,7 @@ func (t *claims) enter(k, only *claim) bool {
 		t.of[k.session] = map[target]*claim{}
 	}
 	t.of[k.session][k.target] = k
-	k.done, k.disclosed = make(chan struct{}), map[uint64]bool{}
-	if previous != nil {
-		k.disclosed = previous.disclosed
-	}
+	k.done = make(chan struct{})
 	t.mu.Unlock()
 	if previous != nil {
 		previous.supersede()
@@ -99,22 +97,6 @@ func (t *claims) leave(k *claim) {
 		}
 	}
 	close(k.done)
-}
-
-// disclose records that a caller has learned a token. It may now work under that hold, so the server
-// must not release it.
-func (t *claims) disclose(s session, token uint64) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	for _, k := range t.of[s] {
-		k.disclosed[token] = true
-	}
-}
-
-func (t *claims) isDisclosed(k *claim, token uint64) bool {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return k.disclosed[token]
 }
 
 // acquireClaimed serves an acquire that has a session but no sequence number.
@@ -139,7 +121,7 @@ func (h *Handler) acquireClaimed(c *call, s session, op *dlmv1.Acquire) (out *he
 	return out, err
 }
 
-// endTurn ends k's turn. An acquire that is still pending is withdrawn unless a repeat comes in time.
+// endTurn ends k's turn. A pending acquire leaves the queue unless a repeat comes in time.
 func (h *Handler) endTurn(ctx context.Context, k *claim, tries int) {
 	if tries == 0 {
 		k.pending = nil // it ends with its session
@@ -148,7 +130,7 @@ func (h *Handler) endTurn(ctx context.Context, k *claim, tries int) {
 		time.AfterFunc(repeatTime, func() {
 			next := &claim{session: k.session, target: k.target, lead: h.numbers.led(), supersede: func() {}}
 			if h.claims.enter(next, k) {
-				_ = h.withdraw(ctx, next) // on failure, the acquire stays pending
+				_, _ = h.withdraw(ctx, next) // on failure, the acquire stays pending
 				h.endTurn(ctx, next, tries-1)
 			}
 		})
@@ -163,8 +145,15 @@ func (h *Handler) contend(ctx context.Context, k *claim, op *dlmv1.Acquire) (gra
 			return g, err
 		}
 	}
-	if err := h.withdraw(ctx, k); err != nil {
+	granted, err := h.withdraw(ctx, k)
+	if err != nil {
 		return grant{}, err
+	}
+	if granted != nil && sameHold(granted.op, op) {
+		k.pending = granted
+		if g, err := h.resume(ctx, k); !unrelated(err) {
+			return g, err
+		}
 	}
 	g, err := h.begin(ctx, k, op)
 	if !because(err, dlmv1.Reason_REASON_ALREADY_WAITING) {
@@ -186,6 +175,13 @@ func (h *Handler) contend(ctx context.Context, k *claim, op *dlmv1.Acquire) (gra
 		}
 	}
 	return h.begin(ctx, k, op) // already_held, if the earlier acquire was granted meanwhile
+}
+
+// sameHold reports whether two acquires differ at most in how long they wait.
+func sameHold(a, b *dlmv1.Acquire) bool {
+	a = proto.CloneOf(a)
+	a.WaitNanos = b.WaitNanos
+	return proto.Equal(a, b)
 }
 
 // unrelated reports whether resending an acquire has found no place or grant to take over.
@@ -220,39 +216,24 @@ func (h *Handler) resume(ctx context.Context, k *claim) (grant, error) {
 	return grant{Answer: a}, err
 }
 
-// withdraw takes the pending acquire out of the queue, or releases what it was granted.
-func (h *Handler) withdraw(ctx context.Context, k *claim) error {
+// withdraw takes the pending acquire out of the queue. If the acquire has been granted already, the
+// session keeps the lock, and withdraw returns the acquire.
+func (h *Handler) withdraw(ctx context.Context, k *claim) (granted *attempt, err error) {
 	p := k.pending
 	if p == nil {
-		return nil
+		return nil, nil
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), giveBackTime)
 	defer cancel()
 	a, _, err := h.send(ctx, k.session, cancelOf(p.sequence))
 	if undecided(err) {
-		return err
-	}
-	mayHold := err == nil && a.GetCancelled() == dlmv1.Reason_REASON_OK || because(err, dlmv1.Reason_REASON_TOO_OLD)
-	if !mayHold || p.op.GetReplaces() != 0 { // a change of mode cannot be undone
-		k.pending = nil
-		return nil
-	}
-	// Unlike the answer to the cancel, a replay shows that the number was used for this very acquire,
-	// and names its holds even if the stored answer has been discarded.
-	g, err := h.resume(ctx, k)
-	if undecided(err) {
-		return err
-	}
-	for _, x := range g.holds(p.op) {
-		if x.Token == 0 || h.claims.isDisclosed(k, x.Token) || h.numbers.led() != k.lead {
-			continue
-		}
-		if _, _, err := h.send(ctx, k.session, releaseOf(x.Lock, x.Token, 0)); undecided(err) {
-			return err
-		}
+		return nil, err
 	}
 	k.pending = nil
-	return nil
+	if err != nil || a.GetCancelled() != dlmv1.Reason_REASON_OK {
+		return nil, nil
+	}
+	return p, nil
 }
 
 // waiting returns the sequence number of the session's acquire in a lock's queue, or 0.
