@@ -126,8 +126,11 @@ const (
 	//   - parses rights only for a caller that may set them, and leaves room to withdraw tokens;
 	//   - tells an attach to a revoked session the next sequence, which a Close needs.
 	Version3 = 3
+	// Version4
+	//   - is stored in snapshots of format 9.
+	Version4 = 4
 
-	NewestVersion = Version3
+	NewestVersion = Version4
 )
 
 // Apply applies one log entry of the newest version: time advances to stamp, what is due at it happens in the order (deadline,

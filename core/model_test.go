@@ -90,6 +90,8 @@ func (r *run) step(i int, s step) {
 		version = core.Version1
 	} else if i < r.old*3/2 {
 		version = core.Version2
+	} else if i < r.old*2 {
+		version = core.Version3
 	}
 	want := r.model.apply(version, index, stamp, requests)
 	got := r.core.Replay(index, &dlmv1.Batch{Version: version, Stamp: stamp, Requests: requests})

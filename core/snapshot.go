@@ -53,7 +53,8 @@ import (
 // What follows from the rest is left out: indexes, counters, the heap of deadlines.
 const (
 	snapshotMagic   = "dlmcore"
-	snapshotVersion = 8
+	snapshotVersion = 9 // laid out like 8, but the last batch may have version 4
+	snapshot8       = 8 // the newest that release 38d67e4 reads
 	snapshot6       = 6 // the newest that release d087ab7 reads
 	oldestSnapshot  = 3 // what release 5ce0ff2 wrote: without what is marked with a greater number
 	snapshotFrame   = len(snapshotMagic) + 1 + crc32.Size
@@ -70,11 +71,14 @@ var (
 // Snapshot is the whole state, at once. See Image for a large one.
 func (c *Core) Snapshot() []byte { return c.snapshot(c.snapshotFormat()) }
 
-// snapshotFormat stays at 6 while the log has version 2, because older members may still download
-// the snapshot.
+// snapshotFormat follows the version of the log, because members that support no newer one may
+// still download the snapshot.
 func (c *Core) snapshotFormat() byte {
-	if c.version < Version3 {
+	switch {
+	case c.version < Version3:
 		return snapshot6
+	case c.version < Version4:
+		return snapshot8
 	}
 	return snapshotVersion
 }

@@ -65,7 +65,7 @@ func (u *poolUser) wantPermits(t *testing.T, permits, taken uint64) {
 }
 
 func TestDowngradeRestoresPermits(t *testing.T) {
-	u, token := upgradedPool(t, Version3)
+	u, token := upgradedPool(t, NewestVersion)
 	data := u.c.Snapshot()
 	var err error
 	if u.c, err = Restore(data); err != nil || data[len(snapshotMagic)] != snapshotVersion {
@@ -118,4 +118,21 @@ func TestRestoresFormat7(t *testing.T) {
 	if u, _ := upgradedPool(t, Version3); c.Hash() != u.c.Hash() {
 		t.Error("it is another state than the one that was written")
 	}
+}
+
+// testdata/snapshot8.gz is upgradedPool as release 38d67e4 wrote it. While a cluster writes
+// version 3, members of that release must get the same bytes and the same hash.
+func TestFormat8(t *testing.T) {
+	old := unzipped(t, "testdata/snapshot8.gz")
+	u, token := upgradedPool(t, Version3)
+	if !bytes.Equal(u.c.Snapshot(), old) || u.c.Hash() != 0xedec556b7e091b02 {
+		t.Errorf("version 3 gives another snapshot than before, or another hash: %#x", u.c.Hash())
+	}
+	var err error
+	if u.c, err = Restore(old); err != nil {
+		t.Fatal(err)
+	}
+	u.version = Version4
+	u.acquire(dlmv1.Mode_MODE_SHARED, 0, 0, token)
+	u.wantPermits(t, 3, 2)
 }

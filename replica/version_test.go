@@ -12,6 +12,8 @@ import (
 func TestVersionFollowsTheLastMember(t *testing.T) {
 	t.Run("1 to 2", func(t *testing.T) { upgradeMembers(t, core.Version1, core.Version2, core.Version1) })
 	t.Run("2 to 3, by default", func(t *testing.T) { upgradeMembers(t, core.Version2, core.Version3, 0) })
+	t.Run("3 to 4, by default", func(t *testing.T) { upgradeMembers(t, core.Version3, core.Version4, 0) })
+	t.Run("2 to 4, by default", func(t *testing.T) { upgradeMembers(t, core.Version2, core.Version4, 0) })
 }
 
 func upgradeMembers(t *testing.T, from, to, oldest uint64) {

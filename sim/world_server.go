@@ -8,7 +8,6 @@ import (
 	"time"
 
 	dlmv1 "dlm/api/dlm/v1"
-	"dlm/core"
 	"dlm/netsim"
 	"dlm/replica"
 	"dlm/replica/relay"
@@ -109,12 +108,7 @@ func (s *server) start(again *plan.Fault) {
 	s.disks.opened()
 	s.disks.hardState(rec.HardState)
 	cfg := s.w.plan.Config
-	version := uint64(core.NewestVersion)
-	if s.restarts < cfg.OldLives {
-		version = core.Version1
-	} else if cfg.OldLives > 0 && s.restarts == cfg.OldLives {
-		version = core.Version2
-	}
+	version := s.programVersion()
 	s.w.upgraded(s, version)
 	self := replica.Config{
 		BatchVersion: version, OldestVersion: s.w.oldest(),

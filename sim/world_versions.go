@@ -17,6 +17,19 @@ func (w *World) oldest() uint64 {
 	return core.NewestVersion
 }
 
+// programVersion is the newest version that the server applies in its current life. After the
+// lives with version 1, each restart upgrades it by one version.
+func (s *server) programVersion() uint64 {
+	old := s.w.plan.Config.OldLives
+	switch {
+	case old == 0:
+		return core.NewestVersion
+	case s.restarts < old:
+		return core.Version1
+	}
+	return min(core.Version2+uint64(s.restarts-old), core.NewestVersion)
+}
+
 // upgraded notes the version of the program that is started now.
 func (w *World) upgraded(s *server, version uint64) {
 	if s.version != version {

@@ -72,7 +72,8 @@ type Config struct {
 	Rights bool `json:",omitempty"`
 	// Tokens: they know them by access tokens too, see AccessToken.
 	Tokens bool `json:",omitempty"`
-	// OldLives: so many of the server's first lives write the log as release 5ce0ff2 does, in version 1, and the next one in version 2.
+	// OldLives: so many of the server's first lives write the log as release 5ce0ff2 does, in version 1.
+	// Each later life supports one more version.
 	OldLives int `json:",omitempty"`
 	// OpenFiles is how many data files the server has open at once. 0 = its default.
 	OpenFiles int `json:",omitempty"`
