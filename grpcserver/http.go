@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	dlmv1 "dlm/api/dlm/v1"
+	"dlm/core"
 	"dlm/grpcserver/internal/listener"
 	"dlm/grpcserver/web"
 	"dlm/replica"
@@ -77,10 +78,15 @@ func (s *Server) clusterID() string {
 	return id
 }
 
+// upgraded reports whether the cluster writes entries that release 38d67e4 cannot apply, so that no
+// member of that release can lead any more.
+func (s *Server) upgraded() bool { return s.loop.version.Load() >= core.Version4 }
+
 func newWeb(s *Server) *web.Handler {
 	calls := admitted{service{Server: s}}
 	return web.New(web.Options{
 		Calls: calls, Bookkeeping: calls.bookkeeping, Cluster: s.clusterID, Rejected: s.audit.rejected,
+		Connect: calls.connect, Principal: listener.Caller, Upgraded: s.upgraded,
 		Clock: s.opts.Clock, Named: s.named, Refused: listener.Refused, Losses: s.lost.latest, Log: s.opts.Logger,
 	})
 }

@@ -15,7 +15,7 @@ type event struct {
 	conn  uint64
 	peer  outbox.Peer        // of a new connection
 	who   string             // at the other end of it
-	from  replica.Origin     // eventCall
+	from  replica.Origin     // eventStream, eventCall
 	frame *dlmv1.ClientFrame // eventCall, eventFrame
 	file  replica.FileResult
 	log   replica.LogResult         // eventLogDone

@@ -35,6 +35,7 @@ type nodeLoop struct {
 	ready   chan struct{} // closed when the node can serve
 	healthy *atomic.Bool  // what health and Server.Ready say
 	crowded atomic.Bool   // the last turn that sent anything had frames for crowdPeers connections
+	version atomic.Uint64 // of the log entries that it wrote when it last led
 
 	mu         sync.Mutex // a turn is on its way; guards all below
 	node       *replica.Node
@@ -212,6 +213,7 @@ func (l *nodeLoop) handle(now time.Duration, e *event) {
 		l.peers[e.conn] = e.peer
 		l.node.Connect(now, e.conn)
 		l.node.Knows(e.conn, e.who)
+		l.node.SetOrigin(e.conn, e.from)
 	case eventCall:
 		l.peers[e.conn] = e.peer
 		l.node.ConnectUnary(e.conn)
@@ -326,6 +328,9 @@ func (l *nodeLoop) announce() {
 		l.wasHealthy = l.wasHealthy || healthy
 		l.healthy.Store(healthy)
 		setHealth(l.health, healthy)
+	}
+	if l.node.Leading() {
+		l.version.Store(l.node.WrittenVersion())
 	}
 	if t := l.node.Core().AccessTokens(); t != l.tokens {
 		l.tokens = t

@@ -62,3 +62,22 @@ func TestAbandon(t *testing.T) {
 		})
 	}
 }
+
+// Between the HTTP layer's Abandon and its log entry, the stored grant must not be replayed.
+func TestAbandonedGrantIsNotReplayed(t *testing.T) {
+	const client, web = 1, 2
+	m := newMember(t, replica.Config{})
+	s := m.open(client, 1)
+	q := acquire(s, 1, "l")
+	m.call(client, q)
+	gone := &dlmv1.Request{Session: s, Instance: 1, Op: &dlmv1.Request_Abandon{Abandon: &dlmv1.Abandon{Lock: "l", Sequence: 1}}}
+	m.node.Connect(m.now, web)
+	m.node.SetOrigin(web, replica.Origin{Abandons: true})
+	m.node.Receive(m.now, web, &dlmv1.ClientFrame{Requests: []*dlmv1.Request{gone}})
+	for _, want := range []dlmv1.Reason{dlmv1.Reason_REASON_OVERLOADED, dlmv1.Reason_REASON_CANCELLED} {
+		if a := m.call(client, q); a.GetReason() != want {
+			t.Errorf("the repeat is answered %v, want %v", a, want)
+		}
+		m.settle()
+	}
+}

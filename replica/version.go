@@ -41,6 +41,9 @@ func (n *Node) raiseVersion() {
 	n.cfg.BatchVersion = max(n.cfg.BatchVersion, all)
 }
 
+// WrittenVersion is the version of the batches that this node writes while it leads. Every member applies it.
+func (n *Node) WrittenVersion() uint64 { return n.cfg.BatchVersion }
+
 // knows refuses a batch that another member has written for newer programs than this one.
 func (n *Node) knows(index, version uint64) error {
 	if version <= n.newest {

@@ -48,6 +48,8 @@ func init() { // the description of all is one of them
 		at("renewSession", post, "/v1/sessions/renew", "Renew a session and all of its locks", (*Handler).renewSession),
 		at("closeSession", post, "/v1/sessions/close", "Close a session and release all of its locks", (*Handler).closeSession),
 		at("revokeSession", post, "/v1/sessions/{id}/revoke", "Revoke a session and all of its locks", (*Handler).revokeSession),
+		at("sendBatch", post, "/v1/batch", "Send many requests of many sessions at once", (*Handler).batch),
+		at("pollBatch", post, "/v1/batch/poll", "Wait for the results of a client's queued acquires", (*Handler).poll),
 		at("listSessions", get, "/v1/sessions", "List sessions", (*Handler).sessions),
 		at("appendFile", post, "/v1/files/{file}/append", "Append to a file under a lock", (*Handler).append),
 		at("deleteFile", post, "/v1/files/{file}/delete", "Delete a file under its lock", (*Handler).deleteFile),

@@ -172,7 +172,7 @@ type statusOut struct {
 	Files     uint64 `json:"files" doc:"Number of files."`
 	LastToken uint64 `json:"last_token" doc:"Highest fencing token granted so far."`
 
-	Features []string `json:"features" doc:"Optional features of this server: sequence, poll, value, handover and upgrade_wait. Servers that lack this field have none of them."`
+	Features []string `json:"features" doc:"Optional features of this server: sequence, poll, value, handover, upgrade_wait and batch. Servers that lack this field have none of them."`
 }
 
 func (h *Handler) status(c *call, _ *empty) (*statusOut, error) {
@@ -184,7 +184,7 @@ func (h *Handler) status(c *call, _ *empty) (*statusOut, error) {
 	return &statusOut{
 		Version: s.GetVersion(), ClusterID: hex.EncodeToString(s.GetClusterId()), MemberID: fmt.Sprintf("%x", s.GetMemberId()),
 		Term: s.GetTerm(), Index: s.GetIndex(), Sessions: s.GetSessions(), Locks: s.GetLocks(), Waiters: s.GetWaiters(), Files: s.GetFiles(),
-		LastToken: s.GetLastToken(), Features: features,
+		LastToken: s.GetLastToken(), Features: h.features(),
 	}, nil
 }
 

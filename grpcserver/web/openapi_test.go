@@ -147,6 +147,15 @@ func TestOpenAPI(t *testing.T) {
 	opened := d.call(200, "openSession", "", object{"ttl": 3600})
 	d.call(202, "acquireLock", "a/b", object{"session": opened["session"], "sequence": opened["sequence"], "wait": "1h", "poll": 0.01})
 
+	batched := d.call(200, "openSession", "", object{"ttl": 3600})["session"]
+	client := object{"client": "0123456789abcdef"}
+	mailbox := d.call(200, "sendBatch", "", with(client, object{"requests": []object{
+		{"op": "acquire", "session": batched, "sequence": 1, "lock": "a/b", "wait": 0.01},
+		{"op": "acquire", "session": batched, "sequence": 2, "lock": "batched", "hold_limit": "1h"},
+		{"op": "renew", "session": batched, "sequence": 3},
+	}}))["mailbox"]
+	d.call(200, "pollBatch", "", with(client, object{"mailbox": mailbox, "poll": 60}))
+
 	d.call(200, "renewLock", "a/b", hold)
 	d.call(200, "checkToken", "a/b", object{"token": held["token"]})
 	d.call(200, "checkToken", "a/b", object{"token": 1})

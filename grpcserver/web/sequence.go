@@ -24,9 +24,10 @@ type numbers struct {
 	sweepAt int                   // how many make it worth to look for old ones
 }
 
-// Forget discards the cached sequence numbers. Call it when this server loses leadership, before it
-// can lead again.
+// Forget discards the cached sequence numbers and the mailboxes. Call it when this server loses
+// leadership, before it can lead again.
 func (h *Handler) Forget() {
+	h.mailboxes.endAll()
 	h.numbers.mu.Lock()
 	defer h.numbers.mu.Unlock()
 	h.numbers.lead++
@@ -156,6 +157,16 @@ func (t *numbers) sweep(now time.Duration) {
 		}
 	}
 	t.sweepAt = max(fewNumbered, 2*len(t.of))
+}
+
+// window returns the size of a session's window, or 0 if it is not known.
+func (t *numbers) window(s session) uint64 {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if x := t.of[s.id]; x != nil {
+		return x.window
+	}
+	return 0
 }
 
 func (t *numbers) forget(s session) {

@@ -11,7 +11,13 @@ import (
 
 // features names what later releases have added to the requests. A server rejects fields that it does
 // not know, so a caller that must work with older servers looks here first.
-var features = []string{"sequence", "poll", "value", "handover", "upgrade_wait"}
+func (h *Handler) features() []string {
+	all := []string{"sequence", "poll", "value", "handover", "upgrade_wait"}
+	if h.Upgraded != nil && h.Upgraded() {
+		all = append(all, "batch") // a session that uses batches cannot continue under an older leader
+	}
+	return all
+}
 
 type openIn struct {
 	TTL   *span  `json:"ttl" doc:"How long the session survives after its last renewal. Defaults to the cluster's TTL."`
@@ -25,6 +31,7 @@ type sessionOut struct {
 
 	Sequence uint64   `json:"sequence" doc:"Sequence number that makes one later request of this session safe to repeat."`
 	Features []string `json:"features,omitempty" doc:"Optional features of this server, as in the status. Only in the response that opens the session."`
+	Window   uint64   `json:"window,omitempty" doc:"How many requests of the session may be without a result at once, in batches. Only in the response that opens the session."`
 }
 
 type loss struct {
@@ -39,7 +46,7 @@ func (h *Handler) openSession(c *call, in *openIn) (*sessionOut, error) {
 	if err != nil {
 		return nil, err
 	}
-	out := &sessionOut{Session: s.handle(), Lost: []loss{}, Features: features}
+	out := &sessionOut{Session: s.handle(), Lost: []loss{}, Features: h.features(), Window: h.numbers.window(s)}
 	if out.HeldMS, err = h.left(c, until); err == nil {
 		out.Sequence, err = h.numbers.offer(c, h, s)
 	}

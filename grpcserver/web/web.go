@@ -7,6 +7,8 @@
 // each response how long the lock is guaranteed to be held (lease.go). guard.go rejects
 // cross-origin requests from browsers.
 //
+// Libraries do that themselves, and send their requests in batches (batch.go).
+//
 // The endpoints table lists every route, and /openapi.json is generated from it (openapi.go).
 package web
 
@@ -38,6 +40,12 @@ type Options struct {
 	// quota. Use it only after a call has shown that the session is the caller's, and pass on nothing
 	// about other sessions. If Bookkeeping is nil, Calls.Query is used.
 	Bookkeeping func(context.Context, *dlmv1.Read) (*dlmv1.ReadAnswer, error)
+	// Connect opens a stream to the node for the caller, whom Principal names. If it is nil, the
+	// server takes no batches.
+	Connect   func(context.Context, Receiver) (Stream, error)
+	Principal func(context.Context) string
+	// Upgraded reports whether every member that can become the leader takes batches. It may be nil.
+	Upgraded func() bool
 	// Clock is the clock that drives cluster time while this server is the leader.
 	Clock func() time.Duration
 	// Cluster returns the cluster's ID in hexadecimal, or "" while the server does not know it. It may
@@ -59,10 +67,11 @@ type Options struct {
 // Handler serves the HTTP API and the web page. It is safe for concurrent use.
 type Handler struct {
 	Options
-	guard   http.CrossOriginProtection
-	numbers numbers
-	claims  claims
-	drift   drift
+	guard     http.CrossOriginProtection
+	numbers   numbers
+	claims    claims
+	mailboxes mailboxes
+	drift     drift
 }
 
 // New returns a Handler with the given options.

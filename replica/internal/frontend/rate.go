@@ -38,7 +38,7 @@ func (r *rateLimiter) allow(principal string, limit uint64, now time.Duration) b
 	return true
 }
 
-// Origin describes a unary call that the server makes itself, to serve a request from outside. No
+// Origin describes a call or stream that the server makes itself, to serve a request from outside. No
 // field of the protocol sets it, so a client cannot claim it. The zero value is a client's own call.
 type Origin struct {
 	// Charge is shared by all calls for one outside request, of which only one counts for the quota.
@@ -46,13 +46,15 @@ type Origin struct {
 	// Bookkeeping marks a read whose result the client does not see. It needs no permission and no
 	// quota.
 	Bookkeeping bool
+	// Abandons marks a stream of the HTTP layer, which abandons the acquires of clients that have gone.
+	Abandons bool
 }
 
 // Charge records whether an outside request has counted for its principal's quota. Only the node
 // reads and writes it.
 type Charge struct{ paid bool }
 
-// SetOrigin sets the origin of a unary call. Call it before the call's Receive.
+// SetOrigin sets the origin of a connection. Call it before its first Receive.
 func (f *Frontend) SetOrigin(id uint64, o Origin) { f.conns.live[id].origin = o }
 
 // origin returns a connection's origin, or the zero value if the connection is closed.

@@ -204,6 +204,14 @@ func (f *Frontend) receiveRequest(now time.Duration, id uint64, r *dlmv1.Request
 		f.refuse(id, r, reason, detail)
 		return
 	}
+	if r.GetAbandon() != nil && f.conns.origin(id).Abandons {
+		f.logAbandon(now, r)
+		return
+	}
+	if r.GetAcquire() != nil && f.abandoning(r) { // a replay could tell a grant that is about to end
+		f.refuse(id, r, dlmv1.Reason_REASON_OVERLOADED, "this acquire is being abandoned")
+		return
+	}
 	if a := f.fenced(r); a != nil {
 		f.conns.answer(id, a)
 		return
@@ -299,11 +307,25 @@ func (f *Frontend) Abandon(now time.Duration, id uint64) (decided bool) {
 	gone := &dlmv1.Request{Session: r.GetSession(), Instance: r.GetInstance(), Op: &dlmv1.Request_Abandon{
 		Abandon: &dlmv1.Abandon{Lock: op.GetLock(), Also: op.GetAlso(), Sequence: r.GetSequence()},
 	}}
-	p := &pending{id: identity{session: r.GetSession(), key: fmt.Sprintf("abandon %d", r.GetSequence())}, req: gone, since: now, size: gone.SizeVT()}
+	f.logAbandon(now, gone)
+	return true
+}
+
+func abandonID(session, sequence uint64) identity {
+	return identity{session: session, key: fmt.Sprintf("abandon %d", sequence)}
+}
+
+// logAbandon queues an Abandon for the log. It gets no response.
+func (f *Frontend) logAbandon(now time.Duration, r *dlmv1.Request) {
+	p := &pending{id: abandonID(r.GetSession(), r.GetAbandon().GetSequence()), req: r, since: now, size: r.SizeVT()}
 	if f.requests.find(p.id) == nil {
 		f.requests.add(p)
 	}
-	return true
+}
+
+// abandoning reports whether an Abandon of this acquire has yet to be applied.
+func (f *Frontend) abandoning(r *dlmv1.Request) bool {
+	return len(f.requests.keyed) > 0 && f.requests.find(abandonID(r.GetSession(), r.GetSequence())) != nil
 }
 
 // fenced answers a request from a session instance that has been superseded. Instances only grow,

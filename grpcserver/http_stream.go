@@ -1,0 +1,62 @@
+package grpcserver
+
+import (
+	"context"
+	"sync"
+
+	dlmv1 "dlm/api/dlm/v1"
+	"dlm/grpcserver/internal/listener"
+	"dlm/grpcserver/web"
+	"dlm/replica"
+)
+
+// webStream is the HTTP layer's stream for one client. It needs no goroutine: requests go straight
+// into the inbox, and the event loop hands frames to the receiver.
+type webStream struct {
+	server   *Server
+	id       uint64
+	receiver web.Receiver
+	closing  sync.Once
+}
+
+// connect opens a stream for the caller of an HTTP request. The stream outlives that request.
+func (a admitted) connect(ctx context.Context, r web.Receiver) (web.Stream, error) {
+	if err := a.admit(ctx); err != nil {
+		return nil, err
+	}
+	w := &webStream{server: a.Server, id: a.lastConn.Add(1), receiver: r}
+	if a.share.Streams.Add(1) > a.opts.MaxStreams {
+		w.Close()
+		return nil, errManyStreams
+	}
+	opened := event{kind: eventStream, conn: w.id, peer: w, who: listener.Caller(ctx), from: replica.Origin{Abandons: true}}
+	if !a.inbox.put(opened) {
+		w.Close()
+		return nil, errStopping
+	}
+	return w, nil
+}
+
+// Send implements web.Stream.
+func (w *webStream) Send(requests []*dlmv1.Request) {
+	w.server.inbox.put(event{kind: eventFrame, conn: w.id, frame: &dlmv1.ClientFrame{Requests: requests}})
+}
+
+// Close implements web.Stream.
+func (w *webStream) Close() {
+	w.closing.Do(func() {
+		w.server.inbox.put(event{kind: eventDisconnect, conn: w.id})
+		w.server.share.Streams.Add(-1)
+	})
+}
+
+// Deliver implements outbox.Peer, as the methods below do.
+func (w *webStream) Deliver(f *dlmv1.ServerFrame, _ int64) bool {
+	w.receiver.Receive(f)
+	return true
+}
+
+func (w *webStream) Flush()             {}
+func (w *webStream) Await(taken func()) { taken() }
+func (w *webStream) Finish(error)       { w.receiver.End() }
+func (w *webStream) Abort(error)        { w.receiver.End() }

@@ -1,0 +1,254 @@
+package web
+
+import (
+	"maps"
+	"net/http"
+	"slices"
+	"time"
+
+	dlmv1 "dlm/api/dlm/v1"
+)
+
+// A batch carries many requests of many sessions, so that a library's cost does not grow with its
+// locks. Unlike on the other endpoints, the caller numbers the requests and counts each lease from
+// the first copy. So every request is passed on as it is, and needs no further call.
+
+const (
+	maxBatch    = 256 // requests
+	maxAwaited  = 4096
+	longestPoll = time.Minute
+)
+
+type batchIn struct {
+	Client   string      `json:"client" required:"true" doc:"A random secret of 16 to 64 bytes, the same in all batches and polls for these sessions."`
+	Requests []requestIn `json:"requests" required:"true" doc:"Up to 256 requests. They are logged in this order, except for large appends."`
+	Awaited  []awaitedIn `json:"awaited" doc:"Requests outside this batch whose results the caller still needs. The sessions discard all other earlier results."`
+}
+
+type requestIn struct {
+	Op       string `json:"op" required:"true" doc:"One of acquire, cancel, release, extend, append, renew and close."`
+	Session  string `json:"session" required:"true" doc:"Session handle. Use the session in batches only."`
+	Sequence number `json:"sequence" required:"true" doc:"The caller numbers each session's requests from 1. A repeat has the same number."`
+	Lock     string `json:"lock" doc:"Lock name, for acquire, release, extend and append."`
+	Token    number `json:"token" doc:"Token of the hold, for release, extend and append."`
+
+	Wait      *span  `json:"wait" doc:"For acquire: maximum time to wait; 0 means do not wait. By default, there is no limit."`
+	Mode      mode   `json:"mode" doc:"For acquire: exclusive (default) or shared. A session can have several shared holds of a lock."`
+	Value     string `json:"value" doc:"For acquire: value that lookups and watches show."`
+	Permits   number `json:"permits" doc:"For acquire: the semaphore's number of permits."`
+	Weight    number `json:"weight" doc:"For acquire: number of permits to take. Default 1."`
+	HoldLimit span   `json:"hold_limit" doc:"For acquire: time after which the hold expires. An extend restarts it."`
+	LockDelay span   `json:"lock_delay" doc:"For acquire: how long no client can acquire the lock after this hold is lost."`
+
+	Acquire number `json:"acquire" doc:"For cancel: sequence of the acquire. That acquire's own result says whether it was granted first."`
+	File    string `json:"file" doc:"For append: file name."`
+	Base64  string `json:"base64" doc:"For append: the data, base64-encoded."`
+}
+
+type awaitedIn struct {
+	Session   string   `json:"session" required:"true" doc:"Session handle."`
+	Sequences []number `json:"sequences" required:"true" doc:"Numbers of the requests that have no result yet. Queued acquires need not be listed."`
+}
+
+// outcome is the result of one request of a batch.
+type outcome struct {
+	Status  int64  `json:"status" doc:"200 for success, 202 for a queued acquire, or the HTTP status of the error."`
+	Reason  string `json:"reason,omitempty" doc:"Machine-readable error code."`
+	Message string `json:"message,omitempty" doc:"Human-readable description of the error."`
+	Token   uint64 `json:"token,omitempty" doc:"For acquire and extend: the fencing token."`
+	HeldMS  int64  `json:"held_ms,omitempty" doc:"For renew: the session's granted locks, except those in lost, last this many milliseconds from when the caller first sent this sequence. Hold limits apply separately."`
+	LimitMS int64  `json:"limit_ms,omitempty" doc:"For acquire and extend: the hold limit passes no earlier than this many milliseconds after the caller first sent this sequence."`
+	Offset  uint64 `json:"offset,omitempty" doc:"For append: offset at which the data begins."`
+	Lost    []loss `json:"lost,omitempty" doc:"For renew: revoked locks. Each stays listed until its token is released."`
+}
+
+type batchOut struct {
+	Mailbox string    `json:"mailbox" doc:"Where the results of the queued acquires will arrive. Pass it to the poll."`
+	Results []outcome `json:"results" doc:"One result for each request, in the same order."`
+}
+
+func (h *Handler) batch(c *call, in *batchIn) (*batchOut, error) {
+	if err := checkClient(in.Client); err != nil {
+		return nil, err
+	}
+	requests, err := in.requests()
+	if err != nil {
+		return nil, err
+	}
+	m, err := h.mailboxes.enter(c, h, in.Client)
+	if err != nil {
+		return nil, err
+	}
+	defer m.leave(c)
+	results, err := m.submit(c, in.Requests, requests)
+	return &batchOut{Mailbox: m.id, Results: results}, err
+}
+
+func checkClient(id string) error {
+	if len(id) < 16 || len(id) > 64 {
+		return invalid("client must be a random string of 16 to 64 bytes, not of %d", len(id))
+	}
+	return nil
+}
+
+// requests translates the batch. If one request is malformed, none is sent.
+func (in *batchIn) requests() ([]*dlmv1.Request, error) {
+	if len(in.Requests) > maxBatch {
+		return nil, invalid("the batch has %d requests; the limit is %d", len(in.Requests), maxBatch)
+	}
+	awaited, err := in.awaited()
+	if err != nil {
+		return nil, err
+	}
+	requests := make([]*dlmv1.Request, len(in.Requests))
+	for i := range in.Requests {
+		one := &in.Requests[i]
+		if requests[i], err = one.request(); err != nil {
+			return nil, invalid("request %d: %s", i, failureOf(err).Message)
+		}
+		requests[i].Watermark, requests[i].Awaited = retention(awaited[one.Session], uint64(one.Sequence))
+	}
+	return requests, nil
+}
+
+// awaited returns the sorted numbers whose results each session must keep.
+func (in *batchIn) awaited() (map[string][]uint64, error) {
+	all, count := map[string][]uint64{}, 0
+	for _, a := range in.Awaited {
+		count += len(a.Sequences)
+		if count > maxAwaited {
+			return nil, invalid("the batch lists more than %d awaited numbers", maxAwaited)
+		}
+		for _, n := range a.Sequences {
+			all[a.Session] = append(all[a.Session], uint64(n))
+		}
+	}
+	for i := range in.Requests {
+		r := &in.Requests[i]
+		all[r.Session] = append(all[r.Session], uint64(r.Sequence))
+	}
+	for handle := range maps.Keys(all) {
+		slices.Sort(all[handle])
+		all[handle] = slices.Compact(all[handle])
+	}
+	return all, nil
+}
+
+// retention says in the lock table's terms that the awaited numbers below a request's own are needed.
+func retention(awaited []uint64, own uint64) (watermark uint64, below []uint64) {
+	at, _ := slices.BinarySearch(awaited, own)
+	for at > 0 && awaited[at-1] == awaited[at]-1 {
+		at--
+	}
+	return awaited[at], awaited[:at:at]
+}
+
+func (in *requestIn) request() (*dlmv1.Request, error) {
+	s, err := parseHandle(in.Session)
+	if err != nil {
+		return nil, err
+	}
+	if in.Sequence == 0 {
+		return nil, invalid("sequence is required, and starts at 1")
+	}
+	r, err := in.operation()
+	if err != nil {
+		return nil, err
+	}
+	r.Session, r.Instance, r.Sequence = s.id, s.instance, uint64(in.Sequence)
+	return r, nil
+}
+
+func (in *requestIn) operation() (*dlmv1.Request, error) {
+	switch in.Op {
+	case "acquire":
+		op := &dlmv1.Acquire{
+			Lock: in.Lock, Mode: dlmv1.Mode(in.Mode), Value: []byte(in.Value),
+			Permits: uint64(in.Permits), Weight: uint64(in.Weight),
+			HoldLimitNanos: uint64(in.HoldLimit), LockDelayNanos: uint64(in.LockDelay),
+		}
+		op.Several = op.Mode == dlmv1.Mode_MODE_SHARED
+		if in.Wait != nil {
+			op.WaitNanos = new(in.Wait.nanos())
+		}
+		return acquireOf(op), nil
+	case "cancel":
+		return cancelOf(uint64(in.Acquire)), nil
+	case "release":
+		return releaseOf(in.Lock, uint64(in.Token), 0), nil
+	case "extend":
+		return renewOf(in.Lock, uint64(in.Token), in.HoldLimit), nil
+	case "append":
+		data, err := (&appendIn{Base64: &in.Base64}).data()
+		op := &dlmv1.Append{File: in.File, Lock: in.Lock, Token: uint64(in.Token), Data: data}
+		return &dlmv1.Request{Op: &dlmv1.Request_Append{Append: op}}, err
+	case "renew":
+		return &dlmv1.Request{Op: &dlmv1.Request_KeepAlive{KeepAlive: &dlmv1.KeepAlive{}}}, nil
+	case "close":
+		return closeRequest(), nil
+	}
+	return nil, invalid("op must be acquire, cancel, release, extend, append, renew or close, not %.40q", in.Op)
+}
+
+// outcomeOf translates an answer. Only the success of an acquire or an extend names a token, so a
+// caller cannot work under a grant that its mailbox may still abandon.
+func outcomeOf(op string, a *dlmv1.Answer, rho float64) outcome {
+	if a.GetReason() != dlmv1.Reason_REASON_OK {
+		f := failureOf(told(a.GetReason(), a.GetDetail(), 0, 0))
+		return outcome{Status: int64(f.status), Reason: f.Reason, Message: f.Message}
+	}
+	until := func(deadline uint64) int64 {
+		return int64(float64(mark{stamp: a.GetStamp()}.reaches(deadline)) / rho / float64(time.Millisecond))
+	}
+	out := outcome{Status: http.StatusOK}
+	switch op {
+	case "acquire", "extend":
+		out.Token, out.LimitMS = a.GetToken(), until(a.GetHoldDeadline())
+	case "append":
+		out.Offset = a.GetOffset()
+	case "renew":
+		out.HeldMS = until(a.GetSessionDeadline())
+		for _, l := range a.GetLosses() {
+			out.Lost = append(out.Lost, loss{Lock: l.GetLock(), Token: l.GetToken(), Reason: word(l.GetReason()), Why: l.GetWhy()})
+		}
+	}
+	return out
+}
+
+type pollIn struct {
+	Client  string `json:"client" required:"true" doc:"As in the batch."`
+	Mailbox string `json:"mailbox" required:"true" doc:"From the response in which the acquires were queued."`
+	After   number `json:"after" doc:"The position of this mailbox's previous poll. It acknowledges the results up to there."`
+	Poll    span   `json:"poll" doc:"How long to wait for a result, up to a minute. By default, the poll does not wait."`
+}
+
+// lateOutcome is the result of an acquire that was queued.
+type lateOutcome struct {
+	Session  string  `json:"session" doc:"Session handle."`
+	Sequence uint64  `json:"sequence" doc:"Sequence of the acquire."`
+	Result   outcome `json:"result" doc:"Its final result."`
+}
+
+type pollOut struct {
+	Ended    bool          `json:"ended" doc:"True if the mailbox no longer exists. Send its queued acquires again, unchanged."`
+	Results  []lateOutcome `json:"results" doc:"Up to 256 results, oldest first."`
+	Position uint64        `json:"position" doc:"Pass it as after in the next poll."`
+}
+
+func (h *Handler) poll(c *call, in *pollIn) (*pollOut, error) {
+	if err := checkClient(in.Client); err != nil {
+		return nil, err
+	}
+	if time.Duration(in.Poll) > longestPoll {
+		return nil, invalid("poll is %v; the limit is %v", time.Duration(in.Poll), longestPoll)
+	}
+	m, err := h.mailboxes.enter(c, h, in.Client)
+	if err != nil {
+		return nil, err
+	}
+	defer m.leave(c)
+	if m.id != in.Mailbox {
+		return &pollOut{Ended: true, Results: []lateOutcome{}}, nil
+	}
+	return m.collect(c, uint64(in.After), time.Duration(in.Poll))
+}
