@@ -108,6 +108,8 @@ class Blocking(unittest.TestCase):
         self.client.close()
         waiter.join()
         self.assertEqual((errors, lock.lost.wait(60)), (["client_closed"], True))
+        self.assertTrue(server.lock("closed")["holders"], "released while its user may still work")
+        self.assertRaises(dlm.LockLost, lock.release)
         eventually(lambda: not server.lock("closed")["holders"])
         self.assertRaisesRegex(dlm.Error, "closed", self.client.lock("closed").acquire)
 

@@ -89,7 +89,7 @@ export class Client {
     }
   }
 
-  /** Releases all locks of this client, which their users see as a loss, and disconnects. */
+  /** Ends all waits, and reports each lock as lost. It stays taken until its user releases it. */
   async close(): Promise<void> {
     this.#closed = new DlmError("the client is closed", "closed");
     for (const observing of this.#observers) observing.abort(this.#closed);

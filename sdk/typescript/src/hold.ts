@@ -109,10 +109,10 @@ export class Hold implements Lock {
     return this.#ending;
   }
 
-  /** Ends the hold without its owner, who sees that as a loss. */
+  /** Reports a loss to the owner. A granted lock stays taken until it is released or expires. */
   abort(): Promise<void> {
     if (this.held()) this.#lose("the client was closed", "client_closed");
-    return this.end();
+    return this.token ? Promise.resolve() : this.end();
   }
 
   async acquire(signal?: AbortSignal): Promise<void> {

@@ -104,6 +104,8 @@ test("close ends holders and waiters", async () => {
   await eventually(async () => (await server.lock("closed")).waiters.length === 1);
   await Promise.all([closing.close(), waiter]);
   assert.equal(lock.signal.reason.reason, "client_closed");
+  assert.equal((await server.lock("closed")).holders.length, 1, "released while its user may still work");
+  await assert.rejects(lock.release(), { reason: "client_closed" });
   await eventually(async () => (await server.lock("closed")).holders.length === 0);
   await assert.rejects(closing.acquire("closed"), { reason: "closed" });
 });

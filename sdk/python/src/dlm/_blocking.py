@@ -115,7 +115,7 @@ class Client(BaseClient[Lock]):
             observer.close()
 
     def close(self) -> None:
-        """Releases all locks of this client, which their users see as a loss, and disconnects."""
+        """Ends all waits, and reports each lock as lost. It stays taken until its user releases it."""
         concurrent.futures.wait(self._close(), RELEASE_WAIT)
 
     def __enter__(self) -> "Client":

@@ -78,12 +78,12 @@ class Hold:
         return None if ended or background.inherited() else background.clean_up(self._close())
 
     def abort(self) -> concurrent.futures.Future[None] | None:
-        """Ends the hold without its owner, who sees that as a loss."""
+        """Reports a loss to the owner. A granted lock stays taken until it is released or expires."""
         if not self._ended:
             self.loss()
             self._lose("the client was closed", "client_closed")
             self._on_loss()
-        return self.end()
+        return None if self.token else self.end()
 
     async def acquire(self, wait: float) -> None:
         await self._until_ended(self._acquire(wait))

@@ -116,7 +116,7 @@ class Client(BaseClient[Lock]):
             observer.close()
 
     async def close(self) -> None:
-        """Releases all locks of this client, which their users see as a loss, and disconnects."""
+        """Ends all waits, and reports each lock as lost. It stays taken until its user releases it."""
         await _wait_for_cleanup(self._close())
 
     async def __aenter__(self) -> "Client":
