@@ -16,15 +16,6 @@ import (
 //	backup      limits, files, counters     sessions, holds, queues
 //	restore     limits, files, their locks  whatever is left of them  cluster id; tokens and session ids jump
 
-// FirstToken is where the counter of tokens starts at a moment of the wall clock, in milliseconds since 1970: above every
-// token of a cluster that was here before, as long as its grants averaged under two million a second (G3). Such tokens are
-// exact in a float64 until 2109. It is never 0.
-func FirstToken(wallMillis uint64) uint64 {
-	return min(wallMillis, math.MaxUint64>>tokenShift)<<tokenShift | 1
-}
-
-const tokenShift = 11
-
 // Rebirth says how a backup becomes a cluster.
 type Rebirth struct {
 	// ClusterID of the new cluster. It must differ from the one in the backup: that is how clients learn that their

@@ -127,6 +127,7 @@ const (
 	//   - tells an attach to a revoked session the next sequence, which a Close needs.
 	Version3 = 3
 	// Version4
+	//   - raises tokens and session IDs to Batch.token_floor;
 	//   - is stored in snapshots of format 9.
 	Version4 = 4
 
@@ -146,6 +147,9 @@ func (c *Core) Apply(index, stamp uint64, requests []*dlmv1.Request) Output {
 func (c *Core) Replay(index uint64, b *dlmv1.Batch) Output {
 	if m := b.GetMembers(); m != nil {
 		c.members = m
+	}
+	if b.GetVersion() >= Version4 {
+		c.raiseCounters(b.GetTokenFloor())
 	}
 	c.callers = b.GetCallers()
 	defer func() { c.callers = nil }()

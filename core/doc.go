@@ -90,6 +90,7 @@
 //
 // All locks share one token counter, so a free lock needs no record. A new cluster starts the
 // counter at the wall clock in milliseconds << 11, which keeps tokens increasing after data loss.
+// Batch.token_floor does the same after a restart, which may have been from an older copy.
 //
 // # Memory
 //

@@ -93,15 +93,22 @@ func (r *run) step(i int, s step) {
 	} else if i < r.old*2 {
 		version = core.Version3
 	}
+	var floor uint64
+	if stamp%5 == 0 { // below the counter, or above it
+		floor = r.core.LastToken() + stamp%7 - min(r.core.LastToken(), 2)
+	}
+	if version >= core.Version4 && floor > 0 {
+		r.model.nextToken, r.model.lastSession = max(r.model.nextToken, floor), max(r.model.lastSession, floor-1)
+	}
 	want := r.model.apply(version, index, stamp, requests)
-	got := r.core.Replay(index, &dlmv1.Batch{Version: version, Stamp: stamp, Requests: requests})
+	got := r.core.Replay(index, &dlmv1.Batch{Version: version, Stamp: stamp, Requests: requests, TokenFloor: floor})
 	r.same("core", got, "model", want, true)
 	for k, q := range requests {
 		if !proto.Equal(q, sent[k]) {
 			r.t.Fatalf("Apply changed a request:\n got %v\nwant %v", q, sent[k])
 		}
 	}
-	r.same("twin", r.twin.Replay(index, &dlmv1.Batch{Version: version, Stamp: stamp, Requests: sent}), "core", got, false)
+	r.same("twin", r.twin.Replay(index, &dlmv1.Batch{Version: version, Stamp: stamp, Requests: sent, TokenFloor: floor}), "core", got, false)
 	if err := r.watch.entry(stamp, sent, got); err != nil {
 		r.t.Fatal(err)
 	}

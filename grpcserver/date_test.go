@@ -91,7 +91,7 @@ func TestWallClocksADayApart(t *testing.T) {
 // dated are the functions that may read the date, or pass it on, and what for. Everything else goes by Options.Clock, or measures how long
 // something takes.
 var dated = map[string]string{
-	"wallMillis":       "the first token",
+	"wallMillis":       "the first token, also after a restart",
 	"restore":          "the first token",
 	"refuse":           "how often the log speaks of it",
 	"WatchExpiry":      "certificates end on a date",
@@ -163,4 +163,43 @@ func isNow(c *ast.CallExpr) bool {
 	}
 	from, ok := s.X.(*ast.Ident)
 	return ok && from.Name == "time"
+}
+
+// A clock that is past 2099 when a cluster is created, or when it restarts, does not move its tokens.
+func TestImplausibleClockIsIgnored(t *testing.T) {
+	dir, last := t.TempDir(), uint64(0)
+	for _, years := range []int{8000, 0, 100, -100, 0} {
+		l, err := rig.Listen()
+		if err != nil {
+			t.Fatal(err)
+		}
+		m := newMember(t, dir, l)
+		m.o.Date = func() time.Time { return time.Now().AddDate(years, 0, 0) }
+		m.run(l)
+		<-m.started
+		token := grantOne(t, m.address)
+		if now := uint64(time.Now().UnixMilli()+1) * 2048; token <= last || token > now {
+			t.Errorf("%+d years: token %d follows %d, and the time is worth %d", years, token, last, now)
+		}
+		last = token
+		m.stop()
+	}
+}
+
+func grantOne(t *testing.T, address string) uint64 {
+	t.Helper()
+	c, err := client.Dial(address)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	s, err := c.OpenSession(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	l, err := s.Lock(t.Context(), "any")
+	if err != nil {
+		t.Fatal(err)
+	}
+	return l.Token()
 }

@@ -85,9 +85,10 @@ func (l *deafListener) Close() error              { l.once.Do(func() { close(l.c
 
 func (l *deafListener) Addr() net.Addr { return &net.UnixAddr{Name: "nowhere", Net: "unix"} }
 
-// ErrClock means that this machine's wall clock is not ahead of the tokens in the backup. Tokens
-// derived from that clock might not exceed those granted after the backup was taken.
-var ErrClock = errors.New("the wall clock of this machine is behind the tokens in the backup")
+// ErrClock means that this machine's wall clock is not ahead of the tokens in the backup, or is
+// ignored because it is past the year 2099. Tokens derived from that clock might not exceed those
+// granted after the backup was taken.
+var ErrClock = errors.New("the wall clock of this machine is behind the tokens in the backup, or past the year 2099")
 
 // MaxTokenFloor is the largest allowed token floor. It keeps tokens exact in a float64.
 const MaxTokenFloor = 1 << 53

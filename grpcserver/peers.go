@@ -107,6 +107,8 @@ type startHost struct{ s *Server }
 // Trusts implements startup.Host.
 func (h startHost) Trusts(self *admission.Hello) bool { return h.s.trusts(self) }
 
+func (s *Server) wallMillis() int64 { return s.opts.Date().UnixMilli() }
+
 // NewNode implements startup.Host.
 func (h startHost) NewNode(held *wal.Recovered, start uint32) (*replica.Node, error) {
 	s, o := h.s, h.s.opts
@@ -121,6 +123,9 @@ func (h startHost) NewNode(held *wal.Recovered, start uint32) (*replica.Node, er
 		Version:       o.Version,
 		SnapshotBytes: o.SnapshotBytes,
 		ReserveBytes:  o.ReserveBytes, LogReserveBytes: uint64(o.SegmentBytes) / 4,
+		WallMillis:      s.wallMillis,
+		ObserveRollback: func(err error) { o.Logger.Warn("possible rollback", "error", err) },
+
 		Observe: s.observe, ObserveDispute: s.warnDispute, ObserveRepair: s.logRepair, ObserveDiskMove: s.tellDiskMove,
 	}, held, o.Clock())
 }

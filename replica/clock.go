@@ -3,7 +3,6 @@ package replica
 import (
 	"time"
 
-	dlmv1 "dlm/api/dlm/v1"
 	"dlm/replica/internal/frontend"
 )
 
@@ -73,6 +72,6 @@ func (n *Node) transferLeader(to uint64) {
 // proposeStamp logs an empty batch if proposals are possible, even while the leader's disk is busy.
 func (n *Node) proposeStamp() {
 	if n.leading && !n.proposalsWait() {
-		n.proposeBatch(&dlmv1.Batch{Version: n.cfg.BatchVersion, Stamp: n.lead.read(n.now)}, frontend.Proposal{})
+		n.proposeBatch(n.newBatch(n.lead.read(n.now)), frontend.Proposal{})
 	}
 }

@@ -53,6 +53,7 @@
 //	placement   which members vote, whether one may leave or lead, and when leadership moves
 //	failure     measured timeouts, which members respond, and when to campaign
 //	digest      comparison of lock table hashes; the source of a verified snapshot
+//	rollback    where tokens continue after a restart, which may have been from an older copy
 //	catchup     both sides of the transfer of a snapshot and of the data files' missing tails
 //	repair      the replacement of corrupt file blocks with another member's copy
 //
@@ -74,7 +75,7 @@
 //	members, former                      membership changes, and removed members
 //	roster                               the table of members: its next version, and the list for operators
 //	commithint                           how members without a leader learn of membership changes
-//	starts                               detection of rolled-back data directories
+//	starts, rollback                     rolled-back data directories: of a member, and of a quorum
 //	describe                             the member's state, as package admission needs it
 //	ready                                readiness: the leader is known, the member has caught up
 //	operate, survivor                    operators' commands; recovery from a surviving member

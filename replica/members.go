@@ -284,7 +284,9 @@ func (n *Node) changeMembers() {
 		return
 	}
 	stamp := n.lead.read(n.now)
-	data, err := encodeEntry(&dlmv1.Batch{Version: n.cfg.BatchVersion, Stamp: stamp, Members: n.roster().after(changes)})
+	batch := n.newBatch(stamp)
+	batch.Members = n.roster().after(changes)
+	data, err := encodeEntry(batch)
 	if err == nil {
 		err = n.rn.ProposeConfChange(&raftpb.ConfChangeV2{Changes: changes, Context: data})
 	}

@@ -73,6 +73,9 @@ type Config struct {
 	// StartChance is drawn by chance for each start of a member, and tells two starts apart that have the same count. 0 = the directory keeps no
 	// numbers of starts (starts.go).
 	StartChance uint32
+	// WallMillis reads the wall clock, in milliseconds since 1970. It only determines where tokens
+	// continue after a restart (package rollback). nil = they continue from the log.
+	WallMillis func() int64
 	// Join has a node that is no member ask to be let in, under this name and address.
 	Join *dlmv1.Member
 	// BatchVersion is the newest version of batches that this member applies, and writes once all others apply it. Default core.NewestVersion; the
@@ -87,6 +90,9 @@ type Config struct {
 	ObserveSnapshot func(index uint64)
 	// ObserveDispute is told of members whose lock tables differ at a position of the log, while too few agree to say whose is right.
 	ObserveDispute func(index uint64, members []uint64)
+	// ObserveRollback is told of a member that has entries which the cluster has lost, and of a wall
+	// clock that cannot protect the tokens.
+	ObserveRollback func(error)
 	// ObserveRepair is told of every corruption in a data file, when its repair has succeeded or failed.
 	ObserveRepair func(Repair)
 	// ObserveDiskMove is told when this leader begins to hand over because its disk is "stalled", "full" or "slow".
@@ -168,6 +174,7 @@ type Node struct {
 	peers    peerSide
 	detector *failure.Detector
 	members  memberSide
+	rollback rollbackSide
 	download catchup.Download
 	digests  *digest.Tracker
 

@@ -107,6 +107,9 @@ func (m *member) settle() {
 		if m.err = e.Err; errors.Is(m.err, replica.ErrRemoved) || errors.Is(m.err, replica.ErrDiverged) || errors.Is(m.err, simdisk.ErrStopped) {
 			return
 		}
+		if errors.Is(m.err, replica.ErrRolledBack) {
+			return
+		}
 		m.ok(e.Err)
 		for _, f := range e.Frames {
 			m.encodable(f.Frame)

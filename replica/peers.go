@@ -61,7 +61,7 @@ func (n *Node) send(m *raftpb.Message) {
 		n.fail(fmt.Errorf("replica: %w", err))
 		return
 	}
-	n.post(PeerFrame{To: m.GetTo(), Bulk: isBulk(m)}, &dlmv1.PeerMessage{Raft: data, Committed: n.commitHint(m)})
+	n.post(PeerFrame{To: m.GetTo(), Bulk: isBulk(m)}, &dlmv1.PeerMessage{Raft: data, Committed: n.commitHint(m), History: n.history(m)})
 }
 
 func (n *Node) tell(to uint64, m *dlmv1.PeerMessage) { n.tellAt("", to, m) }
@@ -93,12 +93,12 @@ func (n *Node) ReceivePeer(now time.Duration, from uint64, data []byte) {
 	if m.GetRemoved() != nil && n.wasMember(from) {
 		return // two that were removed would tell each other so for ever
 	}
-	if n.formerMember(from) || n.rolledBack(from, m.GetStart()) {
+	if n.formerMember(from) || n.rolledBack(from, m.GetStart()) || n.refuses(from, m.GetStart()) {
 		return
 	}
 	switch {
 	case len(m.GetRaft()) > 0:
-		n.receiveRaft(from, m.GetRaft())
+		n.receiveRaft(from, m.GetRaft(), m.GetHistory())
 		n.learnCommit(from, m.GetCommitted())
 	case m.GetPing() != 0:
 		n.answerPing(from, m.GetPing())
@@ -127,13 +127,16 @@ func (n *Node) ReceivePeer(now time.Duration, from uint64, data []byte) {
 }
 
 // receiveRaft drops what is no message of that member to this one. Raft itself drops what is late, or of somebody whom it does not know.
-func (n *Node) receiveRaft(from uint64, data []byte) {
+func (n *Node) receiveRaft(from uint64, data []byte, h *dlmv1.PeerHistory) {
 	m := &raftpb.Message{}
 	if proto.Unmarshal(data, m) != nil || m.GetFrom() != from || m.GetTo() != n.cfg.MemberID {
 		return
 	}
 	if commit := m.GetCommit(); m.GetType() == raftpb.MessageType_MsgHeartbeat && commit > n.log.last {
 		n.fail(fmt.Errorf("%w (member %x knows that this server had the log up to index %d, but the log ends at %d)", ErrRolledBack, from, commit, n.log.last))
+		return
+	}
+	if !n.counts(m, h) {
 		return
 	}
 	n.stepPeer(m)

@@ -7,6 +7,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	dlmv1 "dlm/api/dlm/v1"
+	"dlm/core"
 	"dlm/replica/internal/frontend"
 )
 
@@ -86,8 +87,19 @@ func (n *Node) propose() {
 		panic(broken("a batch of stamp %d is proposed after %d, and %d requests are on their way", stamp, n.core.Now(), n.front.Load().InFlight))
 	}
 	n.raiseVersion()
-	batch := &dlmv1.Batch{Version: n.cfg.BatchVersion, Stamp: stamp, Mark: mark}
+	batch := n.newBatch(stamp)
+	batch.Mark = mark
 	n.proposeBatch(batch, n.front.TakeBatch(batch))
+}
+
+// newBatch begins a batch. Even one without requests can grant locks, so each carries the token
+// floor until that has been applied.
+func (n *Node) newBatch(stamp uint64) *dlmv1.Batch {
+	b := &dlmv1.Batch{Version: n.cfg.BatchVersion, Stamp: stamp}
+	if b.Version >= core.Version4 && n.rollback.floor > n.core.LastToken()+1 {
+		b.TokenFloor = n.rollback.floor
+	}
+	return b
 }
 
 // proposeBatch hands Raft a batch that is stamped with the present time.

@@ -136,6 +136,10 @@ func (n *Node) applyEntry(e *raftpb.Entry) {
 		panic(broken("position %d of term %d is applied while leading, and this node has not proposed it", index, e.GetTerm()))
 	}
 	n.used = n.used || len(batch.GetRequests()) > 0
+	if !n.rollback.current {
+		st := n.rn.BasicStatus()
+		n.rollback.current = st.Lead != raft.None && st.GetTerm() == e.GetTerm()
+	}
 	out := n.core.Replay(index, batch)
 	if n.cfg.Observe != nil {
 		n.cfg.Observe(index, batch.GetStamp(), batch.GetRequests(), out)
@@ -172,6 +176,7 @@ func (n *Node) maybeLead(term uint64) {
 	}
 	n.leading = true
 	n.leadVersion()
+	n.chooseFloor(term)
 	// 0 means "no stamp": a new cluster's time begins at 1.
 	n.lead = clock{stamp: max(n.core.Now(), 1), at: n.now}
 }

@@ -117,9 +117,13 @@ func (n *Node) rolledBack(from, start uint64) bool {
 	return true
 }
 
-// isStale takes the word of a member that this one has started with a later number.
+// isStale takes the word of a member that this one's data directory does not fit the cluster.
 func (n *Node) isStale(m *dlmv1.PeerStale) {
-	if own := n.members.starts.own; own != 0 && m.GetStart() == own {
+	switch own := n.members.starts.own; {
+	case own == 0 || m.GetStart() != own:
+	case m.GetLostIndex() != 0:
+		n.fail(lostEntries{m.GetLostIndex()})
+	default:
 		n.fail(fmt.Errorf("%w (this is start number %d)", ErrRolledBack, own>>startChance))
 	}
 }

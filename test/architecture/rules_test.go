@@ -85,6 +85,10 @@ var rules = []rule{
 		ours: []string{api, "dlm/core"}, theirs: []string{raft + "/raftpb"}, pure: true,
 	},
 	{
+		pkg: "dlm/replica/internal/rollback", why: "the token floor is a function of the votes; the node reads the clock",
+		ours: []string{"dlm/core"}, pure: true,
+	},
+	{
 		pkg: "dlm/replica/internal/catchup", why: "a download returns requests and writes; the node sends and performs them",
 		ours: []string{api, "dlm/core", "dlm/wal", "dlm/replica/internal/repair"}, pure: true,
 	},

@@ -41,6 +41,9 @@ var procedures = map[action]func(*world, step){
 
 	actRotateSecret: (*world).rotateSecret,
 
+	actRevertAll: (*world).revertAll,
+	actSetClocks: (*world).setClocks,
+
 	actStartCallers:   (*world).startCallers,
 	actDisturbCallers: (*world).disturbCallers,
 	actCheckFile:      (*world).checkFile,

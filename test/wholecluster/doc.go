@@ -9,6 +9,7 @@
 //	holders.go                   fleet plans: hundreds of clients, and the connections that they open
 //	callers.go, courier.go       HTTP plans: callers whose requests are lost, repeated and delayed
 //	audit.go                     what must hold for those callers
+//	snapshots.go                 snapshot plans: all machines are rolled back, and clocks are wrong
 //	machine.go                   a data directory, a server process and its supervisor
 //	network.go, tcp.go           hosts, partitions, latency, retransmission
 //	resolver.go, disk.go         DNS; the simulator's disk
@@ -20,6 +21,8 @@
 // # Checkers
 //
 //   - A lock has one holder across all processes, no token is granted twice, and tokens grow.
+//   - That holds for tokens also after all machines are rolled back, and a newer copy that boots
+//     late is fenced. Tokens follow no implausible clock, and no minority of clocks.
 //   - Nothing panics, and no goroutine outlives its server or client.
 //   - Within 60 seconds after the last fault has healed, the members are exactly the machines in
 //     service, each is ready, and every client gets a lock.

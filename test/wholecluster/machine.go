@@ -22,6 +22,8 @@ type machine struct {
 	secret   int          // index into secretFiles
 	slowDisk atomic.Int32 // counts active faults
 
+	yearsAhead atomic.Int64 // of its wall clock
+
 	// called: HTTP callers use it. That holds for all machines in service, and for clones.
 	called  bool
 	enabled bool // the operator wants the server to run
@@ -132,7 +134,7 @@ func (w *world) launch(m *machine) {
 		PeerSecret: []byte(secretFiles[m.secret]),
 
 		Network: p.sockets, Dir: dataDir, FS: m.dir.disk.mount(&m.slowDisk),
-		Clock: w.clock, Logger: slog.New(serverLog{w.trace, m.name, p}),
+		Clock: w.clock, Date: m.date, Logger: slog.New(serverLog{w.trace, m.name, p}),
 
 		SnapshotBytes: w.plan.snapshotBytes,
 		SegmentBytes:  64 << 10, // zeroing segments of the default size would take most of the CPU time

@@ -24,6 +24,8 @@ type step struct {
 	count   int // of machines or callers, for the actions that take several
 	holders int // for actStartHolders
 	mishaps int // for actStartCallers: the percentage of requests that have one
+	years   int // for actSetClocks: how far the clocks are ahead
+	grants  int // for actRevertAll: before a late machine boots
 	stop    stopKind
 	down    time.Duration // between the stop and the next start
 	flags   flags
@@ -170,6 +172,12 @@ func (s step) String() string {
 	}
 	if s.holders > 0 {
 		details = append(details, fmt.Sprint(s.holders, " clients"))
+	}
+	if s.years != 0 {
+		details = append(details, fmt.Sprintf("%+d years", s.years))
+	}
+	if s.grants > 0 {
+		details = append(details, fmt.Sprint(s.grants, " grants"))
 	}
 	if s.stop != "" {
 		details = append(details, fmt.Sprintf("%s, down for %v", s.stop, s.down))

@@ -1980,7 +1980,10 @@ type Batch struct {
 	Callers []string `protobuf:"bytes,5,rep,name=callers,proto3" json:"callers,omitempty"`
 	// Marks a checkpoint. Every member takes a snapshot after this entry, and the members compare the
 	// snapshots' hashes.
-	Mark          bool `protobuf:"varint,6,opt,name=mark,proto3" json:"mark,omitempty"`
+	Mark bool `protobuf:"varint,6,opt,name=mark,proto3" json:"mark,omitempty"`
+	// From this batch on, no token or session ID below this value is issued. The leader derives it
+	// from the wall clock after a restart. 0 = none. Since Batch.version 4.
+	TokenFloor    uint64 `protobuf:"varint,7,opt,name=token_floor,json=tokenFloor,proto3" json:"token_floor,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2055,6 +2058,13 @@ func (x *Batch) GetMark() bool {
 		return x.Mark
 	}
 	return false
+}
+
+func (x *Batch) GetTokenFloor() uint64 {
+	if x != nil {
+		return x.TokenFloor
+	}
+	return 0
 }
 
 // Members is the cluster's membership.
@@ -5500,14 +5510,16 @@ const file_dlm_v1_dlm_proto_rawDesc = "" +
 	"\x0emax_wait_nanos\x18\x0f \x01(\x04R\fmaxWaitNanos\x12/\n" +
 	"\x14max_hold_limit_nanos\x18\x10 \x01(\x04R\x11maxHoldLimitNanos\x12/\n" +
 	"\x14max_lock_delay_nanos\x18\x11 \x01(\x04R\x11maxLockDelayNanos\x12\x1b\n" +
-	"\tdrift_ppm\x18\x12 \x01(\x04R\bdriftPpm\"\xbd\x01\n" +
+	"\tdrift_ppm\x18\x12 \x01(\x04R\bdriftPpm\"\xde\x01\n" +
 	"\x05Batch\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\x04R\aversion\x12\x14\n" +
 	"\x05stamp\x18\x02 \x01(\x04R\x05stamp\x12+\n" +
 	"\brequests\x18\x03 \x03(\v2\x0f.dlm.v1.RequestR\brequests\x12)\n" +
 	"\amembers\x18\x04 \x01(\v2\x0f.dlm.v1.MembersR\amembers\x12\x18\n" +
 	"\acallers\x18\x05 \x03(\tR\acallers\x12\x12\n" +
-	"\x04mark\x18\x06 \x01(\bR\x04mark\"u\n" +
+	"\x04mark\x18\x06 \x01(\bR\x04mark\x12\x1f\n" +
+	"\vtoken_floor\x18\a \x01(\x04R\n" +
+	"tokenFloor\"u\n" +
 	"\aMembers\x12(\n" +
 	"\amembers\x18\x01 \x03(\v2\x0e.dlm.v1.MemberR\amembers\x12\x18\n" +
 	"\aremoved\x18\x02 \x03(\x04R\aremoved\x12&\n" +

@@ -1568,6 +1568,11 @@ func (m *Batch) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.TokenFloor != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.TokenFloor))
+		i--
+		dAtA[i] = 0x38
+	}
 	if m.Mark {
 		i--
 		if m.Mark {
@@ -5308,6 +5313,9 @@ func (m *Batch) SizeVT() (n int) {
 	}
 	if m.Mark {
 		n += 2
+	}
+	if m.TokenFloor != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.TokenFloor))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -10114,6 +10122,25 @@ func (m *Batch) UnmarshalVT(dAtA []byte) error {
 				}
 			}
 			m.Mark = bool(v != 0)
+		case 7:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field TokenFloor", wireType)
+			}
+			m.TokenFloor = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.TokenFloor |= uint64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

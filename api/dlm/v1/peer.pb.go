@@ -88,7 +88,8 @@ func (PeerPhase) EnumDescriptor() ([]byte, []int) {
 }
 
 // PeerMessage is one message from member to member. It may be lost, duplicated or delayed. Apart
-// from start and committed, exactly one field is set. A member ignores fields that it does not know.
+// from start, committed and history, exactly one field is set. A member ignores fields that it does
+// not know.
 type PeerMessage struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// An encoded Raft message.
@@ -110,6 +111,8 @@ type PeerMessage struct {
 	Succeed bool `protobuf:"varint,10,opt,name=succeed,proto3" json:"succeed,omitempty"`
 	// Accompanies a pre-vote request or its rejection.
 	Committed *PeerCommitted `protobuf:"bytes,11,opt,name=committed,proto3" json:"committed,omitempty"`
+	// Accompanies a vote, a pre-vote, and the first responses to a new leader's appends.
+	History *PeerHistory `protobuf:"bytes,30,opt,name=history,proto3" json:"history,omitempty"`
 	// Asks for a pong, to measure the round-trip time: a reading of the sender's clock. 0 = none.
 	Ping          uint64    `protobuf:"varint,20,opt,name=ping,proto3" json:"ping,omitempty"`
 	Pong          *PeerPong `protobuf:"bytes,21,opt,name=pong,proto3" json:"pong,omitempty"`
@@ -220,6 +223,13 @@ func (x *PeerMessage) GetSucceed() bool {
 func (x *PeerMessage) GetCommitted() *PeerCommitted {
 	if x != nil {
 		return x.Committed
+	}
+	return nil
+}
+
+func (x *PeerMessage) GetHistory() *PeerHistory {
+	if x != nil {
+		return x.History
 	}
 	return nil
 }
@@ -535,18 +545,93 @@ func (x *PeerCommitted) GetTerm() uint64 {
 	return 0
 }
 
-// PeerStale says that the receiver, or a copy of its data directory, has since started with a later
-// incarnation number than this one.
+// PeerHistory lets a candidate or a leader allow for data directories that were rolled back.
+type PeerHistory struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The log index and the stamp of the last batch that the sender has applied.
+	Index uint64 `protobuf:"varint,1,opt,name=index,proto3" json:"index,omitempty"`
+	Stamp uint64 `protobuf:"varint,2,opt,name=stamp,proto3" json:"stamp,omitempty"`
+	// Since it started, the sender has applied no batch of a leader that it follows.
+	Restarted bool `protobuf:"varint,3,opt,name=restarted,proto3" json:"restarted,omitempty"`
+	// The sender's wall clock, in milliseconds since 1970.
+	WallMillis    int64 `protobuf:"varint,4,opt,name=wall_millis,json=wallMillis,proto3" json:"wall_millis,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PeerHistory) Reset() {
+	*x = PeerHistory{}
+	mi := &file_dlm_v1_peer_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PeerHistory) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PeerHistory) ProtoMessage() {}
+
+func (x *PeerHistory) ProtoReflect() protoreflect.Message {
+	mi := &file_dlm_v1_peer_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PeerHistory.ProtoReflect.Descriptor instead.
+func (*PeerHistory) Descriptor() ([]byte, []int) {
+	return file_dlm_v1_peer_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *PeerHistory) GetIndex() uint64 {
+	if x != nil {
+		return x.Index
+	}
+	return 0
+}
+
+func (x *PeerHistory) GetStamp() uint64 {
+	if x != nil {
+		return x.Stamp
+	}
+	return 0
+}
+
+func (x *PeerHistory) GetRestarted() bool {
+	if x != nil {
+		return x.Restarted
+	}
+	return false
+}
+
+func (x *PeerHistory) GetWallMillis() int64 {
+	if x != nil {
+		return x.WallMillis
+	}
+	return 0
+}
+
+// PeerStale says that the receiver must stop: it, or a copy of its data directory, has since
+// started with a later incarnation number than this one.
 type PeerStale struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Start         uint64                 `protobuf:"varint,1,opt,name=start,proto3" json:"start,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Start uint64                 `protobuf:"varint,1,opt,name=start,proto3" json:"start,omitempty"`
+	// If not 0, the reason is a different one: the receiver has applied an entry at this log index
+	// that the cluster has lost in a rollback.
+	LostIndex     uint64 `protobuf:"varint,2,opt,name=lost_index,json=lostIndex,proto3" json:"lost_index,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *PeerStale) Reset() {
 	*x = PeerStale{}
-	mi := &file_dlm_v1_peer_proto_msgTypes[4]
+	mi := &file_dlm_v1_peer_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -558,7 +643,7 @@ func (x *PeerStale) String() string {
 func (*PeerStale) ProtoMessage() {}
 
 func (x *PeerStale) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_peer_proto_msgTypes[4]
+	mi := &file_dlm_v1_peer_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -571,12 +656,19 @@ func (x *PeerStale) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerStale.ProtoReflect.Descriptor instead.
 func (*PeerStale) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_peer_proto_rawDescGZIP(), []int{4}
+	return file_dlm_v1_peer_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *PeerStale) GetStart() uint64 {
 	if x != nil {
 		return x.Start
+	}
+	return 0
+}
+
+func (x *PeerStale) GetLostIndex() uint64 {
+	if x != nil {
+		return x.LostIndex
 	}
 	return 0
 }
@@ -612,7 +704,7 @@ type PeerReport struct {
 
 func (x *PeerReport) Reset() {
 	*x = PeerReport{}
-	mi := &file_dlm_v1_peer_proto_msgTypes[5]
+	mi := &file_dlm_v1_peer_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -624,7 +716,7 @@ func (x *PeerReport) String() string {
 func (*PeerReport) ProtoMessage() {}
 
 func (x *PeerReport) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_peer_proto_msgTypes[5]
+	mi := &file_dlm_v1_peer_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -637,7 +729,7 @@ func (x *PeerReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerReport.ProtoReflect.Descriptor instead.
 func (*PeerReport) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_peer_proto_rawDescGZIP(), []int{5}
+	return file_dlm_v1_peer_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *PeerReport) GetMember() *Member {
@@ -734,7 +826,7 @@ type PeerJoin struct {
 
 func (x *PeerJoin) Reset() {
 	*x = PeerJoin{}
-	mi := &file_dlm_v1_peer_proto_msgTypes[6]
+	mi := &file_dlm_v1_peer_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -746,7 +838,7 @@ func (x *PeerJoin) String() string {
 func (*PeerJoin) ProtoMessage() {}
 
 func (x *PeerJoin) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_peer_proto_msgTypes[6]
+	mi := &file_dlm_v1_peer_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -759,7 +851,7 @@ func (x *PeerJoin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerJoin.ProtoReflect.Descriptor instead.
 func (*PeerJoin) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_peer_proto_rawDescGZIP(), []int{6}
+	return file_dlm_v1_peer_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *PeerJoin) GetMember() *Member {
@@ -784,7 +876,7 @@ type PeerRemoved struct {
 
 func (x *PeerRemoved) Reset() {
 	*x = PeerRemoved{}
-	mi := &file_dlm_v1_peer_proto_msgTypes[7]
+	mi := &file_dlm_v1_peer_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -796,7 +888,7 @@ func (x *PeerRemoved) String() string {
 func (*PeerRemoved) ProtoMessage() {}
 
 func (x *PeerRemoved) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_peer_proto_msgTypes[7]
+	mi := &file_dlm_v1_peer_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -809,7 +901,7 @@ func (x *PeerRemoved) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerRemoved.ProtoReflect.Descriptor instead.
 func (*PeerRemoved) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_peer_proto_rawDescGZIP(), []int{7}
+	return file_dlm_v1_peer_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *PeerRemoved) GetClusterId() []byte {
@@ -846,7 +938,7 @@ type PeerDigest struct {
 
 func (x *PeerDigest) Reset() {
 	*x = PeerDigest{}
-	mi := &file_dlm_v1_peer_proto_msgTypes[8]
+	mi := &file_dlm_v1_peer_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -858,7 +950,7 @@ func (x *PeerDigest) String() string {
 func (*PeerDigest) ProtoMessage() {}
 
 func (x *PeerDigest) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_peer_proto_msgTypes[8]
+	mi := &file_dlm_v1_peer_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -871,7 +963,7 @@ func (x *PeerDigest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerDigest.ProtoReflect.Descriptor instead.
 func (*PeerDigest) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_peer_proto_rawDescGZIP(), []int{8}
+	return file_dlm_v1_peer_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *PeerDigest) GetIndex() uint64 {
@@ -915,7 +1007,7 @@ type PeerBehind struct {
 
 func (x *PeerBehind) Reset() {
 	*x = PeerBehind{}
-	mi := &file_dlm_v1_peer_proto_msgTypes[9]
+	mi := &file_dlm_v1_peer_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -927,7 +1019,7 @@ func (x *PeerBehind) String() string {
 func (*PeerBehind) ProtoMessage() {}
 
 func (x *PeerBehind) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_peer_proto_msgTypes[9]
+	mi := &file_dlm_v1_peer_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -940,7 +1032,7 @@ func (x *PeerBehind) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerBehind.ProtoReflect.Descriptor instead.
 func (*PeerBehind) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_peer_proto_rawDescGZIP(), []int{9}
+	return file_dlm_v1_peer_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *PeerBehind) GetTerm() uint64 {
@@ -1004,7 +1096,7 @@ type PeerPull struct {
 
 func (x *PeerPull) Reset() {
 	*x = PeerPull{}
-	mi := &file_dlm_v1_peer_proto_msgTypes[10]
+	mi := &file_dlm_v1_peer_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1016,7 +1108,7 @@ func (x *PeerPull) String() string {
 func (*PeerPull) ProtoMessage() {}
 
 func (x *PeerPull) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_peer_proto_msgTypes[10]
+	mi := &file_dlm_v1_peer_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1029,7 +1121,7 @@ func (x *PeerPull) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerPull.ProtoReflect.Descriptor instead.
 func (*PeerPull) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_peer_proto_rawDescGZIP(), []int{10}
+	return file_dlm_v1_peer_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *PeerPull) GetSnapshot() uint64 {
@@ -1116,7 +1208,7 @@ type PeerRange struct {
 
 func (x *PeerRange) Reset() {
 	*x = PeerRange{}
-	mi := &file_dlm_v1_peer_proto_msgTypes[11]
+	mi := &file_dlm_v1_peer_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1128,7 +1220,7 @@ func (x *PeerRange) String() string {
 func (*PeerRange) ProtoMessage() {}
 
 func (x *PeerRange) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_peer_proto_msgTypes[11]
+	mi := &file_dlm_v1_peer_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1141,7 +1233,7 @@ func (x *PeerRange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerRange.ProtoReflect.Descriptor instead.
 func (*PeerRange) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_peer_proto_rawDescGZIP(), []int{11}
+	return file_dlm_v1_peer_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *PeerRange) GetFile() uint64 {
@@ -1201,7 +1293,7 @@ type PeerPiece struct {
 
 func (x *PeerPiece) Reset() {
 	*x = PeerPiece{}
-	mi := &file_dlm_v1_peer_proto_msgTypes[12]
+	mi := &file_dlm_v1_peer_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1213,7 +1305,7 @@ func (x *PeerPiece) String() string {
 func (*PeerPiece) ProtoMessage() {}
 
 func (x *PeerPiece) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_peer_proto_msgTypes[12]
+	mi := &file_dlm_v1_peer_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1226,7 +1318,7 @@ func (x *PeerPiece) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerPiece.ProtoReflect.Descriptor instead.
 func (*PeerPiece) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_peer_proto_rawDescGZIP(), []int{12}
+	return file_dlm_v1_peer_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *PeerPiece) GetOf() *PeerPull {
@@ -1275,7 +1367,7 @@ var File_dlm_v1_peer_proto protoreflect.FileDescriptor
 
 const file_dlm_v1_peer_proto_rawDesc = "" +
 	"\n" +
-	"\x11dlm/v1/peer.proto\x12\x06dlm.v1\x1a\x10dlm/v1/dlm.proto\"\xe5\x03\n" +
+	"\x11dlm/v1/peer.proto\x12\x06dlm.v1\x1a\x10dlm/v1/dlm.proto\"\x94\x04\n" +
 	"\vPeerMessage\x12\x12\n" +
 	"\x04raft\x18\x01 \x01(\fR\x04raft\x12*\n" +
 	"\x06behind\x18\x02 \x01(\v2\x12.dlm.v1.PeerBehindR\x06behind\x12$\n" +
@@ -1288,7 +1380,8 @@ const file_dlm_v1_peer_proto_rawDesc = "" +
 	"\x05stale\x18\t \x01(\v2\x11.dlm.v1.PeerStaleR\x05stale\x12\x18\n" +
 	"\asucceed\x18\n" +
 	" \x01(\bR\asucceed\x123\n" +
-	"\tcommitted\x18\v \x01(\v2\x15.dlm.v1.PeerCommittedR\tcommitted\x12\x12\n" +
+	"\tcommitted\x18\v \x01(\v2\x15.dlm.v1.PeerCommittedR\tcommitted\x12-\n" +
+	"\ahistory\x18\x1e \x01(\v2\x13.dlm.v1.PeerHistoryR\ahistory\x12\x12\n" +
 	"\x04ping\x18\x14 \x01(\x04R\x04ping\x12$\n" +
 	"\x04pong\x18\x15 \x01(\v2\x10.dlm.v1.PeerPongR\x04pong\"=\n" +
 	"\bPeerPong\x12\x12\n" +
@@ -1318,9 +1411,17 @@ const file_dlm_v1_peer_proto_rawDesc = "" +
 	"\tduplicate\x18\x11 \x01(\bR\tduplicate\"9\n" +
 	"\rPeerCommitted\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\x12\x12\n" +
-	"\x04term\x18\x02 \x01(\x04R\x04term\"!\n" +
+	"\x04term\x18\x02 \x01(\x04R\x04term\"x\n" +
+	"\vPeerHistory\x12\x14\n" +
+	"\x05index\x18\x01 \x01(\x04R\x05index\x12\x14\n" +
+	"\x05stamp\x18\x02 \x01(\x04R\x05stamp\x12\x1c\n" +
+	"\trestarted\x18\x03 \x01(\bR\trestarted\x12\x1f\n" +
+	"\vwall_millis\x18\x04 \x01(\x03R\n" +
+	"wallMillis\"@\n" +
 	"\tPeerStale\x12\x14\n" +
-	"\x05start\x18\x01 \x01(\x04R\x05start\"\xaa\x03\n" +
+	"\x05start\x18\x01 \x01(\x04R\x05start\x12\x1d\n" +
+	"\n" +
+	"lost_index\x18\x02 \x01(\x04R\tlostIndex\"\xaa\x03\n" +
 	"\n" +
 	"PeerReport\x12&\n" +
 	"\x06member\x18\x01 \x01(\v2\x0e.dlm.v1.MemberR\x06member\x12\x18\n" +
@@ -1403,49 +1504,51 @@ func file_dlm_v1_peer_proto_rawDescGZIP() []byte {
 }
 
 var file_dlm_v1_peer_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_dlm_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 13)
+var file_dlm_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
 var file_dlm_v1_peer_proto_goTypes = []any{
 	(PeerPhase)(0),        // 0: dlm.v1.PeerPhase
 	(*PeerMessage)(nil),   // 1: dlm.v1.PeerMessage
 	(*PeerPong)(nil),      // 2: dlm.v1.PeerPong
 	(*PeerHello)(nil),     // 3: dlm.v1.PeerHello
 	(*PeerCommitted)(nil), // 4: dlm.v1.PeerCommitted
-	(*PeerStale)(nil),     // 5: dlm.v1.PeerStale
-	(*PeerReport)(nil),    // 6: dlm.v1.PeerReport
-	(*PeerJoin)(nil),      // 7: dlm.v1.PeerJoin
-	(*PeerRemoved)(nil),   // 8: dlm.v1.PeerRemoved
-	(*PeerDigest)(nil),    // 9: dlm.v1.PeerDigest
-	(*PeerBehind)(nil),    // 10: dlm.v1.PeerBehind
-	(*PeerPull)(nil),      // 11: dlm.v1.PeerPull
-	(*PeerRange)(nil),     // 12: dlm.v1.PeerRange
-	(*PeerPiece)(nil),     // 13: dlm.v1.PeerPiece
-	(*Members)(nil),       // 14: dlm.v1.Members
-	(*Member)(nil),        // 15: dlm.v1.Member
+	(*PeerHistory)(nil),   // 5: dlm.v1.PeerHistory
+	(*PeerStale)(nil),     // 6: dlm.v1.PeerStale
+	(*PeerReport)(nil),    // 7: dlm.v1.PeerReport
+	(*PeerJoin)(nil),      // 8: dlm.v1.PeerJoin
+	(*PeerRemoved)(nil),   // 9: dlm.v1.PeerRemoved
+	(*PeerDigest)(nil),    // 10: dlm.v1.PeerDigest
+	(*PeerBehind)(nil),    // 11: dlm.v1.PeerBehind
+	(*PeerPull)(nil),      // 12: dlm.v1.PeerPull
+	(*PeerRange)(nil),     // 13: dlm.v1.PeerRange
+	(*PeerPiece)(nil),     // 14: dlm.v1.PeerPiece
+	(*Members)(nil),       // 15: dlm.v1.Members
+	(*Member)(nil),        // 16: dlm.v1.Member
 }
 var file_dlm_v1_peer_proto_depIdxs = []int32{
-	10, // 0: dlm.v1.PeerMessage.behind:type_name -> dlm.v1.PeerBehind
-	11, // 1: dlm.v1.PeerMessage.pull:type_name -> dlm.v1.PeerPull
-	13, // 2: dlm.v1.PeerMessage.piece:type_name -> dlm.v1.PeerPiece
-	7,  // 3: dlm.v1.PeerMessage.join:type_name -> dlm.v1.PeerJoin
-	8,  // 4: dlm.v1.PeerMessage.removed:type_name -> dlm.v1.PeerRemoved
-	6,  // 5: dlm.v1.PeerMessage.report:type_name -> dlm.v1.PeerReport
-	5,  // 6: dlm.v1.PeerMessage.stale:type_name -> dlm.v1.PeerStale
+	11, // 0: dlm.v1.PeerMessage.behind:type_name -> dlm.v1.PeerBehind
+	12, // 1: dlm.v1.PeerMessage.pull:type_name -> dlm.v1.PeerPull
+	14, // 2: dlm.v1.PeerMessage.piece:type_name -> dlm.v1.PeerPiece
+	8,  // 3: dlm.v1.PeerMessage.join:type_name -> dlm.v1.PeerJoin
+	9,  // 4: dlm.v1.PeerMessage.removed:type_name -> dlm.v1.PeerRemoved
+	7,  // 5: dlm.v1.PeerMessage.report:type_name -> dlm.v1.PeerReport
+	6,  // 6: dlm.v1.PeerMessage.stale:type_name -> dlm.v1.PeerStale
 	4,  // 7: dlm.v1.PeerMessage.committed:type_name -> dlm.v1.PeerCommitted
-	2,  // 8: dlm.v1.PeerMessage.pong:type_name -> dlm.v1.PeerPong
-	0,  // 9: dlm.v1.PeerHello.phase:type_name -> dlm.v1.PeerPhase
-	14, // 10: dlm.v1.PeerHello.members:type_name -> dlm.v1.Members
-	15, // 11: dlm.v1.PeerReport.member:type_name -> dlm.v1.Member
-	9,  // 12: dlm.v1.PeerReport.digest:type_name -> dlm.v1.PeerDigest
-	9,  // 13: dlm.v1.PeerReport.agreed:type_name -> dlm.v1.PeerDigest
-	15, // 14: dlm.v1.PeerJoin.member:type_name -> dlm.v1.Member
-	15, // 15: dlm.v1.PeerRemoved.voters:type_name -> dlm.v1.Member
-	12, // 16: dlm.v1.PeerPull.more:type_name -> dlm.v1.PeerRange
-	11, // 17: dlm.v1.PeerPiece.of:type_name -> dlm.v1.PeerPull
-	18, // [18:18] is the sub-list for method output_type
-	18, // [18:18] is the sub-list for method input_type
-	18, // [18:18] is the sub-list for extension type_name
-	18, // [18:18] is the sub-list for extension extendee
-	0,  // [0:18] is the sub-list for field type_name
+	5,  // 8: dlm.v1.PeerMessage.history:type_name -> dlm.v1.PeerHistory
+	2,  // 9: dlm.v1.PeerMessage.pong:type_name -> dlm.v1.PeerPong
+	0,  // 10: dlm.v1.PeerHello.phase:type_name -> dlm.v1.PeerPhase
+	15, // 11: dlm.v1.PeerHello.members:type_name -> dlm.v1.Members
+	16, // 12: dlm.v1.PeerReport.member:type_name -> dlm.v1.Member
+	10, // 13: dlm.v1.PeerReport.digest:type_name -> dlm.v1.PeerDigest
+	10, // 14: dlm.v1.PeerReport.agreed:type_name -> dlm.v1.PeerDigest
+	16, // 15: dlm.v1.PeerJoin.member:type_name -> dlm.v1.Member
+	16, // 16: dlm.v1.PeerRemoved.voters:type_name -> dlm.v1.Member
+	13, // 17: dlm.v1.PeerPull.more:type_name -> dlm.v1.PeerRange
+	12, // 18: dlm.v1.PeerPiece.of:type_name -> dlm.v1.PeerPull
+	19, // [19:19] is the sub-list for method output_type
+	19, // [19:19] is the sub-list for method input_type
+	19, // [19:19] is the sub-list for extension type_name
+	19, // [19:19] is the sub-list for extension extendee
+	0,  // [0:19] is the sub-list for field type_name
 }
 
 func init() { file_dlm_v1_peer_proto_init() }
@@ -1460,7 +1563,7 @@ func file_dlm_v1_peer_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_dlm_v1_peer_proto_rawDesc), len(file_dlm_v1_peer_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   13,
+			NumMessages:   14,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

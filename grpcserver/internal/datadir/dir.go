@@ -109,9 +109,8 @@ func (d *Dir) KeepStart(start uint64) error {
 	return d.Store.SetStart(start)
 }
 
-// wallMillis is the only use of the wall clock in a decision: it sets the first token of a new or
-// restored cluster.
-func wallMillis(wall time.Time) uint64 { return uint64(max(wall.UnixMilli(), 0)) }
+// wallMillis sets the first token of a new or restored cluster.
+func wallMillis(wall time.Time) uint64 { return core.PlausibleMillis(wall.UnixMilli()) }
 
 // Close releases the directory. No disk task may be running.
 func (d *Dir) Close() error { return errors.Join(d.CloseStore(), d.unlock()) }

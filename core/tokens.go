@@ -1,0 +1,40 @@
+package core
+
+import "math"
+
+// Tokens and session IDs are counters. Where their latest values may have been lost, they continue
+// at a value that follows from the wall clock alone: in a new cluster, after a restore, and after a
+// restart. The value does not depend on the counter, so repeated jumps of a clock do not add up.
+
+const (
+	tokenShift = 11
+	// clockLimit is the start of the year 2100, in milliseconds since 1970. Its token leaves more
+	// than 6e14 tokens below 2^53.
+	clockLimit = 4_102_444_800_000
+)
+
+// FirstToken is where the counter of tokens starts at a moment of the wall clock, in milliseconds
+// since 1970: above every token that was issued here before, as long as the grants averaged under
+// two million a second (G3). It is never 0. Pass a clock's reading through PlausibleMillis first.
+func FirstToken(wallMillis uint64) uint64 {
+	return min(wallMillis, math.MaxUint64>>tokenShift)<<tokenShift | 1
+}
+
+// PlausibleMillis returns a reading of the wall clock, or 0 if it is before 1970 or after 2099.
+// Limiting such a reading instead would move the counter beyond every correct clock for good.
+func PlausibleMillis(unixMillis int64) uint64 {
+	if unixMillis < 0 || unixMillis >= clockLimit {
+		return 0
+	}
+	return uint64(unixMillis)
+}
+
+// raiseCounters applies Batch.token_floor. Session IDs follow, so that a client of a session that a
+// rollback has lost cannot renew another client's session.
+func (c *Core) raiseCounters(floor uint64) {
+	if floor == 0 {
+		return
+	}
+	c.lastToken = max(c.lastToken, floor-1)
+	c.sessions.last = max(c.sessions.last, floor-1)
+}

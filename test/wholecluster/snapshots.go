@@ -1,0 +1,157 @@
+package wholecluster
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"pgregory.net/rapid"
+)
+
+const (
+	actRevertAll action = "restart all machines from snapshots"
+	actSetClocks action = "restart all machines with wrong clocks"
+
+	newestLast    variant = "of which the newest boots last" // actRevertAll
+	newestElected variant = "of which the newest has seen more elections and boots last"
+
+	oneClock  variant = "on one machine" // actSetClocks
+	allClocks variant = "on every machine"
+)
+
+// lastPlausibleYear is the last year in which a server believes its clock.
+const lastPlausibleYear = 2099
+
+// snapshotPlanOf returns the snapshot plan of a seed.
+func snapshotPlanOf(seed int) plan { return example(drawSnapshotPlan, seed) }
+
+// drawSnapshotPlan draws rollbacks of all machines, and wrong wall clocks between them. The servers
+// take no snapshots of their own, which would repair a newer copy instead of fencing it.
+func drawSnapshotPlan(t *rapid.T) plan {
+	p := plan{rtt: oneOf(t, ms/5, 2*ms, 20*ms, 150*ms), names: oneOf(t, false, true), uptime: 10 * time.Minute}
+	size := oneOf(t, 1, 3, 3, 5)
+	p.steps = []step{{action: actGrow, count: size, flags: flags{join: joinAll}}}
+	for range 2 {
+		clocks := step{action: actSetClocks, variant: oneOf(t, oneClock, allClocks), machine: drawMachine(t)}
+		clocks.years = oneOf(t, -60, -1, 150, 8000)
+		if clocks.variant == oneClock && size > 1 {
+			clocks.years = oneOf(t, -60, 1, 50, 50)
+		}
+		revert := step{action: actRevertAll, machine: drawMachine(t), grants: oneOf(t, 1, 20), faults: drawFaults(t, oneOf(t, 0, 0, 1))}
+		if size > 1 {
+			revert.variant = oneOf(t, "", newestLast, newestElected)
+		}
+		p.steps = append(p.steps, clocks, revert)
+	}
+	// Clocks that are plausible and ahead on a quorum end the protection, so no rollback follows.
+	p.steps = append(p.steps, step{action: actSetClocks, variant: allClocks, years: oneOf(t, 50, 99)})
+	return p
+}
+
+// date is the machine's wall clock.
+func (m *machine) date() time.Time { return time.Now().AddDate(int(m.yearsAhead.Load()), 0, 0) }
+
+// setClocks restarts the machines while clocks jump to and fro, and then corrects the clocks.
+// Tokens may follow only a plausible time that a quorum of the clocks shows.
+func (w *world) setClocks(s step) {
+	w.settle()
+	wrong := w.fleet
+	if s.variant == oneClock {
+		wrong = []*machine{w.pick(s.machine)}
+	}
+	followed := 0
+	if len(wrong) > len(w.fleet)/2 && time.Now().Year()+s.years <= lastPlausibleYear {
+		followed = max(s.years, 0)
+	}
+	set := func(years int) {
+		for _, m := range wrong {
+			m.yearsAhead.Store(int64(years))
+		}
+	}
+	defer set(0)
+	for _, years := range []int{s.years, 0, s.years} {
+		set(years)
+		w.stop(sigkill, w.fleet...)()
+		w.startAll(w.fleet)
+		token := w.takeLeases(w.fleet, 1)
+		if limit := uint64(time.Now().AddDate(followed, 0, 1).UnixMilli()) * 2048; token > limit {
+			w.ledger.fail("tokens run ahead: token %d is above %d after a restart with wrong clocks", token, limit)
+		}
+	}
+}
+
+// revertAll copies the machines while they run, and later restarts them all from the copies. The
+// grants in between are lost, but their tokens stay used. A copy that is newer than the others and
+// comes too late has entries that the cluster has lost, so it must be fenced.
+func (w *world) revertAll(s step) {
+	w.calm()
+	early, late := w.fleet, w.pick(s.machine)
+	if s.variant != "" {
+		early = w.others(late)
+	}
+	copies := map[*machine]*directory{}
+	for _, m := range early {
+		copies[m] = w.copyDir(m.dir, "")
+	}
+	if s.variant == newestElected {
+		w.forceElection()
+		w.forceElection()
+	}
+	w.takeLeases(w.fleet, 5)
+	if s.variant != "" {
+		w.pause(time.Second + 4*w.plan.rtt)
+		copies[late] = w.copyDir(late.dir, rolledBack)
+	}
+	w.takeLeases(w.fleet, 2)
+
+	boot := w.stop(powerOff, w.fleet...)
+	w.pause(6 * time.Second) // the applications' leases expire
+	w.ledger.forgetHolds()
+	for _, m := range w.fleet {
+		m.dir = copies[m]
+	}
+	boot()
+	w.startAll(early)
+	w.takeLeases(early, s.grants)
+	w.inject(s)
+	if !slices.Contains(early, late) {
+		w.start(late, late.flags)
+	}
+}
+
+// forceElection cuts the leader off until the others have replaced it.
+func (w *world) forceElection() {
+	heals := w.begin(minority, w.leader)
+	w.takeLeases(w.others(w.leader), 1)
+	for _, heal := range heals {
+		heal()
+	}
+	w.calm()
+}
+
+func (w *world) startAll(machines []*machine) {
+	for _, m := range machines {
+		w.start(m, m.flags)
+	}
+}
+
+// takeLeases has some machines grant n new locks, which the ledger judges. It returns the highest
+// token so far.
+func (w *world) takeLeases(machines []*machine, n int) uint64 {
+	k := w.newWorker("operator")
+	for i := 0; n > 0; n-- {
+		w.await(func() error {
+			i++
+			h := w.newHTTPCaller(machines[i%len(machines)])
+			defer h.client.CloseIdleConnections()
+			return w.call(2*time.Second+20*w.plan.rtt, func(ctx context.Context) error {
+				if lock := fmt.Sprintf("lease-%08x", k.rng.Uint32()); !w.lease(ctx, k, h, lock) {
+					return fmt.Errorf("%s is not granted", lock)
+				}
+				return nil
+			})
+		})
+	}
+	return w.ledger.request("", "").after.token
+}
