@@ -263,6 +263,9 @@ func (w *World) ghost() string {
 			if s.Ended || s.Revoked || w.losses.delays[s.ID] || c.instances[s.ID] != s.Instance {
 				continue
 			}
+			if slices.Contains(w.replies.CloseDenied, s.ID) {
+				continue // a withdrawn token must not end a session that its replacement has used
+			}
 			w.checked("G8 ghosts")
 			if _, lives := c.engine.SessionEnd(s.ID); !lives {
 				return fmt.Sprintf("session %d lives until cluster time %d, and client %d has given it up", s.ID, s.Deadline, c.id)

@@ -21,6 +21,8 @@ type ReplyChecker struct {
 	Acked uint64 // highest log position that a client has had an answer from
 	// Withdrawn are the sessions whose client went back to a withdrawn token, and could not renew.
 	Withdrawn []uint64
+	// CloseDenied are those of them that their client has tried to close with that token.
+	CloseDenied []uint64
 }
 
 // RequestID identifies the copies of one request. Two instances of a session use the same sequence
@@ -37,9 +39,10 @@ func idOf(r *dlmv1.Request) RequestID {
 
 // firstSend records the first transmission of a request.
 type firstSend struct {
-	At    time.Duration
-	Op    uint64 // digest
-	lives bool   // it is a keep-alive of the library, which minds its window
+	At     time.Duration
+	Op     uint64 // digest
+	lives  bool   // it is a keep-alive of the library, which minds its window
+	closes bool
 }
 
 // NewReplyChecker returns a checker whose Log the caller must set.
@@ -52,7 +55,7 @@ func (c *ReplyChecker) Request(now time.Duration, r *dlmv1.Request) {
 	id := idOf(r)
 	before := c.Out[id]
 	if before == nil {
-		c.Out[id] = &firstSend{now, HashOp(r), r.GetKeepAlive() != nil && r.GetWatermark() != 0}
+		c.Out[id] = &firstSend{now, HashOp(r), r.GetKeepAlive() != nil && r.GetWatermark() != 0, r.GetClose() != nil}
 		return
 	}
 	if before.Op != HashOp(r) {
@@ -127,6 +130,9 @@ func (c *ReplyChecker) refused(a *dlmv1.Answer) {
 		if !slices.Contains(c.Withdrawn, a.GetSession()) {
 			c.Withdrawn = append(c.Withdrawn, a.GetSession())
 		}
+		if c.isClose(a) && !slices.Contains(c.CloseDenied, a.GetSession()) {
+			c.CloseDenied = append(c.CloseDenied, a.GetSession())
+		}
 		if !strings.Contains(a.GetDetail(), "the token of") {
 			c.w.Fail("G4", "(%d, %d) is denied without a result, and not because of its token: %v", a.GetSession(), a.GetSequence(), a)
 		}
@@ -150,6 +156,16 @@ func (c *ReplyChecker) keepAlive(a *dlmv1.Answer) bool {
 		}
 	}
 	return only
+}
+
+// isClose reports whether a response is to a close by the session's current instance.
+func (c *ReplyChecker) isClose(a *dlmv1.Answer) bool {
+	s := c.Log.Session(a.GetSession())
+	if s == nil {
+		return false
+	}
+	sent := c.Out[RequestID{Session: s.ID, Instance: s.Instance, Sequence: a.GetSequence()}]
+	return sent != nil && sent.closes
 }
 
 // CallStart is the state of the run when a client made a call.
