@@ -38,6 +38,8 @@ type World struct {
 	naives  []*naive
 	raft    *netsim.RNG
 	gives   givesBack
+	only    []string // see Only
+	ignored *Failure
 
 	logCheck  *check.LogChecker
 	twins     *check.TwinChecker
@@ -226,11 +228,22 @@ func (w *World) runUntil(end time.Duration, done func() bool) bool {
 }
 
 func (w *World) fail(number, format string, args ...any) {
-	if w.failure == nil {
+	counts := len(w.only) == 0 || slices.Contains(w.only, number)
+	switch {
+	case counts && w.failure == nil:
 		w.failure = &Failure{Number: number, Text: fmt.Sprintf(format, args...), At: w.sim.Now()}
 		w.scribe.violation(w.failure)
+	case !counts && w.ignored == nil:
+		w.ignored = &Failure{Number: number, Text: fmt.Sprintf(format, args...), At: w.sim.Now()}
 	}
 }
+
+// Only lets the run continue past violations of all other guarantees. That shows whether the
+// checkers of these notice a planted bug, whichever checker would notice it first.
+func (w *World) Only(numbers []string) { w.only = numbers }
+
+// Ignored is the first violation that Only has let pass, or nil.
+func (w *World) Ignored() *Failure { return w.ignored }
 
 func (w *World) checked(number string) { w.checks[number]++ }
 func (w *World) count(what string)     { w.counts[what]++ }

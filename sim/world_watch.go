@@ -61,6 +61,8 @@ func (s *server) stepped() {
 	s.disks.inForce(n.Term(), n.Leading())
 	if err := n.Core().Check(); err != nil && w.failure == nil {
 		w.fail("G1", "the state at position %d breaks an invariant: %v", applied, err)
-		w.failure.Invariant = true
+		if w.failure != nil {
+			w.failure.Invariant = true
+		}
 	}
 }

@@ -37,11 +37,16 @@ const Panic = "panic"
 var turn sync.Mutex // one simulation at a time in a process
 
 // Run runs a plan to its end or to its first failure. rec may be nil; otherwise it gets what happens.
-func Run(p plan.Plan, rec *sim.Recorder) Result {
+func Run(p plan.Plan, rec *sim.Recorder) Result { return runOnly(p, rec, nil) }
+
+// runOnly stops only for the given guarantees, if there are any. It reports another failure only if
+// those hold.
+func runOnly(p plan.Plan, rec *sim.Recorder, numbers []string) Result {
 	turn.Lock()
 	defer turn.Unlock()
 	w, err := build(p, rec)
 	if err == nil {
+		w.Only(numbers)
 		before := rand.Reader
 		rand.Reader = w.Entropy()
 		err = guard(w, w.Run)
@@ -53,7 +58,10 @@ func Run(p plan.Plan, rec *sim.Recorder) Result {
 		r.Struck = w.Struck()
 	}
 	if err == nil {
-		err = judge(w, &r)
+		err = guard(w, func() error { return judge(w, &r) })
+	}
+	if err == nil && w.Ignored() != nil {
+		err = w.Ignored()
 	}
 	if err != nil && !errors.As(err, &r.Failure) {
 		r.Failure = &sim.Failure{Number: "sim", Text: err.Error(), At: r.Virtual}

@@ -17,6 +17,9 @@ import (
 // serveEnv makes a program that calls ServeIfAsked a child of a Pool.
 const serveEnv = "DLM_SIM_SERVE"
 
+// onlyEnv lists the guarantees at whose violation such a child ends a run; all, if it is empty.
+const onlyEnv = "DLM_SIM_ONLY"
+
 // ServeIfAsked turns this process into a Pool's child if its environment says so, and does not return then. Call it first
 // thing in main or TestMain.
 func ServeIfAsked() {
@@ -36,12 +39,13 @@ func ServeIfAsked() {
 func Serve(in io.Reader, out io.Writer) error {
 	lines := bufio.NewScanner(in)
 	enc := json.NewEncoder(out)
+	only := strings.Fields(os.Getenv(onlyEnv))
 	for lines.Scan() {
 		seed, err := strconv.ParseUint(strings.TrimSpace(lines.Text()), 10, 64)
 		if err != nil {
 			return fmt.Errorf("want a seed a line: %w", err)
 		}
-		if err := enc.Encode(Run(plan.Expand(seed), nil)); err != nil {
+		if err := enc.Encode(runOnly(plan.Expand(seed), nil, only)); err != nil {
 			return err
 		}
 	}

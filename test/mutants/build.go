@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"syscall"
@@ -161,6 +162,7 @@ func (w *workshop) run(ctx context.Context, binary, pkg string, args ...string) 
 const (
 	simulator = "./sim/cmd"
 	serve     = "DLM_SIM_SERVE=1"
+	only      = "DLM_SIM_ONLY="
 )
 
 // death is how the simulator noticed a mutant.
@@ -169,14 +171,15 @@ type death struct {
 	Failure *struct{ Number, Text string }
 }
 
-// simulate runs the seeds until the first one fails, or all of them: those of worlds with so many servers.
-func (w *workshop) simulate(ctx context.Context, binary string, servers int, all bool) ([]death, error) {
+// simulate runs the seeds of worlds with so many servers: all of them, or until one fails. If some
+// promises are wanted, the simulator goes on past the others, within a run and with the next seed.
+func (w *workshop) simulate(ctx context.Context, binary string, servers int, wanted []string, all bool) ([]death, error) {
 	what := fmt.Sprint(simulator, " ", servers)
 	first := uint64(servers) * 1_000_000_000 // package sim/plan says which seeds are of which world
 	cmd, cancel := w.command(ctx, what, binary)
 	defer cancel()
 	cmd.Dir = w.root
-	cmd.Env = append(os.Environ(), serve)
+	cmd.Env = append(os.Environ(), serve, only+strings.Join(wanted, " "))
 	var said bytes.Buffer
 	cmd.Stderr = &said
 	in, err := cmd.StdinPipe()
@@ -214,7 +217,8 @@ func (w *workshop) simulate(ctx context.Context, binary string, servers int, all
 		case d.Failure == nil:
 			continue
 		}
-		if deaths = append(deaths, d); !all {
+		deaths = append(deaths, d)
+		if !all && (len(wanted) == 0 || slices.Contains(wanted, d.Failure.Number)) {
 			break
 		}
 	}

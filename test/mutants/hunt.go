@@ -105,7 +105,7 @@ func control(ctx context.Context, w *workshop, mutants []mutant) error {
 			continue
 		}
 		for _, servers := range slices.Sorted(maps.Keys(worlds)) {
-			if deaths, err := w.simulate(ctx, binary, servers, false); err != nil {
+			if deaths, err := w.simulate(ctx, binary, servers, nil, false); err != nil {
 				return err
 			} else if len(deaths) > 0 {
 				return fmt.Errorf("seed %d breaks %s: %s", deaths[0].Seed, deaths[0].Failure.Number, deaths[0].Failure.Text)
@@ -134,17 +134,23 @@ func (w *workshop) hunt(ctx context.Context, m *mutant, all bool) (r result) {
 		w.judgeTest(ctx, &r, binary)
 		return r
 	}
-	deaths, err := w.simulate(ctx, binary, m.servers, all)
+	wanted := m.numbers
+	if all {
+		wanted = nil
+	}
+	deaths, err := w.simulate(ctx, binary, m.servers, wanted, all)
 	switch {
 	case err != nil:
 		r.wrong, r.detail = "BROKE THE RUN", err.Error()
 	case len(deaths) == 0:
 		r.wrong = "SURVIVED"
 	default:
-		r.killer, r.seed = deaths[0].Failure.Number, deaths[0].Seed
-		if !slices.Contains(m.numbers, r.killer) {
+		named := slices.IndexFunc(deaths, func(d death) bool { return slices.Contains(m.numbers, d.Failure.Number) })
+		d := deaths[max(named, 0)]
+		r.killer, r.seed = d.Failure.Number, d.Seed
+		if named < 0 {
 			r.wrong = fmt.Sprintf("killed by %s instead of %s", r.killer, m.killers())
-			r.detail = deaths[0].Failure.Text
+			r.detail = d.Failure.Text
 		}
 		if all {
 			r.detail = census(deaths)

@@ -150,6 +150,8 @@ func main() {
 		case n == 9:
 			for n > 0 {
 			}
+		case n == 3 && seed == 1: // another checker comes first
+			fmt.Printf("{\"Seed\":%d,\"Failure\":{\"Number\":\"L1\",\"Text\":\"text\"}}\n", seed)
 		case n != 2 && seed >= n:
 			fmt.Printf("{\"Seed\":%d,\"Failure\":{\"Number\":\"G%d\",\"Text\":\"text\"}}\n", seed, n)
 		default:

@@ -28,7 +28,7 @@ import (
 type mutant struct {
 	name    string
 	what    string
-	numbers []string  // promises, any of which may be the first to break; none if test is set
+	numbers []string  // promises, one of which has to break, whatever breaks before; none if test is set
 	servers int       // in the simulated world; 0 = one, changing = so many as there are
 	test    *selfTest // nil: the simulator has to notice
 	hunks   []hunk
