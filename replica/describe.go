@@ -14,10 +14,11 @@ import (
 func (n *Node) Describe() *dlmv1.PeerHello {
 	cluster, conf := n.core.ClusterID(), n.members.conf
 	stored, _ := n.storage.LastIndex() // MemoryStorage has no errors
+	// A snapshot counts as use, as it does for a server that starts from a copy of this directory.
 	h := &dlmv1.PeerHello{
 		ClusterId: cluster[:], Member: n.cfg.MemberID, Members: n.core.Members(),
 		Applied: max(n.applied, min(n.rn.BasicStatus().GetCommit(), stored)), LastIndex: n.log.last,
-		Used: n.used, Leader: n.Leader(), Quorum: n.leading && n.hearsQuorum(),
+		Used: n.used || n.snap.index > 1, Leader: n.Leader(), Quorum: n.leading && n.hearsQuorum(),
 	}
 	voters, outgoing := slices.Clone(conf.GetVoters()), conf.GetVotersOutgoing()
 	var unapplied []*raftpb.Entry

@@ -36,11 +36,14 @@ func with(h *Hello, changes ...change) *Hello {
 	return h
 }
 
-func starting(h *Hello)   { h.Phase, h.RunningNanos, h.Leader = Starting, 0, 0 }
-func naming(h *Hello)     { h.Joins, h.Named = true, true }
-func joining(h *Hello)    { h.Joins = true }
-func used(h *Hello)       { h.Used = true }
-func ahead(h *Hello)      { h.Applied, h.LastIndex = 20, 20 }
+func starting(h *Hello) { h.Phase, h.RunningNanos, h.Leader = Starting, 0, 0 }
+func naming(h *Hello)   { h.Joins, h.Named = true, true }
+func joining(h *Hello)  { h.Joins = true }
+func used(h *Hello)     { h.Used = true }
+func ahead(h *Hello)    { h.Applied, h.LastIndex = 20, 20 }
+func learner(h *Hello) {
+	h.Members.Members = append(h.Members.Members, &dlmv1.Member{Id: 5, Address: "a5"})
+}
 func leaderless(h *Hello) { h.Leader = 0 }
 func legacy(h *Hello)     { *h = Hello{ClusterId: h.ClusterId, Member: h.Member, Phase: Running} }
 func copied(h *Hello)     { h.Process, h.Address, h.RunningNanos = 999, "elsewhere", 1 }
@@ -57,34 +60,42 @@ func TestJudge(t *testing.T) {
 		dialed     bool
 		want       Reason
 	}{
-		"itself":                              {with(alone, naming), alone, true, ""},
-		"a member of its cluster":             {member, hello(1, 2, 1, 2, 3), true, ""},
-		"--join names another cluster":        {with(alone, starting, naming, used), stray, true, Conflict},
-		"--join names a legacy server":        {with(alone, naming), with(stray, legacy), true, Conflict},
-		"--join names an empty server":        {with(alone, naming), &Hello{Process: 5, Phase: New}, true, ""},
-		"a stray server names it":             {alone, with(stray, naming, used), false, ""},
-		"used, and both have --join":          {with(alone, starting, naming, used), with(stray, joining), true, ""},
-		"unused, and both have --join":        {with(alone, joining), with(stray, starting, naming, used), false, Conflict},
-		"another cluster has its address":     {alone, with(other, atOurAddress, leaderless), false, Conflict},
-		"another cluster dials by mistake":    {alone, other, false, ""},
-		"several voters, another cluster":     {with(member, naming), with(other, atOurAddress), true, ""},
-		"it dials its successor":              {member, with(stray, replaces(1)), true, Replaced},
-		"its successor probes it":             {member, with(stray, replaces(1), naming), false, ""},
-		"a former member dials it":            {with(alone, replaces(2), naming), with(other, atOurAddress), true, ""},
-		"a drill names the live cluster":      {with(alone, replaces(2), naming), other, true, Conflict},
-		"a copy of a sole voter starts":       {with(alone, copied, starting), alone, true, Clone},
-		"a sole voter meets its copy":         {with(alone, naming), with(alone, copied), true, ""},
-		"a copy of a voter starts":            {with(member, copied, starting), member, true, Clone},
-		"a voter meets its running copy":      {with(member, copied), member, false, ""},
-		"a copy from before it grew":          {with(alone, func(h *Hello) { h.Process = 5 }), with(member, starting), false, Clone},
-		"refused as a duplicate":              {member, with(hello(1, 2, 1, 2, 3), func(h *Hello) { h.Duplicate = true }), true, Clone},
-		"rolled back to before it grew":       {alone, hello(1, 2, 1, 2, 3), false, RolledBack},
-		"its copy has a learner":              {with(alone, copied), with(hello(1, 2, 1), ahead), false, ""},
-		"a copy starts and meets the learner": {with(alone, copied, starting), with(hello(1, 2, 1), ahead), true, RolledBack},
-		"a new learner":                       {alone, hello(1, 2), false, ""},
-		"a removed member returns":            {with(alone, func(h *Hello) { h.Members.Removed = []uint64{2} }), hello(1, 2, 1, 2, 3), false, ""},
-		"a demoted voter returns":             {with(member, func(h *Hello) { h.Voters = []uint64{1} }), hello(1, 2, 1, 2, 3), false, ""},
-		"a learner has more of the log":       {with(member, func(h *Hello) { h.Voters, h.LastIndex = []uint64{1}, 9 }), hello(1, 2, 1), false, RolledBack},
+		"itself":                                 {with(alone, naming), alone, true, ""},
+		"a member of its cluster":                {member, hello(1, 2, 1, 2, 3), true, ""},
+		"--join names another cluster":           {with(alone, starting, naming, used), with(stray, used), true, Conflict},
+		"--join names an unused server":          {with(alone, starting, naming, used), stray, true, ""},
+		"--join names a legacy server":           {with(alone, naming), with(stray, legacy), true, Conflict},
+		"--join names an empty server":           {with(alone, naming), &Hello{Process: 5, Phase: New}, true, ""},
+		"a stray server names it":                {with(alone, used), with(stray, naming, used), false, ""},
+		"unused, and a used server names it":     {alone, with(stray, naming, used), false, Conflict},
+		"it has a learner, and names a used one": {with(alone, naming, used, learner), with(stray, used), true, ""},
+		"a voter with a learner names it":        {with(alone, used), with(stray, naming, used, learner), false, Conflict},
+		"--join names an unused learner":         {with(alone, naming, used), hello(2, 8, 9), true, ""},
+		"--join names a used learner":            {with(alone, naming, used, learner), with(hello(2, 8, 9), used), true, Conflict},
+		"an unused server has its address":       {with(alone, used), with(stray, learner, atOurAddress), false, ""},
+		"an unused copy has run for longer":      {with(alone, starting, used), with(alone, copied), true, ""},
+		"used, and both have --join":             {with(alone, starting, naming, used), with(stray, joining), true, ""},
+		"unused, and both have --join":           {with(alone, joining), with(stray, starting, naming, used), false, Conflict},
+		"another cluster has its address":        {alone, with(other, atOurAddress, leaderless), false, Conflict},
+		"another cluster dials by mistake":       {alone, other, false, ""},
+		"several voters, another cluster":        {with(member, naming), with(other, atOurAddress), true, ""},
+		"it dials its successor":                 {member, with(stray, replaces(1)), true, Replaced},
+		"its successor probes it":                {member, with(stray, replaces(1), naming), false, ""},
+		"a former member dials it":               {with(alone, replaces(2), naming), with(other, atOurAddress), true, ""},
+		"a drill names the live cluster":         {with(alone, replaces(2), naming), other, true, Conflict},
+		"a copy of a sole voter starts":          {with(alone, copied, starting), alone, true, Clone},
+		"a sole voter meets its copy":            {with(alone, naming), with(alone, copied), true, ""},
+		"a copy of a voter starts":               {with(member, copied, starting), member, true, Clone},
+		"a voter meets its running copy":         {with(member, copied), member, false, ""},
+		"a copy from before it grew":             {with(alone, func(h *Hello) { h.Process = 5 }), with(member, starting), false, Clone},
+		"refused as a duplicate":                 {member, with(hello(1, 2, 1, 2, 3), func(h *Hello) { h.Duplicate = true }), true, Clone},
+		"rolled back to before it grew":          {alone, hello(1, 2, 1, 2, 3), false, RolledBack},
+		"its copy has a learner":                 {with(alone, copied), with(hello(1, 2, 1), ahead), false, ""},
+		"a copy starts and meets the learner":    {with(alone, copied, starting), with(hello(1, 2, 1), ahead), true, RolledBack},
+		"a new learner":                          {alone, hello(1, 2), false, ""},
+		"a removed member returns":               {with(alone, func(h *Hello) { h.Members.Removed = []uint64{2} }), hello(1, 2, 1, 2, 3), false, ""},
+		"a demoted voter returns":                {with(member, func(h *Hello) { h.Voters = []uint64{1} }), hello(1, 2, 1, 2, 3), false, ""},
+		"a learner has more of the log":          {with(member, func(h *Hello) { h.Voters, h.LastIndex = []uint64{1}, 9 }), hello(1, 2, 1), false, RolledBack},
 	} {
 		var got Reason
 		if f := Judge(c.self, Encounter{Sent: c.self, Peer: c.peer, Dialed: c.dialed}); f != nil {
@@ -97,11 +108,16 @@ func TestJudge(t *testing.T) {
 }
 
 // When one sole voter probes another one that it was told to join, exactly one of them goes on.
+// An unused one never stops a used one.
 func TestOneOfTwoSoleVotersYields(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		draw := func(h *Hello) *Hello {
 			h.Used, h.Joins = rapid.Bool().Draw(t, "used"), rapid.Bool().Draw(t, "joins")
 			h.RunningNanos, h.LastIndex = rapid.Uint64Range(0, 2).Draw(t, "age"), rapid.Uint64Range(10, 12).Draw(t, "index")
+			if rapid.Bool().Draw(t, "learner") {
+				learner(h)
+				h.Members.Members[1].Address = rapid.SampledFrom([]string{"a1", "a2", "a5"}).Draw(t, "its address")
+			}
 			if rapid.Bool().Draw(t, "starting") {
 				starting(h)
 			}
@@ -113,7 +129,8 @@ func TestOneOfTwoSoleVotersYields(t *testing.T) {
 		}
 		a := Judge(dialer, Encounter{Sent: dialer, Peer: listener, Dialed: true})
 		b := Judge(listener, Encounter{Sent: listener, Peer: dialer})
-		if (a == nil) == (b == nil) {
+		unusedWins := dialer.Used != listener.Used && dialer.Used == (a != nil)
+		if (a == nil) == (b == nil) || unusedWins {
 			t.Fatalf("the dialer: %v; the listener: %v", a, b)
 		}
 	})

@@ -14,6 +14,6 @@
 //	                       empty <-- Rejoin -- fenced
 //
 // Raft protects a cluster with several voters against one bad directory, so another cluster's
-// presence never fences its members. A sole voter commits without asking anybody, so it yields in
-// every conflict that it can detect. docs/guarantees.md lists the conflicts that it cannot.
+// presence never fences its members. A sole voter commits without asking anybody, so it yields to
+// every rival that outranks it (rank.go). docs/guarantees.md lists the conflicts that it cannot detect.
 package admission

@@ -87,35 +87,33 @@ func judgeOtherCluster(self *Hello, e Encounter) *Fence {
 	if Replaces(self, peer) && (listed || !hasLeader(peer)) {
 		return nil // the former member stops when it dials this address, or is harmless without a quorum
 	}
-	if listed && peer.GetPhase() == Running {
-		return fence(Conflict, "this server is the only voter of cluster %x, but %s lists its address %s as a member of another cluster, %x",
-			self.GetClusterId(), e.Where, self.GetAddress(), peer.GetClusterId())
-	}
-	yields := e.Sent.GetNamed()
-	if e.Sent.GetJoins() && peer.GetJoins() && SoleVoter(e.Sent) && SoleVoter(peer) && (e.Sent.GetNamed() || peer.GetNamed()) {
-		// Both were told to join somebody. One must remain, or there is nothing to join.
-		yields = peer.GetUsed() && !e.Sent.GetUsed() || peer.GetUsed() == e.Sent.GetUsed() && senior(peer, e.Sent)
-	}
-	if !yields {
+	const alone = "this server is the only voter of cluster %x"
+	switch {
+	case !outranks(peer, e.Sent):
 		return nil
+	case claims(peer, e.Sent):
+		return fence(Conflict, alone+", but %s lists its address %s as a member of another cluster, %x",
+			self.GetClusterId(), e.Where, self.GetAddress(), peer.GetClusterId())
+	case e.Sent.GetNamed():
+		return fence(Conflict, alone+" and was started with --join, but %s belongs to another cluster, %x",
+			self.GetClusterId(), e.Where, peer.GetClusterId())
+	case !canYield(peer, e.Sent):
+		return nil // its wrong --join must not stop this server
+	case peer.GetNamed():
+		return fence(Conflict, alone+", but %s names it in --join and belongs to another cluster, %x, which takes precedence",
+			self.GetClusterId(), e.Where, peer.GetClusterId())
+	case claims(e.Sent, peer):
+		return fence(Conflict, alone+", but its member's address %s belongs to another cluster, %x, which takes precedence",
+			self.GetClusterId(), e.Where, peer.GetClusterId())
 	}
-	return fence(Conflict, "this server is the only voter of cluster %x and was started with --join, but %s belongs to another cluster, %x",
-		self.GetClusterId(), e.Where, peer.GetClusterId())
+	return nil
 }
 
 // judgeCopy decides between two processes with one member ID. If both are running among several
 // voters, the other members decide: they refuse the process that came later.
 func judgeCopy(self *Hello, e Encounter) *Fence {
-	var yields bool
-	switch sole := SoleVoter(e.Sent); {
-	case Legacy(e.Peer):
-		yields = sole || self.GetPhase() == Starting
-	case sole != SoleVoter(e.Peer):
-		yields = sole
-	default:
-		yields = (sole || e.Sent.GetPhase() == Starting) && senior(e.Peer, e.Sent)
-	}
-	if !yields {
+	mayStop := SoleVoter(e.Sent) || e.Sent.GetPhase() == Starting
+	if !mayStop || !outranks(e.Peer, e.Sent) {
 		return nil
 	}
 	return fence(Clone, "%s already runs as member %x, so this directory is a copy", e.Where, self.GetMember())

@@ -2,7 +2,6 @@ package admission
 
 import (
 	"bytes"
-	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -96,25 +95,3 @@ func AcceptsOtherCA(self *Hello, peer uint64) bool {
 
 // hasLeader takes a legacy server's cluster to have one.
 func hasLeader(h *Hello) bool { return h.GetPhase() == Running && (h.GetLeader() != 0 || Legacy(h)) }
-
-// senior reports whether a has the better claim to go on: it has run for longer, or else has more
-// of the log. The process numbers break a tie.
-func senior(a, b *Hello) bool {
-	return cmp.Or(
-		compareBool(a.GetPhase() == Running, b.GetPhase() == Running),
-		cmp.Compare(a.GetRunningNanos(), b.GetRunningNanos()),
-		compareBool(a.GetUsed(), b.GetUsed()),
-		cmp.Compare(a.GetLastIndex(), b.GetLastIndex()),
-		cmp.Compare(a.GetProcess(), b.GetProcess()),
-	) > 0
-}
-
-func compareBool(a, b bool) int {
-	switch {
-	case a == b:
-		return 0
-	case a:
-		return 1
-	}
-	return -1
-}

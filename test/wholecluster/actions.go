@@ -171,7 +171,7 @@ func (w *world) add(s step) {
 		m.dir.defect = restored
 	}
 	if s.variant != "" {
-		m.dir.stray, w.hadStray = &stray{exception: joinUnreachable}, true
+		m.dir.stray = &stray{exception: joinUnreachable}
 	}
 	w.inject(s)
 	w.start(w.enlist(m), s.flags)
@@ -374,7 +374,8 @@ func (w *world) move(s step) {
 	}
 }
 
-// misjoin gives a member the address of an unrelated cluster that has the same secret.
+// misjoin gives a member the address of an unused server that has the same secret. That must not
+// stop the member, even if it is the only voter.
 func (w *world) misjoin(s step) {
 	w.settle()
 	w.neighbour = w.newMachine(w.emptyDir())

@@ -114,8 +114,8 @@ func (w *world) checkExit(m *machine, err error) {
 		}
 	case fenced && w.mayYieldToCopy(m):
 		w.giveUp(originalUnreachable)
-	case fenced && !w.redundant && m.flags.join != joinNone && w.hadStray:
-		w.giveUp(soleVotersConflict)
+	case fenced && w.mayYieldToUsedStray(m):
+		w.giveUp(twoUsedServers)
 	case fenced:
 		w.ledger.fail("wrongly fenced: %s has a sound directory: %v", m.name, err)
 	default:

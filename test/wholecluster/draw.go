@@ -139,6 +139,9 @@ func drawStep(t *rapid.T, size int, haveImage bool) step {
 	if size > 1 {
 		actions = append(actions, actRemove)
 	}
+	if size < 3 {
+		actions = append(actions, actMisjoin, actMisjoin)
+	}
 	if size >= 3 {
 		actions = append(actions, actRestart, actMove, actRemove, actWipe, actWipe, actWipe, actWipe, actReplace, actReplace,
 			actRollBack, actRollBack, actRollBack, actCorrupt, actClone, actClone, actMisjoin, actRestore)

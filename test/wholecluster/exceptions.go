@@ -21,7 +21,7 @@ const (
 	originalUnreachable exception = "a clone runs while its original is unreachable"
 	rollbackSameStart   exception = "rollback to a copy made since the last start"
 	rollbackNoWitness   exception = "rollback without a surviving witness"
-	soleVotersConflict  exception = "the only voter has --join, and meets a second sole voter there"
+	twoUsedServers      exception = "two single servers with --join have both served clients, and the stray has run for longer"
 )
 
 const (
@@ -139,6 +139,14 @@ func (w *world) mayYieldToCopy(m *machine) bool {
 	}
 	return !w.redundant && slices.ContainsFunc(w.fleet, func(o *machine) bool {
 		return o.dir.defect == imaged && o.dir.id == m.dir.id && o.dir.stray.excused
+	})
+}
+
+// mayYieldToUsedStray reports whether nothing but uptime tells m from a stray that has served clients
+// while m was unreachable: m has --join too, and has never had another member.
+func (w *world) mayYieldToUsedStray(m *machine) bool {
+	return !w.grown && m.flags.join != joinNone && slices.ContainsFunc(w.others(m), func(o *machine) bool {
+		return o.dir.stray != nil && o.dir.stray.excused
 	})
 }
 

@@ -120,7 +120,6 @@ func (w *world) settle() {
 		}
 		return err
 	})
-	w.hadStray = false
 }
 
 // checkMembers compares the leader's list of members with the machines in service.
@@ -150,7 +149,7 @@ func (w *world) checkMembers() error {
 	if want := (min(len(w.fleet), 5) - 1) | 1; len(members) != len(w.fleet) || voters != want {
 		return fmt.Errorf("%d machines, but %d members and %d voters", len(w.fleet), len(members), voters)
 	}
-	w.redundant = voters >= 3
+	w.redundant, w.grown = voters >= 3, w.grown || len(members) > 1
 	return nil
 }
 

@@ -40,6 +40,7 @@ type world struct {
 	cluster   string     // the ID of the one cluster that the operator means to run
 	leader    *machine   // when the operator last looked
 	redundant bool       // the cluster is known to have at least three voters
+	grown     bool       // it is known to have had more than one member
 	image     *directory // of the first server, while it was alone
 	twins     *twins     // while a clone runs
 	neighbour *machine   // of another cluster, for joinForeign
@@ -47,7 +48,6 @@ type world struct {
 	timers   []timer
 	healed   time.Time                 // when the last fault ends, or the last repair was made
 	broken   map[[2]*machine]time.Time // when packets or names last failed between two machines
-	hadStray bool                      // since the cluster last settled
 	unjudged bool                      // an exception covers the rest of the plan
 }
 
