@@ -144,6 +144,8 @@ func start(t *testing.T, dirs ...string) *server {
 	served := make(chan error, len(dirs))
 	for i, dir := range dirs {
 		options := grpcserver.Options{Listener: listeners[i], Dir: dir, SegmentBytes: 64 << 10}
+		// Tokens follow the clock after a restart. With one that is behind, the stored counter shows.
+		options.Date = func() time.Time { return time.Unix(0, 0) }
 		if len(dirs) > 1 {
 			options.Join = addresses // all addresses differ from the recorded ones
 		}
