@@ -52,6 +52,9 @@ func (t *fileTable) add(r FileRecord) *file {
 	return f
 }
 
+// DeletedFiles returns how many files have been deleted.
+func (c *Core) DeletedFiles() uint64 { return c.lastFile - uint64(len(c.files.byName)) }
+
 // File is the record of a file.
 func (c *Core) File(name string) (FileRecord, bool) {
 	f := c.files.byName[name]

@@ -21,8 +21,16 @@ func (s *Server) tellDisk(d replica.Disk) {
 	}
 }
 
-// tellDiskMove logs and counts that this leader hands over because of its disk.
-func (s *Server) tellDiskMove(to uint64, reason string) {
-	s.metrics.diskMoves.WithLabelValues(reason).Inc()
-	s.opts.Logger.Warn("transferring leadership to a member with a better disk", "reason", reason, "member", startup.MemberName(to), "dir", s.opts.Dir)
+// tellMove logs that this leader hands over of its own accord, and counts it if its disk is the reason.
+func (s *Server) tellMove(to uint64, reason string) {
+	log := s.opts.Logger.With("reason", reason, "member", startup.MemberName(to))
+	switch reason {
+	case "blocked":
+		log.Warn("giving up leadership: this server's log entries reach no quorum, but another member's would; check the network and the disks")
+	case "spare":
+		log.Info("transferring leadership, to give this server's vote back to a member that has returned")
+	default:
+		s.metrics.diskMoves.WithLabelValues(reason).Inc()
+		log.Warn("transferring leadership to a member with a better disk", "dir", s.opts.Dir)
+	}
 }

@@ -126,6 +126,6 @@ func (h startHost) NewNode(held *wal.Recovered, start uint32) (*replica.Node, er
 		WallMillis:      s.wallMillis,
 		ObserveRollback: func(err error) { o.Logger.Warn("possible rollback", "error", err) },
 
-		Observe: s.observe, ObserveDispute: s.warnDispute, ObserveRepair: s.logRepair, ObserveDiskMove: s.tellDiskMove,
+		Observe: s.observe, ObserveDispute: s.warnDispute, ObserveRepair: s.logRepair, ObserveDiskMove: s.tellMove,
 	}, held, o.Clock())
 }

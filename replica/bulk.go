@@ -16,6 +16,8 @@ import (
 const (
 	// MaxControlBytes is the size above which any message counts as bulk.
 	MaxControlBytes = 4 << 10
+	// maxAppendMessage bounds the entries in one message, unless it has only one.
+	maxAppendMessage = 1 << 20
 	// maxInflightBytes bounds the entries that are on their way to one follower.
 	maxInflightBytes = 8 << 20
 	// bulkDelay is how much large requests may add to a commit, if there are several of them.

@@ -29,6 +29,7 @@ func (c *checkpoints) start(now time.Duration) { c.appliedAt, c.wantedAt = now, 
 func (n *Node) checkpointDue() bool {
 	c, s := &n.checkpoints, &n.snap
 	due := c.wanted || s.since.replay > 0 && n.now >= c.appliedAt+n.cfg.CompareEvery
+	due = due || n.freesSpace() && !n.noSnapshot()
 	if !n.peers.several || !due && s.since.replay < n.cfg.SnapshotBytes || s.taking() && (!s.held || n.now < s.heldAt+2*reportEvery) ||
 		c.proposedIn == n.rn.BasicStatus().GetTerm() {
 		return false

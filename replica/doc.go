@@ -69,6 +69,7 @@
 //	contents                             a data directory's contents, for Start and for inspection
 //	peers, catchup, catchup_serve        messages between members; catching up after an absence
 //	failover, handover                   acting on a leader's failure; leadership transfer
+//	progress                             a leader that cannot commit, or has a worse disk, gives way
 //	bulk                                 large appends beside heartbeats and renewals
 //	report, version                      members' reports to the leader; the common batch version
 //	digests                              checkpoint entries, and the exchange of their hashes

@@ -114,21 +114,3 @@ func (n *Node) parted() {
 		m.closes, n.peers.hangup = 0, true
 	}
 }
-
-// watchDisks is the leader's part of a tick. It hands over if its disk is stalled, full or slow, and
-// a quorum has better ones.
-func (n *Node) watchDisks() {
-	if n.peers.several && n.log.state().NeedsEntry(n.now) {
-		n.proposeStamp()
-		n.pump()
-	}
-	st := n.rn.BasicStatus()
-	move := n.members.monitor.Tick(n.now, n.cfg.Tick, st.GetTerm(), n.placementView(), n.log.state())
-	if move.To == 0 || st.LeadTransferee != 0 {
-		return
-	}
-	if n.cfg.ObserveDiskMove != nil {
-		n.cfg.ObserveDiskMove(move.To, string(move.Reason))
-	}
-	n.transferLeader(move.To)
-}

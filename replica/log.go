@@ -175,10 +175,6 @@ func (l *logSide) syncTime(now time.Duration) time.Duration {
 	return l.latency.Current(now, 0)
 }
 
-func (l *logSide) state() placement.Log {
-	return placement.Log{Latency: &l.latency, Last: l.last, Synced: l.synced, Busy: l.busy, Begun: l.begun, Full: l.stuck}
-}
-
 // putBack returns what did not fit to what is to be written.
 func (l *logSide) putBack() {
 	l.stuck, l.written = true, l.before

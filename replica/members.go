@@ -34,6 +34,7 @@ type memberSide struct {
 	starts   starts
 
 	readiness readiness
+	lag       placement.Lag
 	monitor   placement.Monitor
 	resignsBy time.Duration // until then an operator is waiting for another leader
 
@@ -103,6 +104,7 @@ func (n *Node) setConf(conf *raftpb.ConfState) {
 	several := !alone(conf, n.cfg.MemberID) || len(conf.GetLearners()) > 0
 	if several && !n.peers.several {
 		n.peers.tickAt = n.now + n.cfg.Tick
+		m.lag = placement.Lag{Due: n.log.last}
 	}
 	n.peers.several = several
 }
@@ -201,18 +203,19 @@ func (n *Node) Members() *raftpb.ConfState { return n.members.conf }
 
 // placementView describes the cluster as the leader sees it now.
 func (n *Node) placementView() *placement.View {
-	m := &n.members
+	m, st := &n.members, n.rn.BasicStatus()
 	s := &placement.View{
 		Self: n.cfg.MemberID, Voters: m.conf.GetVoters(), Learners: m.conf.GetLearners(), Healthy: map[uint64]bool{}, Leaving: m.leaving,
-		Replaced: map[uint64]uint64{}, CatchingUp: map[uint64]bool{}, SilentTicks: map[uint64]uint64{}, Away: map[uint64]bool{},
-		Outgoing: m.conf.GetVotersOutgoing(), Peers: map[uint64]placement.Peer{}, Dead: map[uint64]bool{}, Resigning: n.now < m.resignsBy,
+		CatchingUp: map[uint64]bool{}, SilentTicks: map[uint64]uint64{}, Away: map[uint64]bool{},
+		Outgoing: m.conf.GetVotersOutgoing(), Peers: map[uint64]placement.Peer{}, Resigning: n.now < m.resignsBy,
+		Service: m.monitor.Service(st.GetTerm()), Transferring: st.LeadTransferee != 0,
 	}
 	// Members report once a second. A new leader has not heard all of them yet.
 	s.Early = n.now < m.led+arriving
-	term := n.rn.BasicStatus().GetTerm()
 	n.rn.WithProgress(func(id uint64, _ raft.ProgressType, pr tracker.Progress) {
-		// A newcomer answers before it has anything: its position is 0 then, which is not far behind in a young log.
-		s.Healthy[id] = id == s.Self || n.detector.Healthy(id) && pr.State == tracker.StateReplicate && pr.Match > 0 && pr.Match+mostProposals >= n.applied
+		// The one definition of health. A member that has acknowledged nothing may have no state at all.
+		caughtUp := pr.State == tracker.StateReplicate && pr.Match >= max(m.lag.Due, 1)
+		s.Healthy[id] = id == s.Self || n.detector.Healthy(id) && caughtUp
 		s.SilentTicks[id] = placement.Unheard
 		if ticks, heard := n.detector.SilentTicks(id, m.ledTick); heard {
 			s.SilentTicks[id] = ticks
@@ -220,7 +223,6 @@ func (n *Node) placementView() *placement.View {
 		if silent := min(s.SilentTicks[id], n.detector.Ticks()-m.ledTick); !s.Healthy[id] && time.Duration(silent)*n.cfg.Tick < returning {
 			s.Away[id] = true
 		}
-		s.Dead[id] = m.monitor.Dead(term, id)
 		r, heard := m.reports.heard[id]
 		peer := placement.Peer{Responds: n.detector.Healthy(id), Match: pr.Match, RoundTrip: n.detector.RoundTrip(id)}
 		if id == s.Self {
@@ -233,22 +235,10 @@ func (n *Node) placementView() *placement.View {
 		came, here := m.came[id]
 		s.CatchingUp[id] = pr.IsLearner && !s.Healthy[id] && (s.Early || n.detector.Healthy(id) || heard && n.now < r.at+arriving || here && n.now < came+arriving)
 	})
-	all := n.core.Members().GetMembers()
-	for i, old := range all {
-		for _, later := range all[i+1:] {
-			if old.GetAddress() == "" || old.GetAddress() != later.GetAddress() {
-				continue
-			}
-			// One that answers has its directory: two servers were given one address by mistake.
-			switch o, l := old.GetId(), later.GetId(); {
-			case !s.Healthy[o]:
-				s.Replaced[o] = l
-			case !s.Healthy[l] && !s.CatchingUp[l]: // it asked to be let in and lost its directory, and was let in late
-				s.Replaced[l] = o
-			}
-		}
+	for _, member := range n.core.Members().GetMembers() {
+		s.Members = append(s.Members, placement.Member{ID: member.GetId(), Name: member.GetName(), Address: member.GetAddress()})
 	}
-	s.Joining = sortedKeys(m.joining)
+	s.Joining, s.Replaced = sortedKeys(m.joining), s.Replacements()
 	return s
 }
 

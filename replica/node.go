@@ -95,7 +95,8 @@ type Config struct {
 	ObserveRollback func(error)
 	// ObserveRepair is told of every corruption in a data file, when its repair has succeeded or failed.
 	ObserveRepair func(Repair)
-	// ObserveDiskMove is told when this leader begins to hand over because its disk is "stalled", "full" or "slow".
+	// ObserveDiskMove is told when this leader begins to hand over of its own accord: its disk is "stalled", "full" or "slow", its
+	// entries are "blocked" on their way to a quorum, or it is a "spare" that has to give its vote back.
 	ObserveDiskMove func(to uint64, reason string)
 }
 
@@ -224,7 +225,7 @@ func Start(cfg Config, rec *wal.Recovered, now time.Duration) (*Node, error) {
 		Storage:                   groupStorage{storage},
 		Applied:                   rec.Snapshot.Index,
 		AsyncStorageWrites:        true,
-		MaxSizePerMsg:             1 << 20,
+		MaxSizePerMsg:             maxAppendMessage,
 		MaxCommittedSizePerReady:  64 << 20,
 		MaxInflightMsgs:           256,
 		MaxInflightBytes:          maxInflightBytes,
@@ -265,6 +266,7 @@ func Start(cfg Config, rec *wal.Recovered, now time.Duration) (*Node, error) {
 	n.snap.index, n.snap.size = rec.Snapshot.Index, uint64(len(rec.Snapshot.Data))
 	n.checkpoints.start(now)
 	n.files.recover(c)
+	n.snap.deleted = c.DeletedFiles()
 	return n, nil
 }
 

@@ -44,8 +44,9 @@ func (n *Node) tick() {
 	}
 	n.peers.tickAt = n.now + n.cfg.Tick
 	leads := n.rn.BasicStatus().RaftState == raft.StateLeader
+	n.members.lag.Record(n.now, n.log.last, n.detector.QuorumTime(n.now))
 	if leads {
-		n.watchDisks()
+		n.watchProgress()
 	}
 	n.tickElections()
 	if leads { // it may need the one that is behind to log its first entry
@@ -104,6 +105,8 @@ func (n *Node) ReceivePeer(now time.Duration, from uint64, data []byte) {
 		n.answerPing(from, m.GetPing())
 	case m.GetPong() != nil:
 		n.detector.Pong(now, from, n.detector.Origin()+time.Duration(m.GetPong().GetPing()), time.Duration(m.GetPong().GetSyncNanos()))
+	case m.GetProbe() != nil:
+		n.forwardProbe(m.GetProbe())
 	case m.GetBehind() != nil:
 		n.behind(from, m.GetBehind())
 	case m.GetPull() != nil:

@@ -1,15 +1,16 @@
 package replica
 
 import (
+	"cmp"
 	"time"
 
 	dlmv1 "dlm/api/dlm/v1"
 	"dlm/replica/internal/placement"
 )
 
-// Members tell the leader once in a while what the log does not have: their address, their version, the state of their disk. The leader
-// answers with the position up to which it has applied the log. So both know who has caught up: the leader before it gives somebody a
-// vote or the lead, the member before it says that it is ready.
+// Members regularly tell the leader what the log does not have: their address, their version, the
+// state of their disk. The leader answers whether it considers them healthy, so a member's readiness
+// rests on the same judgement as its promotion.
 
 const (
 	reportEvery = time.Second
@@ -25,7 +26,7 @@ type reports struct {
 	sync  time.Duration // the sync time that it was told
 
 	told   uint64 // position that the leader had last
-	caught bool   // this node has reached it
+	caught bool   // the leader considers this node healthy
 }
 
 type report struct {
@@ -85,8 +86,9 @@ func (n *Node) reported(from uint64, p *dlmv1.PeerReport) {
 	n.heardDigests(from, p)
 	switch {
 	case n.leading:
-		answer := n.newReport()
-		answer.PromotionPending = p.GetUnready() && n.placementView().PromotionPending(from)
+		answer, view := n.newReport(), n.placementView()
+		answer.Healthy = new(view.Healthy[from])
+		answer.PromotionPending = p.GetUnready() && view.PromotionPending(from)
 		n.tell(from, &dlmv1.PeerMessage{Report: answer})
 	case from == r.to:
 		if ready := &n.members.readiness; p.GetPromotionPending() {
@@ -94,13 +96,16 @@ func (n *Node) reported(from uint64, p *dlmv1.PeerReport) {
 		} else if ready.settledAt == 0 {
 			ready.settledAt = p.GetIndex()
 		}
-		r.caught = n.CaughtUp() // as of the last time: what the leader has applied since then is on its way
+		r.caught = p.GetHealthy()
+		if p.Healthy == nil { // an older release does not say
+			r.caught = n.applied >= cmp.Or(r.told, p.GetIndex())
+		}
 		r.told = p.GetIndex()
 	}
 }
 
-// CaughtUp says whether this node leads, or knows who does and has applied what the leader had a moment ago.
+// CaughtUp reports whether this node leads, or knows a leader that considers it healthy.
 func (n *Node) CaughtUp() bool {
 	r := &n.members.reports
-	return n.leading || r.to != 0 && r.to == n.Leader() && r.told > 0 && (r.caught || n.applied+mostProposals >= r.told)
+	return n.leading || r.caught && r.to == n.Leader()
 }

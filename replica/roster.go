@@ -57,7 +57,7 @@ func (r roster) after(changes []*raftpb.ConfChangeSingle) *dlmv1.Members {
 	next := &dlmv1.Members{Removed: slices.Clone(old.GetRemoved()), Former: old.GetFormer()}
 	ids := slices.Concat(r.conf.GetVoters(), r.conf.GetLearners())
 	slices.Sort(ids)
-	// In the order in which they came, so that of two with one address the later one counts.
+	// In the order of seniority, which decides who votes. Of two with one address the later one counts.
 	for _, m := range old.GetMembers() {
 		ids = slices.DeleteFunc(ids, func(id uint64) bool { return id == m.GetId() })
 	}
@@ -72,7 +72,7 @@ func (r roster) after(changes []*raftpb.ConfChangeSingle) *dlmv1.Members {
 			order = slices.DeleteFunc(order, func(id uint64) bool { return id == c.GetNodeId() })
 			next.Removed = append(next.Removed, c.GetNodeId())
 		case !slices.Contains(order, c.GetNodeId()):
-			order = append(order, c.GetNodeId())
+			order = slices.Insert(order, r.place(order, r.record(c.GetNodeId())), c.GetNodeId())
 		}
 	}
 	next.Removed = next.Removed[max(0, len(next.Removed)-removedKept):]
@@ -82,6 +82,16 @@ func (r roster) after(changes []*raftpb.ConfChangeSingle) *dlmv1.Members {
 	r.correct(next)
 	r.noteStarts(next)
 	return next
+}
+
+// place returns where a new member stands among the others: last, unless it replaces one of them.
+func (r roster) place(order []uint64, m *dlmv1.Member) int {
+	for i, id := range slices.Backward(order) {
+		if old := r.record(id); m.GetAddress() != "" && old.GetAddress() == m.GetAddress() && old.GetName() == m.GetName() {
+			return i + 1
+		}
+	}
+	return len(order)
 }
 
 // record is what the table of members says of one, or will say.

@@ -2,6 +2,7 @@ package replica
 
 import (
 	"errors"
+	"slices"
 	"time"
 
 	"go.etcd.io/raft/v3/raftpb"
@@ -29,6 +30,8 @@ type snapshotSide struct {
 	held     bool          // its last part waits until most members have the same state
 	heldAt   time.Duration // since when
 	alone    time.Duration // since when no snapshot was agreed on; 0 = the last one was
+
+	deleted uint64 // Core.DeletedFiles when the last one was begun
 
 	index uint64  // of the newest that is durable
 	since logSize // of the log since the last one was begun
@@ -164,7 +167,7 @@ func (n *Node) snapshotDue(due bool) bool {
 	switch {
 	case s.needs > 0:
 		return due && n.space.free >= s.needs // again
-	case n.uncovered():
+	case n.uncovered(), !n.peers.several && n.freesSpace():
 		return true
 	case n.space.noRoom:
 		return s.since.disk >= min(enough, 2*n.cfg.LogReserveBytes) // segments that it makes superfluous give room to the next one
@@ -172,6 +175,16 @@ func (n *Node) snapshotDue(due bool) bool {
 		return s.since.disk >= enough
 	}
 	return s.since.replay >= enough
+}
+
+// freesSpace reports whether a snapshot would remove deleted files from a member that is short of
+// space. Such snapshots take at most a tenth of the time.
+func (n *Node) freesSpace() bool {
+	if n.core.DeletedFiles() == n.snap.deleted || n.now < n.snap.began+10*n.snap.took {
+		return false
+	}
+	short := func(id uint64) bool { return n.members.reports.heard[id].GetDiskLevel() != uint64(DiskOK) }
+	return n.space.level != DiskOK || slices.ContainsFunc(sortedKeys(n.members.reports.heard), short)
 }
 
 // uncovered reports whether another member could need entries that are neither in raft's log nor in
@@ -184,7 +197,7 @@ func (n *Node) beginSnapshot() {
 	s.image = n.core.BeginImage(n.cfg.SnapshotSlice)
 	s.of = wal.Snapshot{Index: n.applied, Term: n.term}
 	s.of.SetConfState(n.members.conf)
-	s.below = n.core.NextFileID()
+	s.below, s.deleted = n.core.NextFileID(), n.core.DeletedFiles()
 	s.bytes, s.covers, s.since, s.began = 0, s.since, logSize{}, n.now
 	s.onlyHash, s.held = false, false
 	if n.cfg.ObserveSnapshot != nil {

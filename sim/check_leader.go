@@ -5,15 +5,17 @@ import (
 	"time"
 
 	"dlm/netsim"
+	"dlm/sim/plan"
 )
 
-// leaderWatch checks that a group has a leader whenever it can (L5): as soon as some majority has been whole for a while, whatever befalls
-// the others. A majority is whole if its servers run and hear each other, both ways.
+// leaderWatch checks that a group has a leader that commits whenever it can (L5): as soon as some majority has been whole for a while, whatever befalls
+// the others. A majority is whole if its servers run and hear all of each other's messages, both ways.
 type leaderWatch struct {
 	w       watcher
 	servers int
 	whole   []time.Duration // by set of servers: since when it is, 0 = it is not
 	led     time.Duration   // when somebody led last
+	applied uint64          // by the leader at the last look
 	// quorum says which sets of servers are a majority; nil: those with more than half of them.
 	quorum func(set int) bool
 }
@@ -58,7 +60,7 @@ func (l *leaderWatch) look(now time.Duration, led bool, hears func(a, b int) boo
 		}
 		l.w.checked("L5 majority")
 		if now-max(l.whole[set], l.led) > leaderlessMost {
-			l.w.fail("L5", "nobody has led for %v, and a majority of the servers (set %b) has been whole for %v", now-l.led, set, now-l.whole[set])
+			l.w.fail("L5", "no leader has made progress for %v, and a majority of the servers (set %b) has been whole for %v", now-l.led, set, now-l.whole[set])
 		}
 	}
 }
@@ -68,17 +70,33 @@ func (w *World) watchLeader() {
 	if w.healed || len(w.servers) == 1 {
 		return
 	}
-	w.leading.look(w.sim.Now(), w.leader() != nil, func(a, b int) bool {
+	w.leading.look(w.sim.Now(), w.progresses(), func(a, b int) bool {
 		if a == b {
 			return w.servers[a].well()
 		}
-		return !w.net.Blocked(netsim.Dialler(b), a, netsim.ToServer)
+		impaired := w.impaired(w.servers[b], w.servers[a], func(*plan.Fault) bool { return true })
+		return !impaired && !w.net.Blocked(netsim.Dialler(b), a, netsim.ToServer)
 	})
+	w.progress.look()
 	w.sim.After(lookEvery, w.watchLeader)
+}
+
+// progresses reports whether there is a leader that has applied an entry since the last look, or
+// that has none to apply.
+func (w *World) progresses() bool {
+	s := w.leader()
+	if s == nil {
+		return false
+	}
+	before := w.leading.applied
+	w.leading.applied = s.node.Applied()
+	next := w.made[s.node.Applied()+1]
+	pending := s.log != nil || next.by == s && next.term == s.node.Term()
+	return s.node.Applied() > before || !pending
 }
 
 // well says whether a server runs, and has a disk that can be written.
 func (s *server) well() bool {
 	now := s.w.sim.Now()
-	return s.up && s.stalled <= now && s.disks.slowUntil <= now && s.disks.latency() == 0 && !s.disk.Limited()
+	return s.up && max(s.stalled, s.stuck, s.disks.slowUntil) <= now && s.disks.latency() == 0 && !s.disk.Limited()
 }

@@ -276,6 +276,12 @@ func (m *membersChecker) incomplete(s *server, all []*server) string {
 	if len(conf.GetVoters()) != len(all)-1+len(all)%2 {
 		return fmt.Sprintf("of %d servers {%v} vote", len(all), conf)
 	}
+	table := s.node.Core().Members().GetMembers()
+	for _, senior := range table[:min(len(table), len(conf.GetVoters()))] {
+		if !slices.Contains(conf.GetVoters(), senior.GetId()) {
+			return fmt.Sprintf("member %d is a learner, and a member that came later has its vote", senior.GetId())
+		}
+	}
 	for _, o := range all {
 		if id := o.member(); !slices.Contains(conf.GetVoters(), id) && !slices.Contains(conf.GetLearners(), id) {
 			return fmt.Sprintf("server %d does not know member %d", s.id, id)

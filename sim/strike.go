@@ -20,6 +20,7 @@ func (w *World) strike(f *plan.Fault) {
 	w.count("fault " + string(f.Kind))
 	w.scribe.fault(s, f)
 	w.placement.struck(w.sim.Now(), f)
+	w.progress.struck(f)
 	var c *client
 	if f.Client >= 0 && f.Client < len(w.clients) {
 		c = w.clients[f.Client]
@@ -49,6 +50,10 @@ func (w *World) strike(f *plan.Fault) {
 		w.setSlew(s, f)
 	case plan.FaultPeersCut, plan.FaultPeersClog:
 		w.part(s, f)
+	case plan.FaultPeersLarge, plan.FaultPeersLane:
+		w.impair(s, f)
+	case plan.FaultHung:
+		s.hang(f.For)
 	case plan.FaultJoin, plan.FaultWipe, plan.FaultRemove:
 		w.change(s, f)
 	case plan.FaultPutBack:

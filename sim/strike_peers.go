@@ -18,17 +18,24 @@ func (w *World) linkPeers(s *server, f *plan.Fault, on bool) {
 	if f.Kind == plan.FaultPeersClog {
 		set = w.net.Clog
 	}
+	w.eachDirection(s, f, func(from, to *server) {
+		set(netsim.Dialler(from.id), to.id, netsim.ToServer, on)
+		set(netsim.Dialler(to.id), from.id, netsim.ToClient, on)
+	})
+}
+
+// eachDirection calls do for each sender and receiver that a fault of a server's links is about.
+func (w *World) eachDirection(s *server, f *plan.Fault, do func(from, to *server)) {
 	for _, o := range w.servers {
 		if o == s || f.Others != 0 && f.Others>>o.id&1 == 0 {
 			continue
 		}
 		for _, way := range f.Ways() {
-			from, to := s, o
 			if way == netsim.ToClient {
-				from, to = o, s
+				do(o, s)
+			} else {
+				do(s, o)
 			}
-			set(netsim.Dialler(from.id), to.id, netsim.ToServer, on)
-			set(netsim.Dialler(to.id), from.id, netsim.ToClient, on)
 		}
 	}
 }

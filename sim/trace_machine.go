@@ -57,11 +57,11 @@ func (s *scribe) fault(v *server, f *plan.Fault) {
 			e.Lane = clientLane(f.Client)
 		}
 		e.Text += fmt.Sprintf(", timers go by %+d ppm", f.Slew())
-	case plan.FaultDiskCrash, plan.FaultSync, plan.FaultWrite, plan.FaultRead, plan.FaultSlow, plan.FaultDegraded, plan.FaultFull, plan.FaultRot, plan.FaultStray, plan.FaultStale:
+	case plan.FaultDiskCrash, plan.FaultSync, plan.FaultWrite, plan.FaultRead, plan.FaultSlow, plan.FaultDegraded, plan.FaultHung, plan.FaultFull, plan.FaultRot, plan.FaultStray, plan.FaultStale:
 		e.Lane = diskLane(v.id)
 	}
 	switch f.Kind {
-	case plan.FaultPeersCut, plan.FaultPeersClog:
+	case plan.FaultPeersCut, plan.FaultPeersClog, plan.FaultPeersLarge, plan.FaultPeersLane:
 		e.Until = f.At + f.For
 		e.Text += ", for " + ms(f.For) + map[plan.Direction]string{
 			plan.TowardServer: ", what it sends to", plan.TowardClient: ", what it gets from", plan.TowardBoth: ", from and to",
@@ -74,7 +74,7 @@ func (s *scribe) fault(v *server, f *plan.Fault) {
 	case plan.FaultDegraded:
 		e.Until = f.At + f.For
 		e.Text += ", " + ms(f.Latency) + " per task, for " + ms(f.For)
-	case plan.FaultClog, plan.FaultSlow, plan.FaultFull:
+	case plan.FaultClog, plan.FaultSlow, plan.FaultHung, plan.FaultFull:
 		e.Until = f.At + f.For
 		e.Text += ", for " + ms(f.For)
 		if f.Kind == plan.FaultClog {

@@ -72,6 +72,8 @@ func sayPosted(frame []byte) string {
 		return fmt.Sprintf("you are behind, the log begins at position %d: pull from server %d", f.GetBehind().GetFirst(), serverOf(f.GetBehind().GetSource()))
 	case f.GetJoin() != nil:
 		return fmt.Sprintf("asks to be let in as member %d", f.GetJoin().GetMember().GetId())
+	case f.GetProbe() != nil:
+		return fmt.Sprintf("a probe through the members %v", f.GetProbe().GetRoute())
 	case f.GetRemoved() != nil:
 		return "you were removed"
 	case f.GetPull() != nil:

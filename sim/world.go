@@ -68,7 +68,9 @@ type World struct {
 
 	geography plan.Geography // in force now
 
-	placement placementChecker
+	placement   placementChecker
+	progress    progressChecker
+	impairments []impairment
 
 	failover bool // a leader is being killed that others replace
 	healed   bool
@@ -103,7 +105,7 @@ func New(p plan.Plan, rec *Recorder) *World {
 	w.group = check.NewGroupChecker(reporter{w}, p.Config.Members())
 	w.leading = leaderWatch{w: w, servers: p.Config.Members()}
 	w.members = newMembersChecker(w)
-	w.placement.w = w
+	w.placement.w, w.progress.w = w, w
 	if p.Config.Grows {
 		w.group.Majority = w.members.majority
 		w.leading.quorum = func(set int) bool { return w.members.quorum(set, w.knownMembers) }
@@ -193,6 +195,7 @@ func (w *World) Run() error {
 	}
 	w.watchLeader()
 	w.watchPlacement()
+	w.watchSpace(make([]time.Duration, len(w.servers)))
 	w.runUntil(w.plan.Config.Faulty, nil)
 	w.heal()
 	if w.failure != nil {

@@ -250,7 +250,8 @@ func (s *server) post(f replica.PeerFrame) {
 		lane = netsim.Bulk
 	}
 	for _, o := range s.w.servers {
-		if o != s && (f.To == 0 && o == s.told() || f.To != 0 && serverOf(f.To) == o.id) {
+		addressed := f.To == 0 && o == s.told() || f.To != 0 && serverOf(f.To) == o.id
+		if addressed && o != s && !s.w.loses(s, o, lane, len(frame)) {
 			s.w.net.Post(s.id, o.id, lane, frame)
 		}
 	}

@@ -146,11 +146,11 @@ func newMembers(g *globals) *cobra.Command {
 
 ROLE is leader, voter or learner. A learner replicates the log but does not vote. The leader
 promotes learners that have caught up, so that the number of voters is odd. A ready learner takes
-the vote of a member that has been out of service for 15 s.
+the vote of a member that has been out of service for 15 s, and gives it back when that member returns.
 
 STATE is one of:
   works       healthy and ready
-  catches up  replicating the log, or waiting for its promotion
+  catches up  more than about 2 s behind the log, or waiting for its promotion
   silent      unreachable
   leaves      being removed
   differs     its lock table has diverged, and no majority says which one is right
@@ -527,12 +527,12 @@ func newMembersReplace(g *globals) *cobra.Command {
 	return &cobra.Command{
 		Use:   "replace OLD NEW",
 		Short: "Replace a member with a new one",
-		Long: `Waits until the member NEW has caught up, and then removes OLD. NEW is promoted in the same step, so
-the cluster never tolerates fewer failures than before. Start NEW first, with --join and an empty
-data directory.
+		Long: `Waits until the member NEW has caught up, and then removes OLD. NEW, or an older spare, is promoted in
+the same step, so the cluster never tolerates fewer failures than before. Start NEW first, with
+--join and an empty data directory.
 
-You do not need this command if the new server has the address of an unreachable member: it replaces
-that member automatically.`,
+You do not need this command if the new server has the address and the name of an unreachable member:
+it replaces that member automatically.`,
 		Example:           `  dlm members replace b.example:50051 d.example:50051`,
 		Args:              cobra.MaximumNArgs(2),
 		ValidArgsFunction: g.completeMembers,

@@ -27,7 +27,7 @@ var faultKinds = []FaultKind{
 	FaultServerCrash, FaultCrashLoop, FaultDiskCrash, FaultServerStall, FaultSync, FaultWrite, FaultClientCrash,
 	FaultClientStall, FaultCut, FaultIsolate, FaultClog, FaultReset, FaultRate, FaultSlew, FaultClientStop, FaultBackup, FaultRot, FaultStray, FaultStale, FaultRead,
 	FaultSlow, FaultFull, FaultPeersCut, FaultPeersClog, FaultJoin, FaultWipe, FaultRemove, FaultFlip, FaultPutBack, FaultServerStop,
-	FaultDegraded,
+	FaultDegraded, FaultPeersLarge, FaultPeersLane, FaultHung,
 }
 
 // Check says what is wrong with a plan that was not drawn here but written by hand or by another version.
@@ -250,6 +250,9 @@ func (f *Fault) check(c *Config) error {
 		return err
 	}
 	if err := within("Member", f.Member, TheLeader, c.Members()-1); err != nil {
+		return err
+	}
+	if err := within("Bytes", f.Bytes, 0, 1<<30); err != nil {
 		return err
 	}
 	if err := within("Others", f.Others, 0, 1<<maxServers-1); err != nil {

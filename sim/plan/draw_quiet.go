@@ -18,20 +18,43 @@ func quietShare(c *Config) int {
 // drawQuiet replaces a plan with one in which only one kind of thing goes wrong (Config.Quiet).
 // Among other faults, no checker could say how long something may take, or that it must succeed.
 func drawQuiet(r Chooser, p *Plan) {
-	old := p.Config
+	*p = healthyPlan(p.Config)
+	p.Config.Quiet = true
+	if p.Config.Members() == 1 {
+		netsim.Pick(r, idleLease, deleteOnFullDisk)(r, p)
+		return
+	}
+	netsim.Pick(r, idleLease, missManyFiles, corruptBlocks, deleteOnFullDisk)(r, p)
+}
+
+// healthyPlan returns a plan for the same servers that has no workload and no faults.
+func healthyPlan(old Config) Plan {
 	healthy := netsim.Faults{DelayMin: 20 * time.Microsecond, DelayMax: time.Millisecond, InOrder: true}
-	*p = Plan{Config: Config{
-		Quiet: true, Servers: old.Servers, Clients: 2, DriftPPM: old.DriftPPM, Uptime: old.Uptime, CompareEvery: time.Hour,
+	c := Config{
+		Servers: old.Servers, Clients: 2, DriftPPM: old.DriftPPM, Uptime: old.Uptime, CompareEvery: time.Hour,
 		Net: healthy, DiskMin: old.DiskMin, DiskMax: old.DiskMax, Interleave: old.Interleave, GapMax: time.Millisecond,
 		SegmentBytes: 64 << 10, SnapshotBytes: 16 << 10, EntryBytes: 1 << 20, ReserveBytes: 128 << 10,
 		AttemptTimeout: 500 * time.Millisecond, BackoffMin: old.BackoffMin, BackoffMax: old.BackoffMax,
-	}}
-	if old.Members() == 1 {
-		idleLease(r, p)
-		return
 	}
-	p.Config.Peers = healthy
-	netsim.Pick(r, idleLease, missManyFiles, corruptBlocks)(r, p)
+	if c.Members() > 1 {
+		c.Peers = healthy
+	}
+	return Plan{Config: c}
+}
+
+// deleteOnFullDisk: one disk or all fill up to their reserve, and a file is deleted before or after.
+func deleteOnFullDisk(r Chooser, p *Plan) {
+	c := &p.Config
+	c.Faulty, c.SnapshotBytes = 18*time.Second, 1<<20
+	op := Op{Kind: OpLock, Lock: "lock-0", File: "file-0", Wait: -1, Steps: 1, Bytes: 1 + r.IntN(20_000)}
+	remove := Op{Kind: OpLock, Lock: op.Lock, File: op.File, Wait: -1, Delete: true, Think: r.Between(0, 8*time.Second)}
+	p.Actors = []Actor{{TTL: 3 * time.Second, Ops: []Op{op, remove}}}
+	all, one := r.Chance(500_000), r.IntN(c.Members())
+	for member := range c.Members() {
+		if all || member == one {
+			p.Faults = append(p.Faults, Fault{At: 3 * time.Second, Kind: FaultFull, Member: member, Client: -1, For: c.Faulty, Free: 100 << 10, Which: 1})
+		}
+	}
 }
 
 // idleLease: a holder dies with a long lease, so that nothing is logged, and leaders come and go.

@@ -37,6 +37,7 @@ func Expand(seed uint64) Plan {
 	}
 	if p.Config.Members() > 1 {
 		drawPlacement(from(StreamPlacement), &p)
+		drawProgress(from(StreamProgress), &p)
 	}
 	if r := from(StreamQuiet); !p.Config.Grows && r.Chance(quietShare(&p.Config)) { // last, because it replaces the plan
 		drawQuiet(r, &p)

@@ -34,7 +34,13 @@ const (
 const (
 	FaultPeersCut  FaultKind = "cut-peers"  // for For
 	FaultPeersClog FaultKind = "clog-peers" // the same, as for clog
+
+	FaultPeersLarge FaultKind = "drop-large" // messages of more than Bytes are lost, as on a path with a smaller MTU
+	FaultPeersLane  FaultKind = "stall-lane" // one of the two connections delivers nothing: that for bulk data, or for Control
 )
+
+// FaultHung: no task that Member's disk begins ends, for For.
+const FaultHung FaultKind = "hung-disk"
 
 // What befalls the members of a group that Grows.
 const (
@@ -157,6 +163,9 @@ type Fault struct {
 	Writes int     `json:",omitempty"`
 	// Latency is what a degraded disk adds to each task.
 	Latency time.Duration `json:",omitempty"`
+	// Bytes is the largest message that passes, and Control selects the connection that stalls.
+	Bytes   int  `json:",omitempty"`
+	Control bool `json:",omitempty"`
 	// Which draws the place of damage.
 	Which uint64 `json:",omitempty"`
 }

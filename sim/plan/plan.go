@@ -43,6 +43,9 @@ type Config struct {
 	// Quiet: networks and disks are healthy, and the faults leave the cluster time to recover from
 	// each. Bounds on lost cluster time and on catching up then apply, and repairs must succeed.
 	Quiet bool `json:",omitempty"`
+	// Impaired: clients lock all the time, and the only faults are cuts between servers and those that
+	// let heartbeats through. Bounds on the time between grants and on what counts as healthy then apply.
+	Impaired bool `json:",omitempty"`
 	// Faulty is how long faults strike; then the world heals.
 	Faulty time.Duration
 	// Net is in force until then.

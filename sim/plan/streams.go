@@ -33,4 +33,5 @@ const (
 	StreamRot
 	StreamQuiet
 	StreamPlacement
+	StreamProgress
 )

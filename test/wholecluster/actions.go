@@ -154,6 +154,9 @@ func (w *world) add(s step) {
 	w.settle()
 	m := w.newMachine(w.emptyDir())
 	switch s.variant {
+	case recycledIP:
+		w.addDuringReboot(s, m)
+		return
 	case firstStart, usedAlone:
 		w.start(m, flags{})
 		w.awaitReady(m)
@@ -175,6 +178,18 @@ func (w *world) add(s step) {
 	}
 	w.inject(s)
 	w.start(w.enlist(m), s.flags)
+}
+
+// addDuringReboot gives a new machine the IP address of a member, which returns at another one.
+func (w *world) addDuringReboot(s step, m *machine) {
+	rebooting := w.pick(s.machine)
+	boot := w.stop(sigkill, rebooting)
+	w.net.swap(rebooting.host, m.host)
+	w.inject(s)
+	w.start(w.enlist(m), flags{join: joinAll})
+	w.pause(20 * time.Second)
+	boot()
+	w.start(rebooting, flags{join: joinAll})
 }
 
 // remove removes members at the same time, while clients read.

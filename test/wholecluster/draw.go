@@ -162,6 +162,9 @@ func drawStep(t *rapid.T, size int, haveImage bool) step {
 		if haveImage {
 			variants = append(variants, fromImage, fromImage, fromImage)
 		}
+		if size >= 3 {
+			variants = append(variants, recycledIP, recycledIP)
+		}
 		s.variant = oneOf(t, variants...)
 		s.flags.rejoin = oneOf(t, false, true)
 	case actRemove:

@@ -76,6 +76,7 @@ const (
 	usedAlone  variant = "that has granted locks alone"
 	fromImage  variant = "made from an image of the first server"
 	fromBackup variant = "restored from a backup"
+	recycledIP variant = "at the address of a member that is rebooting"
 
 	keepRunning variant = "and leave them running" // actRemove
 

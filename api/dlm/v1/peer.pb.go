@@ -114,8 +114,9 @@ type PeerMessage struct {
 	// Accompanies a vote, a pre-vote, and the first responses to a new leader's appends.
 	History *PeerHistory `protobuf:"bytes,30,opt,name=history,proto3" json:"history,omitempty"`
 	// Asks for a pong, to measure the round-trip time: a reading of the sender's clock. 0 = none.
-	Ping          uint64    `protobuf:"varint,20,opt,name=ping,proto3" json:"ping,omitempty"`
-	Pong          *PeerPong `protobuf:"bytes,21,opt,name=pong,proto3" json:"pong,omitempty"`
+	Ping          uint64     `protobuf:"varint,20,opt,name=ping,proto3" json:"ping,omitempty"`
+	Pong          *PeerPong  `protobuf:"bytes,21,opt,name=pong,proto3" json:"pong,omitempty"`
+	Probe         *PeerProbe `protobuf:"bytes,22,opt,name=probe,proto3" json:"probe,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -248,6 +249,88 @@ func (x *PeerMessage) GetPong() *PeerPong {
 	return nil
 }
 
+func (x *PeerMessage) GetProbe() *PeerProbe {
+	if x != nil {
+		return x.Probe
+	}
+	return nil
+}
+
+// PeerProbe shows a leader that cannot commit whether another member could. It travels from the
+// leader to a candidate, to a witness, and back the same way. A member forwards it only if its own
+// disk works.
+type PeerProbe struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The last log index that the leader had applied.
+	Applied uint64 `protobuf:"varint,1,opt,name=applied,proto3" json:"applied,omitempty"`
+	// The members to visit; the last one is the leader.
+	Route []uint64 `protobuf:"varint,2,rep,packed,name=route,proto3" json:"route,omitempty"`
+	// How many of them have been visited.
+	Hops uint64 `protobuf:"varint,3,opt,name=hops,proto3" json:"hops,omitempty"`
+	// Makes the message to the witness as hard to deliver as an entry.
+	Padding       []byte `protobuf:"bytes,4,opt,name=padding,proto3" json:"padding,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PeerProbe) Reset() {
+	*x = PeerProbe{}
+	mi := &file_dlm_v1_peer_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PeerProbe) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PeerProbe) ProtoMessage() {}
+
+func (x *PeerProbe) ProtoReflect() protoreflect.Message {
+	mi := &file_dlm_v1_peer_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PeerProbe.ProtoReflect.Descriptor instead.
+func (*PeerProbe) Descriptor() ([]byte, []int) {
+	return file_dlm_v1_peer_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *PeerProbe) GetApplied() uint64 {
+	if x != nil {
+		return x.Applied
+	}
+	return 0
+}
+
+func (x *PeerProbe) GetRoute() []uint64 {
+	if x != nil {
+		return x.Route
+	}
+	return nil
+}
+
+func (x *PeerProbe) GetHops() uint64 {
+	if x != nil {
+		return x.Hops
+	}
+	return 0
+}
+
+func (x *PeerProbe) GetPadding() []byte {
+	if x != nil {
+		return x.Padding
+	}
+	return nil
+}
+
 // PeerPong answers a ping at once. Election timeouts follow from it.
 type PeerPong struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -260,7 +343,7 @@ type PeerPong struct {
 
 func (x *PeerPong) Reset() {
 	*x = PeerPong{}
-	mi := &file_dlm_v1_peer_proto_msgTypes[1]
+	mi := &file_dlm_v1_peer_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -272,7 +355,7 @@ func (x *PeerPong) String() string {
 func (*PeerPong) ProtoMessage() {}
 
 func (x *PeerPong) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_peer_proto_msgTypes[1]
+	mi := &file_dlm_v1_peer_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -285,7 +368,7 @@ func (x *PeerPong) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerPong.ProtoReflect.Descriptor instead.
 func (*PeerPong) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_peer_proto_rawDescGZIP(), []int{1}
+	return file_dlm_v1_peer_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *PeerPong) GetPing() uint64 {
@@ -344,7 +427,7 @@ type PeerHello struct {
 
 func (x *PeerHello) Reset() {
 	*x = PeerHello{}
-	mi := &file_dlm_v1_peer_proto_msgTypes[2]
+	mi := &file_dlm_v1_peer_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -356,7 +439,7 @@ func (x *PeerHello) String() string {
 func (*PeerHello) ProtoMessage() {}
 
 func (x *PeerHello) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_peer_proto_msgTypes[2]
+	mi := &file_dlm_v1_peer_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -369,7 +452,7 @@ func (x *PeerHello) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerHello.ProtoReflect.Descriptor instead.
 func (*PeerHello) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_peer_proto_rawDescGZIP(), []int{2}
+	return file_dlm_v1_peer_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *PeerHello) GetClusterId() []byte {
@@ -503,7 +586,7 @@ type PeerCommitted struct {
 
 func (x *PeerCommitted) Reset() {
 	*x = PeerCommitted{}
-	mi := &file_dlm_v1_peer_proto_msgTypes[3]
+	mi := &file_dlm_v1_peer_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -515,7 +598,7 @@ func (x *PeerCommitted) String() string {
 func (*PeerCommitted) ProtoMessage() {}
 
 func (x *PeerCommitted) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_peer_proto_msgTypes[3]
+	mi := &file_dlm_v1_peer_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -528,7 +611,7 @@ func (x *PeerCommitted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerCommitted.ProtoReflect.Descriptor instead.
 func (*PeerCommitted) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_peer_proto_rawDescGZIP(), []int{3}
+	return file_dlm_v1_peer_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *PeerCommitted) GetIndex() uint64 {
@@ -561,7 +644,7 @@ type PeerHistory struct {
 
 func (x *PeerHistory) Reset() {
 	*x = PeerHistory{}
-	mi := &file_dlm_v1_peer_proto_msgTypes[4]
+	mi := &file_dlm_v1_peer_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -573,7 +656,7 @@ func (x *PeerHistory) String() string {
 func (*PeerHistory) ProtoMessage() {}
 
 func (x *PeerHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_peer_proto_msgTypes[4]
+	mi := &file_dlm_v1_peer_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -586,7 +669,7 @@ func (x *PeerHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerHistory.ProtoReflect.Descriptor instead.
 func (*PeerHistory) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_peer_proto_rawDescGZIP(), []int{4}
+	return file_dlm_v1_peer_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *PeerHistory) GetIndex() uint64 {
@@ -631,7 +714,7 @@ type PeerStale struct {
 
 func (x *PeerStale) Reset() {
 	*x = PeerStale{}
-	mi := &file_dlm_v1_peer_proto_msgTypes[5]
+	mi := &file_dlm_v1_peer_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -643,7 +726,7 @@ func (x *PeerStale) String() string {
 func (*PeerStale) ProtoMessage() {}
 
 func (x *PeerStale) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_peer_proto_msgTypes[5]
+	mi := &file_dlm_v1_peer_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -656,7 +739,7 @@ func (x *PeerStale) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerStale.ProtoReflect.Descriptor instead.
 func (*PeerStale) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_peer_proto_rawDescGZIP(), []int{5}
+	return file_dlm_v1_peer_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *PeerStale) GetStart() uint64 {
@@ -698,13 +781,15 @@ type PeerReport struct {
 	// The sender has recently given up leadership because of its slow disk. For this much longer, no
 	// leader should do the same.
 	CooldownNanos uint64 `protobuf:"varint,12,opt,name=cooldown_nanos,json=cooldownNanos,proto3" json:"cooldown_nanos,omitempty"`
+	// From the leader only: the receiver responds, and has the log as it was a moment ago.
+	Healthy       *bool `protobuf:"varint,13,opt,name=healthy,proto3,oneof" json:"healthy,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *PeerReport) Reset() {
 	*x = PeerReport{}
-	mi := &file_dlm_v1_peer_proto_msgTypes[6]
+	mi := &file_dlm_v1_peer_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -716,7 +801,7 @@ func (x *PeerReport) String() string {
 func (*PeerReport) ProtoMessage() {}
 
 func (x *PeerReport) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_peer_proto_msgTypes[6]
+	mi := &file_dlm_v1_peer_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -729,7 +814,7 @@ func (x *PeerReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerReport.ProtoReflect.Descriptor instead.
 func (*PeerReport) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_peer_proto_rawDescGZIP(), []int{6}
+	return file_dlm_v1_peer_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *PeerReport) GetMember() *Member {
@@ -816,6 +901,13 @@ func (x *PeerReport) GetCooldownNanos() uint64 {
 	return 0
 }
 
+func (x *PeerReport) GetHealthy() bool {
+	if x != nil && x.Healthy != nil {
+		return *x.Healthy
+	}
+	return false
+}
+
 // PeerJoin asks the leader to add the sender as a member.
 type PeerJoin struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -826,7 +918,7 @@ type PeerJoin struct {
 
 func (x *PeerJoin) Reset() {
 	*x = PeerJoin{}
-	mi := &file_dlm_v1_peer_proto_msgTypes[7]
+	mi := &file_dlm_v1_peer_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -838,7 +930,7 @@ func (x *PeerJoin) String() string {
 func (*PeerJoin) ProtoMessage() {}
 
 func (x *PeerJoin) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_peer_proto_msgTypes[7]
+	mi := &file_dlm_v1_peer_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -851,7 +943,7 @@ func (x *PeerJoin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerJoin.ProtoReflect.Descriptor instead.
 func (*PeerJoin) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_peer_proto_rawDescGZIP(), []int{7}
+	return file_dlm_v1_peer_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *PeerJoin) GetMember() *Member {
@@ -876,7 +968,7 @@ type PeerRemoved struct {
 
 func (x *PeerRemoved) Reset() {
 	*x = PeerRemoved{}
-	mi := &file_dlm_v1_peer_proto_msgTypes[8]
+	mi := &file_dlm_v1_peer_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -888,7 +980,7 @@ func (x *PeerRemoved) String() string {
 func (*PeerRemoved) ProtoMessage() {}
 
 func (x *PeerRemoved) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_peer_proto_msgTypes[8]
+	mi := &file_dlm_v1_peer_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -901,7 +993,7 @@ func (x *PeerRemoved) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerRemoved.ProtoReflect.Descriptor instead.
 func (*PeerRemoved) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_peer_proto_rawDescGZIP(), []int{8}
+	return file_dlm_v1_peer_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *PeerRemoved) GetClusterId() []byte {
@@ -938,7 +1030,7 @@ type PeerDigest struct {
 
 func (x *PeerDigest) Reset() {
 	*x = PeerDigest{}
-	mi := &file_dlm_v1_peer_proto_msgTypes[9]
+	mi := &file_dlm_v1_peer_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -950,7 +1042,7 @@ func (x *PeerDigest) String() string {
 func (*PeerDigest) ProtoMessage() {}
 
 func (x *PeerDigest) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_peer_proto_msgTypes[9]
+	mi := &file_dlm_v1_peer_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -963,7 +1055,7 @@ func (x *PeerDigest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerDigest.ProtoReflect.Descriptor instead.
 func (*PeerDigest) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_peer_proto_rawDescGZIP(), []int{9}
+	return file_dlm_v1_peer_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *PeerDigest) GetIndex() uint64 {
@@ -1007,7 +1099,7 @@ type PeerBehind struct {
 
 func (x *PeerBehind) Reset() {
 	*x = PeerBehind{}
-	mi := &file_dlm_v1_peer_proto_msgTypes[10]
+	mi := &file_dlm_v1_peer_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1019,7 +1111,7 @@ func (x *PeerBehind) String() string {
 func (*PeerBehind) ProtoMessage() {}
 
 func (x *PeerBehind) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_peer_proto_msgTypes[10]
+	mi := &file_dlm_v1_peer_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1032,7 +1124,7 @@ func (x *PeerBehind) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerBehind.ProtoReflect.Descriptor instead.
 func (*PeerBehind) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_peer_proto_rawDescGZIP(), []int{10}
+	return file_dlm_v1_peer_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *PeerBehind) GetTerm() uint64 {
@@ -1096,7 +1188,7 @@ type PeerPull struct {
 
 func (x *PeerPull) Reset() {
 	*x = PeerPull{}
-	mi := &file_dlm_v1_peer_proto_msgTypes[11]
+	mi := &file_dlm_v1_peer_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1108,7 +1200,7 @@ func (x *PeerPull) String() string {
 func (*PeerPull) ProtoMessage() {}
 
 func (x *PeerPull) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_peer_proto_msgTypes[11]
+	mi := &file_dlm_v1_peer_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1121,7 +1213,7 @@ func (x *PeerPull) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerPull.ProtoReflect.Descriptor instead.
 func (*PeerPull) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_peer_proto_rawDescGZIP(), []int{11}
+	return file_dlm_v1_peer_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *PeerPull) GetSnapshot() uint64 {
@@ -1208,7 +1300,7 @@ type PeerRange struct {
 
 func (x *PeerRange) Reset() {
 	*x = PeerRange{}
-	mi := &file_dlm_v1_peer_proto_msgTypes[12]
+	mi := &file_dlm_v1_peer_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1220,7 +1312,7 @@ func (x *PeerRange) String() string {
 func (*PeerRange) ProtoMessage() {}
 
 func (x *PeerRange) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_peer_proto_msgTypes[12]
+	mi := &file_dlm_v1_peer_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1233,7 +1325,7 @@ func (x *PeerRange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerRange.ProtoReflect.Descriptor instead.
 func (*PeerRange) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_peer_proto_rawDescGZIP(), []int{12}
+	return file_dlm_v1_peer_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *PeerRange) GetFile() uint64 {
@@ -1293,7 +1385,7 @@ type PeerPiece struct {
 
 func (x *PeerPiece) Reset() {
 	*x = PeerPiece{}
-	mi := &file_dlm_v1_peer_proto_msgTypes[13]
+	mi := &file_dlm_v1_peer_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1305,7 +1397,7 @@ func (x *PeerPiece) String() string {
 func (*PeerPiece) ProtoMessage() {}
 
 func (x *PeerPiece) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_peer_proto_msgTypes[13]
+	mi := &file_dlm_v1_peer_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1318,7 +1410,7 @@ func (x *PeerPiece) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerPiece.ProtoReflect.Descriptor instead.
 func (*PeerPiece) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_peer_proto_rawDescGZIP(), []int{13}
+	return file_dlm_v1_peer_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *PeerPiece) GetOf() *PeerPull {
@@ -1367,7 +1459,7 @@ var File_dlm_v1_peer_proto protoreflect.FileDescriptor
 
 const file_dlm_v1_peer_proto_rawDesc = "" +
 	"\n" +
-	"\x11dlm/v1/peer.proto\x12\x06dlm.v1\x1a\x10dlm/v1/dlm.proto\"\x94\x04\n" +
+	"\x11dlm/v1/peer.proto\x12\x06dlm.v1\x1a\x10dlm/v1/dlm.proto\"\xbd\x04\n" +
 	"\vPeerMessage\x12\x12\n" +
 	"\x04raft\x18\x01 \x01(\fR\x04raft\x12*\n" +
 	"\x06behind\x18\x02 \x01(\v2\x12.dlm.v1.PeerBehindR\x06behind\x12$\n" +
@@ -1383,7 +1475,13 @@ const file_dlm_v1_peer_proto_rawDesc = "" +
 	"\tcommitted\x18\v \x01(\v2\x15.dlm.v1.PeerCommittedR\tcommitted\x12-\n" +
 	"\ahistory\x18\x1e \x01(\v2\x13.dlm.v1.PeerHistoryR\ahistory\x12\x12\n" +
 	"\x04ping\x18\x14 \x01(\x04R\x04ping\x12$\n" +
-	"\x04pong\x18\x15 \x01(\v2\x10.dlm.v1.PeerPongR\x04pong\"=\n" +
+	"\x04pong\x18\x15 \x01(\v2\x10.dlm.v1.PeerPongR\x04pong\x12'\n" +
+	"\x05probe\x18\x16 \x01(\v2\x11.dlm.v1.PeerProbeR\x05probe\"i\n" +
+	"\tPeerProbe\x12\x18\n" +
+	"\aapplied\x18\x01 \x01(\x04R\aapplied\x12\x14\n" +
+	"\x05route\x18\x02 \x03(\x04R\x05route\x12\x12\n" +
+	"\x04hops\x18\x03 \x01(\x04R\x04hops\x12\x18\n" +
+	"\apadding\x18\x04 \x01(\fR\apadding\"=\n" +
 	"\bPeerPong\x12\x12\n" +
 	"\x04ping\x18\x01 \x01(\x04R\x04ping\x12\x1d\n" +
 	"\n" +
@@ -1421,7 +1519,7 @@ const file_dlm_v1_peer_proto_rawDesc = "" +
 	"\tPeerStale\x12\x14\n" +
 	"\x05start\x18\x01 \x01(\x04R\x05start\x12\x1d\n" +
 	"\n" +
-	"lost_index\x18\x02 \x01(\x04R\tlostIndex\"\xaa\x03\n" +
+	"lost_index\x18\x02 \x01(\x04R\tlostIndex\"\xd5\x03\n" +
 	"\n" +
 	"PeerReport\x12&\n" +
 	"\x06member\x18\x01 \x01(\v2\x0e.dlm.v1.MemberR\x06member\x12\x18\n" +
@@ -1438,7 +1536,10 @@ const file_dlm_v1_peer_proto_rawDesc = "" +
 	" \x01(\bR\aunready\x12\x1d\n" +
 	"\n" +
 	"sync_nanos\x18\v \x01(\x04R\tsyncNanos\x12%\n" +
-	"\x0ecooldown_nanos\x18\f \x01(\x04R\rcooldownNanos\"2\n" +
+	"\x0ecooldown_nanos\x18\f \x01(\x04R\rcooldownNanos\x12\x1d\n" +
+	"\ahealthy\x18\r \x01(\bH\x00R\ahealthy\x88\x01\x01B\n" +
+	"\n" +
+	"\b_healthy\"2\n" +
 	"\bPeerJoin\x12&\n" +
 	"\x06member\x18\x01 \x01(\v2\x0e.dlm.v1.MemberR\x06member\"l\n" +
 	"\vPeerRemoved\x12\x1d\n" +
@@ -1504,51 +1605,53 @@ func file_dlm_v1_peer_proto_rawDescGZIP() []byte {
 }
 
 var file_dlm_v1_peer_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_dlm_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
+var file_dlm_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 15)
 var file_dlm_v1_peer_proto_goTypes = []any{
 	(PeerPhase)(0),        // 0: dlm.v1.PeerPhase
 	(*PeerMessage)(nil),   // 1: dlm.v1.PeerMessage
-	(*PeerPong)(nil),      // 2: dlm.v1.PeerPong
-	(*PeerHello)(nil),     // 3: dlm.v1.PeerHello
-	(*PeerCommitted)(nil), // 4: dlm.v1.PeerCommitted
-	(*PeerHistory)(nil),   // 5: dlm.v1.PeerHistory
-	(*PeerStale)(nil),     // 6: dlm.v1.PeerStale
-	(*PeerReport)(nil),    // 7: dlm.v1.PeerReport
-	(*PeerJoin)(nil),      // 8: dlm.v1.PeerJoin
-	(*PeerRemoved)(nil),   // 9: dlm.v1.PeerRemoved
-	(*PeerDigest)(nil),    // 10: dlm.v1.PeerDigest
-	(*PeerBehind)(nil),    // 11: dlm.v1.PeerBehind
-	(*PeerPull)(nil),      // 12: dlm.v1.PeerPull
-	(*PeerRange)(nil),     // 13: dlm.v1.PeerRange
-	(*PeerPiece)(nil),     // 14: dlm.v1.PeerPiece
-	(*Members)(nil),       // 15: dlm.v1.Members
-	(*Member)(nil),        // 16: dlm.v1.Member
+	(*PeerProbe)(nil),     // 2: dlm.v1.PeerProbe
+	(*PeerPong)(nil),      // 3: dlm.v1.PeerPong
+	(*PeerHello)(nil),     // 4: dlm.v1.PeerHello
+	(*PeerCommitted)(nil), // 5: dlm.v1.PeerCommitted
+	(*PeerHistory)(nil),   // 6: dlm.v1.PeerHistory
+	(*PeerStale)(nil),     // 7: dlm.v1.PeerStale
+	(*PeerReport)(nil),    // 8: dlm.v1.PeerReport
+	(*PeerJoin)(nil),      // 9: dlm.v1.PeerJoin
+	(*PeerRemoved)(nil),   // 10: dlm.v1.PeerRemoved
+	(*PeerDigest)(nil),    // 11: dlm.v1.PeerDigest
+	(*PeerBehind)(nil),    // 12: dlm.v1.PeerBehind
+	(*PeerPull)(nil),      // 13: dlm.v1.PeerPull
+	(*PeerRange)(nil),     // 14: dlm.v1.PeerRange
+	(*PeerPiece)(nil),     // 15: dlm.v1.PeerPiece
+	(*Members)(nil),       // 16: dlm.v1.Members
+	(*Member)(nil),        // 17: dlm.v1.Member
 }
 var file_dlm_v1_peer_proto_depIdxs = []int32{
-	11, // 0: dlm.v1.PeerMessage.behind:type_name -> dlm.v1.PeerBehind
-	12, // 1: dlm.v1.PeerMessage.pull:type_name -> dlm.v1.PeerPull
-	14, // 2: dlm.v1.PeerMessage.piece:type_name -> dlm.v1.PeerPiece
-	8,  // 3: dlm.v1.PeerMessage.join:type_name -> dlm.v1.PeerJoin
-	9,  // 4: dlm.v1.PeerMessage.removed:type_name -> dlm.v1.PeerRemoved
-	7,  // 5: dlm.v1.PeerMessage.report:type_name -> dlm.v1.PeerReport
-	6,  // 6: dlm.v1.PeerMessage.stale:type_name -> dlm.v1.PeerStale
-	4,  // 7: dlm.v1.PeerMessage.committed:type_name -> dlm.v1.PeerCommitted
-	5,  // 8: dlm.v1.PeerMessage.history:type_name -> dlm.v1.PeerHistory
-	2,  // 9: dlm.v1.PeerMessage.pong:type_name -> dlm.v1.PeerPong
-	0,  // 10: dlm.v1.PeerHello.phase:type_name -> dlm.v1.PeerPhase
-	15, // 11: dlm.v1.PeerHello.members:type_name -> dlm.v1.Members
-	16, // 12: dlm.v1.PeerReport.member:type_name -> dlm.v1.Member
-	10, // 13: dlm.v1.PeerReport.digest:type_name -> dlm.v1.PeerDigest
-	10, // 14: dlm.v1.PeerReport.agreed:type_name -> dlm.v1.PeerDigest
-	16, // 15: dlm.v1.PeerJoin.member:type_name -> dlm.v1.Member
-	16, // 16: dlm.v1.PeerRemoved.voters:type_name -> dlm.v1.Member
-	13, // 17: dlm.v1.PeerPull.more:type_name -> dlm.v1.PeerRange
-	12, // 18: dlm.v1.PeerPiece.of:type_name -> dlm.v1.PeerPull
-	19, // [19:19] is the sub-list for method output_type
-	19, // [19:19] is the sub-list for method input_type
-	19, // [19:19] is the sub-list for extension type_name
-	19, // [19:19] is the sub-list for extension extendee
-	0,  // [0:19] is the sub-list for field type_name
+	12, // 0: dlm.v1.PeerMessage.behind:type_name -> dlm.v1.PeerBehind
+	13, // 1: dlm.v1.PeerMessage.pull:type_name -> dlm.v1.PeerPull
+	15, // 2: dlm.v1.PeerMessage.piece:type_name -> dlm.v1.PeerPiece
+	9,  // 3: dlm.v1.PeerMessage.join:type_name -> dlm.v1.PeerJoin
+	10, // 4: dlm.v1.PeerMessage.removed:type_name -> dlm.v1.PeerRemoved
+	8,  // 5: dlm.v1.PeerMessage.report:type_name -> dlm.v1.PeerReport
+	7,  // 6: dlm.v1.PeerMessage.stale:type_name -> dlm.v1.PeerStale
+	5,  // 7: dlm.v1.PeerMessage.committed:type_name -> dlm.v1.PeerCommitted
+	6,  // 8: dlm.v1.PeerMessage.history:type_name -> dlm.v1.PeerHistory
+	3,  // 9: dlm.v1.PeerMessage.pong:type_name -> dlm.v1.PeerPong
+	2,  // 10: dlm.v1.PeerMessage.probe:type_name -> dlm.v1.PeerProbe
+	0,  // 11: dlm.v1.PeerHello.phase:type_name -> dlm.v1.PeerPhase
+	16, // 12: dlm.v1.PeerHello.members:type_name -> dlm.v1.Members
+	17, // 13: dlm.v1.PeerReport.member:type_name -> dlm.v1.Member
+	11, // 14: dlm.v1.PeerReport.digest:type_name -> dlm.v1.PeerDigest
+	11, // 15: dlm.v1.PeerReport.agreed:type_name -> dlm.v1.PeerDigest
+	17, // 16: dlm.v1.PeerJoin.member:type_name -> dlm.v1.Member
+	17, // 17: dlm.v1.PeerRemoved.voters:type_name -> dlm.v1.Member
+	14, // 18: dlm.v1.PeerPull.more:type_name -> dlm.v1.PeerRange
+	13, // 19: dlm.v1.PeerPiece.of:type_name -> dlm.v1.PeerPull
+	20, // [20:20] is the sub-list for method output_type
+	20, // [20:20] is the sub-list for method input_type
+	20, // [20:20] is the sub-list for extension type_name
+	20, // [20:20] is the sub-list for extension extendee
+	0,  // [0:20] is the sub-list for field type_name
 }
 
 func init() { file_dlm_v1_peer_proto_init() }
@@ -1557,13 +1660,14 @@ func file_dlm_v1_peer_proto_init() {
 		return
 	}
 	file_dlm_v1_dlm_proto_init()
+	file_dlm_v1_peer_proto_msgTypes[7].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_dlm_v1_peer_proto_rawDesc), len(file_dlm_v1_peer_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   14,
+			NumMessages:   15,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -70,8 +70,11 @@ func (d *Detector) turn() time.Duration { return campaignGap + d.farthest(d.vaca
 
 // CampaignAt returns the time of the next campaign, if one is scheduled.
 func (d *Detector) CampaignAt() (at time.Duration, ok bool) {
-	return max(d.vacancy.campaignAt, d.vacancy.waitUntil), d.leader == 0 && slices.Contains(d.voters, d.self)
+	return max(d.vacancy.campaignAt, d.vacancy.waitUntil, d.abstains), d.leader == 0 && slices.Contains(d.voters, d.self)
 }
+
+// Abstain keeps this member from campaigning until the others have had time for a few elections.
+func (d *Detector) Abstain(now time.Duration) { d.abstains = now + 4*d.ElectionTimeout(now) }
 
 // CampaignDue reports whether it is this member's turn to campaign, and if so schedules the next one.
 func (d *Detector) CampaignDue(now time.Duration) bool {

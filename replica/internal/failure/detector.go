@@ -42,6 +42,7 @@ type Detector struct {
 	exited   leadership    // the last one whose process was seen to exit
 	exitedAt time.Duration // when it was
 	vacancy  vacancy       // valid while leader is 0
+	abstains time.Duration // this member does not campaign until then
 
 	ticks    uint64        // since the start
 	raftOwed time.Duration // time for which a leader has not ticked Raft yet

@@ -81,20 +81,24 @@ type Peer struct {
 	Cooldown  time.Duration // what Monitor.Cooldown returns on that member
 }
 
-// majority returns the voters other than the leader that respond and match, if they are a quorum
+// majority returns the voters other than the leader that match, if they are a quorum
 // without it, and otherwise nil. Only then does another leader help: if every quorum includes a
 // bad disk, commits wait for one whoever leads.
 func (v *View) majority(match func(id uint64, p Peer) bool) []uint64 {
 	matching := func(voters []uint64) []uint64 {
-		return slices.DeleteFunc(slices.Clone(voters), func(id uint64) bool {
-			return id == v.Self || !v.Peers[id].Responds || !match(id, v.Peers[id])
-		})
+		return slices.DeleteFunc(slices.Clone(voters), func(id uint64) bool { return id == v.Self || !match(id, v.Peers[id]) })
 	}
 	ids := matching(v.Voters)
 	if len(ids) <= len(v.Voters)/2 || len(v.Outgoing) > 0 && len(matching(v.Outgoing)) <= len(v.Outgoing)/2 {
 		return nil
 	}
 	return ids
+}
+
+// others returns the present and outgoing voters other than the leader.
+func (v *View) others() []uint64 {
+	ids := slices.Compact(slices.Sorted(slices.Values(slices.Concat(v.Voters, v.Outgoing))))
+	return slices.DeleteFunc(ids, func(id uint64) bool { return id == v.Self })
 }
 
 // SlowDisk reports whether a member's disk is clearly slower than those of a majority of the voters.

@@ -1,16 +1,11 @@
 package placement
 
 import (
-	"cmp"
 	"slices"
 	"time"
 )
 
 const (
-	// minStall is how long a write must be pending to count as stalled.
-	minStall = 500 * time.Millisecond
-	// maxStallLag is the longest that a leader waits for a write that a quorum has finished.
-	maxStallLag = 2 * time.Second
 	// A disk must be worse for persistence before leadership moves. A slow one must also finish
 	// persistentWrites meanwhile, because old measurements say nothing about an idle disk.
 	persistence      = 3 * time.Second
@@ -22,6 +17,11 @@ const (
 	// Grace is how long a voter may be out of service before a spare takes its vote. It outlasts
 	// the restart of a process, and can be short because a demoted member loses nothing.
 	Grace = 15 * time.Second
+	// steadyAfter is how long a learner must be healthy before it takes a vote from a healthy spare.
+	steadyAfter = 10 * time.Second
+	// lostAfter is how long a member may be out of service, while a server of another name has its
+	// address, before it is removed. That cannot be undone, so it outlasts the reboot of a machine.
+	lostAfter = 10 * time.Minute
 )
 
 // Reason says why leadership moves. The values appear in logs and metrics.
@@ -32,6 +32,8 @@ const (
 	Stalled Reason = "stalled" // a write does not finish
 	Full    Reason = "full"    // the leader refuses requests for lack of space
 	Slow    Reason = "slow"    // writes take much longer than on other members
+	Blocked Reason = "blocked" // entries reach no quorum, not even the successor
+	Spare   Reason = "spare"   // the leader is to give its vote back
 )
 
 // Move is a decision to transfer leadership. To is 0 if leadership stays.
@@ -40,48 +42,28 @@ type Move struct {
 	Reason Reason
 }
 
-// Log is the state of the leader's own log.
-type Log struct {
-	Latency *Latency
-	Last    uint64        // the index of its last entry, whether written or not
-	Synced  uint64        // the index of its last durable entry
-	Busy    bool          // a write is in flight,
-	Begun   time.Duration // since this time
-	Full    bool          // the last write did not fit
-}
-
-// NeedsEntry reports whether the leader should log an empty batch to try the other disks. A write
-// without entries has no counterpart on the followers, so their acknowledgements cannot show
-// whether its stall is the only one.
-func (l Log) NeedsEntry(now time.Duration) bool {
-	return l.Busy && l.Synced >= l.Last && now-l.Begun >= max(LongWrite, slowFactor*l.Latency.Usual())
-}
-
-// Monitor follows the cluster over time, and decides what one View cannot: whether the leader's
-// disk is persistently worse than the others', and which members stay out of service. The zero value
-// is ready for use. It is not safe for concurrent use.
+// Monitor follows the cluster over time, and decides what one View cannot: whether the leader is
+// stalled, whether its disk is persistently worse than the others', and which members stay in or out
+// of service. The zero value is ready for use. It is not safe for concurrent use.
 type Monitor struct {
 	term    uint64
-	outages map[uint64]outage
+	service map[uint64]Service
+	stall   stall
+	worse   streak
 
-	overtaken overtaken
-	worse     streak
+	halvings  int           // of thinLink
+	blockedAt time.Duration // when it was last halved
 
 	cooldown    time.Duration // the length of the last one
 	cooldownEnd time.Duration
 	movedIn     uint64 // the term in which it began
 }
 
-// outage is how long a member has been silent, or behind without making progress.
-type outage struct {
-	length time.Duration
-	match  uint64
-}
-
-// overtaken records when a quorum had acknowledged the write that the leader began at begun.
-type overtaken struct {
-	known     bool
-	begun, at time.Duration
+// Service is a member's record under one leader.
+type Service struct {
+	Healthy time.Duration // how long it has been healthy
+	Out     time.Duration // how long it has been silent, or behind without making progress
+	match   uint64
 }
 
 // streak is an unbroken period in which a quorum has had better disks than the leader.
@@ -95,61 +77,50 @@ type streak struct {
 // the transfer fails, a later call returns a move again.
 func (m *Monitor) Tick(now, tick time.Duration, term uint64, v *View, log Log) Move {
 	if term != m.term {
-		m.term, m.outages, m.overtaken, m.worse = term, nil, overtaken{}, streak{}
+		m.term, m.service, m.stall, m.worse = term, nil, stall{}, streak{}
 	}
-	m.countOutages(tick, v)
-	if move := m.blocked(now, v, log); move.To != 0 {
+	if now > m.blockedAt+maxCooldown {
+		m.halvings = 0
+	}
+	m.countService(tick, v)
+	m.stall.count(tick, log)
+	if v.Transferring {
+		return Move{}
+	}
+	if move := m.stalled(now, v, log); move.To != 0 {
 		return move
+	}
+	if _, spare := v.owedVote(); spare == v.Self {
+		return Move{v.Successor(), Spare}
 	}
 	return m.outclassed(now, v, log)
 }
 
-// countOutages counts ticks and not time, so that a leader that was frozen blames nobody for it. A
-// member that lags but advances is in service: it may only be far away.
-func (m *Monitor) countOutages(tick time.Duration, v *View) {
-	outages := map[uint64]outage{}
-	for _, id := range v.Voters {
-		switch p, before := v.Peers[id], m.outages[id]; {
+// countService counts ticks and not time, so that a leader that was frozen blames nobody for it. A
+// member that lags but advances is not out of service: it may only be slow.
+func (m *Monitor) countService(tick time.Duration, v *View) {
+	service := map[uint64]Service{}
+	for _, id := range slices.Concat(v.Voters, v.Learners) {
+		p, before := v.Peers[id], m.service[id]
+		s := Service{match: p.Match}
+		switch {
 		case v.Healthy[id]:
+			s.Healthy = before.Healthy + tick
 		case p.Responds && p.Match > before.match:
-			outages[id] = outage{match: p.Match}
 		default:
-			outages[id] = outage{before.length + tick, p.Match}
+			s.Out = before.Out + tick
 		}
+		service[id] = s
 	}
-	m.outages = outages
+	m.service = service
 }
 
-// Dead reports whether a voter has been out of service for Grace, as seen by the leader of a term.
-func (m *Monitor) Dead(term, id uint64) bool { return term == m.term && m.outages[id].length >= Grace }
-
-// blocked moves leadership at once if the leader cannot write what a quorum has written. Reports
-// are up to a second old, but acknowledgements show that the other disks work now.
-func (m *Monitor) blocked(now time.Duration, v *View, log Log) Move {
-	if !log.Busy && !log.Full {
-		return Move{}
+// Service returns the members' records under the leader of a term. The caller must not change them.
+func (m *Monitor) Service(term uint64) map[uint64]Service {
+	if term != m.term {
+		return nil
 	}
-	own := v.Peers[v.Self].Disk
-	ahead := v.majority(func(_ uint64, p Peer) bool { return p.Match >= log.Last && (!log.Full || p.Disk.Level < own.Level) })
-	if ahead == nil {
-		return Move{}
-	}
-	if log.Full {
-		return Move{v.best(ahead), Full}
-	}
-	if !m.overtaken.known || m.overtaken.begun != log.Begun {
-		m.overtaken = overtaken{true, log.Begun, now}
-	}
-	// Equally slow disks finish at slightly different times, so the leader has to be far behind:
-	// behind this write of the others, and behind their usual ones.
-	pending, theirs := now-log.Begun, m.overtaken.at-log.Begun
-	if pending < minStall || pending-theirs < min((slowFactor-1)*theirs, maxStallLag) {
-		return Move{}
-	}
-	ahead = v.majority(func(_ uint64, p Peer) bool {
-		return p.Match >= log.Last && pending > slowFactor*cmp.Or(p.Disk.Sync, log.Latency.Usual())
-	})
-	return Move{v.best(ahead), Stalled}
+	return m.service
 }
 
 // outclassed moves leadership if a quorum has had clearly better disks for a while.

@@ -21,7 +21,7 @@ type cluster struct {
 }
 
 func newCluster(disks ...Disk) *cluster {
-	c := &cluster{now: time.Hour, term: 1, log: Log{Latency: &Latency{}, Last: 10}}
+	c := &cluster{now: time.Hour, term: 1, log: Log{Latency: &Latency{}, Last: 10, Applied: 10}}
 	c.view = View{Self: 1, Healthy: map[uint64]bool{}, Peers: map[uint64]Peer{}}
 	for i, disk := range disks {
 		id := uint64(i + 1)
@@ -103,25 +103,91 @@ func TestCooldown(t *testing.T) {
 	}
 }
 
-func TestStall(t *testing.T) {
+func TestStalledDisk(t *testing.T) {
 	for _, tc := range []struct {
-		name          string
-		usual, theirs time.Duration // as reported by the followers, and until they acknowledge this write
-		want          time.Duration
+		name   string
+		theirs time.Duration // what this write takes on the followers
+		full   bool
+		want   Move
+		after  time.Duration
 	}{
-		{"only the leader", ms, 0, minStall},
-		{"among slow disks", 400 * ms, 400 * ms, 1350 * ms},
-		{"all stall, and the others recover", ms, 10 * time.Second, 10*time.Second + maxStallLag + tick},
+		{"only the leader", 0, false, Move{2, Stalled}, minStall + tick},
+		{"among slow disks", 400 * ms, false, Move{2, Stalled}, 1300 * ms},
+		{"no space", 0, true, Move{2, Full}, minStall + tick},
 	} {
-		c := newCluster(Disk{Sync: tc.usual}, Disk{Sync: tc.usual}, Disk{Sync: tc.usual})
-		c.log.Busy, c.log.Begun, c.log.Last = true, c.now, 11
+		c := newCluster(Disk{Sync: ms}, Disk{Sync: tc.theirs}, Disk{Sync: tc.theirs})
+		c.log.Busy, c.log.Full, c.log.Begun, c.log.Last = !tc.full, tc.full, c.now, 11
 		c.change(2, func(p *Peer) { p.Match = 11 }) // one is no quorum
 		if move, _ := c.run(tc.theirs, false); move.To != 0 {
 			t.Errorf("%s: %+v before a quorum has the entry", tc.name, move)
 		}
 		c.change(3, func(p *Peer) { p.Match = 11 })
-		if move, after := c.run(time.Minute, false); move != (Move{2, Stalled}) || tc.theirs+after != tc.want {
-			t.Errorf("%s: %+v after %v, want it after %v", tc.name, move, tc.theirs+after, tc.want)
+		if move, after := c.run(time.Minute, false); move != tc.want || tc.theirs+after != tc.after {
+			t.Errorf("%s: %+v after %v, want %+v after %v", tc.name, move, tc.theirs+after, tc.want, tc.after)
+		}
+		if move, _ := c.run(tick, false); move.To != 3 {
+			t.Errorf("%s: %+v after the first successor has not taken over", tc.name, move)
+		}
+	}
+}
+
+// probe ticks until leadership moves, or for a minute. The probes on the given routes come back.
+func (c *cluster) probe(returning ...Route) (move Move, after time.Duration) {
+	for ; after < time.Minute; after += tick {
+		if move, _ = c.run(tick, false); move.To != 0 {
+			return move, after
+		}
+		for _, r := range c.Probes(&c.view, c.log) {
+			if slices.Contains(returning, r) {
+				c.Returned(c.log.Applied, r)
+			}
+		}
+	}
+	return Move{}, 0
+}
+
+func TestBlockedLeader(t *testing.T) {
+	for _, tc := range []struct {
+		name      string
+		voters    int
+		returning []Route
+		want      uint64
+	}{
+		{"no probe returns", 3, nil, 0},
+		{"one follower reaches the other", 3, []Route{{3, 2}}, 3},
+		{"two of five are no quorum", 5, []Route{{2, 3}, {3, 2}, {4, 5}}, 0},
+		{"one of five reaches two", 5, []Route{{2, 3}, {4, 3}, {4, 5}}, 4},
+	} {
+		c := newCluster(make([]Disk, tc.voters)...)
+		c.log.Last++
+		move, after := c.probe(tc.returning...)
+		if move.To != tc.want || tc.want != 0 && (move.Reason != Blocked || after != probeEvery+tick) {
+			t.Errorf("%s: %+v after %v", tc.name, move, after)
+		}
+	}
+}
+
+// On links that are all too thin, leaders wait longer and longer, so that a large entry arrives.
+func TestPatienceWithLargeEntriesGrows(t *testing.T) {
+	c := newCluster(Disk{}, Disk{}, Disk{})
+	c.log.Last, c.log.Bytes = 11, 2*thinLink
+	for _, want := range []time.Duration{2, 4, 8, 16, 32, 32} {
+		c.term++
+		if _, after := c.probe(Route{2, 3}); after != want*time.Second+probeEvery+tick {
+			t.Errorf("gives way after %v, want %d s more than usual", after, want)
+		}
+	}
+}
+
+func TestLag(t *testing.T) {
+	for _, perTick := range []uint64{1, 1000} {
+		var l Lag
+		const quorumTime = 600 * ms
+		for i := range uint64(100) {
+			l.Record(time.Duration(i)*tick, i*perTick, quorumTime)
+		}
+		if want := (99 - uint64((MaxLag+quorumTime)/tick)) * perTick; l.Due != want {
+			t.Errorf("%d entries per tick: index %d is due, want %d", perTick, l.Due, want)
 		}
 	}
 }
@@ -138,7 +204,7 @@ func TestStallWithoutEntriesTriesTheOtherDisks(t *testing.T) {
 		{"the followers write an entry too", ms, time.Second, 11, false},
 		{"a slow disk, which would never come to rest", 200 * ms, 200 * ms, 10, false},
 	} {
-		log := Log{Latency: new(Latency), Last: tc.last, Synced: 10, Busy: true}
+		log := Log{Latency: new(Latency), Last: tc.last, Applied: 10, Busy: true}
 		for range 3 {
 			log.Latency.Add(0, tc.usual)
 		}
@@ -154,7 +220,7 @@ func TestOutages(t *testing.T) {
 	c.view.Healthy = map[uint64]bool{1: true, 5: true}
 	c.change(silent, func(p *Peer) { p.Responds = false })
 	dead := func() []uint64 {
-		return slices.DeleteFunc(slices.Clone(c.view.Voters), func(id uint64) bool { return !c.Dead(c.term, id) })
+		return slices.DeleteFunc(slices.Clone(c.view.Voters), func(id uint64) bool { return c.Service(c.term)[id].Out < Grace })
 	}
 	for passed := time.Duration(0); passed <= Grace; passed += time.Second {
 		if ids := dead(); passed < Grace && len(ids) > 0 {
@@ -175,7 +241,7 @@ func TestOutages(t *testing.T) {
 func TestOneSpareForTwoDeadVoters(t *testing.T) {
 	v := &View{
 		Self: 1, Voters: []uint64{1, 2, 3, 4, 5}, Learners: []uint64{6}, Healthy: map[uint64]bool{1: true, 2: true, 3: true, 6: true},
-		Dead: map[uint64]bool{4: true, 5: true}, SilentTicks: map[uint64]uint64{4: Unheard, 5: Unheard},
+		Service: map[uint64]Service{4: {Out: Grace}, 5: {Out: Grace}}, SilentTicks: map[uint64]uint64{4: Unheard, 5: Unheard},
 	}
 	if wanted := v.WantedVoters(); !slices.Equal(wanted, []uint64{1, 2, 3, 6, 4}) || len(v.NextChange()) != 2 {
 		t.Errorf("%v are to vote, by the change %v", wanted, v.NextChange())

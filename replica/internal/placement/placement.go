@@ -3,8 +3,9 @@
 // leave or lead. Repeating NextChange converges on an odd number of voters, at most five, with all
 // other members as learners. No step leaves the voters without a healthy quorum.
 //
-// A Monitor sees a View on every tick. It finds the voters that stay out of service, and moves
-// leadership away from a disk that is stalled, full or slow while a quorum has better ones.
+// A Monitor sees a View on every tick. It finds the members that stay out of service. It moves
+// leadership when the leader makes no progress (stall.go), or has a full or slow disk, while a quorum
+// of the others can do better.
 package placement
 
 import (
@@ -38,12 +39,20 @@ type View struct {
 	CatchingUp       map[uint64]bool   // learners that respond but have not caught up
 	SilentTicks      map[uint64]uint64 // ticks since each member's last message, or Unheard
 	Away             map[uint64]bool   // unhealthy members that were heard recently and may return
-	Dead             map[uint64]bool   // voters that have been out of service for Grace
+	Service          map[uint64]Service
+	Members          []Member          // the logged table, in the order of seniority
 	Joining          []uint64          // servers that have asked to join
 	Leaving          map[uint64]bool   // members that an operator has asked to remove
 	Replaced         map[uint64]uint64 // member that lost its data directory -> its replacement
 	Resigning        bool              // an operator has asked for another leader
+	Transferring     bool              // a leadership transfer is in progress
 	Early            bool              // the leader is new and may not have heard from all members
+}
+
+// Member is an entry of the logged table of members.
+type Member struct {
+	ID            uint64
+	Name, Address string
 }
 
 // NextChange returns the next step towards an odd number of voters, with all other members as
@@ -55,6 +64,7 @@ type View struct {
 //	a replaced voter stays until its successor is ready {1 2 3} - 3 + 4  ->  {1 2 4}, in one step
 //	without a successor, another voter is demoted too   {1 2 3} - 3      ->  {1} and learner 2, in one step
 //	a spare takes the vote of a dead voter              {1 2 3} and 4   ->  {1 2 4} and learner 3
+//	a voter that is back gets its vote again            {1 2 4} and 3   ->  {1 2 3} and learner 4
 //	the only voter promotes its successor to hand over  {1} and 2       ->  {1 2}, which 2 makes {2}
 func (v *View) NextChange() []*raftpb.ConfChangeSingle {
 	for _, id := range v.Joining {
@@ -71,8 +81,63 @@ func (v *View) NextChange() []*raftpb.ConfChangeSingle {
 			return change
 		}
 	}
+	if owner, spare := v.owedVote(); owner != 0 && spare != v.Self {
+		return []*raftpb.ConfChangeSingle{Change(raftpb.ConfChangeType_ConfChangeAddNode, owner), Change(raftpb.ConfChangeType_ConfChangeAddLearnerNode, spare)}
+	}
 	return v.change()
 }
+
+// owedVote returns a learner that is steadily healthy, and the most junior voter if that one came
+// later. Both are 0 if there is no such pair, or if the cluster has more urgent business.
+func (v *View) owedVote() (owner, spare uint64) {
+	busy := len(v.Leaving)+len(v.Replaced)+len(v.Outgoing) > 0
+	if busy || len(v.Voters) < 3 || v.CountHealthy(v.Voters) < len(v.Voters) {
+		return 0, 0
+	}
+	for _, m := range v.Members {
+		switch id := m.ID; {
+		case slices.Contains(v.Voters, id):
+			if owner != 0 {
+				spare = id
+			}
+		case owner == 0 && v.Healthy[id] && v.Service[id].Healthy >= steadyAfter:
+			owner = id
+		}
+	}
+	if spare == 0 {
+		return 0, 0
+	}
+	return owner, spare
+}
+
+// Replacements returns the value for Replaced: the members whose address another member has taken.
+func (v *View) Replacements() map[uint64]uint64 {
+	replaced := map[uint64]uint64{}
+	for i, earlier := range v.Members {
+		for _, later := range v.Members[i+1:] {
+			if earlier.Address == "" || earlier.Address != later.Address {
+				continue
+			}
+			lost := func(id uint64) bool {
+				if id == v.Self || v.Peers[id].Responds {
+					return false // it has its directory: two servers were given one address by mistake
+				}
+				// Under another name it is another machine, and this one may return at a new address.
+				return earlier.Name == later.Name || v.Service[id].Out >= lostAfter
+			}
+			switch e, l := earlier.ID, later.ID; {
+			case lost(e):
+				replaced[e] = l
+			case lost(l) && !v.CatchingUp[l] && v.Healthy[e]: // its request to join outlived its directory
+				replaced[l] = e
+			}
+		}
+	}
+	return replaced
+}
+
+// isDead reports whether a member has been out of service for Grace.
+func (v *View) isDead(id uint64) bool { return v.Service[id].Out >= Grace }
 
 // change returns the step to WantedVoters, or nil if that step would weaken the cluster.
 func (v *View) change() []*raftpb.ConfChangeSingle {
@@ -196,9 +261,9 @@ func (v *View) WantedVoters() []uint64 {
 	add(v.Voters, func(id uint64) bool { return v.Healthy[id] && !v.isReplaced(id) })
 	idle := slices.Clone(v.Voters)
 	slices.SortStableFunc(idle, func(a, b uint64) int { return cmp.Compare(v.SilentTicks[a], v.SilentTicks[b]) })
-	add(idle, func(id uint64) bool { return !v.Healthy[id] && !v.Dead[id] && !v.isReplaced(id) })
+	add(idle, func(id uint64) bool { return !v.Healthy[id] && !v.isDead(id) && !v.isReplaced(id) })
 	add(v.Learners, func(id uint64) bool { return v.Healthy[id] && !v.isReplaced(id) })
-	add(idle, func(id uint64) bool { return !v.Healthy[id] && v.Dead[id] && !v.isReplaced(id) })
+	add(idle, func(id uint64) bool { return !v.Healthy[id] && v.isDead(id) && !v.isReplaced(id) })
 	add(v.Voters, func(id uint64) bool { return v.isReplaced(id) && !v.Healthy[v.Replaced[id]] })
 	if len(wanted) == 2 && len(v.Voters) <= 2 && v.Healthy[wanted[1]] && (v.Resigning || v.Leaving[v.Self]) {
 		return wanted // only a voter can take over

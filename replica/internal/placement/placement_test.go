@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"go.etcd.io/raft/v3/raftpb"
 	"pgregory.net/rapid"
@@ -36,7 +37,7 @@ func stops(voters []uint64, works map[uint64]bool) (n int) {
 func TestNeverWeakens(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		s := &View{Self: 1, Healthy: map[uint64]bool{1: true}, Leaving: map[uint64]bool{}, Replaced: map[uint64]uint64{}, CatchingUp: map[uint64]bool{}}
-		s.Voters, s.Dead = []uint64{1}, map[uint64]bool{}
+		s.Voters, s.Service = []uint64{1}, map[uint64]Service{}
 		for id := uint64(2); id <= 8; id++ {
 			switch rapid.IntRange(0, 4).Draw(t, "role") {
 			case 0, 1:
@@ -51,7 +52,12 @@ func TestNeverWeakens(t *testing.T) {
 			}
 			s.Healthy[id] = rapid.IntRange(0, 3).Draw(t, "works") > 0
 			s.CatchingUp[id] = slices.Contains(s.Learners, id) && !s.Healthy[id] && rapid.Bool().Draw(t, "comes")
-			s.Dead[id] = !s.Healthy[id] && rapid.Bool().Draw(t, "dead")
+			s.Members = append(s.Members, Member{ID: id})
+			if long := rapid.Bool().Draw(t, "for long"); long && s.Healthy[id] {
+				s.Service[id] = Service{Healthy: steadyAfter}
+			} else if long {
+				s.Service[id] = Service{Out: Grace}
+			}
 			switch rapid.IntRange(0, 9).Draw(t, "fate") {
 			case 0:
 				s.Leaving[id], s.CatchingUp[id] = true, false
@@ -197,6 +203,65 @@ func TestDropsAReplacedVoterDespiteASpare(t *testing.T) {
 		s.Self, s.Healthy, s.Replaced = 1, map[uint64]bool{1: true, 2: true, 4: true, 5: true}, map[uint64]uint64{3: 5}
 		if got := voters(s.NextChange(), s.Voters); len(got) != 3 || slices.Contains(got, 3) {
 			t.Errorf("the voters %v become %v, want three without member 3", s.Voters, got)
+		}
+	}
+}
+
+// A voter that lost its directory keeps its place until its replacement has the log. Otherwise a
+// spare would get the vote, only to give it back a moment later, or the cluster would shrink.
+func TestReplacedVoterWaitsForItsSuccessor(t *testing.T) {
+	v := &View{
+		Self: 1, Voters: []uint64{1, 2, 3}, Learners: []uint64{4}, Healthy: map[uint64]bool{1: true, 2: true},
+		Replaced: map[uint64]uint64{3: 4},
+	}
+	if wanted := v.WantedVoters(); !slices.Equal(wanted, v.Voters) {
+		t.Errorf("%v are to vote", wanted)
+	}
+}
+
+func TestVoteReturnsFromTheSpare(t *testing.T) {
+	for _, tc := range []struct {
+		name    string
+		leader  uint64
+		healthy time.Duration // member 2, which is back
+		want    []uint64
+		move    Move
+	}{
+		{"only just back", 1, steadyAfter - tick, []uint64{1, 3, 4}, Move{}},
+		{"steadily healthy", 1, steadyAfter, []uint64{1, 2, 3}, Move{}},
+		{"the spare leads", 4, steadyAfter, []uint64{1, 3, 4}, Move{1, Spare}},
+	} {
+		c := newCluster(make([]Disk, 4)...)
+		v := &c.view
+		v.Self, v.Voters, v.Learners = tc.leader, []uint64{1, 3, 4}, []uint64{2}
+		v.Members = []Member{{ID: 1}, {ID: 2}, {ID: 3}, {ID: 4}}
+		v.Service = map[uint64]Service{2: {Healthy: tc.healthy}}
+		move, _ := c.run(tick, false)
+		if got := voters(v.NextChange(), v.Voters); !slices.Equal(got, tc.want) || move != tc.move {
+			t.Errorf("%s: the voters become %v, and the move is %+v", tc.name, got, move)
+		}
+	}
+}
+
+func TestReplacements(t *testing.T) {
+	for _, tc := range []struct {
+		name     string
+		newcomer string
+		responds bool
+		out      time.Duration
+		want     uint64
+	}{
+		{"the same name", "b", false, 0, 3},
+		{"two servers have one address", "b", true, 0, 0},
+		{"another name, during a reboot", "c", false, lostAfter - tick, 0},
+		{"another name, long after", "c", false, lostAfter, 3},
+	} {
+		v := &View{
+			Self: 1, Members: []Member{{ID: 1}, {ID: 2, Name: "b", Address: "x"}, {ID: 3, Name: tc.newcomer, Address: "x"}},
+			Peers: map[uint64]Peer{2: {Responds: tc.responds}, 3: {Responds: true}}, Service: map[uint64]Service{2: {Out: tc.out}},
+		}
+		if got := v.Replacements(); got[2] != tc.want || got[3] != 0 {
+			t.Errorf("%s: %v", tc.name, got)
 		}
 	}
 }

@@ -1,0 +1,134 @@
+package placement
+
+import (
+	"cmp"
+	"slices"
+	"time"
+)
+
+// A leader is stalled while its log makes no progress, whatever the reason. It gives way only on
+// evidence that a quorum of the others can do better, so leadership stays put when none can:
+//
+//  1. They have acknowledged its whole log, and only its own disk is missing.
+//  2. A probe has travelled from one of them to the rest and back, the way that entries would.
+
+const (
+	// minStall is how long a leader waits for its own disk, and probeEvery how long for the others.
+	// TCP retransmits a lost packet twice within the latter.
+	minStall   = 500 * time.Millisecond
+	probeEvery = time.Second
+	// thinLink is the bandwidth, in bytes per second, at which large entries are given time to
+	// arrive. A successor's links may be as thin, so each recent move of this member halves it.
+	thinLink    = 256 << 10
+	maxHalvings = 4
+)
+
+// Log is the state of the leader's own log.
+type Log struct {
+	Latency *Latency
+	Last    uint64        // the index of its last entry, whether written or not
+	Applied uint64        // the index of the last entry that a quorum and the leader have written
+	Bytes   int           // about how much has to reach a follower before the next commit
+	Busy    bool          // a write is in flight,
+	Begun   time.Duration // since this time
+	Full    bool          // the last write did not fit
+}
+
+// NeedsEntry reports whether the leader should log an empty batch to try the other disks. A write
+// without entries has no counterpart on the followers, so their acknowledgements cannot show
+// whether its stall is the only one.
+func (l Log) NeedsEntry(now time.Duration) bool {
+	return l.Busy && l.Applied == l.Last && now-l.Begun >= max(LongWrite, slowFactor*l.Latency.Usual())
+}
+
+// Route is the way of a probe: from the leader to a candidate, to a witness, and back the same way.
+type Route struct{ Candidate, Witness uint64 }
+
+// stall is a period in which the leader has work to do, and applies no entry.
+type stall struct {
+	applied  uint64
+	length   time.Duration // counted in ticks, so that a leader that was frozen blames nobody
+	probedAt time.Duration // the length at the last round of probes; 0 = there was none
+	returned []Route       // the probes that have come back since
+	tried    []uint64      // the successors that have not taken over
+}
+
+func (s *stall) count(tick time.Duration, log Log) {
+	idle := log.Applied == log.Last && !log.Busy && !log.Full
+	if idle || log.Applied != s.applied {
+		*s = stall{applied: log.Applied}
+		return
+	}
+	s.length += tick
+}
+
+// Probes returns the probes that are due. The caller labels them with log.Applied.
+func (m *Monitor) Probes(v *View, log Log) (due []Route) {
+	s := &m.stall
+	farthest := time.Duration(0)
+	for _, id := range v.Voters {
+		farthest = max(farthest, v.Peers[id].RoundTrip)
+	}
+	transfer := time.Duration(log.Bytes) * time.Second / thinLink << m.halvings
+	if s.length < probeEvery+max(s.probedAt, transfer+4*farthest) {
+		return nil
+	}
+	s.probedAt, s.returned = s.length, nil
+	for _, candidate := range v.others() {
+		for _, witness := range v.others() {
+			if witness != candidate {
+				due = append(due, Route{candidate, witness})
+			}
+		}
+	}
+	return due
+}
+
+// Returned records that a probe with the given label has come back.
+func (m *Monitor) Returned(applied uint64, r Route) {
+	if s := &m.stall; applied == s.applied && s.probedAt != 0 {
+		s.returned = append(s.returned, r)
+	}
+}
+
+// stalled moves leadership if a quorum of the others could have made progress meanwhile.
+func (m *Monitor) stalled(now time.Duration, v *View, log Log) Move {
+	s := &m.stall
+	if s.length < minStall {
+		return Move{}
+	}
+	// Equally slow disks finish at different times, so the leader has to be far behind.
+	quicker := func(p Peer) bool { return s.length > slowFactor*cmp.Or(p.Disk.Sync, log.Latency.Usual()) }
+
+	ahead := v.majority(func(_ uint64, p Peer) bool { return p.Responds && p.Match >= log.Last && quicker(p) })
+	switch {
+	case ahead != nil && log.Full:
+		return Move{s.successor(v, ahead), Full}
+	case ahead != nil:
+		return Move{s.successor(v, ahead), Stalled}
+	}
+
+	able := slices.DeleteFunc(slices.Clone(v.Voters), func(candidate uint64) bool {
+		reached := v.majority(func(id uint64, p Peer) bool {
+			return quicker(p) && (id == candidate || slices.Contains(s.returned, Route{candidate, id}))
+		})
+		return !slices.Contains(reached, candidate)
+	})
+	if len(able) == 0 {
+		return Move{}
+	}
+	s.returned = nil
+	m.halvings, m.blockedAt = min(m.halvings+1, maxHalvings), now
+	return Move{s.successor(v, able), Blocked}
+}
+
+// successor gives each candidate a turn, the best one first. That one may not hear the leader.
+func (s *stall) successor(v *View, candidates []uint64) uint64 {
+	untried := slices.DeleteFunc(slices.Clone(candidates), func(id uint64) bool { return slices.Contains(s.tried, id) })
+	if len(untried) == 0 {
+		untried, s.tried = candidates, nil
+	}
+	to := v.best(untried)
+	s.tried = append(s.tried, to)
+	return to
+}

@@ -1,0 +1,70 @@
+package replica
+
+import (
+	"go.etcd.io/raft/v3/raftpb"
+
+	dlmv1 "dlm/api/dlm/v1"
+	"dlm/replica/internal/placement"
+)
+
+// This file connects Raft to placement.Monitor, which decides when a leader gives way.
+
+// probeBytes exceeds a jumbo frame, so a path that drops large packets drops probes too. It also
+// exceeds MaxControlBytes, so probes share a connection with entries.
+const probeBytes = 16 << 10
+
+// watchProgress is the leader's part of a tick.
+func (n *Node) watchProgress() {
+	if n.logState().NeedsEntry(n.now) {
+		n.proposeStamp()
+		n.pump()
+	}
+	term, view, log := n.rn.BasicStatus().GetTerm(), n.placementView(), n.logState()
+	move := n.members.monitor.Tick(n.now, n.cfg.Tick, term, view, log)
+	for _, r := range n.members.monitor.Probes(view, log) {
+		route := []uint64{r.Candidate, r.Witness, r.Candidate, n.cfg.MemberID}
+		n.tell(r.Candidate, &dlmv1.PeerMessage{Probe: &dlmv1.PeerProbe{Applied: log.Applied, Route: route}})
+	}
+	if move.To == 0 {
+		return
+	}
+	if n.cfg.ObserveDiskMove != nil {
+		n.cfg.ObserveDiskMove(move.To, string(move.Reason))
+	}
+	if move.Reason != placement.Blocked {
+		n.transferLeader(move.To)
+		return
+	}
+	// A transfer would wait for the successor to get the whole log, so start its election directly.
+	// This member has the longest log, and must stay out of any further election or it would win.
+	n.send(&raftpb.Message{Type: raftpb.MessageType_MsgTimeoutNow.Enum(), From: new(n.cfg.MemberID), To: new(move.To), Term: new(term)})
+	n.detector.Abstain(n.now)
+}
+
+func (n *Node) logState() placement.Log {
+	l, bytes := &n.log, 0
+	for _, p := range n.proposed.line {
+		bytes += p.bytes
+	}
+	return placement.Log{
+		Latency: &l.latency, Last: l.last, Applied: n.applied, Bytes: min(bytes, maxAppendMessage),
+		Busy: l.busy, Begun: l.begun, Full: l.stuck,
+	}
+}
+
+// forwardProbe takes a stalled leader's probe one hop further, if this member could write an entry.
+func (n *Node) forwardProbe(p *dlmv1.PeerProbe) {
+	p.Hops++
+	route := p.GetRoute()
+	switch {
+	case len(route) < 2:
+	case p.Hops >= uint64(len(route)):
+		n.members.monitor.Returned(p.GetApplied(), placement.Route{Candidate: route[0], Witness: route[1]})
+	case n.mayCampaign():
+		p.Padding = nil
+		if p.Hops == 1 { // the way of the candidate's entries
+			p.Padding = make([]byte, probeBytes)
+		}
+		n.tell(route[p.Hops], &dlmv1.PeerMessage{Probe: p})
+	}
+}

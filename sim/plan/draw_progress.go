@@ -1,0 +1,81 @@
+package plan
+
+import (
+	"strconv"
+	"time"
+
+	"dlm/netsim"
+)
+
+// drawProgress adds faults that let heartbeats through to some plans of a cluster. A few plans are
+// replaced with one that has no other faults (Config.Impaired).
+func drawProgress(r Chooser, p *Plan) {
+	switch c := &p.Config; {
+	case !c.Grows && r.Chance(120_000):
+		impairOnly(r, p)
+	case r.Chance(150_000):
+		at := r.Between(0, c.Faulty)
+		impair(r, p, at, c.Faulty-at, 100+r.IntN(1400))
+	}
+}
+
+// impairOnly keeps a cluster near or far, and quiet or busy, and impairs it once or twice.
+func impairOnly(r Chooser, p *Plan) {
+	*p = healthyPlan(p.Config)
+	c := &p.Config
+	c.Impaired, c.SnapshotBytes = true, 1<<20
+	c.Geography.RoundTrip = netsim.Pick[time.Duration](r, 0, 0, 30, 150) * time.Millisecond
+
+	const largest = 1400
+	at := 4 * time.Second
+	r.Times(1, 2, func(r Chooser) {
+		length := r.Between(12*time.Second, 16*time.Second)
+		impair(r, p, at, length, largest)
+		at += length + r.Between(time.Second, 8*time.Second)
+	})
+	c.Faulty = at
+
+	think := netsim.Pick(r, 200*time.Millisecond, 1500*time.Millisecond)
+	for client := range c.Clients {
+		a := Actor{Client: client, TTL: 20 * time.Second}
+		for planned := time.Duration(0); planned < c.Faulty; planned += think {
+			op := Op{Kind: OpLock, Lock: "lock-" + strconv.Itoa(client), Think: think, Wait: -1}
+			if client == 0 {
+				op.File, op.Steps, op.Bytes = "file-0", 1, 2*largest
+			}
+			a.Ops = append(a.Ops, op)
+		}
+		p.Actors = append(p.Actors, a)
+	}
+}
+
+// impair adds faults that begin together, and that last equally long.
+func impair(r Chooser, p *Plan, at, length time.Duration, largest int) {
+	servers := p.Config.Servers
+	draw := func(kind FaultKind, member int) Fault {
+		f := Fault{At: at, For: length, Kind: kind, Member: member, Client: -1}
+		if kind != FaultHung {
+			f.Toward = netsim.Pick(r, TowardServer, TowardServer, TowardClient, TowardBoth)
+			f.Others = netsim.Pick(r, 0, 1<<r.IntN(servers), r.IntN(1<<servers))
+		}
+		if kind == FaultPeersLarge {
+			f.Bytes = largest
+		}
+		f.Control = kind == FaultPeersLane && r.Chance(250_000)
+		return f
+	}
+	kind := netsim.Pick(r, FaultPeersLarge, FaultPeersLane, FaultHung)
+	if r.Chance(200_000) { // on all members, so that no other leader would help
+		for member := range servers {
+			f := draw(kind, member)
+			f.Others, f.Control = 0, false
+			p.Faults = append(p.Faults, f)
+		}
+		return
+	}
+	p.Faults = append(p.Faults, draw(kind, netsim.Pick(r, TheLeader, TheLeader, r.IntN(servers))))
+	r.Times(0, servers/2, func(r Chooser) {
+		kind := netsim.Pick(r, FaultPeersCut, FaultPeersCut, FaultPeersLarge, FaultPeersLane, FaultHung)
+		p.Faults = append(p.Faults, draw(kind, drawMember(r, servers)))
+	})
+}
