@@ -257,6 +257,7 @@ func Start(cfg Config, rec *wal.Recovered, now time.Duration) (*Node, error) {
 		n.log.synced = rec.Entries[k-1].GetIndex()
 	}
 	n.log.last, n.log.change = n.log.synced, n.log.synced
+	n.rollback.recovered = n.log.last
 	n.members.joining, n.members.leaving = map[uint64]*dlmv1.Member{}, map[uint64]bool{}
 	n.members.came = map[uint64]time.Duration{}
 	n.setConf(rec.Snapshot.ConfState())

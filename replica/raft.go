@@ -136,10 +136,7 @@ func (n *Node) applyEntry(e *raftpb.Entry) {
 		panic(broken("position %d of term %d is applied while leading, and this node has not proposed it", index, e.GetTerm()))
 	}
 	n.used = n.used || len(batch.GetRequests()) > 0
-	if !n.rollback.current {
-		st := n.rn.BasicStatus()
-		n.rollback.current = st.Lead != raft.None && st.GetTerm() == e.GetTerm()
-	}
+	n.noteApplied(e)
 	out := n.core.Replay(index, batch)
 	if n.cfg.Observe != nil {
 		n.cfg.Observe(index, batch.GetStamp(), batch.GetRequests(), out)

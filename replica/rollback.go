@@ -20,10 +20,11 @@ import (
 
 // rollbackSide is what the node knows about possible rollbacks.
 type rollbackSide struct {
-	current  bool // since its start, the node has applied a batch of a leader that it followed
-	election rollback.Election
-	floor    uint64             // of tokens, while leading; 0 = none
-	refused  map[uint64]refusal // by member
+	recovered uint64 // the last index of the log that the node started with
+	current   bool   // since its start, the node has applied a batch of a leader that it followed
+	election  rollback.Election
+	floor     uint64             // of tokens, while leading; 0 = none
+	refused   map[uint64]refusal // by member
 }
 
 // refusal is a leader's decision to ignore a member for the rest of its term.
@@ -36,10 +37,20 @@ type refusal struct {
 type lostEntries struct{ index uint64 }
 
 func (e lostEntries) Error() string {
-	return fmt.Sprintf("replica: the other members were rolled back and have continued without log entry %d, which this server has applied", e.index)
+	return fmt.Sprintf("replica: the other members were rolled back and have continued "+
+		"without log entry %d, which this server has applied", e.index)
 }
 
 func (lostEntries) Unwrap() error { return ErrRolledBack }
+
+// noteApplied is told of each batch. One from the node's own disk proves nothing about the present
+// leader, even if it has that leader's term.
+func (n *Node) noteApplied(e *raftpb.Entry) {
+	if r := &n.rollback; !r.current && e.GetIndex() > r.recovered {
+		st := n.rn.BasicStatus()
+		r.current = st.Lead != raft.None && st.GetTerm() == e.GetTerm()
+	}
+}
 
 // history returns what to attach to a Raft message; nil for most messages.
 func (n *Node) history(m *raftpb.Message) *dlmv1.PeerHistory {
@@ -54,7 +65,9 @@ func (n *Node) history(m *raftpb.Message) *dlmv1.PeerHistory {
 		return nil
 	}
 	own := n.ownVote()
-	return &dlmv1.PeerHistory{Index: n.core.Index(), Stamp: n.core.Now(), Restarted: own.Restarted, WallMillis: own.WallMillis}
+	return &dlmv1.PeerHistory{
+		Index: n.core.Index(), Stamp: n.core.Now(), Restarted: own.Restarted, WallMillis: own.WallMillis,
+	}
 }
 
 func (n *Node) ownVote() rollback.Vote {
@@ -97,7 +110,8 @@ func (n *Node) countsAck(m *raftpb.Message, h *dlmv1.PeerHistory) bool {
 	}
 	if n.leading { // until it has committed an entry, a leader may be the one that is outdated
 		n.rollback.refused[m.GetFrom()] = r
-		n.warn(fmt.Errorf("member %x has committed log entries that this leader lacks, so the cluster was rolled back; that member does not count until it is replaced", m.GetFrom()))
+		n.warn(fmt.Errorf("member %x has committed log entries that this leader lacks, so the cluster was rolled back; "+
+			"that member does not count until it is replaced", m.GetFrom()))
 	}
 	return false
 }
@@ -147,7 +161,8 @@ func (n *Node) chooseFloor(term uint64) {
 	r.election.Add(term, n.ownVote())
 	r.floor = r.election.Floor(len(n.members.conf.GetVoters()))
 	if last := n.core.LastToken(); r.floor != 0 && r.floor <= last {
-		n.warn(fmt.Errorf("token %d is ahead of the wall clock, or a clock is wrong; if the servers were started from older copies of their data, they will grant tokens again", last))
+		n.warn(fmt.Errorf("token %d is ahead of the wall clock, or a clock is wrong; "+
+			"if the servers were started from older copies of their data, they will grant tokens again", last))
 	}
 }
 

@@ -38,7 +38,8 @@ func drawSnapshotPlan(t *rapid.T) plan {
 		if clocks.variant == oneClock && size > 1 {
 			clocks.years = oneOf(t, -60, 1, 50, 50)
 		}
-		revert := step{action: actRevertAll, machine: drawMachine(t), grants: oneOf(t, 1, 20), faults: drawFaults(t, oneOf(t, 0, 0, 1))}
+		revert := step{action: actRevertAll, machine: drawMachine(t), grants: oneOf(t, 1, 20)}
+		revert.faults = drawFaults(t, oneOf(t, 0, 0, 1))
 		if size > 1 {
 			revert.variant = oneOf(t, "", newestLast, newestElected)
 		}
