@@ -113,6 +113,9 @@ func Dial(addr string, opts ...Option) (*Client, error) {
 // Close closes the client. It spends up to one second closing open sessions and finishing pending
 // releases, and then stops all goroutines and connections. Calls in flight return [ErrClosed]. A
 // second Close waits for the first to finish.
+//
+// Close cancels the functions that run under [Session.Do] and [Session.Lead]. If one has not returned
+// within that second, its session keeps its locks until the lease expires.
 func (c *Client) Close() error {
 	c.end(func() {
 		ctx, cancel := context.WithTimeout(context.Background(), closeGrace)

@@ -59,7 +59,7 @@
 // The event loop never blocks. A cancelled call therefore returns immediately, and lease expiry is
 // detected regardless of the state of the connections.
 //
-// To follow a call through the source, read session.go and lock.go (the API), call.go (a call from
+// To follow a call through the source, read session.go, lock.go and do.go (the API), call.go (a call from
 // start to completion), inline.go and loop.go (driving the engine), and then conn.go and network.go
 // (connections).
 package client

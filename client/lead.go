@@ -27,8 +27,9 @@ const mostNotice = 10 * time.Second
 //   - when ctx is done;
 //   - with the cause [ErrLeadEnds] when the lease has not been renewed and only a quarter of the
 //     TTL is left (or of the [HoldLimit], if that is shorter; at most 10 s), so that f can stop in time;
-//   - immediately when an operator revokes the lock or the session. Unless the operator used
-//     [RevokeNow], the next leader starts only when f has returned or the lease has expired.
+//   - immediately when an operator revokes the lock or the session, or the session is closed.
+//
+// As with [Session.Do], the next leader starts only when f has returned or the lease has expired.
 //
 // The [Value] option sets what observers see of this leader, and [Lock.SetValue] changes it.
 // [Lock.HandOver] transfers leadership to another candidate. To campaign again after a loss, call
@@ -43,32 +44,11 @@ func (s *Session) Lead(ctx context.Context, name string, f func(ctx context.Cont
 		lease = min(lease, limit)
 	}
 	return s.Do(ctx, name, func(ctx context.Context, l *Lock) error {
-		unguard := l.guard()
-		if unguard == nil {
-			return nil // lost before f could start; Do reports why
-		}
-		defer unguard()
 		ctx, cancel := context.WithCancelCause(ctx)
 		defer cancel(nil)
 		go l.giveNotice(ctx, min(lease/4, mostNotice), cancel)
 		return f(ctx, l)
 	}, opts...)
-}
-
-// guard keeps the library from acknowledging a revocation of the lock until end is called. It
-// returns nil if the lock is already lost.
-func (lk *Lock) guard() (end func()) {
-	var unguard func(now time.Duration)
-	lk.s.c.ask(func(l *loop, _ time.Duration) {
-		if !lk.over.Load() {
-			unguard = l.engine.Guard(lk.s.id, lk.Token())
-		}
-	})
-	if unguard == nil {
-		lk.s.c.ask(func(*loop, time.Duration) {}) // the turn that found the loss has recorded its cause by now
-		return nil
-	}
-	return func() { lk.s.c.ask(func(_ *loop, now time.Duration) { unguard(now) }) }
 }
 
 // giveNotice ends a context so long before the lock is lost.

@@ -129,7 +129,7 @@ func WithLabel(label string) SessionOption { return func(o *sessionOptions) { o.
 // whole session is revoked, its locks stay blocked until the lease expires.
 //
 // By default, the client acknowledges a revocation as soon as it learns of it, except under
-// [Session.Lead].
+// [Session.Do] and [Session.Lead].
 func WithConfirmByHand() SessionOption {
 	return func(o *sessionOptions) { o.ConfirmByHand = true }
 }

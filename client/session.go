@@ -20,6 +20,7 @@ type Session struct {
 	cancel  context.CancelCauseFunc
 	events  chan Event
 	dropped atomic.Uint64
+	running atomic.Int32 // functions of Do and Lead
 	ttl     time.Duration
 	// These belong to the loop.
 	locks    map[uint64]*Lock // by token; of several callers that have a hold the last one, and the others behind it
@@ -144,39 +145,21 @@ func (s *Session) TryLock(ctx context.Context, name string, opts ...LockOption) 
 	return s.Lock(ctx, name, append(opts[:len(opts):len(opts)], Wait(0))...)
 }
 
-// Do acquires the named lock, calls f and releases the lock. The context passed to f is cancelled
-// when ctx is done or the lock is lost, and its cause gives the reason. Do returns f's error. If
-// the lock was lost, the returned error also wraps the cause of the loss.
-func (s *Session) Do(ctx context.Context, name string, f func(ctx context.Context, l *Lock) error, opts ...LockOption) error {
-	lk, err := s.Lock(ctx, name, opts...)
-	if err != nil {
-		return err
-	}
-	defer func() { _ = lk.unlockAfter(ctx) }() // also when f panics
-	inner, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
-	stop := context.AfterFunc(lk.Context(), func() { cancel(lk.Err()) })
-	defer stop()
-	err = f(inner, lk)
-	if lost := lostOr(lk.Err()); lost != nil {
-		if err == nil {
-			err = lost
-		}
-		if errors.Is(err, lost) { // f may have returned its context's cause
-			return fmt.Errorf("client: lock %q: %w", name, err)
-		}
-		return fmt.Errorf("%w (lock %q: %w)", err, name, lost)
-	}
-	return err
-}
-
 // Close ends the session and releases all of its locks. If ctx is done first, closing continues in
 // the background until the client is closed. If it never reaches the server, the session expires
 // after its TTL.
+//
+// Close cancels the functions that run under [Session.Do] and [Session.Lead], and releases nothing
+// until they have returned. It waits at most one second for that, and then returns nil while closing
+// continues in the background.
 func (s *Session) Close(ctx context.Context) error {
+	postponed := s.running.Load() > 0
 	k, err := s.c.start(s.closing(), time.Time{})
 	if err != nil {
 		return err
+	}
+	if postponed {
+		return s.awaitPostponedClose(ctx, k)
 	}
 	return s.c.await(ctx, k)
 }
@@ -190,6 +173,26 @@ func (s *Session) closing() operation {
 		l.end(s, fmt.Errorf("%w: %w", ErrLost, ErrSessionClosed))
 		return l.engine.CloseSession(now, 0, s.id)
 	}}
+}
+
+// Acknowledge acknowledges the revocation of one hold, so that the next holder can proceed. It is
+// for a session attached [WithConfirmByHand], which has no [Lock] for a hold that was revoked earlier.
+// It returns [ErrInvalid] if the hold is among [Session.Locks].
+func (s *Session) Acknowledge(ctx context.Context, name string, token uint64) error {
+	what := said(fmt.Sprintf("acknowledge the revocation of %q (token %d)", name, token))
+	_, err := s.c.do(ctx, &request{what: what, start: func(l *loop, now, deadline time.Duration) engine.Call {
+		switch {
+		case s.over:
+			return l.refuse(now, s)
+		case s.locks[token] != nil:
+			return l.engine.Refuse(now, s.id, fmt.Errorf("%w: the lock is held", ErrInvalid))
+		}
+		return l.engine.Unlock(now, deadline, s.id, name, token)
+	}})
+	if errors.Is(err, ErrRevoked) && s.ctx.Err() == nil {
+		return nil
+	}
+	return err
 }
 
 // Request sends one low-level request: a renew, set-value, append, delete, keep-alive, revoke or

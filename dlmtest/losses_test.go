@@ -1,7 +1,6 @@
 package dlmtest_test
 
 import (
-	"context"
 	"errors"
 	"testing"
 	"testing/synctest"
@@ -50,44 +49,6 @@ func TestLockDelayFollowsHoldLimit(t *testing.T) {
 				_, err = next.Lock(t.Context(), "l")
 				if waited := time.Since(lost); err != nil || waited < 10*time.Second || waited > 11*time.Second {
 					t.Errorf("the next holder waited %v (error: %v), want the lock-delay of 10s", waited, err)
-				}
-			})
-		})
-	}
-}
-
-// After a revocation the next leader starts when the former leader's function has returned: not
-// before, and without waiting for the lease to expire.
-func TestNextLeaderWaitsForRevokedFunction(t *testing.T) {
-	for name, revoke := range map[string]func(*testing.T, *dlmtest.Server, *client.Session){
-		"lock": func(_ *testing.T, server *dlmtest.Server, _ *client.Session) { server.Revoke("l", "test") },
-		"session": func(t *testing.T, server *dlmtest.Server, s *client.Session) {
-			if err := server.Client().RevokeSession(t.Context(), s.ID()); err != nil {
-				t.Error(err)
-			}
-		},
-	} {
-		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				server := dlmtest.Start(t)
-				first, second := openSession(t, server), openSession(t, server)
-				ended := make(chan error)
-				go func() {
-					ended <- first.Lead(t.Context(), "l", func(ctx context.Context, _ *client.Lock) error {
-						<-ctx.Done()
-						time.Sleep(3 * time.Second)
-						return nil
-					})
-				}()
-				time.Sleep(time.Second)
-				revoked := time.Now()
-				revoke(t, server, first)
-				err := second.Lead(t.Context(), "l", func(context.Context, *client.Lock) error { return nil })
-				if waited := time.Since(revoked); err != nil || waited < 3*time.Second || waited > 4*time.Second {
-					t.Errorf("the next leader waited %v (error: %v), want the 3s that the first one needs to stop", waited, err)
-				}
-				if err := <-ended; !errors.Is(err, client.ErrRevoked) {
-					t.Errorf("the first Lead returned %v, want ErrRevoked", err)
 				}
 			})
 		})

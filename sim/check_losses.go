@@ -13,7 +13,7 @@ import (
 //
 //   - A lock-delay follows every loss. The engine must not turn an expiry by its own clock into a
 //     Release or a Close, which the server takes as voluntary.
-//   - A revocation of a guarded hold is acknowledged only when the guard has ended.
+//   - The engine gives up a guarded hold only when the guard has ended, however the hold was lost.
 type lossChecker struct {
 	w      *World
 	guards []*hold
@@ -28,10 +28,11 @@ type toldLoss struct {
 	session, instance uint64
 	lock              string
 	token             uint64
-	guard             *hold // set if the hold was revoked while guarded; nil if it expired
+	guard             *hold // set if the hold was lost while guarded
+	revoked           bool
 }
 
-// guard starts a guard on a hold, as Session.Lead does, and returns the function that ends it.
+// guard starts a guard on a hold, as Session.Do does, and returns the function that ends it.
 func (x *lossChecker) guard(h *hold) (end func()) {
 	c := h.a.c
 	unguard := c.engine.Guard(h.session, h.current())
@@ -47,9 +48,6 @@ func (x *lossChecker) guard(h *hold) (end func()) {
 }
 
 func (x *lossChecker) event(c *client, e *engine.Event) {
-	if e.Kind == engine.EventSessionLost && errors.Is(e.Err, engine.ErrExpired) { // no guard outlasts the lease
-		x.losses = slices.DeleteFunc(x.losses, func(l toldLoss) bool { return l.session == e.Session && l.guard != nil })
-	}
 	if e.Kind != engine.EventLockLost {
 		return
 	}
@@ -57,23 +55,24 @@ func (x *lossChecker) event(c *client, e *engine.Event) {
 	if errors.Is(e.Err, engine.ErrHoldLimit) || errors.Is(e.Err, engine.ErrExpired) {
 		x.losses = append(x.losses, l)
 	}
+	l.revoked = errors.Is(e.Err, engine.ErrRevoked)
 	for _, h := range x.guards {
-		if errors.Is(e.Err, engine.ErrRevoked) && h.a.c == c && h.session == l.session && h.instance == l.instance && c.follow(h.token).token == l.token {
+		if h.a.c == c && h.session == l.session && h.instance == l.instance && c.follow(h.token).token == l.token {
 			l.guard = h
 			x.losses = append(x.losses, l)
 		}
 	}
 }
 
-// called takes a call of the application. Closing the session, or unlocking a revoked hold, is its
-// own statement that it has stopped.
+// called takes a call of the application. Unlocking a lost hold is its own statement that it has
+// stopped. Closing the session says so only of the holds without a guard.
 func (x *lossChecker) called(k *call) {
 	op := k.asked.op
-	if op.GetClose() != nil { // also for a loss that the engine has not told yet
-		x.guards = slices.DeleteFunc(x.guards, func(h *hold) bool { return h.session == k.asked.session })
-	}
 	x.losses = slices.DeleteFunc(x.losses, func(l toldLoss) bool {
-		return l.session == k.asked.session && (op.GetClose() != nil || l.guard != nil && op.GetRelease().GetToken() == l.token)
+		if l.guard != nil {
+			return l.session == k.asked.session && op.GetRelease().GetToken() == l.token
+		}
+		return l.session == k.asked.session && op.GetClose() != nil
 	})
 }
 
@@ -82,17 +81,24 @@ func (x *lossChecker) sent(c *client, r *dlmv1.Request) {
 	if r.GetAcquire().GetLockDelayNanos() > 0 || r.GetAttach().GetReplaces() > 0 {
 		x.delays[r.GetSession()] = true
 	}
+	for _, h := range x.guards {
+		own := h.a.c == c && h.session == r.GetSession() && h.instance == r.GetInstance()
+		if own && r.GetClose() != nil {
+			x.w.fail("G2", "client %d closes session %d, while its application still works under a guard", c.id, h.session)
+		}
+	}
 	for _, l := range x.losses {
 		ends := r.GetClose() != nil || r.GetRelease().GetToken() == l.token && r.GetRelease().GetLock() == l.lock
 		if !ends || r.GetSession() != l.session || r.GetInstance() != l.instance {
 			continue
 		}
-		if l.guard != nil {
-			x.w.fail("G2", "client %d acknowledges that token %d of %q was revoked, while its application still works under a guard", c.id, l.token, l.lock)
+		h := x.w.logCheck.Lock(l.lock).Hold(l.token)
+		if l.guard != nil && (l.revoked || h != nil) { // else the server has ended the hold already
+			x.w.fail("G2", "client %d gives up the lost token %d of %q, while its application still works under a guard", c.id, l.token, l.lock)
 			continue
 		}
 		x.w.checked("G1 lock-delay")
-		if h := x.w.logCheck.Lock(l.lock).Hold(l.token); h != nil && h.Delay > 0 && !h.Revoked {
+		if h != nil && h.Delay > 0 && !h.Revoked {
 			x.w.fail("G1", "client %d has lost token %d of %q and gives it back as if voluntarily, which skips its lock-delay", c.id, l.token, l.lock)
 		}
 	}

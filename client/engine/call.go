@@ -214,6 +214,7 @@ func (e *Engine) HandOver(now, deadline time.Duration, session uint64, name stri
 	if s.leave(name, token, to, c) {
 		return c.id
 	}
+	s.resumeForfeit(token)
 	h, r := s.holds[token], s.releases[token]
 	delete(s.unconfirmed, token)
 	forfeits := r.forfeits() && r.op.GetRenew().GetLock() == name
@@ -242,7 +243,7 @@ func (e *Engine) HandOver(now, deadline time.Duration, session uint64, name stri
 }
 
 // CloseSession ends the session at once on this side: nothing is held any more, its other calls end with
-// ErrSessionClosed. No events. The call ends when the server has confirmed.
+// ErrSessionClosed. No events. The call ends when the server has confirmed, which waits for every Guard.
 func (e *Engine) CloseSession(now, deadline time.Duration, session uint64) Call {
 	c, s, ok := e.newSessionCall(now, deadline, callClose, session)
 	if !ok {

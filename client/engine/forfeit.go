@@ -33,6 +33,14 @@ func (s *session) forfeit(name string, l *lock, token uint64, c *call) *request 
 	return r
 }
 
+// resumeForfeit starts the forfeit of a token, if a guard has postponed it.
+func (s *session) resumeForfeit(token uint64) {
+	if l := s.toForfeit[token]; l != nil {
+		delete(s.toForfeit, token)
+		s.forfeit(l.name, l, token, nil)
+	}
+}
+
 // forfeits reports whether r, which may be nil, is a step of a forfeit.
 func (r *request) forfeits() bool {
 	return r != nil && r.kind == kindRelease && r.op.GetRenew() != nil
@@ -63,5 +71,5 @@ func (s *session) owesDelay() bool {
 			return true
 		}
 	}
-	return false
+	return len(s.toForfeit) > 0
 }

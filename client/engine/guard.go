@@ -1,14 +1,11 @@
 package engine
 
-import (
-	"errors"
-	"time"
-)
+import "time"
 
-// Guard postpones the acknowledgement of a revocation of one hold, or of its session, until the
-// returned function is called. The application still learns of the loss at once, but the next holder
-// waits, at most until the lease as of the revocation expires. An Unlock by the hold's last user also
-// acknowledges it.
+// Guard keeps the engine from giving up one hold until the returned function is called. It postpones
+// the Release or the forfeit after a loss, and the session's Close, whatever ended the session. The
+// application still learns of the loss at once, but the next holder waits, at most until the server
+// ends the hold by itself. An Unlock by the hold's last user is not postponed.
 //
 // Guard returns nil if the hold is already gone. Otherwise the caller must call end exactly once,
 // followed by a Flush.
@@ -25,13 +22,16 @@ func (e *Engine) Guard(session, token uint64) (end func(now time.Duration)) {
 		h.guards--
 		s.guards--
 		switch {
+		case s.postponed != nil && s.guards == 0:
+			r := s.postponed
+			s.postponed = nil
+			s.admit(r)
 		case s.byHand: // the application acknowledges with Unlock
 		case s.err == nil && h.guards == 0 && s.unconfirmed[h.token]:
 			delete(s.unconfirmed, h.token)
 			delete(s.confirming, h.token)
+			s.resumeForfeit(h.token)
 			s.giveBack(h.lock, h.token)
-		case s.guards == 0 && errors.Is(s.err, ErrRevoked) && e.sessions[s.id] == s:
-			s.sendClose(nil)
 		}
 	}
 }

@@ -165,13 +165,15 @@ func (h *hold) expire(e *Engine, now time.Duration, _ *timer) {
 		h.arm(e) // a later mark of cluster time has moved it on
 		return
 	}
-	if !h.delayed {
-		h.s.endHold(h, lossError(ErrHoldLimit, ""))
-		return
+	why := lossError(ErrHoldLimit, "")
+	h.forfeited = h.delayed
+	if h.guards > 0 || !h.delayed {
+		h.s.loseHold(h, why, h.guards > 0)
+	} else {
+		h.s.dropHold(h, why)
+		h.lock.ending = h.token
+		h.s.forfeit(h.lock.name, h.lock, h.token, nil)
 	}
-	h.s.dropHold(h, lossError(ErrHoldLimit, ""))
-	h.forfeited, h.lock.ending = true, h.token
-	h.s.forfeit(h.lock.name, h.lock, h.token, nil)
 }
 
 // beforeFirstSend guards a hold against its own renewals: from now on the server may know another limit than we do.
@@ -546,13 +548,21 @@ func (s *session) endHold(h *hold, why error) {
 // revoked ends a hold that an operator took away. The release that confirms it is the application's to send if it asked
 // for that.
 func (s *session) revoked(h *hold, why error) {
-	if !s.byHand && h.guards == 0 {
+	s.loseHold(h, why, s.byHand || h.guards > 0)
+}
+
+// loseHold ends a hold that the server may still keep. While it is in use, it is not released.
+func (s *session) loseHold(h *hold, why error, inUse bool) {
+	if !inUse {
 		s.endHold(h, why)
 		return
 	}
 	s.dropHold(h, why)
 	h.lock.ending = h.token
 	s.unconfirmed[h.token] = true
+	if h.forfeited {
+		s.toForfeit[h.token] = h.lock
+	}
 	if h.others > 0 {
 		s.confirming[h.token] = int(h.others)
 	}

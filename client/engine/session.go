@@ -1,7 +1,6 @@
 package engine
 
 import (
-	"errors"
 	"slices"
 	"time"
 
@@ -38,11 +37,13 @@ type session struct {
 	holds    map[uint64]*hold    // live ones, by token
 	releases map[uint64]*request // unanswered ones, by token
 
-	adopting    *adoption       // nil = all of its holds are known
-	byHand      bool            // SessionOptions.ConfirmByHand
-	unconfirmed map[uint64]bool // revoked tokens that the application has not confirmed
-	confirming  map[uint64]int  // how many users have to unlock such a token before the one who confirms it
-	guards      int             // of all its holds; see Engine.Guard
+	adopting    *adoption        // nil = all of its holds are known
+	byHand      bool             // SessionOptions.ConfirmByHand
+	unconfirmed map[uint64]bool  // lost tokens that the application has not confirmed
+	toForfeit   map[uint64]*lock // those of them that are forfeited instead of released
+	confirming  map[uint64]int   // how many users have to unlock such a token before the one who confirms it
+	guards      int              // of all its holds; see Engine.Guard
+	postponed   *request         // the Close, while it waits for the last guard to end
 }
 
 // oldKeepAlive is one that a newer has replaced; its answer may still come and count.
@@ -60,7 +61,7 @@ func (e *Engine) newSession(r *request, a *dlmv1.Answer) *session {
 		next: max(a.GetNextSequence(), 1), acked: max(a.GetNextSequence(), 1) - 1,
 		deadline: a.GetSessionDeadline(), renewed: r.firstSent,
 		locks: map[string]*lock{}, holds: map[uint64]*hold{}, releases: map[uint64]*request{},
-		unconfirmed: map[uint64]bool{}, confirming: map[uint64]int{},
+		unconfirmed: map[uint64]bool{}, confirming: map[uint64]int{}, toForfeit: map[uint64]*lock{},
 	}
 	s.sized(a)
 	if old := e.sessions[s.id]; old != nil {
@@ -292,13 +293,10 @@ func (s *session) lose(now time.Duration, why error, sendClose bool) {
 	}
 	s.e.event(Event{Kind: EventSessionLost, Session: s.id, Err: why})
 	s.finish(why)
-	switch {
-	case !sendClose:
-		s.forget()
-	case s.guards > 0 && errors.Is(why, ErrRevoked):
-		s.e.timers.disarm(&s.lapse) // the last guard sends the Close
-	default:
+	if sendClose {
 		s.sendClose(nil)
+	} else {
+		s.forget()
 	}
 }
 
@@ -366,6 +364,10 @@ func (s *session) sendClose(c *call) {
 	}
 	r.size = opSize(r.op)
 	s.e.timers.disarm(&s.lapse)
+	if s.guards > 0 {
+		s.postponed = r
+		return
+	}
 	s.admit(r)
 }
 
@@ -377,6 +379,10 @@ func (s *session) closeUnheard() {
 }
 
 func (s *session) forget() {
+	if s.postponed != nil {
+		s.e.complete(s.postponed.call, Completion{Session: s.id, Err: s.err})
+		s.postponed = nil
+	}
 	s.e.timers.disarm(&s.lapse)
 	for _, r := range s.open.all() {
 		s.e.end(r)

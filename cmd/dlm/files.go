@@ -226,7 +226,7 @@ func (g *globals) scriptGuard(ctx context.Context, h hold) (*guard, error) {
 		return nil, err
 	}
 	if h.token == 0 {
-		loan, err := g.attach(ctx, h.session, client.WithConfirmByHand())
+		loan, err := g.attach(ctx, h.session)
 		if err != nil {
 			return nil, err
 		}
@@ -237,7 +237,7 @@ func (g *globals) scriptGuard(ctx context.Context, h hold) (*guard, error) {
 	}
 	// The session is taken over for each change alone: what comes in may be slow, and the script renews meanwhile.
 	send := func(ctx context.Context, e controlRequest) (uint64, error) {
-		loan, err := g.attach(ctx, h.session, client.WithConfirmByHand())
+		loan, err := g.attach(ctx, h.session)
 		if err != nil {
 			return 0, err
 		}

@@ -102,10 +102,10 @@ func (l *loan) leave() {
 	l.done()
 }
 
-// attach waits until no other command has the session, and takes it over. opts: WithConfirmByHand leaves it open whether the
-// script has stopped what it did under a lock that was revoked.
-func (g *globals) attach(ctx context.Context, session uint64, opts ...client.SessionOption) (*loan, error) {
-	return g.attachWithin(ctx, &lockFlags{}, session, opts...)
+// attach waits until no other command has the session, and takes it over. It acknowledges no
+// revocation, because the script may still be working under the revoked lock.
+func (g *globals) attach(ctx context.Context, session uint64) (*loan, error) {
+	return g.attachWithin(ctx, &lockFlags{}, session)
 }
 
 // attachFor is attach for a wait that f describes, whose --wait bounds it at first. What was granted meanwhile has to be told later, too.
@@ -113,13 +113,13 @@ func (g *globals) attachFor(ctx context.Context, f *lockFlags, first bool, sessi
 	if !first {
 		f = &lockFlags{}
 	}
-	return g.attachWithin(ctx, f, session, client.WithConfirmByHand())
+	return g.attachWithin(ctx, f, session)
 }
 
 // mostTurn is how long a command waits for its turn at most: another one may have been stopped while it had it.
 const mostTurn = 10 * time.Second
 
-func (g *globals) attachWithin(ctx context.Context, f *lockFlags, session uint64, opts ...client.SessionOption) (*loan, error) {
+func (g *globals) attachWithin(ctx context.Context, f *lockFlags, session uint64) (*loan, error) {
 	c, err := g.dial()
 	if err != nil {
 		return nil, err
@@ -129,7 +129,7 @@ func (g *globals) attachWithin(ctx context.Context, f *lockFlags, session uint64
 	defer enough()
 	ctx, cancel := g.bounded(ctx)
 	defer cancel()
-	s, err := c.AttachSession(ctx, session, opts...)
+	s, err := c.AttachSession(ctx, session, client.WithConfirmByHand())
 	if err != nil {
 		c.Leave()
 		done()

@@ -316,6 +316,7 @@ func TestCommandEndsBeforeTheNextHolder(t *testing.T) {
 	t.Parallel()
 	const ttl = 8 * time.Second
 	limited := []string{"--ttl", "1m", "--hold-limit", "4s"}
+	nested := []string{"--", "dlm", "lock", "b", "--ttl", "1m"}
 	killWatchdog := func(x *death) { _ = syscall.Kill(x.group(), syscall.SIGKILL) }
 	for _, c := range []struct {
 		name string
@@ -335,6 +336,8 @@ func TestCommandEndsBeforeTheNextHolder(t *testing.T) {
 		{"hold limit, watchdog killed", limited, killWatchdog, exitLost, "the watchdog has exited"},
 		{"revoked", nil, func(x *death) { x.operator("a", "--why", "maintenance") }, exitLost, "an operator revoked it: maintenance"},
 		{"session revoked", nil, func(x *death) { x.operator("--session", x.session(), "--why", "maintenance") }, exitLost, "an operator revoked it: maintenance"},
+		{"revoked, nested lock", nested, func(x *death) { x.operator("a") }, exitLost, "an operator revoked it"},
+		{"hold limit, nested lock", append(limited, nested...), func(*death) {}, exitLost, "hold limit"},
 		{"revoked, dlm stopped", nil, func(x *death) { x.signal(syscall.SIGSTOP); x.operator("a") }, exitLost, "suspended?"},
 	} {
 		t.Run(c.name, func(t *testing.T) {

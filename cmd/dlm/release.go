@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -32,8 +33,9 @@ func newRelease(g *globals) *cobra.Command {
 lost, prints the reason and exits with 70.
 
 Releasing a revoked lock acknowledges that the script has stopped, so the next holder gets the lock
-immediately. If the whole session was revoked, it cannot be attached to or released, and the next
-holder waits for its lease to expire.
+immediately. Other revoked locks of the session stay blocked until they are released too. If the whole
+session was revoked, it cannot be attached to or released, and the next holder waits for its lease to
+expire.
 
 ` + exitCodeHelp,
 		Example: `  dlm release
@@ -73,7 +75,6 @@ func (g *globals) runRelease(h hold, to uint64) (releaseView, error) {
 	ctx, stop := untilSignal()
 	defer stop()
 	v := releaseView{Lock: h.lock, Session: h.session}
-	// Attaching without confirming by hand confirms what was revoked.
 	on, err := g.attach(ctx, h.session)
 	if err != nil {
 		return v, err
@@ -91,10 +92,17 @@ func (g *globals) runRelease(h hold, to uint64) (releaseView, error) {
 	} else {
 		err = h.lost(ctx, g, s)
 	}
+	othersRevoked := false
+	if l == nil || len(s.Locks()) == 0 {
+		var failed error
+		if othersRevoked, failed = h.acknowledge(ask, s); failed != nil {
+			return v, err // the session expires with its TTL
+		}
+	}
 	if errors.Is(err, client.ErrRevoked) {
 		err = &exitError{exitLost, fmt.Errorf("%s\nThe revocation is acknowledged, so the next holder can proceed", say(err))}
 	}
-	if len(s.Locks()) == 0 {
+	if len(s.Locks()) == 0 && !othersRevoked {
 		closing := s.Close(ask)
 		v.SessionClosed = closing == nil
 		if err == nil && !errors.Is(closing, client.ErrLost) {
@@ -102,4 +110,25 @@ func (g *globals) runRelease(h hold, to uint64) (releaseView, error) {
 		}
 	}
 	return v, err
+}
+
+// acknowledge acknowledges the revocation of h, if there is one. It reports whether the session has
+// other revoked holds. The script may still work under those, so their next holders must wait.
+func (h hold) acknowledge(ctx context.Context, s *client.Session) (others bool, err error) {
+	a, err := s.Request(ctx, "renew", keepAlive())
+	if err != nil {
+		return false, err
+	}
+	others = a.GetMoreLosses()
+	for _, loss := range a.GetLosses() {
+		named := loss.GetLock() == h.lock && (h.token == 0 || h.token == loss.GetToken())
+		if !named {
+			others = true
+			continue
+		}
+		if err := s.Acknowledge(ctx, loss.GetLock(), loss.GetToken()); err != nil {
+			return false, err
+		}
+	}
+	return others, nil
 }

@@ -82,7 +82,7 @@ even without --hold-limit, using its original duration.
 
 // renewScript renews a hold of a script.
 func (g *globals) renewScript(ctx context.Context, h *hold, limit time.Duration, value *string) (holdView, error) {
-	on, err := g.attach(ctx, h.session, client.WithConfirmByHand())
+	on, err := g.attach(ctx, h.session)
 	if err != nil {
 		return holdView{}, err
 	}

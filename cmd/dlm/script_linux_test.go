@@ -210,6 +210,16 @@ func TestScripts(t *testing.T) {
 			[]string{"cron 0\n", "the lock is not free", "told 99", "dlm: waiting ", "log 71\nquiet 71\nown 71"},
 		},
 		{
+			"a release acknowledges only the lock that it names", `
+			eval "$(dlm acquire a --ttl 10m --export)"
+			for l in b c; do dlm acquire $l --session $DLM_SESSION >/dev/null; dlm revoke $l >/dev/null; done
+			free() { for l in a b c; do env -u DLM_LOCK -u DLM_SESSION dlm lock $l --try -q -- printf $l; done; echo " free"; }
+			for l in a b c; do dlm release $l >/dev/null 2>&1; free; done
+			dlm sessions -o json`,
+			0,
+			[]string{"a free\nab free\nabc free\n[]"},
+		},
+		{
 			"a short job runs once", `
 			dlm lock a --try --at-least 20s -- sh -c 'echo ran; exit 3'; echo "first $?"
 			dlm lock a --try --at-least 20s -- echo again; echo "second $?"

@@ -192,7 +192,7 @@ type Op struct {
 	Also []string `json:",omitempty"`
 	// Reenter: a hold that the session has of Lock does as well, and is used together with whoever has it.
 	Reenter bool `json:",omitempty"`
-	// Guard: a revocation is acknowledged only when the actor has finished with the hold (engine.Guard).
+	// Guard: the engine gives up the hold only when the actor has finished with it (engine.Guard).
 	Guard bool `json:",omitempty"`
 	// Change: every other step changes the mode of the hold.
 	Change bool `json:",omitempty"`

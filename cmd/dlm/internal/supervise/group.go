@@ -12,6 +12,9 @@ import (
 // signalGroup signals a process group. After SIGTERM it resumes stopped processes, so that they can
 // handle the signal.
 func signalGroup(group int, sig syscall.Signal) {
+	if sig == unix.SIGKILL {
+		killNested(groupMembers(group))
+	}
 	_ = unix.Kill(-group, sig)
 	if sig == unix.SIGTERM {
 		_ = unix.Kill(-group, unix.SIGCONT)
@@ -26,10 +29,25 @@ func killMembers(group int) (gone bool) {
 		if len(left) == 0 {
 			return true
 		}
-		for _, pid := range left {
-			_ = unix.Kill(pid, unix.SIGKILL)
-		}
+		killAll(left)
 		time.Sleep(time.Millisecond)
 	}
 	return false
+}
+
+// killAll kills members of a group, and the commands that they run under a nested dlm.
+func killAll(members []int) {
+	killNested(members)
+	for _, pid := range members {
+		_ = unix.Kill(pid, unix.SIGKILL)
+	}
+}
+
+// killNested kills the command of each nested dlm among members. That command runs under our lock
+// too, but in a group of its own, and its dlm can forward every signal except SIGKILL. The nested
+// watchdog survives, and releases the nested lock.
+func killNested(members []int) {
+	for _, group := range nestedGroups(members) {
+		killMembers(group)
+	}
 }

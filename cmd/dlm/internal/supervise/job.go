@@ -434,9 +434,7 @@ func (j *job) endLeftovers() {
 			kill = min(kill, grace)
 		}
 		if steady.Now() >= kill {
-			for _, pid := range left { // not the whole group: the watchdog is still needed
-				_ = unix.Kill(pid, unix.SIGKILL)
-			}
+			killAll(left) // not the whole group: the watchdog is still needed
 		}
 		time.Sleep(20 * time.Millisecond)
 		left = groupMembers(group)

@@ -1,7 +1,9 @@
 package supervise
 
 import (
+	"bytes"
 	"os"
+	"slices"
 
 	"golang.org/x/sys/unix"
 
@@ -25,6 +27,23 @@ func groupMembers(group int) []int {
 		}
 	}
 	return pids
+}
+
+// nestedGroups returns the groups of the commands that members of a group run under a nested dlm.
+func nestedGroups(members []int) []int {
+	procs, _ := unix.SysctlKinfoProcSlice("kern.proc.all")
+	var groups []int
+	for i := range procs {
+		pid, e := int(procs[i].Proc.P_pid), &procs[i].Eproc
+		if pid != int(e.Pgid) || !slices.Contains(members, int(e.Ppid)) {
+			continue
+		}
+		args, _ := unix.SysctlRaw("kern.procargs2", pid)
+		if bytes.Contains(args, []byte("\x00"+WatchdogVerb+"\x00")) {
+			groups = append(groups, pid)
+		}
+	}
+	return groups
 }
 
 // family returns a process's group and parent.

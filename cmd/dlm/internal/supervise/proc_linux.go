@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"fmt"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -19,6 +20,22 @@ func ownExecutable() (string, error) { return "/proc/self/exe", nil }
 
 // groupMembers returns the live processes of a group, except its leader, the watchdog.
 func groupMembers(group int) []int {
+	return processes(func(pid, pgrp, _ int) bool { return pgrp == group && pid != group })
+}
+
+// nestedGroups returns the groups of the commands that members of a group run under a nested dlm.
+func nestedGroups(members []int) []int {
+	return processes(func(pid, pgrp, parent int) bool {
+		if pid != pgrp || !slices.Contains(members, parent) {
+			return false
+		}
+		args, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", pid))
+		return strings.HasSuffix(string(args), "\x00"+WatchdogVerb+"\x00")
+	})
+}
+
+// processes returns the live processes that match.
+func processes(match func(pid, pgrp, parent int) bool) []int {
 	dir, err := os.Open("/proc")
 	if err != nil {
 		return nil
@@ -28,10 +45,10 @@ func groupMembers(group int) []int {
 	var pids []int
 	for _, name := range names {
 		pid, err := strconv.Atoi(name)
-		if err != nil || pid == group {
+		if err != nil {
 			continue
 		}
-		if state, pgrp, _, ok := stat(pid); ok && pgrp == group && state != "Z" && state != "X" {
+		if state, pgrp, parent, ok := stat(pid); ok && state != "Z" && state != "X" && match(pid, pgrp, parent) {
 			pids = append(pids, pid)
 		}
 	}

@@ -1,0 +1,90 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+)
+
+// Do acquires the named lock, calls f and releases the lock. The context passed to f is cancelled
+// when ctx is done or the lock is lost, and its cause gives the reason. Do returns f's error. If
+// the lock was lost, the returned error also wraps the cause of the loss.
+//
+// The client does not give up the lock while f runs, unless f itself unlocks it. After a revocation,
+// or when the session or the client is closed, the next holder waits until f has returned or the
+// lease has expired. Only [RevokeNow] and [Client.AttachSession] override that.
+//
+// The server does not wait for f when the lease or the [HoldLimit] expires. If f needs time to stop
+// before that, use [Session.Lead].
+func (s *Session) Do(ctx context.Context, name string, f func(ctx context.Context, l *Lock) error, opts ...LockOption) error {
+	lk, err := s.Lock(ctx, name, opts...)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = lk.unlockAfter(ctx) }() // also when f panics
+	err = lk.run(ctx, f)
+	if lost := lostOr(lk.Err()); lost != nil {
+		if err == nil {
+			err = lost
+		}
+		if errors.Is(err, lost) { // f may have returned its context's cause
+			return fmt.Errorf("client: lock %q: %w", name, err)
+		}
+		return fmt.Errorf("%w (lock %q: %w)", err, name, lost)
+	}
+	return err
+}
+
+// run is the only place that runs application code under a lock. If the lock has ended already, run
+// does not call f, and returns the cause.
+func (lk *Lock) run(ctx context.Context, f func(ctx context.Context, l *Lock) error) error {
+	unguard := lk.guard()
+	if unguard == nil {
+		return lk.ended()
+	}
+	defer unguard()
+	inner, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	stop := context.AfterFunc(lk.Context(), func() { cancel(lk.Err()) })
+	defer stop()
+	return f(inner, lk)
+}
+
+// guard keeps the engine from giving up the lock until end is called. It returns nil if the lock has
+// ended.
+func (lk *Lock) guard() (end func()) {
+	s := lk.s
+	var unguard func(now time.Duration)
+	// The engine knows of a loss or a new token up to one turn before the Lock does.
+	for unguard == nil {
+		if lk.over.Load() {
+			return nil
+		}
+		open := s.c.ask(func(l *loop, _ time.Duration) { unguard = l.engine.Guard(s.id, lk.Token()) })
+		if !open {
+			<-s.c.ended
+		}
+	}
+	s.running.Add(1)
+	return func() {
+		s.running.Add(-1)
+		s.c.ask(func(_ *loop, now time.Duration) { unguard(now) })
+	}
+}
+
+// awaitPostponedClose waits for a Close that is sent only when the session's functions have returned.
+// The caller may be one of them, so the wait is short, and its end is no error.
+func (s *Session) awaitPostponedClose(ctx context.Context, k *call) error {
+	s.c.ask(func(*loop, time.Duration) {}) // now it has begun
+	wait, cancel := context.WithTimeout(ctx, closeGrace)
+	defer cancel()
+	select {
+	case d := <-k.done:
+		if d.Err != nil {
+			return fmt.Errorf("client: %s: %w", k.op, d.Err)
+		}
+	case <-wait.Done():
+	}
+	return nil
+}
