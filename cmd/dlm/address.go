@@ -1,6 +1,7 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"net"
 	"strconv"
@@ -12,6 +13,9 @@ import (
 // checkServers refuses what cannot be an address of a server. It would be tried until --connect-timeout otherwise, as one whose name is not
 // known yet. What has another scheme is gRPC's to judge.
 func checkServers(text string) error {
+	if strings.Trim(text, ", \t") == "" {
+		return errors.New("it is empty; name a server, or unset it to use the default")
+	}
 	for _, a := range strings.Split(text, ",") {
 		if a = strings.TrimSpace(a); a == "" {
 			continue

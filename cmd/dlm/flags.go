@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -24,6 +25,7 @@ import (
 
 // globals are the flags that all verbs have.
 type globals struct {
+	line    []string // the arguments as they were typed
 	server  string
 	connect time.Duration
 	verbose bool
@@ -39,9 +41,9 @@ type globals struct {
 }
 
 func (g *globals) add(root *cobra.Command) {
-	g.server = os.Getenv("DLM_SERVER")
-	if g.server == "" {
-		g.server = "127.0.0.1:50051"
+	g.server = "127.0.0.1:50051"
+	if server, set := os.LookupEnv("DLM_SERVER"); set {
+		g.server = server // if it is empty, the default could be another cluster
 	}
 	g.connect = 5 * time.Second
 	flags := root.PersistentFlags()
@@ -49,6 +51,17 @@ func (g *globals) add(root *cobra.Command) {
 	g.keys.add(flags)
 	flags.Var(connectTimeout{duration{&g.connect}, &g.asked}, "connect-timeout", "how long to wait for a server to respond; 0 means no limit")
 	flags.BoolVarP(&g.verbose, "verbose", "v", false, "log connections and keep-alives to standard error")
+}
+
+// prepare runs after the flags are parsed, and before every subcommand.
+func (g *globals) prepare(cmd *cobra.Command, _ []string) error {
+	if err := cmp.Or(checkEmptyPaths(cmd), checkBooleanValues(cmd, g.line)); err != nil {
+		return err
+	}
+	g.ran = true
+	g.keys.noteEmpty(cmd.Flags())
+	g.keys.share()
+	return nil
 }
 
 // dial makes the client; it does not wait for a connection.

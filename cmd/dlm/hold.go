@@ -56,6 +56,13 @@ func (f *holdFlags) find(name string) (h hold, err error) {
 		return h, usagef("missing lock name: pass it as an argument, or set DLM_LOCK with 'dlm acquire --export'")
 	}
 	if h.session == 0 {
+		// Without these, a command would use a later hold of the lock, or acquire one.
+		if h.lock == ours && emptyVariable("DLM_SESSION") {
+			return h, usagef("DLM_SESSION is empty; set it with 'dlm acquire --export', or unset it")
+		}
+		if h.lock == ours && h.token == 0 && emptyVariable("DLM_TOKEN") {
+			return h, usagef("DLM_TOKEN is empty; set it with 'dlm acquire --export', or unset it")
+		}
 		if h.session, err = numberFromEnv("DLM_SESSION"); err != nil {
 			return h, err
 		}

@@ -52,6 +52,7 @@ func run(args []string) int {
 func (g *globals) execute(args []string) int {
 	root := newRoot(g)
 	root.SetArgs(args)
+	g.line = args
 	if shellFor(args) != "" {
 		root.SetOut(stderr) // help is no shell code
 	}
@@ -105,10 +106,10 @@ without noticing.
 		Example: `  dlm lock nightly-report -- ./report.sh
   dlm locks
   dlm status -o json`,
-		Version:          version,
-		SilenceErrors:    true,
-		SilenceUsage:     true,
-		PersistentPreRun: func(*cobra.Command, []string) { g.ran = true; g.keys.share() },
+		Version:           version,
+		SilenceErrors:     true,
+		SilenceUsage:      true,
+		PersistentPreRunE: g.prepare,
 
 		SuggestionsMinimumDistance: 2,
 	}

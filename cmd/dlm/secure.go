@@ -12,7 +12,10 @@ import (
 )
 
 // keyFiles are what dlm shows to servers, and judges them by. Without the first three connections are not encrypted.
-type keyFiles struct{ ca, cert, key, token string }
+type keyFiles struct {
+	ca, cert, key, token string
+	empty                error // see noteEmpty; only a command that connects reports it
+}
 
 // each visits the flags with their variables.
 func (k *keyFiles) each(f func(flag, variable, usage string, value *string)) {
@@ -26,6 +29,19 @@ func (k *keyFiles) add(flags *pflag.FlagSet) {
 	k.each(func(flag, variable, usage string, value *string) {
 		flags.StringVar(value, flag, os.Getenv(variable), usage)
 		flags.Lookup(flag).DefValue = "" // help is the same for everybody
+	})
+}
+
+// noteEmpty finds a setting that is given but empty, and so would turn off TLS or authentication. An
+// empty credential may switch to the other kind, as in --token-file= with a client certificate.
+func (k *keyFiles) noteEmpty(flags *pflag.FlagSet) {
+	authenticates := k.cert != "" || k.token != ""
+	k.each(func(flag, variable, _ string, value *string) {
+		given := flags.Changed(flag) || emptyVariable(variable)
+		needed := flag == "ca" || !authenticates
+		if given && needed && *value == "" {
+			k.empty = usagef("--%s (or %s) is empty; name a file, or unset it to connect without one", flag, variable)
+		}
 	})
 }
 
@@ -44,6 +60,9 @@ func (k *keyFiles) share() {
 
 // options are the library's.
 func (k *keyFiles) options() (opts []client.Option, err error) {
+	if k.empty != nil {
+		return nil, k.empty
+	}
 	if k.token != "" {
 		opts = append(opts, client.WithTokenFile(k.token))
 	}

@@ -95,6 +95,9 @@ func newCommand(env environment) *cobra.Command {
 	f.Var(size{&s.reserveBytes}, "disk-reserve", "free disk space that appends may not use, at least 64MiB, so that renewals and\nreleases still work on a nearly full disk")
 	f.Var(size{&s.snapshotBytes}, "snapshot-bytes", "amount of log to write between snapshots, such as 16MiB")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+		if err := checkEmpty(f); err != nil {
+			return err
+		}
 		o, err := s.options(f.Changed("lock-timeout"))
 		if err != nil {
 			return err
@@ -110,6 +113,9 @@ func newCommand(env environment) *cobra.Command {
 		}
 		if reading := peersecret.Parse(o.PeerSecret).Explain(); reading != "" {
 			logger.Warn(reading, "file", s.peerSecret)
+		}
+		if err := checkAdvertise(s.advertise); err != nil {
+			logger.Warn("no other server can join this one", "error", strings.TrimPrefix(err.Error(), errUsage.Error()+": "))
 		}
 		boundMemory(env, logger)
 		err = serve(cmd.Context(), o, s.listen, s.admin, s.linger, logger, manager(env["NOTIFY_SOCKET"]))
@@ -149,6 +155,29 @@ func fromEnv(flags *pflag.FlagSet, env environment) error {
 		}
 	})
 	return err
+}
+
+// checkEmpty refuses a setting that is given but empty, if the server is less protected without it.
+// The usual cause is a template whose variable is not set.
+func checkEmpty(flags *pflag.FlagSet) error {
+	for _, c := range []struct{ flag, without string }{
+		{"join", "create a cluster of its own"},
+		{"peer-secret", "have no secret to authenticate members with"},
+		{"tls-cert", "not use TLS"},
+		{"tls-key", "not use TLS"},
+		{"tls-client-ca", "not use TLS"},
+	} {
+		f := flags.Lookup(c.flag)
+		empty := f.Value.String() == ""
+		if list, ok := f.Value.(pflag.SliceValue); ok {
+			empty = len(list.GetSlice()) == 0
+		}
+		if f.Changed && empty {
+			return fmt.Errorf("%w: --%s (or %s) is empty, so this server would %s; set a value, or omit the option if that is intended",
+				errUsage, c.flag, envName(c.flag), c.without)
+		}
+	}
+	return nil
 }
 
 const envPrefix = "DLM_SERVER_"

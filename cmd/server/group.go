@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"net"
+	"strings"
 
 	"dlm/grpcserver"
 	"dlm/internal/peersecret"
@@ -24,6 +26,11 @@ func (s settings) group(o *grpcserver.Options) error {
 		if err := checkAddress("--advertise", s.advertise); err != nil {
 			return err
 		}
+	}
+	// A single server works with any address, and only gets a warning.
+	member := len(s.join) > 0 || s.peerSecret != ""
+	if err := checkAdvertise(s.advertise); err != nil && member {
+		return err
 	}
 	if len(s.name) > longestName {
 		return fmt.Errorf("%w: --name has %d bytes, at most %d are allowed", errUsage, len(s.name), longestName)
@@ -50,6 +57,21 @@ func (s settings) group(o *grpcserver.Options) error {
 		return fmt.Errorf("%w: --peer-secret: %s: %w", errUsage, s.peerSecret, err)
 	}
 	o.PeerSecret = secret
+	return nil
+}
+
+// checkAdvertise refuses an address that is only good for listening.
+func checkAdvertise(address string) error {
+	if address == "" {
+		return nil
+	}
+	host, port, _ := net.SplitHostPort(address)
+	anyHost := host == "" || net.ParseIP(host).IsUnspecified()
+	anyPort := strings.Trim(port, "0") == ""
+	if anyHost || anyPort {
+		return fmt.Errorf("%w: --advertise %s is no address that other members can connect to; use this machine's name or IP address, and its port",
+			errUsage, address)
+	}
 	return nil
 }
 

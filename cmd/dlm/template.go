@@ -1,0 +1,69 @@
+package main
+
+import (
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+)
+
+// Command lines often come from templates. This file refuses two mistakes of theirs that would
+// otherwise weaken a lock without an error: an empty value, and a value after a Boolean flag.
+
+// emptyVariable reports whether an environment variable is set, but to nothing.
+func emptyVariable(name string) bool {
+	value, set := os.LookupEnv(name)
+	return set && value == ""
+}
+
+// checkEmptyPaths refuses an empty value for a command's own flag that names a file or directory.
+func checkEmptyPaths(cmd *cobra.Command) (err error) {
+	cmd.LocalNonPersistentFlags().VisitAll(func(f *pflag.Flag) {
+		kind, _ := pflag.UnquoteUsage(f)
+		path := kind == "file" || kind == "directory"
+		if path && f.Changed && f.Value.String() == "" {
+			err = usagef("--%s is empty; name a %s, or omit the flag", f.Name, kind)
+		}
+	})
+	return err
+}
+
+// checkBooleanValues refuses "--shared false", in which the flag is true and "false" is an argument.
+// line is the whole command line.
+func checkBooleanValues(cmd *cobra.Command, line []string) error {
+	values := []string{"true", "false"}
+	if cmd.Name() == "lock" && cmd.ArgsLenAtDash() > 1 { // any word passes for one more lock
+		values = append(values, "yes", "no", "on", "off", "1", "0")
+	}
+	for i := 0; i+1 < len(line) && line[i] != "--"; i++ {
+		f, next := lastFlag(cmd.Flags(), line[i]), line[i+1]
+		switch {
+		case f == nil:
+		case f.NoOptDefVal == "":
+			i++ // next is its value
+		case slices.Contains(values, strings.ToLower(next)):
+			return usagef("%s takes no separate value, so %q would be an argument; write --%s=true or --%[3]s=false", line[i], next, f.Name)
+		}
+	}
+	return nil
+}
+
+// lastFlag returns the flag with which a word ends, or nil if it is no flag or includes a value.
+func lastFlag(flags *pflag.FlagSet, word string) (f *pflag.Flag) {
+	if name, long := strings.CutPrefix(word, "--"); long {
+		return flags.Lookup(name)
+	}
+	letters, short := strings.CutPrefix(word, "-")
+	if !short {
+		return nil
+	}
+	for i := range len(letters) {
+		if i > 0 && (f == nil || f.NoOptDefVal == "") {
+			return nil // the rest is a value
+		}
+		f = flags.ShorthandLookup(letters[i : i+1])
+	}
+	return f
+}
