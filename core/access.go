@@ -126,6 +126,12 @@ func (t *AccessTokens) Caller(token string) string {
 	return a.who + callerSplit + id
 }
 
+// Active reports whether the token is somebody's, and has not been withdrawn.
+func (t *AccessTokens) Active(token string) bool {
+	_, id, known := strings.Cut(t.Caller(token), callerSplit)
+	return known && !t.byID[id].withdrawn
+}
+
 // valid reports whether the token authenticates the same client here, and is not withdrawn.
 func (t *AccessTokens) valid(a *accessToken) bool {
 	b := t.byID[a.id]

@@ -1,6 +1,7 @@
 package grpcserver
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -13,6 +14,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
+
+	"dlm/grpcserver/internal/listener"
 )
 
 // Admin serves metrics, health, readiness and profiles over HTTP. It can run before the [Server]
@@ -33,6 +36,9 @@ func (a *Admin) Serve(l net.Listener, logger *slog.Logger) (stop func()) {
 		Handler: a.pages(), ReadHeaderTimeout: 5 * time.Second,
 		ErrorLog:    slog.NewLogLogger(logger.Handler(), slog.LevelWarn),
 		IdleTimeout: time.Minute, ConnState: atMost(adminConns),
+		ConnContext: func(ctx context.Context, c net.Conn) context.Context {
+			return context.WithValue(ctx, remoteKey{}, !listener.OneMachine(c))
+		},
 	}
 	ended := make(chan struct{})
 	go func() {
@@ -48,6 +54,9 @@ func (a *Admin) Serve(l net.Listener, logger *slog.Logger) (stop func()) {
 		<-ended
 	}
 }
+
+// remoteKey is the context key that says whether a request comes from another machine.
+type remoteKey struct{}
 
 // adminConns is how many connections there may be to these pages: they use descriptors that the disk needs.
 const adminConns = 16
@@ -96,13 +105,14 @@ func (a *Admin) status(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-func (a *Admin) ready(w http.ResponseWriter, _ *http.Request) {
+func (a *Admin) ready(w http.ResponseWriter, r *http.Request) {
 	why := errNoServer
 	if s := a.server.Load(); s != nil {
 		why = s.notReady()
 	}
 	if why != nil {
-		http.Error(w, "not ready: "+why.Error(), http.StatusServiceUnavailable)
+		remote, _ := r.Context().Value(remoteKey{}).(bool)
+		http.Error(w, "not ready: "+reasonFor(!remote, why), http.StatusServiceUnavailable)
 		return
 	}
 	fmt.Fprintln(w, "ok: serving")

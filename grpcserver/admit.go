@@ -110,7 +110,7 @@ func (s *Server) leadsAlone() error {
 }
 
 // HealthWhy is the key of the trailer in which the gRPC health service explains why the server is
-// not serving.
+// not serving. Only callers on the same machine and authenticated ones get the reason.
 const HealthWhy = "dlm-why"
 
 // ours says whether a method asks for the recovered state. Health and reflection do not.
@@ -140,7 +140,11 @@ func (s *Server) admitCall(ctx context.Context, r any, info *grpc.UnaryServerInf
 	}
 	answer, err := call(ctx, r)
 	if h, ok := answer.(*healthpb.HealthCheckResponse); ok && err == nil && h.GetStatus() == healthpb.HealthCheckResponse_NOT_SERVING {
-		err = grpc.SetTrailer(ctx, metadata.Pairs(HealthWhy, status.Convert(s.why()).Message()))
+		why := listener.ErrNoDetail
+		if listener.GetsDetail(ctx) {
+			why = s.why()
+		}
+		err = grpc.SetTrailer(ctx, metadata.Pairs(HealthWhy, status.Convert(why).Message()))
 	}
 	return answer, err
 }

@@ -15,14 +15,14 @@ import (
 	dlmv1 "dlm/api/dlm/v1"
 	"dlm/api/dlm/v1/dlmv1grpc"
 	"dlm/client"
-	"dlm/grpcserver/internal/forward"
+	"dlm/grpcserver/internal/listener"
 )
 
 // TestTokenIsNotPassedOn: the leader is on another machine, and nothing is encrypted. A client on the follower's machine may send it a token, and
 // the follower keeps it.
 func TestTokenIsNotPassedOn(t *testing.T) {
 	var far atomic.Bool
-	all := startGroup(timeout(t), t, func(o *Options) { o.near = func(c net.Conn) bool { return forward.OneMachine(c) && !far.Load() } })
+	all := startGroup(timeout(t), t, func(o *Options) { o.near = func(c net.Conn) bool { return listener.OneMachine(c) && !far.Load() } })
 	leader, follower := all[0], all[1]
 	if v := follower.server().router.View(); v.Leads {
 		leader, follower = follower, leader

@@ -11,7 +11,6 @@ import (
 	dlmv1 "dlm/api/dlm/v1"
 	"dlm/core"
 	"dlm/grpcserver/internal/datadir"
-	"dlm/grpcserver/internal/forward"
 	"dlm/grpcserver/internal/listener"
 	"dlm/grpcserver/internal/startup"
 	"dlm/grpcserver/internal/transport"
@@ -186,7 +185,7 @@ func (o Options) withDefaults() Options {
 		o.Network = systemNetwork{}
 	}
 	if o.near == nil {
-		o.near = forward.OneMachine
+		o.near = listener.OneMachine
 	}
 	if o.FS == nil {
 		o.hazard = osfs.Hazard

@@ -31,18 +31,28 @@ func (s *Server) notReady() error {
 	return errors.New(status.Convert(s.why()).Message())
 }
 
+// reasonFor words why the server is not ready, for a caller that may or may not get the detail.
+func reasonFor(getsDetail bool, why error) string {
+	if !getsDetail {
+		return status.Convert(listener.ErrNoDetail).Message()
+	}
+	return why.Error()
+}
+
 func (s *Server) serveReadiness(c *listener.Conn) {
 	answer := readyAnswer
 	if why := s.notReady(); why != nil {
-		answer = why.Error()
+		answer = reasonFor(c.GetsDetail(), why)
 	}
 	_ = c.SetDeadline(time.Now().Add(listener.RefusalTime))
 	_, _ = io.WriteString(c, readyPreface+answer)
 }
 
 // AskReady asks the server on c for the result of its [Server.Ready]. If that is false, why has the
-// reason. The error wraps [errors.ErrUnsupported] if the other side does not know the question, as
-// servers up to release d087ab7 do not. AskReady closes c.
+// reason, provided that c is local or has a client certificate.
+//
+// The error wraps [errors.ErrUnsupported] if the other side does not know the question, as servers
+// up to release d087ab7 do not. AskReady closes c.
 func AskReady(ctx context.Context, c net.Conn) (ready bool, why string, err error) {
 	defer c.Close()
 	defer context.AfterFunc(ctx, func() { _ = c.Close() })()

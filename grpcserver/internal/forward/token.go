@@ -26,13 +26,6 @@ var errTokenStays = status.Error(codes.Unauthenticated,
 	"this server refuses the client's access token: it is not the leader, and the connection to the leader is not encrypted, "+
 		"so the token could be intercepted. Connect to the leader from the leader's machine, or start the servers with --tls-cert, --tls-key and --tls-client-ca")
 
-// OneMachine reports whether both ends of a connection are on this machine.
-func OneMachine(c net.Conn) bool {
-	here, _ := c.LocalAddr().(*net.TCPAddr)
-	there, ok := c.RemoteAddr().(*net.TCPAddr)
-	return !ok || there.IP.IsLoopback() || here != nil && here.IP.Equal(there.IP)
-}
-
 // tokenSigns are the beginnings of an authorization header with an access token: as lower-case
 // text, and Huffman-coded by HTTP/2. The code of "Bearer dlm_" fills whole bytes. That of "bearer
 // dlm_" shares a bit with the next letter, so it has two forms.

@@ -61,8 +61,15 @@ func (c *Conn) prove(ctx context.Context, token string) (who string, err error) 
 	if c.exposed {
 		return unproven, errTokenInClear
 	}
-	if err := c.mux.handler.Admit(ctx); err != nil { // the tokens are not known earlier
-		return unproven, err
+	why := c.unserved
+	if why == nil {
+		why = c.mux.handler.Admit(ctx) // the tokens are not known earlier
+	}
+	if status.Code(why) == codes.Unavailable && !c.getsDetailWith(token) {
+		why = ErrNoDetail
+	}
+	if why != nil {
+		return unproven, why
 	}
 	if who = c.mux.Tokens().Caller(token); who == "" {
 		return unproven, errUnknownToken

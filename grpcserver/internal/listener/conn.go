@@ -29,6 +29,9 @@ type Conn struct {
 	exposed bool        // others may read its traffic, so access tokens are refused
 	proven  atomic.Bool // a valid access token has arrived on it
 
+	forwarded bool  // another member forwards its client
+	unserved  error // why a client without a certificate cannot be served, even with a valid token
+
 	client atomic.Bool                             // this server serves a client on it
 	cancel atomic.Pointer[context.CancelCauseFunc] // cancels its HTTP requests
 }
@@ -124,7 +127,7 @@ func (c *Conn) readForwardHeader() (first []byte, err error) {
 	if _, err := io.ReadFull(c, head[:]); err != nil {
 		return nil, err
 	}
-	c.exposed = head[0] != 0
+	c.forwarded, c.exposed = true, head[0] != 0
 	who, first := make([]byte, binary.LittleEndian.Uint16(head[1:])), make([]byte, len(wire.Preface))
 	if _, err := io.ReadFull(c, who); err != nil {
 		return nil, err

@@ -178,8 +178,10 @@ func (m *Mux) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthInfo, err
 		if forward != nil {
 			return m.dispatch(c, forward)
 		}
-		if why != nil {
+		if refused == nil {
 			refused = why
+		} else {
+			c.unserved = why // see prove
 		}
 	}
 	if IsHTTP(first) {

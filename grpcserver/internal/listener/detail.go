@@ -1,0 +1,56 @@
+package listener
+
+import (
+	"context"
+	"net"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/metadata"
+	grpcpeer "google.golang.org/grpc/peer"
+	"google.golang.org/grpc/status"
+)
+
+// The reason why a server does not serve may name other members and their addresses. Only callers on
+// the same machine, and those with a valid certificate or access token, are told that reason.
+
+// ErrNoDetail is what the others are told.
+var ErrNoDetail = status.Error(codes.Unavailable,
+	"the server is not ready; it tells the reason only to its own machine and to authenticated clients")
+
+// OneMachine reports whether both ends of a connection are on this machine.
+func OneMachine(c net.Conn) bool {
+	here, _ := c.LocalAddr().(*net.TCPAddr)
+	there, ok := c.RemoteAddr().(*net.TCPAddr)
+	return !ok || there.IP.IsLoopback() || here != nil && here.IP.Equal(there.IP)
+}
+
+// GetsDetail reports whether the client is on this machine or has a valid certificate.
+func (c *Conn) GetsDetail() bool {
+	certified := c.who != "" && c.refused == nil
+	local := !c.forwarded && OneMachine(c)
+	return certified || local
+}
+
+// getsDetailWith also accepts an access token. It uses the tokens that this member has applied,
+// because there may be no leader to ask.
+func (c *Conn) getsDetailWith(token string) bool {
+	return c.GetsDetail() || !c.exposed && c.mux.Tokens().Active(token)
+}
+
+// GetsDetail reports whether the caller of a gRPC call is on this machine or authenticated.
+func GetsDetail(ctx context.Context) bool {
+	p, ok := grpcpeer.FromContext(ctx)
+	if !ok {
+		return false
+	}
+	info, ok := p.AuthInfo.(callerInfo)
+	if !ok {
+		return false
+	}
+	for _, header := range metadata.ValueFromIncomingContext(ctx, "authorization") {
+		if token, shown := tokenOf(header); shown {
+			return info.conn.getsDetailWith(token)
+		}
+	}
+	return info.conn.GetsDetail()
+}
