@@ -128,7 +128,8 @@ const (
 	Version3 = 3
 	// Version4
 	//   - raises tokens and session IDs to Batch.token_floor;
-	//   - is stored in snapshots of format 9.
+	//   - remembers which waiters have cancel_with_call, so that a new leader can abandon them;
+	//   - is stored in snapshots of format 9 or later.
 	Version4 = 4
 
 	NewestVersion = Version4

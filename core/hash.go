@@ -1,7 +1,7 @@
 package core
 
 // HashFormat names what Hash is made of. Servers compare their hashes only if these are the same, so it grows with every change of what a
-// snapshot says of a record, and of the sums below. Snapshot formats 7 and 8 did not raise it: a state that 6 can hold too has one hash.
+// snapshot says of a record, and of the sums below. Snapshot formats 7 to 10 did not raise it: a state that 6 can hold too has one hash.
 const HashFormat = snapshot6
 
 // Hash is a digest of the state: servers with different hashes at one index have diverged. It is the sum of the digests of all records, so the

@@ -176,6 +176,7 @@ func (c *Core) enqueue(from *waiter, at *slot, op *dlmv1.Acquire) {
 	c.lastWaiter++
 	w.id = c.lastWaiter
 	w.since = c.now
+	w.withCall = op.CancelWithCall && c.version >= Version4
 	if op.WaitNanos != nil {
 		c.timeOut(w, c.after(*op.WaitNanos))
 	}
@@ -446,36 +447,6 @@ func (c *Core) stillHeld(s *session, r *dlmv1.Request) *dlmv1.Answer {
 		a.Holds = []*dlmv1.Hold{holdTold(h)}
 	}
 	return a
-}
-
-// abandon applies what the server itself logs when the call of an acquire with `cancel_with_call` has ended unanswered: nobody
-// knows of its place in the queue, or of its hold. It has no answer, and renews nothing.
-func (c *Core) abandon(r *dlmv1.Request, op *dlmv1.Abandon) {
-	s := c.sessions.byID[r.Session]
-	if c.version < Version2 || s == nil || s.instance != r.Instance {
-		return
-	}
-	at := s.window.find(op.Sequence)
-	if at != nil && at.kind == slotWaiting {
-		w := at.waiter
-		c.settle(w, c.no(s, w.sequence, cancelled()))
-		c.dequeue(w, dlmv1.Reason_REASON_CANCELLED)
-		return
-	}
-	for _, name := range append([]string{op.Lock}, op.Also...) {
-		l := c.locks.byName[name]
-		if l == nil {
-			continue
-		}
-		if h := l.grantedBy(s, op.Sequence); h != nil {
-			if at != nil { // whoever asks again must not be told of a grant that was given back
-				c.preserveSession(s)
-				at.answer = c.no(s, op.Sequence, cancelled())
-			}
-			c.holdEvent(EventReleased, h, dlmv1.Reason_REASON_OK, 0)
-			c.drop(h, false)
-		}
-	}
 }
 
 func cancelled() refusal {

@@ -288,6 +288,7 @@ func (d *driver) change(q *dlmv1.Request, w draw) {
 	g := d.grants[w.Token%len(d.grants)]
 	a := q.GetAcquire()
 	a.Lock, a.Replaces, a.Several = g.lock, g.token, a.GetSeveral() && w.Old
+	a.CancelWithCall = false // invalid in a change of mode
 	if a.Also != nil && !w.Old {
 		a.Also = nil
 	}
@@ -338,6 +339,7 @@ func acquireOf(lock string, w draw) *dlmv1.Acquire {
 	if w.Permits > 0 && (w.Shared || w.Old) { // an exclusive one with a weight now and then
 		a.Weight = uint64(w.Weight)
 	}
+	a.CancelWithCall = w.Same && !w.Shared
 	if w.Wait >= 0 {
 		a.WaitNanos = proto.Uint64(uint64(w.Wait))
 	}

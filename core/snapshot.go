@@ -42,6 +42,7 @@ import (
 //	lock      text:name delayed delayToken [(8) text:who if delayed]   (5) one with many holds and waiters has several records
 //	          list of hold, by token:    session mode token sequence(4) granted terms deadline revoked:flag text:why
 //	          list of waiter, by place:  id session sequence mode terms since deadline
+//	          (10) a waiter with cancel_with_call has 2 added to its mode
 //	terms     limit delay text:value permits(6) weight(6) revalued:flag(6)
 //	          (7) in an exclusive hold, permits and weight are its suspended share
 //	file      id text:name text:lock length crc tailCRC
@@ -53,10 +54,10 @@ import (
 // What follows from the rest is left out: indexes, counters, the heap of deadlines.
 const (
 	snapshotMagic   = "dlmcore"
-	snapshotVersion = 9 // laid out like 8, but the last batch may have version 4
-	snapshot8       = 8 // the newest that release 38d67e4 reads
-	snapshot6       = 6 // the newest that release d087ab7 reads
-	oldestSnapshot  = 3 // what release 5ce0ff2 wrote: without what is marked with a greater number
+	snapshotVersion = 10 // 9 is laid out like 8, but its last batch may have version 4
+	snapshot8       = 8  // the newest that release 38d67e4 reads
+	snapshot6       = 6  // the newest that release d087ab7 reads
+	oldestSnapshot  = 3  // what release 5ce0ff2 wrote: without what is marked with a greater number
 	snapshotFrame   = len(snapshotMagic) + 1 + crc32.Size
 )
 
@@ -275,9 +276,16 @@ func (e *encoder) hold(h *hold) {
 	e.summedOf(sumHold, from)
 }
 
+// withCallBit shares a number with the mode, so that other waiters keep their bytes and their hash.
+const withCallBit = 2
+
 func (e *encoder) waiter(w *waiter) {
 	from := len(e.b)
-	e.numbers(w.id, w.session.id, w.sequence, uint64(w.mode))
+	mode := uint64(w.mode)
+	if w.withCall {
+		mode |= withCallBit
+	}
+	e.numbers(w.id, w.session.id, w.sequence, mode)
 	e.terms(w.terms.get())
 	e.numbers(w.since, w.timer.stamp())
 	e.summedOf(sumWaiter, from)
@@ -638,10 +646,14 @@ func (d *decoder) hold(c *Core, l *lock) *hold {
 }
 
 func (d *decoder) waiter(c *Core, l *lock) *waiter {
-	w := &waiter{
-		lock: l, id: d.number(), session: d.owner(c), sequence: d.number(), mode: d.mode(), terms: d.terms(c),
-		since: d.number(),
+	w := &waiter{lock: l, id: d.number(), session: d.owner(c), sequence: d.number()}
+	if d.version >= 10 {
+		mode := d.upTo(withCallBit | 1)
+		w.mode, w.withCall = dlmv1.Mode(mode&1), mode&withCallBit != 0
+	} else {
+		w.mode = d.mode()
 	}
+	w.terms, w.since = d.terms(c), d.number()
 	until := d.number()
 	if d.err != nil {
 		return nil

@@ -108,6 +108,7 @@ type waiter struct {
 	timer    *deadline // of the wait timeout; nil = none
 	mode     dlmv1.Mode
 	bound    bool // its acquire waits for other locks too: see acquireAll
+	withCall bool // Acquire.cancel_with_call, from Version4 on
 
 	inLock, inSession node[waiter]
 }

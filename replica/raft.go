@@ -174,6 +174,7 @@ func (n *Node) maybeLead(term uint64) {
 	n.leading = true
 	n.leadVersion()
 	n.chooseFloor(term)
+	n.front.Lead(n.now)
 	// 0 means "no stamp": a new cluster's time begins at 1.
 	n.lead = clock{stamp: max(n.core.Now(), 1), at: n.now}
 }

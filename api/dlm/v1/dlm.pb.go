@@ -903,8 +903,11 @@ type Acquire struct {
 	// a broken connection, the server cancels the acquire and releases the lock if it was already
 	// granted. Send such an acquire only once; a duplicate is rejected.
 	//
-	// The session still keeps the lock if the answer is lost in transit or the server stops. Its next
-	// Acquire of the lock then fails with REASON_ALREADY_HELD and returns the token.
+	// A new leader cancels the acquire if it still waits, provided that no member runs release 38d67e4
+	// or an older one. The session keeps a lock whose answer was lost in transit or with the leader. Its
+	// next Acquire of the lock then fails with REASON_ALREADY_HELD and returns the token. Release that
+	// token and acquire again, because the server may be about to release it. The client described at
+	// service Locks has none of these cases.
 	CancelWithCall bool `protobuf:"varint,8,opt,name=cancel_with_call,json=cancelWithCall,proto3" json:"cancel_with_call,omitempty"`
 	// Uses the lock as a counting semaphore with this many permits. Requires MODE_SHARED. 0 allows
 	// any number of shared holders. All shared holders and waiters must use the same number.
@@ -1054,7 +1057,7 @@ func (x *Acquire) GetReplaces() uint64 {
 }
 
 // Abandon is logged by the server when the call of an Acquire with `cancel_with_call` ends without
-// an answer.
+// an answer, or its leader has been replaced.
 type Abandon struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Lock  string                 `protobuf:"bytes,1,opt,name=lock,proto3" json:"lock,omitempty"`

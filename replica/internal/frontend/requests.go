@@ -51,7 +51,8 @@ const (
 // delays a keep-alive.
 const bulkBytes = 16 << 10
 
-func (p *pending) isBulk() bool { return p.size > bulkBytes }
+// isBulk is false for an Abandon: a request that overtook it could learn of a grant that it releases.
+func (p *pending) isBulk() bool { return p.size > bulkBytes && p.req.GetAbandon() == nil }
 
 // isUrgent reports whether a request is worth a batch of its own at any time.
 func (p *pending) isUrgent() bool { return !p.isBulk() && !isKeepAlive(p.req) }
@@ -326,6 +327,14 @@ func (f *Frontend) logAbandon(now time.Duration, r *dlmv1.Request) {
 // abandoning reports whether an Abandon of this acquire has yet to be applied.
 func (f *Frontend) abandoning(r *dlmv1.Request) bool {
 	return len(f.requests.keyed) > 0 && f.requests.find(abandonID(r.GetSession(), r.GetSequence())) != nil
+}
+
+// Lead abandons the acquires with cancel_with_call that earlier leaders have left in the queues. The
+// host calls it before it takes any request, so that no client is told of a grant that it releases.
+func (f *Frontend) Lead(now time.Duration) {
+	for _, r := range f.core.Abandons() {
+		f.logAbandon(now, r)
+	}
 }
 
 // fenced answers a request from a session instance that has been superseded. Instances only grow,

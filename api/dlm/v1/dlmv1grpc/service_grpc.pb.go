@@ -40,15 +40,27 @@ const (
 //
 //	open {key: 16 random bytes}              -> session, instance, ttl_nanos
 //	keep_alive {}                            every third of the TTL, concurrently with the rest
-//	acquire {lock, cancel_with_call: true}   -> token; the call's deadline limits the wait
+//	acquire {lock}                           -> token; set wait_nanos to limit the wait
 //	  before each step of the work, check that the lease has not expired (see Answer)
 //	  pass the token to the protected resource, which rejects tokens lower than one it has seen
 //	release {lock, token}
 //	close {}
 //
-// A call that ends without an Answer may have taken effect. Retry it unchanged, with the same
-// sequence number (or the same key, for an open), and it takes effect only once. Do not retry an
-// acquire with cancel_with_call; send a new one with a new sequence number.
+// Give each call a deadline of a few seconds, well below a third of the TTL. A call is undecided if
+// it ends without an Answer, or with REASON_NOT_LEADER, REASON_UNAVAILABLE or REASON_OVERLOADED.
+// Pause briefly and send the request again unchanged, with the same sequence number (or the same
+// key, for an open). It takes effect only once, and an acquire keeps its place in the queue, also
+// across a change of leader.
+//
+// To give up an undecided acquire, send cancel {sequence} until that is decided. If its answer has a
+// token, release it. Closing the session does both.
+//
+// A frozen server keeps its connections open, and gRPC's default channel never leaves it. Use:
+//
+//	target               a DNS name with the addresses of all members, as in dns:///dlm.example:50051
+//	service config       {"loadBalancingConfig": [{"round_robin": {}}]}, so that a retry goes elsewhere
+//	keep-alive time      10 s; the server disconnects clients that ping more often than every 5 s
+//	keep-alive timeout   5 s; after a ping without a reply, the channel stops using that server
 type LocksClient interface {
 	// Stream multiplexes any number of sessions and concurrent requests, and pushes notices. Client
 	// libraries should use it.
@@ -130,15 +142,27 @@ func (c *locksClient) Query(ctx context.Context, in *v1.Read, opts ...grpc.CallO
 //
 //	open {key: 16 random bytes}              -> session, instance, ttl_nanos
 //	keep_alive {}                            every third of the TTL, concurrently with the rest
-//	acquire {lock, cancel_with_call: true}   -> token; the call's deadline limits the wait
+//	acquire {lock}                           -> token; set wait_nanos to limit the wait
 //	  before each step of the work, check that the lease has not expired (see Answer)
 //	  pass the token to the protected resource, which rejects tokens lower than one it has seen
 //	release {lock, token}
 //	close {}
 //
-// A call that ends without an Answer may have taken effect. Retry it unchanged, with the same
-// sequence number (or the same key, for an open), and it takes effect only once. Do not retry an
-// acquire with cancel_with_call; send a new one with a new sequence number.
+// Give each call a deadline of a few seconds, well below a third of the TTL. A call is undecided if
+// it ends without an Answer, or with REASON_NOT_LEADER, REASON_UNAVAILABLE or REASON_OVERLOADED.
+// Pause briefly and send the request again unchanged, with the same sequence number (or the same
+// key, for an open). It takes effect only once, and an acquire keeps its place in the queue, also
+// across a change of leader.
+//
+// To give up an undecided acquire, send cancel {sequence} until that is decided. If its answer has a
+// token, release it. Closing the session does both.
+//
+// A frozen server keeps its connections open, and gRPC's default channel never leaves it. Use:
+//
+//	target               a DNS name with the addresses of all members, as in dns:///dlm.example:50051
+//	service config       {"loadBalancingConfig": [{"round_robin": {}}]}, so that a retry goes elsewhere
+//	keep-alive time      10 s; the server disconnects clients that ping more often than every 5 s
+//	keep-alive timeout   5 s; after a ping without a reply, the channel stops using that server
 type LocksServer interface {
 	// Stream multiplexes any number of sessions and concurrent requests, and pushes notices. Client
 	// libraries should use it.

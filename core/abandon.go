@@ -1,0 +1,52 @@
+package core
+
+import dlmv1 "dlm/api/dlm/v1"
+
+// Abandons returns an Abandon for each waiting acquire with cancel_with_call. Calls do not outlive their
+// leader, so a new leader logs these before anything else.
+func (c *Core) Abandons() (all []*dlmv1.Request) {
+	for s := range c.sessions.order.all() {
+		var last *dlmv1.Abandon
+		for w := range s.waits.all() {
+			switch {
+			case !w.withCall:
+			case last != nil && last.Sequence == w.sequence: // the waiters of one acquire are adjacent
+				last.Also = append(last.Also, w.lock.name)
+			default:
+				last = &dlmv1.Abandon{Lock: w.lock.name, Sequence: w.sequence}
+				all = append(all, &dlmv1.Request{Session: s.id, Instance: s.instance, Op: &dlmv1.Request_Abandon{Abandon: last}})
+			}
+		}
+	}
+	return all
+}
+
+// abandon applies what the server itself logs when the call of an acquire with `cancel_with_call` has ended unanswered: nobody
+// knows of its place in the queue, or of its hold. It has no answer, and renews nothing.
+func (c *Core) abandon(r *dlmv1.Request, op *dlmv1.Abandon) {
+	s := c.sessions.byID[r.Session]
+	if c.version < Version2 || s == nil || s.instance != r.Instance {
+		return
+	}
+	at := s.window.find(op.Sequence)
+	if at != nil && at.kind == slotWaiting {
+		w := at.waiter
+		c.settle(w, c.no(s, w.sequence, cancelled()))
+		c.dequeue(w, dlmv1.Reason_REASON_CANCELLED)
+		return
+	}
+	for _, name := range append([]string{op.Lock}, op.Also...) {
+		l := c.locks.byName[name]
+		if l == nil {
+			continue
+		}
+		if h := l.grantedBy(s, op.Sequence); h != nil {
+			if at != nil { // whoever asks again must not be told of a grant that was given back
+				c.preserveSession(s)
+				at.answer = c.no(s, op.Sequence, cancelled())
+			}
+			c.holdEvent(EventReleased, h, dlmv1.Reason_REASON_OK, 0)
+			c.drop(h, false)
+		}
+	}
+}
