@@ -2,6 +2,7 @@
 //
 //   - data_test.go: data directories and backups of releases, as record wrote them (testdata/COMMIT)
 //   - api_test.go: what programs use of the Go packages (testdata/COMMIT/api.txt)
+//   - chart_test.go: the values of the Helm chart (testdata/COMMIT/values.yaml)
 //   - programs_test.go: the programs of releases, built from their commits, beside those of today (make releasetest)
 //   - upgrade_test.go: a cluster of a release, upgraded member by member (make releasetest)
 package compat
