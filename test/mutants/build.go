@@ -126,6 +126,8 @@ func (w *workshop) build(ctx context.Context, m *mutant, pkg string) (string, er
 	args = append(args, "-ldflags=-s -w", "-overlay", overlay, "-o", binary, pkg)
 	cmd := exec.CommandContext(ctx, w.goTool, args...)
 	cmd.Dir = w.root
+	// Compiling takes most of a mutant's time, and the compiler's garbage collector a quarter of that.
+	cmd.Env = append(os.Environ(), "GOGC=400")
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return "", fmt.Errorf("does not compile: %w\n%s", err, out)
 	}

@@ -3,7 +3,6 @@ package wholecluster
 import (
 	"context"
 	"fmt"
-	"slices"
 	"time"
 
 	"pgregory.net/rapid"
@@ -116,8 +115,23 @@ func (w *world) revertAll(s step) {
 	w.startAll(early)
 	w.takeLeases(early, s.grants)
 	w.inject(s)
-	if !slices.Contains(early, late) {
-		w.start(late, late.flags)
+	if s.variant == "" {
+		return
+	}
+	w.start(late, late.flags)
+	if len(s.faults) == 0 {
+		w.awaitRefusal(late, 3*time.Second+20*w.plan.rtt)
+	}
+}
+
+// awaitRefusal requires that a server gives up its directory in time.
+func (w *world) awaitRefusal(m *machine, limit time.Duration) {
+	deadline := time.Now().Add(limit)
+	for m.dir.defect != "" && m.dir.refused.IsZero() {
+		if due(deadline) {
+			w.ledger.fail("not fenced: %s still runs on a directory that is %s after %v", m.name, m.dir.defect, limit)
+		}
+		w.advance()
 	}
 }
 
