@@ -12,9 +12,6 @@ import (
 // signalGroup signals a process group. After SIGTERM it resumes stopped processes, so that they can
 // handle the signal.
 func signalGroup(group int, sig syscall.Signal) {
-	if sig == unix.SIGKILL {
-		killNested(groupMembers(group))
-	}
 	_ = unix.Kill(-group, sig)
 	if sig == unix.SIGTERM {
 		_ = unix.Kill(-group, unix.SIGCONT)
@@ -37,17 +34,32 @@ func killMembers(group int) (gone bool) {
 
 // killAll kills members of a group, and the commands that they run under a nested dlm.
 func killAll(members []int) {
-	killNested(members)
+	findNested(members).kill()
 	for _, pid := range members {
 		_ = unix.Kill(pid, unix.SIGKILL)
 	}
 }
 
-// killNested kills the command of each nested dlm among members. That command runs under our lock
-// too, but in a group of its own, and its dlm can forward every signal except SIGKILL. The nested
-// watchdog survives, and releases the nested lock.
-func killNested(members []int) {
-	for _, group := range nestedGroups(members) {
-		killMembers(group)
+// nested lists the groups of the commands that run under a nested dlm. They run under our lock too,
+// and their dlm can forward every signal except SIGKILL.
+type nested []int
+
+// findNested reads the list of all processes, which is slow on a busy machine. So callers with a
+// deadline for SIGKILL call it when they send SIGTERM.
+func findNested(members []int) (all nested) {
+	for _, group := range ledByChildren(members) {
+		if isWatchdog(group) {
+			all = append(append(all, group), findNested(groupMembers(group))...)
+		}
+	}
+	return all
+}
+
+// kill also kills the nested watchdogs, so their locks are left to expire.
+func (all nested) kill() {
+	for _, group := range all {
+		if isWatchdog(group) { // else the group has ended, and its ID may have been reused
+			signalGroup(group, unix.SIGKILL)
+		}
 	}
 }

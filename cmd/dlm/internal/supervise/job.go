@@ -90,6 +90,7 @@ type job struct {
 	end      time.Duration // last known end of the lease
 	// lost is why the command is being terminated, or nil.
 	lost       error
+	nested     nested // as of the SIGTERM
 	killed     bool
 	unkillable bool // some process belongs to another user
 	warned     bool
@@ -261,9 +262,11 @@ func (j *job) check() time.Duration {
 	due, now := j.due(), steady.Now()
 	if now >= due.term {
 		j.terminate(j.expiryReason())
+		now = steady.Now()
 	}
 	if now >= due.kill && !j.killed {
 		j.killed = true
+		j.nested.kill()
 		signalGroup(j.watchdog.group(), unix.SIGKILL)
 		j.reportUnkillable()
 	}
@@ -314,6 +317,7 @@ func (j *job) terminate(why error) {
 	j.lost = why
 	fmt.Fprintf(j.stderr, "dlm: lock %q (token %d): %s: terminating the command\n", j.l.Name(), j.l.Token(), j.explain(why))
 	signalGroup(j.watchdog.group(), unix.SIGTERM)
+	j.nested = findNested(groupMembers(j.watchdog.group()))
 }
 
 // onSignal forwards a signal that dlm received. A broadcast signal is delayed by broadcastTime, and

@@ -29,21 +29,22 @@ func groupMembers(group int) []int {
 	return pids
 }
 
-// nestedGroups returns the groups of the commands that members of a group run under a nested dlm.
-func nestedGroups(members []int) []int {
+// ledByChildren returns the groups whose leaders are children of the given processes.
+func ledByChildren(parents []int) []int {
 	procs, _ := unix.SysctlKinfoProcSlice("kern.proc.all")
 	var groups []int
 	for i := range procs {
 		pid, e := int(procs[i].Proc.P_pid), &procs[i].Eproc
-		if pid != int(e.Pgid) || !slices.Contains(members, int(e.Ppid)) {
-			continue
-		}
-		args, _ := unix.SysctlRaw("kern.procargs2", pid)
-		if bytes.Contains(args, []byte("\x00"+WatchdogVerb+"\x00")) {
+		if pid == int(e.Pgid) && slices.Contains(parents, int(e.Ppid)) {
 			groups = append(groups, pid)
 		}
 	}
 	return groups
+}
+
+func isWatchdog(pid int) bool {
+	args, _ := unix.SysctlRaw("kern.procargs2", pid)
+	return bytes.Contains(args, []byte("\x00"+WatchdogVerb+"\x00"))
 }
 
 // family returns a process's group and parent.

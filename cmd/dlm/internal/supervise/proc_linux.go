@@ -23,15 +23,14 @@ func groupMembers(group int) []int {
 	return processes(func(pid, pgrp, _ int) bool { return pgrp == group && pid != group })
 }
 
-// nestedGroups returns the groups of the commands that members of a group run under a nested dlm.
-func nestedGroups(members []int) []int {
-	return processes(func(pid, pgrp, parent int) bool {
-		if pid != pgrp || !slices.Contains(members, parent) {
-			return false
-		}
-		args, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", pid))
-		return strings.HasSuffix(string(args), "\x00"+WatchdogVerb+"\x00")
-	})
+// ledByChildren returns the groups whose leaders are children of the given processes.
+func ledByChildren(parents []int) []int {
+	return processes(func(pid, pgrp, parent int) bool { return pid == pgrp && slices.Contains(parents, parent) })
+}
+
+func isWatchdog(pid int) bool {
+	args, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", pid))
+	return strings.HasSuffix(string(args), "\x00"+WatchdogVerb+"\x00")
 }
 
 // processes returns the live processes that match.

@@ -238,9 +238,10 @@ type watchdogState struct {
 	group      int
 	due        deadlines
 	buf        []byte
-	armed      bool // msgReady was sent
-	parentGone bool // dlm has exited
-	termSent   bool // the group was sent SIGTERM
+	nested     nested // as of the SIGTERM
+	armed      bool   // msgReady was sent
+	parentGone bool   // dlm has exited
+	termSent   bool   // the group was sent SIGTERM
 }
 
 // exitPollInterval is how often the watchdog checks for remaining processes after SIGTERM.
@@ -317,8 +318,12 @@ func (w *watchdogState) act(now time.Duration) (over bool) {
 		}
 		fmt.Fprintf(w.stderr, "dlm: watchdog: %s: terminating the command\n", why)
 		signalGroup(w.group, unix.SIGTERM)
+		if now < w.due.kill {
+			w.nested = findNested(groupMembers(w.group))
+		}
 	}
 	if now >= w.due.kill {
+		w.nested.kill()
 		if w.parentGone && killMembers(w.group) {
 			return true
 		}
