@@ -45,6 +45,7 @@ class Server(contextlib.ExitStack):
         data, self.address = self.enter_context(tempfile.TemporaryDirectory()), dead_address(self)
         args = ["--data", data + "/data", "--listen", self.address, *flags]
         process = self.enter_context(subprocess.Popen([BIN / "server", *args], stderr=subprocess.DEVNULL))
+        self.process = process
         self.callback(process.kill)
         health = [BIN / "server", "health", "--listen", self.address]
         eventually(lambda: subprocess.run(health, capture_output=True).returncode == 0)

@@ -1,4 +1,7 @@
-"""What the library sends and concludes, against scripted responses and a clock that the test moves."""
+"""What the library sends and concludes, against scripted responses and a clock that the test moves.
+
+The scripted server lists no `batch` feature, as release 38d67e4.
+"""
 
 import contextlib
 import logging
@@ -42,7 +45,7 @@ class Protocol(unittest.TestCase):
         for host, lookups in ("127.0.0.1", 0), ("localhost", 1):
             client = self.stack.enter_context(dlm.Client(server.address.replace("127.0.0.1", host)))
             found = [(0, 0, 0, "", ("127.0.0.1", 0))]
-            with mock.patch("socket.getaddrinfo", return_value=found) as look_up, client.lock("a"):
+            with mock.patch("_socket.getaddrinfo", return_value=found) as look_up, client.lock("a"):
                 self.assertEqual(look_up.call_count, lookups)
 
     def test_copies_of_an_acquire_are_identical(self):
@@ -68,7 +71,7 @@ class Protocol(unittest.TestCase):
             lock = getattr(self.client(server), kind)("a")
             sent = _clock.now()
             lock.acquire()
-            self.assertTrue(sent + end <= lock._hold._until <= _clock.now() - 100 + end)
+            self.assertTrue(sent + end <= lock._latest.until() <= _clock.now() - 100 + end)
             self.skipped += 440
             self.assertTrue(lock.lost.is_set() and not lock.held())
 
@@ -105,7 +108,8 @@ class Protocol(unittest.TestCase):
         second = self.serve(cluster="bb")
         client = self.client(first, second)
         self.assertTrue(client.lock("a").acquire())
-        client._cluster.preferred = client._cluster.servers[1]
+        cluster = client._backend().cluster
+        cluster.preferred = cluster.servers[1]
         self.assertRaises(dlm.ClusterMismatch, client.lock("b").acquire)
         first.cluster = "bb"
         self.assertTrue(client.lock("b").acquire())

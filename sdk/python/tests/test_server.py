@@ -4,11 +4,13 @@ import asyncio
 import os
 import pickle
 import re
+import signal
 import subprocess
 import sys
 import tempfile
 import threading
 import unittest
+from concurrent.futures import ThreadPoolExecutor
 
 from harness import ROOT, Server, command, eventually
 
@@ -35,6 +37,49 @@ class Blocking(unittest.TestCase):
         result = subprocess.run(program, env=env, capture_output=True, text=True)
         self.assertEqual((result.returncode, result.stderr), (0, ""))
         self.assertEqual(server.dlm("cat", "import.log"), "a\nb\n")
+
+    def test_readme_shutdown_releases(self):
+        examples = re.findall(r"```python\n(.*?)```", (ROOT / "sdk/python/README.md").read_text(), re.DOTALL)
+        serve = next(example for example in examples if "SIGTERM" in example)
+        program = f"import dlm\nclient = dlm.Client({server.address!r})\n{serve}\nserve()"
+        with subprocess.Popen([sys.executable, "-c", program], stdout=subprocess.PIPE) as leader:
+            self.assertEqual(leader.stdout.readline(), b"leading\n")
+            leader.terminate()
+        self.assertEqual((leader.returncode, server.lock("scheduler")["holders"]), (0, []))
+
+    def test_exit_releases_what_a_closed_client_has(self):
+        program = f"import dlm\nwith dlm.Client({server.address!r}) as c: c.lock('exit', ttl=600).acquire()"
+        subprocess.run([sys.executable, "-c", program], check=True)
+        self.assertEqual(server.lock("exit")["holders"], [])
+
+    def test_hold_limit_counts_from_the_grant_and_spares_other_locks(self):
+        with self.client.lock("unlimited") as other:
+            blocker, lock = self.client.lock("late limit"), self.client.lock("late limit", hold_limit=3)
+            blocker.acquire()
+            threading.Timer(3, blocker.release).start()
+            with self.assertRaisesRegex(dlm.LockLost, "hold limit"), lock:
+                self.assertTrue(lock.held())
+                lock.lost.wait(60)
+            self.assertTrue(other.held())
+
+    def test_invalid_request_fails_alone(self):
+        async def both():
+            async with dlm.aio.Client(server.address) as client:
+                locks = client.semaphore("alone/bad", 1.5), client.lock("alone/good")
+                results = await asyncio.gather(*(lock.acquire() for lock in locks), return_exceptions=True)
+                return [type(result) for result in results]
+
+        self.assertEqual(asyncio.run(both()), [dlm.InvalidArgument, bool])
+
+    def test_outage_fails_a_waiter_and_leaves_nothing_behind(self):
+        with Server() as own, dlm.Client(own.address, retry_for=1) as client:
+            client.lock("outage").acquire()
+            waiter = ThreadPoolExecutor().submit(client.lock("outage").acquire)
+            eventually(lambda: own.lock("outage")["waiters"])
+            own.process.send_signal(signal.SIGSTOP)
+            self.assertRegex(str(waiter.exception(60)), f"{own.address}: no response")
+            own.process.send_signal(signal.SIGCONT)
+            eventually(lambda: not own.lock("outage")["waiters"])
 
     def test_try_wait_and_reuse(self):
         second = self.client.lock("try")
@@ -120,7 +165,7 @@ client = dlm.Client("localhost:{server.address.partition(":")[2]}")
 with client.lock("late"): pass
 def work():
     threading.main_thread().join()
-    dlm._background.current().loop.call_soon_threadsafe(client._cluster.servers[0].close)
+    dlm._background.current().post(client._backend().cluster.disconnect)
     with client.lock("late"): print("done")
 threading.Thread(target=work).start()
 """

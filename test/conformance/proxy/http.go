@@ -23,7 +23,7 @@ func (p *Proxy) serveHTTP(l net.Listener, member string) {
 	server := http.Server{
 		Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			body, err := io.ReadAll(r.Body)
-			if err != nil || !(&exchange{p, member, w, r, body}).run() {
+			if err != nil || !(&exchange{proxy: p, member: member, w: w, r: r, body: body}).run() {
 				panic(http.ErrAbortHandler) // closes the connection
 			}
 		}),
@@ -39,6 +39,7 @@ type exchange struct {
 	w      http.ResponseWriter
 	r      *http.Request
 	body   []byte
+	batch  batchRequest
 }
 
 func (e *exchange) kind() Kind {
@@ -48,7 +49,9 @@ func (e *exchange) kind() Kind {
 	switch path.Base(e.r.URL.Path) {
 	case "sessions":
 		return Open
-	case "acquire":
+	case "batch":
+		return e.batch.kind()
+	case "acquire", "poll":
 		return Acquire
 	case "renew":
 		return Renew
@@ -64,10 +67,15 @@ func (e *exchange) kind() Kind {
 func (e *exchange) run() bool {
 	p, ctx := e.proxy, e.r.Context()
 	var request struct{ Session string }
+	if e.r.URL.Path == "/v1/batch" && json.Unmarshal(e.body, &e.batch) == nil && e.kind() == Acquire {
+		for _, r := range e.batch.Requests {
+			p.use(r.Session)
+		}
+	}
 	if e.kind() == Acquire && json.Unmarshal(e.body, &request) == nil && request.Session != "" {
 		p.use(request.Session)
 	}
-	switch fate := p.decide(Message{Kind: e.kind()}, 0); fate.Fault {
+	switch fate := p.decide(Message{Kind: e.kind()}); fate.Fault {
 	case Drop:
 		<-ctx.Done()
 		return false
@@ -152,10 +160,8 @@ func (e *exchange) read(response *http.Response) ([]byte, Fate, error) {
 	if err != nil {
 		return nil, Fate{}, err
 	}
-	var grant struct{ Token uint64 }
-	_ = json.Unmarshal(body, &grant) // other responses have no token
-	ok := response.StatusCode < 300 && response.StatusCode != http.StatusAccepted
-	return body, e.proxy.decide(Message{Kind: e.kind(), Answer: true, OK: ok}, grant.Token), nil
+	tokens, ok := outcome(response.StatusCode, body)
+	return body, e.proxy.decide(Message{Kind: e.kind(), Answer: true, OK: ok}, tokens...), nil
 }
 
 // stream passes on a watch. TCP leaves no gaps, so a drop silences the rest of it.
@@ -168,7 +174,7 @@ func (e *exchange) stream(response *http.Response) bool {
 		if n == 0 && err != nil {
 			return err == io.EOF
 		}
-		if chunk = buffer[:n]; e.proxy.decide(Message{Kind: Other, Answer: true}, 0).Fault == Drop {
+		if chunk = buffer[:n]; e.proxy.decide(Message{Kind: Other, Answer: true}).Fault == Drop {
 			<-e.r.Context().Done()
 			break
 		}

@@ -14,7 +14,7 @@ import (
 type Kind string
 
 // Close stands for every request that gives something up: a release, a cancellation, or closing a
-// session. Other stands for reads, watches, greetings and notices.
+// session. A poll for grants counts as an Acquire. Other stands for reads, watches, greetings and notices.
 const (
 	Open    Kind = "open"
 	Acquire Kind = "acquire"
@@ -78,15 +78,16 @@ type Proxy struct {
 	ctx     context.Context // ends with Close
 	stop    context.CancelFunc
 
-	mu     sync.Mutex
-	rule   Rule
-	conns  map[net.Conn]bool // of the client
-	seen   map[Message]int
-	tokens map[uint64]bool
-	used   map[string]bool // the sessions that have asked for a lock
-	opens  int             // requests, with the proxy's own copies
-	faults int
-	late   int // requests that have yet to be delivered
+	mu       sync.Mutex
+	rule     Rule
+	conns    map[net.Conn]bool // of the client
+	seen     map[Message]int
+	tokens   map[uint64]bool
+	used     map[string]bool // the sessions that have asked for a lock
+	opens    int             // requests, with the proxy's own copies
+	accepted int             // connections
+	faults   int
+	late     int // requests that have yet to be delivered
 }
 
 // New listens on the loopback, and passes every message until a rule is set.
@@ -165,6 +166,13 @@ func (p *Proxy) use(session string) {
 	p.used[session] = true
 }
 
+// Connections returns how many connections the client has open, and how many it has ever opened.
+func (p *Proxy) Connections() (open, opened int) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return len(p.conns), p.accepted
+}
+
 // Injected returns the number of faults so far.
 func (p *Proxy) Injected() int {
 	p.mu.Lock()
@@ -179,12 +187,12 @@ func (p *Proxy) Settled() bool {
 	return p.late == 0
 }
 
-// decide records a message, with the token that it carries, and returns its fate.
-func (p *Proxy) decide(m Message, token uint64) (f Fate) {
+// decide records a message, with the tokens that it carries, and returns its fate.
+func (p *Proxy) decide(m Message, tokens ...uint64) (f Fate) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.seen[m]++
-	if token != 0 {
+	for _, token := range tokens {
 		p.tokens[token] = true
 	}
 	if p.rule != nil {
@@ -229,6 +237,9 @@ func (p *Proxy) wait(f Fate) {
 func (p *Proxy) track(c net.Conn, open bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	if open && !p.conns[c] {
+		p.accepted++
+	}
 	if open {
 		p.conns[c] = true
 	} else {

@@ -1,6 +1,6 @@
 """Client for dlm, a distributed lock manager. `dlm.Client` blocks; `dlm.aio.Client` is for asyncio."""
 
-from . import aio
+from . import aio, testing
 from ._blocking import Client, Lock
 from ._errors import (
     AccessDenied,
@@ -31,4 +31,5 @@ __all__ = [
     "TLSError",
     "Unavailable",
     "aio",
+    "testing",
 ]

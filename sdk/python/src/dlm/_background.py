@@ -1,80 +1,163 @@
-"""The one thread per process in which all requests run.
+"""The one thread per process that sends all requests and makes all decisions.
 
-Both the blocking and the asyncio API hand their work to its private event loop. So renewals go on
-while the application's own loop is blocked, and the application cannot cancel a cleanup.
+The application must not be able to delay it. So it is a thread of the operating system, also under
+gevent and eventlet. It runs no code of the application, not even a log handler. It shares no mutex with
+other threads, because an exception from a signal handler can leave any mutex locked. Other threads only
+append to its inbox, read plain attributes, and sleep on locks of their own.
 """
 
 import asyncio
-import atexit
-import concurrent.futures
+import collections
+import contextlib
+import functools
+import logging
 import os
-import selectors
 import sys
-import threading
-from collections.abc import Coroutine
-from typing import Any, TypeVar
+from collections.abc import Callable, Coroutine
+from typing import Any, Protocol, TypeVar
+
+from . import _green, _native
 
 T = TypeVar("T")
 
-# How long a caller, or the exit of the process, waits for a release to reach the cluster.
-RELEASE_WAIT = 5.0
+log = logging.getLogger("dlm")
+
+_MOST_WARNINGS = 1000  # that wait for a blocked log handler; the oldest are dropped
+
+
+class Scheduler(Protocol):
+    """An event loop or a hub of the application."""
+
+    def call_soon_threadsafe(self, callback: Callable[[], object], /) -> object: ...
+
+
+class _Warnings:
+    """Logs from another thread, which exists only while there is something to log."""
+
+    def __init__(self) -> None:
+        self.hub: _green.Hub | None = None  # a patched program's log handlers work only in its hub
+        self._messages: collections.deque[str] = collections.deque(maxlen=_MOST_WARNINGS)
+        self._logging = _native.allocate_lock()
+
+    def add(self, message: str) -> None:
+        self._messages.append(message)
+        if not self._logging.acquire(False):
+            return
+        try:
+            if self.hub:
+                self.hub.call_soon_threadsafe(functools.partial(self.hub.spawn, self._log))
+            else:
+                _native.start_thread(self._log, ())
+        except Exception:  # no thread can start, or the hub has ended: the next warning tries again
+            self._logging.release()
+
+    def _log(self) -> None:
+        while True:
+            try:
+                while self._messages:
+                    log.warning("%s", self._messages.popleft())
+            finally:
+                self._logging.release()
+            if not self._messages or not self._logging.acquire(False):
+                return
+
+    def flush(self, timeout: float) -> None:
+        if not self.hub and self._logging.acquire(True, timeout):
+            self._logging.release()
 
 
 class Background:
+    """Only `post` and `inherited` may be called from other threads."""
+
     def __init__(self) -> None:
         self._pid = os.getpid()
-        self._cleanups: set[concurrent.futures.Future[None]] = set()
-        if sys.platform == "win32":
-            self.loop = asyncio.ProactorEventLoop()
-        else:
-            # A forked child would share an epoll set, and change it when it drops its copy of a socket.
-            self.loop = asyncio.SelectorEventLoop(selectors.PollSelector())
+        self._inbox: collections.deque[tuple[Callable[..., object], tuple[Any, ...]]] = collections.deque()
+        self._reader, self._writer = _green.socket_pair()
+        self._tasks: set[asyncio.Task[Any]] = set()  # the loop has only weak references
+        self._wakes: dict[Scheduler, list[Callable[[], object]]] = {}
+        self.warnings = _Warnings()
+        self.loop = asyncio.SelectorEventLoop(_native.Selector())
         self.loop.set_debug(False)  # the debug mode is meant for the application's loop
-        threading.Thread(target=self.loop.run_forever, name="dlm", daemon=True).start()
+        self.loop.set_exception_handler(self._report)
+        self.loop.add_reader(self._reader.fileno(), self._woken)
+        _native.start_thread(self.loop.run_forever, ())
 
     def inherited(self) -> bool:
         """Reports whether this is a forked child's copy, which has no thread."""
         return self._pid != os.getpid()
 
-    def submit(self, work: Coroutine[Any, Any, T]) -> concurrent.futures.Future[T]:
-        """Starts work from any thread. Keep the future: the loop has only a weak reference to the task."""
-        return asyncio.run_coroutine_threadsafe(work, self.loop)
+    def post(self, function: Callable[..., object], *args: Any) -> None:
+        """Has the thread call a function. Calls keep their order."""
+        self._inbox.append((function, args))
+        with contextlib.suppress(BlockingIOError):  # then it has enough to wake it
+            self._writer.send(b"x")
 
-    def clean_up(self, work: Coroutine[Any, Any, None]) -> concurrent.futures.Future[None]:
-        """Starts work that the process should finish before it exits."""
-        future = self.submit(work)
-        self._cleanups.add(future)
-        future.add_done_callback(self._cleanups.discard)
-        return future
+    def _woken(self) -> None:
+        with contextlib.suppress(BlockingIOError):
+            self._reader.recv(4096)
+        self.take_posts()
 
-    def cleanups(self) -> set[concurrent.futures.Future[None]]:
-        return self._cleanups.copy()
+    def take_posts(self) -> None:
+        """Also call it now and then, because a signal can interrupt `post` before it wakes the thread."""
+        for _ in range(len(self._inbox)):
+            function, args = self._inbox.popleft()
+            try:
+                function(*args)
+            except Exception as e:
+                self._report(self.loop, {"exception": e})
+
+    def spawn(self, work: Coroutine[Any, Any, T]) -> asyncio.Task[T]:
+        task = self.loop.create_task(work)
+        self._tasks.add(task)
+        task.add_done_callback(self._tasks.discard)
+        return task
+
+    def wake(self, scheduler: Scheduler, callback: Callable[[], object]) -> None:
+        """Has the application's scheduler run a callback. Many of them share one system call."""
+        if not self._wakes:
+            self.loop.call_soon(self._send_wakes)
+        self._wakes.setdefault(scheduler, []).append(callback)
+
+    def _send_wakes(self) -> None:
+        wakes, self._wakes = self._wakes, {}
+        for scheduler, callbacks in wakes.items():
+            with contextlib.suppress(Exception):  # it has been closed, so nobody waits
+                scheduler.call_soon_threadsafe(functools.partial(_call_all, callbacks))
+
+    def _report(self, _: object, context: dict[str, Any]) -> None:
+        if not self.inherited():  # otherwise the pending tasks are the parent's
+            self.warnings.add(f"internal error: {context.get('exception') or context.get('message')!r}")
 
 
-_mutex = threading.Lock()
-_all: list[Background] = []  # inherited ones stay, so that their suspended coroutines are not finalized
+def _call_all(callbacks: list[Callable[[], object]]) -> None:
+    for callback in callbacks:
+        callback()
+
+
+_by_process: dict[int, Background] = {}
+_inherited: list[Background] = []  # they stay, so that their suspended coroutines are not finalized
 
 
 def current() -> Background:
     """Returns this process's thread, and starts it on first use."""
-    with _mutex:
-        if not _all or _all[-1].inherited():
-            _all.append(Background())
-        return _all[-1]
+    if found := _by_process.get(os.getpid()):
+        return found
+    started = Background()
+    first = _by_process.setdefault(os.getpid(), started)
+    if first is not started:  # another thread was faster
+        started.post(started.loop.stop)
+    return first
+
+
+def existing() -> Background | None:
+    return _by_process.get(os.getpid())
 
 
 def _after_fork() -> None:
-    global _mutex
-    _mutex = threading.Lock()  # another thread may have held it
-    for background in _all:
+    for background in _by_process.values():
         background._pid = 0  # a later descendant could get the same process ID
-        background.loop.set_exception_handler(lambda *_: None)  # its pending tasks are the parent's
-
-
-@atexit.register
-def _finish() -> None:
-    if _all and not _all[-1].inherited():
-        concurrent.futures.wait(_all[-1].cleanups(), RELEASE_WAIT)
+        _inherited.append(background)
+    _by_process.clear()
 
 
 if sys.platform != "win32":

@@ -1,22 +1,22 @@
 """What the blocking API and the asyncio API have in common: everything that does not wait."""
 
 import abc
-import concurrent.futures
 import math
 import os
 import socket
 import ssl
 import sys
-import threading
 import weakref
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from typing import Any, Generic, TypeVar
 
 from . import _background
-from ._cluster import Cluster
-from ._errors import Error, InvalidArgument, LockLost
+from ._backend import Backend, Observation, closed_error
+from ._engine import Engine
+from ._errors import Error, InvalidArgument, LockLost, NotAcquired
 from ._hold import Hold, Request
-from ._observer import Observer
+from ._observer import Leader
+from ._promise import Promise
 from ._settings import Path, Settings
 
 L = TypeVar("L", bound="BaseLock")
@@ -43,8 +43,8 @@ def _durations(**given: float | None) -> dict[str, Any]:
 
 
 def _checked_name(name: str) -> str:
-    if not isinstance(name, str) or not name:
-        raise InvalidArgument(f"a name must be a non-empty string, not {name!r}")
+    if not isinstance(name, str) or not name or name.encode(errors="replace").decode() != name:
+        raise InvalidArgument(f"a name must be a non-empty, well-formed string, not {name!r}")
     return name
 
 
@@ -77,8 +77,7 @@ class BaseClient(abc.ABC, Generic[L]):
         """
         self._settings = Settings(servers, ca, cert, key, ssl_context, token, token_file)
         self._label, self._retry_for = label, _seconds("retry_for", retry_for)
-        self._cluster: Cluster | None = None
-        self._holds: set[weakref.ref[Hold]] = set()  # a WeakSet cannot be copied while threads add to it
+        self._backends: dict[_background.Background, Backend] = {}  # a forked child needs its own
         self._closed = False
 
     def lock(
@@ -130,65 +129,122 @@ class BaseClient(abc.ABC, Generic[L]):
     ) -> L:
         if not isinstance(value := fields.get("value", ""), str):
             raise InvalidArgument(f"value must be a string, not {type(value).__name__}")
-        program = os.path.basename(sys.argv[0]) if sys.argv else ""
-        label = self._label or f"{program[:40] or 'python'} {socket.gethostname()[:64]} pid {os.getpid()}"
-        request = Request(_checked_name(name), {"label": label, **_durations(ttl=ttl)}, fields, leads)
+        request = Request(_checked_name(name), _durations(ttl=ttl).get("ttl"), fields, leads)
         return self._new_lock(request, _seconds("wait", wait, zero=True))
 
-    def _connected(self) -> Cluster:
-        if self._closed:
-            raise Error("the client is closed", "closed")
+    def _new_backend(self) -> Backend:
+        program = os.path.basename(sys.argv[0]) if sys.argv else ""
+        label = self._label or f"{program[:40] or 'python'} {socket.gethostname()[:64]} pid {os.getpid()}"
+        return Engine(self._settings, label, self._retry_for)
+
+    def _backend(self) -> Backend:
         background = _background.current()
-        if self._cluster is None or self._cluster.background is not background:  # after a fork
-            self._cluster = Cluster(self._settings, background, self._retry_for)
-        return self._cluster
+        backend = self._backends.get(background) or self._backends.setdefault(background, self._new_backend())
+        if self._closed:  # checked last, so that a concurrent close sees the backend
+            raise closed_error()
+        return backend
 
-    def _new_hold(self, request: Request, on_loss: Callable[[], None]) -> Hold:
-        hold = Hold(self._connected(), request, on_loss)
-        self._holds.add(weakref.ref(hold, self._holds.discard))
-        if self._closed:  # by another thread, just now
-            hold.abort()
-        return hold
-
-    def _new_observer(self, name: str, within: float | None) -> Observer:
-        return Observer(self._connected(), _checked_name(name), _seconds("within", within))
-
-    def _close(self) -> list[concurrent.futures.Future[None]]:
+    def _close(self, closer: Any) -> Promise[None]:
         self._closed = True
-        cluster = self._cluster
-        if cluster is None or cluster.background.inherited():
-            return []
-        holds = [hold for ref in self._holds.copy() if (hold := ref())]
-        releases = [release for hold in holds if (release := hold.abort())]
-        return [cluster.background.clean_up(cluster.close(releases))]
+        done: Promise[None] = Promise()
+        background = _background.existing()
+        backend = background and self._backends.get(background)
+        if not backend:
+            done.done = True
+            return done
+        for hold in backend.holds.copy():
+            hold.deserted = not hold.scoped and (hold.owner is closer or _has_ended(hold.owner))
+        backend.background.post(backend.close, closer, done)
+        return done
 
 
-class BaseLock:
+def _has_ended(owner: Any) -> bool:
+    """Reports whether a thread, a task or a greenlet has ended."""
+    if hasattr(owner, "is_alive"):
+        return not owner.is_alive()
+    return bool(owner.done() if hasattr(owner, "done") else getattr(owner, "dead", False))
+
+
+class Election:
+    """An observer, as the user's thread sees it."""
+
+    def __init__(self, client: BaseClient[Any], name: str, within: float | None) -> None:
+        self._backend = client._backend()
+        self._observation: Observation = self._backend.observe(
+            _checked_name(name), _seconds("within", within)
+        )
+
+    def advance(self) -> Promise[Leader | None]:
+        if self._backend.background.inherited():
+            raise Error("the observer belongs to the parent process", "forked")
+        leader: Promise[Leader | None] = Promise()
+        self._backend.background.post(self._backend.read, self._observation, leader)
+        return leader
+
+    def close(self) -> None:
+        if not self._backend.background.inherited():
+            self._backend.background.post(self._observation.close)
+
+
+class BaseLock(abc.ABC):
+    """Each user of the object has a hold of its own. No mutex guards them; see `_background`."""
+
     def __init__(self, client: BaseClient[Any], request: Request, wait: float) -> None:
         self.name = request.name
         self._client, self._request, self._wait = client, request, wait
-        self._hold: Hold | None = None
-        self._in_use = threading.Lock()
+        self._holds: dict[Any, Hold] = {}  # by owner
+        self._latest: Hold | None = None
+        self._sleepers: set[Promise[None]] = set()
+        # Users that failed while others were using the object. A `finally` may still make them release it.
+        self._refused: weakref.WeakSet[Any] | None = None
+
+    @abc.abstractmethod
+    def _caller(self) -> Any:
+        """Returns the current thread, greenlet or task."""
 
     @property
     def token(self) -> int:
         """The fencing token of the latest grant. Pass it to the resources that the lock protects."""
-        if self._hold is None or not self._hold.token:
+        hold = self._current()
+        if hold is None or not hold.token:
             raise RuntimeError(f"the lock {self.name!r} is not acquired")
-        return self._hold.token
+        return hold.token
 
     def held(self) -> bool:
         """Reports whether the lock is certainly held right now. It makes no request."""
-        return self._hold is not None and self._hold.held()
+        hold = self._current()
+        return hold is not None and hold.held()
+
+    def locked(self) -> bool:
+        """Reports whether any user of this object has acquired it and not released it, as in `threading`."""
+        return any(hold.token and not hold.ended for hold in list(self._holds.values()))
 
     def check(self) -> None:
         """Raises LockLost, with the cause, unless the lock is certainly held right now."""
-        if not self.held():
-            raise self._loss() or LockLost(f"the lock {self.name!r} is not acquired", "not_held")
+        self._checked()
 
-    def _loss(self) -> LockLost | None:
-        loss = self._hold.loss() if self._hold else None
-        return LockLost(str(loss), loss.reason) if loss else None  # a copy for each traceback
+    def _checked(self) -> Hold:
+        hold = self._current()
+        if hold is None or not hold.held():
+            raise _loss_of(hold) or LockLost(f"the lock {self.name!r} is not acquired", "not_held")
+        return hold
+
+    def _current(self) -> Hold | None:
+        """Returns the caller's own hold. A helper that has none sees the one that is granted."""
+        caller = self._caller()
+        own = self._holds.get(caller)
+        if own and not own.ended:
+            return own
+        if self._refused and caller in self._refused:
+            return None
+        return next((h for h in list(self._holds.values()) if h.token and not h.ended), self._latest)
+
+    def _until_loss(self) -> float:
+        """Returns the moment of the loss if no renewal comes, or -inf if the lock has been lost."""
+        hold = self._current()
+        if hold and hold.loss():
+            return -math.inf
+        return hold.until() if hold and hold.token and not hold.ended else math.inf
 
     def _wait_of(self, blocking: bool, timeout: float | None) -> float:
         if timeout is None or timeout == -1:
@@ -197,25 +253,59 @@ class BaseLock:
             raise InvalidArgument("a non-blocking acquire cannot have a timeout")
         return _seconds("timeout", timeout, zero=True)
 
-    def _begin(self, on_loss: Callable[[], None]) -> Hold:
-        if self._hold and self._hold.cluster.background.inherited():
-            self._in_use, self._hold = threading.Lock(), None
-        hold = self._client._new_hold(self._request, on_loss)
-        # Two users of one object would mistake each other's hold for their own.
-        if not self._in_use.acquire(blocking=False):
-            raise RuntimeError(f"this Lock of {self.name!r} is in use; get one for each thread or task")
-        self._hold = hold
+    def _new_hold(self, wait: float, scoped: bool) -> Hold:
+        """Changes nothing yet, so that the caller can enter its `try` first."""
+        backend, caller = self._client._backend(), self._caller()
+        if self._latest and self._latest.backend is not backend:  # after a fork
+            self._holds, self._latest = {}, None
+        own = self._holds.get(caller)
+        if own and not own.ended:
+            if wait == 0 and not self._request.shared:
+                raise NotAcquired(f"the caller already has {self.name!r}", "not_acquired")
+            raise RuntimeError(f"the caller has already acquired this Lock of {self.name!r}")
+        hold = Hold(backend, self._request, wait, caller, self._sleepers)
+        hold.scoped = scoped
         return hold
 
-    def _end(self) -> tuple[concurrent.futures.Future[None] | None, LockLost | None]:
-        if self._hold is None or not self._in_use.locked():
-            raise RuntimeError(f"the lock {self.name!r} is not acquired")
-        release, loss = self._hold.end(), self._loss()
-        self._in_use.release()
-        return release, loss
+    def _begin(self, hold: Hold) -> None:
+        if self._refused:
+            self._refused.discard(hold.owner)
+        self._holds[hold.owner] = self._latest = hold
+        hold.backend.background.post(hold.backend.start, hold)
 
-    def _append(self, file: str, data: bytes | str) -> concurrent.futures.Future[int]:
-        self.check()
-        assert self._hold
-        content = data.encode() if isinstance(data, str) else bytes(memoryview(data))
-        return self._hold.cluster.background.submit(self._hold.append(_checked_name(file), content))
+    def _end(self, hold: Hold) -> None:
+        hold.end()
+        if self._holds.get(hold.owner) is hold:
+            self._holds.pop(hold.owner, None)
+        self._latest, hold.guard = hold, None
+
+    def _give_up(self, hold: Hold) -> None:
+        self._end(hold)
+        if self._holds:
+            self._refused = self._refused or weakref.WeakSet()
+            self._refused.add(hold.owner)
+
+    def _releasable(self, leaves_block: bool) -> Hold:
+        """As in `threading`, a user may release what another has acquired, but not under its block."""
+        hold = self._current()
+        if hold is None or hold.ended or not hold.token:
+            raise RuntimeError(f"the lock {self.name!r} is not acquired")
+        if hold.scoped and not leaves_block and hold.owner is not self._caller():
+            raise RuntimeError(f"the lock {self.name!r} belongs to a block in another thread or task")
+        return hold
+
+    def _append(self, file: str, data: bytes | str) -> Promise[int]:
+        hold, content = self._checked(), data.encode() if isinstance(data, str) else bytes(memoryview(data))
+        offset: Promise[int] = Promise()
+        hold.backend.background.post(hold.backend.append, hold, _checked_name(file), content, offset)
+        return offset
+
+
+def _loss_of(hold: Hold | None) -> LockLost | None:
+    loss = hold.loss() if hold else None
+    return LockLost(str(loss), loss.reason) if loss else None  # a copy for each traceback
+
+
+def raise_loss(hold: Hold) -> None:
+    if loss := _loss_of(hold):
+        raise loss

@@ -1,44 +1,94 @@
-"""The API for threads."""
+"""The API for threads, and for the greenlets of gevent and eventlet."""
 
-import concurrent.futures
+import functools
+import inspect
+import math
+import sys
 import threading
-from collections.abc import Generator
-from typing import TypeVar
+import types
+import weakref
+from collections.abc import Callable, Generator
+from typing import TYPE_CHECKING, Any, TypeVar, cast
 
-from ._background import RELEASE_WAIT
-from ._base import BaseClient, BaseLock
+from . import _background, _clock, _green, _native
+from ._base import BaseClient, BaseLock, Election, raise_loss
 from ._errors import NotAcquired
-from ._hold import Request
+from ._hold import RELEASE_WAIT, Request
 from ._observer import Leader
+from ._promise import Promise
 
-T = TypeVar("T")
-
-
-def _result(future: concurrent.futures.Future[T]) -> T:
-    try:
-        while not concurrent.futures.wait([future], 1).done:  # on Windows, Ctrl-C cannot end a wait
-            pass
-        return future.result()
-    finally:
-        future.cancel()
+F = TypeVar("F", bound=Callable[..., Any])
 
 
 class _Lost(threading.Event):
-    """Reads the clock, because the thread that sets the event may be late."""
+    """Reads the clock, and sleeps no longer than the lease, so that it depends on no other thread."""
 
     def __init__(self, lock: BaseLock) -> None:
         super().__init__()
-        self._owner = lock
+        self._owner, self._by_user = lock, False
 
     def is_set(self) -> bool:
-        return self._owner._loss() is not None
+        return self._by_user or self._owner._until_loss() == -math.inf
+
+    def set(self) -> None:
+        self._by_user = True
+        for sleeper in self._owner._sleepers.copy():
+            _background.current().post(sleeper.settle)
+
+    def clear(self) -> None:
+        self._by_user = False
 
     def wait(self, timeout: float | None = None) -> bool:
-        return self.is_set() or super().wait(timeout) or self.is_set()
+        end = math.inf if timeout is None else _clock.now() + timeout
+        while True:
+            sleeper: Promise[None] = Promise()
+            try:
+                self._owner._sleepers.add(sleeper)
+                if self.is_set() or _clock.now() >= end:
+                    return self.is_set()
+                sleeper.wait(min(end, self._owner._until_loss()) - _clock.now())
+            finally:
+                self._owner._sleepers.discard(sleeper)
+
+
+_statement = _native.thread_local()
+
+
+class _ExitMethod:
+    """Lets `__enter__` find out when its `with` statement is over.
+
+    An exception from a signal handler can strike before the first instruction of `__exit__`, and the lock
+    would then be renewed for good. But the statement looks up `__exit__` just before it calls `__enter__`,
+    and keeps that bound method for exactly as long as it runs.
+    """
+
+    def __init__(self, function: Callable[..., None]) -> None:
+        self._function = function
+
+    def __get__(self, lock: object, _: object = None) -> Callable[..., None]:
+        if lock is None:
+            return self._function
+        method, frame = types.MethodType(self._function, lock), sys._getframe(1)
+        _statement.last = (id(frame), frame.f_lasti, weakref.ref(method))
+        return method
+
+    @staticmethod
+    def of_statement(lock: object, frame: types.FrameType) -> object | None:
+        """Returns the bound method if a `with` statement in the frame is entering the lock."""
+        frame_id, instruction, reference = getattr(_statement, "last", (0, 0, None))
+        if not reference or frame_id != id(frame) or not 0 <= frame.f_lasti - instruction <= _SETUP_BYTES:
+            return None
+        method = reference()
+        return method if method and method.__self__ is lock else None
+
+
+_SETUP_BYTES = 8 if sys.version_info >= (3, 14) else 0  # earlier versions need one instruction for both
 
 
 class Lock(BaseLock):
-    """A lock for one thread at a time. Get it from Client.lock, Client.semaphore or Client.lead.
+    """A lock, as a context manager or a decorator. Get it from Client.lock, Client.semaphore or Client.lead.
+
+    Threads can share one, as they share the locks and semaphores of `threading`.
 
     Attributes:
         lost: An event that is set when the lock is lost. A release does not set it.
@@ -54,48 +104,73 @@ class Lock(BaseLock):
         Without a timeout, the lock's `wait` applies.
         """
         try:
-            self._acquire(self._wait_of(blocking, timeout))
+            self._acquire(self._wait_of(blocking, timeout), scoped=False)
         except NotAcquired:
             return False
         return True
 
     def release(self) -> None:
         """Releases the lock. Raises LockLost if it had been lost before."""
-        self._release(raises=True)
+        self._release(leaves_block=False, raises=True)
 
     def append(self, file: str, data: bytes | str) -> int:
         """Appends to a file on the server, exactly once, and returns the offset of the data.
 
         The server refuses if the lock is lost. After LockLost or Unavailable, the data may be there.
         """
-        return _result(self._append(file, data))
+        return self._append(file, data).wait().result()
 
     def __enter__(self) -> "Lock":
-        self._acquire(self._wait)
+        self._acquire(self._wait, scoped=True, statement=_ExitMethod.of_statement(self, sys._getframe(1)))
         return self
 
     def __exit__(self, kind: type[BaseException] | None, *_: object) -> None:
-        self._release(raises=kind is None)
+        self._release(leaves_block=True, raises=kind is None)
 
-    def _acquire(self, wait: float) -> None:
-        def on_loss() -> None:
-            if self._loss():  # otherwise it concerns an earlier hold
-                self.lost.set()
+    if not TYPE_CHECKING:
+        __exit__ = _ExitMethod(__exit__)
 
-        hold = self._begin(on_loss)
+    def __call__(self, function: F) -> F:
+        """Decorates a function, so that each call holds the lock. A generator holds it until it ends."""
+        if inspect.iscoroutinefunction(function) or inspect.isasyncgenfunction(function):
+            raise TypeError(f"{function.__name__} is asynchronous: use a lock of dlm.aio.Client")
+
+        def call(*args: Any, **kwargs: Any) -> Any:
+            with self:
+                result = function(*args, **kwargs)
+                if inspect.iscoroutine(result):  # it would run after the release
+                    result.close()
+                    raise TypeError(f"{function!r} returned a coroutine: use a lock of dlm.aio.Client")
+                return result
+
+        def generate(*args: Any, **kwargs: Any) -> Any:
+            with self:
+                return (yield from function(*args, **kwargs))
+
+        return cast(F, functools.wraps(function)(generate if inspect.isgeneratorfunction(function) else call))
+
+    def _caller(self) -> Any:
+        return _green.current_thread()
+
+    def _acquire(self, wait: float, scoped: bool, statement: object = None) -> None:
+        hold = self._new_hold(wait, scoped)
+        if statement:
+            hold.guard = weakref.ref(statement, lambda _: self._end(hold))
+            del statement  # a traceback must not keep it alive
         try:
             self.lost.clear()
-            _result(hold.cluster.background.submit(hold.acquire(wait)))
+            self._begin(hold)
+            hold.granted.wait().result()
         except BaseException:
-            self._end()
+            self._give_up(hold)
             raise
 
-    def _release(self, raises: bool) -> None:
-        release, loss = self._end()
-        if release:
-            concurrent.futures.wait([release], RELEASE_WAIT)
-        if loss and raises:
-            raise loss
+    def _release(self, leaves_block: bool, raises: bool) -> None:
+        hold = self._releasable(leaves_block)
+        self._end(hold)
+        hold.released.wait(RELEASE_WAIT)
+        if raises:
+            raise_loss(hold)
 
 
 class Client(BaseClient[Lock]):
@@ -107,16 +182,19 @@ class Client(BaseClient[Lock]):
         A slow reader may skip states. Raises Unavailable if the state could not be confirmed for
         `within` seconds.
         """
-        observer = self._new_observer(name, within)
+        election = Election(self, name, within)
         try:
             while True:
-                yield _result(observer.advance())
+                yield election.advance().wait().result()
         finally:
-            observer.close()
+            election.close()
 
     def close(self) -> None:
-        """Ends all waits, and reports each lock as lost. It stays taken until its user releases it."""
-        concurrent.futures.wait(self._close(), RELEASE_WAIT)
+        """Ends all waits, and reports each lock as lost. It stays taken until its user releases it.
+
+        Waits up to 5 s for the `with` blocks of other threads to end. A signal handler may call it.
+        """
+        self._close(_green.current_thread()).wait(RELEASE_WAIT)
 
     def __enter__(self) -> "Client":
         return self

@@ -1,196 +1,312 @@
-"""A minimal HTTP/1.1 client for one server. The standard library has none for asyncio."""
+"""A minimal HTTP/1.1 client for one server. The standard library has none for asyncio.
 
+It uses the C module of sockets, which gevent and eventlet do not patch.
+"""
+
+import _socket
 import asyncio
-import concurrent.futures
 import contextlib
 import ipaddress
 import math
-import socket
-import threading
 import time
-from collections.abc import AsyncIterator
+from collections.abc import Callable, Generator
+from typing import Any, cast
 
+from . import _background, _native
+from ._promise import resolve
 from ._settings import Address, Settings
 
 _MAX_BODY = 16 << 20
+_MAX_HEAD = 64 << 10
 _MAX_IDLE = 32  # connections
 _IDLE_TIME = 25.0  # less than the servers and common proxies allow
+_RESERVED_IDLE_TIME = 110.0  # less than the servers allow
 _LOOKUP_INTERVAL = 1.0
+
+_buffer = memoryview(bytearray(64 << 10))  # for all connections, because one thread reads them
 
 
 class NotHTTP(OSError):
     """The response is malformed."""
 
 
-class Connection:
-    def __init__(self, transport: asyncio.Transport, reader: asyncio.StreamReader) -> None:
-        self.transport, self._reader = transport, reader
+class Exchange:
+    """A request and its response. It calls `on_end` once, unless it is aborted."""
+
+    def __init__(self, on_end: Callable[["Exchange"], object]) -> None:
+        self.on_end = on_end
+        self.on_piece: Callable[[bytes], object] | None = None  # takes the body as it arrives
         self.status = 0
         self.headers: dict[str, str] = {}
-        self.reusable = False
-        self.idle_timer: asyncio.TimerHandle | None = None
+        self.body = bytearray()
+        self.error: OSError | None = None
+        self.ended = False
+        self.reused = False  # whether its connection had served an earlier request
+        self.connection: Connection | None = None
+        self.connecting: asyncio.Task[None] | None = None
 
-    async def exchange(self, request: bytes) -> None:
-        """Sends a request, and reads the status and the headers of its response."""
-        self.reusable = False
-        self.transport.write(request)
-        first = await self._line()
-        if not first.startswith("HTTP/1.") or not first[9:12].isdecimal():
-            raise NotHTTP("the response is not HTTP")
-        self.status, self.headers = int(first[9:12]), {}
-        for _ in range(200):
-            if not (line := await self._line()):
-                return
-            name, _colon, value = line.partition(":")
-            self.headers[name.lower()] = value.strip()
-        raise NotHTTP("the response has too many headers")
-
-    async def pieces(self) -> AsyncIterator[bytes]:
-        """Yields the body as it arrives."""
-        if self.headers.get("transfer-encoding", "").lower() == "chunked":
-            while size := _size((await self._line()).partition(";")[0], 16):
-                yield (await self._exactly(size + 2))[:-2]
-            while await self._line():  # trailers
-                pass
-        elif "content-length" in self.headers:
-            yield await self._exactly(_size(self.headers["content-length"], 10))
-        else:
-            while piece := await self._reader.read(1 << 16):
-                yield piece
+    def abort(self) -> None:
+        if self.ended:
             return
-        self.reusable = self.headers.get("connection", "").lower() != "close"
+        self.ended = True
+        if self.connection:
+            self.connection.close()
+        elif self.connecting:
+            self.connecting.cancel()
 
-    async def body(self) -> bytes:
-        body = bytearray()
-        async for piece in self.pieces():
-            body += piece
-            if len(body) > _MAX_BODY:
-                raise NotHTTP("the response is too large")
-        return bytes(body)
+    def end(self, error: OSError | None) -> None:
+        if not self.ended:
+            self.ended, self.error = True, error
+            self.on_end(self)
 
-    async def _line(self) -> str:
+    def take(self, piece: bytes | bytearray) -> None:
+        if self.on_piece and self.status == 200:
+            self.on_piece(bytes(piece))
+            return
+        self.body += piece
+        if len(self.body) > _MAX_BODY:
+            raise NotHTTP("the response is too large")
+
+
+class Connection(asyncio.BufferedProtocol):
+    def __init__(self, pool: "Pool") -> None:
+        self._pool, self._data = pool, bytearray()
+        self._transport: asyncio.Transport
+        self._exchange: Exchange | None = None
+        self._parser: Generator[None, None, bool] | None = None
+        self._at_end = False
+        self.idle_since = 0.0
+        self.closed: asyncio.Future[None] = asyncio.get_running_loop().create_future()
+
+    def send(self, request: bytes, exchange: Exchange) -> None:
+        self._exchange, self._parser, exchange.connection = exchange, self._parse(exchange), self
+        self._transport.write(request)
+
+    def close(self) -> None:
+        resolve(self.closed)
+        self._transport.abort()
+
+    def connection_made(self, transport: asyncio.BaseTransport) -> None:
+        self._transport = cast(asyncio.Transport, transport)
+
+    def get_buffer(self, sizehint: int) -> memoryview:
+        return _buffer
+
+    def buffer_updated(self, nbytes: int) -> None:
+        self._data += _buffer[:nbytes]
+        self._advance()
+
+    def eof_received(self) -> None:
+        self._at_end = True
+        self._advance()
+
+    def connection_lost(self, exc: Exception | None) -> None:
+        self._fail(exc if isinstance(exc, OSError) else ConnectionError("the server closed the connection"))
+
+    def _fail(self, error: OSError) -> None:
+        exchange, self._exchange = self._exchange, None
+        self.close()
+        if exchange:
+            exchange.end(error)
+
+    def _advance(self) -> None:
+        exchange = self._exchange
+        if exchange is None or self._parser is None:  # an idle connection has nothing to say
+            self.close()
+            return
         try:
-            line = await self._reader.readline()
-        except ValueError as e:
-            raise NotHTTP("the response is not HTTP") from e
-        if not line.endswith(b"\n"):
-            raise ConnectionError("the server closed the connection")
-        return line.decode("latin-1").rstrip("\r\n")
+            next(self._parser)
+        except StopIteration as finished:
+            self._exchange = None
+            if finished.value and not self._data and not self.closed.done():
+                self._pool.put(self)
+            else:
+                self.close()
+            exchange.end(None)
+        except OSError as e:
+            self._fail(e)
 
-    async def _exactly(self, size: int) -> bytes:
-        try:
-            return await self._reader.readexactly(size)
-        except EOFError as e:
-            raise ConnectionError("the server closed the connection") from e
+    def _parse(self, exchange: Exchange) -> Generator[None, None, bool]:
+        """Reads a response, and yields whenever it needs more data. Returns whether another may follow."""
+        while len(self._data) < 7:
+            yield
+        if not self._data.startswith(b"HTTP/1."):
+            raise NotHTTP("the response is not HTTP")
+        first, *lines = (yield from self._until(b"\r\n\r\n")).split("\r\n")
+        exchange.status, headers = _size(first[9:12], 10), exchange.headers
+        for line in lines:
+            name, _colon, value = line.partition(":")
+            headers[name.lower()] = value.strip()
+        if "content-length" in headers:
+            exchange.take((yield from self._exactly(_size(headers["content-length"], 10))))
+        elif headers.get("transfer-encoding", "").lower() == "chunked":
+            while size := _size((yield from self._until(b"\r\n")).partition(";")[0], 16):
+                exchange.take((yield from self._exactly(size + 2))[:-2])
+            while (yield from self._until(b"\r\n")):  # trailers
+                pass
+        else:
+            while not self._at_end:
+                exchange.take((yield from self._exactly(len(self._data))))
+                yield
+            return False
+        return headers.get("connection", "").lower() != "close"
 
-    def is_open(self) -> bool:
-        return not (self.transport.is_closing() or self._reader.at_eof())
+    def _until(self, separator: bytes) -> Generator[None, None, str]:
+        while (at := self._data.find(separator)) < 0:
+            if len(self._data) > _MAX_HEAD:
+                raise NotHTTP("the response has too long a header")
+            yield
+        text = self._data[:at].decode("latin-1")
+        del self._data[: at + len(separator)]
+        return text
+
+    def _exactly(self, size: int) -> Generator[None, None, bytearray]:
+        while len(self._data) < size:
+            yield
+        piece = self._data[:size]
+        del self._data[:size]
+        return piece
 
 
 def _size(text: str, base: int) -> int:
     with contextlib.suppress(ValueError):
         if 0 <= (size := int(text, base)) <= _MAX_BODY:
             return size
-    raise NotHTTP("the response has an invalid length")
+    raise NotHTTP("the response has an invalid number")
+
+
+class Pool:
+    """Idle connections to one server."""
+
+    def __init__(self, idle_time: float) -> None:
+        self._idle_time = idle_time
+        self._idle: list[Connection] = []  # the oldest first
+        self._sweeping = False
+
+    def take(self) -> Connection | None:
+        while self._idle:
+            connection = self._idle.pop()
+            if not connection.closed.done():
+                return connection
+        return None
+
+    def put(self, connection: Connection) -> None:
+        connection.idle_since = time.monotonic()
+        self._idle.append(connection)
+        if len(self._idle) > _MAX_IDLE or not self._sweeping:
+            self._sweep()
+
+    def close(self) -> None:
+        while connection := self.take():
+            connection.close()
+
+    def _sweep(self, by_timer: bool = False) -> None:
+        oldest_kept = time.monotonic() - self._idle_time
+        while self._idle and (len(self._idle) > _MAX_IDLE or self._idle[0].idle_since <= oldest_kept):
+            self._idle.pop(0).close()
+        self._sweeping = self._sweeping and not by_timer
+        if self._idle and not self._sweeping:
+            self._sweeping = True
+            asyncio.get_running_loop().call_later(self._idle[0].idle_since - oldest_kept, self._sweep, True)
 
 
 class Server:
-    """One address, with its idle connections."""
+    """One address, with its idle connections. Those in `reserved` are for keeping sessions alive."""
 
     def __init__(self, address: Address, settings: Settings) -> None:
         self.address, self._settings = address, settings
-        self._idle: list[Connection] = []
+        self.shared, self.reserved = Pool(_IDLE_TIME), Pool(_RESERVED_IDLE_TIME)
+        self._headers = f"Host: {address}\r\nUser-Agent: dlm-python\r\n"
         self._ips: list[str] = []
         self._fresh_until = 0.0
         with contextlib.suppress(ValueError):
             self._ips, self._fresh_until = [str(ipaddress.ip_address(address.host))], math.inf
-        self._lookup: concurrent.futures.Future[list[str]] | None = None
+        self._lookup: asyncio.Future[None] | None = None
+        self._lookup_failure = ""
 
-    @contextlib.asynccontextmanager
-    async def request(self, path: str, body: bytes | None) -> AsyncIterator[Connection]:
-        """Sends a POST, or a GET if there is no body. The block reads the response."""
-        lines = [f"{'GET' if body is None else 'POST'} {path} HTTP/1.1", f"Host: {self.address}"]
-        lines.append("User-Agent: dlm-python")
+    def send(self, path: str, body: bytes | None, exchange: Exchange, pool: Pool) -> None:
+        """Starts a POST, or a GET if there is no body."""
+        head = f"{'GET' if body is None else 'POST'} {path} HTTP/1.1\r\n{self._headers}"
         if body is not None:
-            lines += ["Content-Type: application/json", f"Content-Length: {len(body)}"]
+            head += f"Content-Type: application/json\r\nContent-Length: {len(body)}\r\n"
         if self._settings.token:
-            lines.append(f"Authorization: Bearer {self._settings.token()}")
-        connection = self._take_idle() or await self._connect()
-        try:
-            await connection.exchange("\r\n".join([*lines, "", ""]).encode() + (body or b""))
-            yield connection
-        finally:
-            if not connection.reusable:
-                connection.transport.abort()
-                self.close()  # whatever broke this connection has probably broken the idle ones too
-            elif len(self._idle) < _MAX_IDLE:
-                connection.idle_timer = asyncio.get_running_loop().call_later(
-                    _IDLE_TIME, connection.transport.abort
-                )
-                self._idle.append(connection)
-            else:
-                connection.transport.abort()
+            head += f"Authorization: Bearer {self._settings.token()}\r\n"
+        request = head.encode() + b"\r\n" + (body or b"")
+        if connection := pool.take():
+            exchange.reused = True
+            connection.send(request, exchange)
+        else:
+            exchange.connecting = _background.current().spawn(self._send_anew(request, exchange, pool))
 
     def close(self) -> None:
-        while connection := self._take_idle():
-            connection.transport.abort()
+        self.shared.close()
+        self.reserved.close()
 
-    def _take_idle(self) -> Connection | None:
-        while self._idle:
-            connection = self._idle.pop()
-            if connection.idle_timer:
-                connection.idle_timer.cancel()
-            if connection.is_open():
-                return connection
-            connection.transport.abort()
-        return None
+    async def _send_anew(self, request: bytes, exchange: Exchange, pool: Pool) -> None:
+        try:
+            connection = await self._connect(pool)
+        except OSError as e:
+            exchange.end(e)
+            return
+        if connection.closed.done():
+            exchange.end(ConnectionError("the server closed the connection"))
+        else:
+            connection.send(request, exchange)
 
-    async def _connect(self) -> Connection:
+    async def _connect(self, pool: Pool) -> Connection:
         await self._resolve()
-        tls = self._settings.tls() if self._settings.tls else None
         ips = self._ips
         self._ips = ips[1:] + ips[:1]  # if the first hangs, the next attempt starts elsewhere
         for ip in ips:
-            reader = asyncio.StreamReader()
             try:
-                transport, _ = await asyncio.get_running_loop().create_connection(
-                    lambda: asyncio.StreamReaderProtocol(reader),  # noqa: B023 (called before the next turn)
-                    ip,
-                    self.address.port,
-                    ssl=tls,
-                    server_hostname=self.address.host if tls else None,
-                )
-                return Connection(transport, reader)
+                return await self._connect_to(ip, pool)
             except OSError as e:
                 failure = e
         raise failure
 
-    async def _resolve(self) -> None:
-        """Looks up the host, and falls back on the previous result while DNS is slow or down.
+    async def _connect_to(self, ip: str, pool: Pool) -> Connection:
+        loop = asyncio.get_running_loop()
+        tls = self._settings.tls() if self._settings.tls else None
+        family = _socket.AF_INET6 if ":" in ip else _socket.AF_INET
+        sock: Any = _socket.socket(family, _socket.SOCK_STREAM, _socket.IPPROTO_TCP)
+        try:
+            sock.setblocking(False)
+            await loop.sock_connect(sock, (ip, self.address.port))
+        except BaseException:
+            loop.remove_writer(sock.fileno())
+            sock.close()
+            raise
+        name = self.address.host if tls else None
+        _, connection = await loop.create_connection(
+            lambda: Connection(pool), sock=sock, ssl=tls, server_hostname=name
+        )
+        return connection
 
-        asyncio would use an executor, which stops working when the main thread ends. Starting a thread
-        blocks the loop until the thread runs, so on a busy machine it must not happen for each connection.
-        """
+    async def _resolve(self) -> None:
+        """Looks up the host in another thread, and uses the previous result while DNS is slow or down."""
         if self._ips and time.monotonic() < self._fresh_until:
             return
         self._fresh_until = time.monotonic() + _LOOKUP_INTERVAL
-        try:
-            if self._lookup is None or self._lookup.done():
-                lookup: concurrent.futures.Future[list[str]] = concurrent.futures.Future()
-                lookup.set_running_or_notify_cancel()  # so that no waiter can cancel it for the others
-                threading.Thread(target=self._look_up, args=[lookup], name="dlm-dns", daemon=True).start()
-                self._lookup = lookup
-            ips = await asyncio.wait_for(asyncio.wrap_future(self._lookup), 0.2 if self._ips else None)
-        except (OSError, RuntimeError, asyncio.TimeoutError) as e:
-            if not self._ips:
-                raise OSError(f"cannot resolve the name: {e}") from e
-        else:
-            if set(ips) != set(self._ips):
-                self._ips = ips
+        if self._lookup is None or self._lookup.done():
+            lookup = asyncio.get_running_loop().create_future()
+            try:
+                _native.start_thread(self._look_up, (_background.current(), lookup))
+            except RuntimeError as e:
+                self._looked_up(lookup, [], str(e))
+            self._lookup = lookup
+        await asyncio.wait([self._lookup], timeout=0.2 if self._ips else None)
+        if not self._ips:
+            raise OSError(f"cannot resolve the name: {self._lookup_failure}")
 
-    def _look_up(self, lookup: concurrent.futures.Future[list[str]]) -> None:
+    def _look_up(self, background: _background.Background, lookup: "asyncio.Future[None]") -> None:
         try:
-            found = socket.getaddrinfo(self.address.host, self.address.port, type=socket.SOCK_STREAM)
-            lookup.set_result([str(info[4][0]) for info in found])
+            found = _socket.getaddrinfo(self.address.host.encode(), self.address.port, 0, _socket.SOCK_STREAM)
+            background.post(self._looked_up, lookup, [str(info[4][0]) for info in found], "")
         except OSError as e:
-            lookup.set_exception(e)
+            background.post(self._looked_up, lookup, [], str(e))
+
+    def _looked_up(self, lookup: "asyncio.Future[None]", ips: list[str], failure: str) -> None:
+        if ips and set(ips) != set(self._ips):
+            self._ips = ips
+        self._lookup_failure = failure
+        resolve(lookup)

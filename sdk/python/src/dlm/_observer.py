@@ -6,18 +6,20 @@ answers. A watch only tells the observer when to read, and a periodic read cover
 
 import asyncio
 import base64
-import concurrent.futures
 import contextlib
 import json
+import math
 import urllib.parse
 from dataclasses import dataclass
 from typing import Any
 
-from . import _clock
+from . import _background, _clock
 from ._cluster import Cluster, jitter, path_of
-from ._errors import Error
+from ._http import Exchange
 
 _SILENCE = 20.0  # a healthy watch carries a line every 15 s
+_MOST_WATCHES = 8  # each has a connection; further observers read every second instead
+_MOST_READS = 4
 
 
 @dataclass(frozen=True)
@@ -36,69 +38,97 @@ def _leader_of(lock: dict[str, Any]) -> Leader | None:
     return None
 
 
+class Watches:
+    """Limits the connections of one client's observers."""
+
+    def __init__(self) -> None:
+        self.tasks: set[asyncio.Task[None]] = set()
+        self.reading = asyncio.Semaphore(_MOST_READS)
+
+    def close(self) -> None:
+        for task in self.tasks:
+            task.cancel()
+
+
 class Observer:
-    def __init__(self, cluster: Cluster, name: str, within: float) -> None:
-        self.cluster, self._name, self._within = cluster, name, within
+    def __init__(self, cluster: Cluster, watches: Watches, name: str, within: float) -> None:
+        self._cluster, self._watches, self._name, self._within = cluster, watches, name, within
         self._leader: Leader | None = None
+        self._started = self._closed = False
         self._changed = asyncio.Event()
         self._watching: asyncio.Task[None] | None = None
 
-    def advance(self) -> concurrent.futures.Future[Leader | None]:
-        """Gets the current state on the first call, and then the next that differs."""
-        if self.cluster.background.inherited():
-            raise Error("the observer belongs to the parent process", "forked")
-        return self.cluster.background.submit(self._next())
-
-    async def _next(self) -> Leader | None:
-        if self._watching is None:
-            await self._read(_clock.now())
-            self._watching = asyncio.create_task(self._watch())
+    async def next(self) -> Leader | None:
+        if not self._started:
+            await self._read(math.inf)
+            self._started = True
             return self._leader
-        reported, confirmed = self._leader, _clock.now()
-        while self._leader == reported:
+        reported, confirmed = self._leader, math.inf
+        while self._leader == reported and not self._closed:
+            longest = _SILENCE if self._watch_if_possible() else 1.0
             with contextlib.suppress(asyncio.TimeoutError):
-                await asyncio.wait_for(self._changed.wait(), min(self._within / 3, _SILENCE) * jitter(0.8, 1))
+                await asyncio.wait_for(self._changed.wait(), min(self._within / 3, longest) * jitter(0.8, 1))
             self._changed.clear()
             confirmed = await self._read(confirmed)
         return self._leader
 
     def close(self) -> None:
-        background = self.cluster.background
-        if not background.inherited():
-            background.loop.call_soon_threadsafe(lambda: self._watching and self._watching.cancel())
+        self._closed = True
+        self._changed.set()
+        if self._watching:
+            self._watching.cancel()
 
     async def _read(self, confirmed: float) -> float:
-        if self.cluster.closed:
-            raise Error("the client is closed", "closed")
-        hedge = min(1.0, self._within / 10)
-        reply = await self.cluster.call(
-            path_of("locks", self._name), None, confirmed + self._within, hedge=hedge
-        )
-        self._leader = _leader_of(reply.body)
-        return reply.sent
+        deadline = min(confirmed, _clock.now()) + self._within
+        async with self._watches.reading:
+            if not self._closed:
+                hedge = min(self._cluster.hedge(1.0), self._within / 10)
+                reply = await self._cluster.call(path_of("locks", self._name), None, deadline, hedge=hedge)
+                self._leader, confirmed = _leader_of(reply.body), reply.sent
+        return confirmed
+
+    def _watch_if_possible(self) -> bool:
+        tasks = self._watches.tasks
+        if self._watching is None and len(tasks) < _MOST_WATCHES:
+            self._watching = _background.current().spawn(self._watch())
+            tasks.add(self._watching)
+            self._watching.add_done_callback(tasks.discard)
+        return self._watching is not None
 
     async def _watch(self) -> None:
-        path = "/v1/watch?lock=" + urllib.parse.quote(self._name, safe="")
-        while not self.cluster.closed:
-            server = self.cluster.preferred
-            following = asyncio.create_task(self._follow(path))
-            try:
-                while not following.done() and server is self.cluster.preferred and not self.cluster.closed:
-                    await asyncio.wait([following], timeout=1)
-            finally:
-                following.cancel()
+        while True:
+            await self._follow()
             await asyncio.sleep(jitter(0.2, 1))
             self._changed.set()  # the read finds a server that works
 
-    async def _follow(self, path: str) -> None:
-        with contextlib.suppress(OSError, ValueError, asyncio.TimeoutError, StopAsyncIteration):
-            async with self.cluster.preferred.request(path, None) as response:
-                pieces, rest = response.pieces(), b""
-                while response.status == 200:
-                    *lines, rest = (rest + await asyncio.wait_for(anext(pieces), _SILENCE)).split(b"\n")
-                    for line in lines:
-                        if line.startswith(b"data:"):
-                            event = json.loads(line[5:])
-                            locks = event["locks"] or [{"holders": []}] * event.get("anew", False)
-                            if any(_leader_of(lock) != self._leader for lock in locks):
-                                self._changed.set()
+    async def _follow(self) -> None:
+        """Reads one watch until it ends or falls silent, or the client turns to another server."""
+        server, exchange = self._cluster.preferred, Exchange(lambda _: None)
+        heard, rest = _clock.now(), b""
+
+        def take(piece: bytes) -> None:
+            nonlocal heard, rest
+            heard, (*lines, rest) = _clock.now(), (rest + piece).split(b"\n")
+            for line in lines:
+                if line.startswith(b"data:") and self._differs(line[5:]):
+                    self._changed.set()
+
+        exchange.on_piece = take
+        server.send(
+            "/v1/watch?lock=" + urllib.parse.quote(self._name, safe=""), None, exchange, server.shared
+        )
+        try:
+            while not exchange.ended and server is self._cluster.preferred:
+                if _clock.now() - heard > _SILENCE:
+                    return
+                await asyncio.sleep(0.5)
+        finally:
+            exchange.abort()
+
+    def _differs(self, text: bytes) -> bool:
+        try:
+            event = json.loads(text)
+        except ValueError:
+            return True
+        locks = event["locks"] or [{"holders": []}] * event.get("anew", False)
+        return any(_leader_of(lock) != self._leader for lock in locks)

@@ -1,44 +1,58 @@
 """The API for asyncio. It has the same methods and errors as the blocking API."""
 
 import asyncio
-import concurrent.futures
-import contextlib
-from collections.abc import AsyncGenerator, Iterable
-from typing import Literal
+import functools
+import inspect
+import math
+from collections.abc import AsyncGenerator, Callable, Coroutine
+from typing import Any, Literal, TypeVar, cast
 
-from ._background import RELEASE_WAIT
-from ._base import BaseClient, BaseLock
+from . import _clock, _green
+from ._base import BaseClient, BaseLock, Election, raise_loss
 from ._errors import NotAcquired
-from ._hold import Request
+from ._hold import RELEASE_WAIT, Request
 from ._observer import Leader
+from ._promise import Promise
 
 __all__ = ["Client", "Lock"]
 
+F = TypeVar("F", bound=Callable[..., Coroutine[Any, Any, Any]])
 
-async def _wait_for_cleanup(futures: Iterable[concurrent.futures.Future[None]]) -> None:
-    for future in futures:  # unlike a plain await, asyncio.wait does not pass on a cancellation
-        await asyncio.wait([asyncio.wrap_future(future)], timeout=RELEASE_WAIT)
+
+def _current_task() -> Any:
+    try:
+        return asyncio.current_task() or _green.current_thread()
+    except RuntimeError:  # a thread without a loop, as in asyncio.to_thread
+        return _green.current_thread()
 
 
 class _Lost(asyncio.Event):
-    """Reads the clock, because the loop that sets the event may be late."""
+    """Reads the clock, and sleeps no longer than the lease, so that it depends on no other thread."""
 
     def __init__(self, lock: BaseLock) -> None:
         super().__init__()
         self._owner = lock
 
     def is_set(self) -> bool:
-        return self._owner._loss() is not None
+        return self._owner._until_loss() == -math.inf
 
     async def wait(self) -> Literal[True]:
-        while not self.is_set():
-            self.clear()  # an earlier hold may have set it
-            await super().wait()
-        return True
+        while True:
+            sleeper: Promise[None] = Promise()
+            try:
+                self._owner._sleepers.add(sleeper)
+                until = self._owner._until_loss()
+                if until == -math.inf:
+                    return True
+                await sleeper.wait_async(until - _clock.now())
+            finally:
+                self._owner._sleepers.discard(sleeper)
 
 
 class Lock(BaseLock):
-    """A lock for one task at a time. Get it from Client.lock, Client.semaphore or Client.lead.
+    """A lock, as a context manager or a decorator. Get it from Client.lock, Client.semaphore or Client.lead.
+
+    Tasks can share one, as they share the locks and semaphores of `asyncio`.
 
     Attributes:
         lost: An event that is set when the lock is lost. A release does not set it.
@@ -54,14 +68,14 @@ class Lock(BaseLock):
         Without a timeout, the lock's `wait` applies. A cancelled acquire leaves no lock behind.
         """
         try:
-            await self._acquire(self._wait_of(blocking, timeout))
+            await self._acquire(self._wait_of(blocking, timeout), scoped=False)
         except NotAcquired:
             return False
         return True
 
     async def release(self) -> None:
         """Releases the lock, even if the task is cancelled. Raises LockLost if it had been lost before."""
-        await self._release(raises=True)
+        await self._release(leaves_block=False, raises=True)
 
     async def append(self, file: str, data: bytes | str) -> int:
         """Appends to a file on the server, exactly once, and returns the offset of the data.
@@ -69,34 +83,45 @@ class Lock(BaseLock):
         The server refuses if the lock is lost. After LockLost, Unavailable or a cancellation, the data
         may be there.
         """
-        return await asyncio.wrap_future(self._append(file, data))
+        return (await self._append(file, data).wait_async()).result()
 
     async def __aenter__(self) -> "Lock":
-        await self._acquire(self._wait)
+        await self._acquire(self._wait, scoped=True)
         return self
 
     async def __aexit__(self, kind: type[BaseException] | None, *_: object) -> None:
-        await self._release(raises=kind is None)
+        await self._release(leaves_block=True, raises=kind is None)
 
-    async def _acquire(self, wait: float) -> None:
-        loop = asyncio.get_running_loop()
+    def __call__(self, function: F) -> F:
+        """Decorates an `async def` function, so that each call holds the lock."""
+        if not inspect.iscoroutinefunction(function):
+            raise TypeError(f"{function!r} is not a coroutine function: use `async with` inside it")
 
-        def on_loss() -> None:
-            with contextlib.suppress(RuntimeError):  # the loop is closed
-                loop.call_soon_threadsafe(self.lost.set)
+        @functools.wraps(function)
+        async def call(*args: Any, **kwargs: Any) -> Any:
+            async with self:
+                return await function(*args, **kwargs)
 
-        hold = self._begin(on_loss)
+        return cast(F, call)
+
+    def _caller(self) -> Any:
+        return _current_task()
+
+    async def _acquire(self, wait: float, scoped: bool) -> None:
+        hold = self._new_hold(wait, scoped)
         try:
-            await asyncio.wrap_future(hold.cluster.background.submit(hold.acquire(wait)))
+            self._begin(hold)
+            (await hold.granted.wait_async()).result()
         except BaseException:
-            self._end()
+            self._give_up(hold)
             raise
 
-    async def _release(self, raises: bool) -> None:
-        release, loss = self._end()
-        await _wait_for_cleanup([release] if release else [])
-        if loss and raises:
-            raise loss
+    async def _release(self, leaves_block: bool, raises: bool) -> None:
+        hold = self._releasable(leaves_block)
+        self._end(hold)
+        await hold.released.wait_async(RELEASE_WAIT)
+        if raises:
+            raise_loss(hold)
 
 
 class Client(BaseClient[Lock]):
@@ -108,16 +133,19 @@ class Client(BaseClient[Lock]):
         A slow reader may skip states. Raises Unavailable if the state could not be confirmed for
         `within` seconds.
         """
-        observer = self._new_observer(name, within)
+        election = Election(self, name, within)
         try:
             while True:
-                yield await asyncio.wrap_future(observer.advance())
+                yield (await election.advance().wait_async()).result()
         finally:
-            observer.close()
+            election.close()
 
     async def close(self) -> None:
-        """Ends all waits, and reports each lock as lost. It stays taken until its user releases it."""
-        await _wait_for_cleanup(self._close())
+        """Ends all waits, and reports each lock as lost. It stays taken until its user releases it.
+
+        Waits up to 5 s for the `async with` blocks of other tasks to end.
+        """
+        await self._close(_current_task()).wait_async(RELEASE_WAIT)
 
     async def __aenter__(self) -> "Client":
         return self

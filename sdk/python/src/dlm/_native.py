@@ -1,0 +1,77 @@
+"""The operating system's threads, locks and polling, also where gevent or eventlet has patched them."""
+
+import importlib
+import selectors
+import sys
+from collections.abc import Callable, Mapping
+from typing import Any
+
+
+def patcher(module: str) -> str:
+    """Returns which library has replaced a module of the standard library: "gevent", "eventlet" or ""."""
+    gevent, eventlet = sys.modules.get("gevent.monkey"), sys.modules.get("eventlet.patcher")
+    if gevent and gevent.is_module_patched(module):
+        return "gevent"
+    if eventlet and eventlet.is_monkey_patched(module.lstrip("_")):
+        return "eventlet"
+    return ""
+
+
+def _original(module: str, name: str) -> Any:
+    match patcher(module):
+        case "gevent":
+            return sys.modules["gevent.monkey"].get_original(module, name)
+        case "eventlet":
+            return getattr(sys.modules["eventlet.patcher"].original(module), name)
+    return getattr(importlib.import_module(module), name)
+
+
+start_thread: Callable[[Callable[..., object], tuple[Any, ...]], int] = _original(
+    "_thread", "start_new_thread"
+)
+allocate_lock: Callable[[], Any] = _original("_thread", "allocate_lock")
+thread_local: Callable[[], Any] = _original("_thread", "_local")
+
+if sys.platform == "win32":
+    Selector = selectors.SelectSelector
+else:
+    _new_poll = _original("select", "poll")
+    _POLLIN, _POLLOUT = 1, 4
+
+    class Selector(selectors.BaseSelector):
+        """Uses poll, because a forked child would share an epoll set, and change it.
+
+        Every system call gives up the GIL, and busy threads then keep it for milliseconds each. So the
+        selector makes none while the loop has callbacks to run, up to a few times in a row.
+        """
+
+        _MOST_SKIPS = 8
+
+        def __init__(self) -> None:
+            self._poll, self._skips = _new_poll(), 0
+            self._keys: dict[Any, selectors.SelectorKey] = {}
+
+        def register(self, fileobj: Any, events: int, data: Any = None) -> selectors.SelectorKey:
+            reads, writes = events & selectors.EVENT_READ, events & selectors.EVENT_WRITE
+            self._poll.register(fileobj, (reads and _POLLIN) | (writes and _POLLOUT))
+            key = self._keys[fileobj] = selectors.SelectorKey(fileobj, fileobj, events, data)
+            return key
+
+        def unregister(self, fileobj: Any) -> selectors.SelectorKey:
+            self._poll.unregister(fileobj)
+            return self._keys.pop(fileobj)
+
+        def select(self, timeout: float | None = None) -> list[tuple[selectors.SelectorKey, int]]:
+            if timeout == 0 and self._skips < self._MOST_SKIPS:
+                self._skips += 1
+                return []
+            self._skips, ready = 0, []
+            for fd, happened in self._poll.poll(None if timeout is None else timeout * 1000):
+                key = self._keys[fd]  # an error counts as both, so that the transport sees it
+                reads = selectors.EVENT_READ if happened & ~_POLLOUT else 0
+                writes = selectors.EVENT_WRITE if happened & ~_POLLIN else 0
+                ready.append((key, (reads | writes) & key.events))
+            return ready
+
+        def get_map(self) -> Mapping[Any, selectors.SelectorKey]:
+            return self._keys

@@ -1,0 +1,78 @@
+"""Hands a result from the background thread to a thread, a greenlet or a task."""
+
+import asyncio
+import functools
+import math
+import sys
+from collections.abc import Callable
+from typing import Generic, TypeVar, cast
+
+from . import _background, _clock, _green, _native
+
+T = TypeVar("T")
+
+# On Windows, Ctrl-C cannot end a wait. A hub without a timer would report a deadlock.
+_LONGEST_SLEEP = 1.0 if sys.platform == "win32" else 3600.0
+
+
+class Promise(Generic[T]):
+    """Unlike a future, it has no mutex, so a waiter that is interrupted anywhere does no harm."""
+
+    __slots__ = ("_error", "_value", "_wakes", "done")
+
+    def __init__(self) -> None:
+        self.done = False
+        self._value: T | None = None
+        self._error: BaseException | None = None
+        self._wakes: list[Callable[[], object]] = []
+
+    def settle(self, value: T | None = None, error: BaseException | None = None) -> None:
+        """Only the background thread calls it, and only the first call counts."""
+        if self.done:
+            return
+        self._value, self._error, self.done = value, error, True
+        for wake in self._wakes:
+            wake()
+
+    def result(self) -> T:
+        if self._error:
+            raise self._error
+        return cast(T, self._value)
+
+    def wait(self, timeout: float = math.inf) -> "Promise[T]":
+        """Blocks the calling thread or greenlet until the promise is settled or the time has passed."""
+        sleep: Callable[[float], object]
+        if hub := _green.hub():
+            background, event = _background.current(), hub.new_event()
+            background.warnings.hub = hub
+            wake, sleep = functools.partial(background.wake, hub, event.set), event.wait
+        else:
+            lock = _native.allocate_lock()
+            lock.acquire()
+            wake, sleep = lock.release, functools.partial(lock.acquire, True)
+        self._wakes.append(wake)
+        end = _clock.now() + timeout
+        while not self.done and (left := end - _clock.now()) > 0:
+            sleep(min(left, _LONGEST_SLEEP))
+        return self
+
+    async def wait_async(self, timeout: float = math.inf) -> "Promise[T]":
+        """Like `wait`, for a task. A cancellation ends only the wait."""
+        loop = asyncio.get_running_loop()
+        woken = loop.create_future()
+        wake = functools.partial(resolve, woken)
+        self._wakes.append(functools.partial(_background.current().wake, loop, wake))
+        if self.done:
+            return self
+        timer = loop.call_later(timeout, wake) if timeout < math.inf else None
+        try:
+            await woken
+        finally:
+            if timer:
+                timer.cancel()
+        return self
+
+
+def resolve(future: "asyncio.Future[None]") -> None:
+    if not future.done():
+        future.set_result(None)

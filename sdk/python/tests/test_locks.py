@@ -1,0 +1,141 @@
+"""Lock objects as decorators, and with several users. They behave alike with the fake and with a cluster."""
+
+import asyncio
+import logging
+import sys
+import threading
+import unittest
+from concurrent.futures import ThreadPoolExecutor
+
+from harness import eventually
+
+import dlm
+
+logging.getLogger("dlm").setLevel(logging.ERROR)
+
+
+class Locks(unittest.TestCase):
+    def setUp(self):
+        self.fake = dlm.testing.Fake()
+        self.client, self.other = self.fake.client(), ThreadPoolExecutor(1)
+        self.lock = self.client.lock("a")
+        self.addCleanup(self.other.shutdown)
+
+    def test_decorator(self):
+        @self.lock
+        def function(x):
+            return x, self.lock.token
+
+        @self.lock
+        def generator():
+            yield self.lock.held()
+
+        self.assertEqual((function(7), function(8), function.__name__), ((7, 1), (8, 2), "function"))
+        self.assertEqual(list(generator()), [True])
+        self.assertEqual(self.fake.holders("a"), [])
+
+    def test_decorator_refuses_code_that_would_run_after_the_release(self):
+        async def coroutine():
+            pass
+
+        self.assertRaises(TypeError, self.lock, coroutine)
+        self.assertRaises(TypeError, self.lock(lambda: coroutine()))
+        self.assertRaises(TypeError, self.fake.aio_client().lock("a"), print)
+
+    def test_tasks_share_a_semaphore(self):
+        semaphore, inside, most = self.fake.aio_client().semaphore("a", 3), set(), []
+
+        @semaphore
+        async def work():
+            inside.add(token := semaphore.token)
+            most.append(len(inside))
+            while len(most) < 3:  # noqa: ASYNC110
+                await asyncio.sleep(0)
+            inside.remove(token)
+
+        async def main():
+            await asyncio.gather(*(work() for _ in range(20)))
+
+        asyncio.run(main())
+        self.assertEqual((max(most), len(most)), (3, 20))
+
+    def test_second_thread_waits_even_after_a_loss(self):
+        with self.assertRaises(dlm.LockLost), self.lock:
+            self.fake.lose("a")
+            self.assertFalse(self.other.submit(self.lock.acquire, timeout=0.05).result())
+            second = self.other.submit(self.lock.acquire)
+            self.assertTrue(self.lock.lost.is_set() and self.lock.locked())
+        self.assertTrue(second.result() and self.lock.held())
+
+    def test_who_may_release(self):
+        self.lock.acquire()
+        self.other.submit(self.lock.release).result()  # as with threading.Lock
+        with self.lock:
+            self.assertIsInstance(self.other.submit(self.lock.release).exception(), RuntimeError)
+        self.lock.acquire()
+        self.assertFalse(self.lock.acquire(blocking=False))
+        self.assertFalse(self.other.submit(self.lock.acquire, False).result())
+        self.assertIsInstance(self.other.submit(self.lock.release).exception(), RuntimeError)
+        self.assertTrue(self.lock.held())
+
+    def test_supervisor_is_woken(self):
+        supervisor = self.other.submit(self.lock.lost.wait, 60)
+        eventually(lambda: self.lock._sleepers)
+        self.lock.acquire()
+        self.fake.revoke("a")
+        self.assertTrue(supervisor.result())
+        self.assertEqual(self.fake.holders("a"), ["fake"])
+
+    def test_exception_at_any_instruction_leaves_no_lock(self):
+        class Interrupt(BaseException):
+            pass
+
+        def interrupt_at(step):
+            def trace(frame, *_):
+                nonlocal step
+                frame.f_trace_opcodes, step = True, step - 1
+                if step == 0:
+                    raise Interrupt
+                return trace
+
+            return trace
+
+        def block():
+            with self.lock:
+                pass
+
+        def sweep():
+            for step in range(1, 100_000):
+                try:
+                    sys.settrace(interrupt_at(step))
+                    block()
+                    return step
+                except Interrupt:
+                    pass
+                finally:
+                    sys.settrace(None)
+                self.assertEqual(self.fake.holders("a") + self.fake.waiters("a"), [], step)
+
+        block()
+        self.assertGreater(sweep(), 300)
+
+    def test_manual_enter_is_not_tied_to_a_statement(self):
+        leave = self.lock.__exit__
+        self.lock.__enter__()
+        del leave
+        self.assertEqual(self.fake.holders("a"), ["fake"])
+
+    def test_close_waits_for_the_block_of_another_thread(self):
+        entered, steps = threading.Event(), []
+
+        def work():
+            with self.lock:
+                entered.set()
+                self.lock.lost.wait(60)
+                steps.append(self.fake.holders("a"))
+
+        worker = self.other.submit(work)
+        entered.wait()
+        self.client.close()
+        self.assertEqual(worker.exception().reason, "client_closed")
+        self.assertEqual((steps, self.fake.holders("a")), ([["fake"]], []))

@@ -1,0 +1,52 @@
+package proxy
+
+import (
+	"encoding/json"
+	"net/http"
+)
+
+// batchRequest is the body of a batch. The libraries put requests of only one kind into each.
+type batchRequest struct {
+	Requests []struct{ Op, Session string }
+}
+
+func (b batchRequest) kind() Kind {
+	if len(b.Requests) == 0 {
+		return Other
+	}
+	switch b.Requests[0].Op {
+	case "acquire":
+		return Acquire
+	case "renew":
+		return Renew
+	case "append":
+		return Append
+	}
+	return Close
+}
+
+type batchResult struct {
+	Status int
+	Token  uint64
+}
+
+// outcome returns the tokens in a response, and whether it reports a success. A batch or a poll does
+// if one of its results does.
+func outcome(status int, body []byte) (tokens []uint64, ok bool) {
+	var response struct {
+		Token   uint64
+		Results *[]struct {
+			batchResult
+			Result batchResult // in a poll
+		}
+	}
+	_ = json.Unmarshal(body, &response) // an error has neither field
+	if response.Results == nil {
+		return []uint64{response.Token}, status < 300 && status != http.StatusAccepted
+	}
+	for _, r := range *response.Results {
+		tokens = append(tokens, r.Token, r.Result.Token)
+		ok = ok || r.Status == http.StatusOK || r.Result.Status == http.StatusOK
+	}
+	return tokens, ok
+}
