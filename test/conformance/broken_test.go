@@ -24,50 +24,50 @@ type edit struct{ file, old, new string }
 
 var bugs = []bug{
 	{"python", "lease-from-answer", lateRenewal, safeLeases, []edit{
-		{"_hold.py", "reply.sent + _TRUST", "_clock.now() + _TRUST"},
+		{"_session.py", "call.sent + TRUST * result", "_clock.now() + TRUST * result"},
 	}},
 	{"python", "held-ignores-clock", blockedPastLease(true), safeLeases, []edit{
-		{"_hold.py", "elif _clock.now() >= self._until:", "elif False:"},
+		{"_hold.py", "elif _clock.now() >= self.until():", "elif False:"},
 	}},
 	{"python", "clock-stops-in-suspend", suspend, safeLeases, []edit{
 		{"_clock.py", "time.CLOCK_BOOTTIME", "time.CLOCK_MONOTONIC"},
 	}},
 	{"python", "child-releases", fork, safeLeases, []edit{
-		{"_hold.py", "        ended, self._ended = self._ended, True\n", `        ended, self._ended = self._ended, True
-        if self.cluster.background.inherited() and not ended:
+		{"_hold.py", "            self.ended = self.released.done = True\n", `            self.ended = self.released.done = True
             from urllib import request
-            url, body = f"http://{self.cluster.preferred.address}/v1/sessions/close", '{"session": "%s"}' % self._session.handle
+            url = f"http://{self.backend.cluster.preferred.address}/v1/sessions/close"
+            body = '{"session": "%s"}' % self.backend._claims[self].session.handle
             request.urlopen(request.Request(url, body.encode(), {"Content-Type": "application/json"}))
 `},
 	}},
-	{"python", "append-without-sequence", eachFault(proxy.Append), exactlyOnce, []edit{
-		{"_hold.py", `fields["sequence"] = await self._number(self._session)`, "pass"},
+	{"python", "repeat-with-new-sequence", eachFault(proxy.Append), exactlyOnce, []edit{
+		{"_cluster.py", "        first_failure = ", "        if b'\"append\"' in self._data:\n            raise error\n        first_failure = "},
+		{"_batch.py", "        call.alone = isinstance(", "        call.sequence, call.on_error = 0, None\n        call.alone = isinstance("},
 	}},
-	{"asyncio", "cancel-without-close", cancellation, noOrphans, []edit{
-		{"_hold.py", "if session is None or ", "if session is None or not self.token or "},
+	{"asyncio", "never-cancels", cancellation, noOrphans, []edit{
+		{"_session.py", "elif not self._call.sequence:", "elif True:"},
 	}},
 	{"asyncio", "queues-again-after-reset", queueOrder, fairness, []edit{
-		{"_cluster.py", "raise _connection_error(e) from e", `return Reply(410, {"message": "", "reason": "session_expired"}, sent, "")`},
-		{"_hold.py", "                if _clock.now() >= give_up:\n", `                await self._call(session, "/v1/sessions/close", {}, math.inf)
-                if _clock.now() >= give_up:
-`},
+		{"_cluster.py", "        first_failure = ", "        if self._path.endswith('poll'):\n            raise error\n        first_failure = "},
+		{"_batch.py", "await asyncio.sleep(jitter(0.5, 1))", "[s.retire() for s in list(self.sessions)]"},
 	}},
 
 	// These edits are made in the compiler's output, so they use only text that it leaves as it is.
 	{"typescript", "lease-from-answer", lateRenewal, safeLeases, []edit{
-		{"hold.ts", "reply.sent + TRUST", `require("./clock").now() + TRUST`},
+		{"session.ts", "this.lease.until, call.sent + ", `this.lease.until, require("./clock.js").now() + `},
 	}},
 	{"typescript", "held-ignores-clock", blockedPastLease(false), safeLeases, []edit{
-		{"hold.ts", "if (this.token && !this.#loss && ", "if (false && "},
+		{"hold.ts", "if (this.token && !this.lost && ", "if (false && "},
 	}},
 	{"typescript", "clock-stops-in-suspend", suspend, safeLeases, []edit{
 		{"clock.ts", "return after + jumped;", "return after;"},
 	}},
-	{"typescript", "append-without-sequence", eachFault(proxy.Append), exactlyOnce, []edit{
-		{"hold.ts", "base64, sequence: await session.number(signal)", "base64"},
+	{"typescript", "repeat-with-new-sequence", eachFault(proxy.Append), exactlyOnce, []edit{
+		{"cluster.ts", "const firstFailure = ", `if (this.#body?.includes('"append"')) throw error; const firstFailure = `},
+		{"batch.ts", "call.alone = invalid;", "call.sequence = 0; call.onError = undefined;"},
 	}},
-	{"typescript", "cancel-without-close", cancellation, noOrphans, []edit{
-		{"hold.ts", "void this.end();", ""},
+	{"typescript", "never-cancels", cancellation, noOrphans, []edit{
+		{"claim.ts", "else if (!this.#call.sequence)", "else if (true)"},
 	}},
 
 	// Each of these needs a compilation, so only the long run has them.

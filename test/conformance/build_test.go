@@ -113,9 +113,10 @@ func pythonProgram(t *testing.T) string {
 func pythonLibrary(t *testing.T, name, dir string) *library {
 	driver := map[string]string{"python": "blocking.py", "asyncio": "asynchronous.py"}[name]
 	return (&library{
-		name:    name,
-		command: []string{pythonProgram(t), "-S", filepath.Join(copyOf(t, "drivers/python"), driver)},
-		env:     []string{"PYTHONPATH=" + filepath.Dir(dir), "PYTHONDONTWRITEBYTECODE="},
+		name:         name,
+		command:      []string{pythonProgram(t), "-S", filepath.Join(copyOf(t, "drivers/python"), driver)},
+		env:          []string{"PYTHONPATH=" + filepath.Dir(dir), "PYTHONDONTWRITEBYTECODE="},
+		keepsSession: true,
 	}).finish(t)
 }
 
@@ -123,7 +124,7 @@ func pythonLibrary(t *testing.T, name, dir string) *library {
 func nodeLibrary(t *testing.T, project string) *library {
 	command(t, ".", "cp", "drivers/typescript/driver.mjs", project)
 	node := command(t, ".", "node", "--print", "process.execPath")
-	return (&library{name: "typescript", command: []string{node, filepath.Join(project, "driver.mjs")}}).finish(t)
+	return (&library{name: "typescript", command: []string{node, filepath.Join(project, "driver.mjs")}, keepsSession: true}).finish(t)
 }
 
 // buildOldServer returns "" if the clone is too shallow.

@@ -1,13 +1,14 @@
 import { hostname } from "node:os";
 import { basename } from "node:path";
-import { link } from "./clock";
-import { Cluster } from "./cluster";
-import { DlmError, InvalidArgumentError, NotAcquiredError } from "./errors";
-import { checkName, Hold } from "./hold";
-import type { Lock } from "./lock";
-import { type Leader, Observer } from "./observer";
-import type { ClientOptions, LeadOptions, LockOptions, ObserveOptions, TryOptions } from "./options";
-import { settingsOf } from "./settings";
+import type { Backend } from "./backend.js";
+import { link } from "./clock.js";
+import { Engine } from "./engine.js";
+import { closedError, InvalidArgumentError, NotAcquiredError } from "./errors.js";
+import { checkName, Hold } from "./hold.js";
+import type { Lock } from "./lock.js";
+import type { Leader } from "./observer.js";
+import type { ClientOptions, LeadOptions, LockOptions, ObserveOptions, TryOptions } from "./options.js";
+import { settingsOf } from "./settings.js";
 
 type Callback<L, T> = (lock: L) => T | PromiseLike<T>;
 
@@ -33,18 +34,18 @@ function seconds(ms: number | undefined): number | undefined {
 
 /** A client for a dlm cluster. One is enough for a process. */
 export class Client {
-  readonly #cluster: Cluster;
-  readonly #label: string;
-  readonly #holds = new Set<Hold>();
+  readonly #backend: Backend;
   readonly #observers = new Set<AbortController>();
-  #closed?: DlmError;
 
   /** Checks the settings. It does not connect yet. */
-  constructor(options: ClientOptions = {}) {
+  constructor(options?: ClientOptions);
+  /** @internal */
+  constructor(options: ClientOptions, fake: Backend);
+  constructor(options: ClientOptions = {}, fake?: Backend) {
     checkOptions(options, CLIENT_OPTIONS);
-    this.#cluster = new Cluster(settingsOf(options), options.retryForMs ?? 30_000);
     const program = basename(process.argv[1] ?? "node").slice(0, 40);
-    this.#label = options.label ?? `${program} ${hostname().slice(0, 64)} pid ${process.pid}`;
+    const label = options.label ?? `${program} ${hostname().slice(0, 64)} pid ${process.pid}`;
+    this.#backend = fake ?? new Engine(settingsOf(options), label, options.retryForMs ?? 30_000);
   }
 
   /**
@@ -63,7 +64,7 @@ export class Client {
   acquire(name: string, options?: LockOptions): Promise<Lock>;
   acquire(name: string, options: TryOptions): Promise<Lock | null>;
   acquire(name: string, options: LockOptions | TryOptions = {}): Promise<Lock | null> {
-    return this.#acquire(name, options, false);
+    return this.#acquire(name, options, false, false).then((hold) => hold?.lock ?? null);
   }
 
   /**
@@ -81,7 +82,7 @@ export class Client {
     const unlink = link(options.signal, observing);
     this.#observers.add(observing);
     try {
-      yield* new Observer(this.#cluster, name, options.withinMs ?? 15_000, observing.signal).states();
+      yield* this.#backend.observe(name, options.withinMs ?? 15_000, observing.signal);
     } finally {
       this.#observers.delete(observing);
       unlink();
@@ -89,12 +90,13 @@ export class Client {
     }
   }
 
-  /** Ends all waits, and reports each lock as lost. It stays taken until its user releases it. */
-  async close(): Promise<void> {
-    this.#closed = new DlmError("the client is closed", "closed");
-    for (const observing of this.#observers) observing.abort(this.#closed);
-    await Promise.all([...this.#holds].map((hold) => hold.abort()));
-    this.#cluster.closeIdle();
+  /**
+   * Ends all waits, and aborts the signal of each lock. A lock stays taken until its callback has ended
+   * or it is released. Waits up to 5 s for the callbacks.
+   */
+  close(): Promise<void> {
+    for (const observing of this.#observers) observing.abort(closedError());
+    return this.#backend.close();
   }
 
   [Symbol.asyncDispose](): Promise<void> {
@@ -102,31 +104,31 @@ export class Client {
   }
 
   #check(name: string, options: object, known: string[]): void {
-    if (this.#closed) throw this.#closed;
+    if (this.#backend.closed) throw closedError();
     checkName(name);
     checkOptions(options, known);
   }
 
   async #run<T>(name: string, options: LockOptions | TryOptions, callback: Callback<Lock, T> | undefined, leads: boolean): Promise<T> {
     if (typeof callback !== "function") throw new InvalidArgumentError("the callback is missing");
-    const hold = await this.#acquire(name, options, leads);
+    const hold = await this.#acquire(name, options, leads, true);
     let result: T;
     try {
-      result = await callback(hold as Lock); // null only with ifAvailable, whose overload allows it
+      result = await callback((hold?.lock ?? null) as Lock); // null only with ifAvailable, whose overload allows it
     } catch (error) {
       await hold?.end();
       throw error;
     }
-    await hold?.release();
+    await hold?.lock.release();
     return result;
   }
 
-  async #acquire(name: string, options: LockOptions | TryOptions, leads: boolean): Promise<Hold | null> {
+  async #acquire(name: string, options: LockOptions | TryOptions, leads: boolean, scoped: boolean): Promise<Hold | null> {
     this.#check(name, options, leads ? LEAD_OPTIONS : LOCK_OPTIONS);
     const { ifAvailable, waitMs, permits, weight, value } = options;
     if (ifAvailable && waitMs) throw new InvalidArgumentError("ifAvailable does not wait, so it cannot have waitMs");
     if (permits !== undefined && !(permits >= 1)) throw new InvalidArgumentError(`permits must be at least 1, not ${permits}`);
-    const acquire = {
+    const fields = {
       mode: options.mode ?? (permits ? "shared" : "exclusive"),
       permits,
       weight,
@@ -134,10 +136,8 @@ export class Client {
       hold_limit: seconds(options.holdLimitMs),
       lock_delay: seconds(options.lockDelayMs),
     };
-    const session = { label: this.#label, ttl: seconds(options.ttlMs) };
-    const request = { name, session, acquire, leads, wait: ifAvailable ? 0 : (waitMs ?? Infinity) };
-    const hold: Hold = new Hold(this.#cluster, request, () => this.#holds.delete(hold));
-    this.#holds.add(hold);
+    const request = { name, ttl: seconds(options.ttlMs), fields, shared: fields.mode === "shared", leads };
+    const hold = new Hold(this.#backend, request, ifAvailable ? 0 : (waitMs ?? Infinity), scoped);
     try {
       await hold.acquire(options.signal);
       return hold;

@@ -28,7 +28,7 @@ export function jitter(low: number, high: number): number {
   return low + Math.random() * (high - low);
 }
 
-/** Lets one task sleep until a moment, or until something wakes it. */
+/** Lets one task sleep until a moment, or until something wakes it. The sleep lets the process exit. */
 export class Alarm {
   #rung = false;
   #wake = (): void => {};
@@ -38,13 +38,12 @@ export class Alarm {
     this.#wake();
   };
 
-  /** Throws the signal's reason if it aborts. With `unref`, the sleep lets the process exit. */
-  async sleepUntil(moment: number, signal?: AbortSignal, unref = false): Promise<void> {
+  /** Throws the signal's reason if it aborts. */
+  async sleepUntil(moment: number, signal?: AbortSignal): Promise<void> {
     signal?.addEventListener("abort", this.ring);
     while (!this.#rung && !signal?.aborted && now() < moment) {
       await new Promise<void>((resolve) => {
-        const timer = setTimeout(resolve, Math.max(1, Math.min(moment - now(), TICK)));
-        if (unref) timer.unref();
+        const timer = setTimeout(resolve, Math.max(1, Math.min(moment - now(), TICK))).unref();
         this.#wake = () => {
           clearTimeout(timer);
           resolve();
@@ -57,8 +56,27 @@ export class Alarm {
   }
 }
 
-export function sleepUntil(moment: number, signal: AbortSignal): Promise<void> {
-  return new Alarm().sleepUntil(moment, signal);
+export function sleep(duration: number, signal?: AbortSignal): Promise<void> {
+  return new Alarm().sleepUntil(now() + duration, signal);
+}
+
+/** Like setTimeout, for delays of any length. It may be early, so the action must read the clock. */
+export function timerAt(moment: number, action: () => void): NodeJS.Timeout {
+  return setTimeout(action, Math.min(Math.max(0, Math.ceil(moment - now())), 2 ** 31 - 1));
+}
+
+let reasonsToRun = 0;
+let running: NodeJS.Timeout | undefined;
+
+/** Keeps the process running until the returned function is called. That can be repeated. */
+export function keepRunning(): () => void {
+  running ??= setInterval(() => {}, 2 ** 30);
+  if (reasonsToRun++ === 0) running.ref();
+  let ended = false;
+  return () => {
+    if (!ended && --reasonsToRun === 0) running?.unref();
+    ended = true;
+  };
 }
 
 /** Aborts a controller when a signal aborts, until the returned function is called. */

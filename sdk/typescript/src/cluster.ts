@@ -1,9 +1,12 @@
 /** Gets a request answered by any of the servers. Every request of this library is safe to repeat. */
 
-import { Alarm, jitter, now } from "./clock";
-import { ClusterMismatchError, DlmError, fromResponse, ServerTooOldError, UnavailableError } from "./errors";
-import { connectionError, Server, textOf } from "./server";
-import type { Settings } from "./settings";
+import { Alarm, jitter, now, timerAt } from "./clock.js";
+import { Exchange } from "./connection.js";
+import { ClusterMismatchError, DlmError, fromResponse, ServerTooOldError, UnavailableError } from "./errors.js";
+import { connectionError, Server } from "./server.js";
+import type { Settings } from "./settings.js";
+
+const LONGEST_HEDGE = 10_000;
 
 export interface Reply<Body> {
   status: number;
@@ -16,16 +19,15 @@ export interface Reply<Body> {
 export interface Call {
   path: string;
   /** Without a body, the request is a GET. */
-  body?: object;
-  deadline: number;
+  body?: object | string;
+  deadline?: number;
   signal?: AbortSignal;
   /** How long the request should take, and how much later the next server gets a copy too. */
   takes?: number;
   hedge?: number;
   /** If set, only answers from this cluster count. */
   cluster?: string;
-  /** Whether the process may exit while the request is in flight. */
-  unref?: boolean;
+  route?: Route;
 }
 
 interface Failure {
@@ -34,9 +36,10 @@ interface Failure {
 }
 
 interface Copy {
-  server: Server;
-  controller: AbortController;
-  outcome?: Reply<Failure> | DlmError;
+  exchange: Exchange;
+  sent: number;
+  /** When it counts as lost. */
+  limit: number;
 }
 
 export function pathOf(kind: string, name: string, action?: string): string {
@@ -48,18 +51,58 @@ export function parse(text: string): unknown {
   return JSON.parse(text.replace(/("(?:token|sequence)":\s*)(\d+)/g, '$1"$2"'));
 }
 
+/**
+ * Carries one call at a time, with at most one copy at each server.
+ *
+ * A lasting route lets a copy that was overtaken run on, and sends nothing else to that server
+ * meanwhile. So a slow cluster costs neither new connections nor a growing number of requests.
+ */
+export class Route {
+  readonly copies = new Map<Server, Copy>();
+  /** Those of the current call. */
+  readonly failures = new Map<Server, DlmError>();
+  readonly alarm = new Alarm();
+  interrupted = false;
+
+  constructor(
+    readonly lasting = false,
+    readonly reserved = false,
+  ) {}
+
+  /** Ends the current call with an error. */
+  interrupt(): void {
+    this.interrupted = true;
+    this.alarm.ring();
+  }
+
+  /** Returns one error that names each server's failure. */
+  error(): DlmError {
+    const silent = [...this.copies.keys()].filter((server) => !this.failures.has(server));
+    const causes = [
+      ...[...this.failures].map(([server, error]) => `${server.address.text}: ${error.message}`),
+      ...silent.map((server) => `${server.address.text}: no response`),
+    ].join("; ");
+    const lasting = [...this.failures.values()].find((error) => !(error instanceof UnavailableError));
+    if (lasting) return new (lasting.constructor as typeof DlmError)(causes, lasting.reason);
+    return new UnavailableError(`no server answered in time (${causes || "none was asked"})`, "unavailable");
+  }
+}
+
 export class Cluster {
-  readonly #servers: Server[];
-  readonly #clusterOf = new Map<Server, string>();
-  /** The server that answered last. */
+  readonly servers: Server[];
   preferred: Server;
+  /** Of recent calls that needed one copy. */
+  latency = 0;
+  /** The lasting routes that have a call. */
+  readonly calling = new Set<Route>();
+  readonly #clusterOf = new Map<Server, string>();
 
   constructor(
     settings: Settings,
     readonly retryFor: number,
   ) {
-    this.#servers = settings.addresses.map((address) => new Server(address, settings));
-    this.preferred = this.#servers[0]!;
+    this.servers = settings.addresses.map((address) => new Server(address, settings));
+    this.preferred = this.servers[0]!;
   }
 
   /**
@@ -69,71 +112,27 @@ export class Cluster {
    * server gets one too, and the first answer wins.
    */
   async call<Body>(call: Call): Promise<Reply<Body>> {
-    const start = this.#servers.indexOf(this.preferred);
-    let queue = [...this.#servers.slice(start), ...this.#servers.slice(0, start)];
-    const running = new Set<Copy>();
-    const failures = new Map<Server, DlmError>();
-    const alarm = new Alarm();
-    const takes = call.takes ?? 0;
-    let [hedge, backoff, nextCopy] = [call.hedge ?? 1000, 25, -Infinity];
-    let latest: Copy | undefined;
-    call.signal?.throwIfAborted();
-    try {
-      while (queue.length > 0 && now() < call.deadline) {
-        if (now() >= nextCopy) {
-          const server = queue.find((s) => ![...running].some((copy) => copy.server === s)) ?? queue[0]!;
-          queue = [...queue.filter((s) => s !== server), server];
-          const copy: Copy = (latest = { server, controller: new AbortController() });
-          running.add(copy);
-          nextCopy = now() + takes + hedge;
-          void this.#send(copy, call, takes + 4 * hedge)
-            .catch((error: DlmError) => error)
-            .then((outcome) => (copy.outcome = outcome))
-            .then(alarm.ring);
-        }
-        await alarm.sleepUntil(Math.min(nextCopy, call.deadline), call.signal, call.unref);
-        for (const copy of running) {
-          const { server, outcome } = copy;
-          if (!outcome) continue;
-          running.delete(copy);
-          if (!(outcome instanceof Error)) {
-            this.preferred = server;
-            if (outcome.status >= 300) throw fromResponse(outcome.status, outcome.body.message!, outcome.body.reason!);
-            return outcome as Reply<Body>;
-          }
-          failures.set(server, outcome);
-          if (outcome.reason === "timeout") hedge *= 1.5;
-          if (!(outcome instanceof UnavailableError)) queue = queue.filter((s) => s !== server); // it would fail again
-          if (copy === latest) {
-            backoff = Math.min(2 * backoff, hedge);
-            nextCopy = now() + backoff * jitter(0.5, 1);
-          }
-        }
-      }
-    } finally {
-      for (const copy of running) if (!copy.outcome) copy.controller.abort();
-    }
-    for (const { server } of running) {
-      if (!failures.has(server)) failures.set(server, new UnavailableError("no response", "timeout"));
-    }
-    throw summary(failures);
+    const reply = await new Copies(this, call, call.route ?? new Route()).run();
+    if (reply.status >= 300) throw fromResponse(reply.status, reply.body.message!, reply.body.reason!);
+    return reply as Reply<Body>;
   }
 
-  /** Sends one copy. Throws UnavailableError if this server may do better next time. */
-  async #send({ server, controller }: Copy, call: Call, limit: number): Promise<Reply<Failure>> {
-    const sent = now();
-    const timer = setTimeout(() => controller.abort(), Math.min(limit, 2 ** 31 - 1)).unref();
-    let response, text;
-    try {
-      response = await server.request(call.path, call.body && JSON.stringify(call.body), controller.signal, call.unref);
-      text = await textOf(response);
-    } catch (error) {
-      throw controller.signal.aborted ? new UnavailableError("no response", "timeout") : connectionError(error as Error);
-    } finally {
-      clearTimeout(timer);
-    }
-    const [status, cluster] = [response.statusCode ?? 0, String(response.headers["dlm-cluster-id"] ?? "")];
-    this.#checkCluster(server, cluster, call.cluster);
+  /** Returns when to ask a second server. While the cluster is slow for all, that is of no use. */
+  hedge(least: number): number {
+    return Math.min(Math.max(least, 2 * this.latency), LONGEST_HEDGE);
+  }
+
+  /** Sends later calls to a server, and a copy of those in progress on lasting routes. */
+  prefer(server: Server): void {
+    this.preferred = server;
+    for (const route of this.calling) route.alarm.ring();
+  }
+
+  /** Interprets a response. Throws UnavailableError if this server may do better next time. */
+  replyOf(server: Server, { exchange, sent }: Copy, wanted?: string): Reply<Failure> {
+    if (exchange.error) throw connectionError(exchange.error);
+    const [status, text, cluster] = [exchange.status, exchange.text(), exchange.headers.get("dlm-cluster-id") ?? ""];
+    this.#checkCluster(server, cluster, wanted);
     const body = objectOf(text);
     if (!body || (status >= 300 && (body.message === undefined || !body.reason))) {
       const message = `unexpected response ${status}: ${JSON.stringify(text.slice(0, 200).trim())}`;
@@ -154,8 +153,142 @@ export class Cluster {
     }
   }
 
-  closeIdle(): void {
-    for (const server of this.#servers) server.closeIdle();
+  disconnect(): void {
+    for (const server of this.servers) server.close();
+  }
+}
+
+/** Decides when to send the next copy of one request, and where. */
+class Copies {
+  readonly #body?: string;
+  readonly #takes: number;
+  readonly #first: Server;
+  readonly #own = new Set<Server>(); // the route's other copies belong to earlier calls
+  #queue: Server[]; // whose turn is next
+  #preferred: Server;
+  #hedge: number;
+  #sent = 0;
+  #nextCopy = -Infinity;
+  #backoff = 25;
+
+  constructor(
+    private readonly cluster: Cluster,
+    private readonly call: Call,
+    private readonly route: Route,
+  ) {
+    this.#body = typeof call.body === "object" ? JSON.stringify(call.body) : call.body;
+    [this.#takes, this.#hedge] = [call.takes ?? 0, call.hedge ?? 1000];
+    this.#first = this.#preferred = cluster.preferred;
+    const start = cluster.servers.indexOf(this.#first);
+    this.#queue = [...cluster.servers.slice(start), ...cluster.servers.slice(0, start)];
+  }
+
+  async run(): Promise<Reply<Failure>> {
+    const { route, call } = this;
+    const deadline = call.deadline ?? Infinity;
+    call.signal?.throwIfAborted();
+    route.failures.clear();
+    route.interrupted = false;
+    if (route.lasting) this.cluster.calling.add(route);
+    try {
+      for (let time = now(); !route.interrupted; time = now()) {
+        for (const [server, copy] of route.copies) {
+          const reply = this.#examine(server, copy, time);
+          if (reply) return reply;
+        }
+        if (this.#queue.length === 0 || time >= deadline) break;
+        this.#followPreference();
+        const free = this.#queue.find((server) => !route.copies.has(server));
+        if (free && time >= this.#nextCopy) this.#send(free, time);
+        let wake = this.#nextCopy > time ? Math.min(deadline, this.#nextCopy) : deadline;
+        for (const { limit } of route.copies.values()) wake = Math.min(wake, limit);
+        await route.alarm.sleepUntil(wake, call.signal);
+        // After a blocked event loop, timers run first. The response may be waiting in its socket.
+        if (now() > wake + 100) await new Promise(setImmediate);
+      }
+      throw route.error();
+    } finally {
+      this.#finish();
+    }
+  }
+
+  #finish(): void {
+    this.cluster.calling.delete(this.route);
+    for (const server of this.#own) {
+      const { exchange, limit } = this.route.copies.get(server)!;
+      if (this.route.lasting && !this.route.interrupted) timerAt(limit, () => exchange.abort()).unref();
+      else exchange.abort();
+    }
+  }
+
+  #followPreference(): void {
+    const { preferred } = this.cluster;
+    if (preferred === this.#preferred || !this.route.lasting) return;
+    this.#preferred = preferred;
+    if (this.#queue.includes(preferred) && !this.route.copies.has(preferred)) {
+      this.#queue = [preferred, ...this.#without(preferred)];
+      this.#nextCopy = -Infinity;
+    }
+  }
+
+  #without(server: Server): Server[] {
+    return this.#queue.filter((other) => other !== server);
+  }
+
+  #send(server: Server, time: number): void {
+    const { route } = this;
+    const exchange = new Exchange(route.alarm.ring);
+    route.copies.set(server, { exchange, sent: time, limit: time + this.#takes + 4 * this.#hedge });
+    this.#own.add(server);
+    this.#queue = [...this.#without(server), server];
+    // After a failure, a poll may have gone to a frozen server. Its silence would show that too late.
+    const patience = route.lasting && route.failures.size > 0 ? 0 : this.#takes;
+    this.#nextCopy = time + patience + this.#hedge * this.#own.size;
+    this.#sent++;
+    server.send(this.call.path, this.#body, exchange, route.reserved ? server.reserved : server.shared);
+  }
+
+  /** Removes a copy that has ended or is lost, and returns its reply if that settles the call. */
+  #examine(server: Server, copy: Copy, time: number): Reply<Failure> | undefined {
+    const { cluster, route } = this;
+    const answered = copy.exchange.ended;
+    if (!answered && time < copy.limit) return;
+    copy.exchange.abort();
+    route.copies.delete(server);
+    if (!this.#own.delete(server)) return;
+    let reply;
+    try {
+      if (!answered) {
+        this.#hedge = Math.min(1.5 * this.#hedge, LONGEST_HEDGE);
+        throw new UnavailableError("no response", "timeout");
+      }
+      reply = cluster.replyOf(server, copy, this.call.cluster);
+    } catch (error) {
+      return void this.#failed(server, copy.exchange, error as DlmError, time);
+    }
+    if (server !== this.#first) {
+      if (server !== cluster.preferred) cluster.prefer(server);
+    } else if (route.failures.size === 0 && this.#takes === 0) {
+      cluster.latency = (cluster.latency + time - copy.sent) / 2;
+    }
+    return reply;
+  }
+
+  #failed(server: Server, exchange: Exchange, error: DlmError, time: number): void {
+    const firstFailure = !this.route.failures.has(server);
+    this.route.failures.set(server, error);
+    if (!exchange.status) server.close(); // whatever broke this connection has probably broken the idle ones too
+    if (!(error instanceof UnavailableError)) {
+      this.#queue = this.#without(server); // a repeat would fail in the same way
+    } else if (exchange.error && exchange.reused && firstFailure) {
+      this.#queue = [server, ...this.#without(server)]; // a follower closes its connections when the leader changes
+    }
+    if (exchange.error && this.#sent <= this.#queue.length) {
+      this.#nextCopy = time; // the search costs nothing at a dead server
+    } else {
+      this.#backoff = Math.min(2 * this.#backoff, this.#hedge);
+      this.#nextCopy = time + this.#backoff * jitter(0.5, 1);
+    }
   }
 }
 
@@ -166,12 +299,4 @@ function objectOf(text: string): Failure | undefined {
   } catch {
     return undefined;
   }
-}
-
-/** Returns one error that names each server's failure. */
-function summary(failures: Map<Server, DlmError>): DlmError {
-  const causes = [...failures].map(([server, error]) => `${server.address.text}: ${error.message}`).join("; ");
-  const lasting = [...failures.values()].find((error) => !(error instanceof UnavailableError));
-  if (lasting) return new (lasting.constructor as typeof DlmError)(causes, lasting.reason);
-  return new UnavailableError(`no server answered in time (${causes || "none was asked"})`, "unavailable");
 }

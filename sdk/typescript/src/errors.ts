@@ -5,7 +5,7 @@ export class DlmError extends Error {
 
   constructor(message: string, reason: string) {
     super(message);
-    this.name = new.target.name;
+    this.name = NAMES.get(new.target) ?? new.target.name;
     this.reason = reason;
   }
 }
@@ -41,6 +41,22 @@ export class ServerTooOldError extends DlmError {}
 /** The addresses belong to different clusters, whose locks do not exclude each other. */
 export class ClusterMismatchError extends DlmError {}
 
+/** A minifier renames classes, but not keys. */
+const NAMES = new Map<unknown, string>(
+  Object.entries({
+    AccessDeniedError,
+    ClusterMismatchError,
+    DlmError,
+    InvalidArgumentError,
+    LimitExceededError,
+    LockLostError,
+    NotAcquiredError,
+    ServerTooOldError,
+    TlsError,
+    UnavailableError,
+  }).map(([name, kind]) => [kind, name]),
+);
+
 const byStatus: Record<number, typeof DlmError> = {
   403: AccessDeniedError,
   410: LockLostError,
@@ -57,4 +73,8 @@ export function fromResponse(status: number, message: string, reason: string): D
 
 export function hasReason(error: unknown, ...reasons: string[]): error is DlmError {
   return error instanceof DlmError && reasons.includes(error.reason);
+}
+
+export function closedError(): DlmError {
+  return new DlmError("the client is closed", "closed");
 }

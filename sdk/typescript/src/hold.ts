@@ -1,27 +1,30 @@
-/**
- * One acquisition of a lock, in a session of its own: open, acquire, renew, close.
- *
- * Closing the session is the only way to cancel or release. It can be repeated, it releases a grant
- * that crossed it, and it makes a delayed acquire fail.
- */
+/** One acquisition of a lock. */
 
-import { Alarm, jitter, link, now, sleepUntil } from "./clock";
-import { type Cluster, pathOf, type Reply } from "./cluster";
-import { DlmError, hasReason, InvalidArgumentError, LockLostError, NotAcquiredError, UnavailableError } from "./errors";
-import type { Lock } from "./lock";
-import { type Answer, GRACE, Session } from "./session";
+import type { Backend } from "./backend.js";
+import { now } from "./clock.js";
+import { hasReason, InvalidArgumentError, LockLostError } from "./errors.js";
+import type { Lock } from "./lock.js";
 
-const TRUST = 0.9; // of a lease, because NTP may slow the clock by a tenth
-const SLOW_LINK = 100; // bytes per millisecond
+export const TRUST = 0.9; // of a lease, because NTP may slow the clock by a tenth
+export const SLOW_LINK = 100; // bytes per millisecond
+/** How long a release may delay its caller, and how long after `waitMs` the cluster may take to answer. */
+export const GRACE = 5000;
 
 export interface Request {
   name: string;
-  wait: number;
-  /** Fields of the request that opens the session. */
-  session: object;
-  acquire: { hold_limit?: number; lock_delay?: number };
+  /** In seconds, as are the durations in `fields`. */
+  ttl?: number;
+  fields: { permits?: number; weight?: number; value?: string; hold_limit?: number; lock_delay?: number };
+  shared: boolean;
   /** Whether a loss is reported early, to leave a leader time to stop. */
   leads: boolean;
+}
+
+/** Until when a session certainly lasts. All of its holds share it, so a renewal touches none of them. */
+export interface Lease {
+  until: number;
+  /** Describes what is wrong with the renewal in progress. */
+  failure?: () => string;
 }
 
 export function checkName(name: unknown): void {
@@ -30,30 +33,156 @@ export function checkName(name: unknown): void {
   }
 }
 
-function warn(message: string): void {
-  process.emitWarning(message, "DlmWarning");
+export function noticeOf(request: Request, ttl: number): number {
+  return request.leads ? Math.min(10_000, ttl / 4) : 0;
 }
 
-export class Hold implements Lock {
-  readonly name: string;
-  readonly signal: AbortSignal;
-  token = 0n;
-  readonly #cluster: Cluster;
-  readonly #request: Request;
-  readonly #onEnd: () => void;
-  readonly #lost = new AbortController();
-  readonly #work = new AbortController(); // a loss or the end of the hold interrupts its requests
-  #session?: Session;
-  #until = -Infinity;
-  #limited = false; // whether the hold limit, not the TTL, ends the lease
-  #loss?: LockLostError; // never cleared, so a late renewal cannot revive the hold
-  #ending?: Promise<void>;
-  #released = false;
-  #appends: Promise<unknown> = Promise.resolve();
+/** Runs an action after the current step, so that the application's code never runs inside the library's. */
+export function soon(action: () => void): void {
+  void Promise.resolve().then(action);
+}
 
-  constructor(cluster: Cluster, request: Request, onEnd: () => void) {
-    [this.#cluster, this.#request, this.#onEnd, this.name] = [cluster, request, onEnd, request.name];
-    this.signal = Object.defineProperties(this.#lost.signal, {
+export class Hold {
+  readonly started = now();
+  readonly giveUp: number;
+  /** The members of an acquire request. Encoded at once, so that a value that JSON cannot express fails its caller. */
+  readonly encoded: string;
+  token = 0n;
+  lease: Lease = { until: -Infinity };
+  notice = 0;
+  limit = Infinity;
+  /** Never cleared, so a late renewal cannot revive the hold. */
+  lost?: LockLostError;
+  reported = false;
+  ended = false;
+  timer?: NodeJS.Timeout;
+  /** The backend calls these. */
+  onGrant = (): void => {};
+  onFailure: (error: unknown) => void = () => {};
+  onReleased = (): void => {};
+  onInactive = (): void => {};
+  #lock?: Lock;
+  #lossController?: AbortController;
+  #work?: AbortController;
+  #ending?: Promise<void>;
+  #appends?: Promise<unknown>;
+
+  /** A scoped hold belongs to a callback, and ends with it. */
+  constructor(
+    readonly backend: Backend,
+    readonly request: Request,
+    wait: number,
+    readonly scoped: boolean,
+  ) {
+    this.giveUp = this.started + wait;
+    this.encoded = JSON.stringify({ lock: request.name, ...request.fields }).slice(1, -1);
+  }
+
+  /** What the application gets after the grant. */
+  get lock(): Lock {
+    return (this.#lock ??= new GrantedLock(this));
+  }
+
+  until(): number {
+    return Math.min(this.lease.until - this.notice, this.limit);
+  }
+
+  held(): boolean {
+    return !this.loss() && this.token !== 0n && !this.ended;
+  }
+
+  /** Returns why the lock was lost, if it was. It reads the clock, and relies on no timer. */
+  loss(): LockLostError | undefined {
+    if (this.token && !this.lost && !this.ended && now() >= this.until()) {
+      if (this.limit <= this.lease.until - this.notice) this.markLost("it reached its hold limit", "hold_limit");
+      else this.markLost(this.lease.failure?.() ?? "it was not renewed in time", "lease_expired");
+      soon(() => this.backend.report(this));
+    }
+    return this.lost;
+  }
+
+  markLost(cause: string, reason: string): void {
+    if (this.lost) return;
+    this.lost = new LockLostError(`lost the lock "${this.request.name}": ${cause}`, reason);
+    soon(() => this.#lossController?.abort(this.lost));
+  }
+
+  /** Reports whether its client was closed, and no code is known to run under it. */
+  deserted(): boolean {
+    return !this.scoped && hasReason(this.lost, "client_closed");
+  }
+
+  /** After a close, a callback that has been told to stop keeps its lock until it has. */
+  needsRenewal(): boolean {
+    const lost = this.loss();
+    return !lost || (lost.reason === "client_closed" && this.scoped && now() < this.lease.until);
+  }
+
+  /** Reports whether a release now would skip the lock-delay, because the server still has the hold. */
+  mustExpire(): boolean {
+    return this.request.fields.lock_delay !== undefined && hasReason(this.lost, "lease_expired", "hold_limit");
+  }
+
+  async acquire(signal?: AbortSignal): Promise<void> {
+    signal?.throwIfAborted();
+    const cancel = (): void => {
+      if (!this.token) this.backend.fail(this, signal?.reason);
+    };
+    signal?.addEventListener("abort", cancel);
+    try {
+      await new Promise<void>((resolve, reject) => {
+        [this.onGrant, this.onFailure] = [resolve, reject];
+        this.backend.start(this);
+      });
+    } finally {
+      signal?.removeEventListener("abort", cancel);
+    }
+  }
+
+  /** Releases the lock. The release goes on in the background if it takes long. */
+  end(): Promise<void> {
+    this.#ending ??= new Promise((resolve) => {
+      if (this.ended) return resolve();
+      const timer = setTimeout(resolve, GRACE);
+      this.onReleased = () => {
+        clearTimeout(timer);
+        resolve();
+      };
+      this.loss();
+      this.backend.end(this);
+    });
+    return this.#ending;
+  }
+
+  /** Ends the appends, after a loss or with the hold. */
+  interrupt(): void {
+    this.#work?.abort(this.#notHeld());
+  }
+
+  #notHeld(): LockLostError {
+    return this.lost ?? new LockLostError(`the lock "${this.request.name}" was released`, "not_held");
+  }
+
+  append(file: string, data: Buffer): Promise<number> {
+    const result = Promise.resolve(this.#appends).then(async () => {
+      if (!this.held()) throw this.#notHeld();
+      try {
+        return await this.backend.append(this, file, data, (this.#work ??= new AbortController()).signal);
+      } catch (error) {
+        if (error instanceof LockLostError) this.backend.lose(this, error.message, error.reason);
+        throw error;
+      }
+    });
+    this.#appends = result.catch(() => {}); // keeps the order of the calls
+    return result;
+  }
+
+  /** Most locks never need one, and it is the dearest part of a hold. */
+  signal(): AbortSignal {
+    if (this.#lossController) return this.#lossController.signal;
+    this.#lossController = new AbortController();
+    if (this.loss()) this.#lossController.abort(this.lost);
+    return Object.defineProperties(this.#lossController.signal, {
       aborted: { get: () => this.loss() !== undefined },
       reason: { get: () => this.loss() },
       throwIfAborted: {
@@ -64,15 +193,24 @@ export class Hold implements Lock {
       },
     });
   }
+}
 
-  held(): boolean {
-    return !this.loss() && !this.#ending;
+class GrantedLock implements Lock {
+  readonly name: string;
+  readonly token: bigint;
+  readonly #hold: Hold;
+  #released = false;
+
+  constructor(hold: Hold) {
+    [this.#hold, this.name, this.token] = [hold, hold.request.name, hold.token];
   }
 
-  /** Returns why the lock was lost, if it was. It reads the clock, and relies on no timer. */
-  loss(): LockLostError | undefined {
-    if (this.token && !this.#loss && !this.#ending && now() >= this.#until) this.#expire("it was not renewed in time");
-    return this.#loss;
+  get signal(): AbortSignal {
+    return this.#hold.signal();
+  }
+
+  held(): boolean {
+    return this.#hold.held();
   }
 
   async append(file: string, data: string | Uint8Array): Promise<number> {
@@ -80,184 +218,17 @@ export class Hold implements Lock {
     if (typeof data !== "string" && !(data instanceof Uint8Array)) {
       throw new InvalidArgumentError("the data must be a string or a Uint8Array");
     }
-    const base64 = Buffer.from(data).toString("base64");
-    const result = this.#appends.then(() => this.#append(file, base64)); // in the order of the calls
-    this.#appends = result.catch(() => {});
-    return result;
+    return this.#hold.append(file, Buffer.from(data));
   }
 
   async release(): Promise<void> {
     const first = !this.#released;
     this.#released = true;
-    await this.end();
-    if (first && this.#loss) throw this.#loss;
+    await this.#hold.end();
+    if (first && this.#hold.lost) throw this.#hold.lost;
   }
 
   [Symbol.asyncDispose](): Promise<void> {
     return this.release();
-  }
-
-  /** Stops waiting, or releases the lock. The release goes on in the background if it takes long. */
-  end(): Promise<void> {
-    if (!this.#ending) {
-      this.loss();
-      this.#work.abort(new LockLostError(`the lock "${this.name}" was released`, "not_held"));
-      const closed = new Alarm();
-      this.#ending = closed.sleepUntil(now() + GRACE).then(this.#onEnd);
-      void this.#close().then(closed.ring);
-    }
-    return this.#ending;
-  }
-
-  /** Reports a loss to the owner. A granted lock stays taken until it is released or expires. */
-  abort(): Promise<void> {
-    if (this.held()) this.#lose("the client was closed", "client_closed");
-    return this.token ? Promise.resolve() : this.end();
-  }
-
-  async acquire(signal?: AbortSignal): Promise<void> {
-    const unlink = link(signal, this.#work);
-    try {
-      const token = await this.#contend(now() + this.#request.wait);
-      this.#work.signal.throwIfAborted();
-      this.token = token;
-    } catch (error) {
-      void this.end();
-      throw error instanceof NotAcquiredError
-        ? new NotAcquiredError(`cannot acquire "${this.name}": ${error.message}`, error.reason)
-        : error;
-    } finally {
-      unlink();
-    }
-    void this.#keepHolding(this.#session!);
-  }
-
-  async #contend(giveUp: number): Promise<bigint> {
-    for (;;) {
-      const session = await Session.open(this.#cluster, this.#request.session, giveUp + GRACE, this.#work.signal);
-      this.#session = session;
-      const waiting = new AbortController();
-      void keepWaiting(session, waiting.signal);
-      try {
-        return await this.#take(session, giveUp);
-      } catch (error) {
-        if (!hasReason(error, "session_expired", "session_ended")) throw error;
-        if (now() >= giveUp) throw new UnavailableError(`the session expired while it waited for "${this.name}"`, error.reason);
-        warn(`lost the place in the queue of "${this.name}", and will queue again: ${error.message}`);
-      } finally {
-        waiting.abort();
-      }
-    }
-  }
-
-  /** Waits for the grant, and returns its token with enough of the lease left to start working. */
-  async #take(session: Session, giveUp: number): Promise<bigint> {
-    const { signal } = this.#work;
-    const poll = Math.min(20_000, session.ttl / 3);
-    let fields: object | undefined; // all copies under one number must be identical
-    let reply: Reply<Answer> | undefined;
-    while (reply?.status !== 200) {
-      fields ??= {
-        ...this.#request.acquire,
-        sequence: await session.number(signal),
-        poll: poll / 1000,
-        wait: giveUp < Infinity ? Math.round(Math.max(0, giveUp - now())) / 1000 : undefined,
-      };
-      const takes = Math.max(0, Math.min(poll, giveUp - now()));
-      const deadline = Math.min(giveUp + GRACE, now() + takes + this.#cluster.retryFor);
-      try {
-        reply = await session.call(pathOf("locks", this.name, "acquire"), fields, { takes, deadline, signal });
-      } catch (error) {
-        if (!hasReason(error, "sequence_reused", "too_old")) throw error;
-        fields = undefined;
-      }
-    }
-    const token = BigInt(reply.body.token);
-    this.#extend(session, reply);
-    for (const enough of [session.ttl / 2, 0, 0]) {
-      if (this.#until - now() > enough) return token; // else the response was delayed
-      this.#extend(session, await this.#renew(session, token, now() + this.#cluster.retryFor));
-    }
-    throw new LockLostError(`the lease of "${this.name}" is shorter than the servers take to respond`, "lease_expired");
-  }
-
-  /** Renews until the hold ends. After a loss, the session stays open until the owner has stopped working. */
-  async #keepHolding(session: Session): Promise<void> {
-    while (this.held()) {
-      const due = now() + Math.max(20, ((this.#until - now()) / 3) * jitter(0.9, 1.1));
-      try {
-        await sleepUntil(Math.min(due, this.#until), this.#work.signal);
-        const late = now() - due;
-        if (late > session.ttl / 6) {
-          warn(`the renewal of "${this.name}" is ${Math.round(late)} ms late: the event loop was blocked, or the process paused`);
-        }
-        if (!this.held()) return;
-        const reply = await this.#renew(session, this.token, this.#until);
-        if (this.held()) this.#extend(session, reply);
-      } catch (error) {
-        if (this.#work.signal.aborted) return;
-        if (error instanceof LockLostError) this.#lose(error.message, error.reason);
-        else if (now() >= this.#until) this.#expire((error as Error).message);
-      }
-    }
-  }
-
-  #renew(session: Session, token: bigint, deadline: number): Promise<Reply<Answer>> {
-    const { signal } = this.#work;
-    return session.call(pathOf("locks", this.name, "renew"), { token: String(token) }, { deadline, signal });
-  }
-
-  #extend(session: Session, reply: Reply<Answer>): void {
-    const lease = reply.body.held_ms;
-    const notice = this.#request.leads ? Math.min(10_000, session.ttl / 4, lease / 4) : 0;
-    this.#limited = this.#request.acquire.hold_limit !== undefined && lease < session.ttl * TRUST;
-    this.#until = Math.max(this.#until, reply.sent + TRUST * lease - notice);
-  }
-
-  #expire(cause: string): void {
-    if (this.#limited) this.#lose("it reached its hold limit", "hold_limit");
-    else this.#lose(cause, "lease_expired");
-  }
-
-  #lose(cause: string, reason: string): void {
-    if (this.#loss) return;
-    this.#loss = new LockLostError(`lost the lock "${this.name}": ${cause}`, reason);
-    this.#work.abort(this.#loss);
-    this.#lost.abort(this.#loss);
-  }
-
-  async #append(file: string, base64: string): Promise<number> {
-    const session = this.#session!;
-    const { signal } = this.#work;
-    for (;;) {
-      try {
-        this.loss(); // aborts the signal if the lease has expired
-        const fields = { lock: this.name, token: String(this.token), base64, sequence: await session.number(signal) };
-        const reply = await session.call(pathOf("files", file, "append"), fields, { takes: base64.length / SLOW_LINK, signal });
-        return reply.body.offset;
-      } catch (error) {
-        if (error instanceof LockLostError && !signal.aborted) this.#lose(error.message, error.reason);
-        if (hasReason(error, "too_old")) {
-          throw new UnavailableError(`the result of the append is no longer known: ${error.message}`, error.reason);
-        }
-        if (!hasReason(error, "sequence_reused")) throw error;
-      }
-    }
-  }
-
-  async #close(): Promise<void> {
-    // The server may still count an expired hold, and a release would skip its lock-delay.
-    if (this.#request.acquire.lock_delay && hasReason(this.#loss, "lease_expired", "hold_limit")) return;
-    await this.#session?.close().catch((error: DlmError) => {
-      warn(`cannot release "${this.name}", so it stays taken until its lease expires: ${error.message}`);
-    });
-  }
-}
-
-async function keepWaiting(session: Session, signal: AbortSignal): Promise<void> {
-  while (!signal.aborted) {
-    await sleepUntil(now() + (session.ttl / 3) * jitter(0.8, 1), signal)
-      .then(() => session.call("/v1/sessions/renew", {}, { deadline: now() + session.ttl, signal }))
-      .catch(() => {}); // the acquire reports what matters
   }
 }

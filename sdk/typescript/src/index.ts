@@ -1,9 +1,9 @@
 /** Client for dlm, a distributed lock manager. */
 
-export { Client } from "./client";
-export type { ClientOptions, LeadOptions, LockOptions, ObserveOptions, TryOptions } from "./options";
-export type { Lock } from "./lock";
-export type { Leader } from "./observer";
+export { Client } from "./client.js";
+export type { ClientOptions, LeadOptions, LockOptions, ObserveOptions, TryOptions } from "./options.js";
+export type { Lock } from "./lock.js";
+export type { Leader } from "./observer.js";
 export {
   AccessDeniedError,
   ClusterMismatchError,
@@ -15,4 +15,4 @@ export {
   ServerTooOldError,
   TlsError,
   UnavailableError,
-} from "./errors";
+} from "./errors.js";

@@ -6,10 +6,14 @@
  * that hangs.
  */
 
-import { Alarm, jitter, link, now } from "./clock";
-import { type Cluster, parse, pathOf } from "./cluster";
+import { StringDecoder } from "node:string_decoder";
+import { Alarm, jitter, keepRunning, now, sleep } from "./clock.js";
+import { type Cluster, parse, pathOf } from "./cluster.js";
+import { Exchange } from "./connection.js";
 
 const SILENCE = 20_000; // a healthy watch carries a line every 15 s
+const MOST_WATCHES = 8; // each has a connection; further observers read every second instead
+const MOST_READS = 4;
 
 /** The winner of an election: its fencing token, and the value that it published. */
 export interface Leader {
@@ -27,17 +31,42 @@ function leaderOf(lock: LockInfo | undefined): Leader | null {
   return { token: BigInt(holder.token), value: holder.value ?? Buffer.from(holder.value_base64 ?? "", "base64").toString() };
 }
 
-function same(a: Leader | null, b: Leader | null): boolean {
+/** @internal */
+export function same(a: Leader | null, b: Leader | null): boolean {
   return a?.token === b?.token && a?.value === b?.value;
+}
+
+/**
+ * Limits the connections of one client's observers.
+ * @internal
+ */
+export class Watches {
+  open = 0;
+  #reading = 0;
+  readonly #waiting: (() => void)[] = [];
+
+  async inTurn<T>(read: () => Promise<T>): Promise<T> {
+    if (this.#reading < MOST_READS) this.#reading++;
+    else await new Promise<void>((resolve) => this.#waiting.push(resolve));
+    try {
+      return await read();
+    } finally {
+      const next = this.#waiting.shift();
+      if (next) next();
+      else this.#reading--;
+    }
+  }
 }
 
 /** @internal */
 export class Observer {
   readonly #changed = new Alarm();
   #leader: Leader | null = null;
+  #watching = false;
 
   constructor(
     private readonly cluster: Cluster,
+    private readonly watches: Watches,
     private readonly name: string,
     private readonly within: number,
     private readonly signal: AbortSignal,
@@ -45,59 +74,57 @@ export class Observer {
 
   async *states(): AsyncGenerator<Leader | null, void, undefined> {
     await this.#read(now());
-    void this.#watch();
     for (;;) {
       const reported = this.#leader;
       yield reported;
-      for (let confirmed = now(); same(this.#leader, reported); confirmed = await this.#read(confirmed)) {
-        await this.#changed.sleepUntil(now() + Math.min(this.within / 3, SILENCE) * jitter(0.8, 1), this.signal);
+      for (let confirmed = now(); same(this.#leader, reported); ) {
+        if (!this.#watching && this.watches.open < MOST_WATCHES) void this.#watch();
+        const pause = Math.min(this.within / 3, this.#watching ? SILENCE : 1000) * jitter(0.8, 1);
+        await this.#changed.sleepUntil(now() + pause, this.signal).finally(keepRunning());
+        confirmed = await this.#read(confirmed);
       }
     }
   }
 
   async #read(confirmed: number): Promise<number> {
-    const reply = await this.cluster.call<LockInfo>({
-      path: pathOf("locks", this.name),
-      deadline: confirmed + this.within,
-      hedge: Math.min(1000, this.within / 10),
-      signal: this.signal,
-    });
+    const hedge = Math.min(this.cluster.hedge(1000), this.within / 10);
+    const call = { path: pathOf("locks", this.name), deadline: confirmed + this.within, hedge, signal: this.signal };
+    const reply = await this.watches.inTurn(() => this.cluster.call<LockInfo>(call)).finally(keepRunning());
     this.#leader = leaderOf(reply.body);
     return reply.sent;
   }
 
   async #watch(): Promise<void> {
+    this.#watching = true;
+    this.watches.open++;
     while (!this.signal.aborted) {
-      await this.#follow().catch(() => {}); // the read reports what matters
-      await new Promise((resolve) => setTimeout(resolve, jitter(200, 1000)).unref());
+      await this.#follow().catch(() => {}); // only the signal ends it with an error
+      await sleep(jitter(200, 1000), this.signal).catch(() => {});
       this.#changed.ring(); // the read finds a server that works
     }
+    this.watches.open--;
   }
 
   /** Reads one watch until it ends or falls silent, or the client turns to another server. */
   async #follow(): Promise<void> {
-    const server = this.cluster.preferred;
-    const stream = new AbortController();
-    const unlink = link(this.signal, stream);
-    let heard = now();
-    const guard = setInterval(() => {
-      if (server !== this.cluster.preferred || now() - heard > SILENCE) stream.abort();
-    }, 1000).unref();
+    const [server, ended, decoder] = [this.cluster.preferred, new Alarm(), new StringDecoder()];
+    const exchange = new Exchange(ended.ring);
+    let [heard, rest] = [now(), ""];
+    exchange.onPiece = (piece) => {
+      const lines = (rest + decoder.write(piece)).split("\n");
+      [heard, rest] = [now(), lines.pop()!];
+      for (const line of lines.filter((line) => line.startsWith("data:"))) {
+        const { locks, anew } = parse(line.slice(5)) as { locks: LockInfo[]; anew?: boolean };
+        if ((anew || locks.length > 0) && !same(leaderOf(locks.at(-1)), this.#leader)) this.#changed.ring();
+      }
+    };
+    server.send(`/v1/watch?lock=${encodeURIComponent(this.name)}`, undefined, exchange, server.shared);
     try {
-      const response = await server.request(`/v1/watch?lock=${encodeURIComponent(this.name)}`, undefined, stream.signal, true);
-      let rest = "";
-      for await (const piece of response.setEncoding("utf8")) {
-        heard = now();
-        const lines = (rest + (piece as string)).split("\n");
-        rest = lines.pop()!;
-        for (const line of lines.filter((line) => line.startsWith("data:"))) {
-          const { locks, anew } = parse(line.slice(5)) as { locks: LockInfo[]; anew?: boolean };
-          if ((anew || locks.length > 0) && !same(leaderOf(locks.at(-1)), this.#leader)) this.#changed.ring();
-        }
+      while (!exchange.ended && server === this.cluster.preferred && now() - heard < SILENCE) {
+        await ended.sleepUntil(now() + 500, this.signal);
       }
     } finally {
-      clearInterval(guard);
-      unlink();
+      exchange.abort();
     }
   }
 }

@@ -1,63 +1,93 @@
-/** One address, with its connections. It uses node:http, because fetch ends a wait after five minutes. */
+/** One address, with its idle connections. */
 
-import * as http from "node:http";
-import * as https from "node:https";
-import { type DlmError, TlsError, UnavailableError } from "./errors";
-import type { Address, Settings } from "./settings";
+import * as net from "node:net";
+import * as tls from "node:tls";
+import { domainToASCII } from "node:url";
+import { now } from "./clock.js";
+import { Connection, type Exchange } from "./connection.js";
+import { type DlmError, TlsError, UnavailableError } from "./errors.js";
+import type { Address, Settings } from "./settings.js";
 
-const MAX_BODY = 16 << 20;
-const POOL = {
-  keepAlive: true,
-  maxFreeSockets: 32,
-  timeout: 25_000, // of an idle connection: less than the servers and common proxies allow
-  maxCachedSessions: 0, // a resumed TLS session would keep a replaced certificate
-  autoSelectFamilyAttemptTimeout: 1000, // Node's 250 ms fail on distant hosts
-};
+const MAX_IDLE = 32; // connections
+const IDLE_TIME = 25_000; // less than the servers and common proxies allow
+const RESERVED_IDLE_TIME = 110_000; // less than the servers allow
+const FAMILY_TIMEOUT = 1000; // Node's 250 ms for each of a name's addresses fail on distant hosts
+
+/** Idle connections to one server. */
+export class Pool {
+  readonly #idle: Connection[] = []; // the oldest first
+  #timer?: NodeJS.Timeout;
+
+  constructor(private readonly idleTime: number) {}
+
+  take(): Connection | undefined {
+    while (this.#idle.at(-1)?.closed) this.#idle.pop();
+    return this.#idle.pop();
+  }
+
+  readonly put = (connection: Connection): void => {
+    connection.idleSince = now();
+    this.#idle.push(connection);
+    if (this.#idle.length > MAX_IDLE) this.#idle.shift()?.close();
+    this.#timer ??= setTimeout(this.#sweep, this.idleTime).unref();
+  };
+
+  close(): void {
+    for (const connection of this.#idle.splice(0)) connection.close();
+    clearTimeout(this.#timer);
+    this.#timer = undefined;
+  }
+
+  readonly #sweep = (): void => {
+    const oldestKept = now() - this.idleTime;
+    while (this.#idle[0] && this.#idle[0].idleSince <= oldestKept) this.#idle.shift()?.close();
+    this.#timer = this.#idle[0] && setTimeout(this.#sweep, this.#idle[0].idleSince - oldestKept).unref();
+  };
+}
 
 export class Server {
-  readonly #agent: http.Agent;
+  readonly shared = new Pool(IDLE_TIME);
+  /** For keeping sessions alive. */
+  readonly reserved = new Pool(RESERVED_IDLE_TIME);
+  readonly #host: string;
+  readonly #headers: string;
 
   constructor(
     readonly address: Address,
     private readonly settings: Settings,
   ) {
-    this.#agent = settings.tls ? new https.Agent(POOL) : new http.Agent(POOL);
+    const { host, port } = address;
+    this.#host = net.isIP(host) ? host : domainToASCII(host) || host;
+    this.#headers = `Host: ${host.includes(":") ? `[${host}]` : this.#host}:${port}\r\nUser-Agent: dlm-node\r\n`;
   }
 
-  /** Sends a POST, or a GET if there is no body. With `unref`, the request lets the process exit. */
-  request(path: string, body: string | undefined, signal: AbortSignal, unref = false): Promise<http.IncomingMessage> {
-    const { tls, token } = this.settings;
-    const headers: http.OutgoingHttpHeaders = { "User-Agent": "dlm-node" };
-    if (body !== undefined) headers["Content-Type"] = "application/json";
-    if (token) headers.Authorization = `Bearer ${token()}`;
-    const { host, port } = this.address;
-    const options = { host, port, path, headers, signal, agent: this.#agent, method: body === undefined ? "GET" : "POST" };
-    const secure = tls && { ...options, secureContext: tls(), rejectUnauthorized: true };
-    return new Promise((resolve, reject) => {
-      const request = secure ? https.request(secure, resolve) : http.request(options, resolve);
-      if (unref) request.on("socket", (socket) => socket.unref());
-      request.on("error", (error) => {
-        this.closeIdle(); // whatever broke this connection has probably broken the idle ones too
-        reject(error);
-      });
-      request.end(body);
-    });
-  }
-
-  closeIdle(): void {
-    for (const sockets of Object.values(this.#agent.freeSockets)) {
-      for (const socket of [...(sockets ?? [])]) socket.destroy();
+  /** Starts a POST, or a GET if there is no body. */
+  send(path: string, body: string | undefined, exchange: Exchange, pool: Pool): void {
+    const { token } = this.settings;
+    let head = `${body === undefined ? "GET" : "POST"} ${path} HTTP/1.1\r\n${this.#headers}`;
+    if (body !== undefined) head += `Content-Type: application/json\r\nContent-Length: ${Buffer.byteLength(body)}\r\n`;
+    if (token) head += `Authorization: Bearer ${token()}\r\n`;
+    const idle = pool.take();
+    exchange.reused = idle !== undefined;
+    try {
+      (idle ?? new Connection(this.#connect(), pool.put)).send(`${head}\r\n${body ?? ""}`, exchange);
+    } catch (error) {
+      exchange.end(error as Error);
     }
   }
-}
 
-export async function textOf(response: http.IncomingMessage): Promise<string> {
-  let text = "";
-  for await (const piece of response.setEncoding("utf8")) {
-    text += piece as string;
-    if (text.length > MAX_BODY) throw new Error("the response is too large");
+  close(): void {
+    this.shared.close();
+    this.reserved.close();
   }
-  return text;
+
+  #connect(): net.Socket {
+    const options = { host: this.#host, port: this.address.port, autoSelectFamilyAttemptTimeout: FAMILY_TIMEOUT };
+    const secureContext = this.settings.tls?.();
+    if (!secureContext) return net.connect(options);
+    const servername = net.isIP(this.#host) ? undefined : this.#host;
+    return tls.connect({ ...options, secureContext, servername, rejectUnauthorized: true });
+  }
 }
 
 /** Classifies an error of the network. Only an UnavailableError is worth a repeat. */

@@ -2,8 +2,8 @@
 
 import { readFileSync, statSync } from "node:fs";
 import { createSecureContext, type SecureContext } from "node:tls";
-import { InvalidArgumentError } from "./errors";
-import type { ClientOptions } from "./options";
+import { InvalidArgumentError } from "./errors.js";
+import type { ClientOptions } from "./options.js";
 
 const FILE_LIMIT = 1 << 20;
 

@@ -43,6 +43,7 @@ export async function realServer(...flags) {
   await eventually(() => spawnSync(join(bin, "server"), ["health", "--listen", address]).status === 0);
   return {
     address,
+    signal: (name) => child.kill(name),
     dlm: (...args) => command([...args, "--server", address]),
     lock: async (name) => (await fetch(`http://${address}/v1/locks/${name}`)).json(),
   };

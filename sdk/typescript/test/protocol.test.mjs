@@ -1,4 +1,5 @@
 // What the library sends and concludes, against scripted responses. A step of the wall clock stands for a suspend.
+// The scripted server lists no `batch` feature, as release 38d67e4.
 
 import assert from "node:assert/strict";
 import { once } from "node:events";

@@ -1,7 +1,7 @@
 // The API against a real server. Faults are the business of test/conformance.
 
 import assert from "node:assert/strict";
-import { spawnSync } from "node:child_process";
+import { spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { after, test } from "node:test";
@@ -21,6 +21,52 @@ test("the README's examples run, and the process exits by itself", () => {
   const { status, stderr } = spawnSync(process.execPath, args, { env, encoding: "utf8", timeout: 120_000 });
   assert.deepEqual([status, stderr], [0, ""]);
   assert.equal(server.dlm("cat", "import.log"), "a\nb\n");
+});
+
+const run = (program) => spawn(process.execPath, ["--input-type=module", "-e", program], { env: { DLM_SERVER: server.address } });
+const PRELUDE = 'import { Client } from "dlm-client"; const client = new Client();';
+
+test("the README's shutdown releases the lock", async () => {
+  const text = readFileSync(new URL("../README.md", import.meta.url), "utf8");
+  const serve = [...text.matchAll(/```js\n(.*?)\n```/gs)].find((match) => match[1].includes("SIGTERM"))[1];
+  const leader = run(`${PRELUDE} ${serve} await serve();`);
+  await once(leader.stdout, "data");
+  leader.kill("SIGTERM");
+  assert.deepEqual(await once(leader, "exit"), [0, null]);
+  assert.deepEqual((await server.lock("scheduler")).holders, []);
+});
+
+test("the exit releases what a closed client has", async () => {
+  await once(run(`${PRELUDE} await client.acquire("exit", { ttlMs: 600_000 }); await client.close();`), "exit");
+  assert.deepEqual((await server.lock("exit")).holders, []);
+});
+
+test("a hold limit counts from the grant, and spares other locks", async () => {
+  await client.request("unlimited", async () => {
+    const blocker = await client.acquire("late limit");
+    setTimeout(() => blocker.release(), 3000);
+    const request = client.request("late limit", { holdLimitMs: 3000 }, (lock) => assert(lock.held()) ?? once(lock.signal, "abort"));
+    await assert.rejects(request, { reason: "hold_limit" });
+  });
+});
+
+test("an invalid request fails alone", async () => {
+  const requests = [{ permits: 1.5 }, {}].map((options, index) => client.request(`alone/${index}`, options, () => "ran"));
+  const [bad, good] = await Promise.allSettled(requests);
+  assert.deepEqual([bad.reason.name, good.value], ["InvalidArgumentError", "ran"]);
+});
+
+test("an outage fails a waiter, and leaves nothing behind", async () => {
+  const own = await realServer();
+  const impatient = new Client({ servers: own.address, retryForMs: 1000 });
+  await impatient.request("outage", async () => {
+    const waiter = impatient.acquire("outage");
+    await eventually(async () => (await own.lock("outage")).waiters.length === 1);
+    own.signal("SIGSTOP");
+    await assert.rejects(waiter, { name: "UnavailableError", message: /no response/ });
+    own.signal("SIGCONT");
+    await eventually(async () => (await own.lock("outage")).waiters.length === 0);
+  });
 });
 
 test("try, wait and release", async () => {

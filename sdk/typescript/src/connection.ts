@@ -1,0 +1,171 @@
+/** A minimal HTTP/1.1 client connection. Requests through node:http would cost more than all the rest of a lock. */
+
+import type { Socket } from "node:net";
+
+const MAX_BODY = 16 << 20;
+const MAX_HEAD = 64 << 10;
+const EMPTY = Buffer.alloc(0);
+
+/** A request and its response. It calls `onEnd` once, unless it is aborted. */
+export class Exchange {
+  status = 0;
+  readonly headers = new Map<string, string>();
+  error?: Error;
+  ended = false;
+  /** Whether its connection had served an earlier request. */
+  reused = false;
+  connection?: Connection;
+  /** Takes the body of a successful response as it arrives. */
+  onPiece?: (piece: Buffer) => void;
+  readonly #pieces: Buffer[] = [];
+  #size = 0;
+
+  constructor(private readonly onEnd: () => void) {}
+
+  text(): string {
+    return (this.#pieces.length === 1 ? this.#pieces[0]! : Buffer.concat(this.#pieces)).toString();
+  }
+
+  abort(): void {
+    if (this.ended) return;
+    this.ended = true;
+    this.connection?.close();
+  }
+
+  end(error?: Error): void {
+    if (this.ended) return;
+    [this.ended, this.error] = [true, error];
+    this.onEnd();
+  }
+
+  take(piece: Buffer): void {
+    if (this.onPiece && this.status === 200) return this.onPiece(piece);
+    this.#size += piece.length;
+    if (this.#size > MAX_BODY) throw new Error("the response is too large");
+    this.#pieces.push(piece);
+  }
+}
+
+export class Connection {
+  closed = false;
+  idleSince = 0;
+  onClose?: () => void;
+  #data: Buffer = EMPTY;
+  #atEnd = false;
+  #exchange?: Exchange;
+  #parser?: Generator<void, boolean>;
+
+  /** The socket never keeps the process running. `onIdle` is called when another request may follow. */
+  constructor(
+    private readonly socket: Socket,
+    private readonly onIdle: (connection: Connection) => void,
+  ) {
+    socket.unref().setNoDelay(true);
+    socket.on("data", (data: Buffer) => {
+      this.#data = this.#data.length > 0 ? Buffer.concat([this.#data, data]) : data;
+      this.#advance();
+    });
+    socket.on("end", () => {
+      this.#atEnd = true;
+      this.#advance();
+    });
+    socket.on("error", (error) => this.#fail(error));
+    socket.on("close", () => this.#fail(new Error("socket hang up")));
+  }
+
+  send(request: string, exchange: Exchange): void {
+    [this.#exchange, this.#parser, exchange.connection] = [exchange, this.#parse(exchange), this];
+    this.socket.write(request);
+  }
+
+  close(): void {
+    if (this.closed) return;
+    this.closed = true;
+    this.socket.destroy();
+    this.onClose?.();
+  }
+
+  #fail(error: Error): void {
+    const exchange = this.#exchange;
+    this.#exchange = undefined;
+    this.close();
+    exchange?.end(error);
+  }
+
+  #advance(): void {
+    const exchange = this.#exchange;
+    if (!exchange || !this.#parser) return this.close(); // an idle connection has nothing to say
+    let step;
+    try {
+      step = this.#parser.next();
+    } catch (error) {
+      return this.#fail(error as Error);
+    }
+    if (!step.done) return;
+    this.#exchange = undefined;
+    if (step.value && this.#data.length === 0 && !this.closed) this.onIdle(this);
+    else this.close();
+    exchange.end();
+  }
+
+  /** Reads a response, and yields whenever it needs more data. Returns whether another may follow. */
+  *#parse(exchange: Exchange): Generator<void, boolean> {
+    while (this.#data.length < 7) yield;
+    if (this.#data.toString("latin1", 0, 7) !== "HTTP/1.") throw new Error("the response is not HTTP");
+    const [first = "", ...lines] = (yield* this.#until("\r\n\r\n")).split("\r\n");
+    const { headers } = exchange;
+    exchange.status = sizeOf(first.slice(9, 12), 10);
+    for (const line of lines) {
+      const colon = line.indexOf(":");
+      headers.set(line.slice(0, colon).toLowerCase(), line.slice(colon + 1).trim());
+    }
+    const length = headers.get("content-length");
+    if (length !== undefined) {
+      yield* this.#pass(sizeOf(length, 10), exchange);
+    } else if (headers.get("transfer-encoding")?.toLowerCase() === "chunked") {
+      yield* this.#passChunks(exchange);
+    } else {
+      for (; !this.#atEnd; yield) yield* this.#pass(this.#data.length, exchange);
+      return false;
+    }
+    return headers.get("connection")?.toLowerCase() !== "close";
+  }
+
+  *#passChunks(exchange: Exchange): Generator<void, void> {
+    for (;;) {
+      const size = sizeOf(yield* this.#until("\r\n"), 16);
+      if (size === 0) break;
+      yield* this.#pass(size, exchange);
+      yield* this.#until("\r\n");
+    }
+    while (yield* this.#until("\r\n")); // trailers
+  }
+
+  *#until(separator: string): Generator<void, string> {
+    for (; ; yield) {
+      const at = this.#data.indexOf(separator);
+      if (at >= 0) {
+        const text = this.#data.toString("latin1", 0, at);
+        this.#data = this.#data.subarray(at + separator.length);
+        return text;
+      }
+      if (this.#data.length > MAX_HEAD) throw new Error("the response has too long a header");
+    }
+  }
+
+  *#pass(size: number, exchange: Exchange): Generator<void, void> {
+    for (let left = size; ; yield) {
+      const piece = this.#data.subarray(0, left);
+      this.#data = this.#data.subarray(piece.length);
+      left -= piece.length;
+      if (piece.length > 0) exchange.take(piece);
+      if (left === 0) return;
+    }
+  }
+}
+
+function sizeOf(text: string, radix: number): number {
+  const size = parseInt(text, radix);
+  if (!(size >= 0 && size <= MAX_BODY)) throw new Error("the response has an invalid number");
+  return size;
+}
