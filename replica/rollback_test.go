@@ -34,6 +34,7 @@ func (g *datedGroup) grant() (session, token uint64) {
 	g.t.Helper()
 	leader := g.leader()
 	g.conns++
+	g.now += time.Duration(g.conns) // as with real clocks, two histories do not share their stamps
 	session = g.open(leader, g.conns, byte(g.conns))
 	token = g.call(leader, g.conns, acquire(session, 1, string(rune('A'+g.conns)))).GetToken()
 	g.advance(100 * time.Millisecond)
@@ -108,12 +109,13 @@ func TestNoTokenFloorInVersion3(t *testing.T) {
 	}
 }
 
-// revertWithNewerCopy rolls back all three members. Members 1 and 2 then grant some locks, and
-// member 3, whose copy has more entries and perhaps a later term, is still down.
+// revertWithNewerCopy rolls back all three members. Members 2 and 3 then grant some locks, and
+// member 1, whose copy has more entries and perhaps a later term, is still down. Its ID gives it
+// the first turn in an election.
 func revertWithNewerCopy(t *testing.T, elections, grants int) *datedGroup {
 	g := newDatedGroup(t, 3, core.NewestVersion)
 	g.grant()
-	copies := []*simdisk.Disk{g.copyOf(1), g.copyOf(2)}
+	copies := []*simdisk.Disk{g.copyOf(2), g.copyOf(3)}
 	for range elections {
 		leader := g.leader()
 		g.cut[leader] = true
@@ -124,11 +126,11 @@ func revertWithNewerCopy(t *testing.T, elections, grants int) *datedGroup {
 	for range 5 {
 		g.grant()
 	}
-	for i, disk := range append(copies, g.copyOf(3)) {
+	for i, disk := range append([]*simdisk.Disk{g.copyOf(1)}, copies...) {
 		g.revert(uint64(i+1), disk)
 	}
-	g.restart(1)
 	g.restart(2)
+	g.restart(3)
 	for range grants {
 		g.grant()
 	}
@@ -139,12 +141,17 @@ func TestNewerCopyIsStopped(t *testing.T) {
 	for elections := range 4 { // its term is lower than the new leader's, the same, or higher
 		for _, grants := range []int{1, 20} { // its log is longer, or shorter
 			g := revertWithNewerCopy(t, elections, grants)
-			g.restart(3)
-			g.advance(10 * time.Second)
-			if err := g.member(3).err; !errors.Is(err, replica.ErrRolledBack) || len(g.reports) != 1 {
+			g.restart(1)
+			for range 300 {
+				g.advance(10 * time.Millisecond)
+				if g.member(2).node.Leader() == 1 {
+					t.Fatalf("%d elections, %d grants: the newer copy was elected", elections, grants)
+				}
+			}
+			if err := g.member(1).err; !errors.Is(err, replica.ErrRolledBack) || len(g.reports) != 1 {
 				t.Errorf("%d elections, %d grants: it ends with %v, and the leader reports %v", elections, grants, err, g.reports)
 			}
-			if err := errors.Join(g.member(1).err, g.member(2).err); err != nil {
+			if err := errors.Join(g.member(2).err, g.member(3).err); err != nil {
 				t.Errorf("%d elections, %d grants: %v", elections, grants, err)
 			}
 		}
@@ -163,9 +170,9 @@ func TestAcknowledgementBeyondTheLogDoesNotCount(t *testing.T) {
 	}
 	leader := g.leader()
 	session := g.open(leader, 99, 99)
-	g.restart(3)
+	g.restart(1)
 	g.advance(time.Second)
-	g.crash(3 - leader)
+	g.crash(5 - leader)
 	g.member(leader).node.Receive(g.now, 99, &dlmv1.ClientFrame{Requests: []*dlmv1.Request{acquire(session, 1, "on one disk")}})
 	g.advance(time.Second)
 	for _, a := range g.member(leader).answers(99) {

@@ -113,15 +113,15 @@ func (w *world) revertAll(s step) {
 	}
 	boot()
 	w.startAll(early)
-	w.takeLeases(early, s.grants)
-	w.inject(s)
 	if s.variant == "" {
+		w.inject(s)
+		w.takeLeases(early, s.grants)
 		return
 	}
+	w.takeLeases(early, s.grants)
 	w.start(late, late.flags)
-	if len(s.faults) == 0 {
-		w.awaitRefusal(late, 3*time.Second+20*w.plan.rtt)
-	}
+	w.awaitRefusal(late, 3*time.Second+20*w.plan.rtt)
+	w.inject(s)
 }
 
 // awaitRefusal requires that a server gives up its directory in time.
