@@ -99,9 +99,20 @@ func (s *session) onChanged(r *request, a *dlmv1.Answer) {
 func (s *session) changeOver(r *request) {
 	h := r.replaces
 	if old := r.op.GetAcquire().GetReplaces(); h.token != old { // changedUnheard was wrong
-		s.dispose(r.lock, old, 0, nil)
+		if !s.postponeDisposal(h, old) {
+			s.dispose(r.lock, old, 0, nil)
+		}
 	}
 	s.unchanging(r)
+}
+
+// disposeChanged gives back a token that a hold got after it was given back or lost.
+func (s *session) disposeChanged(h *hold, token uint64) {
+	c, to := s.unlocker(h)
+	if h.forfeited && s.releases[token] == nil {
+		s.forfeit(h.lock.name, nil, token, nil)
+	}
+	s.dispose(h.lock, token, to, c)
 }
 
 // unchanging lets those go on that waited for the outcome.
@@ -161,11 +172,9 @@ func (e *Engine) change() {
 			done.LeaseEnd = h.leaseEnd()
 		} else { // given back or lost meanwhile
 			done.Err = errChanged
-			c, to := s.unlocker(h)
-			if h.forfeited && s.releases[token] == nil {
-				s.forfeit(l.name, nil, token, nil)
+			if !s.postponeDisposal(h, token) {
+				s.disposeChanged(h, token)
 			}
-			s.dispose(l, token, to, c)
 		}
 		s.unchanging(r)
 		e.complete(r.call, done)

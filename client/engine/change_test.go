@@ -31,6 +31,32 @@ func TestRevokedBeforeItsChangeWasHeardOf(t *testing.T) {
 	}
 }
 
+// A guarded hold reaches its limit in the client while the server grants its upgrade. The new token
+// is not released before the guarded code has ended.
+func TestGuardCoversAChangeInFlight(t *testing.T) {
+	s := newScript(t, Config{})
+	session := s.open()
+	s.e.Lock(s.now, 0, session, &dlmv1.Acquire{Lock: "a", Mode: dlmv1.Mode_MODE_SHARED, HoldLimitNanos: uint64(time.Second)})
+	answer := func(a *dlmv1.Answer) {
+		a.Session, a.Index, a.Stamp, a.SessionDeadline = session, 3, stampAt(0), stampAt(10*time.Second)
+		s.answer(a)
+	}
+	answer(&dlmv1.Answer{Sequence: s.requests()[0].GetSequence(), Token: 5, HoldDeadline: stampAt(time.Second)})
+	s.flush()
+	end := s.e.Guard(session, 5)
+	s.e.Change(s.now, 0, session, &dlmv1.Acquire{Lock: "a", Replaces: 5})
+	change := s.requests()[0]
+	s.now += time.Second
+	answer(&dlmv1.Answer{Sequence: change.GetSequence(), Token: 6, Holds: []*dlmv1.Hold{{Lock: "a", Token: 6}}})
+	if released := s.released(); len(released) > 0 || s.e.Held(s.now, session, "a", 6) {
+		t.Fatalf("it is held, or %v were released under the guard", released)
+	}
+	end(s.now)
+	if released := s.released(); !released[6] {
+		t.Errorf("%v were released after the guard", released)
+	}
+}
+
 // An acquire of one more share of a lock is told that the session holds it already, under a token that nobody here knows: a change of mode was
 // quicker. That hold is not given back.
 func TestChangedHoldIsNoStray(t *testing.T) {

@@ -21,6 +21,10 @@ func (e *Engine) Guard(session, token uint64) (end func(now time.Duration)) {
 		e.advance(now)
 		h.guards--
 		s.guards--
+		if h.otherToken != 0 && h.guards == 0 && s.err == nil {
+			delete(s.unconfirmed, h.otherToken)
+			s.disposeChanged(h, h.otherToken)
+		}
 		switch {
 		case s.postponed != nil && s.guards == 0:
 			r := s.postponed
@@ -34,4 +38,14 @@ func (e *Engine) Guard(session, token uint64) (end func(now time.Duration)) {
 			s.giveBack(h.lock, h.token)
 		}
 	}
+}
+
+// postponeDisposal reports whether another token of a lost hold has to wait for the hold's guards.
+// The server may keep the lock under that token, because a change of mode was in flight.
+func (s *session) postponeDisposal(h *hold, token uint64) bool {
+	inUse := h.guards > 0 && s.unconfirmed[h.token]
+	if inUse && token != h.token {
+		h.otherToken, s.unconfirmed[token] = token, true
+	}
+	return h.otherToken == token
 }

@@ -124,10 +124,11 @@ type hold struct {
 	// limit that it was acquired with; not known after a takeover if there is a deadline.
 	limit      uint64
 	limitKnown bool
-	delayed    bool  // it has a lock-delay, or was taken over and may have one
-	forfeited  bool  // it expired here, and must end on the server as a loss too (forfeit.go)
-	others     int32 // users that it has beside the first one
-	guards     int32 // see Engine.Guard
+	delayed    bool   // it has a lock-delay, or was taken over and may have one
+	forfeited  bool   // it expired here, and must end on the server as a loss too (forfeit.go)
+	others     int32  // users that it has beside the first one
+	guards     int32  // see Engine.Guard
+	otherToken uint64 // that a change of mode has left to it after its loss, while it is guarded
 	// caps: renewals whose answer is not known may have set a new limit, which may be shorter.
 	caps  []renewCap
 	timer timer
