@@ -158,7 +158,7 @@ func (s *session) changedUnheard(l *lock, token uint64) *hold {
 func (e *Engine) change() {
 	for _, x := range e.changed {
 		r := x.request
-		s, h, l, token := r.s, r.replaces, r.lock, x.hold.GetToken()
+		s, h, token := r.s, r.replaces, x.hold.GetToken()
 		done := Completion{Session: s.id, Answer: x.answer}
 		if s.err != nil {
 			done.Err = s.err
