@@ -99,19 +99,19 @@ func (c *progressChecker) checkLag(leader *server) {
 				w.fail("L5", "nothing is wrong with server %d, but healthy is %v and ready is %v", s.id, healthy, s.node.Ready())
 			}
 		case s.stuck > now && s.stuckAt > c.changed && w.group.Durable[s.id] < leader.node.Applied():
-			c.checkHung(s, healthy, now-s.stuckAt-slack)
+			missing := w.madeAt(w.group.Durable[s.id] + 1) // the write that hangs may have no entry
+			c.checkHung(s, healthy, now-max(s.stuckAt, missing)-slack)
 		}
 	}
 }
 
-// checkHung judges a follower that has been unable to write for some time.
+// checkHung judges a follower that has been unable to write an entry for some time.
 func (c *progressChecker) checkHung(s *server, healthy bool, length time.Duration) {
-	const nextEntry = 2 * time.Second // the write that hangs may have had none
 	c.w.checked("L5 lag")
-	if healthy && length > nextEntry+lagShown {
+	if healthy && length > lagShown {
 		c.w.fail("L5", "the disk of server %d has hung for %v, and the leader considers it healthy", s.id, length)
 	}
-	if s.node.Ready() && length > nextEntry+unreadyShown {
+	if s.node.Ready() && length > unreadyShown {
 		c.w.fail("L5", "the disk of server %d has hung for %v, and it says that it is ready", s.id, length)
 	}
 }

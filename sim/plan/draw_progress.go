@@ -35,7 +35,7 @@ func impairOnly(r Chooser, p *Plan) {
 	})
 	c.Faulty = at
 
-	think := netsim.Pick(r, 200*time.Millisecond, 1500*time.Millisecond)
+	think := netsim.Pick(r, 200*time.Millisecond, 1500*time.Millisecond, 1500*time.Millisecond)
 	for client := range c.Clients {
 		a := Actor{Client: client, TTL: 20 * time.Second}
 		for planned := time.Duration(0); planned < c.Faulty; planned += think {
