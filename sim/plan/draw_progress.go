@@ -65,7 +65,7 @@ func impair(r Chooser, p *Plan, at, length time.Duration, largest int) {
 		return f
 	}
 	kind := netsim.Pick(r, FaultPeersLarge, FaultPeersLane, FaultHung)
-	if r.Chance(200_000) { // on all members, so that no other leader would help
+	if r.Chance(330_000) { // on all members, so that no other leader would help
 		for member := range servers {
 			f := draw(kind, member)
 			f.Others, f.Control = 0, false

@@ -47,7 +47,7 @@ func deleteOnFullDisk(r Chooser, p *Plan) {
 	c := &p.Config
 	c.Faulty, c.SnapshotBytes = 18*time.Second, 1<<20
 	op := Op{Kind: OpLock, Lock: "lock-0", File: "file-0", Wait: -1, Steps: 1, Bytes: 1 + r.IntN(20_000)}
-	remove := Op{Kind: OpLock, Lock: op.Lock, File: op.File, Wait: -1, Delete: true, Think: r.Between(0, 8*time.Second)}
+	remove := Op{Kind: OpLock, Lock: op.Lock, File: op.File, Wait: -1, Steps: 1, Delete: true, Think: r.Between(0, 8*time.Second)}
 	p.Actors = []Actor{{TTL: 3 * time.Second, Ops: []Op{op, remove}}}
 	all, one := r.Chance(500_000), r.IntN(c.Members())
 	for member := range c.Members() {
