@@ -53,9 +53,11 @@ func TestJoinAfterFirstStart(t *testing.T) {
 	for _, used := range []bool{false, true} {
 		ctx := timeout(t)
 		first, second := startMember(t), startMember(t)
-		if used {
-			if _, err := dialAll(t, second).OpenSession(ctx); err != nil {
-				t.Fatal(err)
+		if used { // both, because an unused server would yield
+			for _, server := range []*comrade{first, second} {
+				if _, err := dialAll(t, server).OpenSession(ctx); err != nil {
+					t.Fatal(err)
+				}
 			}
 		}
 		second.stop()
