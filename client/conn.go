@@ -31,6 +31,10 @@ type transport interface {
 	close()
 }
 
+// reachedKey is the context key of a function that dial calls before a TLS handshake. A busy server
+// puts the handshake off, and the engine must not take that for a broken route.
+type reachedKey struct{}
+
 // conn is one connection: run is its reader, write its writer.
 type conn struct {
 	c      *Client
@@ -42,9 +46,10 @@ type conn struct {
 	inline arrival // the reader's task for runInline, without an allocation
 
 	// These belong to the loop.
-	up    bool
-	last  item // of the last frame
-	clear bool // it was answered: all frames have left, so that the next send cannot block
+	up      bool
+	standby bool // a follower has answered it
+	last    item // of the last frame
+	clear   bool // it was answered: all frames have left, so that the next send cannot block
 
 	mu      sync.Mutex
 	queue   []*dlmv1.ClientFrame
@@ -111,7 +116,8 @@ func (cn *conn) read(d engine.Dial) (err error) {
 			return err
 		}
 	}
-	st, err := cn.c.net.dial(cn.ctx, d)
+	reached := func() { cn.c.post(taskFunc(func(l *loop, now time.Duration) { l.engine.Connected(now, cn.id) })) }
+	st, err := cn.c.net.dial(context.WithValue(cn.ctx, reachedKey{}, reached), d)
 	if err != nil {
 		return err
 	}

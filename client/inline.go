@@ -63,6 +63,7 @@ type arrival struct {
 func (a *arrival) run(l *loop, now time.Duration) {
 	if cn := a.from; l.conns[cn.id] == cn {
 		cn.clear = cn.clear || cn.last.answeredBy(a.frame)
+		cn.standby = a.frame.GetHello().GetFollower()
 		l.engine.Receive(now, cn.id, a.frame)
 	}
 }

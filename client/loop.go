@@ -32,7 +32,6 @@ type loop struct {
 	sessions map[uint64]*Session
 	conns    map[uint64]*conn
 	held     int     // locks of all sessions
-	up       int     // connections that stand
 	causes   []cause // why the engine has no link, oldest first
 	servers  int
 	dialled  uint64         // the last connection that was begun
@@ -325,9 +324,6 @@ func (l *loop) dial(d engine.Dial) {
 func (l *loop) forget(id uint64) {
 	if cn := l.conns[id]; cn != nil {
 		delete(l.conns, id)
-		if cn.up {
-			l.up--
-		}
 		cn.cancel(nil)
 	}
 }
@@ -338,6 +334,5 @@ func (l *loop) connected(cn *conn, now time.Duration) {
 		return
 	}
 	cn.up = true
-	l.up++
 	l.engine.Connected(now, cn.id)
 }

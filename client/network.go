@@ -145,6 +145,9 @@ func (n *network) dial(ctx context.Context, d engine.Dial) (stream, error) {
 		return nil, err
 	}
 	context.AfterFunc(ctx, func() { _ = raw.Close() })
+	if reached, ok := ctx.Value(reachedKey{}).(func()); ok && n.secure.settings != nil {
+		reached()
+	}
 	host, _, _ := net.SplitHostPort(d.Address)
 	secure, err := n.secure.encrypt(ctx, raw, host)
 	if err != nil {

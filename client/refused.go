@@ -44,7 +44,7 @@ func (l *loop) refusedBy(cn *conn, why error, now time.Duration) {
 		return
 	}
 	l.refused[cn.to.Server] = cn.id
-	if len(l.refused) < l.servers || l.up > 0 {
+	if len(l.refused) < l.servers || l.mayBeServed() {
 		return
 	}
 	first := cn.id
@@ -58,4 +58,14 @@ func (l *loop) refusedBy(cn *conn, why error, now time.Duration) {
 			l.engine.Abandon(now, k.id)
 		}
 	}
+}
+
+// mayBeServed reports whether a connection stands on which a leader has answered, or may soon.
+func (l *loop) mayBeServed() bool {
+	for _, cn := range l.conns {
+		if cn.up && !cn.standby {
+			return true
+		}
+	}
+	return false
 }

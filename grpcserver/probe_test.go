@@ -53,3 +53,48 @@ func TestProbe(t *testing.T) {
 		t.Errorf("a client with an unknown token is told %v", hello)
 	}
 }
+
+// A follower that becomes the leader greets its standby connections, and serves them.
+func TestStandby(t *testing.T) {
+	all := startGroup(timeout(t), t, func(*Options) {})
+	var leader int
+	hellos := make(chan *dlmv1.Hello, len(all))
+	for i, m := range all {
+		if m.server().router.View().Leads {
+			leader = i
+			continue
+		}
+		raw, err := net.Dial("tcp", m.address)
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { _ = raw.Close() })
+		var f dlmv1.ServerFrame
+		conn, err := wire.Opening{Probe: true}.Begin(raw, 1<<20)
+		if err != nil || conn.Recv(&f) != nil || !f.GetHello().GetStandby() {
+			t.Fatalf("got %v, %v, want a standby connection", &f, err)
+		}
+		go func() {
+			var greeting, answer dlmv1.ServerFrame
+			err := conn.Recv(&greeting)
+			if err == nil {
+				err = conn.Send(&dlmv1.ClientFrame{Reads: []*dlmv1.Read{{Id: 1, Op: &dlmv1.Read_GetStatus{GetStatus: &dlmv1.GetStatus{}}}}})
+			}
+			for err == nil && len(answer.GetReads()) == 0 {
+				err = conn.Recv(&answer)
+			}
+			if err == nil {
+				hellos <- greeting.GetHello()
+			}
+		}()
+	}
+	all[leader].server().Kill()
+	select {
+	case h := <-hellos:
+		if h.GetFollower() || h.GetTerm() == 0 {
+			t.Errorf("the new leader says %v", h)
+		}
+	case <-timeout(t).Done():
+		t.Error("no standby connection was served")
+	}
+}

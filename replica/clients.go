@@ -81,6 +81,7 @@ func (n *Node) hello() *dlmv1.Hello {
 		DriftPpm:  limits.GetDriftPpm(),
 		Window:    limits.GetWindow(),
 		Members:   n.addresses(),
+		Term:      n.term,
 	}
 }
 

@@ -103,10 +103,9 @@ func (s *server) do(now time.Duration, a *accepted, act relay.Action) {
 		s.w.count("connections passed on")
 	case relay.Identify:
 		cluster := s.node.Core().ClusterID()
-		frame, _ := (&dlmv1.ServerFrame{Hello: &dlmv1.Hello{ClusterId: cluster[:], Follower: true}}).MarshalVT()
+		hello := &dlmv1.Hello{ClusterId: cluster[:], MemberId: s.member(), Follower: true, Standby: true}
+		frame, _ := (&dlmv1.ServerFrame{Hello: hello}).MarshalVT()
 		s.w.net.SendToClient(a.id, frame)
-		s.w.net.HangUp(a.id)
-		s.forget(a)
 		s.w.count("probes answered by a follower")
 	case relay.Close:
 		s.w.net.HangUp(a.id)

@@ -112,7 +112,7 @@ func (o Opening) Begin(raw net.Conn, most int) (*Conn, error) {
 }
 
 // Probe is an empty frame. Sent together with the preface and the token, it tells a follower that the
-// client only wants to know the cluster ID.
+// client does not want to be forwarded.
 const Probe = "\x01\x00\x00\x00\x00"
 
 // LimitTime limits how long a message that exceeds the connection's buffer may take to arrive,

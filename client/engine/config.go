@@ -11,8 +11,8 @@ type Config struct {
 	// ListedOnly ignores the addresses that the cluster advertises.
 	ListedOnly bool
 	// AttemptTimeout is how long an attempt (a connection, a request, a read) may stay unanswered before another is made beside it.
-	// A connection on which nothing came for one and a half times as long is given up, but not before 300 ms: servers let keep-alives
-	// wait. Servers that were found to answer slowly get more time. Default 2 s; simulated 50 ms .. 5 s.
+	// A connection on which nothing came for one and a half times as long is reported as silent, but not before 300 ms: servers let
+	// keep-alives wait. Servers that were found to answer slowly get more time. Default 2 s; simulated 50 ms .. 5 s.
 	AttemptTimeout time.Duration
 	// BackoffMin and BackoffMax bound the pause before another attempt: drawn uniformly from 0 to a bound that doubles
 	// from BackoffMin up to BackoffMax. Defaults 20 ms and 2 s; simulated 1 ms .. 5 s.

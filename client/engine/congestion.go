@@ -168,7 +168,9 @@ func (e *Engine) answered(now time.Duration, r *request) {
 	if !r.sent {
 		return
 	}
-	e.timed(now, r)
+	if r.kind != kindAcquire { // which may have waited for its lock
+		e.router.Timed(now, r.firstSent)
+	}
 	took := now - r.attempt
 	if c.fastest == 0 || took < c.fastest {
 		c.fastest = took

@@ -64,7 +64,7 @@
 //	forfeit, guard                 what the server is told about a lost hold, and when
 //	request, send, receive         retransmission until a request is answered
 //	session, lease, missed         how long a session and its holds are guaranteed to last
-//	endpoints, search, link        addresses, and the choice of a connection
+//	link, internal/route           addresses, standby connections, and the choice of a connection
 //	awaited, congestion            limits on requests in flight
 //	keyed                          opening and attaching sessions
 package engine

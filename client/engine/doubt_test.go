@@ -16,27 +16,27 @@ func TestSilentLeaderIsLeftForTheNext(t *testing.T) {
 		recovers, movesAt time.Duration
 	}{
 		{name: "another member leads", member: 2},
-		{name: "the same one answers there", member: 1, movesAt: 2 * doubtAfter},
-		{name: "the same one was only slow", member: 1, recovers: 2*doubtAfter - 1},
+		{name: "the same one answers there", member: 1, movesAt: 2 * minSilence},
+		{name: "the same one was only slow", member: 1, recovers: 2*minSilence - 1},
 	} {
 		s := grouped(t, []string{"a:1"}, "a:1", "b:1")
 		s.answerAfter(0)
 		link, start := s.conn, s.now
 		s.query()
 		s.dialed()
-		if d := s.now - start; d < doubtAfter || d > doubtAfter+minGap/2 || len(s.beside) > 0 || s.e.link.conn != link {
-			t.Errorf("%s: asked after %v, and the link is connection %d, want %d", c.name, d, s.e.link.conn, link)
+		if d := s.now - start; d < minSilence || d > minSilence+minGap/2 || len(s.beside) > 0 || s.e.router.Link() != link {
+			t.Errorf("%s: asked after %v, and the link is connection %d, want %d", c.name, d, s.e.router.Link(), link)
 		}
 		s.tells(s.conn, c.member, "a:1", "b:1")
 		if wait := max(c.movesAt-1, c.recovers); wait > 0 {
-			if more := s.dials(start + wait - s.now); len(more) > 0 || s.e.link.conn != link {
-				t.Errorf("%s: it dials %v, and the link is connection %d, want %d", c.name, more, s.e.link.conn, link)
+			if more := s.dials(start + wait - s.now); len(more) > 0 || s.e.router.Link() != link {
+				t.Errorf("%s: it dials %v, and the link is connection %d, want %d", c.name, more, s.e.router.Link(), link)
 			}
 			s.now++
 		}
 		if c.recovers > 0 {
 			s.e.Receive(s.now, link, &dlmv1.ServerFrame{})
-			if fx := s.flush(); s.e.link.conn != link || len(fx.Close) != 1 || fx.Close[0] != s.conn {
+			if fx := s.flush(); s.e.router.Link() != link || len(fx.Close) != 1 || fx.Close[0] != s.conn {
 				t.Errorf("%s: it closes %v, want the extra connection", c.name, fx.Close)
 			}
 		} else if fx := s.flush(); len(fx.Frames) != 1 || fx.Frames[0].Conn != s.conn || len(fx.Frames[0].Frame.Reads) != 1 {
@@ -50,7 +50,7 @@ func (s *script) answerAfter(d time.Duration) int {
 	s.query()
 	id := s.flush().Frames[0].Frame.GetReads()[0].GetId()
 	dials := s.dials(d)
-	s.e.Receive(s.now, s.e.link.conn, &dlmv1.ServerFrame{Reads: []*dlmv1.ReadAnswer{{Id: id}}})
+	s.e.Receive(s.now, s.e.router.Link(), &dlmv1.ServerFrame{Reads: []*dlmv1.ReadAnswer{{Id: id}}})
 	s.flush()
 	return len(dials)
 }
@@ -59,7 +59,7 @@ func (s *script) answerAfter(d time.Duration) int {
 func TestDoubtAfterSlowAnswers(t *testing.T) {
 	s := grouped(t, []string{"a:1"}, "a:1", "b:1")
 	s.answerAfter(1900 * time.Millisecond)
-	if s.answerAfter(doubtAfter+minGap/2) != 1 {
+	if s.answerAfter(minSilence+minGap/2) != 1 {
 		t.Error("after one late answer, silence no longer causes a dial")
 	}
 }

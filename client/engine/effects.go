@@ -4,6 +4,7 @@ import (
 	"time"
 
 	dlmv1 "dlm/api/dlm/v1"
+	"dlm/client/engine/internal/route"
 )
 
 // Effects is what the caller is to do after a Flush: field by field, in the order of the fields, and all of it before the next Flush,
@@ -26,22 +27,8 @@ type Effects struct {
 	Frames []Outgoing
 }
 
-// Dial asks for a connection. Connection numbers are the engine's and never reused.
-type Dial struct {
-	Conn   uint64
-	Server int
-	// Address is the server's entry in Config.Names, or what the cluster advertises for it. The
-	// engine can learn of a server during any call, so its caller keeps no list of its own.
-	Address string
-	// Endpoint is the one of Address's resolved addresses to connect to. It is empty until the caller
-	// has passed some to Resolved.
-	Endpoint string
-	// Lookup asks the caller to resolve Address, because that has not been done lately.
-	Lookup bool
-	// Probe means that a follower need not forward the connection, and may instead answer with a
-	// hello that has Follower set. The caller is free to ignore it.
-	Probe bool
-}
+// Dial asks for a connection: Conn is its number, and Endpoint or else Address says where to.
+type Dial = route.Dial
 
 // Outgoing is a frame to send.
 type Outgoing struct {
@@ -85,7 +72,7 @@ const (
 	EventConnected
 	// EventDisconnected: the connection to Server is gone; Err says why if the engine ended it.
 	EventDisconnected
-	// EventSilent: server Server has not answered an attempt at a connection in time. The attempt goes on.
+	// EventSilent: server Server has been silent for too long, on a new connection or the present one. The connection stays open.
 	EventSilent
 	// EventChanged: the hold (Lock, Token) has another mode, and goes on under the token To.
 	EventChanged

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	dlmv1 "dlm/api/dlm/v1"
+	"dlm/client/engine/internal/route"
 )
 
 // Op is a request of which only the op is set; the engine fills in session, instance, sequence and watermark. It must
@@ -21,15 +22,9 @@ type Engine struct {
 	now    time.Duration
 	timers timers
 
-	names     []string // of the servers, by number
-	endpoints []*endpoint
-	members   []string // the addresses in the last hello, unless Config.ListedOnly
-	grouped   bool     // that hello named any
-	search    search
-	lastConn  uint64
-	link      link
-	relink    relink
-	pulse     pulse
+	router *route.Router
+	// singleAcquires: the server does not know Acquire.several.
+	singleAcquires bool
 
 	clusterChanges int
 
@@ -63,7 +58,6 @@ type Engine struct {
 	events []Event
 	// changed are holds whose new tokens nobody has heard of yet.
 	changed []changed
-	closes  []uint64
 }
 
 // New makes an engine; fields of cfg that are 0 get their defaults.
@@ -78,7 +72,10 @@ func New(cfg Config, rng Rand) *Engine {
 
 		congestion: congestion{limit: cfg.UnderWay, free: cfg.UnderWay},
 	}
-	e.listServers()
+	e.router = route.New(route.Config{
+		Servers: cfg.Servers, Names: cfg.Names, ListedOnly: cfg.ListedOnly,
+		AttemptTimeout: cfg.AttemptTimeout, BackoffMin: cfg.BackoffMin, BackoffMax: cfg.BackoffMax,
+	}, rng, routeHost{e})
 	// Reads are named by their calls, and nothing else tells whose they are: a late answer to a former process must not find one.
 	e.calls.serial = rng.Uint64() >> 32
 	return e
@@ -101,10 +98,10 @@ func (e *Engine) Flush(now time.Duration) Effects {
 	now = e.advance(now)
 	e.change()
 	var fx Effects
-	fx.Dial = e.dial(now)
+	fx.Dial = e.router.Poll(now)
 	e.launchHeldBack()
 	fx.Frames = e.send(now)
-	fx.Close, e.closes = e.closes, nil
+	fx.Close = e.router.Closes()
 	fx.Done = e.swapDone()
 	fx.Events, e.events = e.events, nil
 	return fx
@@ -132,11 +129,15 @@ func (e *Engine) NextTimer() (at time.Duration, ok bool) {
 	if e.outputReady() {
 		return e.now, true
 	}
-	return e.timers.next()
+	at, ok = e.timers.next()
+	if wake := e.router.NextTimer(); wake != route.Never && (!ok || wake < at) {
+		return max(wake, e.now), true
+	}
+	return at, ok
 }
 
 func (e *Engine) outputReady() bool {
-	return len(e.done) > 0 || len(e.changed) > 0 || len(e.events) > 0 || len(e.closes) > 0 || e.wantsDial() || e.canLaunch() || e.wantsSend()
+	return len(e.done) > 0 || len(e.changed) > 0 || len(e.events) > 0 || e.canLaunch() || e.wantsSend()
 }
 
 // Held reports whether the session surely holds the lock under the token at this instant. Once it has said no for a

@@ -184,7 +184,7 @@ func TestReconnectKeepsTheSession(t *testing.T) {
 	s := c.session(5 * time.Second)
 	token := c.lock(s, acquire("x"))
 	for range 10 {
-		conn := c.e.link.conn
+		conn := c.e.router.Link()
 		c.hangUp(conn)
 		c.e.Disconnected(c.clock(), conn)
 		c.flush()

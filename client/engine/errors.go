@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	dlmv1 "dlm/api/dlm/v1"
+	"dlm/client/engine/internal/route"
 )
 
 // Errors with which a call or a hold can end. Test for them with [errors.Is]: the engine usually
@@ -46,7 +47,7 @@ var (
 
 	// ErrUnavailable means that no server accepted the request or that its answer cannot be
 	// obtained.
-	ErrUnavailable = errors.New("unavailable")
+	ErrUnavailable = route.ErrUnavailable
 	// ErrDeadline means that the call's deadline passed. The request may have taken effect.
 	ErrDeadline = errors.New("deadline exceeded")
 	// ErrAbandoned means that the caller abandoned the call.

@@ -97,7 +97,7 @@ func (s *session) canAsk(l *lock, a *dlmv1.Acquire) bool {
 		return false // the session may have it in another mode, or still have what it has given back
 	case !l.busy() && l.alone():
 		return true
-	case a.GetMode() != dlmv1.Mode_MODE_SHARED || s.e.link.single:
+	case a.GetMode() != dlmv1.Mode_MODE_SHARED || s.e.singleAcquires:
 		return false
 	}
 	// Any of the holds may have been upgraded. And whoever revoked the lock waits for all of it.
@@ -378,7 +378,7 @@ func (s *session) onAcquired(now time.Duration, r *request, a *dlmv1.Answer) {
 		s.again(l, r.call)
 		return
 	case a.GetReason() == dlmv1.Reason_REASON_UNSUPPORTED && r.op.GetAcquire().GetSeveral() && r.call != nil:
-		s.e.link.single = true // an older server: one after the other, then
+		s.e.singleAcquires = true // an older server: one after the other, then
 		if !isTry(r.call.acquire) {
 			s.again(l, r.call)
 			s.startNext(now, l)

@@ -86,7 +86,7 @@ func (o *overload) step(pairs int) {
 	o.queue = o.queue[n:]
 	for i, f := range frames {
 		if f != nil {
-			o.engines[i].Receive(o.now, o.engines[i].link.conn, f)
+			o.engines[i].Receive(o.now, o.engines[i].router.Link(), f)
 		}
 		o.flush(i)
 	}

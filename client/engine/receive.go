@@ -1,25 +1,18 @@
 package engine
 
 import (
-	"bytes"
 	"time"
 
 	dlmv1 "dlm/api/dlm/v1"
+	"dlm/client/engine/internal/jitter"
 )
 
 // Receive takes a frame. Frames of connections that the engine has given up are ignored: whatever they answer is asked
 // again on the next one.
 func (e *Engine) Receive(now time.Duration, conn uint64, f *dlmv1.ServerFrame) {
 	now = e.advance(now)
-	if e.link.to == nil || conn != e.link.conn {
-		if a := e.attemptOf(conn); a != nil && f.GetHello() != nil {
-			e.hello(now, a, f.GetHello())
-		}
-		return // nothing else was asked there
-	}
-	e.speaks()
-	if h := f.GetHello(); h != nil && bytes.Equal(e.cluster, h.GetClusterId()) {
-		e.regroup(now, h)
+	if !e.router.Receive(now, conn, f) {
+		return
 	}
 	e.showed(now, e.newest(f))
 	for _, a := range f.GetAnswers() {
@@ -72,7 +65,7 @@ func (e *Engine) sight(m mark) {
 
 func (e *Engine) onAnswer(now time.Duration, a *dlmv1.Answer) {
 	if !isRefusal(a) {
-		e.found()
+		e.router.Worked()
 	}
 	if len(a.GetKey()) > 0 {
 		if r := e.keyed[string(a.GetKey())]; r != nil {
@@ -205,7 +198,7 @@ func (e *Engine) onRead(now time.Duration, a *dlmv1.ReadAnswer) {
 		e.refused(now, r, a.GetReason(), a.GetDetail())
 		return
 	}
-	e.found()
+	e.router.Worked()
 	e.answered(now, r)
 	if a.GetWaits() {
 		e.watches(now, r)
@@ -229,7 +222,7 @@ func (e *Engine) watches(now time.Duration, r *request) {
 	if r.state != stateReady {
 		r.queued, r.state = true, stateSent
 		q := e.cfg.QueuedRetry
-		e.timers.arm(&r.timer, r, now+uniform(e.rng, q-q/4, q+q/4))
+		e.timers.arm(&r.timer, r, now+jitter.Uniform(e.rng, q-q/4, q+q/4))
 	}
 }
 
@@ -274,7 +267,7 @@ func (s *session) onQueued(now time.Duration, n *dlmv1.Notice) {
 		}
 		r.queued, r.state = true, stateSent
 		q := s.e.cfg.QueuedRetry
-		s.e.timers.arm(&r.timer, r, now+uniform(s.e.rng, q-q/4, q+q/4))
+		s.e.timers.arm(&r.timer, r, now+jitter.Uniform(s.e.rng, q-q/4, q+q/4))
 	}
 	s.pump()
 }

@@ -9,7 +9,7 @@ import (
 // The old connection serves until the leader has answered on a new one, however often that is refused.
 func TestNewCredentialsReplaceTheLink(t *testing.T) {
 	s := grouped(t, []string{"a:1"}, "a:1", "b:1")
-	old := s.e.link.conn
+	old := s.e.router.Link()
 	s.e.CredentialsChanged(s.now)
 	refusals := 0
 	for range 20 {
@@ -21,8 +21,8 @@ func TestNewCredentialsReplaceTheLink(t *testing.T) {
 			s.e.Disconnected(s.now, d.Conn)
 		}
 	}
-	if refusals < 3 || refusals > 6 || s.e.link.conn != old {
-		t.Fatalf("%d attempts in 20 s, and the link is connection %d, want %d", refusals, s.e.link.conn, old)
+	if refusals < 3 || refusals > 6 || s.e.router.Link() != old {
+		t.Fatalf("%d attempts in 20 s, and the link is connection %d, want %d", refusals, s.e.router.Link(), old)
 	}
 
 	s.e.CredentialsChanged(s.now)
@@ -32,8 +32,8 @@ func TestNewCredentialsReplaceTheLink(t *testing.T) {
 	}
 	s.e.CredentialsChanged(s.now) // that one is outdated before it is answered
 	s.tells(dials[0].Conn, 1, "a:1", "b:1")
-	if dials = s.flush().Dial; len(dials) != 1 || s.e.link.conn != old {
-		t.Fatalf("it dials %+v, and the link is connection %d, want %d", dials, s.e.link.conn, old)
+	if dials = s.flush().Dial; len(dials) != 1 || s.e.router.Link() != old {
+		t.Fatalf("it dials %+v, and the link is connection %d, want %d", dials, s.e.router.Link(), old)
 	}
 	s.tells(dials[0].Conn, 1, "a:1", "b:1")
 	fx := s.flush()

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	dlmv1 "dlm/api/dlm/v1"
+	"dlm/client/engine/internal/jitter"
 )
 
 // kind of a request: who deals with its answer.
@@ -81,15 +82,13 @@ type request struct {
 	underWay  bool          // in congestion.underWay
 	attempt   time.Duration // when the last attempt was made
 	timer     timer
-	backoff   backoff
+	backoff   jitter.Backoff
 	refusal   *Error // the last one, to be told if it never gets better
 }
 
 func (r *request) expire(e *Engine, now time.Duration, _ *timer) {
 	if r.kind == kindKeepAlive { // never sent again: a new one is worth more
-		if r.state == statePaused || !e.suspect(now) {
-			r.s.wantKeepAlive()
-		}
+		r.s.wantKeepAlive()
 		return
 	}
 	switch r.state {
@@ -99,9 +98,6 @@ func (r *request) expire(e *Engine, now time.Duration, _ *timer) {
 		if r.kind == kindOpen && r.call == nil {
 			e.dropRequest(r) // nobody wants the session any more, and it has lapsed by now
 			return
-		}
-		if e.suspect(now) {
-			return // everything that was on its way is ready again
 		}
 		if r.queued {
 			e.makeReady(r)
@@ -132,7 +128,7 @@ func (e *Engine) pause(now time.Duration, r *request) {
 	e.uncount(r)
 	r.state = statePaused
 	r.queued = false
-	pause := r.backoff.next(e.rng, e.cfg.BackoffMin, e.cfg.BackoffMax)
+	pause := r.backoff.Next(e.rng, e.cfg.BackoffMin, e.cfg.BackoffMax)
 	if r.kind == kindKeepAlive {
 		// Refused often, it must not rest until it is too late.
 		pause = min(pause, r.s.keepAlivePatience(), max((r.s.leaseEnd()-now)/4, time.Millisecond))
@@ -148,7 +144,8 @@ func (e *Engine) refused(now time.Duration, r *request, reason dlmv1.Reason, det
 	if reason == dlmv1.Reason_REASON_OVERLOADED && r.state == stateSent {
 		e.refusedAsOverloaded(now, r.attempt)
 	}
-	if e.elsewhere(now, reason) {
+	turnedAway := reason == dlmv1.Reason_REASON_NOT_LEADER || reason == dlmv1.Reason_REASON_UNAVAILABLE
+	if turnedAway && e.router.TurnedAway(now, reason) {
 		return
 	}
 	if r.state == stateSent && r.cancel == nil && (r.call != nil || r.kind != kindOpen) {

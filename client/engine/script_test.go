@@ -124,7 +124,7 @@ func TestRedirects(t *testing.T) {
 		}
 		keys = append(keys, string(r[0].GetOpen().GetKey()))
 		s.answer(&dlmv1.Answer{Key: r[0].GetOpen().Key, Reason: dlmv1.Reason_REASON_NOT_LEADER})
-		if s.e.link.to != nil {
+		if s.e.Linked() {
 			t.Fatal("it stays with a server that cannot help")
 		}
 		asked[s.dialed()] = true
@@ -589,7 +589,7 @@ func TestCloseOutlastsAnOutage(t *testing.T) {
 	}
 	s.answer(&dlmv1.Answer{Session: id, Sequence: r[0].Sequence, Index: 3, Stamp: stampAt(0)})
 	s.flush()
-	if s.e.Disconnected(s.now, s.conn); s.e.wantsDial() || len(s.e.sessions) > 0 {
+	if s.e.Disconnected(s.now, s.conn); len(s.dials(time.Minute)) > 0 || len(s.e.sessions) > 0 {
 		t.Error("there is still something to say")
 	}
 }

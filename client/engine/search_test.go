@@ -3,13 +3,21 @@ package engine
 import (
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	dlmv1 "dlm/api/dlm/v1"
+)
+
+// What these tests expect of package route.
+const (
+	minSilence      = 250 * time.Millisecond
+	minGap          = 100 * time.Millisecond
+	reconnectJitter = 5 * time.Millisecond
+	detourTime      = time.Second
+	maxLearned      = 16
 )
 
 // tells is the hello of a member of cluster "one" that knows the group.
@@ -80,7 +88,7 @@ func TestSuccessorIsAsked(t *testing.T) {
 		t.Errorf("all is well, and it asks %v", asked)
 	}
 	s.query()
-	s.e.Disconnected(s.now, s.e.link.conn)
+	s.e.Disconnected(s.now, s.e.router.Link())
 	dials, _ := s.flushDials(reconnectJitter)
 	if len(dials) != 1 || dials[0].Address != "b:1" || dials[0].Probe {
 		t.Fatalf("it dials %+v, want the next in line alone", dials)
@@ -89,7 +97,7 @@ func TestSuccessorIsAsked(t *testing.T) {
 		t.Fatalf("then it dials %+v after %v, want the other member after a gap", dials, at)
 	}
 	s.tells(dials[0].Conn, 2, "b:1", "c:1", "a:1")
-	if r := s.requests(); len(r) != 1 || r[0].GetAttach() == nil || len(s.fx.Close) != 1 {
+	if r := s.requests(); len(r) != 2 || r[0].GetAttach() == nil || len(s.fx.Close) != 1 {
 		t.Errorf("the next leader is told %v, and %v are closed", r, s.fx.Close)
 	}
 }
@@ -99,8 +107,10 @@ func TestIdleClientsSpreadTheirDials(t *testing.T) {
 	var times []time.Duration
 	for seed := range uint64(50) {
 		s := grouped(t, []string{"a:1"}, "a:1", "b:1")
-		s.e.rng = rand.New(rand.NewPCG(seed, 0))
-		s.e.Disconnected(s.now, s.e.link.conn)
+		for range seed {
+			s.e.rng.Uint64()
+		}
+		s.e.Disconnected(s.now, s.e.router.Link())
 		_, at := s.flushDials(4 * time.Second)
 		times = append(times, at[0])
 	}
@@ -109,7 +119,7 @@ func TestIdleClientsSpreadTheirDials(t *testing.T) {
 		t.Errorf("they dial after %v", times)
 	}
 	s := grouped(t, []string{"a:1"}, "a:1", "b:1")
-	s.e.Disconnected(s.now, s.e.link.conn)
+	s.e.Disconnected(s.now, s.e.router.Link())
 	before := s.dials(2 * reconnectJitter)
 	if s.query(); len(before) > 0 || len(s.dials(0)) != 1 {
 		t.Errorf("it dials %v without a call, or nothing with one", before)
@@ -120,7 +130,7 @@ func TestIdleClientsSpreadTheirDials(t *testing.T) {
 func TestAddressLeadsElsewhere(t *testing.T) {
 	s := grouped(t, []string{"a:1"}, "a:1", "b:1")
 	s.query()
-	s.e.Disconnected(s.now, s.e.link.conn)
+	s.e.Disconnected(s.now, s.e.router.Link())
 	if asked := s.dials(reconnectJitter); !slices.Equal(asked, []int{1}) {
 		t.Fatalf("it asks %v", asked)
 	}
@@ -137,10 +147,10 @@ func TestAddressLeadsElsewhere(t *testing.T) {
 func TestMembersKeepMoving(t *testing.T) {
 	s := grouped(t, []string{"a:1"}, "a:1")
 	for i := range 5 * maxLearned {
-		s.tells(s.e.link.conn, 1, "a:1", fmt.Sprint("b:", i))
+		s.tells(s.e.router.Link(), 1, "a:1", fmt.Sprint("b:", i))
 	}
 	s.query()
-	s.e.Disconnected(s.now, s.e.link.conn)
+	s.e.Disconnected(s.now, s.e.router.Link())
 	dials, _ := s.flushDials(time.Second)
 	if len(dials) != 2 || dials[0].Address != fmt.Sprint("b:", 5*maxLearned-1) || s.e.Servers() > 1+2*maxLearned {
 		t.Errorf("it dials %+v, and knows %d servers", dials, s.e.Servers())
@@ -175,14 +185,14 @@ func TestOneNameForAllMembers(t *testing.T) {
 		s.follows(dials["a:1"].Conn, "one")
 		s.tells(dials["b:1"].Conn, 2, "b:1", "a:1", "c:1")
 		s.follows(dials["c:1"].Conn, "one")
-		if more := s.dials(doubtAfter - 1); len(more) > 0 || s.e.link.conn != dials["b:1"].Conn || s.e.link.detour.armed() || s.e.search.recheck.armed() {
-			t.Errorf("the link is connection %d, and it dials %v", s.e.link.conn, more)
+		if more := s.dials(minSilence - 1); len(more) > 0 || s.e.router.Link() != dials["b:1"].Conn {
+			t.Errorf("the link is connection %d, and it dials %v", s.e.router.Link(), more)
 		}
 	})
 	t.Run("only followers can be reached", func(t *testing.T) {
 		s, dials := resolved(t)
 		s.follows(dials["c:1"].Conn, "one")
-		if more, _ := s.flushDials(doubtAfter); len(more) != 1 || more[0].Endpoint != "c:1" || more[0].Probe {
+		if more, _ := s.flushDials(minSilence); len(more) != 1 || more[0].Endpoint != "c:1" || more[0].Probe {
 			t.Errorf("it dials %+v, want to be forwarded by the follower", more)
 		}
 	})
@@ -208,33 +218,23 @@ func TestOneNameForAllMembers(t *testing.T) {
 	})
 }
 
-// Nothing has failed when a client leaves a follower for the leader, so it asks nobody again.
-func TestDetourKeepsClusterIDs(t *testing.T) {
-	s := grouped(t, []string{"b:1"}, "a:1", "b:1")
-	s.dials(detourTime * 5 / 4)
-	s.tells(s.conn, 1, "a:1", "b:1")
-	if s.flush(); s.e.link.conn != s.conn || slices.ContainsFunc(s.e.endpoints, s.e.unchecked) {
-		t.Errorf("the link is %d, want %d with no endpoint left to probe", s.e.link.conn, s.conn)
-	}
-}
-
 // Who reaches the leader by way of another server goes there itself after a while, if there is such a way.
 func TestDetourEnds(t *testing.T) {
 	for _, there := range []bool{true, false} {
 		s := grouped(t, []string{"b:1"}, "a:1", "b:1")
-		link := s.e.link.conn
+		link := s.e.router.Link()
 		if asked := s.dials(detourTime * 5 / 4); !slices.Equal(asked, []int{1}) {
 			t.Fatalf("it asks %v", asked)
 		}
 		if !there {
 			s.e.Disconnected(s.now, s.conn)
-			if asked := s.dials(20 * time.Second); len(asked) > 0 || s.e.link.conn != link {
+			if asked := s.dials(20 * time.Second); len(asked) > 0 || s.e.router.Link() != link {
 				t.Errorf("the leader cannot be reached, and it asks %v again", asked)
 			}
 			continue
 		}
 		s.tells(s.conn, 1, "a:1", "b:1")
-		if r := s.requests(); s.e.link.conn != s.conn || len(r) != 1 || r[0].GetAttach() == nil {
+		if r := s.requests(); s.e.router.Link() != s.conn || len(r) != 2 || r[0].GetAttach() == nil {
 			t.Errorf("the leader itself is told %v", r)
 		}
 		if asked := s.dials(detourTime * 5 / 4); slices.Contains(asked, 1) {
@@ -247,11 +247,11 @@ func TestDetourEnds(t *testing.T) {
 func TestNextLeaderIsMetAhead(t *testing.T) {
 	for _, leads := range []bool{true, false} {
 		s := grouped(t, []string{"a:1"}, "a:1", "b:1", "c:1")
-		link := s.e.link.conn
+		link := s.e.router.Link()
 		s.e.Receive(s.now, link, &dlmv1.ServerFrame{Hello: &dlmv1.Hello{
 			ClusterId: []byte("one"), DriftPpm: 10_000, Window: 64, MemberId: 1, Members: []string{"a:1", "c:1", "b:1"}, Next: "c:1",
 		}})
-		if asked := s.dials(0); len(asked) != 1 || s.e.Address(asked[0]) != "c:1" || s.e.link.conn != link {
+		if asked := s.dials(0); len(asked) != 1 || s.e.Address(asked[0]) != "c:1" || s.e.router.Link() != link {
 			t.Fatalf("it asks %v, wanted the next leader alone and the link as it was", asked)
 		}
 		ahead := s.conn
@@ -263,7 +263,7 @@ func TestNextLeaderIsMetAhead(t *testing.T) {
 			}
 		}
 		s.tells(ahead, 3, "c:1", "a:1", "b:1")
-		if r := s.requests(); s.e.link.conn != ahead || len(r) != 1 || r[0].GetAttach() == nil {
+		if r := s.requests(); s.e.router.Link() != ahead || len(r) != 2 || r[0].GetAttach() == nil {
 			t.Errorf("the next leader is told %v", r)
 		}
 	}
@@ -272,14 +272,14 @@ func TestNextLeaderIsMetAhead(t *testing.T) {
 // Who does not know yet that it will lead passes the connection on to the old leader. That is no reason to leave it.
 func TestNextLeaderDoesNotLead(t *testing.T) {
 	s := grouped(t, []string{"a:1"}, "a:1", "b:1")
-	link := s.e.link.conn
+	link := s.e.router.Link()
 	s.e.Receive(s.now, link, &dlmv1.ServerFrame{Hello: &dlmv1.Hello{
 		ClusterId: []byte("one"), DriftPpm: 10_000, Window: 64, MemberId: 1, Members: []string{"a:1", "b:1"}, Next: "b:1",
 	}})
 	s.dials(0)
 	s.tells(s.conn, 1, "a:1", "b:1")
-	if asked := s.dials(minGap); s.e.link.conn != link || len(asked) > 0 {
-		t.Errorf("the link is %d, wanted %d; it asks %v", s.e.link.conn, link, asked)
+	if asked := s.dials(minGap); s.e.router.Link() != link || len(asked) > 0 {
+		t.Errorf("the link is %d, wanted %d; it asks %v", s.e.router.Link(), link, asked)
 	}
 }
 

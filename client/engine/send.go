@@ -27,7 +27,7 @@ func (f *frames) room(size int) *dlmv1.ClientFrame {
 }
 
 func (e *Engine) wantsSend() bool {
-	if e.link.to == nil {
+	if e.router.Link() == 0 {
 		return false
 	}
 	for _, s := range e.keepDue {
@@ -55,7 +55,7 @@ func (e *Engine) largeFits(r *request) bool {
 
 // send hands over what is ready, class by class.
 func (e *Engine) send(now time.Duration) []Outgoing {
-	if e.link.to == nil {
+	if e.router.Link() == 0 {
 		return nil
 	}
 	due := e.keepDue
@@ -65,7 +65,7 @@ func (e *Engine) send(now time.Duration) []Outgoing {
 			s.sendKeepAlive(now)
 		}
 	}
-	f := &frames{conn: e.link.conn, limit: e.cfg.FrameBytes}
+	f := &frames{conn: e.router.Link(), limit: e.cfg.FrameBytes}
 	for c := range e.ready {
 		if class(c) != classRead {
 			f.expect += len(e.ready[c])
@@ -91,8 +91,8 @@ func (e *Engine) send(now time.Duration) []Outgoing {
 			e.ready[c] = list[n:]
 		}
 	}
-	if len(f.out) > 0 && !e.link.silent {
-		e.fallsSilent(now)
+	if len(f.out) > 0 {
+		e.router.Sent(now)
 	}
 	return f.out
 }

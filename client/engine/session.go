@@ -5,6 +5,7 @@ import (
 	"time"
 
 	dlmv1 "dlm/api/dlm/v1"
+	"dlm/client/engine/internal/jitter"
 )
 
 // session is one session of which this engine is the instance.
@@ -83,7 +84,7 @@ func (s *session) armLapse() { s.e.timers.arm(&s.lapse, s, s.leaseEnd()) }
 // little earlier at random, so that sessions opened together do not stay together.
 func (s *session) armKeep() {
 	third := s.ttl / 3
-	s.e.timers.arm(&s.keep, s, s.renewed+uniform(s.e.rng, third-third/10, third))
+	s.e.timers.arm(&s.keep, s, s.renewed+jitter.Uniform(s.e.rng, third-third/10, third))
 }
 
 func (s *session) expire(e *Engine, now time.Duration, t *timer) {

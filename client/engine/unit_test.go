@@ -10,30 +10,6 @@ import (
 	dlmv1 "dlm/api/dlm/v1"
 )
 
-func TestBackoffGrowsAndIsBounded(t *testing.T) {
-	rng := rand.New(rand.NewPCG(1, 1))
-	const lowest, highest = 20 * time.Millisecond, 2 * time.Second
-	for n := range 12 {
-		bound := min(lowest<<n, highest)
-		var least, most time.Duration = highest, 0
-		for range 500 {
-			b := backoff{attempts: n}
-			p := b.next(rng, lowest, highest)
-			if p < 0 || p > bound {
-				t.Fatalf("attempt %d: pause %v, bound %v", n, p, bound)
-			}
-			least, most = min(least, p), max(most, p)
-		}
-		if most < bound*9/10 || least > bound/10 {
-			t.Errorf("attempt %d: pauses from %v to %v are not spread over 0 to %v", n, least, most, bound)
-		}
-	}
-	b := backoff{attempts: 1 << 20}
-	if p := b.next(rng, lowest, highest); p > highest {
-		t.Errorf("pause %v", p)
-	}
-}
-
 func TestLeaseArithmetic(t *testing.T) {
 	const s = time.Second
 	for _, c := range []struct {
@@ -342,7 +318,7 @@ func TestReconnectingOftenKeepsTheSession(t *testing.T) {
 		if _, ok := a.e.SessionEnd(s); !ok {
 			t.Fatalf("lost after %d reconnects", i)
 		}
-		conn := a.e.link.conn
+		conn := a.e.router.Link()
 		a.hangUp(conn)
 		a.e.Disconnected(a.clock(), conn)
 		a.flush()

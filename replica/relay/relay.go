@@ -12,7 +12,8 @@
 //	             another member leads: forward --> it closes, or a newer leader appears:
 //	                                               close if the client has received data,
 //	                                               otherwise start over
-//	             another member leads, and the client only probes: name the cluster, and close
+//	             another member leads, and the client only probes: name the cluster, and stand by:
+//	                                               serve when this member leads
 //
 // The client's first bytes are buffered until the leader responds, because until then they may have
 // to be sent to a different leader. A client that has received data is never moved, because the old
@@ -55,7 +56,7 @@ const (
 	Pass
 	// Close the client's connection, and that to another member.
 	Close
-	// Identify: send a follower's hello, and close the client's connection.
+	// Identify: send a follower's hello. The connection then stands by, for as long as the client likes.
 	Identify
 )
 
@@ -67,6 +68,7 @@ func (a Action) String() string {
 type Conn struct {
 	relayed bool   // by another member
 	probe   bool   // the client does not want to be passed on
+	standby bool   // and has been told that this member follows
 	serves  bool   // this member does
 	breaks  int    // tries that have ended
 	to      uint64 // the member that it is passed on to, 0 = none
@@ -108,6 +110,8 @@ func (c *Conn) Decide(v View) Action {
 	case v.Leads && !c.heard:
 		c.serves, c.to = true, 0
 		return Serve
+	case c.standby:
+		return Wait
 	case c.relayed && v.Leader != v.Self:
 		return c.close() // the member that passes it on looks for the leader
 	case v.Leader == 0, v.Leader == c.to:
@@ -122,7 +126,7 @@ func (c *Conn) Decide(v View) Action {
 	case v.Leader == c.broke:
 		return Wait
 	case c.probe:
-		c.close()
+		c.standby = true
 		return Identify
 	}
 	c.to, c.broke = v.Leader, 0
@@ -158,7 +162,7 @@ func (c *Conn) Heard() { c.heard = true }
 
 // Keep counts bytes of the client that are kept. A client that says too much before anybody has answered is closed.
 func (c *Conn) Keep(bytes int) Action {
-	if c.kept += bytes; c.kept > KeepMost {
+	if c.kept += bytes; c.kept > KeepMost || c.standby {
 		return c.close()
 	}
 	return c.as()

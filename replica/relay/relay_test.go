@@ -103,6 +103,19 @@ func TestProbeIsAnsweredOnlyBesideALeader(t *testing.T) {
 	}
 }
 
+func TestStandbyIsServedWhenItsMemberLeads(t *testing.T) {
+	c := NewProbe()
+	c.Decide(oneDoes)
+	for _, v := range []View{oneDoes, nobody, elected} {
+		if got := c.Decide(v); got != Wait {
+			t.Errorf("%+v: got %v", v, got)
+		}
+	}
+	if got := c.Decide(leads); got != Serve {
+		t.Errorf("got %v, want it served", got)
+	}
+}
+
 func TestPauseGrows(t *testing.T) {
 	c := New(false)
 	for i := range 10 {

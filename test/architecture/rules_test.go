@@ -153,8 +153,8 @@ var rules = []rule{
 		theirs: []string{protobuf, raft + "/raftpb", grpc, grpc + "/", "google.golang.org/genproto/googleapis/rpc/", "golang.org/x/sync/errgroup", "golang.org/x/sys/unix", "github.com/prometheus/client_golang/"},
 	},
 	{
-		pkg: "dlm/client/engine", why: "the engine decides and its callers do: the simulator drives the same code as the library",
-		ours: []string{api}, theirs: []string{protobuf}, pure: true,
+		pkg: "dlm/client/engine/...", why: "the engine decides and its callers do: the simulator drives the same code as the library",
+		ours: []string{api, "dlm/client/engine/internal/"}, theirs: []string{protobuf}, pure: true,
 	},
 	{
 		pkg: "dlm/client/...", why: "applications import the client: it must not bring the server along",

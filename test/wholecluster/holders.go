@@ -13,7 +13,7 @@ import (
 const (
 	holderTTL = 10 * sec
 	// aftermath is how long connections are counted after clients have moved. Within 30 s of that, each
-	// asks the other members on its list for their cluster ID.
+	// opens the standby connections that it lacks.
 	aftermath = 30*sec + holderTTL/2
 	// pauses is how often the leader pauses in one step. One pause meets the renewals of few clients.
 	pauses = 8
@@ -93,8 +93,9 @@ func (w *world) pauseLeader(s step) {
 
 func (w *world) killLeader(s step) {
 	w.calm()
-	// A search may meet the dead leader and a follower, which dials too, before the new leader.
-	w.boundConnections("a kill", float64(len(w.fleet))+4.5, func() {
+	// The failover itself needs no connection. Afterwards a client opens a standby connection to the
+	// former leader, which may take two attempts. The members dial it too.
+	w.boundConnections("a kill", 2.5, func() {
 		w.disturb(s.down)
 		w.after(s.down, w.takeDown(w.leader, s.stop))
 		w.pause(aftermath)

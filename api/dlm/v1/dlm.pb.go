@@ -4879,8 +4879,13 @@ type Hello struct {
 	// connect to it in advance, and keep using this connection until the new leader sends its hello.
 	Next string `protobuf:"bytes,7,opt,name=next,proto3" json:"next,omitempty"`
 	// Set only in a follower's answer to a probe of the raw TCP transport (see package wire). Only
-	// cluster_id is set with it, and the follower then closes the connection.
-	Follower      bool `protobuf:"varint,8,opt,name=follower,proto3" json:"follower,omitempty"`
+	// cluster_id, member_id and standby are set with it.
+	Follower bool `protobuf:"varint,8,opt,name=follower,proto3" json:"follower,omitempty"`
+	// The follower keeps the connection open, and sends an ordinary hello on it if it becomes the
+	// leader. The client must send nothing until then. Without it, the follower closes the connection.
+	Standby bool `protobuf:"varint,9,opt,name=standby,proto3" json:"standby,omitempty"`
+	// The leader's Raft term. Of two leaders, the one with the higher term is the successor.
+	Term          uint64 `protobuf:"varint,10,opt,name=term,proto3" json:"term,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4969,6 +4974,20 @@ func (x *Hello) GetFollower() bool {
 		return x.Follower
 	}
 	return false
+}
+
+func (x *Hello) GetStandby() bool {
+	if x != nil {
+		return x.Standby
+	}
+	return false
+}
+
+func (x *Hello) GetTerm() uint64 {
+	if x != nil {
+		return x.Term
+	}
+	return 0
 }
 
 type BackupRequest struct {
@@ -5771,7 +5790,7 @@ const file_dlm_v1_dlm_proto_rawDesc = "" +
 	"\x05hello\x18\x01 \x01(\v2\r.dlm.v1.HelloR\x05hello\x12(\n" +
 	"\aanswers\x18\x02 \x03(\v2\x0e.dlm.v1.AnswerR\aanswers\x12(\n" +
 	"\x05reads\x18\x03 \x03(\v2\x12.dlm.v1.ReadAnswerR\x05reads\x12(\n" +
-	"\anotices\x18\x04 \x03(\v2\x0e.dlm.v1.NoticeR\anotices\"\xdc\x01\n" +
+	"\anotices\x18\x04 \x03(\v2\x0e.dlm.v1.NoticeR\anotices\"\x8a\x02\n" +
 	"\x05Hello\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\fR\tclusterId\x12\x1b\n" +
@@ -5781,7 +5800,10 @@ const file_dlm_v1_dlm_proto_rawDesc = "" +
 	"\x06window\x18\x05 \x01(\x04R\x06window\x12\x18\n" +
 	"\amembers\x18\x06 \x03(\tR\amembers\x12\x12\n" +
 	"\x04next\x18\a \x01(\tR\x04next\x12\x1a\n" +
-	"\bfollower\x18\b \x01(\bR\bfollower\"\x0f\n" +
+	"\bfollower\x18\b \x01(\bR\bfollower\x12\x18\n" +
+	"\astandby\x18\t \x01(\bR\astandby\x12\x12\n" +
+	"\x04term\x18\n" +
+	" \x01(\x04R\x04term\"\x0f\n" +
 	"\rBackupRequest\" \n" +
 	"\n" +
 	"BackupPart\x12\x12\n" +

@@ -45,7 +45,7 @@ func (rt *Router) Route(c *listener.Conn, first []byte, forwarded bool) (forward
 		conn = relay.NewProbe()
 	}
 	w := &waiter{Conn: c, first: first, began: time.Now()}
-	decide := conn.Decide
+	decide, stopWatching := conn.Decide, func() {}
 	var retry <-chan time.Time // fires when the leader may be tried again
 	for {
 		v := rt.seen.Load()
@@ -56,12 +56,13 @@ func (rt *Router) Route(c *listener.Conn, first []byte, forwarded bool) (forward
 		case relay.Close:
 			return nil, nil, errElsewhere
 		case relay.Identify:
-			return func() { c.Identify(rt.Cluster()) }, nil, nil
+			stopWatching()
+			return nil, nil, rt.standBy(c, conn, v)
 		}
 		if w.gone == nil {
-			var stop func()
-			w.gone, stop = c.WatchHangUp()
-			defer stop()
+			w.gone, stopWatching = c.WatchHangUp()
+			stopWatching = sync.OnceFunc(stopWatching)
+			defer stopWatching()
 		}
 		if action == relay.Pass {
 			leader, err := rt.dialInTurn(v, w)
@@ -103,6 +104,26 @@ func (rt *Router) Route(c *listener.Conn, first []byte, forwarded bool) (forward
 			return nil, nil, listener.ErrStopping
 		}
 	}
+}
+
+// standBy tells a probing client that this member follows, and returns nil once it leads.
+func (rt *Router) standBy(c *listener.Conn, conn *relay.Conn, v *View) error {
+	if err := c.Identify(rt.Cluster(), v.Self); err != nil {
+		return err
+	}
+	gone, stop := c.WatchStandby()
+	defer stop()
+	for conn.Decide(v.View) != relay.Serve {
+		select {
+		case <-v.changed:
+			v = rt.seen.Load()
+		case <-gone:
+			return io.EOF
+		case <-rt.Stop:
+			return listener.ErrStopping
+		}
+	}
+	return nil
 }
 
 // waiter is a client that is neither served nor forwarded yet.

@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"runtime"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -127,6 +128,8 @@ type muxListener struct {
 
 func (l muxListener) Accept() (net.Conn, error) {
 	for {
+		// Connected clients go first. A crowd waits in the kernel's queue, where it costs nothing.
+		runtime.Gosched()
 		raw, err := l.Listener.Accept()
 		if err != nil {
 			return nil, err

@@ -88,12 +88,33 @@ func (c *Conn) IsProbe(first []byte) bool {
 	return rest.String() == wire.Probe
 }
 
-// Identify answers a probe as a follower.
-func (c *Conn) Identify(cluster []byte) {
+// Identify answers a probe as a follower that keeps the connection. What the client has sent stays
+// unread, because it is needed if this member becomes the leader.
+func (c *Conn) Identify(cluster []byte, member uint64) error {
+	DetectSilence(c)
+	_ = c.SetDeadline(time.Now().Add(ConnectTimeout))
+	defer c.SetDeadline(time.Time{})
+	hello := &dlmv1.Hello{ClusterId: cluster, MemberId: member, Follower: true, Standby: true}
+	return wire.New(c, c.mux.config.MaxMessage).Send(&dlmv1.ServerFrame{Hello: hello})
+}
+
+// WatchStandby closes gone if the client of a standby connection closes it, or sends anything. The
+// connection must not be read until stop has been called.
+func (c *Conn) WatchStandby() (gone <-chan struct{}, stop func()) {
+	left, done, opening := make(chan struct{}), make(chan struct{}), c.unread
 	c.unread = nil
-	_ = c.SetDeadline(time.Now().Add(RefusalTime))
-	hello := &dlmv1.ServerFrame{Hello: &dlmv1.Hello{ClusterId: cluster, Follower: true}}
-	_ = wire.New(carrier(c), c.mux.config.MaxMessage).Send(hello)
+	go func() {
+		defer close(done)
+		if _, err := c.Read(make([]byte, 1)); !errors.Is(err, os.ErrDeadlineExceeded) {
+			close(left)
+		}
+	}()
+	return left, func() {
+		_ = c.SetReadDeadline(time.Unix(1, 0))
+		<-done
+		c.unread = opening
+		_ = c.SetDeadline(time.Now().Add(ConnectTimeout))
+	}
 }
 
 // tellRefused sends a client of the raw TCP transport the reason why it is refused.

@@ -1,0 +1,242 @@
+package route
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"time"
+
+	dlmv1 "dlm/api/dlm/v1"
+	"dlm/client/engine/internal/jitter"
+)
+
+const (
+	// minSilence is the least silence that makes a link suspect. A frozen leader's successor is
+	// elected in about twice that time.
+	minSilence = 250 * time.Millisecond
+	// lazyAnswer is how long a healthy server may stay silent: it holds keep-alives back for 100 ms
+	// to batch them, and then has to write them.
+	lazyAnswer = 300 * time.Millisecond
+	// reconnectJitter spreads the first dials of clients whose links end together.
+	reconnectJitter = 5 * time.Millisecond
+	// maxFutile bounds how often the wait before a switch of routes doubles.
+	maxFutile = 2
+)
+
+// link is the connection that carries requests. Nothing is sent before the hello, because session
+// IDs mean something else in another cluster, such as a restored one.
+type link struct {
+	*conn
+	since       time.Duration
+	silentSince time.Duration // of the first send since the last frame; Never if there was none
+	answered    bool          // a frame has followed the hello
+}
+
+// latency is what the router has measured of the cluster's response time.
+type latency struct {
+	usual   time.Duration // a moving average that one late answer hardly changes
+	slowest time.Duration // a maximum that decays
+	futile  int           // consecutive links that were left without any answer
+}
+
+// Sent reports that frames were sent on the link.
+func (r *Router) Sent(now time.Duration) {
+	if r.link.silentSince == Never {
+		r.link.silentSince = now
+		r.wake = min(r.wake, now+r.leastSilence())
+	}
+}
+
+// Timed reports the answer to a request that was first sent at the given time.
+func (r *Router) Timed(now, sent time.Duration) {
+	if r.state == Searching {
+		return // another answer of the same frame has ended the link
+	}
+	l, took := &r.latency, min(now-max(sent, r.link.since), attemptLife*r.cfg.AttemptTimeout)
+	l.usual += (min(took, 2*l.usual+minSilence) - l.usual) / 4
+	l.slowest, l.futile = max(took, l.slowest-l.slowest/8), 0
+}
+
+// TurnedAway reports that the server cannot help. The router leaves it and returns true, unless it
+// knows of no other.
+func (r *Router) TurnedAway(now time.Duration, reason dlmv1.Reason) bool {
+	if r.state == Searching || !r.hasAlternatives() {
+		return false
+	}
+	r.unlink(now, fmt.Errorf("%w: %s: %v", ErrUnavailable, r.nameOf(r.link.to), reason))
+	return true
+}
+
+func (r *Router) linksAt(p *endpoint) bool { return r.state != Searching && r.link.to == p }
+
+// heard takes any frame of the link, with its hello if it has one.
+func (r *Router) heard(now time.Duration, h *dlmv1.Hello) {
+	l := &r.link
+	if r.state == Silent {
+		l.to.cluster = r.identity.cluster
+		r.host.Resumed(l.to.place())
+	}
+	if r.state != Linked {
+		r.state, r.wake = Linked, now
+		r.endSearch()
+	}
+	l.silentSince, l.answered = Never, true
+	if h != nil && !h.GetFollower() && bytes.Equal(h.GetClusterId(), r.identity.cluster) {
+		l.hello, r.wake = h, now
+		r.takeMembers(now)
+	}
+}
+
+// watchLink makes a silent link Suspect, and then Silent.
+func (r *Router) watchLink(now time.Duration) {
+	since := r.link.silentSince
+	if r.state == Searching || since == Never {
+		return
+	}
+	if r.state == Linked && r.isSuspect(now) {
+		r.state = Suspect
+		r.beginSearch(now, since)
+		r.pace(now, jitter.Uniform(r.rng, 0, minGap/2), r.slack(now)/2)
+	}
+	if r.state == Suspect && r.reached(now, since+r.patience()) {
+		r.state = Silent
+		r.distrust()
+		r.host.Late(r.link.to.place())
+	}
+}
+
+// isSuspect reports whether the link has been silent for twice the usual response time, or for a
+// third of the remaining lease.
+func (r *Router) isSuspect(now time.Duration) bool {
+	since := r.link.silentSince
+	if !r.reached(now, since+r.leastSilence()) {
+		return false
+	}
+	return r.reached(now, since+min(2*r.latency.usual, r.host.LeaseLeft(since)/3))
+}
+
+// leastSilence is longer with a single server, where only a broken connection could be helped.
+func (r *Router) leastSilence() time.Duration {
+	if r.hasAlternatives() {
+		return minSilence
+	}
+	return r.patience()
+}
+
+// patience is a silence that one lost message does not explain.
+func (r *Router) patience() time.Duration {
+	return max(r.cfg.AttemptTimeout*3/2, lazyAnswer, 2*r.latency.slowest)
+}
+
+// choose makes a greeted connection the link, as soon as it may.
+func (r *Router) choose(now time.Duration) {
+	for c := r.bestGreeted(); c != nil && !r.awaitsProbes(now); c = r.bestGreeted() {
+		if r.state == Searching {
+			r.adopt(now, c)
+			return
+		}
+		why := r.outranks(now, c)
+		switch {
+		case why != nil:
+			r.unlink(now, why)
+		case r.state == Linked:
+			c.to.useless = c.hello.GetMemberId() == r.link.hello.GetMemberId() // it leads to the same leader
+			r.close(c)
+		default:
+			return // the link has a little more time
+		}
+	}
+}
+
+// bestGreeted prefers the newest leader, and then a direct route to it. It is nil if none is greeted.
+func (r *Router) bestGreeted() (best *conn) {
+	for _, c := range r.conns {
+		switch {
+		case c.phase != greeted:
+		case best == nil, c.hello.GetTerm() > best.hello.GetTerm():
+			best = c
+		case c.hello.GetTerm() == best.hello.GetTerm() && r.isDirect(c):
+			best = c
+		}
+	}
+	return best
+}
+
+// isDirect reports whether a connection goes to the advertised address of the member that greeted it.
+func (r *Router) isDirect(c *conn) bool {
+	members := c.hello.GetMembers()
+	return len(members) > 0 && r.isAt(c.to, members[0])
+}
+
+// outranks returns why a greeted connection takes the link's place, or nil if it does not yet.
+func (r *Router) outranks(now time.Duration, c *conn) error {
+	l := &r.link
+	old, next := r.nameOf(l.to), r.nameOf(c.to)
+	sameLeader := c.hello.GetMemberId() == l.hello.GetMemberId()
+	switch {
+	case c.hello.GetTerm() > l.hello.GetTerm(), !sameLeader && r.isAt(c.to, l.hello.GetNext()):
+		return fmt.Errorf("%w: %s is no longer the leader, and %s is", ErrUnavailable, old, next)
+	case !sameLeader && now-l.silentSince >= minSilence: // earlier releases name no term
+		return fmt.Errorf("%w: %s stopped responding, and another member leads", ErrUnavailable, old)
+	case sameLeader && r.rank(c.to) == 0 && r.rank(l.to) != 0:
+		return fmt.Errorf("%w: %s only forwards to %s", ErrDetour, old, next)
+	case sameLeader && r.isOutdated(l.conn) && !r.isOutdated(c):
+		return ErrCredentials
+	case r.state != Linked && r.reached(now, r.switchAt(c)):
+		return fmt.Errorf("%w: %s stopped responding, and the leader answers at %s", ErrUnavailable, old, next)
+	}
+	return nil
+}
+
+// switchAt returns when to leave a silent link for another route to the same leader. That leader may
+// just be slow, and then a switch only repeats the requests. So the link gets one more round trip,
+// and more time after each futile switch.
+func (r *Router) switchAt(c *conn) time.Duration {
+	wait := 2 * max(minSilence, r.latency.slowest)
+	if !r.link.answered {
+		wait <<= 1 + min(r.latency.futile, maxFutile)
+	}
+	if r.host.SendsLarge() { // the link may be busy sending
+		wait = r.patience()
+	}
+	return max(r.link.silentSince+wait, c.helloAt+(c.helloAt-c.queuedAt))
+}
+
+// adopt makes a greeted connection the link.
+func (r *Router) adopt(now time.Duration, c *conn) {
+	r.forget(c)
+	r.state, r.wake = Linked, now
+	r.link = link{conn: c, since: now, silentSince: Never}
+	r.endSearch()
+	if r.trust(c) {
+		took := c.helloAt - c.queuedAt
+		r.latency.usual, r.latency.slowest = min(took, minSilence), took
+	} else {
+		r.postponeMaintenance()
+	}
+	r.host.Linked(now, c.to.place(), c.hello)
+	r.takeMembers(now)
+}
+
+// unlink ends the link, and begins the search for the next. why is nil if it has ended by itself.
+func (r *Router) unlink(now time.Duration, why error) {
+	l := r.link
+	if why != nil {
+		r.closes = append(r.closes, l.id)
+	}
+	if !l.answered && now-l.silentSince >= lazyAnswer {
+		r.latency.futile++
+	}
+	if !errors.Is(why, ErrDetour) && !errors.Is(why, ErrCredentials) {
+		r.distrust()
+	}
+	gap := jitter.Uniform(r.rng, 0, reconnectJitter)
+	if r.has(func(c *conn) bool { return r.isAt(c.to, l.hello.GetNext()) }) {
+		gap = r.jittered(r.gap()) // the announced successor is about to greet
+	}
+	r.state, r.wake = Searching, now
+	r.beginSearch(now, now)
+	r.pace(now, gap, 0)
+	r.backOff(now, l.to)
+	r.host.Unlinked(l.to.place(), why)
+}

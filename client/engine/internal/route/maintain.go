@@ -1,0 +1,148 @@
+package route
+
+import (
+	"slices"
+	"time"
+
+	"dlm/client/engine/internal/jitter"
+)
+
+// Beside a working link, the router probes every endpoint about which it has an open question. One
+// mechanism thus opens standby connections, checks cluster IDs and finds the direct route.
+
+const (
+	// detourTime is how long a link through a follower is used before the leader is dialed directly.
+	// Most short-lived clients are done by then.
+	detourTime = time.Second
+	// maxPause multiplies Config.BackoffMax, for the longest pause between two probes of an endpoint.
+	maxPause = 15
+)
+
+// schedule repeats a dial at growing intervals.
+type schedule struct {
+	planned bool
+	at      time.Duration
+	pause   time.Duration // before the last one
+}
+
+func (s *schedule) plan(at time.Duration) { s.planned, s.at = true, at }
+
+// isDue plans the next dial if there is none, and reports whether its time has come.
+func (r *Router) isDue(now time.Duration, s *schedule) bool {
+	if !s.planned {
+		s.pause = min(max(2*s.pause, r.cfg.BackoffMax), maxPause*r.cfg.BackoffMax)
+		s.plan(now + jitter.Uniform(r.rng, s.pause/2, s.pause))
+	}
+	s.planned = !r.reached(now, s.at)
+	return !s.planned
+}
+
+// maintain makes the dials that are not part of a search.
+func (r *Router) maintain(now time.Duration) {
+	r.closeAll(func(c *conn) bool { return c.phase == standby && !slices.Contains(r.endpoints, c.to) })
+	for _, p := range r.endpoints {
+		switch {
+		case r.state == Searching && p.check.planned: // see identity.go
+			p.check.planned = false
+			c := r.open(now, p, r.severalListed())
+			c.survey = true
+			r.takeTurn(now, c)
+		case r.state == Linked && r.wantsProbe(p) && r.isDue(now, &p.check):
+			r.open(now, p, true)
+		}
+	}
+	if r.state != Searching && r.isOutdated(r.link.conn) {
+		r.replaceOutdatedLink(now)
+	}
+}
+
+func (r *Router) wantsProbe(p *endpoint) bool {
+	switch {
+	case r.linksAt(p), r.has(func(c *conn) bool { return c.to == p }):
+		return false
+	case r.isUnchecked(p):
+		return true
+	case p.useless, p.failed && !p.met: // an advertised address may lead nowhere from here
+		return false
+	}
+	// One connection to each member is enough, however many addresses it has.
+	connected := r.same(p, r.link.to) || r.has(func(c *conn) bool { return r.same(p, c.to) })
+	return r.rank(p) >= 0 && !connected
+}
+
+// postponeMaintenance is called after a change of link. A fleet that has just moved is load enough.
+func (r *Router) postponeMaintenance() {
+	for _, p := range r.endpoints {
+		p.check.pause = maxPause * r.cfg.BackoffMax
+	}
+}
+
+// takeMembers takes what the link's hello says about the members.
+func (r *Router) takeMembers(now time.Duration) {
+	h := r.link.hello
+	r.grouped = len(h.GetMembers()) > 0
+	if !r.cfg.ListedOnly {
+		r.learn(h.GetMembers())
+	}
+	for _, p := range r.endpoints {
+		switch {
+		case r.isAt(p, h.GetNext()): // the successor holds the connection until it leads
+			p.useless, p.failed = false, false
+			p.check.plan(now)
+		case r.rank(p) == 0:
+			p.useless, p.failed = false, false
+			p.check.plan(now + r.jittered(detourTime))
+		}
+	}
+}
+
+// standBy keeps a connection that a follower has answered, if that is of use.
+func (r *Router) standBy(c *conn) {
+	duplicate := r.has(func(o *conn) bool { return o.phase == standby && o.hello.GetMemberId() == c.hello.GetMemberId() })
+	if !c.hello.GetStandby() || duplicate || r.isOutdated(c) { // earlier releases close it
+		c.to.useless = !r.isOutdated(c) && !r.standsByAt(c.to)
+		r.close(c)
+		return
+	}
+	c.phase = standby
+	c.to.restUntil = 0
+	c.to.check.pause = 2 * r.cfg.BackoffMax // if the member restarts, its clients return slowly
+}
+
+func (r *Router) hasStandby() bool { return r.has(func(c *conn) bool { return c.phase == standby }) }
+
+func (r *Router) standsByAt(p *endpoint) bool {
+	return r.has(func(c *conn) bool { return c.phase == standby && r.same(c.to, p) })
+}
+
+// rekey is the state of replacing connections that have outdated credentials.
+type rekey struct {
+	outdated uint64 // the last connection that was dialed before the credentials changed
+	schedule
+}
+
+func (r *Router) isOutdated(c *conn) bool { return c.id <= r.rekey.outdated }
+
+// CredentialsChanged reports that new connections authenticate differently from the present ones.
+// The link stays in use until the leader has answered on a new one, so credentials that the server
+// refuses cost no lock.
+func (r *Router) CredentialsChanged(now time.Duration) {
+	r.rekey, r.wake = rekey{outdated: r.lastConn}, now
+	r.rekey.plan(now)
+	r.closeAll(func(c *conn) bool { return c.phase == standby })
+	if r.state != Searching && !r.host.Needed() { // the next call must not use it
+		r.unlink(now, ErrCredentials)
+	}
+}
+
+func (r *Router) replaceOutdatedLink(now time.Duration) {
+	if !r.isDue(now, &r.rekey.schedule) {
+		return
+	}
+	p := r.link.to
+	if !slices.Contains(r.endpoints, p) { // its name no longer resolves to it
+		p = r.endpoints[jitter.Uniform(r.rng, 0, time.Duration(len(r.endpoints)-1))]
+	}
+	r.open(now, p, false)
+	r.wake = now // to plan the next one
+}

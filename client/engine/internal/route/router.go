@@ -1,0 +1,349 @@
+package route
+
+import (
+	"errors"
+	"math"
+	"slices"
+	"time"
+
+	dlmv1 "dlm/api/dlm/v1"
+	"dlm/client/engine/internal/jitter"
+)
+
+// The reasons for which a router closes the link.
+var (
+	ErrUnavailable = errors.New("unavailable")
+	ErrDetour      = errors.New("switched to a direct connection to the leader")
+	ErrCredentials = errors.New("switched to a connection with the client's new credentials")
+)
+
+// Config has the fields of engine.Config that concern connections. None may be left at 0.
+type Config struct {
+	Servers                                int
+	Names                                  []string
+	ListedOnly                             bool
+	AttemptTimeout, BackoffMin, BackoffMax time.Duration
+}
+
+// Dial asks for a connection. Connection numbers are never reused.
+type Dial struct {
+	Conn   uint64
+	Server int
+	// Address is the server's entry in Config.Names, or what the cluster advertises for it. The
+	// engine can learn of a server during any call, so its caller keeps no list of its own.
+	Address string
+	// Endpoint is the one of Address's resolved addresses to connect to. It is empty until the caller
+	// has passed some to Resolved.
+	Endpoint string
+	// Lookup asks the caller to resolve Address, because that has not been done lately.
+	Lookup bool
+	// Probe means that a follower need not forward the connection, and may instead answer with a
+	// hello that has Follower set. The caller is free to ignore it.
+	Probe bool
+}
+
+// Place is a server's number, and the resolved address at which it was dialed.
+type Place struct {
+	Server   int
+	Endpoint string
+}
+
+// Host is the client that a router serves.
+type Host interface {
+	// Needed reports whether there is a call or a session, and Calling whether there is a call.
+	// Both must be cheap.
+	Needed() bool
+	Calling() bool
+	// OnlyRenews reports whether there are live sessions, and no release that others may wait for.
+	OnlyRenews() bool
+	// SendsLarge reports whether large requests are in flight.
+	SendsLarge() bool
+	// LeaseLeft returns the time until the first session expires.
+	LeaseLeft(now time.Duration) time.Duration
+
+	// Linked and Unlinked report a new link and its end. why is nil if the router did not close it.
+	Linked(now time.Duration, at Place, h *dlmv1.Hello)
+	Unlinked(at Place, why error)
+	// Late reports that a connection has been silent for too long, and Resumed that the link no
+	// longer is.
+	Late(at Place)
+	Resumed(at Place)
+	// Conflict reports that the listed servers are not one cluster.
+	Conflict(detail string) error
+}
+
+// State is explained in the package comment.
+type State uint8
+
+// The states.
+const (
+	Searching State = iota
+	Linked
+	Suspect
+	Silent
+)
+
+type phase uint8
+
+const (
+	dialing phase = iota
+	queued
+	standby
+	greeted
+)
+
+// conn is one connection.
+type conn struct {
+	id    uint64
+	to    *endpoint
+	phase phase
+	probe bool // as in Dial
+	// survey: it was dialed to see who is there, so it becomes a probe if its name turns out to have
+	// several addresses.
+	survey bool
+	late   bool         // it has not been answered within the attempt timeout
+	hello  *dlmv1.Hello // the latest one; nil before standby or greeted
+
+	dialedAt, queuedAt, helloAt time.Duration
+	patientUntil                time.Duration // while it is queued, a second one would only queue behind it
+}
+
+// pending reports whether the connection awaits its first hello.
+func (c *conn) pending() bool { return c.phase == dialing || c.phase == queued }
+
+// Never is later than any clock reading.
+const Never = time.Duration(math.MaxInt64)
+
+// attemptLife is for how many attempt timeouts a connection may be pending.
+const attemptLife = 16
+
+// Router is not safe for concurrent use. The times that it is given must not decrease.
+type Router struct {
+	cfg  Config
+	rng  jitter.Rand
+	host Host
+	addressBook
+
+	state    State
+	link     link
+	conns    []*conn // all but the link
+	lastConn uint64
+	search   search
+	latency  latency
+	identity identity
+	rekey    rekey
+
+	// Poll has nothing to do before wake, unless the host's demand changes.
+	wake            time.Duration
+	needed, calling bool
+
+	dials  []Dial
+	closes []uint64
+}
+
+// New returns a router without connections.
+func New(cfg Config, rng jitter.Rand, host Host) *Router {
+	r := &Router{cfg: cfg, rng: rng, host: host, wake: Never}
+	r.list(cfg, rng)
+	return r
+}
+
+// State returns the router's state.
+func (r *Router) State() State { return r.state }
+
+// Link returns the number of the connection that carries requests, or 0 in Searching.
+func (r *Router) Link() uint64 {
+	if r.state == Searching {
+		return 0
+	}
+	return r.link.id
+}
+
+// Poll does what is due, and returns the connections to open.
+func (r *Router) Poll(now time.Duration) (dials []Dial) {
+	if now < r.NextTimer() {
+		return nil
+	}
+	r.wake, r.needed, r.calling = Never, r.host.Needed(), r.host.Calling()
+	r.watchLink(now)
+	r.choose(now)
+	if r.needed {
+		r.maintain(now)
+		r.continueSearch(now)
+	}
+	r.expireAttempts(now)
+	dials, r.dials = r.dials, nil
+	return dials
+}
+
+// Closes returns the connections that the router has given up since the last call.
+func (r *Router) Closes() (closes []uint64) {
+	closes, r.closes = r.closes, nil
+	return closes
+}
+
+// NextTimer returns when Poll and Closes are due: 0 for at once, or Never.
+func (r *Router) NextTimer() time.Duration {
+	switch {
+	case len(r.closes) > 0, r.needed != r.host.Needed():
+		return 0
+	case r.state != Linked && r.calling != r.host.Calling():
+		return 0
+	}
+	return r.wake
+}
+
+// reached reports whether a time has come. If not, Poll runs again when it does.
+func (r *Router) reached(now, at time.Duration) bool {
+	if now < at {
+		r.wake = min(r.wake, at)
+	}
+	return now >= at
+}
+
+// Connected reports that the connection of a Dial is established.
+func (r *Router) Connected(now time.Duration, id uint64) {
+	if c := r.find(id); c != nil && c.phase == dialing {
+		c.phase, c.queuedAt, r.wake = queued, now, now
+		r.awaitTurn(now, c)
+	}
+}
+
+// Disconnected reports that a connection, or the attempt at one, has failed or ended.
+func (r *Router) Disconnected(now time.Duration, id uint64) {
+	if r.state != Searching && id == r.link.id {
+		r.unlink(now, nil)
+		return
+	}
+	c := r.find(id)
+	if c == nil {
+		return
+	}
+	r.forget(c)
+	r.wake = now
+	if !r.linksAt(c.to) {
+		c.to.cluster = nil
+	}
+	if c.phase != standby {
+		c.to.failed = true
+		r.backOff(c.dialedAt, c.to) // the time for which a follower held the connection counts
+	}
+	r.hurry()
+}
+
+// Receive takes a frame, and reports whether it came on the link. Other connections carry only hellos.
+func (r *Router) Receive(now time.Duration, id uint64, f *dlmv1.ServerFrame) (onLink bool) {
+	if r.state != Searching && id == r.link.id {
+		r.heard(now, f.GetHello())
+		return true
+	}
+	if c := r.find(id); c != nil && f.GetHello() != nil {
+		r.takeHello(now, c, f.GetHello())
+	}
+	return false
+}
+
+func (r *Router) takeHello(now time.Duration, c *conn, h *dlmv1.Hello) {
+	duplicate := c.phase == greeted || c.phase == standby && h.GetFollower()
+	if duplicate {
+		return
+	}
+	r.wake = now
+	if !r.verify(now, c, h) {
+		return
+	}
+	if c.phase != queued {
+		c.queuedAt = now // a standby connection's wait says nothing about the latency
+	}
+	c.hello, c.helloAt = h, now
+	if h.GetFollower() {
+		r.standBy(c)
+		r.hurry()
+		return
+	}
+	c.phase = greeted
+	r.choose(now)
+}
+
+// open asks for a new connection.
+func (r *Router) open(now time.Duration, p *endpoint, probe bool) *conn {
+	const maxPending = 5
+	if pending := r.pendingAt(p); len(pending) >= maxPending {
+		r.close(pending[1]) // the oldest goes on, in case the route is just very slow
+	}
+	r.lastConn++
+	c := &conn{id: r.lastConn, to: p, probe: probe, dialedAt: now}
+	r.conns = append(r.conns, c)
+	r.dials = append(r.dials, r.dialOf(now, c))
+	return c
+}
+
+func (r *Router) dialOf(now time.Duration, c *conn) Dial {
+	p := c.to
+	return Dial{
+		Conn: c.id, Server: p.server, Address: r.names[p.server], Endpoint: p.address,
+		Lookup: p.address == "" || now-p.resolvedAt >= lookupFresh, Probe: c.probe,
+	}
+}
+
+// expireAttempts reports the pending connections that are late, and in the end closes them.
+func (r *Router) expireAttempts(now time.Duration) {
+	for _, c := range slices.Clone(r.conns) {
+		if !c.pending() {
+			continue
+		}
+		began := max(c.dialedAt, c.queuedAt)
+		if !c.late && r.reached(now, began+r.cfg.AttemptTimeout) {
+			c.late, c.to.failed = true, true
+			r.host.Late(c.to.place())
+		}
+		if c.late && r.reached(now, began+attemptLife*r.cfg.AttemptTimeout) {
+			r.close(c)
+			r.wake = now // its endpoint may be dialed again
+		}
+	}
+}
+
+// forget removes a connection. Its endpoint rests only for as long as others are pending there.
+func (r *Router) forget(c *conn) {
+	r.conns = slices.DeleteFunc(r.conns, func(o *conn) bool { return o == c })
+	if len(r.pendingAt(c.to)) == 0 {
+		c.to.restUntil = 0
+	}
+}
+
+func (r *Router) close(c *conn) {
+	r.forget(c)
+	r.closes = append(r.closes, c.id)
+}
+
+func (r *Router) closeAll(match func(*conn) bool) {
+	for _, c := range r.connsThat(match) {
+		r.close(c)
+	}
+}
+
+func (r *Router) find(id uint64) *conn {
+	if i := slices.IndexFunc(r.conns, func(c *conn) bool { return c.id == id }); i >= 0 {
+		return r.conns[i]
+	}
+	return nil
+}
+
+func (r *Router) connsThat(match func(*conn) bool) (matching []*conn) {
+	for _, c := range r.conns {
+		if match(c) {
+			matching = append(matching, c)
+		}
+	}
+	return matching
+}
+
+func (r *Router) pendingAt(p *endpoint) []*conn {
+	return r.connsThat(func(c *conn) bool { return c.to == p && c.pending() })
+}
+
+func (r *Router) has(match func(*conn) bool) bool { return slices.ContainsFunc(r.conns, match) }
+
+// jittered lengthens a time by up to a quarter.
+func (r *Router) jittered(d time.Duration) time.Duration { return jitter.Uniform(r.rng, d, d+d/4) }

@@ -1,0 +1,110 @@
+package engine
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	dlmv1 "dlm/api/dlm/v1"
+)
+
+func (s *script) standsBy(conn, member uint64) {
+	s.e.Connected(s.now, conn)
+	s.e.Receive(s.now, conn, &dlmv1.ServerFrame{Hello: &dlmv1.Hello{ClusterId: []byte("one"), MemberId: member, Follower: true, Standby: true}})
+}
+
+func (s *script) leads(conn, member, term uint64, addresses ...string) {
+	s.e.Receive(s.now, conn, &dlmv1.ServerFrame{Hello: &dlmv1.Hello{
+		ClusterId: []byte("one"), DriftPpm: 10_000, Window: 64, MemberId: member, Term: term, Members: addresses,
+	}})
+}
+
+// covered is a client of leader a with a session of 100 s, and its standby connections by address.
+func covered(t *testing.T) (*script, map[string]uint64) {
+	s := grouped(t, []string{"a:1"}, "a:1", "b:1", "c:1")
+	standby := map[string]uint64{}
+	dials, _ := s.flushDials(2 * time.Second)
+	for i, d := range dials {
+		standby[d.Address] = d.Conn
+		s.standsBy(d.Conn, uint64(2+i))
+	}
+	if fx := s.flush(); len(dials) != 2 || !dials[0].Probe || !dials[1].Probe || len(fx.Close) > 0 {
+		t.Fatalf("it dials %+v and closes %v, want a standby connection to each follower", dials, fx.Close)
+	}
+	return s, standby
+}
+
+func TestFailoverNeedsNoNewConnection(t *testing.T) {
+	for _, leaderExits := range []bool{true, false} {
+		s, standby := covered(t)
+		if leaderExits {
+			s.e.Disconnected(s.now, s.e.router.Link())
+		}
+		dials := s.dials(3 * time.Second)
+		s.leads(standby["c:1"], 3, 2, "c:1", "a:1", "b:1")
+		r := s.requests()
+		if len(r) != 2 || r[0].GetAttach() == nil || r[1].GetKeepAlive() == nil || s.e.router.Link() != standby["c:1"] {
+			t.Errorf("the new leader is sent %v", r)
+		}
+		if dials = append(dials, s.dials(10*time.Second)...); len(dials) > 0 {
+			t.Errorf("it dials %v", dials)
+		}
+	}
+}
+
+func TestHelloOfAnEarlierLeaderIsIgnored(t *testing.T) {
+	s, standby := covered(t)
+	s.leads(standby["c:1"], 3, 3, "c:1", "a:1", "b:1")
+	s.leads(standby["b:1"], 2, 2, "b:1", "a:1", "c:1")
+	if fx := s.flush(); s.e.router.Link() != standby["c:1"] || !slices.Contains(fx.Close, standby["b:1"]) {
+		t.Errorf("the link is %d, and it closes %v", s.e.router.Link(), fx.Close)
+	}
+}
+
+// A call that the leader does not answer tests the route once. If the leader's machine accepts the
+// connection, the leader is busy. Otherwise a follower is asked to forward.
+func TestSilenceBesideStandbyConnections(t *testing.T) {
+	for _, routeWorks := range []bool{true, false} {
+		s, _ := covered(t)
+		link, start := s.e.router.Link(), s.now
+		s.query()
+		s.dialed()
+		if d := s.fx.Dial[0]; d.Address != "a:1" || s.now-start != time.Second {
+			t.Fatalf("it dials %+v after %v, want the leader after a second", d, s.now-start)
+		}
+		if routeWorks {
+			s.e.Connected(s.now, s.conn)
+			if more := s.dials(7 * time.Second); len(more) > 0 || s.e.router.Link() != link {
+				t.Errorf("the leader is busy, and the client dials %v", more)
+			}
+			continue
+		}
+		more, _ := s.flushDials(minGap * 5 / 4)
+		if len(more) != 1 || more[0].Address != "b:1" || more[0].Probe {
+			t.Fatalf("it dials %+v, want to be forwarded", more)
+		}
+		s.tells(more[0].Conn, 1, "a:1", "b:1", "c:1")
+		if s.flush(); s.e.router.Link() != more[0].Conn {
+			t.Errorf("the link is %d, want %d", s.e.router.Link(), more[0].Conn)
+		}
+	}
+}
+
+// A follower of an earlier release closes a probe. Asking it again and again would only load it.
+func TestFollowerWithoutStandbyIsAskedOnce(t *testing.T) {
+	s := grouped(t, []string{"a:1"}, "a:1", "b:1")
+	s.dialed()
+	s.follows(s.conn, "one")
+	if more := s.dials(25 * time.Second); len(more) > 0 {
+		t.Errorf("it dials %v", more)
+	}
+}
+
+func TestLostStandbyIsOpenedAgain(t *testing.T) {
+	s, standby := covered(t)
+	s.e.Disconnected(s.now, standby["b:1"])
+	dials, at := s.flushDials(10 * time.Second)
+	if len(dials) != 1 || dials[0].Address != "b:1" || !dials[0].Probe || at[0] < 4*time.Second {
+		t.Errorf("it dials %+v after %v", dials, at)
+	}
+}
