@@ -17,6 +17,7 @@ type webStream struct {
 	id       uint64
 	receiver web.Receiver
 	closing  sync.Once
+	sender   serialDetector // only its address is used
 }
 
 // connect opens a stream for the caller of an HTTP request. The stream outlives that request.
@@ -29,7 +30,8 @@ func (a admitted) connect(ctx context.Context, r web.Receiver) (web.Stream, erro
 		w.Close()
 		return nil, errManyStreams
 	}
-	opened := event{kind: eventStream, conn: w.id, peer: w, who: listener.Caller(ctx), from: replica.Origin{Abandons: true}}
+	origin := replica.Origin{Abandons: true}
+	opened := event{kind: eventStream, conn: w.id, peer: w, who: listener.Caller(ctx), from: origin}
 	if !a.inbox.put(opened) {
 		w.Close()
 		return nil, errStopping
@@ -39,7 +41,13 @@ func (a admitted) connect(ctx context.Context, r web.Receiver) (web.Stream, erro
 
 // Send implements web.Stream.
 func (w *webStream) Send(requests []*dlmv1.Request) {
-	w.server.inbox.put(event{kind: eventFrame, conn: w.id, frame: &dlmv1.ClientFrame{Requests: requests}})
+	s := service{Server: w.server}
+	e := event{kind: eventFrame, conn: w.id, frame: &dlmv1.ClientFrame{Requests: requests}}
+	// Each HTTP request has its own goroutine, so an inline one keeps no other from being read.
+	if s.soleSender(&w.sender) && len(requests) <= maxInlineItems && s.runInline(e) {
+		return
+	}
+	s.inbox.put(e)
 }
 
 // Close implements web.Stream.

@@ -59,11 +59,17 @@ func (s service) soleSender(stream *serialDetector) bool {
 // serveInline passes a frame through the node and the log, and sends the responses. It returns false,
 // and does nothing, if the node or the outbox is busy.
 func (s service) serveInline(e event, out *outbox.Outbox) bool {
-	l := s.loop
 	if !out.Claim() {
 		return false
 	}
 	defer out.Drain()
+	return s.runInline(e)
+}
+
+// runInline passes a frame through the node and the log. It returns false, and does nothing, if the
+// node is busy.
+func (s service) runInline(e event) bool {
+	l := s.loop
 	if !l.mu.TryLock() {
 		return false
 	}

@@ -1,7 +1,6 @@
 package web
 
 import (
-	"maps"
 	"net/http"
 	"slices"
 	"time"
@@ -103,7 +102,8 @@ func (in *batchIn) requests() ([]*dlmv1.Request, error) {
 	requests := make([]*dlmv1.Request, len(in.Requests))
 	for i := range in.Requests {
 		one := &in.Requests[i]
-		if requests[i], err = one.request(); err != nil {
+		requests[i], err = one.request()
+		if err != nil {
 			return nil, invalid("request %d: %s", i, failureOf(err).Message)
 		}
 		requests[i].Watermark, requests[i].Awaited = retention(awaited[one.Session], uint64(one.Sequence))
@@ -127,7 +127,7 @@ func (in *batchIn) awaited() (map[string][]uint64, error) {
 		r := &in.Requests[i]
 		all[r.Session] = append(all[r.Session], uint64(r.Sequence))
 	}
-	for handle := range maps.Keys(all) {
+	for handle := range all {
 		slices.Sort(all[handle])
 		all[handle] = slices.Compact(all[handle])
 	}
@@ -209,7 +209,7 @@ func outcomeOf(op string, a *dlmv1.Answer, rho float64) outcome {
 	case "renew":
 		out.HeldMS = until(a.GetSessionDeadline())
 		for _, l := range a.GetLosses() {
-			out.Lost = append(out.Lost, loss{Lock: l.GetLock(), Token: l.GetToken(), Reason: word(l.GetReason()), Why: l.GetWhy()})
+			out.Lost = append(out.Lost, lossOf(l))
 		}
 	}
 	return out

@@ -158,7 +158,7 @@ func isNull(b []byte) bool { return string(b) == "null" }
 
 func unquoted(b []byte) string {
 	var text string
-	if json.Unmarshal(b, &text) == nil && len(b) > 0 && b[0] == '"' {
+	if len(b) > 0 && b[0] == '"' && json.Unmarshal(b, &text) == nil {
 		return strings.TrimSpace(text)
 	}
 	return string(b)

@@ -216,7 +216,8 @@ func (m *mailbox) expire() {
 	m.mu.Unlock()
 	// Last in the queue first, so that abandoning one does not grant the lock to the next.
 	slices.SortFunc(untold, func(a, b *dlmv1.Request) int {
-		return cmp.Or(cmp.Compare(b.GetSession(), a.GetSession()), cmp.Compare(b.GetAbandon().GetSequence(), a.GetAbandon().GetSequence()))
+		bySequence := cmp.Compare(b.GetAbandon().GetSequence(), a.GetAbandon().GetSequence())
+		return cmp.Or(cmp.Compare(b.GetSession(), a.GetSession()), bySequence)
 	})
 	for some := range slices.Chunk(untold, maxBatch) {
 		m.stream.Send(some)
@@ -257,8 +258,9 @@ func (m *mailbox) remove() {
 
 // submit sends a batch, and returns when each request is answered or queued.
 func (m *mailbox) submit(c *call, in []requestIn, requests []*dlmv1.Request) ([]outcome, error) {
-	b := &submission{caller: c, results: make([]outcome, len(requests)), missing: len(requests), done: make(chan struct{})}
-	if len(requests) == 0 {
+	n := len(requests)
+	b := &submission{caller: c, results: make([]outcome, n), missing: n, done: make(chan struct{})}
+	if n == 0 {
 		return b.results, nil
 	}
 	m.mu.Lock()
@@ -278,7 +280,8 @@ func (m *mailbox) submit(c *call, in []requestIn, requests []*dlmv1.Request) ([]
 	case <-b.done:
 		return b.results, nil
 	case <-m.ending:
-		return nil, told(dlmv1.Reason_REASON_UNAVAILABLE, "the batch was interrupted and may have taken effect; send it again", 0, 0)
+		const why = "the batch was interrupted and may have taken effect; send it again"
+		return nil, told(dlmv1.Reason_REASON_UNAVAILABLE, why, 0, 0)
 	case <-c.Done():
 		return nil, c.Err()
 	}

@@ -41,6 +41,10 @@ type loss struct {
 	Why    string `json:"why,omitempty" doc:"The operator's explanation, for a revocation."`
 }
 
+func lossOf(l *dlmv1.Loss) loss {
+	return loss{Lock: l.GetLock(), Token: l.GetToken(), Reason: word(l.GetReason()), Why: l.GetWhy()}
+}
+
 func (h *Handler) openSession(c *call, in *openIn) (*sessionOut, error) {
 	s, until, err := h.open(c, in.TTL, in.Label, forCaller)
 	if err != nil {
@@ -81,7 +85,7 @@ func (h *Handler) renewSession(c *call, in *sessionIn) (*sessionOut, error) {
 	}
 	out := &sessionOut{Session: in.Session, Lost: []loss{}}
 	for _, l := range holds.GetLosses() {
-		out.Lost = append(out.Lost, loss{Lock: l.GetLock(), Token: l.GetToken(), Reason: word(l.GetReason()), Why: l.GetWhy()})
+		out.Lost = append(out.Lost, lossOf(l))
 	}
 	if out.HeldMS, err = h.left(c, until); err == nil {
 		out.Sequence, err = h.numbers.offer(c, h, s)
