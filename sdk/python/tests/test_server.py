@@ -1,6 +1,7 @@
 """The API against a real server. Faults are the business of test/conformance."""
 
 import asyncio
+import contextlib
 import os
 import pickle
 import re
@@ -180,6 +181,16 @@ class Asyncio(unittest.IsolatedAsyncioTestCase):
             await asyncio.to_thread(eventually, lambda: server.lock("cancel")["waiters"])
             waiter.cancel()
             await asyncio.to_thread(eventually, lambda: not server.lock("cancel")["waiters"])
+
+    async def test_release_during_the_close_of_another_session(self):
+        client = dlm.aio.Client(server.address)
+        with contextlib.suppress(dlm.LockLost):
+            async with client.lock("closing", ttl=600) as lock:
+                self.assertFalse(await client.lock("closing", ttl=600).acquire(blocking=False))
+                closing = asyncio.create_task(client.close())
+                await lock.lost.wait()
+        await closing
+        await asyncio.to_thread(eventually, lambda: not server.lock("closing")["holders"])
 
     async def test_lost_wakes_a_waiting_task(self):
         client = dlm.aio.Client(server.address)

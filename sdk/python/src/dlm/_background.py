@@ -89,8 +89,10 @@ class Background:
     def post(self, function: Callable[..., object], *args: Any) -> None:
         """Has the thread call a function. Calls keep their order."""
         self._inbox.append((function, args))
-        with contextlib.suppress(BlockingIOError):  # then it has enough to wake it
+        try:  # noqa: SIM105 (suppress would cost as much as the call)
             self._writer.send(b"x")
+        except BlockingIOError:  # it has enough to wake it
+            pass
 
     def _woken(self) -> None:
         with contextlib.suppress(BlockingIOError):

@@ -75,6 +75,8 @@ class BaseClient(abc.ABC, Generic[L]):
             label: Identifies this client to operators. Default: program, host and process ID.
             retry_for: Seconds for which a request is retried before it raises Unavailable.
         """
+        if not isinstance(label, str | None):
+            raise InvalidArgument(f"label must be a string, not {type(label).__name__}")
         self._settings = Settings(servers, ca, cert, key, ssl_context, token, token_file)
         self._label, self._retry_for = label, _seconds("retry_for", retry_for)
         self._backends: dict[_background.Background, Backend] = {}  # a forked child needs its own

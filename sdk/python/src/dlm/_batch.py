@@ -77,7 +77,7 @@ class Lane:
     def add(self, call: Call) -> Call:
         self._queue.append(call)
         if self._task is None:
-            self._task = _background.current().spawn(self._run())
+            self._task = self._channel.loop.create_task(self._run())
         return call
 
     def unanswered(self) -> dict[tuple[str, int], Call]:
@@ -89,14 +89,12 @@ class Lane:
         """Gives up the batch in progress if nobody wants its results."""
         if self._task and self._batch and not any(call.wanted() for call in self._batch):
             self._task.cancel()
-            self._batch, self._task = [], _background.current().spawn(self._run())
+            self._batch, self._task = [], self._channel.loop.create_task(self._run())
 
     async def _run(self) -> None:
         pause = 0.0
-        while batch := self._take():
-            self._batch = batch
+        while self._queue and (batch := self._take()):
             again = await self._send(batch)
-            self._batch = []
             self._queue.extendleft(reversed(again))
             if len(again) < len(batch):
                 self.owed_since = math.inf
@@ -110,14 +108,15 @@ class Lane:
 
     def _take(self) -> list[Call]:
         batch: list[Call] = []
-        size, counts = 0, collections.Counter["Session"]()
+        counts: dict[Session, int] = {}
+        size = 0
         while self._queue and len(batch) < _MOST_REQUESTS:
             call = self._queue[0]
             if not call.wanted():
                 self._queue.popleft()
                 continue
             size += len(call.fields)
-            counts[call.session] += 1
+            counts[call.session] = counts.get(call.session, 0) + 1
             over_share = self._limited and counts[call.session] > call.session.lane_share
             if batch and (over_share or size > _MOST_BYTES or call.alone or batch[0].alone):
                 break
@@ -132,6 +131,7 @@ class Lane:
         takes = len(body) / SLOW_LINK if len(body) > 16 << 10 else 0.0
         hedge = channel.renewal_hedge() if self.route.reserved else channel.cluster.hedge(_HEDGE)
         self.owed_since = min(self.owed_since, _clock.now() + takes)
+        self._batch = batch
         try:
             reply = await channel.cluster.call(
                 "/v1/batch", body, hedge=hedge, takes=takes, cluster=channel.cluster_id, route=self.route
@@ -140,7 +140,9 @@ class Lane:
             if not isinstance(results, list) or len(results) != len(batch):
                 raise Error("the response to a batch lacks results", "bad_response")
         except Error as e:
+            self._batch = []
             return _refused(batch, e)
+        self._batch = []  # a result may end a session, and `prune` must not cancel this task then
         again = []
         for call, result in zip(batch, results, strict=True):
             if result["status"] == 503:
@@ -157,10 +159,11 @@ class Lane:
         return again
 
     def _encode(self, batch: list[Call]) -> str:
-        requests, sent = [], collections.defaultdict["Session", set[int]](set)
+        sent: dict[Session, set[int]] = {}
+        requests = []
         for call in batch:
             requests.append(f'{{"session":"{call.session.handle}","sequence":{call.sequence},{call.fields}}}')
-            sent[call.session].add(call.sequence)
+            sent.setdefault(call.session, set()).add(call.sequence)
         awaited = [
             {"session": session.handle, "sequences": list(others)}
             for session, numbers in sent.items()
@@ -187,6 +190,7 @@ class Channel:
 
     def __init__(self, cluster: Cluster, cluster_id: str) -> None:
         self.cluster, self.cluster_id = cluster, cluster_id
+        self.loop = asyncio.get_running_loop()
         self.id = os.urandom(16).hex()
         self.sessions: set[Session] = set()
         self.renewals = Lane(self, reserved=True)

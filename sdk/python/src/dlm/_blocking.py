@@ -59,7 +59,7 @@ class _ExitMethod:
 
     An exception from a signal handler can strike before the first instruction of `__exit__`, and the lock
     would then be renewed for good. But the statement looks up `__exit__` just before it calls `__enter__`,
-    and keeps that bound method for exactly as long as it runs.
+    and keeps the result for exactly as long as it runs.
     """
 
     def __init__(self, function: Callable[..., None]) -> None:
@@ -68,18 +68,19 @@ class _ExitMethod:
     def __get__(self, lock: object, _: object = None) -> Callable[..., None]:
         if lock is None:
             return self._function
-        method, frame = types.MethodType(self._function, lock), sys._getframe(1)
+        # Not a real bound method: the interpreter may take that apart, and free it, before it calls it.
+        method, frame = functools.partial(self._function, lock), sys._getframe(1)
         _statement.last = (id(frame), frame.f_lasti, weakref.ref(method))
         return method
 
     @staticmethod
     def of_statement(lock: object, frame: types.FrameType) -> object | None:
-        """Returns the bound method if a `with` statement in the frame is entering the lock."""
+        """Returns that result if a `with` statement in the frame is entering the lock."""
         frame_id, instruction, reference = getattr(_statement, "last", (0, 0, None))
         if not reference or frame_id != id(frame) or not 0 <= frame.f_lasti - instruction <= _SETUP_BYTES:
             return None
         method = reference()
-        return method if method and method.__self__ is lock else None
+        return method if method and method.args[0] is lock else None
 
 
 _SETUP_BYTES = 8 if sys.version_info >= (3, 14) else 0  # earlier versions need one instruction for both
@@ -194,7 +195,7 @@ class Client(BaseClient[Lock]):
 
         Waits up to 5 s for the `with` blocks of other threads to end. A signal handler may call it.
         """
-        self._close(_green.current_thread()).wait(RELEASE_WAIT)
+        self._close(_green.current_thread()).wait(0 if _green.in_hub() else RELEASE_WAIT)
 
     def __enter__(self) -> "Client":
         return self

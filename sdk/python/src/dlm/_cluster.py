@@ -267,7 +267,7 @@ class _Call:
 
 def _json_object(text: bytearray) -> dict[str, Any] | None:
     try:
-        value = json.loads(text)
+        value = json.loads(text.decode())
     except ValueError:
         return None
     return value if isinstance(value, dict) else None

@@ -82,6 +82,15 @@ def hub() -> Hub | None:
     return found
 
 
+def in_hub() -> bool:
+    """Reports whether the caller must not wait, because it runs in the hub, as signal handlers may."""
+    library = _library()
+    if not library:
+        return False
+    found = importlib.import_module("gevent" if library == "gevent" else "eventlet.hubs").get_hub()
+    return current_thread() is getattr(found, "greenlet", found)
+
+
 def current_thread() -> Any:
     """Returns the calling thread, or the calling greenlet if the program is patched."""
     return sys.modules["greenlet"].getcurrent() if _library() else threading.current_thread()

@@ -8,6 +8,7 @@ import asyncio
 import contextlib
 import ipaddress
 import math
+import re
 import time
 from collections.abc import Callable, Generator
 from typing import Any, cast
@@ -22,6 +23,7 @@ _MAX_IDLE = 32  # connections
 _IDLE_TIME = 25.0  # less than the servers and common proxies allow
 _RESERVED_IDLE_TIME = 110.0  # less than the servers allow
 _LOOKUP_INTERVAL = 1.0
+_HEADER = re.compile(r"\n(content-length|transfer-encoding|connection|dlm-cluster-id):[ \t]*(\S*)")
 
 _buffer = memoryview(bytearray(64 << 10))  # for all connections, because one thread reads them
 
@@ -132,14 +134,12 @@ class Connection(asyncio.BufferedProtocol):
             yield
         if not self._data.startswith(b"HTTP/1."):
             raise NotHTTP("the response is not HTTP")
-        first, *lines = (yield from self._until(b"\r\n\r\n")).split("\r\n")
-        exchange.status, headers = _size(first[9:12], 10), exchange.headers
-        for line in lines:
-            name, _colon, value = line.partition(":")
-            headers[name.lower()] = value.strip()
+        head = yield from self._until(b"\r\n\r\n")
+        exchange.status = _size(head[9:12], 10)
+        headers = exchange.headers = dict(_HEADER.findall(head.lower()))
         if "content-length" in headers:
             exchange.take((yield from self._exactly(_size(headers["content-length"], 10))))
-        elif headers.get("transfer-encoding", "").lower() == "chunked":
+        elif headers.get("transfer-encoding") == "chunked":
             while size := _size((yield from self._until(b"\r\n")).partition(";")[0], 16):
                 exchange.take((yield from self._exactly(size + 2))[:-2])
             while (yield from self._until(b"\r\n")):  # trailers
@@ -149,7 +149,7 @@ class Connection(asyncio.BufferedProtocol):
                 exchange.take((yield from self._exactly(len(self._data))))
                 yield
             return False
-        return headers.get("connection", "").lower() != "close"
+        return headers.get("connection") != "close"
 
     def _until(self, separator: bytes) -> Generator[None, None, str]:
         while (at := self._data.find(separator)) < 0:
@@ -169,10 +169,13 @@ class Connection(asyncio.BufferedProtocol):
 
 
 def _size(text: str, base: int) -> int:
-    with contextlib.suppress(ValueError):
-        if 0 <= (size := int(text, base)) <= _MAX_BODY:
-            return size
-    raise NotHTTP("the response has an invalid number")
+    try:
+        size = int(text, base)
+    except ValueError:
+        size = -1
+    if not 0 <= size <= _MAX_BODY:
+        raise NotHTTP("the response has an invalid number")
+    return size
 
 
 class Pool:

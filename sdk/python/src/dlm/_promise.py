@@ -44,7 +44,7 @@ class Promise(Generic[T]):
         sleep: Callable[[float], object]
         if hub := _green.hub():
             background, event = _background.current(), hub.new_event()
-            background.warnings.hub = hub
+            background.warnings.hub = background.warnings.hub or hub
             wake, sleep = functools.partial(background.wake, hub, event.set), event.wait
         else:
             lock = _native.allocate_lock()

@@ -24,7 +24,7 @@ async def open_session(
 ) -> Reply:
     reply = await cluster.call("/v1/sessions", fields, deadline, hedge=cluster.hedge(1.0), route=route)
     handle = reply.body.get("session")
-    if not isinstance(handle, str):
+    if not isinstance(handle, str) or "held_ms" not in reply.body:
         raise Error(f"{cluster.preferred.address} is not a dlm server", "bad_response")
     if not {"sequence", "poll"} <= set(reply.body.get("features", ())):
         with contextlib.suppress(Error):  # then it expires
