@@ -10,7 +10,7 @@ def pairs_of(api: str, system: str, port: int) -> Callable[[int], None]:
         import redis
         import redis.asyncio
 
-        client = (redis.asyncio if api == "asyncio" else redis).Redis("127.0.0.1", port)
+        client = (redis.asyncio if api == "asyncio" else redis).Redis(host="127.0.0.1", port=port)
         options = {"timeout": 30}
     else:
         import dlm

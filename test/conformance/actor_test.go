@@ -45,8 +45,13 @@ func (p *process) connect(through *proxy.Proxy, name string, ttl time.Duration, 
 	return a
 }
 
-// rival returns a Go client that no fault touches.
-func (r *run) rival() *actor { return r.join(r.reference).actor("rival", forever) }
+// rival returns a Go client that no fault touches, or another client of the fake.
+func (r *run) rival() *actor {
+	if r.inFake() {
+		return r.join(r.library).actor("rival", forever)
+	}
+	return r.join(r.reference).actor("rival", forever)
+}
 
 func (a *actor) close() { a.process.send(protocol.Command{Op: "close", Client: a.id}).ok() }
 
@@ -140,7 +145,7 @@ func (at *attempt) outcome(errors ...protocol.Error) *hold {
 		r.underWay()
 	}
 	r.must(fencing, r.ledger.Granted(at.lock, got.Token, at.floor))
-	r.require(a.proxy == nil || a.proxy.Granted(got.Token), harness, "%s got token %d past the proxy", a.name, got.Token)
+	r.require(a.proxy == nil || r.inFake() || a.proxy.Granted(got.Token), harness, "%s got token %d past the proxy", a.name, got.Token)
 	h := &hold{actor: a, id: got.ID, lock: at.lock}
 	h.grant = grant{Request: at.command.Request, who: a.name, token: got.Token, reported: got.arrived}
 	r.mu.Lock()
@@ -155,9 +160,10 @@ func (at *attempt) outcome(errors ...protocol.Error) *hold {
 
 // hold is a lock that a driver has been granted.
 type hold struct {
-	actor *actor
-	id    int
-	lock  string
+	actor    *actor
+	id       int
+	lock     string
+	appended bool
 	// The run's mutex guards these two.
 	grant grant
 	over  bool // the client has said that it does not hold the lock
@@ -211,6 +217,7 @@ func (h *hold) append(errors ...protocol.Error) {
 	c := h.actor.process.send(protocol.Command{Op: "append", Hold: h.id, File: write.File, Text: write.Line})
 	if got := c.expect(errors...); got.Error == "" {
 		write.Acked(got.Offset)
+		h.appended = true
 	}
 }
 

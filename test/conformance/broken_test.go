@@ -44,6 +44,13 @@ var bugs = []bug{
 		{"_cluster.py", "        first_failure = ", "        if b'\"append\"' in self._data:\n            raise error\n        first_failure = "},
 		{"_batch.py", "        call.alone = isinstance(", "        call.sequence, call.on_error = 0, None\n        call.alone = isinstance("},
 	}},
+	{"python", "logs-on-its-own-thread", blockedLog, leaseKept, []edit{
+		{"_background.py", "_native.start_thread(self._log, ())", "self._log()"},
+	}},
+	{"python", "second-user-releases", sharedObject, result, []edit{
+		{"_base.py", "if self._refused and caller in self._refused:", "if False:"},
+		{"_base.py", "if hold.scoped and not leaves_block and", "if False and"},
+	}},
 	{"asyncio", "never-cancels", cancellation, noOrphans, []edit{
 		{"_session.py", "elif not self._call.sequence:", "elif True:"},
 	}},

@@ -14,8 +14,9 @@ import (
 )
 
 const (
-	root       = "../.."
-	oldRelease = "d087ab7"
+	root            = "../.."
+	oldRelease      = "d087ab7" // too old for the libraries
+	previousRelease = "38d67e4"
 )
 
 // library is a client library with its driver.
@@ -24,9 +25,8 @@ type library struct {
 	command  []string
 	env      []string
 	protocol proxy.Protocol
-	// keepsSession is set if a session outlives its locks, until the client is closed.
-	keepsSession bool
-	shared       func() (*driver, error)
+	fake     bool // its clients are those of the library's in-memory fake
+	shared   func() (*driver, error)
 }
 
 // finish gives the library a shared driver, which starts on first use and ends with the test.
@@ -43,13 +43,16 @@ func (l *library) finish(t *testing.T) *library {
 
 // suite is what all scenarios share.
 type suite struct {
-	dir                            string
-	server, oldServer, suspendShim string // programs
-	nodeProject                    string // has the TypeScript library installed
-	firstSeed, lastSeed            uint64
-	libraries                      []*library
-	reference                      *library // Go, which also plays the rivals
-	shared                         *cluster
+	dir                       string
+	server, suspendShim       string // programs
+	oldServer, previousServer string // "" if the clone is too shallow
+	nodeProject               string // has the TypeScript library installed
+	esbuild                   string
+	firstSeed, lastSeed       uint64
+	libraries                 []*library
+	variants                  []*library // fakes and patched programs, for the scenarios that name them
+	reference                 *library   // Go, which also plays the rivals
+	shared                    *cluster
 }
 
 // newSuite builds everything first, so that no compiler competes with a lease.
@@ -64,7 +67,7 @@ func newSuite(t *testing.T) *suite {
 	s.server, s.suspendShim = filepath.Join(s.dir, "server"), filepath.Join(s.dir, "suspend.so")
 	goBuild(t, root, s.server, "./cmd/server")
 	command(t, ".", "cc", "-shared", "-fPIC", "-o", s.suspendShim, "testdata/suspend.c")
-	s.oldServer = buildOldServer(t)
+	s.oldServer, s.previousServer = buildRelease(t, oldRelease), buildRelease(t, previousRelease)
 	s.reference = goLibrary(t)
 	for name := range strings.SplitSeq(*clients, ",") {
 		switch name {
@@ -72,11 +75,19 @@ func newSuite(t *testing.T) *suite {
 			s.libraries = append(s.libraries, s.reference)
 		case "python", "asyncio":
 			s.libraries = append(s.libraries, pythonLibrary(t, name, copyOf(t, sources[name])))
+		case "gevent", "eventlet":
+			s.variants = append(s.variants, greenLibrary(t, name)...)
 		case "typescript":
-			s.nodeProject = installTarball(t)
+			s.nodeProject, s.esbuild = installTarball(t)
 			s.libraries = append(s.libraries, nodeLibrary(t, s.nodeProject))
 		default:
-			t.Fatalf("-clients: %q is not go, python, asyncio or typescript", name)
+			t.Fatalf("-clients: %q is not go, python, asyncio, gevent, eventlet or typescript", name)
+		}
+	}
+	for _, l := range s.libraries {
+		if l != s.reference {
+			fake := &library{name: l.name + "-fake", command: l.command, env: append([]string{"USE_FAKE=1"}, l.env...), fake: true}
+			s.variants = append(s.variants, fake.finish(t))
 		}
 	}
 	var err error
@@ -91,7 +102,7 @@ func goLibrary(t *testing.T, flags ...string) *library {
 	driver := filepath.Join(t.TempDir(), "driver")
 	goBuild(t, root, driver, append(flags, "./test/conformance/drivers/go")...)
 	env := []string{"GOMAXPROCS=2"} // so that the number of threads does not depend on the machine
-	return (&library{name: "go", command: []string{driver}, env: env, protocol: proxy.Stream, keepsSession: true}).finish(t)
+	return (&library{name: "go", command: []string{driver}, env: env, protocol: proxy.Stream}).finish(t)
 }
 
 // interpreter is the path of Python itself. A version manager's wrapper would start slowly, and
@@ -113,27 +124,41 @@ func pythonProgram(t *testing.T) string {
 func pythonLibrary(t *testing.T, name, dir string) *library {
 	driver := map[string]string{"python": "blocking.py", "asyncio": "asynchronous.py"}[name]
 	return (&library{
-		name:         name,
-		command:      []string{pythonProgram(t), "-S", filepath.Join(copyOf(t, "drivers/python"), driver)},
-		env:          []string{"PYTHONPATH=" + filepath.Dir(dir), "PYTHONDONTWRITEBYTECODE="},
-		keepsSession: true,
+		name:    name,
+		command: []string{pythonProgram(t), "-S", filepath.Join(copyOf(t, "drivers/python"), driver)},
+		env:     []string{"PYTHONPATH=" + filepath.Dir(dir), "PYTHONDONTWRITEBYTECODE="},
 	}).finish(t)
+}
+
+// greenLibrary returns the blocking API in a program that gevent or eventlet has patched, or nothing if
+// no Python has that module.
+func greenLibrary(t *testing.T, name string) []*library {
+	for _, program := range []string{pythonProgram(t), "/usr/bin/python3"} {
+		if exec.Command(program, "-c", "import "+name).Run() != nil {
+			continue
+		}
+		l := pythonLibrary(t, "python", copyOf(t, sources["python"]))
+		l.name, l.command = name, []string{program, filepath.Join(filepath.Dir(l.command[2]), "green.py"), name}
+		return []*library{l}
+	}
+	fmt.Printf("skipping %s: no Python has it (Debian's package is python3-%[1]s)\n", name)
+	return nil
 }
 
 // nodeLibrary uses the package that is installed in a project.
 func nodeLibrary(t *testing.T, project string) *library {
 	command(t, ".", "cp", "drivers/typescript/driver.mjs", project)
 	node := command(t, ".", "node", "--print", "process.execPath")
-	return (&library{name: "typescript", command: []string{node, filepath.Join(project, "driver.mjs")}, keepsSession: true}).finish(t)
+	return (&library{name: "typescript", command: []string{node, filepath.Join(project, "driver.mjs")}}).finish(t)
 }
 
-// buildOldServer returns "" if the clone is too shallow.
-func buildOldServer(t *testing.T) string {
-	if exec.Command("git", "cat-file", "-e", oldRelease+"^{commit}").Run() != nil {
+// buildRelease returns the server of a release, or "" if the clone is too shallow.
+func buildRelease(t *testing.T, commit string) string {
+	if exec.Command("git", "cat-file", "-e", commit+"^{commit}").Run() != nil {
 		return ""
 	}
 	dir := t.TempDir()
-	command(t, root, "bash", "-c", `set -o pipefail; git archive "$0" | tar -x -C "$1"`, oldRelease, dir)
+	command(t, root, "bash", "-c", `set -o pipefail; git archive "$0" | tar -x -C "$1"`, commit, dir)
 	goBuild(t, dir, "server", "./cmd/server")
 	return filepath.Join(dir, "server")
 }

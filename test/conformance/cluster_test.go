@@ -18,10 +18,11 @@ type cluster struct {
 
 // clusterSpec describes a cluster. The options are those of the runner's client.
 type clusterSpec struct {
-	program string
-	size    int
-	flags   []string
-	options []client.Option
+	program  string
+	programs []string // instead of program: one for each member, read when it starts
+	size     int
+	flags    []string
+	options  []client.Option
 }
 
 // start returns a cluster whose members are all healthy voters.
@@ -43,7 +44,11 @@ func (spec clusterSpec) try(ctx context.Context, dir string) (*cluster, error) {
 		return nil, err
 	}
 	c := &cluster{Cluster: &rig.Cluster{Addresses: addresses, Command: func(member int) *exec.Cmd {
-		cmd := exec.Command(spec.program, append(rig.MemberArgs(rig.MemberDir(dir, member), addresses, member), spec.flags...)...)
+		program := spec.program
+		if spec.programs != nil {
+			program = spec.programs[member]
+		}
+		cmd := exec.Command(program, append(rig.MemberArgs(rig.MemberDir(dir, member), addresses, member), spec.flags...)...)
 		cmd.Env = cleanEnvironment()
 		return cmd
 	}}}

@@ -20,5 +20,8 @@
 // to hit before a lease ends, which a starved machine can prevent. Only those two outcomes make a
 // scenario start again, at most twice, with leases twice as long.
 //
+// A scenario can also name variants of a library: Python under gevent or eventlet, and the in-memory
+// fakes. A fake has neither a proxy nor servers, so the runner asks its driver for the tables.
+//
 // Each client in broken_test.go has one planted bug, and must fail the check that is meant for it.
 package conformance

@@ -146,32 +146,22 @@ func failover(signal syscall.Signal) func(*run) {
 			queue    []*attempt
 			observer *observer
 		}
-		findLeader := func() int {
-			ctx, cancel := r.bounded(harness)
-			defer cancel()
-			leader, err := r.cluster.leader(ctx)
-			r.must(harness, err)
-			return leader
-		}
-		leader, ttl := findLeader(), r.lease(20*time.Second)
-		from := func(first int) []string {
-			return slices.Concat(r.cluster.Addresses[first%3:], r.cluster.Addresses[:first%3])
-		}
+		leader, ttl := r.findLeader(), r.lease(20*time.Second)
 		var parties []*party
 		for _, l := range r.libraries {
 			p, lock := r.join(l), request{Lock: l.name, Lead: "here"}
 			parties = append(parties, &party{
-				holder: p.actorFor(from(leader), "holder", ttl).acquire(lock),
+				holder: p.actorFor(r.membersFrom(leader), "holder", ttl).acquire(lock),
 				queue: []*attempt{
-					p.actorFor(from(leader), "direct", ttl).enqueue(lock),
-					p.actorFor(from(leader+1), "forwarded", ttl).enqueue(lock),
+					p.actorFor(r.membersFrom(leader), "direct", ttl).enqueue(lock),
+					p.actorFor(r.membersFrom(leader+1), "forwarded", ttl).enqueue(lock),
 				},
-				observer: p.actorFor(from(leader), "observer", ttl).observe(l.name),
+				observer: p.actorFor(r.membersFrom(leader), "observer", ttl).observe(l.name),
 			})
 		}
 		together(r, parties, func(p *party) { p.observer.until(p.holder) })
 		r.underWay()
-		r.require(findLeader() == leader, staged, "the leader changed by itself")
+		r.require(r.findLeader() == leader, staged, "the leader changed by itself")
 		r.logf("member %d: %v", leader+1, signal)
 		r.must(harness, r.cluster.Signal(leader, signal))
 		together(r, parties, func(p *party) {
@@ -183,7 +173,7 @@ func failover(signal syscall.Signal) func(*run) {
 		})
 		if signal == syscall.SIGSTOP { // the requests in its buffers must do no harm now
 			r.must(harness, r.cluster.Signal(leader, syscall.SIGCONT))
-			findLeader()
+			r.findLeader()
 		}
 	}
 }
@@ -197,21 +187,39 @@ func drawn(seed uint64) func(*run) {
 			p := r.start(l)
 			workers = append(workers, p.actor("canceller", r.lease(shortLease)), p.actor("worker", r.lease(shortLease)))
 		}
-		together(r, workers, func(a *actor) {
-			name := a.name[len(r.prefix):]
-			a.inject(proxy.Drawn(seed, name, 6, shortLease/2))
-			h := fnv.New64a()
-			fmt.Fprint(h, name)
-			source := rand.New(rand.NewPCG(seed, h.Sum64()))
-			for range 3 {
-				a.drawnRound(source, slices.Index(workers, a)%2 == 0)
-			}
-			// Once the faults are over, everybody gets a turn.
-			a.proxy.SetRule(nil)
-			a.acquire(request{Lock: name}).finish()
-		})
+		together(r, workers, func(a *actor) { a.drawnRounds(seed, slices.Index(workers, a)%2 == 0) })
 		r.require(slices.ContainsFunc(workers, func(a *actor) bool { return a.proxy.Injected() > 0 }), staged, "no fault was drawn")
 	}
+}
+
+// drawnRounds plays three rounds under faults. Over HTTP, a client that cancels none plays them all at
+// once, so that they share batches and sessions. Meanwhile it holds a lock of its own: a session that
+// is closed for being idle would hide what the client has left in it.
+func (a *actor) drawnRounds(seed uint64, mayCancel bool) {
+	r, name := a.run, a.name[len(a.run.prefix):]
+	anchor := a.acquire(request{Lock: name + "/anchor"})
+	a.inject(proxy.Drawn(seed, name, 6, shortLease/2))
+	round := func(number int) {
+		h := fnv.New64a()
+		fmt.Fprint(h, name, number)
+		a.drawnRound(rand.New(rand.NewPCG(seed, h.Sum64())), mayCancel)
+	}
+	if mayCancel || a.process.library == r.reference {
+		for number := range 3 {
+			round(number)
+		}
+	} else {
+		together(r, []int{0, 1, 2}, round)
+	}
+	// Once the faults are over, everybody gets a turn.
+	a.proxy.SetRule(nil)
+	r.until(noOrphans, func() string {
+		holders, waiters := r.labels("lock")
+		sharers, others := r.labels("pool")
+		return unless(!slices.Contains(slices.Concat(holders, waiters, sharers, others), a.name), "%s has left an acquire behind", a.name)
+	})
+	anchor.send("release").expect("", protocol.Lost)
+	a.acquire(request{Lock: name}).finish()
 }
 
 func (a *actor) drawnRound(source *rand.Rand, mayCancel bool) {

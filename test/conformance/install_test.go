@@ -10,7 +10,8 @@ import (
 	"testing"
 )
 
-// testInstallation installs each package outside the checkout, and runs its README's first example.
+// testInstallation installs each package outside the checkout, and runs its README's first example,
+// in TypeScript also as a bundle.
 func (s *suite) testInstallation(t *testing.T) {
 	if slices.ContainsFunc(s.libraries, func(l *library) bool { return l.name == "python" }) {
 		t.Run("python/install-wheel", func(t *testing.T) {
@@ -30,6 +31,10 @@ func (s *suite) testInstallation(t *testing.T) {
 			example := filepath.Join(s.nodeProject, "example.mjs")
 			must(t, os.WriteFile(example, firstExample(t, "typescript"), 0o600))
 			s.runExample(t, s.nodeProject, nil, "node", example)
+
+			elsewhere := t.TempDir() // where Node cannot find the package
+			command(t, elsewhere, s.esbuild, example, "--bundle", "--platform=node", "--format=esm", "--outfile=bundle.mjs")
+			s.runExample(t, elsewhere, nil, "node", "bundle.mjs")
 		})
 	}
 }
@@ -46,21 +51,22 @@ func (s *suite) pythonExample(t *testing.T, requirement string) {
 	s.runExample(t, dir, []string{"PYTHONPATH=packages"}, pythonProgram(t), "-S", "-c", string(firstExample(t, "python")))
 }
 
-// installTarball packs the TypeScript library, and returns a new project that has installed it.
-func installTarball(t *testing.T) string {
+// installTarball packs the TypeScript library, and returns a new project that has installed it, and a
+// bundler.
+func installTarball(t *testing.T) (project, esbuild string) {
 	source, copied := absolute(t, root+"/sdk/typescript"), t.TempDir()
 	command(t, source, "bash", "-c", `set -o pipefail; tar -c --exclude ./node_modules --exclude ./dist --exclude '*.tgz' . | tar -x -C "$0"`, copied)
-	if _, err := os.Stat(source + "/node_modules/typescript"); err == nil {
+	if _, err := os.Stat(source + "/node_modules/esbuild"); err == nil {
 		must(t, os.Symlink(source+"/node_modules", copied+"/node_modules"))
 	} else {
 		command(t, copied, "npm", "ci", "--no-audit", "--no-fund")
 	}
 	command(t, copied, "npm", "pack")
-	project := t.TempDir()
+	project = t.TempDir()
 	must(t, os.WriteFile(project+"/package.json", []byte("{}"), 0o600))
 	command(t, project, "npm", "install", "--offline", "--no-audit", "--no-fund", onlyMatch(t, copied+"/*.tgz"))
 	onlyMatch(t, project+"/node_modules/dlm-client/dist/index.d.ts")
-	return project
+	return project, copied + "/node_modules/.bin/esbuild"
 }
 
 func onlyMatch(t *testing.T, pattern string) string {

@@ -186,6 +186,10 @@ func fencedAppend(r *run) {
 }
 
 func (r *run) revoke(h *hold, options ...client.RevokeOption) {
+	if r.inFake() {
+		r.tellFake("revoke", h.grant.Lock)
+		return
+	}
 	ctx, cancel := r.bounded(harness)
 	defer cancel()
 	_, err := r.cluster.admin.Revoke(ctx, h.grant.Lock, append(options, client.RevokeToken(h.grant.token))...)

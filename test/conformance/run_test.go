@@ -60,6 +60,10 @@ func (r *run) execute(ctx context.Context, scenario func(*run)) error {
 	}()
 	r.protect(func() {
 		scenario(r)
+		if r.inFake() {
+			r.checkFake()
+			return
+		}
 		r.settle()
 		r.checkFiles()
 		r.checkTables()
@@ -167,6 +171,20 @@ func (r *run) checkFiles() {
 	r.must(exactlyOnce, err)
 }
 
+// checkFake checks G4 and G8 in a fake.
+func (r *run) checkFake() {
+	for _, h := range r.holds {
+		if content := r.tellFake("read", h.grant.Lock+".log").Value; content != "" {
+			_, err := r.ledger.CheckFile(h.grant.Lock+".log", []byte(content))
+			r.must(exactlyOnce, err)
+		} else {
+			r.require(!h.appended, exactlyOnce, "the appends of %s are missing", h.actor.name)
+		}
+		holders, waiters := r.labels(h.lock)
+		r.require(len(holders)+len(waiters) == 0, noOrphans, "%q remains with %q and %q", h.lock, holders, waiters)
+	}
+}
+
 // settle ends all faults, and waits until the late requests have had their effect.
 func (r *run) settle() {
 	for _, a := range r.actors {
@@ -180,11 +198,7 @@ func (r *run) settle() {
 // checkTables checks G8. Closing a client could hide a leak, so it comes as late as possible.
 func (r *run) checkTables() {
 	r.untilNoLocks("")
-	together(r, r.actors, func(a *actor) {
-		if a.process.library.keepsSession {
-			a.close()
-		}
-	})
+	together(r, r.actors, (*actor).close)
 	r.until(noOrphans, func() string {
 		ctx, cancel := r.bounded(harness)
 		defer cancel()
@@ -199,11 +213,6 @@ func (r *run) checkTables() {
 			}
 		}
 		return ""
-	})
-	together(r, r.actors, func(a *actor) {
-		if !a.process.library.keepsSession {
-			a.close()
-		}
 	})
 }
 
@@ -222,6 +231,10 @@ func (r *run) untilNoLocks(prefix string) {
 
 // labels asks the server for the labels of a lock's holders and waiters.
 func (r *run) labels(lock string) (holders, waiters []string) {
+	if r.inFake() {
+		got := r.tellFake("lookup", r.prefix+lock)
+		return got.Holders, got.Waiters
+	}
 	ctx, cancel := r.bounded(harness)
 	defer cancel()
 	info, err := r.cluster.admin.GetLock(ctx, r.prefix+lock)

@@ -87,3 +87,43 @@ func oldServer(r *run) {
 		r.require(strings.Contains(strings.ToLower(got.Message), "upgrade"), result, "the error does not say what to do: %s", got.Message)
 	})
 }
+
+// rollingUpgrade replaces the members of the previous release one by one, under a holder and a
+// waiter of each library, with drawn faults while the cluster is mixed.
+func rollingUpgrade(r *run) {
+	r.startsSlowly = true
+	programs := []string{r.previousServer, r.previousServer, r.previousServer}
+	r.ownCluster(clusterSpec{programs: programs, size: len(programs)})
+	var holds []*hold
+	var waiters []*attempt
+	for _, l := range r.overHTTP() {
+		p := r.start(l)
+		holds = append(holds, p.actor("holder", r.lease(20*time.Second)).acquire(request{Lock: l.name}))
+		waiters = append(waiters, p.actor("waiter", r.lease(20*time.Second)).enqueue(request{Lock: l.name}))
+	}
+	r.underWay()
+	for member := range programs {
+		r.must(harness, r.cluster.Kill(member))
+		programs[member] = r.server
+		r.must(harness, r.cluster.Start(member))
+		r.findLeader()
+		together(r, holds, func(h *hold) {
+			h.append("")
+			h.actor.acquire(request{Lock: h.lock + "/short"}).finish()
+		})
+		if member == 1 {
+			together(r, holds, func(h *hold) { h.actor.process.actor("worker", r.lease(shortLease)).drawnRounds(r.firstSeed, true) })
+		}
+	}
+	together(r, holds, func(h *hold) {
+		r.until(progress, func() string {
+			one, two := h.actor.acquire(request{Lock: h.lock + "/one"}), h.actor.acquire(request{Lock: h.lock + "/two"})
+			shared := r.sessionOf(one) == r.sessionOf(two)
+			one.release()
+			two.release()
+			return unless(shared, "the locks of %s do not share a session after the upgrade", h.actor.name)
+		})
+		h.finish()
+	})
+	together(r, waiters, func(at *attempt) { at.granted().finish() })
+}

@@ -16,9 +16,9 @@ import (
 
 var (
 	enabled    = flag.Bool("conformance", false, "run the suite, which needs Python, Node and a C compiler")
-	long       = flag.Bool("long", false, "hold the 200 locks for a minute, and add the slower checks")
+	long       = flag.Bool("long", false, "hold 5,000 locks for a minute, add the slower checks, and print measurements")
 	seeds      = flag.String("seeds", "1-2", "the seeds of the drawn faults, as A-B")
-	clients    = flag.String("clients", "go,python,asyncio,typescript", "the clients to test")
+	clients    = flag.String("clients", "go,python,asyncio,gevent,eventlet,typescript", "the clients to test")
 	traceLines = flag.Int("trace", 60, "the number of commands, replies and faults to print after a failure")
 )
 
@@ -26,7 +26,7 @@ var (
 type scenario struct {
 	name string
 	play func(*run)
-	only []string // the libraries that it applies to; nil for all
+	only []string // the libraries and variants that it applies to; nil for all libraries
 }
 
 var (
@@ -34,15 +34,29 @@ var (
 	eventLoops = []string{"asyncio", "typescript"}
 	// Go reads its clocks without libc. Package steady tests a suspend with fake ones.
 	usesLibc = []string{"python", "asyncio", "typescript"}
+	overHTTP = usesLibc
+	green    = []string{"gevent", "eventlet"}
+	fakes    = []string{"python-fake", "asyncio-fake", "typescript-fake"}
+	// withoutFaults is for the scenarios that need no network.
+	withoutFaults = slices.Concat([]string{"go"}, overHTTP, green, fakes)
 )
 
 // scenarios run once for each library. The slowest come first.
 var scenarios = []scenario{
-	{"200-locks", manyLocks, []string{"go", "python", "typescript"}},
+	{"200-locks", manyLocks, []string{"go"}},
 	{"long-wait", longWait, nil},
 	{"gil-within-lease", blockedWithinLease(true), python},
 	{"loop-blocked-within-lease", blockedWithinLease(false), []string{"typescript"}},
-	{"loop-blocked-keeps-lock", renewsWhileBlocked, []string{"asyncio"}},
+	{"loop-blocked-keeps-lock", renewsWhileBlocked, append([]string{"asyncio"}, green...)},
+	{"blocked-log", blockedLog, slices.Concat(python, green)},
+	{"busy-threads", busyThreads, python},
+	{"slow-servers", slowServers, overHTTP},
+	{"crowded-semaphore", crowdedSemaphore, overHTTP},
+	{"interrupted", interrupted, []string{"python"}},
+	{"close-under-work", closeUnderWork, slices.Concat(overHTTP, green, fakes)},
+	{"revoke-under-work", revokeUnderWork, slices.Concat(overHTTP, fakes)},
+	{"revoked-session", revokedSession, overHTTP},
+	{"dead-waiter", deadWaiter, overHTTP},
 	{"faults-in-renew", eachFault(proxy.Renew), nil},
 	{"faults-in-acquire", eachFault(proxy.Acquire), nil},
 	{"faults-in-open", eachFault(proxy.Open), nil},
@@ -58,21 +72,32 @@ var scenarios = []scenario{
 	{"loop-blocked-past-lease", blockedPastLease(false), eventLoops},
 	{"fork", fork, python},
 	{"suspend", suspend, usesLibc},
-	{"exclusive", exclusiveLock, nil},
-	{"shared", sharedLock, nil},
-	{"semaphore", semaphore, nil},
+	{"exclusive", exclusiveLock, withoutFaults},
+	{"shared", sharedLock, withoutFaults},
+	{"semaphore", semaphore, withoutFaults},
 	{"queue-order", queueOrder, nil},
-	{"election", election, nil},
+	{"election", election, withoutFaults},
 	{"fenced-append", fencedAppend, nil},
+	{"own-queue", ownQueue, slices.Concat(overHTTP, fakes)},
+	{"shared-object", sharedObject, slices.Concat(python, green, fakes[:2])},
+	{"lost-on-demand", lostOnDemand, fakes},
 }
 
-// longScenarios are left out of the quick run. Both Python APIs share the code that renews.
+// longScenarios are left out of the quick run.
 var longScenarios = []scenario{
-	{"200-locks", manyLocks, []string{"asyncio"}},
+	{"200-locks", manyLocks, overHTTP},
+}
+
+// measurements run once with all libraries, in the long run. Select them alone to get useful times.
+var measurements = []scenario{
+	{"waiters-after-kill", waiterFailover(syscall.SIGKILL), nil},
+	{"waiters-after-freeze", waiterFailover(syscall.SIGSTOP), nil},
 }
 
 // jointScenarios run once, with all libraries.
 var jointScenarios = []scenario{
+	{"thousands", thousands, nil},
+	{"rolling-upgrade", rollingUpgrade, nil},
 	{"leader-frozen", failover(syscall.SIGSTOP), nil},
 	{"leader-killed", failover(syscall.SIGKILL), nil},
 	{"security", security, nil},
@@ -114,20 +139,21 @@ func TestConformance(t *testing.T) {
 }
 
 func (s *suite) jobs(t *testing.T) (jobs []job) {
-	for _, sc := range jointScenarios {
-		if sc.name == "old-server" && s.oldServer == "" {
-			fmt.Printf("skipping old-server: this clone has no commit %s (git fetch --unshallow gets it)\n", oldRelease)
+	joint, selected := jointScenarios, scenarios
+	if *long {
+		joint, selected = slices.Concat(joint, measurements), slices.Concat(longScenarios, selected)
+	}
+	missing := map[string]bool{"old-server": s.oldServer == "", "rolling-upgrade": s.previousServer == ""}
+	for _, sc := range joint {
+		if missing[sc.name] {
+			fmt.Printf("skipping %s: this clone lacks the release's commit (git fetch --unshallow gets it)\n", sc.name)
 			continue
 		}
 		jobs = append(jobs, job{name: "all/" + sc.name, play: sc.play})
 	}
-	selected := scenarios
-	if *long {
-		selected = slices.Concat(longScenarios, scenarios)
-	}
 	for _, sc := range selected {
-		for _, l := range s.libraries {
-			if sc.only == nil || slices.Contains(sc.only, l.name) {
+		for _, l := range slices.Concat(s.libraries, s.variants) {
+			if slices.Contains(sc.only, l.name) || sc.only == nil && slices.Contains(s.libraries, l) {
 				jobs = append(jobs, job{name: l.name + "/" + sc.name, library: l, play: sc.play})
 			}
 		}

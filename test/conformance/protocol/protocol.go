@@ -22,6 +22,20 @@
 //	                              which is also set if the signal of the loss is not
 //	fork     hold                 forks a child that leaves the lock's block, uses the client for
 //	                              another lock, and exits normally: held, as the child saw it
+//	share    hold                 enters the same lock object in another thread or task: token
+//	intrude  hold                 in another thread or task, fails to acquire the same lock object, and
+//	                              releases it all the same
+//	misbehave text                makes log handlers block ("blocked-log"), starts four computing threads
+//	                              ("busy-threads"), or stops them ("")
+//	interrupt client, lock, ttl   takes many locks with this prefix, while a signal handler raises
+//	                              exceptions at random moments
+//
+// With USE_FAKE set, a driver's clients are those of one in-memory fake, which has these commands:
+//
+//	lookup   lock                 holders and waiters, as labels
+//	revoke   lock                 revokes it
+//	expire   lock                 lets its holders lose it
+//	read     lock                 the content of the file with this name: value
 //
 // The fields client, hold and observer are the ID of the command that created the object.
 package protocol
@@ -67,6 +81,9 @@ type Reply struct {
 	Value   string `json:"value,omitempty"`
 	Held    bool   `json:"held,omitempty"`
 	Offset  uint64 `json:"offset,omitempty"`
+
+	Holders []string `json:"holders,omitempty"`
+	Waiters []string `json:"waiters,omitempty"`
 }
 
 // Error classifies a library's error by its type, never by its text.

@@ -59,8 +59,16 @@ async def do(command):
             return common.block(command, lock)
         case "fork":
             return fork(lock)
-        case unknown:
-            raise ValueError(f"unknown op {unknown!r}")
+        case "share":
+            async with lock:
+                return {"token": str(lock.token)}
+        case "intrude":
+            try:
+                await lock.acquire(timeout=0.1)
+            finally:
+                await lock.release()
+        case _:
+            return common.do(command)
 
 
 async def run(command):

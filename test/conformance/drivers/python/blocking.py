@@ -1,8 +1,10 @@
 """The conformance driver for dlm.Client."""
 
+import asyncio
 import contextlib
 import os
 import queue
+import random
 import signal
 import threading
 
@@ -11,7 +13,7 @@ import common
 import dlm
 
 objects = {}
-for_main_thread = queue.SimpleQueue()
+for_main_thread = queue.Queue()
 cancelled = set()
 interruptible = None  # the ID of the acquire that the main thread is in
 
@@ -53,6 +55,25 @@ def fork(lock):
     common.leave_child(held)
 
 
+class TimeLimit(Exception):
+    pass
+
+
+def work_with_time_limits(client, command):
+    def expire(*_):
+        raise TimeLimit
+
+    signal.signal(signal.SIGALRM, expire)
+    for number in range(1500):
+        with contextlib.suppress(TimeLimit):
+            try:
+                signal.setitimer(signal.ITIMER_REAL, random.uniform(1e-5, 3e-4 if number % 4 else 8e-3))
+                with client.lock(f"{command['lock']}{number}", ttl=command["ttl"]):
+                    pass
+            finally:
+                signal.setitimer(signal.ITIMER_REAL, 0)
+
+
 def do(command):
     client, lock = objects.get(command.get("client")), objects.get(command.get("hold"))
     match command["op"]:
@@ -63,7 +84,10 @@ def do(command):
         case "close":
             client.close()
         case "acquire":
-            return {"token": str(acquire(client, command).token)}
+            token = acquire(client, command).token
+            if asyncio._get_running_loop():  # Django would refuse to query its database
+                raise RuntimeError("the library's event loop shows in the application's thread")
+            return {"token": str(token)}
         case "cancel":
             cancelled.add(command["hold"])
             signal.pthread_kill(threading.main_thread().ident, signal.SIGINT)
@@ -83,8 +107,18 @@ def do(command):
             return common.block(command, lock)
         case "fork":
             return fork(lock)
-        case unknown:
-            raise ValueError(f"unknown op {unknown!r}")
+        case "share":
+            with lock:
+                return {"token": str(lock.token)}
+        case "intrude":
+            try:
+                lock.acquire(timeout=0.1)
+            finally:
+                lock.release()
+        case "interrupt":
+            work_with_time_limits(client, command)
+        case _:
+            return common.do(command)
 
 
 def run(command):
@@ -98,7 +132,7 @@ def run(command):
 
 
 def dispatch(command):
-    if command.get("cancellable") or command["op"] == "fork":
+    if command.get("cancellable") or command["op"] in ("fork", "interrupt"):
         for_main_thread.put(command)
     elif command["op"] == "held":  # at once, to get ahead of the library's thread after a pause
         run(command)

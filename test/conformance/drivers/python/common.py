@@ -3,7 +3,9 @@
 import asyncio
 import ctypes
 import json
+import logging
 import os
+import select
 import sys
 import threading
 
@@ -12,6 +14,8 @@ import dlm
 # A starved machine must not look like an outage.
 RETRY_FOR = 120
 OBSERVE_WITHIN = 45
+
+fake = dlm.testing.Fake() if os.environ.get("USE_FAKE") else None
 
 _ERRORS = [
     (dlm.NotAcquired, "busy"),
@@ -28,8 +32,9 @@ def read_commands(handle):
     """Calls handle from a thread. It avoids sys.stdin, whose mutex a forked child would inherit."""
 
     def read():
-        rest = b""
-        while chunk := os.read(0, 1 << 16):
+        rest, source = b"", os.dup(0)  # eventlet cannot wait for descriptor 0
+        # The select lets other greenlets run.
+        while select.select([source], [], []) and (chunk := os.read(source, 1 << 16)):
             *lines, rest = (rest + chunk).split(b"\n")
             for line in lines:
                 handle(json.loads(line))
@@ -52,6 +57,8 @@ def describe_leader(leader):
 
 
 def new_client(kind, command):
+    if fake:
+        return (fake.client if kind is dlm.Client else fake.aio_client)(command["label"])
     for name, value in command.get("env", {}).items():
         os.environ[name] = value
         if not value:
@@ -66,6 +73,44 @@ def new_lock(client, command):
     if "permits" in command:
         return client.semaphore(name, command["permits"], weight=command.get("weight", 1), **times)
     return client.lock(name, shared=command.get("shared", False), **times)
+
+
+def do(command):
+    """Runs the commands that are the same for both APIs."""
+    match command["op"]:
+        case "lookup":
+            return {"holders": fake.holders(command["lock"]), "waiters": fake.waiters(command["lock"])}
+        case "revoke":
+            fake.revoke(command["lock"])
+        case "expire":
+            fake.lose(command["lock"])
+        case "read":
+            return {"value": fake.read(command["lock"]).decode()}
+        case "misbehave":
+            misbehave(command.get("text"))
+        case unknown:
+            raise ValueError(f"unknown op {unknown!r}")
+
+
+class BlockedHandler(logging.Handler):
+    def emit(self, record):
+        threading.Event().wait()
+
+
+misbehavior = None
+
+
+def misbehave(how):
+    def compute():
+        while misbehavior == "busy-threads":
+            sum(number * number for number in range(10_000))
+
+    global misbehavior
+    misbehavior = how
+    if how == "blocked-log":
+        logging.getLogger().addHandler(BlockedHandler())
+    for _ in range(4 if how == "busy-threads" else 0):
+        threading.Thread(target=compute, daemon=True).start()
 
 
 def block(command, lock):

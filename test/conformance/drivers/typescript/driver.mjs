@@ -4,6 +4,7 @@ import { once } from "node:events";
 import { readSync } from "node:fs";
 import { createInterface } from "node:readline";
 import * as dlm from "dlm-client";
+import { Fake } from "dlm-client/testing";
 
 // A starved machine must not look like an outage.
 const RETRY_FOR_MS = 120_000;
@@ -23,6 +24,7 @@ const ERRORS = [
 ];
 
 const objects = new Map();
+const fake = process.env.USE_FAKE && new Fake();
 
 // On Linux, a write to a pipe is synchronous.
 const reply = ({ id }, fields) => process.stdout.write(`${JSON.stringify({ id, ...fields })}\n`);
@@ -54,6 +56,7 @@ async function run(command) {
     case "ping":
       return;
     case "connect":
+      if (fake) return void objects.set(command.id, fake.client(command.label));
       for (const [name, value] of Object.entries(command.env ?? {})) {
         if (value) process.env[name] = value;
         else delete process.env[name];
@@ -85,6 +88,14 @@ async function run(command) {
       reply(command);
       readSync(3, Buffer.alloc(1));
       return { held: !hold.lock.signal.aborted || hold.lock.held() };
+    case "lookup":
+      return { holders: fake.holders(command.lock), waiters: fake.waiters(command.lock) };
+    case "revoke":
+      return fake.revoke(command.lock);
+    case "expire":
+      return fake.lose(command.lock);
+    case "read":
+      return { value: new TextDecoder().decode(fake.read(command.lock)) };
     default:
       throw new Error(`unknown op ${command.op}`);
   }
