@@ -94,6 +94,17 @@ func TestReadyWhileAQuorumRemains(t *testing.T) {
 	}
 }
 
+func TestUnheardMemberIsNotReady(t *testing.T) {
+	g := three(t)
+	unheard, heard := g.followers(g.leader())
+	g.advance(2 * time.Second)
+	g.alter = editPeerMessages(t, func(m *dlmv1.PeerMessage) bool { return m.GetReport().GetMember().GetId() != unheard })
+	g.advance(9 * time.Second)
+	if g.member(unheard).node.Ready() || !g.member(heard).node.Ready() {
+		t.Errorf("ready: %v without the leader's answers, %v with them", g.member(unheard).node.Ready(), g.member(heard).node.Ready())
+	}
+}
+
 // The hello of a member that has just started already has the voters that its log has committed.
 func TestDescribeBeforeTheLogIsApplied(t *testing.T) {
 	g := three(t)

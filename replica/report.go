@@ -16,6 +16,8 @@ const (
 	reportEvery = time.Second
 	// reportSoon is how often a member reports that has not caught up.
 	reportSoon = 100 * time.Millisecond
+	// answerLife is how long the leader's answer counts. If no other follows, it cannot hear this member.
+	answerLife = 3 * reportEvery
 )
 
 // reports are what this node has heard from the others, and what it has told.
@@ -25,8 +27,9 @@ type reports struct {
 	to    uint64        // the leader that was told last
 	sync  time.Duration // the sync time that it was told
 
-	told   uint64 // position that the leader had last
-	caught bool   // the leader considers this node healthy
+	told       uint64        // position that the leader had last
+	caught     bool          // the leader considers this node healthy,
+	answeredAt time.Duration // as of this time
 }
 
 type report struct {
@@ -100,12 +103,12 @@ func (n *Node) reported(from uint64, p *dlmv1.PeerReport) {
 		if p.Healthy == nil { // an older release does not say
 			r.caught = n.applied >= cmp.Or(r.told, p.GetIndex())
 		}
-		r.told = p.GetIndex()
+		r.told, r.answeredAt = p.GetIndex(), n.now
 	}
 }
 
 // CaughtUp reports whether this node leads, or knows a leader that considers it healthy.
 func (n *Node) CaughtUp() bool {
 	r := &n.members.reports
-	return n.leading || r.caught && r.to == n.Leader()
+	return n.leading || r.caught && r.to == n.Leader() && n.now < r.answeredAt+answerLife
 }
