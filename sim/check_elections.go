@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"dlm/replica"
 	"dlm/sim/plan"
 )
 
@@ -76,6 +77,8 @@ func (e *electionWatch) awaitSettling() {
 	w := e.w
 	switch now := w.sim.Now(); {
 	case now <= w.net.LastStraggler() || !e.unanimous() || w.incomplete() != "":
+		e.agreed = 0
+	case w.leader().node.Disk().Level != replica.DiskOK: // it has yet to measure the free space again
 		e.agreed = 0
 	case e.agreed == 0:
 		e.agreed = now

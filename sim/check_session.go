@@ -74,6 +74,13 @@ func (g *sessionGuard) protect(s *check.LogSession, c *client) {
 
 var keepAliveDigest = check.HashOp(&dlmv1.Request{Op: &dlmv1.Request_KeepAlive{KeepAlive: &dlmv1.KeepAlive{}}})
 
+// closed ends the renewals of a session. It expires if its close has to wait for a guard for too long.
+func (g *sessionGuard) closed(session uint64) {
+	if slices.ContainsFunc(g.world.losses.guards, func(h *hold) bool { return h.session == session }) {
+		delete(g.safe, session)
+	}
+}
+
 // dropped: the process ends, or the application gives the session up.
 func (g *sessionGuard) dropped(c *client) {
 	for _, s := range g.world.logCheck.Sessions {

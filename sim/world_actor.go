@@ -253,6 +253,7 @@ var (
 func (a *actor) close(then func()) {
 	session, deadline := a.own(), a.deadlineIn(3*time.Second)
 	a.session, a.c.over[session] = 0, max(a.c.over[session], a.instance)
+	a.c.w.guarded.closed(session)
 	id := a.eng().CloseSession(a.c.read(), deadline, session)
 	a.c.made(id, deadline, asked{session: session, op: closing}, func(engine.Completion) { then() })
 }
