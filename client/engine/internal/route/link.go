@@ -81,7 +81,10 @@ func (r *Router) heard(now time.Duration, h *dlmv1.Hello) {
 		r.endSearch()
 	}
 	l.silentSince, l.answered = Never, true
-	if h != nil && !h.GetFollower() && bytes.Equal(h.GetClusterId(), r.identity.cluster) {
+	if h == nil || h.GetFollower() || h.GetTerm() < l.hello.GetTerm() {
+		return
+	}
+	if bytes.Equal(h.GetClusterId(), r.identity.cluster) {
 		l.hello, r.wake = h, now
 		r.takeMembers(now)
 	}
