@@ -74,9 +74,9 @@ class Background:
         self._inbox: collections.deque[tuple[Callable[..., object], tuple[Any, ...]]] = collections.deque()
         self._reader, self._writer = _green.socket_pair()
         self._tasks: set[asyncio.Task[Any]] = set()  # the loop has only weak references
-        self._wakes: dict[Scheduler, list[Callable[[], object]]] = {}
+        self._wakes: dict[Scheduler | None, list[Callable[[], object]]] = {}
         self.warnings = _Warnings()
-        self.loop = asyncio.SelectorEventLoop(_native.Selector())
+        self.loop = asyncio.SelectorEventLoop(_native.Selector(self._send_wakes))
         self.loop.set_debug(False)  # the debug mode is meant for the application's loop
         self.loop.set_exception_handler(self._report)
         self.loop.add_reader(self._reader.fileno(), self._woken)
@@ -114,15 +114,19 @@ class Background:
         task.add_done_callback(self._tasks.discard)
         return task
 
-    def wake(self, scheduler: Scheduler, callback: Callable[[], object]) -> None:
-        """Has the application's scheduler run a callback. Many of them share one system call."""
-        if not self._wakes:
-            self.loop.call_soon(self._send_wakes)
+    def wake(self, scheduler: Scheduler | None, callback: Callable[[], object]) -> None:
+        """Runs a callback in the application's scheduler, or else here, when this thread is about to sleep.
+
+        Many of them then share one system call, and a woken thread finds the GIL free.
+        """
         self._wakes.setdefault(scheduler, []).append(callback)
 
     def _send_wakes(self) -> None:
-        wakes, self._wakes = self._wakes, {}
-        for scheduler, callbacks in wakes.items():
+        while self._wakes:
+            scheduler, callbacks = self._wakes.popitem()
+            if scheduler is None:
+                _call_all(callbacks)
+                continue
             with contextlib.suppress(Exception):  # it has been closed, so nobody waits
                 scheduler.call_soon_threadsafe(functools.partial(_call_all, callbacks))
 

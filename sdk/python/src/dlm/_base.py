@@ -38,8 +38,7 @@ def _seconds(name: str, value: float | None, *, zero: bool = False) -> float:
 
 
 def _durations(**given: float | None) -> dict[str, Any]:
-    checked = {name: _seconds(name, value) for name, value in given.items()}
-    return {name: value for name, value in checked.items() if value < math.inf}
+    return {name: value for name, value in given.items() if _seconds(name, value) < math.inf}
 
 
 def _checked_name(name: str) -> str:

@@ -23,20 +23,19 @@ F = TypeVar("F", bound=Callable[..., Any])
 class _Lost(threading.Event):
     """Reads the clock, and sleeps no longer than the lease, so that it depends on no other thread."""
 
-    def __init__(self, lock: BaseLock) -> None:
-        super().__init__()
-        self._owner, self._by_user = lock, False
+    def __init__(self, lock: BaseLock) -> None:  # it uses nothing of the base class, whose mutex is dear
+        self._owner, self._flag = lock, False
 
     def is_set(self) -> bool:
-        return self._by_user or self._owner._until_loss() == -math.inf
+        return self._flag or self._owner._until_loss() == -math.inf
 
     def set(self) -> None:
-        self._by_user = True
+        self._flag = True
         for sleeper in self._owner._sleepers.copy():
             _background.current().post(sleeper.settle)
 
     def clear(self) -> None:
-        self._by_user = False
+        self._flag = False
 
     def wait(self, timeout: float | None = None) -> bool:
         end = math.inf if timeout is None else _clock.now() + timeout

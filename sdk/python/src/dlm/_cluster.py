@@ -52,19 +52,25 @@ class Route:
         self.copies: dict[Server, _Copy] = {}
         self.failures: dict[Server, Error] = {}  # during the current call
         self._alarm: asyncio.Future[None] | None = None
+        self._timer: asyncio.TimerHandle | None = None
 
     def wake(self, _: object = None) -> None:
         if self._alarm:
             resolve(self._alarm)
 
-    async def sleep(self, seconds: float) -> None:
+    def sleep(self, seconds: float) -> "asyncio.Future[None]":
+        """May end early. Most sleeps end with a response, so one timer serves many of them."""
         loop = asyncio.get_running_loop()
-        self._alarm = loop.create_future()
-        timer = loop.call_later(seconds, self.wake)
-        try:
-            await self._alarm
-        finally:
-            timer.cancel()
+        self._alarm, moment = loop.create_future(), loop.time() + seconds
+        if self._timer is None or moment < self._timer.when():
+            if self._timer:
+                self._timer.cancel()
+            self._timer = loop.call_at(moment, self._ring)
+        return self._alarm
+
+    def _ring(self) -> None:
+        self._timer = None
+        self.wake()
 
     def error(self) -> Error:
         """Returns one error that names each server's failure."""

@@ -123,7 +123,9 @@ class Engine(Backend):
         super().grant(hold, token)
         if hold in self._claims:
             self._stop_asking(hold)
-            self._place(self._pools[hold.request.ttl], hold.request.name)
+            pool = self._pools[hold.request.ttl]
+            if pool.backlog:
+                self._place(pool, hold.request.name)
 
     def _release(self, hold: Hold) -> None:
         if single := self._singles.pop(hold, None):

@@ -33,7 +33,16 @@ allocate_lock: Callable[[], Any] = _original("_thread", "allocate_lock")
 thread_local: Callable[[], Any] = _original("_thread", "_local")
 
 if sys.platform == "win32":
-    Selector = selectors.SelectSelector
+
+    class Selector(selectors.SelectSelector):
+        def __init__(self, before_poll: Callable[[], None]) -> None:
+            super().__init__()
+            self._before_poll = before_poll
+
+        def select(self, timeout: float | None = None) -> list[tuple[selectors.SelectorKey, int]]:
+            self._before_poll()
+            return super().select(timeout)
+
 else:
     _new_poll = _original("select", "poll")
     _POLLIN, _POLLOUT = 1, 4
@@ -47,8 +56,8 @@ else:
 
         _MOST_SKIPS = 8
 
-        def __init__(self) -> None:
-            self._poll, self._skips = _new_poll(), 0
+        def __init__(self, before_poll: Callable[[], None]) -> None:
+            self._poll, self._skips, self._before_poll = _new_poll(), 0, before_poll
             self._keys: dict[Any, selectors.SelectorKey] = {}
 
         def register(self, fileobj: Any, events: int, data: Any = None) -> selectors.SelectorKey:
@@ -65,6 +74,7 @@ else:
             if timeout == 0 and self._skips < self._MOST_SKIPS:
                 self._skips += 1
                 return []
+            self._before_poll()
             self._skips, ready = 0, []
             for fd, happened in self._poll.poll(None if timeout is None else timeout * 1000):
                 key = self._keys[fd]  # an error counts as both, so that the transport sees it

@@ -41,15 +41,19 @@ class Promise(Generic[T]):
 
     def wait(self, timeout: float = math.inf) -> "Promise[T]":
         """Blocks the calling thread or greenlet until the promise is settled or the time has passed."""
+        if self.done:
+            return self
         sleep: Callable[[float], object]
+        background = _background.current()
         if hub := _green.hub():
-            background, event = _background.current(), hub.new_event()
+            event = hub.new_event()
             background.warnings.hub = background.warnings.hub or hub
             wake, sleep = functools.partial(background.wake, hub, event.set), event.wait
         else:
             lock = _native.allocate_lock()
             lock.acquire()
-            wake, sleep = lock.release, functools.partial(lock.acquire, True)
+            wake = functools.partial(background.wake, None, lock.release)
+            sleep = functools.partial(lock.acquire, True)
         self._wakes.append(wake)
         end = _clock.now() + timeout
         while not self.done and (left := end - _clock.now()) > 0:
