@@ -238,11 +238,14 @@ failover: build ## measure: measure failover after the leader is killed, frozen 
 	@bin/tools/failover -server bin/server $(if $(filter-out file default,$(origin N)),-times '$(N)')
 
 .PHONY: bench-fleet
-bench-fleet: build ## measure: measure clients with a connection each, through a pause, a kill and a crowd: CLIENTS=10000 (five minutes, on an idle machine)
+bench-fleet: build ## measure: measure clients with a connection each, through a pause, a kill, a crowd and a CPU limit: CLIENTS=10000 CORES=0.05 (eight minutes, on an idle machine)
 	@mkdir -p bin/tools && $(GO) build -o bin/tools/fleet ./test/perf/fleet
 	@bin/tools/fleet -server bin/server -clients '$(or $(CLIENTS),10000)'
 	@bin/tools/fleet -server bin/server -clients '$(or $(CLIENTS),10000)' -tls
 	@bin/tools/fleet -server bin/server -clients 500 -ttl 2s -tls -crowd '$(or $(CLIENTS),10000)'
+	@bin/tools/fleet -server bin/server -clients 3000 -cores '$(or $(CORES),0.05)'
+	@bin/tools/fleet -server bin/server -clients 1000 -cores '$(or $(CORES),0.05)' -tls
+	@bin/tools/fleet -server bin/server -clients 1000 -cores '$(or $(CORES),0.05)' -newcomers 1000
 
 .PHONY: catchup
 catchup: build ## measure: measure how a lagging member catches up: ENTRIES=1000000 MIB=1024 (on an idle machine)

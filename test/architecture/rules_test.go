@@ -294,7 +294,7 @@ var rules = []rule{
 	},
 	{
 		pkg: "dlm/test/perf/fleet", why: "its clients are applications, and its servers processes; its crowd only connects, without the library",
-		ours: []string{api, "dlm/client", "dlm/wire", certs, "dlm/internal/testkit/delaynet", "dlm/internal/testkit/rig"},
+		ours: []string{api, "dlm/client", "dlm/wire", certs, "dlm/internal/testkit/delaynet", "dlm/internal/testkit/rig"}, theirs: []string{"golang.org/x/sys/unix"},
 	},
 	{
 		pkg: "dlm/test/perf/failover", why: "its clients are applications, and its servers processes",

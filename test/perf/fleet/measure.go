@@ -34,10 +34,19 @@ func (m *measurement) run(ctx context.Context) (err error) {
 	if err := m.costs(ctx, empty); err != nil {
 		return err
 	}
-	if m.crowd > 0 {
+	if m.cores > 0 {
+		fmt.Printf("each server is limited to %g cores\n", m.cores)
+		defer limitCPU(ctx, m.cores, m.pids())()
+	}
+	switch {
+	case m.crowd > 0:
 		err = m.event(ctx, "crowd", m.crowd, m.connectCrowd)
-	} else if err = m.event(ctx, "pause", 0, m.pause); err == nil {
+	case m.newcomers > 0:
+		err = m.event(ctx, "newcomers", 0, m.admitNewcomers)
+	case m.cores > 0: // the limit's signals would end a pause
 		err = m.event(ctx, "kill", 0, m.kill)
+	default:
+		err = errors.Join(m.event(ctx, "pause", 0, m.pause), m.event(ctx, "kill", 0, m.kill))
 	}
 	if lost := m.fleet.lost.Load(); lost > 0 {
 		err = errors.Join(err, fmt.Errorf("%d locks were lost", lost))
@@ -142,4 +151,11 @@ func (m *measurement) usages() (all []usage, err error) {
 		all = append(all, u)
 	}
 	return all, nil
+}
+
+func (m *measurement) pids() (all []int) {
+	for member := range m.cluster.Addresses {
+		all = append(all, m.cluster.Server(member).Pid())
+	}
+	return all
 }
