@@ -38,6 +38,7 @@ var procedures = map[action]func(*world, step){
 	actStartHolders: (*world).startHolders,
 	actPauseLeader:  (*world).pauseLeader,
 	actKillLeader:   (*world).killLeader,
+	actOverload:     (*world).overload,
 
 	actRotateSecret: (*world).rotateSecret,
 

@@ -7,6 +7,7 @@
 //	faults.go                    what breaks meanwhile
 //	routes.go                    dead addresses, a load balancer, and clients that must get past them
 //	holders.go                   fleet plans: hundreds of clients, and the connections that they open
+//	overload.go                  overload plans: such a fleet on servers with a capacity
 //	callers.go, courier.go       HTTP plans: callers whose requests are lost, repeated and delayed
 //	audit.go                     what must hold for those callers
 //	snapshots.go                 snapshot plans: all machines are rolled back, and clocks are wrong
@@ -30,6 +31,8 @@
 //     trips, and a session that only renews survives the search.
 //   - In a fleet plan no holder loses its lock, and the start, a pause and a kill of the leader each
 //     cause a bounded number of connections per client.
+//   - In an overload plan the same holds through one crowd or failure, while renewals take up to 30%
+//     of the capacity. After a time beyond the capacity, all holders get their locks back.
 //   - In an HTTP plan no held_ms outlasts the next grant (G2), all copies of a request have one
 //     result and one effect (G4), a waiter keeps its place (G7), and a caller that has finished
 //     neither holds nor waits (G8).
@@ -42,8 +45,11 @@
 // # Limits
 //
 // A seed fixes the plan and all randomness, but not the order of goroutines within an instant, so a
-// rare failure may need -count to repeat. Computing takes no virtual time, and links have unlimited
-// bandwidth. A process cannot be frozen: a pause only delays its traffic. Code that needs a
-// *net.TCPConn does not run, and neither does cmd/server. Virtual time stands still while a goroutine
-// waits for a sync.Mutex, so nothing may sleep while it holds one.
+// rare failure may need -count to repeat. Links have unlimited bandwidth, and computing takes virtual
+// time only in overload plans. A process cannot be frozen: a pause only delays its traffic. Code that
+// needs a *net.TCPConn does not run, and neither does cmd/server. Virtual time stands still while a
+// goroutine waits for a sync.Mutex, so nothing may sleep while it holds one.
+//
+// A time beyond the capacity is drawn only without TLS handshakes. With them the product does not
+// recover yet: once a connection waits longer than 32 s to be accepted, its client has given it up.
 package wholecluster

@@ -94,6 +94,33 @@ func drawFleetPlan(t *rapid.T) plan {
 	return p
 }
 
+// overloadPlanOf returns the overload plan of a seed.
+func overloadPlanOf(seed int) plan { return example(drawOverloadPlan, seed) }
+
+// drawOverloadPlan draws a fleet whose renewals take up to 30% of the servers' capacity, and one
+// crowd or failure.
+func drawOverloadPlan(t *rapid.T) plan {
+	p := plan{rtt: oneOf(t, ms/5, 2*ms, 20*ms, 80*ms, 150*ms), names: oneOf(t, false, true), uptime: 10 * time.Minute}
+	event := step{
+		action: actOverload, variant: oneOf(t, leaderDies, leaderFreezes, crowdArrives, renewalsExceed), machine: leader,
+		load: oneOf(t, 10, 20, 30, 30), handshakes: oneOf(t, false, true),
+	}
+	switch event.variant {
+	case leaderDies:
+		event.stop, event.down = oneOf(t, sigkill, powerOff), oneOf(t, sec, holderTTL)
+	case renewalsExceed:
+		event.handshakes = false // see Limits in the package comment
+	case crowdArrives:
+		event.holders = oneOf(t, 100, 200, 400)
+	}
+	p.steps = []step{
+		{action: actGrow, count: oneOf(t, 3, 3, 5), flags: flags{join: joinAll}},
+		{action: actStartHolders, variant: oneOf(t, "", "", byServiceName, byOneAddress), holders: 200},
+		event,
+	}
+	return p
+}
+
 // drawHTTPPlan draws HTTP callers whose requests are lost, repeated and delayed, while leaders
 // change and faults strike. No directory is touched, so no exception limits what is judged.
 func drawHTTPPlan(t *rapid.T) plan {

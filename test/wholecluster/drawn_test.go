@@ -34,6 +34,10 @@ func TestDrawnPlans(t *testing.T) { runPlans(t, planOf, "make wholecluster", 50,
 
 func TestDrawnFleets(t *testing.T) { runPlans(t, fleetPlanOf, "make wholecluster FLEETS=1", 2, 12) }
 
+func TestDrawnOverloads(t *testing.T) {
+	runPlans(t, overloadPlanOf, "make wholecluster OVERLOADS=1", 2, 12)
+}
+
 func TestDrawnHTTP(t *testing.T) { runPlans(t, httpPlanOf, "make wholecluster HTTP=1", 10, 60) }
 
 func TestDrawnRotations(t *testing.T) {

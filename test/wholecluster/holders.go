@@ -4,8 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
-	"sync/atomic"
+	"time"
 
 	"dlm/client"
 )
@@ -31,7 +30,6 @@ func (w *world) startHolders(s step) {
 	// A client asks each member on its list for the cluster ID. A follower may forward it, and it may
 	// then move to the address that the leader advertises. A few distant clients try once more.
 	w.boundConnections("the start", float64(len(w.fleet))+2.5, func() {
-		var holding atomic.Int64
 		for i, own := range w.holders {
 			servers := list.addresses
 			switch s.variant {
@@ -41,10 +39,10 @@ func (w *world) startHolders(s step) {
 				servers = servers[i%len(servers):][:1]
 			}
 			k := w.newWorker(fmt.Sprint("holder-", i))
-			w.running.Go(func() { w.hold(k, own, servers, &holding) })
+			w.running.Go(func() { w.hold(k, own, servers) })
 		}
 		w.await(func() error {
-			if n := int(holding.Load()); n < s.holders {
+			if n := int(w.holding.Load()); n < s.holders {
 				return fmt.Errorf("only %d of %d clients hold their locks", n, s.holders)
 			}
 			return nil
@@ -54,28 +52,36 @@ func (w *world) startHolders(s step) {
 }
 
 // hold takes a lock, and must keep it until the run ends.
-func (w *world) hold(k *worker, own *sockets, servers []string, holding *atomic.Int64) {
-	c, err := client.Dial(strings.Join(servers, ","), client.WithNetwork(own), client.WithClock(w.clock))
-	if err != nil {
-		panic(err)
-	}
+func (w *world) hold(k *worker, own *sockets, servers []string) {
+	c := w.dialOn(own, servers...)
 	defer c.Leave()
-	var lock *client.Lock
-	session, err := c.OpenSession(w.ctx, client.WithTTL(holderTTL))
-	if err == nil {
-		k.think(w.ctx, holderTTL/3) // spreads the renewals
-		lock, err = session.Lock(w.ctx, k.name)
-	}
-	if err == nil {
-		holding.Add(1)
-		select {
-		case <-lock.Context().Done():
-			err = context.Cause(lock.Context())
-		case <-w.ctx.Done():
-		}
+	err := w.holdOnce(k, c, holderTTL/3) // spreads the renewals
+	for w.ctx.Err() == nil && w.lossesAllowed.Load() {
+		err = w.holdOnce(k, c, ms)
 	}
 	if w.ctx.Err() == nil {
 		w.ledger.fail("lock lost: %s only renews: %v", k.name, err)
+	}
+}
+
+// holdOnce opens a session, takes a lock within the given time, and returns why that was lost.
+func (w *world) holdOnce(k *worker, c *client.Client, within time.Duration) error {
+	session, err := c.OpenSession(w.ctx, client.WithTTL(holderTTL))
+	if err != nil {
+		return err
+	}
+	k.think(w.ctx, within)
+	lock, err := session.Lock(w.ctx, k.name)
+	if err != nil {
+		return err
+	}
+	w.holding.Add(1)
+	defer w.holding.Add(-1)
+	select {
+	case <-lock.Context().Done():
+		return context.Cause(lock.Context())
+	case <-w.ctx.Done():
+		return nil
 	}
 }
 
@@ -93,6 +99,10 @@ func (w *world) pauseLeader(s step) {
 
 func (w *world) killLeader(s step) {
 	w.calm()
+	w.loseLeader(s)
+}
+
+func (w *world) loseLeader(s step) {
 	// The failover itself needs no connection. Afterwards a client opens a standby connection to the
 	// former leader, which may take two attempts. The members dial it too.
 	w.boundConnections("a kill", 2.5, func() {

@@ -39,6 +39,7 @@ type host struct {
 	timeout time.Duration
 	// stalled: until then, nothing that is sent to it or by it arrives. Its kernel still accepts.
 	stalled time.Time
+	cpu     cpu
 }
 
 // Values of host.timeout. The server sets keep-alives and TCP_USER_TIMEOUT on real sockets only, so
@@ -221,6 +222,7 @@ type listener struct {
 	owner   *sockets
 	addr    net.Addr
 	backlog []*conn
+	paidAt  time.Time // when the first of them has been accepted; zero if that has not begun
 }
 
 func (s *sockets) listen() net.Listener {
@@ -244,12 +246,18 @@ func (l *listener) Accept() (net.Conn, error) {
 			return nil, l.fail(net.ErrClosed)
 		case due(l.deadline):
 			return nil, l.fail(os.ErrDeadlineExceeded)
-		case len(l.backlog) > 0:
+		case len(l.backlog) == 0:
+			l.wait(time.Time{})
+		case l.paidAt.IsZero():
+			cpu := &l.owner.host.cpu
+			l.paidAt = cpu.spend(cpu.connection)
+		case !due(l.paidAt):
+			l.wait(l.paidAt)
+		default:
 			c := l.backlog[0]
-			l.backlog = l.backlog[1:]
+			l.backlog, l.paidAt, c.accepted = l.backlog[1:], time.Time{}, true
 			return c, nil
 		}
-		l.wait(time.Time{})
 	}
 }
 

@@ -22,14 +22,18 @@ type step struct {
 	variant variant
 	machine int // index among the machines in service, modulo their number, or leader
 	count   int // of machines or callers, for the actions that take several
-	holders int // for actStartHolders
-	mishaps int // for actStartCallers: the percentage of requests that have one
-	years   int // for actSetClocks: how far the clocks are ahead
-	grants  int // for actRevertAll: before a late machine boots
-	stop    stopKind
-	down    time.Duration // between the stop and the next start
-	flags   flags
-	faults  []fault
+	holders int // for actStartHolders, and the size of a crowd
+	// For actOverload: the percentage of the servers' capacity that renewals take, and whether each
+	// connection also costs a TLS handshake.
+	load       int
+	handshakes bool
+	mishaps    int // for actStartCallers: the percentage of requests that have one
+	years      int // for actSetClocks: how far the clocks are ahead
+	grants     int // for actRevertAll: before a late machine boots
+	stop       stopKind
+	down       time.Duration // between the stop and the next start
+	flags      flags
+	faults     []fault
 }
 
 // leader, as a machine index, is the machine that led when the operator last looked.
@@ -57,6 +61,7 @@ const (
 	actStartHolders action = "start clients that only renew"
 	actPauseLeader  action = "pause the leader under those clients"
 	actKillLeader   action = "kill the leader under those clients"
+	actOverload     action = "limit the servers' CPU time under those clients"
 
 	actRotateSecret action = "take the next step of a peer secret's rotation"
 
@@ -104,6 +109,11 @@ const (
 
 	byServiceName variant = "and know one name for all members" // actStartHolders
 	byOneAddress  variant = "and know one member each"
+
+	leaderDies     variant = "and kill the leader" // actOverload
+	leaderFreezes  variant = "and freeze the leader"
+	crowdArrives   variant = "and start a crowd"
+	renewalsExceed variant = "to less than the renewals need, for a while"
 )
 
 // stopKind is how a process is ended.
@@ -179,6 +189,9 @@ func (s step) String() string {
 	}
 	if s.grants > 0 {
 		details = append(details, fmt.Sprint(s.grants, " grants"))
+	}
+	if s.load > 0 {
+		details = append(details, fmt.Sprintf("%d%% load, handshakes: %t", s.load, s.handshakes))
 	}
 	if s.stop != "" {
 		details = append(details, fmt.Sprintf("%s, down for %v", s.stop, s.down))

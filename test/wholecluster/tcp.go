@@ -36,6 +36,9 @@ type conn struct {
 	timer   *time.Timer
 	writeBy time.Time
 
+	accepted bool   // by a listener
+	preface  string // the first bytes that have arrived
+
 	closed bool  // by the application
 	err    error // why the kernel has dropped the connection
 }
@@ -45,6 +48,7 @@ type segment struct {
 	data    []byte
 	end     error
 	arrives time.Time
+	paid    bool // the receiver has spent CPU time on it
 }
 
 func newConn(s *sockets, remote string) *conn {
@@ -71,6 +75,8 @@ func (c *conn) Read(b []byte) (int, error) {
 			c.wait(c.in[0].arrives)
 		case c.in[0].end != nil:
 			return 0, c.fail(c.in[0].end)
+		case !c.in[0].paid:
+			c.in[0].arrives, c.in[0].paid = c.owner.host.cpu.spend(c.costOf(c.in[0].data)), true
 		default:
 			n := copy(b, c.in[0].data)
 			if c.in[0].data = c.in[0].data[n:]; len(c.in[0].data) == 0 {
@@ -79,6 +85,21 @@ func (c *conn) Read(b []byte) (int, error) {
 			return n, nil
 		}
 	}
+}
+
+// memberPreface begins a connection that carries messages between members.
+const memberPreface = "DLM\x02\r\n\r\n"
+
+// costOf returns the CPU time that reading a segment takes. The first one is paid for by the accept.
+func (c *conn) costOf(data []byte) time.Duration {
+	if c.preface == "" {
+		c.preface = string(data[:min(len(data), len(memberPreface))])
+		return 0
+	}
+	if !c.accepted || c.preface == memberPreface {
+		return 0
+	}
+	return c.owner.host.cpu.request
 }
 
 func (c *conn) Write(b []byte) (int, error) {

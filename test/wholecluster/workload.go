@@ -41,7 +41,11 @@ func (k *worker) think(ctx context.Context, most time.Duration) {
 
 // dial makes a Go client on a host.
 func (w *world) dial(h *host, servers ...string) *client.Client {
-	c, err := client.Dial(strings.Join(servers, ","), client.WithNetwork(w.socketsOn(h)), client.WithClock(w.clock))
+	return w.dialOn(w.socketsOn(h), servers...)
+}
+
+func (w *world) dialOn(own *sockets, servers ...string) *client.Client {
+	c, err := client.Dial(strings.Join(servers, ","), client.WithNetwork(own), client.WithClock(w.clock))
 	if err != nil {
 		panic(err)
 	}

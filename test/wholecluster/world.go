@@ -33,9 +33,12 @@ type world struct {
 	appHost  *host // of the Go applications
 	opsHost  *host // of the operator and the HTTP callers, which no partition affects
 	apps     []*worker
-	holders  []*sockets // of the clients that only renew
-	courier  *courier   // of the HTTP callers on an unreliable path
-	audit    *audit     // of those
+	holders  []*sockets   // of the clients that only renew
+	holding  atomic.Int64 // how many of them hold their locks
+	// lossesAllowed: they lock again after a loss, instead of failing the plan.
+	lossesAllowed atomic.Bool
+	courier       *courier // of the HTTP callers on an unreliable path
+	audit         *audit   // of those
 
 	cluster   string     // the ID of the one cluster that the operator means to run
 	leader    *machine   // when the operator last looked
