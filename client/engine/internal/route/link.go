@@ -176,15 +176,18 @@ func (r *Router) outranks(now time.Duration, c *conn) error {
 	l := &r.link
 	old, next := r.nameOf(l.to), r.nameOf(c.to)
 	sameLeader := c.hello.GetMemberId() == l.hello.GetMemberId()
+	newer := c.hello.GetTerm() > l.hello.GetTerm()
 	switch {
-	case c.hello.GetTerm() > l.hello.GetTerm(), !sameLeader && r.isAt(c.to, l.hello.GetNext()):
-		return fmt.Errorf("%w: %s is no longer the leader, and %s is", ErrUnavailable, old, next)
-	case !sameLeader && now-l.silentSince >= minSilence: // earlier releases name no term
-		return fmt.Errorf("%w: %s stopped responding, and another member leads", ErrUnavailable, old)
 	case sameLeader && r.rank(c.to) == 0 && r.rank(l.to) != 0:
 		return fmt.Errorf("%w: %s only forwards to %s", ErrDetour, old, next)
 	case sameLeader && r.isOutdated(l.conn) && !r.isOutdated(c):
 		return ErrCredentials
+	case sameLeader && newer && r.state != Linked:
+		return fmt.Errorf("%w: %s stopped responding, and has been elected again", ErrUnavailable, old)
+	case !sameLeader && (newer || r.isAt(c.to, l.hello.GetNext())):
+		return fmt.Errorf("%w: %s is no longer the leader, and %s is", ErrUnavailable, old, next)
+	case !sameLeader && now-l.silentSince >= minSilence: // earlier releases name no term
+		return fmt.Errorf("%w: %s stopped responding, and another member leads", ErrUnavailable, old)
 	case r.state != Linked && r.reached(now, r.switchAt(c)):
 		return fmt.Errorf("%w: %s stopped responding, and the leader answers at %s", ErrUnavailable, old, next)
 	}
