@@ -63,6 +63,11 @@ func (n *Node) report() {
 	if leader != r.to {
 		r.to, r.at, r.told, r.caught = leader, n.now, 0, false
 	}
+	if leader == 0 && n.now >= r.at && n.hasMoved(n.self()) {
+		// The leader may have joined after this member's last entry. Then neither can dial the other.
+		r.at = n.now + reportEvery
+		n.tell(0, &dlmv1.PeerMessage{Report: n.newReport()})
+	}
 	ready := &n.members.readiness
 	sync := n.log.syncTime(n.now)
 	news := ready.reported != ready.ready || sync >= r.sync+placement.LongWrite
@@ -79,6 +84,9 @@ func (n *Node) report() {
 // reported takes what another member has told.
 func (n *Node) reported(from uint64, p *dlmv1.PeerReport) {
 	r := &n.members.reports
+	if n.hasMoved(p.GetMember()) {
+		n.passOnAddress(from, p)
+	}
 	if p.GetMember().GetId() != from || !isMember(n.members.conf, from) {
 		return
 	}
@@ -104,6 +112,23 @@ func (n *Node) reported(from uint64, p *dlmv1.PeerReport) {
 			r.caught = n.applied >= cmp.Or(r.told, p.GetIndex())
 		}
 		r.told, r.answeredAt = p.GetIndex(), n.now
+	}
+}
+
+// hasMoved reports whether a member has another address than the membership table says.
+func (n *Node) hasMoved(m *dlmv1.Member) bool {
+	recorded := n.roster().record(m.GetId()).GetAddress()
+	return recorded != "" && recorded != m.GetAddress()
+}
+
+// passOnAddress forwards the report of a member that has moved to the leader, which then dials it.
+func (n *Node) passOnAddress(from uint64, p *dlmv1.PeerReport) {
+	moved, leader := p.GetMember(), n.Leader()
+	switch direct := moved.GetId() == from; {
+	case n.leading && !direct:
+		n.tellAt(moved.GetAddress(), moved.GetId(), &dlmv1.PeerMessage{Report: n.newReport()})
+	case direct && leader != 0 && leader != from && leader != n.cfg.MemberID:
+		n.tell(leader, &dlmv1.PeerMessage{Report: p})
 	}
 }
 

@@ -32,6 +32,14 @@ const (
 
 func TestDrawnPlans(t *testing.T) { runPlans(t, planOf, "make wholecluster", 50, 120) }
 
+// TestRarePlans runs the seeds that have found a bug which few others find.
+func TestRarePlans(t *testing.T) {
+	seeds := []int{
+		913014, // a member moves, and has never heard of the leader
+	}
+	runPlans(t, func(i int) plan { return planOf(seeds[i-1]) }, "go test ./test/wholecluster -run TestRarePlans", len(seeds), len(seeds))
+}
+
 func TestDrawnFleets(t *testing.T) { runPlans(t, fleetPlanOf, "make wholecluster FLEETS=1", 2, 12) }
 
 func TestDrawnOverloads(t *testing.T) {
