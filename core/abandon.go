@@ -9,7 +9,7 @@ func (c *Core) Abandons() (all []*dlmv1.Request) {
 		var last *dlmv1.Abandon
 		for w := range s.waits.all() {
 			switch {
-			case !w.withCall:
+			case !w.cancelWithCall:
 			case last != nil && last.Sequence == w.sequence: // the waiters of one acquire are adjacent
 				last.Also = append(last.Also, w.lock.name)
 			default:
@@ -31,7 +31,7 @@ func (c *Core) abandon(r *dlmv1.Request, op *dlmv1.Abandon) {
 	at := s.window.find(op.Sequence)
 	if at != nil && at.kind == slotWaiting {
 		w := at.waiter
-		c.settle(w, c.no(s, w.sequence, cancelled()))
+		c.answerWaiter(w, c.reject(s, w.sequence, cancelled()))
 		c.dequeue(w, dlmv1.Reason_REASON_CANCELLED)
 		return
 	}
@@ -43,7 +43,7 @@ func (c *Core) abandon(r *dlmv1.Request, op *dlmv1.Abandon) {
 		if h := l.grantedBy(s, op.Sequence); h != nil {
 			if at != nil { // whoever asks again must not be told of a grant that was given back
 				c.preserveSession(s)
-				at.answer = c.no(s, op.Sequence, cancelled())
+				at.answer = c.reject(s, op.Sequence, cancelled())
 			}
 			c.holdEvent(EventReleased, h, dlmv1.Reason_REASON_OK, 0)
 			c.drop(h, false)

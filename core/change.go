@@ -16,7 +16,7 @@ import (
 // Of two holders that want the lock alone each would wait for the other: so the second is refused. Whoever replaces a hold that ends
 // meanwhile has nothing to replace, and is told why.
 
-func checkReplaces(m *dlmv1.Acquire) refusal {
+func checkReplaces(m *dlmv1.Acquire) rejection {
 	switch {
 	case m.Replaces == 0:
 	case m.HoldLimitNanos != 0:
@@ -28,47 +28,47 @@ func checkReplaces(m *dlmv1.Acquire) refusal {
 	case m.CancelWithCall:
 		return invalid("a change of mode cannot be cancelled with its call: the hold that it replaces would be lost; send a cancel")
 	}
-	return refusal{}
+	return rejection{}
 }
 
 // change replaces a hold, refuses to, or lets the request wait until nobody else has the lock (nil).
 func (c *Core) change(s *session, at *slot, seq uint64, op *dlmv1.Acquire) *dlmv1.Answer {
-	h, f := c.current(s, op.Lock, op.Replaces)
+	h, f := c.validHold(s, op.Lock, op.Replaces)
 	if h == nil {
-		return c.no(s, seq, f)
+		return c.reject(s, seq, f)
 	}
 	l := h.lock
-	if was := h.terms.get().suspended; was.permits != 0 && op.Mode == dlmv1.Mode_MODE_SHARED && op.Permits == 0 {
+	if was := h.options.get().suspended; was.permits != 0 && op.Mode == dlmv1.Mode_MODE_SHARED && op.Permits == 0 {
 		op = proto.CloneOf(op)
 		op.Permits, op.Weight = was.permits, was.weight
 	}
 	up := c.locks.upgrades[l]
 	switch {
 	case h.mode == op.Mode:
-		f = refusal{reason: dlmv1.Reason_REASON_ALREADY_HELD, token: h.token, detail: "the session's hold has that mode already"}
+		f = rejection{reason: dlmv1.Reason_REASON_ALREADY_HELD, token: h.token, detail: "the session's hold has that mode already"}
 	case up != nil && up.session == s:
-		f = refusal{reason: dlmv1.Reason_REASON_ALREADY_WAITING, detail: "the session waits to have the lock alone already"}
+		f = rejection{reason: dlmv1.Reason_REASON_ALREADY_WAITING, detail: "the session waits to have the lock alone already"}
 	case up != nil:
-		f = refusal{reason: dlmv1.Reason_REASON_OTHER_UPGRADE, token: up.terms.replaces(), detail: "another holder waits to have the lock alone: release this hold, or neither of you ever gets it"}
+		f = rejection{reason: dlmv1.Reason_REASON_OTHER_UPGRADE, token: up.options.replaces(), detail: "another holder waits to have the lock alone: release this hold, or neither of you ever gets it"}
 	default:
 		f = c.otherPermits(l, op)
 	}
 	if f.reason != dlmv1.Reason_REASON_OK {
-		return c.no(s, seq, f)
+		return c.reject(s, seq, f)
 	}
-	w := waiter{lock: l, session: s, sequence: seq, mode: op.Mode, terms: c.locks.newTerms(termsOf(op))}
-	if op.Mode == dlmv1.Mode_MODE_SHARED || c.could(l, &w) {
+	w := waiter{lock: l, session: s, sequence: seq, mode: op.Mode, options: c.locks.newOptions(optionsOf(op))}
+	if op.Mode == dlmv1.Mode_MODE_SHARED || c.available(l, &w) {
 		a := c.replace(&w, op.Replaces)
 		c.serveSince(l, a.Token-1)
 		return a
 	}
 	if op.WaitNanos != nil && *op.WaitNanos == 0 {
-		c.locks.dropTerms(w.terms)
-		return c.no(s, seq, refusal{reason: dlmv1.Reason_REASON_NOT_ACQUIRED, detail: "others share the lock"})
+		c.locks.freeOptions(w.options)
+		return c.reject(s, seq, rejection{reason: dlmv1.Reason_REASON_NOT_ACQUIRED, detail: "others share the lock"})
 	}
 	if f := c.spentWaiters(s); f.reason != dlmv1.Reason_REASON_OK && c.version >= Version3 {
-		c.locks.dropTerms(w.terms)
-		return c.no(s, seq, f)
+		c.locks.freeOptions(w.options)
+		return c.reject(s, seq, f)
 	}
 	c.enqueue(&w, at, op)
 	return nil
@@ -82,13 +82,13 @@ func (c *Core) replace(w *waiter, token uint64) *dlmv1.Answer {
 		panic(broken("the hold %d of the lock %q is to be replaced, and is none", token, w.lock.name))
 	}
 	c.holdEvent(EventReleased, h, dlmv1.Reason_REASON_OK, 0)
-	if w.terms == nil {
-		w.terms = c.locks.spareTerms.get()
+	if w.options == nil {
+		w.options = c.locks.spareOptions.get()
 	}
-	old, t, until := h.terms.get(), w.terms, h.deadline()
-	t.limit = old.limit
-	if t.delay == 0 {
-		t.delay = old.delay
+	old, t, until := h.options.get(), w.options, h.deadline()
+	t.holdLimit = old.holdLimit
+	if t.lockDelay == 0 {
+		t.lockDelay = old.lockDelay
 	}
 	if len(t.value) == 0 {
 		t.value = old.value
@@ -96,19 +96,19 @@ func (c *Core) replace(w *waiter, token uint64) *dlmv1.Answer {
 	if t.permits == 0 {
 		t.weight = 0
 	}
-	if c.version >= Version3 && old.counted() {
+	if c.version >= Version3 && old.isSemaphore() {
 		t.suspended = share{old.permits, old.weight}
 	}
 	c.dropOnly(h, false)
 	a := c.grant(w)
 	// Its holder believes in the old hold until it hears of the new one: so that may not end earlier.
 	h = w.lock.holds.last
-	c.endNever(h)
+	c.clearExpiry(h)
 	if until != 0 {
-		c.endAt(h, dueHold, until)
+		c.setExpiry(h, dueHold, until)
 	}
 	a.HoldDeadline = until
-	a.Holds = []*dlmv1.Hold{holdTold(h)}
+	a.Holds = []*dlmv1.Hold{holdMessage(h)}
 	return a
 }
 
@@ -118,14 +118,14 @@ func (c *Core) nothingToReplace(l *lock, token uint64) bool {
 		return false
 	}
 	w := c.locks.upgrades[l]
-	if w == nil || w.terms.replaces() != token {
+	if w == nil || w.options.replaces() != token {
 		return false
 	}
 	f := c.stale(w.session, l.name, token)
-	c.settle(w, c.no(w.session, w.sequence, f))
+	c.answerWaiter(w, c.reject(w.session, w.sequence, f))
 	c.waiterEvent(EventGaveUp, w, f.reason)
 	c.unlink(w)
-	c.locks.dropTerms(w.terms)
+	c.locks.freeOptions(w.options)
 	c.locks.spareWaiters.put(w)
 	return true
 }
@@ -140,28 +140,28 @@ func (c *Core) next(l *lock) *waiter {
 	return l.waiters.head()
 }
 
-// could says whether the lock itself lets the waiter have it.
-func (c *Core) could(l *lock, w *waiter) bool {
+// available says whether the lock itself lets the waiter have it.
+func (c *Core) available(l *lock, w *waiter) bool {
 	if l.delay != nil {
 		return false
 	}
-	if token := w.terms.replaces(); token != 0 { // nobody else has it, and the hold that goes on does not end at this very stamp
+	if token := w.options.replaces(); token != 0 { // nobody else has it, and the hold that goes on does not end at this very stamp
 		h := l.byToken(w.session, token)
 		return l.holds.n == 1 && h != nil && (h.deadline() == 0 || h.deadline() > c.now)
 	}
-	return c.compatible(l, w.mode, w.terms)
+	return c.compatible(l, w.mode, w.options)
 }
 
 // checkUpgrade checks who waits to have the lock alone.
 func (c *Core) checkUpgrade(l *lock) error {
 	var found *waiter
 	for w := range l.waiters.all() {
-		if w.terms.replaces() == 0 {
+		if w.options.replaces() == 0 {
 			continue
 		}
-		h := l.byToken(w.session, w.terms.replaces())
-		if found != nil || h == nil || h.revoked || h.mode != dlmv1.Mode_MODE_SHARED || w.mode != dlmv1.Mode_MODE_EXCLUSIVE || w.bound {
-			return broken("the lock %q: waiter %d is to replace hold %d, which is not there, or it is not the only one", l.name, w.id, w.terms.replaces())
+		h := l.byToken(w.session, w.options.replaces())
+		if found != nil || h == nil || h.revoked || h.mode != dlmv1.Mode_MODE_SHARED || w.mode != dlmv1.Mode_MODE_EXCLUSIVE || w.multiLock {
+			return broken("the lock %q: waiter %d is to replace hold %d, which is not there, or it is not the only one", l.name, w.id, w.options.replaces())
 		}
 		found = w
 	}

@@ -35,19 +35,19 @@ func (x expiredHolds) released(session uint64, lock string, token uint64) {
 	}
 }
 
-// expiring answers a ListHolds with `expiring`. Both parts describe one log position, so every hold
+// listExpiring answers a ListHolds with `expiring`. Both parts describe one log position, so every hold
 // is either among the losses or lasts at least until the deadline that is named.
-func (c *Core) expiring(a *dlmv1.ReadAnswer, s *session) {
+func (c *Core) listExpiring(a *dlmv1.ReadAnswer, s *session) {
 	a.Current = true
 	var first *hold
 	for h := range s.holds.all() {
-		c.seen++
+		c.scanned++
 		if !h.revoked && h.deadline() != 0 && (first == nil || h.deadline() < first.deadline()) {
 			first = h
 		}
 	}
 	if first != nil {
-		a.Holds = []*dlmv1.Hold{holdTold(first)}
+		a.Holds = []*dlmv1.Hold{holdMessage(first)}
 	}
 	bytes := 0
 	for _, l := range append(s.unconfirmedLosses(), c.sessions.expired[s.id]...) {

@@ -9,15 +9,15 @@ import (
 // What leaders need besides a lock: to say something new to those who watch, and to choose who comes next.
 
 func (c *Core) setValueOp(s *session, seq uint64, op *dlmv1.SetValue) *dlmv1.Answer {
-	h, f := c.current(s, op.Lock, op.Token)
+	h, f := c.validHold(s, op.Lock, op.Token)
 	if h == nil {
-		return c.no(s, seq, f)
+		return c.reject(s, seq, f)
 	}
 	c.preserveHold(h)
-	if h.terms == nil {
-		h.terms = c.locks.spareTerms.get()
+	if h.options == nil {
+		h.options = c.locks.spareOptions.get()
 	}
-	h.terms.value, h.terms.revalued = bytes.Clone(op.Value), true
+	h.options.value, h.options.valueChanged = bytes.Clone(op.Value), true
 	c.holdEvent(EventRevalued, h, dlmv1.Reason_REASON_OK, 0)
 	a := c.reply(s, seq, dlmv1.Reason_REASON_OK)
 	a.Token, a.HoldDeadline = h.token, h.deadline()

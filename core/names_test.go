@@ -134,12 +134,12 @@ func (x *crowd) read(op any) (a *dlmv1.ReadAnswer, seen int) {
 	case *dlmv1.CheckToken:
 		r.Op = &dlmv1.Read_CheckToken{CheckToken: op}
 	}
-	before := x.c.seen
+	before := x.c.scanned
 	a = x.c.Read(r)
 	if size := a.SizeVT(); a.Reason != ok || size > 4<<20-64<<10 {
 		x.t.Fatalf("an answer of %d bytes: %v %s", size, a.Reason, a.Detail)
 	}
-	return a, int(x.c.seen - before)
+	return a, int(x.c.scanned - before)
 }
 
 // A page looks at as many locks as it shows and at a bounded number of new ones, however many there are.

@@ -7,43 +7,43 @@ import (
 )
 
 // permits is what a lock has whose shared holders are counted. Few locks have it: their records lie beside the table.
-type permits struct {
+type semaphore struct {
 	total uint64 // as all have named it that share the lock or wait to
 	taken uint64 // by holds, revoked ones too: their holders may still believe in them
 	named int    // how many holds and waiters have named it. 0 = nobody: the next one may name another
 }
 
-// permits of the lock; nil = nobody has named any.
-func (c *Core) permits(l *lock) *permits {
-	if !l.counted {
+// semaphoreOf of the lock; nil = nobody has named any.
+func (c *Core) semaphoreOf(l *lock) *semaphore {
+	if !l.hasSemaphore {
 		return nil
 	}
-	if p := c.locks.permits[l]; p.named > 0 {
+	if p := c.locks.semaphores[l]; p.named > 0 {
 		return p
 	}
 	return nil
 }
 
-func (t *terms) counted() bool { return t != nil && t.permits != 0 }
+func (t *acquireOptions) isSemaphore() bool { return t != nil && t.permits != 0 }
 
 // joins counts in a hold, which takes its weight, or the last waiter, which only names the permits, or wants to have alone what it shares.
-func (c *Core) joins(l *lock, t *terms, holds bool) {
-	if err := c.countIn(l, t, holds); err != nil { // G1
+func (c *Core) joins(l *lock, t *acquireOptions, holds bool) {
+	if err := c.register(l, t, holds); err != nil { // G1
 		panic(err)
 	}
 }
 
-func (c *Core) countIn(l *lock, t *terms, holds bool) error {
-	if !t.counted() {
+func (c *Core) register(l *lock, t *acquireOptions, holds bool) error {
+	if !t.isSemaphore() {
 		if !holds && t.replaces() != 0 {
 			c.locks.upgrades[l] = l.waiters.last
 		}
 		return nil
 	}
-	p := c.locks.permits[l]
+	p := c.locks.semaphores[l]
 	if p == nil {
-		p = &permits{}
-		c.locks.permits[l], l.counted = p, true
+		p = &semaphore{}
+		c.locks.semaphores[l], l.hasSemaphore = p, true
 	}
 	if p.named == 0 {
 		p.total = t.permits
@@ -59,8 +59,8 @@ func (c *Core) countIn(l *lock, t *terms, holds bool) error {
 }
 
 // leaves counts it out again.
-func (c *Core) leaves(l *lock, t *terms, holds bool) {
-	p := c.locks.permits[l]
+func (c *Core) leaves(l *lock, t *acquireOptions, holds bool) {
+	p := c.locks.semaphores[l]
 	p.named--
 	if holds {
 		p.taken -= t.weight
@@ -71,22 +71,22 @@ func (c *Core) leaves(l *lock, t *terms, holds bool) {
 }
 
 // otherPermits refuses an acquire that would share the lock in another way than those who share it or wait to.
-func (c *Core) otherPermits(l *lock, op *dlmv1.Acquire) refusal {
+func (c *Core) otherPermits(l *lock, op *dlmv1.Acquire) rejection {
 	if op.Mode != dlmv1.Mode_MODE_SHARED {
-		return refusal{}
+		return rejection{}
 	}
 	theirs := uint64(0)
-	if p := c.permits(l); p != nil {
+	if p := c.semaphoreOf(l); p != nil {
 		theirs = p.total
-	} else if h := l.holds.head(); h != nil && h.terms.get().suspended.permits != 0 && !h.revoked && op.Replaces == 0 {
-		theirs = h.terms.suspended.permits // a waiter with another number would make the downgrade fail
+	} else if h := l.holds.head(); h != nil && h.options.get().suspended.permits != 0 && !h.revoked && op.Replaces == 0 {
+		theirs = h.options.suspended.permits // a waiter with another number would make the downgrade fail
 	} else if op.Permits == 0 || !l.shared() {
-		return refusal{}
+		return rejection{}
 	}
 	if theirs == op.Permits {
-		return refusal{}
+		return rejection{}
 	}
-	return refusal{reason: dlmv1.Reason_REASON_OTHER_PERMITS, limit: theirs, detail: fmt.Sprintf(
+	return rejection{reason: dlmv1.Reason_REASON_OTHER_PERMITS, limit: theirs, detail: fmt.Sprintf(
 		"this acquire names %s, and those who share the lock or wait to have named %s", permitsText(op.Permits), permitsText(theirs))}
 }
 
@@ -113,7 +113,7 @@ func (l *lock) shared() bool {
 	return false
 }
 
-func checkPermits(m *dlmv1.Acquire) refusal {
+func checkPermits(m *dlmv1.Acquire) rejection {
 	switch {
 	case m.Permits == 0 && m.Weight == 0:
 	case m.Permits == 0:
@@ -123,17 +123,17 @@ func checkPermits(m *dlmv1.Acquire) refusal {
 	case m.Weight > m.Permits:
 		return invalid("a weight of %d is never granted by a lock that has %s", m.Weight, permitsText(m.Permits))
 	}
-	return refusal{}
+	return rejection{}
 }
 
 // checkCounted compares a lock's permits with its holds and waiters.
 func (c *Core) checkCounted(l *lock) error {
-	var got permits
-	see := func(t *terms, mode dlmv1.Mode, holds bool) error {
+	var got semaphore
+	see := func(t *acquireOptions, mode dlmv1.Mode, holds bool) error {
 		if was := t.get().suspended; was != (share{}) && (!holds || mode == dlmv1.Mode_MODE_SHARED || was.weight == 0 || was.weight > was.permits) {
 			return broken("the lock %q: mode %v, with %d of %d permits suspended", l.name, mode, was.weight, was.permits)
 		}
-		if !t.counted() {
+		if !t.isSemaphore() {
 			if got.named > 0 && mode == dlmv1.Mode_MODE_SHARED {
 				return broken("the lock %q is shared with %d permits and without", l.name, got.total)
 			}
@@ -150,20 +150,20 @@ func (c *Core) checkCounted(l *lock) error {
 		return nil
 	}
 	for h := range l.holds.all() {
-		if err := see(h.terms, h.mode, true); err != nil {
+		if err := see(h.options, h.mode, true); err != nil {
 			return err
 		}
 	}
 	for w := range l.waiters.all() {
-		if err := see(w.terms, w.mode, false); err != nil {
+		if err := see(w.options, w.mode, false); err != nil {
 			return err
 		}
 	}
 	if got.taken > got.total {
 		return broken("the lock %q has %d permits, and %d are taken", l.name, got.total, got.taken) // G1
 	}
-	p := c.locks.permits[l]
-	if l.counted != (p != nil) || (p == nil || p.named == 0) != (got.named == 0) || got.named > 0 && got != *p {
+	p := c.locks.semaphores[l]
+	if l.hasSemaphore != (p != nil) || (p == nil || p.named == 0) != (got.named == 0) || got.named > 0 && got != *p {
 		return broken("the lock %q: %+v permits, by its holders and waiters %+v", l.name, p, got)
 	}
 	return nil

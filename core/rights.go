@@ -95,17 +95,17 @@ func needOfRead(r *dlmv1.Read) need {
 }
 
 // denied says whether somebody lacks the right to something.
-func (c *Core) denied(caller string, n need) refusal {
+func (c *Core) denied(caller string, n need) rejection {
 	if n.verb == 0 || c.rights == nil && nameOf(caller) == caller {
-		return refusal{}
+		return rejection{}
 	}
-	f := refusal{reason: dlmv1.Reason_REASON_DENIED}
+	f := rejection{reason: dlmv1.Reason_REASON_DENIED}
 	if f.detail = c.lapsed(caller); f.detail != "" {
 		return f
 	}
 	who := nameOf(caller)
 	if !c.rights.table.restricts || c.rights.table.decides(who, n) > 0 {
-		return refusal{}
+		return rejection{}
 	}
 	switch {
 	case who == "":
@@ -138,7 +138,7 @@ func (c *Core) DeniedRead(who string, r *dlmv1.Read) *dlmv1.ReadAnswer {
 	n := needOfRead(r)
 	if op := r.GetListHolds(); op != nil {
 		n = need{} // what is his he must know of, to give it back
-		if c.strange(c.sessions.byID[op.GetSession()], who) {
+		if c.isForeign(c.sessions.byID[op.GetSession()], who) {
 			n = need{verb: verbRead, whole: true}
 		}
 	}
@@ -150,7 +150,7 @@ func (c *Core) DeniedRead(who string, r *dlmv1.Read) *dlmv1.ReadAnswer {
 }
 
 func (c *Core) getRights(a *dlmv1.ReadAnswer, who string, op *dlmv1.GetRights) {
-	f := refusal{}
+	f := rejection{}
 	if op.GetVerb() == "" || op.GetWho() != "" && op.GetWho() != nameOf(who) {
 		f = c.denied(who, need{verb: verbOperate})
 	}
@@ -191,12 +191,12 @@ const mostRights = 256 << 10
 // mostRights, so that a token can always be withdrawn.
 const withdrawnBytes = len(" withdrawn")
 
-func tooManyRights(text string) refusal {
+func tooManyRights(text string) rejection {
 	return invalid("the permissions have %d bytes, at most %d are allowed", len(text), mostRights)
 }
 
 // checkRights does not parse the text, which is too much work to do for any client that asks.
-func (c *Core) checkRights(m *dlmv1.SetRights) refusal {
+func (c *Core) checkRights(m *dlmv1.SetRights) rejection {
 	if !m.GetRights().Understood() {
 		return unsupported("the permissions have a field that this version does not know")
 	}
@@ -211,7 +211,7 @@ func (c *Core) checkRights(m *dlmv1.SetRights) refusal {
 		_, f := readRights(text)
 		return f
 	}
-	return refusal{}
+	return rejection{}
 }
 
 // CheckRights returns why a cluster would refuse a text of rights as invalid, or nil.
@@ -222,7 +222,7 @@ func CheckRights(text string) error {
 	return nil
 }
 
-func readRights(text string) (rightsTable, refusal) {
+func readRights(text string) (rightsTable, rejection) {
 	table, bad := parseRights(text)
 	if bad != "" {
 		return table, invalid("%s", bad)
@@ -236,20 +236,20 @@ func readRights(text string) (rightsTable, refusal) {
 	if size > mostRights {
 		return table, tooManyRights(text)
 	}
-	return table, refusal{}
+	return table, rejection{}
 }
 
 // setRights replaces the rights. Who does so can operate afterwards: so nobody locks the last operator out.
 func (c *Core) setRights(s *session, seq uint64, op *dlmv1.SetRights) *dlmv1.Answer {
 	table, f := readRights(op.GetRights().GetText())
 	if f.reason != dlmv1.Reason_REASON_OK {
-		return c.no(s, seq, f)
+		return c.reject(s, seq, f)
 	}
 	if bad := c.locksOut(&table); bad != "" {
-		return c.no(s, seq, refusal{reason: dlmv1.Reason_REASON_DENIED, detail: bad})
+		return c.reject(s, seq, rejection{reason: dlmv1.Reason_REASON_DENIED, detail: bad})
 	}
 	if has := c.Rights().GetVersion(); op.GetRights().GetVersion() != has {
-		return c.no(s, seq, refusal{
+		return c.reject(s, seq, rejection{
 			reason: dlmv1.Reason_REASON_NOT_FOUND,
 			detail: fmt.Sprintf("version %d of the rights was to be replaced, and version %d is in force: somebody has changed them meanwhile", op.GetRights().GetVersion(), has),
 		})
@@ -303,7 +303,7 @@ func (c *Core) refuseWaiters() {
 	}
 	for _, w := range gone {
 		f := c.denied(w.session.who, need{verb: verbOf(w.mode), name: w.lock.name})
-		c.settle(w, c.no(w.session, w.sequence, f))
+		c.answerWaiter(w, c.reject(w.session, w.sequence, f))
 		c.dequeue(w, f.reason)
 	}
 }

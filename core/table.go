@@ -8,19 +8,19 @@ import (
 
 // lock is a name that is held, waited for, or in lock-delay. A free lock has no record.
 type lock struct {
-	name    string
-	holds   list[hold, holdInLock]     // in order of token. G1: one exclusive hold, or shared ones only
-	waiters list[waiter, waiterInLock] // in order of id. L3: the first cannot be granted now
-	delay   *lockDelay                 // nobody is granted the lock before it; nil = no delay runs
-	link    node[lock]
-	mark    uint32 // see Image
-	settled bool   // see lockNames
-	counted bool   // see permits
-	leaving bool   // see leaveQueues
+	name         string
+	holds        list[hold, holdInLock]     // in order of token. G1: one exclusive hold, or shared ones only
+	waiters      list[waiter, waiterInLock] // in order of id. L3: the first cannot be granted now
+	delay        *lockDelay                 // nobody is granted the lock before it; nil = no delay runs
+	link         node[lock]
+	imageEpoch   uint32 // see Image
+	settled      bool   // see lockNames
+	hasSemaphore bool   // see permits
+	leaving      bool   // see leaveQueues
 }
 
-// delayed is the end of the lock-delay that runs; 0 = none does.
-func (l *lock) delayed() uint64 {
+// delayedUntil is the end of the lock-delay that runs; 0 = none does.
+func (l *lock) delayedUntil() uint64 {
 	if l.delay == nil {
 		return 0
 	}
@@ -41,8 +41,8 @@ type hold struct {
 	granted uint64
 	// sequence of its acquire; 0 = of one that an older release has granted
 	sequence uint64
-	terms    *terms  // nil = none
-	end      *ending // nil = time alone does not end it
+	options  *acquireOptions // nil = none
+	expiry   *ending         // nil = time alone does not end it
 	mode     dlmv1.Mode
 	revoked  bool // the token is invalid, the lock is blocked until deadline
 
@@ -51,27 +51,27 @@ type hold struct {
 
 // terms are what an acquire asks for besides the lock. Most ask for nothing; then there is no record, which counts as
 // zeros.
-type terms struct {
-	limit uint64 // hold limit; 0 = none
-	delay uint64 // lock-delay after an involuntary loss
-	value []byte
+type acquireOptions struct {
+	holdLimit uint64 // hold limit; 0 = none
+	lockDelay uint64 // lock-delay after an involuntary loss
+	value     []byte
 
 	permits uint64 // that the lock has; 0 = any number may share it
 	weight  uint64 // how many of them it takes; without permits, of a waiter: see replaces
 
 	suspended share // of an exclusive hold: what it had of a semaphore before its upgrade
 
-	revalued bool // the value is no longer that of the acquire
+	valueChanged bool // the value is no longer that of the acquire
 }
 
 // share is a hold's part of a semaphore. The zero value means none.
 type share struct{ permits, weight uint64 }
 
-var noTerms terms
+var noOptions acquireOptions
 
-func (t *terms) get() *terms {
+func (t *acquireOptions) get() *acquireOptions {
 	if t == nil {
-		return &noTerms
+		return &noOptions
 	}
 	return t
 }
@@ -84,31 +84,31 @@ type ending struct {
 
 // deadline is the end of the hold limit, or of the block once it is revoked; 0 = none.
 func (h *hold) deadline() uint64 {
-	if h.end == nil {
+	if h.expiry == nil {
 		return 0
 	}
-	return h.end.timer.at
+	return h.expiry.timer.at
 }
 
-func (h *hold) why() string {
-	if h.end == nil {
+func (h *hold) revokeReason() string {
+	if h.expiry == nil {
 		return ""
 	}
-	return h.end.why
+	return h.expiry.why
 }
 
 // waiter is an acquire that waits. Its sequence has a slot of kind slotWaiting in its session's window.
 type waiter struct {
-	id       uint64
-	lock     *lock
-	session  *session
-	sequence uint64
-	since    uint64
-	terms    *terms    // nil = none
-	timer    *deadline // of the wait timeout; nil = none
-	mode     dlmv1.Mode
-	bound    bool // its acquire waits for other locks too: see acquireAll
-	withCall bool // Acquire.cancel_with_call, from Version4 on
+	id             uint64
+	lock           *lock
+	session        *session
+	sequence       uint64
+	since          uint64
+	options        *acquireOptions // nil = none
+	timer          *deadline       // of the wait timeout; nil = none
+	mode           dlmv1.Mode
+	multiLock      bool // its acquire waits for other locks too: see acquireAll
+	cancelWithCall bool // Acquire.cancel_with_call, from Version4 on
 
 	inLock, inSession node[waiter]
 }
@@ -138,22 +138,22 @@ type lockTable struct {
 	order  list[lock, lockInOrder] // in the order they ceased to be free
 	names  lockNames
 
-	permits  map[*lock]*permits // of those that are counted
-	upgrades map[*lock]*waiter  // who shares a lock and waits to have it alone
-	delays   map[string]int     // lock-delays by lockDelay.who
-	refusing bool               // who has lost the right to wait is being refused: see entitled
-	joined   []*lock            // that were granted with others, and whose queues may move: see serveJoined
+	semaphores map[*lock]*semaphore // of those that are counted
+	upgrades   map[*lock]*waiter    // who shares a lock and waits to have it alone
+	delays     map[string]int       // lock-delays by lockDelay.who
+	refusing   bool                 // who has lost the right to wait is being refused: see entitled
+	joined     []*lock              // that were granted with others, and whose queues may move: see serveJoined
 
 	spareLocks   pool[lock]
 	spareHolds   pool[hold]
 	spareWaiters pool[waiter]
-	spareTerms   pool[terms]
+	spareOptions pool[acquireOptions]
 	spareEndings pool[ending]
 	spareTimers  pool[deadline]
 }
 
 func newLockTable() lockTable {
-	return lockTable{byName: map[string]*lock{}, permits: map[*lock]*permits{}, upgrades: map[*lock]*waiter{}, delays: map[string]int{}}
+	return lockTable{byName: map[string]*lock{}, semaphores: map[*lock]*semaphore{}, upgrades: map[*lock]*waiter{}, delays: map[string]int{}}
 }
 
 func (t *lockTable) add(name string) *lock {
@@ -171,37 +171,37 @@ func (c *Core) sweep(l *lock) {
 		c.removesLock(l)
 		t := &c.locks
 		delete(t.byName, l.name)
-		if l.counted {
-			delete(t.permits, l)
+		if l.hasSemaphore {
+			delete(t.semaphores, l)
 		}
 		t.names.leaves(l)
 		t.order.remove(l)
-		t.counted()
+		t.assertIndexed()
 		t.spareLocks.put(l)
 	}
 }
 
-// counted finds a name that has two records, or a record that cannot be found.
-func (t *lockTable) counted() {
+// assertIndexed finds a name that has two records, or a record that cannot be found.
+func (t *lockTable) assertIndexed() {
 	if len(t.byName) != t.order.n {
 		panic(broken("%d locks, %d by name", t.order.n, len(t.byName)))
 	}
 }
 
-// newTerms keeps a copy of the value.
-func (t *lockTable) newTerms(from terms) *terms {
-	if from.limit == 0 && from.delay == 0 && len(from.value) == 0 && from.permits|from.weight == 0 && !from.revalued {
+// newOptions keeps a copy of the value.
+func (t *lockTable) newOptions(from acquireOptions) *acquireOptions {
+	if from.holdLimit == 0 && from.lockDelay == 0 && len(from.value) == 0 && from.permits|from.weight == 0 && !from.valueChanged {
 		return nil
 	}
-	x := t.spareTerms.get()
+	x := t.spareOptions.get()
 	*x = from
 	x.value = bytes.Clone(from.value)
 	return x
 }
 
-// termsOf are those that an acquire asks for. They share its value.
-func termsOf(op *dlmv1.Acquire) terms {
-	t := terms{limit: op.HoldLimitNanos, delay: op.LockDelayNanos, value: op.Value, permits: op.Permits, weight: op.Weight}
+// optionsOf are those that an acquire asks for. They share its value.
+func optionsOf(op *dlmv1.Acquire) acquireOptions {
+	t := acquireOptions{holdLimit: op.HoldLimitNanos, lockDelay: op.LockDelayNanos, value: op.Value, permits: op.Permits, weight: op.Weight}
 	if op.Mode == dlmv1.Mode_MODE_EXCLUSIVE { // which has no permits
 		t.weight = op.Replaces
 	}
@@ -212,7 +212,7 @@ func termsOf(op *dlmv1.Acquire) terms {
 }
 
 // replaces is the token of the shared hold that a waiter is to replace; 0 = none.
-func (t *terms) replaces() uint64 {
+func (t *acquireOptions) replaces() uint64 {
 	if t == nil || t.permits != 0 {
 		return 0
 	}
@@ -220,36 +220,36 @@ func (t *terms) replaces() uint64 {
 }
 
 // same says whether a hold of these terms may be what an acquire of those has got.
-func (t *terms) same(o *terms) bool {
-	return t.limit == o.limit && t.delay == o.delay && t.permits == o.permits && t.weight == o.weight && (t.revalued || bytes.Equal(t.value, o.value))
+func (t *acquireOptions) same(o *acquireOptions) bool {
+	return t.holdLimit == o.holdLimit && t.lockDelay == o.lockDelay && t.permits == o.permits && t.weight == o.weight && (t.valueChanged || bytes.Equal(t.value, o.value))
 }
 
-func (t *lockTable) dropTerms(x *terms) {
+func (t *lockTable) freeOptions(x *acquireOptions) {
 	if x != nil {
-		t.spareTerms.put(x)
+		t.spareOptions.put(x)
 	}
 }
 
-// endAt makes time end the hold at the stamp. To change the kind, call endNever first.
-func (c *Core) endAt(h *hold, kind deadlineKind, stamp uint64) {
-	if h.end == nil {
-		h.end = c.locks.spareEndings.get()
-		h.end.timer = deadline{kind: kind, id: h.token, owner: h}
+// setExpiry makes time end the hold at the stamp. To change the kind, call endNever first.
+func (c *Core) setExpiry(h *hold, kind deadlineKind, stamp uint64) {
+	if h.expiry == nil {
+		h.expiry = c.locks.spareEndings.get()
+		h.expiry.timer = deadline{kind: kind, id: h.token, owner: h}
 	}
-	c.deadlines.set(&h.end.timer, stamp)
+	c.deadlines.set(&h.expiry.timer, stamp)
 }
 
-// endNever makes the hold last until somebody ends it.
-func (c *Core) endNever(h *hold) {
-	if h.end != nil {
-		c.deadlines.remove(&h.end.timer)
-		c.locks.spareEndings.put(h.end)
-		h.end = nil
+// clearExpiry makes the hold last until somebody ends it.
+func (c *Core) clearExpiry(h *hold) {
+	if h.expiry != nil {
+		c.deadlines.remove(&h.expiry.timer)
+		c.locks.spareEndings.put(h.expiry)
+		h.expiry = nil
 	}
 }
 
-// delay lets nobody have the lock before the stamp, for the loss of the hold under that token.
-func (c *Core) delay(l *lock, token, until uint64) {
+// startLockDelay lets nobody have the lock before the stamp, for the loss of the hold under that token.
+func (c *Core) startLockDelay(l *lock, token, until uint64) {
 	if l.delay == nil {
 		l.delay = &lockDelay{}
 	}
@@ -258,8 +258,8 @@ func (c *Core) delay(l *lock, token, until uint64) {
 	c.deadlines.set(&l.delay.deadline, until)
 }
 
-// timeOut makes the acquire leave its queue at the stamp.
-func (c *Core) timeOut(w *waiter, stamp uint64) {
+// setWaitTimeout makes the acquire leave its queue at the stamp.
+func (c *Core) setWaitTimeout(w *waiter, stamp uint64) {
 	w.timer = c.locks.spareTimers.get()
 	*w.timer = deadline{kind: dueWait, id: w.id, owner: w}
 	c.deadlines.set(w.timer, stamp)

@@ -23,9 +23,9 @@ import (
 // mostTogether is how many locks one acquire may name. The lock table stands still while they are granted, and the answer names them all.
 const mostTogether = 256
 
-func (c *Core) checkAlso(m *dlmv1.Acquire) refusal {
+func (c *Core) checkAlso(m *dlmv1.Acquire) rejection {
 	if len(m.Also) == 0 {
-		return refusal{}
+		return rejection{}
 	}
 	if n := len(m.Also) + 1; n > mostTogether {
 		return invalid("the acquire names %d locks, at most %d can be granted together", n, mostTogether)
@@ -42,7 +42,7 @@ func (c *Core) checkAlso(m *dlmv1.Acquire) refusal {
 			return invalid("the acquire names the lock %q twice", names[i])
 		}
 	}
-	return refusal{}
+	return rejection{}
 }
 
 // namesOf are the locks that an acquire is about.
@@ -52,7 +52,7 @@ func namesOf(m *dlmv1.Acquire) []string {
 
 // acquireAll grants several locks, refuses them, or queues the request (nil).
 func (c *Core) acquireAll(s *session, at *slot, seq uint64, op *dlmv1.Acquire) *dlmv1.Answer {
-	names, asked := namesOf(op), termsOf(op)
+	names, asked := namesOf(op), optionsOf(op)
 	locks := make([]*lock, len(names))
 	unused, taken, full := uint64(0), "", false
 	for i, name := range names {
@@ -61,9 +61,9 @@ func (c *Core) acquireAll(s *session, at *slot, seq uint64, op *dlmv1.Acquire) *
 			unused++
 			continue
 		}
-		if f := c.inTheWay(s, l, op); f.reason != dlmv1.Reason_REASON_OK {
+		if f := c.conflict(s, l, op); f.reason != dlmv1.Reason_REASON_OK {
 			f.detail = fmt.Sprintf("%q: %s", name, f.detail)
-			a := c.no(s, seq, f)
+			a := c.reject(s, seq, f)
 			if f.reason == dlmv1.Reason_REASON_ALREADY_HELD {
 				a.Holds = []*dlmv1.Hold{{Lock: name, Token: f.token}}
 			}
@@ -75,45 +75,45 @@ func (c *Core) acquireAll(s *session, at *slot, seq uint64, op *dlmv1.Acquire) *
 		full = full || uint64(l.waiters.n) >= c.limits.WaitersPerLock
 	}
 	if n := uint64(s.holds.n + s.waits.n + len(s.unblocked)); n+uint64(len(names)) > c.limits.HoldsPerSession {
-		return c.no(s, seq, refusal{reason: dlmv1.Reason_REASON_LIMIT, limit: c.limits.HoldsPerSession, detail: fmt.Sprintf(
+		return c.reject(s, seq, rejection{reason: dlmv1.Reason_REASON_LIMIT, limit: c.limits.HoldsPerSession, detail: fmt.Sprintf(
 			"the session holds or waits for %d locks (revoked ones count until they are confirmed) and asks for %d more, at most %d are allowed",
 			n, len(names), c.limits.HoldsPerSession)})
 	}
 	has, what := c.locksCharged(s, locks...)
 	if f := c.spentTogether(s, len(names), has, c.quotaFor(s.who).locks, what); f.reason != dlmv1.Reason_REASON_OK {
-		return c.no(s, seq, f)
+		return c.reject(s, seq, f)
 	}
 	if n := uint64(len(c.locks.byName)); unused > 0 && n+unused > c.limits.Locks {
-		return c.no(s, seq, refusal{reason: dlmv1.Reason_REASON_LIMIT, limit: c.limits.Locks, detail: fmt.Sprintf(
+		return c.reject(s, seq, rejection{reason: dlmv1.Reason_REASON_LIMIT, limit: c.limits.Locks, detail: fmt.Sprintf(
 			"%d locks are in use and the acquire needs %d more, at most %d may be", n, unused, c.limits.Locks)})
 	}
 	if taken != "" && op.WaitNanos != nil && *op.WaitNanos == 0 {
-		return c.no(s, seq, refusal{
+		return c.reject(s, seq, rejection{
 			reason: dlmv1.Reason_REASON_NOT_ACQUIRED, detail: fmt.Sprintf("the lock %q is held, waited for, or in lock-delay", taken),
 		})
 	}
 	if taken != "" && full {
-		return c.no(s, seq, limitReached(c.limits.WaitersPerLock, "%d wait for one of the locks, at most %d may", c.limits.WaitersPerLock))
+		return c.reject(s, seq, limitReached(c.limits.WaitersPerLock, "%d wait for one of the locks, at most %d may", c.limits.WaitersPerLock))
 	}
 	if taken != "" {
-		if f := c.spentTogether(s, len(names), s.use.hasWaiters(), c.quotaFor(s.who).waiters, "acquires that wait"); f.reason != dlmv1.Reason_REASON_OK {
-			return c.no(s, seq, f)
+		if f := c.spentTogether(s, len(names), s.usage.hasWaiters(), c.quotaFor(s.who).waiters, "acquires that wait"); f.reason != dlmv1.Reason_REASON_OK {
+			return c.reject(s, seq, f)
 		}
 	}
 	asks := make([]waiter, len(names))
 	for i, name := range names {
 		if locks[i] == nil {
 			locks[i] = c.locks.add(name)
-			locks[i].mark = c.imageMark
+			locks[i].imageEpoch = c.imageEpoch
 		}
-		asks[i] = waiter{lock: locks[i], session: s, sequence: seq, mode: op.Mode, terms: c.locks.newTerms(asked)}
+		asks[i] = waiter{lock: locks[i], session: s, sequence: seq, mode: op.Mode, options: c.locks.newOptions(asked)}
 	}
-	c.locks.counted()
+	c.locks.assertIndexed()
 	if taken == "" {
 		return c.grantAll(asks)
 	}
 	for i := range asks {
-		asks[i].bound = true
+		asks[i].multiLock = true
 		c.enqueue(&asks[i], at, op)
 	}
 	at.waiter = c.firstOf(at.waiter)
@@ -121,11 +121,11 @@ func (c *Core) acquireAll(s *session, at *slot, seq uint64, op *dlmv1.Acquire) *
 }
 
 // spentTogether refuses a client several more of something.
-func (c *Core) spentTogether(s *session, more, has int, a allowance, what string) refusal {
-	if s.use == nil || a.most == 0 || uint64(has+more) <= a.most {
-		return refusal{}
+func (c *Core) spentTogether(s *session, more, has int, a allowance, what string) rejection {
+	if s.usage == nil || a.most == 0 || uint64(has+more) <= a.most {
+		return rejection{}
 	}
-	return refusal{reason: dlmv1.Reason_REASON_LIMIT, limit: a.most, detail: fmt.Sprintf(
+	return rejection{reason: dlmv1.Reason_REASON_LIMIT, limit: a.most, detail: fmt.Sprintf(
 		"%q has %d %s and asks for %d more, and its quota is %d (line %d of the rights)", nameOf(s.who), has, what, more, a.most, a.line)}
 }
 
@@ -136,13 +136,13 @@ func (u *usage) hasWaiters() int {
 	return u.waits
 }
 
-// inTheWay says what of the lock keeps the session from asking for it.
-func (c *Core) inTheWay(s *session, l *lock, op *dlmv1.Acquire) refusal {
+// conflict says what of the lock keeps the session from asking for it.
+func (c *Core) conflict(s *session, l *lock, op *dlmv1.Acquire) rejection {
 	if h := l.holdOf(s); h != nil && !(op.Several && h.mode == dlmv1.Mode_MODE_SHARED) {
-		return refusal{reason: dlmv1.Reason_REASON_ALREADY_HELD, token: h.token, detail: "the session holds the lock already"}
+		return rejection{reason: dlmv1.Reason_REASON_ALREADY_HELD, token: h.token, detail: "the session holds the lock already"}
 	}
 	if w := l.waiterOf(s); w != nil && !(op.Several && w.mode == dlmv1.Mode_MODE_SHARED) {
-		return refusal{reason: dlmv1.Reason_REASON_ALREADY_WAITING, detail: "the session waits for the lock already"}
+		return rejection{reason: dlmv1.Reason_REASON_ALREADY_WAITING, detail: "the session waits for the lock already"}
 	}
 	return c.otherPermits(l, op)
 }
@@ -150,21 +150,21 @@ func (c *Core) inTheWay(s *session, l *lock, op *dlmv1.Acquire) refusal {
 // grantAll turns the parts of an acquire, which are in no queue, into holds.
 func (c *Core) grantAll(parts []waiter) *dlmv1.Answer {
 	first := c.grant(&parts[0])
-	first.Holds = append(make([]*dlmv1.Hold, 0, len(parts)), holdTold(parts[0].lock.holds.last))
+	first.Holds = append(make([]*dlmv1.Hold, 0, len(parts)), holdMessage(parts[0].lock.holds.last))
 	for i := range parts[1:] {
 		c.grant(&parts[1+i])
-		first.Holds = append(first.Holds, holdTold(parts[1+i].lock.holds.last))
+		first.Holds = append(first.Holds, holdMessage(parts[1+i].lock.holds.last))
 	}
 	return first
 }
 
-func holdTold(h *hold) *dlmv1.Hold {
+func holdMessage(h *hold) *dlmv1.Hold {
 	return &dlmv1.Hold{Lock: h.lock.name, Mode: h.mode, Token: h.token, HoldDeadline: h.deadline()}
 }
 
 // firstOf is the first waiter of an acquire.
 func (c *Core) firstOf(w *waiter) *waiter {
-	for w.bound {
+	for w.multiLock {
 		before := w.inSession.prev
 		if before == nil || before.sequence != w.sequence {
 			break
@@ -188,10 +188,10 @@ func (c *Core) parts(w *waiter) iter.Seq[*waiter] {
 	}
 }
 
-// couldAll says whether nothing but time keeps an acquire of several from its locks. Its place in the queue of l does not count.
-func (c *Core) couldAll(l *lock, w *waiter) bool {
+// allAvailable says whether nothing but time keeps an acquire of several from its locks. Its place in the queue of l does not count.
+func (c *Core) allAvailable(l *lock, w *waiter) bool {
 	for p := range c.parts(w) {
-		if !c.could(p.lock, p) || p.lock != l && c.next(p.lock) != p {
+		if !c.available(p.lock, p) || p.lock != l && c.next(p.lock) != p {
 			return false
 		}
 	}
@@ -213,7 +213,7 @@ func (c *Core) grantParts(w *waiter) (token uint64) {
 		}
 	}
 	a := c.grantAll(parts)
-	c.settle(w, a)
+	c.answerWaiter(w, a)
 	c.locks.spareWaiters.put(w)
 	return a.Token
 }
@@ -244,8 +244,8 @@ func (c *Core) dequeueAll(w *waiter, reason dlmv1.Reason) {
 		left = append(left, p.lock)
 		c.waiterEvent(EventGaveUp, p, reason)
 		c.unlink(p)
-		c.locks.dropTerms(p.terms)
-		p.terms, p.id = nil, 0
+		c.locks.freeOptions(p.options)
+		p.options, p.id = nil, 0
 	}
 	for _, l := range left {
 		c.serve(l)
@@ -253,7 +253,7 @@ func (c *Core) dequeueAll(w *waiter, reason dlmv1.Reason) {
 }
 
 // gone says whether the acquire of several locks that this waiter was a part of waits no longer.
-func (w *waiter) gone() bool { return w.bound && w.id == 0 }
+func (w *waiter) gone() bool { return w.multiLock && w.id == 0 }
 
 // entitled says whether the client still has the right to all that its acquire waits for. If not it is about to be refused, and must not be granted
 // a lock because others leave their queues first: an acquire of several leaves all of them at once.
@@ -268,20 +268,20 @@ func (c *Core) entitled(w *waiter) bool {
 
 // stillHeldOf is stillHeld for an acquire of several locks: it names those that are held under it.
 func (c *Core) stillHeldOf(s *session, sequence uint64, op *dlmv1.Acquire) *dlmv1.Answer {
-	a, asked := c.reply(s, sequence, dlmv1.Reason_REASON_OK), termsOf(op)
+	a, asked := c.reply(s, sequence, dlmv1.Reason_REASON_OK), optionsOf(op)
 	for i, name := range namesOf(op) {
 		l := c.locks.byName[name]
 		if l == nil {
 			continue
 		}
 		h := l.grantedBy(s, sequence)
-		if h == nil || h.mode != op.Mode || !h.terms.get().same(&asked) {
+		if h == nil || h.mode != op.Mode || !h.options.get().same(&asked) {
 			continue
 		}
 		if i == 0 {
 			a.Token, a.HoldDeadline = h.token, h.deadline()
 		}
-		a.Holds = append(a.Holds, holdTold(h))
+		a.Holds = append(a.Holds, holdMessage(h))
 	}
 	if len(a.Holds) == 0 {
 		return nil
@@ -289,21 +289,21 @@ func (c *Core) stillHeldOf(s *session, sequence uint64, op *dlmv1.Acquire) *dlmv
 	return a
 }
 
-// together is how many locks the waiter's acquire waits for; 0 = the one.
-func (c *Core) together(w *waiter) (n uint64) {
-	if w.bound {
+// lockCount is how many locks the waiter's acquire waits for; 0 = the one.
+func (c *Core) lockCount(w *waiter) (n uint64) {
+	if w.multiLock {
 		for range c.parts(w) {
 			n++
-			c.seen++
+			c.scanned++
 		}
 	}
 	return n
 }
 
-// bind notes that a restored waiter, the last one of its session so far, is one of several of its acquire.
-func (w *waiter) bind() {
+// markMultiLock notes that a restored waiter, the last one of its session so far, is one of several of its acquire.
+func (w *waiter) markMultiLock() {
 	if before := w.inSession.prev; before != nil && before.sequence == w.sequence {
-		before.bound, w.bound = true, true
+		before.multiLock, w.multiLock = true, true
 	}
 }
 
@@ -312,8 +312,8 @@ func checkBound(s *session) (acquires int, err error) {
 	for w := range s.waits.all() {
 		before, after := w.inSession.prev, w.inSession.next
 		joins, goesOn := before != nil && before.sequence == w.sequence, after != nil && after.sequence == w.sequence
-		if w.bound != (joins || goesOn) {
-			return 0, broken("session %d: waiter %d is one of several: %v, and its neighbours say otherwise", s.id, w.id, w.bound)
+		if w.multiLock != (joins || goesOn) {
+			return 0, broken("session %d: waiter %d is one of several: %v, and its neighbours say otherwise", s.id, w.id, w.multiLock)
 		}
 		if joins && (before.lock == w.lock || before.mode != w.mode || before.since != w.since || before.timer.stamp() != w.timer.stamp()) {
 			return 0, broken("session %d: the waiters %d and %d are of one acquire, and do not go together", s.id, before.id, w.id)

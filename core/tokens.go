@@ -36,5 +36,5 @@ func (c *Core) raiseCounters(floor uint64) {
 		return
 	}
 	c.lastToken = max(c.lastToken, floor-1)
-	c.sessions.last = max(c.sessions.last, floor-1)
+	c.sessions.lastID = max(c.sessions.lastID, floor-1)
 }

@@ -38,7 +38,7 @@ func (c *Core) unblock(h *hold) {
 	if found || !h.revoked {
 		panic(broken("hold %d, revoked %v, is unblocked, and was before: %v", h.token, h.revoked, found))
 	}
-	s.setUnblocked(slices.Insert(s.unblocked, at, unblocked{lock: h.lock.name, token: h.token, why: h.why(), until: h.deadline()}))
+	s.setUnblocked(slices.Insert(s.unblocked, at, unblocked{lock: h.lock.name, token: h.token, why: h.revokeReason(), until: h.deadline()}))
 }
 
 func (s *session) findUnblocked(token uint64) (int, bool) {
@@ -61,41 +61,41 @@ func (s *session) confirm(lock string, token uint64) {
 }
 
 // unsure says whether a hold of the session was revoked and its client has not confirmed.
-func (s *session) unsure() bool { return s.unconfirmed+len(s.unblocked) > 0 }
+func (s *session) unsure() bool { return s.blocking+len(s.unblocked) > 0 }
 
-// leaseTold is the session's deadline as an answer says it that does not name what was revoked. A client may count its lease from
+// reportedLease is the session's deadline as an answer says it that does not name what was revoked. A client may count its lease from
 // any answer, and a revoked hold blocks its lock only until the lease as of the revoke has ended (G2): so until the client has
 // confirmed, no such answer goes beyond that lease.
-func (c *Core) leaseTold(s *session) uint64 {
-	if c.version >= Version2 && s.frozen != 0 {
-		return s.frozen
+func (c *Core) reportedLease(s *session) uint64 {
+	if c.version >= Version2 && s.frozenLease != 0 {
+		return s.frozenLease
 	}
 	return s.deadline()
 }
 
 // freezeLease comes before every renewal: the first one after a revoke finds the lease as it was then.
 func (c *Core) freezeLease(s *session) {
-	if c.version >= Version2 && s.frozen == 0 && s.unsure() {
-		s.frozen = s.deadline()
+	if c.version >= Version2 && s.frozenLease == 0 && s.unsure() {
+		s.frozenLease = s.deadline()
 	}
 }
 
 // thaw comes after every confirmation.
 func (s *session) thaw() {
 	if !s.unsure() {
-		s.frozen = 0
+		s.frozenLease = 0
 	}
 }
 
 // unconfirmedLosses lists the session's revoked holds that its client has not confirmed, by token: those that still block
 // their locks, and those whose locks have moved on.
 func (s *session) unconfirmedLosses() []*dlmv1.Loss {
-	n := s.unconfirmed + len(s.unblocked)
+	n := s.blocking + len(s.unblocked)
 	if n == 0 {
 		return nil
 	}
 	losses := make([]*dlmv1.Loss, 0, n)
-	for h := s.holds.first; len(losses) < s.unconfirmed; h = h.inSession.next {
+	for h := s.holds.first; len(losses) < s.blocking; h = h.inSession.next {
 		if h.revoked {
 			losses = append(losses, h.loss(dlmv1.Reason_REASON_LOCK_REVOKED))
 		}
