@@ -15,9 +15,9 @@ import (
 	"go.etcd.io/etcd/client/v3/concurrency"
 	"go.uber.org/zap"
 
-	"dlm/internal/testkit/delaynet"
-	"dlm/internal/testkit/gap"
-	"dlm/internal/testkit/rig"
+	"dlm/test/kit/delaynet"
+	"dlm/test/kit/gap"
+	"dlm/test/kit/rig"
 )
 
 // failover compares dlm and etcd: on the loopback, or at each RTT of the flag -rtt.

@@ -15,7 +15,7 @@ import (
 	"github.com/google/pprof/profile"
 
 	"dlm/bench/side"
-	"dlm/internal/bench"
+	"dlm/loadgen"
 )
 
 // profile measures where our time goes: each workload runs twice, once for the figures and once under the CPU profilers, which
@@ -61,7 +61,7 @@ func (o *options) profile(ctx context.Context) (err error) {
 	}
 	// A server shows its metrics once it has recovered; after this it has, and is warm.
 	warm := side.Workload{Name: "warming", Use: side.Use{Workers: 64}}
-	if _, err := side.Once(ctx, server, side.Library(ours), warm, bench.Job{Duration: o.cell}, warm.Name); err != nil {
+	if _, err := side.Once(ctx, server, side.Library(ours), warm, loadgen.Job{Duration: o.cell}, warm.Name); err != nil {
 		return err
 	}
 	for _, j := range jobs {
@@ -90,7 +90,7 @@ func (o *options) profile(ctx context.Context) (err error) {
 	return o.write()
 }
 
-func (o *options) job() bench.Job { return bench.Job{Warmup: o.warmup, Duration: o.cell} }
+func (o *options) job() loadgen.Job { return loadgen.Job{Warmup: o.warmup, Duration: o.cell} }
 
 // figures runs a workload with nothing in its way, and reads all counters before and after. The operations of the warm-up count
 // too: what is divided by is what the server did in the same time.
@@ -204,7 +204,7 @@ var kinds = []struct {
 	{"grpcserver", []string{"dlm/grpcserver."}},
 	{"engine", []string{"dlm/client/engine."}},
 	{"client", []string{"dlm/client."}},
-	{"the load generator", []string{"dlm/internal/bench", "dlm/bench", "main.", "github.com/HdrHistogram"}},
+	{"the load generator", []string{"dlm/loadgen", "dlm/bench", "main.", "github.com/HdrHistogram"}},
 }
 
 const otherKind = "the rest"

@@ -23,7 +23,7 @@ import (
 
 	"dlm/client"
 	"dlm/grpcserver"
-	"dlm/internal/testkit/rig"
+	"dlm/test/kit/rig"
 )
 
 // serveOn runs a server on a listener until the end of the test, or until stop.

@@ -12,7 +12,7 @@ import (
 
 	dlmv1 "dlm/api/dlm/v1"
 	"dlm/core"
-	_ "dlm/internal/testkit/seeded"
+	_ "dlm/test/kit/seeded"
 )
 
 // TestCoreAgainstModel feeds random entries to core, to a second core that is now and then replaced by what a snapshot

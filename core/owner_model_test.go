@@ -11,7 +11,7 @@ import (
 	"pgregory.net/rapid"
 
 	dlmv1 "dlm/api/dlm/v1"
-	_ "dlm/internal/testkit/seeded"
+	_ "dlm/test/kit/seeded"
 )
 
 // tenants is a model of who owns what. It judges by answers and reads alone, and shares no decision

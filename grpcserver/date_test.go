@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"dlm/client"
-	"dlm/internal/testkit/rig"
+	"dlm/test/kit/rig"
 )
 
 // The members' wall clocks are a day apart, and each of them leads in turn: leases go on, and tokens grow.

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"dlm/client"
-	"dlm/internal/testkit/rig"
+	"dlm/test/kit/rig"
 )
 
 // comrade is a member of a group on this machine, which is started anew as often as it asks for that.

@@ -12,7 +12,7 @@ import (
 	dlmv1 "dlm/api/dlm/v1"
 	"dlm/grpcserver/internal/listener"
 	"dlm/grpcserver/internal/transport"
-	"dlm/internal/testkit/rig"
+	"dlm/test/kit/rig"
 	"dlm/wire"
 )
 

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"dlm/client"
-	"dlm/internal/testkit/rig"
 	"dlm/replica"
+	"dlm/test/kit/rig"
 )
 
 // startGroup is a group of three servers that vote.

@@ -18,7 +18,7 @@ import (
 	"dlm/client"
 	"dlm/grpcserver/internal/listener"
 	"dlm/internal/certs"
-	"dlm/internal/testkit/rig"
+	"dlm/test/kit/rig"
 	"dlm/wire"
 )
 

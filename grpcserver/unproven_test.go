@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"dlm/client"
-	"dlm/internal/testkit/rig"
+	"dlm/test/kit/rig"
 )
 
 // startOpenMember starts a member that has neither certificates nor a secret.

@@ -12,10 +12,10 @@ import (
 
 	dlmv1 "dlm/api/dlm/v1"
 	"dlm/core"
-	_ "dlm/internal/testkit/seeded"
 	"dlm/replica"
 	"dlm/replica/backup"
 	"dlm/sim/simdisk"
+	_ "dlm/test/kit/seeded"
 	"dlm/wal"
 )
 

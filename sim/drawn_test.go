@@ -12,13 +12,13 @@ import (
 
 	"pgregory.net/rapid"
 
-	_ "dlm/internal/testkit/seeded"
 	"dlm/netsim"
 	"dlm/sim"
 	"dlm/sim/explain"
 	"dlm/sim/minimise"
 	"dlm/sim/plan"
 	"dlm/sim/run"
+	_ "dlm/test/kit/seeded"
 )
 
 // drawn is a sim.Chooser on rapid's draws: the distribution of the seeds, but every part of it can be shrunk on its own.

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"dlm/client"
-	"dlm/internal/testkit/rig"
+	"dlm/test/kit/rig"
 )
 
 // Members is how many servers a group has.

@@ -11,7 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"dlm/internal/bench"
+	"dlm/loadgen"
 )
 
 // Plan says what to measure.
@@ -133,7 +133,7 @@ func (p Plan) cell(ctx context.Context, running map[*Service]*Running, peer Peer
 	defer cancel()
 	began, before := time.Now(), p.others(server)
 	var err error
-	if c.Run, err = Once(ctx, server, peer, w, bench.Job{Rate: asked, Warmup: p.Warmup, Duration: duration}, prefix); err != nil {
+	if c.Run, err = Once(ctx, server, peer, w, loadgen.Job{Rate: asked, Warmup: p.Warmup, Duration: duration}, prefix); err != nil {
 		c.Failed = err.Error()
 	}
 	c.Others = (p.others(server) - before).Seconds() / time.Since(began).Seconds()
@@ -151,14 +151,14 @@ func (p Plan) others(server *Running) time.Duration {
 }
 
 // Once dials, runs the workload and closes. Rate, Warmup and Duration are the job's.
-func Once(ctx context.Context, server *Running, peer Peer, w Workload, j bench.Job, prefix string) (bench.Run, error) {
+func Once(ctx context.Context, server *Running, peer Peer, w Workload, j loadgen.Job, prefix string) (loadgen.Run, error) {
 	connect := dial
 	if w.Use.Each {
 		connect = dialEach
 	}
 	client, err := connect(ctx, server.Addr, peer, w.Use)
 	if err != nil {
-		return bench.Run{}, fmt.Errorf("connecting: %w", err)
+		return loadgen.Run{}, fmt.Errorf("connecting: %w", err)
 	}
 	j.Workers, j.Count, j.ServerCPU = w.Use.Workers, w.Count, server.CPU
 	names := make([]string, w.Use.Workers)
@@ -176,7 +176,7 @@ func Once(ctx context.Context, server *Running, peer Peer, w Workload, j bench.J
 	case w.Use.Permits+w.Use.Several > 0:
 		kinds, ok := client.(Kinds)
 		if !ok {
-			return bench.Run{}, errors.Join(errors.New("it has no such locks"), client.Close())
+			return loadgen.Run{}, errors.Join(errors.New("it has no such locks"), client.Close())
 		}
 		j.Changes = changes.Load
 		j.Op = func(ctx context.Context, worker, n int) error {

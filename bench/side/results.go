@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"dlm/internal/bench"
+	"dlm/loadgen"
 )
 
 // Results are all that was measured. They are the one home of every number in the document.
@@ -64,8 +64,8 @@ type Cell struct {
 	// included.
 	Others float64 `json:"others_cores"`
 	// Failed is why there are no figures.
-	Failed string    `json:"failed,omitempty"`
-	Run    bench.Run `json:"run"`
+	Failed string      `json:"failed,omitempty"`
+	Run    loadgen.Run `json:"run"`
 }
 
 // Save writes results, or anything else, as JSON.
@@ -90,14 +90,14 @@ func Load(path string, v any) error {
 }
 
 // metric is a figure of a cell.
-type metric func(bench.Run) float64
+type metric func(loadgen.Run) float64
 
-func rate(r bench.Run) float64      { return r.Rate }
-func changes(r bench.Run) float64   { return r.OwnerChanges }
-func serverCPU(r bench.Run) float64 { return r.ServerCPU }
-func clientCPU(r bench.Run) float64 { return r.ClientCPU }
-func p50(r bench.Run) float64       { return r.Latency.P50 }
-func p99(r bench.Run) float64       { return r.Latency.P99 }
+func rate(r loadgen.Run) float64      { return r.Rate }
+func changes(r loadgen.Run) float64   { return r.OwnerChanges }
+func serverCPU(r loadgen.Run) float64 { return r.ServerCPU }
+func clientCPU(r loadgen.Run) float64 { return r.ClientCPU }
+func p50(r loadgen.Run) float64       { return r.Latency.P50 }
+func p99(r loadgen.Run) float64       { return r.Latency.P99 }
 
 // Spread is a figure over the rounds.
 type Spread struct{ Median, Least, Most float64 }

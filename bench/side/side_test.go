@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"dlm/internal/bench"
+	"dlm/loadgen"
 )
 
 // programs is the directory of our server, once build was called.
@@ -69,7 +69,7 @@ func TestOurs(t *testing.T) {
 			}
 			t.Run(peer.Name+" "+w.Name, func(t *testing.T) {
 				w.Use.Workers = min(w.Use.Workers, 64)
-				run, err := Once(t.Context(), server, peer, w, bench.Job{Duration: 200 * time.Millisecond}, w.Name)
+				run, err := Once(t.Context(), server, peer, w, loadgen.Job{Duration: 200 * time.Millisecond}, w.Name)
 				if err != nil || len(run.Errors) > 0 || run.Operations == 0 {
 					t.Errorf("%+v, %v", run, err)
 				}
@@ -142,8 +142,8 @@ func rounds(workload string, ours, theirs []float64) *Results {
 	r := &Results{Peers: []About{{Name: "dlm", Title: "dlm"}, {Name: "etcd", Title: "etcd"}}, Rows: []RowAbout{{workload, "What"}}}
 	add := func(peer string, rates []float64) {
 		for i, x := range rates {
-			r.Cells = append(r.Cells, Cell{Round: i + 1, Workload: workload, Peer: peer, Run: bench.Run{
-				Rate: x, Operations: 1, ServerCPU: 1e6 / x, Latency: bench.Latency{P50: 10, P99: 40},
+			r.Cells = append(r.Cells, Cell{Round: i + 1, Workload: workload, Peer: peer, Run: loadgen.Run{
+				Rate: x, Operations: 1, ServerCPU: 1e6 / x, Latency: loadgen.Latency{P50: 10, P99: 40},
 			}})
 		}
 	}

@@ -6,7 +6,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	_ "dlm/internal/testkit/seeded"
+	_ "dlm/test/kit/seeded"
 )
 
 // What awaited says must be what a plain sorted list says.

@@ -15,15 +15,15 @@ import (
 	"github.com/spf13/cobra"
 
 	"dlm/client"
-	"dlm/internal/bench"
+	"dlm/loadgen"
 )
 
 func newBench(g *globals) *cobra.Command {
 	var out format
 	var beside string
-	o := bench.DefaultOptions()
+	o := loadgen.DefaultOptions()
 	var what strings.Builder
-	for _, w := range bench.Workloads() {
+	for _, w := range loadgen.Workloads() {
 		fmt.Fprintf(&what, "  %-11s %s\n", w.Name, w.What)
 	}
 	cmd := &cobra.Command{
@@ -88,7 +88,7 @@ measured side by side. With -o json, prints the options, every run and the media
 
 func completeWorkload(_ *cobra.Command, args []string, _ string) ([]string, cobra.ShellCompDirective) {
 	var names []string
-	for _, w := range bench.Workloads() {
+	for _, w := range loadgen.Workloads() {
 		if len(args) == 0 {
 			names = append(names, w.Name+"\t"+w.What)
 		}
@@ -96,7 +96,7 @@ func completeWorkload(_ *cobra.Command, args []string, _ string) ([]string, cobr
 	return names, cobra.ShellCompDirectiveNoFileComp
 }
 
-func benchmark(ctx context.Context, g *globals, o bench.Options, out format, w io.Writer) error {
+func benchmark(ctx context.Context, g *globals, o loadgen.Options, out format, w io.Writer) error {
 	// One answer first, so that a server that is not there is an error and not a result.
 	if err := g.with(func(ctx context.Context, c *client.Client) error { _, err := c.Status(ctx); return err }); err != nil {
 		return err
@@ -107,7 +107,7 @@ func benchmark(ctx context.Context, g *globals, o bench.Options, out format, w i
 		fmt.Fprintln(table, "run\tops\tops/s\tp50 µs\tp99 µs\tp99.9 µs\tmax µs\tserver µs/op\tclient µs/op\terrors\t")
 	}
 	n := 0
-	report, err := bench.Load(ctx, o, func(r bench.Run) {
+	report, err := loadgen.Load(ctx, o, func(r loadgen.Run) {
 		n++
 		if table != nil {
 			row(table, fmt.Sprint(n), r)
@@ -144,7 +144,7 @@ func benchmark(ctx context.Context, g *globals, o bench.Options, out format, w i
 	return nil
 }
 
-func row(w io.Writer, name string, r bench.Run) {
+func row(w io.Writer, name string, r loadgen.Run) {
 	var failed uint64
 	for _, n := range r.Errors {
 		failed += n

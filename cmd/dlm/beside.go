@@ -8,17 +8,17 @@ import (
 	"io"
 	"text/tabwriter"
 
-	"dlm/internal/bench"
+	"dlm/loadgen"
 )
 
 // besideReport is what 'dlm bench --beside' prints as JSON.
 type besideReport struct {
-	Server bench.Report `json:"server"`
-	Beside bench.Report `json:"beside"`
+	Server loadgen.Report `json:"server"`
+	Beside loadgen.Report `json:"beside"`
 }
 
 // measureBeside measures the server, and in turns with it another one without encryption.
-func measureBeside(ctx context.Context, o bench.Options, beside string, out format, w io.Writer) error {
+func measureBeside(ctx context.Context, o loadgen.Options, beside string, out format, w io.Writer) error {
 	plain := o
 	plain.Server, plain.Client, plain.Admin, o.Admin = beside, nil, "", ""
 	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', tabwriter.AlignRight)
@@ -26,7 +26,7 @@ func measureBeside(ctx context.Context, o bench.Options, beside string, out form
 		fmt.Fprintln(table, "server\tops\tops/s\tp50 µs\tp99 µs\tp99.9 µs\tmax µs\tserver µs/op\tclient µs/op\terrors\t")
 	}
 	names := []string{o.Server, beside}
-	reports, err := bench.Turns(ctx, []bench.Options{o, plain}, func(server int, r bench.Run) {
+	reports, err := loadgen.Turns(ctx, []loadgen.Options{o, plain}, func(server int, r loadgen.Run) {
 		if out == "table" {
 			row(table, names[server], r)
 		}

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"dlm/grpcserver"
-	"dlm/internal/testkit/rig"
+	"dlm/test/kit/rig"
 )
 
 // startMember runs a server that may be a member of a group, and starts it anew when it has pulled the state of another one.

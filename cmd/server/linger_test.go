@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"dlm/client"
-	"dlm/internal/testkit/rig"
+	"dlm/test/kit/rig"
 )
 
 // With --linger a removed server stays alive and unready, so nothing restarts it. It rejoins at its

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"dlm/client"
-	"dlm/internal/testkit/rig"
+	"dlm/test/kit/rig"
 )
 
 // waitReady polls /readyz, as an orchestrator would.

@@ -10,7 +10,7 @@ import (
 
 	"dlm/client"
 	"dlm/dlmtest"
-	"dlm/internal/testkit/browser"
+	"dlm/test/kit/browser"
 )
 
 // TestPage uses the server's page as an operator does, and fails on whatever the browser complains about.

@@ -13,7 +13,7 @@ import (
 
 	"dlm/client"
 	"dlm/dlmtest"
-	"dlm/internal/testkit/browser"
+	"dlm/test/kit/browser"
 )
 
 // nginx runs nginx with the given contents of a server block, and returns its address. It skips the

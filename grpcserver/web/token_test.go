@@ -9,7 +9,7 @@ import (
 
 	"dlm/client"
 	"dlm/grpcserver"
-	"dlm/internal/testkit/browser"
+	"dlm/test/kit/browser"
 )
 
 // An operator without a certificate signs in with an access token.

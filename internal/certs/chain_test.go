@@ -17,7 +17,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	_ "dlm/internal/testkit/seeded"
+	_ "dlm/test/kit/seeded"
 )
 
 const serverAuth, clientAuth = x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth

@@ -7,7 +7,7 @@ import (
 	"pgregory.net/rapid"
 
 	dlmv1 "dlm/api/dlm/v1"
-	_ "dlm/internal/testkit/seeded"
+	_ "dlm/test/kit/seeded"
 )
 
 // Another CA's certificate is enough for every ID that the cluster has admitted, and for no other.

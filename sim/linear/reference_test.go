@@ -8,8 +8,8 @@ import (
 
 	"pgregory.net/rapid"
 
-	"dlm/internal/testkit/seeded"
 	. "dlm/sim/history"
+	"dlm/test/kit/seeded"
 )
 
 // often checks thirty times as often as rapid does by itself (-rapid.checks): histories are small, and many are needed.

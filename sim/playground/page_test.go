@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"dlm/internal/testkit/browser"
+	"dlm/test/kit/browser"
 )
 
 // build makes the playground, as `make playground` does.

@@ -2,6 +2,7 @@
 //
 //  1. Layers. Each package imports only what rules_test.go allows it, so that the core stays free of gRPC, the engine
 //     free of the network, and nothing but commands and tests depends on the simulator.
+//     Imports between the top-level folders form no cycle, and internal imports no other folder.
 //  2. Determinism. A package that runs inside the simulator behaves as a function of its inputs: no clock, no
 //     randomness but a generator it was given, no goroutine, no channel, no operating system, and no order of a map.
 //     Otherwise a failure would not repeat from its seed, and two replicas could apply the same log to different states.

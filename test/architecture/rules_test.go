@@ -171,10 +171,10 @@ var rules = []rule{
 		theirs: []string{"pgregory.net/rapid"},
 	},
 	{
-		pkg: "dlm/internal/testkit/browser", why: "what drives a browser knows no page",
+		pkg: "dlm/test/kit/browser", why: "what drives a browser knows no page",
 	},
 	{
-		pkg: "dlm/internal/testkit/seeded", why: "a seed for rapid, and nothing else", theirs: []string{"pgregory.net/rapid"},
+		pkg: "dlm/test/kit/seeded", why: "a seed for rapid, and nothing else", theirs: []string{"pgregory.net/rapid"},
 	},
 	{
 		pkg: certs, why: "certificates are made and judged without knowing for whom", ours: []string{textfile, whole},
@@ -230,36 +230,36 @@ var rules = []rule{
 	},
 	{
 		pkg: "dlm/cmd/internal/goals", why: "the goal programs use what applications use, and the rig",
-		ours: []string{api, "dlm/client", "dlm/internal/testkit/rig"}, theirs: []string{protobuf + "proto"},
+		ours: []string{api, "dlm/client", "dlm/test/kit/rig"}, theirs: []string{protobuf + "proto"},
 	},
 	{
 		pkg: "dlm/cmd/...", why: "commands are thin: they start the server's shell, use the client, or run the simulator, and reach below these for nothing",
-		ours:   []string{api, "dlm/grpcserver", "dlm/grpcserver/", "dlm/client", "dlm/sim", "dlm/sim/", "dlm/internal/bench", "dlm/cmd/", "dlm/wal/osfs", acl, certs, reach, secrets, slewed, steady, textfile, whole},
+		ours:   []string{api, "dlm/grpcserver", "dlm/grpcserver/", "dlm/client", "dlm/sim", "dlm/sim/", "dlm/loadgen", "dlm/cmd/", "dlm/wal/osfs", acl, certs, reach, secrets, slewed, steady, textfile, whole},
 		theirs: []string{"github.com/spf13/cobra", "github.com/spf13/cobra/doc", "github.com/spf13/pflag", "golang.org/x/sys/unix", "golang.org/x/sync/errgroup", grpc, grpc + "/", protobuf},
 	},
 	{
-		pkg: "dlm/internal/bench", why: "a benchmark does what an application does: through the client library alone",
+		pkg: "dlm/loadgen", why: "a benchmark does what an application does: through the client library alone",
 		ours: []string{"dlm/client"}, theirs: []string{"github.com/HdrHistogram/hdrhistogram-go"},
 	},
 	{
-		pkg: "dlm/internal/testkit/rig", why: "what breaks the path between client and server knows the client and the wire, and servers only as processes",
+		pkg: "dlm/test/kit/rig", why: "what breaks the path between client and server knows the client and the wire, and servers only as processes",
 		ours: []string{api, stubs, "dlm/wire", "dlm/client"}, theirs: []string{protobuf + "proto", grpc, grpc + "/"},
 	},
 	{
-		pkg: "dlm/internal/testkit/powerfs", why: "the file system that forgets knows the interface it provides, nothing of who uses it",
+		pkg: "dlm/test/kit/powerfs", why: "the file system that forgets knows the interface it provides, nothing of who uses it",
 		ours: []string{"dlm/wal/vfs"},
 	},
 	{
 		pkg: "dlm/test/crashtest/server", why: "the server under test is the real one, with another file system",
-		ours: []string{"dlm/grpcserver", "dlm/internal/testkit/powerfs", "dlm/wal/osfs"},
+		ours: []string{"dlm/grpcserver", "dlm/test/kit/powerfs", "dlm/wal/osfs"},
 	},
 	{
 		pkg: "dlm/test/perf/bigbench", why: "a benchmark does what an application does, and knows servers only as processes",
-		ours: []string{"dlm/client", "dlm/internal/testkit/rig"},
+		ours: []string{"dlm/client", "dlm/test/kit/rig"},
 	},
 	{
 		pkg: "dlm/test/perf/overload", why: "it loads as the benchmark does; its holders speak to the service without the library, which would hide a refusal",
-		ours: []string{api, "dlm/internal/bench", "dlm/internal/testkit/rig"}, theirs: []string{"github.com/HdrHistogram/hdrhistogram-go", "golang.org/x/sys/unix"},
+		ours: []string{api, "dlm/loadgen", "dlm/test/kit/rig"}, theirs: []string{"github.com/HdrHistogram/hdrhistogram-go", "golang.org/x/sys/unix"},
 	},
 	{
 		pkg: "dlm/test/chaos/seen", why: "it is built within older releases too",
@@ -270,7 +270,7 @@ var rules = []rule{
 	},
 	{
 		pkg: "dlm/test/chaos", why: "the chaos test uses what applications use, the rig, and the simulator's judge of histories",
-		ours: []string{api, "dlm/client", "dlm/test/chaos/seen", "dlm/internal/testkit/rig", "dlm/sim/history", "dlm/sim/linear"}, theirs: []string{"golang.org/x/sys/unix"},
+		ours: []string{api, "dlm/client", "dlm/test/chaos/seen", "dlm/test/kit/rig", "dlm/sim/history", "dlm/sim/linear"}, theirs: []string{"golang.org/x/sys/unix"},
 	},
 	{
 		pkg: "dlm/test/conformance/drivers/go", why: "a driver uses only what applications use",
@@ -286,26 +286,26 @@ var rules = []rule{
 	{pkg: "dlm/test/monitoring", why: "it has only tests, which know the server as a process"},
 	{
 		pkg: "dlm/test/crashtest", why: "the crash test uses what applications use, and the rig",
-		ours: []string{"dlm/client", "dlm/internal/testkit/rig"},
+		ours: []string{"dlm/client", "dlm/test/kit/rig"},
 	},
 	{
 		pkg: "dlm/test/perf/catchup", why: "its clients are applications, and its servers processes",
-		ours: []string{"dlm/client", "dlm/internal/testkit/rig"},
+		ours: []string{"dlm/client", "dlm/test/kit/rig"},
 	},
 	{
 		pkg: "dlm/test/perf/fleet", why: "its clients are applications, and its servers processes; its crowd only connects, without the library",
-		ours: []string{api, "dlm/client", "dlm/wire", certs, "dlm/internal/testkit/delaynet", "dlm/internal/testkit/rig"}, theirs: []string{"golang.org/x/sys/unix"},
+		ours: []string{api, "dlm/client", "dlm/wire", certs, "dlm/test/kit/delaynet", "dlm/test/kit/rig"}, theirs: []string{"golang.org/x/sys/unix"},
 	},
 	{
 		pkg: "dlm/test/perf/failover", why: "its clients are applications, and its servers processes",
-		ours: []string{"dlm/internal/testkit/gap"},
+		ours: []string{"dlm/test/kit/gap"},
 	},
 	{
-		pkg: "dlm/internal/testkit/gap", why: "what is measured of one lock service can be measured of another",
-		ours: []string{"dlm/client", "dlm/internal/testkit/delaynet", "dlm/internal/testkit/rig"},
+		pkg: "dlm/test/kit/gap", why: "what is measured of one lock service can be measured of another",
+		ours: []string{"dlm/client", "dlm/test/kit/delaynet", "dlm/test/kit/rig"},
 	},
 	{
-		pkg: "dlm/internal/testkit/delaynet", why: "the delayed network moves packets, and knows no program", theirs: []string{"golang.org/x/sys/unix"},
+		pkg: "dlm/test/kit/delaynet", why: "the delayed network moves packets, and knows no program", theirs: []string{"golang.org/x/sys/unix"},
 	},
 	{
 		pkg: "dlm/test/docs", why: "this package is a test only",

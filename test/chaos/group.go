@@ -15,7 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"dlm/client"
-	"dlm/internal/testkit/rig"
+	"dlm/test/kit/rig"
 )
 
 // group is the servers.

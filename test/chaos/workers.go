@@ -14,8 +14,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"dlm/internal/testkit/rig"
 	"dlm/test/chaos/seen"
+	"dlm/test/kit/rig"
 )
 
 // workers are the client processes, and what they have seen.

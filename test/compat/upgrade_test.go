@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"dlm/internal/testkit/rig"
+	"dlm/test/kit/rig"
 )
 
 // rollingUpgrade follows the manual's procedure on three members of a release, while that release's

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"dlm/client"
-	"dlm/internal/testkit/rig"
+	"dlm/test/kit/rig"
 )
 
 // cluster is server processes, and the runner's own connection to them.

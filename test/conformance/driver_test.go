@@ -13,8 +13,8 @@ import (
 	"sync"
 	"time"
 
-	"dlm/internal/testkit/rig"
 	"dlm/test/conformance/protocol"
+	"dlm/test/kit/rig"
 )
 
 // driver is the process around a library. Any number of runs can use it at once.

@@ -10,7 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"dlm/internal/testkit/rig"
+	"dlm/test/kit/rig"
 )
 
 const (

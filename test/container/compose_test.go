@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"dlm/internal/testkit/rig"
+	"dlm/test/kit/rig"
 )
 
 // until repeats a command until it succeeds, as restart: on-failure and a health check do.

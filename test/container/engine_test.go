@@ -12,7 +12,7 @@ import (
 	"strings"
 	"testing"
 
-	"dlm/internal/testkit/rig"
+	"dlm/test/kit/rig"
 )
 
 var deploy = flag.Bool("deploy", false, "run the tests, which need root, buildah, docker-compose and iproute2")

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"dlm/client"
-	"dlm/internal/testkit/rig"
+	"dlm/test/kit/rig"
 )
 
 const (

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"dlm/internal/testkit/rig"
+	"dlm/test/kit/rig"
 )
 
 var flagAll = flag.Bool("all", false, "inject every fault of the list, not a few")

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"dlm/client"
-	"dlm/internal/testkit/rig"
+	"dlm/test/kit/rig"
 )
 
 // serverPath is the program under test, built once.

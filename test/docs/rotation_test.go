@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"dlm/internal/testkit/rig"
+	"dlm/test/kit/rig"
 )
 
 // rotation follows docs/certificates.md on a site while jobs run.

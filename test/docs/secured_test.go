@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"dlm/internal/testkit/rig"
+	"dlm/test/kit/rig"
 )
 
 // site is three server processes, the operator's directory, and a client machine. Each server has

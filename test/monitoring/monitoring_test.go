@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"dlm/internal/testkit/rig"
+	"dlm/test/kit/rig"
 )
 
 var deploy = flag.Bool("deploy", false, "run the tests, which need bin/server, bin/dlm, prometheus and promtool")

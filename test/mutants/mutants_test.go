@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"dlm/internal/testkit/seeded"
+	"dlm/test/kit/seeded"
 )
 
 const goodPatch = `What: twice is three times

@@ -12,7 +12,7 @@ import (
 
 	dlmv1 "dlm/api/dlm/v1"
 	"dlm/client"
-	"dlm/internal/testkit/rig"
+	"dlm/test/kit/rig"
 )
 
 // Loss is goal 1.

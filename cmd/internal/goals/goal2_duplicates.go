@@ -13,7 +13,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	dlmv1 "dlm/api/dlm/v1"
-	"dlm/internal/testkit/rig"
+	"dlm/test/kit/rig"
 )
 
 // Duplicates is goal 2.

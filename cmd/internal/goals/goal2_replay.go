@@ -12,7 +12,7 @@ import (
 
 	dlmv1 "dlm/api/dlm/v1"
 	"dlm/client"
-	"dlm/internal/testkit/rig"
+	"dlm/test/kit/rig"
 )
 
 // replayer is a session whose answers the service has to keep, because an early request of it is still unanswered: an

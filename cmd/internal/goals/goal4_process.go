@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"dlm/client"
-	"dlm/internal/testkit/rig"
+	"dlm/test/kit/rig"
 )
 
 // The holder of goal 4 is a process of its own, so that it can be stopped in the middle of whatever it does: the program

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"dlm/client"
-	"dlm/internal/testkit/rig"
+	"dlm/test/kit/rig"
 )
 
 // standing is what must outlive every crash: holders, and a queue behind the first of them.

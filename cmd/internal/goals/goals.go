@@ -18,7 +18,7 @@ import (
 	"time"
 
 	"dlm/client"
-	"dlm/internal/testkit/rig"
+	"dlm/test/kit/rig"
 )
 
 // Goal is one of the five.

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"dlm/internal/testkit/rig"
+	"dlm/test/kit/rig"
 )
 
 // TestMain lets the test binary be the process that a goal starts from its own program.

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	dlmv1 "dlm/api/dlm/v1"
-	"dlm/internal/testkit/rig"
+	"dlm/test/kit/rig"
 )
 
 // The verdict on the answers to one request does not depend on the order in which they arrived.

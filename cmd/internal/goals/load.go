@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"dlm/client"
-	"dlm/internal/testkit/rig"
+	"dlm/test/kit/rig"
 )
 
 // load is what applications do: workers that lock, append to the lock's file, renew and unlock.

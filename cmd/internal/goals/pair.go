@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"dlm/client"
-	"dlm/internal/testkit/rig"
+	"dlm/test/kit/rig"
 )
 
 // pair is a holder whose path to the server can be broken, and the next in line, whose path is sound.

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	dlmv1 "dlm/api/dlm/v1"
-	"dlm/internal/testkit/rig"
+	"dlm/test/kit/rig"
 )
 
 // stopwatch measures how much a busy machine delays a scenario. Upper bounds on time hold only

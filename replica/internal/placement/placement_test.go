@@ -10,7 +10,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 	"pgregory.net/rapid"
 
-	_ "dlm/internal/testkit/seeded"
+	_ "dlm/test/kit/seeded"
 )
 
 // stops counts the healthy voters whose failure alone would lose the quorum.

@@ -7,7 +7,7 @@ import (
 	"pgregory.net/rapid"
 
 	"dlm/core"
-	_ "dlm/internal/testkit/seeded"
+	_ "dlm/test/kit/seeded"
 )
 
 const (

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"dlm/grpcserver"
-	"dlm/internal/testkit/powerfs"
+	"dlm/test/kit/powerfs"
 	"dlm/wal/osfs"
 )
 

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"dlm/client"
-	"dlm/internal/testkit/rig"
+	"dlm/test/kit/rig"
 )
 
 // figure is one measured number.

@@ -9,7 +9,7 @@ import (
 
 	"dlm/client"
 	"dlm/internal/certs"
-	"dlm/internal/testkit/rig"
+	"dlm/test/kit/rig"
 )
 
 // cluster is three server processes, and what their clients need to connect.

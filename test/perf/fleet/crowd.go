@@ -17,7 +17,7 @@ import (
 
 	dlmv1 "dlm/api/dlm/v1"
 	"dlm/internal/certs"
-	"dlm/internal/testkit/rig"
+	"dlm/test/kit/rig"
 	"dlm/wire"
 )
 

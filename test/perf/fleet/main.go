@@ -19,7 +19,7 @@ import (
 	"syscall"
 	"time"
 
-	"dlm/internal/testkit/delaynet"
+	"dlm/test/kit/delaynet"
 )
 
 type settings struct {

@@ -13,7 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"dlm/internal/testkit/rig"
+	"dlm/test/kit/rig"
 )
 
 var errOneProcessor = errors.New("this machine gives one processor only; the server needs one, the load another")

@@ -9,7 +9,7 @@ import (
 	"github.com/HdrHistogram/hdrhistogram-go"
 
 	dlmv1 "dlm/api/dlm/v1"
-	"dlm/internal/testkit/rig"
+	"dlm/test/kit/rig"
 )
 
 // Holders renew every third of their TTL, as the library does. They speak to the service without it: the library would try again

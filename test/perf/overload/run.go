@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"dlm/internal/bench"
+	"dlm/loadgen"
 )
 
 const (
@@ -64,8 +64,8 @@ func run(ctx context.Context, s settings, cpu int) (err error) {
 	return judge(s, t, h, before, after)
 }
 
-func options(addr string) bench.Options {
-	o := bench.DefaultOptions()
+func options(addr string) loadgen.Options {
+	o := loadgen.DefaultOptions()
 	o.Server, o.Runs, o.Connections, o.Sessions = addr, 1, 4, 512
 	o.Warmup, o.Duration, o.Deadline = time.Second, 5*time.Second, deadline
 	return o
@@ -124,10 +124,10 @@ func inTurns(ctx context.Context, s settings, addr string, best float64, callers
 	return t, nil
 }
 
-func load(ctx context.Context, o bench.Options, what string) (bench.Run, error) {
-	report, err := bench.Load(ctx, o, nil)
+func load(ctx context.Context, o loadgen.Options, what string) (loadgen.Run, error) {
+	report, err := loadgen.Load(ctx, o, nil)
 	if err != nil {
-		return bench.Run{}, err
+		return loadgen.Run{}, err
 	}
 	r := report.Median
 	fmt.Printf("  %-55s %7.0f pairs/s, p50 %4.0f ms, p99 %4.0f ms, load on %.2f processors%s\n",

@@ -24,8 +24,8 @@ func TestEveryPropertyTestIsSeeded(t *testing.T) {
 			continue
 		}
 		drawing++
-		if !strings.Contains(line, " dlm/internal/testkit/seeded") {
-			t.Errorf(`the tests of %s use rapid: import _ "dlm/internal/testkit/seeded" there, or CI fails by chance`, imports[0])
+		if !strings.Contains(line, " dlm/test/kit/seeded") {
+			t.Errorf(`the tests of %s use rapid: import _ "dlm/test/kit/seeded" there, or CI fails by chance`, imports[0])
 		}
 	}
 	if drawing < 5 {

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"dlm/internal/testkit/delaynet"
+	"dlm/test/kit/delaynet"
 )
 
 // Hosts says where the members listen, and where clients and other members reach them.

@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"dlm/internal/testkit/rig"
+	"dlm/test/kit/rig"
 )
 
 // Members is how many servers a group has.

@@ -1,5 +1,6 @@
-// Package bench generates load through the client library and reports throughput, latency, errors,
-// and the CPU time of client and server. It implements `dlm bench`.
+// Package loadgen generates load through the client library and reports throughput, latency,
+// errors, and the CPU time of client and server. It implements `dlm bench`, and the measurements
+// in bench and test/perf use it. It is not a public API, and may change in any release.
 //
 //	Options --> connections, sessions --> workers --> one Run per repetition --> Report
 //
@@ -12,4 +13,4 @@
 //     runs, and the lowest and highest rate.
 //  3. The server runs normally, with durability, keep-alives, duplicate detection and checksums.
 //  4. Failed operations are counted by reason and excluded from rates and latencies.
-package bench
+package loadgen
