@@ -32,7 +32,7 @@ const tokenID = 16
 const callerSplit = "\x00"
 
 // nameOf is the name of a caller, however it is proved.
-func nameOf(caller string) string {
+func clientName(caller string) string {
 	name, _, _ := strings.Cut(caller, callerSplit)
 	return name
 }
@@ -49,7 +49,7 @@ func TokenHash(token string) string {
 	return hex.EncodeToString(hash[:])
 }
 
-func (t *rightsTable) addToken(f []string) (bad string) {
+func (t *permissionTable) addToken(f []string) (bad string) {
 	const form = "the syntax is 'NAME token HASH [withdrawn [REASON]]', and 'dlm rights token NAME' writes such a line"
 	if f[0] == "*" || strings.HasPrefix(f[0], "@") {
 		return fmt.Sprintf("a token must belong to a single client, not to %s: %s", f[0], form)
@@ -73,7 +73,7 @@ func (t *rightsTable) addToken(f []string) (bad string) {
 }
 
 // lapsed says why the token does not count by which a caller is known; "" = it does, or it was none.
-func (t *rightsTable) lapsed(caller string) string {
+func (t *permissionTable) whyTokenInvalid(caller string) string {
 	who, id, byToken := strings.Cut(caller, callerSplit)
 	if !byToken {
 		return ""
@@ -91,11 +91,11 @@ func (t *rightsTable) lapsed(caller string) string {
 }
 
 // lapsed says why the caller's token does not count now.
-func (c *Core) lapsed(caller string) string {
-	if c.rights == nil {
-		return new(rightsTable).lapsed(caller)
+func (c *Core) whyTokenInvalid(caller string) string {
+	if c.permissions == nil {
+		return new(permissionTable).whyTokenInvalid(caller)
 	}
-	return c.rights.table.lapsed(caller)
+	return c.permissions.table.whyTokenInvalid(caller)
 }
 
 // AccessTokens are those of one version of the rights. Any goroutine may use them.
@@ -106,10 +106,10 @@ type AccessTokens struct {
 
 // AccessTokens are those that the rights have now: the same pointer until the rights change. nil: there are no rights.
 func (c *Core) AccessTokens() *AccessTokens {
-	if c.rights == nil {
+	if c.permissions == nil {
 		return nil
 	}
-	return &c.rights.table.tokens
+	return &c.permissions.table.tokens
 }
 
 // Caller is whose token it is, as Batch.callers has it; "" = nobody's. One that was withdrawn is still somebody's: the log refuses what it asks.

@@ -20,10 +20,10 @@ func TestAccessTokens(t *testing.T) {
 	lines := "ci token " + TokenHash("one") + "\nci token " + TokenHash("two") + "\n"
 	p.expect(p.ask("alice", "alice", setRightsTo(0, lines)), ok)
 	one, two := c.AccessTokens().Caller("one"), c.AccessTokens().Caller("two")
-	if nameOf(one) != "ci" || nameOf(two) != "ci" || one == two || c.AccessTokens().Caller("three") != "" {
+	if clientName(one) != "ci" || clientName(two) != "ci" || one == two || c.AccessTokens().Caller("three") != "" {
 		t.Fatalf("callers %q and %q", one, two)
 	}
-	if c.denied("stranger", need{verb: verbAcquire, name: "x"}).reason != ok {
+	if c.authorize("stranger", need{verb: verbAcquire, name: "x"}).reason != ok {
 		t.Error("a token alone takes rights away")
 	}
 

@@ -66,7 +66,7 @@ func (c *Core) change(s *session, at *slot, seq uint64, op *dlmv1.Acquire) *dlmv
 		c.locks.freeOptions(w.options)
 		return c.reject(s, seq, rejection{reason: dlmv1.Reason_REASON_NOT_ACQUIRED, detail: "others share the lock"})
 	}
-	if f := c.spentWaiters(s); f.reason != dlmv1.Reason_REASON_OK && c.version >= Version3 {
+	if f := c.checkWaiterQuota(s); f.reason != dlmv1.Reason_REASON_OK && c.version >= Version3 {
 		c.locks.freeOptions(w.options)
 		return c.reject(s, seq, f)
 	}

@@ -50,7 +50,7 @@ type Event struct {
 func (c *Core) event(e Event) {
 	if e.By != 0 { // rare: every grant comes by here
 		if s := c.sessions.byID[e.By]; s != nil {
-			e.ByLabel, e.ByWho = s.label, nameOf(s.who)
+			e.ByLabel, e.ByWho = s.label, clientName(s.who)
 		}
 	}
 	c.events = append(c.events, e)

@@ -51,7 +51,7 @@ func (c *Core) listExpiring(a *dlmv1.ReadAnswer, s *session) {
 	}
 	bytes := 0
 	for _, l := range append(s.unconfirmedLosses(), c.sessions.expired[s.id]...) {
-		if bytes += len(l.Lock) + len(l.Why) + 32; bytes > wholeBytes {
+		if bytes += len(l.Lock) + len(l.Why) + 32; bytes > responseBytes {
 			a.More = true
 			return
 		}

@@ -10,7 +10,7 @@ import (
 // through the others.
 //
 //	lockTable.order:  settled, ... , settled, fresh -> , ... , the newest
-type lockNames struct {
+type lockIndex struct {
 	settled ordered[lock, lockByName]
 	fresh   *lock // the first of lockTable.order that is not settled; nil = all are
 	n       int   // how many are not
@@ -28,7 +28,7 @@ func (lockByName) name(l *lock) string { return l.name }
 func (fileByName) name(f *file) string { return f.Name }
 
 // added takes note of the newest lock, which is in the table's order already.
-func (x *lockNames) added(l *lock) {
+func (x *lockIndex) added(l *lock) {
 	if x.fresh == nil {
 		x.fresh = l
 	}
@@ -37,14 +37,14 @@ func (x *lockNames) added(l *lock) {
 		first := x.fresh
 		x.fresh = first.link.next
 		x.n--
-		first.settled = true
+		first.indexed = true
 		x.settled.add(first)
 	}
 }
 
 // leaves is called before a lock is taken out of the table's order.
-func (x *lockNames) leaves(l *lock) {
-	if l.settled {
+func (x *lockIndex) willRemove(l *lock) {
+	if l.indexed {
 		x.settled.remove(l)
 		return
 	}
@@ -56,7 +56,7 @@ func (x *lockNames) leaves(l *lock) {
 
 // page returns at most n locks in order of name whose names begin with prefix and lie behind `after`. seen counts the locks that it
 // looks at.
-func (x *lockNames) page(prefix, after string, n int, seen *uint64) []*lock {
+func (x *lockIndex) page(prefix, after string, n int, seen *uint64) []*lock {
 	locks := behind(&x.settled, prefix, after, n, seen)
 	last := ""
 	if len(locks) == n {
@@ -94,14 +94,14 @@ func behind[T any, N namer[T]](all *ordered[T, N], prefix, after string, n int, 
 }
 
 // check compares the order of names with the table.
-func (x *lockNames) check(t *lockTable) error {
+func (x *lockIndex) check(t *lockTable) error {
 	settled, err := x.settled.check("lock")
 	if err != nil {
 		return err
 	}
 	fresh := 0
 	for l := x.fresh; l != nil; l = l.link.next {
-		if l.settled {
+		if l.indexed {
 			return broken("the lock %q is settled behind one that is not", l.name)
 		}
 		fresh++

@@ -68,20 +68,20 @@ func (m *tenants) newKey(prefix string) []byte {
 }
 
 func (m *tenants) mayOperate(caller string) bool {
-	return !m.withdrawn[caller] && (!m.restricted || nameOf(caller) == "root")
+	return !m.withdrawn[caller] && (!m.restricted || clientName(caller) == "root")
 }
 
 func (m *tenants) owns(caller string, s *tenantSession) bool {
 	if m.withdrawn[caller] {
 		return caller == s.credential
 	}
-	return nameOf(caller) == nameOf(s.credential) || !m.restricted && !m.quotas
+	return clientName(caller) == clientName(s.credential) || !m.restricted && !m.quotas
 }
 
 func (m *tenants) caller() string {
 	caller := rapid.SampledFrom(tenantCallers).Draw(m.T, "caller")
 	if m.rightsVersion == 0 { // no token is known yet
-		return nameOf(caller)
+		return clientName(caller)
 	}
 	return caller
 }
@@ -126,7 +126,7 @@ func (m *tenants) act(caller string, s *tenantSession, r *dlmv1.Request) (done b
 	if !denied && (!owns || m.withdrawn[caller] && !keeps) || denied && owns && keeps {
 		m.Fatalf("%q (withdrawn: %v) sends %v in the session of %q: %v", caller, m.withdrawn[caller], r, s.credential, a)
 	}
-	if owns && !m.withdrawn[caller] && (r.GetAttach() != nil || nameOf(caller) == nameOf(s.credential)) {
+	if owns && !m.withdrawn[caller] && (r.GetAttach() != nil || clientName(caller) == clientName(s.credential)) {
 		s.credential = caller
 	}
 	return a != nil && a.GetReason() == dlmv1.Reason_REASON_OK, a
@@ -185,7 +185,7 @@ func (m *tenants) acquire(caller string, s *tenantSession) {
 		return
 	}
 	s.holds[op.Lock] = a.GetToken()
-	name, has := nameOf(caller), 0
+	name, has := clientName(caller), 0
 	for _, lock := range append(op.Also, op.Lock) {
 		m.creator[lock] = name
 	}

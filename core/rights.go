@@ -20,10 +20,10 @@ import (
 // alive, release and close. What he waits for is refused. A token that was withdrawn has lost all rights.
 
 // rights are what the last SetRights has left.
-type rights struct {
+type permissions struct {
 	version uint64
 	text    string
-	table   rightsTable // of text
+	table   permissionTable // of text
 }
 
 // need is what a request takes.
@@ -95,16 +95,16 @@ func needOfRead(r *dlmv1.Read) need {
 }
 
 // denied says whether somebody lacks the right to something.
-func (c *Core) denied(caller string, n need) rejection {
-	if n.verb == 0 || c.rights == nil && nameOf(caller) == caller {
+func (c *Core) authorize(caller string, n need) rejection {
+	if n.verb == 0 || c.permissions == nil && clientName(caller) == caller {
 		return rejection{}
 	}
 	f := rejection{reason: dlmv1.Reason_REASON_DENIED}
-	if f.detail = c.lapsed(caller); f.detail != "" {
+	if f.detail = c.whyTokenInvalid(caller); f.detail != "" {
 		return f
 	}
-	who := nameOf(caller)
-	if !c.rights.table.restricts || c.rights.table.decides(who, n) > 0 {
+	who := clientName(caller)
+	if !c.permissions.table.restricts || c.permissions.table.decides(who, n) > 0 {
 		return rejection{}
 	}
 	switch {
@@ -142,7 +142,7 @@ func (c *Core) DeniedRead(who string, r *dlmv1.Read) *dlmv1.ReadAnswer {
 			n = need{verb: verbRead, whole: true}
 		}
 	}
-	f := c.denied(who, n)
+	f := c.authorize(who, n)
 	if f.reason == dlmv1.Reason_REASON_OK {
 		return nil
 	}
@@ -151,14 +151,14 @@ func (c *Core) DeniedRead(who string, r *dlmv1.Read) *dlmv1.ReadAnswer {
 
 func (c *Core) getRights(a *dlmv1.ReadAnswer, who string, op *dlmv1.GetRights) {
 	f := rejection{}
-	if op.GetVerb() == "" || op.GetWho() != "" && op.GetWho() != nameOf(who) {
-		f = c.denied(who, need{verb: verbOperate})
+	if op.GetVerb() == "" || op.GetWho() != "" && op.GetWho() != clientName(who) {
+		f = c.authorize(who, need{verb: verbOperate})
 	}
 	if op.GetWho() != "" {
 		who = op.GetWho()
 	}
-	lapsed := c.lapsed(who) != ""
-	who = nameOf(who)
+	lapsed := c.whyTokenInvalid(who) != ""
+	who = clientName(who)
 	v, known := verbs[op.GetVerb()]
 	switch {
 	case f.reason != dlmv1.Reason_REASON_OK:
@@ -168,8 +168,8 @@ func (c *Core) getRights(a *dlmv1.ReadAnswer, who string, op *dlmv1.GetRights) {
 		f = invalid("unknown permission %q: the permissions are %s", op.GetVerb(), verbNames)
 	default:
 		a.Who, a.Allowed = who, !lapsed
-		if c.rights != nil && c.rights.table.restricts && !lapsed {
-			a.Line = uint64(c.rights.table.decides(who, need{verb: v, name: op.GetName()}))
+		if c.permissions != nil && c.permissions.table.restricts && !lapsed {
+			a.Line = uint64(c.permissions.table.decides(who, need{verb: v, name: op.GetName()}))
 			a.Allowed = a.Line > 0
 		}
 	}
@@ -178,10 +178,10 @@ func (c *Core) getRights(a *dlmv1.ReadAnswer, who string, op *dlmv1.GetRights) {
 
 // Rights are those in force, nil if there are none.
 func (c *Core) Rights() *dlmv1.Rights {
-	if c.rights == nil {
+	if c.permissions == nil {
 		return nil
 	}
-	return &dlmv1.Rights{Version: c.rights.version, Text: c.rights.text}
+	return &dlmv1.Rights{Version: c.permissions.version, Text: c.permissions.text}
 }
 
 // mostRights is how long the text may be, in bytes.
@@ -222,7 +222,7 @@ func CheckRights(text string) error {
 	return nil
 }
 
-func readRights(text string) (rightsTable, rejection) {
+func readRights(text string) (permissionTable, rejection) {
 	table, bad := parseRights(text)
 	if bad != "" {
 		return table, invalid("%s", bad)
@@ -255,20 +255,20 @@ func (c *Core) setRights(s *session, seq uint64, op *dlmv1.SetRights) *dlmv1.Ans
 		})
 	}
 	before := c.AccessTokens()
-	c.rights = &rights{version: op.GetRights().GetVersion() + 1, text: op.GetRights().GetText(), table: table}
-	c.event(Event{Kind: EventRights, Session: s.id, By: s.id, Why: fmt.Sprintf("version %d", c.rights.version)})
+	c.permissions = &permissions{version: op.GetRights().GetVersion() + 1, text: op.GetRights().GetText(), table: table}
+	c.event(Event{Kind: EventRights, Session: s.id, By: s.id, Why: fmt.Sprintf("version %d", c.permissions.version)})
 	c.tokenEvents(s, before, c.AccessTokens())
-	c.refuseWaiters()
+	c.rejectUnauthorizedWaiters()
 	return c.reply(s, seq, dlmv1.Reason_REASON_OK)
 }
 
 // locksOut says why the caller could not operate by new rights; "" = he could.
-func (c *Core) locksOut(to *rightsTable) string {
-	who := nameOf(c.caller)
-	if to.lapsed(c.caller) != "" {
+func (c *Core) locksOut(to *permissionTable) string {
+	who := clientName(c.caller)
+	if to.whyTokenInvalid(c.caller) != "" {
 		return fmt.Sprintf("by these rights the token that you use, %q, would no longer count, and nobody may be left who can operate: withdraw it by a certificate or another token", who)
 	}
-	restricted := c.rights != nil && c.rights.table.restricts
+	restricted := c.permissions != nil && c.permissions.table.restricts
 	switch {
 	case to.decides(who, need{verb: verbOperate}) > 0, !to.restricts && !restricted:
 		return ""
@@ -281,7 +281,7 @@ func (c *Core) locksOut(to *rightsTable) string {
 // refuseWaiters ends the waits of those who have no right any more. Of a queue the last one goes first: nobody who has to go is granted the
 // lock on the way. Those who are granted one instead get their tokens in the order of the locks' names: the table's own order is another one
 // after a snapshot, so two servers would give different tokens.
-func (c *Core) refuseWaiters() {
+func (c *Core) rejectUnauthorizedWaiters() {
 	var locks []*lock
 	for l := range c.locks.order.all() {
 		if l.waiters.n > 0 {
@@ -293,7 +293,7 @@ func (c *Core) refuseWaiters() {
 	for _, l := range locks {
 		first := len(gone)
 		for w := range l.waiters.all() {
-			if c.denied(w.session.who, need{verb: verbOf(w.mode), name: l.name}).reason != dlmv1.Reason_REASON_OK {
+			if c.authorize(w.session.who, need{verb: verbOf(w.mode), name: l.name}).reason != dlmv1.Reason_REASON_OK {
 				gone = append(gone, w)
 			}
 		}
@@ -302,7 +302,7 @@ func (c *Core) refuseWaiters() {
 		}
 	}
 	for _, w := range gone {
-		f := c.denied(w.session.who, need{verb: verbOf(w.mode), name: w.lock.name})
+		f := c.authorize(w.session.who, need{verb: verbOf(w.mode), name: w.lock.name})
 		c.answerWaiter(w, c.reject(w.session, w.sequence, f))
 		c.dequeue(w, f.reason)
 	}
@@ -320,7 +320,7 @@ func (d *decoder) rights(c *Core) {
 		return
 	}
 	for s := range c.sessions.order.all() { // all have been read
-		c.sessions.belongs(s, s.who)
+		c.sessions.setOwner(s, s.who)
 	}
 	if version == 0 {
 		return
@@ -330,5 +330,5 @@ func (d *decoder) rights(c *Core) {
 		d.fail("the permissions: %s", bad)
 		return
 	}
-	c.rights = &rights{version: version, text: text, table: table}
+	c.permissions = &permissions{version: version, text: text, table: table}
 }

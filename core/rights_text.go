@@ -58,7 +58,7 @@ func (v verb) gives(w verb) bool {
 
 // rightsTable is the parsed text. Each line is stored once, with the client or role that it names,
 // so that parsing and every decision take time and memory linear in the text.
-type rightsTable struct {
+type permissionTable struct {
 	everybody subject
 	clients   map[string]*principal
 	restricts bool // some line allows something
@@ -67,7 +67,7 @@ type rightsTable struct {
 }
 
 // binds reports whether it matters who a client is.
-func (t *rightsTable) binds() bool { return t.restricts || t.quotas }
+func (t *permissionTable) identityMatters() bool { return t.restricts || t.quotas }
 
 // subject is what the lines that begin with one name, one role or * say.
 type subject struct {
@@ -106,7 +106,7 @@ func (r *rule) fits(n need) bool {
 
 // decides is the first line that allows what is needed, 0 if none does. A client without a name may
 // do nothing.
-func (t *rightsTable) decides(who string, n need) (line int) {
+func (t *permissionTable) decides(who string, n need) (line int) {
 	if who == "" {
 		return 0
 	}
@@ -135,7 +135,7 @@ func (s *subject) allows(n need, found int) int {
 }
 
 // quotaOf is the quota of a client.
-func (t *rightsTable) quotaOf(who string) *quota {
+func (t *permissionTable) quotaOf(who string) *quota {
 	if p := t.clients[who]; p != nil {
 		return &p.quota
 	}
@@ -150,7 +150,7 @@ type statement struct {
 
 // parseRights reads the text. bad says what is wrong with it, and where. It must accept whatever it
 // has ever accepted: snapshots and backups store the text, and are parsed again when loaded.
-func parseRights(text string) (t rightsTable, bad string) {
+func parseRights(text string) (t permissionTable, bad string) {
 	t.clients, t.tokens.byID = map[string]*principal{}, map[string]*accessToken{}
 	var (
 		statements []statement
@@ -221,7 +221,7 @@ func parseRights(text string) (t rightsTable, bad string) {
 }
 
 // add stores a statement with its subject.
-func (t *rightsTable) add(to *subject, s statement) (bad string) {
+func (t *permissionTable) add(to *subject, s statement) (bad string) {
 	switch f := s.fields; {
 	case len(f) > 1 && f[1] == "quota":
 		q, bad := quotaOf(s.line, f[2:])

@@ -14,7 +14,7 @@ type lock struct {
 	delay        *lockDelay                 // nobody is granted the lock before it; nil = no delay runs
 	link         node[lock]
 	imageEpoch   uint32 // see Image
-	settled      bool   // see lockNames
+	indexed      bool   // see lockNames
 	hasSemaphore bool   // see permits
 	leaving      bool   // see leaveQueues
 }
@@ -136,7 +136,7 @@ func (waiterInSession) of(w *waiter) *node[waiter]  { return &w.inSession }
 type lockTable struct {
 	byName map[string]*lock
 	order  list[lock, lockInOrder] // in the order they ceased to be free
-	names  lockNames
+	names  lockIndex
 
 	semaphores map[*lock]*semaphore // of those that are counted
 	upgrades   map[*lock]*waiter    // who shares a lock and waits to have it alone
@@ -168,13 +168,13 @@ func (t *lockTable) add(name string) *lock {
 // sweep removes the record of a lock that has become free.
 func (c *Core) sweep(l *lock) {
 	if l.holds.n == 0 && l.waiters.n == 0 && l.delay == nil {
-		c.removesLock(l)
+		c.willRemoveLock(l)
 		t := &c.locks
 		delete(t.byName, l.name)
 		if l.hasSemaphore {
 			delete(t.semaphores, l)
 		}
-		t.names.leaves(l)
+		t.names.willRemove(l)
 		t.order.remove(l)
 		t.assertIndexed()
 		t.spareLocks.put(l)

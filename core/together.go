@@ -121,12 +121,12 @@ func (c *Core) acquireAll(s *session, at *slot, seq uint64, op *dlmv1.Acquire) *
 }
 
 // spentTogether refuses a client several more of something.
-func (c *Core) spentTogether(s *session, more, has int, a allowance, what string) rejection {
-	if s.usage == nil || a.most == 0 || uint64(has+more) <= a.most {
+func (c *Core) spentTogether(s *session, more, has int, a quotaLimit, what string) rejection {
+	if s.usage == nil || a.max == 0 || uint64(has+more) <= a.max {
 		return rejection{}
 	}
-	return rejection{reason: dlmv1.Reason_REASON_LIMIT, limit: a.most, detail: fmt.Sprintf(
-		"%q has %d %s and asks for %d more, and its quota is %d (line %d of the rights)", nameOf(s.who), has, what, more, a.most, a.line)}
+	return rejection{reason: dlmv1.Reason_REASON_LIMIT, limit: a.max, detail: fmt.Sprintf(
+		"%q has %d %s and asks for %d more, and its quota is %d (line %d of the rights)", clientName(s.who), has, what, more, a.max, a.line)}
 }
 
 func (u *usage) hasWaiters() int {
@@ -259,7 +259,7 @@ func (w *waiter) gone() bool { return w.multiLock && w.id == 0 }
 // a lock because others leave their queues first: an acquire of several leaves all of them at once.
 func (c *Core) entitled(w *waiter) bool {
 	for p := range c.parts(w) {
-		if c.denied(p.session.who, need{verb: verbOf(p.mode), name: p.lock.name}).reason != dlmv1.Reason_REASON_OK {
+		if c.authorize(p.session.who, need{verb: verbOf(p.mode), name: p.lock.name}).reason != dlmv1.Reason_REASON_OK {
 			return false
 		}
 	}
