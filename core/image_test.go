@@ -75,7 +75,7 @@ func TestImageEncodesLongLocksInSlices(t *testing.T) {
 		x.entry(0, waits[i])
 	}
 	image, want := x.c.BeginImage(slice), x.c.Hash()
-	encoded := func() int { return len(image.out.b) + len(image.heldLocks.b) }
+	encoded := func() int { return len(image.out.b) + len(image.earlyLocks.b) }
 	const record = 300 // whatever there is here takes fewer bytes
 	var all []byte
 	slices := 0

@@ -2,8 +2,8 @@ package core
 
 import "iter"
 
-// list is a doubly linked list whose links lie in its items: whatever core visits, it visits in a list's order, never in
-// a map's. L says which of an item's links it goes by.
+// list is an intrusive doubly linked list. Core iterates over lists and never over maps, whose order
+// is random. An item can be in several lists; L selects the link that this one uses.
 type list[T any, L linker[T]] struct {
 	first, last *T
 	n           int
@@ -12,8 +12,8 @@ type list[T any, L linker[T]] struct {
 // node is an item's link in one list.
 type node[T any] struct{ prev, next *T }
 
-// linker finds an item's link in a list. It has no size: a link that named its item, or a list that knew where in it the link
-// lies, would cost eight bytes for each.
+// linker finds an item's link for one list. Implementations are empty structs, so they cost nothing. A
+// pointer from each link to its item, or an offset in each list, would cost eight bytes.
 type linker[T any] interface{ of(item *T) *node[T] }
 
 func (l *list[T, L]) link(item *T) *node[T] {
@@ -35,8 +35,13 @@ func (l *list[T, L]) push(item *T) {
 
 func (l *list[T, L]) remove(item *T) {
 	at := l.link(item)
-	if l.n == 0 || at.prev == nil && l.first != item || at.next == nil && l.last != item {
-		panic(broken("an item is taken out of a list of %d that it is not in", l.n))
+	switch {
+	case l.n == 0:
+		panic(broken("removing an item from an empty list"))
+	case at.prev == nil && l.first != item:
+		panic(broken("removing an item that has no predecessor, but is not the first of its list of %d", l.n))
+	case at.next == nil && l.last != item:
+		panic(broken("removing an item that has no successor, but is not the last of its list of %d", l.n))
 	}
 	if at.prev == nil {
 		l.first = at.next
@@ -52,10 +57,10 @@ func (l *list[T, L]) remove(item *T) {
 	l.n--
 }
 
-// head is the first item, or nil.
+// head returns the first item, or nil.
 func (l *list[T, L]) head() *T { return l.first }
 
-// all visits the items in order. The visitor may remove the item it is given, and no other.
+// all iterates over the items in order. The loop body may remove the current item, but no other.
 func (l *list[T, L]) all() iter.Seq[*T] {
 	return func(yield func(*T) bool) {
 		for item := l.first; item != nil; {
@@ -65,29 +70,5 @@ func (l *list[T, L]) all() iter.Seq[*T] {
 			}
 			item = next
 		}
-	}
-}
-
-// pool keeps records that are no longer in use for the next one that is needed, so that the table does without the
-// allocator once it has found its size.
-type pool[T any] struct{ spare []*T }
-
-const spareMost = 4096
-
-func (p *pool[T]) get() *T {
-	n := len(p.spare)
-	if n == 0 {
-		return new(T)
-	}
-	x := p.spare[n-1]
-	p.spare = p.spare[:n-1]
-	return x
-}
-
-// put takes a record back. Nothing may refer to it any more.
-func (p *pool[T]) put(x *T) {
-	if len(p.spare) < spareMost {
-		*x = *new(T)
-		p.spare = append(p.spare, x)
 	}
 }

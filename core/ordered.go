@@ -3,26 +3,29 @@ package core
 import (
 	"iter"
 	"slices"
+	"strings"
 )
 
-// ordered keeps records in order of their names, so that a page of a list can begin anywhere. They lie in blocks:
+// ordered keeps records sorted by name, so that a page of a listing can start at any name. It is a
+// sorted slice of sorted blocks, none of which is empty:
 //
-//	blocks:  [a b c d . . .] [e f . . . . .] [g h i j k l m]      no block is empty; names ascend within and across
+//	blocks:  [a b c d . . .] [e f . . . . .] [g h i j k l m]
 //
-// To find a place takes two binary searches, to add or to remove moves a part of one block. That is 8 to 16 bytes a record.
+// A lookup takes two binary searches. Adding or removing a record shifts part of one block. The
+// memory is 8 to 16 bytes per record.
 type ordered[T any, N namer[T]] struct {
 	blocks []*block[T]
-	spare  *block[T] // the one that was emptied last: a table that goes up and down by one does without the allocator
+	spare  *block[T] // the last emptied block, so that adding and removing one record does not allocate
 }
 
-// namer tells a record's name. It has no size, as a linker has none.
+// namer returns a record's name. Like a linker, it is an empty struct.
 type namer[T any] interface{ name(item *T) string }
 
-const blockMost = 255 // with the number 2 KiB
+const blockSize = 255 // with its count, a block takes 2 KiB
 
 type block[T any] struct {
 	n     int
-	items [blockMost]*T
+	items [blockSize]*T
 }
 
 func (b *block[T]) all() []*T { return b.items[:b.n] }
@@ -39,57 +42,58 @@ func (b *block[T]) remove(at int) {
 	b.items[b.n] = nil
 }
 
-// take moves the items of another block from a place on to the end of this one.
-func (b *block[T]) take(from *block[T], at int) {
+// moveFrom moves another block's items, from index at on, to the end of this block.
+func (b *block[T]) moveFrom(from *block[T], at int) {
 	b.n += copy(b.items[b.n:], from.items[at:from.n])
 	clear(from.items[at:from.n])
 	from.n = at
 }
 
-// find is the place of a name: the block that it belongs to, and where in it the first item lies whose name is not below it.
+// find returns the block in which a name belongs, and the index in it of the first record whose name
+// is not smaller.
 func (o *ordered[T, N]) find(name string) (block, at int) {
-	var by N
-	low, high := 0, len(o.blocks)
-	for low < high {
-		if middle := (low + high) / 2; by.name(o.blocks[middle].items[0]) <= name {
-			low = middle + 1
-		} else {
-			high = middle
-		}
-	}
-	block = max(low-1, 0)
 	if len(o.blocks) == 0 {
 		return 0, 0
 	}
+	var by N
+	low, high := 0, len(o.blocks)
+	for low < high {
+		if mid := (low + high) / 2; by.name(o.blocks[mid].items[0]) <= name {
+			low = mid + 1
+		} else {
+			high = mid
+		}
+	}
+	block = max(low-1, 0)
 	items := o.blocks[block].all()
 	low, high = 0, len(items)
 	for low < high {
-		if middle := (low + high) / 2; by.name(items[middle]) < name {
-			low = middle + 1
+		if mid := (low + high) / 2; by.name(items[mid]) < name {
+			low = mid + 1
 		} else {
-			high = middle
+			high = mid
 		}
 	}
 	return block, low
 }
 
-// add takes a record whose name is not there yet.
+// add inserts a record whose name is not present yet.
 func (o *ordered[T, N]) add(item *T) {
 	var by N
 	i, at := o.find(by.name(item))
 	switch {
 	case len(o.blocks) == 0:
-		o.begin(0)
-	case o.blocks[i].n < blockMost:
-	case at == blockMost:
-		// Names often come in order: then full blocks stay full.
+		o.insertBlock(0)
+	case o.blocks[i].n < blockSize: // the block has room
+	case at == blockSize:
+		// It belongs after a full block. Names often arrive in order, so do not split that block.
 		i, at = i+1, 0
-		if i == len(o.blocks) || o.blocks[i].n == blockMost {
-			o.begin(i)
+		if i == len(o.blocks) || o.blocks[i].n == blockSize {
+			o.insertBlock(i)
 		}
-	default:
-		const half = blockMost / 2
-		o.begin(i+1).take(o.blocks[i], half)
+	default: // split the full block
+		const half = blockSize / 2
+		o.insertBlock(i+1).moveFrom(o.blocks[i], half)
 		if at > half {
 			i, at = i+1, at-half
 		}
@@ -97,25 +101,26 @@ func (o *ordered[T, N]) add(item *T) {
 	o.blocks[i].insert(at, item)
 }
 
-// begin makes an empty block, which the caller fills.
-func (o *ordered[T, N]) begin(i int) *block[T] {
+// insertBlock adds an empty block at index i. The caller must put a record into it.
+func (o *ordered[T, N]) insertBlock(i int) *block[T] {
 	b := o.spare
-	if o.spare = nil; b == nil {
+	o.spare = nil
+	if b == nil {
 		b = new(block[T])
 	}
 	o.blocks = slices.Insert(o.blocks, i, b)
 	return b
 }
 
-// remove takes out a record that is there, under the name that it was added with.
+// remove deletes a record. It must be present, and its name must not have changed.
 func (o *ordered[T, N]) remove(item *T) {
 	var by N
 	i, at := o.find(by.name(item))
 	b := o.blocks[i]
 	b.remove(at)
-	if next := i + 1; b.n > 0 && b.n < blockMost/4 && next < len(o.blocks) && b.n+o.blocks[next].n <= blockMost*3/4 {
-		b.take(o.blocks[next], 0)
-		i, b = next, o.blocks[next]
+	if o.shouldMerge(i) {
+		b.moveFrom(o.blocks[i+1], 0)
+		i, b = i+1, o.blocks[i+1]
 	}
 	if b.n == 0 {
 		o.blocks = slices.Delete(o.blocks, i, i+1)
@@ -123,7 +128,15 @@ func (o *ordered[T, N]) remove(item *T) {
 	}
 }
 
-// from visits the records in order, from the first one whose name is not below the given one. The table must not change meanwhile.
+// shouldMerge reports whether block i is nearly empty, and can absorb the next one with room to spare.
+func (o *ordered[T, N]) shouldMerge(i int) bool {
+	n := o.blocks[i].n
+	sparse := n > 0 && n < blockSize/4
+	return sparse && i+1 < len(o.blocks) && n+o.blocks[i+1].n <= blockSize*3/4
+}
+
+// from iterates in order over the records whose name is not smaller than the given one. The loop body
+// must not add or remove records.
 func (o *ordered[T, N]) from(name string) iter.Seq[*T] {
 	return func(yield func(*T) bool) {
 		i, at := o.find(name)
@@ -137,17 +150,36 @@ func (o *ordered[T, N]) from(name string) iter.Seq[*T] {
 	}
 }
 
-// check says what is wrong with the structure itself.
+// page returns at most n records whose names have the prefix and sort after the name `after`. It adds
+// the number of records that it examined to scanned.
+func (o *ordered[T, N]) page(prefix, after string, n int, scanned *uint64) []*T {
+	var by N
+	var items []*T
+	for item := range o.from(max(prefix, after)) {
+		*scanned++
+		name := by.name(item)
+		if name == after {
+			continue
+		}
+		if len(items) == n || !strings.HasPrefix(name, prefix) {
+			break
+		}
+		items = append(items, item)
+	}
+	return items
+}
+
+// check verifies the blocks, and returns the number of records.
 func (o *ordered[T, N]) check(what string) (n int, err error) {
 	var by N
 	last := ""
 	for i, b := range o.blocks {
 		if b.n == 0 {
-			return n, broken("block %d of the %s in order of name is empty", i, what)
+			return n, broken("block %d of the %s index is empty", i, what)
 		}
 		for _, item := range b.all() {
 			if name := by.name(item); name <= last {
-				return n, broken("the %s %q comes after %q", what, name, last)
+				return n, broken("the %s index has %q after %q", what, name, last)
 			}
 			last = by.name(item)
 			n++

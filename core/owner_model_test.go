@@ -42,7 +42,9 @@ const (
 	tenantSessions = 5 // the cluster's limit
 )
 
-func byToken(name, token string) string { return name + callerSplit + TokenHash(token)[:tokenID] }
+func byToken(name, token string) string {
+	return name + callerSeparator + TokenHash(token)[:tokenIDDigits]
+}
 
 var tenantCallers = []string{"", "root", byToken("root", "r"), "ci", byToken("ci", "old"), byToken("ci", "new"), "bob"}
 
@@ -275,7 +277,7 @@ func TestFullRights(t *testing.T) {
 	p.open("ci")
 	line := "ci token " + TokenHash("x")
 	head := "alice operate\n#"
-	head += strings.Repeat("-", mostRights-len(head)-len(line)-1) + "\n"
+	head += strings.Repeat("-", maxPermissionsBytes-len(head)-len(line)-1) + "\n"
 	p.expect(p.ask("alice", "alice", setRightsTo(0, head+line)), dlmv1.Reason_REASON_OK)
 	p.expect(p.ask("alice", "alice", setRightsTo(1, head+line+" ")), dlmv1.Reason_REASON_INVALID)
 	p.expect(p.ask("alice", "alice", setRightsTo(1, head+line+" withdrawn")), dlmv1.Reason_REASON_OK)

@@ -20,11 +20,11 @@ ci        acquire         public/ci
 `
 
 func TestRightsText(t *testing.T) {
-	table, bad := parseRights("\ufeff" + strings.ReplaceAll(someRights, "\n", "\r\n"))
+	table, bad := parsePermissions("\ufeff" + strings.ReplaceAll(someRights, "\n", "\r\n"))
 	if bad != "" {
 		t.Fatal(bad)
 	}
-	all := func(prefix string) need { return need{verb: verbRead, name: prefix, whole: true} }
+	all := func(prefix string) need { return need{verb: verbRead, name: prefix, prefix: true} }
 	for _, c := range []struct {
 		who  string
 		need need
@@ -46,17 +46,17 @@ func TestRightsText(t *testing.T) {
 		{"ci", need{verb: verbAcquire, name: "public/ci"}, 7},
 		{"alice", need{verb: verbOperate}, 4},
 		{"alice", all(""), 4},
-		{"alice", need{verb: verbRevoke, whole: true}, 4},
+		{"alice", need{verb: verbRevoke, prefix: true}, 4},
 		{"alice", need{verb: verbAcquire, name: "deploy/web"}, 0},
 		{"carol", need{verb: verbShare, name: "pool/1"}, 5},
 		{"carol", need{verb: verbAcquire, name: "pool/1"}, 0},
-		{"carol", need{verb: verbRevoke, whole: true}, 0},
+		{"carol", need{verb: verbRevoke, prefix: true}, 0},
 		{"stranger", need{verb: verbRead, name: "public/x"}, 6},
 		{"stranger", need{verb: verbShare, name: "public/x"}, 0},
 		{"@deploy", need{verb: verbAcquire, name: "deploy/web"}, 0},
 		{"", need{verb: verbRead, name: "public/x"}, 0},
 	} {
-		if line := table.decides(c.who, c.need); line != c.line {
+		if line := table.allowingLine(c.who, c.need); line != c.line {
 			t.Errorf("%q, %+v: line %d decides, want %d", c.who, c.need, line, c.line)
 		}
 	}
@@ -74,7 +74,7 @@ func TestRightsText(t *testing.T) {
 		"@empty =\n@empty operate":       "",
 		"# nothing but a comment\n\n \t": "",
 	} {
-		if _, bad := parseRights(text); !strings.Contains(bad, want) || (want == "") != (bad == "") {
+		if _, bad := parsePermissions(text); !strings.Contains(bad, want) || (want == "") != (bad == "") {
 			t.Errorf("%q: %q, want %q", text, bad, want)
 		}
 	}
@@ -291,7 +291,7 @@ func TestRightsCostIsLinear(t *testing.T) {
 	} {
 		var before, after runtime.MemStats
 		runtime.ReadMemStats(&before)
-		table, bad := parseRights(text)
+		table, bad := parsePermissions(text)
 		runtime.ReadMemStats(&after)
 		if bad != "" {
 			t.Fatal(name, bad)
@@ -302,7 +302,7 @@ func TestRightsCostIsLinear(t *testing.T) {
 		c0, patterns := table.clients["c0"], 0
 		for _, s := range append(c0.roles, &c0.subject, &table.everybody) {
 			for _, r := range s.rules {
-				patterns += len(r.names)
+				patterns += len(r.patterns)
 			}
 		}
 		if patterns > len(text) {
@@ -318,8 +318,8 @@ func TestFirstLineDecides(t *testing.T) {
 		for _, who := range order {
 			text += fmt.Sprintf("%s read a\n%[1]s quota locks=5\n", who)
 		}
-		table, bad := parseRights(text + "@r = ci")
-		if rule, quota := table.decides("ci", need{verb: verbRead, name: "a"}), table.quotaOf("ci").locks.line; rule != 1 || quota != 2 {
+		table, bad := parsePermissions(text + "@r = ci")
+		if rule, quota := table.allowingLine("ci", need{verb: verbRead, name: "a"}), table.quotaOf("ci").locks.line; rule != 1 || quota != 2 {
 			t.Errorf("%v: lines %d and %d decide, want 1 and 2 %s", order, rule, quota, bad)
 		}
 	}

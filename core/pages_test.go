@@ -45,7 +45,7 @@ func TestOrderedAgainstSlice(t *testing.T) {
 				t.Fatalf("from %q: got %d items, want %d", from, len(got), len(want)-i)
 			}
 		}
-		if room := len(o.blocks) * blockMost; room > 8*len(want)+2*blockMost {
+		if room := len(o.blocks) * blockSize; room > 8*len(want)+2*blockSize {
 			t.Fatalf("%d items take the room of %d", len(want), room)
 		}
 	})
@@ -54,14 +54,14 @@ func TestOrderedAgainstSlice(t *testing.T) {
 // Names that come in falling order behind a full block share one.
 func TestOrderedFallingBehindFullBlock(t *testing.T) {
 	var o ordered[lock, lockByName]
-	for i := range blockMost {
+	for i := range blockSize {
 		o.add(&lock{name: fmt.Sprintf("%04d", i)})
 	}
-	for i := 2 * blockMost; i > blockMost; i-- {
+	for i := 2 * blockSize; i > blockSize; i-- {
 		o.add(&lock{name: fmt.Sprintf("%04d", i)})
 	}
-	if n, err := o.check("lock"); err != nil || n != 2*blockMost || len(o.blocks) != 2 {
-		t.Errorf("%d items in %d blocks, want %d in 2, %v", n, len(o.blocks), 2*blockMost, err)
+	if n, err := o.check("lock"); err != nil || n != 2*blockSize || len(o.blocks) != 2 {
+		t.Errorf("%d items in %d blocks, want %d in 2, %v", n, len(o.blocks), 2*blockSize, err)
 	}
 }
 
@@ -150,7 +150,7 @@ func TestPagesDoNotVisitEverything(t *testing.T) {
 		shown, after := 0, ""
 		for more := true; more; {
 			a, seen := x.read(&dlmv1.ListLocks{After: after, Limit: 500})
-			if seen > freshMost+2*502 {
+			if seen > maxRecent+2*502 {
 				t.Fatalf("of %d locks a page of %d looks at %d", n, len(a.Locks), seen)
 			}
 			shown, after, more = shown+len(a.Locks), a.Locks[len(a.Locks)-1].Lock, a.More
@@ -165,12 +165,12 @@ func TestPagesDoNotVisitEverything(t *testing.T) {
 func TestPairsDoNotSettle(t *testing.T) {
 	x := newCrowd(t)
 	s := x.open(1, "")
-	for i := range 3 * freshMost {
+	for i := range 3 * maxRecent {
 		a := x.acquire(s, exclusive(fmt.Sprint(i)))
 		x.do(s, &dlmv1.Request{Op: &dlmv1.Request_Release{Release: &dlmv1.Release{Lock: fmt.Sprint(i), Token: a.Token}}})
 	}
-	if names := &x.c.locks.names; len(names.settled.blocks) != 0 || names.n != 0 {
-		t.Fatalf("%d blocks, %d fresh locks", len(names.settled.blocks), names.n)
+	if names := &x.c.locks.names; len(names.sorted.blocks) != 0 || names.recent != 0 {
+		t.Fatalf("%d blocks, %d fresh locks", len(names.sorted.blocks), names.recent)
 	}
 }
 

@@ -1,0 +1,93 @@
+package core
+
+import (
+	"slices"
+	"strings"
+)
+
+// lockIndex lists locks by name. Keeping every lock sorted would add two index updates to each acquire
+// and release, and most locks are soon free again. So a lock is indexed only once maxRecent newer
+// locks exist. A listing scans the recent locks, which are the end of lockTable.order:
+//
+//	lockTable.order:  indexed, ..., indexed, firstRecent, ..., newest
+type lockIndex struct {
+	sorted      ordered[lock, lockByName]
+	firstRecent *lock // nil if all locks are indexed
+	recent      int   // how many locks are not indexed
+}
+
+// maxRecent trades the cost of a listing against the cost of indexing short-lived locks.
+const maxRecent = 2048
+
+type lockByName struct{}
+
+func (lockByName) name(l *lock) string { return l.name }
+
+// added must be called after a lock is appended to lockTable.order.
+func (x *lockIndex) added(l *lock) {
+	if x.firstRecent == nil {
+		x.firstRecent = l
+	}
+	x.recent++
+	if x.recent > maxRecent {
+		oldest := x.firstRecent
+		x.firstRecent = oldest.link.next
+		x.recent--
+		oldest.indexed = true
+		x.sorted.add(oldest)
+	}
+}
+
+// willRemove must be called before a lock is removed from lockTable.order.
+func (x *lockIndex) willRemove(l *lock) {
+	if l.indexed {
+		x.sorted.remove(l)
+		return
+	}
+	if x.firstRecent == l {
+		x.firstRecent = l.link.next
+	}
+	x.recent--
+}
+
+// page is ordered.page over all locks, whether indexed or recent.
+func (x *lockIndex) page(prefix, after string, n int, scanned *uint64) []*lock {
+	locks := x.sorted.page(prefix, after, n, scanned)
+	indexed := len(locks)
+	full := indexed == n
+	for l := x.firstRecent; l != nil; l = l.link.next {
+		*scanned++
+		beyondPage := full && l.name >= locks[n-1].name
+		if l.name > after && !beyondPage && strings.HasPrefix(l.name, prefix) {
+			locks = append(locks, l)
+		}
+	}
+	if len(locks) > indexed {
+		slices.SortFunc(locks, func(a, b *lock) int { return strings.Compare(a.name, b.name) })
+	}
+	return locks[:min(n, len(locks))]
+}
+
+// check verifies that each lock of the table is either indexed or recent.
+func (x *lockIndex) check(t *lockTable) error {
+	indexed, err := x.sorted.check("lock")
+	if err != nil {
+		return err
+	}
+	recent := 0
+	for l := x.firstRecent; l != nil; l = l.link.next {
+		if l.indexed {
+			return broken("lock %q is indexed, but an older lock is not", l.name)
+		}
+		recent++
+	}
+	switch {
+	case recent != x.recent:
+		return broken("%d recent locks are counted as %d", recent, x.recent)
+	case recent > maxRecent:
+		return broken("%d locks are not indexed, but the limit is %d", recent, maxRecent)
+	case indexed+recent != t.order.n:
+		return broken("%d indexed and %d recent locks, but the table has %d", indexed, recent, t.order.n)
+	}
+	return nil
+}

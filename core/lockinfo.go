@@ -1,0 +1,106 @@
+package core
+
+import (
+	"slices"
+
+	dlmv1 "dlm/api/dlm/v1"
+)
+
+// lockInfo describes a lock, which may be free. It lists the holders, and then the waiters if asked
+// to, after those that the client already has. It stops at about maxBytes, but lists at least one.
+// It also returns the estimated size.
+func (c *Core) lockInfo(from *dlmv1.GetLock, maxBytes int, withWaiters bool) (info *dlmv1.LockInfo, size int) {
+	info = &dlmv1.LockInfo{Lock: from.GetLock()}
+	size = len(info.Lock) + 16
+	l := c.locks.byName[info.Lock]
+	if l == nil {
+		return info, size
+	}
+	info.DelayedUntil = l.delayedUntil()
+	if p := c.semaphoreOf(l); p != nil {
+		info.Permits, info.Taken = p.total, p.taken
+	}
+	fits := func(item int) bool {
+		size += item
+		info.More = size > maxBytes && len(info.Holders)+len(info.Waiters) > 0
+		return !info.More
+	}
+	for h := c.holderAfter(l, from); h != nil; h = h.inLock.next {
+		c.scanned++
+		if !fits(len(h.session.label) + len(h.session.who) + len(h.options.get().value) + 64) {
+			return info, size
+		}
+		info.Holders = append(info.Holders, holderInfo(h))
+	}
+	if !withWaiters {
+		return info, size
+	}
+	for w := c.waiterAfter(l, from.GetAfterWaiter()); w != nil; w = w.inLock.next {
+		c.scanned++
+		if !fits(len(w.session.label) + len(w.session.who) + 48) {
+			return info, size
+		}
+		info.Waiters = append(info.Waiters, c.waiterInfo(w))
+	}
+	return info, size
+}
+
+func holderInfo(h *hold) *dlmv1.Holder {
+	s, options := h.session, h.options.get()
+	return &dlmv1.Holder{
+		Session: s.id, Label: s.label, Who: clientName(s.who), SessionDeadline: s.deadline(),
+		Mode: h.mode, Token: h.token, Granted: h.granted, HoldDeadline: h.deadline(), Revoked: h.revoked,
+		Value: slices.Clone(options.value), Weight: options.weight,
+	}
+}
+
+func (c *Core) waiterInfo(w *waiter) *dlmv1.Waiter {
+	s := w.session
+	return &dlmv1.Waiter{
+		Session: s.id, Label: s.label, Who: clientName(s.who),
+		Mode: w.mode, Sequence: w.sequence, Since: w.since, WaitDeadline: w.timer.stamp(), Place: w.id,
+		Weight: w.options.get().weight - w.options.replaces(), Replaces: w.options.replaces(),
+		Together: c.lockCount(w),
+	}
+}
+
+// holderAfter returns the first holder of the next page. It scans the lock only if the last holder of
+// the previous page has gone.
+func (c *Core) holderAfter(l *lock, from *dlmv1.GetLock) *hold {
+	if from.GetAfterWaiter() != nil {
+		return nil // earlier pages have listed all holders
+	}
+	first, after := l.holds.first, from.GetAfterHolder()
+	if after == nil {
+		return first
+	}
+	if s := c.sessions.byID[after.GetSession()]; s != nil {
+		if h := l.byToken(s, after.GetToken()); h != nil {
+			return h.inLock.next
+		}
+	}
+	for ; first != nil && first.token <= after.GetToken(); first = first.inLock.next {
+		c.scanned++
+	}
+	return first
+}
+
+// waiterAfter returns the first waiter of the next page. It scans the queue only if the last waiter of
+// the previous page has gone. That scan is usually short, because those before it were granted first.
+func (c *Core) waiterAfter(l *lock, after *dlmv1.Waiter) *waiter {
+	first := l.waiters.first
+	if after == nil {
+		return first
+	}
+	if s := c.sessions.byID[after.GetSession()]; s != nil {
+		at := s.window.find(after.GetSequence())
+		stillWaits := at != nil && at.kind == slotWaiting
+		if stillWaits && at.waiter.lock == l && at.waiter.id == after.GetPlace() {
+			return at.waiter.inLock.next
+		}
+	}
+	for ; first != nil && first.id <= after.GetPlace(); first = first.inLock.next {
+		c.scanned++
+	}
+	return first
+}

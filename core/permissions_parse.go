@@ -1,0 +1,223 @@
+package core
+
+import (
+	"encoding/hex"
+	"fmt"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+
+	"dlm/internal/acl"
+)
+
+// The permissions are a text with one statement on each line:
+//
+//	# comment
+//	@deploy = ci spiffe://example.org/deployer      a role and its clients
+//	@deploy  acquire,append  deploy/* "a name"      a rule: who may do what to which locks and files
+//	alice    operate
+//	*        read            public/*               * is every authenticated client
+//	ci       quota           locks=100              see quota.go
+//	ci       token           HASH                   see accesstoken.go
+//
+// Rules only allow. Whatever no rule allows is denied, unless the text has no rule at all.
+
+// parsePermissions parses the text, or describes its first problem. It must accept whatever it has
+// ever accepted: snapshots and backups store the text, and it is parsed again when they are loaded.
+func parsePermissions(text string) (t permissionTable, problem string) {
+	t.clients, t.tokens.byID = map[string]*principal{}, map[string]*accessToken{}
+	p := permissionParser{table: &t, roles: map[string]*subject{}, memberships: map[membership]bool{}}
+	if line, problem := p.parse(text); problem != "" {
+		return t, fmt.Sprintf("line %d: %s", line, problem)
+	}
+	for _, client := range p.clients {
+		client.quota.merge(t.everybody.quota)
+		for _, role := range client.roles {
+			client.quota.merge(role.quota)
+		}
+	}
+	return t, ""
+}
+
+// permissionParser fills a table. Its methods return the problem that they found, if any.
+type permissionParser struct {
+	table       *permissionTable
+	clients     []*principal // table.clients, in the order of the text
+	roles       map[string]*subject
+	memberships map[membership]bool
+}
+
+type membership struct {
+	client *principal
+	role   *subject
+}
+
+// parse reads the roles first, because a statement may use a role that is defined further down.
+func (p *permissionParser) parse(text string) (line int, problem string) {
+	var statements []acl.Line
+	for _, l := range acl.Lines(text) {
+		switch {
+		case l.Err != nil:
+			return l.Number, l.Err.Error()
+		case len(l.Words) == 0: // blank, or a comment
+		case len(l.Words) > 1 && l.Words[1] == "=":
+			if problem := p.addRole(l.Words[0], l.Words[2:]); problem != "" {
+				return l.Number, problem
+			}
+		default:
+			statements = append(statements, l)
+		}
+	}
+	for _, l := range statements {
+		if who := l.Words[0]; isRole(who) && p.roles[who] == nil {
+			return l.Number, fmt.Sprintf("undefined role %s; define it with '%s = NAME...'", who, who)
+		}
+	}
+	for _, l := range statements {
+		if problem := p.addStatement(l.Number, l.Words); problem != "" {
+			return l.Number, problem
+		}
+	}
+	return 0, ""
+}
+
+func isRole(name string) bool { return strings.HasPrefix(name, "@") }
+
+// addRole adds clients to a role. Several lines may define the same role.
+func (p *permissionParser) addRole(name string, clients []string) (problem string) {
+	if !isRole(name) || name == "@" {
+		return fmt.Sprintf("a role name must start with @: '@%s = ...'", name)
+	}
+	if p.roles[name] == nil {
+		p.roles[name] = &subject{}
+	}
+	for _, who := range clients {
+		if isRole(who) || who == "*" {
+			return fmt.Sprintf("a role can contain only client names, not %s", who)
+		}
+		m := membership{p.client(who), p.roles[name]}
+		if !p.memberships[m] {
+			p.memberships[m] = true
+			m.client.roles = append(m.client.roles, m.role)
+		}
+	}
+	return ""
+}
+
+// client returns the principal with this name, and creates it if necessary.
+func (p *permissionParser) client(name string) *principal {
+	client := p.table.clients[name]
+	if client == nil {
+		client = &principal{}
+		p.table.clients[name] = client
+		p.clients = append(p.clients, client)
+	}
+	return client
+}
+
+func (p *permissionParser) subject(name string) *subject {
+	switch {
+	case name == "*":
+		return &p.table.everybody
+	case isRole(name):
+		return p.roles[name]
+	}
+	return &p.client(name).subject
+}
+
+// addStatement adds a rule, a quota or a token.
+func (p *permissionParser) addStatement(line int, words []string) (problem string) {
+	who := words[0]
+	if len(words) == 1 {
+		return fmt.Sprintf("missing permission for %s: the permissions are %s", who, verbNames)
+	}
+	to, args := p.subject(who), words[2:]
+	switch words[1] {
+	case "quota":
+		q, problem := parseQuota(line, args)
+		to.quota.merge(q)
+		p.table.hasQuotas = true
+		return problem
+	case "token":
+		return p.addToken(who, args)
+	}
+	rules, problem := parseRules(line, who, words[1], args)
+	to.rules = append(to.rules, rules...)
+	p.table.restricts = true
+	return problem
+}
+
+// parseRules returns a rule for each permission in a comma-separated list.
+func parseRules(line int, who, verbList string, patterns []string) (rules []rule, problem string) {
+	if verbList == "operate" && len(patterns) > 0 {
+		return nil, "operate applies to the whole cluster and takes no names"
+	}
+	for name := range strings.SplitSeq(verbList, ",") {
+		v, known := verbs[name]
+		if !known {
+			return nil, fmt.Sprintf("unknown permission %q: the permissions are %s, separated by commas without spaces",
+				name, verbNames)
+		}
+		if v != verbOperate && len(patterns) == 0 {
+			return nil, fmt.Sprintf("missing names for '%s %s': list locks or files, or * for all", who, name)
+		}
+		if !slices.ContainsFunc(rules, func(r rule) bool { return r.verb == v }) {
+			rules = append(rules, rule{line, v, patterns})
+		}
+	}
+	return rules, ""
+}
+
+// parseQuota parses the words after "quota".
+func parseQuota(line int, settings []string) (q quota, problem string) {
+	const syntax = "sessions=N, locks=N, waiters=N or requests=N, separated by spaces, with N above 0"
+	if len(settings) == 0 {
+		return q, "empty quota: expected " + syntax
+	}
+	for _, setting := range settings {
+		name, number, _ := strings.Cut(setting, "=")
+		n, err := strconv.ParseUint(number, 10, 64)
+		limit := q.field(name)
+		switch {
+		case limit == nil || err != nil || n == 0 || n > math.MaxInt32:
+			return q, fmt.Sprintf("invalid quota %q: expected %s", setting, syntax)
+		case limit.max != 0:
+			return q, fmt.Sprintf("the quota sets %s twice", name)
+		}
+		*limit = quotaLimit{n, line}
+	}
+	return q, ""
+}
+
+// addToken parses the words after "token".
+func (p *permissionParser) addToken(who string, args []string) (problem string) {
+	const syntax = "the syntax is 'NAME token HASH [withdrawn [REASON]]', " +
+		"and 'dlm rights token NAME' writes such a line"
+	if who == "*" || isRole(who) {
+		return fmt.Sprintf("a token must belong to a single client, not to %s: %s", who, syntax)
+	}
+	a := &accessToken{who: who}
+	switch {
+	case len(args) == 1:
+	case len(args) == 2 && args[1] == "withdrawn":
+		a.withdrawn = true
+	case len(args) == 3 && args[1] == "withdrawn":
+		a.withdrawn, a.why = true, args[2]
+	default:
+		return "invalid token line: " + syntax
+	}
+	hash, err := hex.DecodeString(args[0])
+	if err != nil || len(hash) != len(a.hash) {
+		return fmt.Sprintf("invalid token hash %q: expected %d hexadecimal digits; %s", args[0], 2*len(a.hash), syntax)
+	}
+	copy(a.hash[:], hash)
+	a.id = tokenID(a.hash)
+	tokens := &p.table.tokens
+	if tokens.byID[a.id] != nil {
+		return fmt.Sprintf("the token %s is listed twice", a.id)
+	}
+	tokens.byID[a.id] = a
+	tokens.order = append(tokens.order, a)
+	return ""
+}

@@ -1,0 +1,131 @@
+package core
+
+import (
+	"slices"
+	"strings"
+)
+
+// verb is a kind of permission.
+type verb uint8
+
+const (
+	verbNone    verb = iota
+	verbAcquire      // acquire a lock in either mode
+	verbShare        // acquire a lock in shared mode
+	verbRead         // see a lock's holders and waiters, and read a file
+	verbAppend       // append to a file, or delete it
+	verbRevoke       // revoke a lock
+	verbOperate      // change limits, permissions and members, and take backups
+	verbAny          // only in a need: any permission will do
+)
+
+var verbs = map[string]verb{
+	"acquire": verbAcquire, "share": verbShare, "read": verbRead,
+	"append": verbAppend, "revoke": verbRevoke, "operate": verbOperate,
+}
+
+const verbNames = "acquire, share, read, append, revoke and operate"
+
+func (v verb) String() string {
+	return []string{"", "acquire", "share", "read", "append", "revoke", "operate", "use"}[v]
+}
+
+// implies reports whether permission v includes permission w.
+func (v verb) implies(w verb) bool {
+	switch {
+	case v == w, w == verbAny:
+		return true
+	case w == verbShare:
+		return v == verbAcquire
+	case w == verbRead:
+		return v == verbAcquire || v == verbShare || v == verbAppend || v == verbOperate
+	case w == verbRevoke:
+		return v == verbOperate
+	}
+	return false
+}
+
+// permissionTable is the parsed text of the permissions. Each line is stored once, with the client or
+// role that it names, so that parsing and every decision take time and memory linear in the text.
+type permissionTable struct {
+	everybody subject
+	clients   map[string]*principal
+	restricts bool // there is a rule, so whatever no rule allows is denied
+	hasQuotas bool
+	tokens    AccessTokens
+}
+
+// identityMatters reports whether clients may be treated differently.
+func (t *permissionTable) identityMatters() bool { return t.restricts || t.hasQuotas }
+
+// subject holds the rules and the quota of one client, one role, or *.
+type subject struct {
+	rules []rule // in the order of their lines
+	quota quota
+}
+
+// principal is a client that the text names. Its quota includes those of its roles and of *.
+type principal struct {
+	subject
+	roles []*subject
+}
+
+// rule grants one permission on some locks and files.
+type rule struct {
+	line     int
+	verb     verb
+	patterns []string // names, or prefixes that end in *; ignored for operate
+}
+
+func (r *rule) allows(n need) bool {
+	if !r.verb.implies(n.verb) {
+		return false
+	}
+	if r.verb == verbOperate || n.verb == verbAny {
+		return true
+	}
+	return slices.ContainsFunc(r.patterns, func(pattern string) bool {
+		if prefix, wildcard := strings.CutSuffix(pattern, "*"); wildcard {
+			return strings.HasPrefix(n.name, prefix)
+		}
+		return !n.prefix && n.name == pattern
+	})
+}
+
+// allowingLine returns the first line that gives a client what it needs, or 0 if none does. No line
+// applies to an unauthenticated client, not even one for *.
+func (t *permissionTable) allowingLine(who string, n need) (line int) {
+	if who == "" {
+		return 0
+	}
+	line = t.everybody.allowingLine(n, 0)
+	if p := t.clients[who]; p != nil {
+		line = p.allowingLine(n, line)
+		for _, role := range p.roles {
+			line = role.allowingLine(n, line)
+		}
+	}
+	return line
+}
+
+// allowingLine returns the subject's first line that allows n, unless the line found so far is earlier.
+func (s *subject) allowingLine(n need, found int) int {
+	for i := range s.rules {
+		r := &s.rules[i]
+		if found != 0 && r.line > found {
+			break
+		}
+		if r.allows(n) {
+			return r.line
+		}
+	}
+	return found
+}
+
+// quotaOf returns the quota of an authenticated client.
+func (t *permissionTable) quotaOf(who string) *quota {
+	if p := t.clients[who]; p != nil {
+		return &p.quota
+	}
+	return &t.everybody.quota
+}

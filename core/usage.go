@@ -1,0 +1,137 @@
+package core
+
+import "maps"
+
+// This file counts what each authenticated client has, so that checking a quota takes constant time.
+
+// usage is what all sessions of one client have together.
+type usage struct {
+	sessions, holds, waits int
+	unblocked              int // the total length of session.unblocked
+}
+
+// add counts holds and waiters. u is nil for the session of an unauthenticated client.
+func (u *usage) add(holds, waits int) {
+	if u != nil {
+		u.holds += holds
+		u.waits += waits
+	}
+}
+
+// addCount adds n to a counter in a map that stores no zeros.
+func addCount(counts map[string]int, key string, n int) {
+	counts[key] += n
+	if counts[key] == 0 {
+		delete(counts, key)
+	}
+}
+
+// chargeDelay charges a lock-delay to another client, or to none if who is "".
+func (t *lockTable) chargeDelay(d *lockDelay, who string) {
+	if d.who != "" {
+		addCount(t.delays, d.who, -1)
+	}
+	d.who = who
+	if who != "" {
+		addCount(t.delays, who, 1)
+	}
+}
+
+// setUnblocked replaces the list and counts the difference.
+func (s *session) setUnblocked(list []unblocked) {
+	if s.usage != nil {
+		s.usage.unblocked += len(list) - len(s.unblocked)
+	}
+	s.unblocked = list
+}
+
+// setOwner records a session's caller, and charges the session and all that it has to that client.
+func (t *sessionTable) setOwner(s *session, caller string) {
+	t.uncount(s)
+	t.countOperator(s, -1)
+	s.who = caller
+	t.countOperator(s, 1)
+	name := clientName(caller)
+	if name == "" {
+		return
+	}
+	if t.usage[name] == nil {
+		t.usage[name] = &usage{}
+	}
+	s.usage = t.usage[name]
+	s.usage.sessions++
+	s.usage.unblocked += len(s.unblocked)
+	s.usage.add(s.holds.n, s.waits.n)
+}
+
+// uncount subtracts a session and all that it has from its client's usage.
+func (t *sessionTable) uncount(s *session) {
+	if s.usage == nil {
+		return
+	}
+	s.usage.sessions--
+	s.usage.unblocked -= len(s.unblocked)
+	s.usage.add(-s.holds.n, -s.waits.n)
+	if s.usage.sessions == 0 {
+		delete(t.usage, clientName(s.who))
+	}
+	s.usage = nil
+}
+
+// checkUsage recounts everything that is counted for each client.
+func (c *Core) checkUsage() error {
+	actual := map[string]usage{}
+	for s := range c.sessions.order.all() {
+		name := clientName(s.who)
+		if name == "" {
+			if s.usage != nil {
+				return broken("session %d is unauthenticated, but is charged to a client", s.id)
+			}
+			continue
+		}
+		if s.usage != c.sessions.usage[name] {
+			return broken("session %d is not charged to its client %q", s.id, name)
+		}
+		u := actual[name]
+		u.sessions++
+		u.unblocked += len(s.unblocked)
+		u.add(s.holds.n, s.waits.n)
+		actual[name] = u
+	}
+	for s := range c.sessions.order.all() {
+		if name := clientName(s.who); name != "" && *s.usage != actual[name] {
+			return broken("client %q has %+v, but is charged %+v", name, actual[name], *s.usage)
+		}
+	}
+	if len(c.sessions.usage) != len(actual) {
+		return broken("%d clients have sessions, but %d are charged", len(actual), len(c.sessions.usage))
+	}
+	if err := c.checkOperatorCounts(); err != nil {
+		return err
+	}
+	return c.checkDelayCounts()
+}
+
+func (c *Core) checkOperatorCounts() error {
+	actual := newSessionTable()
+	for s := range c.sessions.order.all() {
+		actual.countOperator(s, 1)
+	}
+	if !maps.Equal(actual.operators, c.sessions.operators) {
+		return broken("the operator sessions are %v, but are counted as %v", actual.operators, c.sessions.operators)
+	}
+	return nil
+}
+
+func (c *Core) checkDelayCounts() error {
+	actual := map[string]int{}
+	for l := range c.locks.order.all() {
+		if l.delay != nil && l.delay.who != "" {
+			actual[l.delay.who]++
+		}
+	}
+	if !maps.Equal(actual, c.locks.delays) {
+		return broken("the clients' lock-delays are %v, but are counted as %v", actual, c.locks.delays)
+	}
+	return nil
+}
