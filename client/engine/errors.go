@@ -18,7 +18,7 @@ var (
 	// ErrRevoked means that an operator revoked the lock or the session.
 	ErrRevoked = errors.New("revoked by an operator")
 	// ErrHoldLimit means that the hold reached its hold limit.
-	ErrHoldLimit = errors.New("the hold limit passed")
+	ErrHoldLimit = errors.New("the hold limit expired")
 	// ErrSessionClosed means that the session was closed.
 	ErrSessionClosed = errors.New("the session was closed")
 	// ErrFenced means that another instance has attached to the session.
@@ -29,7 +29,7 @@ var (
 	// ErrNotAcquired means that a try found the lock held or other clients waiting for it.
 	ErrNotAcquired = errors.New("the lock was not free")
 	// ErrWaitTimeout means that the lock was not granted within the wait timeout.
-	ErrWaitTimeout = errors.New("the wait timeout passed")
+	ErrWaitTimeout = errors.New("the wait timed out")
 	// ErrCancelled means that the acquire was cancelled.
 	ErrCancelled = errors.New("the acquire was cancelled")
 	// ErrAlreadyHeld means that the session already holds the lock or is waiting for it.
@@ -66,7 +66,7 @@ var (
 	// ErrLimit means that a table is full or a size limit has been reached.
 	ErrLimit = errors.New("limit reached")
 	// ErrDamaged means that stored data failed its checksum and was not returned.
-	ErrDamaged = errors.New("stored data is damaged")
+	ErrDamaged = errors.New("stored data is corrupt")
 	// ErrDiskFull means that the server's disk is full.
 	ErrDiskFull = errors.New("the disk is full")
 	// ErrCluster means that the cluster ID has changed, for example after a restore, or that the

@@ -62,7 +62,7 @@ func (f *Frontend) refuseQueued(conn uint64, r *dlmv1.Request) {
 		f.refuse(conn, r, dlmv1.Reason_REASON_OVERLOADED, "a request from the previous instance with this sequence number is still queued")
 		return
 	}
-	f.refuse(conn, r, dlmv1.Reason_REASON_SEQUENCE_REUSED, "a different request with the same identity is queued")
+	f.refuse(conn, r, dlmv1.Reason_REASON_SEQUENCE_REUSED, "a different request with the same sequence number or key is queued")
 }
 
 // refuseAll refuses every queued acquire, in order of session and sequence. They keep their places

@@ -358,7 +358,7 @@ func (f *Frontend) joinPending(id uint64, r *dlmv1.Request, p *pending) {
 		return
 	}
 	if !proto.Equal(&dlmv1.Request{Op: r.GetOp()}, &dlmv1.Request{Op: p.req.GetOp()}) {
-		f.refuse(id, r, dlmv1.Reason_REASON_SEQUENCE_REUSED, "a different request with the same identity is in progress")
+		f.refuse(id, r, dlmv1.Reason_REASON_SEQUENCE_REUSED, "a different request with the same sequence number or key is in progress")
 		return
 	}
 	p.conns = slices.DeleteFunc(p.conns, func(c uint64) bool { return f.conns.live[c] == nil || c == id })
