@@ -2,27 +2,29 @@ package core
 
 import dlmv1 "dlm/api/dlm/v1"
 
-// Abandons returns an Abandon for each waiting acquire with cancel_with_call. Calls do not outlive their
-// leader, so a new leader logs these before anything else.
+// Abandons returns an Abandon for each waiting acquire with cancel_with_call. Calls do not outlive
+// their leader, so a new leader logs these before anything else.
 func (c *Core) Abandons() (all []*dlmv1.Request) {
 	for s := range c.sessions.order.all() {
 		var last *dlmv1.Abandon
 		for w := range s.waits.all() {
 			switch {
 			case !w.cancelWithCall:
-			case last != nil && last.Sequence == w.sequence: // the waiters of one acquire are adjacent
+			case last != nil && last.Sequence == w.sequence: // the parts of one acquire are adjacent
 				last.Also = append(last.Also, w.lock.name)
 			default:
 				last = &dlmv1.Abandon{Lock: w.lock.name, Sequence: w.sequence}
-				all = append(all, &dlmv1.Request{Session: s.id, Instance: s.instance, Op: &dlmv1.Request_Abandon{Abandon: last}})
+				op := &dlmv1.Request_Abandon{Abandon: last}
+				all = append(all, &dlmv1.Request{Session: s.id, Instance: s.instance, Op: op})
 			}
 		}
 	}
 	return all
 }
 
-// abandon applies what the server itself logs when the call of an acquire with `cancel_with_call` has ended unanswered: nobody
-// knows of its place in the queue, or of its hold. It has no answer, and renews nothing.
+// abandon cancels an acquire, or releases its holds if it has been granted. The server logs it when
+// the call of an acquire with cancel_with_call ends unanswered, because the client will never learn
+// the result (G8). An Abandon has no answer, and does not renew the session.
 func (c *Core) abandon(r *dlmv1.Request, op *dlmv1.Abandon) {
 	s := c.sessions.byID[r.Session]
 	if c.version < Version2 || s == nil || s.instance != r.Instance {
@@ -40,13 +42,15 @@ func (c *Core) abandon(r *dlmv1.Request, op *dlmv1.Abandon) {
 		if l == nil {
 			continue
 		}
-		if h := l.grantedBy(s, op.Sequence); h != nil {
-			if at != nil { // whoever asks again must not be told of a grant that was given back
-				c.preserveSession(s)
-				at.answer = c.reject(s, op.Sequence, cancelled())
-			}
-			c.holdEvent(EventReleased, h, dlmv1.Reason_REASON_OK, 0)
-			c.drop(h, false)
+		h := l.grantedBy(s, op.Sequence)
+		if h == nil {
+			continue
 		}
+		if at != nil { // a retry of the acquire must not get the grant that is released here
+			c.preserveSession(s)
+			at.answer = c.reject(s, op.Sequence, cancelled())
+		}
+		c.holdEvent(EventReleased, h, dlmv1.Reason_REASON_OK, 0)
+		c.endHold(h, holdReleased)
 	}
 }

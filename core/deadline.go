@@ -1,36 +1,37 @@
 package core
 
-// deadlineKind orders what is due at the same stamp. The order decides who is granted what, so it is frozen.
+// deadlineKind orders the timers that are due at the same time. The order affects which waiter is
+// granted a lock, so it must never change.
 type deadlineKind uint8
 
 const (
-	dueSession deadlineKind = iota + 1 // id: session
-	dueHold                            // hold limit; id: token
-	dueWait                            // wait timeout; id: of the waiter
-	dueDelay                           // end of a lock-delay; id: token of the hold whose loss began it
-	dueBlock                           // end of a revoked hold's block; id: token
+	dueSession deadlineKind = iota + 1 // a lease; the id is the session's
+	dueHold                            // a hold limit; the id is the token
+	dueWait                            // a wait timeout; the id is the waiter's
+	dueDelay                           // a lock-delay; the id is the token of the lost hold
+	dueBlock                           // the block of a revoked hold; the id is the token
 )
 
-// owner is what a deadline belongs to.
-type owner interface {
-	// due is called once the deadline has passed; it is no longer in the heap then.
+// timerOwner is the session, hold, waiter or lock to which a timer belongs.
+type timerOwner interface {
+	// due is called when the deadline has passed, after the timer has been removed from the heap.
 	due(c *Core)
 }
 
-// deadline is one item of the heap; it lies in its owner.
+// deadline is a timer in cluster time.
 //
-// Renewals only move a deadline back, and there is one with nearly every request. So a later deadline is written to
-// `at` alone, and the heap finds out when the item has come to its top.
+// Nearly every request postpones its session's timer. To keep that cheap, postponing changes only at.
+// The heap corrects key, and the timer's position, when the timer reaches the top.
 type deadline struct {
 	at    uint64 // when it is due
-	key   uint64 // by what the heap orders it; at most `at`
-	id    uint64
-	owner owner
-	place int32 // 1 + position in the heap; 0 = not in it
+	key   uint64 // the time by which the heap sorts it; never after at
+	id    uint64 // breaks ties within a kind
+	owner timerOwner
+	place int32 // its heap index plus 1, or 0 if it is not in the heap
 	kind  deadlineKind
 }
 
-// stamp is when it is due; 0 = there is none.
+// stamp returns the time at which the timer is due, or 0 if d is nil.
 func (d *deadline) stamp() uint64 {
 	if d == nil {
 		return 0
@@ -38,12 +39,12 @@ func (d *deadline) stamp() uint64 {
 	return d.at
 }
 
-// deadlines is a heap, ordered by (key, kind, id).
+// deadlines is a min-heap of timers, ordered by (key, kind, id).
 type deadlines struct {
 	heap []*deadline
 }
 
-// set makes d due at the stamp, whether it is in the heap or not.
+// set schedules or reschedules a timer.
 func (h *deadlines) set(d *deadline, at uint64) {
 	d.at = at
 	switch {
@@ -58,13 +59,13 @@ func (h *deadlines) set(d *deadline, at uint64) {
 	}
 }
 
-// remove takes d out; it need not be in.
+// remove cancels a timer, if it is scheduled.
 func (h *deadlines) remove(d *deadline) {
 	if d.place == 0 {
 		return
 	}
 	if h.heap[d.place-1] != d {
-		panic(broken("deadline %d of kind %d is not at its place %d", d.id, d.kind, d.place))
+		panic(broken("timer %d of kind %d is not at its place %d in the heap", d.id, d.kind, d.place))
 	}
 	end := len(h.heap) - 1
 	last := h.heap[end]
@@ -79,8 +80,8 @@ func (h *deadlines) remove(d *deadline) {
 	d.place = 0
 }
 
-// firstDue is the item to be dealt with next, if one is due by now. No key is later than what it stands for, so most
-// calls look at the top alone.
+// firstDue returns the next timer to fire, or nil if none is due. No timer is due before its key, so
+// most calls look only at the top of the heap.
 func (h *deadlines) firstDue(now uint64) *deadline {
 	if len(h.heap) == 0 || h.heap[0].key > now {
 		return nil
@@ -91,7 +92,7 @@ func (h *deadlines) firstDue(now uint64) *deadline {
 	return nil
 }
 
-// first is the item that is due next, or nil.
+// first returns the earliest timer, or nil. It moves postponed timers down as they reach the top.
 func (h *deadlines) first() *deadline {
 	for len(h.heap) > 0 {
 		d := h.heap[0]

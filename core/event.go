@@ -4,51 +4,52 @@ import (
 	dlmv1 "dlm/api/dlm/v1"
 )
 
-// EventKind says what became of a session, an acquire or a hold.
+// EventKind is the type of an Event.
 type EventKind uint8
 
-// The kinds, each with the fields that are set beside Kind and Session.
+// Each kind lists the fields that it sets besides Kind and Session. The events of a hold also set
+// Lock, Shared and Token, and those of a waiter Lock and Shared.
 const (
 	_                 EventKind = iota
-	EventOpened                 // Why: the session's label
-	EventTakenOver              // by another instance
-	EventEnded                  // Reason, Why; Since: when it was opened
-	EventQueued                 // Lock, Shared
-	EventGaveUp                 // Lock, Shared, Reason: an acquire left its queue without a grant; Since: when it was queued
-	EventGranted                // Lock, Shared, Token; Queued: it had waited, since Since
-	EventReleased               // Lock, Shared, Token; Since: when it was granted
-	EventLost                   // Lock, Shared, Token, Reason, Why; Since: when it was granted; By: the session that revoked it
-	EventUnblocked              // Lock, Shared, Token: a revoked hold, lost before, no longer keeps others out
-	EventRevoked                // By, Why: the session was revoked, and ends when its lease does
-	EventRevalued               // Lock, Shared, Token: the hold shows another value; Since: when it was granted
-	EventDelayOver              // Lock: its lock-delay has ended
-	EventRights                 // By, Why: the rights were changed
-	EventLimits                 // By, Why: the limits that were changed
-	EventTokenAdded             // By, Who, Hash: an access token became valid; no Session
-	EventTokenRevoked           // By, Who, Hash, Why: it was withdrawn or its line removed; no Session
+	EventOpened                 // a session was opened; Why is its label
+	EventTakenOver              // another instance attached to the session
+	EventEnded                  // a session ended: Reason, Why; Since is when it was opened
+	EventQueued                 // a waiter was queued
+	EventGaveUp                 // a waiter left without a grant: Reason; Since is when it was queued
+	EventGranted                // a hold was granted: Queued; Since is when it was queued
+	EventReleased               // a hold was released; Since is when it was granted
+	EventLost                   // a hold was lost: Reason, Why, By, Label; Since is when it was granted
+	EventUnblocked              // a hold that was revoked earlier stopped blocking its lock
+	EventRevoked                // a session was revoked, and will end with its lease: By, Why
+	EventRevalued               // a hold's value changed; Since is when it was granted
+	EventDelayOver              // a lock-delay ended: Lock; no Session
+	EventRights                 // the permissions changed: By, Why
+	EventLimits                 // the limits changed: By; Why lists the changes
+	EventTokenAdded             // an access token became valid: By, Who, Hash; no Session
+	EventTokenRevoked           // an access token was withdrawn or removed: By, Who, Hash, Why; no Session
 )
 
-// Event tells of a change that logs, metrics and pictures are made from. Nothing is decided by it.
+// Event reports a state change, for logs, metrics, watches and timelines. Core never reads events.
 type Event struct {
 	Kind    EventKind
 	Reason  dlmv1.Reason
-	Shared  bool
-	Queued  bool
+	Shared  bool // the hold or waiter is in shared mode
+	Queued  bool // the acquire had to wait
 	Session uint64
 	Lock    string
 	Token   uint64
-	Since   uint64 // stamp
-	By      uint64 // session
-	ByLabel string // of that session
-	ByWho   string // whom the server knows its client to be
+	Since   uint64 // a timestamp
+	By      uint64 // the session that revoked or changed something
+	ByLabel string // that session's label
+	ByWho   string // the name of that session's client
 	Why     string
-	Label   string // with EventLost that of Session
+	Label   string // the label of Session
 	Who     string // the client that an access token authenticates
 	Hash    string // the first digits of that token's hash
 }
 
 func (c *Core) event(e Event) {
-	if e.By != 0 { // rare: every grant comes by here
+	if e.By != 0 { // spares most events the map lookup
 		if s := c.sessions.byID[e.By]; s != nil {
 			e.ByLabel, e.ByWho = s.label, clientName(s.who)
 		}

@@ -14,8 +14,8 @@ const expiredKept = 1024
 // expiredHolds lists, by session, the holds that reached their hold limit and that the client has
 // not released since, oldest first.
 //
-// Only reads use it. Apply decides nothing by it, and it is in no snapshot and no hash. A table that
-// is restored starts with the losses that its sessions remember, so it may report a released hold
+// Only reads use it. It does not affect Apply, and is not part of snapshots or hashes. A restored
+// table starts with the losses that its sessions remember, so it may report a released hold
 // again until the client repeats the release.
 type expiredHolds map[uint64][]*dlmv1.Loss
 
@@ -29,20 +29,25 @@ func (x expiredHolds) add(session uint64, l *dlmv1.Loss) {
 
 // released forgets a hold, if it is listed.
 func (x expiredHolds) released(session uint64, lock string, token uint64) {
-	x[session] = slices.DeleteFunc(x[session], func(l *dlmv1.Loss) bool { return l.Token == token && l.Lock == lock })
+	isHold := func(l *dlmv1.Loss) bool { return l.Token == token && l.Lock == lock }
+	x[session] = slices.DeleteFunc(x[session], isHold)
 	if len(x[session]) == 0 {
 		delete(x, session)
 	}
 }
 
-// listExpiring answers a ListHolds with `expiring`. Both parts describe one log position, so every hold
-// is either among the losses or lasts at least until the deadline that is named.
+// listExpiring answers a ListHolds with `expiring`: it returns the session's losses, and the valid hold
+// whose hold limit ends first. Both describe the same log index, so every hold is either among the
+// losses or lasts at least until that hold's deadline.
 func (c *Core) listExpiring(a *dlmv1.ReadAnswer, s *session) {
 	a.Current = true
 	var first *hold
 	for h := range s.holds.all() {
 		c.scanned++
-		if !h.revoked && h.deadline() != 0 && (first == nil || h.deadline() < first.deadline()) {
+		if h.revoked || h.deadline() == 0 {
+			continue
+		}
+		if first == nil || h.deadline() < first.deadline() {
 			first = h
 		}
 	}
@@ -50,8 +55,9 @@ func (c *Core) listExpiring(a *dlmv1.ReadAnswer, s *session) {
 		a.Holds = []*dlmv1.Hold{holdMessage(first)}
 	}
 	bytes := 0
-	for _, l := range append(s.unconfirmedLosses(), c.sessions.expired[s.id]...) {
-		if bytes += len(l.Lock) + len(l.Why) + 32; bytes > responseBytes {
+	for _, l := range append(s.unacknowledgedLosses(), c.sessions.expired[s.id]...) {
+		bytes += len(l.Lock) + len(l.Why) + 32
+		if bytes > responseBytes {
 			a.More = true
 			return
 		}

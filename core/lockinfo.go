@@ -59,7 +59,7 @@ func (c *Core) waiterInfo(w *waiter) *dlmv1.Waiter {
 	return &dlmv1.Waiter{
 		Session: s.id, Label: s.label, Who: clientName(s.who),
 		Mode: w.mode, Sequence: w.sequence, Since: w.since, WaitDeadline: w.timer.stamp(), Place: w.id,
-		Weight: w.options.get().weight - w.options.replaces(), Replaces: w.options.replaces(),
+		Weight: w.options.get().weight, Replaces: w.replaces(),
 		Together: c.lockCount(w),
 	}
 }

@@ -13,15 +13,15 @@ const (
 	clockLimit = 4_102_444_800_000
 )
 
-// FirstToken is where the counter of tokens starts at a moment of the wall clock, in milliseconds
-// since 1970: above every token that was issued here before, as long as the grants averaged under
-// two million a second (G3). It is never 0. Pass a clock's reading through PlausibleMillis first.
+// FirstToken returns the token at which the counter starts, given the wall clock in milliseconds since
+// 1970. It is never 0. It exceeds all earlier tokens as long as grants have averaged under two million
+// a second (G3). Pass the clock's reading through PlausibleMillis first.
 func FirstToken(wallMillis uint64) uint64 {
 	return min(wallMillis, math.MaxUint64>>tokenShift)<<tokenShift | 1
 }
 
 // PlausibleMillis returns a reading of the wall clock, or 0 if it is before 1970 or after 2099.
-// Limiting such a reading instead would move the counter beyond every correct clock for good.
+// Clamping such a reading instead would put the counter permanently ahead of every correct clock.
 func PlausibleMillis(unixMillis int64) uint64 {
 	if unixMillis < 0 || unixMillis >= clockLimit {
 		return 0
@@ -29,8 +29,8 @@ func PlausibleMillis(unixMillis int64) uint64 {
 	return uint64(unixMillis)
 }
 
-// raiseCounters applies Batch.token_floor. Session IDs follow, so that a client of a session that a
-// rollback has lost cannot renew another client's session.
+// raiseCounters applies Batch.token_floor. It also raises session IDs, so that a client whose session
+// was lost in a rollback cannot renew another client's session.
 func (c *Core) raiseCounters(floor uint64) {
 	if floor == 0 {
 		return

@@ -178,11 +178,11 @@ func TestLeastWindow(t *testing.T) {
 	if a := answer(Version1, attach); a.Limit != 1 {
 		t.Fatalf("release 5ce0ff2 left the window at 1, got %d", a.Limit)
 	}
-	if a := answer(Version2, attach); a.Limit != leastWindow {
+	if a := answer(Version2, attach); a.Limit != minWindow {
 		t.Fatalf("after the upgrade the window is %d", a.Limit)
 	}
 	key[0] = 9
-	if a := answer(Version2, &dlmv1.Request{Op: &dlmv1.Request_Open{Open: &dlmv1.Open{Key: key}}}); a.Limit != leastWindow {
+	if a := answer(Version2, &dlmv1.Request{Op: &dlmv1.Request_Open{Open: &dlmv1.Open{Key: key}}}); a.Limit != minWindow {
 		t.Fatalf("a new session has the window %d", a.Limit)
 	}
 }
