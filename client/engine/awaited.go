@@ -3,67 +3,72 @@ package engine
 import (
 	"cmp"
 	"slices"
+	"sort"
 )
 
-// awaited are the requests of a session whose answers are awaited, in order of sequence. Answers come about in that order, not quite: who
-// leaves leaves a gap, which goes when it is the first, or when there are many. To close each at once would move all that lie behind it.
-type awaited struct {
-	slots []slot // the first one is no gap
-	head  int    // slots before it are free
-	count int    // requests
+// awaitedList holds a session's unanswered requests, ordered by sequence number. Answers arrive
+// roughly in that order. Removing a request leaves a gap, because closing it would move all later
+// entries. Gaps are dropped when they reach the front, or when there are many.
+type awaitedList struct {
+	entries []awaitedEntry
+	head    int // the index of the first entry in use, which is never a gap
+	count   int // the number of requests
 }
 
-type slot struct {
+type awaitedEntry struct {
 	sequence uint64
-	request  *request // nil: a gap
+	request  *request // nil for a gap
 }
 
-func (a *awaited) list() []slot { return a.slots[a.head:] }
+func (a *awaitedList) list() []awaitedEntry { return a.entries[a.head:] }
 
-// add appends a request; its sequence is above all others.
-func (a *awaited) add(r *request) {
-	if len(a.slots) == cap(a.slots) && a.head > len(a.slots)/2 {
+// add appends a request, which must have the highest sequence number.
+func (a *awaitedList) add(r *request) {
+	if len(a.entries) == cap(a.entries) && a.head > len(a.entries)/2 {
 		a.compact()
 	}
-	a.slots = append(a.slots, slot{r.sequence, r})
+	a.entries = append(a.entries, awaitedEntry{r.sequence, r})
 	a.count++
 }
 
-// index is the place of a sequence in list.
-func (a *awaited) index(sequence uint64) (int, bool) {
+// index returns the index in list of the request with a sequence number.
+func (a *awaitedList) index(sequence uint64) (int, bool) {
 	list := a.list()
 	if len(list) == 0 || sequence < list[0].sequence {
 		return 0, false
 	}
-	// Mostly there is a slot for each.
+	// Usually the numbers are consecutive.
 	i := int(min(sequence-list[0].sequence, uint64(len(list)-1)))
 	if list[i].sequence != sequence {
-		var ok bool
-		if i, ok = slices.BinarySearchFunc(list, sequence, func(s slot, to uint64) int { return cmp.Compare(s.sequence, to) }); !ok {
+		var found bool
+		i, found = slices.BinarySearchFunc(list, sequence, compareSequence)
+		if !found {
 			return 0, false
 		}
 	}
 	return i, list[i].request != nil
 }
 
-func (a *awaited) find(sequence uint64) *request {
+func compareSequence(e awaitedEntry, sequence uint64) int { return cmp.Compare(e.sequence, sequence) }
+
+func (a *awaitedList) find(sequence uint64) *request {
 	if i, ok := a.index(sequence); ok {
 		return a.list()[i].request
 	}
 	return nil
 }
 
-// fewGaps are not worth closing.
+// fewGaps is the number of gaps that is not worth a compaction.
 const fewGaps = 64
 
-func (a *awaited) remove(sequence uint64) {
+func (a *awaitedList) remove(sequence uint64) {
 	i, ok := a.index(sequence)
 	if !ok {
 		return
 	}
 	a.list()[i].request = nil
 	a.count--
-	for a.head < len(a.slots) && a.slots[a.head].request == nil {
+	for a.head < len(a.entries) && a.entries[a.head].request == nil {
 		a.head++
 	}
 	if gaps := len(a.list()) - a.count; gaps > fewGaps && gaps > a.count {
@@ -72,15 +77,15 @@ func (a *awaited) remove(sequence uint64) {
 }
 
 // compact closes the gaps.
-func (a *awaited) compact() {
-	kept := slices.DeleteFunc(a.list(), func(s slot) bool { return s.request == nil })
-	n := copy(a.slots, kept)
-	clear(a.slots[n:])
-	a.slots, a.head = a.slots[:n], 0
+func (a *awaitedList) compact() {
+	kept := slices.DeleteFunc(a.list(), func(s awaitedEntry) bool { return s.request == nil })
+	n := copy(a.entries, kept)
+	clear(a.entries[n:])
+	a.entries, a.head = a.entries[:n], 0
 }
 
-// all is a copy.
-func (a *awaited) all() []*request {
+// all returns the requests in a new slice.
+func (a *awaitedList) all() []*request {
 	all := make([]*request, 0, a.count)
 	for _, s := range a.list() {
 		if s.request != nil {
@@ -90,33 +95,25 @@ func (a *awaited) all() []*request {
 	return all
 }
 
-// watermark says what an awaited request is to say of the others: from which sequence on all are awaited, and which are below that. What
-// lies between the watermark and the request and is not awaited costs the server room in the window, listing costs bytes: as few are
-// listed as leaves at most so many.
-func (a *awaited) watermark(sequence uint64, most uint64) (watermark uint64, listed []uint64) {
+// watermark describes the awaited requests to the server, in the request with this sequence number.
+// The server keeps all results from the watermark on, and the listed ones below it. Each gap above
+// the watermark wastes a place in the window, and each listed number costs bytes. So it returns the
+// lowest watermark that leaves at most maxGaps gaps between the watermark and the request.
+func (a *awaitedList) watermark(sequence, maxGaps uint64) (watermark uint64, listed []uint64) {
 	list := a.list()
 	first, last := list[0].sequence, list[len(list)-1].sequence
-	if last-first+1-uint64(a.count) <= most {
+	if allGaps := last - first + 1 - uint64(a.count); allGaps <= maxGaps {
 		return first, nil
 	}
 	a.compact()
 	list = a.list()
 	at, _ := a.index(sequence)
-	gaps := func(i int) uint64 { return sequence - list[i].sequence - uint64(at-i) }
-	from := 0
-	if gaps(0) > most {
-		lo, hi := 0, at // gaps(lo) > most >= gaps(hi)
-		for lo+1 < hi {
-			if mid := (lo + hi) / 2; gaps(mid) > most {
-				lo = mid
-			} else {
-				hi = mid
-			}
-		}
-		from = hi
-	}
-	for _, s := range list[:from] {
-		listed = append(listed, s.sequence)
+	from := sort.Search(at, func(i int) bool {
+		gaps := sequence - list[i].sequence - uint64(at-i)
+		return gaps <= maxGaps
+	})
+	for _, entry := range list[:from] {
+		listed = append(listed, entry.sequence)
 	}
 	return list[from].sequence, listed
 }

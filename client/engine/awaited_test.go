@@ -12,7 +12,7 @@ import (
 // What awaited says must be what a plain sorted list says.
 func TestAwaitedAsAPlainList(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		var a awaited
+		var a awaitedList
 		var plain []*request
 		next := uint64(1)
 		for range rapid.IntRange(1, 400).Draw(t, "steps") {
@@ -61,13 +61,13 @@ func TestAwaitedAsAPlainList(t *testing.T) {
 
 // One that waits for long keeps no room for all that come and go meanwhile.
 func TestAwaitedClosesGaps(t *testing.T) {
-	var a awaited
+	var a awaitedList
 	a.add(&request{sequence: 1})
 	for i := uint64(2); i < 10_000; i++ {
 		a.add(&request{sequence: i})
 		a.remove(i)
 	}
-	if n := cap(a.slots); n > 4*fewGaps {
+	if n := cap(a.entries); n > 4*fewGaps {
 		t.Errorf("room for %d", n)
 	}
 }

@@ -1,41 +1,42 @@
 package engine
 
-// Call names one call of the application until its Completion. Never 0, and not used again before 2^40 calls more.
+// Call identifies a call until its Completion. It is never 0, and is not reused within 2^40 calls.
 type Call uint64
 
-// placeBits is how many bits of a Call are its place; the others count calls.
+// placeBits is the number of low bits that hold a Call's place. The high bits are a serial number.
 const placeBits = 24
 
-// Place is below how many calls there have been at once. A call shares it with no other until the Flush after the one that returned its
-// Completion: what a caller keeps for each call can lie in a slice instead of a map.
+// Place returns a small index, so that the caller can keep its state for each call in a slice. It is
+// less than the peak number of concurrent calls. No other call has the same place until the Flush
+// after the one that returned this call's Completion.
 func (c Call) Place() int { return int(c & (1<<placeBits - 1)) }
 
 // callTable holds the pending calls.
 type callTable struct {
-	at     []*call // by place
-	free   []int   // places; the one that came free last goes first
-	serial uint64  // of the last call
-	size   int     // pending calls
+	byPlace []*call // nil where no call is pending
+	free    []int   // a stack of unused places
+	serial  uint64  // of the last call
+	size    int     // pending calls
 }
 
-// add names a call.
+// add registers a call, and sets its ID.
 func (t *callTable) add(c *call) {
-	place := len(t.at)
+	place := len(t.byPlace)
 	if n := len(t.free); n > 0 {
 		place, t.free = t.free[n-1], t.free[:n-1]
 	} else {
-		t.at = append(t.at, nil)
+		t.byPlace = append(t.byPlace, nil)
 	}
 	t.serial++
 	c.id = Call(t.serial<<placeBits) | Call(place)
-	t.at[place] = c
+	t.byPlace[place] = c
 	t.size++
 }
 
-// get finds a pending call, or nil.
+// get returns a pending call, or nil.
 func (t *callTable) get(id Call) *call {
-	if place := id.Place(); place < len(t.at) {
-		if c := t.at[place]; c != nil && c.id == id {
+	if place := id.Place(); place < len(t.byPlace) {
+		if c := t.byPlace[place]; c != nil && c.id == id {
 			return c
 		}
 	}
@@ -44,12 +45,12 @@ func (t *callTable) get(id Call) *call {
 
 // remove ends a call. Its place stays taken.
 func (t *callTable) remove(c *call) {
-	if t.at[c.id.Place()] != c {
+	if t.byPlace[c.id.Place()] != c {
 		panic(broken("call %d ends twice", c.id))
 	}
-	t.at[c.id.Place()] = nil
+	t.byPlace[c.id.Place()] = nil
 	t.size--
 }
 
-// release lets the place of a call that was removed be used again.
+// release frees the place of a removed call.
 func (t *callTable) release(id Call) { t.free = append(t.free, id.Place()) }

@@ -2,35 +2,39 @@ package engine
 
 import "time"
 
-// Config of an engine. Fields that are 0 get the default.
+// Config configures an engine. Fields that are 0 get their defaults.
 type Config struct {
-	// Servers is how many servers there are; they are numbered 0..Servers-1. Default 1.
+	// Servers is the number of servers, which are numbered from 0. Default 1.
 	Servers int
 	// Names are the servers' addresses, for Dial.Address and for errors.
 	Names []string
 	// ListedOnly ignores the addresses that the cluster advertises.
 	ListedOnly bool
-	// AttemptTimeout is how long an attempt (a connection, a request, a read) may stay unanswered before another is made beside it.
-	// A connection on which nothing came for one and a half times as long is reported as silent, but not before 300 ms: servers let
-	// keep-alives wait. Servers that were found to answer slowly get more time. Default 2 s; simulated 50 ms .. 5 s.
+	// AttemptTimeout is how long a dial, a request or a read may stay unanswered before another
+	// attempt is made. A connection is reported as silent after 1.5 times as long, but not before
+	// 300 ms, because servers delay keep-alives to batch them. Servers that have been slow get more
+	// time. Default 2 s; simulated from 50 ms to 5 s.
 	AttemptTimeout time.Duration
-	// BackoffMin and BackoffMax bound the pause before another attempt: drawn uniformly from 0 to a bound that doubles
-	// from BackoffMin up to BackoffMax. Defaults 20 ms and 2 s; simulated 1 ms .. 5 s.
+	// BackoffMin and BackoffMax bound the pause before a retry. It is drawn uniformly from 0 to a
+	// bound that doubles from BackoffMin up to BackoffMax. Defaults 20 ms and 2 s; simulated from
+	// 1 ms to 5 s.
 	BackoffMin, BackoffMax time.Duration
-	// QueuedRetry is how often an acquire that is known to wait in the server's queue is asked for again, in case its
-	// answer was lost. Default 5 s; simulated 200 ms .. 10 s.
+	// QueuedRetry is the interval at which an acquire or a watch that waits on the server is resent,
+	// in case its answer was lost. Default 5 s; simulated from 200 ms to 10 s.
 	QueuedRetry time.Duration
-	// FrameBytes is about how large a frame may become; a single request may be larger. Default 1 MiB.
+	// FrameBytes is the approximate size limit of a frame. A single request may exceed it. Default
+	// 1 MiB.
 	FrameBytes int
-	// LargeBytes is the size from which a request counts as large: it goes last, and while LargeOutBytes of such
-	// requests are unanswered the next ones wait, so that nothing small ever stands behind them. Defaults 64 KiB and
-	// 4 MiB.
+	// LargeBytes is the size from which a request counts as large, and LargeOutBytes limits the
+	// bytes of large requests in flight. They are also sent after the other requests, so that they
+	// delay those little. Defaults 64 KiB and 4 MiB.
 	LargeBytes, LargeOutBytes int
-	// UnderWay is how many requests that ask for something may be under way on the connection at first, and again when nobody
-	// is held back. When the server has more to do than it can the number falls, down to a 256th of that, or 1. Default 1024;
-	// simulated 1 .. 4.
+	// UnderWay is the initial limit on acquires, reads and other ordinary requests in flight. Under
+	// overload the limit falls as far as UnderWay/256, or 1. It is restored when no request is
+	// throttled any more. Default 1024; simulated from 1 to 4.
 	UnderWay int
-	// MaxCalls is how many calls may be pending; one more completes with ErrLimit. Default 1 << 20, at most 1 << 23.
+	// MaxCalls limits the pending calls. Further calls fail with ErrLimit. Default 1 << 20, at most
+	// 1 << 23.
 	MaxCalls int
 }
 

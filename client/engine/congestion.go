@@ -7,45 +7,66 @@ import (
 	dlmv1 "dlm/api/dlm/v1"
 )
 
-// congestion holds requests back while the server has more to do than it can.
+// congestion throttles requests while the server is overloaded.
 //
-// A request that is sent then only lengthens the server's queue, and by the time it is dealt with its caller may have gone. So
-// the number of requests that are under way is limited. The limit falls when the server refuses as overloaded, or answers late on
-// the average, and grows while it answers in time and somebody is held back: what TCP's window does for the queues of a network
-// (Jacobson, Congestion Avoidance and Control, 1988), with the time that is spent in queues as the sign, as in Vegas (Brakmo and
-// Peterson, 1995). What is held back has no sequence and costs the server nothing; if its caller gives up, that was all.
+// Another request would then only lengthen the server's queue, and its caller may be gone by the
+// time it is served. So the requests in flight are limited, as by TCP's congestion window (Jacobson,
+// Congestion Avoidance and Control, 1988). The signal is queueing delay, as in TCP Vegas (Brakmo and
+// Peterson, 1995):
 //
-// Late answers may also come from a slow disk or a long path, where holding back only adds delay. A few requests share one write,
-// so they cause no queue: the time that they take is the base that more of them are measured by, and only a refusal lowers the
-// limit below a few.
+//  1. The limit falls when the server refuses a request as overloaded, or when the mean response
+//     time of a round is too long.
+//  2. It grows while answers are timely and requests are being throttled.
+//  3. A slow disk or a long path also delays answers, and throttling does not help there. A light
+//     load shares one disk write and causes no queue, so its response time is the baseline. Only a
+//     refusal lowers the limit below a light load.
 //
-// Of those whose callers wait until a deadline the newest goes first: its caller will wait the longest, while the oldest first
-// would be answered just when it is too late, each of them. Those without a deadline go in order, turn by turn with the others.
+// A throttled request has no sequence number, so abandoning it costs the server nothing. Among those
+// with a deadline the newest is sent first; oldest first, each would be answered just too late. They
+// alternate with the requests without a deadline, which are sent in order.
 //
-// Only what asks for something is limited. Renewals, what gives back, opens and attaches go as ever. The limit is of the engine
-// and not of a session: the server's queues are those of all.
+// Keep-alives, renewals, releases, opens and attaches are never throttled. All sessions of an engine
+// share one limit, because they share the server's queues.
 type congestion struct {
-	limit int
-	free  int // Config.UnderWay
-	// underWay are the requests that count: sent or about to be, and neither answered nor known to wait in a lock's queue.
-	underWay  int
-	cut       time.Duration // when the limit fell last, or was last exceeded after that: what was sent before tells nothing about it
-	round     round
-	fastest   time.Duration // answer on this connection
-	base      time.Duration // mean of the last round with few requests
-	patient   []*request    // held back, without a deadline, in order of coming; those that have ended are skipped
-	hurried   []*request    // likewise, with a deadline
-	turn      bool          // of the hurried
-	compactAt int
+	limit   int
+	initial int // Config.UnderWay
+	// inFlight counts the launched requests that are neither answered nor queued for a lock.
+	inFlight int
+	// cutAt is when the limit last fell, or inFlight was last above it. Attempts from before then
+	// say nothing about the current limit.
+	cutAt   time.Duration
+	round   round
+	fastest time.Duration // the shortest response time on this connection
+	base    time.Duration // the mean response time under a light load
+
+	// The throttled requests, oldest first. Those that have ended since are skipped.
+	withoutDeadline []*request
+	withDeadline    []*request
+	deadlineTurn    bool // which of the two lists was preferred last
+	compactAt       int  // the number of entries at which ended requests are removed
 }
 
-// restShare: for this part of the attempt timeout a request may rest in the server's queues.
-const restShare = 14
+// round is a period over which response times are averaged.
+type round struct {
+	began     time.Duration
+	answers   int
+	took      time.Duration // the sum of their response times
+	peak      int           // the most requests in flight
+	throttled bool          // requests were waiting for room
+}
 
-// few is how many requests may be under way however late the answers are.
-func (c *congestion) few() int { return c.free / 16 }
+// queueDelayShare sets the acceptable queueing delay, as a fraction of Config.AttemptTimeout.
+const queueDelayShare = 14
 
-// limited: is it a request that is held back when the server has too much to do?
+// lightLoad returns how many requests may be in flight however late the answers are.
+func (c *congestion) lightLoad() int { return c.initial / 16 }
+
+func (c *congestion) hasRoom() bool { return c.inFlight < c.limit }
+
+// queued returns the number of throttled requests, including those that have ended since.
+func (c *congestion) queued() int { return len(c.withoutDeadline) + len(c.withDeadline) }
+
+// limited reports whether the limit applies to a request.
 func (r *request) limited() bool {
 	switch r.class {
 	case classOrdinary, classLarge, classRead:
@@ -54,43 +75,41 @@ func (r *request) limited() bool {
 	return false
 }
 
-// start sends a request, or holds it back.
+// start launches a call's request, or throttles it.
 func (e *Engine) start(r *request) {
-	c := &e.congestion
-	if !r.limited() || c.room() {
+	if !r.limited() || e.congestion.hasRoom() {
 		e.launch(r)
 		return
 	}
-	r.refusal = &Error{Reason: dlmv1.Reason_REASON_OVERLOADED, Detail: "not sent yet because the server is overloaded"}
-	c.holdBack(r)
-	if a := r.op.GetAcquire(); a.GetWaitNanos() > 0 {
-		r.call.armWait(e)
+	r.refusal = &Error{
+		Reason: dlmv1.Reason_REASON_OVERLOADED,
+		Detail: "not sent yet because the server is overloaded",
+	}
+	e.congestion.throttle(r)
+	if r.kind == kindAcquire {
+		r.call.armWaitTimeout(e)
 	}
 }
 
-func (c *congestion) holdBack(r *request) {
-	if c.waiting() >= c.compactAt {
+func (c *congestion) throttle(r *request) {
+	if c.queued() >= c.compactAt {
 		ended := func(o *request) bool { return o.state == stateDone }
-		c.patient, c.hurried = slices.DeleteFunc(c.patient, ended), slices.DeleteFunc(c.hurried, ended)
-		c.compactAt = max(64, 2*c.waiting())
+		c.withoutDeadline = slices.DeleteFunc(c.withoutDeadline, ended)
+		c.withDeadline = slices.DeleteFunc(c.withDeadline, ended)
+		c.compactAt = max(64, 2*c.queued())
 	}
 	if r.call.deadline.armed() {
-		c.hurried = append(c.hurried, r)
+		c.withDeadline = append(c.withDeadline, r)
 	} else {
-		c.patient = append(c.patient, r)
+		c.withoutDeadline = append(c.withoutDeadline, r)
 	}
 }
 
-// waiting is how many are held back, those included that have ended since.
-func (c *congestion) waiting() int { return len(c.patient) + len(c.hurried) }
-
-func (c *congestion) room() bool { return c.underWay < c.limit }
-
-// launch lets a request go as far as its session's window does.
+// launch counts a request as in flight, and passes it to its session's window if it has one.
 func (e *Engine) launch(r *request) {
 	if r.limited() {
-		r.underWay = true
-		e.congestion.underWay++
+		r.inFlight = true
+		e.congestion.inFlight++
 	}
 	if r.s != nil {
 		r.s.submit(r)
@@ -99,135 +118,149 @@ func (e *Engine) launch(r *request) {
 	}
 }
 
-func (e *Engine) canLaunch() bool { return e.congestion.waiting() > 0 && e.congestion.room() }
+func (e *Engine) canLaunch() bool { return e.congestion.queued() > 0 && e.congestion.hasRoom() }
 
-// launchHeldBack launches what was held back, as far as there is room.
-func (e *Engine) launchHeldBack() {
-	c := &e.congestion
-	for c.waiting() > 0 && c.room() {
-		r := c.next()
+// launchThrottled launches the throttled requests for which there is room.
+func (e *Engine) launchThrottled() {
+	for e.canLaunch() {
+		r := e.congestion.next()
 		if r.state == stateDone {
 			continue
 		}
-		r.refusal = nil // from here on nobody may be told that it was not sent
+		r.refusal = nil // "not sent yet" is no longer true
 		if r.kind == kindAcquire {
-			e.timers.disarm(&r.call.wait)
-			r.op.GetOp().(*dlmv1.Request_Acquire).Acquire = r.lock.acquire(r.call.acquire, e.now-r.call.since)
+			// The server takes over the rest of the wait timeout.
+			e.timers.disarm(&r.call.waitTimeout)
+			op := r.op.GetOp().(*dlmv1.Request_Acquire)
+			op.Acquire = r.slot.lock.acquireToSend(r.call.acquire, e.now-r.call.started)
 		}
 		e.launch(r)
 	}
 }
 
-// next takes out the one whose turn it is.
-func (c *congestion) next() (r *request) {
-	c.turn = !c.turn
-	if last := len(c.hurried) - 1; last >= 0 && (c.turn || len(c.patient) == 0) {
-		r, c.hurried[last] = c.hurried[last], nil
-		c.hurried = c.hurried[:last]
-		return r
+// next removes and returns the throttled request whose turn it is.
+func (c *congestion) next() *request {
+	c.deadlineTurn = !c.deadlineTurn
+	if len(c.withDeadline) > 0 && (c.deadlineTurn || len(c.withoutDeadline) == 0) {
+		last := len(c.withDeadline) - 1
+		newest := c.withDeadline[last]
+		c.withDeadline[last] = nil
+		c.withDeadline = c.withDeadline[:last]
+		return newest
 	}
-	r, c.patient[0] = c.patient[0], nil
-	c.patient = c.patient[1:]
-	return r
+	oldest := c.withoutDeadline[0]
+	c.withoutDeadline[0] = nil
+	c.withoutDeadline = c.withoutDeadline[1:]
+	return oldest
 }
 
-// landed: the request is no longer under way.
-func (e *Engine) landed(r *request) {
-	if r.underWay {
-		r.underWay = false
-		if e.congestion.underWay--; e.congestion.underWay < 0 {
-			panic(broken("more requests have landed than were under way"))
-		}
+// leaveFlight stops counting a request as in flight.
+func (e *Engine) leaveFlight(r *request) {
+	if !r.inFlight {
+		return
+	}
+	r.inFlight = false
+	e.congestion.inFlight--
+	if e.congestion.inFlight < 0 {
+		panic(broken("more requests have landed than were under way"))
 	}
 }
 
-// connected begins to watch another connection. The limit stays: the server may be the same.
+// connected resets the measurements for a new connection. The limit stays, because the server may
+// be the same.
 func (c *congestion) connected(now time.Duration) {
-	c.fastest, c.base, c.round = 0, 0, round{began: now}
-}
-
-// refusedAsOverloaded takes the surest sign of congestion, from an attempt that was made at the given time.
-func (e *Engine) refusedAsOverloaded(now, attempt time.Duration) {
-	c := &e.congestion
-	if attempt >= c.cut {
-		c.fall(now, 7, 8)
-	}
-}
-
-// fall lowers the limit to a part of what was under way.
-func (c *congestion) fall(now time.Duration, part, of time.Duration) {
-	from := min(c.limit, max(c.underWay, c.round.peak))
-	c.limit, c.cut = max(1, c.free/256, int(time.Duration(from)*part/of)), now
+	c.fastest, c.base = 0, 0
 	c.round = round{began: now}
 }
 
-// answered takes an answer, or the word that an acquire waits, as a sign of how much the server has to do. It comes before the
-// request has landed.
-func (e *Engine) answered(now time.Duration, r *request) {
+// onOverloaded handles the refusal of an attempt that was sent at the given time.
+func (c *congestion) onOverloaded(now, sent time.Duration) {
+	if sent >= c.cutAt {
+		c.cut(now, 7, 8)
+	}
+}
+
+// cut lowers the limit to a fraction of what was in flight, and begins a new round.
+func (c *congestion) cut(now time.Duration, numerator, denominator int64) {
+	used := min(c.limit, max(c.inFlight, c.round.peak))
+	c.limit = max(1, c.initial/256, int(int64(used)*numerator/denominator))
+	c.cutAt = now
+	c.round = round{began: now}
+}
+
+// measureAnswer records the response time of an answer, or of the notice that an acquire is queued.
+// It must be called before leaveFlight.
+func (e *Engine) measureAnswer(now time.Duration, r *request) {
 	c := &e.congestion
 	if !r.sent {
 		return
 	}
-	if r.kind != kindAcquire { // which may have waited for its lock
+	if r.kind != kindAcquire { // an acquire's time may include the wait for its lock
 		e.router.Timed(now, r.firstSent)
 	}
-	took := now - r.attempt
+	took := now - r.lastSent
 	if c.fastest == 0 || took < c.fastest {
 		c.fastest = took
 	}
-	if c.underWay > c.limit {
-		c.cut = now
+	if c.inFlight > c.limit {
+		c.cutAt = now
 	}
-	if r.underWay && r.attempt >= c.cut {
+	if r.inFlight && r.lastSent >= c.cutAt {
 		c.round.answers++
 		c.round.took += took
 	}
-	c.round.peak = max(c.round.peak, c.underWay)
-	c.round.pressed = c.round.pressed || c.waiting() > 0
+	c.round.peak = max(c.round.peak, c.inFlight)
+	if c.queued() > 0 {
+		c.round.throttled = true
+	}
 }
 
-// endRound draws the conclusion from the answers of a round, if one has lasted long enough.
+// endRound adjusts the limit if the current round has lasted long enough.
 func (e *Engine) endRound(now time.Duration) {
 	c := &e.congestion
-	rest := e.cfg.AttemptTimeout / restShare
-	if c.round.answers == 0 || now-c.round.began < rest {
+	queueDelay := e.cfg.AttemptTimeout / queueDelayShare
+	if c.round.answers == 0 || now-c.round.began < queueDelay {
 		return
 	}
-	mean := c.round.took / c.round.answers
-	if c.round.peak <= c.few() || mean < c.base/2 {
+	mean := c.round.took / time.Duration(c.round.answers)
+	if c.round.peak <= c.lightLoad() || mean < c.base/2 {
 		c.base = mean
 	}
-	most := max(rest+min(c.fastest, rest), c.base*5/4)
-	switch {
-	case mean > most:
-		// By Little's law that many would have taken just as long as they may. But a round is no law.
-		least := min(c.limit, c.few())
-		c.fall(now, min(max(most, mean/2), mean*7/8), mean)
-		c.limit = max(c.limit, least)
+	target := max(queueDelay+min(c.fastest, queueDelay), c.base*5/4)
+	if mean > target {
+		c.shrink(now, mean, target)
 		return
-	case !c.round.pressed:
-		c.limit = max(c.limit, c.free)
-	case mean < most/2, mean <= c.base && c.limit >= c.few():
+	}
+	c.grow(mean, target)
+	c.round = round{began: now}
+}
+
+// shrink lowers the limit after a slow round. By Little's law, scaling it by target/mean would meet
+// the target. One round is a noisy measurement, so the factor is kept between 1/2 and 7/8.
+func (c *congestion) shrink(now, mean, target time.Duration) {
+	floor := min(c.limit, c.lightLoad())
+	goal := min(max(target, mean/2), mean*7/8)
+	c.cut(now, int64(goal), int64(mean))
+	c.limit = max(c.limit, floor)
+}
+
+// grow raises the limit after a timely round, quickly if the round showed no sign of a queue.
+func (c *congestion) grow(mean, target time.Duration) {
+	atBaseline := mean <= c.base && c.limit >= c.lightLoad()
+	switch {
+	case !c.round.throttled:
+		c.limit = max(c.limit, c.initial)
+	case mean < target/2, atBaseline:
 		c.limit += 1 + c.limit/4
 	default:
 		c.limit += 1 + c.limit/16
 	}
-	c.round = round{began: now}
 }
 
-// round is a time in which answers are watched.
-type round struct {
-	began   time.Duration
-	answers time.Duration // their number
-	took    time.Duration // all together
-	peak    int           // most that were under way
-	pressed bool          // something was held back
-}
-
-// of are the requests that are held back, of one session or (nil) of all.
-func (c *congestion) of(s *session) (out []*request) {
-	for _, held := range [][]*request{c.patient, c.hurried} {
-		for _, r := range held {
+// throttled returns the throttled requests of a session, or of all sessions if s is nil.
+func (c *congestion) throttled(s *session) (out []*request) {
+	for _, list := range [][]*request{c.withoutDeadline, c.withDeadline} {
+		for _, r := range list {
 			if (s == nil || r.s == s) && r.state != stateDone {
 				out = append(out, r)
 			}
@@ -236,5 +269,5 @@ func (c *congestion) of(s *session) (out []*request) {
 	return out
 }
 
-// HeldBack is how many calls wait here because the server has more to do than it can.
-func (e *Engine) HeldBack() int { return len(e.congestion.of(nil)) }
+// HeldBack returns the number of calls that are throttled because the server is overloaded.
+func (e *Engine) HeldBack() int { return len(e.congestion.throttled(nil)) }

@@ -7,27 +7,28 @@ import (
 	"dlm/client/engine/internal/route"
 )
 
-// Effects is what the caller is to do after a Flush: field by field, in the order of the fields, and all of it before the next Flush,
-// which uses the room of Done again.
+// Effects is the output of a Flush. The caller handles the fields in order, and finishes before the
+// next Flush, which reuses the memory of Done.
 //
-// The order carries a promise (G2). A frame may confirm that a hold was lost, and then the lock may be somebody else's. So whoever
-// still believes in the hold hears of its end before any frame leaves: Events come before Frames. An event may be about a lock that
-// a completion beside it has granted: Done comes before Events. Telling the callers themselves may wait until the frames have left.
+// Safe leases (G2) depend on that order. A frame may confirm the loss of a hold, which lets the
+// server grant the lock again, so the hold's users must learn of the loss first: Events precede
+// Frames. An event may concern a lock that a completion of the same Flush grants: Done precedes
+// Events. Waking the callers themselves may wait until the frames are sent.
 type Effects struct {
-	// Close: end these connections. The engine has forgotten them; no Disconnected is needed (it is ignored).
+	// Close lists connections to close. The engine has forgotten them, and needs no Disconnected.
 	Close []uint64
-	// Dial: make these connections, and report each with Connected or Disconnected.
+	// Dial lists connections to open. Report each with Connected or Disconnected.
 	Dial []Dial
-	// Done: calls that ended.
+	// Done lists the calls that have ended.
 	Done []Completion
-	// Events: in the order in which they took place.
+	// Events are in the order in which they occurred.
 	Events []Event
-	// Frames: send these, in order for each connection. Their messages share the caller's
-	// operations: read them, do not change them.
+	// Frames must be sent in order on each connection. They share memory with the caller's
+	// operations, and must not be modified.
 	Frames []Outgoing
 }
 
-// Dial asks for a connection: Conn is its number, and Endpoint or else Address says where to.
+// Dial requests a connection with the number Conn, to Endpoint if that is set and else to Address.
 type Dial = route.Dial
 
 // Outgoing is a frame to send.
@@ -36,49 +37,52 @@ type Outgoing struct {
 	Frame *dlmv1.ClientFrame
 }
 
-// Completion is the end of a call; each call has exactly one.
+// Completion is the end of a call. Each call has exactly one.
 type Completion struct {
 	Call Call
-	// Answer to a logged request; also set beside an Err that came as an answer. Not to be changed.
+	// Answer is the answer to a logged request, even if it is an error. It must not be modified.
 	Answer *dlmv1.Answer
-	// Again is the token of the hold that a Reenter found there; then no Answer came of the call.
+	// Again is the token of the existing hold that a Reenter has joined. Answer is nil in that case.
 	Again uint64
 	// Read is the answer to a Query.
 	Read *dlmv1.ReadAnswer
-	// Session that was opened or attached, or that the call belonged to.
+	// Session is the session that the call opened, attached to or belonged to.
 	Session uint64
-	// LeaseEnd of a lock that was acquired, as Engine.LeaseEnd would say; if it has been lost since, an Event beside says so.
+	// LeaseEnd is Engine.LeaseEnd of an acquired lock. If the lock has been lost since, an event of
+	// the same Flush says so.
 	LeaseEnd time.Duration
-	// Err is nil exactly if the call succeeded.
+	// Err is nil if and only if the call succeeded.
 	Err error
 
-	opened, locked bool // what Abandon has to undo while the completion has not left yet
+	opened, locked bool // what Abandon has to undo before Flush returns the completion
 }
 
-// EventKind says what an Event is about.
+// EventKind is the type of an Event.
 type EventKind int
 
 const (
-	// EventSessionLost: the session is gone with every hold of it (each got its LockLost before). Err says why. Not after
-	// CloseSession.
+	// EventSessionLost reports that the session is lost, and Err says why. An EventLockLost for each
+	// of its holds precedes it. CloseSession does not cause it.
 	EventSessionLost EventKind = iota + 1
-	// EventLockLost: the hold (Lock, Token) is gone. Err says why. Once per hold.
+	// EventLockLost reports, once, that the hold (Lock, Token) is lost. Err says why.
 	EventLockLost
-	// EventContended: somebody waits for Lock, which is held under Token. A hint.
+	// EventContended is a hint that another acquire waits for the hold (Lock, Token).
 	EventContended
-	// EventQueued: the acquire Call waits for Lock in the server's queue. A hint.
+	// EventQueued is a hint that the acquire of Call waits for Lock in the server's queue.
 	EventQueued
-	// EventConnected: server Server answers.
+	// EventConnected reports that Server answers.
 	EventConnected
-	// EventDisconnected: the connection to Server is gone; Err says why if the engine ended it.
+	// EventDisconnected reports the end of the connection to Server. If the engine closed it, Err
+	// says why.
 	EventDisconnected
-	// EventSilent: server Server has been silent for too long, on a new connection or the present one. The connection stays open.
+	// EventSilent reports that Server has been silent for too long, on a new connection or the
+	// current one. The connection stays open.
 	EventSilent
-	// EventChanged: the hold (Lock, Token) has another mode, and goes on under the token To.
+	// EventChanged reports that the hold (Lock, Token) has changed its mode, and now has the token To.
 	EventChanged
 )
 
-// Event is something that the application may want to know and did not ask for.
+// Event is a notification that no call has asked for.
 type Event struct {
 	Kind    EventKind
 	Session uint64
@@ -90,6 +94,6 @@ type Event struct {
 	Server  int
 	// Endpoint is the resolved address of Server, as in Dial.
 	Endpoint string
-	// Err is why something was lost.
+	// Err is the reason for a loss or a disconnection.
 	Err error
 }

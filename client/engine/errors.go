@@ -159,7 +159,7 @@ func sentinelOf(r dlmv1.Reason) error {
 	return nil
 }
 
-// isLossReason: does the reason say that a session or a hold is gone?
+// isLossReason reports whether a reason means that a session or a hold is gone.
 func isLossReason(r dlmv1.Reason) bool {
 	switch r {
 	case dlmv1.Reason_REASON_NO_SESSION, dlmv1.Reason_REASON_SESSION_ENDED, dlmv1.Reason_REASON_SESSION_EXPIRED,
@@ -170,15 +170,20 @@ func isLossReason(r dlmv1.Reason) bool {
 	return false
 }
 
-// answerError is nil for OK.
+// answerError returns the error of an answer, or nil if it is OK.
 func answerError(a *dlmv1.Answer) error {
 	if a.GetReason() == dlmv1.Reason_REASON_OK {
 		return nil
 	}
+	return errorOf(a)
+}
+
+// errorOf returns the error of an answer that is not OK.
+func errorOf(a *dlmv1.Answer) *Error {
 	return &Error{Reason: a.GetReason(), Detail: a.GetDetail(), Answer: a}
 }
 
-// lossError joins ErrLost, so that errors.Is(err, ErrLost) holds for every way of losing, with its reason.
+// lossError returns an error that matches both ErrLost and why.
 func lossError(why error, detail string) error {
 	if errors.Is(why, ErrLost) {
 		return why
@@ -189,8 +194,8 @@ func lossError(why error, detail string) error {
 	return fmt.Errorf("%w: %w: %s", ErrLost, why, detail)
 }
 
-// broken is what the engine panics with when its books are wrong: it might say next that a lock is held which is not. What a server or the
-// application sends never leads there.
+// broken returns the panic value for a violated invariant. An engine that continued might report a
+// lock as held that is not. No input from a server or the application may lead to it.
 func broken(format string, args ...any) error {
 	return fmt.Errorf("dlm: broken invariant: %s", fmt.Sprintf(format, args...))
 }

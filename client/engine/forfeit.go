@@ -20,49 +20,46 @@ import (
 const shortestLimit = time.Millisecond
 
 // forfeit starts ending a hold involuntarily. The request takes the place of the token's release.
-// l is nil if the session's next Lock of that name need not wait for it.
-func (s *session) forfeit(name string, l *lock, token uint64, c *call) *request {
-	r := &request{kind: kindRelease, class: classGiveBack, call: c, token: token, lock: l, op: &dlmv1.Request{
-		Op: &dlmv1.Request_Renew{Renew: &dlmv1.Renew{Lock: name, Token: token, HoldLimitNanos: uint64(shortestLimit)}},
-	}}
-	if c != nil {
-		c.req = r
+// sl is nil if no slot waits for it.
+func (s *session) forfeit(name string, sl *slot, token uint64, c *call) *request {
+	renew := &dlmv1.Renew{Lock: name, Token: token, HoldLimitNanos: uint64(shortestLimit)}
+	r := &request{
+		kind: kindRelease, class: classRelease, call: c, token: token, slot: sl,
+		op: &dlmv1.Request{Op: &dlmv1.Request_Renew{Renew: renew}},
 	}
-	s.releases[token] = r
-	s.submit(r)
+	s.submitRelease(r)
 	return r
 }
 
 // resumeForfeit starts the forfeit of a token, if a guard has postponed it.
 func (s *session) resumeForfeit(token uint64) {
-	if l := s.toForfeit[token]; l != nil {
-		delete(s.toForfeit, token)
-		s.forfeit(l.name, l, token, nil)
+	if sl := s.postponedForfeits[token]; sl != nil {
+		delete(s.postponedForfeits, token)
+		s.forfeit(sl.lock.name, sl, token, nil)
 	}
 }
 
-// forfeits reports whether r, which may be nil, is a step of a forfeit.
-func (r *request) forfeits() bool {
-	return r != nil && r.kind == kindRelease && r.op.GetRenew() != nil
-}
+// forfeits reports whether a request is a step of a forfeit.
+func (r *request) forfeits() bool { return r.kind == kindRelease && r.op.GetRenew() != nil }
 
-// onForfeited takes the answer to one step of a forfeit and sends the next.
-func (s *session) onForfeited(now time.Duration, r *request, a *dlmv1.Answer) {
-	name := r.op.GetRenew().GetLock()
+// onForfeitAnswer handles the answer to one step of a forfeit, and sends the next.
+func (s *session) onForfeitAnswer(now time.Duration, r *request, a *dlmv1.Answer) {
+	name := r.releasedLock()
 	if a.GetReason() != dlmv1.Reason_REASON_OK {
-		s.release(name, r.lock, r.token, 0, r.call)
+		s.sendRelease(name, r.slot, r.token, 0, r.call)
 		return
 	}
-	next := s.forfeit(name, r.lock, r.token, r.call)
-	if next.backoff = r.backoff; next.state == stateReady {
-		s.e.pause(now+2*shortestLimit, next) // an earlier one would only renew the hold again
+	next := s.forfeit(name, r.slot, r.token, r.call)
+	next.backoff = r.backoff
+	if next.state == stateReady {
+		s.e.backOff(now+2*shortestLimit, next) // an earlier one would only renew the hold again
 	}
 }
 
-// owesDelay reports whether closing the session now could skip a lock-delay.
-func (s *session) owesDelay() bool {
+// owesLockDelay reports whether closing the session now could skip a lock-delay.
+func (s *session) owesLockDelay() bool {
 	for _, token := range sortedKeys(s.holds) {
-		if s.holds[token].delayed {
+		if s.holds[token].mayHaveDelay {
 			return true
 		}
 	}
@@ -71,5 +68,5 @@ func (s *session) owesDelay() bool {
 			return true
 		}
 	}
-	return len(s.toForfeit) > 0
+	return len(s.postponedForfeits) > 0
 }

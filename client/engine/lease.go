@@ -6,47 +6,55 @@ import (
 	"time"
 )
 
-// mark is one sighting of cluster time: a log entry stamped `stamp` took in a request that was first handed over at the
-// local time `sent`, so cluster time showed at most `stamp` at that local instant.
+// clockSample relates cluster time to the local clock. A request was first sent at the local time
+// sent, and was logged with the cluster time stamp. So at sent, cluster time was at most stamp.
 //
-//	local    ----sent------------------------------ sent + (D-stamp)/rho ----> from here on the lease may be over
-//	cluster  ---------stamp---------------------------------D---------------->
+//	local    ----sent---------------------------- sent + (D-stamp)/rho ---> D may have passed
+//	cluster  ---------stamp-------------------------------D--------------->
 //
-// From then on cluster time runs at most rho times as fast as the local clock; it stands still while nobody leads,
-// which only lengthens a lease. Only the *first* sending counts: the log may have seen that one. A mark holds for
-// every deadline of the cluster, whichever session's request it came from.
-type mark struct {
+// Cluster time runs at most rho = 1 + ppm/1e6 times as fast as the local clock, where ppm is the
+// cluster's drift bound. It stands still while there is no leader, which only lengthens a lease.
+// Only the first attempt of a request counts, because that may be the one that was logged. A sample
+// is valid for every deadline D of the cluster, whichever session it came from.
+type clockSample struct {
 	sent  time.Duration
-	stamp uint64 // 0 = no mark yet
+	stamp uint64 // 0 if there is no sample yet
 }
 
-// local is the local time before which cluster time cannot have reached the deadline.
-func (m mark) local(deadline, ppm uint64) time.Duration {
-	if m.stamp == 0 || deadline <= m.stamp {
-		return m.sent // it has passed
+// localTime returns the earliest local time at which cluster time can reach a deadline.
+func (c clockSample) localTime(deadline, ppm uint64) time.Duration {
+	if c.stamp == 0 || deadline <= c.stamp {
+		return c.sent // it may already have passed
 	}
-	return m.sent + shorten(deadline-m.stamp, ppm)
+	return c.sent + localDuration(deadline-c.stamp, ppm)
 }
 
-// better says whether m promises later local times than o.
-func (m mark) better(o mark, ppm uint64) bool {
+// betterThan reports whether c yields later local times than o, and so longer leases.
+func (c clockSample) betterThan(o clockSample, ppm uint64) bool {
 	switch {
-	case m.stamp == 0:
+	case c.stamp == 0:
 		return false
 	case o.stamp == 0:
 		return true
-	case m.stamp >= o.stamp:
-		return m.sent-o.sent > shorten(m.stamp-o.stamp, ppm)
+	case c.stamp >= o.stamp:
+		return c.sent-o.sent > localDuration(c.stamp-o.stamp, ppm)
 	default:
-		return o.sent-m.sent < shorten(o.stamp-m.stamp, ppm)
+		return o.sent-c.sent < localDuration(o.stamp-c.stamp, ppm)
 	}
 }
 
-// farAway keeps sums of a local time and a duration from overflowing: 146 years.
+// addSample keeps the best clock sample. Every valid sample is safe, so the engine needs only one.
+func (e *Engine) addSample(c clockSample) {
+	if !e.predatesMissedTime(c) && c.betterThan(e.sample, e.driftPPM) {
+		e.sample = c
+	}
+}
+
+// farAway is 146 years. Capping durations at it keeps their sums with a local time from overflowing.
 const farAway = math.MaxInt64 / 2
 
-// shorten is nanos / rho, rounded down.
-func shorten(nanos, ppm uint64) time.Duration {
+// localDuration returns the least local time in which cluster time can advance by nanos.
+func localDuration(nanos, ppm uint64) time.Duration {
 	nanos = min(nanos, farAway)
 	hi, lo := bits.Mul64(nanos, 1e6)
 	q, _ := bits.Div64(hi, lo, 1e6+ppm)

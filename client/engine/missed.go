@@ -6,101 +6,110 @@ import (
 	dlmv1 "dlm/api/dlm/v1"
 )
 
-// A virtual machine that its hypervisor stops for a while, to move it or to copy its memory, often finds none of its clocks changed
-// afterwards. Then a lease seems to last longer than it does, by as much as the clock has missed, and nothing on the machine can know.
-// The cluster's time does:
+// When a hypervisor pauses a virtual machine, to migrate it or to copy its memory, the machine's
+// clocks often miss that time. Leases then seem to last longer than they do, and nothing on the
+// machine can detect it. Cluster time can:
 //
-//	mark           cluster time showed at most m.stamp at m.sent, and has gone at most rho times as fast as the clock since
-//	answer         it shows at least a.Stamp now
+//  1. The clock sample gives the earliest local time at which cluster time can reach a stamp.
+//  2. If an answer with that stamp arrives earlier, the local clock has missed the difference.
+//  3. All leases are computed from the sample, so moving the sample back corrects them all.
 //
-// If the answer's stamp cannot have been reached yet by the mark, then the clock has missed time: at least as much as is left until then.
-// All leases are counted from the mark, so moving that back mends them all. What may remain too much is as long as the answer was on its
-// way.
-//
-// With clocks whose rates are within the bound this never happens. One that goes slower is put right again and again by the same rule.
+// The leases may still be too long by the time that the answer spent in transit. A clock within the
+// drift bound never triggers this rule, and a slower clock is corrected by it again and again.
 
-// showed takes that cluster time shows at least this stamp.
-func (e *Engine) showed(now time.Duration, stamp uint64) {
-	e.seen = max(e.seen, stamp)
-	if e.mark.stamp == 0 {
+// rearmThreshold is the least missed time for which all timers are reset, unless one is nearly due.
+const rearmThreshold = 10 * time.Millisecond
+
+// checkClock corrects the clock sample if cluster time has reached stamp earlier than it allows.
+func (e *Engine) checkClock(now time.Duration, stamp uint64) {
+	e.latestStamp = max(e.latestStamp, stamp)
+	if e.sample.stamp == 0 {
 		return
 	}
-	missed := e.mark.local(stamp, e.driftPPM) - now
+	missed := e.sample.localTime(stamp, e.driftPPM) - now
 	if missed <= 0 {
 		return
 	}
-	e.mark.sent -= missed
+	e.sample.sent -= missed
 	e.missed += missed
-	for i := range e.done { // what is told next was counted from the mark as it was
+	e.missedStamp, e.missedFoundAt = stamp, now
+	for i := range e.done { // their lease ends were computed from the uncorrected sample
 		if d := &e.done[i]; d.LeaseEnd != 0 {
 			d.LeaseEnd -= missed
 		}
 	}
-	e.missedAt, e.missedOn = stamp, now
-	if e.missed-e.noticed >= missedLittle {
-		e.noticeMissed()
+	if e.timerLag() >= rearmThreshold {
+		e.rearmAll()
 	}
 }
 
-// noticeMissed sets all timers anew by what the clock has missed.
-func (e *Engine) noticeMissed() {
-	late := e.missed - e.noticed
-	e.noticed = e.missed
+// predatesMissedTime reports whether a sample may be from before the latest correction, which it
+// would undo. The stamp alone cannot tell: a new leader resumes from the log's last stamp, which may
+// be behind the stamps that the previous leader gave to reads.
+func (e *Engine) predatesMissedTime(c clockSample) bool {
+	return c.stamp < e.missedStamp && c.sent <= e.missedFoundAt
+}
+
+// timerLag returns the missed time that the timers do not account for yet.
+func (e *Engine) timerLag() time.Duration { return e.missed - e.missedInTimers }
+
+// rearmIfOverdue resets the timers if the lag may hide that one is due. An expired lease must end
+// before an answer can renew it, or Held would return true again after it had returned false.
+func (e *Engine) rearmIfOverdue() {
+	lag := e.timerLag()
+	if lag <= 0 {
+		return
+	}
+	if at, armed := e.timers.next(); armed && at <= e.now+lag {
+		e.rearmAll()
+	}
+}
+
+// rearmAll moves the timers of all leases forward by the lag.
+func (e *Engine) rearmAll() {
+	lag := e.timerLag()
+	e.missedInTimers = e.missed
 	for _, id := range sortedKeys(e.sessions) {
 		if s := e.sessions[id]; s.err == nil {
-			s.clockMissed(late)
+			s.rearmAfterLag(lag)
 		}
 	}
 }
 
-// lateTimers does so as soon as one may be late: a lease that is over must end before an answer can renew it, or a lock that was said to be lost would
-// be held again.
-func (e *Engine) lateTimers() {
-	if late := e.missed - e.noticed; late > 0 {
-		if at, armed := e.timers.next(); armed && at <= e.now+late {
-			e.noticeMissed()
-		}
-	}
-}
-
-// missedLittle is what is not worth setting all timers anew for, unless one is about to go off.
-const missedLittle = 10 * time.Millisecond
-
-// clockMissed sets timers anew that were set by a clock which has missed so much.
-func (s *session) clockMissed(late time.Duration) {
-	s.armLapse()
-	s.renewed -= late
-	if s.keepAlive == nil && !s.keepDue {
-		s.armKeep()
-	}
+func (s *session) rearmAfterLag(lag time.Duration) {
+	s.renewedAt -= lag
+	s.rearmLease()
 	for _, token := range sortedKeys(s.holds) {
 		h := s.holds[token]
-		for i := range h.caps {
-			h.caps[i].end -= late
+		for i := range h.pendingLimits {
+			h.pendingLimits[i].end -= lag
 		}
-		h.arm(s.e)
+		h.armLimit(s.e)
 	}
 }
 
-// Missed is how much the clock is known to have missed since the engine was made. By so much each LeaseEnd that was told before has
-// come nearer.
+// Missed returns the total time that the local clock is known to have missed. When it grows, every
+// LeaseEnd that was reported earlier moves closer by the same amount.
 func (e *Engine) Missed() time.Duration { return e.missed }
 
-// Seen is the latest stamp that the cluster has shown; 0 = none.
-func (e *Engine) Seen() uint64 { return e.seen }
+// Seen returns the latest cluster time that any answer has shown, or 0 if none has.
+func (e *Engine) Seen() uint64 { return e.latestStamp }
 
-// newest is the latest stamp that a frame shows. A read is answered with the leader's clock, which may be ahead of where the next leader goes on.
-// So its stamp counts only while nothing later in the log has been seen: such an answer may come late.
-func (e *Engine) newest(f *dlmv1.ServerFrame) uint64 {
+// latestStampIn returns the latest stamp in a frame, and updates e.latestIndex. A read is stamped
+// with its leader's clock, which may be ahead of where the next leader resumes. So the stamp of a
+// read is ignored once a later log index has been seen.
+func (e *Engine) latestStampIn(f *dlmv1.ServerFrame) uint64 {
 	var stamp uint64
 	for _, a := range f.GetAnswers() {
-		if a.GetIndex() != 0 {
-			stamp, e.position = max(stamp, a.GetStamp()), max(e.position, a.GetIndex())
+		if isLogged(a) {
+			stamp = max(stamp, a.GetStamp())
+			e.latestIndex = max(e.latestIndex, a.GetIndex())
 		}
 	}
 	for _, a := range f.GetReads() {
-		if a.GetIndex() >= e.position {
-			stamp, e.position = max(stamp, a.GetStamp()), a.GetIndex()
+		if a.GetIndex() >= e.latestIndex {
+			stamp = max(stamp, a.GetStamp())
+			e.latestIndex = a.GetIndex()
 		}
 	}
 	return stamp

@@ -39,7 +39,7 @@ func TestLateTimerBringsNoLeaseBack(t *testing.T) {
 	s.now += 2 * time.Second
 	s.receive(&dlmv1.ServerFrame{Reads: []*dlmv1.ReadAnswer{{Id: 99, Index: 3, Stamp: stampAt(2*time.Second*101/100 + 5*time.Millisecond)}}})
 	end, _ := s.e.LeaseEnd(session, "a", 5)
-	if missed := s.e.Missed(); missed < 4*time.Millisecond || missed >= missedLittle {
+	if missed := s.e.Missed(); missed < 4*time.Millisecond || missed >= rearmThreshold {
 		t.Fatalf("the clock has missed %v", missed)
 	}
 	s.now = end - 100*time.Millisecond

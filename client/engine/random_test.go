@@ -96,8 +96,8 @@ func runFaults(t *testing.T, seed uint64) {
 	for _, a := range apps {
 		for _, id := range sortedKeys(a.c.e.sessions) {
 			s := a.c.e.sessions[id]
-			if len(s.locks)+len(s.holds)+len(s.releases) > 0 || s.open.count > 1 {
-				t.Errorf("session %d has %d locks, %d holds, %d releases, %d requests left", id, len(s.locks), len(s.holds), len(s.releases), s.open.count)
+			if len(s.locks)+len(s.holds)+len(s.releases) > 0 || s.awaited.count > 1 {
+				t.Errorf("session %d has %d locks, %d holds, %d releases, %d requests left", id, len(s.locks), len(s.holds), len(s.releases), s.awaited.count)
 			}
 		}
 	}

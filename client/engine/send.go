@@ -6,16 +6,17 @@ import (
 	dlmv1 "dlm/api/dlm/v1"
 )
 
-// frames collects what leaves with one Flush, in frames of about Config.FrameBytes.
+// frames collects the requests of one Flush into frames of about Config.FrameBytes.
 type frames struct {
 	conn   uint64
 	limit  int
-	size   int
-	expect int // requests still to come, about
+	size   int // of the last frame
+	expect int // an estimate of the requests still to come, for preallocation
 	out    []Outgoing
 }
 
-func (f *frames) room(size int) *dlmv1.ClientFrame {
+// frameFor returns the frame for the next request, and counts the request's size.
+func (f *frames) frameFor(size int) *dlmv1.ClientFrame {
 	if len(f.out) == 0 || f.size+size > f.limit {
 		requests := make([]*dlmv1.Request, 0, max(0, min(f.expect, f.limit/size+1)))
 		f.out = append(f.out, Outgoing{Conn: f.conn, Frame: &dlmv1.ClientFrame{Requests: requests}})
@@ -26,12 +27,13 @@ func (f *frames) room(size int) *dlmv1.ClientFrame {
 	return f.out[len(f.out)-1].Frame
 }
 
-func (e *Engine) wantsSend() bool {
+// canSend reports whether send would return a frame or has a keep-alive to create.
+func (e *Engine) canSend() bool {
 	if e.router.Link() == 0 {
 		return false
 	}
-	for _, s := range e.keepDue {
-		if s.keepDue && s.err == nil {
+	for _, s := range e.keepAlivesDue {
+		if s.needsKeepAlive() {
 			return true
 		}
 	}
@@ -43,25 +45,25 @@ func (e *Engine) wantsSend() bool {
 			if class(c) != classLarge || e.largeFits(r) {
 				return true
 			}
-			break // as in send: those behind it wait with it, even if they would fit
+			break // as in send, the requests behind it wait too, even if they would fit
 		}
 	}
 	return false
 }
 
 func (e *Engine) largeFits(r *request) bool {
-	return e.largeOut == 0 || e.largeOut+r.size <= e.cfg.LargeOutBytes
+	return e.largeInFlight == 0 || e.largeInFlight+r.size <= e.cfg.LargeOutBytes
 }
 
-// send hands over what is ready, class by class.
+// send returns the ready requests as frames, in the order of their classes.
 func (e *Engine) send(now time.Duration) []Outgoing {
 	if e.router.Link() == 0 {
 		return nil
 	}
-	due := e.keepDue
-	e.keepDue = nil
+	due := e.keepAlivesDue
+	e.keepAlivesDue = nil
 	for _, s := range due {
-		if s.keepDue && s.err == nil {
+		if s.needsKeepAlive() {
 			s.sendKeepAlive(now)
 		}
 	}
@@ -72,24 +74,7 @@ func (e *Engine) send(now time.Duration) []Outgoing {
 		}
 	}
 	for c := range e.ready {
-		list := e.ready[c]
-		n := 0
-		for ; n < len(list); n++ {
-			r := list[n]
-			if r.state != stateReady {
-				continue
-			}
-			if class(c) == classLarge && !e.largeFits(r) {
-				break
-			}
-			e.sendOne(now, f, r)
-		}
-		if n == len(list) {
-			clear(list)
-			e.ready[c] = list[:0]
-		} else {
-			e.ready[c] = list[n:]
-		}
+		e.sendClass(now, f, class(c))
 	}
 	if len(f.out) > 0 {
 		e.router.Sent(now)
@@ -97,40 +82,58 @@ func (e *Engine) send(now time.Duration) []Outgoing {
 	return f.out
 }
 
+// sendClass sends the ready requests of a class in order. It stops at a large one that must wait.
+func (e *Engine) sendClass(now time.Duration, f *frames, c class) {
+	list := e.ready[c]
+	for i, r := range list {
+		if r.state != stateReady {
+			continue
+		}
+		if c == classLarge && !e.largeFits(r) {
+			e.ready[c] = list[i:]
+			return
+		}
+		e.sendOne(now, f, r)
+	}
+	clear(list)
+	e.ready[c] = list[:0]
+}
+
+// sendOne starts an attempt of a request, and adds its message to the frames.
 func (e *Engine) sendOne(now time.Duration, f *frames, r *request) {
-	r.state, r.attempt = stateSent, now
+	r.state, r.lastSent = stateSent, now
 	first := !r.sent
 	if first {
 		r.sent, r.firstSent = true, now
 	}
 	if r.class == classLarge {
-		r.counted = true
-		e.largeOut += r.size
+		r.countedLarge = true
+		e.largeInFlight += r.size
 	}
-	patience := e.cfg.AttemptTimeout
+	timeout := e.cfg.AttemptTimeout
 	if r.kind == kindKeepAlive {
-		patience = r.s.keepAlivePatience()
+		timeout = r.s.keepAliveTimeout()
 	}
-	e.timers.arm(&r.timer, r, now+patience)
-	frame := f.room(r.size)
+	e.timers.arm(&r.timer, r, now+timeout)
+	frame := f.frameFor(r.size)
 	if r.kind == kindRead {
 		frame.Reads = append(frame.Reads, r.read)
 		return
 	}
 	m := r.op
-	if !first || !r.own {
-		m = &dlmv1.Request{Op: r.op.GetOp()} // the one before may still be being sent
+	if !first || !r.ownsOp {
+		// r.op is the caller's, or is an earlier message that may still be in a send queue.
+		m = &dlmv1.Request{Op: r.op.GetOp()}
 	}
-	m.Session = r.session
-	if s := r.s; s != nil {
-		m.Session = s.id
-		if r.key == nil {
-			m.Instance, m.Sequence = s.instance, r.sequence
-			m.Watermark, m.Awaited = s.awaits(r)
-			f.size += 5 * len(m.Awaited)
-		}
+	if r.key != nil {
+		m.Session = r.session
+	} else {
+		s := r.s
+		m.Session, m.Instance, m.Sequence = s.id, s.instance, r.sequence
+		m.Watermark, m.Awaited = s.watermark(r)
+		f.size += 5 * len(m.Awaited) // the approximate bytes of each number
 		if first {
-			s.beforeFirstSend(now, r)
+			s.addPendingLimit(now, r)
 		}
 	}
 	frame.Requests = append(frame.Requests, m)

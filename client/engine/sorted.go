@@ -6,5 +6,5 @@ import (
 	"slices"
 )
 
-// sortedKeys is the only place of the package that ranges over maps: nothing may act on map order.
+// sortedKeys is the package's only way to iterate over a map, so that nothing depends on map order.
 func sortedKeys[K cmp.Ordered, V any](m map[K]V) []K { return slices.Sorted(maps.Keys(m)) }

@@ -2,26 +2,28 @@ package engine
 
 import "time"
 
-// expirer is told when one of its timers is due. The timer is no longer armed by then.
+// expirer owns timers. Its expire method is called with a due timer, which is no longer armed.
 type expirer interface {
 	expire(e *Engine, now time.Duration, t *timer)
 }
 
-// timer lies in the thing that it belongs to. It is armed or not; arming it again moves it.
+// timer is a field of its owner, so arming it allocates nothing. Arming it again reschedules it.
 type timer struct {
-	pos   int // 1 + place in the heap; 0 = not armed
+	pos   int // 1 + its index in the heap, or 0 if it is not armed
 	owner expirer
 }
 
 func (t *timer) armed() bool { return t.pos > 0 }
 
-// timers is a heap of the armed timers, in order of (at, order of arming): firing is deterministic.
+// timers is a min-heap of the armed timers. Timers with equal times fire in the order of arming,
+// which keeps the engine deterministic.
 type timers struct {
 	heap  []alarm
 	order uint64
 }
 
-// alarm is an armed timer. What the order hangs on lies in the heap itself: to look into each timer would cost more than all the rest.
+// alarm is a heap entry. It holds the sort keys itself, because following a pointer for each
+// comparison would dominate the cost of the heap.
 type alarm struct {
 	at    time.Duration
 	order uint64
@@ -59,7 +61,7 @@ func (ts *timers) next() (time.Duration, bool) {
 	return ts.heap[0].at, true
 }
 
-// due takes out the first timer if it is due.
+// due disarms and returns the first timer if it is due, and otherwise returns nil.
 func (ts *timers) due(now time.Duration) *timer {
 	if len(ts.heap) == 0 || ts.heap[0].at > now {
 		return nil
@@ -70,7 +72,7 @@ func (ts *timers) due(now time.Duration) *timer {
 }
 
 func (a alarm) before(b alarm) bool {
-	return a.at < b.at || a.at == b.at && a.order < b.order
+	return a.at < b.at || (a.at == b.at && a.order < b.order)
 }
 
 func (ts *timers) put(i int, a alarm) {
@@ -78,7 +80,7 @@ func (ts *timers) put(i int, a alarm) {
 	a.timer.pos = i + 1
 }
 
-// fix finds the place for an alarm, from a free one on.
+// fix inserts an alarm at the vacant index i, and sifts it up or down.
 func (ts *timers) fix(i int, a alarm) {
 	for i > 0 && a.before(ts.heap[(i-1)/2]) {
 		ts.put(i, ts.heap[(i-1)/2])

@@ -13,30 +13,30 @@ import (
 func TestLeaseArithmetic(t *testing.T) {
 	const s = time.Second
 	for _, c := range []struct {
-		m        mark
+		m        clockSample
 		deadline uint64
 		ppm      uint64
 		want     time.Duration
 	}{
-		{mark{10 * s, uint64(5 * s)}, uint64(15 * s), 0, 20 * s},
-		{mark{10 * s, uint64(5 * s)}, uint64(15 * s), 10_000, 10*s + 9900990099},
-		{mark{10 * s, uint64(5 * s)}, uint64(5 * s), 10_000, 10 * s},
-		{mark{10 * s, uint64(5 * s)}, uint64(4 * s), 10_000, 10 * s},
-		{mark{10 * s, 0}, uint64(4 * s), 10_000, 10 * s}, // nothing is known
-		{mark{10 * s, 1}, 1 << 63, 0, 10*s + farAway},    // no overflow
+		{clockSample{10 * s, uint64(5 * s)}, uint64(15 * s), 0, 20 * s},
+		{clockSample{10 * s, uint64(5 * s)}, uint64(15 * s), 10_000, 10*s + 9900990099},
+		{clockSample{10 * s, uint64(5 * s)}, uint64(5 * s), 10_000, 10 * s},
+		{clockSample{10 * s, uint64(5 * s)}, uint64(4 * s), 10_000, 10 * s},
+		{clockSample{10 * s, 0}, uint64(4 * s), 10_000, 10 * s}, // nothing is known
+		{clockSample{10 * s, 1}, 1 << 63, 0, 10*s + farAway},    // no overflow
 	} {
-		if got := c.m.local(c.deadline, c.ppm); got != c.want {
+		if got := c.m.localTime(c.deadline, c.ppm); got != c.want {
 			t.Errorf("%+v.local(%d, %d) = %d, want %d", c.m, c.deadline, c.ppm, got, c.want)
 		}
 	}
 	// Of two marks the better one gives the later time for every deadline ahead of both.
 	rng := rand.New(rand.NewPCG(2, 2))
 	for range 10_000 {
-		a := mark{time.Duration(rng.Int64N(100)) * s, 1 + rng.Uint64N(uint64(100*s))}
-		b := mark{time.Duration(rng.Int64N(100)) * s, 1 + rng.Uint64N(uint64(100*s))}
+		a := clockSample{time.Duration(rng.Int64N(100)) * s, 1 + rng.Uint64N(uint64(100*s))}
+		b := clockSample{time.Duration(rng.Int64N(100)) * s, 1 + rng.Uint64N(uint64(100*s))}
 		ppm := rng.Uint64N(100_000)
 		d := uint64(101*s) + rng.Uint64N(uint64(100*s))
-		if x, y := a.local(d, ppm), b.local(d, ppm); a.better(b, ppm) && x < y-1 || b.better(a, ppm) && y < x-1 {
+		if x, y := a.localTime(d, ppm), b.localTime(d, ppm); a.betterThan(b, ppm) && x < y-1 || b.betterThan(a, ppm) && y < x-1 {
 			t.Fatalf("%+v %+v ppm %d: %v %v", a, b, ppm, x, y)
 		}
 	}
@@ -164,7 +164,7 @@ func TestReserves(t *testing.T) {
 	}
 	b.flush()
 	w.run(20 * time.Second)
-	if n := b.e.sessions[sb].open.count; n > 16 || n < 8 {
+	if n := b.e.sessions[sb].awaited.count; n > 16 || n < 8 {
 		t.Errorf("%d requests are awaited", n)
 	}
 	b.must(b.e.Unlock(b.clock(), b.clock()+time.Second, sb, "mine", mine))
@@ -199,8 +199,8 @@ func TestLargeAppendsGoLast(t *testing.T) {
 	for _, id := range calls {
 		c.must(id)
 	}
-	if c.e.largeOut != 0 {
-		t.Errorf("%d bytes are still counted", c.e.largeOut)
+	if c.e.largeInFlight != 0 {
+		t.Errorf("%d bytes are still counted", c.e.largeInFlight)
 	}
 }
 
@@ -339,14 +339,14 @@ func TestPlaceIsFreeAfterCompletionWasTold(t *testing.T) {
 		t.Error("a place was used again while its completion is in the caller's hands")
 	}
 	e.Flush(0)
-	for range 2 * keepDone {
-		if c := refused(); c.Place() > 2*keepDone+2 {
+	for range 2 * maxReusedCompletions {
+		if c := refused(); c.Place() > 2*maxReusedCompletions+2 {
 			t.Fatalf("place %d", c.Place())
 		}
 	}
 	e.Flush(0)
 	e.Flush(0)
-	if c := refused(); c.Place() > 2*keepDone+2 {
+	if c := refused(); c.Place() > 2*maxReusedCompletions+2 {
 		t.Errorf("place %d: places are not used again", c.Place())
 	}
 }

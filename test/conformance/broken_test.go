@@ -79,21 +79,21 @@ var bugs = []bug{
 
 	// Each of these needs a compilation, so only the long run has them.
 	{"go", "lease-from-answer", lateRenewal, safeLeases, []edit{
-		{"engine/receive.go", "sight(mark{r.firstSent, ", "sight(mark{now, "},
-		{"engine/receive.go", "s.onFormer(a)", "s.e.sight(mark{now, a.GetStamp()})\ns.onFormer(a)"},
+		{"engine/receive.go", "addSample(clockSample{r.firstSent, ", "addSample(clockSample{now, "},
+		{"engine/receive.go", "s.onUnawaitedAnswer(a)", "s.e.addSample(clockSample{now, a.GetStamp()})\ns.onUnawaitedAnswer(a)"},
 	}},
 	{"go", "retry-with-new-sequence", eachFault(proxy.Append), exactlyOnce, []edit{
 		{"engine/send.go", "	first := !r.sent\n", `	first := !r.sent
-	if s := r.s; s != nil && !first && r.kind == kindOther && s.open.find(r.sequence) == r {
-		s.open.remove(r.sequence)
+	if s := r.s; s != nil && !first && r.kind == kindOther && s.awaited.find(r.sequence) == r {
+		s.awaited.remove(r.sequence)
 		r.sequence = s.next
 		s.next++
-		s.open.add(r)
+		s.awaited.add(r)
 	}
 `},
 	}},
 	{"go", "never-cancels", cancellation, noOrphans, []edit{
-		{"engine/locks.go", "	if !r.sent {\n		s.remove(r)", "	if true {\n		s.remove(r)"},
+		{"engine/abandon.go", "if !r.sent {", "if true {"},
 	}},
 }
 
