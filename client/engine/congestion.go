@@ -162,7 +162,7 @@ func (e *Engine) leaveFlight(r *request) {
 	r.inFlight = false
 	e.congestion.inFlight--
 	if e.congestion.inFlight < 0 {
-		panic(broken("more requests have landed than were under way"))
+		panic(broken("the number of requests in flight is negative"))
 	}
 }
 
