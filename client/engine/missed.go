@@ -65,7 +65,7 @@ func (e *Engine) rearmIfOverdue() {
 	}
 }
 
-// rearmAll moves the timers of all leases forward by the lag.
+// rearmAll resets the timers of all leases, which makes them fire earlier by the lag.
 func (e *Engine) rearmAll() {
 	lag := e.timerLag()
 	e.missedInTimers = e.missed
