@@ -11,47 +11,50 @@ import (
 	"dlm/wal"
 )
 
-// A backup is a copy of the state at one log position and of the bytes of all files up to their lengths there. The state is
-// copied at once; it holds no sessions, so that takes as long as there are files. The bytes follow piece by piece, each
-// when the one before was taken, among the other jobs of the file goroutine.
+// backupState tracks the running backup. A backup is a copy of the lock table at one log index, and
+// of every data file up to its length at that index. The table is copied at once, which is quick
+// because sessions are left out. The files follow in pieces, each when the caller asks for it.
 //
-//	StartBackup --> read index --> Begin, state ... NextBackup --> pieces ... NextBackup --> pieces ... NextBackup --> Done
+//	StartBackup --> read index --> header and state
+//	NextBackup  --> pieces of files (repeated)
+//	NextBackup  --> Done
 //
-// A file may grow meanwhile: of what is behind its length nothing is read, and what is before it does not change. It may
-// be deleted: its bytes stay until the backup has ended, since no snapshot lets them go before (backupSide.keep).
-type backupSide struct {
+// A file may grow meanwhile, which does not change the part that is copied. It may also be deleted,
+// but its bytes stay on disk until the backup has ended (backupState.keep).
+type backupState struct {
 	running *runningBackup
 	parts   []BackupPart // for the next Flush
 }
 
 type runningBackup struct {
 	id      uint64
-	files   []core.FileRecord // whose bytes are still to come, the first from offset on
-	all     []core.FileRecord
-	offset  uint64
-	begun   bool
-	reading bool
+	all     []core.FileRecord // the files in the backup that are not empty
+	files   []core.FileRecord // those that remain to be read
+	offset  uint64            // where to continue in files[0]
+	begun   bool              // the lock table has been copied
+	reading bool              // a backupRead is queued or running
 }
 
-// BackupPart is what a backup's caller gets: one for StartBackup, and one for each NextBackup. After Done, or a Reason
-// other than OK, the backup has ended.
+// BackupPart is the result of one call of StartBackup or NextBackup. A part with Done, or with a
+// Reason other than OK, ends the backup.
 type BackupPart struct {
 	ID     uint64
-	Header *backup.Header // of the first part; with State
+	Header *backup.Header // Header and State are set only in the first part
 	State  []byte
 	Data   []byte // the next bytes of the files
-	Done   bool   // there are no more
+	Done   bool   // the backup is complete
 	Reason dlmv1.Reason
 	Detail string
 }
 
-// What one job of the file goroutine reads: so much that a disk is kept busy, so little that nobody waits long behind it.
+// These limit one backupRead. It is large enough to use the disk well, and small enough not to
+// delay other file jobs for long.
 const (
 	backupJobBytes = 256 << 10
 	backupJobFiles = 32
 )
 
-// backupRead reads some pieces of files, in order.
+// backupRead is the file job that reads the next pieces of a backup's files.
 type backupRead struct {
 	id     uint64
 	pieces []backupPiece
@@ -64,10 +67,10 @@ type backupPiece struct {
 	offset, bytes uint64
 }
 
-// StartBackup begins a backup under an id of the caller's. One runs at a time.
+// StartBackup begins a backup, under an ID that the caller chooses. Only one backup runs at a time.
 func (n *Node) StartBackup(now time.Duration, id uint64) {
 	n.observeClock(now)
-	reason, detail := n.closedFor()
+	reason, detail := n.closedReason()
 	if reason == dlmv1.Reason_REASON_OK && n.backups.running != nil {
 		reason, detail = dlmv1.Reason_REASON_OVERLOADED, "another backup is in progress"
 	}
@@ -79,7 +82,7 @@ func (n *Node) StartBackup(now time.Duration, id uint64) {
 	n.front.QueueBackup(id)
 }
 
-// NextBackup asks for the part after the one that the caller has got.
+// NextBackup requests the next part. The caller must have received the previous one.
 func (n *Node) NextBackup(now time.Duration, id uint64) {
 	n.observeClock(now)
 	b := n.backups.running
@@ -89,8 +92,8 @@ func (n *Node) NextBackup(now time.Duration, id uint64) {
 	switch {
 	case n.stopped:
 		n.backups.refuse(dlmv1.Reason_REASON_UNAVAILABLE, "the server is stopping")
-	case n.files.stuck:
-		n.backups.refuse(dlmv1.Reason_REASON_DISK_FULL, stuckDetail)
+	case n.files.full:
+		n.backups.refuse(dlmv1.Reason_REASON_DISK_FULL, filesFullDetail)
 	case len(b.files) == 0:
 		n.backups.running = nil
 		n.backups.parts = append(n.backups.parts, BackupPart{ID: id, Done: true})
@@ -100,26 +103,27 @@ func (n *Node) NextBackup(now time.Duration, id uint64) {
 	}
 }
 
-// EndBackup forgets a backup whose caller has gone.
+// EndBackup abandons a backup whose client has disconnected.
 func (n *Node) EndBackup(id uint64) {
 	if b := n.backups.running; b != nil && b.id == id {
 		n.backups.running = nil
 	}
 }
 
-// refuse ends the one that runs with a refusal.
-func (s *backupSide) refuse(reason dlmv1.Reason, detail string) {
+// refuse ends the running backup, if there is one, with an error.
+func (s *backupState) refuse(reason dlmv1.Reason, detail string) {
 	if b := s.running; b != nil {
 		s.running = nil
 		s.parts = append(s.parts, BackupPart{ID: b.id, Reason: reason, Detail: detail})
 	}
 }
 
-// begin takes the state. It is called when a read would be served.
-func (s *backupSide) begin(id uint64, c *core.Core, member, term uint64) {
+// begin copies the lock table. It is called at the point at which a linearizable read would be
+// served.
+func (s *backupState) begin(id uint64, c *core.Core, member, term uint64) {
 	b := s.running
 	if b == nil || b.id != id {
-		return // its caller has gone
+		return // the backup was abandoned
 	}
 	c.EachFile(func(r core.FileRecord) {
 		if r.Length > 0 {
@@ -133,29 +137,31 @@ func (s *backupSide) begin(id uint64, c *core.Core, member, term uint64) {
 func newHeader(c *core.Core, member, term uint64) *backup.Header {
 	st := c.Read(&dlmv1.Read{Op: &dlmv1.Read_GetStatus{GetStatus: &dlmv1.GetStatus{}}}).GetStatus()
 	h := &backup.Header{
-		ClusterID: c.ClusterID(), MemberID: member, Index: c.Index(), Term: term, Stamp: c.Now(), LastToken: c.LastToken(),
+		ClusterID: c.ClusterID(), MemberID: member,
+		Index: c.Index(), Term: term, Stamp: c.Now(), LastToken: c.LastToken(),
 		Sessions: st.GetSessions(), Locks: st.GetLocks(), Files: st.GetFiles(),
 	}
 	c.EachFile(func(r core.FileRecord) { h.FileBytes += r.Length })
 	return h
 }
 
-// next is what is to be read now.
+// next returns the job that reads the next pieces, and advances past them.
 func (b *runningBackup) next() *backupRead {
 	r := &backupRead{id: b.id}
-	for room := uint64(backupJobBytes); room > 0 && len(b.files) > 0 && len(r.pieces) < backupJobFiles; {
+	for left := uint64(backupJobBytes); left > 0 && len(b.files) > 0 && len(r.pieces) < backupJobFiles; {
 		f := b.files[0]
-		bytes := min(room, f.Length-b.offset)
+		bytes := min(left, f.Length-b.offset)
 		r.pieces = append(r.pieces, backupPiece{f, b.offset, bytes})
-		room -= bytes
-		if b.offset += bytes; b.offset == f.Length {
+		left -= bytes
+		b.offset += bytes
+		if b.offset == f.Length {
 			b.files, b.offset = b.files[1:], 0
 		}
 	}
 	return r
 }
 
-// run reads, up to the first corruption.
+// run reads the pieces. It stops at the first corrupt one.
 func (r *backupRead) run(s *wal.Store) error {
 	r.data = nil
 	for _, p := range r.pieces {
@@ -168,8 +174,8 @@ func (r *backupRead) run(s *wal.Store) error {
 	return nil
 }
 
-// done hands on the bytes that were read. Corruption that cannot be repaired ends the backup and
-// nothing else.
+// done passes the bytes to the caller, or starts a repair. Corruption that cannot be repaired ends
+// the backup, but not the node.
 func (r *backupRead) done(n *Node) {
 	b := n.backups.running
 	if b == nil || b.id != r.id {
@@ -184,7 +190,7 @@ func (r *backupRead) done(n *Node) {
 	corrupt := r.pieces[slices.IndexFunc(r.pieces, func(p backupPiece) bool { return p.record.ID == fault.File })]
 	resume := func() {
 		if n.backups.running == b { // the read of a later backup must not be replaced
-			r.putBack(&n.files)
+			r.requeue(&n.files)
 		}
 	}
 	if !n.files.repairs.Begin(&r.reader, corrupt.record, 0, resume) {
@@ -192,10 +198,10 @@ func (r *backupRead) done(n *Node) {
 	}
 }
 
-func (r *backupRead) putBack(f *fileSide) { f.backup = r }
+func (r *backupRead) requeue(f *fileState) { f.backup = r }
 
-// keep adds the files whose bytes a backup still needs to those that a snapshot must not let go.
-func (s *backupSide) keep(live map[uint64]bool) {
+// keep adds the running backup's files to those that a snapshot must not delete.
+func (s *backupState) keep(live map[uint64]bool) {
 	if s.running != nil {
 		for _, f := range s.running.all {
 			live[f.ID] = true

@@ -9,28 +9,28 @@ import (
 	"go.etcd.io/raft/v3/tracker"
 )
 
-// Bulk data must not delay what keeps leaders and leases alive. Heartbeats and votes bypass it,
-// because the two travel apart (PeerFrame.Bulk). Renewals cannot, because they are in the same log,
-// so the leader proposes no more large requests at once than its links carry in a short time.
+// Bulk data must not delay heartbeats and renewals. Heartbeats and votes bypass it on a separate
+// connection (PeerFrame.Bulk). Renewals cannot, because they are in the same log. So the leader
+// limits the large requests in flight to what its links can carry in a short time.
 
 const (
 	// MaxControlBytes is the size above which any message counts as bulk.
 	MaxControlBytes = 4 << 10
 	// maxAppendMessage bounds the entries in one message, unless it has only one.
 	maxAppendMessage = 1 << 20
-	// maxInflightBytes bounds the entries that are on their way to one follower.
+	// maxInflightBytes bounds the entries in flight to one follower.
 	maxInflightBytes = 8 << 20
-	// bulkDelay is how much large requests may add to a commit, if there are several of them.
+	// bulkDelay is how much a series of large requests may add to the commit latency.
 	bulkDelay = 200 * time.Millisecond
 )
 
-// isBulk reports whether a Raft message belongs with the bulk data whatever its size. An append
-// that overtook an earlier one would be rejected.
+// isBulk reports whether a Raft message counts as bulk regardless of its size. All appends do,
+// because one that overtook an earlier append would be rejected.
 func isBulk(m *raftpb.Message) bool { return m.GetType() == raftpb.MessageType_MsgApp }
 
-// trimProbe removes large entries from an append to a follower whose position is unknown. Raft
-// repeats such an append after every heartbeat, which would flood a thin link with copies. The
-// follower's response to the empty one ends the probing just as well.
+// trimProbe removes large entries from an append to a follower whose last index is unknown. Raft
+// repeats such an append after every heartbeat, which would flood a slow link with copies. The
+// follower's response to an empty append ends the probing just as well.
 func (n *Node) trimProbe(m *raftpb.Message) {
 	bytes := 0
 	for _, e := range m.GetEntries() {
@@ -46,21 +46,22 @@ func (n *Node) trimProbe(m *raftpb.Message) {
 	})
 }
 
-// bulkWindow returns how many bytes of large requests that await a quorum keep further ones waiting.
+// bulkWindow returns how many bytes of large requests may be in flight before further ones wait.
 func (n *Node) bulkWindow() int {
-	if !n.peers.several {
+	if !n.hasPeers {
 		return math.MaxInt
 	}
 	return n.peers.bulkWindow
 }
 
-// resizeBulkWindow is called when a proposal has been committed, before its requests are answered.
-// It scales the bytes in flight to what would have been committed in time, at most doubling them.
+// resizeBulkWindow adapts the window to a proposal's commit latency. It must run before the
+// proposal's requests are answered. The new window is the bytes in flight, scaled by the ratio of
+// the target latency to the measured one, but by at most 2.
 func (n *Node) resizeBulkWindow(p proposal) {
-	if !p.asked.HasBulk() {
+	if !p.requests.HasBulk() {
 		return
 	}
-	took := time.Duration(n.lead.read(n.now) - p.batch.GetStamp())
+	took := time.Duration(n.clock.read(n.now) - p.batch.GetStamp())
 	target := n.detector.QuorumTime(n.now) + bulkDelay
 	inFlight := int64(n.front.Load().BulkInFlight)
 	n.peers.bulkWindow = int(min(inFlight*int64(target)/int64(max(took, target/2)), maxInflightBytes))

@@ -6,72 +6,71 @@ import (
 	"dlm/replica/internal/frontend"
 )
 
-// A new leader resumes cluster time from the last stamp in the log, because only a logged stamp is
-// known to every later leader. Time that a leader has counted but not logged is therefore added to
-// every lease when it goes. While the lock table has deadlines, empty batches limit that time.
+// Leases are measured in cluster time. The leader counts it on its monotonic clock, and writes it
+// into every batch as the batch's stamp. The lock table sees only stamps, and keeps each deadline
+// as one, so the members' clocks need not agree.
+//
+// A new leader resumes cluster time from the last stamp in the log (startLeading), because only a
+// logged stamp is known to every later leader:
+//
+//	real time      --------------------------------------------------------------->
+//	old leader     stamp 100 ... counts on to 103, fails
+//	new leader                                           elected: 100, 101, 102 ...
+//
+// A lease with deadline 110 has 10 left when the new leader starts. Neither the time without a
+// leader nor the time that the old leader counted but did not log is charged to it. So a change of
+// leader can lengthen a lease but never shortens it, and no lock is granted again while its holder
+// may still rely on it.
+//
+// The cost is that a dead client's locks are released later. To bound that, an idle leader logs an
+// empty batch now and then while the lock table has deadlines.
 const (
-	// stampEvery is the most time that is lost when a leader dies.
+	// stampEvery is the interval of those batches, and so the most time that a crash leaves unlogged.
 	stampEvery = 5 * time.Second
-	// stampSlack is the most that is lost when it stops or transfers leadership. A busy leader has
-	// just logged a stamp, and its clients need not wait for another.
-	stampSlack = 100 * time.Millisecond
+	// maxUnloggedAtTransfer is the most time that a leader leaves unlogged when it stops or
+	// transfers leadership. It is not 0, so that a busy leader's clients do not wait for another
+	// entry.
+	maxUnloggedAtTransfer = 100 * time.Millisecond
 )
 
-// clock is cluster time as the leader counts it: the last stamp that it has proposed or resumed
-// from, plus what its monotonic clock has counted since. So cluster time never outruns a leader's
-// clock and never jumps.
-type clock struct {
+// clusterClock is cluster time as the leader counts it: the last stamp that it has proposed or
+// resumed from, plus the time on its monotonic clock since then. So cluster time never runs faster
+// than a leader's clock, and never jumps.
+type clusterClock struct {
 	stamp    uint64
-	at       time.Duration
-	stopping bool // the node has been told to stop since
+	at       time.Duration // the monotonic clock's reading at that stamp
+	stopping bool          // Stop has been called since that stamp, so a last one may be due
 }
 
-// read is the stamp at a clock reading that is not before the base.
-func (c clock) read(now time.Duration) uint64 {
+// read returns the cluster time at a clock reading, which must not precede the last stamp.
+func (c clusterClock) read(now time.Duration) uint64 {
 	if now < c.at {
-		panic(broken("the clock shows %v, and %v when cluster time was %d", now, c.at, c.stamp))
+		panic(broken("clock reading %v precedes reading %v, at which cluster time was %d", now, c.at, c.stamp))
 	}
 	return c.stamp + uint64(now-c.at)
 }
 
-// when is the clock reading at which the stamp is reached.
-func (c clock) when(stamp uint64) time.Duration {
+// when returns the clock reading at which cluster time reaches a stamp.
+func (c clusterClock) when(stamp uint64) time.Duration {
 	if stamp <= c.stamp {
 		return c.at
 	}
-	ahead := stamp - c.stamp
-	if ahead > uint64(1<<62) {
-		ahead = 1 << 62 // farther than any process lives
-	}
-	return c.at + time.Duration(ahead)
+	const farthest = 1 << 62 // longer than any process lives, and the sum cannot overflow
+	return c.at + time.Duration(min(stamp-c.stamp, farthest))
 }
 
-// nextStamp returns the clock reading at which a batch is due only to log the time, if one is. What
-// is left of a nearly full log is for renewals and releases.
-func (c clock) nextStamp(disk DiskLevel) (at time.Duration, ok bool) {
+// nextStamp returns the clock reading at which an empty batch is due to log the time, if one is.
+func (c clusterClock) nextStamp(disk DiskLevel) (at time.Duration, ok bool) {
 	if c.stopping {
-		return c.at + stampSlack, true
+		return c.at + maxUnloggedAtTransfer, true
 	}
+	// The rest of a nearly full log is reserved for renewals and releases.
 	return c.at + stampEvery, disk < DiskLow
-}
-
-// transferLeader starts a leadership transfer, and logs the time first. Raft lets the successor
-// campaign only when it has that entry, so this does not wait for the leader's own disk.
-// It does nothing without a successor (0), or while another transfer is in progress.
-func (n *Node) transferLeader(to uint64) {
-	if to == 0 || n.rn.BasicStatus().LeadTransferee != 0 {
-		return
-	}
-	if _, deadlines := n.core.NextDeadline(); deadlines && n.now >= n.lead.at+stampSlack {
-		n.proposeStamp()
-	}
-	n.rn.TransferLeader(to)
-	n.pump()
 }
 
 // proposeStamp logs an empty batch if proposals are possible, even while the leader's disk is busy.
 func (n *Node) proposeStamp() {
-	if n.leading && !n.proposalsWait() {
-		n.proposeBatch(n.newBatch(n.lead.read(n.now)), frontend.Proposal{})
+	if n.leading && !n.proposalsBlocked() {
+		n.proposeBatch(n.newBatch(n.clock.read(n.now)), frontend.Proposal{})
 	}
 }

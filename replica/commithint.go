@@ -14,8 +14,10 @@ import (
 // Raft only a leader tells it so. If the leader dies in between, the members disagree about who
 // votes, and may never elect another leader:
 //
-//	member 1   log ends at 82, which makes it the only voter    does not know that 82 is committed: needs a vote from 2 or 3
-//	2 and 3    logs end at 83, which 1 sent but did not sync    know it: reject the shorter log, and never campaign
+//	member 1    Its log ends at 82, which makes it the only voter. It does not know that 82 is
+//	            committed, so it needs a vote from 2 or 3.
+//	2 and 3     Their logs end at 83, which 1 sent but did not sync. They reject its shorter log.
+//	            They know that 82 is committed, so they never campaign.
 //
 // So pre-vote requests and rejections carry the sender's last applied entry, which is committed. A
 // member whose log has the same term at that index has the same entries up to it, and may commit
@@ -23,8 +25,9 @@ import (
 
 // commitHint returns the commit index to attach to a Raft message; nil for most messages.
 func (n *Node) commitHint(m *raftpb.Message) *dlmv1.PeerCommitted {
-	if kind := m.GetType(); kind == raftpb.MessageType_MsgPreVote || kind == raftpb.MessageType_MsgPreVoteResp && m.GetReject() {
-		return &dlmv1.PeerCommitted{Index: n.applied, Term: n.term}
+	rejection := m.GetType() == raftpb.MessageType_MsgPreVoteResp && m.GetReject()
+	if rejection || m.GetType() == raftpb.MessageType_MsgPreVote {
+		return &dlmv1.PeerCommitted{Index: n.applied, Term: n.appliedTerm}
 	}
 	return nil
 }
@@ -47,7 +50,7 @@ func (n *Node) learnCommit(from uint64, c *dlmv1.PeerCommitted) {
 		n.fail(fmt.Errorf("replica: %w", err))
 		return
 	}
-	if !slices.ContainsFunc(entries, func(e *raftpb.Entry) bool { return e.GetType() != raftpb.EntryType_EntryNormal }) {
+	if !slices.ContainsFunc(entries, isConfChange) {
 		return // a candidate would abort its election for nothing
 	}
 	// Raft accepts a commit index only from a leader, so simulate an empty append. Raft checks the

@@ -9,8 +9,8 @@ import (
 	"dlm/wal"
 )
 
-// Contents are what a data directory held, understood. Start begins with them, and so does whoever only looks at a directory:
-// what one refuses the other refuses.
+// Contents is the decoded and validated content of a data directory. Start and offline inspection
+// both use it, so they reject the same directories.
 type Contents struct {
 	// Core is the lock table as of the snapshot; after Replay, as of the end of the log.
 	Core    *core.Core
@@ -18,8 +18,8 @@ type Contents struct {
 	used    bool // the log has a client's request, or the snapshot is not a new cluster's
 }
 
-// Understand reads the entries and the snapshot, and refuses what this version does not know before anything is applied. It keeps
-// the entries as they are: decoded, the log of a busy server takes more memory than its lock table.
+// Understand restores the snapshot and validates every log entry, without applying any. It keeps
+// the entries encoded, because a busy server's decoded log takes more memory than its lock table.
 func Understand(rec *wal.Recovered) (*Contents, error) {
 	x := &Contents{entries: rec.Entries, used: rec.Snapshot.Index > 1}
 	for _, e := range rec.Entries {
@@ -30,16 +30,18 @@ func Understand(rec *wal.Recovered) (*Contents, error) {
 		x.used = x.used || len(b.GetRequests()) > 0
 	}
 	var err error
-	if x.Core, err = core.Restore(rec.Snapshot.Data); err != nil {
+	x.Core, err = core.Restore(rec.Snapshot.Data)
+	if err != nil {
 		return nil, fmt.Errorf("replica: the snapshot at index %d: %w", rec.Snapshot.Index, err)
 	}
 	if x.Core.ClusterID() != rec.Identity.ClusterID {
-		return nil, fmt.Errorf("replica: the snapshot belongs to cluster %x, but the data directory to cluster %x", x.Core.ClusterID(), rec.Identity.ClusterID)
+		return nil, fmt.Errorf("replica: the snapshot belongs to cluster %x, but the data directory to cluster %x",
+			x.Core.ClusterID(), rec.Identity.ClusterID)
 	}
 	return x, nil
 }
 
-// Replay applies the log to Core, all of it, as a lone voter does after its start.
+// Replay applies the whole log to Core, as a sole voter does after its start.
 func (x *Contents) Replay() error { return x.replay(func(core.Output) {}) }
 
 func (x *Contents) replay(see func(core.Output)) error {

@@ -26,10 +26,10 @@ func (n *Node) Describe() *dlmv1.PeerHello {
 		unapplied, _ = n.storage.Entries(n.applied+1, h.Applied+1, math.MaxUint64) // only applied entries are compacted
 	}
 	for _, e := range unapplied {
-		if e.GetType() == raftpb.EntryType_EntryNormal {
+		if !isConfChange(e) {
 			continue
 		}
-		change, err := changeOf(e)
+		change, err := confChangeOf(e)
 		if err != nil {
 			break // applying it will stop the node
 		}

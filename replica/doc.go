@@ -59,28 +59,29 @@
 //
 // # Files, in reading order
 //
-//	node                                 the parts of a node, and Flush, which runs each in turn
-//	clients                              the calls into the front end, and its view of the node
-//	proposals, raft, entry, log, clock   proposing a batch, and applying it once it is durable
-//	files, filetask, filewrites          the file goroutine's jobs, and what follows each
-//	fileread, filerepair                 clients' reads of data files; the repair of corrupt blocks
-//	snapshot, backup                     incremental copies of the state
-//	overload, space                      requests that are refused before they are logged
-//	contents                             a data directory's contents, for Start and for inspection
-//	peers, catchup, catchup_serve        messages between members; catching up after an absence
-//	failover, handover                   acting on a leader's failure; leadership transfer
-//	progress                             a leader that cannot commit, or has a worse disk, gives way
-//	bulk                                 large appends beside heartbeats and renewals
-//	report, version                      members' reports to the leader; the common batch version
-//	digests                              checkpoint entries, and the exchange of their hashes
-//	members, former                      membership changes, and removed members
-//	roster                               the table of members: its next version, and the list for operators
-//	commithint                           how members without a leader learn of membership changes
-//	starts, rollback                     rolled-back data directories: of a member, and of a quorum
-//	describe                             the member's state, as package admission needs it
-//	ready                                readiness: the leader is known, the member has caught up
-//	operate, survivor                    operators' commands; recovery from a surviving member
-//	forsim                               accessors for the simulator
+//	node, config, start, stop       a node's parts and its life cycle; Flush runs the parts in order
+//	clients                         the calls into the front end, and its view of the node
+//	proposals, raft, log, apply     proposing a batch, making it durable, and applying it
+//	entry, version                  a batch's encoding, and the version that all members can apply
+//	leadership, clock               starting and ceasing to lead; how a new leader continues the leases
+//	peers, bulk                     messages between members; large appends beside heartbeats
+//	failover, handover              a leader that fails, and one that stops
+//	progress                        a leader that cannot commit, or has a worse disk, steps down
+//	members, memberchange           the configuration, and when a change to it may start
+//	join, removal                   how a member enters and leaves the cluster
+//	report, health, ready           members' reports, the leader's view of their health, readiness
+//	roster                          the next member table, and the list for operators
+//	commithint                      how members without a leader learn of membership changes
+//	files, filetask, filewrites     the file goroutine's jobs, and what follows each
+//	fileread, filerepair            clients' reads of data files; the repair of corrupt blocks
+//	snapshot, backup                incremental copies of the state
+//	digests                         checkpoint entries, and the exchange of their hashes
+//	catchup, catchup_serve          downloading a snapshot after a long absence
+//	overload, space                 requests that are refused before they are logged
+//	incarnation, rollback           rolled-back data directories: of a member, and of a quorum
+//	contents, describe              a data directory's contents; the member's state for admission
+//	operate, survivor               operators' commands; recovery from a surviving member
+//	stats, forsim                   accessors for metrics and for the simulator
 //
 // Invariants are checked where the state changes, also in production. A violation is reported
 // through broken and ends the process.
@@ -128,7 +129,7 @@
 //  12. If Effects.Err wraps ErrRemoved or ErrRolledBack, fence the data directory (wal.Fence), and
 //     do not start a node from a fenced directory. The node does not store the fence itself.
 //
-// An entry is applied and answered once a quorum has it on disk. Up to mostProposals batches can
+// An entry is applied and answered once a quorum has it on disk. Up to maxProposals batches can
 // wait for a quorum at a time.
 //
 // A member that was away receives the entries that it missed. The leader keeps the entries since
@@ -146,7 +147,7 @@
 // Ready reports when a member knows the leader, has caught up and awaits no promotion (ready.go).
 //
 // Remove takes a member out of the cluster. The member keeps running until the voters have its
-// removal on disk (former.go). Its Effects.Err then wraps ErrRemoved, and it can return only as a
+// removal on disk (removal.go). Its Effects.Err then wraps ErrRemoved, and it can return only as a
 // new member with an empty directory. A single log entry changes both Raft's configuration and the
 // lock table's member list, and only one such entry is in flight at a time.
 //

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"errors"
 	"fmt"
 
 	"go.etcd.io/raft/v3/raftpb"
@@ -11,11 +12,19 @@ import (
 	"dlm/core"
 )
 
-// encodeEntry is what is logged.
+// ErrUnknownEntry is wrapped by Start and by Effects.Err when the log has an entry that this
+// version does not understand. No part of that entry was applied.
+var ErrUnknownEntry = errors.New("replica: log entry of an unknown version")
+
+// isConfChange reports whether an entry changes the membership.
+func isConfChange(e *raftpb.Entry) bool { return e.GetType() != raftpb.EntryType_EntryNormal }
+
+// encodeEntry returns the data of a batch's log entry.
 func encodeEntry(b *dlmv1.Batch) ([]byte, error) { return b.MarshalVT() }
 
-// DecodeEntry gives the batch of an entry, nil for those that raft makes itself: the first of a term, and the end of a joint configuration. Whatever this version does not know
-// in it is an error: to skip it would make this member's state differ from the others'.
+// DecodeEntry returns an entry's batch. It returns nil for the entries that Raft creates itself:
+// the first of a term, and the one that ends a joint configuration. An unknown version or field is
+// an error, because ignoring it would make this member's state diverge from the others'.
 func DecodeEntry(e *raftpb.Entry) (*dlmv1.Batch, error) {
 	b, err := parseEntry(e)
 	if b == nil {
@@ -26,16 +35,17 @@ func DecodeEntry(e *raftpb.Entry) (*dlmv1.Batch, error) {
 			ErrUnknownEntry, e.GetIndex(), v, core.Version1, core.NewestVersion)
 	}
 	if hasUnknown(b.ProtoReflect()) {
-		return nil, fmt.Errorf("%w: entry %d has fields that this server does not know; start a newer server", ErrUnknownEntry, e.GetIndex())
+		return nil, fmt.Errorf("%w: entry %d has fields that this server does not know; start a newer server",
+			ErrUnknownEntry, e.GetIndex())
 	}
 	return b, nil
 }
 
-// parseEntry is DecodeEntry for an entry that it has accepted before.
+// parseEntry is DecodeEntry without the validation, for an entry that has passed it before.
 func parseEntry(e *raftpb.Entry) (*dlmv1.Batch, error) {
 	data := e.GetData()
-	if e.GetType() != raftpb.EntryType_EntryNormal {
-		change, err := changeOf(e)
+	if isConfChange(e) {
+		change, err := confChangeOf(e)
 		if err != nil {
 			return nil, err
 		}
@@ -51,10 +61,11 @@ func parseEntry(e *raftpb.Entry) (*dlmv1.Batch, error) {
 	return b, nil
 }
 
-// changeOf is the change of the members that an entry makes.
-func changeOf(e *raftpb.Entry) (*raftpb.ConfChangeV2, error) {
+// confChangeOf returns the configuration change in an entry.
+func confChangeOf(e *raftpb.Entry) (*raftpb.ConfChangeV2, error) {
 	if e.GetType() != raftpb.EntryType_EntryConfChangeV2 {
-		return nil, fmt.Errorf("%w: entry %d has type %v; start a newer server", ErrUnknownEntry, e.GetIndex(), e.GetType())
+		return nil, fmt.Errorf("%w: entry %d has type %v; start a newer server",
+			ErrUnknownEntry, e.GetIndex(), e.GetType())
 	}
 	change := &raftpb.ConfChangeV2{}
 	if err := proto.Unmarshal(e.GetData(), change); err != nil {
@@ -63,6 +74,7 @@ func changeOf(e *raftpb.Entry) (*raftpb.ConfChangeV2, error) {
 	return change, nil
 }
 
+// hasUnknown reports whether a message, or any message within it, has an unknown field.
 func hasUnknown(m protoreflect.Message) bool {
 	if len(m.GetUnknown()) > 0 {
 		return true

@@ -11,7 +11,7 @@ import (
 	"dlm/replica/internal/failure"
 )
 
-// This file connects Raft to package failure, which decides when to give up a leader and when to
+// This file connects Raft to package failure, which decides when a leader has failed and when to
 // campaign.
 
 // earlyPreVote is a request that Raft ignored because this member still followed a leader. Members
@@ -26,7 +26,7 @@ type earlyPreVote struct {
 // election begins at once.
 func (n *Node) PeerLost(now time.Duration, id uint64) {
 	n.observeClock(now)
-	if n.err != nil || !n.peers.several || id == n.cfg.MemberID {
+	if n.err != nil || !n.hasPeers || id == n.cfg.MemberID {
 		return
 	}
 	if n.detector.Lost(now, id, n.rn.BasicStatus().GetTerm()) {
@@ -39,7 +39,9 @@ func (n *Node) tickElections() {
 	if st := n.rn.BasicStatus(); st.RaftState == raft.StateLeader {
 		if n.detector.RaftTickDue(n.now, st.LeadTransferee != 0) {
 			n.rn.Tick()
-		} else { // heartbeats keep their pace; Raft takes this message only from a local sender
+		} else {
+			// Raft's ticks are slowed down to stretch its timeouts, but heartbeats keep their
+			// interval. Raft accepts this message only from a local sender.
 			_ = n.rn.Step(&raftpb.Message{Type: raftpb.MessageType_MsgBeat.Enum(), From: new(raft.LocalApplyThread)})
 		}
 	}
@@ -47,18 +49,19 @@ func (n *Node) tickElections() {
 		n.suspectLeader()
 	}
 	for _, id := range n.detector.Pings(n.now) {
-		n.tell(id, &dlmv1.PeerMessage{Ping: uint64(n.now - n.detector.Origin())})
+		n.sendTo(id, &dlmv1.PeerMessage{Ping: uint64(n.now - n.detector.Origin())})
 	}
 }
 
 func (n *Node) answerPing(from, ping uint64) {
-	n.tell(from, &dlmv1.PeerMessage{Pong: &dlmv1.PeerPong{Ping: ping, SyncNanos: uint64(n.detector.SyncTime())}})
+	n.sendTo(from, &dlmv1.PeerMessage{Pong: &dlmv1.PeerPong{Ping: ping, SyncNanos: uint64(n.detector.SyncTime())}})
 }
 
-// suspectLeader treats the leader as failed.
+// suspectLeader treats the leader as failed, and answers the recent pre-votes that Raft has
+// ignored.
 func (n *Node) suspectLeader() {
 	n.forgetLeader()
-	n.pump()
+	n.processReady()
 	early := n.peers.early
 	n.peers.early = nil
 	for _, e := range early {
@@ -74,24 +77,26 @@ func (n *Node) forgetLeader() {
 
 // campaign starts an election if it is this member's turn.
 func (n *Node) campaign() {
-	if !n.peers.several || !n.detector.CampaignDue(n.now) || !n.mayCampaign() {
+	if !n.hasPeers || !n.detector.CampaignDue(n.now) || !n.mayCampaign() {
 		return
 	}
 	if err := n.rn.Campaign(); err != nil {
 		n.fail(err)
 	}
 	n.detector.Campaigned(n.now)
-	n.pump()
+	n.processReady()
 }
 
+// mayCampaign reports whether this member is fit to lead: it is not stopping, its disk works, and
+// it is not still writing a vote.
 func (n *Node) mayCampaign() bool {
-	return !n.stopped && !n.log.sick(n.now, failure.ElectionTicks*n.cfg.Tick) && !n.writesVote()
+	return !n.stopped && !n.log.stalled(n.now, failure.ElectionTicks*n.cfg.Tick) && !n.writesVote()
 }
 
 // writesVote reports whether a vote of this member has yet to reach the disk.
 func (n *Node) writesVote() bool {
 	hasVote := func(m *raftpb.Message) bool { return slices.ContainsFunc(m.GetResponses(), isVote) }
-	return slices.ContainsFunc(n.log.running, hasVote) || slices.ContainsFunc(n.log.appends, hasVote)
+	return slices.ContainsFunc(n.log.inFlight, hasVote) || slices.ContainsFunc(n.log.appends, hasVote)
 }
 
 func isVote(m *raftpb.Message) bool {
@@ -108,7 +113,7 @@ func (n *Node) stepPeer(m *raftpb.Message) {
 		} else if m.GetIndex() == n.log.last && n.detector.Prevails(n.now, from, m.GetTerm()) {
 			return
 		}
-		defer n.pump() // a grant must take effect before the next message
+		defer n.processReady() // a grant must take effect before the next message
 	case raftpb.MessageType_MsgPreVoteResp:
 		if !m.GetReject() && n.detector.Withdrawn() {
 			return
@@ -127,7 +132,7 @@ func kindOf(m *raftpb.Message) failure.Message {
 	return failure.Other
 }
 
-// noteVote tells the detector of a response that leaves this member, if it is a vote or a pre-vote.
+// noteVote tells the failure detector when this member votes, or answers another's pre-vote.
 func (n *Node) noteVote(r *raftpb.Message) {
 	switch {
 	case isVote(r):

@@ -18,11 +18,12 @@ func (r *fileRead) run(s *wal.Store) (err error) {
 	return err
 }
 
-// done responds. Corruption that cannot be repaired is the reader's answer and no reason to stop: the
-// log and all other files are still good.
+// done sends the response, or starts a repair. Corruption that cannot be repaired fails this read,
+// but does not stop the node: the log and all other files are still intact.
 func (r *fileRead) done(n *Node) {
 	if r.reader.Fault() != nil {
-		if r.Answer.Data = nil; n.files.repairs.Begin(&r.reader, r.Record, 0, func() { r.putBack(&n.files) }) {
+		r.Answer.Data = nil
+		if n.files.repairs.Begin(&r.reader, r.Record, 0, func() { r.requeue(&n.files) }) {
 			return
 		}
 		r.Answer.Reason, r.Answer.Detail = dlmv1.Reason_REASON_DAMAGED, r.reader.Detail()
@@ -30,4 +31,4 @@ func (r *fileRead) done(n *Node) {
 	n.front.FileReadDone(&r.FileRead, r.Answer)
 }
 
-func (r *fileRead) putBack(f *fileSide) { f.reads = append(f.reads, r) }
+func (r *fileRead) requeue(f *fileState) { f.reads = append(f.reads, r) }

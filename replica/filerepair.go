@@ -19,7 +19,7 @@ func (n *Node) repairFiles() {
 	others := slices.Concat(n.members.conf.GetVoters(), n.members.conf.GetLearners())
 	others = slices.DeleteFunc(others, func(id uint64) bool { return id == n.cfg.MemberID })
 	for _, p := range n.files.repairs.Poll(n.now, others) {
-		n.tell(p.To, &dlmv1.PeerMessage{Pull: p.Pull})
+		n.sendTo(p.To, &dlmv1.PeerMessage{Pull: p.Pull})
 	}
 }
 
@@ -30,4 +30,4 @@ func (j repairJob) run(s *wal.Store) error { return j.Run(s) }
 
 func (j repairJob) done(n *Node) { n.files.repairs.Written(j.Write) }
 
-func (j repairJob) putBack(f *fileSide) { f.jobs = append(f.jobs, j) }
+func (j repairJob) requeue(f *fileState) { f.jobs = append(f.jobs, j) }

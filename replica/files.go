@@ -13,38 +13,38 @@ import (
 	"dlm/wal"
 )
 
-// fileSide is what the node wants from the file goroutine: the bytes of appends, reads of them, snapshots and backups. A task is a part
-// of that, so that nobody waits long behind much of something else.
+// fileState holds the work for the file goroutine. Each FileTask takes a limited amount of every
+// kind, so that no kind delays another for long. Within a task the order is:
 //
-//	jobs       go first; only a repair needs the writes to its file before it
-//	source     pieces for other members
-//	reads      in order, each behind the writes to its file
-//	writes     file by file, so that many small ones to a file share what a file costs
-//	backup     behind the writes to its files
-//	snapshot   the last part behind all writes that were there when it came: it counts on them
-type fileSide struct {
-	busy      bool
-	jobs      []fileJob
-	source    catchup.Source
-	repairs   repair.Repairer // with the jobs that wait for them
-	reads     []*fileRead
-	writes    writeLine
-	backup    *backupRead
-	snapshot  *snapshotPart
-	unwritten int // bytes of the writes that wait or are on their way
-	// stuck: a write did not fit. It waits with all others.
-	stuck bool
-	aside []string // files of the log to be removed, before anything else: that gives room
+//	jobs       a repair follows the pending writes to its file; other jobs need no writes
+//	reads      in order of arrival, each after the pending writes to its file
+//	writes     file by file, so that small writes to one file share its overhead
+//	backup     after the pending writes to its files
+//	snapshot   its last part waits for all writes that were queued before it
+type fileState struct {
+	busy bool // a task is running
+	full bool // a job did not fit on the disk; all jobs wait for the next retry
+
+	obsolete []string // log segments to delete before anything else, which frees space
+	jobs     []fileJob
+	reads    []*fileRead
+	writes   writeQueue
+	backup   *backupRead
+	snapshot *snapshotPart
+
+	source    catchup.Source  // other members' requests for pieces, which become jobs
+	repairs   repair.Repairer // repairs in progress, and the jobs that wait for them
+	unwritten int             // the bytes of the writes that are queued or running
 }
 
-// What one task may hold; at least one of each kind goes.
+// The limits of one task. It always takes at least one waiting read, and one file's writes.
 const (
-	taskFiles = 64      // files that are written
-	taskBytes = 4 << 20 // of writes, and of reads
+	taskFiles = 64      // files written
+	taskBytes = 4 << 20 // bytes written, and separately bytes read
 )
 
-// recover lets the files that the snapshot counts on be checked before anything else touches them.
-func (f *fileSide) recover(c *core.Core) {
+// recover queues the check of the files that the snapshot refers to. It must be the first job.
+func (f *fileState) recover(c *core.Core) {
 	var all fileCheck
 	c.EachFile(func(r core.FileRecord) { all = append(all, r) })
 	if len(all) > 0 {
@@ -52,101 +52,124 @@ func (f *fileSide) recover(c *core.Core) {
 	}
 }
 
-// write queues the bytes of applied appends. Deleted files go with a later snapshot: until then a restart may still
-// count on them.
-func (f *fileSide) write(appends []core.FileAppend) {
+// write queues the bytes of applied appends. There is no counterpart for deletions: a deleted file
+// stays on disk until the next snapshot, because a restart from the previous one needs it.
+func (f *fileState) write(appends []core.FileAppend) {
 	for _, a := range appends {
 		f.unwritten += len(a.Data)
 		f.writes.add(a)
 	}
 }
 
-// wrote counts bytes that are in their files now.
-func (f *fileSide) wrote(bytes int) {
-	if f.unwritten -= bytes; f.unwritten < 0 {
-		panic(broken("%d bytes were written, %d more than waited", bytes, -f.unwritten))
+// wrote accounts for bytes that have reached their files.
+func (f *fileState) wrote(bytes int) {
+	f.unwritten -= bytes
+	if f.unwritten < 0 {
+		panic(broken("wrote %d bytes, which is %d more than were queued", bytes, -f.unwritten))
 	}
 }
 
-// wants says whether anything is to be done; writes aside: they are in the log.
-func (f *fileSide) wants() bool {
-	return len(f.jobs)+len(f.reads)+len(f.aside) > 0 || f.backup != nil || f.snapshot != nil
+// hasWork reports whether any work other than writes is waiting. Writes can be left undone, because
+// the log has their bytes.
+func (f *fileState) hasWork() bool {
+	return len(f.jobs)+len(f.reads)+len(f.obsolete) > 0 || f.backup != nil || f.snapshot != nil
 }
 
-// backlog is what the waiting writes cost in bytes: in memory each has some besides its data, and on the disk each file a block at least,
-// and a sync.
-func (f *fileSide) backlog() int { return f.unwritten + 128*f.writes.n + 4096*len(f.writes.files) }
+// backlog estimates the cost of the queued writes, in bytes. Besides its data, each write takes
+// some memory, and each file at least a disk block and a sync.
+func (f *fileState) backlog() int { return f.unwritten + 128*f.writes.n + 4096*len(f.writes.files) }
 
-// start begins a task, if there is one. try: what did not fit may be tried again. A node that stops writes only what somebody still
-// wants to read: the rest is in the log, and there may be minutes of it.
-func (f *fileSide) start(try, stopped bool) *FileTask {
+// start returns the next file task, or nil. retry allows jobs that did not fit before. A stopping
+// node performs only the writes that other jobs need: the rest could take minutes, and are in the
+// log.
+func (f *fileState) start(retry, stopped bool) *FileTask {
 	for _, r := range f.source.Next() {
 		f.jobs = append(f.jobs, serveJob{r})
 	}
-	waits := !stopped && f.writes.oldest() != nil
-	if f.busy || !f.wants() && !waits || f.stuck && !try && len(f.aside) == 0 {
+	hasWrites := !stopped && f.writes.oldest() != nil
+	if f.busy || !f.hasWork() && !hasWrites {
 		return nil
 	}
-	t := &FileTask{aside: f.aside}
-	behind := func(id uint64) {
-		if w := f.writes.take(id); w != nil {
-			t.jobs = append(t.jobs, w)
-		}
+	if f.full && !retry && len(f.obsolete) == 0 {
+		return nil // there is no reason to expect more space than last time
 	}
+
+	t := &FileTask{obsolete: f.obsolete}
 	for _, j := range f.jobs {
-		if r, is := j.(repairJob); is {
-			behind(r.File())
+		if r, isRepair := j.(repairJob); isRepair {
+			f.takeWritesTo(t, r.File())
 		}
 		t.jobs = append(t.jobs, j)
 	}
-	f.aside, f.jobs, f.busy = nil, nil, true
-	n := 0
-	for bytes := uint64(0); n < len(f.reads) && bytes < taskBytes; n++ {
-		r := f.reads[n]
-		bytes += r.Bytes
-		behind(r.Record.ID)
-		t.jobs = append(t.jobs, r)
-	}
-	f.reads = slices.Delete(f.reads, 0, n)
+	f.obsolete, f.jobs, f.busy = nil, nil, true
+	f.takeReads(t)
 	if !stopped {
-		for files, bytes := 0, 0; files < taskFiles && bytes < taskBytes; files++ {
-			w := f.writes.oldest()
-			if w == nil {
-				break
-			}
-			for _, op := range w.ops {
-				bytes += len(op.Data)
-			}
-			behind(w.id)
-		}
+		f.takeOldestWrites(t)
 	}
 	if b := f.backup; b != nil {
 		for _, p := range b.pieces {
-			behind(p.record.ID)
+			f.takeWritesTo(t, p.record.ID)
 		}
 		t.jobs = append(t.jobs, b)
 		f.backup = nil
 	}
-	if p := f.snapshot; p != nil {
-		if w := f.writes.oldest(); !p.last || w == nil || w.first > p.behind {
-			t.jobs = append(t.jobs, p)
-			f.snapshot = nil
-		}
+	if p := f.snapshot; p != nil && !f.awaitsWrites(p) {
+		t.jobs = append(t.jobs, p)
+		f.snapshot = nil
 	}
 	return t
 }
 
-// FileDone hands back the outcome of the FileTask on its way.
+// takeWritesTo moves all queued writes to one file into a task.
+func (f *fileState) takeWritesTo(t *FileTask, file uint64) {
+	if w := f.writes.take(file); w != nil {
+		t.jobs = append(t.jobs, w)
+	}
+}
+
+// takeReads moves the oldest reads into a task, each after the writes to its file.
+func (f *fileState) takeReads(t *FileTask) {
+	n := 0
+	for bytes := uint64(0); n < len(f.reads) && bytes < taskBytes; n++ {
+		r := f.reads[n]
+		bytes += r.Bytes
+		f.takeWritesTo(t, r.Record.ID)
+		t.jobs = append(t.jobs, r)
+	}
+	f.reads = slices.Delete(f.reads, 0, n)
+}
+
+// takeOldestWrites moves the writes to the files that have waited longest into a task.
+func (f *fileState) takeOldestWrites(t *FileTask) {
+	for files, bytes := 0, 0; files < taskFiles && bytes < taskBytes; files++ {
+		w := f.writes.oldest()
+		if w == nil {
+			break
+		}
+		for _, op := range w.ops {
+			bytes += len(op.Data)
+		}
+		f.takeWritesTo(t, w.id)
+	}
+}
+
+// awaitsWrites reports whether a part would complete a snapshot that refers to unwritten bytes.
+func (f *fileState) awaitsWrites(p *snapshotPart) bool {
+	w := f.writes.oldest()
+	return p.last && w != nil && w.first <= p.lastWrite
+}
+
+// FileDone reports the result of the running FileTask.
 func (n *Node) FileDone(now time.Duration, res FileResult) {
 	n.observeClock(now)
 	f := &n.files
 	if !f.busy {
-		panic(broken("the outcome of a task for files, and none is on its way"))
+		panic(broken("FileDone was called, but no file task is running"))
 	}
 	f.busy = false
 	var damage *wal.DamageError
 	if errors.As(res.err, &damage) {
-		n.fail(fmt.Errorf("replica: the data files: %w", res.err)) // it says what to do
+		n.fail(fmt.Errorf("replica: the data files: %w", res.err)) // the error has its own advice
 		return
 	} else if res.err != nil {
 		n.fail(fmt.Errorf("replica: the data files: %w; %s", res.err, diskAdvice))
@@ -155,21 +178,28 @@ func (n *Node) FileDone(now time.Duration, res FileResult) {
 	for _, j := range res.done {
 		j.done(n)
 	}
-	if f.stuck = len(res.undone) > 0; f.stuck {
-		for _, j := range res.undone {
-			j.putBack(f)
-		}
-		// Reads wait behind writes, which do not go on.
-		reads := f.reads
-		f.reads, f.backup = nil, nil
-		for _, r := range reads {
-			n.front.FileReadDone(&r.FileRead, &dlmv1.ReadAnswer{Id: r.Answer.GetId(), Reason: dlmv1.Reason_REASON_DISK_FULL, Detail: stuckDetail})
-		}
-		if b := n.backups.running; b != nil && b.reading {
-			n.backups.refuse(dlmv1.Reason_REASON_DISK_FULL, stuckDetail)
-		}
+	f.full = len(res.undone) > 0
+	for _, j := range res.undone {
+		j.requeue(f)
 	}
-	n.spaceFound(res.space, res.gaveRoom)
+	if f.full {
+		n.refuseFileReads()
+	}
+	n.recordSpace(res.space, res.freedSpace)
 }
 
-const stuckDetail = "the disk is full, and earlier appends are waiting for space"
+// refuseFileReads fails the waiting reads of clients and of a backup. They would have to wait for
+// writes that do not fit on the disk.
+func (n *Node) refuseFileReads() {
+	reads := n.files.reads
+	n.files.reads, n.files.backup = nil, nil
+	for _, r := range reads {
+		a := &dlmv1.ReadAnswer{Id: r.Answer.GetId(), Reason: dlmv1.Reason_REASON_DISK_FULL, Detail: filesFullDetail}
+		n.front.FileReadDone(&r.FileRead, a)
+	}
+	if b := n.backups.running; b != nil && b.reading {
+		n.backups.refuse(dlmv1.Reason_REASON_DISK_FULL, filesFullDetail)
+	}
+}
+
+const filesFullDetail = "the disk is full, and earlier appends are waiting for space"

@@ -8,48 +8,50 @@ import (
 	"dlm/wal"
 )
 
-// FileTask is some of what is to be done on the file goroutine, in order.
+// FileTask is a list of jobs for the file goroutine.
 type FileTask struct {
-	aside []string // files of the log to be removed first
-	jobs  []fileJob
+	obsolete []string // log segments to delete first
+	jobs     []fileJob
 }
 
-// fileJob is one step of a task. It belongs to the file goroutine while that runs it and to the node before and after, so it holds its own
-// outcome.
+// fileJob is one step of a task. The file goroutine owns it while the task runs, and the node
+// before and after, so a job can store its result in itself.
 //
-//	fileCheck    the files that the snapshot counts on, at the start
-//	segmentJob   a part of the log's next segment
-//	measureJob   nothing but a look at the room that is left, as after every task
-//	fileRead     an answer's bytes
-//	fileWrites   appends to one file
-//	backupRead   a part of a backup
-//	snapshotPart a part of a snapshot
-//	serveJob     pieces of a snapshot or of files, for another member
-//	tailJob      bytes of files that this member lacks
-//	repairJob    another member's copy of corrupt blocks
-//	installJob   the snapshot of another member, in the place of the own log
+//	fileCheck      verifies the snapshot's data files at startup
+//	segmentJob     preallocates a part of the log's next segment
+//	measureJob     does nothing, so that its task measures the free space
+//	fileRead       reads bytes for a client
+//	fileWrites     writes appends to one file
+//	backupRead     reads a part of a backup
+//	snapshotPart   writes a part of a snapshot
+//	serveJob       reads pieces of the snapshot or of files for another member
+//	tailJob        writes downloaded bytes that this member's files lack
+//	repairJob      overwrites corrupt blocks with another member's copy
+//	installJob     saves a downloaded snapshot, which replaces this member's log
 type fileJob interface {
-	// run does it. wal.ErrFull says that it did not fit: it and those behind it are put back. Any other error stops the process.
+	// run performs the job on the file goroutine. After wal.ErrFull, this job and all later ones
+	// are requeued. Any other error is fatal.
 	run(s *wal.Store) error
-	// done tells the node of a run without an error.
+	// done passes the result of a successful run to the node.
 	done(n *Node)
-	// putBack returns the job to what waits for a task.
-	putBack(f *fileSide)
+	// requeue queues the job for a later task.
+	requeue(f *fileState)
 }
 
 // FileResult is the outcome of a FileTask.
 type FileResult struct {
-	err      error
-	done     []fileJob
-	undone   []fileJob // from the first one on that did not fit
-	gaveRoom bool      // files of the log were removed
-	space    wal.Space // that is left
+	err        error
+	done       []fileJob
+	undone     []fileJob // the job that did not fit, and all later ones
+	freedSpace bool      // log segments were deleted
+	space      wal.Space // measured after the last job
 }
 
-// Run does the task. It blocks for as long as the disk takes.
+// Run performs the task. It blocks for as long as the disk takes.
 func (t *FileTask) Run(s *wal.Store) FileResult {
-	res := FileResult{done: t.jobs, gaveRoom: len(t.aside) > 0}
-	if res.err = s.Discard(t.aside); res.err != nil {
+	res := FileResult{done: t.jobs, freedSpace: len(t.obsolete) > 0}
+	res.err = s.Discard(t.obsolete)
+	if res.err != nil {
 		res.done = nil
 		return res
 	}
@@ -70,7 +72,7 @@ func (t *FileTask) Run(s *wal.Store) FileResult {
 	return res
 }
 
-// fileCheck is for the files that the snapshot counts on. It comes before anything else touches them.
+// fileCheck verifies the data files that the snapshot refers to, before any other job uses them.
 type fileCheck []core.FileRecord
 
 func (c fileCheck) run(s *wal.Store) error {
@@ -84,28 +86,31 @@ func (c fileCheck) run(s *wal.Store) error {
 
 func (c fileCheck) done(*Node) {}
 
-func (c fileCheck) putBack(f *fileSide) { f.jobs = append(f.jobs, c) }
+func (c fileCheck) requeue(f *fileState) { f.jobs = append(f.jobs, c) }
 
-// segmentJob makes a part of the log's next segment.
-type segmentJob struct{ full bool } // it did not fit, which keeps nothing else waiting
+// segmentJob preallocates a part of the log's next segment.
+type segmentJob struct {
+	full bool // the part did not fit; run does not return that, so that later jobs still run
+}
 
 func (j *segmentJob) run(s *wal.Store) error {
 	_, err := s.PrepareSegment()
-	if j.full = errors.Is(err, wal.ErrFull); j.full {
+	j.full = errors.Is(err, wal.ErrFull)
+	if j.full {
 		return nil
 	}
 	return err
 }
 
-func (j *segmentJob) done(n *Node) { n.space.preparing, n.space.noRoom = false, j.full }
+func (j *segmentJob) done(n *Node) { n.space.preparing, n.space.noSegment = false, j.full }
 
-func (j *segmentJob) putBack(f *fileSide) { f.jobs = append(f.jobs, j) }
+func (j *segmentJob) requeue(f *fileState) { f.jobs = append(f.jobs, j) }
 
-// measureJob has a task run, which ends with a look at the room that is left.
+// measureJob does nothing. It causes a task, and every task ends by measuring the free space.
 type measureJob struct{}
 
 func (measureJob) run(*wal.Store) error { return nil }
 
 func (measureJob) done(n *Node) { n.space.measuring = false }
 
-func (j measureJob) putBack(f *fileSide) { f.jobs = append(f.jobs, j) }
+func (j measureJob) requeue(f *fileState) { f.jobs = append(f.jobs, j) }

@@ -8,86 +8,91 @@ import (
 	"dlm/wal"
 )
 
-// writeLine holds applied writes that are not in their files yet, file by file in order of the first. So many small appends become one
-// write. The log has them too: a server that stops leaves them to its next start.
-type writeLine struct {
-	files map[uint64]*fileWrites
-	line  []*fileWrites // those that were taken out of turn are skipped
-	last  uint64        // number of the write that came last
-	n     int           // writes
+// writeQueue holds the applied appends that are not in their files yet. It groups them by file, so
+// that many small appends become one write. They are also in the log, so a server that stops can
+// leave them to its next start.
+type writeQueue struct {
+	files map[uint64]*fileWrites // by file ID
+	queue []*fileWrites          // ordered by their first append; may include taken ones
+	last  uint64                 // the serial number of the newest append
+	n     int                    // the number of queued appends
 }
 
-// fileWrites are writes to one file, each beginning where the one before ended.
+// fileWrites is a series of contiguous appends to one file.
 type fileWrites struct {
 	id      uint64
-	first   uint64 // number of the first one
-	ops     []core.FileAppend
-	taken   bool
-	written int // bytes that run has written; their ops are gone
+	first   uint64            // the serial number of the first append
+	ops     []core.FileAppend // run removes those that it has written
+	taken   bool              // it has left the queue
+	written int               // the bytes that run has written
 }
 
-func (l *writeLine) init() { l.files = map[uint64]*fileWrites{} }
+func (q *writeQueue) init() { q.files = map[uint64]*fileWrites{} }
 
-func (l *writeLine) add(op core.FileAppend) {
-	l.last++
-	w := l.files[op.ID]
+func (q *writeQueue) add(op core.FileAppend) {
+	q.last++
+	w := q.files[op.ID]
 	if w == nil {
-		w = &fileWrites{id: op.ID, first: l.last}
-		l.files[op.ID] = w
-		l.line = append(l.line, w)
+		w = &fileWrites{id: op.ID, first: q.last}
+		q.files[op.ID] = w
+		q.queue = append(q.queue, w)
 	}
-	if k := len(w.ops); k > 0 && op.Offset != w.ops[k-1].Offset+uint64(len(w.ops[k-1].Data)) {
-		panic(broken("file %d: %d bytes at %d come before a write at %d", op.ID, len(w.ops[k-1].Data), w.ops[k-1].Offset, op.Offset))
+	if len(w.ops) > 0 {
+		previous := &w.ops[len(w.ops)-1]
+		if end := previous.Offset + uint64(len(previous.Data)); op.Offset != end {
+			panic(broken("file %d: an append at offset %d follows one that ends at %d", op.ID, op.Offset, end))
+		}
 	}
 	w.ops = append(w.ops, op)
-	l.n++
+	q.n++
 }
 
-// take takes the writes to a file out of the line; nil if there are none.
-func (l *writeLine) take(id uint64) *fileWrites {
-	w := l.files[id]
+// take removes and returns the queued appends to a file; nil if there are none.
+func (q *writeQueue) take(id uint64) *fileWrites {
+	w := q.files[id]
 	if w != nil {
 		w.taken = true
-		delete(l.files, id)
-		l.n -= len(w.ops)
+		delete(q.files, id)
+		q.n -= len(w.ops)
 	}
 	return w
 }
 
-// oldest is the file whose turn it is; nil if none waits.
-func (l *writeLine) oldest() *fileWrites {
-	for len(l.line) > 0 && l.line[0].taken {
-		l.line[0] = nil
-		l.line = l.line[1:]
+// oldest returns the appends to the file that has waited longest; nil if the queue is empty.
+func (q *writeQueue) oldest() *fileWrites {
+	for len(q.queue) > 0 && q.queue[0].taken {
+		q.queue[0] = nil
+		q.queue = q.queue[1:]
 	}
-	if len(l.line) == 0 {
+	if len(q.queue) == 0 {
 		return nil
 	}
-	return l.line[0]
+	return q.queue[0]
 }
 
-// putBack returns writes to their place in the line. Others may have come for the same file.
-func (l *writeLine) putBack(undone *fileWrites) {
+// requeue returns appends to their place in the queue, merged with later ones to the same file.
+func (q *writeQueue) requeue(undone *fileWrites) {
 	w := &fileWrites{id: undone.id, first: undone.first, ops: undone.ops}
-	if later := l.take(w.id); later != nil {
+	if later := q.take(w.id); later != nil {
 		w.ops = append(w.ops, later.ops...)
 	}
-	l.files[w.id] = w
-	l.n += len(w.ops)
-	at, _ := slices.BinarySearchFunc(l.line, w.first, func(w *fileWrites, first uint64) int { return cmp.Compare(w.first, first) })
-	l.line = slices.Insert(l.line, at, w)
+	q.files[w.id] = w
+	q.n += len(w.ops)
+	byFirst := func(w *fileWrites, first uint64) int { return cmp.Compare(w.first, first) }
+	at, _ := slices.BinarySearchFunc(q.queue, w.first, byFirst)
+	q.queue = slices.Insert(q.queue, at, w)
 }
 
-// joinBytes is about how many bytes of small writes are put together.
-const joinBytes = 256 << 10
+// coalesceBytes is the size up to which consecutive appends are combined into one write.
+const coalesceBytes = 256 << 10
 
-// run writes, many small ones at once.
+// run writes the appends to their file.
 func (w *fileWrites) run(s *wal.Store) error {
 	for len(w.ops) > 0 {
 		n, data := 1, w.ops[0].Data
-		for ; n < len(w.ops) && len(data)+len(w.ops[n].Data) <= joinBytes; n++ {
+		for ; n < len(w.ops) && len(data)+len(w.ops[n].Data) <= coalesceBytes; n++ {
 			if n == 1 {
-				data = slices.Clone(data) // the log may still have it
+				data = slices.Clone(data) // a log entry may share this memory
 			}
 			data = append(data, w.ops[n].Data...)
 		}
@@ -102,12 +107,12 @@ func (w *fileWrites) run(s *wal.Store) error {
 
 func (w *fileWrites) done(n *Node) {
 	if len(w.ops) > 0 {
-		panic(broken("file %d: %d writes are left of those that were done", w.id, len(w.ops)))
+		panic(broken("file %d: a completed job has left %d appends unwritten", w.id, len(w.ops)))
 	}
 	n.files.wrote(w.written)
 }
 
-func (w *fileWrites) putBack(f *fileSide) {
+func (w *fileWrites) requeue(f *fileState) {
 	f.wrote(w.written)
-	f.writes.putBack(w)
+	f.writes.requeue(w)
 }

@@ -6,111 +6,144 @@ import (
 	dlmv1 "dlm/api/dlm/v1"
 )
 
-// A leader that stops lets its clients connect to its successor before that one leads. Many connections take much longer than an election, and
-// nobody would get a lock meanwhile.
+// A leader that stops lets its clients connect to its successor before it transfers leadership.
+// Many new connections take much longer than an election, and no client could get a lock meanwhile.
 //
-//	leader                            successor                              client
-//	tells both who it will be ------> holds connections that are new <------ connects there too
-//	goes on serving for a moment                                             goes on asking the leader
-//	hands over ---------------------> leads, greets all whom it holds -----> asks it, and closes the other connection
+//	leader                      successor                       client
+//	names the successor ------> holds new connections <-------- connects to the successor too
+//	serves a little longer                                      keeps using the leader
+//	transfers leadership -----> leads, greets the clients ----> switches, closes the old connection
 
-// move is a leader's way out.
-type move struct {
-	to     uint64        // who succeeds it; 0 = that is not decided
-	at     time.Duration // when the next step is due
-	where  string        // the successor's address, for clients; "" = they are told nothing
-	told   bool          // they know
-	closes time.Duration // when it closes the connections of clients that have not left by themselves; 0 = it does not wait for them
+// handover is the progress of a leader that stops.
+type handover struct {
+	successor   uint64        // 0 = not chosen yet
+	address     string        // the successor's; "" = unknown, so clients are not told
+	clientsTold bool          // the clients have been given the address
+	nextStepAt  time.Duration // when to tell the clients, or after that, when to transfer leadership
+
+	closeAt time.Duration // when to close the remaining client connections; 0 = not waiting for them
+	hangup  bool          // the next Flush sets Effects.Hangup
 }
 
-// heir is what a member knows that was told that it will lead.
-type heir struct {
-	of    uint64 // whom it succeeds
-	until time.Duration
+// succession records that a stopping leader has named this member as its successor.
+type succession struct {
+	predecessor uint64
+	expiresAt   time.Duration
 }
 
 const (
-	// handOverTime is how long a leader that stops tries to hand over. Nobody may be there to take it.
-	handOverTime = 2 * time.Second
-	// heirFirst is how much earlier than the clients the successor hears of it, or else it would pass on those who are there first.
-	heirFirst = 5 * time.Millisecond
-	// Clients have movesLeast to connect to the successor, and movesEach more for each of them, at most movesMost.
-	movesLeast = 20 * time.Millisecond
-	movesEach  = 500 * time.Microsecond
-	movesMost  = 500 * time.Millisecond
-	// leaveTime is how long clients may take to leave who has handed over. Most do as soon as the next leader greets them.
-	leaveTime = 50 * time.Millisecond
+	// handoverTimeout is how long a stopping leader tries to transfer leadership.
+	handoverTimeout = 2 * time.Second
+	// successorHeadStart is how much earlier than the clients the successor is told. Without it,
+	// the successor would forward the first clients back to the leader.
+	successorHeadStart = 5 * time.Millisecond
+
+	// Clients get minConnectTime to connect to the successor, plus connectTimePerClient for each of
+	// them, up to maxConnectTime.
+	minConnectTime       = 20 * time.Millisecond
+	connectTimePerClient = 500 * time.Microsecond
+	maxConnectTime       = 500 * time.Millisecond
+
+	// disconnectTime is how long clients have to close their connections after the transfer. Most
+	// do so as soon as the new leader greets them.
+	disconnectTime = 50 * time.Millisecond
 )
 
-// handsOver says whether a leader that stops has others to hand over to, and time to do it.
-func (n *Node) handsOver() bool {
-	return n.stopped && n.leading && n.now < n.peers.stopAt+handOverTime && !alone(n.members.conf, n.cfg.MemberID)
+// handingOver reports whether this is a stopping leader that is still trying to transfer leadership.
+func (n *Node) handingOver() bool {
+	if !n.stopped || !n.leading {
+		return false
+	}
+	return n.now < n.stoppedAt+handoverTimeout && !isSoleVoter(n.members.conf, n.cfg.MemberID)
 }
 
-// handOver lets a leader that stops give the lead away, as soon as its clients could move. What it has proposed is committed on the way: who takes
-// over has it all. Clients then go on without waiting for an election timeout.
+// handOver takes a stopping leader's next step. The transfer spares the clients an election
+// timeout. No proposal is lost, because Raft first sends the successor the whole log.
 func (n *Node) handOver() {
-	if !n.handsOver() {
+	if !n.handingOver() {
 		return
 	}
-	m := &n.peers.move
-	if m.to == 0 {
-		m.at = n.now
-		m.to = n.placementView().Successor()
-		if m.where = n.roster().record(m.to).GetAddress(); m.where != "" && n.front.Streams() > 0 {
-			n.tell(m.to, &dlmv1.PeerMessage{Succeed: true})
-			m.at += heirFirst
-		}
+	h := &n.handover
+	if h.successor == 0 {
+		n.chooseSuccessor()
 	}
 	switch {
-	case n.now < m.at && n.detector.Healthy(m.to):
-	case m.where != "" && !m.told && n.detector.Healthy(m.to):
-		m.told = true
-		m.at = n.now + n.sendAhead(m.where)
-	case n.detector.Healthy(m.to):
-		n.transferLeader(m.to)
+	case !n.detector.Healthy(h.successor):
+		n.transferLeader(n.placementView().Successor()) // any other voter is better than none
+	case n.now < h.nextStepAt:
+		// The successor or the clients are still getting ready.
+	case h.address != "" && !h.clientsTold:
+		h.clientsTold = true
+		h.nextStepAt = n.now + n.announceSuccessor(h.address)
 	default:
-		n.transferLeader(n.placementView().Successor())
+		n.transferLeader(h.successor)
 	}
 }
 
-// sendAhead tells clients where to go, and says how long they need.
-func (n *Node) sendAhead(where string) time.Duration {
+// chooseSuccessor picks the next leader, and tells it if there are clients that will connect to it.
+func (n *Node) chooseSuccessor() {
+	h := &n.handover
+	h.successor = n.placementView().Successor()
+	h.address = n.roster().record(h.successor).GetAddress()
+	h.nextStepAt = n.now
+	if h.address != "" && n.front.Streams() > 0 {
+		n.sendTo(h.successor, &dlmv1.PeerMessage{Succeed: true})
+		h.nextStepAt += successorHeadStart
+	}
+}
+
+// announceSuccessor sends the clients the successor's address, and returns their time to connect.
+func (n *Node) announceSuccessor(address string) time.Duration {
 	hello := n.hello()
-	hello.Next = where
+	hello.Next = address
 	n.front.GreetAll(hello)
 	if streams := n.front.Streams(); streams > 0 {
-		return min(movesLeast+time.Duration(streams)*movesEach, movesMost)
+		return min(minConnectTime+time.Duration(streams)*connectTimePerClient, maxConnectTime)
 	}
 	return 0
 }
 
-// expectLead is what the leader tells its successor.
-func (n *Node) expectLead(from uint64) { n.peers.heir = heir{from, n.now + 2*movesMost} }
-
-// Succeeds says that this member will lead in a moment, in place of the one that does: clients that connect now have come for that.
-func (n *Node) Succeeds() bool {
-	h := n.peers.heir
-	return n.now < h.until && (n.detector.Leader() == h.of || n.detector.Leader() == 0)
+// handoverTimer returns the time of the handover's next step, if one is scheduled.
+func (n *Node) handoverTimer() (at time.Duration, ok bool) {
+	h := &n.handover
+	if h.nextStepAt > n.now && n.handingOver() {
+		return h.nextStepAt, true
+	}
+	return h.closeAt, h.closeAt != 0
 }
 
-// Parting says that this member has handed over, and leaves it to its clients for a moment to go on elsewhere. It says nothing to them any more.
-func (n *Node) Parting() bool { return n.peers.move.closes != 0 }
+// handleSucceed handles a stopping leader's notice that this member is its successor.
+func (n *Node) handleSucceed(from uint64) {
+	n.succession = succession{predecessor: from, expiresAt: n.now + 2*maxConnectTime}
+}
 
-// part closes the connections of clients: at once if they know of no other server.
-func (n *Node) part() {
-	if n.stopped && n.peers.move.told && n.front.Streams() > 0 {
+// Succeeds reports whether this member is about to take over from a stopping leader. New client
+// connections should then wait for it, and not be forwarded.
+func (n *Node) Succeeds() bool {
+	s, leader := n.succession, n.detector.Leader()
+	return n.now < s.expiresAt && (leader == s.predecessor || leader == 0)
+}
+
+// Parting reports whether this member has transferred leadership and is waiting for its clients to
+// disconnect. It sends them nothing meanwhile.
+func (n *Node) Parting() bool { return n.handover.closeAt != 0 }
+
+// disconnectClients ends the client connections when leadership ends. Clients that know the
+// successor get a moment to switch by themselves.
+func (n *Node) disconnectClients() {
+	if n.stopped && n.handover.clientsTold && n.front.Streams() > 0 {
 		n.front.Mute(true)
-		n.peers.move.closes = n.now + leaveTime
+		n.handover.closeAt = n.now + disconnectTime
 		return
 	}
-	n.peers.hangup = true
+	n.handover.hangup = true
 }
 
-// parted does so later, when time is up or all have left.
-func (n *Node) parted() {
-	if m := &n.peers.move; m.closes != 0 && (n.now >= m.closes || n.front.Streams() == 0) {
+// finishDisconnect ends that wait when the time is up or all clients have disconnected.
+func (n *Node) finishDisconnect() {
+	h := &n.handover
+	if n.Parting() && (n.now >= h.closeAt || n.front.Streams() == 0) {
 		n.front.Mute(false)
-		m.closes, n.peers.hangup = 0, true
+		h.closeAt, h.hangup = 0, true
 	}
 }

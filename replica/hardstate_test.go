@@ -8,7 +8,7 @@ import (
 
 // A vote for the same candidate in a later term is a new one: it is written twice like the first, so that no damage passes for a torn frame.
 func TestVoteForTheSameIsWrittenTwice(t *testing.T) {
-	l := logSide{written: &raftpb.HardState{Term: new(uint64(4)), Vote: new(uint64(0)), Commit: new(uint64(1))}}
+	l := logState{written: &raftpb.HardState{Term: new(uint64(4)), Vote: new(uint64(0)), Commit: new(uint64(1))}}
 	for term := uint64(5); term < 8; term++ {
 		l.add(&raftpb.Message{
 			Term: new(term), Vote: new(uint64(1)), Commit: new(uint64(1)), Responses: []*raftpb.Message{{Type: raftpb.MessageType_MsgVoteResp.Enum()}},
@@ -23,11 +23,11 @@ func TestVoteForTheSameIsWrittenTwice(t *testing.T) {
 
 // What did not fit on the disk is not known to be there, and a vote in it is written twice when there is room.
 func TestVoteThatDidNotFit(t *testing.T) {
-	l := logSide{written: &raftpb.HardState{Term: new(uint64(4)), Vote: new(uint64(0)), Commit: new(uint64(1))}}
+	l := logState{written: &raftpb.HardState{Term: new(uint64(4)), Vote: new(uint64(0)), Commit: new(uint64(1))}}
 	l.add(&raftpb.Message{Term: new(uint64(5)), Vote: new(uint64(1)), Commit: new(uint64(1)), Responses: []*raftpb.Message{{}}})
 	l.start(0, 0, true, true)
 	l.busy = false
-	l.putBack()
+	l.requeue()
 	if got := l.written.GetTerm(); got != 4 {
 		t.Errorf("the disk counts as having term %d", got)
 	}

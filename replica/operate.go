@@ -10,17 +10,19 @@ import (
 	"dlm/replica/internal/placement"
 )
 
-// What an operator asks of a group. Each names a state, not a step: whoever gets no answer, or meets another leader than before, asks again.
+// Operators' commands name a desired state, not a step. So a caller can repeat one until it is
+// done, also after a lost response or a change of leader.
 
 var (
-	// ErrNotLeading: this node does not lead. Ask the leader.
+	// ErrNotLeading means that the command must be sent to the leader.
 	ErrNotLeading = errors.New("this server is not the leader")
-	// ErrNoMember: there is and was no such member.
+	// ErrNoMember means that the ID is not a member's.
 	ErrNoMember = errors.New("no such member")
 )
 
-// Remove has a member leave the group, as soon as that can be done without making the group weaker than it has to be. done says that it is no
-// member any more. Other errors than ErrNotLeading and ErrNoMember say why it has to stay; nothing is changed then.
+// Remove asks for a member's removal, which happens as soon as it does not weaken the cluster
+// unnecessarily. done reports whether the member has been removed. Any error other than
+// ErrNotLeading and ErrNoMember explains why the member must stay; nothing has changed then.
 func (n *Node) Remove(now time.Duration, id uint64) (done bool, err error) {
 	n.observeClock(now)
 	switch m := &n.members; {
@@ -42,7 +44,8 @@ func (n *Node) Remove(now time.Duration, id uint64) (done bool, err error) {
 	return false, nil
 }
 
-// TransferLead has `from` lead no more, but `to`; 0 = the best successor. done says that it leads no more. Errors are as with Remove.
+// TransferLead asks for leadership to move from one member to another; to = 0 chooses the best
+// successor. done reports whether from is no longer the leader. Errors are as for Remove.
 func (n *Node) TransferLead(now time.Duration, from, to uint64) (done bool, err error) {
 	n.observeClock(now)
 	switch {
@@ -59,17 +62,18 @@ func (n *Node) TransferLead(now time.Duration, from, to uint64) (done bool, err 
 	} else if err != nil {
 		return false, err
 	}
-	n.members.resignsBy = n.now + resignFor
-	if len(view.Voters) > 1 { // otherwise changeMembers promotes the successor first
+	n.members.resignUntil = n.now + resignFor
+	if len(view.Voters) > 1 { // otherwise proposeMembershipChange promotes the successor first
 		n.transferLeader(cmp.Or(to, view.Successor()))
 	}
 	return false, nil
 }
 
-// resignFor is how long a request for another leader holds. The operator's client repeats it sooner.
+// resignFor is how long a request for another leader lasts. The operator's client repeats it
+// sooner.
 const resignFor = 2 * time.Second
 
-// Group is what the leader knows of the members, in the order of their ids.
+// Group returns the leader's view of the members, in the order of their IDs.
 func (n *Node) Group() []*dlmv1.MemberInfo {
 	return n.roster().describe(n.now, n.placementView(), n.newReport(), n.disputed())
 }

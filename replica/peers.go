@@ -11,35 +11,27 @@ import (
 	dlmv1 "dlm/api/dlm/v1"
 )
 
-// peerSide is what concerns the other members of the group. A lone voter has none: it sends nothing, and no timer wakes it for raft.
-type peerSide struct {
-	several bool // the group has other voters
-	out     []PeerFrame
-	tickAt  time.Duration // the next tick of raft's clock
-	hangup  bool          // for the next Flush
-
+// peerState is the state of the communication with the other members.
+type peerState struct {
+	out        []PeerFrame    // for the next Flush
+	tickAt     time.Duration  // when the next tick is due
 	early      []earlyPreVote // at most one from each member
 	bulkWindow int            // see Node.bulkWindow
-
-	stopAt time.Duration // when the node was told to stop
-	move   move
-	heir   heir
 }
 
-// PeerFrame is a PeerMessage for another member. It may be lost, doubled or late. To 0 means all servers that this one was told to join.
+// PeerFrame is an encoded PeerMessage for another member. It may be lost, duplicated or delayed.
 type PeerFrame struct {
-	To      uint64
+	To      uint64 // 0 = all servers that this one was told to join
 	Data    []byte
-	Address string // where the member was said to be, for a sender that does not know; mostly empty
-	// Bulk frames keep their order, and must not delay the others, which keep theirs.
+	Address string // the recipient's, in case the caller does not know it; usually empty
+	// Bulk frames must not delay the others. The order within each of the two kinds must be kept.
 	Bulk bool
 }
 
-// tick lets raft's clock go on. A process that stood still counts a single tick for that time: what its peers have sent meanwhile is
-// heard before anybody is given up.
+// tick advances Raft's timers if a tick is due. A pause of the process counts as a single tick, so
+// the node reads the messages that arrived meanwhile before it suspects any member.
 func (n *Node) tick() {
-	n.joinGroup()
-	if !n.peers.several || n.now < n.peers.tickAt {
+	if !n.hasPeers || n.now < n.peers.tickAt {
 		return
 	}
 	n.peers.tickAt = n.now + n.cfg.Tick
@@ -49,32 +41,33 @@ func (n *Node) tick() {
 		n.watchProgress()
 	}
 	n.tickElections()
-	if leads { // it may need the one that is behind to log its first entry
-		n.tellBehind()
+	if leads { // not n.leading: it may need the lagging member to commit its first entry
+		n.notifyBehind()
 	}
 }
 
-// send encodes a message for a peer, so that members share no memory.
-func (n *Node) send(m *raftpb.Message) {
+// sendRaft sends a Raft message. It encodes the message at once, so that members share no memory.
+func (n *Node) sendRaft(m *raftpb.Message) {
 	n.trimProbe(m)
 	data, err := proto.Marshal(m)
 	if err != nil {
 		n.fail(fmt.Errorf("replica: %w", err))
 		return
 	}
-	n.post(PeerFrame{To: m.GetTo(), Bulk: isBulk(m)}, &dlmv1.PeerMessage{Raft: data, Committed: n.commitHint(m), History: n.history(m)})
+	message := &dlmv1.PeerMessage{Raft: data, Committed: n.commitHint(m), History: n.history(m)}
+	n.queueFrame(PeerFrame{To: m.GetTo(), Bulk: isBulk(m)}, message)
 }
 
-func (n *Node) tell(to uint64, m *dlmv1.PeerMessage) { n.tellAt("", to, m) }
+func (n *Node) sendTo(to uint64, m *dlmv1.PeerMessage) { n.sendToAddress("", to, m) }
 
-// tellAt sends a message to a member whose address this one may know only from the leader.
-func (n *Node) tellAt(address string, to uint64, m *dlmv1.PeerMessage) {
-	n.post(PeerFrame{To: to, Address: address}, m)
+// sendToAddress sends a message to a member that may be missing from this node's member table.
+func (n *Node) sendToAddress(address string, to uint64, m *dlmv1.PeerMessage) {
+	n.queueFrame(PeerFrame{To: to, Address: address}, m)
 }
 
-// post completes a frame with its message, and queues it for the next Flush.
-func (n *Node) post(f PeerFrame, m *dlmv1.PeerMessage) {
-	m.Start = n.members.starts.own
+// queueFrame encodes a message into a frame, and queues the frame for the next Flush.
+func (n *Node) queueFrame(f PeerFrame, m *dlmv1.PeerMessage) {
+	m.Start = n.members.incarnations.own
 	data, err := m.MarshalVT()
 	if err != nil {
 		n.fail(fmt.Errorf("replica: %w", err))
@@ -84,17 +77,17 @@ func (n *Node) post(f PeerFrame, m *dlmv1.PeerMessage) {
 	n.peers.out = append(n.peers.out, f)
 }
 
-// ReceivePeer takes a message that arrived from another member.
+// ReceivePeer handles a message from another member.
 func (n *Node) ReceivePeer(now time.Duration, from uint64, data []byte) {
 	n.observeClock(now)
 	m := &dlmv1.PeerMessage{}
 	if n.err != nil || from == n.cfg.MemberID || m.UnmarshalVT(data) != nil {
 		return
 	}
-	if m.GetRemoved() != nil && n.wasMember(from) {
-		return // two that were removed would tell each other so for ever
+	if m.GetRemoved() != nil && n.isRemoved(from) {
+		return // two removed members would confirm each other's removal for ever
 	}
-	if n.formerMember(from) || n.rolledBack(from, m.GetStart()) || n.refuses(from, m.GetStart()) {
+	if n.rejectRemoved(from) || n.rejectRolledBack(from, m.GetStart()) || n.rejectExcluded(from, m.GetStart()) {
 		return
 	}
 	switch {
@@ -104,52 +97,53 @@ func (n *Node) ReceivePeer(now time.Duration, from uint64, data []byte) {
 	case m.GetPing() != 0:
 		n.answerPing(from, m.GetPing())
 	case m.GetPong() != nil:
-		n.detector.Pong(now, from, n.detector.Origin()+time.Duration(m.GetPong().GetPing()), time.Duration(m.GetPong().GetSyncNanos()))
+		sentAt := n.detector.Origin() + time.Duration(m.GetPong().GetPing())
+		n.detector.Pong(now, from, sentAt, time.Duration(m.GetPong().GetSyncNanos()))
 	case m.GetProbe() != nil:
 		n.forwardProbe(m.GetProbe())
 	case m.GetBehind() != nil:
-		n.behind(from, m.GetBehind())
+		n.handleBehind(from, m.GetBehind())
 	case m.GetPull() != nil:
-		n.serve(from, m.GetPull())
+		n.handlePull(from, m.GetPull())
 	case m.GetPiece() != nil:
 		n.download.Piece(n.now, from, m.GetPiece())
 		if w := n.files.repairs.Piece(from, m.GetPiece()); w != nil {
 			n.files.jobs = append(n.files.jobs, repairJob{w})
 		}
 	case m.GetJoin() != nil:
-		n.letIn(from, startOf(from, m))
+		n.handleJoin(from, joiningMember(from, m))
 	case m.GetReport() != nil:
-		n.reported(from, m.GetReport())
+		n.handleReport(from, m.GetReport())
 	case m.GetSucceed():
-		n.expectLead(from)
+		n.handleSucceed(from)
 	case m.GetRemoved() != nil:
-		n.wasRemoved(from, m.GetRemoved())
+		n.handleRemoved(from, m.GetRemoved())
 	case m.GetStale() != nil:
-		n.isStale(m.GetStale())
+		n.handleStale(m.GetStale())
 	}
 }
 
-// receiveRaft drops what is no message of that member to this one. Raft itself drops what is late, or of somebody whom it does not know.
+// receiveRaft handles a Raft message, unless it names the wrong sender or recipient. Raft itself
+// drops stale messages, and responses from unknown members.
 func (n *Node) receiveRaft(from uint64, data []byte, h *dlmv1.PeerHistory) {
 	m := &raftpb.Message{}
 	if proto.Unmarshal(data, m) != nil || m.GetFrom() != from || m.GetTo() != n.cfg.MemberID {
 		return
 	}
 	if commit := m.GetCommit(); m.GetType() == raftpb.MessageType_MsgHeartbeat && commit > n.log.last {
-		n.fail(fmt.Errorf("%w (member %x knows that this server had the log up to index %d, but the log ends at %d)", ErrRolledBack, from, commit, n.log.last))
+		// A heartbeat's commit index never exceeds what the recipient has acknowledged.
+		n.fail(fmt.Errorf("%w (member %x knows that this server had the log up to index %d, but the log ends at %d)",
+			ErrRolledBack, from, commit, n.log.last))
 		return
 	}
-	if !n.counts(m, h) {
+	if !n.mayStep(m, h) {
 		return
 	}
 	n.stepPeer(m)
 	if n.detector.Heard(n.now, from, m.GetTerm(), kindOf(m)) && n.Leader() == from {
-		n.forgetLeader()
+		n.forgetLeader() // the message is a late one from a leader that has been given up
 	}
 }
 
-// Grouped says whether there are other members, or were some a moment ago.
-func (n *Node) Grouped() bool { return n.peers.several }
-
-// Leader is the member that this one takes for the leader, 0 if it knows none.
-func (n *Node) Leader() uint64 { return n.rn.BasicStatus().Lead }
+// Grouped reports whether the applied configuration has other members.
+func (n *Node) Grouped() bool { return n.hasPeers }

@@ -7,23 +7,24 @@ import (
 	"dlm/replica/internal/placement"
 )
 
-// This file connects Raft to placement.Monitor, which decides when a leader gives way.
+// This file connects Raft to placement.Monitor, which decides when a leader should give up
+// leadership.
 
 // probeBytes exceeds a jumbo frame, so a path that drops large packets drops probes too. It also
 // exceeds MaxControlBytes, so probes share a connection with entries.
 const probeBytes = 16 << 10
 
-// watchProgress is the leader's part of a tick.
+// watchProgress runs on the leader at every tick, and carries out the monitor's decisions.
 func (n *Node) watchProgress() {
-	if n.logState().NeedsEntry(n.now) {
+	if n.placementLog().NeedsEntry(n.now) {
 		n.proposeStamp()
-		n.pump()
+		n.processReady()
 	}
-	term, view, log := n.rn.BasicStatus().GetTerm(), n.placementView(), n.logState()
+	term, view, log := n.rn.BasicStatus().GetTerm(), n.placementView(), n.placementLog()
 	move := n.members.monitor.Tick(n.now, n.cfg.Tick, term, view, log)
 	for _, r := range n.members.monitor.Probes(view, log) {
 		route := []uint64{r.Candidate, r.Witness, r.Candidate, n.cfg.MemberID}
-		n.tell(r.Candidate, &dlmv1.PeerMessage{Probe: &dlmv1.PeerProbe{Applied: log.Applied, Route: route}})
+		n.sendTo(r.Candidate, &dlmv1.PeerMessage{Probe: &dlmv1.PeerProbe{Applied: log.Applied, Route: route}})
 	}
 	if move.To == 0 {
 		return
@@ -37,18 +38,21 @@ func (n *Node) watchProgress() {
 	}
 	// A transfer would wait for the successor to get the whole log, so start its election directly.
 	// This member has the longest log, and must stay out of any further election or it would win.
-	n.send(&raftpb.Message{Type: raftpb.MessageType_MsgTimeoutNow.Enum(), From: new(n.cfg.MemberID), To: new(move.To), Term: new(term)})
+	n.sendRaft(&raftpb.Message{
+		Type: raftpb.MessageType_MsgTimeoutNow.Enum(), From: new(n.cfg.MemberID), To: new(move.To), Term: new(term),
+	})
 	n.detector.Abstain(n.now)
 }
 
-func (n *Node) logState() placement.Log {
+// placementLog describes the leader's log for the monitor.
+func (n *Node) placementLog() placement.Log {
 	l, bytes := &n.log, 0
-	for _, p := range n.proposed.line {
+	for _, p := range n.proposed.queue {
 		bytes += p.bytes
 	}
 	return placement.Log{
 		Latency: &l.latency, Last: l.last, Applied: n.applied, Bytes: min(bytes, maxAppendMessage),
-		Busy: l.busy, Begun: l.begun, Full: l.stuck,
+		Busy: l.busy, Begun: l.startedAt, Full: l.full,
 	}
 }
 
@@ -62,9 +66,9 @@ func (n *Node) forwardProbe(p *dlmv1.PeerProbe) {
 		n.members.monitor.Returned(p.GetApplied(), placement.Route{Candidate: route[0], Witness: route[1]})
 	case n.mayCampaign():
 		p.Padding = nil
-		if p.Hops == 1 { // the way of the candidate's entries
+		if p.Hops == 1 { // the hop that the candidate's entries would take as leader
 			p.Padding = make([]byte, probeBytes)
 		}
-		n.tell(route[p.Hops], &dlmv1.PeerMessage{Probe: p})
+		n.sendTo(route[p.Hops], &dlmv1.PeerMessage{Probe: p})
 	}
 }

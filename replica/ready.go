@@ -14,11 +14,13 @@ const readyGrace = 5 * time.Second
 
 // readiness is what operators wait for before they stop the next member.
 type readiness struct {
-	settledAt uint64        // the leader's applied index when it said that no promotion is pending; 0 = it has not
-	joined    bool          // the member has been ready, so a later promotion does not make it unready
-	until     time.Duration // the end of the grace period
-	ready     bool
-	reported  bool // ready, as of the last report
+	ready    bool
+	reported bool          // the value of ready in the last report to the leader
+	joined   bool          // the member has been ready, so a later promotion does not make it unready
+	until    time.Duration // the end of the grace period
+	// settledAt is the leader's applied index when it reported that no promotion is pending for
+	// this member; 0 = it has not.
+	settledAt uint64
 }
 
 // Ready reports whether this member knows the leader, has caught up, and awaits no promotion. Once
@@ -29,7 +31,7 @@ func (n *Node) Ready() bool { return n.members.readiness.ready }
 func (n *Node) updateReadiness() {
 	r := &n.members.readiness
 	switch {
-	case n.members.former.out:
+	case n.members.removal.removed:
 		r.ready = false
 	case n.leading || n.CaughtUp() && (r.joined || n.roster().hasFinalRole(n.applied)):
 		r.joined, r.ready, r.until = true, true, n.now+readyGrace
@@ -42,15 +44,16 @@ func (n *Node) updateReadiness() {
 func (r roster) hasFinalRole(applied uint64) bool {
 	conf, self := r.conf, r.self
 	if slices.Contains(conf.GetVoters(), self) {
-		return len(conf.GetVotersOutgoing()) == 0 || slices.Contains(conf.GetVotersOutgoing(), self)
+		return !isJoint(conf) || slices.Contains(conf.GetVotersOutgoing(), self)
 	}
-	if len(conf.GetVotersOutgoing()) > 0 {
+	if isJoint(conf) {
 		return false // a spare may be taking the place of the voter that this member replaces
 	}
 	// A learner at a voter's address is that voter's replacement. A leader of release d087ab7 does not
 	// announce promotions, so the learner checks this case itself.
 	address := r.own.GetAddress()
-	replaces := address != "" && slices.ContainsFunc(conf.GetVoters(), func(id uint64) bool { return r.record(id).GetAddress() == address })
+	sameAddress := func(id uint64) bool { return r.record(id).GetAddress() == address }
+	replaces := address != "" && slices.ContainsFunc(conf.GetVoters(), sameAddress)
 	settledAt := r.readiness.settledAt
 	return isMember(conf, self) && !replaces && settledAt != 0 && applied >= settledAt
 }

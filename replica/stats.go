@@ -7,53 +7,70 @@ import (
 	dlmv1 "dlm/api/dlm/v1"
 )
 
-// Stats is what a node can say of itself at one moment, for metrics. Counters begin at the start of the process.
+// Stats is a node's current state, for metrics. Counters begin at the start of the process.
 type Stats struct {
 	Leading bool
 	Applied uint64
 	// Table is the lock table's status: sessions, locks, waiters, files, the last token.
 	Table *dlmv1.Status
-	// Connections that are open now, and requests and reads that are being dealt with (places in locks' queues aside).
+	// Connections counts the open connections. Pending counts the requests and reads without a
+	// response, except acquires in lock queues.
 	Connections, Pending int
-	// UnwrittenBytes are bytes of applied appends that are not yet in their files.
+	// UnwrittenBytes is the size of the applied appends that are not in their files yet.
 	UnwrittenBytes int
 	Disk           Disk
 	Answers        Answers
-	// QuotaRefusals are the "overloaded" answers that a quota of requests caused.
+	// QuotaRefusals counts the "overloaded" responses that a request quota caused.
 	QuotaRefusals uint64
-	// Snapshots saved, the position of the last one, and how long it took from its beginning until it was durable.
+	// Snapshots counts the saved snapshots, and SnapshotIndex is the index of the last one.
 	Snapshots, SnapshotIndex uint64
-	SnapshotTook             time.Duration
-	// RepairedBlocks were corrupt in data files and fetched from other members. FailedRepairs found no intact copy.
+	// SnapshotTook is the time from the last snapshot's beginning until it was durable.
+	SnapshotTook time.Duration
+	// RepairedBlocks counts the corrupt file blocks that were replaced with another member's copy.
+	// FailedRepairs counts the repairs that found no intact copy.
 	RepairedBlocks, FailedRepairs uint64
-	// Members of the group as this one knows it, and those that have a vote.
+	// Members and Voters count the members in this node's configuration.
 	Members, Voters int
-	// Silent is how many of them do not work as far as the leader knows; 0 on all others.
+	// Silent counts the members that are not healthy. It is 0 except on the leader.
 	Silent int
-	// Disputed is how many of them have a lock table that differs from another's, while no majority says whose is right; 0 on all but the leader.
+	// Disputed counts the members whose lock tables differ while no quorum agrees on one. It is 0
+	// except on the leader.
 	Disputed int
-	// Leader: this member knows who leads. CaughtUp: it also has what that one had a moment ago, of which it lacks Lag entries.
+	// Leader says that this member knows the leader. CaughtUp is the result of Node.CaughtUp.
 	Leader, CaughtUp bool
-	Lag              uint64
+	// Lag is how many entries this member is behind the applied index that the leader last reported.
+	Lag uint64
 }
 
-// Stats takes stock. It costs a few hundred bytes and changes nothing.
+// Stats returns the node's current state. It allocates a few hundred bytes, and changes nothing.
 func (n *Node) Stats() Stats {
 	conf, load := n.members.conf, n.front.Load()
+	status := &dlmv1.Read{Op: &dlmv1.Read_GetStatus{GetStatus: &dlmv1.GetStatus{}}}
 	s := Stats{
-		Leading: n.leading, Applied: n.applied,
-		Table:       n.core.Read(&dlmv1.Read{Op: &dlmv1.Read_GetStatus{GetStatus: &dlmv1.GetStatus{}}}).GetStatus(),
-		Connections: load.Connections, Pending: load.Requests + load.Reads,
-		UnwrittenBytes: n.files.unwritten, Disk: n.Disk(), Answers: n.front.Answers(), QuotaRefusals: n.front.QuotaRefusals(),
-		RepairedBlocks: n.files.repairs.Repaired, FailedRepairs: n.files.repairs.Failed,
-		Snapshots: n.snap.count, SnapshotIndex: n.snap.index, SnapshotTook: n.snap.took,
-		Members: len(conf.GetVoters()) + len(conf.GetLearners()), Voters: len(conf.GetVoters()),
-		Leader: n.Leader() != 0, CaughtUp: n.CaughtUp(), Disputed: len(n.disputed()),
+		Leading:        n.leading,
+		Applied:        n.applied,
+		Table:          n.core.Read(status).GetStatus(),
+		Connections:    load.Connections,
+		Pending:        load.Requests + load.Reads,
+		UnwrittenBytes: n.files.unwritten,
+		Disk:           n.Disk(),
+		Answers:        n.front.Answers(),
+		QuotaRefusals:  n.front.QuotaRefusals(),
+		Snapshots:      n.snap.count,
+		SnapshotIndex:  n.snap.index,
+		SnapshotTook:   n.snap.took,
+		RepairedBlocks: n.files.repairs.Repaired,
+		FailedRepairs:  n.files.repairs.Failed,
+		Members:        len(conf.GetVoters()) + len(conf.GetLearners()),
+		Voters:         len(conf.GetVoters()),
+		Disputed:       len(n.disputed()),
+		Leader:         n.Leader() != 0,
+		CaughtUp:       n.CaughtUp(),
 	}
 	if n.leading {
 		s.Silent = s.Members - n.placementView().CountHealthy(slices.Concat(conf.GetVoters(), conf.GetLearners()))
 	} else {
-		s.Lag = n.members.reports.told - min(n.members.reports.told, n.applied)
+		s.Lag = max(n.members.reports.leaderIndex, n.applied) - n.applied
 	}
 	return s
 }

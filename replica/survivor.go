@@ -9,37 +9,38 @@ import (
 	"dlm/wal"
 )
 
-// Survivor is all that a member has whose group has lost its majority for good: the snapshot, and every entry of the log. What was
-// acknowledged is on the disks of a majority, and so not always on this one. An entry at the log's end may never have been acknowledged: its
-// client was told nothing, so it may count.
+// Survivor is the state of a member whose cluster has permanently lost its quorum: its snapshot,
+// with every entry of its log applied. It may lack committed entries that had not reached this
+// member. It may also include entries that were never committed. That is safe, because their
+// clients got no response and must allow for either outcome.
 type Survivor struct {
 	Core *core.Core
 
 	member, term uint64
-	had          map[uint64]core.FileRecord // what the snapshot's files have on the disk
-	grown        map[uint64][][]byte        // what the log adds to each, in order
+	onDisk       map[uint64]core.FileRecord // the data files as of the snapshot, by ID
+	appended     map[uint64][][]byte        // the log's appends to each file, in order
 }
 
-// Survive reads what the data directory held.
+// Survive builds a Survivor from a recovered data directory.
 func Survive(rec *wal.Recovered) (*Survivor, error) {
-	held, err := Understand(rec)
+	contents, err := Understand(rec)
 	if err != nil {
 		return nil, err
 	}
 	s := &Survivor{
-		Core: held.Core, member: rec.Identity.MemberID, term: max(rec.HardState.GetTerm(), rec.Snapshot.Term),
-		had: map[uint64]core.FileRecord{}, grown: map[uint64][][]byte{},
+		Core: contents.Core, member: rec.Identity.MemberID, term: max(rec.HardState.GetTerm(), rec.Snapshot.Term),
+		onDisk: map[uint64]core.FileRecord{}, appended: map[uint64][][]byte{},
 	}
-	s.Core.EachFile(func(r core.FileRecord) { s.had[r.ID] = r })
-	err = held.replay(func(out core.Output) {
+	s.Core.EachFile(func(r core.FileRecord) { s.onDisk[r.ID] = r })
+	err = contents.replay(func(out core.Output) {
 		for _, f := range out.Files {
-			s.grown[f.ID] = append(s.grown[f.ID], f.Data)
+			s.appended[f.ID] = append(s.appended[f.ID], f.Data)
 		}
 	})
 	return s, err
 }
 
-// LongestTTL is that of the sessions that it knows.
+// LongestTTL returns the longest TTL among the survivor's sessions.
 func (s *Survivor) LongestTTL() (longest time.Duration) {
 	for after, more := uint64(0), true; more; {
 		a := s.Core.Read(&dlmv1.Read{Op: &dlmv1.Read_ListSessions{ListSessions: &dlmv1.ListSessions{After: after}}})
@@ -52,16 +53,17 @@ func (s *Survivor) LongestTTL() (longest time.Duration) {
 	return longest
 }
 
-// Backup writes it as a backup, whose reader verifies it. The directory stays as it is.
+// Backup writes the survivor's state in the backup format. It does not change the data directory.
 func (s *Survivor) Backup(from *wal.Store, write func([]byte) error) error {
 	var e backup.Encoder
 	if err := write(e.Begin(*newHeader(s.Core, s.member, s.term), s.Core.Backup())); err != nil {
 		return err
 	}
+	writeData := func(data []byte) error { return write(e.Files(data)) }
 	var failed error
 	s.Core.EachFile(func(r core.FileRecord) {
 		if failed == nil {
-			failed = s.file(from, s.had[r.ID], s.grown[r.ID], func(data []byte) error { return write(e.Files(data)) })
+			failed = s.file(from, s.onDisk[r.ID], s.appended[r.ID], writeData)
 		}
 	})
 	if failed != nil {
@@ -70,9 +72,10 @@ func (s *Survivor) Backup(from *wal.Store, write func([]byte) error) error {
 	return write(e.End())
 }
 
-func (s *Survivor) file(from *wal.Store, had core.FileRecord, grown [][]byte, write func([]byte) error) error {
-	for at := uint64(0); at < had.Length; {
-		data, err := from.ReadFile(had.ID, had.Length, had.TailCRC, at, min(backupJobBytes, had.Length-at))
+// file writes one data file: the part that is on disk, and then the log's appends.
+func (s *Survivor) file(from *wal.Store, onDisk core.FileRecord, appended [][]byte, write func([]byte) error) error {
+	for at := uint64(0); at < onDisk.Length; {
+		data, err := from.ReadFile(onDisk.ID, onDisk.Length, onDisk.TailCRC, at, min(backupJobBytes, onDisk.Length-at))
 		if err == nil {
 			err = write(data)
 		}
@@ -81,7 +84,7 @@ func (s *Survivor) file(from *wal.Store, had core.FileRecord, grown [][]byte, wr
 		}
 		at += uint64(len(data))
 	}
-	for _, data := range grown {
+	for _, data := range appended {
 		if err := write(data); err != nil {
 			return err
 		}

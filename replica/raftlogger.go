@@ -2,7 +2,8 @@ package replica
 
 import "fmt"
 
-// quietLogger keeps raft's chatter out of the logs: what an operator needs to know is said by the shell. Panics stay.
+// quietLogger discards Raft's log messages, because the server logs what an operator needs to know.
+// Fatal errors still panic.
 type quietLogger struct{}
 
 func (quietLogger) Debug(...any)              {}
