@@ -66,9 +66,11 @@ func Judge(self *Hello, e Encounter) *Fence {
 	case e.Peer.GetMember() == self.GetMember():
 		return judgeCopy(self, e)
 	case e.Dialed && e.Peer.GetDuplicate():
-		return fence(Clone, "%s is connected to another process that runs as member %x, so this directory is a copy", e.Where, self.GetMember())
+		return fence(Clone, "%s is connected to another process that runs as member %x, so this directory is a copy",
+			e.Where, self.GetMember())
 	case SoleVoter(self) && hasLaterHistory(self, e.Peer):
-		return fence(RolledBack, "it was rolled back to a time when this server was the only voter; %s has a later state of the cluster", e.Where)
+		return fence(RolledBack, "it was rolled back to a time when this server was the only voter; "+
+			"%s has a later state of the cluster", e.Where)
 	}
 	return nil
 }
@@ -78,7 +80,8 @@ func judgeOtherCluster(self *Hello, e Encounter) *Fence {
 	// Former members that return could form a quorum. A successor that only probes them does not stop
 	// them: it may be a drill on a copy.
 	if e.Dialed && Replaces(peer, self) {
-		return fence(Replaced, "its cluster was replaced by cluster %x at %s with 'dlm members recover'", peer.GetClusterId(), e.Where)
+		return fence(Replaced, "its cluster was replaced by cluster %x at %s with 'dlm members recover'",
+			peer.GetClusterId(), e.Where)
 	}
 	if !SoleVoter(self) {
 		return nil
@@ -100,10 +103,12 @@ func judgeOtherCluster(self *Hello, e Encounter) *Fence {
 	case !canYield(peer, e.Sent):
 		return nil // its wrong --join must not stop this server
 	case peer.GetNamed():
-		return fence(Conflict, alone+", but %s names it in --join and belongs to another cluster, %x, which takes precedence",
+		return fence(Conflict, alone+", but %s names it in --join "+
+			"and belongs to another cluster, %x, which takes precedence",
 			self.GetClusterId(), e.Where, peer.GetClusterId())
 	case claims(e.Sent, peer):
-		return fence(Conflict, alone+", but its member's address %s belongs to another cluster, %x, which takes precedence",
+		return fence(Conflict, alone+", but its member's address %s "+
+			"belongs to another cluster, %x, which takes precedence",
 			self.GetClusterId(), e.Where, peer.GetClusterId())
 	}
 	return nil
@@ -125,9 +130,11 @@ func hasLaterHistory(self, peer *Hello) bool {
 	if len(peer.GetVoters()) == 0 || slices.Contains(self.GetMembers().GetRemoved(), peer.GetMember()) {
 		return false
 	}
-	elsewhere := slices.Equal(peer.GetVoters(), self.GetVoters()) && AddressOf(peer, self.GetMember()) != self.GetAddress()
+	sameVoters := slices.Equal(peer.GetVoters(), self.GetVoters())
+	elsewhere := sameVoters && AddressOf(peer, self.GetMember()) != self.GetAddress()
 	if elsewhere && self.GetPhase() == Running {
 		return false // it may be the learner of a copy, which must not stop its running original
 	}
-	return record(self, peer.GetMember()) == nil && record(peer, peer.GetMember()) != nil || peer.GetApplied() > self.GetLastIndex()
+	joinedLater := record(self, peer.GetMember()) == nil && record(peer, peer.GetMember()) != nil
+	return joinedLater || peer.GetApplied() > self.GetLastIndex()
 }

@@ -39,10 +39,12 @@ func (r *Rejoin) Decide(began, ended time.Duration, answers []Answer) (*Hello, e
 	}
 	i := slices.IndexFunc(answers, func(a Answer) bool { return SameCluster(a.Peer, target) && a.Peer.GetQuorum() })
 	if i < 0 {
-		return nil, fmt.Errorf("no leader of cluster %x has confirmed a quorum without this server", target.GetClusterId())
+		return nil, fmt.Errorf("no leader of cluster %x has confirmed a quorum without this server",
+			target.GetClusterId())
 	}
 	leader := answers[i].Peer
-	if r.leader = leader.GetProcess(); r.leader != confirmed {
+	r.leader = leader.GetProcess()
+	if r.leader != confirmed {
 		r.since = ended
 	}
 	if began < r.since+QuorumTime {
@@ -59,9 +61,11 @@ func (r *Rejoin) mayLeaveFor(target *Hello) error {
 	case len(d.GetClusterId()) == 0:
 		return fmt.Errorf("%w: it is too corrupt to tell which cluster it belongs to", ErrKeep)
 	case !SameCluster(d, target):
-		return fmt.Errorf("%w: it has served clients in cluster %x, and --join names cluster %x", ErrKeep, d.GetClusterId(), target.GetClusterId())
+		return fmt.Errorf("%w: it has served clients in cluster %x, and --join names cluster %x",
+			ErrKeep, d.GetClusterId(), target.GetClusterId())
 	case SoleVoter(d):
-		return fmt.Errorf("%w: it has served clients as the only voter, so it may hold data that the cluster lacks", ErrKeep)
+		return fmt.Errorf("%w: it has served clients as the only voter, so it may hold data that the cluster lacks",
+			ErrKeep)
 	}
 	return nil
 }

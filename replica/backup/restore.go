@@ -9,17 +9,20 @@ import (
 	"dlm/wal/vfs"
 )
 
-// Target is the cluster that a backup becomes: of one member, under ids that no other cluster has.
+// Target describes the single-member cluster that a backup is restored to. Its IDs must be new.
 type Target struct {
 	core.Rebirth
 	MemberID uint64
 }
 
-// Restore makes a data directory of a backup that was read no further than NewReader does, and returns the lock table in it. The
-// directory is missing or empty, but for files named in besides. Whatever fails, and wherever the process ends, a server finds
-// a whole store or refuses the directory (wal.ErrUnfinished). After an error it is as before, if the disk still allows that.
+// Restore creates a data directory from a backup, and returns its lock table. r must be fresh from
+// NewReader. The directory must be missing or empty, apart from the files named in besides.
 //
-// Errors: fs.ErrExist if the directory is not empty; wal.ErrFull; those of the Reader and of core.Reborn.
+// After any error or crash, a server either finds a complete store or rejects the directory
+// (wal.ErrUnfinished). After an error, Restore removes what it has written, if the disk allows.
+//
+// It returns fs.ErrExist if the directory is not empty, wal.ErrFull, or an error of the Reader or
+// of core.Reborn.
 func Restore(fsys vfs.FS, dir string, r *Reader, t Target, besides ...string) (*core.Core, error) {
 	c, err := core.Reborn(r.State, t.Rebirth)
 	if err != nil {

@@ -28,17 +28,18 @@ const (
 	maxDoublings = 4
 )
 
-// KeepMost is how many bytes of a client are kept while no leader has said anything. Clients say little before they are greeted.
+// KeepMost is how many of a client's bytes are buffered until a leader responds. Clients send
+// little before they are greeted.
 const KeepMost = 64 << 10
 
-// View is what a member knows of its group. Ids of members are never 0.
+// View is what a member knows about its cluster. Member IDs are never 0.
 type View struct {
 	Self   uint64
-	Leads  bool   // it serves: it leads, and has applied what former leaders acknowledged
-	Leader uint64 // whom it takes for the leader, itself included; 0 = nobody
-	// Succeeds: it will lead in a moment, and the one that does has sent its clients here.
+	Leads  bool   // it is the leader, and has applied everything that earlier leaders acknowledged
+	Leader uint64 // the member that it believes to be the leader, possibly itself; 0 = none
+	// Succeeds says that a stopping leader has named it as its successor, and sent its clients here.
 	Succeeds bool
-	// Parting: it has handed over, and its clients leave by themselves.
+	// Parting says that it has transferred leadership, and waits for its clients to disconnect.
 	Parting bool
 }
 
@@ -46,17 +47,19 @@ type View struct {
 type Action int
 
 const (
-	// Wait: nothing for now. What the client sends is kept.
+	// Wait means to buffer what the client sends, and do nothing else for now.
 	Wait Action = iota
-	// Stay: go on with what was decided before.
+	// Stay means to continue with the previous action.
 	Stay
-	// Serve: let this member serve the connection, from the first byte on. A connection to another member is closed.
+	// Serve means to serve the connection on this member, from its first byte. Close any connection
+	// to another member.
 	Serve
-	// Pass: connect to the member To, and pass on whatever comes, from the client's first byte on. A connection to another one is closed.
+	// Pass means to forward the connection to member To, from its first byte. Close any connection
+	// to another member.
 	Pass
-	// Close the client's connection, and that to another member.
+	// Close means to close the client's connection, and any connection to another member.
 	Close
-	// Identify: send a follower's hello. The connection then stands by, for as long as the client likes.
+	// Identify means to send a follower's hello. The connection then stands by indefinitely.
 	Identify
 )
 
@@ -64,21 +67,22 @@ func (a Action) String() string {
 	return [...]string{"wait", "stay", "serve", "pass", "close", "identify"}[a]
 }
 
-// Conn is one connection, as the member that accepted it sees it.
+// Conn is the state of one connection, on the member that accepted it.
 type Conn struct {
-	relayed bool   // by another member
-	probe   bool   // the client does not want to be passed on
-	standby bool   // and has been told that this member follows
-	serves  bool   // this member does
-	breaks  int    // tries that have ended
-	to      uint64 // the member that it is passed on to, 0 = none
-	broke   uint64 // the member that ended the last try; it is left alone until Retry
-	heard   bool   // the client has received something
-	kept    int    // bytes
+	relayed bool   // another member has forwarded it
+	probe   bool   // the client does not want to be forwarded
+	standby bool   // the probe has been told that this member is a follower
+	serves  bool   // this member serves it
+	breaks  int    // the number of failed attempts to forward it
+	to      uint64 // the member that it is forwarded to; 0 = none
+	broke   uint64 // the member of the last failed attempt, which is not tried again until Retry
+	heard   bool   // the client has received data
+	kept    int    // the number of buffered bytes
 	closed  bool
 }
 
-// New is for a connection that has just been accepted; relayed says that another member passes it on. Call Decide next.
+// New returns the state of a connection that has just been accepted. relayed says that another
+// member has forwarded it. Call Decide next.
 func New(relayed bool) *Conn { return &Conn{relayed: relayed} }
 
 // NewProbe is like New for a client that wants to be served by the leader only, and asks any other
@@ -86,19 +90,20 @@ func New(relayed bool) *Conn { return &Conn{relayed: relayed} }
 // a cluster that no longer grants anything.
 func NewProbe() *Conn { return &Conn{probe: true} }
 
-// Pause is how long the owner waits before it calls Retry when Broke has said Wait.
+// Pause returns how long to wait before calling Retry, after Broke has returned Wait.
 func (c *Conn) Pause() time.Duration { return minPause << min(max(c.breaks-1, 0), maxDoublings) }
 
-// To is the member that the connection is passed on to, 0 = none.
+// To returns the member that the connection is forwarded to; 0 = none.
 func (c *Conn) To() uint64 { return c.to }
 
 // Serves says whether this member serves the connection.
 func (c *Conn) Serves() bool { return c.serves }
 
-// Keeps says whether the client's bytes have to be kept: somebody else may need them from the first one on.
+// Keeps reports whether the client's bytes must be buffered, because another member may need them
+// all.
 func (c *Conn) Keeps() bool { return !c.serves && !c.heard && !c.closed }
 
-// Decide is to be called at first, and whenever the member's view has changed.
+// Decide must be called for a new connection, and whenever the member's view has changed.
 func (c *Conn) Decide(v View) Action {
 	switch {
 	case c.closed:
@@ -106,16 +111,16 @@ func (c *Conn) Decide(v View) Action {
 	case c.serves && (v.Leads || v.Parting):
 		return Stay
 	case c.serves:
-		return c.close() // who ceases to lead lets its clients find the next leader
+		return c.close() // leadership has ended, so the client must find the new leader
 	case v.Leads && !c.heard:
 		c.serves, c.to = true, 0
 		return Serve
 	case c.standby:
 		return Wait
 	case c.relayed && v.Leader != v.Self:
-		return c.close() // the member that passes it on looks for the leader
+		return c.close() // the forwarding member looks for the leader
 	case v.Leader == 0, v.Leader == c.to:
-		return c.as()
+		return c.unchanged()
 	case c.heard:
 		return c.close()
 	case v.Succeeds && c.to == 0:
@@ -133,15 +138,16 @@ func (c *Conn) Decide(v View) Action {
 	return Pass
 }
 
-// as goes on as before.
-func (c *Conn) as() Action {
+// unchanged returns the action that continues the current state.
+func (c *Conn) unchanged() Action {
 	if c.to == 0 {
 		return Wait
 	}
 	return Stay
 }
 
-// Broke says that the connection to the member To has ended, or could not be made. After Wait, call Retry in a Pause.
+// Broke records that the connection to member To has ended, or could not be made. If it returns
+// Wait, call Retry after Pause.
 func (c *Conn) Broke() Action {
 	if c.closed || c.heard {
 		return c.close()
@@ -157,15 +163,17 @@ func (c *Conn) Retry(v View) Action {
 	return c.Decide(v)
 }
 
-// Heard says that the client is sent something that came from the member To.
+// Heard records that the client has been sent data from member To.
 func (c *Conn) Heard() { c.heard = true }
 
-// Keep counts bytes of the client that are kept. A client that says too much before anybody has answered is closed.
+// Keep counts buffered bytes. It closes a client that sends too much before any member has
+// responded.
 func (c *Conn) Keep(bytes int) Action {
-	if c.kept += bytes; c.kept > KeepMost || c.standby {
+	c.kept += bytes
+	if c.kept > KeepMost || c.standby {
 		return c.close()
 	}
-	return c.as()
+	return c.unchanged()
 }
 
 func (c *Conn) close() Action {

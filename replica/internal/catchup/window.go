@@ -32,7 +32,8 @@ type window struct {
 
 // answered takes the size and the latency of a piece.
 func (w *window) answered(bytes uint64, took time.Duration) {
-	if w.last = took; w.fastest == 0 || took < w.fastest {
+	w.last = took
+	if w.fastest == 0 || took < w.fastest {
 		w.fastest = took
 	}
 	if took <= 2*w.fastest+maxQueueing {

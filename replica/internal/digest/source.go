@@ -46,13 +46,16 @@ func (t *Tracker) Source(q Query) (from uint64, unverified bool) {
 		most = max(most, formats[f])
 	}
 	noQuorum := 2*present <= len(voters)
-	if len(voters) == 1 || noQuorum && slices.Contains(voters, q.Behind) || !noQuorum && 2*most <= len(voters) || t.blocksJointConfig(q) || t.othersLeaving(q) {
+	blocksCommits := noQuorum && slices.Contains(voters, q.Behind) || t.blocksJointConfig(q)
+	mixedFormats := !noQuorum && 2*most <= len(voters)
+	if len(voters) == 1 || blocksCommits || mixedFormats || t.othersLeaving(q) {
 		return t.self, true
 	}
 	for _, a := range slices.Backward(t.agreed) {
 		var sources []uint64
 		for _, id := range append(slices.Clone(q.Current), t.self) {
-			if a.GetIndex() >= q.MinIndex && same(a, t.digestOf(id, a.GetIndex())) && t.newestDigest(q, id).GetIndex() == a.GetIndex() {
+			hasIt := same(a, t.digestOf(id, a.GetIndex())) && t.newestDigest(q, id).GetIndex() == a.GetIndex()
+			if hasIt && a.GetIndex() >= q.MinIndex {
 				sources = append(sources, id)
 			}
 		}

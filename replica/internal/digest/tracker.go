@@ -90,8 +90,10 @@ func (t *Tracker) Compare(index uint64, conf *raftpb.ConfState) (notify, dispute
 func (t *Tracker) Check() error {
 	for _, a := range t.agreed {
 		if differ(a, t.own.at(a.GetIndex())) {
-			return fmt.Errorf("%w: it differs from the majority's at index %d, which points to memory or disk corruption; "+
-				"restart the server to reload its state from disk; if it diverges again, start it with an empty data directory and --join, and test the machine's memory",
+			return fmt.Errorf("%w: it differs from the majority's at index %d, "+
+				"which points to memory or disk corruption; "+
+				"restart the server to reload its state from disk; if it diverges again, "+
+				"start it with an empty data directory and --join, and test the machine's memory",
 				ErrDiverged, a.GetIndex())
 		}
 	}

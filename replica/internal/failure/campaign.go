@@ -70,7 +70,8 @@ func (d *Detector) turn() time.Duration { return campaignGap + d.farthest(d.vaca
 
 // CampaignAt returns the time of the next campaign, if one is scheduled.
 func (d *Detector) CampaignAt() (at time.Duration, ok bool) {
-	return max(d.vacancy.campaignAt, d.vacancy.waitUntil, d.abstains), d.leader == 0 && slices.Contains(d.voters, d.self)
+	at = max(d.vacancy.campaignAt, d.vacancy.waitUntil, d.abstains)
+	return at, d.leader == 0 && slices.Contains(d.voters, d.self)
 }
 
 // Abstain keeps this member from campaigning until the others have had time for a few elections.
@@ -98,7 +99,8 @@ func (d *Detector) Campaigned(now time.Duration) { d.vacancy.openUntil = now + 2
 // member's. The rival is about to receive this member's request, and will give way.
 func (d *Detector) Prevails(now time.Duration, rival, term uint64) bool {
 	v := &d.vacancy
-	return d.leader == 0 && now < v.openUntil && !v.withdrawn && d.self < rival && v.settle(rival, term)
+	campaigning := d.leader == 0 && now < v.openUntil && !v.withdrawn
+	return campaigning && d.self < rival && v.settle(rival, term)
 }
 
 // GrantedPreVote records that this member supports a rival, and gives way to it.
@@ -137,6 +139,7 @@ func (v *vacancy) settle(rival, term uint64) bool {
 	if slices.Contains(v.settled, leadership{rival, term}) {
 		return false
 	}
-	v.settled = append(slices.DeleteFunc(v.settled, func(l leadership) bool { return l.id == rival }), leadership{rival, term})
+	v.settled = slices.DeleteFunc(v.settled, func(l leadership) bool { return l.id == rival })
+	v.settled = append(v.settled, leadership{rival, term})
 	return true
 }

@@ -102,7 +102,8 @@ func (d *Detector) LeaderChanged(now time.Duration, leader uint64) {
 		return
 	}
 	former := d.leader
-	if d.leader, d.silent = leader, 0; leader == 0 {
+	d.leader, d.silent = leader, 0
+	if leader == 0 {
 		d.openVacancy(now, former)
 	}
 }

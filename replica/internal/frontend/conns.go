@@ -13,7 +13,7 @@ const frameBytes = 1 << 20
 // readOverhead is the fixed cost of a response to a read, expressed in bytes.
 const readOverhead = 128
 
-// conn is one stream, or one unary call (which is a stream that gets a single answer and no hello).
+// conn is one stream or one unary call. A unary call gets a single response, and no hello.
 type conn struct {
 	id        uint64
 	unary     bool
@@ -26,7 +26,7 @@ type conn struct {
 	unsent, reading int
 	parked          []readRequest
 	resumed         bool // parked has an entry in readQueue.ready
-	awaited         bool // Taken will come
+	awaited         bool // the host has been asked to call Taken
 
 	watches []*lockWatch // waiting, in order of arrival
 
@@ -153,13 +153,13 @@ func (t *connTable) frame(id uint64, size int) *dlmv1.ServerFrame {
 // A Denial is a response with REASON_DENIED, for the audit log.
 type Denial struct{ Principal, Detail string }
 
-// Denials returns those since the last call.
+// Denials returns the denials since the last call.
 func (f *Frontend) Denials() (all []Denial) {
 	all, f.conns.denials = f.conns.denials, nil
 	return all
 }
 
-// count notes a response.
+// count records a response for the metrics and the audit log.
 func (t *connTable) count(id uint64, reason dlmv1.Reason, detail string) {
 	t.counts.add(reason)
 	if reason == dlmv1.Reason_REASON_DENIED && t.live[id] != nil {

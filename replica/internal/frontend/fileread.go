@@ -21,7 +21,7 @@ type FileRead struct {
 func (f *Frontend) serveFileRead(r readRequest, op *dlmv1.ReadFile, a *dlmv1.ReadAnswer) {
 	rec, ok := f.core.File(op.GetFile())
 	if !ok {
-		panic(broken("the core lets file %q be read, and has none of that name", op.GetFile()))
+		panic(broken("the lock table accepted a read of file %q, which does not exist", op.GetFile()))
 	}
 	if op.GetOffset() >= rec.Length {
 		f.conns.read(r.conn, a)
@@ -45,8 +45,10 @@ func (f *Frontend) serveFileRead(r readRequest, op *dlmv1.ReadFile, a *dlmv1.Rea
 func (f *Frontend) FileReadDone(r *FileRead, a *dlmv1.ReadAnswer) {
 	f.reads.finish()
 	if c := f.conns.live[r.conn]; c != nil {
-		if c.reading -= int(r.Bytes); c.reading < 0 {
-			panic(broken("connection %d: %d bytes were read, %d more than it awaited", r.conn, r.Bytes, -c.reading))
+		c.reading -= int(r.Bytes)
+		if c.reading < 0 {
+			panic(broken("connection %d: read %d bytes, which is %d more than were pending",
+				r.conn, r.Bytes, -c.reading))
 		}
 		defer f.resume(c)
 	}

@@ -81,7 +81,7 @@ func New(cfg Config, table *core.Core, host Host) *Frontend {
 // leader proposed.
 type Proposal struct{ requests []*pending }
 
-// HasBulk reports whether the batch has a large request. Those come last.
+// HasBulk reports whether the batch has a large request. Large requests come last in a batch.
 func (p Proposal) HasBulk() bool {
 	return len(p.requests) > 0 && p.requests[len(p.requests)-1].isBulk()
 }
@@ -131,7 +131,7 @@ func (f *Frontend) RefuseAll(reason dlmv1.Reason, detail string) {
 	f.reads.refuseAll(f, reason, detail)
 }
 
-// Mute drops all further responses and notices to streams, or ends that.
+// Mute sets whether responses and notices to streams are dropped.
 func (f *Frontend) Mute(mute bool) { f.conns.mute = mute }
 
 // Drain returns the frames to send, and the connections for which Taken must be called once their
@@ -156,9 +156,14 @@ type Load struct {
 // Load returns the current load in constant time.
 func (f *Frontend) Load() Load {
 	return Load{
-		Connections: len(f.conns.live), Requests: f.requests.unlogged(), InFlight: f.requests.inFlight, AppendBytes: f.requests.appendBytes,
+		Connections:  len(f.conns.live),
+		Requests:     f.requests.unlogged(),
+		InFlight:     f.requests.inFlight,
 		BulkInFlight: f.requests.bulkInFlight,
-		Reads:        f.reads.count, ReadsWait: len(f.reads.groups)+len(f.reads.fresh) > 0, ReadsReady: len(f.reads.ready) > 0,
+		AppendBytes:  f.requests.appendBytes,
+		Reads:        f.reads.count,
+		ReadsWait:    len(f.reads.groups)+len(f.reads.fresh) > 0,
+		ReadsReady:   len(f.reads.ready) > 0,
 	}
 }
 

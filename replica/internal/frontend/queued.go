@@ -59,10 +59,12 @@ func (f *Frontend) enqueued(p *pending) {
 // refuseQueued refuses a request that has the identity of a queued acquire but differs from it.
 func (f *Frontend) refuseQueued(conn uint64, r *dlmv1.Request) {
 	if current, ok := f.core.SessionInstance(r.GetSession()); !ok || r.GetInstance() != current {
-		f.refuse(conn, r, dlmv1.Reason_REASON_OVERLOADED, "a request from the previous instance with this sequence number is still queued")
+		f.refuse(conn, r, dlmv1.Reason_REASON_OVERLOADED,
+			"a request from the previous instance with this sequence number is still queued")
 		return
 	}
-	f.refuse(conn, r, dlmv1.Reason_REASON_SEQUENCE_REUSED, "a different request with the same sequence number or key is queued")
+	f.refuse(conn, r, dlmv1.Reason_REASON_SEQUENCE_REUSED,
+		"a different request with the same sequence number or key is queued")
 }
 
 // refuseAll refuses every queued acquire, in order of session and sequence. They keep their places

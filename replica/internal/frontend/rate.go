@@ -82,5 +82,6 @@ func (f *Frontend) overQuota(now time.Duration, conn uint64) string {
 		return ""
 	}
 	f.conns.rates.refused++
-	return fmt.Sprintf("%q exceeds its quota of %d requests per second (line %d of the permissions)", principal, limit, line)
+	return fmt.Sprintf("%q exceeds its quota of %d requests per second (line %d of the permissions)",
+		principal, limit, line)
 }

@@ -51,7 +51,8 @@ const (
 // delays a keep-alive.
 const bulkBytes = 16 << 10
 
-// isBulk is false for an Abandon: a request that overtook it could learn of a grant that it releases.
+// isBulk reports whether a request uses the queue for large requests. An Abandon never does: a
+// request that overtook it could learn of the grant that it releases.
 func (p *pending) isBulk() bool { return p.size > bulkBytes && p.req.GetAbandon() == nil }
 
 // isUrgent reports whether a request is worth a batch of its own at any time.
@@ -59,8 +60,8 @@ func (p *pending) isUrgent() bool { return !p.isBulk() && !isKeepAlive(p.req) }
 
 // requestTable holds all requests without a response, except acquires in lock queues.
 type requestTable struct {
-	open     map[seqID]*pending    // those with a sequence
-	keyed    map[identity]*pending // the others
+	open     map[seqID]*pending    // requests with a sequence
+	keyed    map[identity]*pending // requests with a key: Open, Attach, Abandon
 	small    []*pending            // waiting, in order of arrival
 	bulk     []*pending            // waiting and large, in order of arrival
 	urgent   int                   // waiting small requests that are not keep-alives
@@ -90,8 +91,11 @@ func (t *requestTable) remove(p *pending) {
 			t.bulkInFlight -= p.size
 		}
 	}
-	if p.state == done || t.inFlight < 0 {
-		panic(broken("request %+v is dealt with twice, or %d are on their way", p.id, t.inFlight))
+	if p.state == done {
+		panic(broken("request %+v was completed twice", p.id))
+	}
+	if t.inFlight < 0 {
+		panic(broken("completing request %+v leaves %d requests in flight", p.id, t.inFlight))
 	}
 	p.state = done
 	if p.id.key == "" {
@@ -117,7 +121,7 @@ func (t *requestTable) add(p *pending) {
 		t.keyed[p.id] = p
 	}
 	if len(t.open)+len(t.keyed) == before {
-		panic(broken("request %+v waits twice", p.id))
+		panic(broken("request %+v is already pending", p.id))
 	}
 	if p.isBulk() {
 		t.bulk = append(t.bulk, p)
@@ -181,8 +185,11 @@ func (t *requestTable) take(limit uint64, window int) []*pending {
 	if len(t.small) == 0 {
 		t.bulk = fill(t.bulk)
 	}
-	if t.urgent < 0 || len(t.small)+len(t.bulk) == 0 && t.urgent != 0 {
-		panic(broken("%d requests wait, %d of them no keep-alives", len(t.small)+len(t.bulk), t.urgent))
+	if t.urgent < 0 {
+		panic(broken("the count of urgent requests is %d", t.urgent))
+	}
+	if t.urgent > 0 && len(t.small)+len(t.bulk) == 0 {
+		panic(broken("%d requests count as urgent, but none is waiting", t.urgent))
 	}
 	return out
 }
@@ -209,7 +216,8 @@ func (f *Frontend) receiveRequest(now time.Duration, id uint64, r *dlmv1.Request
 		f.logAbandon(now, r)
 		return
 	}
-	if r.GetAcquire() != nil && f.abandoning(r) { // a replay could tell a grant that is about to end
+	if r.GetAcquire() != nil && f.abandoning(r) {
+		// The stored response could report a grant that is about to be released.
 		f.refuse(id, r, dlmv1.Reason_REASON_OVERLOADED, "this acquire is being abandoned")
 		return
 	}
@@ -223,7 +231,8 @@ func (f *Frontend) receiveRequest(now time.Duration, id uint64, r *dlmv1.Request
 	}
 	key := identityOf(r)
 	if r.GetAcquire().GetCancelWithCall() && f.known(key, r) {
-		f.refuse(id, r, dlmv1.Reason_REASON_SEQUENCE_REUSED, "an acquire with cancel_with_call cannot be retried; send a Cancel to learn its outcome")
+		f.refuse(id, r, dlmv1.Reason_REASON_SEQUENCE_REUSED,
+			"an acquire with cancel_with_call cannot be retried; send a Cancel to learn its outcome")
 		return
 	}
 	if p := f.requests.find(key); p != nil {
@@ -271,13 +280,14 @@ func (f *Frontend) receiveRequest(now time.Duration, id uint64, r *dlmv1.Request
 		return
 	}
 	principal := f.conns.principal(id)
-	p := &pending{id: key, req: r, principal: principal, first: [1]uint64{id}, since: now, size: r.SizeVT() + len(principal)}
+	size := r.SizeVT() + len(principal)
+	p := &pending{id: key, req: r, principal: principal, first: [1]uint64{id}, since: now, size: size}
 	p.conns = p.first[:]
 	f.requests.add(p)
 	if r.GetAcquire().GetCancelWithCall() {
 		f.conns.trackAcquire(id, r, f.core.LastToken())
 	} else if c := r.GetCancel(); c != nil {
-		delete(f.conns.asked, seqID{r.GetSession(), c.GetSequence()}) // its answer tells what became of the acquire
+		delete(f.conns.asked, seqID{r.GetSession(), c.GetSequence()}) // the Cancel's response reports the outcome
 	}
 }
 
@@ -329,8 +339,9 @@ func (f *Frontend) abandoning(r *dlmv1.Request) bool {
 	return len(f.requests.keyed) > 0 && f.requests.find(abandonID(r.GetSession(), r.GetSequence())) != nil
 }
 
-// Lead abandons the acquires with cancel_with_call that earlier leaders have left in the queues. The
-// host calls it before it takes any request, so that no client is told of a grant that it releases.
+// Lead abandons the acquires with cancel_with_call that earlier leaders have left in the queues.
+// The host calls it before it accepts any request, so that no client is told of a grant that is
+// about to be released.
 func (f *Frontend) Lead(now time.Duration) {
 	for _, r := range f.core.Abandons() {
 		f.logAbandon(now, r)
@@ -347,18 +358,21 @@ func (f *Frontend) fenced(r *dlmv1.Request) *dlmv1.Answer {
 	}
 	return &dlmv1.Answer{
 		Session: r.GetSession(), Sequence: r.GetSequence(), Index: f.host.Applied(), Stamp: f.core.Now(),
-		Reason: dlmv1.Reason_REASON_INSTANCE_FENCED, Detail: "another instance of the session has attached", Instance: current,
+		Reason: dlmv1.Reason_REASON_INSTANCE_FENCED, Detail: "another instance of the session has attached",
+		Instance: current,
 	}
 }
 
 // joinPending adds a connection to a pending request of which it has sent a duplicate.
 func (f *Frontend) joinPending(id uint64, r *dlmv1.Request, p *pending) {
 	if r.GetInstance() != p.req.GetInstance() {
-		f.refuse(id, r, dlmv1.Reason_REASON_OVERLOADED, "a request from the previous instance with this sequence number is still in progress")
+		f.refuse(id, r, dlmv1.Reason_REASON_OVERLOADED,
+			"a request from the previous instance with this sequence number is still in progress")
 		return
 	}
 	if !proto.Equal(&dlmv1.Request{Op: r.GetOp()}, &dlmv1.Request{Op: p.req.GetOp()}) {
-		f.refuse(id, r, dlmv1.Reason_REASON_SEQUENCE_REUSED, "a different request with the same sequence number or key is in progress")
+		f.refuse(id, r, dlmv1.Reason_REASON_SEQUENCE_REUSED,
+			"a different request with the same sequence number or key is in progress")
 		return
 	}
 	p.conns = slices.DeleteFunc(p.conns, func(c uint64) bool { return f.conns.live[c] == nil || c == id })

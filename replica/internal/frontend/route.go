@@ -48,8 +48,9 @@ func (t *requestTable) answered(a *dlmv1.Answer) *pending {
 		return nil
 	}
 	if p.req.GetAppend() != nil {
-		if t.appendBytes -= p.size; t.appendBytes < 0 {
-			panic(broken("an append of %d bytes was applied, %d more than waited", p.size, -t.appendBytes))
+		t.appendBytes -= p.size
+		if t.appendBytes < 0 {
+			panic(broken("applied an append of %d bytes, which is %d more than were pending", p.size, -t.appendBytes))
 		}
 	}
 	t.remove(p)
@@ -60,8 +61,10 @@ func (f *Frontend) deliver(p *pending, a *dlmv1.Answer) {
 	for _, c := range p.conns {
 		f.conns.answer(c, a)
 	}
-	if a.GetReason() == dlmv1.Reason_REASON_DENIED && !slices.ContainsFunc(p.conns, func(c uint64) bool { return f.conns.live[c] != nil }) {
-		f.conns.denials = append(f.conns.denials, Denial{p.principal, a.GetDetail()}) // hanging up does not hide it
+	isLive := func(c uint64) bool { return f.conns.live[c] != nil }
+	if a.GetReason() == dlmv1.Reason_REASON_DENIED && !slices.ContainsFunc(p.conns, isLive) {
+		// A client must not escape the audit log by disconnecting.
+		f.conns.denials = append(f.conns.denials, Denial{p.principal, a.GetDetail()})
 	}
 	if len(p.conns) > 0 {
 		f.bindIfOpened(p.conns[len(p.conns)-1], p.req, a)

@@ -19,7 +19,11 @@ func (t *requestTable) sorted() []*pending {
 		all = append(all, p)
 	}
 	slices.SortFunc(all, func(a, b *pending) int {
-		return cmp.Or(cmp.Compare(a.id.session, b.id.session), cmp.Compare(a.id.sequence, b.id.sequence), cmp.Compare(a.id.key, b.id.key))
+		return cmp.Or(
+			cmp.Compare(a.id.session, b.id.session),
+			cmp.Compare(a.id.sequence, b.id.sequence),
+			cmp.Compare(a.id.key, b.id.key),
+		)
 	})
 	return all
 }

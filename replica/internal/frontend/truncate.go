@@ -33,11 +33,13 @@ func truncate(a *dlmv1.Answer, limit int) *dlmv1.Answer {
 	n := 0
 	for ; n < len(losses); n++ {
 		const framing = 6
-		if space -= losses[n].SizeVT() + framing; space < 0 {
+		space -= losses[n].SizeVT() + framing
+		if space < 0 {
 			break
 		}
 	}
-	if b.Losses = losses[:n]; n < len(losses) {
+	b.Losses = losses[:n]
+	if n < len(losses) {
 		b.MoreLosses, b.SessionDeadline = true, 0
 	}
 	return b

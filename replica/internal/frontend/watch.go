@@ -34,6 +34,17 @@ type change struct {
 	holders bool // the holders changed, not only the queue
 }
 
+// matches reports whether a watch has asked for this change.
+func (c change) matches(op *dlmv1.WatchLocks) bool {
+	if op.GetHolders() && !c.holders {
+		return false
+	}
+	if op.GetLock() != "" && c.lock != op.GetLock() {
+		return false
+	}
+	return strings.HasPrefix(c.lock, op.GetPrefix())
+}
+
 // lockWatch is a watch that waits for a change.
 type lockWatch struct {
 	readRequest
@@ -106,8 +117,7 @@ func (f *Frontend) noteChanges(events []core.Event) {
 // wake moves the watches that match a change to the ready queue.
 func (f *Frontend) wake(in *watchers, c change) {
 	for _, x := range in.all {
-		op := x.read.GetWatchLocks()
-		if x.ended || op.GetHolders() && !c.holders || op.GetLock() == "" && !strings.HasPrefix(c.lock, op.GetPrefix()) {
+		if x.ended || !c.matches(x.read.GetWatchLocks()) {
 			continue
 		}
 		if at := f.conns.live[x.conn]; at != nil {
@@ -137,7 +147,8 @@ func (w *watches) compact(in *watchers) {
 	}
 	lock := in.all[0].read.GetWatchLocks().GetLock()
 	in.all = slices.DeleteFunc(in.all, func(x *lockWatch) bool { return x.ended })
-	if in.ended = 0; len(in.all) == 0 && lock != "" {
+	in.ended = 0
+	if len(in.all) == 0 && lock != "" {
 		delete(w.byLock, lock)
 	}
 }
@@ -224,21 +235,24 @@ func (f *Frontend) collectChanges(a *dlmv1.ReadAnswer, op *dlmv1.WatchLocks, aft
 		}
 		return 1
 	})
-	told, size, whole := map[string]bool{}, 0, 0
+	told, size := map[string]bool{}, 0
+	whole := 0 // how many of a.Locks come from log entries whose changes are all included
 	a.Resume = f.host.Applied()
 	for i, c := range recent[from:] {
 		if i > 0 && c.index != recent[from+i-1].index {
-			if whole = len(a.Locks); size > watchBytes {
+			whole = len(a.Locks)
+			if size > watchBytes {
 				a.Resume = recent[from+i-1].index
 				return
 			}
 		}
-		if op.GetHolders() && !c.holders || op.GetLock() != "" && c.lock != op.GetLock() || !strings.HasPrefix(c.lock, op.GetPrefix()) || told[c.lock] {
+		if !c.matches(op) || told[c.lock] {
 			continue
 		}
 		told[c.lock] = true
 		l := f.core.Glance(c.lock, op.GetHolders())
-		if size += l.SizeVT(); size > maxEntryChangeBytes && len(a.Locks) > 0 {
+		size += l.SizeVT()
+		if size > maxEntryChangeBytes && len(a.Locks) > 0 {
 			if whole == 0 { // a single entry's changes are too large
 				a.Anew, a.Resume, a.Locks = true, f.host.Applied(), nil
 				return

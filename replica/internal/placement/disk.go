@@ -86,7 +86,8 @@ type Peer struct {
 // bad disk, commits wait for one whoever leads.
 func (v *View) majority(match func(id uint64, p Peer) bool) []uint64 {
 	matching := func(voters []uint64) []uint64 {
-		return slices.DeleteFunc(slices.Clone(voters), func(id uint64) bool { return id == v.Self || !match(id, v.Peers[id]) })
+		excluded := func(id uint64) bool { return id == v.Self || !match(id, v.Peers[id]) }
+		return slices.DeleteFunc(slices.Clone(voters), excluded)
 	}
 	ids := matching(v.Voters)
 	if len(ids) <= len(v.Voters)/2 || len(v.Outgoing) > 0 && len(matching(v.Outgoing)) <= len(v.Outgoing)/2 {
@@ -114,7 +115,8 @@ func (v *View) SlowDisk(id uint64) bool {
 
 // Successor returns the voter that should lead next, or 0 if none responds.
 func (v *View) Successor() uint64 {
-	return v.best(slices.DeleteFunc(slices.Clone(v.Voters), func(id uint64) bool { return id == v.Self || !v.Peers[id].Responds }))
+	excluded := func(id uint64) bool { return id == v.Self || !v.Peers[id].Responds }
+	return v.best(slices.DeleteFunc(slices.Clone(v.Voters), excluded))
 }
 
 // sameSite is the resolution at which round trips are compared.
@@ -128,18 +130,24 @@ func (v *View) best(candidates []uint64) uint64 {
 		return 0
 	}
 	handicap := func(id uint64) int {
+		hasBetterDisk := func(other uint64) bool { return v.Peers[id].Disk.worse(v.Peers[other].Disk) }
 		switch {
 		case v.Leaving[id]:
 			return 3
 		case !v.Healthy[id]:
 			return 2
-		case slices.ContainsFunc(candidates, func(other uint64) bool { return v.Peers[id].Disk.worse(v.Peers[other].Disk) }):
+		case slices.ContainsFunc(candidates, hasBetterDisk):
 			return 1
 		}
 		return 0
 	}
 	return slices.MinFunc(candidates, func(a, b uint64) int {
 		p, q := v.Peers[a], v.Peers[b]
-		return cmp.Or(cmp.Compare(handicap(a), handicap(b)), cmp.Compare(q.Match, p.Match), cmp.Compare(p.RoundTrip/sameSite, q.RoundTrip/sameSite), cmp.Compare(a, b))
+		return cmp.Or(
+			cmp.Compare(handicap(a), handicap(b)),
+			cmp.Compare(q.Match, p.Match), // the longer log
+			cmp.Compare(p.RoundTrip/sameSite, q.RoundTrip/sameSite),
+			cmp.Compare(a, b),
+		)
 	})
 }

@@ -154,7 +154,8 @@ func (m *Monitor) outclassed(now time.Duration, v *View, log Log) Move {
 }
 
 func (m *Monitor) coolingDown(now time.Duration, v *View) bool {
-	return m.Cooldown(now) > 0 || slices.ContainsFunc(slices.Concat(v.Voters, v.Learners), func(id uint64) bool { return v.Peers[id].Cooldown > 0 })
+	hasCooldown := func(id uint64) bool { return v.Peers[id].Cooldown > 0 }
+	return m.Cooldown(now) > 0 || slices.ContainsFunc(slices.Concat(v.Voters, v.Learners), hasCooldown)
 }
 
 func (m *Monitor) beginCooldown(now time.Duration) {

@@ -82,7 +82,10 @@ func (v *View) NextChange() []*raftpb.ConfChangeSingle {
 		}
 	}
 	if owner, spare := v.owedVote(); owner != 0 && spare != v.Self {
-		return []*raftpb.ConfChangeSingle{Change(raftpb.ConfChangeType_ConfChangeAddNode, owner), Change(raftpb.ConfChangeType_ConfChangeAddLearnerNode, spare)}
+		return []*raftpb.ConfChangeSingle{
+			Change(raftpb.ConfChangeType_ConfChangeAddNode, owner),
+			Change(raftpb.ConfChangeType_ConfChangeAddLearnerNode, spare),
+		}
 	}
 	return v.change()
 }
@@ -145,13 +148,16 @@ func (v *View) change() []*raftpb.ConfChangeSingle {
 	if v.CountHealthy(wanted) <= len(wanted)/2 {
 		return nil // no healthy quorum would remain
 	}
-	if len(wanted) < len(v.Voters) && len(v.Voters) > 2 && slices.ContainsFunc(v.Learners, func(id uint64) bool { return v.CatchingUp[id] && !v.isLeaving(id) && !v.isReplaced(id) }) {
+	shrinks := len(wanted) < len(v.Voters)
+	upcoming := func(id uint64) bool { return v.CatchingUp[id] && !v.isLeaving(id) && !v.isReplaced(id) }
+	if shrinks && len(v.Voters) > 2 && slices.ContainsFunc(v.Learners, upcoming) {
 		return nil // a learner will soon be able to take the vote
 	}
-	if len(wanted) < len(v.Voters) && v.Early && v.CountHealthy(wanted) < len(wanted) {
+	if shrinks && v.Early && v.CountHealthy(wanted) < len(wanted) {
 		return nil // a new leader does not know yet which members are dispensable
 	}
-	if handsOver := len(wanted) == 2; !handsOver && (v.guesses(wanted) || v.weakens(wanted) || v.withAwayBack().weakens(wanted)) {
+	handsOver := len(wanted) == 2 // only for a sole voter's leadership transfer
+	if !handsOver && (v.guesses(wanted) || v.weakens(wanted) || v.withAwayBack().weakens(wanted)) {
 		return nil // wait until absent members return, or the lost ones are removed
 	}
 
@@ -236,7 +242,8 @@ func (v *View) deferring(stays func(id uint64) bool) *View {
 // precedes removals, because it needs the votes of the leaving members.
 func (v *View) canReplace() bool {
 	wanted := v.WantedVoters()
-	return len(wanted) == len(v.Voters) && slices.ContainsFunc(v.Voters, func(id uint64) bool { return v.isReplaced(id) && !slices.Contains(wanted, id) })
+	dropped := func(id uint64) bool { return v.isReplaced(id) && !slices.Contains(wanted, id) }
+	return len(wanted) == len(v.Voters) && slices.ContainsFunc(v.Voters, dropped)
 }
 
 // isLeaving reports whether a member other than the leader is to be removed.
@@ -265,7 +272,8 @@ func (v *View) WantedVoters() []uint64 {
 	add(v.Learners, func(id uint64) bool { return v.Healthy[id] && !v.isReplaced(id) })
 	add(idle, func(id uint64) bool { return !v.Healthy[id] && v.isDead(id) && !v.isReplaced(id) })
 	add(v.Voters, func(id uint64) bool { return v.isReplaced(id) && !v.Healthy[v.Replaced[id]] })
-	if len(wanted) == 2 && len(v.Voters) <= 2 && v.Healthy[wanted[1]] && (v.Resigning || v.Leaving[v.Self]) {
+	needsSuccessor := v.Resigning || v.Leaving[v.Self]
+	if needsSuccessor && len(wanted) == 2 && len(v.Voters) <= 2 && v.Healthy[wanted[1]] {
 		return wanted // only a voter can take over
 	}
 	size := min(len(wanted), maxVoters)
@@ -312,7 +320,8 @@ func (v *View) MayLeave(id uint64) error {
 		if err := v.MayLead(0); err == nil || errors.Is(err, ErrEarly) && len(v.Learners) > 0 {
 			return err
 		}
-		return errors.New("it is the only voter, and no healthy member could take over: add a server with --join first, or stop this one to shut the cluster down")
+		return errors.New("it is the only voter, and no healthy member could take over: " +
+			"add a server with --join first, or stop this one to shut the cluster down")
 	}
 	after := *v
 	after.Leaving = maps.Clone(v.Leaving)
@@ -329,7 +338,8 @@ func (v *View) MayLeave(id uint64) error {
 	}
 	voters := after.WantedVoters()
 	if !v.Early && after.guesses(voters) {
-		return errors.New("two or more other voters are unreachable, and it is not known which of them will return: " +
+		return errors.New("two or more other voters are unreachable, " +
+			"and it is not known which of them will return: " +
 			"restart them, or first remove those that are permanently lost")
 	}
 	if after.CountHealthy(voters) <= len(voters)/2 {
@@ -337,7 +347,8 @@ func (v *View) MayLeave(id uint64) error {
 			return ErrEarly
 		}
 		return fmt.Errorf("this removal would lose quorum: of %d remaining voters only %d are healthy; "+
-			"restart the others, or first remove those that are permanently lost", len(voters), after.CountHealthy(voters))
+			"restart the others, or first remove those that are permanently lost",
+			len(voters), after.CountHealthy(voters))
 	}
 	return nil
 }
@@ -346,16 +357,18 @@ func (v *View) MayLeave(id uint64) error {
 // why not. A learner qualifies only beside a sole voter, which then promotes it first.
 func (v *View) MayLead(id uint64) error {
 	succeeds := func(learner uint64) bool {
-		return (id == 0 || id == learner) && v.Healthy[learner] && !v.isLeaving(learner) && !v.isReplaced(learner)
+		stays := !v.isLeaving(learner) && !v.isReplaced(learner)
+		return (id == 0 || id == learner) && v.Healthy[learner] && stays
 	}
+	noCandidate := id == 0 && v.CountHealthy(v.Voters) < 2
 	switch {
 	case len(v.Voters) == 1 && slices.ContainsFunc(v.Learners, succeeds):
 		return nil
 	case len(v.Voters) == 1 && slices.Contains(v.Learners, id) && v.Early:
 		return ErrEarly
-	case v.Early && (id == 0 && v.CountHealthy(v.Voters) < 2 || slices.Contains(v.Voters, id) && !v.Healthy[id]):
+	case v.Early && (noCandidate || slices.Contains(v.Voters, id) && !v.Healthy[id]):
 		return ErrEarly
-	case id == 0 && v.CountHealthy(v.Voters) < 2:
+	case noCandidate:
 		return errors.New("no other member could lead: no other voter is healthy")
 	case id == 0:
 		return nil

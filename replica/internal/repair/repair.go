@@ -134,7 +134,8 @@ func (r *Repairer) Poll(now time.Duration, others []uint64) (pulls []Pull) {
 func (x *repair) verdict(members, silent int) string {
 	switch {
 	case x.unverified:
-		return "another member has a copy, but too much is corrupt here to verify it: transfer leadership away, and replace this member"
+		return "another member has a copy, but too much is corrupt here to verify it: " +
+			"transfer leadership away, and replace this member"
 	case members == 0:
 		return "there is no other member to repair the file from"
 	case silent == 0:
@@ -157,8 +158,9 @@ func (x *repair) pull() *dlmv1.PeerPull {
 func (r *Repairer) Piece(from uint64, p *dlmv1.PeerPiece) *Write {
 	of := p.GetOf()
 	for _, x := range r.repairs {
-		if want := x.pull(); x.writing || of.GetSnapshot() != 0 ||
-			of.GetFile() != want.File || of.GetOffset() != want.Offset || of.GetLength() != want.Length {
+		want := x.pull()
+		sameRange := of.GetFile() == want.File && of.GetOffset() == want.Offset && of.GetLength() == want.Length
+		if x.writing || of.GetSnapshot() != 0 || !sameRange {
 			continue
 		}
 		if p.GetGone() || len(p.GetData()) == 0 {
@@ -186,7 +188,8 @@ func (w *Write) File() uint64 { return w.repair.file.ID }
 // Run verifies and writes the blocks.
 func (w *Write) Run(s *wal.Store) error {
 	err := s.RepairFile(Sums(w.repair.file), w.repair.fault.Offset, w.data)
-	if w.rejected = errors.Is(err, wal.ErrUnverified); w.rejected {
+	w.rejected = errors.Is(err, wal.ErrUnverified)
+	if w.rejected {
 		return nil
 	}
 	return err
@@ -195,7 +198,8 @@ func (w *Write) Run(s *wal.Store) error {
 // Written ends the repair, unless the copy was rejected. Another member may then have a better one.
 func (r *Repairer) Written(w *Write) {
 	x := w.repair
-	if x.writing = false; w.rejected {
+	x.writing = false
+	if w.rejected {
 		x.refused[w.source]++
 		x.unverified = true
 		return
@@ -214,7 +218,8 @@ func (r *Repairer) fail(x *repair, verdict string) {
 
 func (r *Repairer) end(x *repair, o Outcome) {
 	r.repairs = slices.DeleteFunc(r.repairs, func(other *repair) bool { return other == x })
-	if o.File, o.Offset = x.file.Name, x.fault.Offset; r.Observe != nil {
+	o.File, o.Offset = x.file.Name, x.fault.Offset
+	if r.Observe != nil {
 		r.Observe(o)
 	}
 	for _, w := range x.waiters {
