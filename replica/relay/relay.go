@@ -96,7 +96,7 @@ func (c *Conn) Pause() time.Duration { return minPause << min(max(c.breaks-1, 0)
 // To returns the member that the connection is forwarded to; 0 = none.
 func (c *Conn) To() uint64 { return c.to }
 
-// Serves says whether this member serves the connection.
+// Serves reports whether this member serves the connection.
 func (c *Conn) Serves() bool { return c.serves }
 
 // Keeps reports whether the client's bytes must be buffered, because another member may need them

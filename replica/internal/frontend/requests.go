@@ -145,7 +145,7 @@ func (t *requestTable) keepAlivesSince() (time.Duration, bool) {
 	return t.small[0].since, true
 }
 
-// ready says whether the waiting requests are worth a batch.
+// ready reports whether the waiting requests are worth a batch.
 func (t *requestTable) ready(now, delay time.Duration, window int) bool {
 	if t.urgent > 0 || len(t.bulk) > 0 && t.bulkMayStart(window) {
 		return true
