@@ -69,15 +69,21 @@ func (c *progressChecker) checkGrants() {
 	}
 }
 
+func (s *server) believesItLeads() bool { return s.up && s.node.Leader() == s.member() }
+
 func (c *progressChecker) checkCircles() {
 	w := c.w
-	elected := slices.IndexFunc(w.servers, func(s *server) bool { return s.up && s.node.Leader() == s.member() })
-	if elected < 0 || c.leader != nil && c.leader.up && c.leader.node.Leader() == c.leader.member() {
+	if c.leader != nil && c.leader.believesItLeads() {
+		return
+	}
+	elected := slices.IndexFunc(w.servers, (*server).believesItLeads)
+	if elected < 0 {
 		return
 	}
 	c.leader = w.servers[elected]
+	c.changes++
 	w.checked("L5 circles")
-	if c.changes++; c.changes >= len(w.servers) {
+	if c.changes >= len(w.servers) {
 		w.fail("L5", "leadership has moved %d times in %v, and the faults are still the same", c.changes, w.sim.Now()-c.changed)
 	}
 }

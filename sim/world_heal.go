@@ -14,13 +14,15 @@ import (
 	"dlm/sim/plan"
 )
 
-// The end of a run. All faults are over; what is left has to come to rest:
+// A run ends with these steps, after the plan's faults have healed:
 //
-//	heal   leader (L5)      drain: holders let go, more ask      closed     power cut
-//	 |-------|----- calm ----|--- every queue empties (L2) --------|--- L1 ----|--- L5, G5
-//	 |       '- sessions are renewed and must live (L4) ...
-//
-// In the drain one process is killed for good, so that some holders are dead; the living let go soon.
+//  1. A leader is elected (L5).
+//  2. The calm: the plan's operations continue under mild faults, which sessions must survive (L4).
+//  3. The sessions that clients have given up must be closed (G8).
+//  4. The drain: holders release, more acquires arrive, and one client dies for good. Every queue
+//     must empty (L2), and no hold may remain that its client does not know about (G8).
+//  5. All sessions close, and every call ends (L1).
+//  6. The power is cut once more, and everything acknowledged must survive (G5).
 const (
 	restartMost = 4 * time.Second        // a server that was down starts again
 	leaderMost  = 2 * time.Second        // from the start of a server to its lead (L5): recovery included
@@ -30,11 +32,10 @@ const (
 	drainSlack  = 500 * time.Millisecond // what two round trips, two syncs and a few pauses may take in a healed world
 )
 
-// settle requires of a healed world that everything comes to rest: a leader is there (L5), every waiter is served (L2),
-// nobody is left with a lock that nobody knows of (G8), every call ends (L1), and what was acknowledged is there after one
-// more power cut (G5).
+// settle runs the steps above.
 func (w *World) settle() {
-	if !w.noticed() {
+	canContinue := w.awaitTableRepair()
+	if !canContinue {
 		return
 	}
 	w.healedAt, w.healedFrom = w.logCheck.Index+1, max(w.healedFrom, w.sim.Now())
@@ -44,19 +45,26 @@ func (w *World) settle() {
 		return
 	}
 	w.checked("L5")
-	w.runUntil(w.unrest(), nil)
-	w.noGhosts()
-	w.drain()
-	w.noOrphans()
+	calmEnd := w.scheduleMildFaults()
+	w.runUntil(calmEnd, nil)
+	w.checkAbandonedSessionsClosed()
+	w.drainQueues()
+	w.checkNoOrphanedHolds()
 	w.closeAll()
-	rests := func() bool {
-		return w.runUntil(w.sim.Now()+60*time.Second, func() bool { return !w.calling() && w.unfinished() == "" })
+	idle := w.runUntilIdle()
+	if !idle && w.restoreLostBlocks() {
+		idle = w.runUntilIdle()
 	}
-	if !rests() && (!w.restoreLostBlocks() || !rests()) {
+	if !idle {
 		w.fail("L1", "%s, 60 s after all was healed", w.unfinished())
 		return
 	}
 	w.lastCheck()
+}
+
+// runUntilIdle runs for up to 60 s, and reports whether all calls and all server work have ended.
+func (w *World) runUntilIdle() bool {
+	return w.runUntil(w.sim.Now()+60*time.Second, func() bool { return !w.calling() && w.unfinished() == "" })
 }
 
 // leadMost is how long it may take until the server leads, if it is down. Each damage may be refused first, one after the other.
@@ -72,10 +80,10 @@ func (w *World) leadMost() time.Duration {
 	return time.Duration(1+refusals)*restartMost + most
 }
 
-// unrest lets connections break in the calm, if the plan says so, and returns when the calm is over. A session must live
-// through that (L4): it can be renewed between any two breaks. It takes longer than the TTL of most sessions, so that one
-// which is not renewed meanwhile ends.
-func (w *World) unrest() (end time.Duration) {
+// scheduleMildFaults schedules the plan's leader failures and connection resets for the calm, and
+// returns when the calm ends. A session must survive them (L4), because it can be renewed between
+// any two. The calm outlasts most TTLs, so a session that is not renewed expires.
+func (w *World) scheduleMildFaults() (end time.Duration) {
 	every, end := w.plan.Config.CalmResets, w.sim.Now()+calm
 	if w.plan.Config.CalmKills > 0 && len(w.servers) > 1 {
 		end = max(end, w.killLeaders())
@@ -114,9 +122,9 @@ func (w *World) outageEnds() {
 	w.logCheck.Drain.Extend(w.logCheck, w.sim.Now()-w.outage+leaderMost)
 }
 
-// drain ends the plan's operations, lets every live holder let go, sends more acquires into the queues, kills a process in
-// the midst of it, and waits until the queues are empty.
-func (w *World) drain() {
+// drainQueues ends the plan's operations, makes every live holder release, and adds more acquires to
+// the queues. It kills one client meanwhile, and waits until the queues are empty.
+func (w *World) drainQueues() {
 	rng := netsim.NewRNG(w.plan.Seed, plan.StreamDrain)
 	w.logCheck.Drain.Begin(w.logCheck, w.sim.Now(), w.drainSmall())
 	for _, c := range w.clients {
@@ -224,9 +232,10 @@ func (w *World) closeAll() {
 	}
 }
 
-// noOrphans: every hold that anybody was told of has been let go, no call is open, and so a live session that still holds a
-// lock holds one that nobody knows of (G8). It has to be seen before the sessions are closed, which would take orphans along.
-func (w *World) noOrphans() {
+// checkNoOrphanedHolds fails if a live session still holds a lock (G8). After the drain every known
+// hold has been released, so its client cannot know about this one. The check must run before the
+// sessions are closed, which would release such holds.
+func (w *World) checkNoOrphanedHolds() {
 	for _, c := range w.clients {
 		for _, a := range c.actors {
 			if !c.up || a.session == 0 {
@@ -244,17 +253,19 @@ func (w *World) noOrphans() {
 	}
 }
 
-// noGhosts: a session that its process has given up is closed as soon as the server can be told. Otherwise it would go on being granted
-// what it has waited for, until its lease ends by a clock that stood still in every outage (G8).
-func (w *World) noGhosts() {
+// checkAbandonedSessionsClosed fails unless the sessions that clients have given up are closed soon
+// (G8). Cluster time stands still in an outage, so such a session would otherwise live on, and be
+// granted the locks that it waited for.
+func (w *World) checkAbandonedSessionsClosed() {
 	cfg := w.plan.Config
-	if !w.runUntil(w.sim.Now()+2*(cfg.AttemptTimeout+cfg.BackoffMax)+drainSlack, func() bool { return w.ghost() == "" }) {
-		w.fail("G8", "%s", w.ghost())
+	if !w.runUntil(w.sim.Now()+2*(cfg.AttemptTimeout+cfg.BackoffMax)+drainSlack, func() bool { return w.abandonedSession() == "" }) {
+		w.fail("G8", "%s", w.abandonedSession())
 	}
 }
 
-// ghost names a session that lives in the log only; "" = there is none.
-func (w *World) ghost() string {
+// abandonedSession describes a session that its client has given up but the log has not ended, or
+// returns "" if there is none.
+func (w *World) abandonedSession() string {
 	for _, c := range w.clients {
 		if !c.up {
 			continue

@@ -150,9 +150,13 @@ func (s *server) diverged(err error) bool {
 // noticeMost is how long damage may go unnoticed in a healed world: until the next comparison, and once more if that one comes to nothing.
 const noticeMost = 4*compareEvery + restartMost
 
-// noticed requires that no damage is left. It says false if the run ends here: a directory is damaged for good, which was noticed, and no server can
-// join in its place; or most servers have the damage; or nothing was logged since, and an idle group compares nothing.
-func (w *World) noticed() bool {
+// awaitTableRepair waits until every corrupt lock table has been detected and repaired. It returns
+// false if the run must end here, for one of these reasons:
+//
+//   - A data directory is corrupt for good, and no server can join in its place.
+//   - A majority of the servers has the corruption.
+//   - Nothing has been logged since, and an idle cluster compares no tables.
+func (w *World) awaitTableRepair() bool {
 	idle := func(s *server) bool { return s.flipped && s.flippedAt == w.logCheck.Index }
 	if w.damaged() && slices.ContainsFunc(w.servers, idle) {
 		w.runUntil(w.sim.Now()+noticeMost, func() bool { return !slices.ContainsFunc(w.servers, idle) })

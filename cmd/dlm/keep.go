@@ -32,33 +32,52 @@ func openFor(ctx context.Context, c *client.Client, ttl time.Duration, opts ...c
 	return s, err
 }
 
-// keep leaves locks that nobody uses any more held for a while (--at-least). What the TTL does not cover dlm stays for. Who sends it a signal
-// need not wait for that: a session that lasts longer gets the locks. asked: somebody has, while COMMAND ran.
-func keep(signals <-chan os.Signal, asked bool, c *client.Client, locks []*client.Lock, left time.Duration, opts []client.LockOption) {
+// keep keeps the locks held for the time left after COMMAND has ended (--at-least).
+//
+// After dlm exits, its session keeps the locks for at most one TTL. So dlm stays and renews until
+// one TTL covers the rest, and then sets the hold limits and exits. If a signal interrupts that
+// wait, dlm transfers the locks to a session with a longer TTL and exits at once. interrupted means
+// that such a signal already arrived while COMMAND ran.
+func keep(signals <-chan os.Signal, interrupted bool, c *client.Client, locks []*client.Lock, left time.Duration, opts []client.LockOption) {
+	defer c.Leave()
 	end := time.Now().Add(left)
-	ctx, cancel := context.WithCancel(context.Background())
-	defer cancel()
-	ttl := locks[0].Session().TTL()
-	if stay := left - ttl*49/50; stay > 0 && (asked || stayFor(signals, locks[0], stay)) {
-		ctx, cancel = context.WithTimeout(ctx, releaseTimeout)
-		defer cancel()
-		until, err := bequeath(ctx, c, locks, end, opts)
-		if err != nil {
-			until = time.Now().Add(ttl)
-			fmt.Fprintf(stderr, "dlm: interrupted, and cannot extend the lock; it will expire with its TTL: %s\n", say(err))
-		}
-		fmt.Fprintf(stderr, "dlm: --at-least keeps %s locked for another %s, until %s\n", namesOf(locks), human.Span(time.Until(until)), until.Format(time.TimeOnly))
-		c.Leave()
+	covered := locks[0].Session().TTL() * 49 / 50 // with a margin for clock drift
+	if left <= covered {
+		expireAt(locks, end)
 		return
 	}
-	ctx, cancel = context.WithTimeout(ctx, releaseTimeout)
+	if !interrupted {
+		interrupted = stayFor(signals, locks[0], left-covered)
+	}
+	if interrupted {
+		keepWithoutWaiting(c, locks, end, opts)
+	} else {
+		expireAt(locks, end)
+	}
+}
+
+// expireAt sets the locks' hold limits so that they expire at end.
+func expireAt(locks []*client.Lock, end time.Time) {
+	ctx, cancel := context.WithTimeout(context.Background(), releaseTimeout)
 	defer cancel()
 	for _, l := range locks {
 		if err := l.Renew(ctx, max(time.Until(end), time.Millisecond)); err != nil {
 			fmt.Fprintf(stderr, "dlm: cannot set the lock's end time; it will expire with its TTL: %s\n", say(err))
 		}
 	}
-	c.Leave()
+}
+
+// keepWithoutWaiting transfers the locks, and tells the user how long they will stay held.
+func keepWithoutWaiting(c *client.Client, locks []*client.Lock, end time.Time, opts []client.LockOption) {
+	ctx, cancel := context.WithTimeout(context.Background(), releaseTimeout)
+	defer cancel()
+	until, err := transfer(ctx, c, locks, end, opts)
+	if err != nil {
+		until = time.Now().Add(locks[0].Session().TTL())
+		fmt.Fprintf(stderr, "dlm: interrupted, and cannot extend the lock; it will expire with its TTL: %s\n", say(err))
+	}
+	fmt.Fprintf(stderr, "dlm: --at-least keeps %s locked for another %s, until %s\n",
+		namesOf(locks), human.Span(time.Until(until)), until.Format(time.TimeOnly))
 }
 
 // ends says whether a signal asks dlm to end.
@@ -99,9 +118,10 @@ func stayFor(signals <-chan os.Signal, l *client.Lock, stay time.Duration) (ende
 	}
 }
 
-// bequeath hands the locks over to a session that keeps them until then, without anybody, or for the longest TTL that the cluster allows. Nobody
-// else gets them in between.
-func bequeath(ctx context.Context, c *client.Client, locks []*client.Lock, end time.Time, opts []client.LockOption) (until time.Time, err error) {
+// transfer hands the locks over to a new session, whose TTL lasts until end without keep-alives, or
+// is the longest that the cluster allows. No other client gets the locks in between. It returns the
+// time at which they will expire.
+func transfer(ctx context.Context, c *client.Client, locks []*client.Lock, end time.Time, opts []client.LockOption) (until time.Time, err error) {
 	s, err := openFor(ctx, c, (time.Until(end)*51/50).Truncate(time.Second)+time.Second, client.WithLabel(label(os.Getpid())))
 	if err != nil {
 		return until, err

@@ -34,7 +34,7 @@ const (
 type claim struct {
 	session   session // includes the key, so a made-up handle disturbs nobody
 	target    target
-	lead      uint64 // see numbers.led
+	lead      uint64 // see numbers.currentEpoch
 	supersede context.CancelFunc
 	done      chan struct{} // closed when the turn is over
 
@@ -103,7 +103,7 @@ func (t *claims) leave(k *claim) {
 func (h *Handler) acquireClaimed(c *call, s session, op *dlmv1.Acquire) (out *heldOut, err error) {
 	ctx, supersede := context.WithCancel(c)
 	defer supersede()
-	k := &claim{session: s, target: target{op.GetLock(), op.GetReplaces()}, lead: h.numbers.led(), supersede: supersede}
+	k := &claim{session: s, target: target{op.GetLock(), op.GetReplaces()}, lead: h.numbers.currentEpoch(), supersede: supersede}
 	h.claims.enter(k, nil)
 	defer h.endTurn(context.WithoutCancel(c), k, withdrawTries)
 
@@ -128,7 +128,7 @@ func (h *Handler) endTurn(ctx context.Context, k *claim, tries int) {
 	}
 	if k.pending != nil {
 		time.AfterFunc(repeatTime, func() {
-			next := &claim{session: k.session, target: k.target, lead: h.numbers.led(), supersede: func() {}}
+			next := &claim{session: k.session, target: k.target, lead: h.numbers.currentEpoch(), supersede: func() {}}
 			if h.claims.enter(next, k) {
 				_, _ = h.withdraw(ctx, next) // on failure, the acquire stays pending
 				h.endTurn(ctx, next, tries-1)

@@ -19,7 +19,7 @@ import (
 // number that an earlier leader has offered, and a number in a lock's queue shows who can repeat it.
 type numbers struct {
 	mu      sync.Mutex
-	lead    uint64                // grows whenever all is forgotten
+	epoch   uint64                // counts the calls of Forget
 	of      map[uint64]*numbering // by session
 	sweepAt int                   // how many make it worth to look for old ones
 }
@@ -30,15 +30,15 @@ func (h *Handler) Forget() {
 	h.mailboxes.endAll()
 	h.numbers.mu.Lock()
 	defer h.numbers.mu.Unlock()
-	h.numbers.lead++
+	h.numbers.epoch++
 	clear(h.numbers.of)
 }
 
-// led tells what was asked for before all was forgotten from what came after.
-func (t *numbers) led() uint64 {
+// currentEpoch returns a number that changes whenever this server loses leadership.
+func (t *numbers) currentEpoch() uint64 {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return t.lead
+	return t.epoch
 }
 
 type numbering struct {
@@ -106,32 +106,41 @@ func (t *numbers) redeem(s session, n uint64) (first bool) {
 	return true
 }
 
-// ask asks the lock table.
+// ask fetches a session's next number from the lock table, by attaching with its current key.
 func (t *numbers) ask(ctx context.Context, h *Handler, s session) error {
-	led := t.led()
-	a, err := h.Calls.Call(ctx, &dlmv1.Request{Session: s.id, Op: &dlmv1.Request_Attach{Attach: &dlmv1.Attach{Key: s.key[:]}}})
+	epoch := t.currentEpoch()
+	attach := &dlmv1.Request_Attach{Attach: &dlmv1.Attach{Key: s.key[:]}}
+	a, err := h.Calls.Call(ctx, &dlmv1.Request{Session: s.id, Op: attach})
 	if err != nil {
 		// A revoked session refuses the attach, but still needs a number to be closed with.
 		if a = answerOf(err); a.GetNextSequence() == 0 {
 			return err
 		}
 	}
-	// Callers may have numbers for their next request that the lock table has not seen: from another member, or from before a restart.
-	if !t.know(s, a, min(promised, a.GetLimit()/16), led, h.Clock()) {
+	// An earlier leader or process may have offered numbers that the lock table has not seen yet.
+	skip := min(maxSkipped, a.GetLimit()/16)
+	recorded := t.record(s, a, skip, epoch, h.Clock())
+	if !recorded {
 		return &failure{status: http.StatusServiceUnavailable, Reason: "not_leader", Message: "this server is no longer the leader"}
 	}
 	return nil
 }
 
-// promised is how many numbers are left out for them.
-const promised = 32
+// maxSkipped bounds the numbers that ask skips.
+const maxSkipped = 32
 
-// know takes the word of an answer to Open or Attach, which the lock table keeps and nobody may change, and leaves some numbers out, unless all has been forgotten since it was asked for. A number that was given out here
-// and has not been seen there stays used.
-func (t *numbers) know(s session, a *dlmv1.Answer, out, led uint64, now time.Duration) bool {
+// record caches a session's numbering from the answer to an Open or an Attach. Numbering continues
+// skip numbers after the answer's next sequence number. It never goes back, because a number that
+// this server gave out may not have reached the lock table yet.
+//
+// epoch is currentEpoch from before the request was sent. If it has changed, another leader may have
+// given out numbers since the answer, so record caches nothing and returns false.
+//
+// The answer belongs to the lock table, and must not be modified.
+func (t *numbers) record(s session, a *dlmv1.Answer, skip, epoch uint64, now time.Duration) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if led != t.lead {
+	if epoch != t.epoch {
 		return false
 	}
 	if t.of == nil {
@@ -143,7 +152,8 @@ func (t *numbers) know(s session, a *dlmv1.Answer, out, led uint64, now time.Dur
 		x = &numbering{}
 		t.of[s.id] = x
 	}
-	x.last, x.window, x.used = max(x.last, a.GetNextSequence()-1+out), a.GetLimit(), now
+	x.last = max(x.last, a.GetNextSequence()-1+skip)
+	x.window, x.used = a.GetLimit(), now
 	return true
 }
 

@@ -84,13 +84,13 @@ func (h *Handler) open(c *call, ttl *span, label string, p purpose) (session, le
 	if label == "" {
 		label = labelOf(c.http)
 	}
-	led, began := h.numbers.led(), h.Clock()
+	epoch, began := h.numbers.currentEpoch(), h.Clock()
 	a, err := h.Calls.Call(c, &dlmv1.Request{Op: &dlmv1.Request_Open{Open: &dlmv1.Open{Key: s.key[:], TtlNanos: ttl.nanos(), Label: label}}})
 	if err != nil {
 		return s, 0, err
 	}
 	s.id, s.instance, s.ttl = a.GetSession(), a.GetInstance(), time.Duration(a.GetTtlNanos())
-	h.numbers.know(s, a, 0, led, began)
+	h.numbers.record(s, a, 0, epoch, began)
 	return s, leaseOf(mark{began, a.GetStamp()}, a.GetSessionDeadline(), 0), nil
 }
 
