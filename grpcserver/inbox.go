@@ -31,6 +31,7 @@ type eventKind int
 
 const (
 	eventStream     eventKind = iota // a stream was opened
+	eventStandby                     // the same, by a client that waits for this member to lead
 	eventCall                        // a unary call: a connection and its only frame
 	eventFrame                       // a frame arrived on a stream
 	eventDisconnect                  // a stream or a call has gone

@@ -87,3 +87,26 @@ func TestOverloadRefusesWhatWouldWaitTooLong(t *testing.T) {
 		t.Errorf("the same request later: %v", a)
 	}
 }
+
+// While renewals are late, a leader takes no new sessions but an operator's, and serves the others.
+func TestLateRenewalsRefuseNewSessions(t *testing.T) {
+	m := newMember(t, replica.Config{})
+	s := m.open(1, 1)
+	open := func(key string) dlmv1.Reason {
+		return m.call(1, &dlmv1.Request{Op: &dlmv1.Request_Open{Open: &dlmv1.Open{Key: []byte(key)}}}).GetReason()
+	}
+	m.node.SetDelay(time.Second)
+	if got := open("a newcomer's key"); got != dlmv1.Reason_REASON_OVERLOADED {
+		t.Errorf("a new session: %v", got)
+	}
+	if got := open(dlmv1.OperatorKey + "12345678"); got != dlmv1.Reason_REASON_OK {
+		t.Errorf("an operator's session: %v", got)
+	}
+	if a := m.call(1, acquire(s, 1, "a")); a.GetReason() != dlmv1.Reason_REASON_OK {
+		t.Errorf("an existing session: %v", a)
+	}
+	m.node.SetDelay(900 * time.Millisecond)
+	if got := open("a newcomer's key"); got != dlmv1.Reason_REASON_OK {
+		t.Errorf("a new session afterwards: %v", got)
+	}
+}

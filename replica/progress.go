@@ -52,7 +52,7 @@ func (n *Node) placementLog() placement.Log {
 	}
 	return placement.Log{
 		Latency: &l.latency, Last: l.last, Applied: n.applied, Bytes: min(bytes, maxAppendMessage),
-		Busy: l.busy, Begun: l.startedAt, Full: l.full,
+		Busy: l.busy, Begun: l.startedAt, Full: l.full, Delay: n.front.Delay(),
 	}
 }
 

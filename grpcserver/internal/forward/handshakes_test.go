@@ -3,8 +3,6 @@ package forward
 import (
 	"testing"
 	"time"
-
-	"dlm/grpcserver/internal/gate"
 )
 
 func TestHandshakesFollowDistanceNotLoad(t *testing.T) {
@@ -25,7 +23,7 @@ func TestHandshakesFollowDistanceNotLoad(t *testing.T) {
 		}
 		for range 2 * maxHandshakes {
 			select {
-			case <-h.Enter(gate.Normal).Admitted:
+			case <-h.Enter().Admitted:
 				admitted++
 			default:
 			}

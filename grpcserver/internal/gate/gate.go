@@ -7,22 +7,12 @@ import (
 	"sync"
 )
 
-// Priority orders the waiters. A Normal one is admitted only while no Urgent one waits.
-type Priority int
-
-// The priorities, highest first.
-const (
-	Urgent Priority = iota
-	Normal
-	priorities
-)
-
 // Gate is a semaphore with a queue. It is safe for concurrent use.
 type Gate struct {
 	mu      sync.Mutex
 	limit   int
 	inside  int
-	waiting [priorities]list.List // of *Ticket; empty while inside < limit
+	waiting list.List // of *Ticket; empty while inside < limit
 }
 
 // New returns a Gate that admits limit tickets at once.
@@ -41,17 +31,16 @@ type Ticket struct {
 	// Admitted is closed when the work may begin.
 	Admitted chan struct{}
 
-	gate     *Gate
-	priority Priority
-	queued   *list.Element // nil once it is admitted
+	gate   *Gate
+	queued *list.Element // nil once it is admitted
 }
 
 // Enter joins the queue without blocking. The caller must call Leave once.
-func (g *Gate) Enter(p Priority) *Ticket {
-	t := &Ticket{Admitted: make(chan struct{}), gate: g, priority: p}
+func (g *Gate) Enter() *Ticket {
+	t := &Ticket{Admitted: make(chan struct{}), gate: g}
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	t.queued = g.waiting[p].PushBack(t)
+	t.queued = g.waiting.PushBack(t)
 	g.admit()
 	return t
 }
@@ -62,7 +51,7 @@ func (t *Ticket) Leave() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if t.queued != nil {
-		g.waiting[t.priority].Remove(t.queued)
+		g.waiting.Remove(t.queued)
 		return
 	}
 	g.inside--
@@ -71,11 +60,9 @@ func (t *Ticket) Leave() {
 
 // admit fills the free places. The caller holds mu.
 func (g *Gate) admit() {
-	for p := range g.waiting {
-		for queue := &g.waiting[p]; g.inside < g.limit && queue.Len() > 0; g.inside++ {
-			t := queue.Remove(queue.Front()).(*Ticket)
-			t.queued = nil
-			close(t.Admitted)
-		}
+	for ; g.inside < g.limit && g.waiting.Len() > 0; g.inside++ {
+		t := g.waiting.Remove(g.waiting.Front()).(*Ticket)
+		t.queued = nil
+		close(t.Admitted)
 	}
 }

@@ -4,10 +4,8 @@ import "testing"
 
 func TestOrderOfAdmission(t *testing.T) {
 	g, tickets := New(1), map[rune]*Ticket{}
-	enter := func(names string, p Priority) {
-		for _, name := range names {
-			tickets[name] = g.Enter(p)
-		}
+	for _, name := range "abcdef" {
+		tickets[name] = g.Enter()
 	}
 	leave := func(name rune) {
 		tickets[name].Leave()
@@ -29,19 +27,17 @@ func TestOrderOfAdmission(t *testing.T) {
 			t.Fatalf("%s: %q are admitted, want %q", when, got, inside)
 		}
 	}
-	enter("abcde", Normal)
-	enter("u", Urgent)
 	want("at first", "a")
 	leave('b')
 	want("after a waiter gave up", "a")
 	leave('a')
-	want("with an urgent waiter", "u")
+	want("after the first has left", "c")
 	g.SetLimit(3)
-	want("with a higher limit", "cdu")
+	want("with a higher limit", "cde")
 	g.SetLimit(1)
-	leave('u')
 	leave('c')
-	want("with a lower limit", "d")
 	leave('d')
-	want("at last", "e")
+	want("with a lower limit", "e")
+	leave('e')
+	want("at last", "f")
 }

@@ -18,7 +18,7 @@ import (
 
 // Whoever comes while the door is being closed is not let in, however far it has come.
 func TestShutdownRefusesConnections(t *testing.T) {
-	m := New(Config{Limit: 100, Protocols: map[string]func(*Conn){wire.Preface: func(*Conn) { t.Error("a connection was served") }}, Log: slog.New(slog.DiscardHandler)}, nil)
+	m := New(Config{Limit: 100, Yield: func() {}, Protocols: map[string]func(*Conn){wire.Preface: func(*Conn) { t.Error("a connection was served") }}, Log: slog.New(slog.DiscardHandler)}, nil)
 	l := bufconn.Listen(1 << 10)
 	defer l.Close()
 	comes := func() (outside, inside net.Conn) {

@@ -4,76 +4,55 @@ import (
 	"crypto/tls"
 	"io"
 	"net"
-	"runtime"
 	"slices"
 	"syscall"
 	"time"
 
-	"dlm/grpcserver/internal/gate"
 	"dlm/internal/certs"
 )
 
-// A TLS handshake takes as much processor time as dozens of renewals, and Go's scheduler has no
-// priorities. A crowd that connects would therefore delay the renewals of those who hold locks. So
-// handshakes take turns on half of the processors. A turn covers only computation, never a read or
-// a write, so a distant or silent client delays nobody.
+// Members go first, then connected clients, then new connections. A connection is accepted and its
+// first bytes are read without delay, because only those tell a member from a client. A client's
+// connection then waits for its turn, before any cryptography.
 
-// newHandshakeGate returns the gate at which a port's TLS handshakes take turns.
-func newHandshakeGate() *gate.Gate { return gate.New(max(runtime.GOMAXPROCS(0)/2, 1)) }
+// acceptsAtOnce is how many connections are accepted before other goroutines get to run.
+const acceptsAtOnce = 8
 
-// pacedConn carries one TLS handshake. From the ClientHello on, it has a turn whenever it is not in
-// Read or Write.
-type pacedConn struct {
-	net.Conn
-	gate  *gate.Gate
-	begun bool         // the ClientHello has had its turn
-	turn  *gate.Ticket // nil between turns
+// fewConns is a number of connections that cannot make each other wait for long.
+const fewConns = 64
+
+// Delay returns how long requests have lately waited to be read. It is 0 with few connections: then
+// something else has stopped the process, and refusing clients would not help.
+func (m *Mux) Delay() time.Duration {
+	m.mu.Lock()
+	open := len(m.conns)
+	m.mu.Unlock()
+	if open < fewConns {
+		return 0
+	}
+	return m.pacer.Delay()
 }
 
-// begin waits for the first turn. It is the handshake's tls.Config.GetConfigForClient, which runs
-// before any cryptography. Members go first, because a crowd must not keep them from a quorum.
-func (p *pacedConn) begin(hello *tls.ClientHelloInfo) (*tls.Config, error) {
-	priority := gate.Normal
+// awaitTurn blocks until a client's connection may be set up, and fails if the client has left.
+func (c *Conn) awaitTurn() error {
+	if c.overflow {
+		return nil // it is about to be refused or evicted
+	}
+	c.mux.pacer.Await()
+	// The wait does not count, or a long queue would only begin handshakes that time out.
+	_ = c.SetDeadline(time.Now().Add(ConnectTimeout))
+	if hasHungUp(c.Conn) {
+		return io.EOF
+	}
+	return nil
+}
+
+// awaitHandshake is a tls.Config.GetConfigForClient.
+func (c *Conn) awaitHandshake(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 	if slices.Contains(hello.SupportedProtos, certs.PeerHint) {
-		priority = gate.Urgent
+		return nil, nil
 	}
-	p.begun = true
-	p.await(priority)
-	// The time in the queue does not count, or a long queue would only begin handshakes that time out.
-	_ = p.SetDeadline(time.Now().Add(ConnectTimeout))
-	if hasHungUp(p.Conn) {
-		return nil, io.EOF
-	}
-	return nil, nil
-}
-
-func (p *pacedConn) Read(b []byte) (int, error) {
-	p.yield()
-	n, err := p.Conn.Read(b)
-	if p.begun && err == nil {
-		p.await(gate.Urgent) // finish handshakes before beginning more
-	}
-	return n, err
-}
-
-func (p *pacedConn) Write(b []byte) (int, error) {
-	p.yield()
-	return p.Conn.Write(b)
-}
-
-// await needs no timeout, because no turn blocks.
-func (p *pacedConn) await(priority gate.Priority) {
-	p.yield()
-	p.turn = p.gate.Enter(priority)
-	<-p.turn.Admitted
-}
-
-// yield ends the current turn, if there is one.
-func (p *pacedConn) yield() {
-	if p.turn != nil {
-		p.turn.Leave()
-		p.turn = nil
-	}
+	return nil, c.awaitTurn()
 }
 
 // hasHungUp reports whether a read is known to fail: either side has closed the socket. It

@@ -9,16 +9,17 @@ import (
 	"testing/synctest"
 	"time"
 
-	"dlm/grpcserver/internal/gate"
 	"dlm/internal/certs"
 )
 
 const echoPreface = "echoecho"
 
-// pacedPort is a TLS port that computes one handshake at a time, and echoes what its clients send.
+// pacedPort is a TLS port that echoes what its clients send. A round of its pacer lasts until the
+// test sends to endRound.
 type pacedPort struct {
 	*Mux
-	t *testing.T
+	t        *testing.T
+	endRound chan struct{}
 }
 
 func newPacedPort(t *testing.T) pacedPort {
@@ -39,10 +40,25 @@ func newPacedPort(t *testing.T) pacedPort {
 		_ = c.SetDeadline(time.Time{})
 		_, _ = io.Copy(c, c)
 	}
-	m := New(Config{Limit: 100, Certificates: store, Protocols: map[string]func(*Conn){echoPreface: echo}, Log: log}, nil)
-	m.handshakes = gate.New(1)
+	endRound := make(chan struct{})
+	m := New(Config{
+		Limit: 100, Certificates: store, Protocols: map[string]func(*Conn){echoPreface: echo}, Log: log,
+		Yield: func() { <-endRound },
+	}, nil)
 	t.Cleanup(m.CloseAll)
-	return pacedPort{m, t}
+	t.Cleanup(func() { close(endRound) })
+	return pacedPort{m, t, endRound}
+}
+
+// fillRound connects clients until one has to wait, and returns that one.
+func (p pacedPort) fillRound() (waiting chan struct{}) {
+	for range 50 {
+		if served := p.connect(nil); !isClosed(served) {
+			return served
+		}
+	}
+	p.t.Fatal("no client waits for a busy server")
+	return nil
 }
 
 // dial returns the client's end of a new connection, before its handshake.
@@ -94,23 +110,20 @@ func isClosed(c chan struct{}) bool {
 	}
 }
 
-// While the processors for handshakes are busy, established clients are served. New ones wait,
-// however long that takes.
+// While the server is busy, established clients are served. New ones wait, however long that takes.
 func TestEstablishedClientsGoBeforeHandshakes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newPacedPort(t)
 		holder := p.dial(nil)
 		p.say(holder, echoPreface)
 
-		busy := p.handshakes.Enter(gate.Normal)
-		<-busy.Admitted
-		newcomer := p.connect(nil)
+		newcomer := p.fillRound()
 		time.Sleep(2 * ConnectTimeout)
 		p.wantEcho(holder)
 		if isClosed(newcomer) {
 			t.Error("a handshake ran out of turn")
 		}
-		busy.Leave()
+		p.endRound <- struct{}{}
 		<-newcomer
 	})
 }
@@ -118,32 +131,34 @@ func TestEstablishedClientsGoBeforeHandshakes(t *testing.T) {
 func TestMembersGoBeforeClients(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newPacedPort(t)
-		busy, queued := p.handshakes.Enter(gate.Normal), p.handshakes.Enter(gate.Normal)
-		begun := make(chan struct{})
-		member := p.connect(func(c *tls.Config) {
-			c.NextProtos = append(c.NextProtos, certs.PeerHint)
-			c.VerifyConnection = func(tls.ConnectionState) error { close(begun); return nil }
-		})
-		busy.Leave()
-		if !isClosed(begun) {
+		client := p.fillRound()
+		member := p.connect(func(c *tls.Config) { c.NextProtos = append(c.NextProtos, certs.PeerHint) })
+		if !isClosed(member) {
 			t.Error("a member's handshake waits behind a client's")
 		}
-		queued.Leave()
-		<-member
+		p.endRound <- struct{}{}
+		<-client
 	})
 }
 
 func TestSilentClientKeepsNoTurn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p, resume := newPacedPort(t), make(chan struct{})
-		silent := p.connect(func(c *tls.Config) {
-			c.VerifyConnection = func(tls.ConnectionState) error { <-resume; return nil }
-		})
-		if !isClosed(p.connect(nil)) {
-			t.Error("a client that stops in its handshake delays the next")
+		defer close(resume)
+		const silent = 20
+		for range silent {
+			p.connect(func(c *tls.Config) {
+				c.VerifyConnection = func(tls.ConnectionState) error { <-resume; return nil }
+			})
+			p.endRound <- struct{}{}
 		}
-		close(resume)
-		<-silent
+		if !isClosed(p.connect(nil)) {
+			t.Error("clients that stop in their handshakes delay the next")
+		}
+		for range silent {
+			resume <- struct{}{}
+		}
+		synctest.Wait()
 	})
 }
 

@@ -14,7 +14,6 @@ import (
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/status"
 
-	"dlm/grpcserver/internal/gate"
 	"dlm/internal/certs"
 	"dlm/wire"
 )
@@ -34,22 +33,19 @@ const recordHandshake = 0x16
 
 // encrypt runs the TLS handshake of a connection that began with first, and records the client's
 // name or the reason to refuse it.
-func (k *Certificates) encrypt(c *Conn, first []byte, turns *gate.Gate) error {
+func (k *Certificates) encrypt(c *Conn, first []byte) error {
 	if first[0] != recordHandshake {
 		c.refused = errPlain
 		return nil
 	}
-	set, paced := k.Now(), &pacedConn{Conn: c.Conn, gate: turns}
-	defer paced.yield() // the last turn includes verifying the certificate
+	set := k.Now()
 	config := set.ServerConfig()
-	config.GetConfigForClient = paced.begin
-	under := wire.NewUnder(paced, slices.Concat(first, c.unread))
-	secure := tls.Server(under, config)
+	config.GetConfigForClient = c.awaitHandshake
+	secure := tls.Server(wire.NewUnder(c.Conn, slices.Concat(first, c.unread)), config)
 	c.unread = nil
 	if err := secure.Handshake(); err != nil { // its caller has set a deadline
 		return err
 	}
-	*under = *wire.NewUnder(c.Conn, nil) // what follows is not paced
 	c.secure = secure
 	who, err := set.Client(secure.ConnectionState(), time.Now())
 	if errors.Is(err, certs.ErrNone) {

@@ -66,6 +66,7 @@ type Frontend struct {
 	queued   queuedTable
 	conns    connTable
 	reads    readQueue
+	delay    time.Duration // see SetDelay
 }
 
 // New returns a front end without connections.

@@ -7,7 +7,23 @@ import (
 	dlmv1 "dlm/api/dlm/v1"
 )
 
+// lateAfter is the delay from which renewals count as late. Each new session would add to it, until
+// holders lose their locks.
+const lateAfter = time.Second
+
+// SetDelay records how long requests wait before they reach Receive.
+func (f *Frontend) SetDelay(delay time.Duration) { f.delay = delay }
+
+// Delay returns what SetDelay has recorded.
+func (f *Frontend) Delay() time.Duration { return f.delay }
+
+// overloaded returns why a new request is refused for now, or "". A prompt refusal costs little,
+// while a request that waits until its caller has left costs the full work and helps nobody.
 func (f *Frontend) overloaded(now time.Duration, r *dlmv1.Request) string {
+	if f.delay >= lateAfter && opensClientSession(r) {
+		return fmt.Sprintf("the server is short of CPU time and takes no new sessions: renewals are %v late",
+			f.delay.Round(100*time.Millisecond))
+	}
 	backlog, limit := f.requests.unlogged(), f.cfg.MaxPending
 	if renewsOrReleases(r) {
 		limit *= 2
@@ -20,11 +36,18 @@ func (f *Frontend) overloaded(now time.Duration, r *dlmv1.Request) string {
 	return ""
 }
 
+// opensClientSession is false for an operator's session, which is needed to relieve the server.
+func opensClientSession(r *dlmv1.Request) bool {
+	return r.GetOpen() != nil && !dlmv1.IsOperatorKey(r.GetOpen().GetKey())
+}
+
 // renewsOrReleases reports whether a request keeps or releases what its session holds. An
 // overloaded server still takes these, so that leases do not expire and waiters get their locks.
 func renewsOrReleases(r *dlmv1.Request) bool {
 	switch r.GetOp().(type) {
-	case *dlmv1.Request_KeepAlive, *dlmv1.Request_Renew, *dlmv1.Request_Release, *dlmv1.Request_Cancel, *dlmv1.Request_Close:
+	case *dlmv1.Request_KeepAlive, *dlmv1.Request_Renew, *dlmv1.Request_Attach:
+		return true
+	case *dlmv1.Request_Release, *dlmv1.Request_Cancel, *dlmv1.Request_Close:
 		return true
 	}
 	return false

@@ -265,7 +265,7 @@ func (f *Frontend) receiveRequest(now time.Duration, id uint64, r *dlmv1.Request
 		return
 	}
 	// A throttled client must keep its locks, and an operator must be able to lift the quota.
-	if !renewsOrReleases(r) && r.GetAttach() == nil && !f.core.Administrative(f.conns.principal(id), r) {
+	if !renewsOrReleases(r) && !f.core.Administrative(f.conns.principal(id), r) {
 		if detail := f.overQuota(now, id); detail != "" {
 			f.refuse(id, r, dlmv1.Reason_REASON_OVERLOADED, detail)
 			return

@@ -126,6 +126,9 @@ func (m *Monitor) Service(term uint64) map[uint64]Service {
 // outclassed moves leadership if a quorum has had clearly better disks for a while.
 func (m *Monitor) outclassed(now time.Duration, v *View, log Log) Move {
 	own := Disk{v.Peers[v.Self].Disk.Level, log.Latency.Usual()}
+	if log.Delay >= slowMargin {
+		own.Sync = 0 // unknown: the writes have measured the wait for a processor
+	}
 	better := v.majority(func(id uint64, p Peer) bool { return v.Healthy[id] && own.worse(p.Disk) })
 	if better == nil {
 		m.worse = streak{}

@@ -247,3 +247,18 @@ func TestOneSpareForTwoDeadVoters(t *testing.T) {
 		t.Errorf("%v are to vote, by the change %v", wanted, v.NextChange())
 	}
 }
+
+// A leader that is short of CPU time measures slow writes and late commits. Its load would follow
+// leadership, so it stays until the evidence exceeds the delay.
+func TestBusyLeaderStays(t *testing.T) {
+	fast := Disk{Sync: ms}
+	c := newCluster(Disk{Sync: 200 * ms}, fast, fast)
+	c.log.Delay = 200 * ms
+	if move, _ := c.run(time.Minute, true); move.To != 0 {
+		t.Errorf("a busy leader blames its disk: %v", move)
+	}
+	c.log.Busy, c.log.Applied, c.log.Delay = true, 9, time.Second
+	if move, after := c.run(time.Minute, false); move.Reason != Stalled || after < slowFactor*time.Second {
+		t.Errorf("a busy leader with a stalled disk: %v after %v", move, after)
+	}
+}

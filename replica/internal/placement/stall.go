@@ -32,6 +32,9 @@ type Log struct {
 	Busy    bool          // a write is in flight,
 	Begun   time.Duration // since this time
 	Full    bool          // the last write did not fit
+	// Delay is how long work waits for a processor. It lengthens every write and every commit, but
+	// would do the same to a successor, because the load follows leadership.
+	Delay time.Duration
 }
 
 // NeedsEntry reports whether the leader should log an empty batch to try the other disks. A write
@@ -94,7 +97,7 @@ func (m *Monitor) Returned(applied uint64, r Route) {
 // stalled moves leadership if a quorum of the others could have made progress meanwhile.
 func (m *Monitor) stalled(now time.Duration, v *View, log Log) Move {
 	s := &m.stall
-	if s.length < minStall {
+	if s.length < minStall+slowFactor*log.Delay {
 		return Move{}
 	}
 	// Equally slow disks finish at different times, so the leader has to be far behind.

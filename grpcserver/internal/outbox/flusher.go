@@ -1,0 +1,83 @@
+package outbox
+
+import (
+	"runtime"
+	"sync"
+)
+
+// flushGroup is how many connections a goroutine writes to without a break. A write takes several
+// microseconds, so more would delay the event loop and leave other cores idle.
+const flushGroup = 32
+
+// Flusher flushes peers in the order in which they were given frames. It uses at most one goroutine
+// for each processor: thousands of responses must not fill the run queue, or heartbeats would wait
+// behind them. The zero value is ready, and is safe for concurrent use.
+type Flusher struct {
+	mu      sync.Mutex
+	queue   []interface{ Flush() }
+	workers int
+}
+
+// Flush flushes a few peers at once if no others wait, and otherwise queues them.
+func (f *Flusher) Flush(peers []Peer) {
+	if len(peers) == 0 {
+		return
+	}
+	f.mu.Lock()
+	if len(f.queue) == 0 && len(peers) <= flushGroup {
+		f.mu.Unlock()
+		for _, p := range peers {
+			p.Flush()
+		}
+		return
+	}
+	defer f.mu.Unlock()
+	for _, p := range peers {
+		f.queue = append(f.queue, p)
+	}
+	groups := (len(f.queue) + flushGroup - 1) / flushGroup
+	for wanted := min(groups, runtime.GOMAXPROCS(0)); f.workers < wanted; f.workers++ {
+		go f.work()
+	}
+}
+
+// Yield returns when the peers that are queued now have had their turn.
+func (f *Flusher) Yield() {
+	f.mu.Lock()
+	if len(f.queue) == 0 {
+		f.mu.Unlock()
+		return
+	}
+	reached := make(marker)
+	f.queue = append(f.queue, reached)
+	f.mu.Unlock()
+	<-reached
+}
+
+// marker is a place in the queue.
+type marker chan struct{}
+
+func (m marker) Flush() { close(m) }
+
+func (f *Flusher) work() {
+	for group := f.take(); group != nil; group = f.take() {
+		for _, p := range group {
+			p.Flush()
+		}
+		runtime.Gosched()
+	}
+}
+
+// take removes the next group from the queue. If it returns nil, the worker must end.
+func (f *Flusher) take() (group []interface{ Flush() }) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if len(f.queue) == 0 {
+		f.queue = nil
+		f.workers--
+		return nil
+	}
+	n := min(len(f.queue), flushGroup)
+	group, f.queue = f.queue[:n], f.queue[n:]
+	return group
+}
