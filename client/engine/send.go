@@ -99,6 +99,21 @@ func (e *Engine) sendClass(now time.Duration, f *frames, c class) {
 	e.ready[c] = list[:0]
 }
 
+// attemptTimeout returns how long to wait for an answer before a request is sent again. Every client
+// renews, so needless copies of renewals would double the load of a leader that is already late.
+// Such a leader therefore gets up to half of the remaining lease.
+func (e *Engine) attemptTimeout(now time.Duration, r *request) time.Duration {
+	usual := e.cfg.AttemptTimeout
+	switch {
+	case r.kind == kindKeepAlive:
+		usual = r.s.keepAliveTimeout()
+	case r.isReattach():
+	default:
+		return usual
+	}
+	return max(usual, min(e.router.SlowAnswer(), (r.s.leaseEnd()-now)/2))
+}
+
 // sendOne starts an attempt of a request, and adds its message to the frames.
 func (e *Engine) sendOne(now time.Duration, f *frames, r *request) {
 	r.state, r.lastSent = stateSent, now
@@ -110,11 +125,7 @@ func (e *Engine) sendOne(now time.Duration, f *frames, r *request) {
 		r.countedLarge = true
 		e.largeInFlight += r.size
 	}
-	timeout := e.cfg.AttemptTimeout
-	if r.kind == kindKeepAlive {
-		timeout = r.s.keepAliveTimeout()
-	}
-	e.timers.arm(&r.timer, r, now+timeout)
+	e.timers.arm(&r.timer, r, now+e.attemptTimeout(now, r))
 	frame := f.frameFor(r.size)
 	if r.kind == kindRead {
 		frame.Reads = append(frame.Reads, r.read)

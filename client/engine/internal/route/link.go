@@ -29,7 +29,7 @@ type link struct {
 	*conn
 	since       time.Duration
 	silentSince time.Duration // of the first send since the last frame; Never if there was none
-	answered    bool          // a frame has followed the hello
+	answered    bool          // it has carried more than hellos
 }
 
 // latency is what the router has measured of the cluster's response time.
@@ -57,6 +57,15 @@ func (r *Router) Timed(now, sent time.Duration) {
 	l.slowest, l.futile = max(took, l.slowest-l.slowest/8), 0
 }
 
+// SlowAnswer returns how long an answer may take because the leader is busy, rather than because a
+// message was lost. There is no limit for the first one: a new leader has all its clients to answer.
+func (r *Router) SlowAnswer() time.Duration {
+	if !r.link.answered {
+		return Never
+	}
+	return 2 * r.latency.slowest
+}
+
 // TurnedAway reports that the server cannot help. The router leaves it and returns true, unless it
 // knows of no other.
 func (r *Router) TurnedAway(now time.Duration, reason dlmv1.Reason) bool {
@@ -80,7 +89,7 @@ func (r *Router) heard(now time.Duration, h *dlmv1.Hello) {
 		r.state, r.wake = Linked, now
 		r.endSearch()
 	}
-	l.silentSince, l.answered = Never, true
+	l.silentSince, l.answered = Never, l.answered || h == nil
 	if h == nil || h.GetFollower() || h.GetTerm() < l.hello.GetTerm() {
 		return
 	}

@@ -23,7 +23,7 @@ const (
 	minGap = 100 * time.Millisecond
 	// leaseReserve is kept of a lease, with some round trips, for an election and a new connection.
 	leaseReserve = 2 * time.Second
-	// queuePatience is for how many attempt timeouts a queued connection is waited for, at most.
+	// queuePatience is for how many attempt timeouts a queued connection is waited for at first.
 	queuePatience = 4
 )
 
@@ -32,6 +32,9 @@ type search struct {
 	former  *endpoint // of the link that has ended or fallen silent; nil before the first
 	next    deadline  // of the next dial, by rules 1 and 2
 	reroute deadline  // of the first dial that the leader would have to serve, by rule 4
+	began   time.Duration
+	// patientUntil is how long to wait for the queued connections, by rule 3.
+	patientUntil time.Duration
 	// idleFrom is when a client that only renews may dial at all.
 	idleFrom time.Duration
 	turns    bool // some endpoint has had a turn
@@ -43,7 +46,7 @@ type deadline struct{ calling, idle time.Duration }
 // beginSearch is called when the link has ended, or has been silent since the given time.
 func (r *Router) beginSearch(now, since time.Duration) {
 	s, former := &r.search, r.link.to
-	s.former, s.idleFrom = former, 0
+	s.former, s.began, s.idleFrom = former, now, 0
 	for _, p := range r.endpoints {
 		p.check.planned = false
 	}
@@ -52,6 +55,11 @@ func (r *Router) beginSearch(now, since time.Duration) {
 	s.reroute.calling = since + min(max(r.cfg.AttemptTimeout/2, 4*r.latency.slowest), left/3)
 	spare := min(r.spare(now), 3*r.cfg.BackoffMax)
 	s.reroute.idle = now + jitter.Uniform(r.rng, spare*3/4, spare)
+
+	// A leader that has lately been slow is probably slow again, so it gets all the time there is.
+	if r.state == Suspect {
+		s.reroute.calling = max(s.reroute.calling, min(since+4*r.latency.slowest, r.lastChance(now)))
+	}
 
 	// The route has just carried a hello, so a leader that has not answered yet is busy with the
 	// other clients that it has greeted.
@@ -64,6 +72,23 @@ func (r *Router) beginSearch(now, since time.Duration) {
 	isMember := r.rank(former) >= 0 || len(r.members) == 0
 	if isMember && !r.hasStandby() {
 		former.turn, s.turns = max(former.turn, r.link.id), true
+	}
+}
+
+// lastChance is the latest time at which a new connection still saves the leases.
+func (r *Router) lastChance(now time.Duration) time.Duration {
+	return now + r.host.LeaseLeft(now) - leaseReserve/4 - 4*r.roundTrip()
+}
+
+// awaitSuccessor applies rule 4 when a dial has failed. That member is probably down, and the others
+// can do without it. If it was the leader, its successor is busy greeting the clients.
+func (r *Router) awaitSuccessor(now time.Duration, failed *endpoint) {
+	if !r.hasStandby() {
+		return
+	}
+	failed.restUntil += r.cfg.BackoffMax
+	if s := &r.search; failed == s.former && r.host.OnlyRenews() {
+		s.reroute.idle = max(s.reroute.idle, now+min((r.lastChance(now)-now)/2, r.cfg.BackoffMax))
 	}
 }
 
@@ -115,13 +140,17 @@ func (r *Router) dialAt(p *endpoint) time.Duration {
 		at = max(at, s.idleFrom)
 	}
 	loadsLeader := r.same(p, s.former) || !r.onlyProbes(p)
-	if !loadsLeader || !r.hasStandby() {
+	switch {
+	case !r.hasStandby():
 		return at
+	case loadsLeader:
+	case r.calling || r.state == Searching:
+		return at
+	default: // even a probe is wasted if the leader is only slow
+		return max(at, s.reroute.calling)
 	}
-	for _, c := range r.conns {
-		if c.phase == queued {
-			at = max(at, c.patientUntil)
-		}
+	if r.firstQueued() != nil {
+		at = max(at, s.patientUntil)
 	}
 	// A link that was reset is dialed again at once for a call. If the leader has died, that costs nothing.
 	if r.state == Searching && r.calling && p == s.former && p.turn == 0 {
@@ -186,18 +215,36 @@ func (r *Router) redialAfter(p *endpoint) time.Duration {
 // fare no better. One to a load balancer might, so there the wait begins short, and doubles.
 func (r *Router) awaitTurn(now time.Duration, c *conn) {
 	p, least := c.to, r.redialAfter(c.to)
-	most := min(queuePatience*r.cfg.AttemptTimeout, max(least, r.host.LeaseLeft(now)/2))
-	c.patientUntil = c.dialedAt + r.jittered(most)
+	most := min(r.queueTime(now), max(least, r.host.LeaseLeft(now)/2))
+	r.search.patientUntil = c.dialedAt + r.jittered(most)
 	isMember := r.rank(p) >= 0 || !r.grouped && r.severalListed()
 	if isMember {
-		p.restUntil = max(p.restUntil, c.patientUntil)
+		p.restUntil = max(p.restUntil, r.search.patientUntil)
 		return
 	}
 	earlier := len(r.connsThat(func(o *conn) bool { return o != c && o.to == p && o.phase == queued }))
 	p.restUntil = max(p.restUntil, c.dialedAt+min(least<<earlier, most))
 }
 
-func (r *Router) gap() time.Duration { return min(max(minGap, r.latency.usual), minSilence) }
+// queueTime is how long to wait for a queued connection. It grows with the time that the search has
+// already spent in a queue, so a longer overload causes fewer dials, not more.
+func (r *Router) queueTime(now time.Duration) time.Duration {
+	waited := time.Duration(0)
+	if first := r.firstQueued(); first != nil {
+		waited = now - max(first.queuedAt, r.search.began)
+	}
+	return min(max(waited, queuePatience*r.cfg.AttemptTimeout), attemptLife*r.cfg.AttemptTimeout)
+}
+
+// firstQueued returns the oldest queued connection, or nil.
+func (r *Router) firstQueued() *conn {
+	if i := slices.IndexFunc(r.conns, func(c *conn) bool { return c.phase == queued }); i >= 0 {
+		return r.conns[i]
+	}
+	return nil
+}
+
+func (r *Router) gap() time.Duration { return max(minGap, r.roundTrip()) }
 
 // pace delays the next dial by gap. Without a call it also waits for least or more of the slack.
 func (r *Router) pace(now, gap, least time.Duration) {
@@ -216,8 +263,12 @@ func (r *Router) spare(now time.Duration) time.Duration {
 	if !r.host.OnlyRenews() {
 		return 0
 	}
-	return max(r.host.LeaseLeft(now)-leaseReserve-8*r.latency.usual, 0)
+	return max(r.host.LeaseLeft(now)-leaseReserve-8*r.roundTrip(), 0)
 }
+
+// roundTrip estimates the network's share of the response time. The rest is load, which must not
+// make a client dial sooner.
+func (r *Router) roundTrip() time.Duration { return min(r.latency.usual, minSilence) }
 
 // slack is how much of the spare time one dial may be put off for.
 func (r *Router) slack(now time.Duration) time.Duration {
