@@ -141,7 +141,7 @@ func (n *Node) receiveRaft(from uint64, data []byte, h *dlmv1.PeerHistory) {
 	}
 	n.stepPeer(m)
 	if n.detector.Heard(n.now, from, m.GetTerm(), kindOf(m)) && n.Leader() == from {
-		n.forgetLeader() // the message is a late one from a leader that has been given up
+		n.forgetLeader() // the message is a late one from a leader that has exited
 	}
 }
 

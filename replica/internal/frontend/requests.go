@@ -1,6 +1,7 @@
 package frontend
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -14,6 +15,10 @@ import (
 type identity struct {
 	session, sequence uint64
 	key               string // of Open (session 0) and Attach (sequence 0)
+}
+
+func (a identity) compare(b identity) int {
+	return cmp.Or(cmp.Compare(a.session, b.session), cmp.Compare(a.sequence, b.sequence), cmp.Compare(a.key, b.key))
 }
 
 func identityOf(r *dlmv1.Request) identity {

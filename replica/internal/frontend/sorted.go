@@ -18,13 +18,7 @@ func (t *requestTable) sorted() []*pending {
 	for _, p := range t.keyed {
 		all = append(all, p)
 	}
-	slices.SortFunc(all, func(a, b *pending) int {
-		return cmp.Or(
-			cmp.Compare(a.id.session, b.id.session),
-			cmp.Compare(a.id.sequence, b.id.sequence),
-			cmp.Compare(a.id.key, b.id.key),
-		)
-	})
+	slices.SortFunc(all, func(a, b *pending) int { return a.id.compare(b.id) })
 	return all
 }
 
