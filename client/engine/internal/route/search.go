@@ -139,6 +139,9 @@ func (r *Router) dialAt(p *endpoint) time.Duration {
 	if !r.calling {
 		at = max(at, s.idleFrom)
 	}
+	if r.isMember(p) && len(r.queuedAt(p)) > 0 {
+		at = max(at, s.patientUntil)
+	}
 	loadsLeader := r.same(p, s.former) || !r.onlyProbes(p)
 	switch {
 	case !r.hasStandby():
@@ -195,6 +198,9 @@ func (r *Router) priority(p *endpoint) int {
 // takeTurn counts a new connection as a step of the search.
 func (r *Router) takeTurn(now time.Duration, c *conn) {
 	c.to.turn, r.search.turns = c.id, true
+	if len(r.queuedAt(c.to)) > 0 { // one more is enough, whichever member it goes to
+		r.search.patientUntil = now + r.jittered(r.queueTime(now, c.to))
+	}
 	c.to.restUntil = now + r.jittered(r.redialAfter(c.to))
 	r.pace(now, r.jittered(r.gap()), r.slack(now)/2)
 	r.wake = min(r.wake, r.search.next.calling)
@@ -214,26 +220,30 @@ func (r *Router) redialAfter(p *endpoint) time.Duration {
 // awaitTurn applies rule 3 to a connection that is now queued. Another connection to a member would
 // fare no better. One to a load balancer might, so there the wait begins short, and doubles.
 func (r *Router) awaitTurn(now time.Duration, c *conn) {
-	p, least := c.to, r.redialAfter(c.to)
-	most := min(r.queueTime(now), max(least, r.host.LeaseLeft(now)/2))
+	p, most := c.to, r.queueTime(now, c.to)
 	r.search.patientUntil = c.dialedAt + r.jittered(most)
-	isMember := r.rank(p) >= 0 || !r.grouped && r.severalListed()
-	if isMember {
-		p.restUntil = max(p.restUntil, r.search.patientUntil)
-		return
+	if !r.isMember(p) {
+		earlier := len(r.queuedAt(p)) - 1
+		p.restUntil = max(p.restUntil, c.dialedAt+min(r.redialAfter(p)<<earlier, most))
 	}
-	earlier := len(r.connsThat(func(o *conn) bool { return o != c && o.to == p && o.phase == queued }))
-	p.restUntil = max(p.restUntil, c.dialedAt+min(least<<earlier, most))
+}
+
+// isMember reports whether an endpoint is one member, as far as the router can tell.
+func (r *Router) isMember(p *endpoint) bool { return r.rank(p) >= 0 || !r.grouped && r.severalListed() }
+
+func (r *Router) queuedAt(p *endpoint) []*conn {
+	return r.connsThat(func(c *conn) bool { return c.to == p && c.phase == queued })
 }
 
 // queueTime is how long to wait for a queued connection. It grows with the time that the search has
 // already spent in a queue, so a longer overload causes fewer dials, not more.
-func (r *Router) queueTime(now time.Duration) time.Duration {
+func (r *Router) queueTime(now time.Duration, p *endpoint) time.Duration {
 	waited := time.Duration(0)
 	if first := r.firstQueued(); first != nil {
 		waited = now - max(first.queuedAt, r.search.began)
 	}
-	return min(max(waited, queuePatience*r.cfg.AttemptTimeout), attemptLife*r.cfg.AttemptTimeout)
+	wait := min(max(waited, queuePatience*r.cfg.AttemptTimeout), attemptLife*r.cfg.AttemptTimeout)
+	return min(wait, max(r.redialAfter(p), r.host.LeaseLeft(now)/2))
 }
 
 // firstQueued returns the oldest queued connection, or nil.
