@@ -49,7 +49,4 @@
 // time only in overload plans. A process cannot be frozen: a pause only delays its traffic. Code that
 // needs a *net.TCPConn does not run, and neither does cmd/server. Virtual time stands still while a
 // goroutine waits for a sync.Mutex, so nothing may sleep while it holds one.
-//
-// A time beyond the capacity is drawn only without TLS handshakes. With them the product does not
-// recover yet: once a connection waits longer than 32 s to be accepted, its client has given it up.
 package wholecluster

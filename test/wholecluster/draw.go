@@ -108,10 +108,8 @@ func drawOverloadPlan(t *rapid.T) plan {
 	switch event.variant {
 	case leaderDies:
 		event.stop, event.down = oneOf(t, sigkill, powerOff), oneOf(t, sec, holderTTL)
-	case renewalsExceed:
-		event.handshakes = false // see Limits in the package comment
 	case crowdArrives:
-		event.holders = oneOf(t, 100, 200, 400)
+		event.holders = oneOf(t, 100, 400, 1500)
 	}
 	p.steps = []step{
 		{action: actGrow, count: oneOf(t, 3, 3, 5), flags: flags{join: joinAll}},

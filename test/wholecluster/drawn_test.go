@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"flag"
 	"fmt"
+	"io"
 	"maps"
 	"os"
 	"os/exec"
@@ -21,6 +22,7 @@ import (
 var (
 	seedsFlag = flag.String("seeds", "", "the plans to run: N or A-B (default: the first few, and fewer with -short)")
 	traceFlag = flag.Int("trace", 60, "how many lines of a failed plan's trace to print")
+	holders   = flag.Int("holders", 0, "the number of clients in TestLargeFleet, which otherwise does not run")
 	keepGoing = flag.Bool("keep-going", false, "run the remaining plans after a failure")
 )
 
@@ -44,6 +46,26 @@ func TestDrawnFleets(t *testing.T) { runPlans(t, fleetPlanOf, "make wholecluster
 
 func TestDrawnOverloads(t *testing.T) {
 	runPlans(t, overloadPlanOf, "make wholecluster OVERLOADS=1", 2, 12)
+}
+
+// TestLargeFleet kills the leader of a fleet whose renewals take 30% of the servers' capacity. It
+// needs about 0.2 MB for each client.
+func TestLargeFleet(t *testing.T) {
+	if *holders == 0 {
+		t.Skip("needs -holders")
+	}
+	p := plan{seed: 1, rtt: 2 * ms, uptime: 10 * time.Minute, steps: []step{
+		{action: actGrow, count: 3, flags: flags{join: joinAll}},
+		{action: actStartHolders, holders: *holders},
+		{action: actOverload, variant: leaderDies, machine: leader, load: 30, handshakes: true, stop: sigkill, down: holderTTL},
+	}}
+	synctest.Test(t, func(t *testing.T) {
+		r := run(p, io.Discard)
+		if r.Violation != "" {
+			t.Error(r.Violation)
+		}
+		t.Log(r.Counts)
+	})
 }
 
 func TestDrawnHTTP(t *testing.T) { runPlans(t, httpPlanOf, "make wholecluster HTTP=1", 10, 60) }

@@ -115,10 +115,7 @@ func (w *world) loseLeader(s step) {
 // boundConnections requires that an event causes at most so many connection attempts per holder, on
 // average. Those of the servers count too, because followers dial the leader for their clients.
 func (w *world) boundConnections(event string, perClient float64, happen func()) {
-	dialers := slices.Clone(w.holders)
-	for _, m := range w.fleet {
-		dialers = append(dialers, m.process.sockets)
-	}
+	dialers := slices.Concat(w.holders, w.servers())
 	for _, d := range dialers {
 		d.dials.Store(0)
 	}
@@ -136,4 +133,12 @@ func (w *world) boundConnections(event string, perClient float64, happen func())
 		w.ledger.fail("connection storm: %s causes %.2f connections per client and up to %d, but the bounds are %.1f and %d",
 			event, mean, most, perClient, int(perClient+unlucky))
 	}
+}
+
+// servers returns the sockets of the fleet's processes.
+func (w *world) servers() (all []*sockets) {
+	for _, m := range w.fleet {
+		all = append(all, m.process.sockets)
+	}
+	return all
 }

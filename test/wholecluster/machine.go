@@ -139,7 +139,7 @@ func (w *world) launch(m *machine) {
 		SnapshotBytes: w.plan.snapshotBytes,
 		SegmentBytes:  64 << 10, // zeroing segments of the default size would take most of the CPU time
 
-		MaxConnections: 1 << 12, OpenFiles: 16, // the defaults depend on the real process's limits
+		MaxConnections: 1 << 20, MaxStreams: 1 << 20, OpenFiles: 16, // the defaults depend on the real process's limits
 	}
 	w.trace.printf(m.name, "starts at %s, --join %v, --rejoin=%t", m.host.ip, o.Join, o.Rejoin)
 	w.running.Go(func() {

@@ -125,7 +125,7 @@ type sockets struct {
 	*resolver
 	net    *network
 	host   *host
-	conns  []*conn
+	conns  []*conn // closed ones are removed now and then
 	closed bool         // the process has ended
 	dials  atomic.Int64 // connections attempted
 }
@@ -199,7 +199,7 @@ func (s *sockets) close() {
 	if l := s.host.listener; l != nil && l.owner == s {
 		l.close()
 	}
-	for _, c := range slices.Clone(s.conns) {
+	for _, c := range s.open() {
 		if c.close(); s.host.off {
 			c.abort(net.ErrClosed)
 		}
@@ -210,10 +210,15 @@ func (s *sockets) close() {
 func (s *sockets) reset() {
 	s.net.mu.Lock()
 	defer s.net.mu.Unlock()
-	for _, c := range s.conns {
+	for _, c := range s.open() {
 		c.abort(syscall.ECONNRESET)
 		c.peer.abort(syscall.ECONNRESET)
 	}
+}
+
+// open returns the connections that the application has not closed.
+func (s *sockets) open() []*conn {
+	return slices.DeleteFunc(slices.Clone(s.conns), func(c *conn) bool { return c.closed })
 }
 
 // listener has SetDeadline like a *net.TCPListener, so that the server accepts while it opens.
@@ -250,7 +255,7 @@ func (l *listener) Accept() (net.Conn, error) {
 			l.wait(time.Time{})
 		case l.paidAt.IsZero():
 			cpu := &l.owner.host.cpu
-			l.paidAt = cpu.spend(cpu.connection)
+			l.paidAt = cpu.spend(cpu.accept)
 		case !due(l.paidAt):
 			l.wait(l.paidAt)
 		default:
@@ -259,6 +264,14 @@ func (l *listener) Accept() (net.Conn, error) {
 			return c, nil
 		}
 	}
+}
+
+// Yield waits behind all the work that the server has queued; see grpcserver/internal/pace.
+func (l *listener) Yield() {
+	l.mu.Lock()
+	queued := time.Until(l.owner.host.cpu.busyUntil)
+	l.mu.Unlock()
+	time.Sleep(queued)
 }
 
 func (l *listener) SetDeadline(t time.Time) error { return l.setDeadline(t) }

@@ -3,6 +3,7 @@ package wholecluster
 import (
 	"context"
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	"dlm/client"
@@ -11,14 +12,16 @@ import (
 // cpu gives a server a capacity. Each connection's reader, and the loop that accepts, wait for their
 // turn in one queue, as goroutines do. Messages between members cost nothing. The zero value has no limit.
 type cpu struct {
-	request, connection time.Duration
-	busyUntil           time.Time
+	request, accept, setUp time.Duration
+	busyUntil              time.Time
 }
 
-// What a connection and a TLS handshake cost, in requests. These are the measured ratios.
+// What a connection costs, in requests. These are the measured ratios. The server pays for the accept
+// at once, and for the rest when it first writes to a client that is still there.
 const (
-	connectionCost = 5
-	handshakeCost  = 42
+	acceptCost    = 2
+	setUpCost     = 3
+	handshakeCost = 42
 )
 
 // spend returns when work of the given cost that arrives now is done.
@@ -35,19 +38,19 @@ func (c *cpu) spend(cost time.Duration) time.Time {
 func (w *world) limitCPU(percent int, handshakes bool) {
 	renewals := len(w.holders) * 3 // per TTL
 	request := holderTTL * time.Duration(percent) / 100 / time.Duration(renewals)
-	connection := connectionCost * request
+	setUp := setUpCost * request
 	if handshakes {
-		connection += handshakeCost * request
+		setUp += handshakeCost * request
 	}
 	w.net.mu.Lock()
 	defer w.net.mu.Unlock()
 	for _, m := range w.fleet {
-		m.host.cpu.request, m.host.cpu.connection = request, connection
+		m.host.cpu.request, m.host.cpu.accept, m.host.cpu.setUp = request, acceptCost*request, setUp
 	}
 }
 
 const (
-	crowdStays = 15 * sec
+	crowdStays = 60 * sec
 	// recovery is how long a fleet may take to hold all its locks again after an overload.
 	recovery = 60 * sec
 )
@@ -68,7 +71,7 @@ func (w *world) overload(s step) {
 			w.pause(aftermath)
 		})
 	case crowdArrives:
-		w.boundConnections("a crowd", 1, func() { w.admitCrowd(s.holders) })
+		w.admitCrowd(s.holders)
 	case renewalsExceed:
 		w.exceedCapacity(s)
 	}
@@ -78,7 +81,9 @@ func (w *world) overload(s step) {
 func (w *world) admitCrowd(size int) {
 	ctx, cancel := context.WithTimeout(w.ctx, crowdStays)
 	defer cancel()
-	own := w.socketsOn(w.net.addHost(clientTimeout))
+	own, leader := w.socketsOn(w.net.addHost(clientTimeout)), w.leader
+	var pairs atomic.Int64
+	byHolders, byServers := dialsOf(w.holders), dialsOf(w.servers())
 	for i := range size {
 		c := w.dialOn(own, w.listed.Load().addresses...)
 		w.running.Go(func() {
@@ -88,17 +93,42 @@ func (w *world) admitCrowd(size int) {
 				var lock *client.Lock
 				if lock, err = session.Lock(ctx, fmt.Sprint("newcomer-", i)); err == nil {
 					err = lock.Unlock(ctx)
+					pairs.Add(1)
 				}
 			}
 		})
 	}
 	w.disturb(crowdStays)
 	w.pause(crowdStays + holderTTL)
-	dials := int(own.dials.Load())
-	w.counts["fleet, a crowd: its own connections"] += dials
-	if most := size * (len(w.fleet) + 4); dials > most {
-		w.ledger.fail("connection storm: %d newcomers open %d connections, but the bound is %d", size, dials, most)
+	w.limitCPU(0, false)
+	w.settle()
+	if w.leader != leader {
+		w.ledger.fail("a crowd has moved leadership from %s to %s", leader.name, w.leader.name)
 	}
+	w.counts["fleet, a crowd: its lock and unlock pairs"] += int(pairs.Load())
+	if pairs.Load() == 0 {
+		w.ledger.fail("none of %d newcomers has got a lock", size)
+	}
+	byHolders = dialsOf(w.holders) - byHolders
+	w.counts["fleet, a crowd: connections by holders"] += byHolders
+	if byHolders > len(w.holders)/10 {
+		w.ledger.fail("connection storm: a crowd makes %d holders open %d connections", len(w.holders), byHolders)
+	}
+	// A newcomer dials each member. While it waits, it tries again four times in a minute, and a
+	// follower may forward three of those.
+	dials := int(own.dials.Load()) + dialsOf(w.servers()) - byServers
+	w.counts["fleet, a crowd: newcomers"] += size
+	w.counts["fleet, a crowd: connections for newcomers"] += dials
+	if most := size * (len(w.fleet) + 4 + 3); dials > most {
+		w.ledger.fail("connection storm: %d newcomers cause %d connections, but the bound is %d", size, dials, most)
+	}
+}
+
+func dialsOf(dialers []*sockets) (sum int) {
+	for _, d := range dialers {
+		sum += int(d.dials.Load())
+	}
+	return sum
 }
 
 // exceedCapacity lets the holders lose their locks, and requires that they all get them back.

@@ -37,6 +37,7 @@ type conn struct {
 	writeBy time.Time
 
 	accepted bool   // by a listener
+	setUp    bool   // the server has paid for that
 	preface  string // the first bytes that have arrived
 
 	closed bool  // by the application
@@ -54,6 +55,9 @@ type segment struct {
 func newConn(s *sockets, remote string) *conn {
 	c := &conn{waiter: newWaiter(&s.net.mu), owner: s, local: s.host.ip, remote: remote, acked: time.Now()}
 	c.timer = time.AfterFunc(keepAliveIdle, c.expire)
+	if len(s.conns) == cap(s.conns) {
+		s.conns = slices.Grow(s.open(), len(s.conns)/2)
+	}
 	s.conns = append(s.conns, c)
 	return c
 }
@@ -115,9 +119,23 @@ func (c *conn) Write(b []byte) (int, error) {
 	case c.resetSent() && due(c.in[len(c.in)-1].arrives):
 		return 0, syscall.EPIPE
 	case len(b) > 0:
+		c.payForSetUp()
 		c.send(segment{data: slices.Clone(b)})
 	}
 	return len(b), nil
+}
+
+// payForSetUp charges a server for a client's connection, once. A real server looks at the socket
+// first, and spends nothing on a client that has left.
+func (c *conn) payForSetUp() {
+	if c.setUp || !c.accepted || c.preface == memberPreface {
+		return
+	}
+	c.setUp = true
+	hasLeft := slices.ContainsFunc(c.in, func(s segment) bool { return s.end != nil && due(s.arrives) })
+	if cpu := &c.owner.host.cpu; !hasLeft {
+		cpu.spend(cpu.setUp)
+	}
 }
 
 // resetSent reports whether the peer has answered with an RST, which may still be in flight.
@@ -197,7 +215,6 @@ func (c *conn) close() {
 		return
 	}
 	c.closed = true
-	c.owner.conns = slices.DeleteFunc(c.owner.conns, func(o *conn) bool { return o == c })
 	if c.err == nil {
 		c.send(segment{end: io.EOF})
 	}
