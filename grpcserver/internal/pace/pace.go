@@ -16,8 +16,10 @@ import (
 )
 
 const (
-	// perRound is how many connections a round lets in.
-	perRound = 8
+	// A round lets from 1 to maxQuota connections in. The number doubles while more are waiting, and
+	// is halved after a round of longRound or more.
+	maxQuota  = 16
+	longRound = 250 * time.Millisecond
 	// sampleEvery is the pause between rounds that only measure.
 	sampleEvery = 200 * time.Millisecond
 	// maxMemory limits how long a round counts, so that a process that was paused is soon over it.
@@ -31,6 +33,7 @@ type Pacer struct {
 
 	mu      sync.Mutex
 	running bool // a round is in progress
+	quota   int  // how many tickets the last one has issued
 	began   time.Time
 	ended   time.Time
 	// peak is the length of a recent round. It counts until peakUntil, because clients that are
@@ -42,8 +45,8 @@ type Pacer struct {
 // New returns a Pacer. The function yield must return when the server has begun all the work that was
 // waiting when it was called; see Yield.
 func New(yield func()) *Pacer {
-	p := &Pacer{yield: yield, tickets: make(chan struct{}, perRound)}
-	p.issueTickets()
+	p := &Pacer{yield: yield, tickets: make(chan struct{}, maxQuota)}
+	p.issueTickets(0)
 	return p
 }
 
@@ -89,15 +92,19 @@ func (p *Pacer) round() {
 	if took >= p.peak || !p.ended.Before(p.peakUntil) {
 		p.peak, p.peakUntil = took, p.ended.Add(min(max(took, sampleEvery), maxMemory))
 	}
-	p.issueTickets()
+	p.issueTickets(took)
 }
 
-// issueTickets lets up to perRound connections in, now or when they come.
-func (p *Pacer) issueTickets() {
-	for range perRound {
-		select {
-		case p.tickets <- struct{}{}:
-		default:
-		}
+// issueTickets lets a few connections in, now or when they come. The caller holds mu.
+func (p *Pacer) issueTickets(lastRound time.Duration) {
+	unused := len(p.tickets)
+	if unused == 0 && lastRound < longRound {
+		p.quota *= 2
+	} else {
+		p.quota /= 2
+	}
+	p.quota = min(max(p.quota, 1), maxQuota)
+	for range p.quota - unused {
+		p.tickets <- struct{}{}
 	}
 }

@@ -9,20 +9,26 @@ import (
 
 func TestFewConnectionsInEachRound(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		p := New(func() { time.Sleep(time.Second) })
+		endRound := make(chan struct{})
+		defer close(endRound)
+		p := New(func() { <-endRound })
 		var in atomic.Int64
-		for range 3*perRound + 1 {
+		for range 1000 {
 			go func() {
 				p.Await()
 				in.Add(1)
 			}()
 		}
-		for _, want := range []int64{perRound, 2 * perRound, 3 * perRound, 3*perRound + 1} {
+		for i, round := range []struct {
+			lets  int64
+			lasts time.Duration
+		}{{1, 0}, {2, 0}, {4, 0}, {8, 0}, {16, 0}, {16, longRound}, {8, longRound}, {4, longRound}, {2, longRound}, {1, longRound}, {1, 0}, {2, 0}} {
 			synctest.Wait()
-			if got := in.Load(); got != want {
-				t.Errorf("%d connections are in, want %d", got, want)
+			if got := in.Swap(0); got != round.lets {
+				t.Errorf("round %d lets %d connections in, want %d", i, got, round.lets)
 			}
-			time.Sleep(time.Second)
+			time.Sleep(round.lasts)
+			endRound <- struct{}{}
 		}
 	})
 }
