@@ -20,6 +20,18 @@
 // are sent in every state but Searching. Silent differs from Suspect in that the link proves nothing
 // any more: errors name its server, and another cluster may take its cluster's place.
 //
+// # When the leader falls silent
+//
+// The engine goes on repeating its requests on the link. With a standby connection, the router:
+//
+//  1. switches at once if a standby connection is greeted by a newer leader;
+//  2. otherwise waits: about a second for a call, and most of the lease for a renewal (rerouteAt);
+//  3. then dials the leader again. If that connection is established, the leader is only busy;
+//  4. otherwise asks a follower to forward, and switches when the leader greets it there.
+//
+// Without a standby connection it dials the endpoints in turn. If no renewal is answered in time,
+// the engine ends the session by its own clock, before the server can grant its locks to another.
+//
 // # The phases of a connection
 //
 //	dialing --> queued --a leader's hello--> greeted --> the link, or closed if that is better
@@ -33,6 +45,7 @@
 //	router      the inputs, and Poll
 //	link        silence, and when another connection replaces the link
 //	search      whom to dial without a working link, and when
+//	queued      how long to wait for connections that a server has not answered
 //	maintain    standby connections, the direct route and new credentials
 //	identity    the check that all listed servers are one cluster
 //	endpoints   listed, learned and resolved addresses

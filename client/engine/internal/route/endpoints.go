@@ -151,12 +151,14 @@ func (b *addressBook) resolve(now time.Duration, d Dial, addresses []string, sur
 	}
 	addresses = addresses[:min(len(addresses), maxAddresses)]
 	for _, address := range addresses {
-		i := slices.IndexFunc(b.endpoints, func(p *endpoint) bool { return ofName(p) && (p.address == address || p.address == "") })
+		fits := func(p *endpoint) bool { return ofName(p) && (p.address == address || p.address == "") }
+		i := slices.IndexFunc(b.endpoints, fits)
 		if i < 0 {
 			i = len(b.endpoints)
 			b.endpoints = append(b.endpoints, &endpoint{server: d.Server, check: schedule{planned: survey}})
 		}
 		b.endpoints[i].address, b.endpoints[i].resolvedAt = address, now
 	}
-	b.endpoints = slices.DeleteFunc(b.endpoints, func(p *endpoint) bool { return ofName(p) && !slices.Contains(addresses, p.address) })
+	isGone := func(p *endpoint) bool { return ofName(p) && !slices.Contains(addresses, p.address) }
+	b.endpoints = slices.DeleteFunc(b.endpoints, isGone)
 }

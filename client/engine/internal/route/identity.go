@@ -33,7 +33,8 @@ func (r *Router) verify(now time.Duration, c *conn, h *dlmv1.Hello) bool {
 	}
 	witness := r.witness()
 	if witness != nil && !bytes.Equal(witness.cluster, id) {
-		r.abandon(now, fmt.Sprintf("%s belongs to cluster %x and %s to cluster %x", r.nameOf(witness), witness.cluster, r.nameOf(p), id))
+		r.abandon(now, fmt.Sprintf("%s belongs to cluster %x and %s to cluster %x",
+			r.nameOf(witness), witness.cluster, r.nameOf(p), id))
 		return false
 	}
 	p.cluster, p.met, p.failed = append([]byte{}, id...), true, false

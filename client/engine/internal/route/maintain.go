@@ -98,7 +98,9 @@ func (r *Router) takeMembers(now time.Duration) {
 
 // standBy keeps a connection that a follower has answered, if that is of use.
 func (r *Router) standBy(c *conn) {
-	duplicate := r.has(func(o *conn) bool { return o.phase == standby && o.hello.GetMemberId() == c.hello.GetMemberId() })
+	duplicate := r.has(func(o *conn) bool {
+		return o.phase == standby && o.hello.GetMemberId() == c.hello.GetMemberId()
+	})
 	if !c.hello.GetStandby() || duplicate || r.isOutdated(c) { // earlier releases close it
 		c.to.useless = !r.isOutdated(c) && !r.standsByAt(c.to)
 		r.close(c)

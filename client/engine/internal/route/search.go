@@ -23,21 +23,18 @@ const (
 	minGap = 100 * time.Millisecond
 	// leaseReserve is kept of a lease, with some round trips, for an election and a new connection.
 	leaseReserve = 2 * time.Second
-	// queuePatience is for how many attempt timeouts a queued connection is waited for at first.
-	queuePatience = 4
 )
 
 // search is the state of looking for a link.
 type search struct {
-	former  *endpoint // of the link that has ended or fallen silent; nil before the first
-	next    deadline  // of the next dial, by rules 1 and 2
-	reroute deadline  // of the first dial that the leader would have to serve, by rule 4
-	began   time.Duration
-	// patientUntil is how long to wait for the queued connections, by rule 3.
-	patientUntil time.Duration
-	// idleFrom is when a client that only renews may dial at all.
-	idleFrom time.Duration
-	turns    bool // some endpoint has had a turn
+	began  time.Duration
+	former *endpoint // of the link that has ended or fallen silent; nil before the first
+	turns  bool      // some endpoint has had a turn
+
+	next         deadline      // of the next dial, by rules 1 and 2
+	idleFrom     time.Duration // when a client that only renews may dial at all
+	patientUntil time.Duration // how long to wait for the queued connections, by rule 3
+	reroute      deadline      // of the first dial that the leader would have to serve, by rule 4
 }
 
 // deadline is one time for a client with a call in flight, and a later one for a client without.
@@ -47,24 +44,15 @@ type deadline struct{ calling, idle time.Duration }
 func (r *Router) beginSearch(now, since time.Duration) {
 	s, former := &r.search, r.link.to
 	s.former, s.began, s.idleFrom = former, now, 0
+	s.reroute = r.rerouteAt(now, since)
 	for _, p := range r.endpoints {
 		p.check.planned = false
-	}
-
-	left := r.host.LeaseLeft(since)
-	s.reroute.calling = since + min(max(r.cfg.AttemptTimeout/2, 4*r.latency.slowest), left/3)
-	spare := min(r.spare(now), 3*r.cfg.BackoffMax)
-	s.reroute.idle = now + jitter.Uniform(r.rng, spare*3/4, spare)
-
-	// A leader that has lately been slow is probably slow again, so it gets all the time there is.
-	if r.state == Suspect {
-		s.reroute.calling = max(s.reroute.calling, min(since+4*r.latency.slowest, r.lastChance(now)))
 	}
 
 	// The route has just carried a hello, so a leader that has not answered yet is busy with the
 	// other clients that it has greeted.
 	if r.state == Suspect && !r.link.answered && r.host.OnlyRenews() {
-		s.idleFrom = since + left
+		s.idleFrom = r.lastChance(now)
 	}
 
 	// Without a standby, a member that has failed goes last. Any other address keeps its place,
@@ -75,19 +63,44 @@ func (r *Router) beginSearch(now, since time.Duration) {
 	}
 }
 
+// rerouteAt returns when to stop trusting that the route to the leader works, by rule 4.
+func (r *Router) rerouteAt(now, since time.Duration) (at deadline) {
+	// A call waits for half an attempt timeout, or for longer if the leader has lately been slow.
+	slow := 4 * r.latency.slowest
+	at.calling = since + min(max(r.cfg.AttemptTimeout/2, slow), r.host.LeaseLeft(since)/3)
+	if r.state == Suspect { // the link still stands, so a slow leader gets all the time there is
+		at.calling = max(at.calling, min(since+slow, r.lastChance(now)))
+	}
+
+	// A client that only renews waits for most of the time that its leases can spare.
+	spare := min(r.spare(now), 3*r.cfg.BackoffMax)
+	at.idle = now + jitter.Uniform(r.rng, spare*3/4, spare)
+	return at
+}
+
 // lastChance is the latest time at which a new connection still saves the leases.
 func (r *Router) lastChance(now time.Duration) time.Duration {
 	return now + r.host.LeaseLeft(now) - leaseReserve/4 - 4*r.roundTrip()
 }
 
-// awaitSuccessor applies rule 4 when a dial has failed. That member is probably down, and the others
-// can do without it. If it was the leader, its successor is busy greeting the clients.
-func (r *Router) awaitSuccessor(now time.Duration, failed *endpoint) {
+// attemptFailed decides when to try again after a connection has ended without a leader's hello.
+func (r *Router) attemptFailed(now time.Duration, c *conn) {
+	p, resting := c.to, c.to.restUntil
+	p.failed = true
+	r.backOff(c.dialedAt, p) // the time for which a follower held the connection counts
+
+	// A slow refusal is a sign of load, so the connections that are still queued keep their time.
+	wasSlow := c.phase == queued && now-c.queuedAt >= r.cfg.AttemptTimeout/2
+	if wasSlow && len(r.queuedAt(p)) > 0 {
+		p.restUntil = max(p.restUntil, resting)
+	}
 	if !r.hasStandby() {
 		return
 	}
-	failed.restUntil += r.cfg.BackoffMax
-	if s := &r.search; failed == s.former && r.host.OnlyRenews() {
+	// The member is probably down, and the others can do without it. If it was the leader, its
+	// successor is busy greeting the clients.
+	p.restUntil += r.cfg.BackoffMax
+	if s := &r.search; p == s.former && r.host.OnlyRenews() {
 		s.reroute.idle = max(s.reroute.idle, now+min((r.lastChance(now)-now)/2, r.cfg.BackoffMax))
 	}
 }
@@ -215,43 +228,6 @@ func (r *Router) redialAfter(p *endpoint) time.Duration {
 		return min(r.cfg.AttemptTimeout, max(minSilence, 2*r.latency.usual))
 	}
 	return r.cfg.AttemptTimeout
-}
-
-// awaitTurn applies rule 3 to a connection that is now queued. Another connection to a member would
-// fare no better. One to a load balancer might, so there the wait begins short, and doubles.
-func (r *Router) awaitTurn(now time.Duration, c *conn) {
-	p, most := c.to, r.queueTime(now, c.to)
-	r.search.patientUntil = c.dialedAt + r.jittered(most)
-	if !r.isMember(p) {
-		earlier := len(r.queuedAt(p)) - 1
-		p.restUntil = max(p.restUntil, c.dialedAt+min(r.redialAfter(p)<<earlier, most))
-	}
-}
-
-// isMember reports whether an endpoint is one member, as far as the router can tell.
-func (r *Router) isMember(p *endpoint) bool { return r.rank(p) >= 0 || !r.grouped && r.severalListed() }
-
-func (r *Router) queuedAt(p *endpoint) []*conn {
-	return r.connsThat(func(c *conn) bool { return c.to == p && c.phase == queued })
-}
-
-// queueTime is how long to wait for a queued connection. It grows with the time that the search has
-// already spent in a queue, so a longer overload causes fewer dials, not more.
-func (r *Router) queueTime(now time.Duration, p *endpoint) time.Duration {
-	waited := time.Duration(0)
-	if first := r.firstQueued(); first != nil {
-		waited = now - max(first.queuedAt, r.search.began)
-	}
-	wait := min(max(waited, queuePatience*r.cfg.AttemptTimeout), attemptLife*r.cfg.AttemptTimeout)
-	return min(wait, max(r.redialAfter(p), r.host.LeaseLeft(now)/2))
-}
-
-// firstQueued returns the oldest queued connection, or nil.
-func (r *Router) firstQueued() *conn {
-	if i := slices.IndexFunc(r.conns, func(c *conn) bool { return c.phase == queued }); i >= 0 {
-		return r.conns[i]
-	}
-	return nil
 }
 
 func (r *Router) gap() time.Duration { return max(minGap, r.roundTrip()) }
