@@ -48,17 +48,34 @@ func TestDrawnOverloads(t *testing.T) {
 	runPlans(t, overloadPlanOf, "make wholecluster OVERLOADS=1", 2, 12)
 }
 
+// TestCrowds runs two crowds that cost holders their locks unless sessions and handshakes wait.
+func TestCrowds(t *testing.T) {
+	crowds := []step{{holders: 1500, load: 10}, {holders: 400, load: 30, handshakes: true}}
+	runPlans(t, func(i int) plan {
+		crowd := crowds[i-1]
+		crowd.action, crowd.variant, crowd.machine = actOverload, crowdArrives, leader
+		return fleetMeets(100, crowd)
+	}, "go test ./test/wholecluster -run TestCrowds", 1, len(crowds))
+}
+
+// fleetMeets is a plan with three servers, so many holders, and one event.
+func fleetMeets(holders int, event step) plan {
+	return plan{seed: 1, rtt: 2 * ms, uptime: 10 * time.Minute, steps: []step{
+		{action: actGrow, count: 3, flags: flags{join: joinAll}},
+		{action: actStartHolders, holders: holders},
+		event,
+	}}
+}
+
 // TestLargeFleet kills the leader of a fleet whose renewals take 30% of the servers' capacity. It
 // needs about 0.2 MB for each client.
 func TestLargeFleet(t *testing.T) {
 	if *holders == 0 {
 		t.Skip("needs -holders")
 	}
-	p := plan{seed: 1, rtt: 2 * ms, uptime: 10 * time.Minute, steps: []step{
-		{action: actGrow, count: 3, flags: flags{join: joinAll}},
-		{action: actStartHolders, holders: *holders},
-		{action: actOverload, variant: leaderDies, machine: leader, load: 30, handshakes: true, stop: sigkill, down: holderTTL},
-	}}
+	p := fleetMeets(*holders, step{
+		action: actOverload, variant: leaderDies, machine: leader, load: 30, handshakes: true, stop: sigkill, down: holderTTL,
+	})
 	synctest.Test(t, func(t *testing.T) {
 		r := run(p, io.Discard)
 		if r.Violation != "" {

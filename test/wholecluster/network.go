@@ -125,7 +125,7 @@ type sockets struct {
 	*resolver
 	net    *network
 	host   *host
-	conns  []*conn // closed ones are removed now and then
+	conns  []*conn      // closed ones are removed now and then
 	closed bool         // the process has ended
 	dials  atomic.Int64 // connections attempted
 }
@@ -255,7 +255,8 @@ func (l *listener) Accept() (net.Conn, error) {
 			l.wait(time.Time{})
 		case l.paidAt.IsZero():
 			cpu := &l.owner.host.cpu
-			l.paidAt = cpu.spend(cpu.accept)
+			cpu.spend(cpu.accept)
+			l.paidAt = time.Now().Add(2 * cpu.accept)
 		case !due(l.paidAt):
 			l.wait(l.paidAt)
 		default:

@@ -9,8 +9,9 @@ import (
 	"dlm/client"
 )
 
-// cpu gives a server a capacity. Each connection's reader, and the loop that accepts, wait for their
-// turn in one queue, as goroutines do. Messages between members cost nothing. The zero value has no limit.
+// cpu gives a server a capacity. The connections' readers wait for their turn in one queue. The loop
+// that accepts does not wait there, and takes up to half of the capacity. Messages between members
+// cost nothing. The zero value has no limit.
 type cpu struct {
 	request, accept, setUp time.Duration
 	busyUntil              time.Time

@@ -80,7 +80,7 @@ func (c *conn) Read(b []byte) (int, error) {
 		case c.in[0].end != nil:
 			return 0, c.fail(c.in[0].end)
 		case !c.in[0].paid:
-			c.in[0].arrives, c.in[0].paid = c.owner.host.cpu.spend(c.costOf(c.in[0].data)), true
+			c.payForRead()
 		default:
 			n := copy(b, c.in[0].data)
 			if c.in[0].data = c.in[0].data[n:]; len(c.in[0].data) == 0 {
@@ -93,6 +93,20 @@ func (c *conn) Read(b []byte) (int, error) {
 
 // memberPreface begins a connection that carries messages between members.
 const memberPreface = "DLM\x02\r\n\r\n"
+
+// payForRead charges for all segments that have arrived. One read and one write serve them all, and
+// those are three quarters of a request's cost.
+func (c *conn) payForRead() {
+	cost, n := c.costOf(c.in[0].data), 1
+	for n < len(c.in) && due(c.in[n].arrives) && c.in[n].end == nil {
+		cost += c.costOf(c.in[n].data) / 4
+		n++
+	}
+	done := c.owner.host.cpu.spend(cost)
+	for i := range n {
+		c.in[i].arrives, c.in[i].paid = done, true
+	}
+}
 
 // costOf returns the CPU time that reading a segment takes. The first one is paid for by the accept.
 func (c *conn) costOf(data []byte) time.Duration {
