@@ -99,9 +99,11 @@ func (e *Engine) sendClass(now time.Duration, f *frames, c class) {
 	e.ready[c] = list[:0]
 }
 
-// attemptTimeout returns how long to wait for an answer before a request is sent again. Every client
-// renews, so needless copies of renewals would double the load of a leader that is already late.
-// Such a leader therefore gets up to half of the remaining lease.
+// maxAttemptTimeouts limits how much longer than Config.AttemptTimeout a silent link gets.
+const maxAttemptTimeouts = 4
+
+// attemptTimeout returns how long to wait for an answer before a request is sent again. Copies help
+// if messages are lost, but they can keep a leader overloaded that is only late.
 func (e *Engine) attemptTimeout(now time.Duration, r *request) time.Duration {
 	usual := e.cfg.AttemptTimeout
 	switch {
@@ -109,8 +111,9 @@ func (e *Engine) attemptTimeout(now time.Duration, r *request) time.Duration {
 		usual = r.s.keepAliveTimeout()
 	case r.isReattach():
 	default:
-		return usual
+		return min(max(usual, e.router.Silence(now)), maxAttemptTimeouts*usual)
 	}
+	// Every client renews, so a slow leader gets up to half of the remaining lease from the start.
 	return max(usual, min(e.router.SlowAnswer(), (r.s.leaseEnd()-now)/2))
 }
 

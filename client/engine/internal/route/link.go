@@ -57,6 +57,9 @@ func (r *Router) Timed(now, sent time.Duration) {
 	l.slowest, l.futile = max(took, l.slowest-l.slowest/8), 0
 }
 
+// Silence returns for how long the link has sent nothing although it was asked.
+func (r *Router) Silence(now time.Duration) time.Duration { return now - min(r.link.silentSince, now) }
+
 // SlowAnswer returns how long an answer may take because the leader is busy, rather than because a
 // message was lost. There is no limit for the first one: a new leader has all its clients to answer.
 func (r *Router) SlowAnswer() time.Duration {
