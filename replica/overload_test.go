@@ -105,7 +105,7 @@ func TestLateRenewalsRefuseNewSessions(t *testing.T) {
 	if a := m.call(1, acquire(s, 1, "a")); a.GetReason() != dlmv1.Reason_REASON_OK {
 		t.Errorf("an existing session: %v", a)
 	}
-	m.node.SetDelay(900 * time.Millisecond)
+	m.node.SetDelay(400 * time.Millisecond)
 	if got := open("a newcomer's key"); got != dlmv1.Reason_REASON_OK {
 		t.Errorf("a new session afterwards: %v", got)
 	}

@@ -32,7 +32,8 @@
 //   - In a fleet plan no holder loses its lock, and the start, a pause and a kill of the leader each
 //     cause a bounded number of connections per client.
 //   - In an overload plan the same holds through one crowd or failure, while renewals take up to 30%
-//     of the capacity. After a time beyond the capacity, all holders get their locks back.
+//     of the capacity, and while others open ever more sessions. A crowd does not move leadership.
+//     After a time beyond the capacity, all holders get their locks back.
 //   - In an HTTP plan no held_ms outlasts the next grant (G2), all copies of a request have one
 //     result and one effect (G4), a waiter keeps its place (G7), and a caller that has finished
 //     neither holds nor waits (G8).

@@ -102,7 +102,7 @@ func overloadPlanOf(seed int) plan { return example(drawOverloadPlan, seed) }
 func drawOverloadPlan(t *rapid.T) plan {
 	p := plan{rtt: oneOf(t, ms/5, 2*ms, 20*ms, 80*ms, 150*ms), names: oneOf(t, false, true), uptime: 10 * time.Minute}
 	event := step{
-		action: actOverload, variant: oneOf(t, leaderDies, leaderFreezes, crowdArrives, renewalsExceed), machine: leader,
+		action: actOverload, variant: oneOf(t, leaderDies, leaderFreezes, crowdArrives, sessionsGrow, renewalsExceed), machine: leader,
 		load: oneOf(t, 10, 20, 30, 30), handshakes: oneOf(t, false, true),
 	}
 	switch event.variant {

@@ -48,14 +48,18 @@ func TestDrawnOverloads(t *testing.T) {
 	runPlans(t, overloadPlanOf, "make wholecluster OVERLOADS=1", 2, 12)
 }
 
-// TestCrowds runs two crowds that cost holders their locks unless sessions and handshakes wait.
-func TestCrowds(t *testing.T) {
-	crowds := []step{{holders: 1500, load: 10}, {holders: 400, load: 30, handshakes: true}}
+// TestHardOverloads runs an overload for each of the product's defenses.
+func TestHardOverloads(t *testing.T) {
+	events := []step{
+		{variant: crowdArrives, holders: 400, load: 30, handshakes: true}, // new connections wait
+		{variant: sessionsGrow, load: 30},                                 // new sessions are refused
+		{variant: renewalsExceed, load: 30},                               // clients back off
+	}
 	runPlans(t, func(i int) plan {
-		crowd := crowds[i-1]
-		crowd.action, crowd.variant, crowd.machine = actOverload, crowdArrives, leader
-		return fleetMeets(100, crowd)
-	}, "go test ./test/wholecluster -run TestCrowds", 1, len(crowds))
+		event := events[i-1]
+		event.action, event.machine = actOverload, leader
+		return fleetMeets(100, event)
+	}, "go test ./test/wholecluster -run TestHardOverloads", len(events), len(events))
 }
 
 // fleetMeets is a plan with three servers, so many holders, and one event.

@@ -268,12 +268,7 @@ func (l *listener) Accept() (net.Conn, error) {
 }
 
 // Yield waits behind all the work that the server has queued; see grpcserver/internal/pace.
-func (l *listener) Yield() {
-	l.mu.Lock()
-	queued := time.Until(l.owner.host.cpu.busyUntil)
-	l.mu.Unlock()
-	time.Sleep(queued)
-}
+func (l *listener) Yield() { time.Sleep(l.owner.net.queuedWork(l.owner.host)) }
 
 func (l *listener) SetDeadline(t time.Time) error { return l.setDeadline(t) }
 

@@ -34,6 +34,13 @@ func (c *cpu) spend(cost time.Duration) time.Time {
 	return c.busyUntil
 }
 
+// queuedWork returns how long a host needs for the work that has arrived so far.
+func (n *network) queuedWork(h *host) time.Duration {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return max(time.Until(h.cpu.busyUntil), 0)
+}
+
 // limitCPU sets the capacity of all servers so that the holders' renewals take the given percentage
 // of it. 0 lifts the limit.
 func (w *world) limitCPU(percent int, handshakes bool) {
@@ -73,6 +80,8 @@ func (w *world) overload(s step) {
 		})
 	case crowdArrives:
 		w.admitCrowd(s.holders)
+	case sessionsGrow:
+		w.openSessions(s.load)
 	case renewalsExceed:
 		w.exceedCapacity(s)
 	}
@@ -132,6 +141,35 @@ func dialsOf(dialers []*sockets) (sum int) {
 	return sum
 }
 
+// openSessions has a few clients open ever more sessions, until their renewals would need ten times
+// the capacity. The holders must keep their locks.
+func (w *world) openSessions(load int) {
+	ctx, cancel := context.WithTimeout(w.ctx, crowdStays)
+	defer cancel()
+	var clients [10]*client.Client
+	for i := range clients {
+		clients[i] = w.dial(w.net.addHost(clientTimeout), w.listed.Load().addresses...)
+		defer clients[i].Leave()
+	}
+	var opened atomic.Int64
+	wanted := 10 * len(w.holders) * 100 / load
+	w.running.Go(func() {
+		for i := 0; sleep(ctx, crowdStays/time.Duration(wanted)) == nil; i++ {
+			w.running.Go(func() {
+				ctx, cancel := context.WithTimeout(ctx, holderTTL/2)
+				defer cancel()
+				if _, err := clients[i%len(clients)].OpenSession(ctx, client.WithTTL(holderTTL)); err == nil {
+					opened.Add(1)
+				}
+			})
+		}
+	})
+	w.disturb(crowdStays)
+	w.pause(crowdStays)
+	w.counts["fleet, ever more sessions: wanted"] += wanted
+	w.counts["fleet, ever more sessions: opened"] += int(opened.Load())
+}
+
 // exceedCapacity lets the holders lose their locks, and requires that they all get them back.
 func (w *world) exceedCapacity(s step) {
 	w.lossesAllowed.Store(true)
@@ -140,8 +178,9 @@ func (w *world) exceedCapacity(s step) {
 	w.pause(2 * holderTTL)
 	w.counts["fleet, beyond its capacity: locks lost"] += len(w.holders) - int(w.holding.Load())
 	w.limitCPU(s.load, s.handshakes)
-	w.disturb(recovery)
-	w.pause(recovery)
+	queued := w.net.queuedWork(w.leader.host) // it keeps the cost that it had, so the overload lasts until it is done
+	w.disturb(queued + recovery)
+	w.pause(queued + recovery)
 	if holding := int(w.holding.Load()); holding < len(w.holders) {
 		w.ledger.fail("no recovery: %v after an overload, only %d of %d clients hold their locks", recovery, holding, len(w.holders))
 	}

@@ -113,6 +113,7 @@ const (
 	leaderDies     variant = "and kill the leader" // actOverload
 	leaderFreezes  variant = "and freeze the leader"
 	crowdArrives   variant = "and start a crowd"
+	sessionsGrow   variant = "and open ever more sessions"
 	renewalsExceed variant = "to less than the renewals need, for a while"
 )
 

@@ -9,7 +9,7 @@ import (
 
 // lateAfter is the delay from which renewals count as late. Each new session would add to it, until
 // holders lose their locks.
-const lateAfter = time.Second
+const lateAfter = 500 * time.Millisecond
 
 // SetDelay records how long requests wait before they reach Receive.
 func (f *Frontend) SetDelay(delay time.Duration) { f.delay = delay }
