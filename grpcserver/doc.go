@@ -54,6 +54,7 @@
 // of which knows the Server:
 //
 //	listener    the one port: connection limit, TLS, authentication, choice of protocol
+//	pace        makes new connections wait behind connected clients
 //	forward     forwards clients from a follower to the leader
 //	transport   one authenticated link to every other member
 //	startup     carries out the decisions of replica/admission: join, fence, rejoin

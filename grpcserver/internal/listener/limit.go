@@ -43,9 +43,10 @@ func DivideFiles(limit uint64) (dataFiles int, connections int64) {
 }
 
 const (
-	// clientBytes is the memory that is set aside for each client. An idle one with a session and a
-	// lock takes about 28 KiB without TLS.
-	clientBytes = 48 << 10
+	// clientBytes and tlsClientBytes are the memory that is set aside for each client. An idle one
+	// takes about 25 KiB of a leader and 19 KiB of a follower, or 46 and 44 KiB with TLS.
+	clientBytes    = 48 << 10
+	tlsClientBytes = 64 << 10
 	// minClients keeps a server with a tiny memory limit usable.
 	minClients = 256
 	// assumedMemory stands in for a machine's memory if that is unknown.
@@ -53,7 +54,12 @@ const (
 )
 
 // ClientsIn returns how many clients fit into so many bytes of memory.
-func ClientsIn(memory int64) int64 { return max(memory/clientBytes, minClients) }
+func ClientsIn(memory int64, withTLS bool) int64 {
+	if withTLS {
+		return max(memory/tlsClientBytes, minClients)
+	}
+	return max(memory/clientBytes, minClients)
+}
 
 // MemoryLimit returns how many bytes this process may use: the Go runtime's limit, which cmd/server
 // derives from the cgroup, or the machine's memory if that is less.

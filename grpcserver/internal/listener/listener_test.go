@@ -110,9 +110,12 @@ func TestTokensStayPrivate(t *testing.T) {
 
 func TestClientsFollowFromMemory(t *testing.T) {
 	for memory, want := range map[int64]int64{0: 256, 1 << 30: 21845, 8 << 30: 174762} {
-		if got := ClientsIn(memory); got != want {
+		if got := ClientsIn(memory, false); got != want {
 			t.Errorf("%d clients fit into %d bytes, want %d", got, memory, want)
 		}
+	}
+	if got := ClientsIn(1<<30, true); got != 16384 {
+		t.Errorf("%d clients with TLS fit into 1 GiB, want 16384", got)
 	}
 	defer debug.SetMemoryLimit(debug.SetMemoryLimit(100 << 20))
 	if got := MemoryLimit(); got != 100<<20 {
