@@ -4,6 +4,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	dlmv1 "dlm/api/dlm/v1"
 )
 
 // The old connection serves until the leader has answered on a new one, however often that is refused.
@@ -53,5 +55,28 @@ func TestIdleClientDropsOutdatedLink(t *testing.T) {
 	s.e.CredentialsChanged(s.now)
 	if fx := s.flush(); s.e.Linked() || len(fx.Dial) > 0 {
 		t.Errorf("linked: %v, dials: %v", s.e.Linked(), fx.Dial)
+	}
+}
+
+// An answer to a reattach may be a late copy of an earlier answer with the same key. Its stamp says
+// nothing about when the reattach was sent.
+func TestOldAnswerToAReattachExtendsNoLease(t *testing.T) {
+	s := newScript(t, Config{})
+	session := s.open()
+	want, _ := s.e.SessionEnd(session)
+	s.now += 2 * time.Second
+	s.e.Disconnected(s.now, s.conn)
+	s.dialed()
+	s.hello("one", 10_000, 64)
+	r := s.requests()
+	if len(r) == 0 || r[0].GetAttach() == nil {
+		t.Fatalf("got %v, want an attach first", r)
+	}
+	s.answer(&dlmv1.Answer{
+		Key: r[0].GetAttach().GetKey(), Session: session, Instance: 1, Index: 1,
+		Stamp: stampAt(0), SessionDeadline: stampAt(10 * time.Second),
+	})
+	if got, ok := s.e.SessionEnd(session); !ok || got != want {
+		t.Errorf("the lease ends at %v (live: %v), want %v as before", got, ok, want)
 	}
 }
