@@ -267,6 +267,23 @@ func TestNewLeaderKeepsAMovedAddress(t *testing.T) {
 	}
 }
 
+// A single server has no ticks and gets no reports, but must still log its new address.
+func TestSingleServerRecordsItsNewAddress(t *testing.T) {
+	g := newGroup(t, 1, replica.Config{Self: &dlmv1.Member{Id: 1, Address: "one"}})
+	other := g.join("two") // the first membership change creates the member table
+	g.advance(3 * time.Second)
+	g.remove(other)
+	g.crash(other)
+	g.crash(1)
+	g.member(1).cfg.Self = &dlmv1.Member{Id: 1, Address: "moved"}
+	g.restart(1)
+	g.advance(3 * time.Second)
+	table := g.member(1).node.Core().Members().GetMembers()
+	if len(table) != 1 || table[0].GetAddress() != "moved" {
+		t.Errorf("the cluster still lists %v", table)
+	}
+}
+
 // A cluster of two can shrink to either member.
 func TestSoleVoterHandsOver(t *testing.T) {
 	g := newGroup(t, 1, replica.Config{Self: &dlmv1.Member{Id: 1, Address: "one"}})
