@@ -73,7 +73,7 @@ func TestPermitsAreAgreedByName(t *testing.T) {
 	for _, c := range []struct {
 		permits uint64
 		words   []string
-	}{{5, []string{"5 permits", "4 permits"}}, {1, []string{"1 permit,", "4 permits"}}, {0, []string{"no number", "4 permits"}}} {
+	}{{5, []string{"5 permits", "4 permits"}}, {1, []string{"1 permit,", "4 permits"}}, {0, []string{"no permits", "4 permits"}}} {
 		no := x.do(d, counted(c.permits, 0))
 		x.want(no, dlmv1.Reason_REASON_OTHER_PERMITS)
 		for _, w := range c.words {

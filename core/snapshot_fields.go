@@ -16,6 +16,10 @@ type encoder struct {
 	b          []byte
 	sum        uint64
 	lockDigest digest // identifies the lock whose holds and waiters are being encoded
+
+	// A session is hashed in pieces, to leave out the texts of its rejections.
+	sessionDigest digest // of the current session's bytes before hashedTo
+	hashedTo      int
 }
 
 func (e *encoder) number(x uint64) { e.b = binary.AppendUvarint(e.b, x) }

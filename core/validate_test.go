@@ -28,20 +28,20 @@ func TestRefusalsSpeakPlainly(t *testing.T) {
 		r    *dlmv1.Request
 		want string
 	}{
-		{open(time.Millisecond, ""), "the TTL is 1ms, allowed are 500ms to 24h0m0s"},
-		{open(48*time.Hour, ""), "the TTL is 48h0m0s, allowed are 500ms to 24h0m0s"},
+		{open(time.Millisecond, ""), "the TTL is 1ms, but the allowed range is 500ms to 24h0m0s"},
+		{open(48*time.Hour, ""), "the TTL is 48h0m0s, but the allowed range is 500ms to 24h0m0s"},
 		{open(0, long+"x"), "the label has 257 bytes, at most 256 are allowed"},
-		{acquire(&dlmv1.Acquire{}), "a lock's name cannot be empty"},
-		{acquire(&dlmv1.Acquire{Lock: long}), "the lock's name has 256 bytes, at most 255 are allowed"},
-		{acquire(&dlmv1.Acquire{Lock: "a\n"}), `the lock's name "a\n" holds the control character U+000A`},
-		{acquire(&dlmv1.Acquire{Lock: "a\xff"}), `the lock's name "a\xff" is not valid UTF-8`},
+		{acquire(&dlmv1.Acquire{}), "the lock name cannot be empty"},
+		{acquire(&dlmv1.Acquire{Lock: long}), "the lock name has 256 bytes, at most 255 are allowed"},
+		{acquire(&dlmv1.Acquire{Lock: "a\n"}), `the lock name "a\n" contains the control character U+000A`},
+		{acquire(&dlmv1.Acquire{Lock: "a\xff"}), `the lock name "a\xff" is not valid UTF-8`},
 		{acquire(&dlmv1.Acquire{Lock: "a", WaitNanos: &forever}), "the wait timeout is more than 292 years, at most 8760h0m0s is allowed"},
 		{acquire(&dlmv1.Acquire{Lock: "a", HoldLimitNanos: uint64(366 * 24 * time.Hour)}), "the hold limit is 8784h0m0s, at most 8760h0m0s is allowed"},
 		{acquire(&dlmv1.Acquire{Lock: "a", LockDelayNanos: uint64(2 * time.Hour)}), "the lock-delay is 2h0m0s, at most 1h0m0s is allowed"},
 		{acquire(&dlmv1.Acquire{Lock: "a", Value: make([]byte, 4097)}), "the length of the value in bytes is 4097, at most 4096 is allowed"},
-		{acquire(&dlmv1.Acquire{Lock: "a", Mode: 7}), "mode 7 is not known"},
+		{acquire(&dlmv1.Acquire{Lock: "a", Mode: 7}), "unknown mode 7"},
 		{limits(&dlmv1.Limits{MinTtlNanos: uint64(time.Hour)}), "default-ttl is 30s, outside min-ttl 1h0m0s to max-ttl 24h0m0s"},
-		{limits(&dlmv1.Limits{DriftPpm: 1_000_000}), "drift-ppm is 1000000, allowed are 1 to 500000"},
+		{limits(&dlmv1.Limits{DriftPpm: 1_000_000}), "drift-ppm is 1000000, but the allowed range is 1 to 500000"},
 		{limits(nil), "no limits were given"},
 	} {
 		a := x.c.Validate(row.r)

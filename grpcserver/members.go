@@ -82,8 +82,8 @@ func (s *Server) mayOperate(ctx context.Context, what string) error {
 	if err != nil || a.GetAllowed() {
 		return err
 	}
-	s.audit.denied(listener.Caller(ctx), fmt.Sprintf("%q has no right to operate, and asks to %s", a.GetWho(), what))
-	return status.Errorf(codes.PermissionDenied, "%q has no right to operate", a.GetWho())
+	s.audit.denied(listener.Caller(ctx), fmt.Sprintf("%q lacks the operate permission to %s", a.GetWho(), what))
+	return status.Errorf(codes.PermissionDenied, "%q lacks the operate permission", a.GetWho())
 }
 
 // Found implements the RPC. It returns when every server that Join names durably belongs to the new

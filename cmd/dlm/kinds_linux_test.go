@@ -19,7 +19,7 @@ func TestPermits(t *testing.T) {
 			dlm lock builds --permits 4 --weight 2 --try -- echo nested
 			dlm lock builds --try -- echo never; echo alone: $?
 			dlm locks builds -o json'`)
-	for _, says := range []string{"shared 3/4", "\nnested\n", "alone: 71", "two more: 99", "\none more\n", "names 8 permits", "have named 4 permits", "other number: 2", `"taken": 3`, `"weight": 3`} {
+	for _, says := range []string{"shared 3/4", "\nnested\n", "alone: 71", "two more: 99", "\none more\n", "specifies 8 permits", "specified 4 permits", "other number: 2", `"taken": 3`, `"weight": 3`} {
 		if !strings.Contains(out, says) {
 			t.Errorf("%q is not in what was printed", says)
 		}
@@ -29,7 +29,7 @@ func TestPermits(t *testing.T) {
 	}
 	start(t, addr, "lock", "a", "--weight", "2", "--", "true").end(2, "requires --permits")
 	start(t, addr, "lock", "a", "--permits", "0", "--", "true").end(2, "must be a positive integer")
-	start(t, addr, "lock", "a", "--permits", "2", "--weight", "3", "--", "true").end(2, "never granted by a lock that has 2 permits")
+	start(t, addr, "lock", "a", "--permits", "2", "--weight", "3", "--", "true").end(2, "never be granted by a semaphore with 2 permits")
 }
 
 // TestHandOver: a script gives its lock to one who waits, past another who waits longer, and whoever watches sees it at once.
@@ -149,7 +149,7 @@ func TestChange(t *testing.T) {
 		unset DLM_TOKEN; dlm change --exclusive && dlm change --permits 4 && dlm locks book
 		dlm lock under -- dlm change --shared; echo "under dlm lock: $?"`)
 	for _, says := range []string{
-		"old token: 70", "try: 71", "wait: 71", "second: 71", "another holder waits to have the lock alone", "while other clients hold it", `"mode": "exclusive"`, "old variables: 70",
+		"old token: 70", "try: 71", "wait: 71", "second: 71", "a second upgrade would deadlock", "while other clients hold it", `"mode": "exclusive"`, "old variables: 70",
 		"shared 1/4", "cannot change the mode", "under dlm lock: 2",
 	} {
 		if !strings.Contains(out, says) {

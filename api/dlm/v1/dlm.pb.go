@@ -2305,7 +2305,7 @@ type Answer struct {
 	Stamp           uint64 `protobuf:"varint,4,opt,name=stamp,proto3" json:"stamp,omitempty"`
 	SessionDeadline uint64 `protobuf:"varint,5,opt,name=session_deadline,json=sessionDeadline,proto3" json:"session_deadline,omitempty"`
 	Reason          Reason `protobuf:"varint,6,opt,name=reason,proto3,enum=dlm.v1.Reason" json:"reason,omitempty"`
-	// A description of the error, if the reason is not REASON_OK.
+	// A description of the error, if the reason is not REASON_OK. Its wording may change.
 	Detail       string `protobuf:"bytes,7,opt,name=detail,proto3" json:"detail,omitempty"`
 	Token        uint64 `protobuf:"varint,8,opt,name=token,proto3" json:"token,omitempty"`
 	HoldDeadline uint64 `protobuf:"varint,9,opt,name=hold_deadline,json=holdDeadline,proto3" json:"hold_deadline,omitempty"`
