@@ -28,7 +28,8 @@ func (f *Frontend) overloaded(now time.Duration, r *dlmv1.Request) string {
 	if renewsOrReleases(r) {
 		limit *= 2
 	} else if wait := f.requests.longestWait(now); wait > f.cfg.MaxWait && backlog > f.cfg.MaxPending/64 {
-		return fmt.Sprintf("%d requests are waiting to be logged, the oldest for %v", backlog, wait.Round(time.Millisecond))
+		return fmt.Sprintf("%d requests are waiting to be logged, the oldest for %v",
+			backlog, wait.Round(time.Millisecond))
 	}
 	if backlog >= limit {
 		return fmt.Sprintf("%d requests are waiting to be logged; the limit is %d", backlog, limit)

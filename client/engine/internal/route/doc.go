@@ -17,15 +17,15 @@
 //	     the link ends, in any state
 //
 // In Linked the router only maintains its connections. In the other states it searches. Requests
-// are sent in every state but Searching. Silent differs from Suspect in that the link proves nothing
-// any more: errors name its server, and another cluster may take its cluster's place.
+// are sent in every state but Searching. In Silent the router also reports the server as
+// unresponsive, and accepts a hello with another cluster ID, as after a restore from a backup.
 //
 // # When the leader falls silent
 //
 // The engine goes on repeating its requests on the link. With a standby connection, the router:
 //
 //  1. switches at once if a standby connection is greeted by a newer leader;
-//  2. otherwise waits: about a second for a call, and most of the lease for a renewal (rerouteAt);
+//  2. otherwise waits: about a second with a call in flight, and up to 6 s without (rerouteAt);
 //  3. then dials the leader again. If that connection is established, the leader is only busy;
 //  4. otherwise asks a follower to forward, and switches when the leader greets it there.
 //
@@ -34,17 +34,19 @@
 //
 // # The phases of a connection
 //
-//	dialing --> queued --a leader's hello--> greeted --> the link, or closed if that is better
+//	dialing --> queued --a leader's hello--> greeted --> the link, unless the present one is better
 //	              |                             ^
 //	              +--a follower's hello--> standby
 //
-// A queued connection shows that the route works and that the server is busy, or has no leader yet.
+// A connection is queued from when it is established until its first hello. So its route works, and
+// its server is busy or has no leader yet.
 //
 // # Reading order
 //
 //	router      the inputs, and Poll
 //	link        silence, and when another connection replaces the link
-//	search      whom to dial without a working link, and when
+//	search      whom to dial without a working link
+//	timing      when to dial
 //	queued      how long to wait for connections that a server has not answered
 //	maintain    standby connections, the direct route and new credentials
 //	identity    the check that all listed servers are one cluster

@@ -28,7 +28,7 @@ const (
 type link struct {
 	*conn
 	since       time.Duration
-	silentSince time.Duration // of the first send since the last frame; Never if there was none
+	silentSince time.Duration // the first send after the last received frame; Never without such a send
 	answered    bool          // it has carried more than hellos
 }
 
@@ -111,7 +111,7 @@ func (r *Router) watchLink(now time.Duration) {
 	if r.state == Linked && r.isSuspect(now) {
 		r.state = Suspect
 		r.beginSearch(now, since)
-		r.pace(now, jitter.Uniform(r.rng, 0, minGap/2), r.slack(now)/2)
+		r.pace(now, jitter.Uniform(r.rng, 0, minGap/2), r.maxDialDelay(now)/2)
 	}
 	if r.state == Suspect && r.reached(now, since+r.patience()) {
 		r.state = Silent
@@ -198,7 +198,8 @@ func (r *Router) outranks(now time.Duration, c *conn) error {
 		return fmt.Errorf("%w: %s stopped responding, and has been elected again", ErrUnavailable, old)
 	case !sameLeader && (newer || r.isAt(c.to, l.hello.GetNext())):
 		return fmt.Errorf("%w: %s is no longer the leader, and %s is", ErrUnavailable, old, next)
-	case !sameLeader && now-l.silentSince >= minSilence: // earlier releases name no term
+	case !sameLeader && now-l.silentSince >= minSilence:
+		// The terms may say nothing: older servers send 0, and a restored cluster starts over.
 		return fmt.Errorf("%w: %s stopped responding, and another member leads", ErrUnavailable, old)
 	case r.state != Linked && r.reached(now, r.switchAt(c)):
 		return fmt.Errorf("%w: %s stopped responding, and the leader answers at %s", ErrUnavailable, old, next)

@@ -4,26 +4,11 @@ import (
 	"cmp"
 	"slices"
 	"time"
-
-	"dlm/client/engine/internal/jitter"
 )
 
 // A search dials the endpoints in turn, one at a time. Earlier attempts stay open, because a
 // follower holds a connection until there is a leader, and because a slow route is better than none.
-// Four rules keep slowness from causing connections:
-//
-//  1. Dials are about a round trip apart, and each endpoint backs off.
-//  2. A client that only renews also waits for a part of its lease, which spreads a fleet over time.
-//  3. A queued connection is given time before another one joins the same queue.
-//  4. With a standby connection, a successor would announce itself. Only the route to the leader can
-//     be at fault, which is rare. So dials that the leader would have to serve come much later.
-
-const (
-	// minGap keeps clients from dialing every member during a quick election.
-	minGap = 100 * time.Millisecond
-	// leaseReserve is kept of a lease, with some round trips, for an election and a new connection.
-	leaseReserve = 2 * time.Second
-)
+// timing.go decides when each dial may be made.
 
 // search is the state of looking for a link.
 type search struct {
@@ -31,14 +16,11 @@ type search struct {
 	former *endpoint // of the link that has ended or fallen silent; nil before the first
 	turns  bool      // some endpoint has had a turn
 
-	next         deadline      // of the next dial, by rules 1 and 2
-	idleFrom     time.Duration // when a client that only renews may dial at all
+	next         dialTimes     // of the next dial, by rules 1 and 2
+	idleFrom     time.Duration // when a client without a call may dial at all
 	patientUntil time.Duration // how long to wait for the queued connections, by rule 3
-	reroute      deadline      // of the first dial that the leader would have to serve, by rule 4
+	reroute      dialTimes     // of the first dial that the leader would have to serve, by rule 4
 }
-
-// deadline is one time for a client with a call in flight, and a later one for a client without.
-type deadline struct{ calling, idle time.Duration }
 
 // beginSearch is called when the link has ended, or has been silent since the given time.
 func (r *Router) beginSearch(now, since time.Duration) {
@@ -51,8 +33,8 @@ func (r *Router) beginSearch(now, since time.Duration) {
 
 	// The route has just carried a hello, so a leader that has not answered yet is busy with the
 	// other clients that it has greeted.
-	if r.state == Suspect && !r.link.answered && r.host.OnlyRenews() {
-		s.idleFrom = r.lastChance(now)
+	if r.state == Suspect && !r.link.answered && r.host.MayWait() {
+		s.idleFrom = r.latestDial(now)
 	}
 
 	// Without a standby, a member that has failed goes last. Any other address keeps its place,
@@ -61,26 +43,6 @@ func (r *Router) beginSearch(now, since time.Duration) {
 	if isMember && !r.hasStandby() {
 		former.turn, s.turns = max(former.turn, r.link.id), true
 	}
-}
-
-// rerouteAt returns when to stop trusting that the route to the leader works, by rule 4.
-func (r *Router) rerouteAt(now, since time.Duration) (at deadline) {
-	// A call waits for half an attempt timeout, or for longer if the leader has lately been slow.
-	slow := 4 * r.latency.slowest
-	at.calling = since + min(max(r.cfg.AttemptTimeout/2, slow), r.host.LeaseLeft(since)/3)
-	if r.state == Suspect { // the link still stands, so a slow leader gets all the time there is
-		at.calling = max(at.calling, min(since+slow, r.lastChance(now)))
-	}
-
-	// A client that only renews waits for most of the time that its leases can spare.
-	spare := min(r.spare(now), 3*r.cfg.BackoffMax)
-	at.idle = now + jitter.Uniform(r.rng, spare*3/4, spare)
-	return at
-}
-
-// lastChance is the latest time at which a new connection still saves the leases.
-func (r *Router) lastChance(now time.Duration) time.Duration {
-	return now + r.host.LeaseLeft(now) - leaseReserve/4 - 4*r.roundTrip()
 }
 
 // attemptFailed decides when to try again after a connection has ended without a leader's hello.
@@ -100,8 +62,8 @@ func (r *Router) attemptFailed(now time.Duration, c *conn) {
 	// The member is probably down, and the others can do without it. If it was the leader, its
 	// successor is busy greeting the clients.
 	p.restUntil += r.cfg.BackoffMax
-	if s := &r.search; p == s.former && r.host.OnlyRenews() {
-		s.reroute.idle = max(s.reroute.idle, now+min((r.lastChance(now)-now)/2, r.cfg.BackoffMax))
+	if s := &r.search; p == s.former && r.host.MayWait() {
+		s.reroute.withoutCall = max(s.reroute.withoutCall, now+min((r.latestDial(now)-now)/2, r.cfg.BackoffMax))
 	}
 }
 
@@ -142,46 +104,6 @@ func (r *Router) continueSearch(now time.Duration) {
 	}
 }
 
-// dialAt returns when the search may dial an endpoint.
-func (r *Router) dialAt(p *endpoint) time.Duration {
-	if !r.isListed(p) && r.identity.cluster == nil {
-		return Never
-	}
-	s := &r.search
-	at := max(p.restUntil, r.timeOf(s.next))
-	if !r.calling {
-		at = max(at, s.idleFrom)
-	}
-	if r.isMember(p) && len(r.queuedAt(p)) > 0 {
-		at = max(at, s.patientUntil)
-	}
-	loadsLeader := r.same(p, s.former) || !r.onlyProbes(p)
-	switch {
-	case !r.hasStandby():
-		return at
-	case loadsLeader:
-	case r.calling || r.state == Searching:
-		return at
-	default: // even a probe is wasted if the leader is only slow
-		return max(at, s.reroute.calling)
-	}
-	if r.firstQueued() != nil {
-		at = max(at, s.patientUntil)
-	}
-	// A link that was reset is dialed again at once for a call. If the leader has died, that costs nothing.
-	if r.state == Searching && r.calling && p == s.former && p.turn == 0 {
-		return at
-	}
-	return max(at, r.timeOf(s.reroute))
-}
-
-func (r *Router) timeOf(d deadline) time.Duration {
-	if r.calling {
-		return d.calling
-	}
-	return max(d.calling, d.idle)
-}
-
 // onlyProbes reports whether a follower at the endpoint is to stand by instead of forwarding. A
 // forwarded connection costs the leader a handshake, and the later move to a direct one another.
 func (r *Router) onlyProbes(p *endpoint) bool {
@@ -215,8 +137,8 @@ func (r *Router) takeTurn(now time.Duration, c *conn) {
 		r.search.patientUntil = now + r.jittered(r.queueTime(now, c.to))
 	}
 	c.to.restUntil = now + r.jittered(r.redialAfter(c.to))
-	r.pace(now, r.jittered(r.gap()), r.slack(now)/2)
-	r.wake = min(r.wake, r.search.next.calling)
+	r.pace(now, r.jittered(r.gap()), r.maxDialDelay(now)/2)
+	r.wake = min(r.wake, r.search.next.withCall)
 }
 
 // redialAfter is how long an endpoint is left to accept a connection.
@@ -228,37 +150,6 @@ func (r *Router) redialAfter(p *endpoint) time.Duration {
 		return min(r.cfg.AttemptTimeout, max(minSilence, 2*r.latency.usual))
 	}
 	return r.cfg.AttemptTimeout
-}
-
-func (r *Router) gap() time.Duration { return max(minGap, r.roundTrip()) }
-
-// pace delays the next dial by gap. Without a call it also waits for least or more of the slack.
-func (r *Router) pace(now, gap, least time.Duration) {
-	r.search.next = deadline{now + gap, now + jitter.Uniform(r.rng, least, r.slack(now))}
-}
-
-// hurry lets the search go on at once if no connection is worth waiting for.
-func (r *Router) hurry() {
-	if !r.has(func(c *conn) bool { return c.pending() && !c.late }) {
-		r.search.next = deadline{}
-	}
-}
-
-// spare is how long a client that only renews can do without a link.
-func (r *Router) spare(now time.Duration) time.Duration {
-	if !r.host.OnlyRenews() {
-		return 0
-	}
-	return max(r.host.LeaseLeft(now)-leaseReserve-8*r.roundTrip(), 0)
-}
-
-// roundTrip estimates the network's share of the response time. The rest is load, which must not
-// make a client dial sooner.
-func (r *Router) roundTrip() time.Duration { return min(r.latency.usual, minSilence) }
-
-// slack is how much of the spare time one dial may be put off for.
-func (r *Router) slack(now time.Duration) time.Duration {
-	return min(r.spare(now)/2, 2*r.cfg.BackoffMax)
 }
 
 // backOff keeps the search away from an endpoint for a while, counted from since.
