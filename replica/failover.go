@@ -54,7 +54,9 @@ func (n *Node) tickElections() {
 }
 
 func (n *Node) answerPing(from, ping uint64) {
-	n.sendTo(from, &dlmv1.PeerMessage{Pong: &dlmv1.PeerPong{Ping: ping, SyncNanos: uint64(n.detector.SyncTime())}})
+	n.sendTo(from, &dlmv1.PeerMessage{Pong: &dlmv1.PeerPong{
+		Ping: ping, SyncNanos: uint64(n.detector.SyncTime()), DelayNanos: uint64(n.front.Delay()),
+	}})
 }
 
 // suspectLeader treats the leader as failed, and answers the recent pre-votes that Raft has

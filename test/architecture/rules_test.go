@@ -117,6 +117,9 @@ var rules = []rule{
 		ours: []string{api, "dlm/wire", "dlm/replica", "dlm/replica/admission", certs, secrets},
 	},
 	{
+		pkg: "dlm/grpcserver/internal/pace", why: "it measures the scheduler, and knows nothing of the work that waits",
+	},
+	{
 		pkg: "dlm/grpcserver/internal/gate", why: "a semaphore knows nothing of the work that it limits",
 	},
 	{
@@ -132,7 +135,7 @@ var rules = []rule{
 	},
 	{
 		pkg: "dlm/grpcserver/internal/listener", why: "the port classifies and authenticates connections; it knows neither the node nor the other members",
-		ours: []string{api, "dlm/core", "dlm/wal", "dlm/wire", "dlm/grpcserver/internal/gate", certs}, theirs: []string{grpc + "/", "golang.org/x/sys/unix", "github.com/prometheus/client_golang/"},
+		ours: []string{api, "dlm/core", "dlm/wal", "dlm/wire", "dlm/grpcserver/internal/pace", certs}, theirs: []string{grpc + "/", "golang.org/x/sys/unix", "github.com/prometheus/client_golang/"},
 	},
 	{
 		pkg: "dlm/grpcserver/internal/forward", why: "forwarding follows the view that it is given, and never asks the node",

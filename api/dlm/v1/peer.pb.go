@@ -336,7 +336,9 @@ type PeerPong struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Ping  uint64                 `protobuf:"varint,1,opt,name=ping,proto3" json:"ping,omitempty"`
 	// How long the sender's recent log writes took.
-	SyncNanos     uint64 `protobuf:"varint,2,opt,name=sync_nanos,json=syncNanos,proto3" json:"sync_nanos,omitempty"`
+	SyncNanos uint64 `protobuf:"varint,2,opt,name=sync_nanos,json=syncNanos,proto3" json:"sync_nanos,omitempty"`
+	// How long work has lately waited for a processor on the sender, if it is the leader.
+	DelayNanos    uint64 `protobuf:"varint,3,opt,name=delay_nanos,json=delayNanos,proto3" json:"delay_nanos,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -381,6 +383,13 @@ func (x *PeerPong) GetPing() uint64 {
 func (x *PeerPong) GetSyncNanos() uint64 {
 	if x != nil {
 		return x.SyncNanos
+	}
+	return 0
+}
+
+func (x *PeerPong) GetDelayNanos() uint64 {
+	if x != nil {
+		return x.DelayNanos
 	}
 	return 0
 }
@@ -1481,11 +1490,13 @@ const file_dlm_v1_peer_proto_rawDesc = "" +
 	"\aapplied\x18\x01 \x01(\x04R\aapplied\x12\x14\n" +
 	"\x05route\x18\x02 \x03(\x04R\x05route\x12\x12\n" +
 	"\x04hops\x18\x03 \x01(\x04R\x04hops\x12\x18\n" +
-	"\apadding\x18\x04 \x01(\fR\apadding\"=\n" +
+	"\apadding\x18\x04 \x01(\fR\apadding\"^\n" +
 	"\bPeerPong\x12\x12\n" +
 	"\x04ping\x18\x01 \x01(\x04R\x04ping\x12\x1d\n" +
 	"\n" +
-	"sync_nanos\x18\x02 \x01(\x04R\tsyncNanos\"\xe6\x03\n" +
+	"sync_nanos\x18\x02 \x01(\x04R\tsyncNanos\x12\x1f\n" +
+	"\vdelay_nanos\x18\x03 \x01(\x04R\n" +
+	"delayNanos\"\xe6\x03\n" +
 	"\tPeerHello\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\fR\tclusterId\x12\x16\n" +

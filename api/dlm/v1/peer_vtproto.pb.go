@@ -296,6 +296,11 @@ func (m *PeerPong) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.DelayNanos != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.DelayNanos))
+		i--
+		dAtA[i] = 0x18
+	}
 	if m.SyncNanos != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.SyncNanos))
 		i--
@@ -1314,6 +1319,9 @@ func (m *PeerPong) SizeVT() (n int) {
 	}
 	if m.SyncNanos != 0 {
 		n += 1 + protohelpers.SizeOfVarint(uint64(m.SyncNanos))
+	}
+	if m.DelayNanos != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.DelayNanos))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -2478,6 +2486,25 @@ func (m *PeerPong) UnmarshalVT(dAtA []byte) error {
 				b := dAtA[iNdEx]
 				iNdEx++
 				m.SyncNanos |= uint64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+		case 3:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field DelayNanos", wireType)
+			}
+			m.DelayNanos = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.DelayNanos |= uint64(b&0x7F) << shift
 				if b < 0x80 {
 					break
 				}

@@ -36,8 +36,9 @@ type Detector struct {
 	peers  map[uint64]*peer
 	syncs  samples // durations of this member's log writes
 
-	leader uint64 // according to Raft; 0 = none
-	silent int    // ticks since the leader's last message
+	leader uint64        // according to Raft; 0 = none
+	silent int           // ticks since the leader's last message
+	delay  time.Duration // the leader's; a maximum that decays
 
 	exited   leadership    // the last one whose process was seen to exit
 	exitedAt time.Duration // when it was
@@ -155,6 +156,7 @@ func (d *Detector) Heard(now time.Duration, from, term uint64, kind Message) (la
 // forget it.
 func (d *Detector) Tick() (timedOut bool) {
 	d.ticks++
+	d.delay = d.delay * (delayTicks - 1) / delayTicks
 	if d.leader == 0 || d.leader == d.self {
 		return false
 	}

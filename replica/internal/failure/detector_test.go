@@ -123,3 +123,27 @@ func TestDeposedLeaderAwaitsTheElection(t *testing.T) {
 		t.Errorf("it steps down at 1s, and campaigns at %v (%v)", at, ok)
 	}
 }
+
+// A leader that has reported a delay gets longer for its heartbeats, but not for ever.
+func TestBusyLeaderGetsMoreTime(t *testing.T) {
+	for _, c := range []struct{ delay, since, least, most time.Duration }{
+		{300 * ms, 0, 1200 * ms, 1400 * ms},
+		{time.Hour, 0, 2 * time.Second, 3 * time.Second},
+		{time.Hour, 30 * time.Second, 500 * ms, 550 * ms},
+	} {
+		d, now := follower(ms, ms)
+		d.LeaderDelayed(c.delay)
+		d.LeaderChanged(now, 0)
+		for range c.since / tick {
+			d.Tick()
+		}
+		d.LeaderChanged(now+c.since, 3)
+		silence := tick
+		for !d.Tick() {
+			silence += tick
+		}
+		if silence < c.least || silence > c.most {
+			t.Errorf("%+v: suspects after %v", c, silence)
+		}
+	}
+}
