@@ -168,12 +168,16 @@ func (p *process) end(code int, says string) {
 	}
 }
 
+// waitFor polls until ok. A poll counts for at most a second, so a stalled machine fails no test.
 func waitFor(t *testing.T, what string, ok func() bool) {
 	t.Helper()
-	for deadline := time.Now().Add(2 * time.Minute); time.Now().Before(deadline); time.Sleep(10 * time.Millisecond) {
+	for left := 2 * time.Minute; left > 0; {
+		began := time.Now()
 		if ok() {
 			return
 		}
+		time.Sleep(10 * time.Millisecond)
+		left -= min(time.Since(began), time.Second)
 	}
 	t.Fatalf("waited in vain: %s", what)
 }

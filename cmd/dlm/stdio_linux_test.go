@@ -8,6 +8,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"testing/synctest"
@@ -96,8 +97,10 @@ func (b brokenOutput) start(args ...string) *exec.Cmd {
 
 func (b brokenOutput) exits(cmd *exec.Cmd, code int) {
 	b.Helper()
-	defer time.AfterFunc(40*time.Second, func() { _ = cmd.Process.Kill() }).Stop()
-	if _ = cmd.Wait(); cmd.ProcessState.ExitCode() != code {
+	var exited atomic.Bool
+	go func() { _ = cmd.Wait(); exited.Store(true) }()
+	waitFor(b.T, fmt.Sprintf("the exit of dlm %q", cmd.Args[1:]), exited.Load)
+	if cmd.ProcessState.ExitCode() != code {
 		b.Fatalf("dlm %q: %v, want exit code %d", cmd.Args[1:], cmd.ProcessState, code)
 	}
 }
@@ -158,9 +161,12 @@ func TestBrokenOutputLeavesNoLock(t *testing.T) {
 func TestBrokenOutputLeavesNoWaiter(t *testing.T) {
 	forBrokenStreams(t, func(b brokenOutput) {
 		start(b.T, b.addr, "acquire", "a", "--ttl", "1h").end(0, "")
-		// Each writes to standard error from the start, and reports its wait after a second.
-		impatient := b.start("acquire", "a", "-v", "--ttl", "1h", "--wait", "2s")
+		// Each writes to standard error from the start. Neither has a --wait, which would also bound
+		// the server's responses.
+		impatient := b.start("acquire", "a", "-v", "--ttl", "1h", "--try")
 		signalled := b.start("lock", "a", "-v", "--ttl", "1h", "--", "true")
+		b.await("a", 1, 1)
+		time.Sleep(4 * patience) // the waiter reports its wait meanwhile
 		b.exits(impatient, exitNotAcquired)
 		b.await("a", 1, 1)
 		_ = signalled.Process.Signal(syscall.SIGTERM)
