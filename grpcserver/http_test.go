@@ -362,7 +362,8 @@ func TestHTTPStop(t *testing.T) {
 	u.c.CloseIdleConnections()
 }
 
-// TestHTTPMany keeps what is shared between calls under the race detector.
+// TestHTTPMany keeps what is shared between calls under the race detector. The callers draw
+// more numbers at once than the window has room for, and every request must succeed.
 func TestHTTPMany(t *testing.T) {
 	s := start(t, Options{Dir: t.TempDir(), Limits: &dlmv1.Limits{Window: 8}})
 	defer s.stop()
@@ -377,6 +378,9 @@ func TestHTTPMany(t *testing.T) {
 				last = u.post(fmt.Sprintf("/v1/locks/l%d/acquire", i), in)
 				if last.Status == http.StatusOK {
 					last = u.post(fmt.Sprintf("/v1/locks/l%d/release", i), last.of())
+				}
+				if last.Status != http.StatusOK {
+					break
 				}
 			}
 			done <- last

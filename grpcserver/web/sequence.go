@@ -17,6 +17,7 @@ import (
 //
 // The server's own requests have odd numbers, and callers are offered even ones. So no leader uses up a
 // number that an earlier leader has offered, and a number in a lock's queue shows who can repeat it.
+// The one exception is a request that moves the window (see sendNext).
 type numbers struct {
 	mu      sync.Mutex
 	epoch   uint64                // counts the calls of Forget
@@ -71,7 +72,7 @@ func (t *numbers) draw(ctx context.Context, h *Handler, s session, internal bool
 		if n, books, ok := t.take(s, h.Clock(), internal); ok {
 			return n, books, nil
 		}
-		if err := t.ask(ctx, h, s); err != nil {
+		if _, err := t.ask(ctx, h, s); err != nil {
 			return 0, 0, err
 		}
 	}
@@ -107,23 +108,23 @@ func (t *numbers) redeem(s session, n uint64) (first bool) {
 }
 
 // ask fetches a session's next number from the lock table, by attaching with its current key.
-func (t *numbers) ask(ctx context.Context, h *Handler, s session) error {
+func (t *numbers) ask(ctx context.Context, h *Handler, s session) (next uint64, err error) {
 	epoch := t.currentEpoch()
 	attach := &dlmv1.Request_Attach{Attach: &dlmv1.Attach{Key: s.key[:]}}
 	a, err := h.Calls.Call(ctx, &dlmv1.Request{Session: s.id, Op: attach})
 	if err != nil {
 		// A revoked session refuses the attach, but still needs a number to be closed with.
 		if a = answerOf(err); a.GetNextSequence() == 0 {
-			return err
+			return 0, err
 		}
 	}
 	// An earlier leader or process may have offered numbers that the lock table has not seen yet.
 	skip := min(maxSkipped, a.GetLimit()/16)
 	recorded := t.record(s, a, skip, epoch, h.Clock())
 	if !recorded {
-		return &failure{status: http.StatusServiceUnavailable, Reason: "not_leader", Message: "this server is no longer the leader"}
+		return 0, &failure{status: http.StatusServiceUnavailable, Reason: "not_leader", Message: "this server is no longer the leader"}
 	}
-	return nil
+	return a.GetNextSequence(), nil
 }
 
 // maxSkipped bounds the numbers that ask skips.
@@ -177,10 +178,4 @@ func (t *numbers) window(s session) uint64 {
 		return x.window
 	}
 	return 0
-}
-
-func (t *numbers) forget(s session) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	delete(t.of, s.id)
 }
