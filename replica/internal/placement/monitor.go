@@ -90,7 +90,7 @@ func (m *Monitor) Tick(now, tick time.Duration, term uint64, v *View, log Log) M
 	if move := m.stalled(now, v, log); move.To != 0 {
 		return move
 	}
-	if _, spare := v.owedVote(); spare == v.Self {
+	if _, juniorVoter := v.senioritySwap(); juniorVoter == v.Self {
 		return Move{v.Successor(), Spare}
 	}
 	return m.outclassed(now, v, log)
