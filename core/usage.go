@@ -7,7 +7,7 @@ import "maps"
 // usage is what all sessions of one client have together.
 type usage struct {
 	sessions, holds, waits int
-	unblocked              int // the total length of session.unblocked
+	tombstones             int // the total length of session.tombstones
 }
 
 // add counts holds and waiters. u is nil for the session of an unauthenticated client.
@@ -37,12 +37,12 @@ func (t *lockTable) chargeDelay(d *lockDelay, who string) {
 	}
 }
 
-// setUnblocked replaces the list and counts the difference.
-func (s *session) setUnblocked(list []unblocked) {
+// setTombstones replaces the list and counts the difference.
+func (s *session) setTombstones(list []holdTombstone) {
 	if s.usage != nil {
-		s.usage.unblocked += len(list) - len(s.unblocked)
+		s.usage.tombstones += len(list) - len(s.tombstones)
 	}
-	s.unblocked = list
+	s.tombstones = list
 }
 
 // setOwner records a session's caller, and charges the session and all that it has to that client.
@@ -60,7 +60,7 @@ func (t *sessionTable) setOwner(s *session, caller string) {
 	}
 	s.usage = t.usage[name]
 	s.usage.sessions++
-	s.usage.unblocked += len(s.unblocked)
+	s.usage.tombstones += len(s.tombstones)
 	s.usage.add(s.holds.n, s.waits.n)
 }
 
@@ -70,7 +70,7 @@ func (t *sessionTable) uncount(s *session) {
 		return
 	}
 	s.usage.sessions--
-	s.usage.unblocked -= len(s.unblocked)
+	s.usage.tombstones -= len(s.tombstones)
 	s.usage.add(-s.holds.n, -s.waits.n)
 	if s.usage.sessions == 0 {
 		delete(t.usage, clientName(s.who))
@@ -94,7 +94,7 @@ func (c *Core) checkUsage() error {
 		}
 		u := actual[name]
 		u.sessions++
-		u.unblocked += len(s.unblocked)
+		u.tombstones += len(s.tombstones)
 		u.add(s.holds.n, s.waits.n)
 		actual[name] = u
 	}

@@ -24,10 +24,15 @@ import (
 //
 // The cost is that a dead client's locks are released later. To bound that, an idle leader logs an
 // empty batch now and then while the lock table has deadlines.
+//
+// The bounds below are not absolute. More time stays unlogged while the leader cannot log: its disk
+// is stalled or low on space (nextStamp), or proposals are blocked. They also apply to each change of
+// leader separately, so cluster time can stand still while one idle leader after another crashes
+// within stampEvery. All of this only lengthens leases.
 const (
-	// stampEvery is the interval of those batches, and so the most time that a crash leaves unlogged.
+	// stampEvery is the interval of those batches. A crash normally leaves no more time unlogged.
 	stampEvery = 5 * time.Second
-	// maxUnloggedAtTransfer is the most time that a leader leaves unlogged when it stops or
+	// maxUnloggedAtTransfer is the most time that a leader normally leaves unlogged when it stops or
 	// transfers leadership. It is not 0, so that a busy leader's clients do not wait for another
 	// entry.
 	maxUnloggedAtTransfer = 100 * time.Millisecond

@@ -737,6 +737,10 @@ func (x *Open) GetLabel() string {
 //
 // Returns: instance, next_sequence, ttl_nanos, session_deadline, holds, losses, and limit (the
 // session's window). If more_holds is set, read the remaining holds with ListHolds.
+//
+// Every client that attaches must process `losses` before it uses session_deadline: it must stop
+// working under those holds, as after a KeepAlive. The deadline may lie beyond the time at which
+// their locks are granted again, whether or not the client sends watermarks.
 type Attach struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Key           []byte                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
@@ -2294,7 +2298,7 @@ func (x *Member) GetStart() uint64 {
 // the token, session_deadline does not extend past the lease as of the revocation. No other client
 // is granted the lock before that lease expires, unless the revocation used `now`. An answer gives
 // a later deadline only if it also lists the hold in `losses`, as the answers to Attach and to a
-// KeepAlive with a watermark do.
+// KeepAlive with a watermark do. Process `losses` before you use the deadline of such an answer.
 type Answer struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	Session  uint64                 `protobuf:"varint,1,opt,name=session,proto3" json:"session,omitempty"`
