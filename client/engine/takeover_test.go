@@ -62,3 +62,57 @@ func TestLateAnswerOfAnEarlierAttach(t *testing.T) {
 		t.Fatalf("got %+v, want the later instance to go on", fx)
 	}
 }
+
+// An answer that omits losses has no deadline. The takeover must succeed all the same, because only
+// a live instance can acknowledge losses, and every further takeover would get the same answer.
+func TestTakeoverWithMoreLosses(t *testing.T) {
+	const id, ttl = 42, 10 * time.Second
+	s := newScript(t, Config{})
+	s.open()
+	began := s.now
+	call := s.e.AttachSession(s.now, 0, id, SessionOptions{})
+	requests := s.requests()
+	instance := uint64(1)
+	for ; len(s.fx.Done) == 0; instance++ {
+		if instance > 2 || len(requests) != 1 || requests[0].GetAttach() == nil {
+			t.Fatalf("sent %v after %d takeovers, want the call to complete", requests, instance-1)
+		}
+		// The answers are 1 s apart. Each may be that of a duplicate, which renews nothing.
+		s.now += time.Second
+		s.answer(&dlmv1.Answer{
+			Key: requests[0].GetAttach().GetKey(), Session: id, Instance: instance + 1, Index: 4 + instance,
+			Stamp: stampAt(s.now - began), TtlNanos: uint64(ttl), NextSequence: 1,
+			Holds: []*dlmv1.Hold{{Lock: "x", Token: 5}}, MoreLosses: true,
+			Losses: []*dlmv1.Loss{{Lock: "y", Token: 3, Reason: dlmv1.Reason_REASON_LOCK_REVOKED}},
+		})
+		requests = s.requests()
+	}
+	if d := s.fx.Done[0]; d.Call != call || d.Err != nil || !s.e.Held(s.now, id, "x", 5) {
+		t.Fatalf("got %+v, want the session with its lock", d)
+	}
+	if len(requests) != 2 {
+		t.Fatalf("sent %v, want a release and a keep-alive", requests)
+	}
+	release, keepAlive := requests[0], requests[1]
+	if release.GetKeepAlive() != nil {
+		release, keepAlive = keepAlive, release
+	}
+	if release.GetRelease().GetToken() != 3 || keepAlive.GetKeepAlive() == nil {
+		t.Fatalf("sent %v, want a release and a keep-alive", requests)
+	}
+
+	// The last takeover may have been logged as soon as it was sent. An exact clock sample must not
+	// move the lease past a TTL from then.
+	renewed := s.now - time.Second
+	s.answer(&dlmv1.Answer{Session: id, Sequence: release.Sequence, Index: 8, Stamp: stampAt(s.now - began)})
+	if end, ok := s.e.SessionEnd(id); !ok || end > renewed+ttl {
+		t.Fatalf("the lease ends %v after the takeover (live: %v), want at most %v", end-renewed, ok, ttl)
+	}
+	s.answer(&dlmv1.Answer{
+		Session: id, Sequence: keepAlive.Sequence, Index: 9,
+		Stamp: stampAt(s.now - began), SessionDeadline: stampAt(s.now - began + ttl),
+	})
+	if end, _ := s.e.SessionEnd(id); end <= renewed+ttl {
+		t.Fatalf("the lease ends %v after the takeover, want it extended by the keep-alive", end-renewed)
+	}
+}
