@@ -25,10 +25,10 @@ import (
 // The cost is that a dead client's locks are released later. To bound that, an idle leader logs an
 // empty batch now and then while the lock table has deadlines.
 //
-// The bounds below are not absolute. More time stays unlogged while the leader cannot log: its disk
-// is stalled or low on space (nextStamp), or proposals are blocked. They also apply to each change of
-// leader separately, so cluster time can stand still while one idle leader after another crashes
-// within stampEvery. All of this only lengthens leases.
+// stampEvery and maxUnloggedAtTransfer normally limit the time that one change of leader loses. More
+// is lost while the leader cannot log: its disk is stalled or low on space (nextStamp), or proposals
+// are blocked. The losses add up, so cluster time stands still if idle leaders keep crashing within
+// stampEvery. All of this only lengthens leases.
 const (
 	// stampEvery is the interval of those batches. A crash normally leaves no more time unlogged.
 	stampEvery = 5 * time.Second

@@ -14,7 +14,7 @@ import (
 //
 // Cluster time runs at most rho = 1 + ppm/1e6 times as fast as the local clock, where ppm is the
 // cluster's drift bound. It stands still while there is no leader, which only lengthens a lease.
-// Only the first attempt of a request counts, because that may be the one that was logged. A sample
+// sent is the time of the first attempt, because the answer to a retry may carry its stamp. A sample
 // is valid for every deadline D of the cluster, whichever session it came from.
 type clockSample struct {
 	sent  time.Duration

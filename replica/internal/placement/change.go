@@ -13,10 +13,11 @@ import (
 // The priorities are:
 //
 //  1. Add a joining server as a learner, which does not affect the quorum.
-//  2. Replace a voter that lost its data directory. That may need the votes of leaving voters.
+//  2. Replace a voter that lost its data directory. Voters that are to leave stay for this step,
+//     because the quorum may need them.
 //  3. Remove the leaving members that are unhealthy. The healthy ones keep the quorum until then.
-//  4. Give a senior learner its vote back. If the leader has that vote, the Monitor first moves
-//     leadership.
+//  4. Swap a steadily healthy learner with a voter that joined later (senioritySwap). If that voter
+//     is the leader, the Monitor first moves leadership.
 //  5. Make all other promotions, demotions and removals.
 //
 // In these examples, each row is one step. Voters are in braces, and learners follow them.

@@ -4,8 +4,8 @@
 // A client wants one connection to each member. The one to the leader is the link. The others are
 // standby connections, on which a member sends a hello if it becomes the leader. So a failover needs
 // no new connection, and silence from a leader that nobody has replaced most likely means load. A new
-// connection would only add to that load. The router therefore never closes a link for its silence,
-// and dials as late as the calls and leases allow.
+// connection would only add to that load. The router therefore keeps a silent link until a leader
+// has greeted it on another connection, and dials as late as the calls and leases allow.
 //
 // # The states of a router
 //

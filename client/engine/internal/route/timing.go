@@ -98,10 +98,11 @@ func (r *Router) earliestProbe() time.Duration {
 
 // rerouteAt returns when to stop trusting that the route to the leader works, by rule 4.
 func (r *Router) rerouteAt(now, silentSince time.Duration) (at dialTimes) {
-	// A call waits for half an attempt timeout, or for longer if the leader has lately been slow.
+	// A call waits for half an attempt timeout, or for four times the slowest recent answer, but for
+	// no more than a third of the lease.
 	slow := 4 * r.latency.slowest
 	at.withCall = silentSince + min(max(r.cfg.AttemptTimeout/2, slow), r.host.LeaseLeft(silentSince)/3)
-	if r.state == Suspect { // the link still stands, so a slow leader gets all the time there is
+	if r.state == Suspect { // the link still stands, so a slow leader gets more, up to latestDial
 		at.withCall = max(at.withCall, min(silentSince+slow, r.latestDial(now)))
 	}
 
