@@ -105,7 +105,10 @@ func drawOverloadPlan(t *rapid.T) plan {
 		action: actOverload, variant: oneOf(t, leaderDies, leaderFreezes, crowdArrives, sessionsGrow, renewalsExceed), machine: leader,
 		load: oneOf(t, 10, 20, 30, 30), handshakes: oneOf(t, false, true),
 	}
+	holders := 200
 	switch event.variant {
+	case leaderFreezes:
+		holders = oneOf(t, 200, 700) // enough for a crowded hello
 	case leaderDies:
 		event.stop, event.down = oneOf(t, sigkill, powerOff), oneOf(t, sec, holderTTL)
 	case crowdArrives:
@@ -113,7 +116,7 @@ func drawOverloadPlan(t *rapid.T) plan {
 	}
 	p.steps = []step{
 		{action: actGrow, count: oneOf(t, 3, 3, 5), flags: flags{join: joinAll}},
-		{action: actStartHolders, variant: oneOf(t, "", "", byServiceName, byOneAddress), holders: 200},
+		{action: actStartHolders, variant: oneOf(t, "", "", byServiceName, byOneAddress), holders: holders},
 		event,
 	}
 	return p

@@ -797,9 +797,9 @@ func (x *Attach) GetReplaces() uint64 {
 // logged. Send a KeepAlive every third of the TTL, each with a new sequence number.
 //
 // Returns: losses, the session's revoked holds. The client must stop working under each of them,
-// and then acknowledge it with a Release of its token. Until it does, its lease does not extend
-// past the lease as of the revocation (see Answer). Only a client that sends a watermark gets a
-// later deadline here, because it is expected to process the losses.
+// and then acknowledge it with a Release of its token. The session is renewed meanwhile, but
+// session_deadline stays at its value as of the revocation (see Answer). The exception is a KeepAlive
+// with a watermark: its answer has the real deadline, so the client must process the losses first.
 type KeepAlive struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -4889,7 +4889,10 @@ type Hello struct {
 	// leader. The client must send nothing until then. Without it, the follower closes the connection.
 	Standby bool `protobuf:"varint,9,opt,name=standby,proto3" json:"standby,omitempty"`
 	// The leader's Raft term. Of two leaders, the one with the higher term is the successor.
-	Term          uint64 `protobuf:"varint,10,opt,name=term,proto3" json:"term,omitempty"`
+	Term uint64 `protobuf:"varint,10,opt,name=term,proto3" json:"term,omitempty"`
+	// The leader has many clients. One that it has greeted on a standby connection, and that only renews,
+	// should wait until half of its lease is left. Those with the least time are then served first.
+	Crowded       bool `protobuf:"varint,11,opt,name=crowded,proto3" json:"crowded,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4992,6 +4995,13 @@ func (x *Hello) GetTerm() uint64 {
 		return x.Term
 	}
 	return 0
+}
+
+func (x *Hello) GetCrowded() bool {
+	if x != nil {
+		return x.Crowded
+	}
+	return false
 }
 
 type BackupRequest struct {
@@ -5794,7 +5804,7 @@ const file_dlm_v1_dlm_proto_rawDesc = "" +
 	"\x05hello\x18\x01 \x01(\v2\r.dlm.v1.HelloR\x05hello\x12(\n" +
 	"\aanswers\x18\x02 \x03(\v2\x0e.dlm.v1.AnswerR\aanswers\x12(\n" +
 	"\x05reads\x18\x03 \x03(\v2\x12.dlm.v1.ReadAnswerR\x05reads\x12(\n" +
-	"\anotices\x18\x04 \x03(\v2\x0e.dlm.v1.NoticeR\anotices\"\x8a\x02\n" +
+	"\anotices\x18\x04 \x03(\v2\x0e.dlm.v1.NoticeR\anotices\"\xa4\x02\n" +
 	"\x05Hello\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\fR\tclusterId\x12\x1b\n" +
@@ -5807,7 +5817,8 @@ const file_dlm_v1_dlm_proto_rawDesc = "" +
 	"\bfollower\x18\b \x01(\bR\bfollower\x12\x18\n" +
 	"\astandby\x18\t \x01(\bR\astandby\x12\x12\n" +
 	"\x04term\x18\n" +
-	" \x01(\x04R\x04term\"\x0f\n" +
+	" \x01(\x04R\x04term\x12\x18\n" +
+	"\acrowded\x18\v \x01(\bR\acrowded\"\x0f\n" +
 	"\rBackupRequest\" \n" +
 	"\n" +
 	"BackupPart\x12\x12\n" +

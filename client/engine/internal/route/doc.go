@@ -24,7 +24,8 @@
 //
 // The engine goes on repeating its requests on the link. With a standby connection, the router:
 //
-//  1. switches at once if a standby connection is greeted by a newer leader;
+//  1. switches if a newer leader greets a standby connection: at once, except for an idle client in
+//     a large fleet (letsOthersGoFirst);
 //  2. otherwise waits: about a second with a call in flight, and up to 6 s without (rerouteAt);
 //  3. then dials the leader again. If that connection is established, the leader is only busy;
 //  4. otherwise asks a follower to forward, and switches when the leader greets it there.

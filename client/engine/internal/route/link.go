@@ -146,6 +146,9 @@ func (r *Router) patience() time.Duration {
 // choose makes a greeted connection the link, as soon as it may.
 func (r *Router) choose(now time.Duration) {
 	for c := r.bestGreeted(); c != nil && !r.awaitsProbes(now); c = r.bestGreeted() {
+		if r.letsOthersGoFirst(now, c) {
+			return
+		}
 		if r.state == Searching {
 			r.adopt(now, c)
 			return
@@ -161,6 +164,19 @@ func (r *Router) choose(now time.Duration) {
 			return // the link has a little more time
 		}
 	}
+}
+
+// letsOthersGoFirst reports whether a client that only renews still waits before it uses a new leader.
+// That leader has greeted a whole fleet at once. If every client waits until half of its lease is
+// left, their renewals arrive in the order in which their leases would expire.
+func (r *Router) letsOthersGoFirst(now time.Duration, c *conn) bool {
+	if !c.stoodBy || !c.hello.GetCrowded() {
+		return false
+	}
+	if r.host.Calling() || !r.host.MayWait() {
+		return false
+	}
+	return !r.reached(now, r.host.LeaseHalfway())
 }
 
 // bestGreeted prefers the newest leader, and then a direct route to it. It is nil if none is greeted.

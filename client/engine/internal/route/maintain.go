@@ -106,7 +106,7 @@ func (r *Router) standBy(c *conn) {
 		r.close(c)
 		return
 	}
-	c.phase = standby
+	c.phase, c.stoodBy = standby, true
 	c.to.restUntil = 0
 	c.to.check.pause = 2 * r.cfg.BackoffMax // if the member restarts, its clients return slowly
 }

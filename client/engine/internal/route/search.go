@@ -70,7 +70,10 @@ func (r *Router) attemptFailed(now time.Duration, c *conn) {
 // endSearch closes the connections that would only duplicate the link. Probes go on.
 func (r *Router) endSearch() {
 	r.closeAll(func(c *conn) bool {
-		return c.phase == greeted || c.pending() && (!c.probe || c.to == r.link.to)
+		if c.phase == greeted { // a newer leader may be waiting for its turn; see letsOthersGoFirst
+			return c.hello.GetTerm() <= r.link.hello.GetTerm()
+		}
+		return c.pending() && (!c.probe || c.to == r.link.to)
 	})
 }
 
