@@ -2,6 +2,7 @@ package main
 
 import (
 	"math"
+	"regexp"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -97,14 +98,16 @@ func TestFullLog(t *testing.T) {
 		}
 		level = leaderOf(all).DiskLevel
 	}
-	for _, c := range []struct{ script, says string }{
-		{"dlm lock a --try -- true", "the disk is full: the log's remaining space is reserved"},
-		{"dlm lock a --wait 1500ms -- true", "the disk is full: the log's remaining space is reserved"},
-		{"dlm acquire a --connect-timeout 1500ms", "the disk is full: the log's remaining space is reserved"},
-		{". ./held; dlm acquire b --session $DLM_SESSION --wait 1s", "the disk is full: the log's remaining space is reserved"},
+	// dlm quotes the server's refusal, unless it has seen the disk's state before the first refusal.
+	namesCause := regexp.MustCompile(`the disk is full: the log's remaining space is reserved|the disk of \S+ is nearly full`)
+	for _, script := range []string{
+		"dlm lock a --try -- true",
+		"dlm lock a --wait 1500ms -- true",
+		"dlm acquire a --connect-timeout 1500ms",
+		". ./held; dlm acquire b --session $DLM_SESSION --wait 1s",
 	} {
-		if code, out := shell(t, addr, dir, c.script); code != exitLimit || !strings.Contains(out, c.says) || strings.Contains(out, "no answer") {
-			t.Errorf("%s: exit code %d, want %d and %q:\n%s", c.script, code, exitLimit, c.says, out)
+		if code, out := shell(t, addr, dir, script); code != exitLimit || !namesCause.MatchString(out) || strings.Contains(out, "no answer") {
+			t.Errorf("%s: exit code %d, want %d and %q:\n%s", script, code, exitLimit, namesCause, out)
 		}
 	}
 	expectNotice(t, addr, dir, "dlm lock a --wait 1m -- true", "s: the disk of ")
