@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"net"
 	"testing"
+	"time"
 
 	dlmv1 "dlm/api/dlm/v1"
 	"dlm/wire"
@@ -56,7 +57,22 @@ func TestProbe(t *testing.T) {
 
 // A follower that becomes the leader greets its standby connections, and serves them.
 func TestStandby(t *testing.T) {
-	all := startGroup(timeout(t), t, func(*Options) {})
+	t.Run("anonymous", func(t *testing.T) { testStandby(t, false) })
+	t.Run("with an access token", func(t *testing.T) { testStandby(t, true) })
+}
+
+func testStandby(t *testing.T, withToken bool) {
+	ctx := timeout(t)
+	all := startGroup(ctx, t, func(*Options) {})
+	var token string
+	if withToken {
+		token = all[0].giveRights()
+		for _, m := range all {
+			for m.server().mux.Tokens() == nil && ctx.Err() == nil {
+				time.Sleep(time.Millisecond)
+			}
+		}
+	}
 	var leader int
 	hellos := make(chan *dlmv1.Hello, len(all))
 	for i, m := range all {
@@ -70,7 +86,7 @@ func TestStandby(t *testing.T) {
 		}
 		t.Cleanup(func() { _ = raw.Close() })
 		var f dlmv1.ServerFrame
-		conn, err := wire.Opening{Probe: true}.Begin(raw, 1<<20)
+		conn, err := wire.Opening{Probe: true, Token: token}.Begin(raw, 1<<20)
 		if err != nil || conn.Recv(&f) != nil || !f.GetHello().GetStandby() {
 			t.Fatalf("got %v, %v, want a standby connection", &f, err)
 		}

@@ -25,16 +25,18 @@ func startOpenMember(t *testing.T, log *lines, join ...string) *comrade {
 }
 
 // giveRights gives a cluster its first rights.
-func (c *comrade) giveRights() {
+func (c *comrade) giveRights() (token string) {
 	c.t.Helper()
 	one, err := client.Dial(c.address)
 	if err != nil {
 		c.t.Fatal(err)
 	}
 	defer one.Close()
-	if _, err := one.NewToken(timeout(c.t), "alice"); err != nil {
+	token, err = one.NewToken(timeout(c.t), "alice")
+	if err != nil {
 		c.t.Fatal(err)
 	}
+	return token
 }
 
 // TestUnprovenMember: whoever can log in to the machine could read and change everything as a member, whatever the rights say.

@@ -62,7 +62,7 @@ func (c *Conn) prove(ctx context.Context, token string) (who string, err error) 
 		return unproven, errTokenInClear
 	}
 	why := c.unserved
-	if why == nil {
+	if why == nil && !c.standby { // a follower admits nobody, and IsProbe has found the token
 		why = c.mux.handler.Admit(ctx) // the tokens are not known earlier
 	}
 	if status.Code(why) == codes.Unavailable && !c.getsDetailWith(token) {
