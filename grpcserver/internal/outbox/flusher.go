@@ -9,7 +9,7 @@ import (
 // microseconds, so more would delay the event loop and leave other cores idle.
 const flushGroup = 32
 
-// Flusher flushes peers in the order in which they were given frames. It uses at most one goroutine
+// Flusher flushes peers in the order in which they were given frames. It starts at most one goroutine
 // for each processor: thousands of responses must not fill the run queue, or heartbeats would wait
 // behind them. The zero value is ready, and is safe for concurrent use.
 type Flusher struct {
@@ -18,20 +18,24 @@ type Flusher struct {
 	workers int
 }
 
-// Flush flushes a few peers at once if no others wait, and otherwise queues them.
+// Flush flushes a few peers on the caller's goroutine if no others wait, and queues the rest.
 func (f *Flusher) Flush(peers []Peer) {
 	if len(peers) == 0 {
 		return
 	}
-	f.mu.Lock()
-	if len(f.queue) == 0 && len(peers) <= flushGroup {
-		f.mu.Unlock()
-		for _, p := range peers {
-			p.Flush()
-		}
-		return
+	for _, p := range f.enqueue(peers) {
+		p.Flush()
 	}
+}
+
+// enqueue returns the peers that it leaves to the caller.
+func (f *Flusher) enqueue(peers []Peer) (own []Peer) {
+	f.mu.Lock()
 	defer f.mu.Unlock()
+	if len(f.queue) == 0 {
+		n := min(len(peers), flushGroup)
+		own, peers = peers[:n], peers[n:]
+	}
 	for _, p := range peers {
 		f.queue = append(f.queue, p)
 	}
@@ -39,6 +43,7 @@ func (f *Flusher) Flush(peers []Peer) {
 	for wanted := min(groups, runtime.GOMAXPROCS(0)); f.workers < wanted; f.workers++ {
 		go f.work()
 	}
+	return own
 }
 
 // Yield returns when the peers that are queued now have had their turn.

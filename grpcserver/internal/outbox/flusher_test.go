@@ -27,7 +27,8 @@ func TestFlusherUsesFewGoroutines(t *testing.T) {
 		for i := range peers {
 			peers[i] = slowPeer{begun: &begun, goOn: goOn}
 		}
-		f.Flush(peers)
+		go f.Flush(peers)
+		synctest.Wait()
 		f.Flush(peers[:1]) // must not overtake
 		var yielded atomic.Bool
 		go func() {
@@ -35,7 +36,7 @@ func TestFlusherUsesFewGoroutines(t *testing.T) {
 			yielded.Store(true)
 		}()
 		synctest.Wait()
-		if got := begun.Load(); got != int64(procs) || yielded.Load() {
+		if got := begun.Load(); got != int64(procs+1) || yielded.Load() {
 			t.Errorf("%d writes at once on %d processors; Yield has returned: %v", got, procs, yielded.Load())
 		}
 		close(goOn)
