@@ -76,6 +76,7 @@ func (e *Engine) abandon(c *call, why error) {
 		// The session may exist. It is closed if the answer still arrives, and otherwise expires.
 		r.call = nil
 		r.state = stateSent
+		e.uncountOpen(r)
 		e.timers.arm(&r.timer, r, e.now+max(c.options.TTL, abandonedOpenWait))
 	case c.kind == callUnlock:
 		r.call = nil // the release continues

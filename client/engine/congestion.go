@@ -1,7 +1,6 @@
 package engine
 
 import (
-	"slices"
 	"time"
 
 	dlmv1 "dlm/api/dlm/v1"
@@ -21,12 +20,8 @@ import (
 //     load shares one disk write and causes no queue, so its response time is the baseline. Only a
 //     refusal lowers the limit below a light load.
 //
-// A throttled request has no sequence number, so abandoning it costs the server nothing. Among those
-// with a deadline the newest is sent first; oldest first, each would be answered just too late. They
-// alternate with the requests without a deadline, which are sent in order.
-//
-// Keep-alives, renewals, releases, opens and attaches are never throttled. All sessions of an engine
-// share one limit, because they share the server's queues.
+// Keep-alives, renewals, releases and attaches are never throttled, and opens have a limit of their
+// own (openLimit). All sessions of an engine share one limit, because they share the server's queues.
 type congestion struct {
 	limit   int
 	initial int // Config.UnderWay
@@ -39,11 +34,7 @@ type congestion struct {
 	fastest time.Duration // the shortest response time on this connection
 	base    time.Duration // the mean response time under a light load
 
-	// The throttled requests, oldest first. Those that have ended since are skipped.
-	withoutDeadline []*request
-	withDeadline    []*request
-	deadlineTurn    bool // which of the two lists was preferred last
-	compactAt       int  // the number of entries at which ended requests are removed
+	queue throttleQueue
 }
 
 // round is a period over which response times are averaged.
@@ -62,9 +53,6 @@ const queueDelayShare = 14
 func (c *congestion) lightLoad() int { return c.initial / 16 }
 
 func (c *congestion) hasRoom() bool { return c.inFlight < c.limit }
-
-// queued returns the number of throttled requests, including those that have ended since.
-func (c *congestion) queued() int { return len(c.withoutDeadline) + len(c.withDeadline) }
 
 // limited reports whether the limit applies to a request.
 func (r *request) limited() bool {
@@ -85,23 +73,9 @@ func (e *Engine) start(r *request) {
 		Reason: dlmv1.Reason_REASON_OVERLOADED,
 		Detail: "not sent yet because the server is overloaded",
 	}
-	e.congestion.throttle(r)
+	e.congestion.queue.add(r)
 	if r.kind == kindAcquire {
 		r.call.armWaitTimeout(e)
-	}
-}
-
-func (c *congestion) throttle(r *request) {
-	if c.queued() >= c.compactAt {
-		ended := func(o *request) bool { return o.state == stateDone }
-		c.withoutDeadline = slices.DeleteFunc(c.withoutDeadline, ended)
-		c.withDeadline = slices.DeleteFunc(c.withDeadline, ended)
-		c.compactAt = max(64, 2*c.queued())
-	}
-	if r.call.deadline.armed() {
-		c.withDeadline = append(c.withDeadline, r)
-	} else {
-		c.withoutDeadline = append(c.withoutDeadline, r)
 	}
 }
 
@@ -118,12 +92,12 @@ func (e *Engine) launch(r *request) {
 	}
 }
 
-func (e *Engine) canLaunch() bool { return e.congestion.queued() > 0 && e.congestion.hasRoom() }
+func (e *Engine) canLaunch() bool { return e.congestion.queue.len() > 0 && e.congestion.hasRoom() }
 
 // launchThrottled launches the throttled requests for which there is room.
 func (e *Engine) launchThrottled() {
 	for e.canLaunch() {
-		r := e.congestion.next()
+		r := e.congestion.queue.next()
 		if r.state == stateDone {
 			continue
 		}
@@ -136,22 +110,6 @@ func (e *Engine) launchThrottled() {
 		}
 		e.launch(r)
 	}
-}
-
-// next removes and returns the throttled request whose turn it is.
-func (c *congestion) next() *request {
-	c.deadlineTurn = !c.deadlineTurn
-	if len(c.withDeadline) > 0 && (c.deadlineTurn || len(c.withoutDeadline) == 0) {
-		last := len(c.withDeadline) - 1
-		newest := c.withDeadline[last]
-		c.withDeadline[last] = nil
-		c.withDeadline = c.withDeadline[:last]
-		return newest
-	}
-	oldest := c.withoutDeadline[0]
-	c.withoutDeadline[0] = nil
-	c.withoutDeadline = c.withoutDeadline[1:]
-	return oldest
 }
 
 // leaveFlight stops counting a request as in flight.
@@ -210,7 +168,7 @@ func (e *Engine) measureAnswer(now time.Duration, r *request) {
 		c.round.took += took
 	}
 	c.round.peak = max(c.round.peak, c.inFlight)
-	if c.queued() > 0 {
+	if c.queue.len() > 0 {
 		c.round.throttled = true
 	}
 }
@@ -257,17 +215,5 @@ func (c *congestion) grow(mean, target time.Duration) {
 	}
 }
 
-// throttled returns the throttled requests of a session, or of all sessions if s is nil.
-func (c *congestion) throttled(s *session) (out []*request) {
-	for _, list := range [][]*request{c.withoutDeadline, c.withDeadline} {
-		for _, r := range list {
-			if (s == nil || r.s == s) && r.state != stateDone {
-				out = append(out, r)
-			}
-		}
-	}
-	return out
-}
-
 // HeldBack returns the number of calls that are throttled because the server is overloaded.
-func (e *Engine) HeldBack() int { return len(e.congestion.throttled(nil)) }
+func (e *Engine) HeldBack() int { return len(e.congestion.queue.of(nil)) + len(e.opens.queue.of(nil)) }
