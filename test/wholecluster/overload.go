@@ -11,7 +11,7 @@ import (
 
 // cpu gives a server a capacity. The connections' readers wait for their turn in one queue. The loop
 // that accepts does not wait there, and takes up to half of the capacity. Messages between members
-// cost nothing. The zero value has no limit.
+// cost nothing, but a reader that blocks for one waits in the queue too. The zero value has no limit.
 type cpu struct {
 	request, accept, setUp time.Duration
 	busyUntil              time.Time

@@ -65,6 +65,8 @@ func newConn(s *sockets, remote string) *conn {
 func (c *conn) Read(b []byte) (int, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	blocks := len(c.in) == 0 || !due(c.in[0].arrives)
+	var turn time.Time // when a reader of members' messages that has blocked gets to run again
 	for {
 		switch {
 		case c.closed:
@@ -81,6 +83,10 @@ func (c *conn) Read(b []byte) (int, error) {
 			return 0, c.fail(c.in[0].end)
 		case !c.in[0].paid:
 			c.payForRead()
+		case blocks && c.preface == memberPreface:
+			blocks, turn = false, c.owner.host.cpu.busyUntil
+		case time.Now().Before(turn):
+			c.wait(turn)
 		default:
 			n := copy(b, c.in[0].data)
 			if c.in[0].data = c.in[0].data[n:]; len(c.in[0].data) == 0 {
