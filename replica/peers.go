@@ -99,7 +99,7 @@ func (n *Node) ReceivePeer(now time.Duration, from uint64, data []byte) {
 	case m.GetPong() != nil:
 		sentAt := n.detector.Origin() + time.Duration(m.GetPong().GetPing())
 		n.detector.Pong(now, from, sentAt, time.Duration(m.GetPong().GetSyncNanos()))
-		n.detector.LeaderDelayed(time.Duration(m.GetPong().GetDelayNanos()))
+		n.detector.Delayed(from, time.Duration(m.GetPong().GetDelayNanos()))
 	case m.GetProbe() != nil:
 		n.forwardProbe(m.GetProbe())
 	case m.GetBehind() != nil:

@@ -38,7 +38,7 @@ type Detector struct {
 
 	leader uint64        // according to Raft; 0 = none
 	silent int           // ticks since the leader's last message
-	delay  time.Duration // the leader's; a maximum that decays
+	delay  time.Duration // see Delayed; a maximum that decays
 
 	exited   leadership    // the last one whose process was seen to exit
 	exitedAt time.Duration // when it was

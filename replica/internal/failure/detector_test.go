@@ -124,15 +124,20 @@ func TestDeposedLeaderAwaitsTheElection(t *testing.T) {
 	}
 }
 
-// A leader that has reported a delay gets longer for its heartbeats, but not for ever.
+// The leader gets longer for its heartbeats while it or this member is busy, but not for ever.
 func TestBusyLeaderGetsMoreTime(t *testing.T) {
-	for _, c := range []struct{ delay, since, least, most time.Duration }{
-		{300 * ms, 0, 1200 * ms, 1400 * ms},
-		{time.Hour, 0, 2 * time.Second, 3 * time.Second},
-		{time.Hour, 30 * time.Second, 500 * ms, 550 * ms},
+	for _, c := range []struct {
+		busy                      uint64
+		delay, since, least, most time.Duration
+	}{
+		{3, 300 * ms, 0, 1200 * ms, 1400 * ms},
+		{2, 300 * ms, 0, 1200 * ms, 1400 * ms},
+		{1, 300 * ms, 0, 500 * ms, 550 * ms},
+		{3, time.Hour, 0, 2 * time.Second, 3 * time.Second},
+		{3, time.Hour, 30 * time.Second, 500 * ms, 550 * ms},
 	} {
 		d, now := follower(ms, ms)
-		d.LeaderDelayed(c.delay)
+		d.Delayed(c.busy, c.delay)
 		d.LeaderChanged(now, 0)
 		for range c.since / tick {
 			d.Tick()
