@@ -31,7 +31,7 @@ func (r *Router) queuedAt(p *endpoint) []*conn {
 // queueTime is how long to wait for a queued connection. It grows with the time that the search has
 // already spent in a queue, so a longer overload causes fewer dials, not more.
 func (r *Router) queueTime(now time.Duration, p *endpoint) time.Duration {
-	wait := min(max(r.waited(now), queuePatience*r.cfg.AttemptTimeout), attemptLife*r.cfg.AttemptTimeout)
+	wait := min(max(2*r.waited(now), queuePatience*r.cfg.AttemptTimeout), attemptLife*r.cfg.AttemptTimeout)
 	return min(wait, max(r.redialAfter(p), r.host.LeaseLeft(now)/2))
 }
 
