@@ -1,6 +1,8 @@
 package grpcserver
 
 import (
+	"maps"
+	"slices"
 	"time"
 
 	dlmv1 "dlm/api/dlm/v1"
@@ -33,8 +35,8 @@ func (l *nodeLoop) promoteStandbys(now time.Duration) {
 	if len(l.standby) == 0 || !l.router.View().Leads {
 		return
 	}
+	l.node.Connect(now, slices.Collect(maps.Keys(l.standby))...)
 	for conn, principal := range l.standby {
-		l.node.Connect(now, conn)
 		l.node.Knows(conn, principal)
 	}
 	clear(l.standby)

@@ -94,7 +94,7 @@ func (n *Node) chooseSuccessor() {
 
 // announceSuccessor sends the clients the successor's address, and returns their time to connect.
 func (n *Node) announceSuccessor(address string) time.Duration {
-	hello := n.hello()
+	hello := n.hello(0)
 	hello.Next = address
 	n.front.GreetAll(hello)
 	if streams := n.front.Streams(); streams > 0 {

@@ -455,3 +455,21 @@ func TestUnknownEntryStopsTheStart(t *testing.T) {
 		}
 	}
 }
+
+// Clients take turns at a crowded leader, which works only if the first to be greeted do so too.
+func TestEveryStandbyLearnsOfTheCrowd(t *testing.T) {
+	for size, want := range map[int]bool{100: false, 600: true} {
+		m := newMember(t, replica.Config{})
+		var ids []uint64
+		for i := range size {
+			ids = append(ids, uint64(100+i))
+		}
+		m.node.Connect(m.now, ids...)
+		m.open(1, 1)
+		for _, id := range ids {
+			if got := m.got[id][0].GetHello().GetCrowded(); got != want {
+				t.Fatalf("connection %d of %d is told crowded: %v", id-99, size, got)
+			}
+		}
+	}
+}
