@@ -9,6 +9,9 @@ import (
 // microseconds, so more would delay the event loop and leave other cores idle.
 const flushGroup = 32
 
+// assistGroup is how many connections Assist writes to.
+const assistGroup = 8
+
 // Flusher flushes peers in the order in which they were given frames. It starts at most one goroutine
 // for each processor: thousands of responses must not fill the run queue, or heartbeats would wait
 // behind them. The zero value is ready, and is safe for concurrent use.
@@ -44,6 +47,18 @@ func (f *Flusher) enqueue(peers []Peer) (own []Peer) {
 		go f.work()
 	}
 	return own
+}
+
+// Assist flushes a few of the queued peers, if there are any. A connection's reader calls it for each
+// frame. Readers are many and the workers few, so an overloaded server would otherwise go on reading
+// requests and hardly ever respond.
+func (f *Flusher) Assist() {
+	f.mu.Lock()
+	group := f.dequeue(assistGroup)
+	f.mu.Unlock()
+	for _, p := range group {
+		p.Flush()
+	}
 }
 
 // Yield returns when the peers that are queued now have had their turn.
@@ -82,7 +97,12 @@ func (f *Flusher) take() (group []interface{ Flush() }) {
 		f.workers--
 		return nil
 	}
-	n := min(len(f.queue), flushGroup)
+	return f.dequeue(flushGroup)
+}
+
+// dequeue removes up to n peers from the queue. The caller holds mu.
+func (f *Flusher) dequeue(n int) (group []interface{ Flush() }) {
+	n = min(len(f.queue), n)
 	group, f.queue = f.queue[:n], f.queue[n:]
 	return group
 }

@@ -46,3 +46,19 @@ func TestFlusherUsesFewGoroutines(t *testing.T) {
 		}
 	})
 }
+
+func TestAssistFlushesAFewPeers(t *testing.T) {
+	var f Flusher
+	var writes atomic.Int64
+	goOn := make(chan struct{})
+	close(goOn)
+	for range assistGroup + 1 { // as if the workers did not get to run
+		f.queue = append(f.queue, slowPeer{begun: &writes, goOn: goOn})
+	}
+	for _, want := range []int64{assistGroup, assistGroup + 1, assistGroup + 1} {
+		f.Assist()
+		if got := writes.Load(); got != want {
+			t.Errorf("%d writes, want %d", got, want)
+		}
+	}
+}
