@@ -166,9 +166,14 @@ func (r *Router) choose(now time.Duration) {
 	}
 }
 
+// crowdedLeasePercent is how much of its lease a client has left when it turns to a crowded leader.
+// Leases are at 67% or more when a leader fails. The difference is the new leader's time to greet
+// everybody, which renewals would delay. The rest is for its backlog.
+const crowdedLeasePercent = 40
+
 // letsOthersGoFirst reports whether a client that only renews still waits before it uses a new leader.
-// That leader has greeted a whole fleet at once. If every client waits until half of its lease is
-// left, their renewals arrive in the order in which their leases would expire.
+// That leader has greeted a whole fleet at once. If every client waits for the same point of its
+// lease, their renewals arrive in the order in which their leases would expire.
 func (r *Router) letsOthersGoFirst(now time.Duration, c *conn) bool {
 	if !c.stoodBy || !c.hello.GetCrowded() {
 		return false
@@ -176,7 +181,7 @@ func (r *Router) letsOthersGoFirst(now time.Duration, c *conn) bool {
 	if r.host.Calling() || !r.host.MayWait() {
 		return false
 	}
-	return !r.reached(now, r.host.LeaseHalfway())
+	return !r.reached(now, r.host.LeaseDownTo(crowdedLeasePercent))
 }
 
 // bestGreeted prefers the newest leader, and then a direct route to it. It is nil if none is greeted.
