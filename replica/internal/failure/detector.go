@@ -156,7 +156,9 @@ func (d *Detector) Heard(now time.Duration, from, term uint64, kind Message) (la
 // forget it.
 func (d *Detector) Tick() (timedOut bool) {
 	d.ticks++
-	d.delay = d.delay * (delayTicks - 1) / delayTicks
+	if d.silent < ElectionTicks { // a longer silence is no sign that the leader has recovered
+		d.delay = d.delay * (delayTicks - 1) / delayTicks
+	}
 	if d.leader == 0 || d.leader == d.self {
 		return false
 	}

@@ -130,10 +130,10 @@ func TestBusyLeaderGetsMoreTime(t *testing.T) {
 		busy                      uint64
 		delay, since, least, most time.Duration
 	}{
-		{3, 300 * ms, 0, 1200 * ms, 1400 * ms},
-		{2, 300 * ms, 0, 1200 * ms, 1400 * ms},
+		{3, 300 * ms, 0, 2500 * ms, 2700 * ms},
+		{2, 300 * ms, 0, 2500 * ms, 2700 * ms},
 		{1, 300 * ms, 0, 500 * ms, 550 * ms},
-		{3, time.Hour, 0, 2 * time.Second, 3 * time.Second},
+		{3, time.Hour, 0, 3800 * ms, 4 * time.Second},
 		{3, time.Hour, 30 * time.Second, 500 * ms, 550 * ms},
 	} {
 		d, now := follower(ms, ms)
