@@ -109,7 +109,9 @@ func (w *world) admitCrowd(size int) {
 		})
 	}
 	w.disturb(crowdStays)
-	w.pause(crowdStays + holderTTL)
+	w.pause(crowdStays / 2)
+	w.collectGarbage()
+	w.pause(crowdStays/2 + holderTTL)
 	w.limitCPU(0, false)
 	w.settle()
 	if w.leader != leader {
@@ -132,6 +134,11 @@ func (w *world) admitCrowd(size int) {
 	if most := size * (len(w.fleet) + 4 + 3); dials > most {
 		w.ledger.fail("connection storm: %d newcomers cause %d connections, but the bound is %d", size, dials, most)
 	}
+}
+
+// collectGarbage stalls a busy leader. Real collections took about three times as long as its queue.
+func (w *world) collectGarbage() {
+	w.net.stall(w.leader.host, min(3*w.net.queuedWork(w.leader.host), 2*sec))
 }
 
 func dialsOf(dialers []*sockets) (sum int) {
