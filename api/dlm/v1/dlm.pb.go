@@ -281,7 +281,75 @@ func (x Notice_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Notice_Kind.Descriptor instead.
 func (Notice_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{26, 0}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{28, 0}
+}
+
+type EndedHold_End int32
+
+const (
+	EndedHold_END_UNSPECIFIED    EndedHold_End = 0
+	EndedHold_END_RELEASED       EndedHold_End = 1
+	EndedHold_END_HANDED_OVER    EndedHold_End = 2 // released to a chosen waiter
+	EndedHold_END_MODE_CHANGED   EndedHold_End = 3 // replaced by an upgrade or a downgrade
+	EndedHold_END_SESSION_CLOSED EndedHold_End = 4
+	// The remaining ones are losses.
+	EndedHold_END_SESSION_EXPIRED EndedHold_End = 5
+	EndedHold_END_HOLD_LIMIT      EndedHold_End = 6
+	EndedHold_END_REVOKED         EndedHold_End = 7
+	EndedHold_END_SESSION_REVOKED EndedHold_End = 8
+)
+
+// Enum value maps for EndedHold_End.
+var (
+	EndedHold_End_name = map[int32]string{
+		0: "END_UNSPECIFIED",
+		1: "END_RELEASED",
+		2: "END_HANDED_OVER",
+		3: "END_MODE_CHANGED",
+		4: "END_SESSION_CLOSED",
+		5: "END_SESSION_EXPIRED",
+		6: "END_HOLD_LIMIT",
+		7: "END_REVOKED",
+		8: "END_SESSION_REVOKED",
+	}
+	EndedHold_End_value = map[string]int32{
+		"END_UNSPECIFIED":     0,
+		"END_RELEASED":        1,
+		"END_HANDED_OVER":     2,
+		"END_MODE_CHANGED":    3,
+		"END_SESSION_CLOSED":  4,
+		"END_SESSION_EXPIRED": 5,
+		"END_HOLD_LIMIT":      6,
+		"END_REVOKED":         7,
+		"END_SESSION_REVOKED": 8,
+	}
+)
+
+func (x EndedHold_End) Enum() *EndedHold_End {
+	p := new(EndedHold_End)
+	*p = x
+	return p
+}
+
+func (x EndedHold_End) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (EndedHold_End) Descriptor() protoreflect.EnumDescriptor {
+	return file_dlm_v1_dlm_proto_enumTypes[3].Descriptor()
+}
+
+func (EndedHold_End) Type() protoreflect.EnumType {
+	return &file_dlm_v1_dlm_proto_enumTypes[3]
+}
+
+func (x EndedHold_End) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use EndedHold_End.Descriptor instead.
+func (EndedHold_End) EnumDescriptor() ([]byte, []int) {
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{40, 0}
 }
 
 // Request is one operation from a client. It is proposed, logged and applied in this form.
@@ -332,6 +400,7 @@ type Request struct {
 	//	*Request_Abandon
 	//	*Request_SetValue
 	//	*Request_SetRights
+	//	*Request_ReportExit
 	Op            isRequest_Op `protobuf_oneof:"op"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -553,6 +622,15 @@ func (x *Request) GetSetRights() *SetRights {
 	return nil
 }
 
+func (x *Request) GetReportExit() *ReportExit {
+	if x != nil {
+		if x, ok := x.Op.(*Request_ReportExit); ok {
+			return x.ReportExit
+		}
+	}
+	return nil
+}
+
 type isRequest_Op interface {
 	isRequest_Op()
 }
@@ -622,6 +700,10 @@ type Request_SetRights struct {
 	SetRights *SetRights `protobuf:"bytes,31,opt,name=set_rights,json=setRights,proto3,oneof"`
 }
 
+type Request_ReportExit struct {
+	ReportExit *ReportExit `protobuf:"bytes,32,opt,name=report_exit,json=reportExit,proto3,oneof"`
+}
+
 func (*Request_Open) isRequest_Op() {}
 
 func (*Request_Attach) isRequest_Op() {}
@@ -653,6 +735,8 @@ func (*Request_Abandon) isRequest_Op() {}
 func (*Request_SetValue) isRequest_Op() {}
 
 func (*Request_SetRights) isRequest_Op() {}
+
+func (*Request_ReportExit) isRequest_Op() {}
 
 // Open opens a session. It is idempotent while the session lives: the same key gets the same
 // answer.
@@ -882,7 +966,7 @@ func (*Close) Descriptor() ([]byte, []int) {
 // waiting or to get the token, or abandon it with Cancel. With Locks.Call, `cancel_with_call`
 // cancels it automatically.
 //
-// Returns: token, and hold_deadline (0 if there is no hold limit).
+// Returns: token, hold_deadline (0 if there is no hold limit), and slots (of a semaphore).
 type Acquire struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Lock  string                 `protobuf:"bytes,1,opt,name=lock,proto3" json:"lock,omitempty"`
@@ -1301,6 +1385,70 @@ func (x *SetValue) GetValue() []byte {
 	return nil
 }
 
+// ReportExit records how the command ended that ran under a hold of this session, for the lock's
+// history. The hold may have ended already. Nothing else changes. Since Batch.version 4; until then
+// it fails with REASON_UNSUPPORTED.
+type ReportExit struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Lock  string                 `protobuf:"bytes,1,opt,name=lock,proto3" json:"lock,omitempty"`
+	Token uint64                 `protobuf:"varint,2,opt,name=token,proto3" json:"token,omitempty"`
+	// The exit status, or 128 plus the number of the signal that ended the command.
+	Status        uint32 `protobuf:"varint,3,opt,name=status,proto3" json:"status,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReportExit) Reset() {
+	*x = ReportExit{}
+	mi := &file_dlm_v1_dlm_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReportExit) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReportExit) ProtoMessage() {}
+
+func (x *ReportExit) ProtoReflect() protoreflect.Message {
+	mi := &file_dlm_v1_dlm_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReportExit.ProtoReflect.Descriptor instead.
+func (*ReportExit) Descriptor() ([]byte, []int) {
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *ReportExit) GetLock() string {
+	if x != nil {
+		return x.Lock
+	}
+	return ""
+}
+
+func (x *ReportExit) GetToken() uint64 {
+	if x != nil {
+		return x.Token
+	}
+	return 0
+}
+
+func (x *ReportExit) GetStatus() uint32 {
+	if x != nil {
+		return x.Status
+	}
+	return 0
+}
+
 // Renew restarts the hold limit of one hold.
 //
 // Returns: token and hold_deadline.
@@ -1316,7 +1464,7 @@ type Renew struct {
 
 func (x *Renew) Reset() {
 	*x = Renew{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[10]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1328,7 +1476,7 @@ func (x *Renew) String() string {
 func (*Renew) ProtoMessage() {}
 
 func (x *Renew) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[10]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1341,7 +1489,7 @@ func (x *Renew) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Renew.ProtoReflect.Descriptor instead.
 func (*Renew) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{10}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Renew) GetLock() string {
@@ -1386,7 +1534,7 @@ type Revoke struct {
 
 func (x *Revoke) Reset() {
 	*x = Revoke{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[11]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1398,7 +1546,7 @@ func (x *Revoke) String() string {
 func (*Revoke) ProtoMessage() {}
 
 func (x *Revoke) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[11]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1411,7 +1559,7 @@ func (x *Revoke) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Revoke.ProtoReflect.Descriptor instead.
 func (*Revoke) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{11}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Revoke) GetLock() string {
@@ -1455,7 +1603,7 @@ type RevokeSession struct {
 
 func (x *RevokeSession) Reset() {
 	*x = RevokeSession{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[12]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1467,7 +1615,7 @@ func (x *RevokeSession) String() string {
 func (*RevokeSession) ProtoMessage() {}
 
 func (x *RevokeSession) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[12]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1480,7 +1628,7 @@ func (x *RevokeSession) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeSession.ProtoReflect.Descriptor instead.
 func (*RevokeSession) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{12}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *RevokeSession) GetSession() uint64 {
@@ -1520,7 +1668,7 @@ type Append struct {
 
 func (x *Append) Reset() {
 	*x = Append{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[13]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1532,7 +1680,7 @@ func (x *Append) String() string {
 func (*Append) ProtoMessage() {}
 
 func (x *Append) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[13]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1545,7 +1693,7 @@ func (x *Append) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Append.ProtoReflect.Descriptor instead.
 func (*Append) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{13}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Append) GetFile() string {
@@ -1588,7 +1736,7 @@ type Delete struct {
 
 func (x *Delete) Reset() {
 	*x = Delete{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[14]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1600,7 +1748,7 @@ func (x *Delete) String() string {
 func (*Delete) ProtoMessage() {}
 
 func (x *Delete) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[14]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1613,7 +1761,7 @@ func (x *Delete) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Delete.ProtoReflect.Descriptor instead.
 func (*Delete) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{14}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Delete) GetFile() string {
@@ -1648,7 +1796,7 @@ type SetLimits struct {
 
 func (x *SetLimits) Reset() {
 	*x = SetLimits{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[15]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1660,7 +1808,7 @@ func (x *SetLimits) String() string {
 func (*SetLimits) ProtoMessage() {}
 
 func (x *SetLimits) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[15]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1673,7 +1821,7 @@ func (x *SetLimits) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetLimits.ProtoReflect.Descriptor instead.
 func (*SetLimits) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{15}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *SetLimits) GetLimits() *Limits {
@@ -1694,7 +1842,7 @@ type SetRights struct {
 
 func (x *SetRights) Reset() {
 	*x = SetRights{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[16]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1706,7 +1854,7 @@ func (x *SetRights) String() string {
 func (*SetRights) ProtoMessage() {}
 
 func (x *SetRights) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[16]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1719,7 +1867,7 @@ func (x *SetRights) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetRights.ProtoReflect.Descriptor instead.
 func (*SetRights) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{16}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *SetRights) GetRights() *Rights {
@@ -1744,7 +1892,7 @@ type Rights struct {
 
 func (x *Rights) Reset() {
 	*x = Rights{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[17]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1756,7 +1904,7 @@ func (x *Rights) String() string {
 func (*Rights) ProtoMessage() {}
 
 func (x *Rights) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[17]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1769,7 +1917,7 @@ func (x *Rights) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rights.ProtoReflect.Descriptor instead.
 func (*Rights) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{17}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Rights) GetVersion() uint64 {
@@ -1816,7 +1964,7 @@ type Limits struct {
 
 func (x *Limits) Reset() {
 	*x = Limits{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[18]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1828,7 +1976,7 @@ func (x *Limits) String() string {
 func (*Limits) ProtoMessage() {}
 
 func (x *Limits) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[18]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1841,7 +1989,7 @@ func (x *Limits) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Limits.ProtoReflect.Descriptor instead.
 func (*Limits) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{18}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Limits) GetSessions() uint64 {
@@ -1990,14 +2138,17 @@ type Batch struct {
 	Mark bool `protobuf:"varint,6,opt,name=mark,proto3" json:"mark,omitempty"`
 	// From this batch on, no token or session ID below this value is issued. The leader derives it
 	// from the wall clock after a restart. 0 = none. Since Batch.version 4.
-	TokenFloor    uint64 `protobuf:"varint,7,opt,name=token_floor,json=tokenFloor,proto3" json:"token_floor,omitempty"`
+	TokenFloor uint64 `protobuf:"varint,7,opt,name=token_floor,json=tokenFloor,proto3" json:"token_floor,omitempty"`
+	// The leader's wall clock, in milliseconds since 1970. It dates the history of holds, and no lease
+	// depends on it. 0 = unknown. Since Batch.version 4.
+	UnixMillis    uint64 `protobuf:"varint,8,opt,name=unix_millis,json=unixMillis,proto3" json:"unix_millis,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Batch) Reset() {
 	*x = Batch{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[19]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2009,7 +2160,7 @@ func (x *Batch) String() string {
 func (*Batch) ProtoMessage() {}
 
 func (x *Batch) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[19]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2022,7 +2173,7 @@ func (x *Batch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Batch.ProtoReflect.Descriptor instead.
 func (*Batch) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{19}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Batch) GetVersion() uint64 {
@@ -2074,6 +2225,13 @@ func (x *Batch) GetTokenFloor() uint64 {
 	return 0
 }
 
+func (x *Batch) GetUnixMillis() uint64 {
+	if x != nil {
+		return x.UnixMillis
+	}
+	return 0
+}
+
 // Members is the cluster's membership.
 type Members struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
@@ -2089,7 +2247,7 @@ type Members struct {
 
 func (x *Members) Reset() {
 	*x = Members{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[20]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2101,7 +2259,7 @@ func (x *Members) String() string {
 func (*Members) ProtoMessage() {}
 
 func (x *Members) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[20]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2114,7 +2272,7 @@ func (x *Members) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Members.ProtoReflect.Descriptor instead.
 func (*Members) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{20}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Members) GetMembers() []*Member {
@@ -2155,7 +2313,7 @@ type Former struct {
 
 func (x *Former) Reset() {
 	*x = Former{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[21]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2167,7 +2325,7 @@ func (x *Former) String() string {
 func (*Former) ProtoMessage() {}
 
 func (x *Former) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[21]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2180,7 +2338,7 @@ func (x *Former) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Former.ProtoReflect.Descriptor instead.
 func (*Former) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{21}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Former) GetClusterId() []byte {
@@ -2229,7 +2387,7 @@ type Member struct {
 
 func (x *Member) Reset() {
 	*x = Member{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[22]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2241,7 +2399,7 @@ func (x *Member) String() string {
 func (*Member) ProtoMessage() {}
 
 func (x *Member) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[22]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2254,7 +2412,7 @@ func (x *Member) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Member.ProtoReflect.Descriptor instead.
 func (*Member) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{22}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Member) GetId() uint64 {
@@ -2331,14 +2489,16 @@ type Answer struct {
 	MoreHolds bool `protobuf:"varint,20,opt,name=more_holds,json=moreHolds,proto3" json:"more_holds,omitempty"`
 	// There are more losses than `losses` lists. The client must not extend its lease from this
 	// answer, and session_deadline is 0. Acknowledge the listed losses and send another KeepAlive.
-	MoreLosses    bool `protobuf:"varint,21,opt,name=more_losses,json=moreLosses,proto3" json:"more_losses,omitempty"`
+	MoreLosses bool `protobuf:"varint,21,opt,name=more_losses,json=moreLosses,proto3" json:"more_losses,omitempty"`
+	// For an Acquire of a semaphore: the slots of the hold with `token`.
+	Slots         []*SlotRange `protobuf:"bytes,22,rep,name=slots,proto3" json:"slots,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Answer) Reset() {
 	*x = Answer{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[23]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2350,7 +2510,7 @@ func (x *Answer) String() string {
 func (*Answer) ProtoMessage() {}
 
 func (x *Answer) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[23]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2363,7 +2523,7 @@ func (x *Answer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Answer.ProtoReflect.Descriptor instead.
 func (*Answer) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{23}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Answer) GetSession() uint64 {
@@ -2513,6 +2673,70 @@ func (x *Answer) GetMoreLosses() bool {
 	return false
 }
 
+func (x *Answer) GetSlots() []*SlotRange {
+	if x != nil {
+		return x.Slots
+	}
+	return nil
+}
+
+// SlotRange is the slot numbers from `first` to `first + count - 1`.
+//
+// A semaphore's slots are numbered from 0 to permits - 1. A hold gets the lowest free ones, as many
+// as its weight, and keeps them for as long as it keeps its permits. A hold that was granted before
+// Batch.version 4 has none.
+type SlotRange struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	First         uint64                 `protobuf:"varint,1,opt,name=first,proto3" json:"first,omitempty"`
+	Count         uint64                 `protobuf:"varint,2,opt,name=count,proto3" json:"count,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SlotRange) Reset() {
+	*x = SlotRange{}
+	mi := &file_dlm_v1_dlm_proto_msgTypes[25]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SlotRange) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SlotRange) ProtoMessage() {}
+
+func (x *SlotRange) ProtoReflect() protoreflect.Message {
+	mi := &file_dlm_v1_dlm_proto_msgTypes[25]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SlotRange.ProtoReflect.Descriptor instead.
+func (*SlotRange) Descriptor() ([]byte, []int) {
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{25}
+}
+
+func (x *SlotRange) GetFirst() uint64 {
+	if x != nil {
+		return x.First
+	}
+	return 0
+}
+
+func (x *SlotRange) GetCount() uint64 {
+	if x != nil {
+		return x.Count
+	}
+	return 0
+}
+
 // Hold is one hold of a session.
 type Hold struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -2520,14 +2744,15 @@ type Hold struct {
 	Mode  Mode                   `protobuf:"varint,2,opt,name=mode,proto3,enum=dlm.v1.Mode" json:"mode,omitempty"`
 	Token uint64                 `protobuf:"varint,3,opt,name=token,proto3" json:"token,omitempty"`
 	// The stamp at which the hold limit passes. 0 means no limit.
-	HoldDeadline  uint64 `protobuf:"varint,4,opt,name=hold_deadline,json=holdDeadline,proto3" json:"hold_deadline,omitempty"`
+	HoldDeadline  uint64       `protobuf:"varint,4,opt,name=hold_deadline,json=holdDeadline,proto3" json:"hold_deadline,omitempty"`
+	Slots         []*SlotRange `protobuf:"bytes,5,rep,name=slots,proto3" json:"slots,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Hold) Reset() {
 	*x = Hold{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[24]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2539,7 +2764,7 @@ func (x *Hold) String() string {
 func (*Hold) ProtoMessage() {}
 
 func (x *Hold) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[24]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2552,7 +2777,7 @@ func (x *Hold) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Hold.ProtoReflect.Descriptor instead.
 func (*Hold) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{24}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Hold) GetLock() string {
@@ -2583,6 +2808,13 @@ func (x *Hold) GetHoldDeadline() uint64 {
 	return 0
 }
 
+func (x *Hold) GetSlots() []*SlotRange {
+	if x != nil {
+		return x.Slots
+	}
+	return nil
+}
+
 // Loss describes a lost hold and the cause of the loss.
 type Loss struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -2596,7 +2828,7 @@ type Loss struct {
 
 func (x *Loss) Reset() {
 	*x = Loss{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[25]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2608,7 +2840,7 @@ func (x *Loss) String() string {
 func (*Loss) ProtoMessage() {}
 
 func (x *Loss) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[25]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2621,7 +2853,7 @@ func (x *Loss) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Loss.ProtoReflect.Descriptor instead.
 func (*Loss) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{25}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *Loss) GetLock() string {
@@ -2670,7 +2902,7 @@ type Notice struct {
 
 func (x *Notice) Reset() {
 	*x = Notice{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[26]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2682,7 +2914,7 @@ func (x *Notice) String() string {
 func (*Notice) ProtoMessage() {}
 
 func (x *Notice) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[26]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2695,7 +2927,7 @@ func (x *Notice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Notice.ProtoReflect.Descriptor instead.
 func (*Notice) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{26}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *Notice) GetKind() Notice_Kind {
@@ -2771,6 +3003,7 @@ type Read struct {
 	//	*Read_ListMembers
 	//	*Read_WatchLocks
 	//	*Read_GetRights
+	//	*Read_ListHistory
 	Op            isRead_Op `protobuf_oneof:"op"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2778,7 +3011,7 @@ type Read struct {
 
 func (x *Read) Reset() {
 	*x = Read{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[27]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2790,7 +3023,7 @@ func (x *Read) String() string {
 func (*Read) ProtoMessage() {}
 
 func (x *Read) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[27]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2803,7 +3036,7 @@ func (x *Read) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Read.ProtoReflect.Descriptor instead.
 func (*Read) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{27}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *Read) GetId() uint64 {
@@ -2919,6 +3152,15 @@ func (x *Read) GetGetRights() *GetRights {
 	return nil
 }
 
+func (x *Read) GetListHistory() *ListHistory {
+	if x != nil {
+		if x, ok := x.Op.(*Read_ListHistory); ok {
+			return x.ListHistory
+		}
+	}
+	return nil
+}
+
 type isRead_Op interface {
 	isRead_Op()
 }
@@ -2967,6 +3209,10 @@ type Read_GetRights struct {
 	GetRights *GetRights `protobuf:"bytes,26,opt,name=get_rights,json=getRights,proto3,oneof"`
 }
 
+type Read_ListHistory struct {
+	ListHistory *ListHistory `protobuf:"bytes,27,opt,name=list_history,json=listHistory,proto3,oneof"`
+}
+
 func (*Read_GetLock) isRead_Op() {}
 
 func (*Read_ListLocks) isRead_Op() {}
@@ -2989,6 +3235,8 @@ func (*Read_WatchLocks) isRead_Op() {}
 
 func (*Read_GetRights) isRead_Op() {}
 
+func (*Read_ListHistory) isRead_Op() {}
+
 // GetLock reads one lock.
 //
 // Returns: lock. A free lock has no holders and no waiters.
@@ -3006,7 +3254,7 @@ type GetLock struct {
 
 func (x *GetLock) Reset() {
 	*x = GetLock{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[28]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3018,7 +3266,7 @@ func (x *GetLock) String() string {
 func (*GetLock) ProtoMessage() {}
 
 func (x *GetLock) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[28]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3031,7 +3279,7 @@ func (x *GetLock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetLock.ProtoReflect.Descriptor instead.
 func (*GetLock) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{28}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *GetLock) GetLock() string {
@@ -3072,7 +3320,7 @@ type ListLocks struct {
 
 func (x *ListLocks) Reset() {
 	*x = ListLocks{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[29]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3084,7 +3332,7 @@ func (x *ListLocks) String() string {
 func (*ListLocks) ProtoMessage() {}
 
 func (x *ListLocks) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[29]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3097,7 +3345,7 @@ func (x *ListLocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListLocks.ProtoReflect.Descriptor instead.
 func (*ListLocks) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{29}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *ListLocks) GetPrefix() string {
@@ -3150,7 +3398,7 @@ type WatchLocks struct {
 
 func (x *WatchLocks) Reset() {
 	*x = WatchLocks{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[30]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3162,7 +3410,7 @@ func (x *WatchLocks) String() string {
 func (*WatchLocks) ProtoMessage() {}
 
 func (x *WatchLocks) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[30]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3175,7 +3423,7 @@ func (x *WatchLocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchLocks.ProtoReflect.Descriptor instead.
 func (*WatchLocks) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{30}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *WatchLocks) GetPrefix() string {
@@ -3219,7 +3467,7 @@ type ListSessions struct {
 
 func (x *ListSessions) Reset() {
 	*x = ListSessions{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[31]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3231,7 +3479,7 @@ func (x *ListSessions) String() string {
 func (*ListSessions) ProtoMessage() {}
 
 func (x *ListSessions) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[31]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3244,7 +3492,7 @@ func (x *ListSessions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSessions.ProtoReflect.Descriptor instead.
 func (*ListSessions) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{31}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *ListSessions) GetAfter() uint64 {
@@ -3274,7 +3522,7 @@ type CheckToken struct {
 
 func (x *CheckToken) Reset() {
 	*x = CheckToken{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[32]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3286,7 +3534,7 @@ func (x *CheckToken) String() string {
 func (*CheckToken) ProtoMessage() {}
 
 func (x *CheckToken) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[32]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3299,7 +3547,7 @@ func (x *CheckToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckToken.ProtoReflect.Descriptor instead.
 func (*CheckToken) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{32}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *CheckToken) GetLock() string {
@@ -3330,7 +3578,7 @@ type ListFiles struct {
 
 func (x *ListFiles) Reset() {
 	*x = ListFiles{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[33]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3342,7 +3590,7 @@ func (x *ListFiles) String() string {
 func (*ListFiles) ProtoMessage() {}
 
 func (x *ListFiles) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[33]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3355,7 +3603,7 @@ func (x *ListFiles) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListFiles.ProtoReflect.Descriptor instead.
 func (*ListFiles) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{33}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *ListFiles) GetPrefix() string {
@@ -3395,7 +3643,7 @@ type ReadFile struct {
 
 func (x *ReadFile) Reset() {
 	*x = ReadFile{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[34]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3407,7 +3655,7 @@ func (x *ReadFile) String() string {
 func (*ReadFile) ProtoMessage() {}
 
 func (x *ReadFile) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[34]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3420,7 +3668,7 @@ func (x *ReadFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadFile.ProtoReflect.Descriptor instead.
 func (*ReadFile) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{34}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *ReadFile) GetFile() string {
@@ -3452,7 +3700,7 @@ type GetStatus struct {
 
 func (x *GetStatus) Reset() {
 	*x = GetStatus{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[35]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3464,7 +3712,7 @@ func (x *GetStatus) String() string {
 func (*GetStatus) ProtoMessage() {}
 
 func (x *GetStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[35]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3477,7 +3725,7 @@ func (x *GetStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetStatus.ProtoReflect.Descriptor instead.
 func (*GetStatus) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{35}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{37}
 }
 
 // ListHolds lists a session's holds, except revoked ones. The list is empty if no such session is
@@ -3504,7 +3752,7 @@ type ListHolds struct {
 
 func (x *ListHolds) Reset() {
 	*x = ListHolds{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[36]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3516,7 +3764,7 @@ func (x *ListHolds) String() string {
 func (*ListHolds) ProtoMessage() {}
 
 func (x *ListHolds) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[36]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3529,7 +3777,7 @@ func (x *ListHolds) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListHolds.ProtoReflect.Descriptor instead.
 func (*ListHolds) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{36}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *ListHolds) GetSession() uint64 {
@@ -3553,6 +3801,270 @@ func (x *ListHolds) GetExpiring() bool {
 	return false
 }
 
+// ListHistory lists the ended holds that the cluster remembers, of the locks that the caller may read.
+//
+// Returns: history, the most recently ended first, and more.
+type ListHistory struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// List the locks whose names start with this prefix.
+	Prefix string `protobuf:"bytes,1,opt,name=prefix,proto3" json:"prefix,omitempty"`
+	// List only the lock with this name, instead of a prefix.
+	Lock string `protobuf:"bytes,2,opt,name=lock,proto3" json:"lock,omitempty"`
+	// Continue after the hold with this `number`. 0 starts with the most recent one.
+	After uint64 `protobuf:"varint,3,opt,name=after,proto3" json:"after,omitempty"`
+	// The maximum number of results, up to 1000. 0 means 100.
+	Limit uint64 `protobuf:"varint,4,opt,name=limit,proto3" json:"limit,omitempty"`
+	// List only holds that were lost.
+	Losses        bool `protobuf:"varint,5,opt,name=losses,proto3" json:"losses,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListHistory) Reset() {
+	*x = ListHistory{}
+	mi := &file_dlm_v1_dlm_proto_msgTypes[39]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListHistory) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListHistory) ProtoMessage() {}
+
+func (x *ListHistory) ProtoReflect() protoreflect.Message {
+	mi := &file_dlm_v1_dlm_proto_msgTypes[39]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListHistory.ProtoReflect.Descriptor instead.
+func (*ListHistory) Descriptor() ([]byte, []int) {
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{39}
+}
+
+func (x *ListHistory) GetPrefix() string {
+	if x != nil {
+		return x.Prefix
+	}
+	return ""
+}
+
+func (x *ListHistory) GetLock() string {
+	if x != nil {
+		return x.Lock
+	}
+	return ""
+}
+
+func (x *ListHistory) GetAfter() uint64 {
+	if x != nil {
+		return x.After
+	}
+	return 0
+}
+
+func (x *ListHistory) GetLimit() uint64 {
+	if x != nil {
+		return x.Limit
+	}
+	return 0
+}
+
+func (x *ListHistory) GetLosses() bool {
+	if x != nil {
+		return x.Losses
+	}
+	return false
+}
+
+// EndedHold is one record in the history of a lock.
+type EndedHold struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Increases with each record.
+	Number  uint64 `protobuf:"varint,1,opt,name=number,proto3" json:"number,omitempty"`
+	Lock    string `protobuf:"bytes,2,opt,name=lock,proto3" json:"lock,omitempty"`
+	Mode    Mode   `protobuf:"varint,3,opt,name=mode,proto3,enum=dlm.v1.Mode" json:"mode,omitempty"`
+	Token   uint64 `protobuf:"varint,4,opt,name=token,proto3" json:"token,omitempty"`
+	Session uint64 `protobuf:"varint,5,opt,name=session,proto3" json:"session,omitempty"`
+	Label   string `protobuf:"bytes,6,opt,name=label,proto3" json:"label,omitempty"`
+	// The authenticated principal that owned the session.
+	Who string `protobuf:"bytes,7,opt,name=who,proto3" json:"who,omitempty"`
+	// By the wall clocks of the leaders at those times, in milliseconds since 1970. 0 = unknown.
+	BeganUnixMillis uint64 `protobuf:"varint,8,opt,name=began_unix_millis,json=beganUnixMillis,proto3" json:"began_unix_millis,omitempty"`
+	EndedUnixMillis uint64 `protobuf:"varint,9,opt,name=ended_unix_millis,json=endedUnixMillis,proto3" json:"ended_unix_millis,omitempty"`
+	// How long the hold lasted and how long its acquire had waited, in cluster time.
+	HeldNanos   uint64        `protobuf:"varint,10,opt,name=held_nanos,json=heldNanos,proto3" json:"held_nanos,omitempty"`
+	WaitedNanos uint64        `protobuf:"varint,11,opt,name=waited_nanos,json=waitedNanos,proto3" json:"waited_nanos,omitempty"`
+	End         EndedHold_End `protobuf:"varint,12,opt,name=end,proto3,enum=dlm.v1.EndedHold_End" json:"end,omitempty"`
+	// For a revocation: its explanation, and the label and the principal of the revoking session.
+	Why     string `protobuf:"bytes,13,opt,name=why,proto3" json:"why,omitempty"`
+	ByLabel string `protobuf:"bytes,14,opt,name=by_label,json=byLabel,proto3" json:"by_label,omitempty"`
+	ByWho   string `protobuf:"bytes,15,opt,name=by_who,json=byWho,proto3" json:"by_who,omitempty"`
+	// Set if the holder sent ReportExit.
+	ExitStatus *uint32 `protobuf:"varint,16,opt,name=exit_status,json=exitStatus,proto3,oneof" json:"exit_status,omitempty"`
+	// The stamp at which the hold ended.
+	Ended         uint64 `protobuf:"varint,17,opt,name=ended,proto3" json:"ended,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *EndedHold) Reset() {
+	*x = EndedHold{}
+	mi := &file_dlm_v1_dlm_proto_msgTypes[40]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *EndedHold) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*EndedHold) ProtoMessage() {}
+
+func (x *EndedHold) ProtoReflect() protoreflect.Message {
+	mi := &file_dlm_v1_dlm_proto_msgTypes[40]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use EndedHold.ProtoReflect.Descriptor instead.
+func (*EndedHold) Descriptor() ([]byte, []int) {
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{40}
+}
+
+func (x *EndedHold) GetNumber() uint64 {
+	if x != nil {
+		return x.Number
+	}
+	return 0
+}
+
+func (x *EndedHold) GetLock() string {
+	if x != nil {
+		return x.Lock
+	}
+	return ""
+}
+
+func (x *EndedHold) GetMode() Mode {
+	if x != nil {
+		return x.Mode
+	}
+	return Mode_MODE_EXCLUSIVE
+}
+
+func (x *EndedHold) GetToken() uint64 {
+	if x != nil {
+		return x.Token
+	}
+	return 0
+}
+
+func (x *EndedHold) GetSession() uint64 {
+	if x != nil {
+		return x.Session
+	}
+	return 0
+}
+
+func (x *EndedHold) GetLabel() string {
+	if x != nil {
+		return x.Label
+	}
+	return ""
+}
+
+func (x *EndedHold) GetWho() string {
+	if x != nil {
+		return x.Who
+	}
+	return ""
+}
+
+func (x *EndedHold) GetBeganUnixMillis() uint64 {
+	if x != nil {
+		return x.BeganUnixMillis
+	}
+	return 0
+}
+
+func (x *EndedHold) GetEndedUnixMillis() uint64 {
+	if x != nil {
+		return x.EndedUnixMillis
+	}
+	return 0
+}
+
+func (x *EndedHold) GetHeldNanos() uint64 {
+	if x != nil {
+		return x.HeldNanos
+	}
+	return 0
+}
+
+func (x *EndedHold) GetWaitedNanos() uint64 {
+	if x != nil {
+		return x.WaitedNanos
+	}
+	return 0
+}
+
+func (x *EndedHold) GetEnd() EndedHold_End {
+	if x != nil {
+		return x.End
+	}
+	return EndedHold_END_UNSPECIFIED
+}
+
+func (x *EndedHold) GetWhy() string {
+	if x != nil {
+		return x.Why
+	}
+	return ""
+}
+
+func (x *EndedHold) GetByLabel() string {
+	if x != nil {
+		return x.ByLabel
+	}
+	return ""
+}
+
+func (x *EndedHold) GetByWho() string {
+	if x != nil {
+		return x.ByWho
+	}
+	return ""
+}
+
+func (x *EndedHold) GetExitStatus() uint32 {
+	if x != nil && x.ExitStatus != nil {
+		return *x.ExitStatus
+	}
+	return 0
+}
+
+func (x *EndedHold) GetEnded() uint64 {
+	if x != nil {
+		return x.Ended
+	}
+	return 0
+}
+
 // ListMembers lists the cluster's members.
 //
 // Returns: members, as the leader sees them.
@@ -3564,7 +4076,7 @@ type ListMembers struct {
 
 func (x *ListMembers) Reset() {
 	*x = ListMembers{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[37]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3576,7 +4088,7 @@ func (x *ListMembers) String() string {
 func (*ListMembers) ProtoMessage() {}
 
 func (x *ListMembers) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[37]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3589,7 +4101,7 @@ func (x *ListMembers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListMembers.ProtoReflect.Descriptor instead.
 func (*ListMembers) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{37}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{41}
 }
 
 // GetRights reads the permissions, or checks one permission if `verb` is set.
@@ -3610,7 +4122,7 @@ type GetRights struct {
 
 func (x *GetRights) Reset() {
 	*x = GetRights{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[38]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3622,7 +4134,7 @@ func (x *GetRights) String() string {
 func (*GetRights) ProtoMessage() {}
 
 func (x *GetRights) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[38]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3635,7 +4147,7 @@ func (x *GetRights) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRights.ProtoReflect.Descriptor instead.
 func (*GetRights) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{38}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *GetRights) GetWho() string {
@@ -3692,14 +4204,16 @@ type ReadAnswer struct {
 	// The principal that was checked.
 	Who string `protobuf:"bytes,23,opt,name=who,proto3" json:"who,omitempty"`
 	// For ListHolds with `expiring`.
-	Losses        []*Loss `protobuf:"bytes,24,rep,name=losses,proto3" json:"losses,omitempty"`
+	Losses []*Loss `protobuf:"bytes,24,rep,name=losses,proto3" json:"losses,omitempty"`
+	// For ListHistory.
+	History       []*EndedHold `protobuf:"bytes,25,rep,name=history,proto3" json:"history,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ReadAnswer) Reset() {
 	*x = ReadAnswer{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[39]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3711,7 +4225,7 @@ func (x *ReadAnswer) String() string {
 func (*ReadAnswer) ProtoMessage() {}
 
 func (x *ReadAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[39]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3724,7 +4238,7 @@ func (x *ReadAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadAnswer.ProtoReflect.Descriptor instead.
 func (*ReadAnswer) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{39}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *ReadAnswer) GetId() uint64 {
@@ -3895,6 +4409,13 @@ func (x *ReadAnswer) GetLosses() []*Loss {
 	return nil
 }
 
+func (x *ReadAnswer) GetHistory() []*EndedHold {
+	if x != nil {
+		return x.History
+	}
+	return nil
+}
+
 type LockInfo struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Lock  string                 `protobuf:"bytes,1,opt,name=lock,proto3" json:"lock,omitempty"`
@@ -3917,7 +4438,7 @@ type LockInfo struct {
 
 func (x *LockInfo) Reset() {
 	*x = LockInfo{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[40]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3929,7 +4450,7 @@ func (x *LockInfo) String() string {
 func (*LockInfo) ProtoMessage() {}
 
 func (x *LockInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[40]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3942,7 +4463,7 @@ func (x *LockInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LockInfo.ProtoReflect.Descriptor instead.
 func (*LockInfo) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{40}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *LockInfo) GetLock() string {
@@ -4011,14 +4532,15 @@ type Holder struct {
 	// The number of permits held. 0 if the hold is exclusive or the lock is not used as a semaphore.
 	Weight uint64 `protobuf:"varint,10,opt,name=weight,proto3" json:"weight,omitempty"`
 	// The authenticated principal that owns the session.
-	Who           string `protobuf:"bytes,11,opt,name=who,proto3" json:"who,omitempty"`
+	Who           string       `protobuf:"bytes,11,opt,name=who,proto3" json:"who,omitempty"`
+	Slots         []*SlotRange `protobuf:"bytes,12,rep,name=slots,proto3" json:"slots,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Holder) Reset() {
 	*x = Holder{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[41]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4030,7 +4552,7 @@ func (x *Holder) String() string {
 func (*Holder) ProtoMessage() {}
 
 func (x *Holder) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[41]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4043,7 +4565,7 @@ func (x *Holder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Holder.ProtoReflect.Descriptor instead.
 func (*Holder) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{41}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *Holder) GetSession() uint64 {
@@ -4123,6 +4645,13 @@ func (x *Holder) GetWho() string {
 	return ""
 }
 
+func (x *Holder) GetSlots() []*SlotRange {
+	if x != nil {
+		return x.Slots
+	}
+	return nil
+}
+
 type Waiter struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	Session  uint64                 `protobuf:"varint,1,opt,name=session,proto3" json:"session,omitempty"`
@@ -4147,7 +4676,7 @@ type Waiter struct {
 
 func (x *Waiter) Reset() {
 	*x = Waiter{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[42]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4159,7 +4688,7 @@ func (x *Waiter) String() string {
 func (*Waiter) ProtoMessage() {}
 
 func (x *Waiter) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[42]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4172,7 +4701,7 @@ func (x *Waiter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Waiter.ProtoReflect.Descriptor instead.
 func (*Waiter) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{42}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *Waiter) GetSession() uint64 {
@@ -4270,7 +4799,7 @@ type SessionInfo struct {
 
 func (x *SessionInfo) Reset() {
 	*x = SessionInfo{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[43]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4282,7 +4811,7 @@ func (x *SessionInfo) String() string {
 func (*SessionInfo) ProtoMessage() {}
 
 func (x *SessionInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[43]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4295,7 +4824,7 @@ func (x *SessionInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionInfo.ProtoReflect.Descriptor instead.
 func (*SessionInfo) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{43}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *SessionInfo) GetSession() uint64 {
@@ -4381,7 +4910,7 @@ type FileInfo struct {
 
 func (x *FileInfo) Reset() {
 	*x = FileInfo{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[44]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4393,7 +4922,7 @@ func (x *FileInfo) String() string {
 func (*FileInfo) ProtoMessage() {}
 
 func (x *FileInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[44]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4406,7 +4935,7 @@ func (x *FileInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FileInfo.ProtoReflect.Descriptor instead.
 func (*FileInfo) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{44}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *FileInfo) GetFile() string {
@@ -4476,7 +5005,7 @@ type MemberInfo struct {
 
 func (x *MemberInfo) Reset() {
 	*x = MemberInfo{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[45]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4488,7 +5017,7 @@ func (x *MemberInfo) String() string {
 func (*MemberInfo) ProtoMessage() {}
 
 func (x *MemberInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[45]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4501,7 +5030,7 @@ func (x *MemberInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberInfo.ProtoReflect.Descriptor instead.
 func (*MemberInfo) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{45}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *MemberInfo) GetMember() *Member {
@@ -4629,7 +5158,7 @@ type Status struct {
 
 func (x *Status) Reset() {
 	*x = Status{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[46]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4641,7 +5170,7 @@ func (x *Status) String() string {
 func (*Status) ProtoMessage() {}
 
 func (x *Status) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[46]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4654,7 +5183,7 @@ func (x *Status) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Status.ProtoReflect.Descriptor instead.
 func (*Status) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{46}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *Status) GetClusterId() []byte {
@@ -4752,7 +5281,7 @@ type ClientFrame struct {
 
 func (x *ClientFrame) Reset() {
 	*x = ClientFrame{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[47]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4764,7 +5293,7 @@ func (x *ClientFrame) String() string {
 func (*ClientFrame) ProtoMessage() {}
 
 func (x *ClientFrame) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[47]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4777,7 +5306,7 @@ func (x *ClientFrame) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClientFrame.ProtoReflect.Descriptor instead.
 func (*ClientFrame) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{47}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *ClientFrame) GetRequests() []*Request {
@@ -4808,7 +5337,7 @@ type ServerFrame struct {
 
 func (x *ServerFrame) Reset() {
 	*x = ServerFrame{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[48]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4820,7 +5349,7 @@ func (x *ServerFrame) String() string {
 func (*ServerFrame) ProtoMessage() {}
 
 func (x *ServerFrame) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[48]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4833,7 +5362,7 @@ func (x *ServerFrame) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServerFrame.ProtoReflect.Descriptor instead.
 func (*ServerFrame) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{48}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *ServerFrame) GetHello() *Hello {
@@ -4899,7 +5428,7 @@ type Hello struct {
 
 func (x *Hello) Reset() {
 	*x = Hello{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[49]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4911,7 +5440,7 @@ func (x *Hello) String() string {
 func (*Hello) ProtoMessage() {}
 
 func (x *Hello) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[49]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4924,7 +5453,7 @@ func (x *Hello) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Hello.ProtoReflect.Descriptor instead.
 func (*Hello) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{49}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *Hello) GetClusterId() []byte {
@@ -5012,7 +5541,7 @@ type BackupRequest struct {
 
 func (x *BackupRequest) Reset() {
 	*x = BackupRequest{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[50]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5024,7 +5553,7 @@ func (x *BackupRequest) String() string {
 func (*BackupRequest) ProtoMessage() {}
 
 func (x *BackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[50]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5037,7 +5566,7 @@ func (x *BackupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupRequest.ProtoReflect.Descriptor instead.
 func (*BackupRequest) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{50}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{54}
 }
 
 // BackupPart is the next chunk of a backup file. Package replica/backup defines the format.
@@ -5050,7 +5579,7 @@ type BackupPart struct {
 
 func (x *BackupPart) Reset() {
 	*x = BackupPart{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[51]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5062,7 +5591,7 @@ func (x *BackupPart) String() string {
 func (*BackupPart) ProtoMessage() {}
 
 func (x *BackupPart) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[51]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5075,7 +5604,7 @@ func (x *BackupPart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupPart.ProtoReflect.Descriptor instead.
 func (*BackupPart) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{51}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *BackupPart) GetData() []byte {
@@ -5103,7 +5632,7 @@ type ChangeMembersRequest struct {
 
 func (x *ChangeMembersRequest) Reset() {
 	*x = ChangeMembersRequest{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[52]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5115,7 +5644,7 @@ func (x *ChangeMembersRequest) String() string {
 func (*ChangeMembersRequest) ProtoMessage() {}
 
 func (x *ChangeMembersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[52]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5128,7 +5657,7 @@ func (x *ChangeMembersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeMembersRequest.ProtoReflect.Descriptor instead.
 func (*ChangeMembersRequest) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{52}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *ChangeMembersRequest) GetOp() isChangeMembersRequest_Op {
@@ -5190,7 +5719,7 @@ type RemoveMember struct {
 
 func (x *RemoveMember) Reset() {
 	*x = RemoveMember{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[53]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5202,7 +5731,7 @@ func (x *RemoveMember) String() string {
 func (*RemoveMember) ProtoMessage() {}
 
 func (x *RemoveMember) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[53]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5215,7 +5744,7 @@ func (x *RemoveMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveMember.ProtoReflect.Descriptor instead.
 func (*RemoveMember) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{53}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *RemoveMember) GetId() uint64 {
@@ -5237,7 +5766,7 @@ type TransferLead struct {
 
 func (x *TransferLead) Reset() {
 	*x = TransferLead{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[54]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5249,7 +5778,7 @@ func (x *TransferLead) String() string {
 func (*TransferLead) ProtoMessage() {}
 
 func (x *TransferLead) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[54]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5262,7 +5791,7 @@ func (x *TransferLead) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferLead.ProtoReflect.Descriptor instead.
 func (*TransferLead) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{54}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *TransferLead) GetFrom() uint64 {
@@ -5288,7 +5817,7 @@ type ChangeMembersAnswer struct {
 
 func (x *ChangeMembersAnswer) Reset() {
 	*x = ChangeMembersAnswer{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[55]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5300,7 +5829,7 @@ func (x *ChangeMembersAnswer) String() string {
 func (*ChangeMembersAnswer) ProtoMessage() {}
 
 func (x *ChangeMembersAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[55]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5313,7 +5842,7 @@ func (x *ChangeMembersAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeMembersAnswer.ProtoReflect.Descriptor instead.
 func (*ChangeMembersAnswer) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{55}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *ChangeMembersAnswer) GetDone() bool {
@@ -5337,7 +5866,7 @@ type FoundRequest struct {
 
 func (x *FoundRequest) Reset() {
 	*x = FoundRequest{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[56]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5349,7 +5878,7 @@ func (x *FoundRequest) String() string {
 func (*FoundRequest) ProtoMessage() {}
 
 func (x *FoundRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[56]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5362,7 +5891,7 @@ func (x *FoundRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FoundRequest.ProtoReflect.Descriptor instead.
 func (*FoundRequest) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{56}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *FoundRequest) GetBy() string {
@@ -5389,7 +5918,7 @@ type FoundAnswer struct {
 
 func (x *FoundAnswer) Reset() {
 	*x = FoundAnswer{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[57]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5401,7 +5930,7 @@ func (x *FoundAnswer) String() string {
 func (*FoundAnswer) ProtoMessage() {}
 
 func (x *FoundAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[57]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5414,7 +5943,7 @@ func (x *FoundAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FoundAnswer.ProtoReflect.Descriptor instead.
 func (*FoundAnswer) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{57}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *FoundAnswer) GetClusterId() []byte {
@@ -5428,7 +5957,7 @@ var File_dlm_v1_dlm_proto protoreflect.FileDescriptor
 
 const file_dlm_v1_dlm_proto_rawDesc = "" +
 	"\n" +
-	"\x10dlm/v1/dlm.proto\x12\x06dlm.v1\"\xf1\x06\n" +
+	"\x10dlm/v1/dlm.proto\x12\x06dlm.v1\"\xa8\a\n" +
 	"\aRequest\x12\x18\n" +
 	"\asession\x18\x01 \x01(\x04R\asession\x12\x1a\n" +
 	"\binstance\x18\x02 \x01(\x04R\binstance\x12\x1a\n" +
@@ -5453,7 +5982,9 @@ const file_dlm_v1_dlm_proto_rawDesc = "" +
 	"\aabandon\x18\x1d \x01(\v2\x0f.dlm.v1.AbandonH\x00R\aabandon\x12/\n" +
 	"\tset_value\x18\x1e \x01(\v2\x10.dlm.v1.SetValueH\x00R\bsetValue\x122\n" +
 	"\n" +
-	"set_rights\x18\x1f \x01(\v2\x11.dlm.v1.SetRightsH\x00R\tsetRightsB\x04\n" +
+	"set_rights\x18\x1f \x01(\v2\x11.dlm.v1.SetRightsH\x00R\tsetRights\x125\n" +
+	"\vreport_exit\x18  \x01(\v2\x12.dlm.v1.ReportExitH\x00R\n" +
+	"reportExitB\x04\n" +
 	"\x02op\"K\n" +
 	"\x04Open\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12\x1b\n" +
@@ -5493,7 +6024,12 @@ const file_dlm_v1_dlm_proto_rawDesc = "" +
 	"\bSetValue\x12\x12\n" +
 	"\x04lock\x18\x01 \x01(\tR\x04lock\x12\x14\n" +
 	"\x05token\x18\x02 \x01(\x04R\x05token\x12\x14\n" +
-	"\x05value\x18\x03 \x01(\fR\x05value\"[\n" +
+	"\x05value\x18\x03 \x01(\fR\x05value\"N\n" +
+	"\n" +
+	"ReportExit\x12\x12\n" +
+	"\x04lock\x18\x01 \x01(\tR\x04lock\x12\x14\n" +
+	"\x05token\x18\x02 \x01(\x04R\x05token\x12\x16\n" +
+	"\x06status\x18\x03 \x01(\rR\x06status\"[\n" +
 	"\x05Renew\x12\x12\n" +
 	"\x04lock\x18\x01 \x01(\tR\x04lock\x12\x14\n" +
 	"\x05token\x18\x02 \x01(\x04R\x05token\x12(\n" +
@@ -5546,7 +6082,7 @@ const file_dlm_v1_dlm_proto_rawDesc = "" +
 	"\x0emax_wait_nanos\x18\x0f \x01(\x04R\fmaxWaitNanos\x12/\n" +
 	"\x14max_hold_limit_nanos\x18\x10 \x01(\x04R\x11maxHoldLimitNanos\x12/\n" +
 	"\x14max_lock_delay_nanos\x18\x11 \x01(\x04R\x11maxLockDelayNanos\x12\x1b\n" +
-	"\tdrift_ppm\x18\x12 \x01(\x04R\bdriftPpm\"\xde\x01\n" +
+	"\tdrift_ppm\x18\x12 \x01(\x04R\bdriftPpm\"\xff\x01\n" +
 	"\x05Batch\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\x04R\aversion\x12\x14\n" +
 	"\x05stamp\x18\x02 \x01(\x04R\x05stamp\x12+\n" +
@@ -5555,7 +6091,9 @@ const file_dlm_v1_dlm_proto_rawDesc = "" +
 	"\acallers\x18\x05 \x03(\tR\acallers\x12\x12\n" +
 	"\x04mark\x18\x06 \x01(\bR\x04mark\x12\x1f\n" +
 	"\vtoken_floor\x18\a \x01(\x04R\n" +
-	"tokenFloor\"u\n" +
+	"tokenFloor\x12\x1f\n" +
+	"\vunix_millis\x18\b \x01(\x04R\n" +
+	"unixMillis\"u\n" +
 	"\aMembers\x12(\n" +
 	"\amembers\x18\x01 \x03(\v2\x0e.dlm.v1.MemberR\amembers\x12\x18\n" +
 	"\aremoved\x18\x02 \x03(\x04R\aremoved\x12&\n" +
@@ -5571,7 +6109,7 @@ const file_dlm_v1_dlm_proto_rawDesc = "" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x18\n" +
 	"\aaddress\x18\x03 \x01(\tR\aaddress\x12\x14\n" +
-	"\x05start\x18\x04 \x01(\x04R\x05start\"\xfe\x04\n" +
+	"\x05start\x18\x04 \x01(\x04R\x05start\"\xa7\x05\n" +
 	"\x06Answer\x12\x18\n" +
 	"\asession\x18\x01 \x01(\x04R\asession\x12\x1a\n" +
 	"\bsequence\x18\x02 \x01(\x04R\bsequence\x12\x14\n" +
@@ -5596,12 +6134,17 @@ const file_dlm_v1_dlm_proto_rawDesc = "" +
 	"\n" +
 	"more_holds\x18\x14 \x01(\bR\tmoreHolds\x12\x1f\n" +
 	"\vmore_losses\x18\x15 \x01(\bR\n" +
-	"moreLosses\"w\n" +
+	"moreLosses\x12'\n" +
+	"\x05slots\x18\x16 \x03(\v2\x11.dlm.v1.SlotRangeR\x05slots\"7\n" +
+	"\tSlotRange\x12\x14\n" +
+	"\x05first\x18\x01 \x01(\x04R\x05first\x12\x14\n" +
+	"\x05count\x18\x02 \x01(\x04R\x05count\"\xa0\x01\n" +
 	"\x04Hold\x12\x12\n" +
 	"\x04lock\x18\x01 \x01(\tR\x04lock\x12 \n" +
 	"\x04mode\x18\x02 \x01(\x0e2\f.dlm.v1.ModeR\x04mode\x12\x14\n" +
 	"\x05token\x18\x03 \x01(\x04R\x05token\x12#\n" +
-	"\rhold_deadline\x18\x04 \x01(\x04R\fholdDeadline\"j\n" +
+	"\rhold_deadline\x18\x04 \x01(\x04R\fholdDeadline\x12'\n" +
+	"\x05slots\x18\x05 \x03(\v2\x11.dlm.v1.SlotRangeR\x05slots\"j\n" +
 	"\x04Loss\x12\x12\n" +
 	"\x04lock\x18\x01 \x01(\tR\x04lock\x12\x14\n" +
 	"\x05token\x18\x02 \x01(\x04R\x05token\x12&\n" +
@@ -5621,7 +6164,7 @@ const file_dlm_v1_dlm_proto_rawDesc = "" +
 	"\vKIND_QUEUED\x10\x01\x12\x12\n" +
 	"\x0eKIND_LOCK_LOST\x10\x02\x12\x15\n" +
 	"\x11KIND_SESSION_LOST\x10\x03\x12\x12\n" +
-	"\x0eKIND_CONTENDED\x10\x04\"\xe4\x04\n" +
+	"\x0eKIND_CONTENDED\x10\x04\"\x9e\x05\n" +
 	"\x04Read\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12,\n" +
 	"\bget_lock\x18\x10 \x01(\v2\x0f.dlm.v1.GetLockH\x00R\agetLock\x122\n" +
@@ -5641,7 +6184,8 @@ const file_dlm_v1_dlm_proto_rawDesc = "" +
 	"\vwatch_locks\x18\x19 \x01(\v2\x12.dlm.v1.WatchLocksH\x00R\n" +
 	"watchLocks\x122\n" +
 	"\n" +
-	"get_rights\x18\x1a \x01(\v2\x11.dlm.v1.GetRightsH\x00R\tgetRightsB\x04\n" +
+	"get_rights\x18\x1a \x01(\v2\x11.dlm.v1.GetRightsH\x00R\tgetRights\x128\n" +
+	"\flist_history\x18\x1b \x01(\v2\x13.dlm.v1.ListHistoryH\x00R\vlistHistoryB\x04\n" +
 	"\x02op\"\x83\x01\n" +
 	"\aGetLock\x12\x12\n" +
 	"\x04lock\x18\x01 \x01(\tR\x04lock\x121\n" +
@@ -5676,12 +6220,50 @@ const file_dlm_v1_dlm_proto_rawDesc = "" +
 	"\tListHolds\x12\x18\n" +
 	"\asession\x18\x01 \x01(\x04R\asession\x12\"\n" +
 	"\x05after\x18\x02 \x01(\v2\f.dlm.v1.HoldR\x05after\x12\x1a\n" +
-	"\bexpiring\x18\x03 \x01(\bR\bexpiring\"\r\n" +
+	"\bexpiring\x18\x03 \x01(\bR\bexpiring\"}\n" +
+	"\vListHistory\x12\x16\n" +
+	"\x06prefix\x18\x01 \x01(\tR\x06prefix\x12\x12\n" +
+	"\x04lock\x18\x02 \x01(\tR\x04lock\x12\x14\n" +
+	"\x05after\x18\x03 \x01(\x04R\x05after\x12\x14\n" +
+	"\x05limit\x18\x04 \x01(\x04R\x05limit\x12\x16\n" +
+	"\x06losses\x18\x05 \x01(\bR\x06losses\"\xcd\x05\n" +
+	"\tEndedHold\x12\x16\n" +
+	"\x06number\x18\x01 \x01(\x04R\x06number\x12\x12\n" +
+	"\x04lock\x18\x02 \x01(\tR\x04lock\x12 \n" +
+	"\x04mode\x18\x03 \x01(\x0e2\f.dlm.v1.ModeR\x04mode\x12\x14\n" +
+	"\x05token\x18\x04 \x01(\x04R\x05token\x12\x18\n" +
+	"\asession\x18\x05 \x01(\x04R\asession\x12\x14\n" +
+	"\x05label\x18\x06 \x01(\tR\x05label\x12\x10\n" +
+	"\x03who\x18\a \x01(\tR\x03who\x12*\n" +
+	"\x11began_unix_millis\x18\b \x01(\x04R\x0fbeganUnixMillis\x12*\n" +
+	"\x11ended_unix_millis\x18\t \x01(\x04R\x0fendedUnixMillis\x12\x1d\n" +
+	"\n" +
+	"held_nanos\x18\n" +
+	" \x01(\x04R\theldNanos\x12!\n" +
+	"\fwaited_nanos\x18\v \x01(\x04R\vwaitedNanos\x12'\n" +
+	"\x03end\x18\f \x01(\x0e2\x15.dlm.v1.EndedHold.EndR\x03end\x12\x10\n" +
+	"\x03why\x18\r \x01(\tR\x03why\x12\x19\n" +
+	"\bby_label\x18\x0e \x01(\tR\abyLabel\x12\x15\n" +
+	"\x06by_who\x18\x0f \x01(\tR\x05byWho\x12$\n" +
+	"\vexit_status\x18\x10 \x01(\rH\x00R\n" +
+	"exitStatus\x88\x01\x01\x12\x14\n" +
+	"\x05ended\x18\x11 \x01(\x04R\x05ended\"\xc6\x01\n" +
+	"\x03End\x12\x13\n" +
+	"\x0fEND_UNSPECIFIED\x10\x00\x12\x10\n" +
+	"\fEND_RELEASED\x10\x01\x12\x13\n" +
+	"\x0fEND_HANDED_OVER\x10\x02\x12\x14\n" +
+	"\x10END_MODE_CHANGED\x10\x03\x12\x16\n" +
+	"\x12END_SESSION_CLOSED\x10\x04\x12\x17\n" +
+	"\x13END_SESSION_EXPIRED\x10\x05\x12\x12\n" +
+	"\x0eEND_HOLD_LIMIT\x10\x06\x12\x0f\n" +
+	"\vEND_REVOKED\x10\a\x12\x17\n" +
+	"\x13END_SESSION_REVOKED\x10\bB\x0e\n" +
+	"\f_exit_status\"\r\n" +
 	"\vListMembers\"E\n" +
 	"\tGetRights\x12\x10\n" +
 	"\x03who\x18\x01 \x01(\tR\x03who\x12\x12\n" +
 	"\x04verb\x18\x02 \x01(\tR\x04verb\x12\x12\n" +
-	"\x04name\x18\x03 \x01(\tR\x04name\"\xd1\x05\n" +
+	"\x04name\x18\x03 \x01(\tR\x04name\"\xfe\x05\n" +
 	"\n" +
 	"ReadAnswer\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x14\n" +
@@ -5708,7 +6290,8 @@ const file_dlm_v1_dlm_proto_rawDesc = "" +
 	"\aallowed\x18\x15 \x01(\bR\aallowed\x12\x12\n" +
 	"\x04line\x18\x16 \x01(\x04R\x04line\x12\x10\n" +
 	"\x03who\x18\x17 \x01(\tR\x03who\x12$\n" +
-	"\x06losses\x18\x18 \x03(\v2\f.dlm.v1.LossR\x06losses\"\xdb\x01\n" +
+	"\x06losses\x18\x18 \x03(\v2\f.dlm.v1.LossR\x06losses\x12+\n" +
+	"\ahistory\x18\x19 \x03(\v2\x11.dlm.v1.EndedHoldR\ahistory\"\xdb\x01\n" +
 	"\bLockInfo\x12\x12\n" +
 	"\x04lock\x18\x01 \x01(\tR\x04lock\x12(\n" +
 	"\aholders\x18\x02 \x03(\v2\x0e.dlm.v1.HolderR\aholders\x12(\n" +
@@ -5716,7 +6299,7 @@ const file_dlm_v1_dlm_proto_rawDesc = "" +
 	"\rdelayed_until\x18\x04 \x01(\x04R\fdelayedUntil\x12\x12\n" +
 	"\x04more\x18\x05 \x01(\bR\x04more\x12\x18\n" +
 	"\apermits\x18\x06 \x01(\x04R\apermits\x12\x14\n" +
-	"\x05taken\x18\a \x01(\x04R\x05taken\"\xb4\x02\n" +
+	"\x05taken\x18\a \x01(\x04R\x05taken\"\xdd\x02\n" +
 	"\x06Holder\x12\x18\n" +
 	"\asession\x18\x01 \x01(\x04R\asession\x12\x14\n" +
 	"\x05label\x18\x02 \x01(\tR\x05label\x12 \n" +
@@ -5729,7 +6312,8 @@ const file_dlm_v1_dlm_proto_rawDesc = "" +
 	"\arevoked\x18\t \x01(\bR\arevoked\x12\x16\n" +
 	"\x06weight\x18\n" +
 	" \x01(\x04R\x06weight\x12\x10\n" +
-	"\x03who\x18\v \x01(\tR\x03who\"\xa9\x02\n" +
+	"\x03who\x18\v \x01(\tR\x03who\x12'\n" +
+	"\x05slots\x18\f \x03(\v2\x11.dlm.v1.SlotRangeR\x05slots\"\xa9\x02\n" +
 	"\x06Waiter\x12\x18\n" +
 	"\asession\x18\x01 \x01(\x04R\asession\x12\x14\n" +
 	"\x05label\x18\x02 \x01(\tR\x05label\x12 \n" +
@@ -5891,147 +6475,160 @@ func file_dlm_v1_dlm_proto_rawDescGZIP() []byte {
 	return file_dlm_v1_dlm_proto_rawDescData
 }
 
-var file_dlm_v1_dlm_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_dlm_v1_dlm_proto_msgTypes = make([]protoimpl.MessageInfo, 58)
+var file_dlm_v1_dlm_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
+var file_dlm_v1_dlm_proto_msgTypes = make([]protoimpl.MessageInfo, 62)
 var file_dlm_v1_dlm_proto_goTypes = []any{
 	(Mode)(0),                    // 0: dlm.v1.Mode
 	(Reason)(0),                  // 1: dlm.v1.Reason
 	(Notice_Kind)(0),             // 2: dlm.v1.Notice.Kind
-	(*Request)(nil),              // 3: dlm.v1.Request
-	(*Open)(nil),                 // 4: dlm.v1.Open
-	(*Attach)(nil),               // 5: dlm.v1.Attach
-	(*KeepAlive)(nil),            // 6: dlm.v1.KeepAlive
-	(*Close)(nil),                // 7: dlm.v1.Close
-	(*Acquire)(nil),              // 8: dlm.v1.Acquire
-	(*Abandon)(nil),              // 9: dlm.v1.Abandon
-	(*Cancel)(nil),               // 10: dlm.v1.Cancel
-	(*Release)(nil),              // 11: dlm.v1.Release
-	(*SetValue)(nil),             // 12: dlm.v1.SetValue
-	(*Renew)(nil),                // 13: dlm.v1.Renew
-	(*Revoke)(nil),               // 14: dlm.v1.Revoke
-	(*RevokeSession)(nil),        // 15: dlm.v1.RevokeSession
-	(*Append)(nil),               // 16: dlm.v1.Append
-	(*Delete)(nil),               // 17: dlm.v1.Delete
-	(*SetLimits)(nil),            // 18: dlm.v1.SetLimits
-	(*SetRights)(nil),            // 19: dlm.v1.SetRights
-	(*Rights)(nil),               // 20: dlm.v1.Rights
-	(*Limits)(nil),               // 21: dlm.v1.Limits
-	(*Batch)(nil),                // 22: dlm.v1.Batch
-	(*Members)(nil),              // 23: dlm.v1.Members
-	(*Former)(nil),               // 24: dlm.v1.Former
-	(*Member)(nil),               // 25: dlm.v1.Member
-	(*Answer)(nil),               // 26: dlm.v1.Answer
-	(*Hold)(nil),                 // 27: dlm.v1.Hold
-	(*Loss)(nil),                 // 28: dlm.v1.Loss
-	(*Notice)(nil),               // 29: dlm.v1.Notice
-	(*Read)(nil),                 // 30: dlm.v1.Read
-	(*GetLock)(nil),              // 31: dlm.v1.GetLock
-	(*ListLocks)(nil),            // 32: dlm.v1.ListLocks
-	(*WatchLocks)(nil),           // 33: dlm.v1.WatchLocks
-	(*ListSessions)(nil),         // 34: dlm.v1.ListSessions
-	(*CheckToken)(nil),           // 35: dlm.v1.CheckToken
-	(*ListFiles)(nil),            // 36: dlm.v1.ListFiles
-	(*ReadFile)(nil),             // 37: dlm.v1.ReadFile
-	(*GetStatus)(nil),            // 38: dlm.v1.GetStatus
-	(*ListHolds)(nil),            // 39: dlm.v1.ListHolds
-	(*ListMembers)(nil),          // 40: dlm.v1.ListMembers
-	(*GetRights)(nil),            // 41: dlm.v1.GetRights
-	(*ReadAnswer)(nil),           // 42: dlm.v1.ReadAnswer
-	(*LockInfo)(nil),             // 43: dlm.v1.LockInfo
-	(*Holder)(nil),               // 44: dlm.v1.Holder
-	(*Waiter)(nil),               // 45: dlm.v1.Waiter
-	(*SessionInfo)(nil),          // 46: dlm.v1.SessionInfo
-	(*FileInfo)(nil),             // 47: dlm.v1.FileInfo
-	(*MemberInfo)(nil),           // 48: dlm.v1.MemberInfo
-	(*Status)(nil),               // 49: dlm.v1.Status
-	(*ClientFrame)(nil),          // 50: dlm.v1.ClientFrame
-	(*ServerFrame)(nil),          // 51: dlm.v1.ServerFrame
-	(*Hello)(nil),                // 52: dlm.v1.Hello
-	(*BackupRequest)(nil),        // 53: dlm.v1.BackupRequest
-	(*BackupPart)(nil),           // 54: dlm.v1.BackupPart
-	(*ChangeMembersRequest)(nil), // 55: dlm.v1.ChangeMembersRequest
-	(*RemoveMember)(nil),         // 56: dlm.v1.RemoveMember
-	(*TransferLead)(nil),         // 57: dlm.v1.TransferLead
-	(*ChangeMembersAnswer)(nil),  // 58: dlm.v1.ChangeMembersAnswer
-	(*FoundRequest)(nil),         // 59: dlm.v1.FoundRequest
-	(*FoundAnswer)(nil),          // 60: dlm.v1.FoundAnswer
+	(EndedHold_End)(0),           // 3: dlm.v1.EndedHold.End
+	(*Request)(nil),              // 4: dlm.v1.Request
+	(*Open)(nil),                 // 5: dlm.v1.Open
+	(*Attach)(nil),               // 6: dlm.v1.Attach
+	(*KeepAlive)(nil),            // 7: dlm.v1.KeepAlive
+	(*Close)(nil),                // 8: dlm.v1.Close
+	(*Acquire)(nil),              // 9: dlm.v1.Acquire
+	(*Abandon)(nil),              // 10: dlm.v1.Abandon
+	(*Cancel)(nil),               // 11: dlm.v1.Cancel
+	(*Release)(nil),              // 12: dlm.v1.Release
+	(*SetValue)(nil),             // 13: dlm.v1.SetValue
+	(*ReportExit)(nil),           // 14: dlm.v1.ReportExit
+	(*Renew)(nil),                // 15: dlm.v1.Renew
+	(*Revoke)(nil),               // 16: dlm.v1.Revoke
+	(*RevokeSession)(nil),        // 17: dlm.v1.RevokeSession
+	(*Append)(nil),               // 18: dlm.v1.Append
+	(*Delete)(nil),               // 19: dlm.v1.Delete
+	(*SetLimits)(nil),            // 20: dlm.v1.SetLimits
+	(*SetRights)(nil),            // 21: dlm.v1.SetRights
+	(*Rights)(nil),               // 22: dlm.v1.Rights
+	(*Limits)(nil),               // 23: dlm.v1.Limits
+	(*Batch)(nil),                // 24: dlm.v1.Batch
+	(*Members)(nil),              // 25: dlm.v1.Members
+	(*Former)(nil),               // 26: dlm.v1.Former
+	(*Member)(nil),               // 27: dlm.v1.Member
+	(*Answer)(nil),               // 28: dlm.v1.Answer
+	(*SlotRange)(nil),            // 29: dlm.v1.SlotRange
+	(*Hold)(nil),                 // 30: dlm.v1.Hold
+	(*Loss)(nil),                 // 31: dlm.v1.Loss
+	(*Notice)(nil),               // 32: dlm.v1.Notice
+	(*Read)(nil),                 // 33: dlm.v1.Read
+	(*GetLock)(nil),              // 34: dlm.v1.GetLock
+	(*ListLocks)(nil),            // 35: dlm.v1.ListLocks
+	(*WatchLocks)(nil),           // 36: dlm.v1.WatchLocks
+	(*ListSessions)(nil),         // 37: dlm.v1.ListSessions
+	(*CheckToken)(nil),           // 38: dlm.v1.CheckToken
+	(*ListFiles)(nil),            // 39: dlm.v1.ListFiles
+	(*ReadFile)(nil),             // 40: dlm.v1.ReadFile
+	(*GetStatus)(nil),            // 41: dlm.v1.GetStatus
+	(*ListHolds)(nil),            // 42: dlm.v1.ListHolds
+	(*ListHistory)(nil),          // 43: dlm.v1.ListHistory
+	(*EndedHold)(nil),            // 44: dlm.v1.EndedHold
+	(*ListMembers)(nil),          // 45: dlm.v1.ListMembers
+	(*GetRights)(nil),            // 46: dlm.v1.GetRights
+	(*ReadAnswer)(nil),           // 47: dlm.v1.ReadAnswer
+	(*LockInfo)(nil),             // 48: dlm.v1.LockInfo
+	(*Holder)(nil),               // 49: dlm.v1.Holder
+	(*Waiter)(nil),               // 50: dlm.v1.Waiter
+	(*SessionInfo)(nil),          // 51: dlm.v1.SessionInfo
+	(*FileInfo)(nil),             // 52: dlm.v1.FileInfo
+	(*MemberInfo)(nil),           // 53: dlm.v1.MemberInfo
+	(*Status)(nil),               // 54: dlm.v1.Status
+	(*ClientFrame)(nil),          // 55: dlm.v1.ClientFrame
+	(*ServerFrame)(nil),          // 56: dlm.v1.ServerFrame
+	(*Hello)(nil),                // 57: dlm.v1.Hello
+	(*BackupRequest)(nil),        // 58: dlm.v1.BackupRequest
+	(*BackupPart)(nil),           // 59: dlm.v1.BackupPart
+	(*ChangeMembersRequest)(nil), // 60: dlm.v1.ChangeMembersRequest
+	(*RemoveMember)(nil),         // 61: dlm.v1.RemoveMember
+	(*TransferLead)(nil),         // 62: dlm.v1.TransferLead
+	(*ChangeMembersAnswer)(nil),  // 63: dlm.v1.ChangeMembersAnswer
+	(*FoundRequest)(nil),         // 64: dlm.v1.FoundRequest
+	(*FoundAnswer)(nil),          // 65: dlm.v1.FoundAnswer
 }
 var file_dlm_v1_dlm_proto_depIdxs = []int32{
-	4,  // 0: dlm.v1.Request.open:type_name -> dlm.v1.Open
-	5,  // 1: dlm.v1.Request.attach:type_name -> dlm.v1.Attach
-	6,  // 2: dlm.v1.Request.keep_alive:type_name -> dlm.v1.KeepAlive
-	7,  // 3: dlm.v1.Request.close:type_name -> dlm.v1.Close
-	8,  // 4: dlm.v1.Request.acquire:type_name -> dlm.v1.Acquire
-	10, // 5: dlm.v1.Request.cancel:type_name -> dlm.v1.Cancel
-	11, // 6: dlm.v1.Request.release:type_name -> dlm.v1.Release
-	13, // 7: dlm.v1.Request.renew:type_name -> dlm.v1.Renew
-	14, // 8: dlm.v1.Request.revoke:type_name -> dlm.v1.Revoke
-	15, // 9: dlm.v1.Request.revoke_session:type_name -> dlm.v1.RevokeSession
-	16, // 10: dlm.v1.Request.append:type_name -> dlm.v1.Append
-	17, // 11: dlm.v1.Request.delete:type_name -> dlm.v1.Delete
-	18, // 12: dlm.v1.Request.set_limits:type_name -> dlm.v1.SetLimits
-	9,  // 13: dlm.v1.Request.abandon:type_name -> dlm.v1.Abandon
-	12, // 14: dlm.v1.Request.set_value:type_name -> dlm.v1.SetValue
-	19, // 15: dlm.v1.Request.set_rights:type_name -> dlm.v1.SetRights
-	0,  // 16: dlm.v1.Acquire.mode:type_name -> dlm.v1.Mode
-	21, // 17: dlm.v1.SetLimits.limits:type_name -> dlm.v1.Limits
-	20, // 18: dlm.v1.SetRights.rights:type_name -> dlm.v1.Rights
-	3,  // 19: dlm.v1.Batch.requests:type_name -> dlm.v1.Request
-	23, // 20: dlm.v1.Batch.members:type_name -> dlm.v1.Members
-	25, // 21: dlm.v1.Members.members:type_name -> dlm.v1.Member
-	24, // 22: dlm.v1.Members.former:type_name -> dlm.v1.Former
-	25, // 23: dlm.v1.Former.members:type_name -> dlm.v1.Member
-	1,  // 24: dlm.v1.Answer.reason:type_name -> dlm.v1.Reason
-	1,  // 25: dlm.v1.Answer.cancelled:type_name -> dlm.v1.Reason
-	27, // 26: dlm.v1.Answer.holds:type_name -> dlm.v1.Hold
-	28, // 27: dlm.v1.Answer.losses:type_name -> dlm.v1.Loss
-	0,  // 28: dlm.v1.Hold.mode:type_name -> dlm.v1.Mode
-	1,  // 29: dlm.v1.Loss.reason:type_name -> dlm.v1.Reason
-	2,  // 30: dlm.v1.Notice.kind:type_name -> dlm.v1.Notice.Kind
-	1,  // 31: dlm.v1.Notice.reason:type_name -> dlm.v1.Reason
-	31, // 32: dlm.v1.Read.get_lock:type_name -> dlm.v1.GetLock
-	32, // 33: dlm.v1.Read.list_locks:type_name -> dlm.v1.ListLocks
-	34, // 34: dlm.v1.Read.list_sessions:type_name -> dlm.v1.ListSessions
-	35, // 35: dlm.v1.Read.check_token:type_name -> dlm.v1.CheckToken
-	36, // 36: dlm.v1.Read.list_files:type_name -> dlm.v1.ListFiles
-	37, // 37: dlm.v1.Read.read_file:type_name -> dlm.v1.ReadFile
-	38, // 38: dlm.v1.Read.get_status:type_name -> dlm.v1.GetStatus
-	39, // 39: dlm.v1.Read.list_holds:type_name -> dlm.v1.ListHolds
-	40, // 40: dlm.v1.Read.list_members:type_name -> dlm.v1.ListMembers
-	33, // 41: dlm.v1.Read.watch_locks:type_name -> dlm.v1.WatchLocks
-	41, // 42: dlm.v1.Read.get_rights:type_name -> dlm.v1.GetRights
-	44, // 43: dlm.v1.GetLock.after_holder:type_name -> dlm.v1.Holder
-	45, // 44: dlm.v1.GetLock.after_waiter:type_name -> dlm.v1.Waiter
-	27, // 45: dlm.v1.ListHolds.after:type_name -> dlm.v1.Hold
-	1,  // 46: dlm.v1.ReadAnswer.reason:type_name -> dlm.v1.Reason
-	43, // 47: dlm.v1.ReadAnswer.lock:type_name -> dlm.v1.LockInfo
-	43, // 48: dlm.v1.ReadAnswer.locks:type_name -> dlm.v1.LockInfo
-	46, // 49: dlm.v1.ReadAnswer.sessions:type_name -> dlm.v1.SessionInfo
-	47, // 50: dlm.v1.ReadAnswer.files:type_name -> dlm.v1.FileInfo
-	49, // 51: dlm.v1.ReadAnswer.status:type_name -> dlm.v1.Status
-	27, // 52: dlm.v1.ReadAnswer.holds:type_name -> dlm.v1.Hold
-	48, // 53: dlm.v1.ReadAnswer.members:type_name -> dlm.v1.MemberInfo
-	20, // 54: dlm.v1.ReadAnswer.rights:type_name -> dlm.v1.Rights
-	28, // 55: dlm.v1.ReadAnswer.losses:type_name -> dlm.v1.Loss
-	44, // 56: dlm.v1.LockInfo.holders:type_name -> dlm.v1.Holder
-	45, // 57: dlm.v1.LockInfo.waiters:type_name -> dlm.v1.Waiter
-	0,  // 58: dlm.v1.Holder.mode:type_name -> dlm.v1.Mode
-	0,  // 59: dlm.v1.Waiter.mode:type_name -> dlm.v1.Mode
-	25, // 60: dlm.v1.MemberInfo.member:type_name -> dlm.v1.Member
-	21, // 61: dlm.v1.Status.limits:type_name -> dlm.v1.Limits
-	3,  // 62: dlm.v1.ClientFrame.requests:type_name -> dlm.v1.Request
-	30, // 63: dlm.v1.ClientFrame.reads:type_name -> dlm.v1.Read
-	52, // 64: dlm.v1.ServerFrame.hello:type_name -> dlm.v1.Hello
-	26, // 65: dlm.v1.ServerFrame.answers:type_name -> dlm.v1.Answer
-	42, // 66: dlm.v1.ServerFrame.reads:type_name -> dlm.v1.ReadAnswer
-	29, // 67: dlm.v1.ServerFrame.notices:type_name -> dlm.v1.Notice
-	56, // 68: dlm.v1.ChangeMembersRequest.remove:type_name -> dlm.v1.RemoveMember
-	57, // 69: dlm.v1.ChangeMembersRequest.transfer:type_name -> dlm.v1.TransferLead
-	70, // [70:70] is the sub-list for method output_type
-	70, // [70:70] is the sub-list for method input_type
-	70, // [70:70] is the sub-list for extension type_name
-	70, // [70:70] is the sub-list for extension extendee
-	0,  // [0:70] is the sub-list for field type_name
+	5,  // 0: dlm.v1.Request.open:type_name -> dlm.v1.Open
+	6,  // 1: dlm.v1.Request.attach:type_name -> dlm.v1.Attach
+	7,  // 2: dlm.v1.Request.keep_alive:type_name -> dlm.v1.KeepAlive
+	8,  // 3: dlm.v1.Request.close:type_name -> dlm.v1.Close
+	9,  // 4: dlm.v1.Request.acquire:type_name -> dlm.v1.Acquire
+	11, // 5: dlm.v1.Request.cancel:type_name -> dlm.v1.Cancel
+	12, // 6: dlm.v1.Request.release:type_name -> dlm.v1.Release
+	15, // 7: dlm.v1.Request.renew:type_name -> dlm.v1.Renew
+	16, // 8: dlm.v1.Request.revoke:type_name -> dlm.v1.Revoke
+	17, // 9: dlm.v1.Request.revoke_session:type_name -> dlm.v1.RevokeSession
+	18, // 10: dlm.v1.Request.append:type_name -> dlm.v1.Append
+	19, // 11: dlm.v1.Request.delete:type_name -> dlm.v1.Delete
+	20, // 12: dlm.v1.Request.set_limits:type_name -> dlm.v1.SetLimits
+	10, // 13: dlm.v1.Request.abandon:type_name -> dlm.v1.Abandon
+	13, // 14: dlm.v1.Request.set_value:type_name -> dlm.v1.SetValue
+	21, // 15: dlm.v1.Request.set_rights:type_name -> dlm.v1.SetRights
+	14, // 16: dlm.v1.Request.report_exit:type_name -> dlm.v1.ReportExit
+	0,  // 17: dlm.v1.Acquire.mode:type_name -> dlm.v1.Mode
+	23, // 18: dlm.v1.SetLimits.limits:type_name -> dlm.v1.Limits
+	22, // 19: dlm.v1.SetRights.rights:type_name -> dlm.v1.Rights
+	4,  // 20: dlm.v1.Batch.requests:type_name -> dlm.v1.Request
+	25, // 21: dlm.v1.Batch.members:type_name -> dlm.v1.Members
+	27, // 22: dlm.v1.Members.members:type_name -> dlm.v1.Member
+	26, // 23: dlm.v1.Members.former:type_name -> dlm.v1.Former
+	27, // 24: dlm.v1.Former.members:type_name -> dlm.v1.Member
+	1,  // 25: dlm.v1.Answer.reason:type_name -> dlm.v1.Reason
+	1,  // 26: dlm.v1.Answer.cancelled:type_name -> dlm.v1.Reason
+	30, // 27: dlm.v1.Answer.holds:type_name -> dlm.v1.Hold
+	31, // 28: dlm.v1.Answer.losses:type_name -> dlm.v1.Loss
+	29, // 29: dlm.v1.Answer.slots:type_name -> dlm.v1.SlotRange
+	0,  // 30: dlm.v1.Hold.mode:type_name -> dlm.v1.Mode
+	29, // 31: dlm.v1.Hold.slots:type_name -> dlm.v1.SlotRange
+	1,  // 32: dlm.v1.Loss.reason:type_name -> dlm.v1.Reason
+	2,  // 33: dlm.v1.Notice.kind:type_name -> dlm.v1.Notice.Kind
+	1,  // 34: dlm.v1.Notice.reason:type_name -> dlm.v1.Reason
+	34, // 35: dlm.v1.Read.get_lock:type_name -> dlm.v1.GetLock
+	35, // 36: dlm.v1.Read.list_locks:type_name -> dlm.v1.ListLocks
+	37, // 37: dlm.v1.Read.list_sessions:type_name -> dlm.v1.ListSessions
+	38, // 38: dlm.v1.Read.check_token:type_name -> dlm.v1.CheckToken
+	39, // 39: dlm.v1.Read.list_files:type_name -> dlm.v1.ListFiles
+	40, // 40: dlm.v1.Read.read_file:type_name -> dlm.v1.ReadFile
+	41, // 41: dlm.v1.Read.get_status:type_name -> dlm.v1.GetStatus
+	42, // 42: dlm.v1.Read.list_holds:type_name -> dlm.v1.ListHolds
+	45, // 43: dlm.v1.Read.list_members:type_name -> dlm.v1.ListMembers
+	36, // 44: dlm.v1.Read.watch_locks:type_name -> dlm.v1.WatchLocks
+	46, // 45: dlm.v1.Read.get_rights:type_name -> dlm.v1.GetRights
+	43, // 46: dlm.v1.Read.list_history:type_name -> dlm.v1.ListHistory
+	49, // 47: dlm.v1.GetLock.after_holder:type_name -> dlm.v1.Holder
+	50, // 48: dlm.v1.GetLock.after_waiter:type_name -> dlm.v1.Waiter
+	30, // 49: dlm.v1.ListHolds.after:type_name -> dlm.v1.Hold
+	0,  // 50: dlm.v1.EndedHold.mode:type_name -> dlm.v1.Mode
+	3,  // 51: dlm.v1.EndedHold.end:type_name -> dlm.v1.EndedHold.End
+	1,  // 52: dlm.v1.ReadAnswer.reason:type_name -> dlm.v1.Reason
+	48, // 53: dlm.v1.ReadAnswer.lock:type_name -> dlm.v1.LockInfo
+	48, // 54: dlm.v1.ReadAnswer.locks:type_name -> dlm.v1.LockInfo
+	51, // 55: dlm.v1.ReadAnswer.sessions:type_name -> dlm.v1.SessionInfo
+	52, // 56: dlm.v1.ReadAnswer.files:type_name -> dlm.v1.FileInfo
+	54, // 57: dlm.v1.ReadAnswer.status:type_name -> dlm.v1.Status
+	30, // 58: dlm.v1.ReadAnswer.holds:type_name -> dlm.v1.Hold
+	53, // 59: dlm.v1.ReadAnswer.members:type_name -> dlm.v1.MemberInfo
+	22, // 60: dlm.v1.ReadAnswer.rights:type_name -> dlm.v1.Rights
+	31, // 61: dlm.v1.ReadAnswer.losses:type_name -> dlm.v1.Loss
+	44, // 62: dlm.v1.ReadAnswer.history:type_name -> dlm.v1.EndedHold
+	49, // 63: dlm.v1.LockInfo.holders:type_name -> dlm.v1.Holder
+	50, // 64: dlm.v1.LockInfo.waiters:type_name -> dlm.v1.Waiter
+	0,  // 65: dlm.v1.Holder.mode:type_name -> dlm.v1.Mode
+	29, // 66: dlm.v1.Holder.slots:type_name -> dlm.v1.SlotRange
+	0,  // 67: dlm.v1.Waiter.mode:type_name -> dlm.v1.Mode
+	27, // 68: dlm.v1.MemberInfo.member:type_name -> dlm.v1.Member
+	23, // 69: dlm.v1.Status.limits:type_name -> dlm.v1.Limits
+	4,  // 70: dlm.v1.ClientFrame.requests:type_name -> dlm.v1.Request
+	33, // 71: dlm.v1.ClientFrame.reads:type_name -> dlm.v1.Read
+	57, // 72: dlm.v1.ServerFrame.hello:type_name -> dlm.v1.Hello
+	28, // 73: dlm.v1.ServerFrame.answers:type_name -> dlm.v1.Answer
+	47, // 74: dlm.v1.ServerFrame.reads:type_name -> dlm.v1.ReadAnswer
+	32, // 75: dlm.v1.ServerFrame.notices:type_name -> dlm.v1.Notice
+	61, // 76: dlm.v1.ChangeMembersRequest.remove:type_name -> dlm.v1.RemoveMember
+	62, // 77: dlm.v1.ChangeMembersRequest.transfer:type_name -> dlm.v1.TransferLead
+	78, // [78:78] is the sub-list for method output_type
+	78, // [78:78] is the sub-list for method input_type
+	78, // [78:78] is the sub-list for extension type_name
+	78, // [78:78] is the sub-list for extension extendee
+	0,  // [0:78] is the sub-list for field type_name
 }
 
 func init() { file_dlm_v1_dlm_proto_init() }
@@ -6056,9 +6653,10 @@ func file_dlm_v1_dlm_proto_init() {
 		(*Request_Abandon)(nil),
 		(*Request_SetValue)(nil),
 		(*Request_SetRights)(nil),
+		(*Request_ReportExit)(nil),
 	}
 	file_dlm_v1_dlm_proto_msgTypes[5].OneofWrappers = []any{}
-	file_dlm_v1_dlm_proto_msgTypes[27].OneofWrappers = []any{
+	file_dlm_v1_dlm_proto_msgTypes[29].OneofWrappers = []any{
 		(*Read_GetLock)(nil),
 		(*Read_ListLocks)(nil),
 		(*Read_ListSessions)(nil),
@@ -6070,9 +6668,11 @@ func file_dlm_v1_dlm_proto_init() {
 		(*Read_ListMembers)(nil),
 		(*Read_WatchLocks)(nil),
 		(*Read_GetRights)(nil),
+		(*Read_ListHistory)(nil),
 	}
-	file_dlm_v1_dlm_proto_msgTypes[45].OneofWrappers = []any{}
-	file_dlm_v1_dlm_proto_msgTypes[52].OneofWrappers = []any{
+	file_dlm_v1_dlm_proto_msgTypes[40].OneofWrappers = []any{}
+	file_dlm_v1_dlm_proto_msgTypes[49].OneofWrappers = []any{}
+	file_dlm_v1_dlm_proto_msgTypes[56].OneofWrappers = []any{
 		(*ChangeMembersRequest_Remove)(nil),
 		(*ChangeMembersRequest_Transfer)(nil),
 	}
@@ -6081,8 +6681,8 @@ func file_dlm_v1_dlm_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_dlm_v1_dlm_proto_rawDesc), len(file_dlm_v1_dlm_proto_rawDesc)),
-			NumEnums:      3,
-			NumMessages:   58,
+			NumEnums:      4,
+			NumMessages:   62,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
