@@ -25,14 +25,14 @@ func (lk *Lock) Upgrade(ctx context.Context, opts ...LockOption) error {
 	if !lk.Shared() {
 		return lk.Err()
 	}
-	a, _, err := newAcquire(lk.name, opts)
-	if err == nil && a.GetMode() == dlmv1.Mode_MODE_SHARED {
+	o, err := newLockOptions(lk.name, opts)
+	if err == nil && o.acquire.GetMode() == dlmv1.Mode_MODE_SHARED {
 		err = fmt.Errorf("client: upgrade %q: %w: an exclusive hold cannot be shared or have permits", lk.name, ErrInvalid)
 	}
 	if err != nil {
 		return err
 	}
-	err = lk.change(ctx, "upgrade", a)
+	err = lk.change(ctx, "upgrade", o.acquire)
 	switch reasonOf(err) {
 	case dlmv1.Reason_REASON_ALREADY_HELD: // a Downgrade that was given up has not taken place, or another Upgrade was quicker
 		return lk.Err()
@@ -54,12 +54,12 @@ func (lk *Lock) Downgrade(ctx context.Context, opts ...LockOption) error {
 	if lk.Shared() && !lk.unsure.Load() {
 		return lk.Err()
 	}
-	a, _, err := newAcquire(lk.name, opts)
+	o, err := newLockOptions(lk.name, opts)
 	if err != nil {
 		return err
 	}
-	a.Mode = dlmv1.Mode_MODE_SHARED
-	if err = lk.change(ctx, "downgrade", a); reasonOf(err) == dlmv1.Reason_REASON_ALREADY_HELD && lk.Shared() {
+	o.acquire.Mode = dlmv1.Mode_MODE_SHARED
+	if err = lk.change(ctx, "downgrade", o.acquire); reasonOf(err) == dlmv1.Reason_REASON_ALREADY_HELD && lk.Shared() {
 		return lk.Err()
 	}
 	return err

@@ -10,15 +10,20 @@ import (
 )
 
 // lockAgain is Lock with Reentrant.
-func (s *Session) lockAgain(ctx context.Context, a *dlmv1.Acquire) (lk *Lock, err error) {
+func (s *Session) lockAgain(ctx context.Context, o lockOptions) (lk *Lock, err error) {
+	a := o.acquire
 	_, err = s.c.do(ctx, &request{what: said(fmt.Sprintf("lock %q", a.GetLock())), start: func(l *loop, now, deadline time.Duration) engine.Call {
 		if s.over {
 			return l.refuse(now, s)
 		}
 		return l.engine.Reenter(now, deadline, s.id, a)
 	}, then: func(l *loop, d engine.Completion) {
-		if d.Err == nil {
-			lk = l.user(s, a.GetLock(), max(d.Again, d.Answer.GetToken()))
+		switch {
+		case d.Err != nil:
+		case d.Again != 0:
+			lk = l.user(s, a.GetLock(), d.Again, 0)
+		default:
+			lk = l.user(s, a.GetLock(), d.Answer.GetToken(), o.atLeast)
 		}
 	}})
 	return lk, err
@@ -32,7 +37,7 @@ func (s *Session) held(name string, mode dlmv1.Mode) (lk *Lock, err error) {
 		}
 		token := uint64(0)
 		if token, err = l.engine.Join(s.id, name, mode); token != 0 {
-			lk = l.user(s, name, token)
+			lk = l.user(s, name, token, 0)
 		}
 	})
 	if err != nil {
@@ -42,10 +47,11 @@ func (s *Session) held(name string, mode dlmv1.Mode) (lk *Lock, err error) {
 }
 
 // user is a Lock of its own for one more caller that has a hold.
-func (l *loop) user(s *Session, name string, token uint64) *Lock {
+func (l *loop) user(s *Session, name string, token uint64, atLeast time.Duration) *Lock {
 	lk := newLock(s, name, dlmv1.Mode_MODE_EXCLUSIVE)
 	lk.shared.Store(l.engine.Shared(s.id, token))
 	lk.token.Store(token)
+	lk.atLeast = atLeast
 	if s.over { // it ended within the same flush
 		lk.end(context.Cause(s.ctx))
 		return lk

@@ -31,19 +31,19 @@ func (s *Session) LockAll(ctx context.Context, names []string, opts ...LockOptio
 	if len(slices.Compact(slices.Sorted(slices.Values(names)))) < len(names) {
 		return nil, fmt.Errorf("client: lock %q: %w: duplicate lock name", names, ErrInvalid)
 	}
-	asked, again, err := newAcquire("", opts)
+	o, err := newLockOptions("", opts)
 	if err != nil {
 		return nil, err
 	}
 	got := make([]*Lock, len(names))
 	for i, name := range names {
-		if again && err == nil {
-			got[i], err = s.held(name, asked.GetMode())
+		if o.reentrant && err == nil {
+			got[i], err = s.held(name, o.acquire.GetMode())
 		}
 	}
 	if err == nil {
-		if err = s.lockTogether(ctx, names, got, asked); errors.Is(err, ErrUnsupported) {
-			err = s.lockEach(ctx, names, got, asked, opts)
+		if err = s.lockTogether(ctx, names, got, o); errors.Is(err, ErrUnsupported) {
+			err = s.lockEach(ctx, names, got, o.acquire, opts)
 		}
 	}
 	for _, lk := range got {
@@ -65,7 +65,8 @@ func (s *Session) LockAll(ctx context.Context, names []string, opts ...LockOptio
 }
 
 // lockTogether fills in the locks that are still missing, with one request.
-func (s *Session) lockTogether(ctx context.Context, names []string, got []*Lock, asked *dlmv1.Acquire) error {
+func (s *Session) lockTogether(ctx context.Context, names []string, got []*Lock, o lockOptions) error {
+	asked := o.acquire
 	var missing []string
 	for i, name := range names {
 		if got[i] == nil {
@@ -88,6 +89,7 @@ func (s *Session) lockTogether(ctx context.Context, names []string, got []*Lock,
 		}
 		for i, name := range missing {
 			locks[i] = newLock(s, name, asked.GetMode())
+			locks[i].atLeast = o.atLeast
 			if len(missing) == 1 {
 				locks[i].token.Store(d.Answer.GetToken())
 			} else {
