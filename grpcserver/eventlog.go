@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"log/slog"
+	"time"
 
 	dlmv1 "dlm/api/dlm/v1"
 	"dlm/core"
@@ -14,10 +15,10 @@ import (
 // at warn, with the attribute audit.
 type story struct{ log *slog.Logger }
 
-func (s story) entry(events []core.Event) {
+func (s story) entry(stamp uint64, events []core.Event) {
 	for i := range events {
 		if e := &events[i]; s.log.Enabled(context.Background(), s.level(e)) {
-			s.tell(e)
+			s.tell(stamp, e)
 		}
 	}
 }
@@ -57,7 +58,7 @@ var audits = map[core.EventKind]string{
 	core.EventRights: "rights", core.EventLimits: "limits", core.EventTokenAdded: "token", core.EventTokenRevoked: "token",
 }
 
-func (s story) tell(e *core.Event) {
+func (s story) tell(stamp uint64, e *core.Event) {
 	attrs := make([]slog.Attr, 0, 8)
 	if e.By != 0 {
 		attrs = append(attrs, slog.String("audit", cmp.Or(audits[e.Kind], "revoke")), slog.String("by", e.ByLabel), slog.Uint64("by_session", e.By))
@@ -90,6 +91,10 @@ func (s story) tell(e *core.Event) {
 			key = "label"
 		}
 		attrs = append(attrs, slog.String(key, e.Why))
+	}
+	if e.Kind == core.EventLost {
+		held := time.Duration(stamp - min(e.Since, stamp)).Round(time.Millisecond)
+		attrs = append(attrs, slog.String("holder", e.Label), slog.String("held", held.String()))
 	}
 	s.log.LogAttrs(context.Background(), s.level(e), words[e.Kind], attrs...)
 }

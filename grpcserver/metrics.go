@@ -43,6 +43,11 @@ type gauge struct {
 	of   func(replica.Stats) float64
 }
 
+var lossReasons = []dlmv1.Reason{
+	dlmv1.Reason_REASON_SESSION_EXPIRED, dlmv1.Reason_REASON_SESSION_REVOKED,
+	dlmv1.Reason_REASON_LOCK_REVOKED, dlmv1.Reason_REASON_HOLD_LIMIT,
+}
+
 func newMetrics(version string, stats func() (replica.Stats, bool), recovery *atomic.Int64) *metrics {
 	seconds := prometheus.ExponentialBuckets(0.001, 4, 12) // 1 ms to 70 min
 	m := &metrics{
@@ -59,10 +64,9 @@ func newMetrics(version string, stats func() (replica.Stats, bool), recovery *at
 	m.exclusive, m.shared = m.grants.WithLabelValues("exclusive"), m.grants.WithLabelValues("shared")
 	// What is rare is there from the start, at 0: an alert can then tell "never" from "not measured".
 	for _, r := range []dlmv1.Reason{dlmv1.Reason_REASON_SESSION_EXPIRED, dlmv1.Reason_REASON_SESSION_REVOKED} {
-		m.losses.WithLabelValues(inLabel(r))
 		m.sessions.WithLabelValues(inLabel(r))
 	}
-	for _, r := range []dlmv1.Reason{dlmv1.Reason_REASON_LOCK_REVOKED, dlmv1.Reason_REASON_HOLD_LIMIT} {
+	for _, r := range lossReasons {
 		m.losses.WithLabelValues(inLabel(r))
 	}
 	m.diskMoves = counters("dlm_disk_transfers_total", "Leadership transfers that this server began because of its disk, by reason.", "reason")
@@ -73,8 +77,8 @@ func newMetrics(version string, stats func() (replica.Stats, bool), recovery *at
 	return m
 }
 
-func counters(name, help, label string) *prometheus.CounterVec {
-	return prometheus.NewCounterVec(prometheus.CounterOpts{Name: name, Help: help}, []string{label})
+func counters(name, help string, labels ...string) *prometheus.CounterVec {
+	return prometheus.NewCounterVec(prometheus.CounterOpts{Name: name, Help: help}, labels)
 }
 
 func histogram(name, help string, buckets []float64) prometheus.Histogram {

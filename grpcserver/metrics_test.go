@@ -104,9 +104,9 @@ func TestMetricsAndStory(t *testing.T) {
 		for _, want := range []string{
 			fmt.Sprintf("level=DEBUG msg=granted lock=x mode=exclusive token=%d session=%d", first, a),
 			fmt.Sprintf("level=DEBUG msg=waiting lock=x mode=exclusive session=%d", b),
-			fmt.Sprintf("level=INFO msg=lost lock=x mode=exclusive token=%d session=%d reason=session_expired", first, a),
+			fmt.Sprintf("level=INFO msg=lost lock=x mode=exclusive token=%d session=%d reason=session_expired holder=\"\" held=1s", first, a),
 			fmt.Sprintf("level=INFO msg=\"session ended\" session=%d reason=session_expired", a),
-			fmt.Sprintf("level=WARN msg=lost audit=revoke by=ann by_session=%d lock=x mode=exclusive token=%d session=%d reason=lock_revoked why=\"maintenance of x\"", b, second, b),
+			fmt.Sprintf("level=WARN msg=lost audit=revoke by=ann by_session=%d lock=x mode=exclusive token=%d session=%d reason=lock_revoked why=\"maintenance of x\" holder=ann held=0s", b, second, b),
 			fmt.Sprintf("level=DEBUG msg=\"revoked hold ended\" lock=x mode=exclusive token=%d", second),
 			fmt.Sprintf("level=DEBUG msg=released lock=x mode=exclusive token=%d session=%d", third, b),
 		} {

@@ -65,6 +65,7 @@ func TestUsageErrors(t *testing.T) {
 		{"no duration", nil, []string{"--lock-timeout", "30"}, `invalid argument "30" for "--lock-timeout"`},
 		{"negative", nil, []string{"--lock-timeout", "-3s"}, "must not be negative"},
 		{"no time", nil, []string{"--lock-timeout", "0s"}, "must be positive"},
+		{"metrics prefix", nil, []string{"--metrics-prefix", "cron/*"}, `server: --metrics-prefix: "cron/*" is a pattern`},
 		{"size zero", nil, []string{"--snapshot-bytes", "0"}, "must be positive"},
 		{"too short", nil, []string{"--lock-timeout", "1ms"}, "server: --lock-timeout: default-ttl is 1ms, outside min-ttl 500ms to max-ttl 24h0m0s"},
 		{"format", nil, []string{"--log-format", "xml"}, "must be text or json"},

@@ -160,6 +160,33 @@ tests:
         exp_samples:
           - {labels: '{alertname="LocksAreLost", job="dlm", namespace="b"}', value: 1}
 
+  # Cluster a has a leader with waiting candidates, and a job whose rivals start a few seconds late.
+  - name: a job hangs, and is killed two hours later
+    interval: 1m
+    input_series:
+      - {series: 'dlm_leading{job="dlm", namespace="a", instance="1"}', values: 1x200}
+      - {series: 'dlm_build_info{job="dlm", namespace="a", instance="1"}', values: 1x200}
+      - {series: 'dlm_leading{job="dlm", namespace="b", instance="1"}', values: 1x200}
+      - {series: 'dlm_build_info{job="dlm", namespace="b", instance="1"}', values: 1x200}
+      - {series: 'dlm_oldest_hold_seconds{job="dlm", namespace="a", instance="1", prefix="*"}', values: 900000+60x200}
+      - {series: 'dlm_oldest_wait_seconds{job="dlm", namespace="a", instance="1", prefix="*"}', values: 900000+60x200}
+      - {series: 'dlm_failed_tries_total{job="dlm", namespace="a", instance="1", prefix="*"}', values: 0+2x200}
+      - {series: 'dlm_blocking_hold_seconds{job="dlm", namespace="a", instance="1", prefix="*"}', values: 3x200}
+      - {series: 'dlm_blocking_hold_seconds{job="dlm", namespace="b", instance="1", prefix="*"}', values: 0x200}
+      - {series: 'dlm_blocking_hold_seconds{job="dlm", namespace="b", instance="1", prefix="cron/"}', values: 0+60x120 0x80}
+      - {series: 'dlm_blocking_hold_seconds{job="dlm", namespace="b", instance="2", prefix="cron/"}', values: 0x200}
+    promql_expr_test:
+      - expr: group by (alertname, job, namespace, prefix) (ALERTS{alertstate="firing"})
+        eval_time: 55m
+        exp_samples: []
+      - expr: group by (alertname, job, namespace, prefix) (ALERTS{alertstate="firing"})
+        eval_time: 65m
+        exp_samples:
+          - {labels: '{alertname="LockIsStuck", job="dlm", namespace="b", prefix="cron/"}', value: 1}
+      - expr: group by (alertname, job, namespace, prefix) (ALERTS{alertstate="firing"})
+        eval_time: 125m
+        exp_samples: []
+
   - name: disks fail
     interval: 1m
     input_series:

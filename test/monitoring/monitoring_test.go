@@ -170,7 +170,7 @@ func scrapedServer(t *testing.T) (prometheus string, work func()) {
 	run(`dlm certs ca; dlm certs issue server --host 127.0.0.1; dlm certs issue alice
 		echo 'scrape_configs: [{job_name: locks, scrape_interval: 1s, static_configs: [{targets: ["` + admin + `"]}]}]' > prometheus.yml`)
 	start("prometheus --config.file prometheus.yml --storage.tsdb.path tsdb --web.listen-address " + prometheus)
-	server := start("server --log-format json --listen " + listen + " --admin " + admin +
+	server := start("server --log-format json --metrics-prefix a --listen " + listen + " --admin " + admin +
 		" --tls-cert certs/server.crt --tls-key certs/server.key --tls-client-ca certs/ca.crt")
 	if _, err := server.Ready(t.Context()); err != nil {
 		t.Fatal(err)

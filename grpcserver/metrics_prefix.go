@@ -1,0 +1,123 @@
+package grpcserver
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	dlmv1 "dlm/api/dlm/v1"
+	"dlm/core"
+)
+
+const (
+	// maxMetricsPrefixes bounds the number of series, and the time that it takes to match a name.
+	maxMetricsPrefixes = 64
+	// otherNames is the label of the locks that match no prefix.
+	otherNames = "*"
+)
+
+func checkMetricsPrefixes(prefixes []string) error {
+	if len(prefixes) > maxMetricsPrefixes {
+		return fmt.Errorf("at most %d are allowed, got %d", maxMetricsPrefixes, len(prefixes))
+	}
+	for i, p := range prefixes {
+		switch {
+		case p == "" || !utf8.ValidString(p):
+			return fmt.Errorf("%q is not the start of a lock name", p)
+		case strings.TrimSpace(p) != p:
+			return fmt.Errorf("%q starts or ends with white space", p)
+		case strings.HasSuffix(p, "*"):
+			return fmt.Errorf("%q is a pattern; omit the *", p)
+		case slices.Contains(prefixes[:i], p):
+			return fmt.Errorf("%q is listed twice", p)
+		}
+	}
+	return nil
+}
+
+// prefixes are the values of the label prefix: the operator's, longest first, and then otherNames.
+type prefixes []string
+
+func newPrefixes(chosen []string) prefixes {
+	longestFirst := func(a, b string) int { return len(b) - len(a) }
+	return append(slices.SortedFunc(slices.Values(chosen), longestFirst), otherNames)
+}
+
+// match returns the index of the label under which a lock is counted.
+func (p prefixes) match(lock string) int {
+	last := len(p) - 1
+	for i, prefix := range p[:last] {
+		if strings.HasPrefix(lock, prefix) {
+			return i
+		}
+	}
+	return last
+}
+
+// prefixMetrics repeat the server's totals of waits, holds and losses for each prefix. Without
+// prefixes they have no series, and cost nothing.
+type prefixMetrics struct {
+	prefixes         prefixes
+	waits, holds     *prometheus.HistogramVec
+	gaveUp, losses   *prometheus.CounterVec
+	waitsOf, holdsOf []prometheus.Observer // by prefix, so that a release looks up no label
+}
+
+func newPrefixMetrics(p prefixes) *prefixMetrics {
+	histograms := func(name, help string) *prometheus.HistogramVec {
+		buckets := prometheus.ExponentialBuckets(0.001, 4, 14) // 1 ms to 19 h, for nightly jobs
+		return prometheus.NewHistogramVec(prometheus.HistogramOpts{Name: name, Help: help, Buckets: buckets}, []string{"prefix"})
+	}
+	m := &prefixMetrics{
+		prefixes: p,
+		waits:    histograms("dlm_prefix_wait_seconds", "dlm_wait_seconds, by prefix of the lock's name."),
+		holds:    histograms("dlm_prefix_hold_seconds", "dlm_hold_seconds, by prefix of the lock's name."),
+		gaveUp:   counters("dlm_prefix_waits_ended_total", "dlm_waits_ended_total, by prefix of the lock's name.", "prefix", "reason"),
+		losses:   counters("dlm_prefix_holds_lost_total", "dlm_holds_lost_total, by prefix of the lock's name.", "prefix", "reason"),
+	}
+	if !m.enabled() {
+		return m
+	}
+	for _, prefix := range p {
+		m.waitsOf = append(m.waitsOf, m.waits.WithLabelValues(prefix))
+		m.holdsOf = append(m.holdsOf, m.holds.WithLabelValues(prefix))
+		m.gaveUp.WithLabelValues(prefix, inLabel(dlmv1.Reason_REASON_WAIT_TIMEOUT))
+		for _, reason := range lossReasons {
+			m.losses.WithLabelValues(prefix, inLabel(reason))
+		}
+	}
+	return m
+}
+
+func (m *prefixMetrics) enabled() bool { return len(m.prefixes) > 1 }
+
+func (m *prefixMetrics) collectors() collectorsOf {
+	return collectorsOf{m.waits, m.holds, m.gaveUp, m.losses}
+}
+
+// entry counts the events of a log entry.
+func (m *prefixMetrics) entry(stamp uint64, events []core.Event) {
+	if !m.enabled() {
+		return
+	}
+	for i := range events {
+		e := &events[i]
+		switch e.Kind {
+		case core.EventGranted:
+			if e.Queued {
+				m.waitsOf[m.prefixes.match(e.Lock)].Observe(between(e.Since, stamp))
+			}
+		case core.EventReleased:
+			m.holdsOf[m.prefixes.match(e.Lock)].Observe(between(e.Since, stamp))
+		case core.EventLost:
+			at := m.prefixes.match(e.Lock)
+			m.holdsOf[at].Observe(between(e.Since, stamp))
+			m.losses.WithLabelValues(m.prefixes[at], inLabel(e.Reason)).Inc()
+		case core.EventGaveUp:
+			m.gaveUp.WithLabelValues(m.prefixes[m.prefixes.match(e.Lock)], inLabel(e.Reason)).Inc()
+		}
+	}
+}
