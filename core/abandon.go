@@ -51,6 +51,7 @@ func (c *Core) abandon(r *dlmv1.Request, op *dlmv1.Abandon) {
 			at.answer = c.reject(s, op.Sequence, cancelled())
 		}
 		c.holdEvent(EventReleased, h, dlmv1.Reason_REASON_OK, 0)
+		c.recordRelease(h, dlmv1.EndedHold_END_RELEASED)
 		c.endHold(h, holdReleased)
 	}
 }

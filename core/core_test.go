@@ -13,6 +13,8 @@ type table struct {
 	t     testing.TB
 	c     *Core
 	index uint64
+	date  uint64 // of the next entries
+	old   bool   // they have Version3
 	seq   map[uint64]uint64
 	inst  map[uint64]uint64
 }
@@ -30,7 +32,11 @@ func newTable(t testing.TB) *table {
 func (x *table) entry(d uint64, requests ...*dlmv1.Request) Output {
 	x.t.Helper()
 	x.index++
-	out := x.c.Apply(x.index, x.c.Now()+d, requests)
+	b := &dlmv1.Batch{Version: NewestVersion, Stamp: x.c.Now() + d, UnixMillis: x.date, Requests: requests}
+	if x.old {
+		b.Version = Version3
+	}
+	out := x.c.Replay(x.index, b)
 	if err := x.c.Check(); err != nil {
 		x.t.Fatal(err)
 	}
@@ -86,6 +92,8 @@ func (x *table) req(s uint64, op any) *dlmv1.Request {
 		r.Op = &dlmv1.Request_Delete{Delete: op}
 	case *dlmv1.SetValue:
 		r.Op = &dlmv1.Request_SetValue{SetValue: op}
+	case *dlmv1.ReportExit:
+		r.Op = &dlmv1.Request_ReportExit{ReportExit: op}
 	case *dlmv1.SetLimits:
 		r.Op = &dlmv1.Request_SetLimits{SetLimits: op}
 	}

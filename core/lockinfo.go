@@ -27,7 +27,7 @@ func (c *Core) lockInfo(from *dlmv1.GetLock, maxBytes int, withWaiters bool) (in
 	}
 	for h := c.holderAfter(l, from); h != nil; h = h.inLock.next {
 		c.scanned++
-		if !fits(len(h.session.label) + len(h.session.who) + len(h.options.get().value) + 64) {
+		if !fits(len(h.session.label) + len(h.session.who) + len(h.options.get().value) + h.slotsBytes() + 64) {
 			return info, size
 		}
 		info.Holders = append(info.Holders, holderInfo(h))
@@ -50,7 +50,7 @@ func holderInfo(h *hold) *dlmv1.Holder {
 	return &dlmv1.Holder{
 		Session: s.id, Label: s.label, Who: clientName(s.who), SessionDeadline: s.deadline(),
 		Mode: h.mode, Token: h.token, Granted: h.granted, HoldDeadline: h.deadline(), Revoked: h.revoked,
-		Value: slices.Clone(options.value), Weight: options.weight,
+		Value: slices.Clone(options.value), Weight: options.weight, Slots: options.slots,
 	}
 }
 

@@ -43,6 +43,7 @@ const (
 	drawAppend
 	drawDelete
 	drawClose
+	drawReportExit
 )
 
 // draw is one request in the making.
@@ -81,7 +82,7 @@ func drawRequest(t *rapid.T) draw {
 			drawAcquire, drawAcquire, drawAcquire, drawAcquire, drawRelease, drawRelease, drawRelease, drawRelease,
 			drawOpen, drawOpen, drawKeepAlive, drawKeepAlive, drawDuplicate, drawDuplicate, drawDuplicate, drawDuplicate,
 			drawCancel, drawCancel, drawCancel, drawRenew, drawRenew, drawSetValue, drawRevoke, drawRevoke, drawRevokeSession,
-			drawAttach, drawAppend, drawAppend, drawAppend, drawDelete, drawClose,
+			drawAttach, drawAppend, drawAppend, drawAppend, drawDelete, drawClose, drawReportExit, drawReportExit, drawReportExit, drawReportExit,
 		}).Draw(t, "kind"),
 		Session: often(t, "session", 0, 0, 0, 0, 0, 1, 1, 1, 1, 1, 2, 2, 2, 2, 2, 3, 3, 3, 6, 7),
 		Lock:    often(t, "lock", 0, 0, 0, 1, 1, 2),
@@ -256,6 +257,8 @@ func (d *driver) operation(q *dlmv1.Request, w draw) {
 		}
 	case drawSetValue:
 		q.Op = &dlmv1.Request_SetValue{SetValue: &dlmv1.SetValue{Lock: lock, Token: token, Value: []byte("new")[:w.Weight%4]}}
+	case drawReportExit:
+		q.Op = &dlmv1.Request_ReportExit{ReportExit: &dlmv1.ReportExit{Lock: lock, Token: token, Status: uint32(w.Weight)}}
 	case drawKeepAlive:
 		q.Op = &dlmv1.Request_KeepAlive{KeepAlive: &dlmv1.KeepAlive{}}
 	case drawCancel:

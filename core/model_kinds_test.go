@@ -42,6 +42,7 @@ func (m *model) freeNow(ask *dlmv1.Acquire) bool {
 func (m *model) replace(ask *dlmv1.Acquire) (now *dlmv1.Acquire, until uint64, suspended *dlmv1.Acquire) {
 	i := slices.IndexFunc(m.holds, func(h *mHold) bool { return h.token == ask.GetReplaces() })
 	old := m.holds[i]
+	m.record(old, dlmv1.EndedHold_END_MODE_CHANGED)
 	m.holds = slices.Delete(m.holds, i, i+1)
 	ask = proto.CloneOf(ask)
 	ask.Replaces = 0
@@ -103,7 +104,7 @@ func (m *model) change(s *mSession, sequence uint64, ask *dlmv1.Acquire, no func
 	}
 	if m.free(ask) {
 		before := m.nextToken
-		a := m.grant(s.id, sequence, ask)
+		a := m.grant(s.id, sequence, ask, 0)
 		m.pumpSince(ask.GetLock(), before)
 		return a
 	}

@@ -205,7 +205,7 @@ func (m *model) attach(s *mSession, at *dlmv1.Attach, no func(dlmv1.Reason) *dlm
 	a.Instance, a.TtlNanos, a.NextSequence, a.Limit = s.instance, s.ttl, s.highest+1, s.window
 	for _, h := range m.holds {
 		if h.session == s.id && !h.revoked {
-			a.Holds = append(a.Holds, &dlmv1.Hold{Lock: h.ask.GetLock(), Mode: h.ask.GetMode(), Token: h.token, HoldDeadline: h.deadline})
+			a.Holds = append(a.Holds, &dlmv1.Hold{Lock: h.ask.GetLock(), Mode: h.ask.GetMode(), Token: h.token, HoldDeadline: h.deadline, Slots: h.ranges()})
 		}
 	}
 	a.Losses, a.SessionDeadline = m.unconfirmed(s), s.deadline
@@ -268,7 +268,11 @@ func (m *model) op(s *mSession, r *dlmv1.Request) *dlmv1.Answer {
 		h, a := m.hold(s, op.Release.GetLock(), op.Release.GetToken(), no)
 		if h != nil {
 			m.chosen = op.Release.GetTo()
+			record := m.record(h, dlmv1.EndedHold_END_RELEASED)
 			m.drop(h, false)
+			if m.given != 0 {
+				record.End = dlmv1.EndedHold_END_HANDED_OVER
+			}
 			a = no(dlmv1.Reason_REASON_OK)
 			a.Token, m.chosen, m.given = m.given, 0, 0
 		} else if h = m.byToken(s, op.Release.GetLock(), op.Release.GetToken()); h != nil {
@@ -288,9 +292,11 @@ func (m *model) op(s *mSession, r *dlmv1.Request) *dlmv1.Answer {
 		if h != nil {
 			h.value, h.revalued = op.SetValue.GetValue(), true
 			a = no(dlmv1.Reason_REASON_OK)
-			a.Token, a.HoldDeadline = h.token, h.deadline
+			a.Token, a.HoldDeadline, a.Slots = h.token, h.deadline, h.ranges()
 		}
 		return a
+	case *dlmv1.Request_ReportExit:
+		return no(m.reportExit(s, op.ReportExit))
 	case *dlmv1.Request_Renew:
 		return m.renew(s, op.Renew, no)
 	case *dlmv1.Request_Revoke:
@@ -334,7 +340,7 @@ func (m *model) acquire(s *mSession, sequence uint64, ask *dlmv1.Acquire, no fun
 		return limit(m.limits.GetLocks())
 	}
 	if m.freeNow(ask) {
-		return m.grant(s.id, sequence, ask)
+		return m.grant(s.id, sequence, ask, 0)
 	}
 	if ask.WaitNanos != nil && ask.GetWaitNanos() == 0 {
 		return no(dlmv1.Reason_REASON_NOT_ACQUIRED)
@@ -383,10 +389,10 @@ func (m *model) stillHeld(s *mSession, r *dlmv1.Request, a *dlmv1.Answer) *dlmv1
 				continue
 			}
 			if each.GetLock() == ask.GetLock() {
-				a.Token, a.HoldDeadline = h.token, h.deadline
+				a.Token, a.HoldDeadline, a.Slots = h.token, h.deadline, h.ranges()
 			}
 			if len(ask.GetAlso()) > 0 || ask.GetReplaces() != 0 {
-				a.Holds = append(a.Holds, &dlmv1.Hold{Lock: each.GetLock(), Mode: ask.GetMode(), Token: h.token, HoldDeadline: h.deadline})
+				a.Holds = append(a.Holds, &dlmv1.Hold{Lock: each.GetLock(), Mode: ask.GetMode(), Token: h.token, HoldDeadline: h.deadline, Slots: h.ranges()})
 			}
 		}
 	}
@@ -441,7 +447,7 @@ func (m *model) cancel(s *mSession, own, sequence uint64, no func(dlmv1.Reason) 
 	default:
 		a.Cancelled = at.answer.GetReason()
 		if a.GetCancelled() == dlmv1.Reason_REASON_OK {
-			a.Token, a.Holds = at.answer.GetToken(), at.answer.GetHolds()
+			a.Token, a.Holds, a.Slots = at.answer.GetToken(), at.answer.GetHolds(), at.answer.GetSlots()
 		}
 	}
 	return a
@@ -490,12 +496,12 @@ func (m *model) renew(s *mSession, r *dlmv1.Renew, no func(dlmv1.Reason) *dlmv1.
 	if limit == 0 {
 		limit = h.ask.GetHoldLimitNanos()
 	}
-	h.deadline = 0
+	h.deadline, h.keptOn = 0, h.exit != nil && limit > 1e6
 	if limit != 0 {
 		h.deadline = m.now + limit
 	}
 	a = no(dlmv1.Reason_REASON_OK)
-	a.Token, a.HoldDeadline = h.token, h.deadline
+	a.Token, a.HoldDeadline, a.Slots = h.token, h.deadline, h.ranges()
 	return a
 }
 
@@ -521,6 +527,7 @@ func (m *model) revoke(r *dlmv1.Revoke, no func(dlmv1.Reason) *dlmv1.Answer) *dl
 func (m *model) takeAway(found []*mHold, now bool, why string) (losses []*dlmv1.Loss) {
 	for _, h := range found {
 		if !h.revoked {
+			m.recordRevocation(h, why)
 			h.revoked, h.why, h.block = true, why, m.session(h.session).deadline
 			if h.deadline != 0 {
 				h.block = min(h.block, h.deadline)

@@ -26,6 +26,8 @@ type model struct {
 	waits    []*mWait // in the order of the log
 	delays   []mDelay
 	files    []*mFile // by id
+	history  []*dlmv1.EndedHold
+	date     uint64 // of the entry
 
 	chosen, given uint64 // a hand-over: to which session, and the token that it got
 
@@ -79,6 +81,10 @@ type mHold struct {
 	revoked        bool
 	why            string
 	block          uint64 // a revoked hold blocks until then
+	slots          []uint64
+	date, waited   uint64
+	exit           *uint32
+	keptOn         bool // it got a hold limit after its exit
 }
 
 type mWait struct {
@@ -175,6 +181,11 @@ func (m *model) sessionDue(s *mSession) {
 
 func (m *model) holdDue(h *mHold) {
 	m.lose(h, dlmv1.Reason_REASON_HOLD_LIMIT, "")
+	if h.keptOn {
+		m.record(h, dlmv1.EndedHold_END_RELEASED)
+	} else {
+		m.record(h, dlmv1.EndedHold_END_HOLD_LIMIT)
+	}
 	m.drop(h, true)
 }
 
@@ -190,6 +201,11 @@ func (m *model) endSession(s *mSession, reason dlmv1.Reason) {
 	m.endWaits(s, reason)
 	for _, h := range slices.Clone(m.holds) {
 		if h.session == s.id {
+			if reason == dlmv1.Reason_REASON_SESSION_CLOSED {
+				m.record(h, dlmv1.EndedHold_END_SESSION_CLOSED)
+			} else {
+				m.record(h, dlmv1.EndedHold_END_SESSION_EXPIRED)
+			}
 			m.drop(h, reason != dlmv1.Reason_REASON_SESSION_CLOSED)
 		}
 	}
@@ -310,20 +326,20 @@ func (m *model) serve(lock string) {
 			return // it ends in this very entry, and must not be granted anything after its end
 		}
 		m.waits = slices.DeleteFunc(m.waits, func(o *mWait) bool { return o == w })
-		m.settle(w.session, w.sequence, m.grant(w.session, w.sequence, w.ask))
+		m.settle(w.session, w.sequence, m.grant(w.session, w.sequence, w.ask, m.now-w.since))
 		if len(w.locks()) > 1 {
 			m.moved = append(m.moved, w.locks()...)
 		}
 	}
 }
 
-func (m *model) grant(session, sequence uint64, ask *dlmv1.Acquire) *dlmv1.Answer {
+func (m *model) grant(session, sequence uint64, ask *dlmv1.Acquire, waited uint64) *dlmv1.Answer {
 	if len(ask.GetAlso()) > 0 {
 		var first *dlmv1.Answer
 		var holds []*dlmv1.Hold
 		for _, each := range partsOf(ask) {
-			a := m.grant(session, sequence, each)
-			holds = append(holds, &dlmv1.Hold{Lock: each.GetLock(), Mode: each.GetMode(), Token: a.GetToken(), HoldDeadline: a.GetHoldDeadline()})
+			a := m.grant(session, sequence, each, waited)
+			holds = append(holds, &dlmv1.Hold{Lock: each.GetLock(), Mode: each.GetMode(), Token: a.GetToken(), HoldDeadline: a.GetHoldDeadline(), Slots: a.GetSlots()})
 			if first == nil {
 				first = a
 			}
@@ -346,12 +362,15 @@ func (m *model) grant(session, sequence uint64, ask *dlmv1.Acquire) *dlmv1.Answe
 	if changes {
 		h.deadline = until
 	}
+	if m.version >= core.Version4 {
+		h.date, h.waited, h.slots = m.date, waited, m.freeSlots(ask)
+	}
 	m.nextToken++
 	m.holds = append(m.holds, h)
 	a := m.answer(session, sequence, dlmv1.Reason_REASON_OK)
-	a.Token, a.HoldDeadline = h.token, h.deadline
+	a.Token, a.HoldDeadline, a.Slots = h.token, h.deadline, h.ranges()
 	if changes {
-		a.Holds = []*dlmv1.Hold{{Lock: ask.GetLock(), Mode: ask.GetMode(), Token: h.token, HoldDeadline: h.deadline}}
+		a.Holds = []*dlmv1.Hold{{Lock: ask.GetLock(), Mode: ask.GetMode(), Token: h.token, HoldDeadline: h.deadline, Slots: h.ranges()}}
 	}
 	return a
 }

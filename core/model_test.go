@@ -100,15 +100,18 @@ func (r *run) step(i int, s step) {
 	if version >= core.Version4 && floor > 0 {
 		r.model.nextToken, r.model.lastSession = max(r.model.nextToken, floor), max(r.model.lastSession, floor-1)
 	}
+	r.model.date = 5000 - stamp%11*100 // a wall clock may jump either way
+	batch := &dlmv1.Batch{Version: version, Stamp: stamp, Requests: requests, TokenFloor: floor, UnixMillis: r.model.date}
 	want := r.model.apply(version, index, stamp, requests)
-	got := r.core.Replay(index, &dlmv1.Batch{Version: version, Stamp: stamp, Requests: requests, TokenFloor: floor})
+	got := r.core.Replay(index, batch)
 	r.same("core", got, "model", want, true)
 	for k, q := range requests {
 		if !proto.Equal(q, sent[k]) {
 			r.t.Fatalf("Apply changed a request:\n got %v\nwant %v", q, sent[k])
 		}
 	}
-	r.same("twin", r.twin.Replay(index, &dlmv1.Batch{Version: version, Stamp: stamp, Requests: sent, TokenFloor: floor}), "core", got, false)
+	batch.Requests = sent
+	r.same("twin", r.twin.Replay(index, batch), "core", got, false)
 	if err := r.watch.entry(stamp, sent, got); err != nil {
 		r.t.Fatal(err)
 	}
@@ -189,8 +192,9 @@ func answerLine(a *dlmv1.Answer, detail bool) string {
 		fmt.Fprintf(&b, " key=%x", a.GetKey())
 	}
 	for _, h := range a.GetHolds() {
-		fmt.Fprintf(&b, " hold(%s %s %d %d)", h.GetLock(), h.GetMode(), h.GetToken(), h.GetHoldDeadline())
+		fmt.Fprintf(&b, " hold(%s %s %d %d%s)", h.GetLock(), h.GetMode(), h.GetToken(), h.GetHoldDeadline(), slotsText(h.GetSlots()))
 	}
+	b.WriteString(slotsText(a.GetSlots()))
 	for _, l := range a.GetLosses() {
 		fmt.Fprintf(&b, " loss(%s %d %s %q)", l.GetLock(), l.GetToken(), short(l.GetReason()), l.GetWhy())
 	}
@@ -242,6 +246,7 @@ func (r *run) checkState(sent []*dlmv1.Request) {
 			r.t.Fatalf("File(%q) is %+v (%v), want %+v", name, got, ok, want)
 		}
 	}
+	r.checkHistory()
 	for _, q := range sent {
 		r.checkLookup(q)
 	}
@@ -292,7 +297,7 @@ func (m *model) info(lock string) *dlmv1.LockInfo {
 		s := m.session(h.session)
 		holder := &dlmv1.Holder{
 			Session: s.id, Label: s.open.GetLabel(), Mode: h.ask.GetMode(), Token: h.token, Value: h.value,
-			Granted: h.granted, HoldDeadline: h.deadline, SessionDeadline: s.deadline, Revoked: h.revoked, Weight: weight(h.ask),
+			Granted: h.granted, HoldDeadline: h.deadline, SessionDeadline: s.deadline, Revoked: h.revoked, Weight: weight(h.ask), Slots: h.ranges(),
 		}
 		info.Taken += holder.Weight
 		if h.revoked {

@@ -123,5 +123,6 @@ func (d *decoder) bytes() []byte        { return append([]byte(nil), d.raw(d.cou
 func (d *decoder) flag() bool           { return d.upTo(1) == 1 }
 func (d *decoder) key() key             { return toKey(d.raw(16)) }
 func (d *decoder) checksum() uint32     { return uint32(d.upTo(math.MaxUint32)) }
+func (d *decoder) status() uint32       { return uint32(d.upTo(math.MaxUint32)) }
 func (d *decoder) reason() dlmv1.Reason { return dlmv1.Reason(d.upTo(1 << 30)) }
 func (d *decoder) mode() dlmv1.Mode     { return dlmv1.Mode(d.upTo(1)) }

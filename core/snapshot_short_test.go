@@ -16,6 +16,7 @@ func TestSnapshotWithoutVersionOfBatches(t *testing.T) {
 	w := tell(t)
 	a := w.open()
 	w.send(a.lock("l"))
+	w.core.Replay(w.core.Index()+1, &dlmv1.Batch{Version: core.Version2, Stamp: w.core.Now()}) // selects format 6
 	data := w.core.Snapshot()
 	data = data[:len(data)-crc32.Size-1]
 	data = binary.LittleEndian.AppendUint32(data, crc32.Checksum(data, crc32.MakeTable(crc32.Castagnoli)))

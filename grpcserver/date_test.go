@@ -91,7 +91,7 @@ func TestWallClocksADayApart(t *testing.T) {
 // dated are the functions that may read the date, or pass it on, and what for. Everything else goes by Options.Clock, or measures how long
 // something takes.
 var dated = map[string]string{
-	"wallMillis":       "the first token, also after a restart",
+	"wallMillis":       "the first token, also after a restart, and the dates in the history",
 	"restore":          "the first token",
 	"refuse":           "how often the log speaks of it",
 	"WatchExpiry":      "certificates end on a date",

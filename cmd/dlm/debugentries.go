@@ -72,6 +72,8 @@ func describeRequest(r *dlmv1.Request) string {
 		return who + fmt.Sprintf("release %q, token %d", op.Release.GetLock(), op.Release.GetToken())
 	case *dlmv1.Request_Renew:
 		return who + fmt.Sprintf("renew %q, token %d", op.Renew.GetLock(), op.Renew.GetToken())
+	case *dlmv1.Request_ReportExit:
+		return who + fmt.Sprintf("exit status %d under %q, token %d", op.ReportExit.GetStatus(), op.ReportExit.GetLock(), op.ReportExit.GetToken())
 	case *dlmv1.Request_Revoke:
 		return who + fmt.Sprintf("revoke %q, token %d: %q", op.Revoke.GetLock(), op.Revoke.GetToken(), op.Revoke.GetWhy())
 	case *dlmv1.Request_RevokeSession:

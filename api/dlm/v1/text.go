@@ -35,6 +35,8 @@ func BadText(r *Request) string {
 		return FirstBad("lock", o.Release.GetLock())
 	case *Request_SetValue:
 		return FirstBad("lock", o.SetValue.GetLock())
+	case *Request_ReportExit:
+		return FirstBad("lock", o.ReportExit.GetLock())
 	case *Request_Renew:
 		return FirstBad("lock", o.Renew.GetLock())
 	case *Request_Revoke:
@@ -62,6 +64,8 @@ func BadReadText(r *Read) string {
 		return FirstBad("prefix", o.ListLocks.GetPrefix(), "after", o.ListLocks.GetAfter())
 	case *Read_WatchLocks:
 		return FirstBad("prefix", o.WatchLocks.GetPrefix(), "lock", o.WatchLocks.GetLock())
+	case *Read_ListHistory:
+		return FirstBad("prefix", o.ListHistory.GetPrefix(), "lock", o.ListHistory.GetLock())
 	case *Read_CheckToken:
 		return FirstBad("lock", o.CheckToken.GetLock())
 	case *Read_ListFiles:

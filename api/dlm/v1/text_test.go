@@ -44,7 +44,7 @@ func badTexts(t *testing.T, m proto.Message, op protoreflect.FieldDescriptor, ba
 		found += badText(t, m, field, bad, op)
 		if sub := field.Message(); sub != nil {
 			for j := range sub.Fields().Len() {
-				if further := sub.Fields().Get(j); further.Message() != nil {
+				if further := sub.Fields().Get(j); further.Message() != nil && further.Message().Name() != "SlotRange" { // it has only numbers
 					t.Errorf("%s is a message further down", further.FullName())
 				}
 				found += badText(t, m, sub.Fields().Get(j), bad, op, field)

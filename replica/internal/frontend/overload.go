@@ -50,6 +50,8 @@ func renewsOrReleases(r *dlmv1.Request) bool {
 		return true
 	case *dlmv1.Request_Release, *dlmv1.Request_Cancel, *dlmv1.Request_Close:
 		return true
+	case *dlmv1.Request_ReportExit: // it precedes a release, and a retry would come too late
+		return true
 	}
 	return false
 }
