@@ -81,17 +81,34 @@ func (h *Handler) open(c *call, ttl *span, label string, p purpose) (session, le
 	if p == forOperator {
 		copy(s.key[:], dlmv1.OperatorKey)
 	}
-	if label == "" {
-		label = labelOf(c.http)
-	}
 	epoch, began := h.numbers.currentEpoch(), h.Clock()
-	a, err := h.Calls.Call(c, &dlmv1.Request{Op: &dlmv1.Request_Open{Open: &dlmv1.Open{Key: s.key[:], TtlNanos: ttl.nanos(), Label: label}}})
+	a, err := h.sendOpen(c, s.key[:], ttl, label)
 	if err != nil {
 		return s, 0, err
 	}
 	s.id, s.instance, s.ttl = a.GetSession(), a.GetInstance(), time.Duration(a.GetTtlNanos())
 	h.numbers.record(s, a, 0, epoch, began)
 	return s, leaseOf(mark{began, a.GetStamp()}, a.GetSessionDeadline(), 0), nil
+}
+
+// sendOpen opens a session. A default label is cut to the cluster's limit, so that it never fails.
+func (h *Handler) sendOpen(c *call, key []byte, ttl *span, label string) (*dlmv1.Answer, error) {
+	send := func(label string) (*dlmv1.Answer, error) {
+		op := &dlmv1.Open{Key: key, TtlNanos: ttl.nanos(), Label: label}
+		return h.Calls.Call(c, &dlmv1.Request{Op: &dlmv1.Request_Open{Open: op}})
+	}
+	if label != "" {
+		return send(label)
+	}
+	label = h.labelOf(c)
+	a, err := send(label)
+	if !because(err, dlmv1.Reason_REASON_INVALID) {
+		return a, err
+	}
+	if limit := failureOf(err).Limit; limit > 0 && limit < uint64(len(label)) {
+		return send(label[:limit])
+	}
+	return a, err
 }
 
 // send makes a new request of a session, and says when.
