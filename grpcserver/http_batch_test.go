@@ -11,6 +11,7 @@ type batchResult struct {
 	Status        int
 	Reason        string
 	Token, Offset uint64
+	Slots         []uint64
 	HeldMS        int64 `json:"held_ms"`
 	LimitMS       int64 `json:"limit_ms"`
 	Lost          []struct{ Token uint64 }

@@ -51,14 +51,15 @@ type awaitedIn struct {
 
 // outcome is the result of one request of a batch.
 type outcome struct {
-	Status  int64  `json:"status" doc:"200 for success, 202 for a queued acquire, or the HTTP status of the error."`
-	Reason  string `json:"reason,omitempty" doc:"Machine-readable error code."`
-	Message string `json:"message,omitempty" doc:"Human-readable description of the error."`
-	Token   uint64 `json:"token,omitempty" doc:"For acquire and extend: the fencing token."`
-	HeldMS  int64  `json:"held_ms,omitempty" doc:"For renew: the session's granted locks, except those in lost, last this many milliseconds from when the caller first sent this sequence. Hold limits apply separately."`
-	LimitMS int64  `json:"limit_ms,omitempty" doc:"For acquire and extend: the hold limit passes no earlier than this many milliseconds after the caller first sent this sequence."`
-	Offset  uint64 `json:"offset,omitempty" doc:"For append: offset at which the data begins."`
-	Lost    []loss `json:"lost,omitempty" doc:"For renew: revoked locks. Each stays listed until its token is released."`
+	Status  int64    `json:"status" doc:"200 for success, 202 for a queued acquire, or the HTTP status of the error."`
+	Reason  string   `json:"reason,omitempty" doc:"Machine-readable error code."`
+	Message string   `json:"message,omitempty" doc:"Human-readable description of the error."`
+	Token   uint64   `json:"token,omitempty" doc:"For acquire and extend: the fencing token."`
+	Slots   []uint64 `json:"slots,omitempty" doc:"For acquire of a semaphore: the lowest free numbers below permits, one for each permit taken. Absent for a weight above 1024."`
+	HeldMS  int64    `json:"held_ms,omitempty" doc:"For renew: the session's granted locks, except those in lost, last this many milliseconds from when the caller first sent this sequence. Hold limits apply separately."`
+	LimitMS int64    `json:"limit_ms,omitempty" doc:"For acquire and extend: the hold limit passes no earlier than this many milliseconds after the caller first sent this sequence."`
+	Offset  uint64   `json:"offset,omitempty" doc:"For append: offset at which the data begins."`
+	Lost    []loss   `json:"lost,omitempty" doc:"For renew: revoked locks. Each stays listed until its token is released."`
 }
 
 type batchOut struct {
@@ -204,6 +205,7 @@ func outcomeOf(op string, a *dlmv1.Answer, rho float64) outcome {
 	switch op {
 	case "acquire", "extend":
 		out.Token, out.LimitMS = a.GetToken(), until(a.GetHoldDeadline())
+		out.Slots = slotsOf(a.GetSlots())
 	case "append":
 		out.Offset = a.GetOffset()
 	case "renew":

@@ -29,18 +29,19 @@ type lockInfo struct {
 
 // party is a holder or a waiter.
 type party struct {
-	Session     uint64  `json:"session" doc:"Session ID."`
-	Label       string  `json:"label,omitempty" doc:"Session label."`
-	Client      string  `json:"client,omitempty" doc:"Authenticated principal that owns the session."`
-	Mode        string  `json:"mode" doc:"Lock mode: exclusive or shared."`
-	Weight      uint64  `json:"weight,omitempty" doc:"Number of permits held or requested."`
-	Token       uint64  `json:"token,omitempty" doc:"Holder's fencing token."`
-	Value       string  `json:"value,omitempty" doc:"Holder's value, if it is valid UTF-8."`
-	ValueBase64 string  `json:"value_base64,omitempty" doc:"Holder's value, base64-encoded, if it is not valid UTF-8."`
-	AgeSecs     float64 `json:"age_seconds" doc:"Time since the grant, or since the wait began."`
-	LeftSecs    float64 `json:"lease_seconds,omitempty" doc:"Time until the hold expires unless it is renewed. Holders only."`
-	TimeoutSecs float64 `json:"timeout_seconds,omitempty" doc:"Time until the wait times out. Only for waiters with a timeout."`
-	Revoked     bool    `json:"revoked,omitempty" doc:"True if the hold was revoked. The lock stays blocked until the holder acknowledges that or its lease expires."`
+	Session     uint64   `json:"session" doc:"Session ID."`
+	Label       string   `json:"label,omitempty" doc:"Session label."`
+	Client      string   `json:"client,omitempty" doc:"Authenticated principal that owns the session."`
+	Mode        string   `json:"mode" doc:"Lock mode: exclusive or shared."`
+	Weight      uint64   `json:"weight,omitempty" doc:"Number of permits held or requested."`
+	Slots       []uint64 `json:"slots,omitempty" doc:"Slots of a semaphore's holder, as in the response to its acquire."`
+	Token       uint64   `json:"token,omitempty" doc:"Holder's fencing token."`
+	Value       string   `json:"value,omitempty" doc:"Holder's value, if it is valid UTF-8."`
+	ValueBase64 string   `json:"value_base64,omitempty" doc:"Holder's value, base64-encoded, if it is not valid UTF-8."`
+	AgeSecs     float64  `json:"age_seconds" doc:"Time since the grant, or since the wait began."`
+	LeftSecs    float64  `json:"lease_seconds,omitempty" doc:"Time until the hold expires unless it is renewed. Holders only."`
+	TimeoutSecs float64  `json:"timeout_seconds,omitempty" doc:"Time until the wait times out. Only for waiters with a timeout."`
+	Revoked     bool     `json:"revoked,omitempty" doc:"True if the hold was revoked. The lock stays blocked until the holder acknowledges that or its lease expires."`
 }
 
 func lockOf(l *dlmv1.LockInfo, stamp uint64) lockInfo {
@@ -55,7 +56,7 @@ func lockOf(l *dlmv1.LockInfo, stamp uint64) lockInfo {
 		}
 		p := party{
 			Session: x.GetSession(), Label: x.GetLabel(), Client: x.GetWho(), Mode: modeName(x.GetMode()), Weight: x.GetWeight(), Token: x.GetToken(),
-			AgeSecs: secs(x.GetGranted(), stamp), LeftSecs: secs(stamp, until), Revoked: x.GetRevoked(),
+			AgeSecs: secs(x.GetGranted(), stamp), LeftSecs: secs(stamp, until), Revoked: x.GetRevoked(), Slots: slotsOf(x.GetSlots()),
 		}
 		if utf8.Valid(x.GetValue()) {
 			p.Value = string(x.GetValue())
