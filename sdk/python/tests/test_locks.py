@@ -59,6 +59,37 @@ class Locks(unittest.TestCase):
         asyncio.run(main())
         self.assertEqual((max(most), len(most)), (3, 20))
 
+    def test_slots_of_a_huge_weight(self):
+        with (
+            self.client.semaphore("a", 2**62, weight=2**61) as huge,
+            self.client.semaphore("a", 2**62) as one,
+        ):
+            self.assertRaises(dlm.LimitExceeded, lambda: huge.slots)
+            self.assertEqual(one.slots, (2**61,))
+
+    def test_impossible_minimum_hold_time(self):
+        for options in {"at_least": -1}, {"at_least": float("inf")}, {"at_least": 2, "hold_limit": 1}:
+            self.assertRaises(dlm.InvalidArgument, self.client.lock, "a", **options)
+
+    def test_lost_lock_is_not_kept(self):
+        with self.assertRaises(dlm.LockLost), self.client.lock("a", at_least=600):
+            self.fake.revoke("a")
+        self.assertEqual(self.fake.holders("a"), [])
+
+    def test_cancelled_acquire_is_not_kept(self):
+        async def main():
+            task = asyncio.create_task(self.fake.aio_client().lock("a", at_least=600).acquire())
+            await asyncio.sleep(0)
+            self.lock.release()  # the grant comes before the task runs again
+            self.assertEqual(self.fake.holders("a"), ["fake"])
+            task.cancel()
+            await asyncio.wait([task])
+            return task.cancelled()
+
+        self.lock.acquire()
+        self.assertTrue(asyncio.run(main()))
+        self.assertEqual(self.fake.holders("a"), [])
+
     def test_second_thread_waits_even_after_a_loss(self):
         with self.assertRaises(dlm.LockLost), self.lock:
             self.fake.lose("a")

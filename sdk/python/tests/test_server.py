@@ -12,6 +12,7 @@ import tempfile
 import threading
 import unittest
 from concurrent.futures import ThreadPoolExecutor
+from unittest import mock
 
 from harness import ROOT, Server, command, eventually
 
@@ -52,6 +53,38 @@ class Blocking(unittest.TestCase):
         program = f"import dlm\nwith dlm.Client({server.address!r}) as c: c.lock('exit', ttl=600).acquire()"
         subprocess.run([sys.executable, "-c", program], check=True)
         self.assertEqual(server.lock("exit")["holders"], [])
+
+    def test_minimum_hold_time_outlives_the_process(self):
+        for number, body in enumerate(
+            [
+                "with lock: pass",
+                "with lock: 1 / 0",
+                "with client, lock: pass",
+                "with client: lock.acquire()",
+                "with lock: pass\nos._exit(0)",
+            ]
+        ):
+            program = f"import dlm, os\nclient = dlm.Client({server.address!r})\n"
+            program += f"lock = client.lock('kept/{number}', ttl=6000, at_least=600)\n{body}"
+            subprocess.run([sys.executable, "-c", program], capture_output=True, timeout=60)
+            with self.subTest(body):
+                (holder,) = server.lock(f"kept/{number}")["holders"]
+                self.assertAlmostEqual(holder["age_seconds"] + holder["lease_seconds"], 630, delta=30)
+                self.assertRegex(holder["label"], r"^python \S+ pid \d+$")
+
+    def test_minimum_hold_time_ends_with_a_revocation(self):
+        with self.client.lock("kept/revoked", ttl=600, at_least=600):
+            server.dlm("revoke", "kept/revoked")
+        eventually(lambda: not server.lock("kept/revoked")["holders"])
+
+    def test_default_label_fits_the_limit(self):
+        with Server() as own, dlm.Client(own.address) as client, mock.patch("sys.argv", ["/é/__main__.py"]):
+            with client.lock("a", ttl=100):
+                self.assertRegex(own.lock("a")["holders"][0]["label"], rf"^é \S+ pid {os.getpid()}$")
+            own.dlm("limits", "set", "text-bytes", "3")
+            with client.lock("a", ttl=200):
+                self.assertEqual(own.lock("a")["holders"][0]["label"], "é ")
+            self.assertRaises(dlm.InvalidArgument, dlm.Client(own.address, label="mine").lock("a").acquire)
 
     def test_hold_limit_counts_from_the_grant_and_spares_other_locks(self):
         with self.client.lock("unlimited") as other:

@@ -14,6 +14,8 @@ export abstract class Backend {
   protected abstract acquire(hold: Hold): void;
   /** Undoes `acquire`, and calls `hold.onReleased`. */
   protected abstract release(hold: Hold): void;
+  /** Gives a kept hold a hold limit, in case the process ends first. Calls `hold.onReleased`. */
+  protected abstract limit(hold: Hold, seconds: number): void;
   protected abstract onLoss(hold: Hold): void;
   abstract append(hold: Hold, file: string, data: Buffer, signal: AbortSignal): Promise<number>;
   abstract observe(name: string, within: number, signal: AbortSignal): AsyncGenerator<Leader | null, void, undefined>;
@@ -34,12 +36,29 @@ export abstract class Backend {
     if (!this.holds.delete(hold)) return;
     hold.ended = true;
     this.#interrupt(hold);
-    this.release(hold);
+    if (hold.mustBeKept()) this.#keep(hold);
+    else this.release(hold);
     this.progressed();
+  }
+
+  /** Postpones the release until the minimum hold time is over. */
+  #keep(hold: Hold): void {
+    hold.kept = true;
+    this.setTimer(hold, hold.keepUntil, () => this.#stopKeeping(hold));
+    // The release should come first, because the server counts a hold limit as a loss.
+    const margin = Math.min(1000, hold.request.atLeastMs / 20);
+    this.limit(hold, Math.max(1, Math.ceil(hold.keepUntil + margin - now())) / 1000);
+  }
+
+  #stopKeeping(hold: Hold): void {
+    hold.kept = false;
+    clearTimeout(hold.timer);
+    this.release(hold);
   }
 
   grant(hold: Hold, token: bigint): void {
     clearTimeout(hold.timer);
+    if (hold.request.atLeastMs) hold.keepUntil = now() + hold.request.atLeastMs;
     hold.token = token;
     hold.onGrant();
   }
@@ -50,6 +69,7 @@ export abstract class Backend {
   }
 
   lose(hold: Hold, cause: string, reason: string): void {
+    if (hold.kept) return this.#stopKeeping(hold);
     if (hold.ended) return;
     hold.loss();
     hold.markLost(cause, reason);
@@ -64,10 +84,11 @@ export abstract class Backend {
     this.onLoss(hold);
   }
 
-  /** Replaces the hold's one timer. */
+  /** Replaces the hold's one timer. It keeps the process running only while the hold has a user. */
   setTimer(hold: Hold, moment: number, action: () => void): void {
     clearTimeout(hold.timer);
     hold.timer = timerAt(moment, () => (moment - now() > 2 ** 30 ? this.setTimer(hold, moment, action) : action()));
+    if (hold.ended || hold.deserted()) hold.timer.unref();
   }
 
   #interrupt(hold: Hold): void {

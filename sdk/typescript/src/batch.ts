@@ -31,6 +31,7 @@ export interface Result {
   reason?: string;
   message?: string;
   token?: string;
+  slots?: number[];
   held_ms?: number;
   limit_ms?: number;
   offset?: number;

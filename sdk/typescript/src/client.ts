@@ -1,5 +1,3 @@
-import { hostname } from "node:os";
-import { basename } from "node:path";
 import type { Backend } from "./backend.js";
 import { link } from "./clock.js";
 import { Engine } from "./engine.js";
@@ -14,14 +12,17 @@ type Callback<L, T> = (lock: L) => T | PromiseLike<T>;
 
 const CLIENT_OPTIONS = ["servers", "ca", "cert", "key", "token", "tokenFile", "label", "retryForMs"];
 const LEAD_OPTIONS = ["ttlMs", "waitMs", "signal", "value"];
-const LOCK_OPTIONS = [...LEAD_OPTIONS, "mode", "permits", "weight", "holdLimitMs", "lockDelayMs", "ifAvailable"];
+const LOCK_OPTIONS = [...LEAD_OPTIONS, "mode", "permits", "weight", "holdLimitMs", "lockDelayMs", "atLeastMs", "ifAvailable"];
+
+/** The TTL that `atLeastMs` implies is a multiple of it, so that similar locks share a session. */
+const TTL_STEP = 30_000;
 
 /** Without types, a misspelled option such as `ttl` would be ignored. */
 function checkOptions(options: object, known: string[]): void {
   if (typeof options !== "object" || !options) throw new InvalidArgumentError("the options must be an object");
   for (const [key, value] of Object.entries(options)) {
     if (!known.includes(key)) throw new InvalidArgumentError(`unknown option ${key}; expected ${known.join(", ")}`);
-    const least = key === "waitMs" || key === "lockDelayMs" ? 0 : 1;
+    const least = ["waitMs", "lockDelayMs", "atLeastMs"].includes(key) ? 0 : 1;
     if (key.endsWith("Ms") && value !== undefined && !(typeof value === "number" && value >= least)) {
       throw new InvalidArgumentError(`${key} must be a number of milliseconds, at least ${least}, not ${String(value)}`);
     }
@@ -43,9 +44,7 @@ export class Client {
   constructor(options: ClientOptions, fake: Backend);
   constructor(options: ClientOptions = {}, fake?: Backend) {
     checkOptions(options, CLIENT_OPTIONS);
-    const program = basename(process.argv[1] ?? "node").slice(0, 40);
-    const label = options.label ?? `${program} ${hostname().slice(0, 64)} pid ${process.pid}`;
-    this.#backend = fake ?? new Engine(settingsOf(options), label, options.retryForMs ?? 30_000);
+    this.#backend = fake ?? new Engine(settingsOf(options), options.label, options.retryForMs ?? 30_000);
   }
 
   /**
@@ -125,18 +124,23 @@ export class Client {
 
   async #acquire(name: string, options: LockOptions | TryOptions, leads: boolean, scoped: boolean): Promise<Hold | null> {
     this.#check(name, options, leads ? LEAD_OPTIONS : LOCK_OPTIONS);
-    const { ifAvailable, waitMs, permits, weight, value } = options;
+    const { ifAvailable, waitMs, permits, weight, value, atLeastMs = 0, holdLimitMs = Infinity } = options;
     if (ifAvailable && waitMs) throw new InvalidArgumentError("ifAvailable does not wait, so it cannot have waitMs");
     if (permits !== undefined && !(permits >= 1)) throw new InvalidArgumentError(`permits must be at least 1, not ${permits}`);
+    if (atLeastMs === Infinity) throw new InvalidArgumentError("atLeastMs must be finite");
+    if (atLeastMs > holdLimitMs) {
+      throw new InvalidArgumentError(`atLeastMs is ${atLeastMs}, which is longer than the holdLimitMs of ${holdLimitMs}`);
+    }
     const fields = {
       mode: options.mode ?? (permits ? "shared" : "exclusive"),
       permits,
       weight,
       value,
-      hold_limit: seconds(options.holdLimitMs),
+      hold_limit: seconds(holdLimitMs),
       lock_delay: seconds(options.lockDelayMs),
     };
-    const request = { name, ttl: seconds(options.ttlMs), fields, shared: fields.mode === "shared", leads };
+    const ttl = seconds(options.ttlMs) ?? seconds(TTL_STEP * Math.ceil(atLeastMs / TTL_STEP));
+    const request = { name, ttl, fields, shared: fields.mode === "shared", leads, atLeastMs };
     const hold = new Hold(this.#backend, request, ifAvailable ? 0 : (waitMs ?? Infinity), scoped);
     try {
       await hold.acquire(options.signal);

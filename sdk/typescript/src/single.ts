@@ -23,6 +23,7 @@ export interface Opened {
 /** The fields of the responses to a session's requests. Each response has only some. */
 interface Answer {
   token: string;
+  slots?: number[];
   held_ms: number;
   offset: number;
   sequence?: string;
@@ -157,6 +158,7 @@ export class SingleSession {
       }
     }
     const token = BigInt(reply.body.token);
+    this.hold.slots = reply.body.slots ?? [];
     this.#extend(session, reply);
     for (const enough of [session.ttl / 2, 0, 0]) {
       if (this.hold.until() - now() > enough) return token; // else the response was delayed
@@ -211,6 +213,16 @@ export class SingleSession {
         }
         if (!hasReason(error, "sequence_reused")) throw error;
       }
+    }
+  }
+
+  /** Sets the hold limit of a kept hold. */
+  async limit(seconds: number): Promise<void> {
+    const fields = { token: String(this.hold.token), hold_limit: seconds };
+    try {
+      await this.#session!.call(pathOf("locks", this.#name, "renew"), fields, { deadline: now() + GRACE });
+    } catch (error) {
+      this.engine.onLimitError(this.hold, error as DlmError);
     }
   }
 

@@ -4,20 +4,49 @@ import { Backend } from "./backend.js";
 import { Client } from "./client.js";
 import { now } from "./clock.js";
 import { InvalidArgumentError, NotAcquiredError } from "./errors.js";
-import type { Hold } from "./hold.js";
+import { type Hold, MOST_SLOTS } from "./hold.js";
 import { type Leader, same } from "./observer.js";
+
+/** The slots from `first` up to, but without, `end`. */
+type Span = [first: number, end: number];
 
 class Lock {
   holders: Hold[] = [];
   waiters: Hold[] = [];
   /** The lock-delays that are running. */
   delays = 0;
+  /** Of a semaphore's holders. */
+  readonly slots = new Map<Hold, Span[]>();
 
   admits(hold: Hold): boolean {
     const all = [...this.holders, hold].map(({ request }) => request);
     if (this.delays > 0 || (all.length > 1 && !all.every((request) => request.shared))) return false;
     const taken = all.reduce((sum, { fields }) => sum + (fields.weight ?? 1), 0);
     return taken <= (hold.request.fields.permits ?? Infinity);
+  }
+
+  /** Gives a semaphore's holder the lowest free slots. A weight may be too large to list them. */
+  assignSlots(hold: Hold): void {
+    const weight = hold.request.fields.weight || 1;
+    const taken = [...this.slots.values()].flat().sort(([a], [b]) => a - b);
+    const spans: Span[] = [];
+    let [first, missing] = [0, weight];
+    for (const [next, end] of [...taken, [Infinity, Infinity] as Span]) {
+      const count = Math.min(missing, next - first);
+      if (count > 0) spans.push([first, first + count]);
+      [first, missing] = [end, missing - count];
+    }
+    this.slots.set(hold, spans);
+    if (weight > MOST_SLOTS) return;
+    hold.slots = spans.flatMap(([first, end]) => Array.from({ length: end - first }, (_, index) => first + index));
+  }
+
+  /** The timer of a hold that has no user keeps the process running only for a waiter. */
+  keepRunningForWaiters(): void {
+    for (const hold of this.holders.filter((hold) => hold.kept || hold.deserted())) {
+      if (this.waiters.length > 0) hold.timer?.ref();
+      else hold.timer?.unref();
+    }
   }
 }
 
@@ -65,6 +94,7 @@ class Table {
     }
     lock.holders = lock.holders.filter((other) => other !== hold);
     lock.waiters = lock.waiters.filter((other) => other !== hold);
+    lock.slots.delete(hold);
     this.#serve(lock);
   }
 
@@ -90,9 +120,11 @@ class Table {
       const limit = hold.request.fields.hold_limit;
       lock.holders.push(hold);
       hold.lease = { until: Infinity };
+      if (hold.request.fields.permits) lock.assignSlots(hold);
       hold.backend.grant(hold, ++this.#token);
       if (limit) hold.backend.setTimer(hold, now() + 1000 * limit, () => this.lose(hold, "it reached its hold limit", "hold_limit"));
     }
+    lock.keepRunningForWaiters();
     for (const changed of this.observers) changed();
   }
 }
@@ -114,8 +146,17 @@ class FakeBackend extends Backend {
     hold.onReleased();
   }
 
+  protected limit(hold: Hold): void {
+    this.table.lock(hold.request.name).keepRunningForWaiters();
+    hold.onReleased();
+  }
+
   protected onLoss(hold: Hold): void {
-    if (hold.deserted()) this.table.remove(hold, true); // a cluster would let it expire
+    if (!hold.deserted()) return;
+    // A cluster would let it expire, but not before its minimum hold time is over.
+    if (!hold.mustBeKept()) return this.table.remove(hold, true);
+    this.setTimer(hold, hold.keepUntil, () => this.table.remove(hold, true));
+    this.table.lock(hold.request.name).keepRunningForWaiters();
   }
 
   append({ request }: Hold, file: string, data: Buffer): Promise<number> {

@@ -6,6 +6,7 @@ import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { after, test } from "node:test";
 import { Client, NotAcquiredError } from "dlm-client";
+import { Fake } from "dlm-client/testing";
 import { command, eventually, realServer, temporary } from "./harness.mjs";
 
 const server = await realServer();
@@ -39,6 +40,58 @@ test("the README's shutdown releases the lock", async () => {
 test("the exit releases what a closed client has", async () => {
   await once(run(`${PRELUDE} await client.acquire("exit", { ttlMs: 600_000 }); await client.close();`), "exit");
   assert.deepEqual((await server.lock("exit")).holders, []);
+});
+
+test("a minimum hold time outlives the process, and does not keep it running", async () => {
+  const bodies = [
+    "await client.request(name, options, () => {});",
+    "await client.request(name, options, () => Promise.reject(new Error()));",
+    "await client.request(name, options, () => {}); await client.close();",
+    "await client.acquire(name, options); await client.close();",
+    "await client.request(name, options, () => {}); process.exit();",
+  ];
+  for (const [number, body] of bodies.entries()) {
+    await once(run(`${PRELUDE} const name = "kept/${number}", options = { ttlMs: 6e6, atLeastMs: 6e5 }; ${body}`), "exit");
+    const [holder] = (await server.lock(`kept/${number}`)).holders;
+    assert(Math.abs(holder.age_seconds + holder.lease_seconds - 630) <= 30, body);
+    assert.match(holder.label, /^node \S+ pid \d+$/);
+  }
+});
+
+test("a minimum hold time ends with a revocation", async () => {
+  await client.request("kept/revoked", { ttlMs: 6e5, atLeastMs: 6e5 }, () => server.dlm("revoke", "kept/revoked"));
+  await eventually(async () => (await server.lock("kept/revoked")).holders.length === 0);
+});
+
+test("an impossible minimum hold time is refused", async () => {
+  for (const options of [{ atLeastMs: -1 }, { atLeastMs: Infinity }, { atLeastMs: 2, holdLimitMs: 1 }, { atLeastMs: 1e9 }]) {
+    await assert.rejects(client.acquire("kept/never", options), { name: "InvalidArgumentError" });
+  }
+});
+
+test("in the fake, a minimum hold time keeps the process running only for a waiter", async () => {
+  const program = `import { Fake } from "dlm-client/testing"; const client = new Fake().client();
+    for (const atLeastMs of [50, 6e6]) await client.request("a", { atLeastMs }, () => {});`;
+  assert.deepEqual(await once(run(program), "exit"), [0, null]);
+});
+
+test("the slots of a huge weight are not listed", async () => {
+  for (const user of [client, new Fake().client()]) {
+    const huge = await user.acquire("huge", { permits: 2 ** 50, weight: 2 ** 49 });
+    assert.throws(() => huge.slots, { name: "LimitExceededError" });
+    assert.deepEqual(await user.request("huge", { permits: 2 ** 50 }, (lock) => lock.slots), [2 ** 49]);
+  }
+});
+
+test("the default label fits the limit", async (t) => {
+  const [own, script] = [await realServer(), process.argv[1]];
+  const labelOf = (options) => new Client({ servers: own.address, ...options }).request("a", async () => (await own.lock("a")).holders[0].label);
+  t.after(() => (process.argv[1] = script));
+  process.argv[1] = "/srv/é/dist/index.js";
+  assert.match(await labelOf(), new RegExp(`^é \\S+ pid ${process.pid}$`));
+  own.dlm("limits", "set", "text-bytes", "3");
+  assert.equal(await labelOf(), "é ");
+  await assert.rejects(labelOf({ label: "mine" }), { name: "InvalidArgumentError" });
 });
 
 test("a hold limit counts from the grant, and spares other locks", async () => {

@@ -124,6 +124,7 @@ class SingleSession:
             if reply.status != 202:
                 break
         token: int = reply.body["token"]
+        self._hold.slots = tuple(reply.body.get("slots", ()))
         self._extend(session, reply)
         for enough in (session.ttl / 2, 0, 0):  # the response may have been delayed
             if self._hold.until() - _clock.now() > enough:
@@ -177,6 +178,17 @@ class SingleSession:
                     raise Unavailable(f"the result of the append is no longer known: {e}", e.reason) from e
                 if e.reason != "sequence_reused":
                     raise
+
+    async def limit(self, seconds: float) -> None:
+        """Sets the hold limit of a kept hold."""
+        assert self._session
+        hold, path = self._hold, path_of("locks", self._name, "renew")
+        try:
+            await self._session.call(path, {"token": hold.token, "hold_limit": seconds}, _clock.now() + GRACE)
+        except Error as e:
+            self._engine.on_limit_error(hold, e)
+        finally:
+            hold.released.settle()
 
     def close(self) -> "asyncio.Task[None]":
         self._task.cancel()
