@@ -272,6 +272,8 @@ func sayRead(r *dlmv1.Read) string {
 		return "list locks"
 	case *dlmv1.Read_WatchLocks:
 		return fmt.Sprintf("watch locks %s%s after position %d", op.WatchLocks.GetLock(), op.WatchLocks.GetPrefix(), op.WatchLocks.GetAfter())
+	case *dlmv1.Read_ListHistory:
+		return "list ended holds"
 	case *dlmv1.Read_ListSessions:
 		return "list sessions"
 	case *dlmv1.Read_ListFiles:

@@ -83,6 +83,8 @@ func say(r *dlmv1.Request) string {
 		if to := op.Release.GetTo(); to != 0 {
 			s += fmt.Sprintf(", in favour of session %d", to)
 		}
+	case *dlmv1.Request_ReportExit:
+		s += fmt.Sprintf(" %d under %s, token %d", op.ReportExit.GetStatus(), op.ReportExit.GetLock(), op.ReportExit.GetToken())
 	case *dlmv1.Request_SetValue:
 		s += fmt.Sprintf(" of %s, token %d", op.SetValue.GetLock(), op.SetValue.GetToken())
 	case *dlmv1.Request_Renew:

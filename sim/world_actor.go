@@ -156,6 +156,8 @@ func (a *actor) run(op *plan.Op) {
 		a.close(func() { a.finished(op) })
 	case plan.OpTakeOver:
 		a.takeOver(op)
+	case plan.OpHistory:
+		a.history(op)
 	case plan.OpWatch:
 		a.watch(op)
 	case plan.OpSetRights:
@@ -410,6 +412,9 @@ func (h *hold) step() {
 	case h.stepsLeft > 0:
 		h.a.do(h.op, h.under(), h.request(), func(engine.Completion) { h.pause() })
 		return
+	}
+	if h.op.Report {
+		h.reportExit()
 	}
 	if h.op.Forget {
 		h.stop()

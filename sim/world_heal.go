@@ -383,6 +383,7 @@ func (s *server) tables() {
 		{Op: &dlmv1.Read_ListLocks{ListLocks: &dlmv1.ListLocks{}}},
 		{Op: &dlmv1.Read_ListSessions{ListSessions: &dlmv1.ListSessions{}}},
 		{Op: &dlmv1.Read_ListFiles{ListFiles: &dlmv1.ListFiles{}}},
+		{Op: &dlmv1.Read_ListHistory{ListHistory: &dlmv1.ListHistory{Limit: 1000}}},
 	} {
 		if wrong := s.w.logCheck.ReadError(r, s.node.Core().Read(r)); wrong != "" {
 			s.w.fail("G6", "server %d has %s", s.id, wrong)

@@ -118,6 +118,9 @@ func (s *server) start(again *plan.Fault) {
 		CompareEvery: cmp.Or(cfg.CompareEvery, compareEvery), ObserveSnapshot: func(index uint64) { s.images.begins(s.node, index) },
 		ReserveBytes: cfg.ReserveBytes, LogReserveBytes: uint64(cfg.SegmentBytes) / 4,
 	}
+	if cfg.WallClocks {
+		self.WallMillis = s.wallMillis
+	}
 	s.introduce(&self)
 	s.node, err = replica.Start(self, rec, s.read())
 	if err != nil {

@@ -19,7 +19,8 @@ func (s *server) observe(index, stamp uint64, reqs []*dlmv1.Request, out core.Ou
 	w.scribe.entry(s, index, stamp, reqs, out)
 	w.logCheck.Entry(w.sim.Now(), index, stamp, hash, reqs, out)
 	w.twins.Entry(index, &dlmv1.Batch{
-		Version: out.Version, Stamp: stamp, UnixMillis: out.UnixMillis, Requests: reqs, Callers: out.Callers, Members: s.node.Core().Members(),
+		Version: out.Version, Stamp: stamp, Requests: reqs, Callers: out.Callers, Members: s.node.Core().Members(),
+		UnixMillis: out.UnixMillis, TokenFloor: out.TokenFloor,
 	}, hash, s.node.Core())
 	w.wrote(out.Version)
 	w.group.Applied(s.id, index, s.node.Core())

@@ -59,3 +59,15 @@ func electLeaders(r Chooser, p *Plan) {
 		}
 	})
 }
+
+// useHistory has holders report exit statuses, and adds actors that read the history of ended holds.
+func useHistory(r Chooser, p *Plan) {
+	p.Config.WallClocks = true
+	eachLock(r, p, 500_000, func(op *Op) { op.Report = true })
+	addActors(r, p, 2, func(r Chooser) Op {
+		return Op{
+			Kind: OpHistory, Lock: someLock(r, p), Think: r.Tail(0, 2*time.Second), Which: r.Uint64() >> 1,
+			Report: r.Chance(250_000),
+		}
+	})
+}

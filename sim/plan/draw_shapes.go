@@ -36,6 +36,7 @@ var shapes = []struct {
 	{200_000, changeModes},
 	{150_000, useTogether},
 	{300_000, guardHolds},
+	{250_000, useHistory},
 }
 
 func drawShapes(from func(stream uint64) Chooser, p *Plan) {

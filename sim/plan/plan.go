@@ -75,6 +75,8 @@ type Config struct {
 	Rights bool `json:",omitempty"`
 	// Tokens: they know them by access tokens too, see AccessToken.
 	Tokens bool `json:",omitempty"`
+	// WallClocks: the servers have wall clocks, which date the history and raise tokens after a restart.
+	WallClocks bool `json:",omitempty"`
 	// OldLives: so many of the server's first lives write the log as release 5ce0ff2 does, in version 1.
 	// Each later life supports one more version.
 	OldLives int `json:",omitempty"`
@@ -173,6 +175,7 @@ const (
 	OpSetLimits  OpKind = "set-limits"  // change the cluster's limits
 	OpWatch      OpKind = "watch"       // watch a lock, or all whose names begin so, until the world drains
 	OpSetRights  OpKind = "set-rights"  // change who may do what
+	OpHistory    OpKind = "history"     // read the history of ended holds
 )
 
 // Op is one operation of an actor.
@@ -219,6 +222,8 @@ type Op struct {
 	Revalue bool `json:",omitempty"`
 	// HandOver: let go in favour of one who waits.
 	HandOver bool `json:",omitempty"`
+	// Report an exit status at the end of the hold. An OpHistory reports one under a recent token of Lock.
+	Report bool `json:",omitempty"`
 	// Delete the file before the release.
 	Delete bool `json:",omitempty"`
 	// Forget: never release; the end of the session does.

@@ -76,6 +76,9 @@ func (d *Digest) op(r *dlmv1.Request) {
 		d.Num(30, op.SetValue.GetToken())
 		d.Text(op.SetValue.GetLock())
 		d.bytes(op.SetValue.GetValue())
+	case *dlmv1.Request_ReportExit:
+		d.Num(32, op.ReportExit.GetToken(), uint64(op.ReportExit.GetStatus()))
+		d.Text(op.ReportExit.GetLock())
 	case *dlmv1.Request_Renew:
 		d.Num(23, op.Renew.GetToken(), op.Renew.GetHoldLimitNanos())
 		d.Text(op.Renew.GetLock())
@@ -118,9 +121,11 @@ func (d *Digest) answer(a *dlmv1.Answer) {
 		a.GetHoldDeadline(), a.GetOffset(), a.GetLength(), a.GetLimit(), a.GetInstance(), a.GetTtlNanos(), a.GetNextSequence(),
 		uint64(a.GetCancelled()), uint64(len(a.GetHolds())), uint64(len(a.GetLosses())))
 	d.bytes(a.GetKey())
+	d.Num(slotNumbers(a.GetSlots())...)
 	for _, h := range a.GetHolds() {
 		d.Num(uint64(h.GetMode()), h.GetToken(), h.GetHoldDeadline())
 		d.Text(h.GetLock())
+		d.Num(slotNumbers(h.GetSlots())...)
 	}
 	for _, l := range a.GetLosses() {
 		d.Num(l.GetToken(), uint64(l.GetReason()))

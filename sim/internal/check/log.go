@@ -35,6 +35,7 @@ type LogChecker struct {
 	Index       uint64 // of the newest entry
 	version     uint64 // of its batch; what is decided differently in version 1 asks for it (see core.Version2)
 	Now         uint64
+	date        uint64 // the leader's wall clock
 	trueNow     time.Duration
 	LastToken   uint64
 	LastSession uint64
@@ -43,6 +44,7 @@ type LogChecker struct {
 	Sessions    []*LogSession
 	Locks       []*logLock
 	Files       []*logFile
+	history     []*endedHold
 	RevokedNow  map[uint64]unblocked     // by token
 	ExpiredAt   map[uint64]time.Duration // when time alone ended a token's hold
 	Expired     []uint64                 // sessions, in order
@@ -81,6 +83,8 @@ func (l *LogChecker) Entry(trueNow time.Duration, index, stamp, hash uint64, req
 		l.w.Fail("G9", "position %d is stamped %d, after %d: cluster time went back", index, stamp, l.Now)
 	}
 	l.Now = max(l.Now, stamp)
+	l.date = out.UnixMillis
+	l.beginStep()
 	l.due(trueNow)
 
 	answers := l.dueAnswers(out.Answers)
@@ -211,6 +215,7 @@ func refusal(a *dlmv1.Answer) bool {
 
 // request takes a request and its own answer; nil = it waits.
 func (l *LogChecker) request(r *dlmv1.Request, a *dlmv1.Answer) {
+	l.beginStep()
 	at, op, ok := l.wire.sent(r)
 	l.w.Checked("G4 sent")
 	if !ok || op != HashOp(r) {
@@ -331,6 +336,7 @@ func (l *LogChecker) duplicate(r *dlmv1.Request, a *dlmv1.Answer, slot *logSlot)
 	case slot.forgettable && l.heldBy(r, slot) != nil && !proto.Equal(a, slot.answer):
 		// Forgotten, and yet in force: it is said anew.
 		l.w.Checked("G8 said anew")
+		l.checkListedSlots(GrantsOf(r.GetAcquire(), a))
 		if h := l.heldBy(r, slot); reason != dlmv1.Reason_REASON_OK || !names(a, h) {
 			l.w.Fail("G8", "position %d: (%d, %d) asks again for a lock that it holds under token %d, and is answered %v", l.Index, r.GetSession(), r.GetSequence(), h.Token, a)
 		}
@@ -403,7 +409,7 @@ func (l *LogChecker) open(r *dlmv1.Request, op *dlmv1.Open, a *dlmv1.Answer, at 
 	if ttl == 0 {
 		ttl = l.limits.GetDefaultTtlNanos()
 	}
-	s := &LogSession{ID: a.GetSession(), who: l.Rights.caller, TTL: ttl, Deadline: l.Now + ttl, Instance: 1, lastSent: at, born: l.Index, window: max(l.limits.GetWindow(), leastWindow)}
+	s := &LogSession{ID: a.GetSession(), who: l.Rights.caller, label: op.GetLabel(), TTL: ttl, Deadline: l.Now + ttl, Instance: 1, lastSent: at, born: l.Index, window: max(l.limits.GetWindow(), leastWindow)}
 	l.w.Checked("G9")
 	if a.GetTtlNanos() != ttl || a.GetSessionDeadline() != s.Deadline || a.GetInstance() != 1 {
 		l.w.Fail("G9", "position %d: session %d with a TTL of %d opens at %d and is told: %v", l.Index, s.ID, ttl, l.Now, a)
@@ -459,6 +465,7 @@ func (l *LogChecker) attach(r *dlmv1.Request, op *dlmv1.Attach, a *dlmv1.Answer,
 	if !slices.Equal(have, got) {
 		l.w.Fail("G8", "position %d: attach to session %d answers the tokens and deadlines %v, it has %v", l.Index, s.ID, got, have)
 	}
+	l.checkListedSlots(a.GetHolds())
 	l.lossesTold(s, a)
 	l.leaseTold(s, a, true)
 }

@@ -2,6 +2,7 @@ package check
 
 import (
 	"slices"
+	"time"
 
 	dlmv1 "dlm/api/dlm/v1"
 	"dlm/core"
@@ -17,7 +18,7 @@ func (l *LogChecker) enqueue(s *LogSession, r *dlmv1.Request) {
 	for _, name := range LocksOf(op) {
 		k, w := l.Lock(name), &logWait{
 			session: s.ID, sequence: r.GetSequence(), limit: op.GetHoldLimitNanos(), delay: op.GetLockDelayNanos(), holdMode: holdModeOf(op),
-			value: string(op.GetValue()), replaces: op.GetReplaces(),
+			value: string(op.GetValue()), replaces: op.GetReplaces(), since: l.Now,
 		}
 		if len(op.GetAlso()) > 0 {
 			w.together = len(LocksOf(op))
@@ -85,6 +86,7 @@ func (l *LogChecker) grant(k *logLock, s *LogSession, a *dlmv1.Answer, h *logHol
 	if h.deadline != a.GetHoldDeadline() {
 		l.w.Fail("G9", "position %d: token %d is said to end at %d, its hold limit passes at %d", l.Index, h.Token, a.GetHoldDeadline(), h.deadline)
 	}
+	l.checkSlots(k, h)
 	k.Holds, k.changed = append(k.Holds, h), true
 }
 
@@ -241,6 +243,11 @@ func (l *LogChecker) effect(s *LogSession, r *dlmv1.Request, a *dlmv1.Answer) {
 		l.cancel(s, op.Cancel, a)
 	case *dlmv1.Request_Release:
 		if k, h := l.current(s, "a release", op.Release.GetLock(), op.Release.GetToken(), false); h != nil {
+			end := dlmv1.EndedHold_END_RELEASED
+			if a.GetToken() != 0 { // handOver checks that
+				end = dlmv1.EndedHold_END_HANDED_OVER
+			}
+			l.ended(k, h, end)
 			l.drop(k, h, false)
 			l.handOver(k, op.Release, a)
 		}
@@ -251,9 +258,11 @@ func (l *LogChecker) effect(s *LogSession, r *dlmv1.Request, a *dlmv1.Answer) {
 	case *dlmv1.Request_Renew:
 		l.renew(s, op.Renew, a)
 	case *dlmv1.Request_Revoke:
-		l.revokeLock(op.Revoke, a)
+		l.revokeLock(s, op.Revoke, a)
 	case *dlmv1.Request_RevokeSession:
-		l.revokeSession(op.RevokeSession)
+		l.revokeSession(s, op.RevokeSession)
+	case *dlmv1.Request_ReportExit:
+		l.reportExit(s, op.ReportExit)
 	case *dlmv1.Request_Append:
 		l.append(s, op.Append, a)
 	case *dlmv1.Request_Delete:
@@ -289,6 +298,9 @@ func (l *LogChecker) cancel(s *LogSession, op *dlmv1.Cancel, a *dlmv1.Answer) {
 		l.w.Fail("G8", "position %d: the cancel of (%d, %d) is answered %v under token %d; what became of it is %v under token %d",
 			l.Index, s.ID, op.GetSequence(), a.GetCancelled(), a.GetToken(), want, token)
 	}
+	if token != 0 && !sameSlots(a.GetSlots(), target.answer.GetSlots()) {
+		l.w.Fail("G1", "position %d: a cancel says that token %d has the slots %v", l.Index, token, a.GetSlots())
+	}
 }
 
 func (l *LogChecker) renew(s *LogSession, op *dlmv1.Renew, a *dlmv1.Answer) {
@@ -301,6 +313,7 @@ func (l *LogChecker) renew(s *LogSession, op *dlmv1.Renew, a *dlmv1.Answer) {
 		limit = n
 	}
 	h.deadline, k.changed = 0, true
+	h.keptOn = len(h.exits) > 0 && limit > uint64(time.Millisecond)
 	if limit > 0 {
 		h.deadline = l.Now + limit
 	}
@@ -310,7 +323,7 @@ func (l *LogChecker) renew(s *LogSession, op *dlmv1.Renew, a *dlmv1.Answer) {
 }
 
 // revokeLock checks which holds a revoke took, and takes them.
-func (l *LogChecker) revokeLock(op *dlmv1.Revoke, a *dlmv1.Answer) {
+func (l *LogChecker) revokeLock(by *LogSession, op *dlmv1.Revoke, a *dlmv1.Answer) {
 	k := l.Lock(op.GetLock())
 	var want, got []uint64
 	for _, h := range slices.Clone(k.Holds) {
@@ -325,11 +338,12 @@ func (l *LogChecker) revokeLock(op *dlmv1.Revoke, a *dlmv1.Answer) {
 		l.w.Fail("G6", "position %d: a revoke of %q took the tokens %v, to take were %v", l.Index, k.Name, got, want)
 	}
 	for _, token := range want {
+		l.endedByRevocation(k, k.Hold(token), dlmv1.EndedHold_END_REVOKED, by, op.GetWhy())
 		l.revoke(k, k.Hold(token), op.GetNow())
 	}
 }
 
-func (l *LogChecker) revokeSession(op *dlmv1.RevokeSession) {
+func (l *LogChecker) revokeSession(by *LogSession, op *dlmv1.RevokeSession) {
 	s := l.Session(op.GetSession())
 	if s == nil || s.Ended {
 		l.w.Fail("G8", "position %d: session %d is no more and was revoked", l.Index, op.GetSession())
@@ -340,6 +354,7 @@ func (l *LogChecker) revokeSession(op *dlmv1.RevokeSession) {
 	for _, k := range l.Locks {
 		for _, h := range slices.Clone(k.Holds) {
 			if h.Session == s.ID {
+				l.endedByRevocation(k, h, dlmv1.EndedHold_END_SESSION_REVOKED, by, op.GetWhy())
 				l.revoke(k, h, op.GetNow())
 			}
 		}

@@ -31,6 +31,8 @@ func (l *LogChecker) expect(s *LogSession, r *dlmv1.Request) dlmv1.Reason {
 		return l.expectHold(s, op.Release.GetLock(), op.Release.GetToken(), false)
 	case *dlmv1.Request_SetValue:
 		return l.expectHold(s, op.SetValue.GetLock(), op.SetValue.GetToken(), false)
+	case *dlmv1.Request_ReportExit:
+		return l.expectReport(s, op.ReportExit)
 	case *dlmv1.Request_Renew:
 		return l.expectHold(s, op.Renew.GetLock(), op.Renew.GetToken(), false)
 	case *dlmv1.Request_Revoke:
@@ -243,6 +245,8 @@ func (l *LogChecker) wellFormed(r *dlmv1.Request) bool {
 		return name(op.Release.GetLock())
 	case *dlmv1.Request_SetValue:
 		return name(op.SetValue.GetLock()) && uint64(len(op.SetValue.GetValue())) <= m.GetValueBytes()
+	case *dlmv1.Request_ReportExit:
+		return name(op.ReportExit.GetLock())
 	case *dlmv1.Request_Renew:
 		return name(op.Renew.GetLock()) && op.Renew.GetHoldLimitNanos() <= m.GetMaxHoldLimitNanos()
 	case *dlmv1.Request_Revoke:

@@ -19,6 +19,7 @@ const leastWindow = 4
 type LogSession struct {
 	ID, TTL, Deadline, Instance uint64
 	who                         string // has opened it, or attached to it
+	label                       string
 	window                      uint64 // how many sequences the server remembers
 	// frozen is what answers say instead of deadline, if it is not 0: the lease as of a revoke that is not confirmed.
 	frozen         uint64
@@ -81,6 +82,12 @@ type logHold struct {
 	value     string
 	goesOn    bool     // its deadline is that of the hold that it replaced
 	Former    []uint64 // tokens that it had before its changes of mode; its holder may still go by them
+	slots     []uint64
+
+	// For the history.
+	granted, date, waited uint64
+	exits                 []reportedExit // at most one
+	keptOn                bool           // it got a hold limit after its exit was reported
 }
 
 type logWait struct {
@@ -91,6 +98,7 @@ type logWait struct {
 	value    string
 	gone     bool // its session or instance is: it will be answered in this entry
 	bound    time.Duration
+	since    uint64 // when it was asked for
 }
 
 type logLock struct {
@@ -104,6 +112,7 @@ type logLock struct {
 	delayShared bool
 	changed     bool // since the last version
 	handed      handOverTarget
+	freeing     []uint64 // the slots of holds that end in this step, perhaps only after a grant
 	history     []lockVersion
 }
 
@@ -249,6 +258,9 @@ func (l *LogChecker) drop(k *logLock, h *logHold, involuntary bool) {
 			break
 		}
 	}
+	if involuntary || l.Session(h.Session).Ended {
+		k.freeing = append(k.freeing, h.slots...)
+	}
 	if involuntary && h.Delay > 0 && now+h.Delay > k.delayed {
 		k.delayed, k.delayBegan, k.delayShared = now+h.Delay, now, h.shared
 		if s := l.Session(h.Session); s != nil && l.version >= core.Version3 {
@@ -281,6 +293,9 @@ func (l *LogChecker) endSession(s *LogSession, why dlmv1.Reason) {
 	for _, k := range l.Locks {
 		for _, h := range append([]*logHold(nil), k.Holds...) {
 			if h.Session == s.ID {
+				if why == dlmv1.Reason_REASON_SESSION_CLOSED {
+					l.ended(k, h, dlmv1.EndedHold_END_SESSION_CLOSED)
+				}
 				l.drop(k, h, why != dlmv1.Reason_REASON_SESSION_CLOSED || h.Revoked)
 			}
 		}
@@ -397,7 +412,7 @@ func (l *LogChecker) due(trueNow time.Duration) {
 		for _, k := range l.Locks {
 			for _, h := range k.Holds {
 				if h.Session == s.ID {
-					l.runsOut(h, trueNow)
+					l.runsOut(k, h, trueNow)
 				}
 			}
 		}
@@ -406,7 +421,7 @@ func (l *LogChecker) due(trueNow time.Duration) {
 	for _, k := range l.Locks {
 		for _, h := range append([]*logHold(nil), k.Holds...) {
 			if h.deadline > 0 && h.deadline <= l.Now {
-				l.runsOut(h, trueNow)
+				l.runsOut(k, h, trueNow)
 				switch s := l.Session(h.Session); {
 				case s == nil:
 				case !h.Revoked:
@@ -424,7 +439,8 @@ func (l *LogChecker) due(trueNow time.Duration) {
 }
 
 // runsOut notes that time ends a hold.
-func (l *LogChecker) runsOut(h *logHold, trueNow time.Duration) {
+func (l *LogChecker) runsOut(k *logLock, h *logHold, trueNow time.Duration) {
+	l.endedByTime(k, h)
 	if _, over := l.ExpiredAt[h.Token]; !over {
 		l.ExpiredAt[h.Token] = trueNow
 	}

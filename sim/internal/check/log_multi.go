@@ -17,7 +17,7 @@ func GrantsOf(op *dlmv1.Acquire, a *dlmv1.Answer) []*dlmv1.Hold {
 	if len(a.GetHolds()) > 0 {
 		return a.GetHolds()
 	}
-	return []*dlmv1.Hold{{Lock: op.GetLock(), Mode: op.GetMode(), Token: a.GetToken(), HoldDeadline: a.GetHoldDeadline()}}
+	return []*dlmv1.Hold{{Lock: op.GetLock(), Mode: op.GetMode(), Token: a.GetToken(), HoldDeadline: a.GetHoldDeadline(), Slots: a.GetSlots()}}
 }
 
 // names says whether an answer tells of the hold.
@@ -124,7 +124,7 @@ func (l *LogChecker) acquired(s *LogSession, op *dlmv1.Acquire, a *dlmv1.Answer)
 		k := l.Lock(name)
 		all = append(all, queuePosition{k, &logWait{
 			session: s.ID, sequence: a.GetSequence(), limit: op.GetHoldLimitNanos(), delay: op.GetLockDelayNanos(), holdMode: holdModeOf(op),
-			value: string(op.GetValue()), replaces: op.GetReplaces(),
+			value: string(op.GetValue()), replaces: op.GetReplaces(), since: l.Now,
 		}, 0})
 		if op.GetReplaces() == 0 {
 			ahead = append(ahead, k.queue)
@@ -140,7 +140,7 @@ func (l *LogChecker) grantAll(s *LogSession, a *dlmv1.Answer, all []queuePositio
 	holds := a.GetHolds()
 	if len(all) > 1 || all[0].w.replaces != 0 {
 		l.w.Checked("G1 together")
-		if len(holds) != len(all) || a.GetToken() != holds[0].GetToken() {
+		if len(holds) != len(all) || a.GetToken() != holds[0].GetToken() || !sameSlots(a.GetSlots(), holds[0].GetSlots()) {
 			l.w.Fail("G1", "position %d: (%d, %d) asks for %d locks, all or none, and is answered %v", l.Index, s.ID, a.GetSequence(), len(all), a)
 			return
 		}
@@ -153,7 +153,11 @@ func (l *LogChecker) grantAll(s *LogSession, a *dlmv1.Answer, all []queuePositio
 			l.w.Fail("G1", "position %d: (%d, %d) asks for %q and is answered %v", l.Index, s.ID, a.GetSequence(), p.k.Name, a)
 			return
 		}
-		h := &logHold{limit: p.w.limit, Delay: p.w.delay, holdMode: p.w.holdMode, value: p.w.value}
+		h := &logHold{limit: p.w.limit, Delay: p.w.delay, holdMode: p.w.holdMode, value: p.w.value, slots: slotNumbers(x.GetSlots())}
+		h.granted, h.date = l.Now, l.date
+		if l.version >= core.Version4 {
+			h.waited = l.Now - p.w.since
+		}
 		if p.w.replaces != 0 {
 			l.replace(p.k, s, p.w, h)
 		}
@@ -168,6 +172,7 @@ func (l *LogChecker) replace(k *logLock, s *LogSession, w *logWait, now *logHold
 		return
 	}
 	l.w.Checked("G1 change of mode")
+	l.ended(k, old, dlmv1.EndedHold_END_MODE_CHANGED)
 	l.drop(k, old, false)
 	now.limit, now.deadline, now.goesOn, now.Former = old.limit, old.deadline, true, append(old.Former, old.Token)
 	if l.version >= core.Version3 && old.Permits > 0 {

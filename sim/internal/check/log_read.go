@@ -50,6 +50,8 @@ func (l *LogChecker) ReadError(r *dlmv1.Read, a *dlmv1.ReadAnswer) string {
 		return l.wrongLocks(op.ListLocks, a)
 	case *dlmv1.Read_WatchLocks:
 		return l.wrongWatch(op.WatchLocks, a)
+	case *dlmv1.Read_ListHistory:
+		return l.wrongHistory(op.ListHistory, a)
 	case *dlmv1.Read_ListSessions:
 		return l.wrongSessions(op.ListSessions, a)
 	case *dlmv1.Read_ListFiles:
@@ -82,7 +84,7 @@ func (l *LogChecker) wrongLock(name string, got *dlmv1.LockInfo, at uint64) stri
 func (v *lockVersion) Describe() string {
 	var b strings.Builder
 	for _, h := range v.holds {
-		fmt.Fprintf(&b, "session %d holds it under token %d (shared %v, %d of %d permits, revoked %v, value %q), ", h.Session, h.Token, h.shared, h.Weight, h.Permits, h.Revoked, h.value)
+		fmt.Fprintf(&b, "session %d holds it under token %d (shared %v, %d of %d permits, slots %v, revoked %v, value %q), ", h.Session, h.Token, h.shared, h.Weight, h.Permits, h.slots, h.Revoked, h.value)
 	}
 	for _, w := range v.waits {
 		fmt.Fprintf(&b, "(%d, %d) waits (shared %v, %d of %d permits, for %d locks, in place of %d), ", w.session, w.sequence, w.shared, w.Weight, w.Permits, w.together, w.replaces)
@@ -102,6 +104,7 @@ func describeLock(i *dlmv1.LockInfo) string {
 	for _, h := range i.GetHolders() {
 		v.holds = append(v.holds, logHold{
 			Session: h.GetSession(), Token: h.GetToken(), holdMode: holdModeOf(h.GetMode(), h.GetWeight()), Revoked: h.GetRevoked(), value: string(h.GetValue()),
+			slots: slotNumbers(h.GetSlots()),
 		})
 	}
 	for _, w := range i.GetWaiters() {

@@ -50,6 +50,8 @@ func (l *LogChecker) MayRead(client int, r *dlmv1.Read, a *dlmv1.ReadAnswer) (de
 		name = op.CheckToken.GetLock()
 	case *dlmv1.Read_ListLocks:
 		name = op.ListLocks.GetPrefix()
+	case *dlmv1.Read_ListHistory:
+		name = op.ListHistory.GetLock() + op.ListHistory.GetPrefix() // one of them is empty
 	case *dlmv1.Read_ListFiles:
 		name = op.ListFiles.GetPrefix()
 	case *dlmv1.Read_ReadFile:
