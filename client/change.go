@@ -109,6 +109,7 @@ func (l *loop) changed(s *Session, ev engine.Event) {
 		lk.token.Store(ev.To)
 		lk.shared.Store(ev.Shared)
 		lk.unsure.Store(false)
+		l.copySlots(lk)
 		l.refresh(lk)
 	}
 }

@@ -1,21 +1,25 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"fmt"
-	"slices"
 	"strings"
+	"time"
 
 	dlmv1 "dlm/api/dlm/v1"
 )
 
-// Stuck is one session in a [Deadlock]. It waits for Lock, which the next session in the cycle
-// either holds or is queued for ahead of it.
+// Stuck is one wait in a [Deadlock].
 type Stuck struct {
-	Session  uint64
-	Label    string
-	Lock     string
-	sequence uint64
+	Session uint64
+	Label   string
+	Lock    string
+	// BlockedBy is the session that holds Lock, or is queued for it ahead of Session. It is the next
+	// session in the cycle, or belongs to the same process, or is a 'dlm lock' that encloses it.
+	BlockedBy uint64
+
+	blockerLabel string
 }
 
 // A Deadlock is a wait-for cycle. Each session waits for the next, and the last waits for the
@@ -25,125 +29,80 @@ type Deadlock []Stuck
 func (d Deadlock) String() string {
 	var b strings.Builder
 	for i, s := range d {
-		fmt.Fprintf(&b, "session %d (%s) waits for %q, which is blocked by session %d\n", s.Session, s.Label, s.Lock, d[(i+1)%len(d)].Session)
+		next := d[(i+1)%len(d)].Session
+		blocker := cmp.Or(s.BlockedBy, next)
+		fmt.Fprintf(&b, "session %d (%s) waits for %q, which is blocked by session %d", s.Session, s.Label, s.Lock, blocker)
+		if blocker != next {
+			fmt.Fprintf(&b, " (%s)", s.blockerLabel)
+		}
+		b.WriteString("\n")
 	}
 	return b.String()
 }
 
-// FindDeadlock looks for a cycle of sessions that wait for each other, and returns nil if there is
-// none. It ignores waits with a timeout and holds with a hold limit, because those end by
-// themselves. It reads all locks twice.
-//
-// FindDeadlock assumes that a waiting session does nothing else, which is true if one goroutine
-// uses the session. Otherwise another goroutine may still release a lock and break the cycle. That
-// is why the cluster never reports deadlocks on its own.
+// A DeadlockReport is the result of [Client.CheckDeadlock].
+type DeadlockReport struct {
+	// Cycle is nil if no cycle was found.
+	Cycle Deadlock
+	// Doubt explains why Cycle may be ordinary contention. It is empty if Cycle is a deadlock.
+	Doubt string
+}
+
+// deadlockPatience is how long a cycle must last. The threads of busy processes form short ones.
+const deadlockPatience = 3 * time.Second
+
+// FindDeadlock returns the deadlock that [Client.CheckDeadlock] finds. It returns nil if there is
+// none, and also if CheckDeadlock cannot tell.
 func (c *Client) FindDeadlock(ctx context.Context) (Deadlock, error) {
-	var found Deadlock
-	for range 2 { // a list is of several instants: what is in both has lasted
-		var locks []*dlmv1.LockInfo
-		for l, err := range c.Locks(ctx, "") {
-			if err != nil {
-				return nil, err
-			}
-			locks = append(locks, l.LockInfo)
-		}
-		now := deadlockOf(locks)
-		if now == nil || found != nil && !slices.Equal(found, now) {
-			return nil, nil
-		}
-		found = now
+	report, err := c.CheckDeadlock(ctx)
+	if report.Doubt != "" {
+		return nil, err
 	}
-	return found, nil
+	return report.Cycle, err
 }
 
-// deadlockOf takes all sessions that wait for stuck and frees those that could go on, until no more can. Then each that is left waits for one
-// that is left.
-func deadlockOf(locks []*dlmv1.LockInfo) Deadlock {
-	stuck := map[uint64]bool{}
-	for _, l := range locks {
-		for _, w := range l.GetWaiters() {
-			stuck[w.GetSession()] = true
-		}
+// CheckDeadlock looks for a cycle of processes that wait for each other's locks. It ignores waits
+// with a timeout and holds with a hold limit, because those end by themselves. It reads all locks,
+// and returns [ErrDenied] if the client may not. If it finds a cycle, it reads them again after 3 s,
+// or after half the time that ctx has left, and reports only a cycle of waits that have lasted.
+//
+// Sessions belong to one process if they have the same principal and their default labels name the
+// same host and process ID. A 'dlm lock' waits for the 'dlm lock' commands that are nested in it.
+//
+// CheckDeadlock assumes that a process which starts to wait while it holds a lock keeps that lock
+// until the wait ends. If another thread holds it, that thread may still break the cycle. That is
+// why the cluster never ends a deadlock on its own. Where the locks show that threads are involved,
+// or labels do not identify the processes, the report has a Doubt.
+func (c *Client) CheckDeadlock(ctx context.Context) (DeadlockReport, error) {
+	first, err := c.readWaits(ctx)
+	if err != nil || first.report().Cycle == nil {
+		return DeadlockReport{}, err
 	}
-	for before := -1; before != len(stuck); {
-		before = len(stuck)
-		blocked := map[asking]bool{} // an acquire of several locks waits for each of them
-		for _, l := range locks {
-			for i, by := range blockers(l, stuck) {
-				w := l.GetWaiters()[i]
-				a := asking{w.GetSession(), w.GetSequence()}
-				blocked[a] = blocked[a] || by != 0
-			}
-		}
-		for a, is := range blocked {
-			if !is {
-				delete(stuck, a.session)
-			}
-		}
+	pause := deadlockPatience
+	if deadline, ok := ctx.Deadline(); ok {
+		pause = min(pause, time.Until(deadline)/2)
 	}
-	waits := map[uint64]Stuck{} // the first of each session
-	next := map[uint64]uint64{}
-	var at uint64
-	for _, l := range locks {
-		by := blockers(l, stuck)
-		for i, w := range l.GetWaiters() {
-			if s := w.GetSession(); stuck[s] && next[s] == 0 && by[i] != 0 {
-				waits[s], next[s] = Stuck{s, w.GetLabel(), l.GetLock(), w.GetSequence()}, by[i]
-				if at == 0 {
-					at = s
-				}
-			}
-		}
+	select {
+	case <-time.After(pause):
+	case <-ctx.Done(): // the next read fails
 	}
-	var way Deadlock
-	for ; at != 0; at = next[at] {
-		if i := slices.IndexFunc(way, func(s Stuck) bool { return s.Session == at }); i >= 0 {
-			return way[i:]
-		}
-		way = append(way, waits[at])
+	second, err := c.readWaits(ctx)
+	if err != nil {
+		return DeadlockReport{}, err
 	}
-	return nil
+	second.ignoreWaitsNotIn(first)
+	return second.report(), nil
 }
 
-// asking is an acquire.
-type asking struct{ session, sequence uint64 }
-
-// blockers are, for each who waits for the lock, a stuck session that keeps it from that one for good; 0 = there is none.
-func blockers(l *dlmv1.LockInfo, stuck map[uint64]bool) []uint64 {
-	by, ahead := make([]uint64, len(l.GetWaiters())), uint64(0)
-	for _, w := range l.GetWaiters() {
-		if w.GetReplaces() != 0 && w.GetWaitDeadline() == 0 && stuck[w.GetSession()] {
-			ahead = w.GetSession() // comes before all others
+func (c *Client) readWaits(ctx context.Context) (*waitGraph, error) {
+	var contended []*dlmv1.LockInfo
+	for l, err := range c.Locks(ctx, "") {
+		if err != nil {
+			return nil, err
+		}
+		if len(l.GetWaiters()) > 0 {
+			contended = append(contended, l.LockInfo)
 		}
 	}
-	for i, w := range l.GetWaiters() {
-		if w.GetWaitDeadline() != 0 {
-			continue
-		}
-		if by[i] = holder(l, w, stuck); by[i] == 0 && w.GetReplaces() == 0 {
-			by[i] = ahead // nobody overtakes
-		}
-		if (by[i] != 0 || w.GetTogether() > 0) && ahead == 0 && stuck[w.GetSession()] { // who wants several may wait for another one
-			ahead = w.GetSession()
-		}
-	}
-	return by
-}
-
-func holder(l *dlmv1.LockInfo, w *dlmv1.Waiter, stuck map[uint64]bool) uint64 {
-	kept, by := uint64(0), uint64(0)
-	for _, h := range l.GetHolders() {
-		if !stuck[h.GetSession()] || h.GetRevoked() || h.GetHoldDeadline() != 0 ||
-			w.GetReplaces() != 0 && h.GetToken() == w.GetReplaces() {
-			continue
-		}
-		if h.GetMode() == dlmv1.Mode_MODE_EXCLUSIVE || w.GetMode() == dlmv1.Mode_MODE_EXCLUSIVE {
-			return h.GetSession()
-		}
-		kept, by = kept+h.GetWeight(), h.GetSession()
-	}
-	if w.GetWeight() > l.GetPermits()-min(kept, l.GetPermits()) {
-		return by
-	}
-	return 0
+	return newWaitGraph(contended), nil
 }

@@ -1,36 +1,38 @@
 // Package client is the Go client for dlm, a distributed lock manager.
 //
 //	c, err := client.Dial("127.0.0.1:50051")
-//	s, err := c.OpenSession(ctx)
-//	l, err := s.Lock(ctx, "reports/daily")
-//	defer l.Unlock(ctx)
-//	work(l.Context(), l.Token())
+//	defer c.Close()
+//	err = c.Do(ctx, "reports/daily", func(ctx context.Context, l *client.Lock) error {
+//		return work(ctx, l.Token())
+//	})
 //
 // Locks belong to a [Session], which is a lease that the client renews in the background. If
-// renewals fail for the session's TTL, the session expires and all of its locks are lost.
+// renewals fail for the session's TTL, the session expires and all of its locks are lost. The client
+// opens a session for its own Do, Lead and Lock methods, and replaces it for later locks.
+// [Client.OpenSession] opens further ones, which the caller manages.
 //
 // Every grant comes with a fencing token that is greater than all earlier tokens of any lock. A
 // resource can protect itself against stale holders by rejecting tokens lower than the highest it
 // has seen. The service does this for its own files; see [Lock.Append].
 //
 // The package also provides read-write locks ([Shared]), counting semaphores ([Permits]), leader
-// election ([Session.Lead]), atomic acquisition of several locks ([Session.LockAll]) and watches
+// election ([Client.Lead]), atomic acquisition of several locks ([Client.LockAll]) and watches
 // ([Client.Watch]).
 //
 // # Guarantees
 //
 //  1. Clients, sessions and locks are safe for concurrent use. Goroutines that lock the same name
 //     in one session queue behind each other, unless they all ask for a shared hold.
-//  2. A call blocks until it completes, its session is lost or its context is done. Until then,
-//     the client retries after lost packets, broken connections and server restarts. Set a
-//     deadline to bound the wait.
+//  2. A call blocks until it completes, its context is done or, for a method of a Session or a
+//     Lock, the session is lost. Until then, the client retries after lost packets, broken
+//     connections and server restarts. Set a deadline to bound the wait.
 //  3. A Lock call that fails leaves nothing behind. The client cancels its place in the queue, and
 //     releases the lock if the grant arrives too late.
 //  4. While [Lock.Held] returns true, or [Lock.Context] is not done, no other client is told that
 //     it holds a conflicting lock. Both end before the server can expire the lease, even if the
 //     network is down, provided that clock rates stay within the cluster's drift bound. A process
 //     can still be paused between checking and acting; only the fencing token protects against that.
-//  5. The client never reacquires a lost lock. Lock it again, in a new session if necessary.
+//  5. The client never reacquires a lost lock. Lock it again.
 //  6. Use [errors.Is] with this package's Err variables to tell errors apart. A request that fails
 //     with a deadline or a closed client may still have taken effect.
 //  7. [Client.Close] stops all goroutines. It briefly tries to close open sessions; if that
@@ -59,7 +61,7 @@
 // The event loop never blocks. A cancelled call therefore returns immediately, and lease expiry is
 // detected regardless of the state of the connections.
 //
-// To follow a call through the source, read session.go, lock.go and do.go (the API), call.go (a call from
-// start to completion), inline.go and loop.go (driving the engine), and then conn.go and network.go
-// (connections).
+// To follow a call through the source, read managed.go, session.go, lock.go and do.go (the API),
+// call.go (a call from start to completion), inline.go and loop.go (driving the engine), and then
+// conn.go and network.go (connections).
 package client

@@ -122,11 +122,7 @@ func (s *Session) lockEach(ctx context.Context, names []string, got []*Lock, ask
 		if got[i] != nil {
 			continue
 		}
-		each := opts
-		if wait := time.Duration(asked.GetWaitNanos()); wait > 0 {
-			each = append(opts[:len(opts):len(opts)], Wait(max(wait-time.Since(began), time.Microsecond)))
-		}
-		lk, err := s.Lock(ctx, name, each...)
+		lk, err := s.Lock(ctx, name, waitingSince(began, asked, opts)...)
 		if err != nil {
 			return err
 		}

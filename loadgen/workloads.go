@@ -129,7 +129,7 @@ func connect(ctx context.Context, o Options, prefix string) (*world, error) {
 		}
 		w.clients = append(w.clients, c)
 	}
-	opts := []client.SessionOption{client.WithLabel("dlm bench")}
+	var opts []client.SessionOption
 	if o.TTL > 0 {
 		opts = append(opts, client.WithTTL(o.TTL))
 	}

@@ -32,6 +32,7 @@ const (
 	textfile = "dlm/internal/textfile"
 	whole    = "dlm/internal/wholefile"
 	acl      = "dlm/internal/acl"
+	labels   = "dlm/internal/label"
 	testhook = "dlm/internal/testhook"
 )
 
@@ -161,7 +162,7 @@ var rules = []rule{
 	},
 	{
 		pkg: "dlm/client/...", why: "applications import the client: it must not bring the server along",
-		ours:   []string{api, stubs, "dlm/wire", "dlm/client/", acl, certs, reach, slewed, steady, testhook, textfile},
+		ours:   []string{api, stubs, "dlm/wire", "dlm/client/", acl, certs, labels, reach, slewed, steady, testhook, textfile},
 		theirs: []string{protobuf, grpc, grpc + "/", "golang.org/x/sync/errgroup", "golang.org/x/sys/unix"},
 	},
 	{
@@ -189,6 +190,7 @@ var rules = []rule{
 	{
 		pkg: "dlm/internal/slew", why: "what slewed timers mean for a deadline is arithmetic, for the shells and the simulator alike", pure: true,
 	},
+	{pkg: labels, why: "the client and the command line write labels in the forms that the deadlock search reads"},
 	{pkg: testhook, why: "both the client and dlmtest import it"},
 	{pkg: reach, why: "it connects to an address, and does not know what listens there"},
 	{
@@ -237,7 +239,7 @@ var rules = []rule{
 	},
 	{
 		pkg: "dlm/cmd/...", why: "commands are thin: they start the server's shell, use the client, or run the simulator, and reach below these for nothing",
-		ours:   []string{api, "dlm/grpcserver", "dlm/grpcserver/", "dlm/client", "dlm/sim", "dlm/sim/", "dlm/loadgen", "dlm/cmd/", "dlm/wal/osfs", acl, certs, reach, secrets, slewed, steady, textfile, whole},
+		ours:   []string{api, "dlm/grpcserver", "dlm/grpcserver/", "dlm/client", "dlm/sim", "dlm/sim/", "dlm/loadgen", "dlm/cmd/", "dlm/wal/osfs", acl, certs, labels, reach, secrets, slewed, steady, textfile, whole},
 		theirs: []string{"github.com/spf13/cobra", "github.com/spf13/cobra/doc", "github.com/spf13/pflag", "golang.org/x/sys/unix", "golang.org/x/sync/errgroup", grpc, grpc + "/", protobuf},
 	},
 	{
