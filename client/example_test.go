@@ -48,16 +48,12 @@ func Example() {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 
-	c, err := client.Dial(addr)
+	c, err := client.Dial(addr, client.WithSession(client.WithTTL(10*time.Second)))
 	if err != nil {
 		log.Fatal(err)
 	}
 	defer c.Close()
-	s, err := c.OpenSession(ctx, client.WithTTL(10*time.Second))
-	if err != nil {
-		log.Fatal(err)
-	}
-	l, err := s.Lock(ctx, "reports/daily")
+	l, err := c.Lock(ctx, "reports/daily")
 	if err != nil {
 		log.Fatal(err)
 	}

@@ -93,20 +93,22 @@ func findAbove(lock string) (a above, ok bool, err error) {
 }
 
 // environment is what a process under a hold gets, and perhaps under others that were acquired together with it.
-func (a above) environment(others ...above) []string {
+func (a above) environment(slots []uint64, others ...above) []string {
 	all := slices.DeleteFunc(allAbove(), func(o above) bool { return o.address == a.address })
 	var held strings.Builder
 	for _, o := range slices.Concat(all, others, []above{a}) {
 		held.WriteString(o.String() + " ")
 	}
-	return environ(
+	env := environ(
 		"DLM_LOCK="+a.lock,
 		fmt.Sprintf("DLM_TOKEN=%d", a.token),
 		fmt.Sprintf("DLM_SESSION=%d", a.session),
 		"DLM_SERVER="+a.server,
 		envControl+"="+a.address,
 		envHeld+"="+strings.TrimSpace(held.String()),
+		envSlots+"="+joinSlots(slots),
 	)
+	return slices.DeleteFunc(env, func(v string) bool { return v == envSlots+"=" })
 }
 
 // environ is our environment with these variables in place of those that it may have: of two that have one name, some programs

@@ -37,9 +37,10 @@ automatically and terminates the command if the lock is lost.
 ` + sessionHelp + `
 
 Prints the fencing token and the session ID. With --export, prints shell commands that set DLM_LOCK,
-DLM_TOKEN and DLM_SESSION, which are the defaults for renew, change, release, check, append and rm. If
-the lock is not acquired, the printed commands change no variable and fail with dlm's exit code, so
-that 'eval' fails too. If the result cannot be printed within 5s, dlm releases the lock and fails.
+DLM_TOKEN and DLM_SESSION, which are the defaults for renew, change, release, check, append and rm, and
+for a semaphore DLM_SLOTS. If the lock is not acquired, the printed commands change no variable and fail
+with dlm's exit code, so that 'eval' fails too. If the result cannot be printed within 5s, dlm
+releases the lock and fails.
 
 With --session, dlm waits in the queue under a temporary session, so other commands can use your
 session meanwhile.
@@ -51,7 +52,7 @@ session meanwhile.
 		Args:              oneName("acquire", "lock"),
 		ValidArgsFunction: g.completeLock,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			opts, err := f.options(cmd, os.Getppid())
+			opts, err := f.options(cmd, owner{cmd.CommandPath(), os.Getppid()})
 			if err != nil {
 				return err
 			}
@@ -124,13 +125,13 @@ func (g *globals) runAcquire(f *lockFlags, name string, session uint64, opts []c
 	if session != 0 {
 		return g.acquireIn(ctx, f, name, session, opts, show)
 	}
-	c, s, err := g.open(ctx, f, os.Getppid())
+	c, s, err := g.open(ctx, f)
 	if err != nil {
 		return err
 	}
 	l, err := g.take(ctx, c, s, name, f, opts)
 	if err == nil {
-		err = g.showHold(ctx, c, s, l, f.holdLimit, show)
+		err = g.showHold(ctx, c, s, l, f, show)
 	}
 	if err != nil {
 		_ = c.Close() // nobody would know of the hold
@@ -141,8 +142,9 @@ func (g *globals) runAcquire(f *lockFlags, name string, session uint64, opts []c
 }
 
 // showHold prints a new hold. We may have waited for long: the script gets a whole TTL.
-func (g *globals) showHold(ctx context.Context, c *client.Client, s *client.Session, l *client.Lock, limit time.Duration, show func(holdView) error) error {
-	v, err := g.renewHold(ctx, c, s, l, limit)
+func (g *globals) showHold(ctx context.Context, c *client.Client, s *client.Session, l *client.Lock, f *lockFlags, show func(holdView) error) error {
+	f.warnOfMissingSlots(l)
+	v, err := g.renewHold(ctx, c, s, l, f.holdLimit)
 	if err != nil {
 		return err
 	}
@@ -172,7 +174,7 @@ func (g *globals) acquireIn(ctx context.Context, f *lockFlags, name string, sess
 			return &exitError{exitNotAcquired, fmt.Errorf("session %d already holds %q (token %d); use 'dlm renew' or 'dlm release'", session, name, h.token)}
 		}
 		if l != nil { // granted when we had to let another command have the session, or below
-			if err = g.showHold(ctx, on.c, on.s, l, f.holdLimit, show); err != nil {
+			if err = g.showHold(ctx, on.c, on.s, l, f, show); err != nil {
 				giveBack(on, l)
 				return err
 			}
@@ -181,7 +183,7 @@ func (g *globals) acquireIn(ctx context.Context, f *lockFlags, name string, sess
 		}
 		on.done()
 		if first && !f.try {
-			place.Go(func() { g.keepPlace(queue, name, session, opts) })
+			place.Go(func() { g.keepPlace(queue, f.owner, name, session, opts) })
 		}
 		_, err = g.take(ctx, on.c, on.s, name, f, opts)
 		switch {
@@ -242,6 +244,7 @@ func (g *globals) renewHold(ctx context.Context, c *client.Client, s *client.Ses
 	if err != nil {
 		end, held := l.LeaseEnd()
 		v, ok, err = localView(l.Name(), l.Token(), s.ID(), l.Shared(), end-steady.Now()), held, nil
+		v.Slots = l.Slots()
 	}
 	if !ok {
 		h := hold{lock: l.Name(), session: s.ID(), token: l.Token()}
@@ -257,5 +260,8 @@ func holdTable(v holdView) func(w io.Writer) {
 			left += " (hold limit)"
 		}
 		pairs(w, "lock", human.Printable(v.Lock), "token", v.Token, "session", v.Session, "mode", v.Mode, "ends in", left)
+		if len(v.Slots) > 0 {
+			pairs(w, "slots", joinSlots(v.Slots))
+		}
 	}
 }

@@ -42,6 +42,11 @@ func (s dialect) export(v holdView, given []variable) string {
 		s.set("DLM_TOKEN", fmt.Sprint(v.Token)),
 		s.set("DLM_SESSION", fmt.Sprint(v.Session)),
 	}
+	if len(v.Slots) > 0 {
+		code = append(code, s.set(envSlots, joinSlots(v.Slots)))
+	} else {
+		code = append(code, s.unset(envSlots))
+	}
 	for _, o := range given {
 		code = append(code, s.set(o.name, o.value))
 	}

@@ -181,11 +181,11 @@ func (g *globals) findGuard(ctx context.Context, cmd *cobra.Command, name string
 	if ours {
 		return g.scriptGuard(ctx, held)
 	}
-	opts, err := f.options(cmd, os.Getpid())
+	opts, err := f.options(cmd, owner{cmd.CommandPath(), os.Getpid()})
 	if err != nil {
 		return nil, err
 	}
-	c, s, err := g.open(ctx, f, os.Getpid())
+	c, s, err := g.open(ctx, f)
 	if err != nil {
 		return nil, err
 	}

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"iter"
 	"log/slog"
 	"math"
@@ -253,6 +252,8 @@ type lockFlags struct {
 	limited   bool      // --wait was given, and is not 0
 	end       time.Time // of --wait, once something was waited for
 	atLeast   time.Duration
+	killAfter time.Duration
+	owner     owner
 	leave     bool // what the command leaves in the background
 	conflict  uint8
 }
@@ -307,8 +308,9 @@ func (f *lockFlags) addPermits(flags *pflag.FlagSet) {
 	flags.Var(amount{&f.weight}, "weight", "`number` of permits to take (default: 1)")
 }
 
-// options are the library's. pid is whose lock it shall be.
-func (f *lockFlags) options(cmd *cobra.Command, pid int) ([]client.LockOption, error) {
+// options returns the library's options, and records whose lock it is.
+func (f *lockFlags) options(cmd *cobra.Command, o owner) ([]client.LockOption, error) {
+	f.owner = o
 	wait, err := f.waitOptions(cmd)
 	if err != nil {
 		return nil, err
@@ -317,10 +319,7 @@ func (f *lockFlags) options(cmd *cobra.Command, pid int) ([]client.LockOption, e
 	if err != nil {
 		return nil, err
 	}
-	value := f.value
-	if value == "" {
-		value = label(pid)
-	}
+	value := cmp.Or(f.value, o.value())
 	opts := []client.LockOption{client.Value([]byte(value)), client.HoldLimit(f.holdLimit), client.LockDelay(f.lockDelay)}
 	if f.shared {
 		opts = append(opts, client.Shared())
@@ -351,13 +350,4 @@ func (f *lockFlags) waitOptions(cmd *cobra.Command) ([]client.LockOption, error)
 		return []client.LockOption{client.Wait(f.wait)}, nil
 	}
 	return nil, nil
-}
-
-// label tells operators who holds something.
-func label(pid int) string {
-	host, err := os.Hostname()
-	if err != nil {
-		host = "unknown-host"
-	}
-	return fmt.Sprintf("%s/%d", host, pid)
 }

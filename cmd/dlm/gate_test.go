@@ -1,6 +1,9 @@
 package main
 
-import "testing"
+import (
+	"fmt"
+	"testing"
+)
 
 func TestGateCountsPermits(t *testing.T) {
 	counted := func(within, permits, weight uint64) entry {
@@ -24,7 +27,7 @@ func TestGateCountsPermits(t *testing.T) {
 		{"a weight above the size", entry{}, []entry{counted(0, 2, 3)}, exitUsage},
 		{"under a hold without permits", entry{Shared: true}, []entry{counted(0, 2, 1)}, exitUsage},
 	} {
-		g := &gate{outer: c.outer}
+		g := &gate{outer: admitted{entry: c.outer}}
 		for i, e := range c.entries {
 			e.Try = true
 			got, want := 0, 0
@@ -37,6 +40,30 @@ func TestGateCountsPermits(t *testing.T) {
 			if got != want {
 				t.Errorf("%s: entry %d has exit code %d, want %d", c.name, i+1, got, want)
 			}
+		}
+	}
+}
+
+func TestGateDividesSlots(t *testing.T) {
+	counted := func(within, weight uint64) entry {
+		return entry{Within: within, Shared: true, Permits: 8, Weight: weight, Try: true}
+	}
+	for want, outer := range map[string]admitted{
+		"[[2] [5 7] [5]]": {entry: counted(0, 3), slots: []uint64{2, 5, 7}},
+		"[[0] [1 2] [1]]": {},                     // an exclusive hold
+		"[[] [] []]":      {entry: counted(0, 3)}, // from a cluster that assigns none
+	} {
+		g := &gate{outer: outer}
+		var got [][]uint64
+		for _, e := range []entry{counted(0, 1), counted(0, 2), counted(2, 1)} {
+			id, err := g.enter(e, nil)
+			if err != nil {
+				t.Fatal(err)
+			}
+			got = append(got, g.slotsOf(id))
+		}
+		if fmt.Sprint(got) != want {
+			t.Errorf("got %v, want %s", got, want)
 		}
 	}
 }

@@ -194,11 +194,12 @@ func renewal(lock string, token uint64, limit time.Duration) *dlmv1.Request {
 
 // holdView is a hold as printed.
 type holdView struct {
-	Lock     string  `json:"lock" doc:"lock name"`
-	Token    uint64  `json:"token" doc:"fencing token"`
-	Session  uint64  `json:"session" doc:"ID of the holding session"`
-	Mode     string  `json:"mode" doc:"exclusive or shared"`
-	LeftSecs float64 `json:"lease_seconds" doc:"time until the hold expires unless renewed"`
+	Lock     string   `json:"lock" doc:"lock name"`
+	Token    uint64   `json:"token" doc:"fencing token"`
+	Session  uint64   `json:"session" doc:"ID of the holding session"`
+	Mode     string   `json:"mode" doc:"exclusive or shared"`
+	LeftSecs float64  `json:"lease_seconds" doc:"time until the hold expires unless renewed"`
+	Slots    []uint64 `json:"slots,omitempty" doc:"semaphores only: the hold's slots, if its weight is at most 1024"`
 
 	left    time.Duration
 	limited bool
@@ -224,7 +225,7 @@ func look(ctx context.Context, c *client.Client, lock string, token uint64) (v h
 	for _, h := range info.GetHolders() {
 		if h.GetToken() == token && !h.GetRevoked() {
 			p := viewHolder(h, info.Stamp)
-			return holdView{lock, token, p.Session, p.Mode, p.LeftSecs, p.left, p.limited}, true, nil
+			return holdView{lock, token, p.Session, p.Mode, p.LeftSecs, p.Slots, p.left, p.limited}, true, nil
 		}
 	}
 	return v, false, nil

@@ -38,7 +38,8 @@ func openFor(ctx context.Context, c *client.Client, ttl time.Duration, opts ...c
 // one TTL covers the rest, and then sets the hold limits and exits. If a signal interrupts that
 // wait, dlm transfers the locks to a session with a longer TTL and exits at once. interrupted means
 // that such a signal already arrived while COMMAND ran.
-func keep(signals <-chan os.Signal, interrupted bool, c *client.Client, locks []*client.Lock, left time.Duration, opts []client.LockOption) {
+func keep(signals <-chan os.Signal, interrupted bool, o owner, locks []*client.Lock, left time.Duration, opts []client.LockOption) {
+	c := locks[0].Session().Client()
 	defer c.Leave()
 	end := time.Now().Add(left)
 	covered := locks[0].Session().TTL() * 49 / 50 // with a margin for clock drift
@@ -50,7 +51,7 @@ func keep(signals <-chan os.Signal, interrupted bool, c *client.Client, locks []
 		interrupted = stayFor(signals, locks[0], left-covered)
 	}
 	if interrupted {
-		keepWithoutWaiting(c, locks, end, opts)
+		keepWithoutWaiting(c, o, locks, end, opts)
 	} else {
 		expireAt(locks, end)
 	}
@@ -68,10 +69,10 @@ func expireAt(locks []*client.Lock, end time.Time) {
 }
 
 // keepWithoutWaiting transfers the locks, and tells the user how long they will stay held.
-func keepWithoutWaiting(c *client.Client, locks []*client.Lock, end time.Time, opts []client.LockOption) {
+func keepWithoutWaiting(c *client.Client, o owner, locks []*client.Lock, end time.Time, opts []client.LockOption) {
 	ctx, cancel := context.WithTimeout(context.Background(), releaseTimeout)
 	defer cancel()
-	until, err := transfer(ctx, c, locks, end, opts)
+	until, err := transfer(ctx, c, o, locks, end, opts)
 	if err != nil {
 		until = time.Now().Add(locks[0].Session().TTL())
 		fmt.Fprintf(stderr, "dlm: interrupted, and cannot extend the lock; it will expire with its TTL: %s\n", say(err))
@@ -121,8 +122,8 @@ func stayFor(signals <-chan os.Signal, l *client.Lock, stay time.Duration) (ende
 // transfer hands the locks over to a new session, whose TTL lasts until end without keep-alives, or
 // is the longest that the cluster allows. No other client gets the locks in between. It returns the
 // time at which they will expire.
-func transfer(ctx context.Context, c *client.Client, locks []*client.Lock, end time.Time, opts []client.LockOption) (until time.Time, err error) {
-	s, err := openFor(ctx, c, (time.Until(end)*51/50).Truncate(time.Second)+time.Second, client.WithLabel(label(os.Getpid())))
+func transfer(ctx context.Context, c *client.Client, o owner, locks []*client.Lock, end time.Time, opts []client.LockOption) (until time.Time, err error) {
+	s, err := openFor(ctx, c, (time.Until(end)*51/50).Truncate(time.Second)+time.Second, o.label())
 	if err != nil {
 		return until, err
 	}

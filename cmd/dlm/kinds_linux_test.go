@@ -136,7 +136,7 @@ func TestChange(t *testing.T) {
 		dlm check book $first; echo "old token: $?"
 		e=$(other acquire book --shared --ttl 10m --export) && reader=$e
 		dlm change --exclusive --try -q; echo "try: $?"
-		dlm change --exclusive --wait 100ms; echo "wait: $?"
+		answered dlm change --exclusive --wait 100ms; echo "wait: $?"
 		dlm check || echo "lost by trying"
 		dlm change --exclusive -o json >changed 2>said & upgrade=$!
 		until dlm locks book | grep -q waiting; do sleep 0.05; done

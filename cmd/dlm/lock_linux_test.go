@@ -24,7 +24,13 @@ func TestNotAcquired(t *testing.T) {
 	holder := start(t, addr, "lock", "a", "--value", "the holder", "--", "sh", "-c", "touch "+ready+"; sleep 300")
 	waitFor(t, "the holder", exists(ready))
 	start(t, addr, "lock", "a", "--try", "--", "true").end(exitNotAcquired, "not free")
-	start(t, addr, "lock", "a", "--wait", "100ms", "--", "true").end(exitNotAcquired, "the wait timed out\nIt is held by")
+	var timedOut *process
+	waitFor(t, "a server that answers within a short --wait", func() bool {
+		timedOut = start(t, addr, "lock", "a", "--wait", "100ms", "--", "true")
+		_ = timedOut.Wait()
+		return strings.Contains(timedOut.text(), "It is held by")
+	})
+	timedOut.end(exitNotAcquired, "the wait timed out\nIt is held by")
 	start(t, addr, "locks").end(0, "the holder")
 	waiter := start(t, addr, "lock", "a", "--", "true")
 	waitFor(t, "the waiter", func() bool {

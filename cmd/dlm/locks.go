@@ -2,11 +2,13 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"iter"
 	"os"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -30,20 +32,21 @@ type lockView struct {
 
 // partyView is a holder or a waiter.
 type partyView struct {
-	Session     uint64  `json:"session" doc:"session ID"`
-	Label       string  `json:"label,omitempty" doc:"session label"`
-	Client      string  `json:"client,omitempty" doc:"authenticated client name"`
-	Mode        string  `json:"mode" doc:"exclusive or shared"`
-	Weight      uint64  `json:"weight,omitempty" doc:"permits held or requested"`
-	Together    uint64  `json:"together,omitempty" doc:"waiters only: number of locks requested atomically"`
-	Replaces    uint64  `json:"replaces,omitempty" doc:"waiters only: token of the hold being upgraded"`
-	Token       uint64  `json:"token,omitempty" doc:"holders only: fencing token"`
-	Value       string  `json:"value,omitempty" doc:"holders only: the value, if it is UTF-8"`
-	ValueBase64 string  `json:"value_base64,omitempty" doc:"holders only: the value, if it is not UTF-8"`
-	AgeSecs     float64 `json:"age_seconds" doc:"time since the grant or the start of the wait"`
-	LeftSecs    float64 `json:"lease_seconds,omitempty" doc:"holders only: time until the hold expires unless renewed"`
-	TimeoutSecs float64 `json:"timeout_seconds,omitempty" doc:"waiters only: time until the wait times out"`
-	Revoked     bool    `json:"revoked,omitempty" doc:"true if the token is invalid but the lock stays blocked until the holder acknowledges or its lease expires"`
+	Session     uint64   `json:"session" doc:"session ID"`
+	Label       string   `json:"label,omitempty" doc:"session label"`
+	Client      string   `json:"client,omitempty" doc:"authenticated client name"`
+	Mode        string   `json:"mode" doc:"exclusive or shared"`
+	Weight      uint64   `json:"weight,omitempty" doc:"permits held or requested"`
+	Slots       []uint64 `json:"slots,omitempty" doc:"holders of a semaphore only: its slots, if its weight is at most 1024"`
+	Together    uint64   `json:"together,omitempty" doc:"waiters only: number of locks requested atomically"`
+	Replaces    uint64   `json:"replaces,omitempty" doc:"waiters only: token of the hold being upgraded"`
+	Token       uint64   `json:"token,omitempty" doc:"holders only: fencing token"`
+	Value       string   `json:"value,omitempty" doc:"holders only: the value, if it is UTF-8"`
+	ValueBase64 string   `json:"value_base64,omitempty" doc:"holders only: the value, if it is not UTF-8"`
+	AgeSecs     float64  `json:"age_seconds" doc:"time since the grant or the start of the wait"`
+	LeftSecs    float64  `json:"lease_seconds,omitempty" doc:"holders only: time until the hold expires unless renewed"`
+	TimeoutSecs float64  `json:"timeout_seconds,omitempty" doc:"waiters only: time until the wait times out"`
+	Revoked     bool     `json:"revoked,omitempty" doc:"true if the token is invalid but the lock stays blocked until the holder acknowledges or its lease expires"`
 
 	value     []byte
 	age, left time.Duration
@@ -59,7 +62,7 @@ func (p partyView) who() string {
 	if p.Client != "" {
 		text = human.Printable(p.Client) + ": " + text
 	}
-	if v := string(p.value); v != "" && v != p.Label {
+	if v := string(p.value); v != "" && !strings.HasSuffix(" "+p.Label, " "+v) {
 		text += " " + human.Printable(v)
 	}
 	return text
@@ -73,6 +76,7 @@ func viewHolder(h *dlmv1.Holder, stamp uint64) partyView {
 	if hd := h.GetHoldDeadline(); hd != 0 && between(stamp, hd) <= p.left {
 		p.left, p.limited = between(stamp, hd), !p.Revoked
 	}
+	p.Slots = client.SlotNumbers(h.GetSlots())
 	p.Value, p.ValueBase64 = bytesView(h.GetValue())
 	p.AgeSecs, p.LeftSecs = secs(p.age), secs(p.left)
 	return p
@@ -120,10 +124,13 @@ out ("timeout"). Times are in cluster time, which pauses while there is no leade
 --watch prints the list after every change and every --interval. It redraws a terminal in place. With
 -o json it prints one line per update.
 
---deadlock looks for a cycle of sessions that wait for each other, and exits with 1 if it finds one. It
-ignores waits with a timeout and holds with a hold limit, because these end by themselves. It cannot
-see cycles through nested 'dlm lock' commands, which use separate sessions. A single 'dlm lock' with
-several names never deadlocks.`,
+--deadlock looks for a cycle of processes that wait for each other, also through nested 'dlm lock'
+commands. If the cycle is still there 3s later, dlm prints it and exits with 1. It ignores waits with a
+timeout and holds with a hold limit, because these end by themselves. It assumes that a process which
+starts to wait while it holds a lock keeps that lock meanwhile. If other threads are evidently involved,
+or labels do not identify the processes, dlm prints the possible cycle, says that it cannot tell, and
+exits with 0. It needs permission to read all locks. A single 'dlm lock' with several names never
+deadlocks.`,
 		Example: `  dlm locks
   dlm locks db/ -o json
   timeout 2s dlm locks --watch -o json || true
@@ -158,7 +165,7 @@ several names never deadlocks.`,
 	}
 	out.add(cmd)
 	cmd.Flags().BoolVarP(&watch, "watch", "w", false, "keep printing the list as it changes")
-	cmd.Flags().BoolVar(&circle, "deadlock", false, "look for a deadlock between sessions")
+	cmd.Flags().BoolVar(&circle, "deadlock", false, "look for a deadlock between processes")
 	cmd.Flags().Var(duration{&interval}, "interval", "refresh period of --watch when nothing changes")
 	return cmd
 }
@@ -170,11 +177,19 @@ func (g *globals) deadlock(more bool) error {
 	return g.withClient(func(ctx context.Context, c *client.Client) error {
 		ask, enough := g.patient(ctx)
 		defer enough()
-		found, err := c.FindDeadlock(ask)
-		if err != nil || found == nil {
+		report, err := c.CheckDeadlock(ask)
+		cycle := human.Plain(report.Cycle.String())
+		switch {
+		case errors.Is(err, client.ErrDenied):
+			return fmt.Errorf("cannot tell whether there is a deadlock without reading all locks: %w", err)
+		case err != nil || report.Cycle == nil:
 			return err
+		case report.Doubt != "":
+			fmt.Fprintf(stderr, "dlm: cannot tell whether this is a deadlock: %s\n%s", report.Doubt, cycle)
+			return nil
 		}
-		return fmt.Errorf("deadlock:\n%sBreak it by revoking one of the sessions with 'dlm revoke --session'", human.Plain(found.String()))
+		return fmt.Errorf("deadlock:\n%sUnless another thread of a holder releases its lock, break the cycle with 'dlm revoke --session %d'",
+			cycle, report.Cycle[0].BlockedBy)
 	})
 }
 
@@ -286,6 +301,8 @@ func (p partyView) mode(l lockView) string {
 		return p.Mode + ", has it shared"
 	case p.Weight == 0:
 		return p.Mode
+	case len(p.Slots) > 0:
+		return fmt.Sprintf("%s %d/%d (%s)", p.Mode, p.Weight, l.Permits, describeSlots(p.Slots))
 	}
 	return fmt.Sprintf("%s %d/%d", p.Mode, p.Weight, l.Permits)
 }

@@ -68,12 +68,16 @@ func environment(addr string, more ...string) []string {
 	return append(env, append([]string{"DLM_SERVER=" + addr, "PATH=" + binDir + ":" + os.Getenv("PATH")}, more...)...)
 }
 
+// answered is a shell function that repeats a command while no server has answered it in time. A short
+// --wait also bounds the wait for the server, and a starved machine may exceed that.
+const answered = `answered() { while "$@"; code=$?; test $code = 72; do :; done; return $code; }; `
+
 // shell runs a script in a directory and returns what it printed to both streams.
 func shell(t *testing.T, addr, dir, script string) (code int, out string) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 4*time.Minute)
 	defer cancel()
-	cmd := exec.CommandContext(ctx, "bash", "-c", script)
+	cmd := exec.CommandContext(ctx, "bash", "-c", answered+script)
 	cmd.Dir, cmd.Env, cmd.WaitDelay = dir, environment(addr), 3*time.Second
 	b, err := cmd.CombinedOutput()
 	if err != nil && cmd.ProcessState == nil {

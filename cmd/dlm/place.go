@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"os"
 	"slices"
 	"time"
 
@@ -13,7 +12,7 @@ import (
 // keepPlace keeps the place in a lock's queue for a script's session that waits there. Whenever another command of the script uses that
 // session, its wait ends and begins anew behind all others. So a session of our own waits right behind it, and hands the lock over when
 // its turn comes first. All that ends with ctx. Without it the lock is waited for all the same.
-func (g *globals) keepPlace(ctx context.Context, name string, session uint64, opts []client.LockOption) {
+func (g *globals) keepPlace(ctx context.Context, o owner, name string, session uint64, opts []client.LockOption) {
 	c, err := g.dial()
 	if err != nil {
 		return
@@ -22,7 +21,7 @@ func (g *globals) keepPlace(ctx context.Context, name string, session uint64, op
 	if !waits(ctx, c, name, session, 50*time.Millisecond) {
 		return
 	}
-	s, err := c.OpenSession(ctx, client.WithLabel(label(os.Getppid())))
+	s, err := c.OpenSession(ctx, o.label())
 	if err != nil {
 		return
 	}

@@ -124,6 +124,7 @@ func (g *globals) renewInside(a above, limit time.Duration, value *string, out f
 			var o controlResponse
 			o, err = control.roundTrip(ask, controlRequest{Op: "lease"})
 			v, ok = localView(a.lock, a.token, a.session, o.Shared, o.Left), o.Left > 0
+			v.Slots = o.Slots
 		}
 		if err == nil && !ok {
 			err = &exitError{exitLost, fmt.Errorf("lock %q (token %d) was lost", a.lock, a.token)}

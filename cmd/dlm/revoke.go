@@ -14,6 +14,7 @@ import (
 	dlmv1 "dlm/api/dlm/v1"
 	"dlm/client"
 	"dlm/cmd/internal/human"
+	"dlm/internal/label"
 )
 
 // revokeView is what `revoke` prints.
@@ -119,7 +120,7 @@ func operator() string {
 	if who == "" {
 		who = strconv.Itoa(os.Getuid())
 	}
-	return who + "@" + label(os.Getpid())
+	return who + "@" + label.HostAndPID(os.Getpid())
 }
 
 func (v *revokeView) revokeLock(ctx context.Context, c *client.Client, opts []client.RevokeOption) error {

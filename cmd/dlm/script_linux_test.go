@@ -192,7 +192,11 @@ func TestScripts(t *testing.T) {
 			dlm release one
 			dlm append one f --data x -o json | grep "\"token\": $first" && exit 1
 			dlm acquire two --session "$DLM_SESSION" || echo "again $?"
-			dlm lock two --wait 1s -- true || echo "itself $?"`,
+			answered dlm lock two --wait 100ms -- true || echo "itself $?"
+			until grep -qs "this script" notice; do # it asks once, and a starved server may answer too late
+				: >notice; dlm lock two -- true 2>>notice &
+				until [ -s notice ]; do sleep 0.05; done; kill $!; wait
+			done; cat notice`,
 			0,
 			[]string{"already holds \"two\"", "again 71", "this script already holds", "itself 71"},
 		},
@@ -201,7 +205,7 @@ func TestScripts(t *testing.T) {
 			dlm acquire a --ttl 1m >/dev/null
 			dlm lock a --try -q -E 0 -- echo no; echo "cron $?"
 			dlm lock a --try -E 99 -- echo no; echo "told $?"
-			dlm lock a --wait 100ms -- true; echo "log $?"
+			answered dlm lock a --wait 100ms -- true; echo "log $?"
 			dlm acquire a --try -q; echo "quiet $?"
 			dlm lock b -E 99 -- sh -c 'exit 71'; echo "own $?"
 			: >notice; dlm lock a -- true 2>>notice &
@@ -487,7 +491,7 @@ func TestWaitIsShown(t *testing.T) {
 	}
 	began := time.Now()
 	code, out := shell(t, addr, t.TempDir(), `script -qec 'dlm lock a --wait 8s -- true' typescript </dev/null; cat typescript`)
-	for _, want := range []string{"dlm: waiting ", ` for "a", 1 ahead in the queue: held `, "(lease expires in 1h5", "by " + label(os.Getpid()), "the wait timed out"} {
+	for _, want := range []string{"dlm: waiting ", ` for "a", 1 ahead in the queue: held `, "(lease expires in 1h5", "by dlm acquire " + owner{pid: os.Getpid()}.value(), "the wait timed out"} {
 		if !strings.Contains(out, want) {
 			t.Errorf("%q is not shown after %v", want, time.Since(began))
 		}

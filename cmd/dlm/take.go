@@ -20,7 +20,7 @@ import (
 )
 
 // open begins a session for a lock that f describes.
-func (g *globals) open(ctx context.Context, f *lockFlags, pid int) (*client.Client, *client.Session, error) {
+func (g *globals) open(ctx context.Context, f *lockFlags) (*client.Client, *client.Session, error) {
 	c, err := g.dial()
 	if err != nil {
 		return nil, nil, err
@@ -31,7 +31,7 @@ func (g *globals) open(ctx context.Context, f *lockFlags, pid int) (*client.Clie
 	defer cancel()
 	var s *client.Session
 	err = g.heed(ctx, f, needSession, func(ctx context.Context) (err error) {
-		opts := []client.SessionOption{client.WithLabel(label(pid)), client.WithConfirmByHand()}
+		opts := []client.SessionOption{f.owner.label(), client.WithConfirmByHand()}
 		if f.ttl == 0 && f.atLeast > 0 {
 			s, err = openFor(ctx, c, max(30*time.Second, f.atLeast+f.atLeast/10), opts...)
 		} else {

@@ -33,7 +33,7 @@ func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 
-	var options []client.Option
+	options := []client.Option{client.WithSession(client.WithTTL(ttl))}
 	if ca := os.Getenv("DLM_CA"); ca != "" {
 		options = append(options, client.WithTLS(ca, os.Getenv("DLM_CERT"), os.Getenv("DLM_KEY")))
 	}
@@ -56,18 +56,10 @@ type controller struct {
 // next turn, so an outage of the lock servers restarts no pod.
 func (k controller) run(ctx context.Context, c *client.Client) {
 	for ctx.Err() == nil {
-		log.Printf("%s is not leading: %v", k.id, k.campaign(ctx, c))
+		err := c.Lead(ctx, election, k.lead, client.Value([]byte(k.id)))
+		log.Printf("%s is not leading: %v", k.id, err)
 		sleep(ctx, time.Second)
 	}
-}
-
-func (k controller) campaign(ctx context.Context, c *client.Client) error {
-	s, err := c.OpenSession(ctx, client.WithTTL(ttl))
-	if err != nil {
-		return err
-	}
-	defer s.Close(ctx)
-	return s.Lead(ctx, election, k.lead, client.Value([]byte(k.id)))
 }
 
 // lead reconciles until ctx is canceled, which happens before another replica can lead. It keeps no

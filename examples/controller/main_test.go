@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"dlm/client"
 	"dlm/dlmtest"
 	"dlm/examples/fencing"
 )
@@ -26,7 +27,7 @@ func TestReplicasTakeTurns(t *testing.T) {
 			if err := os.WriteFile(k.desired, []byte(id), 0o644); err != nil {
 				t.Fatal(err)
 			}
-			c := server.Client()
+			c := server.Client(client.WithSession(client.WithTTL(ttl)))
 			ctx, stop := context.WithCancel(t.Context())
 			running.Go(func() { k.run(ctx, c) })
 			return func() { server.Cut(c) }, func() { server.Mend(c) }, stop

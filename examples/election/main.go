@@ -17,7 +17,7 @@ func main() {
 	defer stop()
 
 	// For TLS, add client.WithTLS("ca.crt", "app.crt", "app.key").
-	c, err := client.Dial(os.Getenv("DLM_SERVER"))
+	c, err := client.Dial(os.Getenv("DLM_SERVER"), client.WithSession(client.WithTTL(10*time.Second)))
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -25,23 +25,12 @@ func main() {
 
 	host, _ := os.Hostname()
 	for ctx.Err() == nil {
-		log.Print("not leading: ", campaign(ctx, c, host, work))
+		log.Print("not leading: ", c.Lead(ctx, "scheduler", work, client.Value([]byte(host))))
 		select {
 		case <-ctx.Done():
 		case <-time.After(time.Second):
 		}
 	}
-}
-
-// campaign waits to become the leader, then runs lead. Each campaign opens its own session,
-// because an expired session cannot be reused.
-func campaign(ctx context.Context, c *client.Client, id string, lead func(context.Context, *client.Lock) error) error {
-	s, err := c.OpenSession(ctx, client.WithTTL(10*time.Second))
-	if err != nil {
-		return err
-	}
-	defer s.Close(ctx)
-	return s.Lead(ctx, "scheduler", lead, client.Value([]byte(id)))
 }
 
 // work is the leader's job. It must return promptly when ctx is canceled.

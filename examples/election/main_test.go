@@ -15,7 +15,7 @@ func TestPartitionedLeaderStopsFirst(t *testing.T) {
 		server := dlmtest.Start(t)
 		events := make(chan string, 4)
 		run := func(c *client.Client, id string) {
-			_ = campaign(t.Context(), c, id, func(ctx context.Context, l *client.Lock) error {
+			_ = c.Lead(t.Context(), "scheduler", func(ctx context.Context, l *client.Lock) error {
 				events <- id + " leads"
 				defer func() { events <- id + " stops" }()
 				return work(ctx, l)

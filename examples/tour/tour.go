@@ -15,13 +15,7 @@ func Report(ctx context.Context, writeReport func(ctx context.Context, token uin
 	}
 	defer c.Close()
 
-	s, err := c.OpenSession(ctx)
-	if err != nil {
-		return err
-	}
-	defer s.Close(ctx)
-
-	return s.Do(ctx, "reports/daily", func(ctx context.Context, l *client.Lock) error {
+	return c.Do(ctx, "reports/daily", func(ctx context.Context, l *client.Lock) error {
 		// ctx is canceled if the lock is lost; context.Cause(ctx) says why.
 		return writeReport(ctx, l.Token())
 	})

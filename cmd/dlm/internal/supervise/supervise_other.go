@@ -16,7 +16,7 @@ func LookPath(string) (string, error) {
 }
 
 // Run requires Linux or macOS.
-func Run(Command) (code int, lost, err error) { return 0, nil, errors.ErrUnsupported }
+func Run(Command) (code int, lost, err error) { return NotRun, nil, errors.ErrUnsupported }
 
 // Exec requires Linux or macOS.
 func Exec(net.Conn, string, []string, []string) error { return errors.ErrUnsupported }

@@ -1,13 +1,11 @@
 package supervise
 
 import (
-	"fmt"
 	"io"
 	"os"
 	"testing"
 	"time"
 
-	"dlm/client"
 	"dlm/internal/steady"
 )
 
@@ -68,17 +66,5 @@ func TestWatchdogSleepsUntilDeadline(t *testing.T) {
 	}
 	if got := decodeDeadlines(w.due.encode()); got != w.due {
 		t.Errorf("%v arrives as %v", w.due, got)
-	}
-}
-
-// An unnoticed expiry kills the command immediately. A revocation gives it time to stop.
-func TestGrace(t *testing.T) {
-	t.Parallel()
-	for why, want := range map[error]time.Duration{
-		client.ErrExpired: 0, client.ErrHoldLimit: 0, client.ErrRevoked: lostGrace, client.ErrFenced: lostGrace,
-	} {
-		if got := grace(fmt.Errorf("%w: %w", client.ErrLost, why)); got != want {
-			t.Errorf("%v: %v, want %v", why, got, want)
-		}
 	}
 }

@@ -1,0 +1,90 @@
+package main
+
+import (
+	"maps"
+	"strings"
+	"testing"
+
+	dlmv1 "dlm/api/dlm/v1"
+	"dlm/client"
+)
+
+// says runs a script, which must succeed and print each of the texts.
+func says(t *testing.T, addr, script string, texts ...string) {
+	t.Helper()
+	code, out := shell(t, addr, t.TempDir(), script)
+	for _, text := range texts {
+		if code != 0 || !strings.Contains(out, text) {
+			t.Fatalf("exit code %d, want 0 and %q in:\n%s", code, text, out)
+		}
+	}
+}
+
+func TestLabelNamesTheCommand(t *testing.T) {
+	t.Parallel()
+	addr, _ := startServer(t)
+	says(t, addr, `set -e
+		dlm lock a -- /bin/sh -c 'dlm locks a -o json >json; dlm locks a >table; echo $(uname -n)/$PPID >id'
+		grep -F "\"label\": \"sh $(cat id)\"" json
+		grep -F "\"value\": \"$(cat id)\"" json
+		grep "  sh $(cat id)\$" table
+		dlm limits set text-bytes 1 >/dev/null
+		dlm lock a -- echo ran`, "ran\n")
+}
+
+func TestSlotsOfCommands(t *testing.T) {
+	t.Parallel()
+	addr, _ := startServer(t)
+	says(t, addr, `set -e
+		dlm acquire gpus --permits 4 --ttl 10m -o json | tr -d ' \n'; echo
+		dlm lock gpus --permits 4 --weight 2 -- sh -c '
+			echo "outer $DLM_SLOTS"
+			dlm locks gpus
+			dlm lock other -- sh -c "echo other \${DLM_SLOTS-unset}"
+			dlm lock gpus -q --permits 4 -- sh -c "echo first \$DLM_SLOTS; touch in; until test -e go; do sleep 0.02; done" &
+			until test -e in; do sleep 0.02; done
+			dlm lock gpus -q --permits 4 -- sh -c "echo second \$DLM_SLOTS"
+			touch go; wait'
+		eval "$(dlm acquire ids --permits 4 --weight 3 --ttl 10m --export)"; echo "script $DLM_SLOTS"
+		dlm locks ids -o json | tr -d ' \n'; echo
+		eval "$(dlm change --exclusive --export)"; echo "upgraded ${DLM_SLOTS-unset}"`,
+		`"slots":[0]`, "outer 1,2\n", "shared 2/4 (slots 1,2)", "other unset\n", "first 1\nsecond 2\n",
+		"script 0,1,2\n", `"slots":[0,1,2]`, "upgraded unset\n")
+}
+
+func TestExitStatusIsReported(t *testing.T) {
+	t.Parallel()
+	addr, _ := startServer(t)
+	says(t, addr, `
+		dlm lock one two -- sh -c 'exit 3'
+		dlm lock kept --at-least 1m -- sh -c 'exit 4'; dlm revoke kept --now
+		dlm lock revoked -- sh -c 'dlm revoke revoked; sleep 600'
+		dlm lock slow --ttl 10m --kill-after 5m -- bash -c 'trap "sleep 3; exit 5" TERM; dlm revoke slow; while :; do sleep 0.05; done'
+		echo "exit $?"`, "exit 70\n")
+	c, err := client.Dial(addr)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	a, err := c.Query(t.Context(), "history", &dlmv1.Read{Op: &dlmv1.Read_ListHistory{ListHistory: &dlmv1.ListHistory{}}})
+	got := map[string]uint32{}
+	for _, h := range a.GetHistory() {
+		got[h.GetLock()] = h.GetExitStatus()
+	}
+	want := map[string]uint32{"one": 3, "two": 3, "kept": 4, "revoked": exitSignal + 15, "slow": 5}
+	if !maps.Equal(got, want) {
+		t.Errorf("got %v (%v), want %v", got, err, want)
+	}
+}
+
+func TestDeadlockOfNestedCommands(t *testing.T) {
+	t.Parallel()
+	addr, _ := startServer(t)
+	says(t, addr, `
+		both() { exec dlm lock $1 -- sh -c "touch $1; until test -e $2; do sleep 0.02; done; dlm lock $2 -q -- true"; }
+		both a b & first=$!
+		both b a & second=$!
+		until test "$(dlm locks | grep -c waiting)" = 2; do sleep 0.05; done
+		dlm locks --deadlock; echo "exit $?"
+		kill $first $second; wait`, "deadlock:", `waits for "a"`, `waits for "b"`, "exit 1\n")
+}
