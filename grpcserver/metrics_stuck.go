@@ -1,8 +1,6 @@
 package grpcserver
 
 import (
-	"runtime"
-	"sync"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -45,12 +43,13 @@ type stuckMetrics struct {
 	tries    *prometheus.CounterVec
 	triesOf  []prometheus.Counter // by prefix
 	blocking []blockingHolds      // by prefix; guarded like the node
-	scanning sync.Mutex           // concurrent scrapes must not crowd out the event loop
+	ages     *ageScanner
 }
 
 func newStuckMetrics(p prefixes, withNode func(func(*replica.Node))) *stuckMetrics {
 	m := &stuckMetrics{
 		prefixes: p, withNode: withNode,
+		ages:  &ageScanner{prefixes: p, withNode: withNode, latest: make([]core.Ages, len(p))},
 		tries: counters("dlm_failed_tries_total", "Acquires that would not wait, and found the lock busy.", "prefix"),
 	}
 	for _, prefix := range p {
@@ -101,42 +100,18 @@ func (m *stuckMetrics) Describe(out chan<- *prometheus.Desc) {
 // Collect implements prometheus.Collector.
 func (m *stuckMetrics) Collect(out chan<- prometheus.Metric) {
 	m.tries.Collect(out)
-	oldest := m.scan()
+	oldest := m.ages.oldest()
 	for i, prefix := range m.prefixes {
-		var blocking uint64
+		var hold, wait, blocking uint64
 		m.withNode(func(node *replica.Node) {
 			m.blocking[i].prune(node.Core())
-			if node.Leading() {
-				blocking = m.blocking[i].oldest()
-			}
-		})
-		out <- prometheus.MustNewConstMetric(descOldestHold, prometheus.GaugeValue, between(0, oldest[i].Hold), prefix)
-		out <- prometheus.MustNewConstMetric(descOldestWait, prometheus.GaugeValue, between(0, oldest[i].Wait), prefix)
-		out <- prometheus.MustNewConstMetric(descBlockingHold, prometheus.GaugeValue, between(0, blocking), prefix)
-	}
-}
-
-// scan returns the greatest ages by prefix. It reads the lock table in pieces, and the event loop runs
-// in between. Keeping the holds in order of age instead would cost every grant time and memory.
-func (m *stuckMetrics) scan() []core.Ages {
-	m.scanning.Lock()
-	defer m.scanning.Unlock()
-	oldest := make([]core.Ages, len(m.prefixes))
-	visit := func(a core.Ages) {
-		o := &oldest[m.prefixes.match(a.Lock)]
-		o.Hold, o.Wait = max(o.Hold, a.Hold), max(o.Wait, a.Wait)
-	}
-	for from := ""; ; runtime.Gosched() {
-		next := ""
-		m.withNode(func(node *replica.Node) {
 			if node.Leading() { // a follower that is cut off would report holds that have ended
-				next = node.Core().ScanAges(from, visit)
+				hold, wait, blocking = oldest[i].Hold, oldest[i].Wait, m.blocking[i].oldest()
 			}
 		})
-		if next == "" {
-			return oldest
-		}
-		from = next
+		out <- prometheus.MustNewConstMetric(descOldestHold, prometheus.GaugeValue, between(0, hold), prefix)
+		out <- prometheus.MustNewConstMetric(descOldestWait, prometheus.GaugeValue, between(0, wait), prefix)
+		out <- prometheus.MustNewConstMetric(descBlockingHold, prometheus.GaugeValue, between(0, blocking), prefix)
 	}
 }
 
