@@ -4,47 +4,47 @@ import (
 	"slices"
 	"sync"
 
+	dlmv1 "dlm/api/dlm/v1"
 	"dlm/core"
 	"dlm/grpcserver/web"
 )
 
-// losses remembers the latest locks that were taken from their holders, for people who look at the server's page. All members of a group
-// do, and what is applied again at a start counts too.
-type losses struct {
+// unrecordedLosses are the latest losses in entries that are too old to record a history. They keep
+// /v1/losses working while a member of release 38d67e4 is in the cluster.
+type unrecordedLosses struct {
 	mu   sync.Mutex
-	last []web.Loss // a ring: next is where the oldest stands once it is full
-	next int
+	last []*dlmv1.EndedHold // oldest first
 }
 
-const lossesKept = 200
+var endOfLoss = map[dlmv1.Reason]dlmv1.EndedHold_End{
+	dlmv1.Reason_REASON_SESSION_EXPIRED: dlmv1.EndedHold_END_SESSION_EXPIRED,
+	dlmv1.Reason_REASON_SESSION_REVOKED: dlmv1.EndedHold_END_SESSION_REVOKED,
+	dlmv1.Reason_REASON_LOCK_REVOKED:    dlmv1.EndedHold_END_REVOKED,
+	dlmv1.Reason_REASON_HOLD_LIMIT:      dlmv1.EndedHold_END_HOLD_LIMIT,
+}
 
-func (l *losses) entry(stamp uint64, events []core.Event) {
-	for i := range events {
-		if e := &events[i]; e.Kind == core.EventLost {
-			l.add(web.Loss{
-				Stamp: stamp, Granted: e.Since, Lock: e.Lock, Token: e.Token, Session: e.Session, Label: e.Label,
-				Reason: e.Reason, Why: e.Why, ByWho: e.ByLabel,
+func (l *unrecordedLosses) entry(stamp uint64, out core.Output) {
+	if out.Version >= core.Version4 {
+		return
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for i := range out.Events {
+		if e := &out.Events[i]; e.Kind == core.EventLost {
+			l.last = append(l.last, &dlmv1.EndedHold{
+				Lock: e.Lock, Token: e.Token, Session: e.Session, Label: e.Label, Ended: stamp, HeldNanos: stamp - e.Since,
+				End: endOfLoss[e.Reason], Why: e.Why, ByLabel: e.ByLabel,
 			})
+			l.last = l.last[max(len(l.last)-web.MaxLosses, 0):]
 		}
 	}
 }
 
-func (l *losses) add(x web.Loss) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if len(l.last) < lossesKept {
-		l.last = append(l.last, x)
-		return
-	}
-	l.last[l.next] = x
-	l.next = (l.next + 1) % lossesKept
-}
-
 // latest begins with the newest.
-func (l *losses) latest() []web.Loss {
+func (l *unrecordedLosses) latest() []*dlmv1.EndedHold {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	all := slices.Concat(l.last[l.next:], l.last[:l.next])
+	all := slices.Clone(l.last)
 	slices.Reverse(all)
 	return all
 }

@@ -35,7 +35,7 @@ var printed = map[string]any{
 	"acquire": holdView{}, "renew": holdView{}, "change": holdView{}, "release": releaseView{}, "check": checkView{}, "append": appendView{}, "files": []fileView{},
 	"locks": []lockView{}, "sessions": []sessionView{}, "status": statusView{}, "revoke": revokeView{}, "limits": []limitView{},
 	"debug wal": walView{}, "backup": backupView{}, "restore": restoredView{}, "members": []memberView{}, "rights test": rightView{},
-	"members recover": recoveredView{},
+	"members recover": recoveredView{}, "history": []endedView{},
 }
 
 func testRoot(t *testing.T) *cobra.Command {

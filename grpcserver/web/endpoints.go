@@ -53,6 +53,7 @@ func init() { // the description of all is one of them
 		at("listSessions", get, "/v1/sessions", "List sessions", (*Handler).sessions),
 		at("appendFile", post, "/v1/files/{file}/append", "Append to a file under a lock", (*Handler).append),
 		at("deleteFile", post, "/v1/files/{file}/delete", "Delete a file under its lock", (*Handler).deleteFile),
+		at("listHistory", get, "/v1/history", "List past holds, and why they ended", (*Handler).history),
 		at("listLosses", get, "/v1/losses", "List recently lost locks, with reasons", (*Handler).losses),
 		at("readFile", get, "/v1/files/{file}", "Read a file", (*Handler).readFile),
 		at("listFiles", get, "/v1/files", "List files", (*Handler).files),

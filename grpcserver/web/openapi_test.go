@@ -167,7 +167,7 @@ func TestOpenAPI(t *testing.T) {
 	d.call(200, "getLock", "a/b", nil)
 	d.call(200, "getLock", "free", nil)
 	d.call(200, "listLocks", "?limit=1", nil)
-	for _, operation := range []string{"listLocks", "watchLocks", "listFiles", "listLosses", "getStatus", "listMembers", "getDescription"} {
+	for _, operation := range []string{"listLocks", "watchLocks", "listFiles", "listHistory", "listLosses", "getStatus", "listMembers", "getDescription"} {
 		d.call(200, operation, "", nil)
 	}
 	d.call(200, "deleteFile", "logs/f", with(hold, object{"lock": "a/b"}))

@@ -12,9 +12,10 @@ var pageFiles embed.FS
 
 // pages are the files by path, with their types.
 var pages = map[string]struct{ file, kind string }{
-	"/":         {"page/index.html", "text/html; charset=utf-8"},
-	"/page.js":  {"page/page.js", "text/javascript; charset=utf-8"},
-	"/page.css": {"page/page.css", "text/css; charset=utf-8"},
+	"/":            {"page/index.html", "text/html; charset=utf-8"},
+	"/page.js":     {"page/page.js", "text/javascript; charset=utf-8"},
+	"/timeline.js": {"page/timeline.js", "text/javascript; charset=utf-8"},
+	"/page.css":    {"page/page.css", "text/css; charset=utf-8"},
 }
 
 // servePage answers a request for one of them. Whatever users have written stays text there; if it did not, the policy would let nothing of

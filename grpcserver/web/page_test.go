@@ -97,6 +97,48 @@ func TestPage(t *testing.T) {
 	b.Until(`!document.body.classList.contains("stale")`)
 }
 
+// TestPageHistory shows a lock's past holds beside its current one.
+func TestPageHistory(t *testing.T) {
+	b := browser.Start(t)
+	s := dlmtest.Start(t)
+	const evil = `<img src=x onerror="document.title='caught'">`
+	const name = "cron/a&b " + evil
+	lock(t, open(t, s, "report batch-1 "+evil), name)
+	s.Revoke(name, "call Ann "+evil)
+	done := lock(t, open(t, s, "report batch-2"), name)
+	time.Sleep(1100 * time.Millisecond) // a shorter hold would not be recorded
+	if err := done.Unlock(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	lock(t, open(t, s, "report batch-3"), name)
+	lock(t, open(t, s, "other"), "other")
+	s.Revoke("other", "")
+
+	b.Open("http://" + s.Addr() + "/#history")
+	b.Until(`document.querySelectorAll("#rows tr").length === 3`)
+	b.Key("/")
+	b.Type("cron/")
+	b.Until(`document.querySelectorAll("#rows tr").length === 2`)
+	wants(t, b, "a mark on the loss only", `document.querySelectorAll("#rows .warn").length === 1`)
+	b.Screenshot("history")
+	b.ClickOn("#rows .open")
+	b.Until(`[...document.querySelectorAll(".hold")].map(h => h.className).join() === "hold current,hold ended,hold failed"`)
+	wants(t, b, "the reason", `document.querySelector(".failed").innerText.includes("lock revoked: call Ann <img")`)
+	wants(t, b, "times on the axis", `document.querySelectorAll(".axis time").length > 0`)
+	wants(t, b, "bars in the order of time", `(() => {
+		const [now, done, lost] = [...document.querySelectorAll(".bar")].map(e => e.getBoundingClientRect());
+		return lost.left <= done.left && done.left < now.right && now.right - lost.left > 100;
+	})()`)
+	b.Screenshot("timeline")
+	b.Window(390, 800, "dark")
+	wants(t, b, "nothing wider than a phone", `document.querySelector("#detail").scrollWidth <= 390`)
+	b.Screenshot("phone-timeline")
+	wants(t, b, "text that stays text", `document.title.startsWith("History – ") && !document.querySelector("img")`)
+	if len(b.Complaints) > 0 {
+		t.Errorf("the browser complains:\n%s", strings.Join(b.Complaints, "\n"))
+	}
+}
+
 func open(t *testing.T, s *dlmtest.Server, label string) *client.Session {
 	t.Helper()
 	x, err := s.Client().OpenSession(t.Context(), client.WithLabel(label))

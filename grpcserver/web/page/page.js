@@ -36,10 +36,11 @@ const who = p => (p.client ? `${p.client}: ` : "") + (p.label || `session ${p.se
 const permits = (p, l) => l.permits ? `${p.weight} of ${l.permits}` : `${p.weight}`;
 const some = (list, n) => list.slice(0, n).map(who).join(", ") + (list.length > n ? ` and ${list.length - n} more` : "");
 
-// A view is a list: its columns have a title and what a row shows there, text or an element. The first one opens the row if there is a detail.
+// A view is a list: its columns have a title and what a row shows there, text or an element. The first one opens the
+// row's detail, or that of the lock that it names. search is the parameter that takes the text of the search field.
 const views = {
   locks: {
-    path: "/v1/locks", key: l => l.lock, none: "No locks are held.",
+    path: "/v1/locks", search: "find", ofLocks: true, key: l => l.lock, none: "No locks are held.",
     columns: [
       ["Lock", l => l.lock],
       ["Held by", l => l.holders.length ? some(l.holders, 2) + (l.holders[0].revoked ? " (revoked, not yet acknowledged)" : "") : l.delay_seconds ? `nobody (lock-delay ends in ${long(l.delay_seconds)})` : "nobody"],
@@ -48,22 +49,9 @@ const views = {
       ["Waiters", l => l.waiters.length ? `${l.waiters.length}${l.more ? "+" : ""}, next: ${who(l.waiters[0])}` : ""],
     ],
     warn: l => l.holders.some(h => h.revoked),
-    open: l => `/v1/locks/${encodeURIComponent(l.lock)}`,
-    detail: l => [
-      ...l.holders.map(h => part(l.holders.length > 1 ? "Shared holder" : "Holder", [
-        ["Client", who(h)], ["Session", h.session], ["Token", h.token], ["Mode", h.mode], ["Permits", h.weight && permits(h, l)], ["Held for", ago(h.age_seconds)],
-        ["Lease", `expires in ${long(h.lease_seconds || 0)} unless renewed`], ["Value", h.value || h.value_base64],
-        ["State", h.revoked && "revoked, not yet acknowledged"],
-      ], !h.revoked && { whom: `Revoke the lock from ${who(h)}`, path: `/v1/locks/${encodeURIComponent(l.lock)}/revoke`, body: { token: h.token } })),
-      ...l.waiters.slice(0, 50).map((w, i) => part(`Waiter ${i + 1}`, [
-        ["Client", who(w)], ["Session", w.session], ["Mode", w.mode], ["Permits", w.weight && `${permits(w, l)} requested`], ["Waiting for", ago(w.age_seconds)], ["Times out in", w.timeout_seconds && long(w.timeout_seconds)],
-      ])),
-      ...(l.waiters.length > 50 ? [el("p", `${l.waiters.length - 50}${l.more ? "+" : ""} more waiters are not shown.`)] : []),
-      ...(l.holders.length + l.waiters.length ? [] : [el("p", "The lock is free.")]),
-    ],
   },
   sessions: {
-    path: "/v1/sessions", key: s => s.session, none: "No sessions are open.",
+    path: "/v1/sessions", search: "find", key: s => s.session, none: "No sessions are open.",
     columns: [
       ["Session", s => s.session], ["Client", s => who(s)], ["Holds", s => s.holds || "", "short"], ["Waits", s => s.waits || "", "short"],
       ["Age", s => ago(s.age_seconds), "short"], ["Expires in", s => long(s.lease_seconds), "short"],
@@ -75,10 +63,18 @@ const views = {
     ], !s.revoked && { whom: `Revoke the session of ${who(s)} and all of its locks`, path: `/v1/sessions/${s.session}/revoke`, body: {} }),
     el("a", "Show this session's locks", { href: "#locks", onclick: () => { searched = s.session; } })],
   },
-  losses: {
-    path: "/v1/losses", key: l => l.lock + " " + l.token, none: "No locks have been lost since this server started.",
+  history: {
+    path: "/v1/history", search: "prefix", ofLocks: true, key: h => h.lock + " " + h.token, none: `No ended holds. ${recorded}`,
     columns: [
-      ["Lock", l => l.lock], ["Lost by", l => who(l)], ["When", l => ago(l.age_seconds, " ago"), "short"], ["Reason", l => because(l)], ["Held for", l => long(l.held_seconds), "short"],
+      ["Lock", h => h.lock], ["Held by", h => who(h)], ["Ended", h => when(h.ended), "date"], ["Held for", h => lasted(h.held_seconds), "short"],
+      ["Exit status", h => h.exit_status, "short"], ["Reason", h => h.explanation],
+    ],
+    warn: failed,
+  },
+  losses: {
+    path: "/v1/losses", ofLocks: true, key: l => l.lock + " " + l.token, none: "No losses are on record.",
+    columns: [
+      ["Lock", l => l.lock], ["Lost by", l => who(l)], ["When", l => ago(l.age_seconds, " ago"), "short"], ["Reason", l => l.explanation], ["Held for", l => long(l.held_seconds), "short"],
     ],
   },
   members: {
@@ -92,8 +88,28 @@ const views = {
   },
 };
 
-const causes = { session_expired: "session expired", session_revoked: "session revoked", lock_revoked: "lock revoked", hold_limit: "hold limit reached", session_closed: "session closed" };
-const because = l => (causes[l.reason] || l.reason) + (l.why ? `: ${l.why}` : "") + (l.by ? ` (by ${l.by})` : "");
+// lockParts describe a lock as it is now.
+const lockParts = l => [
+  ...l.holders.map(h => part(l.holders.length > 1 ? "Shared holder" : "Holder", [
+    ["Client", who(h)], ["Session", h.session], ["Token", h.token], ["Mode", h.mode], ["Permits", h.weight && permits(h, l)], ["Held for", ago(h.age_seconds)],
+    ["Lease", `expires in ${long(h.lease_seconds || 0)} unless renewed`], ["Value", h.value || h.value_base64],
+    ["State", h.revoked && "revoked, not yet acknowledged"],
+  ], !h.revoked && { whom: `Revoke the lock from ${who(h)}`, path: `/v1/locks/${encodeURIComponent(l.lock)}/revoke`, body: { token: h.token } })),
+  ...l.waiters.slice(0, 50).map((w, i) => part(`Waiter ${i + 1}`, [
+    ["Client", who(w)], ["Session", w.session], ["Mode", w.mode], ["Permits", w.weight && `${permits(w, l)} requested`], ["Waiting for", ago(w.age_seconds)], ["Times out in", w.timeout_seconds && long(w.timeout_seconds)],
+  ])),
+  ...(l.waiters.length > 50 ? [el("p", `${l.waiters.length - 50}${l.more ? "+" : ""} more waiters are not shown.`)] : []),
+  ...(l.holders.length + l.waiters.length ? [] : [el("p", "The lock is free.")]),
+];
+
+// lockDetail shows a lock's holders and waiters even if the cluster cannot give its history.
+async function lockDetail(name) {
+  const [lock, past] = await Promise.all([
+    ask(`/v1/locks/${encodeURIComponent(name)}`),
+    ask(`/v1/history?${new URLSearchParams({ lock: name, limit: mostBars })}`).catch(problem => problem),
+  ]);
+  return [...lockParts(lock), el("h3", "History"), past instanceof Error ? el("p", past.message) : timeline(lock, past)];
+}
 
 // part is a table of names and values, with a button to revoke what it is about.
 function part(title, pairs, revoke) {
@@ -146,7 +162,7 @@ function newRow(key) {
   for (const [title, , kind] of view.columns) {
     const cell = el("td", undefined, { className: kind || "" });
     cell.dataset.title = title;
-    if (view.detail && !row.firstChild) cell.append(el("button", "", { className: "open", onclick: () => open(key) }));
+    if ((view.detail || view.ofLocks) && !row.firstChild) cell.append(el("button", "", { className: "open", onclick: () => open(key) }));
     row.append(cell);
   }
   if (!first) {
@@ -159,9 +175,9 @@ function newRow(key) {
 let turn = 0; // an answer to an older question than the last is dropped
 
 async function refresh() {
-  const mine = ++turn, of = view, finds = of === views.locks || of === views.sessions;
-  const query = new URLSearchParams(finds ? { limit: want } : {});
-  if (finds && $("find").value.trim()) query.set("find", $("find").value.trim());
+  const mine = ++turn, of = view;
+  const query = new URLSearchParams(of.search ? { limit: want } : {});
+  if (of.search && $("find").value.trim()) query.set(of.search, $("find").value.trim());
   if (of === views.locks && $("contended").checked) query.set("waiters", 1);
   try {
     const [status, answer] = await Promise.all([ask("/v1/status"), ask(`${of.path}?${query}`)]);
@@ -258,9 +274,11 @@ function turnTo() {
   for (const a of document.querySelectorAll("nav a")) a.hash === "#" + name ? a.setAttribute("aria-current", "page") : a.removeAttribute("aria-current");
   $("titles").replaceChildren(...view.columns.map(([title, , kind]) => el("th", title, { className: kind || "", scope: "col" })));
   $("rows").replaceChildren();
-  $("search").hidden = name !== "locks" && name !== "sessions";
+  $("none").hidden = $("more").hidden = true;
+  $("search").hidden = !view.search;
+  $("find").placeholder = view.search === "prefix" ? "Start of a lock's name" : "Name, label or session ID";
   $("only").hidden = name !== "locks";
-  $("keys").hidden = !view.detail;
+  $("keys").hidden = !view.detail && !view.ofLocks;
   live();
 }
 
@@ -268,21 +286,20 @@ function turnTo() {
 let shown, order;
 
 function open(key) {
-  shown = key;
+  shown = view.ofLocks ? listed.get(key).lock : key;
   end();
   $("said").textContent = "";
   $("parts").replaceChildren();
-  $("what").textContent = key;
+  $("what").textContent = shown;
   $("detail").showModal();
   show().catch(problem => { $("said").textContent = problem.message; });
 }
 
 async function show() {
   const key = shown;
-  let item = listed.get(key);
-  if (view.open && item) item = await ask(view.open(item));
+  const gone = [el("p", "This entry no longer exists.")];
+  const parts = view.ofLocks ? await lockDetail(key) : listed.has(key) ? view.detail(listed.get(key)) : gone;
   if (key !== shown || !$("revoke").hidden) return; // nothing moves while somebody decides
-  const parts = item ? view.detail(item) : [el("p", "This entry no longer exists.")];
   const before = [...$("parts").querySelectorAll("button, a")].indexOf(document.activeElement);
   $("parts").replaceChildren(...parts);
   if (before >= 0) $("parts").querySelectorAll("button, a")[before]?.focus();

@@ -1,0 +1,163 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"iter"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	dlmv1 "dlm/api/dlm/v1"
+	"dlm/client"
+	"dlm/cmd/internal/human"
+	"dlm/internal/holdend"
+)
+
+// endedView is one ended hold as printed.
+type endedView struct {
+	Lock        string  `json:"lock" doc:"lock name"`
+	Mode        string  `json:"mode" doc:"exclusive or shared"`
+	Token       uint64  `json:"token" doc:"fencing token"`
+	Session     uint64  `json:"session" doc:"session ID"`
+	Label       string  `json:"label,omitempty" doc:"session label"`
+	Client      string  `json:"client,omitempty" doc:"authenticated client name"`
+	Began       string  `json:"began,omitempty" doc:"time of the grant by the leader's clock, in RFC 3339; absent if unknown"`
+	Ended       string  `json:"ended,omitempty" doc:"time of the end, likewise"`
+	HeldSecs    float64 `json:"held_seconds" doc:"duration of the hold, in cluster time"`
+	WaitedSecs  float64 `json:"waited_seconds" doc:"time in the queue before the grant"`
+	Reason      string  `json:"reason" doc:"released, handed_over, mode_changed, session_closed, session_expired, hold_limit, lock_revoked or session_revoked"`
+	Explanation string  `json:"explanation" doc:"the reason in words, which may change"`
+	Why         string  `json:"why,omitempty" doc:"revocations only: the operator's reason"`
+	By          string  `json:"by,omitempty" doc:"revocations only: the operator's label"`
+	ByClient    string  `json:"by_client,omitempty" doc:"revocations only: the operator's authenticated client name"`
+	ExitStatus  *int    `json:"exit_status,omitempty" doc:"exit status of the command under 'dlm lock', or 128 plus its signal"`
+
+	hold *dlmv1.EndedHold
+}
+
+func viewEnded(h *dlmv1.EndedHold) endedView {
+	end := holdend.End{
+		Reason: holdend.Reason(h.GetEnd()), Exited: h.ExitStatus != nil,
+		Why: h.GetWhy(), By: h.GetByLabel(), ByClient: h.GetByWho(),
+	}
+	v := endedView{
+		Lock: h.GetLock(), Mode: modeName(h.GetMode()), Token: h.GetToken(),
+		Session: h.GetSession(), Label: h.GetLabel(), Client: h.GetWho(),
+		Began: holdend.Date(h.GetBeganUnixMillis()), Ended: holdend.Date(h.GetEndedUnixMillis()),
+		HeldSecs: secs(time.Duration(h.GetHeldNanos())), WaitedSecs: secs(time.Duration(h.GetWaitedNanos())),
+		Reason: end.Reason, Explanation: end.String(), Why: end.Why, By: end.By, ByClient: end.ByClient,
+		hold: h,
+	}
+	if end.Exited {
+		v.ExitStatus = new(int(h.GetExitStatus()))
+	}
+	return v
+}
+
+const historyRecords = "losses, holds of a second or more, and those of 'dlm lock'"
+
+func newHistory(g *globals) *cobra.Command {
+	var out format
+	var filter client.HistoryFilter
+	cmd := &cobra.Command{
+		Use:   "history [NAME]",
+		Short: "List past holds, and why they ended",
+		Long: `Lists the ended holds of the locks whose names start with NAME (default: all),
+the most recently ended first. 'dlm locks' shows the holds that have not ended.
+
+The cluster records ` + historyRecords + `. When the history is full, the busiest
+locks lose their oldest records first. A try that failed is no hold, so a skipped run leaves no record.
+
+BEGAN and ENDED come from the leader's clock, and are shown in your time zone. HELD and WAITED are in
+cluster time, which pauses while there is no leader. A session expires one TTL after its last renewal,
+so its holder may have stopped that much earlier.
+
+EXIT is the exit status of the command under 'dlm lock', or 128 plus its signal. It is missing if dlm
+died or could not reach the cluster. HELD includes the time for which --at-least kept the lock after the
+command had ended.`,
+		Example: `  dlm lock nightly -- sleep 1; dlm history nightly
+  dlm history --lost -o json`,
+		Args:              cobra.MaximumNArgs(1),
+		ValidArgsFunction: g.completeHistory,
+		RunE: func(_ *cobra.Command, args []string) error {
+			if len(args) > 0 {
+				filter.Prefix = args[0]
+			}
+			return g.withClient(func(ctx context.Context, c *client.Client) error {
+				return g.printHistory(ctx, c, filter, out)
+			})
+		},
+	}
+	out.add(cmd)
+	cmd.Flags().BoolVar(&filter.Lost, "lost", false, "list only the holds that expired or were revoked")
+	return cmd
+}
+
+func (g *globals) printHistory(ctx context.Context, c *client.Client, filter client.HistoryFilter, out format) error {
+	read := func(ctx context.Context) iter.Seq2[*dlmv1.EndedHold, error] { return c.History(ctx, filter) }
+	head := []any{"LOCK", "MODE", "TOKEN", "BEGAN", "ENDED", "HELD", "WAITED", "EXIT", "WHO", "END"}
+	empty := true
+	err := printList(ctx, g, out, read, viewEnded, head, func(w io.Writer, v endedView) {
+		empty = false
+		endedLine(w, v)
+	})
+	if err == nil && empty && out != "json" {
+		g.explainEmptyHistory(ctx, c)
+	}
+	return err
+}
+
+func (g *globals) explainEmptyHistory(ctx context.Context, c *client.Client) {
+	fmt.Fprintf(stderr, "dlm: no ended hold matches. The cluster records %s; 'dlm locks' shows current holders\n", historyRecords)
+	ctx, cancel := g.patient(ctx)
+	defer cancel()
+	members, _ := c.Members(ctx) // without them there is just no hint
+	differs := func(m client.MemberInfo) bool { return m.GetVersion() != members[0].GetVersion() }
+	if slices.ContainsFunc(members, differs) {
+		fmt.Fprintln(stderr, "dlm: the members may run different releases, and nothing is recorded while one is too old for it; see 'dlm members'")
+	}
+}
+
+func endedLine(w io.Writer, v endedView) {
+	exit := "-"
+	if v.ExitStatus != nil {
+		exit = fmt.Sprint(*v.ExitStatus)
+	}
+	h := v.hold
+	line(w, human.Printable(v.Lock), v.Mode, v.Token,
+		localDate(h.GetBeganUnixMillis()), localDate(h.GetEndedUnixMillis()),
+		human.Span(time.Duration(h.GetHeldNanos())), human.Span(time.Duration(h.GetWaitedNanos())), exit,
+		partyView{Session: v.Session, Client: v.Client, Label: v.Label}.who(), human.Printable(v.Explanation))
+}
+
+func localDate(unixMillis uint64) string {
+	if unixMillis == 0 {
+		return "-"
+	}
+	return time.UnixMilli(int64(unixMillis)).Format(time.DateTime + " MST")
+}
+
+// completeHistory offers the locks that have a history, most of which are free now.
+func (g *globals) completeHistory(_ *cobra.Command, args []string, prefix string) ([]string, cobra.ShellCompDirective) {
+	if len(args) > 0 {
+		return nil, cobra.ShellCompDirectiveNoFileComp
+	}
+	return g.ask(func(ctx context.Context, c *client.Client, add func(string) bool) {
+		var seen []string
+		for h, err := range c.History(ctx, client.HistoryFilter{Prefix: prefix}) {
+			if err != nil {
+				return
+			}
+			if slices.Contains(seen, h.GetLock()) {
+				continue
+			}
+			seen = append(seen, h.GetLock())
+			if !add(h.GetLock()) {
+				return
+			}
+		}
+	})
+}
