@@ -127,9 +127,13 @@ func endedLine(w io.Writer, v endedView) {
 		exit = fmt.Sprint(*v.ExitStatus)
 	}
 	h := v.hold
+	waited := human.Span(time.Duration(h.GetWaitedNanos()))
+	if v.Began == "" { // granted before the cluster kept a history
+		waited = "-"
+	}
 	line(w, human.Printable(v.Lock), v.Mode, v.Token,
 		localDate(h.GetBeganUnixMillis()), localDate(h.GetEndedUnixMillis()),
-		human.Span(time.Duration(h.GetHeldNanos())), human.Span(time.Duration(h.GetWaitedNanos())), exit,
+		human.Span(time.Duration(h.GetHeldNanos())), waited, exit,
 		partyView{Session: v.Session, Client: v.Client, Label: v.Label}.who(), human.Printable(v.Explanation))
 }
 

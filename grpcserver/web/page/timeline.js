@@ -34,7 +34,7 @@ function timeline(lock, { history, now, next }) {
     return {
       hold: h, kind: failed(h) ? "failed" : "ended", from: Math.min(to, Date.parse(h.began) || to - h.held_seconds * 1000), to, wait: h.waited_seconds * 1000,
       outcome: ("exit_status" in h ? `exit status ${h.exit_status}, ` : "") + h.explanation,
-      times: `${when(h.began)} to ${when(h.ended)} (${lasted(h.held_seconds)}), ${h.waited_seconds ? `waited ${lasted(h.waited_seconds)}` : "no wait"}`,
+      times: `${when(h.began)} to ${when(h.ended)} (${lasted(h.held_seconds)})` + (h.waited_seconds ? `, waited ${lasted(h.waited_seconds)}` : h.began ? ", no wait" : ""),
     };
   });
   const bars = [...current, ...ended], box = el("div", undefined, { className: "timeline" });
