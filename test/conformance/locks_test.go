@@ -66,6 +66,65 @@ func semaphore(r *run) {
 	last.release()
 }
 
+// slots leaves gaps in a semaphore, which a waiter must fill.
+func slots(r *run) {
+	a := r.join(r.library).actors(4)
+	take := func(weight uint64) request { return request{Lock: "lock", Permits: 5, Weight: weight} }
+	first := a[0].acquire(take(1)).requireSlots(0)
+	second := a[1].acquire(take(2)).requireSlots(1, 2)
+	third := a[2].acquire(take(1)).requireSlots(3)
+	waiter := a[3].enqueue(take(2))
+	first.release()
+	last := waiter.granted().requireSlots(0, 4)
+	second.release()
+	a[0].acquire(take(1)).requireSlots(1).release()
+	third.requireSlots(3).release()
+	last.release()
+}
+
+func (h *hold) requireSlots(want ...uint64) *hold {
+	got := h.send("slots").ok().Slots
+	h.actor.run.require(slices.Equal(got, want), result, "%s has the slots %v, want %v", h.actor.name, got, want)
+	return h
+}
+
+// atLeast lets a holder wait for longer than its minimum hold time, which must count from the
+// grant. The grant follows the blocker's release, so no delay can make the time look too short.
+func atLeast(r *run) {
+	const least = time.Second
+	a := r.join(r.library).actors(3)
+	blocker := a[0].acquire(theLock)
+	waiter := a[1].enqueue(request{Lock: "lock", AtLeast: least.Seconds()})
+	next := a[2].enqueue(theLock)
+	r.sleep(least)
+	before := time.Now()
+	blocker.release()
+	waiter.granted().release()
+	h := next.granted()
+	kept := h.grant.reported.Sub(before)
+	r.require(kept >= least, result, "a minimum hold time of %v ended after %v", least, kept)
+	h.release()
+}
+
+// atLeastAfterClose has a minimum hold time that outlasts every wait. So a release or a close that
+// waits for it never ends, and the lock is free only if the library has released it.
+func atLeastAfterClose(r *run) {
+	a, rival := r.join(r.library).actor("holder", forever), r.rival()
+	kept, other := a.acquire(request{Lock: "lock", AtLeast: forever.Seconds() / 2}), a.acquire(request{Lock: "other"})
+	kept.send("release").ok()
+	a.requireBusy(request{Lock: "lock", Wait: try})
+	other.release()
+	a.close()
+	rival.requireBusy(request{Lock: "lock", Wait: try})
+	if r.inFake() {
+		r.revoke(kept)
+		return
+	}
+	ctx, cancel := r.bounded(harness)
+	defer cancel()
+	r.must(harness, r.cluster.admin.RevokeSession(ctx, r.sessionOf(kept), client.RevokeNow()))
+}
+
 // queueOrder breaks the waiters' connections, last to first. Each must keep its place.
 func queueOrder(r *run) {
 	a := r.join(r.library).actors(4)

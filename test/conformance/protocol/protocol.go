@@ -10,6 +10,7 @@
 //	                              client; without servers, it takes them from the environment
 //	close    client               closes the client
 //	acquire  client, lock, ...    waits for the lock: token
+//	slots    hold                 asks the library for a semaphore's slots: slots
 //	cancel   hold                 cancels the acquire, whose own reply says how it ended
 //	held     hold                 asks the library: held
 //	lost     hold                 waits for the library's signal that the lock is lost
@@ -65,6 +66,7 @@ type Request struct {
 	Shared  bool     `json:"shared,omitempty"`
 	Permits uint64   `json:"permits,omitempty"`
 	Weight  uint64   `json:"weight,omitempty"`
+	AtLeast float64  `json:"at_least,omitempty"` // the minimum hold time
 	// Lead campaigns with the library's election API, and is the value that observers see.
 	Lead string `json:"lead,omitempty"`
 	// Cancellable announces a cancel. Blocking Python can interrupt only its main thread, so a
@@ -82,6 +84,7 @@ type Reply struct {
 	Held    bool   `json:"held,omitempty"`
 	Offset  uint64 `json:"offset,omitempty"`
 
+	Slots   []uint64 `json:"slots,omitempty"`
 	Holders []string `json:"holders,omitempty"`
 	Waiters []string `json:"waiters,omitempty"`
 }

@@ -45,6 +45,8 @@ async def do(command):
             tasks[command["hold"]].cancel()
         case "held":
             return {"held": lock.held()}
+        case "slots":
+            return {"slots": lock.slots}
         case "lost":
             await lock.lost.wait()
         case "append":

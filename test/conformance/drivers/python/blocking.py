@@ -93,6 +93,8 @@ def do(command):
             signal.pthread_kill(threading.main_thread().ident, signal.SIGINT)
         case "held":
             return {"held": lock.held()}
+        case "slots":
+            return {"slots": lock.slots}
         case "lost":
             lock.lost.wait()
         case "append":

@@ -70,6 +70,7 @@ def new_lock(client, command):
     name, times = command["lock"], {"ttl": command["ttl"], "wait": command.get("wait")}
     if "lead" in command:
         return client.lead(name, command["lead"], **times)
+    times["at_least"] = command.get("at_least")
     if "permits" in command:
         return client.semaphore(name, command["permits"], weight=command.get("weight", 1), **times)
     return client.lock(name, shared=command.get("shared", False), **times)

@@ -30,7 +30,7 @@ const fake = process.env.USE_FAKE && new Fake();
 const reply = ({ id }, fields) => process.stdout.write(`${JSON.stringify({ id, ...fields })}\n`);
 
 /** Resolves when the library's callback begins, and stays in that callback until the release. */
-function acquire(client, { id, lock: name, ttl, wait, shared, permits, weight, lead }) {
+function acquire(client, { id, lock: name, ttl, wait, shared, permits, weight, lead, at_least = 0 }) {
   const hold = { controller: new AbortController() };
   objects.set(id, hold);
   const options = { ttlMs: ttl * 1000, signal: hold.controller.signal, waitMs: wait ? wait * 1000 : undefined };
@@ -45,7 +45,7 @@ function acquire(client, { id, lock: name, ttl, wait, shared, permits, weight, l
     const mode = shared ? "shared" : undefined;
     hold.done = lead
       ? client.lead(name, { ...options, value: lead }, callback)
-      : client.request(name, { ...options, mode, permits, weight, ifAvailable: wait === 0 }, callback);
+      : client.request(name, { ...options, mode, permits, weight, atLeastMs: at_least * 1000, ifAvailable: wait === 0 }, callback);
     hold.done.catch(reject);
   });
 }
@@ -71,6 +71,8 @@ async function run(command) {
       return hold.controller.abort(new Cancelled());
     case "held":
       return { held: hold.lock.held() };
+    case "slots":
+      return { slots: hold.lock.slots };
     case "lost":
       return void (await hold.aborted);
     case "append":
