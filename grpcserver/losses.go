@@ -32,8 +32,8 @@ func (l *unrecordedLosses) entry(stamp uint64, out core.Output) {
 	for i := range out.Events {
 		if e := &out.Events[i]; e.Kind == core.EventLost {
 			l.last = append(l.last, &dlmv1.EndedHold{
-				Lock: e.Lock, Token: e.Token, Session: e.Session, Label: e.Label, Ended: stamp, HeldNanos: stamp - e.Since,
-				End: endOfLoss[e.Reason], Why: e.Why, ByLabel: e.ByLabel,
+				Lock: e.Lock, Token: e.Token, Session: e.Session, Label: e.Label,
+				Ended: stamp, HeldNanos: stamp - e.Since, End: endOfLoss[e.Reason], Why: e.Why, ByLabel: e.ByLabel,
 			})
 			l.last = l.last[max(len(l.last)-web.MaxLosses, 0):]
 		}

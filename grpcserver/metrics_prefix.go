@@ -69,14 +69,15 @@ type prefixMetrics struct {
 func newPrefixMetrics(p prefixes) *prefixMetrics {
 	histograms := func(name, help string) *prometheus.HistogramVec {
 		buckets := prometheus.ExponentialBuckets(0.001, 4, 14) // 1 ms to 19 h, for nightly jobs
-		return prometheus.NewHistogramVec(prometheus.HistogramOpts{Name: name, Help: help, Buckets: buckets}, []string{"prefix"})
+		options := prometheus.HistogramOpts{Name: name, Help: help, Buckets: buckets}
+		return prometheus.NewHistogramVec(options, []string{"prefix"})
 	}
 	m := &prefixMetrics{
 		prefixes: p,
-		waits:    histograms("dlm_prefix_wait_seconds", "dlm_wait_seconds, by prefix of the lock's name."),
-		holds:    histograms("dlm_prefix_hold_seconds", "dlm_hold_seconds, by prefix of the lock's name."),
-		gaveUp:   counters("dlm_prefix_waits_ended_total", "dlm_waits_ended_total, by prefix of the lock's name.", "prefix", "reason"),
-		losses:   counters("dlm_prefix_holds_lost_total", "dlm_holds_lost_total, by prefix of the lock's name.", "prefix", "reason"),
+		waits:    histograms("dlm_prefix_wait_seconds", "dlm_wait_seconds by prefix."),
+		holds:    histograms("dlm_prefix_hold_seconds", "dlm_hold_seconds by prefix."),
+		gaveUp:   counters("dlm_prefix_waits_ended_total", "dlm_waits_ended_total by prefix.", "prefix", "reason"),
+		losses:   counters("dlm_prefix_holds_lost_total", "dlm_holds_lost_total by prefix.", "prefix", "reason"),
 	}
 	if !m.enabled() {
 		return m

@@ -28,7 +28,8 @@ var (
 	descOldestHold   = prefixDesc("dlm_oldest_hold_seconds", "Age of the oldest current hold. 0 except on the leader.")
 	descOldestWait   = prefixDesc("dlm_oldest_wait_seconds", "Age of the oldest current wait. 0 except on the leader.")
 	descBlockingHold = prefixDesc("dlm_blocking_hold_seconds",
-		"Greatest age at which a current hold without a hold limit made a try fail, in the last 25 hours. 0 except on the leader.")
+		"Greatest age at which a current hold without a hold limit made a try fail, "+
+			"in the last 25 hours. 0 except on the leader.")
 )
 
 func prefixDesc(name, help string) *prometheus.Desc {

@@ -111,13 +111,15 @@ func (g *globals) printHistory(ctx context.Context, c *client.Client, filter cli
 }
 
 func (g *globals) explainEmptyHistory(ctx context.Context, c *client.Client) {
-	fmt.Fprintf(stderr, "dlm: no ended hold matches. The cluster records %s; 'dlm locks' shows current holders\n", historyRecords)
+	fmt.Fprintf(stderr, "dlm: no ended hold matches. The cluster records %s; "+
+		"'dlm locks' shows current holders\n", historyRecords)
 	ctx, cancel := g.patient(ctx)
 	defer cancel()
 	members, _ := c.Members(ctx) // without them there is just no hint
 	differs := func(m client.MemberInfo) bool { return m.GetVersion() != members[0].GetVersion() }
 	if slices.ContainsFunc(members, differs) {
-		fmt.Fprintln(stderr, "dlm: the members may run different releases, and nothing is recorded while one is too old for it; see 'dlm members'")
+		fmt.Fprintln(stderr, "dlm: the members may run different releases, "+
+			"and nothing is recorded while one is too old for it; see 'dlm members'")
 	}
 }
 
