@@ -31,7 +31,8 @@ func (d Deadlock) String() string {
 	for i, s := range d {
 		next := d[(i+1)%len(d)].Session
 		blocker := cmp.Or(s.BlockedBy, next)
-		fmt.Fprintf(&b, "session %d (%s) waits for %q, which is blocked by session %d", s.Session, s.Label, s.Lock, blocker)
+		fmt.Fprintf(&b, "session %d (%s) waits for %q, which is blocked by session %d",
+			s.Session, s.Label, s.Lock, blocker)
 		if blocker != next {
 			fmt.Fprintf(&b, " (%s)", s.blockerLabel)
 		}

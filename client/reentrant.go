@@ -18,13 +18,13 @@ func (s *Session) lockAgain(ctx context.Context, o lockOptions) (lk *Lock, err e
 		}
 		return l.engine.Reenter(now, deadline, s.id, a)
 	}, then: func(l *loop, d engine.Completion) {
-		switch {
-		case d.Err != nil:
-		case d.Again != 0:
-			lk = l.user(s, a.GetLock(), d.Again, 0)
-		default:
-			lk = l.user(s, a.GetLock(), d.Answer.GetToken(), o.atLeast)
+		if d.Err != nil {
+			return
 		}
+		if d.Again == 0 {
+			l.engine.HoldAtLeast(s.id, d.Answer.GetToken(), o.atLeast)
+		}
+		lk = l.user(s, a.GetLock(), max(d.Again, d.Answer.GetToken()))
 	}})
 	return lk, err
 }
@@ -37,7 +37,7 @@ func (s *Session) held(name string, mode dlmv1.Mode) (lk *Lock, err error) {
 		}
 		token := uint64(0)
 		if token, err = l.engine.Join(s.id, name, mode); token != 0 {
-			lk = l.user(s, name, token, 0)
+			lk = l.user(s, name, token)
 		}
 	})
 	if err != nil {
@@ -47,11 +47,10 @@ func (s *Session) held(name string, mode dlmv1.Mode) (lk *Lock, err error) {
 }
 
 // user is a Lock of its own for one more caller that has a hold.
-func (l *loop) user(s *Session, name string, token uint64, atLeast time.Duration) *Lock {
+func (l *loop) user(s *Session, name string, token uint64) *Lock {
 	lk := newLock(s, name, dlmv1.Mode_MODE_EXCLUSIVE)
 	lk.shared.Store(l.engine.Shared(s.id, token))
 	lk.token.Store(token)
-	lk.atLeast = atLeast
 	if s.over { // it ended within the same flush
 		lk.end(context.Cause(s.ctx))
 		return lk

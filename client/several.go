@@ -89,7 +89,6 @@ func (s *Session) lockTogether(ctx context.Context, names []string, got []*Lock,
 		}
 		for i, name := range missing {
 			locks[i] = newLock(s, name, asked.GetMode())
-			locks[i].atLeast = o.atLeast
 			if len(missing) == 1 {
 				locks[i].token.Store(d.Answer.GetToken())
 			} else {
@@ -98,6 +97,7 @@ func (s *Session) lockTogether(ctx context.Context, names []string, got []*Lock,
 			if s.over { // it ended within the same flush
 				locks[i].end(context.Cause(s.ctx))
 			} else {
+				l.engine.HoldAtLeast(s.id, locks[i].Token(), o.atLeast)
 				l.keep(locks[i], d.LeaseEnd)
 			}
 		}

@@ -26,12 +26,12 @@ type keptHold struct {
 // HoldAtLeast postpones the release of a hold until d from now, even if the session is closed. Call
 // it when the hold is granted. A loss or a HandOver still ends the hold at once.
 func (e *Engine) HoldAtLeast(session, token uint64, d time.Duration) {
-	if h := e.holdOf(session, token); h != nil {
-		h.keepUntil = e.now + min(d, farAway)
+	if h := e.holdOf(session, token); h != nil && d > 0 {
+		h.needExtras().keepUntil = e.now + min(d, farAway)
 	}
 }
 
-func (h *hold) mustKeep() bool { return h.s.e.now < h.keepUntil }
+func (h *hold) mustKeep() bool { return h.extras != nil && h.s.e.now < h.extras.keepUntil }
 
 // giveUp ends a hold that the application no longer uses, and releases or keeps it. to and c are as
 // in sendRelease.
@@ -43,7 +43,7 @@ func (s *session) giveUp(h *hold, to uint64, c *call) {
 	}
 	s.kept[h.token] = &keptHold{hold: h}
 	// The margin lets the Release arrive first. A hold that reaches its limit counts as lost.
-	rest := h.keepUntil - s.e.now
+	rest := h.extras.keepUntil - s.e.now
 	limit := rest + rest/1000 + 100*time.Millisecond
 	renew := &dlmv1.Renew{Lock: h.lockName(), Token: h.token, HoldLimitNanos: uint64(limit)}
 	r := &request{kind: kindKeep, class: classRelease, call: c, token: h.token, op: &dlmv1.Request{
@@ -59,9 +59,9 @@ func (s *session) giveUp(h *hold, to uint64, c *call) {
 func (s *session) onKeepAnswer(now time.Duration, r *request, a *dlmv1.Answer) {
 	k := s.kept[r.token]
 	if losesHold(a) {
-		k.keepUntil = now
+		k.extras.keepUntil = now
 	}
-	s.e.timers.arm(&k.timer, k, k.keepUntil)
+	s.e.timers.arm(&k.timer, k, k.extras.keepUntil)
 	s.e.complete(r.call, Completion{Session: s.id, Answer: a, Err: answerError(a)})
 }
 
