@@ -19,7 +19,10 @@ func (a *actor) history(op *plan.Op) {
 		a.do(op, a.session, exitReport(op, a.c.w.tokenOf(op.Lock, op.Which)), done)
 		return
 	}
-	list := &dlmv1.ListHistory{Losses: op.Which%3 == 0, Limit: op.Which / 3 % 4, After: op.Which / 12 % 2 * (op.Which / 24 % 20)}
+	list := &dlmv1.ListHistory{Losses: op.Which%3 == 0, Limit: op.Which / 3 % 4}
+	if op.Which/12%2 == 1 {
+		list.After = op.Which / 24 % 20
+	}
 	switch op.Which / 480 % 3 {
 	case 0:
 		list.Lock = op.Lock

@@ -70,4 +70,7 @@ func useHistory(r Chooser, p *Plan) {
 			Report: r.Chance(250_000),
 		}
 	})
+	if !p.Config.Rights && r.Chance(400_000) { // otherwise a reader would rarely lack the permission
+		changeRights(r, p)
+	}
 }

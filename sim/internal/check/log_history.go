@@ -80,7 +80,7 @@ func (l *LogChecker) reported(s *LogSession, op *dlmv1.ReportExit) (*logHold, *e
 
 func (l *LogChecker) expectReport(s *LogSession, op *dlmv1.ReportExit) dlmv1.Reason {
 	if l.version < core.Version4 {
-		l.w.Fail("G5", "position %d has version %d and a ReportExit, at which an older member stops", l.Index, l.version)
+		l.w.Fail("G5", "position %d has a ReportExit, at which members of version %d stop", l.Index, l.version)
 	}
 	if h, e := l.reported(s, op); h == nil && e == nil {
 		return dlmv1.Reason_REASON_NOT_FOUND
@@ -153,9 +153,10 @@ func (l *LogChecker) wrongHistory(op *dlmv1.ListHistory, a *dlmv1.ReadAnswer) st
 		if e.index > a.GetIndex() || onEarlierPage || onLaterPage {
 			continue
 		}
-		listed := slices.ContainsFunc(page, func(r *dlmv1.EndedHold) bool { return r.GetToken() == e.record.GetToken() })
+		token := e.record.GetToken()
+		listed := slices.ContainsFunc(page, func(r *dlmv1.EndedHold) bool { return r.GetToken() == token })
 		if !listed && selects(op, e.record) {
-			return fmt.Sprintf("no record of token %d, which ended at position %d: %v", e.record.GetToken(), e.index, e.record)
+			return fmt.Sprintf("no record of token %d, which ended at position %d: %v", token, e.index, e.record)
 		}
 	}
 	return ""

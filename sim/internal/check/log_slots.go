@@ -41,9 +41,9 @@ func (l *LogChecker) checkSlots(k *logLock, h *logHold) {
 		taken := slices.ContainsFunc(k.Holds, func(o *logHold) bool { return slices.Contains(o.slots, n) })
 		switch has := slices.Contains(h.slots, n); {
 		case has && taken:
-			l.w.Fail("G1", "position %d: token %d gets slot %d of %q, which another hold has", l.Index, h.Token, n, k.Name)
+			l.w.Fail("G1", "position %d: token %d gets slot %d, which another hold has", l.Index, h.Token, n)
 		case !has && !taken && !slices.Contains(k.freeing, n):
-			l.w.Fail("G6", "position %d: token %d gets the slots %v of %q, although %d is free", l.Index, h.Token, h.slots, k.Name, n)
+			l.w.Fail("G6", "position %d: token %d gets the slots %v, although %d is free", l.Index, h.Token, h.slots, n)
 		}
 	}
 }
@@ -61,7 +61,7 @@ func (l *LogChecker) checkListedSlots(holds []*dlmv1.Hold) {
 	for _, x := range holds {
 		h, told := l.Lock(x.GetLock()).Hold(x.GetToken()), slotNumbers(x.GetSlots())
 		if h != nil && !slices.Equal(h.slots, told) {
-			l.w.Fail("G1", "position %d: token %d is said to have the slots %v, but has %v", l.Index, h.Token, told, h.slots)
+			l.w.Fail("G1", "position %d: token %d is told the slots %v, but has %v", l.Index, h.Token, told, h.slots)
 		}
 	}
 }

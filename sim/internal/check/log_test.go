@@ -298,11 +298,11 @@ func TestLogCheckerAccepts(t *testing.T) {
 			at(4, ask(1, 2, release("a", 10), ok()), ask(1, 3, release("a", 10), &dlmv1.Answer{Reason: stale, Token: 11})),
 		},
 		"permits, in order, and a number that others have not named": {
-			at(2, ask(1, 1, with(acquire("a"), counting(2)), token(10)), queue(2, 1, with(acquire("a"), counting(2)))),
+			at(2, ask(1, 1, with(acquire("a"), counting(2)), slots(10, 0, 2)), queue(2, 1, with(acquire("a"), counting(2)))),
 			at(3, ask(3, 1, with(with(acquire("a"), counting(0)), trying), no(dlmv1.Reason_REASON_NOT_ACQUIRED))),
 			at(4, ask(3, 2, with(acquire("a"), sharing), &dlmv1.Answer{Reason: dlmv1.Reason_REASON_OTHER_PERMITS, Limit: 3})),
-			at(5, told(2, 1, &dlmv1.Answer{Token: 11, SessionDeadline: 1002}), ask(1, 2, release("a", 10), ok())),
-			at(6, ask(3, 3, with(acquire("a"), counting(1)), token(12))),
+			at(5, told(2, 1, &dlmv1.Answer{Token: 11, SessionDeadline: 1002, Slots: []*dlmv1.SlotRange{{Count: 2}}}), ask(1, 2, release("a", 10), ok())),
+			at(6, ask(3, 3, with(acquire("a"), counting(1)), slots(12, 2, 1))),
 		},
 		"a lock that is handed over past one who waits longer, and one that cannot be": {
 			at(2, ask(1, 1, acquire("a"), token(10)), queue(2, 1, acquire("a")), queue(3, 1, acquire("a"))),
@@ -341,18 +341,22 @@ func TestLogCheckerRejects(t *testing.T) {
 			at(2, ask(1, 1, acquire("a"), token(10))), at(3, ask(2, 1, with(acquire("a"), sharing), token(11))),
 		}},
 		{"more permits than there are", "G1", []entry{
-			at(2, ask(1, 1, with(acquire("a"), counting(2)), token(10))), at(3, ask(2, 1, with(acquire("a"), counting(2)), token(11))),
+			at(2, ask(1, 1, with(acquire("a"), counting(2)), slots(10, 0, 2))), at(3, ask(2, 1, with(acquire("a"), counting(2)), token(11))),
 		}},
 		{"permits of a revoked holder who may still believe", "G1", []entry{
-			at(2, ask(1, 1, with(acquire("a"), counting(3)), token(10))), at(3, ask(3, 1, revoke("a", false), &dlmv1.Answer{Losses: lost(10)})),
+			at(2, ask(1, 1, with(acquire("a"), counting(3)), slots(10, 0, 3))), at(3, ask(3, 1, revoke("a", false), &dlmv1.Answer{Losses: lost(10)})),
 			at(4, ask(2, 1, with(acquire("a"), counting(1)), token(11))),
 		}},
+		{"a slot that another hold has", "G1", []entry{
+			at(2, ask(1, 1, with(acquire("a"), counting(2)), slots(10, 0, 2))), at(3, ask(2, 1, with(acquire("a"), counting(1)), slots(11, 1, 1))),
+		}},
+		{"a slot above the lowest free one", "G6", []entry{at(2, ask(1, 1, with(acquire("a"), counting(1)), slots(10, 1, 1)))}},
 		{"permits that are left and not given", "G6", []entry{
-			at(2, ask(1, 1, with(acquire("a"), counting(2)), token(10))),
+			at(2, ask(1, 1, with(acquire("a"), counting(2)), slots(10, 0, 2))),
 			at(3, ask(2, 1, with(with(acquire("a"), counting(1)), trying), no(dlmv1.Reason_REASON_NOT_ACQUIRED))),
 		}},
 		{"another number of permits than others have named", "G6", []entry{
-			at(2, ask(1, 1, with(acquire("a"), counting(1)), token(10))), at(3, ask(2, 1, with(acquire("a"), sharing), token(11))),
+			at(2, ask(1, 1, with(acquire("a"), counting(1)), slots(10, 0, 1))), at(3, ask(2, 1, with(acquire("a"), sharing), token(11))),
 		}},
 		{"a hand-over that the next in the queue gets", "G7", []entry{
 			at(2, ask(1, 1, acquire("a"), token(10)), queue(2, 1, acquire("a")), queue(3, 1, acquire("a"))),
@@ -593,4 +597,9 @@ func TestLogCheckerMeasuresTrueTime(t *testing.T) {
 	if !c.first("G9") {
 		t.Fatalf("complains %q of a stamp that outran true time, want G9", c.got)
 	}
+}
+
+// slots grants a semaphore hold.
+func slots(token, first, count uint64) *dlmv1.Answer {
+	return &dlmv1.Answer{Token: token, Slots: []*dlmv1.SlotRange{{First: first, Count: count}}}
 }
