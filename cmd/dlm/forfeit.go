@@ -8,9 +8,10 @@ import (
 	"dlm/client"
 )
 
-// forfeit makes the server end the holds as losses, so that their lock-delay applies. dlm stops a
-// command shortly before its lock expires, and closing the session then would count as a voluntary
-// release. Errors do not matter: a hold that the server does not hear about expires by itself.
+// forfeit makes the server end the holds as losses, so that their lock-delay applies and the
+// history has the true reason. dlm stops a command shortly before its lock expires, and closing the
+// session then would count as a voluntary release. Errors do not matter: a hold that the server does
+// not hear about expires by itself.
 func forfeit(locks []*client.Lock) {
 	ctx, cancel := context.WithTimeout(context.Background(), releaseTimeout)
 	defer cancel()

@@ -47,6 +47,10 @@ func TestHistory(t *testing.T) {
 	if !strings.Contains(lost, `lock revoked: red \x1b[31m\tend`) || strings.Contains(lost, "job/a") {
 		t.Errorf("the losses are:\n%s", lost)
 	}
+	stopped := run("dlm lock slow --hold-limit 1s -- sleep 600 2>/dev/null; dlm history slow --lost -o json")
+	if !strings.Contains(stopped, `"hold_limit"`) {
+		t.Errorf("a command that its hold limit has stopped is recorded as:\n%s", stopped)
+	}
 	if out := run("dlm __complete history jo"); !strings.HasPrefix(out, "job/b\njob/a\n:") {
 		t.Errorf("the completions are:\n%s", out)
 	}
