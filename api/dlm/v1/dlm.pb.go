@@ -3801,7 +3801,8 @@ func (x *ListHolds) GetExpiring() bool {
 	return false
 }
 
-// ListHistory lists the ended holds that the cluster remembers, of the locks that the caller may read.
+// ListHistory lists the ended holds that the cluster remembers. The caller needs the read permission
+// for the lock, or for the whole prefix. Nothing is recorded before Batch.version 4.
 //
 // Returns: history, the most recently ended first, and more.
 type ListHistory struct {
@@ -5420,7 +5421,7 @@ type Hello struct {
 	// The leader's Raft term. Of two leaders, the one with the higher term is the successor.
 	Term uint64 `protobuf:"varint,10,opt,name=term,proto3" json:"term,omitempty"`
 	// The leader has many clients. One that it has greeted on a standby connection, and that only renews,
-	// should wait until half of its lease is left. Those with the least time are then served first.
+	// should wait until 40% of its lease is left. Those with the least time are then served first.
 	Crowded       bool `protobuf:"varint,11,opt,name=crowded,proto3" json:"crowded,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
