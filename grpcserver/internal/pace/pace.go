@@ -22,8 +22,10 @@ const (
 	longRound = 250 * time.Millisecond
 	// sampleEvery is the pause between rounds that only measure.
 	sampleEvery = 200 * time.Millisecond
-	// maxMemory limits how long a round counts, so that a process that was paused is soon over it.
-	maxMemory = 2 * time.Second
+	// A round counts for memoryRounds times its length, which is about how long a request takes. It
+	// counts for at most maxMemory, so that a process that was paused is soon over it.
+	memoryRounds = 4
+	maxMemory    = 2 * time.Second
 )
 
 // Pacer is safe for concurrent use. It has a goroutine only during a round.
@@ -90,7 +92,7 @@ func (p *Pacer) round() {
 	p.running, p.ended = false, time.Now()
 	took := p.ended.Sub(p.began)
 	if took >= p.peak || !p.ended.Before(p.peakUntil) {
-		p.peak, p.peakUntil = took, p.ended.Add(min(max(took, sampleEvery), maxMemory))
+		p.peak, p.peakUntil = took, p.ended.Add(min(max(memoryRounds*took, sampleEvery), maxMemory))
 	}
 	p.issueTickets(took)
 }
