@@ -92,6 +92,7 @@ func TestWallClocksADayApart(t *testing.T) {
 // something takes.
 var dated = map[string]string{
 	"wallMillis":       "the first token, also after a restart, and the dates in the history",
+	"history":          "the present on the time axis of the history",
 	"restore":          "the first token",
 	"refuse":           "how often the log speaks of it",
 	"WatchExpiry":      "certificates end on a date",

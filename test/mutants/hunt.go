@@ -98,7 +98,7 @@ func control(ctx context.Context, w *workshop, mutants []mutant) error {
 			}
 			tried[t.name] = true
 			if out, passed, err := w.try(ctx, binary, t); err != nil || !passed {
-				return fmt.Errorf("%s %s fails: %v\n%s", t.pkg, t.name, err, tail(out, 20))
+				return fmt.Errorf("%s %s fails: %v\n%s", t.pkg, t.name, err, tail(out, 200))
 			}
 		}
 		if pkg != simulator {
