@@ -35,7 +35,7 @@ func (l *nodeLoop) promoteStandbys(now time.Duration) {
 	if len(l.standby) == 0 || !l.router.View().Leads {
 		return
 	}
-	l.node.Connect(now, slices.Collect(maps.Keys(l.standby))...)
+	l.node.ConnectAll(now, slices.Collect(maps.Keys(l.standby)))
 	for conn, principal := range l.standby {
 		l.node.Knows(conn, principal)
 	}

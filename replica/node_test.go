@@ -464,7 +464,7 @@ func TestEveryStandbyLearnsOfTheCrowd(t *testing.T) {
 		for i := range size {
 			ids = append(ids, uint64(100+i))
 		}
-		m.node.Connect(m.now, ids...)
+		m.node.ConnectAll(m.now, ids)
 		m.open(1, 1)
 		for _, id := range ids {
 			if got := m.got[id][0].GetHello().GetCrowded(); got != want {
