@@ -111,7 +111,7 @@ func (g *globals) printHistory(ctx context.Context, c *client.Client, filter cli
 }
 
 func (g *globals) explainEmptyHistory(ctx context.Context, c *client.Client) {
-	fmt.Fprintf(stderr, "dlm: no ended hold matches. The cluster records %s; "+
+	fmt.Fprintf(stderr, "dlm: no ended hold matches; NAME is the start of a name. The cluster records %s; "+
 		"'dlm locks' shows current holders\n", historyRecords)
 	ctx, cancel := g.patient(ctx)
 	defer cancel()
