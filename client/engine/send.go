@@ -113,9 +113,14 @@ func (e *Engine) attemptTimeout(now time.Duration, r *request) time.Duration {
 	default:
 		return min(max(usual, e.router.Silence(now)), maxAttemptTimeouts*usual)
 	}
-	// Every client renews, so copies would double a slow leader's work. It gets most of the remaining
-	// lease from the start.
-	return max(usual, min(e.router.SlowAnswer(), (r.s.leaseEnd()-now)/4*3))
+	// Every client renews, so a slow leader gets up to half of the remaining lease from the start. A
+	// crowded one gets more, because the copies of a whole fleet would double its work.
+	left := r.s.leaseEnd() - now
+	patience := left / 2
+	if e.router.Crowded() {
+		patience = left / 4 * 3
+	}
+	return max(usual, min(e.router.SlowAnswer(), patience))
 }
 
 // sendOne starts an attempt of a request, and adds its message to the frames.

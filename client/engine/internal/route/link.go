@@ -69,6 +69,9 @@ func (r *Router) SlowAnswer() time.Duration {
 	return 2 * r.latency.slowest
 }
 
+// Crowded reports whether the leader on the link has said that it has many clients.
+func (r *Router) Crowded() bool { return r.link.hello.GetCrowded() }
+
 // TurnedAway reports that the server cannot help. The router leaves it and returns true, unless it
 // knows of no other.
 func (r *Router) TurnedAway(now time.Duration, reason dlmv1.Reason) bool {
