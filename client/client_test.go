@@ -271,6 +271,36 @@ func TestAbandonedLockLeavesNothing(t *testing.T) {
 	}
 }
 
+// shiftedDeadline announces another deadline than the one at which its context ends.
+type shiftedDeadline struct {
+	context.Context
+	by time.Duration
+}
+
+func (s shiftedDeadline) Deadline() (time.Time, bool) {
+	at, ok := s.Context.Deadline()
+	return at.Add(s.by), ok
+}
+
+// The outcome does not depend on whether the engine's timer or the context's fires first.
+func TestDeadlineHasOneOutcome(t *testing.T) {
+	for _, by := range []time.Duration{-50 * time.Millisecond, 50 * time.Millisecond} {
+		bubble(t, func(t *testing.T, f *fakeCluster) {
+			c := f.client()
+			defer c.Close()
+			lock(t, open(t, c), "a")
+			why := errors.New("the user's limit")
+			ctx, cancel := context.WithTimeoutCause(t.Context(), time.Second, why)
+			defer cancel()
+			_, err := open(t, c).Lock(shiftedDeadline{ctx, by}, "a")
+			wantIs(t, err, why, context.DeadlineExceeded, ErrDeadline)
+			if ctx.Err() == nil {
+				t.Errorf("shifted by %v: the call returned before its context ended", by)
+			}
+		})
+	}
+}
+
 func TestDeadlinesAndTimeouts(t *testing.T) {
 	bubble(t, func(t *testing.T, f *fakeCluster) {
 		c := f.client()

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"dlm/client/engine"
 )
@@ -91,13 +92,13 @@ type Error = engine.Error
 func (c *Client) callError(ctx context.Context, what fmt.Stringer, err error) error {
 	switch {
 	case errors.Is(err, engine.ErrAbandoned) && ctx.Err() != nil:
-		cause := context.Cause(ctx)
+		cause := causeOf(ctx)
 		if refusal := (*Error)(nil); errors.As(err, &refusal) {
 			cause = fmt.Errorf("%w; last refused: %w", cause, refusal)
 		}
 		err = cause
 	case errors.Is(err, engine.ErrDeadline):
-		err = fmt.Errorf("%w: %w", context.DeadlineExceeded, err)
+		err = fmt.Errorf("%w: %w", awaitDeadline(ctx), err)
 	default:
 		return fmt.Errorf("client: %s: %w", what, err)
 	}
@@ -105,4 +106,35 @@ func (c *Client) callError(ctx context.Context, what fmt.Stringer, err error) er
 		return fmt.Errorf("client: %s: %w (%w: %w)", what, err, ErrUnavailable, *why)
 	}
 	return fmt.Errorf("client: %s: %w", what, err)
+}
+
+// A deadline is watched by two timers, the context's and the engine's. The next two functions give a
+// call the same outcome whichever fires first.
+
+// causeOf returns why a context has ended.
+func causeOf(ctx context.Context) error {
+	if errors.Is(ctx.Err(), context.DeadlineExceeded) {
+		return deadlineError{context.Cause(ctx)}
+	}
+	return context.Cause(ctx)
+}
+
+// awaitDeadline waits for the context's timer, so that a caller who then asks ctx.Err sees that it has
+// ended. The wait is bounded because only the engine's clock counts the time of a system suspend.
+func awaitDeadline(ctx context.Context) error {
+	select {
+	case <-ctx.Done():
+		return deadlineError{context.Cause(ctx)}
+	case <-time.After(time.Second):
+		return context.DeadlineExceeded
+	}
+}
+
+// deadlineError is the cause of a context whose deadline has passed.
+type deadlineError struct{ cause error }
+
+func (e deadlineError) Error() string { return e.cause.Error() }
+
+func (e deadlineError) Unwrap() []error {
+	return []error{e.cause, context.DeadlineExceeded, ErrDeadline}
 }
