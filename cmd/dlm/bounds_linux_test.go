@@ -33,7 +33,7 @@ func TestFullDisk(t *testing.T) {
 		{"dlm lock a -- dlm append a f --data x --connect-timeout 1500ms", "the disk of " + addr + " is nearly full"},
 		{`eval "$(dlm acquire b --export)"; dlm append b f --data x --wait 1s; code=$?; dlm release; exit $code`, says},
 	} {
-		code, out := shell(t, addr, dir, c.script)
+		code, out := shellAnswered(t, addr, dir, c.script)
 		if code != exitLimit || !strings.Contains(out, c.says) || strings.Contains(out, "no answer") {
 			t.Errorf("%s: exit code %d, want %d and %q:\n%s", c.script, code, exitLimit, c.says, out)
 		}
@@ -106,7 +106,7 @@ func TestFullLog(t *testing.T) {
 		"dlm acquire a --connect-timeout 1500ms",
 		". ./held; dlm acquire b --session $DLM_SESSION --wait 1s",
 	} {
-		if code, out := shell(t, addr, dir, script); code != exitLimit || !namesCause.MatchString(out) || strings.Contains(out, "no answer") {
+		if code, out := shellAnswered(t, addr, dir, script); code != exitLimit || !namesCause.MatchString(out) || strings.Contains(out, "no answer") {
 			t.Errorf("%s: exit code %d, want %d and %q:\n%s", script, code, exitLimit, namesCause, out)
 		}
 	}

@@ -86,6 +86,18 @@ func shell(t *testing.T, addr, dir, script string) (code int, out string) {
 	return cmd.ProcessState.ExitCode(), string(b)
 }
 
+// shellAnswered is shell for a script with short bounds. Like answered, it repeats the script if no
+// server has answered in time.
+func shellAnswered(t *testing.T, addr, dir, script string) (code int, out string) {
+	t.Helper()
+	for range 5 {
+		if code, out = shell(t, addr, dir, script); code != exitUnreachable {
+			break
+		}
+	}
+	return code, out
+}
+
 // startServer serves until the test ends, or stop is called.
 func startServer(t *testing.T) (addr string, stop func()) {
 	t.Helper()

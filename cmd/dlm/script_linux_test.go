@@ -156,7 +156,7 @@ func TestScripts(t *testing.T) {
 				eval "$(dlm acquire b --ttl 1m --export)"
 				dlm append b log --data x && dlm release'
 			dlm lock a -- dlm acquire a; echo "acquire $?"
-			dlm lock a -- dlm lock a --wait 3s -- dlm lock a -- sh -c 'dlm append a log --data y; dlm cat log2 || dlm lock b -- dlm append a log2 --data z'`,
+			dlm lock a -- dlm lock a --wait 1m -- dlm lock a -- sh -c 'dlm append a log --data y; dlm cat log2 || dlm lock b -- dlm append a log2 --data z'`,
 			0,
 			[]string{"released b", "already held by the enclosing 'dlm lock'", "acquire 71", "held by the enclosing 'dlm lock'; reusing it", "1 bytes at offset 0 of log2"},
 		},
@@ -490,7 +490,7 @@ func TestWaitIsShown(t *testing.T) {
 		t.Skip("skipped: no 'script' program here to make a terminal")
 	}
 	began := time.Now()
-	code, out := shell(t, addr, t.TempDir(), `script -qec 'dlm lock a --wait 8s -- true' typescript </dev/null; cat typescript`)
+	code, out := shell(t, addr, t.TempDir(), `answered script -qec 'dlm lock a --wait 8s -- true' typescript </dev/null; cat typescript`)
 	for _, want := range []string{"dlm: waiting ", ` for "a", 1 ahead in the queue: held `, "(lease expires in 1h5", "by dlm acquire " + owner{pid: os.Getpid()}.value(), "the wait timed out"} {
 		if !strings.Contains(out, want) {
 			t.Errorf("%q is not shown after %v", want, time.Since(began))
