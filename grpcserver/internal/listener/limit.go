@@ -44,7 +44,7 @@ func DivideFiles(limit uint64) (dataFiles int, connections int64) {
 
 const (
 	// clientBytes and tlsClientBytes are the memory that is set aside for each client. An idle one
-	// takes about 25 KiB of a leader and 19 KiB of a follower, or 46 and 44 KiB with TLS.
+	// takes about 27 KiB of a leader and 19 KiB of a follower, or 49 and 42 KiB with TLS.
 	clientBytes    = 48 << 10
 	tlsClientBytes = 64 << 10
 	// minClients keeps a server with a tiny memory limit usable.
