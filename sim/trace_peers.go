@@ -2,6 +2,7 @@ package sim
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"go.etcd.io/raft/v3/raftpb"
@@ -22,7 +23,7 @@ const (
 func sayPeer(p *netsim.Passage) (what, text string) {
 	if p.Post {
 		text = sayPosted(p.Frame)
-		if strings.HasPrefix(text, "Heartbeat") {
+		if strings.HasPrefix(text, "Heartbeat") || slices.Contains([]string{"Ping", "Pong", "Report"}, text) {
 			return opBeat, text
 		}
 		return opRaft, text
@@ -68,6 +69,12 @@ func sayPosted(frame []byte) string {
 	switch {
 	case len(f.GetRaft()) > 0 && proto.Unmarshal(f.GetRaft(), m) == nil:
 		return sayRaft(m)
+	case f.GetPing() != 0:
+		return "Ping"
+	case f.GetPong() != nil:
+		return "Pong"
+	case f.GetReport() != nil:
+		return "Report"
 	case f.GetBehind() != nil:
 		return fmt.Sprintf("you are behind, the log begins at position %d: pull from server %d", f.GetBehind().GetFirst(), serverOf(f.GetBehind().GetSource()))
 	case f.GetJoin() != nil:

@@ -153,7 +153,10 @@ function drawGround(chart) {
   ctx.stroke();
 }
 
-const BAND_NAMES = { down: "down", power: "power cut", freeze: "stands still", cut: "link cut", slow: "slow disk" };
+const BAND_NAMES = { down: "down", power: "power cut", freeze: "frozen", cut: "link cut", slow: "slow disk" };
+
+// Thin bands have their label beside them, at this distance from their top.
+const LABEL_Y = { cut: -4, lead: 11 };
 
 function drawBands(chart) {
   const { ctx, view, colors, layout } = chart;
@@ -189,7 +192,7 @@ function drawBands(chart) {
     if (b.kind === "cut") name = b.e.w === "clog" ? "clogged" : b.way === 1 ? "cut from server" : "cut to server";
     if (b.kind === "lead") name = b.e.x;
     if (b.kind === "slow") name = b.e.w.replace("-", " ");
-    label(chart, name, left + 5, b.kind === "cut" ? y - 4 : row.y + 8, { size: 9, room: Math.min(x1, chart.width) - left - 8, color: b.kind === "down" || b.kind === "power" ? colors.alarm : colors.muted, bold: b.kind !== "cut" });
+    label(chart, name, left + 5, LABEL_Y[b.kind] ? y + LABEL_Y[b.kind] : y + 7, { size: 9, room: Math.min(x1, chart.width) - left - 8, color: b.kind === "down" || b.kind === "power" ? colors.alarm : colors.muted, bold: b.kind !== "cut" });
     hotBox(chart, b.e, x0, y, x1 - x0, h);
   }
 }
@@ -251,6 +254,9 @@ const REACH = { lost: 0.55, cut: 0.86, reset: 0.72, pending: 0.9 };
 const DASH = { ok: [], dup: [1.5, 3], late: [9, 4], lost: [4, 3], cut: [4, 3], reset: [4, 3], pending: [1, 4] };
 const isLost = s => s.kind === "lost" || s.kind === "cut" || s.kind === "reset";
 
+// Without a selection, messages get labels only while no more than this many are in view.
+const MOST_NAMED = 80;
+
 function drawMessages(chart) {
   const { ctx, view, colors, layout } = chart, styles = new Map(), named = [];
   const scale = (chart.width - GUTTER) / (view.u1 - view.u0), keepalives = view.shows("keepalives"), messages = view.shows("messages");
@@ -274,9 +280,11 @@ function drawMessages(chart) {
     p.body.lineTo(at.x1, at.y1);
     headOf(p, s, at);
     chart.hot.push({ e: s.end && !isLost(s) ? s.end : s.e, sent: s.e, line: at });
-    if (strong && view.related || view.model.messages.length < 60) named.push([s, at]);
+    const raftResponse = /: \w+Resp,/.test(s.e.x); // its request has the label
+    if (strong && (view.related || !raftResponse)) named.push([s, at]);
   }
-  const crowd = Math.max(0.12, Math.min(0.6, 0.6 - (chart.hot.length - 400) / 4000)); // many lines are drawn fainter
+  const faint = Math.max(0.12, Math.min(0.6, 0.6 - (chart.hot.length - 400) / 4000)); // many lines are drawn fainter
+  const crowd = named.length > MOST_NAMED ? faint : 1;
   for (const { s, strong, found, body, heads, crosses } of styles.values()) {
     ctx.globalAlpha = found ? 1 : strong ? (view.related ? 1 : crowd) : Math.min(0.2, crowd);
     ctx.strokeStyle = ctx.fillStyle = found ? colors.amber : isLost(s) ? colors.alarm : strong && view.related ? colors.ink : colors.message;
@@ -291,6 +299,7 @@ function drawMessages(chart) {
     ctx.stroke(crosses);
     ctx.globalAlpha = 1;
   }
+  if (!view.related && named.length > MOST_NAMED) return;
   for (const [s, at] of named) {
     const down = at.y1 > at.y0, x = at.x0 + 5;
     if (x < GUTTER || x > chart.width - 20) continue;

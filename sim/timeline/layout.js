@@ -5,7 +5,7 @@
 const GUTTER = 104, AXIS = 26;
 
 function buildLayout(model, view, height) {
-  const lanes = model.lanes.filter(l => l.machine !== CLIENT || view.showsClient(l.number));
+  const lanes = model.lanes.filter(l => showsLane(view, l));
   const locks = lockOrder(model).filter(l => view.showsLock(l));
   const strips = locks.map(lock => ({ lock, clients: clientsOf(model, view, lock) }));
   const gap = 10, head = 10;
@@ -36,6 +36,11 @@ function buildLayout(model, view, height) {
   }
   out.height = y + 8;
   return out;
+}
+
+function showsLane(view, lane) {
+  if (lane.machine === CLIENT) return view.showsClient(lane.number);
+  return lane.machine !== DISK || view.shows("disk");
 }
 
 // lockOrder puts the locks that the broken promise is about first.

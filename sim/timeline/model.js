@@ -43,7 +43,7 @@ function buildModel(data) {
 
 // A message has a span for each of its copies: {e, end, kind, from, to, t0, t1}.
 function buildMessages(m) {
-  const sent = new Map(), done = new Set(), transits = [];
+  const sent = new Map(), done = new Set(), transits = [], down = new Set();
   for (const e of m.events) {
     if (e.k === "send") sent.set(e.m, e);
     if (e.k === "deliver" && sent.has(e.m) && !e.cp) transits.push(e.t - sent.get(e.m).t);
@@ -51,6 +51,8 @@ function buildMessages(m) {
   transits.sort((a, b) => a - b);
   const slow = Math.max(0.02, 4 * (transits[transits.length >> 1] || 0));
   for (const e of m.events) {
+    if (e.k === "down") down.add(e.l);
+    if (e.k === "up") down.delete(e.l);
     if (e.k !== "deliver" && e.k !== "drop") continue;
     const s = sent.get(e.m);
     if (!s) continue;
@@ -59,7 +61,8 @@ function buildMessages(m) {
     if (e.k === "drop") {
       span.kind = e.w === "lost" || e.w === "reset" ? e.w : "cut";
       if (e.w === "lost") span.t1 = Math.max(e.u || 0, e.t);
-    } else if (e.cp === 1) span.kind = "dup";
+    } else if (down.has(s.to)) span.kind = "cut";
+    else if (e.cp === 1) span.kind = "dup";
     else if (e.cp === 2 || e.t - s.t > slow) span.kind = "late";
     m.messages.push(span);
   }
@@ -70,7 +73,7 @@ function buildMessages(m) {
   const kinds = ["ok", "dup", "late", "lost", "cut", "reset", "pending"];
   for (const s of m.messages) {
     s.style = kinds.indexOf(s.kind);
-    s.routine = s.e.w === "keep-alive" || s.e.w === "hello" || s.e.w === "heartbeat";
+    s.routine = s.e.w === "keep-alive" || s.e.w === "heartbeat";
   }
 }
 

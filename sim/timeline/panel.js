@@ -2,7 +2,7 @@
 // The panel beside the chart: what the selected event is, what it came from and what came of it, all of it to walk along.
 
 const KIND_NAMES = {
-  violation: "Broken promise", heal: "Healing", fault: "Fault", note: "Note", up: "Start", down: "Down", freeze: "Freeze", send: "Sent",
+  violation: "Violation", heal: "Healing", fault: "Fault", note: "Note", up: "Start", down: "Down", freeze: "Freeze", send: "Sent",
   deliver: "Arrived", drop: "Lost", call: "Call", return: "Return", answer: "Answer", notice: "Notice", connect: "Connection", held: "Belief",
   lease: "Lease", unheld: "Belief ends", cut: "Link cut", mend: "Link mended", entry: "Log entry", apply: "Request applied", grant: "Grant",
   revoke: "Revoke", end: "Hold ends", wait: "Waits", unwait: "Wait ends", session: "Session", disk: "Disk", done: "Disk done",

@@ -53,7 +53,7 @@ function fold(view, yes) {
   view.folded = yes;
   view.scale = { u: t => between(ts, us, t), t: u => between(us, ts, u), folds };
   for (const s of model.messages) { s.u0 = view.scale.u(s.t0); s.u1 = view.scale.u(s.t1); }
-  view.limit = { low: -0.02 * us[last], high: us[last] * 1.04 + 1e-6 };
+  view.limit = { low: -0.02 * us[last], high: us[last] * 1.09 + 1e-6 };
   setTime(view, view.t0, view.t1);
 }
 

@@ -53,8 +53,15 @@ func Start(t *testing.T) *Browser {
 		t.Fatal(errPipe)
 	}
 	home := t.TempDir()
-	cmd := exec.Command(program, "--headless=new", "--remote-debugging-pipe", "--no-sandbox", "--disable-gpu", "--disable-dev-shm-usage",
-		"--no-first-run", "--disable-background-networking", "--window-size=1400,900", "--user-data-dir="+home, "about:blank")
+	args := []string{
+		"--headless=new", "--remote-debugging-pipe", "--disable-gpu", "--disable-dev-shm-usage",
+		"--no-first-run", "--disable-background-networking", "--disable-component-update",
+		"--disable-sync", "--disable-quic", "--window-size=1400,900", "--user-data-dir=" + home,
+	}
+	if os.Geteuid() == 0 { // Chromium's sandbox refuses to run as root
+		args = append(args, "--no-sandbox")
+	}
+	cmd := exec.Command(program, append(args, "about:blank")...)
 	cmd.ExtraFiles = []*os.File{in.theirs, out.theirs} // 3: it reads, 4: it writes
 	cmd.Env = append(os.Environ(), "HOME="+home)
 	if err := cmd.Start(); err != nil {
