@@ -255,8 +255,12 @@ catchup: build ## measure: measure how a lagging member catches up: ENTRIES=1000
 simbench: ## measure: measure the simulator's speed on one core
 	@$(GO) run ./sim/simbench
 
-docs: ## generate: generate docs/cli-reference.md from the help texts
-	$(GO) test ./cmd/dlm -count 1 -run "^TestDocs$$" -args -update
+docs: ## generate: generate docs/cli-reference.md and docs/server-reference.md from the help texts
+	$(GO) test ./cmd/dlm ./cmd/server -count 1 -run "^TestDocs$$" -args -update
+
+.PHONY: pictures
+pictures: ## generate: regenerate the timelines and the screenshot in docs/img (needs Chromium and patch)
+	SCREENSHOTS='$(CURDIR)/docs/img' $(GO) test ./sim/timeline ./grpcserver/web -count 1 -v -run '^TestPicture'
 
 flips: ## test: flip each bit of the stored files in turn (minutes); `make test` flips one in 61
 	$(GO) test ./wal -v -run 'TestEveryBit|TestCutAtEveryByte|TestTruncatedAtEveryByte' -timeout 30m -args -flips=0/1

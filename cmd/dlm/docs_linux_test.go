@@ -44,8 +44,24 @@ func testRoot(t *testing.T) *cobra.Command {
 	return newRoot(&globals{})
 }
 
+// reference is the page, which links to anything long instead of repeating it.
+type reference struct {
+	strings.Builder
+	first map[any]string // for a paragraph or a JSON type, the command that documents it
+}
+
+// earlier returns a link to where a paragraph or type is documented, or "" on its first use.
+func (r *reference) earlier(what any, cmd *cobra.Command) string {
+	path, ok := r.first[what]
+	if !ok {
+		r.first[what] = cmd.CommandPath()
+		return ""
+	}
+	return fmt.Sprintf("[`%s`](#%s)", path, strings.ReplaceAll(path, " ", "-"))
+}
+
 func TestDocs(t *testing.T) {
-	var b strings.Builder
+	b := reference{first: map[any]string{}}
 	root := testRoot(t)
 	b.WriteString(strings.ReplaceAll(referenceHead, `"`, "`") + "| Command | Purpose |\n|---|---|\n")
 	for _, cmd := range root.Commands() {
@@ -69,7 +85,7 @@ func TestDocs(t *testing.T) {
 }
 
 // document writes a verb and those below it.
-func document(t *testing.T, b *strings.Builder, cmd *cobra.Command) {
+func document(t *testing.T, b *reference, cmd *cobra.Command) {
 	if cmd.Hidden || cmd.Name() == "help" || cmd.Name() == "completion" {
 		return
 	}
@@ -77,10 +93,14 @@ func document(t *testing.T, b *strings.Builder, cmd *cobra.Command) {
 	if cmd.Runnable() {
 		fmt.Fprintf(b, "```\n%s\n```\n\n", cmd.UseLine())
 	}
-	long := strings.Replace(cmd.Long, exitCodeHelp, "See [exit codes](#exit-codes).", 1)
+	long := strings.Replace(cmd.Long, exitCodeHelp, "", 1)
 	for _, paragraph := range strings.Split(long, "\n\n") {
+		see := b.earlier(paragraph, cmd)
 		switch {
 		case paragraph == "":
+		case see != "":
+			sentence, _, _ := strings.Cut(paragraph, ". ")
+			fmt.Fprintf(b, "%s: see %s.\n\n", strings.TrimSuffix(sentence, "."), see)
 		case strings.Contains("\n"+paragraph, "\n  "):
 			fmt.Fprintf(b, "```\n%s\n```\n\n", paragraph)
 		default:
@@ -97,7 +117,7 @@ func document(t *testing.T, b *strings.Builder, cmd *cobra.Command) {
 	switch hasOutput := cmd.Flags().Lookup("output") != nil; {
 	case ok:
 		fmt.Fprintf(b, "\nWith `-o json`:\n\n")
-		fields(t, b, reflect.TypeOf(view), "")
+		fields(t, b, cmd, reflect.TypeOf(view), "")
 	case hasOutput && cmd.Name() != "bench":
 		t.Errorf("%s prints JSON that is not documented: add it to printed", cmd.CommandPath())
 	}
@@ -107,10 +127,14 @@ func document(t *testing.T, b *strings.Builder, cmd *cobra.Command) {
 }
 
 // fields lists the JSON fields of a type: every one has a word about it.
-func fields(t *testing.T, b *strings.Builder, typ reflect.Type, indent string) {
+func fields(t *testing.T, b *reference, cmd *cobra.Command, typ reflect.Type, indent string) {
 	if typ.Kind() == reflect.Slice {
 		fmt.Fprintf(b, "%sAn array of objects:\n\n", indent)
 		typ = typ.Elem()
+	}
+	if see := b.earlier(typ, cmd); see != "" {
+		fmt.Fprintf(b, "%s- the same fields as in %s\n", indent, see)
+		return
 	}
 	for i := range typ.NumField() {
 		f := typ.Field(i)
@@ -137,7 +161,7 @@ func fields(t *testing.T, b *strings.Builder, typ reflect.Type, indent string) {
 			inner = inner.Elem()
 		}
 		if inner.Kind() == reflect.Struct {
-			fields(t, b, inner, indent+"  ")
+			fields(t, b, cmd, inner, indent+"  ")
 		}
 	}
 }

@@ -1934,8 +1934,8 @@ func (x *Rights) GetText() string {
 	return ""
 }
 
-// Limits are the cluster's limits. They are replicated state, and the server's flags set their
-// initial values when the cluster is created.
+// Limits are the cluster's limits. They are replicated state. A new cluster has the defaults,
+// except that the server's --lock-timeout sets default_ttl_nanos.
 type Limits struct {
 	state             protoimpl.MessageState `protogen:"open.v1"`
 	Sessions          uint64                 `protobuf:"varint,1,opt,name=sessions,proto3" json:"sessions,omitempty"`                                         // open sessions
