@@ -48,7 +48,7 @@ func Example() {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 
-	c, err := client.Dial(addr, client.WithSession(client.WithTTL(10*time.Second)))
+	c, err := client.Dial(addr, client.WithSession(client.WithTTL(15*time.Second)))
 	if err != nil {
 		log.Fatal(err)
 	}
