@@ -314,7 +314,7 @@ func restoreError(err error) error {
 	case errors.Is(err, grpcserver.ErrClock):
 		return fmt.Errorf("%w (--token-floor)", err)
 	case errors.Is(err, fs.ErrExist):
-		return fmt.Errorf("%w\nA restore needs an empty directory. Move the existing data aside, or choose another directory", err)
+		return fmt.Errorf("%w\nA restore needs an empty directory. Move the existing data aside with 'dlm members set-aside', or choose another directory", err)
 	}
 	return err
 }

@@ -66,3 +66,23 @@ func TestFilesOnAShare(t *testing.T) {
 		share dlm certs ca --dir ca; share dlm certs issue one --dir ca; share dlm certs issue one --dir ca --overwrite
 		test "$(ls -A ca | xargs)" = "ca.crt ca.key one.crt one.key"`)
 }
+
+// A volume takes any number of restores and recoveries, and keeps all its earlier contents.
+func TestSetAside(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	addr, stop := startServerOn(t, filepath.Join(dir, "data"))
+	mustRun(t, addr, dir, `
+		dlm append journal file --data kept; dlm backup b
+		if dlm members set-aside data; then false; fi; test -d data`)
+	stop()
+	mustRun(t, addr, dir, `
+		dlm members set-aside data/; dlm members set-aside data; dlm restore b --data data
+		dlm members set-aside data; dlm restore b --data data
+		dlm backup - --data data.former-1 | grep -a kept > /dev/null
+
+		mkdir data.former data.new; touch data.former/first data.new/interrupted
+		(dlm members recover data 2>&1 || true) | grep 'needs no recovery'
+		test -e data.former-3/first -a -e data.former-4/interrupted
+		test "$(echo data*)" = "data data.former-1 data.former-2 data.former-3 data.former-4"`)
+}

@@ -44,13 +44,19 @@ A client that is partitioned may believe that it holds a lock until its lease ex
 therefore waits for max-ttl (one day by default) before it grants locks. Use --wait if all TTLs were
 shorter. Use --now if all clients are stopped, or if every protected resource checks fencing tokens.
 
-The old directory is kept as DIR.former. Delete it when the new cluster works.`,
+The old directory is kept as DIR.former. Delete it when the new cluster works. An earlier
+DIR.former is renamed to DIR.former-N.`,
 		Example: `  dlm members recover /var/lib/dlm/data
   dlm members recover /var/lib/dlm/data --wait 1m`,
 		Args: oneName("members recover", "data directory"),
 		RunE: func(_ *cobra.Command, args []string) error {
 			if o.Now && o.Wait != 0 {
 				return usagef("members recover: --wait cannot be combined with --now")
+			}
+			if o.Into == "" {
+				if err := setAsideEarlierRecovery(args[0]); err != nil {
+					return err
+				}
 			}
 			r, err := grpcserver.RecoverMember(args[0], o)
 			if err != nil {

@@ -38,7 +38,10 @@ func (s settings) group(o *grpcserver.Options) error {
 	if s.rejoin && len(s.join) == 0 {
 		return fmt.Errorf("%w: --rejoin needs --join, which names the cluster to join", errUsage)
 	}
-	if s.linger && !s.rejoin {
+	if s.linger.limit != 0 && !s.linger.enabled {
+		return fmt.Errorf("%w: --linger-for needs --linger", errUsage)
+	}
+	if s.linger.enabled && !s.rejoin {
 		return fmt.Errorf("%w: --linger needs --rejoin; without it a removed member cannot return anyway", errUsage)
 	}
 	o.Join, o.Rejoin, o.Advertise, o.Name = s.join, s.rejoin, s.advertise, s.name

@@ -81,7 +81,7 @@ func TestLinger(t *testing.T) {
 }
 
 func TestLingerNeedsRejoin(t *testing.T) {
-	if err := (settings{linger: true}).group(nil); err == nil || !strings.Contains(err.Error(), "--linger needs --rejoin") {
+	if err := (settings{linger: lingering{enabled: true}}).group(nil); err == nil || !strings.Contains(err.Error(), "--linger needs --rejoin") {
 		t.Errorf("got %v", err)
 	}
 }
