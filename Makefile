@@ -158,8 +158,8 @@ releasetest: ## test: test the packages, the Go module, and compatibility with o
 charttest: build ## test: lint and render the Helm chart, and run its commands on loopback (needs helm)
 	$(GO) test ./test/kube -count 1 -vet=off -args -chart
 
-kubetest: build imageroot ## test: install, upgrade, break and scale the Helm chart on a private Kubernetes (needs root): RUN=daytwo
-	@GO='$(GO)' scripts/kubetest '$(RUN)'
+kubetest: build imageroot ## test: install, upgrade, break and scale the Helm chart on a private Kubernetes (needs root): RUN=daytwo JOBS=5
+	@GO='$(GO)' scripts/kubetest '$(RUN)' '$(JOBS)'
 
 goals: build ## test: run the five acceptance tests on real processes: packet loss, duplicates, timeout, fencing, crash
 	@scripts/goals

@@ -26,7 +26,8 @@ const (
 	everything = withTLS + "," + monitoring + ",scaleGuard.enabled=true,antiAffinity=required,webNames={locks.example}," +
 		"extraArgs={--lock-timeout=1m},extraEnv[0].name=GOGC,extraEnv[0].value=off,imagePullSecrets[0].name=pull," +
 		"nodeSelector.disk=ssd,tolerations[0].operator=Exists,priorityClassName=high,podLabels.a=b,podAnnotations.a=b," +
-		"persistence.storageClass=ssd,service.annotations.a=b,logLevel=debug,logFormat=text"
+		"persistence.storageClass=ssd,service.annotations.a=b,logLevel=debug,logFormat=text," +
+		"serviceAccount.name=locks,networkPolicy.enabled=true,networkPolicy.monitoring[0].podSelector.matchLabels.app=prometheus"
 )
 
 func needHelm(t *testing.T) {
@@ -58,10 +59,13 @@ type object struct {
 	Kind     string
 	Metadata struct {
 		Name        string
+		Namespace   string
 		Annotations map[string]string
 	}
 	Data map[string]string
 	Spec struct {
+		Replicas int
+		Ingress  yaml.Node
 		Template yaml.Node
 		Groups   []struct {
 			Rules []struct{ Alert, Expr string }
@@ -69,7 +73,8 @@ type object struct {
 	}
 }
 
-// render returns the objects of a release "dlm" in the namespace "locks", by "Kind/name".
+// render returns the objects of a release "dlm" in the namespace "locks", by "Kind/name". The name
+// of the bootstrap Job is given without its hash.
 func render(t *testing.T, values string, flags ...string) map[string]object {
 	t.Helper()
 	out, err := helm(append([]string{"template", "dlm", chart, "--namespace=locks", "--kube-version=1.34.0", "--set=" + values}, flags...)...)
@@ -84,9 +89,11 @@ func render(t *testing.T, values string, flags ...string) map[string]object {
 		} else if err != nil {
 			t.Fatal(err)
 		}
-		objects[o.Kind+"/"+o.Metadata.Name] = o
+		objects[o.Kind+"/"+jobHash.ReplaceAllString(o.Metadata.Name, "")] = o
 	}
 }
+
+var jobHash = regexp.MustCompile(`-[0-9a-f]{8}$`)
 
 func decode[T any](t *testing.T, n yaml.Node) (v T) {
 	t.Helper()
@@ -107,28 +114,35 @@ func TestLint(t *testing.T) {
 
 func TestObjects(t *testing.T) {
 	needHelm(t)
-	const job, secret, budget = "Job/dlm-bootstrap-1", "Secret/dlm-peer", "PodDisruptionBudget/dlm"
-	always := []string{"StatefulSet/dlm", "Service/dlm", "Service/dlm-peers", "Job/dlm-shrink"}
+	const job, secret = "Job/dlm-bootstrap", "Secret/dlm-peer"
+	const role, binding = "Role/dlm", "RoleBinding/dlm"
+	always := []string{"StatefulSet/dlm", "Service/dlm", "Service/dlm-peers", "PodDisruptionBudget/dlm"}
 	for _, c := range []struct {
 		values      string
 		flags, want []string
 	}{
-		{"", nil, []string{job, secret, budget}},
-		{"", []string{"--is-upgrade"}, []string{secret, budget}},
-		{"replicas=1", nil, []string{job, secret}},
-		{"replicas=2", nil, []string{job, secret}},
-		{"bootstrap.enabled=false,peerSecret.existingSecret=mine", nil, []string{budget}},
-		{"offline=dlm-1", []string{"--is-upgrade"}, []string{secret, budget, "Pod/dlm-1-offline"}},
+		{"", nil, []string{job, secret, role, binding}},
+		{"", []string{"--is-upgrade"}, []string{job, secret, role, binding, "Job/dlm-shrink"}},
+		{"replicas=1", nil, []string{job, secret, role, binding}},
+		{"bootstrap.enabled=false,peerSecret.existingSecret=mine,rbac.create=false", nil, nil},
+		{"offline=dlm-1", nil, []string{secret, role, binding}},
 		{everything, nil, []string{
-			job, secret, budget, "PodMonitor/dlm", "PrometheusRule/dlm", "ConfigMap/dlm-dashboard",
+			job, secret, role, binding, "NetworkPolicy/dlm", "PodMonitor/dlm", "PrometheusRule/dlm", "ConfigMap/dlm-dashboard",
 			"ValidatingAdmissionPolicy/dlm.locks.scale-guard", "ValidatingAdmissionPolicyBinding/dlm.locks.scale-guard",
 		}},
 	} {
 		var got []string
 		for name, o := range render(t, c.values, c.flags...) {
 			got = append(got, name)
-			if hook := o.Metadata.Annotations["helm.sh/hook"]; strings.Contains(hook, "install") {
-				t.Errorf("%s is a hook (%s), which 'helm install --wait' would run too early or too late", name, hook)
+			// --wait would run an install hook too early or too late. A rollback hook that fails blocks every upgrade.
+			if hook := o.Metadata.Annotations["helm.sh/hook"]; hook != "" && hook != "pre-upgrade" {
+				t.Errorf("%s is a %s hook", name, hook)
+			}
+			if o.Metadata.Namespace != "locks" && !strings.HasPrefix(o.Kind, "ValidatingAdmission") {
+				t.Errorf("kubectl would apply %s to its current namespace", name)
+			}
+			if o.Kind == "StatefulSet" && o.Spec.Replicas == 0 {
+				t.Errorf("%q stops the servers", c.values)
 			}
 		}
 		slices.Sort(got)
@@ -160,7 +174,7 @@ func TestMistakesAreRefused(t *testing.T) {
 		"webNames={https://locks.example}":       "webNames",
 		"tls.serverSecret=server":                "set both",
 		"extraArgs={--join=}":                    "sets that flag itself",
-		"offline=0a":                             "such as dlm-0",
+		"fullnameOverride=Locks":                 "must start with a letter",
 		"monitoring.prometheusRule.enabled=true": "needs monitoring.podMonitor",
 	} {
 		_, err := helm("template", "dlm", chart, "--kube-version=1.34.0", "--set="+values)

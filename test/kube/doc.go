@@ -3,7 +3,9 @@
 // `make charttest` runs this package's tests, which need only helm. `make kubetest` runs the chart
 // on a real Kubernetes:
 //
-//	sandbox   a one-node Kubernetes that is isolated from the host
-//	steps     the procedures of docs/kubernetes.md, and what must hold after each
-//	holder    the application that holds a lock meanwhile
+//	sandbox     a one-node Kubernetes that is isolated from the host
+//	scenarios   the procedures of docs/kubernetes.md, failures, and what must hold after each
+//	scenario    runs one of them, and has their functions
+//	steps       runs several at once
+//	holder      the application that holds a lock meanwhile
 package kube

@@ -1,15 +1,68 @@
+{{/*
+`helm upgrade --reuse-values` does not add the defaults of a newer chart. So every value that release
+38d67e4 lacked may be missing.
+*/}}
+
 {{/* The name of the StatefulSet and the client Service. Job and pod names add up to 20 characters. */}}
 {{- define "dlm.name" -}}
 {{- $name := ternary .Release.Name (printf "%s-dlm" .Release.Name) (contains "dlm" .Release.Name) -}}
+{{- $name = .Values.fullnameOverride | default $name -}}
 {{- if not (regexMatch "^[a-z][a-z0-9-]{0,42}$" $name) -}}
-{{- fail (printf "the release name gives the Service the name %q, which must start with a letter and have at most 43 letters, digits and dashes" $name) -}}
+{{- fail (printf "the release name or fullnameOverride gives the Service the name %q, which must start with a letter and have at most 43 letters, digits and dashes" $name) -}}
 {{- end -}}
 {{- $name -}}
 {{- end -}}
 
-{{/* The headless Service's DNS name, which stands for all pods. Each pod has a name below it. */}}
+{{/* Not empty if lookup finds nothing, as in `helm template`. The second one is for --create-namespace. */}}
+{{- define "dlm.withoutCluster" -}}
+{{- if not (lookup "v1" "ConfigMap" .Release.Namespace "kube-root-ca.crt") -}}
+{{- if not (lookup "v1" "ConfigMap" "default" "kube-root-ca.crt") }}true{{ end -}}
+{{- end -}}
+{{- end -}}
+
+{{/*
+The namespace of an object. Helm itself needs none. If it stored one, `helm uninstall` in a copy of
+the namespace would delete the original's objects.
+*/}}
+{{- define "dlm.namespace" -}}
+{{- if include "dlm.withoutCluster" . -}}
+namespace: {{ .Release.Namespace | quote }}
+{{- end -}}
+{{- end -}}
+
+{{/* The ConfigMap whose existence records that a cluster has been created. It is no part of the release. */}}
+{{- define "dlm.record" -}}
+{{ include "dlm.name" . }}-created
+{{- end -}}
+
+{{/*
+The headless Service's DNS name, which stands for all pods. Each pod has a name below it. The kubelet
+fills in the namespace, so a copy of the pod in another namespace does not reach the original.
+*/}}
 {{- define "dlm.peers" -}}
-{{ include "dlm.name" . }}-peers.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}
+{{ include "dlm.name" . }}-peers.$(OWN_NAMESPACE).svc.{{ .Values.clusterDomain }}
+{{- end -}}
+
+{{- define "dlm.serviceAccount" -}}
+{{ (.Values.serviceAccount).name | default "default" | quote }}
+{{- end -}}
+
+{{/*
+The values `tls` as JSON, or else those that the StatefulSet runs with. --reuse-values forgets the
+values of an upgrade that timed out, and that must not turn TLS off.
+*/}}
+{{- define "dlm.tls" -}}
+{{- $tls := deepCopy .Values.tls -}}
+{{- if not $tls.serverSecret -}}
+{{- $pod := lookup "apps/v1" "StatefulSet" .Release.Namespace (include "dlm.name" .) | dig "spec" "template" "spec" dict -}}
+{{- if contains "--tls-cert=" (toJson $pod.containers) -}}
+{{- range $pod.volumes -}}
+{{- if eq .name "tls" }}{{ $_ := set $tls "serverSecret" .secret.secretName }}{{ end -}}
+{{- if eq .name "admin" }}{{ $_ := set $tls "adminSecret" .secret.secretName }}{{ end -}}
+{{- end -}}
+{{- end -}}
+{{- end -}}
+{{- toJson $tls -}}
 {{- end -}}
 
 {{- define "dlm.instance" -}}
@@ -29,15 +82,31 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
 helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" }}
 {{- end -}}
 
-{{/* What all pods have in common. */}}
-{{- define "dlm.pod" -}}
-automountServiceAccountToken: false
-enableServiceLinks: false
-securityContext: {{- toYaml .Values.podSecurityContext | nindent 2 }}
-{{- range $key := list "imagePullSecrets" "nodeSelector" "tolerations" "priorityClassName" }}
-{{- with get $.Values $key }}
-{{ $key }}: {{- toYaml . | nindent 2 }}
+{{/* The metadata of a pod: (list $ COMPONENT). */}}
+{{- define "dlm.podMetadata" -}}
+{{- $ := index . 0 -}}
+{{- $own := set (include "dlm.instance" $ | fromYaml) "app.kubernetes.io/component" (index . 1) -}}
+labels: {{- merge $own $.Values.podLabels | toYaml | nindent 2 }}
+{{- with $.Values.podAnnotations }}
+annotations: {{- toYaml . | nindent 2 }}
 {{- end }}
+{{- end -}}
+
+{{/*
+What all pods have in common. An empty setting is rendered as null: otherwise Helm 3 would keep what a
+failed upgrade has put there.
+*/}}
+{{- define "dlm.pod" -}}
+{{- $context := .Values.podSecurityContext -}}
+{{- if .Values.platformAssignsIDs -}}
+{{- $context = omit $context "runAsUser" "runAsGroup" "fsGroup" -}}
+{{- end -}}
+serviceAccountName: {{ include "dlm.serviceAccount" . }}
+automountServiceAccountToken: true
+enableServiceLinks: false
+securityContext: {{- toYaml $context | nindent 2 }}
+{{- range $key := list "imagePullSecrets" "nodeSelector" "tolerations" "priorityClassName" }}
+{{ $key }}: {{ get $.Values $key | default nil | toJson }}
 {{- end }}
 {{- end -}}
 
@@ -56,8 +125,9 @@ securityContext:
 
 {{/* The environment of /bin/dlm. With TLS it needs the volume "admin" on /etc/dlm/admin. */}}
 {{- define "dlm.clientEnv" -}}
+- {name: OWN_NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
 - {name: DLM_SERVER, value: "{{ include "dlm.peers" . }}:50051"}
-{{- if .Values.tls.adminSecret }}
+{{- if (include "dlm.tls" . | fromJson).adminSecret }}
 - {name: DLM_CA, value: /etc/dlm/admin/ca.crt}
 - {name: DLM_CERT, value: /etc/dlm/admin/tls.crt}
 - {name: DLM_KEY, value: /etc/dlm/admin/tls.key}
@@ -76,10 +146,7 @@ securityContext:
 {{/* The pod template of a Job that runs /bin/dlm: (list $ COMPONENT RESTART-POLICY ARGS). */}}
 {{- define "dlm.jobPod" -}}
 {{- $ := index . 0 -}}
-metadata:
-  labels:
-    {{- include "dlm.instance" $ | nindent 4 }}
-    app.kubernetes.io/component: {{ index . 1 }}
+metadata: {{- include "dlm.podMetadata" (list $ (index . 1)) | nindent 2 }}
 spec:
   {{- include "dlm.pod" $ | nindent 2 }}
   restartPolicy: {{ index . 2 }}
@@ -92,7 +159,7 @@ spec:
       resources:
         requests: {cpu: 10m, memory: 32Mi}
         limits: {memory: 128Mi}
-  {{- with $.Values.tls.adminSecret }}
+  {{- with (include "dlm.tls" $ | fromJson).adminSecret }}
       volumeMounts: [{name: admin, mountPath: /etc/dlm/admin, readOnly: true}]
   volumes: {{- include "dlm.certificateVolume" (list "admin" .) | nindent 4 }}
   {{- end }}

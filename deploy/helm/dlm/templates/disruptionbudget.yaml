@@ -1,12 +1,14 @@
-{{- if and .Values.podDisruptionBudget.enabled (ge (int .Values.replicas) 3) -}}
+{{- if .Values.podDisruptionBudget.enabled -}}
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
   name: {{ include "dlm.name" . }}
-  namespace: {{ .Release.Namespace | quote }}
+  {{- include "dlm.namespace" . | nindent 2 }}
   labels: {{- include "dlm.labels" . | nindent 4 }}
 spec:
-  maxUnavailable: 1
+  # One or two replicas cannot fail over, so a budget could only block every drain. The object stays,
+  # or Helm could not roll back a scale-down that failed.
+  maxUnavailable: {{ if ge (int .Values.replicas) 3 }}1{{ else }}100%{{ end }}
   selector:
     matchLabels: {{- include "dlm.selector" . | nindent 6 }}
 {{- end }}

@@ -18,7 +18,8 @@ spec:
         resources: [statefulsets, statefulsets/scale]
         resourceNames: [{{ $name }}]
   matchConditions:
-    # Helm and Flux have just run the hook, and the readiness probes may lag behind it.
+    # An upgrade has just run the hook, and the readiness probes may lag behind it. A rollback
+    # relies on preStop.
     - name: not-helm
       expression: "!request.options.?fieldManager.orValue('').startsWith('helm')"
   variables:

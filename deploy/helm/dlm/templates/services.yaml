@@ -2,7 +2,7 @@ apiVersion: v1
 kind: Service
 metadata:
   name: {{ include "dlm.name" . }}
-  namespace: {{ .Release.Namespace | quote }}
+  {{- include "dlm.namespace" . | nindent 2 }}
   labels: {{- include "dlm.labels" . | nindent 4 }}
   {{- with .Values.service.annotations }}
   annotations: {{- toYaml . | nindent 4 }}
@@ -18,7 +18,7 @@ apiVersion: v1
 kind: Service
 metadata:
   name: {{ include "dlm.name" . }}-peers
-  namespace: {{ .Release.Namespace | quote }}
+  {{- include "dlm.namespace" . | nindent 2 }}
   labels: {{- include "dlm.labels" . | nindent 4 }}
 spec:
   clusterIP: None

@@ -1,23 +1,27 @@
 {{- /*
-The hook that removes members before their pods are deleted. If it fails, Helm changes nothing.
+The hook that removes members before an upgrade deletes their pods. If it fails, Helm changes nothing.
 
-An upgrade runs it only if it scales down, so that other upgrades need no quorum. A rollback uses
-the hooks that were rendered with its target, when nobody knew the later size, so it always runs.
+Only an upgrade that scales down has it, so that other upgrades need no quorum. A rollback has no
+hook at all: one that failed would leave the release pending, and Helm would refuse every upgrade.
+The servers' preStop covers that case.
 */}}
 {{- $name := include "dlm.name" . }}
 {{- $current := lookup "apps/v1" "StatefulSet" .Release.Namespace $name | dig "spec" "replicas" 0 }}
-{{- $args := list "members" "keep" "--wait=2m" }}
+{{- $args := list "members" "keep" "--wait=20s" }}
 {{- range until (int .Values.replicas) }}
 {{- $args = append $args (printf "%s-%d" $name .) }}
-{{- end -}}
+{{- end }}
+{{- /* `helm template --is-upgrade` cannot know the current size. */}}
+{{- $sizeUnknown := and .Release.IsUpgrade (include "dlm.withoutCluster" .) }}
+{{- if or $sizeUnknown (gt (int $current) (int .Values.replicas)) }}
 apiVersion: batch/v1
 kind: Job
 metadata:
   name: {{ $name }}-shrink
-  namespace: {{ .Release.Namespace | quote }}
+  {{- include "dlm.namespace" . | nindent 2 }}
   labels: {{- include "dlm.labels" . | nindent 4 }}
   annotations:
-    helm.sh/hook: pre-rollback{{ if gt (int $current) (int .Values.replicas) }},pre-upgrade{{ end }}
+    helm.sh/hook: pre-upgrade
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
 spec:
   backoffLimit: 0
@@ -25,3 +29,4 @@ spec:
   activeDeadlineSeconds: 270
   ttlSecondsAfterFinished: 3600
   template: {{- include "dlm.jobPod" (list . "shrink" "Never" $args) | nindent 4 }}
+{{- end }}

@@ -1,0 +1,89 @@
+package kube
+
+import (
+	"reflect"
+	"strings"
+	"testing"
+
+	"go.yaml.in/yaml/v3"
+)
+
+// pod has the fields of a pod template that the tests look at.
+type pod struct {
+	Metadata struct{ Labels, Annotations map[string]string }
+	Spec     struct {
+		ServiceAccountName string         `yaml:"serviceAccountName"`
+		SecurityContext    map[string]any `yaml:"securityContext"`
+		Containers         []struct {
+			Command, Args []string
+			Env           []struct{ Name, Value string }
+			Lifecycle     struct {
+				PreStop struct{ Exec struct{ Command []string } } `yaml:"preStop"`
+			}
+		}
+	}
+}
+
+func TestAllPodsTakeTheSettings(t *testing.T) {
+	needHelm(t)
+	objects := render(t, everything+",platformAssignsIDs=true", "--is-upgrade")
+	for _, name := range []string{"StatefulSet/dlm", "Job/dlm-bootstrap", "Job/dlm-shrink"} {
+		p := decode[pod](t, objects[name].Spec.Template)
+		if p.Metadata.Labels["a"] != "b" || p.Metadata.Annotations["a"] != "b" || p.Spec.ServiceAccountName != "locks" {
+			t.Errorf("%s: metadata %v, service account %q", name, p.Metadata, p.Spec.ServiceAccountName)
+		}
+		context := p.Spec.SecurityContext
+		for _, id := range []string{"runAsUser", "runAsGroup", "fsGroup"} {
+			if _, fixed := context[id]; fixed || context["runAsNonRoot"] != true {
+				t.Errorf("%s has the security context %v", name, context)
+			}
+		}
+		// A copy of the pod in another namespace must not reach the original.
+		if text, _ := yaml.Marshal(p.Spec.Containers); strings.Contains(string(text), ".locks") {
+			t.Errorf("%s has the namespace in an address:\n%s", name, text)
+		}
+	}
+}
+
+func TestFullnameOverride(t *testing.T) {
+	needHelm(t)
+	for name, o := range render(t, everything+",fullnameOverride=mutex", "--is-upgrade") {
+		if !strings.HasPrefix(o.Metadata.Name, "mutex") {
+			t.Errorf("%s ignores fullnameOverride", name)
+		}
+	}
+}
+
+func TestNetworkPolicy(t *testing.T) {
+	needHelm(t)
+	const members = "{podSelector: {matchLabels: {app.kubernetes.io/name: dlm, app.kubernetes.io/instance: dlm}}}"
+	for values, text := range map[string]string{
+		"": "[{ports: [{port: dlm}], from: [" + members + ", {podSelector: {}}]}]",
+		"networkPolicy.clients[0].ipBlock.cidr=10.0.0.0/8,networkPolicy.monitoring[0].ipBlock.cidr=10.1.0.0/16": "" +
+			"[{ports: [{port: dlm}], from: [" + members + ", {ipBlock: {cidr: 10.0.0.0/8}}]}," +
+			" {ports: [{port: admin}], from: [{ipBlock: {cidr: 10.1.0.0/16}}]}]",
+	} {
+		var want any
+		if err := yaml.Unmarshal([]byte(text), &want); err != nil {
+			t.Fatal(err)
+		}
+		policy := render(t, "networkPolicy.enabled=true,"+values)["NetworkPolicy/dlm"]
+		if got := decode[any](t, policy.Spec.Ingress); !reflect.DeepEqual(got, want) {
+			t.Errorf("%q:\ngot  %v\nwant %v", values, got, want)
+		}
+	}
+}
+
+// Argo CD and `kubectl apply` render again and again, and cannot change a Job's template.
+func TestRendersWithoutLookup(t *testing.T) {
+	needHelm(t)
+	const own = "peerSecret.existingSecret=mine"
+	first, second := render(t, own), render(t, own)
+	if !reflect.DeepEqual(first, second) {
+		t.Error("two renders differ")
+	}
+	job := first["Job/dlm-bootstrap"].Metadata.Name
+	if job == render(t, own+",image.tag=other")["Job/dlm-bootstrap"].Metadata.Name {
+		t.Errorf("the Job %s keeps its name with another image", job)
+	}
+}
