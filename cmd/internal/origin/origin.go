@@ -1,4 +1,4 @@
-// Package origin reports the source version of a program, however it was built.
+// Package origin reports the version of a program and its commit, however it was built.
 package origin
 
 import (
@@ -7,14 +7,30 @@ import (
 	"strings"
 )
 
+// number is the version of the whole product. A test in test/install lists the files that repeat it.
+//
+//go:embed VERSION
+var number string
+
 // archived is filled in by `git archive` (see .gitattributes), and a placeholder in a clone.
 //
 //go:embed commit
 var archived string
 
-// Version is what `make` told the linker, if it knew. Otherwise it is the module's version or commit as the go command recorded it, or
-// the commit that the sources were archived from.
+// Version returns the version number, with the commit as build metadata if it is known:
+// 1.2.3+1a2b3c4. The argument is what `make` told the linker.
 func Version(linked string) string {
+	version := strings.TrimSpace(number)
+	source := commit(linked)
+	if source == "" || source == "v"+version {
+		return version
+	}
+	return version + "+" + source
+}
+
+// commit is what `make` told the linker, if it knew. Otherwise it is the module's version or commit
+// as the go command recorded it, or the commit that the sources were archived from, or "".
+func commit(linked string) string {
 	if linked != "dev" && linked != "unknown" {
 		return linked
 	}
@@ -22,10 +38,10 @@ func Version(linked string) string {
 	if v := recorded(info); v != "" {
 		return v
 	}
-	if v := strings.TrimSpace(archived); v != "" && !strings.HasPrefix(v, "$") {
+	if v := strings.TrimSpace(archived); !strings.HasPrefix(v, "$") {
 		return v
 	}
-	return linked
+	return ""
 }
 
 // recorded is "" if the go command knew nothing.

@@ -2,12 +2,20 @@ package origin
 
 import (
 	"runtime/debug"
+	"strings"
 	"testing"
 )
 
 func TestVersion(t *testing.T) {
-	if got := Version("v1.2.3"); got != "v1.2.3" {
-		t.Errorf("make said v1.2.3, got %q", got)
+	want := strings.TrimSpace(number)
+	if got := Version("1a2b3c4"); got != want+"+1a2b3c4" {
+		t.Errorf("make said 1a2b3c4, got %q", got)
+	}
+	if got := Version("v" + want); got != want {
+		t.Errorf("built from the release's tag, got %q", got)
+	}
+	if got := Version("unknown"); !strings.HasPrefix(got, want) || strings.Contains(got, "unknown") {
+		t.Errorf("make knew no commit, got %q", got)
 	}
 	setting := func(key, value string) debug.BuildSetting { return debug.BuildSetting{Key: key, Value: value} }
 	for _, c := range []struct {

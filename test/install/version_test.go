@@ -1,0 +1,49 @@
+package install
+
+import (
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+)
+
+func read(t *testing.T, path ...string) string {
+	t.Helper()
+	text, err := os.ReadFile(filepath.Join(path...))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(text)
+}
+
+func version(t *testing.T) string {
+	t.Helper()
+	return strings.TrimSpace(read(t, "../../cmd/internal/origin/VERSION"))
+}
+
+// These files cannot include the version from where it is kept, so they repeat it.
+func TestOneVersion(t *testing.T) {
+	want := version(t)
+	if !regexp.MustCompile(`^\d+\.\d+\.\d+$`).MatchString(want) {
+		t.Fatalf("the version is %q, but npm and Helm need three numbers", want)
+	}
+	for _, c := range []struct{ file, pattern string }{
+		{"deploy/Dockerfile", `(?m)^LABEL org.opencontainers.image.version=(.*)$`},
+		{"deploy/helm/dlm/Chart.yaml", `(?m)^version: (.*)$`},
+		{"deploy/helm/dlm/Chart.yaml", `(?m)^appVersion: "(.*)"$`},
+		{"sdk/python/pyproject.toml", `(?m)^version = "(.*)"$`},
+		{"sdk/typescript/package.json", `"name": "dlm-client",\s+"version": "(.*)"`},
+		{"sdk/typescript/package-lock.json", `"name": "dlm-client",\s+"version": "(.*)"`},
+	} {
+		matches := regexp.MustCompile(c.pattern).FindAllStringSubmatch(read(t, "../..", c.file), -1)
+		if len(matches) == 0 {
+			t.Errorf("%s has nothing that matches %s", c.file, c.pattern)
+		}
+		for _, m := range matches {
+			if m[1] != want {
+				t.Errorf("%s has version %s, but cmd/internal/origin/VERSION has %s", c.file, m[1], want)
+			}
+		}
+	}
+}
