@@ -11,7 +11,7 @@ import (
 	"dlm/test/kit/rig"
 )
 
-// until repeats a command until it succeeds, as restart: on-failure and a health check do.
+// until repeats a command until it succeeds, as a health check does.
 func (e *engine) until(service string, args ...string) {
 	e.Helper()
 	for patience := time.Now().Add(2 * time.Minute); ; time.Sleep(100 * time.Millisecond) {
@@ -25,8 +25,39 @@ func (e *engine) until(service string, args ...string) {
 	}
 }
 
+// checkWait applies the rule of docker compose up --wait: a container that exits is a failure,
+// unless some service depends on its completion.
+func (e *engine) checkWait() {
+	awaited := map[string]bool{}
+	for _, s := range e.services {
+		for name, d := range s.DependsOn {
+			if d.Condition == "service_completed_successfully" {
+				awaited[name] = true
+			}
+		}
+	}
+	for name, s := range e.services {
+		starts := s.Deploy.Replicas == nil || *s.Deploy.Replicas > 0
+		exits := s.Restart != "unless-stopped"
+		if starts && exits && !awaited[name] {
+			e.Errorf("up --wait fails when %s exits, because no service depends on its completion", name)
+		}
+	}
+}
+
+// once runs a service that must succeed without a restart.
+func (e *engine) once(service string) string {
+	e.Helper()
+	out, err := e.command(service).CombinedOutput()
+	if err != nil {
+		e.Fatalf("%s: %v\n%s", service, err, out)
+	}
+	return string(out)
+}
+
 func TestCompose(t *testing.T) {
 	e := newEngine(t)
+	e.checkWait()
 	roots, err := os.ReadFile(filepath.Join(e.dir, "image/etc/ssl/certs/ca-certificates.crt"))
 	if err != nil || !x509.NewCertPool().AppendCertsFromPEM(roots) {
 		t.Errorf("the image has no system roots (%v)", err)
@@ -39,11 +70,11 @@ func TestCompose(t *testing.T) {
 		t.Error("the health check passes without a server")
 	}
 	up := func() (running []*rig.Server) {
-		e.until("secret")
+		e.once("secret")
 		for _, name := range members {
 			running = append(running, e.start(name))
 		}
-		e.until("bootstrap")
+		e.once("bootstrap")
 		for _, name := range members {
 			e.until(name, health...)
 		}
@@ -66,12 +97,24 @@ func TestCompose(t *testing.T) {
 		s.Kill()
 	}
 	e.sh("rm -r volumes/dlm1")
-	up()
+	running = up()
 	dlm("dlm1", "members --wait 1m --voters 3")
 	if got, want := dlm("dlm1", "cat journal.log"), strings.Join(members, ""); got != want {
 		t.Errorf("the file has %q, want %q", got, want)
 	}
 	if got := e.sh("cat volumes/secret/peer"); got != secret || len(got) < 32 {
 		t.Errorf("the peer secret was %q, and is %q", secret, got)
+	}
+
+	// Two volumes are lost: their members must not form an empty cluster.
+	for _, s := range running {
+		s.Kill()
+	}
+	e.sh("rm -r volumes/dlm1 volumes/dlm2")
+	for _, name := range members {
+		e.start(name)
+	}
+	if out := e.once("bootstrap"); !strings.Contains(out, "already exists") {
+		t.Errorf("with one volume left, bootstrap printed %q", out)
 	}
 }

@@ -41,6 +41,9 @@ type service struct {
 	Entrypoint, Command []string
 	Environment         map[string]string
 	WorkingDir          string `json:"working_dir"`
+	Restart             string
+	Deploy              struct{ Replicas *int }
+	DependsOn           map[string]struct{ Condition string } `json:"depends_on"`
 	Volumes             []struct {
 		Source, Target string
 		ReadOnly       bool `json:"read_only"`
