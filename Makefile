@@ -16,11 +16,12 @@ TIME       ?= 10s
 SEED       ?= 1
 PREFIX     ?= /usr/local
 DESTDIR    ?=
-VERSION    := $(shell git describe --tags --always --dirty 2>/dev/null || echo unknown)
+VERSION    := $(shell git describe --exclude '*' --always --dirty 2>/dev/null || echo unknown)
 TOOLS      := bin/tools
 
 # The binaries must run on any Linux of the architecture: static, without paths of the machine that built them.
-# The version comes from `git describe` alone, so that a checkout of another user builds too.
+# VERSION names the commit, and the programs append it to the number in cmd/internal/origin/VERSION.
+# It comes from `git describe` alone, so that a checkout of another user builds too.
 BUILDFLAGS := -trimpath -buildvcs=false -ldflags '-s -w -X main.version=$(VERSION)'
 
 # A soak is resumed by the same code only, which is known by the hash of the program: nothing but the code may be in it. The
@@ -175,6 +176,11 @@ chaos: ## test: inject faults into three real servers, and check current and rel
 .PHONY: deploytest
 deploytest: build ## test: test the image, the Compose file, the alerts and the dashboard (needs root, buildah, Compose and Prometheus)
 	$(GO) test ./test/container ./test/monitoring -count 1 -vet=off -args -deploy
+
+.PHONY: vmtest
+vmtest: ## test: test the packages, the unit and the Compose file under systemd and Docker in QEMU (needs root): RUN=compose SUITE=trixie
+	@$(MAKE) -s package imageroot ARCH=amd64 ARCHS=amd64 MAC_ARCHS=
+	@test/install/vm/run '$(or $(SUITE),trixie)' '$(or $(RUN),.)'
 
 .PHONY: sdktest
 sdktest: build ## test: lint, type-check and unit-test the Python and TypeScript libraries (needs Python and Node)
