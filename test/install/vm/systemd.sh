@@ -1,0 +1,236 @@
+# shellcheck shell=bash
+# The scenarios of the packages and the unit. /test/old has the packages of version 0.3.
+
+# Undoes all that a scenario may have done.
+wipe() {
+	systemctl stop dlm.service dlm-server.service
+	rpm -e --noscripts dlm
+	rpm -e --noscripts dlm-server
+	dpkg --purge --force-depends dlm dlm-server dlm-controld
+	for dir in /var/lib/dlm /var/lib/private/dlm /srv/dlm; do umount $dir; done
+	userdel dlm-server
+	rm -rf /var/lib/{,private/}dlm /srv/dlm /etc/dlm /var/*.volume /usr/local/{bin/dlm*,lib/{systemd,sysusers.d,dlm-server}} \
+		/etc/systemd/system/{,*.wants/}dlm* /usr/lib/systemd/system/dlm* /usr/sbin/policy-rc.d
+	truncate -s 0 /etc/fstab /etc/apt/sources.list
+	systemctl daemon-reload
+}
+
+pid() { systemctl show --value -p MainPID "$1"; }
+
+# Stores a file, and leaves a lock held.
+fill() {
+	dlm append journal journal.log --data kept
+	dlm acquire held --ttl 1h --export >/test/hold
+}
+
+intact() {
+	is kept dlm cat journal.log
+	(. /test/hold && dlm renew)
+}
+
+volume() { # MOUNT-POINT
+	truncate -s 600M /var/data.volume
+	mkfs.ext4 -qF /var/data.volume
+	mkdir -p "$1"
+	echo "/var/data.volume $1 ext4 loop,nofail 0 0" >/etc/fstab
+	systemctl daemon-reload
+	mount "$1"
+}
+
+fresh_and_volumes() {
+	apt-get install -y ./new/dlm-server_*.deb
+	is inactive systemctl is-active dlm-server
+	is disabled systemctl is-enabled dlm-server
+
+	# On the default path.
+	volume /var/lib/dlm
+	systemctl enable --now dlm
+	is enabled systemctl is-enabled dlm-server
+	is dlm-server stat -c %U /var/lib/dlm/data
+	fill
+	systemctl disable --now dlm
+	is disabled systemctl is-enabled dlm-server
+	umount /var/lib/dlm
+
+	# Without the volume, no empty cluster starts under the mount point.
+	mv /var/{data,away}.volume
+	fails systemctl start dlm
+	is '' ls /var/lib/dlm
+	mv /var/{away,data}.volume
+
+	# On another path, bound to the default path. The files come from root.
+	mkdir /srv/dlm
+	printf '%s\n' '/var/data.volume /srv/dlm ext4 loop,nofail 0 0' '/srv/dlm /var/lib/dlm none bind,nofail 0 0' >/etc/fstab
+	systemctl daemon-reload
+	mount /srv/dlm
+	chown -R root: /srv/dlm
+	umount /srv/dlm
+	systemctl start dlm-server
+	intact
+	systemctl stop dlm-server
+	umount /var/lib/dlm
+
+	# On another path, named in a drop-in.
+	sed -i /bind/d /etc/fstab
+	mkdir /etc/systemd/system/dlm-server.service.d
+	printf '%s\n' '[Unit]' RequiresMountsFor=/srv/dlm '[Service]' ReadWritePaths=/srv/dlm ExecStart= \
+		'ExecStart=/usr/bin/dlm-server --data /srv/dlm/data' >/etc/systemd/system/dlm-server.service.d/override.conf
+	systemctl daemon-reload
+	systemctl enable --now dlm-server
+	intact
+
+	# Reinstalling, which runs the scripts of an upgrade, leaves the server alone. Removal stops it.
+	before=$(pid dlm)
+	dpkg -i new/dlm-server_*.deb
+	is "$before" pid dlm
+	apt-get purge -y dlm-server
+	fails kill -0 "$before"
+	is '' find /etc/systemd /usr/lib/systemd -name 'dlm*.service'
+	test -d /srv/dlm/data
+}
+
+# Starts version 0.3 with a drop-in and an environment file. Without them, the port would differ.
+start_old() { # PROGRAM
+	mkdir /etc/dlm /etc/systemd/system/dlm.service.d
+	echo DLM_SERVER_LISTEN=127.0.0.1:50061 >/etc/dlm/env
+	printf '%s\n' '[Service]' EnvironmentFile=/etc/dlm/env ExecStart= "ExecStart=$1 --data /var/lib/dlm/data" \
+		>/etc/systemd/system/dlm.service.d/override.conf
+	systemctl daemon-reload
+	systemctl enable --now dlm
+	export DLM_SERVER=127.0.0.1:50061
+	fill
+	before=$(pid dlm)
+	owner=$(stat -c %u /var/lib/dlm/data)
+}
+
+undisturbed() {
+	is "$before" pid dlm
+	is "$before" pid dlm-server
+	is active systemctl is-active dlm
+	is enabled systemctl is-enabled dlm-server
+}
+
+restarts_as_new() {
+	systemctl restart dlm
+	fails kill -0 "$before"
+	dlm status | grep -F "$(cat VERSION)"
+	intact
+	is "$owner" stat -c %u /var/lib/dlm/data
+	before=$(pid dlm)
+}
+
+# From a repository, with the data on a volume where version 0.3 needed it.
+upgrade_apt() {
+	mkdir -p -m 700 /var/lib/private
+	volume /var/lib/private/dlm
+	apt-get install -y ./old/dlm_*.deb
+	start_old /usr/bin/dlm-server
+	(cd new && apt-ftparchive packages . >Packages)
+	echo 'deb [trusted=yes] file:/test/new ./' >/etc/apt/sources.list
+	apt-get update
+	apt upgrade -y
+	undisturbed
+	apt-get purge -y --autoremove dlm
+	undisturbed
+	restarts_as_new
+}
+
+upgrade_dnf() {
+	dnf=(dnf -y --releasever 1 --noplugins --nogpgcheck)
+	rpm -q shell || rpm -i shell.rpm
+	rpm -i old/dlm-*.rpm
+	start_old /usr/bin/dlm-server
+	"${dnf[@]}" install new/dlm-server-*.rpm
+	fails rpm -q dlm
+	undisturbed
+	restarts_as_new
+	rpm -U --force new/dlm-server-*.rpm
+	undisturbed
+	rpm -e dlm-server
+	fails kill -0 "$before"
+	is '' find /etc/systemd /usr/lib/systemd -name 'dlm*.service'
+
+	# A new installation finds the data and the settings.
+	rpm -i new/dlm-server-*.rpm
+	systemctl start dlm
+	intact
+
+	# The manual's move to a volume also works for a server that kept its dynamic user.
+	systemctl stop dlm
+	volume /srv/dlm
+	mv /var/lib/dlm/data /srv/dlm
+	echo '/srv/dlm /var/lib/dlm none bind,nofail 0 0' >>/etc/fstab
+	systemctl daemon-reload
+	systemctl start dlm
+	intact
+}
+
+upgrade_tarball() {
+	tar -C /usr/local --strip-components 1 -xzf old/dlm-*-linux-amd64.tar.gz
+	start_old /usr/local/bin/dlm-server
+	tar -C /usr/local --strip-components 1 -xzf new/dlm-*-linux-amd64.tar.gz
+	/usr/local/lib/dlm-server/setup
+	undisturbed
+	restarts_as_new
+	systemctl disable dlm
+	systemctl enable dlm
+	undisturbed
+
+	# Without the drop-in that keeps the old account, systemd hands the data to the new user.
+	rm /etc/systemd/system/dlm-server.service.d/00-account.conf
+	systemctl daemon-reload
+	systemctl restart dlm
+	intact
+	is 'directory dlm-server' stat -c '%F %U' /var/lib/dlm
+}
+
+# Debian's package of the kernel's cluster daemon. It cannot start here, for want of its dependencies.
+install_controld() {
+	printf '#!/bin/sh\nexit 101\n' >/usr/sbin/policy-rc.d
+	chmod +x /usr/sbin/policy-rc.d
+	dpkg -i --force-depends /opt/dlm-controld_*.deb
+}
+
+controld_is_intact() {
+	is 'dlm control daemon' systemctl show --value -p Description dlm
+	is '' systemctl show --value -p DropInPaths dlm
+	is enabled systemctl is-enabled dlm
+	is '' sh -c 'dpkg --verify dlm-controld | grep dlm.service'
+}
+
+beside_controld() {
+	install_controld
+	dpkg -i new/dlm-server_*.deb
+	controld_is_intact
+	is disabled systemctl is-enabled dlm-server
+	systemctl enable --now dlm-server
+	fill
+	dpkg --purge dlm-server
+	controld_is_intact
+}
+
+# Without the transitional package, so the old one stays until it is purged.
+upgrade_dpkg() {
+	dpkg -i old/dlm_*.deb
+	start_old /usr/bin/dlm-server
+	dpkg -i new/dlm-server_*.deb
+	undisturbed
+	dpkg --purge dlm
+	undisturbed
+	is '' dpkg --verify dlm-server
+}
+
+upgrade_dpkg_rebooted() {
+	export DLM_SERVER=127.0.0.1:50061
+	is active systemctl is-active dlm
+	dlm status | grep -F "$(cat VERSION)"
+	intact
+
+	# The distribution's daemon arrives later, and gets its name.
+	before=$(pid dlm)
+	install_controld
+	controld_is_intact
+	is "$before" pid dlm-server
+	systemctl restart dlm-server
+	intact
+}
