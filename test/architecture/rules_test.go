@@ -300,7 +300,11 @@ var rules = []rule{
 		ours: []string{"dlm/client", "dlm/test/kit/rig"},
 	},
 	{
-		pkg: "dlm/test/perf/fleet", why: "its clients are applications, and its servers processes; its crowd only connects, without the library",
+		pkg: "dlm/test/perf/fleet", why: "it is only the command line of the kit",
+		ours: []string{"dlm/test/kit/fleet"},
+	},
+	{
+		pkg: "dlm/test/kit/fleet", why: "its clients are applications, and its servers processes; its crowd only connects, without the library",
 		ours: []string{api, "dlm/client", "dlm/wire", certs, "dlm/test/kit/delaynet", "dlm/test/kit/rig"}, theirs: []string{"golang.org/x/sys/unix"},
 	},
 	{

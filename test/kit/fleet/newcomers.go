@@ -1,4 +1,4 @@
-package main
+package fleet
 
 import (
 	"context"
@@ -6,21 +6,16 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
-
-	"dlm/client"
 )
-
-// newcomersStay is longer than the holders' usual TTL, so that holders who are starved lose their locks.
-const newcomersStay = 15 * time.Second
 
 // admitNewcomers starts clients all at once. Each locks and unlocks as fast as it can.
 func (m *measurement) admitNewcomers(ctx context.Context) (string, error) {
-	during, cancel := context.WithTimeout(ctx, newcomersStay)
+	during, cancel := context.WithTimeout(ctx, m.longerThanTTL())
 	defer cancel()
 	var pairs atomic.Int64
 	var all sync.WaitGroup
-	for i := range m.newcomers {
-		c, err := m.cluster.dial()
+	for i := range m.Newcomers {
+		c, err := m.cluster.Dial()
 		if err != nil {
 			return "", err
 		}
@@ -33,16 +28,17 @@ func (m *measurement) admitNewcomers(ctx context.Context) (string, error) {
 		})
 	}
 	all.Wait()
-	return fmt.Sprintf("%d lock in a loop for %v, and complete %d pairs", m.newcomers, newcomersStay, pairs.Load()), ctx.Err()
+	m.NewcomerPairs = pairs.Load()
+	return fmt.Sprintf("%d lock in a loop for %v, and complete %d pairs", m.Newcomers, m.longerThanTTL(), m.NewcomerPairs), ctx.Err()
 }
 
-func (m *measurement) lockUntilError(ctx context.Context, c *client.Client, name string) (pairs int64) {
-	session, err := c.OpenSession(ctx, client.WithTTL(m.ttl))
+func (m *measurement) lockUntilError(ctx context.Context, c Client, name string) (pairs int64) {
+	session, err := c.Open(ctx, m.TTL)
 	if err != nil {
 		return 0
 	}
 	for {
-		lock, err := session.Lock(ctx, name)
+		lock, err := session(ctx, name)
 		if err != nil || lock.Unlock(ctx) != nil {
 			return pairs
 		}

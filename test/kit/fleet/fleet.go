@@ -1,4 +1,4 @@
-package main
+package fleet
 
 import (
 	"context"
@@ -6,8 +6,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
-
-	"dlm/client"
 )
 
 // startingAtOnce is how many clients of the fleet are between their dial and their lock.
@@ -20,7 +18,7 @@ type fleet struct {
 }
 
 // start returns when n clients hold their locks, or one has failed to get its lock.
-func (f *fleet) start(ctx context.Context, c *cluster, n int, ttl time.Duration) error {
+func (f *fleet) start(ctx context.Context, c *Cluster, n int, ttl time.Duration) error {
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
 	var next atomic.Int64
@@ -39,18 +37,18 @@ func (f *fleet) start(ctx context.Context, c *cluster, n int, ttl time.Duration)
 }
 
 // add starts one client, and returns its session once it holds the lock.
-func (f *fleet) add(ctx context.Context, c *cluster, name string, ttl time.Duration) (*client.Session, error) {
+func (f *fleet) add(ctx context.Context, c *Cluster, name string, ttl time.Duration) (Session, error) {
 	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
 	defer cancel()
-	one, err := c.dial()
+	one, err := c.Dial()
 	if err != nil {
 		return nil, err
 	}
-	session, err := one.OpenSession(ctx, client.WithTTL(ttl))
+	session, err := one.Open(ctx, ttl)
 	if err != nil {
 		return nil, err
 	}
-	lock, err := session.Lock(ctx, name)
+	lock, err := session(ctx, name)
 	if err != nil {
 		return nil, err
 	}
@@ -60,10 +58,10 @@ func (f *fleet) add(ctx context.Context, c *cluster, name string, ttl time.Durat
 
 // slowestWrite takes and releases a lock every 20 ms until ctx ends, and returns the longest time
 // that one call took. Such a call takes the same path through the servers as a renewal.
-func slowestWrite(ctx context.Context, s *client.Session) (slowest time.Duration) {
+func slowestWrite(ctx context.Context, session Session) (slowest time.Duration) {
 	for sleep(ctx, 20*time.Millisecond) == nil {
 		began := time.Now()
-		lock, err := s.Lock(ctx, "probe")
+		lock, err := session(ctx, "probe")
 		granted := time.Now()
 		if err == nil {
 			_ = lock.Unlock(ctx)

@@ -1,0 +1,38 @@
+package fleet
+
+import (
+	"context"
+	"time"
+
+	"dlm/test/kit/rig"
+)
+
+// Service prepares a cluster of a lock service, with its files below dir. It starts nothing.
+type Service func(s Settings, dir string) (*Cluster, error)
+
+// Cluster is three server processes, and a way to reach them.
+type Cluster struct {
+	*rig.Cluster
+	// Leader waits until all members are healthy voters, and returns the leader's number.
+	Leader func(ctx context.Context) (int, error)
+	// Dial returns a client that is given all three addresses.
+	Dial func() (Client, error)
+}
+
+// Client has connections of its own.
+type Client interface {
+	// Open starts a session, which outlives ctx.
+	Open(ctx context.Context, ttl time.Duration) (Session, error)
+	// Leave closes the connections.
+	Leave()
+}
+
+// Session acquires a lock.
+type Session func(ctx context.Context, name string) (Lock, error)
+
+// Lock is a held lock.
+type Lock interface {
+	// Context ends when the client considers the lock lost.
+	Context() context.Context
+	Unlock(ctx context.Context) error
+}
