@@ -208,18 +208,26 @@ benchcheck: ## measure: compare allocations with the recorded baseline; RECORD=1
 
 # A module of its own: what the peers' clients and servers need is no dependency of ours. FLAGS are those of bin/peers/bench.
 PEERS := bin/peers
-.PHONY: bench-peers bench-failover bench-profile bench-document $(PEERS)/bench
-bench-peers: build $(PEERS)/bench $(PEERS)/etcd ## measure: compare with etcd, Redis, ZooKeeper, PostgreSQL: ROUNDS=3 CELL=5s OUT=docs/benchmarks FLAGS=-quick
+.PHONY: bench-all bench-peers bench-failover bench-profile bench-document $(PEERS)/bench
+
+# What bench-all itself writes does not make the tree a changed one, so that a run can be resumed.
+GENERATED := docs/benchmarks docs/benchmarks.md bench/README.md README.md
+MEASURED   = $(shell git describe --exclude '*' --always)$(shell git status --porcelain -- . $(GENERATED:%=':!%') | grep -q . && echo -dirty)
+bench-all: $(PEERS)/bench $(PEERS)/etcd ## measure: measure every published figure and regenerate the pages: PARTS=failover,sizing FLAGS=-quick (25 minutes, on an idle machine)
+	@$(MAKE) -s build VERSION='$(MEASURED)'
+	$(PEERS)/bench all -commit '$(MEASURED)' $(if $(PARTS),-parts '$(PARTS)') $(if $(OUT),-out '$(OUT)') $(FLAGS)
+
+bench-peers: build $(PEERS)/bench $(PEERS)/etcd ## measure: compare with etcd, Redis, ZooKeeper, PostgreSQL: ROUNDS=3 CELL=5s OUT=bin/peers/latest FLAGS=-quick
 	$(PEERS)/bench peers $(if $(ROUNDS),-rounds '$(ROUNDS)') $(if $(CELL),-cell '$(CELL)') $(if $(OUT),-out '$(OUT)') $(FLAGS)
 
 RTT := 2ms,30ms,80ms,150ms
 bench-failover: build $(PEERS)/bench $(PEERS)/etcd ## measure: compare failover with etcd at each RTT, in a network namespace: RTT=2ms,30ms,80ms,150ms N=5
 	$(PEERS)/bench failover -rtt '$(RTT)' -times '$(if $(filter-out file default,$(origin N)),$(N),5)' $(FLAGS)
 
-bench-profile: build $(PEERS)/bench ## measure: profile CPU time under each workload: CELL=5s OUT=docs/benchmarks FLAGS=
+bench-profile: build $(PEERS)/bench ## measure: profile CPU time under each workload: CELL=5s OUT=bin/peers/latest FLAGS=
 	$(PEERS)/bench profile $(if $(CELL),-cell '$(CELL)') $(if $(OUT),-out '$(OUT)') $(FLAGS)
 
-bench-document: $(PEERS)/bench ## generate: regenerate the plot and tables in docs/benchmarks.md and bench/README.md from the saved results
+bench-document: $(PEERS)/bench ## generate: regenerate the plot and figures in README.md, docs/benchmarks.md and bench/README.md from the saved results
 	$(PEERS)/bench document $(if $(OUT),-out '$(OUT)')
 
 $(PEERS)/bench: $(TOOLS)/staticcheck
@@ -244,12 +252,13 @@ failover: build ## measure: measure failover after the leader is killed, frozen 
 	@bin/tools/failover -server bin/server $(if $(filter-out file default,$(origin N)),-times '$(N)')
 
 .PHONY: bench-fleet
-bench-fleet: build ## measure: measure clients with a connection each, through a pause, a kill, a crowd and a CPU limit: CLIENTS=10000 CORES=0.05 (eight minutes, on an idle machine)
+bench-fleet: build ## measure: measure clients with a connection each, through a pause, a kill, a freeze, a crowd and a CPU limit: CLIENTS=10000 CORES=0.05 (eight minutes, on an idle machine)
 	@mkdir -p bin/tools && $(GO) build -o bin/tools/fleet ./test/perf/fleet
 	@bin/tools/fleet -server bin/server -clients '$(or $(CLIENTS),10000)'
 	@bin/tools/fleet -server bin/server -clients '$(or $(CLIENTS),10000)' -tls
 	@bin/tools/fleet -server bin/server -clients 500 -ttl 2s -tls -crowd '$(or $(CLIENTS),10000)'
 	@bin/tools/fleet -server bin/server -clients 3000 -cores '$(or $(CORES),0.05)'
+	@bin/tools/fleet -server bin/server -clients 3000 -cores '$(or $(CORES),0.05)' -event freeze
 	@bin/tools/fleet -server bin/server -clients 1000 -cores '$(or $(CORES),0.05)' -tls
 	@bin/tools/fleet -server bin/server -clients 1000 -cores '$(or $(CORES),0.05)' -newcomers 1000
 

@@ -15,6 +15,7 @@ import (
 	"go.etcd.io/etcd/client/v3/concurrency"
 	"go.uber.org/zap"
 
+	"dlm/bench/side"
 	"dlm/test/kit/delaynet"
 	"dlm/test/kit/gap"
 	"dlm/test/kit/rig"
@@ -35,10 +36,11 @@ func (o *options) failover(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	etcd, err := etcdCluster(filepath.Join(o.bin, "peers"), hosts)
+	e, err := newThreeEtcds(filepath.Join(o.bin, "peers", "etcd"), hosts)
 	if err != nil {
 		return err
 	}
+	etcd := gap.Subject{Name: "etcd", Command: e.command, Leader: e.leader, Client: e.client}
 	subjects, err := pick([]gap.Subject{dlm, etcd}, o.peers, "peer", func(s gap.Subject) string { return s.Name })
 	if err != nil {
 		return err
@@ -46,7 +48,7 @@ func (o *options) failover(ctx context.Context) error {
 	return o.withDir(func() error {
 		run := gap.Options{Dir: o.dir, Clients: 64, Times: o.times, Out: os.Stdout}
 		if network != nil {
-			return gap.CompareByRTT(ctx, network, o.rtts, subjects, run)
+			return o.compareByRTT(ctx, network, subjects, run)
 		}
 		for _, s := range subjects {
 			run.Dir = filepath.Join(o.dir, s.Name)
@@ -58,6 +60,17 @@ func (o *options) failover(ctx context.Context) error {
 	})
 }
 
+// compareByRTT prints the comparison, and saves its samples if -json names a file.
+func (o *options) compareByRTT(ctx context.Context, network *delaynet.Network, subjects []gap.Subject, run gap.Options) error {
+	var results side.Failovers
+	run.Record = func(s gap.Sample) { results.Samples = append(results.Samples, s) }
+	err := gap.CompareByRTT(ctx, network, o.rtts, subjects, run)
+	if err != nil || o.json == "" {
+		return err
+	}
+	return side.Save(o.json, results)
+}
+
 // threeEtcds is an etcd cluster with the same clients and locks as gap.DLM.
 type threeEtcds struct {
 	program                   string
@@ -65,21 +78,21 @@ type threeEtcds struct {
 	listenClients, listenPeer [gap.Members]string
 }
 
-func etcdCluster(bin string, on gap.Hosts) (gap.Subject, error) {
+func newThreeEtcds(program string, on gap.Hosts) (*threeEtcds, error) {
 	free, err := rig.FreeAddresses(2 * gap.Members)
 	if err != nil {
-		return gap.Subject{}, err
+		return nil, err
 	}
 	urls := func(address string) (listen, reach string) {
 		listen, reach = on.Addresses(address)
 		return "http://" + listen, "http://" + reach
 	}
-	e := &threeEtcds{program: filepath.Join(bin, "etcd")}
+	e := &threeEtcds{program: program}
 	for i := range gap.Members {
 		e.listenClients[i], e.clients[i] = urls(free[i])
 		e.listenPeer[i], e.peer[i] = urls(free[gap.Members+i])
 	}
-	return gap.Subject{Name: "etcd", Command: e.command, Leader: e.leader, Client: e.client}, nil
+	return e, nil
 }
 
 func (e *threeEtcds) dial(first int) (*clientv3.Client, error) {

@@ -1,8 +1,9 @@
-// Command bench measures lock services side by side: dlm, etcd, Redis, ZooKeeper and PostgreSQL. `make bench-peers` runs it;
-// README.md says how to run it; docs/benchmarks.md has the method and the results.
+// Command bench measures lock services side by side: dlm, etcd, Redis, ZooKeeper and PostgreSQL. README.md
+// says how to run it; docs/benchmarks.md has the method and the results.
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -36,12 +37,17 @@ type options struct {
 	rtts             []time.Duration
 	quick            bool
 	peers, workloads string
+	json             string
+	budget           time.Duration
+	commit, parts    string
 }
 
-const usage = `usage: bench peers|profile|document|failover [flags]
-  peers     measure all services in turns, write results, plot and document
-  profile   measure where the time of ours goes, write the document
-  document  write plot and document again from the results
+const usage = `usage: bench all|document|peers|profile|failover [flags], or bench fleet dlm|etcd [flags]
+  all       measure every published figure, save the results and regenerate the pages
+  document  regenerate the plot and the pages from the saved results
+  peers     measure all services in turns, and write the results, a plot and a page
+  profile   measure where dlm spends its time, and add that to the page
+  fleet     measure whether thousands of clients keep their locks; see test/perf/fleet
   failover  measure how long clients of dlm and etcd get no lock when the leader fails
 `
 
@@ -49,15 +55,23 @@ func run(ctx context.Context, args []string) error {
 	if len(args) == 0 || strings.HasPrefix(args[0], "-") {
 		return errors.New(strings.TrimSpace(usage))
 	}
+	if args[0] == "fleet" {
+		return runFleet(ctx, args[1:])
+	}
 	o := options{}
 	f := flag.NewFlagSet("bench "+args[0], flag.ContinueOnError)
 	f.StringVar(&o.bin, "bin", "bin", "directory of our server; the peers' own programs are in peers/ below it")
 	f.StringVar(&o.dir, "dir", "", "directory for the servers' data, on a disk (default: one in bin/peers that is removed at the end)")
-	f.StringVar(&o.out, "out", published, "directory for the results and the plot; the document is this with .md\n(with -quick: bin/peers/quick)")
+	f.StringVar(&o.out, "out", "", "directory for the results and the plot; the page is this with .md\n"+
+		"(default: "+published+" for all and document, else bin/peers/latest; with -quick: bin/peers/quick)")
+	f.StringVar(&o.json, "json", "", "with peers, or failover -rtt: a file for the results, and no page")
+	f.StringVar(&o.commit, "commit", "", "with all: the commit that was built, with -dirty if the work tree differs")
+	f.StringVar(&o.parts, "parts", "", "with all: measure these again, with commas between (default: those that the commit lacks)")
+	f.DurationVar(&o.budget, "budget", 0, "with peers: begin no round that would end after this time; 0 for no limit")
 	f.IntVar(&o.rounds, "rounds", 3, "rounds; in each, everything is measured once")
 	f.DurationVar(&o.cell, "cell", 5*time.Second, "how long each peer is measured under each workload in a round")
 	f.DurationVar(&o.warmup, "warmup", 1500*time.Millisecond, "before each of these")
-	f.IntVar(&o.locks, "locks", 100_000, "how many locks the workload held acquires")
+	f.IntVar(&o.locks, "locks", 100_000, "how many locks the workload held acquires; 0 for as many as a cell has time for")
 	f.IntVar(&o.times, "times", 20, "with failover: how often a leader goes, in each way")
 	f.Func("rtt", "with failover: round-trip times, such as 2ms,80ms (default: the loopback)", func(list string) error {
 		for text := range strings.SplitSeq(list, ",") {
@@ -78,16 +92,12 @@ func run(ctx context.Context, args []string) error {
 	if f.NArg() > 0 {
 		return fmt.Errorf("unexpected argument %q\n%s", f.Arg(0), usage)
 	}
+	o.out = cmp.Or(o.out, o.defaultOut(args[0]))
 	if o.quick {
-		given := false
-		f.Visit(func(x *flag.Flag) { given = given || x.Name == "out" })
-		if !given {
-			o.out = filepath.Join(o.bin, "peers", "quick")
-		}
 		o.rounds, o.cell, o.warmup, o.locks = 1, time.Second, 200*time.Millisecond, 5000
 	}
-	if o.rounds < 1 || o.times < 1 || o.cell < 100*time.Millisecond || o.warmup < 0 || o.locks < 1 {
-		return errors.New("-rounds, -times and -locks must be at least 1, -cell at least 100ms, -warmup not negative")
+	if o.rounds < 1 || o.times < 1 || o.cell < 100*time.Millisecond || o.warmup < 0 || o.locks < 0 {
+		return errors.New("-rounds and -times must be at least 1, -cell at least 100ms, -warmup and -locks not negative")
 	}
 	bin, err := filepath.Abs(o.bin)
 	if err != nil {
@@ -95,6 +105,8 @@ func run(ctx context.Context, args []string) error {
 	}
 	o.bin = bin
 	switch args[0] {
+	case "all":
+		return o.withDir(func() error { return o.measureAll(ctx) })
 	case "peers":
 		return o.withDir(func() error { return o.measure(ctx) })
 	case "profile":
@@ -105,6 +117,16 @@ func run(ctx context.Context, args []string) error {
 		return o.failover(ctx)
 	}
 	return fmt.Errorf("there is no command %q\n%s", args[0], usage)
+}
+
+func (o *options) defaultOut(command string) string {
+	switch {
+	case o.quick:
+		return filepath.Join(o.bin, "peers", "quick")
+	case command == "all" || command == "document":
+		return published
+	}
+	return filepath.Join(o.bin, "peers", "latest")
 }
 
 // withDir makes the data directory if none was named, and removes it in the end.
@@ -153,7 +175,7 @@ func (o *options) measure(ctx context.Context) error {
 		return err
 	}
 	results, err := side.Measure(ctx, side.Plan{
-		Peers: peers, Workloads: workloads, Rounds: o.rounds, Duration: o.cell, Warmup: o.warmup, Dir: o.dir,
+		Peers: peers, Workloads: workloads, Rounds: o.rounds, Duration: o.cell, Warmup: o.warmup, Budget: o.budget, Dir: o.dir,
 		Settings: side.Settings{Rounds: o.rounds, Seconds: o.cell.Seconds(), Warmup: o.warmup.Seconds(), Locks: o.locks},
 		Log:      func(format string, args ...any) { fmt.Printf(format+"\n", args...) },
 	})
@@ -164,6 +186,9 @@ func (o *options) measure(ctx context.Context) error {
 	fmt.Println(results.Summary())
 	if noisy := results.Noisy(); noisy != "" {
 		fmt.Println(noisy)
+	}
+	if o.json != "" {
+		return side.Save(o.json, results)
 	}
 	if err := os.MkdirAll(o.out, 0o755); err != nil {
 		return err
@@ -177,13 +202,25 @@ func (o *options) measure(ctx context.Context) error {
 // published is the directory of the results that the manual shows.
 const published = "docs/benchmarks"
 
-// write regenerates the pages. The published results keep their full tables in bench/README.md;
-// any other run gets a single page beside its results.
+// publishes reports whether the results go to the manual.
+func (o *options) publishes() bool {
+	out, err1 := filepath.Abs(o.out)
+	manual, err2 := filepath.Abs(published)
+	return err1 == nil && err2 == nil && out == manual
+}
+
+// write regenerates the pages. The published results also fill the two READMEs; any other run gets
+// a single page beside its results.
 func (o *options) write() error {
-	if filepath.Clean(o.out) == published {
-		return side.Write(o.out, "bench/README.md")
+	var more []string
+	if o.publishes() {
+		more = []string{"README.md", "bench/README.md"}
 	}
-	return side.Write(o.out)
+	if err := side.Write(o.out, more...); err != nil {
+		return err
+	}
+	fmt.Printf("wrote %s.md\n", filepath.Clean(o.out))
+	return nil
 }
 
 // pick takes the named ones; all if none is named.

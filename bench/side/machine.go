@@ -119,10 +119,10 @@ func busy() (worked, stolen time.Duration) {
 	return worked, stolen
 }
 
-// ownCPU is what this process has used.
-func ownCPU() time.Duration {
+// usedCPU is what this process has used, or its descendants that have ended.
+func usedCPU(who int) time.Duration {
 	var use syscall.Rusage
-	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &use); err != nil {
+	if err := syscall.Getrusage(who, &use); err != nil {
 		return 0
 	}
 	return time.Duration(use.Utime.Nano() + use.Stime.Nano())

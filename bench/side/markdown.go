@@ -43,7 +43,7 @@ func (r *Results) setup() string {
 	return b.String()
 }
 
-func trim(x float64) string { return strings.TrimSuffix(fmt.Sprintf("%.1f", x), ".0") }
+func trim(x float64) string { return fmt.Sprintf("%g", x) }
 
 // tables has a table for each workload.
 func (r *Results) tables() string {

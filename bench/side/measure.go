@@ -9,6 +9,7 @@ import (
 	"runtime"
 	"slices"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"dlm/loadgen"
@@ -21,13 +22,26 @@ type Plan struct {
 	Rounds    int
 	Duration  time.Duration // of a cell
 	Warmup    time.Duration // before each cell
+	Budget    time.Duration // no round begins that would end later; 0 = no limit
 	Dir       string        // the servers' data
 	Settings  Settings
 	Log       func(format string, args ...any)
 }
 
-// warming is how long each server is loaded before the first round.
+// warming is how long each server is loaded before the first round, unless cells are very short.
 const warming = 3 * time.Second
+
+// manyWorkers in a closed loop wait so long for each response that their cells last twice as long.
+const manyWorkers = 1024
+
+// Fits reports whether one more round, as long as the average so far, ends within the budget.
+func Fits(budget time.Duration, began time.Time, done int) bool {
+	if budget == 0 || done == 0 {
+		return true
+	}
+	spent := time.Since(began)
+	return spent+spent/time.Duration(done) <= budget
+}
 
 // Measure starts the servers, takes all rounds and stops the servers.
 func Measure(ctx context.Context, p Plan) (results Results, err error) {
@@ -53,12 +67,17 @@ func Measure(ctx context.Context, p Plan) (results Results, err error) {
 	}
 	for _, peer := range peers {
 		warm := Workload{Name: "warming", Use: Use{Workers: 64}}
-		c := p.cell(ctx, running, peer, warm, 0, warming, "warming")
+		c := p.cell(ctx, running, peer, warm, 0, min(warming, 6*p.Duration), "warming")
 		if c.Failed != "" {
 			return results, fmt.Errorf("%s: %s", peer.Name, c.Failed)
 		}
 	}
-	for round := range p.Rounds {
+	began, budget := time.Now(), p.Budget
+	if budget > 0 {
+		budget = max(budget-began.Sub(results.Began), 1)
+	}
+	for round := 0; round < p.Rounds && Fits(budget, began, round); round++ {
+		results.Settings.Rounds = round + 1
 		sync, err := probeSync(p.Dir)
 		if err != nil {
 			return results, err
@@ -133,11 +152,29 @@ func (p Plan) cell(ctx context.Context, running map[*Service]*Running, peer Peer
 	defer cancel()
 	began, before := time.Now(), p.others(server)
 	var err error
-	if c.Run, err = Once(ctx, server, peer, w, loadgen.Job{Rate: asked, Warmup: p.Warmup, Duration: duration}, prefix); err != nil {
+	j := loadgen.Job{Rate: asked, Warmup: p.Warmup, Duration: duration}
+	closedLoop := asked == 0 && w.Count == 0
+	if closedLoop && w.Use.Workers >= manyWorkers {
+		j.Warmup, j.Duration = 2*j.Warmup, 2*j.Duration
+	}
+	if c.Run, err = Once(ctx, server, peer, w, j, prefix); err != nil {
 		c.Failed = err.Error()
+	} else if closedLoop && j.Warmup > 0 {
+		c.Run = withoutDrain(c.Run, j.Duration)
 	}
 	c.Others = (p.others(server) - before).Seconds() / time.Since(began).Seconds()
 	return c
+}
+
+// withoutDrain relates a run's operations to the window in which they began. The load generator
+// also counts the time until the last one ends, which in a short cell would penalize a slow service.
+func withoutDrain(r loadgen.Run, window time.Duration) loadgen.Run {
+	longer := r.Seconds / window.Seconds()
+	r.Seconds = window.Seconds()
+	r.Rate *= longer
+	r.ServerCPU /= longer
+	r.ClientCPU /= longer
+	return r
 }
 
 // others is the CPU time that neither the server nor this process has used, nor was there to use, so far.
@@ -147,7 +184,7 @@ func (p Plan) others(server *Running) time.Duration {
 		return 0
 	}
 	worked, stolen := busy()
-	return worked + stolen - used - ownCPU()
+	return worked + stolen - used - usedCPU(syscall.RUSAGE_SELF)
 }
 
 // Once dials, runs the workload and closes. Rate, Warmup and Duration are the job's.
@@ -168,7 +205,7 @@ func Once(ctx context.Context, server *Running, peer Peer, w Workload, j loadgen
 	var owner atomic.Int64
 	var changes atomic.Uint64
 	switch {
-	case w.Count > 0:
+	case w.Keep:
 		j.Op = func(ctx context.Context, worker, n int) error {
 			_, err := client.Lock(ctx, worker, fmt.Sprintf("%s/%08d", prefix, n))
 			return err

@@ -56,7 +56,9 @@ type Peer struct {
 type Workload struct {
 	Name, What string
 	Use        Use
-	// Count is how many locks are acquired and kept; 0 = pairs of lock and unlock for as long as a cell lasts.
+	// Keep: locks are acquired and never released.
+	Keep bool
+	// Count is how many operations there are; 0 = as many as a cell has time for.
 	Count int
 	// Half: at half of the rate that the peer reached in the workload of this name in the same round.
 	Half string
@@ -74,7 +76,7 @@ func Workloads(locks int) []Workload {
 		{Name: "handoff-8", What: "One lock, 8 workers", Use: Use{Workers: 8, Apart: true}},
 		{Name: "permits-64", What: "One lock with 8 permits, 64 workers", Use: Use{Workers: 64, Apart: true, Permits: 8}},
 		{Name: "several-64", What: "4 of 256 locks at once, 64 workers", Use: Use{Workers: 64, Apart: true, Several: 4}},
-		{Name: "held", What: "Locks acquired and kept by one session, 64 callers", Use: Use{Workers: 64, One: true}, Count: locks},
+		{Name: "held", What: "Locks acquired and kept by one session, 64 callers", Use: Use{Workers: 64, One: true}, Keep: true, Count: locks},
 	}
 }
 

@@ -3,6 +3,7 @@ package side
 import (
 	"fmt"
 	"html"
+	"slices"
 	"strings"
 )
 
@@ -15,12 +16,14 @@ type panel struct {
 }
 
 var panels = []panel{
-	{"1 worker, locks of their own", "pairs/s", "pairs-1", rate, false},
-	{"64 workers", "pairs/s", "pairs-64", rate, false},
-	{"1,024 workers", "pairs/s", "pairs-1024", rate, false},
-	{"8 workers want one lock", "owner changes/s", "handoff-8", changes, false},
+	{"1 worker", "pairs/s", "pairs-1", rate, false},
+	{"8 workers contend for one lock", "owner changes/s", "handoff-8", changes, false},
+	{"64 workers share a client", "pairs/s", "pairs-64", rate, false},
+	{"1,024 workers share a client", "pairs/s", "pairs-1024", rate, false},
+	{"64 clients with a connection each", "pairs/s", "clients-64", rate, false},
+	{"1,024 clients with a connection each", "pairs/s", "clients-1024", rate, false},
 	{"One session acquires and keeps many locks", "locks/s", "held", rate, false},
-	{"1,024 workers: the server's CPU time a pair", "µs, less is better", "pairs-1024", serverCPU, true},
+	{"Server CPU time per pair, 1,024 workers", "µs, less is better", "pairs-1024", serverCPU, true},
 }
 
 // The colours keep their contrast on both grounds; ours is told by its colour, its place and its weight.
@@ -37,34 +40,50 @@ const (
 	plotWidth  = 900
 	panelWidth = 430
 	labelWidth = 112
-	barWidth   = 170
+	barWidth   = 230
 	rowHeight  = 22
 	headHeight = 44
-	gap        = 20
+	margin     = 20
 )
 
 // plot draws medians as bars, least to most as whiskers, two panels abreast.
 func (r *Results) plot() string {
 	var b strings.Builder
-	y := gap
-	for i := 0; i < len(panels); i += 2 {
+	y := margin
+	measured := slices.DeleteFunc(slices.Clone(panels), func(p panel) bool {
+		return r.best(p.workload, r.Peers, p.of, p.fewer).Name == ""
+	})
+	for pair := range slices.Chunk(measured, 2) {
 		height := 0
-		for j, p := range panels[i:min(i+2, len(panels))] {
-			height = max(height, r.panel(&b, p, gap+j*(panelWidth+gap/2), y))
+		for j, p := range pair {
+			height = max(height, r.panel(&b, p, margin+j*(panelWidth+margin/2), y))
 		}
-		y += height + gap
+		y += height + margin
 	}
-	fmt.Fprintf(&b, "<text class=\"soft\" x=\"%d\" y=\"%d\">Bars: medians of %d rounds, lines: min to max. In brackets: dlm's figure divided by that service's.</text>\n",
-		gap, y, r.Settings.Rounds)
-	y += gap
+	fmt.Fprintf(&b, "<text class=\"soft\" x=\"%d\" y=\"%d\">Bars: medians of %d rounds. Lines: minimum to maximum. Ratios are computed within each round.</text>\n",
+		margin, y, r.Settings.Rounds)
+	y += margin
 	return fmt.Sprintf("<svg xmlns=\"http://www.w3.org/2000/svg\" viewBox=\"0 0 %d %d\" width=\"%d\" height=\"%d\" role=\"img\" aria-label=\"Rates of all services under each workload\">\n%s\n<rect class=\"ground\" width=\"100%%\" height=\"100%%\"/>\n%s</svg>\n",
 		plotWidth, y, plotWidth, y, style, b.String())
+}
+
+// subtitle is the unit, and how dlm compares with the best other service.
+func (r *Results) subtitle(p panel) string {
+	rival := r.rival(p.workload, r.Peers, p.of, p.fewer)
+	x, ok := r.Ratio(p.workload, r.ours(), rival.Name, p.of)
+	switch {
+	case !ok:
+		return p.unit
+	case p.fewer:
+		return fmt.Sprintf("%s. dlm needs %s the time of %s", p.unit, ratio(x.Median), rival.Title)
+	}
+	return fmt.Sprintf("%s. dlm has %s the rate of %s", p.unit, ratio(x.Median), rival.Title)
 }
 
 // panel draws one and returns its height.
 func (r *Results) panel(b *strings.Builder, p panel, x, y int) int {
 	fmt.Fprintf(b, "<text class=\"ink title\" x=\"%d\" y=\"%d\">%s</text>\n", x, y+12, html.EscapeString(p.title))
-	fmt.Fprintf(b, "<text class=\"soft\" x=\"%d\" y=\"%d\">%s</text>\n", x, y+29, html.EscapeString(p.unit))
+	fmt.Fprintf(b, "<text class=\"soft\" x=\"%d\" y=\"%d\">%s</text>\n", x, y+29, html.EscapeString(r.subtitle(p)))
 	type row struct {
 		About
 		Spread
@@ -77,17 +96,13 @@ func (r *Results) panel(b *strings.Builder, p panel, x, y int) int {
 			most = max(most, s.Most)
 		}
 	}
-	if len(rows) == 0 {
-		fmt.Fprintf(b, "<text class=\"soft\" x=\"%d\" y=\"%d\">not measured</text>\n", x, y+headHeight+12)
-		return headHeight + rowHeight
-	}
 	left, top := x+labelWidth, y+headHeight
 	at := func(v float64) float64 { return float64(left) + v/most*barWidth }
 	fmt.Fprintf(b, "<line class=\"axis\" x1=\"%d\" x2=\"%d\" y1=\"%d\" y2=\"%d\"/>\n", left, left, top-4, top+len(rows)*rowHeight)
 	for i, w := range rows {
 		middle := top + i*rowHeight + rowHeight/2 - 2
 		bar, weight := "bar", ""
-		if strings.HasPrefix(w.Name, "dlm") {
+		if isOurs(w.About) {
 			bar, weight = "ours", " bold"
 		}
 		fmt.Fprintf(b, "<text class=\"ink end%s\" x=\"%d\" y=\"%d\">%s</text>\n", weight, left-8, middle+4, html.EscapeString(w.Title))
@@ -96,15 +111,7 @@ func (r *Results) panel(b *strings.Builder, p panel, x, y int) int {
 		for _, end := range []float64{at(w.Least), at(w.Most)} {
 			fmt.Fprintf(b, "<line class=\"whisker\" x1=\"%.1f\" x2=\"%.1f\" y1=\"%d\" y2=\"%d\"/>\n", end, end, middle-4, middle+4)
 		}
-		label := number(w.Median)
-		if ours, ok := r.Ratio(p.workload, "dlm", w.Name, p.of); ok && w.Name != "dlm" {
-			say := ratio
-			if p.fewer {
-				say = fraction
-			}
-			label += " (" + say(ours.Median) + ")"
-		}
-		fmt.Fprintf(b, "<text class=\"ink%s\" x=\"%.1f\" y=\"%d\">%s</text>\n", weight, at(w.Most)+8, middle+4, label)
+		fmt.Fprintf(b, "<text class=\"ink%s\" x=\"%.1f\" y=\"%d\">%s</text>\n", weight, at(w.Most)+8, middle+4, number(w.Median))
 	}
 	return headHeight + len(rows)*rowHeight
 }

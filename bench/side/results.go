@@ -11,7 +11,7 @@ import (
 	"dlm/loadgen"
 )
 
-// Results are all that was measured. They are the one home of every number in the document.
+// Results are the cells of one comparison: every peer under every workload in every round.
 type Results struct {
 	Began    time.Time  `json:"began"`
 	Took     string     `json:"took"`

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math"
 	"strconv"
+	"strings"
 )
 
 // number is a figure as people write it: 12,345 or 3.4.
@@ -26,10 +27,18 @@ func ratio(x float64) string {
 	return fmt.Sprintf("%.2f x", x)
 }
 
-// fraction is a quotient below one: 1/8.2.
-func fraction(x float64) string {
-	if x >= 1 || x <= 0 {
-		return ratio(x)
+// whole is a count or a rounded figure: 0, 46 or 1,272.
+func whole(x float64) string {
+	if x < 99.5 {
+		return strconv.FormatFloat(x, 'f', 0, 64)
 	}
-	return fmt.Sprintf("1/%.1f", 1/x)
+	return number(math.Round(x))
+}
+
+// row is a line of a Markdown table.
+func row(cells ...string) string { return "| " + strings.Join(cells, " | ") + " |\n" }
+
+// header begins a Markdown table. All but the first texts columns hold figures.
+func header(texts int, titles ...string) string {
+	return row(titles...) + "|" + strings.Repeat("---|", texts) + strings.Repeat("--:|", len(titles)-texts) + "\n"
 }

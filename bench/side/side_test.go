@@ -199,7 +199,9 @@ func TestSummaryShowsLosses(t *testing.T) {
 // A run with an output directory of its own gets one page with all parts.
 func TestNewPage(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "run")
-	if err := os.CopyFS(dir, os.DirFS("../../docs/benchmarks")); err != nil {
+	err := errors.Join(os.Mkdir(dir, 0o755), Save(filepath.Join(dir, ProfileFile), Profile{}),
+		Save(filepath.Join(dir, ResultsFile), rounds("pairs-64", []float64{8000}, []float64{1000})))
+	if err != nil {
 		t.Fatal(err)
 	}
 	for range 2 {
@@ -221,7 +223,7 @@ func TestNewPage(t *testing.T) {
 func TestNumbers(t *testing.T) {
 	for got, want := range map[string]string{
 		number(1234567): "1,234,567", number(999.6): "1,000", number(99.96): "100", number(3.14): "3.1", number(12345): "12,345",
-		ratio(23.4): "23 x", ratio(2.345): "2.35 x", fraction(0.125): "1/8.0", fraction(1.5): "1.50 x",
+		ratio(23.4): "23 x", ratio(2.345): "2.35 x", whole(0): "0", whole(45.6): "46", whole(1272.4): "1,272",
 	} {
 		if got != want {
 			t.Errorf("got %q, want %q", got, want)
@@ -229,10 +231,10 @@ func TestNumbers(t *testing.T) {
 	}
 }
 
-// The committed document and plot are those of the committed results.
+// The committed pages and plot are those of the committed results.
 func TestDocument(t *testing.T) {
 	const dir = "../../docs/benchmarks"
-	files, err := Make(dir, "../README.md")
+	files, err := Make(dir, "../../README.md", "../README.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -243,6 +245,11 @@ func TestDocument(t *testing.T) {
 		}
 		if string(got) != want {
 			t.Errorf("%s is not what its results make: run make bench-document", path)
+		}
+	}
+	if report, _ := LoadReport(dir); report != nil {
+		if err := report.Stamps[0].Publishable(); err != nil {
+			t.Error(err)
 		}
 	}
 	if _, err := splice(files[dir+".md"], "pears", "x"); err == nil || !strings.Contains(err.Error(), "pears") {

@@ -4,18 +4,16 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"dlm/loadgen"
 )
 
 // Summary is one table that compares the services: the throughput of every workload, then the
 // p99 latency of the uncontended ones. It shows where dlm loses as plainly as where it wins.
 func (r *Results) Summary() string {
-	peers := slices.DeleteFunc(slices.Clone(r.Peers), func(p About) bool { return p.Name == "dlm-unary" })
+	peers := r.without("dlm-unary")
 	var b strings.Builder
-	b.WriteString("| workload | unit |")
-	for _, p := range peers {
-		fmt.Fprintf(&b, " %s |", p.Title)
-	}
-	b.WriteString(" dlm vs. best other |\n|---|---|" + strings.Repeat("--:|", len(peers)+1) + "\n")
+	b.WriteString(summaryHeader(peers))
 	for _, w := range r.Rows {
 		if w.Name != "half" { // its rate is an input, not a result
 			unit, of := throughput(w.Name)
@@ -41,49 +39,95 @@ func throughput(workload string) (unit string, of metric) {
 	return "pairs/s", rate
 }
 
+// without returns the peers, except for the named ones.
+func (r *Results) without(names ...string) []About {
+	return slices.DeleteFunc(slices.Clone(r.Peers), func(p About) bool { return slices.Contains(names, p.Name) })
+}
+
+func isOurs(p About) bool { return strings.HasPrefix(p.Name, "dlm") }
+
+// ours is the name of the first peer that is dlm, or empty.
+func (r *Results) ours() string {
+	if i := slices.IndexFunc(r.Peers, isOurs); i >= 0 {
+		return r.Peers[i].Name
+	}
+	return ""
+}
+
+// best returns the peer with the best median, which has no name if none was measured.
+func (r *Results) best(workload string, peers []About, of metric, lowerIsBetter bool) (best About) {
+	var record float64
+	for _, p := range peers {
+		got, ok := r.Of(workload, p.Name, of)
+		if ok && (best.Name == "" || (got.Median < record) == lowerIsBetter) {
+			best, record = p, got.Median
+		}
+	}
+	return best
+}
+
+// rival is the best of the peers that are not dlm.
+func (r *Results) rival(workload string, peers []About, of metric, lowerIsBetter bool) About {
+	return r.best(workload, slices.DeleteFunc(slices.Clone(peers), isOurs), of, lowerIsBetter)
+}
+
+// median is a table cell: a peer's median, or a dash, and how many operations failed.
+func (r *Results) median(workload, peer string, of metric, bold bool) string {
+	cell := "-"
+	if got, ok := r.Of(workload, peer, of); ok {
+		cell = number(got.Median)
+	}
+	if bold {
+		cell = "**" + cell + "**"
+	}
+	if failed, _ := r.failures(workload, peer); failed > 0 {
+		cell += fmt.Sprintf(" (%d failed)", failed)
+	}
+	return cell
+}
+
+func summaryHeader(peers []About) string {
+	titles := []string{"workload", "unit"}
+	for _, p := range peers {
+		titles = append(titles, p.Title)
+	}
+	return header(2, append(titles, "dlm vs. best other")...)
+}
+
 // summaryRow prints the best median in bold, and ends with dlm's advantage over the best other
 // service: below 1 it is a loss, whichever direction is better.
 func (r *Results) summaryRow(w RowAbout, peers []About, unit string, of metric, lowerIsBetter bool) string {
-	medians := map[string]float64{}
-	var best, ours, rival string
-	beats := func(a, b string) bool { return b == "" || (medians[a] < medians[b]) == lowerIsBetter }
-	for _, p := range peers {
-		got, ok := r.Of(w.Name, p.Name, of)
-		if !ok {
-			continue
-		}
-		medians[p.Name] = got.Median
-		if beats(p.Name, best) {
-			best = p.Name
-		}
-		if strings.HasPrefix(p.Name, "dlm") {
-			if ours == "" {
-				ours = p.Name
-			}
-		} else if beats(p.Name, rival) {
-			rival = p.Name
-		}
-	}
+	best := r.best(w.Name, peers, of, lowerIsBetter)
 	cells := []string{w.What, unit}
 	for _, p := range peers {
-		cell := "-"
-		if median, ok := medians[p.Name]; ok {
-			cell = number(median)
-		}
-		if p.Name == best {
-			cell = "**" + cell + "**"
-		}
-		if failed, _ := r.failures(w.Name, p.Name); failed > 0 {
-			cell += fmt.Sprintf(" (%d failed)", failed)
-		}
-		cells = append(cells, cell)
+		cells = append(cells, r.median(w.Name, p.Name, of, p.Name == best.Name))
 	}
+	ours, rival := r.ours(), r.rival(w.Name, peers, of, lowerIsBetter).Name
 	if lowerIsBetter {
 		ours, rival = rival, ours
 	}
 	advantage := "-"
 	if x, ok := r.Ratio(w.Name, ours, rival, of); ok {
 		advantage = ratio(x.Median)
+		if x.Least < x.Most {
+			advantage += fmt.Sprintf(" (%.2f to %.2f)", x.Least, x.Most)
+		}
 	}
-	return "| " + strings.Join(append(cells, advantage), " | ") + " |\n"
+	return row(append(cells, advantage)...)
+}
+
+// libraries is the summary of the Python and TypeScript libraries: their rate, then their CPU time.
+func (r *Results) libraries() string {
+	table := summaryHeader(r.Peers)
+	for _, w := range r.Rows {
+		table += r.summaryRow(w, r.Peers, "pairs/s", rate, false)
+	}
+	for _, w := range r.Rows {
+		table += r.summaryRow(w, r.Peers, "CPU µs", func(r loadgen.Run) float64 { return r.ClientCPU + r.ServerCPU }, true)
+	}
+	var versions []string
+	for _, s := range r.Services {
+		versions = append(versions, s.Version)
+	}
+	return table + "\nVersions: " + strings.Join(versions, ", ") + ".\n"
 }

@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 )
@@ -34,26 +35,11 @@ func Write(dir string, morePages ...string) error {
 // Make returns what Write writes, by path. The pages are dir + ".md" and morePages. Each part goes
 // to the page that has its markers, or else to the end of the last page. Missing pages start empty.
 func Make(dir string, morePages ...string) (map[string]string, error) {
-	var results Results
-	if err := Load(filepath.Join(dir, ResultsFile), &results); err != nil {
+	results, parts, err := sections(dir)
+	if err != nil {
 		return nil, err
 	}
-	type part struct{ name, text string }
-	parts := []part{
-		{"plot", fmt.Sprintf("![Throughput of all services under each workload](%s/%s)\n", filepath.Base(dir), PlotFile)},
-		{"summary", results.Summary()},
-		{"machine", results.machine()},
-		{"setup", results.setup()},
-		{"tables", results.tables()},
-	}
-	var profile Profile
-	switch err := Load(filepath.Join(dir, ProfileFile), &profile); {
-	case err == nil:
-		parts = append(parts, part{"profile", profile.tables()})
-	case !errors.Is(err, fs.ErrNotExist):
-		return nil, err
-	}
-
+	dir = filepath.Clean(dir)
 	files := map[string]string{filepath.Join(dir, PlotFile): results.plot()}
 	pages := append([]string{dir + ".md"}, morePages...)
 	for _, page := range pages {
@@ -62,6 +48,11 @@ func Make(dir string, morePages ...string) (map[string]string, error) {
 			return nil, err
 		}
 		files[page] = string(old)
+		for _, m := range beginMark.FindAllStringSubmatch(files[page], -1) {
+			if !slices.ContainsFunc(parts, func(s section) bool { return s.name == m[1] }) {
+				return nil, fmt.Errorf("%s shows %q, for which %s has no results", page, m[1], dir)
+			}
+		}
 	}
 	for _, p := range parts {
 		i := slices.IndexFunc(pages, func(page string) bool { return strings.Contains(files[page], begin(p.name)) })
@@ -77,6 +68,45 @@ func Make(dir string, morePages ...string) (map[string]string, error) {
 	}
 	return files, nil
 }
+
+// section is generated text, and the name in its marks.
+type section struct{ name, text string }
+
+// sections returns the one-server results in dir, and all text that dir's results make. It holds
+// either a whole Report, or one comparison and perhaps a profile.
+func sections(dir string) (*Results, []section, error) {
+	report, err := LoadReport(dir)
+	if err != nil {
+		return nil, nil, err
+	}
+	if report != nil {
+		return &report.One, append(report.One.sections(dir), report.sections()...), nil
+	}
+	var results Results
+	if err := Load(filepath.Join(dir, ResultsFile), &results); err != nil {
+		return nil, nil, err
+	}
+	all := append(results.sections(dir), section{"machine", results.machine()})
+	var profile Profile
+	switch err := Load(filepath.Join(dir, ProfileFile), &profile); {
+	case err == nil:
+		all = append(all, section{"profile", profile.tables()})
+	case !errors.Is(err, fs.ErrNotExist):
+		return nil, nil, err
+	}
+	return &results, all, nil
+}
+
+func (r *Results) sections(dir string) []section {
+	return []section{
+		{"plot", fmt.Sprintf("![Throughput of all services under each workload](%s/%s)\n", filepath.Base(dir), PlotFile)},
+		{"summary", r.Summary()},
+		{"setup", r.setup()},
+		{"tables", r.tables()},
+	}
+}
+
+var beginMark = regexp.MustCompile(`<!-- begin (\w+):`)
 
 func begin(name string) string {
 	return "<!-- begin " + name + ": made from the results, edits are lost -->\n"

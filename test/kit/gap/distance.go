@@ -27,6 +27,14 @@ func (h Hosts) Addresses(free string) (listen, reach string) {
 	return net.JoinHostPort(h.Listen, port), net.JoinHostPort(h.Reach, port)
 }
 
+// Sample is the time from one leader's failure to the first grant.
+type Sample struct {
+	Service string        `json:"service"`
+	RTT     time.Duration `json:"rtt_nanos"`
+	Failure string        `json:"failure"` // killed or frozen
+	Pause   time.Duration `json:"pause_nanos"`
+}
+
 // CompareByRTT measures each subject at each RTT, with fresh servers, and prints a Markdown table of
 // the time to the first grant after the leader is killed or frozen. Members and clients are all one
 // RTT apart. The subjects must use the hosts Delayed.
@@ -52,6 +60,12 @@ func CompareByRTT(ctx context.Context, network *delaynet.Network, rtts []time.Du
 			run.Dir, run.rtt = filepath.Join(o.Dir, of.Name), rtt
 			err := measure(ctx, of, failures, run, func(w int, all []result) {
 				cells[w*len(subjects)+i] = spread(values(all, func(r result) time.Duration { return r.first.Round(time.Millisecond) }))
+				if o.Record == nil {
+					return
+				}
+				for _, r := range all {
+					o.Record(Sample{Service: of.Name, RTT: rtt, Failure: failures[w].name, Pause: r.first})
+				}
 			})
 			if err != nil {
 				return fmt.Errorf("at RTT %v: %w", rtt, err)

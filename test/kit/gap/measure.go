@@ -17,6 +17,8 @@ type Options struct {
 	Times   int // each
 	Only    string
 	Out     io.Writer
+	// Record, if set, gets every figure that CompareByRTT measures.
+	Record func(Sample)
 
 	rtt time.Duration // between any two processes
 }

@@ -1,0 +1,223 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"time"
+
+	"dlm/bench/side"
+	"dlm/test/kit/fleet"
+)
+
+// scale is the size of a run of all parts.
+type scale struct {
+	rounds       int // of each comparison of rates
+	cell, warmup time.Duration
+	libraryPairs int // in a round
+	rtts         string
+	failures     int // of each kind, at each RTT
+	fleetRounds  int
+	thousand     int // the clients of the small fleets; the large ones have three times as many
+	ttl          time.Duration
+}
+
+var (
+	fullScale = scale{
+		rounds: 7, cell: 500 * time.Millisecond, warmup: 250 * time.Millisecond, libraryPairs: 300,
+		rtts: "2ms,30ms,150ms", failures: 5, fleetRounds: 3, thousand: 1000, ttl: 10 * time.Second,
+	}
+	quickScale = scale{
+		rounds: 1, cell: 200 * time.Millisecond, warmup: 100 * time.Millisecond, libraryPairs: 50,
+		rtts: "30ms", failures: 1, fleetRounds: 1, thousand: 30, ttl: 3 * time.Second,
+	}
+)
+
+// The three parts that grow longer on a slow machine leave out rounds to stay within these times.
+// The others take about seven minutes together, so that a run ends within 25.
+const (
+	oneBudget      = 450 * time.Second
+	threeBudget    = 80 * time.Second
+	overloadBudget = 480 * time.Second
+)
+
+// overloadCores is each server's CPU limit in the overload part.
+const overloadCores = 0.05
+
+// campaign is one run of all parts. Each measurement is a process of its own, so that it leaves no
+// clients or garbage to the next.
+type campaign struct {
+	*options
+	size scale
+}
+
+// measureAll measures the parts that are wanted, saves each as it ends, and regenerates the pages.
+// A part that fails does not stop the others.
+func (o *options) measureAll(ctx context.Context) error {
+	c := campaign{o, fullScale}
+	if o.quick {
+		c.size = quickScale
+	}
+	parts, err := pick(side.Parts, o.parts, "part", func(p side.Part) string { return p.Name })
+	if err != nil {
+		return err
+	}
+	stamp, err := c.prepare()
+	if err != nil {
+		return err
+	}
+	var failures error
+	for _, part := range parts {
+		if o.parts == "" && part.Saved(o.out, stamp) {
+			fmt.Printf("== %s: already measured at %s\n", part.Name, stamp.Commit)
+			continue
+		}
+		fmt.Printf("== %s\n", part.Name)
+		took, err := part.Measure(o.dir, o.out, stamp, func(file string) error { return c.measurePart(ctx, part.Name, file) })
+		if ctx.Err() != nil {
+			return errors.New("interrupted; the same command resumes with the unfinished part")
+		}
+		if err != nil {
+			failures = errors.Join(failures, fmt.Errorf("part %s: %w", part.Name, err))
+			fmt.Printf("== %s: FAILED: %v\n", part.Name, err)
+			continue
+		}
+		fmt.Printf("== %s: saved after %.0f s; other processes used %.2f cores\n", part.Name, took.Seconds, took.Others)
+	}
+	if failures != nil {
+		return failures
+	}
+	return o.write()
+}
+
+// prepare checks that the run can be completed and published, and returns what all parts share.
+func (c campaign) prepare() (side.Stamp, error) {
+	stamp := side.Stamp{Commit: c.commit, Quick: c.quick, Root: os.Geteuid() == 0}
+	if c.commit == "" {
+		return stamp, errors.New("-commit is missing: run make bench-all")
+	}
+	if err := stamp.Publishable(); err != nil && c.publishes() {
+		return stamp, fmt.Errorf("%w; name another directory with OUT=", err)
+	}
+	for _, peer := range c.all() {
+		if err := peer.Service.Find(); err != nil {
+			return stamp, fmt.Errorf("%s is not installed (see bench/README.md): %w", peer.Title, err)
+		}
+	}
+	version, err := side.DLM(c.bin).Version()
+	if err != nil {
+		return stamp, err
+	}
+	if !strings.Contains(version, c.commit) {
+		return stamp, fmt.Errorf("%q was not built from %s: run make bench-all", version, c.commit)
+	}
+	stamp.Version = strings.TrimPrefix(version, "server ")
+	if stamp.Machine, err = side.Describe(c.dir); err != nil {
+		return stamp, err
+	}
+	return stamp, os.MkdirAll(c.out, 0o755)
+}
+
+// measurePart writes the results of one part to file.
+func (c campaign) measurePart(ctx context.Context, name, file string) error {
+	s := c.size
+	rates := []any{"peers", "-bin", c.bin, "-json", file, "-rounds", s.rounds, "-cell", s.cell, "-warmup", s.warmup, "-locks", 0}
+	switch name {
+	case "libraries":
+		return c.execute(ctx, "sdk/bench/cpu", s.rounds, s.libraryPairs, file)
+	case "one":
+		return c.execute(ctx, self, append(rates, "-budget", oneBudget)...)
+	case "three":
+		return c.execute(ctx, self, append(rates, "-budget", threeBudget,
+			"-peers", "dlm-three,etcd-three", "-workloads", "pairs-1,pairs-64,pairs-1024")...)
+	case "failover":
+		return c.execute(ctx, self, "failover", "-bin", c.bin, "-json", file, "-rtt", s.rtts, "-times", s.failures)
+	case "overload":
+		return c.overload(ctx, file)
+	case "sizing":
+		return c.sizing(ctx, file)
+	}
+	return errors.New("it has no measurement")
+}
+
+// self is this program.
+const self = "/proc/self/exe"
+
+// execute runs a program, with its temporary files on the disk that was described.
+func (c campaign) execute(ctx context.Context, program string, args ...any) error {
+	cmd := exec.CommandContext(ctx, program)
+	for _, arg := range args {
+		cmd.Args = append(cmd.Args, fmt.Sprint(arg))
+	}
+	cmd.Env = append(os.Environ(), "TMPDIR="+c.dir)
+	cmd.Stdout, cmd.Stderr = os.Stdout, os.Stderr
+	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
+	return cmd.Run()
+}
+
+// overload measures etcd only once, for lack of time. A run that fails is recorded as such.
+func (c campaign) overload(ctx context.Context, file string) error {
+	n := c.size.thousand
+	rows := []fleet.Settings{
+		{Clients: 3 * n, Event: "kill"},
+		{Clients: 3 * n, Event: "freeze"},
+		{Clients: n, Event: "kill", TLS: true},
+		{Clients: n, Newcomers: n},
+	}
+	var results side.Fleets
+	round := func(service string) {
+		for _, s := range rows {
+			if s.TLS && service == "etcd" || ctx.Err() != nil {
+				continue
+			}
+			s.Cores = overloadCores
+			results.Runs = append(results.Runs, c.fleet(ctx, service, s))
+		}
+	}
+	start := time.Now()
+	round("etcd")
+	began := time.Now()
+	budget := max(overloadBudget-began.Sub(start), 1)
+	for done := 0; done < c.size.fleetRounds && side.Fits(budget, began, done); done++ {
+		round("dlm")
+	}
+	return errors.Join(ctx.Err(), side.Save(file, results))
+}
+
+func (c campaign) sizing(ctx context.Context, file string) error {
+	var results side.Fleets
+	for _, tls := range []bool{false, true} {
+		run := c.fleet(ctx, "dlm", fleet.Settings{Clients: 3 * c.size.thousand, Event: "none", TLS: tls})
+		if run.Failed != "" {
+			return errors.New(run.Failed)
+		}
+		results.Runs = append(results.Runs, run)
+	}
+	return side.Save(file, results)
+}
+
+func (c campaign) fleet(ctx context.Context, service string, s fleet.Settings) side.FleetRun {
+	ctx, cancel := context.WithTimeout(ctx, 2*time.Minute)
+	defer cancel()
+	s.TTL, s.Server = c.size.ttl, filepath.Join(c.bin, "server")
+	if service == "etcd" {
+		s.Server = filepath.Join(c.bin, "peers", "etcd")
+	}
+	fmt.Printf("%s: ", service)
+	run, file := side.FleetRun{Service: service, Result: fleet.Result{Settings: s}}, filepath.Join(c.dir, "fleet.json")
+	err := c.execute(ctx, self, "fleet", service, "-server", s.Server, "-json", file, "-clients", s.Clients, "-ttl", s.TTL,
+		fmt.Sprint("-tls=", s.TLS), "-cores", s.Cores, "-event", s.Event, "-newcomers", s.Newcomers)
+	if err == nil {
+		err = side.Load(file, &run.Result)
+	}
+	if err != nil {
+		run.Failed = err.Error()
+		fmt.Println("FAILED:", err)
+	}
+	return run
+}

@@ -1,0 +1,122 @@
+package side
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"dlm/test/kit/fleet"
+)
+
+// Fleets are runs with thousands of clients.
+type Fleets struct {
+	Runs []FleetRun `json:"runs"`
+}
+
+// FleetRun is one run of one service.
+type FleetRun struct {
+	Service string `json:"service"`
+	// Failed is why there are no figures.
+	Failed string `json:"failed,omitempty"`
+	fleet.Result
+}
+
+func locksLost(r fleet.Result) float64     { return float64(r.Lost) }
+func connections(r fleet.Result) float64   { return float64(r.Connections) }
+func newcomerPairs(r fleet.Result) float64 { return float64(r.NewcomerPairs) }
+
+// settings are the distinct ones of dlm's runs.
+func (f Fleets) settings() (all []fleet.Settings) {
+	for _, r := range f.Runs {
+		if r.Service == "dlm" && !slices.Contains(all, r.Settings) {
+			all = append(all, r.Settings)
+		}
+	}
+	return all
+}
+
+func (f Fleets) runs(service string, s fleet.Settings) []FleetRun {
+	return slices.DeleteFunc(slices.Clone(f.Runs), func(r FleetRun) bool { return r.Service != service || r.Settings != s })
+}
+
+func (f Fleets) rounds() (n int) {
+	for _, s := range f.settings() {
+		n = max(n, len(f.runs("dlm", s)))
+	}
+	return n
+}
+
+// cell lists a figure of every run, so that no median hides a run that lost locks.
+func (f Fleets) cell(service string, s fleet.Settings, of func(fleet.Result) float64) string {
+	var each []string
+	for _, r := range f.runs(service, s) {
+		if r.Failed != "" {
+			each = append(each, "failed")
+		} else {
+			each = append(each, whole(of(r.Result)))
+		}
+	}
+	return cmp.Or(strings.Join(each, " / "), "-")
+}
+
+func describe(s fleet.Settings) string {
+	what := whole(float64(s.Clients)) + " holders"
+	if s.TLS {
+		what += " with mutual TLS"
+	}
+	switch s.Event {
+	case "kill":
+		return what + ", the leader is killed"
+	case "freeze":
+		return what + ", the leader freezes"
+	}
+	return fmt.Sprintf("%s, and %s newcomers lock in a loop", what, whole(float64(s.Newcomers)))
+}
+
+func (f Fleets) overload() string {
+	var conditions, rows, pairs string
+	for _, s := range f.settings() {
+		conditions = fmt.Sprintf("TTL %s s, %g cores for each server", trim(s.TTL.Seconds()), s.Cores)
+		rows += row(describe(s), f.cell("dlm", s, locksLost), f.cell("etcd", s, locksLost),
+			f.cell("dlm", s, connections), f.cell("etcd", s, connections))
+		if s.Newcomers > 0 {
+			pairs = fmt.Sprintf("\nThe newcomers completed %s pairs with dlm, and %s with etcd.\n",
+				f.cell("dlm", s, newcomerPairs), f.cell("etcd", s, newcomerPairs))
+		}
+	}
+	return header(1, conditions, "locks lost: dlm", "etcd", "connections opened: dlm", "etcd") + rows + pairs
+}
+
+// sizing shows the costs of one client, on the leader and on the busier follower.
+func (f Fleets) sizing() string {
+	const large = 100_000
+	var conditions, rows string
+	for _, figure := range []struct {
+		what, each, total string
+		of                func(fleet.Cost) float64
+		scale             float64 // from the unit of each to that of the total
+	}{
+		{"resident memory", "%.0f KiB", "%.1f GiB", func(c fleet.Cost) float64 { return c.KiB }, 1.0 / (1 << 20)},
+		{"CPU time per second", "%.0f µs", "%.1f cores", func(c fleet.Cost) float64 { return c.CPU }, 1e-6},
+	} {
+		for _, r := range f.Runs {
+			conditions = fmt.Sprintf("one of %s clients, TTL %s s", whole(float64(r.Clients)), trim(r.TTL.Seconds()))
+			var leader, follower float64
+			for _, c := range r.Costs {
+				if c.Leader {
+					leader = figure.of(c)
+				} else {
+					follower = max(follower, figure.of(c))
+				}
+			}
+			what := figure.what
+			if r.TLS {
+				what += ", with mutual TLS"
+			}
+			rows += row(what, fmt.Sprintf(figure.each, leader), fmt.Sprintf(figure.each, follower),
+				fmt.Sprintf(figure.total, leader*large*figure.scale))
+		}
+	}
+	return header(1, conditions, "leader", "follower", "**estimate** for a leader of "+whole(large)) + rows
+}
