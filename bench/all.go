@@ -38,12 +38,12 @@ var (
 	}
 )
 
-// The three parts that grow longer on a slow machine leave out rounds to stay within these times.
-// The others take about seven minutes together, so that a run ends within 25.
+// Three parts leave out rounds that would end after these times, so that a run takes at most 25
+// minutes on a slow machine too. Overload is the last part, and has the time that is left.
 const (
-	oneBudget      = 450 * time.Second
-	threeBudget    = 80 * time.Second
-	overloadBudget = 480 * time.Second
+	oneBudget   = 400 * time.Second
+	threeBudget = 90 * time.Second
+	runBudget   = 24 * time.Minute
 )
 
 // overloadCores is each server's CPU limit in the overload part.
@@ -53,13 +53,14 @@ const overloadCores = 0.05
 // clients or garbage to the next.
 type campaign struct {
 	*options
-	size scale
+	size  scale
+	began time.Time
 }
 
 // measureAll measures the parts that are wanted, saves each as it ends, and regenerates the pages.
 // A part that fails does not stop the others.
 func (o *options) measureAll(ctx context.Context) error {
-	c := campaign{o, fullScale}
+	c := campaign{o, fullScale, time.Now()}
 	if o.quick {
 		c.size = quickScale
 	}
@@ -78,7 +79,8 @@ func (o *options) measureAll(ctx context.Context) error {
 			continue
 		}
 		fmt.Printf("== %s\n", part.Name)
-		took, err := part.Measure(o.dir, o.out, stamp, func(file string) error { return c.measurePart(ctx, part.Name, file) })
+		measure := func(file string) error { return c.measurePart(ctx, part.Name, file) }
+		took, err := part.Measure(o.dir, o.out, stamp, measure)
 		if ctx.Err() != nil {
 			return errors.New("interrupted; the same command resumes with the unfinished part")
 		}
@@ -126,14 +128,14 @@ func (c campaign) prepare() (side.Stamp, error) {
 // measurePart writes the results of one part to file.
 func (c campaign) measurePart(ctx context.Context, name, file string) error {
 	s := c.size
-	rates := []any{"peers", "-bin", c.bin, "-json", file, "-rounds", s.rounds, "-cell", s.cell, "-warmup", s.warmup, "-locks", 0}
+	rates := []any{"peers", "-bin", c.bin, "-json", file, "-rounds", s.rounds, "-locks", 0}
 	switch name {
 	case "libraries":
 		return c.execute(ctx, "sdk/bench/cpu", s.rounds, s.libraryPairs, file)
 	case "one":
-		return c.execute(ctx, self, append(rates, "-budget", oneBudget)...)
-	case "three":
-		return c.execute(ctx, self, append(rates, "-budget", threeBudget,
+		return c.execute(ctx, self, append(rates, "-budget", oneBudget, "-cell", s.cell, "-warmup", s.warmup)...)
+	case "three": // its responses take longer
+		return c.execute(ctx, self, append(rates, "-budget", threeBudget, "-cell", 2*s.cell, "-warmup", 2*s.warmup,
 			"-peers", "dlm-three,etcd-three", "-workloads", "pairs-1,pairs-64,pairs-1024")...)
 	case "failover":
 		return c.execute(ctx, self, "failover", "-bin", c.bin, "-json", file, "-rtt", s.rtts, "-times", s.failures)
@@ -179,10 +181,9 @@ func (c campaign) overload(ctx context.Context, file string) error {
 			results.Runs = append(results.Runs, c.fleet(ctx, service, s))
 		}
 	}
-	start := time.Now()
 	round("etcd")
 	began := time.Now()
-	budget := max(overloadBudget-began.Sub(start), 1)
+	budget := max(runBudget-began.Sub(c.began), 1)
 	for done := 0; done < c.size.fleetRounds && side.Fits(budget, began, done); done++ {
 		round("dlm")
 	}
@@ -209,7 +210,8 @@ func (c campaign) fleet(ctx context.Context, service string, s fleet.Settings) s
 		s.Server = filepath.Join(c.bin, "peers", "etcd")
 	}
 	fmt.Printf("%s: ", service)
-	run, file := side.FleetRun{Service: service, Result: fleet.Result{Settings: s}}, filepath.Join(c.dir, "fleet.json")
+	run := side.FleetRun{Service: service, Result: fleet.Result{Settings: s}}
+	file := filepath.Join(c.dir, "fleet.json")
 	err := c.execute(ctx, self, "fleet", service, "-server", s.Server, "-json", file, "-clients", s.Clients, "-ttl", s.TTL,
 		fmt.Sprint("-tls=", s.TLS), "-cores", s.Cores, "-event", s.Event, "-newcomers", s.Newcomers)
 	if err == nil {

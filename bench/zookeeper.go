@@ -81,7 +81,8 @@ func dialZookeeper(ctx context.Context, addr string, use side.Use) (side.Client,
 }
 
 func waitForSession(ctx context.Context, events <-chan zk.Event) error {
-	late := time.NewTimer(30 * time.Second)
+	// A server that is still starting may never answer. The caller then dials again.
+	late := time.NewTimer(5 * time.Second)
 	defer late.Stop()
 	for {
 		select {
@@ -96,7 +97,7 @@ func waitForSession(ctx context.Context, events <-chan zk.Event) error {
 		case <-ctx.Done():
 			return ctx.Err()
 		case <-late.C:
-			return errors.New("no session within 30 seconds")
+			return errors.New("no session within 5 seconds")
 		}
 	}
 }

@@ -37,7 +37,8 @@ func (f Fleets) settings() (all []fleet.Settings) {
 }
 
 func (f Fleets) runs(service string, s fleet.Settings) []FleetRun {
-	return slices.DeleteFunc(slices.Clone(f.Runs), func(r FleetRun) bool { return r.Service != service || r.Settings != s })
+	other := func(r FleetRun) bool { return r.Service != service || r.Settings != s }
+	return slices.DeleteFunc(slices.Clone(f.Runs), other)
 }
 
 func (f Fleets) rounds() (n int) {

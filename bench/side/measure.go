@@ -202,6 +202,19 @@ func Once(ctx context.Context, server *Running, peer Peer, w Workload, j loadgen
 	for i := range names {
 		names[i] = fmt.Sprintf("%s/%d", prefix, i)
 	}
+	pair := func(ctx context.Context, worker, _ int) error {
+		held, err := client.Lock(ctx, worker, names[worker])
+		if err != nil {
+			return err
+		}
+		return held.Unlock(ctx)
+	}
+	if j.Warmup > 0 { // which may be too short for a service to fill its pool or create its nodes
+		err := forAll(j.Workers, j.Workers, func(worker int) error { return pair(ctx, worker, 0) })
+		if err != nil {
+			return loadgen.Run{}, errors.Join(fmt.Errorf("first pair: %w", err), client.Close())
+		}
+	}
 	var owner atomic.Int64
 	var changes atomic.Uint64
 	switch {
@@ -237,13 +250,7 @@ func Once(ctx context.Context, server *Running, peer Peer, w Workload, j loadgen
 			return held.Unlock(ctx)
 		}
 	default:
-		j.Op = func(ctx context.Context, worker, _ int) error {
-			held, err := client.Lock(ctx, worker, names[worker])
-			if err != nil {
-				return err
-			}
-			return held.Unlock(ctx)
-		}
+		j.Op = pair
 	}
 	run, err := j.Run(ctx)
 	return run, errors.Join(err, client.Close())

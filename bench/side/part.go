@@ -137,7 +137,7 @@ func LoadReport(dir string) (*Report, error) {
 		}
 	}
 	if len(missing) > 0 {
-		return nil, fmt.Errorf("%s lacks these parts for commit %s on the same machine: %s; make bench-all measures them",
+		return nil, fmt.Errorf("%s lacks parts of commit %s on the same machine: %s; run make bench-all",
 			dir, newest.Commit, strings.Join(missing, ", "))
 	}
 	return r, nil

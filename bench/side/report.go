@@ -91,9 +91,11 @@ func (r *Report) machine() string {
 	}
 	fmt.Fprintf(&b, "Measured on %s as %s, with dlm %s and %s.\n", first.Began.Format("2 January 2006"), user, first.Version, m.Go)
 	fmt.Fprintf(&b, "The machine: %s, %d cores, %d GB, %s, %s.\n", m.CPU, m.Cores, m.MemoryGB, m.Kernel, m.FileSystem)
-	fmt.Fprintf(&b, "A rate of Go clients is measured for %s s after %s s of warm-up, both doubled for 1,024 workers at full speed.\n\n",
-		trim(s.Seconds), trim(s.Warmup))
-	b.WriteString(header(1, "part", "rounds", "took", "µs to sync 4 KiB", "cores used by other processes", "cores withheld by the host"))
+	fmt.Fprintf(&b, "A rate of Go clients is measured for %s s after %s s of warm-up (three servers: %s s and %s s).\n",
+		trim(s.Seconds), trim(s.Warmup), trim(r.Three.Settings.Seconds), trim(r.Three.Settings.Warmup))
+	b.WriteString("Both times are doubled for 1,024 workers at full speed.\n\n")
+	b.WriteString(header(1, "part", "rounds", "took", "µs to sync 4 KiB",
+		"cores used by other processes", "cores withheld by the host"))
 	rounds := map[string]int{
 		"one": s.Rounds, "three": r.Three.Settings.Rounds, "libraries": r.Libraries.Settings.Rounds,
 		"failover": r.Failovers.rounds(), "overload": r.Overload.rounds(), "sizing": r.Sizing.rounds(),

@@ -1,6 +1,7 @@
 package side
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,6 +13,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"dlm/test/kit/fleet"
 )
 
 // Service is a server that can be started here.
@@ -202,30 +205,32 @@ const ticks = 100
 
 // CPU is the time that the server's processes have used, those that have ended and been waited for too.
 func (r *Running) CPU() (time.Duration, error) {
-	var sum uint64
+	var sum time.Duration
 	for i, pid := range tree(r.PID) {
 		b, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
-		if err != nil {
+		own, clockErr := fleet.CPUTime(pid) // ticks are too coarse for a short cell with many processes
+		if err = cmp.Or(err, clockErr); err != nil {
 			if i > 0 {
 				continue // a child that has just ended: its parent's times have it
 			}
 			return 0, fmt.Errorf("%s is gone: %w\n%s", r.service.Name, err, r.lastWords())
 		}
-		// The fields after the name, which is in brackets and may hold anything: utime, stime, cutime, cstime are 14 to 17.
+		// The fields after the name, which is in brackets and may hold anything: cutime and cstime are 16 and 17.
 		_, rest, _ := strings.Cut(string(b[strings.LastIndexByte(string(b), ')'):]), " ")
 		fields := strings.Fields(rest)
 		if len(fields) < 15 {
 			return 0, fmt.Errorf("/proc/%d/stat has %d fields", pid, len(fields))
 		}
-		for _, f := range fields[11:15] {
+		sum += own
+		for _, f := range fields[13:15] {
 			n, err := strconv.ParseUint(f, 10, 64)
 			if err != nil {
 				return 0, fmt.Errorf("/proc/%d/stat: %w", pid, err)
 			}
-			sum += n
+			sum += time.Duration(n) * (time.Second / ticks)
 		}
 	}
-	return time.Duration(sum) * (time.Second / ticks), nil
+	return sum, nil
 }
 
 // Output is what a program prints, without the space around it.

@@ -122,8 +122,9 @@ func (r *Results) libraries() string {
 	for _, w := range r.Rows {
 		table += r.summaryRow(w, r.Peers, "pairs/s", rate, false)
 	}
+	bothCPU := func(r loadgen.Run) float64 { return r.ClientCPU + r.ServerCPU }
 	for _, w := range r.Rows {
-		table += r.summaryRow(w, r.Peers, "CPU µs", func(r loadgen.Run) float64 { return r.ClientCPU + r.ServerCPU }, true)
+		table += r.summaryRow(w, r.Peers, "CPU µs", bothCPU, true)
 	}
 	var versions []string
 	for _, s := range r.Services {

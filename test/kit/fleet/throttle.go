@@ -34,10 +34,10 @@ func limitCPU(ctx context.Context, cores float64, pids []int) (stop func()) {
 func limitProcess(ctx context.Context, cores float64, pid int) {
 	share := time.Duration(cores * float64(limitPeriod))
 	budget, checked := share, time.Now()
-	used, err := preciseCPU(pid)
+	used, err := CPUTime(pid)
 	for err == nil && sleep(ctx, limitPoll) == nil {
 		before, now := used, time.Now()
-		used, err = preciseCPU(pid)
+		used, err = CPUTime(pid)
 		earned := time.Duration(cores * float64(now.Sub(checked)))
 		budget, checked = min(budget+earned-(used-before), share), now
 		if err == nil && budget < 0 {
@@ -49,8 +49,8 @@ func limitProcess(ctx context.Context, cores float64, pid int) {
 	}
 }
 
-// preciseCPU reads a process's CPU clock. The times in /proc count in ticks, which exceed a small share.
-func preciseCPU(pid int) (time.Duration, error) {
+// CPUTime reads a process's CPU clock. The times in /proc count in ticks, which exceed a small share.
+func CPUTime(pid int) (time.Duration, error) {
 	const scheduledTime = 2 // CPUCLOCK_SCHED; the clock's ID also encodes the process
 	var t unix.Timespec
 	err := unix.ClockGettime(int32(^pid)<<3|scheduledTime, &t)
