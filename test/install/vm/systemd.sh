@@ -181,7 +181,8 @@ upgrade_tarball() {
 	systemctl daemon-reload
 	systemctl restart dlm
 	intact
-	is 'directory dlm-server' stat -c '%F %U' /var/lib/dlm
+	is directory stat -c %F /var/lib/dlm
+	is dlm-server stat -c %U "/proc/$(pid dlm)" # systemd 257 maps the files' owner instead of changing it
 }
 
 # Debian's package of the kernel's cluster daemon. It cannot start here, for want of its dependencies.
