@@ -16,10 +16,10 @@ load_images() {
 }
 
 compose() {
-	# Under emulation, three health checks every 5 s would take all of the CPU.
+	# Under emulation, three health checks every 5 s would take much of the CPU.
 	{
 		echo services:
-		printf '  %s: {healthcheck: {interval: 30s, start_interval: 30s, timeout: 2m, start_period: 10m}}\n' dlm{1,2,3}
+		printf '  %s: {healthcheck: {interval: 15s, start_interval: 15s, timeout: 2m, start_period: 10m}}\n' dlm{1,2,3}
 	} >slow.yaml
 	export COMPOSE_FILE=/test/deploy/compose.yaml:/test/slow.yaml COMPOSE_PROGRESS=plain
 	export DLM_SERVER=127.0.0.1:50051,127.0.0.1:50061,127.0.0.1:50071
