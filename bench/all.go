@@ -119,7 +119,8 @@ func (c campaign) prepare() (side.Stamp, error) {
 		return stamp, fmt.Errorf("%q was not built from %s: run make bench-all", version, c.commit)
 	}
 	stamp.Version = strings.TrimPrefix(version, "server ")
-	if stamp.Machine, err = side.Describe(c.dir); err != nil {
+	stamp.Machine, err = side.Describe(c.dir)
+	if err != nil {
 		return stamp, err
 	}
 	return stamp, os.MkdirAll(c.out, 0o755)

@@ -82,7 +82,8 @@ func (p Part) Saved(dir string, run Stamp) bool {
 // Measure calls measure, which writes a JSON object to a file in the directory work, and waits for
 // all processes that it starts. It then completes the stamp, and saves both in dir.
 func (p Part) Measure(work, dir string, stamp Stamp, measure func(file string) error) (_ Stamp, err error) {
-	if stamp.Sync, err = probeSync(work); err != nil {
+	stamp.Sync, err = probeSync(work)
+	if err != nil {
 		return stamp, err
 	}
 	file, began := filepath.Join(work, p.File), time.Now()
@@ -99,7 +100,8 @@ func (p Part) Measure(work, dir string, stamp Stamp, measure func(file string) e
 	if err := Load(file, &fields); err != nil {
 		return stamp, err
 	}
-	if fields["stamp"], err = json.Marshal(stamp); err != nil {
+	fields["stamp"], err = json.Marshal(stamp)
+	if err != nil {
 		return stamp, err
 	}
 	return stamp, errors.Join(Save(filepath.Join(dir, p.File), fields), os.Remove(file))

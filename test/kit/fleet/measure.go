@@ -33,7 +33,8 @@ type event struct {
 func (m *measurement) longerThanTTL() time.Duration { return m.TTL * 3 / 2 }
 
 func (m *measurement) run(ctx context.Context) (err error) {
-	if m.leader, err = m.findLeader(ctx); err != nil {
+	m.leader, err = m.findLeader(ctx)
+	if err != nil {
 		return err
 	}
 	empty, err := m.usages()
@@ -84,7 +85,8 @@ func (m *measurement) findLeader(ctx context.Context) (int, error) {
 
 // observe makes an event happen, watches its effects, and prints a line.
 func (m *measurement) observe(ctx context.Context, e event) (err error) {
-	if m.leader, err = m.findLeader(ctx); err != nil {
+	m.leader, err = m.findLeader(ctx)
+	if err != nil {
 		return err
 	}
 	if e.cores > 0 {
