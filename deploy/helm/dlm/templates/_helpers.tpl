@@ -1,6 +1,6 @@
 {{/*
-`helm upgrade --reuse-values` does not add the defaults of a newer chart. So every value that release
-38d67e4 lacked may be missing.
+`helm upgrade --reuse-values` does not add the defaults of a newer chart. So every value that version
+0.3 lacked may be missing.
 */}}
 
 {{/* The name of the StatefulSet and the client Service. Job and pod names add up to 20 characters. */}}

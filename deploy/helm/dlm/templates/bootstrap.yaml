@@ -68,7 +68,7 @@ spec:
 
 {{- if and $predatesRecord (not $recorded) }}
 ---
-# The chart of release 38d67e4 kept no record. Helm never deletes this hook.
+# The chart of version 0.3 kept no record. Helm never deletes this hook.
 apiVersion: v1
 kind: ConfigMap
 metadata:
