@@ -68,7 +68,7 @@ func (c *Client) Found(ctx context.Context, by string) (cluster []byte, err erro
 
 // Bootstrap is like [Client.Found], but also fails with [ErrRefused] unless at least expect servers
 // answer. Use it when the servers join a DNS name that may not list all of them yet. Servers up to
-// release d087ab7 ignore expect.
+// version 0.2 ignore expect.
 func (c *Client) Bootstrap(ctx context.Context, by string, expect int) (cluster []byte, err error) {
 	err = c.administer(ctx, "bootstrap a cluster", func(cc *grpc.ClientConn) error {
 		a, err := dlmv1grpc.NewGroupClient(cc).Found(ctx, &dlmv1.FoundRequest{By: by, Expect: uint32(max(expect, 0))})

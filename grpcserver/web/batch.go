@@ -205,7 +205,7 @@ func outcomeOf(op string, a *dlmv1.Answer, rho float64) outcome {
 	switch op {
 	case "acquire", "extend":
 		out.Token, out.LimitMS = a.GetToken(), until(a.GetHoldDeadline())
-		out.Slots = slotsOf(a.GetSlots())
+		out.Slots = dlmv1.SlotNumbers(a.GetSlots())
 	case "append":
 		out.Offset = a.GetOffset()
 	case "renew":

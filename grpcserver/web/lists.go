@@ -56,7 +56,7 @@ func lockOf(l *dlmv1.LockInfo, stamp uint64) lockInfo {
 		}
 		p := party{
 			Session: x.GetSession(), Label: x.GetLabel(), Client: x.GetWho(), Mode: modeName(x.GetMode()), Weight: x.GetWeight(), Token: x.GetToken(),
-			AgeSecs: secs(x.GetGranted(), stamp), LeftSecs: secs(stamp, until), Revoked: x.GetRevoked(), Slots: slotsOf(x.GetSlots()),
+			AgeSecs: secs(x.GetGranted(), stamp), LeftSecs: secs(stamp, until), Revoked: x.GetRevoked(), Slots: dlmv1.SlotNumbers(x.GetSlots()),
 		}
 		if utf8.Valid(x.GetValue()) {
 			p.Value = string(x.GetValue())
