@@ -19,7 +19,7 @@ func TestPermits(t *testing.T) {
 			dlm lock builds --permits 4 --weight 2 --try -- echo nested
 			dlm lock builds --try -- echo never; echo alone: $?
 			dlm locks builds -o json'`)
-	for _, says := range []string{"shared 3/4", "\nnested\n", "alone: 71", "two more: 99", "\none more\n", "specifies 8 permits", "specified 4 permits", "other number: 2", `"taken": 3`, `"weight": 3`} {
+	for _, says := range []string{"shared 3/4", "\nnested\n", "alone: 71", "two more: 99", "\none more\n", `dlm: lock "builds": this acquire specifies 8 permits`, "specified 4 permits", "other number: 2", `"taken": 3`, `"weight": 3`} {
 		if !strings.Contains(out, says) {
 			t.Errorf("%q is not in what was printed", says)
 		}

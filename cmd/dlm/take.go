@@ -72,11 +72,10 @@ func (g *globals) takeAll(ctx context.Context, c *client.Client, s *client.Sessi
 	if ctx.Err() != nil || err == nil {
 		return locks, err
 	}
-	name := names[0]
 	timedOut := f.limited && errors.Is(wait.Err(), context.DeadlineExceeded)
 	switch {
 	case errors.Is(err, client.ErrPermits):
-		return nil, &exitError{exitUsage, fmt.Errorf("lock %q: %s\nAll concurrent holders must use the same --permits, or none. Run 'dlm locks' to see the current value", name, say(err))}
+		return nil, &exitError{exitUsage, fmt.Errorf("%s\nAll concurrent holders must use the same --permits, or none. Run 'dlm locks' to see the current value", say(err))}
 	case errors.Is(err, client.ErrDiskFull):
 		return nil, err
 	case errors.Is(err, client.ErrExpired):
