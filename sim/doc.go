@@ -21,9 +21,9 @@
 //  4. Time passes between the operations of a server's disk tasks. Log and file tasks interleave at
 //     every operation, so a crash can interrupt both (Config.Interleave, world_disk.go). Each step
 //     of the node itself is instantaneous.
-//  5. The checkers share only the message types with the code under test. They recompute the
-//     expected state from the network traffic and the log. Each failure names the guarantee that
-//     was violated (G1 to G10, L1 to L5).
+//  5. The reference model takes no decision from the code under test. It recomputes the expected
+//     state from the network traffic and the log. Each failure names the guarantee that was
+//     violated (G1 to G10, L1 to L5).
 //  6. Every run ends by healing all faults. Every call must then return, every queue must drain
 //     and every lock must become free.
 //  7. Probes count rare situations that random plans must reach (Probes, prober). They do not

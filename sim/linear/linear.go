@@ -27,6 +27,11 @@
 //	search    the specification plus pruning: it rejects dead ends, redundant steps, and states
 //	          that no remaining operation can tell from one already visited
 //	porcupine searches for a valid order
+//
+// Pruning can only reject orders, so it cannot hide a violation. TestRules and TestAgainstEveryOrder
+// show that it rejects no valid history. The hard case is many unanswered appends of different
+// lengths under one token, to a file that is deleted before it is read: deciding which of them add
+// up to an offset is the subset sum problem.
 package linear
 
 import (
