@@ -28,6 +28,24 @@ func (r *Results) Summary() string {
 	return b.String()
 }
 
+// oneServer is the summary, followed by the CPU time of the uncontended workloads and by the rate
+// of unary calls.
+func (r *Results) oneServer() string {
+	text := r.Summary()
+	for _, w := range r.Rows {
+		if strings.HasPrefix(w.Name, "pairs-") || strings.HasPrefix(w.Name, "clients-") {
+			text += r.summaryRow(w, r.without("dlm-unary"), "CPU µs", bothCPU, true)
+		}
+	}
+	if unary, ok := r.Of("pairs-64", "dlm-unary", rate); ok {
+		text += fmt.Sprintf("\nWith a unary gRPC call for each request, 64 workers make %s pairs/s.\n", number(unary.Median))
+	}
+	return text
+}
+
+// bothCPU is the CPU time of an operation in client and server together.
+func bothCPU(r loadgen.Run) float64 { return r.ClientCPU + r.ServerCPU }
+
 // throughput is the figure by which a workload is judged.
 func throughput(workload string) (unit string, of metric) {
 	switch workload {
@@ -122,7 +140,6 @@ func (r *Results) libraries() string {
 	for _, w := range r.Rows {
 		table += r.summaryRow(w, r.Peers, "pairs/s", rate, false)
 	}
-	bothCPU := func(r loadgen.Run) float64 { return r.ClientCPU + r.ServerCPU }
 	for _, w := range r.Rows {
 		table += r.summaryRow(w, r.Peers, "CPU µs", bothCPU, true)
 	}

@@ -86,7 +86,7 @@ func sections(dir string) (*Results, []section, error) {
 	if err := Load(filepath.Join(dir, ResultsFile), &results); err != nil {
 		return nil, nil, err
 	}
-	all := append(results.sections(dir), section{"machine", results.machine()})
+	all := append(results.sections(dir), section{"tables", results.tables()}, section{"machine", results.machine()})
 	var profile Profile
 	switch err := Load(filepath.Join(dir, ProfileFile), &profile); {
 	case err == nil:
@@ -100,9 +100,8 @@ func sections(dir string) (*Results, []section, error) {
 func (r *Results) sections(dir string) []section {
 	return []section{
 		{"plot", fmt.Sprintf("![Throughput of all services under each workload](%s/%s)\n", filepath.Base(dir), PlotFile)},
-		{"summary", r.Summary()},
+		{"summary", r.oneServer()},
 		{"setup", r.setup()},
-		{"tables", r.tables()},
 	}
 }
 
