@@ -33,6 +33,7 @@ type renewer struct {
 // which the client does.
 func (g *sessionGuard) answer(c *client, a *dlmv1.Answer) {
 	w := g.world
+	c.lastHeard = w.sim.Now()
 	if !w.allUp() { // it found damage after this answer had left: an outage, in which nothing is renewed
 		return
 	}
@@ -90,14 +91,28 @@ func (g *sessionGuard) dropped(c *client) {
 	}
 }
 
+// mustKeepLink reports whether a client has no reason to give up its connection. One that has been
+// silent since the faults is a reason at any time: an idle client takes that for a slow leader, and
+// acts only when a call or its lease requires it.
+func (g *sessionGuard) mustKeepLink(c *client) bool {
+	w := g.world
+	if w.healedAt == 0 || !w.allUp() {
+		return false
+	}
+	return w.sim.Now() > w.healedFrom+reconnected && c.lastHeard > w.healedFrom
+}
+
 func (g *sessionGuard) event(c *client, e engine.Event) {
 	w := g.world
 	if errors.Is(e.Err, engine.ErrDetour) {
 		w.count("a client ends a detour")
 	} else if errors.Is(e.Err, engine.ErrCredentials) {
 		w.count("a client replaces its token")
-	} else if e.Kind == engine.EventDisconnected && e.Err != nil && w.healedAt > 0 && w.allUp() && w.sim.Now() > w.healedFrom+reconnected {
+	} else if e.Kind == engine.EventDisconnected && e.Err != nil && g.mustKeepLink(c) {
 		w.fail("L4", "client %d gives up its connection, though all is well: %v", c.id, e.Err)
+	}
+	if e.Kind == engine.EventConnected {
+		c.lastHeard = w.sim.Now()
 	}
 	if e.Kind == engine.EventLockLost && errors.Is(e.Err, engine.ErrStaleToken) {
 		g.stale(c, e)
