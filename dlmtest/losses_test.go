@@ -1,6 +1,7 @@
 package dlmtest_test
 
 import (
+	"context"
 	"errors"
 	"testing"
 	"testing/synctest"
@@ -30,6 +31,11 @@ func TestLockDelayFollowsHoldLimit(t *testing.T) {
 				t.Errorf("Unlock: %v, want ErrHoldLimit", err)
 			}
 		},
+		"closes": func(t *testing.T, l *client.Lock) {
+			if err := l.Session().Close(t.Context()); err != nil {
+				t.Errorf("Close: %v", err)
+			}
+		},
 		"unlocks and closes": func(t *testing.T, l *client.Lock) {
 			_ = l.Unlock(t.Context())
 			_ = l.Session().Close(t.Context())
@@ -49,6 +55,36 @@ func TestLockDelayFollowsHoldLimit(t *testing.T) {
 				_, err = next.Lock(t.Context(), "l")
 				if waited := time.Since(lost); err != nil || waited < 10*time.Second || waited > 11*time.Second {
 					t.Errorf("the next holder waited %v (error: %v), want the lock-delay of 10s", waited, err)
+				}
+			})
+		})
+	}
+}
+
+func TestLockDelayFollowsCloseInsideDo(t *testing.T) {
+	for name, opts := range map[string][]client.SessionOption{"default": nil, "by hand": {client.WithConfirmByHand()}} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				server := dlmtest.Start(t)
+				holder, err := server.Client().OpenSession(t.Context(), opts...)
+				if err != nil {
+					t.Fatal(err)
+				}
+				var lost time.Time
+				_ = holder.Do(t.Context(), "l", func(ctx context.Context, _ *client.Lock) error {
+					<-ctx.Done()
+					lost = time.Now()
+					go func() { _ = holder.Close(t.Context()) }()
+					synctest.Wait()
+					return nil
+				}, client.HoldLimit(time.Minute), client.LockDelay(10*time.Second))
+				next := openSession(t, server)
+				_, err = next.Lock(t.Context(), "l")
+				if waited := time.Since(lost); err != nil || waited < 10*time.Second || waited > 11*time.Second {
+					t.Errorf("the next holder waited %v (error: %v), want the lock-delay of 10s", waited, err)
+				}
+				if status, err := next.Client().Status(t.Context()); err != nil || status.GetSessions() != 1 {
+					t.Errorf("the closed session remains: %v, %v", status, err)
 				}
 			})
 		})

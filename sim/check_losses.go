@@ -64,15 +64,12 @@ func (x *lossChecker) event(c *client, e *engine.Event) {
 	}
 }
 
-// called takes a call of the application. Unlocking a lost hold is its own statement that it has
-// stopped. Closing the session says so only of the holds without a guard.
+// called takes a call of the application. Unlocking a guarded hold is its own statement that it has
+// stopped.
 func (x *lossChecker) called(k *call) {
-	op := k.asked.op
+	released := k.asked.op.GetRelease().GetToken()
 	x.losses = slices.DeleteFunc(x.losses, func(l toldLoss) bool {
-		if l.guard != nil {
-			return l.session == k.asked.session && op.GetRelease().GetToken() == l.token
-		}
-		return l.session == k.asked.session && op.GetClose() != nil
+		return l.guard != nil && l.session == k.asked.session && l.token == released
 	})
 }
 

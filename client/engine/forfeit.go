@@ -47,6 +47,7 @@ func (s *session) onForfeitAnswer(now time.Duration, r *request, a *dlmv1.Answer
 	name := r.releasedLock()
 	if a.GetReason() != dlmv1.Reason_REASON_OK {
 		s.sendRelease(name, r.slot, r.token, 0, r.call)
+		s.drain()
 		return
 	}
 	next := s.forfeit(name, r.slot, r.token, r.call)
@@ -63,6 +64,11 @@ func (s *session) owesLockDelay() bool {
 			return true
 		}
 	}
+	return s.forfeiting()
+}
+
+// forfeiting reports whether a forfeit is in progress or postponed.
+func (s *session) forfeiting() bool {
 	for _, token := range sortedKeys(s.releases) {
 		if s.releases[token].forfeits() {
 			return true

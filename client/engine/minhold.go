@@ -15,7 +15,8 @@ import (
 // then covers a full TTL of the rest.
 //
 // A Close would release the kept holds. So a session that has any drains instead: it gives up
-// everything else, stays alive, and sends its Close when the last kept hold is due.
+// everything else, stays alive, and sends its Close when the last kept hold is due. It also
+// drains until its forfeits have ended (forfeit.go).
 
 // keptHold is a hold that only waits for its minimum hold time to pass.
 type keptHold struct {
@@ -74,14 +75,14 @@ func (k *keptHold) expire(*Engine, time.Duration, *timer) {
 	k.s.drain()
 }
 
-// mustDrain reports whether a Close would cut a minimum hold time short.
+// mustDrain reports whether a Close would cut a minimum hold time short, or overtake a forfeit.
 func (s *session) mustDrain() bool {
 	for _, token := range sortedKeys(s.holds) {
 		if s.holds[token].mustKeep() {
 			return true
 		}
 	}
-	return len(s.kept) > 0
+	return len(s.kept) > 0 || s.forfeiting()
 }
 
 // startDraining takes the place of a Close. It fails the session's calls and gives up its holds. The
@@ -112,6 +113,11 @@ func (s *session) drain() {
 	for _, token := range sortedKeys(s.holds) {
 		if h := s.holds[token]; h.guards == 0 {
 			s.giveUp(h, 0, nil)
+		}
+	}
+	if s.guards == 0 { // no Unlock will follow to confirm these losses
+		for _, token := range sortedKeys(s.postponedForfeits) {
+			s.resumeForfeit(token)
 		}
 	}
 	if !s.mustDrain() {
