@@ -164,6 +164,13 @@ class Blocking(unittest.TestCase):
         self.assertEqual(caught.exception.reason, "hold_limit")
         eventually(lambda: server.lock("limited").get("delay_seconds"))
 
+    def test_close_after_a_hold_limit_keeps_the_lock_delay(self):
+        lock = self.client.lock("limited-closed", hold_limit=3, lock_delay=60)
+        with self.assertRaises(dlm.LockLost), lock:
+            lock.lost.wait(60)
+        self.client.close()
+        eventually(lambda: server.lock("limited-closed").get("delay_seconds"))
+
     def test_observer_sees_each_leader(self):
         leaders = self.client.observe("election", within=None)
         self.assertIsNone(next(leaders))

@@ -171,6 +171,14 @@ test("a hold limit keeps the lock-delay", async () => {
   await eventually(async () => (await server.lock("limited")).delay_seconds);
 });
 
+test("a close after a hold limit keeps the lock-delay", async () => {
+  const own = new Client({ servers: server.address });
+  const options = { holdLimitMs: 3000, lockDelayMs: 60_000 };
+  await assert.rejects(own.request("limited-closed", options, (lock) => once(lock.signal, "abort")), { reason: "hold_limit" });
+  await own.close();
+  await eventually(async () => (await server.lock("limited-closed")).delay_seconds);
+});
+
 test("an observer sees each leader", async () => {
   const stop = new AbortController();
   const leaders = client.observe("election", { withinMs: Infinity, signal: stop.signal });
