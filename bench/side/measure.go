@@ -8,6 +8,7 @@ import (
 	"os"
 	"runtime"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -78,12 +79,12 @@ func Measure(ctx context.Context, p Plan) (results Results, err error) {
 	}
 	for round := 0; round < p.Rounds && Fits(budget, began, round); round++ {
 		results.Settings.Rounds = round + 1
-		sync, err := probeSync(p.Dir)
+		took, err := probeSync(p.Dir)
 		if err != nil {
 			return results, err
 		}
-		results.Syncs = append(results.Syncs, sync)
-		p.Log("round %d of %d: writing and syncing 4 KiB takes %.0f µs", round+1, p.Rounds, sync)
+		results.Syncs = append(results.Syncs, took)
+		p.Log("round %d of %d: writing and syncing 4 KiB takes %.0f µs", round+1, p.Rounds, took)
 		peaks := map[string]float64{}
 		for _, w := range p.Workloads {
 			for i := range peers {
@@ -147,9 +148,6 @@ func (p Plan) cell(ctx context.Context, running map[*Service]*Running, peer Peer
 	server.GoOn()
 	defer server.Halt()
 	runtime.GC() // what the last one left is not this one's
-	// No client library that ignores its context may hold up the rest.
-	ctx, cancel := context.WithTimeout(ctx, duration+p.Warmup+5*time.Minute)
-	defer cancel()
 	began, before := time.Now(), p.others(server)
 	var err error
 	j := loadgen.Job{Rate: asked, Warmup: p.Warmup, Duration: duration}
@@ -198,6 +196,10 @@ func Once(ctx context.Context, server *Running, peer Peer, w Workload, j loadgen
 		return loadgen.Run{}, fmt.Errorf("connecting: %w", err)
 	}
 	j.Workers, j.Count, j.ServerCPU = w.Use.Workers, w.Count, server.CPU
+	ctx, cancel := context.WithTimeout(ctx, timeLimit(j))
+	defer cancel()
+	closeClient := sync.OnceValue(client.Close)
+	context.AfterFunc(ctx, func() { _ = closeClient() }) // ends the calls of a library that ignores ctx
 	names := make([]string, w.Use.Workers)
 	for i := range names {
 		names[i] = fmt.Sprintf("%s/%d", prefix, i)
@@ -212,7 +214,7 @@ func Once(ctx context.Context, server *Running, peer Peer, w Workload, j loadgen
 	if j.Warmup > 0 { // which may be too short for a service to fill its pool or create its nodes
 		err := forAll(j.Workers, j.Workers, func(worker int) error { return pair(ctx, worker, 0) })
 		if err != nil {
-			return loadgen.Run{}, errors.Join(fmt.Errorf("first pair: %w", err), client.Close())
+			return loadgen.Run{}, errors.Join(fmt.Errorf("first pair: %w", err), closeClient())
 		}
 	}
 	var owner atomic.Int64
@@ -226,7 +228,7 @@ func Once(ctx context.Context, server *Running, peer Peer, w Workload, j loadgen
 	case w.Use.Permits+w.Use.Several > 0:
 		kinds, ok := client.(Kinds)
 		if !ok {
-			return loadgen.Run{}, errors.Join(errors.New("it has no such locks"), client.Close())
+			return loadgen.Run{}, errors.Join(errors.New("it has no such locks"), closeClient())
 		}
 		j.Changes = changes.Load
 		j.Op = func(ctx context.Context, worker, n int) error {
@@ -240,7 +242,7 @@ func Once(ctx context.Context, server *Running, peer Peer, w Workload, j loadgen
 	case w.Use.Apart:
 		j.Changes = changes.Load
 		j.Op = func(ctx context.Context, worker, _ int) error {
-			held, err := client.Lock(ctx, worker, prefix)
+			held, err := client.Lock(ctx, worker, contended(prefix))
 			if err != nil {
 				return err
 			}
@@ -253,8 +255,20 @@ func Once(ctx context.Context, server *Running, peer Peer, w Workload, j loadgen
 		j.Op = pair
 	}
 	run, err := j.Run(ctx)
-	return run, errors.Join(err, client.Close())
+	return run, errors.Join(err, closeClient())
 }
+
+// timeLimit is when a job counts as hung.
+func timeLimit(j loadgen.Job) time.Duration {
+	if j.Count > 0 {
+		return 5 * time.Minute
+	}
+	return j.Warmup + j.Duration + 15*time.Second
+}
+
+// contended is the name of the lock that all workers want. It must not be the parent of their own
+// locks, whose nodes ZooKeeper's recipe would take for waiters.
+func contended(prefix string) string { return prefix + "/all" }
 
 // manyLocks are what the workers choose from that take several at once.
 const manyLocks = 256
@@ -262,7 +276,7 @@ const manyLocks = 256
 // take takes a permit, or several locks, which are other ones each time.
 func take(ctx context.Context, kinds Kinds, use Use, worker, n int, prefix string) (Held, error) {
 	if use.Permits > 0 {
-		return kinds.Permit(ctx, worker, prefix, use.Permits)
+		return kinds.Permit(ctx, worker, contended(prefix), use.Permits)
 	}
 	names, draw := make([]string, use.Several), rand.New(rand.NewPCG(uint64(worker), uint64(n)))
 	for i, which := range draw.Perm(manyLocks)[:use.Several] {

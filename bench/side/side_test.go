@@ -256,3 +256,30 @@ func TestDocument(t *testing.T) {
 		t.Errorf("a part without marks: %v", err)
 	}
 }
+
+// stuck is a client whose Lock ignores its context, and returns only when the client is closed.
+type stuck struct {
+	waiting func()
+	closed  chan struct{}
+}
+
+func (s stuck) Lock(context.Context, int, string) (Held, error) {
+	s.waiting()
+	<-s.closed
+	return nil, errors.New("closed")
+}
+
+func (s stuck) Close() error {
+	close(s.closed)
+	return nil
+}
+
+func TestStuckClientEndsWithItsContext(t *testing.T) {
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	peer := Peer{Dial: func(context.Context, string, Use) (Client, error) { return stuck{cancel, make(chan struct{})}, nil }}
+	job := loadgen.Job{Warmup: time.Second, Duration: time.Second}
+	if _, err := Once(ctx, &Running{}, peer, Workload{Use: Use{Workers: 2}}, job, "stuck"); err == nil {
+		t.Error("a run without a grant has succeeded")
+	}
+}
