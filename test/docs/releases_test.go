@@ -8,8 +8,8 @@ import (
 	"testing"
 )
 
-// mayNameCommits are the page about releases, and those that say which commit they have measured.
-var mayNameCommits = []string{"docs/upgrading.md", "docs/benchmarks.md", "bench/README.md"}
+// releasesPage is the only page that may name releases and commits.
+const releasesPage = "docs/upgrading.md"
 
 // exampleCommit is no real commit. It appears in sample output.
 const exampleCommit = "1a2b3c4"
@@ -40,7 +40,7 @@ func TestOnlyUpgradingNamesReleases(t *testing.T) {
 		t.Fatalf("pages: %q, %v", pages, err)
 	}
 	for _, page := range pages {
-		if slices.Contains(mayNameCommits, page) {
+		if page == releasesPage {
 			continue
 		}
 		if found := releasesIn(read(t, page)); len(found) > 0 {
