@@ -131,6 +131,24 @@ func TestStalledDisk(t *testing.T) {
 	}
 }
 
+// An entry waits for the write before it, and then for its own. That is a slow disk, to which the
+// cooldown applies, although the two writes together last as long as a stall.
+func TestConsecutiveWritesAreNoStall(t *testing.T) {
+	c := newCluster(Disk{Sync: ms}, Disk{Sync: ms}, Disk{Sync: ms})
+	c.log.Busy, c.log.Last = true, 11
+	c.change(2, func(p *Peer) { p.Match = 11 })
+	c.change(3, func(p *Peer) { p.Match = 11 })
+	for range 2 {
+		c.log.Begun = c.now
+		if move, _ := c.run(minStall-tick, false); move.To != 0 {
+			t.Fatalf("%+v during a write of %v", move, c.now-c.log.Begun)
+		}
+	}
+	if move, _ := c.run(tick, false); move != (Move{2, Stalled}) {
+		t.Errorf("%+v during a write of %v", move, minStall)
+	}
+}
+
 // probe ticks until leadership moves, or for a minute. The probes on the given routes come back.
 func (c *cluster) probe(returning ...Route) (move Move, after time.Duration) {
 	for ; after < time.Minute; after += tick {

@@ -44,6 +44,10 @@ func (l Log) NeedsEntry(now time.Duration) bool {
 	return l.Busy && l.Applied == l.Last && now-l.Begun >= max(LongWrite, slowFactor*l.Latency.Usual())
 }
 
+// writing reports whether a write is in flight that may still finish in time. An entry can wait for
+// two such writes. That makes the disk slow but not stalled, so the cooldown applies to it.
+func (l Log) writing(now time.Duration) bool { return l.Busy && now-l.Begun < minStall }
+
 // Route is the way of a probe: from the leader to a candidate, to a witness, and back the same way.
 type Route struct{ Candidate, Witness uint64 }
 
@@ -107,7 +111,7 @@ func (m *Monitor) stalled(now time.Duration, v *View, log Log) Move {
 	switch {
 	case ahead != nil && log.Full:
 		return Move{s.successor(v, ahead), Full}
-	case ahead != nil:
+	case ahead != nil && !log.writing(now):
 		return Move{s.successor(v, ahead), Stalled}
 	}
 
