@@ -43,7 +43,8 @@ func (w *world) reroute(s step) {
 			w.net.cut(remote, m.host)
 		}
 	}
-	busy, idle := w.dial(remote, servers...), w.dial(remote, servers...)
+	busySockets := w.socketsOn(remote)
+	busy, idle := w.dialOn(busySockets, servers...), w.dial(remote, servers...)
 	defer busy.Leave()
 	defer idle.Leave()
 	var session *client.Session
@@ -74,7 +75,9 @@ func (w *world) reroute(s step) {
 	}
 	w.trace.printf("fault", "%s: %s", victim.name, s.name())
 	w.checkFailover(victim, busy, session)
-	if s.variant != withoutDNS {
+	if s.variant == withoutDNS {
+		w.checkReconnect(busy, busySockets)
+	} else {
 		b.prefer(victim, 0)
 		w.checkOperatorRoute(remote, servers)
 	}
@@ -114,6 +117,16 @@ func (w *world) checkFailover(victim *machine, busy *client.Client, idle *client
 			w.ledger.fail("no route found: a session that only renews is lost: %v", err)
 		}
 	}
+}
+
+// checkReconnect requires that a client can dial. A failover does not show that, because it uses a
+// standby connection.
+func (w *world) checkReconnect(c *client.Client, own *sockets) {
+	own.reset()
+	w.checkRoute("a client whose connections were reset", func(ctx context.Context) error {
+		_, err := c.GetLock(ctx, contended)
+		return err
+	})
 }
 
 // checkOperatorRoute checks the calls that use a gRPC connection of their own.
