@@ -15,7 +15,10 @@ func TestClockStaysWithinItsRate(t *testing.T) {
 		if at >= time.Second && float64(d) < float64(at)*1.0099 {
 			t.Errorf("after %v the clock has counted %v: it does not go at its own rate", at, d)
 		}
-		if got := c.when(c.read(at)); at < 900*time.Second && got > at {
+		if at > 900*time.Second {
+			continue // when does not look that far ahead
+		}
+		if got := c.when(c.read(at)); got > at {
 			t.Errorf("the clock reads %v at %v, but says at %v", c.read(at), at, got)
 		}
 	}
