@@ -79,6 +79,29 @@ func TestRemoveTheLeader(t *testing.T) {
 	}
 }
 
+// A removed member stops although the only voter that it knows was removed before it could confirm.
+func TestRemovalIsConfirmedByAFormerLearner(t *testing.T) {
+	g := three(t)
+	const id = 1 // it has no servers to join, which it would ask too
+	g.alter = func(to uint64, data []byte) []byte {
+		if p := new(dlmv1.PeerMessage); to == id && p.UnmarshalVT(data) == nil && p.GetRemoved() != nil {
+			return nil
+		}
+		return data
+	}
+	g.remove(id)
+	leader := g.leader()
+	if conf := g.member(id).node.Members(); !slices.Equal(conf.GetVoters(), []uint64{leader}) {
+		t.Fatalf("the removed member knows %v", conf)
+	}
+	g.remove(leader)
+	g.down[leader], g.alter = true, nil
+	g.advance(5 * time.Second)
+	if err := g.member(id).err; !errors.Is(err, replica.ErrRemoved) {
+		t.Errorf("the removed member does not stop: %v", err)
+	}
+}
+
 // What would leave no majority that works is refused. The dead ones can go first, and then it is possible.
 func TestRemovalKeepsAMajority(t *testing.T) {
 	g := three(t)

@@ -19,13 +19,13 @@ import (
 type removalState struct {
 	removed     bool            // the applied log says that this node is no longer a member
 	confirmedBy map[uint64]bool // the members that have confirmed this node's removal
-	nextPollAt  time.Duration   // when this node asks the voters again whether it is a member
+	nextPollAt  time.Duration   // when this node asks again whether it is a member
 
 	lastChange    uint64 // the index of the last applied membership change
 	durableCommit uint64 // the commit index on disk
 }
 
-// learnerPollEvery is how often a learner asks the voters whether it is still a member.
+// learnerPollEvery is how often a learner asks whether it is still a member.
 const learnerPollEvery = 3 * time.Second
 
 // isRemoved reports whether the ID belongs to a former member.
@@ -74,9 +74,10 @@ func (n *Node) handleRemoved(from uint64, r *dlmv1.PeerRemoved) {
 	}
 }
 
-// pollRemoval asks the voters whether this node is still a member, if it is removed or is a
-// learner. A voter that was removed while it was down finds out when it campaigns. A learner never
-// campaigns, and would wait for ever.
+// pollRemoval asks the members whether this node is still one, if it is removed or is a learner.
+// A voter that was removed while it was down finds out when it campaigns. A learner never
+// campaigns, and would wait for ever. Learners are asked too, because they may have replaced all
+// the voters that this node knows.
 func (n *Node) pollRemoval() {
 	state := &n.members.removal
 	if !n.log.busy {
@@ -92,8 +93,10 @@ func (n *Node) pollRemoval() {
 	default:
 		return
 	}
-	for _, id := range n.members.conf.GetVoters() {
-		n.sendTo(id, n.removalPoll())
+	for _, id := range slices.Concat(n.members.conf.GetVoters(), n.members.conf.GetLearners()) {
+		if id != n.cfg.MemberID {
+			n.sendTo(id, n.removalPoll())
+		}
 	}
 }
 
