@@ -161,7 +161,7 @@ func (w *world) repair(m *machine) {
 		return
 	}
 	canRejoin := slices.Contains([]defect{rolledBack, corrupted, removed, foreign}, d.defect) && (d.stray == nil || !d.stray.excused)
-	if canRejoin && m.flags.rejoin {
+	if canRejoin && m.flags.rejoin && !w.joinsOnlyAnOutsider(m) {
 		return
 	}
 	w.disturb(0)
@@ -174,6 +174,12 @@ func (w *world) repair(m *machine) {
 	w.trace.printf("operator", "wipes %s", m.name)
 	m.dir = w.emptyDir()
 	w.start(m, flags{join: joinAll})
+}
+
+// joinsOnlyAnOutsider reports whether a machine's --join names one server, which was removed too.
+func (w *world) joinsOnlyAnOutsider(m *machine) bool {
+	targets := w.joinTargets(m)
+	return m.flags.join == joinOne && len(targets) == 1 && targets[0].dir.defect == removed
 }
 
 // calm waits until no fault is active, and all members have been ready and in touch for a while.
