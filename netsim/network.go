@@ -389,6 +389,15 @@ func (n *Network) ResetClient(client int) {
 	}
 }
 
+// KeepAlive ends the client's half-open connections, as TCP's keep-alive probes do in the end.
+func (n *Network) KeepAlive(client int) {
+	for _, c := range sortedConns(n.byOwn) {
+		if c.client == client && c.connected && !c.serverUp {
+			n.endClientLater(c)
+		}
+	}
+}
+
 // Close ends the client's connection own; the server hears of it later.
 func (n *Network) Close(client int, own uint64) {
 	c := n.byOwn[clientConn{client, own}]

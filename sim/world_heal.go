@@ -256,8 +256,14 @@ func (w *World) checkNoOrphanedHolds() {
 // checkAbandonedSessionsClosed fails unless the sessions that clients have given up are closed soon
 // (G8). Cluster time stands still in an outage, so such a session would otherwise live on, and be
 // granted the locks that it waited for.
+//
+// A client that awaits a hello cannot tell a busy server from one that has lost power. It waits until
+// TCP ends the connection, so the time counts from then.
 func (w *World) checkAbandonedSessionsClosed() {
 	cfg := w.plan.Config
+	for _, c := range w.clients {
+		w.net.KeepAlive(c.id)
+	}
 	if !w.runUntil(w.sim.Now()+2*(cfg.AttemptTimeout+cfg.BackoffMax)+drainSlack, func() bool { return w.abandonedSession() == "" }) {
 		w.fail("G8", "%s", w.abandonedSession())
 	}
