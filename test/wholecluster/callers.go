@@ -139,7 +139,7 @@ func (c *caller) takeTurn() ending {
 	body, numbered := c.drawAcquire()
 	turn := c.audit.asking(c.session, numbered)
 	giveUpAt := began.Add(time.Hour)
-	if c.rng.IntN(8) == 0 {
+	if c.misbehaves(8) {
 		giveUpAt = began.Add(time.Duration(c.rng.Int64N(int64(2 * sec))))
 	}
 	r := c.decideBy(giveUpAt, "locks/"+turnLock+"/acquire", body, numbered, func(r response) { c.audit.acquired(turn, r) })
@@ -149,7 +149,7 @@ func (c *caller) takeTurn() ending {
 		return goesOn
 	case r.status != http.StatusOK && r.Reason != "already_held":
 		return givesUp
-	case c.rng.IntN(12) == 0:
+	case c.misbehaves(12):
 		return dies
 	}
 	line := c.audit.newLine(c.session)
@@ -167,12 +167,16 @@ func (c *caller) takeTurn() ending {
 	return goesOn
 }
 
+// misbehaves decides, once in so many times, that a caller gives up or dies. That ends with the
+// plan, because a run of such turns would otherwise look like starvation.
+func (c *caller) misbehaves(oneIn int) bool { return c.rng.IntN(oneIn) == 0 && !c.w.planEnded.Load() }
+
 func (c *caller) drawAcquire() (body map[string]any, numbered bool) {
 	body, numbered = map[string]any{}, c.rng.IntN(4) > 0
 	if numbered && c.rng.IntN(2) == 0 {
 		body["poll"] = "1500ms"
 	}
-	if numbered && c.rng.IntN(6) == 0 {
+	if numbered && c.misbehaves(6) {
 		body["wait"] = "1s"
 	}
 	if c.rng.IntN(4) == 0 {

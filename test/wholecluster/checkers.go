@@ -38,6 +38,7 @@ func (w *world) awaitSinceHealing(condition func() error) {
 
 // checkProgress requires that every member is ready, and that every worker gets a lock again.
 func (w *world) checkProgress() {
+	w.planEnded.Store(true)
 	w.pause(time.Until(w.healed))
 	w.settle()
 	since := time.Now()

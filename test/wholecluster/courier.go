@@ -79,7 +79,7 @@ func (w *world) newCourier(percent int, delay time.Duration) *courier {
 func (c *courier) draw(mishapsAllowed bool) (m mishap, delay time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if mishapsAllowed && c.rng.IntN(100) < c.percent {
+	if mishapsAllowed && !c.w.planEnded.Load() && c.rng.IntN(100) < c.percent {
 		m = mishaps[c.rng.IntN(len(mishaps))]
 		c.counts[m]++
 	}

@@ -39,6 +39,8 @@ type world struct {
 	lossesAllowed atomic.Bool
 	courier       *courier // of the HTTP callers on an unreliable path
 	audit         *audit   // of those
+	// planEnded: the last step is over, so those callers and their path have no more mishaps.
+	planEnded atomic.Bool
 
 	cluster   string     // the ID of the one cluster that the operator means to run
 	leader    *machine   // when the operator last looked
