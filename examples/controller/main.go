@@ -66,14 +66,13 @@ func (k controller) run(ctx context.Context, c *client.Client) {
 // state from an earlier term, because others may have led in between.
 func (k controller) lead(ctx context.Context, l *client.Lock) error {
 	log.Printf("%s leads with token %d", k.id, l.Token())
-	// The first pass writes even if nothing differs. From then on the resource rejects earlier leaders.
-	force, pause := true, resync
+	pause := resync
 	for ctx.Err() == nil {
-		switch err := k.reconcile(l.Token(), force); {
+		switch err := k.reconcile(l.Token()); {
 		case err == nil:
-			force, pause = false, resync
+			pause = resync
 		case errors.As(err, new(*fencing.StaleError)):
-			return err // a later leader has written
+			return err // a later leader has taken over
 		default:
 			pause = min(2*pause, maxPause)
 			log.Printf("%s retries in %v: %v", k.id, pause, err)
@@ -83,13 +82,15 @@ func (k controller) lead(ctx context.Context, l *client.Lock) error {
 	return context.Cause(ctx)
 }
 
-// reconcile compares the two states, and writes with the fencing token. It is safe to repeat.
-func (k controller) reconcile(token uint64, force bool) error {
+// reconcile makes the two states equal, and is safe to repeat. It reads with the fencing token too, so
+// that no earlier leader can change the actual state after the comparison.
+func (k controller) reconcile(token uint64) error {
 	want, err := os.ReadFile(k.desired)
 	if err != nil {
 		return err
 	}
-	if got, err := os.ReadFile(k.actual); err == nil && bytes.Equal(got, want) && !force {
+	got, err := fencing.ReadFile(k.actual, token)
+	if err == nil && bytes.Equal(got, want) {
 		return nil
 	}
 	return fencing.WriteFile(k.actual, token, want)

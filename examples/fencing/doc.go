@@ -1,11 +1,14 @@
-// Package fencing shows how a resource rejects a client that has lost its lock. Every write carries
-// the lock's fencing token. The resource remembers the highest token it has seen, and rejects lower
-// ones.
+// Package fencing shows how a resource rejects a client that has lost its lock. Every read and every
+// write carries the lock's fencing token. The resource stores the highest token it has seen, and
+// rejects lower ones.
 //
-//	holder A, token 33 ---- pause ---------------------------> write(33): rejected
-//	                        lock passes to holder B, token 34 --> write(34): done, stores 34
+//	holder A, token 33: read(33) ---- pause -----------------> write(33): rejected
+//	holder B, token 34:                 read(34): stores 34 ------------------------> write(34): done
 //
-// The check and the write must be atomic. A database uses a transaction for that, an object store a
+// If the read did not store the token, A's write would succeed, and B would overwrite it with a
+// value computed from older data.
+//
+// The check and the access must be atomic. A database uses one statement for that, an object store a
 // conditional write, and a file an operating system lock.
 package fencing
 

@@ -2,8 +2,11 @@ package fencing
 
 import (
 	"context"
+	"crypto/sha256"
 	"database/sql"
 	"errors"
+	"fmt"
+	"io"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -56,11 +59,21 @@ func tokens(t *testing.T) (older, newer uint64) {
 	return older, newer
 }
 
-// resource is something of yours that can be written under a token and read.
+// resource is something of yours that can be written and read under a token.
 type resource struct {
 	write func(token uint64, what string) error
-	read  func() string
+	read  func(token uint64) (string, error)
 }
+
+func (r resource) expect(t *testing.T, token uint64, want string) {
+	t.Helper()
+	got, err := r.read(token)
+	if got != want || err != nil {
+		t.Errorf("token %d reads %q (%v), want %q", token, got, err, want)
+	}
+}
+
+func isStale(err error) bool { return errors.As(err, new(*StaleError)) }
 
 func resources(t *testing.T) map[string]resource {
 	return map[string]resource{"sql": inSQL(t), "http": overHTTP(t), "object store": inBucket(t), "file": inFile(t)}
@@ -87,10 +100,62 @@ func TestStaleTokensAreRefused(t *testing.T) {
 					t.Errorf("writing %s under %d: %v", step.what, step.token, err)
 				}
 			}
-			if got := r.read(); got != "201" {
-				t.Errorf("it holds %q", got)
-			}
+			r.expect(t, newer, "201")
 		})
+	}
+}
+
+// A paused holder resumes between its successor's read and write. If its write were accepted, the
+// successor would overwrite it.
+func TestReadRejectsEarlierHolders(t *testing.T) {
+	older, newer := tokens(t)
+	for name, r := range resources(t) {
+		t.Run(name, func(t *testing.T) {
+			if err := r.write(older, "100"); err != nil {
+				t.Fatal(err)
+			}
+			r.expect(t, older, "100")
+			r.expect(t, newer, "100")
+			if err := r.write(older, "110"); !isStale(err) {
+				t.Errorf("the paused holder's write: %v", err)
+			}
+			if _, err := r.read(older); !isStale(err) {
+				t.Errorf("the paused holder's read: %v", err)
+			}
+			if err := r.write(newer, "101"); err != nil {
+				t.Fatal(err)
+			}
+			r.expect(t, newer, "101")
+		})
+	}
+}
+
+// A holder that has found nothing can rely on that too.
+func TestReadOfNothingRejectsEarlierHolders(t *testing.T) {
+	for name, r := range map[string]resource{"object store": inBucket(t), "file": inFile(t)} {
+		got, err := r.read(2)
+		if got != "" || err != nil && !errors.Is(err, os.ErrNotExist) {
+			t.Errorf("%s: read %q (%v)", name, got, err)
+		}
+		if err := r.write(1, "110"); !isStale(err) {
+			t.Errorf("%s: the paused holder's write: %v", name, err)
+		}
+	}
+}
+
+// The earlier holder has passed the check, and its conditional write arrives after the successor's
+// read, which changed no data.
+func TestDelayedPutIsRejected(t *testing.T) {
+	m := &memory{}
+	if err := PutFenced(t.Context(), m, "key", 1, []byte("100")); err != nil {
+		t.Fatal(err)
+	}
+	_, etag, _ := m.Get(t.Context(), "key")
+	if _, err := GetFenced(t.Context(), m, "key", 2); err != nil {
+		t.Fatal(err)
+	}
+	if err := m.Put(t.Context(), "key", etag, []byte("1\n110")); !errors.Is(err, ErrChanged) {
+		t.Errorf("the delayed write: %v", err)
 	}
 }
 
@@ -108,9 +173,7 @@ func TestTheHighestTokenRemains(t *testing.T) {
 				})
 			}
 			all.Wait()
-			if got := r.read(); got != "20" {
-				t.Errorf("it holds %q", got)
-			}
+			r.expect(t, 20, "20")
 		})
 	}
 }
@@ -134,73 +197,73 @@ func inSQL(t *testing.T) resource {
 			}
 			return SetBalance(context.Background(), db, 1, n, token)
 		},
-		read: func() (what string) {
-			if err := db.QueryRow(`SELECT balance FROM account WHERE id = 1`).Scan(&what); err != nil {
-				t.Error(err)
-			}
-			return what
+		read: func(token uint64) (string, error) {
+			n, err := Balance(context.Background(), db, 1, token)
+			return strconv.FormatInt(n, 10), err
 		},
 	}
 }
 
 func overHTTP(t *testing.T) resource {
-	var holds string
-	s := httptest.NewServer(&Guard{Next: http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { holds = r.URL.Query().Get("value") })})
+	var holds []byte
+	s := httptest.NewServer(&Guard{Next: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.Method == http.MethodPut {
+			holds, _ = io.ReadAll(r.Body)
+		}
+		_, _ = w.Write(holds)
+	})})
 	t.Cleanup(s.Close)
 	if r, err := http.Post(s.URL, "", nil); err != nil || r.StatusCode != http.StatusBadRequest {
 		t.Errorf("without a token: %v, %v", r, err)
 	}
+	call := func(method string, token uint64, what string) (string, error) {
+		r, err := http.NewRequest(method, s.URL, strings.NewReader(what))
+		if err != nil {
+			return "", err
+		}
+		r.Header.Set(Header, strconv.FormatUint(token, 10))
+		got, err := http.DefaultClient.Do(r)
+		if err != nil {
+			return "", err
+		}
+		defer got.Body.Close()
+		if got.StatusCode == http.StatusPreconditionFailed {
+			return "", &StaleError{Token: token}
+		}
+		body, err := io.ReadAll(got.Body)
+		return string(body), err
+	}
 	return resource{
 		write: func(token uint64, what string) error {
-			r, err := http.NewRequest(http.MethodPost, s.URL+"?value="+what, strings.NewReader(""))
-			if err != nil {
-				return err
-			}
-			r.Header.Set(Header, strconv.FormatUint(token, 10))
-			got, err := http.DefaultClient.Do(r)
-			if err != nil {
-				return err
-			}
-			defer got.Body.Close()
-			if got.StatusCode == http.StatusPreconditionFailed {
-				return &StaleError{Token: token}
-			}
-			return nil
+			_, err := call(http.MethodPut, token, what)
+			return err
 		},
-		read: func() string { return holds },
+		read: func(token uint64) (string, error) { return call(http.MethodGet, token, "") },
 	}
 }
 
-// memory is a Bucket with one object. Its writers meet between Head and Put.
+// memory is a Bucket with one object, whose ETag is a hash of its content. Its writers meet between
+// Get and Put.
 type memory struct {
-	mu       sync.Mutex
-	version  int
-	metadata map[string]string
-	data     []byte
+	mu      sync.Mutex
+	etag    string
+	content []byte
 }
 
-func (m *memory) etag() string {
-	if m.version == 0 {
-		return ""
-	}
-	return strconv.Itoa(m.version)
-}
-
-func (m *memory) Head(context.Context, string) (map[string]string, string, error) {
+func (m *memory) Get(context.Context, string) ([]byte, string, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	defer time.Sleep(time.Millisecond)
-	return m.metadata, m.etag(), nil
+	return m.content, m.etag, nil
 }
 
-func (m *memory) Put(_ context.Context, _, etag string, metadata map[string]string, data []byte) error {
+func (m *memory) Put(_ context.Context, _, etag string, content []byte) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if etag != m.etag() {
+	if etag != m.etag {
 		return ErrChanged
 	}
-	m.version++
-	m.metadata, m.data = metadata, data
+	m.etag, m.content = fmt.Sprintf("%x", sha256.Sum256(content)), content
 	return nil
 }
 
@@ -210,7 +273,10 @@ func inBucket(*testing.T) resource {
 		write: func(token uint64, what string) error {
 			return PutFenced(context.Background(), m, "key", token, []byte(what))
 		},
-		read: func() string { return string(m.data) },
+		read: func(token uint64) (string, error) {
+			data, err := GetFenced(context.Background(), m, "key", token)
+			return string(data), err
+		},
 	}
 }
 
@@ -218,12 +284,9 @@ func inFile(t *testing.T) resource {
 	path := filepath.Join(t.TempDir(), "file")
 	return resource{
 		write: func(token uint64, what string) error { return WriteFile(path, token, []byte(what)) },
-		read: func() string {
-			b, err := os.ReadFile(path)
-			if err != nil {
-				t.Error(err)
-			}
-			return string(b)
+		read: func(token uint64) (string, error) {
+			data, err := ReadFile(path, token)
+			return string(data), err
 		},
 	}
 }

@@ -9,10 +9,24 @@ import (
 	"syscall"
 )
 
-// WriteFile replaces the content of a local file, fenced by token. It stores the highest token in
-// path.fence, and holds an flock on that file to serialize writers. On a network file system flock is
-// not enough: let one process own the file, and protect it as an HTTP resource.
+// ReadFile reads a local file, fenced by token. It stores the token even if the file does not exist.
+func ReadFile(path string, token uint64) (data []byte, err error) {
+	err = fenced(path, token, func() error {
+		data, err = os.ReadFile(path)
+		return err
+	})
+	return data, err
+}
+
+// WriteFile replaces the content of a local file, fenced by token.
 func WriteFile(path string, token uint64, data []byte) error {
+	return fenced(path, token, func() error { return replace(path, data) })
+}
+
+// fenced stores the highest token in path.fence, and calls access with an flock on that file. On a
+// network file system flock is not enough: let one process own the file, and protect it as an HTTP
+// resource.
+func fenced(path string, token uint64, access func() error) error {
 	fence, err := os.OpenFile(path+".fence", os.O_RDWR|os.O_CREATE, 0o644)
 	if err != nil {
 		return err
@@ -28,15 +42,15 @@ func WriteFile(path string, token uint64, data []byte) error {
 	if seen := binary.BigEndian.Uint64(seen[:]); token < seen {
 		return &StaleError{Token: token, Seen: seen}
 	}
-	// Sync the token before the data, so that older tokens are rejected even after a crash in between.
+	// Sync the token before the access, so that older tokens are rejected even after a crash.
 	binary.BigEndian.PutUint64(seen[:], token)
 	if _, err := fence.WriteAt(seen[:], 0); err != nil {
 		return err
 	}
-	if err := fence.Sync(); err != nil {
+	if err := errors.Join(fence.Sync(), syncParent(path)); err != nil {
 		return err
 	}
-	return replace(path, data)
+	return access()
 }
 
 // replace writes a temporary file, syncs it, and renames it over path.
@@ -53,6 +67,11 @@ func replace(path string, data []byte) error {
 	if err != nil {
 		return errors.Join(err, os.Remove(f.Name()))
 	}
+	return syncParent(path)
+}
+
+// syncParent makes the names in path's directory durable.
+func syncParent(path string) error {
 	dir, err := os.Open(filepath.Dir(path))
 	if err != nil {
 		return err

@@ -3,15 +3,28 @@ package fencing
 import (
 	"context"
 	"database/sql"
+	"errors"
 	"fmt"
 )
 
-// Schema creates the table. The fence column holds the highest token that has written the row.
+// Schema creates the table. The fence column holds the highest token that has read or written
+// the row.
 const Schema = `CREATE TABLE account (
 	id      BIGINT PRIMARY KEY,
 	balance BIGINT NOT NULL,
 	fence   BIGINT NOT NULL DEFAULT 0
 )`
+
+// Balance reads a row, fenced by token. The read is an UPDATE, because it must store the token: from
+// then on no earlier holder can change the row.
+func Balance(ctx context.Context, db *sql.DB, id int64, token uint64) (balance int64, err error) {
+	err = db.QueryRowContext(ctx,
+		`UPDATE account SET fence = $1 WHERE id = $2 AND fence <= $1 RETURNING balance`, int64(token), id).Scan(&balance)
+	if errors.Is(err, sql.ErrNoRows) {
+		return 0, rejection(ctx, db, id, token)
+	}
+	return balance, err
+}
 
 // SetBalance updates a row, fenced by token. One statement checks the token, stores it and writes the
 // data. Tokens fit in a signed 64-bit column.
@@ -25,6 +38,11 @@ func SetBalance(ctx context.Context, db *sql.DB, id, balance int64, token uint64
 	if err != nil || n == 1 {
 		return err
 	}
+	return rejection(ctx, db, id, token)
+}
+
+// rejection explains why a statement matched no row: the token is stale, or the row does not exist.
+func rejection(ctx context.Context, db *sql.DB, id int64, token uint64) error {
 	var seen int64
 	if err := db.QueryRowContext(ctx, `SELECT fence FROM account WHERE id = $1`, id).Scan(&seen); err != nil {
 		return fmt.Errorf("fencing: account %d: %w", id, err)
