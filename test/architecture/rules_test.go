@@ -179,6 +179,9 @@ var rules = []rule{
 		pkg: "dlm/test/kit/browser", why: "what drives a browser knows no page",
 	},
 	{
+		pkg: "dlm/test/kit/postgres", why: "what runs a database knows nothing of locks",
+	},
+	{
 		pkg: "dlm/test/kit/seeded", why: "a seed for rapid, and nothing else", theirs: []string{"pgregory.net/rapid"},
 	},
 	{
