@@ -38,7 +38,7 @@ def describe_class(name, kind):
             print(f"{name}.{member} is a property")
 
 
-for module in dlm, dlm.aio:
+for module in dlm, dlm.aio, dlm.testing:
     for name in module.__all__:
         if inspect.isclass(value := getattr(module, name)):
             describe_class(f"{module.__name__}.{name}", value)

@@ -1,4 +1,4 @@
-// The declarations of release 38d67e4, without comments and private members.
+// The declarations of release 0.4, without comments and private members.
 type Callback<L, T> = (lock: L) => T | PromiseLike<T>;
 export declare class Client {
     constructor(options?: ClientOptions);
@@ -38,6 +38,7 @@ export declare class ClusterMismatchError extends DlmError {
 export interface Lock {
     readonly name: string;
     readonly token: bigint;
+    readonly slots: readonly number[];
     readonly signal: AbortSignal;
     held(): boolean;
     append(file: string, data: string | Uint8Array): Promise<number>;
@@ -66,6 +67,7 @@ export interface LockOptions extends LeadOptions {
     weight?: number;
     holdLimitMs?: number;
     lockDelayMs?: number;
+    atLeastMs?: number;
     ifAvailable?: false;
 }
 export interface TryOptions extends Omit<LockOptions, "ifAvailable"> {
