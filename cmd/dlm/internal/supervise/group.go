@@ -3,8 +3,8 @@
 package supervise
 
 import (
+	"errors"
 	"syscall"
-	"time"
 
 	"golang.org/x/sys/unix"
 )
@@ -18,34 +18,27 @@ func signalGroup(group int, sig syscall.Signal) {
 	}
 }
 
-// killMembers kills all processes of a group except its leader. It repeats because they may fork
-// meanwhile, and gives up after 100 ms.
-func killMembers(group int) (gone bool) {
-	for end := time.Now().Add(100 * time.Millisecond); time.Now().Before(end); {
-		left := groupMembers(group)
-		if len(left) == 0 {
-			return true
-		}
-		killAll(left)
-		time.Sleep(time.Millisecond)
+func signalEach(pids []int, sig syscall.Signal) {
+	for _, pid := range pids {
+		_ = unix.Kill(pid, sig)
 	}
-	return false
 }
 
-// killAll kills members of a group, and the commands that they run under a nested dlm.
-func killAll(members []int) {
-	findNested(members).kill()
-	for _, pid := range members {
-		_ = unix.Kill(pid, unix.SIGKILL)
+// unkillable returns the processes that dlm may not signal, such as those started with sudo.
+func unkillable(pids []int) (found []int) {
+	for _, pid := range pids {
+		if errors.Is(unix.Kill(pid, 0), unix.EPERM) {
+			found = append(found, pid)
+		}
 	}
+	return found
 }
 
 // nested lists the groups of the commands that run under a nested dlm. They run under our lock too,
 // and their dlm can forward every signal except SIGKILL.
 type nested []int
 
-// findNested reads the list of all processes, which is slow on a busy machine. So callers with a
-// deadline for SIGKILL call it when they send SIGTERM.
+// findNested reads the list of all processes, which is slow on a busy machine.
 func findNested(members []int) (all nested) {
 	for _, group := range ledByChildren(members) {
 		if isWatchdog(group) {

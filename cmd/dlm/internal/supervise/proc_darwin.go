@@ -65,5 +65,5 @@ func processName(pid int) string {
 	return human.Printable(unix.ByteSliceToString(p.Proc.P_comm[:]))
 }
 
-// reapOrphans has nothing to do: process 1 is always launchd.
-func reapOrphans(...int) (stop func()) { return func() {} }
+// reapOrphans has nothing to do: launchd gets all orphans.
+func reapOrphans(...int) {}

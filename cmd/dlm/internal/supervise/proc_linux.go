@@ -1,7 +1,7 @@
 package supervise
 
 import (
-	"bufio"
+	"bytes"
 	"fmt"
 	"os"
 	"slices"
@@ -19,13 +19,25 @@ const getTermios = unix.TCGETS
 func ownExecutable() (string, error) { return "/proc/self/exe", nil }
 
 // groupMembers returns the live processes of a group, except its leader, the watchdog.
-func groupMembers(group int) []int {
-	return processes(func(pid, pgrp, _ int) bool { return pgrp == group && pid != group })
+func groupMembers(group int) (pids []int) {
+	for _, pid := range allPIDs() {
+		p, ok := stat(pid)
+		if ok && !p.dead && p.group == group && pid != group {
+			pids = append(pids, pid)
+		}
+	}
+	return pids
 }
 
 // ledByChildren returns the groups whose leaders are children of the given processes.
-func ledByChildren(parents []int) []int {
-	return processes(func(pid, pgrp, parent int) bool { return pid == pgrp && slices.Contains(parents, parent) })
+func ledByChildren(parents []int) (groups []int) {
+	for _, pid := range allPIDs() {
+		p, ok := stat(pid)
+		if ok && p.group == pid && slices.Contains(parents, p.parent) {
+			groups = append(groups, pid)
+		}
+	}
+	return groups
 }
 
 func isWatchdog(pid int) bool {
@@ -33,48 +45,56 @@ func isWatchdog(pid int) bool {
 	return strings.HasSuffix(string(args), "\x00"+WatchdogVerb+"\x00")
 }
 
-// processes returns the live processes that match.
-func processes(match func(pid, pgrp, parent int) bool) []int {
+// allPIDs returns the IDs of all processes, in ascending order.
+func allPIDs() (pids []int) {
 	dir, err := os.Open("/proc")
 	if err != nil {
 		return nil
 	}
 	defer dir.Close()
 	names, _ := dir.Readdirnames(-1)
-	var pids []int
 	for _, name := range names {
 		pid, err := strconv.Atoi(name)
-		if err != nil {
-			continue
-		}
-		if state, pgrp, parent, ok := stat(pid); ok && state != "Z" && state != "X" && match(pid, pgrp, parent) {
+		if err == nil {
 			pids = append(pids, pid)
 		}
 	}
 	return pids
 }
 
-// stat reads /proc/PID/stat: "PID (name) STATE PPID PGRP ...", where the name may hold anything.
-func stat(pid int) (state string, pgrp, parent int, ok bool) {
-	f, err := os.Open(fmt.Sprintf("/proc/%d/stat", pid))
-	if err != nil {
-		return "", 0, 0, false
+type process struct {
+	pid, parent, group, session int
+	started                     uint64 // in clock ticks; it tells apart two processes with one ID
+	dead                        bool   // it only waits to be reaped
+}
+
+// newerThan reports whether p was started after q.
+func (p process) newerThan(q process) bool {
+	return p.started > q.started || p.started == q.started && p.pid > q.pid
+}
+
+// stat reads /proc/PID/stat: "PID (name) STATE PPID PGRP SESSION ...", where the name may hold anything.
+func stat(pid int) (p process, ok bool) {
+	line, _ := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
+	fields := strings.Fields(string(line[bytes.LastIndexByte(line, ')')+1:]))
+	if len(fields) < 20 {
+		return process{}, false
 	}
-	defer f.Close()
-	line, _ := bufio.NewReader(f).ReadString(0)
-	fields := strings.Fields(line[strings.LastIndexByte(line, ')')+1:])
-	if len(fields) < 3 {
-		return "", 0, 0, false
+	number := func(field int) int {
+		n, _ := strconv.Atoi(fields[field])
+		return n
 	}
-	parent, err = strconv.Atoi(fields[1])
-	pgrp, err2 := strconv.Atoi(fields[2])
-	return fields[0], pgrp, parent, err == nil && err2 == nil
+	p = process{pid: pid, parent: number(1), group: number(2), session: number(3)}
+	p.started, _ = strconv.ParseUint(fields[19], 10, 64)
+	state, threads := fields[0], number(17)
+	p.dead = state == "X" || state == "Z" && threads <= 1 // the state is that of the first thread
+	return p, p.group >= 0                                // -1 while it is being reaped
 }
 
 // family returns a process's group and parent.
 func family(pid int) (pgrp, parent int, ok bool) {
-	_, pgrp, parent, ok = stat(pid)
-	return pgrp, parent, ok
+	p, ok := stat(pid)
+	return p.group, p.parent, ok
 }
 
 // processName returns the name that ps shows.

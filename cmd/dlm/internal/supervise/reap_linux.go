@@ -4,49 +4,52 @@ import (
 	"os"
 	"os/signal"
 	"slices"
-	"strconv"
 	"time"
+	"unsafe"
 
 	"golang.org/x/sys/unix"
 )
 
-// reapOrphans reaps orphaned processes if dlm is process 1 of a container; they would otherwise
-// remain zombies. It skips the processes in ours, which are waited for elsewhere.
-func reapOrphans(ours ...int) (stop func()) {
-	if os.Getpid() != 1 {
-		return func() {}
-	}
+// reapOrphans reaps the processes that dlm adopts, until dlm exits; they would otherwise remain
+// zombies. It skips the processes in ours, which are waited for elsewhere.
+func reapOrphans(ours ...int) {
 	ended := make(chan os.Signal, 1)
 	signal.Notify(ended, unix.SIGCHLD)
-	done := make(chan struct{})
 	go func() {
 		for {
-			select {
-			case <-ended:
-			case <-done:
-				return
-			}
 			reap(ours)
-			time.Sleep(10 * time.Millisecond) // one scan covers a burst of exits
+			<-ended
 		}
 	}()
-	return func() { signal.Stop(ended); close(done) }
 }
 
 func reap(ours []int) {
-	dir, err := os.Open("/proc")
-	if err != nil {
-		return
-	}
-	defer dir.Close()
-	names, _ := dir.Readdirnames(-1)
-	for _, name := range names {
-		pid, err := strconv.Atoi(name)
-		if err != nil || slices.Contains(ours, pid) {
-			continue
+	for pid := firstZombie(); pid != 0; pid = firstZombie() {
+		if slices.Contains(ours, pid) { // it hides the others
+			reapByList(ours)
+			return
 		}
-		if state, _, parent, ok := stat(pid); ok && state == "Z" && parent == os.Getpid() {
-			_, _ = unix.Wait4(pid, nil, unix.WNOHANG, nil)
+		_, _ = unix.Wait4(pid, nil, unix.WNOHANG, nil)
+	}
+}
+
+// firstZombie returns a child that has exited, without reaping it, or 0.
+func firstZombie() int {
+	var info unix.Siginfo
+	_ = unix.Waitid(unix.P_ALL, 0, &info, unix.WEXITED|unix.WNOHANG|unix.WNOWAIT, nil)
+	type childInfo struct { // the fields of siginfo_t that unix.Siginfo hides
+		_   [3]int32
+		_   [0]uintptr
+		pid int32
+	}
+	return int((*childInfo)(unsafe.Pointer(&info)).pid)
+}
+
+func reapByList(ours []int) {
+	time.Sleep(10 * time.Millisecond) // one pass covers a burst of exits
+	for _, pid := range allPIDs() {
+		if !slices.Contains(ours, pid) {
+			_, _ = unix.Wait4(pid, nil, unix.WNOHANG, nil) // fails unless it is a child
 		}
 	}
 }

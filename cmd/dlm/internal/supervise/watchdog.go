@@ -23,7 +23,7 @@ import (
 //
 //	dlm --(fd 3): deadlines---------> watchdog    (leader of the command's process group)
 //	 |  <-(fd 4): ready, acted, signals-- | SIGTERM, SIGKILL
-//	 +--------- starts ------------> command and its children (same group)
+//	 +--------- starts ------------> command (same group) and its descendants (see tree)
 //
 // The watchdog leads the group for two reasons. The group is protected before the command joins it.
 // And signals cannot reach the wrong group: a group's ID is not reused until its leader has been
@@ -108,6 +108,7 @@ func startWatchdog(first deadlines, env []string) (*watchdog, error) {
 	go wd.listen()
 	if err != nil {
 		wd.stop()
+		wd.reap()
 		return nil, fmt.Errorf("the watchdog did not start: %w", err)
 	}
 	return wd, nil
@@ -160,22 +161,17 @@ func (wd *watchdog) send(r deadlines) error {
 func (wd *watchdog) stop() (acted bool) {
 	_ = wd.send(deadlines{})
 	wd.to.Close()
-	ended := make(chan struct{})
-	go func() {
-		// It may have been stopped together with the group.
-		select {
-		case <-ended:
-		case <-time.After(time.Second):
-			_ = wd.cmd.Process.Kill()
-		}
-	}()
+	// It may have been stopped together with the group.
+	kill := time.AfterFunc(time.Second, func() { _ = wd.cmd.Process.Kill() })
+	defer kill.Stop()
 	for range wd.groupSignals { // closed when the watchdog exits
 	}
 	wd.from.Close()
-	_ = wd.cmd.Wait()
-	close(ended)
 	return wd.acted
 }
+
+// reap frees the group's ID, so no signal may be sent to the group afterwards. It follows stop.
+func (wd *watchdog) reap() { _ = wd.cmd.Wait() }
 
 // Watchdog is the main function of the watchdog process, and returns its exit code. It calls
 // cleanUp if dlm has died and no process of the command remains. Writing to stderr must never
@@ -191,7 +187,7 @@ func Watchdog(stderr io.Writer, cleanUp func()) int {
 	}
 	reportSignals()
 	_ = os.Chdir("/") // keep no file system busy
-	w := &watchdogState{stderr: stderr, group: os.Getpid()}
+	w := &watchdogState{stderr: stderr, group: os.Getpid(), tree: newTree(os.Getppid(), os.Getpid())}
 	var err error
 	if w.timer, err = newAlarm(); err != nil {
 		fmt.Fprintln(stderr, "dlm: watchdog:", err)
@@ -238,10 +234,10 @@ type watchdogState struct {
 	group      int
 	due        deadlines
 	buf        []byte
-	nested     nested // as of the SIGTERM
-	armed      bool   // msgReady was sent
-	parentGone bool   // dlm has exited
-	termSent   bool   // the group was sent SIGTERM
+	tree       *tree
+	armed      bool // msgReady was sent
+	parentGone bool // dlm has exited
+	termSent   bool // the group was sent SIGTERM
 }
 
 // exitPollInterval is how often the watchdog checks for remaining processes after SIGTERM.
@@ -317,21 +313,34 @@ func (w *watchdogState) act(now time.Duration) (over bool) {
 			why = "dlm has exited"
 		}
 		fmt.Fprintf(w.stderr, "dlm: watchdog: %s: terminating the command\n", why)
-		signalGroup(w.group, unix.SIGTERM)
-		if now < w.due.kill {
-			w.nested = findNested(groupMembers(w.group))
-		}
+		w.tree.terminate()
+		now = steady.Now()
 	}
 	if now >= w.due.kill {
-		w.nested.kill()
-		if w.parentGone && killMembers(w.group) {
-			return true
+		if !w.killTree() || !w.parentGone {
+			signalGroup(w.group, unix.SIGKILL) // this kills the watchdog too
 		}
-		// This kills the watchdog too.
-		signalGroup(w.group, unix.SIGKILL)
 		return true
 	}
-	return w.termSent && w.parentGone && len(groupMembers(w.group)) == 0
+	if !w.termSent || !w.parentGone {
+		return false
+	}
+	_, none := w.tree.alive()
+	return none
+}
+
+// killTree repeats SIGKILL, because the processes may fork meanwhile. It gives up after about a second,
+// but not while it has had only a few tries.
+func (w *watchdogState) killTree() (none bool) {
+	w.tree.killKnown()
+	end := steady.Now() + time.Second
+	for tries := 0; tries < 20 || steady.Now() < end; tries++ {
+		if w.tree.kill() {
+			return true
+		}
+		time.Sleep(time.Millisecond)
+	}
+	return false
 }
 
 func (w *watchdogState) report(b byte) { _, _ = unix.Write(4, []byte{b}) }
