@@ -134,6 +134,7 @@ func (n *Node) runRaft() {
 	n.handOver()
 	n.finishDisconnect()
 	n.noteLeaderTerm()
+	n.settleFloor()
 
 	n.proposeMembershipChange()
 	n.leaveJointConfig()

@@ -3,11 +3,14 @@ package replica
 import (
 	"fmt"
 	"math"
+	"slices"
+	"time"
 
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
 
 	dlmv1 "dlm/api/dlm/v1"
+	"dlm/core"
 	"dlm/replica/internal/rollback"
 )
 
@@ -24,7 +27,10 @@ type rollbackState struct {
 	recovered uint64 // the last index of the log that the node started with
 	current   bool   // since its start, the node has applied a new batch from the current leader
 	election  rollback.Election
-	floor     uint64               // the lowest token that this leader may grant; 0 = no floor
+	floor     uint64 // the lowest token that this leader may grant; 0 = no floor
+	// clocksDue is when this leader stops waiting for clocks that could change the floor. It is 0 if
+	// the floor is final.
+	clocksDue time.Duration
 	excluded  map[uint64]exclusion // by member
 }
 
@@ -110,6 +116,7 @@ func (n *Node) mayStepAck(m *raftpb.Message, h *dlmv1.PeerHistory) bool {
 	case n.lacksBatch(h):
 		r.lost = h.GetIndex()
 	case m.GetReject() || m.GetIndex() <= n.log.last:
+		n.noteClock(m, h)
 		return true
 	}
 	if n.leading { // before it has committed an entry, the leader may be the outdated one
@@ -156,7 +163,14 @@ func (n *Node) rejectExcluded(from, start uint64) bool {
 	return true
 }
 
-// chooseFloor sets a new leader's token floor from the votes that elected it (package rollback).
+// noteClock takes the clock of a voter that follows this leader, whether or not it has voted.
+func (n *Node) noteClock(m *raftpb.Message, h *dlmv1.PeerHistory) {
+	if h != nil && slices.Contains(n.members.conf.GetVoters(), m.GetFrom()) {
+		n.rollback.election.Add(m.GetTerm(), rollback.Vote{Voter: m.GetFrom(), WallMillis: h.GetWallMillis()})
+	}
+}
+
+// chooseFloor begins to choose a new leader's token floor from its voters' clocks (package rollback).
 func (n *Node) chooseFloor(term uint64) {
 	r := &n.rollback
 	r.excluded = map[uint64]exclusion{}
@@ -164,8 +178,30 @@ func (n *Node) chooseFloor(term uint64) {
 		return
 	}
 	r.election.Add(term, n.ownVote())
-	r.floor = r.election.Floor(len(n.members.conf.GetVoters()))
-	if last := n.core.LastToken(); r.floor != 0 && r.floor <= last {
+	r.clocksDue = n.now + rollback.MaxWait
+	n.settleFloor()
+}
+
+// awaitsClocks reports whether the floor is not final. No batch may be proposed then.
+func (n *Node) awaitsClocks() bool { return n.rollback.clocksDue != 0 }
+
+// settleFloor makes the floor final if enough clocks are known, or the wait for them is over.
+func (n *Node) settleFloor() {
+	if !n.leading || !n.awaitsClocks() {
+		return
+	}
+	r, last := &n.rollback, n.core.LastToken()
+	floor, certain := r.election.Floor(len(n.members.conf.GetVoters()), last)
+	logsFloor := n.writeVersion >= core.Version4
+	if !certain && logsFloor && n.now < r.clocksDue {
+		return
+	}
+	r.floor, r.clocksDue = floor, 0
+	if !certain && logsFloor {
+		n.warnRollback(fmt.Errorf("the voters' clocks disagree, and no majority for a time was reached "+
+			"within %v; tokens continue from %d, which may be ahead of the right time", rollback.MaxWait, max(floor, last)))
+	}
+	if floor != 0 && floor <= last {
 		n.warnRollback(fmt.Errorf("token %d is ahead of the wall clock, or a clock is wrong; "+
 			"if the servers were started from older copies of their data, they will grant tokens again", last))
 	}

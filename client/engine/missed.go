@@ -95,9 +95,9 @@ func (e *Engine) Missed() time.Duration { return e.missed }
 // Seen returns the latest cluster time that any answer has shown, or 0 if none has.
 func (e *Engine) Seen() uint64 { return e.latestStamp }
 
-// latestStampIn returns the latest stamp in a frame, and updates e.latestIndex. A read is stamped
-// with its leader's clock, which may be ahead of where the next leader resumes. So the stamp of a
-// read is ignored once a later log index has been seen.
+// latestStampIn returns the latest stamp in a frame, and updates latestIndex and loggedStamp. A read
+// is stamped with its leader's clock, which may be ahead of where the next leader resumes. So the
+// stamp of a read is ignored once a later log index has been seen.
 func (e *Engine) latestStampIn(f *dlmv1.ServerFrame) uint64 {
 	var stamp uint64
 	for _, a := range f.GetAnswers() {
@@ -106,6 +106,7 @@ func (e *Engine) latestStampIn(f *dlmv1.ServerFrame) uint64 {
 			e.latestIndex = max(e.latestIndex, a.GetIndex())
 		}
 	}
+	e.loggedStamp = max(e.loggedStamp, stamp)
 	for _, a := range f.GetReads() {
 		if a.GetIndex() >= e.latestIndex {
 			stamp = max(stamp, a.GetStamp())

@@ -128,7 +128,7 @@ func (e *Engine) sendOne(now time.Duration, f *frames, r *request) {
 	r.state, r.lastSent = stateSent, now
 	first := !r.sent
 	if first {
-		r.sent, r.firstSent = true, now
+		r.sent, r.firstSent, r.notBefore = true, now, e.loggedStamp
 	}
 	if r.class == classLarge {
 		r.countedLarge = true

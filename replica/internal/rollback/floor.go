@@ -7,14 +7,26 @@
 // up to the wall clock. A member counts as restarted until it has applied a batch of a running
 // leader. That leader has raised the counter, if it had to, with its first batch.
 //
-// The time is the latest that a majority of the voters has reached. A minority of clocks that are
-// ahead therefore never moves the counter.
+// The time is the latest that a majority of the voters has reached, so a minority of wrong clocks
+// has no effect. If the clocks that came with the votes disagree, that time depends on those of the
+// other voters. The leader then waits for them, for at most MaxWait.
 package rollback
 
 import (
 	"slices"
+	"time"
 
 	"dlm/core"
+)
+
+const (
+	// MaxWait is how long a new leader waits for more clocks. It serves no request meanwhile.
+	MaxWait = 2 * time.Second
+	// sameMillis is the largest difference at which two clocks agree.
+	sameMillis = 1000
+	// maxLeadMillis is how far tokens follow a clock that no majority confirms. It covers a clock that
+	// is set to any time zone.
+	maxLeadMillis = 24 * 3600 * 1000
 )
 
 // Vote is what a member reports with its vote.
@@ -30,7 +42,7 @@ type Election struct {
 	votes []Vote
 }
 
-// Add records a vote for this member, which may be its own.
+// Add records a vote for this member, which may be its own, or the clock of a voter that follows it.
 func (e *Election) Add(term uint64, v Vote) {
 	if term > e.term {
 		e.term, e.votes = term, nil
@@ -42,8 +54,11 @@ func (e *Election) Add(term uint64, v Vote) {
 }
 
 // Floor returns the lowest token that the winner may grant, or 0 if the counter can just continue.
-// voters is the number of the cluster's voters.
-func (e *Election) Floor(voters int) uint64 {
+// voters is the number of the cluster's voters, and lastToken the counter.
+//
+// If the floor is not certain, more clocks could change it. It is then the safer guess, the later
+// one: a counter that is ahead for a while repeats a token only after another rollback.
+func (e *Election) Floor(voters int, lastToken uint64) (floor uint64, certain bool) {
 	var clocks []uint64
 	restarted := false
 	for _, v := range e.votes {
@@ -51,9 +66,19 @@ func (e *Election) Floor(voters int) uint64 {
 		clocks = append(clocks, core.PlausibleMillis(v.WallMillis))
 	}
 	if !restarted {
-		return 0
+		return 0, true
 	}
 	slices.Sort(clocks)
 	majority := min(voters/2+1, len(clocks)) // the voters may have changed since the election
-	return core.FirstToken(clocks[len(clocks)-majority])
+	unknown := min(max(voters-len(clocks), 0), majority-1)
+
+	// The unknown clocks may all be behind the known ones, or all ahead of them.
+	earliest, latest := clocks[len(clocks)-majority], clocks[len(clocks)-majority+unknown]
+	switch {
+	case latest-earliest <= sameMillis:
+		return core.FirstToken(earliest), true
+	case core.FirstToken(earliest) <= lastToken: // the counter has seen a later time
+		return core.FirstToken(latest), false
+	}
+	return core.FirstToken(min(latest, earliest+maxLeadMillis)), false
 }

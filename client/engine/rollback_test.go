@@ -1,0 +1,49 @@
+package engine
+
+import (
+	"errors"
+	"testing"
+	"time"
+
+	dlmv1 "dlm/api/dlm/v1"
+)
+
+// The session holds x with token 5, as it was told at cluster time 3 s. Then it reconnects.
+func TestRollbackEndsTheSession(t *testing.T) {
+	x := []*dlmv1.Hold{{Lock: "x", Token: 5}}
+	for name, c := range map[string]struct {
+		stamp  time.Duration
+		attach *dlmv1.Answer
+		lost   bool
+	}{
+		"nothing is forgotten":     {4 * time.Second, &dlmv1.Answer{NextSequence: 3, Holds: x}, false},
+		"the holds are not listed": {4 * time.Second, &dlmv1.Answer{NextSequence: 3, MoreHolds: true}, false},
+		"time has gone back":       {2 * time.Second, &dlmv1.Answer{NextSequence: 3, Holds: x}, true},
+		"a request is forgotten":   {4 * time.Second, &dlmv1.Answer{NextSequence: 2, Holds: x}, true},
+		"a grant is forgotten":     {4 * time.Second, &dlmv1.Answer{NextSequence: 3}, true},
+	} {
+		s := newScript(t, Config{})
+		id := s.open()
+		s.lock(id, "x", 5)
+		s.renewal()
+		s.answer(&dlmv1.Answer{Session: id, Sequence: 2, Index: 3, Stamp: stampAt(3 * time.Second), SessionDeadline: stampAt(13 * time.Second)})
+		s.e.Disconnected(s.now, s.conn)
+		s.dialed()
+		s.now += time.Second
+		s.hello("one", 10_000, 64)
+		r := s.requests()
+		c.attach.Key, c.attach.Session, c.attach.Index, c.attach.Stamp = r[0].GetAttach().GetKey(), id, 4, stampAt(c.stamp)
+		s.answer(c.attach)
+		s.answer(&dlmv1.Answer{
+			Session: id, Sequence: r[1].GetSequence(), Index: 4, Stamp: stampAt(c.stamp), SessionDeadline: stampAt(c.stamp + 10*time.Second),
+		})
+		fx := s.flush()
+		told := false
+		for _, ev := range fx.Events {
+			told = told || ev.Kind == EventLockLost && errors.Is(ev.Err, errRolledBack)
+		}
+		if held := s.e.Held(s.now, id, "x", 5); held == c.lost || told != c.lost || len(fx.Frames) > 0 {
+			t.Errorf("%s: held: %t, told of a rollback: %t, sent: %v", name, held, told, fx.Frames)
+		}
+	}
+}
