@@ -5,7 +5,7 @@
 // standby connections, on which a member sends a hello if it becomes the leader. So a failover needs
 // no new connection, and silence from a leader that nobody has replaced most likely means load. A new
 // connection would only add to that load. The router therefore keeps a silent link until a leader
-// has greeted it on another connection, and dials as late as the calls and leases allow.
+// has greeted it on another connection, and dials as late as the calls and the guarded work allow.
 //
 // # The states of a router
 //
@@ -26,9 +26,11 @@
 //
 //  1. switches if a newer leader greets a standby connection: at once, except for an idle client in
 //     a large fleet (letsOthersGoFirst);
-//  2. otherwise waits: about a second with a call in flight, and up to 6 s without (rerouteAt);
-//  3. then dials the leader again. If that connection is established, the leader is only busy;
-//  4. otherwise asks a follower to forward, and switches when the leader greets it there.
+//  2. otherwise waits: about a second with a call in flight, and up to 6 s without;
+//  3. then dials the leader again, in case only the connection is broken;
+//  4. then asks one follower after the other to forward, and switches when the leader greets it there.
+//     If the connection to the leader is established, this step comes later: the leader is probably
+//     only busy. It still comes in time for the host's deadline.
 //
 // Without a standby connection it dials the endpoints in turn. If no renewal is answered in time,
 // the engine ends the session by its own clock, before the server can grant its locks to another.
@@ -39,16 +41,15 @@
 //	              |                             ^
 //	              +--a follower's hello--> standby
 //
-// A connection is queued from when it is established until its first hello. So its route works, and
-// its server is busy or has no leader yet.
+// A connection is queued from when it is established until its first hello. Its server is busy, frozen
+// or without a leader, or a proxy has accepted it and cannot pass it on.
 //
 // # Reading order
 //
 //	router      the inputs, and Poll
 //	link        silence, and when another connection replaces the link
 //	search      whom to dial without a working link
-//	timing      when to dial
-//	queued      how long to wait for connections that a server has not answered
+//	timing      when to dial; timing_test.go has a table of situations and their times
 //	maintain    standby connections, the direct route and new credentials
 //	identity    the check that all listed servers are one cluster
 //	endpoints   listed, learned and resolved addresses

@@ -28,7 +28,6 @@ func (r *Router) verify(now time.Duration, c *conn, h *dlmv1.Hello) bool {
 	if !known && !r.isListed(p) { // seen from here, that address belongs to another cluster
 		r.endpoints = slices.DeleteFunc(r.endpoints, func(o *endpoint) bool { return o == p })
 		r.close(c)
-		r.hurry()
 		return false
 	}
 	witness := r.witness()
@@ -102,6 +101,6 @@ func (r *Router) abandon(now time.Duration, detail string) {
 	}
 	for _, p := range r.endpoints {
 		p.cluster, p.failed, p.check.planned = nil, false, false
-		r.backOff(now, p)
+		p.restUntil = now + r.backOff(p)
 	}
 }

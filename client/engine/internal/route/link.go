@@ -7,7 +7,6 @@ import (
 	"time"
 
 	dlmv1 "dlm/api/dlm/v1"
-	"dlm/client/engine/internal/jitter"
 )
 
 const (
@@ -17,8 +16,6 @@ const (
 	// lazyAnswer is how long a healthy server may stay silent: it holds keep-alives back for 100 ms
 	// to batch them, and then has to write them.
 	lazyAnswer = 300 * time.Millisecond
-	// reconnectJitter spreads the first dials of clients whose links end together.
-	reconnectJitter = 5 * time.Millisecond
 	// maxFutile bounds how often the wait before a switch of routes doubles.
 	maxFutile = 2
 )
@@ -43,7 +40,7 @@ type latency struct {
 func (r *Router) Sent(now time.Duration) {
 	if r.link.silentSince == Never {
 		r.link.silentSince = now
-		r.wake = min(r.wake, now+r.leastSilence())
+		r.wake = min(r.wake, now+minSilence)
 	}
 }
 
@@ -70,7 +67,7 @@ func (r *Router) SlowAnswer() time.Duration {
 }
 
 // Crowded reports whether the leader on the link has said that it has many clients.
-func (r *Router) Crowded() bool { return r.link.hello.GetCrowded() }
+func (r *Router) Crowded() bool { return r.link.conn != nil && r.link.hello.GetCrowded() }
 
 // TurnedAway reports that the server cannot help. The router leaves it and returns true, unless it
 // knows of no other.
@@ -113,8 +110,7 @@ func (r *Router) watchLink(now time.Duration) {
 	}
 	if r.state == Linked && r.isSuspect(now) {
 		r.state = Suspect
-		r.beginSearch(now, since)
-		r.pace(now, jitter.Uniform(r.rng, 0, minGap/2), r.maxDialDelay(now)/2)
+		r.beginSearch(now)
 	}
 	if r.state == Suspect && r.reached(now, since+r.patience()) {
 		r.state = Silent
@@ -124,21 +120,18 @@ func (r *Router) watchLink(now time.Duration) {
 }
 
 // isSuspect reports whether the link has been silent for twice the usual response time, or for a
-// third of the remaining lease.
+// third of the time to the deadline. A single server gets longer, because only a broken connection
+// could be helped.
 func (r *Router) isSuspect(now time.Duration) bool {
 	since := r.link.silentSince
-	if !r.reached(now, since+r.leastSilence()) {
+	if !r.reached(now, since+minSilence) {
 		return false
 	}
-	return r.reached(now, since+min(2*r.latency.usual, r.host.LeaseLeft(since)/3))
-}
-
-// leastSilence is longer with a single server, where only a broken connection could be helped.
-func (r *Router) leastSilence() time.Duration {
-	if r.hasAlternatives() {
-		return minSilence
+	d := r.demand()
+	if !r.hasAlternatives() {
+		return r.reached(now, min(since+r.patience(), max(since+lazyAnswer, r.latestDial(d))))
 	}
-	return r.patience()
+	return r.reached(now, since+min(2*r.latency.usual, (d.deadline-since)/3))
 }
 
 // patience is a silence that one lost message does not explain.
@@ -181,10 +174,8 @@ func (r *Router) letsOthersGoFirst(now time.Duration, c *conn) bool {
 	if !c.stoodBy || !c.hello.GetCrowded() {
 		return false
 	}
-	if r.host.Calling() || !r.host.MayWait() {
-		return false
-	}
-	return !r.reached(now, r.host.LeaseDownTo(crowdedLeasePercent))
+	d := r.demand()
+	return d.idle && !r.reached(now, min(r.host.LeaseDownTo(crowdedLeasePercent), r.latestDial(d)))
 }
 
 // bestGreeted prefers the newest leader, and then a direct route to it. It is nil if none is greeted.
@@ -233,7 +224,7 @@ func (r *Router) outranks(now time.Duration, c *conn) error {
 
 // switchAt returns when to leave a silent link for another route to the same leader. That leader may
 // just be slow, and then a switch only repeats the requests. So the link gets one more round trip,
-// and more time after each futile switch.
+// and more time after each futile switch, as far as the deadline allows.
 func (r *Router) switchAt(c *conn) time.Duration {
 	wait := 2 * max(minSilence, r.latency.slowest)
 	if !r.link.answered {
@@ -242,7 +233,8 @@ func (r *Router) switchAt(c *conn) time.Duration {
 	if r.host.SendsLarge() { // the link may be busy sending
 		wait = r.patience()
 	}
-	return max(r.link.silentSince+wait, c.helloAt+(c.helloAt-c.queuedAt))
+	at := max(r.link.silentSince+wait, c.helloAt+(c.helloAt-c.queuedAt))
+	return min(at, r.latestRenewal(r.demand()))
 }
 
 // adopt makes a greeted connection the link.
@@ -273,13 +265,8 @@ func (r *Router) unlink(now time.Duration, why error) {
 	if !errors.Is(why, ErrDetour) && !errors.Is(why, ErrCredentials) {
 		r.distrust()
 	}
-	gap := jitter.Uniform(r.rng, 0, reconnectJitter)
-	if r.has(func(c *conn) bool { return r.isAt(c.to, l.hello.GetNext()) }) {
-		gap = r.jittered(r.gap()) // the announced successor is about to greet
-	}
 	r.state, r.wake = Searching, now
-	r.beginSearch(now, now)
-	r.pace(now, gap, 0)
-	r.backOff(now, l.to)
+	r.beginSearch(now)
+	l.to.restUntil = now + r.backOff(l.to)
 	r.host.Unlinked(l.to.place(), why)
 }

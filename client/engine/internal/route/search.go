@@ -10,60 +10,56 @@ import (
 // follower holds a connection until there is a leader, and because a slow route is better than none.
 // timing.go decides when each dial may be made.
 
-// search is the state of looking for a link.
+// drawSteps is the resolution of search.draw.
+const drawSteps = 1 << 10
+
+// search is the state of looking for a link. It records what has happened, and timing.go derives the
+// times of the dials from that.
 type search struct {
-	began  time.Duration
 	former *endpoint // of the link that has ended or fallen silent; nil before the first
 	turns  bool      // some endpoint has had a turn
 
-	next         dialTimes     // of the next dial, by rules 1 and 2
-	idleFrom     time.Duration // when a client without a call may dial at all
-	patientUntil time.Duration // how long to wait for the queued connections, by rule 3
-	reroute      dialTimes     // of the first dial that the leader would have to serve, by rule 4
+	began       time.Duration
+	joinedQueue time.Duration // when a connection was last dialed that has joined a queue
+	dialed      bool          // since it began
+	forwarded   bool          // since it began, a follower with a standby connection was asked to forward
+	draw        uint64        // below drawSteps: where in their ranges this client's waits lie
 }
 
-// beginSearch is called when the link has ended, or has been silent since the given time.
-func (r *Router) beginSearch(now, since time.Duration) {
-	s, former := &r.search, r.link.to
-	s.former, s.began, s.idleFrom = former, now, 0
-	s.reroute = r.rerouteAt(now, since)
+// beginSearch is called when the link has ended or fallen silent.
+func (r *Router) beginSearch(now time.Duration) {
+	former := r.link.to
+	r.search = search{former: former, turns: r.search.turns, began: now, draw: r.rng.Uint64() % drawSteps}
 	for _, p := range r.endpoints {
 		p.check.planned = false
-	}
-
-	// The route has just carried a hello, so a leader that has not answered yet is busy with the
-	// other clients that it has greeted.
-	if r.state == Suspect && !r.link.answered && r.host.MayWait() {
-		s.idleFrom = r.latestDial(now)
 	}
 
 	// Without a standby, a member that has failed goes last. Any other address keeps its place,
 	// because it may lead to another member next time.
 	isMember := r.rank(former) >= 0 || len(r.members) == 0
 	if isMember && !r.hasStandby() {
-		former.turn, s.turns = max(former.turn, r.link.id), true
+		former.turn, r.search.turns = max(former.turn, r.link.id), true
 	}
 }
 
-// attemptFailed decides when to try again after a connection has ended without a leader's hello.
+// attemptQueued notes a connection that is established, and awaits its hello.
+func (r *Router) attemptQueued(now time.Duration, c *conn) {
+	r.search.joinedQueue = max(r.search.joinedQueue, c.dialedAt)
+	if p := c.to; !r.isMember(p) {
+		p.restUntil = max(p.restUntil, c.dialedAt+r.restWhileQueued(now, p))
+	}
+}
+
+// attemptFailed notes a connection that has ended without a leader's hello.
 func (r *Router) attemptFailed(now time.Duration, c *conn) {
 	p, resting := c.to, c.to.restUntil
 	p.failed = true
-	r.backOff(c.dialedAt, p) // the time for which a follower held the connection counts
+	p.restUntil = c.dialedAt + r.restAfterFailure(p) // the time for which a follower held it counts
 
 	// A slow refusal is a sign of load, so the connections that are still queued keep their time.
 	wasSlow := c.phase == queued && now-c.queuedAt >= r.cfg.AttemptTimeout/2
-	if wasSlow && len(r.queuedAt(p)) > 0 {
+	if wasSlow && r.isQueuedAt(p) {
 		p.restUntil = max(p.restUntil, resting)
-	}
-	if !r.hasStandby() {
-		return
-	}
-	// The member is probably down, and the others can do without it. If it was the leader, its
-	// successor is busy greeting the clients.
-	p.restUntil += r.cfg.BackoffMax
-	if s := &r.search; p == s.former && r.host.MayWait() {
-		s.reroute.withoutCall = max(s.reroute.withoutCall, now+min((r.latestDial(now)-now)/2, r.cfg.BackoffMax))
 	}
 }
 
@@ -94,8 +90,9 @@ func (r *Router) continueSearch(now time.Duration) {
 		return
 	}
 	var best *endpoint
+	d := r.demand()
 	for _, p := range r.endpoints {
-		if !r.reached(now, r.dialAt(p)) {
+		if !r.reached(now, r.dialAt(p, d)) {
 			continue
 		}
 		if best == nil || cmp.Or(cmp.Compare(p.turn, best.turn), r.priority(p)-r.priority(best)) < 0 {
@@ -135,29 +132,14 @@ func (r *Router) priority(p *endpoint) int {
 
 // takeTurn counts a new connection as a step of the search.
 func (r *Router) takeTurn(now time.Duration, c *conn) {
-	c.to.turn, r.search.turns = c.id, true
-	if len(r.queuedAt(c.to)) > 0 { // one more is enough, whichever member it goes to
-		r.search.patientUntil = now + r.jittered(r.queueTime(now, c.to))
+	s, p := &r.search, c.to
+	p.turn, s.turns, s.dialed = c.id, true, true
+	s.forwarded = s.forwarded || !c.probe && r.standsByAt(p)
+	if r.isQueuedAt(p) { // one more is enough, whichever member it goes to
+		s.joinedQueue = now
 	}
-	c.to.restUntil = now + r.jittered(r.redialAfter(c.to))
-	r.pace(now, r.jittered(r.gap()), r.maxDialDelay(now)/2)
-	r.wake = min(r.wake, r.search.next.withCall)
-}
-
-// redialAfter is how long an endpoint is left to accept a connection.
-func (r *Router) redialAfter(p *endpoint) time.Duration {
-	switch {
-	case r.identity.cluster == nil:
-		return r.cfg.AttemptTimeout / 2
-	case r.grouped && r.rank(p) < 0: // a load balancer may pass the next one to a better member
-		return min(r.cfg.AttemptTimeout, max(minSilence, 2*r.latency.usual))
-	}
-	return r.cfg.AttemptTimeout
-}
-
-// backOff keeps the search away from an endpoint for a while, counted from since.
-func (r *Router) backOff(since time.Duration, p *endpoint) {
-	p.restUntil = since + p.backoff.Next(r.rng, r.cfg.BackoffMin, r.cfg.BackoffMax)
+	p.restUntil = now + r.jittered(r.restAfterDial(p))
+	r.wake = min(r.wake, now+r.gap())
 }
 
 // Resolved reports the HOST:PORT addresses that the name in a Dial stands for. It returns what to
@@ -177,7 +159,6 @@ func (r *Router) Resolved(now time.Duration, d Dial, addresses []string) (Dial, 
 	}
 	if redundant || !slices.Contains(r.endpoints, c.to) {
 		r.close(c)
-		r.hurry()
 		return d, false
 	}
 	c.probe = c.probe || c.survey && r.severalListed()

@@ -1,127 +1,221 @@
 package route
 
 import (
+	"slices"
 	"time"
-
-	"dlm/client/engine/internal/jitter"
 )
 
-// Four rules keep slowness from causing connections:
+// This file decides when a search dials. Slowness must not cause connections, but a broken route
+// must not cost a lease, and a client cannot tell the two apart. So it waits as long as it can:
 //
-//  1. Dials are about a round trip apart, and each endpoint backs off.
-//  2. A client without a call also waits for a part of its lease, which spreads a fleet over time.
-//  3. A queued connection is given time before another one joins the same queue (queued.go).
-//  4. With a standby connection, a successor would announce itself. Only the route to the leader can
-//     be at fault, which is rare. So dials that the leader would have to serve come much later.
+//	search begins          leader   followers        latestDial            Host.Deadline
+//	 |-----------------------|---------|-----------------|---- one attempt at ----|
+//	 |------------------------ spare time ---------------|     each endpoint
 //
-// The lease limits all waiting:
+// The first rule always holds. The others end at latestDial.
 //
-//	now                                                          latestDial       lease ends
-//	 |------------- spareLease -------------|                        |-- lastReserve --|
-//	 |-- maxDialDelay --|                   |-------------- leaseReserve --------------|
+//  1. Dials are a round trip apart, and each endpoint rests after an attempt.
+//  2. An idle client waits for a part of its spare time, which spreads a fleet over time.
+//  3. With a standby connection, a successor would announce itself. Only the route to the leader can
+//     be at fault, which is rare. So the dials that the leader would have to serve come later.
+//  4. A queued connection is given time before another one joins the same queue.
+//
+// A client is idle if it only renews its sessions. Otherwise somebody waits for it.
 
 const (
 	// minGap keeps clients from dialing every member during a quick election.
 	minGap = 100 * time.Millisecond
-	// leaseReserve is enough for an election, and lastReserve for a renewal on a working leader.
-	leaseReserve = 2 * time.Second
-	lastReserve  = 500 * time.Millisecond
-	// connectTrips is how many round trips a new connection needs until its first renewal is answered:
-	// TCP, TLS, the hello and the renewal. It is added to lastReserve, and twice to leaseReserve.
+	// reconnectJitter spreads the first dials of clients whose links end together.
+	reconnectJitter = 5 * time.Millisecond
+	// renewalReserve and renewalTrips are enough for a renewal through a follower.
+	renewalReserve = 500 * time.Millisecond
+	renewalTrips   = 1
+	// connectTrips is enough for TCP and TLS to a follower and from there to the leader, and a hello.
 	connectTrips = 4
+	// queuePatience is for how many attempt timeouts a queued connection is waited for at first.
+	queuePatience = 4
 )
 
-// dialTimes is when a client may dial, depending on whether it has a call in flight.
-type dialTimes struct{ withCall, withoutCall time.Duration }
+// demand is what the host needs at the moment.
+type demand struct {
+	idle     bool
+	deadline time.Duration // Host.Deadline
+}
 
-// timeOf returns the time that applies now. A client without a call never dials sooner than one with.
-func (r *Router) timeOf(t dialTimes) time.Duration {
-	if r.calling {
-		return t.withCall
-	}
-	return max(t.withCall, t.withoutCall)
+func (r *Router) demand() demand {
+	return demand{idle: !r.host.Calling() && r.host.MayWait(), deadline: r.host.Deadline()}
 }
 
 // dialAt returns when the search may dial an endpoint.
-func (r *Router) dialAt(p *endpoint) time.Duration {
+func (r *Router) dialAt(p *endpoint, d demand) time.Duration {
 	if !r.isListed(p) && r.identity.cluster == nil {
 		return Never // a learned address counts only once a listed one has named the cluster
 	}
-	at := r.earliestDial(p)
-	if !r.hasStandby() {
-		return at
+	earliest := max(p.restUntil, r.afterLastDial(d))
+	if r.isQueuedAt(p) && r.isMember(p) {
+		earliest = max(earliest, r.afterQueueTime(d)) // another connection there cannot be in time either
 	}
+	preferred := max(r.afterSilence(p, d), r.afterQueuedRoute(p, d))
+	return max(earliest, min(preferred, r.latestDial(d)))
+}
+
+// latestDial is the last time at which the search can still try every endpoint, and renew in time
+// through the last one.
+func (r *Router) latestDial(d demand) time.Duration {
+	others := time.Duration(len(r.endpoints) - 1)
+	return r.latestRenewal(d) - connectTrips*r.roundTrip() - others*r.gap()
+}
+
+// latestRenewal is the last time at which a renewal on a new link is answered in time.
+func (r *Router) latestRenewal(d demand) time.Duration {
+	return d.deadline - renewalReserve - renewalTrips*r.roundTrip()
+}
+
+// afterLastDial applies rules 1 and 2. An attempt that has failed or is late delays no other.
+func (r *Router) afterLastDial(d demand) time.Duration {
+	s := &r.search
+	since, gap, least := s.began, r.between(r.gap(), r.gap()*5/4), 17
+	switch last := r.lastAttempt(); {
+	case last != nil:
+		since = max(since, last.dialedAt)
+	case s.dialed || s.former == nil:
+		return 0
+	case r.state != Searching:
+		gap = r.between(0, minGap/2)
+	case r.has(r.isAtSuccessor): // the announced successor is about to greet
+	default:
+		gap, least = r.between(0, reconnectJitter), 0
+	}
+	if d.idle {
+		gap = max(gap, r.partOfSpare(since, d, least, 33, 2*r.cfg.BackoffMax))
+	}
+	return since + gap
+}
+
+// afterSilence applies rule 3.
+func (r *Router) afterSilence(p *endpoint, d demand) time.Duration {
+	s, isFormer := &r.search, r.same(p, r.search.former)
+	linkStands := r.state != Searching
+	switch {
+	case d.idle && linkStands && !r.link.answered:
+		return Never // the route has just carried a hello, so the leader is busy greeting other clients
+	case s.former == nil || !r.hasStandby():
+		return 0
+	case !isFormer && r.onlyProbes(p): // it may have become the leader
+		if d.idle && linkStands {
+			return r.callsWaitUntil(d)
+		}
+		return 0
+	case d.idle && isFormer:
+		return s.began + r.partOfSpare(s.began, d, 55, 70, 3*r.cfg.BackoffMax)
+	case d.idle:
+		return s.began + r.partOfSpare(s.began, d, 80, 100, 4*r.cfg.BackoffMax)
+	case p == s.former && p.turn == 0 && !linkStands:
+		return 0 // the link was reset; if the leader has died, a dial costs nothing
+	}
+	return r.callsWaitUntil(d)
+}
+
+// callsWaitUntil returns how long a call trusts the route to the leader: for half an attempt
+// timeout, or for four times the slowest recent answer, but for no more than a third of its time.
+func (r *Router) callsWaitUntil(d demand) time.Duration {
+	since, slow := r.search.began, 4*r.latency.slowest
+	if r.state == Searching {
+		return since + min(max(r.cfg.AttemptTimeout/2, slow), (d.deadline-since)/3)
+	}
+	since = r.link.silentSince // the link still stands, so a slow leader gets all of its time
+	return since + max(min(r.cfg.AttemptTimeout/2, (d.deadline-since)/3), slow)
+}
+
+// afterQueuedRoute applies rule 4 to another route to the leader. A connection may also be queued at
+// a frozen follower, or at a proxy that cannot pass it on. So a call does not wait long before it
+// asks the first follower to forward, unless there are signs of load.
+func (r *Router) afterQueuedRoute(p *endpoint, d demand) time.Duration {
 	loadsLeader := r.same(p, r.search.former) || !r.onlyProbes(p)
-	if loadsLeader {
-		return max(at, r.earliestLeaderDial(p))
-	}
-	return max(at, r.earliestProbe())
-}
-
-// earliestDial applies rules 1 to 3.
-func (r *Router) earliestDial(p *endpoint) time.Duration {
-	s := &r.search
-	at := max(p.restUntil, r.timeOf(s.next))
-	if !r.calling {
-		at = max(at, s.idleFrom)
-	}
-	if r.isMember(p) && len(r.queuedAt(p)) > 0 {
-		at = max(at, s.patientUntil)
-	}
-	return at
-}
-
-// earliestLeaderDial applies rule 4 to a dial of the leader, or of a follower that is to forward. When
-// the time has come, priority puts the leader first. If that connection is established, the leader
-// is only busy, and the followers are left alone for as long as rule 3 waits for it.
-func (r *Router) earliestLeaderDial(p *endpoint) (at time.Duration) {
-	s := &r.search
-	if r.firstQueued() != nil {
-		at = s.patientUntil
-	}
-	// A call redials a link that was reset at once. If the leader has died, that costs nothing.
-	isFirstRedial := r.state == Searching && p == s.former && p.turn == 0
-	if r.calling && isFirstRedial {
-		return at
-	}
-	return max(at, r.timeOf(s.reroute))
-}
-
-// earliestProbe is for a member to which the client has no standby connection, and which may have
-// become the leader. If the link still stands and no call waits, that is not urgent.
-func (r *Router) earliestProbe() time.Duration {
-	if r.calling || r.state == Searching {
+	if !loadsLeader || !r.hasStandby() || r.firstQueued() == nil {
 		return 0
 	}
-	return r.search.reroute.withCall
-}
-
-// rerouteAt returns when to stop trusting that the route to the leader works, by rule 4.
-func (r *Router) rerouteAt(now, silentSince time.Duration) (at dialTimes) {
-	// A call waits for half an attempt timeout, or for four times the slowest recent answer, but for
-	// no more than a third of the lease.
-	slow := 4 * r.latency.slowest
-	at.withCall = silentSince + min(max(r.cfg.AttemptTimeout/2, slow), r.host.LeaseLeft(silentSince)/3)
-	if r.state == Suspect { // the link still stands, so a slow leader gets more, up to latestDial
-		at.withCall = max(at.withCall, min(silentSince+slow, r.latestDial(now)))
+	patient := r.afterQueueTime(d)
+	if d.idle || r.search.forwarded || r.Crowded() {
+		return patient
 	}
-
-	// Without a call, a client waits for 75 to 100% of its spare lease, or of 3 x BackoffMax (6 s).
-	spare := min(r.spareLease(now), 3*r.cfg.BackoffMax)
-	at.withoutCall = now + jitter.Uniform(r.rng, spare*3/4, spare)
-	return at
+	wait := max(r.cfg.AttemptTimeout/2, 4*r.slowestFollower())
+	return min(r.search.joinedQueue+r.between(wait, wait*5/4), patient)
 }
 
-// pace delays the next dial by gap. Without a call the delay is random, from least to maxDialDelay.
-func (r *Router) pace(now, gap, least time.Duration) {
-	r.search.next = dialTimes{now + gap, now + jitter.Uniform(r.rng, least, r.maxDialDelay(now))}
-}
-
-// hurry lets the search go on at once if no connection is worth waiting for.
-func (r *Router) hurry() {
-	if !r.has(func(c *conn) bool { return c.pending() && !c.late }) {
-		r.search.next = dialTimes{}
+// slowestFollower returns the longest that a follower has taken to answer during this search.
+func (r *Router) slowestFollower() (took time.Duration) {
+	for _, c := range r.conns {
+		if c.phase == standby && c.queuedAt >= r.search.began {
+			took = max(took, c.helloAt-c.queuedAt)
+		}
 	}
+	return took
+}
+
+// afterQueueTime returns how long to wait for the queued connections.
+func (r *Router) afterQueueTime(d demand) time.Duration {
+	since := max(r.search.joinedQueue, r.search.began)
+	wait := r.queueTime(since, d)
+	return since + r.between(wait, wait*5/4)
+}
+
+// queueTime grows with the time that the search has already spent in a queue, so a longer overload
+// causes fewer dials, not more.
+func (r *Router) queueTime(at time.Duration, d demand) time.Duration {
+	timeout := r.cfg.AttemptTimeout
+	wait := min(max(2*r.waited(at), queuePatience*timeout), attemptLife*timeout)
+	return min(wait, max(timeout, (d.deadline-at)/2))
+}
+
+// waited returns how long this search had had its oldest queued connection at some time.
+func (r *Router) waited(at time.Duration) time.Duration {
+	if first := r.firstQueued(); first != nil {
+		return max(at-max(first.queuedAt, r.search.began), 0)
+	}
+	return 0
+}
+
+// restAfterDial returns how long an endpoint is left to accept a connection.
+func (r *Router) restAfterDial(p *endpoint) time.Duration {
+	switch {
+	case r.identity.cluster == nil:
+		return r.cfg.AttemptTimeout / 2
+	case r.grouped && r.rank(p) < 0: // a load balancer may pass the next one to a better member
+		return min(r.cfg.AttemptTimeout, max(minSilence, 2*r.latency.usual))
+	}
+	return r.cfg.AttemptTimeout
+}
+
+// restWhileQueued is rule 4 for a load balancer. Another connection might fare better there, so the
+// wait begins short, and doubles.
+func (r *Router) restWhileQueued(now time.Duration, p *endpoint) time.Duration {
+	return min(r.restAfterDial(p)+r.waited(now), r.queueTime(now, r.demand()))
+}
+
+// restAfterFailure backs off. With a standby connection the member is probably down, and the others
+// can do without it.
+func (r *Router) restAfterFailure(p *endpoint) time.Duration {
+	if r.hasStandby() {
+		return r.backOff(p) + r.cfg.BackoffMax
+	}
+	return r.backOff(p)
+}
+
+func (r *Router) backOff(p *endpoint) time.Duration {
+	return p.backoff.Next(r.rng, r.cfg.BackoffMin, r.cfg.BackoffMax)
+}
+
+// partOfSpare returns from least to most percent of the time between since and latestDial. A long
+// time is scaled down, so that the result is at most limit.
+func (r *Router) partOfSpare(since time.Duration, d demand, least, most int, limit time.Duration) time.Duration {
+	percent := min(max(r.latestDial(d)-since, 0)/100, limit/time.Duration(most))
+	return r.between(percent*time.Duration(least), percent*time.Duration(most))
+}
+
+// between returns the point of a range that this search has drawn.
+func (r *Router) between(least, most time.Duration) time.Duration {
+	return least + (most-least)/drawSteps*time.Duration(r.search.draw)
 }
 
 func (r *Router) gap() time.Duration { return max(minGap, r.roundTrip()) }
@@ -130,20 +224,31 @@ func (r *Router) gap() time.Duration { return max(minGap, r.roundTrip()) }
 // make a client dial sooner.
 func (r *Router) roundTrip() time.Duration { return min(r.latency.usual, minSilence) }
 
-// latestDial is the last time at which a new connection still saves the leases.
-func (r *Router) latestDial(now time.Duration) time.Duration {
-	return now + r.host.LeaseLeft(now) - lastReserve - connectTrips*r.roundTrip()
-}
-
-// spareLease is how long the sessions can do without a link.
-func (r *Router) spareLease(now time.Duration) time.Duration {
-	if !r.host.MayWait() {
-		return 0
+// lastAttempt returns the newest connection that may still be answered in time, or nil.
+func (r *Router) lastAttempt() *conn {
+	for _, c := range slices.Backward(r.conns) {
+		if c.pending() && !c.late {
+			return c
+		}
 	}
-	return max(r.host.LeaseLeft(now)-leaseReserve-2*connectTrips*r.roundTrip(), 0)
+	return nil
 }
 
-// maxDialDelay is how much of the spare lease one dial may be put off for.
-func (r *Router) maxDialDelay(now time.Duration) time.Duration {
-	return min(r.spareLease(now)/2, 2*r.cfg.BackoffMax)
+// firstQueued returns the oldest queued connection, or nil.
+func (r *Router) firstQueued() *conn {
+	if i := slices.IndexFunc(r.conns, func(c *conn) bool { return c.phase == queued }); i >= 0 {
+		return r.conns[i]
+	}
+	return nil
 }
+
+func (r *Router) queuedAt(p *endpoint) []*conn {
+	return r.connsThat(func(c *conn) bool { return c.to == p && c.phase == queued })
+}
+
+func (r *Router) isQueuedAt(p *endpoint) bool { return len(r.queuedAt(p)) > 0 }
+
+func (r *Router) isAtSuccessor(c *conn) bool { return r.isAt(c.to, r.link.hello.GetNext()) }
+
+// isMember reports whether an endpoint is one member, as far as the router can tell.
+func (r *Router) isMember(p *endpoint) bool { return r.rank(p) >= 0 || !r.grouped && r.severalListed() }
