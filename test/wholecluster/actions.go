@@ -45,6 +45,11 @@ var procedures = map[action]func(*world, step){
 	actRevertAll: (*world).revertAll,
 	actSetClocks: (*world).setClocks,
 
+	actStartJobs:      (*world).startJobs,
+	actCutJobs:        (*world).cutJobs,
+	actPauseJob:       (*world).pauseJob,
+	actRevertUnderJob: (*world).revertUnderJobs,
+
 	actStartCallers:   (*world).startCallers,
 	actDisturbCallers: (*world).disturbCallers,
 	actCheckFile:      (*world).checkFile,

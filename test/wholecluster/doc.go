@@ -11,6 +11,8 @@
 //	callers.go, courier.go       HTTP plans: callers whose requests are lost, repeated and delayed
 //	audit.go                     what must hold for those callers
 //	snapshots.go                 snapshot plans: all machines are rolled back, and clocks are wrong
+//	jobs.go, jobfaults.go        job plans: work under Lead, and what happens to it
+//	account.go, sidecar.go       the resource that those jobs change, and their proxy
 //	machine.go                   a data directory, a server process and its supervisor
 //	network.go, tcp.go           hosts, partitions, latency, retransmission
 //	resolver.go, disk.go         DNS; the simulator's disk
@@ -29,6 +31,8 @@
 //     service, each is ready, and every client gets a lock.
 //   - If a route to a working cluster exists, a client finds it within 2.5 seconds and 50 round
 //     trips, and a session that only renews survives the search.
+//   - In a job plan no update is lost, and no job stops while it can reach a member that reaches the
+//     leader. A lease after a rollback, nobody works under a hold that the cluster has forgotten.
 //   - In a fleet plan no holder loses its lock, and the start, a pause and a kill of the leader each
 //     cause a bounded number of connections per client.
 //   - In an overload plan the same holds through one crowd or failure, while renewals take up to 30%

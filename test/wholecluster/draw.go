@@ -91,6 +91,7 @@ func drawFleetPlan(t *rapid.T) plan {
 		{action: actGrow, count: oneOf(t, 3, 3, 5), flags: flags{join: joinAll}},
 		{action: actStartHolders, variant: oneOf(t, "", "", byServiceName, byOneAddress), holders: 200},
 	}, oneOf(t, []step{pause, kill}, []step{kill, pause})...)
+	p.steps[1].guarded = oneOf(t, false, true)
 	return p
 }
 

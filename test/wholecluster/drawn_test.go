@@ -99,6 +99,8 @@ func TestDrawnSnapshots(t *testing.T) {
 	runPlans(t, snapshotPlanOf, "make wholecluster SNAPSHOTS=1", 6, 20)
 }
 
+func TestDrawnJobs(t *testing.T) { runPlans(t, jobPlanOf, "make wholecluster LEAD=1", 12, 40) }
+
 // runPlans runs each plan in a process of its own. A panic in a server's or a client's goroutine cannot
 // be recovered, and crypto/rand can only be seeded for a whole process. Without -seeds it runs short
 // plans with -short, and else long.

@@ -39,7 +39,7 @@ func (w *world) startHolders(s step) {
 				servers = servers[i%len(servers):][:1]
 			}
 			k := w.newWorker(fmt.Sprint("holder-", i))
-			w.running.Go(func() { w.hold(k, own, servers) })
+			w.running.Go(func() { w.hold(k, own, servers, s.guarded) })
 		}
 		w.await(func() error {
 			if n := int(w.holding.Load()); n < s.holders {
@@ -52,12 +52,12 @@ func (w *world) startHolders(s step) {
 }
 
 // hold takes a lock, and must keep it until the run ends.
-func (w *world) hold(k *worker, own *sockets, servers []string) {
+func (w *world) hold(k *worker, own *sockets, servers []string, guarded bool) {
 	c := w.dialOn(own, servers...)
 	defer c.Leave()
-	err := w.holdOnce(k, c, holderTTL/3) // spreads the renewals
+	err := w.holdOnce(k, c, holderTTL/3, guarded) // spreads the renewals
 	for w.ctx.Err() == nil && w.lossesAllowed.Load() {
-		err = w.holdOnce(k, c, ms)
+		err = w.holdOnce(k, c, ms, guarded)
 	}
 	if w.ctx.Err() == nil {
 		w.ledger.fail("lock lost: %s only renews: %v", k.name, err)
@@ -65,24 +65,29 @@ func (w *world) hold(k *worker, own *sockets, servers []string) {
 }
 
 // holdOnce opens a session, takes a lock within the given time, and returns why that was lost.
-func (w *world) holdOnce(k *worker, c *client.Client, within time.Duration) error {
+func (w *world) holdOnce(k *worker, c *client.Client, within time.Duration, guarded bool) error {
 	session, err := c.OpenSession(w.ctx, client.WithTTL(holderTTL))
 	if err != nil {
 		return err
 	}
 	k.think(w.ctx, within)
+	keep := func(ctx context.Context, _ *client.Lock) error {
+		w.holding.Add(1)
+		defer w.holding.Add(-1)
+		<-ctx.Done()
+		return context.Cause(ctx)
+	}
+	if guarded {
+		return session.Lead(w.ctx, k.name, keep)
+	}
 	lock, err := session.Lock(w.ctx, k.name)
 	if err != nil {
 		return err
 	}
-	w.holding.Add(1)
-	defer w.holding.Add(-1)
-	select {
-	case <-lock.Context().Done():
-		return context.Cause(lock.Context())
-	case <-w.ctx.Done():
-		return nil
-	}
+	ctx, cancel := context.WithCancel(lock.Context())
+	defer cancel()
+	defer context.AfterFunc(w.ctx, cancel)()
+	return keep(ctx, lock)
 }
 
 // pauseLeader stalls the leader for less than the members' patience. Clients with time to spare

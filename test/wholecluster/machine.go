@@ -22,7 +22,7 @@ type machine struct {
 	secret   int          // index into secretFiles
 	slowDisk atomic.Int32 // counts active faults
 
-	yearsAhead atomic.Int64 // of its wall clock
+	yearsAhead, hoursBehind atomic.Int64 // of its wall clock
 
 	// called: HTTP callers use it. That holds for all machines in service, and for clones.
 	called  bool

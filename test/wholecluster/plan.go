@@ -20,16 +20,18 @@ type plan struct {
 type step struct {
 	action  action
 	variant variant
-	machine int // index among the machines in service, modulo their number, or leader
-	count   int // of machines or callers, for the actions that take several
-	holders int // for actStartHolders, and the size of a crowd
+	machine int  // index among the machines in service, modulo their number, or leader
+	count   int  // of machines or callers, for the actions that take several
+	holders int  // for actStartHolders, and the size of a crowd
+	guarded bool // for actStartHolders: they hold their locks under Lead
 	// For actOverload: the percentage of the servers' capacity that renewals take, and whether each
 	// connection also costs a TLS handshake.
 	load       int
 	handshakes bool
-	mishaps    int // for actStartCallers: the percentage of requests that have one
-	years      int // for actSetClocks: how far the clocks are ahead
-	grants     int // for actRevertAll: before a late machine boots
+	mishaps    int           // for actStartCallers: the percentage of requests that have one
+	years      int           // for actSetClocks: how far the clocks are ahead
+	grants     int           // for actRevertAll: before a late machine boots
+	ttl        time.Duration // for actStartJobs
 	stop       stopKind
 	down       time.Duration // between the stop and the next start
 	flags      flags
@@ -179,11 +181,16 @@ func (s step) String() string {
 	details := []string{machineName(s.machine), s.flags.String()}
 	if s.mishaps > 0 {
 		details = append(details, fmt.Sprintf("%d callers, %d%% mishaps", s.count, s.mishaps))
+	} else if s.ttl > 0 {
+		details = append(details, fmt.Sprintf("%d jobs, TTL %v", s.count, s.ttl))
 	} else if s.count > 0 {
 		details = append(details, fmt.Sprint(s.count, " machines"))
 	}
 	if s.holders > 0 {
 		details = append(details, fmt.Sprint(s.holders, " clients"))
+	}
+	if s.guarded {
+		details = append(details, "under Lead")
 	}
 	if s.years != 0 {
 		details = append(details, fmt.Sprintf("%+d years", s.years))

@@ -3,7 +3,6 @@ package wholecluster
 import (
 	"context"
 	"errors"
-	"io"
 	"net"
 	"sync"
 	"time"
@@ -209,9 +208,5 @@ func (b *balancer) forward(ctx context.Context, front net.Conn, backend string) 
 	if err != nil {
 		return
 	}
-	go func() {
-		defer back.Close()
-		_, _ = io.Copy(back, front)
-	}()
-	_, _ = io.Copy(front, back)
+	splice(front, back)
 }

@@ -50,7 +50,9 @@ func drawSnapshotPlan(t *rapid.T) plan {
 }
 
 // date is the machine's wall clock.
-func (m *machine) date() time.Time { return time.Now().AddDate(int(m.yearsAhead.Load()), 0, 0) }
+func (m *machine) date() time.Time {
+	return time.Now().AddDate(int(m.yearsAhead.Load()), 0, 0).Add(-time.Duration(m.hoursBehind.Load()) * time.Hour)
+}
 
 // setClocks restarts the machines while clocks jump to and fro, and then corrects the clocks.
 // Tokens may follow only a plausible time that a quorum of the clocks shows.

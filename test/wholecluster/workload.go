@@ -44,7 +44,7 @@ func (w *world) dial(h *host, servers ...string) *client.Client {
 	return w.dialOn(w.socketsOn(h), servers...)
 }
 
-func (w *world) dialOn(own *sockets, servers ...string) *client.Client {
+func (w *world) dialOn(own client.Network, servers ...string) *client.Client {
 	c, err := client.Dial(strings.Join(servers, ","), client.WithNetwork(own), client.WithClock(w.clock))
 	if err != nil {
 		panic(err)

@@ -39,6 +39,7 @@ type world struct {
 	lossesAllowed atomic.Bool
 	courier       *courier // of the HTTP callers on an unreliable path
 	audit         *audit   // of those
+	jobs          *jobs    // nil unless the plan has started them
 	// planEnded: the last step is over, so those callers and their path have no more mishaps.
 	planEnded atomic.Bool
 
@@ -85,6 +86,11 @@ func run(p plan, out io.Writer) result {
 	w.running.Wait()
 	time.Sleep(time.Minute) // the bubble reports a goroutine that still sleeps as leaked
 	w.counts["grants judged"], w.counts["grants excused"] = w.ledger.judged, w.ledger.excused
+	if w.jobs != nil {
+		for what, n := range w.jobs.counts {
+			w.counts["jobs: "+what] = n
+		}
+	}
 	if w.audit != nil {
 		for what, n := range w.audit.counts {
 			w.counts["HTTP, judged: "+what] = n

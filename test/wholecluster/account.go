@@ -1,0 +1,39 @@
+package wholecluster
+
+import "sync"
+
+// account is a resource outside the cluster, fenced as docs/fencing.md says: a read and a write each
+// store their token, and fail if the account has seen a higher one.
+type account struct {
+	lock string
+
+	mu      sync.Mutex
+	fence   uint64
+	balance int
+	// deposited is the sum of the accepted deposits. It must equal the balance.
+	deposited int
+}
+
+// read returns the balance, unless the token is stale.
+func (a *account) read(token uint64) (balance int, ok bool) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if token < a.fence {
+		return 0, false
+	}
+	a.fence = token
+	return a.balance, true
+}
+
+// deposit replaces the balance with the one that was read plus the amount, unless the token is stale.
+// It returns by how much the new balance falls short of all accepted deposits.
+func (a *account) deposit(token uint64, read, amount int) (missing int, ok bool) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if token < a.fence {
+		return 0, false
+	}
+	a.fence, a.balance = token, read+amount
+	a.deposited += amount
+	return a.deposited - a.balance, true
+}
