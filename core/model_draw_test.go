@@ -57,6 +57,7 @@ type draw struct {
 	Permits, Weight        int
 	Also                   int  // further locks, as bits
 	Change                 bool // replace a hold
+	BehindOwn              bool
 }
 
 func often(t *rapid.T, name string, values ...int) int {
@@ -102,6 +103,7 @@ func drawRequest(t *rapid.T) draw {
 		Also:    often(t, "also", 0, 0, 0, 0, 1, 2, 3, 4, 5, 6),
 		Change:  seldom(t, "change", 5),
 	}
+	d.BehindOwn = seldom(t, "behind own", 3)
 	return d
 }
 
@@ -342,7 +344,7 @@ func acquireOf(lock string, w draw) *dlmv1.Acquire {
 	if w.Permits > 0 && (w.Shared || w.Old) { // an exclusive one with a weight now and then
 		a.Weight = uint64(w.Weight)
 	}
-	a.CancelWithCall = w.Same && !w.Shared
+	a.CancelWithCall, a.BehindOwn = w.Same && !w.Shared, w.BehindOwn
 	if w.Wait >= 0 {
 		a.WaitNanos = proto.Uint64(uint64(w.Wait))
 	}

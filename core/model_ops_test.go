@@ -85,7 +85,7 @@ func (h *mHold) sameAs(ask *dlmv1.Acquire) bool {
 		return a.GetLock() == b.GetLock() && a.GetMode() == b.GetMode()
 	}
 	for _, x := range []*dlmv1.Acquire{a, b} {
-		x.WaitNanos, x.Several, x.Weight = nil, false, weight(x)
+		x.WaitNanos, x.Several, x.BehindOwn, x.Weight = nil, false, false, weight(x)
 		if h.revalued {
 			x.Value = nil
 		}
@@ -322,7 +322,7 @@ func (m *model) acquire(s *mSession, sequence uint64, ask *dlmv1.Acquire, no fun
 	}
 	longest, unknown := 0, 0
 	for _, each := range partsOf(ask) {
-		if a := m.inTheWay(s, each, no); a != nil {
+		if a := m.inTheWay(s, each, m.behindOwn(s, ask, each.GetLock()), no); a != nil {
 			if a.GetReason() == dlmv1.Reason_REASON_ALREADY_HELD && len(ask.GetAlso()) > 0 {
 				a.Holds = []*dlmv1.Hold{{Lock: each.GetLock(), Token: a.GetToken()}}
 			}
@@ -352,17 +352,27 @@ func (m *model) acquire(s *mSession, sequence uint64, ask *dlmv1.Acquire, no fun
 	return nil
 }
 
+// behindOwn says whether an acquire may wait for a lock behind its own session.
+func (m *model) behindOwn(s *mSession, ask *dlmv1.Acquire, lock string) bool {
+	fitsSession := 2*(m.places(s)+uint64(len(partsOf(ask)))) <= m.limits.GetHoldsPerSession()
+	fitsQueue := 2*uint64(len(m.queue(lock))+1) <= m.limits.GetWaitersPerLock()
+	return ask.GetBehindOwn() && m.version >= core.Version5 && fitsSession && fitsQueue
+}
+
 // inTheWay says what of a lock keeps a session from asking for it; nil = nothing.
-func (m *model) inTheWay(s *mSession, ask *dlmv1.Acquire, no func(dlmv1.Reason) *dlmv1.Answer) *dlmv1.Answer {
+func (m *model) inTheWay(s *mSession, ask *dlmv1.Acquire, behindOwn bool, no func(dlmv1.Reason) *dlmv1.Answer) *dlmv1.Answer {
+	allowed := func(own *dlmv1.Acquire) bool {
+		return behindOwn || ask.GetSeveral() && own.GetMode() == dlmv1.Mode_MODE_SHARED
+	}
 	for _, h := range m.holds {
-		if h.ask.GetLock() == ask.GetLock() && !h.revoked && h.session == s.id && !(ask.GetSeveral() && h.ask.GetMode() == dlmv1.Mode_MODE_SHARED) {
+		if h.ask.GetLock() == ask.GetLock() && !h.revoked && h.session == s.id && !allowed(h.ask) {
 			a := no(dlmv1.Reason_REASON_ALREADY_HELD)
 			a.Token = h.token
 			return a
 		}
 	}
 	for _, w := range m.queue(ask.GetLock()) {
-		if w.session == s.id && !(ask.GetSeveral() && w.ask.GetMode() == dlmv1.Mode_MODE_SHARED) {
+		if w.session == s.id && !allowed(w.ask) {
 			return no(dlmv1.Reason_REASON_ALREADY_WAITING)
 		}
 	}

@@ -92,6 +92,8 @@ func (r *run) step(i int, s step) {
 		version = core.Version2
 	} else if i < r.old*2 {
 		version = core.Version3
+	} else if i < r.old*5/2 {
+		version = core.Version4
 	}
 	var floor uint64
 	if stamp%5 == 0 { // below the counter, or above it

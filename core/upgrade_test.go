@@ -136,3 +136,23 @@ func TestFormat8(t *testing.T) {
 	u.acquire(dlmv1.Mode_MODE_SHARED, 0, 0, token)
 	u.wantPermits(t, 3, 2)
 }
+
+// testdata/snapshot11.gz is upgradedPool as release 07a4f9c wrote it. While a cluster writes
+// version 4, members of that release must get the same bytes and the same hash.
+func TestFormat11(t *testing.T) {
+	old := unzipped(t, "testdata/snapshot11.gz")
+	u, token := upgradedPool(t, Version4)
+	if !bytes.Equal(u.c.Snapshot(), old) || u.c.Hash() != 0xcaa5ef1127f3b32f {
+		t.Errorf("version 4 gives another snapshot than before, or another hash: %#x", u.c.Hash())
+	}
+	var err error
+	if u.c, err = Restore(old); err != nil {
+		t.Fatal(err)
+	}
+	u.version = Version5
+	u.acquire(dlmv1.Mode_MODE_SHARED, 0, 0, token)
+	u.wantPermits(t, 3, 2)
+	if format := u.c.Snapshot()[len(snapshotMagic)]; format <= snapshot11 {
+		t.Errorf("version 5 is stored in format %d, which that release would take for corrupt", format)
+	}
+}

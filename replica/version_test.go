@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	dlmv1 "dlm/api/dlm/v1"
 	"dlm/core"
 	"dlm/replica"
 )
@@ -13,6 +14,7 @@ func TestVersionFollowsTheLastMember(t *testing.T) {
 	t.Run("1 to 2", func(t *testing.T) { upgradeMembers(t, core.Version1, core.Version2, core.Version1) })
 	t.Run("2 to 3, by default", func(t *testing.T) { upgradeMembers(t, core.Version2, core.Version3, 0) })
 	t.Run("3 to 4, by default", func(t *testing.T) { upgradeMembers(t, core.Version3, core.Version4, 0) })
+	t.Run("4 to 5, by default", func(t *testing.T) { upgradeMembers(t, core.Version4, core.Version5, 0) })
 	t.Run("2 to 4, by default", func(t *testing.T) { upgradeMembers(t, core.Version2, core.Version4, 0) })
 }
 
@@ -37,4 +39,42 @@ func upgradeMembers(t *testing.T, from, to, oldest uint64) {
 			}
 		}
 	}
+}
+
+// A member of the older version would stop at behind_own. So the leader refuses it, and greets its
+// clients again when the last member has been upgraded.
+func TestBehindOwnAwaitsTheLastMember(t *testing.T) {
+	g := newGroup(t, 3, replica.Config{BatchVersion: core.Version4})
+	g.leader()
+	upgrade := func(id uint64) {
+		g.member(id).cfg.BatchVersion = core.Version5
+		g.restart(id)
+		g.advance(3 * time.Second)
+	}
+	for id := range uint64(3) {
+		g.crash(id + 1)
+	}
+	upgrade(1)
+	upgrade(2)
+	leader := g.leader()
+	s := g.open(leader, 1, 1)
+	check := func(sequence uint64, want dlmv1.Reason) {
+		t.Helper()
+		var greeted uint64
+		for _, f := range g.member(leader).got[1] {
+			greeted = max(greeted, f.GetHello().GetBatchVersion())
+		}
+		r := acquire(s, sequence, "b")
+		r.GetAcquire().BehindOwn = true
+		got := g.call(leader, 1, r).GetReason()
+		if offered := greeted >= core.Version5; got != want || offered != (got == dlmv1.Reason_REASON_OK) {
+			t.Errorf("greeted with version %d and got %v, want %v", greeted, got, want)
+		}
+	}
+	g.advance(time.Second)
+	check(1, dlmv1.Reason_REASON_UNSUPPORTED)
+	upgrade(3)
+	g.call(leader, 1, acquire(s, 2, "a"))
+	g.advance(time.Second)
+	check(3, dlmv1.Reason_REASON_OK)
 }

@@ -1025,7 +1025,14 @@ type Acquire struct {
 	// holders to release. Two pending upgrades would deadlock, so the second fails with
 	// REASON_OTHER_UPGRADE. If the old hold ends first, the acquire fails with the reason why it
 	// ended.
-	Replaces      uint64 `protobuf:"varint,12,opt,name=replaces,proto3" json:"replaces,omitempty"`
+	Replaces uint64 `protobuf:"varint,12,opt,name=replaces,proto3" json:"replaces,omitempty"`
+	// Lets the acquire wait behind the session's own holds and waiters, in any mode, as if they were
+	// another session's. It has no effect on a mode change. Send it only if Hello.batch_version is at
+	// least 5.
+	//
+	// Such acquires may fill only half of holds_per_session, of waiters_per_lock, and of the client's
+	// quotas of locks and waiters. Beyond that, the server ignores this field.
+	BehindOwn     bool `protobuf:"varint,13,opt,name=behind_own,json=behindOwn,proto3" json:"behind_own,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1142,6 +1149,13 @@ func (x *Acquire) GetReplaces() uint64 {
 		return x.Replaces
 	}
 	return 0
+}
+
+func (x *Acquire) GetBehindOwn() bool {
+	if x != nil {
+		return x.BehindOwn
+	}
+	return false
 }
 
 // Abandon is logged by the server when the call of an Acquire with `cancel_with_call` ends without
@@ -5422,7 +5436,10 @@ type Hello struct {
 	Term uint64 `protobuf:"varint,10,opt,name=term,proto3" json:"term,omitempty"`
 	// The leader has many clients. One that it has greeted on a standby connection, and that only renews,
 	// should wait until 40% of its lease is left. Those with the least time are then served first.
-	Crowded       bool `protobuf:"varint,11,opt,name=crowded,proto3" json:"crowded,omitempty"`
+	Crowded bool `protobuf:"varint,11,opt,name=crowded,proto3" json:"crowded,omitempty"`
+	// The cluster writes at least this Batch.version from now on, under any leader. A later hello
+	// reports a rise. 0 from a server that supports no version above 4.
+	BatchVersion  uint64 `protobuf:"varint,12,opt,name=batch_version,json=batchVersion,proto3" json:"batch_version,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5532,6 +5549,13 @@ func (x *Hello) GetCrowded() bool {
 		return x.Crowded
 	}
 	return false
+}
+
+func (x *Hello) GetBatchVersion() uint64 {
+	if x != nil {
+		return x.BatchVersion
+	}
+	return 0
 }
 
 type BackupRequest struct {
@@ -5995,7 +6019,7 @@ const file_dlm_v1_dlm_proto_rawDesc = "" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12\x1a\n" +
 	"\breplaces\x18\x02 \x01(\x04R\breplaces\"\v\n" +
 	"\tKeepAlive\"\a\n" +
-	"\x05Close\"\x82\x03\n" +
+	"\x05Close\"\xa1\x03\n" +
 	"\aAcquire\x12\x12\n" +
 	"\x04lock\x18\x01 \x01(\tR\x04lock\x12 \n" +
 	"\x04mode\x18\x02 \x01(\x0e2\f.dlm.v1.ModeR\x04mode\x12\"\n" +
@@ -6010,7 +6034,9 @@ const file_dlm_v1_dlm_proto_rawDesc = "" +
 	"\x06weight\x18\n" +
 	" \x01(\x04R\x06weight\x12\x12\n" +
 	"\x04also\x18\v \x03(\tR\x04also\x12\x1a\n" +
-	"\breplaces\x18\f \x01(\x04R\breplacesB\r\n" +
+	"\breplaces\x18\f \x01(\x04R\breplaces\x12\x1d\n" +
+	"\n" +
+	"behind_own\x18\r \x01(\bR\tbehindOwnB\r\n" +
 	"\v_wait_nanos\"M\n" +
 	"\aAbandon\x12\x12\n" +
 	"\x04lock\x18\x01 \x01(\tR\x04lock\x12\x1a\n" +
@@ -6389,7 +6415,7 @@ const file_dlm_v1_dlm_proto_rawDesc = "" +
 	"\x05hello\x18\x01 \x01(\v2\r.dlm.v1.HelloR\x05hello\x12(\n" +
 	"\aanswers\x18\x02 \x03(\v2\x0e.dlm.v1.AnswerR\aanswers\x12(\n" +
 	"\x05reads\x18\x03 \x03(\v2\x12.dlm.v1.ReadAnswerR\x05reads\x12(\n" +
-	"\anotices\x18\x04 \x03(\v2\x0e.dlm.v1.NoticeR\anotices\"\xa4\x02\n" +
+	"\anotices\x18\x04 \x03(\v2\x0e.dlm.v1.NoticeR\anotices\"\xc9\x02\n" +
 	"\x05Hello\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\fR\tclusterId\x12\x1b\n" +
@@ -6403,7 +6429,8 @@ const file_dlm_v1_dlm_proto_rawDesc = "" +
 	"\astandby\x18\t \x01(\bR\astandby\x12\x12\n" +
 	"\x04term\x18\n" +
 	" \x01(\x04R\x04term\x12\x18\n" +
-	"\acrowded\x18\v \x01(\bR\acrowded\"\x0f\n" +
+	"\acrowded\x18\v \x01(\bR\acrowded\x12#\n" +
+	"\rbatch_version\x18\f \x01(\x04R\fbatchVersion\"\x0f\n" +
 	"\rBackupRequest\" \n" +
 	"\n" +
 	"BackupPart\x12\x12\n" +

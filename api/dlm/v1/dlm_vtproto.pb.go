@@ -752,6 +752,16 @@ func (m *Acquire) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.BehindOwn {
+		i--
+		if m.BehindOwn {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x68
+	}
 	if m.Replaces != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Replaces))
 		i--
@@ -4592,6 +4602,11 @@ func (m *Hello) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.BatchVersion != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.BatchVersion))
+		i--
+		dAtA[i] = 0x60
+	}
 	if m.Crowded {
 		i--
 		if m.Crowded {
@@ -5426,6 +5441,9 @@ func (m *Acquire) SizeVT() (n int) {
 	}
 	if m.Replaces != 0 {
 		n += 1 + protohelpers.SizeOfVarint(uint64(m.Replaces))
+	}
+	if m.BehindOwn {
+		n += 2
 	}
 	n += len(m.unknownFields)
 	return n
@@ -7057,6 +7075,9 @@ func (m *Hello) SizeVT() (n int) {
 	}
 	if m.Crowded {
 		n += 2
+	}
+	if m.BatchVersion != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.BatchVersion))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -8747,6 +8768,26 @@ func (m *Acquire) UnmarshalVT(dAtA []byte) error {
 					break
 				}
 			}
+		case 13:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field BehindOwn", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.BehindOwn = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -18415,6 +18456,25 @@ func (m *Hello) UnmarshalVT(dAtA []byte) error {
 				}
 			}
 			m.Crowded = bool(v != 0)
+		case 12:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field BatchVersion", wireType)
+			}
+			m.BatchVersion = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.BatchVersion |= uint64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

@@ -64,6 +64,9 @@ func (d *Digest) op(r *dlmv1.Request) {
 		if a.GetReplaces() != 0 {
 			d.Num(32, a.GetReplaces())
 		}
+		if a.GetBehindOwn() {
+			d.Num(33)
+		}
 	case *dlmv1.Request_Cancel:
 		d.Num(21, op.Cancel.GetSequence())
 	case *dlmv1.Request_Release:

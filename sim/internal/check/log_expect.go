@@ -67,8 +67,11 @@ func (l *LogChecker) expectAcquire(s *LogSession, op *dlmv1.Acquire) dlmv1.Reaso
 	free, full, unused := true, false, uint64(0)
 	for _, name := range all {
 		k := l.Lock(name)
-		if no := k.inTheWay(s, op, m); no != dlmv1.Reason_REASON_OK {
+		if no := k.inTheWay(s, op); no != dlmv1.Reason_REASON_OK && !l.mayWaitBehindOwn(s, k, op) {
 			return no
+		}
+		if k.otherPermits(m) {
+			return dlmv1.Reason_REASON_OTHER_PERMITS
 		}
 		free = free && len(k.queue) == 0 && k.delayed == 0 && k.admits(m)
 		full = full || uint64(len(k.queue)) >= l.limits.GetWaitersPerLock()

@@ -93,8 +93,8 @@ func (l *LogChecker) nextButFor(k *logLock, w *logWait) bool {
 	return !slices.ContainsFunc(k.queue, func(o *logWait) bool { return o.replaces != 0 && o != w })
 }
 
-// inTheWay is what keeps the session from asking for the lock.
-func (k *logLock) inTheWay(s *LogSession, op *dlmv1.Acquire, m holdMode) dlmv1.Reason {
+// inTheWay says whether the session's own hold or waiter keeps it from asking for the lock.
+func (k *logLock) inTheWay(s *LogSession, op *dlmv1.Acquire) dlmv1.Reason {
 	for _, h := range k.Holds {
 		if h.Session == s.ID && !h.Revoked && !(op.GetSeveral() && h.shared) {
 			return dlmv1.Reason_REASON_ALREADY_HELD
@@ -103,10 +103,22 @@ func (k *logLock) inTheWay(s *LogSession, op *dlmv1.Acquire, m holdMode) dlmv1.R
 	if i := slices.IndexFunc(k.queue, func(w *logWait) bool { return w.session == s.ID }); i >= 0 && !(op.GetSeveral() && k.queue[i].shared) {
 		return dlmv1.Reason_REASON_ALREADY_WAITING // what it has asked for first counts: it may want another hold alone since
 	}
-	if k.otherPermits(m) {
-		return dlmv1.Reason_REASON_OTHER_PERMITS
-	}
 	return dlmv1.Reason_REASON_OK
+}
+
+// mayWaitBehindOwn says whether an acquire has behind_own, and leaves half of each limit to others.
+func (l *LogChecker) mayWaitBehindOwn(s *LogSession, k *logLock, op *dlmv1.Acquire) bool {
+	if !op.GetBehindOwn() || l.version < core.Version5 {
+		return false
+	}
+	more := uint64(len(LocksOf(op)))
+	for _, of := range []string{"locks", "waiters"} {
+		if most := l.Rights.quota(s.who, of); most != 0 && 2*(l.clientHas(s.who, of)+more) > most {
+			return false
+		}
+	}
+	fitsSession := 2*(l.placesOf(s)+more) <= l.limits.GetHoldsPerSession()
+	return fitsSession && 2*uint64(len(k.queue)+1) <= l.limits.GetWaitersPerLock()
 }
 
 // mayHaveAll says whether the caller has the right to the further locks of an acquire.
