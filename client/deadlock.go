@@ -66,6 +66,7 @@ func (c *Client) FindDeadlock(ctx context.Context) (Deadlock, error) {
 // with a timeout and holds with a hold limit, because those end by themselves. It reads all locks,
 // and returns [ErrDenied] if the client may not. If it finds a cycle, it reads them again after 3 s,
 // or after half the time that ctx has left, and reports only a cycle of waits that have lasted.
+// A wait for a lock that its own session holds is taken for a goroutine that awaits its turn.
 //
 // Sessions belong to one process if they have the same principal and their default labels name the
 // same host and process ID. A 'dlm lock' waits for the 'dlm lock' commands that are nested in it.

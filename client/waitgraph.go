@@ -84,18 +84,42 @@ func newWaitGraph(locks []*dlmv1.LockInfo) *waitGraph {
 		bySession: map[uint64][]*wait{}, byProcess: map[process][]*wait{}, nestedIn: map[uint64][]*wait{},
 		libraries: map[string][]*wait{}, unnamed: map[string][]*wait{},
 	}
+	behindOwn := waitsBehindOwnHold(locks)
 	for _, l := range locks {
 		for _, w := range l.GetWaiters() {
-			g.add(&wait{w, l.GetLock()})
+			if w.GetWaitDeadline() == 0 {
+				g.endless[idOf(w)] = true
+			}
+			if !behindOwn[idOf(w)] {
+				g.index(&wait{w, l.GetLock()})
+			}
 		}
 	}
 	return g
 }
 
-func (g *waitGraph) add(w *wait) {
-	if w.GetWaitDeadline() == 0 {
-		g.endless[idOf(w.Waiter)] = true
+// waitsBehindOwnHold returns the waits that conflict with a hold of their own session. They are
+// threads that take turns with a lock, so they pin no hold.
+func waitsBehindOwnHold(locks []*dlmv1.LockInfo) map[waitID]bool {
+	behind := map[waitID]bool{}
+	for _, l := range locks {
+		held := map[uint64]dlmv1.Mode{}
+		for _, h := range l.GetHolders() {
+			held[h.GetSession()] = h.GetMode()
+		}
+		for _, w := range l.GetWaiters() {
+			mode, holds := held[w.GetSession()]
+			exclusive := mode == dlmv1.Mode_MODE_EXCLUSIVE || w.GetMode() == dlmv1.Mode_MODE_EXCLUSIVE
+			if holds && exclusive && w.GetReplaces() == 0 {
+				behind[idOf(w)] = true
+			}
+		}
 	}
+	return behind
+}
+
+// index records a wait that may pin holds.
+func (g *waitGraph) index(w *wait) {
 	p, named := processOf(w)
 	g.bySession[w.GetSession()] = append(g.bySession[w.GetSession()], w)
 	g.byProcess[p] = append(g.byProcess[p], w)
