@@ -80,6 +80,7 @@ func (f *fakeCluster) dial(ctx context.Context, _ engine.Dial) (stream, error) {
 	id := f.core.ClusterID()
 	f.send(st, &dlmv1.ServerFrame{Hello: &dlmv1.Hello{
 		ClusterId: id[:], MemberId: 1, DriftPpm: f.core.Limits().GetDriftPpm(), Window: f.core.Limits().GetWindow(),
+		BatchVersion: core.NewestVersion,
 	}})
 	return st, nil
 }

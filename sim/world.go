@@ -61,6 +61,7 @@ type World struct {
 	probes    *prober
 	acked     check.AckedAppends
 	users     *userChecker
+	order     *orderChecker
 	losses    *lossChecker
 	past      *past
 	guarded   sessionGuard
@@ -123,6 +124,7 @@ func New(p plan.Plan, rec *Recorder) *World {
 	w.guarded.world = w
 	w.elapsed.w = w
 	w.users = newUserChecker(w)
+	w.order = &orderChecker{w: w}
 	w.losses = &lossChecker{w: w, delays: map[uint64]bool{}}
 	w.past = newPast(w)
 	for i := range p.Config.Clients {
@@ -284,6 +286,7 @@ func (w *World) sent(c *client, f *dlmv1.ClientFrame) {
 		w.replies.Request(w.sim.Now(), r)
 		w.gives.sent(r)
 		w.users.sent(c, r)
+		w.order.sent(c, r)
 		w.losses.sent(c, r)
 	}
 	w.probes.sent(c, f)
@@ -298,6 +301,7 @@ func (w *World) delivered(c *client, f *dlmv1.ServerFrame) {
 		}
 		w.guarded.answer(c, a)
 		w.past.answered(c, a)
+		w.order.answer(c, a)
 	}
 	w.probes.delivered(f)
 }
@@ -314,6 +318,7 @@ func (w *World) completed(c *client, k *call, d engine.Completion) {
 	w.past.ended(k, d)
 	w.guarded.opened(c, k, d)
 	w.users.ended(c, k, d)
+	w.order.ended(k, d)
 	if d.Answer != nil {
 		w.replies.Ended(check.CallStart{Op: k.asked.op, Made: k.made, Acked: k.acked}, d.Answer)
 		w.acked.Ended(k.asked.op, d.Answer)

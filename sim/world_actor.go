@@ -320,6 +320,7 @@ func (a *actor) lock(op *plan.Op) {
 		a.c.w.count("lock granted to an actor")
 		h.begin()
 	})
+	a.c.w.order.called(a.c, op.Reenter)
 	if op.AbandonAfter > 0 {
 		a.c.later(op.AbandonAfter, func() {
 			if !ended {

@@ -160,6 +160,7 @@ func (c *client) flush() {
 			return
 		}
 	}
+	c.w.order.flushed(c)
 	c.arm()
 }
 
@@ -206,6 +207,7 @@ func (c *client) told(e *engine.Event) {
 	c.w.guarded.event(c, *e)
 	c.w.past.event(*e)
 	c.w.users.event(c, e)
+	c.w.order.event(c, e)
 	c.w.losses.event(c, e)
 	if e.Kind == engine.EventSessionLost {
 		c.over[e.Session] = c.instances[e.Session]

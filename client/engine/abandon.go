@@ -63,10 +63,12 @@ func (e *Engine) abandon(c *call, why error) {
 	if r != nil && r.refusal != nil {
 		why = fmt.Errorf("%w; last refused: %w", why, r.refusal)
 	}
-	switch {
-	case c.kind == callLock && r == nil:
+	if c.kind == callLock && (r == nil || r.behindOwn) {
 		// The usual cause is a caller that waits for its own hold.
 		why = fmt.Errorf("%w while queued behind another hold or call of the same session", why)
+	}
+	switch {
+	case c.kind == callLock && r == nil:
 		e.sessions[c.session].leaveQueue(e.now, c)
 	case c.kind == callChange && r == nil:
 		e.sessions[c.session].removeDeferred(c)
@@ -110,6 +112,7 @@ func (s *session) abandonAcquire(now time.Duration, r *request) {
 		Op: &dlmv1.Request_Cancel{Cancel: &dlmv1.Cancel{Sequence: r.sequence}},
 	}}
 	s.submit(r.cancel)
+	s.serveQueuesOf(now, r)
 }
 
 func (s *session) dropUnsentAcquire(now time.Duration, r *request) {

@@ -25,6 +25,7 @@ type call struct {
 	id          Call
 	kind        callKind
 	reentrant   bool // see Engine.Reenter
+	staysLocal  bool // it is not sent with Acquire.behind_own again
 	session     uint64
 	started     time.Duration
 	deadline    timer

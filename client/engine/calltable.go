@@ -1,5 +1,7 @@
 package engine
 
+import "cmp"
+
 // Call identifies a call until its Completion. It is never 0, and is not reused within 2^40 calls.
 type Call uint64
 
@@ -10,6 +12,9 @@ const placeBits = 24
 // less than the peak number of concurrent calls. No other call has the same place until the Flush
 // after the one that returned this call's Completion.
 func (c Call) Place() int { return int(c & (1<<placeBits - 1)) }
+
+// compareAge orders calls from the oldest to the newest, also when their serial numbers wrap around.
+func compareAge(a, b *call) int { return cmp.Compare(int64(a.id-b.id), 0) }
 
 // callTable holds the pending calls.
 type callTable struct {

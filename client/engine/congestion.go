@@ -106,7 +106,7 @@ func (e *Engine) launchThrottled() {
 			// The server takes over the rest of the wait timeout.
 			e.timers.disarm(&r.call.waitTimeout)
 			op := r.op.GetOp().(*dlmv1.Request_Acquire)
-			op.Acquire = r.slot.lock.acquireToSend(r.call.acquire, e.now-r.call.started)
+			op.Acquire = r.acquireToSend(e.now)
 		}
 		e.launch(r)
 	}

@@ -9,10 +9,9 @@ import (
 // lock is a session's local state for one lock name. It exists from the first Lock call until the
 // session has nothing left to acquire, hold or release under that name.
 //
-// The server lets a session hold or await a lock only once, so further calls wait in a local queue.
-// Shared holds are the exception: a session may have several, each with its own token, hold limit
-// and place in the server's queue. Each acquire therefore occupies a slot until its release is
-// answered. An exclusive acquire needs the lock to be idle, and takes the primary slot.
+// A session may have several acquires of a lock, each with its own place in the server's queue, and
+// then its own token and hold limit. Each occupies a slot until its release is answered. The calls
+// that cannot be sent yet wait in a local queue.
 type lock struct {
 	name    string
 	queue   []*call // Lock calls that wait for a slot, oldest first
@@ -20,7 +19,7 @@ type lock struct {
 	extras  *lockExtras // nil until needed, which keeps the usual lock small
 }
 
-// lockExtras is the state that only shared holds, mode changes and reordered answers need.
+// lockExtras is the state that only several acquires, mode changes and reordered answers need.
 type lockExtras struct {
 	// slots are those other than the primary one. Each is removed as soon as it is free.
 	slots []*slot
@@ -31,6 +30,8 @@ type lockExtras struct {
 	changes []*request
 	// deferred waits for the outcome of those changes.
 	deferred []deferred
+	// awaitsRoom is set while behindOwnLimit.waiting lists the lock.
+	awaitsRoom bool
 }
 
 // slot follows one acquire until its hold has ended on the server. It is in one of four states.

@@ -99,6 +99,9 @@ func (s *session) remove(r *request) {
 	}
 	admitted := r.state != stateWaiting
 	s.e.retire(r)
+	if r.behindOwn {
+		defer s.endBehindOwn()
+	}
 	if !admitted {
 		s.waiting[r.class] = slices.DeleteFunc(s.waiting[r.class], func(o *request) bool { return o == r })
 		return

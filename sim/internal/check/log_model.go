@@ -37,6 +37,9 @@ type LogSession struct {
 	takeovers []takeover
 }
 
+// Window returns how many sequences the server remembers for the session.
+func (s *LogSession) Window() uint64 { return s.window }
+
 // takeover is the beginning of an instance. The former one may say "held" until its lease is over.
 type takeover struct{ instance, index, formerLease uint64 }
 

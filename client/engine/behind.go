@@ -1,0 +1,146 @@
+package engine
+
+import (
+	"slices"
+	"time"
+
+	dlmv1 "dlm/api/dlm/v1"
+)
+
+// A call for a lock that its own session holds or awaits is sent with Acquire.behind_own. It then has
+// a place in the server's queue, where holders see it and later clients cannot overtake it (G7).
+//
+// The local queue remains for the calls that the server does not take, and for those beyond the bounds
+// below. They move up in order.
+
+const (
+	// behindOwnVersion is the first batch version that supports Acquire.behind_own.
+	behindOwnVersion = 5
+	// maxBehindOwn bounds such acquires for one lock.
+	maxBehindOwn = 8
+	// behindOwnShare bounds them for a session, as a fraction of its window. A holder may need the
+	// rest to finish its work.
+	behindOwnShare = 8
+)
+
+// behindOwnLimit counts a session's unanswered acquires with Acquire.behind_own.
+type behindOwnLimit struct {
+	active int
+	// waiting are the locks whose next call waits for room, oldest first. That call may have ended.
+	waiting []*lock
+}
+
+func (s *session) roomBehindOwn() bool { return s.behindOwn.active < s.window/behindOwnShare }
+
+// canQueueBehindOwn reports whether a call, which is next for a lock, can be sent with
+// Acquire.behind_own now. If only the session's bound prevents that, the lock is served again when
+// there is room.
+func (s *session) canQueueBehindOwn(l *lock, c *call) bool {
+	if !s.e.behindOwn || c.staysLocal || isTry(c.acquire) {
+		return false
+	}
+	ahead := 0
+	for _, sl := range l.slots() {
+		switch r := sl.acquiring; {
+		case r == nil || r.call == nil:
+		case c.reentrant:
+			return false // it will use that call's hold
+		case !r.placed:
+			return false // requests may reach the log in any order
+		case r.behindOwn:
+			ahead++
+		}
+	}
+	if ahead >= maxBehindOwn {
+		return false
+	}
+	if !s.roomBehindOwn() {
+		s.awaitRoom(l)
+		return false
+	}
+	return true
+}
+
+// awaitRoom lists a lock as waiting for the session's bound, unless it is listed.
+func (s *session) awaitRoom(l *lock) {
+	if l.needExtras().awaitsRoom {
+		return
+	}
+	limit := &s.behindOwn
+	if len(limit.waiting) > 2*len(s.locks) {
+		deleted := func(o *lock) bool { return s.locks[o.name] != o }
+		limit.waiting = slices.DeleteFunc(limit.waiting, deleted)
+	}
+	l.extras.awaitsRoom = true
+	limit.waiting = append(limit.waiting, l)
+}
+
+// endBehindOwn passes the room of an acquire that has ended to the lock that has waited longest.
+func (s *session) endBehindOwn() {
+	limit := &s.behindOwn
+	limit.active--
+	for len(limit.waiting) > 0 && s.roomBehindOwn() {
+		l := limit.waiting[0]
+		limit.waiting[0] = nil
+		limit.waiting = limit.waiting[1:]
+		l.extras.awaitsRoom = false
+		s.serveQueue(s.e.now, l)
+	}
+}
+
+// learnVersion takes the cluster's batch version from a hello. When an upgrade is complete, the calls
+// in the local queues move to the server.
+func (e *Engine) learnVersion(now time.Duration, hello *dlmv1.Hello) {
+	if e.behindOwn || hello.GetBatchVersion() < behindOwnVersion {
+		return
+	}
+	e.behindOwn = true
+	for _, id := range sortedKeys(e.sessions) {
+		s := e.sessions[id]
+		for _, name := range sortedKeys(s.locks) {
+			s.serveQueue(now, s.locks[name])
+		}
+	}
+}
+
+// refusedBehindOwn reports whether an acquire with Acquire.behind_own has failed for a reason that
+// may pass while its call waits in the local queue.
+func (r *request) refusedBehindOwn(a *dlmv1.Answer) bool {
+	switch a.GetReason() {
+	case dlmv1.Reason_REASON_ALREADY_HELD, dlmv1.Reason_REASON_ALREADY_WAITING, dlmv1.Reason_REASON_LIMIT,
+		dlmv1.Reason_REASON_OTHER_PERMITS, dlmv1.Reason_REASON_UNSUPPORTED:
+		return r.behindOwn
+	}
+	return false
+}
+
+// grantedTooEarly reports whether another caller in the session may still work under a hold that
+// conflicts with this acquire's grant. The server does not wait for that after a hold limit or a
+// revocation, but two callers of one session must not overlap.
+func (s *session) grantedTooEarly(r *request) bool {
+	for _, granted := range r.allSlots() {
+		if !granted.lock.hasExtraSlots() {
+			continue
+		}
+		for _, sl := range granted.lock.slots() {
+			switch {
+			case sl.held != nil && !(granted.shared && sl.held.mayBeShared()):
+				return true
+			case s.unconfirmed[sl.releasing] && (r.behindOwn || !granted.shared || !sl.shared):
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// waitLocally returns the call of an acquire to its local queues, until the session's own holds and
+// acquires are out of its way. A try fails instead.
+func (s *session) waitLocally(r *request) {
+	if isTry(r.call.acquire) {
+		s.e.complete(r.call, Completion{Session: s.id, Err: errHeldBySession()})
+		return
+	}
+	r.call.staysLocal = true
+	s.retryAcquire(r)
+}

@@ -1,0 +1,105 @@
+package engine
+
+import (
+	"testing"
+
+	dlmv1 "dlm/api/dlm/v1"
+)
+
+// upgraded sends the hello of a cluster that has begun to support Acquire.behind_own.
+func (s *script) upgraded() {
+	s.receive(&dlmv1.ServerFrame{Hello: &dlmv1.Hello{ClusterId: []byte("one"), BatchVersion: behindOwnVersion}})
+}
+
+func (s *script) notice(n *dlmv1.Notice) { s.receive(&dlmv1.ServerFrame{Notices: []*dlmv1.Notice{n}}) }
+
+func (s *script) queued(r *dlmv1.Request) {
+	s.notice(&dlmv1.Notice{Kind: dlmv1.Notice_KIND_QUEUED, Session: r.GetSession(), Sequence: r.GetSequence()})
+}
+
+func (s *script) wantBehindOwn() *dlmv1.Request {
+	s.t.Helper()
+	r := s.requests()
+	if len(r) != 1 || !r[0].GetAcquire().GetBehindOwn() {
+		s.t.Fatalf("got %v, want one acquire with behind_own", r)
+	}
+	return r[0]
+}
+
+func (s *script) wantNoRequests() {
+	s.t.Helper()
+	if r := s.requests(); len(r) != 0 {
+		s.t.Fatalf("got %v, want no requests", r)
+	}
+}
+
+// Waiters stay in the client until the cluster is upgraded. They then move to the server one at a
+// time, because requests may be reordered.
+func TestWaitersMoveToUpgradedServer(t *testing.T) {
+	s := newScript(t, Config{})
+	session := s.open()
+	s.lock(session, "a", 5)
+	s.e.Lock(s.now, 0, session, acquire("a"))
+	s.e.Lock(s.now, 0, session, acquire("a"))
+	s.wantNoRequests()
+	s.upgraded()
+	s.queued(s.wantBehindOwn())
+	s.wantBehindOwn()
+}
+
+func TestRefusedWaiterWaitsLocally(t *testing.T) {
+	for _, reason := range []dlmv1.Reason{
+		dlmv1.Reason_REASON_ALREADY_HELD, dlmv1.Reason_REASON_ALREADY_WAITING, dlmv1.Reason_REASON_LIMIT,
+		dlmv1.Reason_REASON_OTHER_PERMITS, dlmv1.Reason_REASON_UNSUPPORTED,
+	} {
+		s := newScript(t, Config{})
+		session := s.open()
+		s.upgraded()
+		s.lock(session, "a", 5)
+		s.e.Lock(s.now, 0, session, acquire("a"))
+		s.logged(session, s.wantBehindOwn(), &dlmv1.Answer{Reason: reason, Token: 5})
+		s.wantNoRequests()
+		s.e.Unlock(s.now, 0, session, "a", 5)
+		s.logged(session, s.requests()[0], &dlmv1.Answer{})
+		if r := s.requests(); len(r) != 1 || r[0].GetAcquire() == nil || r[0].GetAcquire().GetBehindOwn() {
+			t.Errorf("after %v: got %v, want a plain acquire", reason, r)
+		}
+	}
+}
+
+// After a revocation without a block, the next grant may arrive before the notice of the loss.
+func TestGrantOvertakesOwnLoss(t *testing.T) {
+	s := newScript(t, Config{})
+	session := s.open()
+	s.upgraded()
+	s.lock(session, "a", 5)
+	s.e.Lock(s.now, 0, session, acquire("a"))
+	s.logged(session, s.wantBehindOwn(), &dlmv1.Answer{Token: 6})
+	if r := s.requests(); len(r) != 1 || r[0].GetRelease().GetToken() != 6 {
+		t.Errorf("got %v, want the release of token 6", r)
+	}
+	if len(s.fx.Done) != 0 || s.e.Held(s.now, session, "a", 6) {
+		t.Error("two callers hold the lock")
+	}
+}
+
+// The loss of a waiter's grant may arrive first, and be taken for that of a hold in a mode change.
+func TestLossOfGrantDuringChange(t *testing.T) {
+	s := newScript(t, Config{})
+	session := s.open()
+	s.upgraded()
+	s.lock(session, "a", 5)
+	s.e.Lock(s.now, 0, session, &dlmv1.Acquire{Lock: "a", Mode: dlmv1.Mode_MODE_SHARED})
+	waiter := s.wantBehindOwn()
+	s.e.Guard(session, 5)
+	s.e.Change(s.now, 0, session, &dlmv1.Acquire{Lock: "a", Mode: dlmv1.Mode_MODE_SHARED, Replaces: 5})
+	s.flush()
+	s.notice(&dlmv1.Notice{
+		Kind: dlmv1.Notice_KIND_LOCK_LOST, Session: session, Lock: "a", Token: 7, Reason: dlmv1.Reason_REASON_LOCK_REVOKED,
+	})
+	s.logged(session, waiter, &dlmv1.Answer{Token: 7})
+	s.wantNoRequests() // the guard postpones the release
+	if len(s.fx.Done) != 1 || s.fx.Done[0].Err == nil {
+		t.Errorf("got %+v, want the waiter to fail", s.fx.Done)
+	}
+}
