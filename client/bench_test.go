@@ -10,7 +10,18 @@ import (
 	"dlm/client"
 )
 
+// BenchmarkPairs has many goroutines of one session, each with a lock of its own.
 func BenchmarkPairs(b *testing.B) {
+	var n atomic.Int64
+	pairs(b, func() string { return fmt.Sprint("lock", n.Add(1)) })
+}
+
+// BenchmarkContendedPairs has them all take turns with one lock.
+func BenchmarkContendedPairs(b *testing.B) {
+	pairs(b, func() string { return "lock" })
+}
+
+func pairs(b *testing.B, nextName func() string) {
 	addr, stop := startServer()
 	defer stop()
 	c, _ := client.Dial(addr)
@@ -19,10 +30,9 @@ func BenchmarkPairs(b *testing.B) {
 	if err != nil {
 		b.Fatal(err)
 	}
-	var n atomic.Int64
 	b.SetParallelism(32)
 	b.RunParallel(func(pb *testing.PB) {
-		name := fmt.Sprint("lock", n.Add(1))
+		name := nextName()
 		for pb.Next() {
 			l, err := s.Lock(b.Context(), name)
 			if err != nil {
