@@ -68,6 +68,9 @@ func drawJobPlan(t *rapid.T) plan {
 		if s.variant == thenLeaderDies {
 			s.stop, s.down = oneOf(t, sigterm, sigkill, powerOff), ttl
 		}
+		if s.variant == clockBehind {
+			s.down = oneOf(t, sec, 2*sec, 5*sec) // until the other machines start
+		}
 		p.steps = append(p.steps, s)
 	}
 	return p
@@ -201,9 +204,14 @@ func (w *world) revertUnderJobs(s step) {
 	for _, m := range w.fleet {
 		m.dir = copies[m]
 	}
+	early := w.fleet
 	switch s.variant {
 	case clockBehind:
 		behind := w.pick(s.machine)
+		early = []*machine{behind, w.next(behind)} // a bare majority elects the leader
+		if len(w.fleet) == 5 {
+			early = append(early, w.next(early[1]))
+		}
 		behind.hoursBehind.Store(1)
 		defer behind.hoursBehind.Store(0)
 	case reconnectLate:
@@ -212,6 +220,8 @@ func (w *world) revertUnderJobs(s step) {
 		}
 	}
 	boot()
+	w.startAll(early)
+	w.pause(s.down)
 	w.startAll(w.fleet)
 	if s.variant == reconnectLate {
 		w.takeLeases(w.fleet, 10)

@@ -96,7 +96,9 @@ func (w *world) useJobSession(j *job, c *client.Client) {
 	s, err := c.OpenSession(w.ctx, client.WithTTL(w.jobs.ttl))
 	for runs := 0; err == nil && runs < 4; runs++ {
 		a := w.jobs.accounts[j.rng.IntN(len(w.jobs.accounts))]
+		r := w.ledger.request(j.name, a.lock)
 		err = s.Lead(w.ctx, a.lock, func(ctx context.Context, l *client.Lock) error {
+			w.ledger.granted(r, l.Token(), l.Held)
 			return w.work(ctx, j, a, l.Token())
 		})
 	}

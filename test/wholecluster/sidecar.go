@@ -21,9 +21,20 @@ func (s sidecar) DialContext(_ context.Context, _, address string) (net.Conn, er
 	near, far := net.Pipe()
 	go func() {
 		defer far.Close()
-		ctx, cancel := context.WithTimeout(s.ctx, sidecarTimeout)
-		defer cancel()
-		if back, err := s.sockets.DialContext(ctx, "tcp", address); err == nil {
+		dialed := make(chan net.Conn, 1)
+		go func() {
+			defer close(dialed)
+			ctx, cancel := context.WithTimeout(s.ctx, sidecarTimeout)
+			defer cancel()
+			if back, err := s.sockets.DialContext(ctx, "tcp", address); err == nil {
+				dialed <- back
+			}
+		}()
+		// A pipe has no buffer. A socket takes the client's first message before the proxy reads it.
+		first := make([]byte, 1024)
+		n, _ := far.Read(first)
+		if back := <-dialed; back != nil {
+			_, _ = back.Write(first[:n])
 			splice(far, back)
 		}
 	}()
