@@ -33,10 +33,10 @@ var bugs = []bug{
 		{"_clock.py", "time.CLOCK_BOOTTIME", "time.CLOCK_MONOTONIC"},
 	}},
 	{"python", "child-releases", fork, safeLeases, []edit{
-		{"_hold.py", "            self.ended = self.released.done = True\n", `            self.ended = self.released.done = True
+		{"_hold.py", "            self.released.done = True\n", `            self.released.done = True
             from urllib import request
-            url = f"http://{self.backend.cluster.preferred.address}/v1/sessions/close"
-            body = '{"session": "%s"}' % self.backend._claims[self].session.handle
+            url = f"http://{self.owner.cluster.preferred.address}/v1/sessions/close"
+            body = '{"session": "%s"}' % self._grant.window.handle
             request.urlopen(request.Request(url, body.encode(), {"Content-Type": "application/json"}))
 `},
 	}},
@@ -48,20 +48,20 @@ var bugs = []bug{
 		{"_background.py", "_native.start_thread(self._log, ())", "self._log()"},
 	}},
 	{"python", "second-user-releases", sharedObject, result, []edit{
-		{"_base.py", "if self._refused and caller in self._refused:", "if False:"},
-		{"_base.py", "if hold.scoped and not leaves_block and", "if False and"},
+		{"_lock.py", "[] if caller.refused is self._request else granted", "granted"},
+		{"_lock.py", "for hold in others if not hold.scoped]", "for hold in others]"},
 	}},
 	{"asyncio", "never-cancels", cancellation, noOrphans, []edit{
-		{"_session.py", "elif not self._call.sequence:", "elif True:"},
+		{"_claim.py", "elif self._call.done or not self._call.sequence:", "elif True:"},
 	}},
 	{"asyncio", "queues-again-after-reset", queueOrder, fairness, []edit{
-		{"_cluster.py", "        first_failure = ", "        if self._path.endswith('poll'):\n            raise error\n        first_failure = "},
-		{"_batch.py", "await asyncio.sleep(jitter(0.5, 1))", "[s.retire() for s in list(self.sessions)]"},
+		{"_cluster.py", "        first_failure = ", "        if self.path.endswith('poll'):\n            raise error\n        first_failure = "},
+		{"_batch.py", "break  # the lane", "[w.screen({'reason': 'already_held'}) for w in list(self.windows)]  # the lane"},
 	}},
 
 	// These edits are made in the compiler's output, so they use only text that it leaves as it is.
 	{"typescript", "lease-from-answer", lateRenewal, safeLeases, []edit{
-		{"session.ts", "this.lease.until, call.sent + ", `this.lease.until, require("./clock.js").now() + `},
+		{"session.ts", "lease.until, call.sent + ", `lease.until, require("./clock.js").now() + `},
 	}},
 	{"typescript", "held-ignores-clock", blockedPastLease(false), safeLeases, []edit{
 		{"hold.ts", "if (this.token && !this.lost && ", "if (false && "},
@@ -74,7 +74,7 @@ var bugs = []bug{
 		{"batch.ts", "call.alone = invalid;", "call.sequence = 0; call.onError = undefined;"},
 	}},
 	{"typescript", "never-cancels", cancellation, noOrphans, []edit{
-		{"claim.ts", "else if (!this.#call.sequence)", "else if (true)"},
+		{"claim.ts", "if (this.#call.sequence && ", "if (false && "},
 	}},
 
 	// Each of these needs a compilation, so only the long run has them.

@@ -80,6 +80,8 @@ class Scripted(contextlib.ExitStack):
         outer = self
 
         class Handler(http.server.BaseHTTPRequestHandler):
+            wbufsize = -1  # a response arrives at once, before the client sees that the clock has moved
+
             def do_POST(self):
                 action = self.path.rpartition("/")[2]
                 outer.requests.append(
@@ -88,10 +90,13 @@ class Scripted(contextlib.ExitStack):
                 outer.headers, responses = self.headers, script[action]
                 response = responses.pop(0) if len(responses) > 1 else responses[0]
                 if response := response() if callable(response) else response:
+                    body = json.dumps(response[1]).encode()
                     self.send_response(response[0])
+                    self.send_header("Content-Length", len(body))
+                    self.send_header("Connection", "close")
                     self.send_header("Dlm-Cluster-Id", outer.cluster)
                     self.end_headers()
-                    self.wfile.write(json.dumps(response[1]).encode())
+                    self.wfile.write(body)
 
             def log_message(self, *_):
                 pass

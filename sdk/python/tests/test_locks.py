@@ -1,6 +1,8 @@
 """Lock objects as decorators, and with several users. They behave alike with the fake and with a cluster."""
 
 import asyncio
+import contextlib
+import contextvars
 import logging
 import sys
 import threading
@@ -59,6 +61,69 @@ class Locks(unittest.TestCase):
         asyncio.run(main())
         self.assertEqual((max(most), len(most)), (3, 20))
 
+    def test_block_ends_its_own_hold_in_any_thread(self):
+        semaphore = self.client.semaphore("a", 3)
+
+        def with_statement():
+            with semaphore as hold:
+                yield hold
+
+        def exit_stack():
+            with contextlib.ExitStack() as stack:
+                yield stack.enter_context(semaphore)
+
+        for block in with_statement, exit_stack:
+            blocks = [block() for _ in range(3)]
+            holds = [next(block) for block in blocks]
+            self.assertEqual([hold.slots for hold in holds], [(0,), (1,), (2,)])
+            self.other.submit(next, blocks[1], None).result()
+            self.assertEqual([hold.held() for hold in holds], [True, False, True])
+            next(blocks[0], None)
+            self.assertEqual([hold.held() for hold in holds], [False, False, True])
+            next(blocks[2], None)
+
+    def test_worker_of_a_framework_waits_for_its_earlier_job(self):
+        contextvars.Context().run(self.lock.acquire)
+        self.assertFalse(contextvars.Context().run(self.lock.acquire, timeout=0.01))
+
+    def test_helper_is_not_given_one_of_several_holds(self):
+        semaphore = self.client.semaphore("a", 2)
+        with semaphore:
+            self.assertEqual(self.other.submit(lambda: semaphore.slots).result(), (0,))
+            with semaphore:
+                self.assertEqual(semaphore.slots, (1,))
+                self.assertTrue(self.other.submit(semaphore.held).result())
+                self.assertIsInstance(self.other.submit(lambda: semaphore.slots).exception(), RuntimeError)
+
+    def test_task_sees_the_hold_that_it_was_started_under(self):
+        semaphore = self.fake.aio_client().semaphore("a", 2)
+
+        async def slots():
+            return semaphore.slots
+
+        async def main():
+            async with semaphore, semaphore:
+                return await asyncio.create_task(slots())
+
+        self.assertEqual(asyncio.run(main()), (1,))
+
+    def test_semaphore_is_released_after_a_failed_try(self):
+        semaphore = self.client.semaphore("a", 1)
+        self.assertEqual([semaphore.acquire(False), semaphore.acquire(False)], [True, False])
+        semaphore.release()
+        self.assertRaises(RuntimeError, semaphore.release)
+
+    def test_yielded_object_is_a_lock(self):
+        with self.lock as first:
+            first.release()
+            first.acquire()
+            self.lock.lost.set()
+            self.assertTrue(first.lost.is_set())
+        with first as second:
+            self.assertEqual((first.token, second.token, self.lock.token), (3, 3, 3))
+        with self.lock:
+            self.assertEqual((second.token, second.held()), (3, False))
+
     def test_slots_of_a_huge_weight(self):
         with (
             self.client.semaphore("a", 2**62, weight=2**61) as huge,
@@ -111,7 +176,7 @@ class Locks(unittest.TestCase):
 
     def test_supervisor_is_woken(self):
         supervisor = self.other.submit(self.lock.lost.wait, 60)
-        eventually(lambda: self.lock._sleepers)
+        eventually(lambda: self.lock._users.sleepers)
         self.lock.acquire()
         self.fake.revoke("a")
         self.assertTrue(supervisor.result())

@@ -105,6 +105,15 @@ class Blocking(unittest.TestCase):
 
         self.assertEqual(asyncio.run(both()), [dlm.InvalidArgument, bool])
 
+    def test_refused_release_is_repeated(self):
+        with Server() as own, dlm.Client(own.address) as client, client.lock("a", ttl=600):
+            with self.assertLogs("dlm") as logs:
+                with client.lock("a long name", ttl=600):
+                    own.dlm("limits", "set", "name-bytes", "3")
+                eventually(lambda: logs.output)
+            own.dlm("limits", "set", "name-bytes", "255")
+            eventually(lambda: not own.lock("a%20long%20name")["holders"])
+
     def test_outage_fails_a_waiter_and_leaves_nothing_behind(self):
         with Server() as own, dlm.Client(own.address, retry_for=1) as client:
             client.lock("outage").acquire()

@@ -6,17 +6,23 @@
  */
 
 import { randomUUID } from "node:crypto";
-import { jitter, now, sleep } from "./clock.js";
-import { type Cluster, Route } from "./cluster.js";
-import { DlmError, InvalidArgumentError, UnavailableError } from "./errors.js";
-import { SLOW_LINK, soon } from "./hold.js";
-import type { Session } from "./session.js";
-import { Standby } from "./standby.js";
+import { Alarm, jitter, now, sleep, soon } from "./clock.js";
+import { type Cluster, LARGE, type Query, type Reply, Route, SLOW_LINK } from "./cluster.js";
+import { DlmError, fromResponse, InvalidArgumentError, UnavailableError } from "./errors.js";
 
 const MOST_REQUESTS = 256;
 const MOST_BYTES = 512 << 10; // below the default limit of common proxies
 const HEDGE = 500;
 const POLL = 5000; // a frozen follower can delay a grant by this long
+const STANDBY_POLL = 10_000; // a client that has vanished counts as waiting for this long
+
+export interface Opened {
+  session: string;
+  held_ms: number;
+  sequence?: string;
+  window?: number;
+  features?: string[];
+}
 
 export interface Loss {
   lock: string;
@@ -36,6 +42,7 @@ export interface Result {
   limit_ms?: number;
   offset?: number;
   lost?: Loss[];
+  sequence?: string;
 }
 
 interface Polled {
@@ -44,10 +51,50 @@ interface Polled {
   results: { session: string; sequence: string; result: Result }[];
 }
 
-/** Since when the cluster has owed some progress, and the route that shows why. */
-export interface Stall {
-  since: number;
-  route: Route;
+export function errorOf({ status, message = "", reason = "" }: Result): DlmError {
+  return fromResponse(status, message, reason);
+}
+
+/** The numbered requests of one session. */
+export class Window {
+  readonly handle: string;
+  readonly ttl: number;
+  readonly mostAcquires: number;
+  /** How many of its requests fit into a batch of releases or of appends. */
+  readonly laneShare: number;
+  readonly unanswered = new Set<number>();
+  closing = false;
+  dropped = false;
+  #last = 0;
+
+  /** `screen` sees each failure before the call's own handler. */
+  constructor(
+    readonly channel: Channel,
+    opened: Opened,
+    readonly screen: (failure: Partial<Result>) => void,
+  ) {
+    [this.handle, this.ttl] = [opened.session, opened.held_ms];
+    // It has room for the acquires, a batch of releases, one of appends, and a renewal.
+    const size = Math.max(4, opened.window ?? 0);
+    [this.mostAcquires, this.laneShare] = [(size - 2) >> 1, Math.max(1, size >> 3)];
+    channel.windows.add(this);
+  }
+
+  number(): number {
+    this.unanswered.add(++this.#last);
+    return this.#last;
+  }
+
+  close(onClosed: () => void): void {
+    if (!this.closing) this.channel.releases.add(new Call(this, '"op":"close"', onClosed));
+    this.closing = true;
+  }
+
+  /** Stops all repeats. */
+  drop(): void {
+    this.dropped = true;
+    this.channel.remove(this);
+  }
 }
 
 /** One numbered request. It is repeated until it has a result or is dropped. */
@@ -60,40 +107,40 @@ export class Call {
   alone = false;
   #done = false;
 
-  /** `onError` is told when all servers refuse the client. The repeats go on. */
+  /** `onError` is told when all servers refuse the client. The repeats go on. At `neededBy`, a lock is lost without the result. */
   constructor(
-    readonly session: Session,
+    readonly window: Window,
     readonly fields: string,
     readonly onResult: (result: Result, call: Call) => void,
     readonly onError?: (error: DlmError) => void,
+    readonly neededBy = Infinity,
   ) {}
 
   key(): string {
-    return `${this.session.handle} ${this.sequence}`;
+    return `${this.window.handle} ${this.sequence}`;
   }
 
   /** Stops the repeats. A copy that was sent may still take effect. */
   drop(): void {
     this.#done = true;
-    this.session.unanswered.delete(this.sequence);
+    this.window.unanswered.delete(this.sequence);
   }
 
   finish(result: Result): void {
     if (!this.wanted()) return;
     this.drop();
+    if (result.status !== 200) this.window.screen(result);
     this.onResult(result, this);
   }
 
   wanted(): boolean {
-    return !this.#done && !this.session.dropped;
+    return !this.#done && !this.window.dropped;
   }
 }
 
-export class Lane implements Stall {
+export class Lane {
   readonly route: Route;
-  since = Infinity;
-  busy = false;
-  onIdle = (): void => {};
+  #busy = false;
   #queue: Call[] = [];
   #batch: Call[] = [];
 
@@ -106,14 +153,35 @@ export class Lane implements Stall {
 
   add(call: Call): Call {
     this.#queue.push(call);
-    if (!this.busy) soon(() => void this.#run()); // the calls of one step share a batch
-    this.busy = true;
+    if (!this.#busy) soon(() => void this.#run()); // the calls of one step share a batch
+    this.#busy = true;
     return call;
   }
 
-  /** Returns the calls that have been sent and may be sent again. */
-  unanswered(): Map<string, Call> {
-    return new Map([...this.#batch, ...this.#queue].filter((call) => call.sequence).map((call) => [call.key(), call]));
+  /** Returns the result of a call, or throws its failure. */
+  async ask(window: Window, fields: string, patience: number, signal?: AbortSignal): Promise<Result> {
+    const answered = new Alarm();
+    let outcome: Result | DlmError | undefined;
+    const settle = (first: Result | DlmError): void => {
+      outcome ??= first;
+      answered.ring();
+    };
+    const call = this.add(new Call(window, fields, settle, settle));
+    try {
+      await answered.sleepUntil(now() + patience, signal);
+      outcome ??= this.route.error();
+    } finally {
+      call.drop();
+      this.prune();
+    }
+    if (outcome instanceof DlmError) throw outcome;
+    if (outcome.status !== 200) throw errorOf(outcome);
+    return outcome;
+  }
+
+  /** Returns the calls that may still be sent. */
+  calls(): Call[] {
+    return [...this.#batch, ...this.#queue];
   }
 
   /** Gives up the batch in progress if nobody wants its results. */
@@ -128,28 +196,28 @@ export class Lane implements Stall {
       const again = (await this.#send(batch)).filter((call) => call.wanted());
       this.#batch = [];
       this.#queue.unshift(...again);
-      if (again.length < batch.length) this.since = Infinity;
+      if (again.length < batch.length) this.route.progressed();
       const longest = this.kind === "renewals" ? this.channel.renewalHedge() : 2000;
       pause = again.length > 0 ? Math.min(Math.max(2 * pause, 50), longest) : 0;
       if (pause) await sleep(pause * jitter(0.5, 1));
     }
-    [this.busy, this.since] = [false, Infinity];
-    this.onIdle();
+    this.#busy = false;
+    this.route.progressed();
   }
 
   #take(): Call[] {
     const batch: Call[] = [];
-    const counts = new Map<Session, number>();
+    const counts = new Map<Window, number>();
     let [size, taken] = [0, 0];
     for (const call of this.#queue) {
       if (call.wanted()) {
-        const count = (counts.get(call.session) ?? 0) + 1;
+        const count = (counts.get(call.window) ?? 0) + 1;
         size += call.fields.length;
-        const overShare = this.kind === "limited" && count > call.session.laneShare;
+        const overShare = this.kind === "limited" && count > call.window.laneShare;
         const full = overShare || size > MOST_BYTES || batch.length === MOST_REQUESTS;
         if (batch[0] && (full || call.alone || batch[0].alone)) break;
-        counts.set(call.session, count);
-        if (!call.sequence) [call.sequence, call.sent] = [call.session.number(), now()];
+        counts.set(call.window, count);
+        if (!call.sequence) [call.sequence, call.sent] = [call.window.number(), now()];
         batch.push(call);
       }
       taken++;
@@ -162,40 +230,43 @@ export class Lane implements Stall {
   async #send(batch: Call[]): Promise<Call[]> {
     const { channel, route } = this;
     const body = this.#encode(batch);
-    const takes = body.length > 16 << 10 ? body.length / SLOW_LINK : 0;
+    const takes = body.length > LARGE ? body.length / SLOW_LINK : 0;
     const hedge = this.kind === "renewals" ? channel.renewalHedge() : channel.cluster.hedge(HEDGE);
-    this.since = Math.min(this.since, now() + takes);
-    let response: { mailbox: string; results?: Result[] };
+    const neededBy = this.kind === "renewals" ? () => this.#neededBy() : undefined;
+    route.expect(now() + takes);
+    let reply: Reply<{ mailbox: string; results: Result[] }>;
     try {
-      const call = { path: "/v1/batch", body, hedge, takes, cluster: channel.clusterId, route };
-      response = (await channel.cluster.call<typeof response>(call)).body;
-      if (response.results?.length !== batch.length) throw new DlmError("the response to a batch lacks results", "bad_response");
+      reply = await channel.cluster.call({ path: "/v1/batch", body, hedge, takes, cluster: channel.clusterId, route, neededBy });
     } catch (error) {
       return refused(batch, error as DlmError);
     }
     const again: Call[] = [];
-    for (const [index, result] of response.results.entries()) {
+    for (const [index, result] of reply.body.results.entries()) {
       const call = batch[index]!;
       if (result.status === 503) {
-        route.failures.set(channel.cluster.preferred, new UnavailableError(result.message!, result.reason!));
+        route.failures.set(reply.server, new UnavailableError(result.message!, result.reason!));
         again.push(call);
       } else if (result.status !== 202) {
         call.finish(result);
       } else if (call.wanted()) {
-        call.session.unanswered.delete(call.sequence);
-        channel.queued(call, response.mailbox);
+        call.window.unanswered.delete(call.sequence);
+        channel.queued(call, reply.body.mailbox);
         call.onResult(result, call);
       }
     }
     return again;
   }
 
+  #neededBy(): number {
+    return Math.min(...this.calls().map((call) => call.neededBy).filter((moment) => moment > now()));
+  }
+
   #encode(batch: Call[]): string {
-    const others = new Map<Session, Set<number>>();
-    const requests = batch.map(({ session, sequence, fields }) => {
-      if (!others.has(session)) others.set(session, new Set(session.unanswered));
-      others.get(session)!.delete(sequence);
-      return `{"session":"${session.handle}","sequence":${sequence},${fields}}`;
+    const others = new Map<Window, Set<number>>();
+    const requests = batch.map(({ window, sequence, fields }) => {
+      if (!others.has(window)) others.set(window, new Set(window.unanswered));
+      others.get(window)!.delete(sequence);
+      return `{"session":"${window.handle}","sequence":${sequence},${fields}}`;
     });
     const awaited = [...others].filter(([, all]) => all.size > 0).map(([{ handle }, all]) => ({ session: handle, sequences: [...all] }));
     const rest = awaited.length > 0 ? `,"awaited":${JSON.stringify(awaited)}` : "";
@@ -209,7 +280,9 @@ function refused(batch: Call[], error: DlmError): Call[] {
   for (const call of batch) {
     call.alone = invalid;
     if (invalid && batch.length === 1) call.finish({ status: 400, reason: error.reason, message: error.message });
-    else if (!invalid && call.wanted()) call.onError?.(error);
+    if (invalid || !call.onError || !call.wanted()) continue;
+    call.window.screen({ reason: error.reason });
+    call.onError(error);
   }
   return batch;
 }
@@ -217,14 +290,14 @@ function refused(batch: Call[], error: DlmError): Call[] {
 /** The lanes of one client to one cluster. */
 export class Channel {
   readonly id = randomUUID();
-  readonly sessions = new Set<Session>();
+  readonly windows = new Set<Window>();
   readonly renewals = new Lane(this, "renewals");
   readonly acquires = new Lane(this, "acquires");
   readonly releases = new Lane(this, "limited");
   readonly appends = new Lane(this, "limited");
   readonly #queued = new Map<string, Call>(); // in the order of asking
-  readonly #poll: Stall = { since: Infinity, route: new Route(true) };
-  readonly #standby: Standby;
+  readonly #route = new Route(true);
+  #standby?: AbortController;
   #mailbox = "";
   #position = 0;
   #polling = false;
@@ -232,40 +305,38 @@ export class Channel {
   constructor(
     readonly cluster: Cluster,
     readonly clusterId: string,
-  ) {
-    this.#standby = new Standby(cluster, `{"client":"${this.id}","requests":[]}`, () => this.#queued.size > 0);
-  }
+  ) {}
 
   renewalHedge(): number {
-    const ttl = Math.min(...[...this.sessions].map((session) => session.ttl));
+    const ttl = Math.min(...[...this.windows].map((window) => window.ttl));
     return Math.min(this.cluster.hedge(Math.min(2000, Math.max(250, ttl / 10))), Math.max(250, ttl / 4));
   }
 
-  /** Returns the longest wait for an answer that a waiter needs. */
-  stall(): Stall {
-    return [this.acquires, this.renewals, this.#poll].reduce((a, b) => (b.since < a.since ? b : a));
+  /** Returns where a waiter has been without an answer that it needs for the longest time. */
+  stall(): Route {
+    return [this.acquires.route, this.renewals.route, this.#route].reduce((a, b) => (b.owedSince < a.owedSince ? b : a));
   }
 
-  remove(session: Session): void {
-    this.sessions.delete(session);
-    for (const [key, call] of this.#queued) if (call.session === session) this.#queued.delete(key);
+  remove(window: Window): void {
+    this.windows.delete(window);
+    for (const [key, call] of this.#queued) if (call.window === window) this.#queued.delete(key);
     for (const lane of [this.renewals, this.acquires, this.releases, this.appends]) lane.prune();
-    if (this.#queued.size === 0) this.#poll.route.interrupt();
-    if (this.sessions.size === 0) this.#standby.stop();
+    if (this.#queued.size === 0) this.#route.interrupt();
+    if (this.windows.size === 0) this.#standby?.abort();
   }
 
   queued(call: Call, mailbox: string): void {
     if (mailbox !== this.#mailbox) {
-      this.#poll.route.interrupt();
       this.#askAgain();
       [this.#mailbox, this.#position] = [mailbox, 0];
     }
     this.#queued.set(call.key(), call);
     if (!this.#polling) void this.#keepPolling();
-    this.#standby.start();
+    if (!this.#standby && this.cluster.servers.length > 1) void this.#standBy();
   }
 
   #askAgain(): void {
+    this.#route.interrupt();
     for (const call of this.#queued.values()) this.acquires.add(call);
     this.#queued.clear();
   }
@@ -273,11 +344,10 @@ export class Channel {
   async #keepPolling(): Promise<void> {
     this.#polling = true;
     while (this.#queued.size > 0) {
-      const [mailbox, { route }] = [this.#mailbox, this.#poll];
-      const body = { client: this.id, mailbox, after: this.#position, poll: POLL / 1000 };
-      const call = { path: "/v1/batch/poll", body, hedge: this.cluster.hedge(HEDGE), takes: POLL, cluster: this.clusterId, route };
-      this.#poll.since = now() + POLL;
-      const reply = await this.cluster.call<Polled>(call).catch(() => undefined);
+      const route = this.#route;
+      route.expect(now() + POLL);
+      const [mailbox, reply] = [this.#mailbox, await this.#askMailbox({ takes: POLL, hedge: this.cluster.hedge(HEDGE), route })];
+      route.progressed();
       if (route.interrupted || mailbox !== this.#mailbox) continue;
       if (reply && !reply.body.ended) {
         this.#position = reply.body.position;
@@ -287,11 +357,35 @@ export class Channel {
       if (!reply) await sleep(jitter(500, 1000));
       this.#askAgain(); // if the servers refuse the client, that lane tells the waiters why
     }
-    [this.#polling, this.#poll.since] = [false, Infinity];
+    this.#polling = false;
+  }
+
+  /**
+   * Notices a change of leader while the poll waits at a leader that has fallen silent.
+   *
+   * A follower closes the connections that it forwards when the leader changes. So a second, long poll
+   * through another member ends at once then, and a cluster that is only slow gets no extra load.
+   */
+  async #standBy(): Promise<void> {
+    const { signal } = (this.#standby = new AbortController());
+    await sleep(jitter(100, 200)); // most waits are over by then
+    for (; this.#queued.size > 0 && !signal.aborted; await sleep(jitter(500, 1000))) {
+      const [mailbox, reply] = [this.#mailbox, await this.#askMailbox({ takes: STANDBY_POLL, hedge: POLL, aside: true, signal })];
+      if (!reply?.body.ended || mailbox !== this.#mailbox) continue;
+      this.cluster.preferred = reply.server;
+      this.#askAgain();
+    }
+    this.#standby = undefined;
+  }
+
+  #askMailbox(how: Partial<Query> & { takes: number }): Promise<Reply<Polled> | undefined> {
+    const body = { client: this.id, mailbox: this.#mailbox, after: this.#position, poll: how.takes / 1000 };
+    return this.cluster.call<Polled>({ path: "/v1/batch/poll", body, cluster: this.clusterId, ...how }).catch(() => undefined);
   }
 
   #deliver({ results }: Polled): void {
-    const overtaken = this.acquires.unanswered(); // a result can arrive before the news that it is queued
+    // A result can arrive before the news that it is queued.
+    const overtaken = new Map(this.acquires.calls().filter((call) => call.sequence).map((call) => [call.key(), call]));
     for (const { session, sequence, result } of results) {
       const key = `${session} ${sequence}`;
       const call = this.#queued.get(key) ?? overtaken.get(key);

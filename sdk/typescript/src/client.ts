@@ -2,10 +2,11 @@ import type { Backend } from "./backend.js";
 import { link } from "./clock.js";
 import { Engine } from "./engine.js";
 import { closedError, InvalidArgumentError, NotAcquiredError } from "./errors.js";
-import { checkName, Hold } from "./hold.js";
-import type { Lock } from "./lock.js";
+import { Hold } from "./hold.js";
+import { GrantedLock, type Lock } from "./lock.js";
 import type { Leader } from "./observer.js";
 import type { ClientOptions, LeadOptions, LockOptions, ObserveOptions, TryOptions } from "./options.js";
+import { checkName, requestOf } from "./request.js";
 import { settingsOf } from "./settings.js";
 
 type Callback<L, T> = (lock: L) => T | PromiseLike<T>;
@@ -13,9 +14,6 @@ type Callback<L, T> = (lock: L) => T | PromiseLike<T>;
 const CLIENT_OPTIONS = ["servers", "ca", "cert", "key", "token", "tokenFile", "label", "retryForMs"];
 const LEAD_OPTIONS = ["ttlMs", "waitMs", "signal", "value"];
 const LOCK_OPTIONS = [...LEAD_OPTIONS, "mode", "permits", "weight", "holdLimitMs", "lockDelayMs", "atLeastMs", "ifAvailable"];
-
-/** The TTL that `atLeastMs` implies is a multiple of it, so that similar locks share a session. */
-const TTL_STEP = 30_000;
 
 /** Without types, a misspelled option such as `ttl` would be ignored. */
 function checkOptions(options: object, known: string[]): void {
@@ -27,10 +25,6 @@ function checkOptions(options: object, known: string[]): void {
       throw new InvalidArgumentError(`${key} must be a number of milliseconds, at least ${least}, not ${String(value)}`);
     }
   }
-}
-
-function seconds(ms: number | undefined): number | undefined {
-  return ms && ms < Infinity ? ms / 1000 : undefined;
 }
 
 /** A client for a dlm cluster. One is enough for a process. */
@@ -63,7 +57,7 @@ export class Client {
   acquire(name: string, options?: LockOptions): Promise<Lock>;
   acquire(name: string, options: TryOptions): Promise<Lock | null>;
   acquire(name: string, options: LockOptions | TryOptions = {}): Promise<Lock | null> {
-    return this.#acquire(name, options, false, false).then((hold) => hold?.lock ?? null);
+    return this.#acquire(name, options, false, false).then((hold) => hold && new GrantedLock(hold));
   }
 
   /**
@@ -111,43 +105,36 @@ export class Client {
   async #run<T>(name: string, options: LockOptions | TryOptions, callback: Callback<Lock, T> | undefined, leads: boolean): Promise<T> {
     if (typeof callback !== "function") throw new InvalidArgumentError("the callback is missing");
     const hold = await this.#acquire(name, options, leads, true);
+    const lock = hold && new GrantedLock(hold);
     let result: T;
     try {
-      result = await callback((hold?.lock ?? null) as Lock); // null only with ifAvailable, whose overload allows it
+      result = await callback(lock as Lock); // null only with ifAvailable, whose overload allows it
     } catch (error) {
       await hold?.end();
       throw error;
     }
-    await hold?.lock.release();
+    await lock?.release();
     return result;
   }
 
   async #acquire(name: string, options: LockOptions | TryOptions, leads: boolean, scoped: boolean): Promise<Hold | null> {
     this.#check(name, options, leads ? LEAD_OPTIONS : LOCK_OPTIONS);
-    const { ifAvailable, waitMs, permits, weight, value, atLeastMs = 0, holdLimitMs = Infinity } = options;
-    if (ifAvailable && waitMs) throw new InvalidArgumentError("ifAvailable does not wait, so it cannot have waitMs");
-    if (permits !== undefined && !(permits >= 1)) throw new InvalidArgumentError(`permits must be at least 1, not ${permits}`);
-    if (atLeastMs === Infinity) throw new InvalidArgumentError("atLeastMs must be finite");
-    if (atLeastMs > holdLimitMs) {
-      throw new InvalidArgumentError(`atLeastMs is ${atLeastMs}, which is longer than the holdLimitMs of ${holdLimitMs}`);
-    }
-    const fields = {
-      mode: options.mode ?? (permits ? "shared" : "exclusive"),
-      permits,
-      weight,
-      value,
-      hold_limit: seconds(holdLimitMs),
-      lock_delay: seconds(options.lockDelayMs),
+    const [request, { signal, ifAvailable }] = [requestOf(name, options, leads), options];
+    signal?.throwIfAborted();
+    const hold = new Hold(this.#backend, request, scoped);
+    const cancel = (): void => {
+      if (!hold.token) hold.fail(signal?.reason);
     };
-    const ttl = seconds(options.ttlMs) ?? seconds(TTL_STEP * Math.ceil(atLeastMs / TTL_STEP));
-    const request = { name, ttl, fields, shared: fields.mode === "shared", leads, atLeastMs };
-    const hold = new Hold(this.#backend, request, ifAvailable ? 0 : (waitMs ?? Infinity), scoped);
+    signal?.addEventListener("abort", cancel);
     try {
-      await hold.acquire(options.signal);
+      this.#backend.start(hold);
+      await hold.granted;
       return hold;
     } catch (error) {
       if (ifAvailable && error instanceof NotAcquiredError) return null;
       throw error;
+    } finally {
+      signal?.removeEventListener("abort", cancel);
     }
   }
 }

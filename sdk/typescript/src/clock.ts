@@ -3,8 +3,14 @@
 /** The longest sleep. Timers stand still during a suspend, so a sleeper must read the clock again. */
 export const TICK = 500;
 
+// The real ones, whatever a test framework installs later.
+const { Date, setTimeout, setInterval, setImmediate } = globalThis;
+const nanoseconds = process.hrtime.bigint.bind(process.hrtime);
+export const cancel = clearTimeout;
+export const afterInput = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
+
 const NOISE = 20;
-const monotonic = (): number => Number(process.hrtime.bigint()) / 1e6;
+const monotonic = (): number => Number(nanoseconds()) / 1e6;
 let offset = Date.now() - monotonic();
 let jumped = 0;
 
@@ -45,7 +51,7 @@ export class Alarm {
       await new Promise<void>((resolve) => {
         const timer = setTimeout(resolve, Math.max(1, Math.min(moment - now(), TICK))).unref();
         this.#wake = () => {
-          clearTimeout(timer);
+          cancel(timer);
           resolve();
         };
       });
@@ -60,9 +66,14 @@ export function sleep(duration: number, signal?: AbortSignal): Promise<void> {
   return new Alarm().sleepUntil(now() + duration, signal);
 }
 
-/** Like setTimeout, for delays of any length. It may be early, so the action must read the clock. */
+/** Sets a timer that lets the process exit. */
 export function timerAt(moment: number, action: () => void): NodeJS.Timeout {
-  return setTimeout(action, Math.min(Math.max(0, Math.ceil(moment - now())), 2 ** 31 - 1));
+  return setTimeout(action, Math.max(0, Math.ceil(moment - now()))).unref();
+}
+
+/** Runs an action after the current step. */
+export function soon(action: () => void): void {
+  void Promise.resolve().then(action);
 }
 
 let reasonsToRun = 0;

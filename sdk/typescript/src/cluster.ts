@@ -1,12 +1,16 @@
 /** Gets a request answered by any of the servers. Every request of this library is safe to repeat. */
 
-import { Alarm, jitter, now, timerAt } from "./clock.js";
+import { afterInput, Alarm, jitter, now, timerAt } from "./clock.js";
 import { Exchange } from "./connection.js";
 import { ClusterMismatchError, DlmError, fromResponse, ServerTooOldError, UnavailableError } from "./errors.js";
 import { connectionError, Server } from "./server.js";
 import type { Settings } from "./settings.js";
 
+export const SLOW_LINK = 100; // bytes per millisecond
+export const LARGE = 16 << 10; // bytes from which the size of a request matters
 const LONGEST_HEDGE = 10_000;
+const FEW_COPIES = 3; // with fewer addresses than that, one may get several copies
+const SIGNATURES: Record<string, string> = { "/v1/sessions": "session", "/v1/batch": "results", "/v1/batch/poll": "results" };
 
 export interface Reply<Body> {
   status: number;
@@ -14,9 +18,10 @@ export interface Reply<Body> {
   /** When the copy that got this reply was sent. */
   sent: number;
   cluster: string;
+  server: Server;
 }
 
-export interface Call {
+export interface Query {
   path: string;
   /** Without a body, the request is a GET. */
   body?: object | string;
@@ -28,16 +33,24 @@ export interface Call {
   /** If set, only answers from this cluster count. */
   cluster?: string;
   route?: Route;
+  /** Returns when a lock will be lost without the answer. */
+  neededBy?: () => number;
+  /** Whether it avoids the preferred server. */
+  aside?: boolean;
 }
 
 interface Failure {
   message?: string;
   reason?: string;
+  limit?: number;
 }
 
 interface Copy {
+  server: Server;
   exchange: Exchange;
   sent: number;
+  /** When its address may get another. */
+  late: number;
   /** When it counts as lost. */
   limit: number;
 }
@@ -52,22 +65,32 @@ export function parse(text: string): unknown {
 }
 
 /**
- * Carries one call at a time, with at most one copy at each server.
+ * Carries one call at a time, with one copy for each address, or a few if there are few addresses.
  *
- * A lasting route lets a copy that was overtaken run on, and sends nothing else to that server
- * meanwhile. So a slow cluster costs neither new connections nor a growing number of requests.
+ * A lasting route lets a copy that was overtaken run on. So a slow cluster costs neither new connections
+ * nor a growing number of requests.
  */
 export class Route {
-  readonly copies = new Map<Server, Copy>();
+  readonly copies = new Set<Copy>();
   /** Those of the current call. */
   readonly failures = new Map<Server, DlmError>();
   readonly alarm = new Alarm();
   interrupted = false;
+  /** Since when the cluster has owed it some progress. */
+  owedSince = Infinity;
 
   constructor(
     readonly lasting = false,
     readonly reserved = false,
   ) {}
+
+  expect(moment: number): void {
+    this.owedSince = Math.min(this.owedSince, moment);
+  }
+
+  progressed(): void {
+    this.owedSince = Infinity;
+  }
 
   /** Ends the current call with an error. */
   interrupt(): void {
@@ -77,7 +100,7 @@ export class Route {
 
   /** Returns one error that names each server's failure. */
   error(): DlmError {
-    const silent = [...this.copies.keys()].filter((server) => !this.failures.has(server));
+    const silent = [...new Set([...this.copies].map((copy) => copy.server))].filter((server) => !this.failures.has(server));
     const causes = [
       ...[...this.failures].map(([server, error]) => `${server.address.text}: ${error.message}`),
       ...silent.map((server) => `${server.address.text}: no response`),
@@ -93,8 +116,6 @@ export class Cluster {
   preferred: Server;
   /** Of recent calls that needed one copy. */
   latency = 0;
-  /** The lasting routes that have a call. */
-  readonly calling = new Set<Route>();
   readonly #clusterOf = new Map<Server, string>();
 
   constructor(
@@ -106,15 +127,18 @@ export class Cluster {
   }
 
   /**
-   * Repeats a request until a server answers it, and throws the answer if it is an error.
+   * Repeats a request until dlm answers it.
    *
    * A timeout cannot tell a frozen server from a distant one. So a late copy goes on while the next
    * server gets one too, and the first answer wins.
    */
-  async call<Body>(call: Call): Promise<Reply<Body>> {
-    const reply = await new Copies(this, call, call.route ?? new Route()).run();
-    if (reply.status >= 300) throw fromResponse(reply.status, reply.body.message!, reply.body.reason!);
-    return reply as Reply<Body>;
+  ask(query: Query): Promise<Reply<Failure>> {
+    return new Copies(this, query, query.route ?? new Route()).run();
+  }
+
+  /** Like `ask`, but throws the answer if it is an error. */
+  async call<Body>(query: Query): Promise<Reply<Body>> {
+    return checked(await this.ask(query));
   }
 
   /** Returns when to ask a second server. While the cluster is slow for all, that is of no use. */
@@ -122,26 +146,27 @@ export class Cluster {
     return Math.min(Math.max(least, 2 * this.latency), LONGEST_HEDGE);
   }
 
-  /** Sends later calls to a server, and a copy of those in progress on lasting routes. */
-  prefer(server: Server): void {
-    this.preferred = server;
-    for (const route of this.calling) route.alarm.ring();
-  }
-
   /** Interprets a response. Throws UnavailableError if this server may do better next time. */
-  replyOf(server: Server, { exchange, sent }: Copy, wanted?: string): Reply<Failure> {
+  replyOf({ server, exchange, sent }: Copy, query: Query, size: number): Reply<Failure> {
     if (exchange.error) throw connectionError(exchange.error);
     const [status, text, cluster] = [exchange.status, exchange.text(), exchange.headers.get("dlm-cluster-id") ?? ""];
-    this.#checkCluster(server, cluster, wanted);
+    this.#checkCluster(server, cluster, query.cluster);
     const body = objectOf(text);
-    if (!body || (status >= 300 && (body.message === undefined || !body.reason))) {
+    if (!body || !this.#isFromDlm(status, body, cluster, query.body ? SIGNATURES[query.path] : "holders")) {
       const message = `unexpected response ${status}: ${JSON.stringify(text.slice(0, 200).trim())}`;
-      if (status >= 500 || status === 408 || status === 429) throw new UnavailableError(message, "unavailable"); // a proxy's
-      throw fromResponse(status, message, "bad_response");
+      // The repeats of a request that is too large would block the smaller ones.
+      throw status === 413 && size > LARGE ? fromResponse(status, message, "bad_response") : new UnavailableError(message, "unavailable");
     }
     if (status === 503) throw new UnavailableError(body.message!, body.reason!);
     if (body.reason === "no_such_path") throw new ServerTooOldError(body.message!, "server_too_old");
-    return { status, body, sent, cluster };
+    return { status, body, sent, cluster, server };
+  }
+
+  /** A proxy's own response lacks the cluster's ID. So does dlm's, if a proxy removes the header. */
+  #isFromDlm(status: number, body: Failure, cluster: string, signature?: string): boolean {
+    if (status < 300 && signature) return signature in body;
+    if (this.#clusterOf.size > 0 && !cluster) return false;
+    return status < 300 || (body.message !== undefined && /^[a-z_]+$/.test(body.reason ?? ""));
   }
 
   /** A new cluster, as after a restore, is accepted once no address is known to be in another. */
@@ -158,14 +183,19 @@ export class Cluster {
   }
 }
 
+export function checked<Body>(reply: Reply<Failure>): Reply<Body> {
+  if (reply.status >= 300) throw fromResponse(reply.status, reply.body.message!, reply.body.reason!);
+  return reply as Reply<Body>;
+}
+
 /** Decides when to send the next copy of one request, and where. */
 class Copies {
   readonly #body?: string;
   readonly #takes: number;
   readonly #first: Server;
-  readonly #own = new Set<Server>(); // the route's other copies belong to earlier calls
+  readonly #own = new Set<Copy>(); // the route's other copies belong to earlier calls
   #queue: Server[]; // whose turn is next
-  #preferred: Server;
+  readonly #mayBalance: boolean; // whether an address may stand for several members
   #hedge: number;
   #sent = 0;
   #nextCopy = -Infinity;
@@ -173,14 +203,14 @@ class Copies {
 
   constructor(
     private readonly cluster: Cluster,
-    private readonly call: Call,
+    private readonly call: Query,
     private readonly route: Route,
   ) {
     this.#body = typeof call.body === "object" ? JSON.stringify(call.body) : call.body;
     [this.#takes, this.#hedge] = [call.takes ?? 0, call.hedge ?? 1000];
-    this.#first = this.#preferred = cluster.preferred;
+    [this.#first, this.#mayBalance] = [cluster.preferred, cluster.servers.length < FEW_COPIES];
     const start = cluster.servers.indexOf(this.#first);
-    this.#queue = [...cluster.servers.slice(start), ...cluster.servers.slice(0, start)];
+    this.#queue = [...cluster.servers.slice(call.aside ? start + 1 : start), ...cluster.servers.slice(0, start)];
   }
 
   async run(): Promise<Reply<Failure>> {
@@ -189,46 +219,46 @@ class Copies {
     call.signal?.throwIfAborted();
     route.failures.clear();
     route.interrupted = false;
-    if (route.lasting) this.cluster.calling.add(route);
     try {
       for (let time = now(); !route.interrupted; time = now()) {
-        for (const [server, copy] of route.copies) {
-          const reply = this.#examine(server, copy, time);
+        for (const copy of route.copies) {
+          const reply = this.#examine(copy, time);
           if (reply) return reply;
         }
         if (this.#queue.length === 0 || time >= deadline) break;
-        this.#followPreference();
-        const free = this.#queue.find((server) => !route.copies.has(server));
-        if (free && time >= this.#nextCopy) this.#send(free, time);
+        const server = time >= this.#nextCopy && this.#choose(time);
+        if (server) this.#send(server, time);
         let wake = this.#nextCopy > time ? Math.min(deadline, this.#nextCopy) : deadline;
-        for (const { limit } of route.copies.values()) wake = Math.min(wake, limit);
+        for (const { late, limit } of route.copies) wake = Math.min(wake, limit, late > time ? late : limit);
         await route.alarm.sleepUntil(wake, call.signal);
         // After a blocked event loop, timers run first. The response may be waiting in its socket.
-        if (now() > wake + 100) await new Promise(setImmediate);
+        if (now() > wake + 100) await afterInput();
       }
       throw route.error();
     } finally {
-      this.#finish();
+      for (const { exchange, limit } of this.#own) {
+        if (route.lasting && !route.interrupted) timerAt(limit, () => exchange.abort());
+        else exchange.abort();
+      }
     }
   }
 
-  #finish(): void {
-    this.cluster.calling.delete(this.route);
-    for (const server of this.#own) {
-      const { exchange, limit } = this.route.copies.get(server)!;
-      if (this.route.lasting && !this.route.interrupted) timerAt(limit, () => exchange.abort()).unref();
-      else exchange.abort();
-    }
+  /** Behind a load balancer, a further copy to the same address may reach another member. */
+  #choose(time: number): Server | undefined {
+    const [copies, [oldest]] = [[...this.route.copies], this.#own];
+    const busy = (this.#mayBalance ? [...this.#own] : copies).filter((copy) => time < copy.late);
+    const server = this.#queue.find((server) => !busy.some((copy) => copy.server === server));
+    if (!server || !this.#mayBalance || copies.length < FEW_COPIES) return server;
+    if (!this.call.neededBy) return undefined;
+    this.#remove(copies.find((copy) => copy !== oldest)!); // a slow server answers the oldest first
+    return server;
   }
 
-  #followPreference(): void {
-    const { preferred } = this.cluster;
-    if (preferred === this.#preferred || !this.route.lasting) return;
-    this.#preferred = preferred;
-    if (this.#queue.includes(preferred) && !this.route.copies.has(preferred)) {
-      this.#queue = [preferred, ...this.#without(preferred)];
-      this.#nextCopy = -Infinity;
-    }
+  /** Reports whether the copy was one of this call's. */
+  #remove(copy: Copy): boolean {
+    copy.exchange.abort();
+    this.route.copies.delete(copy);
+    return this.#own.delete(copy);
   }
 
   #without(server: Server): Server[] {
@@ -236,38 +266,40 @@ class Copies {
   }
 
   #send(server: Server, time: number): void {
-    const { route } = this;
+    const [{ route }, { neededBy }] = [this, this.call];
     const exchange = new Exchange(route.alarm.ring);
-    route.copies.set(server, { exchange, sent: time, limit: time + this.#takes + 4 * this.#hedge });
-    this.#own.add(server);
+    let pause = this.#hedge * (this.#own.size + 1);
+    // The copies come faster as the loss nears, unless the cluster is slow.
+    if (this.#mayBalance && neededBy) pause = Math.min(pause, Math.max((neededBy() - time) / 3, 3 * this.cluster.latency, 100));
+    const late = this.#mayBalance ? time + this.#takes + pause : Infinity;
+    const copy = { server, exchange, sent: time, late, limit: time + this.#takes + 4 * this.#hedge };
+    route.copies.add(copy);
+    this.#own.add(copy);
     this.#queue = [...this.#without(server), server];
     // After a failure, a poll may have gone to a frozen server. Its silence would show that too late.
     const patience = route.lasting && route.failures.size > 0 ? 0 : this.#takes;
-    this.#nextCopy = time + patience + this.#hedge * this.#own.size;
+    this.#nextCopy = time + patience + pause;
     this.#sent++;
     server.send(this.call.path, this.#body, exchange, route.reserved ? server.reserved : server.shared);
   }
 
   /** Removes a copy that has ended or is lost, and returns its reply if that settles the call. */
-  #examine(server: Server, copy: Copy, time: number): Reply<Failure> | undefined {
-    const { cluster, route } = this;
+  #examine(copy: Copy, time: number): Reply<Failure> | undefined {
+    const [{ cluster, route }, { server }] = [this, copy];
     const answered = copy.exchange.ended;
-    if (!answered && time < copy.limit) return;
-    copy.exchange.abort();
-    route.copies.delete(server);
-    if (!this.#own.delete(server)) return;
+    if ((!answered && time < copy.limit) || !this.#remove(copy)) return;
     let reply;
     try {
       if (!answered) {
         this.#hedge = Math.min(1.5 * this.#hedge, LONGEST_HEDGE);
         throw new UnavailableError("no response", "timeout");
       }
-      reply = cluster.replyOf(server, copy, this.call.cluster);
+      reply = cluster.replyOf(copy, this.call, this.#body?.length ?? 0);
     } catch (error) {
       return void this.#failed(server, copy.exchange, error as DlmError, time);
     }
     if (server !== this.#first) {
-      if (server !== cluster.preferred) cluster.prefer(server);
+      if (!this.call.aside) cluster.preferred = server;
     } else if (route.failures.size === 0 && this.#takes === 0) {
       cluster.latency = (cluster.latency + time - copy.sent) / 2;
     }

@@ -48,8 +48,6 @@ export class Exchange {
 
 export class Connection {
   closed = false;
-  idleSince = 0;
-  onClose?: () => void;
   #data: Buffer = EMPTY;
   #atEnd = false;
   #exchange?: Exchange;
@@ -79,10 +77,8 @@ export class Connection {
   }
 
   close(): void {
-    if (this.closed) return;
     this.closed = true;
     this.socket.destroy();
-    this.onClose?.();
   }
 
   #fail(error: Error): void {
@@ -110,20 +106,23 @@ export class Connection {
 
   /** Reads a response, and yields whenever it needs more data. Returns whether another may follow. */
   *#parse(exchange: Exchange): Generator<void, boolean> {
-    while (this.#data.length < 7) yield;
-    if (this.#data.toString("latin1", 0, 7) !== "HTTP/1.") throw new Error("the response is not HTTP");
-    const [first = "", ...lines] = (yield* this.#until("\r\n\r\n")).split("\r\n");
+    let lines: string[];
+    do {
+      while (this.#data.length < 7) yield;
+      if (this.#data.toString("latin1", 0, 7) !== "HTTP/1.") throw new Error("the response is not HTTP");
+      lines = (yield* this.#until("\r\n\r\n")).split("\r\n");
+      exchange.status = sizeOf(lines.shift()!.slice(9, 12), 10);
+    } while (exchange.status < 200); // interim responses have no body
     const { headers } = exchange;
-    exchange.status = sizeOf(first.slice(9, 12), 10);
     for (const line of lines) {
       const colon = line.indexOf(":");
       headers.set(line.slice(0, colon).toLowerCase(), line.slice(colon + 1).trim());
     }
-    const length = headers.get("content-length");
-    if (length !== undefined) {
-      yield* this.#pass(sizeOf(length, 10), exchange);
-    } else if (headers.get("transfer-encoding")?.toLowerCase() === "chunked") {
+    const length = exchange.status === 204 || exchange.status === 304 ? "0" : headers.get("content-length");
+    if (headers.get("transfer-encoding")?.toLowerCase() === "chunked") {
       yield* this.#passChunks(exchange);
+    } else if (length !== undefined) {
+      yield* this.#pass(sizeOf(length, 10), exchange);
     } else {
       for (; !this.#atEnd; yield) yield* this.#pass(this.#data.length, exchange);
       return false;

@@ -1,9 +1,10 @@
 /** One address, with its idle connections. */
 
+import * as dns from "node:dns";
 import * as net from "node:net";
 import * as tls from "node:tls";
 import { domainToASCII } from "node:url";
-import { now } from "./clock.js";
+import { cancel, now, sleep, timerAt } from "./clock.js";
 import { Connection, type Exchange } from "./connection.js";
 import { type DlmError, TlsError, UnavailableError } from "./errors.js";
 import type { Address, Settings } from "./settings.js";
@@ -12,45 +13,50 @@ const MAX_IDLE = 32; // connections
 const IDLE_TIME = 25_000; // less than the servers and common proxies allow
 const RESERVED_IDLE_TIME = 110_000; // less than the servers allow
 const FAMILY_TIMEOUT = 1000; // Node's 250 ms for each of a name's addresses fail on distant hosts
+const LOOKUP_PATIENCE = 200; // if there is an earlier result
 
 /** Idle connections to one server. */
-export class Pool {
-  readonly #idle: Connection[] = []; // the oldest first
+class Idle {
+  readonly #idle: { connection: Connection; until: number }[] = []; // the oldest first
   #timer?: NodeJS.Timeout;
+  #closed = false; // until the next request
 
   constructor(private readonly idleTime: number) {}
 
   take(): Connection | undefined {
-    while (this.#idle.at(-1)?.closed) this.#idle.pop();
-    return this.#idle.pop();
+    this.#closed = false;
+    while (this.#idle.at(-1)?.connection.closed) this.#idle.pop();
+    return this.#idle.pop()?.connection;
   }
 
   readonly put = (connection: Connection): void => {
-    connection.idleSince = now();
-    this.#idle.push(connection);
-    if (this.#idle.length > MAX_IDLE) this.#idle.shift()?.close();
-    this.#timer ??= setTimeout(this.#sweep, this.idleTime).unref();
+    if (this.#closed) return connection.close();
+    this.#idle.push({ connection, until: now() + this.idleTime });
+    if (this.#idle.length > MAX_IDLE) this.#idle.shift()?.connection.close();
+    if (!this.#timer) this.#sweep();
   };
 
+  /** Closes the idle connections, and the busy ones when they become idle. */
   close(): void {
-    for (const connection of this.#idle.splice(0)) connection.close();
-    clearTimeout(this.#timer);
-    this.#timer = undefined;
+    for (const { connection } of this.#idle.splice(0)) connection.close();
+    cancel(this.#timer);
+    [this.#timer, this.#closed] = [undefined, true];
   }
 
   readonly #sweep = (): void => {
-    const oldestKept = now() - this.idleTime;
-    while (this.#idle[0] && this.#idle[0].idleSince <= oldestKept) this.#idle.shift()?.close();
-    this.#timer = this.#idle[0] && setTimeout(this.#sweep, this.#idle[0].idleSince - oldestKept).unref();
+    while (this.#idle[0] && this.#idle[0].until <= now()) this.#idle.shift()?.connection.close();
+    this.#timer = this.#idle[0] && timerAt(this.#idle[0].until, this.#sweep);
   };
 }
 
 export class Server {
-  readonly shared = new Pool(IDLE_TIME);
+  readonly shared = new Idle(IDLE_TIME);
   /** For keeping sessions alive. */
-  readonly reserved = new Pool(RESERVED_IDLE_TIME);
+  readonly reserved = new Idle(RESERVED_IDLE_TIME);
   readonly #host: string;
   readonly #headers: string;
+  #ips: dns.LookupAddress[] = [];
+  #lookup?: Promise<void>;
 
   constructor(
     readonly address: Address,
@@ -62,7 +68,7 @@ export class Server {
   }
 
   /** Starts a POST, or a GET if there is no body. */
-  send(path: string, body: string | undefined, exchange: Exchange, pool: Pool): void {
+  send(path: string, body: string | undefined, exchange: Exchange, pool: Idle): void {
     const { token } = this.settings;
     let head = `${body === undefined ? "GET" : "POST"} ${path} HTTP/1.1\r\n${this.#headers}`;
     if (body !== undefined) head += `Content-Type: application/json\r\nContent-Length: ${Buffer.byteLength(body)}\r\n`;
@@ -81,8 +87,22 @@ export class Server {
     this.reserved.close();
   }
 
+  /** Uses the previous result while DNS is slow or down. */
+  readonly #resolve: net.LookupFunction = (host, { all, hints }, done) => {
+    this.#lookup ??= dns.promises
+      .lookup(host, { all: true, hints })
+      .then((ips) => void (this.#ips = ips))
+      .finally(() => (this.#lookup = undefined));
+    const patience = this.#ips.length > 0 ? [sleep(LOOKUP_PATIENCE)] : [];
+    const answer = (error: Error | void): void => {
+      const [first] = this.#ips;
+      done(first ? null : error!, all ? this.#ips : (first?.address ?? ""), first?.family);
+    };
+    Promise.race([this.#lookup, ...patience]).then(answer, answer);
+  };
+
   #connect(): net.Socket {
-    const options = { host: this.#host, port: this.address.port, autoSelectFamilyAttemptTimeout: FAMILY_TIMEOUT };
+    const options = { host: this.#host, port: this.address.port, lookup: this.#resolve, autoSelectFamilyAttemptTimeout: FAMILY_TIMEOUT };
     const secureContext = this.settings.tls?.();
     if (!secureContext) return net.connect(options);
     const servername = net.isIP(this.#host) ? undefined : this.#host;

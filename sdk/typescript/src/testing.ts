@@ -4,31 +4,130 @@ import { Backend } from "./backend.js";
 import { Client } from "./client.js";
 import { now } from "./clock.js";
 import { InvalidArgumentError, NotAcquiredError } from "./errors.js";
-import { type Hold, MOST_SLOTS } from "./hold.js";
+import { type Grant, type Hold, MOST_SLOTS, TRUST } from "./hold.js";
 import { type Leader, same } from "./observer.js";
 
 /** The slots from `first` up to, but without, `end`. */
 type Span = [first: number, end: number];
 
-class Lock {
-  holders: Hold[] = [];
-  waiters: Hold[] = [];
-  /** The lock-delays that are running. */
-  delays = 0;
-  /** Of a semaphore's holders. */
-  readonly slots = new Map<Hold, Span[]>();
+const DEFAULT_TTL = 30;
 
-  admits(hold: Hold): boolean {
-    const all = [...this.holders, hold].map(({ request }) => request);
-    if (this.delays > 0 || (all.length > 1 && !all.every((request) => request.shared))) return false;
-    const taken = all.reduce((sum, { fields }) => sum + (fields.weight ?? 1), 0);
-    return taken <= (hold.request.fields.permits ?? Infinity);
+/** A hold in the fake's table. */
+class Claim implements Grant {
+  readonly weight: number;
+  /** Its slots. A weight may be too large to list them. */
+  spans: Span[] = [];
+  revoked = false;
+
+  constructor(
+    private readonly lock: Lock,
+    readonly hold: Hold,
+    readonly label: string,
+  ) {
+    this.weight = hold.request.fields.weight ?? 1;
   }
 
-  /** Gives a semaphore's holder the lowest free slots. A weight may be too large to list them. */
-  assignSlots(hold: Hold): void {
-    const weight = hold.request.fields.weight || 1;
-    const taken = [...this.slots.values()].flat().sort(([a], [b]) => a - b);
+  grant(token: bigint): void {
+    const [{ hold }, limit] = [this, now() + TRUST * this.hold.request.holdLimitMs];
+    const listed = this.weight > MOST_SLOTS ? [] : this.spans;
+    const slots = listed.flatMap(([first, end]) => Array.from({ length: end - first }, (_, index) => first + index));
+    hold.grant(this, token, slots, { ttl: 1000 * (hold.request.ttl ?? DEFAULT_TTL), until: Infinity }, limit);
+    if (limit < Infinity) hold.setTimer(limit, () => this.#reachLimit());
+  }
+
+  /** It sets the rest of the time anew, because fake timers run ahead of the clock. */
+  #reachLimit(): void {
+    this.hold.lose("it reached its hold limit", "hold_limit");
+    this.hold.setTimer(now() + (1 - TRUST) * this.hold.request.holdLimitMs, () => this.forfeit());
+    this.onLoss();
+  }
+
+  onLoss(): void {
+    this.lock.keepRunningForWaiters();
+  }
+
+  release(): void {
+    this.lock.remove(this, this.revoked);
+    this.hold.onReleased();
+  }
+
+  forfeit(): void {
+    this.lock.remove(this, true);
+  }
+
+  limit(): Promise<void> {
+    return Promise.resolve(this.lock.keepRunningForWaiters());
+  }
+
+  append(file: string, data: Buffer): Promise<number> {
+    const [{ request }, { files }] = [this.hold, this.lock.table];
+    const { lock, content } = files.get(file) ?? { lock: request.name, content: Buffer.alloc(0) };
+    if (request.shared) throw new InvalidArgumentError("an append needs an exclusive hold", "not_exclusive");
+    if (lock !== request.name) throw new InvalidArgumentError(`the file "${file}" is bound to the lock "${lock}"`, "wrong_lock");
+    files.set(file, { lock, content: Buffer.concat([content, data]) });
+    return Promise.resolve(content.length);
+  }
+}
+
+class Lock {
+  holders: Claim[] = [];
+  waiters: Claim[] = [];
+  #delays = 0; // the lock-delays that are running
+
+  constructor(readonly table: Table) {}
+
+  acquire(hold: Hold, label: string): void {
+    const [claim, { request }] = [new Claim(this, hold, label), hold];
+    const other = [...this.holders, ...this.waiters].find((other) => other.hold.request.shared);
+    if (request.shared && other && other.hold.request.fields.permits !== request.fields.permits) {
+      return hold.fail(new InvalidArgumentError(`"${request.name}" is in use with other permits`, "other_permits"));
+    }
+    hold.awaitGrant(() => claim.release());
+    this.waiters.push(claim);
+    this.serve();
+    if (hold.token || hold.giveUp === Infinity) return;
+    const refuse = (reason: string): void => hold.fail(new NotAcquiredError("another client has it", reason));
+    if (request.waitMs === 0) refuse("not_acquired");
+    else hold.setTimer(hold.giveUp, () => refuse("wait_timeout"));
+  }
+
+  remove(claim: Claim, lost: boolean): void {
+    const delay = claim.hold.request.fields.lock_delay;
+    if (delay && lost && this.holders.includes(claim)) {
+      this.#delays++;
+      setTimeout(() => {
+        this.#delays--;
+        this.serve();
+      }, 1000 * delay);
+    }
+    this.holders = this.holders.filter((other) => other !== claim);
+    this.waiters = this.waiters.filter((other) => other !== claim);
+    this.serve();
+  }
+
+  serve(): void {
+    while (this.waiters[0] && this.#admits(this.waiters[0])) {
+      const claim = this.waiters.shift()!;
+      if (claim.hold.request.fields.permits) claim.spans = this.#lowestSlots(claim.weight);
+      this.holders.push(claim);
+      claim.grant(++this.table.lastToken);
+    }
+    this.keepRunningForWaiters();
+    for (const changed of this.table.observers) changed();
+  }
+
+  keepRunningForWaiters(): void {
+    for (const { hold } of this.holders) hold.setAwaited(this.waiters.length > 0);
+  }
+
+  #admits(claim: Claim): boolean {
+    const all = [...this.holders, claim];
+    if (this.#delays > 0 || (all.length > 1 && !all.every(({ hold }) => hold.request.shared))) return false;
+    return all.reduce((sum, { weight }) => sum + weight, 0) <= (claim.hold.request.fields.permits ?? Infinity);
+  }
+
+  #lowestSlots(weight: number): Span[] {
+    const taken = this.holders.flatMap((holder) => holder.spans).sort(([a], [b]) => a - b);
     const spans: Span[] = [];
     let [first, missing] = [0, weight];
     for (const [next, end] of [...taken, [Infinity, Infinity] as Span]) {
@@ -36,17 +135,12 @@ class Lock {
       if (count > 0) spans.push([first, first + count]);
       [first, missing] = [end, missing - count];
     }
-    this.slots.set(hold, spans);
-    if (weight > MOST_SLOTS) return;
-    hold.slots = spans.flatMap(([first, end]) => Array.from({ length: end - first }, (_, index) => first + index));
+    return spans;
   }
 
-  /** The timer of a hold that has no user keeps the process running only for a waiter. */
-  keepRunningForWaiters(): void {
-    for (const hold of this.holders.filter((hold) => hold.kept || hold.deserted())) {
-      if (this.waiters.length > 0) hold.timer?.ref();
-      else hold.timer?.unref();
-    }
+  leader(): Leader | null {
+    const hold = this.holders.find(({ hold, revoked }) => !hold.request.shared && !revoked)?.hold;
+    return hold ? { token: hold.token, value: hold.request.fields.value ?? "" } : null;
   }
 }
 
@@ -55,116 +149,24 @@ class Table {
   readonly files = new Map<string, { lock: string; content: Buffer }>();
   readonly observers = new Set<() => void>();
   readonly #locks = new Map<string, Lock>();
-  readonly #revoked = new WeakSet<Hold>();
-  #token = 0n;
+  lastToken = 0n;
 
   lock(name: string): Lock {
-    if (!this.#locks.has(name)) this.#locks.set(name, new Lock());
+    if (!this.#locks.has(name)) this.#locks.set(name, new Lock(this));
     return this.#locks.get(name)!;
-  }
-
-  acquire(hold: Hold): void {
-    const { backend, request } = hold;
-    const lock = this.lock(request.name);
-    const other = [...lock.holders, ...lock.waiters].find((other) => other.request.shared);
-    if (request.shared && other && other.request.fields.permits !== request.fields.permits) {
-      return backend.fail(hold, new InvalidArgumentError(`"${request.name}" is in use with other permits`, "other_permits"));
-    }
-    if ((request.fields.weight ?? 1) > (request.fields.permits ?? Infinity)) {
-      return backend.fail(hold, new InvalidArgumentError("the weight is greater than the permits"));
-    }
-    lock.waiters.push(hold);
-    this.#serve(lock);
-    if (hold.token || hold.giveUp === Infinity) return;
-    const refuse = (reason: string): void =>
-      backend.fail(hold, new NotAcquiredError(`cannot acquire "${request.name}": another client has it`, reason));
-    if (hold.giveUp === hold.started) refuse("not_acquired");
-    else backend.setTimer(hold, hold.giveUp, () => refuse("wait_timeout"));
-  }
-
-  remove(hold: Hold, involuntary: boolean): void {
-    const lock = this.lock(hold.request.name);
-    const delay = hold.request.fields.lock_delay;
-    if (delay && lock.holders.includes(hold) && (involuntary || this.#revoked.has(hold))) {
-      lock.delays++;
-      setTimeout(() => {
-        lock.delays--;
-        this.#serve(lock);
-      }, 1000 * delay);
-    }
-    lock.holders = lock.holders.filter((other) => other !== hold);
-    lock.waiters = lock.waiters.filter((other) => other !== hold);
-    lock.slots.delete(hold);
-    this.#serve(lock);
-  }
-
-  lose(hold: Hold, cause: string, reason: string): void {
-    hold.backend.lose(hold, cause, reason);
-    this.remove(hold, true);
-  }
-
-  revoke(hold: Hold, why: string): void {
-    this.#revoked.add(hold);
-    hold.backend.lose(hold, `the lock was revoked: ${why}`, "lock_revoked");
-    this.#serve(this.lock(hold.request.name));
-  }
-
-  leader(name: string): Leader | null {
-    const hold = this.lock(name).holders.find((hold) => !hold.request.shared && !this.#revoked.has(hold));
-    return hold ? { token: hold.token, value: hold.request.fields.value ?? "" } : null;
-  }
-
-  #serve(lock: Lock): void {
-    while (lock.waiters[0] && lock.admits(lock.waiters[0])) {
-      const hold = lock.waiters.shift()!;
-      const limit = hold.request.fields.hold_limit;
-      lock.holders.push(hold);
-      hold.lease = { until: Infinity };
-      if (hold.request.fields.permits) lock.assignSlots(hold);
-      hold.backend.grant(hold, ++this.#token);
-      if (limit) hold.backend.setTimer(hold, now() + 1000 * limit, () => this.lose(hold, "it reached its hold limit", "hold_limit"));
-    }
-    lock.keepRunningForWaiters();
-    for (const changed of this.observers) changed();
   }
 }
 
 class FakeBackend extends Backend {
   constructor(
     private readonly table: Table,
-    readonly label: string,
+    private readonly label: string,
   ) {
     super();
   }
 
   protected acquire(hold: Hold): void {
-    this.table.acquire(hold);
-  }
-
-  protected release(hold: Hold): void {
-    this.table.remove(hold, false);
-    hold.onReleased();
-  }
-
-  protected limit(hold: Hold): void {
-    this.table.lock(hold.request.name).keepRunningForWaiters();
-    hold.onReleased();
-  }
-
-  protected onLoss(hold: Hold): void {
-    if (!hold.deserted()) return;
-    // A cluster would let it expire, but not before its minimum hold time is over.
-    if (!hold.mustBeKept()) return this.table.remove(hold, true);
-    this.setTimer(hold, hold.keepUntil, () => this.table.remove(hold, true));
-    this.table.lock(hold.request.name).keepRunningForWaiters();
-  }
-
-  append({ request }: Hold, file: string, data: Buffer): Promise<number> {
-    const { lock, content } = this.table.files.get(file) ?? { lock: request.name, content: Buffer.alloc(0) };
-    if (request.shared) throw new InvalidArgumentError("an append needs an exclusive hold", "not_exclusive");
-    if (lock !== request.name) throw new InvalidArgumentError(`the file "${file}" is bound to the lock "${lock}"`, "wrong_lock");
-    this.table.files.set(file, { lock, content: Buffer.concat([content, data]) });
-    return Promise.resolve(content.length);
+    this.table.lock(hold.request.name).acquire(hold, this.label);
   }
 
   async *observe(name: string, _: number, signal: AbortSignal): AsyncGenerator<Leader | null, void, undefined> {
@@ -175,7 +177,7 @@ class FakeBackend extends Backend {
     try {
       for (let reported: Leader | null | undefined; ; ) {
         signal.throwIfAborted();
-        const leader = this.table.leader(name);
+        const leader = this.table.lock(name).leader();
         if (reported === undefined || !same(leader, reported)) yield (reported = leader);
         else await new Promise<void>((resolve) => (wake = resolve));
       }
@@ -195,22 +197,31 @@ export class Fake {
 
   /** Lets the holders' leases expire. The next waiter gets the lock while they may still work. */
   lose(name: string): void {
-    for (const hold of this.#holds(name)) this.#table.lose(hold, "the test has let its lease expire", "lease_expired");
+    for (const claim of this.#holds(name)) {
+      claim.hold.lose("the test has let its lease expire", "lease_expired");
+      claim.forfeit();
+      claim.hold.notify();
+    }
   }
 
   /** Revokes the lock as an operator would. The next waiter gets it once the holders release it. */
   revoke(name: string, why = ""): void {
-    for (const hold of this.#holds(name)) this.#table.revoke(hold, why);
+    for (const claim of this.#holds(name)) {
+      claim.revoked = true;
+      claim.hold.lose(`the lock was revoked: ${why}`, "lock_revoked");
+      claim.hold.notify();
+    }
+    this.#table.lock(name).serve();
   }
 
   /** Returns the labels of the clients that have the lock. */
   holders(name: string): string[] {
-    return this.#table.lock(name).holders.map(labelOf);
+    return this.#table.lock(name).holders.map((claim) => claim.label);
   }
 
   /** Returns the labels of the clients that wait for the lock, in order. */
   waiters(name: string): string[] {
-    return this.#table.lock(name).waiters.map(labelOf);
+    return this.#table.lock(name).waiters.map((claim) => claim.label);
   }
 
   /** Returns all that was appended to a file. */
@@ -218,13 +229,9 @@ export class Fake {
     return Buffer.from(this.#table.files.get(file)?.content ?? []);
   }
 
-  #holds(name: string): Hold[] {
+  #holds(name: string): Claim[] {
     const { holders } = this.#table.lock(name);
     if (holders.length === 0) throw new InvalidArgumentError(`nobody holds "${name}"`, "not_found");
     return [...holders];
   }
-}
-
-function labelOf(hold: Hold): string {
-  return (hold.backend as FakeBackend).label;
 }

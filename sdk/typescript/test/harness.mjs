@@ -15,6 +15,8 @@ const bin = process.env.SDK_TEST_BIN ?? fileURLToPath(new URL("../../../bin", im
 
 for (const name of Object.keys(process.env)) if (name.startsWith("DLM_")) delete process.env[name];
 
+process.setMaxListeners(50); // each server and directory waits for the exit
+
 export async function eventually(condition) {
   for (const deadline = Date.now() + 60_000; !(await condition()); await sleep(10)) {
     assert(Date.now() < deadline, "the condition never became true");

@@ -75,6 +75,29 @@ test("in the fake, a minimum hold time keeps the process running only for a wait
   assert.deepEqual(await once(run(program), "exit"), [0, null]);
 });
 
+test("in the fake, fake timers end a hold limit, and the signal aborts at once", async (t) => {
+  t.mock.timers.enable({ apis: ["setTimeout"] });
+  const fake = new Fake();
+  await fake.client().acquire("limited", { holdLimitMs: 600_000 });
+  t.mock.timers.tick(550_000);
+  assert.deepEqual(fake.holders("limited"), ["fake"]);
+  t.mock.timers.tick(70_000);
+  assert.deepEqual(fake.holders("limited"), []);
+  const { signal } = await fake.client().acquire("revoked");
+  fake.revoke("revoked");
+  assert(signal.aborted);
+});
+
+test("a refused release is repeated", async () => {
+  const own = await realServer();
+  const user = new Client({ servers: own.address });
+  await user.request("a", { ttlMs: 600_000 }, async () => {
+    await user.request("longer", { ttlMs: 600_000 }, () => own.dlm("limits", "set", "name-bytes", "3"));
+    own.dlm("limits", "set", "name-bytes", "255");
+    await eventually(async () => (await own.lock("longer")).holders.length === 0);
+  });
+});
+
 test("the slots of a huge weight are not listed", async () => {
   for (const user of [client, new Fake().client()]) {
     const huge = await user.acquire("huge", { permits: 2 ** 50, weight: 2 ** 49 });

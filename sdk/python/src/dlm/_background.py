@@ -16,7 +16,7 @@ import sys
 from collections.abc import Callable, Coroutine
 from typing import Any, Protocol, TypeVar
 
-from . import _green, _native
+from . import _clock, _green, _native
 
 T = TypeVar("T")
 
@@ -66,6 +66,12 @@ class _Warnings:
             self._logging.release()
 
 
+class _Loop(asyncio.SelectorEventLoop):
+    def time(self) -> float:
+        """Counts a suspend, and goes on while a test has frozen `time.monotonic`."""
+        return _clock.now()
+
+
 class Background:
     """Only `post` and `inherited` may be called from other threads."""
 
@@ -76,7 +82,7 @@ class Background:
         self._tasks: set[asyncio.Task[Any]] = set()  # the loop has only weak references
         self._wakes: dict[Scheduler | None, list[Callable[[], object]]] = {}
         self.warnings = _Warnings()
-        self.loop = asyncio.SelectorEventLoop(_native.Selector(self._send_wakes))
+        self.loop = _Loop(_native.Selector(self._send_wakes))
         self.loop.set_debug(False)  # the debug mode is meant for the application's loop
         self.loop.set_exception_handler(self._report)
         self.loop.add_reader(self._reader.fileno(), self._woken)
@@ -157,6 +163,15 @@ def current() -> Background:
 
 def existing() -> Background | None:
     return _by_process.get(os.getpid())
+
+
+def warn(message: str) -> None:
+    current().warnings.add(message)
+
+
+def warn_late(name: str, late: float, ttl: float) -> None:
+    if late > ttl / 6:
+        warn(f"the renewal of {name!r} is {late:.1f} s late: the GIL was held, or the process paused")
 
 
 def _after_fork() -> None:

@@ -6,20 +6,19 @@ have lanes of their own, so that they never wait behind acquires or appends.
 
 import asyncio
 import collections
+import contextlib
+import functools
+import itertools
 import json
 import math
 import os
 from collections.abc import Callable
-from typing import TYPE_CHECKING, Any
+from dataclasses import dataclass
+from typing import Any
 
 from . import _background, _clock
-from ._cluster import Cluster, Route, jitter
-from ._errors import Error, InvalidArgument, Unavailable
-from ._hold import SLOW_LINK
-from ._standby import stand_by
-
-if TYPE_CHECKING:
-    from ._session import Session
+from ._cluster import LARGE, SLOW_LINK, Cluster, Reply, Route, jitter
+from ._errors import Error, InvalidArgument, Unavailable, from_response
 
 Result = dict[str, Any]
 
@@ -27,52 +26,76 @@ _MOST_REQUESTS = 256
 _MOST_BYTES = 512 << 10  # below the default limit of common proxies
 _HEDGE = 0.5
 _POLL = 5.0  # a frozen follower can delay a grant by this long
+_STANDBY_POLL = 10.0  # a client that has vanished counts as waiting for this long
 
 
+def error_of(result: Result) -> Error:
+    return from_response(result["status"], result.get("message", ""), result["reason"])
+
+
+class Window:
+    """The numbered requests of one session. `screen` sees each failure before the call's own handler."""
+
+    def __init__(self, channel: "Channel", opened: Reply, screen: Callable[[Result], None]) -> None:
+        self.channel, self.screen = channel, screen
+        self.handle: str = opened.body["session"]
+        self.ttl: float = opened.body["held_ms"] / 1000
+        # It has room for the acquires, a batch of releases, one of appends, and a renewal.
+        size = max(4, opened.body.get("window", 0))
+        self.most_acquires, self.lane_share = (size - 2) // 2, max(1, size // 8)
+        self.numbers, self.unanswered = itertools.count(1), set[int]()
+        self.closing = self.dropped = False
+        channel.windows.add(self)
+
+    def close(self, on_closed: Callable[[], None]) -> None:
+        if not self.closing:
+            self.closing = True
+            self.channel.releases.add(Call(self, '"op":"close"', lambda *_: on_closed()))
+
+    def drop(self) -> None:
+        """Stops all repeats."""
+        self.dropped = True
+        self.channel.remove(self)
+
+
+@dataclass(slots=True, eq=False)
 class Call:
     """One numbered request. It is repeated until it has a result or is dropped."""
 
-    __slots__ = ("alone", "done", "fields", "on_error", "on_result", "sent", "sequence", "session")
-
-    def __init__(
-        self,
-        session: "Session",
-        fields: str,
-        on_result: Callable[[Result], object],
-        on_error: Callable[[Error], object] | None = None,
-    ) -> None:
-        self.session, self.fields, self.on_result = session, fields, on_result
-        self.on_error = on_error  # is told when all servers refuse the client; the repeats go on
-        self.sequence = 0  # until it is first sent
-        self.sent = math.inf  # when it was first sent
-        self.done = False
-        self.alone = False  # whether it may be what makes a batch invalid
+    window: Window
+    fields: str
+    on_result: Callable[[Result, "Call"], object]
+    on_error: Callable[[Error], object] | None = None  # if all servers refuse the client; the repeats go on
+    needed_by: float = math.inf  # when a lock is lost without its result
+    sequence: int = 0  # until it is first sent
+    sent: float = math.inf  # when it was first sent
+    done: bool = False
+    alone: bool = False  # whether it may be what makes a batch invalid
 
     def drop(self) -> None:
         """Stops the repeats. A copy that was sent may still take effect."""
         self.done = True
-        self.session.unanswered.discard(self.sequence)
+        self.window.unanswered.discard(self.sequence)
 
     def finish(self, result: Result) -> None:
         if self.wanted():
             self.drop()
-            self.on_result(result)
+            if result["status"] != 200:
+                self.window.screen(result)
+            self.on_result(result, self)
 
     def wanted(self) -> bool:
-        return not self.done and not self.session.dropped
+        return not self.done and not self.window.dropped
 
 
 class Lane:
     def __init__(self, channel: "Channel", *, reserved: bool = False, limited: bool = False) -> None:
         self._channel, self._limited = channel, limited
         self.route = Route(lasting=True, reserved=reserved)
-        self.owed_since = math.inf  # since when the cluster has owed the lane some progress
+        self._how: dict[str, Any] = {"route": self.route, "needed_by": self._needed_by if reserved else None}
         self._queue: collections.deque[Call] = collections.deque()
         self._batch: list[Call] = []
         self._task: asyncio.Task[None] | None = None
-
-    def busy(self) -> bool:
-        return self._task is not None
 
     def add(self, call: Call) -> Call:
         self._queue.append(call)
@@ -80,10 +103,31 @@ class Lane:
             self._task = self._channel.loop.create_task(self._run())
         return call
 
+    async def ask(self, window: Window, fields: str, patience: float) -> Result:
+        """Returns the result of a call, or raises its failure."""
+        answer = self._channel.loop.create_future()
+
+        def settle(outcome: Result | Error, _: object = None) -> None:
+            if not answer.done():
+                answer.set_result(outcome)
+
+        call = self.add(Call(window, fields, settle, settle))
+        try:
+            await asyncio.wait([answer], timeout=patience if patience < math.inf else None)
+            result: Result | Error = answer.result() if answer.done() else self.route.error()
+        finally:
+            call.drop()
+            self.prune()
+        if isinstance(result, Error):
+            raise result
+        if result["status"] != 200:
+            raise error_of(result)
+        return result
+
     def unanswered(self) -> dict[tuple[str, int], Call]:
         """Returns the calls that have been sent and may be sent again, by session and sequence."""
         calls = (*self._batch, *self._queue)
-        return {(call.session.handle, call.sequence): call for call in calls if call.sequence}
+        return {(call.window.handle, call.sequence): call for call in calls if call.sequence}
 
     def prune(self) -> None:
         """Gives up the batch in progress if nobody wants its results."""
@@ -97,18 +141,17 @@ class Lane:
             again = await self._send(batch)
             self._queue.extendleft(reversed(again))
             if len(again) < len(batch):
-                self.owed_since = math.inf
-            pause = min(max(2 * pause, 0.05), self._longest_pause()) if again else 0.0
+                self.route.progressed()
+            longest = self._channel.renewal_hedge() if self.route.reserved else 2.0
+            pause = min(max(2 * pause, 0.05), longest) if again else 0.0
             if pause:
                 await asyncio.sleep(pause * jitter(0.5, 1))
-        self._task, self.owed_since = None, math.inf
-
-    def _longest_pause(self) -> float:
-        return self._channel.renewal_hedge() if self.route.reserved else 2.0
+        self._task = None
+        self.route.progressed()
 
     def _take(self) -> list[Call]:
         batch: list[Call] = []
-        counts: dict[Session, int] = {}
+        counts: dict[Window, int] = {}
         size = 0
         while self._queue and len(batch) < _MOST_REQUESTS:
             call = self._queue[0]
@@ -116,58 +159,56 @@ class Lane:
                 self._queue.popleft()
                 continue
             size += len(call.fields)
-            counts[call.session] = counts.get(call.session, 0) + 1
-            over_share = self._limited and counts[call.session] > call.session.lane_share
+            counts[call.window] = counts.get(call.window, 0) + 1
+            over_share = self._limited and counts[call.window] > call.window.lane_share
             if batch and (over_share or size > _MOST_BYTES or call.alone or batch[0].alone):
                 break
             if not call.sequence:
-                call.sequence, call.sent = call.session.number(), _clock.now()
+                call.sequence, call.sent = next(call.window.numbers), _clock.now()
+                call.window.unanswered.add(call.sequence)
             batch.append(self._queue.popleft())
         return batch
 
     async def _send(self, batch: list[Call]) -> list[Call]:
         """Returns the calls that have to be sent again."""
         channel, body = self._channel, self._encode(batch)
-        takes = len(body) / SLOW_LINK if len(body) > 16 << 10 else 0.0
+        takes = len(body) / SLOW_LINK if len(body) > LARGE else 0.0
         hedge = channel.renewal_hedge() if self.route.reserved else channel.cluster.hedge(_HEDGE)
-        self.owed_since = min(self.owed_since, _clock.now() + takes)
+        self.route.expect(_clock.now() + takes)
         self._batch = batch
         try:
-            reply = await channel.cluster.call(
-                "/v1/batch", body, hedge=hedge, takes=takes, cluster=channel.cluster_id, route=self.route
-            )
-            results = reply.body.get("results")
-            if not isinstance(results, list) or len(results) != len(batch):
-                raise Error("the response to a batch lacks results", "bad_response")
+            reply = await channel.call("/v1/batch", body, hedge=hedge, takes=takes, **self._how)
         except Error as e:
             self._batch = []
             return _refused(batch, e)
         self._batch = []  # a result may end a session, and `prune` must not cancel this task then
         again = []
-        for call, result in zip(batch, results, strict=True):
+        for call, result in zip(batch, reply.body["results"], strict=True):
             if result["status"] == 503:
-                self.route.failures[channel.cluster.preferred] = Unavailable(
-                    result["message"], result["reason"]
-                )
+                self.route.failures[reply.server] = Unavailable(result["message"], result["reason"])
                 again.append(call)
             elif result["status"] != 202:
                 call.finish(result)
             elif call.wanted():
-                call.session.unanswered.discard(call.sequence)
+                call.window.unanswered.discard(call.sequence)
                 channel.queued(call, reply.body["mailbox"])
-                call.on_result(result)
+                call.on_result(result, call)
         return again
 
+    def _needed_by(self) -> float:
+        calls, now = (*self._batch, *self._queue), _clock.now()
+        return min((call.needed_by for call in calls if call.needed_by > now), default=math.inf)
+
     def _encode(self, batch: list[Call]) -> str:
-        sent: dict[Session, set[int]] = {}
+        sent: dict[Window, set[int]] = {}
         requests = []
         for call in batch:
-            requests.append(f'{{"session":"{call.session.handle}","sequence":{call.sequence},{call.fields}}}')
-            sent.setdefault(call.session, set()).add(call.sequence)
+            requests.append(f'{{"session":"{call.window.handle}","sequence":{call.sequence},{call.fields}}}')
+            sent.setdefault(call.window, set()).add(call.sequence)
         awaited = [
-            {"session": session.handle, "sequences": list(others)}
-            for session, numbers in sent.items()
-            if (others := session.unanswered - numbers)
+            {"session": window.handle, "sequences": list(others)}
+            for window, numbers in sent.items()
+            if (others := window.unanswered - numbers)
         ]
         rest = f',"awaited":{json.dumps(awaited)}' if awaited else ""
         return f'{{"client":"{self._channel.id}","requests":[{",".join(requests)}]{rest}}}'
@@ -181,6 +222,7 @@ def _refused(batch: list[Call], error: Error) -> list[Call]:
     for call in batch:
         call.alone = isinstance(error, InvalidArgument)
         if call.on_error and call.wanted() and not call.alone:
+            call.window.screen({"reason": error.reason})
             call.on_error(error)
     return batch
 
@@ -192,7 +234,8 @@ class Channel:
         self.cluster, self.cluster_id = cluster, cluster_id
         self.loop = asyncio.get_running_loop()
         self.id = os.urandom(16).hex()
-        self.sessions: set[Session] = set()
+        self.windows: set[Window] = set()
+        self.call = functools.partial(cluster.call, cluster_id=cluster_id)
         self.renewals = Lane(self, reserved=True)
         self.acquires = Lane(self)
         self.releases = Lane(self, limited=True)
@@ -200,77 +243,83 @@ class Channel:
         self._queued: dict[tuple[str, int], Call] = {}  # by session and sequence, in the order of asking
         self._mailbox, self._position = "", 0
         self._route = Route(lasting=True)
-        self._owed_since = math.inf
         self._polling: asyncio.Task[None] | None = None
         self._standby: asyncio.Task[None] | None = None
 
     def renewal_hedge(self) -> float:
-        ttl = min((session.ttl for session in self.sessions), default=math.inf)
+        ttl = min((window.ttl for window in self.windows), default=math.inf)
         return min(self.cluster.hedge(min(2.0, max(0.25, ttl / 10))), max(0.25, ttl / 4))
 
-    def stall(self) -> tuple[float, Route]:
-        """Returns since when a waiter has been without an answer that it needs, and from where."""
-        lanes = [(lane.owed_since, lane.route) for lane in (self.acquires, self.renewals)]
-        return min([*lanes, (self._owed_since, self._route)], key=lambda stall: stall[0])
+    def stall(self) -> Route:
+        """Returns where a waiter has been without an answer that it needs for the longest time."""
+        return min(self.acquires.route, self.renewals.route, self._route, key=lambda route: route.owed_since)
 
-    def remove(self, session: "Session") -> None:
-        self.sessions.discard(session)
-        self._queued = {key: call for key, call in self._queued.items() if call.session is not session}
+    def remove(self, window: Window) -> None:
+        self.windows.discard(window)
+        self._queued = {key: call for key, call in self._queued.items() if call.window is not window}
         for lane in (self.renewals, self.acquires, self.releases, self.appends):
             lane.prune()
         if not self._queued:
             self._stop_polling()
-        if self._standby and not self.sessions:
+        if self._standby and not self.windows:
             self._standby.cancel()
 
     def queued(self, call: Call, mailbox: str) -> None:
         if mailbox != self._mailbox:
-            self._stop_polling()
             self._ask_again()
             self._mailbox, self._position = mailbox, 0
-        self._queued[call.session.handle, call.sequence] = call
-        background = _background.current()
-        if self._polling is None:
-            self._polling = background.spawn(self._poll())
+        self._queued[call.window.handle, call.sequence] = call
+        self._polling = self._polling or _background.current().spawn(self._poll())
         if len(self.cluster.servers) > 1 and (self._standby is None or self._standby.done()):
-            probe = f'{{"client":"{self.id}","requests":[]}}'.encode()
-            self._standby = background.spawn(stand_by(self.cluster, probe, lambda: bool(self._queued)))
+            self._standby = _background.current().spawn(self._stand_by())
 
     def _stop_polling(self) -> None:
         if self._polling:
             self._polling.cancel()
-        self._polling, self._owed_since = None, math.inf
+        self._polling = None
+        self._route.progressed()
 
     def _ask_again(self) -> None:
+        self._stop_polling()
         queued, self._queued = self._queued, {}
         for call in queued.values():
             self.acquires.add(call)
 
     async def _poll(self) -> None:
         while self._queued:
-            body = {"client": self.id, "mailbox": self._mailbox, "after": self._position, "poll": _POLL}
-            self._owed_since = min(self._owed_since, _clock.now() + _POLL)
+            self._route.expect(_clock.now() + _POLL)
             try:
-                hedge = self.cluster.hedge(_HEDGE)
-                reply = await self.cluster.call(
-                    "/v1/batch/poll",
-                    body,
-                    hedge=hedge,
-                    takes=_POLL,
-                    cluster=self.cluster_id,
-                    route=self._route,
-                )
+                reply = await self._ask_mailbox(_POLL, hedge=self.cluster.hedge(_HEDGE), route=self._route)
             except Error:
                 await asyncio.sleep(jitter(0.5, 1))
-                self._ask_again()  # that lane tells the waiters why
-                break
-            self._owed_since = math.inf
+                break  # the lane of the acquires tells the waiters why
+            self._route.progressed()
             if reply.body["ended"]:
-                self._ask_again()
                 break
             self._position = reply.body["position"]
             self._deliver(reply.body["results"])
-        self._polling, self._owed_since = None, math.inf
+        self._polling = None
+        self._ask_again()
+
+    async def _stand_by(self) -> None:
+        """Notices a change of leader while the poll waits at a leader that has fallen silent.
+
+        A follower closes the connections that it forwards when the leader changes. So a second, long poll
+        through another member ends at once then, and a cluster that is only slow gets no extra load.
+        """
+        await asyncio.sleep(jitter(0.1, 0.2))  # most waits are over by then
+        while self._queued:
+            mailbox = self._mailbox
+            with contextlib.suppress(Error):
+                reply = await self._ask_mailbox(_STANDBY_POLL, hedge=_POLL, aside=True)
+                if reply.body["ended"] and self._queued and mailbox == self._mailbox:
+                    self.cluster.preferred = reply.server
+                    self._ask_again()
+            await asyncio.sleep(jitter(0.5, 1))
+
+    async def _ask_mailbox(self, wait: float, **how: Any) -> Reply:
+        body = {"client": self.id, "mailbox": self._mailbox, "after": self._position, "poll": wait}
+        return await self.call("/v1/batch/poll", body, takes=wait, **how)
 
     def _deliver(self, results: list[Result]) -> None:
         overtaken = self.acquires.unanswered()  # a result can arrive before the news that it is queued

@@ -1,6 +1,6 @@
 """The clock for leases. Unlike time.monotonic, it counts the time for which the machine is suspended."""
 
-import asyncio
+import functools
 import sys
 import time
 
@@ -14,12 +14,13 @@ class SuspendAwareClock:
     _NOISE = 0.02
 
     def __init__(self) -> None:
+        self._wall, self._monotonic = time.time, time.monotonic  # a test may replace those later
         # One tuple, so that threads need no lock: wall minus monotonic time, and the sum of the jumps.
         self._state = (time.time() - time.monotonic(), 0.0)
 
     def now(self) -> float:
         offset, jumped = self._state
-        before, wall, after = time.monotonic(), time.time(), time.monotonic()
+        before, wall, after = self._monotonic(), self._wall(), self._monotonic()
         # The thread may be paused between the readings, so only a jump beyond both bounds is certain.
         if wall - after > offset + self._NOISE:
             jumped += wall - after - offset
@@ -30,14 +31,6 @@ class SuspendAwareClock:
 
 
 if sys.platform == "linux":
-
-    def now() -> float:
-        return time.clock_gettime(time.CLOCK_BOOTTIME)
-
+    now = functools.partial(time.clock_gettime, time.CLOCK_BOOTTIME)
 else:
     now = SuspendAwareClock().now
-
-
-async def sleep_until(moment: float) -> None:
-    while (left := moment - now()) > 0:  # noqa: ASYNC110 (no event signals the end of a suspend)
-        await asyncio.sleep(min(left, TICK))

@@ -7,7 +7,8 @@ import os
 import random
 import ssl
 import urllib.parse
-from dataclasses import dataclass
+from collections.abc import Callable
+from dataclasses import dataclass, field
 from typing import Any
 
 from . import _clock
@@ -16,9 +17,15 @@ from ._http import Exchange, Server
 from ._promise import resolve
 from ._settings import Settings
 
+Body = dict[str, Any] | str | None  # without one, the request is a GET
+
 jitter = random.SystemRandom().uniform  # independent of the application's seed, and of fork
 
+SLOW_LINK = 100_000  # bytes per second
+LARGE = 16 << 10  # bytes from which the size of a request matters
 _LONGEST_HEDGE = 10.0
+_FEW_COPIES = 3  # with fewer addresses than that, one may get several copies
+_SIGNATURES = {"/v1/sessions": "session", "/v1/batch": "results", "/v1/batch/poll": "results"}
 
 
 def path_of(kind: str, name: str, action: str = "") -> str:
@@ -31,37 +38,52 @@ class Reply:
     body: dict[str, Any]
     sent: float  # when the copy that got this reply was sent
     cluster: str
+    server: Server
+
+    def checked(self) -> "Reply":
+        if self.status >= 300:
+            raise from_response(self.status, self.body["message"], self.body["reason"])
+        return self
 
 
-@dataclass
+@dataclass(eq=False)
 class _Copy:
+    server: Server
     exchange: Exchange
     sent: float
+    late: float  # when its address may get another
     limit: float  # when it counts as lost
 
 
 class Route:
-    """Carries one call at a time, with at most one copy at each server.
+    """Carries one call at a time, with one copy for each address, or a few if there are few addresses.
 
-    A lasting route lets a copy that was overtaken run on, and sends nothing else to that server meanwhile.
-    So a slow cluster costs neither new connections nor a growing number of requests.
+    A lasting route lets a copy that was overtaken run on. So a slow cluster costs neither new
+    connections nor a growing number of requests.
     """
 
     def __init__(self, *, lasting: bool = False, reserved: bool = False) -> None:
         self.lasting, self.reserved = lasting, reserved
-        self.copies: dict[Server, _Copy] = {}
+        self.copies: list[_Copy] = []
+        self.owed_since = math.inf  # since when the cluster has owed it some progress
         self.failures: dict[Server, Error] = {}  # during the current call
         self._alarm: asyncio.Future[None] | None = None
         self._timer: asyncio.TimerHandle | None = None
+
+    def expect(self, moment: float) -> None:
+        self.owed_since = min(self.owed_since, moment)
+
+    def progressed(self) -> None:
+        self.owed_since = math.inf
 
     def wake(self, _: object = None) -> None:
         if self._alarm:
             resolve(self._alarm)
 
-    def sleep(self, seconds: float) -> "asyncio.Future[None]":
+    def sleep_until(self, moment: float) -> "asyncio.Future[None]":
         """May end early. Most sleeps end with a response, so one timer serves many of them."""
         loop = asyncio.get_running_loop()
-        self._alarm, moment = loop.create_future(), loop.time() + seconds
+        self._alarm = loop.create_future()
         if self._timer is None or moment < self._timer.when():
             if self._timer:
                 self._timer.cancel()
@@ -74,7 +96,7 @@ class Route:
 
     def error(self) -> Error:
         """Returns one error that names each server's failure."""
-        silent = {server: Unavailable("no response", "timeout") for server in self.copies}
+        silent = {copy.server: Unavailable("no response", "timeout") for copy in self.copies}
         failures = {**silent, **self.failures}
         causes = "; ".join(f"{server.address}: {error}" for server, error in failures.items())
         for error in failures.values():
@@ -91,63 +113,43 @@ class Cluster:
         self.servers = [Server(address, settings) for address in settings.addresses]
         self.preferred = self.servers[0]
         self.latency = 0.0  # of recent calls that needed one copy
-        self.calling: set[Route] = set()  # the lasting routes that have a call
         self._cluster_of: dict[Server, str] = {}
 
-    async def call(
-        self,
-        path: str,
-        body: dict[str, Any] | str | None,
-        deadline: float = math.inf,
-        *,
-        hedge: float = 1.0,
-        takes: float = 0.0,
-        cluster: str = "",
-        route: Route | None = None,
-    ) -> Reply:
-        """Repeats a request until a server answers it, and raises the answer if it is an error.
-
-        A timeout cannot tell a frozen server from a distant one. So when a copy is `hedge` seconds
-        later than the `takes` that it should need, the next server gets one too, and the first answer
-        wins. If `cluster` is set, only answers from that cluster count.
-        """
-        text = json.dumps(body) if isinstance(body, dict) else body
-        call = _Call(self, route or Route(), path, None if text is None else text.encode(), hedge, takes)
-        try:
-            reply = await call.run(deadline, cluster)
-        finally:
-            call.finish()
-        if reply.status >= 300:
-            raise from_response(reply.status, reply.body["message"], reply.body["reason"])
-        return reply
+    async def call(self, path: str, body: Body, deadline: float = math.inf, **how: Any) -> Reply:
+        """Returns the reply of a Query, and raises it if it is an error."""
+        return (await Query(self, path, body, deadline, **how).run()).checked()
 
     def hedge(self, least: float) -> float:
         """Returns when to ask a second server. While the cluster is slow for all, that is of no use."""
         return min(max(least, 2 * self.latency), _LONGEST_HEDGE)
 
-    def prefer(self, server: Server) -> None:
-        """Sends later calls to a server, and a copy of those in progress on lasting routes."""
-        self.preferred = server
-        for route in self.calling:
-            route.wake()
-
-    def reply_of(self, server: Server, exchange: Exchange, sent: float, cluster: str) -> Reply:
+    def reply_of(self, copy: _Copy, path: str, data: bytes | None, cluster: str) -> Reply:
         """Interprets a response. Raises Unavailable if this server may do better next time."""
+        exchange = copy.exchange
         if exchange.error:
             raise _connection_error(exchange.error) from exchange.error
         status, found, text = exchange.status, exchange.headers.get("dlm-cluster-id", ""), exchange.body
-        self._check_cluster(server, found, cluster)
+        self._check_cluster(copy.server, found, cluster)
         body = _json_object(text)
-        if body is None or (status >= 300 and not {"message", "reason"} <= body.keys()):
+        signature = "holders" if data is None else _SIGNATURES.get(path)
+        if body is None or not self._is_from_dlm(status, body, found, signature):
             message = f"unexpected response {status}: {text[:200].decode(errors='replace').strip()!r}"
-            if status >= 500 or status in (408, 429):  # from a proxy
-                raise Unavailable(message, "unavailable")
-            raise from_response(status, message, "bad_response")
+            if status == 413 and len(data or b"") > LARGE:  # its repeats would block the smaller requests
+                raise from_response(status, message, "bad_response")
+            raise Unavailable(message, "unavailable")
         if status == 503:
             raise Unavailable(body["message"], body["reason"])
         if body.get("reason") == "no_such_path":
             raise ServerTooOld(body["message"], "server_too_old")
-        return Reply(status, body, sent, found)
+        return Reply(status, body, copy.sent, found, copy.server)
+
+    def _is_from_dlm(self, status: int, body: dict[str, Any], cluster: str, signature: str | None) -> bool:
+        """A proxy's own response lacks the cluster's ID. So does dlm's, if a proxy removes the header."""
+        if status < 300 and signature:
+            return signature in body
+        if self._cluster_of and not cluster:
+            return False
+        return status < 300 or ("message" in body and str(body.get("reason")).islower())
 
     def _check_cluster(self, server: Server, found: str, wanted: str) -> None:
         """A new cluster, as after a restore, is accepted once no address is known to be in another."""
@@ -163,111 +165,123 @@ class Cluster:
             server.close()
 
 
-class _Call:
-    """Decides when to send the next copy of one request, and where."""
+@dataclass
+class Query:
+    """Repeats one request until dlm answers it.
 
-    def __init__(
-        self, cluster: Cluster, route: Route, path: str, data: bytes | None, hedge: float, takes: float
-    ) -> None:
-        self._cluster, self._route, self._path, self._data = cluster, route, path, data
-        self._hedge, self._takes = hedge, takes
-        self._first = self._preferred = cluster.preferred
-        start = cluster.servers.index(self._first)
-        self._queue = cluster.servers[start:] + cluster.servers[:start]  # whose turn is next
-        self._own: set[Server] = set()  # the route's other copies belong to earlier calls
-        self._sent = 0
-        self._next_copy, self._backoff = 0.0, 0.025
+    A timeout cannot tell a frozen server from a distant one. So when a copy is `hedge` seconds later than
+    the `takes` that it should need, the next server gets one too, and the first answer wins.
+    """
+
+    cluster: Cluster
+    path: str
+    body: Body
+    deadline: float = math.inf
+    hedge: float = 1.0
+    takes: float = 0.0
+    cluster_id: str = ""  # if set, only answers from that cluster count
+    route: Route = field(default_factory=Route)
+    needed_by: Callable[[], float] | None = None  # when a lock will be lost without the answer
+    aside: bool = False  # whether it avoids the preferred server
+
+    async def run(self) -> Reply:
+        servers = self.cluster.servers
+        text = json.dumps(self.body) if isinstance(self.body, dict) else self.body
+        self._data = None if text is None else text.encode()
+        self._may_balance = len(servers) < _FEW_COPIES  # an address may stand for several members
+        self._first = self.cluster.preferred
+        start = servers.index(self._first)
+        self._queue = servers[start + self.aside :] + servers[:start]  # whose turn is next
+        self._own: list[_Copy] = []  # the route's other copies belong to earlier calls
+        self._sent, self._next_copy, self._backoff = 0, 0.0, 0.025
+        route = self.route
         route.failures = {}
-        if route.lasting:
-            cluster.calling.add(route)
+        try:
+            while True:
+                now = _clock.now()
+                for copy in route.copies.copy():
+                    if reply := self._examine(copy, now):
+                        return reply
+                if not self._queue or now >= self.deadline:
+                    raise route.error()
+                if now >= self._next_copy and (server := self._choose(now)):
+                    self._send(server, now)
+                moments = [self._next_copy, *(t for copy in route.copies for t in (copy.late, copy.limit))]
+                await route.sleep_until(min([self.deadline, *(t for t in moments if t > now)]))
+        finally:
+            for copy in self._own:
+                asyncio.get_running_loop().call_at(copy.limit if route.lasting else 0, copy.exchange.abort)
 
-    async def run(self, deadline: float, cluster: str) -> Reply:
-        route = self._route
-        while True:
-            now = _clock.now()
-            for server, copy in list(route.copies.items()):
-                if reply := self._examine(server, copy, now, cluster):
-                    return reply
-            if not self._queue or now >= deadline:
-                raise route.error()
-            self._follow_preference()
-            server_free = next((s for s in self._queue if s not in route.copies), None)
-            if server_free and now >= self._next_copy:
-                self._send(server_free, now)
-            wake = min(deadline, now + _clock.TICK, *(copy.limit for copy in route.copies.values()))
-            await route.sleep((min(wake, self._next_copy) if self._next_copy > now else wake) - now)
+    def _choose(self, now: float) -> Server | None:
+        """Behind a load balancer, a further copy to the same address may reach another member."""
+        copies = self.route.copies
+        busy = [copy.server for copy in (self._own if self._may_balance else copies) if now < copy.late]
+        server = next((server for server in self._queue if server not in busy), None)
+        if not server or not self._may_balance or len(copies) < _FEW_COPIES:
+            return server
+        if not self.needed_by:
+            return None
+        # The call's oldest copy stays, because a slow server answers that first.
+        self._remove(next(copy for copy in copies if copy not in self._own[:1]))
+        return server
 
-    def finish(self) -> None:
-        self._cluster.calling.discard(self._route)
-        for server in self._own:
-            copy = self._route.copies[server]
-            if self._route.lasting:
-                asyncio.get_running_loop().call_later(copy.limit - _clock.now(), copy.exchange.abort)
-            else:
-                copy.exchange.abort()
-
-    def _follow_preference(self) -> None:
-        preferred = self._cluster.preferred
-        if preferred is self._preferred or not self._route.lasting:
-            return
-        self._preferred = preferred
-        if preferred in self._queue and preferred not in self._route.copies:
-            self._move(preferred, 0)
-            self._next_copy = 0.0
-
-    def _move(self, server: Server, position: int) -> None:
-        self._queue.remove(server)
-        self._queue.insert(position, server)
+    def _remove(self, copy: _Copy) -> None:
+        copy.exchange.abort()
+        self.route.copies.remove(copy)
+        if copy in self._own:
+            self._own.remove(copy)
 
     def _send(self, server: Server, now: float) -> None:
-        route, exchange = self._route, Exchange(self._route.wake)
-        route.copies[server] = _Copy(exchange, now, now + self._takes + 4 * self._hedge)
-        self._own.add(server)
-        self._move(server, len(self._queue))
+        route, exchange = self.route, Exchange(self.route.wake)
+        pause = self.hedge * (len(self._own) + 1)
+        if self._may_balance and self.needed_by:  # faster as the loss nears, unless the cluster is slow
+            pause = min(pause, max((self.needed_by() - now) / 3, 3 * self.cluster.latency, 0.1))
+        late = now + self.takes + pause if self._may_balance else math.inf
+        route.copies.append(_Copy(server, exchange, now, late, now + self.takes + 4 * self.hedge))
+        self._own.append(route.copies[-1])
+        self._queue.sort(key=lambda other: other is server)
         # After a failure, a poll may have gone to a frozen server. Its silence would show that too late.
-        patience = 0.0 if route.lasting and route.failures else self._takes
-        self._next_copy = now + patience + self._hedge * len(self._own)
+        self._next_copy = now + pause + (0.0 if route.lasting and route.failures else self.takes)
         self._sent += 1
-        server.send(self._path, self._data, exchange, server.reserved if route.reserved else server.shared)
+        server.send(self.path, self._data, exchange, server.reserved if route.reserved else server.shared)
 
-    def _examine(self, server: Server, copy: _Copy, now: float, cluster: str) -> Reply | None:
+    def _examine(self, copy: _Copy, now: float) -> Reply | None:
         """Removes a copy that has ended or is lost, and returns its reply if that settles the call."""
-        exchange = copy.exchange
+        server, exchange = copy.server, copy.exchange
         if not exchange.ended and now < copy.limit:
             return None
         answered = exchange.ended and (exchange.status or exchange.error)
-        exchange.abort()
-        del self._route.copies[server]
-        if server not in self._own:
+        is_own = copy in self._own
+        self._remove(copy)
+        if not is_own:
             return None
-        self._own.remove(server)
         try:
             if not answered:
-                self._hedge = min(1.5 * self._hedge, _LONGEST_HEDGE)
+                self.hedge = min(1.5 * self.hedge, _LONGEST_HEDGE)
                 raise Unavailable("no response", "timeout")
-            reply = self._cluster.reply_of(server, exchange, copy.sent, cluster)
+            reply = self.cluster.reply_of(copy, self.path, self._data, self.cluster_id)
         except Error as e:
             self._failed(server, exchange, e, now)
             return None
-        if server is not self._first and server is not self._cluster.preferred:
-            self._cluster.prefer(server)
-        elif server is self._first and not self._route.failures and not self._takes:
-            self._cluster.latency = (self._cluster.latency + now - copy.sent) / 2
+        if server is not self._first and not self.aside:
+            self.cluster.preferred = server
+        elif server is self._first and not self.route.failures and not self.takes:
+            self.cluster.latency = (self.cluster.latency + now - copy.sent) / 2
         return reply
 
     def _failed(self, server: Server, exchange: Exchange, error: Error, now: float) -> None:
-        first_failure = server not in self._route.failures
-        self._route.failures[server] = error
-        if not isinstance(error, Unavailable):
+        first_failure = server not in self.route.failures
+        self.route.failures[server] = error
+        if not isinstance(error, Unavailable) and server in self._queue:
             self._queue.remove(server)  # a repeat would fail in the same way
         if not exchange.status:
             server.close()  # whatever broke this connection has probably broken the idle ones too
-        if exchange.error and exchange.reused and first_failure and server in self._queue:
-            self._move(server, 0)  # a follower closes its connections when the leader changes
+        if exchange.error and exchange.reused and first_failure:  # as after a change of leader
+            self._queue.sort(key=lambda other: other is not server)
         if exchange.error and self._sent <= len(self._queue):  # the search costs nothing at a dead server
             self._next_copy = now
         else:
-            self._backoff = min(2 * self._backoff, self._hedge)
+            self._backoff = min(2 * self._backoff, self.hedge)
             self._next_copy = now + self._backoff * jitter(0.5, 1)
 
 

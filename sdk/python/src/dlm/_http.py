@@ -9,11 +9,10 @@ import contextlib
 import ipaddress
 import math
 import re
-import time
 from collections.abc import Callable, Generator
 from typing import Any, cast
 
-from . import _background, _native
+from . import _background, _clock, _native
 from ._promise import resolve
 from ._settings import Address, Settings
 
@@ -26,10 +25,6 @@ _LOOKUP_INTERVAL = 1.0
 _HEADER = re.compile(r"\n(content-length|transfer-encoding|connection|dlm-cluster-id):[ \t]*(\S*)")
 
 _buffer = memoryview(bytearray(64 << 10))  # for all connections, because one thread reads them
-
-
-class NotHTTP(OSError):
-    """The response is malformed."""
 
 
 class Exchange:
@@ -67,7 +62,7 @@ class Exchange:
             return
         self.body += piece
         if len(self.body) > _MAX_BODY:
-            raise NotHTTP("the response is too large")
+            raise OSError("the response is too large")
 
 
 class Connection(asyncio.BufferedProtocol):
@@ -76,16 +71,16 @@ class Connection(asyncio.BufferedProtocol):
         self._transport: asyncio.Transport
         self._exchange: Exchange | None = None
         self._parser: Generator[None, None, bool] | None = None
-        self._at_end = False
-        self.idle_since = 0.0
-        self.closed: asyncio.Future[None] = asyncio.get_running_loop().create_future()
+        self._at_end = self.closed = False
 
     def send(self, request: bytes, exchange: Exchange) -> None:
+        if self.closed:
+            raise ConnectionError("the server closed the connection")
         self._exchange, self._parser, exchange.connection = exchange, self._parse(exchange), self
         self._transport.write(request)
 
     def close(self) -> None:
-        resolve(self.closed)
+        self.closed = True
         self._transport.abort()
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
@@ -120,7 +115,7 @@ class Connection(asyncio.BufferedProtocol):
             next(self._parser)
         except StopIteration as finished:
             self._exchange = None
-            if finished.value and not self._data and not self.closed.done():
+            if finished.value and not self._data and not self.closed:
                 self._pool.put(self)
             else:
                 self.close()
@@ -130,20 +125,25 @@ class Connection(asyncio.BufferedProtocol):
 
     def _parse(self, exchange: Exchange) -> Generator[None, None, bool]:
         """Reads a response, and yields whenever it needs more data. Returns whether another may follow."""
-        while len(self._data) < 7:
-            yield
-        if not self._data.startswith(b"HTTP/1."):
-            raise NotHTTP("the response is not HTTP")
-        head = yield from self._until(b"\r\n\r\n")
-        exchange.status = _size(head[9:12], 10)
+        status = 0
+        while status < 200:  # interim responses have no body
+            while len(self._data) < 7:
+                yield
+            if not self._data.startswith(b"HTTP/1."):
+                raise OSError("the response is not HTTP")
+            head = yield from self._until(b"\r\n\r\n")
+            status = _size(head[9:12], 10)
+        exchange.status = status
         headers = exchange.headers = dict(_HEADER.findall(head.lower()))
-        if "content-length" in headers:
-            exchange.take((yield from self._exactly(_size(headers["content-length"], 10))))
+        if status in (204, 304):
+            pass
         elif headers.get("transfer-encoding") == "chunked":
             while size := _size((yield from self._until(b"\r\n")).partition(";")[0], 16):
                 exchange.take((yield from self._exactly(size + 2))[:-2])
             while (yield from self._until(b"\r\n")):  # trailers
                 pass
+        elif "content-length" in headers:
+            exchange.take((yield from self._exactly(_size(headers["content-length"], 10))))
         else:
             while not self._at_end:
                 exchange.take((yield from self._exactly(len(self._data))))
@@ -154,7 +154,7 @@ class Connection(asyncio.BufferedProtocol):
     def _until(self, separator: bytes) -> Generator[None, None, str]:
         while (at := self._data.find(separator)) < 0:
             if len(self._data) > _MAX_HEAD:
-                raise NotHTTP("the response has too long a header")
+                raise OSError("the response has too long a header")
             yield
         text = self._data[:at].decode("latin-1")
         del self._data[: at + len(separator)]
@@ -174,7 +174,7 @@ def _size(text: str, base: int) -> int:
     except ValueError:
         size = -1
     if not 0 <= size <= _MAX_BODY:
-        raise NotHTTP("the response has an invalid number")
+        raise OSError("the response has an invalid number")
     return size
 
 
@@ -183,34 +183,36 @@ class Pool:
 
     def __init__(self, idle_time: float) -> None:
         self._idle_time = idle_time
-        self._idle: list[Connection] = []  # the oldest first
-        self._sweeping = False
+        self._idle: list[tuple[Connection, float]] = []  # with when to close them, the oldest first
+        self._timer: asyncio.TimerHandle | None = None
+        self._closed = False  # until the next request
 
     def take(self) -> Connection | None:
+        self._closed = False
         while self._idle:
-            connection = self._idle.pop()
-            if not connection.closed.done():
+            connection, _ = self._idle.pop()
+            if not connection.closed:
                 return connection
         return None
 
     def put(self, connection: Connection) -> None:
-        connection.idle_since = time.monotonic()
-        self._idle.append(connection)
-        if len(self._idle) > _MAX_IDLE or not self._sweeping:
+        self._idle.append((connection, _clock.now() + self._idle_time))
+        if self._closed or len(self._idle) > _MAX_IDLE:
+            self._idle.pop(0)[0].close()
+        if self._timer is None:
             self._sweep()
 
     def close(self) -> None:
+        """Closes the idle connections, and the busy ones when they become idle."""
         while connection := self.take():
             connection.close()
+        self._closed = True
 
-    def _sweep(self, by_timer: bool = False) -> None:
-        oldest_kept = time.monotonic() - self._idle_time
-        while self._idle and (len(self._idle) > _MAX_IDLE or self._idle[0].idle_since <= oldest_kept):
-            self._idle.pop(0).close()
-        self._sweeping = self._sweeping and not by_timer
-        if self._idle and not self._sweeping:
-            self._sweeping = True
-            asyncio.get_running_loop().call_later(self._idle[0].idle_since - oldest_kept, self._sweep, True)
+    def _sweep(self) -> None:
+        while self._idle and self._idle[0][1] <= _clock.now():
+            self._idle.pop(0)[0].close()
+        loop = asyncio.get_running_loop()
+        self._timer = loop.call_at(self._idle[0][1], self._sweep) if self._idle else None
 
 
 class Server:
@@ -247,25 +249,15 @@ class Server:
 
     async def _send_anew(self, request: bytes, exchange: Exchange, pool: Pool) -> None:
         try:
-            connection = await self._connect(pool)
+            await self._resolve()
+            *others, last = ips = self._ips
+            self._ips = ips[1:] + ips[:1]  # if the first hangs, the next attempt starts elsewhere
+            for ip in others:
+                with contextlib.suppress(OSError):
+                    return (await self._connect_to(ip, pool)).send(request, exchange)
+            (await self._connect_to(last, pool)).send(request, exchange)
         except OSError as e:
             exchange.end(e)
-            return
-        if connection.closed.done():
-            exchange.end(ConnectionError("the server closed the connection"))
-        else:
-            connection.send(request, exchange)
-
-    async def _connect(self, pool: Pool) -> Connection:
-        await self._resolve()
-        ips = self._ips
-        self._ips = ips[1:] + ips[:1]  # if the first hangs, the next attempt starts elsewhere
-        for ip in ips:
-            try:
-                return await self._connect_to(ip, pool)
-            except OSError as e:
-                failure = e
-        raise failure
 
     async def _connect_to(self, ip: str, pool: Pool) -> Connection:
         loop = asyncio.get_running_loop()
@@ -287,9 +279,9 @@ class Server:
 
     async def _resolve(self) -> None:
         """Looks up the host in another thread, and uses the previous result while DNS is slow or down."""
-        if self._ips and time.monotonic() < self._fresh_until:
+        if self._ips and _clock.now() < self._fresh_until:
             return
-        self._fresh_until = time.monotonic() + _LOOKUP_INTERVAL
+        self._fresh_until = _clock.now() + _LOOKUP_INTERVAL
         if self._lookup is None or self._lookup.done():
             lookup = asyncio.get_running_loop().create_future()
             try:

@@ -6,6 +6,8 @@ import sys
 from collections.abc import Callable, Mapping
 from typing import Any
 
+from ._clock import TICK
+
 
 def patcher(module: str) -> str:
     """Returns which library has replaced a module of the standard library: "gevent", "eventlet" or ""."""
@@ -41,7 +43,7 @@ if sys.platform == "win32":
 
         def select(self, timeout: float | None = None) -> list[tuple[selectors.SelectorKey, int]]:
             self._before_poll()
-            return super().select(timeout)
+            return super().select(timeout and min(timeout, TICK))
 
 else:
     _new_poll = _original("select", "poll")
@@ -76,7 +78,7 @@ else:
                 return []
             self._before_poll()
             self._skips, ready = 0, []
-            for fd, happened in self._poll.poll(None if timeout is None else timeout * 1000):
+            for fd, happened in self._poll.poll(timeout and min(timeout, TICK) * 1000):
                 key = self._keys[fd]  # an error counts as both, so that the transport sees it
                 reads = selectors.EVENT_READ if happened & ~_POLLOUT else 0
                 writes = selectors.EVENT_WRITE if happened & ~_POLLIN else 0

@@ -10,6 +10,7 @@ import contextlib
 import json
 import math
 import urllib.parse
+from collections.abc import AsyncGenerator
 from dataclasses import dataclass
 from typing import Any
 
@@ -30,6 +31,9 @@ class Leader:
     value: str
 
 
+Observation = AsyncGenerator[Leader | None, None]  # the current leader, and then each that differs
+
+
 def _leader_of(lock: dict[str, Any]) -> Leader | None:
     for holder in lock["holders"]:
         if holder["mode"] == "exclusive" and not holder.get("revoked"):
@@ -45,55 +49,40 @@ class Watches:
         self.tasks: set[asyncio.Task[None]] = set()
         self.reading = asyncio.Semaphore(_MOST_READS)
 
-    def close(self) -> None:
-        for task in self.tasks:
-            task.cancel()
-
 
 class Observer:
     def __init__(self, cluster: Cluster, watches: Watches, name: str, within: float) -> None:
         self._cluster, self._watches, self._name, self._within = cluster, watches, name, within
         self._leader: Leader | None = None
-        self._started = self._closed = False
         self._changed = asyncio.Event()
-        self._watching: asyncio.Task[None] | None = None
 
-    async def next(self) -> Leader | None:
-        if not self._started:
+    async def states(self) -> Observation:
+        watching, tasks = None, self._watches.tasks
+        try:
             await self._read(math.inf)
-            self._started = True
-            return self._leader
-        reported, confirmed = self._leader, math.inf
-        while self._leader == reported and not self._closed:
-            longest = _SILENCE if self._watch_if_possible() else 1.0
-            with contextlib.suppress(asyncio.TimeoutError):
-                await asyncio.wait_for(self._changed.wait(), min(self._within / 3, longest) * jitter(0.8, 1))
-            self._changed.clear()
-            confirmed = await self._read(confirmed)
-        return self._leader
-
-    def close(self) -> None:
-        self._closed = True
-        self._changed.set()
-        if self._watching:
-            self._watching.cancel()
+            while True:
+                reported, confirmed = self._leader, math.inf
+                yield reported
+                while self._leader == reported:
+                    if watching is None and len(tasks) < _MOST_WATCHES:
+                        tasks.add(watching := _background.current().spawn(self._watch()))
+                        watching.add_done_callback(tasks.discard)
+                    pause = min(self._within / 3, _SILENCE if watching else 1.0) * jitter(0.8, 1)
+                    with contextlib.suppress(asyncio.TimeoutError):
+                        await asyncio.wait_for(self._changed.wait(), pause)
+                    self._changed.clear()
+                    confirmed = await self._read(confirmed)
+        finally:
+            if watching:
+                watching.cancel()
 
     async def _read(self, confirmed: float) -> float:
         deadline = min(confirmed, _clock.now()) + self._within
         async with self._watches.reading:
-            if not self._closed:
-                hedge = min(self._cluster.hedge(1.0), self._within / 10)
-                reply = await self._cluster.call(path_of("locks", self._name), None, deadline, hedge=hedge)
-                self._leader, confirmed = _leader_of(reply.body), reply.sent
-        return confirmed
-
-    def _watch_if_possible(self) -> bool:
-        tasks = self._watches.tasks
-        if self._watching is None and len(tasks) < _MOST_WATCHES:
-            self._watching = _background.current().spawn(self._watch())
-            tasks.add(self._watching)
-            self._watching.add_done_callback(tasks.discard)
-        return self._watching is not None
+            hedge = min(self._cluster.hedge(1.0), self._within / 10)
+            reply = await self._cluster.call(path_of("locks", self._name), None, deadline, hedge=hedge)
+        self._leader = _leader_of(reply.body)
+        return reply.sent
 
     async def _watch(self) -> None:
         while True:
@@ -114,9 +103,8 @@ class Observer:
                     self._changed.set()
 
         exchange.on_piece = take
-        server.send(
-            "/v1/watch?lock=" + urllib.parse.quote(self._name, safe=""), None, exchange, server.shared
-        )
+        path = "/v1/watch?lock=" + urllib.parse.quote(self._name, safe="")
+        server.send(path, None, exchange, server.shared)
         try:
             while not exchange.ended and server is self._cluster.preferred:
                 if _clock.now() - heard > _SILENCE:

@@ -4,8 +4,8 @@ import asyncio
 import functools
 import math
 import sys
-from collections.abc import Callable
-from typing import Generic, TypeVar, cast
+from collections.abc import Callable, Coroutine
+from typing import Any, Generic, TypeVar, cast
 
 from . import _background, _clock, _green, _native
 
@@ -33,6 +33,13 @@ class Promise(Generic[T]):
         self._value, self._error, self.done = value, error, True
         for wake in self._wakes:
             wake()
+
+    def then(self, action: Callable[[], object]) -> None:
+        """Has the background thread act once the promise is settled. Only that thread calls it."""
+        if self.done:
+            action()
+        else:
+            self._wakes.append(action)
 
     def result(self) -> T:
         if self._error:
@@ -75,6 +82,20 @@ class Promise(Generic[T]):
             if timer:
                 timer.cancel()
         return self
+
+
+def fulfil(
+    result: Promise[T], work: Coroutine[Any, Any, T], interrupted: Callable[[], Exception]
+) -> asyncio.Task[Any]:
+    """Settles a promise with the outcome of a new task, which can be cancelled."""
+
+    def settle(task: asyncio.Task[T]) -> None:
+        error = interrupted() if task.cancelled() else task.exception()
+        result.settle(None if error else task.result(), error)
+
+    task = _background.current().spawn(work)
+    task.add_done_callback(settle)
+    return task
 
 
 def resolve(future: "asyncio.Future[None]") -> None:

@@ -1,6 +1,7 @@
 """The API for asyncio. It has the same methods and errors as the blocking API."""
 
 import asyncio
+import contextlib
 import functools
 import inspect
 import math
@@ -8,11 +9,14 @@ from collections.abc import AsyncGenerator, Callable, Coroutine
 from typing import Any, Literal, TypeVar, cast
 
 from . import _clock, _green
-from ._base import BaseClient, BaseLock, Election, raise_loss
+from ._base import BaseClient
+from ._block import Block, ExitMethod, take_block
 from ._errors import NotAcquired
-from ._hold import RELEASE_WAIT, Request
+from ._hold import RELEASE_WAIT, Hold
+from ._lock import BaseLock, raise_loss
 from ._observer import Leader
 from ._promise import Promise
+from ._request import Request
 
 __all__ = ["Client", "Lock"]
 
@@ -40,13 +44,23 @@ class _Lost(asyncio.Event):
         while True:
             sleeper: Promise[None] = Promise()
             try:
-                self._owner._sleepers.add(sleeper)
+                self._owner._users.sleepers.add(sleeper)
                 until = self._owner._until_loss()
                 if until == -math.inf:
                     return True
                 await sleeper.wait_async(until - _clock.now())
             finally:
-                self._owner._sleepers.discard(sleeper)
+                self._owner._users.sleepers.discard(sleeper)
+
+
+def _exit_for(block: Block) -> Callable[..., Coroutine[Any, Any, None]]:
+    async def __aexit__(self: "Lock", kind: "type[BaseException] | None", *_: object) -> None:
+        await self._release(block, raises=kind is None)
+
+    return __aexit__
+
+
+_plain_exit = _exit_for(Block())
 
 
 class Lock(BaseLock):
@@ -61,6 +75,7 @@ class Lock(BaseLock):
     def __init__(self, client: "Client", request: Request, wait: float) -> None:
         super().__init__(client, request, wait)
         self.lost: asyncio.Event = _Lost(self)
+        vars(self)["__aexit__"] = _plain_exit.__get__(self)
 
     async def acquire(self, blocking: bool = True, timeout: float | None = -1) -> bool:
         """Acquires the lock, and returns False if others had it for all of the timeout.
@@ -68,14 +83,14 @@ class Lock(BaseLock):
         Without a timeout, the lock's `wait` applies. A cancelled acquire leaves no lock behind.
         """
         try:
-            await self._acquire(self._wait_of(blocking, timeout), scoped=False)
+            await self._acquire(self._wait_of(blocking, timeout))
         except NotAcquired:
             return False
         return True
 
     async def release(self) -> None:
         """Releases the lock, even if the task is cancelled. Raises LockLost if it had been lost before."""
-        await self._release(leaves_block=False, raises=True)
+        await self._release(None, raises=True)
 
     async def append(self, file: str, data: bytes | str) -> int:
         """Appends to a file on the server, exactly once, and returns the offset of the data.
@@ -86,11 +101,9 @@ class Lock(BaseLock):
         return (await self._append(file, data).wait_async()).result()
 
     async def __aenter__(self) -> "Lock":
-        await self._acquire(self._wait, scoped=True)
-        return self
+        return self._copy_for(await self._acquire(self._wait, take_block()))
 
-    async def __aexit__(self, kind: type[BaseException] | None, *_: object) -> None:
-        await self._release(leaves_block=True, raises=kind is None)
+    __aexit__ = ExitMethod(_exit_for)
 
     def __call__(self, function: F) -> F:
         """Decorates an `async def` function, so that each call holds the lock."""
@@ -104,21 +117,18 @@ class Lock(BaseLock):
 
         return cast(F, call)
 
-    def _caller(self) -> Any:
-        return _current_task()
-
-    async def _acquire(self, wait: float, scoped: bool) -> None:
-        hold = self._new_hold(wait, scoped)
+    async def _acquire(self, wait: float, block: Block | None = None) -> Hold:
+        hold = self._new_hold(wait, block)
         try:
             self._begin(hold)
             (await hold.granted.wait_async()).result()
         except BaseException:
             self._give_up(hold)
             raise
+        return hold
 
-    async def _release(self, leaves_block: bool, raises: bool) -> None:
-        hold = self._releasable(leaves_block)
-        self._end(hold)
+    async def _release(self, block: Block | None, raises: bool) -> None:
+        hold = self._end_one(block)
         await hold.released.wait_async(RELEASE_WAIT)
         if raises:
             raise_loss(hold)
@@ -127,31 +137,27 @@ class Lock(BaseLock):
 class Client(BaseClient[Lock]):
     """A client for a dlm cluster. It is not bound to one event loop, and it survives a fork."""
 
+    _new_lock, _runner = Lock, staticmethod(_current_task)
+
     async def observe(self, name: str, *, within: float | None = 15) -> AsyncGenerator[Leader | None, None]:
         """Yields the leader of an election, or None if there is none, and then each change.
 
         A slow reader may skip states. Raises Unavailable if the state could not be confirmed for
         `within` seconds.
         """
-        election = Election(self, name, within)
-        try:
-            while True:
-                yield (await election.advance().wait_async()).result()
-        finally:
-            election.close()
+        with contextlib.closing(self._leaders(name, within)) as leaders:
+            for leader in leaders:
+                yield (await leader.wait_async()).result()
 
     async def close(self) -> None:
         """Ends all waits, and reports each lock as lost. It stays taken until its user releases it.
 
         Waits up to 5 s for the `async with` blocks of other tasks to end.
         """
-        await self._close(_current_task()).wait_async(RELEASE_WAIT)
+        await self._close().wait_async(RELEASE_WAIT)
 
     async def __aenter__(self) -> "Client":
         return self
 
     async def __aexit__(self, *_: object) -> None:
         await self.close()
-
-    def _new_lock(self, request: Request, wait: float) -> Lock:
-        return Lock(self, request, wait)

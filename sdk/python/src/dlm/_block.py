@@ -1,0 +1,45 @@
+"""Tells the end of a `with` block which hold its beginning took, whichever threads run the two.
+
+Python passes nothing from `__enter__` to `__exit__`. But a `with` statement or an ExitStack looks up
+`__exit__` just before it calls `__enter__`, and keeps the result until the block ends. So each lookup
+returns a function with a new Block, and the following `__enter__` puts its hold there.
+
+They look in the class. A program that calls `lock.__exit__` itself finds a plain method in the object.
+"""
+
+import functools
+import weakref
+from collections.abc import Callable
+from typing import Any, Generic, TypeVar
+
+from . import _native
+from ._hold import Hold
+
+R = TypeVar("R")
+
+_latest = _native.thread_local()
+
+
+class Block:
+    hold: Hold | None = None
+    statement: "weakref.ref[Any] | None" = None  # dies when a `with` statement is over, however it ends
+
+
+class ExitMethod(Generic[R]):
+    def __init__(self, function_for: Callable[[Block], Callable[..., R]]) -> None:
+        self._function_for = function_for
+
+    def __get__(self, lock: object, _: object = None) -> Callable[..., R]:
+        block = Block()
+        method, _latest.block = self._function_for(block), weakref.ref(block)
+        if lock is not None:
+            # Not a real bound method: the interpreter may take that apart, and free it, before it calls it.
+            method = functools.partial(method, lock)
+            block.statement = weakref.ref(method)
+        return method
+
+
+def take_block() -> Block:
+    """Returns the block that is being entered. If the program calls `__enter__` itself, no exit knows it."""
+    latest, _latest.block = getattr(_latest, "block", None), None
+    return (latest and latest()) or Block()

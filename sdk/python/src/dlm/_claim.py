@@ -1,0 +1,158 @@
+"""One acquire in a shared session, from its request until the server has nothing of it any more.
+
+It outlives its user: an acquire that nobody wants is cancelled, and released if it was granted first.
+"""
+
+import asyncio
+import base64
+import enum
+import json
+import math
+from collections.abc import Callable
+
+from . import _clock
+from ._background import warn
+from ._batch import Call, Result, Window, error_of
+from ._cluster import SLOW_LINK
+from ._errors import Error
+from ._hold import GRACE, TRUST, Hold, Lease
+
+
+class State(enum.IntEnum):
+    ASKING = enum.auto()  # its acquire has no result yet
+    EXTENDING = enum.auto()  # granted, but the end of its hold limit is not known yet
+    GRANTED = enum.auto()  # its user waits until enough of the lease is left to start working
+    HELD = enum.auto()  # in use, lost, or kept for its minimum hold time
+    FORFEITING = enum.auto()  # closing the session would skip its lock-delay
+    RELEASING = enum.auto()
+    DONE = enum.auto()
+
+
+def release_of(lock: str, token: int) -> str:
+    return f'"op":"release","lock":{json.dumps(lock)},"token":{token}'
+
+
+class Claim:
+    def __init__(self, window: Window, hold: Hold, on_change: Callable[["Claim", State], None]) -> None:
+        self.window, self.hold, self.request = window, hold, hold.request
+        self.state = State.ASKING
+        self.waiting = True  # whether its user waits for it
+        self.queued = False  # whether it has ever been in the server's queue
+        self.token = 0
+        self._on_change, self._channel = on_change, window.channel
+        self._slots: tuple[int, ...] = ()
+        self._limit = math.inf
+        self._moved = False  # whether its user waits for another claim instead
+        self._pause = 0.01
+        fields = f'"op":"acquire",{self.request.encoded}'
+        if hold.give_up < math.inf:
+            fields += f',"wait":{max(0.0, hold.give_up - _clock.now()):.3f}'
+        self._call = self._channel.acquires.add(Call(window, fields, self._on_result, self.fail))
+
+    def _enter(self, state: State) -> None:
+        before = self.state
+        if before not in (state, State.DONE):
+            self.state = state
+            self._on_change(self, before)
+
+    def finish(self) -> None:
+        """Call it when the server has nothing of the claim."""
+        self._enter(State.DONE)
+        if self.hold.ended and not self._moved:
+            self.hold.released.settle()
+
+    def fail(self, error: Error) -> None:
+        if self.waiting:
+            self.hold.fail(error)
+
+    def _on_result(self, result: Result, call: Call) -> None:
+        if result["status"] == 202:
+            self.queued = True
+        elif result["status"] == 200:
+            self._on_grant(result, call)
+        else:
+            if result["reason"] not in ("cancelled", "too_old"):  # else its user is given another claim
+                self.fail(error_of(result))
+            self.finish()
+
+    def _on_grant(self, result: Result, call: Call) -> None:
+        self.token, self._slots = result["token"], tuple(result.get("slots", ()))
+        if not self.waiting:
+            self.release()
+        elif self.request.hold_limit == math.inf:
+            self._enter(State.GRANTED)
+        elif _clock.now() - call.sent < self.request.hold_limit / 20:
+            self._on_limit(result, call)
+        else:  # the limit counts from the grant, and the client does not know when that was
+            self._enter(State.EXTENDING)
+            self._channel.releases.add(Call(self.window, self._extend(), self._on_limit, self.fail))
+
+    def _extend(self, hold_limit: float = 0) -> str:
+        lock = json.dumps(self.request.name)
+        return f'"op":"extend","lock":{lock},"token":{self.token},"hold_limit":{hold_limit}'
+
+    def _on_limit(self, result: Result, call: Call) -> None:
+        if result["status"] != 200:
+            self.fail(error_of(result))
+        elif self.waiting:
+            self._limit = call.sent + TRUST * result.get("limit_ms", 0) / 1000
+            self._enter(State.GRANTED)
+
+    def deliver(self, lease: Lease) -> None:
+        self.waiting = False
+        self.hold.grant(self, self.token, self._slots, lease, self._limit)
+        self._enter(State.HELD)
+
+    def withdraw(self, moves: bool) -> None:
+        """Its user stops waiting. If it `moves`, it goes on waiting in another session."""
+        self.waiting, self._moved = False, moves
+        if self.token:
+            self.release()
+        elif self._call.done or not self._call.sequence:
+            self._call.drop()
+            self.finish()
+        else:
+            self._send(f'"op":"cancel","acquire":{self._call.sequence}', lambda *_: None)
+
+    def _send(self, fields: str, on_result: Callable[[Result, Call], object]) -> None:
+        if self.state is State.DONE:
+            self.finish()
+        elif not self.window.closing:  # that ends all claims at once
+            self._channel.releases.add(Call(self.window, fields, on_result))
+
+    def _repeat(self, action: Callable[[], None]) -> None:
+        self._pause = min(2 * self._pause, self.window.ttl / 4)
+        asyncio.get_running_loop().call_later(self._pause, action)
+
+    def release(self) -> None:
+        self._enter(State.RELEASING)
+        self._send(release_of(self.request.name, self.token), self._on_release)
+
+    def _on_release(self, result: Result, _: Call) -> None:
+        if result["status"] in (200, 410):
+            self.finish()
+            return
+        warn(f"cannot release {self.request.name!r}, and will try again: {error_of(result)}")
+        self.hold.released.settle()
+        self.window.screen({"reason": "release_refused"})
+        self._repeat(self.release)
+
+    def forfeit(self) -> None:
+        """Sets the shortest hold limit, until the server says that the hold is lost."""
+        self._enter(State.FORFEITING)
+        self._send(self._extend(0.001), self._on_forfeit)
+
+    def _on_forfeit(self, result: Result, _: Call) -> None:
+        if result["status"] == 410:
+            self.release()  # the session remembers the loss until then
+        else:
+            self._repeat(self.forfeit)
+
+    async def limit(self, seconds: float) -> None:
+        await self._channel.releases.ask(self.window, self._extend(seconds), seconds + GRACE)
+
+    async def append(self, file: str, data: bytes) -> int:
+        target = json.dumps({"file": file, "lock": self.request.name, "token": self.token})[1:-1]
+        fields = f'"op":"append",{target},"base64":"{base64.b64encode(data).decode()}"'
+        patience = len(data) / SLOW_LINK + self._channel.cluster.retry_for
+        return int((await self._channel.appends.ask(self.window, fields, patience)).get("offset", 0))

@@ -1,0 +1,56 @@
+"""Opens the sessions of one client, and learns from that what the cluster supports."""
+
+import contextlib
+import os
+import pathlib
+import socket
+import sys
+
+from . import _clock
+from ._batch import Channel
+from ._cluster import Cluster, Query, Reply, Route
+from ._errors import Error, ServerTooOld
+from ._hold import GRACE
+
+
+class Opener:
+    def __init__(self, cluster: Cluster, label: str | None) -> None:
+        self.cluster, self._label = cluster, label
+        self.batches = True  # whether the cluster took batches when a session was last opened
+        self._channel: Channel | None = None
+
+    def channel_to(self, cluster_id: str) -> Channel:
+        if self._channel is None or self._channel.cluster_id != cluster_id:
+            self._channel = Channel(self.cluster, cluster_id)
+        return self._channel
+
+    async def open(self, ttl: float | None, deadline: float, route: Route) -> Reply:
+        async def ask(label: str) -> Reply:
+            body, hedge = {"label": label, "ttl": ttl}, self.cluster.hedge(1.0)
+            return await Query(self.cluster, "/v1/sessions", body, deadline, hedge, route=route).run()
+
+        # The search for deadlocks takes sessions with the same label of this form for one process.
+        label = self._label or f"{_program_and_host()} pid {os.getpid()}"
+        reply = await ask(label)
+        limit = reply.body.get("limit", 0) if reply.status == 400 else 0
+        if not self._label and 0 < limit < len(label.encode()):
+            # Without the process ID, because the rest may no longer tell two hosts apart.
+            reply = await ask(_program_and_host().encode()[:limit].decode(errors="ignore"))
+        features = reply.checked().body.get("features", ())
+        if "sequence" not in features or "poll" not in features:
+            with contextlib.suppress(Error):  # then it expires
+                body = {"session": reply.body["session"]}
+                await self.cluster.call("/v1/sessions/close", body, _clock.now() + GRACE)
+            why = "the server is too old for this library: it cannot repeat an acquire; upgrade all members"
+            raise ServerTooOld(why, "server_too_old")
+        self.batches = "batch" in features
+        return reply
+
+
+def _program_and_host() -> str:
+    path = pathlib.PurePath(sys.argv[0] if sys.argv else "")
+    program = path.parent.name if path.name == "__main__.py" else path.name  # as in `python -m PACKAGE`
+    if program in ("", "-", "-c", "-m"):
+        program = "python"
+    text = f"{program[:40]} {socket.gethostname()[:64]}"
+    return text.encode(errors="replace").decode()  # a file name need not be UTF-8

@@ -1,0 +1,197 @@
+"""Finds a session for each hold of one TTL, and keeps those sessions alive.
+
+The holds share one session. Another is opened only for an acquire that does not fit: a session can be in
+the queue of an exclusive lock only once, and its window limits its waiters. One request renews them all.
+Beyond a few acquires of one lock, or if no session can be added, the others wait in the process, in order.
+"""
+
+import asyncio
+import math
+from collections.abc import Callable
+
+from . import _background, _clock
+from ._claim import Claim, State
+from ._cluster import Reply, Route
+from ._errors import Error, LimitExceeded, NotAcquired, Unavailable
+from ._hold import GRACE, Hold
+from ._opener import Opener
+from ._session import Session
+from ._single import SingleSession
+
+_MOST_EXCLUSIVE_WAITERS = 8  # of one lock, in the server's queue
+_MOST_SHARED_WAITERS = 256
+_MOST_SESSIONS = 64
+_FULL_PAUSE = 5.0  # after a limit or quota has refused a further session
+
+
+class Pool:
+    def __init__(self, opener: Opener, ttl: float | None, on_empty: Callable[[], None]) -> None:
+        self._opener, self._ttl, self._on_empty = opener, ttl, on_empty
+        self._retry_for, self._background = opener.cluster.retry_for, _background.current()
+        self._sessions: list[Session] = []
+        self._backlog: dict[str, dict[Hold, None]] = {}  # by lock, in order
+        self._asking: dict[str, dict[Hold, Claim]] = {}  # by lock: those that have a claim and no grant
+        self._opening: asyncio.Task[None] | None = None
+        self._route = Route(lasting=True, reserved=True)  # leaves a connection for the renewals
+        self._full: Error | None = None  # why no session can be added
+        self._full_until = -math.inf
+        self._timer: asyncio.TimerHandle | None = None
+
+    def add(self, hold: Hold) -> None:
+        hold.await_grant(self._withdraw)
+        self._backlog.setdefault(hold.request.name, {})[hold] = None
+        if hold.give_up < math.inf:
+            hold.set_timer(hold.give_up, lambda: self._time_out(hold))
+        self._place(hold.request.name)
+
+    def _withdraw(self, hold: Hold) -> None:
+        if claim := self._take_claim(hold):
+            claim.withdraw(moves=False)
+        else:
+            del self._backlog[hold.request.name][hold]
+            hold.released.settle()
+        self._place(hold.request.name)
+        if self._opening and not self._backlog and self._route.failures:
+            self._opening.cancel()
+            self._opening = None
+            self.maintain_at(_clock.now())
+
+    def _take_claim(self, hold: Hold) -> Claim | None:
+        asking = self._asking.get(hold.request.name, {})
+        claim = asking.pop(hold, None)
+        if not asking:
+            self._asking.pop(hold.request.name, None)
+        return claim
+
+    def _place(self, name: str) -> None:
+        """Sends as many of a lock's backlog to the server as may go."""
+        backlog = self._backlog.get(name, {})
+        while (hold := next(iter(backlog), None)) and self._may_ask(hold):
+            claim = next(filter(None, (session.claim(hold) for session in self._sessions)), None)
+            if claim is None:
+                if not self._opening and not (self._sessions and _clock.now() < self._full_until):
+                    self._opening = self._background.spawn(self._open())
+                return
+            del backlog[hold]
+            self._asking.setdefault(name, {})[hold] = claim
+        if not backlog:
+            self._backlog.pop(name, None)
+
+    def _may_ask(self, hold: Hold) -> bool:
+        most = _MOST_SHARED_WAITERS if hold.request.shared else _MOST_EXCLUSIVE_WAITERS
+        return len(self._asking.get(hold.request.name, ())) < most
+
+    def update(self, claim: Claim) -> None:
+        if claim.state is State.HELD:
+            self._take_claim(claim.hold)
+        if claim.request.name in self._backlog:
+            self._place(claim.request.name)
+
+    def requeue(self, claims: list[Claim]) -> None:
+        """Puts the users of claims back at the front of the backlog."""
+        moved: dict[str, dict[Hold, None]] = {}
+        for claim in claims:
+            claim.withdraw(moves=True)
+            moved.setdefault(claim.request.name, {})[claim.hold] = None
+        for name, holds in moved.items():
+            for hold in holds:
+                self._take_claim(hold)
+            self._backlog[name] = holds | self._backlog.get(name, {})
+            self._place(name)
+
+    async def _open(self) -> None:
+        try:
+            if sum(not session.retired for session in self._sessions) >= _MOST_SESSIONS:
+                raise LimitExceeded(f"this client's {_MOST_SESSIONS} sessions are full of waiters", "limit")
+            self._use(await self._opener.open(self._ttl, _clock.now() + self._retry_for, self._route))
+            self._full = None
+        except Error as e:
+            self._route.failures.clear()
+            if isinstance(e, LimitExceeded) and self._sessions:
+                self._full, self._full_until = e, _clock.now() + _FULL_PAUSE
+            else:
+                self._refuse_starved(e)
+        self._opening = None
+        self.maintain_at(_clock.now())
+
+    def _use(self, opened: Reply) -> None:
+        if self._opener.batches:
+            self._sessions.append(Session(self, self._opener.channel_to(opened.cluster), opened))
+            return
+        holds, self._backlog = self._in_backlog(), {}
+        for hold in holds:
+            SingleSession(self._opener, hold, opened if hold is holds[0] else None)
+
+    def _in_backlog(self) -> list[Hold]:
+        return [hold for backlog in self._backlog.values() for hold in backlog]
+
+    def _refuse_starved(self, error: Error) -> None:
+        # A hold that came later gets its own `retry_for`.
+        latest = _clock.now() - self._retry_for if isinstance(error, Unavailable) else math.inf
+        for hold in reversed(self._in_backlog()):
+            if self._may_ask(hold) and hold.started <= latest + _clock.TICK:
+                hold.fail(type(error)(str(error), error.reason))
+
+    def maintain_at(self, moment: float) -> None:
+        moment = min(moment, _clock.now() + _clock.TICK)
+        if self._timer is None or moment < self._timer.when():
+            if self._timer:
+                self._timer.cancel()
+            self._timer = self._background.loop.call_at(moment, self._maintain)
+
+    def _maintain(self) -> None:
+        self._timer = None
+        self._background.take_posts()
+        now = _clock.now()
+        for session in self._sessions:
+            self.maintain_at(max(session.maintain(now), now + 0.005))
+        self._sessions = [session for session in self._sessions if not session.window.dropped]
+        if any(session.is_due(now) for session in self._sessions):
+            for session in self._sessions:  # together, so that they share a request
+                session.renew()
+        for name in () if self._opening else list(self._backlog):
+            self._place(name)
+        self._fail_stalled(now - self._retry_for)
+        if not (self._sessions or self._backlog or self._opening or self._timer):
+            self._on_empty()
+
+    def _time_out(self, hold: Hold) -> None:
+        """The server ends the wait of a hold that has a claim, unless it does not answer."""
+        name, now = hold.request.name, _clock.now()
+        in_backlog = hold in self._backlog.get(name, ())
+        if in_backlog and self._is_taken(name):
+            hold.fail(NotAcquired("timed out waiting for it", "wait_timeout"))
+        elif now < hold.give_up + GRACE:
+            again = min(hold.give_up + GRACE, now + max(0.01, now - hold.give_up))
+            hold.set_timer(again, lambda: self._time_out(hold))
+        elif in_backlog and self._full:
+            hold.fail(LimitExceeded(str(self._full), self._full.reason))
+        else:
+            hold.fail(self._stall(hold).error())
+
+    def _is_taken(self, name: str) -> bool:
+        """Reports whether other users of a lock are what keeps its backlog from the server."""
+        if any(claim.queued for claim in self._asking.get(name, {}).values()):
+            return True
+        return bool(self._full) and any(session.holds(name) for session in self._sessions)
+
+    def _stall(self, hold: Hold) -> Route:
+        claim = self._asking.get(hold.request.name, {}).get(hold)
+        if claim is None and (self._opening or not self._sessions):
+            return self._route  # the opening has its own deadline
+        return (claim or self._sessions[-1]).window.channel.stall()
+
+    def _fail_stalled(self, latest: float) -> None:
+        if not any(session.window.channel.stall().owed_since <= latest for session in self._sessions):
+            return
+        for hold in self._in_backlog() + [hold for asking in self._asking.values() for hold in asking]:
+            route = self._stall(hold)
+            if max(route.owed_since, hold.started) <= latest:
+                hold.fail(route.error())
+
+    def retire(self, everything: bool) -> bool:
+        """Retires the sessions without users, or all of them. Reports whether none is still closing."""
+        for session in self._sessions:
+            if everything or not session.has_users():
+                session.retire()
+        return not any(session.window.closing and not session.window.dropped for session in self._sessions)

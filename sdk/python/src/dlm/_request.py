@@ -1,0 +1,76 @@
+"""What a Lock object asks for, and the checks of it that need no server."""
+
+import json
+import math
+import re
+from typing import Any
+
+from ._errors import InvalidArgument
+
+_TTL_STEP = 30  # the TTL that `at_least` implies is a multiple of it, so that similar locks share a session
+_NOT_IN_NAMES = re.compile(r"[\x00-\x1f\x7f-\x9f]|(^|/)\.\.(/|\Z)")
+
+
+def seconds(name: str, value: float | None, *, zero: bool = False) -> float:
+    """Checks a duration. None stands for no limit."""
+    if value is None:
+        return math.inf
+    is_number = isinstance(value, int | float) and not isinstance(value, bool)
+    if is_number and (value > 0 or (zero and value == 0)):
+        return value
+    kind = "non-negative" if zero else "positive"
+    raise InvalidArgument(f"{name} must be a {kind} number of seconds, not {value!r}")
+
+
+def check_text(name: str) -> None:
+    if not isinstance(name, str) or not name or name.encode(errors="replace").decode() != name:
+        raise InvalidArgument(f"a name must be a non-empty, well-formed string, not {name!r}")
+
+
+def check_name(name: str) -> None:
+    check_text(name)
+    if _NOT_IN_NAMES.search(name):
+        raise InvalidArgument(f"the name {name!r} contains a control character or the path element '..'")
+
+
+class Request:
+    def __init__(
+        self,
+        name: str,
+        ttl: float | None,
+        fields: dict[str, Any],
+        at_least: float | None,
+        leads: bool = False,
+    ) -> None:
+        check_text(name)
+        if not isinstance(value := fields.get("value", ""), str):
+            raise InvalidArgument(f"value must be a string, not {type(value).__name__}")
+        for field in ("hold_limit", "lock_delay"):
+            if seconds(field, fields.get(field)) == math.inf:
+                fields.pop(field, None)
+        self.name, self.fields = name, fields
+        self.shared = fields.get("mode") == "shared"
+        self.hold_limit: float = fields.get("hold_limit", math.inf)
+        self.at_least = seconds("at_least", 0 if at_least is None else at_least, zero=True)
+        if self.at_least == math.inf:
+            raise InvalidArgument("at_least must be finite")
+        if self.at_least > self.hold_limit:
+            raise InvalidArgument(f"at_least is {at_least}, longer than the hold_limit of {self.hold_limit}")
+        self.ttl = ttl if seconds("ttl", ttl) < math.inf else None
+        if self.at_least and self.ttl is None:
+            self.ttl = _TTL_STEP * math.ceil(self.at_least / _TTL_STEP)
+        self._leads = leads
+        # Encoded here, so that a value that JSON cannot express fails in the caller's thread.
+        self.encoded = json.dumps({"lock": name, **fields})[1:-1]
+
+    def check(self) -> None:
+        """Refuses an acquire that every cluster would refuse, whatever its limits."""
+        check_name(self.name)
+        for field in ("permits", "weight"):
+            count = self.fields.get(field, 1)
+            if isinstance(count, bool) or not isinstance(count, int) or count >= 2**64:
+                raise InvalidArgument(f"{field} must be an integer of up to 64 bits, not {count!r}")
+
+    def notice(self, ttl: float) -> float:
+        """Returns how early a loss is reported, to leave a leader time to stop."""
+        return min(10.0, ttl / 4) if self._leads else 0.0

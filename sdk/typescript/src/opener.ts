@@ -1,0 +1,60 @@
+/** Opens the sessions of one client, and learns from that what the cluster supports. */
+
+import { hostname } from "node:os";
+import { isAbsolute, sep } from "node:path";
+import { Channel, type Opened } from "./batch.js";
+import { now } from "./clock.js";
+import { checked, type Cluster, type Query, type Reply } from "./cluster.js";
+import { ServerTooOldError } from "./errors.js";
+import { GRACE } from "./hold.js";
+
+/** Names of files and directories that say nothing about a program. */
+const GENERIC = /^((index|main)(\.[cm]?[jt]s)?|bin|build|dist|lib|out|src)$/;
+
+export class Opener {
+  /** Whether the cluster took batches when a session was last opened. */
+  batches = true;
+  #channel?: Channel;
+
+  constructor(
+    readonly cluster: Cluster,
+    private readonly label?: string,
+  ) {}
+
+  channelTo(clusterId: string): Channel {
+    if (this.#channel?.clusterId !== clusterId) this.#channel = new Channel(this.cluster, clusterId);
+    return this.#channel;
+  }
+
+  async open(ttl: number | undefined, how: Partial<Query>): Promise<Reply<Opened>> {
+    const { cluster } = this;
+    const ask = (label: string) => cluster.ask({ path: "/v1/sessions", body: { label, ttl }, hedge: cluster.hedge(1000), ...how });
+    // The search for deadlocks takes sessions with the same label of this form for one process.
+    const label = this.label || `${programAndHost()} pid ${process.pid}`;
+    let reply = await ask(label);
+    const limit = reply.status === 400 ? reply.body.limit : 0;
+    // Without the process ID, because the rest may no longer tell two hosts apart.
+    if (!this.label && limit && limit < Buffer.byteLength(label)) reply = await ask(cut(programAndHost(), limit));
+    const opened = checked<Opened>(reply);
+    const { session, features = [] } = opened.body;
+    if (!features.includes("sequence") || !features.includes("poll")) {
+      await cluster.call({ path: "/v1/sessions/close", body: { session }, deadline: now() + GRACE }).catch(() => {}); // else it expires
+      const message = "the server is too old for this library: it cannot repeat an acquire; upgrade all members";
+      throw new ServerTooOldError(message, "server_too_old");
+    }
+    this.batches = features.includes("batch");
+    return opened;
+  }
+}
+
+function programAndHost(): string {
+  const script = process.argv[1] ?? ""; // after `node -e`, it is an argument instead
+  const names = isAbsolute(script) ? script.split(sep) : [];
+  const program = names.reverse().find((name) => !GENERIC.test(name)) || "node";
+  return `${cut(program, 40)} ${cut(hostname(), 64)}`;
+}
+
+/** Cuts text between two characters. */
+function cut(text: string, bytes: number): string {
+  return text.slice(0, new TextEncoder().encodeInto(text, new Uint8Array(bytes)).read);
+}

@@ -1,0 +1,195 @@
+/**
+ * Finds a session for each hold of one TTL, and keeps those sessions alive.
+ *
+ * The holds share one session. Another is opened only for an acquire that does not fit: a session can be in
+ * the queue of an exclusive lock only once, and its window limits its waiters. One request renews them all.
+ * Beyond a few acquires of one lock, or if no session can be added, the others wait in the process, in order.
+ */
+
+import type { Opened } from "./batch.js";
+import type { Claim } from "./claim.js";
+import { cancel, now, TICK, timerAt } from "./clock.js";
+import { type Reply, Route } from "./cluster.js";
+import { type DlmError, LimitExceededError, NotAcquiredError, UnavailableError } from "./errors.js";
+import { GRACE, type Hold } from "./hold.js";
+import type { Opener } from "./opener.js";
+import { type Placer, Session } from "./session.js";
+import { SingleSession } from "./single.js";
+
+const MOST_EXCLUSIVE_WAITERS = 8; // of one lock, in the server's queue
+const MOST_SHARED_WAITERS = 256;
+const MOST_SESSIONS = 64;
+const FULL_PAUSE = 5000; // after a limit or quota has refused a further session
+
+export class Pool implements Placer {
+  #sessions: Session[] = [];
+  readonly #backlog = new Map<string, Set<Hold>>(); // by lock, in order
+  readonly #asking = new Map<string, Map<Hold, Claim>>(); // by lock: those that have a claim and no grant
+  readonly #route = new Route(true, true); // leaves a connection for the renewals
+  #opening = false;
+  #full?: { error: DlmError; until: number }; // why no session can be added
+  #timer?: NodeJS.Timeout;
+  #timerAt = Infinity;
+
+  constructor(
+    private readonly opener: Opener,
+    private readonly ttl: number | undefined,
+    private readonly onEmpty: () => void,
+  ) {}
+
+  add(hold: Hold): void {
+    const { name } = hold.request;
+    hold.awaitGrant(this.#withdraw);
+    this.#backlog.set(name, (this.#backlog.get(name) ?? new Set<Hold>()).add(hold));
+    if (hold.giveUp < Infinity) hold.setTimer(hold.giveUp, () => this.#timeOut(hold));
+    this.#place(name);
+  }
+
+  readonly #withdraw = (hold: Hold): void => {
+    if (this.#backlog.get(hold.request.name)?.delete(hold)) hold.onReleased();
+    else this.#takeClaim(hold)?.withdraw(false);
+    this.#place(hold.request.name);
+    if (this.#opening && this.#backlog.size === 0 && this.#route.failures.size > 0) this.#route.interrupt();
+  };
+
+  #takeClaim(hold: Hold): Claim | undefined {
+    const asking = this.#asking.get(hold.request.name);
+    const claim = asking?.get(hold);
+    if (asking?.delete(hold) && asking.size === 0) this.#asking.delete(hold.request.name);
+    return claim;
+  }
+
+  /** Sends as many of a lock's backlog to the server as may go. */
+  #place(name: string): void {
+    const backlog = this.#backlog.get(name);
+    for (const hold of backlog ?? []) {
+      if (!this.#mayAsk(hold)) return;
+      const session = this.#sessions.find((session) => session.accepts(hold));
+      if (!session) return void this.#open();
+      backlog?.delete(hold);
+      this.#asking.set(name, (this.#asking.get(name) ?? new Map<Hold, Claim>()).set(hold, session.claim(hold)));
+    }
+    this.#backlog.delete(name);
+  }
+
+  #mayAsk({ request }: Hold): boolean {
+    return (this.#asking.get(request.name)?.size ?? 0) < (request.shared ? MOST_SHARED_WAITERS : MOST_EXCLUSIVE_WAITERS);
+  }
+
+  update(claim: Claim): void {
+    if (claim.state === "held") this.#takeClaim(claim.hold);
+    this.#place(claim.name);
+  }
+
+  /** Puts the users of claims back at the front of the backlog. */
+  requeue(claims: Claim[]): void {
+    const moved = new Map<string, Set<Hold>>();
+    for (const claim of claims) {
+      claim.withdraw(true);
+      moved.set(claim.name, (moved.get(claim.name) ?? new Set<Hold>()).add(claim.hold));
+    }
+    for (const [name, holds] of moved) {
+      for (const hold of holds) this.#takeClaim(hold);
+      this.#backlog.set(name, new Set([...holds, ...(this.#backlog.get(name) ?? [])]));
+      this.#place(name);
+    }
+  }
+
+  async #open(): Promise<void> {
+    const { opener } = this;
+    if (this.#opening || (this.#sessions.length > 0 && this.#full && now() < this.#full.until)) return;
+    this.#opening = true;
+    try {
+      await Promise.resolve(); // a refusal must not come in the middle of placing
+      if (this.#sessions.filter((session) => !session.retired).length >= MOST_SESSIONS) {
+        throw new LimitExceededError(`this client's ${MOST_SESSIONS} sessions are full of waiters`, "limit");
+      }
+      const opened = await opener.open(this.ttl, { deadline: now() + opener.cluster.retryFor, route: this.#route });
+      if (opener.batches) this.#sessions.push(new Session(this, opener.channelTo(opened.cluster), opened));
+      else this.#useSingles(opened);
+      this.#full = undefined;
+    } catch (error) {
+      this.#refused(error as DlmError);
+    }
+    this.#opening = false;
+    this.#maintain();
+  }
+
+  #useSingles(opened: Reply<Opened>): void {
+    this.#inBacklog().forEach((hold, index) => new SingleSession(this.opener, hold, index === 0 ? opened : undefined));
+    this.#backlog.clear();
+  }
+
+  #inBacklog(): Hold[] {
+    return [...this.#backlog.values()].flatMap((holds) => [...holds]);
+  }
+
+  #refused(error: DlmError): void {
+    if (error instanceof LimitExceededError && this.#sessions.length > 0) {
+      this.#full = { error, until: now() + FULL_PAUSE };
+      return;
+    }
+    // A hold that came later gets its own `retryForMs`.
+    const latest = error instanceof UnavailableError ? now() - this.opener.cluster.retryFor + TICK : Infinity;
+    for (const hold of this.#inBacklog().reverse()) if (this.#mayAsk(hold) && hold.started <= latest) hold.fail(error);
+  }
+
+  maintainAt(wanted: number): void {
+    const moment = Math.min(wanted, now() + TICK);
+    if (moment >= this.#timerAt) return;
+    cancel(this.#timer);
+    [this.#timer, this.#timerAt] = [timerAt(moment, () => this.#maintain()), moment];
+  }
+
+  #maintain(): void {
+    cancel(this.#timer);
+    this.#timerAt = Infinity;
+    const time = now();
+    this.#sessions = this.#sessions.filter((session) => !session.window.dropped);
+    for (const session of this.#sessions) this.maintainAt(Math.max(session.maintain(time), time + 5));
+    // Together, so that they share a request.
+    if (this.#sessions.some((session) => session.isDue(time))) for (const session of this.#sessions) session.renew();
+    for (const name of this.#opening ? [] : [...this.#backlog.keys()]) this.#place(name);
+    this.#failStalled(time - this.opener.cluster.retryFor);
+    if (this.#sessions.length === 0 && !this.#opening) this.onEmpty();
+  }
+
+  /** The server ends the wait of a hold that has a claim, unless it does not answer. */
+  #timeOut(hold: Hold): void {
+    const [{ name }, time] = [hold.request, now()];
+    const inBacklog = this.#backlog.get(name)?.has(hold);
+    if (inBacklog && this.#isTaken(name)) {
+      hold.fail(new NotAcquiredError("timed out waiting for it", "wait_timeout"));
+    } else if (time < hold.giveUp + GRACE) {
+      hold.setTimer(Math.min(hold.giveUp + GRACE, time + Math.max(10, time - hold.giveUp)), () => this.#timeOut(hold));
+    } else {
+      hold.fail(inBacklog && this.#full ? this.#full.error : this.#stall(hold).error());
+    }
+  }
+
+  /** Reports whether other users of a lock are what keeps its backlog from the server. */
+  #isTaken(name: string): boolean {
+    if ([...(this.#asking.get(name)?.values() ?? [])].some((claim) => claim.queued)) return true;
+    return this.#full !== undefined && this.#sessions.some((session) => session.holds(name));
+  }
+
+  /** The opening has a deadline of its own, so its route never counts as stalled. */
+  #stall(hold: Hold): Route {
+    const user = this.#asking.get(hold.request.name)?.get(hold) ?? (this.#opening ? undefined : this.#sessions.at(-1));
+    return user?.window.channel.stall() ?? this.#route;
+  }
+
+  #failStalled(latest: number): void {
+    if (!this.#sessions.some((session) => session.window.channel.stall().owedSince <= latest)) return;
+    for (const hold of [...this.#inBacklog(), ...[...this.#asking.values()].flatMap((asking) => [...asking.keys()])]) {
+      const route = this.#stall(hold);
+      if (Math.max(route.owedSince, hold.started) <= latest) hold.fail(route.error());
+    }
+  }
+
+  /** Retires the sessions without users, or all of them. Reports whether none is still closing. */
+  retire(everything: boolean): boolean {
+    for (const session of this.#sessions) if (everything || !session.hasUsers()) session.retire();
+    return !this.#sessions.some(({ window }) => window.closing && !window.dropped);
+  }
+}

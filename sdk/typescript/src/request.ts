@@ -1,0 +1,62 @@
+/** What an acquire asks for, and the checks of it that need no server. */
+
+import { InvalidArgumentError } from "./errors.js";
+import type { LockOptions, TryOptions } from "./options.js";
+
+/** The TTL that `atLeastMs` implies is a multiple of it, so that similar locks share a session. */
+const TTL_STEP = 30_000;
+
+export interface Request {
+  readonly name: string;
+  /** In seconds, as are the durations in `fields`. */
+  readonly ttl?: number;
+  readonly fields: { permits?: number; weight?: number; value?: string; hold_limit?: number; lock_delay?: number };
+  readonly shared: boolean;
+  /** Whether a loss is reported early, to leave a leader time to stop. */
+  readonly leads: boolean;
+  readonly waitMs: number;
+  readonly atLeastMs: number;
+  readonly holdLimitMs: number;
+}
+
+function check(ok: boolean, problem: string): void {
+  if (!ok) throw new InvalidArgumentError(problem);
+}
+
+export function checkName(name: unknown): void {
+  if (typeof name === "string" && name !== "" && !/[\p{Surrogate}\p{Control}]|(^|\/)\.\.(\/|$)/u.test(name)) return;
+  throw new InvalidArgumentError(`a name must be a non-empty, well-formed string without control characters or "..", not "${String(name)}"`);
+}
+
+/** A server takes digits too, as they come from the environment. */
+function countOf(option: string, given: number | undefined): number | undefined {
+  const count = typeof given === "string" ? Number(given) : (given ?? 0);
+  check(Number.isInteger(count) && count >= 0 && count < 2 ** 64, `${option} must be an integer of up to 64 bits`);
+  return count || undefined;
+}
+
+function seconds(ms: number | undefined): number | undefined {
+  return ms && ms < Infinity ? ms / 1000 : undefined;
+}
+
+/** Refuses an acquire that every cluster would refuse, whatever its limits. */
+export function requestOf(name: string, options: LockOptions | TryOptions, leads: boolean): Request {
+  const { ifAvailable, waitMs = Infinity, value, atLeastMs = 0, holdLimitMs = Infinity } = options;
+  const [permits, weight] = [countOf("permits", options.permits), countOf("weight", options.weight)];
+  const mode = String(options.mode ?? (permits ? "shared" : "")).toLowerCase() || "exclusive";
+  check(!ifAvailable || !options.waitMs, "ifAvailable does not wait, so it cannot have waitMs");
+  check(mode === "exclusive" || mode === "shared", 'mode must be "exclusive" or "shared"');
+  check(options.permits === undefined || permits !== undefined, "permits must be at least 1");
+  check(!permits || mode === "shared", "only a shared lock can have permits");
+  check(!weight || weight <= (permits ?? 0), "a weight needs at least as many permits");
+  check(typeof (value ?? "") === "string", "value must be a string");
+  check(atLeastMs < Infinity, "atLeastMs must be finite");
+  check(atLeastMs <= holdLimitMs, "atLeastMs cannot be longer than holdLimitMs");
+  const fields = { mode, permits, weight, value, hold_limit: seconds(holdLimitMs), lock_delay: seconds(options.lockDelayMs) };
+  const ttl = seconds(options.ttlMs) ?? seconds(TTL_STEP * Math.ceil(atLeastMs / TTL_STEP));
+  return { name, ttl, fields, shared: mode === "shared", leads, waitMs: ifAvailable ? 0 : waitMs, atLeastMs, holdLimitMs };
+}
+
+export function noticeOf(request: Request, ttl: number): number {
+  return request.leads ? Math.min(10_000, ttl / 4) : 0;
+}
