@@ -31,6 +31,14 @@ func (p *process) actorFor(members []string, name string, ttl time.Duration) *ac
 	return p.connect(through, name, ttl, nil)
 }
 
+// actorBehind creates a client whose only address is a load balancer.
+func (p *process) actorBehind(balance proxy.Balance, name string, ttl time.Duration) *actor {
+	through, err := proxy.NewBalancer(p.run.cluster.Addresses, balance)
+	p.run.must(harness, err)
+	p.run.onExit(through.Close)
+	return p.connect(through, name, ttl, nil)
+}
+
 func (p *process) connect(through *proxy.Proxy, name string, ttl time.Duration, env map[string]string) *actor {
 	r := p.run
 	a := &actor{run: r, process: p, name: r.prefix + p.library.name + "/" + name, ttl: ttl, proxy: through}
@@ -59,7 +67,9 @@ func (a *actor) close() { a.process.send(protocol.Command{Op: "close", Client: a
 func (a *actor) inject(rule proxy.Rule) {
 	a.proxy.SetRule(func(m proxy.Message) proxy.Fate {
 		fate := rule(m)
-		if fate.Fault != proxy.Pass {
+		if fate.Fault == proxy.Substitute {
+			a.run.logf("%s: %s %+v %v", a.name, fate.Fault, m, fate.Response)
+		} else if fate.Fault != proxy.Pass {
 			a.run.logf("%s: %s %+v %v", a.name, fate.Fault, m, fate.After)
 		}
 		return fate

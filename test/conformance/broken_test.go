@@ -51,6 +51,15 @@ var bugs = []bug{
 		{"_lock.py", "[] if caller.refused is self._request else granted", "granted"},
 		{"_lock.py", "for hold in others if not hold.scoped]", "for hold in others]"},
 	}},
+	{"python", "exit-guesses-its-hold", movedBlocks, safeLeases, []edit{
+		{"_lock.py", "block.hold, hold.scoped, hold.in_statement = hold, True, block.statement is not None", "hold.scoped = True"},
+	}},
+	{"python", "one-copy-for-an-address", frozenBehindBalancer, noLoss, []edit{
+		{"_cluster.py", "len(servers) < _FEW_COPIES", "False"},
+	}},
+	{"asyncio", "never-forfeits", lostLeader, noOrphans, []edit{
+		{"_hold.py", "self.set_timer(self._forfeit_at(), self._forfeit)", "pass"},
+	}},
 	{"asyncio", "never-cancels", cancellation, noOrphans, []edit{
 		{"_claim.py", "elif self._call.done or not self._call.sequence:", "elif True:"},
 	}},
@@ -75,6 +84,10 @@ var bugs = []bug{
 	}},
 	{"typescript", "never-cancels", cancellation, noOrphans, []edit{
 		{"claim.ts", "if (this.#call.sequence && ", "if (false && "},
+	}},
+	{"typescript", "proxy-ends-a-release", refusedRelease, noOrphans, []edit{
+		{"cluster.ts", "status === 413 && size > ", "status === 404 || size > "},
+		{"claim.ts", "if (status === 200 || status === 410)", "if (true)"},
 	}},
 
 	// Each of these needs a compilation, so only the long run has them.

@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -16,7 +17,7 @@ import (
 const (
 	root            = "../.."
 	oldRelease      = "d087ab7" // too old for the libraries
-	previousRelease = "38d67e4"
+	previousRelease = "38d67e4" // 0.3
 )
 
 // library is a client library with its driver.
@@ -44,7 +45,9 @@ func (l *library) finish(t *testing.T) *library {
 // suite is what all scenarios share.
 type suite struct {
 	dir                       string
-	server, suspendShim       string // programs
+	sdk                       string // the directory with the libraries under test
+	server                    string
+	suspendShim, resolverShim string // libraries to preload
 	oldServer, previousServer string // "" if the clone is too shallow
 	nodeProject               string // has the TypeScript library installed
 	esbuild                   string
@@ -60,13 +63,15 @@ func newSuite(t *testing.T) *suite {
 	if !*enabled {
 		t.Skip("this needs Python and Node: make conformance")
 	}
-	s := &suite{dir: t.TempDir()}
+	s := &suite{dir: t.TempDir(), sdk: root + "/sdk"}
+	if *released != "" {
+		s.sdk = releasedSDK(t, *released)
+	}
 	if _, err := fmt.Sscanf(*seeds, "%d-%d", &s.firstSeed, &s.lastSeed); err != nil || s.lastSeed < s.firstSeed {
 		t.Fatalf("-seeds=%s: want A-B, such as 1-20 or 7-7", *seeds)
 	}
-	s.server, s.suspendShim = filepath.Join(s.dir, "server"), filepath.Join(s.dir, "suspend.so")
+	s.server, s.suspendShim, s.resolverShim = filepath.Join(s.dir, "server"), buildShim(t, "suspend"), buildShim(t, "resolver")
 	goBuild(t, root, s.server, "./cmd/server")
-	command(t, ".", "cc", "-shared", "-fPIC", "-o", s.suspendShim, "testdata/suspend.c")
 	s.oldServer, s.previousServer = buildRelease(t, oldRelease), buildRelease(t, previousRelease)
 	s.reference = goLibrary(t)
 	for name := range strings.SplitSeq(*clients, ",") {
@@ -74,14 +79,17 @@ func newSuite(t *testing.T) *suite {
 		case "go":
 			s.libraries = append(s.libraries, s.reference)
 		case "python", "asyncio":
-			s.libraries = append(s.libraries, pythonLibrary(t, name, copyOf(t, sources[name])))
+			s.libraries = append(s.libraries, pythonLibrary(t, name, copyOf(t, s.sdk+"/python/src/dlm")))
 		case "gevent", "eventlet":
-			s.variants = append(s.variants, greenLibrary(t, name)...)
+			s.variants = append(s.variants, s.greenLibrary(t, name)...)
 		case "typescript":
-			s.nodeProject, s.esbuild = installTarball(t)
+			s.installTarball(t)
 			s.libraries = append(s.libraries, nodeLibrary(t, s.nodeProject))
+		case "bun", "deno":
+			s.installTarball(t)
+			s.variants = append(s.variants, s.runtimeLibrary(t, name))
 		default:
-			t.Fatalf("-clients: %q is not go, python, asyncio, gevent, eventlet or typescript", name)
+			t.Fatalf("-clients: %q is not go, python, asyncio, gevent, eventlet, typescript, bun or deno", name)
 		}
 	}
 	for _, l := range s.libraries {
@@ -96,6 +104,12 @@ func newSuite(t *testing.T) *suite {
 	}
 	t.Cleanup(s.shared.close)
 	return s
+}
+
+func buildShim(t *testing.T, name string) string {
+	shim := filepath.Join(t.TempDir(), name+".so")
+	command(t, ".", "cc", "-shared", "-fPIC", "-o", shim, "testdata/"+name+".c")
+	return shim
 }
 
 func goLibrary(t *testing.T, flags ...string) *library {
@@ -132,12 +146,12 @@ func pythonLibrary(t *testing.T, name, dir string) *library {
 
 // greenLibrary returns the blocking API in a program that gevent or eventlet has patched, or nothing if
 // no Python has that module.
-func greenLibrary(t *testing.T, name string) []*library {
+func (s *suite) greenLibrary(t *testing.T, name string) []*library {
 	for _, program := range []string{pythonProgram(t), "/usr/bin/python3"} {
 		if exec.Command(program, "-c", "import "+name).Run() != nil {
 			continue
 		}
-		l := pythonLibrary(t, "python", copyOf(t, sources["python"]))
+		l := pythonLibrary(t, "python", copyOf(t, s.sdk+"/python/src/dlm"))
 		l.name, l.command = name, []string{program, filepath.Join(filepath.Dir(l.command[2]), "green.py"), name}
 		return []*library{l}
 	}
@@ -152,13 +166,35 @@ func nodeLibrary(t *testing.T, project string) *library {
 	return (&library{name: "typescript", command: []string{node, filepath.Join(project, "driver.mjs")}}).finish(t)
 }
 
+// runtimeLibrary runs the TypeScript library under Bun or Deno.
+func (s *suite) runtimeLibrary(t *testing.T, name string) *library {
+	command(t, root, "scripts/runtimes")
+	l, program := nodeLibrary(t, s.nodeProject), absolute(t, root+"/bin/tools/runtimes/node_modules/.bin/"+name)
+	flags := map[string][]string{"bun": {"--no-install"}, "deno": {"run", "--allow-all"}}[name]
+	l.name, l.command = name, slices.Concat([]string{program}, flags, l.command[1:])
+	l.env = []string{"DENO_DIR=" + t.TempDir(), "DENO_NO_UPDATE_CHECK=1", "DO_NOT_TRACK=1"}
+	return l
+}
+
+// releasedSDK returns the libraries of a release that test/compat/libraries has recorded.
+func releasedSDK(t *testing.T, release string) string {
+	commit, err := os.ReadFile(filepath.Join(root, "test/compat/libraries", release, "commit"))
+	must(t, err)
+	return checkOut(t, strings.TrimSpace(string(commit))) + "/sdk"
+}
+
+func checkOut(t *testing.T, commit string) string {
+	dir := t.TempDir()
+	command(t, root, "bash", "-c", `set -o pipefail; git archive "$0" | tar -x -C "$1"`, commit, dir)
+	return dir
+}
+
 // buildRelease returns the server of a release, or "" if the clone is too shallow.
 func buildRelease(t *testing.T, commit string) string {
 	if exec.Command("git", "cat-file", "-e", commit+"^{commit}").Run() != nil {
 		return ""
 	}
-	dir := t.TempDir()
-	command(t, root, "bash", "-c", `set -o pipefail; git archive "$0" | tar -x -C "$1"`, commit, dir)
+	dir := checkOut(t, commit)
 	goBuild(t, dir, "server", "./cmd/server")
 	return filepath.Join(dir, "server")
 }

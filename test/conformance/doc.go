@@ -16,12 +16,17 @@
 // Only the runner reads a clock, and only to order its own commands and replies. These checks
 // therefore hold under any delay.
 //
+// Two more checks need a client that holds one lock throughout. A lock that it has released, lost or
+// left to its hold limit must be free within a TTL (G8). And it must lose no lock to a load balancer, a
+// frozen follower or a proxy's own responses. The drawn faults include such a client of each library.
+//
 // A scenario waits for conditions, each for up to a minute. Some need a lease to last, or a fault
 // to hit before a lease ends, which a starved machine can prevent. Only those two outcomes make a
 // scenario start again, at most twice, with leases twice as long.
 //
-// A scenario can also name variants of a library: Python under gevent or eventlet, and the in-memory
-// fakes. A fake has neither a proxy nor servers, so the runner asks its driver for the tables.
+// A scenario can also name variants of a library: Python under gevent or eventlet, TypeScript under Bun
+// or Deno, and the in-memory fakes. A fake has neither a proxy nor servers, so the runner asks its driver
+// for the tables.
 //
 // Each client in broken_test.go has one planted bug, and must fail the check that is meant for it.
 package conformance

@@ -4,9 +4,6 @@ package conformance
 
 import (
 	"fmt"
-	"hash/fnv"
-	"math/rand/v2"
-	"slices"
 	"syscall"
 	"time"
 
@@ -176,74 +173,4 @@ func failover(signal syscall.Signal) func(*run) {
 			r.findLeader()
 		}
 	}
-}
-
-// drawn lets two clients of each library compete for a read-write lock and a semaphore, while
-// faults hit one message in six. Locks may be lost, but no guarantee may break.
-func drawn(seed uint64) func(*run) {
-	return func(r *run) {
-		var workers []*actor
-		for _, l := range r.libraries {
-			p := r.start(l)
-			workers = append(workers, p.actor("canceller", r.lease(shortLease)), p.actor("worker", r.lease(shortLease)))
-		}
-		together(r, workers, func(a *actor) { a.drawnRounds(seed, slices.Index(workers, a)%2 == 0) })
-		r.require(slices.ContainsFunc(workers, func(a *actor) bool { return a.proxy.Injected() > 0 }), staged, "no fault was drawn")
-	}
-}
-
-// drawnRounds plays three rounds under faults. Over HTTP, a client that cancels none plays them all at
-// once, so that they share batches and sessions. Meanwhile it holds a lock of its own: a session that
-// is closed for being idle would hide what the client has left in it.
-func (a *actor) drawnRounds(seed uint64, mayCancel bool) {
-	r, name := a.run, a.name[len(a.run.prefix):]
-	anchor := a.acquire(request{Lock: name + "/anchor"})
-	a.inject(proxy.Drawn(seed, name, 6, shortLease/2))
-	round := func(number int) {
-		h := fnv.New64a()
-		fmt.Fprint(h, name, number)
-		a.drawnRound(rand.New(rand.NewPCG(seed, h.Sum64())), mayCancel)
-	}
-	if mayCancel || a.process.library == r.reference {
-		for number := range 3 {
-			round(number)
-		}
-	} else {
-		together(r, []int{0, 1, 2}, round)
-	}
-	// Once the faults are over, everybody gets a turn.
-	a.proxy.SetRule(nil)
-	r.until(noOrphans, func() string {
-		holders, waiters := r.labels("lock")
-		sharers, others := r.labels("pool")
-		return unless(!slices.Contains(slices.Concat(holders, waiters, sharers, others), a.name), "%s has left an acquire behind", a.name)
-	})
-	anchor.send("release").expect("", protocol.Lost)
-	a.acquire(request{Lock: name}).finish()
-}
-
-func (a *actor) drawnRound(source *rand.Rand, mayCancel bool) {
-	// All is drawn first, so that an outcome does not change the later rounds.
-	asked := []request{theLock, theLock, {Lock: "lock", Shared: true}, {Lock: "pool", Permits: 3, Weight: 2}, {Lock: "pool", Permits: 3}}[source.IntN(5)]
-	asked.Wait = []*float64{nil, nil, new(1.0), try}[source.IntN(4)]
-	asked.Cancellable = source.IntN(2) == 0 && mayCancel
-	pause, appends := time.Duration(source.Int64N(int64(200*time.Millisecond))), source.IntN(3)
-
-	at := a.ask(asked)
-	if asked.Cancellable {
-		a.run.sleep(pause)
-		at.cancel()
-	}
-	h := at.outcome("", protocol.Busy, protocol.Cancelled, protocol.Lost, protocol.Unavailable)
-	if h == nil {
-		return
-	}
-	for range appends {
-		if h.grant.exclusive() {
-			h.append("", protocol.Lost, protocol.Unavailable)
-		}
-	}
-	a.run.sleep(pause)
-	h.held()
-	h.send("release").expect("", protocol.Lost)
 }

@@ -221,3 +221,105 @@ func (a *actor) askMany(prefix string, n int, options request) (all many) {
 	}
 	return all
 }
+
+// idleClient is never closed, as when a handler makes a client for each request.
+func idleClient(r *run) {
+	a := r.join(r.library).actor("idle", r.lease(shortLease))
+	a.acquire(theLock).finish()
+	r.until(noOrphans, func() string {
+		open, _ := a.proxy.Connections()
+		return unless(open == 0, "the idle client has %d connections", open)
+	})
+}
+
+// frozenClock holds a lock while a test framework has replaced the clocks and the timers.
+func frozenClock(r *run) {
+	a := r.start(r.library).actor("holder", r.lease(shortLease))
+	a.process.misbehave("frozen-clock")
+	h := a.acquire(theLock)
+	h.untilRenewed(2)
+	h.finish()
+}
+
+// again asks for another hold through the lock object of h.
+func (h *hold) again(manual bool) *attempt {
+	a, asked := h.actor, h.grant.Request
+	asked.Manual = manual
+	at := &attempt{actor: a, lock: h.lock, floor: a.run.ledger.Floor()}
+	at.call = a.process.send(protocol.Command{Op: "acquire", Hold: h.id, Request: asked})
+	return at
+}
+
+// requireTokens checks which holds of a lock the server lists.
+func (r *run) requireTokens(lock string, want ...*hold) {
+	r.until(safeLeases, func() string {
+		ctx, cancel := r.bounded(harness)
+		defer cancel()
+		info, err := r.cluster.admin.GetLock(ctx, r.prefix+lock)
+		r.must(harness, err)
+		var tokens []uint64
+		for _, holder := range info.GetHolders() {
+			tokens = append(tokens, holder.GetToken())
+		}
+		for _, h := range want {
+			r.require(slices.Contains(tokens, h.grant.token), safeLeases, "%v was released while its code runs", h.grant)
+		}
+		return unless(len(tokens) == len(want), "%d hold %q, want %d", len(tokens), lock, len(want))
+	})
+}
+
+// movedBlocks begins the blocks of one semaphore in one thread, and ends them in others, out of order.
+func movedBlocks(r *run) {
+	first := r.join(r.library).actor("server", forever).acquire(request{Lock: "lock", Permits: 3})
+	first.release()
+	var blocks []*hold
+	for slot := range uint64(3) {
+		blocks = append(blocks, first.again(false).granted().requireSlots(slot))
+	}
+	blocks[1].release()
+	r.requireTokens("lock", blocks[0], blocks[2])
+	last := first.again(false).granted().requireSlots(1)
+	blocks[0].requireSlots(0).release()
+	r.requireTokens("lock", blocks[2], last)
+	last.release()
+	blocks[2].requireSlots(2).release()
+}
+
+// boundedPool acquires a semaphore's permits in one thread, and releases them in others.
+func boundedPool(r *run) {
+	a := r.join(r.library).actor("pool", forever)
+	first := a.acquire(request{Lock: "lock", Permits: 2})
+	first.release()
+	jobs := many{first.again(true), first.again(true)}
+	jobs.granted()
+	third := first.again(true)
+	r.until(progress, func() string {
+		holders, waiters := r.labels("lock")
+		return unless(len(holders) == 2 && len(waiters) == 1, "%q hold and %q wait", holders, waiters)
+	})
+	jobs.release()
+	third.ok()
+	third.send("release").ok()
+}
+
+// badInput requires that the fakes refuse what a cluster refuses.
+func badInput(r *run) {
+	a := r.join(r.library).actor("client", forever)
+	bad := []request{{Lock: "line\n"}, {Lock: "a/../b"}, {Lock: "next\u0085line"}}
+	for _, options := range []map[string]any{
+		{"permits": 2.5}, {"permits": 1e20}, {"permits": true}, {"permits": 2, "weight": 1.5}, {"permits": 2, "weight": 3}, {"value": 8080},
+	} {
+		bad = append(bad, request{Lock: "lock", Options: options})
+	}
+	if strings.HasPrefix(r.library.name, "typescript") { // Python's signatures leave no room for these
+		for _, options := range []map[string]any{{"mode": "read"}, {"weight": 2}, {"mode": "exclusive", "permits": 2}} {
+			bad = append(bad, request{Lock: "lock", Options: options})
+		}
+	}
+	for _, asked := range bad {
+		a.ask(asked).outcome(protocol.Invalid)
+	}
+	h := a.acquire(request{Lock: "a..b/..c"})
+	a.process.send(protocol.Command{Op: "append", Hold: h.id, File: "../file", Text: "text"}).expect(protocol.Invalid)
+	h.finish()
+}

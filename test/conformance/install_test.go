@@ -51,22 +51,25 @@ func (s *suite) pythonExample(t *testing.T, requirement string) {
 	s.runExample(t, dir, []string{"PYTHONPATH=packages"}, pythonProgram(t), "-S", "-c", string(firstExample(t, "python")))
 }
 
-// installTarball packs the TypeScript library, and returns a new project that has installed it, and a
-// bundler.
-func installTarball(t *testing.T) (project, esbuild string) {
-	source, copied := absolute(t, root+"/sdk/typescript"), t.TempDir()
+// installTarball packs the TypeScript library, and installs it in a new project, unless that is done.
+func (s *suite) installTarball(t *testing.T) {
+	if s.nodeProject != "" {
+		return
+	}
+	source, copied := s.sdk+"/typescript", t.TempDir()
+	modules := absolute(t, root+"/sdk/typescript/node_modules")
 	command(t, source, "bash", "-c", `set -o pipefail; tar -c --exclude ./node_modules --exclude ./dist --exclude '*.tgz' . | tar -x -C "$0"`, copied)
-	if _, err := os.Stat(source + "/node_modules/esbuild"); err == nil {
-		must(t, os.Symlink(source+"/node_modules", copied+"/node_modules"))
+	if _, err := os.Stat(modules + "/esbuild"); err == nil {
+		must(t, os.Symlink(modules, copied+"/node_modules"))
 	} else {
 		command(t, copied, "npm", "ci", "--no-audit", "--no-fund")
 	}
 	command(t, copied, "npm", "pack")
-	project = t.TempDir()
+	project := t.TempDir()
 	must(t, os.WriteFile(project+"/package.json", []byte("{}"), 0o600))
 	command(t, project, "npm", "install", "--offline", "--no-audit", "--no-fund", onlyMatch(t, copied+"/*.tgz"))
 	onlyMatch(t, project+"/node_modules/dlm-client/dist/index.d.ts")
-	return project, copied + "/node_modules/.bin/esbuild"
+	s.nodeProject, s.esbuild = project, copied+"/node_modules/.bin/esbuild"
 }
 
 func onlyMatch(t *testing.T, pattern string) string {

@@ -22,6 +22,7 @@ const (
 	noOrphans   check = "G8 no orphans"
 	progress    check = "L1 calls complete"
 	leaseKept   check = "L4 leases are renewed"
+	noLoss      check = "no loss without need"
 	result      check = "the expected result"
 	staged      check = "the fault was injected"
 	harness     check = "the runner works"
@@ -132,7 +133,7 @@ func TestJudgeOrder(t *testing.T) {
 
 func TestSeedRepeatsFaults(t *testing.T) {
 	draw := func(seed uint64, between proxy.Message) (fates []proxy.Fate) {
-		rule := proxy.Drawn(seed, "client", 2, time.Second)
+		rule := proxy.Drawn(seed, "client", proxy.Faults, 2, time.Second)
 		for range 50 {
 			rule(between)
 			fates = append(fates, rule(acquireRequest))

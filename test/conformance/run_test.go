@@ -189,10 +189,14 @@ func (r *run) checkFake() {
 func (r *run) settle() {
 	for _, a := range r.actors {
 		if a.proxy != nil {
-			a.proxy.SetRule(nil)
-			r.until(harness, func() string { return unless(a.proxy.Settled(), "%s has late requests", a.name) })
+			a.settle()
 		}
 	}
+}
+
+func (a *actor) settle() {
+	a.proxy.SetRule(nil)
+	a.run.until(harness, func() string { return unless(a.proxy.Settled(), "%s has late requests", a.name) })
 }
 
 // checkTables checks G8. Closing a client could hide a leak, so it comes as late as possible.

@@ -173,9 +173,14 @@ func (r *run) report(format string, args ...any) {
 // slowServers delays every answer. The client must settle on its connections, and on about one copy of
 // each request.
 func slowServers(r *run) {
+	p := r.join(r.library)
+	together(r, []*actor{p.actor("client", forever), p.actorFor(r.cluster.Addresses[:1], "one-address", forever)}, (*actor).slowPairs)
+}
+
+func (a *actor) slowPairs() {
 	const pairs = 4
-	a := r.join(r.library).actor("client", forever)
-	a.acquire(theLock).release()
+	r, lock := a.run, request{Lock: a.name}
+	a.acquire(lock).release()
 	a.inject(func(m proxy.Message) proxy.Fate {
 		if m.Answer {
 			return proxy.Fate{Fault: proxy.Delay, After: 1200 * time.Millisecond}
@@ -185,7 +190,7 @@ func slowServers(r *run) {
 	sent := func() int { return a.proxy.Seen(acquireRequest) + a.proxy.Seen(closeRequest) }
 	before := sent()
 	for range pairs {
-		a.acquire(theLock).release()
+		a.acquire(lock).release()
 	}
 	_, opened := a.proxy.Connections()
 	// A starved machine makes the delays irregular, so another attempt is allowed.

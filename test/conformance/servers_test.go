@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	dlmv1 "dlm/api/dlm/v1"
 	"dlm/client"
 	"dlm/internal/certs"
 	"dlm/test/conformance/protocol"
@@ -126,4 +127,24 @@ func rollingUpgrade(r *run) {
 		h.finish()
 	})
 	together(r, waiters, func(at *attempt) { at.granted().finish() })
+}
+
+// sessionLimit lets a client wait for one lock more often than it may have sessions.
+func sessionLimit(r *run) {
+	r.ownCluster(clusterSpec{program: r.server, size: 1})
+	ctx, cancel := r.bounded(harness)
+	defer cancel()
+	r.must(harness, r.cluster.admin.SetLimits(ctx, &dlmv1.Limits{Sessions: 2}))
+	for _, l := range r.overHTTP() {
+		a := r.start(l).direct("client")
+		first := a.acquire(request{Lock: l.name})
+		queue := []*attempt{a.enqueue(request{Lock: l.name})}
+		for range 4 {
+			queue = append(queue, a.ask(request{Lock: l.name}))
+		}
+		a.requireBusy(request{Lock: l.name, Wait: new(0.3)})
+		first.finish()
+		together(r, queue, func(at *attempt) { at.granted().finish() })
+		a.close()
+	}
 }

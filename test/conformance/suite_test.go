@@ -15,11 +15,13 @@ import (
 )
 
 var (
-	enabled    = flag.Bool("conformance", false, "run the suite, which needs Python, Node and a C compiler")
-	long       = flag.Bool("long", false, "hold 5,000 locks for a minute, add the slower checks, and print measurements")
-	seeds      = flag.String("seeds", "1-2", "the seeds of the drawn faults, as A-B")
-	clients    = flag.String("clients", "go,python,asyncio,gevent,eventlet,typescript", "the clients to test")
-	traceLines = flag.Int("trace", 60, "the number of commands, replies and faults to print after a failure")
+	enabled     = flag.Bool("conformance", false, "run the suite, which needs Python, Node and a C compiler")
+	long        = flag.Bool("long", false, "hold 5,000 locks for a minute, add the slower checks, and print measurements")
+	seeds       = flag.String("seeds", "1-2", "the seeds of the drawn faults, as A-B")
+	clients     = flag.String("clients", "go,python,asyncio,gevent,eventlet,typescript,bun,deno", "the clients to test")
+	released    = flag.String("libraries", "", "test the Python and TypeScript libraries of this release, such as 0.3, instead of today's")
+	seedsAtOnce = flag.Int("at-once", 3, "how many seeds run at the same time")
+	traceLines  = flag.Int("trace", 60, "the number of commands, replies and faults to print after a failure")
 )
 
 // scenario is a script that ends with every lock released.
@@ -37,8 +39,10 @@ var (
 	overHTTP = usesLibc
 	green    = []string{"gevent", "eventlet"}
 	fakes    = []string{"python-fake", "asyncio-fake", "typescript-fake"}
+	runtimes = []string{"bun", "deno"}
 	// withoutFaults is for the scenarios that need no network.
-	withoutFaults = slices.Concat([]string{"go"}, overHTTP, green, fakes)
+	withoutFaults = slices.Concat([]string{"go"}, overHTTP, green, runtimes, fakes)
+	everyRuntime  = slices.Concat([]string{"go"}, overHTTP, runtimes)
 )
 
 // scenarios run once for each library. The slowest come first.
@@ -49,6 +53,8 @@ var scenarios = []scenario{
 	{"loop-blocked-within-lease", blockedWithinLease(false), []string{"typescript"}},
 	{"loop-blocked-keeps-lock", renewsWhileBlocked, append([]string{"asyncio"}, green...)},
 	{"blocked-log", blockedLog, slices.Concat(python, green)},
+	{"frozen-behind-balancer", frozenBehindBalancer, overHTTP},
+	{"lost-leader", lostLeader, overHTTP},
 	{"busy-threads", busyThreads, python},
 	{"slow-servers", slowServers, overHTTP},
 	{"crowded-semaphore", crowdedSemaphore, overHTTP},
@@ -56,6 +62,14 @@ var scenarios = []scenario{
 	{"close-under-work", closeUnderWork, slices.Concat(overHTTP, green, fakes)},
 	{"revoke-under-work", revokeUnderWork, slices.Concat(overHTTP, fakes)},
 	{"revoked-session", revokedSession, overHTTP},
+	{"closed-without-release", closedWithoutRelease, slices.Concat(overHTTP, fakes)},
+	{"hold-limit", holdLimit, slices.Concat(overHTTP, fakes)},
+	{"left-to-hold-limit", leftToHoldLimit, overHTTP},
+	{"proxy-responses", proxyResponses, overHTTP},
+	{"refused-release", refusedRelease, overHTTP},
+	{"name-outage", nameOutage, []string{"python", "typescript"}},
+	{"frozen-clock", frozenClock, []string{"python", "typescript"}},
+	{"idle-client", idleClient, overHTTP},
 	{"dead-waiter", deadWaiter, overHTTP},
 	{"faults-in-renew", eachFault(proxy.Renew), nil},
 	{"faults-in-acquire", eachFault(proxy.Acquire), nil},
@@ -64,8 +78,8 @@ var scenarios = []scenario{
 	{"faults-in-close", eachFault(proxy.Close), nil},
 	{"cancellation", cancellation, nil},
 	{"late-renewal", lateRenewal, nil},
-	{"revocation", revocation, nil},
-	{"partition", partition, nil},
+	{"revocation", revocation, everyRuntime},
+	{"partition", partition, everyRuntime},
 	{"paused-holder", pausedHolder, nil},
 	{"paused-waiter", pausedWaiter, nil},
 	{"gil-past-lease", blockedPastLease(true), python},
@@ -83,6 +97,9 @@ var scenarios = []scenario{
 	{"fenced-append", fencedAppend, nil},
 	{"own-queue", ownQueue, slices.Concat(overHTTP, fakes)},
 	{"shared-object", sharedObject, slices.Concat(python, green, fakes[:2])},
+	{"moved-blocks", movedBlocks, python},
+	{"bounded-pool", boundedPool, slices.Concat(python, fakes[:2])},
+	{"bad-input", badInput, slices.Concat(overHTTP, fakes)},
 	{"lost-on-demand", lostOnDemand, fakes},
 }
 
@@ -105,6 +122,7 @@ var jointScenarios = []scenario{
 	{"leader-killed", failover(syscall.SIGKILL), nil},
 	{"security", security, nil},
 	{"old-server", oldServer, nil},
+	{"session-limit", sessionLimit, nil},
 }
 
 // job is a scenario for one library or all of them, with the outcome that it must have.
@@ -121,7 +139,7 @@ func TestConformance(t *testing.T) {
 	s := newSuite(t)
 	var all sync.WaitGroup
 	defer all.Wait()
-	beginning, running := make(chan struct{}, 3), make(chan struct{}, 3)
+	beginning, running := make(chan struct{}, 3), make(chan struct{}, *seedsAtOnce)
 	launch := func(j job, done func()) {
 		beginning <- struct{}{}
 		underWay := sync.OnceFunc(func() { <-beginning })
@@ -162,7 +180,7 @@ func (s *suite) jobs(t *testing.T) (jobs []job) {
 		}
 	}
 	for _, b := range bugs {
-		if slices.Contains(strings.Split(*clients, ","), b.library) && (b.library != "go" || *long) {
+		if *released == "" && slices.Contains(strings.Split(*clients, ","), b.library) && (b.library != "go" || *long) {
 			jobs = append(jobs, job{b.library + "/broken-" + b.name, s.plant(t, b), b.play, b.check})
 		}
 	}
@@ -185,7 +203,7 @@ func (s *suite) perform(t *testing.T, j job, underWay func()) {
 		case err == nil:
 			err = fmt.Errorf("the broken client passed, but should fail %q", j.want)
 		}
-		if stretch == 4 || j.want == "" && got != leaseKept && got != staged {
+		if stretch == 4 || j.want == "" && !slices.Contains([]check{leaseKept, noLoss, staged}, got) {
 			t.Fatalf("%v\n%s", err, r.lastLines())
 		}
 		// If this line is common on an idle machine, it shows a bug.

@@ -9,7 +9,8 @@
 //	connect  servers, label, env  sets the variables in env, or unsets the empty ones, and creates a
 //	                              client; without servers, it takes them from the environment
 //	close    client               closes the client
-//	acquire  client, lock, ...    waits for the lock: token
+//	acquire  client, lock, ...    waits for the lock: token. With hold, Python uses that hold's lock
+//	                              object again, and runs all such commands in one thread
 //	slots    hold                 asks the library for a semaphore's slots: slots
 //	cancel   hold                 cancels the acquire, whose own reply says how it ended
 //	held     hold                 asks the library: held
@@ -27,7 +28,8 @@
 //	intrude  hold                 in another thread or task, fails to acquire the same lock object, and
 //	                              releases it all the same
 //	misbehave text                makes log handlers block ("blocked-log"), starts four computing threads
-//	                              ("busy-threads"), or stops them ("")
+//	                              ("busy-threads"), stops them (""), or replaces the clocks and timers
+//	                              as a test framework does ("frozen-clock")
 //	interrupt client, lock, ttl   takes many locks with this prefix, while a signal handler raises
 //	                              exceptions at random moments
 //
@@ -67,6 +69,13 @@ type Request struct {
 	Permits uint64   `json:"permits,omitempty"`
 	Weight  uint64   `json:"weight,omitempty"`
 	AtLeast float64  `json:"at_least,omitempty"` // the minimum hold time
+	// HoldLimit, LockDelay, Manual and Options are for the libraries over HTTP.
+	HoldLimit float64 `json:"hold_limit,omitempty"`
+	LockDelay float64 `json:"lock_delay,omitempty"`
+	// Manual takes the lock with a call, and not with a block or a callback.
+	Manual bool `json:"manual,omitempty"`
+	// Options are passed to the library unchecked.
+	Options map[string]any `json:"options,omitempty"`
 	// Lead campaigns with the library's election API, and is the value that observers see.
 	Lead string `json:"lead,omitempty"`
 	// Cancellable announces a cancel. Blocking Python can interrupt only its main thread, so a
@@ -100,5 +109,6 @@ const (
 	Unavailable Error = "unavailable"
 	Refused     Error = "refused"
 	TooOld      Error = "too_old"
+	Invalid     Error = "invalid"
 	Other       Error = "other"
 )

@@ -19,11 +19,11 @@ const linger = time.Second
 // upstream connects to the members. It repeats a POST only if it has sent none of it.
 var upstream = &http.Transport{MaxIdleConnsPerHost: 256, DisableCompression: true}
 
-func (p *Proxy) serveHTTP(l net.Listener, member string) {
+func (p *Proxy) serveHTTP(l net.Listener, address int) {
 	server := http.Server{
 		Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			body, err := io.ReadAll(r.Body)
-			if err != nil || !(&exchange{proxy: p, member: member, w: w, r: r, body: body}).run() {
+			if err != nil || !(&exchange{proxy: p, w: w, r: r, body: body}).run(address) {
 				panic(http.ErrAbortHandler) // closes the connection
 			}
 		}),
@@ -64,7 +64,7 @@ func (e *exchange) kind() Kind {
 }
 
 // run reports whether the client got a complete response.
-func (e *exchange) run() bool {
+func (e *exchange) run(address int) bool {
 	p, ctx := e.proxy, e.r.Context()
 	var request struct{ Session string }
 	if e.r.URL.Path == "/v1/batch" && json.Unmarshal(e.body, &e.batch) == nil && e.kind() == Acquire {
@@ -75,7 +75,13 @@ func (e *exchange) run() bool {
 	if e.kind() == Acquire && json.Unmarshal(e.body, &request) == nil && request.Session != "" {
 		p.use(request.Session)
 	}
-	switch fate := p.decide(Message{Kind: e.kind()}); fate.Fault {
+	var fate Fate
+	e.member, fate = p.route(address, e.kind())
+	switch fate.Fault {
+	case Substitute:
+		return e.substitute(fate.Response)
+	case Interim:
+		e.w.WriteHeader(http.StatusEarlyHints)
 	case Drop:
 		<-ctx.Done()
 		return false
@@ -140,6 +146,10 @@ func (e *exchange) respond(response *http.Response) bool {
 	}
 	length := len(body)
 	switch fate.Fault {
+	case Substitute:
+		return e.substitute(fate.Response)
+	case Interim:
+		e.w.WriteHeader(http.StatusProcessing)
 	case Drop:
 		<-e.r.Context().Done()
 		return false
@@ -152,6 +162,11 @@ func (e *exchange) respond(response *http.Response) bool {
 	e.w.Header().Set("Content-Length", strconv.Itoa(length))
 	e.w.WriteHeader(response.StatusCode)
 	return e.write(body) && fate.Fault != Cut
+}
+
+func (e *exchange) substitute(response Response) bool {
+	e.w.WriteHeader(response.Status)
+	return response.Body == "" || e.write([]byte(response.Body))
 }
 
 // read returns the body of a response, and its fate.

@@ -46,16 +46,48 @@ const (
 	// Duplicate delivers the message, and a late copy. HTTP has one response for each request, so a
 	// duplicated answer there means that the client gets the response to a second copy.
 	Duplicate Fault = "duplicate"
+	// Substitute discards the message, and gives an HTTP client a response of the proxy's own.
+	Substitute Fault = "substitute"
+	// Interim delivers the message, and gives an HTTP client an interim response first.
+	Interim Fault = "interim"
 )
 
-// Faults lists all faults but Pass.
-var Faults = []Fault{Drop, Cut, Delay, Duplicate}
+var (
+	// Faults lists the faults of a network.
+	Faults = []Fault{Drop, Cut, Delay, Duplicate}
+	// HTTPFaults lists what an HTTP proxy can add to them.
+	HTTPFaults = []Fault{Substitute, Interim}
+)
 
 // Fate is a fault with its timing. A late message waits for After, and then for Until if it is set.
 type Fate struct {
 	Fault Fault
 	After time.Duration
 	Until <-chan struct{}
+	// Response is what a Substitute responds with.
+	Response Response
+}
+
+// Response is a response that does not come from dlm.
+type Response struct {
+	Status int
+	Body   string
+}
+
+// Responses are like those of common proxies and gateways. Some resemble dlm's.
+var Responses = []Response{
+	{404, "404 page not found"},
+	{400, "<html>Bad Request</html>"},
+	{401, `{"message":"Unauthorized"}`},
+	{403, `{"message":"access denied","reason":"Forbidden"}`},
+	{410, `{"message":"the route was removed","reason":"gone"}`},
+	{413, "<html>Request Entity Too Large</html>"},
+	{429, ""},
+	{502, "<html>Bad Gateway</html>"},
+	{302, ""},
+	{204, ""},
+	{200, "<html>Down for maintenance</html>"},
+	{200, `{"status":"ok"}`},
 }
 
 // Rule chooses the fate of each message. A proxy never calls it concurrently.
@@ -70,7 +102,7 @@ const (
 	Stream
 )
 
-// Proxy has one address for each member. It is safe for concurrent use.
+// Proxy has one address for each member, or one for all as a load balancer. It is safe for concurrent use.
 type Proxy struct {
 	Addresses []string // in the order of the members
 
@@ -80,7 +112,9 @@ type Proxy struct {
 
 	mu       sync.Mutex
 	rule     Rule
-	conns    map[net.Conn]bool // of the client
+	balance  Balance
+	frozen   map[int]chan struct{} // by member; closed when it resumes
+	conns    map[net.Conn]bool     // of the client
 	seen     map[Message]int
 	tokens   map[uint64]bool
 	used     map[string]bool // the sessions that have asked for a lock
@@ -92,10 +126,22 @@ type Proxy struct {
 
 // New listens on the loopback, and passes every message until a rule is set.
 func New(protocol Protocol, members []string) (*Proxy, error) {
-	p := &Proxy{members: members, conns: map[net.Conn]bool{}, seen: map[Message]int{}, tokens: map[uint64]bool{}, used: map[string]bool{}}
+	return listen(protocol, members, len(members), nil)
+}
+
+// NewBalancer is like New, for an HTTP load balancer that chooses a member for each request.
+func NewBalancer(members []string, balance Balance) (*Proxy, error) {
+	return listen(HTTP, members, 1, balance)
+}
+
+func listen(protocol Protocol, members []string, addresses int, balance Balance) (*Proxy, error) {
+	p := &Proxy{
+		members: members, balance: balance, frozen: map[int]chan struct{}{},
+		conns: map[net.Conn]bool{}, seen: map[Message]int{}, tokens: map[uint64]bool{}, used: map[string]bool{},
+	}
 	p.ctx, p.stop = context.WithCancel(context.Background())
 	var listeners []net.Listener
-	for range members {
+	for range addresses {
 		l, err := net.Listen("tcp", "127.0.0.1:0")
 		if err != nil {
 			p.Close()
@@ -107,7 +153,7 @@ func New(protocol Protocol, members []string) (*Proxy, error) {
 	}
 	for i, l := range listeners {
 		if protocol == HTTP {
-			go p.serveHTTP(l, members[i])
+			go p.serveHTTP(l, i)
 		} else {
 			go p.serveStreams(l, members[i])
 		}
@@ -120,6 +166,38 @@ func (p *Proxy) SetRule(rule Rule) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.rule = rule
+}
+
+// Freeze makes a member look to an HTTP client like a stopped follower: it takes requests, and handles
+// them only after the returned function is called. The member goes on serving other proxies.
+func (p *Proxy) Freeze(member int) (resume func()) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	resumed := make(chan struct{})
+	p.frozen[member] = resumed
+	return func() {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		delete(p.frozen, member)
+		close(resumed)
+	}
+}
+
+// route records an HTTP request that has arrived at an address, and returns its member and its fate.
+func (p *Proxy) route(address int, kind Kind) (member string, f Fate) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	chosen, m := address, Message{Kind: kind}
+	if p.balance != nil {
+		chosen = p.balance(kind)
+	}
+	if resumed := p.frozen[chosen]; resumed != nil {
+		f = Fate{Fault: Delay, Until: resumed}
+	} else if p.rule != nil {
+		f = p.rule(m)
+	}
+	p.record(m, f)
+	return p.members[chosen], f
 }
 
 // Disconnect closes the client's connections.
@@ -191,13 +269,18 @@ func (p *Proxy) Settled() bool {
 func (p *Proxy) decide(m Message, tokens ...uint64) (f Fate) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.seen[m]++
 	for _, token := range tokens {
 		p.tokens[token] = true
 	}
 	if p.rule != nil {
 		f = p.rule(m)
 	}
+	p.record(m, f)
+	return f
+}
+
+func (p *Proxy) record(m Message, f Fate) {
+	p.seen[m]++
 	if f.Fault != Pass {
 		p.faults++
 	}
@@ -210,7 +293,6 @@ func (p *Proxy) decide(m Message, tokens ...uint64) (f Fate) {
 	if !m.Answer && (f.Fault == Delay || f.Fault == Duplicate) {
 		p.late++
 	}
-	return f
 }
 
 // delivered must follow each decision to delay or duplicate a request.

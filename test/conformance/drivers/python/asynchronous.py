@@ -9,6 +9,7 @@ import common
 import dlm
 
 objects = {}
+releases = {}  # for the holds that are not ended by a call of __aexit__
 tasks = {}
 
 
@@ -27,6 +28,18 @@ def fork(lock):
     common.leave_child(asyncio.run(in_child(lock)))
 
 
+async def acquire_again(lock, command):
+    """Begins a block that another task will end."""
+    if command.get("manual"):
+        await lock.acquire()
+        releases[command["id"]] = lock.release
+        return None
+    stack = contextlib.AsyncExitStack()
+    objects[command["id"]] = await stack.enter_async_context(lock)
+    releases[command["id"]] = stack.aclose
+    return {"token": str(lock.token)}
+
+
 async def do(command):
     client, lock = objects.get(command.get("client")), objects.get(command.get("hold"))
     match command["op"]:
@@ -36,10 +49,12 @@ async def do(command):
             objects[command["id"]] = common.new_client(dlm.aio.Client, command)
         case "close":
             await client.close()
+        case "acquire" if lock:
+            return await acquire_again(lock, command)
         case "acquire":
             lock = objects[command["id"]] = common.new_lock(client, command)
             lock.client = client
-            await lock.__aenter__()
+            await (lock.acquire() if command.get("manual") else lock.__aenter__())
             return {"token": str(lock.token)}
         case "cancel":
             tasks[command["hold"]].cancel()
@@ -51,6 +66,8 @@ async def do(command):
             await lock.lost.wait()
         case "append":
             return {"offset": await lock.append(command["file"], command["text"])}
+        case "release" if command["hold"] in releases:
+            await releases[command["hold"]]()
         case "release":
             await lock.__aexit__(None, None, None)
         case "observe":

@@ -2,17 +2,21 @@
 
 import asyncio
 import contextlib
+import contextvars
 import os
 import queue
 import random
 import signal
 import threading
+from concurrent.futures import ThreadPoolExecutor
 
 import common
 
 import dlm
 
 objects = {}
+releases = {}  # for the holds that are not ended by a call of __exit__
+worker = ThreadPoolExecutor(1)
 for_main_thread = queue.Queue()
 cancelled = set()
 interruptible = None  # the ID of the acquire that the main thread is in
@@ -25,10 +29,30 @@ def interrupt(*_):
         raise KeyboardInterrupt
 
 
+def block_of(lock):
+    with lock as entered:
+        yield entered, lock.token
+
+
+def acquire_again(lock, command):
+    """Begins a block in a worker and a context of its own, as web frameworks do. Another thread ends it."""
+    if command.get("manual"):
+        worker.submit(lock.acquire).result()
+        releases[command["id"]] = lock.release
+        return None
+    block = block_of(lock)
+    objects[command["id"]], token = worker.submit(contextvars.Context().run, next, block).result()
+    releases[command["id"]] = lambda: next(block, None)
+    return {"token": str(token)}
+
+
 def acquire(client, command):
     global interruptible
     lock = objects[command["id"]] = common.new_lock(client, command)
     lock.client = client
+    if command.get("manual"):
+        lock.acquire()
+        return lock
     if not command.get("cancellable"):
         return lock.__enter__()
     try:
@@ -83,6 +107,8 @@ def do(command):
             objects[command["id"]] = common.new_client(dlm.Client, command)
         case "close":
             client.close()
+        case "acquire" if lock:
+            return acquire_again(lock, command)
         case "acquire":
             token = acquire(client, command).token
             if asyncio._get_running_loop():  # Django would refuse to query its database
@@ -99,6 +125,8 @@ def do(command):
             lock.lost.wait()
         case "append":
             return {"offset": lock.append(command["file"], command["text"])}
+        case "release" if command["hold"] in releases:
+            releases[command["hold"]]()
         case "release":
             lock.__exit__(None, None, None)
         case "observe":

@@ -8,6 +8,7 @@ import os
 import select
 import sys
 import threading
+import time
 
 import dlm
 
@@ -24,6 +25,7 @@ _ERRORS = [
     (dlm.Unavailable, "unavailable"),
     ((dlm.AccessDenied, dlm.TLSError), "refused"),
     (dlm.ServerTooOld, "too_old"),
+    (dlm.InvalidArgument, "invalid"),
     (BaseException, "other"),
 ]
 
@@ -67,13 +69,11 @@ def new_client(kind, command):
 
 
 def new_lock(client, command):
-    name, times = command["lock"], {"ttl": command["ttl"], "wait": command.get("wait")}
+    known = ("ttl", "wait", "shared", "permits", "weight", "at_least", "hold_limit", "lock_delay")
+    options = {name: command[name] for name in known if name in command} | command.get("options", {})
     if "lead" in command:
-        return client.lead(name, command["lead"], **times)
-    times["at_least"] = command.get("at_least")
-    if "permits" in command:
-        return client.semaphore(name, command["permits"], weight=command.get("weight", 1), **times)
-    return client.lock(name, shared=command.get("shared", False), **times)
+        return client.lead(command["lock"], command["lead"], **options)
+    return (client.semaphore if "permits" in options else client.lock)(command["lock"], **options)
 
 
 def do(command):
@@ -110,6 +110,9 @@ def misbehave(how):
     misbehavior = how
     if how == "blocked-log":
         logging.getLogger().addHandler(BlockedHandler())
+    if how == "frozen-clock":
+        wall, monotonic = time.time(), time.monotonic()
+        time.time, time.monotonic = lambda: wall, lambda: monotonic
     for _ in range(4 if how == "busy-threads" else 0):
         threading.Thread(target=compute, daemon=True).start()
 

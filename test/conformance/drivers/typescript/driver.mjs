@@ -4,7 +4,6 @@ import { once } from "node:events";
 import { readSync } from "node:fs";
 import { createInterface } from "node:readline";
 import * as dlm from "dlm-client";
-import { Fake } from "dlm-client/testing";
 
 // A starved machine must not look like an outage.
 const RETRY_FOR_MS = 120_000;
@@ -20,34 +19,54 @@ const ERRORS = [
   [dlm.AccessDeniedError, "refused"],
   [dlm.TlsError, "refused"],
   [dlm.ServerTooOldError, "too_old"],
+  [dlm.InvalidArgumentError, "invalid"],
   [Object, "other"],
 ];
 
 const objects = new Map();
-const fake = process.env.USE_FAKE && new Fake();
+const fake = process.env.USE_FAKE && new (await import("dlm-client/testing")).Fake();
 
 // On Linux, a write to a pipe is synchronous.
 const reply = ({ id }, fields) => process.stdout.write(`${JSON.stringify({ id, ...fields })}\n`);
 
+/** Leaves out what is not asked for, because an older library may not know the option. */
+function optionsOf({ ttl, wait, shared, permits, weight, at_least, hold_limit, lock_delay, options }) {
+  const durations = { ttlMs: ttl, waitMs: wait, atLeastMs: at_least, holdLimitMs: hold_limit, lockDelayMs: lock_delay };
+  const all = { mode: shared && "shared", permits, weight, ifAvailable: wait === 0 };
+  for (const [name, seconds] of Object.entries(durations)) all[name] = seconds * 1000;
+  return { ...Object.fromEntries(Object.entries(all).filter(([, value]) => value)), ...options };
+}
+
 /** Resolves when the library's callback begins, and stays in that callback until the release. */
-function acquire(client, { id, lock: name, ttl, wait, shared, permits, weight, lead, at_least = 0 }) {
+function acquire(client, command) {
+  const { id, lock: name, lead, manual } = command;
   const hold = { controller: new AbortController() };
   objects.set(id, hold);
-  const options = { ttlMs: ttl * 1000, signal: hold.controller.signal, waitMs: wait ? wait * 1000 : undefined };
+  const options = { ...optionsOf(command), signal: hold.controller.signal };
   return new Promise((resolve, reject) => {
     const callback = (lock) => {
       if (!lock) throw new dlm.NotAcquiredError("the callback got null", "not_acquired");
       hold.lock = lock;
-      hold.aborted = once(lock.signal, "abort");
+      hold.aborted = lock.signal.aborted || once(lock.signal, "abort");
       resolve({ token: String(lock.token) });
       return new Promise((leave) => (hold.leave = leave));
     };
-    const mode = shared ? "shared" : undefined;
-    hold.done = lead
-      ? client.lead(name, { ...options, value: lead }, callback)
-      : client.request(name, { ...options, mode, permits, weight, atLeastMs: at_least * 1000, ifAvailable: wait === 0 }, callback);
+    if (manual) hold.done = client.acquire(name, options).then(callback).then(() => hold.lock.release());
+    else if (lead) hold.done = client.lead(name, { ...options, value: lead }, callback);
+    else hold.done = client.request(name, options, callback);
     hold.done.catch(reject);
   });
+}
+
+/** Does what the fake timers of a test framework do. */
+function freezeClock() {
+  const [wall, monotonic] = [Date.now(), process.hrtime.bigint()];
+  const timer = { ref: () => timer, unref: () => timer };
+  globalThis.Date = class extends Date {
+    static now = () => wall;
+  };
+  process.hrtime.bigint = () => monotonic;
+  globalThis.setTimeout = globalThis.setInterval = globalThis.setImmediate = () => timer;
 }
 
 async function run(command) {
@@ -90,6 +109,8 @@ async function run(command) {
       reply(command);
       readSync(3, Buffer.alloc(1));
       return { held: !hold.lock.signal.aborted || hold.lock.held() };
+    case "misbehave":
+      return freezeClock();
     case "lookup":
       return { holders: fake.holders(command.lock), waiters: fake.waiters(command.lock) };
     case "revoke":
