@@ -123,15 +123,26 @@ func (s *session) grantedTooEarly(r *request) bool {
 			continue
 		}
 		for _, sl := range granted.lock.slots() {
-			switch {
-			case sl.held != nil && !(granted.shared && sl.held.mayBeShared()):
-				return true
-			case s.unconfirmed[sl.releasing] && (r.behindOwn || !granted.shared || !sl.shared):
+			if s.inUseAgainst(sl, r) {
 				return true
 			}
 		}
 	}
 	return false
+}
+
+// inUseAgainst reports whether a slot's hold may be in use, and excludes the grant of an acquire.
+func (s *session) inUseAgainst(sl *slot, r *request) bool {
+	shared := isShared(r.op.GetAcquire())
+	switch {
+	case sl.held != nil:
+		return !shared || !sl.held.mayBeShared()
+	case !s.unconfirmed[sl.releasing]:
+		return false
+	case r.behindOwn:
+		return true // even if both are shared, the grant may have the lost hold's permits
+	}
+	return !shared || !sl.shared
 }
 
 // waitLocally returns the call of an acquire to its local queues, until the session's own holds and
