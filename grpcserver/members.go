@@ -46,7 +46,7 @@ func (s groupService) ChangeMembers(ctx context.Context, r *dlmv1.ChangeMembersR
 	asked := s.loop.ask(func(now time.Duration, n *replica.Node) {
 		switch op := r.GetOp().(type) {
 		case *dlmv1.ChangeMembersRequest_Remove:
-			done, err = n.Remove(now, op.Remove.GetId())
+			done, err = n.Replace(now, op.Remove.GetId(), op.Remove.GetSuccessor())
 		case *dlmv1.ChangeMembersRequest_Transfer:
 			done, err = n.TransferLead(now, op.Transfer.GetFrom(), op.Transfer.GetTo())
 		}

@@ -71,6 +71,7 @@ func (n *Node) stopLeading() {
 	// The operator repeats a removal at the new leader. Two members that each remembered their own
 	// removal would transfer leadership to each other for ever.
 	clear(n.members.leaving)
+	clear(n.members.successors)
 	n.front.RefuseAll(dlmv1.Reason_REASON_NOT_LEADER, "this server is no longer the leader")
 }
 

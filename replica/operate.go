@@ -44,6 +44,15 @@ func (n *Node) Remove(now time.Duration, id uint64) (done bool, err error) {
 	return false, nil
 }
 
+// Replace is like Remove, and gives the member's seniority to a successor, unless that is 0.
+func (n *Node) Replace(now time.Duration, id, successor uint64) (done bool, err error) {
+	done, err = n.Remove(now, id)
+	if n.members.leaving[id] && successor != 0 {
+		n.members.successors[id] = successor
+	}
+	return done, err
+}
+
 // TransferLead asks for leadership to move from one member to another; to = 0 chooses the best
 // successor. done reports whether from is no longer the leader. Errors are as for Remove.
 func (n *Node) TransferLead(now time.Duration, from, to uint64) (done bool, err error) {

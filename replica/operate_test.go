@@ -335,3 +335,25 @@ func TestSpareTakesADeadVotersPlace(t *testing.T) {
 	g.advance(17 * time.Second)
 	g.wantVoters(2, 3, spare)
 }
+
+// A spare may share a zone with a voter, so it must not keep the vote of a member that was replaced.
+func TestReplacementGetsTheVote(t *testing.T) {
+	for name, lost := range map[string]bool{"a lost voter": true, "a healthy voter": false} {
+		t.Run(name, func(t *testing.T) {
+			g := three(t)
+			spare := g.join("four")
+			g.advance(2 * time.Second)
+			if lost {
+				g.crash(3)
+				g.advance(17 * time.Second)
+				g.wantVoters(1, 2, spare)
+			}
+			replacement := g.join("five")
+			g.advance(2 * time.Second)
+			g.until(func(n *replica.Node) (bool, error) { return n.Replace(g.now, 3, replacement) })
+			g.down[3] = true
+			g.advance(11 * time.Second)
+			g.wantVoters(1, 2, replacement)
+		})
+	}
+}

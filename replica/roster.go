@@ -58,6 +58,7 @@ func (r roster) describe(
 			SilentNanos: new(uint64(silent)),
 			SyncNanos:   uint64(peer.Disk.Sync),
 			SlowDisk:    v.SlowDisk(id),
+			Reported:    last.PeerReport != nil,
 			Unready:     last.GetUnready(),
 			Version:     last.GetVersion(),
 			DiskLevel:   last.GetDiskLevel(),
@@ -86,7 +87,7 @@ func (r roster) after(changes []*raftpb.ConfChangeSingle) *dlmv1.Members {
 	for _, c := range changes {
 		switch {
 		case c.GetType() == raftpb.ConfChangeType_ConfChangeRemoveNode:
-			order = slices.DeleteFunc(order, func(id uint64) bool { return id == c.GetNodeId() })
+			order = r.without(order, c.GetNodeId())
 			next.Removed = append(next.Removed, c.GetNodeId())
 		case !slices.Contains(order, c.GetNodeId()):
 			order = slices.Insert(order, r.place(order, r.record(c.GetNodeId())), c.GetNodeId())
@@ -99,6 +100,28 @@ func (r roster) after(changes []*raftpb.ConfChangeSingle) *dlmv1.Members {
 	r.correct(next)
 	r.recordIncarnations(next)
 	return next
+}
+
+// without removes a member from the order of seniority. Its replacement moves up to its position, so
+// that a spare does not keep its vote. That is the member that an operator has named, or else one
+// that has taken its address.
+func (r roster) without(order []uint64, id uint64) []uint64 {
+	i := slices.Index(order, id)
+	if i < 0 {
+		return order
+	}
+	successor, address := r.successors[id], r.record(id).GetAddress()
+	juniors := order[i+1:]
+	j := slices.IndexFunc(juniors, func(junior uint64) bool {
+		if successor != 0 {
+			return junior == successor
+		}
+		return address != "" && r.record(junior).GetAddress() == address
+	})
+	if j < 0 {
+		return slices.Concat(order[:i], juniors)
+	}
+	return slices.Concat(order[:i], juniors[j:j+1], juniors[:j], juniors[j+1:])
 }
 
 // place returns a new member's position in the table: last, or right after the member that it

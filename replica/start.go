@@ -96,6 +96,7 @@ func Start(cfg Config, rec *wal.Recovered, now time.Duration) (*Node, error) {
 	}
 	n.log.last, n.log.lastConfChange = n.log.synced, n.log.synced
 	n.rollback.recovered = n.log.last
+	n.members.successors = map[uint64]uint64{}
 	n.members.joining, n.members.leaving = map[uint64]*dlmv1.Member{}, map[uint64]bool{}
 	n.members.addedAt = map[uint64]time.Duration{}
 	n.setConf(rec.Snapshot.ConfState())

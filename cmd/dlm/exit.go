@@ -253,6 +253,9 @@ func (g *globals) unreachable(err error) string {
 	if strings.HasPrefix(text, "the server ") && !strings.Contains(g.server, ",") {
 		return fmt.Sprintf("dlm: %s answers: %s", g.server, text)
 	}
+	if slices.ContainsFunc(causes, isFull) { // a full server is ready, so its status would explain nothing
+		return "dlm: no server takes the connection:\n  " + strings.Join(causes, "\n  ")
+	}
 	if who := g.whoRuns(); who != "" {
 		return "dlm: " + who
 	}
@@ -261,6 +264,8 @@ func (g *globals) unreachable(err error) string {
 	}
 	return fmt.Sprintf("dlm: no answer from %s:%s\nIs the server running? Set the address with --server or DLM_SERVER, and the timeout with --connect-timeout.", g.server, text)
 }
+
+func isFull(cause string) bool { return strings.Contains(cause, "has reached its connection limit") }
 
 // causesOf finds each address's cause in an error of the library, which lists them as "A: why; B: why".
 func causesOf(text string, addresses []string) (causes []string) {

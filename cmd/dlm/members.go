@@ -30,7 +30,7 @@ type memberView struct {
 	Index      uint64  `json:"index" doc:"the last log index that it is known to have"`
 	Lag        uint64  `json:"lag" doc:"the number of log entries that it has not acknowledged"`
 	SilentSecs float64 `json:"silent_seconds" doc:"time since its last report, or since the leader was elected; members report once a second"`
-	Version    string  `json:"version" doc:"the server's version; empty if it has not reported to this leader"`
+	Version    string  `json:"version" doc:"the server's version; empty if it has none, or has not reported to this leader"`
 	DiskLevel  uint64  `json:"disk_level" doc:"0: enough space; 1: appends are refused; 2: new sessions and locks too; 3: all requests"`
 	DiskFree   uint64  `json:"disk_free" doc:"free bytes; 0 if unknown or if the disk is full"`
 	SyncSecs   float64 `json:"sync_seconds" doc:"how long a write to its log takes; 0 if unknown"`
@@ -39,6 +39,7 @@ type memberView struct {
 
 	id          uint64
 	silent      time.Duration
+	reported    bool // to this leader
 	unreachable bool
 }
 
@@ -49,6 +50,7 @@ func viewMember(m client.MemberInfo) memberView {
 		Version: m.GetVersion(), DiskLevel: m.GetDiskLevel(), DiskFree: m.GetDiskFree(), Disputed: m.GetDisputed(),
 		SyncSecs: time.Duration(m.GetSyncNanos()).Seconds(), SlowDisk: m.GetSlowDisk(),
 		id: m.GetMember().GetId(), silent: time.Duration(m.GetSilentNanos()), unreachable: m.GetUnreachable(),
+		reported: m.GetReported(),
 	}
 	v.SilentSecs = secs(v.silent)
 	switch {
@@ -70,9 +72,13 @@ func (v memberView) called() string {
 // silence is longer than a member that works is ever silent: it reports once a second.
 const silence = 3 * time.Second
 
+// hasReported reports whether the leader has the member's report. An older leader does not say so, but
+// then passes on a part of the report.
+func (v memberView) hasReported() bool { return v.reported || v.Version != "" || v.DiskFree > 0 }
+
 func (v memberView) disk() string {
 	switch {
-	case v.Version == "", v.DiskLevel == 0 && v.DiskFree == 0: // it has just been started, and has not looked yet
+	case !v.hasReported(), v.DiskLevel == 0 && v.DiskFree == 0: // it has just been started, and has not looked yet
 		return "?"
 	case v.DiskLevel == 0 && v.DiskFree >= 10<<30:
 		return fmt.Sprintf("%dGiB free", v.DiskFree>>30)
@@ -234,7 +240,7 @@ func (g *globals) listSettled(ctx context.Context, c *client.Client, wait time.D
 func settled(all []memberView, voters int, within time.Duration) bool {
 	vote := 0
 	for _, v := range all {
-		if v.state() != "works" || v.Version == "" || v.silent > within {
+		if v.state() != "works" || !v.hasReported() || v.silent > within {
 			return false
 		}
 		if v.Role != "learner" {

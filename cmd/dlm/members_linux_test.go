@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"dlm/client"
 	"dlm/grpcserver"
 	"dlm/test/kit/rig"
 )
@@ -192,4 +193,31 @@ func TestMembersKeep(t *testing.T) {
 		at = at[:size]
 		must(0, keep+" && dlm lock job -- true", "the cluster has "+count(size, "member"))
 	}
+}
+
+func TestWaitAcceptsMemberWithoutVersion(t *testing.T) {
+	t.Parallel()
+	addr, _ := startServerOn(t, t.TempDir(), func(o *grpcserver.Options) { o.Version = "" })
+	start(t, addr, "members", "--wait", "1m").end(0, "leader")
+}
+
+// A full server is ready, so only its refusal explains why a command fails.
+func TestFullServersNameTheLimit(t *testing.T) {
+	t.Parallel()
+	const limit = 4
+	addr, _ := startServerOn(t, t.TempDir(), func(o *grpcserver.Options) { o.MaxConnections = limit })
+	for range limit {
+		c, err := client.Dial(addr)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer c.Close()
+		if _, err := c.OpenSession(t.Context(), client.WithTTL(time.Hour)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	waitFor(t, "a refusal within the timeout", func() bool {
+		_, out := shell(t, addr+",127.0.0.1:1", t.TempDir(), "dlm members --connect-timeout 1s")
+		return strings.Contains(out, addr+": the server has reached its connection limit") && !strings.Contains(out, "election")
+	})
 }

@@ -5013,7 +5013,10 @@ type MemberInfo struct {
 	// How long a write to the member's log currently takes, including its sync. 0 = unknown.
 	SyncNanos uint64 `protobuf:"varint,14,opt,name=sync_nanos,json=syncNanos,proto3" json:"sync_nanos,omitempty"`
 	// The member's disk is clearly slower than those of a majority of the voters.
-	SlowDisk      bool `protobuf:"varint,15,opt,name=slow_disk,json=slowDisk,proto3" json:"slow_disk,omitempty"`
+	SlowDisk bool `protobuf:"varint,15,opt,name=slow_disk,json=slowDisk,proto3" json:"slow_disk,omitempty"`
+	// The member has reported to this leader, so version, disk_level, disk_free and unready are known.
+	// Servers up to version 0.4 never set this.
+	Reported      bool `protobuf:"varint,16,opt,name=reported,proto3" json:"reported,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5149,6 +5152,13 @@ func (x *MemberInfo) GetSyncNanos() uint64 {
 func (x *MemberInfo) GetSlowDisk() bool {
 	if x != nil {
 		return x.SlowDisk
+	}
+	return false
+}
+
+func (x *MemberInfo) GetReported() bool {
+	if x != nil {
+		return x.Reported
 	}
 	return false
 }
@@ -5736,8 +5746,11 @@ func (*ChangeMembersRequest_Transfer) isChangeMembersRequest_Op() {}
 // RemoveMember removes a member. The server can rejoin only with an empty data directory, as a new
 // member.
 type RemoveMember struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Id            uint64                 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Id    uint64                 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
+	// The member that takes its place in the order that decides who votes; 0 = none. Servers up to
+	// version 0.4 ignore this.
+	Successor     uint64 `protobuf:"varint,2,opt,name=successor,proto3" json:"successor,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5775,6 +5788,13 @@ func (*RemoveMember) Descriptor() ([]byte, []int) {
 func (x *RemoveMember) GetId() uint64 {
 	if x != nil {
 		return x.Id
+	}
+	return 0
+}
+
+func (x *RemoveMember) GetSuccessor() uint64 {
+	if x != nil {
+		return x.Successor
 	}
 	return 0
 }
@@ -6370,7 +6390,7 @@ const file_dlm_v1_dlm_proto_rawDesc = "" +
 	"\x04file\x18\x01 \x01(\tR\x04file\x12\x12\n" +
 	"\x04lock\x18\x02 \x01(\tR\x04lock\x12\x16\n" +
 	"\x06length\x18\x03 \x01(\x04R\x06length\x12\x1a\n" +
-	"\bchecksum\x18\x04 \x01(\rR\bchecksum\"\xc9\x03\n" +
+	"\bchecksum\x18\x04 \x01(\rR\bchecksum\"\xe5\x03\n" +
 	"\n" +
 	"MemberInfo\x12&\n" +
 	"\x06member\x18\x01 \x01(\v2\x0e.dlm.v1.MemberR\x06member\x12\x14\n" +
@@ -6390,7 +6410,8 @@ const file_dlm_v1_dlm_proto_rawDesc = "" +
 	"\vunreachable\x18\r \x01(\bR\vunreachable\x12\x1d\n" +
 	"\n" +
 	"sync_nanos\x18\x0e \x01(\x04R\tsyncNanos\x12\x1b\n" +
-	"\tslow_disk\x18\x0f \x01(\bR\bslowDiskB\x0f\n" +
+	"\tslow_disk\x18\x0f \x01(\bR\bslowDisk\x12\x1a\n" +
+	"\breported\x18\x10 \x01(\bR\breportedB\x0f\n" +
 	"\r_silent_nanos\"\xd8\x02\n" +
 	"\x06Status\x12\x1d\n" +
 	"\n" +
@@ -6439,9 +6460,10 @@ const file_dlm_v1_dlm_proto_rawDesc = "" +
 	"\x06remove\x18\x01 \x01(\v2\x14.dlm.v1.RemoveMemberH\x00R\x06remove\x122\n" +
 	"\btransfer\x18\x02 \x01(\v2\x14.dlm.v1.TransferLeadH\x00R\btransfer\x12\x0e\n" +
 	"\x02by\x18\x03 \x01(\tR\x02byB\x04\n" +
-	"\x02op\"\x1e\n" +
+	"\x02op\"<\n" +
 	"\fRemoveMember\x12\x0e\n" +
-	"\x02id\x18\x01 \x01(\x04R\x02id\"2\n" +
+	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x1c\n" +
+	"\tsuccessor\x18\x02 \x01(\x04R\tsuccessor\"2\n" +
 	"\fTransferLead\x12\x12\n" +
 	"\x04from\x18\x01 \x01(\x04R\x04from\x12\x0e\n" +
 	"\x02to\x18\x02 \x01(\x04R\x02to\")\n" +

@@ -337,8 +337,12 @@ type PeerPong struct {
 	Ping  uint64                 `protobuf:"varint,1,opt,name=ping,proto3" json:"ping,omitempty"`
 	// How long the sender's recent log writes took.
 	SyncNanos uint64 `protobuf:"varint,2,opt,name=sync_nanos,json=syncNanos,proto3" json:"sync_nanos,omitempty"`
-	// How long work has lately waited for a processor on the sender, if it is the leader.
-	DelayNanos    uint64 `protobuf:"varint,3,opt,name=delay_nanos,json=delayNanos,proto3" json:"delay_nanos,omitempty"`
+	// How long work has lately waited for a processor on the sender. A starved leader sends 0.
+	DelayNanos uint64 `protobuf:"varint,3,opt,name=delay_nanos,json=delayNanos,proto3" json:"delay_nanos,omitempty"`
+	// How many connections the sender's successor should keep free, if the sender is the leader.
+	Connections uint64 `protobuf:"varint,4,opt,name=connections,proto3" json:"connections,omitempty"`
+	// Like delay_nanos, but whatever the cause, and including stops of the whole process.
+	WaitNanos     uint64 `protobuf:"varint,5,opt,name=wait_nanos,json=waitNanos,proto3" json:"wait_nanos,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -390,6 +394,20 @@ func (x *PeerPong) GetSyncNanos() uint64 {
 func (x *PeerPong) GetDelayNanos() uint64 {
 	if x != nil {
 		return x.DelayNanos
+	}
+	return 0
+}
+
+func (x *PeerPong) GetConnections() uint64 {
+	if x != nil {
+		return x.Connections
+	}
+	return 0
+}
+
+func (x *PeerPong) GetWaitNanos() uint64 {
+	if x != nil {
+		return x.WaitNanos
 	}
 	return 0
 }
@@ -1490,13 +1508,16 @@ const file_dlm_v1_peer_proto_rawDesc = "" +
 	"\aapplied\x18\x01 \x01(\x04R\aapplied\x12\x14\n" +
 	"\x05route\x18\x02 \x03(\x04R\x05route\x12\x12\n" +
 	"\x04hops\x18\x03 \x01(\x04R\x04hops\x12\x18\n" +
-	"\apadding\x18\x04 \x01(\fR\apadding\"^\n" +
+	"\apadding\x18\x04 \x01(\fR\apadding\"\x9f\x01\n" +
 	"\bPeerPong\x12\x12\n" +
 	"\x04ping\x18\x01 \x01(\x04R\x04ping\x12\x1d\n" +
 	"\n" +
 	"sync_nanos\x18\x02 \x01(\x04R\tsyncNanos\x12\x1f\n" +
 	"\vdelay_nanos\x18\x03 \x01(\x04R\n" +
-	"delayNanos\"\xe6\x03\n" +
+	"delayNanos\x12 \n" +
+	"\vconnections\x18\x04 \x01(\x04R\vconnections\x12\x1d\n" +
+	"\n" +
+	"wait_nanos\x18\x05 \x01(\x04R\twaitNanos\"\xe6\x03\n" +
 	"\tPeerHello\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\fR\tclusterId\x12\x16\n" +

@@ -296,6 +296,16 @@ func (m *PeerPong) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.WaitNanos != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.WaitNanos))
+		i--
+		dAtA[i] = 0x28
+	}
+	if m.Connections != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Connections))
+		i--
+		dAtA[i] = 0x20
+	}
 	if m.DelayNanos != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.DelayNanos))
 		i--
@@ -1322,6 +1332,12 @@ func (m *PeerPong) SizeVT() (n int) {
 	}
 	if m.DelayNanos != 0 {
 		n += 1 + protohelpers.SizeOfVarint(uint64(m.DelayNanos))
+	}
+	if m.Connections != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.Connections))
+	}
+	if m.WaitNanos != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.WaitNanos))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -2505,6 +2521,44 @@ func (m *PeerPong) UnmarshalVT(dAtA []byte) error {
 				b := dAtA[iNdEx]
 				iNdEx++
 				m.DelayNanos |= uint64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+		case 4:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Connections", wireType)
+			}
+			m.Connections = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.Connections |= uint64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+		case 5:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field WaitNanos", wireType)
+			}
+			m.WaitNanos = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.WaitNanos |= uint64(b&0x7F) << shift
 				if b < 0x80 {
 					break
 				}
