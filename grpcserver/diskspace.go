@@ -27,6 +27,8 @@ func (s *Server) tellMove(to uint64, reason string) {
 	switch reason {
 	case "blocked":
 		log.Warn("giving up leadership: this server's log entries reach no quorum, but another member's would; check the network and the disks")
+	case "starved":
+		log.Warn("transferring leadership: this server gets too little CPU time; check its CPU limit and the other processes on its machine")
 	case "spare":
 		log.Info("transferring leadership, to give this server's vote back to a member that has returned")
 	default:

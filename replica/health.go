@@ -86,7 +86,8 @@ func (n *Node) currentReport(id uint64) (r report, current bool) {
 
 // describePeer returns the leader's measurements of a member's link, log and disk.
 func (n *Node) describePeer(id uint64, pr tracker.Progress) placement.Peer {
-	peer := placement.Peer{Responds: n.detector.Healthy(id), Match: pr.Match, RoundTrip: n.detector.RoundTrip(id)}
+	peer := placement.Peer{Responds: n.detector.Healthy(id), Match: pr.Match}
+	peer.RoundTrip, peer.Wait = n.detector.RoundTrip(id), n.detector.Wait(id)
 	if id == n.cfg.MemberID {
 		peer.Disk = placement.Disk{Level: uint64(n.space.level), Sync: n.log.syncTime(n.now)}
 	} else if r, current := n.currentReport(id); current {

@@ -52,7 +52,8 @@ func (n *Node) placementLog() placement.Log {
 	}
 	return placement.Log{
 		Latency: &l.latency, Last: l.last, Applied: n.applied, Bytes: min(bytes, maxAppendMessage),
-		Busy: l.busy, Begun: l.startedAt, Full: l.full, Delay: n.front.Delay(),
+		Busy: l.busy, Begun: l.startedAt, Full: l.full,
+		Delay: n.front.Delay(), Starved: n.usage.StarvedFor(),
 	}
 }
 

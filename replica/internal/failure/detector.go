@@ -11,7 +11,7 @@
 // soon follows the leader again.
 //
 // timing.go has the measurements and the timeouts that follow from them, and campaign.go the rules
-// by which one failure costs one election.
+// by which one failure costs one election. starvation.go tells starvation from overload.
 package failure
 
 import (

@@ -78,6 +78,7 @@ type Peer struct {
 	Disk     Disk
 	// RoundTrip is the time from the leader to the member and back. 0 = unknown.
 	RoundTrip time.Duration
+	Wait      time.Duration // how long work waits for a processor there
 	Cooldown  time.Duration // what Monitor.Cooldown returns on that member
 }
 

@@ -10,7 +10,9 @@ const (
 	// persistentWrites meanwhile, because old measurements say nothing about an idle disk.
 	persistence      = 3 * time.Second
 	persistentWrites = 5
-	// After a move away from a slow disk, no leader makes another for a cooldown. It doubles with
+	// writeWaits is how often a write may wait for a processor, on its way to the disk and back.
+	writeWaits = 4
+	// After a move away from a slow disk or from starvation, no leader makes another for a cooldown. It doubles with
 	// each of a member's moves, in case the leader's own work is what slows disks down.
 	minCooldown = 30 * time.Second
 	maxCooldown = 8 * time.Minute
@@ -33,6 +35,7 @@ const (
 	Full    Reason = "full"    // the leader refuses requests for lack of space
 	Slow    Reason = "slow"    // writes take much longer than on other members
 	Blocked Reason = "blocked" // entries reach no quorum, not even the successor
+	Starved Reason = "starved" // other processes take the leader's CPU time
 	Spare   Reason = "spare"   // the leader is to give its vote back
 )
 
@@ -43,13 +46,14 @@ type Move struct {
 }
 
 // Monitor follows the cluster over time, and decides what one View cannot: whether the leader is
-// stalled, whether its disk is persistently worse than the others', and which members stay in or out
+// stalled or starved, whether its disk is persistently worse than the others', and which members stay in or out
 // of service. The zero value is ready for use. It is not safe for concurrent use.
 type Monitor struct {
-	term    uint64
-	service map[uint64]Service
-	stall   stall
-	worse   streak
+	term     uint64
+	service  map[uint64]Service
+	stall    stall
+	worse    streak
+	starving starvation
 
 	halvings  int           // of thinLink
 	blockedAt time.Duration // when it was last halved
@@ -77,7 +81,8 @@ type streak struct {
 // the transfer fails, a later call returns a move again.
 func (m *Monitor) Tick(now, tick time.Duration, term uint64, v *View, log Log) Move {
 	if term != m.term {
-		m.term, m.service, m.stall, m.worse = term, nil, stall{}, streak{}
+		m.term, m.service, m.stall = term, nil, stall{}
+		m.worse, m.starving = streak{}, starvation{}
 	}
 	if now > m.blockedAt+maxCooldown {
 		m.halvings = 0
@@ -88,6 +93,9 @@ func (m *Monitor) Tick(now, tick time.Duration, term uint64, v *View, log Log) M
 		return Move{}
 	}
 	if move := m.stalled(now, v, log); move.To != 0 {
+		return move
+	}
+	if move := m.starved(now, v, log); move.To != 0 {
 		return move
 	}
 	if _, juniorVoter := v.senioritySwap(); juniorVoter == v.Self {
@@ -127,7 +135,7 @@ func (m *Monitor) Service(term uint64) map[uint64]Service {
 func (m *Monitor) outclassed(now time.Duration, v *View, log Log) Move {
 	own := Disk{v.Peers[v.Self].Disk.Level, log.Latency.Usual()}
 	if log.Delay >= slowMargin {
-		own.Sync = 0 // unknown: the writes have measured the wait for a processor
+		own.Sync = max(own.Sync-writeWaits*log.Delay, 0) // the rest may be waits for a processor
 	}
 	better := v.majority(func(id uint64, p Peer) bool { return v.Healthy[id] && own.worse(p.Disk) })
 	if better == nil {
@@ -146,14 +154,23 @@ func (m *Monitor) outclassed(now time.Duration, v *View, log Log) Move {
 		move.Reason = Full
 	case log.Latency.count < m.worse.writes+persistentWrites:
 		return Move{}
-	case m.movedIn == m.term: // the last attempt has failed
-	case m.coolingDown(now, v):
+	case !m.mayMove(now, v):
 		return Move{}
-	default:
-		m.beginCooldown(now)
 	}
 	m.worse = streak{} // requests wait during an attempt, so a failed one is not repeated at once
 	return move
+}
+
+// mayMove reports whether the cooldown allows a move, and if so begins the next one.
+func (m *Monitor) mayMove(now time.Duration, v *View) bool {
+	if m.movedIn == m.term {
+		return true // the last attempt has failed
+	}
+	if m.coolingDown(now, v) {
+		return false
+	}
+	m.beginCooldown(now)
+	return true
 }
 
 func (m *Monitor) coolingDown(now time.Duration, v *View) bool {

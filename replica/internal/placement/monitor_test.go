@@ -280,3 +280,59 @@ func TestBusyLeaderStays(t *testing.T) {
 		t.Errorf("a busy leader with a stalled disk: %v after %v", move, after)
 	}
 }
+
+func TestSlowDiskShowsThroughDelay(t *testing.T) {
+	c := newCluster(Disk{Sync: 200 * ms}, Disk{Sync: ms}, Disk{Sync: ms})
+	c.log.Delay = 25 * ms
+	if move, _ := c.run(time.Minute, true); move.Reason != Slow {
+		t.Errorf("a slightly busy leader with a slow disk: %v", move)
+	}
+}
+
+func TestStarvedLeader(t *testing.T) {
+	fast := Disk{Sync: ms}
+	for _, tc := range []struct {
+		name    string
+		starved bool
+		delays  []time.Duration
+		want    Move
+	}{
+		{"starved", true, []time.Duration{time.Second, 0, 0}, Move{2, Starved}},
+		{"overloaded", false, []time.Duration{time.Second, 0, 0}, Move{}},
+		{"hardly delayed", true, []time.Duration{50 * ms, 0, 0}, Move{}},
+		{"every quorum is starved", true, []time.Duration{time.Second, 500 * ms, 0}, Move{}},
+		{"a quorum of five is prompt", true, []time.Duration{time.Second, time.Second, 0, 0, 0}, Move{3, Starved}},
+	} {
+		c := newCluster(slices.Repeat([]Disk{fast}, len(tc.delays))...)
+		c.log.Delay = tc.delays[0]
+		if tc.starved {
+			c.log.Starved = tc.delays[0]
+		}
+		for i, delay := range tc.delays {
+			c.change(uint64(i+1), func(p *Peer) { p.Wait = delay })
+		}
+		move, after := c.run(time.Minute, true)
+		if move != tc.want || move.To != 0 && after < persistence {
+			t.Errorf("%s: %+v after %v, want %+v", tc.name, move, after, tc.want)
+		}
+		if got := c.Starving(c.term); got != (tc.want.To != 0) {
+			t.Errorf("%s: Starving is %t", tc.name, got)
+		}
+	}
+}
+
+func TestInterruptedStarvation(t *testing.T) {
+	for gap, want := range map[time.Duration]Reason{starvedGap / 2: Starved, 2 * starvedGap: ""} {
+		c := newCluster(Disk{Sync: ms}, Disk{Sync: ms}, Disk{Sync: ms})
+		var move Move
+		for i := 0; i < 10 && move.To == 0; i++ {
+			c.log.Starved = 0
+			c.run(gap, true)
+			c.log.Starved = time.Second
+			move, _ = c.run(2*time.Second, true)
+		}
+		if move.Reason != want {
+			t.Errorf("with gaps of %v: %+v", gap, move)
+		}
+	}
+}

@@ -8,8 +8,8 @@
 //	operator.go   whether an operator may remove a member, or make it the leader
 //
 // A Monitor sees a View on every tick. It finds the members that stay out of service. It moves
-// leadership when the leader makes no progress (stall.go), or has a full or slow disk, while a quorum
-// of the others can do better.
+// leadership when the leader makes no progress (stall.go), is starved of CPU time (starved.go), or
+// has a full or slow disk, while a quorum of the others can do better.
 package placement
 
 import "math"

@@ -35,6 +35,8 @@ type Log struct {
 	// Delay is how long work waits for a processor. It lengthens every write and every commit, but
 	// would do the same to a successor, because the load follows leadership.
 	Delay time.Duration
+	// Starved is how long work waits because of other processes. A successor would not wait for those.
+	Starved time.Duration
 }
 
 // NeedsEntry reports whether the leader should log an empty batch to try the other disks. A write

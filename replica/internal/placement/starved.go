@@ -1,0 +1,42 @@
+package placement
+
+import "time"
+
+const (
+	// starvedDelay is the least wait for a processor for which a starved leader gives way.
+	starvedDelay = 100 * time.Millisecond
+	// starvedGap is the longest interruption of one period of starvation. The delay is only sampled,
+	// and some samples fall within a time slice.
+	starvedGap = time.Second
+)
+
+// starvation is a period in which the leader has been starved, and a quorum of the others has not.
+type starvation struct {
+	running     bool
+	since, last time.Duration
+}
+
+// starved moves leadership if other processes have kept the leader waiting for a while, and a quorum
+// of the others is clearly more prompt.
+func (m *Monitor) starved(now time.Duration, v *View, log Log) Move {
+	prompt := v.majority(func(id uint64, p Peer) bool {
+		return v.Healthy[id] && slower(log.Starved, max(p.Wait, p.Disk.Sync, 1))
+	})
+	if log.Starved < starvedDelay || prompt == nil {
+		m.starving.running = m.starving.running && now < m.starving.last+starvedGap
+		return Move{}
+	}
+	if !m.starving.running {
+		m.starving = starvation{running: true, since: now}
+	}
+	m.starving.last = now
+	if now < m.starving.since+persistence || !m.mayMove(now, v) {
+		return Move{}
+	}
+	m.starving.since = now // a failed attempt is not repeated at once
+	return Move{v.best(prompt), Starved}
+}
+
+// Starving reports whether the leader of a term is starved while others could do better. It should
+// then not ask for their patience.
+func (m *Monitor) Starving(term uint64) bool { return term == m.term && m.starving.running }
