@@ -55,7 +55,8 @@ func (n *Node) tickElections() {
 
 func (n *Node) answerPing(from, ping uint64) {
 	n.sendTo(from, &dlmv1.PeerMessage{Pong: &dlmv1.PeerPong{
-		Ping: ping, SyncNanos: uint64(n.detector.SyncTime()), DelayNanos: uint64(n.front.Delay()),
+		Ping: ping, SyncNanos: uint64(n.detector.SyncTime()), DelayNanos: uint64(n.excusedDelay()),
+		WaitNanos: uint64(n.usage.Wait()), Connections: uint64(n.connectionsToReserve()),
 	}})
 }
 

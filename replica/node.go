@@ -41,15 +41,17 @@ type Node struct {
 
 	// hasPeers is false if this node is the only member. It then sends no messages and needs no
 	// ticks.
-	hasPeers   bool
-	peers      peerState
-	detector   *failure.Detector
-	members    membership
-	announced  announcement
-	handover   handover
-	succession succession
-	rollback   rollbackState
-	download   catchup.Download
+	hasPeers    bool
+	peers       peerState
+	detector    *failure.Detector
+	reservation reservation
+	usage       failure.Usage
+	members     membership
+	announced   announcement
+	handover    handover
+	succession  succession
+	rollback    rollbackState
+	download    catchup.Download
 
 	front       *frontend.Frontend
 	log         logState

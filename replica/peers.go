@@ -100,6 +100,10 @@ func (n *Node) ReceivePeer(now time.Duration, from uint64, data []byte) {
 		sentAt := n.detector.Origin() + time.Duration(m.GetPong().GetPing())
 		n.detector.Pong(now, from, sentAt, time.Duration(m.GetPong().GetSyncNanos()))
 		n.detector.Delayed(from, time.Duration(m.GetPong().GetDelayNanos()))
+		n.detector.SetWait(from, time.Duration(m.GetPong().GetWaitNanos()))
+		if from == n.detector.Leader() {
+			n.reservation.size = int(m.GetPong().GetConnections())
+		}
 	case m.GetProbe() != nil:
 		n.forwardProbe(m.GetProbe())
 	case m.GetBehind() != nil:

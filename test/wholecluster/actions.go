@@ -39,6 +39,8 @@ var procedures = map[action]func(*world, step){
 	actPauseLeader:  (*world).pauseLeader,
 	actKillLeader:   (*world).killLeader,
 	actOverload:     (*world).overload,
+	actOverfill:     (*world).overfill,
+	actStarve:       (*world).starve,
 
 	actRotateSecret: (*world).rotateSecret,
 

@@ -8,6 +8,8 @@
 //	routes.go                    dead addresses, a load balancer, and clients that must get past them
 //	holders.go                   fleet plans: hundreds of clients, and the connections that they open
 //	overload.go                  overload plans: such a fleet on servers with a capacity
+//	starvation.go                starvation plans: other processes take a server's CPU time
+//	full.go                      full plans: more clients than the connection limit allows
 //	callers.go, courier.go       HTTP plans: callers whose requests are lost, repeated and delayed
 //	audit.go                     what must hold for those callers
 //	snapshots.go                 snapshot plans: all machines are rolled back, and clocks are wrong
@@ -38,6 +40,9 @@
 //   - In an overload plan the same holds through one crowd or failure, while renewals take up to 30%
 //     of the capacity, and while others open ever more sessions. A crowd does not move leadership.
 //     After a time beyond the capacity, all holders get their locks back.
+//   - A starved leader gives way within 10 seconds, and no holder loses its lock. Leadership stays if
+//     a follower is starved, or every member.
+//   - Clients beyond the connection limit cost no holder its lock at a failover.
 //   - In an HTTP plan no held_ms outlasts the next grant (G2), all copies of a request have one
 //     result and one effect (G4), a waiter keeps its place (G7), and a caller that has finished
 //     neither holds nor waits (G8).
@@ -51,7 +56,7 @@
 //
 // A seed fixes the plan and all randomness, but not the order of goroutines within an instant, so a
 // rare failure may need -count to repeat. Links have unlimited bandwidth, and computing takes virtual
-// time only in overload plans. A process cannot be frozen: a pause only delays its traffic. Code that
+// time only in overload and starvation plans. A process cannot be frozen: a pause only delays its traffic. Code that
 // needs a *net.TCPConn does not run, and neither does cmd/server. Virtual time stands still while a
 // goroutine waits for a sync.Mutex, so nothing may sleep while it holds one.
 package wholecluster

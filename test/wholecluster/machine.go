@@ -1,6 +1,7 @@
 package wholecluster
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -74,6 +75,7 @@ type process struct {
 	caller  *worker // nil if the machine is not called
 
 	killed atomic.Bool
+	leads  atomic.Bool // the last leader that it has logged is itself
 	server atomic.Pointer[grpcserver.Server]
 	events chan event // until the world has seen them
 	exit   atomic.Pointer[error]
@@ -139,7 +141,7 @@ func (w *world) launch(m *machine) {
 		SnapshotBytes: w.plan.snapshotBytes,
 		SegmentBytes:  64 << 10, // zeroing segments of the default size would take most of the CPU time
 
-		MaxConnections: 1 << 20, MaxStreams: 1 << 20, OpenFiles: 16, // the defaults depend on the real process's limits
+		MaxConnections: cmp.Or(w.plan.connections, 1<<20), MaxStreams: 1 << 20, OpenFiles: 16, // the defaults depend on the real process's limits
 	}
 	w.trace.printf(m.name, "starts at %s, --join %v, --rejoin=%t", m.host.ip, o.Join, o.Rejoin)
 	w.running.Go(func() {

@@ -270,6 +270,13 @@ func (l *listener) Accept() (net.Conn, error) {
 // Yield waits behind all the work that the server has queued; see grpcserver/internal/pace.
 func (l *listener) Yield() { time.Sleep(l.owner.net.queuedWork(l.owner.host)) }
 
+// CPUTime is the server's CPU clock; see grpcserver/internal/pace.
+func (l *listener) CPUTime() time.Duration {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.owner.host.cpu.used()
+}
+
 func (l *listener) SetDeadline(t time.Time) error { return l.setDeadline(t) }
 
 func (l *listener) Close() error {

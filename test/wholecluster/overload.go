@@ -15,6 +15,30 @@ import (
 type cpu struct {
 	request, accept, setUp time.Duration
 	busyUntil              time.Time
+
+	stolenUntil time.Time     // other processes run until then
+	worked      time.Duration // how long the server has worked,
+	countedAt   time.Time     // as of this time
+}
+
+// coreShare is the capacity as a share of one core, as in the overload benchmarks.
+const coreShare = 0.05
+
+// used returns what the server's CPU clock shows.
+func (c *cpu) used() time.Duration {
+	from := max(time.Until(c.countedAt), time.Until(c.stolenUntil))
+	to := min(time.Until(c.busyUntil), 0)
+	if to > from {
+		c.worked += to - from
+	}
+	c.countedAt = time.Now()
+	return time.Duration(float64(c.worked) * coreShare)
+}
+
+// steal gives the processor to other processes, while the server's work waits.
+func (c *cpu) steal(d time.Duration) {
+	c.spend(d)
+	c.stolenUntil = time.Now().Add(d)
 }
 
 // What a connection costs, in requests. These are the measured ratios. The server pays for the accept
@@ -30,6 +54,7 @@ func (c *cpu) spend(cost time.Duration) time.Time {
 	if cost == 0 {
 		return time.Now()
 	}
+	c.used() // before an idle period is forgotten
 	c.busyUntil = time.Now().Add(max(time.Until(c.busyUntil), 0) + cost)
 	return c.busyUntil
 }
@@ -68,6 +93,7 @@ func (w *world) overload(s step) {
 	w.calm()
 	w.limitCPU(s.load, s.handshakes)
 	defer w.limitCPU(0, false)
+	defer w.forbidStarvedMoves()()
 	w.pause(holderTTL / 3)
 	switch s.variant {
 	case leaderDies:

@@ -13,6 +13,7 @@ type plan struct {
 	names         bool          // members advertise DNS names instead of IP addresses
 	uptime        time.Duration // of the machines when the run begins
 	snapshotBytes uint64        // 0: the server's default
+	connections   int64         // each server's limit; 0: none
 	steps         []step
 }
 

@@ -7,11 +7,14 @@ import (
 	"log/slog"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
 // trace is the run's log. It is written line by line, so that it survives a panic.
 type trace struct {
+	starvedMoves atomic.Int64 // transfers of leadership for that reason
+
 	mu    sync.Mutex
 	out   io.Writer
 	began time.Time
@@ -47,7 +50,12 @@ func (l serverLog) Handle(_ context.Context, r slog.Record) error {
 			id.cluster = a.Value.String()
 		case "member":
 			id.member = a.Value.String()
+		case "this_one": // of "leader changed"
+			l.process.leads.Store(a.Value.Bool())
 		}
+	}
+	if strings.Contains(r.Message, "gets too little CPU time") {
+		l.trace.starvedMoves.Add(1)
 	}
 	if r.Message == "serving" {
 		l.process.events <- event{serves: id}

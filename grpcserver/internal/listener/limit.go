@@ -15,7 +15,7 @@ import (
 
 // A server stalls if disk I/O cannot get a file descriptor, so descriptors are divided in advance.
 // The server reserves ownFiles, plus two for each open data file, and connections get the rest. A
-// connection beyond the limit is refused; existing ones are never evicted.
+// connection beyond the limit is refused; existing ones are evicted only after a failover (Mux.Reserve).
 
 const (
 	// ownFiles covers the log, a snapshot, the directory and its lock, standard streams, listeners,

@@ -1,0 +1,7 @@
+package wholecluster
+
+import "testing"
+
+func TestDrawnStarvation(t *testing.T) {
+	runPlans(t, starvationPlanOf, "make wholecluster STARVATION=1", 3, 20)
+}
