@@ -129,10 +129,13 @@ func (r *Router) isSuspect(now time.Duration) bool {
 	}
 	d := r.demand()
 	if !r.hasAlternatives() {
-		return r.reached(now, min(since+r.patience(), max(since+lazyAnswer, r.latestDial(d))))
+		return r.reached(now, min(since+r.patience(), max(since+r.slowSilence(), r.latestDial(d))))
 	}
 	return r.reached(now, since+min(2*r.latency.usual, (d.deadline-since)/3))
 }
+
+// slowSilence is a silence that the leader's recent response times do not explain.
+func (r *Router) slowSilence() time.Duration { return 2 * max(minSilence, r.latency.slowest) }
 
 // patience is a silence that one lost message does not explain.
 func (r *Router) patience() time.Duration {
@@ -226,7 +229,7 @@ func (r *Router) outranks(now time.Duration, c *conn) error {
 // just be slow, and then a switch only repeats the requests. So the link gets one more round trip,
 // and more time after each futile switch, as far as the deadline allows.
 func (r *Router) switchAt(c *conn) time.Duration {
-	wait := 2 * max(minSilence, r.latency.slowest)
+	wait := r.slowSilence()
 	if !r.link.answered {
 		wait <<= 1 + min(r.latency.futile, maxFutile)
 	}
@@ -234,7 +237,7 @@ func (r *Router) switchAt(c *conn) time.Duration {
 		wait = r.patience()
 	}
 	at := max(r.link.silentSince+wait, c.helloAt+(c.helloAt-c.queuedAt))
-	return min(at, r.latestRenewal(r.demand()))
+	return min(at, max(r.link.silentSince+r.slowSilence(), r.latestRenewal(r.demand())))
 }
 
 // adopt makes a greeted connection the link.
