@@ -64,6 +64,7 @@ type outcome struct {
 
 type batchOut struct {
 	Mailbox string    `json:"mailbox" doc:"Where the results of the queued acquires will arrive. Pass it to the poll."`
+	Leader  string    `json:"leader" doc:"Names the server process that leads. Another one may have been restored from older data, so check your newest token when this changes."`
 	Results []outcome `json:"results" doc:"One result for each request, in the same order."`
 }
 
@@ -81,7 +82,7 @@ func (h *Handler) batch(c *call, in *batchIn) (*batchOut, error) {
 	}
 	defer m.leave(c)
 	results, err := m.submit(c, in.Requests, requests)
-	return &batchOut{Mailbox: m.id, Results: results}, err
+	return &batchOut{Mailbox: m.id, Leader: h.process(), Results: results}, err
 }
 
 func checkClient(id string) error {

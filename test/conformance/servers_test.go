@@ -1,12 +1,14 @@
 package conformance
 
-// The scenarios of this file use other servers than the shared ones. They inject no faults, so
+// The scenarios of this file use other servers than the shared ones. Most inject no faults, so
 // the clients connect directly, with the environment variables of the dlm command.
 
 import (
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
+	"syscall"
 	"time"
 
 	dlmv1 "dlm/api/dlm/v1"
@@ -87,6 +89,35 @@ func oldServer(r *run) {
 		got := a.ask(theLock).expect(protocol.TooOld)
 		r.require(strings.Contains(strings.ToLower(got.Message), "upgrade"), result, "the error does not say what to do: %s", got.Message)
 	})
+}
+
+// rollback restarts a server from a copy that has each client's session, but not its newer hold.
+func rollback(r *run) {
+	r.ownCluster(clusterSpec{program: r.server, size: 1})
+	args := r.cluster.Command(0).Args
+	data, copied := args[slices.Index(args, "--data")+1], r.tempDir()
+	var older, newer []*hold
+	for _, l := range r.libraries {
+		a := r.start(l).actor("holder", r.lease(12*time.Second))
+		older = append(older, a.acquire(request{Lock: l.name + "-older"}))
+	}
+	r.must(harness, r.cluster.Signal(0, syscall.SIGSTOP))
+	r.must(harness, os.CopyFS(copied, os.DirFS(data)))
+	r.must(harness, r.cluster.Signal(0, syscall.SIGCONT))
+	for _, h := range older {
+		newer = append(newer, h.actor.acquire(request{Lock: h.lock + "-newer"}))
+	}
+	r.must(harness, r.cluster.Kill(0))
+	r.must(harness, os.RemoveAll(data))
+	r.must(harness, os.Rename(copied, data))
+	r.must(harness, r.cluster.Start(0))
+	for i, h := range newer {
+		r.until(result, func() string {
+			return unless(!h.held(), "%s keeps a hold that the cluster has forgotten", h.actor.name)
+		})
+		h.send("release").expect(protocol.Lost)
+		older[i].send("release").expect("", protocol.Lost)
+	}
 }
 
 // rollingUpgrade replaces the members of the previous release one by one, under a holder and a

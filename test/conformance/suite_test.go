@@ -122,6 +122,7 @@ var jointScenarios = []scenario{
 	{"leader-killed", failover(syscall.SIGKILL), nil},
 	{"security", security, nil},
 	{"old-server", oldServer, nil},
+	{"rollback", rollback, nil},
 	{"session-limit", sessionLimit, nil},
 }
 

@@ -234,12 +234,15 @@ export class Lane {
     const hedge = this.kind === "renewals" ? channel.renewalHedge() : channel.cluster.hedge(HEDGE);
     const neededBy = this.kind === "renewals" ? () => this.#neededBy() : undefined;
     route.expect(now() + takes);
-    let reply: Reply<{ mailbox: string; results: Result[] }>;
+    let reply: Reply<{ mailbox: string; leader?: string; results: Result[] }>;
     try {
       reply = await channel.cluster.call({ path: "/v1/batch", body, hedge, takes, cluster: channel.clusterId, route, neededBy });
     } catch (error) {
       return refused(batch, error as DlmError);
     }
+    const leaderChanged = channel.leader !== undefined && channel.leader !== reply.body.leader;
+    channel.leader = reply.body.leader;
+    for (const window of leaderChanged ? channel.windows : []) window.screen({ reason: "leader_changed" });
     const again: Call[] = [];
     for (const [index, result] of reply.body.results.entries()) {
       const call = batch[index]!;
@@ -295,6 +298,7 @@ export class Channel {
   readonly acquires = new Lane(this, "acquires");
   readonly releases = new Lane(this, "limited");
   readonly appends = new Lane(this, "limited");
+  leader: string | undefined;
   readonly #queued = new Map<string, Call>(); // in the order of asking
   readonly #route = new Route(true);
   #standby?: AbortController;

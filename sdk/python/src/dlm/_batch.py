@@ -182,6 +182,9 @@ class Lane:
             self._batch = []
             return _refused(batch, e)
         self._batch = []  # a result may end a session, and `prune` must not cancel this task then
+        before, channel.leader = channel.leader, reply.body.get("leader", "")
+        for window in channel.windows if before not in ("", channel.leader) else ():
+            window.screen({"reason": "leader_changed"})
         again = []
         for call, result in zip(batch, reply.body["results"], strict=True):
             if result["status"] == 503:
@@ -231,7 +234,7 @@ class Channel:
     """The lanes of one client to one cluster."""
 
     def __init__(self, cluster: Cluster, cluster_id: str) -> None:
-        self.cluster, self.cluster_id = cluster, cluster_id
+        self.cluster, self.cluster_id, self.leader = cluster, cluster_id, ""
         self.loop = asyncio.get_running_loop()
         self.id = os.urandom(16).hex()
         self.windows: set[Window] = set()

@@ -5,6 +5,7 @@ It outlives its user: an acquire that nobody wants is cancelled, and released if
 
 import asyncio
 import base64
+import contextlib
 import enum
 import json
 import math
@@ -13,7 +14,7 @@ from collections.abc import Callable
 from . import _clock
 from ._background import warn
 from ._batch import Call, Result, Window, error_of
-from ._cluster import SLOW_LINK
+from ._cluster import SLOW_LINK, path_of
 from ._errors import Error
 from ._hold import GRACE, TRUST, Hold, Lease
 
@@ -156,3 +157,14 @@ class Claim:
         fields = f'"op":"append",{target},"base64":"{base64.b64encode(data).decode()}"'
         patience = len(data) / SLOW_LINK + self._channel.cluster.retry_for
         return int((await self._channel.appends.ask(self.window, fields, patience)).get("offset", 0))
+
+
+async def lose_forgotten(claims: list[Claim]) -> None:
+    """A leader that was restored from older data lacks the newest holds. A revoked one is still listed."""
+    with contextlib.suppress(Error):
+        for claim in sorted(claims, key=lambda claim: -claim.token):
+            path, token = path_of("locks", claim.request.name, "check"), claim.token
+            found = (await claim.window.channel.call(path, {"token": token})).body
+            if found["current"] or any(holder["token"] == token for holder in found["holders"]):
+                return
+            claim.hold.lose("the cluster no longer has the hold", "stale_token")
