@@ -534,8 +534,8 @@ func newMembersReplace(g *globals) *cobra.Command {
 		Use:   "replace OLD NEW",
 		Short: "Replace a member with a new one",
 		Long: `Waits until the member NEW has caught up, and then removes OLD. NEW, or an older spare, is promoted in
-the same step, so the cluster never tolerates fewer failures than before. Start NEW first, with
---join and an empty data directory.
+the same step, so the cluster never tolerates fewer failures than before. If a spare has OLD's vote, it
+hands it to NEW within 10s. Start NEW first, with --join and an empty data directory.
 
 You do not need this command if the new server has the address and the name of an unreachable member:
 it replaces that member automatically.`,
@@ -547,13 +547,13 @@ it replaces that member automatically.`,
 				return usagef("two members are needed, the old one and the new one: dlm members replace OLD NEW")
 			}
 			return g.withClient(func(ctx context.Context, c *client.Client) error {
-				old, err := g.waitForSuccessor(ctx, c, args[0], args[1])
+				old, successor, err := g.waitForSuccessor(ctx, c, args[0], args[1])
 				if err != nil {
 					return err
 				}
 				ctx, cancel := context.WithTimeout(ctx, max(changeTime, g.connect))
 				defer cancel()
-				if err := c.RemoveMember(ctx, old.id, operator()); err != nil {
+				if err := c.ReplaceMember(ctx, old.id, successor.id, operator()); err != nil {
 					return err
 				}
 				return g.sayLeft(ctx, c, old)
@@ -562,35 +562,35 @@ it replaces that member automatically.`,
 	}
 }
 
-// waitForSuccessor returns the member that is to be replaced once the other one has the log. A large one may take long, so only a signal ends it.
-func (g *globals) waitForSuccessor(ctx context.Context, c *client.Client, oldName, newName string) (old memberView, err error) {
+// waitForSuccessor returns both members once the new one has the log. A large one may take long, so only a signal ends it.
+func (g *globals) waitForSuccessor(ctx context.Context, c *client.Client, oldName, newName string) (old, m memberView, err error) {
 	began := time.Now()
 	for told := false; ; told = true {
 		all, err := g.listOnce(ctx, c)
 		if err != nil {
-			return old, err
+			return old, m, err
 		}
 		if old, err = findMember(all, oldName); err != nil {
-			return old, err
+			return old, m, err
 		}
-		m, err := findMember(all, newName)
+		m, err = findMember(all, newName)
 		switch {
 		case err != nil && codeOf(err) == exitAbsent && time.Since(began) < joinTime: // it may have been started a moment ago
 		case err != nil && codeOf(err) == exitAbsent:
-			return old, &exitError{exitAbsent, fmt.Errorf("%w. %s", err, howToJoin(old, all))}
+			return old, m, &exitError{exitAbsent, fmt.Errorf("%w. %s", err, howToJoin(old, all))}
 		case err != nil:
-			return old, err
+			return old, m, err
 		case m.id == old.id:
-			return old, usagef("%s and %s are the same member", human.Printable(oldName), human.Printable(newName))
+			return old, m, usagef("%s and %s are the same member", human.Printable(oldName), human.Printable(newName))
 		case m.Ready:
-			return old, nil
+			return old, m, nil
 		case !told:
 			fmt.Fprintf(stderr, "waiting until %s has caught up: %d entries to go\n", m.called(), m.Lag)
 		}
 		select {
 		case <-time.After(changeEvery):
 		case <-ctx.Done():
-			return old, context.Cause(ctx)
+			return old, m, context.Cause(ctx)
 		}
 	}
 }
