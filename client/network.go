@@ -157,7 +157,7 @@ func (n *network) dial(ctx context.Context, d engine.Dial) (stream, error) {
 	if err != nil {
 		return nil, err
 	}
-	conn, err := wire.Opening{Token: token, Probe: d.Probe}.Begin(secure, maxMessageBytes)
+	conn, err := wire.Opening{Token: token, Probe: d.Probe, Resume: d.Resume}.Begin(secure, maxMessageBytes)
 	return bareStream{conn}, err
 }
 

@@ -88,8 +88,9 @@ func Begin(raw net.Conn, most int) (*Conn, error) { return Opening{}.Begin(raw, 
 
 // Opening is what a client sends with its preface.
 type Opening struct {
-	Token string // an access token; empty if there is none
-	Probe bool   // see [Probe]
+	Token  string // an access token; empty if there is none
+	Probe  bool   // see [Probe]
+	Resume bool   // see [Resume]
 }
 
 // Begin sends the opening in one write, and returns the client's Conn.
@@ -105,6 +106,9 @@ func (o Opening) Begin(raw net.Conn, most int) (*Conn, error) {
 	if o.Probe {
 		said = append(said, Probe...)
 	}
+	if o.Resume {
+		said = append(said, Resume...)
+	}
 	if _, err := raw.Write(said); err != nil {
 		return nil, err
 	}
@@ -114,6 +118,11 @@ func (o Opening) Begin(raw net.Conn, most int) (*Conn, error) {
 // Probe is an empty frame. Sent together with the preface and the token, it tells a follower that the
 // client does not want to be forwarded.
 const Probe = "\x01\x00\x00\x00\x00"
+
+// Resume is a frame that has only the otherwise unused field 15. Sent last in the opening, it says that
+// the client has a session, so a new leader that is full prefers it to other clients. Send it only if
+// Hello.batch_version was at least 5: an older follower would miss the probe before it.
+const Resume = "\x01\x00\x00\x00\x02\x78\x01"
 
 // LimitTime limits how long a message that exceeds the connection's buffer may take to arrive,
 // because a partial message occupies memory. The function most returns the limit for a given

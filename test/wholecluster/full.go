@@ -16,13 +16,10 @@ const actOverfill action = "start more clients than the connection limit allows,
 func fullPlanOf(seed int) plan { return example(drawFullPlan, seed) }
 
 // drawFullPlan draws a fleet that nearly fills its servers, and further clients that want to join it.
-//
-// The clients are near. A refused client occupies a connection for two round trips, so many distant
-// ones can still keep a holder from the last free connections.
 func drawFullPlan(t *rapid.T) plan {
 	const holders = 20
 	p := plan{
-		rtt: oneOf(t, ms/5, 2*ms), names: oneOf(t, false, true), uptime: 10 * time.Minute,
+		rtt: oneOf(t, ms/5, 20*ms, 80*ms, 150*ms), names: oneOf(t, false, true), uptime: 10 * time.Minute,
 		connections: holders + oneOf[int64](t, 25, 40),
 	}
 	p.steps = []step{
@@ -32,6 +29,11 @@ func drawFullPlan(t *rapid.T) plan {
 			action: actOverfill, machine: leader, holders: oneOf(t, 50, 100),
 			stop: oneOf(t, sigkill, sigkill, powerOff), down: oneOf(t, sec, holderTTL),
 		},
+	}
+	// A known limit (docs/operations.md). A member that returns at once forwards the refused clients too.
+	// They then push a distant holder out of the overflow slots before its opening has arrived.
+	if p.rtt > 80*ms {
+		p.steps[2].down = holderTTL
 	}
 	return p
 }

@@ -1,0 +1,61 @@
+package listener
+
+import (
+	"bytes"
+	"slices"
+	"time"
+
+	dlmv1 "dlm/api/dlm/v1"
+	"dlm/wire"
+)
+
+// After a failover, the former leader's clients compete for connections with those that it refused.
+// The node refuses the latter when it sees their first request, but until then and for a round trip
+// afterwards they occupy a connection. So at the limit, a connection that a holder may need takes the
+// place of one that no holder is known to need.
+
+// Reserve sets whether the clients of a former leader are expected.
+func (m *Mux) Reserve(on bool) { m.reserves.Store(on) }
+
+// evictOne closes one of some connections, and reports whether there was any. The caller holds mu.
+func (m *Mux) evictOne(of map[*Conn]bool) bool {
+	for c := range of {
+		m.forget(c)
+		_ = c.Conn.Close()
+		return true
+	}
+	return false
+}
+
+// takeResume removes a wire.Resume from what a raw TCP client has sent with its preface. If there is
+// one, it tries to make room for the connection. Otherwise the connection may have to make room.
+func (m *Mux) takeResume(c *Conn) {
+	var resumes bool
+	c.unread, resumes = bytes.CutSuffix(c.unread, []byte(wire.Resume))
+	mayEvict := resumes && c.refused == nil && m.reserves.Load()
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	_, open := m.conns[c]
+	switch {
+	case !open:
+	case !resumes && !c.overflow:
+		m.sessionless[c] = true
+		c.sessionless.Store(true)
+	case mayEvict && c.overflow && m.evictOne(m.sessionless):
+		m.leaveOverflow(c)
+		c.overflow = false
+		_ = c.SetDeadline(time.Now().Add(ConnectTimeout))
+	}
+}
+
+// noteFrame protects a connection from eviction once it has carried a request of a session.
+func (c *Conn) noteFrame(f *dlmv1.ClientFrame) {
+	ofSession := func(r *dlmv1.Request) bool { return r.GetSession() != 0 }
+	if !c.sessionless.Load() || !slices.ContainsFunc(f.GetRequests(), ofSession) {
+		return
+	}
+	c.sessionless.Store(false)
+	c.mux.mu.Lock()
+	defer c.mux.mu.Unlock()
+	delete(c.mux.sessionless, c)
+}
