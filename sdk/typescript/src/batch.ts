@@ -89,12 +89,6 @@ export class Window {
     if (!this.closing) this.channel.releases.add(new Call(this, '"op":"close"', onClosed));
     this.closing = true;
   }
-
-  /** Stops all repeats. */
-  drop(): void {
-    this.dropped = true;
-    this.channel.remove(this);
-  }
 }
 
 /** One numbered request. It is repeated until it has a result or is dropped. */
@@ -321,7 +315,8 @@ export class Channel {
     return [this.acquires.route, this.renewals.route, this.#route].reduce((a, b) => (b.owedSince < a.owedSince ? b : a));
   }
 
-  remove(window: Window): void {
+  drop(window: Window): void {
+    window.dropped = true;
     this.windows.delete(window);
     for (const [key, call] of this.#queued) if (call.window === window) this.#queued.delete(key);
     for (const lane of [this.renewals, this.acquires, this.releases, this.appends]) lane.prune();

@@ -66,12 +66,6 @@ class _Warnings:
             self._logging.release()
 
 
-class _Loop(asyncio.SelectorEventLoop):
-    def time(self) -> float:
-        """Counts a suspend, and goes on while a test has frozen `time.monotonic`."""
-        return _clock.now()
-
-
 class Background:
     """Only `post` and `inherited` may be called from other threads."""
 
@@ -82,7 +76,9 @@ class Background:
         self._tasks: set[asyncio.Task[Any]] = set()  # the loop has only weak references
         self._wakes: dict[Scheduler | None, list[Callable[[], object]]] = {}
         self.warnings = _Warnings()
-        self.loop = _Loop(_native.Selector(self._send_wakes))
+        # Our clock counts a suspend, and goes on while a test has frozen `time.monotonic`.
+        self.loop = asyncio.SelectorEventLoop(_native.Selector(self._send_wakes))
+        self.loop.time = _clock.now  # type: ignore[method-assign]
         self.loop.set_debug(False)  # the debug mode is meant for the application's loop
         self.loop.set_exception_handler(self._report)
         self.loop.add_reader(self._reader.fileno(), self._woken)
@@ -101,8 +97,10 @@ class Background:
             pass
 
     def _woken(self) -> None:
-        with contextlib.suppress(BlockingIOError):
+        try:  # noqa: SIM105
             self._reader.recv(4096)
+        except BlockingIOError:
+            pass
         self.take_posts()
 
     def take_posts(self) -> None:

@@ -7,7 +7,6 @@ have lanes of their own, so that they never wait behind acquires or appends.
 import asyncio
 import collections
 import contextlib
-import functools
 import itertools
 import json
 import math
@@ -17,7 +16,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from . import _background, _clock
-from ._cluster import LARGE, SLOW_LINK, Cluster, Reply, Route, jitter
+from ._cluster import LARGE, SLOW_LINK, Cluster, Query, Reply, Route, jitter
 from ._errors import Error, InvalidArgument, Unavailable, from_response
 
 Result = dict[str, Any]
@@ -51,11 +50,6 @@ class Window:
         if not self.closing:
             self.closing = True
             self.channel.releases.add(Call(self, '"op":"close"', lambda *_: on_closed()))
-
-    def drop(self) -> None:
-        """Stops all repeats."""
-        self.dropped = True
-        self.channel.remove(self)
 
 
 @dataclass(slots=True, eq=False)
@@ -92,7 +86,6 @@ class Lane:
     def __init__(self, channel: "Channel", *, reserved: bool = False, limited: bool = False) -> None:
         self._channel, self._limited = channel, limited
         self.route = Route(lasting=True, reserved=reserved)
-        self._how: dict[str, Any] = {"route": self.route, "needed_by": self._needed_by if reserved else None}
         self._queue: collections.deque[Call] = collections.deque()
         self._batch: list[Call] = []
         self._task: asyncio.Task[None] | None = None
@@ -142,10 +135,11 @@ class Lane:
             self._queue.extendleft(reversed(again))
             if len(again) < len(batch):
                 self.route.progressed()
-            longest = self._channel.renewal_hedge() if self.route.reserved else 2.0
-            pause = min(max(2 * pause, 0.05), longest) if again else 0.0
-            if pause:
-                await asyncio.sleep(pause * jitter(0.5, 1))
+            if not again:
+                pause = 0.0
+                continue
+            pause = min(max(2 * pause, 0.05), self._channel.renewal_hedge() if self.route.reserved else 2.0)
+            await asyncio.sleep(pause * jitter(0.5, 1))
         self._task = None
         self.route.progressed()
 
@@ -175,9 +169,11 @@ class Lane:
         takes = len(body) / SLOW_LINK if len(body) > LARGE else 0.0
         hedge = channel.renewal_hedge() if self.route.reserved else channel.cluster.hedge(_HEDGE)
         self.route.expect(_clock.now() + takes)
+        route, needed_by = self.route, self._needed_by if self.route.reserved else None
+        query = Query(channel.cluster, "/v1/batch", body, route, hedge, takes, channel.cluster_id, needed_by)
         self._batch = batch
         try:
-            reply = await channel.call("/v1/batch", body, hedge=hedge, takes=takes, **self._how)
+            reply = (await query.run()).checked()
         except Error as e:
             self._batch = []
             return _refused(batch, e)
@@ -238,7 +234,6 @@ class Channel:
         self.loop = asyncio.get_running_loop()
         self.id = os.urandom(16).hex()
         self.windows: set[Window] = set()
-        self.call = functools.partial(cluster.call, cluster_id=cluster_id)
         self.renewals = Lane(self, reserved=True)
         self.acquires = Lane(self)
         self.releases = Lane(self, limited=True)
@@ -257,13 +252,14 @@ class Channel:
         """Returns where a waiter has been without an answer that it needs for the longest time."""
         return min(self.acquires.route, self.renewals.route, self._route, key=lambda route: route.owed_since)
 
-    def remove(self, window: Window) -> None:
+    def drop(self, window: Window) -> None:
+        window.dropped = True
         self.windows.discard(window)
         self._queued = {key: call for key, call in self._queued.items() if call.window is not window}
         for lane in (self.renewals, self.acquires, self.releases, self.appends):
             lane.prune()
         if not self._queued:
-            self._stop_polling()
+            self._ask_again()  # for nothing, which ends the poll
         if self._standby and not self.windows:
             self._standby.cancel()
 
@@ -276,14 +272,11 @@ class Channel:
         if len(self.cluster.servers) > 1 and (self._standby is None or self._standby.done()):
             self._standby = _background.current().spawn(self._stand_by())
 
-    def _stop_polling(self) -> None:
+    def _ask_again(self) -> None:
         if self._polling:
             self._polling.cancel()
         self._polling = None
         self._route.progressed()
-
-    def _ask_again(self) -> None:
-        self._stop_polling()
         queued, self._queued = self._queued, {}
         for call in queued.values():
             self.acquires.add(call)
@@ -322,7 +315,7 @@ class Channel:
 
     async def _ask_mailbox(self, wait: float, **how: Any) -> Reply:
         body = {"client": self.id, "mailbox": self._mailbox, "after": self._position, "poll": wait}
-        return await self.call("/v1/batch/poll", body, takes=wait, **how)
+        return await self.cluster.call("/v1/batch/poll", body, takes=wait, cluster_id=self.cluster_id, **how)
 
     def _deliver(self, results: list[Result]) -> None:
         overtaken = self.acquires.unanswered()  # a result can arrive before the news that it is queued

@@ -164,7 +164,8 @@ async def lose_forgotten(claims: list[Claim]) -> None:
     with contextlib.suppress(Error):
         for claim in sorted(claims, key=lambda claim: -claim.token):
             path, token = path_of("locks", claim.request.name, "check"), claim.token
-            found = (await claim.window.channel.call(path, {"token": token})).body
+            channel = claim.window.channel
+            found = (await channel.cluster.call(path, {"token": token}, cluster_id=channel.cluster_id)).body
             if found["current"] or any(holder["token"] == token for holder in found["holders"]):
                 return
             claim.hold.lose("the cluster no longer has the hold", "stale_token")

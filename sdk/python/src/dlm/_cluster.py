@@ -117,7 +117,7 @@ class Cluster:
 
     async def call(self, path: str, body: Body, deadline: float = math.inf, **how: Any) -> Reply:
         """Returns the reply of a Query, and raises it if it is an error."""
-        return (await Query(self, path, body, deadline, **how).run()).checked()
+        return (await Query(self, path, body, deadline=deadline, **how).run()).checked()
 
     def hedge(self, least: float) -> float:
         """Returns when to ask a second server. While the cluster is slow for all, that is of no use."""
@@ -129,7 +129,8 @@ class Cluster:
         if exchange.error:
             raise _connection_error(exchange.error) from exchange.error
         status, found, text = exchange.status, exchange.headers.get("dlm-cluster-id", ""), exchange.body
-        self._check_cluster(copy.server, found, cluster)
+        if found:
+            self._check_cluster(copy.server, found, cluster)
         body = _json_object(text)
         signature = "holders" if data is None else _SIGNATURES.get(path)
         if body is None or not self._is_from_dlm(status, body, found, signature):
@@ -153,8 +154,6 @@ class Cluster:
 
     def _check_cluster(self, server: Server, found: str, wanted: str) -> None:
         """A new cluster, as after a restore, is accepted once no address is known to be in another."""
-        if not found:
-            return
         self._cluster_of[server] = found
         for other in [wanted] if wanted else self._cluster_of.values():
             if other != found:
@@ -176,12 +175,12 @@ class Query:
     cluster: Cluster
     path: str
     body: Body
-    deadline: float = math.inf
+    route: Route = field(default_factory=Route)
     hedge: float = 1.0
     takes: float = 0.0
     cluster_id: str = ""  # if set, only answers from that cluster count
-    route: Route = field(default_factory=Route)
     needed_by: Callable[[], float] | None = None  # when a lock will be lost without the answer
+    deadline: float = math.inf
     aside: bool = False  # whether it avoids the preferred server
 
     async def run(self) -> Reply:
@@ -206,15 +205,18 @@ class Query:
                     raise route.error()
                 if now >= self._next_copy and (server := self._choose(now)):
                     self._send(server, now)
-                moments = [self._next_copy, *(t for copy in route.copies for t in (copy.late, copy.limit))]
-                await route.sleep_until(min([self.deadline, *(t for t in moments if t > now)]))
+                wake = self._next_copy if now < self._next_copy < self.deadline else self.deadline
+                for copy in route.copies:
+                    wake = min(wake, copy.limit, copy.late if copy.late > now else math.inf)
+                await route.sleep_until(wake)
         finally:
             for copy in self._own:
                 asyncio.get_running_loop().call_at(copy.limit if route.lasting else 0, copy.exchange.abort)
 
     def _choose(self, now: float) -> Server | None:
         """Behind a load balancer, a further copy to the same address may reach another member."""
-        copies = self.route.copies
+        if not (copies := self.route.copies):
+            return self._queue[0]
         busy = [copy.server for copy in (self._own if self._may_balance else copies) if now < copy.late]
         server = next((server for server in self._queue if server not in busy), None)
         if not server or not self._may_balance or len(copies) < _FEW_COPIES:
@@ -239,7 +241,8 @@ class Query:
         late = now + self.takes + pause if self._may_balance else math.inf
         route.copies.append(_Copy(server, exchange, now, late, now + self.takes + 4 * self.hedge))
         self._own.append(route.copies[-1])
-        self._queue.sort(key=lambda other: other is server)
+        self._queue.remove(server)
+        self._queue.append(server)
         # After a failure, a poll may have gone to a frozen server. Its silence would show that too late.
         self._next_copy = now + pause + (0.0 if route.lasting and route.failures else self.takes)
         self._sent += 1

@@ -72,8 +72,7 @@ def _library() -> str:
 
 def hub() -> Hub | None:
     """Returns the calling thread's hub, or None if the program is not patched."""
-    library = _library()
-    if not library:
+    if not (library := _library()):
         return None
     if getattr(_local, "pid", None) != os.getpid():
         _local.hub = _GeventHub() if library == "gevent" else _EventletHub()
@@ -84,8 +83,7 @@ def hub() -> Hub | None:
 
 def in_hub() -> bool:
     """Reports whether the caller must not wait, because it runs in the hub, as signal handlers may."""
-    library = _library()
-    if not library:
+    if not (library := _library()):
         return False
     found = importlib.import_module("gevent" if library == "gevent" else "eventlet.hubs").get_hub()
     return current_thread() is getattr(found, "greenlet", found)

@@ -134,7 +134,8 @@ class BaseLock:
         backend, caller = self._client._backend(), self._identify()
         if users.latest and users.latest.owner is not backend:  # after a fork
             users.holds, users.latest = {}, None
-        if "permits" not in request.fields and any(hold.caller is caller for hold in users.granted()):
+        may_nest = not users.holds or "permits" in request.fields
+        if not may_nest and any(hold.caller is caller for hold in users.granted()):
             if wait == 0 and not request.shared:
                 raise NotAcquired(f"the caller already has {self.name!r}", "not_acquired")
             raise RuntimeError(f"the caller has already acquired this Lock of {self.name!r}")

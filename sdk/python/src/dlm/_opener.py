@@ -27,7 +27,7 @@ class Opener:
     async def open(self, ttl: float | None, deadline: float, route: Route) -> Reply:
         async def ask(label: str) -> Reply:
             body, hedge = {"label": label, "ttl": ttl}, self.cluster.hedge(1.0)
-            return await Query(self.cluster, "/v1/sessions", body, deadline, hedge, route=route).run()
+            return await Query(self.cluster, "/v1/sessions", body, route, hedge, deadline=deadline).run()
 
         # The search for deadlocks takes sessions with the same label of this form for one process.
         label = self._label or f"{_program_and_host()} pid {os.getpid()}"

@@ -67,8 +67,10 @@ class Pool:
         """Sends as many of a lock's backlog to the server as may go."""
         backlog = self._backlog.get(name, {})
         while (hold := next(iter(backlog), None)) and self._may_ask(hold):
-            claim = next(filter(None, (session.claim(hold) for session in self._sessions)), None)
-            if claim is None:
+            for session in self._sessions:
+                if claim := session.claim(hold):
+                    break
+            else:
                 if not self._opening and not (self._sessions and _clock.now() < self._full_until):
                     self._opening = self._background.spawn(self._open())
                 return

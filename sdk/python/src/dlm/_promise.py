@@ -33,6 +33,7 @@ class Promise(Generic[T]):
         self._value, self._error, self.done = value, error, True
         for wake in self._wakes:
             wake()
+        self._wakes.clear()
 
     def then(self, action: Callable[[], object]) -> None:
         """Has the background thread act once the promise is settled. Only that thread calls it."""

@@ -46,12 +46,12 @@ class Request:
         if not isinstance(value := fields.get("value", ""), str):
             raise InvalidArgument(f"value must be a string, not {type(value).__name__}")
         for field in ("hold_limit", "lock_delay"):
-            if seconds(field, fields.get(field)) == math.inf:
-                fields.pop(field, None)
+            if field in fields and seconds(field, fields[field]) == math.inf:
+                del fields[field]
         self.name, self.fields = name, fields
         self.shared = fields.get("mode") == "shared"
         self.hold_limit: float = fields.get("hold_limit", math.inf)
-        self.at_least = seconds("at_least", 0 if at_least is None else at_least, zero=True)
+        self.at_least = 0 if at_least is None else seconds("at_least", at_least, zero=True)
         if self.at_least == math.inf:
             raise InvalidArgument("at_least must be finite")
         if self.at_least > self.hold_limit:
@@ -66,7 +66,7 @@ class Request:
     def check(self) -> None:
         """Refuses an acquire that every cluster would refuse, whatever its limits."""
         check_name(self.name)
-        for field in ("permits", "weight"):
+        for field in ("permits", "weight") if self.shared else ():
             count = self.fields.get(field, 1)
             if isinstance(count, bool) or not isinstance(count, int) or count >= 2**64:
                 raise InvalidArgument(f"{field} must be an integer of up to 64 bits, not {count!r}")

@@ -67,15 +67,16 @@ class Lock(BaseLock):
     """A lock, as a context manager or a decorator. Get it from Client.lock, Client.semaphore or Client.lead.
 
     Tasks can share one, as they share the locks and semaphores of `asyncio`.
-
-    Attributes:
-        lost: An event that is set when the lock is lost. A release does not set it.
     """
 
     def __init__(self, client: "Client", request: Request, wait: float) -> None:
         super().__init__(client, request, wait)
-        self.lost: asyncio.Event = _Lost(self)
-        vars(self)["__aexit__"] = _plain_exit.__get__(self)
+        self.__aexit__ = _plain_exit.__get__(self)
+
+    @functools.cached_property
+    def lost(self) -> asyncio.Event:
+        """An event that is set when the lock is lost. A release does not set it."""
+        return _Lost(self)
 
     async def acquire(self, blocking: bool = True, timeout: float | None = -1) -> bool:
         """Acquires the lock, and returns False if others had it for all of the timeout.
