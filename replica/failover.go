@@ -121,6 +121,8 @@ func (n *Node) stepPeer(m *raftpb.Message) {
 		if !m.GetReject() && n.detector.Withdrawn() {
 			return
 		}
+	case raftpb.MessageType_MsgTimeoutNow:
+		n.processReady() // Raft drops it if a committed membership change has not been applied
 	}
 	_ = n.rn.Step(m) // an error says that the message was dropped
 }
