@@ -38,6 +38,7 @@ func TestDrawnPlans(t *testing.T) { runPlans(t, planOf, "make wholecluster", 50,
 func TestRarePlans(t *testing.T) {
 	seeds := []int{
 		913014, // a member moves, and has never heard of the leader
+		561022, // a member loses power during the others' handshakes, and returns empty without --join
 	}
 	runPlans(t, func(i int) plan { return planOf(seeds[i-1]) }, "go test ./test/wholecluster -run TestRarePlans", len(seeds), len(seeds))
 }

@@ -13,8 +13,9 @@ import (
 )
 
 // dial opens a peer connection and exchanges hellos. wanted is the member that should answer, or 0
-// for a probe. named says that the endpoint is one of the addresses to join.
-func (m *Mesh) dial(ctx context.Context, endpoint string, wanted uint64, named bool) (*conn, error) {
+// for a probe. named says that the endpoint is one of the addresses to join. connected is called
+// when the handshake begins.
+func (m *Mesh) dial(ctx context.Context, endpoint string, wanted uint64, named bool, connected func()) (*conn, error) {
 	connect := m.connect
 	if wanted != 0 {
 		connect = m.connectPatiently
@@ -23,6 +24,7 @@ func (m *Mesh) dial(ctx context.Context, endpoint string, wanted uint64, named b
 	if err != nil {
 		return nil, err
 	}
+	connected()
 	var c *conn
 	err = handshake(ctx, raw, func(context.Context) error {
 		// A probe greets anonymously, or a legacy server would note a clone's address as the member's.

@@ -18,6 +18,9 @@ const (
 	queueLength = 4096
 	// RedialEvery is the pause between attempts to reach a member.
 	RedialEvery = 300 * time.Millisecond
+	// stalledHandshake is the age from which a handshake no longer holds up the next attempt. Its peer
+	// may have lost power, and an empty server at that address waits only briefly for members.
+	stalledHandshake = time.Second
 	// retryPause is the pause while a member's process seems to be exiting.
 	retryPause = 2 * time.Millisecond
 )
@@ -134,7 +137,7 @@ func (l *link) serve(c *conn) error {
 	ctx, end := context.WithCancelCause(l.mesh.ctx)
 	var bulk sync.WaitGroup
 	bulk.Go(func() {
-		a := l.dial(ctx, c.endpoint)
+		a := l.dial(ctx, c.endpoint, func() {})
 		if a.err == nil {
 			a.err = l.transmit(ctx, a.conn, queues{bulk: l.queues.bulk})
 		}
@@ -191,6 +194,8 @@ func (l *link) connect(pause time.Duration) *conn {
 			}
 		})
 	}
+	stalled := make(chan string)
+	dial := func(ctx context.Context, endpoint string) attempt { return l.dialWatched(ctx, endpoint, stalled) }
 	began, timer := time.Now(), time.NewTimer(pause)
 	defer timer.Stop()
 	for {
@@ -205,6 +210,8 @@ func (l *link) connect(pause time.Duration) *conn {
 			if time.Since(began) > dialTimeout {
 				l.discardQueued()
 			}
+		case endpoint := <-stalled:
+			delete(dials, endpoint)
 		case a := <-results:
 			delete(lookups, a.lookup)
 			delete(dials, a.dialed)
@@ -214,7 +221,7 @@ func (l *link) connect(pause time.Duration) *conn {
 			case a.err == nil:
 				for _, endpoint := range a.endpoints {
 					if !slices.Contains(l.resolved[a.lookup], endpoint) {
-						start(dials, endpoint, l.dial)
+						start(dials, endpoint, dial)
 					}
 				}
 				l.resolved[a.lookup] = a.endpoints
@@ -225,7 +232,7 @@ func (l *link) connect(pause time.Duration) *conn {
 		}
 		for _, address := range l.addresses() {
 			for _, endpoint := range l.resolved[address] {
-				start(dials, endpoint, l.dial)
+				start(dials, endpoint, dial)
 			}
 			start(lookups, address, l.lookup)
 		}
@@ -238,9 +245,25 @@ func (l *link) lookup(ctx context.Context, address string) attempt {
 	return attempt{lookup: address, endpoints: endpoints, err: err}
 }
 
+// dialWatched is dial, and sends the endpoint to stalled if the handshake takes stalledHandshake.
+func (l *link) dialWatched(ctx context.Context, endpoint string, stalled chan<- string) attempt {
+	report := func() {
+		select {
+		case stalled <- endpoint:
+		case <-ctx.Done():
+		}
+	}
+	var watch *time.Timer
+	a := l.dial(ctx, endpoint, func() { watch = time.AfterFunc(stalledHandshake, report) })
+	if watch != nil {
+		watch.Stop()
+	}
+	return a
+}
+
 // dial returns a connection only if the link's member answers.
-func (l *link) dial(ctx context.Context, endpoint string) attempt {
-	c, err := l.mesh.dial(ctx, endpoint, l.member, false)
+func (l *link) dial(ctx context.Context, endpoint string, connected func()) attempt {
+	c, err := l.mesh.dial(ctx, endpoint, l.member, false, connected)
 	if err != nil {
 		return attempt{dialed: endpoint, err: err}
 	}

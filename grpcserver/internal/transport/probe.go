@@ -65,7 +65,7 @@ func (m *Mesh) Probe(ctx context.Context, join, others []string, enough func(adm
 				probes.Go(func() {
 					a := admission.Answer{Name: name, Endpoint: endpoint}
 					var c *conn
-					if c, a.Err = m.dial(ctx, endpoint, 0, i < len(join)); a.Err == nil {
+					if c, a.Err = m.dial(ctx, endpoint, 0, i < len(join), func() {}); a.Err == nil {
 						c.close()
 						a.Peer = c.peer
 					}
