@@ -86,9 +86,14 @@ func (s *session) admitWaiting() {
 
 // probeWindow sends a keep-alive if the sequence numbers have run too far ahead of the server. They
 // may all belong to abandoned requests, and then no other answer would ever advance s.acked.
+// A keep-alive in flight then gets only the usual time, even if the leader may be slow.
 func (s *session) probeWindow() {
-	if s.keepAlive == nil && !s.sequenceFits(s.windowLimit(classOrdinary)) {
+	switch r := s.keepAlive; {
+	case s.sequenceFits(s.windowLimit(classOrdinary)):
+	case r == nil:
 		s.wantKeepAlive()
+	case r.state == stateSent && r.timer.armed():
+		s.e.timers.arm(&r.timer, r, r.lastSent+s.keepAliveTimeout())
 	}
 }
 
