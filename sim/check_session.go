@@ -33,7 +33,7 @@ type renewer struct {
 // which the client does.
 func (g *sessionGuard) answer(c *client, a *dlmv1.Answer) {
 	w := g.world
-	c.lastHeard = w.sim.Now()
+	g.heard(c)
 	if !w.allUp() { // it found damage after this answer had left: an outage, in which nothing is renewed
 		return
 	}
@@ -99,7 +99,16 @@ func (g *sessionGuard) mustKeepLink(c *client) bool {
 	if w.healedAt == 0 || !w.allUp() {
 		return false
 	}
-	return w.sim.Now() > w.healedFrom+reconnected && c.lastHeard > w.healedFrom
+	// The client may have decided earlier in the step in which the first response arrives.
+	wasHeard := c.heardAt > w.healedFrom && c.heardAt < w.sim.Now()
+	return w.sim.Now() > w.healedFrom+reconnected && wasHeard
+}
+
+// heard notes that a client has got a link or a response.
+func (g *sessionGuard) heard(c *client) {
+	if w := g.world; w.healedAt != 0 && c.heardAt <= w.healedFrom {
+		c.heardAt = w.sim.Now()
+	}
 }
 
 func (g *sessionGuard) event(c *client, e engine.Event) {
@@ -112,7 +121,7 @@ func (g *sessionGuard) event(c *client, e engine.Event) {
 		w.fail("L4", "client %d gives up its connection, though all is well: %v", c.id, e.Err)
 	}
 	if e.Kind == engine.EventConnected {
-		c.lastHeard = w.sim.Now()
+		g.heard(c)
 	}
 	if e.Kind == engine.EventLockLost && errors.Is(e.Err, engine.ErrStaleToken) {
 		g.stale(c, e)

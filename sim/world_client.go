@@ -25,7 +25,7 @@ type client struct {
 	probes    map[uint64]bool   // the connections that were dialed as probes
 	sights    []*sight
 	changed   map[uint64]changed // by the token before
-	lastHeard time.Duration      // when it last got a link or a response
+	heardAt   time.Duration      // when it first got a link or a response after the faults
 }
 
 // changed is what became of a hold whose mode was changed.
