@@ -17,9 +17,11 @@ type Stuck struct {
 	Lock    string
 	// BlockedBy is the session that holds Lock, or is queued for it ahead of Session. It is the next
 	// session in the cycle, or belongs to the same process, or is a 'dlm lock' that encloses it.
-	BlockedBy uint64
-
-	blockerLabel string
+	BlockedBy    uint64
+	BlockerLabel string
+	// BlockerToken is the token of that session's hold, or 0 if it is only queued. Revoking the hold
+	// breaks the cycle.
+	BlockerToken uint64
 }
 
 // A Deadlock is a wait-for cycle. Each session waits for the next, and the last waits for the
@@ -34,7 +36,7 @@ func (d Deadlock) String() string {
 		fmt.Fprintf(&b, "session %d (%s) waits for %q, which is blocked by session %d",
 			s.Session, s.Label, s.Lock, blocker)
 		if blocker != next {
-			fmt.Fprintf(&b, " (%s)", s.blockerLabel)
+			fmt.Fprintf(&b, " (%s)", s.BlockerLabel)
 		}
 		b.WriteString("\n")
 	}
@@ -69,7 +71,7 @@ func (c *Client) FindDeadlock(ctx context.Context) (Deadlock, error) {
 // A wait for a lock that its own session holds is taken for a goroutine that awaits its turn.
 //
 // Sessions belong to one process if they have the same principal and their default labels name the
-// same host and process ID. A 'dlm lock' waits for the 'dlm lock' commands that are nested in it.
+// same program, host and process ID. A 'dlm lock' waits for the 'dlm lock' commands that are nested in it.
 //
 // CheckDeadlock assumes that a process which starts to wait while it holds a lock keeps that lock
 // until the wait ends. If another thread holds it, that thread may still break the cycle. That is

@@ -70,27 +70,28 @@ func Shorten(text string, limit uint64) string {
 
 // Process is what a default label says.
 type Process struct {
+	Program   string // empty if the label omits it
 	Host, PID string
 	Command   bool     // the label is of the dlm command
 	Under     []uint64 // see Command
 }
 
 var (
-	libraryForm = regexp.MustCompile(`(?:^| )(\S+) pid (\d+)$`)
-	commandForm = regexp.MustCompile(`(?:^| |\(under session ([\d, ]+)\) )([^\s/]+)/(\d+)$`)
+	libraryForm = regexp.MustCompile(`^(?s:(.*) )?(\S+) pid (\d+)$`)
+	commandForm = regexp.MustCompile(`^(?s:(.*?) )??(?:\(under session ([\d, ]+)\) )?([^\s/]+)/(\d+)$`)
 )
 
 // Parse reads a default label. It returns false for any other.
 func Parse(text string) (Process, bool) {
 	if m := libraryForm.FindStringSubmatch(text); m != nil {
-		return Process{Host: m[1], PID: m[2]}, true
+		return Process{Program: m[1], Host: m[2], PID: m[3]}, true
 	}
 	m := commandForm.FindStringSubmatch(text)
 	if m == nil {
 		return Process{}, false
 	}
-	p := Process{Host: m[2], PID: m[3], Command: true}
-	for number := range strings.SplitSeq(m[1], ", ") {
+	p := Process{Program: m[1], Host: m[3], PID: m[4], Command: true}
+	for number := range strings.SplitSeq(m[2], ", ") {
 		if id, err := strconv.ParseUint(number, 10, 64); err == nil {
 			p.Under = append(p.Under, id)
 		}

@@ -11,11 +11,11 @@ import (
 
 func TestParse(t *testing.T) {
 	for text, want := range map[string]Process{
-		Library():                                {Host: host(), PID: strconv.Itoa(os.Getpid())},
-		"my job.py web-1 pid 7":                  {Host: "web-1", PID: "7"},
+		Library():                                {Program: "label.test", Host: host(), PID: strconv.Itoa(os.Getpid())},
+		"my job.py web-1 pid 7":                  {Program: "my job.py", Host: "web-1", PID: "7"},
 		"web-1/7":                                {Host: "web-1", PID: "7", Command: true},
-		Command("/opt/my job", 7, nil):           {Host: host(), PID: "7", Command: true},
-		Command("report.sh", 7, []uint64{11, 5}): {Host: host(), PID: "7", Command: true, Under: []uint64{11, 5}},
+		Command("/opt/my job", 7, nil):           {Program: "my job", Host: host(), PID: "7", Command: true},
+		Command("report.sh", 7, []uint64{11, 5}): {Program: "report.sh", Host: host(), PID: "7", Command: true, Under: []uint64{11, 5}},
 		"":                                       {},
 		"billing":                                {},
 		"pid 7":                                  {},

@@ -1,0 +1,301 @@
+package client
+
+import (
+	"slices"
+
+	dlmv1 "dlm/api/dlm/v1"
+)
+
+// waitSearch is the search of waitgraph.go under one of its rules.
+type waitSearch struct {
+	queues   []*lockQueue
+	acquires []*waitingAcquire
+	changed  []*lockQueue // their first waits may have become free
+
+	lists     []*waitList
+	bySession map[uint64]*waitList
+	byProcess map[process]*waitList
+	nestedIn  map[uint64]*waitList // by the session of an enclosing command
+	libraries map[string]*waitList // of programs that use a library, by host
+	unnamed   map[string]*waitList // of sessions without a default label, by principal
+}
+
+// lockQueue is a lock during a search.
+type lockQueue struct {
+	*dlmv1.LockInfo
+	search *waitSearch
+	waits  []*wait // in the order of serving, from the first that may be stuck
+	holds  []*pinnedHold
+	// The holds that are pinned: how many, how many of them exclusive, and their permits.
+	pinned, exclusive int
+	weight            uint64
+	upgraded          *pinnedHold // the hold that an upgrade waits to replace, or nil
+}
+
+// pinnedHold is a hold that may be pinned.
+type pinnedHold struct {
+	*dlmv1.Holder
+	queue *lockQueue
+	pins  []*pin
+	left  int // how many of them have not ended
+}
+
+// search finds the stuck waits under a rule.
+func (g *waitGraph) search(rule func(*waitSearch, *pinnedHold)) *waitSearch {
+	s := &waitSearch{
+		bySession: map[uint64]*waitList{}, byProcess: map[process]*waitList{}, nestedIn: map[uint64]*waitList{},
+		libraries: map[string]*waitList{}, unnamed: map[string]*waitList{},
+	}
+	s.addWaits(g)
+	for _, l := range s.lists {
+		l.sortWaits()
+	}
+	for _, q := range s.queues {
+		q.addHolds(rule)
+	}
+	for _, l := range s.lists {
+		l.begin()
+	}
+	for _, a := range s.acquires {
+		if !g.endless[idOf(a.waits[0].Waiter)] {
+			s.free(a)
+		}
+	}
+	s.changed = slices.Clone(s.queues)
+	for len(s.changed) > 0 {
+		q := s.changed[0]
+		s.changed = s.changed[1:]
+		q.serve()
+	}
+	return s
+}
+
+func (s *waitSearch) addWaits(g *waitGraph) {
+	behindOwn, acquires := waitsBehindOwnHold(g.locks), map[waitID]*waitingAcquire{}
+	for _, l := range g.locks {
+		q := &lockQueue{LockInfo: l, search: s}
+		s.queues = append(s.queues, q)
+		for _, waiter := range l.GetWaiters() {
+			id := idOf(waiter)
+			if acquires[id] == nil {
+				acquires[id] = &waitingAcquire{stuck: true}
+				s.acquires = append(s.acquires, acquires[id])
+			}
+			w := q.add(waiter, acquires[id])
+			if !behindOwn[id] {
+				s.index(w)
+			}
+		}
+	}
+}
+
+func (q *lockQueue) add(waiter *dlmv1.Waiter, a *waitingAcquire) *wait {
+	w := &wait{Waiter: waiter, lock: q.GetLock(), queue: q, acquire: a}
+	a.waits = append(a.waits, w)
+	a.blocked++
+	if w.GetReplaces() != 0 { // a lock has one upgrade at most, which is served first
+		q.waits = slices.Insert(q.waits, 0, w)
+	} else {
+		q.waits = append(q.waits, w)
+	}
+	return w
+}
+
+// index records a wait that may pin holds.
+func (s *waitSearch) index(w *wait) {
+	p, named := processOf(w)
+	listIn(s, s.bySession, w.GetSession()).add(w)
+	listIn(s, s.byProcess, p).add(w)
+	for _, outer := range named.Under {
+		listIn(s, s.nestedIn, outer).add(w)
+	}
+	switch {
+	case named.PID == "":
+		listIn(s, s.unnamed, w.GetWho()).add(w)
+	case !named.Command:
+		listIn(s, s.libraries, named.Host).add(w)
+	}
+}
+
+func listIn[K comparable](s *waitSearch, lists map[K]*waitList, key K) *waitList {
+	if lists[key] == nil {
+		lists[key] = &waitList{}
+		s.lists = append(s.lists, lists[key])
+	}
+	return lists[key]
+}
+
+// addHolds pins the holds that do not end by themselves.
+func (q *lockQueue) addHolds(rule func(*waitSearch, *pinnedHold)) {
+	for _, holder := range q.GetHolders() {
+		if holder.GetRevoked() || holder.GetHoldDeadline() != 0 {
+			continue
+		}
+		h := &pinnedHold{Holder: holder, queue: q}
+		q.holds = append(q.holds, h)
+		if len(q.waits) > 0 && q.waits[0].upgrades(h) {
+			q.upgraded = h
+		}
+		rule(q.search, h)
+	}
+}
+
+func (w *wait) upgrades(h *pinnedHold) bool {
+	return w.GetReplaces() != 0 && w.GetReplaces() == h.GetToken()
+}
+
+// pinByOwnWait pins a hold if a nested command is stuck, or if every wait that may be the holder's own is.
+func (s *waitSearch) pinByOwnWait(h *pinnedHold) {
+	s.nestedIn[h.GetSession()].pinWhileAny(h, true)
+	own := s.bySession[h.GetSession()]
+	if !own.beganDuring(h) {
+		p, _ := processOf(h)
+		own = s.byProcess[p]
+	}
+	own.pinWhileAll(h)
+}
+
+// pinByAnyThread pins a hold if any wait of its process or its nested commands is stuck.
+func (s *waitSearch) pinByAnyThread(h *pinnedHold) {
+	p, _ := processOf(h)
+	s.byProcess[p].pinWhileAny(h, false)
+	s.nestedIn[h.GetSession()].pinWhileAny(h, false)
+}
+
+// pinByStranger also considers the waits whose labels cannot rule out that they are the holder's.
+// A program that uses a library does not say whether it runs under 'dlm lock'.
+func (s *waitSearch) pinByStranger(h *pinnedHold) {
+	s.pinByAnyThread(h)
+	switch _, named := processOf(h); {
+	case named.PID == "":
+		s.unnamed[h.GetWho()].pinWhileAny(h, true)
+	case named.Command:
+		s.libraries[named.Host].pinWhileAny(h, true)
+	}
+}
+
+func (h *pinnedHold) newPin(l *waitList) *pin {
+	p := &pin{hold: h, list: l}
+	h.pins = append(h.pins, p)
+	h.left++
+	if q := h.queue; h.left == 1 {
+		q.pinned++
+		q.exclusive += exclusiveCount(h.GetMode())
+		q.weight += h.GetWeight()
+	}
+	return p
+}
+
+// unpin is called when a pin has ended.
+func (h *pinnedHold) unpin() {
+	h.left--
+	if q := h.queue; h.left == 0 {
+		q.pinned--
+		q.exclusive -= exclusiveCount(h.GetMode())
+		q.weight -= h.GetWeight()
+		q.search.changed = append(q.search.changed, q)
+	}
+}
+
+func exclusiveCount(mode dlmv1.Mode) int {
+	if mode == dlmv1.Mode_MODE_EXCLUSIVE {
+		return 1
+	}
+	return 0
+}
+
+// conflicts reports whether the pinned holds keep a wait from the lock.
+func (q *lockQueue) conflicts(w *wait) bool {
+	others := q.pinned
+	if own := q.upgraded; own != nil && own.left > 0 && w.upgrades(own) {
+		others--
+	}
+	if others == 0 {
+		return false
+	}
+	exclusive := q.exclusive > 0 || w.GetMode() == dlmv1.Mode_MODE_EXCLUSIVE
+	return exclusive || w.GetWeight() > q.GetPermits()-min(q.GetPermits(), q.weight)
+}
+
+// serve frees the first waits. It stops at a stuck one, which no later one overtakes.
+func (q *lockQueue) serve() {
+	for len(q.waits) > 0 {
+		w := q.waits[0]
+		if w.acquire.stuck && !w.clear && !q.conflicts(w) {
+			w.clear = true
+			w.acquire.blocked--
+		}
+		if w.acquire.stuck && w.acquire.blocked > 0 {
+			return
+		}
+		q.search.free(w.acquire)
+		q.waits = q.waits[1:]
+	}
+}
+
+// free notes that an acquire is not stuck.
+func (s *waitSearch) free(a *waitingAcquire) {
+	if !a.stuck {
+		return
+	}
+	a.stuck = false
+	for _, l := range a.lists {
+		l.freed(a.waits[0].GetSince())
+	}
+	for _, w := range a.waits {
+		s.changed = append(s.changed, w.queue)
+	}
+}
+
+// block says that a holder or an earlier waiter blocks a wait, until another acquire ends.
+type block struct {
+	wait  *wait
+	by    party
+	token uint64 // of the holder; 0 for a waiter
+	until *waitingAcquire
+}
+
+func (b block) describe() Stuck {
+	return Stuck{
+		Session: b.wait.GetSession(), Label: b.wait.GetLabel(), Lock: b.wait.lock,
+		BlockedBy: b.by.GetSession(), BlockerLabel: b.by.GetLabel(), BlockerToken: b.token,
+	}
+}
+
+// cycle follows the blocks from the first stuck acquire until one repeats. It is nil if none is stuck.
+func (s *waitSearch) cycle() []block {
+	i := slices.IndexFunc(s.acquires, func(a *waitingAcquire) bool { return a.stuck })
+	if i < 0 {
+		return nil
+	}
+	var path []block
+	visited := map[*waitingAcquire]int{}
+	for a := s.acquires[i]; ; a = path[len(path)-1].until {
+		if start, ok := visited[a]; ok {
+			return path[start:]
+		}
+		visited[a] = len(path)
+		path = append(path, a.block())
+	}
+}
+
+// block returns what blocks a stuck acquire at the first lock where something does.
+func (a *waitingAcquire) block() block {
+	w := a.waits[slices.IndexFunc(a.waits, func(w *wait) bool { return !w.clear })]
+	q := w.queue
+	if !q.conflicts(w) {
+		return block{wait: w, by: q.waits[0], until: q.waits[0].acquire}
+	}
+	h := q.holds[slices.IndexFunc(q.holds, func(h *pinnedHold) bool { return h.left > 0 && !w.upgrades(h) })]
+	p := h.pins[slices.IndexFunc(h.pins, func(p *pin) bool { return !p.ended })]
+	return block{wait: w, by: h, token: h.GetToken(), until: p.wait().acquire}
+}
+
+// threadsCompete reports whether a process is queued for the lock with which it blocks another process.
+// Its threads then take turns with that lock, as those of a busy server do.
+func (s *waitSearch) threadsCompete(b block) bool {
+	_, held := b.by.(*pinnedHold)
+	blocker, _ := processOf(b.by)
+	waiter, _ := processOf(b.wait)
+	return held && blocker != waiter && s.byProcess[blocker].competesFor(b.wait.lock, 0)
+}
