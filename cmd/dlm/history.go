@@ -61,12 +61,13 @@ const historyRecords = "losses, holds of a second or more, and those of 'dlm loc
 
 func newHistory(g *globals) *cobra.Command {
 	var out format
-	var filter client.HistoryFilter
+	var filter historyFilter
 	cmd := &cobra.Command{
 		Use:   "history [NAME]",
 		Short: "List past holds, and why they ended",
 		Long: `Lists the ended holds of the locks whose names start with NAME (default: all),
-the most recently ended first. 'dlm locks' shows the holds that have not ended.
+the most recently ended first. 'dlm locks' shows the holds that have not ended. Without the
+permission to read the whole prefix, dlm shows only the lock of exactly that name.
 
 The cluster records ` + historyRecords + `. When the history is full, the busiest
 locks lose their oldest records first. A try that failed is no hold, so a skipped run leaves no record.
@@ -79,7 +80,8 @@ EXIT is the exit status of the command under 'dlm lock', or 128 plus its signal.
 died or could not reach the cluster. HELD includes the time for which --at-least kept the lock after the
 command had ended.`,
 		Example: `  dlm lock nightly -- sleep 1; dlm history nightly
-  dlm history --lost -o json`,
+  dlm lock nightly -- true; dlm history -n 5
+  dlm history --lost --since 24h -o json`,
 		Args:              cobra.MaximumNArgs(1),
 		ValidArgsFunction: g.completeHistory,
 		RunE: func(_ *cobra.Command, args []string) error {
@@ -93,11 +95,44 @@ command had ended.`,
 	}
 	out.add(cmd)
 	cmd.Flags().BoolVar(&filter.Lost, "lost", false, "list only the holds that expired or were revoked")
+	cmd.Flags().UintVarP(&filter.count, "limit", "n", 0, "list at most this `number` of holds; 0 means all")
+	cmd.Flags().Var(someTime{duration{&filter.since}}, "since", "list only the holds that ended within this time")
 	return cmd
 }
 
-func (g *globals) printHistory(ctx context.Context, c *client.Client, filter client.HistoryFilter, out format) error {
-	read := func(ctx context.Context) iter.Seq2[*dlmv1.EndedHold, error] { return c.History(ctx, filter) }
+// historyFilter selects the holds that dlm history prints.
+type historyFilter struct {
+	client.HistoryFilter
+	count uint          // 0: all
+	since time.Duration // 0: of any age
+}
+
+// read returns the matching holds. It goes on after an old one, because a leader's clock may have been wrong.
+func (f historyFilter) read(ctx context.Context, c *client.Client) iter.Seq2[*dlmv1.EndedHold, error] {
+	return func(yield func(*dlmv1.EndedHold, error) bool) {
+		listed := uint(0)
+		for h, err := range c.History(ctx, f.HistoryFilter) {
+			if err == nil && f.isTooOld(h) {
+				continue
+			}
+			listed++
+			if !yield(h, err) || listed == f.count {
+				return
+			}
+		}
+	}
+}
+
+func (f historyFilter) isTooOld(h *dlmv1.EndedHold) bool {
+	return f.since > 0 && time.Since(time.UnixMilli(int64(h.GetEndedUnixMillis()))) > f.since
+}
+
+func (g *globals) printHistory(ctx context.Context, c *client.Client, filter historyFilter, out format) error {
+	exact := filter
+	exact.Prefix, exact.Lock = "", filter.Prefix
+	read := orExactName(filter.Prefix,
+		func(ctx context.Context) iter.Seq2[*dlmv1.EndedHold, error] { return filter.read(ctx, c) },
+		func(ctx context.Context) iter.Seq2[*dlmv1.EndedHold, error] { return exact.read(ctx, c) })
 	head := []any{"LOCK", "MODE", "TOKEN", "BEGAN", "ENDED", "HELD", "WAITED", "EXIT", "WHO", "END"}
 	empty := true
 	err := printList(ctx, g, out, read, viewEnded, head, func(w io.Writer, v endedView) {

@@ -129,3 +129,26 @@ func (c *columns) flush() error {
 	c.text, c.lines, c.flushed = c.text[:0], 0, true
 	return c.to.Flush()
 }
+
+// reader reads a list.
+type reader[T any] = func(context.Context) iter.Seq2[T, error]
+
+// orExactName reads the list of a prefix. If that is denied, it reads the list of the one lock with that
+// name, which may be all that the owner of a lock can read.
+func orExactName[T any](name string, ofPrefix, ofLock reader[T]) reader[T] {
+	return func(ctx context.Context) iter.Seq2[T, error] {
+		return func(yield func(T, error) bool) {
+			mayFallBack := name != ""
+			for item, err := range ofPrefix(ctx) {
+				if mayFallBack && isDenied(err) {
+					ofLock(ctx)(yield)
+					return
+				}
+				if !yield(item, err) {
+					return
+				}
+				mayFallBack = false
+			}
+		}
+	}
+}

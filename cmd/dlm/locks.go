@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"iter"
@@ -115,7 +114,8 @@ func newLocks(g *globals) *cobra.Command {
 		Use:   "locks [PREFIX]",
 		Short: "List locks with their holders and waiters",
 		Long: `Lists the locks whose names start with PREFIX (default: all) and that are held, awaited or in
-lock-delay. dlm reads the list in pages of 500, and each page is a consistent snapshot.
+lock-delay. dlm reads the list in pages of 500, and each page is a consistent snapshot. Without the
+permission to read the whole prefix, dlm shows only the lock of exactly that name.
 
 SINCE is the time since the grant or the start of the wait. UNTIL is the time until the lease expires
 unless renewed, the hold limit expires ("limit"), a revocation completes ("at most") or the wait times
@@ -130,7 +130,8 @@ timeout and holds with a hold limit, because these end by themselves. It assumes
 starts to wait while it holds a lock keeps that lock meanwhile. If other threads are evidently involved,
 or labels do not identify the processes, dlm prints the possible cycle, says that it cannot tell, and
 exits with 0. It needs permission to read all locks. A single 'dlm lock' with several names never
-deadlocks.`,
+deadlocks. With -o json it prints an object with the fields deadlock (true or false), doubt and cycle.
+Each wait in the cycle has session, label, lock, blocked_by, blocker_label and blocker_token.`,
 		Example: `  dlm locks
   dlm locks db/ -o json
   timeout 2s dlm locks --watch -o json || true
@@ -145,8 +146,11 @@ deadlocks.`,
 			if i := slices.Index(os.Args, "-w"); watch && i >= 0 && i+1 < len(os.Args) && os.Args[i+1] == prefix && (prefix == "json" || prefix == "table") {
 				return usagef("-w means --watch, so %[1]q would be a prefix. For the output format use -o %[1]s; to watch that prefix use --watch %[1]s", prefix)
 			}
+			if circle && (len(args) > 0 || watch) {
+				return usagef("--deadlock cannot be combined with a prefix or --watch")
+			}
 			if circle {
-				return g.deadlock(len(args) > 0 || watch)
+				return g.deadlock(out)
 			}
 			if watch {
 				return g.watchLocks(prefix, out, interval)
@@ -154,8 +158,7 @@ deadlocks.`,
 			return g.withClient(func(ctx context.Context, c *client.Client) error {
 				found := false
 				view := func(l client.LockInfo) lockView { found = true; return viewLock(l) }
-				err := printList(ctx, g, out, func(ctx context.Context) iter.Seq2[client.LockInfo, error] { return c.Locks(ctx, prefix) },
-					view, locksHead, lockLines)
+				err := printList(ctx, g, out, locksUnder(c, prefix), view, locksHead, lockLines)
 				if err == nil && !found && prefix != "" && out != "json" {
 					fmt.Fprintf(stderr, "dlm: no lock with the prefix %s is in use\n", human.Printable(prefix))
 				}
@@ -170,33 +173,23 @@ deadlocks.`,
 	return cmd
 }
 
-func (g *globals) deadlock(more bool) error {
-	if more {
-		return usagef("--deadlock cannot be combined with a prefix or --watch")
-	}
-	return g.withClient(func(ctx context.Context, c *client.Client) error {
-		ask, enough := g.patient(ctx)
-		defer enough()
-		report, err := c.CheckDeadlock(ask)
-		cycle := human.Plain(report.Cycle.String())
-		switch {
-		case errors.Is(err, client.ErrDenied):
-			return fmt.Errorf("cannot tell whether there is a deadlock without reading all locks: %w", err)
-		case err != nil || report.Cycle == nil:
-			return err
-		case report.Doubt != "":
-			fmt.Fprintf(stderr, "dlm: cannot tell whether this is a deadlock: %s\n%s", report.Doubt, cycle)
-			return nil
+// locksUnder reads the locks whose names start with prefix, or else the one lock of that name.
+func locksUnder(c *client.Client, prefix string) reader[client.LockInfo] {
+	all := func(ctx context.Context) iter.Seq2[client.LockInfo, error] { return c.Locks(ctx, prefix) }
+	return orExactName(prefix, all, func(ctx context.Context) iter.Seq2[client.LockInfo, error] {
+		return func(yield func(client.LockInfo, error) bool) {
+			l, err := c.GetLock(ctx, prefix)
+			inUse := len(l.GetHolders())+len(l.GetWaiters()) > 0 || l.GetDelayedUntil() != 0
+			if err != nil || inUse {
+				yield(l, err)
+			}
 		}
-		return fmt.Errorf("deadlock:\n%sUnless another thread of a holder releases its lock, break the cycle with 'dlm revoke --session %d'",
-			cycle, report.Cycle[0].BlockedBy)
 	})
 }
 
 func (g *globals) readLocks(ctx context.Context, c *client.Client, prefix string) ([]lockView, error) {
 	locks := []lockView{}
-	err := each(ctx, g, func(ctx context.Context) iter.Seq2[client.LockInfo, error] { return c.Locks(ctx, prefix) },
-		func(l client.LockInfo) { locks = append(locks, viewLock(l)) })
+	err := each(ctx, g, locksUnder(c, prefix), func(l client.LockInfo) { locks = append(locks, viewLock(l)) })
 	return locks, err
 }
 

@@ -85,6 +85,36 @@ func TestDeadlockOfNestedCommands(t *testing.T) {
 		both a b & first=$!
 		both b a & second=$!
 		until test "$(dlm locks | grep -c waiting)" = 2; do sleep 0.05; done
-		dlm locks --deadlock; echo "exit $?"
-		kill $first $second; wait`, "deadlock:", `waits for "a"`, `waits for "b"`, "exit 1\n")
+		dlm locks --deadlock -o json 2>said; echo "exit $?"
+		cat said; eval "$(grep -o "dlm revoke [ab] --token [0-9]*" said)"
+		wait $first; one=$?; wait $second; echo "together $((one + $?))"
+		dlm locks --deadlock -o json`,
+		`"deadlock": true`, `"blocker_token": `, "exit 1\n", "deadlock:", `waits for "a"`, `waits for "b"`, "together 70\n", `"cycle": []`)
+}
+
+func TestHistoryIsLimited(t *testing.T) {
+	t.Parallel()
+	addr, _ := startServer(t)
+	says(t, addr, `
+		for status in 3 4 5; do dlm lock job -- sh -c "exit $status"; done
+		statuses() { dlm history job -o json "$@" | grep exit_status | tr -dc 0-9; }
+		sleep 0.01; echo "last $(statuses -n 2), recent $(statuses --since 1h), none $(statuses --since 1ms)."
+		dlm history --nonblock; dlm history -c x; dlm lock -c x || true`,
+		"last 54, recent 543, none .", "unknown flag: --nonblock", "unknown shorthand flag: 'c'", "the equivalent is -- sh -c")
+}
+
+func TestOwnerReadsExactlyItsLock(t *testing.T) {
+	t.Parallel()
+	addr, _ := startServer(t)
+	says(t, addr, `set -e
+		dlm rights token admin --file admin; dlm rights token cron --file cron
+		printf 'admin operate\nadmin acquire *\ncron acquire nightly\n' >rights
+		export DLM_TOKEN_FILE=admin; dlm rights set rights --keep-tokens --yes
+		dlm lock nightly-payroll -- true; dlm acquire nightly-payroll --ttl 5m >/dev/null
+		export DLM_TOKEN_FILE=cron; dlm lock nightly -- true
+		names() { dlm "$1" nightly -o json | grep '"lock"' | tr -d ' \n'; }
+		echo "free: $(names locks);"; dlm acquire nightly --ttl 5m >/dev/null
+		echo "held: $(names locks);"; echo "ended: $(names history);"
+		dlm locks night || echo "denied $?"`,
+		"free: ;", `held: "lock":"nightly",;`, `ended: "lock":"nightly",;`, "denied 76")
 }

@@ -81,6 +81,22 @@ var (
 	digits   = regexp.MustCompile(`^-[0-9]`)
 )
 
+// suits reports whether a command can follow a hint of otherFlags.
+func suits(cmd *cobra.Command, hint string) bool {
+	flag, _, _ := strings.Cut(strings.ReplaceAll(hint, ",", " "), " ")
+	switch {
+	case hint == "":
+		return false
+	case flag == "--": // before a command line
+		return cmd.Name() == "lock"
+	case strings.HasPrefix(flag, "--"):
+		return cmd.Flags().Lookup(flag[2:]) != nil
+	case strings.HasPrefix(flag, "-"):
+		return cmd.Flags().ShorthandLookup(flag[1:]) != nil
+	}
+	return cmd.Name() == "lock" || cmd.Name() == "acquire" // only they do by default what others ask for
+}
+
 // flagError says what is wrong with a flag in the words of who typed it.
 func flagError(cmd *cobra.Command, err error) error {
 	text := err.Error()
@@ -99,8 +115,7 @@ func flagError(cmd *cobra.Command, err error) error {
 		if m[2] != "" {
 			name = "-" + m[2]
 		}
-		takes := cmd.Name() == "lock" || cmd.Name() == "acquire" // only they do by default what others ask for
-		if same := otherFlags[name]; same != "" && (takes || same != noFlag) {
+		if same := otherFlags[name]; suits(cmd, same) {
 			return fmt.Errorf("unknown flag %s for dlm %s; the equivalent is %s", name, verbOf(cmd), same)
 		}
 	}
