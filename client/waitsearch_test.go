@@ -10,6 +10,7 @@ import (
 	"pgregory.net/rapid"
 
 	dlmv1 "dlm/api/dlm/v1"
+	_ "dlm/test/kit/seeded"
 )
 
 // naiveSearch applies the definitions in waitgraph.go to everything, until nothing changes.
