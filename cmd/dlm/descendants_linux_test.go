@@ -20,7 +20,7 @@ var escapes = map[string]string{
 	"new group":         `set -m; sh -c "$stay" & set +m`,
 	"daemon":            `(env -i "$(command -v setsid)" sh -c "$stay" &)`,
 	"started on TERM":   `trap '(setsid sh -c "$stay" &); exit' TERM; touch ready`,
-	"forks and exits":   `echo 'trap "" TERM; : >ready; test -e ready -a $1 -lt 99999 && setsid sh hop $(($1+1)) &' >hop; sh hop 0`,
+	"forks and exits":   `echo 'trap "" TERM; : >ready; $pause; test -e ready -a $1 -lt 99999 && setsid sh hop $(($1+1)) &' >hop; sh hop 0`,
 	"resets its limits": `setsid bash -c "ulimit -Sx hard; $stay" &`,
 }
 
@@ -47,6 +47,9 @@ func TestDescendantsEndBeforeTheNextHolder(t *testing.T) {
 			addr, _ := startServer(t)
 			dir := t.TempDir()
 			script := `stay='trap "" TERM; : >ready; sleep 300'`
+			if loss.expires { // at full speed, the orphans of a stopped dlm could use up the machine's process IDs
+				script += "\nexport pause='sleep 0.01'"
+			}
 			for name, escape := range escapes {
 				script += "\n(mkdir '" + name + "'; cd '" + name + "'; exec 9>flock; flock 9\n" + escape + "\nsleep 300 & wait) &"
 			}

@@ -1,6 +1,7 @@
 package supervise
 
 import (
+	"bytes"
 	"fmt"
 	"maps"
 	"os"
@@ -124,7 +125,7 @@ func isHidden(pid int) bool { return unix.Kill(pid, 0) == unix.EPERM }
 
 // addRelatives removes from others, and adds, the processes whose parent or leader is a member.
 func addRelatives(members, others map[int]process, add func(process)) {
-	isMember := func(pid int) bool { return members[pid].pid != 0 }
+	isMember := func(pid int) bool { return members[pid].pid != 0 && !isReplaced(members[pid]) }
 	for added := true; added; {
 		added = false
 		for pid, p := range others {
@@ -135,6 +136,12 @@ func addRelatives(members, others map[int]process, add func(process)) {
 			}
 		}
 	}
+}
+
+// isReplaced reports whether a process has exited, and another one has its ID now.
+func isReplaced(p process) bool {
+	now, ok := stat(p.pid)
+	return ok && now.started != p.started
 }
 
 // alive returns the live members. none is true if there are certainly no more.
@@ -177,8 +184,27 @@ func (t *tree) killKnown() {
 
 // kill kills the members that it finds. The caller repeats it until none remains.
 func (t *tree) kill() (none bool) {
+	t.killNewest()
 	_, none = t.visitAlive(t.killMember)
 	return none
+}
+
+// newestPIDs is how many of the most recently assigned process IDs killNewest tries.
+const newestPIDs = 32
+
+// killNewest catches a member that forks and exits in less time than it takes to list all processes.
+// That list grows long while dlm is stopped, because nobody reaps the orphans.
+func (t *tree) killNewest() {
+	load, _ := os.ReadFile("/proc/loadavg") // ends with the last ID that was assigned
+	last, _ := strconv.Atoi(string(bytes.TrimSpace(load[bytes.LastIndexByte(load, ' ')+1:])))
+	for pid := last; pid > max(last-newestPIDs, 1); pid-- {
+		if unix.Tgkill(pid, pid, 0) != nil {
+			continue // gone, or only a thread, which may be one of dlm's
+		}
+		if p, member, ok := t.examine(pid); ok && member {
+			t.killMember(p)
+		}
+	}
 }
 
 // killMember also kills the member's group if that is in another session, which only a member can have
