@@ -78,6 +78,15 @@ func (n *Node) forgetLeader() {
 	_ = n.rn.ForgetLeader() // it cannot fail on a follower, and only followers have a leader to forget
 }
 
+// leaderChanged must be called before stopLeading. The followers of a starved leader may time out
+// before it hands over. It has the longest log then, and would win their election.
+func (n *Node) leaderChanged(leader uint64) {
+	n.detector.LeaderChanged(n.now, leader)
+	if n.leadsStarved() {
+		n.detector.LetOthersWin(n.now)
+	}
+}
+
 // campaign starts an election if it is this member's turn.
 func (n *Node) campaign() {
 	if !n.hasPeers || !n.detector.CampaignDue(n.now) || !n.mayCampaign() {

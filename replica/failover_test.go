@@ -2,6 +2,7 @@ package replica_test
 
 import (
 	"errors"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -278,5 +279,43 @@ func TestLateAppendLeavesTheNextLeader(t *testing.T) {
 	m.receiveRaft(&raftpb.Message{Type: raftpb.MessageType_MsgApp.Enum(), From: new(leader), To: new(high), Term: new(term)})
 	if got := m.node.Leader(); got != low {
 		t.Errorf("it follows member %d instead of %d", got, low)
+	}
+}
+
+// A deposed leader has the longest log. It must leave the election to the others if they are prompt
+// and it is starved, but only for a while, because they may need that log.
+func TestStarvedLeaderCampaignsLast(t *testing.T) {
+	for _, c := range []struct {
+		name        string
+		all         bool
+		least, most time.Duration
+	}{
+		{"only the leader is starved", false, 2 * time.Second, 4 * time.Second},
+		{"all members are starved", true, 0, 500 * time.Millisecond},
+	} {
+		g := newGroup(t, 3, replica.Config{})
+		leader := g.leader()
+		m := g.member(leader)
+		starved := []*member{m}
+		if c.all {
+			starved = g.members
+		}
+		for range 60 { // long enough to notice, and too short to hand over
+			for _, s := range starved {
+				s.node.SetDelay(150 * time.Millisecond)
+				s.node.SetCPUTime(g.now, 0)
+			}
+			g.advance(50 * time.Millisecond)
+		}
+		m.receiveRaft(&raftpb.Message{
+			Type: raftpb.MessageType_MsgAppResp.Enum(), From: new(leader%3 + 1), To: new(leader), Term: new(m.node.Term() + 1),
+		})
+		isPreVote := func(r *raftpb.Message) bool { return r.GetType() == raftpb.MessageType_MsgPreVote }
+		for m.now <= g.now+c.most && !slices.ContainsFunc(m.raftMessages(), isPreVote) {
+			m.advance(10 * time.Millisecond)
+		}
+		if after := m.now - g.now; after < c.least || after > c.most {
+			t.Errorf("%s: it campaigns after %v, want %v to %v", c.name, after, c.least, c.most)
+		}
 	}
 }

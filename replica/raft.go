@@ -33,7 +33,7 @@ func (n *Node) processReady() {
 			}
 		}
 		if rd.SoftState != nil {
-			n.detector.LeaderChanged(n.now, rd.Lead)
+			n.leaderChanged(rd.Lead)
 			if rd.RaftState != raft.StateLeader {
 				n.stopLeading()
 			}

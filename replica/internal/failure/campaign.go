@@ -77,6 +77,12 @@ func (d *Detector) CampaignAt() (at time.Duration, ok bool) {
 // Abstain keeps this member from campaigning until the others have had time for a few elections.
 func (d *Detector) Abstain(now time.Duration) { d.abstains = now + 4*d.ElectionTimeout(now) }
 
+// LetOthersWin keeps a leader that has just stepped down from campaigning until its last follower has
+// timed out, and has had time for an election. Unlike Abstain, it ends when there is a new leader.
+func (d *Detector) LetOthersWin(now time.Duration) {
+	d.vacancy.waitUntil = max(d.vacancy.waitUntil, now+2*d.ElectionTimeout(now))
+}
+
 // CampaignDue reports whether it is this member's turn to campaign, and if so schedules the next one.
 func (d *Detector) CampaignDue(now time.Duration) bool {
 	if at, ok := d.CampaignAt(); !ok || now < at {

@@ -124,6 +124,23 @@ func TestDeposedLeaderAwaitsTheElection(t *testing.T) {
 	}
 }
 
+func TestLetsOthersWinOneElection(t *testing.T) {
+	d := New(1, tick, 0)
+	d.SetVoters([]uint64{1, 2, 3}, nil)
+	d.LeaderChanged(0, 1)
+	d.Delayed(1, 100*ms) // its followers wait for 1.3 s
+	d.LeaderChanged(time.Second, 0)
+	d.LetOthersWin(time.Second)
+	if at, ok := d.CampaignAt(); !ok || at != 3600*ms {
+		t.Errorf("it steps down at 1s, and campaigns at %v (%v)", at, ok)
+	}
+	d.LeaderChanged(1500*ms, 2)
+	d.LeaderChanged(2*time.Second, 0)
+	if at, ok := d.CampaignAt(); !ok || at != 2*time.Second {
+		t.Errorf("its successor fails at 2s, and it campaigns at %v (%v)", at, ok)
+	}
+}
+
 // The leader gets longer for its heartbeats while it or this member is busy, but not for ever.
 func TestBusyLeaderGetsMoreTime(t *testing.T) {
 	for _, c := range []struct {

@@ -38,5 +38,5 @@ func (m *Monitor) starved(now time.Duration, v *View, log Log) Move {
 }
 
 // Starving reports whether the leader of a term is starved while others could do better. It should
-// then not ask for their patience.
+// then neither ask for their patience, nor compete with them if they depose it.
 func (m *Monitor) Starving(term uint64) bool { return term == m.term && m.starving.running }
