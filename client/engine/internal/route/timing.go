@@ -107,7 +107,7 @@ func (r *Router) afterSilence(p *endpoint, d demand) time.Duration {
 		}
 		return 0
 	case d.idle && isFormer:
-		return s.began + r.partOfSpare(s.began, d, 55, 70, 3*r.cfg.BackoffMax)
+		return s.began + r.partOfSpare(s.began, d, 75, 90, 3*r.cfg.BackoffMax)
 	case d.idle:
 		return s.began + r.partOfSpare(s.began, d, 80, 100, 4*r.cfg.BackoffMax)
 	case p == s.former && p.turn == 0 && !linkStands:

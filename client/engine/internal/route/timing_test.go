@@ -54,32 +54,32 @@ func TestDialTimes(t *testing.T) {
 		{
 			"idle, the leader is busy",
 			situation{deadline: 20 * sec, a: accepts, b: accepts, c: accepts},
-			"a? 4.96, b 12.48, c 16.24, a? 18.24", "a? 6.25, b 14.84, c 18.06",
+			"a? 5.25, b 12.62, c 16.31, a? 18.31", "a? 6.25, b 14.84, c 18.07",
 		},
 		{
 			"idle, the path is cut",
 			situation{deadline: 6 * sec, a: drops},
-			"a? 3.03, b 4.29", "a? 3.78, b 5.30",
+			"a? 4.04, b 4.29", "a? 4.79, b 5.30",
 		},
 		{
 			"idle, a proxy hides the cut",
 			situation{deadline: 6 * sec, a: accepts},
-			"a? 3.03, b 5.03", "a? 3.78, b 5.30",
+			"a? 4.04, b 5.30", "a? 4.79, b 5.30",
 		},
 		{
 			"idle, a proxy hides two cuts",
 			situation{deadline: 6 * sec, a: accepts, b: accepts},
-			"a? 3.03, b 5.03, c 5.30", "a? 3.78, b 5.30, c 5.42",
+			"a? 4.04, b 5.30, c 5.40", "a? 4.79, b 5.30, c 5.42",
 		},
 		{
 			"idle, no time to spare",
 			situation{deadline: sec, a: accepts, b: accepts},
-			"a? 0.28, b 0.38, c 0.48", "a? 0.30, b 0.42, c 0.55",
+			"a? 0.29, b 0.39, c 0.49", "a? 0.30, b 0.42, c 0.55",
 		},
 		{
 			"idle, only the link is broken",
 			situation{deadline: 6 * sec},
-			"a? 3.03", "a? 3.78",
+			"a? 4.04", "a? 4.79",
 		},
 		{
 			"idle, a new link is silent",
@@ -89,7 +89,7 @@ func TestDialTimes(t *testing.T) {
 		{
 			"idle, the leader has died",
 			situation{deadline: 6 * sec, event: reset, a: refuses},
-			"a? 2.92, b 4.24", "a? 3.71, b 5.30",
+			"a? 3.98, b 4.24", "a? 4.77, b 5.30",
 		},
 		{
 			"idle, no standby, the leader has died",
