@@ -1,5 +1,19 @@
 package core
 
+import "time"
+
+// Age alone cannot tell a hung job from an elected leader: both hold their lock for days. The other
+// clients differ. A leader's rivals wait in the queue, but each later run of a job tries the lock and
+// gives up. So a hold remembers when it last made a try fail. No decision depends on that.
+
+const (
+	// minBlockingAge keeps ordinary contention from writing to holds.
+	minBlockingAge = uint64(time.Second)
+	// blockingMemory is how long a failed try counts. It spans two runs of a daily job, and lets an
+	// alert end that one stray try of a leader's lock has raised.
+	blockingMemory = uint64(25 * time.Hour)
+)
+
 // agesPerScan bounds the work of one call of ScanAges, apart from the locks that are not indexed.
 const agesPerScan = 1024
 
@@ -8,6 +22,8 @@ type Ages struct {
 	Lock string
 	Hold uint64 // of the oldest hold, or 0
 	Wait uint64 // of the oldest waiter, or 0
+	// Blocking is the age at which an open-ended hold last made a try fail, or 0 if none has lately.
+	Blocking uint64
 }
 
 // ScanAges visits a bounded number of locks. Start with "", and pass each result to the next call
@@ -38,18 +54,36 @@ func (c *Core) agesOf(l *lock) Ages {
 	if w := l.waiters.first; w != nil {
 		ages.Wait = c.now - w.since
 	}
+	if h := l.openEndedHold(); h != nil {
+		at := h.options.get().blockedAt
+		if at != 0 && c.now-at <= blockingMemory {
+			ages.Blocking = at - h.granted
+		}
+	}
 	return ages
+}
+
+// noteFailedTry records that a try has found a lock busy. l may be nil.
+func (c *Core) noteFailedTry(l *lock) {
+	if h := l.openEndedHold(); h != nil && c.now-h.granted >= minBlockingAge {
+		c.changeOptions(h).blockedAt = c.now
+	}
+}
+
+// openEndedHold returns the lock's newest hold, unless that will end by itself. So a semaphore counts
+// as stuck only while none of its permits change hands. l may be nil.
+func (l *lock) openEndedHold() *hold {
+	if l == nil || l.holds.last == nil || l.holds.last.deadline() != 0 {
+		return nil
+	}
+	return l.holds.last
 }
 
 // OpenEndedHold returns the token and the age of a lock's newest hold. It returns 0, 0 if the lock has
 // no hold, or if that hold will end by itself because it has a hold limit or is revoked.
 func (c *Core) OpenEndedHold(name string) (token, age uint64) {
-	l := c.locks.byName[name]
-	if l == nil {
-		return 0, 0
-	}
-	h := l.holds.last
-	if h == nil || h.deadline() != 0 {
+	h := c.locks.byName[name].openEndedHold()
+	if h == nil {
 		return 0, 0
 	}
 	return h.token, c.now - h.granted

@@ -18,7 +18,7 @@ const (
 	EventGaveUp                 // a waiter left without a grant: Reason; Since is when it was queued
 	EventGranted                // a hold was granted: Queued; Since is when it was queued
 	EventReleased               // a hold was released; Since is when it was granted
-	EventLost                   // a hold was lost: Reason, Why, By, Label; Since is when it was granted
+	EventLost                   // a hold was lost: Reason, Why, By, Label, GivenUp; Since is when it was granted
 	EventUnblocked              // a hold that was revoked earlier stopped blocking its lock
 	EventRevoked                // a session was revoked, and will end with its lease: By, Why
 	EventRevalued               // a hold's value changed; Since is when it was granted
@@ -27,6 +27,7 @@ const (
 	EventLimits                 // the limits changed: By; Why lists the changes
 	EventTokenAdded             // an access token became valid: By, Who, Hash; no Session
 	EventTokenRevoked           // an access token was withdrawn or removed: By, Who, Hash, Why; no Session
+	EventKeepOver               // a kept hold stopped blocking its lock: By and Why if it was revoked
 )
 
 // Event reports a state change, for logs, metrics, watches and timelines. Core never reads events.
@@ -35,6 +36,7 @@ type Event struct {
 	Reason  dlmv1.Reason
 	Shared  bool // the hold or waiter is in shared mode
 	Queued  bool // the acquire had to wait
+	GivenUp bool // the holder declared the loss
 	Session uint64
 	Lock    string
 	Token   uint64

@@ -24,12 +24,14 @@ const (
 	newestBytes  = historyBytes / 4
 	sharedBytes  = historyBytes / 2
 
-	// recordBytes covers the memory of a record apart from its texts.
-	recordBytes = 320
+	// recordBytes covers the memory of a record apart from its texts and slots.
+	recordBytes    = 320
+	slotRangeBytes = 72
 )
 
 func (r historyRecord) size() int {
-	return recordBytes + len(r.Lock) + len(r.Label) + len(r.Who) + len(r.Why) + len(r.ByLabel) + len(r.ByWho)
+	texts := len(r.Lock) + len(r.Label) + len(r.Who) + len(r.Why) + len(r.ByLabel) + len(r.ByWho)
+	return recordBytes + texts + slotRangeBytes*len(r.Slots)
 }
 
 // candidate is a record that trim may drop.

@@ -47,11 +47,16 @@ func (c *Core) lockInfo(from *dlmv1.GetLock, maxBytes int, withWaiters bool) (in
 
 func holderInfo(h *hold) *dlmv1.Holder {
 	s, options := h.session, h.options.get()
-	return &dlmv1.Holder{
+	info := &dlmv1.Holder{
 		Session: s.id, Label: s.label, Who: clientName(s.who), SessionDeadline: s.deadline(),
 		Mode: h.mode, Token: h.token, Granted: h.granted, HoldDeadline: h.deadline(), Revoked: h.revoked,
 		Value: slices.Clone(options.value), Weight: options.weight, Slots: options.slots,
 	}
+	if h.kept() {
+		info.Kept, info.Expired = true, options.kept == keptLost
+		info.SessionDeadline, info.ExitStatus = h.deadline(), h.exitStatus()
+	}
+	return info
 }
 
 func (c *Core) waiterInfo(w *waiter) *dlmv1.Waiter {

@@ -20,6 +20,9 @@ func (m *model) record(h *mHold, end dlmv1.EndedHold_End) *dlmv1.EndedHold {
 		Session: h.session, Label: "someone", BeganUnixMillis: h.date, EndedUnixMillis: m.date,
 		HeldNanos: m.now - h.granted, WaitedNanos: h.waited, Ended: m.now, End: end, ExitStatus: h.exit,
 	}
+	if m.version >= core.Version5 {
+		e.Slots = h.ranges()
+	}
 	if m.version >= core.Version4 && !h.revoked && (end >= dlmv1.EndedHold_END_SESSION_EXPIRED || h.exit != nil) {
 		m.history = append(m.history, e)
 	}

@@ -109,7 +109,25 @@ func (c *Core) checkUsage() error {
 	if err := c.checkOperatorCounts(); err != nil {
 		return err
 	}
+	if err := c.checkKeptCounts(); err != nil {
+		return err
+	}
 	return c.checkDelayCounts()
+}
+
+func (c *Core) checkKeptCounts() error {
+	actual := lockTable{keptBy: map[string]int{}}
+	for l := range c.locks.order.all() {
+		for h := range l.holds.all() {
+			if h.kept() {
+				actual.countKept(h, 1)
+			}
+		}
+	}
+	if !maps.Equal(actual.keptBy, c.locks.keptBy) {
+		return broken("the clients' kept holds are %v, but are counted as %v", actual.keptBy, c.locks.keptBy)
+	}
+	return nil
 }
 
 func (c *Core) checkOperatorCounts() error {

@@ -43,6 +43,7 @@ var codeOf = map[dlmv1.Reason]codes.Code{
 	dlmv1.Reason_REASON_OTHER_PERMITS:   codes.FailedPrecondition,
 	dlmv1.Reason_REASON_OTHER_UPGRADE:   codes.FailedPrecondition,
 	dlmv1.Reason_REASON_DENIED:          codes.PermissionDenied,
+	dlmv1.Reason_REASON_ABORTED:         codes.FailedPrecondition,
 }
 
 // Code returns the gRPC status code that a unary call uses for r. It returns codes.Unknown for a

@@ -44,6 +44,7 @@ var words = map[core.EventKind]string{
 	core.EventReleased:     "released",
 	core.EventLost:         "lost",
 	core.EventUnblocked:    "revoked hold ended",
+	core.EventKeepOver:     "minimum hold time ended",
 	core.EventRevoked:      "session revoked",
 	core.EventRevalued:     "value changed",
 	core.EventDelayOver:    "lock-delay ended",
@@ -95,6 +96,9 @@ func (s story) tell(stamp uint64, e *core.Event) {
 	if e.Kind == core.EventLost {
 		held := time.Duration(stamp - min(e.Since, stamp)).Round(time.Millisecond)
 		attrs = append(attrs, slog.String("holder", e.Label), slog.String("held", held.String()))
+	}
+	if e.GivenUp {
+		attrs = append(attrs, slog.Bool("given_up", true))
 	}
 	s.log.LogAttrs(context.Background(), s.level(e), words[e.Kind], attrs...)
 }

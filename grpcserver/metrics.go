@@ -45,7 +45,7 @@ type gauge struct {
 
 var lossReasons = []dlmv1.Reason{
 	dlmv1.Reason_REASON_SESSION_EXPIRED, dlmv1.Reason_REASON_SESSION_REVOKED,
-	dlmv1.Reason_REASON_LOCK_REVOKED, dlmv1.Reason_REASON_HOLD_LIMIT,
+	dlmv1.Reason_REASON_LOCK_REVOKED, dlmv1.Reason_REASON_HOLD_LIMIT, dlmv1.Reason_REASON_ABORTED,
 }
 
 func newMetrics(version string, stats func() (replica.Stats, bool), recovery *atomic.Int64) *metrics {
@@ -53,7 +53,7 @@ func newMetrics(version string, stats func() (replica.Stats, bool), recovery *at
 	m := &metrics{
 		version: version, stats: stats, recovery: recovery,
 		grants:   counters("dlm_grants_total", "Locks granted, by mode.", "mode"),
-		losses:   counters("dlm_holds_lost_total", "Holds that ended without being released by their holder, by reason.", "reason"),
+		losses:   counters("dlm_holds_lost_total", "Holds that expired, were revoked, or were given up by their holder, by reason.", "reason"),
 		gaveUp:   counters("dlm_waits_ended_total", "Acquires that left their queue without a grant, by reason.", "reason"),
 		sessions: counters("dlm_sessions_ended_total", "Sessions that ended, by reason.", "reason"),
 		holds:    histogram("dlm_hold_seconds", "How long locks were held.", seconds),

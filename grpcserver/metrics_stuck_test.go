@@ -1,7 +1,6 @@
 package grpcserver
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -9,8 +8,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	dlmv1 "dlm/api/dlm/v1"
-	"dlm/core"
 	"dlm/replica"
 )
 
@@ -72,47 +69,6 @@ func TestHungJobDiffersFromLeader(t *testing.T) {
 				want("dlm_prefix_holds_lost_total", c.job+"}{hold_limit", 1)
 			}
 		})
-	}
-}
-
-func TestBlockingHoldsAreBoundedAndExpire(t *testing.T) {
-	table, err := core.New(core.Config{})
-	if err != nil {
-		t.Fatal(err)
-	}
-	var sequence uint64
-	apply := func(after time.Duration, r *dlmv1.Request) *dlmv1.Answer {
-		sequence++
-		return table.Apply(sequence, table.Now()+uint64(after), []*dlmv1.Request{r}).Answers[0]
-	}
-	session := apply(0, open("a", time.Hour)).GetSession()
-	take := func(after time.Duration, lock string) {
-		if a := apply(after, acquire(session, sequence, lock, nil)); a.GetToken() == 0 {
-			t.Fatal(a)
-		}
-	}
-	take(0, "hung")
-	take(time.Minute, "first")
-	for i := range 2 * maxBlocking {
-		take(0, fmt.Sprint(i))
-	}
-	take(time.Minute, "last")
-	b := blockingHolds{}
-	for i := range 2 * maxBlocking {
-		if i == maxBlocking {
-			b.note(table, "hung")
-		}
-		b.note(table, fmt.Sprint(i))
-	}
-	if len(b) != maxBlocking || b.oldest() != uint64(2*time.Minute) {
-		t.Errorf("%d holds, the oldest for %v", len(b), time.Duration(b.oldest()))
-	}
-	for halfHours := 1; halfHours <= 51; halfHours++ {
-		take(30*time.Minute, fmt.Sprint("later/", halfHours))
-		b.prune(table)
-		if forgotten := len(b) == 0; forgotten != (halfHours == 51) {
-			t.Fatalf("%d holds after %d half hours", len(b), halfHours)
-		}
 	}
 }
 

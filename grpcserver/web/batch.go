@@ -38,6 +38,10 @@ type requestIn struct {
 	Weight    number `json:"weight" doc:"For acquire: number of permits to take. Default 1."`
 	HoldLimit span   `json:"hold_limit" doc:"For acquire: time after which the hold expires. An extend restarts it."`
 	LockDelay span   `json:"lock_delay" doc:"For acquire: how long no client can acquire the lock after this hold is lost."`
+	AtLeast   span   `json:"at_least" doc:"For acquire: if the session expires, the lock is kept until this long after the grant. Pass the same time as keep in the release."`
+
+	endingIn
+	Holds []closedHoldIn `json:"holds" doc:"For close: how single holds end. List lost holds here instead of setting end, which also covers grants that the caller has not seen, and would record them as losses."`
 
 	Acquire number `json:"acquire" doc:"For cancel: sequence of the acquire. That acquire's own result says whether it was granted first."`
 	File    string `json:"file" doc:"For append: file name."`
@@ -168,6 +172,7 @@ func (in *requestIn) operation() (*dlmv1.Request, error) {
 			Lock: in.Lock, Mode: dlmv1.Mode(in.Mode), Value: []byte(in.Value),
 			Permits: uint64(in.Permits), Weight: uint64(in.Weight),
 			HoldLimitNanos: uint64(in.HoldLimit), LockDelayNanos: uint64(in.LockDelay),
+			MinHoldNanos: uint64(in.AtLeast),
 		}
 		op.Several = op.Mode == dlmv1.Mode_MODE_SHARED
 		if in.Wait != nil {
@@ -177,7 +182,7 @@ func (in *requestIn) operation() (*dlmv1.Request, error) {
 	case "cancel":
 		return cancelOf(uint64(in.Acquire)), nil
 	case "release":
-		return releaseOf(in.Lock, uint64(in.Token), 0), nil
+		return in.release(in.Lock, uint64(in.Token), 0)
 	case "extend":
 		return renewOf(in.Lock, uint64(in.Token), in.HoldLimit), nil
 	case "append":
@@ -187,7 +192,7 @@ func (in *requestIn) operation() (*dlmv1.Request, error) {
 	case "renew":
 		return &dlmv1.Request{Op: &dlmv1.Request_KeepAlive{KeepAlive: &dlmv1.KeepAlive{}}}, nil
 	case "close":
-		return closeRequest(), nil
+		return in.close(in.Holds)
 	}
 	return nil, invalid("op must be acquire, cancel, release, extend, append, renew or close, not %.40q", in.Op)
 }

@@ -66,6 +66,7 @@ var statusOf = map[dlmv1.Reason]int{
 	dlmv1.Reason_REASON_STALE_TOKEN:     http.StatusGone,
 	dlmv1.Reason_REASON_LOCK_REVOKED:    http.StatusGone,
 	dlmv1.Reason_REASON_HOLD_LIMIT:      http.StatusGone,
+	dlmv1.Reason_REASON_ABORTED:         http.StatusGone,
 
 	dlmv1.Reason_REASON_NOT_ACQUIRED: http.StatusLocked,
 	dlmv1.Reason_REASON_WAIT_TIMEOUT: http.StatusLocked,

@@ -42,6 +42,9 @@ type party struct {
 	LeftSecs    float64  `json:"lease_seconds,omitempty" doc:"Time until the hold expires unless it is renewed. Holders only."`
 	TimeoutSecs float64  `json:"timeout_seconds,omitempty" doc:"Time until the wait times out. Only for waiters with a timeout."`
 	Revoked     bool     `json:"revoked,omitempty" doc:"True if the hold was revoked. The lock stays blocked until the holder acknowledges that or its lease expires."`
+	Kept        bool     `json:"kept,omitempty" doc:"True if the hold has ended, and the lock is only kept for its minimum hold time."`
+	Expired     bool     `json:"expired,omitempty" doc:"True if a kept hold ended because its session expired."`
+	ExitStatus  *int64   `json:"exit_status,omitempty" doc:"Exit status of a kept hold, as in the history."`
 }
 
 func lockOf(l *dlmv1.LockInfo, stamp uint64) lockInfo {
@@ -57,6 +60,10 @@ func lockOf(l *dlmv1.LockInfo, stamp uint64) lockInfo {
 		p := party{
 			Session: x.GetSession(), Label: x.GetLabel(), Client: x.GetWho(), Mode: modeName(x.GetMode()), Weight: x.GetWeight(), Token: x.GetToken(),
 			AgeSecs: secs(x.GetGranted(), stamp), LeftSecs: secs(stamp, until), Revoked: x.GetRevoked(), Slots: dlmv1.SlotNumbers(x.GetSlots()),
+		}
+		p.Kept, p.Expired = x.GetKept(), x.GetExpired()
+		if x.ExitStatus != nil {
+			p.ExitStatus = new(int64(x.GetExitStatus()))
 		}
 		if utf8.Valid(x.GetValue()) {
 			p.Value = string(x.GetValue())

@@ -89,6 +89,7 @@ type releaseIn struct {
 	Token    number `json:"token" required:"true" doc:"Fencing token of the hold."`
 	To       number `json:"to" doc:"ID of a waiting session that gets the lock ahead of earlier waiters. If it cannot have the lock now, the next waiter gets it as usual."`
 	Sequence number `json:"sequence" doc:"Unused sequence number from an earlier response. With it, the request can be repeated and takes effect only once."`
+	endingIn
 }
 
 type releaseOut struct {
@@ -104,7 +105,11 @@ func (h *Handler) release(c *call, in *releaseIn) (*releaseOut, error) {
 	if err != nil {
 		return nil, err
 	}
-	a, err := h.sendOnce(c, s, releaseOf(c.name, uint64(in.Token), uint64(in.To)), in.Sequence)
+	release, err := in.release(c.name, uint64(in.Token), uint64(in.To))
+	if err != nil {
+		return nil, err
+	}
+	a, err := h.sendOnce(c, s, release, in.Sequence)
 	out := &releaseOut{Lock: c.name, Token: uint64(in.Token), NextToken: a.GetToken()}
 	if s.lone && because(err, dlmv1.Reason_REASON_SESSION_CLOSED) { // the answer to an earlier release was lost
 		out.SessionClosed = true

@@ -33,6 +33,7 @@ var explanations = map[string]string{
 	"hold_limit":      "hold limit reached",
 	"lock_revoked":    "lock revoked",
 	"session_revoked": "session revoked",
+	"aborted":         "aborted: its holder was killed, or lost another lock",
 }
 
 // End describes the end of a hold.
@@ -40,6 +41,8 @@ type End struct {
 	Reason string
 	// Exited is true if the holder reported its command's exit status.
 	Exited bool
+	// GivenUp is true if the holder declared the loss.
+	GivenUp bool
 	// For a revocation: its explanation, and the label and principal of the revoking session.
 	Why, By, ByClient string
 }
@@ -47,7 +50,12 @@ type End struct {
 // String explains the end. The result contains users' text unescaped.
 func (e End) String() string {
 	switch {
-	case e.Exited && e.Reason == "hold_limit": // `dlm lock` also sets a limit to forfeit a lock
+	case e.GivenUp && e.Reason == "session_expired":
+		return "given up: the lease was not renewed in time"
+	case e.GivenUp && e.Reason == "hold_limit":
+		return "given up: the hold limit ran out"
+	// The next two are guesses about `dlm lock` without an Ending, which sets a limit to forfeit a lock.
+	case e.Exited && e.Reason == "hold_limit":
 		return "out of time: hold limit reached, or the lease was about to expire"
 	case e.Exited && e.Reason == "session_expired":
 		return "expired after the command ended: kept by --at-least, or not released in time"

@@ -128,6 +128,7 @@ const (
 	Reason_REASON_OTHER_PERMITS Reason = 29 // the semaphore is in use with a different number of permits, given in `limit`
 	Reason_REASON_DENIED        Reason = 30 // permission denied
 	Reason_REASON_OTHER_UPGRADE Reason = 31 // another holder is already waiting to upgrade; `token` is its token
+	Reason_REASON_ABORTED       Reason = 32 // only in logs and metrics: see Ending.KIND_ABORTED
 )
 
 // Enum value maps for Reason.
@@ -165,6 +166,7 @@ var (
 		29: "REASON_OTHER_PERMITS",
 		30: "REASON_DENIED",
 		31: "REASON_OTHER_UPGRADE",
+		32: "REASON_ABORTED",
 	}
 	Reason_value = map[string]int32{
 		"REASON_OK":              0,
@@ -199,6 +201,7 @@ var (
 		"REASON_OTHER_PERMITS":   29,
 		"REASON_DENIED":          30,
 		"REASON_OTHER_UPGRADE":   31,
+		"REASON_ABORTED":         32,
 	}
 )
 
@@ -227,6 +230,59 @@ func (x Reason) Number() protoreflect.EnumNumber {
 // Deprecated: Use Reason.Descriptor instead.
 func (Reason) EnumDescriptor() ([]byte, []int) {
 	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{1}
+}
+
+type Ending_Kind int32
+
+const (
+	Ending_KIND_FINISHED Ending_Kind = 0
+	// The remaining ones say why the holder gave the hold up. That is a loss, so the lock-delay applies.
+	Ending_KIND_LEASE      Ending_Kind = 1 // the lease ran out, or was about to
+	Ending_KIND_HOLD_LIMIT Ending_Kind = 2 // likewise the hold limit
+	Ending_KIND_ABORTED    Ending_Kind = 3 // another cause, such as the loss of another lock
+)
+
+// Enum value maps for Ending_Kind.
+var (
+	Ending_Kind_name = map[int32]string{
+		0: "KIND_FINISHED",
+		1: "KIND_LEASE",
+		2: "KIND_HOLD_LIMIT",
+		3: "KIND_ABORTED",
+	}
+	Ending_Kind_value = map[string]int32{
+		"KIND_FINISHED":   0,
+		"KIND_LEASE":      1,
+		"KIND_HOLD_LIMIT": 2,
+		"KIND_ABORTED":    3,
+	}
+)
+
+func (x Ending_Kind) Enum() *Ending_Kind {
+	p := new(Ending_Kind)
+	*p = x
+	return p
+}
+
+func (x Ending_Kind) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (Ending_Kind) Descriptor() protoreflect.EnumDescriptor {
+	return file_dlm_v1_dlm_proto_enumTypes[2].Descriptor()
+}
+
+func (Ending_Kind) Type() protoreflect.EnumType {
+	return &file_dlm_v1_dlm_proto_enumTypes[2]
+}
+
+func (x Ending_Kind) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use Ending_Kind.Descriptor instead.
+func (Ending_Kind) EnumDescriptor() ([]byte, []int) {
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{5, 0}
 }
 
 type Notice_Kind int32
@@ -268,11 +324,11 @@ func (x Notice_Kind) String() string {
 }
 
 func (Notice_Kind) Descriptor() protoreflect.EnumDescriptor {
-	return file_dlm_v1_dlm_proto_enumTypes[2].Descriptor()
+	return file_dlm_v1_dlm_proto_enumTypes[3].Descriptor()
 }
 
 func (Notice_Kind) Type() protoreflect.EnumType {
-	return &file_dlm_v1_dlm_proto_enumTypes[2]
+	return &file_dlm_v1_dlm_proto_enumTypes[3]
 }
 
 func (x Notice_Kind) Number() protoreflect.EnumNumber {
@@ -281,7 +337,7 @@ func (x Notice_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Notice_Kind.Descriptor instead.
 func (Notice_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{28, 0}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{29, 0}
 }
 
 type EndedHold_End int32
@@ -297,6 +353,7 @@ const (
 	EndedHold_END_HOLD_LIMIT      EndedHold_End = 6
 	EndedHold_END_REVOKED         EndedHold_End = 7
 	EndedHold_END_SESSION_REVOKED EndedHold_End = 8
+	EndedHold_END_ABORTED         EndedHold_End = 9 // see Ending.KIND_ABORTED
 )
 
 // Enum value maps for EndedHold_End.
@@ -311,6 +368,7 @@ var (
 		6: "END_HOLD_LIMIT",
 		7: "END_REVOKED",
 		8: "END_SESSION_REVOKED",
+		9: "END_ABORTED",
 	}
 	EndedHold_End_value = map[string]int32{
 		"END_UNSPECIFIED":     0,
@@ -322,6 +380,7 @@ var (
 		"END_HOLD_LIMIT":      6,
 		"END_REVOKED":         7,
 		"END_SESSION_REVOKED": 8,
+		"END_ABORTED":         9,
 	}
 )
 
@@ -336,11 +395,11 @@ func (x EndedHold_End) String() string {
 }
 
 func (EndedHold_End) Descriptor() protoreflect.EnumDescriptor {
-	return file_dlm_v1_dlm_proto_enumTypes[3].Descriptor()
+	return file_dlm_v1_dlm_proto_enumTypes[4].Descriptor()
 }
 
 func (EndedHold_End) Type() protoreflect.EnumType {
-	return &file_dlm_v1_dlm_proto_enumTypes[3]
+	return &file_dlm_v1_dlm_proto_enumTypes[4]
 }
 
 func (x EndedHold_End) Number() protoreflect.EnumNumber {
@@ -349,7 +408,7 @@ func (x EndedHold_End) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use EndedHold_End.Descriptor instead.
 func (EndedHold_End) EnumDescriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{40, 0}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{41, 0}
 }
 
 // Request is one operation from a client. It is proposed, logged and applied in this form.
@@ -920,10 +979,15 @@ func (*KeepAlive) Descriptor() ([]byte, []int) {
 	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{3}
 }
 
-// Close ends the session. Its holds are released without a lock-delay, and its pending acquires
-// fail with REASON_SESSION_CLOSED.
+// Close ends the session and its holds. Its pending acquires fail with REASON_SESSION_CLOSED.
 type Close struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// How the holds ended that `holds` does not list. They may include grants that the client has not
+	// seen, so it should list the holds that it gives up instead, if it can.
+	Ending *Ending `protobuf:"bytes,1,opt,name=ending,proto3" json:"ending,omitempty"`
+	// Up to 65,536 holds, by ascending token. The Close may overtake an unanswered Release, so it should
+	// repeat the Ending of that.
+	Holds         []*Close_Hold `protobuf:"bytes,2,rep,name=holds,proto3" json:"holds,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -958,6 +1022,88 @@ func (*Close) Descriptor() ([]byte, []int) {
 	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{4}
 }
 
+func (x *Close) GetEnding() *Ending {
+	if x != nil {
+		return x.Ending
+	}
+	return nil
+}
+
+func (x *Close) GetHolds() []*Close_Hold {
+	if x != nil {
+		return x.Holds
+	}
+	return nil
+}
+
+// Ending says how the work under a hold ended. The history, the log and the metrics follow from it.
+// If it is absent, the work was finished. Send it only if Hello.batch_version is at least 5.
+//
+// If the server has already ended the hold as a loss, only exit_status counts.
+type Ending struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Kind  Ending_Kind            `protobuf:"varint,1,opt,name=kind,proto3,enum=dlm.v1.Ending_Kind" json:"kind,omitempty"`
+	// With KIND_FINISHED: keeps the lock until this long after the grant. The token becomes invalid, and
+	// the hold leaves its session. A Revoke frees it at once. A time above the acquire's min_hold_nanos
+	// is shortened, if an acquire could not ask for it now.
+	KeepNanos uint64 `protobuf:"varint,2,opt,name=keep_nanos,json=keepNanos,proto3" json:"keep_nanos,omitempty"`
+	// The exit status of the work's command, or 128 plus the number of the signal that ended it.
+	ExitStatus    *uint32 `protobuf:"varint,3,opt,name=exit_status,json=exitStatus,proto3,oneof" json:"exit_status,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Ending) Reset() {
+	*x = Ending{}
+	mi := &file_dlm_v1_dlm_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Ending) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Ending) ProtoMessage() {}
+
+func (x *Ending) ProtoReflect() protoreflect.Message {
+	mi := &file_dlm_v1_dlm_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Ending.ProtoReflect.Descriptor instead.
+func (*Ending) Descriptor() ([]byte, []int) {
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *Ending) GetKind() Ending_Kind {
+	if x != nil {
+		return x.Kind
+	}
+	return Ending_KIND_FINISHED
+}
+
+func (x *Ending) GetKeepNanos() uint64 {
+	if x != nil {
+		return x.KeepNanos
+	}
+	return 0
+}
+
+func (x *Ending) GetExitStatus() uint32 {
+	if x != nil && x.ExitStatus != nil {
+		return *x.ExitStatus
+	}
+	return 0
+}
+
 // Acquire requests a lock. If it has to wait, the server pushes a KIND_QUEUED notice, and repeats
 // that for each duplicate of the request.
 //
@@ -978,8 +1124,8 @@ type Acquire struct {
 	// 0 means no limit.
 	HoldLimitNanos uint64 `protobuf:"varint,4,opt,name=hold_limit_nanos,json=holdLimitNanos,proto3" json:"hold_limit_nanos,omitempty"`
 	// If this hold is lost through expiry, its hold limit or a revocation, the lock is not granted
-	// again for this long. A Release or Close that arrives before the server has ended the hold is
-	// voluntary, and causes no delay.
+	// again for this long. A Release or Close that arrives before the server has ended the hold causes
+	// no delay, unless its Ending gives the hold up.
 	LockDelayNanos uint64 `protobuf:"varint,5,opt,name=lock_delay_nanos,json=lockDelayNanos,proto3" json:"lock_delay_nanos,omitempty"`
 	// A value that lookups and watches show for this hold.
 	Value []byte `protobuf:"bytes,6,opt,name=value,proto3" json:"value,omitempty"`
@@ -1032,14 +1178,19 @@ type Acquire struct {
 	//
 	// Such acquires may fill only half of holds_per_session, of waiters_per_lock, and of the client's
 	// quotas of locks and waiters. Beyond that, the server ignores this field.
-	BehindOwn     bool `protobuf:"varint,13,opt,name=behind_own,json=behindOwn,proto3" json:"behind_own,omitempty"`
+	BehindOwn bool `protobuf:"varint,13,opt,name=behind_own,json=behindOwn,proto3" json:"behind_own,omitempty"`
+	// The minimum hold time. If the session expires, the lock is kept until this long after the grant.
+	// A Release or Close keeps it only with Ending.keep_nanos. At most max_hold_limit_nanos, and the
+	// acquire fails if as many holds are kept as Limits.locks allows locks. A mode change inherits what
+	// is left of it. Send it only if Hello.batch_version is at least 5.
+	MinHoldNanos  uint64 `protobuf:"varint,14,opt,name=min_hold_nanos,json=minHoldNanos,proto3" json:"min_hold_nanos,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Acquire) Reset() {
 	*x = Acquire{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[5]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1051,7 +1202,7 @@ func (x *Acquire) String() string {
 func (*Acquire) ProtoMessage() {}
 
 func (x *Acquire) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[5]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1064,7 +1215,7 @@ func (x *Acquire) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Acquire.ProtoReflect.Descriptor instead.
 func (*Acquire) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{5}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Acquire) GetLock() string {
@@ -1158,6 +1309,13 @@ func (x *Acquire) GetBehindOwn() bool {
 	return false
 }
 
+func (x *Acquire) GetMinHoldNanos() uint64 {
+	if x != nil {
+		return x.MinHoldNanos
+	}
+	return 0
+}
+
 // Abandon is logged by the server when the call of an Acquire with `cancel_with_call` ends without
 // an answer, or its leader has been replaced.
 type Abandon struct {
@@ -1172,7 +1330,7 @@ type Abandon struct {
 
 func (x *Abandon) Reset() {
 	*x = Abandon{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[6]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1184,7 +1342,7 @@ func (x *Abandon) String() string {
 func (*Abandon) ProtoMessage() {}
 
 func (x *Abandon) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[6]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1197,7 +1355,7 @@ func (x *Abandon) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Abandon.ProtoReflect.Descriptor instead.
 func (*Abandon) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{6}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Abandon) GetLock() string {
@@ -1236,7 +1394,7 @@ type Cancel struct {
 
 func (x *Cancel) Reset() {
 	*x = Cancel{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[7]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1248,7 +1406,7 @@ func (x *Cancel) String() string {
 func (*Cancel) ProtoMessage() {}
 
 func (x *Cancel) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[7]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1261,7 +1419,7 @@ func (x *Cancel) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Cancel.ProtoReflect.Descriptor instead.
 func (*Cancel) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{7}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Cancel) GetSequence() uint64 {
@@ -1280,14 +1438,16 @@ type Release struct {
 	// Hands the lock over to this session, ahead of earlier waiters. `token` in the answer is the new
 	// holder's token. It is 0 if the session is not waiting or cannot have the lock now, in which
 	// case the lock goes to the next waiter as usual.
-	To            uint64 `protobuf:"varint,3,opt,name=to,proto3" json:"to,omitempty"`
+	To uint64 `protobuf:"varint,3,opt,name=to,proto3" json:"to,omitempty"`
+	// With `to`, it may have only an exit status.
+	Ending        *Ending `protobuf:"bytes,4,opt,name=ending,proto3" json:"ending,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Release) Reset() {
 	*x = Release{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[8]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1299,7 +1459,7 @@ func (x *Release) String() string {
 func (*Release) ProtoMessage() {}
 
 func (x *Release) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[8]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1312,7 +1472,7 @@ func (x *Release) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Release.ProtoReflect.Descriptor instead.
 func (*Release) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{8}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Release) GetLock() string {
@@ -1336,6 +1496,13 @@ func (x *Release) GetTo() uint64 {
 	return 0
 }
 
+func (x *Release) GetEnding() *Ending {
+	if x != nil {
+		return x.Ending
+	}
+	return nil
+}
+
 // SetValue changes the value that lookups and watches show for a hold.
 //
 // Returns: token, and hold_deadline (unchanged).
@@ -1350,7 +1517,7 @@ type SetValue struct {
 
 func (x *SetValue) Reset() {
 	*x = SetValue{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[9]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1362,7 +1529,7 @@ func (x *SetValue) String() string {
 func (*SetValue) ProtoMessage() {}
 
 func (x *SetValue) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[9]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1375,7 +1542,7 @@ func (x *SetValue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetValue.ProtoReflect.Descriptor instead.
 func (*SetValue) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{9}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *SetValue) GetLock() string {
@@ -1401,7 +1568,7 @@ func (x *SetValue) GetValue() []byte {
 
 // ReportExit records how the command ended that ran under a hold of this session, for the lock's
 // history. The hold may have ended already. Nothing else changes. Since Batch.version 4; until then
-// it fails with REASON_UNSUPPORTED.
+// it fails with REASON_UNSUPPORTED. From Batch.version 5 on, use Ending.exit_status instead.
 type ReportExit struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Lock  string                 `protobuf:"bytes,1,opt,name=lock,proto3" json:"lock,omitempty"`
@@ -1414,7 +1581,7 @@ type ReportExit struct {
 
 func (x *ReportExit) Reset() {
 	*x = ReportExit{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[10]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1426,7 +1593,7 @@ func (x *ReportExit) String() string {
 func (*ReportExit) ProtoMessage() {}
 
 func (x *ReportExit) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[10]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1439,7 +1606,7 @@ func (x *ReportExit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportExit.ProtoReflect.Descriptor instead.
 func (*ReportExit) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{10}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *ReportExit) GetLock() string {
@@ -1478,7 +1645,7 @@ type Renew struct {
 
 func (x *Renew) Reset() {
 	*x = Renew{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[11]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1490,7 +1657,7 @@ func (x *Renew) String() string {
 func (*Renew) ProtoMessage() {}
 
 func (x *Renew) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[11]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1503,7 +1670,7 @@ func (x *Renew) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Renew.ProtoReflect.Descriptor instead.
 func (*Renew) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{11}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Renew) GetLock() string {
@@ -1529,9 +1696,10 @@ func (x *Renew) GetHoldLimitNanos() uint64 {
 
 // Revoke takes a lock away from its holders, in any session. Their tokens become invalid
 // immediately. A conflicting grant waits until the holder acknowledges the revocation, by releasing
-// the token or closing its session, or until its lease as of the revocation expires.
+// the token or closing its session, or until its lease as of the revocation expires. A hold that is
+// only kept for its minimum hold time is freed at once.
 //
-// Returns: losses, the revoked holds.
+// Returns: losses, the revoked holds. Those that were only kept have REASON_OK.
 type Revoke struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Lock  string                 `protobuf:"bytes,1,opt,name=lock,proto3" json:"lock,omitempty"`
@@ -1548,7 +1716,7 @@ type Revoke struct {
 
 func (x *Revoke) Reset() {
 	*x = Revoke{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[12]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1560,7 +1728,7 @@ func (x *Revoke) String() string {
 func (*Revoke) ProtoMessage() {}
 
 func (x *Revoke) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[12]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1573,7 +1741,7 @@ func (x *Revoke) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Revoke.ProtoReflect.Descriptor instead.
 func (*Revoke) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{12}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Revoke) GetLock() string {
@@ -1617,7 +1785,7 @@ type RevokeSession struct {
 
 func (x *RevokeSession) Reset() {
 	*x = RevokeSession{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[13]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1629,7 +1797,7 @@ func (x *RevokeSession) String() string {
 func (*RevokeSession) ProtoMessage() {}
 
 func (x *RevokeSession) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[13]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1642,7 +1810,7 @@ func (x *RevokeSession) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeSession.ProtoReflect.Descriptor instead.
 func (*RevokeSession) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{13}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *RevokeSession) GetSession() uint64 {
@@ -1682,7 +1850,7 @@ type Append struct {
 
 func (x *Append) Reset() {
 	*x = Append{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[14]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1694,7 +1862,7 @@ func (x *Append) String() string {
 func (*Append) ProtoMessage() {}
 
 func (x *Append) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[14]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1707,7 +1875,7 @@ func (x *Append) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Append.ProtoReflect.Descriptor instead.
 func (*Append) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{14}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Append) GetFile() string {
@@ -1750,7 +1918,7 @@ type Delete struct {
 
 func (x *Delete) Reset() {
 	*x = Delete{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[15]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1762,7 +1930,7 @@ func (x *Delete) String() string {
 func (*Delete) ProtoMessage() {}
 
 func (x *Delete) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[15]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1775,7 +1943,7 @@ func (x *Delete) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Delete.ProtoReflect.Descriptor instead.
 func (*Delete) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{15}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Delete) GetFile() string {
@@ -1810,7 +1978,7 @@ type SetLimits struct {
 
 func (x *SetLimits) Reset() {
 	*x = SetLimits{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[16]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1822,7 +1990,7 @@ func (x *SetLimits) String() string {
 func (*SetLimits) ProtoMessage() {}
 
 func (x *SetLimits) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[16]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1835,7 +2003,7 @@ func (x *SetLimits) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetLimits.ProtoReflect.Descriptor instead.
 func (*SetLimits) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{16}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *SetLimits) GetLimits() *Limits {
@@ -1856,7 +2024,7 @@ type SetRights struct {
 
 func (x *SetRights) Reset() {
 	*x = SetRights{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[17]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1868,7 +2036,7 @@ func (x *SetRights) String() string {
 func (*SetRights) ProtoMessage() {}
 
 func (x *SetRights) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[17]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1881,7 +2049,7 @@ func (x *SetRights) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetRights.ProtoReflect.Descriptor instead.
 func (*SetRights) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{17}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *SetRights) GetRights() *Rights {
@@ -1906,7 +2074,7 @@ type Rights struct {
 
 func (x *Rights) Reset() {
 	*x = Rights{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[18]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1918,7 +2086,7 @@ func (x *Rights) String() string {
 func (*Rights) ProtoMessage() {}
 
 func (x *Rights) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[18]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1931,7 +2099,7 @@ func (x *Rights) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rights.ProtoReflect.Descriptor instead.
 func (*Rights) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{18}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Rights) GetVersion() uint64 {
@@ -1978,7 +2146,7 @@ type Limits struct {
 
 func (x *Limits) Reset() {
 	*x = Limits{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[19]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1990,7 +2158,7 @@ func (x *Limits) String() string {
 func (*Limits) ProtoMessage() {}
 
 func (x *Limits) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[19]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2003,7 +2171,7 @@ func (x *Limits) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Limits.ProtoReflect.Descriptor instead.
 func (*Limits) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{19}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Limits) GetSessions() uint64 {
@@ -2162,7 +2330,7 @@ type Batch struct {
 
 func (x *Batch) Reset() {
 	*x = Batch{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[20]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2174,7 +2342,7 @@ func (x *Batch) String() string {
 func (*Batch) ProtoMessage() {}
 
 func (x *Batch) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[20]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2187,7 +2355,7 @@ func (x *Batch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Batch.ProtoReflect.Descriptor instead.
 func (*Batch) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{20}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Batch) GetVersion() uint64 {
@@ -2261,7 +2429,7 @@ type Members struct {
 
 func (x *Members) Reset() {
 	*x = Members{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[21]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2273,7 +2441,7 @@ func (x *Members) String() string {
 func (*Members) ProtoMessage() {}
 
 func (x *Members) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[21]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2286,7 +2454,7 @@ func (x *Members) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Members.ProtoReflect.Descriptor instead.
 func (*Members) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{21}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Members) GetMembers() []*Member {
@@ -2327,7 +2495,7 @@ type Former struct {
 
 func (x *Former) Reset() {
 	*x = Former{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[22]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2339,7 +2507,7 @@ func (x *Former) String() string {
 func (*Former) ProtoMessage() {}
 
 func (x *Former) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[22]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2352,7 +2520,7 @@ func (x *Former) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Former.ProtoReflect.Descriptor instead.
 func (*Former) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{22}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Former) GetClusterId() []byte {
@@ -2401,7 +2569,7 @@ type Member struct {
 
 func (x *Member) Reset() {
 	*x = Member{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[23]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2413,7 +2581,7 @@ func (x *Member) String() string {
 func (*Member) ProtoMessage() {}
 
 func (x *Member) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[23]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2426,7 +2594,7 @@ func (x *Member) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Member.ProtoReflect.Descriptor instead.
 func (*Member) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{23}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Member) GetId() uint64 {
@@ -2512,7 +2680,7 @@ type Answer struct {
 
 func (x *Answer) Reset() {
 	*x = Answer{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[24]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2524,7 +2692,7 @@ func (x *Answer) String() string {
 func (*Answer) ProtoMessage() {}
 
 func (x *Answer) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[24]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2537,7 +2705,7 @@ func (x *Answer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Answer.ProtoReflect.Descriptor instead.
 func (*Answer) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{24}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Answer) GetSession() uint64 {
@@ -2709,7 +2877,7 @@ type SlotRange struct {
 
 func (x *SlotRange) Reset() {
 	*x = SlotRange{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[25]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2721,7 +2889,7 @@ func (x *SlotRange) String() string {
 func (*SlotRange) ProtoMessage() {}
 
 func (x *SlotRange) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[25]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2734,7 +2902,7 @@ func (x *SlotRange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SlotRange.ProtoReflect.Descriptor instead.
 func (*SlotRange) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{25}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *SlotRange) GetFirst() uint64 {
@@ -2766,7 +2934,7 @@ type Hold struct {
 
 func (x *Hold) Reset() {
 	*x = Hold{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[26]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2778,7 +2946,7 @@ func (x *Hold) String() string {
 func (*Hold) ProtoMessage() {}
 
 func (x *Hold) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[26]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2791,7 +2959,7 @@ func (x *Hold) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Hold.ProtoReflect.Descriptor instead.
 func (*Hold) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{26}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *Hold) GetLock() string {
@@ -2842,7 +3010,7 @@ type Loss struct {
 
 func (x *Loss) Reset() {
 	*x = Loss{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[27]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2854,7 +3022,7 @@ func (x *Loss) String() string {
 func (*Loss) ProtoMessage() {}
 
 func (x *Loss) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[27]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2867,7 +3035,7 @@ func (x *Loss) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Loss.ProtoReflect.Descriptor instead.
 func (*Loss) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{27}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *Loss) GetLock() string {
@@ -2916,7 +3084,7 @@ type Notice struct {
 
 func (x *Notice) Reset() {
 	*x = Notice{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[28]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2928,7 +3096,7 @@ func (x *Notice) String() string {
 func (*Notice) ProtoMessage() {}
 
 func (x *Notice) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[28]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2941,7 +3109,7 @@ func (x *Notice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Notice.ProtoReflect.Descriptor instead.
 func (*Notice) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{28}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *Notice) GetKind() Notice_Kind {
@@ -3025,7 +3193,7 @@ type Read struct {
 
 func (x *Read) Reset() {
 	*x = Read{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[29]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3037,7 +3205,7 @@ func (x *Read) String() string {
 func (*Read) ProtoMessage() {}
 
 func (x *Read) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[29]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3050,7 +3218,7 @@ func (x *Read) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Read.ProtoReflect.Descriptor instead.
 func (*Read) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{29}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *Read) GetId() uint64 {
@@ -3268,7 +3436,7 @@ type GetLock struct {
 
 func (x *GetLock) Reset() {
 	*x = GetLock{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[30]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3280,7 +3448,7 @@ func (x *GetLock) String() string {
 func (*GetLock) ProtoMessage() {}
 
 func (x *GetLock) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[30]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3293,7 +3461,7 @@ func (x *GetLock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetLock.ProtoReflect.Descriptor instead.
 func (*GetLock) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{30}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *GetLock) GetLock() string {
@@ -3334,7 +3502,7 @@ type ListLocks struct {
 
 func (x *ListLocks) Reset() {
 	*x = ListLocks{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[31]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3346,7 +3514,7 @@ func (x *ListLocks) String() string {
 func (*ListLocks) ProtoMessage() {}
 
 func (x *ListLocks) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[31]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3359,7 +3527,7 @@ func (x *ListLocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListLocks.ProtoReflect.Descriptor instead.
 func (*ListLocks) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{31}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *ListLocks) GetPrefix() string {
@@ -3412,7 +3580,7 @@ type WatchLocks struct {
 
 func (x *WatchLocks) Reset() {
 	*x = WatchLocks{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[32]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3424,7 +3592,7 @@ func (x *WatchLocks) String() string {
 func (*WatchLocks) ProtoMessage() {}
 
 func (x *WatchLocks) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[32]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3437,7 +3605,7 @@ func (x *WatchLocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchLocks.ProtoReflect.Descriptor instead.
 func (*WatchLocks) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{32}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *WatchLocks) GetPrefix() string {
@@ -3481,7 +3649,7 @@ type ListSessions struct {
 
 func (x *ListSessions) Reset() {
 	*x = ListSessions{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[33]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3493,7 +3661,7 @@ func (x *ListSessions) String() string {
 func (*ListSessions) ProtoMessage() {}
 
 func (x *ListSessions) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[33]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3506,7 +3674,7 @@ func (x *ListSessions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSessions.ProtoReflect.Descriptor instead.
 func (*ListSessions) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{33}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *ListSessions) GetAfter() uint64 {
@@ -3536,7 +3704,7 @@ type CheckToken struct {
 
 func (x *CheckToken) Reset() {
 	*x = CheckToken{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[34]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3548,7 +3716,7 @@ func (x *CheckToken) String() string {
 func (*CheckToken) ProtoMessage() {}
 
 func (x *CheckToken) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[34]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3561,7 +3729,7 @@ func (x *CheckToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckToken.ProtoReflect.Descriptor instead.
 func (*CheckToken) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{34}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *CheckToken) GetLock() string {
@@ -3592,7 +3760,7 @@ type ListFiles struct {
 
 func (x *ListFiles) Reset() {
 	*x = ListFiles{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[35]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3604,7 +3772,7 @@ func (x *ListFiles) String() string {
 func (*ListFiles) ProtoMessage() {}
 
 func (x *ListFiles) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[35]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3617,7 +3785,7 @@ func (x *ListFiles) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListFiles.ProtoReflect.Descriptor instead.
 func (*ListFiles) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{35}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *ListFiles) GetPrefix() string {
@@ -3657,7 +3825,7 @@ type ReadFile struct {
 
 func (x *ReadFile) Reset() {
 	*x = ReadFile{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[36]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3669,7 +3837,7 @@ func (x *ReadFile) String() string {
 func (*ReadFile) ProtoMessage() {}
 
 func (x *ReadFile) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[36]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3682,7 +3850,7 @@ func (x *ReadFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadFile.ProtoReflect.Descriptor instead.
 func (*ReadFile) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{36}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *ReadFile) GetFile() string {
@@ -3714,7 +3882,7 @@ type GetStatus struct {
 
 func (x *GetStatus) Reset() {
 	*x = GetStatus{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[37]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3726,7 +3894,7 @@ func (x *GetStatus) String() string {
 func (*GetStatus) ProtoMessage() {}
 
 func (x *GetStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[37]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3739,7 +3907,7 @@ func (x *GetStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetStatus.ProtoReflect.Descriptor instead.
 func (*GetStatus) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{37}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{38}
 }
 
 // ListHolds lists a session's holds, except revoked ones. The list is empty if no such session is
@@ -3766,7 +3934,7 @@ type ListHolds struct {
 
 func (x *ListHolds) Reset() {
 	*x = ListHolds{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[38]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3778,7 +3946,7 @@ func (x *ListHolds) String() string {
 func (*ListHolds) ProtoMessage() {}
 
 func (x *ListHolds) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[38]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3791,7 +3959,7 @@ func (x *ListHolds) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListHolds.ProtoReflect.Descriptor instead.
 func (*ListHolds) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{38}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *ListHolds) GetSession() uint64 {
@@ -3837,7 +4005,7 @@ type ListHistory struct {
 
 func (x *ListHistory) Reset() {
 	*x = ListHistory{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[39]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3849,7 +4017,7 @@ func (x *ListHistory) String() string {
 func (*ListHistory) ProtoMessage() {}
 
 func (x *ListHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[39]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3862,7 +4030,7 @@ func (x *ListHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListHistory.ProtoReflect.Descriptor instead.
 func (*ListHistory) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{39}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *ListHistory) GetPrefix() string {
@@ -3923,17 +4091,21 @@ type EndedHold struct {
 	Why     string `protobuf:"bytes,13,opt,name=why,proto3" json:"why,omitempty"`
 	ByLabel string `protobuf:"bytes,14,opt,name=by_label,json=byLabel,proto3" json:"by_label,omitempty"`
 	ByWho   string `protobuf:"bytes,15,opt,name=by_who,json=byWho,proto3" json:"by_who,omitempty"`
-	// Set if the holder sent ReportExit.
+	// Set if the holder sent one.
 	ExitStatus *uint32 `protobuf:"varint,16,opt,name=exit_status,json=exitStatus,proto3,oneof" json:"exit_status,omitempty"`
 	// The stamp at which the hold ended.
-	Ended         uint64 `protobuf:"varint,17,opt,name=ended,proto3" json:"ended,omitempty"`
+	Ended uint64 `protobuf:"varint,17,opt,name=ended,proto3" json:"ended,omitempty"`
+	// The holder declared the loss, before the server would have found it.
+	GivenUp bool `protobuf:"varint,18,opt,name=given_up,json=givenUp,proto3" json:"given_up,omitempty"`
+	// Of a semaphore hold. Since Batch.version 5.
+	Slots         []*SlotRange `protobuf:"bytes,19,rep,name=slots,proto3" json:"slots,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *EndedHold) Reset() {
 	*x = EndedHold{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[40]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3945,7 +4117,7 @@ func (x *EndedHold) String() string {
 func (*EndedHold) ProtoMessage() {}
 
 func (x *EndedHold) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[40]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3958,7 +4130,7 @@ func (x *EndedHold) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndedHold.ProtoReflect.Descriptor instead.
 func (*EndedHold) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{40}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *EndedHold) GetNumber() uint64 {
@@ -4080,6 +4252,20 @@ func (x *EndedHold) GetEnded() uint64 {
 	return 0
 }
 
+func (x *EndedHold) GetGivenUp() bool {
+	if x != nil {
+		return x.GivenUp
+	}
+	return false
+}
+
+func (x *EndedHold) GetSlots() []*SlotRange {
+	if x != nil {
+		return x.Slots
+	}
+	return nil
+}
+
 // ListMembers lists the cluster's members.
 //
 // Returns: members, as the leader sees them.
@@ -4091,7 +4277,7 @@ type ListMembers struct {
 
 func (x *ListMembers) Reset() {
 	*x = ListMembers{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[41]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4103,7 +4289,7 @@ func (x *ListMembers) String() string {
 func (*ListMembers) ProtoMessage() {}
 
 func (x *ListMembers) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[41]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4116,7 +4302,7 @@ func (x *ListMembers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListMembers.ProtoReflect.Descriptor instead.
 func (*ListMembers) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{41}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{42}
 }
 
 // GetRights reads the permissions, or checks one permission if `verb` is set.
@@ -4137,7 +4323,7 @@ type GetRights struct {
 
 func (x *GetRights) Reset() {
 	*x = GetRights{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[42]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4149,7 +4335,7 @@ func (x *GetRights) String() string {
 func (*GetRights) ProtoMessage() {}
 
 func (x *GetRights) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[42]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4162,7 +4348,7 @@ func (x *GetRights) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRights.ProtoReflect.Descriptor instead.
 func (*GetRights) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{42}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *GetRights) GetWho() string {
@@ -4228,7 +4414,7 @@ type ReadAnswer struct {
 
 func (x *ReadAnswer) Reset() {
 	*x = ReadAnswer{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[43]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4240,7 +4426,7 @@ func (x *ReadAnswer) String() string {
 func (*ReadAnswer) ProtoMessage() {}
 
 func (x *ReadAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[43]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4253,7 +4439,7 @@ func (x *ReadAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadAnswer.ProtoReflect.Descriptor instead.
 func (*ReadAnswer) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{43}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *ReadAnswer) GetId() uint64 {
@@ -4453,7 +4639,7 @@ type LockInfo struct {
 
 func (x *LockInfo) Reset() {
 	*x = LockInfo{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[44]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4465,7 +4651,7 @@ func (x *LockInfo) String() string {
 func (*LockInfo) ProtoMessage() {}
 
 func (x *LockInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[44]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4478,7 +4664,7 @@ func (x *LockInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LockInfo.ProtoReflect.Descriptor instead.
 func (*LockInfo) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{44}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *LockInfo) GetLock() string {
@@ -4547,15 +4733,22 @@ type Holder struct {
 	// The number of permits held. 0 if the hold is exclusive or the lock is not used as a semaphore.
 	Weight uint64 `protobuf:"varint,10,opt,name=weight,proto3" json:"weight,omitempty"`
 	// The authenticated principal that owns the session.
-	Who           string       `protobuf:"bytes,11,opt,name=who,proto3" json:"who,omitempty"`
-	Slots         []*SlotRange `protobuf:"bytes,12,rep,name=slots,proto3" json:"slots,omitempty"`
+	Who   string       `protobuf:"bytes,11,opt,name=who,proto3" json:"who,omitempty"`
+	Slots []*SlotRange `protobuf:"bytes,12,rep,name=slots,proto3" json:"slots,omitempty"`
+	// The hold has ended and its token is invalid. It blocks the lock until hold_deadline, the end of
+	// its minimum hold time. session_deadline has the same value.
+	Kept bool `protobuf:"varint,13,opt,name=kept,proto3" json:"kept,omitempty"`
+	// For a kept hold: its session expired before it was released.
+	Expired bool `protobuf:"varint,14,opt,name=expired,proto3" json:"expired,omitempty"`
+	// For a kept hold: as in its Ending.
+	ExitStatus    *uint32 `protobuf:"varint,15,opt,name=exit_status,json=exitStatus,proto3,oneof" json:"exit_status,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Holder) Reset() {
 	*x = Holder{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[45]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4567,7 +4760,7 @@ func (x *Holder) String() string {
 func (*Holder) ProtoMessage() {}
 
 func (x *Holder) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[45]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4580,7 +4773,7 @@ func (x *Holder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Holder.ProtoReflect.Descriptor instead.
 func (*Holder) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{45}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *Holder) GetSession() uint64 {
@@ -4667,6 +4860,27 @@ func (x *Holder) GetSlots() []*SlotRange {
 	return nil
 }
 
+func (x *Holder) GetKept() bool {
+	if x != nil {
+		return x.Kept
+	}
+	return false
+}
+
+func (x *Holder) GetExpired() bool {
+	if x != nil {
+		return x.Expired
+	}
+	return false
+}
+
+func (x *Holder) GetExitStatus() uint32 {
+	if x != nil && x.ExitStatus != nil {
+		return *x.ExitStatus
+	}
+	return 0
+}
+
 type Waiter struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	Session  uint64                 `protobuf:"varint,1,opt,name=session,proto3" json:"session,omitempty"`
@@ -4691,7 +4905,7 @@ type Waiter struct {
 
 func (x *Waiter) Reset() {
 	*x = Waiter{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[46]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4703,7 +4917,7 @@ func (x *Waiter) String() string {
 func (*Waiter) ProtoMessage() {}
 
 func (x *Waiter) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[46]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4716,7 +4930,7 @@ func (x *Waiter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Waiter.ProtoReflect.Descriptor instead.
 func (*Waiter) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{46}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *Waiter) GetSession() uint64 {
@@ -4814,7 +5028,7 @@ type SessionInfo struct {
 
 func (x *SessionInfo) Reset() {
 	*x = SessionInfo{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[47]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4826,7 +5040,7 @@ func (x *SessionInfo) String() string {
 func (*SessionInfo) ProtoMessage() {}
 
 func (x *SessionInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[47]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4839,7 +5053,7 @@ func (x *SessionInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionInfo.ProtoReflect.Descriptor instead.
 func (*SessionInfo) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{47}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *SessionInfo) GetSession() uint64 {
@@ -4925,7 +5139,7 @@ type FileInfo struct {
 
 func (x *FileInfo) Reset() {
 	*x = FileInfo{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[48]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4937,7 +5151,7 @@ func (x *FileInfo) String() string {
 func (*FileInfo) ProtoMessage() {}
 
 func (x *FileInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[48]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4950,7 +5164,7 @@ func (x *FileInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FileInfo.ProtoReflect.Descriptor instead.
 func (*FileInfo) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{48}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *FileInfo) GetFile() string {
@@ -5023,7 +5237,7 @@ type MemberInfo struct {
 
 func (x *MemberInfo) Reset() {
 	*x = MemberInfo{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[49]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5035,7 +5249,7 @@ func (x *MemberInfo) String() string {
 func (*MemberInfo) ProtoMessage() {}
 
 func (x *MemberInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[49]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5048,7 +5262,7 @@ func (x *MemberInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberInfo.ProtoReflect.Descriptor instead.
 func (*MemberInfo) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{49}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *MemberInfo) GetMember() *Member {
@@ -5183,7 +5397,7 @@ type Status struct {
 
 func (x *Status) Reset() {
 	*x = Status{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[50]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5195,7 +5409,7 @@ func (x *Status) String() string {
 func (*Status) ProtoMessage() {}
 
 func (x *Status) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[50]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5208,7 +5422,7 @@ func (x *Status) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Status.ProtoReflect.Descriptor instead.
 func (*Status) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{50}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *Status) GetClusterId() []byte {
@@ -5306,7 +5520,7 @@ type ClientFrame struct {
 
 func (x *ClientFrame) Reset() {
 	*x = ClientFrame{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[51]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5318,7 +5532,7 @@ func (x *ClientFrame) String() string {
 func (*ClientFrame) ProtoMessage() {}
 
 func (x *ClientFrame) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[51]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5331,7 +5545,7 @@ func (x *ClientFrame) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClientFrame.ProtoReflect.Descriptor instead.
 func (*ClientFrame) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{51}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *ClientFrame) GetRequests() []*Request {
@@ -5362,7 +5576,7 @@ type ServerFrame struct {
 
 func (x *ServerFrame) Reset() {
 	*x = ServerFrame{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[52]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5374,7 +5588,7 @@ func (x *ServerFrame) String() string {
 func (*ServerFrame) ProtoMessage() {}
 
 func (x *ServerFrame) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[52]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5387,7 +5601,7 @@ func (x *ServerFrame) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServerFrame.ProtoReflect.Descriptor instead.
 func (*ServerFrame) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{52}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *ServerFrame) GetHello() *Hello {
@@ -5456,7 +5670,7 @@ type Hello struct {
 
 func (x *Hello) Reset() {
 	*x = Hello{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[53]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5468,7 +5682,7 @@ func (x *Hello) String() string {
 func (*Hello) ProtoMessage() {}
 
 func (x *Hello) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[53]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5481,7 +5695,7 @@ func (x *Hello) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Hello.ProtoReflect.Descriptor instead.
 func (*Hello) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{53}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *Hello) GetClusterId() []byte {
@@ -5576,7 +5790,7 @@ type BackupRequest struct {
 
 func (x *BackupRequest) Reset() {
 	*x = BackupRequest{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[54]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5588,7 +5802,7 @@ func (x *BackupRequest) String() string {
 func (*BackupRequest) ProtoMessage() {}
 
 func (x *BackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[54]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5601,7 +5815,7 @@ func (x *BackupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupRequest.ProtoReflect.Descriptor instead.
 func (*BackupRequest) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{54}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{55}
 }
 
 // BackupPart is the next chunk of a backup file. Package replica/backup defines the format.
@@ -5614,7 +5828,7 @@ type BackupPart struct {
 
 func (x *BackupPart) Reset() {
 	*x = BackupPart{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[55]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5626,7 +5840,7 @@ func (x *BackupPart) String() string {
 func (*BackupPart) ProtoMessage() {}
 
 func (x *BackupPart) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[55]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5639,7 +5853,7 @@ func (x *BackupPart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupPart.ProtoReflect.Descriptor instead.
 func (*BackupPart) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{55}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *BackupPart) GetData() []byte {
@@ -5667,7 +5881,7 @@ type ChangeMembersRequest struct {
 
 func (x *ChangeMembersRequest) Reset() {
 	*x = ChangeMembersRequest{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[56]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5679,7 +5893,7 @@ func (x *ChangeMembersRequest) String() string {
 func (*ChangeMembersRequest) ProtoMessage() {}
 
 func (x *ChangeMembersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[56]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5692,7 +5906,7 @@ func (x *ChangeMembersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeMembersRequest.ProtoReflect.Descriptor instead.
 func (*ChangeMembersRequest) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{56}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *ChangeMembersRequest) GetOp() isChangeMembersRequest_Op {
@@ -5757,7 +5971,7 @@ type RemoveMember struct {
 
 func (x *RemoveMember) Reset() {
 	*x = RemoveMember{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[57]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5769,7 +5983,7 @@ func (x *RemoveMember) String() string {
 func (*RemoveMember) ProtoMessage() {}
 
 func (x *RemoveMember) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[57]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5782,7 +5996,7 @@ func (x *RemoveMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveMember.ProtoReflect.Descriptor instead.
 func (*RemoveMember) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{57}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *RemoveMember) GetId() uint64 {
@@ -5811,7 +6025,7 @@ type TransferLead struct {
 
 func (x *TransferLead) Reset() {
 	*x = TransferLead{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[58]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5823,7 +6037,7 @@ func (x *TransferLead) String() string {
 func (*TransferLead) ProtoMessage() {}
 
 func (x *TransferLead) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[58]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5836,7 +6050,7 @@ func (x *TransferLead) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferLead.ProtoReflect.Descriptor instead.
 func (*TransferLead) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{58}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *TransferLead) GetFrom() uint64 {
@@ -5862,7 +6076,7 @@ type ChangeMembersAnswer struct {
 
 func (x *ChangeMembersAnswer) Reset() {
 	*x = ChangeMembersAnswer{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[59]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5874,7 +6088,7 @@ func (x *ChangeMembersAnswer) String() string {
 func (*ChangeMembersAnswer) ProtoMessage() {}
 
 func (x *ChangeMembersAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[59]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5887,7 +6101,7 @@ func (x *ChangeMembersAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeMembersAnswer.ProtoReflect.Descriptor instead.
 func (*ChangeMembersAnswer) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{59}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *ChangeMembersAnswer) GetDone() bool {
@@ -5911,7 +6125,7 @@ type FoundRequest struct {
 
 func (x *FoundRequest) Reset() {
 	*x = FoundRequest{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[60]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5923,7 +6137,7 @@ func (x *FoundRequest) String() string {
 func (*FoundRequest) ProtoMessage() {}
 
 func (x *FoundRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[60]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5936,7 +6150,7 @@ func (x *FoundRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FoundRequest.ProtoReflect.Descriptor instead.
 func (*FoundRequest) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{60}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *FoundRequest) GetBy() string {
@@ -5963,7 +6177,7 @@ type FoundAnswer struct {
 
 func (x *FoundAnswer) Reset() {
 	*x = FoundAnswer{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[61]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5975,7 +6189,7 @@ func (x *FoundAnswer) String() string {
 func (*FoundAnswer) ProtoMessage() {}
 
 func (x *FoundAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[61]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5988,12 +6202,64 @@ func (x *FoundAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FoundAnswer.ProtoReflect.Descriptor instead.
 func (*FoundAnswer) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{61}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *FoundAnswer) GetClusterId() []byte {
 	if x != nil {
 		return x.ClusterId
+	}
+	return nil
+}
+
+type Close_Hold struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Token         uint64                 `protobuf:"varint,1,opt,name=token,proto3" json:"token,omitempty"`
+	Ending        *Ending                `protobuf:"bytes,2,opt,name=ending,proto3" json:"ending,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Close_Hold) Reset() {
+	*x = Close_Hold{}
+	mi := &file_dlm_v1_dlm_proto_msgTypes[63]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Close_Hold) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Close_Hold) ProtoMessage() {}
+
+func (x *Close_Hold) ProtoReflect() protoreflect.Message {
+	mi := &file_dlm_v1_dlm_proto_msgTypes[63]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Close_Hold.ProtoReflect.Descriptor instead.
+func (*Close_Hold) Descriptor() ([]byte, []int) {
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{4, 0}
+}
+
+func (x *Close_Hold) GetToken() uint64 {
+	if x != nil {
+		return x.Token
+	}
+	return 0
+}
+
+func (x *Close_Hold) GetEnding() *Ending {
+	if x != nil {
+		return x.Ending
 	}
 	return nil
 }
@@ -6038,8 +6304,26 @@ const file_dlm_v1_dlm_proto_rawDesc = "" +
 	"\x06Attach\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12\x1a\n" +
 	"\breplaces\x18\x02 \x01(\x04R\breplaces\"\v\n" +
-	"\tKeepAlive\"\a\n" +
-	"\x05Close\"\xa1\x03\n" +
+	"\tKeepAlive\"\x9f\x01\n" +
+	"\x05Close\x12&\n" +
+	"\x06ending\x18\x01 \x01(\v2\x0e.dlm.v1.EndingR\x06ending\x12(\n" +
+	"\x05holds\x18\x02 \x03(\v2\x12.dlm.v1.Close.HoldR\x05holds\x1aD\n" +
+	"\x04Hold\x12\x14\n" +
+	"\x05token\x18\x01 \x01(\x04R\x05token\x12&\n" +
+	"\x06ending\x18\x02 \x01(\v2\x0e.dlm.v1.EndingR\x06ending\"\xd8\x01\n" +
+	"\x06Ending\x12'\n" +
+	"\x04kind\x18\x01 \x01(\x0e2\x13.dlm.v1.Ending.KindR\x04kind\x12\x1d\n" +
+	"\n" +
+	"keep_nanos\x18\x02 \x01(\x04R\tkeepNanos\x12$\n" +
+	"\vexit_status\x18\x03 \x01(\rH\x00R\n" +
+	"exitStatus\x88\x01\x01\"P\n" +
+	"\x04Kind\x12\x11\n" +
+	"\rKIND_FINISHED\x10\x00\x12\x0e\n" +
+	"\n" +
+	"KIND_LEASE\x10\x01\x12\x13\n" +
+	"\x0fKIND_HOLD_LIMIT\x10\x02\x12\x10\n" +
+	"\fKIND_ABORTED\x10\x03B\x0e\n" +
+	"\f_exit_status\"\xc7\x03\n" +
 	"\aAcquire\x12\x12\n" +
 	"\x04lock\x18\x01 \x01(\tR\x04lock\x12 \n" +
 	"\x04mode\x18\x02 \x01(\x0e2\f.dlm.v1.ModeR\x04mode\x12\"\n" +
@@ -6056,18 +6340,20 @@ const file_dlm_v1_dlm_proto_rawDesc = "" +
 	"\x04also\x18\v \x03(\tR\x04also\x12\x1a\n" +
 	"\breplaces\x18\f \x01(\x04R\breplaces\x12\x1d\n" +
 	"\n" +
-	"behind_own\x18\r \x01(\bR\tbehindOwnB\r\n" +
+	"behind_own\x18\r \x01(\bR\tbehindOwn\x12$\n" +
+	"\x0emin_hold_nanos\x18\x0e \x01(\x04R\fminHoldNanosB\r\n" +
 	"\v_wait_nanos\"M\n" +
 	"\aAbandon\x12\x12\n" +
 	"\x04lock\x18\x01 \x01(\tR\x04lock\x12\x1a\n" +
 	"\bsequence\x18\x02 \x01(\x04R\bsequence\x12\x12\n" +
 	"\x04also\x18\x03 \x03(\tR\x04also\"$\n" +
 	"\x06Cancel\x12\x1a\n" +
-	"\bsequence\x18\x01 \x01(\x04R\bsequence\"C\n" +
+	"\bsequence\x18\x01 \x01(\x04R\bsequence\"k\n" +
 	"\aRelease\x12\x12\n" +
 	"\x04lock\x18\x01 \x01(\tR\x04lock\x12\x14\n" +
 	"\x05token\x18\x02 \x01(\x04R\x05token\x12\x0e\n" +
-	"\x02to\x18\x03 \x01(\x04R\x02to\"J\n" +
+	"\x02to\x18\x03 \x01(\x04R\x02to\x12&\n" +
+	"\x06ending\x18\x04 \x01(\v2\x0e.dlm.v1.EndingR\x06ending\"J\n" +
 	"\bSetValue\x12\x12\n" +
 	"\x04lock\x18\x01 \x01(\tR\x04lock\x12\x14\n" +
 	"\x05token\x18\x02 \x01(\x04R\x05token\x12\x14\n" +
@@ -6273,7 +6559,7 @@ const file_dlm_v1_dlm_proto_rawDesc = "" +
 	"\x04lock\x18\x02 \x01(\tR\x04lock\x12\x14\n" +
 	"\x05after\x18\x03 \x01(\x04R\x05after\x12\x14\n" +
 	"\x05limit\x18\x04 \x01(\x04R\x05limit\x12\x16\n" +
-	"\x06losses\x18\x05 \x01(\bR\x06losses\"\xcd\x05\n" +
+	"\x06losses\x18\x05 \x01(\bR\x06losses\"\xa2\x06\n" +
 	"\tEndedHold\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x04R\x06number\x12\x12\n" +
 	"\x04lock\x18\x02 \x01(\tR\x04lock\x12 \n" +
@@ -6294,7 +6580,9 @@ const file_dlm_v1_dlm_proto_rawDesc = "" +
 	"\x06by_who\x18\x0f \x01(\tR\x05byWho\x12$\n" +
 	"\vexit_status\x18\x10 \x01(\rH\x00R\n" +
 	"exitStatus\x88\x01\x01\x12\x14\n" +
-	"\x05ended\x18\x11 \x01(\x04R\x05ended\"\xc6\x01\n" +
+	"\x05ended\x18\x11 \x01(\x04R\x05ended\x12\x19\n" +
+	"\bgiven_up\x18\x12 \x01(\bR\agivenUp\x12'\n" +
+	"\x05slots\x18\x13 \x03(\v2\x11.dlm.v1.SlotRangeR\x05slots\"\xd7\x01\n" +
 	"\x03End\x12\x13\n" +
 	"\x0fEND_UNSPECIFIED\x10\x00\x12\x10\n" +
 	"\fEND_RELEASED\x10\x01\x12\x13\n" +
@@ -6304,7 +6592,8 @@ const file_dlm_v1_dlm_proto_rawDesc = "" +
 	"\x13END_SESSION_EXPIRED\x10\x05\x12\x12\n" +
 	"\x0eEND_HOLD_LIMIT\x10\x06\x12\x0f\n" +
 	"\vEND_REVOKED\x10\a\x12\x17\n" +
-	"\x13END_SESSION_REVOKED\x10\bB\x0e\n" +
+	"\x13END_SESSION_REVOKED\x10\b\x12\x0f\n" +
+	"\vEND_ABORTED\x10\tB\x0e\n" +
 	"\f_exit_status\"\r\n" +
 	"\vListMembers\"E\n" +
 	"\tGetRights\x12\x10\n" +
@@ -6346,7 +6635,7 @@ const file_dlm_v1_dlm_proto_rawDesc = "" +
 	"\rdelayed_until\x18\x04 \x01(\x04R\fdelayedUntil\x12\x12\n" +
 	"\x04more\x18\x05 \x01(\bR\x04more\x12\x18\n" +
 	"\apermits\x18\x06 \x01(\x04R\apermits\x12\x14\n" +
-	"\x05taken\x18\a \x01(\x04R\x05taken\"\xdd\x02\n" +
+	"\x05taken\x18\a \x01(\x04R\x05taken\"\xc1\x03\n" +
 	"\x06Holder\x12\x18\n" +
 	"\asession\x18\x01 \x01(\x04R\asession\x12\x14\n" +
 	"\x05label\x18\x02 \x01(\tR\x05label\x12 \n" +
@@ -6360,7 +6649,12 @@ const file_dlm_v1_dlm_proto_rawDesc = "" +
 	"\x06weight\x18\n" +
 	" \x01(\x04R\x06weight\x12\x10\n" +
 	"\x03who\x18\v \x01(\tR\x03who\x12'\n" +
-	"\x05slots\x18\f \x03(\v2\x11.dlm.v1.SlotRangeR\x05slots\"\xa9\x02\n" +
+	"\x05slots\x18\f \x03(\v2\x11.dlm.v1.SlotRangeR\x05slots\x12\x12\n" +
+	"\x04kept\x18\r \x01(\bR\x04kept\x12\x18\n" +
+	"\aexpired\x18\x0e \x01(\bR\aexpired\x12$\n" +
+	"\vexit_status\x18\x0f \x01(\rH\x00R\n" +
+	"exitStatus\x88\x01\x01B\x0e\n" +
+	"\f_exit_status\"\xa9\x02\n" +
 	"\x06Waiter\x12\x18\n" +
 	"\asession\x18\x01 \x01(\x04R\asession\x12\x14\n" +
 	"\x05label\x18\x02 \x01(\tR\x05label\x12 \n" +
@@ -6477,7 +6771,7 @@ const file_dlm_v1_dlm_proto_rawDesc = "" +
 	"cluster_id\x18\x01 \x01(\fR\tclusterId*+\n" +
 	"\x04Mode\x12\x12\n" +
 	"\x0eMODE_EXCLUSIVE\x10\x00\x12\x0f\n" +
-	"\vMODE_SHARED\x10\x01*\x80\x06\n" +
+	"\vMODE_SHARED\x10\x01*\x94\x06\n" +
 	"\x06Reason\x12\r\n" +
 	"\tREASON_OK\x10\x00\x12\x12\n" +
 	"\x0eREASON_INVALID\x10\x01\x12\x15\n" +
@@ -6511,7 +6805,8 @@ const file_dlm_v1_dlm_proto_rawDesc = "" +
 	"\x12REASON_UNSUPPORTED\x10\x1c\x12\x18\n" +
 	"\x14REASON_OTHER_PERMITS\x10\x1d\x12\x11\n" +
 	"\rREASON_DENIED\x10\x1e\x12\x18\n" +
-	"\x14REASON_OTHER_UPGRADE\x10\x1fB\x16Z\x14dlm/api/dlm/v1;dlmv1b\x06proto3"
+	"\x14REASON_OTHER_UPGRADE\x10\x1f\x12\x12\n" +
+	"\x0eREASON_ABORTED\x10 B\x16Z\x14dlm/api/dlm/v1;dlmv1b\x06proto3"
 
 var (
 	file_dlm_v1_dlm_proto_rawDescOnce sync.Once
@@ -6525,160 +6820,169 @@ func file_dlm_v1_dlm_proto_rawDescGZIP() []byte {
 	return file_dlm_v1_dlm_proto_rawDescData
 }
 
-var file_dlm_v1_dlm_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
-var file_dlm_v1_dlm_proto_msgTypes = make([]protoimpl.MessageInfo, 62)
+var file_dlm_v1_dlm_proto_enumTypes = make([]protoimpl.EnumInfo, 5)
+var file_dlm_v1_dlm_proto_msgTypes = make([]protoimpl.MessageInfo, 64)
 var file_dlm_v1_dlm_proto_goTypes = []any{
 	(Mode)(0),                    // 0: dlm.v1.Mode
 	(Reason)(0),                  // 1: dlm.v1.Reason
-	(Notice_Kind)(0),             // 2: dlm.v1.Notice.Kind
-	(EndedHold_End)(0),           // 3: dlm.v1.EndedHold.End
-	(*Request)(nil),              // 4: dlm.v1.Request
-	(*Open)(nil),                 // 5: dlm.v1.Open
-	(*Attach)(nil),               // 6: dlm.v1.Attach
-	(*KeepAlive)(nil),            // 7: dlm.v1.KeepAlive
-	(*Close)(nil),                // 8: dlm.v1.Close
-	(*Acquire)(nil),              // 9: dlm.v1.Acquire
-	(*Abandon)(nil),              // 10: dlm.v1.Abandon
-	(*Cancel)(nil),               // 11: dlm.v1.Cancel
-	(*Release)(nil),              // 12: dlm.v1.Release
-	(*SetValue)(nil),             // 13: dlm.v1.SetValue
-	(*ReportExit)(nil),           // 14: dlm.v1.ReportExit
-	(*Renew)(nil),                // 15: dlm.v1.Renew
-	(*Revoke)(nil),               // 16: dlm.v1.Revoke
-	(*RevokeSession)(nil),        // 17: dlm.v1.RevokeSession
-	(*Append)(nil),               // 18: dlm.v1.Append
-	(*Delete)(nil),               // 19: dlm.v1.Delete
-	(*SetLimits)(nil),            // 20: dlm.v1.SetLimits
-	(*SetRights)(nil),            // 21: dlm.v1.SetRights
-	(*Rights)(nil),               // 22: dlm.v1.Rights
-	(*Limits)(nil),               // 23: dlm.v1.Limits
-	(*Batch)(nil),                // 24: dlm.v1.Batch
-	(*Members)(nil),              // 25: dlm.v1.Members
-	(*Former)(nil),               // 26: dlm.v1.Former
-	(*Member)(nil),               // 27: dlm.v1.Member
-	(*Answer)(nil),               // 28: dlm.v1.Answer
-	(*SlotRange)(nil),            // 29: dlm.v1.SlotRange
-	(*Hold)(nil),                 // 30: dlm.v1.Hold
-	(*Loss)(nil),                 // 31: dlm.v1.Loss
-	(*Notice)(nil),               // 32: dlm.v1.Notice
-	(*Read)(nil),                 // 33: dlm.v1.Read
-	(*GetLock)(nil),              // 34: dlm.v1.GetLock
-	(*ListLocks)(nil),            // 35: dlm.v1.ListLocks
-	(*WatchLocks)(nil),           // 36: dlm.v1.WatchLocks
-	(*ListSessions)(nil),         // 37: dlm.v1.ListSessions
-	(*CheckToken)(nil),           // 38: dlm.v1.CheckToken
-	(*ListFiles)(nil),            // 39: dlm.v1.ListFiles
-	(*ReadFile)(nil),             // 40: dlm.v1.ReadFile
-	(*GetStatus)(nil),            // 41: dlm.v1.GetStatus
-	(*ListHolds)(nil),            // 42: dlm.v1.ListHolds
-	(*ListHistory)(nil),          // 43: dlm.v1.ListHistory
-	(*EndedHold)(nil),            // 44: dlm.v1.EndedHold
-	(*ListMembers)(nil),          // 45: dlm.v1.ListMembers
-	(*GetRights)(nil),            // 46: dlm.v1.GetRights
-	(*ReadAnswer)(nil),           // 47: dlm.v1.ReadAnswer
-	(*LockInfo)(nil),             // 48: dlm.v1.LockInfo
-	(*Holder)(nil),               // 49: dlm.v1.Holder
-	(*Waiter)(nil),               // 50: dlm.v1.Waiter
-	(*SessionInfo)(nil),          // 51: dlm.v1.SessionInfo
-	(*FileInfo)(nil),             // 52: dlm.v1.FileInfo
-	(*MemberInfo)(nil),           // 53: dlm.v1.MemberInfo
-	(*Status)(nil),               // 54: dlm.v1.Status
-	(*ClientFrame)(nil),          // 55: dlm.v1.ClientFrame
-	(*ServerFrame)(nil),          // 56: dlm.v1.ServerFrame
-	(*Hello)(nil),                // 57: dlm.v1.Hello
-	(*BackupRequest)(nil),        // 58: dlm.v1.BackupRequest
-	(*BackupPart)(nil),           // 59: dlm.v1.BackupPart
-	(*ChangeMembersRequest)(nil), // 60: dlm.v1.ChangeMembersRequest
-	(*RemoveMember)(nil),         // 61: dlm.v1.RemoveMember
-	(*TransferLead)(nil),         // 62: dlm.v1.TransferLead
-	(*ChangeMembersAnswer)(nil),  // 63: dlm.v1.ChangeMembersAnswer
-	(*FoundRequest)(nil),         // 64: dlm.v1.FoundRequest
-	(*FoundAnswer)(nil),          // 65: dlm.v1.FoundAnswer
+	(Ending_Kind)(0),             // 2: dlm.v1.Ending.Kind
+	(Notice_Kind)(0),             // 3: dlm.v1.Notice.Kind
+	(EndedHold_End)(0),           // 4: dlm.v1.EndedHold.End
+	(*Request)(nil),              // 5: dlm.v1.Request
+	(*Open)(nil),                 // 6: dlm.v1.Open
+	(*Attach)(nil),               // 7: dlm.v1.Attach
+	(*KeepAlive)(nil),            // 8: dlm.v1.KeepAlive
+	(*Close)(nil),                // 9: dlm.v1.Close
+	(*Ending)(nil),               // 10: dlm.v1.Ending
+	(*Acquire)(nil),              // 11: dlm.v1.Acquire
+	(*Abandon)(nil),              // 12: dlm.v1.Abandon
+	(*Cancel)(nil),               // 13: dlm.v1.Cancel
+	(*Release)(nil),              // 14: dlm.v1.Release
+	(*SetValue)(nil),             // 15: dlm.v1.SetValue
+	(*ReportExit)(nil),           // 16: dlm.v1.ReportExit
+	(*Renew)(nil),                // 17: dlm.v1.Renew
+	(*Revoke)(nil),               // 18: dlm.v1.Revoke
+	(*RevokeSession)(nil),        // 19: dlm.v1.RevokeSession
+	(*Append)(nil),               // 20: dlm.v1.Append
+	(*Delete)(nil),               // 21: dlm.v1.Delete
+	(*SetLimits)(nil),            // 22: dlm.v1.SetLimits
+	(*SetRights)(nil),            // 23: dlm.v1.SetRights
+	(*Rights)(nil),               // 24: dlm.v1.Rights
+	(*Limits)(nil),               // 25: dlm.v1.Limits
+	(*Batch)(nil),                // 26: dlm.v1.Batch
+	(*Members)(nil),              // 27: dlm.v1.Members
+	(*Former)(nil),               // 28: dlm.v1.Former
+	(*Member)(nil),               // 29: dlm.v1.Member
+	(*Answer)(nil),               // 30: dlm.v1.Answer
+	(*SlotRange)(nil),            // 31: dlm.v1.SlotRange
+	(*Hold)(nil),                 // 32: dlm.v1.Hold
+	(*Loss)(nil),                 // 33: dlm.v1.Loss
+	(*Notice)(nil),               // 34: dlm.v1.Notice
+	(*Read)(nil),                 // 35: dlm.v1.Read
+	(*GetLock)(nil),              // 36: dlm.v1.GetLock
+	(*ListLocks)(nil),            // 37: dlm.v1.ListLocks
+	(*WatchLocks)(nil),           // 38: dlm.v1.WatchLocks
+	(*ListSessions)(nil),         // 39: dlm.v1.ListSessions
+	(*CheckToken)(nil),           // 40: dlm.v1.CheckToken
+	(*ListFiles)(nil),            // 41: dlm.v1.ListFiles
+	(*ReadFile)(nil),             // 42: dlm.v1.ReadFile
+	(*GetStatus)(nil),            // 43: dlm.v1.GetStatus
+	(*ListHolds)(nil),            // 44: dlm.v1.ListHolds
+	(*ListHistory)(nil),          // 45: dlm.v1.ListHistory
+	(*EndedHold)(nil),            // 46: dlm.v1.EndedHold
+	(*ListMembers)(nil),          // 47: dlm.v1.ListMembers
+	(*GetRights)(nil),            // 48: dlm.v1.GetRights
+	(*ReadAnswer)(nil),           // 49: dlm.v1.ReadAnswer
+	(*LockInfo)(nil),             // 50: dlm.v1.LockInfo
+	(*Holder)(nil),               // 51: dlm.v1.Holder
+	(*Waiter)(nil),               // 52: dlm.v1.Waiter
+	(*SessionInfo)(nil),          // 53: dlm.v1.SessionInfo
+	(*FileInfo)(nil),             // 54: dlm.v1.FileInfo
+	(*MemberInfo)(nil),           // 55: dlm.v1.MemberInfo
+	(*Status)(nil),               // 56: dlm.v1.Status
+	(*ClientFrame)(nil),          // 57: dlm.v1.ClientFrame
+	(*ServerFrame)(nil),          // 58: dlm.v1.ServerFrame
+	(*Hello)(nil),                // 59: dlm.v1.Hello
+	(*BackupRequest)(nil),        // 60: dlm.v1.BackupRequest
+	(*BackupPart)(nil),           // 61: dlm.v1.BackupPart
+	(*ChangeMembersRequest)(nil), // 62: dlm.v1.ChangeMembersRequest
+	(*RemoveMember)(nil),         // 63: dlm.v1.RemoveMember
+	(*TransferLead)(nil),         // 64: dlm.v1.TransferLead
+	(*ChangeMembersAnswer)(nil),  // 65: dlm.v1.ChangeMembersAnswer
+	(*FoundRequest)(nil),         // 66: dlm.v1.FoundRequest
+	(*FoundAnswer)(nil),          // 67: dlm.v1.FoundAnswer
+	(*Close_Hold)(nil),           // 68: dlm.v1.Close.Hold
 }
 var file_dlm_v1_dlm_proto_depIdxs = []int32{
-	5,  // 0: dlm.v1.Request.open:type_name -> dlm.v1.Open
-	6,  // 1: dlm.v1.Request.attach:type_name -> dlm.v1.Attach
-	7,  // 2: dlm.v1.Request.keep_alive:type_name -> dlm.v1.KeepAlive
-	8,  // 3: dlm.v1.Request.close:type_name -> dlm.v1.Close
-	9,  // 4: dlm.v1.Request.acquire:type_name -> dlm.v1.Acquire
-	11, // 5: dlm.v1.Request.cancel:type_name -> dlm.v1.Cancel
-	12, // 6: dlm.v1.Request.release:type_name -> dlm.v1.Release
-	15, // 7: dlm.v1.Request.renew:type_name -> dlm.v1.Renew
-	16, // 8: dlm.v1.Request.revoke:type_name -> dlm.v1.Revoke
-	17, // 9: dlm.v1.Request.revoke_session:type_name -> dlm.v1.RevokeSession
-	18, // 10: dlm.v1.Request.append:type_name -> dlm.v1.Append
-	19, // 11: dlm.v1.Request.delete:type_name -> dlm.v1.Delete
-	20, // 12: dlm.v1.Request.set_limits:type_name -> dlm.v1.SetLimits
-	10, // 13: dlm.v1.Request.abandon:type_name -> dlm.v1.Abandon
-	13, // 14: dlm.v1.Request.set_value:type_name -> dlm.v1.SetValue
-	21, // 15: dlm.v1.Request.set_rights:type_name -> dlm.v1.SetRights
-	14, // 16: dlm.v1.Request.report_exit:type_name -> dlm.v1.ReportExit
-	0,  // 17: dlm.v1.Acquire.mode:type_name -> dlm.v1.Mode
-	23, // 18: dlm.v1.SetLimits.limits:type_name -> dlm.v1.Limits
-	22, // 19: dlm.v1.SetRights.rights:type_name -> dlm.v1.Rights
-	4,  // 20: dlm.v1.Batch.requests:type_name -> dlm.v1.Request
-	25, // 21: dlm.v1.Batch.members:type_name -> dlm.v1.Members
-	27, // 22: dlm.v1.Members.members:type_name -> dlm.v1.Member
-	26, // 23: dlm.v1.Members.former:type_name -> dlm.v1.Former
-	27, // 24: dlm.v1.Former.members:type_name -> dlm.v1.Member
-	1,  // 25: dlm.v1.Answer.reason:type_name -> dlm.v1.Reason
-	1,  // 26: dlm.v1.Answer.cancelled:type_name -> dlm.v1.Reason
-	30, // 27: dlm.v1.Answer.holds:type_name -> dlm.v1.Hold
-	31, // 28: dlm.v1.Answer.losses:type_name -> dlm.v1.Loss
-	29, // 29: dlm.v1.Answer.slots:type_name -> dlm.v1.SlotRange
-	0,  // 30: dlm.v1.Hold.mode:type_name -> dlm.v1.Mode
-	29, // 31: dlm.v1.Hold.slots:type_name -> dlm.v1.SlotRange
-	1,  // 32: dlm.v1.Loss.reason:type_name -> dlm.v1.Reason
-	2,  // 33: dlm.v1.Notice.kind:type_name -> dlm.v1.Notice.Kind
-	1,  // 34: dlm.v1.Notice.reason:type_name -> dlm.v1.Reason
-	34, // 35: dlm.v1.Read.get_lock:type_name -> dlm.v1.GetLock
-	35, // 36: dlm.v1.Read.list_locks:type_name -> dlm.v1.ListLocks
-	37, // 37: dlm.v1.Read.list_sessions:type_name -> dlm.v1.ListSessions
-	38, // 38: dlm.v1.Read.check_token:type_name -> dlm.v1.CheckToken
-	39, // 39: dlm.v1.Read.list_files:type_name -> dlm.v1.ListFiles
-	40, // 40: dlm.v1.Read.read_file:type_name -> dlm.v1.ReadFile
-	41, // 41: dlm.v1.Read.get_status:type_name -> dlm.v1.GetStatus
-	42, // 42: dlm.v1.Read.list_holds:type_name -> dlm.v1.ListHolds
-	45, // 43: dlm.v1.Read.list_members:type_name -> dlm.v1.ListMembers
-	36, // 44: dlm.v1.Read.watch_locks:type_name -> dlm.v1.WatchLocks
-	46, // 45: dlm.v1.Read.get_rights:type_name -> dlm.v1.GetRights
-	43, // 46: dlm.v1.Read.list_history:type_name -> dlm.v1.ListHistory
-	49, // 47: dlm.v1.GetLock.after_holder:type_name -> dlm.v1.Holder
-	50, // 48: dlm.v1.GetLock.after_waiter:type_name -> dlm.v1.Waiter
-	30, // 49: dlm.v1.ListHolds.after:type_name -> dlm.v1.Hold
-	0,  // 50: dlm.v1.EndedHold.mode:type_name -> dlm.v1.Mode
-	3,  // 51: dlm.v1.EndedHold.end:type_name -> dlm.v1.EndedHold.End
-	1,  // 52: dlm.v1.ReadAnswer.reason:type_name -> dlm.v1.Reason
-	48, // 53: dlm.v1.ReadAnswer.lock:type_name -> dlm.v1.LockInfo
-	48, // 54: dlm.v1.ReadAnswer.locks:type_name -> dlm.v1.LockInfo
-	51, // 55: dlm.v1.ReadAnswer.sessions:type_name -> dlm.v1.SessionInfo
-	52, // 56: dlm.v1.ReadAnswer.files:type_name -> dlm.v1.FileInfo
-	54, // 57: dlm.v1.ReadAnswer.status:type_name -> dlm.v1.Status
-	30, // 58: dlm.v1.ReadAnswer.holds:type_name -> dlm.v1.Hold
-	53, // 59: dlm.v1.ReadAnswer.members:type_name -> dlm.v1.MemberInfo
-	22, // 60: dlm.v1.ReadAnswer.rights:type_name -> dlm.v1.Rights
-	31, // 61: dlm.v1.ReadAnswer.losses:type_name -> dlm.v1.Loss
-	44, // 62: dlm.v1.ReadAnswer.history:type_name -> dlm.v1.EndedHold
-	49, // 63: dlm.v1.LockInfo.holders:type_name -> dlm.v1.Holder
-	50, // 64: dlm.v1.LockInfo.waiters:type_name -> dlm.v1.Waiter
-	0,  // 65: dlm.v1.Holder.mode:type_name -> dlm.v1.Mode
-	29, // 66: dlm.v1.Holder.slots:type_name -> dlm.v1.SlotRange
-	0,  // 67: dlm.v1.Waiter.mode:type_name -> dlm.v1.Mode
-	27, // 68: dlm.v1.MemberInfo.member:type_name -> dlm.v1.Member
-	23, // 69: dlm.v1.Status.limits:type_name -> dlm.v1.Limits
-	4,  // 70: dlm.v1.ClientFrame.requests:type_name -> dlm.v1.Request
-	33, // 71: dlm.v1.ClientFrame.reads:type_name -> dlm.v1.Read
-	57, // 72: dlm.v1.ServerFrame.hello:type_name -> dlm.v1.Hello
-	28, // 73: dlm.v1.ServerFrame.answers:type_name -> dlm.v1.Answer
-	47, // 74: dlm.v1.ServerFrame.reads:type_name -> dlm.v1.ReadAnswer
-	32, // 75: dlm.v1.ServerFrame.notices:type_name -> dlm.v1.Notice
-	61, // 76: dlm.v1.ChangeMembersRequest.remove:type_name -> dlm.v1.RemoveMember
-	62, // 77: dlm.v1.ChangeMembersRequest.transfer:type_name -> dlm.v1.TransferLead
-	78, // [78:78] is the sub-list for method output_type
-	78, // [78:78] is the sub-list for method input_type
-	78, // [78:78] is the sub-list for extension type_name
-	78, // [78:78] is the sub-list for extension extendee
-	0,  // [0:78] is the sub-list for field type_name
+	6,  // 0: dlm.v1.Request.open:type_name -> dlm.v1.Open
+	7,  // 1: dlm.v1.Request.attach:type_name -> dlm.v1.Attach
+	8,  // 2: dlm.v1.Request.keep_alive:type_name -> dlm.v1.KeepAlive
+	9,  // 3: dlm.v1.Request.close:type_name -> dlm.v1.Close
+	11, // 4: dlm.v1.Request.acquire:type_name -> dlm.v1.Acquire
+	13, // 5: dlm.v1.Request.cancel:type_name -> dlm.v1.Cancel
+	14, // 6: dlm.v1.Request.release:type_name -> dlm.v1.Release
+	17, // 7: dlm.v1.Request.renew:type_name -> dlm.v1.Renew
+	18, // 8: dlm.v1.Request.revoke:type_name -> dlm.v1.Revoke
+	19, // 9: dlm.v1.Request.revoke_session:type_name -> dlm.v1.RevokeSession
+	20, // 10: dlm.v1.Request.append:type_name -> dlm.v1.Append
+	21, // 11: dlm.v1.Request.delete:type_name -> dlm.v1.Delete
+	22, // 12: dlm.v1.Request.set_limits:type_name -> dlm.v1.SetLimits
+	12, // 13: dlm.v1.Request.abandon:type_name -> dlm.v1.Abandon
+	15, // 14: dlm.v1.Request.set_value:type_name -> dlm.v1.SetValue
+	23, // 15: dlm.v1.Request.set_rights:type_name -> dlm.v1.SetRights
+	16, // 16: dlm.v1.Request.report_exit:type_name -> dlm.v1.ReportExit
+	10, // 17: dlm.v1.Close.ending:type_name -> dlm.v1.Ending
+	68, // 18: dlm.v1.Close.holds:type_name -> dlm.v1.Close.Hold
+	2,  // 19: dlm.v1.Ending.kind:type_name -> dlm.v1.Ending.Kind
+	0,  // 20: dlm.v1.Acquire.mode:type_name -> dlm.v1.Mode
+	10, // 21: dlm.v1.Release.ending:type_name -> dlm.v1.Ending
+	25, // 22: dlm.v1.SetLimits.limits:type_name -> dlm.v1.Limits
+	24, // 23: dlm.v1.SetRights.rights:type_name -> dlm.v1.Rights
+	5,  // 24: dlm.v1.Batch.requests:type_name -> dlm.v1.Request
+	27, // 25: dlm.v1.Batch.members:type_name -> dlm.v1.Members
+	29, // 26: dlm.v1.Members.members:type_name -> dlm.v1.Member
+	28, // 27: dlm.v1.Members.former:type_name -> dlm.v1.Former
+	29, // 28: dlm.v1.Former.members:type_name -> dlm.v1.Member
+	1,  // 29: dlm.v1.Answer.reason:type_name -> dlm.v1.Reason
+	1,  // 30: dlm.v1.Answer.cancelled:type_name -> dlm.v1.Reason
+	32, // 31: dlm.v1.Answer.holds:type_name -> dlm.v1.Hold
+	33, // 32: dlm.v1.Answer.losses:type_name -> dlm.v1.Loss
+	31, // 33: dlm.v1.Answer.slots:type_name -> dlm.v1.SlotRange
+	0,  // 34: dlm.v1.Hold.mode:type_name -> dlm.v1.Mode
+	31, // 35: dlm.v1.Hold.slots:type_name -> dlm.v1.SlotRange
+	1,  // 36: dlm.v1.Loss.reason:type_name -> dlm.v1.Reason
+	3,  // 37: dlm.v1.Notice.kind:type_name -> dlm.v1.Notice.Kind
+	1,  // 38: dlm.v1.Notice.reason:type_name -> dlm.v1.Reason
+	36, // 39: dlm.v1.Read.get_lock:type_name -> dlm.v1.GetLock
+	37, // 40: dlm.v1.Read.list_locks:type_name -> dlm.v1.ListLocks
+	39, // 41: dlm.v1.Read.list_sessions:type_name -> dlm.v1.ListSessions
+	40, // 42: dlm.v1.Read.check_token:type_name -> dlm.v1.CheckToken
+	41, // 43: dlm.v1.Read.list_files:type_name -> dlm.v1.ListFiles
+	42, // 44: dlm.v1.Read.read_file:type_name -> dlm.v1.ReadFile
+	43, // 45: dlm.v1.Read.get_status:type_name -> dlm.v1.GetStatus
+	44, // 46: dlm.v1.Read.list_holds:type_name -> dlm.v1.ListHolds
+	47, // 47: dlm.v1.Read.list_members:type_name -> dlm.v1.ListMembers
+	38, // 48: dlm.v1.Read.watch_locks:type_name -> dlm.v1.WatchLocks
+	48, // 49: dlm.v1.Read.get_rights:type_name -> dlm.v1.GetRights
+	45, // 50: dlm.v1.Read.list_history:type_name -> dlm.v1.ListHistory
+	51, // 51: dlm.v1.GetLock.after_holder:type_name -> dlm.v1.Holder
+	52, // 52: dlm.v1.GetLock.after_waiter:type_name -> dlm.v1.Waiter
+	32, // 53: dlm.v1.ListHolds.after:type_name -> dlm.v1.Hold
+	0,  // 54: dlm.v1.EndedHold.mode:type_name -> dlm.v1.Mode
+	4,  // 55: dlm.v1.EndedHold.end:type_name -> dlm.v1.EndedHold.End
+	31, // 56: dlm.v1.EndedHold.slots:type_name -> dlm.v1.SlotRange
+	1,  // 57: dlm.v1.ReadAnswer.reason:type_name -> dlm.v1.Reason
+	50, // 58: dlm.v1.ReadAnswer.lock:type_name -> dlm.v1.LockInfo
+	50, // 59: dlm.v1.ReadAnswer.locks:type_name -> dlm.v1.LockInfo
+	53, // 60: dlm.v1.ReadAnswer.sessions:type_name -> dlm.v1.SessionInfo
+	54, // 61: dlm.v1.ReadAnswer.files:type_name -> dlm.v1.FileInfo
+	56, // 62: dlm.v1.ReadAnswer.status:type_name -> dlm.v1.Status
+	32, // 63: dlm.v1.ReadAnswer.holds:type_name -> dlm.v1.Hold
+	55, // 64: dlm.v1.ReadAnswer.members:type_name -> dlm.v1.MemberInfo
+	24, // 65: dlm.v1.ReadAnswer.rights:type_name -> dlm.v1.Rights
+	33, // 66: dlm.v1.ReadAnswer.losses:type_name -> dlm.v1.Loss
+	46, // 67: dlm.v1.ReadAnswer.history:type_name -> dlm.v1.EndedHold
+	51, // 68: dlm.v1.LockInfo.holders:type_name -> dlm.v1.Holder
+	52, // 69: dlm.v1.LockInfo.waiters:type_name -> dlm.v1.Waiter
+	0,  // 70: dlm.v1.Holder.mode:type_name -> dlm.v1.Mode
+	31, // 71: dlm.v1.Holder.slots:type_name -> dlm.v1.SlotRange
+	0,  // 72: dlm.v1.Waiter.mode:type_name -> dlm.v1.Mode
+	29, // 73: dlm.v1.MemberInfo.member:type_name -> dlm.v1.Member
+	25, // 74: dlm.v1.Status.limits:type_name -> dlm.v1.Limits
+	5,  // 75: dlm.v1.ClientFrame.requests:type_name -> dlm.v1.Request
+	35, // 76: dlm.v1.ClientFrame.reads:type_name -> dlm.v1.Read
+	59, // 77: dlm.v1.ServerFrame.hello:type_name -> dlm.v1.Hello
+	30, // 78: dlm.v1.ServerFrame.answers:type_name -> dlm.v1.Answer
+	49, // 79: dlm.v1.ServerFrame.reads:type_name -> dlm.v1.ReadAnswer
+	34, // 80: dlm.v1.ServerFrame.notices:type_name -> dlm.v1.Notice
+	63, // 81: dlm.v1.ChangeMembersRequest.remove:type_name -> dlm.v1.RemoveMember
+	64, // 82: dlm.v1.ChangeMembersRequest.transfer:type_name -> dlm.v1.TransferLead
+	10, // 83: dlm.v1.Close.Hold.ending:type_name -> dlm.v1.Ending
+	84, // [84:84] is the sub-list for method output_type
+	84, // [84:84] is the sub-list for method input_type
+	84, // [84:84] is the sub-list for extension type_name
+	84, // [84:84] is the sub-list for extension extendee
+	0,  // [0:84] is the sub-list for field type_name
 }
 
 func init() { file_dlm_v1_dlm_proto_init() }
@@ -6706,7 +7010,8 @@ func file_dlm_v1_dlm_proto_init() {
 		(*Request_ReportExit)(nil),
 	}
 	file_dlm_v1_dlm_proto_msgTypes[5].OneofWrappers = []any{}
-	file_dlm_v1_dlm_proto_msgTypes[29].OneofWrappers = []any{
+	file_dlm_v1_dlm_proto_msgTypes[6].OneofWrappers = []any{}
+	file_dlm_v1_dlm_proto_msgTypes[30].OneofWrappers = []any{
 		(*Read_GetLock)(nil),
 		(*Read_ListLocks)(nil),
 		(*Read_ListSessions)(nil),
@@ -6720,9 +7025,10 @@ func file_dlm_v1_dlm_proto_init() {
 		(*Read_GetRights)(nil),
 		(*Read_ListHistory)(nil),
 	}
-	file_dlm_v1_dlm_proto_msgTypes[40].OneofWrappers = []any{}
-	file_dlm_v1_dlm_proto_msgTypes[49].OneofWrappers = []any{}
-	file_dlm_v1_dlm_proto_msgTypes[56].OneofWrappers = []any{
+	file_dlm_v1_dlm_proto_msgTypes[41].OneofWrappers = []any{}
+	file_dlm_v1_dlm_proto_msgTypes[46].OneofWrappers = []any{}
+	file_dlm_v1_dlm_proto_msgTypes[50].OneofWrappers = []any{}
+	file_dlm_v1_dlm_proto_msgTypes[57].OneofWrappers = []any{
 		(*ChangeMembersRequest_Remove)(nil),
 		(*ChangeMembersRequest_Transfer)(nil),
 	}
@@ -6731,8 +7037,8 @@ func file_dlm_v1_dlm_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_dlm_v1_dlm_proto_rawDesc), len(file_dlm_v1_dlm_proto_rawDesc)),
-			NumEnums:      4,
-			NumMessages:   62,
+			NumEnums:      5,
+			NumMessages:   64,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -44,7 +44,7 @@ func badTexts(t *testing.T, m proto.Message, op protoreflect.FieldDescriptor, ba
 		found += badText(t, m, field, bad, op)
 		if sub := field.Message(); sub != nil {
 			for j := range sub.Fields().Len() {
-				if further := sub.Fields().Get(j); further.Message() != nil && further.Message().Name() != "SlotRange" { // it has only numbers
+				if further := sub.Fields().Get(j); further.Message() != nil && !onlyNumbers(further.Message()) {
 					t.Errorf("%s is a message further down", further.FullName())
 				}
 				found += badText(t, m, sub.Fields().Get(j), bad, op, field)
@@ -52,6 +52,15 @@ func badTexts(t *testing.T, m proto.Message, op protoreflect.FieldDescriptor, ba
 		}
 	}
 	return found
+}
+
+func onlyNumbers(m protoreflect.MessageDescriptor) bool {
+	for i := range m.Fields().Len() {
+		if f := m.Fields().Get(i); f.Kind() == protoreflect.StringKind || f.Message() != nil {
+			return false
+		}
+	}
+	return true
 }
 
 // badText tries one string, which lies in the message that the path leads to.

@@ -8,6 +8,8 @@ func (x *Open) Understood() bool          { return len(x.unknownFields) == 0 }
 func (x *Attach) Understood() bool        { return len(x.unknownFields) == 0 }
 func (x *KeepAlive) Understood() bool     { return len(x.unknownFields) == 0 }
 func (x *Close) Understood() bool         { return len(x.unknownFields) == 0 }
+func (x *Close_Hold) Understood() bool    { return len(x.unknownFields) == 0 }
+func (x *Ending) Understood() bool        { return len(x.unknownFields) == 0 }
 func (x *Acquire) Understood() bool       { return len(x.unknownFields) == 0 }
 func (x *Cancel) Understood() bool        { return len(x.unknownFields) == 0 }
 func (x *Release) Understood() bool       { return len(x.unknownFields) == 0 }

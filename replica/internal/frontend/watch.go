@@ -76,7 +76,8 @@ const maxEntryChangeBytes = 2 << 20
 // changedBy reports whether an event changes a lock, and whether it changes its holders.
 func changedBy(k core.EventKind) (lock, holders bool) {
 	switch k {
-	case core.EventGranted, core.EventReleased, core.EventLost, core.EventUnblocked, core.EventRevalued:
+	case core.EventGranted, core.EventReleased, core.EventLost, core.EventUnblocked, core.EventRevalued,
+		core.EventKeepOver:
 		return true, true
 	case core.EventQueued, core.EventGaveUp, core.EventDelayOver:
 		return true, false

@@ -37,11 +37,25 @@ func (l *LogChecker) ended(k *logLock, h *logHold, end dlmv1.EndedHold_End) *dlm
 	if h.shared {
 		r.Mode = dlmv1.Mode_MODE_SHARED
 	}
+	if l.version >= core.Version5 {
+		r.Slots = rangesOf(h.slots)
+	}
 	notable := isLoss(r) || len(h.exits) > 0 || r.GetHeldNanos() >= uint64(time.Second)
 	if notable && !h.Revoked && l.version >= core.Version4 {
 		l.history = append(l.history, &endedHold{index: l.Index, record: r, exits: h.exits})
 	}
 	return r
+}
+
+// rangesOf merges ascending slot numbers into ranges.
+func rangesOf(slots []uint64) (ranges []*dlmv1.SlotRange) {
+	for i, n := range slots {
+		if i == 0 || slots[i-1] != n-1 {
+			ranges = append(ranges, &dlmv1.SlotRange{First: n})
+		}
+		ranges[len(ranges)-1].Count++
+	}
+	return ranges
 }
 
 func isLoss(r *dlmv1.EndedHold) bool { return r.GetEnd() >= dlmv1.EndedHold_END_SESSION_EXPIRED }

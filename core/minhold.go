@@ -1,0 +1,111 @@
+package core
+
+import dlmv1 "dlm/api/dlm/v1"
+
+// A hold that ends before its minimum hold time is kept. Its token is invalid, and its end is in the
+// history, but it stays in its lock's list, where it conflicts with acquires like any other hold.
+//
+//	valid --released with Ending.keep_nanos--+--> kept --minimum hold time over, or revoked--> gone
+//	      --its session expires--------------+
+//
+// A kept hold leaves its session, so it lasts whatever becomes of that, and the session's own acquires
+// wait for it like everybody's. Nobody works under it, so a revocation need not wait for anybody.
+
+// keptState says why a hold is kept, if it is.
+type keptState uint8
+
+const (
+	notKept      keptState = iota
+	keptFinished           // its holder released it
+	keptLost               // its session expired
+)
+
+func (h *hold) kept() bool { return h.options != nil && h.options.kept != notKept }
+
+// valid reports whether the hold's token is current.
+func (h *hold) valid() bool { return !h.revoked && !h.kept() }
+
+// checkMinimumHold bounds the number of kept holds (G10), which no session's limit covers.
+func (c *Core) checkMinimumHold(op *dlmv1.Acquire) rejection {
+	if op.MinHoldNanos == 0 || c.mayKeepAnother() {
+		return rejection{}
+	}
+	const format = "too many holds are kept for their minimum hold time: %d, and the limit on locks is %d"
+	return limitReached(c.limits.Locks, format, uint64(c.locks.keptCount))
+}
+
+func (c *Core) mayKeepAnother() bool { return uint64(c.locks.keptCount) < c.limits.Locks }
+
+// allowedMinimum applies the limits to the minimum hold time of a release. What the acquire asked for
+// was checked then, and is always allowed.
+func (c *Core) allowedMinimum(h *hold, asked uint64) uint64 {
+	allowed := h.options.get().minHold
+	if c.mayKeepAnother() {
+		allowed = max(allowed, c.limits.MaxHoldLimitNanos)
+	}
+	return min(asked, allowed)
+}
+
+// restOfMinimum returns what is left of a minimum hold time, which counts from the hold's grant.
+func (c *Core) restOfMinimum(h *hold, minimum uint64) uint64 {
+	return minimum - min(minimum, c.now-h.granted)
+}
+
+// endOrKeep ends a valid hold, but keeps it if it has lasted for less than minimum.
+func (c *Core) endOrKeep(h *hold, outcome holdOutcome, minimum uint64) {
+	rest := c.restOfMinimum(h, minimum)
+	if rest == 0 {
+		c.endHold(h, outcome)
+		return
+	}
+	options, s := c.changeOptions(h), h.session
+	options.kept = keptFinished
+	if outcome == holdLost {
+		options.kept = keptLost
+		c.applyLockDelay(h)
+	}
+	options.suspended = nil // no downgrade can follow
+	c.setExpiry(h, dueHold, c.after(rest))
+	s.holds.remove(h)
+	s.usage.add(-1, 0)
+	h.session = formerHolder(s.id, s.label, clientName(s.who))
+	h.session.holds.push(h)
+	c.locks.countKept(h, 1)
+	c.failUpgrade(h.lock, h.token)
+	c.serve(h.lock) // the upgrade may have been holding up the queue
+}
+
+// formerHolder returns the session of one kept hold. It only describes the holder, and is in no table.
+func formerHolder(id uint64, label, who string) *session {
+	return &session{id: id, label: label, who: who, ended: true}
+}
+
+// countKept counts kept holds, in total and for their clients' quotas.
+func (t *lockTable) countKept(h *hold, n int) {
+	t.keptCount += n
+	if who := h.session.who; who != "" {
+		addCount(t.keptBy, who, n)
+	}
+}
+
+// freeKept removes a kept hold, and serves the queue. by is the session that revoked it, or 0.
+func (c *Core) freeKept(h *hold, by uint64, why string) {
+	c.event(Event{
+		Kind: EventKeepOver, Shared: h.mode == dlmv1.Mode_MODE_SHARED, Session: h.session.id,
+		Lock: h.lock.name, Token: h.token, Since: h.granted, By: by, Why: why,
+	})
+	c.locks.countKept(h, -1)
+	c.endHold(h, holdReleased) // if it was lost, its lock-delay began then
+}
+
+func checkKept(h *hold) error {
+	switch {
+	case h.kept() != h.session.ended:
+		return broken("hold %d has the state %d, and its session has ended: %v", h.token, h.options.get().kept, h.session.ended)
+	case h.kept() && h.revoked:
+		return broken("hold %d is both kept and revoked", h.token)
+	case h.kept() && h.expiry == nil:
+		return broken("hold %d is kept forever", h.token)
+	}
+	return nil
+}
