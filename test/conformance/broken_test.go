@@ -57,8 +57,8 @@ var bugs = []bug{
 	{"python", "one-copy-for-an-address", frozenBehindBalancer, noLoss, []edit{
 		{"_cluster.py", "len(servers) < _FEW_COPIES", "False"},
 	}},
-	{"asyncio", "never-forfeits", lostLeader, noOrphans, []edit{
-		{"_hold.py", "self.set_timer(self._forfeit_at(), self._forfeit)", "pass"},
+	{"asyncio", "never-gives-up", lostLeader, noOrphans, []edit{
+		{"_hold.py", "self.set_timer(self._expiry(), self._give_up)", "pass"},
 	}},
 	{"asyncio", "never-cancels", cancellation, noOrphans, []edit{
 		{"_claim.py", "elif self._call.done or not self._call.sequence:", "elif True:"},

@@ -107,7 +107,7 @@ func atLeast(r *run) {
 }
 
 // atLeastAfterClose has a minimum hold time that outlasts every wait. So a release or a close that
-// waits for it never ends, and the lock is free only if the library has released it.
+// waits for it never ends, and the lock is free only if the library has not had it kept.
 func atLeastAfterClose(r *run) {
 	a, rival := r.join(r.library).actor("holder", forever), r.rival()
 	kept, other := a.acquire(request{Lock: "lock", AtLeast: forever.Seconds() / 2}), a.acquire(request{Lock: "other"})
@@ -116,13 +116,7 @@ func atLeastAfterClose(r *run) {
 	other.release()
 	a.close()
 	rival.requireBusy(request{Lock: "lock", Wait: try})
-	if r.inFake() {
-		r.revoke(kept)
-		return
-	}
-	ctx, cancel := r.bounded(harness)
-	defer cancel()
-	r.must(harness, r.cluster.admin.RevokeSession(ctx, r.sessionOf(kept), client.RevokeNow()))
+	r.revoke(kept)
 }
 
 // queueOrder breaks the waiters' connections, last to first. Each must keep its place.

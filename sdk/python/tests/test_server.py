@@ -65,12 +65,21 @@ class Blocking(unittest.TestCase):
             ]
         ):
             program = f"import dlm, os\nclient = dlm.Client({server.address!r})\n"
-            program += f"lock = client.lock('kept/{number}', ttl=6000, at_least=600)\n{body}"
+            program += f"lock = client.lock('kept/{number}', at_least=600)\n{body}"
             subprocess.run([sys.executable, "-c", program], capture_output=True, timeout=60)
             with self.subTest(body):
                 (holder,) = server.lock(f"kept/{number}")["holders"]
-                self.assertAlmostEqual(holder["age_seconds"] + holder["lease_seconds"], 630, delta=30)
+                self.assertTrue(holder["kept"])
+                self.assertAlmostEqual(holder["age_seconds"] + holder["lease_seconds"], 600, delta=0.01)
                 self.assertRegex(holder["label"], r"^python \S+ pid \d+$")
+
+    def test_minimum_hold_time_leaves_the_ttl_alone(self):
+        with self.client.lock("kept/plain"), self.client.lock("kept/long", at_least=600):
+            plain, long = (server.lock(name)["holders"][0] for name in ("kept/plain", "kept/long"))
+            self.assertEqual(plain["session"], long["session"])
+
+    def test_excessive_minimum_hold_time_is_refused(self):
+        self.assertRaises(dlm.InvalidArgument, self.client.lock("kept/never", at_least=1e9).acquire)
 
     def test_minimum_hold_time_ends_with_a_revocation(self):
         with self.client.lock("kept/revoked", ttl=600, at_least=600):

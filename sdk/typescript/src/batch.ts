@@ -85,9 +85,11 @@ export class Window {
     return this.#last;
   }
 
-  close(onClosed: () => void): void {
-    if (!this.closing) this.channel.releases.add(new Call(this, '"op":"close"', onClosed));
+  /** Ends the session. Its holds count as finished, except for the listed ones. */
+  close(holds: string[], onClosed: () => void): void {
     this.closing = true;
+    const listed = holds.length > 0 ? `,"holds":[${holds.join()}]` : "";
+    this.channel.releases.add(new Call(this, `"op":"close"${listed}`, onClosed));
   }
 }
 

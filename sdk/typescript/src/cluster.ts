@@ -116,6 +116,8 @@ export class Cluster {
   preferred: Server;
   /** Of recent calls that needed one copy. */
   latency = 0;
+  /** Whether it had that feature when a session was last opened. */
+  endings = true;
   readonly #clusterOf = new Map<Server, string>();
 
   constructor(

@@ -6,7 +6,9 @@ import { Channel, type Opened } from "./batch.js";
 import { now } from "./clock.js";
 import { checked, type Cluster, type Query, type Reply } from "./cluster.js";
 import { ServerTooOldError } from "./errors.js";
+import * as fallback from "./fallback.js";
 import { GRACE } from "./hold.js";
+import type { Request } from "./request.js";
 
 /** Names of files and directories that say nothing about a program. */
 const GENERIC = /^((index|main)(\.[cm]?[jt]s)?|bin|build|dist|lib|out|src)$/;
@@ -26,6 +28,11 @@ export class Opener {
     return this.#channel;
   }
 
+  /** Returns the TTL of the session that a request needs. Opening a session can change it. */
+  ttlOf(request: Request): number | undefined {
+    return this.cluster.endings ? request.ttl : fallback.ttlOf(request);
+  }
+
   async open(ttl: number | undefined, how: Partial<Query>): Promise<Reply<Opened>> {
     const { cluster } = this;
     const ask = (label: string) => cluster.ask({ path: "/v1/sessions", body: { label, ttl }, hedge: cluster.hedge(1000), ...how });
@@ -36,14 +43,19 @@ export class Opener {
     // Without the process ID, because the rest may no longer tell two hosts apart.
     if (!this.label && limit && limit < Buffer.byteLength(label)) reply = await ask(cut(programAndHost(), limit));
     const opened = checked<Opened>(reply);
-    const { session, features = [] } = opened.body;
+    const { features = [] } = opened.body;
     if (!features.includes("sequence") || !features.includes("poll")) {
-      await cluster.call({ path: "/v1/sessions/close", body: { session }, deadline: now() + GRACE }).catch(() => {}); // else it expires
+      await this.discard(opened);
       const message = "the server is too old for this library: it cannot repeat an acquire; upgrade all members";
       throw new ServerTooOldError(message, "server_too_old");
     }
     this.batches = features.includes("batch");
+    cluster.endings = features.includes("endings");
     return opened;
+  }
+
+  async discard({ body: { session } }: Reply<Opened>): Promise<void> {
+    await this.cluster.call({ path: "/v1/sessions/close", body: { session }, deadline: now() + GRACE }).catch(() => {}); // else it expires
   }
 }
 

@@ -40,10 +40,7 @@ export interface LockOptions extends LeadOptions {
   holdLimitMs?: number;
   /** How long nobody gets the lock after this hold is lost. */
   lockDelayMs?: number;
-  /**
-   * Keep the lock taken for this long after the grant, even if it is released sooner. It outlives this
-   * process by at most `ttlMs`, which by default is then long enough.
-   */
+  /** Keep the lock taken for this long after the grant, even if it is released sooner, or this process exits or crashes. */
   atLeastMs?: number;
   ifAvailable?: false;
 }

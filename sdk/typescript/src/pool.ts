@@ -34,6 +34,7 @@ export class Pool implements Placer {
   constructor(
     private readonly opener: Opener,
     private readonly ttl: number | undefined,
+    private readonly reassign: (hold: Hold) => void,
     private readonly onEmpty: () => void,
   ) {}
 
@@ -64,12 +65,21 @@ export class Pool implements Placer {
     const backlog = this.#backlog.get(name);
     for (const hold of backlog ?? []) {
       if (!this.#mayAsk(hold)) return;
+      if (!this.#fits(hold)) {
+        backlog?.delete(hold);
+        this.reassign(hold);
+        continue;
+      }
       const session = this.#sessions.find((session) => session.accepts(hold));
       if (!session) return void this.#open();
       backlog?.delete(hold);
       this.#asking.set(name, (this.#asking.get(name) ?? new Map<Hold, Claim>()).set(hold, session.claim(hold)));
     }
     this.#backlog.delete(name);
+  }
+
+  #fits({ request }: Hold): boolean {
+    return this.opener.ttlOf(request) === this.ttl;
   }
 
   #mayAsk({ request }: Hold): boolean {
@@ -116,7 +126,9 @@ export class Pool implements Placer {
   }
 
   #useSingles(opened: Reply<Opened>): void {
-    this.#inBacklog().forEach((hold, index) => new SingleSession(this.opener, hold, index === 0 ? opened : undefined));
+    const first = this.#inBacklog().find((hold) => this.#fits(hold));
+    for (const hold of this.#inBacklog()) new SingleSession(this.opener, hold, hold === first ? opened : undefined);
+    if (!first) void this.opener.discard(opened);
     this.#backlog.clear();
   }
 

@@ -3,9 +3,6 @@
 import { InvalidArgumentError } from "./errors.js";
 import type { LockOptions, TryOptions } from "./options.js";
 
-/** The TTL that `atLeastMs` implies is a multiple of it, so that similar locks share a session. */
-const TTL_STEP = 30_000;
-
 export interface Request {
   readonly name: string;
   /** In seconds, as are the durations in `fields`. */
@@ -53,7 +50,7 @@ export function requestOf(name: string, options: LockOptions | TryOptions, leads
   check(atLeastMs < Infinity, "atLeastMs must be finite");
   check(atLeastMs <= holdLimitMs, "atLeastMs cannot be longer than holdLimitMs");
   const fields = { mode, permits, weight, value, hold_limit: seconds(holdLimitMs), lock_delay: seconds(options.lockDelayMs) };
-  const ttl = seconds(options.ttlMs) ?? seconds(TTL_STEP * Math.ceil(atLeastMs / TTL_STEP));
+  const ttl = seconds(options.ttlMs);
   return { name, ttl, fields, shared: mode === "shared", leads, waitMs: ifAvailable ? 0 : waitMs, atLeastMs, holdLimitMs };
 }
 

@@ -9,7 +9,8 @@ import type { Opened, Result } from "./batch.js";
 import { jitter, now, sleep } from "./clock.js";
 import { pathOf, type Query, type Reply, SLOW_LINK } from "./cluster.js";
 import { type DlmError, hasReason, LockLostError, UnavailableError } from "./errors.js";
-import { GRACE, type Grant, type Hold, type Lease, TRUST } from "./hold.js";
+import * as fallback from "./fallback.js";
+import { type End, GRACE, type Grant, type Hold, type Lease, TRUST } from "./hold.js";
 import type { Opener } from "./opener.js";
 import { noticeOf } from "./request.js";
 import { warn, warnLate } from "./warnings.js";
@@ -66,7 +67,7 @@ export class SingleSession implements Grant {
     const [{ opener }, { giveUp, request }, { signal }] = [this, this.hold, this.#work];
     for (; ; this.#use()) {
       const deadline = Math.min(giveUp + GRACE, now() + opener.cluster.retryFor);
-      if (!this.#opened) this.#use(await opener.open(request.ttl, { deadline, signal }));
+      if (!this.#opened) this.#use(await opener.open(fallback.ttlOf(request), { deadline, signal }));
       const waiting = new AbortController();
       void this.#keepWaiting(waiting.signal);
       try {
@@ -167,6 +168,10 @@ export class SingleSession implements Grant {
         if (!hasReason(error, "sequence_reused")) throw error;
       }
     }
+  }
+
+  end(how: End, keep: boolean): void {
+    fallback.end(this.hold, this, how, keep);
   }
 
   limit(seconds: number): Promise<unknown> {

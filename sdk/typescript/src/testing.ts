@@ -4,7 +4,7 @@ import { Backend } from "./backend.js";
 import { Client } from "./client.js";
 import { now } from "./clock.js";
 import { InvalidArgumentError, NotAcquiredError } from "./errors.js";
-import { type Grant, type Hold, MOST_SLOTS, TRUST } from "./hold.js";
+import { type End, type Grant, type Hold, MOST_SLOTS, TRUST } from "./hold.js";
 import { type Leader, same } from "./observer.js";
 
 /** The slots from `first` up to, but without, `end`. */
@@ -18,6 +18,8 @@ class Claim implements Grant {
   /** Its slots. A weight may be too large to list them. */
   spans: Span[] = [];
   revoked = false;
+  /** Whether it only waits for the end of its minimum hold time. */
+  kept = false;
 
   constructor(
     private readonly lock: Lock,
@@ -38,7 +40,7 @@ class Claim implements Grant {
   /** It sets the rest of the time anew, because fake timers run ahead of the clock. */
   #reachLimit(): void {
     this.hold.lose("it reached its hold limit", "hold_limit");
-    this.hold.setTimer(now() + (1 - TRUST) * this.hold.request.holdLimitMs, () => this.forfeit());
+    this.hold.setTimer(now() + (1 - TRUST) * this.hold.request.holdLimitMs, () => this.expire());
     this.onLoss();
   }
 
@@ -46,17 +48,18 @@ class Claim implements Grant {
     this.lock.keepRunningForWaiters();
   }
 
-  release(): void {
-    this.lock.remove(this, this.revoked);
+  end(how: End, keep: boolean): void {
+    this.kept = keep && !this.revoked;
+    if (this.kept) this.hold.setTimer(this.hold.keepUntil(), () => this.expire());
+    else this.lock.remove(this, this.revoked || how !== "finished");
+    this.lock.keepRunningForWaiters();
     this.hold.onReleased();
   }
 
-  forfeit(): void {
-    this.lock.remove(this, true);
-  }
-
-  limit(): Promise<void> {
-    return Promise.resolve(this.lock.keepRunningForWaiters());
+  /** The end of a kept hold is no loss. */
+  expire(): void {
+    this.hold.cancelTimer();
+    this.lock.remove(this, !this.kept);
   }
 
   append(file: string, data: Buffer): Promise<number> {
@@ -82,7 +85,7 @@ class Lock {
     if (request.shared && other && other.hold.request.fields.permits !== request.fields.permits) {
       return hold.fail(new InvalidArgumentError(`"${request.name}" is in use with other permits`, "other_permits"));
     }
-    hold.awaitGrant(() => claim.release());
+    hold.awaitGrant(() => claim.end("finished", false));
     this.waiters.push(claim);
     this.serve();
     if (hold.token || hold.giveUp === Infinity) return;
@@ -199,7 +202,7 @@ export class Fake {
   lose(name: string): void {
     for (const claim of this.#holds(name)) {
       claim.hold.lose("the test has let its lease expire", "lease_expired");
-      claim.forfeit();
+      claim.expire();
       claim.hold.notify();
     }
   }
@@ -209,6 +212,7 @@ export class Fake {
     for (const claim of this.#holds(name)) {
       claim.revoked = true;
       claim.hold.lose(`the lock was revoked: ${why}`, "lock_revoked");
+      if (claim.kept) claim.expire();
       claim.hold.notify();
     }
     this.#table.lock(name).serve();

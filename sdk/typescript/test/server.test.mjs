@@ -51,11 +51,19 @@ test("a minimum hold time outlives the process, and does not keep it running", a
     "await client.request(name, options, () => {}); process.exit();",
   ];
   for (const [number, body] of bodies.entries()) {
-    await once(run(`${PRELUDE} const name = "kept/${number}", options = { ttlMs: 6e6, atLeastMs: 6e5 }; ${body}`), "exit");
+    await once(run(`${PRELUDE} const name = "kept/${number}", options = { atLeastMs: 6e5 }; ${body}`), "exit");
     const [holder] = (await server.lock(`kept/${number}`)).holders;
-    assert(Math.abs(holder.age_seconds + holder.lease_seconds - 630) <= 30, body);
+    assert(holder.kept, body);
+    assert(Math.abs(holder.age_seconds + holder.lease_seconds - 600) <= 0.01, body);
     assert.match(holder.label, /^node \S+ pid \d+$/);
   }
+});
+
+test("a minimum hold time leaves the TTL alone", async () => {
+  const locks = [await client.acquire("kept/plain"), await client.acquire("kept/long", { atLeastMs: 6e5 })];
+  const [plain, long] = await Promise.all(locks.map(async ({ name }) => (await server.lock(name)).holders[0]));
+  assert.equal(plain.session, long.session);
+  for (const lock of locks) await lock.release();
 });
 
 test("a minimum hold time ends with a revocation", async () => {
@@ -64,7 +72,7 @@ test("a minimum hold time ends with a revocation", async () => {
 });
 
 test("an impossible minimum hold time is refused", async () => {
-  for (const options of [{ atLeastMs: -1 }, { atLeastMs: Infinity }, { atLeastMs: 2, holdLimitMs: 1 }, { atLeastMs: 1e9 }]) {
+  for (const options of [{ atLeastMs: -1 }, { atLeastMs: Infinity }, { atLeastMs: 2, holdLimitMs: 1 }, { atLeastMs: 1e12 }]) {
     await assert.rejects(client.acquire("kept/never", options), { name: "InvalidArgumentError" });
   }
 });

@@ -46,10 +46,11 @@ class Window:
         self.closing = self.dropped = False
         channel.windows.add(self)
 
-    def close(self, on_closed: Callable[[], None]) -> None:
-        if not self.closing:
-            self.closing = True
-            self.channel.releases.add(Call(self, '"op":"close"', lambda *_: on_closed()))
+    def close(self, holds: list[str], on_closed: Callable[[], None]) -> None:
+        """Ends the session. Its holds count as finished, except for the listed ones."""
+        self.closing = True
+        listed = f',"holds":[{",".join(holds)}]' if holds else ""
+        self.channel.releases.add(Call(self, f'"op":"close"{listed}', lambda *_: on_closed()))
 
 
 @dataclass(slots=True, eq=False)

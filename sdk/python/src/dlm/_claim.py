@@ -11,20 +11,20 @@ import json
 import math
 from collections.abc import Callable
 
-from . import _clock
+from . import _clock, _fallback
 from ._background import warn
 from ._batch import Call, Result, Window, error_of
 from ._cluster import SLOW_LINK, path_of
 from ._errors import Error
-from ._hold import GRACE, TRUST, Hold, Lease
+from ._hold import GRACE, TRUST, End, Hold, Lease
 
 
 class State(enum.IntEnum):
     ASKING = enum.auto()  # its acquire has no result yet
     EXTENDING = enum.auto()  # granted, but the end of its hold limit is not known yet
     GRANTED = enum.auto()  # its user waits until enough of the lease is left to start working
-    HELD = enum.auto()  # in use, lost, or kept for its minimum hold time
-    FORFEITING = enum.auto()  # closing the session would skip its lock-delay
+    HELD = enum.auto()  # in use, lost, or kept by `_fallback`
+    FORFEITING = enum.auto()  # for `_fallback`: closing the session would skip its lock-delay
     RELEASING = enum.auto()
     DONE = enum.auto()
 
@@ -40,12 +40,15 @@ class Claim:
         self.waiting = True  # whether its user waits for it
         self.queued = False  # whether it has ever been in the server's queue
         self.token = 0
+        self.ending = ""  # the fields that its release, or a close in its place, adds to the token
         self._on_change, self._channel = on_change, window.channel
         self._slots: tuple[int, ...] = ()
         self._limit = math.inf
         self._moved = False  # whether its user waits for another claim instead
         self._pause = 0.01
         fields = f'"op":"acquire",{self.request.encoded}'
+        if self.request.at_least and self._channel.cluster.endings:
+            fields += f',"at_least":{self.request.at_least}'
         if hold.give_up < math.inf:
             fields += f',"wait":{max(0.0, hold.give_up - _clock.now()):.3f}'
         self._call = self._channel.acquires.add(Call(window, fields, self._on_result, self.fail))
@@ -125,16 +128,27 @@ class Claim:
         self._pause = min(2 * self._pause, self.window.ttl / 4)
         asyncio.get_running_loop().call_later(self._pause, action)
 
+    def end(self, how: End, keep: bool) -> None:
+        if not self._channel.cluster.endings:
+            _fallback.end(self.hold, self, how, keep)
+            return
+        if keep:
+            self.ending = f',"keep":{self.request.at_least}'
+        elif how != "finished":
+            self.ending = f',"end":"{how}"'
+        self.release()
+
     def release(self) -> None:
         self._enter(State.RELEASING)
-        self._send(release_of(self.request.name, self.token), self._on_release)
+        self._send(release_of(self.request.name, self.token) + self.ending, self._on_release)
 
     def _on_release(self, result: Result, _: Call) -> None:
         if result["status"] in (200, 410):
             self.finish()
             return
         warn(f"cannot release {self.request.name!r}, and will try again: {error_of(result)}")
-        self.hold.released.settle()
+        if self.hold.ended:
+            self.hold.released.settle()
         self.window.screen({"reason": "release_refused"})
         self._repeat(self.release)
 

@@ -113,6 +113,7 @@ class Cluster:
         self.servers = [Server(address, settings) for address in settings.addresses]
         self.preferred = self.servers[0]
         self.latency = 0.0  # of recent calls that needed one copy
+        self.endings = True  # whether it had that feature when a session was last opened
         self._cluster_of: dict[Server, str] = {}
 
     async def call(self, path: str, body: Body, deadline: float = math.inf, **how: Any) -> Reply:

@@ -6,11 +6,12 @@ import pathlib
 import socket
 import sys
 
-from . import _clock
+from . import _clock, _fallback
 from ._batch import Channel
 from ._cluster import Cluster, Query, Reply, Route
 from ._errors import Error, ServerTooOld
 from ._hold import GRACE
+from ._request import Request
 
 
 class Opener:
@@ -23,6 +24,10 @@ class Opener:
         if self._channel is None or self._channel.cluster_id != cluster_id:
             self._channel = Channel(self.cluster, cluster_id)
         return self._channel
+
+    def ttl_of(self, request: Request) -> float | None:
+        """Returns the TTL of the session that a request needs. Opening a session can change it."""
+        return request.ttl if self.cluster.endings else _fallback.ttl_of(request)
 
     async def open(self, ttl: float | None, deadline: float, route: Route) -> Reply:
         async def ask(label: str) -> Reply:
@@ -38,13 +43,16 @@ class Opener:
             reply = await ask(_program_and_host().encode()[:limit].decode(errors="ignore"))
         features = reply.checked().body.get("features", ())
         if "sequence" not in features or "poll" not in features:
-            with contextlib.suppress(Error):  # then it expires
-                body = {"session": reply.body["session"]}
-                await self.cluster.call("/v1/sessions/close", body, _clock.now() + GRACE)
+            await self.discard(reply)
             why = "the server is too old for this library: it cannot repeat an acquire; upgrade all members"
             raise ServerTooOld(why, "server_too_old")
-        self.batches = "batch" in features
+        self.batches, self.cluster.endings = "batch" in features, "endings" in features
         return reply
+
+    async def discard(self, opened: Reply) -> None:
+        with contextlib.suppress(Error):  # then it expires
+            body = {"session": opened.body["session"]}
+            await self.cluster.call("/v1/sessions/close", body, _clock.now() + GRACE)
 
 
 def _program_and_host() -> str:

@@ -25,8 +25,14 @@ _FULL_PAUSE = 5.0  # after a limit or quota has refused a further session
 
 
 class Pool:
-    def __init__(self, opener: Opener, ttl: float | None, on_empty: Callable[[], None]) -> None:
-        self._opener, self._ttl, self._on_empty = opener, ttl, on_empty
+    def __init__(
+        self,
+        opener: Opener,
+        ttl: float | None,
+        reassign: Callable[[Hold], None],
+        on_empty: Callable[[], None],
+    ) -> None:
+        self._opener, self._ttl, self._reassign, self._on_empty = opener, ttl, reassign, on_empty
         self._retry_for, self._background = opener.cluster.retry_for, _background.current()
         self._sessions: list[Session] = []
         self._backlog: dict[str, dict[Hold, None]] = {}  # by lock, in order
@@ -67,6 +73,10 @@ class Pool:
         """Sends as many of a lock's backlog to the server as may go."""
         backlog = self._backlog.get(name, {})
         while (hold := next(iter(backlog), None)) and self._may_ask(hold):
+            if not self._fits(hold):
+                del backlog[hold]
+                self._reassign(hold)
+                continue
             for session in self._sessions:
                 if claim := session.claim(hold):
                     break
@@ -78,6 +88,9 @@ class Pool:
             self._asking.setdefault(name, {})[hold] = claim
         if not backlog:
             self._backlog.pop(name, None)
+
+    def _fits(self, hold: Hold) -> bool:
+        return self._opener.ttl_of(hold.request) == self._ttl
 
     def _may_ask(self, hold: Hold) -> bool:
         most = _MOST_SHARED_WAITERS if hold.request.shared else _MOST_EXCLUSIVE_WAITERS
@@ -121,8 +134,11 @@ class Pool:
             self._sessions.append(Session(self, self._opener.channel_to(opened.cluster), opened))
             return
         holds, self._backlog = self._in_backlog(), {}
+        first = next(filter(self._fits, holds), None)
         for hold in holds:
-            SingleSession(self._opener, hold, opened if hold is holds[0] else None)
+            SingleSession(self._opener, hold, opened if hold is first else None)
+        if first is None:
+            self._background.spawn(self._opener.discard(opened))
 
     def _in_backlog(self) -> list[Hold]:
         return [hold for backlog in self._backlog.values() for hold in backlog]

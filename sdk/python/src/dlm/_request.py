@@ -7,7 +7,6 @@ from typing import Any
 
 from ._errors import InvalidArgument
 
-_TTL_STEP = 30  # the TTL that `at_least` implies is a multiple of it, so that similar locks share a session
 _NOT_IN_NAMES = re.compile(r"[\x00-\x1f\x7f-\x9f]|(^|/)\.\.(/|\Z)")
 
 
@@ -57,8 +56,6 @@ class Request:
         if self.at_least > self.hold_limit:
             raise InvalidArgument(f"at_least is {at_least}, longer than the hold_limit of {self.hold_limit}")
         self.ttl = ttl if seconds("ttl", ttl) < math.inf else None
-        if self.at_least and self.ttl is None:
-            self.ttl = _TTL_STEP * math.ceil(self.at_least / _TTL_STEP)
         self._leads = leads
         # Encoded here, so that a value that JSON cannot express fails in the caller's thread.
         self.encoded = json.dumps({"lock": name, **fields})[1:-1]

@@ -10,11 +10,11 @@ import contextlib
 import math
 from typing import Any
 
-from . import _background, _clock
+from . import _background, _clock, _fallback
 from ._background import warn, warn_late
 from ._cluster import SLOW_LINK, Reply, Route, jitter, path_of
 from ._errors import Error, InvalidArgument, LockLost, Unavailable
-from ._hold import GRACE, TRUST, Hold, Lease
+from ._hold import GRACE, TRUST, End, Hold, Lease
 from ._opener import Opener
 
 
@@ -60,7 +60,7 @@ class SingleSession:
         while True:
             if self._opened is None:
                 deadline = min(give_up + GRACE, _clock.now() + self._retry_for)
-                self._use(await self._opener.open(self._hold.request.ttl, deadline, Route()))
+                self._use(await self._opener.open(_fallback.ttl_of(self._hold.request), deadline, Route()))
             renewing = self._spawn(self._keep_waiting())
             try:
                 return await self._confirm(await self._take(give_up))
@@ -143,6 +143,9 @@ class SingleSession:
             except InvalidArgument as e:
                 if e.reason != "sequence_reused":
                     raise
+
+    def end(self, how: End, keep: bool) -> None:
+        _fallback.end(self._hold, self, how, keep)
 
     async def limit(self, seconds: float) -> None:
         await self._call(
