@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 )
@@ -126,7 +127,7 @@ func TestNoticeAfterTheEndNamesItsCause(t *testing.T) {
 		l := lock(t, open(t, c), "l")
 		wantIs(t, l.Unlock(t.Context()), nil)
 		ctx, end := context.WithCancelCause(t.Context())
-		l.giveNotice(ctx, time.Second, end)
+		l.giveNotice(ctx, time.Second, new(atomic.Bool), end)
 		wantIs(t, context.Cause(ctx), ErrReleased)
 	})
 }

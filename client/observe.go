@@ -107,7 +107,7 @@ func (c *Client) confirmContact(ctx context.Context, name string, limit time.Dur
 // leaderOf is the first of its holders whose token is valid.
 func leaderOf(l *dlmv1.LockInfo) Leader {
 	for _, h := range l.GetHolders() {
-		if !h.GetRevoked() {
+		if !h.GetRevoked() && !h.GetKept() {
 			return Leader{Token: h.GetToken(), Value: h.GetValue(), Session: h.GetSession(), Label: h.GetLabel()}
 		}
 	}

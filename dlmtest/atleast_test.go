@@ -41,7 +41,6 @@ func grantedAfter(t *testing.T, s *client.Session, name string, began time.Time,
 }
 
 func TestAtLeastOutlastsItsHolder(t *testing.T) {
-	const least = 20 * time.Second
 	ctx := context.Background()
 	for name, end := range map[string]func(*client.Lock) error{
 		"unlock":            func(l *client.Lock) error { return l.Unlock(ctx) },
@@ -54,9 +53,11 @@ func TestAtLeastOutlastsItsHolder(t *testing.T) {
 		"unlock and exit": func(l *client.Lock) error { defer l.Session().Client().Leave(); return l.Unlock(ctx) },
 	} {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				server := dlmtest.Start(t)
-				other := openSession(t, server)
+			inOldAndNewCluster(t, func(t *testing.T, server *dlmtest.Server) {
+				other, least := openSession(t, server), 20*time.Second
+				if other.Client().RecordsOutcomes() {
+					least = 2 * time.Minute // longer than the TTL
+				}
 				first := mustLock(t, other, "l")
 				time.AfterFunc(7*time.Second, func() { _ = first.Unlock(ctx) }) // the wait does not count
 				l := mustLock(t, openSession(t, server), "l", client.AtLeast(least))
@@ -72,9 +73,19 @@ func TestAtLeastOutlastsItsHolder(t *testing.T) {
 	}
 }
 
-func TestAtLeastExcludesItsOwnSession(t *testing.T) {
+func TestAtLeastOutlastsACrash(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, began := openSession(t, dlmtest.Start(t)), time.Now()
+		server, began := dlmtest.Start(t), time.Now()
+		l := mustLock(t, openSession(t, server), "l", client.AtLeast(14*time.Minute))
+		time.Sleep(5 * time.Minute)
+		l.Session().Client().Leave()
+		grantedAfter(t, openSession(t, server), "l", began, 14*time.Minute)
+	})
+}
+
+func TestAtLeastExcludesItsOwnSession(t *testing.T) {
+	inOldAndNewCluster(t, func(t *testing.T, server *dlmtest.Server) {
+		s, began := openSession(t, server), time.Now()
 		// The lock-delay would show if the hold ended as a loss. The time is longer than the TTL.
 		opts := []client.LockOption{client.AtLeast(time.Hour), client.LockDelay(time.Minute), client.Reentrant()}
 		l := mustLock(t, s, "l", opts...)
@@ -120,7 +131,7 @@ func TestAtLeastDelaysNothingElse(t *testing.T) {
 					})
 				}
 				time.Sleep(time.Second)
-				calls.Go(func() { grantedAfter(t, other, "plain", began, time.Second) })
+				calls.Go(func() { grantedAfter(t, other, "plain", began, 1500*time.Millisecond) }) // as in any Close
 				calls.Go(func() { grantedAfter(t, other, "running", began, 1500*time.Millisecond) })
 				must(t, closeIt(s))
 				calls.Wait()
@@ -144,10 +155,10 @@ func TestAtLeastEndsEarly(t *testing.T) {
 		server.Revoke("revoked", "run it again")
 		grantedAfter(t, s, "revoked", time.Now(), 0)
 
-		must(t, s.Do(t.Context(), "l", nothing, client.AtLeast(time.Hour)))
-		time.Sleep(7 * time.Second)
-		must(t, s.Client().Close())
-		grantedAfter(t, other, "l", time.Now(), s.TTL())
+		l := mustLock(t, s, "not started", client.AtLeast(time.Hour))
+		must(t, l.SetOutcome(client.Outcome{End: client.NotStarted}))
+		must(t, s.Close(t.Context()))
+		grantedAfter(t, other, "not started", time.Now(), 0)
 	})
 }
 

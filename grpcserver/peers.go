@@ -9,6 +9,7 @@ import (
 	dlmv1 "dlm/api/dlm/v1"
 	"dlm/grpcserver/internal/listener"
 	"dlm/grpcserver/internal/transport"
+	"dlm/internal/testhook"
 	"dlm/replica"
 	"dlm/replica/admission"
 	"dlm/wal"
@@ -121,6 +122,7 @@ func (h startHost) NewNode(held *wal.Recovered, start uint32) (*replica.Node, er
 		Self: self, Join: join, StartChance: start,
 		MemberID:      self.GetId(),
 		Version:       o.Version,
+		BatchVersion:  testhook.BatchVersion(o.Dir),
 		SnapshotBytes: o.SnapshotBytes,
 		ReserveBytes:  o.ReserveBytes, LogReserveBytes: uint64(o.SegmentBytes) / 4,
 		WallMillis:      s.wallMillis,

@@ -6,20 +6,22 @@ import (
 
 	dlmv1 "dlm/api/dlm/v1"
 	"dlm/client/engine"
+	"dlm/core"
+	"dlm/sim/internal/check"
 )
 
 // lossChecker checks what an engine sends after it has told the application that a hold is lost.
 // The application may still be working then, and two mechanisms keep the next holder away from it:
 //
 //   - A lock-delay follows every loss. The engine must not turn an expiry by its own clock into a
-//     Release or a Close, which the server takes as voluntary.
+//     Release or a Close that the server takes as voluntary.
 //   - The engine gives up a guarded hold only when the guard has ended, however the hold was lost.
 type lossChecker struct {
 	w      *World
 	guards []*hold
 	losses []toldLoss
 	// delays has the sessions that may have a hold with a lock-delay. When the lease of such a session
-	// runs out, its engine may leave it to expire instead of closing it.
+	// runs out, and the cluster accepts no Ending, its engine may leave it to expire.
 	delays map[uint64]bool
 }
 
@@ -75,7 +77,8 @@ func (x *lossChecker) called(k *call) {
 
 // sent takes a request that leaves a client.
 func (x *lossChecker) sent(c *client, r *dlmv1.Request) {
-	if r.GetAcquire().GetLockDelayNanos() > 0 || r.GetAttach().GetReplaces() > 0 {
+	mayHaveDelay := r.GetAcquire().GetLockDelayNanos() > 0 || r.GetAttach().GetReplaces() > 0
+	if mayHaveDelay && x.w.oldest() < core.Version5 {
 		x.delays[r.GetSession()] = true
 	}
 	for _, h := range x.guards {
@@ -95,7 +98,7 @@ func (x *lossChecker) sent(c *client, r *dlmv1.Request) {
 			continue
 		}
 		x.w.checked("G1 lock-delay")
-		if h != nil && h.Delay > 0 && !h.Revoked {
+		if h != nil && h.Delay > 0 && !h.Revoked && !h.Kept() && !check.EndingOf(r, l.token).IsLoss() {
 			x.w.fail("G1", "client %d has lost token %d of %q and gives it back as if voluntarily, which skips its lock-delay", c.id, l.token, l.lock)
 		}
 	}

@@ -152,6 +152,9 @@ func (p *past) view(c *pastCall, l *dlmv1.LockInfo) {
 	}
 	op := history.Op{Kind: history.View, Lock: l.GetLock()}
 	for _, h := range l.GetHolders() {
+		if h.GetKept() {
+			continue // it has ended
+		}
 		shared := h.GetMode() == dlmv1.Mode_MODE_SHARED
 		p.sighted(c, h.GetToken(), h.GetSession(), l.GetLock(), shared)
 		op.Holders = append(op.Holders, history.Holder{Session: h.GetSession(), Token: h.GetToken(), Shared: shared, Revoked: h.GetRevoked()})

@@ -79,6 +79,9 @@ func (p *past) fenced(c *pastCall) (op history.Op, ok bool) {
 	}
 	switch c.answer.GetReason() {
 	case dlmv1.Reason_REASON_OK:
+		if op.Kind == history.Release && c.answer.GetHoldDeadline() != 0 {
+			op.Kind = history.Current // an old cluster keeps a minimum hold time through a hold limit
+		}
 		return op, true
 	case dlmv1.Reason_REASON_STALE_TOKEN, dlmv1.Reason_REASON_LOCK_REVOKED, dlmv1.Reason_REASON_HOLD_LIMIT:
 		op.Kind, op.File, op.Data = history.Refused, "", nil

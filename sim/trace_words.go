@@ -73,6 +73,9 @@ func say(r *dlmv1.Request) string {
 		if n := a.GetHoldLimitNanos(); n > 0 {
 			s += ", hold limit " + spanText(n)
 		}
+		if n := a.GetMinHoldNanos(); n > 0 {
+			s += ", at least " + spanText(n)
+		}
 		if n := a.GetLockDelayNanos(); n > 0 {
 			s += ", lock-delay " + spanText(n)
 		}
@@ -82,6 +85,12 @@ func say(r *dlmv1.Request) string {
 		s += fmt.Sprintf(" %s, token %d", op.Release.GetLock(), op.Release.GetToken())
 		if to := op.Release.GetTo(); to != 0 {
 			s += fmt.Sprintf(", in favour of session %d", to)
+		}
+		s += endingText(op.Release.GetEnding())
+	case *dlmv1.Request_Close:
+		s += endingText(op.Close.GetEnding())
+		for _, h := range op.Close.GetHolds() {
+			s += fmt.Sprintf("; token %d%s", h.GetToken(), endingText(h.GetEnding()))
 		}
 	case *dlmv1.Request_ReportExit:
 		s += fmt.Sprintf(" %d under %s, token %d", op.ReportExit.GetStatus(), op.ReportExit.GetLock(), op.ReportExit.GetToken())
@@ -267,4 +276,17 @@ func (e *Event) aboutRead(r *dlmv1.Read) {
 		addTo(&e.Locks, op.CheckToken.GetLock())
 		addTo(&e.Tokens, op.CheckToken.GetToken())
 	}
+}
+
+func endingText(e *dlmv1.Ending) (s string) {
+	if e.IsLoss() {
+		s += ", given up: " + strings.ToLower(strings.TrimPrefix(e.GetKind().String(), "KIND_"))
+	}
+	if n := e.GetKeepNanos(); n > 0 {
+		s += ", keep for " + spanText(n)
+	}
+	if e.HasExitStatus() {
+		s += fmt.Sprintf(", exit status %d", e.GetExitStatus())
+	}
+	return s
 }

@@ -63,6 +63,7 @@ type World struct {
 	users     *userChecker
 	order     *orderChecker
 	losses    *lossChecker
+	outcomes  *outcomeChecker
 	past      *past
 	guarded   sessionGuard
 	made      map[uint64]making // when each log position was
@@ -125,6 +126,7 @@ func New(p plan.Plan, rec *Recorder) *World {
 	w.elapsed.w = w
 	w.users = newUserChecker(w)
 	w.order = &orderChecker{w: w}
+	w.outcomes = &outcomeChecker{w: w, withMinimum: map[uint64]bool{}}
 	w.losses = &lossChecker{w: w, delays: map[uint64]bool{}}
 	w.past = newPast(w)
 	for i := range p.Config.Clients {
@@ -288,6 +290,7 @@ func (w *World) sent(c *client, f *dlmv1.ClientFrame) {
 		w.users.sent(c, r)
 		w.order.sent(c, r)
 		w.losses.sent(c, r)
+		w.outcomes.sent(c, r)
 	}
 	w.probes.sent(c, f)
 }

@@ -272,7 +272,7 @@ func (a *actor) do(op *plan.Op, session uint64, req *dlmv1.Request, then func(en
 func (a *actor) lock(op *plan.Op) {
 	req := &dlmv1.Acquire{
 		Lock: op.Lock, HoldLimitNanos: uint64(op.HoldLimit), LockDelayNanos: uint64(op.LockDelay),
-		Value: bytes.Repeat([]byte("v"), max(op.Value, 1)), Also: op.Also,
+		Value: bytes.Repeat([]byte("v"), max(op.Value, 1)), Also: op.Also, MinHoldNanos: uint64(op.AtLeast),
 	}
 	if op.Shared {
 		req.Mode = dlmv1.Mode_MODE_SHARED
@@ -306,6 +306,8 @@ func (a *actor) lock(op *plan.Op) {
 			return
 		}
 		for _, x := range check.GrantsOf(req, d.Answer) {
+			a.eng().HoldAtLeast(session, x.GetToken(), op.AtLeast)
+			a.c.w.outcomes.withMinimum[x.GetToken()] = op.AtLeast > 0
 			a.c.w.users.granted(a.c, session, x.GetLock(), x.GetToken())
 			a.c.w.logCheck.AsGranted(x.GetLock(), x.GetToken(), req)
 			a.c.w.leases.granted(a.c, session, x.GetLock(), x.GetToken(), d.LeaseEnd)
@@ -318,6 +320,7 @@ func (a *actor) lock(op *plan.Op) {
 			a.c.w.count("several locks granted to an actor")
 		}
 		a.c.w.count("lock granted to an actor")
+		h.keepUntil = a.c.read() + op.AtLeast
 		h.begin()
 	})
 	a.c.w.order.called(a.c, op.Reenter)
@@ -341,7 +344,8 @@ type hold struct {
 	shared    bool
 	also      []*dlmv1.Hold // that were granted together with it
 	stepsLeft int
-	unguard   func() // nil unless the hold is guarded
+	keepUntil time.Duration // the end of its minimum hold time, on the process's clock
+	unguard   func()        // nil unless the hold is guarded
 }
 
 // begin starts the work under a hold.
@@ -456,6 +460,7 @@ func (h *hold) release(handOver bool) {
 			to = a.c.w.recentSession(h.op.Which / 4) // who may not wait at all
 		}
 	}
+	h.declare(session, to)
 	id := a.eng().HandOver(a.c.read(), deadline, session, h.op.Lock, h.current(), to)
 	what := asked{session: session, op: &dlmv1.Request{Op: &dlmv1.Request_Release{Release: &dlmv1.Release{Lock: h.op.Lock, Token: h.current(), To: to}}}}
 	a.c.made(id, deadline, what, func(d engine.Completion) {

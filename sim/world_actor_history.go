@@ -49,6 +49,28 @@ func (h *hold) reportExit() {
 	})
 }
 
+// declare says how the work under a hold has ended, just before its last user releases it.
+func (h *hold) declare(session, to uint64) {
+	e, token := h.a.eng(), h.current()
+	now := h.a.c.read()
+	if !e.Held(now, session, h.op.Lock, token) || e.Users(session, token) > 1 {
+		return
+	}
+	o := outcome{session: session, instance: h.instance, lock: h.op.Lock, token: token}
+	if h.op.Declare {
+		ending := &dlmv1.Ending{ExitStatus: new(uint32(h.op.Which % 5))}
+		if h.op.Which/5%4 == 0 {
+			ending.Kind = dlmv1.Ending_Kind(1 + h.op.Which/20%3)
+		}
+		e.Declare(session, token, ending, true)
+		o.lost, o.exitStatus = ending.IsLoss() && to == 0, ending.ExitStatus
+	}
+	if now < h.keepUntil && !o.lost && to == 0 {
+		o.keep = h.op.AtLeast
+	}
+	h.a.c.w.outcomes.told = append(h.a.c.w.outcomes.told, o)
+}
+
 // wallMillis is the server's wall clock. It runs at the wrong speed on most machines, and jumps either
 // way when they restart. It is never ahead, because a restore relies on that (G3).
 func (s *server) wallMillis() int64 {

@@ -209,6 +209,7 @@ func (c *client) told(e *engine.Event) {
 	c.w.users.event(c, e)
 	c.w.order.event(c, e)
 	c.w.losses.event(c, e)
+	c.w.outcomes.event(c, e)
 	if e.Kind == engine.EventSessionLost {
 		c.over[e.Session] = c.instances[e.Session]
 	}

@@ -244,7 +244,7 @@ func (w *World) checkNoOrphanedHolds() {
 			w.checked("G8 orphans")
 			for _, k := range w.logCheck.Locks {
 				for _, h := range k.Holds {
-					if h.Session == a.session && !h.Revoked {
+					if h.Session == a.session && !h.Revoked && !w.outcomes.isKeptByClient(h.Token) {
 						w.fail("G8", "session %d holds %q under token %d, and nobody of client %d knows of it", h.Session, k.Name, h.Token, c.id)
 					}
 				}

@@ -36,7 +36,7 @@ func (s *session) roomBehindOwn() bool { return s.behindOwn.active < s.window/be
 // Acquire.behind_own now. If only the session's bound prevents that, the lock is served again when
 // there is room.
 func (s *session) canQueueBehindOwn(l *lock, c *call) bool {
-	if !s.e.behindOwn || c.staysLocal || isTry(c.acquire) {
+	if s.e.batchVersion < behindOwnVersion || c.staysLocal || isTry(c.acquire) {
 		return false
 	}
 	ahead := 0
@@ -91,10 +91,10 @@ func (s *session) endBehindOwn() {
 // learnVersion takes the cluster's batch version from a hello. When an upgrade is complete, the calls
 // in the local queues move to the server.
 func (e *Engine) learnVersion(now time.Duration, hello *dlmv1.Hello) {
-	if e.behindOwn || hello.GetBatchVersion() < behindOwnVersion {
+	if hello.GetBatchVersion() <= e.batchVersion {
 		return
 	}
-	e.behindOwn = true
+	e.batchVersion = hello.GetBatchVersion()
 	for _, id := range sortedKeys(e.sessions) {
 		s := e.sessions[id]
 		for _, name := range sortedKeys(s.locks) {

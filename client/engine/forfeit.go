@@ -8,8 +8,10 @@ import (
 
 // A lease expires here a little earlier than on the server. A Release or a Close sent in between would
 // count as voluntary and skip the lock-delay, although the application may still be working. So a
-// hold that may have a lock-delay is forfeited instead: the engine shortens its hold limit to the
-// minimum, and releases the token only when the server reports the hold as gone.
+// hold that has expired here is forfeited: its Release has an Ending that gives it up.
+//
+// An older cluster accepts no Ending. There the engine forfeits only a hold that may have a lock-delay.
+// It shortens the hold limit to the minimum, and releases the token when the server reports it as gone.
 //
 //	expired here --> Renew(1 ms) --OK, pause--> Renew(1 ms) --hold limit passed--> Release
 //
@@ -22,6 +24,11 @@ const shortestLimit = time.Millisecond
 // forfeit starts ending a hold involuntarily. The request takes the place of the token's release.
 // sl is nil if no slot waits for it.
 func (s *session) forfeit(name string, sl *slot, token uint64, c *call) *request {
+	if s.e.SendsEndings() {
+		s.endings[token] = s.lostEnding(token, dlmv1.Ending_KIND_HOLD_LIMIT)
+		s.sendRelease(name, sl, token, 0, c)
+		return s.releases[token]
+	}
 	renew := &dlmv1.Renew{Lock: name, Token: token, HoldLimitNanos: uint64(shortestLimit)}
 	r := &request{
 		kind: kindRelease, class: classRelease, call: c, token: token, slot: sl,
@@ -39,8 +46,12 @@ func (s *session) resumeForfeit(token uint64) {
 	}
 }
 
-// forfeits reports whether a request is a step of a forfeit.
-func (r *request) forfeits() bool { return r.kind == kindRelease && r.op.GetRenew() != nil }
+// forfeits reports whether a request ends a hold that has expired here, or is a step towards that.
+func (r *request) forfeits() bool {
+	return r.forfeitsByRenew() || r.op.GetRelease().GetEnding().GetKind() == dlmv1.Ending_KIND_HOLD_LIMIT
+}
+
+func (r *request) forfeitsByRenew() bool { return r.kind == kindRelease && r.op.GetRenew() != nil }
 
 // onForfeitAnswer handles the answer to one step of a forfeit, and sends the next.
 func (s *session) onForfeitAnswer(now time.Duration, r *request, a *dlmv1.Answer) {
@@ -57,7 +68,7 @@ func (s *session) onForfeitAnswer(now time.Duration, r *request, a *dlmv1.Answer
 	}
 }
 
-// owesLockDelay reports whether closing the session now could skip a lock-delay.
+// owesLockDelay reports whether a Close without an Ending could skip a lock-delay.
 func (s *session) owesLockDelay() bool {
 	for _, token := range sortedKeys(s.holds) {
 		if s.holds[token].mayHaveDelay {

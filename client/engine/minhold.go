@@ -1,13 +1,17 @@
 package engine
 
 import (
+	"slices"
 	"time"
 
 	dlmv1 "dlm/api/dlm/v1"
 )
 
-// A hold that is unlocked before its minimum hold time has passed is kept: it ends here, but its
-// release waits. Its slot stays busy, so the session's own calls wait for it like everybody else.
+// A hold that is unlocked before its minimum hold time has passed is kept. The server does that, if
+// it accepts an Ending. The rest of this file serves older clusters.
+//
+// There the hold ends here, but its release waits. Its slot stays busy, so the session's own calls
+// wait for it like everybody else.
 //
 //	unlocked --> Renew(the rest, and a margin) --answered, and the time has passed--> Release
 //
@@ -24,11 +28,13 @@ type keptHold struct {
 	timer timer // armed when the Renew is answered
 }
 
-// HoldAtLeast postpones the release of a hold until d from now, even if the session is closed. Call
-// it when the hold is granted. A loss or a HandOver still ends the hold at once.
+// HoldAtLeast keeps a lock until d from now, even if it is unlocked or its session is closed. Call it
+// when the hold is granted. A loss or a HandOver still ends the hold at once. To cover a crash too,
+// set Acquire.min_hold_nanos.
 func (e *Engine) HoldAtLeast(session, token uint64, d time.Duration) {
 	if h := e.holdOf(session, token); h != nil && d > 0 {
-		h.needExtras().keepUntil = e.now + min(d, farAway)
+		extras := h.needExtras()
+		extras.minimum, extras.keepUntil = d, e.now+min(d, farAway)
 	}
 }
 
@@ -38,10 +44,18 @@ func (h *hold) mustKeep() bool { return h.extras != nil && h.s.e.now < h.extras.
 // in sendRelease.
 func (s *session) giveUp(h *hold, to uint64, c *call) {
 	s.dropHold(h, nil)
-	if to != 0 || !h.mustKeep() {
-		s.sendRelease(h.lockName(), h.slot, h.token, to, c)
+	keep := to == 0 && h.mustKeep()
+	switch {
+	case keep && !s.e.SendsEndings():
+		s.keepByRenew(h, c)
 		return
+	case keep:
+		s.endings[h.token] = h.keptEnding()
 	}
+	s.sendRelease(h.lockName(), h.slot, h.token, to, c)
+}
+
+func (s *session) keepByRenew(h *hold, c *call) {
 	s.kept[h.token] = &keptHold{hold: h}
 	// The margin lets the Release arrive first. A hold that reaches its limit counts as lost.
 	rest := h.extras.keepUntil - s.e.now
@@ -77,12 +91,11 @@ func (k *keptHold) expire(*Engine, time.Duration, *timer) {
 
 // mustDrain reports whether a Close would cut a minimum hold time short, or overtake a forfeit.
 func (s *session) mustDrain() bool {
-	for _, token := range sortedKeys(s.holds) {
-		if s.holds[token].mustKeep() {
-			return true
-		}
+	if len(s.kept) > 0 || s.forfeiting() {
+		return true
 	}
-	return len(s.kept) > 0 || s.forfeiting()
+	mustKeep := func(token uint64) bool { return s.holds[token].mustKeep() }
+	return !s.e.SendsEndings() && slices.ContainsFunc(sortedKeys(s.holds), mustKeep)
 }
 
 // startDraining takes the place of a Close. It fails the session's calls and gives up its holds. The

@@ -78,7 +78,7 @@ func TestTimersFireInOrder(t *testing.T) {
 func TestEveryReasonIsAnError(t *testing.T) {
 	for number := range dlmv1.Reason_name {
 		r := dlmv1.Reason(number)
-		if r == dlmv1.Reason_REASON_OK {
+		if r == dlmv1.Reason_REASON_OK || r == dlmv1.Reason_REASON_ABORTED { // no answer has the latter
 			continue
 		}
 		err := answerError(&dlmv1.Answer{Reason: r, Detail: "why"})

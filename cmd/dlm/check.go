@@ -102,6 +102,9 @@ func (v checkView) table(w io.Writer) {
 			if h.Revoked {
 				state = "is revoked but still blocks"
 			}
+			if h.Kept {
+				state = "has ended but still blocks"
+			}
 			line(w, fmt.Sprintf("no: token %d %s %s (%s, for %s)", h.Token, state, name, h.who(), human.Span(h.age)))
 		}
 	}

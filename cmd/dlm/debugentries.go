@@ -63,13 +63,13 @@ func describeRequest(r *dlmv1.Request) string {
 	case *dlmv1.Request_KeepAlive:
 		return who + "keep-alive"
 	case *dlmv1.Request_Close:
-		return who + "close"
+		return who + "close" + describeClose(op.Close)
 	case *dlmv1.Request_Acquire:
 		return who + fmt.Sprintf("acquire %q, %s", op.Acquire.GetLock(), modeName(op.Acquire.GetMode()))
 	case *dlmv1.Request_Cancel:
 		return who + fmt.Sprintf("cancel #%d", op.Cancel.GetSequence())
 	case *dlmv1.Request_Release:
-		return who + fmt.Sprintf("release %q, token %d", op.Release.GetLock(), op.Release.GetToken())
+		return who + fmt.Sprintf("release %q, token %d", op.Release.GetLock(), op.Release.GetToken()) + describeEnding(op.Release.GetEnding())
 	case *dlmv1.Request_Renew:
 		return who + fmt.Sprintf("renew %q, token %d", op.Renew.GetLock(), op.Renew.GetToken())
 	case *dlmv1.Request_ReportExit:
@@ -86,4 +86,27 @@ func describeRequest(r *dlmv1.Request) string {
 		return who + "set limits: " + strings.Join(strings.Fields(op.SetLimits.GetLimits().String()), " ")
 	}
 	return who + fmt.Sprintf("%T", r.GetOp())
+}
+
+func describeClose(op *dlmv1.Close) string {
+	var text strings.Builder
+	text.WriteString(describeEnding(op.GetEnding()))
+	for _, h := range op.GetHolds() {
+		fmt.Fprintf(&text, ", token %d%s", h.GetToken(), describeEnding(h.GetEnding()))
+	}
+	return text.String()
+}
+
+func describeEnding(e *dlmv1.Ending) string {
+	if e == nil {
+		return ""
+	}
+	text := strings.ToLower(strings.TrimPrefix(e.GetKind().String(), "KIND_"))
+	if e.HasExitStatus() {
+		text += fmt.Sprintf(", exit status %d", e.GetExitStatus())
+	}
+	if e.GetKeepNanos() != 0 {
+		text += ", keep for " + human.Duration(time.Duration(e.GetKeepNanos()))
+	}
+	return " (" + text + ")"
 }

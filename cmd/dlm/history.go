@@ -18,29 +18,31 @@ import (
 
 // endedView is one ended hold as printed.
 type endedView struct {
-	Lock        string  `json:"lock" doc:"lock name"`
-	Mode        string  `json:"mode" doc:"exclusive or shared"`
-	Token       uint64  `json:"token" doc:"fencing token"`
-	Session     uint64  `json:"session" doc:"session ID"`
-	Label       string  `json:"label,omitempty" doc:"session label"`
-	Client      string  `json:"client,omitempty" doc:"authenticated client name"`
-	Began       string  `json:"began,omitempty" doc:"time of the grant by the leader's clock, in RFC 3339; absent if unknown"`
-	Ended       string  `json:"ended,omitempty" doc:"time of the end, likewise"`
-	HeldSecs    float64 `json:"held_seconds" doc:"duration of the hold, in cluster time"`
-	WaitedSecs  float64 `json:"waited_seconds" doc:"time in the queue before the grant"`
-	Reason      string  `json:"reason" doc:"released, handed_over, mode_changed, session_closed, session_expired, hold_limit, lock_revoked or session_revoked"`
-	Explanation string  `json:"explanation" doc:"the reason in words, which may change"`
-	Why         string  `json:"why,omitempty" doc:"revocations only: the operator's reason"`
-	By          string  `json:"by,omitempty" doc:"revocations only: the operator's label"`
-	ByClient    string  `json:"by_client,omitempty" doc:"revocations only: the operator's authenticated client name"`
-	ExitStatus  *int    `json:"exit_status,omitempty" doc:"exit status of the command under 'dlm lock', or 128 plus its signal"`
+	Lock        string   `json:"lock" doc:"lock name"`
+	Mode        string   `json:"mode" doc:"exclusive or shared"`
+	Token       uint64   `json:"token" doc:"fencing token"`
+	Slots       []uint64 `json:"slots,omitempty" doc:"semaphores only: the hold's slots, if its weight is at most 1024"`
+	Session     uint64   `json:"session" doc:"session ID"`
+	Label       string   `json:"label,omitempty" doc:"session label"`
+	Client      string   `json:"client,omitempty" doc:"authenticated client name"`
+	Began       string   `json:"began,omitempty" doc:"time of the grant by the leader's clock, in RFC 3339; absent if unknown"`
+	Ended       string   `json:"ended,omitempty" doc:"time of the end, likewise"`
+	HeldSecs    float64  `json:"held_seconds" doc:"duration of the hold, in cluster time"`
+	WaitedSecs  float64  `json:"waited_seconds" doc:"time in the queue before the grant"`
+	Reason      string   `json:"reason" doc:"released, handed_over, mode_changed, session_closed, session_expired, hold_limit, lock_revoked, session_revoked or aborted"`
+	GivenUp     bool     `json:"given_up,omitempty" doc:"true if the holder declared the loss"`
+	Explanation string   `json:"explanation" doc:"the reason in words, which may change"`
+	Why         string   `json:"why,omitempty" doc:"revocations only: the operator's reason"`
+	By          string   `json:"by,omitempty" doc:"revocations only: the operator's label"`
+	ByClient    string   `json:"by_client,omitempty" doc:"revocations only: the operator's authenticated client name"`
+	ExitStatus  *int     `json:"exit_status,omitempty" doc:"exit status of the command under 'dlm lock', or 128 plus its signal"`
 
 	hold *dlmv1.EndedHold
 }
 
 func viewEnded(h *dlmv1.EndedHold) endedView {
 	end := holdend.End{
-		Reason: holdend.Reason(h.GetEnd()), Exited: h.ExitStatus != nil,
+		Reason: holdend.Reason(h.GetEnd()), Exited: h.ExitStatus != nil, GivenUp: h.GetGivenUp(),
 		Why: h.GetWhy(), By: h.GetByLabel(), ByClient: h.GetByWho(),
 	}
 	v := endedView{
@@ -49,7 +51,7 @@ func viewEnded(h *dlmv1.EndedHold) endedView {
 		Began: holdend.Date(h.GetBeganUnixMillis()), Ended: holdend.Date(h.GetEndedUnixMillis()),
 		HeldSecs: secs(time.Duration(h.GetHeldNanos())), WaitedSecs: secs(time.Duration(h.GetWaitedNanos())),
 		Reason: end.Reason, Explanation: end.String(), Why: end.Why, By: end.By, ByClient: end.ByClient,
-		hold: h,
+		GivenUp: end.GivenUp, Slots: client.SlotNumbers(h.GetSlots()), hold: h,
 	}
 	if end.Exited {
 		v.ExitStatus = new(int(h.GetExitStatus()))
@@ -57,7 +59,7 @@ func viewEnded(h *dlmv1.EndedHold) endedView {
 	return v
 }
 
-const historyRecords = "losses, holds of a second or more, and those of 'dlm lock'"
+const historyRecords = "losses, holds of a second or more, and those of 'dlm lock' or with a minimum hold time"
 
 func newHistory(g *globals) *cobra.Command {
 	var out format
@@ -69,16 +71,16 @@ func newHistory(g *globals) *cobra.Command {
 the most recently ended first. 'dlm locks' shows the holds that have not ended. Without the
 permission to read the whole prefix, dlm shows only the lock of exactly that name.
 
-The cluster records ` + historyRecords + `. When the history is full, the busiest
-locks lose their oldest records first. A try that failed is no hold, so a skipped run leaves no record.
+The cluster records ` + historyRecords + `.
+When the history is full, the busiest locks lose their oldest records first. A try that failed is no
+hold, so a skipped run leaves no record.
 
 BEGAN and ENDED come from the leader's clock, and are shown in your time zone. HELD and WAITED are in
 cluster time, which pauses while there is no leader. A session expires one TTL after its last renewal,
 so its holder may have stopped that much earlier.
 
 EXIT is the exit status of the command under 'dlm lock', or 128 plus its signal. It is missing if dlm
-died or could not reach the cluster. HELD includes the time for which --at-least kept the lock after the
-command had ended.`,
+died or could not reach the cluster.`,
 		Example: `  dlm lock nightly -- sleep 1; dlm history nightly
   dlm lock nightly -- true; dlm history -n 5
   dlm history --lost --since 24h -o json`,
@@ -94,7 +96,7 @@ command had ended.`,
 		},
 	}
 	out.add(cmd)
-	cmd.Flags().BoolVar(&filter.Lost, "lost", false, "list only the holds that expired or were revoked")
+	cmd.Flags().BoolVar(&filter.Lost, "lost", false, "list only the holds that expired, were revoked or were given up")
 	cmd.Flags().UintVarP(&filter.count, "limit", "n", 0, "list at most this `number` of holds; 0 means all")
 	cmd.Flags().Var(someTime{duration{&filter.since}}, "since", "list only the holds that ended within this time")
 	return cmd
@@ -168,7 +170,11 @@ func endedLine(w io.Writer, v endedView) {
 	if v.Began == "" { // granted before the cluster kept a history
 		waited = "-"
 	}
-	line(w, human.Printable(v.Lock), v.Mode, v.Token,
+	mode := v.Mode
+	if len(v.Slots) > 0 {
+		mode += " (" + describeSlots(v.Slots) + ")"
+	}
+	line(w, human.Printable(v.Lock), mode, v.Token,
 		localDate(h.GetBeganUnixMillis()), localDate(h.GetEndedUnixMillis()),
 		human.Span(time.Duration(h.GetHeldNanos())), waited, exit,
 		partyView{Session: v.Session, Client: v.Client, Label: v.Label}.who(), human.Printable(v.Explanation))

@@ -223,7 +223,7 @@ func look(ctx context.Context, c *client.Client, lock string, token uint64) (v h
 		return v, false, err
 	}
 	for _, h := range info.GetHolders() {
-		if h.GetToken() == token && !h.GetRevoked() {
+		if h.GetToken() == token && !h.GetRevoked() && !h.GetKept() {
 			p := viewHolder(h, info.Stamp)
 			return holdView{lock, token, p.Session, p.Mode, p.LeftSecs, p.Slots, p.left, p.limited}, true, nil
 		}

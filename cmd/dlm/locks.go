@@ -46,6 +46,9 @@ type partyView struct {
 	LeftSecs    float64  `json:"lease_seconds,omitempty" doc:"holders only: time until the hold expires unless renewed"`
 	TimeoutSecs float64  `json:"timeout_seconds,omitempty" doc:"waiters only: time until the wait times out"`
 	Revoked     bool     `json:"revoked,omitempty" doc:"true if the token is invalid but the lock stays blocked until the holder acknowledges or its lease expires"`
+	Kept        bool     `json:"kept,omitempty" doc:"true if the hold has ended, and the lock is only kept for its minimum hold time"`
+	Expired     bool     `json:"expired,omitempty" doc:"kept holds only: true if the session expired before the release"`
+	ExitStatus  *uint32  `json:"exit_status,omitempty" doc:"kept holds only: exit status of the command under 'dlm lock'"`
 
 	value     []byte
 	age, left time.Duration
@@ -75,6 +78,7 @@ func viewHolder(h *dlmv1.Holder, stamp uint64) partyView {
 	if hd := h.GetHoldDeadline(); hd != 0 && between(stamp, hd) <= p.left {
 		p.left, p.limited = between(stamp, hd), !p.Revoked
 	}
+	p.Kept, p.Expired, p.ExitStatus = h.GetKept(), h.GetExpired(), h.ExitStatus
 	p.Slots = client.SlotNumbers(h.GetSlots())
 	p.Value, p.ValueBase64 = bytesView(h.GetValue())
 	p.AgeSecs, p.LeftSecs = secs(p.age), secs(p.left)
@@ -119,7 +123,8 @@ permission to read the whole prefix, dlm shows only the lock of exactly that nam
 
 SINCE is the time since the grant or the start of the wait. UNTIL is the time until the lease expires
 unless renewed, the hold limit expires ("limit"), a revocation completes ("at most") or the wait times
-out ("timeout"). Times are in cluster time, which pauses while there is no leader.
+out ("timeout"). A hold that is "finished" or "expired" only waits for the end of its minimum hold time
+("minimum"). Times are in cluster time, which pauses while there is no leader.
 
 --watch prints the list after every change and every --interval. It redraws a terminal in place. With
 -o json it prints one line per update.
@@ -271,11 +276,7 @@ func locksTable(locks []lockView) func(w io.Writer) {
 func lockLines(w io.Writer, l lockView) {
 	name := human.Printable(l.Lock)
 	for _, p := range l.Holders {
-		state := "held"
-		if p.Revoked {
-			state = "revoked"
-		}
-		line(w, name, state, p.mode(l), p.Token, p.Session, human.Span(p.age)+" ago", p.until("limit"), p.who())
+		line(w, name, p.state(), p.mode(l), p.Token, p.Session, human.Span(p.age)+" ago", p.until("limit"), p.who())
 	}
 	if len(l.Holders) == 0 && l.delay > 0 {
 		line(w, name, "delayed", "-", "-", "-", "-", "in "+human.Span(l.delay), "-")
@@ -283,6 +284,21 @@ func lockLines(w io.Writer, l lockView) {
 	for _, p := range l.Waiters {
 		line(w, name, "waiting", p.mode(l), "-", p.Session, human.Span(p.age)+" ago", p.until("timeout"), p.who())
 	}
+}
+
+// state describes a holder.
+func (p partyView) state() string {
+	switch {
+	case p.Revoked:
+		return "revoked"
+	case !p.Kept:
+		return "held"
+	case p.Expired:
+		return "expired"
+	case p.ExitStatus != nil:
+		return fmt.Sprintf("finished, exit %d", *p.ExitStatus)
+	}
+	return "finished"
 }
 
 // mode is how a party has the lock or wants it, and how many of its permits.
@@ -303,6 +319,8 @@ func (p partyView) mode(l lockView) string {
 // until is when a party will be there no more, unless it is renewed.
 func (p partyView) until(limit string) string {
 	switch {
+	case p.Kept:
+		return "in " + human.Span(p.left) + " (minimum)"
 	case p.limited:
 		return "in " + human.Span(p.left) + " (" + limit + ")"
 	case p.Revoked:

@@ -1,12 +1,8 @@
 package main
 
 import (
-	"maps"
 	"strings"
 	"testing"
-
-	dlmv1 "dlm/api/dlm/v1"
-	"dlm/client"
 )
 
 // says runs a script, which must succeed and print each of the texts.
@@ -45,36 +41,12 @@ func TestSlotsOfCommands(t *testing.T) {
 			until test -e in; do sleep 0.02; done
 			dlm lock gpus -q --permits 4 -- sh -c "echo second \$DLM_SLOTS"
 			touch go; wait'
+		dlm history gpus; dlm history gpus -o json | tr -d ' \n'; echo
 		eval "$(dlm acquire ids --permits 4 --weight 3 --ttl 10m --export)"; echo "script $DLM_SLOTS"
 		dlm locks ids -o json | tr -d ' \n'; echo
 		eval "$(dlm change --exclusive --export)"; echo "upgraded ${DLM_SLOTS-unset}"`,
 		`"slots":[0]`, "outer 1,2\n", "shared 2/4 (slots 1,2)", "other unset\n", "first 1\nsecond 2\n",
-		"script 0,1,2\n", `"slots":[0,1,2]`, "upgraded unset\n")
-}
-
-func TestExitStatusIsReported(t *testing.T) {
-	t.Parallel()
-	addr, _ := startServer(t)
-	says(t, addr, `
-		dlm lock one two -- sh -c 'exit 3'
-		dlm lock kept --at-least 1m -- sh -c 'exit 4'; dlm revoke kept --now
-		dlm lock revoked -- sh -c 'dlm revoke revoked; sleep 600'
-		dlm lock slow --ttl 10m --kill-after 5m -- bash -c 'trap "sleep 3; exit 5" TERM; dlm revoke slow; while :; do sleep 0.05; done'
-		echo "exit $?"`, "exit 70\n")
-	c, err := client.Dial(addr)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer c.Close()
-	a, err := c.Query(t.Context(), "history", &dlmv1.Read{Op: &dlmv1.Read_ListHistory{ListHistory: &dlmv1.ListHistory{}}})
-	got := map[string]uint32{}
-	for _, h := range a.GetHistory() {
-		got[h.GetLock()] = h.GetExitStatus()
-	}
-	want := map[string]uint32{"one": 3, "two": 3, "kept": 4, "revoked": exitSignal + 15, "slow": 5}
-	if !maps.Equal(got, want) {
-		t.Errorf("got %v (%v), want %v", got, err, want)
-	}
+		"shared (slots 1,2)", `"slots":[1,2]`, "script 0,1,2\n", `"slots":[0,1,2]`, "upgraded unset\n")
 }
 
 func TestDeadlockOfNestedCommands(t *testing.T) {

@@ -51,6 +51,9 @@ func cleanUpOrphan() {
 	ctx, cancel := context.WithTimeout(context.Background(), releaseTimeout)
 	defer cancel()
 	if s, err := c.AttachSession(ctx, session); err == nil {
+		for _, l := range s.Locks() {
+			_ = l.SetOutcome(client.Outcome{End: client.Aborted}) // an older cluster records a release
+		}
 		_ = s.Close(ctx)
 	}
 }

@@ -66,7 +66,8 @@ that use them fail.
 
 The next holder waits until the previous one acknowledges that it has stopped, or until the lease that
 was running at the time of the revocation expires. 'dlm lock' acknowledges after terminating its
-command (SIGTERM, then SIGKILL after its --kill-after), unless its whole session was revoked.
+command (SIGTERM, then SIGKILL after its --kill-after), unless its whole session was revoked. A lock
+that is only kept for its minimum hold time is freed at once.
 
 The holder receives the text of --why. The server logs it with the caller's user, host and process.
 

@@ -233,7 +233,7 @@ func TestScripts(t *testing.T) {
 			dlm lock c --at-least 1ms -- true
 			dlm lock c --try -- echo free`,
 			0,
-			[]string{"ran\nfirst 3", "second 71", "(limit)", "the next period\nfree\n"},
+			[]string{"ran\nfirst 3", "second 71", "finished, exit 3", "(minimum)", "the next period\nfree\n"},
 		},
 		{
 			"a change whose token the script does not take over", `
@@ -243,24 +243,6 @@ func TestScripts(t *testing.T) {
 			$(dlm renew 2>&1 | grep -o "export DLM_TOKEN=[0-9]*") && dlm release`,
 			0,
 			[]string{"DLM_TOKEN still has the old token, so the next command would fail. Run 'export DLM_TOKEN=", "or 'export DLM_TOKEN=", "release 70", "renew 70", "append 70", "change 70", "released k"},
-		},
-		{
-			"a short job keeps its locks though dlm is ended", `
-			keep() { # without its command dlm stays for the rest, until it is asked to end
-				dlm lock "$@" --ttl 2s --at-least 1h -- sh -c 'echo $$ >pid' & dlm=$!
-				until test -s pid && ! kill -0 $(cat pid) 2>/dev/null; do sleep 0.1; done
-				while kill $dlm 2>/dev/null; do sleep 0.5; done
-				wait $dlm; echo "$1 $?"; rm pid
-			}
-			keep a b; keep c --shared
-			dlm lock d --ttl 2s --at-least 1h -- sh -c '>runs; exec sleep 60' & dlm=$!
-			until test -e runs; do sleep 0.1; done
-			kill $dlm; wait $dlm; echo "d $?"
-			sleep 3
-			for l in a b c d; do dlm lock $l --try -q -- echo free; done
-			dlm lock long --at-least 23h -- echo "longer than a TTL may be"`,
-			0,
-			[]string{"keeps a and b locked for another 59m", "a 0\n", "keeps c locked", "keeps d locked for another 59m", "d 143\nlonger"},
 		},
 		{
 			"one entry of each variable", `

@@ -32,10 +32,9 @@ func (g *globals) open(ctx context.Context, f *lockFlags) (*client.Client, *clie
 	var s *client.Session
 	err = g.heed(ctx, f, needSession, func(ctx context.Context) (err error) {
 		opts := []client.SessionOption{f.owner.label(), client.WithConfirmByHand()}
-		if f.ttl == 0 && f.atLeast > 0 {
-			s, err = openFor(ctx, c, max(30*time.Second, f.atLeast+f.atLeast/10), opts...)
-		} else {
-			s, err = c.OpenSession(ctx, append(opts, client.WithTTL(f.ttl))...)
+		s, err = c.OpenSession(ctx, append(opts, client.WithTTL(f.ttl))...)
+		if err == nil && f.ttl == 0 && f.atLeast > 0 && !c.RecordsOutcomes() {
+			s, err = reopenToKeep(ctx, s, f.atLeast, opts)
 		}
 		return err
 	})
@@ -146,6 +145,9 @@ func describe(l client.LockInfo) string {
 		text = fmt.Sprintf("it is held by %s for %s (lease expires in %s, token %d)", h.who(), human.Span(h.age), human.Span(h.left), h.Token)
 		if h.Revoked {
 			text = fmt.Sprintf("it was revoked from %s, which has not acknowledged yet (at most %s more)", h.who(), human.Span(h.left))
+		}
+		if h.Kept {
+			text = fmt.Sprintf("it is kept for another %s, the rest of the minimum hold time of %s (%s)", human.Span(h.left), h.who(), h.state())
 		}
 		if n := len(holders) - 1; n > 0 {
 			text += fmt.Sprintf(" and %d more", n)
@@ -259,7 +261,11 @@ func whom(l client.LockInfo, err error, session uint64) string {
 	if h.Revoked {
 		state = "revoked, held"
 	}
-	text += fmt.Sprintf(": %s for %s (lease expires in %s) by ", state, human.Span(h.age), human.Span(h.left))
+	if h.Kept {
+		text += fmt.Sprintf(": %s, and kept for another %s by ", h.state(), human.Span(h.left))
+	} else {
+		text += fmt.Sprintf(": %s for %s (lease expires in %s) by ", state, human.Span(h.age), human.Span(h.left))
+	}
 	if n := len(holders) - 1; n > 0 {
 		text += fmt.Sprintf("%d others and ", n)
 	}

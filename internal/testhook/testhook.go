@@ -1,8 +1,23 @@
-// Package testhook lets dlmtest see state of the client library that is not part of its API.
+// Package testhook lets dlmtest and the project's tests reach state that is not part of any API.
 package testhook
 
-import "context"
+import (
+	"context"
+	"sync"
+)
 
 // Holds returns the contexts of the holds that a *client.Client has of a lock, by token. Package
 // client sets it.
 var Holds func(client any, lock string) map[uint64][]context.Context
+
+var batchVersions sync.Map // by data directory
+
+// LimitBatchVersion makes the server on a data directory write log entries as an older release does.
+func LimitBatchVersion(dir string, version uint64) { batchVersions.Store(dir, version) }
+
+// BatchVersion returns the limit for a data directory, or 0.
+func BatchVersion(dir string) uint64 {
+	stored, _ := batchVersions.Load(dir)
+	version, _ := stored.(uint64)
+	return version
+}

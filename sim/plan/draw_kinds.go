@@ -60,6 +60,15 @@ func electLeaders(r Chooser, p *Plan) {
 	})
 }
 
+// declareEndings gives holders minimum hold times, and has them say how their work has ended.
+func declareEndings(r Chooser, p *Plan) {
+	eachLock(r, p, 400_000, func(op *Op) { op.AtLeast = r.Between(10*time.Millisecond, 3*time.Second) })
+	eachLock(r, p, 400_000, func(op *Op) { op.Declare = true })
+	addActors(r, p, 1, func(r Chooser) Op {
+		return Op{Kind: OpHistory, Lock: someLock(r, p), Think: r.Tail(0, 2*time.Second), Which: r.Uint64() >> 1}
+	})
+}
+
 // useHistory has holders report exit statuses, and adds actors that read the history of ended holds.
 func useHistory(r Chooser, p *Plan) {
 	p.Config.WallClocks = true

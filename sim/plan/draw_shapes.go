@@ -37,6 +37,7 @@ var shapes = []struct {
 	{150_000, useTogether},
 	{300_000, guardHolds},
 	{250_000, useHistory},
+	{250_000, declareEndings},
 }
 
 func drawShapes(from func(stream uint64) Chooser, p *Plan) {

@@ -224,6 +224,10 @@ type Op struct {
 	HandOver bool `json:",omitempty"`
 	// Report an exit status at the end of the hold. An OpHistory reports one under a recent token of Lock.
 	Report bool `json:",omitempty"`
+	// Declare an exit status with the release instead, and now and then that the hold is given up.
+	Declare bool `json:",omitempty"`
+	// AtLeast is the minimum hold time.
+	AtLeast time.Duration `json:",omitempty"`
 	// Delete the file before the release.
 	Delete bool `json:",omitempty"`
 	// Forget: never release; the end of the session does.

@@ -52,6 +52,11 @@ var procedures = map[action]func(*world, step){
 	actPauseJob:       (*world).pauseJob,
 	actRevertUnderJob: (*world).revertUnderJobs,
 
+	actStartSchedule:   (*world).startSchedule,
+	actDisturbSchedule: (*world).disturbSchedule,
+	actFillHistory:     (*world).fillHistory,
+	actCheckHistory:    (*world).checkHistory,
+
 	actStartCallers:   (*world).startCallers,
 	actDisturbCallers: (*world).disturbCallers,
 	actCheckFile:      (*world).checkFile,

@@ -15,6 +15,7 @@
 //	snapshots.go                 snapshot plans: all machines are rolled back, and clocks are wrong
 //	jobs.go, jobfaults.go        job plans: work under Lead, and what happens to it
 //	account.go, sidecar.go       the resource that those jobs change, and their proxy
+//	schedule.go, history.go      history plans: scheduled jobs, and their records
 //	machine.go                   a data directory, a server process and its supervisor
 //	network.go, tcp.go           hosts, partitions, latency, retransmission
 //	resolver.go, disk.go         DNS; the simulator's disk
@@ -35,6 +36,8 @@
 //     trips, and a session that only renews survives the search.
 //   - In a job plan no update is lost, and no job stops while it can reach a member that reaches the
 //     leader. A lease after a rollback, nobody works under a hold that the cluster has forgotten.
+//   - In a history plan each record agrees with what its holder was told, also in a full history. A
+//     minimum hold time lasts as long as was asked, and after a crash no longer.
 //   - In a fleet plan no holder loses its lock, and the start, a pause and a kill of the leader each
 //     cause a bounded number of connections per client.
 //   - In an overload plan the same holds through one crowd or failure, while renewals take up to 30%

@@ -32,7 +32,7 @@ type step struct {
 	mishaps    int           // for actStartCallers: the percentage of requests that have one
 	years      int           // for actSetClocks: how far the clocks are ahead
 	grants     int           // for actRevertAll: before a late machine boots
-	ttl        time.Duration // for actStartJobs
+	ttl        time.Duration // for actStartJobs and actStartSchedule
 	stop       stopKind
 	down       time.Duration // between the stop and the next start
 	flags      flags

@@ -37,9 +37,10 @@ type world struct {
 	holding  atomic.Int64 // how many of them hold their locks
 	// lossesAllowed: they lock again after a loss, instead of failing the plan.
 	lossesAllowed atomic.Bool
-	courier       *courier // of the HTTP callers on an unreliable path
-	audit         *audit   // of those
-	jobs          *jobs    // nil unless the plan has started them
+	courier       *courier  // of the HTTP callers on an unreliable path
+	audit         *audit    // of those
+	jobs          *jobs     // nil unless the plan has started them
+	schedule      *schedule // likewise
 	// planEnded: the last step is over, so those callers and their path have no more mishaps.
 	planEnded atomic.Bool
 

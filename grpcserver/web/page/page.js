@@ -34,6 +34,7 @@ function long(s) {
 const ago = (s, text = "") => el("time", long(s) + text, { title: new Date(Date.now() - s * 1000).toLocaleString() });
 const who = p => (p.client ? `${p.client}: ` : "") + (p.label || `session ${p.session}`);
 const permits = (p, l) => l.permits ? `${p.weight} of ${l.permits}` : `${p.weight}`;
+const slots = h => h.slots?.join(", ");
 const some = (list, n) => list.slice(0, n).map(who).join(", ") + (list.length > n ? ` and ${list.length - n} more` : "");
 
 // A view is a list: its columns have a title and what a row shows there, text or an element. The first one opens the
@@ -43,7 +44,7 @@ const views = {
     path: "/v1/locks", search: "find", ofLocks: true, key: l => l.lock, none: "No locks are held.",
     columns: [
       ["Lock", l => l.lock],
-      ["Held by", l => l.holders.length ? some(l.holders, 2) + (l.holders[0].revoked ? " (revoked, not yet acknowledged)" : "") : l.delay_seconds ? `nobody (lock-delay ends in ${long(l.delay_seconds)})` : "nobody"],
+      ["Held by", l => l.holders.length ? some(l.holders, 2) + (stateOf(l.holders[0]) ? ` (${stateOf(l.holders[0])})` : "") : l.delay_seconds ? `nobody (lock-delay ends in ${long(l.delay_seconds)})` : "nobody"],
       ["Held for", l => l.holders.length ? ago(l.holders[0].age_seconds) : "", "short"],
       ["Mode", l => l.holders[0]?.mode === "exclusive" ? (l.permits ? "exclusive" : "") : l.permits ? `${l.taken ?? 0} of ${l.permits}` : l.holders.length ? "shared" : "", "short"],
       ["Waiters", l => l.waiters.length ? `${l.waiters.length}${l.more ? "+" : ""}, next: ${who(l.waiters[0])}` : ""],
@@ -67,7 +68,7 @@ const views = {
     path: "/v1/history", search: "prefix", ofLocks: true, key: h => h.lock + " " + h.token, none: `No ended holds. ${recorded}`,
     columns: [
       ["Lock", h => h.lock], ["Held by", h => who(h)], ["Ended", h => when(h.ended), "date"], ["Held for", h => lasted(h.held_seconds), "short"],
-      ["Exit status", h => h.exit_status, "short"], ["Reason", h => h.explanation],
+      ["Slots", slots, "short"], ["Exit status", h => h.exit_status, "short"], ["Reason", h => h.explanation],
     ],
     warn: failed,
   },
@@ -91,9 +92,9 @@ const views = {
 // lockParts describe a lock as it is now.
 const lockParts = l => [
   ...l.holders.map(h => part(l.holders.length > 1 ? "Shared holder" : "Holder", [
-    ["Client", who(h)], ["Session", h.session], ["Token", h.token], ["Mode", h.mode], ["Permits", h.weight && permits(h, l)], ["Held for", ago(h.age_seconds)],
-    ["Lease", `expires in ${long(h.lease_seconds || 0)} unless renewed`], ["Value", h.value || h.value_base64],
-    ["State", h.revoked && "revoked, not yet acknowledged"],
+    ["Client", who(h)], ["Session", h.session], ["Token", h.token], ["Mode", h.mode], ["Permits", h.weight && permits(h, l)], ["Slots", slots(h)], ["Held for", ago(h.age_seconds)],
+    ["Lease", !h.kept && `expires in ${long(h.lease_seconds || 0)} unless renewed`], ["Value", h.value || h.value_base64],
+    ["State", stateOf(h)],
   ], !h.revoked && { whom: `Revoke the lock from ${who(h)}`, path: `/v1/locks/${encodeURIComponent(l.lock)}/revoke`, body: { token: h.token } })),
   ...l.waiters.slice(0, 50).map((w, i) => part(`Waiter ${i + 1}`, [
     ["Client", who(w)], ["Session", w.session], ["Mode", w.mode], ["Permits", w.weight && `${permits(w, l)} requested`], ["Waiting for", ago(w.age_seconds)], ["Times out in", w.timeout_seconds && long(w.timeout_seconds)],

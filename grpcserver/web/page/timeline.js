@@ -1,7 +1,7 @@
 "use strict";
 // The holds of one lock on a time axis. Times are milliseconds by the leader's clock.
 
-const recorded = "The cluster records losses, holds of a second or more, and those of dlm lock.";
+const recorded = "The cluster records losses, holds of a second or more, and those of dlm lock or with a minimum hold time.";
 const mostBars = 50;
 
 const date = (ms, options) => new Date(ms).toLocaleString(undefined, options);
@@ -15,10 +15,19 @@ function lasted(s) {
   return s >= 7200 && s < 172800 ? `${long(s)} ${Math.floor(s % 3600 / 60)} min` : long(s);
 }
 
-// failed is false for an expiry after exit status 0, which is one way for --at-least to end.
+// failed is false for an expiry after exit status 0, which is one way for --at-least of release 0.4 to end.
 function failed(h) {
+  if (h.given_up) return true;
   if (h.reason === "session_expired") return h.exit_status !== 0;
   return Boolean(h.exit_status) || h.reason === "hold_limit" || h.reason.endsWith("_revoked");
+}
+
+// stateOf describes a holder whose token is no longer valid. It returns "" for any other.
+function stateOf(h) {
+  if (h.revoked) return "revoked, not yet acknowledged";
+  if (!h.kept) return "";
+  const exit = "exit_status" in h ? ` with exit status ${h.exit_status}` : "";
+  return `${h.expired ? "expired" : "finished"}${exit}, kept for another ${long(h.lease_seconds || 0)}`;
 }
 
 // timeline draws a lock's current holders and then the response of /v1/history, newest first.
@@ -26,7 +35,7 @@ function timeline(lock, { history, now, next }) {
   const end = Date.parse(now);
   const current = lock.holders.slice(0, mostBars).reverse().map(h => ({
     hold: h, kind: "current", from: end - h.age_seconds * 1000, to: end, wait: 0,
-    outcome: h.revoked ? "revoked, not yet acknowledged" : "holds it now",
+    outcome: stateOf(h) || "holds it now",
     times: `since about ${when(end - h.age_seconds * 1000)} (${lasted(h.age_seconds)})`,
   }));
   const ended = history.map(h => {
@@ -61,7 +70,8 @@ function barRow({ hold, kind, from, to, wait, outcome, times }, percent) {
   track.append(placed("bar", from, to, percent));
   const head = el("div");
   head.append(el("bdi", who(hold)), " ", el("bdi", outcome, { className: "outcome" }));
-  row.append(track, head, el("small", `${times}, ${hold.mode}, token ${hold.token}`));
+  const slots = hold.slots ? `, ${hold.slots.length > 1 ? "slots" : "slot"} ${hold.slots.join(", ")}` : "";
+  row.append(track, head, el("small", `${times}, ${hold.mode}${slots}, token ${hold.token}`));
   return row;
 }
 

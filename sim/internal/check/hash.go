@@ -50,6 +50,11 @@ func (d *Digest) op(r *dlmv1.Request) {
 		d.Num(18)
 	case *dlmv1.Request_Close:
 		d.Num(19)
+		d.ending(op.Close.GetEnding())
+		for _, h := range op.Close.GetHolds() {
+			d.Num(h.GetToken())
+			d.ending(h.GetEnding())
+		}
 	case *dlmv1.Request_Acquire:
 		a := op.Acquire
 		d.Num(20, uint64(a.GetMode()), bit(a.WaitNanos != nil), a.GetWaitNanos(), a.GetHoldLimitNanos(), a.GetLockDelayNanos())
@@ -67,6 +72,9 @@ func (d *Digest) op(r *dlmv1.Request) {
 		if a.GetBehindOwn() {
 			d.Num(33)
 		}
+		if a.GetMinHoldNanos() != 0 {
+			d.Num(34, a.GetMinHoldNanos())
+		}
 	case *dlmv1.Request_Cancel:
 		d.Num(21, op.Cancel.GetSequence())
 	case *dlmv1.Request_Release:
@@ -75,6 +83,7 @@ func (d *Digest) op(r *dlmv1.Request) {
 		if to := op.Release.GetTo(); to != 0 {
 			d.Num(to)
 		}
+		d.ending(op.Release.GetEnding())
 	case *dlmv1.Request_SetValue:
 		d.Num(30, op.SetValue.GetToken())
 		d.Text(op.SetValue.GetLock())

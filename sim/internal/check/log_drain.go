@@ -7,7 +7,7 @@ import (
 )
 
 // drainWatch checks L2 once all faults are over and every holder that lives releases soon: each waiter has left its queue
-// within (waiters before it + 1) x (TTL + lock-delay + a small constant).
+// within (waiters before it + 1) x (TTL + the longer of lock-delay and minimum hold time + a small constant).
 type drainWatch struct {
 	on bool
 	// small covers what a live holder needs to learn of its grant and to release.
@@ -61,12 +61,12 @@ func (d *drainWatch) within(l *LogChecker, k *logLock, before []*logWait) time.D
 			turns++
 			delay = max(delay, k.delayed-min(k.delayed, l.Now))
 			for _, h := range k.Holds {
-				of(h.Session, h.Delay)
+				of(max(h.Session, h.keptFor), max(h.Delay, h.minimum, h.keptRest(l.Now)))
 			}
 		}
 		for _, w := range before[from:] {
 			turns++
-			of(w.session, w.delay)
+			of(w.session, max(w.delay, w.minimum))
 			if w.together == 0 {
 				continue
 			}

@@ -18,7 +18,7 @@ func (l *LogChecker) enqueue(s *LogSession, r *dlmv1.Request) {
 	for _, name := range LocksOf(op) {
 		k, w := l.Lock(name), &logWait{
 			session: s.ID, sequence: r.GetSequence(), limit: op.GetHoldLimitNanos(), delay: op.GetLockDelayNanos(), holdMode: holdModeOf(op),
-			value: string(op.GetValue()), replaces: op.GetReplaces(), since: l.Now,
+			minimum: op.GetMinHoldNanos(), value: string(op.GetValue()), replaces: op.GetReplaces(), since: l.Now,
 		}
 		if len(op.GetAlso()) > 0 {
 			w.together = len(LocksOf(op))
@@ -205,8 +205,17 @@ func (l *LogChecker) current(s *LogSession, what, lock string, token uint64, exc
 	return k, h
 }
 
+func losesHold(a *dlmv1.Answer) bool {
+	return slices.Contains([]dlmv1.Reason{
+		dlmv1.Reason_REASON_STALE_TOKEN, dlmv1.Reason_REASON_LOCK_REVOKED, dlmv1.Reason_REASON_HOLD_LIMIT,
+	}, a.GetReason())
+}
+
 // effect carries out a request that was answered OK (or released a revoked hold).
 func (l *LogChecker) effect(s *LogSession, r *dlmv1.Request, a *dlmv1.Answer) {
+	if op := r.GetRelease(); op != nil && losesHold(a) {
+		l.amend(s, op.GetToken(), op.GetEnding())
+	}
 	switch a.GetReason() {
 	case dlmv1.Reason_REASON_OK:
 	case dlmv1.Reason_REASON_LOCK_REVOKED:
@@ -228,7 +237,7 @@ func (l *LogChecker) effect(s *LogSession, r *dlmv1.Request, a *dlmv1.Answer) {
 	case *dlmv1.Request_KeepAlive:
 		l.lossesTold(s, a)
 	case *dlmv1.Request_Close:
-		l.endSession(s, dlmv1.Reason_REASON_SESSION_CLOSED)
+		l.endSession(s, dlmv1.Reason_REASON_SESSION_CLOSED, op.Close)
 	case *dlmv1.Request_Acquire:
 		used := l.usedLocks()
 		l.acquired(s, op.Acquire, a)
@@ -247,8 +256,7 @@ func (l *LogChecker) effect(s *LogSession, r *dlmv1.Request, a *dlmv1.Answer) {
 			if a.GetToken() != 0 { // handOver checks that
 				end = dlmv1.EndedHold_END_HANDED_OVER
 			}
-			l.ended(k, h, end)
-			l.drop(k, h, false)
+			l.endAsDeclared(k, h, op.Release.GetEnding(), end)
 			l.handOver(k, op.Release, a)
 		}
 	case *dlmv1.Request_SetValue:
@@ -338,6 +346,11 @@ func (l *LogChecker) revokeLock(by *LogSession, op *dlmv1.Revoke, a *dlmv1.Answe
 		l.w.Fail("G6", "position %d: a revoke of %q took the tokens %v, to take were %v", l.Index, k.Name, got, want)
 	}
 	for _, token := range want {
+		if h := k.Hold(token); h.Kept() {
+			l.w.Checked("G6 kept holds revoked")
+			k.free(h)
+			continue
+		}
 		l.endedByRevocation(k, k.Hold(token), dlmv1.EndedHold_END_REVOKED, by, op.GetWhy())
 		l.revoke(k, k.Hold(token), op.GetNow())
 	}
@@ -360,7 +373,7 @@ func (l *LogChecker) revokeSession(by *LogSession, op *dlmv1.RevokeSession) {
 		}
 	}
 	if op.GetNow() {
-		l.endSession(s, dlmv1.Reason_REASON_SESSION_REVOKED)
+		l.endSession(s, dlmv1.Reason_REASON_SESSION_REVOKED, nil)
 	}
 }
 

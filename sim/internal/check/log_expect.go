@@ -14,6 +14,9 @@ const mustWait = dlmv1.Reason(-1)
 
 // expect says what a request that is new to the log has to be answered, by everything that the log holds before it.
 func (l *LogChecker) expect(s *LogSession, r *dlmv1.Request) dlmv1.Reason {
+	if r.NeededVersion() > l.version {
+		l.w.Fail("G5", "position %d has %v, at which members of version %d stop", l.Index, r, l.version)
+	}
 	if !l.wellFormed(r) {
 		return dlmv1.Reason_REASON_INVALID
 	}
@@ -62,6 +65,9 @@ func (l *LogChecker) expect(s *LogSession, r *dlmv1.Request) dlmv1.Reason {
 func (l *LogChecker) expectAcquire(s *LogSession, op *dlmv1.Acquire) dlmv1.Reason {
 	if op.GetReplaces() != 0 {
 		return l.expectChange(s, op)
+	}
+	if op.GetMinHoldNanos() > 0 && l.keptHolds() >= l.limits.GetLocks() {
+		return dlmv1.Reason_REASON_LIMIT
 	}
 	m, all := holdModeOf(op), LocksOf(op)
 	free, full, unused := true, false, uint64(0)
@@ -241,6 +247,7 @@ func (l *LogChecker) wellFormed(r *dlmv1.Request) bool {
 	case *dlmv1.Request_Acquire:
 		o := op.Acquire
 		return name(o.GetLock()) && !slices.ContainsFunc(o.GetAlso(), func(s string) bool { return !name(s) }) && o.GetWaitNanos() <= m.GetMaxWaitNanos() && o.GetHoldLimitNanos() <= m.GetMaxHoldLimitNanos() &&
+			o.GetMinHoldNanos() <= m.GetMaxHoldLimitNanos() &&
 			o.GetLockDelayNanos() <= m.GetMaxLockDelayNanos() && uint64(len(o.GetValue())) <= m.GetValueBytes() && wellCounted(o)
 	case *dlmv1.Request_Cancel:
 		return op.Cancel.GetSequence() > 0 && op.Cancel.GetSequence() < r.GetSequence()

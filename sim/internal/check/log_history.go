@@ -40,7 +40,7 @@ func (l *LogChecker) ended(k *logLock, h *logHold, end dlmv1.EndedHold_End) *dlm
 	if l.version >= core.Version5 {
 		r.Slots = rangesOf(h.slots)
 	}
-	notable := isLoss(r) || len(h.exits) > 0 || r.GetHeldNanos() >= uint64(time.Second)
+	notable := isLoss(r) || len(h.exits) > 0 || h.toBeKept || r.GetHeldNanos() >= uint64(time.Second)
 	if notable && !h.Revoked && l.version >= core.Version4 {
 		l.history = append(l.history, &endedHold{index: l.Index, record: r, exits: h.exits})
 	}
@@ -69,7 +69,7 @@ func (l *LogChecker) endedByRevocation(k *logLock, h *logHold, end dlmv1.EndedHo
 // endedByTime notes that a hold's limit or its session's lease has passed. The earlier one counts.
 func (l *LogChecker) endedByTime(k *logLock, h *logHold) {
 	switch {
-	case h.deadline == 0 || h.deadline >= l.Session(h.Session).Deadline:
+	case !l.limitPassesFirst(h):
 		l.ended(k, h, dlmv1.EndedHold_END_SESSION_EXPIRED)
 	case h.keptOn:
 		l.ended(k, h, dlmv1.EndedHold_END_RELEASED)
@@ -93,9 +93,6 @@ func (l *LogChecker) reported(s *LogSession, op *dlmv1.ReportExit) (*logHold, *e
 }
 
 func (l *LogChecker) expectReport(s *LogSession, op *dlmv1.ReportExit) dlmv1.Reason {
-	if l.version < core.Version4 {
-		l.w.Fail("G5", "position %d has a ReportExit, at which members of version %d stop", l.Index, l.version)
-	}
 	if h, e := l.reported(s, op); h == nil && e == nil {
 		return dlmv1.Reason_REASON_NOT_FOUND
 	}

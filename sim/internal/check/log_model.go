@@ -91,10 +91,17 @@ type logHold struct {
 	granted, date, waited uint64
 	exits                 []reportedExit // at most one
 	keptOn                bool           // it got a hold limit after its exit was reported
+	toBeKept              bool           // its release has keep_nanos
+
+	// For its minimum hold time. While it is kept, Session is 0.
+	minimum uint64
+	keptFor uint64 // its former session
+	keptWho string // that session's client
+	expired bool   // it is kept after that session has expired
 }
 
 type logWait struct {
-	session, sequence, deadline, limit, delay uint64
+	session, sequence, deadline, limit, delay, minimum uint64
 	holdMode
 	together int    // so many locks are granted at once; 0 = this one alone
 	replaces uint64 // token of the hold that it takes the place of
@@ -253,7 +260,6 @@ func (k *logLock) Hold(token uint64) *logHold {
 
 // drop ends a hold.
 func (l *LogChecker) drop(k *logLock, h *logHold, involuntary bool) {
-	now := l.Now
 	k.changed = true
 	for i, x := range k.Holds {
 		if x == h {
@@ -264,7 +270,14 @@ func (l *LogChecker) drop(k *logLock, h *logHold, involuntary bool) {
 	if involuntary || l.Session(h.Session).Ended {
 		k.freeing = append(k.freeing, h.slots...)
 	}
-	if involuntary && h.Delay > 0 && now+h.Delay > k.delayed {
+	if involuntary {
+		l.delay(k, h)
+	}
+}
+
+// delay begins the lock-delay of a lost hold.
+func (l *LogChecker) delay(k *logLock, h *logHold) {
+	if now := l.Now; h.Delay > 0 && now+h.Delay > k.delayed {
 		k.delayed, k.delayBegan, k.delayShared = now+h.Delay, now, h.shared
 		if s := l.Session(h.Session); s != nil && l.version >= core.Version3 {
 			k.delayOf = named(s.who)
@@ -289,20 +302,31 @@ func (k *logLock) unqueue(w *logWait) {
 }
 
 // endSession takes the session's holds along. Its places in queues stay until the log answers them (G8 says that it does
-// so in the same entry).
-func (l *LogChecker) endSession(s *LogSession, why dlmv1.Reason) {
+// so in the same entry). op is nil unless the session is closed.
+func (l *LogChecker) endSession(s *LogSession, why dlmv1.Reason, op *dlmv1.Close) {
+	for _, h := range op.GetHolds() {
+		l.amend(s, h.GetToken(), h.GetEnding())
+	}
 	s.Ended, s.why, s.died = true, why, l.Index
 	l.endWaits(s)
 	for _, k := range l.Locks {
 		for _, h := range append([]*logHold(nil), k.Holds...) {
-			if h.Session == s.ID {
-				if why == dlmv1.Reason_REASON_SESSION_CLOSED {
-					l.ended(k, h, dlmv1.EndedHold_END_SESSION_CLOSED)
-				}
-				l.drop(k, h, why != dlmv1.Reason_REASON_SESSION_CLOSED || h.Revoked)
+			switch {
+			case h.Session != s.ID:
+			case h.Revoked, op == nil && l.limitPassesFirst(h):
+				l.drop(k, h, true)
+			case op != nil:
+				l.endAsDeclared(k, h, endingIn(op, h.Token), dlmv1.EndedHold_END_SESSION_CLOSED)
+			default:
+				l.dropOrKeep(k, h, true, h.minimum)
 			}
 		}
 	}
+}
+
+// limitPassesFirst reports whether a hold's limit passes before its session's lease does.
+func (l *LogChecker) limitPassesFirst(h *logHold) bool {
+	return h.deadline != 0 && h.deadline < l.Session(h.Session).Deadline
 }
 
 // endWaits: the session's places in queues mean nothing any more.
@@ -419,11 +443,13 @@ func (l *LogChecker) due(trueNow time.Duration) {
 				}
 			}
 		}
-		l.endSession(s, why)
+		l.endSession(s, why, nil)
 	}
 	for _, k := range l.Locks {
 		for _, h := range append([]*logHold(nil), k.Holds...) {
-			if h.deadline > 0 && h.deadline <= l.Now {
+			if h.Kept() && h.deadline <= l.Now {
+				k.free(h)
+			} else if h.deadline > 0 && h.deadline <= l.Now {
 				l.runsOut(k, h, trueNow)
 				switch s := l.Session(h.Session); {
 				case s == nil:

@@ -136,7 +136,7 @@ func (l *LogChecker) acquired(s *LogSession, op *dlmv1.Acquire, a *dlmv1.Answer)
 		k := l.Lock(name)
 		all = append(all, queuePosition{k, &logWait{
 			session: s.ID, sequence: a.GetSequence(), limit: op.GetHoldLimitNanos(), delay: op.GetLockDelayNanos(), holdMode: holdModeOf(op),
-			value: string(op.GetValue()), replaces: op.GetReplaces(), since: l.Now,
+			minimum: op.GetMinHoldNanos(), value: string(op.GetValue()), replaces: op.GetReplaces(), since: l.Now,
 		}, 0})
 		if op.GetReplaces() == 0 {
 			ahead = append(ahead, k.queue)
@@ -166,7 +166,7 @@ func (l *LogChecker) grantAll(s *LogSession, a *dlmv1.Answer, all []queuePositio
 			return
 		}
 		h := &logHold{limit: p.w.limit, Delay: p.w.delay, holdMode: p.w.holdMode, value: p.w.value, slots: slotNumbers(x.GetSlots())}
-		h.granted, h.date = l.Now, l.date
+		h.granted, h.date, h.minimum = l.Now, l.date, p.w.minimum
 		if l.version >= core.Version4 {
 			h.waited = l.Now - p.w.since
 		}
@@ -187,6 +187,7 @@ func (l *LogChecker) replace(k *logLock, s *LogSession, w *logWait, now *logHold
 	l.ended(k, old, dlmv1.EndedHold_END_MODE_CHANGED)
 	l.drop(k, old, false)
 	now.limit, now.deadline, now.goesOn, now.Former = old.limit, old.deadline, true, append(old.Former, old.Token)
+	now.minimum = max(old.granted+old.minimum, l.Now) - l.Now
 	if l.version >= core.Version3 && old.Permits > 0 {
 		now.Suspended = old.holdMode
 	}

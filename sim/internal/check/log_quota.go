@@ -89,7 +89,7 @@ func (l *LogChecker) clientHas(caller, of string) (n uint64) {
 	for _, k := range l.Locks {
 		n += bit(of == "locks" && k.chargedTo(caller))
 		for _, h := range k.Holds {
-			n += bit(its[h.Session] && of == "locks")
+			n += bit(of == "locks" && (its[h.Session] || h.Kept() && h.keptWho == named(caller)))
 		}
 		for _, w := range k.queue {
 			n += bit(its[w.session] && !w.gone && of != "sessions")

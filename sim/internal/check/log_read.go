@@ -41,7 +41,7 @@ func (l *LogChecker) ReadError(r *dlmv1.Read, a *dlmv1.ReadAnswer) string {
 		current := false
 		v := l.Lock(op.CheckToken.GetLock()).At(at)
 		for _, h := range v.holds {
-			current = current || h.Token == op.CheckToken.GetToken() && !h.Revoked
+			current = current || h.Token == op.CheckToken.GetToken() && !h.Revoked && !h.Kept()
 		}
 		if a.GetReason() == dlmv1.Reason_REASON_OK && current != a.GetCurrent() {
 			return fmt.Sprintf("token %d of %q as current %v, the log says %v", op.CheckToken.GetToken(), op.CheckToken.GetLock(), a.GetCurrent(), current)
@@ -84,6 +84,9 @@ func (l *LogChecker) wrongLock(name string, got *dlmv1.LockInfo, at uint64) stri
 func (v *lockVersion) Describe() string {
 	var b strings.Builder
 	for _, h := range v.holds {
+		if h.Kept() {
+			fmt.Fprintf(&b, "it is kept until %d for session %d (expired %v), and ", h.deadline, h.keptFor, h.expired)
+		}
 		fmt.Fprintf(&b, "session %d holds it under token %d (shared %v, %d of %d permits, slots %v, revoked %v, value %q), ", h.Session, h.Token, h.shared, h.Weight, h.Permits, h.slots, h.Revoked, h.value)
 	}
 	for _, w := range v.waits {
@@ -106,6 +109,9 @@ func describeLock(i *dlmv1.LockInfo) string {
 			Session: h.GetSession(), Token: h.GetToken(), holdMode: holdModeOf(h.GetMode(), h.GetWeight()), Revoked: h.GetRevoked(), value: string(h.GetValue()),
 			slots: slotNumbers(h.GetSlots()),
 		})
+		if kept := &v.holds[len(v.holds)-1]; h.GetKept() {
+			kept.Session, kept.keptFor, kept.deadline, kept.expired = 0, h.GetSession(), h.GetHoldDeadline(), h.GetExpired()
+		}
 	}
 	for _, w := range i.GetWaiters() {
 		v.waits = append(v.waits, logWait{

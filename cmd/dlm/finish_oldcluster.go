@@ -7,14 +7,50 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"syscall"
 	"time"
 
 	dlmv1 "dlm/api/dlm/v1"
 	"dlm/client"
+	"dlm/cmd/dlm/internal/supervise"
 	"dlm/cmd/internal/human"
 )
+
+// A cluster with a member of release 0.4 or older accepts no outcome with a release. There, dlm reports
+// the exit status beforehand, forfeits a lock through its hold limit, and keeps one through its TTL.
+
+// finishOnOldCluster is finish for such a cluster. left is the rest of --at-least, and the remaining
+// arguments are for keep.
+func (f *lockFlags) finishOnOldCluster(locks []*client.Lock, ran ending, left time.Duration,
+	signals <-chan os.Signal, interrupted bool, opts []client.LockOption,
+) {
+	if ran.code != supervise.NotRun {
+		reportExit(locks, ran.code)
+	}
+	switch {
+	case ran.lost != nil:
+		if f.lockDelay > 0 || errors.Is(ran.lost, supervise.ErrHoldLimitNear) {
+			forfeit(locks)
+		}
+		release(locks[0], lostReleaseTimeout)
+	case ran.started && left > 0:
+		keep(signals, interrupted, f.owner, locks, left, opts)
+	default:
+		release(locks[0], releaseTimeout)
+	}
+}
+
+// reopenToKeep replaces a new session by one whose TTL covers the minimum hold time.
+func reopenToKeep(ctx context.Context, s *client.Session, atLeast time.Duration, opts []client.SessionOption) (*client.Session, error) {
+	ttl := atLeast + atLeast/10
+	if ttl <= s.TTL() {
+		return s, nil
+	}
+	_ = s.Close(ctx) // or else it expires
+	return openFor(ctx, s.Client(), ttl, opts...)
+}
 
 // openFor opens a session that lasts for so long without a sign of life, or for as long as the cluster allows.
 func openFor(ctx context.Context, c *client.Client, ttl time.Duration, opts ...client.SessionOption) (*client.Session, error) {
@@ -174,4 +210,59 @@ func namesOf(locks []*client.Lock) string {
 		names[i] = human.Printable(l.Name())
 	}
 	return strings.Join(names, " and ")
+}
+
+// The report of an exit status delays the release by at most reportSteps times reportStep. A server
+// that is only slow has the report by then, and logs it ahead of the release that follows. Waiting in
+// steps keeps a stall of this process from using up the time before the report is sent.
+const (
+	reportSteps = 6
+	reportStep  = 50 * time.Millisecond
+)
+
+// reportExit records the command's exit status in the history of each lock. It must precede the end
+// of the holds: the client sends a release ahead of other requests, and the server does not record a
+// short hold without a report. Errors do not matter, and a server of an earlier release returns one.
+func reportExit(locks []*client.Lock, status int) {
+	answered := make(chan struct{}, len(locks))
+	for _, l := range locks {
+		report := &dlmv1.ReportExit{Lock: l.Name(), Token: l.Token(), Status: uint32(status)}
+		request := &dlmv1.Request{Op: &dlmv1.Request_ReportExit{ReportExit: report}}
+		go func() {
+			// The request ends with the session at the latest.
+			_, _ = l.Session().Request(context.Background(), "report the exit status", request)
+			answered <- struct{}{}
+		}()
+	}
+	step := time.NewTicker(reportStep)
+	defer step.Stop()
+	for pending, steps := len(locks), reportSteps; pending > 0 && steps > 0; {
+		select {
+		case <-answered:
+			pending--
+		case <-step.C:
+			steps--
+		}
+	}
+}
+
+// forfeit makes the server end the holds as losses, so that their lock-delay applies and the
+// history has the true reason. dlm stops a command shortly before its lock expires, and closing the
+// session then would count as a voluntary release. Errors do not matter: a hold that the server does
+// not hear about expires by itself.
+func forfeit(locks []*client.Lock) {
+	ctx, cancel := context.WithTimeout(context.Background(), releaseTimeout)
+	defer cancel()
+	var all sync.WaitGroup
+	for _, l := range locks {
+		all.Go(func() {
+			_ = l.Renew(ctx, time.Millisecond)
+			select {
+			case <-l.Context().Done():
+				_ = l.Unlock(ctx) // returns when the server has ended the hold
+			case <-ctx.Done():
+			}
+		})
+	}
+	all.Wait()
 }

@@ -1,0 +1,7 @@
+package wholecluster
+
+import "testing"
+
+func TestDrawnHistory(t *testing.T) {
+	runPlans(t, historyPlanOf, "make wholecluster HISTORY=1", 4, 30)
+}
