@@ -40,6 +40,7 @@ type scheduledRun struct {
 	token        uint64
 	asked, began time.Time
 	atLeast      time.Duration
+	limited      bool // it has a hold limit
 
 	told       verdict
 	exitStatus *uint32 // that it has set
@@ -113,6 +114,7 @@ func (w *world) runOnce(ctx context.Context, r *runner, s *client.Session) {
 		opts = []client.LockOption{client.Wait(0), client.AtLeast(run.atLeast)}
 	}
 	if r.rng.IntN(5) == 0 {
+		run.limited = true
 		opts = append(opts, client.HoldLimit(ttl/2))
 	}
 	if r.rng.IntN(4) == 0 {
@@ -162,13 +164,21 @@ func (sc *schedule) begin(l *ledger, run *scheduledRun, token uint64) {
 	defer sc.mu.Unlock()
 	run.token, run.began = token, time.Now()
 	for _, earlier := range sc.runs {
-		isKept := earlier.told == succeeded || earlier.told == crashed
-		if earlier.lock == run.lock && isKept && run.began.Before(earlier.asked.Add(earlier.atLeast)) {
+		if earlier.lock == run.lock && earlier.isKept() && run.began.Before(earlier.asked.Add(earlier.atLeast)) {
 			l.fail("a minimum hold time is cut short: %s is granted %v after token %d, which asked for %v",
 				run.lock, run.began.Sub(earlier.asked), earlier.token, earlier.atLeast)
 		}
 	}
 	sc.runs = append(sc.runs, run)
+}
+
+// isKept reports whether the run's minimum hold time applies. A hold limit ends it, unless the release
+// arrives first.
+func (run *scheduledRun) isKept() bool {
+	if run.limited {
+		return run.released
+	}
+	return run.told == succeeded || run.told == crashed
 }
 
 func (sc *schedule) update(f func()) {
