@@ -10,7 +10,6 @@ import (
 	"google.golang.org/grpc/status"
 
 	dlmv1 "dlm/api/dlm/v1"
-	"dlm/grpcserver/internal/listener"
 	"dlm/grpcserver/internal/transport"
 	"dlm/test/kit/rig"
 	"dlm/wire"
@@ -77,7 +76,7 @@ func TestFullLeaderLetsMembersIn(t *testing.T) {
 	leader := startSmallMember(t, most)
 	for leader.serves() {
 	}
-	for range 2 * listener.Overflow { // strangers that claim to be members
+	for range 2 * overflowSlots { // strangers that claim to be members
 		raw, err := net.Dial("tcp", leader.address)
 		if err != nil {
 			t.Fatal(err)
@@ -87,8 +86,8 @@ func TestFullLeaderLetsMembersIn(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if open, _ := leader.server().mux.Open(); len(open) > most+listener.Overflow {
-		t.Errorf("%d connections are open, and %d may be", len(open), most+listener.Overflow)
+	if open, _ := leader.server().mux.Open(); len(open) > most+overflowSlots {
+		t.Errorf("%d connections are open, and %d may be", len(open), most+overflowSlots)
 	}
 	all := []*comrade{leader, startMember(t, leader.address), startMember(t, leader.address)}
 	for _, m := range all {

@@ -14,6 +14,8 @@ import (
 	"dlm/grpcserver/internal/listener"
 )
 
+var overflowSlots = listener.DivideFiles(listener.FilesLimit()).Overflow
+
 // Whoever comes when there are enough connections is told so. Those that are there work on, and when one goes there is room.
 func TestTooManyConnections(t *testing.T) {
 	checkLeaks(t)
@@ -22,7 +24,7 @@ func TestTooManyConnections(t *testing.T) {
 	first, second := overBare(s), overBare(s)
 	c, cc := s.connect()
 	third := openStream(t, c)
-	for range 2 * listener.Overflow {
+	for range 2 * overflowSlots {
 		late := s.bare()
 		if _, err := late.Recv(); status.Code(err) != codes.ResourceExhausted {
 			t.Errorf("refused with %v", err)
@@ -45,7 +47,7 @@ func TestTooManyConnections(t *testing.T) {
 	_ = otherConn.Close()
 	s.left(3, 3)
 	var silent []net.Conn
-	for range 2 * listener.Overflow { // more than are told of it
+	for range 2 * overflowSlots { // more than are told of it
 		silent = append(silent, s.dialRaw())
 	}
 	for _, raw := range silent {

@@ -16,6 +16,7 @@ const actOverfill action = "start more clients than the connection limit allows,
 func fullPlanOf(seed int) plan { return example(drawFullPlan, seed) }
 
 // drawFullPlan draws a fleet that nearly fills its servers, and further clients that want to join it.
+// The overflow slots follow from the real process's descriptor limit, which must be at least 1024.
 func drawFullPlan(t *rapid.T) plan {
 	const holders = 20
 	p := plan{
@@ -29,11 +30,6 @@ func drawFullPlan(t *rapid.T) plan {
 			action: actOverfill, machine: leader, holders: oneOf(t, 50, 100),
 			stop: oneOf(t, sigkill, sigkill, powerOff), down: oneOf(t, sec, holderTTL),
 		},
-	}
-	// A known limit (docs/operations.md). A member that returns at once forwards the refused clients too.
-	// They then push a distant holder out of the overflow slots before its opening has arrived.
-	if p.rtt > 80*ms {
-		p.steps[2].down = holderTTL
 	}
 	return p
 }

@@ -9,21 +9,21 @@ import (
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
-
-	"dlm/wal"
 )
 
 // A server stalls if disk I/O cannot get a file descriptor, so descriptors are divided in advance.
-// The server reserves ownFiles, plus two for each open data file, and connections get the rest. A
-// connection beyond the limit is refused; existing ones are evicted only after a failover (Mux.Reserve).
+// The server reserves ownFiles, plus a share for data files and overflow slots, and connections get the
+// rest. A connection beyond the limit is refused; existing ones are evicted only after a failover
+// (Mux.Reserve).
 
 const (
 	// ownFiles covers the log, a snapshot, the directory and its lock, standard streams, listeners,
-	// admin connections, member slots, overflow slots and a few spares.
+	// admin connections, member slots, minOverflow and a few spares.
 	ownFiles = 64
-	// Overflow is how many connections may be open beyond the limit, either to be told of it or to
-	// authenticate as a member.
-	Overflow = 8
+	// minOverflow is the least number of overflow slots.
+	minOverflow = 8
+	// maxShare caps the descriptors for data files and further overflow slots.
+	maxShare = 256
 	// memberSlots is how many connections of members do not count against the limit. A leader that
 	// is full of clients must stay reachable for them.
 	memberSlots = 20
@@ -35,11 +35,26 @@ const (
 	warnEvery = 10 * time.Second
 )
 
-// DivideFiles returns how many data files and connections may be open under a descriptor limit.
-func DivideFiles(limit uint64) (dataFiles int, connections int64) {
+// Budget is how many of each may be open at once.
+type Budget struct {
+	DataFiles   int // each takes two descriptors
+	Connections int64
+	// Overflow counts the connections beyond the limit, which are either refused or turn out to be a
+	// member's or a holder's. A distant one needs its slot for up to two round trips. With too few
+	// slots, the clients that are being refused push it out before that.
+	Overflow int
+}
+
+// DivideFiles returns the budget under a descriptor limit.
+func DivideFiles(limit uint64) Budget {
 	left := int64(min(limit, math.MaxInt32)) - ownFiles
-	dataFiles = int(min(max(left/8, 1), wal.DefaultOpenFiles))
-	return dataFiles, max(left-2*int64(dataFiles), 4)
+	pairs := int(min(max(left/8, 1), maxShare/2))
+	forOverflow := pairs / 4
+	return Budget{
+		DataFiles:   pairs - forOverflow,
+		Connections: max(left-2*int64(pairs), 4),
+		Overflow:    minOverflow + 2*forOverflow,
+	}
 }
 
 const (

@@ -55,19 +55,18 @@ func TestShutdownRefusesConnections(t *testing.T) {
 func TestDivideFiles(t *testing.T) {
 	for _, c := range []struct {
 		limit uint64
-		data  int
-		conns int64
+		want  Budget
 	}{
-		{1 << 63, 128, 1<<31 - 1 - 64 - 256},
-		{65536, 128, 65216},
-		{1024, 120, 720},
-		{256, 24, 144},
-		{100, 4, 28},
-		{64, 1, 4}, // the disk may have to wait
-		{0, 1, 4},
+		{1 << 63, Budget{96, 1<<31 - 1 - 64 - 256, 72}},
+		{65536, Budget{96, 65216, 72}},
+		{1024, Budget{90, 720, 68}},
+		{256, Budget{18, 144, 20}},
+		{100, Budget{3, 28, 10}},
+		{64, Budget{1, 4, 8}}, // the disk may have to wait
+		{0, Budget{1, 4, 8}},
 	} {
-		if data, conns := DivideFiles(c.limit); data != c.data || conns != c.conns {
-			t.Errorf("of %d: %d data files and %d connections, want %d and %d", c.limit, data, conns, c.data, c.conns)
+		if got := DivideFiles(c.limit); got != c.want {
+			t.Errorf("of %d: %+v, want %+v", c.limit, got, c.want)
 		}
 	}
 }
