@@ -101,6 +101,10 @@ func TestKeptHoldIsFreedByARevocation(t *testing.T) {
 	token := x.do(s, exclusive("a")).Token
 	x.want(x.do(s, &dlmv1.Release{Lock: "a", Token: token, Ending: &dlmv1.Ending{KeepNanos: minute}}), ok)
 	x.want(x.do(s, &dlmv1.Append{File: "f", Lock: "a", Token: token}), dlmv1.Reason_REASON_STALE_TOKEN)
+	check := &dlmv1.Read{Op: &dlmv1.Read_CheckToken{CheckToken: &dlmv1.CheckToken{Lock: "a", Token: token}}}
+	if x.c.Read(check).Current {
+		t.Error("the token of a kept hold is current")
+	}
 	if a := x.do(s, exclusive("a")); a != nil {
 		t.Fatalf("the session's own acquire does not wait: %v", a)
 	}

@@ -102,3 +102,21 @@ func TestLockDelayFollowsCloseInsideDo(t *testing.T) {
 		})
 	}
 }
+
+// A release under the name of another lock fails, and must not replace the one that reports the loss.
+func TestLockDelayFollowsAWrongAcknowledgement(t *testing.T) {
+	inOldAndNewCluster(t, func(t *testing.T, server *dlmtest.Server) {
+		holder := openSession(t, server)
+		l := mustLock(t, holder, "l", client.HoldLimit(10*time.Second), client.LockDelay(time.Minute))
+		server.Crash()
+		<-l.Context().Done()
+		go func() { _ = holder.Acknowledge(t.Context(), "other", l.Token()) }()
+		<-holder.Context().Done()
+		server.Restart()
+		restarted := time.Now()
+		mustLock(t, openSession(t, server), "l")
+		if waited := time.Since(restarted); waited < time.Minute {
+			t.Errorf("the next holder waited %v, want the lock-delay of 1m", waited)
+		}
+	})
+}
