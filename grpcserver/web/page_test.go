@@ -165,3 +165,27 @@ func wants(t *testing.T, b *browser.Browser, what, code string) {
 		t.Errorf("the page lacks %s:\n%.2000s", what, page)
 	}
 }
+
+// TestPageKeptHold shows a finished job that only waits for its minimum hold time, and frees its slot.
+func TestPageKeptHold(t *testing.T) {
+	b := browser.Start(t)
+	s := dlmtest.Start(t)
+	lock(t, open(t, s, "running"), "gpus", client.Permits(4))
+	done := lock(t, open(t, s, "done"), "gpus", client.Permits(4), client.Weight(2), client.AtLeast(12*time.Hour))
+	if err := errors.Join(done.SetOutcome(client.Outcome{ExitStatus: new(uint32(3))}), done.Unlock(t.Context())); err != nil {
+		t.Fatal(err)
+	}
+
+	b.Open("http://" + s.Addr() + "/")
+	b.Until(`document.querySelector("#rows").innerText.includes("running, done (finished with exit status 3, kept for")`)
+	b.ClickOn("#rows .open")
+	b.Until(`document.querySelector(".hold.failed")?.innerText.includes("slots 1, 2")`)
+	b.Screenshot("kept")
+	b.ClickOn("#parts section:nth-of-type(2) button")
+	b.Type("run it again")
+	b.ClickOn("#do")
+	b.Until(`!document.querySelector("#rows").innerText.includes("done")`)
+	if len(b.Complaints) > 0 {
+		t.Errorf("the browser complains:\n%s", strings.Join(b.Complaints, "\n"))
+	}
+}

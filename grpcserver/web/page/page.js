@@ -35,7 +35,8 @@ const ago = (s, text = "") => el("time", long(s) + text, { title: new Date(Date.
 const who = p => (p.client ? `${p.client}: ` : "") + (p.label || `session ${p.session}`);
 const permits = (p, l) => l.permits ? `${p.weight} of ${l.permits}` : `${p.weight}`;
 const slots = h => h.slots?.join(", ");
-const some = (list, n) => list.slice(0, n).map(who).join(", ") + (list.length > n ? ` and ${list.length - n} more` : "");
+const holder = h => who(h) + (stateOf(h) ? ` (${stateOf(h)})` : "");
+const some = (list, n) => list.slice(0, n).map(holder).join(", ") + (list.length > n ? ` and ${list.length - n} more` : "");
 
 // A view is a list: its columns have a title and what a row shows there, text or an element. The first one opens the
 // row's detail, or that of the lock that it names. search is the parameter that takes the text of the search field.
@@ -44,7 +45,7 @@ const views = {
     path: "/v1/locks", search: "find", ofLocks: true, key: l => l.lock, none: "No locks are held.",
     columns: [
       ["Lock", l => l.lock],
-      ["Held by", l => l.holders.length ? some(l.holders, 2) + (stateOf(l.holders[0]) ? ` (${stateOf(l.holders[0])})` : "") : l.delay_seconds ? `nobody (lock-delay ends in ${long(l.delay_seconds)})` : "nobody"],
+      ["Held by", l => l.holders.length ? some(l.holders, 2) : l.delay_seconds ? `nobody (lock-delay ends in ${long(l.delay_seconds)})` : "nobody"],
       ["Held for", l => l.holders.length ? ago(l.holders[0].age_seconds) : "", "short"],
       ["Mode", l => l.holders[0]?.mode === "exclusive" ? (l.permits ? "exclusive" : "") : l.permits ? `${l.taken ?? 0} of ${l.permits}` : l.holders.length ? "shared" : "", "short"],
       ["Waiters", l => l.waiters.length ? `${l.waiters.length}${l.more ? "+" : ""}, next: ${who(l.waiters[0])}` : ""],
