@@ -3,6 +3,7 @@ package conformance
 import (
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"dlm/test/conformance/protocol"
@@ -17,6 +18,7 @@ type actor struct {
 	id      int
 	ttl     time.Duration
 	proxy   *proxy.Proxy // nil if the client takes its servers from the environment
+	closed  atomic.Bool
 }
 
 // actor creates a client that lists the cluster's members in their usual order.
@@ -61,7 +63,12 @@ func (r *run) rival() *actor {
 	return r.join(r.reference).actor("rival", forever)
 }
 
-func (a *actor) close() { a.process.send(protocol.Command{Op: "close", Client: a.id}).ok() }
+func (a *actor) close() { a.beginClose().ok() }
+
+func (a *actor) beginClose() *call {
+	a.closed.Store(true)
+	return a.process.send(protocol.Command{Op: "close", Client: a.id})
+}
 
 // inject replaces the proxy's rule, and traces the faults.
 func (a *actor) inject(rule proxy.Rule) {
@@ -170,10 +177,12 @@ func (at *attempt) outcome(errors ...protocol.Error) *hold {
 
 // hold is a lock that a driver has been granted.
 type hold struct {
-	actor    *actor
-	id       int
-	lock     string
-	appended bool
+	actor     *actor
+	id        int
+	lock      string
+	appended  bool
+	ending    *call // its first release
+	forgotten bool  // by a cluster that was rolled back
 	// The run's mutex guards these two.
 	grant grant
 	over  bool // the client has said that it does not hold the lock
@@ -187,7 +196,11 @@ func grantsOf(holds []*hold) (grants []grant) {
 }
 
 func (h *hold) send(op string) *call {
-	return h.actor.process.send(protocol.Command{Op: op, Hold: h.id})
+	c := h.actor.process.send(protocol.Command{Op: op, Hold: h.id})
+	if op == "release" && h.ending == nil {
+		h.ending = c
+	}
+	return c
 }
 
 func (h *hold) held() bool {

@@ -60,6 +60,9 @@ var bugs = []bug{
 	{"asyncio", "never-gives-up", lostLeader, noOrphans, []edit{
 		{"_hold.py", "self.set_timer(self._expiry(), self._give_up)", "pass"},
 	}},
+	{"asyncio", "loss-as-release", earlyLoss, truthful, []edit{
+		{"_claim.py", `elif how != "finished":`, "elif False:"},
+	}},
 	{"asyncio", "never-cancels", cancellation, noOrphans, []edit{
 		{"_claim.py", "elif self._call.done or not self._call.sequence:", "elif True:"},
 	}},
@@ -84,6 +87,9 @@ var bugs = []bug{
 	}},
 	{"typescript", "never-cancels", cancellation, noOrphans, []edit{
 		{"claim.ts", "if (this.#call.sequence && ", "if (false && "},
+	}},
+	{"typescript", "close-forgets-losses", outage, truthful, []edit{
+		{"batch.ts", "holds.length > 0", "false"},
 	}},
 	{"typescript", "proxy-ends-a-release", refusedRelease, noOrphans, []edit{
 		{"cluster.ts", "status === 413 && size > ", "status === 404 || size > "},

@@ -18,6 +18,7 @@ const (
 	root            = "../.."
 	oldRelease      = "d087ab7" // too old for the libraries
 	previousRelease = "38d67e4" // 0.3
+	latestRelease   = "07a4f9c" // 0.4
 )
 
 // library is a client library with its driver.
@@ -49,6 +50,7 @@ type suite struct {
 	server                    string
 	suspendShim, resolverShim string // libraries to preload
 	oldServer, previousServer string // "" if the clone is too shallow
+	latestServer              string // likewise
 	nodeProject               string // has the TypeScript library installed
 	esbuild                   string
 	firstSeed, lastSeed       uint64
@@ -73,6 +75,7 @@ func newSuite(t *testing.T) *suite {
 	s.server, s.suspendShim, s.resolverShim = filepath.Join(s.dir, "server"), buildShim(t, "suspend"), buildShim(t, "resolver")
 	goBuild(t, root, s.server, "./cmd/server")
 	s.oldServer, s.previousServer = buildRelease(t, oldRelease), buildRelease(t, previousRelease)
+	s.latestServer = buildRelease(t, latestRelease)
 	s.reference = goLibrary(t)
 	for name := range strings.SplitSeq(*clients, ",") {
 		switch name {

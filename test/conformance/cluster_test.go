@@ -13,7 +13,8 @@ import (
 // cluster is server processes, and the runner's own connection to them.
 type cluster struct {
 	*rig.Cluster
-	admin *client.Client
+	admin    *client.Client
+	outdated bool // it began with a release whose history cannot tell how a hold ended
 }
 
 // clusterSpec describes a cluster. The options are those of the runner's client.
@@ -90,5 +91,6 @@ func (r *run) ownCluster(spec clusterSpec) {
 	c, err := spec.start(r.ctx, r.tempDir())
 	r.must(harness, err)
 	r.onExit(c.close)
+	c.outdated = spec.program != r.server
 	r.cluster = c
 }

@@ -13,6 +13,9 @@
 //	G7  waiters are served in the order in which the server listed them
 //	G8  no lock, waiter or session remains
 //
+// The history must also agree with each holder. A hold that its holder lost is recorded as a loss. One that
+// its holder finished is not, unless the server had ended it before the release arrived.
+//
 // Only the runner reads a clock, and only to order its own commands and replies. These checks
 // therefore hold under any delay.
 //

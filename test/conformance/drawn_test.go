@@ -68,6 +68,7 @@ func (a *actor) drawnRound(source *rand.Rand, mayCancel bool) {
 	asked.Wait = []*float64{nil, nil, new(1.0), try}[source.IntN(4)]
 	asked.Cancellable = source.IntN(2) == 0 && mayCancel
 	pause, appends := time.Duration(source.Int64N(int64(200*time.Millisecond))), source.IntN(3)
+	asked.AtLeast = []float64{0, 0, 0.2, 0.6}[source.IntN(4)]
 
 	at := a.ask(asked)
 	if asked.Cancellable {
@@ -123,9 +124,9 @@ func (p *process) drawnService(seed uint64) {
 	}
 }
 
-// drawnJob takes a lock, and releases it or leaves it to its hold limit.
+// drawnJob takes a lock, and releases it or leaves it to its hold limit. The release may have it kept.
 func (a *actor) drawnJob(source *rand.Rand, lock string) {
-	asked := []request{{}, {Shared: true}, {Permits: 2}, {HoldLimit: a.ttl.Seconds() / 2}}[source.IntN(4)]
+	asked := []request{{}, {Shared: true}, {Permits: 2}, {HoldLimit: a.ttl.Seconds() / 2}, {AtLeast: a.ttl.Seconds() / 2}}[source.IntN(5)]
 	asked.Lock = lock
 	if asked.HoldLimit > 0 {
 		a.ask(asked).outcome("", protocol.Lost) // the limit can pass before the grant arrives

@@ -37,6 +37,7 @@ type call struct {
 	command protocol.Command
 	sent    time.Time
 	replies chan reply
+	last    protocol.Reply // that was expected
 }
 
 type reply struct {
@@ -143,6 +144,7 @@ func (c *call) expect(errors ...protocol.Error) (got reply) {
 	case <-ctx.Done():
 		panic(failed(progress, "no reply to %s", what))
 	}
+	c.last = got.Reply
 	under := result
 	if got.Error == protocol.Lost || got.Error == protocol.Unavailable {
 		under = leaseKept

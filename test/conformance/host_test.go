@@ -82,7 +82,7 @@ func closeUnderWork(r *run) {
 	a := r.join(r.library).actor("holder", r.lease(shortLease))
 	h := a.acquire(theLock)
 	own, rival := a.enqueue(theLock), r.rival().enqueue(theLock)
-	signal, closing := h.send("lost"), a.process.send(protocol.Command{Op: "close", Client: a.id})
+	signal, closing := h.send("lost"), a.beginClose()
 	signal.ok()
 	own.outcome(protocol.Lost)
 	if !r.library.fake {
@@ -140,12 +140,11 @@ func deadWaiter(r *run) {
 	dead.enqueue(theLock)
 	r.until(progress, func() string { return unless(dead.proxy.Seen(acquireRequest) > 1, "the waiter does not poll") })
 	next := r.join(r.library).actor("next", forever).enqueue(theLock)
-	dead.process.kill()
+	dead.crash()
 	r.until(harness, func() string {
 		open, _ := dead.proxy.Connections()
 		return unless(open == 0, "the dead waiter has %d connections", open)
 	})
-	r.actors = slices.DeleteFunc(r.actors, func(a *actor) bool { return a == dead })
 	blocker.release()
 	next.granted().finish()
 }

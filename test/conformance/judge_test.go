@@ -20,6 +20,7 @@ const (
 	exactlyOnce check = "G4 exactly once"
 	fairness    check = "G7 fairness"
 	noOrphans   check = "G8 no orphans"
+	truthful    check = "the history is true"
 	progress    check = "L1 calls complete"
 	leaseKept   check = "L4 leases are renewed"
 	noLoss      check = "no loss without need"

@@ -109,7 +109,7 @@ func closedWithoutRelease(r *run) {
 	block := a.acquire(request{Lock: "block"})
 	forgotten := a.acquire(request{Lock: "lock", Manual: true, LockDelay: delay.Seconds()})
 	waiter, signal := rival.enqueue(theLock), forgotten.send("lost")
-	closing := a.process.send(protocol.Command{Op: "close", Client: a.id})
+	closing := a.beginClose()
 	signal.ok()
 	taken := time.Now()
 	forgotten.requireTaken(leaseKept)

@@ -66,7 +66,9 @@ func (r *run) execute(ctx context.Context, scenario func(*run)) error {
 		}
 		r.settle()
 		r.checkFiles()
-		r.checkTables()
+		r.untilNoLocks("")
+		r.checkHistory()
+		r.checkSessions()
 	})
 	// An overlap comes first, so that an outcome that allows another attempt cannot hide it.
 	return cmp.Or(judgeLeases(grantsOf(r.holds)), context.Cause(r.ctx))
@@ -199,9 +201,8 @@ func (a *actor) settle() {
 	a.run.until(harness, func() string { return unless(a.proxy.Settled(), "%s has late requests", a.name) })
 }
 
-// checkTables checks G8. Closing a client could hide a leak, so it comes as late as possible.
-func (r *run) checkTables() {
-	r.untilNoLocks("")
+// checkSessions completes G8. Closing a client could hide a leak, so it comes as late as possible.
+func (r *run) checkSessions() {
 	together(r, r.actors, (*actor).close)
 	r.until(noOrphans, func() string {
 		ctx, cancel := r.bounded(harness)

@@ -112,6 +112,7 @@ func rollback(r *run) {
 	r.must(harness, os.Rename(copied, data))
 	r.must(harness, r.cluster.Start(0))
 	for i, h := range newer {
+		h.forgotten = true
 		r.until(result, func() string {
 			return unless(!h.held(), "%s keeps a hold that the cluster has forgotten", h.actor.name)
 		})

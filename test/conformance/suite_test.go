@@ -43,6 +43,8 @@ var (
 	// withoutFaults is for the scenarios that need no network.
 	withoutFaults = slices.Concat([]string{"go"}, overHTTP, green, runtimes, fakes)
 	everyRuntime  = slices.Concat([]string{"go"}, overHTTP, runtimes)
+	// engines is for costly scenarios in which the two Python APIs run the same code.
+	engines = []string{"go", "python", "typescript"}
 )
 
 // scenarios run once for each library. The slowest come first.
@@ -54,6 +56,9 @@ var scenarios = []scenario{
 	{"loop-blocked-keeps-lock", renewsWhileBlocked, append([]string{"asyncio"}, green...)},
 	{"blocked-log", blockedLog, slices.Concat(python, green)},
 	{"frozen-behind-balancer", frozenBehindBalancer, overHTTP},
+	{"outage", outage, engines},
+	{"at-least-after-crash", atLeastAfterCrash, engines},
+	{"at-least-after-exit", atLeastAfterExit, engines},
 	{"lost-leader", lostLeader, overHTTP},
 	{"busy-threads", busyThreads, python},
 	{"slow-servers", slowServers, overHTTP},
@@ -64,6 +69,8 @@ var scenarios = []scenario{
 	{"revoked-session", revokedSession, overHTTP},
 	{"closed-without-release", closedWithoutRelease, slices.Concat(overHTTP, fakes)},
 	{"hold-limit", holdLimit, slices.Concat(overHTTP, fakes)},
+	{"early-notice", earlyNotice, engines},
+	{"early-loss", earlyLoss, nil},
 	{"left-to-hold-limit", leftToHoldLimit, overHTTP},
 	{"proxy-responses", proxyResponses, overHTTP},
 	{"refused-release", refusedRelease, overHTTP},
@@ -122,6 +129,8 @@ var jointScenarios = []scenario{
 	{"leader-killed", failover(syscall.SIGKILL), nil},
 	{"security", security, nil},
 	{"old-server", oldServer, nil},
+	{"without-batches", withoutEndings(func(r *run) string { return r.previousServer }), nil},
+	{"without-endings", withoutEndings(func(r *run) string { return r.latestServer }), nil},
 	{"rollback", rollback, nil},
 	{"session-limit", sessionLimit, nil},
 }
@@ -165,9 +174,12 @@ func (s *suite) jobs(t *testing.T) (jobs []job) {
 	if *long {
 		joint, selected = slices.Concat(joint, measurements), slices.Concat(longScenarios, selected)
 	}
-	missing := map[string]bool{"old-server": s.oldServer == "", "rolling-upgrade": s.previousServer == ""}
+	servers := map[string]string{
+		"old-server": s.oldServer, "rolling-upgrade": s.previousServer,
+		"without-batches": s.previousServer, "without-endings": s.latestServer,
+	}
 	for _, sc := range joint {
-		if missing[sc.name] {
+		if server, needed := servers[sc.name]; needed && server == "" {
 			fmt.Printf("skipping %s: this clone lacks the release's commit (git fetch --unshallow gets it)\n", sc.name)
 			continue
 		}

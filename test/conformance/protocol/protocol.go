@@ -16,7 +16,7 @@
 //	held     hold                 asks the library: held
 //	lost     hold                 waits for the library's signal that the lock is lost
 //	append   hold, file, text     appends: offset
-//	release  hold                 releases the lock, or resigns
+//	release  hold                 releases the lock, or resigns. Go adds held, as of just before that
 //	observe  client, lock         begins to observe an election
 //	next     observer             waits for the next leader: token and value, or neither
 //	block    hold, gil            replies, and blocks its event loop or keeps the GIL until it has
@@ -62,19 +62,18 @@ type Command struct {
 
 // Request has the fields of an acquire. Durations are in seconds.
 type Request struct {
-	Lock    string   `json:"lock,omitempty"`
-	TTL     float64  `json:"ttl,omitempty"`
-	Wait    *float64 `json:"wait,omitempty"` // absent: no limit; 0: try
-	Shared  bool     `json:"shared,omitempty"`
-	Permits uint64   `json:"permits,omitempty"`
-	Weight  uint64   `json:"weight,omitempty"`
-	AtLeast float64  `json:"at_least,omitempty"` // the minimum hold time
-	// HoldLimit, LockDelay, Manual and Options are for the libraries over HTTP.
-	HoldLimit float64 `json:"hold_limit,omitempty"`
-	LockDelay float64 `json:"lock_delay,omitempty"`
-	// Manual takes the lock with a call, and not with a block or a callback.
+	Lock      string   `json:"lock,omitempty"`
+	TTL       float64  `json:"ttl,omitempty"`
+	Wait      *float64 `json:"wait,omitempty"` // absent: no limit; 0: try
+	Shared    bool     `json:"shared,omitempty"`
+	Permits   uint64   `json:"permits,omitempty"`
+	Weight    uint64   `json:"weight,omitempty"`
+	AtLeast   float64  `json:"at_least,omitempty"` // the minimum hold time
+	HoldLimit float64  `json:"hold_limit,omitempty"`
+	LockDelay float64  `json:"lock_delay,omitempty"`
+	// Manual takes the lock with a call, and not with a block or a callback. Go ignores it.
 	Manual bool `json:"manual,omitempty"`
-	// Options are passed to the library unchecked.
+	// Options are passed to the library unchecked. Go ignores them.
 	Options map[string]any `json:"options,omitempty"`
 	// Lead campaigns with the library's election API, and is the value that observers see.
 	Lead string `json:"lead,omitempty"`

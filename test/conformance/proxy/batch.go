@@ -7,7 +7,10 @@ import (
 
 // batchRequest is the body of a batch. The libraries put requests of only one kind into each.
 type batchRequest struct {
-	Requests []struct{ Op, Session string }
+	Requests []struct {
+		Op, Session string
+		Token       json.Number
+	}
 }
 
 func (b batchRequest) kind() Kind {
@@ -28,6 +31,20 @@ func (b batchRequest) kind() Kind {
 type batchResult struct {
 	Status int
 	Token  uint64
+}
+
+// released returns the tokens whose release the response has accepted.
+func (b batchRequest) released(body []byte) (tokens []string) {
+	var response struct{ Results []batchResult }
+	if json.Unmarshal(body, &response) != nil || len(response.Results) != len(b.Requests) {
+		return nil
+	}
+	for i, r := range b.Requests {
+		if r.Op == "release" && response.Results[i].Status == http.StatusOK {
+			tokens = append(tokens, r.Token.String())
+		}
+	}
+	return tokens
 }
 
 // outcome returns the tokens in a response, and whether it reports a success. A batch or a poll does

@@ -175,6 +175,9 @@ func (e *exchange) read(response *http.Response) ([]byte, Fate, error) {
 	if err != nil {
 		return nil, Fate{}, err
 	}
+	if e.kind() == Close {
+		e.proxy.release(e.batch.released(body))
+	}
 	tokens, ok := outcome(response.StatusCode, body)
 	return body, e.proxy.decide(Message{Kind: e.kind(), Answer: true, OK: ok}, tokens...), nil
 }

@@ -6,6 +6,7 @@ package proxy
 import (
 	"context"
 	"net"
+	"strconv"
 	"sync"
 	"time"
 )
@@ -117,6 +118,7 @@ type Proxy struct {
 	conns    map[net.Conn]bool     // of the client
 	seen     map[Message]int
 	tokens   map[uint64]bool
+	released map[string]bool // by token
 	used     map[string]bool // the sessions that have asked for a lock
 	opens    int             // requests, with the proxy's own copies
 	accepted int             // connections
@@ -138,6 +140,7 @@ func listen(protocol Protocol, members []string, addresses int, balance Balance)
 	p := &Proxy{
 		members: members, balance: balance, frozen: map[int]chan struct{}{},
 		conns: map[net.Conn]bool{}, seen: map[Message]int{}, tokens: map[uint64]bool{}, used: map[string]bool{},
+		released: map[string]bool{},
 	}
 	p.ctx, p.stop = context.WithCancel(context.Background())
 	var listeners []net.Listener
@@ -227,6 +230,21 @@ func (p *Proxy) Granted(token uint64) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.tokens[token]
+}
+
+// Released reports whether a server has accepted a release of this token in a batch.
+func (p *Proxy) Released(token uint64) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.released[strconv.FormatUint(token, 10)]
+}
+
+func (p *Proxy) release(tokens []string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, token := range tokens {
+		p.released[token] = true
+	}
 }
 
 // SpareSessions returns how many sessions may have been opened and never used. A client cannot
