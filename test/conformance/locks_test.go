@@ -111,7 +111,10 @@ func atLeast(r *run) {
 func atLeastAfterClose(r *run) {
 	a, rival := r.join(r.library).actor("holder", forever), r.rival()
 	kept, other := a.acquire(request{Lock: "lock", AtLeast: forever.Seconds() / 2}), a.acquire(request{Lock: "other"})
+	observer := a.process.actor("observer", forever).observe("lock")
+	observer.until(kept)
 	kept.send("release").ok()
+	observer.until(nil) // nobody works under it
 	a.requireBusy(request{Lock: "lock", Wait: try})
 	other.release()
 	a.close()

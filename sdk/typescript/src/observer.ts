@@ -22,11 +22,11 @@ export interface Leader {
 }
 
 interface LockInfo {
-  holders: { mode: string; token: string; revoked?: boolean; value?: string; value_base64?: string }[];
+  holders: { mode: string; token: string; revoked?: boolean; kept?: boolean; value?: string; value_base64?: string }[];
 }
 
 function leaderOf(lock: LockInfo | undefined): Leader | null {
-  const holder = lock?.holders.find(({ mode, revoked }) => mode === "exclusive" && !revoked);
+  const holder = lock?.holders.find(({ mode, revoked, kept }) => mode === "exclusive" && !revoked && !kept);
   if (!holder) return null;
   return { token: BigInt(holder.token), value: holder.value ?? Buffer.from(holder.value_base64 ?? "", "base64").toString() };
 }

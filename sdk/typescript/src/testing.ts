@@ -50,9 +50,12 @@ class Claim implements Grant {
 
   end(how: End, keep: boolean): void {
     this.kept = keep && !this.revoked;
-    if (this.kept) this.hold.setTimer(this.hold.keepUntil(), () => this.expire());
-    else this.lock.remove(this, this.revoked || how !== "finished");
-    this.lock.keepRunningForWaiters();
+    if (this.kept) {
+      this.hold.setTimer(this.hold.keepUntil(), () => this.expire());
+      this.lock.serve(); // for the observers, and to keep the process running for the waiters
+    } else {
+      this.lock.remove(this, this.revoked || how !== "finished");
+    }
     this.hold.onReleased();
   }
 
@@ -142,7 +145,7 @@ class Lock {
   }
 
   leader(): Leader | null {
-    const hold = this.holders.find(({ hold, revoked }) => !hold.request.shared && !revoked)?.hold;
+    const hold = this.holders.find(({ hold, revoked, kept }) => !hold.request.shared && !revoked && !kept)?.hold;
     return hold ? { token: hold.token, value: hold.request.fields.value ?? "" } : null;
   }
 }

@@ -36,7 +36,7 @@ Observation = AsyncGenerator[Leader | None, None]  # the current leader, and the
 
 def _leader_of(lock: dict[str, Any]) -> Leader | None:
     for holder in lock["holders"]:
-        if holder["mode"] == "exclusive" and not holder.get("revoked"):
+        if holder["mode"] == "exclusive" and not holder.get("revoked") and not holder.get("kept"):
             binary = base64.b64decode(holder.get("value_base64", ""))
             return Leader(holder["token"], holder.get("value") or binary.decode(errors="surrogateescape"))
     return None
