@@ -71,7 +71,8 @@ func TestOperateGroup(t *testing.T) {
 	for _, m := range all {
 		byAddress[m.address] = m
 	}
-	c := dialAll(t, all[1], all[2])
+	// A follower comes first. Any two members may be removed below, so the client needs all three.
+	c := dialAll(t, all[1], all[2], all[0])
 	s, err := c.OpenSession(ctx)
 	if err != nil {
 		t.Fatal(err)
