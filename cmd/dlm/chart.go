@@ -13,6 +13,7 @@ import (
 
 	"dlm/client"
 	"dlm/cmd/dlm/internal/kubeapi"
+	"dlm/cmd/internal/human"
 )
 
 // newChart has the commands that the pods of deploy/helm run. Helm stores those command lines with
@@ -39,6 +40,7 @@ func newChart(g *globals) *cobra.Command {
 		},
 	}
 	bootstrap.Flags().Uint16Var(&expect, "expect", 0, "refuse unless at least this `number` of servers answers")
+	// The preStop hook of the chart of 0.4.
 	leave := &cobra.Command{
 		Use:   "leave",
 		Short: "Shrink the cluster if a scale-down is deleting the pod $POD_NAME",
@@ -54,6 +56,19 @@ func newChart(g *globals) *cobra.Command {
 	cmd.PersistentFlags().Var(duration{&wait}, "wait", "keep trying for this long")
 	cmd.AddCommand(bootstrap, leave)
 	return cmd
+}
+
+// rollbackSkipsShrink reports whether this is the chart's rollback hook and the cluster does not
+// answer. The rollback may be what repairs the cluster, so the hook must not block it.
+func (g *globals) rollbackSkipsShrink(ctx context.Context, c *client.Client) bool {
+	if os.Getenv("DLM_CHART_SKIP_WITHOUT_QUORUM") == "" {
+		return false
+	}
+	_, err := g.listOnce(ctx, c)
+	if err != nil {
+		fmt.Fprintln(stderr, "no member is removed, because the cluster does not answer:", human.Plain(err.Error()))
+	}
+	return err != nil
 }
 
 // bootstrapOnce calls create unless the ConfigMap record exists, and then creates the record. Empty

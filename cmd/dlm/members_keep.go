@@ -37,6 +37,9 @@ be a ready member, so a misspelled name removes nobody. Repeat an interrupted co
 		},
 		RunE: func(_ *cobra.Command, names []string) error {
 			return g.withClient(func(ctx context.Context, c *client.Client) error {
+				if g.rollbackSkipsShrink(ctx, c) {
+					return nil
+				}
 				return keepTrying(ctx, wait, func() error { return g.keepOnly(ctx, c, names) })
 			})
 		},

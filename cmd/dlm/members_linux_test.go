@@ -183,6 +183,10 @@ func TestMembersKeep(t *testing.T) {
 	must(0, "dlm members --wait 2m --voters 5", "")
 	must(exitUsage, "dlm members keep", "which members stay?")
 	must(exitAbsent, "dlm members keep "+first+" typo", "no member has")
+	// The chart's rollback hook gives up only if the cluster does not answer.
+	const hook = "DLM_CHART_SKIP_WITHOUT_QUORUM=true dlm members keep "
+	must(exitAbsent, hook+first+" typo", "no member has")
+	must(0, hook+"typo --server 127.0.0.1:1 --connect-timeout 100ms", "no member is removed")
 	for _, size := range []int{3, 1} {
 		must(0, "dlm members --wait 2m && dlm members transfer "+at[len(at)-1], " leads")
 		keep := "dlm members keep --wait 2m " + strings.Join(at[:size], " ")

@@ -115,34 +115,35 @@ func TestLint(t *testing.T) {
 func TestObjects(t *testing.T) {
 	needHelm(t)
 	const job, secret = "Job/dlm-bootstrap", "Secret/dlm-peer"
-	const role, binding = "Role/dlm", "RoleBinding/dlm"
+	const account, role, binding = "ServiceAccount/dlm-bootstrap", "Role/dlm", "RoleBinding/dlm"
 	always := []string{"StatefulSet/dlm", "Service/dlm", "Service/dlm-peers", "PodDisruptionBudget/dlm"}
 	for _, c := range []struct {
 		values      string
 		flags, want []string
 	}{
-		{"", nil, []string{job, secret, role, binding}},
-		{"", []string{"--is-upgrade"}, []string{job, secret, role, binding, "Job/dlm-shrink"}},
-		{"replicas=1", nil, []string{job, secret, role, binding}},
-		{"bootstrap.enabled=false,peerSecret.existingSecret=mine,rbac.create=false", nil, nil},
-		{"offline=dlm-1", nil, []string{secret, role, binding}},
+		{"", nil, []string{job, secret, account, role, binding}},
+		{"", []string{"--is-upgrade"}, []string{job, secret, account, role, binding, "Job/dlm-shrink"}},
+		{"replicas=1", nil, []string{job, secret, account, role, binding}},
+		{"rbac.create=false", nil, []string{job, secret}},
+		{"bootstrap.enabled=false,peerSecret.existingSecret=mine", nil, nil},
+		{"offline=dlm-1", nil, []string{secret, account, role, binding, "Pod/dlm-1-offline", "ConfigMap/dlm-created"}},
 		{everything, nil, []string{
-			job, secret, role, binding, "NetworkPolicy/dlm", "PodMonitor/dlm", "PrometheusRule/dlm", "ConfigMap/dlm-dashboard",
+			job, secret, account, role, binding, "NetworkPolicy/dlm", "PodMonitor/dlm", "PrometheusRule/dlm", "ConfigMap/dlm-dashboard",
 			"ValidatingAdmissionPolicy/dlm.locks.scale-guard", "ValidatingAdmissionPolicyBinding/dlm.locks.scale-guard",
 		}},
 	} {
 		var got []string
 		for name, o := range render(t, c.values, c.flags...) {
 			got = append(got, name)
-			// --wait would run an install hook too early or too late. A rollback hook that fails blocks every upgrade.
-			if hook := o.Metadata.Annotations["helm.sh/hook"]; hook != "" && hook != "pre-upgrade" {
+			// kubectl would run a Job that is meant for a rollback at once.
+			if hook := o.Metadata.Annotations["helm.sh/hook"]; hook != "" && !strings.Contains(hook, "pre-upgrade") {
 				t.Errorf("%s is a %s hook", name, hook)
 			}
 			if o.Metadata.Namespace != "locks" && !strings.HasPrefix(o.Kind, "ValidatingAdmission") {
 				t.Errorf("kubectl would apply %s to its current namespace", name)
 			}
-			if o.Kind == "StatefulSet" && o.Spec.Replicas == 0 {
-				t.Errorf("%q stops the servers", c.values)
+			if o.Kind == "StatefulSet" && (o.Spec.Replicas == 0) != strings.Contains(c.values, "offline") {
+				t.Errorf("%q gives %d replicas", c.values, o.Spec.Replicas)
 			}
 		}
 		slices.Sort(got)
@@ -173,6 +174,8 @@ func TestMistakesAreRefused(t *testing.T) {
 		"logLevel=verbose":                       "logLevel",
 		"webNames={https://locks.example}":       "webNames",
 		"tls.serverSecret=server":                "set both",
+		"offline=true":                           "offline",
+		"offline=other-0":                        "must name a pod",
 		"extraArgs={--join=}":                    "sets that flag itself",
 		"fullnameOverride=Locks":                 "must start with a letter",
 		"monitoring.prometheusRule.enabled=true": "needs monitoring.podMonitor",

@@ -13,13 +13,11 @@ type pod struct {
 	Metadata struct{ Labels, Annotations map[string]string }
 	Spec     struct {
 		ServiceAccountName string         `yaml:"serviceAccountName"`
+		MountsToken        *bool          `yaml:"automountServiceAccountToken"`
 		SecurityContext    map[string]any `yaml:"securityContext"`
 		Containers         []struct {
 			Command, Args []string
 			Env           []struct{ Name, Value string }
-			Lifecycle     struct {
-				PreStop struct{ Exec struct{ Command []string } } `yaml:"preStop"`
-			}
 		}
 	}
 }
@@ -29,8 +27,8 @@ func TestAllPodsTakeTheSettings(t *testing.T) {
 	objects := render(t, everything+",platformAssignsIDs=true", "--is-upgrade")
 	for _, name := range []string{"StatefulSet/dlm", "Job/dlm-bootstrap", "Job/dlm-shrink"} {
 		p := decode[pod](t, objects[name].Spec.Template)
-		if p.Metadata.Labels["a"] != "b" || p.Metadata.Annotations["a"] != "b" || p.Spec.ServiceAccountName != "locks" {
-			t.Errorf("%s: metadata %v, service account %q", name, p.Metadata, p.Spec.ServiceAccountName)
+		if p.Metadata.Labels["a"] != "b" || p.Metadata.Annotations["a"] != "b" {
+			t.Errorf("%s has the metadata %v", name, p.Metadata)
 		}
 		context := p.Spec.SecurityContext
 		for _, id := range []string{"runAsUser", "runAsGroup", "fsGroup"} {
@@ -42,6 +40,29 @@ func TestAllPodsTakeTheSettings(t *testing.T) {
 		if text, _ := yaml.Marshal(p.Spec.Containers); strings.Contains(string(text), ".locks") {
 			t.Errorf("%s has the namespace in an address:\n%s", name, text)
 		}
+	}
+}
+
+func TestOnlyTheBootstrapJobHasAToken(t *testing.T) {
+	needHelm(t)
+	for values, accounts := range map[string]struct{ bootstrap, others string }{
+		"":                          {"dlm-bootstrap", "default"},
+		"serviceAccount.name=locks": {"dlm-bootstrap", "locks"},
+		"serviceAccount.name=locks,rbac.create=false": {"locks", "locks"},
+	} {
+		objects := render(t, values, "--is-upgrade")
+		check := func(name, account string, token bool) {
+			spec := decode[pod](t, objects[name].Spec.Template).Spec
+			if spec.ServiceAccountName != account {
+				t.Errorf("%q: %s has the account %q, want %q", values, name, spec.ServiceAccountName, account)
+			}
+			if spec.MountsToken == nil || *spec.MountsToken != token {
+				t.Errorf("%q: %s lacks automountServiceAccountToken: %v", values, name, token)
+			}
+		}
+		check("Job/dlm-bootstrap", accounts.bootstrap, true)
+		check("Job/dlm-shrink", accounts.others, false)
+		check("StatefulSet/dlm", accounts.others, false)
 	}
 }
 

@@ -43,26 +43,13 @@ fills in the namespace, so a copy of the pod in another namespace does not reach
 {{ include "dlm.name" . }}-peers.$(OWN_NAMESPACE).svc.{{ .Values.clusterDomain }}
 {{- end -}}
 
-{{- define "dlm.serviceAccount" -}}
-{{ (.Values.serviceAccount).name | default "default" | quote }}
+{{/* The StatefulSet as it is before this revision, in JSON. It is empty if there is none. */}}
+{{- define "dlm.current" -}}
+{{ lookup "apps/v1" "StatefulSet" .Release.Namespace (include "dlm.name" .) | toJson }}
 {{- end -}}
 
-{{/*
-The values `tls` as JSON, or else those that the StatefulSet runs with. --reuse-values forgets the
-values of an upgrade that timed out, and that must not turn TLS off.
-*/}}
-{{- define "dlm.tls" -}}
-{{- $tls := deepCopy .Values.tls -}}
-{{- if not $tls.serverSecret -}}
-{{- $pod := lookup "apps/v1" "StatefulSet" .Release.Namespace (include "dlm.name" .) | dig "spec" "template" "spec" dict -}}
-{{- if contains "--tls-cert=" (toJson $pod.containers) -}}
-{{- range $pod.volumes -}}
-{{- if eq .name "tls" }}{{ $_ := set $tls "serverSecret" .secret.secretName }}{{ end -}}
-{{- if eq .name "admin" }}{{ $_ := set $tls "adminSecret" .secret.secretName }}{{ end -}}
-{{- end -}}
-{{- end -}}
-{{- end -}}
-{{- toJson $tls -}}
+{{- define "dlm.createsAccount" -}}
+{{- if ne (toString (.Values.rbac).create) "false" }}true{{ end -}}
 {{- end -}}
 
 {{- define "dlm.instance" -}}
@@ -93,16 +80,22 @@ annotations: {{- toYaml . | nindent 2 }}
 {{- end -}}
 
 {{/*
-What all pods have in common. An empty setting is rendered as null: otherwise Helm 3 would keep what a
-failed upgrade has put there.
+What all pods have in common: (list $ COMPONENT). Only the bootstrap Job can use the Kubernetes API.
+An empty setting is rendered as null: otherwise Helm 3 would keep what a failed upgrade has put there.
 */}}
 {{- define "dlm.pod" -}}
-{{- $context := .Values.podSecurityContext -}}
-{{- if .Values.platformAssignsIDs -}}
+{{- $ := index . 0 -}}
+{{- $bootstraps := eq (index . 1) "bootstrap" -}}
+{{- $account := ($.Values.serviceAccount).name | default "default" -}}
+{{- if and $bootstraps (include "dlm.createsAccount" $) -}}
+{{- $account = printf "%s-bootstrap" (include "dlm.name" $) -}}
+{{- end -}}
+{{- $context := $.Values.podSecurityContext -}}
+{{- if $.Values.platformAssignsIDs -}}
 {{- $context = omit $context "runAsUser" "runAsGroup" "fsGroup" -}}
 {{- end -}}
-serviceAccountName: {{ include "dlm.serviceAccount" . }}
-automountServiceAccountToken: true
+serviceAccountName: {{ quote $account }}
+automountServiceAccountToken: {{ $bootstraps }}
 enableServiceLinks: false
 securityContext: {{- toYaml $context | nindent 2 }}
 {{- range $key := list "imagePullSecrets" "nodeSelector" "tolerations" "priorityClassName" }}
@@ -127,7 +120,7 @@ securityContext:
 {{- define "dlm.clientEnv" -}}
 - {name: OWN_NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
 - {name: DLM_SERVER, value: "{{ include "dlm.peers" . }}:50051"}
-{{- if (include "dlm.tls" . | fromJson).adminSecret }}
+{{- if .Values.tls.adminSecret }}
 - {name: DLM_CA, value: /etc/dlm/admin/ca.crt}
 - {name: DLM_CERT, value: /etc/dlm/admin/tls.crt}
 - {name: DLM_KEY, value: /etc/dlm/admin/tls.key}
@@ -148,7 +141,7 @@ securityContext:
 {{- $ := index . 0 -}}
 metadata: {{- include "dlm.podMetadata" (list $ (index . 1)) | nindent 2 }}
 spec:
-  {{- include "dlm.pod" $ | nindent 2 }}
+  {{- include "dlm.pod" (list $ (index . 1)) | nindent 2 }}
   restartPolicy: {{ index . 2 }}
   containers:
     - name: dlm
@@ -156,10 +149,14 @@ spec:
       command: [/bin/dlm]
       args: {{ index . 3 | toJson }}
       env: {{- include "dlm.clientEnv" $ | nindent 8 }}
+        {{- if eq (index . 1) "rollback" }}
+        # A variable and not a flag, so that the command also runs in the images of 0.3 and 0.4.
+        - {name: DLM_CHART_SKIP_WITHOUT_QUORUM, value: "true"}
+        {{- end }}
       resources:
         requests: {cpu: 10m, memory: 32Mi}
         limits: {memory: 128Mi}
-  {{- with (include "dlm.tls" $ | fromJson).adminSecret }}
+  {{- with $.Values.tls.adminSecret }}
       volumeMounts: [{name: admin, mountPath: /etc/dlm/admin, readOnly: true}]
   volumes: {{- include "dlm.certificateVolume" (list "admin" .) | nindent 4 }}
   {{- end }}

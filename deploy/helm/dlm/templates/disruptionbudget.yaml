@@ -8,7 +8,9 @@ metadata:
 spec:
   # One or two replicas cannot fail over, so a budget could only block every drain. The object stays,
   # or Helm could not roll back a scale-down that failed.
-  maxUnavailable: {{ if ge (int .Values.replicas) 3 }}1{{ else }}100%{{ end }}
+  {{- $failsOver := ge (int .Values.replicas) 3 }}
+  maxUnavailable: {{ ternary 1 "100%" $failsOver }}
+  unhealthyPodEvictionPolicy: {{ ternary "IfHealthyBudget" "AlwaysAllow" $failsOver }}
   selector:
     matchLabels: {{- include "dlm.selector" . | nindent 6 }}
 {{- end }}

@@ -18,8 +18,7 @@ spec:
         resources: [statefulsets, statefulsets/scale]
         resourceNames: [{{ $name }}]
   matchConditions:
-    # An upgrade has just run the hook, and the readiness probes may lag behind it. A rollback
-    # relies on preStop.
+    # Helm has just run its hook, and the readiness probes may lag behind it.
     - name: not-helm
       expression: "!request.options.?fieldManager.orValue('').startsWith('helm')"
   variables:
