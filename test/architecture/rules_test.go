@@ -154,7 +154,7 @@ var rules = []rule{
 	},
 	{
 		pkg: "dlm/grpcserver/...", why: "the server's shell runs a replica on a disk behind gRPC; it must not reach past the replica into raft, nor know clients or the simulator",
-		ours:   []string{api, stubs, "dlm/wire", "dlm/replica", "dlm/replica/admission", "dlm/replica/backup", "dlm/replica/relay", "dlm/core", "dlm/wal", "dlm/wal/vfs", "dlm/wal/osfs", "dlm/grpcserver/", certs, secrets, slewed, steady, textfile, holdend},
+		ours:   []string{api, stubs, "dlm/wire", "dlm/replica", "dlm/replica/admission", "dlm/replica/backup", "dlm/replica/relay", "dlm/core", "dlm/wal", "dlm/wal/vfs", "dlm/wal/osfs", "dlm/grpcserver/", certs, secrets, slewed, steady, textfile, holdend, testhook},
 		theirs: []string{protobuf, raft + "/raftpb", grpc, grpc + "/", "google.golang.org/genproto/googleapis/rpc/", "golang.org/x/sync/errgroup", "golang.org/x/sys/unix", "github.com/prometheus/client_golang/"},
 	},
 	{
@@ -172,7 +172,7 @@ var rules = []rule{
 	},
 	{
 		pkg: "dlm/test/wholecluster", why: "it runs real servers and clients through their public API, on the simulator's disk; core and backup are for restoring onto that disk",
-		ours:   []string{"dlm/client", "dlm/grpcserver", "dlm/sim/simdisk", "dlm/wal", "dlm/wal/vfs", "dlm/core", "dlm/replica/backup"},
+		ours:   []string{api, "dlm/client", "dlm/grpcserver", "dlm/sim/simdisk", "dlm/wal", "dlm/wal/vfs", "dlm/core", "dlm/replica/backup"},
 		theirs: []string{"pgregory.net/rapid"},
 	},
 	{

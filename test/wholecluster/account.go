@@ -10,6 +10,8 @@ type account struct {
 	mu      sync.Mutex
 	fence   uint64
 	balance int
+	// reader is the token of the latest read.
+	reader uint64
 	// deposited is the sum of the accepted deposits. It must equal the balance.
 	deposited int
 }
@@ -22,7 +24,15 @@ func (a *account) read(token uint64) (balance int, ok bool) {
 		return 0, false
 	}
 	a.fence = token
+	a.reader = token
 	return a.balance, true
+}
+
+// wasReadAfter reports whether a later holder than that of token has read the balance.
+func (a *account) wasReadAfter(token uint64) bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.reader > token
 }
 
 // deposit replaces the balance with the one that was read plus the amount, unless the token is stale.

@@ -151,8 +151,7 @@ func (w *world) pauseJob(step) {
 	w.disturb(js.ttl)
 	w.startSuccessor(paused.account)
 	w.await(func() error {
-		succeeds := func(r *jobRun) bool { return r.account == paused.account && r != paused && r.hasRead }
-		if len(js.running(succeeds)) == 0 {
+		if !paused.account.wasReadAfter(paused.token) {
 			return fmt.Errorf("nobody succeeds %s", paused.job.name)
 		}
 		return nil
