@@ -48,7 +48,10 @@ func TestBackupAndRestore(t *testing.T) {
 		dlm backup offline.backup --data data
 		test "$(dlm restore offline.backup --check -o json | grep -c file_bytes)" = 1
 		dlm restore whole.backup --data restored -o json > restored.json
-		dlm restore - --data piped < stream.backup`)
+		mkdir piped
+		echo locks > piped/SITE # all that a server leaves that has never joined
+		dlm restore - --data piped < stream.backup
+		test ! -e piped/SITE`)
 
 	var v restoredView
 	b, err := os.ReadFile(filepath.Join(dir, "restored.json"))

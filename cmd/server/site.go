@@ -15,7 +15,7 @@ import (
 
 // siteFile holds the --site of the first server that had one, and a newline. A restore and a
 // recovery make a new directory, which has no such file.
-const siteFile = "SITE"
+const siteFile = osfs.SiteName
 
 // checkSite refuses a data directory that was copied from another site. The copy has the original
 // members' addresses, and would take the place of a member that happens to be down.

@@ -13,6 +13,9 @@ import (
 // LostAndFound is in the root of a new ext4 file system: a data directory may be a mount point.
 const LostAndFound = "lost+found"
 
+// SiteName is the file in which a server records its site, even before it has any data.
+const SiteName = "SITE"
+
 // Owner is the user for whom an offline command creates files. An operator is often root, and the
 // server is not. Each file changes hands as it is created, so a command that fails or is killed
 // later leaves nothing that the server cannot open. The zero value is this process's user.

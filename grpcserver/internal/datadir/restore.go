@@ -29,8 +29,13 @@ func Restore(dir string, owner osfs.Owner, r *backup.Reader, how core.Rebirth, n
 	}
 	defer func() { err = errors.Join(err, unlock()) }()
 	how.ClusterID, how.WallMillis = id.ClusterID, wallMillis(now)
-	c, err := backup.Restore(fsys, dir, r, backup.Target{Rebirth: how, MemberID: id.MemberID}, osfs.LockName, osfs.LostAndFound)
+	target := backup.Target{Rebirth: how, MemberID: id.MemberID}
+	c, err := backup.Restore(fsys, dir, r, target, osfs.LockName, osfs.LostAndFound, osfs.SiteName)
 	if err != nil {
+		return cluster, 0, err
+	}
+	// The new cluster may start at any site.
+	if err := os.Remove(filepath.Join(dir, osfs.SiteName)); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return cluster, 0, err
 	}
 	return id.ClusterID, c.LastToken() + 1, owner.Give(dir)
