@@ -1,5 +1,6 @@
 # shellcheck shell=bash
-# The scenarios of the packages and the unit. /test/old has the packages of version 0.3.
+# The scenarios of the packages and the unit. /test/old has the packages of version 0.3,
+# and /test/setup-0.4 is the setup script of version 0.4.
 
 # Undoes all that a scenario may have done.
 wipe() {
@@ -10,7 +11,7 @@ wipe() {
 	for dir in /var/lib/dlm /var/lib/private/dlm /srv/dlm; do umount $dir; done
 	userdel dlm-server
 	rm -rf /var/lib/{,private/}dlm /srv/dlm /etc/dlm /var/*.volume /usr/local/{bin/dlm*,lib/{systemd,sysusers.d,dlm-server}} \
-		/etc/systemd/system/{,*.wants/}dlm* /usr/lib/systemd/system/dlm* /usr/sbin/policy-rc.d
+		/etc/systemd/system{,.control,/*.wants}/dlm* /usr/lib/systemd/system/dlm* /usr/sbin/policy-rc.d
 	truncate -s 0 /etc/fstab /etc/apt/sources.list
 	systemctl daemon-reload
 }
@@ -119,6 +120,81 @@ restarts_as_new() {
 	before=$(pid dlm)
 }
 
+# Writes a drop-in as configuration management does, and checks that the restarted server has it.
+takes_effect() { # UNIT VALUE
+	mkdir -p "/etc/systemd/system/$1.service.d"
+	printf '%s\n' '[Service]' "Environment=MARK=$2" >"/etc/systemd/system/$1.service.d/mark.conf"
+	runs_with "MARK=$2"
+}
+
+runs_with() { # VARIABLE=VALUE
+	systemctl daemon-reload
+	systemctl restart dlm-server
+	grep -zx "$1" "/proc/$(pid dlm-server)/environ"
+}
+
+drop_ins() {
+	dpkg -i old/dlm_*.deb
+	start_old /usr/bin/dlm-server
+	mark=/etc/systemd/system/dlm.service.d/mark.conf
+	printf '%s\n' '[Service]' Environment=MARK=before >$mark
+	systemctl set-property dlm TasksMax=500
+	dpkg -i new/dlm_*_all.deb new/dlm-server_*.deb
+	undisturbed
+	runs_with MARK=before
+	takes_effect dlm old-name
+	takes_effect dlm-server new-name
+	is no systemctl show --value -p NeedDaemonReload dlm
+	is 500 systemctl show --value -p TasksMax dlm
+	systemctl set-property dlm TasksMax=600
+	systemctl daemon-reload
+	is 600 systemctl show --value -p TasksMax dlm
+
+	# The editor gets the drop-in of 0.3, and its change hides no later one.
+	echo 'sed -i /^EnvironmentFile/aEnvironment=EDITED=yes "${@: -1}"' >editor
+	SYSTEMD_EDITOR='bash /test/editor' script -qec 'systemctl edit dlm' /dev/null
+	runs_with EDITED=yes
+	sed -i /EDITED/d /etc/systemd/system/dlm.service.d/override.conf
+	rm $mark
+	systemctl daemon-reload
+	is '' systemctl show --value -p Environment dlm
+
+	# Back to 0.3, as in the manual.
+	dpkg --purge dlm dlm-server
+	test ! -L /etc/systemd/system/dlm.service.d
+	mv /etc/systemd/system/dlm{-server,}.service.d
+	dpkg -i old/dlm_*.deb
+	is '/etc/dlm/env (ignore_errors=no)' systemctl show --value -p EnvironmentFiles dlm
+}
+
+# Version 0.4 has moved the drop-in, and the copy hides the file that was written afterwards.
+drop_ins_after_0_4() {
+	tar -C /usr/local --strip-components 1 -xzf old/dlm-*-linux-amd64.tar.gz
+	start_old /usr/local/bin/dlm-server
+	mark=/etc/systemd/system/dlm.service.d/mark.conf
+	printf '%s\n' '[Service]' Environment=MARK=moved >$mark
+	touch -d yesterday $mark
+	tar -C /usr/local --strip-components 1 -xzf new/dlm-*-linux-amd64.tar.gz
+	sh setup-0.4
+	mkdir ${mark%/*}
+	printf '%s\n' '[Service]' Environment=MARK=hidden >$mark
+	runs_with MARK=moved
+	/usr/local/lib/dlm-server/setup
+	runs_with MARK=hidden
+	takes_effect dlm later
+	intact
+
+	# A downgrade to 0.4 keeps the link.
+	sh setup-0.4
+	takes_effect dlm downgraded
+
+	# Reverting deletes the link's target. After setup, the old name can be used again.
+	systemctl revert dlm-server
+	is '' systemctl show --value -p DropInPaths dlm
+	/usr/local/lib/dlm-server/setup
+	takes_effect dlm reverted
+}
+
 # From a repository, with the data on a volume where version 0.3 needed it.
 upgrade_apt() {
 	mkdir -p -m 700 /var/lib/private
@@ -146,8 +222,10 @@ upgrade_dnf() {
 	restarts_as_new
 	rpm -U --force new/dlm-server-*.rpm
 	undisturbed
+	test /etc/systemd/system/dlm.service.d -ef /etc/systemd/system/dlm-server.service.d
 	rpm -e dlm-server
 	fails kill -0 "$before"
+	test ! -L /etc/systemd/system/dlm.service.d
 	is '' find /etc/systemd /usr/lib/systemd -name 'dlm*.service'
 
 	# A new installation finds the data and the settings.
