@@ -178,7 +178,7 @@ deploytest: build ## test: test the image, the Compose file, the alerts and the 
 	$(GO) test ./test/container ./test/monitoring -count 1 -vet=off -args -deploy
 
 .PHONY: vmtest
-vmtest: ## test: test the packages, the unit and the Compose file under systemd and Docker in QEMU (needs root): RUN=compose SUITE=trixie
+vmtest: ## test: test the packages, the unit and the Compose file under systemd and Docker in QEMU (needs root): RUN=compose SUITE=trixie KVM=no
 	@$(MAKE) -s package imageroot ARCH=amd64 ARCHS=amd64 MAC_ARCHS=
 	@test/install/vm/run '$(or $(SUITE),trixie)' '$(or $(RUN),.)'
 
