@@ -19,8 +19,8 @@ import (
 )
 
 const (
-	// ttl outlasts the restart of all pods on a busy machine.
-	ttl  = 2 * time.Minute
+	// ttl outlasts a failed upgrade and its rollback on a busy machine.
+	ttl  = 4 * time.Minute
 	file = "journal.log"
 )
 
