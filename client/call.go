@@ -60,8 +60,9 @@ type call struct {
 	due  time.Time // zero: it has no deadline
 	done chan engine.Completion
 
-	after   uint64 // the last connection that was begun before it
-	refused error  // why it was given up, if its caller has not done that
+	after     uint64 // the last connection that was begun before it
+	unawaited bool   // nobody reads done
+	refused   error  // why it was given up, if its caller has not done that
 }
 
 func (k *call) run(l *loop, now time.Duration) {

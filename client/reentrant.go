@@ -25,6 +25,7 @@ func (s *Session) lockAgain(ctx context.Context, o lockOptions) (lk *Lock, err e
 			l.engine.HoldAtLeast(s.id, d.Answer.GetToken(), o.atLeast)
 		}
 		lk = l.user(s, a.GetLock(), max(d.Again, d.Answer.GetToken()))
+		lk.background = o.background
 	}})
 	return lk, err
 }

@@ -52,6 +52,9 @@ func (s *Session) LockAll(ctx context.Context, names []string, opts ...LockOptio
 		}
 	}
 	if err == nil {
+		for _, lk := range got {
+			lk.background = o.background
+		}
 		return got, nil
 	}
 	var all sync.WaitGroup

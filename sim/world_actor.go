@@ -293,8 +293,9 @@ func (a *actor) lock(op *plan.Op) {
 	a.c.made(id, deadline, what, func(d engine.Completion) {
 		ended = true
 		a.check(session, d.Err)
-		if op.Shared && errors.Is(d.Err, engine.ErrAlreadyHeld) {
-			a.c.w.fail("G7", "a shared acquire of %q in session %d fails instead of waiting for its turn: %v", op.Lock, session, d.Err)
+		mayMeetOwnHold := op.Reenter && !op.Shared // it cannot join a shared hold
+		if !mayMeetOwnHold && errors.Is(d.Err, engine.ErrAlreadyHeld) {
+			a.c.w.fail("G7", "an acquire of %q in session %d fails instead of waiting for its turn: %v", op.Lock, session, d.Err)
 		}
 		if d.Err != nil {
 			a.finished(op)
@@ -461,7 +462,13 @@ func (h *hold) release(handOver bool) {
 		}
 	}
 	h.declare(session, to)
-	id := a.eng().HandOver(a.c.read(), deadline, session, h.op.Lock, h.current(), to)
+	var id engine.Call
+	if h.op.Background && to == 0 {
+		a.c.w.count("release in the background")
+		id = a.eng().Release(a.c.read(), session, h.op.Lock, h.current())
+	} else {
+		id = a.eng().HandOver(a.c.read(), deadline, session, h.op.Lock, h.current(), to)
+	}
 	what := asked{session: session, op: &dlmv1.Request{Op: &dlmv1.Request_Release{Release: &dlmv1.Release{Lock: h.op.Lock, Token: h.current(), To: to}}}}
 	a.c.made(id, deadline, what, func(d engine.Completion) {
 		a.check(session, d.Err)

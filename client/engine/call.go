@@ -38,6 +38,7 @@ type call struct {
 // newCall registers a call. If too many are pending, it fails the call and returns false.
 func (e *Engine) newCall(now, deadline time.Duration, k callKind, session uint64) (*call, bool) {
 	now = e.advance(now)
+	e.endReleaseDelay() // the call sends something, or may have to wait for a release
 	c := &call{kind: k, session: session, started: now}
 	full := e.calls.size >= e.cfg.MaxCalls
 	e.calls.add(c)
@@ -58,15 +59,21 @@ func (e *Engine) newSessionCall(now, deadline time.Duration, k callKind, id uint
 	if !ok {
 		return c, nil, false
 	}
-	if s := e.liveSession(id); s != nil {
-		return c, s, true
+	s := e.sessionFor(c)
+	return c, s, s != nil
+}
+
+// sessionFor returns a call's session. If that is not live, it fails the call and returns nil.
+func (e *Engine) sessionFor(c *call) *session {
+	if s := e.liveSession(c.session); s != nil {
+		return s
 	}
-	err := e.ended.reasons[id]
+	err := e.ended.reasons[c.session]
 	if err == nil {
-		err = fmt.Errorf("%w: %d", ErrNoSession, id)
+		err = fmt.Errorf("%w: %d", ErrNoSession, c.session)
 	}
-	e.complete(c, Completion{Session: id, Err: err})
-	return c, nil, false
+	e.complete(c, Completion{Session: c.session, Err: err})
+	return nil
 }
 
 // Refuse makes a call that fails at once with why. Use it in place of a call for an instance that

@@ -39,7 +39,7 @@ func (e *Engine) canSend() bool {
 	}
 	for c := range e.ready {
 		for _, r := range e.ready[c] {
-			if r.state != stateReady {
+			if r.state != stateReady || e.holdsBack(r) {
 				continue
 			}
 			if class(c) != classLarge || e.largeFits(r) {
@@ -60,6 +60,10 @@ func (e *Engine) send(now time.Duration) []Outgoing {
 	if e.router.Link() == 0 {
 		return nil
 	}
+	if e.releaseDelay.timer.armed() && !e.canSend() {
+		return nil
+	}
+	e.resetReleaseDelay()
 	due := e.keepAlivesDue
 	e.keepAlivesDue = nil
 	for _, s := range due {
@@ -126,6 +130,7 @@ func (e *Engine) attemptTimeout(now time.Duration, r *request) time.Duration {
 // sendOne starts an attempt of a request, and adds its message to the frames.
 func (e *Engine) sendOne(now time.Duration, f *frames, r *request) {
 	r.state, r.lastSent = stateSent, now
+	r.delayed = false
 	first := !r.sent
 	if first {
 		r.sent, r.firstSent, r.notBefore = true, now, e.loggedStamp

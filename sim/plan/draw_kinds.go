@@ -69,6 +69,20 @@ func declareEndings(r Chooser, p *Plan) {
 	})
 }
 
+// releaseInBackground has holders release without waiting, and adds actors that lock again at once.
+func releaseInBackground(r Chooser, p *Plan) {
+	eachLock(r, p, 500_000, func(op *Op) { op.Background = true })
+	locks := []string{"again", "again", someLock(r, p)}
+	addActors(r, p, 3, func(r Chooser) Op {
+		return Op{
+			Kind: OpLock, Lock: netsim.Pick(r, locks...), Background: true, Which: r.Uint64() >> 1,
+			Think: netsim.Pick(r, 0, 0, 0, r.Between(0, 2*time.Millisecond), r.Tail(0, time.Second)),
+			Wait:  netsim.Pick(r, -1, 0, r.Between(time.Millisecond, time.Second)),
+			Hold:  r.Tail(0, 200*time.Millisecond), Shared: r.Chance(150_000),
+		}
+	})
+}
+
 // useHistory has holders report exit statuses, and adds actors that read the history of ended holds.
 func useHistory(r Chooser, p *Plan) {
 	p.Config.WallClocks = true

@@ -38,6 +38,7 @@ var shapes = []struct {
 	{300_000, guardHolds},
 	{250_000, useHistory},
 	{250_000, declareEndings},
+	{250_000, releaseInBackground},
 }
 
 func drawShapes(from func(stream uint64) Chooser, p *Plan) {

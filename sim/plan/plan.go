@@ -228,6 +228,8 @@ type Op struct {
 	Declare bool `json:",omitempty"`
 	// AtLeast is the minimum hold time.
 	AtLeast time.Duration `json:",omitempty"`
+	// Background releases the lock without waiting for the answer.
+	Background bool `json:",omitempty"`
 	// Delete the file before the release.
 	Delete bool `json:",omitempty"`
 	// Forget: never release; the end of the session does.
