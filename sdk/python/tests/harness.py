@@ -59,6 +59,47 @@ class Server(contextlib.ExitStack):
             return json.load(connection.getresponse())
 
 
+class Relay(contextlib.ExitStack):
+    """Forwards to a real server, and records the operations of each batch.
+
+    A batch of only releases waits while `open` is clear. `old` hides that the server takes batches.
+    """
+
+    def __init__(self, server: Server, old: bool = False) -> None:
+        super().__init__()
+        self.batches: list[list[str]] = []
+        self.answered: list[list[str]] = []
+        self.open = threading.Event()
+        self.open.set()
+        outer = self
+
+        class Handler(http.server.BaseHTTPRequestHandler):
+            def do_POST(self) -> None:
+                body = self.rfile.read(int(self.headers["Content-Length"]))
+                ops = [request["op"] for request in json.loads(body).get("requests", ())]
+                outer.batches += [ops] if ops else []
+                if set(ops) == {"release"} or self.path.endswith("/close"):
+                    outer.open.wait()
+                with contextlib.closing(http.client.HTTPConnection(server.address)) as connection:
+                    connection.request("POST", self.path, body, {"Content-Type": "application/json"})
+                    response = connection.getresponse()
+                    text = response.read()
+                outer.answered += [ops] if ops else []
+                self.send_response(response.status)
+                self.end_headers()
+                self.wfile.write(text.replace(b'"batch"', b'"other"') if old else text)
+
+            def log_message(self, *_: object) -> None:
+                pass
+
+        relay = self.enter_context(http.server.ThreadingHTTPServer(("127.0.0.1", 0), Handler))
+        relay.handle_error = lambda *_: None
+        threading.Thread(target=relay.serve_forever, args=[0.01], daemon=True).start()
+        self.callback(relay.shutdown)
+        self.callback(self.open.set)
+        self.address = f"127.0.0.1:{relay.server_port}"
+
+
 OPENED = {"session": "s", "held_ms": 600_000, "sequence": 2, "features": ["sequence", "poll"]}
 GRANTED = {"token": 2**63 + 1, "held_ms": 600_000, "sequence": 4}
 

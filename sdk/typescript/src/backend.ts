@@ -9,6 +9,8 @@ export abstract class Backend implements Owner {
   /** Started and not ended, in order. */
   protected readonly holds = new Set<Hold>();
   protected readonly releasing = new Set<Hold>();
+  /** By lock: the holds whose background release has no answer. */
+  protected readonly unawaited = new Map<string, Set<Hold>>();
 
   /** Calls the hold's `awaitGrant`, and later its `grant` or `fail`. */
   protected abstract acquire(hold: Hold): void;
@@ -27,10 +29,20 @@ export abstract class Backend implements Owner {
   onEnded(hold: Hold): void {
     this.holds.delete(hold);
     this.releasing.add(hold);
+    const { name, releaseInBackground } = hold.request;
+    if (releaseInBackground && hold.token) this.unawaited.set(name, (this.unawaited.get(name) ?? new Set<Hold>()).add(hold));
   }
 
   onReleased(hold: Hold): void {
     this.releasing.delete(hold);
+    const unawaited = this.unawaited.get(hold.request.name);
+    unawaited?.delete(hold);
+    if (unawaited?.size === 0) this.unawaited.delete(hold.request.name);
+  }
+
+  /** Returns the holds of a lock whose background release has no answer. They must not fail a new acquire. */
+  unawaitedReleases(name: string): readonly Hold[] {
+    return [...(this.unawaited.get(name) ?? [])];
   }
 
   /** Ends the waits, reports each lock as lost, and gives the callbacks time to end. */

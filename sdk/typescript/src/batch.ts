@@ -2,11 +2,12 @@
  * Sends the numbered requests of shared sessions in batches, and polls for the results of queued acquires.
  *
  * However many locks a client has, it has at most one call in each of five lanes. Renewals and releases
- * have lanes of their own, so that they never wait behind acquires or appends.
+ * have lanes of their own, so that they never wait behind acquires or appends. A background
+ * release enters its lane at the end of the event loop's turn, unless a batch of acquires takes it along.
  */
 
 import { randomUUID } from "node:crypto";
-import { Alarm, jitter, now, sleep, soon } from "./clock.js";
+import { afterTurn, Alarm, jitter, now, sleep, soon } from "./clock.js";
 import { type Cluster, LARGE, type Query, type Reply, Route, SLOW_LINK } from "./cluster.js";
 import { DlmError, fromResponse, InvalidArgumentError, UnavailableError } from "./errors.js";
 
@@ -62,6 +63,8 @@ export class Window {
   readonly mostAcquires: number;
   /** How many of its requests fit into a batch of releases or of appends. */
   readonly laneShare: number;
+  /** How many releases fit into a batch of acquires. */
+  readonly mostDelayed: number;
   readonly unanswered = new Set<number>();
   closing = false;
   dropped = false;
@@ -77,6 +80,7 @@ export class Window {
     // It has room for the acquires, a batch of releases, one of appends, and a renewal.
     const size = Math.max(4, opened.window ?? 0);
     [this.mostAcquires, this.laneShare] = [(size - 2) >> 1, Math.max(1, size >> 3)];
+    this.mostDelayed = Math.min(this.laneShare, size - this.mostAcquires - 2 * this.laneShare - 1);
     channel.windows.add(this);
   }
 
@@ -101,6 +105,8 @@ export class Call {
   sent = Infinity;
   /** Whether it may be what makes a batch invalid. */
   alone = false;
+  /** The reason of a failure that says nothing about the session. */
+  foreseen = "";
   #done = false;
 
   /** `onError` is told when all servers refuse the client. The repeats go on. At `neededBy`, a lock is lost without the result. */
@@ -125,7 +131,7 @@ export class Call {
   finish(result: Result): void {
     if (!this.wanted()) return;
     this.drop();
-    if (result.status !== 200) this.window.screen(result);
+    if (result.status !== 200 && result.reason !== this.foreseen) this.window.screen(result);
     this.onResult(result, this);
   }
 
@@ -187,7 +193,11 @@ export class Lane {
 
   async #run(): Promise<void> {
     let pause = 0;
-    for (let batch = this.#take(); batch.length > 0; batch = this.#take()) {
+    while (this.#queue.length > 0) {
+      // Repeats would pile up the releases.
+      if (this.kind === "acquires" && !pause) this.#queue.unshift(...this.channel.takeDelayed());
+      const batch = this.#take();
+      if (batch.length === 0) break;
       this.#batch = batch;
       const again = (await this.#send(batch)).filter((call) => call.wanted());
       this.#batch = [];
@@ -297,6 +307,7 @@ export class Channel {
   leader: string | undefined;
   readonly #queued = new Map<string, Call>(); // in the order of asking
   readonly #route = new Route(true);
+  readonly #delayed: Call[] = []; // releases
   #standby?: AbortController;
   #mailbox = "";
   #position = 0;
@@ -306,6 +317,21 @@ export class Channel {
     readonly cluster: Cluster,
     readonly clusterId: string,
   ) {}
+
+  /** Sends a release with the next batch of acquires, or in its own lane when this turn is over. No timer is that short. */
+  delayRelease(call: Call): void {
+    if (this.#delayed.length >= call.window.mostDelayed) return void this.releases.add(call);
+    if (this.#delayed.length === 0) afterTurn(this.#sendDelayed);
+    this.#delayed.push(call);
+  }
+
+  takeDelayed(): Call[] {
+    return this.#delayed.splice(0);
+  }
+
+  readonly #sendDelayed = (): void => {
+    for (const call of this.takeDelayed()) this.releases.add(call);
+  };
 
   renewalHedge(): number {
     const ttl = Math.min(...[...this.windows].map((window) => window.ttl));

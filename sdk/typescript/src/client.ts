@@ -3,7 +3,7 @@ import { link } from "./clock.js";
 import { Engine } from "./engine.js";
 import { closedError, InvalidArgumentError, NotAcquiredError } from "./errors.js";
 import { Hold } from "./hold.js";
-import { GrantedLock, type Lock } from "./lock.js";
+import { type Lock, lockOf } from "./lock.js";
 import type { Leader } from "./observer.js";
 import type { ClientOptions, LeadOptions, LockOptions, ObserveOptions, TryOptions } from "./options.js";
 import { checkName, requestOf } from "./request.js";
@@ -13,7 +13,7 @@ type Callback<L, T> = (lock: L) => T | PromiseLike<T>;
 
 const CLIENT_OPTIONS = ["servers", "ca", "cert", "key", "token", "tokenFile", "label", "retryForMs"];
 const LEAD_OPTIONS = ["ttlMs", "waitMs", "signal", "value"];
-const LOCK_OPTIONS = [...LEAD_OPTIONS, "mode", "permits", "weight", "holdLimitMs", "lockDelayMs", "atLeastMs", "ifAvailable"];
+const LOCK_OPTIONS = [...LEAD_OPTIONS, "mode", "permits", "weight", "holdLimitMs", "lockDelayMs", "atLeastMs", "ifAvailable", "releaseInBackground"];
 
 /** Without types, a misspelled option such as `ttl` would be ignored. */
 function checkOptions(options: object, known: string[]): void {
@@ -53,11 +53,14 @@ export class Client {
     return this.#run(name, options, callback, false);
   }
 
+  /** Acquires a lock whose release does not wait, so that a plain `using` can release it too. */
+  acquire(name: string, options: LockOptions & { releaseInBackground: true }): Promise<Lock & Disposable>;
+  acquire(name: string, options: TryOptions & { releaseInBackground: true }): Promise<(Lock & Disposable) | null>;
   /** Acquires a lock that the caller must release, directly or with `await using`. */
   acquire(name: string, options?: LockOptions): Promise<Lock>;
   acquire(name: string, options: TryOptions): Promise<Lock | null>;
   acquire(name: string, options: LockOptions | TryOptions = {}): Promise<Lock | null> {
-    return this.#acquire(name, options, false, false).then((hold) => hold && new GrantedLock(hold));
+    return this.#acquire(name, options, false, false).then((hold) => hold && lockOf(hold));
   }
 
   /**
@@ -105,7 +108,7 @@ export class Client {
   async #run<T>(name: string, options: LockOptions | TryOptions, callback: Callback<Lock, T> | undefined, leads: boolean): Promise<T> {
     if (typeof callback !== "function") throw new InvalidArgumentError("the callback is missing");
     const hold = await this.#acquire(name, options, leads, true);
-    const lock = hold && new GrantedLock(hold);
+    const lock = hold && lockOf(hold);
     let result: T;
     try {
       result = await callback(lock as Lock); // null only with ifAvailable, whose overload allows it

@@ -7,6 +7,8 @@ export const TICK = 500;
 const { Date, setTimeout, setInterval, setImmediate } = globalThis;
 const nanoseconds = process.hrtime.bigint.bind(process.hrtime);
 export const cancel = clearTimeout;
+/** Runs an action before the event loop next waits. */
+export const afterTurn = (action: () => void): void => void setImmediate(action);
 export const afterInput = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
 
 const NOISE = 20;

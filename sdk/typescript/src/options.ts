@@ -42,6 +42,11 @@ export interface LockOptions extends LeadOptions {
   lockDelayMs?: number;
   /** Keep the lock taken for this long after the grant, even if it is released sooner, or this process exits or crashes. */
   atLeastMs?: number;
+  /**
+   * Do not wait for the release, which then shares a request with an acquire that follows at once.
+   * Another client's try may still find the lock taken just afterwards.
+   */
+  releaseInBackground?: boolean;
   ifAvailable?: false;
 }
 

@@ -82,7 +82,8 @@ export class Pool implements Placer {
     return this.opener.ttlOf(request) === this.ttl;
   }
 
-  #mayAsk({ request }: Hold): boolean {
+  #mayAsk({ request, behind }: Hold): boolean {
+    if (behind.some((earlier) => !earlier.released)) return false;
     return (this.#asking.get(request.name)?.size ?? 0) < (request.shared ? MOST_SHARED_WAITERS : MOST_EXCLUSIVE_WAITERS);
   }
 
@@ -102,6 +103,9 @@ export class Pool implements Placer {
       for (const hold of holds) this.#takeClaim(hold);
       this.#backlog.set(name, new Set([...holds, ...(this.#backlog.get(name) ?? [])]));
       this.#place(name);
+    }
+    for (const { hold, name } of claims) {
+      for (const earlier of hold.behind) earlier.afterRelease(() => this.#place(name));
     }
   }
 

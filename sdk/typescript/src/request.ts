@@ -11,6 +11,7 @@ export interface Request {
   readonly shared: boolean;
   /** Whether a loss is reported early, to leave a leader time to stop. */
   readonly leads: boolean;
+  readonly releaseInBackground: boolean;
   readonly waitMs: number;
   readonly atLeastMs: number;
   readonly holdLimitMs: number;
@@ -38,7 +39,7 @@ function seconds(ms: number | undefined): number | undefined {
 
 /** Refuses an acquire that every cluster would refuse, whatever its limits. */
 export function requestOf(name: string, options: LockOptions | TryOptions, leads: boolean): Request {
-  const { ifAvailable, waitMs = Infinity, value, atLeastMs = 0, holdLimitMs = Infinity } = options;
+  const { ifAvailable, waitMs = Infinity, value, atLeastMs = 0, holdLimitMs = Infinity, releaseInBackground = false } = options;
   const [permits, weight] = [countOf("permits", options.permits), countOf("weight", options.weight)];
   const mode = String(options.mode ?? (permits ? "shared" : "")).toLowerCase() || "exclusive";
   check(!ifAvailable || !options.waitMs, "ifAvailable does not wait, so it cannot have waitMs");
@@ -47,11 +48,13 @@ export function requestOf(name: string, options: LockOptions | TryOptions, leads
   check(!permits || mode === "shared", "only a shared lock can have permits");
   check(!weight || weight <= (permits ?? 0), "a weight needs at least as many permits");
   check(typeof (value ?? "") === "string", "value must be a string");
+  check(typeof releaseInBackground === "boolean", "releaseInBackground must be a boolean");
   check(atLeastMs < Infinity, "atLeastMs must be finite");
   check(atLeastMs <= holdLimitMs, "atLeastMs cannot be longer than holdLimitMs");
   const fields = { mode, permits, weight, value, hold_limit: seconds(holdLimitMs), lock_delay: seconds(options.lockDelayMs) };
   const ttl = seconds(options.ttlMs);
-  return { name, ttl, fields, shared: mode === "shared", leads, waitMs: ifAvailable ? 0 : waitMs, atLeastMs, holdLimitMs };
+  const shared = mode === "shared";
+  return { name, ttl, fields, shared, leads, releaseInBackground, waitMs: ifAvailable ? 0 : waitMs, atLeastMs, holdLimitMs };
 }
 
 export function noticeOf(request: Request, ttl: number): number {

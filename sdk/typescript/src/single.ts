@@ -6,7 +6,7 @@
  */
 
 import type { Opened, Result } from "./batch.js";
-import { jitter, now, sleep } from "./clock.js";
+import { Alarm, jitter, now, sleep } from "./clock.js";
 import { pathOf, type Query, type Reply, SLOW_LINK } from "./cluster.js";
 import { type DlmError, hasReason, LockLostError, UnavailableError } from "./errors.js";
 import * as fallback from "./fallback.js";
@@ -65,6 +65,7 @@ export class SingleSession implements Grant {
 
   async #contend(): Promise<void> {
     const [{ opener }, { giveUp, request }, { signal }] = [this, this.hold, this.#work];
+    await this.#followReleases(Math.min(giveUp + GRACE, now() + opener.cluster.retryFor));
     for (; ; this.#use()) {
       const deadline = Math.min(giveUp + GRACE, now() + opener.cluster.retryFor);
       if (!this.#opened) this.#use(await opener.open(fallback.ttlOf(request), { deadline, signal }));
@@ -79,6 +80,16 @@ export class SingleSession implements Grant {
       } finally {
         waiting.abort();
       }
+    }
+  }
+
+  /** Waits for the client's background releases of the lock, which would otherwise fail a try. */
+  async #followReleases(deadline: number): Promise<void> {
+    for (const earlier of this.hold.owner.unawaitedReleases(this.#name)) {
+      const answered = new Alarm();
+      earlier.afterRelease(answered.ring);
+      await answered.sleepUntil(deadline, this.#work.signal);
+      if (!earlier.released) throw new UnavailableError(`no server answered the release of "${this.#name}"`, "unavailable");
     }
   }
 

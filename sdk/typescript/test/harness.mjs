@@ -7,7 +7,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { createServer } from "node:http";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { json } from "node:stream/consumers";
+import { json, text } from "node:stream/consumers";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 
@@ -49,6 +49,34 @@ export async function realServer(...flags) {
     dlm: (...args) => command([...args, "--server", address]),
     lock: async (name) => (await fetch(`http://${address}/v1/locks/${name}`)).json(),
   };
+}
+
+// Forwards to a real server, and records the operations of each batch. After `block`, a batch of only releases
+// waits until the returned function is called. `old` hides that the server takes batches.
+export async function relayTo(t, { address }, old = false) {
+  const seen = new Set(); // a slow machine causes copies
+  let blocked;
+  const relay = createServer(async (request, response) => {
+    const body = await text(request);
+    const ops = JSON.parse(body).requests?.map(({ op }) => op).join();
+    const isNew = ops && !seen.has(body);
+    seen.add(body);
+    if (isNew) result.batches.push(ops);
+    if (/^(release,?)+$/.test(ops) || request.url.endsWith("/close")) await blocked;
+    const answer = await fetch(`http://${address}${request.url}`, { method: "POST", body, headers: { "Content-Type": "application/json" } });
+    const content = await answer.text();
+    if (isNew) result.answered.push(ops);
+    response.writeHead(answer.status).end(old ? content.replace('"batch"', '"other"') : content);
+  });
+  await once(relay.listen(0, "127.0.0.1"), "listening");
+  t.after(() => relay.close().closeAllConnections());
+  const block = () => {
+    let unblock;
+    blocked = new Promise((resolve) => (unblock = resolve));
+    return unblock;
+  };
+  const result = { address: `127.0.0.1:${relay.address().port}`, batches: [], answered: [], block };
+  return result;
 }
 
 export const TOKEN = 2n ** 63n + 1n;

@@ -11,6 +11,7 @@ import collections
 import contextlib
 import functools
 import logging
+import math
 import os
 import sys
 from collections.abc import Callable, Coroutine
@@ -67,7 +68,7 @@ class _Warnings:
 
 
 class Background:
-    """Only `post` and `inherited` may be called from other threads."""
+    """Other threads may call `post`, `post_lazily` and `inherited`, and read `waiters`."""
 
     def __init__(self) -> None:
         self._pid = os.getpid()
@@ -75,9 +76,12 @@ class Background:
         self._reader, self._writer = _green.socket_pair()
         self._tasks: set[asyncio.Task[Any]] = set()  # the loop has only weak references
         self._wakes: dict[Scheduler | None, list[Callable[[], object]]] = {}
+        self._checks: set[Callable[[], float]] = set()
+        self._alert_until = 0.0  # unless it is 0, the thread looks into its inbox by then
+        self.waiters: dict[str, set[object]] = {}  # by lock: the holds of all clients that have no grant yet
         self.warnings = _Warnings()
         # Our clock counts a suspend, and goes on while a test has frozen `time.monotonic`.
-        self.loop = asyncio.SelectorEventLoop(_native.Selector(self._send_wakes))
+        self.loop = asyncio.SelectorEventLoop(_native.Selector(self._before_sleep))
         self.loop.time = _clock.now  # type: ignore[method-assign]
         self.loop.set_debug(False)  # the debug mode is meant for the application's loop
         self.loop.set_exception_handler(self._report)
@@ -96,7 +100,45 @@ class Background:
         except BlockingIOError:  # it has enough to wake it
             pass
 
+    def post_lazily(self, function: Callable[..., object], *args: Any) -> None:
+        """Like `post`, but leaves an alert thread asleep, so that the next post shares the handoff."""
+        self._inbox.append((function, args))
+        if not self._alert_until:  # read after the append, because the thread clears it before it looks
+            self.post(_nothing)
+
+    def stay_alert(self, duration: float) -> None:
+        """Has the thread look into its inbox after this time, unless a post wakes it sooner."""
+        self._alert_until = self._alert_until or _clock.now() + duration
+        self.check_before_sleep(self._check_alert)
+
+    def _check_alert(self) -> float:
+        if not self._alert_until:
+            return math.inf
+        if (left := self._alert_until - _clock.now()) > 0:
+            return left
+        self._alert_until = 0.0
+        self.loop.call_soon(self.take_posts)
+        return 0.0
+
+    def check_before_sleep(self, check: Callable[[], float]) -> None:
+        """Calls a function before each sleep. It returns the longest sleep, or infinity once it is done.
+
+        For a deadline that is rarely reached, this saves setting and cancelling a timer.
+        """
+        self._checks.add(check)
+
+    def _before_sleep(self) -> float:
+        longest = math.inf
+        for check in tuple(self._checks):
+            left = check()
+            if left == math.inf:
+                self._checks.remove(check)
+            longest = min(longest, left)
+        self._send_wakes()
+        return longest
+
     def _woken(self) -> None:
+        self._alert_until = 0.0
         try:  # noqa: SIM105
             self._reader.recv(4096)
         except BlockingIOError:
@@ -137,6 +179,10 @@ class Background:
     def _report(self, _: object, context: dict[str, Any]) -> None:
         if not self.inherited():  # otherwise the pending tasks are the parent's
             self.warnings.add(f"internal error: {context.get('exception') or context.get('message')!r}")
+
+
+def _nothing() -> None:
+    pass
 
 
 def _call_all(callbacks: list[Callable[[], object]]) -> None:

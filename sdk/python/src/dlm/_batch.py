@@ -1,7 +1,8 @@
 """Sends the numbered requests of shared sessions in batches, and polls for the results of queued acquires.
 
 However many locks a client has, it has at most one call in each of five lanes. Renewals and releases
-have lanes of their own, so that they never wait behind acquires or appends.
+have lanes of their own, so that they never wait behind acquires or appends. A background
+release waits a moment before it enters its lane, and leaves with a batch of acquires if one starts.
 """
 
 import asyncio
@@ -42,6 +43,7 @@ class Window:
         # It has room for the acquires, a batch of releases, one of appends, and a renewal.
         size = max(4, opened.body.get("window", 0))
         self.most_acquires, self.lane_share = (size - 2) // 2, max(1, size // 8)
+        self.most_delayed = min(self.lane_share, size - self.most_acquires - 2 * self.lane_share - 1)
         self.numbers, self.unanswered = itertools.count(1), set[int]()
         self.closing = self.dropped = False
         channel.windows.add(self)
@@ -62,6 +64,7 @@ class Call:
     on_result: Callable[[Result, "Call"], object]
     on_error: Callable[[Error], object] | None = None  # if all servers refuse the client; the repeats go on
     needed_by: float = math.inf  # when a lock is lost without its result
+    foreseen: str = ""  # the reason of a failure that says nothing about the session
     sequence: int = 0  # until it is first sent
     sent: float = math.inf  # when it was first sent
     done: bool = False
@@ -75,7 +78,7 @@ class Call:
     def finish(self, result: Result) -> None:
         if self.wanted():
             self.drop()
-            if result["status"] != 200:
+            if result["status"] != 200 and result["reason"] != self.foreseen:
                 self.window.screen(result)
             self.on_result(result, self)
 
@@ -131,7 +134,11 @@ class Lane:
 
     async def _run(self) -> None:
         pause = 0.0
-        while self._queue and (batch := self._take()):
+        while self._queue:
+            if self is self._channel.acquires and not pause:  # repeats would pile up the releases
+                self._queue.extendleft(reversed(self._channel.take_delayed()))
+            if not (batch := self._take()):
+                break
             again = await self._send(batch)
             self._queue.extendleft(reversed(again))
             if len(again) < len(batch):
@@ -240,10 +247,33 @@ class Channel:
         self.releases = Lane(self, limited=True)
         self.appends = Lane(self, limited=True)
         self._queued: dict[tuple[str, int], Call] = {}  # by session and sequence, in the order of asking
+        self._delayed: dict[Call, Callable[[], float]] = {}  # releases, with when each is due
         self._mailbox, self._position = "", 0
         self._route = Route(lasting=True)
         self._polling: asyncio.Task[None] | None = None
         self._standby: asyncio.Task[None] | None = None
+
+    def release(self, call: Call, due: Callable[[], float]) -> None:
+        """Sends a release with the next batch of acquires, or in its own lane once it is due."""
+        if due() == -math.inf or len(self._delayed) >= call.window.most_delayed:
+            self.releases.add(call)
+            return
+        self._delayed[call] = due
+        _background.current().check_before_sleep(self._check_delayed)
+
+    def take_delayed(self) -> list[Call]:
+        calls = list(self._delayed)
+        self._delayed.clear()
+        return calls
+
+    def _check_delayed(self) -> float:
+        if not self._delayed:
+            return math.inf
+        if (left := min(due() for due in self._delayed.values()) - _clock.now()) > 0:
+            return left
+        for call in self.take_delayed():
+            self.releases.add(call)
+        return 0.0
 
     def renewal_hedge(self) -> float:
         ttl = min((window.ttl for window in self.windows), default=math.inf)

@@ -138,7 +138,8 @@ class Lock(BaseLock):
 
     def _release(self, block: Block | None, raises: bool) -> None:
         hold = self._end_one(block)
-        hold.released.wait(RELEASE_WAIT)
+        if not hold.request.release_in_background:
+            hold.released.wait(RELEASE_WAIT)
         if raises:
             raise_loss(hold)
 

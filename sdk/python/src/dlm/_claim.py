@@ -1,6 +1,9 @@
 """One acquire in a shared session, from its request until the server has nothing of it any more.
 
 It outlives its user: an acquire that nobody wants is cancelled, and released if it was granted first.
+
+An acquire does not wait for the answer to its client's background release of the same lock. If the server
+gets the acquire first and refuses it, the user is given another claim after that answer.
 """
 
 import asyncio
@@ -39,6 +42,7 @@ class Claim:
         self.state = State.ASKING
         self.waiting = True  # whether its user waits for it
         self.queued = False  # whether it has ever been in the server's queue
+        self.overtook = False  # whether a hold that its client had released may have caused its refusal
         self.token = 0
         self.ending = ""  # the fields that its release, or a close in its place, adds to the token
         self._on_change, self._channel = on_change, window.channel
@@ -46,12 +50,20 @@ class Claim:
         self._limit = math.inf
         self._moved = False  # whether its user waits for another claim instead
         self._pause = 0.01
+        self._follows = hold.owner.unawaited_releases(self.request.name)
         fields = f'"op":"acquire",{self.request.encoded}'
         if self.request.at_least and self._channel.cluster.endings:
             fields += f',"at_least":{self.request.at_least}'
         if hold.give_up < math.inf:
             fields += f',"wait":{max(0.0, hold.give_up - _clock.now()):.3f}'
-        self._call = self._channel.acquires.add(Call(window, fields, self._on_result, self.fail))
+        foreseen = "already_held" if self._follows else ""
+        self._call = self._channel.acquires.add(
+            Call(window, fields, self._on_result, self.fail, foreseen=foreseen)
+        )
+
+    def is_leaving(self) -> bool:
+        """Reports whether its release is in the background, so that its lock may be asked for again."""
+        return self.state is State.RELEASING and self.hold.ended and self.request.release_in_background
 
     def _enter(self, state: State) -> None:
         before = self.state
@@ -71,13 +83,28 @@ class Claim:
 
     def _on_result(self, result: Result, call: Call) -> None:
         if result["status"] == 202:
-            self.queued = True
+            self.queued = self.hold.queued = True
         elif result["status"] == 200:
             self._on_grant(result, call)
+        elif self._may_have_overtaken(result["reason"]):
+            self.overtook, self.hold.behind = True, self._follows
+            self.finish()
         else:
             if result["reason"] not in ("cancelled", "too_old"):  # else its user is given another claim
                 self.fail(error_of(result))
             self.finish()
+
+    def _may_have_overtaken(self, reason: str) -> bool:
+        """The order of the results says nothing, because each may come from another copy of its request."""
+        if not self._follows or not self.waiting:
+            return False
+        if reason == "already_held":
+            return True
+        if self.hold.behind:  # it has already waited for the releases that preceded its call
+            return False
+        if self.queued:
+            return reason == "wait_timeout" and not all(release.done for release in self._follows)
+        return reason in ("not_acquired", "other_permits")
 
     def _on_grant(self, result: Result, call: Call) -> None:
         self.token, self._slots = result["token"], tuple(result.get("slots", ()))
@@ -122,7 +149,7 @@ class Claim:
         if self.state is State.DONE:
             self.finish()
         elif not self.window.closing:  # that ends all claims at once
-            self._channel.releases.add(Call(self.window, fields, on_result))
+            self._channel.release(Call(self.window, fields, on_result), self.hold.release_due)
 
     def _repeat(self, action: Callable[[], None]) -> None:
         self._pause = min(2 * self._pause, self.window.ttl / 4)

@@ -1,6 +1,8 @@
 """The operating system's threads, locks and polling, also where gevent or eventlet has patched them."""
 
+import contextlib
 import importlib
+import math
 import selectors
 import sys
 from collections.abc import Callable, Mapping
@@ -34,20 +36,29 @@ start_thread: Callable[[Callable[..., object], tuple[Any, ...]], int] = _origina
 allocate_lock: Callable[[], Any] = _original("_thread", "allocate_lock")
 thread_local: Callable[[], Any] = _original("_thread", "_local")
 
+
+def _sleep_time(timeout: float | None, longest: float) -> float | None:
+    if timeout is None:
+        return longest if longest < math.inf else None
+    return min(timeout, longest, TICK)
+
+
 if sys.platform == "win32":
 
     class Selector(selectors.SelectSelector):
-        def __init__(self, before_poll: Callable[[], None]) -> None:
+        def __init__(self, before_poll: Callable[[], float]) -> None:
             super().__init__()
             self._before_poll = before_poll
 
         def select(self, timeout: float | None = None) -> list[tuple[selectors.SelectorKey, int]]:
-            self._before_poll()
-            return super().select(timeout and min(timeout, TICK))
+            return super().select(_sleep_time(timeout, self._before_poll()))
 
 else:
     _new_poll = _original("select", "poll")
+    _select = _original("select", "select")
     _POLLIN, _POLLOUT = 1, 4
+    _POLL_RESOLUTION = 0.001
+    _FD_SETSIZE = 1024  # select takes only descriptors below it
 
     class Selector(selectors.BaseSelector):
         """Uses poll, because a forked child would share an epoll set, and change it.
@@ -58,7 +69,8 @@ else:
 
         _MOST_SKIPS = 8
 
-        def __init__(self, before_poll: Callable[[], None]) -> None:
+        def __init__(self, before_poll: Callable[[], float]) -> None:
+            """`before_poll` returns how long the selector may sleep at most."""
             self._poll, self._skips, self._before_poll = _new_poll(), 0, before_poll
             self._keys: dict[Any, selectors.SelectorKey] = {}
 
@@ -76,14 +88,24 @@ else:
             if timeout == 0 and self._skips < self._MOST_SKIPS:
                 self._skips += 1
                 return []
-            self._before_poll()
             self._skips, ready = 0, []
-            for fd, happened in self._poll.poll(timeout and min(timeout, TICK) * 1000):
+            for fd, happened in self._wait(_sleep_time(timeout, self._before_poll())):
                 key = self._keys[fd]  # an error counts as both, so that the transport sees it
                 reads = selectors.EVENT_READ if happened & ~_POLLOUT else 0
                 writes = selectors.EVENT_WRITE if happened & ~_POLLIN else 0
                 ready.append((key, (reads | writes) & key.events))
             return ready
+
+        def _wait(self, timeout: float | None) -> list[tuple[int, int]]:
+            """Uses select for less than a millisecond, because poll would round that up."""
+            if timeout and timeout < _POLL_RESOLUTION and max(self._keys) < _FD_SETSIZE:
+                readers = [fd for fd, key in self._keys.items() if key.events & selectors.EVENT_READ]
+                writers = [fd for fd, key in self._keys.items() if key.events & selectors.EVENT_WRITE]
+                with contextlib.suppress(OSError):  # poll reports a closed descriptor as an event
+                    readable, writable, _ = _select(readers, writers, (), timeout)
+                    return [(fd, _POLLIN) for fd in readable] + [(fd, _POLLOUT) for fd in writable]
+            events: list[tuple[int, int]] = self._poll.poll(timeout and timeout * 1000)
+            return events
 
         def get_map(self) -> Mapping[Any, selectors.SelectorKey]:
             return self._keys

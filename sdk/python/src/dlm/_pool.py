@@ -6,6 +6,7 @@ Beyond a few acquires of one lock, or if no session can be added, the others wai
 """
 
 import asyncio
+import functools
 import math
 from collections.abc import Callable
 
@@ -93,6 +94,8 @@ class Pool:
         return self._opener.ttl_of(hold.request) == self._ttl
 
     def _may_ask(self, hold: Hold) -> bool:
+        if hold.behind and hold.is_behind():
+            return False
         most = _MOST_SHARED_WAITERS if hold.request.shared else _MOST_EXCLUSIVE_WAITERS
         return len(self._asking.get(hold.request.name, ())) < most
 
@@ -113,6 +116,9 @@ class Pool:
                 self._take_claim(hold)
             self._backlog[name] = holds | self._backlog.get(name, {})
             self._place(name)
+        for claim in claims:
+            for release in claim.hold.behind:
+                release.then(functools.partial(self._place, claim.request.name))
 
     async def _open(self) -> None:
         try:

@@ -40,6 +40,7 @@ class Request:
         fields: dict[str, Any],
         at_least: float | None,
         leads: bool = False,
+        release_in_background: bool = False,
     ) -> None:
         check_text(name)
         if not isinstance(value := fields.get("value", ""), str):
@@ -56,7 +57,7 @@ class Request:
         if self.at_least > self.hold_limit:
             raise InvalidArgument(f"at_least is {at_least}, longer than the hold_limit of {self.hold_limit}")
         self.ttl = ttl if seconds("ttl", ttl) < math.inf else None
-        self._leads = leads
+        self._leads, self.release_in_background = leads, release_in_background
         # Encoded here, so that a value that JSON cannot express fails in the caller's thread.
         self.encoded = json.dumps({"lock": name, **fields})[1:-1]
 

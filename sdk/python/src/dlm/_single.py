@@ -7,6 +7,7 @@ releases a grant that crossed it, and makes a delayed acquire fail.
 import asyncio
 import base64
 import contextlib
+import functools
 import math
 from typing import Any
 
@@ -16,6 +17,7 @@ from ._cluster import SLOW_LINK, Reply, Route, jitter, path_of
 from ._errors import Error, InvalidArgument, LockLost, Unavailable
 from ._hold import GRACE, TRUST, End, Hold, Lease
 from ._opener import Opener
+from ._promise import resolve
 
 
 class SingleSession:
@@ -57,6 +59,7 @@ class SingleSession:
 
     async def _contend(self) -> None:
         give_up = self._hold.give_up
+        await self._follow_releases(min(give_up + GRACE, _clock.now() + self._retry_for))
         while True:
             if self._opened is None:
                 deadline = min(give_up + GRACE, _clock.now() + self._retry_for)
@@ -73,6 +76,15 @@ class SingleSession:
                 self._use(None)
             finally:
                 renewing.cancel()
+
+    async def _follow_releases(self, deadline: float) -> None:
+        """Waits for the client's background releases of the lock, which would otherwise fail a try."""
+        for release in self._hold.owner.unawaited_releases(self._name):
+            answered = asyncio.get_running_loop().create_future()
+            release.then(functools.partial(resolve, answered))
+            await asyncio.wait([answered], timeout=deadline - _clock.now() if deadline < math.inf else None)
+            if not release.done:
+                raise Unavailable(f"no server answered the release of {self._name!r}", "unavailable")
 
     async def _keep_waiting(self) -> None:
         while True:

@@ -130,7 +130,8 @@ class Lock(BaseLock):
 
     async def _release(self, block: Block | None, raises: bool) -> None:
         hold = self._end_one(block)
-        await hold.released.wait_async(RELEASE_WAIT)
+        if not hold.request.release_in_background:
+            await hold.released.wait_async(RELEASE_WAIT)
         if raises:
             raise_loss(hold)
 
