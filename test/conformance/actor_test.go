@@ -110,10 +110,12 @@ type attempt struct {
 	floor uint64 // the highest token that had been reported before
 }
 
-func (a *actor) ask(request protocol.Request) *attempt {
+func (a *actor) ask(request protocol.Request) *attempt { return a.askBy(a.process.send, request) }
+
+func (a *actor) askBy(send func(protocol.Command) *call, request protocol.Request) *attempt {
 	at := &attempt{actor: a, lock: request.Lock, floor: a.run.ledger.Floor()}
 	request.Lock, request.TTL = a.run.prefix+request.Lock, a.ttl.Seconds()
-	at.call = a.process.send(protocol.Command{Op: "acquire", Client: a.id, Request: request})
+	at.call = send(protocol.Command{Op: "acquire", Client: a.id, Request: request})
 	return at
 }
 
@@ -254,6 +256,17 @@ func (h *hold) finish() {
 func (h *hold) release() {
 	h.send("release").ok()
 	h.actor.run.require(!h.held(), result, "%s holds %q after its release", h.actor.name, h.lock)
+}
+
+// releaseAndAsk has the driver ask for a lock as soon as the release has returned. The reply to the
+// release is in h.ending.
+func (h *hold) releaseAndAsk(request protocol.Request) *attempt {
+	p := h.actor.process
+	return h.actor.askBy(func(acquire protocol.Command) *call {
+		c := p.prepare(p.run, acquire)
+		h.ending = p.send(protocol.Command{Op: "release", Hold: h.id, Then: &c.command})
+		return c
+	}, request)
 }
 
 // block blocks the driver's event loop, or keeps its GIL. The returned function ends that, and

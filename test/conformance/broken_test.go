@@ -57,6 +57,28 @@ var bugs = []bug{
 	{"python", "one-copy-for-an-address", frozenBehindBalancer, noLoss, []edit{
 		{"_cluster.py", "len(servers) < _FEW_COPIES", "False"},
 	}},
+	{"python", "background-still-held", backgroundRelease, safeLeases, []edit{
+		{"_hold.py", "self.token != 0 and not self.ended", "(not self.ended or self.request.release_in_background)"},
+	}},
+	{"python", "background-needs-company", backgroundRelease, noOrphans, []edit{
+		{"_batch.py", "_background.current().check_before_sleep(self._check_delayed)", "pass"},
+	}},
+	{"python", "background-never-shares", backgroundShares, result, []edit{
+		{"_batch.py", "if self is self._channel.acquires and not pause:", "if False:"},
+	}},
+	{"python", "background-sent-once", backgroundFaults, noOrphans, []edit{
+		{"_cluster.py", "        first_failure = ", "        if b'\"release\"' in self._data:\n            raise error\n        first_failure = "},
+		{"_batch.py", "        call.alone = isinstance(", "        call.done = '\"release\"' in call.fields\n        call.on_error = None\n        call.alone = isinstance("},
+	}},
+	{"python", "background-try-fails", backgroundOvertaken, result, []edit{
+		{"_claim.py", `return reason in ("not_acquired", "other_permits")`, "return False"},
+	}},
+	{"python", "background-close-returns", backgroundClose, noOrphans, []edit{
+		{"_backend.py", "self._wind_down(blocks, RELEASE_WAIT)", "self._wind_down(blocks, 0)"},
+	}},
+	{"asyncio", "background-exit-returns", backgroundExit, noOrphans, []edit{
+		{"_backend.py", "RELEASE_WAIT if self._releasing else _IDLE_CLOSE_WAIT", "0"},
+	}},
 	{"asyncio", "never-gives-up", lostLeader, noOrphans, []edit{
 		{"_hold.py", "self.set_timer(self._expiry(), self._give_up)", "pass"},
 	}},
@@ -94,6 +116,28 @@ var bugs = []bug{
 	{"typescript", "proxy-ends-a-release", refusedRelease, noOrphans, []edit{
 		{"cluster.ts", "status === 413 && size > ", "status === 404 || size > "},
 		{"claim.ts", "if (status === 200 || status === 410)", "if (true)"},
+	}},
+	{"typescript", "background-still-held", backgroundRelease, safeLeases, []edit{
+		{"lock.ts", "&& !this.#hold.ended", "&& (!this.#hold.ended || this.#hold.request.releaseInBackground)"},
+	}},
+	{"typescript", "background-needs-company", backgroundRelease, noOrphans, []edit{
+		{"batch.ts", "this.#delayed.length === 0", "false"},
+	}},
+	{"typescript", "background-never-shares", backgroundShares, result, []edit{
+		{"batch.ts", `this.kind === "acquires" && !pause`, "false"},
+	}},
+	{"typescript", "background-sent-once", backgroundFaults, noOrphans, []edit{
+		{"cluster.ts", "const firstFailure = ", `if (this.#body?.includes('"release"')) throw error; const firstFailure = `},
+		{"batch.ts", "call.alone = invalid;", `if (call.fields.includes('"release"')) call.drop(); call.onError = undefined;`},
+	}},
+	{"typescript", "background-try-fails", backgroundOvertaken, result, []edit{
+		{"claim.ts", `return reason === "not_acquired" || `, "return "},
+	}},
+	{"typescript", "background-close-returns", backgroundClose, noOrphans, []edit{
+		{"backend.ts", "return this.windDown(", "return void this.windDown("},
+	}},
+	{"typescript", "background-exit-returns", backgroundExit, noOrphans, []edit{
+		{"engine.ts", "this.unawaited.size > 0 ? ", "this.unawaited.size > 0 ? 0 * "},
 	}},
 
 	// Each of these needs a compilation, so only the long run has them.

@@ -69,6 +69,9 @@ func (a *actor) drawnRound(source *rand.Rand, mayCancel bool) {
 	asked.Cancellable = source.IntN(2) == 0 && mayCancel
 	pause, appends := time.Duration(source.Int64N(int64(200*time.Millisecond))), source.IntN(3)
 	asked.AtLeast = []float64{0, 0, 0.2, 0.6}[source.IntN(4)]
+	asked.Background = source.IntN(2) == 0 && a.run.releasesInBackground(a.process.library)
+	again := source.IntN(2) == 0 && asked.Background
+	waitAgain := []*float64{nil, try}[source.IntN(2)]
 
 	at := a.ask(asked)
 	if asked.Cancellable {
@@ -86,6 +89,15 @@ func (a *actor) drawnRound(source *rand.Rand, mayCancel bool) {
 	}
 	a.run.sleep(pause)
 	h.held()
+	if again {
+		asked.Wait, asked.Cancellable = waitAgain, false
+		at = h.releaseAndAsk(asked)
+		h.ending.expect("", protocol.Lost)
+		if h = at.outcome("", protocol.Busy, protocol.Lost, protocol.Unavailable); h == nil {
+			return
+		}
+		h.held()
+	}
 	h.send("release").expect("", protocol.Lost)
 }
 
@@ -111,8 +123,9 @@ func (p *process) drawnService(seed uint64) {
 		a.inject(proxy.Only(hit, proxy.Spaced(proxy.Drawn(seed, "service", proxy.HTTPFaults, 2, 1))))
 	}
 	jobs := []string{name + "0", name + "1", name + "2", name + "3"}
+	background := proxy.Source(seed, "background") // apart, so that the option changes no other draw
 	for _, job := range jobs {
-		a.drawnJob(source, job)
+		a.drawnJob(source, job, background.IntN(2) == 0 && r.releasesInBackground(p.library))
 	}
 	anchor.requireKept(4)
 	resume()
@@ -125,9 +138,9 @@ func (p *process) drawnService(seed uint64) {
 }
 
 // drawnJob takes a lock, and releases it or leaves it to its hold limit. The release may have it kept.
-func (a *actor) drawnJob(source *rand.Rand, lock string) {
+func (a *actor) drawnJob(source *rand.Rand, lock string, background bool) {
 	asked := []request{{}, {Shared: true}, {Permits: 2}, {HoldLimit: a.ttl.Seconds() / 2}, {AtLeast: a.ttl.Seconds() / 2}}[source.IntN(5)]
-	asked.Lock = lock
+	asked.Lock, asked.Background = lock, background
 	if asked.HoldLimit > 0 {
 		a.ask(asked).outcome("", protocol.Lost) // the limit can pass before the grant arrives
 		return

@@ -117,13 +117,19 @@ func (d *driver) warnings() []string {
 	return d.stderr
 }
 
-func (d *driver) send(r *run, command protocol.Command) *call {
+// prepare numbers a command, and awaits its reply.
+func (d *driver) prepare(r *run, command protocol.Command) *call {
 	d.mu.Lock()
+	defer d.mu.Unlock()
 	command.ID = len(d.calls) + 1
 	c := &call{run: r, driver: d, command: command, sent: time.Now(), replies: make(chan reply, 2)}
 	d.calls = append(d.calls, c)
-	d.mu.Unlock()
-	line, _ := json.Marshal(command)
+	return c
+}
+
+func (d *driver) send(r *run, command protocol.Command) *call {
+	c := d.prepare(r, command)
+	line, _ := json.Marshal(c.command)
 	r.logf("%v <- %s", d, line)
 	_, _ = d.stdin.Write(append(line, '\n')) // if the driver has exited, expect reports that
 	return c

@@ -156,6 +156,9 @@ func withoutEndings(program func(*run) string) func(*run) {
 		together(r, r.overHTTP(), func(l *library) {
 			r.join(l).keepByTTL(l.name + "/kept")
 			r.join(l).delayAfterLimit(l.name + "/limited")
+			if r.releasesInBackground(l) {
+				r.join(l).actor("again", forever).tryAgain(l.name+"/again", 3)
+			}
 		})
 	}
 }

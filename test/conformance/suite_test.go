@@ -83,6 +83,14 @@ var scenarios = []scenario{
 	{"faults-in-open", eachFault(proxy.Open), nil},
 	{"faults-in-append", eachFault(proxy.Append), nil},
 	{"faults-in-close", eachFault(proxy.Close), nil},
+	{"background-faults", backgroundFaults, nil},
+	{"background-faults-in-try", backgroundFaultsInTry, nil},
+	{"background-overtaken", backgroundOvertaken, everyRuntime},
+	{"background-close", backgroundClose, nil},
+	{"background-exit", backgroundExit, slices.Concat(overHTTP, runtimes)},
+	{"background-shares", backgroundShares, slices.Concat(everyRuntime, green)},
+	{"background-release", backgroundRelease, withoutFaults},
+	{"background-order", backgroundOrder, withoutFaults},
 	{"cancellation", cancellation, nil},
 	{"late-renewal", lateRenewal, nil},
 	{"revocation", revocation, everyRuntime},
@@ -187,6 +195,9 @@ func (s *suite) jobs(t *testing.T) (jobs []job) {
 	}
 	for _, sc := range selected {
 		for _, l := range slices.Concat(s.libraries, s.variants) {
+			if strings.HasPrefix(sc.name, "background-") && !s.releasesInBackground(l) {
+				continue
+			}
 			if slices.Contains(sc.only, l.name) || sc.only == nil && slices.Contains(s.libraries, l) {
 				jobs = append(jobs, job{name: l.name + "/" + sc.name, library: l, play: sc.play})
 			}

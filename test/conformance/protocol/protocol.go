@@ -9,6 +9,7 @@
 //	connect  servers, label, env  sets the variables in env, or unsets the empty ones, and creates a
 //	                              client; without servers, it takes them from the environment
 //	close    client               closes the client
+//	exit                          ends the process as a program does, without a reply. Not in Go
 //	acquire  client, lock, ...    waits for the lock: token. With hold, Python uses that hold's lock
 //	                              object again, and runs all such commands in one thread
 //	slots    hold                 asks the library for a semaphore's slots: slots
@@ -40,6 +41,8 @@
 //	expire   lock                 lets its holders lose it
 //	read     lock                 the content of the file with this name: value
 //
+// A command with the field then is followed at once by that command, in the same thread or task.
+//
 // The fields client, hold and observer are the ID of the command that created the object.
 package protocol
 
@@ -56,7 +59,8 @@ type Command struct {
 	Text     string `json:"text,omitempty"`
 	GIL      bool   `json:"gil,omitempty"`
 
-	Env map[string]string `json:"env,omitempty"`
+	Env  map[string]string `json:"env,omitempty"`
+	Then *Command          `json:"then,omitempty"`
 	Request
 }
 
@@ -71,6 +75,8 @@ type Request struct {
 	AtLeast   float64  `json:"at_least,omitempty"` // the minimum hold time
 	HoldLimit float64  `json:"hold_limit,omitempty"`
 	LockDelay float64  `json:"lock_delay,omitempty"`
+	// Background has the library release the lock without waiting.
+	Background bool `json:"release_in_background,omitempty"`
 	// Manual takes the lock with a call, and not with a block or a callback. Go ignores it.
 	Manual bool `json:"manual,omitempty"`
 	// Options are passed to the library unchecked. Go ignores them.

@@ -5,7 +5,8 @@ import (
 	"net/http"
 )
 
-// batchRequest is the body of a batch. The libraries put requests of only one kind into each.
+// batchRequest is the body of a batch. The libraries put requests of only one kind into each,
+// except that background releases can precede acquires. Such a batch counts as an Acquire.
 type batchRequest struct {
 	Requests []struct {
 		Op, Session string
@@ -17,7 +18,7 @@ func (b batchRequest) kind() Kind {
 	if len(b.Requests) == 0 {
 		return Other
 	}
-	switch b.Requests[0].Op {
+	switch b.Requests[len(b.Requests)-1].Op {
 	case "acquire":
 		return Acquire
 	case "renew":
@@ -27,6 +28,9 @@ func (b batchRequest) kind() Kind {
 	}
 	return Close
 }
+
+// shared reports whether the batch has a release and an acquire.
+func (b batchRequest) shared() bool { return b.kind() == Acquire && b.Requests[0].Op == "release" }
 
 type batchResult struct {
 	Status int

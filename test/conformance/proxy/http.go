@@ -75,6 +75,9 @@ func (e *exchange) run(address int) bool {
 	if e.kind() == Acquire && json.Unmarshal(e.body, &request) == nil && request.Session != "" {
 		p.use(request.Session)
 	}
+	if e.batch.shared() {
+		p.share()
+	}
 	var fate Fate
 	e.member, fate = p.route(address, e.kind())
 	switch fate.Fault {
@@ -175,7 +178,7 @@ func (e *exchange) read(response *http.Response) ([]byte, Fate, error) {
 	if err != nil {
 		return nil, Fate{}, err
 	}
-	if e.kind() == Close {
+	if e.kind() == Close || e.batch.shared() {
 		e.proxy.release(e.batch.released(body))
 	}
 	tokens, ok := outcome(response.StatusCode, body)

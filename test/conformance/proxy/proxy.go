@@ -122,6 +122,7 @@ type Proxy struct {
 	used     map[string]bool // the sessions that have asked for a lock
 	opens    int             // requests, with the proxy's own copies
 	accepted int             // connections
+	shared   int             // batches and frames with a release and an acquire
 	faults   int
 	late     int // requests that have yet to be delivered
 }
@@ -245,6 +246,19 @@ func (p *Proxy) release(tokens []string) {
 	for _, token := range tokens {
 		p.released[token] = true
 	}
+}
+
+// Shared returns how many batches or frames have carried a release and then an acquire.
+func (p *Proxy) Shared() int {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.shared
+}
+
+func (p *Proxy) share() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.shared++
 }
 
 // SpareSessions returns how many sessions may have been opened and never used. A client cannot

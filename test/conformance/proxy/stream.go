@@ -77,6 +77,9 @@ func (s *stream) requests() {
 		if raw, err := readMessage(in); err != nil || frame.UnmarshalVT(raw[headerBytes:]) != nil {
 			return
 		}
+		if all := frame.GetRequests(); len(all) > 1 && all[0].GetRelease() != nil && all[1].GetAcquire() != nil {
+			s.proxy.share()
+		}
 		for _, r := range frame.GetRequests() {
 			kind := kindOf(r)
 			if kind == Acquire {

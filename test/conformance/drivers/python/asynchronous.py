@@ -98,6 +98,8 @@ async def run(command):
             raise SystemExit(repr(e)) from e
         fields = common.describe_error(e)
     common.reply(command, fields)
+    if "then" in command:
+        await run(command["then"])
 
 
 def start(command):

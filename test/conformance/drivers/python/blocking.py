@@ -159,10 +159,12 @@ def run(command):
             raise
         fields = common.describe_error(e)
     common.reply(command, fields)
+    if "then" in command:
+        run(command["then"])
 
 
 def dispatch(command):
-    if command.get("cancellable") or command["op"] in ("fork", "interrupt"):
+    if command.get("cancellable") or command["op"] in ("fork", "interrupt", "exit"):
         for_main_thread.put(command)
     elif command["op"] == "held":  # at once, to get ahead of the library's thread after a pause
         run(command)

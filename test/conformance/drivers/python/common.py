@@ -70,6 +70,7 @@ def new_client(kind, command):
 
 def new_lock(client, command):
     known = ("ttl", "wait", "shared", "permits", "weight", "at_least", "hold_limit", "lock_delay")
+    known += ("release_in_background",)
     options = {name: command[name] for name in known if name in command} | command.get("options", {})
     if "lead" in command:
         return client.lead(command["lock"], command["lead"], **options)
@@ -87,6 +88,8 @@ def do(command):
             fake.lose(command["lock"])
         case "read":
             return {"value": fake.read(command["lock"]).decode()}
+        case "exit":
+            sys.exit()
         case "misbehave":
             misbehave(command.get("text"))
         case unknown:

@@ -30,9 +30,9 @@ const fake = process.env.USE_FAKE && new (await import("dlm-client/testing")).Fa
 const reply = ({ id }, fields) => process.stdout.write(`${JSON.stringify({ id, ...fields })}\n`);
 
 /** Leaves out what is not asked for, because an older library may not know the option. */
-function optionsOf({ ttl, wait, shared, permits, weight, at_least, hold_limit, lock_delay, options }) {
+function optionsOf({ ttl, wait, shared, permits, weight, at_least, hold_limit, lock_delay, release_in_background, options }) {
   const durations = { ttlMs: ttl, waitMs: wait, atLeastMs: at_least, holdLimitMs: hold_limit, lockDelayMs: lock_delay };
-  const all = { mode: shared && "shared", permits, weight, ifAvailable: wait === 0 };
+  const all = { mode: shared && "shared", permits, weight, ifAvailable: wait === 0, releaseInBackground: release_in_background };
   for (const [name, seconds] of Object.entries(durations)) all[name] = seconds * 1000;
   return { ...Object.fromEntries(Object.entries(all).filter(([, value]) => value)), ...options };
 }
@@ -84,6 +84,10 @@ async function run(command) {
       return;
     case "close":
       return client.close();
+    case "exit":
+      lines.off("close", exit).close();
+      process.stdin.destroy();
+      return new Promise(() => {});
     case "acquire":
       return acquire(client, command);
     case "cancel":
@@ -124,10 +128,10 @@ async function run(command) {
   }
 }
 
-createInterface({ input: process.stdin })
-  .on("close", () => process.exit())
+const exit = () => process.exit();
+const lines = createInterface({ input: process.stdin })
+  .on("close", exit)
   .on("line", async (line) => {
-    const command = JSON.parse(line);
     const describe = (error) => ({ error: ERRORS.find(([type]) => error instanceof type)[1], message: String(error) });
-    reply(command, await run(command).catch(describe));
+    for (let command = JSON.parse(line); command; command = command.then) reply(command, await run(command).catch(describe));
   });
