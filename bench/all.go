@@ -18,8 +18,9 @@ import (
 // scale is the size of a run of all parts.
 type scale struct {
 	rounds       int // of each comparison of rates
+	closeRounds  int // of the comparisons with Redis alone, whose results are close
 	cell, warmup time.Duration
-	libraryPairs int // in a round
+	pairs        int // the least that a single caller makes in one measurement
 	rtts         string
 	failures     int // of each kind, at each RTT
 	fleetRounds  int
@@ -29,21 +30,13 @@ type scale struct {
 
 var (
 	fullScale = scale{
-		rounds: 7, cell: 500 * time.Millisecond, warmup: 250 * time.Millisecond, libraryPairs: 300,
+		rounds: 3, closeRounds: 21, cell: 2 * time.Second, warmup: 250 * time.Millisecond, pairs: 50,
 		rtts: "2ms,30ms,150ms", failures: 5, fleetRounds: 3, thousand: 1000, ttl: 10 * time.Second,
 	}
 	quickScale = scale{
-		rounds: 1, cell: 200 * time.Millisecond, warmup: 100 * time.Millisecond, libraryPairs: 50,
+		rounds: 1, closeRounds: 1, cell: 200 * time.Millisecond, warmup: 100 * time.Millisecond, pairs: 10,
 		rtts: "30ms", failures: 1, fleetRounds: 1, thousand: 30, ttl: 3 * time.Second,
 	}
-)
-
-// Three parts leave out rounds that would end after these times, so that a run takes at most 25
-// minutes on a slow machine too. Overload is the last part, and has the time that is left.
-const (
-	oneBudget   = 400 * time.Second
-	threeBudget = 90 * time.Second
-	runBudget   = 24 * time.Minute
 )
 
 // overloadCores is each server's CPU limit in the overload part.
@@ -53,14 +46,13 @@ const overloadCores = 0.05
 // clients or garbage to the next.
 type campaign struct {
 	*options
-	size  scale
-	began time.Time
+	size scale
 }
 
 // measureAll measures the parts that are wanted, saves each as it ends, and regenerates the pages.
 // A part that fails does not stop the others.
 func (o *options) measureAll(ctx context.Context) error {
-	c := campaign{o, fullScale, time.Now()}
+	c := campaign{o, fullScale}
 	if o.quick {
 		c.size = quickScale
 	}
@@ -129,15 +121,21 @@ func (c campaign) prepare() (side.Stamp, error) {
 // measurePart writes the results of one part to file.
 func (c campaign) measurePart(ctx context.Context, name, file string) error {
 	s := c.size
-	rates := []any{"peers", "-bin", c.bin, "-json", file, "-rounds", s.rounds, "-locks", 0}
+	rates := func(rounds int, warmup time.Duration, peers string, workloads ...string) error {
+		return c.execute(ctx, self, "peers", "-bin", c.bin, "-json", file, "-locks", 0, "-rounds", rounds,
+			"-cell", s.cell, "-warmup", warmup, "-peers", peers, "-workloads", strings.Join(workloads, ","))
+	}
 	switch name {
 	case "libraries":
-		return c.execute(ctx, "sdk/bench/cpu", s.rounds, s.libraryPairs, file)
+		return c.execute(ctx, "sdk/bench/cpu", s.closeRounds, s.pairs, file, s.cell.Seconds())
+	case "background":
+		return rates(s.closeRounds, s.warmup, "dlm,redis,redis-next", side.Background()...)
 	case "one":
-		return c.execute(ctx, self, append(rates, "-budget", oneBudget, "-cell", s.cell, "-warmup", s.warmup)...)
+		return rates(s.rounds, s.warmup, "", side.General()...)
 	case "three": // its responses take longer
-		return c.execute(ctx, self, append(rates, "-budget", threeBudget, "-cell", 2*s.cell, "-warmup", 2*s.warmup,
-			"-peers", "dlm-three,etcd-three", "-workloads", "pairs-1,pairs-64,pairs-1024")...)
+		return rates(s.rounds, 2*s.warmup, "dlm-three,etcd-three", "pairs-1", "pairs-64", "pairs-1024")
+	case "latency":
+		return c.execute(ctx, self, "latency", "-bin", c.bin, "-json", file, "-rtt", "30ms", "-times", s.pairs)
 	case "failover":
 		return c.execute(ctx, self, "failover", "-bin", c.bin, "-json", file, "-rtt", s.rtts, "-times", s.failures)
 	case "overload":
@@ -163,7 +161,8 @@ func (c campaign) execute(ctx context.Context, program string, args ...any) erro
 	return cmd.Run()
 }
 
-// overload measures etcd only once, for lack of time. A run that fails is recorded as such.
+// overload measures the controls and etcd only once, for lack of time. A run that fails is recorded
+// as such.
 func (c campaign) overload(ctx context.Context, file string) error {
 	n := c.size.thousand
 	rows := []fleet.Settings{
@@ -172,21 +171,30 @@ func (c campaign) overload(ctx context.Context, file string) error {
 		{Clients: n, Event: "kill", TLS: true},
 		{Clients: n, Newcomers: n},
 	}
+	for i := range rows {
+		rows[i].Cores, rows[i].TTL = overloadCores, c.size.ttl
+	}
 	var results side.Fleets
-	round := func(service string) {
-		for _, s := range rows {
-			if s.TLS && service == "etcd" || ctx.Err() != nil {
-				continue
-			}
-			s.Cores = overloadCores
+	run := func(service string, s fleet.Settings) {
+		if ctx.Err() == nil {
 			results.Runs = append(results.Runs, c.fleet(ctx, service, s))
 		}
 	}
-	round("etcd")
-	began := time.Now()
-	budget := max(runBudget-began.Sub(c.began), 1)
-	for done := 0; done < c.size.fleetRounds && side.Fits(budget, began, done); done++ {
-		round("dlm")
+	for _, clients := range []int{3 * n, n} {
+		control := side.Control(rows[0])
+		control.Clients = clients
+		run("dlm", control)
+		run("etcd", control)
+	}
+	for _, s := range rows {
+		if results.PassedControl("etcd", s) {
+			run("etcd", s)
+		}
+	}
+	for range c.size.fleetRounds {
+		for _, s := range rows {
+			run("dlm", s)
+		}
 	}
 	return errors.Join(ctx.Err(), side.Save(file, results))
 }
@@ -206,14 +214,15 @@ func (c campaign) sizing(ctx context.Context, file string) error {
 func (c campaign) fleet(ctx context.Context, service string, s fleet.Settings) side.FleetRun {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Minute)
 	defer cancel()
-	s.TTL, s.Server = c.size.ttl, filepath.Join(c.bin, "server")
+	s.TTL = c.size.ttl
+	server := filepath.Join(c.bin, "server")
 	if service == "etcd" {
-		s.Server = filepath.Join(c.bin, "peers", "etcd")
+		server = filepath.Join(c.bin, "peers", "etcd")
 	}
 	fmt.Printf("%s: ", service)
 	run := side.FleetRun{Service: service, Result: fleet.Result{Settings: s}}
 	file := filepath.Join(c.dir, "fleet.json")
-	err := c.execute(ctx, self, "fleet", service, "-server", s.Server, "-json", file, "-clients", s.Clients, "-ttl", s.TTL,
+	err := c.execute(ctx, self, "fleet", service, "-server", server, "-json", file, "-clients", s.Clients, "-ttl", s.TTL,
 		fmt.Sprint("-tls=", s.TLS), "-cores", s.Cores, "-event", s.Event, "-newcomers", s.Newcomers)
 	if err == nil {
 		err = side.Load(file, &run.Result)

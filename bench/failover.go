@@ -40,8 +40,7 @@ func (o *options) failover(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	etcd := gap.Subject{Name: "etcd", Command: e.command, Leader: e.leader, Client: e.client}
-	subjects, err := pick([]gap.Subject{dlm, etcd}, o.peers, "peer", func(s gap.Subject) string { return s.Name })
+	subjects, err := pick([]gap.Subject{dlm, e.subject()}, o.peers, "peer", func(s gap.Subject) string { return s.Name })
 	if err != nil {
 		return err
 	}
@@ -93,6 +92,10 @@ func newThreeEtcds(program string, on gap.Hosts) (*threeEtcds, error) {
 		e.listenPeer[i], e.peer[i] = urls(free[gap.Members+i])
 	}
 	return e, nil
+}
+
+func (e *threeEtcds) subject() gap.Subject {
+	return gap.Subject{Name: "etcd", Command: e.command, Leader: e.leader, Client: e.client}
 }
 
 func (e *threeEtcds) dial(first int) (*clientv3.Client, error) {

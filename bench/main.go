@@ -42,13 +42,14 @@ type options struct {
 	commit, parts    string
 }
 
-const usage = `usage: bench all|document|peers|profile|failover [flags], or bench fleet dlm|etcd [flags]
+const usage = `usage: bench all|document|peers|profile|failover|latency [flags], or bench fleet dlm|etcd [flags]
   all       measure every published figure, save the results and regenerate the pages
   document  regenerate the plot and the pages from the saved results
   peers     measure all services in turns, and write the results, a plot and a page
   profile   measure where dlm spends its time, and add that to the page
   fleet     measure whether thousands of clients keep their locks; see test/perf/fleet
   failover  measure how long clients of dlm and etcd get no lock when the leader fails
+  latency   measure the time that a lock adds to a request, on three members at one -rtt
 `
 
 func run(ctx context.Context, args []string) error {
@@ -64,7 +65,7 @@ func run(ctx context.Context, args []string) error {
 	f.StringVar(&o.dir, "dir", "", "directory for the servers' data, on a disk (default: one in bin/peers that is removed at the end)")
 	f.StringVar(&o.out, "out", "", "directory for the results and the plot; the page is this with .md\n"+
 		"(default: "+published+" for all and document, else bin/peers/latest; with -quick: bin/peers/quick)")
-	f.StringVar(&o.json, "json", "", "with peers, or failover -rtt: a file for the results, and no page")
+	f.StringVar(&o.json, "json", "", "with peers, latency, or failover -rtt: a file for the results, and no page")
 	f.StringVar(&o.commit, "commit", "", "with all: the commit that was built, with -dirty if the work tree differs")
 	f.StringVar(&o.parts, "parts", "", "with all: measure these again, with commas between (default: those that the commit lacks)")
 	f.DurationVar(&o.budget, "budget", 0, "with peers: begin no round that would end after this time; 0 for no limit")
@@ -72,8 +73,8 @@ func run(ctx context.Context, args []string) error {
 	f.DurationVar(&o.cell, "cell", 5*time.Second, "how long each peer is measured under each workload in a round")
 	f.DurationVar(&o.warmup, "warmup", 1500*time.Millisecond, "before each of these")
 	f.IntVar(&o.locks, "locks", 100_000, "how many locks the workload held acquires; 0 for as many as a cell has time for")
-	f.IntVar(&o.times, "times", 20, "with failover: how often a leader goes, in each way")
-	f.Func("rtt", "with failover: round-trip times, such as 2ms,80ms (default: the loopback)", func(list string) error {
+	f.IntVar(&o.times, "times", 20, "with failover: how often a leader fails in each way; with latency: how many pairs")
+	f.Func("rtt", "with failover or latency: round-trip times, such as 2ms,80ms (default: the loopback)", func(list string) error {
 		for text := range strings.SplitSeq(list, ",") {
 			rtt, err := time.ParseDuration(text)
 			if err != nil || rtt < 0 || rtt > time.Second {
@@ -115,6 +116,8 @@ func run(ctx context.Context, args []string) error {
 		return o.write()
 	case "failover":
 		return o.failover(ctx)
+	case "latency":
+		return o.latency(ctx)
 	}
 	return fmt.Errorf("there is no command %q\n%s", args[0], usage)
 }
@@ -156,7 +159,7 @@ func (o *options) all() []side.Peer {
 	ours, redis := side.DLM(o.bin), redisService()
 	return []side.Peer{
 		side.Library(ours), side.Unary(ours), etcd(filepath.Join(o.bin, "peers")),
-		redisPooled(redis), redisPipelined(redis), zookeeper(), postgres(),
+		redisPooled(redis), redisPipelined(redis), redisNext(redis), zookeeper(), postgres(),
 		side.Group(o.bin), etcdGroup(filepath.Join(o.bin, "peers")),
 	}
 }

@@ -46,6 +46,7 @@ func Library(s *Service) Peer {
 type library struct {
 	client   *client.Client
 	sessions []*client.Session
+	options  []client.LockOption
 }
 
 func dialLibrary(ctx context.Context, addr string, use Use) (Client, error) {
@@ -54,6 +55,9 @@ func dialLibrary(ctx context.Context, addr string, use Use) (Client, error) {
 		return nil, err
 	}
 	l := &library{client: c}
+	if use.Background {
+		l.options = append(l.options, client.ReleaseInBackground())
+	}
 	for range sessionsOf(use, 1) {
 		s, err := c.OpenSession(ctx)
 		if err != nil {
@@ -76,7 +80,7 @@ func sessionsOf(use Use, connections int) int {
 }
 
 func (l *library) Lock(ctx context.Context, worker int, name string) (Held, error) {
-	return l.sessions[worker%len(l.sessions)].Lock(ctx, name)
+	return l.sessions[worker%len(l.sessions)].Lock(ctx, name, l.options...)
 }
 
 func (l *library) Permit(ctx context.Context, worker int, name string, n int) (Held, error) {

@@ -15,7 +15,7 @@ type each []Client
 func dialEach(ctx context.Context, addr string, peer Peer, use Use) (Client, error) {
 	all := make(each, use.Workers)
 	err := forAll(use.Workers, connectingAtOnce, func(i int) (err error) {
-		all[i], err = dial(ctx, addr, peer, Use{Workers: 1})
+		all[i], err = dial(ctx, addr, peer, Use{Workers: 1, Background: use.Background})
 		return err
 	})
 	if err != nil {

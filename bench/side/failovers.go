@@ -50,7 +50,7 @@ func (f Failovers) table() string {
 		for _, failure := range []string{"killed", "frozen"} {
 			for _, service := range replicated {
 				p, _ := f.pause(service, failure, rtt)
-				cells = append(cells, fmt.Sprintf("%s (%s to %s)", whole(p.Median), whole(p.Least), whole(p.Most)))
+				cells = append(cells, p.wholeNumbers())
 			}
 		}
 		table += row(cells...)

@@ -67,6 +67,8 @@ func describe(s fleet.Settings) string {
 		what += " with mutual TLS"
 	}
 	switch s.Event {
+	case "none":
+		return what + ", nothing fails (control)"
 	case "kill":
 		return what + ", the leader is killed"
 	case "freeze":
@@ -82,11 +84,32 @@ func (f Fleets) overload() string {
 		rows += row(describe(s), f.cell("dlm", s, locksLost), f.cell("etcd", s, locksLost),
 			f.cell("dlm", s, connections), f.cell("etcd", s, connections))
 		if s.Newcomers > 0 {
-			pairs = fmt.Sprintf("\nThe newcomers completed %s pairs with dlm, and %s with etcd.\n",
-				f.cell("dlm", s, newcomerPairs), f.cell("etcd", s, newcomerPairs))
+			pairs = f.newcomers(s)
 		}
 	}
 	return header(1, conditions, "locks lost: dlm", "etcd", "connections opened: dlm", "etcd") + rows + pairs
+}
+
+func (f Fleets) newcomers(s fleet.Settings) string {
+	text := fmt.Sprintf("\nThe newcomers completed %s pairs with dlm", f.cell("dlm", s, newcomerPairs))
+	if len(f.runs("etcd", s)) > 0 {
+		text += fmt.Sprintf(", and %s with etcd", f.cell("etcd", s, newcomerPairs))
+	}
+	return text + ".\n"
+}
+
+// Control returns the settings without their failure or newcomers.
+func Control(s fleet.Settings) fleet.Settings {
+	s.Event, s.Newcomers = "none", 0
+	return s
+}
+
+// PassedControl reports whether a service kept all locks in the control of these settings. Only then
+// can a loss be attributed to their failure, and not to the CPU limit.
+func (f Fleets) PassedControl(service string, s fleet.Settings) bool {
+	controls := f.runs(service, Control(s))
+	failed := func(r FleetRun) bool { return r.Failed != "" || r.Lost > 0 }
+	return len(controls) > 0 && !slices.ContainsFunc(controls, failed)
 }
 
 // sizing shows the costs of one client, on the leader and on the busier follower.

@@ -1,6 +1,7 @@
 package side
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -32,11 +33,11 @@ type Plan struct {
 // warming is how long each server is loaded before the first round, unless cells are very short.
 const warming = 3 * time.Second
 
-// manyWorkers in a closed loop wait so long for each response that their cells last twice as long.
+// manyWorkers in a closed loop wait so long for each response that they warm up twice as long.
 const manyWorkers = 1024
 
-// Fits reports whether one more round, as long as the average so far, ends within the budget.
-func Fits(budget time.Duration, began time.Time, done int) bool {
+// fits reports whether one more round, as long as the average so far, ends within the budget.
+func fits(budget time.Duration, began time.Time, done int) bool {
 	if budget == 0 || done == 0 {
 		return true
 	}
@@ -67,7 +68,7 @@ func Measure(ctx context.Context, p Plan) (results Results, err error) {
 		return results, err
 	}
 	for _, peer := range peers {
-		warm := Workload{Name: "warming", Use: Use{Workers: 64}}
+		warm := Workload{Name: "warming", Use: Use{Workers: 64, Each: true}}
 		c := p.cell(ctx, running, peer, warm, 0, min(warming, 6*p.Duration), "warming")
 		if c.Failed != "" {
 			return results, fmt.Errorf("%s: %s", peer.Name, c.Failed)
@@ -77,7 +78,7 @@ func Measure(ctx context.Context, p Plan) (results Results, err error) {
 	if budget > 0 {
 		budget = max(budget-began.Sub(results.Began), 1)
 	}
-	for round := 0; round < p.Rounds && Fits(budget, began, round); round++ {
+	for round := 0; round < p.Rounds && fits(budget, began, round); round++ {
 		results.Settings.Rounds = round + 1
 		took, err := probeSync(p.Dir)
 		if err != nil {
@@ -86,10 +87,9 @@ func Measure(ctx context.Context, p Plan) (results Results, err error) {
 		results.Syncs = append(results.Syncs, took)
 		p.Log("round %d of %d: writing and syncing 4 KiB takes %.0f µs", round+1, p.Rounds, took)
 		peaks := map[string]float64{}
-		for _, w := range p.Workloads {
-			for i := range peers {
-				peer := peers[(i+round)%len(peers)]
-				if peer.Only != nil && !slices.Contains(peer.Only, w.Name) {
+		for _, w := range p.drawOrder() {
+			for _, peer := range shuffled(peers) {
+				if !peer.runs(w) {
 					continue
 				}
 				asked := 0.0
@@ -113,10 +113,26 @@ func Measure(ctx context.Context, p Plan) (results Results, err error) {
 	return results, nil
 }
 
+// drawOrder returns the workloads in random order. Those that need another's rate come last.
+func (p Plan) drawOrder() []Workload {
+	order := shuffled(p.Workloads)
+	slices.SortStableFunc(order, func(a, b Workload) int { return cmp.Compare(a.Half, b.Half) })
+	return order
+}
+
+func shuffled[T any](all []T) []T {
+	all = slices.Clone(all)
+	rand.Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
+	return all
+}
+
 // start runs the services of all peers that are installed, and halts them.
 func (p Plan) start(ctx context.Context, running map[*Service]*Running, results *Results) (peers []Peer, err error) {
 	for _, peer := range p.Peers {
 		s := peer.Service
+		if peer.Only != nil && !slices.ContainsFunc(p.Workloads, peer.runs) {
+			continue
+		}
 		if err := s.Find(); err != nil {
 			p.Log("SKIPPED: %s is not installed: %v", peer.Title, err)
 			results.Skipped = append(results.Skipped, Skipped{peer.Name, err.Error()})
@@ -153,7 +169,7 @@ func (p Plan) cell(ctx context.Context, running map[*Service]*Running, peer Peer
 	j := loadgen.Job{Rate: asked, Warmup: p.Warmup, Duration: duration}
 	closedLoop := asked == 0 && w.Count == 0
 	if closedLoop && w.Use.Workers >= manyWorkers {
-		j.Warmup, j.Duration = 2*j.Warmup, 2*j.Duration
+		j.Warmup *= 2
 	}
 	if c.Run, err = Once(ctx, server, peer, w, j, prefix); err != nil {
 		c.Failed = err.Error()
@@ -200,12 +216,17 @@ func Once(ctx context.Context, server *Running, peer Peer, w Workload, j loadgen
 	defer cancel()
 	closeClient := sync.OnceValue(client.Close)
 	context.AfterFunc(ctx, func() { _ = closeClient() }) // ends the calls of a library that ignores ctx
-	names := make([]string, w.Use.Workers)
+	names := make([]struct{ current, other string }, w.Use.Workers)
 	for i := range names {
-		names[i] = fmt.Sprintf("%s/%d", prefix, i)
+		names[i].current = fmt.Sprintf("%s/%d", prefix, i)
+		names[i].other = names[i].current + "b"
 	}
 	pair := func(ctx context.Context, worker, _ int) error {
-		held, err := client.Lock(ctx, worker, names[worker])
+		own := &names[worker]
+		if w.Alternate {
+			own.current, own.other = own.other, own.current
+		}
+		held, err := client.Lock(ctx, worker, own.current)
 		if err != nil {
 			return err
 		}

@@ -2,6 +2,7 @@ package side
 
 import (
 	"context"
+	"slices"
 	"time"
 )
 
@@ -27,6 +28,8 @@ type Use struct {
 	Each bool
 	// One: everything is held by one session.
 	One bool
+	// Background: workers do not wait for their releases, if the client offers that.
+	Background bool
 	// Permits of the one lock that all workers want. 0 = it has none.
 	Permits int
 	// Several is how many locks an operation takes at once, of those that there are for all workers. 0 = one.
@@ -52,19 +55,26 @@ type Peer struct {
 	Dial func(ctx context.Context, addr string, use Use) (Client, error)
 }
 
+func (p Peer) runs(w Workload) bool { return p.Only == nil || slices.Contains(p.Only, w.Name) }
+
 // Workload is a row of the comparison.
 type Workload struct {
 	Name, What string
 	Use        Use
 	// Keep: locks are acquired and never released.
 	Keep bool
+	// Alternate: each worker locks two names in turn.
+	Alternate bool
 	// Count is how many operations there are; 0 = as many as a cell has time for.
 	Count int
 	// Half: at half of the rate that the peer reached in the workload of this name in the same round.
 	Half string
 }
 
-// Workloads are all rows, in the order in which a round takes them.
+// NotAwaited ends the description of everything that is measured with background releases.
+const NotAwaited = ", release not awaited"
+
+// Workloads are all rows, in the order of the tables.
 func Workloads(locks int) []Workload {
 	return []Workload{
 		{Name: "pairs-1", What: "Uncontended pairs, 1 worker", Use: Use{Workers: 1}},
@@ -74,16 +84,41 @@ func Workloads(locks int) []Workload {
 		{Name: "clients-1024", What: "Uncontended pairs, 1,024 clients with a connection each", Use: Use{Workers: 1024, Each: true}},
 		{Name: "half", What: "Uncontended pairs at half of the peak rate, up to 1,024 at once", Use: Use{Workers: 1024}, Half: "pairs-1024"},
 		{Name: "handoff-8", What: "One lock, 8 workers", Use: Use{Workers: 8, Apart: true}},
+		{Name: "handoff-8-background", What: "One lock, 8 workers" + NotAwaited, Use: Use{Workers: 8, Apart: true, Background: true}},
 		{Name: "permits-64", What: "One lock with 8 permits, 64 workers", Use: Use{Workers: 64, Apart: true, Permits: 8}},
 		{Name: "several-64", What: "4 of 256 locks at once, 64 workers", Use: Use{Workers: 64, Apart: true, Several: 4}},
 		{Name: "held", What: "Locks acquired and kept by one session, 64 callers", Use: Use{Workers: 64, One: true}, Keep: true, Count: locks},
+		{Name: "pairs-1-background", What: "1 worker" + NotAwaited, Use: Use{Workers: 1, Background: true}, Alternate: true},
+		{Name: "pairs-1-same-background", What: "1 worker with one name" + NotAwaited, Use: Use{Workers: 1, Background: true}},
+		{
+			Name: "clients-64-background", What: "64 clients with a connection each" + NotAwaited,
+			Use: Use{Workers: 64, Each: true, Background: true}, Alternate: true,
+		},
+		{
+			Name: "clients-1024-background", What: "1,024 clients with a connection each" + NotAwaited,
+			Use: Use{Workers: 1024, Each: true, Background: true}, Alternate: true,
+		},
 	}
 }
 
 // Plain are the workloads of services that have no other kinds of locks.
-func Plain() (names []string) {
+func Plain() []string {
+	return workloadNames(func(u Use) bool { return u.Permits+u.Several == 0 && !u.Background })
+}
+
+// Background are the uncontended workloads whose releases are not awaited.
+func Background() []string { return workloadNames(Use.uncontendedBackground) }
+
+// General are the workloads other than Background.
+func General() []string {
+	return workloadNames(func(u Use) bool { return !u.uncontendedBackground() })
+}
+
+func (u Use) uncontendedBackground() bool { return u.Background && !u.Apart }
+
+func workloadNames(wanted func(Use) bool) (names []string) {
 	for _, w := range Workloads(0) {
-		if w.Use.Permits+w.Use.Several == 0 {
+		if wanted(w.Use) {
 			names = append(names, w.Name)
 		}
 	}

@@ -11,6 +11,8 @@ import (
 type Report struct {
 	Stamps                []Stamp // in the order of Parts
 	One, Three, Libraries Results
+	Background            Results
+	Latencies             Latencies
 	Failovers             Failovers
 	Overload, Sizing      Fleets
 }
@@ -19,7 +21,9 @@ type Report struct {
 func (r *Report) sections() []section {
 	return []section{
 		{"headline", r.headline()},
+		{"background", r.Background.ratesBesideRedis()},
 		{"three", r.Three.Summary()},
+		{"latency", r.Latencies.Table()},
 		{"libraries", r.Libraries.libraries()},
 		{"failover", r.Failovers.table()},
 		{"overload", r.Overload.overload()},
@@ -30,6 +34,7 @@ func (r *Report) sections() []section {
 
 // headline is the README's table. Its rows are fixed, whoever wins them.
 func (r *Report) headline() string {
+	const same = "the same" + NotAwaited
 	table := header(1, "", "dlm", "etcd", "best of the others")
 	for _, x := range []struct {
 		what     string
@@ -37,12 +42,17 @@ func (r *Report) headline() string {
 		workload string
 	}{
 		{"one server, 1 worker", &r.One, "pairs-1"},
+		{same, &r.Background, "pairs-1-background"},
 		{"one server, 64 workers that share a client", &r.One, "pairs-64"},
 		{"one server, 1,024 workers that share a client", &r.One, "pairs-1024"},
 		{"one server, 64 clients with a connection each", &r.One, "clients-64"},
+		{same, &r.Background, "clients-64-background"},
 		{"one server, 1,024 clients with a connection each", &r.One, "clients-1024"},
+		{same, &r.Background, "clients-1024-background"},
 		{"one server, 1 Python thread", &r.Libraries, "threads"},
+		{same, &r.Libraries, "threads-background"},
 		{"one server, 1 TypeScript caller", &r.Libraries, "node"},
+		{same, &r.Libraries, "node-background"},
 		{"three servers, 1 worker", &r.Three, "pairs-1"},
 		{"three servers, 64 workers that share a client", &r.Three, "pairs-64"},
 	} {
@@ -61,6 +71,9 @@ func (r *Report) headline() string {
 		table += row(append(cells, "-")...)
 	}
 	for _, s := range r.Overload.settings() {
+		if s.Event == "none" {
+			continue
+		}
 		what := "locks lost, servers short of CPU: " + describe(s)
 		table += row(what, r.Overload.cell("dlm", s, locksLost), r.Overload.cell("etcd", s, locksLost), "-")
 	}
@@ -91,13 +104,12 @@ func (r *Report) machine() string {
 	}
 	fmt.Fprintf(&b, "Measured on %s as %s, with dlm %s and %s.\n", first.Began.Format("2 January 2006"), user, first.Version, m.Go)
 	fmt.Fprintf(&b, "The machine: %s, %d cores, %d GB, %s, %s.\n", m.CPU, m.Cores, m.MemoryGB, m.Kernel, m.FileSystem)
-	fmt.Fprintf(&b, "A rate of Go clients is measured for %s s after %s s of warm-up (three servers: %s s and %s s).\n",
-		trim(s.Seconds), trim(s.Warmup), trim(r.Three.Settings.Seconds), trim(r.Three.Settings.Warmup))
-	b.WriteString("Both times are doubled for 1,024 workers at full speed.\n\n")
+	fmt.Fprintf(&b, "In each round, a rate is measured for %s s, after a warm-up.\n\n", trim(s.Seconds))
 	b.WriteString(header(1, "part", "rounds", "took", "µs to sync 4 KiB",
 		"cores used by other processes", "cores withheld by the host"))
 	rounds := map[string]int{
 		"one": s.Rounds, "three": r.Three.Settings.Rounds, "libraries": r.Libraries.Settings.Rounds,
+		"background": r.Background.Settings.Rounds, "latency": 1,
 		"failover": r.Failovers.rounds(), "overload": r.Overload.rounds(), "sizing": r.Sizing.rounds(),
 	}
 	for i, p := range Parts {

@@ -96,3 +96,21 @@ func TestDrainIsNotCounted(t *testing.T) {
 		t.Errorf("%+v", got)
 	}
 }
+
+func TestFailureRowsNeedAPassedControl(t *testing.T) {
+	kill := fleet.Settings{Clients: 3000, Event: "kill"}
+	for name, c := range map[string]struct {
+		control FleetRun
+		want    bool
+	}{
+		"kept all locks":  {FleetRun{Result: fleet.Result{Settings: Control(kill)}}, true},
+		"lost a lock":     {FleetRun{Result: fleet.Result{Settings: Control(kill), Lost: 1}}, false},
+		"did not finish":  {FleetRun{Result: fleet.Result{Settings: Control(kill)}, Failed: "timeout"}, false},
+		"a smaller fleet": {FleetRun{Result: fleet.Result{Settings: Control(fleet.Settings{Clients: 1000})}}, false},
+	} {
+		c.control.Service = "etcd"
+		if got := (Fleets{[]FleetRun{c.control}}).PassedControl("etcd", kill); got != c.want {
+			t.Errorf("%s: got %t, want %t", name, got, c.want)
+		}
+	}
+}

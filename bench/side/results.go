@@ -102,6 +102,10 @@ func p99(r loadgen.Run) float64       { return r.Latency.P99 }
 // Spread is a figure over the rounds.
 type Spread struct{ Median, Least, Most float64 }
 
+func (s Spread) wholeNumbers() string {
+	return fmt.Sprintf("%s (%s to %s)", whole(s.Median), whole(s.Least), whole(s.Most))
+}
+
 func spread(all []float64) (Spread, bool) {
 	if len(all) == 0 {
 		return Spread{}, false

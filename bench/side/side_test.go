@@ -7,7 +7,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -64,7 +63,7 @@ func TestOurs(t *testing.T) {
 	}()
 	for _, peer := range []Peer{Library(ours), Unary(ours)} {
 		for _, w := range Workloads(300) {
-			if peer.Only != nil && !slices.Contains(peer.Only, w.Name) {
+			if !peer.runs(w) {
 				continue
 			}
 			t.Run(peer.Name+" "+w.Name, func(t *testing.T) {

@@ -49,7 +49,7 @@ func bothCPU(r loadgen.Run) float64 { return r.ClientCPU + r.ServerCPU }
 // throughput is the figure by which a workload is judged.
 func throughput(workload string) (unit string, of metric) {
 	switch workload {
-	case "handoff-8":
+	case "handoff-8", "handoff-8-background":
 		return "owner changes/s", changes
 	case "held":
 		return "locks/s", rate
@@ -104,44 +104,70 @@ func (r *Results) median(workload, peer string, of metric, bold bool) string {
 	return cell
 }
 
-func summaryHeader(peers []About) string {
+func summaryHeader(peers []About, baselines ...About) string {
 	titles := []string{"workload", "unit"}
 	for _, p := range peers {
 		titles = append(titles, p.Title)
 	}
+	for _, p := range baselines {
+		titles = append(titles, "dlm vs. "+p.Title)
+	}
 	return header(2, append(titles, "dlm vs. best other")...)
 }
 
-// summaryRow prints the best median in bold, and ends with dlm's advantage over the best other
-// service: below 1 it is a loss, whichever direction is better.
-func (r *Results) summaryRow(w RowAbout, peers []About, unit string, of metric, lowerIsBetter bool) string {
+// summaryRow prints the best median in bold, and ends with dlm's advantage over each baseline and
+// over the best other service.
+func (r *Results) summaryRow(w RowAbout, peers []About, unit string, of metric, lowerIsBetter bool, baselines ...About) string {
 	best := r.best(w.Name, peers, of, lowerIsBetter)
 	cells := []string{w.What, unit}
 	for _, p := range peers {
 		cells = append(cells, r.median(w.Name, p.Name, of, p.Name == best.Name))
 	}
-	ours, rival := r.ours(), r.rival(w.Name, peers, of, lowerIsBetter).Name
+	for _, p := range baselines {
+		cells = append(cells, r.advantage(w.Name, p.Name, of, lowerIsBetter))
+	}
+	rival := r.rival(w.Name, peers, of, lowerIsBetter)
+	return row(append(cells, r.advantage(w.Name, rival.Name, of, lowerIsBetter))...)
+}
+
+// advantage is a table cell that compares dlm with a rival. Below 1 it is a loss, whichever direction
+// is better.
+func (r *Results) advantage(workload, rival string, of metric, lowerIsBetter bool) string {
+	ours := r.ours()
 	if lowerIsBetter {
 		ours, rival = rival, ours
 	}
-	advantage := "-"
-	if x, ok := r.Ratio(w.Name, ours, rival, of); ok {
-		advantage = ratio(x.Median)
-		if x.Least < x.Most {
-			advantage += fmt.Sprintf(" (%.2f to %.2f)", x.Least, x.Most)
-		}
+	x, ok := r.Ratio(workload, ours, rival, of)
+	switch {
+	case !ok:
+		return "-"
+	case x.Least == x.Most:
+		return ratio(x.Median)
 	}
-	return row(append(cells, advantage)...)
+	return fmt.Sprintf("%s (%.2f to %.2f)", ratio(x.Median), x.Least, x.Most)
+}
+
+// syncedRedis returns the ordinary Redis client, if it was measured.
+func (r *Results) syncedRedis() []About {
+	return slices.DeleteFunc(slices.Clone(r.Peers), func(p About) bool { return p.Name != "redis" })
+}
+
+// ratesBesideRedis is a table of rates, which also compares dlm with the ordinary Redis client.
+func (r *Results) ratesBesideRedis() string {
+	table := summaryHeader(r.Peers, r.syncedRedis()...)
+	for _, w := range r.Rows {
+		table += r.summaryRow(w, r.Peers, "pairs/s", rate, false, r.syncedRedis()...)
+	}
+	return table
 }
 
 // libraries is the summary of the Python and TypeScript libraries: their rate, then their CPU time.
 func (r *Results) libraries() string {
-	table := summaryHeader(r.Peers)
+	table := r.ratesBesideRedis()
 	for _, w := range r.Rows {
-		table += r.summaryRow(w, r.Peers, "pairs/s", rate, false)
-	}
-	for _, w := range r.Rows {
-		table += r.summaryRow(w, r.Peers, "CPU µs", bothCPU, true)
+		if !strings.HasSuffix(w.What, NotAwaited) {
+			table += r.summaryRow(w, r.Peers, "CPU µs", bothCPU, true, r.syncedRedis()...)
+		}
 	}
 	var versions []string
 	for _, s := range r.Services {

@@ -67,6 +67,8 @@ func (m *measurement) events() []event {
 		return []event{{name: "crowd", happen: m.connectCrowd, watch: m.TTL, own: m.Crowd}}
 	case m.Newcomers > 0:
 		return []event{{name: "newcomers", happen: m.admitNewcomers, watch: m.TTL}}
+	case m.Event == "none" && m.Cores > 0: // a control, which lasts as long as the longest event
+		return []event{{name: "control", happen: noFailure, watch: m.longerThanTTL() + m.TTL}}
 	case m.Event == "none":
 		return nil
 	case m.Event == "freeze":
@@ -119,6 +121,8 @@ func (m *measurement) start(ctx context.Context) (string, error) {
 	err := m.fleet.start(ctx, m.cluster, m.Clients, m.TTL)
 	return fmt.Sprintf("all hold after %.1f s", time.Since(began).Seconds()), err
 }
+
+func noFailure(context.Context) (string, error) { return "nothing fails", nil }
 
 func (m *measurement) pause(ctx context.Context) (string, error) {
 	err := errors.Join(m.cluster.Signal(m.leader, syscall.SIGSTOP), sleep(ctx, pauseTime), m.cluster.Signal(m.leader, syscall.SIGCONT))

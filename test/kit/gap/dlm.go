@@ -21,6 +21,7 @@ import (
 type servers struct {
 	program   string
 	one       bool
+	options   []client.LockOption
 	listen    []string
 	addresses []string // as advertised
 
@@ -30,9 +31,9 @@ type servers struct {
 
 // DLM returns a cluster of the given server program. With oneAddress, each client is given only one
 // member's address.
-func DLM(program string, on Hosts, oneAddress bool) (Subject, error) {
+func DLM(program string, on Hosts, oneAddress bool, options ...client.LockOption) (Subject, error) {
 	free, err := rig.FreeAddresses(Members)
-	s := &servers{program: program, one: oneAddress}
+	s := &servers{program: program, one: oneAddress, options: options}
 	for _, address := range free {
 		listen, reach := on.Addresses(address)
 		s.listen, s.addresses = append(s.listen, listen), append(s.addresses, reach)
@@ -75,7 +76,7 @@ func (s *servers) client(ctx context.Context, number int) (Pair, error) {
 	}
 	name := "failover-" + strconv.Itoa(number)
 	return func(ctx context.Context, granted func()) error {
-		lock, err := session.Lock(ctx, name)
+		lock, err := session.Lock(ctx, name, s.options...)
 		if err != nil {
 			return err
 		}
