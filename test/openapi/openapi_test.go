@@ -1,6 +1,9 @@
-package web_test
+// Package openapi checks the HTTP API against its OpenAPI description. It is a module of its own,
+// so that `go get dlm/client` does not raise an application's version of kin-openapi.
+package openapi
 
 import (
+	"bufio"
 	"bytes"
 	"encoding/json"
 	"io"
@@ -109,7 +112,7 @@ func (d *described) call(status int, operation, name string, body object) (answe
 	delete(d.unseen, operation+" "+resp.Status[:3])
 	var text []byte
 	if kind := resp.Header.Get("Content-Type"); kind == "text/event-stream" {
-		text = []byte(readEvent(d.t, resp.Body).data)
+		text = firstEvent(d.t, resp.Body)
 		var event any
 		if err = json.Unmarshal(text, &event); err == nil {
 			err = in.Route.Operation.Responses.Status(status).Value.Content[kind].Schema.Value.VisitJSON(event, openapi3.EnableJSONSchema2020())
@@ -127,6 +130,18 @@ func (d *described) call(status int, operation, name string, body object) (answe
 	decoder.UseNumber()
 	_ = decoder.Decode(&answer) // a file is not JSON
 	return answer
+}
+
+// firstEvent returns the data of the first server-sent event.
+func firstEvent(t *testing.T, stream io.Reader) []byte {
+	t.Helper()
+	for lines := bufio.NewScanner(stream); lines.Scan(); {
+		if data, ok := bytes.CutPrefix(lines.Bytes(), []byte("data: ")); ok {
+			return data
+		}
+	}
+	t.Fatal("the stream ended without an event")
+	return nil
 }
 
 func with(a, b object) object {
