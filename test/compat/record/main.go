@@ -4,7 +4,6 @@
 //	git worktree add /tmp/release COMMIT
 //	mkdir -p /tmp/release/test && cp -r test/compat /tmp/release/test/
 //	cd /tmp/release && go run ./test/compat/record -out DIR
-//	go test ./test/compat -run TestGoAPI -args -api DIR/api.txt
 //	cp deploy/helm/dlm/values.yaml DIR
 //
 // It calls the service without the client library, and records each request with its response so
