@@ -101,6 +101,7 @@ lint: $(TOOLS)/gofumpt $(TOOLS)/staticcheck ## test: run go vet, gofumpt and sta
 	@bad="$$($(TOOLS)/gofumpt -l $$(git ls-files -co --exclude-standard "*.go" ":!*.pb.go" ":!*/testdata/*"))"; if [ -n "$$bad" ]; then \
 		echo "gofumpt: these files are not formatted; run '$(TOOLS)/gofumpt -w' on them:"; echo "$$bad"; exit 1; fi
 	$(TOOLS)/staticcheck ./... && cd examples && ../$(TOOLS)/staticcheck ./...
+	$(GO) -C test/openapi vet . && cd test/openapi && ../../$(TOOLS)/staticcheck .
 	$(GO) -C bench vet ./side && cd bench && ../$(TOOLS)/staticcheck ./side # the rest of it needs the peers' clients: bench-peers
 
 .PHONY: crosscheck
@@ -143,6 +144,10 @@ bin/sim:
 mutants: $(TOOLS)/mutants ## test: plant bugs one at a time, and require that each is caught: RUN=regexp
 	@$< -go='$(GO)' -run='$(RUN)'
 
+.PHONY: mutantcheck
+mutantcheck: $(TOOLS)/mutants ## test: type-check all mutants, without running them: RUN=regexp
+	@$< -go='$(GO)' -run='$(RUN)' -typecheck
+
 # A few of them at each commit, other ones each time: for .ci/run.
 mutantslice: $(TOOLS)/mutants
 	@$< -go='$(GO)' -slice=2
@@ -153,6 +158,7 @@ $(TOOLS)/mutants:
 
 .PHONY: releasetest
 releasetest: ## test: test the packages, the Go module, and compatibility with older releases
+	$(GO) -C tools test -vet=off ./apicheck
 	$(GO) test ./test/compat ./test/install -count 1 -v -timeout 1h -args -release
 
 .PHONY: charttest kubetest

@@ -1,10 +1,11 @@
 // Mutants breaks the code on purpose, one small bug at a time, and requires that the simulator or a test notices each.
-// What a surviving mutant shows is not in the code but in the checks: they are blind to that bug.
+// A surviving mutant shows a gap in the checks.
 //
 //	mutants                 all mutants of test/mutants/patches
 //	mutants -run 'wal-'     those whose name matches
 //	mutants -slice 5        five that the commit picks: every commit tries others
 //	mutants -all -run NAME  all seeds, with every promise that breaks
+//	mutants -typecheck      only check that the patched packages would compile
 //
 // It ends with a table and exits with 1 unless every mutant was killed by what its header names. The unmutated code has to
 // pass the same seeds and tests first.
@@ -21,6 +22,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"runtime"
+	"runtime/debug"
 	"slices"
 	"strings"
 )
@@ -47,6 +49,7 @@ func mainErr(ctx context.Context) (bool, error) {
 		workers = flag.Int("j", runtime.NumCPU(), "how many mutants to try at a time")
 		all     = flag.Bool("all", false, "run all seeds and list every promise that breaks")
 		limit   = flag.Duration("limit", 0, "how much CPU time the runs of one mutant may take (default ten times what the unmutated code takes, and 30s)")
+		check   = flag.Bool("typecheck", false, "only type-check the mutants")
 		goTool  = flag.String("go", "go", "the go command")
 	)
 	flag.Parse()
@@ -71,6 +74,10 @@ func mainErr(ctx context.Context) (bool, error) {
 	}
 	if len(mutants) == 0 {
 		return false, fmt.Errorf("no mutant matches -run %q", *names)
+	}
+	if *check {
+		debug.SetGCPercent(400) // each collection scans all cached syntax trees
+		return typeCheck(ctx, os.Stdout, *goTool, root, mutants)
 	}
 	tmp, err := os.MkdirTemp("", "mutants-")
 	if err != nil {
