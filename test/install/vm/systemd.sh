@@ -274,7 +274,8 @@ controld_is_intact() {
 	is 'dlm control daemon' systemctl show --value -p Description dlm
 	is '' systemctl show --value -p DropInPaths dlm
 	is enabled systemctl is-enabled dlm
-	is '' sh -c 'dpkg --verify dlm-controld | grep dlm.service'
+	dpkg --status dlm-controld >/dev/null
+	fails sh -c 'dpkg --verify dlm-controld | grep dlm.service'
 }
 
 beside_controld() {
