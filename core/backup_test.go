@@ -83,7 +83,7 @@ func TestRebornNeedsAnIDOfItsOwn(t *testing.T) {
 	}
 }
 
-// Release 5ce0ff2 opens backups of today: they hold nothing that its version of the lock table has no place for.
+// Release 0.1 opens backups of today: they hold nothing that its version of the lock table has no place for.
 func TestBackupIsOfTheOldestVersion(t *testing.T) {
 	if v := busy(t).c.Backup()[len(snapshotMagic)]; v != oldestSnapshot {
 		t.Errorf("a backup holds a lock table of version %d, want %d", v, oldestSnapshot)

@@ -11,7 +11,7 @@ import (
 	dlmv1 "dlm/api/dlm/v1"
 )
 
-// This file provokes each rejection that Apply can give. It uses only names that release 38d67e4
+// This file provokes each rejection that Apply can give. It uses only names that release 0.3
 // exports, so that the release can record testdata/rejections3.txt.
 
 // transcript applies requests in batches of one version, and lists the rejections.

@@ -11,7 +11,7 @@ import (
 	dlmv1 "dlm/api/dlm/v1"
 )
 
-// Release 38d67e4 recorded the file. While a cluster writes version 3, its members must agree with
+// Release 0.3 recorded the file. While a cluster writes version 3, its members must agree with
 // that release on every text, and so on the hash.
 func TestVersion3Rejections(t *testing.T) {
 	recorded, err := os.ReadFile("testdata/rejections3.txt")

@@ -17,7 +17,7 @@ import (
 	"dlm/core"
 )
 
-// testdata/version1.gz is what release 5ce0ff2 made of entries of version 1: 60 logs that this package's driver drew there, under
+// testdata/version1.gz is what release 0.1 made of entries of version 1: 60 logs that this package's driver drew there, under
 // the limits of the model. It is a list of parts, each a kind (one byte), a length (varint) and bytes:
 //
 //	s  the snapshot that a log begins from; its first entry has index 2
@@ -114,7 +114,7 @@ func replay(t *testing.T, version uint64) (entries int, different []string) {
 	return entries, different
 }
 
-// TestReplaysVersion1: entries that release 5ce0ff2 wrote bring about what they did there, word for word. An orderly stop takes no
+// TestReplaysVersion1: entries that release 0.1 wrote bring about what they did there, word for word. An orderly stop takes no
 // snapshot, so an upgraded server applies them again: with another decision a token could be given out twice.
 func TestReplaysVersion1(t *testing.T) {
 	entries, different := replay(t, core.Version1)

@@ -120,7 +120,7 @@ func TestRestoresFormat7(t *testing.T) {
 	}
 }
 
-// testdata/snapshot8.gz is upgradedPool as release 38d67e4 wrote it. While a cluster writes
+// testdata/snapshot8.gz is upgradedPool as release 0.3 wrote it. While a cluster writes
 // version 3, members of that release must get the same bytes and the same hash.
 func TestFormat8(t *testing.T) {
 	old := unzipped(t, "testdata/snapshot8.gz")
@@ -137,7 +137,7 @@ func TestFormat8(t *testing.T) {
 	u.wantPermits(t, 3, 2)
 }
 
-// testdata/snapshot11.gz is upgradedPool as release 07a4f9c wrote it. While a cluster writes
+// testdata/snapshot11.gz is upgradedPool as release 0.4 wrote it. While a cluster writes
 // version 4, members of that release must get the same bytes and the same hash.
 func TestFormat11(t *testing.T) {
 	old := unzipped(t, "testdata/snapshot11.gz")

@@ -172,11 +172,11 @@ func TestLeastWindow(t *testing.T) {
 	key := make([]byte, 16)
 	old := answer(Version1, &dlmv1.Request{Op: &dlmv1.Request_Open{Open: &dlmv1.Open{Key: key}}})
 	if old.Limit != 1 {
-		t.Fatalf("release 5ce0ff2 gave a window of 1, got %d", old.Limit)
+		t.Fatalf("release 0.1 gave a window of 1, got %d", old.Limit)
 	}
 	attach := &dlmv1.Request{Session: old.Session, Op: &dlmv1.Request_Attach{Attach: &dlmv1.Attach{Key: key}}}
 	if a := answer(Version1, attach); a.Limit != 1 {
-		t.Fatalf("release 5ce0ff2 left the window at 1, got %d", a.Limit)
+		t.Fatalf("release 0.1 left the window at 1, got %d", a.Limit)
 	}
 	if a := answer(Version2, attach); a.Limit != minWindow {
 		t.Fatalf("after the upgrade the window is %d", a.Limit)

@@ -10,7 +10,7 @@ import (
 )
 
 // unrecordedLosses are the latest losses in entries that are too old to record a history. They keep
-// /v1/losses working while a member of release 38d67e4 is in the cluster.
+// /v1/losses working while a member of release 0.3 is in the cluster.
 type unrecordedLosses struct {
 	mu   sync.Mutex
 	last []*dlmv1.EndedHold // oldest first

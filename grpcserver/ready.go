@@ -52,7 +52,7 @@ func (s *Server) serveReadiness(c *listener.Conn) {
 // reason, provided that c is local or has a client certificate.
 //
 // The error wraps [errors.ErrUnsupported] if the other side does not know the question, as servers
-// up to release d087ab7 do not. AskReady closes c.
+// up to release 0.2 do not. AskReady closes c.
 func AskReady(ctx context.Context, c net.Conn) (ready bool, why string, err error) {
 	defer c.Close()
 	defer context.AfterFunc(ctx, func() { _ = c.Close() })()

@@ -88,7 +88,7 @@ func TestCatchUpFromDamagedMembers(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		// The sources cannot repair their files, as in release d087ab7.
+		// The sources cannot repair their files, as in release 0.2.
 		g.alter = editPeerMessages(t, func(m *dlmv1.PeerMessage) bool { return m.GetPull().GetFile() == 0 || m.GetPull().GetSnapshot() != 0 })
 		g.restart(away)
 		g.advance(20 * time.Second)
@@ -160,7 +160,7 @@ func editPeerMessages(t *testing.T, edit func(*dlmv1.PeerMessage) bool) func(uin
 	}
 }
 
-// asLastRelease makes every source look like release d087ab7, which knows no newer fields, and drops
+// asLastRelease makes every source look like release 0.2, which knows no newer fields, and drops
 // a pull while it reads another.
 func asLastRelease(t *testing.T) func(uint64, []byte) []byte {
 	reading := 0

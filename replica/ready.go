@@ -50,7 +50,7 @@ func (r roster) hasFinalRole(applied uint64) bool {
 		return false // a spare may be taking the place of the voter that this member replaces
 	}
 	// A learner at a voter's address is that voter's replacement, and will be promoted. It checks this
-	// itself, because the reports of an older leader (release d087ab7) lack promotion_pending.
+	// itself, because the reports of an older leader (release 0.2) lack promotion_pending.
 	address := r.own.GetAddress()
 	sameAddress := func(id uint64) bool { return r.record(id).GetAddress() == address }
 	replaces := address != "" && slices.ContainsFunc(conf.GetVoters(), sameAddress)

@@ -102,7 +102,7 @@ func TestFailoverLeavesNoGapInTokens(t *testing.T) {
 	}
 }
 
-// Members of release 38d67e4 would stop at the field.
+// Members of release 0.3 would stop at the field.
 func TestNoTokenFloorInVersion3(t *testing.T) {
 	if _, token := newDatedGroup(t, 3, core.Version3).grant(); token != 1 {
 		t.Errorf("the first token is %d", token)
@@ -158,7 +158,7 @@ func TestNewerCopyIsStopped(t *testing.T) {
 	}
 }
 
-// A member of release 38d67e4 sends no history, so only its acknowledgement gives it away.
+// A member of release 0.3 sends no history, so only its acknowledgement gives it away.
 func TestAcknowledgementBeyondTheLogDoesNotCount(t *testing.T) {
 	g := revertWithNewerCopy(t, 0, 1)
 	g.alter = func(_ uint64, data []byte) []byte {

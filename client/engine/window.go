@@ -23,7 +23,7 @@ func (s *session) setWindow(a *dlmv1.Answer) {
 func (s *session) windowLimit(c class) int {
 	usable := s.window
 	// The last place is kept for the Close, since keep-alives that a full disk refuses may take all
-	// others. Release 5ce0ff2 can be configured with a window that is too small for that.
+	// others. Release 0.1 can be configured with a window that is too small for that.
 	if usable >= 4 {
 		usable--
 	}

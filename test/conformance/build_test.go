@@ -16,7 +16,7 @@ import (
 
 const (
 	root            = "../.."
-	oldRelease      = "d087ab7" // too old for the libraries
+	oldRelease      = "d087ab7" // 0.2, too old for the libraries
 	previousRelease = "38d67e4" // 0.3
 	latestRelease   = "07a4f9c" // 0.4
 )

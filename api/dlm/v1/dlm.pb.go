@@ -1137,7 +1137,7 @@ type Acquire struct {
 	// a broken connection, the server cancels the acquire and releases the lock if it was already
 	// granted. Send such an acquire only once; a duplicate is rejected.
 	//
-	// A new leader cancels the acquire if it still waits, provided that no member runs release 38d67e4
+	// A new leader cancels the acquire if it still waits, provided that no member runs release 0.3
 	// or an older one. The session keeps a lock whose answer was lost in transit or with the leader. Its
 	// next Acquire of the lock then fails with REASON_ALREADY_HELD and returns the token. Release that
 	// token and acquire again, because the server may be about to release it. The client described at

@@ -1403,7 +1403,7 @@ type PeerPiece struct {
 	Size uint64 `protobuf:"varint,4,opt,name=size,proto3" json:"size,omitempty"`
 	// The bytes of each range in PeerPull.more.
 	More [][]byte `protobuf:"bytes,5,rep,name=more,proto3" json:"more,omitempty"`
-	// The source queues pulls, and knows their fields bytes and more. Release d087ab7 does not: it
+	// The source queues pulls, and knows their fields bytes and more. Release 0.2 does not: it
 	// drops a pull while it reads another.
 	Pipelined     bool `protobuf:"varint,6,opt,name=pipelined,proto3" json:"pipelined,omitempty"`
 	unknownFields protoimpl.UnknownFields
