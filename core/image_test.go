@@ -118,7 +118,7 @@ func TestImageEncodesLongLocksInSlices(t *testing.T) {
 }
 
 // The collector runs the more often, the more garbage there is, and requests wait for it: an image must leave little.
-func TestImageUsesItsRoomAgain(t *testing.T) {
+func TestImageReusesItsMemory(t *testing.T) {
 	c := manyLocks(t, 100_000)
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)

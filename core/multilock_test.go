@@ -6,9 +6,9 @@ import (
 	dlmv1 "dlm/api/dlm/v1"
 )
 
-// TestTogetherWithoutARight: who loses the right to one of the locks that he waits for together gets none of them, and neither does anybody else who has
+// TestMultiLockAcquireWithoutPermission: who loses the right to one of the locks that he waits for together gets none of them, and neither does anybody else who has
 // lost his, though they leave several queues at once.
-func TestTogetherWithoutARight(t *testing.T) {
+func TestMultiLockAcquireWithoutPermission(t *testing.T) {
 	c, err := New(Config{})
 	if err != nil {
 		t.Fatal(err)

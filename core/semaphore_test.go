@@ -98,7 +98,7 @@ func TestPermitsAreAgreedByName(t *testing.T) {
 	}
 }
 
-func TestPermitsThatMakeNoSense(t *testing.T) {
+func TestInvalidPermits(t *testing.T) {
 	x := newTable(t)
 	s := x.open(1)
 	for _, op := range []*dlmv1.Acquire{

@@ -11,7 +11,7 @@ import (
 )
 
 // What is refused says in plain words and units what is wrong and what is allowed.
-func TestRefusalsSpeakPlainly(t *testing.T) {
+func TestRejectionMessages(t *testing.T) {
 	x := newTable(t)
 	s := x.open(1)
 	open := func(ttl time.Duration, label string) *dlmv1.Request {
@@ -57,7 +57,7 @@ func TestRefusalsSpeakPlainly(t *testing.T) {
 }
 
 // REASON_INVALID is final. So what a raised limit would allow is refused in the log, where no copy comes to it later.
-func TestLimitsAreJudgedInTheLog(t *testing.T) {
+func TestLimitsAreCheckedInTheLog(t *testing.T) {
 	x := newTable(t)
 	s := x.open(1)
 	x.want(x.do(s, &dlmv1.SetLimits{Limits: &dlmv1.Limits{ValueBytes: 1}}), ok)

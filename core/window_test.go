@@ -28,8 +28,8 @@ func plainFits(w *window, sequence, watermark uint64, awaited []uint64) bool {
 	return sequence-w.highest <= w.size && there <= w.size
 }
 
-// TestWindowAsItIsSaid holds a small window against a plain reading of it: what fits, and what is there afterwards.
-func TestWindowAsItIsSaid(t *testing.T) {
+// TestWindowAgainstModel holds a small window against a plain reading of it: what fits, and what is there afterwards.
+func TestWindowAgainstModel(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		w := &window{size: rapid.Uint64Range(1, 8).Draw(t, "size")}
 		for range rapid.IntRange(1, 40).Draw(t, "requests") {

@@ -38,8 +38,8 @@ func held(t *testing.T, c dlmv1grpc.LocksClient, lock string, token uint64) bool
 	return got.GetCurrent()
 }
 
-// TestStrangerCannotAbandon: Bob may only read public/*, and calls for Alice's acquire in the name of her session.
-func TestStrangerCannotAbandon(t *testing.T) {
+// TestOtherClientCannotAbandon: Bob may only read public/*, and calls for Alice's acquire in the name of her session.
+func TestOtherClientCannotAbandon(t *testing.T) {
 	dir := authority(t)
 	ca := filepath.Join(dir, "ca.crt")
 	r := start(t, Options{Dir: t.TempDir(), TLS: serverTLS(t, dir)})
@@ -111,8 +111,8 @@ func TestCopyDoesNotAbandon(t *testing.T) {
 	}
 }
 
-// TestGoneCallLeavesNoHold: whenever a call ends, either it brings the grant or the lock is free again.
-func TestGoneCallLeavesNoHold(t *testing.T) {
+// TestCanceledCallLeavesNoHold: whenever a call ends, either it brings the grant or the lock is free again.
+func TestCanceledCallLeavesNoHold(t *testing.T) {
 	r := start(t, Options{Dir: t.TempDir()})
 	defer r.stop()
 	c, cc := r.connect()

@@ -144,8 +144,8 @@ func TestBackupUnderLoad(t *testing.T) {
 	}
 }
 
-// TestBackupOfOneWhoDoesNotRead: others are served, and the next backup can be made when he has gone.
-func TestBackupOfOneWhoDoesNotRead(t *testing.T) {
+// TestBackupToStalledClient: others are served, and the next backup can be made when he has gone.
+func TestBackupToStalledClient(t *testing.T) {
 	s := start(t, Options{Dir: t.TempDir()})
 	defer s.stop()
 	locks, cc := s.connect()

@@ -104,7 +104,7 @@ var dated = map[string]string{
 	"warnDispute":      "how often the log speaks of it",
 }
 
-func TestNothingElseGoesByTheDate(t *testing.T) {
+func TestNothingElseUsesTheWallClock(t *testing.T) {
 	found := map[string]bool{}
 	for _, pattern := range []string{"*.go", "web/*.go", "internal/*/*.go"} {
 		names, err := filepath.Glob(pattern)

@@ -9,7 +9,7 @@ import (
 
 // One damaged member is found out by the third one's report, a moment after the first two. That is no dispute, and one that lasts is not told
 // every second.
-func TestDisputeIsToldWhenItLasts(t *testing.T) {
+func TestLastingDivergenceIsReported(t *testing.T) {
 	var log bytes.Buffer
 	var d disputes
 	to := slog.New(slog.NewTextHandler(&log, nil))

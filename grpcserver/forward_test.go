@@ -18,9 +18,9 @@ import (
 	"dlm/grpcserver/internal/listener"
 )
 
-// TestTokenIsNotPassedOn: the leader is on another machine, and nothing is encrypted. A client on the follower's machine may send it a token, and
+// TestTokenIsNotForwarded: the leader is on another machine, and nothing is encrypted. A client on the follower's machine may send it a token, and
 // the follower keeps it.
-func TestTokenIsNotPassedOn(t *testing.T) {
+func TestTokenIsNotForwarded(t *testing.T) {
 	var far atomic.Bool
 	all := startGroup(timeout(t), t, func(o *Options) { o.near = func(c net.Conn) bool { return listener.OneMachine(c) && !far.Load() } })
 	leader, follower := all[0], all[1]

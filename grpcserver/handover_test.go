@@ -11,7 +11,7 @@ import (
 )
 
 // The leader is stopped in order while a client works. The client keeps its lock.
-func TestStopInOrder(t *testing.T) {
+func TestGracefulShutdown(t *testing.T) {
 	first := startMember(t)
 	all := []*comrade{first, startMember(t, first.address), startMember(t, first.address)}
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)

@@ -223,8 +223,8 @@ func TestHTTPHoldLimit(t *testing.T) {
 	})
 }
 
-// TestHTTPGoneWaiter: a caller that goes away takes its place in the queue along.
-func TestHTTPGoneWaiter(t *testing.T) {
+// TestHTTPDisconnectedWaiter: a caller that goes away takes its place in the queue along.
+func TestHTTPDisconnectedWaiter(t *testing.T) {
 	inHTTPWorld(t, func(t *testing.T, _ *running, u httpUser) {
 		holder := u.must("/v1/locks/l/acquire", fields{})
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
@@ -326,8 +326,8 @@ func TestHTTPSessions(t *testing.T) {
 	})
 }
 
-// TestHTTPTakesPlace: the session's newer acquire takes the place of one whose caller nobody has heard to be gone.
-func TestHTTPTakesPlace(t *testing.T) {
+// TestHTTPNewerAcquireReplacesWaiter: the session's newer acquire takes the place of one whose caller nobody has heard to be gone.
+func TestHTTPNewerAcquireReplacesWaiter(t *testing.T) {
 	inHTTPWorld(t, func(t *testing.T, _ *running, u httpUser) {
 		holder := u.must("/v1/locks/l/acquire", fields{"ttl": "1h"})
 		in := fields{"session": u.must("/v1/sessions", fields{}).Session}

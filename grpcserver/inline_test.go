@@ -99,7 +99,7 @@ func (l *lonely) received() <-chan *dlmv1.ServerFrame {
 }
 
 // Nothing is answered before its sync, and while a reader waits for the disk everybody else is served.
-func TestCarriedRequestHoldsNobodyUp(t *testing.T) {
+func TestInlineRequestBlocksNoOtherClient(t *testing.T) {
 	overBothInBubbles(t, func(t *testing.T, over connector) {
 		l := newLonely(t, over, Options{})
 		answer := l.received()
@@ -129,7 +129,7 @@ func TestCarriedRequestHoldsNobodyUp(t *testing.T) {
 }
 
 // What a client sends while its former request is at the disk is answered too, in order.
-func TestMoreArrivesWhileOneIsCarried(t *testing.T) {
+func TestFramesArriveDuringInlineRequest(t *testing.T) {
 	overBothInBubbles(t, func(t *testing.T, over connector) {
 		l := newLonely(t, over, Options{})
 		for n := range uint64(40) {
@@ -152,7 +152,7 @@ func TestMoreArrivesWhileOneIsCarried(t *testing.T) {
 }
 
 // A stop lets a carried request finish.
-func TestStopWhileOneIsCarried(t *testing.T) {
+func TestStopDuringInlineRequest(t *testing.T) {
 	overBothInBubbles(t, func(t *testing.T, over connector) {
 		l := newLonely(t, over, Options{})
 		stopped := make(chan struct{})
@@ -201,7 +201,7 @@ func TestStopDoesNotWaitForAReaderAtADeadDisk(t *testing.T) {
 }
 
 // Two sessions of one client hand a lock to and fro: one of their acquires always waits, and asks for nothing.
-func TestHandOffIsCarried(t *testing.T) {
+func TestHandOffRunsInline(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		disk := &faultyFS{FS: osfs.New()}
 		s := startInMemory(t, Options{Dir: t.TempDir(), FS: disk})
@@ -251,7 +251,7 @@ func TestHandOffIsCarried(t *testing.T) {
 }
 
 // A sync that fails in a reader stops the server as any other.
-func TestFailedSyncOfACarriedRequest(t *testing.T) {
+func TestFailedSyncOfInlineRequest(t *testing.T) {
 	overBothInBubbles(t, func(t *testing.T, over connector) {
 		l := newLonely(t, over, Options{})
 		l.opts.FS.(*faultyFS).fail.Store(true)
@@ -270,7 +270,7 @@ func TestFailedSyncOfACarriedRequest(t *testing.T) {
 }
 
 // A client that says that it sends nothing more, as it can over gRPC, gets the answer to what is being carried.
-func TestHalfClosedWhileOneIsCarried(t *testing.T) {
+func TestHalfCloseDuringInlineRequest(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLonely(t, overGRPC, Options{})
 		if err := l.stream.CloseSend(); err != nil {
@@ -289,7 +289,7 @@ func TestHalfClosedWhileOneIsCarried(t *testing.T) {
 }
 
 // With a slow disk the reader leaves the waiting to the log goroutine, so that it can take reads.
-func TestNobodyCarriesToASlowDisk(t *testing.T) {
+func TestNoInlineRequestOnSlowDisk(t *testing.T) {
 	overBothInBubbles(t, func(t *testing.T, over connector) {
 		l := newLonely(t, over, Options{})
 		time.Sleep(2 * maxInlineSync)
@@ -317,7 +317,7 @@ func TestNobodyCarriesToASlowDisk(t *testing.T) {
 }
 
 // Streams of one and of several callers at once, over a real network.
-func TestCarriersRace(t *testing.T) {
+func TestInlineRequestsRace(t *testing.T) {
 	checkLeaks(t)
 	s := start(t, Options{Dir: t.TempDir()})
 	var all sync.WaitGroup
@@ -380,7 +380,7 @@ func TestSerialDetector(t *testing.T) {
 }
 
 // A client is alone when the last frame was its own too.
-func TestOnlyOneClientAsks(t *testing.T) {
+func TestSoleClientIsDetected(t *testing.T) {
 	s := service{Server: &Server{}}
 	var a, b serialDetector
 	for i, row := range []struct {

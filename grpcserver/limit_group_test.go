@@ -52,8 +52,8 @@ func (c *comrade) serves() bool {
 	return err == nil
 }
 
-// TestPassedClientsCountTwice: a follower has one connection to the client, and one to the leader.
-func TestPassedClientsCountTwice(t *testing.T) {
+// TestForwardedClientsCountTwice: a follower has one connection to the client, and one to the leader.
+func TestForwardedClientsCountTwice(t *testing.T) {
 	const most = 12
 	leader := startMember(t)
 	follower := startSmallMember(t, most, leader.address)
@@ -69,9 +69,9 @@ func TestPassedClientsCountTwice(t *testing.T) {
 	}
 }
 
-// TestFullLeaderLetsMembersIn: a member that was started anew has to get through to a leader that refuses clients, and strangers that say the
+// TestFullLeaderAdmitsMembers: a member that was started anew has to get through to a leader that refuses clients, and strangers that say the
 // same as members do not.
-func TestFullLeaderLetsMembersIn(t *testing.T) {
+func TestFullLeaderAdmitsMembers(t *testing.T) {
 	const most = 6
 	leader := startSmallMember(t, most)
 	for leader.serves() {

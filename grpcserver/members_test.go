@@ -63,7 +63,7 @@ func dialAll(t *testing.T, all ...*comrade) *client.Client {
 }
 
 // What operators ask reaches the leader through any member, may be repeated, and is refused before anything is changed if it cannot be.
-func TestOperateGroup(t *testing.T) {
+func TestOperateCluster(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
 	all := startGroup(ctx, t)

@@ -121,8 +121,8 @@ func TestMetricsAndStory(t *testing.T) {
 	})
 }
 
-// What a restart applies again was counted and told before it.
-func TestRecoveryIsNoNews(t *testing.T) {
+// Entries that a restart replays were already counted and logged.
+func TestReplayIsNotReportedAgain(t *testing.T) {
 	var log lines
 	o := Options{Dir: t.TempDir(), Logger: slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelDebug}))}
 	s := start(t, o)

@@ -51,7 +51,7 @@ func TestTokensBeginAboveTheWallClock(t *testing.T) {
 }
 
 // Damage is refused with the file's name, and the directory is given back.
-func TestDamagedDirectory(t *testing.T) {
+func TestCorruptDirectory(t *testing.T) {
 	checkLeaks(t)
 	o := Options{Dir: t.TempDir()}
 	start(t, o).stop()

@@ -59,7 +59,7 @@ func forwardTo(ctx context.Context, t *testing.T, s *Server) net.Conn {
 }
 
 // A peer that hangs up was not refused, and one with a wrong proof was.
-func TestWhoIsRefusedIsLogged(t *testing.T) {
+func TestRefusedClientIsLogged(t *testing.T) {
 	var log lines
 	s := start(t, Options{Dir: t.TempDir(), PeerSecret: []byte("known to all"), Logger: slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelDebug}))})
 	defer s.stop()

@@ -47,8 +47,8 @@ func TestSilentConnections(t *testing.T) {
 	})
 }
 
-// The door forgets every connection that has gone, however far it had come.
-func TestDoorForgetsWhoHasGone(t *testing.T) {
+// The listener keeps no state for a closed connection, at whichever stage it closed.
+func TestListenerDropsClosedConnections(t *testing.T) {
 	checkLeaks(t)
 	s := start(t, Options{Dir: t.TempDir()})
 	for _, said := range []string{
@@ -84,7 +84,7 @@ func TestDoorForgetsWhoHasGone(t *testing.T) {
 }
 
 // More streams than there may be are refused and told so, and there is room again when others have gone.
-func TestManyBareStreams(t *testing.T) {
+func TestManyRawTCPStreams(t *testing.T) {
 	checkLeaks(t)
 	const most, more = 50, 10
 	s := start(t, Options{Dir: t.TempDir(), MaxStreams: most})
@@ -116,7 +116,7 @@ func TestManyBareStreams(t *testing.T) {
 }
 
 // The last word is not lost with what the server has not read: that would reset the connection.
-func TestLastWordBeforeTheEnd(t *testing.T) {
+func TestFinalStatusPrecedesClose(t *testing.T) {
 	checkLeaks(t)
 	s := start(t, Options{Dir: t.TempDir()})
 	defer s.stop()

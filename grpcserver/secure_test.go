@@ -59,7 +59,7 @@ func serverTLS(t *testing.T, dir string) *TLS {
 }
 
 // Each client that may not connect hears why, over both transports, and nothing of what it asks takes effect. One that may works as ever.
-func TestWhoMayConnect(t *testing.T) {
+func TestClientAuthentication(t *testing.T) {
 	dir, other := authority(t), authority(t)
 	ca := filepath.Join(dir, "ca.crt")
 	s := start(t, Options{Dir: t.TempDir(), TLS: serverTLS(t, dir)})
@@ -266,7 +266,7 @@ func TestCertificateIsReplaced(t *testing.T) {
 	}
 }
 
-func TestHalfOfTLS(t *testing.T) {
+func TestIncompleteTLSSettings(t *testing.T) {
 	whole := serverTLS(t, authority(t))
 	for name, o := range map[string]TLS{
 		"nothing": {}, "no authority": {Cert: whole.Cert, Key: whole.Key}, "no key": {Cert: whole.Cert, ClientCA: whole.ClientCA},
@@ -279,7 +279,7 @@ func TestHalfOfTLS(t *testing.T) {
 }
 
 // The log warns of a certificate that is about to end.
-func TestCertificateAboutToEnd(t *testing.T) {
+func TestCertificateAboutToExpire(t *testing.T) {
 	dir := authority(t)
 	p := issue(t, dir, certs.Request{Name: "server", Hosts: []string{"localhost"}, Lifetime: time.Minute})
 	var log lines
@@ -295,8 +295,8 @@ func TestCertificateAboutToEnd(t *testing.T) {
 	}
 }
 
-// Who has a client's certificate and speaks as a member does gets no answer, whether he wants to vote or to say on whose behalf he asks.
-func TestNoMember(t *testing.T) {
+// A peer with a client's certificate gets no answer when it tries to vote or to forward a client.
+func TestClientCannotPoseAsMember(t *testing.T) {
 	dir := authority(t)
 	var log lines
 	s := start(t, Options{Dir: t.TempDir(), TLS: serverTLS(t, dir), Logger: slog.New(slog.NewTextHandler(&log, nil))})
@@ -364,8 +364,8 @@ func TestSecretOverTLS(t *testing.T) {
 	}
 }
 
-// TestStrangersBodyIsNotRead: who has shown neither certificate nor token hears so when his headers have come.
-func TestStrangersBodyIsNotRead(t *testing.T) {
+// TestUnauthenticatedBodyIsNotRead: who has shown neither certificate nor token hears so when his headers have come.
+func TestUnauthenticatedBodyIsNotRead(t *testing.T) {
 	s := start(t, Options{Dir: t.TempDir(), TLS: serverTLS(t, authority(t))})
 	defer s.stop()
 	<-s.Serving()

@@ -305,7 +305,7 @@ func TestLimitsOfTheProcess(t *testing.T) {
 }
 
 // What waits in a lock's queue when the server stops is told so at once.
-func TestStopEndsWhoeverWaits(t *testing.T) {
+func TestStopEndsWaitingCalls(t *testing.T) {
 	overBothInBubbles(t, func(t *testing.T, over connector) {
 		s := startInMemory(t, Options{Dir: t.TempDir()})
 		c, cc := s.connect()

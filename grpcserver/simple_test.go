@@ -141,9 +141,9 @@ func TestSimpleClientStopsInTime(t *testing.T) {
 	}
 }
 
-// TestSimpleClientKeepsNoBooks: without a watermark nothing fills up, and the token of a lock that is held can be asked for again
+// TestSimpleClientNeedsNoWatermark: without a watermark nothing fills up, and the token of a lock that is held can be asked for again
 // however many requests came after it.
-func TestSimpleClientKeepsNoBooks(t *testing.T) {
+func TestSimpleClientNeedsNoWatermark(t *testing.T) {
 	inSimpleWorld(t, Options{Limits: &dlmv1.Limits{Window: 8}}, func(t *testing.T, c dlmv1grpc.LocksClient) {
 		s := newSimple(t, c, "a")
 		acquire := s.next(lockCall("l"))

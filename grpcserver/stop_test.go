@@ -18,7 +18,7 @@ import (
 )
 
 // What was taken when a stop begins is answered, then every stream is told. Nobody waits.
-func TestStopAnswersWhatWasTaken(t *testing.T) {
+func TestStopAnswersAcceptedRequests(t *testing.T) {
 	overBothInBubbles(t, func(t *testing.T, over connector) {
 		disk := &faultyFS{FS: osfs.New()}
 		s := startInMemory(t, Options{Dir: t.TempDir(), FS: disk})
@@ -59,7 +59,7 @@ func TestStopAnswersWhatWasTaken(t *testing.T) {
 }
 
 // Over TCP the last word arrives although the client goes on sending, and a client that closes is not waited for.
-func TestStopTellsWhoeverIsSending(t *testing.T) {
+func TestStopNotifiesSendingClients(t *testing.T) {
 	checkLeaks(t)
 	s := start(t, Options{Dir: t.TempDir()})
 	const clients = 4
@@ -167,7 +167,7 @@ func TestStopDoesNotWaitForLong(t *testing.T) {
 }
 
 // Nor for one whose last word is on the way to it. Not in a bubble: that takes who waits for a mutex for somebody at work.
-func TestStopWhileADeafClientIsSentAway(t *testing.T) {
+func TestStopWhileDisconnectingStalledClient(t *testing.T) {
 	checkLeaks(t)
 	s := start(t, Options{Dir: t.TempDir(), OutboxBytes: 64 << 10})
 	deaf := overBare(s)

@@ -11,7 +11,7 @@ import (
 
 // In a bubble of virtual time: what depends on hours takes no time, and what must not happen can be waited for.
 
-func TestSessionsEndByTheClock(t *testing.T) {
+func TestSessionsExpireByTheClock(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := startInMemory(t, Options{Dir: t.TempDir(), Limits: &dlmv1.Limits{DefaultTtlNanos: uint64(7 * time.Second)}})
 		c, cc := s.connect()

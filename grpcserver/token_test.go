@@ -186,7 +186,7 @@ func TestAccessTokenRefused(t *testing.T) {
 }
 
 // Whoever asks which locks were lost is told of those that he may read.
-func TestLossesAreThoseOneMayRead(t *testing.T) {
+func TestLossesNeedReadPermission(t *testing.T) {
 	s := start(t, Options{Dir: t.TempDir()})
 	defer s.stop()
 	address := s.opts.Listener.Addr().String()

@@ -77,7 +77,7 @@ func abort(members []*comrade) {
 }
 
 // The last of three members answers whoever asks it, also him who asked while it still led.
-func TestNoLeaderIsTold(t *testing.T) {
+func TestMissingLeaderIsReported(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
 	all := startGroup(ctx, t)
@@ -124,8 +124,9 @@ func (w witness) Deliver(f *dlmv1.ServerFrame, size int64) bool {
 	return w.Reply.Deliver(f, size)
 }
 
-// A client that hears of the end of a lead connects again at once. The door must not let it in to the same server.
-func TestDoorKnowsBeforeClients(t *testing.T) {
+// A client that learns of lost leadership reconnects at once. The listener must not admit it to
+// the former leader.
+func TestListenerLearnsOfLostLeadershipFirst(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
 	all := startGroup(ctx, t)
@@ -174,7 +175,7 @@ func (f fullFile) WriteSynced(p []byte, off int64) error {
 }
 
 // A server that cannot begin on a full disk says so, and begins when there is room.
-func TestFullDiskIsTold(t *testing.T) {
+func TestFullDiskIsReported(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)

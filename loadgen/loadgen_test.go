@@ -166,7 +166,7 @@ func testFallingBehindIsAnError(t *testing.T) {
 }
 
 // Without a deadline, too, a run ends: what has not started a second after its end counts as failed.
-func TestWhatNeverStartedIsAnError(t *testing.T) {
+func TestUnstartedOperationIsAnError(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		op := func(_ context.Context, _, _ int) error {
 			time.Sleep(2 * time.Second)

@@ -77,7 +77,7 @@ func TestPerfectNetworkDelivers(t *testing.T) {
 	}
 }
 
-func TestRefusedDialIsHeard(t *testing.T) {
+func TestRefusedDialIsReported(t *testing.T) {
 	s := NewSim()
 	e := &ends{}
 	e.n = NewNetwork(s, 1, Faults{}, e)
@@ -88,7 +88,7 @@ func TestRefusedDialIsHeard(t *testing.T) {
 	}
 }
 
-func TestEachFaultStrikes(t *testing.T) {
+func TestEachFaultIsInjected(t *testing.T) {
 	for _, c := range []struct {
 		name string
 		f    Faults
@@ -170,7 +170,7 @@ func TestNothingComesBeforeTheConnection(t *testing.T) {
 	}
 }
 
-func TestCutLinkEatsFrames(t *testing.T) {
+func TestPartitionDropsFrames(t *testing.T) {
 	s, e := setup(Faults{})
 	e.n.Cut(0, 0, ToServer, true)
 	e.n.SendToServer(0, 7, []byte("a"))

@@ -187,8 +187,8 @@ func TestBackupOneAtATime(t *testing.T) {
 	}
 }
 
-// TestBackupRefusesDamage: damaged bytes are named, never copied, and the server goes on.
-func TestBackupRefusesDamage(t *testing.T) {
+// TestBackupRefusesCorruption: damaged bytes are named, never copied, and the server goes on.
+func TestBackupRefusesCorruption(t *testing.T) {
 	m := newMember(t, replica.Config{})
 	appendTo, _ := m.filled(5, 9000)
 	m.ok(m.disk.Flip("data/files/0000000000000002", 5000*8))

@@ -24,7 +24,7 @@ func (g *group) behind(id, leader, first, source uint64) {
 
 // Whatever of it is on its way to the disk when the leader says first that it has the missing entries and then that it has not, the member
 // catches up.
-func TestCatchUpBeginsAnew(t *testing.T) {
+func TestCatchUpRestarts(t *testing.T) {
 	for held := 0; ; held++ {
 		g := newGroup(t, 3, replica.Config{SnapshotBytes: 8 << 10, SnapshotSlice: 4})
 		leader := g.leader()
@@ -65,7 +65,7 @@ func TestCatchUpBeginsAnew(t *testing.T) {
 }
 
 // Of two members each has other bytes damaged, of different files or of one. Who was away gets all from the one that has them whole.
-func TestCatchUpFromDamagedMembers(t *testing.T) {
+func TestCatchUpFromCorruptMembers(t *testing.T) {
 	for _, damage := range [][2]struct {
 		file string
 		at   int64

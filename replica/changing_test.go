@@ -57,7 +57,7 @@ func (g *group) wantLeader(of []uint64) {
 }
 
 // The lead is to be handed over while a change of the group is on its way. Raft does not end the change then, and nothing else is logged before.
-func TestHandOverWhileTheGroupChanges(t *testing.T) {
+func TestTransferDuringMembershipChange(t *testing.T) {
 	for step := range uint64(4) {
 		g := three(t)
 		g.join("four")
@@ -97,7 +97,7 @@ func TestHandOverWhileTheGroupChanges(t *testing.T) {
 
 // While a group changes nothing is logged after the entry that ends the change, until that is committed: those who leave would have longer logs than
 // the voters that stay.
-func TestNothingIsLoggedWhileTheGroupChanges(t *testing.T) {
+func TestNothingIsLoggedDuringMembershipChange(t *testing.T) {
 	g := newGroup(t, 5, replica.Config{})
 	first := g.leader()
 	s := g.open(first, 1, 1)
@@ -164,8 +164,8 @@ func TestDemotedLearnerVotes(t *testing.T) {
 	g.wantLeader(slices.DeleteFunc([]uint64{1, 2, 3, 4, 5}, func(id uint64) bool { return id == first || id == out }))
 }
 
-// A change that no majority has is committed by hearsay only if position and term are those of its entry.
-func TestHearsayOfAnotherEntry(t *testing.T) {
+// Another member's report commits a membership change only if its index and term match the entry.
+func TestReportedCommitMustMatchTheEntry(t *testing.T) {
 	g := newGroup(t, 5, replica.Config{})
 	first := g.leader()
 	g.advance(3 * time.Second)
@@ -205,7 +205,7 @@ func TestHearsayOfAnotherEntry(t *testing.T) {
 
 // One of five is far behind, and another is removed. The power fails everywhere before the change has ended. Three come back, and the one that is
 // behind is needed: it may pull the leader's snapshot, for nothing can be logged on which all could agree.
-func TestCatchUpWhileTheGroupChanges(t *testing.T) {
+func TestCatchUpDuringMembershipChange(t *testing.T) {
 	g := newGroup(t, 5, replica.Config{SnapshotBytes: 8 << 10, SnapshotSlice: 4})
 	first := g.leader()
 	s := g.open(first, 1, 1)

@@ -49,7 +49,7 @@ func TestDivergedMemberStops(t *testing.T) {
 }
 
 // Two of three cannot say whose table is right. Both go on, and the leader says so until the third is back.
-func TestDisputeIsTold(t *testing.T) {
+func TestDivergenceIsReported(t *testing.T) {
 	g, damaged, third, write := twins(t)
 	g.crash(third)
 	write()

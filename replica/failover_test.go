@@ -89,7 +89,7 @@ func TestVoterLetsItsCandidateLead(t *testing.T) {
 }
 
 // Whom the leader hands over to stands for election once, and waits for the votes.
-func TestSuccessorStandsOnce(t *testing.T) {
+func TestSuccessorCampaignsOnce(t *testing.T) {
 	g := newGroup(t, 5, replica.Config{})
 	leader := g.leader()
 	g.advance(time.Second)
@@ -113,8 +113,8 @@ func TestSuccessorStandsOnce(t *testing.T) {
 	}
 }
 
-// Who stands in vain stands again soon: the others may not have known yet that the leader is gone.
-func TestStandsAgain(t *testing.T) {
+// A failed campaign is repeated soon: the others may not have known yet that the leader is gone.
+func TestFailedCampaignIsRepeated(t *testing.T) {
 	g := newGroup(t, 3, replica.Config{})
 	leader := g.leader()
 	g.advance(time.Second)
@@ -136,8 +136,8 @@ func TestStandsAgain(t *testing.T) {
 	}
 }
 
-// Two that stood at the same time, and voted each for itself, do not do so again and again: who comes later in turn waits longer.
-func TestStandsApart(t *testing.T) {
+// A split vote does not repeat forever, because the candidate that is later in the order waits longer.
+func TestCampaignsAreStaggered(t *testing.T) {
 	g := newGroup(t, 3, replica.Config{})
 	leader := g.leader()
 	g.advance(time.Second)

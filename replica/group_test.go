@@ -401,7 +401,7 @@ func (g *group) wantVoters(want ...uint64) {
 }
 
 // A server that is alone becomes a group without losing anything, loses a member for good, and gets another one in its place.
-func TestGroupGrows(t *testing.T) {
+func TestClusterGrows(t *testing.T) {
 	g := newGroup(t, 1, replica.Config{Self: &dlmv1.Member{Id: 1, Address: "one"}})
 	s := g.open(1, 1, 1)
 	granted := g.call(1, 1, acquire(s, 1, "l"))

@@ -7,7 +7,7 @@ import (
 )
 
 // A vote for the same candidate in a later term is a new one: it is written twice like the first, so that no damage passes for a torn frame.
-func TestVoteForTheSameIsWrittenTwice(t *testing.T) {
+func TestVoteForSameCandidateIsWrittenTwice(t *testing.T) {
 	l := logState{written: &raftpb.HardState{Term: new(uint64(4)), Vote: new(uint64(0)), Commit: new(uint64(1))}}
 	for term := uint64(5); term < 8; term++ {
 		l.add(&raftpb.Message{

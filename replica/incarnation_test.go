@@ -12,7 +12,7 @@ import (
 
 // The number of a start grows when the member's own log has the last one, and only then: or else one that was put back to an older state would have
 // a number after some starts that nobody knows yet.
-func TestStartNumbers(t *testing.T) {
+func TestIncarnationNumbers(t *testing.T) {
 	const kept = 5<<24 | 77
 	for _, test := range []struct{ kept, logged, count uint64 }{
 		{0, 0, 1}, {kept, 0, 5}, {kept, 4<<24 | 3, 5}, {kept, kept, 6}, {kept, 6 << 24, 5}, {0, kept, 1},
@@ -37,7 +37,7 @@ func TestStartNumbers(t *testing.T) {
 
 // A server that starts reads in its log who has started how often. It does not forget that while it applies older entries, in which some were no
 // members yet: an older copy of one of those would count as its newest state.
-func TestStartsAreKnownAfterAStart(t *testing.T) {
+func TestIncarnationsSurviveARestart(t *testing.T) {
 	g := newGroup(t, 1, replica.Config{Self: &dlmv1.Member{Id: 1, Address: "one"}, StartChance: 9})
 	g.chance = 11
 	g.join("two")

@@ -277,9 +277,9 @@ func (l *lives) stale(which int) {
 	}
 }
 
-// TestLives: over crashes, wiped directories and restores of old backups, tokens only grow (G3), what was acknowledged
+// TestGuaranteesAcrossWipesAndRestores: over crashes, wiped directories and restores of old backups, tokens only grow (G3), what was acknowledged
 // before a backup is there after its restore (G5), and nothing of a former cluster works in the next.
-func TestLives(t *testing.T) {
+func TestGuaranteesAcrossWipesAndRestores(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		l := newLives(t)
 		file := rapid.SampledFrom([]string{"f0", "f1", "f2", "f3"})

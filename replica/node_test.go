@@ -354,7 +354,7 @@ func TestReadsTellTheTime(t *testing.T) {
 	}
 }
 
-func TestKeepAlivesWaitForCompany(t *testing.T) {
+func TestKeepAlivesAreBatched(t *testing.T) {
 	m := newMember(t, replica.Config{})
 	s := m.open(1, 1)
 	logs := m.logs

@@ -129,7 +129,7 @@ func TestRemovalKeepsAMajority(t *testing.T) {
 	}
 }
 
-func TestTransferLead(t *testing.T) {
+func TestTransferLeadership(t *testing.T) {
 	g := three(t)
 	first := g.leader()
 	to := first%3 + 1
@@ -193,7 +193,7 @@ func TestRemovedWhileItVotes(t *testing.T) {
 }
 
 // Two leaders are asked to leave, one after the other, and nobody repeats it. Each hands over once, and then one of them leads.
-func TestLeadersThatLeaveComeToRest(t *testing.T) {
+func TestLeavingLeadersTransferOnlyOnce(t *testing.T) {
 	g := three(t)
 	for range 4 {
 		leader := g.leader()
@@ -212,8 +212,9 @@ func TestLeadersThatLeaveComeToRest(t *testing.T) {
 	}
 }
 
-// A leader that has just been elected does not know yet who has the log. That is no reason to refuse a wish: whoever has it says it again.
-func TestWishToANewLeader(t *testing.T) {
+// A new leader does not know yet which members have caught up. It must not refuse an operator's
+// request for that reason: the caller repeats the request.
+func TestOperatorRequestToANewLeader(t *testing.T) {
 	g := three(t)
 	first := g.leader()
 	g.crash(first)
@@ -234,7 +235,7 @@ func TestWishToANewLeader(t *testing.T) {
 }
 
 // Clients are told where the members are: in the first word, and again when the group has changed.
-func TestClientsKnowTheGroup(t *testing.T) {
+func TestClientsLearnTheMembers(t *testing.T) {
 	g := newGroup(t, 1, replica.Config{Self: &dlmv1.Member{Id: 1, Name: "a", Address: "one"}})
 	g.open(1, 1, 1)
 	g.join("two")

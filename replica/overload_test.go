@@ -45,7 +45,7 @@ func whileBehind(m *member, rs ...*dlmv1.Request) map[uint64]dlmv1.Reason {
 }
 
 // When too many requests wait, those that would begin something are refused, and those that keep or give back are not.
-func TestOverloadRefusesWhatBegins(t *testing.T) {
+func TestOverloadRefusesNewWork(t *testing.T) {
 	m := newMember(t, replica.Config{MaxPending: 4})
 	s := m.open(1, 1)
 	goOn := behind(m, s)

@@ -35,8 +35,8 @@ func TestWaiterAsksOnOtherConnections(t *testing.T) {
 	}
 }
 
-// What has the identity of a waiting acquire and is another request takes no effect and gets none of its answers.
-func TestWaiterIsNoOther(t *testing.T) {
+// A different request with the identity of a waiting acquire has no effect, and gets none of its answers.
+func TestOtherRequestCannotJoinAWaiter(t *testing.T) {
 	m := newMember(t, replica.Config{})
 	a, b := m.open(1, 1), m.open(2, 2)
 	first := m.call(1, acquire(a, 1, "l"))

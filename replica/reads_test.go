@@ -127,8 +127,9 @@ func TestStopDoesNotWaitForAppends(t *testing.T) {
 	}
 }
 
-// Who asks and takes nothing gets no more than fits into the window, and what he asked for costs others nothing. Once he takes, he gets all.
-func TestAnswersWaitForRoom(t *testing.T) {
+// A client that does not read gets only what fits into its window, and delays no other client. It
+// gets the rest once it reads.
+func TestAnswersWaitForTheSendWindow(t *testing.T) {
 	const window, size, reads = 64 << 10, 30 << 10, 50
 	m := newMember(t, replica.Config{ReadWindow: window})
 	s := m.open(1, 1)

@@ -115,7 +115,7 @@ func TestDiskFillsUp(t *testing.T) {
 }
 
 // An append that is in the log and does not fit into its file waits there; reads of files are refused meanwhile.
-func TestLoggedAppendWaitsForRoom(t *testing.T) {
+func TestLoggedAppendWaitsForDiskSpace(t *testing.T) {
 	m := roomy(t)
 	session := m.open(1, 'a')
 	token := m.call(1, acquire(session, 1, "x")).GetToken()

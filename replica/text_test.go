@@ -24,9 +24,9 @@ func stringsOf(m protoreflect.Message, visit func(op, text protoreflect.FieldDes
 	}
 }
 
-// TestTextThatIsNone: a string that is not UTF-8 is refused in words, for good, whatever is wrong beside it, and comes into no entry (which
+// TestInvalidUTF8IsRejected: a string that is not UTF-8 is refused in words, for good, whatever is wrong beside it, and comes into no entry (which
 // member.encodable sees): protobuf's own codec, that of other languages, could not read it.
-func TestTextThatIsNone(t *testing.T) {
+func TestInvalidUTF8IsRejected(t *testing.T) {
 	m := newMember(t, replica.Config{})
 	s := m.open(1, 1)
 	sequence := uint64(0)

@@ -11,9 +11,9 @@ import (
 	"dlm/replica"
 )
 
-// TestTroubledGroup has members removed, joined, crashed, cut off and made leaders at random, more often than the simulator does. In the end those
+// TestClusterUnderFaults has members removed, joined, crashed, cut off and made leaders at random, more often than the simulator does. In the end those
 // work that are a majority of every group that anybody knows of, and a lock has to be answered.
-func TestTroubledGroup(t *testing.T) {
+func TestClusterUnderFaults(t *testing.T) {
 	for seed := range uint64(40) {
 		(&troubled{t: t, seed: seed, r: rand.New(rand.NewPCG(seed, 1)), gone: map[uint64]bool{}}).run()
 	}

@@ -252,7 +252,7 @@ func TestConnectionEnds(t *testing.T) {
 	}
 }
 
-func TestLastWord(t *testing.T) {
+func TestFinalStatus(t *testing.T) {
 	for _, why := range []*status.Status{
 		status.New(codes.Unavailable, "the server is stopping"),
 		status.New(codes.Internal, ""),

@@ -11,7 +11,7 @@ import (
 
 // The server tells that a hold was revoked, under the token that it has since its change of mode. The answer to that has not come yet: so the hold
 // ends under the old token before the loss is confirmed.
-func TestRevokedBeforeItsChangeWasHeardOf(t *testing.T) {
+func TestRevocationOvertakesModeChange(t *testing.T) {
 	s := newScript(t, Config{})
 	session := s.open()
 	s.lock(session, "a", 5)
@@ -59,7 +59,7 @@ func TestGuardCoversAChangeInFlight(t *testing.T) {
 
 // An acquire of one more share of a lock is told that the session holds it already, under a token that nobody here knows: a change of mode was
 // quicker. That hold is not given back.
-func TestChangedHoldIsNoStray(t *testing.T) {
+func TestChangedHoldIsNotReleased(t *testing.T) {
 	s := newScript(t, Config{})
 	session := s.open()
 	shared := func() uint64 {
@@ -170,7 +170,7 @@ func TestOldTokenWhileItChanges(t *testing.T) {
 }
 
 // Whoever gives up an acquire of several locks that was granted meanwhile gives all of them back.
-func TestSeveralGivenUp(t *testing.T) {
+func TestMultiLockAcquireAbandoned(t *testing.T) {
 	s := newScript(t, Config{})
 	session := s.open()
 	call := s.e.Lock(s.now, 0, session, &dlmv1.Acquire{Lock: "a", Also: []string{"b"}})
@@ -226,7 +226,7 @@ func TestChangesOneAfterTheOther(t *testing.T) {
 }
 
 // A change that has waited for another one is held back by congestion. It is asked for in the place of the token that the hold has by then.
-func TestLaterChangeHeldBack(t *testing.T) {
+func TestLaterChangeIsDeferred(t *testing.T) {
 	s := newScript(t, Config{UnderWay: 1})
 	session := s.open()
 	s.lock(session, "a", 5)

@@ -35,7 +35,7 @@ func (s *script) wantAsked(want ...string) []*dlmv1.Request {
 	return all
 }
 
-func TestHeldBackInTurn(t *testing.T) {
+func TestThrottledCallsKeepTheirOrder(t *testing.T) {
 	s := newScript(t, Config{UnderWay: 2})
 	id := s.open()
 	for _, name := range []string{"a", "b", "patient 1", "patient 2"} {
@@ -65,7 +65,7 @@ func TestHeldBackInTurn(t *testing.T) {
 }
 
 // An acquire in the queue of its lock costs the server nothing: others may go.
-func TestQueuedIsNotUnderWay(t *testing.T) {
+func TestQueuedIsNotInFlight(t *testing.T) {
 	s := newScript(t, Config{UnderWay: 1})
 	id := s.open()
 	s.e.Lock(s.now, 0, id, acquire("a"))
@@ -77,7 +77,7 @@ func TestQueuedIsNotUnderWay(t *testing.T) {
 	s.wantAsked("b")
 }
 
-func TestHeldBackEnds(t *testing.T) {
+func TestThrottledCallEnds(t *testing.T) {
 	s := newScript(t, Config{UnderWay: 1})
 	id := s.open()
 	s.e.Lock(s.now, 0, id, acquire("a"))
@@ -126,7 +126,7 @@ func TestHeldBackEnds(t *testing.T) {
 }
 
 // What was held back and then sent may have taken effect: its caller must not be told that it was not sent.
-func TestSentIsNotCalledHeldBack(t *testing.T) {
+func TestSentCallIsNotReportedAsThrottled(t *testing.T) {
 	s := newScript(t, Config{UnderWay: 1})
 	id := s.open()
 	s.e.Lock(s.now, 0, id, acquire("a"))

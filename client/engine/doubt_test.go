@@ -56,7 +56,7 @@ func (s *script) answerAfter(d time.Duration) int {
 }
 
 // One late answer does not delay the next failover, because the leases run meanwhile.
-func TestDoubtAfterSlowAnswers(t *testing.T) {
+func TestSuspicionAfterSlowAnswers(t *testing.T) {
 	s := grouped(t, []string{"a:1"}, "a:1", "b:1")
 	s.answerAfter(1900 * time.Millisecond)
 	if s.answerAfter(minSilence+minGap/2) != 1 {

@@ -82,7 +82,7 @@ func TestLocalQueueIsInOrder(t *testing.T) {
 	}
 }
 
-func TestAbandonedAcquireIsGivenBack(t *testing.T) {
+func TestAbandonedAcquireIsReleased(t *testing.T) {
 	for name, when := range map[string]time.Duration{"before it is sent": 0, "on its way": 500 * time.Microsecond, "waiting": time.Second} {
 		t.Run(name, func(t *testing.T) {
 			w := newWorld(t, 3)

@@ -9,7 +9,7 @@ import (
 
 // A read is answered with the leader's clock. The next leader goes on from the log's last stamp, so an answer of the former one that comes late may
 // show a time that the cluster has not reached again. It says nothing about this clock.
-func TestLateReadOfAFormerLeaderTellsNothing(t *testing.T) {
+func TestLateReadOfAFormerLeaderIsIgnored(t *testing.T) {
 	for _, c := range []struct {
 		index uint64
 		held  bool

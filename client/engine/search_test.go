@@ -244,7 +244,7 @@ func TestDetourEnds(t *testing.T) {
 }
 
 // A leader that is about to stop names the next one. Clients connect to that one too, and ask it as soon as it greets them: it leads then.
-func TestNextLeaderIsMetAhead(t *testing.T) {
+func TestNextLeaderIsDialedEarly(t *testing.T) {
 	for _, leads := range []bool{true, false} {
 		s := grouped(t, []string{"a:1"}, "a:1", "b:1", "c:1")
 		link := s.e.router.Link()

@@ -37,7 +37,7 @@ func TestOvertakenAcquireKeepsTheOther(t *testing.T) {
 
 // A hold that is on its way back is given back once more, where another acquire was told of it. The one answer ends it in both places, so that the
 // lock can be had again.
-func TestHoldGivenBackInTwoPlaces(t *testing.T) {
+func TestHoldReleasedInTwoPlaces(t *testing.T) {
 	s := newScript(t, Config{})
 	session := s.open()
 	s.logged(session, s.share(session), &dlmv1.Answer{Token: 5})

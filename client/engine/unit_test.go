@@ -270,7 +270,7 @@ func TestInvalidCalls(t *testing.T) {
 
 // Two renewals are under way at once, and the second asks for less. However their answers come, what counts is the second
 // one's limit; of answers with one log position the order is not known, and the shorter limit counts.
-func TestRenewalsUnderWayAtOnce(t *testing.T) {
+func TestConcurrentRenewals(t *testing.T) {
 	const long, short = 9 * time.Second, time.Second
 	type answer struct {
 		index uint64
@@ -325,7 +325,7 @@ func TestReconnectingOftenKeepsTheSession(t *testing.T) {
 	}
 }
 
-func TestPlaceIsFreeAfterCompletionWasTold(t *testing.T) {
+func TestWindowSlotIsFreedAfterCompletionIsReported(t *testing.T) {
 	e := New(Config{}, rand.New(rand.NewPCG(4, 4)))
 	refused := func() Call { return e.Lock(0, 0, 1, acquire("x")) } // there is no such session
 	a, b := refused(), refused()

@@ -159,7 +159,7 @@ func TestLogThatFails(t *testing.T) {
 }
 
 // A service manager that waits for it learns when the server serves, and when it stops.
-func TestTellsTheManager(t *testing.T) {
+func TestNotifiesServiceManager(t *testing.T) {
 	socket := t.TempDir() + "/notify"
 	said := listenAsManager(t, socket)
 	s := launch(t, map[string]string{"NOTIFY_SOCKET": socket}, onFreePorts(t.TempDir())...)

@@ -34,7 +34,7 @@ func authority(t *testing.T) (ca string, issue func(name string, hosts ...string
 
 // Certificates of one name are all that members need to know each other by. Another certificate of the same authority makes no member, and
 // clients reach the leader through a follower.
-func TestGroupWithCertificates(t *testing.T) {
+func TestClusterWithMutualTLS(t *testing.T) {
 	ca, issue := authority(t)
 	member := func(p certs.Paths, more ...string) *server {
 		s := launch(t, nil, append([]string{

@@ -111,7 +111,7 @@ func TestUsableAgreesWithPeers(t *testing.T) {
 }
 
 // CAs are told apart by their keys: all of these have one name.
-func TestWhoIsAMember(t *testing.T) {
+func TestMemberCertificates(t *testing.T) {
 	roots := []*signed{newCA(nil, "dlm", 0, 9), newCA(nil, "dlm", 0, 9), newCA(nil, "dlm", 0, 9)}
 	rapid.Check(t, func(t *rapid.T) {
 		draw := func(name string) (root, leaf *signed) {

@@ -32,7 +32,7 @@ func (w *world) monotonic() time.Duration { w.pass(w.reading); return w.mono }
 func (w *world) boottime() time.Duration  { w.pass(w.reading); return w.mono + w.slept }
 func (w *world) offset() int64            { w.pass(w.reading); return w.day - int64(w.mono) }
 
-func TestNobodySlewsIt(t *testing.T) {
+func TestClockIsNotSlewed(t *testing.T) {
 	w := &world{raw: time.Hour, mono: 2 * time.Hour, slept: time.Minute, reading: 100 * time.Nanosecond}
 	c := newClock(w)
 	for _, w.ppm = range []int64{0, 83_333, -83_333, 50_000, -100_000} {
@@ -44,7 +44,7 @@ func TestNobodySlewsIt(t *testing.T) {
 	}
 }
 
-func TestItCountsSleep(t *testing.T) {
+func TestClockCountsSleep(t *testing.T) {
 	w := &world{raw: time.Hour, reading: 100 * time.Nanosecond}
 	c := newClock(w)
 	for _, d := range []time.Duration{time.Second, 20 * time.Millisecond, time.Hour} {
@@ -57,7 +57,7 @@ func TestItCountsSleep(t *testing.T) {
 	}
 }
 
-func TestTheTimeOfDayIsNoSleep(t *testing.T) {
+func TestWallClockStepIsNotSleep(t *testing.T) {
 	w := &world{raw: time.Hour, day: 1 << 60, reading: 100 * time.Nanosecond}
 	c := newClock(w)
 	for _, step := range []time.Duration{time.Hour, -time.Hour, time.Second, -time.Millisecond} {
@@ -71,7 +71,7 @@ func TestTheTimeOfDayIsNoSleep(t *testing.T) {
 
 // Whatever happens, in whatever order: it never goes back, never counts less than the machine's time, and is ahead by no more than is
 // spared for each sleep.
-func TestItNeverGoesBack(t *testing.T) {
+func TestClockIsMonotonic(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 2))
 	w := &world{raw: time.Hour, day: 1 << 60, reading: 100 * time.Nanosecond}
 	c := newClock(w)

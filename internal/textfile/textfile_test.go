@@ -33,7 +33,7 @@ func TestRead(t *testing.T) {
 	}
 }
 
-func TestWhatIsNoFileIsNamed(t *testing.T) {
+func TestErrorNamesNonFile(t *testing.T) {
 	dir := t.TempDir()
 	if _, err := Read(dir); err == nil || !strings.Contains(err.Error(), dir) {
 		t.Errorf("a directory: %v", err)

@@ -83,8 +83,8 @@ func TestEveryBitAndEveryLength(t *testing.T) {
 	}
 }
 
-// TestFramesOfElsewhere: good frames in another order, left out or twice are noticed.
-func TestFramesOfElsewhere(t *testing.T) {
+// TestForeignFrames: good frames in another order, left out or twice are noticed.
+func TestForeignFrames(t *testing.T) {
 	whole := sample(t)
 	var frames [][]byte
 	for at := headerSize; at < len(whole); {

@@ -192,7 +192,7 @@ func TestDiskFillsUp(t *testing.T) {
 }
 
 // Without room for the log the server does not serve, and says why; when there is room it begins by itself.
-func TestNoRoomToBegin(t *testing.T) {
+func TestStartOnAFullDisk(t *testing.T) {
 	disk := smallDisk(t)
 	free := fill(t, disk, 1<<20)
 	s, err := rig.StartServer(serverPath, filepath.Join(disk, "data"))

@@ -15,7 +15,7 @@ import (
 
 // The bash blocks of docs/cluster.md are one script that runs the operator's procedures on real
 // processes. A client holds a lock throughout, until the script destroys the quorum.
-func TestGroupBlocks(t *testing.T) {
+func TestClusterBlocks(t *testing.T) {
 	t.Parallel()
 	dir := binaries(t)
 	all := blocks(t, "docs/cluster.md", "bash")

@@ -239,7 +239,7 @@ func FuzzDecode(f *testing.F) {
 }
 
 // A message takes memory for what is there, whatever its lengths announce.
-func TestLengthsAnnounceNothing(t *testing.T) {
+func TestClaimedLengthsAllocateNothing(t *testing.T) {
 	for what, tag := range map[string]byte{"awaited": 0x2a, "an unknown field": 0xfa} {
 		b := []byte{tag}
 		if tag == 0xfa {

@@ -153,7 +153,7 @@ func TestUsage(t *testing.T) {
 }
 
 // Without a server a program says so and fails.
-func TestNobodyThere(t *testing.T) {
+func TestNoServer(t *testing.T) {
 	var out, errs bytes.Buffer
 	p, err := rig.NewProxy("127.0.0.1:1")
 	if err != nil {

@@ -11,7 +11,7 @@ import (
 )
 
 // A directory has taken the place of another one, and that cannot be made durable: both are there still.
-func TestTakenPlaceThatCannotBeSynced(t *testing.T) {
+func TestFailedSyncOfReplacementKeepsBothDirectories(t *testing.T) {
 	if os.Geteuid() != 0 {
 		t.Skip("SKIPPED: only root can become somebody who may not read a directory")
 	}

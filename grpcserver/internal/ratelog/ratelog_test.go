@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-func TestStrangersFillNoLog(t *testing.T) {
+func TestUnauthenticatedClientsCannotFloodTheLog(t *testing.T) {
 	var log bytes.Buffer
 	var s Limiter
 	for range 1000 {

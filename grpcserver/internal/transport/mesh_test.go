@@ -252,7 +252,7 @@ func TestLinkFindsItsMember(t *testing.T) {
 	})
 }
 
-func TestEndOfAProcessIsTold(t *testing.T) {
+func TestProcessExitIsReported(t *testing.T) {
 	withPipes(t, func(p *pipes) {
 		b, a := p.start(1, 2, addressB), p.start(1, 1, addressA, at(2, addressB), at(3, addressC))
 		time.Sleep(time.Second)

@@ -132,7 +132,7 @@ func TestReplacesFirst(t *testing.T) {
 
 // Five voters, one lost for good and another briefly away, do not keep the lost one when they
 // shrink.
-func TestKeepsThoseWhoComeBack(t *testing.T) {
+func TestKeepsReturningMembers(t *testing.T) {
 	s := &View{
 		Self: 5, Voters: []uint64{1, 2, 3, 4, 5}, Healthy: map[uint64]bool{2: true, 4: true, 5: true}, Leaving: map[uint64]bool{4: true},
 		SilentTicks: map[uint64]uint64{1: 400, 3: 1}, Early: true,
@@ -148,7 +148,7 @@ func TestKeepsThoseWhoComeBack(t *testing.T) {
 
 // A voter that is to leave while all others are briefly away stays until they return. Otherwise one
 // disk would hold the only copy.
-func TestWaitsForThoseWhoAreAway(t *testing.T) {
+func TestWaitsForAbsentMembers(t *testing.T) {
 	s := &View{
 		Self: 5, Voters: []uint64{1, 2, 5}, Learners: []uint64{3, 4}, Healthy: map[uint64]bool{1: true, 5: true}, Leaving: map[uint64]bool{1: true},
 		Away: map[uint64]bool{2: true, 3: true, 4: true},

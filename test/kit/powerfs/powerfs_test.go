@@ -189,7 +189,7 @@ func TestReadsWhatWasWritten(t *testing.T) {
 }
 
 // A kernel writes whole sectors back: durable bytes go with those that were being written beside them, and no others.
-func TestNeighboursAreSpoilt(t *testing.T) {
+func TestNeighborsAreCorrupted(t *testing.T) {
 	spoilt := 0
 	for range 300 {
 		d := newDisk(t)
