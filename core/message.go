@@ -11,6 +11,7 @@ import "fmt"
 //
 // Released dlm commands match three things, which should stay: the prefix "the lock was revoked: ", the
 // prefix "line " of syntax errors, and "allowed", "at most" or "shortest" where a value is out of range.
+// The Python and TypeScript libraries of release 0.4 parse a fourth: "the label has N bytes, at most M".
 type message struct {
 	format string
 	args   *[]any // a pointer, so that a rejection still fits into registers
