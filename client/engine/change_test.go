@@ -169,7 +169,7 @@ func TestOldTokenWhileItChanges(t *testing.T) {
 	}
 }
 
-// Whoever gives up an acquire of several locks that was granted meanwhile gives all of them back.
+// Abandoning a multi-lock acquire that was granted meanwhile releases all its locks.
 func TestMultiLockAcquireAbandoned(t *testing.T) {
 	s := newScript(t, Config{})
 	session := s.open()
