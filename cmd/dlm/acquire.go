@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"strings"
 	"sync"
 	"time"
 
@@ -65,7 +64,7 @@ session meanwhile.
 			show := func(v holdView) error { return out.print(v, holdTable(v)) }
 			if export != "" {
 				show = func(v holdView) error {
-					_, err := fmt.Println(dialects[string(export)].export(v, g.given(cmd)))
+					_, err := fmt.Println(dialects[string(export)].export(v, g.connectionVariables(cmd)))
 					return err
 				}
 			}
@@ -75,74 +74,54 @@ session meanwhile.
 	f.add(g, cmd, true)
 	out.add(cmd)
 	export.add(cmd)
-	cmd.Flags().Var(number{&session}, "session", "use the existing session with this `id`")
+	cmd.Flags().Var(idValue{&session}, "session", "use the existing session with this `id`")
 	return cmd
 }
 
-// oneName is the arguments' check of a verb that takes one name.
-func oneName(verb, what string) cobra.PositionalArgs {
-	return func(cmd *cobra.Command, args []string) error {
-		switch {
-		case len(args) == 0:
-			return fmt.Errorf("%s: missing %s argument; usage: %s", verb, what, strings.TrimSuffix(cmd.UseLine(), " [flags]"))
-		case len(args) > 1:
-			return fmt.Errorf("%s: expected one %s, but got %d: %s", verb, what, len(args), strings.Join(args, " "))
-		}
-		return nil
-	}
-}
-
-// maybeName is the arguments' check of a verb that goes by DLM_LOCK when it is given no name. An empty one is a script's
-// variable that is not set: that must not mean another lock.
-func maybeName(verb string) cobra.PositionalArgs {
-	return func(_ *cobra.Command, args []string) error {
-		switch {
-		case len(args) > 1:
-			return fmt.Errorf("%s: expected one lock, but got %d: %s", verb, len(args), strings.Join(args, " "))
-		case len(args) == 1 && args[0] == "":
-			return fmt.Errorf("%s: the lock name is empty; omit the argument to use DLM_LOCK", verb)
-		}
-		return nil
-	}
-}
-
-func (g *globals) runAcquire(f *lockFlags, name string, session uint64, opts []client.LockOption, show func(holdView) error) error {
-	if err := refuseOwn(session); err != nil {
+func (g *globals) runAcquire(
+	f *lockFlags, name string, session uint64, opts []client.LockOption, show func(holdView) error,
+) error {
+	if err := refuseEnclosingSession(session); err != nil {
 		return err
 	}
-	a, ok, err := g.findAbove(name)
+	a, ok, err := g.findEnclosingHold(name)
 	if err != nil {
 		return err
 	}
 	if ok {
-		if control, err := dialControl(a); err == nil { // else that dlm lock has ended, and we are what it left behind
+		// If the dial fails, this process has outlived that dlm, and needs a hold of its own.
+		if control, err := dialControl(a); err == nil {
 			control.close()
-			return &exitError{exitNotAcquired, fmt.Errorf("lock %q is already held by the enclosing 'dlm lock' (token %d); there is no need to acquire it", name, a.token)}
+			return exitErrorf(exitNotAcquired, "lock %q is already held by the enclosing 'dlm lock' (token %d); "+
+				"there is no need to acquire it", name, a.token)
 		}
 	}
 	ctx, stop := untilSignal()
 	defer stop()
 	if session != 0 {
-		return g.acquireIn(ctx, f, name, session, opts, show)
+		return g.acquireInSession(ctx, f, name, session, opts, show)
 	}
-	c, s, err := g.open(ctx, f)
+	c, s, err := g.openSession(ctx, f)
 	if err != nil {
 		return err
 	}
-	l, err := g.take(ctx, c, s, name, f, opts)
+	l, err := g.waitForLock(ctx, c, s, name, f, opts)
 	if err == nil {
 		err = g.showHold(ctx, c, s, l, f, show)
 	}
 	if err != nil {
-		_ = c.Close() // nobody would know of the hold
+		_ = c.Close() // the script has no token, so it could not release the hold
 		return err
 	}
 	c.Leave()
 	return nil
 }
 
-// showHold prints a new hold. We may have waited for long: the script gets a whole TTL.
-func (g *globals) showHold(ctx context.Context, c *client.Client, s *client.Session, l *client.Lock, f *lockFlags, show func(holdView) error) error {
+// showHold prints a new hold. It renews first, so that the script gets a full TTL even after a long
+// wait.
+func (g *globals) showHold(
+	ctx context.Context, c *client.Client, s *client.Session, l *client.Lock, f *lockFlags, show func(holdView) error,
+) error {
 	f.warnOfMissingSlots(l)
 	v, err := g.renewHold(ctx, c, s, l, f.holdLimit)
 	if err != nil {
@@ -154,68 +133,75 @@ func (g *globals) showHold(ctx context.Context, c *client.Client, s *client.Sess
 	return nil
 }
 
-// acquireIn acquires a lock in a session that a script has already. Its other commands go on meanwhile: each that takes the session over
-// ends the wait, which then begins anew. Its place in the queue is kept (keepPlace).
-func (g *globals) acquireIn(ctx context.Context, f *lockFlags, name string, session uint64, opts []client.LockOption, show func(holdView) error) error {
+// acquireInSession acquires a lock in a script's existing session. Other commands of the script may
+// attach to the session meanwhile. Each of them cancels the wait, so the loop starts it again, and
+// keepQueuePosition preserves its position in the queue.
+func (g *globals) acquireInSession(
+	ctx context.Context, f *lockFlags, name string, session uint64, opts []client.LockOption, show func(holdView) error,
+) error {
 	began := time.Now()
 	h := hold{lock: name, session: session}
-	var place sync.WaitGroup
-	defer place.Wait()
-	queue, leave := context.WithCancel(ctx)
-	defer leave()
+	var placeholder sync.WaitGroup
+	defer placeholder.Wait()
+	queueCtx, leaveQueue := context.WithCancel(ctx)
+	defer leaveQueue()
 	for first := true; ; first = false {
-		on, err := g.attachFor(ctx, f, first, session)
+		attached, err := g.attachForWait(ctx, f, first, session)
 		if err != nil {
 			return err
 		}
-		l := h.in(on.s)
+		l := h.findIn(attached.session)
 		if l != nil && first {
-			on.leave()
-			return &exitError{exitNotAcquired, fmt.Errorf("session %d already holds %q (token %d); use 'dlm renew' or 'dlm release'", session, name, h.token)}
+			attached.detach()
+			return exitErrorf(exitNotAcquired,
+				"session %d already holds %q (token %d); use 'dlm renew' or 'dlm release'", session, name, h.token)
 		}
-		if l != nil { // granted when we had to let another command have the session, or below
-			if err = g.showHold(ctx, on.c, on.s, l, f, show); err != nil {
-				giveBack(on, l)
+		if l != nil { // granted in the previous iteration, or while another command was attached
+			if err = g.showHold(ctx, attached.client, attached.session, l, f, show); err != nil {
+				abandonAcquire(attached, l)
 				return err
 			}
-			on.leave()
+			attached.detach()
 			return nil
 		}
-		on.done()
+		attached.endTurn()
 		if first && !f.try {
-			place.Go(func() { g.keepPlace(queue, f.owner, name, session, opts) })
+			placeholder.Go(func() { g.keepQueuePosition(queueCtx, f.owner, name, session, opts) })
 		}
-		_, err = g.take(ctx, on.c, on.s, name, f, opts)
+		_, err = g.waitForLock(ctx, attached.client, attached.session, name, f, opts)
 		switch {
-		case err == nil: // take the session over anew, now in our turn: nobody fences us off before the script knows of its lock
+		case err == nil:
+		// Attach again and keep the turn, so that no command fences us before the hold is printed.
 		case errors.Is(err, client.ErrFenced):
-			if f.limited {
+			if f.timedWait {
 				f.wait = max(f.wait-time.Since(began), time.Millisecond)
 				opts = append(opts[:len(opts):len(opts)], client.Wait(f.wait))
 				began = time.Now()
 			}
 		default:
-			giveBack(on, nil)
+			abandonAcquire(attached, nil)
 			return err
 		}
-		on.c.Leave()
+		attached.client.Leave()
 	}
 }
 
-// giveBack leaves a script's session as it was.
-func giveBack(on *loan, l *client.Lock) {
+// abandonAcquire undoes an acquire or a pending upgrade in a script's session, and detaches. l is the
+// lock to release, or nil.
+func abandonAcquire(attached *attachment, l *client.Lock) {
 	ctx, cancel := context.WithTimeout(context.Background(), releaseTimeout)
 	defer cancel()
 	if l != nil {
 		_ = l.Unlock(ctx)
 	}
-	settle(ctx, on.s)
-	on.leave()
+	flushRequests(ctx, attached.session)
+	attached.detach()
 }
 
-// settle waits until what the library still had to say has arrived: the cancel of an acquire that was given up, and the
-// release if that was granted all the same. Each goes ahead of the request that is answered here.
-func settle(ctx context.Context, s *client.Session) {
+// flushRequests waits until the server has the client library's background requests: the cancellation
+// of an abandoned acquire, and then the release if the lock was granted anyway. Each of the two is
+// sent ahead of one keep-alive.
+func flushRequests(ctx context.Context, s *client.Session) {
 	for range 2 {
 		if _, err := s.Request(ctx, "settle", keepAlive()); err != nil {
 			return
@@ -228,19 +214,21 @@ func keepAlive() *dlmv1.Request {
 }
 
 // renewHold renews the session and, unless limit is 0, the hold limit.
-func (g *globals) renewHold(ctx context.Context, c *client.Client, s *client.Session, l *client.Lock, limit time.Duration) (holdView, error) {
-	ask, cancel := g.bounded(ctx)
+func (g *globals) renewHold(
+	ctx context.Context, c *client.Client, s *client.Session, l *client.Lock, limit time.Duration,
+) (holdView, error) {
+	callCtx, cancel := g.withTimeout(ctx)
 	defer cancel()
 	var err error
 	if limit > 0 {
-		err = l.Renew(ask, limit)
+		err = l.Renew(callCtx, limit)
 	} else {
-		_, err = s.Request(ask, "renew", keepAlive())
+		_, err = s.Request(callCtx, "renew", keepAlive())
 	}
 	if err != nil {
 		return holdView{}, err
 	}
-	v, ok, err := look(ctx, c, l.Name(), l.Token())
+	v, ok, err := readHold(ctx, c, l.Name(), l.Token())
 	if err != nil {
 		end, held := l.LeaseEnd()
 		v, ok, err = localView(l.Name(), l.Token(), s.ID(), l.Shared(), end-steady.Now()), held, nil
@@ -248,7 +236,7 @@ func (g *globals) renewHold(ctx context.Context, c *client.Client, s *client.Ses
 	}
 	if !ok {
 		h := hold{lock: l.Name(), session: s.ID(), token: l.Token()}
-		err = h.lost(ctx, g, s)
+		err = h.lossError(ctx, g, s)
 	}
 	return v, err
 }
@@ -259,7 +247,8 @@ func holdTable(v holdView) func(w io.Writer) {
 		if v.limited {
 			left += " (hold limit)"
 		}
-		pairs(w, "lock", human.Printable(v.Lock), "token", v.Token, "session", v.Session, "mode", v.Mode, "ends in", left)
+		pairs(w, "lock", human.Printable(v.Lock), "token", v.Token, "session", v.Session, "mode", v.Mode,
+			"ends in", left)
 		if len(v.Slots) > 0 {
 			pairs(w, "slots", joinSlots(v.Slots))
 		}

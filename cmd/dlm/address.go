@@ -10,8 +10,8 @@ import (
 	"dlm/internal/reach"
 )
 
-// checkServers refuses what cannot be an address of a server. It would be tried until --connect-timeout otherwise, as one whose name is not
-// known yet. What has another scheme is gRPC's to judge.
+// checkServers rejects malformed addresses. The client would otherwise retry them until
+// --connect-timeout, like host names that do not resolve yet. gRPC validates its own schemes.
 func checkServers(text string) error {
 	if strings.Trim(text, ", \t") == "" {
 		return errors.New("it is empty; name a server, or unset it to use the default")
@@ -27,19 +27,23 @@ func checkServers(text string) error {
 	return nil
 }
 
-// onlyForGRPC is an address with a scheme, which gRPC reads and nobody else.
-func onlyForGRPC(a string) bool {
-	return strings.Contains(a, "://") || strings.HasPrefix(a, "unix:") || strings.HasPrefix(a, "unix-abstract:") || strings.HasPrefix(a, "dns:") && strings.Count(a, ":") > 1
+// hasGRPCScheme reports whether the address has a scheme that only gRPC can resolve.
+func hasGRPCScheme(a string) bool {
+	if strings.HasPrefix(a, "dns:") && strings.Count(a, ":") > 1 { // dns:50051 is a host and a port
+		return true
+	}
+	return strings.Contains(a, "://") || strings.HasPrefix(a, "unix:") || strings.HasPrefix(a, "unix-abstract:")
 }
 
 func checkServer(a string) error {
 	const form = "expected HOST:PORT, such as 127.0.0.1:50051"
 	a, _ = reach.CutHTTPS(a)
 	scheme, rest, ok := strings.Cut(a, "://")
+	isScheme := func(name string) bool { return ok && strings.EqualFold(scheme, name) }
 	switch {
-	case ok && (strings.EqualFold(scheme, "http") || strings.EqualFold(scheme, "tcp") || strings.EqualFold(scheme, "grpc")):
+	case isScheme("http"), isScheme("tcp"), isScheme("grpc"):
 		return fmt.Errorf("%s, without %s://: %s", form, scheme, strings.TrimRight(rest, "/"))
-	case onlyForGRPC(a):
+	case hasGRPCScheme(a):
 		return nil
 	case strings.ContainsAny(a, "\"'` \t"):
 		return fmt.Errorf("%s; the address contains quotes or spaces", form)

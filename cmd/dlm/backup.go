@@ -9,7 +9,6 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -37,16 +36,19 @@ type backupView struct {
 
 func newBackupView(name string, bytes int64, h grpcserver.BackupHeader) backupView {
 	return backupView{
-		Backup: name, Bytes: bytes, ClusterID: fmt.Sprintf("%x", h.ClusterID), MemberID: fmt.Sprintf("%016x", h.MemberID),
-		Index: h.Index, Term: h.Term, ClusterTime: secs(time.Duration(h.Stamp)), LastToken: h.LastToken, Files: h.Files, FileBytes: h.FileBytes,
+		Backup: name, Bytes: bytes, ClusterID: fmt.Sprintf("%x", h.ClusterID),
+		MemberID: fmt.Sprintf("%016x", h.MemberID), Index: h.Index, Term: h.Term,
+		ClusterTime: secs(time.Duration(h.Stamp)), LastToken: h.LastToken, Files: h.Files, FileBytes: h.FileBytes,
 		Sessions: h.Sessions, Locks: h.Locks,
 	}
 }
 
 func (v backupView) table(w io.Writer) {
-	pairs(w, "backup", human.Printable(v.Backup), "bytes", v.Bytes, "cluster", v.ClusterID, "member", v.MemberID, "index", v.Index,
-		"term", v.Term, "cluster time", human.Span(time.Duration(v.ClusterTime*float64(time.Second))), "last token", v.LastToken,
-		"files", fmt.Sprintf("%d of %d bytes", v.Files, v.FileBytes), "not in it", fmt.Sprintf("%s, %s", count(int(v.Sessions), "session"), count(int(v.Locks), "lock")))
+	pairs(w, "backup", human.Printable(v.Backup), "bytes", v.Bytes, "cluster", v.ClusterID, "member", v.MemberID,
+		"index", v.Index, "term", v.Term,
+		"cluster time", human.Span(time.Duration(v.ClusterTime*float64(time.Second))), "last token", v.LastToken,
+		"files", fmt.Sprintf("%d of %d bytes", v.Files, v.FileBytes),
+		"not in it", fmt.Sprintf("%s, %s", count(int(v.Sessions), "session"), count(int(v.Locks), "lock")))
 }
 
 func newBackup(g *globals) *cobra.Command {
@@ -79,16 +81,16 @@ backup and exits with 74.`,
 		RunE: func(_ *cobra.Command, args []string) error {
 			ctx, stop := untilSignal()
 			defer stop()
-			take := func(w io.Writer) error {
+			write := func(w io.Writer) error {
 				if data != "" {
 					return backupDir(ctx, data, w)
 				}
 				return g.backupOnce(ctx, w)
 			}
 			if args[0] == "-" {
-				return take(os.Stdout)
+				return write(os.Stdout)
 			}
-			v, err := backupToFile(args[0], force, take)
+			v, err := backupToFile(args[0], force, write)
 			if err != nil {
 				if cause := context.Cause(ctx); cause != nil {
 					return cause
@@ -104,7 +106,7 @@ backup and exits with 74.`,
 	return cmd
 }
 
-// backup has one of the servers send a backup. --connect-timeout bounds the wait for its first bytes.
+// backup streams a backup from a server to w. --connect-timeout bounds the wait for the first bytes.
 func (g *globals) backup(ctx context.Context, w io.Writer) error {
 	c, err := g.dial()
 	if err != nil {
@@ -117,16 +119,17 @@ func (g *globals) backup(ctx context.Context, w io.Writer) error {
 func backupDir(ctx context.Context, dir string, w io.Writer) error {
 	err := grpcserver.BackupDir(ctx, dir, func(b []byte) error { _, err := w.Write(b); return err })
 	if errors.Is(err, grpcserver.ErrNoStore) {
-		return &exitError{exitAbsent, fmt.Errorf("%s is not a server's data directory", human.Printable(dir))}
+		return exitErrorf(exitAbsent, "%s is not a server's data directory", human.Printable(dir))
 	}
 	return err
 }
 
-// backupTo makes the file under another name, and gives it its own when it is whole, on the disk and verified.
-func backupTo(name string, force bool, take func(io.Writer) error) (v backupView, err error) {
+// backupTo writes a temporary file, and renames it once it is complete, synced and verified.
+func backupTo(name string, force bool, write func(io.Writer) error) (v backupView, err error) {
 	exists := fmt.Errorf("%s already exists; choose another name, or use --force to replace it", human.Printable(name))
 	if info, err := os.Stat(name); err == nil && info.IsDir() {
-		return v, fmt.Errorf("%s is a directory; specify a file, such as %s", human.Printable(name), human.Printable(filepath.Join(name, "dlm.backup")))
+		return v, fmt.Errorf("%s is a directory; specify a file, such as %s",
+			human.Printable(name), human.Printable(filepath.Join(name, "dlm.backup")))
 	}
 	if _, err := os.Lstat(name); err == nil && !force {
 		return v, exists
@@ -144,7 +147,7 @@ func backupTo(name string, force bool, take func(io.Writer) error) (v backupView
 			err = errors.Join(err, e)
 		}
 	}()
-	if err := take(f); err != nil {
+	if err := write(f); err != nil {
 		return v, err
 	}
 	if err := wholefile.Finish(f); err != nil {
@@ -157,164 +160,21 @@ func backupTo(name string, force bool, take func(io.Writer) error) (v backupView
 	case errors.Is(err, fs.ErrExist) && !force:
 		err = exists
 	case errors.Is(err, errors.ErrUnsupported):
-		err = fmt.Errorf("%w\nThis file system cannot rename files. Use 'dlm backup - > FILE', and verify it with 'dlm restore FILE --check'", err)
+		err = fmt.Errorf("%w\nThis file system cannot rename files. Use 'dlm backup - > FILE', "+
+			"and verify it with 'dlm restore FILE --check'", err)
 	}
 	return v, err
 }
 
-// verifyWritten opens the temporary file anew, because some shares cannot read a file that is being written.
+// verifyWritten reopens the temporary file, because some network shares cannot read a file that is
+// open for writing.
 func verifyWritten(temp, name string) (backupView, error) {
 	f, err := os.Open(temp)
 	if err != nil {
 		return backupView{}, err
 	}
 	defer func() { _ = f.Close() }()
-	in := &counter{r: f}
+	in := &countingReader{r: f}
 	h, err := grpcserver.CheckBackup(bufio.NewReaderSize(in, 1<<20))
 	return newBackupView(name, in.n, h), err
-}
-
-// restoredView is what a restore has made, as printed.
-type restoredView struct {
-	Dir          string      `json:"dir" doc:"the new data directory"`
-	Checked      bool        `json:"checked" doc:"true with --check"`
-	NewClusterID string      `json:"new_cluster_id,omitempty" doc:"ID of the new cluster, in hexadecimal"`
-	FirstToken   uint64      `json:"first_token,omitempty" doc:"lowest token that the new cluster will grant"`
-	From         *backupView `json:"from" doc:"summary of the backup"`
-}
-
-func newRestore(*globals) *cobra.Command {
-	var out format
-	var data string
-	var floor uint64
-	var check bool
-	cmd := &cobra.Command{
-		Use:   "restore BACKUP",
-		Short: "Create a data directory from a backup",
-		Long: `Creates a data directory from BACKUP, a file written by 'dlm backup', or from standard input if
-BACKUP is -. The directory must be empty or not exist. Start the server on it as usual. If you
-are root, the files belong to the owner of the directory, or of its parent if it does not exist.
-
-A restore brings back the stored files, their lock bindings, the limits and the permissions. Sessions,
-locks and all changes after the backup are lost. The cluster gets a new ID, which tells clients that
-their locks are gone. First stop the old servers permanently, then wait for the longest TTL in use:
-until then, a partitioned client may believe that it still holds a lock.
-
-Tokens are never reused. They continue above the backup's last token and above the wall clock in
-milliseconds times 2048. If this machine's clock may be wrong, set --token-floor above every token that
-was ever granted.
-
---check only verifies the backup and prints a summary. The exit code is 74 if the backup is corrupt.`,
-		Example: `  dlm restore dlm.backup --check
-  dlm restore dlm.backup --data ./restored
-  gunzip < dlm.backup.gz | dlm restore - --data ./restored`,
-		Args: oneName("restore", "backup"),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			if check == (data != "") {
-				return usagef("restore: specify exactly one of --data and --check")
-			}
-			if check && floor != 0 {
-				return usagef("restore: --token-floor cannot be combined with --check")
-			}
-			if floor > grpcserver.MaxTokenFloor {
-				return usagef("restore: --token-floor must be at most %d, so that tokens are exact in a float64", uint64(grpcserver.MaxTokenFloor))
-			}
-			v, err := restore(args[0], data, floor)
-			if err != nil {
-				return restoreError(err)
-			}
-			return out.print(v, v.table)
-		},
-	}
-	out.add(cmd)
-	cmd.Flags().StringVar(&data, "data", "", "`directory` to create; must be empty or not exist")
-	cmd.Flags().Uint64Var(&floor, "token-floor", 0, "grant no `token` below this one")
-	cmd.Flags().BoolVar(&check, "check", false, "only verify the backup and print a summary")
-	return cmd
-}
-
-func (v restoredView) table(w io.Writer) {
-	v.From.table(w)
-	if v.Checked {
-		line(w)
-		line(w, "the backup is intact")
-		return
-	}
-	line(w)
-	pairs(w, "restored to", human.Printable(v.Dir), "new cluster", v.NewClusterID, "first token", v.FirstToken)
-}
-
-// restore reads a file twice, so that damage is found before anything is made; a stream only once.
-func restore(name, dir string, floor uint64) (v restoredView, err error) {
-	v = restoredView{Dir: dir, Checked: dir == "", From: &backupView{Backup: name}}
-	in := os.Stdin
-	if name != "-" {
-		if in, err = os.Open(name); err != nil {
-			return v, err
-		}
-		defer func() { _ = in.Close() }()
-	}
-	count := &counter{r: in}
-	if packed := packedWith(in); packed != "" {
-		if name == "-" {
-			return v, fmt.Errorf("the input is compressed; pipe it through %s first", packed)
-		}
-		return v, fmt.Errorf("%s is compressed; use '%s < %s | dlm restore -'", human.Printable(name), packed, human.Printable(name))
-	}
-	if name != "-" || v.Checked {
-		h, err := grpcserver.CheckBackup(bufio.NewReaderSize(count, 1<<20))
-		if err != nil {
-			return v, err
-		}
-		*v.From = newBackupView(name, count.n, h)
-		if v.Checked {
-			return v, nil
-		}
-		if _, err := in.Seek(0, io.SeekStart); err != nil {
-			return v, err
-		}
-		count.n = 0
-	}
-	r, err := grpcserver.Restore(dir, bufio.NewReaderSize(count, 1<<20), floor)
-	if err != nil {
-		return v, err
-	}
-	*v.From = newBackupView(name, count.n, r.From)
-	v.NewClusterID, v.FirstToken = fmt.Sprintf("%x", r.ClusterID), r.FirstToken
-	return v, nil
-}
-
-// packedWith is the program that unpacks a file, by how it begins; "" if it is not packed, or a stream.
-func packedWith(f *os.File) string {
-	head := make([]byte, 6)
-	n, _ := f.ReadAt(head, 0)
-	for magic, program := range map[string]string{"\x1f\x8b": "gunzip", "\x28\xb5\x2f\xfd": "unzstd", "\xfd7zXZ\x00": "unxz", "BZh": "bunzip2"} {
-		if strings.HasPrefix(string(head[:n]), magic) {
-			return program
-		}
-	}
-	return ""
-}
-
-type counter struct {
-	r io.Reader
-	n int64
-}
-
-func (c *counter) Read(b []byte) (int, error) {
-	n, err := c.r.Read(b)
-	c.n += int64(n)
-	return n, err
-}
-
-func restoreError(err error) error {
-	switch {
-	case errors.As(err, new(*grpcserver.BackupDamage)):
-		return &exitError{exitDamaged, err}
-	case errors.Is(err, grpcserver.ErrClock):
-		return fmt.Errorf("%w (--token-floor)", err)
-	case errors.Is(err, fs.ErrExist):
-		return fmt.Errorf("%w\nA restore needs an empty directory. Move the existing data aside with 'dlm members set-aside', or choose another directory", err)
-	}
-	return err
 }

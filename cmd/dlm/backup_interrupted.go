@@ -28,8 +28,8 @@ func (e *interruptedBackup) Error() string {
 	return fmt.Sprintf("the backup was interrupted after %d bytes, because %s", e.bytes, cause)
 }
 
-// backupOnce is backup, and finds out why one that had begun broke off. A leader that steps down
-// just closes its connections, so only the next one can tell.
+// backupOnce calls backup, and diagnoses an interruption. A leader that steps down just closes its
+// connections, so only the next leader's term reveals the change.
 func (g *globals) backupOnce(ctx context.Context, w io.Writer) error {
 	out := &headWriter{w: w}
 	err := g.backup(ctx, out)
@@ -37,19 +37,20 @@ func (g *globals) backupOnce(ctx context.Context, w io.Writer) error {
 	if !errors.Is(err, client.ErrUnavailable) || headerErr != nil || ctx.Err() != nil {
 		return err
 	}
-	return g.with(func(ctx context.Context, c *client.Client) error {
+	return g.call(func(ctx context.Context, c *client.Client) error {
 		status, err := c.Status(ctx)
 		if err != nil && !isDenied(err) {
 			return fmt.Errorf("the backup was interrupted: %w", err)
 		}
-		return &exitError{exitUnreachable, &interruptedBackup{leaderChanged: status.GetTerm() > header.Term, bytes: out.bytes}}
+		interrupted := &interruptedBackup{leaderChanged: status.GetTerm() > header.Term, bytes: out.bytes}
+		return &exitError{exitUnreachable, interrupted}
 	})
 }
 
-// backupToFile is backupTo, and starts over after an interruption.
-func backupToFile(name string, force bool, take func(io.Writer) error) (backupView, error) {
+// backupToFile calls backupTo, and starts over after an interruption.
+func backupToFile(name string, force bool, write func(io.Writer) error) (backupView, error) {
 	for attempt := 1; ; attempt++ {
-		v, err := backupTo(name, force, take)
+		v, err := backupTo(name, force, write)
 		if !errors.As(err, new(*interruptedBackup)) || attempt == backupAttempts {
 			return v, err
 		}

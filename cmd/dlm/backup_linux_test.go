@@ -10,8 +10,8 @@ import (
 	"testing"
 )
 
-// TestBackupAndRestore goes the whole way: a backup under load, the loss of the server, a restore, and what became of files,
-// sessions and tokens.
+// A backup taken under load restores the files. Old sessions and tokens are invalid afterwards, and
+// new tokens are higher.
 func TestBackupAndRestore(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -29,12 +29,12 @@ func TestBackupAndRestore(t *testing.T) {
 		head -c 700000 /dev/urandom > want
 		dlm append journal big < want
 		dlm append journal small --data kept
-		( for i in $(seq 20); do dlm append journal small --data "after$i"; done ) &
+		( for i in $(seq 20); do dlm append journal small --data "after$i"; done ) & appends=$!
 		dlm backup whole.backup -o json > made
-		wait
+		wait $appends
 		dlm backup - > stream.backup
 		dlm restore stream.backup --check | grep -q 'the backup is intact'
-		! dlm backup whole.backup 2> err
+		exits 1 dlm backup whole.backup 2> err
 		grep -q -- --force err
 		dlm backup whole.backup --force
 		dlm backup again.backup
@@ -46,7 +46,8 @@ func TestBackupAndRestore(t *testing.T) {
 	stop()
 	must(addr, `
 		dlm backup offline.backup --data data
-		test "$(dlm restore offline.backup --check -o json | grep -c file_bytes)" = 1
+		dlm restore offline.backup --check -o json > offline.json
+		test "$(grep -c file_bytes offline.json)" = 1
 		dlm restore whole.backup --data restored -o json > restored.json
 		mkdir piped
 		echo locks > piped/SITE # all that a server leaves that has never joined
@@ -63,12 +64,13 @@ func TestBackupAndRestore(t *testing.T) {
 	must(addr, `
 		dlm cat big | cmp - want
 		dlm cat small | grep -q ^keptafter1after2
-		! dlm check journal $(cat token)
+		exits 70 dlm check journal $(cat token)
 		code=0; DLM_SESSION=$(cat session) DLM_LOCK=journal DLM_TOKEN=$(cat token) dlm renew 2> err || code=$?
 		test $code = 70
 		grep -q 'lost when the cluster was restored' err
 		dlm sessions -o json | grep -q '^\[\]$'
-		test $(dlm lock journal -- sh -c 'echo $DLM_TOKEN') -gt $(cat token)
+		new=$(dlm lock journal -- sh -c 'echo $DLM_TOKEN')
+		test "$new" -gt "$(cat token)"
 		dlm append journal small --data more`)
 }
 
@@ -121,7 +123,8 @@ func TestRestoreRefusals(t *testing.T) {
 	}
 }
 
-// A backup to a stream cannot start over, so it names the change of leader. One to a file ends whole.
+// A backup to a stream cannot start over, so it reports the change of leader. A backup to a file is
+// retried.
 func TestBackupDuringTransfer(t *testing.T) {
 	t.Parallel()
 	a, _ := startMember(t)

@@ -50,7 +50,8 @@ measured side by side. With -o json, prints the options, every run and the media
 		RunE: func(cmd *cobra.Command, args []string) error {
 			o.Server = g.server
 			var err error
-			if o.Client, err = g.keys.options(); err != nil {
+			o.Client, err = g.credentials.options()
+			if err != nil {
 				return err
 			}
 			if len(args) == 1 {
@@ -62,7 +63,7 @@ measured side by side. With -o json, prints the options, every run and the media
 			ctx, stop := signal.NotifyContext(cmd.Context(), os.Interrupt)
 			defer stop()
 			if beside != "" {
-				return measureBeside(ctx, o, beside, out, os.Stdout)
+				return compareServers(ctx, o, beside, out, os.Stdout)
 			}
 			return benchmark(ctx, g, o, out, os.Stdout)
 		},
@@ -71,7 +72,8 @@ measured side by side. With -o json, prints the options, every run and the media
 	f := cmd.Flags()
 	f.SortFlags = false
 	f.IntVar(&o.Workers, "workers", o.Workers, "number of concurrent operations")
-	f.IntVar(&o.Sessions, "sessions", o.Sessions, "number of sessions (0 = one per connection, or one per worker if they contend for one lock)")
+	f.IntVar(&o.Sessions, "sessions", o.Sessions,
+		"number of sessions (0 = one per connection, or one per worker if they contend for one lock)")
 	f.IntVar(&o.Connections, "connections", o.Connections, "number of connections")
 	f.Float64Var(&o.Rate, "rate", o.Rate, "operations to start per second (0 = closed loop)")
 	f.DurationVar(&o.Deadline, "deadline", o.Deadline, "timeout of each operation (0 = none)")
@@ -97,8 +99,12 @@ func completeWorkload(_ *cobra.Command, args []string, _ string) ([]string, cobr
 }
 
 func benchmark(ctx context.Context, g *globals, o loadgen.Options, out format, w io.Writer) error {
-	// One answer first, so that a server that is not there is an error and not a result.
-	if err := g.with(func(ctx context.Context, c *client.Client) error { _, err := c.Status(ctx); return err }); err != nil {
+	// Probe first, so that an unreachable server is reported as an error instead of a measurement.
+	probe := func(ctx context.Context, c *client.Client) error {
+		_, err := c.Status(ctx)
+		return err
+	}
+	if err := g.call(probe); err != nil {
 		return err
 	}
 	var table *tabwriter.Writer
@@ -110,7 +116,7 @@ func benchmark(ctx context.Context, g *globals, o loadgen.Options, out format, w
 	report, err := loadgen.Load(ctx, o, func(r loadgen.Run) {
 		n++
 		if table != nil {
-			row(table, fmt.Sprint(n), r)
+			benchRow(table, fmt.Sprint(n), r)
 		}
 	})
 	if err != nil {
@@ -121,15 +127,17 @@ func benchmark(ctx context.Context, g *globals, o loadgen.Options, out format, w
 		e.SetIndent("", "  ")
 		return e.Encode(report)
 	}
-	row(table, "median", report.Median)
+	benchRow(table, "median", report.Median)
 	if err := table.Flush(); err != nil {
 		return err
 	}
 	m := report.Median
 	if m.Alive > 0 {
-		fmt.Fprintf(w, "%s: %d sessions kept alive over %d connections, in %d runs of %v", o.Workload, m.Alive, o.Connections, o.Runs, o.Duration)
+		fmt.Fprintf(w, "%s: %d sessions kept alive over %d connections, in %d runs of %v",
+			o.Workload, m.Alive, o.Connections, o.Runs, o.Duration)
 	} else {
-		fmt.Fprintf(w, "%s: %.0f ops/s (%.0f to %.0f in %d runs of %v)", o.Workload, m.Rate, report.LeastRate, report.MostRate, o.Runs, o.Duration)
+		fmt.Fprintf(w, "%s: %.0f ops/s (%.0f to %.0f in %d runs of %v)",
+			o.Workload, m.Rate, report.LeastRate, report.MostRate, o.Runs, o.Duration)
 	}
 	if m.OwnerChanges > 0 {
 		fmt.Fprintf(w, ", %.0f owner changes/s", m.OwnerChanges)
@@ -144,7 +152,7 @@ func benchmark(ctx context.Context, g *globals, o loadgen.Options, out format, w
 	return nil
 }
 
-func row(w io.Writer, name string, r loadgen.Run) {
+func benchRow(w io.Writer, name string, r loadgen.Run) {
 	var failed uint64
 	for _, n := range r.Errors {
 		failed += n

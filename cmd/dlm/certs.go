@@ -54,7 +54,7 @@ with ca.key can impersonate any client or server, so do not store it on the serv
 				return err
 			}
 			warnIfExposed(made.Key)
-			return tell(cmd.OutOrStdout(),
+			return printLines(cmd.OutOrStdout(),
 				made.Cert+"  CA certificate: copy it to every server and client",
 				made.Key+"  CA key: keep it secret, and do not store it on the servers",
 				"",
@@ -76,8 +76,9 @@ func newCertsIssue() *cobra.Command {
 operators see and permissions refer to. It may be a URI such as spiffe://example.org/billing.
 
 With --host, the certificate is for servers. All members of a cluster must use the same NAME, because
-they reject peers with any other. They can share one certificate that lists all hosts, or each have its own. To issue one for each server, copy
-ca.crt and ca.key into a separate --dir for each, because all of them are named NAME.crt.
+they reject peers with any other. They can share one certificate that lists all hosts, or each have its
+own. To issue one for each server, copy ca.crt and ca.key into a separate --dir for each, because all
+of them are named NAME.crt.
 
 To renew a certificate, use --overwrite, which keeps its hosts unless you pass --host. Running
 programs reload the files without dropping connections.`,
@@ -98,24 +99,27 @@ programs reload the files without dropping connections.`,
 			until := "; valid until " + cert.NotAfter.Local().Format(time.DateOnly)
 			hosts := certs.Hosts(cert)
 			if len(hosts) == 0 {
-				return tell(cmd.OutOrStdout(),
+				return printLines(cmd.OutOrStdout(),
 					fmt.Sprintf("%s, %s  for the client %s%s", made.Cert, made.Key, args[0], until),
 					"",
 					"Next, on the client:",
-					fmt.Sprintf("  export DLM_CA=%s DLM_CERT=%s DLM_KEY=%s", quoted(ca), quoted(made.Cert), quoted(made.Key)))
+					fmt.Sprintf("  export DLM_CA=%s DLM_CERT=%s DLM_KEY=%s",
+						shellQuote(ca), shellQuote(made.Cert), shellQuote(made.Key)))
 			}
-			return tell(cmd.OutOrStdout(),
+			return printLines(cmd.OutOrStdout(),
 				fmt.Sprintf("%s, %s  for servers on %s%s", made.Cert, made.Key, strings.Join(hosts, ", "), until),
 				"",
 				"Next, give each server these flags (the members of a cluster also need --join):",
-				fmt.Sprintf("  dlm-server --tls-cert %s --tls-key %s --tls-client-ca %s", quoted(made.Cert), quoted(made.Key), quoted(ca)),
+				fmt.Sprintf("  dlm-server --tls-cert %s --tls-key %s --tls-client-ca %s",
+					shellQuote(made.Cert), shellQuote(made.Key), shellQuote(ca)),
 				"Then issue a certificate for each client:",
 				"  dlm certs issue NAME"+dirFlag(dir))
 		},
 	}
 	addCertsFlags(cmd, &dir, &r.Lifetime)
 	f := cmd.Flags()
-	f.StringSliceVar(&r.Hosts, "host", nil, "comma-separated host names and IP addresses of the servers; localhost is always included")
+	f.StringSliceVar(&r.Hosts, "host", nil,
+		"comma-separated host names and IP addresses of the servers; localhost is always included")
 	f.BoolVar(&r.Replace, "overwrite", false, "replace an existing certificate with that name")
 	return cmd
 }
@@ -124,36 +128,43 @@ func addCertsFlags(cmd *cobra.Command, dir *string, lifetime *time.Duration) {
 	f := cmd.Flags()
 	f.SortFlags = false
 	f.StringVar(dir, "dir", *dir, "`directory` of the CA")
-	f.Var(someTime{duration{lifetime}}, "valid", "validity period, such as 90d")
+	f.Var(positiveDuration{duration{lifetime}}, "valid", "validity period, such as 90d")
 }
 
-// dirFlag repeats a directory that is not the default.
+// dirFlag returns the --dir flag for a suggested command, or "" for the default directory.
 func dirFlag(dir string) string {
 	if dir == certsDir {
 		return ""
 	}
-	return " --dir " + quoted(dir)
+	return " --dir " + shellQuote(dir)
 }
 
-// quoted is a word for a shell.
-func quoted(word string) string {
-	if !strings.ContainsFunc(word, func(r rune) bool {
-		return !strings.ContainsRune("/._-+:@%,=", r) && (r < '0' || r > '9') && (r < 'A' || r > 'Z') && (r < 'a' || r > 'z')
-	}) {
+// shellQuote quotes a word for a POSIX shell, if necessary.
+func shellQuote(word string) string {
+	if !strings.ContainsFunc(word, needsQuoting) {
 		return word
 	}
 	return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
 }
 
-func tell(w io.Writer, lines ...string) error {
+func needsQuoting(r rune) bool {
+	switch {
+	case '0' <= r && r <= '9', 'A' <= r && r <= 'Z', 'a' <= r && r <= 'z':
+		return false
+	}
+	return !strings.ContainsRune("/._-+:@%,=", r)
+}
+
+func printLines(w io.Writer, lines ...string) error {
 	_, err := fmt.Fprintln(w, strings.Join(lines, "\n"))
 	return err
 }
 
-// warnIfExposed tells of a key on a file system that ignores modes, such as FAT or an SMB share.
-// On Windows the mode says nothing about who can read a file.
+// warnIfExposed warns about a key on a file system that ignores modes, such as FAT or an SMB share. On
+// Windows the mode says nothing about who can read a file.
 func warnIfExposed(key string) {
 	if info, err := os.Stat(key); err == nil && info.Mode()&0o004 != 0 && runtime.GOOS != "windows" {
-		fmt.Fprintf(stderr, "dlm: warning: this file system lets every user read %s; move the key to a private directory\n", key)
+		fmt.Fprintf(stderr,
+			"dlm: warning: this file system lets every user read %s; move the key to a private directory\n", key)
 	}
 }

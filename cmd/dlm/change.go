@@ -12,14 +12,14 @@ import (
 	"dlm/client"
 )
 
-// changeFlags say what a hold is to become.
+// changeFlags select the new mode of a hold.
 type changeFlags struct {
 	lockFlags
 	exclusive bool
 }
 
 func newChange(g *globals) *cobra.Command {
-	which, f := &holdFlags{}, &changeFlags{}
+	selector, f := &holdFlags{}, &changeFlags{}
 	var out format
 	var export exportFlag
 	cmd := &cobra.Command{
@@ -39,28 +39,29 @@ unchanged.
 ` + exitCodeHelp,
 		Example: `  e=$(dlm change --shared --export) || exit; eval "$e"
   e=$(dlm change --exclusive --wait 10s --export) || exit; eval "$e"`,
-		Args:              maybeName("change"),
+		Args:              optionalLockName("change"),
 		ValidArgsFunction: g.completeLock,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			name := strings.Join(args, "")
-			opts, err := f.check(cmd)
+			opts, err := f.changeOptions(cmd)
 			if err != nil {
 				return err
 			}
 			if export != "" && cmd.Flags().Changed("output") {
 				return usagef("--export cannot be combined with -o")
 			}
-			h, err := which.find(name)
+			h, err := selector.find(name)
 			if err != nil {
 				return err
 			}
-			if _, ok, err := g.findAbove(h.lock); ok && which.session == 0 {
+			if _, ok, err := g.findEnclosingHold(h.lock); ok && selector.session == 0 {
 				if err != nil {
 					return err
 				}
-				return usagef("cannot change the mode of %q, which the enclosing 'dlm lock' holds\nAcquire the lock with 'dlm acquire' instead", h.lock)
+				return usagef("cannot change the mode of %q, which the enclosing 'dlm lock' holds\n"+
+					"Acquire the lock with 'dlm acquire' instead", h.lock)
 			}
-			if h, err = which.mustFind(name); err != nil {
+			if h, err = selector.findAttachable(name); err != nil {
 				return err
 			}
 			v, err := g.runChange(h, f, opts)
@@ -72,20 +73,23 @@ unchanged.
 				if export == "" {
 					return out.print(v, holdTable(v))
 				}
-				_, err := fmt.Println(dialects[string(export)].export(v, g.given(cmd)))
+				_, err := fmt.Println(dialects[string(export)].export(v, g.connectionVariables(cmd)))
 				return err
 			})
 			if err != nil {
-				return fmt.Errorf("lock %q is now held with token %d, but the result could not be printed: %w", v.Lock, v.Token, err)
+				return fmt.Errorf("lock %q is now held with token %d, but the result could not be printed: %w",
+					v.Lock, v.Token, err)
 			}
-			if old, _ := numberFromEnv("DLM_TOKEN"); old != 0 && h.token == old && old != v.Token && which.token == 0 && out != "json" && export == "" && !g.quiet {
-				fmt.Fprintf(stderr, "dlm: DLM_TOKEN still has the old token, so the next command would fail. Run 'export DLM_TOKEN=%d', "+
+			scriptGetsToken := out == "json" || export != ""
+			if selector.leavesEnvTokenStale(h.token, v.Token) && !scriptGetsToken && !g.quiet {
+				fmt.Fprintf(stderr, "dlm: DLM_TOKEN still has the old token, so the next command would fail. "+
+					"Run 'export DLM_TOKEN=%d', "+
 					"or use: eval \"$(dlm change ... --export)\"\n", v.Token)
 			}
 			return nil
 		},
 	}
-	which.add(cmd)
+	selector.add(cmd)
 	flags := cmd.Flags()
 	flags.BoolVar(&f.shared, "shared", false, "downgrade to a shared hold")
 	flags.BoolVar(&f.exclusive, "exclusive", false, "upgrade to an exclusive hold")
@@ -96,8 +100,15 @@ unchanged.
 	return cmd
 }
 
-// check says what is wrong with the flags, and what the library is told.
-func (f *changeFlags) check(cmd *cobra.Command) ([]client.LockOption, error) {
+// leavesEnvTokenStale reports whether a change has replaced a token that came from DLM_TOKEN.
+func (f *holdFlags) leavesEnvTokenStale(before, after uint64) bool {
+	env, _ := numberFromEnv("DLM_TOKEN")
+	fromEnv := f.token == 0 && env != 0 && env == before
+	return fromEnv && after != before
+}
+
+// changeOptions validates the flags, and returns the options for the upgrade or downgrade.
+func (f *changeFlags) changeOptions(cmd *cobra.Command) ([]client.LockOption, error) {
 	switch {
 	case f.exclusive && (f.shared || f.permits > 0):
 		return nil, usagef("--exclusive cannot be combined with --shared or --permits")
@@ -111,79 +122,75 @@ func (f *changeFlags) check(cmd *cobra.Command) ([]client.LockOption, error) {
 	}
 	wait, err := f.waitOptions(cmd)
 	if f.shared {
-		return permits, err // it need not wait
+		return permits, err // a downgrade never waits
 	}
 	return wait, err
 }
 
-// runChange changes a hold of a script. Other commands of the script may use the session while this one waits; the wait then begins anew.
+// runChange changes the mode of a script's hold. Another command of the script that attaches to the
+// session cancels a waiting upgrade, so the loop starts it again.
 func (g *globals) runChange(h hold, f *changeFlags, opts []client.LockOption) (holdView, error) {
 	ctx, stop := untilSignal()
 	defer stop()
 	began := time.Now()
 	for first := true; ; first = false {
-		on, err := g.attachFor(ctx, &f.lockFlags, first, h.session)
+		attached, err := g.attachForWait(ctx, &f.lockFlags, first, h.session)
 		if err != nil {
 			return holdView{}, err
 		}
-		l := h.in(on.s)
+		l := h.findIn(attached.session)
 		if l == nil {
-			err = h.lost(ctx, g, on.s)
+			err = h.lossError(ctx, g, attached.session)
 		} else if f.shared {
-			ask, cancel := g.bounded(ctx)
-			err = l.Downgrade(ask, opts...)
+			callCtx, cancel := g.withTimeout(ctx)
+			err = l.Downgrade(callCtx, opts...)
 			cancel()
 		}
 		if err != nil {
-			on.leave()
+			attached.detach()
 			return holdView{}, err
 		}
 		if l.Shared() == f.shared {
-			defer on.leave()
-			return g.renewHold(ctx, on.c, on.s, l, 0)
+			defer attached.detach()
+			return g.renewHold(ctx, attached.client, attached.session, l, 0)
 		}
-		on.done()
-		err = g.upgrade(ctx, on, l, f, opts)
+		attached.endTurn()
+		err = g.upgrade(ctx, attached, l, f, opts)
 		switch {
-		case err == nil: // take the session over anew, now in our turn: the script has to learn of its token
+		case err == nil:
+		// Attach again and keep the turn, so that no command fences us before we read the new token.
 		case errors.Is(err, client.ErrFenced):
-			if f.limited {
+			if f.timedWait {
 				f.wait = max(f.wait-time.Since(began), time.Millisecond)
 				opts = append(opts[:len(opts):len(opts)], client.Wait(f.wait))
 				began = time.Now()
 			}
 		default:
-			settleUpgrade(on)
+			abandonAcquire(attached, nil)
 			return holdView{}, err
 		}
-		h.token = 0 // it may have been granted a moment before
-		on.c.Leave()
+		h.token = 0 // the upgrade may have been granted, with a new token
+		attached.client.Leave()
 	}
 }
 
-// settleUpgrade sees to it that a wait that was given up leaves nothing in the queue.
-func settleUpgrade(on *loan) {
-	ctx, cancel := context.WithTimeout(context.Background(), releaseTimeout)
+// upgrade waits until the other holders have released the lock, and shows progress meanwhile.
+func (g *globals) upgrade(
+	ctx context.Context, attached *attachment, l *client.Lock, f *changeFlags, opts []client.LockOption,
+) error {
+	wait, cancel := g.waitContext(ctx, attached.client, &f.lockFlags)
 	defer cancel()
-	settle(ctx, on.s)
-	on.leave()
-}
-
-// upgrade waits until nobody else shares the lock, and tells that it waits.
-func (g *globals) upgrade(ctx context.Context, on *loan, l *client.Lock, f *changeFlags, opts []client.LockOption) error {
-	wait, cancel := g.waiting(ctx, on.c, &f.lockFlags)
-	defer cancel()
-	stop := g.showWait(wait, on.c, on.s.ID(), []string{l.Name()})
+	stop := g.showWait(wait, attached.client, attached.session.ID(), []string{l.Name()})
 	err := l.Upgrade(wait, opts...)
 	stop()
-	timedOut := f.limited && errors.Is(wait.Err(), context.DeadlineExceeded) && !errors.Is(err, client.ErrUnavailable)
+	timedOut := f.timedWait && errors.Is(wait.Err(), context.DeadlineExceeded) && !errors.Is(err, client.ErrUnavailable)
 	switch {
 	case err == nil || ctx.Err() != nil:
 		return err
 	case errors.Is(err, client.ErrUpgrade):
 		return &exitError{exitNotAcquired, err}
 	case errors.Is(err, client.ErrNotAcquired), errors.Is(err, client.ErrWaitTimeout), timedOut:
-		return &exitError{exitNotAcquired, fmt.Errorf("lock %q: cannot upgrade while other clients hold it", l.Name())}
+		return exitErrorf(exitNotAcquired, "lock %q: cannot upgrade while other clients hold it", l.Name())
 	}
 	return err
 }

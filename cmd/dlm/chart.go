@@ -83,7 +83,7 @@ func bootstrapOnce(ctx context.Context, api *kubeapi.Client, record string, crea
 		return nil
 	}
 	data := map[string]string{"purpose": "While this ConfigMap exists, the dlm chart creates no other cluster."}
-	// No cluster is created that could not be recorded.
+	// The dry run ensures that a new cluster can be recorded.
 	if err := api.ApplyConfigMap(ctx, record, data, true); err != nil {
 		return err
 	}

@@ -43,11 +43,11 @@ reject late writes from a former holder, the resource itself must compare tokens
 		},
 		ValidArgsFunction: g.completeLock,
 		RunE: func(_ *cobra.Command, args []string) error {
-			v, err := g.checked(args)
+			v, err := g.tokenToCheck(args)
 			if err != nil {
 				return err
 			}
-			err = g.with(func(ctx context.Context, c *client.Client) error {
+			err = g.call(func(ctx context.Context, c *client.Client) error {
 				current, info, err := c.CheckToken(ctx, v.Lock, v.Token)
 				v.Current, v.Holders = current, viewLock(info).Holders
 				return err
@@ -71,11 +71,12 @@ reject late writes from a former holder, the resource itself must compare tokens
 	return cmd
 }
 
-// checked is what to check: by the arguments, else by the environment.
-func (g *globals) checked(args []string) (v checkView, err error) {
+// tokenToCheck takes the lock and the token from the arguments, or else from the environment.
+func (g *globals) tokenToCheck(args []string) (v checkView, err error) {
 	if len(args) == 2 {
 		v.Lock = args[0]
-		if v.Token, err = strconv.ParseUint(args[1], 10, 64); err != nil {
+		v.Token, err = strconv.ParseUint(args[1], 10, 64)
+		if err != nil {
 			return v, usagef("invalid token %q: must be a number, as shown by 'dlm locks'", args[1])
 		}
 		return v, nil

@@ -16,13 +16,16 @@ import (
 // Completion asks the server for names. It must never make a shell hang or print anything.
 const (
 	completeTimeout = time.Second
-	completeMost    = 200
+	maxCompletions  = 200
 )
 
-// ask collects names until there are enough, time is up or an error comes.
-func (g *globals) ask(f func(ctx context.Context, c *client.Client, add func(name string) bool)) ([]string, cobra.ShellCompDirective) {
+// collectCompletions collects names from f until it has maxCompletions, the timeout passes, or a read
+// fails.
+func (g *globals) collectCompletions(
+	f func(ctx context.Context, c *client.Client, add func(name string) bool),
+) ([]string, cobra.ShellCompDirective) {
 	var names []string
-	opts, err := g.keys.options()
+	opts, err := g.credentials.options()
 	if err != nil {
 		return nil, cobra.ShellCompDirectiveNoFileComp
 	}
@@ -32,7 +35,7 @@ func (g *globals) ask(f func(ctx context.Context, c *client.Client, add func(nam
 		defer cancel()
 		f(ctx, c, func(name string) bool {
 			names = append(names, name)
-			return len(names) < completeMost
+			return len(names) < maxCompletions
 		})
 	}
 	return names, cobra.ShellCompDirectiveNoFileComp
@@ -42,7 +45,7 @@ func (g *globals) completeLocks(_ *cobra.Command, args []string, prefix string) 
 	if len(args) > 0 {
 		return nil, cobra.ShellCompDirectiveNoFileComp
 	}
-	return g.ask(func(ctx context.Context, c *client.Client, add func(string) bool) {
+	return g.collectCompletions(func(ctx context.Context, c *client.Client, add func(string) bool) {
 		for l, err := range c.Locks(ctx, prefix) {
 			if err != nil || !add(l.GetLock()) {
 				return
@@ -51,7 +54,8 @@ func (g *globals) completeLocks(_ *cobra.Command, args []string, prefix string) 
 	})
 }
 
-// completeLock is for verbs whose first argument is a lock; `lock` goes on with the shell's own completion of commands.
+// completeLock completes a lock name as the first argument. For the later arguments of `dlm lock`, it
+// defers to the shell's own completion.
 func (g *globals) completeLock(cmd *cobra.Command, args []string, prefix string) ([]string, cobra.ShellCompDirective) {
 	if cmd.Name() == "lock" && len(args) > 0 {
 		return nil, cobra.ShellCompDirectiveDefault
@@ -63,7 +67,7 @@ func (g *globals) completeFiles(_ *cobra.Command, args []string, prefix string) 
 	if len(args) > 0 {
 		return nil, cobra.ShellCompDirectiveNoFileComp
 	}
-	return g.ask(func(ctx context.Context, c *client.Client, add func(string) bool) {
+	return g.collectCompletions(func(ctx context.Context, c *client.Client, add func(string) bool) {
 		for f, err := range c.Files(ctx, prefix) {
 			if err != nil || !add(f.GetFile()) {
 				return
@@ -73,15 +77,17 @@ func (g *globals) completeFiles(_ *cobra.Command, args []string, prefix string) 
 }
 
 // completeLockAndFile completes a lock's name, then a file's.
-func (g *globals) completeLockAndFile(cmd *cobra.Command, args []string, prefix string) ([]string, cobra.ShellCompDirective) {
+func (g *globals) completeLockAndFile(
+	cmd *cobra.Command, args []string, prefix string,
+) ([]string, cobra.ShellCompDirective) {
 	if len(args) == 0 {
 		return g.completeLocks(cmd, args, prefix)
 	}
 	return g.completeFiles(cmd, args[1:], prefix)
 }
 
-// completeFlags gives the flags of a command, and of those below it, what their values can be: sessions, or nothing rather
-// than names of files.
+// completeFlags registers completions for the flags of cmd and its subcommands. Without one, the shell
+// would offer file names for a flag that takes no path.
 func (g *globals) completeFlags(cmd *cobra.Command) {
 	cmd.Flags().VisitAll(func(f *pflag.Flag) {
 		what, _ := pflag.UnquoteUsage(f)
@@ -99,7 +105,7 @@ func (g *globals) completeFlags(cmd *cobra.Command) {
 }
 
 func (g *globals) completeSessions(_ *cobra.Command, _ []string, prefix string) ([]string, cobra.ShellCompDirective) {
-	return g.ask(func(ctx context.Context, c *client.Client, add func(string) bool) {
+	return g.collectCompletions(func(ctx context.Context, c *client.Client, add func(string) bool) {
 		for s, err := range c.Sessions(ctx) {
 			if err != nil {
 				return

@@ -12,12 +12,12 @@ import (
 
 // deadlockView is the result of dlm locks --deadlock as printed.
 type deadlockView struct {
-	Deadlock bool        `json:"deadlock"`
-	Doubt    string      `json:"doubt,omitempty"`
-	Cycle    []stuckView `json:"cycle"`
+	Deadlock bool              `json:"deadlock"`
+	Doubt    string            `json:"doubt,omitempty"`
+	Cycle    []blockedWaitView `json:"cycle"`
 }
 
-type stuckView struct {
+type blockedWaitView struct {
 	Session      uint64 `json:"session"`
 	Label        string `json:"label,omitempty"`
 	Lock         string `json:"lock"`
@@ -27,19 +27,19 @@ type stuckView struct {
 }
 
 func viewDeadlock(r client.DeadlockReport) deadlockView {
-	v := deadlockView{Deadlock: r.Cycle != nil && r.Doubt == "", Doubt: r.Doubt, Cycle: []stuckView{}}
+	v := deadlockView{Deadlock: r.Cycle != nil && r.Doubt == "", Doubt: r.Doubt, Cycle: []blockedWaitView{}}
 	for _, s := range r.Cycle {
-		v.Cycle = append(v.Cycle, stuckView(s))
+		v.Cycle = append(v.Cycle, blockedWaitView(s))
 	}
 	return v
 }
 
-// deadlock is dlm locks --deadlock. It fails if there is one.
-func (g *globals) deadlock(out format) error {
+// checkDeadlock runs `dlm locks --deadlock`. A deadlock is reported as an error.
+func (g *globals) checkDeadlock(out format) error {
 	return g.withClient(func(ctx context.Context, c *client.Client) error {
-		ask, enough := g.patient(ctx)
-		defer enough()
-		report, err := c.CheckDeadlock(ask)
+		callCtx, cancelTimeout := g.withExplicitTimeout(ctx)
+		defer cancelTimeout()
+		report, err := c.CheckDeadlock(callCtx)
 		if errors.Is(err, client.ErrDenied) {
 			return fmt.Errorf("cannot tell whether there is a deadlock without reading all locks: %w", err)
 		}
@@ -67,9 +67,9 @@ func revocationFor(cycle client.Deadlock) string {
 			continue
 		}
 		if s.Lock[0] == '-' {
-			return fmt.Sprintf("dlm revoke --token %d -- %s", s.BlockerToken, quoted(s.Lock))
+			return fmt.Sprintf("dlm revoke --token %d -- %s", s.BlockerToken, shellQuote(s.Lock))
 		}
-		return fmt.Sprintf("dlm revoke %s --token %d", quoted(s.Lock), s.BlockerToken)
+		return fmt.Sprintf("dlm revoke %s --token %d", shellQuote(s.Lock), s.BlockerToken)
 	}
 	return fmt.Sprintf("dlm revoke --session %d", cycle[0].BlockedBy)
 }

@@ -134,7 +134,7 @@ func runDebugWAL(dir string, out format, records bool) error {
 	r, err := inspect.Inspect(dir, visit)
 	switch {
 	case errors.Is(err, inspect.ErrNoStore):
-		return &exitError{exitAbsent, fmt.Errorf("%s is not a server's data directory", human.Printable(dir))}
+		return exitErrorf(exitAbsent, "%s is not a server's data directory", human.Printable(dir))
 	case errors.Is(err, inspect.ErrInUse):
 		return fmt.Errorf("%w: stop the server first, or query it with 'dlm status'", err)
 	case err != nil || failed != nil:
@@ -152,17 +152,18 @@ func runDebugWAL(dir string, out format, records bool) error {
 
 func viewWAL(dir string, r *inspect.Report) walView {
 	v := walView{
-		Dir: dir, OK: len(r.Damage) == 0, Damage: []damageView{}, Snapshots: []snapshotView{}, Segments: []segmentView{},
-		Files: []dataFileView{}, Unfinished: append([]string{}, r.Temporaries...),
+		Dir: dir, OK: len(r.Damage) == 0, Damage: []damageView{}, Snapshots: []snapshotView{},
+		Segments: []segmentView{}, Files: []dataFileView{}, Unfinished: append([]string{}, r.Temporaries...),
 	}
 	for _, d := range r.Damage {
 		v.Damage = append(v.Damage, damageView(d))
 	}
 	if st := r.State; st != nil {
 		v.State = &stateView{
-			ClusterID: fmt.Sprintf("%x", st.GetClusterId()), MemberID: fmt.Sprintf("%016x", st.GetMemberId()), Term: st.GetTerm(), Index: st.GetIndex(),
-			ClusterTime: secs(r.Time), Sealed: r.Recovered.Report.Sealed, TornBytes: r.Recovered.Report.TornBytes,
-			Sessions: st.GetSessions(), Locks: st.GetLocks(), Waiters: st.GetWaiters(), Files: st.GetFiles(), LastToken: st.GetLastToken(),
+			ClusterID: fmt.Sprintf("%x", st.GetClusterId()), MemberID: fmt.Sprintf("%016x", st.GetMemberId()),
+			Term: st.GetTerm(), Index: st.GetIndex(), ClusterTime: secs(r.Time), Sealed: r.Recovered.Report.Sealed,
+			TornBytes: r.Recovered.Report.TornBytes, Sessions: st.GetSessions(), Locks: st.GetLocks(),
+			Waiters: st.GetWaiters(), Files: st.GetFiles(), LastToken: st.GetLastToken(),
 		}
 	}
 	for i, s := range r.Snapshots {
@@ -187,7 +188,9 @@ func viewWAL(dir string, r *inspect.Report) walView {
 		case s.Sealed:
 			state = "sealed"
 		}
-		v.Segments = append(v.Segments, segmentView{filepath.Base(s.File), s.Bytes, s.Used, s.Frames, s.Entries, s.First, s.Last, state})
+		v.Segments = append(v.Segments, segmentView{
+			filepath.Base(s.File), s.Bytes, s.Used, s.Frames, s.Entries, s.First, s.Last, state,
+		})
 	}
 	for _, f := range r.Files {
 		state := "good"
@@ -209,8 +212,8 @@ func (v walView) table(w io.Writer) {
 			end += fmt.Sprintf("; %d bytes of an unfinished batch follow the log, which is no damage", st.TornBytes)
 		}
 		pairs(w, "cluster", st.ClusterID, "member", st.MemberID, "term", st.Term, "index", st.Index,
-			"cluster time", human.Span(time.Duration(st.ClusterTime*float64(time.Second))), "sessions", st.Sessions, "locks", st.Locks,
-			"waiters", st.Waiters, "files", st.Files, "last token", st.LastToken, "end", end)
+			"cluster time", human.Span(time.Duration(st.ClusterTime*float64(time.Second))), "sessions", st.Sessions,
+			"locks", st.Locks, "waiters", st.Waiters, "files", st.Files, "last token", st.LastToken, "end", end)
 		line(w)
 	}
 	line(w, "SNAPSHOT", "BYTES", "INDEX", "TERM", "STATE")

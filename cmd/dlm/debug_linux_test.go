@@ -11,7 +11,7 @@ import (
 	"testing"
 )
 
-// fillDirectory makes the data directory of a server that was stopped: with snapshots, a lock, files.
+// fillDirectory creates the data directory of a stopped server, with snapshots, a lock and files.
 func fillDirectory(t *testing.T, dir string) {
 	t.Helper()
 	addr, stop := startServerOn(t, dir)
@@ -25,7 +25,7 @@ func fillDirectory(t *testing.T, dir string) {
 	stop()
 }
 
-// digest is of everything in a directory: names, times, bytes.
+// digest hashes the names, times and contents of everything in a directory.
 func digest(t *testing.T, dir string) string {
 	t.Helper()
 	h := sha256.New()
@@ -82,8 +82,8 @@ func TestDebugWAL(t *testing.T) {
 	start(t, "127.0.0.1:1", "debug", "wal").end(exitUsage, "expected one directory")
 }
 
-// Damage anywhere is found, with its place; a server refuses the same directory, or the file.
-func TestDebugWALFindsDamage(t *testing.T) {
+// dlm debug wal reports the file and the offset of corruption in each kind of file.
+func TestDebugWALFindsCorruption(t *testing.T) {
 	t.Parallel()
 	whole := filepath.Join(t.TempDir(), "data")
 	fillDirectory(t, whole)

@@ -102,7 +102,7 @@ func TestDescendantGetsTimeToStop(t *testing.T) {
 	}
 }
 
-// The daemon of a finished command is not that of a later command.
+// A later command's loss of the lock does not kill the daemon that an earlier command started.
 func TestDaemonOutlivesFinishedCommand(t *testing.T) {
 	t.Parallel()
 	addr, _ := startServer(t)

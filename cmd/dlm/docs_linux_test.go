@@ -30,7 +30,7 @@ This page lists every subcommand with its flags and JSON output. The same text i
 
 var update = flag.Bool("update", false, "regenerate docs/cli-reference.md")
 
-// printed is what each verb prints with -o json.
+// printed is what each subcommand prints with -o json.
 var printed = map[string]any{
 	"acquire": holdView{}, "renew": holdView{}, "change": holdView{}, "release": releaseView{}, "check": checkView{}, "append": appendView{}, "files": []fileView{},
 	"locks": []lockView{}, "sessions": []sessionView{}, "status": statusView{}, "revoke": revokeView{}, "limits": []limitView{},
@@ -84,7 +84,7 @@ func TestDocs(t *testing.T) {
 	}
 }
 
-// document writes a verb and those below it.
+// document writes a subcommand and those below it.
 func document(t *testing.T, b *reference, cmd *cobra.Command) {
 	if cmd.Hidden || cmd.Name() == "help" || cmd.Name() == "completion" {
 		return
@@ -113,7 +113,7 @@ func document(t *testing.T, b *reference, cmd *cobra.Command) {
 	if cmd.Example != "" {
 		fmt.Fprintf(b, "```sh\n%s\n```\n", strings.Join(examples(cmd), "\n"))
 	}
-	view, ok := printed[verbOf(cmd)]
+	view, ok := printed[subcommandName(cmd)]
 	switch hasOutput := cmd.Flags().Lookup("output") != nil; {
 	case ok:
 		fmt.Fprintf(b, "\nWith `-o json`:\n\n")
@@ -126,7 +126,7 @@ func document(t *testing.T, b *reference, cmd *cobra.Command) {
 	}
 }
 
-// fields lists the JSON fields of a type: every one has a word about it.
+// fields documents the JSON fields of a type, and requires a doc tag on each.
 func fields(t *testing.T, b *reference, cmd *cobra.Command, typ reflect.Type, indent string) {
 	if typ.Kind() == reflect.Slice {
 		fmt.Fprintf(b, "%sAn array of objects:\n\n", indent)
@@ -168,7 +168,7 @@ func fields(t *testing.T, b *reference, cmd *cobra.Command, typ reflect.Type, in
 
 var exampleStart = regexp.MustCompile(`(?m)^  \b`)
 
-// examples are the commands of a verb's examples, one by one; one may have several lines.
+// examples splits a subcommand's examples into commands, which may span lines.
 func examples(cmd *cobra.Command) []string {
 	var all []string
 	for _, e := range exampleStart.Split("\n"+cmd.Example, -1) {
@@ -179,7 +179,7 @@ func examples(cmd *cobra.Command) []string {
 	return all
 }
 
-// prelude makes the world in which the examples of a verb make sense.
+// prelude has the commands that set up each subcommand's examples.
 var prelude = map[string]string{
 	"acquire": `eval "$(dlm acquire other --ttl 1m --export)"`,
 	"renew":   `eval "$(dlm acquire nightly --ttl 1m --hold-limit 1m --export)"`,
@@ -199,7 +199,7 @@ var prelude = map[string]string{
 const programs = `for p in report.sh deploy migrate read-it; do printf '#!/bin/sh\necho "$0 ran under $DLM_LOCK"\n' >$p; chmod +x $p; done
 `
 
-// notRun are the verbs whose examples no test runs, and why.
+// notRun are the subcommands whose examples no test runs, and why.
 var notRun = map[string]string{
 	"bench":             "it loads the machine for minutes; package bench has tests of its own",
 	"members recover":   "docs/cluster.md has it, on real processes",
@@ -211,12 +211,12 @@ var notRun = map[string]string{
 	"members transfer":  "the same",
 }
 
-// Every example of every verb does what it says, in a directory and on a server of its own.
+// Every example in the help succeeds. Each gets its own directory and server.
 func TestExamples(t *testing.T) {
 	t.Parallel()
 	var walk func(cmd *cobra.Command)
 	walk = func(cmd *cobra.Command) {
-		verb := verbOf(cmd)
+		verb := subcommandName(cmd)
 		if cmd.Hidden || cmd.Name() == "completion" || cmd.Name() == "help" || notRun[verb] != "" {
 			return
 		}
@@ -232,7 +232,7 @@ func TestExamples(t *testing.T) {
 					fillDirectory(t, filepath.Join(dir, "data"))
 				}
 				script := strings.NewReplacer("3652135817330689", "$DLM_TOKEN", "--session 3652135817312042", "--session $DLM_SESSION").Replace(example)
-				code, out := shell(t, addr, dir, "set -e -o pipefail\n"+programs+prelude[verb]+"\n"+script)
+				code, out := shell(t, addr, dir, "set -e -o pipefail\n"+programs+prelude[verb]+"\n"+strict(script))
 				if code != 0 || strings.Contains(out, "dlm: ") && !strings.Contains(example, "||") {
 					t.Errorf("%s\nexit code %d:\n%s", example, code, out)
 				}
@@ -245,10 +245,19 @@ func TestExamples(t *testing.T) {
 	walk(newRoot(&globals{}))
 }
 
+var ignoredTimeout = regexp.MustCompile(`(?m)^(timeout .*) \|\| true`)
+
+// strict removes the fallbacks that would let an example pass however dlm fails. 124 is the exit
+// code of timeout for a command that was still running.
+func strict(script string) string {
+	script = strings.ReplaceAll(script, ` || echo "somebody else has it"`, "")
+	return ignoredTimeout.ReplaceAllString(script, "exits 124 ${1}")
+}
+
 var shellBlock = regexp.MustCompile("(?s)```sh\n(.*?)```")
 
 // The scripts in the guide run as they stand.
-func TestScriptsOfTheDocs(t *testing.T) {
+func TestGuideScripts(t *testing.T) {
 	t.Parallel()
 	text, err := os.ReadFile(guideFile)
 	if err != nil {
@@ -262,7 +271,7 @@ func TestScriptsOfTheDocs(t *testing.T) {
 		t.Run(fmt.Sprint(i+1), func(t *testing.T) {
 			t.Parallel()
 			addr, _ := startServer(t)
-			if code, out := shell(t, addr, t.TempDir(), "set -e\n"+programs+block[1]); code != 0 {
+			if code, out := shell(t, addr, t.TempDir(), "set -e -o pipefail\n"+programs+strict(block[1])); code != 0 {
 				t.Errorf("exit code %d:\n%s\n%s", code, block[1], out)
 			}
 		})

@@ -8,13 +8,13 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// dialect is a language in which a script takes what 'acquire --export' prints.
+// dialect generates the code that --export prints for one kind of shell.
 type dialect struct {
-	// set gives an environment variable a value, unset takes it away; neither may fail.
+	// set and unset return code that changes an environment variable. That code must never fail.
 	set   func(name, value string) string
 	unset func(name string) string
-	// fail is code that fails with an exit code and changes nothing: an exit trap still needs the variables of an earlier
-	// acquire.
+	// fail returns code that fails with an exit code. It changes no variable, because an exit trap may
+	// still need those of an earlier acquire.
 	fail func(code int) string
 }
 
@@ -35,7 +35,8 @@ var dialects = map[string]dialect{
 	},
 }
 
-// export is one line: fish's eval puts the lines that it is given into one.
+// export returns the code that sets a hold's variables. It is a single line, because fish's eval joins
+// lines.
 func (s dialect) export(v holdView, given []variable) string {
 	code := []string{
 		s.set("DLM_LOCK", v.Lock),
@@ -74,13 +75,16 @@ func (f *exportFlag) Set(s string) error {
 }
 
 func (f *exportFlag) add(cmd *cobra.Command) {
-	cmd.Flags().Var(f, "export", "print shell commands that set DLM_LOCK, DLM_TOKEN and DLM_SESSION, or that fail if dlm does")
+	cmd.Flags().Var(f, "export",
+		"print shell commands that set DLM_LOCK, DLM_TOKEN and DLM_SESSION, or that fail if dlm does")
 	cmd.Flags().Lookup("export").NoOptDefVal = "sh"
-	_ = cmd.RegisterFlagCompletionFunc("export", cobra.FixedCompletions([]string{"sh", "fish"}, cobra.ShellCompDirectiveNoFileComp))
+	_ = cmd.RegisterFlagCompletionFunc("export",
+		cobra.FixedCompletions([]string{"sh", "fish"}, cobra.ShellCompDirectiveNoFileComp))
 }
 
-// shellFor is the shell that evaluates what we print, "" if none does. It goes by the bare arguments, because they may be wrong: a
-// misspelt flag must not let the script go on either. Of the other flags only --exclusive begins with --e.
+// shellFor returns the shell that will evaluate our output, or "". It reads the unparsed arguments,
+// because the script must also stop if they do not parse, or if --export is misspelled. The only other
+// flag that begins with --e is --exclusive.
 func shellFor(args []string) string {
 	for _, a := range args {
 		switch {

@@ -6,9 +6,9 @@ import (
 	"testing"
 )
 
-// A script does not go on without its lock: whatever is wrong, what --export prints fails with dlm's exit code, and leaves the
-// variables of an earlier acquire to the exit trap.
-func TestNoScriptWorksWithoutItsLock(t *testing.T) {
+// After any failure, the output of --export fails with dlm's exit code, so the script stops. The
+// variables of an earlier acquire remain for the exit trap.
+func TestFailedExportStopsScript(t *testing.T) {
 	t.Parallel()
 	const posix = `eval "$(dlm acquire %s)"`
 	forms := []struct{ shell, name, take, or string }{

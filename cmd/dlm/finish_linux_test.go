@@ -48,7 +48,7 @@ func wantHistory(t *testing.T, addr string, want map[string]string) {
 func TestOutcomeIsRecorded(t *testing.T) {
 	t.Parallel()
 	addr, _ := startServer(t)
-	says(t, addr, `
+	wantOutput(t, addr, `
 		dlm lock one two -- sh -c 'exit 3'
 		dlm lock kept --at-least 12h -- sh -c 'exit 4'; dlm lock kept --try -- true; echo "skipped $?"
 		dlm revoke kept; dlm locks kept 2>&1
@@ -66,7 +66,7 @@ func TestOutcomeIsRecorded(t *testing.T) {
 func TestOldClusterRecordsTheExitStatus(t *testing.T) {
 	t.Parallel()
 	addr := startOldServer(t)
-	says(t, addr, `
+	wantOutput(t, addr, `
 		dlm lock one two -- sh -c 'exit 3'
 		dlm lock kept --at-least 12h -- sh -c 'exit 4'; dlm sessions; dlm revoke kept --now
 		dlm lock revoked --ttl 10m -- sh -c 'dlm revoke revoked; sleep 600'`+"\ntrue", "13h12m")
@@ -75,10 +75,10 @@ func TestOldClusterRecordsTheExitStatus(t *testing.T) {
 	})
 }
 
-// Without its command, dlm stays for the rest of the time until it is asked to end.
-func TestOldClusterKeepsLocksThoughDlmIsEnded(t *testing.T) {
+// dlm stays for the rest of --at-least. If it is terminated meanwhile, the locks remain held.
+func TestOldClusterKeepsLocksAfterSIGTERM(t *testing.T) {
 	t.Parallel()
-	says(t, startOldServer(t), `
+	wantOutput(t, startOldServer(t), `
 		keep() {
 			dlm lock "$@" --ttl 10m --at-least 1h -- sh -c 'echo $$ >pid' & dlm=$!
 			until test -s pid && ! kill -0 $(cat pid) 2>/dev/null; do sleep 0.1; done

@@ -8,8 +8,6 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"sync/atomic"
-	"syscall"
 	"time"
 
 	dlmv1 "dlm/api/dlm/v1"
@@ -21,8 +19,8 @@ import (
 // A cluster with a member of release 0.4 or older accepts no outcome with a release. There, dlm reports
 // the exit status beforehand, forfeits a lock through its hold limit, and keeps one through its TTL.
 
-// finishOnOldCluster is finish for such a cluster. left is the rest of --at-least, and the remaining
-// arguments are for keep.
+// finishOnOldCluster replaces finish on such a cluster. left is the rest of --at-least, and the
+// remaining arguments are for keepLocks.
 func (f *lockFlags) finishOnOldCluster(locks []*client.Lock, ran ending, left time.Duration,
 	signals <-chan os.Signal, interrupted bool, opts []client.LockOption,
 ) {
@@ -36,24 +34,29 @@ func (f *lockFlags) finishOnOldCluster(locks []*client.Lock, ran ending, left ti
 		}
 		release(locks[0], lostReleaseTimeout)
 	case ran.started && left > 0:
-		keep(signals, interrupted, f.owner, locks, left, opts)
+		keepLocks(signals, interrupted, f.owner, locks, left, opts)
 	default:
 		release(locks[0], releaseTimeout)
 	}
 }
 
 // reopenToKeep replaces a new session by one whose TTL covers the minimum hold time.
-func reopenToKeep(ctx context.Context, s *client.Session, atLeast time.Duration, opts []client.SessionOption) (*client.Session, error) {
+func reopenToKeep(
+	ctx context.Context, s *client.Session, atLeast time.Duration, opts []client.SessionOption,
+) (*client.Session, error) {
 	ttl := atLeast + atLeast/10
 	if ttl <= s.TTL() {
 		return s, nil
 	}
 	_ = s.Close(ctx) // or else it expires
-	return openFor(ctx, s.Client(), ttl, opts...)
+	return openWithCappedTTL(ctx, s.Client(), ttl, opts...)
 }
 
-// openFor opens a session that lasts for so long without a sign of life, or for as long as the cluster allows.
-func openFor(ctx context.Context, c *client.Client, ttl time.Duration, opts ...client.SessionOption) (*client.Session, error) {
+// openWithCappedTTL opens a session with the given TTL, or with the cluster's max-ttl if that is
+// shorter.
+func openWithCappedTTL(
+	ctx context.Context, c *client.Client, ttl time.Duration, opts ...client.SessionOption,
+) (*client.Session, error) {
 	with := func(ttl time.Duration) []client.SessionOption {
 		return append(opts[:len(opts):len(opts)], client.WithTTL(ttl))
 	}
@@ -68,13 +71,16 @@ func openFor(ctx context.Context, c *client.Client, ttl time.Duration, opts ...c
 	return s, err
 }
 
-// keep keeps the locks held for the time left after COMMAND has ended (--at-least).
+// keepLocks keeps the locks held for the time left after COMMAND has ended (--at-least).
 //
 // After dlm exits, its session keeps the locks for at most one TTL. So dlm stays and renews until
 // one TTL covers the rest, and then sets the hold limits and exits. If a signal interrupts that
 // wait, dlm transfers the locks to a session with a longer TTL and exits at once. interrupted means
 // that such a signal already arrived while COMMAND ran.
-func keep(signals <-chan os.Signal, interrupted bool, o owner, locks []*client.Lock, left time.Duration, opts []client.LockOption) {
+func keepLocks(
+	signals <-chan os.Signal, interrupted bool, o owner, locks []*client.Lock, left time.Duration,
+	opts []client.LockOption,
+) {
 	c := locks[0].Session().Client()
 	defer c.Leave()
 	end := time.Now().Add(left)
@@ -84,7 +90,7 @@ func keep(signals <-chan os.Signal, interrupted bool, o owner, locks []*client.L
 		return
 	}
 	if !interrupted {
-		interrupted = stayFor(signals, locks[0], left-covered)
+		interrupted = sleepWhileHeld(signals, locks[0], left-covered)
 	}
 	if interrupted {
 		keepWithoutWaiting(c, o, locks, end, opts)
@@ -99,7 +105,8 @@ func expireAt(locks []*client.Lock, end time.Time) {
 	defer cancel()
 	for _, l := range locks {
 		if err := l.Renew(ctx, max(time.Until(end), time.Millisecond)); err != nil {
-			fmt.Fprintf(stderr, "dlm: cannot set the lock's end time; it will expire with its TTL: %s\n", say(err))
+			fmt.Fprintf(stderr, "dlm: cannot set the lock's end time; it will expire with its TTL: %s\n",
+				errorText(err))
 		}
 	}
 }
@@ -111,34 +118,15 @@ func keepWithoutWaiting(c *client.Client, o owner, locks []*client.Lock, end tim
 	until, err := transfer(ctx, c, o, locks, end, opts)
 	if err != nil {
 		until = time.Now().Add(locks[0].Session().TTL())
-		fmt.Fprintf(stderr, "dlm: interrupted, and cannot extend the lock; it will expire with its TTL: %s\n", say(err))
+		fmt.Fprintf(stderr, "dlm: interrupted, and cannot extend the lock; it will expire with its TTL: %s\n",
+			errorText(err))
 	}
 	fmt.Fprintf(stderr, "dlm: --at-least keeps %s locked for another %s, until %s\n",
 		namesOf(locks), human.Span(time.Until(until)), until.Format(time.TimeOnly))
 }
 
-// ends says whether a signal asks dlm to end.
-func ends(sig os.Signal) bool {
-	return sig == syscall.SIGTERM || sig == syscall.SIGINT || sig == syscall.SIGHUP || sig == syscall.SIGQUIT
-}
-
-// notedEnd passes signals on, and notes that one asked dlm to end.
-func notedEnd(arriving <-chan os.Signal) (signals <-chan os.Signal, asked *atomic.Bool) {
-	on := make(chan os.Signal, cap(arriving))
-	asked = new(atomic.Bool)
-	go func() {
-		for sig := range arriving {
-			if ends(sig) {
-				asked.Store(true)
-			}
-			on <- sig
-		}
-	}()
-	return on, asked
-}
-
-// stayFor returns early if the lock is lost, or with true if a signal asks dlm to end.
-func stayFor(signals <-chan os.Signal, l *client.Lock, stay time.Duration) (ended bool) {
+// sleepWhileHeld returns early if the lock is lost, or with true if a signal asks dlm to exit.
+func sleepWhileHeld(signals <-chan os.Signal, l *client.Lock, stay time.Duration) (ended bool) {
 	timer := time.NewTimer(stay)
 	defer timer.Stop()
 	for {
@@ -148,7 +136,7 @@ func stayFor(signals <-chan os.Signal, l *client.Lock, stay time.Duration) (ende
 		case <-l.Context().Done():
 			return false
 		case sig := <-signals:
-			if ends(sig) {
+			if isTermination(sig) {
 				return true
 			}
 		}
@@ -158,8 +146,10 @@ func stayFor(signals <-chan os.Signal, l *client.Lock, stay time.Duration) (ende
 // transfer hands the locks over to a new session, whose TTL lasts until end without keep-alives, or
 // is the longest that the cluster allows. No other client gets the locks in between. It returns the
 // time at which they will expire.
-func transfer(ctx context.Context, c *client.Client, o owner, locks []*client.Lock, end time.Time, opts []client.LockOption) (until time.Time, err error) {
-	s, err := openFor(ctx, c, (time.Until(end)*51/50).Truncate(time.Second)+time.Second, o.label())
+func transfer(
+	ctx context.Context, c *client.Client, o owner, locks []*client.Lock, end time.Time, opts []client.LockOption,
+) (until time.Time, err error) {
+	s, err := openWithCappedTTL(ctx, c, (time.Until(end)*51/50).Truncate(time.Second)+time.Second, o.label())
 	if err != nil {
 		return until, err
 	}
@@ -167,21 +157,23 @@ func transfer(ctx context.Context, c *client.Client, o owner, locks []*client.Lo
 		until = end
 	}
 	for _, l := range locks {
-		opts := append(opts[:len(opts):len(opts)], client.Wait(releaseTimeout), client.HoldLimit(max(time.Until(end), time.Millisecond)))
+		limit := max(time.Until(end), time.Millisecond)
+		opts := append(opts[:len(opts):len(opts)], client.Wait(releaseTimeout), client.HoldLimit(limit))
 		got := make(chan error, 1)
 		go func() {
 			_, err := s.Lock(ctx, l.Name(), opts...)
 			got <- err
 		}()
-		if err := handTo(ctx, c, l, s.ID(), got); err != nil {
+		if err := handOverWhenQueued(ctx, c, l, s.ID(), got); err != nil {
 			return until, err
 		}
 	}
 	return until, nil
 }
 
-// handTo hands a lock to a session as soon as it waits for it. If both can share it, that may have it already.
-func handTo(ctx context.Context, c *client.Client, l *client.Lock, session uint64, got <-chan error) error {
+// handOverWhenQueued hands l over as soon as the session is in its queue. got delivers the result of
+// that session's acquire. A shared lock may be granted without waiting, and then l is just released.
+func handOverWhenQueued(ctx context.Context, c *client.Client, l *client.Lock, session uint64, got <-chan error) error {
 	for {
 		select {
 		case err := <-got:

@@ -32,7 +32,7 @@ func TestGateCountsPermits(t *testing.T) {
 			e.Try = true
 			got, want := 0, 0
 			if _, err := g.enter(e, nil); err != nil {
-				got = codeOf(err)
+				got = exitCodeOf(err)
 			}
 			if i == len(c.entries)-1 {
 				want = c.last

@@ -98,7 +98,8 @@ died or could not reach the cluster.`,
 	out.add(cmd)
 	cmd.Flags().BoolVar(&filter.Lost, "lost", false, "list only the holds that expired, were revoked or were given up")
 	cmd.Flags().UintVarP(&filter.count, "limit", "n", 0, "list at most this `number` of holds; 0 means all")
-	cmd.Flags().Var(someTime{duration{&filter.since}}, "since", "list only the holds that ended within this time")
+	cmd.Flags().Var(positiveDuration{duration{&filter.since}}, "since",
+		"list only the holds that ended within this time")
 	return cmd
 }
 
@@ -109,7 +110,8 @@ type historyFilter struct {
 	since time.Duration // 0: of any age
 }
 
-// read returns the matching holds. It goes on after an old one, because a leader's clock may have been wrong.
+// read returns the matching holds. It does not stop at the first that is too old, because a leader's
+// clock may have been wrong.
 func (f historyFilter) read(ctx context.Context, c *client.Client) iter.Seq2[*dlmv1.EndedHold, error] {
 	return func(yield func(*dlmv1.EndedHold, error) bool) {
 		listed := uint(0)
@@ -150,7 +152,7 @@ func (g *globals) printHistory(ctx context.Context, c *client.Client, filter his
 func (g *globals) explainEmptyHistory(ctx context.Context, c *client.Client) {
 	fmt.Fprintf(stderr, "dlm: no ended hold matches; NAME is the start of a name. The cluster records %s; "+
 		"'dlm locks' shows current holders\n", historyRecords)
-	ctx, cancel := g.patient(ctx)
+	ctx, cancel := g.withExplicitTimeout(ctx)
 	defer cancel()
 	members, _ := c.Members(ctx) // without them there is just no hint
 	differs := func(m client.MemberInfo) bool { return m.GetVersion() != members[0].GetVersion() }
@@ -192,7 +194,7 @@ func (g *globals) completeHistory(_ *cobra.Command, args []string, prefix string
 	if len(args) > 0 {
 		return nil, cobra.ShellCompDirectiveNoFileComp
 	}
-	return g.ask(func(ctx context.Context, c *client.Client, add func(string) bool) {
+	return g.collectCompletions(func(ctx context.Context, c *client.Client, add func(string) bool) {
 		var seen []string
 		for h, err := range c.History(ctx, client.HistoryFilter{Prefix: prefix}) {
 			if err != nil {

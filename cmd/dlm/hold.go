@@ -15,24 +15,26 @@ import (
 	"dlm/client"
 )
 
-// holdFlags say which hold of a script is meant. What is not given comes from the environment, as `acquire --export` set it.
+// holdFlags select one of a script's holds. The defaults come from the variables that `dlm acquire
+// --export` sets.
 type holdFlags struct {
 	session, token uint64
 }
 
 func (f *holdFlags) add(cmd *cobra.Command) {
 	flags := cmd.Flags()
-	flags.Var(number{&f.session}, "session", "`id` of the session that holds the lock (default: DLM_SESSION)")
-	flags.Var(number{&f.token}, "token", "fencing token `number` of the hold (default: DLM_TOKEN, or else the session's current token)")
+	flags.Var(idValue{&f.session}, "session", "`id` of the session that holds the lock (default: DLM_SESSION)")
+	flags.Var(idValue{&f.token}, "token",
+		"fencing token `number` of the hold (default: DLM_TOKEN, or else the session's current token)")
 }
 
-// hold is one that another process has acquired.
+// hold identifies a hold that another process has acquired.
 type hold struct {
 	lock           string
-	session, token uint64 // token 0 = whichever it is
+	session, token uint64 // token 0 matches any token
 }
 
-// numberFromEnv is a variable's value; 0 if it is not set.
+// numberFromEnv parses an environment variable. It returns 0 if the variable is unset or empty.
 func numberFromEnv(name string) (uint64, error) {
 	text := os.Getenv(name)
 	if text == "" {
@@ -45,7 +47,7 @@ func numberFromEnv(name string) (uint64, error) {
 	return n, nil
 }
 
-// find says which hold is meant; name is "" if it was not given.
+// find resolves the hold from the flags and the environment. An empty name means DLM_LOCK.
 func (f *holdFlags) find(name string) (h hold, err error) {
 	h = hold{lock: name, session: f.session, token: f.token}
 	ours := os.Getenv("DLM_LOCK")
@@ -63,7 +65,8 @@ func (f *holdFlags) find(name string) (h hold, err error) {
 		if h.lock == ours && h.token == 0 && emptyVariable("DLM_TOKEN") {
 			return h, usagef("DLM_TOKEN is empty; set it with 'dlm acquire --export', or unset it")
 		}
-		if h.session, err = numberFromEnv("DLM_SESSION"); err != nil {
+		h.session, err = numberFromEnv("DLM_SESSION")
+		if err != nil {
 			return h, err
 		}
 		if h.token == 0 && h.lock == ours {
@@ -73,8 +76,8 @@ func (f *holdFlags) find(name string) (h hold, err error) {
 	return h, err
 }
 
-// mustFind is find for what needs a session.
-func (f *holdFlags) mustFind(name string) (hold, error) {
+// findAttachable is like find, but requires a session that this command may attach to.
+func (f *holdFlags) findAttachable(name string) (hold, error) {
 	h, err := f.find(name)
 	switch {
 	case err != nil:
@@ -82,59 +85,62 @@ func (f *holdFlags) mustFind(name string) (hold, error) {
 	case h.session == 0:
 		return h, usagef("missing session: pass --session, or set DLM_SESSION with 'dlm acquire --export'")
 	}
-	return h, refuseOwn(h.session)
+	return h, refuseEnclosingSession(h.session)
 }
 
-// refuseOwn refuses to take over the session of the `dlm lock` that this process runs under.
-func refuseOwn(session uint64) error {
+// refuseEnclosingSession returns an error for the session of an enclosing `dlm lock`. Attaching to it
+// would fence that dlm.
+func refuseEnclosingSession(session uint64) error {
 	own, _ := numberFromEnv("DLM_SESSION")
-	isOwn := func(a above) bool { return a.session == session }
-	if session != 0 && (session == own && os.Getenv(envControl) != "" || slices.ContainsFunc(allAbove(), isOwn)) {
-		return usagef("session %d belongs to the enclosing 'dlm lock'; attaching to it would terminate the command", session)
+	isOwn := func(a enclosingHold) bool { return a.session == session }
+	if session != 0 && (session == own && os.Getenv(envControl) != "" || slices.ContainsFunc(enclosingHolds(), isOwn)) {
+		return usagef("session %d belongs to the enclosing 'dlm lock'; attaching to it would terminate the command",
+			session)
 	}
 	return nil
 }
 
-// loan is a script's session that a command has taken over for a moment.
-type loan struct {
-	c *client.Client
-	s *client.Session
-	// done lets the next command of the script have the session: it fences this one off.
-	done func()
+// attachment is a command's temporary use of a script's session.
+type attachment struct {
+	client  *client.Client
+	session *client.Session
+	// endTurn lets the script's next command attach, which fences this one.
+	endTurn func()
 }
 
-// leave gives the session back for its TTL.
-func (l *loan) leave() {
-	l.c.Leave()
-	l.done()
+// detach disconnects, and leaves the session open until its TTL expires.
+func (a *attachment) detach() {
+	a.client.Leave()
+	a.endTurn()
 }
 
 // attach waits until no other command has the session, and takes it over. It acknowledges no
 // revocation, because the script may still be working under the revoked lock.
-func (g *globals) attach(ctx context.Context, session uint64) (*loan, error) {
+func (g *globals) attach(ctx context.Context, session uint64) (*attachment, error) {
 	return g.attachWithin(ctx, &lockFlags{}, session)
 }
 
-// attachFor is attach for a wait that f describes, whose --wait bounds it at first. What was granted meanwhile has to be told later, too.
-func (g *globals) attachFor(ctx context.Context, f *lockFlags, first bool, session uint64) (*loan, error) {
+// attachForWait attaches in a loop that waits for a lock. --wait bounds only the first attach: by a
+// later one the lock may have been granted, and the script must learn of that.
+func (g *globals) attachForWait(ctx context.Context, f *lockFlags, first bool, session uint64) (*attachment, error) {
 	if !first {
 		f = &lockFlags{}
 	}
 	return g.attachWithin(ctx, f, session)
 }
 
-// mostTurn is how long a command waits for its turn at most: another one may have been stopped while it had it.
-const mostTurn = 10 * time.Second
+// maxTurnWait bounds the wait in takeTurn, because the command that has the turn may be suspended.
+const maxTurnWait = 10 * time.Second
 
-func (g *globals) attachWithin(ctx context.Context, f *lockFlags, session uint64) (*loan, error) {
+func (g *globals) attachWithin(ctx context.Context, f *lockFlags, session uint64) (*attachment, error) {
 	c, err := g.dial()
 	if err != nil {
 		return nil, err
 	}
 	done := takeTurn(ctx, g.server, session)
-	ctx, enough := f.reach(ctx)
-	defer enough()
-	ctx, cancel := g.bounded(ctx)
+	ctx, cancelWait := f.withWaitDeadline(ctx)
+	defer cancelWait()
+	ctx, cancel := g.withTimeout(ctx)
 	defer cancel()
 	s, err := c.AttachSession(ctx, session, client.WithConfirmByHand())
 	if err != nil {
@@ -142,11 +148,12 @@ func (g *globals) attachWithin(ctx context.Context, f *lockFlags, session uint64
 		done()
 		return nil, err
 	}
-	return &loan{c, s, done}, nil
+	return &attachment{c, s, done}, nil
 }
 
-// in finds the hold among those of its session, and fills in the token. nil: it is not there.
-func (h *hold) in(s *client.Session) *client.Lock {
+// findIn returns the session's lock for h and fills in h.token. It returns nil if there is no such
+// hold.
+func (h *hold) findIn(s *client.Session) *client.Lock {
 	for _, l := range s.Locks() {
 		if l.Name() == h.lock && (h.token == 0 || h.token == l.Token()) {
 			h.token = l.Token()
@@ -156,40 +163,48 @@ func (h *hold) in(s *client.Session) *client.Lock {
 	return nil
 }
 
-// lost is why the hold is not there.
-func (h *hold) lost(ctx context.Context, g *globals, s *client.Session) error {
+// lossError asks the server why the session no longer has the hold.
+func (h *hold) lossError(ctx context.Context, g *globals, s *client.Session) error {
 	if h.token == 0 {
-		return &exitError{exitLost, fmt.Errorf("session %d does not hold %q\nTo find out why, pass the token that it had with --token or DLM_TOKEN", h.session, h.lock)}
+		return exitErrorf(exitLost, "session %d does not hold %q\n"+
+			"To find out why, pass the token that it had with --token or DLM_TOKEN", h.session, h.lock)
 	}
-	ctx, cancel := g.bounded(ctx)
+	ctx, cancel := g.withTimeout(ctx)
 	defer cancel()
 	_, err := s.Request(ctx, fmt.Sprintf("lock %q (token %d)", h.lock, h.token), renewal(h.lock, h.token, 0))
-	if now := h.replaced(s, err); now != nil {
+	if now := h.replacedError(s, err); now != nil {
 		return now
 	}
 	if err == nil {
-		err = fmt.Errorf("lock %q (token %d) is held, but is missing from the list of session %d", h.lock, h.token, h.session)
+		err = fmt.Errorf("lock %q (token %d) is held, but is missing from the list of session %d",
+			h.lock, h.token, h.session)
 	}
 	return err
 }
 
-// replaced says that the session has the lock, and under which token, if err only knows that it has it no more under ours. That token is not taken
-// instead: another command of the script may have acquired the lock anew after it was lost, and then it is not ours to release or to write under.
-func (h *hold) replaced(s *client.Session, err error) error {
+// replacedError explains a stale-token error if the session now holds the lock under another token.
+// Otherwise it returns nil.
+//
+// dlm does not adopt the new token. Another command of the script may have reacquired the lock after a
+// loss, and this command must not release that hold or write under it.
+func (h *hold) replacedError(s *client.Session, err error) error {
 	if !errors.Is(err, client.ErrStaleToken) {
 		return nil
 	}
 	for _, l := range s.Locks() {
 		if l.Name() == h.lock && l.Token() != h.token {
-			return &exitError{exitLost, fmt.Errorf("session %d now holds %q with token %d, not %d; the token changes with 'dlm change' and with every "+
-				"new acquire\nIf this is your hold, continue with --token %d or 'export DLM_TOKEN=%d'", h.session, h.lock, l.Token(), h.token, l.Token(), l.Token())}
+			return exitErrorf(exitLost,
+				"session %d now holds %q with token %d, not %d; the token changes with 'dlm change' and with every "+
+					"new acquire\nIf this is your hold, continue with --token %d or 'export DLM_TOKEN=%d'",
+				h.session, h.lock, l.Token(), h.token, l.Token(), l.Token())
 		}
 	}
 	return nil
 }
 
 func renewal(lock string, token uint64, limit time.Duration) *dlmv1.Request {
-	return &dlmv1.Request{Op: &dlmv1.Request_Renew{Renew: &dlmv1.Renew{Lock: lock, Token: token, HoldLimitNanos: uint64(limit)}}}
+	op := &dlmv1.Renew{Lock: lock, Token: token, HoldLimitNanos: uint64(limit)}
+	return &dlmv1.Request{Op: &dlmv1.Request_Renew{Renew: op}}
 }
 
 // holdView is a hold as printed.
@@ -205,18 +220,21 @@ type holdView struct {
 	limited bool
 }
 
-// localView describes a hold from what its client knows, for when look fails.
+// localView describes a hold from the client's own state. It is the fallback if readHold fails.
 func localView(lock string, token, session uint64, shared bool, left time.Duration) holdView {
 	mode := dlmv1.Mode_MODE_EXCLUSIVE
 	if shared {
 		mode = dlmv1.Mode_MODE_SHARED
 	}
-	return holdView{Lock: lock, Token: token, Session: session, Mode: modeName(mode), LeftSecs: left.Seconds(), left: left}
+	return holdView{
+		Lock: lock, Token: token, Session: session, Mode: modeName(mode), LeftSecs: left.Seconds(), left: left,
+	}
 }
 
-// look reads how long a hold will last; not there: false. The read is optional.
-func look(ctx context.Context, c *client.Client, lock string, token uint64) (v holdView, ok bool, err error) {
-	ctx, cancel := optional(ctx)
+// readHold reads a hold and its remaining lease from the server. ok is false if the hold is no longer
+// valid. Callers must tolerate an error (see withDetailTimeout).
+func readHold(ctx context.Context, c *client.Client, lock string, token uint64) (v holdView, ok bool, err error) {
+	ctx, cancel := withDetailTimeout(ctx)
 	defer cancel()
 	info, err := c.GetLock(ctx, lock)
 	if err != nil {

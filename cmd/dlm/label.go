@@ -19,7 +19,7 @@ func (o owner) value() string { return label.HostAndPID(o.pid) }
 // label names the owner, and the sessions that wait for it because it runs under their locks.
 func (o owner) label() client.SessionOption {
 	var under []uint64
-	for _, a := range allAbove() {
+	for _, a := range enclosingHolds() {
 		under = append(under, a.session)
 	}
 	if script, _ := numberFromEnv("DLM_SESSION"); script != 0 {

@@ -17,15 +17,15 @@ import (
 	"dlm/cmd/internal/human"
 )
 
-// limit is one field of the cluster's limits, as people name it.
+// limit is one field of the cluster's limits, under its command-line name.
 type limit struct {
 	field protoreflect.FieldDescriptor
 	name  string // the field's, with dashes and without its unit
 	unit  string // "duration", "bytes", "ppm" or "count"
 }
 
-// aboutLimits says what each limit bounds.
-var aboutLimits = map[string]string{
+// limitDescriptions says what each limit bounds.
+var limitDescriptions = map[string]string{
 	"sessions":          "open sessions",
 	"locks":             "locks that are held, waited for or in lock-delay",
 	"holds-per-session": "locks that one session may hold",
@@ -46,7 +46,7 @@ var aboutLimits = map[string]string{
 	"drift-ppm":         "how far the rates of two clocks may differ, in millionths",
 }
 
-// allLimits are in the order of their numbers.
+// allLimits returns the limits in the order of their protobuf fields.
 func allLimits() []limit {
 	fields := (&dlmv1.Limits{}).ProtoReflect().Descriptor().Fields()
 	limits := make([]limit, fields.Len())
@@ -114,7 +114,7 @@ if the request itself is too large. Change a limit with 'dlm limits set'.`,
 		Args:              cobra.NoArgs,
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(*cobra.Command, []string) error {
-			return g.with(func(ctx context.Context, c *client.Client) error {
+			return g.call(func(ctx context.Context, c *client.Client) error {
 				st, err := c.Status(ctx)
 				if err != nil {
 					return err
@@ -138,7 +138,7 @@ func viewLimits(m *dlmv1.Limits) []limitView {
 	var views []limitView
 	for _, l := range allLimits() {
 		v := m.ProtoReflect().Get(l.field).Uint()
-		views = append(views, limitView{l.name, v, l.unit, l.text(v), aboutLimits[l.name]})
+		views = append(views, limitView{l.name, v, l.unit, l.text(v), limitDescriptions[l.name]})
 	}
 	return views
 }
@@ -187,5 +187,5 @@ func (g *globals) setLimit(l limit, text string) error {
 	}
 	change := &dlmv1.Limits{}
 	change.ProtoReflect().Set(l.field, protoreflect.ValueOfUint64(v))
-	return g.with(func(ctx context.Context, c *client.Client) error { return c.SetLimits(ctx, change) })
+	return g.call(func(ctx context.Context, c *client.Client) error { return c.SetLimits(ctx, change) })
 }

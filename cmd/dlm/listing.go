@@ -11,12 +11,14 @@ import (
 	"unicode/utf8"
 )
 
-// listingLines is how many lines of a table are put in columns together: about a page of what is read.
+// listingLines is the number of table lines that are aligned together: about one page of a list.
 const listingLines = 500
 
-// printList prints a list while it is read, however long it is: with -o json as one array, or else as a table, whose columns grow where
-// later lines need it. rows writes the lines of one item. After an error what was printed stays, and an array stays open.
-func printList[T, V any](ctx context.Context, g *globals, out format, read func(context.Context) iter.Seq2[T, error], view func(T) V,
+// printList streams a list of any length, as a JSON array or as a table whose columns widen as needed.
+// rows writes the table lines of one item. After an error the output is incomplete, and a JSON array
+// is left unterminated.
+func printList[T, V any](
+	ctx context.Context, g *globals, out format, read func(context.Context) iter.Seq2[T, error], view func(T) V,
 	head []any, rows func(w io.Writer, v V),
 ) error {
 	to := bufio.NewWriterSize(os.Stdout, 64<<10)
@@ -28,7 +30,7 @@ func printList[T, V any](ctx context.Context, g *globals, out format, read func(
 	}
 	if out == "json" {
 		n := 0
-		err := each(ctx, g, read, func(item T) {
+		err := forEachItem(ctx, g, read, func(item T) {
 			note(jsonItem(to, n, view(item)))
 			n++
 		})
@@ -36,11 +38,11 @@ func printList[T, V any](ctx context.Context, g *globals, out format, read func(
 			note(jsonEnd(to, n))
 		}
 		note(to.Flush())
-		return firstOf(err, failed)
+		return firstError(err, failed)
 	}
 	table := &columns{to: to}
 	line(table, head...)
-	err := each(ctx, g, read, func(item T) {
+	err := forEachItem(ctx, g, read, func(item T) {
 		rows(table, view(item))
 		if table.lines >= listingLines {
 			note(table.flush())
@@ -49,10 +51,10 @@ func printList[T, V any](ctx context.Context, g *globals, out format, read func(
 	if err == nil || table.flushed {
 		note(table.flush())
 	}
-	return firstOf(err, failed)
+	return firstError(err, failed)
 }
 
-func firstOf(errs ...error) error {
+func firstError(errs ...error) error {
 	for _, err := range errs {
 		if err != nil {
 			return err
@@ -88,7 +90,7 @@ func jsonEnd(w *bufio.Writer, n int) error {
 	return err
 }
 
-// columns aligns lines whose cells are separated by tabs, some lines at a time, and keeps the widths.
+// columns aligns tab-separated lines in batches. Column widths carry over to the next batch.
 type columns struct {
 	to      *bufio.Writer
 	text    []byte

@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// A list that is printed while it is read looks as one that is printed at once, and the columns of a long one only grow.
+// A streamed list looks like one that is printed at once, and its columns never shrink.
 func TestListingLooksLikeATable(t *testing.T) {
 	rows := func(w io.Writer) {
 		line(w, "LOCK", "WHO")

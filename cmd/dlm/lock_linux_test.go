@@ -49,7 +49,7 @@ func TestSignalsReachTheGroup(t *testing.T) {
 	t.Parallel()
 	addr, _ := startServer(t)
 	dir := t.TempDir()
-	// The command waits for its child: dlm ends at once what a command leaves behind.
+	// The command waits for its child, because dlm would terminate a leftover process.
 	script := `trap 'wait; exit 9' USR1; (trap 'touch ` + dir + `/child; exit' USR1; touch ` + dir + `/ready; while :; do sleep 0.02; done) & while :; do sleep 0.02; done`
 	p := start(t, addr, "lock", "a", "--", "bash", "-c", script)
 	waitFor(t, "the command", exists(dir+"/ready"))
@@ -58,7 +58,7 @@ func TestSignalsReachTheGroup(t *testing.T) {
 	waitFor(t, "the child's trap", exists(dir+"/child"))
 }
 
-func TestLeftoversAreEnded(t *testing.T) {
+func TestLeftoversAreTerminated(t *testing.T) {
 	t.Parallel()
 	addr, _ := startServer(t)
 	began := time.Now()
@@ -68,7 +68,7 @@ func TestLeftoversAreEnded(t *testing.T) {
 	}
 }
 
-func TestLeftoversMayLiveOn(t *testing.T) {
+func TestLeaveRunning(t *testing.T) {
 	t.Parallel()
 	addr, _ := startServer(t)
 	code, out := shell(t, addr, t.TempDir(), `
@@ -80,13 +80,13 @@ func TestLeftoversMayLiveOn(t *testing.T) {
 	}
 }
 
-// Who stops a whole unit signals dlm and the command alike. The command gets one signal, not another one from dlm.
-func TestOneSignalIsOne(t *testing.T) {
+// systemd signals both dlm and the command when it stops a unit. dlm must not forward a duplicate.
+func TestBroadcastSignalIsNotDuplicated(t *testing.T) {
 	t.Parallel()
 	addr, _ := startServer(t)
 	const job = `trap "n=\$((n+1))" TERM; ps -o pgid= $$ >group; until test "$n"; do sleep 0.02; done; sleep 1; echo "got $n"`
 	for _, order := range []string{"$dlm", "$dlm -$group", "-$group $dlm", "-$group"} {
-		// Processes that wake long after each other cannot know that they were signalled together: on a busy machine it may take a few tries.
+		// On a busy machine the two signals may arrive too far apart to count as one, so retry.
 		for try := 1; ; try++ {
 			code, out := shell(t, addr, t.TempDir(), `
 			dlm lock a -- bash -c '`+job+`' & dlm=$!
@@ -124,21 +124,21 @@ func TestOrphansAreReapedByTheFirstProcess(t *testing.T) {
 	}
 }
 
-// When dlm is killed and its command has ended, the lock is free, long before its TTL has passed; and nothing of dlm is left.
+// If dlm is killed, the watchdog frees the lock long before its TTL, and removes the control socket.
 func TestKilledHolderLeavesTheLockFree(t *testing.T) {
 	t.Parallel()
 	addr, _ := startServer(t)
 	dir := t.TempDir()
 	for _, c := range []struct {
 		flags string
-		free  bool
-	}{{"", true}, {"--at-least 1h", false}} {
+		code  int
+	}{{"", 0}, {"--at-least 1h", exitNotAcquired}} {
 		code, out := shell(t, addr, dir, `export TMPDIR=$PWD; unset XDG_RUNTIME_DIR; rm -f up
 			dlm lock a --ttl 1h `+c.flags+` -- sh -c 'touch up; sleep 600' & pid=$!
 			until test -e up; do sleep 0.02; done
 			kill -9 $pid; wait $pid
-			dlm lock a --wait 15s -- echo free`)
-		if (code == 0) != c.free {
+			answered dlm lock a --wait 15s -- echo free`)
+		if code != c.code {
 			t.Errorf("%q: exit code %d:\n%s", c.flags, code, out)
 		}
 	}
@@ -148,10 +148,10 @@ func TestKilledHolderLeavesTheLockFree(t *testing.T) {
 	})
 }
 
-// becomesRoot is the name under which the test binary, if it belongs to root, makes itself one, as sudo does.
+// becomesRoot is the name of a setuid copy of the test binary, which switches to root as sudo does.
 const becomesRoot = "becomes-root"
 
-// What has become root cannot be ended by whoever holds the lock. Nobody is told that it was.
+// dlm cannot terminate a command that has become root, and must say so.
 func TestCommandThatBecameRoot(t *testing.T) {
 	t.Parallel()
 	if os.Geteuid() != 0 {
@@ -189,8 +189,8 @@ func TestCommandThatBecameRoot(t *testing.T) {
 	}
 }
 
-// stubborn is a command that ignores TERM and has a child that does too. Both write to their files again and again, without
-// making processes for it, and so say when they were last alive.
+// stubborn is a command with a child, both of which ignore SIGTERM. They keep writing to their files,
+// without forking, so the modification times show when they were last alive.
 type stubborn struct {
 	t   *testing.T
 	dir string
@@ -228,8 +228,8 @@ func (s stubborn) group() int {
 	return group
 }
 
-// lastSign is when the command or its child was last alive.
-func (s stubborn) lastSign() time.Time {
+// lastAlive is when the command or its child was last alive.
+func (s stubborn) lastAlive() time.Time {
 	s.t.Helper()
 	var last time.Time
 	for _, name := range []string{"parent", "child"} {
@@ -244,7 +244,8 @@ func (s stubborn) lastSign() time.Time {
 	return last
 }
 
-// stalls measures how late this machine wakes a process, at worst: nobody can be ended more punctually.
+// stalls measures the machine's worst scheduling delay, which limits how promptly dlm can kill a
+// command.
 func stalls(t *testing.T) (worst func() time.Duration) {
 	var most atomic.Int64
 	stop := make(chan struct{})
@@ -264,20 +265,20 @@ func stalls(t *testing.T) (worst func() time.Duration) {
 	return func() time.Duration { return time.Duration(most.Load()) }
 }
 
-// wire is a connection to the server that can be cut: what is sent is lost, and nobody is told.
-type wire struct {
+// proxy forwards connections to the server. Once cut, it silently drops all data.
+type proxy struct {
 	addr string
 	cut  atomic.Bool
 }
 
-func newWire(t *testing.T, server string) *wire {
+func newProxy(t *testing.T, server string) *proxy {
 	t.Helper()
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = ln.Close() })
-	w := &wire{addr: ln.Addr().String()}
+	w := &proxy{addr: ln.Addr().String()}
 	go func() {
 		for {
 			in, err := ln.Accept()
@@ -289,14 +290,14 @@ func newWire(t *testing.T, server string) *wire {
 				_ = in.Close()
 				continue
 			}
-			go w.pass(in, out)
-			go w.pass(out, in)
+			go w.forward(in, out)
+			go w.forward(out, in)
 		}
 	}()
 	return w
 }
 
-func (w *wire) pass(from, to net.Conn) {
+func (w *proxy) forward(from, to net.Conn) {
 	buf := make([]byte, 32<<10)
 	for {
 		n, err := from.Read(buf)
@@ -323,36 +324,36 @@ func TestCommandEndsBeforeTheNextHolder(t *testing.T) {
 	const ttl = 8 * time.Second
 	limited := []string{"--ttl", "1m", "--hold-limit", "4s"}
 	nested := []string{"--", "dlm", "lock", "b", "--ttl", "1m"}
-	killWatchdog := func(x *death) { _ = syscall.Kill(x.group(), syscall.SIGKILL) }
+	killWatchdog := func(x *lossScenario) { _ = syscall.Kill(x.group(), syscall.SIGKILL) }
 	for _, c := range []struct {
 		name string
 		args []string
-		do   func(x *death)
+		do   func(x *lossScenario)
 		code int
 		says string
 	}{
-		{"dlm killed", nil, func(x *death) { x.signal(syscall.SIGKILL) }, -1, "dlm has exited"},
-		{"dlm stopped", nil, func(x *death) { x.signal(syscall.SIGSTOP) }, exitLost, "suspended?"},
-		{"network cut", nil, func(x *death) { x.wire.cut.Store(true) }, exitLost, "about to expire"},
-		{"network cut, dlm stopped", nil, func(x *death) { x.wire.cut.Store(true); x.signal(syscall.SIGSTOP) }, exitLost, "suspended?"},
-		{"network cut, then killed", nil, func(x *death) { x.wire.cut.Store(true); time.Sleep(ttl / 4); x.signal(syscall.SIGKILL) }, -1, "dlm has exited"},
-		{"network cut, command stopped", nil, func(x *death) { x.wire.cut.Store(true); _ = syscall.Kill(-x.group(), syscall.SIGSTOP) }, exitLost, "about to expire"},
-		{"network cut, watchdog killed", nil, func(x *death) { x.wire.cut.Store(true); killWatchdog(x) }, exitLost, "the watchdog has exited"},
-		{"hold limit", limited, func(*death) {}, exitLost, "hold limit"},
+		{"dlm killed", nil, func(x *lossScenario) { x.signal(syscall.SIGKILL) }, -1, "dlm has exited"},
+		{"dlm stopped", nil, func(x *lossScenario) { x.signal(syscall.SIGSTOP) }, exitLost, "suspended?"},
+		{"network cut", nil, func(x *lossScenario) { x.proxy.cut.Store(true) }, exitLost, "about to expire"},
+		{"network cut, dlm stopped", nil, func(x *lossScenario) { x.proxy.cut.Store(true); x.signal(syscall.SIGSTOP) }, exitLost, "suspended?"},
+		{"network cut, then killed", nil, func(x *lossScenario) { x.proxy.cut.Store(true); time.Sleep(ttl / 4); x.signal(syscall.SIGKILL) }, -1, "dlm has exited"},
+		{"network cut, command stopped", nil, func(x *lossScenario) { x.proxy.cut.Store(true); _ = syscall.Kill(-x.group(), syscall.SIGSTOP) }, exitLost, "about to expire"},
+		{"network cut, watchdog killed", nil, func(x *lossScenario) { x.proxy.cut.Store(true); killWatchdog(x) }, exitLost, "the watchdog has exited"},
+		{"hold limit", limited, func(*lossScenario) {}, exitLost, "hold limit"},
 		{"hold limit, watchdog killed", limited, killWatchdog, exitLost, "the watchdog has exited"},
-		{"revoked", nil, func(x *death) { x.operator("a", "--why", "maintenance") }, exitLost, "an operator revoked it: maintenance"},
-		{"session revoked", nil, func(x *death) { x.operator("--session", x.session(), "--why", "maintenance") }, exitLost, "an operator revoked it: maintenance"},
-		{"revoked, nested lock", nested, func(x *death) { x.operator("a") }, exitLost, "an operator revoked it"},
-		{"hold limit, nested lock", append(limited, nested...), func(*death) {}, exitLost, "hold limit"},
-		{"revoked, dlm stopped", nil, func(x *death) { x.signal(syscall.SIGSTOP); x.operator("a") }, exitLost, "suspended?"},
+		{"revoked", nil, func(x *lossScenario) { x.revoke("a", "--why", "maintenance") }, exitLost, "an operator revoked it: maintenance"},
+		{"session revoked", nil, func(x *lossScenario) { x.revoke("--session", x.session(), "--why", "maintenance") }, exitLost, "an operator revoked it: maintenance"},
+		{"revoked, nested lock", nested, func(x *lossScenario) { x.revoke("a") }, exitLost, "an operator revoked it"},
+		{"hold limit, nested lock", append(limited, nested...), func(*lossScenario) {}, exitLost, "hold limit"},
+		{"revoked, dlm stopped", nil, func(x *lossScenario) { x.signal(syscall.SIGSTOP); x.revoke("a") }, exitLost, "suspended?"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
-			for left := deathTries - 1; ; left-- {
-				x := newDeath(t, append([]string{"lock", "a", "--ttl", ttl.String()}, c.args...)...)
+			for left := lossTries - 1; ; left-- {
+				x := newLossScenario(t, append([]string{"lock", "a", "--ttl", ttl.String()}, c.args...)...)
 				if x.runs() {
 					c.do(x)
-					x.next()
+					x.checkNextHolder()
 				}
 				if x.ended(c.code, c.says) {
 					return
@@ -367,29 +368,29 @@ func TestCommandEndsBeforeTheNextHolder(t *testing.T) {
 	}
 }
 
-// deathTries is how often a command may end in another way than it should: a machine that stands still while dlm should end
-// it has the watchdog do that, or the lease end before. Never may it end too late.
-const deathTries = 4
+// lossTries bounds the attempts to get the expected exit. If the machine stalls, the watchdog or the
+// lease's expiry may come ahead of dlm. A command that ends too late fails the test in any attempt.
+const lossTries = 4
 
-// death is a command under a lock that something happens to.
-type death struct {
+// lossScenario is a command under a lock that the test makes it lose.
+type lossScenario struct {
 	stubborn
 	addr  string
-	wire  *wire
+	proxy *proxy
 	p     *process
 	worst func() time.Duration
 }
 
-func newDeath(t *testing.T, args ...string) *death {
+func newLossScenario(t *testing.T, args ...string) *lossScenario {
 	t.Helper()
 	addr, _ := startServer(t)
-	x := &death{stubborn: newStubborn(t), addr: addr, wire: newWire(t, addr), worst: stalls(t)}
-	x.p = start(t, x.wire.addr, append(args, x.command()...)...)
+	x := &lossScenario{stubborn: newStubborn(t), addr: addr, proxy: newProxy(t, addr), worst: stalls(t)}
+	x.p = start(t, x.proxy.addr, append(args, x.command()...)...)
 	return x
 }
 
 // runs waits for the command. It may never run: a machine that is slow enough lets the lease end before.
-func (x *death) runs() bool {
+func (x *lossScenario) runs() bool {
 	x.t.Helper()
 	runs := func() bool { return exists(x.dir+"/child")() && exists(x.dir+"/parent")() }
 	waitFor(x.t, "the command", func() bool {
@@ -399,8 +400,8 @@ func (x *death) runs() bool {
 	return runs()
 }
 
-// next has somebody else get the lock, beside whom nothing of the command may run.
-func (x *death) next() {
+// checkNextHolder acquires the lock, and checks that the command had stopped by then.
+func (x *lossScenario) checkNextHolder() {
 	x.t.Helper()
 	next := filepath.Join(x.t.TempDir(), "next")
 	start(x.t, x.addr, "lock", "a", "--", "touch", next).end(0, "")
@@ -409,27 +410,27 @@ func (x *death) next() {
 		x.t.Fatal(err)
 	}
 	time.Sleep(200*time.Millisecond + 2*x.worst())
-	if beside := x.lastSign().Sub(info.ModTime()); beside >= x.worst() {
+	if beside := x.lastAlive().Sub(info.ModTime()); beside >= x.worst() {
 		x.t.Errorf("the command ran %v beside the next holder (the machine wakes a process up to %v late)", beside, x.worst())
 	}
 }
 
 // ended waits for dlm, and says whether it ended as it should.
-func (x *death) ended(code int, says string) bool {
+func (x *lossScenario) ended(code int, says string) bool {
 	x.signal(syscall.SIGCONT)
 	_ = x.p.Wait()
 	return x.p.ProcessState.ExitCode() == code && strings.Contains(x.p.text(), says)
 }
 
-func (x *death) signal(sig syscall.Signal) { _ = x.p.Process.Signal(sig) }
+func (x *lossScenario) signal(sig syscall.Signal) { _ = x.p.Process.Signal(sig) }
 
-func (x *death) operator(args ...string) {
+func (x *lossScenario) revoke(args ...string) {
 	x.t.Helper()
 	start(x.t, x.addr, append([]string{"revoke"}, args...)...).end(0, "revoked")
 }
 
-// session that holds the lock of the command.
-func (x *death) session() string {
+// session returns the ID of the session that holds the command's lock.
+func (x *lossScenario) session() string {
 	x.t.Helper()
 	c, err := client.Dial(x.addr)
 	if err != nil {
@@ -443,7 +444,7 @@ func (x *death) session() string {
 func TestServerGone(t *testing.T) {
 	t.Parallel()
 	const ttl = 8 * time.Second
-	for left := deathTries - 1; ; left-- {
+	for left := lossTries - 1; ; left-- {
 		worst := stalls(t)
 		addr, stop := startServer(t)
 		s := newStubborn(t)
@@ -453,7 +454,7 @@ func TestServerGone(t *testing.T) {
 		stop()
 		gone := time.Now() // it may have renewed until here
 		_ = p.Wait()
-		last := s.lastSign()
+		last := s.lastAlive()
 		if last.Sub(gone) > ttl+worst() {
 			t.Errorf("the command ran for %v after the server went, with a TTL of %v", last.Sub(gone), ttl)
 		}
@@ -479,8 +480,8 @@ func holderOf(t *testing.T, c *client.Client, lock string) uint64 {
 	return l.GetHolders()[0].GetSession()
 }
 
-// Somebody takes the session over, which is not what it is for: the command ends as soon as dlm hears of it.
-func TestTakenOver(t *testing.T) {
+// If another process attaches to dlm's session, dlm terminates the command.
+func TestSessionTakeoverTerminatesCommand(t *testing.T) {
 	t.Parallel()
 	addr, _ := startServer(t)
 	s := newStubborn(t)
@@ -495,9 +496,9 @@ func TestTakenOver(t *testing.T) {
 		t.Fatal(err)
 	}
 	p.end(exitLost, "another process took over the session")
-	last := s.lastSign()
+	last := s.lastAlive()
 	time.Sleep(200 * time.Millisecond)
-	if s.lastSign().After(last) {
+	if s.lastAlive().After(last) {
 		t.Error("the command runs on")
 	}
 }

@@ -52,10 +52,10 @@ type partyView struct {
 
 	value     []byte
 	age, left time.Duration
-	limited   bool // left is from a hold limit
+	limited   bool // left ends with a hold limit or a wait timeout
 }
 
-// who is a party in words: its label and, if it tells more, its value.
+// who describes a party by its client name and label, and by its value unless the label ends with it.
 func (p partyView) who() string {
 	text := human.Printable(p.Label)
 	if p.Label == "" {
@@ -72,8 +72,9 @@ func (p partyView) who() string {
 
 func viewHolder(h *dlmv1.Holder, stamp uint64) partyView {
 	p := partyView{
-		Session: h.GetSession(), Label: h.GetLabel(), Client: h.GetWho(), Mode: modeName(h.GetMode()), Token: h.GetToken(), Revoked: h.GetRevoked(),
-		Weight: h.GetWeight(), value: h.GetValue(), age: between(h.GetGranted(), stamp), left: between(stamp, h.GetSessionDeadline()),
+		Session: h.GetSession(), Label: h.GetLabel(), Client: h.GetWho(), Mode: modeName(h.GetMode()),
+		Token: h.GetToken(), Revoked: h.GetRevoked(), Weight: h.GetWeight(), value: h.GetValue(),
+		age: between(h.GetGranted(), stamp), left: between(stamp, h.GetSessionDeadline()),
 	}
 	if hd := h.GetHoldDeadline(); hd != 0 && between(stamp, hd) <= p.left {
 		p.left, p.limited = between(stamp, hd), !p.Revoked
@@ -99,7 +100,10 @@ func viewWaiter(w *dlmv1.Waiter, stamp uint64) partyView {
 }
 
 func viewLock(l client.LockInfo) lockView {
-	v := lockView{Lock: l.GetLock(), Permits: l.GetPermits(), Taken: l.GetTaken(), Holders: []partyView{}, Waiters: []partyView{}, delay: between(l.Stamp, l.GetDelayedUntil())}
+	v := lockView{
+		Lock: l.GetLock(), Permits: l.GetPermits(), Taken: l.GetTaken(), Holders: []partyView{},
+		Waiters: []partyView{}, delay: between(l.Stamp, l.GetDelayedUntil()),
+	}
 	v.DelaySecs = secs(v.delay)
 	for _, h := range l.GetHolders() {
 		v.Holders = append(v.Holders, viewHolder(h, l.Stamp))
@@ -112,7 +116,7 @@ func viewLock(l client.LockInfo) lockView {
 
 func newLocks(g *globals) *cobra.Command {
 	var out format
-	var watch, circle bool
+	var watch, deadlock bool
 	interval := time.Second
 	cmd := &cobra.Command{
 		Use:   "locks [PREFIX]",
@@ -148,14 +152,15 @@ Each wait in the cycle has session, label, lock, blocked_by, blocker_label and b
 			if len(args) > 0 {
 				prefix = args[0]
 			}
-			if i := slices.Index(os.Args, "-w"); watch && i >= 0 && i+1 < len(os.Args) && os.Args[i+1] == prefix && (prefix == "json" || prefix == "table") {
-				return usagef("-w means --watch, so %[1]q would be a prefix. For the output format use -o %[1]s; to watch that prefix use --watch %[1]s", prefix)
+			if watch && mistakesWatchForFormat(prefix) {
+				return usagef("-w means --watch, so %[1]q would be a prefix. For the output format use -o %[1]s; "+
+					"to watch that prefix use --watch %[1]s", prefix)
 			}
-			if circle && (len(args) > 0 || watch) {
+			if deadlock && (len(args) > 0 || watch) {
 				return usagef("--deadlock cannot be combined with a prefix or --watch")
 			}
-			if circle {
-				return g.deadlock(out)
+			if deadlock {
+				return g.checkDeadlock(out)
 			}
 			if watch {
 				return g.watchLocks(prefix, out, interval)
@@ -173,9 +178,18 @@ Each wait in the cycle has session, label, lock, blocked_by, blocker_label and b
 	}
 	out.add(cmd)
 	cmd.Flags().BoolVarP(&watch, "watch", "w", false, "keep printing the list as it changes")
-	cmd.Flags().BoolVar(&circle, "deadlock", false, "look for a deadlock between processes")
+	cmd.Flags().BoolVar(&deadlock, "deadlock", false, "look for a deadlock between processes")
 	cmd.Flags().Var(duration{&interval}, "interval", "refresh period of --watch when nothing changes")
 	return cmd
+}
+
+// mistakesWatchForFormat reports whether the user typed "-w json" or "-w table", as for etcdctl.
+func mistakesWatchForFormat(prefix string) bool {
+	if prefix != "json" && prefix != "table" {
+		return false
+	}
+	i := slices.Index(os.Args, "-w")
+	return i >= 0 && i+1 < len(os.Args) && os.Args[i+1] == prefix
 }
 
 // locksUnder reads the locks whose names start with prefix, or else the one lock of that name.
@@ -194,11 +208,11 @@ func locksUnder(c *client.Client, prefix string) reader[client.LockInfo] {
 
 func (g *globals) readLocks(ctx context.Context, c *client.Client, prefix string) ([]lockView, error) {
 	locks := []lockView{}
-	err := each(ctx, g, locksUnder(c, prefix), func(l client.LockInfo) { locks = append(locks, viewLock(l)) })
+	err := forEachItem(ctx, g, locksUnder(c, prefix), func(l client.LockInfo) { locks = append(locks, viewLock(l)) })
 	return locks, err
 }
 
-// watchLocks ends with a signal, or when no server answers within --connect-timeout.
+// watchLocks reprints the list until a signal arrives, or no server answers within --connect-timeout.
 func (g *globals) watchLocks(prefix string, out format, interval time.Duration) error {
 	if interval < 100*time.Millisecond {
 		return usagef("--interval %s: must be at least 100ms", human.Duration(interval))
@@ -210,7 +224,7 @@ func (g *globals) watchLocks(prefix string, out format, interval time.Duration) 
 	defer func() { _ = c.Close() }()
 	ctx, stop := untilSignal()
 	defer stop()
-	changed := changes(ctx, c, prefix)
+	changed := notifyChanges(ctx, c, prefix)
 	for {
 		locks, err := g.readLocks(ctx, c, prefix)
 		if err != nil {
@@ -238,8 +252,9 @@ func (g *globals) watchLocks(prefix string, out format, interval time.Duration) 
 	}
 }
 
-// changes says that something has changed, at most every 100 ms. A server that is too old cannot tell.
-func changes(ctx context.Context, c *client.Client, prefix string) <-chan struct{} {
+// notifyChanges signals changes under the prefix, at most every 100 ms. The channel stays silent if
+// the server is too old for watches.
+func notifyChanges(ctx context.Context, c *client.Client, prefix string) <-chan struct{} {
 	changed := make(chan struct{}, 1)
 	go func() {
 		for news, err := range c.Watch(ctx, prefix, 0) {
@@ -301,7 +316,7 @@ func (p partyView) state() string {
 	return "finished"
 }
 
-// mode is how a party has the lock or wants it, and how many of its permits.
+// mode describes the mode and the permits that a party holds or requests.
 func (p partyView) mode(l lockView) string {
 	switch {
 	case p.Together > 0:
@@ -316,7 +331,7 @@ func (p partyView) mode(l lockView) string {
 	return fmt.Sprintf("%s %d/%d", p.Mode, p.Weight, l.Permits)
 }
 
-// until is when a party will be there no more, unless it is renewed.
+// until describes when the hold or the wait expires unless it is renewed.
 func (p partyView) until(limit string) string {
 	switch {
 	case p.Kept:

@@ -43,7 +43,7 @@ func TestMain(m *testing.M) {
 		}
 		os.Exit(run(args))
 	}
-	// The tests wait for leases to end more than they compute: many of them go together.
+	// The tests mostly wait for leases to expire, so many can run in parallel.
 	flag.Parse()
 	if err := flag.Set("test.parallel", "16"); err != nil {
 		panic(err)
@@ -62,7 +62,7 @@ func TestMain(m *testing.M) {
 	}())
 }
 
-// environment is what a process gets: nothing of DLM but the server.
+// environment returns the variables for a child process, without inherited DLM_ settings.
 func environment(addr string, more ...string) []string {
 	env := slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "DLM_") })
 	return append(env, append([]string{"DLM_SERVER=" + addr, "PATH=" + binDir + ":" + os.Getenv("PATH")}, more...)...)
@@ -72,12 +72,20 @@ func environment(addr string, more ...string) []string {
 // --wait also bounds the wait for the server, and a starved machine may exceed that.
 const answered = `answered() { while "$@"; code=$?; test $code = 72; do :; done; return $code; }; `
 
+// exits is a shell function: "exits CODE COMMAND..." ends the script unless the command exits with
+// CODE. "! COMMAND" cannot replace it, because set -e ignores a negated command.
+const exits = `exits() {
+	local want=$1 got=0; shift
+	"$@" || got=$?
+	test $got = $want || { echo "$*: exit code $got, want $want" >&2; exit 98; }
+}; `
+
 // shell runs a script in a directory and returns what it printed to both streams.
 func shell(t *testing.T, addr, dir, script string) (code int, out string) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 4*time.Minute)
 	defer cancel()
-	cmd := exec.CommandContext(ctx, "bash", "-c", answered+script)
+	cmd := exec.CommandContext(ctx, "bash", "-c", answered+exits+script)
 	cmd.Dir, cmd.Env, cmd.WaitDelay = dir, environment(addr), 3*time.Second
 	b, err := cmd.CombinedOutput()
 	if err != nil && cmd.ProcessState == nil {
@@ -104,7 +112,7 @@ func startServer(t *testing.T) (addr string, stop func()) {
 	return startServerOn(t, t.TempDir())
 }
 
-// startServerOn has its storage in a directory; every 64 KiB of log make a snapshot.
+// startServerOn starts a server on a data directory. It takes a snapshot after every 64 KiB of log.
 func startServerOn(t *testing.T, dir string, change ...func(*grpcserver.Options)) (addr string, stop func()) {
 	t.Helper()
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
@@ -135,7 +143,7 @@ func startServerOn(t *testing.T, dir string, change ...func(*grpcserver.Options)
 	return ln.Addr().String(), stop
 }
 
-// process is a dlm that runs.
+// process is a running dlm.
 type process struct {
 	*exec.Cmd
 	t   *testing.T
@@ -167,7 +175,7 @@ func start(t *testing.T, addr string, args ...string) *process {
 	p := &process{Cmd: exec.Command(os.Args[0], args...), t: t}
 	p.Env = environment(addr, asDLM+"=1")
 	p.Stdout, p.Stderr = &p.out, &p.out
-	p.WaitDelay = 3 * time.Second // what is left behind and has the pipe open
+	p.WaitDelay = 3 * time.Second // a leftover process may keep the pipe open
 	if err := p.Start(); err != nil {
 		t.Fatal(err)
 	}
@@ -200,4 +208,15 @@ func waitFor(t *testing.T, what string, ok func() bool) {
 
 func exists(name string) func() bool {
 	return func() bool { _, err := os.Stat(name); return err == nil }
+}
+
+// wantOutput runs a script, which must succeed and print each of the texts.
+func wantOutput(t *testing.T, addr, script string, texts ...string) {
+	t.Helper()
+	code, out := shell(t, addr, t.TempDir(), script)
+	for _, text := range texts {
+		if code != 0 || !strings.Contains(out, text) {
+			t.Fatalf("exit code %d, want 0 and %q in:\n%s", code, text, out)
+		}
+	}
 }

@@ -13,8 +13,8 @@ import (
 	"dlm/cmd/internal/origin"
 )
 
-// Built with the tag man, this is no dlm: it writes the man pages into the directory that it is given. So the program that people run
-// holds nothing of what makes them.
+// With the build tag man, the program only writes the man pages to the directory in its argument. The
+// tag keeps the generator and its dependencies out of the shipped binary.
 func init() {
 	version = origin.Version(version)
 	root := newRoot(&globals{})
@@ -30,7 +30,7 @@ func init() {
 
 var indented = regexp.MustCompile(`(?m)(?:^ {2,}\S.*\n?)+`)
 
-// forMarkdown has indented lines, which the help prints as they are, stay so in a man page.
+// forMarkdown turns indented help lines into code blocks, so that man pages keep their layout.
 func forMarkdown(cmd *cobra.Command) {
 	cmd.Long = indented.ReplaceAllStringFunc(cmd.Long, func(lines string) string {
 		return "\n" + regexp.MustCompile(`(?m)^ `).ReplaceAllString(lines, "     ") + "\n"

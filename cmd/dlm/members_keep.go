@@ -63,7 +63,7 @@ func (g *globals) keepOnly(ctx context.Context, c *client.Client, names []string
 			fmt.Printf("the cluster has %s\n", count(len(all), "member"))
 			return nil
 		}
-		if err := step.take(ctx, c, leaderOf(all), max(changeTime, g.connect)); err != nil {
+		if err := step.apply(ctx, c, leaderOf(all), max(memberChangeTimeout, g.connect)); err != nil {
 			return err
 		}
 	}
@@ -72,7 +72,7 @@ func (g *globals) keepOnly(ctx context.Context, c *client.Client, names []string
 // keepStep is one change on the way to a smaller cluster. At most one field is set.
 type keepStep struct{ lead, remove memberView }
 
-func (s keepStep) take(ctx context.Context, c *client.Client, leader memberView, limit time.Duration) error {
+func (s keepStep) apply(ctx context.Context, c *client.Client, leader memberView, limit time.Duration) error {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	if s.lead.id != 0 {
@@ -81,7 +81,7 @@ func (s keepStep) take(ctx context.Context, c *client.Client, leader memberView,
 	if err := c.RemoveMember(ctx, s.remove.id, operator()); err != nil {
 		return err
 	}
-	fmt.Printf("%s is no longer a member\n", s.remove.called())
+	fmt.Printf("%s is no longer a member\n", s.remove.displayName())
 	return nil
 }
 
@@ -96,7 +96,8 @@ func nextToKeep(all []memberView, names []string) (keepStep, error) {
 			stay = append(stay, m)
 		}
 		if err == nil && m.state() != "works" {
-			err = fmt.Errorf("%s is to stay, but is not ready (%s); 'dlm members' says what to do", human.Printable(name), m.since())
+			err = fmt.Errorf("%s is to stay, but is not ready (%s); 'dlm members' says what to do",
+				human.Printable(name), m.stateText())
 		}
 		if unfit == nil {
 			unfit = err
@@ -115,7 +116,7 @@ func nextToKeep(all []memberView, names []string) (keepStep, error) {
 	if voter >= 0 && leaderOf(stay).id == 0 {
 		return keepStep{lead: stay[voter]}, nil
 	}
-	// Each removal leaves the rest as strong as possible.
+	// Remove the least useful member first, to keep as much fault tolerance as possible.
 	worth := func(m memberView) int {
 		switch {
 		case !m.Ready:

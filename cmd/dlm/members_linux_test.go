@@ -15,7 +15,7 @@ import (
 	"dlm/test/kit/rig"
 )
 
-// startMember runs a server that may be a member of a group, and starts it anew when it has pulled the state of another one.
+// startMember runs a cluster member, and restarts it after it has fetched another member's state.
 func startMember(t *testing.T, join ...string) (addr string, stop func()) {
 	t.Helper()
 	ln, err := rig.Listen()
@@ -76,7 +76,8 @@ func startMember(t *testing.T, join ...string) (addr string, stop func()) {
 	return addr, stop
 }
 
-// An operator looks at a group, hands the lead over, replaces a member and removes others, by address or id.
+// An operator lists the members, transfers leadership, and replaces and removes members by address or
+// ID.
 func TestMembers(t *testing.T) {
 	t.Parallel()
 	a, _ := startMember(t)
@@ -141,8 +142,8 @@ func TestMembers(t *testing.T) {
 	must(exitFailed, "dlm members remove "+now[c].ID, "it is the only voter")
 }
 
-// Who looks at a group without a majority learns which servers run, and what to do.
-func TestNoMajority(t *testing.T) {
+// Without a quorum, commands report which servers are running.
+func TestReportWithoutQuorum(t *testing.T) {
 	t.Parallel()
 	a, _ := startMember(t)
 	b, stopB := startMember(t, a)

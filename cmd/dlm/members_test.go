@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestMemberInWords(t *testing.T) {
+func TestMemberDescriptions(t *testing.T) {
 	for _, c := range []struct {
 		v           memberView
 		disk, state string
@@ -17,7 +17,7 @@ func TestMemberInWords(t *testing.T) {
 		{memberView{Works: true, Ready: true, Version: "1", DiskFree: 48<<30 + 5}, "48GiB free", "works"},
 		{memberView{Version: "1", DiskLevel: 3}, "full", "catches up"},
 		{memberView{Works: true, Ready: true, Disputed: true, Version: "1", DiskLevel: 1}, "no appends", "differs"},
-		{memberView{Disputed: true, silent: 2 * silence}, "?", "silent"},
+		{memberView{Disputed: true, silent: 2 * silentAfter}, "?", "silent"},
 		{memberView{Works: true}, "?", "catches up"}, // it has the log, and awaits its promotion
 		{memberView{unreachable: true}, "?", "silent"},
 	} {
@@ -26,7 +26,7 @@ func TestMemberInWords(t *testing.T) {
 		}
 	}
 	lone := []memberView{{Address: "a:1", Role: "leader", Works: true, Ready: true, Version: "1"}}
-	if text, want := unsettled(lone, 3), "ready members: 1 of 1, voters: 1 of 3\nNext: start 2 more servers with an empty data directory and --join a:1"; text != want {
+	if text, want := describeUnready(lone, 3), "ready members: 1 of 1, voters: 1 of 3\nNext: start 2 more servers with an empty data directory and --join a:1"; text != want {
 		t.Errorf("got %q, want %q", text, want)
 	}
 	all := []memberView{{ID: "a", Works: true, Ready: true, Disputed: true}, {ID: "b", Works: true, Ready: true, Disputed: true}, {ID: "c"}}

@@ -25,14 +25,15 @@ func TestOfflineCommandsAsRoot(t *testing.T) {
 	mustRun(t, addr, dir, `dlm append journal file --data kept`)
 	stop()
 	mustRun(t, addr, dir, `
-		owned() { test -z "$(find "$@" ! -uid 4242 -o ! -gid 4243)"; }
+		owned() { local others; others=$(find "$@" ! -uid 4242 -o ! -gid 4243); test -z "$others"; }
+		rootOwned() { local others; others=$(find "$@" ! -uid 0); test -z "$others"; }
 		chown 0:0 .
 		chown -R 4242:4243 service
 		dlm backup a.backup --data service/data; owned service
-		if dlm backup - --data service/data > /dev/full; then false; fi; owned service
+		exits 1 dlm backup - --data service/data > /dev/full; owned service
 		dlm debug wal service/data; owned service
 		rm service/data/LOCK
-		if dlm members recover service/data; then false; fi; owned service
+		exits 1 dlm members recover service/data; owned service
 		dlm restore a.backup --data service/new/data; owned service
 		install -d -o 4242 -g 4243 empty; dlm restore a.backup --data empty; owned empty
 
@@ -40,8 +41,8 @@ func TestOfflineCommandsAsRoot(t *testing.T) {
 		chown 0 service/data; rm service/data/LOCK
 		dlm backup b.backup --data service/data; owned service/data/*
 
-		dlm restore a.backup --data ours; test -z "$(find ours ! -uid 0)"
-		install -d -o 4242 -m 1777 public; dlm restore a.backup --data public/data; test -z "$(find public/data ! -uid 0)"
+		dlm restore a.backup --data ours; rootOwned ours
+		install -d -o 4242 -m 1777 public; dlm restore a.backup --data public/data; rootOwned public/data
 
 		dlm certs ca --dir ca; dlm certs issue one --dir ca
 		chown 4242:4243 ca/one.*; chmod 640 ca/one.key
@@ -49,7 +50,7 @@ func TestOfflineCommandsAsRoot(t *testing.T) {
 }
 
 // strace makes system calls fail as they do on SMB shares and FUSE mounts.
-func TestFilesOnAShare(t *testing.T) {
+func TestFilesOnNetworkShare(t *testing.T) {
 	t.Parallel()
 	if err := exec.Command("strace", "-o", os.DevNull, "true").Run(); err != nil {
 		t.Skip("SKIPPED: strace does not work here:", err)
@@ -59,9 +60,9 @@ func TestFilesOnAShare(t *testing.T) {
 		share() { strace -f -o /dev/null -e inject=linkat,fchmod,fchown:error=EPERM -e inject=fsync:error=EINVAL "$@"; }
 		mkdir share; cd share
 		share dlm backup a; dlm restore a --check
-		if share dlm backup a; then false; fi
+		exits 1 share dlm backup a
 		share dlm backup a --force; dlm restore a --check
-		if strace -f -o /dev/null -e inject=fsync:error=EIO dlm backup b; then false; fi
+		exits 1 strace -f -o /dev/null -e inject=fsync:error=EIO dlm backup b
 		test "$(ls -A)" = a
 		share dlm certs ca --dir ca; share dlm certs issue one --dir ca; share dlm certs issue one --dir ca --overwrite
 		test "$(ls -A ca | xargs)" = "ca.crt ca.key one.crt one.key"`)
@@ -74,7 +75,7 @@ func TestSetAside(t *testing.T) {
 	addr, stop := startServerOn(t, filepath.Join(dir, "data"))
 	mustRun(t, addr, dir, `
 		dlm append journal file --data kept; dlm backup b
-		if dlm members set-aside data; then false; fi; test -d data`)
+		exits 1 dlm members set-aside data; test -d data`)
 	stop()
 	mustRun(t, addr, dir, `
 		dlm members set-aside data/; dlm members set-aside data; dlm restore b --data data
@@ -82,7 +83,7 @@ func TestSetAside(t *testing.T) {
 		dlm backup - --data data.former-1 | grep -a kept > /dev/null
 
 		mkdir data.former data.new; touch data.former/first data.new/interrupted
-		(dlm members recover data 2>&1 || true) | grep 'needs no recovery'
+		exits 1 dlm members recover data 2> err; grep 'needs no recovery' err
 		test -e data.former-3/first -a -e data.former-4/interrupted
 		test "$(echo data*)" = "data data.former-1 data.former-2 data.former-3 data.former-4"`)
 }

@@ -24,7 +24,8 @@ const (
 )
 
 func (e orphan) environment() []string {
-	return environ("DLM_SERVER="+e.server, fmt.Sprintf("%s=%d", envOrphanSession, e.session), envOrphanSocket+"="+e.socket)
+	return environ("DLM_SERVER="+e.server, fmt.Sprintf("%s=%d", envOrphanSession, e.session),
+		envOrphanSocket+"="+e.socket)
 }
 
 // cleanUpOrphan attaches to the orphaned session and closes it, which frees the lock immediately.
@@ -38,7 +39,7 @@ func cleanUpOrphan() {
 	if err != nil || session == 0 {
 		return
 	}
-	keys := keysFromEnv()
+	keys := credentialsFromEnv()
 	opts, err := keys.options()
 	if err != nil {
 		return

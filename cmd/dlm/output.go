@@ -34,10 +34,11 @@ func (f *format) Set(s string) error {
 func (f *format) add(cmd *cobra.Command) {
 	*f = "table"
 	cmd.Flags().VarP(f, "output", "o", "output format")
-	_ = cmd.RegisterFlagCompletionFunc("output", cobra.FixedCompletions([]string{"table", "json"}, cobra.ShellCompDirectiveNoFileComp))
+	_ = cmd.RegisterFlagCompletionFunc("output",
+		cobra.FixedCompletions([]string{"table", "json"}, cobra.ShellCompDirectiveNoFileComp))
 }
 
-// print writes v as JSON or by table, which gets columns that are separated by tabs.
+// print writes v as JSON, or else calls table and aligns the tab-separated cells that it writes.
 func (f format) print(v any, table func(w io.Writer)) error {
 	if f == "json" {
 		return writeJSON(os.Stdout, v, "  ")
@@ -81,7 +82,7 @@ func count(n int, what string) string {
 	return fmt.Sprintf("%d %s", n, plural(what))
 }
 
-// bytesView is a byte string in JSON: as text if it is UTF-8, else in base64.
+// bytesView encodes bytes for JSON: as text if they are UTF-8, or else in base64.
 func bytesView(b []byte) (text, encoded string) {
 	if utf8.Valid(b) {
 		return string(b), ""
@@ -89,7 +90,7 @@ func bytesView(b []byte) (text, encoded string) {
 	return "", base64.StdEncoding.EncodeToString(b)
 }
 
-// between is b - a in cluster time, 0 if that is not a duration.
+// between returns the cluster time from a to b, or 0 if b is earlier.
 func between(a, b uint64) time.Duration {
 	if b < a || a == 0 && b == 0 {
 		return 0
@@ -97,7 +98,7 @@ func between(a, b uint64) time.Duration {
 	return time.Duration(b - a)
 }
 
-// secs is a duration in JSON: seconds, to the millisecond.
+// secs converts a duration for JSON: to seconds, with millisecond precision.
 func secs(d time.Duration) float64 { return d.Truncate(time.Millisecond).Seconds() }
 
 func modeName(m dlmv1.Mode) string {

@@ -4,18 +4,21 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"time"
 
 	"dlm/client"
+	"dlm/cmd/internal/human"
+	"dlm/grpcserver"
 	"dlm/internal/reach"
 )
 
 // probeTime is how long a server may take to accept a connection.
 const probeTime = time.Second
 
-// addresses are those of --server, without https://.
+// addresses returns the addresses in --server, without https://.
 func (g *globals) addresses() (all []string) {
 	for _, a := range strings.Split(g.server, ",") {
 		if a = strings.TrimSpace(a); a != "" {
@@ -26,13 +29,13 @@ func (g *globals) addresses() (all []string) {
 	return all
 }
 
-// errUnknown: whether there is a server only gRPC can tell.
-var errUnknown = errors.New("the address has a scheme")
+// errCannotProbe means that only gRPC can resolve the address.
+var errCannotProbe = errors.New("the address has a scheme")
 
-// accepts returns nil if a connection to the server can be made.
-func accepts(ctx context.Context, address string) error {
-	if onlyForGRPC(address) {
-		return errUnknown
+// probeAddress returns nil if a connection to the server can be made.
+func probeAddress(ctx context.Context, address string) error {
+	if hasGRPCScheme(address) {
+		return errCannotProbe
 	}
 	ctx, cancel := context.WithTimeout(ctx, probeTime)
 	defer cancel()
@@ -49,7 +52,7 @@ func (g *globals) probe(ctx context.Context) (all []string, errs []error) {
 	errs = make([]error, len(all))
 	var wg sync.WaitGroup
 	for i, address := range all {
-		wg.Go(func() { errs[i] = accepts(ctx, address) })
+		wg.Go(func() { errs[i] = probeAddress(ctx, address) })
 	}
 	wg.Wait()
 	return all, errs
@@ -57,19 +60,19 @@ func (g *globals) probe(ctx context.Context) (all []string, errs []error) {
 
 // awaitServer waits within --connect-timeout until one of the servers can be reached.
 func (g *globals) awaitServer(ctx context.Context) error {
-	ctx, cancel := g.bounded(ctx)
+	ctx, cancel := g.withTimeout(ctx)
 	defer cancel()
 	for {
 		var causes error
 		all, errs := g.probe(ctx)
 		for i, err := range errs {
-			if err == nil || errors.Is(err, errUnknown) {
+			if err == nil || errors.Is(err, errCannotProbe) {
 				return nil
 			}
 			causes = reach.Join(causes, fmt.Errorf("%s: %w", all[i], err))
 		}
 		select {
-		case <-time.After(changeEvery):
+		case <-time.After(pollInterval):
 		case <-ctx.Done():
 			if cause := context.Cause(ctx); !errors.Is(cause, context.DeadlineExceeded) {
 				return cause
@@ -77,4 +80,77 @@ func (g *globals) awaitServer(ctx context.Context) error {
 			return fmt.Errorf("%w: %w", client.ErrUnavailable, causes)
 		}
 	}
+}
+
+// serverStatuses reports each server's own status when none of them serves. It is empty if none runs.
+//
+// It adds no advice of its own: servers that this client cannot reach may have a quorum.
+func (g *globals) serverStatuses() string {
+	all := g.addresses()
+	states, lines := make([]string, len(all)), make([]string, len(all))
+	var asking sync.WaitGroup
+	for i, address := range all {
+		asking.Go(func() {
+			states[i] = ownStatus(address)
+			lines[i] = fmt.Sprintf("\n  %s: %s", address, human.Printable(states[i]))
+		})
+	}
+	asking.Wait()
+	states = slices.DeleteFunc(states, func(s string) bool { return s == stateUnchecked || s == stateUnreachable })
+	if len(states) == 0 {
+		return ""
+	}
+	head := "no server is ready:"
+	if !slices.ContainsFunc(states, func(s string) bool { return s != stateUnresponsive }) {
+		head = "no answer from " + g.server + ":"
+	}
+	return head + strings.Join(lines, "") +
+		"\nIf the cluster has other members, add their addresses to --server, HOST:PORT,..."
+}
+
+// ownStatus returns these for a server that reports no status.
+const (
+	stateUnchecked    = "not checked"
+	stateUnreachable  = "unreachable"
+	stateUnresponsive = "accepts connections, but does not respond"
+)
+
+// ownStatus asks a server why it does not serve.
+func ownStatus(address string) string {
+	if hasGRPCScheme(address) {
+		return stateUnchecked
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), probeTime)
+	defer cancel()
+	conn, err := reach.System().Dial(ctx, address, 0)
+	if err != nil {
+		return stateUnreachable
+	}
+	switch ready, why, err := grpcserver.AskReady(ctx, conn); {
+	case err != nil:
+		return stateUnresponsive
+	case ready:
+		return "the server was ready a moment ago; an election may be in progress"
+	default:
+		return why
+	}
+}
+
+// divergedMembers returns the IDs of members whose lock tables differ with no majority for either.
+func divergedMembers(all []memberView) (ids []string) {
+	for _, v := range all {
+		if v.Disputed {
+			ids = append(ids, v.ID)
+		}
+	}
+	return ids
+}
+
+// nextStep returns the most urgent advice for an operator, or "".
+func nextStep(all []memberView) string {
+	if ids := divergedMembers(all); len(ids) > 0 {
+		return fmt.Sprintf("Next: start the members that are down. The lock tables of %s have diverged, "+
+			"and no majority says which is right.", strings.Join(ids, " and "))
+	}
+	return advise(all)
 }

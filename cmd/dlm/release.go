@@ -40,10 +40,10 @@ expire.
 ` + exitCodeHelp,
 		Example: `  dlm release
   dlm release nightly --session 3652135817312042 --token 3652135817330689`,
-		Args:              maybeName("release"),
+		Args:              optionalLockName("release"),
 		ValidArgsFunction: g.completeLock,
 		RunE: func(_ *cobra.Command, args []string) error {
-			h, err := f.mustFind(strings.Join(args, ""))
+			h, err := f.findAttachable(strings.Join(args, ""))
 			if err != nil {
 				return err
 			}
@@ -67,7 +67,7 @@ expire.
 	}
 	f.add(cmd)
 	out.add(cmd)
-	cmd.Flags().Var(number{&to}, "to", "hand the lock to the waiting session with this `id`, ahead of the queue")
+	cmd.Flags().Var(idValue{&to}, "to", "hand the lock to the waiting session with this `id`, ahead of the queue")
 	return cmd
 }
 
@@ -75,35 +75,35 @@ func (g *globals) runRelease(h hold, to uint64) (releaseView, error) {
 	ctx, stop := untilSignal()
 	defer stop()
 	v := releaseView{Lock: h.lock, Session: h.session}
-	on, err := g.attach(ctx, h.session)
+	attached, err := g.attach(ctx, h.session)
 	if err != nil {
 		return v, err
 	}
-	defer on.leave()
-	s := on.s
-	l := h.in(s)
+	defer attached.detach()
+	s := attached.session
+	l := h.findIn(s)
 	v.Token = h.token
-	ask, cancel := g.bounded(ctx)
+	callCtx, cancel := g.withTimeout(ctx)
 	defer cancel()
 	if l != nil && to != 0 {
-		v.NextToken, err = l.HandOver(ask, to)
+		v.NextToken, err = l.HandOver(callCtx, to)
 	} else if l != nil {
-		err = l.Unlock(ask)
+		err = l.Unlock(callCtx)
 	} else {
-		err = h.lost(ctx, g, s)
+		err = h.lossError(ctx, g, s)
 	}
 	othersRevoked := false
 	if l == nil || len(s.Locks()) == 0 {
 		var failed error
-		if othersRevoked, failed = h.acknowledge(ask, s); failed != nil {
+		if othersRevoked, failed = h.acknowledge(callCtx, s); failed != nil {
 			return v, err // the session expires with its TTL
 		}
 	}
 	if errors.Is(err, client.ErrRevoked) {
-		err = &exitError{exitLost, fmt.Errorf("%s\nThe revocation is acknowledged, so the next holder can proceed", say(err))}
+		err = exitErrorf(exitLost, "%s\nThe revocation is acknowledged, so the next holder can proceed", errorText(err))
 	}
 	if len(s.Locks()) == 0 && !othersRevoked {
-		closing := s.Close(ask)
+		closing := s.Close(callCtx)
 		v.SessionClosed = closing == nil
 		if err == nil && !errors.Is(closing, client.ErrLost) {
 			err = closing

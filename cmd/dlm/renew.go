@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"os"
 	"strings"
 	"time"
@@ -38,7 +37,7 @@ even without --hold-limit, using its original duration.
 		Example: `  dlm renew
   dlm renew nightly --session 3652135817312042 --token 3652135817330689 --hold-limit 5m
   dlm renew || { echo "lost, stopping" >&2; exit 70; }`,
-		Args:              maybeName("renew"),
+		Args:              optionalLockName("renew"),
 		ValidArgsFunction: g.completeLock,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			name := strings.Join(args, "")
@@ -46,13 +45,13 @@ even without --hold-limit, using its original duration.
 			if cmd.Flags().Changed("value") {
 				value = &text
 			}
-			if a, ok, err := g.findAbove(cmp.Or(name, os.Getenv("DLM_LOCK"))); ok && f.session == 0 {
+			if a, ok, err := g.findEnclosingHold(cmp.Or(name, os.Getenv("DLM_LOCK"))); ok && f.session == 0 {
 				if err != nil {
 					return err
 				}
-				return g.renewInside(a, limit, value, out)
+				return g.renewEnclosing(a, limit, value, out)
 			}
-			h, err := f.mustFind(name)
+			h, err := f.findAttachable(name)
 			if err != nil {
 				return err
 			}
@@ -60,7 +59,7 @@ even without --hold-limit, using its original duration.
 			defer stop()
 			v, err := g.renewScript(ctx, &h, limit, value)
 			for range 4 {
-				// Somebody on another machine uses the session too. To renew twice does no harm.
+				// A command on another machine may have fenced us. Renewing again is harmless.
 				if !errors.Is(err, client.ErrFenced) {
 					break
 				}
@@ -75,59 +74,61 @@ even without --hold-limit, using its original duration.
 	}
 	f.add(cmd)
 	out.add(cmd)
-	cmd.Flags().StringVar(&text, "value", "", "also set the lock's value, which 'dlm locks' and watchers see, to this `text`")
-	cmd.Flags().Var(someTime{duration{&limit}}, "hold-limit", "restart the hold limit with this `duration` (default: leave it running)")
+	cmd.Flags().StringVar(&text, "value", "",
+		"also set the lock's value, which 'dlm locks' and watchers see, to this `text`")
+	cmd.Flags().Var(positiveDuration{duration{&limit}}, "hold-limit",
+		"restart the hold limit with this `duration` (default: leave it running)")
 	return cmd
 }
 
 // renewScript renews a hold of a script.
 func (g *globals) renewScript(ctx context.Context, h *hold, limit time.Duration, value *string) (holdView, error) {
-	on, err := g.attach(ctx, h.session)
+	attached, err := g.attach(ctx, h.session)
 	if err != nil {
 		return holdView{}, err
 	}
-	defer on.leave()
-	l := h.in(on.s)
+	defer attached.detach()
+	l := h.findIn(attached.session)
 	if l == nil {
-		return holdView{}, h.lost(ctx, g, on.s)
+		return holdView{}, h.lossError(ctx, g, attached.session)
 	}
 	if value != nil {
-		ask, cancel := g.bounded(ctx)
+		callCtx, cancel := g.withTimeout(ctx)
 		defer cancel()
-		if err := l.SetValue(ask, []byte(*value)); err != nil {
+		if err := l.SetValue(callCtx, []byte(*value)); err != nil {
 			return holdView{}, err
 		}
 	}
-	return g.renewHold(ctx, on.c, on.s, l, limit)
+	return g.renewHold(ctx, attached.client, attached.session, l, limit)
 }
 
-// renewInside is for a command under `dlm lock`.
-func (g *globals) renewInside(a above, limit time.Duration, value *string, out format) error {
+// renewEnclosing renews the hold of an enclosing `dlm lock`, through its control socket.
+func (g *globals) renewEnclosing(a enclosingHold, limit time.Duration, value *string, out format) error {
 	control, err := dialControl(a)
 	if err != nil {
 		return err
 	}
 	defer control.close()
 	return g.withClient(func(ctx context.Context, c *client.Client) error {
-		ask, enough := g.patient(ctx)
-		defer enough()
+		callCtx, cancelTimeout := g.withExplicitTimeout(ctx)
+		defer cancelTimeout()
 		if value != nil {
-			if _, err := control.send(ask, controlRequest{Op: "value", Data: []byte(*value)}); err != nil {
+			if _, err := control.send(callCtx, controlRequest{Op: "value", Data: []byte(*value)}); err != nil {
 				return err
 			}
 		}
-		if _, err := control.send(ask, controlRequest{Op: "renew", Limit: limit}); err != nil {
+		if _, err := control.send(callCtx, controlRequest{Op: "renew", Limit: limit}); err != nil {
 			return err
 		}
-		v, ok, err := look(ctx, c, a.lock, a.token)
+		v, ok, err := readHold(ctx, c, a.lock, a.token)
 		if err != nil {
 			var o controlResponse
-			o, err = control.roundTrip(ask, controlRequest{Op: "lease"})
+			o, err = control.roundTrip(callCtx, controlRequest{Op: "lease"})
 			v, ok = localView(a.lock, a.token, a.session, o.Shared, o.Left), o.Left > 0
 			v.Slots = o.Slots
 		}
 		if err == nil && !ok {
-			err = &exitError{exitLost, fmt.Errorf("lock %q (token %d) was lost", a.lock, a.token)}
+			err = exitErrorf(exitLost, "lock %q (token %d) was lost", a.lock, a.token)
 		}
 		if err != nil {
 			return err

@@ -23,13 +23,13 @@ type revokeView struct {
 	Session uint64   `json:"session,omitempty" doc:"the revoked session"`
 	Tokens  []uint64 `json:"tokens" doc:"the tokens that became invalid"`
 	Now     bool     `json:"now" doc:"true with --now"`
-	// Blocked is how long, at most, a former holder still keeps the next one waiting.
+	// BlockedSecs is the longest time for which a revoked hold can still block the next holder.
 	BlockedSecs float64 `json:"blocked_seconds" doc:"longest time that the next holder waits for an acknowledgement; 0 if the caller may not read it"`
 
 	blocked time.Duration
 }
 
-// revokeFlags are what `revoke` was asked.
+// revokeFlags are the flags of `dlm revoke`.
 type revokeFlags struct {
 	out            format
 	session, token uint64
@@ -53,8 +53,9 @@ func newRevoke(g *globals) *cobra.Command {
 	}
 	f.out.add(cmd)
 	flags := cmd.Flags()
-	flags.Var(number{&f.session}, "session", "revoke the session with this `id`")
-	flags.Var(number{&f.token}, "token", "revoke only the hold with this token `number` (default: all holds of the lock)")
+	flags.Var(idValue{&f.session}, "session", "revoke the session with this `id`")
+	flags.Var(idValue{&f.token}, "token",
+		"revoke only the hold with this token `number` (default: all holds of the lock)")
 	flags.StringVar(&f.why, "why", "", "reason to report to the holder and write to the server's log")
 	flags.BoolVar(&f.now, "now", false, "do not wait for the holder to stop; see the warning above")
 	return cmd
@@ -77,13 +78,14 @@ dead or every resource that it touches checks fencing tokens.
 
 `
 
-// check says what is wrong with the arguments, if anything is.
+// check validates the arguments against the flags.
 func (f *revokeFlags) check(cmd *cobra.Command, args []string) error {
 	switch {
 	case len(args) > 1:
 		return fmt.Errorf("revoke: expected one lock, but got %d", len(args))
 	case len(args) == 1 && f.session != 0:
-		return fmt.Errorf("revoke: specify lock %q or session %d, not both; use --token to select one hold", args[0], f.session)
+		return fmt.Errorf("revoke: specify lock %q or session %d, not both; use --token to select one hold",
+			args[0], f.session)
 	case len(args) == 0 && f.session == 0:
 		return fmt.Errorf("revoke: missing lock name or --session; usage: dlm %s", cmd.Use)
 	case f.session != 0 && f.token != 0:
@@ -98,7 +100,7 @@ func (f *revokeFlags) run(g *globals, args []string) error {
 		opts = append(opts, client.RevokeNow())
 	}
 	v := revokeView{Session: f.session, Tokens: []uint64{}, Now: f.now}
-	err := g.with(func(ctx context.Context, c *client.Client) error {
+	err := g.call(func(ctx context.Context, c *client.Client) error {
 		if f.session != 0 {
 			return v.revokeSession(ctx, c, opts)
 		}
@@ -112,7 +114,7 @@ func (f *revokeFlags) run(g *globals, args []string) error {
 	return f.out.print(v, v.table)
 }
 
-// operator is who asks, for the server's log: the user behind sudo, if there is one.
+// operator identifies the caller for the server's log. Under sudo, it names the invoking user.
 func operator() string {
 	who := os.Getenv("SUDO_USER")
 	if me, err := user.Current(); who == "" && err == nil {
@@ -132,7 +134,7 @@ func (v *revokeView) revokeLock(ctx context.Context, c *client.Client, opts []cl
 	for _, l := range losses {
 		v.Tokens = append(v.Tokens, l.GetToken())
 	}
-	ctx, cancel := optional(ctx)
+	ctx, cancel := withDetailTimeout(ctx)
 	defer cancel()
 	info, _ := c.GetLock(ctx, v.Lock)
 	for _, h := range info.GetHolders() {
@@ -147,7 +149,7 @@ func (v *revokeView) revokeSession(ctx context.Context, c *client.Client, opts [
 	if err := c.RevokeSession(ctx, v.Session, opts...); err != nil {
 		return err
 	}
-	ctx, cancel := optional(ctx)
+	ctx, cancel := withDetailTimeout(ctx)
 	defer cancel()
 	a, _ := c.Query(ctx, "look up the session", &dlmv1.Read{Op: &dlmv1.Read_ListSessions{
 		ListSessions: &dlmv1.ListSessions{After: v.Session - 1, Limit: 1},
@@ -168,6 +170,7 @@ func (v *revokeView) table(w io.Writer) {
 		line(w, fmt.Sprintf("revoked %s (token %d)", human.Printable(v.Lock), t))
 	}
 	if v.blocked > 0 {
-		line(w, fmt.Sprintf("the next holder waits up to %s for the previous one to confirm that it has stopped", human.Span(v.blocked)))
+		line(w, fmt.Sprintf("the next holder waits up to %s for the previous one to confirm that it has stopped",
+			human.Span(v.blocked)))
 	}
 }

@@ -40,13 +40,14 @@ Each access token appears as a 'token' line, which 'dlm rights token' adds.`,
 		Args:              cobra.NoArgs,
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return g.with(func(ctx context.Context, c *client.Client) error {
+			return g.call(func(ctx context.Context, c *client.Client) error {
 				r, err := c.Rights(ctx)
 				if err != nil {
 					return err
 				}
 				if r == nil {
-					return tell(cmd.OutOrStdout(), "# no permissions are set: every client that can connect may do everything")
+					return printLines(cmd.OutOrStdout(),
+						"# no permissions are set: every client that can connect may do everything")
 				}
 				text := r.GetText()
 				if text != "" && !strings.HasSuffix(text, "\n") {
@@ -64,10 +65,11 @@ Each access token appears as a 'token' line, which 'dlm rights token' adds.`,
 	return cmd
 }
 
-// versionLine ends what is printed, so that lines have their numbers. It is a comment to the cluster.
+// versionLine starts a comment that `dlm rights` prints. It comes last, so that the rules keep their
+// line numbers.
 const versionLine = "# version "
 
-// rightView is the answer to a test as printed.
+// rightView is the result of `dlm rights test` as printed.
 type rightView struct {
 	Who     string `json:"who" doc:"client name"`
 	Allowed bool   `json:"allowed" doc:"true if the operation is allowed"`
@@ -99,9 +101,10 @@ and prints the line that allows it. VERB is acquire, share, read, append, revoke
 			if len(args) > 2 {
 				name = args[2]
 			} else if args[1] != "operate" {
-				return usagef("rights test: missing lock or file name; usage: dlm rights test %s %s NAME", args[0], args[1])
+				return usagef("rights test: missing lock or file name; usage: dlm rights test %s %s NAME",
+					args[0], args[1])
 			}
-			return g.with(func(ctx context.Context, c *client.Client) error {
+			return g.call(func(ctx context.Context, c *client.Client) error {
 				r, err := c.TestRight(ctx, who, args[1], name)
 				if err != nil {
 					return err
@@ -127,5 +130,5 @@ and prints the line that allows it. VERB is acquire, share, read, append, revoke
 	return cmd
 }
 
-// isDenied says whether the client is known and has no right.
+// isDenied reports whether an authenticated client lacks a permission.
 func isDenied(err error) bool { return errors.Is(err, client.ErrDenied) }

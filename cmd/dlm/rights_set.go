@@ -50,12 +50,14 @@ A client that loses a permission keeps the locks that it holds and can release t
 			if err := r.read(cmd.InOrStdin(), args[0]); err != nil {
 				return usagef("%w", err)
 			}
-			return g.with(r.run)
+			return g.call(r.run)
 		},
 	}
-	cmd.Flags().BoolVar(&r.yes, "yes", false, "confirm the first rules, an empty file, or dropping or reviving access tokens")
+	cmd.Flags().BoolVar(&r.yes, "yes", false,
+		"confirm the first rules, an empty file, or dropping or reviving access tokens")
 	cmd.Flags().BoolVar(&r.dryRun, "dry-run", false, "check the file and print what would change, but change nothing")
-	cmd.Flags().BoolVar(&r.keepTokens, "keep-tokens", false, "leave the cluster's access tokens as they are, and ignore the file's token lines")
+	cmd.Flags().BoolVar(&r.keepTokens, "keep-tokens", false,
+		"leave the cluster's access tokens as they are, and ignore the file's token lines")
 	return cmd
 }
 
@@ -63,7 +65,8 @@ var versionOf = regexp.MustCompile(`(?m)^[ \t]*` + versionLine + `(\d+)[ \t]*$\n
 
 func (r *rightsChange) read(in io.Reader, name string) (err error) {
 	var b []byte
-	if r.file = human.Printable(name); name == "-" {
+	r.file = human.Printable(name)
+	if name == "-" {
 		r.file = "standard input"
 		b, err = textfile.ReadFrom(in, r.file)
 	} else {
@@ -80,7 +83,7 @@ func (r *rightsChange) read(in io.Reader, name string) (err error) {
 	}
 	rest := r.text[at[1]:]
 	if rest != "" {
-		rest = "\n" + rest // the lines behind it keep their numbers
+		rest = "\n" + rest // keep the numbers of the following lines
 	}
 	r.version, r.text = &version, r.text[:at[0]]+rest
 	return nil
@@ -92,8 +95,10 @@ func (r *rightsChange) run(ctx context.Context, c *client.Client) error {
 		return err
 	}
 	if r.version != nil && *r.version != now.GetVersion() {
-		return &exitError{exitAbsent, fmt.Errorf("%s was exported from version %d of the permissions, and version %d is in force: "+
-			"somebody has changed them meanwhile; export them again with 'dlm rights'", r.file, *r.version, now.GetVersion())}
+		return exitErrorf(exitAbsent,
+			"%s was exported from version %d of the permissions, and version %d is in force: "+
+				"somebody has changed them meanwhile; export them again with 'dlm rights'", r.file, *r.version,
+			now.GetVersion())
 	}
 	empty := acl.Empty(r.text)
 	if r.keepTokens {
@@ -108,14 +113,16 @@ func (r *rightsChange) run(ctx context.Context, c *client.Client) error {
 	}
 	restricts, restricted := acl.Restricts(r.text), acl.Restricts(now.GetText())
 	if !restricts && !restricted {
-		fmt.Fprintf(r.log, "dlm: warning: %s grants no permission, so every client that can connect may still do everything\n", r.file)
+		fmt.Fprintf(r.log,
+			"dlm: warning: %s grants no permission, so every client that can connect may still do everything\n", r.file)
 	}
 	switch {
 	case r.dryRun:
 		return nil
 	case r.yes:
 	case r.version == nil && len(diff.Dropped)+len(diff.Revived) > 0:
-		return usagef("%s would drop %s and revive %s.\nNothing was changed. Use --keep-tokens to leave the tokens as they are, or --yes to confirm.",
+		return usagef("%s would drop %s and revive %s.\nNothing was changed. "+
+			"Use --keep-tokens to leave the tokens as they are, or --yes to confirm.",
 			r.file, count(len(diff.Dropped), "valid access token"), count(len(diff.Revived), "revoked one"))
 	case empty && !restricted:
 		return usagef("%s is empty, or has only comments.\nNothing was changed. Use --yes to apply it.", r.file)
@@ -125,8 +132,8 @@ func (r *rightsChange) run(ctx context.Context, c *client.Client) error {
 	return c.SetRights(ctx, now.GetVersion(), r.text)
 }
 
-// mostShown bounds the problems and the changes of one kind that are printed, except in a dry run.
-const mostShown = 20
+// maxShown bounds the problems and the changes of one kind that are printed, except in a dry run.
+const maxShown = 20
 
 // check refuses a text with mistakes. A line that is in force already gets a warning, so that a file
 // that was accepted before still is.
@@ -147,7 +154,7 @@ func (r *rightsChange) check(current string) error {
 	if len(mistakes) == 0 {
 		return nil
 	}
-	for _, m := range mistakes[:min(len(mistakes), mostShown)] {
+	for _, m := range mistakes[:min(len(mistakes), maxShown)] {
 		fmt.Fprintf(r.log, "dlm: %.400s\n", m)
 	}
 	return usagef("%s has %s. Nothing was changed.", r.file, count(len(mistakes), "mistake"))
@@ -175,7 +182,7 @@ func (r *rightsChange) show(d acl.Diff) error {
 
 func showSome[T any](b *strings.Builder, all bool, format string, items []T) {
 	for i, item := range items {
-		if i == mostShown && !all {
+		if i == maxShown && !all {
 			fmt.Fprintf(b, "  and %d more like these\n", len(items)-i)
 			return
 		}
@@ -183,7 +190,8 @@ func showSome[T any](b *strings.Builder, all bool, format string, items []T) {
 	}
 }
 
-// confirmFirst says who is there and may be shut out.
+// confirmFirst returns the error that asks for --yes before the first rules. It lists the clients that
+// have sessions, because the rules may lock them out.
 func confirmFirst(ctx context.Context, c *client.Client) error {
 	var who []string
 	for s, err := range c.Sessions(ctx) {

@@ -68,7 +68,7 @@ func TestScripts(t *testing.T) {
 		{
 			"the TTL ends it", `
 			eval "$(dlm acquire a --ttl 2s --export)"
-			dlm lock a -- true
+			dlm lock a -- true || exit 1
 			dlm renew; echo "renew $?"
 			dlm append a f --data x`,
 			70,
@@ -88,7 +88,7 @@ func TestScripts(t *testing.T) {
 			eval "$(dlm acquire a --ttl 1m --hold-limit 30s --export)"
 			dlm renew
 			dlm renew --hold-limit 1s
-			dlm lock a -- true
+			dlm lock a -- true || exit 1
 			dlm renew`,
 			70,
 			[]string{"(hold limit)", "its hold limit expired"},
@@ -117,7 +117,7 @@ func TestScripts(t *testing.T) {
 			"revoked now", `
 			eval "$(dlm acquire a --ttl 1m --export)"
 			dlm revoke a --token "$DLM_TOKEN" --now -o json
-			dlm acquire a --try -o json
+			dlm acquire a --try -o json || exit 1
 			dlm renew`,
 			70,
 			[]string{`"blocked_seconds": 0`, `"token"`, "revoked it"},
@@ -130,7 +130,7 @@ func TestScripts(t *testing.T) {
 			dlm release; echo "release $?"
 			dlm sessions`,
 			0,
-			[]string{"revoked session", "revoked the session: replaced", "renew 70"},
+			[]string{"revoked session", "revoked the session: replaced", "renew 70", "release 70"},
 		},
 		{
 			"under dlm lock", `
@@ -156,18 +156,19 @@ func TestScripts(t *testing.T) {
 				eval "$(dlm acquire b --ttl 1m --export)"
 				dlm append b log --data x && dlm release'
 			dlm lock a -- dlm acquire a; echo "acquire $?"
-			dlm lock a -- dlm lock a --wait 1m -- dlm lock a -- sh -c 'dlm append a log --data y; dlm cat log2 || dlm lock b -- dlm append a log2 --data z'`,
+			dlm lock a -- dlm lock a --wait 1m -- dlm lock a -- sh -c 'dlm append a log --data y; test $? = 1 || exit 9; dlm cat log2 || dlm lock b -- dlm append a log2 --data z'`,
 			0,
 			[]string{"released b", "already held by the enclosing 'dlm lock'", "acquire 71", "held by the enclosing 'dlm lock'; reusing it", "1 bytes at offset 0 of log2"},
 		},
 		{
 			"nested locks side by side exclude each other", `
 			dlm lock a -- sh -c '
-				for i in 1 2 3; do dlm lock a -q -- sh -c "mkdir inside || echo both; until test -e go; do sleep 0.02; done; rmdir inside; echo one" & done
+				for i in 1 2 3; do dlm lock a -q -- sh -c "mkdir inside || touch overlap; until test -e go; do sleep 0.02; done; rmdir inside; echo one" & done
 				until test -d inside; do sleep 0.02; done
 				dlm lock a --try -- echo both || echo "try $?"
 				dlm lock a --wait 10ms -q -- echo both || echo "wait $?"
 				touch go; wait'
+				test ! -e overlap || exit
 			dlm lock s --shared -- dlm lock s --shared -q -- echo together
 			dlm lock s --shared -- dlm lock s -- echo both; echo "alone $?"`,
 			0,
@@ -183,14 +184,15 @@ func TestScripts(t *testing.T) {
 		},
 		{
 			"the other lock of a session", `
-			set -e
+			set -e -o pipefail
 			eval "$(dlm acquire one --ttl 1m --export)"; first=$DLM_TOKEN
 			eval "$(dlm acquire two --session "$DLM_SESSION" --export)"
 			dlm append one f --data x -o json | grep "\"token\": $first"
 			dlm append two g --data x -o json | grep "\"token\": $DLM_TOKEN"
 			dlm rm f
 			dlm release one
-			dlm append one f --data x -o json | grep "\"token\": $first" && exit 1
+			dlm append one f --data x -o json >appended
+			exits 1 grep "\"token\": $first" appended
 			dlm acquire two --session "$DLM_SESSION" || echo "again $?"
 			answered dlm lock two --wait 100ms -- true || echo "itself $?"
 			until grep -qs "this script" notice; do # it asks once, and a starved server may answer too late
@@ -218,7 +220,8 @@ func TestScripts(t *testing.T) {
 			eval "$(dlm acquire a --ttl 10m --export)"
 			for l in b c; do dlm acquire $l --session $DLM_SESSION >/dev/null; dlm revoke $l >/dev/null; done
 			free() { for l in a b c; do env -u DLM_LOCK -u DLM_SESSION dlm lock $l --try -q -- printf $l; done; echo " free"; }
-			for l in a b c; do dlm release $l >/dev/null 2>&1; free; done
+			exits 0 dlm release a >/dev/null 2>&1; free
+			for l in b c; do exits 70 dlm release $l >/dev/null 2>&1; free; done
 			dlm sessions -o json`,
 			0,
 			[]string{"a free\nab free\nabc free\n[]"},
@@ -228,9 +231,9 @@ func TestScripts(t *testing.T) {
 			dlm lock a --try --at-least 20s -- sh -c 'echo ran; exit 3'; echo "first $?"
 			dlm lock a --try --at-least 20s -- echo again; echo "second $?"
 			dlm locks a
-			dlm lock b --ttl 3s --at-least 5s -- true
+			dlm lock b --ttl 3s --at-least 5s -- true || exit
 			dlm lock b -- echo "the next period"
-			dlm lock c --at-least 1ms -- true
+			dlm lock c --at-least 1ms -- true || exit
 			dlm lock c --try -- echo free`,
 			0,
 			[]string{"ran\nfirst 3", "second 71", "finished, exit 3", "(minimum)", "the next period\nfree\n"},
@@ -250,7 +253,8 @@ func TestScripts(t *testing.T) {
 			dlm lock a -- dlm lock b -- sh -c "$env"
 			dlm lock a -- dlm lock b -- printenv DLM_LOCK
 			eval "$(dlm acquire one --export)"
-			DLM_SERVER=127.0.0.1:1 dlm lock two --server "$DLM_SERVER" -- printenv DLM_LOCK DLM_SERVER`,
+			DLM_SERVER=127.0.0.1:1 dlm lock two --server "$DLM_SERVER" -- printenv DLM_LOCK DLM_SERVER >got || exit
+			cat got; grep -qxF "$DLM_SERVER" got`,
 			0,
 			[]string{"DLM_HOLD DLM_LOCK DLM_SERVER DLM_SESSION DLM_TOKEN b\ntwo\n127.0.0.1:"},
 		},
@@ -303,8 +307,9 @@ func TestScripts(t *testing.T) {
 	}
 }
 
-// The commands of one session may run at the same time: renewals in the background, changes, and one that waits for another lock.
-func TestCommandsOfOneSession(t *testing.T) {
+// Commands may use one session concurrently: renewals, appends, and an acquire that waits for another
+// lock.
+func TestConcurrentCommandsInOneSession(t *testing.T) {
 	t.Parallel()
 	addr, _ := startServer(t)
 	code, out := shell(t, addr, t.TempDir(), `
@@ -317,15 +322,15 @@ func TestCommandsOfOneSession(t *testing.T) {
 		for i in $(seq 20); do dlm append a f --data x >/dev/null || echo "append $?"; done
 		wait $all
 		dlm cat f; echo
-		kill $holder; wait $waiter || echo "waiter $?"
+		kill $holder; wait $waiter || exit
 		dlm check && dlm release && dlm release taken`)
 	if code != 0 || !strings.Contains(out, strings.Repeat("x", 20)+"\n") || !strings.Contains(out, `"lock": "taken"`) || strings.Contains(out, "renew") || strings.Contains(out, "append") {
 		t.Errorf("exit code %d:\n%s", code, out)
 	}
 }
 
-// Who waits in a session that other commands use keeps its place in the queue, before those that came later.
-func TestUsedSessionKeepsItsPlace(t *testing.T) {
+// A waiting session keeps its position in the queue while other commands attach to it.
+func TestSessionKeepsQueuePosition(t *testing.T) {
 	t.Parallel()
 	addr, _ := startServer(t)
 	code, out := shell(t, addr, t.TempDir(), `
@@ -336,22 +341,23 @@ func TestUsedSessionKeepsItsPlace(t *testing.T) {
 		until [ "$(dlm locks taken | grep -c waiting)" = 2 ]; do sleep 0.05; done
 		dlm lock taken -q -- sh -c 'echo later >>order' & later=$!
 		until [ "$(dlm locks taken | grep -c waiting)" = 3 ]; do sleep 0.05; done
-		for i in 1 2 3 4 5; do dlm renew >/dev/null; done
+		for i in 1 2 3 4 5; do dlm renew >/dev/null || echo "renew $?" >>order; done
 		kill $holder; wait $waiter && echo first >>order
 		dlm locks taken
 		dlm release taken; wait $later
-		dlm check && dlm release; cat order; dlm sessions -o json`)
-	if code != 0 || !strings.HasSuffix(out, "first\nlater\n[]\n") {
+		dlm check && dlm release || exit; echo order:; cat order; dlm sessions -o json`)
+	if code != 0 || !strings.HasSuffix(out, "order:\nfirst\nlater\n[]\n") {
 		t.Errorf("exit code %d:\n%s", code, out)
 	}
 }
 
-// What a user has bounded ends in time whether the server is there, is gone, or is silent. Without the bounds each would take an hour.
-func TestBoundsHoldWithoutAServer(t *testing.T) {
+// Timeouts apply if the server stops or goes silent during a wait. Without them, each command would
+// wait for an hour.
+func TestTimeoutsWhenServerFailsDuringWait(t *testing.T) {
 	t.Parallel()
 	for _, silent := range []bool{false, true} {
 		addr, stop := startServer(t)
-		w := newWire(t, addr)
+		w := newProxy(t, addr)
 		start(t, w.addr, "acquire", "taken", "--ttl", "2h").end(0, "")
 		var all []*process
 		for _, args := range []string{
@@ -382,7 +388,7 @@ func TestBoundsHoldWithoutAServer(t *testing.T) {
 	}
 }
 
-// A command in a network namespace of its own, where abstract sockets end, acts under the hold too.
+// A command in its own network namespace cannot reach abstract sockets, but can still use the hold.
 func TestHoldReachesIntoANetworkNamespace(t *testing.T) {
 	t.Parallel()
 	if err := exec.Command("unshare", "-n", "true").Run(); err != nil {
@@ -396,8 +402,9 @@ func TestHoldReachesIntoANetworkNamespace(t *testing.T) {
 	}
 }
 
-// A wait in a session that lives on is cancelled when its command is ended: the lock does not come to nobody (G8).
-func TestEndedWaitLeavesNothing(t *testing.T) {
+// A terminated acquire cancels its wait, so the session gets no lock that the script does not know of
+// (G8).
+func TestTerminatedAcquireLeavesQueue(t *testing.T) {
 	t.Parallel()
 	addr, _ := startServer(t)
 	code, out := shell(t, addr, t.TempDir(), `
@@ -407,7 +414,8 @@ func TestEndedWaitLeavesNothing(t *testing.T) {
 		dlm acquire taken --session "$DLM_SESSION" & waiter=$!
 		until dlm locks taken | grep -q waiting; do sleep 0.05; done
 		kill $waiter; wait $waiter; echo "waiter $?"
-		dlm locks taken | grep -q waiting && echo "it waits on"
+		dlm locks taken >queue || echo "it waits on, or dlm locks failed"
+		grep -q waiting queue && echo "it waits on"
 		kill $holder; wait $holder
 		dlm lock taken --try -- echo "free again"
 		dlm check && dlm release`)
@@ -441,7 +449,7 @@ func TestLocksWatched(t *testing.T) {
 	p.end(exitSignal+2, "")
 }
 
-// More than one append holds goes in several, and comes back as it went in.
+// Input that exceeds one append is split, and reads back unchanged.
 func TestLargeAppend(t *testing.T) {
 	t.Parallel()
 	addr, _ := startServer(t)
@@ -457,7 +465,7 @@ func TestLargeAppend(t *testing.T) {
 	}
 }
 
-// A wait shows on a terminal that it waits, for whom, how long and behind how many; nothing of it stays.
+// A terminal shows the holder, the elapsed time and the queue position during a wait.
 func TestWaitIsShown(t *testing.T) {
 	t.Parallel()
 	addr, _ := startServer(t)
@@ -472,7 +480,7 @@ func TestWaitIsShown(t *testing.T) {
 		t.Skip("skipped: no 'script' program here to make a terminal")
 	}
 	began := time.Now()
-	code, out := shell(t, addr, t.TempDir(), `answered script -qec 'dlm lock a --wait 8s -- true' typescript </dev/null; cat typescript`)
+	code, out := shell(t, addr, t.TempDir(), `exits 71 answered script -qec 'dlm lock a --wait 8s -- true' typescript </dev/null; cat typescript`)
 	for _, want := range []string{"dlm: waiting ", ` for "a", 1 ahead in the queue: held `, "(lease expires in 1h5", "by dlm acquire " + owner{pid: os.Getpid()}.value(), "the wait timed out"} {
 		if !strings.Contains(out, want) {
 			t.Errorf("%q is not shown after %v", want, time.Since(began))
@@ -485,14 +493,14 @@ func TestWaitIsShown(t *testing.T) {
 	first.end(0, "")
 }
 
-// On a terminal it shows that no server answers; nothing of that stays.
-func TestSilenceIsShown(t *testing.T) {
+// A terminal shows that no server responds, and that line is erased before the error.
+func TestNoResponseIsShown(t *testing.T) {
 	t.Parallel()
 	if _, err := os.Stat("/usr/bin/script"); err != nil {
 		t.Skip("skipped: no 'script' program here to make a terminal")
 	}
 	code, out := shell(t, "127.0.0.1:1", t.TempDir(), `script -qec 'dlm status --connect-timeout 4s' typescript </dev/null`)
-	if !strings.Contains(out, "dlm: no response from 127.0.0.1:1 for ") || !strings.Contains(out, "\r\x1b[Kdlm: no answer from 127.0.0.1:1: connection refused") {
+	if code != exitUnreachable || !strings.Contains(out, "dlm: no response from 127.0.0.1:1 for ") || !strings.Contains(out, "\r\x1b[Kdlm: no answer from 127.0.0.1:1: connection refused") {
 		t.Errorf("exit code %d: %q", code, out)
 	}
 }

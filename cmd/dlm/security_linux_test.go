@@ -9,7 +9,7 @@ import (
 	"dlm/grpcserver"
 )
 
-// What an operator does, with the commands of docs/security.md, and what clients that should not get in are told.
+// The steps follow docs/security.md, and check the errors that unauthorized clients get.
 func TestSecurity(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -70,7 +70,7 @@ dlm certs ca --dir other; dlm certs issue alice --dir other`
 		{"which does not", as("bob") + "dlm rights test - operate", exitRefused, "denied"},
 
 		{"a token", as("alice") + "dlm rights token dora --file dora.token && echo 'dora acquire,append its/* db' >more && dlm rights >rights && cat more >>rights && dlm rights set rights", 0, ""},
-		{"instead of a certificate", "export DLM_CA=certs/ca.crt DLM_TOKEN_FILE=dora.token\ndlm acquire db --ttl 5m --export >dora.sh; dlm acquire its/2 --try", 0, ""},
+		{"instead of a certificate", "export DLM_CA=certs/ca.crt DLM_TOKEN_FILE=dora.token\ndlm acquire db --ttl 5m --export >dora.sh && dlm acquire its/2 --try", 0, ""},
 		{"who it is now", as("alice") + "dlm locks", 0, "dora: "},
 		{"in the clear", "dlm --token-file dora.token acquire its/3", exitRefused, "accepts only TLS connections"},
 		{"a quota", as("alice") + "{ dlm rights; echo 'dora quota locks=2'; } >rights; dlm rights set rights", 0, ""},
@@ -89,7 +89,7 @@ dlm certs ca --dir other; dlm certs issue alice --dir other`
 		{"it is free", as("carol") + "dlm locks web/ -o json; dlm cat web/log", 0, "[]\nx"},
 
 		{"a mistake", as("alice") + "printf 'alice operate\\r@web = bob, carol\\r' | dlm rights set - --yes", exitUsage, `standard input: line 2: "bob,": separate names`},
-		{"another token", as("alice") + "dlm rights token erik --file erik.token; dlm rights | grep -v '^#' >old; grep -v token old >plain", 0, ""},
+		{"another token", as("alice") + "dlm rights token erik --file erik.token && dlm rights | grep -v '^#' >old && grep -v token old >plain", 0, ""},
 		{"a file without tokens", as("alice") + "dlm rights set plain", exitUsage, "of erik is dropped"},
 		{"a dry run", as("alice") + "echo 'erik read x*' >>plain; dlm rights set plain --dry-run", 0, "+ erik read x"},
 		{"keeping them", as("alice") + "dlm rights set plain --keep-tokens && dlm --token-file erik.token locks x", 0, "+ erik read x*\n"},

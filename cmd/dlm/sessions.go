@@ -29,9 +29,9 @@ type sessionView struct {
 
 func viewSession(s client.SessionInfo) sessionView {
 	v := sessionView{
-		Session: s.GetSession(), Label: s.GetLabel(), Client: s.GetWho(), Instance: s.GetInstance(), Holds: s.GetHolds(), Waits: s.GetWaits(),
-		Revoked: s.GetRevoked(), ttl: time.Duration(s.GetTtlNanos()), age: between(s.GetOpened(), s.Stamp),
-		left: between(s.Stamp, s.GetSessionDeadline()),
+		Session: s.GetSession(), Label: s.GetLabel(), Client: s.GetWho(), Instance: s.GetInstance(),
+		Holds: s.GetHolds(), Waits: s.GetWaits(), Revoked: s.GetRevoked(), ttl: time.Duration(s.GetTtlNanos()),
+		age: between(s.GetOpened(), s.Stamp), left: between(s.Stamp, s.GetSessionDeadline()),
 	}
 	v.TTLSecs, v.AgeSecs, v.LeftSecs = secs(v.ttl), secs(v.age), secs(v.left)
 	return v
@@ -57,7 +57,8 @@ is the time until the session and its locks expire unless it is renewed.`,
 						state = "revoked"
 					}
 					line(w, s.Session, state, s.Holds, s.Waits, human.Span(s.age)+" ago", "in "+human.Span(s.left),
-						human.Duration(s.ttl), s.Instance, partyView{Session: s.Session, Client: s.Client, Label: s.Label}.who())
+						human.Duration(s.ttl), s.Instance,
+						partyView{Session: s.Session, Client: s.Client, Label: s.Label}.who())
 				})
 			})
 		},

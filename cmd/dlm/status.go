@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -39,32 +38,36 @@ func newStatus(g *globals) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "status",
 		Short: "Show the cluster's health and the size of its tables",
-		Long: `Shows the leader's member ID, its Raft term and log index, and the number of sessions, locks, waiters and files.
-For a cluster it also lists the members and says which of them may be stopped. If something needs
-attention, the last line says what to do next.`,
+		Long: `Shows the leader's member ID, its Raft term and log index, and the number of sessions, locks,
+waiters and files. For a cluster it also lists the members and says which of them may be stopped. If
+something needs attention, the last line says what to do next.`,
 		Example: `  dlm status
   dlm status -o json`,
 		Args:              cobra.NoArgs,
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(*cobra.Command, []string) error {
-			return g.with(func(ctx context.Context, c *client.Client) error {
+			return g.call(func(ctx context.Context, c *client.Client) error {
 				s, err := c.Status(ctx)
 				if err != nil {
 					return err
 				}
 				v := statusView{
-					Server: g.server, Version: s.GetVersion(), ClusterID: hex.EncodeToString(s.GetClusterId()), MemberID: fmt.Sprintf("%016x", s.GetMemberId()),
-					Term: s.GetTerm(), Index: s.GetIndex(), SnapshotIndex: s.GetSnapshotIndex(), Sessions: s.GetSessions(),
-					Locks: s.GetLocks(), Waiters: s.GetWaiters(), Files: s.GetFiles(), LastToken: s.GetLastToken(),
+					Server: g.server, Version: s.GetVersion(), ClusterID: hex.EncodeToString(s.GetClusterId()),
+					MemberID: fmt.Sprintf("%016x", s.GetMemberId()), Term: s.GetTerm(), Index: s.GetIndex(),
+					SnapshotIndex: s.GetSnapshotIndex(), Sessions: s.GetSessions(), Locks: s.GetLocks(),
+					Waiters: s.GetWaiters(), Files: s.GetFiles(), LastToken: s.GetLastToken(),
 				}
-				if v.Members, err = listMembers(ctx, c); err != nil && !errors.Is(err, client.ErrUnsupported) {
+				v.Members, err = listMembers(ctx, c)
+				if err != nil && !errors.Is(err, client.ErrUnsupported) {
 					return err
 				}
-				v.Next, v.Disputed, v.ToleratedFailures = nextStep(v.Members), disputed(v.Members), toleratedFailures(v.Members)
+				v.Next = nextStep(v.Members)
+				v.Disputed = divergedMembers(v.Members)
+				v.ToleratedFailures = toleratedFailures(v.Members)
 				return out.print(v, func(w io.Writer) {
-					pairs(w, "server", v.Server, "version", v.Version, "cluster", v.ClusterID, "member", v.MemberID, "term", v.Term,
-						"index", v.Index, "snapshot", v.SnapshotIndex, "sessions", v.Sessions, "locks", v.Locks,
-						"waiters", v.Waiters, "files", v.Files, "last token", v.LastToken)
+					pairs(w, "server", v.Server, "version", v.Version, "cluster", v.ClusterID, "member", v.MemberID,
+						"term", v.Term, "index", v.Index, "snapshot", v.SnapshotIndex, "sessions", v.Sessions,
+						"locks", v.Locks, "waiters", v.Waiters, "files", v.Files, "last token", v.LastToken)
 					if len(v.Members) > 1 {
 						fmt.Fprintln(w)
 						tableOfMembers(w, v.Members)
@@ -76,22 +79,4 @@ attention, the last line says what to do next.`,
 	}
 	out.add(cmd)
 	return cmd
-}
-
-// disputed are the ids of members whose lock tables differ, while too few agree to say whose is right.
-func disputed(all []memberView) (ids []string) {
-	for _, v := range all {
-		if v.Disputed {
-			ids = append(ids, v.ID)
-		}
-	}
-	return ids
-}
-
-// nextStep is what an operator should do next, if there is anything.
-func nextStep(all []memberView) string {
-	if ids := disputed(all); len(ids) > 0 {
-		return fmt.Sprintf("Next: start the members that are down. The lock tables of %s have diverged, and no majority says which is right.", strings.Join(ids, " and "))
-	}
-	return advise(all)
 }

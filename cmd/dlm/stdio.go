@@ -69,7 +69,8 @@ func (q *messageQueue) drain() {
 func (q *messageQueue) take() (p []byte) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if p, q.queued = q.queued, nil; len(p) == 0 {
+	p, q.queued = q.queued, nil
+	if len(p) == 0 {
 		close(q.drained)
 		q.drained = nil
 	}

@@ -24,7 +24,7 @@ func openStderr() io.Writer {
 
 func isTerminal(f *os.File) bool { return supervise.IsTerminal(f) }
 
-// terminalWidth is how many columns there are.
+// terminalWidth returns the number of columns, or 80 if it is unknown.
 func terminalWidth(f *os.File) int {
 	if size, err := unix.IoctlGetWinsize(int(f.Fd()), unix.TIOCGWINSZ); err == nil && size.Col > 0 {
 		return int(size.Col)

@@ -16,7 +16,10 @@ func sameUserOrRoot(conn net.Conn) bool {
 		return false
 	}
 	var cred *unix.Xucred
-	if e := raw.Control(func(fd uintptr) { cred, err = unix.GetsockoptXucred(int(fd), unix.SOL_LOCAL, unix.LOCAL_PEERCRED) }); e != nil || err != nil {
+	controlErr := raw.Control(func(fd uintptr) {
+		cred, err = unix.GetsockoptXucred(int(fd), unix.SOL_LOCAL, unix.LOCAL_PEERCRED)
+	})
+	if controlErr != nil || err != nil {
 		return false
 	}
 	return cred.Uid == uint32(os.Geteuid()) || cred.Uid == 0

@@ -18,7 +18,10 @@ func sameUserOrRoot(conn net.Conn) bool {
 		return false
 	}
 	var cred *unix.Ucred
-	if e := raw.Control(func(fd uintptr) { cred, err = unix.GetsockoptUcred(int(fd), unix.SOL_SOCKET, unix.SO_PEERCRED) }); e != nil || err != nil {
+	controlErr := raw.Control(func(fd uintptr) {
+		cred, err = unix.GetsockoptUcred(int(fd), unix.SOL_SOCKET, unix.SO_PEERCRED)
+	})
+	if controlErr != nil || err != nil {
 		return false
 	}
 	return cred.Uid == uint32(os.Geteuid()) || cred.Uid == 0

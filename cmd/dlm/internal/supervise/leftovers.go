@@ -31,8 +31,9 @@ func (j *job) endLeftovers() {
 	if len(left) > 1 {
 		what = fmt.Sprintf("%d processes", len(left))
 	}
-	fmt.Fprintf(j.stderr, "dlm: the command exited and left %s running (%s); terminating its process group. To keep processes "+
-		"running without the lock, use setsid or --leave-running; nohup is not enough.\n",
+	fmt.Fprintf(j.stderr,
+		"dlm: the command exited and left %s running (%s); terminating its process group. To keep processes "+
+			"running without the lock, use setsid or --leave-running; nohup is not enough.\n",
 		what, processName(left[0]))
 	signalGroup(group, unix.SIGTERM)
 	grace := steady.Now() + leftoverGrace

@@ -25,7 +25,7 @@ func reapOrphans(ours ...int) {
 
 func reap(ours []int) {
 	for pid := firstZombie(); pid != 0; pid = firstZombie() {
-		if slices.Contains(ours, pid) { // it hides the others
+		if slices.Contains(ours, pid) { // waitid would return this one again, and never the others
 			reapByList(ours)
 			return
 		}

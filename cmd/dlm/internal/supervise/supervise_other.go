@@ -11,8 +11,11 @@ import (
 
 // LookPath always fails, so that 'dlm lock' ends before it acquires anything.
 func LookPath(string) (string, error) {
-	return "", &StartError{ExitCannotRun, errors.New("'dlm lock' requires Linux or macOS: on this system it could not terminate the command " +
-		"before the lock is lost. Use 'dlm acquire' and check the fencing token, or a client library")}
+	return "", &StartError{
+		ExitCannotRun,
+		errors.New("'dlm lock' requires Linux or macOS: on this system it could not terminate the command " +
+			"before the lock is lost. Use 'dlm acquire' and check the fencing token, or a client library"),
+	}
 }
 
 // Run requires Linux or macOS.

@@ -114,7 +114,9 @@ func (t *tree) scan(visit func(process)) (complete bool) {
 		}
 		addRelatives(members, others, add)
 		// A process whose parent has disappeared has a new one.
-		maps.DeleteFunc(others, func(_ int, p process) bool { return p.newerThan(t.watchdog) && others[p.parent].pid == 0 })
+		maps.DeleteFunc(others, func(_ int, p process) bool {
+			return p.newerThan(t.watchdog) && others[p.parent].pid == 0
+		})
 	}
 	t.known = members
 	return complete

@@ -5,8 +5,8 @@ import (
 	"testing"
 )
 
-// The kernel reuses IDs. A member that has only exited still vouches for its group and its session, but
-// a stranger that has got its ID does not.
+// The kernel reuses process IDs. A member that has exited still identifies its group and its session,
+// but an unrelated process with the same ID does not.
 func TestReusedIDMakesNoRelatives(t *testing.T) {
 	t.Parallel()
 	self, ok := stat(os.Getpid())

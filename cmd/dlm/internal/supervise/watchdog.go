@@ -189,7 +189,8 @@ func Watchdog(stderr io.Writer, cleanUp func()) int {
 	_ = os.Chdir("/") // keep no file system busy
 	w := &watchdogState{stderr: stderr, group: os.Getpid(), tree: newTree(os.Getppid(), os.Getpid())}
 	var err error
-	if w.timer, err = newAlarm(); err != nil {
+	w.timer, err = newAlarm()
+	if err != nil {
 		fmt.Fprintln(stderr, "dlm: watchdog:", err)
 		return exitFailed
 	}
@@ -289,7 +290,8 @@ func (w *watchdogState) read() (over bool, err error) {
 	}
 	w.buf = append(w.buf, chunk[:n]...)
 	for ; len(w.buf) >= deadlinesBytes; w.buf = w.buf[deadlinesBytes:] {
-		if w.due = decodeDeadlines(w.buf); w.due == (deadlines{}) {
+		w.due = decodeDeadlines(w.buf)
+		if w.due == (deadlines{}) {
 			return true, nil
 		}
 	}

@@ -9,8 +9,8 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// otherNames are what people call a verb who come from other tools, or guess.
-var otherNames = map[string][]string{
+// commandSynonyms lists, for each subcommand, the names that users guess or know from other tools.
+var commandSynonyms = map[string][]string{
 	"lock":     {"run", "exec", "with", "mutex", "flock"},
 	"acquire":  {"take", "get-lock", "hold", "session"},
 	"renew":    {"refresh", "extend", "keepalive", "keep-alive", "heartbeat", "touch"},
@@ -30,11 +30,12 @@ var otherNames = map[string][]string{
 	"bench":    {"benchmark", "perf"},
 }
 
-// unknownCommand says which verb was meant. The nearest by spelling comes last: 'ls' is no misspelt 'rm'.
+// unknownCommand suggests a subcommand. Synonyms take precedence over similar spellings, which would
+// suggest 'rm' for 'ls'.
 func unknownCommand(root *cobra.Command, name string) error {
 	var meant []string
 	for _, c := range root.Commands() {
-		for _, other := range otherNames[c.Name()] {
+		for _, other := range commandSynonyms[c.Name()] {
 			if strings.EqualFold(other, name) {
 				meant = append(meant, c.Name())
 			}
@@ -46,7 +47,11 @@ func unknownCommand(root *cobra.Command, name string) error {
 	text := fmt.Sprintf("unknown command %q; run 'dlm --help' for a list", name)
 	for i, m := range meant {
 		if c, _, err := root.Find([]string{m}); err == nil {
-			text += fmt.Sprintf("\n%s 'dlm %s': %s", []string{"Or", "Did you mean"}[min(1, max(0, 1-i))], m, c.Short)
+			intro := "Or"
+			if i == 0 {
+				intro = "Did you mean"
+			}
+			text += fmt.Sprintf("\n%s 'dlm %s': %s", intro, m, c.Short)
 		}
 	}
 	return errors.New(text)
@@ -54,35 +59,37 @@ func unknownCommand(root *cobra.Command, name string) error {
 
 const noFlag = "the default, so omit the flag"
 
-// otherFlags are those of flock, consul lock and etcdctl lock, and what does the same here.
-var otherFlags = map[string]string{
+// flagEquivalents maps the flags of flock, consul lock and etcdctl lock to their equivalents in dlm.
+var flagEquivalents = map[string]string{
 	"-n": "--try", "--nb": "--try", "--nonblock": "--try", "--nonblocking": "--try",
 	"--timeout": "--wait, with a unit: --wait 10s", "-w": "--wait, with a unit: --wait 10s",
 	"-s": "--shared", "-x": noFlag, "-e": noFlag, "--exclusive": noFlag,
 	"-c": "-- sh -c 'COMMAND'", "--command": "-- sh -c 'COMMAND'", "--shell": "-- sh -c 'COMMAND'",
 	"-u": "'dlm release'", "--unlock": "'dlm release'",
 	"--child-exit-code": noFlag, "--pass-stdin": noFlag,
-	"--endpoints": "--server", "--http-addr": "--server", "--dial-timeout": "--connect-timeout", "--command-timeout": "--connect-timeout",
-	"--write-out": "--output", "--json": "-o json",
+	"--endpoints": "--server", "--http-addr": "--server", "--dial-timeout": "--connect-timeout",
+	"--command-timeout": "--connect-timeout",
+	"--write-out":       "--output", "--json": "-o json",
 }
 
 var unknownFlag = regexp.MustCompile(`^unknown (?:flag: (--[^ =]+)|shorthand flag: '(.)' in )`)
 
-// How cobra says it.
+// These match cobra's error messages.
 var (
-	noCommand  = regexp.MustCompile(`^unknown command "(.*)" for "dlm"`)
-	noArgument = regexp.MustCompile(`^unknown command "(.*)" for "dlm .*"$`)
-	misfit     = regexp.MustCompile(`^(?:accepts|requires) .*arg\(s\).* received (\d+)$`)
+	noCommand     = regexp.MustCompile(`^unknown command "(.*)" for "dlm"`)
+	noArgument    = regexp.MustCompile(`^unknown command "(.*)" for "dlm .*"$`)
+	wrongArgCount = regexp.MustCompile(`^(?:accepts|requires) .*arg\(s\).* received (\d+)$`)
 )
 
 var (
 	badFlag  = regexp.MustCompile(`^unknown shorthand flag: '.' in (-.*)$`)
-	badValue = regexp.MustCompile(`for "(?:-., )?--([^"]+)" flag: (strconv\.Parse\w+: parsing .*: (?:invalid syntax|value out of range))$`)
-	digits   = regexp.MustCompile(`^-[0-9]`)
+	badValue = regexp.MustCompile(
+		`for "(?:-., )?--([^"]+)" flag: (strconv\.Parse\w+: parsing .*: (?:invalid syntax|value out of range))$`)
+	digits = regexp.MustCompile(`^-[0-9]`)
 )
 
-// suits reports whether a command can follow a hint of otherFlags.
-func suits(cmd *cobra.Command, hint string) bool {
+// hintApplies reports whether a hint from flagEquivalents is valid for the command.
+func hintApplies(cmd *cobra.Command, hint string) bool {
 	flag, _, _ := strings.Cut(strings.ReplaceAll(hint, ",", " "), " ")
 	switch {
 	case hint == "":
@@ -94,17 +101,17 @@ func suits(cmd *cobra.Command, hint string) bool {
 	case strings.HasPrefix(flag, "-"):
 		return cmd.Flags().ShorthandLookup(flag[1:]) != nil
 	}
-	return cmd.Name() == "lock" || cmd.Name() == "acquire" // only they do by default what others ask for
+	return cmd.Name() == "lock" || cmd.Name() == "acquire" // the remaining hints are about acquiring
 }
 
-// flagError says what is wrong with a flag in the words of who typed it.
+// flagError rewords a flag parser's error for users.
 func flagError(cmd *cobra.Command, err error) error {
 	text := err.Error()
 	if m := badFlag.FindStringSubmatch(text); m != nil && digits.MatchString(m[1]) {
 		if cmd.Name() == "set" {
 			return fmt.Errorf("%s: a limit must not be negative", m[1])
 		}
-		example := fmt.Sprintf("dlm %s -- %s", verbOf(cmd), m[1])
+		example := fmt.Sprintf("dlm %s -- %s", subcommandName(cmd), m[1])
 		if cmd.Name() == "lock" {
 			example += " -- COMMAND"
 		}
@@ -115,18 +122,19 @@ func flagError(cmd *cobra.Command, err error) error {
 		if m[2] != "" {
 			name = "-" + m[2]
 		}
-		if same := otherFlags[name]; suits(cmd, same) {
-			return fmt.Errorf("unknown flag %s for dlm %s; the equivalent is %s", name, verbOf(cmd), same)
+		if same := flagEquivalents[name]; hintApplies(cmd, same) {
+			return fmt.Errorf("unknown flag %s for dlm %s; the equivalent is %s", name, subcommandName(cmd), same)
 		}
 	}
 	if m := badValue.FindStringSubmatch(text); m != nil {
-		return errors.New(strings.TrimSuffix(text, m[2]) + wanted(cmd, m[1], strings.HasSuffix(text, "out of range")))
+		expected := expectedValue(cmd, m[1], strings.HasSuffix(text, "out of range"))
+		return errors.New(strings.TrimSuffix(text, m[2]) + expected)
 	}
 	return err
 }
 
-// wanted says which values a flag takes. large: the one that it was given is a number, and too large.
-func wanted(cmd *cobra.Command, name string, large bool) string {
+// expectedValue says which values a flag takes. large means that the given number was out of range.
+func expectedValue(cmd *cobra.Command, name string, large bool) string {
 	kind := ""
 	if f := cmd.Flag(name); f != nil {
 		kind = f.Value.Type()
@@ -146,52 +154,17 @@ func wanted(cmd *cobra.Command, name string, large bool) string {
 	return "must be a whole number, 0 or more"
 }
 
-// verbOf is a command's name without the program's.
-func verbOf(cmd *cobra.Command) string {
+// subcommandName is a command's name without the program's.
+func subcommandName(cmd *cobra.Command) string {
 	_, verb, _ := strings.Cut(cmd.CommandPath(), " ")
 	return verb
 }
 
 var longWord = regexp.MustCompile(`\S{300,}`)
 
-// shorten cuts names that are longer than a message can be.
-func shorten(text string) string {
+// truncateLongWords shortens names that would swamp a message.
+func truncateLongWords(text string) string {
 	return longWord.ReplaceAllStringFunc(text, func(w string) string {
 		return fmt.Sprintf("%s... (%d bytes)", strings.ToValidUTF8(w[:60], ""), len(w))
 	})
-}
-
-// newHelp is cobra's help command, which calls a wrong name no error.
-func newHelp(root *cobra.Command) *cobra.Command {
-	return &cobra.Command{
-		Use:   "help [COMMAND]",
-		Short: "Show help for a command",
-		ValidArgsFunction: func(_ *cobra.Command, args []string, _ string) (names []string, _ cobra.ShellCompDirective) {
-			at, _, err := root.Find(args)
-			if err == nil {
-				for _, c := range at.Commands() {
-					if c.IsAvailableCommand() {
-						names = append(names, c.Name()+"\t"+c.Short)
-					}
-				}
-			}
-			return names, cobra.ShellCompDirectiveNoFileComp
-		},
-		RunE: func(_ *cobra.Command, args []string) error {
-			cmd, rest, err := root.Find(args)
-			if err != nil || len(rest) > 0 {
-				return &exitError{exitUsage, unknownCommand(root, args[0])}
-			}
-			cmd.InitDefaultHelpFlag()
-			return cmd.Help()
-		},
-	}
-}
-
-// newVersion is --version for those who expect a command.
-func newVersion(root *cobra.Command) *cobra.Command {
-	return &cobra.Command{
-		Use: "version", Hidden: true, Args: cobra.NoArgs,
-		Run: func(cmd *cobra.Command, _ []string) { fmt.Fprintf(cmd.OutOrStdout(), "dlm version %s\n", root.Version) },
-	}
 }

@@ -11,7 +11,7 @@ import (
 )
 
 // Each row is one command line, on the same server one after the other.
-func TestVerbs(t *testing.T) {
+func TestSubcommands(t *testing.T) {
 	t.Parallel()
 	addr, _ := startServer(t)
 	text := filepath.Join(t.TempDir(), "text")
@@ -88,7 +88,7 @@ func TestVerbs(t *testing.T) {
 	}
 }
 
-// What is wrong with a command line is said before a server is asked: there is none here.
+// Usage errors are reported without a server.
 func TestUsage(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
@@ -179,8 +179,8 @@ func TestUsage(t *testing.T) {
 	}
 }
 
-// The admin port, and whatever else speaks HTTP, is called what it is.
-func TestAnotherServerIsRecognised(t *testing.T) {
+// dlm says so if the address is an HTTP server, such as the admin port.
+func TestHTTPServerIsRecognized(t *testing.T) {
 	t.Parallel()
 	web := httptest.NewServer(http.NotFoundHandler())
 	defer web.Close()
@@ -190,8 +190,8 @@ func TestAnotherServerIsRecognised(t *testing.T) {
 	}
 }
 
-// A value that is no text comes out of JSON as it went in, and nothing of it reaches a terminal raw.
-func TestValuesSurvive(t *testing.T) {
+// Binary values survive in JSON, and are escaped in tables.
+func TestBinaryValues(t *testing.T) {
 	t.Parallel()
 	addr, _ := startServer(t)
 	for _, value := range []string{"plain <&>", "\xff\xfe", "\x1b[2J", "ü"} {
@@ -215,17 +215,17 @@ func TestValuesSurvive(t *testing.T) {
 	}
 }
 
-// Every limit has a word about it, and every word a limit.
+// Every limit has a description, and every description a limit.
 func TestLimitsAreDescribed(t *testing.T) {
 	t.Parallel()
 	names := map[string]bool{}
 	for _, l := range allLimits() {
 		names[l.name] = true
-		if aboutLimits[l.name] == "" {
+		if limitDescriptions[l.name] == "" {
 			t.Errorf("nothing says what the limit %s bounds", l.name)
 		}
 	}
-	for name := range aboutLimits {
+	for name := range limitDescriptions {
 		if !names[name] {
 			t.Errorf("%s is described and no limit", name)
 		}
@@ -243,10 +243,10 @@ func TestCompletion(t *testing.T) {
 		set -e
 		dlm __complete locks d; dlm __complete lock d; dlm __complete append other l
 		dlm __complete renew db/main --session ''; dlm __complete limits set default; dlm __complete status -o ''
-		dlm __complete bench hand; dlm __complete lock --ttl '' | grep -qx :4
+		dlm __complete bench hand; dlm __complete lock --ttl '' >offered; grep -qx :4 offered
 		dlm --server 127.0.0.1:1 __complete locks ''
-		dlm completion bash | bash -n`
-	// Somebody waits at the keyboard: what a slow server has to offer is left out.
+		dlm completion bash >script; test -s script; bash -n script`
+	// Completion omits the names from a slow server, so retry.
 	waitFor(t, "everything is offered", func() bool {
 		code, out := shell(t, addr, t.TempDir(), script)
 		if code != 0 {
@@ -262,7 +262,8 @@ func TestCompletion(t *testing.T) {
 	})
 }
 
-// A script can tell servers that do not belong together from a request that failed: no lock is safe there.
+// Servers of two clusters make every lock unsafe. The exit code tells that apart from a failed
+// request.
 func TestTwoClustersAreUnreachable(t *testing.T) {
 	t.Parallel()
 	a, _ := startServer(t)

@@ -34,7 +34,7 @@ func checkEmptyPaths(cmd *cobra.Command) (err error) {
 // line is the whole command line.
 func checkBooleanValues(cmd *cobra.Command, line []string) error {
 	values := []string{"true", "false"}
-	if cmd.Name() == "lock" && cmd.ArgsLenAtDash() > 1 { // any word passes for one more lock
+	if cmd.Name() == "lock" && cmd.ArgsLenAtDash() > 1 { // any word would be accepted as another lock name
 		values = append(values, "yes", "no", "on", "off", "1", "0")
 	}
 	for i := 0; i+1 < len(line) && line[i] != "--"; i++ {
@@ -44,7 +44,8 @@ func checkBooleanValues(cmd *cobra.Command, line []string) error {
 		case f.NoOptDefVal == "":
 			i++ // next is its value
 		case slices.Contains(values, strings.ToLower(next)):
-			return usagef("%s takes no separate value, so %q would be an argument; write --%s=true or --%[3]s=false", line[i], next, f.Name)
+			return usagef("%s takes no separate value, so %q would be an argument; write --%s=true or --%[3]s=false",
+				line[i], next, f.Name)
 		}
 	}
 	return nil

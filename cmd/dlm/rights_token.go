@@ -26,7 +26,7 @@ sends it only over TLS (--ca) or to the local machine.`,
 		Args: oneName("rights token", "client"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			out := cmd.OutOrStdout()
-			if file != "" { // first: a token that could not be written would count all the same
+			if file != "" { // create the file first: a token is valid even if it cannot be saved
 				f, err := os.OpenFile(file, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
 				if err != nil {
 					return usagef("--file: %w", err)
@@ -34,7 +34,7 @@ sends it only over TLS (--ca) or to the local machine.`,
 				defer f.Close()
 				out = f
 			}
-			err := g.with(func(ctx context.Context, c *client.Client) error {
+			err := g.call(func(ctx context.Context, c *client.Client) error {
 				token, err := c.NewToken(ctx, args[0])
 				if err == nil {
 					_, err = fmt.Fprintln(out, token)
@@ -65,7 +65,9 @@ line, the client can no longer connect, and its locks expire with its lease.`,
 		Example: `  dlm rights withdraw ci --why "laptop lost"`,
 		Args:    oneName("rights withdraw", "client"),
 		RunE: func(_ *cobra.Command, args []string) error {
-			return g.with(func(ctx context.Context, c *client.Client) error { return c.WithdrawToken(ctx, args[0], why) })
+			return g.call(func(ctx context.Context, c *client.Client) error {
+				return c.WithdrawToken(ctx, args[0], why)
+			})
 		},
 	}
 	cmd.Flags().StringVar(&why, "why", "", "reason `text` to report to clients that use the token")

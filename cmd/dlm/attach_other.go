@@ -18,7 +18,7 @@ import (
 // fence each other. The turn is a file lock, which ends with its process. Lock files cannot be
 // removed safely, so all sessions share 256 of them.
 func takeTurn(ctx context.Context, server string, session uint64) (done func()) {
-	ctx, cancel := context.WithTimeout(ctx, mostTurn)
+	ctx, cancel := context.WithTimeout(ctx, maxTurnWait)
 	defer cancel()
 	cache, err := os.UserCacheDir()
 	sum := sha256.Sum256(fmt.Appendf(nil, "%s %d", server, session))

@@ -1,17 +1,11 @@
 package main
 
 import (
-	"context"
 	"fmt"
 	"io"
 	"slices"
 	"strings"
-	"sync"
 	"time"
-
-	"dlm/cmd/internal/human"
-	"dlm/grpcserver"
-	"dlm/internal/reach"
 )
 
 // toleratedFailures is how many ready voters may stop before the quorum is lost.
@@ -42,7 +36,7 @@ func safeToStop(all []memberView) string {
 	var safe []string
 	for _, v := range all {
 		if v.SafeToStop && v.state() != "silent" {
-			safe = append(safe, v.called())
+			safe = append(safe, v.displayName())
 		}
 	}
 	switch tolerated := toleratedFailures(all); {
@@ -68,13 +62,14 @@ func printAdvice(w io.Writer, all []memberView) {
 	}
 }
 
-// slowSync is slow even if all disks take as long. The shipped alert has the same threshold.
+// slowSync is the sync time at which a disk is reported even if all others are as slow. The shipped
+// alert has the same threshold.
 const slowSync = 500 * time.Millisecond
 
 // advise says in one line what an operator should do first, if anything.
 func advise(all []memberView) string {
 	var voters int
-	var silent, spares, behind, tight, slow, leaving []string
+	var silent, spares, behind, lowOnSpace, slow, leaving []string
 	versions := map[string][]string{}
 	at := map[string][]string{}
 	for _, v := range all {
@@ -83,50 +78,56 @@ func advise(all []memberView) string {
 		}
 		switch v.state() {
 		case "silent":
+			isReplacement := func(o memberView) bool { return o.Address == v.Address && o.state() == "catches up" }
 			switch {
-			case slices.ContainsFunc(all, func(o memberView) bool { return o.Address == v.Address && o.state() == "catches up" }):
+			case slices.ContainsFunc(all, isReplacement):
 			case v.Role == "learner":
-				spares = append(spares, v.called())
+				spares = append(spares, v.displayName())
 			default:
-				silent = append(silent, v.called())
+				silent = append(silent, v.displayName())
 			}
 		case "catches up":
-			behind = append(behind, v.called())
+			behind = append(behind, v.displayName())
 		case "leaves":
-			leaving = append(leaving, v.called())
+			leaving = append(leaving, v.displayName())
 		}
 		if v.DiskLevel > 0 && v.state() != "silent" {
-			tight = append(tight, fmt.Sprintf("%s (%dMiB free)", v.called(), v.DiskFree>>20))
+			lowOnSpace = append(lowOnSpace, fmt.Sprintf("%s (%dMiB free)", v.displayName(), v.DiskFree>>20))
 		}
 		if v.SlowDisk || v.SyncSecs >= slowSync.Seconds() {
-			slow = append(slow, fmt.Sprintf("%s (%.0f ms per sync)", v.called(), v.SyncSecs*1000))
+			slow = append(slow, fmt.Sprintf("%s (%.0f ms per sync)", v.displayName(), v.SyncSecs*1000))
 		}
 		if v.Version != "" {
-			versions[v.Version] = append(versions[v.Version], v.called())
+			versions[v.Version] = append(versions[v.Version], v.displayName())
 		}
 		if v.state() == "silent" {
 			continue // its replacement has the same address
 		}
 		at[v.Address] = append(at[v.Address], v.ID)
 		if twins := at[v.Address]; v.Address != "" && len(twins) == 2 {
-			return fmt.Sprintf("Next: members %s both advertise %s. Restart one of them with its own --advertise, or remove it.", strings.Join(twins, " and "), v.called())
+			return fmt.Sprintf(
+				"Next: members %s both advertise %s. Restart one of them with its own --advertise, or remove it.",
+				strings.Join(twins, " and "), v.displayName())
 		}
 	}
 	switch {
-	case len(tight) > 0:
-		return "Next: free space on the disk of " + strings.Join(tight, " and ") + "."
+	case len(lowOnSpace) > 0:
+		return "Next: free space on the disk of " + strings.Join(lowOnSpace, " and ") + "."
 	case len(silent) > 0 && toleratedFailures(all) == 0 && voters > 1:
-		return fmt.Sprintf("Next: start %s again, now. One more failure would lose quorum. %s", strings.Join(silent, " and "), howToReplace(all))
+		return fmt.Sprintf("Next: start %s again, now. One more failure would lose quorum. %s",
+			strings.Join(silent, " and "), howToReplace(all))
 	case len(silent) > 0:
 		return fmt.Sprintf("Next: start %s again. %s", strings.Join(silent, " and "), howToReplace(all))
 	case len(slow) > 0:
 		return "Next: check the slow disk of " + strings.Join(slow, " and ") + "."
 	case len(behind) > 0:
-		return fmt.Sprintf("Next: wait until %s has caught up before you stop another member.", strings.Join(behind, " and "))
+		return fmt.Sprintf("Next: wait until %s has caught up before you stop another member.",
+			strings.Join(behind, " and "))
 	case len(leaving) > 0:
 		return fmt.Sprintf("Next: wait until %s has left.", strings.Join(leaving, " and "))
 	case len(spares) > 0:
-		return fmt.Sprintf("Next: start %s again. If it is permanently lost, run 'dlm members remove %s'.", strings.Join(spares, " and "), spares[0])
+		return fmt.Sprintf("Next: start %s again. If it is permanently lost, run 'dlm members remove %s'.",
+			strings.Join(spares, " and "), spares[0])
 	case len(all) > 1 && voters == 1:
 		return "Next: start one more server with --join. With two members only one votes, so there is no failover."
 	case len(versions) > 1:
@@ -140,61 +141,9 @@ func howToReplace(all []memberView) string {
 	spare := slices.IndexFunc(all, func(v memberView) bool { return v.Role == "learner" && v.state() != "silent" })
 	dead := slices.IndexFunc(all, func(v memberView) bool { return v.Role != "learner" && v.state() == "silent" })
 	if spare >= 0 && dead >= 0 {
-		return fmt.Sprintf("Otherwise %[2]s will take its vote. If it is permanently lost, run 'dlm members replace %[1]s %[2]s'.",
-			all[dead].called(), all[spare].called())
+		return fmt.Sprintf(
+			"Otherwise %[2]s will take its vote. If it is permanently lost, run 'dlm members replace %[1]s %[2]s'.",
+			all[dead].displayName(), all[spare].displayName())
 	}
 	return "If it is permanently lost, start a new server at the same address, with --join and an empty data directory."
-}
-
-// whoRuns reports each server's own status when none of them serves. It is empty if none runs.
-//
-// It adds no advice of its own: servers that this client cannot reach may have a quorum.
-func (g *globals) whoRuns() string {
-	all := g.addresses()
-	states, lines := make([]string, len(all)), make([]string, len(all))
-	var asking sync.WaitGroup
-	for i, address := range all {
-		asking.Go(func() {
-			states[i] = ownStatus(address)
-			lines[i] = fmt.Sprintf("\n  %s: %s", address, human.Printable(states[i]))
-		})
-	}
-	asking.Wait()
-	states = slices.DeleteFunc(states, func(s string) bool { return s == stateUnchecked || s == stateUnreachable })
-	if len(states) == 0 {
-		return ""
-	}
-	head := "no server is ready:"
-	if !slices.ContainsFunc(states, func(s string) bool { return s != stateMute }) {
-		head = "no answer from " + g.server + ":"
-	}
-	return head + strings.Join(lines, "") + "\nIf the cluster has other members, add their addresses to --server, HOST:PORT,..."
-}
-
-// What ownStatus returns for a server that gives no status.
-const (
-	stateUnchecked   = "not checked"
-	stateUnreachable = "unreachable"
-	stateMute        = "accepts connections, but does not respond"
-)
-
-// ownStatus asks a server why it does not serve.
-func ownStatus(address string) string {
-	if onlyForGRPC(address) {
-		return stateUnchecked
-	}
-	ctx, cancel := context.WithTimeout(context.Background(), probeTime)
-	defer cancel()
-	conn, err := reach.System().Dial(ctx, address, 0)
-	if err != nil {
-		return stateUnreachable
-	}
-	switch ready, why, err := grpcserver.AskReady(ctx, conn); {
-	case err != nil:
-		return stateMute
-	case ready:
-		return "the server was ready a moment ago; an election may be in progress"
-	default:
-		return why
-	}
 }

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// The advice is about what is most urgent, and there is none for a group that is well.
+// The advice names the most urgent problem. A healthy cluster gets none.
 func TestAdvice(t *testing.T) {
 	well := func(address, role string) memberView {
 		return memberView{ID: "id-" + address, Address: address, Role: role, Works: true, Ready: true, Version: "1"}

@@ -24,7 +24,10 @@ type entryView struct {
 }
 
 func printEntry(w io.Writer, out format, e inspect.Entry) error {
-	v := entryView{Segment: filepath.Base(e.File), Offset: e.Offset, Index: e.Index, Term: e.Term, Stamp: e.Batch.GetStamp(), Requests: []string{}}
+	v := entryView{
+		Segment: filepath.Base(e.File), Offset: e.Offset, Index: e.Index, Term: e.Term, Stamp: e.Batch.GetStamp(),
+		Requests: []string{},
+	}
 	if e.Err != nil {
 		v.Error = e.Err.Error()
 	}
@@ -48,7 +51,7 @@ func printEntry(w io.Writer, out format, e inspect.Entry) error {
 	return err
 }
 
-// describeRequest is a request in a few words, without the bytes of its values.
+// describeRequest summarizes a request, without its values or file data.
 func describeRequest(r *dlmv1.Request) string {
 	who := fmt.Sprintf("session %d.%d #%d ", r.GetSession(), r.GetInstance(), r.GetSequence())
 	switch op := r.GetOp().(type) {
@@ -69,19 +72,24 @@ func describeRequest(r *dlmv1.Request) string {
 	case *dlmv1.Request_Cancel:
 		return who + fmt.Sprintf("cancel #%d", op.Cancel.GetSequence())
 	case *dlmv1.Request_Release:
-		return who + fmt.Sprintf("release %q, token %d", op.Release.GetLock(), op.Release.GetToken()) + describeEnding(op.Release.GetEnding())
+		return who + fmt.Sprintf("release %q, token %d",
+			op.Release.GetLock(), op.Release.GetToken()) + describeEnding(op.Release.GetEnding())
 	case *dlmv1.Request_Renew:
 		return who + fmt.Sprintf("renew %q, token %d", op.Renew.GetLock(), op.Renew.GetToken())
 	case *dlmv1.Request_ReportExit:
-		return who + fmt.Sprintf("exit status %d under %q, token %d", op.ReportExit.GetStatus(), op.ReportExit.GetLock(), op.ReportExit.GetToken())
+		return who + fmt.Sprintf("exit status %d under %q, token %d",
+			op.ReportExit.GetStatus(), op.ReportExit.GetLock(), op.ReportExit.GetToken())
 	case *dlmv1.Request_Revoke:
-		return who + fmt.Sprintf("revoke %q, token %d: %q", op.Revoke.GetLock(), op.Revoke.GetToken(), op.Revoke.GetWhy())
+		return who + fmt.Sprintf("revoke %q, token %d: %q",
+			op.Revoke.GetLock(), op.Revoke.GetToken(), op.Revoke.GetWhy())
 	case *dlmv1.Request_RevokeSession:
 		return who + fmt.Sprintf("revoke session %d: %q", op.RevokeSession.GetSession(), op.RevokeSession.GetWhy())
 	case *dlmv1.Request_Append:
-		return who + fmt.Sprintf("append %d bytes to %q under %q, token %d", len(op.Append.GetData()), op.Append.GetFile(), op.Append.GetLock(), op.Append.GetToken())
+		return who + fmt.Sprintf("append %d bytes to %q under %q, token %d",
+			len(op.Append.GetData()), op.Append.GetFile(), op.Append.GetLock(), op.Append.GetToken())
 	case *dlmv1.Request_Delete:
-		return who + fmt.Sprintf("delete %q under %q, token %d", op.Delete.GetFile(), op.Delete.GetLock(), op.Delete.GetToken())
+		return who + fmt.Sprintf("delete %q under %q, token %d",
+			op.Delete.GetFile(), op.Delete.GetLock(), op.Delete.GetToken())
 	case *dlmv1.Request_SetLimits:
 		return who + "set limits: " + strings.Join(strings.Fields(op.SetLimits.GetLimits().String()), " ")
 	}

@@ -1,25 +1,13 @@
 package main
 
 import (
-	"strings"
 	"testing"
 )
-
-// says runs a script, which must succeed and print each of the texts.
-func says(t *testing.T, addr, script string, texts ...string) {
-	t.Helper()
-	code, out := shell(t, addr, t.TempDir(), script)
-	for _, text := range texts {
-		if code != 0 || !strings.Contains(out, text) {
-			t.Fatalf("exit code %d, want 0 and %q in:\n%s", code, text, out)
-		}
-	}
-}
 
 func TestLabelNamesTheCommand(t *testing.T) {
 	t.Parallel()
 	addr, _ := startServer(t)
-	says(t, addr, `set -e
+	wantOutput(t, addr, `set -e
 		dlm lock a -- /bin/sh -c 'dlm locks a -o json >json; dlm locks a >table; echo $(uname -n)/$PPID >id'
 		grep -F "\"label\": \"sh $(cat id)\"" json
 		grep -F "\"value\": \"$(cat id)\"" json
@@ -31,7 +19,7 @@ func TestLabelNamesTheCommand(t *testing.T) {
 func TestSlotsOfCommands(t *testing.T) {
 	t.Parallel()
 	addr, _ := startServer(t)
-	says(t, addr, `set -e
+	wantOutput(t, addr, `set -e -o pipefail
 		dlm acquire gpus --permits 4 --ttl 10m -o json | tr -d ' \n'; echo
 		dlm lock gpus --permits 4 --weight 2 -- sh -c '
 			echo "outer $DLM_SLOTS"
@@ -52,7 +40,7 @@ func TestSlotsOfCommands(t *testing.T) {
 func TestDeadlockOfNestedCommands(t *testing.T) {
 	t.Parallel()
 	addr, _ := startServer(t)
-	says(t, addr, `
+	wantOutput(t, addr, `
 		both() { exec dlm lock $1 -- sh -c "touch $1; until test -e $2; do sleep 0.02; done; dlm lock $2 -q -- true"; }
 		both a b & first=$!
 		both b a & second=$!
@@ -67,24 +55,24 @@ func TestDeadlockOfNestedCommands(t *testing.T) {
 func TestHistoryIsLimited(t *testing.T) {
 	t.Parallel()
 	addr, _ := startServer(t)
-	says(t, addr, `
+	wantOutput(t, addr, `
 		for status in 3 4 5; do dlm lock job -- sh -c "exit $status"; done
-		statuses() { dlm history job -o json "$@" | grep exit_status | tr -dc 0-9; }
+		statuses() { dlm history job -o json "$@" >json || echo "exit $?"; grep exit_status json | tr -dc 0-9; }
 		sleep 0.01; echo "last $(statuses -n 2), recent $(statuses --since 1h), none $(statuses --since 1ms)."
-		dlm history --nonblock; dlm history -c x; dlm lock -c x || true`,
+		exits 2 dlm history --nonblock; exits 2 dlm history -c x; exits 2 dlm lock -c x`,
 		"last 54, recent 543, none .", "unknown flag: --nonblock", "unknown shorthand flag: 'c'", "the equivalent is -- sh -c")
 }
 
 func TestOwnerReadsExactlyItsLock(t *testing.T) {
 	t.Parallel()
 	addr, _ := startServer(t)
-	says(t, addr, `set -e
+	wantOutput(t, addr, `set -e
 		dlm rights token admin --file admin; dlm rights token cron --file cron
 		printf 'admin operate\nadmin acquire *\ncron acquire nightly\n' >rights
 		export DLM_TOKEN_FILE=admin; dlm rights set rights --keep-tokens --yes
 		dlm lock nightly-payroll -- true; dlm acquire nightly-payroll --ttl 5m >/dev/null
 		export DLM_TOKEN_FILE=cron; dlm lock nightly -- true
-		names() { dlm "$1" nightly -o json | grep '"lock"' | tr -d ' \n'; }
+		names() { dlm "$1" nightly -o json >json || echo "exit $?"; grep '"lock"' json | tr -d ' \n'; }
 		echo "free: $(names locks);"; dlm acquire nightly --ttl 5m >/dev/null
 		echo "held: $(names locks);"; echo "ended: $(names history);"
 		dlm locks night || echo "denied $?"`,

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// TestPermits: of a lock's permits no more are taken than there are, and whoever names another number is told both.
+// A semaphore grants at most its permits. An acquire with a different --permits is told both numbers.
 func TestPermits(t *testing.T) {
 	t.Parallel()
 	addr, _ := startServer(t)
@@ -32,7 +32,7 @@ func TestPermits(t *testing.T) {
 	start(t, addr, "lock", "a", "--permits", "2", "--weight", "3", "--", "true").end(2, "never be granted by a semaphore with 2 permits")
 }
 
-// TestHandOver: a script gives its lock to one who waits, past another who waits longer, and whoever watches sees it at once.
+// A script hands its lock to a chosen waiter, ahead of an earlier one, and a watcher sees the change.
 func TestHandOver(t *testing.T) {
 	t.Parallel()
 	addr, _ := startServer(t)
@@ -42,15 +42,15 @@ func TestHandOver(t *testing.T) {
 		eval "$(dlm acquire lead --ttl 1m --export)"
 		dlm renew --value "10.0.0.1:80" >renewed
 		dlm locks lead -o json | grep '"value": "10.0.0.1:80"'
-		waits() { for i in $(seq 300); do dlm locks lead -o json | grep -c timeout_seconds | grep -qx $1 && return; sleep 0.1; done; }
+		waits() { for i in $(seq 300); do dlm locks lead -o json | grep -c timeout_seconds | grep -qx $1 && return; sleep 0.1; done; return 1; }
 		env -u DLM_SESSION -u DLM_LOCK -u DLM_TOKEN dlm lock lead --wait 1m -q -- echo longer >>order & one=$!; waits 1
-		env -u DLM_SESSION -u DLM_LOCK -u DLM_TOKEN dlm lock lead --wait 1m -q -- sh -c 'echo chosen; dlm renew --value new >renewed; dlm locks lead -o json | grep "value.*new"' >>order & two=$!; waits 2
+		env -u DLM_SESSION -u DLM_LOCK -u DLM_TOKEN dlm lock lead --wait 1m -q -- sh -ec 'echo chosen; dlm renew --value new >renewed; dlm locks lead -o json | grep "value.*new"' >>order & two=$!; waits 2
 		dlm locks --watch lead --interval 1h -o json >seen & watch=$!
-		for i in $(seq 300); do test -s seen && break; sleep 0.1; done
+		for i in $(seq 300); do test -s seen && break; sleep 0.1; done; test -s seen
 		chosen=$(dlm locks lead -o json | grep -B1 -A9 '"waiters"' -A40 | grep '"session"' | tail -1 | tr -dc 0-9)
 		dlm release --to $chosen
 		wait $one; wait $two
-		for i in $(seq 300); do test $(wc -l <seen) -gt 1 && break; sleep 0.1; done
+		for i in $(seq 300); do test $(wc -l <seen) -gt 1 && break; sleep 0.1; done; test $(wc -l <seen) -gt 1
 		kill $watch
 		echo "lists: $(wc -l <seen)"
 		cat order`)
@@ -64,8 +64,8 @@ func TestHandOver(t *testing.T) {
 	}
 }
 
-// TestSeveralLocks: two commands that want the same locks in another order both run, and not at once.
-func TestSeveralLocks(t *testing.T) {
+// Two commands that name the same locks in opposite orders run one after the other.
+func TestMultiLockInOppositeOrders(t *testing.T) {
 	t.Parallel()
 	addr, _ := startServer(t)
 	code, out := shell(t, addr, t.TempDir(), `
@@ -73,20 +73,20 @@ func TestSeveralLocks(t *testing.T) {
 		both='mkdir busy && dlm locks -o json | grep -c "\"token\"" && sleep 0.2 && rmdir busy'
 		dlm lock a b --wait 1m -q -- sh -c "$both" & one=$!
 		dlm lock b a --wait 1m -q -- sh -c "$both" & two=$!
-		wait $one && wait $two && dlm lock b a c -- sh -c 'dlm lock a -q -- exit 7; dlm lock b -- sh -c "exit 7"'`)
+		wait $one && wait $two && dlm lock b a c -- sh -c 'dlm lock a -q -- sh -c "exit 6"; test $? = 6 || exit 1; dlm lock b -- sh -c "exit 7"'`)
 	if code != 7 || strings.Count(out, "2\n") != 2 {
 		t.Errorf("exit code %d:\n%s", code, out)
 	}
 }
 
-// TestSeveralAtOnce: a command has all its locks or none, each under a token of its own, and ends when one of them is lost.
-func TestSeveralAtOnce(t *testing.T) {
+// A command gets all its locks or none, each with its own token. Losing any of them terminates it.
+func TestMultiLockIsAtomic(t *testing.T) {
 	t.Parallel()
 	addr, _ := startServer(t)
 	code, out := shell(t, addr, t.TempDir(), `
 		trap 'kill $(jobs -p) 2>/dev/null || true' EXIT
 		dlm lock b -q -- sh -c 'touch has; while test -e has; do sleep 0.05; done' & one=$!
-		for i in $(seq 300); do test -e has && break; sleep 0.1; done
+		for i in $(seq 300); do test -e has && break; sleep 0.1; done; test -e has || exit
 		dlm lock a b c --try -q -E 33 -- echo never; echo try: $?
 		dlm lock c b a --wait 1m -q -- sh -c 'date | dlm append a file-a; date | dlm append b file-b; dlm revoke a --why enough; sleep 30; echo never' & two=$!
 		for i in $(seq 300); do dlm locks a | grep 'with 2 more' && break; sleep 0.1; done
@@ -98,12 +98,12 @@ func TestSeveralAtOnce(t *testing.T) {
 			t.Errorf("%q is not in what was printed", says)
 		}
 	}
-	if strings.Contains(out, "never\n") || t.Failed() {
+	if code != 0 || strings.Contains(out, "never\n") || t.Failed() {
 		t.Errorf("exit code %d:\n%s", code, out)
 	}
 }
 
-// TestDeadlock: two scripts that take two locks one after the other, in another order, are found.
+// --deadlock finds two scripts that acquire two locks in opposite orders.
 func TestDeadlock(t *testing.T) {
 	t.Parallel()
 	addr, _ := startServer(t)
@@ -122,8 +122,8 @@ func TestDeadlock(t *testing.T) {
 	}
 }
 
-// TestChange: a script goes from writing to reading and back while others read, other commands use its session, and another reader wants the
-// same.
+// A script downgrades and upgrades its hold, while other commands use its session and a second reader
+// also tries to upgrade.
 func TestChange(t *testing.T) {
 	t.Parallel()
 	addr, _ := startServer(t)
@@ -144,9 +144,9 @@ func TestChange(t *testing.T) {
 		for i in 1 2 3; do dlm renew >/dev/null || echo "renew $?"; done
 		until grep -q "dlm: waiting" said; do sleep 0.05; done; cat said
 		(eval "$reader"; dlm release)
-		wait $upgrade && cat changed && dlm locks book
+		wait $upgrade && cat changed && dlm locks book || exit
 		dlm change --shared; echo "old variables: $?"
-		unset DLM_TOKEN; dlm change --exclusive && dlm change --permits 4 && dlm locks book
+		unset DLM_TOKEN; dlm change --exclusive && dlm change --permits 4 && dlm locks book || exit
 		dlm lock under -- dlm change --shared; echo "under dlm lock: $?"`)
 	for _, says := range []string{
 		"old token: 70", "try: 71", "wait: 71", "second: 71", "a second upgrade would deadlock", "while other clients hold it", `"mode": "exclusive"`, "old variables: 70",

@@ -11,21 +11,22 @@ import (
 	"dlm/internal/certs"
 )
 
-// keyFiles are what dlm shows to servers, and judges them by. Without the first three connections are not encrypted.
-type keyFiles struct {
+// credentials names the files for TLS and authentication. Any of ca, cert and key enables TLS.
+type credentials struct {
 	ca, cert, key, token string
 	empty                error // see noteEmpty; only a command that connects reports it
 }
 
 // each visits the flags with their variables.
-func (k *keyFiles) each(f func(flag, variable, usage string, value *string)) {
+func (k *credentials) each(f func(flag, variable, usage string, value *string)) {
 	f("ca", "DLM_CA", "CA certificate `file` for verifying servers; enables TLS (DLM_CA)", &k.ca)
 	f("cert", "DLM_CERT", "client certificate `file` (DLM_CERT)", &k.cert)
 	f("key", "DLM_KEY", "private key `file` of the client certificate (DLM_KEY)", &k.key)
-	f("token-file", "DLM_TOKEN_FILE", "access token `file`, used instead of a client certificate (DLM_TOKEN_FILE)", &k.token)
+	f("token-file", "DLM_TOKEN_FILE", "access token `file`, used instead of a client certificate (DLM_TOKEN_FILE)",
+		&k.token)
 }
 
-func (k *keyFiles) add(flags *pflag.FlagSet) {
+func (k *credentials) add(flags *pflag.FlagSet) {
 	k.each(func(flag, variable, usage string, value *string) {
 		flags.StringVar(value, flag, os.Getenv(variable), usage)
 		flags.Lookup(flag).DefValue = "" // help is the same for everybody
@@ -34,7 +35,7 @@ func (k *keyFiles) add(flags *pflag.FlagSet) {
 
 // noteEmpty finds a setting that is given but empty, and so would turn off TLS or authentication. An
 // empty credential may switch to the other kind, as in --token-file= with a client certificate.
-func (k *keyFiles) noteEmpty(flags *pflag.FlagSet) {
+func (k *credentials) noteEmpty(flags *pflag.FlagSet) {
 	authenticates := k.cert != "" || k.token != ""
 	k.each(func(flag, variable, _ string, value *string) {
 		given := flags.Changed(flag) || emptyVariable(variable)
@@ -45,21 +46,21 @@ func (k *keyFiles) noteEmpty(flags *pflag.FlagSet) {
 	})
 }
 
-// share has the variables say what the flags do, for whatever dlm starts: commands under a lock, and its watchdog.
-func (k *keyFiles) share() {
+// exportToEnv copies the flags to the environment, for the command under a lock and for the watchdog.
+func (k *credentials) exportToEnv() {
 	k.each(func(_, variable, _ string, value *string) {
 		if *value == "" {
 			return
 		}
 		if whole, err := filepath.Abs(*value); err == nil {
-			*value = whole // the command may begin in another directory
+			*value = whole // the command may change its directory
 		}
 		_ = os.Setenv(variable, *value)
 	})
 }
 
-// options are the library's.
-func (k *keyFiles) options() (opts []client.Option, err error) {
+// options returns the client options for these credentials.
+func (k *credentials) options() (opts []client.Option, err error) {
 	if k.empty != nil {
 		return nil, k.empty
 	}
@@ -75,21 +76,22 @@ func (k *keyFiles) options() (opts []client.Option, err error) {
 	return append(opts, client.WithTLS(k.ca, k.cert, k.key)), nil
 }
 
-// keysFromEnv are the files for who has no flags.
-func keysFromEnv() (k keyFiles) {
+// credentialsFromEnv is for the watchdog, which has no flags.
+func credentialsFromEnv() (k credentials) {
 	k.each(func(_, variable, _ string, value *string) { *value = os.Getenv(variable) })
 	return k
 }
 
-// variable is what a later command needs to reach the same server.
+// variable is an environment variable that --export sets.
 type variable struct{ name, value string }
 
-// given are the variables for the flags that were given: without them a script's next command would ask another server, or in another way.
-func (g *globals) given(cmd *cobra.Command) (all []variable) {
+// connectionVariables returns a variable for each connection flag that the user passed. The script's
+// next command needs them to reach the same server with the same credentials.
+func (g *globals) connectionVariables(cmd *cobra.Command) (all []variable) {
 	if cmd.Flags().Changed("server") {
 		all = append(all, variable{"DLM_SERVER", g.server})
 	}
-	g.keys.each(func(flag, name, _ string, value *string) {
+	g.credentials.each(func(flag, name, _ string, value *string) {
 		if cmd.Flags().Changed(flag) {
 			all = append(all, variable{name, *value})
 		}

@@ -14,8 +14,8 @@ import (
 	"dlm/wal/vfs"
 )
 
-// A server without room refuses an append for as long as that lasts. dlm says what it waits for, ends by its bounds with what the server says,
-// and gives the lock back.
+// While a full disk blocks an append, dlm shows the cause. At its timeout it reports the server's
+// rejection and releases the lock.
 func TestFullDisk(t *testing.T) {
 	t.Parallel()
 	addr, _ := startServerOn(t, t.TempDir(), func(o *grpcserver.Options) { o.ReserveBytes = math.MaxInt64 / 4 })
@@ -31,7 +31,7 @@ func TestFullDisk(t *testing.T) {
 		{"dlm append a f --data x --connect-timeout 1500ms", says},
 		{"dlm lock a -- dlm append a f --data x --wait 1s", "the disk of " + addr + " is nearly full"},
 		{"dlm lock a -- dlm append a f --data x --connect-timeout 1500ms", "the disk of " + addr + " is nearly full"},
-		{`eval "$(dlm acquire b --export)"; dlm append b f --data x --wait 1s; code=$?; dlm release; exit $code`, says},
+		{`eval "$(dlm acquire b --export)"; dlm append b f --data x --wait 1s; code=$?; dlm release || exit; exit $code`, says},
 	} {
 		code, out := shellAnswered(t, addr, dir, c.script)
 		if code != exitLimit || !strings.Contains(out, c.says) || strings.Contains(out, "no answer") {
@@ -54,23 +54,23 @@ func expectNotice(t *testing.T, addr, dir, command, says string) {
 	}
 }
 
-// tightFS makes no file while it is full.
-type tightFS struct {
+// fullFS fails to create files while full is set.
+type fullFS struct {
 	vfs.FS
 	full atomic.Bool
 }
 
-func (f *tightFS) Create(name string) (vfs.File, error) {
+func (f *fullFS) Create(name string) (vfs.File, error) {
 	if f.full.Load() {
 		return nil, vfs.ErrNoSpace
 	}
 	return f.FS.Create(name)
 }
 
-// A server whose log nears its end refuses sessions and acquires too.
+// A server whose log is running out of space also rejects sessions and acquires.
 func TestFullLog(t *testing.T) {
 	t.Parallel()
-	disk := &tightFS{FS: osfs.New()}
+	disk := &fullFS{FS: osfs.New()}
 	addr, _ := startServerOn(t, t.TempDir(), func(o *grpcserver.Options) { o.FS = disk })
 	dir := t.TempDir()
 	code, out := shell(t, addr, dir, "dlm acquire held --ttl 1h --export >held")
@@ -87,7 +87,7 @@ func TestFullLog(t *testing.T) {
 		t.Fatal(err)
 	}
 	disk.full.Store(true)
-	for level := uint64(0); level < needSession; {
+	for level := uint64(0); level < diskRejectsSessions; {
 		l, err := s.TryLock(t.Context(), "fill")
 		if err == nil {
 			err = l.Unlock(t.Context())
@@ -118,8 +118,9 @@ func TestFullLog(t *testing.T) {
 	}
 }
 
-// --wait and --connect-timeout hold whether or not a server is there, however many are named. The tests' --connect-timeout is a minute.
-func TestBoundsWithoutAServer(t *testing.T) {
+// --wait and --connect-timeout apply even if none of the servers exists. TestMain sets a default
+// --connect-timeout of one minute.
+func TestTimeoutsWithoutServer(t *testing.T) {
 	t.Parallel()
 	began := time.Now()
 	var all []*process

@@ -12,10 +12,11 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// takeTurn waits until no other command on this machine has taken the session over. They would fence each other off. Who has a socket of
-// that name has the turn, and gives it back when it ends, however that happens. Where that is not to be had, the turn is not waited for.
+// takeTurn waits until no other command on this machine is attached to the session, because they would
+// fence each other. The turn is a listening abstract socket, which the kernel frees however its
+// process ends. If the socket cannot be created or is another user's, takeTurn does not wait.
 func takeTurn(ctx context.Context, server string, session uint64) (done func()) {
-	ctx, cancel := context.WithTimeout(ctx, mostTurn)
+	ctx, cancel := context.WithTimeout(ctx, maxTurnWait)
 	defer cancel()
 	name := fmt.Sprintf("@dlm-turn-%x", sha256.Sum256(fmt.Appendf(nil, "%d %s %d", os.Geteuid(), server, session)))
 	for ctx.Err() == nil {
@@ -27,14 +28,14 @@ func takeTurn(ctx context.Context, server string, session uint64) (done func()) 
 			break
 		}
 		conn, err := net.Dial("unix", name)
-		if err != nil { // it was given back just now
+		if err != nil { // the other command has just finished
 			time.Sleep(time.Millisecond)
 			continue
 		}
 		ours := sameUserOrRoot(conn)
 		if ours {
 			stop := context.AfterFunc(ctx, func() { _ = conn.Close() })
-			_, _ = conn.Read(make([]byte, 1)) // ends with the listener
+			_, _ = conn.Read(make([]byte, 1)) // returns when the listener closes
 			stop()
 		}
 		_ = conn.Close()

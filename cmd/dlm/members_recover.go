@@ -13,7 +13,7 @@ import (
 	"dlm/grpcserver"
 )
 
-// recoveredView is what was made of a survivor's directory.
+// recoveredView is the result of `dlm members recover` as printed.
 type recoveredView struct {
 	Dir          string   `json:"dir" doc:"the data directory of the new cluster"`
 	Old          string   `json:"old" doc:"the new path of the survivor's directory"`
@@ -74,7 +74,8 @@ DIR.former is renamed to DIR.former-N.`,
 	}
 	out.add(cmd)
 	cmd.Flags().BoolVar(&o.Now, "now", false, "grant locks immediately")
-	cmd.Flags().Var(duration{&o.Wait}, "wait", "how long the recovered server waits after starting before it grants locks; 0 means the cluster's max-ttl")
+	cmd.Flags().Var(duration{&o.Wait}, "wait",
+		"how long the recovered server waits after starting before it grants locks; 0 means the cluster's max-ttl")
 	cmd.Flags().StringVar(&o.Into, "data", "", "create the new cluster in this `directory` and leave DIR unchanged")
 	cmd.Flags().Uint64Var(&o.TokenFloor, "token-floor", 0, "grant no `token` below this one")
 	return cmd
@@ -85,7 +86,9 @@ func (v recoveredView) table(w io.Writer) {
 	if v.quiet > 0 {
 		quiet = human.Span(v.quiet) + " after the start"
 	}
-	pairs(w, "new cluster", v.NewClusterID, "in", human.Printable(v.Dir), "former state in", human.Printable(v.Old), "first token", v.FirstToken,
-		"grants locks", quiet, "longest TTL known", human.Span(v.ttl), "must not come back", human.Printable(strings.Join(v.Others, ", ")))
-	fmt.Fprintln(w, "\nNext: start the server on this directory, then start the others with --join and empty directories.")
+	pairs(w, "new cluster", v.NewClusterID, "in", human.Printable(v.Dir), "former state in", human.Printable(v.Old),
+		"first token", v.FirstToken, "grants locks", quiet, "longest TTL known", human.Span(v.ttl),
+		"must not come back", human.Printable(strings.Join(v.Others, ", ")))
+	fmt.Fprintln(w,
+		"\nNext: start the server on this directory, then start the others with --join and empty directories.")
 }

@@ -1,0 +1,338 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	dlmv1 "dlm/api/dlm/v1"
+	"dlm/client"
+	"dlm/cmd/internal/human"
+)
+
+// fileWriter appends to files and deletes them under a hold. The hold belongs to an enclosing `dlm
+// lock`, to a script, or to this command alone.
+type fileWriter struct {
+	lock  string
+	token uint64
+	send  func(ctx context.Context, e controlRequest) (offset uint64, err error)
+	close func()
+}
+
+// openWriter returns a writer under the named lock, whose writes report a full disk.
+func (g *globals) openWriter(
+	ctx context.Context, cmd *cobra.Command, name string, f *lockFlags, h *holdFlags,
+) (*fileWriter, error) {
+	writer, err := g.findOrAcquireWriter(ctx, cmd, name, f, h)
+	if err != nil {
+		return nil, err
+	}
+	send := writer.send
+	writer.send = func(ctx context.Context, e controlRequest) (offset uint64, err error) {
+		level := uint64(diskRejectsAll)
+		if e.Op == "append" {
+			level = diskRejectsAppends
+		}
+		err = g.runWatchingDisk(ctx, f, level, func(ctx context.Context) (err error) {
+			offset, err = send(ctx, e)
+			return err
+		})
+		return offset, err
+	}
+	return writer, nil
+}
+
+// findOrAcquireWriter uses the hold that the environment or the flags name, or else acquires the lock.
+func (g *globals) findOrAcquireWriter(
+	ctx context.Context, cmd *cobra.Command, name string, f *lockFlags, h *holdFlags,
+) (*fileWriter, error) {
+	if a, ok, err := g.findEnclosingHold(name); ok && h.session == 0 {
+		if err != nil {
+			return nil, err
+		}
+		if h.token != 0 {
+			a.token = h.token
+		}
+		v, err := dialControl(a)
+		if err != nil {
+			return nil, err
+		}
+		return &fileWriter{name, a.token, func(ctx context.Context, e controlRequest) (uint64, error) {
+			ctx, cancel := g.withExplicitTimeout(ctx)
+			defer cancel()
+			return v.send(ctx, e)
+		}, v.close}, nil
+	}
+	held, err := h.find(name)
+	if err != nil {
+		return nil, err
+	}
+	ours := h.session != 0 || held.session != 0 && os.Getenv("DLM_LOCK") == name
+	if !ours && held.session != 0 && refuseEnclosingSession(held.session) == nil {
+		// The script's session may hold this lock in addition to DLM_LOCK. An acquire would then wait
+		// for the script itself.
+		if ours, err = g.sessionHolds(ctx, f, &held); err != nil {
+			return nil, err
+		}
+	}
+	if ours {
+		return g.scriptWriter(ctx, held)
+	}
+	opts, err := f.options(cmd, owner{cmd.CommandPath(), os.Getpid()})
+	if err != nil {
+		return nil, err
+	}
+	c, s, err := g.openSession(ctx, f)
+	if err != nil {
+		return nil, err
+	}
+	l, err := g.waitForLock(ctx, c, s, name, f, opts)
+	if err != nil {
+		_ = c.Close()
+		return nil, err
+	}
+	send := func(ctx context.Context, e controlRequest) (uint64, error) {
+		return g.writeFile(ctx, s, name, l.Token(), e)
+	}
+	return &fileWriter{name, l.Token(), send, func() { release(l, releaseTimeout); _ = c.Close() }}, nil
+}
+
+// sessionHolds reports whether the session of h has the lock now, and fills in the token.
+func (g *globals) sessionHolds(ctx context.Context, f *lockFlags, h *hold) (ours bool, err error) {
+	c, err := g.dial()
+	if err != nil {
+		return false, err
+	}
+	defer func() { _ = c.Close() }()
+	ctx, cancelWait := f.withWaitDeadline(ctx)
+	defer cancelWait()
+	ctx, cancel := g.withTimeout(ctx)
+	defer cancel()
+	info, err := c.GetLock(ctx, h.lock)
+	for _, holder := range info.GetHolders() {
+		if holder.GetSession() == h.session {
+			ours, h.token = true, holder.GetToken()
+		}
+	}
+	return ours, err
+}
+
+// scriptWriter writes under a hold from `dlm acquire`. The server validates the token at each write.
+func (g *globals) scriptWriter(ctx context.Context, h hold) (*fileWriter, error) {
+	if err := refuseEnclosingSession(h.session); err != nil {
+		return nil, err
+	}
+	if h.token == 0 {
+		attached, err := g.attach(ctx, h.session)
+		if err != nil {
+			return nil, err
+		}
+		defer attached.detach()
+		if h.findIn(attached.session) == nil {
+			return nil, h.lossError(ctx, g, attached.session)
+		}
+	}
+	// Attach separately for each write: the input may be slow, and the script must be able to renew
+	// meanwhile.
+	send := func(ctx context.Context, e controlRequest) (uint64, error) {
+		attached, err := g.attach(ctx, h.session)
+		if err != nil {
+			return 0, err
+		}
+		defer attached.detach()
+		offset, err := g.writeFile(ctx, attached.session, h.lock, h.token, e)
+		if now := h.replacedError(attached.session, err); now != nil {
+			return 0, now
+		}
+		return offset, err
+	}
+	return &fileWriter{h.lock, h.token, send, func() {}}, nil
+}
+
+// writeFile sends an append or a delete under one of the session's holds.
+func (g *globals) writeFile(
+	ctx context.Context, s *client.Session, lock string, token uint64, e controlRequest,
+) (offset uint64, err error) {
+	ctx, cancel := g.withExplicitTimeout(ctx)
+	defer cancel()
+	what := fmt.Sprintf("append to %q under %q (token %d)", e.File, lock, token)
+	data := slices.Clone(e.Data) // the library may resend it after the caller has reused its buffer
+	op := &dlmv1.Append{File: e.File, Lock: lock, Token: token, Data: data}
+	r := &dlmv1.Request{Op: &dlmv1.Request_Append{Append: op}}
+	if e.Op == "delete" {
+		what = fmt.Sprintf("remove %q under %q (token %d)", e.File, lock, token)
+		r.Op = &dlmv1.Request_Delete{Delete: &dlmv1.Delete{File: e.File, Lock: lock, Token: token}}
+	}
+	a, err := s.Request(ctx, what, r)
+	return a.GetOffset(), err
+}
+
+const writerHelp = `dlm acquires the lock for the operation and releases it afterwards. If the lock is already held
+by an enclosing 'dlm lock', by 'dlm acquire --export' or by the session in --session, dlm uses that
+hold. If that hold was lost, nothing is changed and the exit code is 70.`
+
+func newAppend(g *globals) *cobra.Command {
+	f, h := &lockFlags{}, &holdFlags{}
+	var data string
+	var out format
+	cmd := &cobra.Command{
+		Use:   "append NAME FILE",
+		Short: "Append to a stored file under a lock",
+		Long: `Appends standard input, or --data, to FILE under the lock NAME. The first append creates the file,
+even without data, and binds it to NAME. Input larger than 256 KiB is sent as several appends under
+the same hold.
+
+` + writerHelp + `
+
+` + exitCodeHelp,
+		Example: `  dlm append journal journal.log --data 'one line
+'
+  date | dlm append journal journal.log
+  dlm lock reports -- sh -c './report.sh | dlm append reports today.txt'`,
+		Args:              twoNames("append"),
+		ValidArgsFunction: g.completeLockAndFile,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			var in io.Reader = os.Stdin
+			if cmd.Flags().Changed("data") {
+				in = strings.NewReader(data)
+			}
+			return g.runAppend(cmd, f, h, args[0], args[1], in, out)
+		},
+	}
+	f.add(g, cmd, false)
+	h.add(cmd)
+	out.add(cmd)
+	cmd.Flags().StringVar(&data, "data", "", "data to append instead of standard input")
+	return cmd
+}
+
+func twoNames(verb string) cobra.PositionalArgs {
+	return func(cmd *cobra.Command, args []string) error {
+		if len(args) != 2 {
+			return fmt.Errorf("%s: expected a lock name and a file name; usage: dlm %s", verb, cmd.Use)
+		}
+		return nil
+	}
+}
+
+// appendView is what `append` prints.
+type appendView struct {
+	File   string `json:"file" doc:"file name"`
+	Lock   string `json:"lock" doc:"lock name"`
+	Token  uint64 `json:"token" doc:"fencing token of the hold"`
+	Offset uint64 `json:"offset" doc:"offset of the first appended byte"`
+	Bytes  uint64 `json:"bytes" doc:"number of bytes appended"`
+}
+
+func (g *globals) runAppend(
+	cmd *cobra.Command, f *lockFlags, h *holdFlags, name, file string, in io.Reader, out format,
+) error {
+	ctx, stop := untilSignal()
+	defer stop()
+	writer, err := g.openWriter(ctx, cmd, name, f, h)
+	if err != nil {
+		return err
+	}
+	v := appendView{File: file, Lock: name, Token: writer.token}
+	err = writer.copy(ctx, &v, in)
+	writer.close()
+	if err != nil {
+		if v.Bytes > 0 {
+			err = fmt.Errorf("%w (%d bytes were appended)", err, v.Bytes)
+		}
+		return err
+	}
+	stop() // nothing is held any more, so a signal may end a write that blocks
+	err = out.print(v, func(w io.Writer) {
+		line(w, fmt.Sprintf("%d bytes at offset %d of %s (token %d)",
+			v.Bytes, v.Offset, human.Printable(v.File), v.Token))
+	})
+	if err != nil {
+		return fmt.Errorf(
+			"the data was appended (%d bytes at offset %d, token %d), but the result could not be printed: %w",
+			v.Bytes, v.Offset, v.Token, err)
+	}
+	return nil
+}
+
+// copy appends the input in chunks. Empty input causes one empty append, which creates the file.
+func (writer *fileWriter) copy(ctx context.Context, v *appendView, in io.Reader) error {
+	buf := make([]byte, chunkBytes)
+	for first := true; ; first = false {
+		n, end := interruptibly(ctx, func() (int, error) { return io.ReadFull(in, buf) })
+		last := errors.Is(end, io.EOF) || errors.Is(end, io.ErrUnexpectedEOF)
+		if end != nil && !last {
+			return fmt.Errorf("standard input: %w", end)
+		}
+		if n > 0 || first {
+			offset, err := writer.send(ctx, controlRequest{Op: "append", File: v.File, Data: buf[:n]})
+			if err != nil {
+				return err
+			}
+			if first {
+				v.Offset = offset
+			}
+			v.Bytes += uint64(n)
+		}
+		if last {
+			return nil
+		}
+	}
+}
+
+func newRm(g *globals) *cobra.Command {
+	f, h := &lockFlags{}, &holdFlags{}
+	cmd := &cobra.Command{
+		Use:   "rm FILE",
+		Short: "Delete a stored file",
+		Long: `Deletes FILE under the lock that it is bound to, which 'dlm files' shows.
+
+` + writerHelp + `
+
+` + exitCodeHelp,
+		Example:           `  dlm rm journal.log --wait 5s`,
+		Args:              oneName("rm", "file"),
+		ValidArgsFunction: g.completeFiles,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			name, err := g.lockOfFile(f, args[0])
+			if err != nil {
+				return err
+			}
+			ctx, stop := untilSignal()
+			defer stop()
+			writer, err := g.openWriter(ctx, cmd, name, f, h)
+			if err != nil {
+				return err
+			}
+			defer writer.close()
+			_, err = writer.send(ctx, controlRequest{Op: "delete", File: args[0]})
+			return err
+		},
+	}
+	f.add(g, cmd, false)
+	h.add(cmd)
+	return cmd
+}
+
+// lockOfFile returns the lock that a file is bound to.
+func (g *globals) lockOfFile(f *lockFlags, file string) (lock string, err error) {
+	err = g.withClient(func(ctx context.Context, c *client.Client) error {
+		ctx, cancelWait := f.withWaitDeadline(ctx)
+		defer cancelWait()
+		ctx, cancel := g.withTimeout(ctx)
+		defer cancel()
+		a, err := c.Query(ctx, fmt.Sprintf("look up %q", file),
+			&dlmv1.Read{Op: &dlmv1.Read_ReadFile{ReadFile: &dlmv1.ReadFile{File: file, Bytes: 1}}})
+		if err == nil {
+			lock = a.GetFiles()[0].GetLock()
+		}
+		return err
+	})
+	return lock, err
+}

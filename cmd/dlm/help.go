@@ -1,0 +1,108 @@
+package main
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/spf13/cobra"
+)
+
+// helpWidth is the width of the narrowest common terminal.
+const helpWidth = 80
+
+// wrapHelp wraps the long help of cmd and its subcommands to helpWidth.
+func wrapHelp(cmd *cobra.Command) {
+	paragraphs := strings.Split(cmd.Long, "\n\n")
+	for i, p := range paragraphs {
+		if !strings.Contains("\n"+p, "\n ") { // an indented paragraph is a table
+			paragraphs[i] = wrapWords(strings.Fields(p))
+		}
+	}
+	cmd.Long = strings.Join(paragraphs, "\n\n")
+	for _, c := range cmd.Commands() {
+		wrapHelp(c)
+	}
+}
+
+func wrapWords(words []string) string {
+	var b strings.Builder
+	column := 0
+	for _, w := range words {
+		switch n := len([]rune(w)); {
+		case column == 0:
+			column = n
+		case column+1+n > helpWidth:
+			b.WriteByte('\n')
+			column = n
+		default:
+			b.WriteByte(' ')
+			column += 1 + n
+		}
+		b.WriteString(w)
+	}
+	return b.String()
+}
+
+// newHelp replaces cobra's help command, which succeeds even for an unknown name.
+func newHelp(root *cobra.Command) *cobra.Command {
+	return &cobra.Command{
+		Use:   "help [COMMAND]",
+		Short: "Show help for a command",
+		ValidArgsFunction: func(_ *cobra.Command, args []string, _ string) ([]string, cobra.ShellCompDirective) {
+			var names []string
+			at, _, err := root.Find(args)
+			if err == nil {
+				for _, c := range at.Commands() {
+					if c.IsAvailableCommand() {
+						names = append(names, c.Name()+"\t"+c.Short)
+					}
+				}
+			}
+			return names, cobra.ShellCompDirectiveNoFileComp
+		},
+		RunE: func(_ *cobra.Command, args []string) error {
+			cmd, rest, err := root.Find(args)
+			if err != nil || len(rest) > 0 {
+				return &exitError{exitUsage, unknownCommand(root, args[0])}
+			}
+			cmd.InitDefaultHelpFlag()
+			return cmd.Help()
+		},
+	}
+}
+
+// newVersion offers --version as a subcommand.
+func newVersion(root *cobra.Command) *cobra.Command {
+	return &cobra.Command{
+		Use: "version", Hidden: true, Args: cobra.NoArgs,
+		Run: func(cmd *cobra.Command, _ []string) { fmt.Fprintf(cmd.OutOrStdout(), "dlm version %s\n", root.Version) },
+	}
+}
+
+// oneName validates the arguments of a subcommand that takes exactly one name.
+func oneName(verb, what string) cobra.PositionalArgs {
+	return func(cmd *cobra.Command, args []string) error {
+		switch {
+		case len(args) == 0:
+			return fmt.Errorf("%s: missing %s argument; usage: %s",
+				verb, what, strings.TrimSuffix(cmd.UseLine(), " [flags]"))
+		case len(args) > 1:
+			return fmt.Errorf("%s: expected one %s, but got %d: %s", verb, what, len(args), strings.Join(args, " "))
+		}
+		return nil
+	}
+}
+
+// optionalLockName validates the arguments of a subcommand whose lock defaults to DLM_LOCK. It rejects
+// an empty name: that comes from an unset shell variable, and must not select another lock.
+func optionalLockName(verb string) cobra.PositionalArgs {
+	return func(_ *cobra.Command, args []string) error {
+		switch {
+		case len(args) > 1:
+			return fmt.Errorf("%s: expected one lock, but got %d: %s", verb, len(args), strings.Join(args, " "))
+		case len(args) == 1 && args[0] == "":
+			return fmt.Errorf("%s: the lock name is empty; omit the argument to use DLM_LOCK", verb)
+		}
+		return nil
+	}
+}

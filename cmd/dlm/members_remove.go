@@ -1,0 +1,62 @@
+package main
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"dlm/client"
+	"dlm/cmd/internal/human"
+)
+
+func newMembersRemove(g *globals) *cobra.Command {
+	return &cobra.Command{
+		Use:   "remove MEMBER",
+		Short: "Remove a member from the cluster",
+		Long: `Removes a member, given by its ID, name or address, and returns when it has left. The removed
+server exits, and its data directory is fenced. It can join again as a new member, with an empty
+directory or with --rejoin.
+
+A removal that would lose quorum is refused and changes nothing. A member that is still reachable
+must be given by its ID, because it may have taken over the name or address of the member that you
+mean. Repeating a removal by ID is harmless.`,
+		Example: `  dlm members remove 5f0c8a1be2d94c77
+  dlm members remove b.example:50051`,
+		Args:              oneMember,
+		ValidArgsFunction: g.completeMembers,
+		RunE: func(_ *cobra.Command, args []string) error {
+			return g.changeMembers(func(ctx context.Context, c *client.Client, all []memberView) error {
+				id, byID := parseMember(args[0])
+				m, err := findMember(all, args[0])
+				switch {
+				case err != nil && (!byID || exitCodeOf(err) != exitAbsent):
+					return err
+				case err != nil: // an earlier run may have removed it
+					m = memberView{id: id, ID: memberID(id)}
+				case (m.state() != "silent" || m.silent < silentAfter) && (!byID || m.id != id):
+					return fmt.Errorf(
+						"%s is member %s, which is still reachable: to remove it anyway, run 'dlm members remove %s'",
+						human.Printable(args[0]), m.ID, m.ID)
+				}
+				if err := c.RemoveMember(ctx, m.id, operator()); err != nil {
+					return err
+				}
+				return g.reportRemoval(ctx, c, m)
+			})
+		},
+	}
+}
+
+// reportRemoval confirms a removal, and prints advice for the remaining cluster.
+func (g *globals) reportRemoval(ctx context.Context, c *client.Client, m memberView) error {
+	fmt.Printf("%s is no longer a member\n", m.displayName())
+	all, err := listMembers(ctx, c)
+	if err != nil {
+		return nil // the removal has succeeded, and the advice is optional
+	}
+	if advice := advise(all); advice != "" {
+		fmt.Println(advice)
+	}
+	return nil
+}

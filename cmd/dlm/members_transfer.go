@@ -1,0 +1,62 @@
+package main
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"dlm/client"
+)
+
+func newMembersTransfer(g *globals) *cobra.Command {
+	return &cobra.Command{
+		Use:   "transfer [MEMBER]",
+		Short: "Transfer leadership to another voter",
+		Long: `Transfers leadership to MEMBER, or to the voter whose log is most up to date. Clients see a pause of
+a few milliseconds, and keep their sessions, locks and places in queues. In a cluster of two, the
+learner becomes the voter. A leader whose disk is clearly worse than the others' hands over again.`,
+		Example: `  dlm members transfer
+  dlm members transfer b.example:50051`,
+		Args:              cobra.MaximumNArgs(1),
+		ValidArgsFunction: g.completeMembers,
+		RunE: func(_ *cobra.Command, args []string) error {
+			return g.changeMembers(func(ctx context.Context, c *client.Client, all []memberView) error {
+				var to memberView
+				if len(args) > 0 {
+					var err error
+					if to, err = findMember(all, args[0]); err != nil {
+						return err
+					}
+				}
+				for range transferTries {
+					from := leaderOf(all)
+					if from.id != 0 && from.id == to.id {
+						break
+					}
+					if err := c.TransferLead(ctx, from.id, to.id, operator()); err != nil {
+						return err
+					}
+					var err error
+					if all, err = listMembers(ctx, c); err != nil {
+						return err
+					}
+					if to.id == 0 {
+						break
+					}
+				}
+				leader := leaderOf(all)
+				if to.id != 0 && leader.id != to.id {
+					return fmt.Errorf("the leader is %s, not %s: another transfer or an election has interfered",
+						leader.displayName(), to.displayName())
+				}
+				fmt.Printf("%s leads\n", leader.displayName())
+				return nil
+			})
+		},
+	}
+}
+
+// transferTries bounds the attempts to transfer leadership to a given member. If that member fails
+// during a transfer, a third one may win the election.
+const transferTries = 3

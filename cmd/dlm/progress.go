@@ -1,0 +1,174 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"slices"
+	"time"
+
+	dlmv1 "dlm/api/dlm/v1"
+	"dlm/client"
+	"dlm/cmd/internal/human"
+)
+
+// progressDelay is how long dlm waits before it shows progress on a terminal. A line in a log cannot
+// be erased, so there the delay is twice as long.
+const progressDelay = 500 * time.Millisecond
+
+// showWait shows the holder and the elapsed time until stop is called. A terminal gets regular
+// updates. A log gets one line, so that the wait does not look like a hang. A script that waits for
+// its own hold is told so almost immediately.
+func (g *globals) showWait(ctx context.Context, c *client.Client, session uint64, names []string) (stop func()) {
+	if g.quiet {
+		return func() {}
+	}
+	line := &statusLine{}
+	ctx, cancel := context.WithCancel(ctx)
+	done := make(chan struct{})
+	began := time.Now()
+	next := 2 * progressDelay
+	if line.onTerminal() {
+		next = progressDelay
+	}
+	own, _ := numberFromEnv("DLM_SESSION")
+	// If the script's own session both holds and waits, that is an upgrade, and no mistake.
+	mayWaitForSelf := own != 0 && own != session
+	if mayWaitForSelf {
+		next = progressDelay / 5
+	}
+	go func() {
+		defer close(done)
+		defer line.clear()
+		// Each response lists the whole queue, so poll less often as the wait gets longer.
+		for ; ; next = min(time.Second+time.Since(began)/30, 10*time.Second) {
+			select {
+			case <-ctx.Done():
+				return
+			case <-time.After(next):
+			}
+			callCtx, cancelTimeout := context.WithTimeout(ctx, 2*time.Second)
+			info, name, err := blockingLock(callCtx, c, session, names)
+			cancelTimeout()
+			if ctx.Err() != nil {
+				return
+			}
+			if mayWaitForSelf && err == nil && heldByScript(info) {
+				line.clear()
+				fmt.Fprintf(stderr, "dlm: this script already holds lock %q (session in DLM_SESSION); "+
+					"waiting for its lease to expire. "+
+					"Run 'dlm release' to release it.\n", name)
+				if !line.onTerminal() {
+					return
+				}
+			}
+			mayWaitForSelf = false
+			why := waitReason(info, err, session)
+			if why == "" { // the lock is free, so a full disk may be the cause
+				if full, _ := leaderDiskFull(ctx, c, diskRejectsSessions); full {
+					why = ": " + g.diskFullText()
+				}
+			}
+			text := fmt.Sprintf("dlm: waiting %s so far for %q%s", human.Span(time.Since(began)), name, why)
+			switch {
+			case line.onTerminal():
+				line.set(text)
+			case time.Since(began) >= 2*progressDelay:
+				fmt.Fprintln(stderr, text)
+				return
+			}
+		}
+	}()
+	return func() { cancel(); <-done }
+}
+
+// heldByScript reports whether the session in DLM_SESSION holds the lock.
+func heldByScript(l client.LockInfo) bool {
+	own, _ := numberFromEnv("DLM_SESSION")
+	return slices.ContainsFunc(l.GetHolders(), func(h *dlmv1.Holder) bool { return h.GetSession() == own })
+}
+
+// waitReason says why the session is waiting. The holder's name comes last, because it may be long and
+// a terminal truncates the line.
+func waitReason(l client.LockInfo, err error, session uint64) string {
+	if err != nil {
+		return ": no server responds"
+	}
+	text, ahead := "", 0
+	for _, w := range l.GetWaiters() {
+		if w.GetSession() == session {
+			break
+		}
+		ahead++
+	}
+	if ahead > 0 {
+		text = fmt.Sprintf(", %d ahead in the queue", ahead)
+	}
+	isOwn := func(h *dlmv1.Holder) bool { return h.GetSession() == session }
+	holders := slices.DeleteFunc(slices.Clone(l.GetHolders()), isOwn)
+	if len(holders) == 0 {
+		return text
+	}
+	h := viewHolder(holders[0], l.Stamp)
+	state := "held"
+	if h.Revoked {
+		state = "revoked, held"
+	}
+	if h.Kept {
+		text += fmt.Sprintf(": %s, and kept for another %s by ", h.state(), human.Span(h.left))
+	} else {
+		text += fmt.Sprintf(": %s for %s (lease expires in %s) by ", state, human.Span(h.age), human.Span(h.left))
+	}
+	if n := len(holders) - 1; n > 0 {
+		text += fmt.Sprintf("%d others and ", n)
+	}
+	return text + h.who()
+}
+
+// showNoResponse shows on a terminal that no server has answered yet, until ctx ends.
+func (g *globals) showNoResponse(ctx context.Context) (stop func()) {
+	line := &statusLine{}
+	if !line.onTerminal() {
+		return func() {}
+	}
+	done := make(chan struct{})
+	began := time.Now()
+	go func() {
+		defer close(done)
+		defer line.clear()
+		for {
+			select {
+			case <-ctx.Done():
+				return
+			case <-time.After(progressDelay):
+			}
+			if g.diskFull.Load() {
+				line.clear() // watchDisk shows its own line
+			} else if ctx.Err() == nil {
+				line.set(fmt.Sprintf("dlm: no response from %s for %s", g.server, human.Span(time.Since(began))))
+			}
+		}
+	}()
+	return func() { <-done }
+}
+
+// statusLine is a line on standard error that is redrawn in place. It needs a terminal.
+type statusLine struct{ dirty bool }
+
+func (s *statusLine) onTerminal() bool { return isTerminal(os.Stderr) }
+
+func (s *statusLine) set(text string) {
+	if width := terminalWidth(os.Stderr); len([]rune(text)) >= width {
+		text = string([]rune(text)[:max(width-1, 0)])
+	}
+	fmt.Fprintf(stderr, "\r\x1b[K%s", text)
+	s.dirty = true
+}
+
+func (s *statusLine) clear() {
+	if s.dirty {
+		fmt.Fprint(stderr, "\r\x1b[K")
+		stderr.flush(flushBriefly) // later it would erase what is printed next
+		s.dirty = false
+	}
+}

@@ -1,0 +1,207 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"strings"
+	"time"
+
+	"dlm/client"
+	"dlm/cmd/internal/human"
+)
+
+// openSession connects, and opens a session for the acquire that f describes.
+func (g *globals) openSession(ctx context.Context, f *lockFlags) (*client.Client, *client.Session, error) {
+	c, err := g.dial()
+	if err != nil {
+		return nil, nil, err
+	}
+	ctx, cancelWait := f.withWaitDeadline(ctx)
+	defer cancelWait()
+	ctx, cancel := g.withTimeout(ctx)
+	defer cancel()
+	var s *client.Session
+	err = g.runWatchingDisk(ctx, f, diskRejectsSessions, func(ctx context.Context) (err error) {
+		opts := []client.SessionOption{f.owner.label(), client.WithConfirmByHand()}
+		s, err = c.OpenSession(ctx, append(opts, client.WithTTL(f.ttl))...)
+		if err == nil && f.ttl == 0 && f.atLeast > 0 && !c.RecordsOutcomes() {
+			s, err = reopenToKeep(ctx, s, f.atLeast, opts)
+		}
+		return err
+	})
+	if err != nil {
+		_ = c.Close()
+		return nil, nil, err
+	}
+	return c, s, nil
+}
+
+// errNoResponse cancels a wait for a lock when an explicit --connect-timeout expires.
+var errNoResponse = fmt.Errorf("the server stopped responding: %w", context.DeadlineExceeded)
+
+// waitGrace is how long after --wait dlm gives up by its own clock. It lets the cluster's own timeout
+// arrive first.
+const waitGrace = 300 * time.Millisecond
+
+// waitForLock acquires a lock, and shows progress meanwhile. The user's timeouts apply even if no
+// server answers. If the lock is not free, the error names its holder.
+func (g *globals) waitForLock(
+	ctx context.Context, c *client.Client, s *client.Session, name string, f *lockFlags, opts []client.LockOption,
+) (*client.Lock, error) {
+	locks, err := g.waitForLocks(ctx, c, s, []string{name}, f, opts)
+	if err != nil {
+		return nil, err
+	}
+	return locks[0], nil
+}
+
+// waitForLocks is like waitForLock, but acquires one or more locks atomically.
+func (g *globals) waitForLocks(
+	ctx context.Context, c *client.Client, s *client.Session, names []string, f *lockFlags, opts []client.LockOption,
+) ([]*client.Lock, error) {
+	wait, cancel := g.waitContext(ctx, c, f)
+	defer cancel()
+	stop := g.showWait(wait, c, s.ID(), names)
+	locks, err := acquire(wait, s, names, opts)
+	stop()
+	if ctx.Err() != nil || err == nil {
+		return locks, err
+	}
+	timedOut := f.timedWait && errors.Is(wait.Err(), context.DeadlineExceeded)
+	switch {
+	case errors.Is(err, client.ErrPermits):
+		return nil, usagef("%s\nAll concurrent holders must use the same --permits, or none. "+
+			"Run 'dlm locks' to see the current value", errorText(err))
+	case errors.Is(err, client.ErrDiskFull):
+		return nil, err
+	case errors.Is(err, client.ErrExpired):
+		// No server answered for a whole TTL. No lock was held, so this is not a loss.
+		return nil, &exitError{exitUnreachable, err}
+	case errors.Is(err, client.ErrNotAcquired), errors.Is(err, client.ErrWaitTimeout),
+		timedOut && !errors.Is(err, client.ErrUnavailable):
+		timeout := cmp.Or(g.connect, math.MaxInt64)
+		if timedOut {
+			timeout = min(timeout, time.Second)
+		}
+		callCtx, cancelTimeout := context.WithTimeout(ctx, timeout)
+		defer cancelTimeout()
+		info, name, e := blockingLock(callCtx, c, s.ID(), names)
+		if e == nil && timedOut {
+			err = exitErrorf(exitNotAcquired, "lock %q: the wait timed out", name)
+		}
+		if e == nil {
+			err = fmt.Errorf("%w\n%s", err, capitalize(describeLock(info)))
+		}
+	}
+	return nil, err
+}
+
+// waitContext returns the context of a wait for a lock. It enforces --try, --wait and an explicit
+// --connect-timeout locally, so that they apply even if no server answers.
+func (g *globals) waitContext(
+	ctx context.Context, c *client.Client, f *lockFlags,
+) (context.Context, context.CancelFunc) {
+	wait, cancel := context.WithCancelCause(ctx)
+	end := func() { cancel(nil) }
+	if f.try || f.timedWait {
+		bound := cmp.Or(g.connect, math.MaxInt64)
+		if f.timedWait {
+			bound = max(time.Until(f.deadlineAt(time.Now())), 0) + waitGrace
+		}
+		var cancelTimeout context.CancelFunc
+		wait, cancelTimeout = context.WithTimeout(wait, bound)
+		end = func() { cancelTimeout(); cancel(nil) }
+	}
+	if g.connectGiven && g.connect > 0 && !f.try {
+		go g.cancelIfUnresponsive(wait, c, cancel)
+	}
+	return wait, end
+}
+
+// cancelIfUnresponsive ends a wait when no server has answered for --connect-timeout.
+func (g *globals) cancelIfUnresponsive(ctx context.Context, c *client.Client, end context.CancelCauseFunc) {
+	for ctx.Err() == nil {
+		callCtx, cancelTimeout := context.WithTimeout(ctx, g.connect)
+		_, err := c.Status(callCtx)
+		cancelTimeout()
+		if err != nil && ctx.Err() == nil {
+			end(errNoResponse)
+			return
+		}
+		select {
+		case <-ctx.Done():
+		case <-time.After(max(g.connect/4, 100*time.Millisecond)):
+		}
+	}
+}
+
+func capitalize(s string) string { return strings.ToUpper(s[:1]) + s[1:] }
+
+// describeLock says in a sentence who holds a lock, and how many wait.
+func describeLock(l client.LockInfo) string {
+	text := "it is free now"
+	switch holders := l.GetHolders(); {
+	case len(holders) > 0:
+		h := viewHolder(holders[0], l.Stamp)
+		text = fmt.Sprintf("it is held by %s for %s (lease expires in %s, token %d)",
+			h.who(), human.Span(h.age), human.Span(h.left), h.Token)
+		if h.Revoked {
+			text = fmt.Sprintf("it was revoked from %s, which has not acknowledged yet (at most %s more)",
+				h.who(), human.Span(h.left))
+		}
+		if h.Kept {
+			text = fmt.Sprintf("it is kept for another %s, the rest of the minimum hold time of %s (%s)",
+				human.Span(h.left), h.who(), h.state())
+		}
+		if n := len(holders) - 1; n > 0 {
+			text += fmt.Sprintf(" and %d more", n)
+		}
+	case between(l.Stamp, l.GetDelayedUntil()) > 0:
+		text = fmt.Sprintf("its last holder lost it, and the lock-delay ends in %s",
+			human.Span(between(l.Stamp, l.GetDelayedUntil())))
+	}
+	switch n := len(l.GetWaiters()); n {
+	case 0:
+		return text
+	case 1:
+		return text + "; 1 waiter"
+	default:
+		return fmt.Sprintf("%s; %d waiters", text, n)
+	}
+}
+
+// acquire takes one lock, or several at once.
+func acquire(ctx context.Context, s *client.Session, names []string, opts []client.LockOption) ([]*client.Lock, error) {
+	if len(names) > 1 {
+		return s.LockAll(ctx, names, opts...)
+	}
+	l, err := s.Lock(ctx, names[0], opts...)
+	if err != nil {
+		return nil, err
+	}
+	return []*client.Lock{l}, nil
+}
+
+// blockingLock returns the first lock that keeps the session waiting, or else the first of all.
+func blockingLock(
+	ctx context.Context, c *client.Client, session uint64, names []string,
+) (found client.LockInfo, name string, err error) {
+	for i, name := range names {
+		info, err := c.GetLock(ctx, name)
+		if err != nil {
+			return info, name, err
+		}
+		waiters := info.GetWaiters()
+		if i == 0 {
+			found = info
+		}
+		othersAhead := len(waiters) > 0 && waiters[0].GetSession() != session
+		if len(info.GetHolders()) > 0 || othersAhead || info.GetDelayedUntil() != 0 {
+			return info, name, nil
+		}
+	}
+	return found, names[0], nil
+}
