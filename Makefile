@@ -284,7 +284,7 @@ pictures: ## generate: regenerate the timelines and the screenshot in docs/img (
 	SCREENSHOTS='$(CURDIR)/docs/img' $(GO) test ./sim/timeline ./grpcserver/web -count 1 -v -run '^TestPicture'
 
 flips: ## test: flip each bit of the stored files in turn (minutes); `make test` flips one in 61
-	$(GO) test ./wal -v -run 'TestEveryBit|TestCutAtEveryByte|TestTruncatedAtEveryByte' -timeout 30m -args -flips=0/1
+	$(GO) test ./wal -v -run 'TestEveryBit|TestTornWriteAtEveryByte|TestTruncatedAtEveryByte' -timeout 30m -args -flips=0/1
 
 disktest: ## test: test a real server on failing and full disks (needs strace and root)
 	$(GO) test ./test/disktest -v -timeout 30m -args -all

@@ -50,9 +50,8 @@ func (w *world) recoverUnderFire(power func() bool) error {
 	}
 }
 
-// TestCrashAnywhere stops the disk after each number of changes in turn,
-// crashes or cuts the power, and recovers under further cuts; then goes on
-// and does it again.
+// TestCrashAnywhere stops the disk after each operation in turn, and kills the process or cuts the
+// power. It recovers under further power failures, resumes writing, and repeats.
 func TestCrashAnywhere(t *testing.T) {
 	const steps = 36
 	dry := newWorld(1, 1)
@@ -151,8 +150,8 @@ func TestFailedSyncOrWrite(t *testing.T) {
 	}
 }
 
-// TestFaultsInRecovery fails each sync, write and read of a recovery in turn. Open says so and is tried again, after a crash
-// of the process and after a power cut; nothing is lost.
+// TestFaultsInRecovery fails each sync, write and read of a recovery in turn. Open must report the
+// error, and a retry after a crash or power failure must lose nothing.
 func TestFaultsInRecovery(t *testing.T) {
 	for name, fault := range map[string]func(*simdisk.Disk, int){
 		"sync": (*simdisk.Disk).FailSync, "write": (*simdisk.Disk).FailWrite, "read": (*simdisk.Disk).FailRead,

@@ -24,7 +24,7 @@
 //     nothing, for lack of disk space.
 //  4. Everything that Open returns is durable. Raft must not have seen anything else.
 //  5. If a snapshot's state depends on data files, call SyncFiles before FinishSnapshot. Call Cut
-//     after FinishSnapshot. SaveSnapshot performs all of these steps.
+//     after FinishSnapshot. The same applies to SaveSnapshot, which ends with FinishSnapshot.
 //  6. After Open, call RecoverFile for each file in the snapshot's state before any other use of
 //     that file. Replaying the log then rewrites the rest. A file that is not recovered this way
 //     starts empty.
@@ -37,9 +37,9 @@
 // Each data file has a sidecar (files/ID.crc). It holds a checksum for every 4 KiB block, and two
 // slots with spare copies of the sectors that a power failure may corrupt.
 //
-// To follow a batch, read segment.go. For startup, read recover.go. For data files, read files.go,
-// sidecar.go, filerecovery.go and repair.go. The layouts are in format.go and sidecar.go. fence.go
-// marks a directory that must not serve, and setaside.go moves a store into a subdirectory.
+// To follow a batch, read segment.go. For startup, read recover.go and scan.go. For data files, read
+// files.go, sidecar.go, filerecovery.go and repair.go. The layouts are in format.go and sidecar.go.
+// fence.go marks a directory that must not serve, and setaside.go moves a store into a subdirectory.
 //
 // # The log
 //
@@ -61,17 +61,30 @@
 // Append did. A committed entry is never replaced: Append refuses to do so, and Open treats it as
 // corruption.
 //
-// Recovery (Open) reads the newest snapshot, then the segments from the last one backwards until
-// one is missing. The lowest must begin at or before the snapshot. In every segment but the last,
-// all frames must be valid up to the end recorded in the next segment's header. In the last
-// segment, the first invalid frame ends the log. If no valid frame follows it, it is a torn write.
-// Otherwise it is corruption: only one batch is in flight at a time, so everything before a valid
-// frame had been synced.
+// # Recovery (Open)
 //
-// Recovery copies the surviving frames to a new segment, packing many small batches into each
-// frame. The new segment records which segment numbers it replaces, and the old segment is removed
-// once the new name is durable. Zeros follow the copied frames, so a torn write never has to be
-// erased in place.
+// A crash during Append can leave a torn write: a frame of which only some bytes reached the disk.
+// Recovery may drop that frame, because Append never acknowledged it. It must not drop a frame that
+// was synced and corrupted later. Both are invalid frames, so recovery tells them apart by what
+// follows. Append syncs each batch before it writes the next, so only the last batch can be torn:
+//
+//	[header|valid|valid|000000000000000000]   clean end
+//	[header|valid|valid|INVALID|0000000000]   torn write: the log ends after the second frame
+//	[header|valid|valid|INVALID|valid|0000]   corruption: Open returns a *DamageError
+//
+// Open takes these steps:
+//
+//  1. It reads the newest snapshot, then the segment headers from the last one backwards until a
+//     segment is missing. The lowest must begin at or before the snapshot (findChain).
+//  2. It replays the frames in order (readChain, scan). In every segment but the last, all frames
+//     must be valid up to the end recorded in the next segment's header. In the last segment, the
+//     first invalid frame ends the log, unless a valid frame starts in any later sector (nextFrame).
+//  3. It copies the last segment's valid frames to a new, zero-filled segment, packing many small
+//     batches into each frame (copyLastSegment). A torn write is not copied, so it never has to be
+//     erased in place. Open makes the copy even if nothing is torn: after a failed sync, frames may
+//     exist only in the page cache.
+//  4. It removes the old segment once the copy's name is durable (removeLeftovers). The copy records
+//     which segment numbers it replaces, so the old segment is ignored if a crash leaves both.
 //
 // Inspect and InspectFile use the same checks as Open and RecoverFile (see scan.go, and examine in
 // filerecovery.go).
@@ -100,9 +113,11 @@
 //
 // # A full disk
 //
-// Space can run out only when a file is created or grows, which never happens when a batch is
-// written to an existing segment. The following calls return ErrFull and leave existing data
-// intact:
+// Space can run out when a file is created or grows. Writing a batch to an existing segment does
+// neither, so it needs space only on a copy-on-write file system. The following calls return ErrFull
+// and leave existing data intact:
+//   - Append and Seal, when a copy-on-write file system refuses the write. The next frame overwrites
+//     the partial one.
 //   - Append and Seal, when they need a new segment and none is preallocated. The active segment is
 //     untouched, and the unfinished file is removed.
 //   - PrepareSegment and the calls that write a snapshot. The unfinished file is removed. The
@@ -111,8 +126,8 @@
 //     retry writes the same bytes again.
 //   - SyncFiles, when a slot has grown. The slot being written is invalid, and the other is intact.
 //
-// An error from a sync, or from a write to the active segment, is never treated as lack of space,
-// whatever its code. After such an error the disk's contents are unknown.
+// An error from Sync is never treated as lack of space, whatever its code. After such an error the
+// disk's contents are unknown.
 //
 // Open removes temporary files before it copies the last segment, so the preallocated segment
 // provides the space for recovery. If that segment was used up and the disk is full, Open makes a

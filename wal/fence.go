@@ -17,7 +17,7 @@ import (
 //	REASON
 //	EVIDENCE
 //
-// The name alone is the mark, so a file that is empty, torn or of another version fences too.
+// The name alone is the marker, so a file that is empty, torn or of another version fences too.
 const FenceName = "FENCED"
 
 const (
@@ -38,13 +38,14 @@ func Fence(fsys vfs.FS, dir, reason, evidence string) error {
 	if err := fsys.SyncDir(dir); err != nil {
 		return errors.Join(err, f.Close())
 	}
-	if err = f.WriteSynced(fmt.Appendf(nil, "%s\n%s\n%s\n", fenceMagic, reason, evidence), 0); errors.Is(err, vfs.ErrNoSpace) {
+	err = f.WriteSynced(fmt.Appendf(nil, "%s\n%s\n%s\n", fenceMagic, reason, evidence), 0)
+	if errors.Is(err, vfs.ErrNoSpace) {
 		err = nil
 	}
 	return errors.Join(err, f.Close())
 }
 
-// Fenced reports whether the directory is fenced. Reason and evidence are empty if the mark has no
+// Fenced reports whether the directory is fenced. Reason and evidence are empty if the marker has no
 // readable text.
 func Fenced(fsys vfs.FS, dir string) (fenced bool, reason, evidence string, err error) {
 	f, err := fsys.Open(path.Join(dir, FenceName))

@@ -10,10 +10,9 @@ import (
 	"dlm/wal/vfs"
 )
 
-// RecoverFile checks, at start, a file that the recovered snapshot counts on:
-// it exists, it is long enough, and its tail is the one with tailCRC. A last
-// sector that a power cut spoilt while the file grew is repaired from its
-// slot. After that the file continues at length.
+// RecoverFile checks, at startup, a file that the recovered snapshot depends on: it must exist, have
+// at least length bytes, and have a tail that matches tailCRC. If a power failure tore the last
+// sector during an append, RecoverFile restores it from a slot. Writes then continue at length.
 //
 // Full blocks are verified when they are read.
 func (s *Store) RecoverFile(id, length uint64, tailCRC uint32) error {
@@ -21,45 +20,49 @@ func (s *Store) RecoverFile(id, length uint64, tailCRC uint32) error {
 		return err
 	}
 	if length == 0 {
-		return nil // nothing was promised; the first write creates it
+		return nil // the file need not exist: the first write creates it
 	}
 	o, err := s.openPair(id)
 	if err != nil {
-		return s.openDamage(id, err)
+		return s.openError(id, err)
 	}
 	x, err := s.examine(id, length, tailCRC, o)
 	if err == nil {
-		err = s.repair(x, o)
+		err = s.rewriteTorn(x, o)
 	}
 	if err = errors.Join(err, o.close()); err != nil {
 		return s.fail(err)
 	}
 	s.files.state[id] = &fileState{
-		length: length, crc: blockCRC(id, length/BlockSize, x.tail), inherited: true, old: x.layout == &oldLayout,
+		length: length, crc: blockCRC(id, length/BlockSize, x.tail), inherited: true, version1: x.layout == &layoutV1,
 	}
 	return nil
 }
 
-// examination is what the end of a file and of its sidecar should be. It is
-// the one judgement, for recovery and for inspection, and changes nothing.
-type examination struct {
+// fileEnd holds the correct contents of the ends of a data file and of its sidecar, which are the
+// two places that a torn write can corrupt.
+type fileEnd struct {
 	id, length uint64
 	layout     *layout
 	slots      [2]slot
-	tail       []byte // of the last, incomplete block
-	crcs       []byte // of the sidecar's last sector, up to the last CRC
-	// What is there differs and has to be written again.
-	tailSpoilt, crcsSpoilt bool
+	tail       []byte // the last, incomplete block
+	crcs       []byte // the sidecar's last sector, up to the last CRC
+	// These report that the bytes on disk differ from tail or crcs, and must be rewritten.
+	tailTorn, crcsTorn bool
 }
 
-// firstCRC is the block of the first checksum in crcs.
-func (x *examination) firstCRC() uint64 { return uint64(x.layout.lastCRCs(x.length)-x.layout.crcs) / 4 }
+// firstCRC returns the number of the block whose checksum is first in crcs.
+func (x *fileEnd) firstCRC() uint64 {
+	return uint64(x.layout.lastCRCSector(x.length)-x.layout.crcsAt) / 4
+}
 
-// examine returns what it knows also with the error of a damaged tail.
-func (s *Store) examine(id, length uint64, tailCRC uint32, o *openFile) (*examination, error) {
+// examine reconstructs the end of a file in memory, and writes nothing. RecoverFile and InspectFile
+// both use it, so they cannot disagree. If only the tail is beyond repair, examine returns its
+// result together with the error.
+func (s *Store) examine(id, length uint64, tailCRC uint32, o *openFile) (*fileEnd, error) {
 	name := fileName(s.dir, id) + sidecarSuffix
-	head := make([]byte, newLayout.crcs)
-	if err := readAtMost(o.side, head, 0); err != nil {
+	head := make([]byte, layoutV2.crcsAt)
+	if err := readAtMost(o.sidecar, head, 0); err != nil {
 		return nil, unreadable(name, 0, err)
 	}
 	version, err := checkFileHeader(name, head[:sidecarHeaderSize], formatSidecar)
@@ -69,55 +72,54 @@ func (s *Store) examine(id, length uint64, tailCRC uint32, o *openFile) (*examin
 	if got := le.Uint64(head[16:]); got != id {
 		return nil, damaged(name, 16, "it belongs to file %016x", got)
 	}
-	x := &examination{id: id, length: length, layout: layoutOf(version)}
+	x := &fileEnd{id: id, length: length, layout: layoutOf(version)}
 	for i := range x.slots {
-		x.slots[i] = x.layout.decodeSlot(id, head[x.layout.slot+int64(i)*x.layout.size:])
+		x.slots[i] = x.layout.decodeSlot(id, head[x.layout.slotsAt+int64(i)*x.layout.slotSize:])
 	}
 	x.tail = make([]byte, length%BlockSize)
 	start := int64(length) - int64(len(x.tail))
 	if err := readFull(o.data, x.tail, start); err != nil {
-		return nil, s.shortDamage(id, o.data, start, length, err)
+		return nil, s.readError(id, o.data, start, length, err)
 	}
-	from := x.layout.lastCRCs(length)
-	x.crcs = make([]byte, x.layout.placeOf(length/BlockSize)-from)
-	if err := readAtMost(o.side, x.crcs, from); err != nil {
+	from := x.layout.lastCRCSector(length)
+	x.crcs = make([]byte, x.layout.crcOffset(length/BlockSize)-from)
+	if err := readAtMost(o.sidecar, x.crcs, from); err != nil {
 		return nil, unreadable(name, from, err)
 	}
-	if err := s.mendCRCs(x, o); err != nil {
+	if err := s.recoverCRCs(x, o); err != nil {
 		return nil, err
 	}
-	return x, s.mendTail(x, tailCRC)
+	return x, s.recoverTail(x, tailCRC)
 }
 
-func (s *Store) mendTail(x *examination, tailCRC uint32) error {
-	damage := s.tailDamage(x.id, x.length, x.tail, tailCRC)
+// recoverTail verifies x.tail. If it is corrupt, a slot's copy that matches tailCRC replaces it.
+func (s *Store) recoverTail(x *fileEnd, tailCRC uint32) error {
+	damage := s.verifyTail(x.id, x.length, x.tail, tailCRC)
 	if damage == nil {
 		return nil
 	}
-	at := x.layout.lastData(x.length) - (x.length - uint64(len(x.tail)))
+	at := x.layout.lastDataSector(x.length) - (x.length - uint64(len(x.tail)))
 	for i := range x.slots {
 		if !x.layout.coversData(&x.slots[i], x.length) {
 			continue
 		}
-		mended := slices.Clone(x.tail)
-		copy(mended[at:], x.slots[i].data)
-		if crc32.Checksum(mended, castagnoli) == tailCRC {
-			x.tail, x.tailSpoilt = mended, true
+		recovered := slices.Clone(x.tail)
+		copy(recovered[at:], x.slots[i].data)
+		if crc32.Checksum(recovered, castagnoli) == tailCRC {
+			x.tail, x.tailTorn = recovered, true
 			return nil
 		}
 	}
 	return damage
 }
 
-// mendCRCs takes CRCs of the sidecar's last sector from the slots that have
-// it, but for those that their block confirms. A slot was made of what lay in
-// place then, and that may have been damaged: it must not take the place of
-// what is right.
-func (s *Store) mendCRCs(x *examination, o *openFile) error {
+// recoverCRCs corrects x.crcs from the slots. A stored CRC that matches its block is always kept,
+// because a slot may have copied the sector while it was corrupt.
+func (s *Store) recoverCRCs(x *fileEnd, o *openFile) error {
 	first := x.firstCRC()
-	mended := slices.Clone(x.crcs)
-	for at := 0; at < len(mended); at += 4 {
-		crc := mended[at : at+4]
+	recovered := slices.Clone(x.crcs)
+	for at := 0; at < len(recovered); at += 4 {
+		crc := recovered[at : at+4]
 		others := x.slotCRCs(at, crc)
 		if len(others) == 0 {
 			continue
@@ -134,16 +136,16 @@ func (s *Store) mendCRCs(x *examination, o *openFile) error {
 			le.PutUint32(crc, sum)
 		}
 	}
-	x.crcsSpoilt = !bytes.Equal(mended, x.crcs)
-	x.crcs = mended
+	x.crcsTorn = !bytes.Equal(recovered, x.crcs)
+	x.crcs = recovered
 	return nil
 }
 
-// slotCRCs are those that slots have for a place in the sidecar's last sector
-// and that differ from the one there.
-func (x *examination) slotCRCs(at int, there []byte) (others []uint32) {
+// slotCRCs returns the slots' CRCs for an offset in the sidecar's last sector, if they differ from
+// the stored CRC.
+func (x *fileEnd) slotCRCs(at int, stored []byte) (others []uint32) {
 	for i := range x.slots {
-		if t := &x.slots[i]; x.layout.coversCRCs(t, x.length) && !bytes.Equal(t.crcs[at:at+4], there) {
+		if t := &x.slots[i]; x.layout.coversCRCs(t, x.length) && !bytes.Equal(t.crcs[at:at+4], stored) {
 			others = append(others, le.Uint32(t.crcs[at:]))
 		}
 	}
@@ -159,34 +161,33 @@ func (s *Store) sumBlock(id, block uint64, o *openFile) (uint32, error) {
 	return blockCRC(id, block, data), nil
 }
 
-// repair writes what was spoilt. It need not be synced: the slot stays until
-// something is. But a slot of the old layout has less than what the write may
-// spoil, so a new sidecar comes first.
-func (s *Store) repair(x *examination, o *openFile) error {
-	if x.layout == &oldLayout && (x.tailSpoilt || x.crcsSpoilt) {
+// rewriteTorn writes the torn parts of x back. It needs no sync, because the slot is kept until a
+// later sync. A version 1 slot covers less than the sector that this write may tear, so such a
+// sidecar is replaced first.
+func (s *Store) rewriteTorn(x *fileEnd, o *openFile) error {
+	if x.layout == &layoutV1 && (x.tailTorn || x.crcsTorn) {
 		if err := s.replaceSidecar(x.id, x.length, o, x.layout, crcRun{x.firstCRC(), x.crcs}, x.tail); err != nil {
 			return err
 		}
-		x.layout, x.crcsSpoilt = &newLayout, false
+		x.layout, x.crcsTorn = &layoutV2, false
 	}
-	if x.tailSpoilt {
+	if x.tailTorn {
 		if _, err := o.data.WriteAt(x.tail, int64(x.length)-int64(len(x.tail))); err != nil {
-			return fullError(err)
+			return wrapFull(err)
 		}
 	}
-	if x.crcsSpoilt {
-		if _, err := o.side.WriteAt(x.crcs, x.layout.lastCRCs(x.length)); err != nil {
-			return fullError(err)
+	if x.crcsTorn {
+		if _, err := o.sidecar.WriteAt(x.crcs, x.layout.lastCRCSector(x.length)); err != nil {
+			return wrapFull(err)
 		}
 	}
 	return nil
 }
 
-// adopt is asked before the first write to a file of an earlier run. What
-// recovery read is not yet durable: which of the slots and the tail in place
-// the disk really has, nobody knows, only that one of them will do. So none
-// of them is written over before a fresh sidecar, with a slot for the file as
-// it is, is durable in place of the old one.
+// adopt prepares a file from an earlier run for its first write. Recovery may have read from the
+// page cache: at least one of the two slots and the tail in place is intact on disk, but it is
+// unknown which. So none of them is overwritten until a new sidecar, with a slot for the file's
+// current end, has durably replaced the old one.
 func (s *Store) adopt(id uint64, o *openFile, st *fileState) error {
 	tail, err := s.readTail(id, o, st)
 	if err != nil {
@@ -195,57 +196,56 @@ func (s *Store) adopt(id uint64, o *openFile, st *fileState) error {
 	if err := s.replaceSidecar(id, st.length, o, st.layout(), crcRun{}, tail); err != nil {
 		return err
 	}
-	st.inherited, st.old, st.nextSlot = false, false, 1
-	// The length, too, may be one that only the cache knows, since a sync that
-	// failed: writing the same bytes again would not change it, and the next
-	// sync would pass it over.
+	st.inherited, st.version1, st.nextSlot = false, false, 1
+	// After a failed sync, the length too may exist only in the page cache. Rewriting the same bytes
+	// would not change the length, so the next sync would skip it.
 	err = o.data.Truncate(int64(st.length))
-	st.inherited = err != nil // then all of it is done again
-	return fullError(err)
+	st.inherited = err != nil // the next write then repeats the adoption
+	return wrapFull(err)
 }
 
-// replaceSidecar makes a sidecar of the newest version durable in place of the
-// one that o has. The checksums in better replace those there.
-func (s *Store) replaceSidecar(id, length uint64, o *openFile, from *layout, better crcRun, tail []byte) error {
+// replaceSidecar durably replaces o's sidecar with one of the current version. The checksums in
+// fixed override the stored ones.
+func (s *Store) replaceSidecar(id, length uint64, o *openFile, from *layout, fixed crcRun, tail []byte) error {
 	name := fileName(s.dir, id) + sidecarSuffix
 	f, err := createTemporary(s.fs, name)
 	if err != nil {
 		return err
 	}
-	if err = copyCRCs(o.side, f, from, length, better); err == nil {
+	if err = copyCRCs(o.sidecar, f, from, length, fixed); err == nil {
 		err = beginSidecar(f, id, length, tail)
 	}
 	if err == nil {
 		err = publish(s.fs, path.Join(s.dir, filesDir), name, name, f)
 	}
 	if err != nil {
-		return giveUp(s.fs, name, f, named(name, err))
+		return abortTemporary(s.fs, name, f, withName(name, err))
 	}
-	old := o.side
-	o.side = f
+	old := o.sidecar
+	o.sidecar = f
 	return old.Close()
 }
 
-func copyCRCs(side, to vfs.File, from *layout, length uint64, better crcRun) error {
-	size := from.placeOf(length/BlockSize) - from.crcs
+func copyCRCs(side, to vfs.File, from *layout, length uint64, fixed crcRun) error {
+	size := from.crcOffset(length/BlockSize) - from.crcsAt
 	buffer := make([]byte, min(1<<20, size))
 	for at := int64(0); at < size; at += int64(len(buffer)) {
 		part := buffer[:min(int64(len(buffer)), size-at)]
-		if err := readAtMost(side, part, from.crcs+at); err != nil {
+		if err := readAtMost(side, part, from.crcsAt+at); err != nil {
 			return err
 		}
-		if _, err := to.WriteAt(part, newLayout.crcs+at); err != nil {
+		if _, err := to.WriteAt(part, layoutV2.crcsAt+at); err != nil {
 			return err
 		}
 	}
-	if len(better.crcs) == 0 {
+	if len(fixed.crcs) == 0 {
 		return nil
 	}
-	_, err := to.WriteAt(better.crcs, newLayout.placeOf(better.first))
+	_, err := to.WriteAt(fixed.crcs, layoutV2.crcOffset(fixed.first))
 	return err
 }
 
-// beginSidecar writes the header, and the first slot for a file whose CRCs are there.
+// beginSidecar writes the header and the first slot. The sidecar must already contain the CRCs.
 func beginSidecar(side vfs.File, id, length uint64, tail []byte) error {
 	if _, err := side.WriteAt(encodeSidecarHeader(id), 0); err != nil {
 		return err
@@ -254,6 +254,6 @@ func beginSidecar(side vfs.File, id, length uint64, tail []byte) error {
 	if err != nil {
 		return err
 	}
-	_, err = side.WriteAt(t.encode(id), newLayout.slot)
+	_, err = side.WriteAt(t.encode(id), layoutV2.slotsAt)
 	return err
 }

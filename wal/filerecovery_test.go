@@ -7,9 +7,9 @@ import (
 	"dlm/sim/simdisk"
 )
 
-// TestSlotOfADamagedChecksum damages a block's checksum in the sidecar while the file grows, so that slots get a copy of it,
-// and mends it in place. After a power cut the copy must not take the place of the good one.
-func TestSlotOfADamagedChecksum(t *testing.T) {
+// A block's checksum is corrupted while the file grows, so the slots copy it. It is then repaired in
+// place. After a power failure, the corrupt copy must not replace the repaired checksum.
+func TestSlotDoesNotOverrideValidChecksum(t *testing.T) {
 	must := func(err error) {
 		t.Helper()
 		if err != nil {
@@ -32,7 +32,7 @@ func TestSlotOfADamagedChecksum(t *testing.T) {
 		must(w.store.SyncFiles())
 		for i := range syncs {
 			if i == syncs-copies {
-				place := newLayout.placeOf(block) + 1
+				place := layoutV2.crcOffset(block) + 1
 				var err error
 				damage, err = w.disk.Damage(name, place, []byte{w.disk.Bytes(name)[place] ^ 8}, true)
 				must(err)

@@ -11,43 +11,43 @@ import (
 	"dlm/wal/vfs"
 )
 
-// dataFiles is what the files' goroutine owns.
+// dataFiles is the state of the data files. The file goroutine owns it.
 type dataFiles struct {
-	state map[uint64]*fileState
-	open  map[uint64]*openFile // written since the last SyncFiles
-	named bool                 // a file was created since then
-	most  int                  // files that may be open, at least 1
+	state    map[uint64]*fileState
+	open     map[uint64]*openFile // written since the last SyncFiles
+	dirDirty bool                 // a file was created since the last SyncFiles
+	maxOpen  int                  // limit on len(open), at least 1
 }
 
-// fileState is what is known of a file without looking at it. It is small:
-// there may be a million.
+// fileState is the in-memory state of a data file. It must stay small: there may be a million.
 type fileState struct {
 	length    uint64
-	crc       uint32 // running, of the block that is not full yet
-	nextSlot  uint8  // the one that SyncFiles may overwrite; the other is durable
+	crc       uint32 // running CRC of the last, incomplete block
+	nextSlot  uint8  // the slot that SyncFiles may overwrite; the other is durable
 	inherited bool   // from an earlier run, and not written since: see adopt
-	old       bool   // its sidecar has the old layout; then it is inherited too
+	version1  bool   // the sidecar has the version 1 layout; implies inherited
 }
 
 func (st *fileState) layout() *layout {
-	if st != nil && st.old {
-		return &oldLayout
+	if st != nil && st.version1 {
+		return &layoutV1
 	}
-	return &newLayout
+	return &layoutV2
 }
 
+// openFile holds the handles of a data file and its sidecar.
 type openFile struct {
-	data, side vfs.File
-	unsynced   int // bytes of data
+	data, sidecar vfs.File
+	unsynced      int // bytes written to data since its last sync
 }
 
-func (o *openFile) close() error { return errors.Join(o.data.Close(), o.side.Close()) }
+func (o *openFile) close() error { return errors.Join(o.data.Close(), o.sidecar.Close()) }
 
-func newDataFiles(most int) dataFiles {
-	if most <= 0 {
-		most = DefaultOpenFiles
+func newDataFiles(maxOpen int) dataFiles {
+	if maxOpen <= 0 {
+		maxOpen = DefaultOpenFiles
 	}
-	return dataFiles{state: map[uint64]*fileState{}, open: map[uint64]*openFile{}, most: most}
+	return dataFiles{state: map[uint64]*fileState{}, open: map[uint64]*openFile{}, maxOpen: maxOpen}
 }
 
 func (s *Store) fileDamage(id uint64, offset int64, format string, args ...any) error {
@@ -64,18 +64,18 @@ func (s *Store) openPair(id uint64) (*openFile, error) {
 	if err != nil {
 		return nil, errors.Join(err, data.Close())
 	}
-	return &openFile{data: data, side: side}, nil
+	return &openFile{data: data, sidecar: side}, nil
 }
 
-// createPair makes an empty file, out of a leftover too: that has bytes of a log
-// that may not have survived.
+// createPair creates an empty data file and its sidecar. It truncates leftovers from an earlier run,
+// whose bytes may come from log entries that did not survive.
 func (s *Store) createPair(id uint64) (*openFile, error) {
 	v := &s.files
-	v.named = true
-	one := func(name string) (vfs.File, error) {
+	v.dirDirty = true
+	createEmpty := func(name string) (vfs.File, error) {
 		f, err := s.fs.Create(name)
 		if !errors.Is(err, fs.ErrExist) {
-			return f, fullError(err)
+			return f, wrapFull(err)
 		}
 		if f, err = s.fs.Open(name); err != nil {
 			return nil, err
@@ -86,31 +86,31 @@ func (s *Store) createPair(id uint64) (*openFile, error) {
 		return f, nil
 	}
 	name := fileName(s.dir, id)
-	data, err := one(name)
+	data, err := createEmpty(name)
 	if err != nil {
 		return nil, err
 	}
-	side, err := one(name + sidecarSuffix)
+	side, err := createEmpty(name + sidecarSuffix)
 	if err != nil {
 		return nil, errors.Join(err, data.Close())
 	}
-	o := &openFile{data: data, side: side}
+	o := &openFile{data: data, sidecar: side}
 	if _, err := side.WriteAt(encodeSidecarHeader(id), 0); err != nil {
-		return nil, errors.Join(fullError(err), o.close())
+		return nil, errors.Join(wrapFull(err), o.close())
 	}
 	v.state[id] = &fileState{crc: blockSeed(id, 0)}
 	return o, nil
 }
 
-// writable returns the handles of a file that is about to be changed. One
-// that was written keeps its own until it is synced: through another one a
-// failed write-back may go unseen, and a closed one is not synced any more.
+// writable returns the handles of a file that is about to be written. They stay open until the file
+// is synced: syncFiles covers only open files, and a new handle might not report a failed
+// write-back.
 func (s *Store) writable(id uint64) (*openFile, error) {
 	v := &s.files
 	if o := v.open[id]; o != nil {
 		return o, nil
 	}
-	if len(v.open) >= v.most {
+	if len(v.open) >= v.maxOpen {
 		if err := s.syncFiles(); err != nil {
 			return nil, err
 		}
@@ -135,11 +135,10 @@ func (s *Store) writable(id uint64) (*openFile, error) {
 	return o, nil
 }
 
-// WriteFile puts bytes of a file in their place; SyncFiles makes them
-// durable. The offset is at most the length so far: what was written in this
-// run, or told to RecoverFile. Bytes below it are passed over, so a write may
-// be repeated. A file that neither was written nor recovered in this run
-// begins with offset 0, empty. After ErrFull the file is as long as before.
+// WriteFile writes data at offset; SyncFiles makes it durable. The offset must not exceed the file's
+// length, as written in this run or passed to RecoverFile. Bytes below that length are skipped, so a
+// write may be repeated. A file that was neither written nor recovered in this run starts empty.
+// After ErrFull the length is unchanged.
 func (s *Store) WriteFile(id, offset uint64, data []byte) error {
 	if err := s.usable(); err != nil {
 		return err
@@ -171,28 +170,30 @@ func (s *Store) writeFile(id, offset uint64, data []byte) error {
 	}
 	data = data[length-offset:]
 	if _, err := o.data.WriteAt(data, int64(length)); err != nil {
-		return fullError(named(fileName(s.dir, id), err))
+		return wrapFull(withName(fileName(s.dir, id), err))
 	}
-	after, full := st.grown(id, data)
+	after, full := st.afterAppend(id, data)
 	if len(full) > 0 {
-		if _, err := o.side.WriteAt(full, newLayout.placeOf(length/BlockSize)); err != nil {
-			return fullError(named(fileName(s.dir, id)+sidecarSuffix, err))
+		if _, err := o.sidecar.WriteAt(full, layoutV2.crcOffset(length/BlockSize)); err != nil {
+			return wrapFull(withName(fileName(s.dir, id)+sidecarSuffix, err))
 		}
 	}
 	if after.length != length+uint64(len(data)) || uint64(len(full)) != 4*(after.length/BlockSize-length/BlockSize) {
-		panic(broken("file %016x grew from %d to %d by %d bytes, with %d bytes of checksums", id, length, after.length, len(data), len(full)))
+		panic(broken("file %016x grew from %d to %d by %d bytes, with %d bytes of checksums",
+			id, length, after.length, len(data), len(full)))
 	}
-	*st = after // not before: what did not fit is written again from its start
-	if o.unsynced += len(data); o.unsynced < unsyncedMost {
+	*st = after // only now, so that a retry after ErrFull repeats the whole write
+	o.unsynced += len(data)
+	if o.unsynced < maxUnsyncedBytes {
 		return nil
 	}
 	o.unsynced = 0
-	return named(fileName(s.dir, id), o.data.Sync())
+	return withName(fileName(s.dir, id), o.data.Sync())
 }
 
-// grown is the state after data was written at the end, and the CRCs of the
-// blocks that it completes.
-func (st fileState) grown(id uint64, data []byte) (_ fileState, full []byte) {
+// afterAppend returns the state after data is appended, and the CRCs of the blocks that it
+// completes.
+func (st fileState) afterAppend(id uint64, data []byte) (_ fileState, full []byte) {
 	for len(data) > 0 {
 		k := min(uint64(len(data)), BlockSize-st.length%BlockSize)
 		st.crc = crc32.Update(st.crc, castagnoli, data[:k])
@@ -225,21 +226,21 @@ func (s *Store) syncFiles() error {
 		if err := s.writeSlot(id, v.open[id], v.state[id]); err != nil {
 			return err
 		}
-		handles = append(handles, v.open[id].data, v.open[id].side)
+		handles = append(handles, v.open[id].data, v.open[id].sidecar)
 	}
 	for i, err := range vfs.SyncAll(s.fs, handles) {
 		if err != nil {
-			return named(fileName(s.dir, ids[i/2])+[]string{"", sidecarSuffix}[i%2], err)
+			return withName(fileName(s.dir, ids[i/2])+[]string{"", sidecarSuffix}[i%2], err)
 		}
 	}
 	for _, id := range ids {
 		v.state[id].nextSlot = 1 - v.state[id].nextSlot
 	}
-	if v.named {
+	if v.dirDirty {
 		if err := s.fs.SyncDir(path.Join(s.dir, filesDir)); err != nil {
 			return err
 		}
-		v.named = false
+		v.dirDirty = false
 	}
 	return v.closeHandles()
 }
@@ -252,8 +253,8 @@ func (v *dataFiles) closeHandles() (err error) {
 	return err
 }
 
-// readTail returns the last, incomplete block, and verifies it: a slot must not
-// spread damage.
+// readTail returns the last, incomplete block. It verifies the block, so that corrupt data is not
+// copied into a slot.
 func (s *Store) readTail(id uint64, o *openFile, st *fileState) ([]byte, error) {
 	tail := make([]byte, st.length%BlockSize)
 	start := st.length - uint64(len(tail))
@@ -266,28 +267,27 @@ func (s *Store) readTail(id uint64, o *openFile, st *fileState) ([]byte, error) 
 	return tail, nil
 }
 
-// makeSlot is a slot for the file as it is now. The CRCs are taken as they
-// are, since recovery believes a slot's only where the block does not confirm
-// the one in place.
+// makeSlot returns a slot for the file's current end. The CRCs need no verification, because
+// recovery uses a slot's CRC only if the stored one does not match its block.
 func makeSlot(side vfs.File, length uint64, tail []byte) (slot, error) {
-	from := newLayout.lastCRCs(length)
-	t := slot{length: length, data: tail, crcs: make([]byte, newLayout.placeOf(length/BlockSize)-from)}
+	from := layoutV2.lastCRCSector(length)
+	t := slot{length: length, data: tail, crcs: make([]byte, layoutV2.crcOffset(length/BlockSize)-from)}
 	return t, readAtMost(side, t.crcs, from)
 }
 
-// writeSlot writes the slot whose turn it is. The other one is durable until file
-// and sidecar are synced.
+// writeSlot overwrites the older slot. The other slot protects the file until it and its sidecar are
+// synced.
 func (s *Store) writeSlot(id uint64, o *openFile, st *fileState) error {
 	tail, err := s.readTail(id, o, st)
 	if err != nil {
 		return err
 	}
-	t, err := makeSlot(o.side, st.length, tail)
+	t, err := makeSlot(o.sidecar, st.length, tail)
 	if err != nil {
 		return err
 	}
-	if _, err := o.side.WriteAt(t.encode(id), newLayout.slot+int64(st.nextSlot)*newLayout.size); err != nil {
-		return fullError(named(fileName(s.dir, id)+sidecarSuffix, err))
+	if _, err := o.sidecar.WriteAt(t.encode(id), layoutV2.slotsAt+int64(st.nextSlot)*layoutV2.slotSize); err != nil {
+		return wrapFull(withName(fileName(s.dir, id)+sidecarSuffix, err))
 	}
 	return nil
 }
@@ -307,7 +307,7 @@ func (s *Store) ReadFile(id, length uint64, tailCRC uint32, offset, n uint64) ([
 	if o == nil {
 		var err error
 		if o, err = s.openPair(id); err != nil {
-			return nil, s.openDamage(id, err)
+			return nil, s.openError(id, err)
 		}
 		defer o.close()
 	}
@@ -315,71 +315,74 @@ func (s *Store) ReadFile(id, length uint64, tailCRC uint32, offset, n uint64) ([
 	start, stop := first*BlockSize, min(length, (end+BlockSize-1)/BlockSize*BlockSize)
 	data := make([]byte, stop-start)
 	if err := readFull(o.data, data, int64(start)); err != nil {
-		return nil, s.shortDamage(id, o.data, int64(start), stop, err)
+		return nil, s.readError(id, o.data, int64(start), stop, err)
 	}
 	full := uint64(len(data)) / BlockSize
 	crcs := make([]byte, 4*full)
-	if at := s.files.state[id].layout().placeOf(first); full > 0 {
-		if err := readAtMost(o.side, crcs, at); err != nil {
+	if at := s.files.state[id].layout().crcOffset(first); full > 0 {
+		if err := readAtMost(o.sidecar, crcs, at); err != nil {
 			return nil, unreadable(fileName(s.dir, id)+sidecarSuffix, at, err)
 		}
 	}
 	for i := range full {
-		if err := s.blockDamage(id, first+i, data[i*BlockSize:(i+1)*BlockSize], le.Uint32(crcs[4*i:])); err != nil {
+		if err := s.verifyBlock(id, first+i, data[i*BlockSize:(i+1)*BlockSize], le.Uint32(crcs[4*i:])); err != nil {
 			return nil, err
 		}
 	}
 	if tail := data[full*BlockSize:]; len(tail) > 0 {
-		if err := s.tailDamage(id, length, tail, tailCRC); err != nil {
+		if err := s.verifyTail(id, length, tail, tailCRC); err != nil {
 			return nil, err
 		}
 	}
 	return data[offset-start : end-start], nil
 }
 
-// blockDamage is the judgement on a full block, nil if it is good.
-func (s *Store) blockDamage(id, block uint64, data []byte, want uint32) error {
+// verifyBlock returns a *DamageError if a full block does not match its checksum.
+func (s *Store) verifyBlock(id, block uint64, data []byte, want uint32) error {
 	if got := blockCRC(id, block, data); got != want {
 		return s.fileDamage(id, int64(block*BlockSize), "block checksum is %08x, expected %08x", got, want)
 	}
 	return nil
 }
 
-// tailDamage is the judgement on what follows the last full block.
-func (s *Store) tailDamage(id, length uint64, tail []byte, want uint32) error {
+// verifyTail returns a *DamageError if the bytes after the last full block do not match their
+// checksum.
+func (s *Store) verifyTail(id, length uint64, tail []byte, want uint32) error {
 	if got := crc32.Checksum(tail, castagnoli); got != want {
 		return s.fileDamage(id, int64(length)-int64(len(tail)), "tail checksum is %08x, expected %08x", got, want)
 	}
 	return nil
 }
 
-func (s *Store) openDamage(id uint64, err error) error {
+// openError reports a missing file as corruption, and returns any other error unchanged.
+func (s *Store) openError(id uint64, err error) error {
 	if errors.Is(err, fs.ErrNotExist) {
 		return s.fileDamage(id, 0, "the file or its checksum file is missing: %v", err)
 	}
 	return err
 }
 
-func (s *Store) shortDamage(id uint64, f vfs.File, offset int64, want uint64, err error) error {
+// readError explains a failed read: the file is shorter than want, or else unreadable.
+func (s *Store) readError(id uint64, f vfs.File, offset int64, want uint64, err error) error {
 	if size, sizeErr := f.Size(); sizeErr == nil && uint64(size) < want {
 		return s.fileDamage(id, size, "the file is truncated, expected at least %d bytes", want)
 	}
 	return unreadable(fileName(s.dir, id), offset, err)
 }
 
-// CollectFiles removes the files with an id below below that are not live.
-// What they were must not be needed by the durable snapshot any more.
-func (s *Store) CollectFiles(below uint64, live func(id uint64) bool) error {
+// CollectFiles removes every file whose ID is less than limit and for which live returns false. The
+// durable snapshot must no longer depend on those files.
+func (s *Store) CollectFiles(limit uint64, live func(id uint64) bool) error {
 	if err := s.usable(); err != nil {
 		return err
 	}
-	if err := s.collect(below, live); err != nil {
+	if err := s.collect(limit, live); err != nil {
 		return s.fail(err)
 	}
 	return nil
 }
 
-func (s *Store) collect(below uint64, live func(id uint64) bool) error {
+func (s *Store) collect(limit uint64, live func(id uint64) bool) error {
 	v := &s.files
 	dir := path.Join(s.dir, filesDir)
 	names, err := s.fs.List(dir)
@@ -387,9 +390,9 @@ func (s *Store) collect(below uint64, live func(id uint64) bool) error {
 		return err
 	}
 	for _, name := range names {
-		stem, _, _ := strings.Cut(name, ".") // also of a fresh sidecar that was not finished
+		stem, _, _ := strings.Cut(name, ".") // also matches sidecars and their temporary files
 		id, ok := parseHex(stem, "")
-		if !ok || id >= below || live(id) {
+		if !ok || id >= limit || live(id) {
 			continue
 		}
 		if o := v.open[id]; o != nil {

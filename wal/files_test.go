@@ -6,10 +6,9 @@ import (
 	"testing"
 )
 
-// TestFileSectorsThatWereDurable grows a file over sectors, of the file and
-// of its sidecar, that a snapshot counts on, and cuts the power; again and
-// again, at several lengths.
-func TestFileSectorsThatWereDurable(t *testing.T) {
+// Appends overwrite sectors of the file and its sidecar that a snapshot depends on. Their durable
+// bytes must survive repeated power failures, at several file lengths.
+func TestTornAppendKeepsDurableBytes(t *testing.T) {
 	for seed := range uint64(150) {
 		if err := growAndCut(seed); err != nil {
 			t.Fatalf("seed %d: %v", seed, err)
@@ -62,9 +61,9 @@ func growAndCut(seed uint64) error {
 	return nil
 }
 
-// TestLengthThatOnlyTheCacheKnows: a file grows, its sync fails, the process dies, and the next one writes the same bytes
-// again. The length must reach the disk then, although the cache has shown it all along.
-func TestLengthThatOnlyTheCacheKnows(t *testing.T) {
+// A file grows, its sync fails, and the process dies. When the next process rewrites the same bytes,
+// the length must reach the disk, although it has not changed in the page cache.
+func TestLengthIsRewrittenAfterFailedSync(t *testing.T) {
 	must := func(err error) {
 		t.Helper()
 		if err != nil {
@@ -94,8 +93,8 @@ func TestLengthThatOnlyTheCacheKnows(t *testing.T) {
 	}
 }
 
-// TestFewOpenFiles writes many files in turns, more than may be open: what
-// SyncFiles was called after is there when the power was cut.
+// TestFewOpenFiles writes to more files than may be open at once. All data written before SyncFiles
+// must survive a power failure.
 func TestFewOpenFiles(t *testing.T) {
 	const files = 7
 	for _, most := range []int{1, 2, files} {

@@ -9,9 +9,9 @@ import (
 	"dlm/wal/vfs"
 )
 
-// Every number on the disk is little-endian. Every file begins with a magic
-// of 8 bytes, a version (u32) and a CRC (u32) at the same place in each
-// version, so that "written by another version" and "damaged" stay apart.
+// Every number on disk is little-endian. Every file begins with a magic of 8 bytes, a version (u32)
+// and a CRC (u32). Their offsets are the same in all versions, so a reader can tell a newer version
+// from corruption.
 
 var (
 	le         = binary.LittleEndian
@@ -20,31 +20,31 @@ var (
 
 const (
 	sectorSize = vfs.SectorSize
-	crcAt      = 12 // of the header's CRC, which counts as zero in itself
+	crcAt      = 12 // offset of the header's CRC, which is computed with this field as zero
 )
 
-// format is a kind of file with its newest version. Older ones are read too.
+// format identifies a kind of file and its current version. Older versions can still be read.
 type format struct {
 	magic   string
 	version uint32
 }
 
-// The newest is written, but for snapshots (see encodeSnapshotHead). Version 1 of segments and sidecars counts on sectors of oldSector bytes. Nothing is ever written to such a file: a write may
-// spoil what is durable beside it.
+// Files are written in the current version, except for some snapshots (see encodeSnapshotHeader).
 var (
 	formatSegment  = format{"DLM-log\n", 2}
 	formatSnapshot = format{"DLM-snp\n", 2}
 	formatSidecar  = format{"DLM-crc\n", 2}
 )
 
-const oldSector = 512
+// sectorSizeV1 is the sector size that version 1 of segments and sidecars assumed. Such files are
+// never written to, because a write could tear durable data in the same physical sector.
+const sectorSizeV1 = 512
 
 func roundUp(n int64) int64 { return roundTo(n, sectorSize) }
 
 func roundTo(n, unit int64) int64 { return (n + unit - 1) / unit * unit }
 
-// putFileHeader begins a file: magic and version. The CRC follows with
-// putHeaderCRC, when the rest of the covered bytes is in place.
+// putFileHeader writes the magic and version. Call putHeaderCRC once the other fields are filled in.
 func putFileHeader(b []byte, f format) {
 	copy(b, f.magic)
 	le.PutUint32(b[8:], f.version)
@@ -68,7 +68,8 @@ func checkFileHeader(name string, covered []byte, f format) (version uint32, err
 	}
 	version = le.Uint32(covered[8:])
 	if version < 1 || version > f.version {
-		return version, fmt.Errorf("%w: %s has version %d, this program reads 1 to %d", ErrVersion, name, version, f.version)
+		return version, fmt.Errorf("%w: %s has version %d, this program reads 1 to %d",
+			ErrVersion, name, version, f.version)
 	}
 	return version, nil
 }
@@ -86,7 +87,7 @@ func getIdentity(b []byte) (id Identity) {
 
 const identitySize = 24
 
-// A segment's header has a sector for itself:
+// A segment's header occupies the whole first sector:
 //
 //	 0       8       12      16       24       32       40              56
 //	+-------+-------+-------+--------+--------+--------+---------------+--------+
@@ -97,39 +98,38 @@ const identitySize = 24
 //	| size | prevEnd |last index|last term| term | vote | commit |  zeros   |
 //	+------+---------+----------+---------+------+------+--------+----------+
 //
-// The CRC covers these bytes, in each version: so an older program can say that
-// the segment is of a newer one. In version 1 the first frame follows at once.
+// In every version the CRC covers these 512 bytes, so an older program can recognize a newer
+// segment. In version 1 the first frame starts at offset 512.
 type segmentHeader struct {
 	version uint32
 	number  uint64
-	// first is the lowest number that this segment stands for: its own, or
-	// that of the segment whose frames recovery has copied into this one.
-	// The segments in [first, number) are not to be read.
+	// This segment replaces the segments numbered [first, number), which must not be read. first
+	// equals number unless recovery created the segment as a copy.
 	first uint64
 	salt  uint64
 	id    Identity
-	size  int64 // of the file, at least
-	// prevEnd is where the frames of segment first-1 end. All of them were
-	// durable before this header was: a bad one is damage, never torn.
+	size  int64 // minimum length of the file
+	// prevEnd is the offset at which the frames of segment first-1 end. They were all durable before
+	// this header was written, so an invalid one is corruption, never a torn write.
 	prevEnd int64
-	// What was current when the segment began.
+	// The state of the log at the start of the segment.
 	lastIndex, lastTerm uint64
 	hard                hardState
 }
 
 const segmentHeaderSize = 512
 
-// sector is what frames begin on.
+// sector returns the alignment of the segment's frames.
 func (h *segmentHeader) sector() int64 {
 	if h.version == 1 {
-		return oldSector
+		return sectorSizeV1
 	}
 	return sectorSize
 }
 
-// saltOf never gives two segments of all clusters the same salt (but by a
-// collision of 64 bits), so that bytes of another segment that a file system
-// lets shine through are not valid here.
+// saltOf returns a salt that is unique among the segments of all clusters, barring a 64-bit
+// collision. If a file system exposes stale blocks of another segment, their frames are therefore
+// invalid.
 func saltOf(id Identity, number uint64) uint64 {
 	var b [identitySize + 8]byte
 	id.put(b[:])
@@ -138,7 +138,7 @@ func saltOf(id Identity, number uint64) uint64 {
 	return le.Uint64(sum[:])
 }
 
-// encode returns the first sector of a segment, which is of the newest version.
+// encode returns the first sector of a segment, in the current version.
 func (h *segmentHeader) encode() []byte {
 	b := make([]byte, sectorSize)
 	putFileHeader(b, formatSegment)
@@ -157,7 +157,8 @@ func (h *segmentHeader) encode() []byte {
 
 func decodeSegmentHeader(name string, number uint64, id Identity, b []byte) (segmentHeader, error) {
 	if len(b) < segmentHeaderSize {
-		return segmentHeader{}, damaged(name, 0, "the file has %d bytes, but its header needs %d", len(b), segmentHeaderSize)
+		return segmentHeader{}, damaged(name, 0, "the file has %d bytes, but its header needs %d",
+			len(b), segmentHeaderSize)
 	}
 	b = b[:segmentHeaderSize]
 	version, err := checkFileHeader(name, b, formatSegment)
@@ -172,14 +173,22 @@ func decodeSegmentHeader(name string, number uint64, id Identity, b []byte) (seg
 	}
 	switch {
 	case h.id != id:
-		return h, damaged(name, 40, "it belongs to member %x of cluster %x, but the snapshot to member %x of cluster %x",
+		return h, damaged(name, 40,
+			"it belongs to member %x of cluster %x, but the snapshot to member %x of cluster %x",
 			h.id.MemberID, h.id.ClusterID, id.MemberID, id.ClusterID)
 	case h.number != number:
 		return h, damaged(name, 16, "its header names segment %d", h.number)
-	case h.salt != saltOf(id, number) || h.first == 0 || h.first > h.number || h.size < h.sector() || h.prevEnd < 0:
+	case !h.consistent():
 		return h, damaged(name, 24, "its header is inconsistent")
 	}
 	return h, nil
+}
+
+// consistent reports whether the store could have written these fields.
+func (h *segmentHeader) consistent() bool {
+	firstInRange := h.first != 0 && h.first <= h.number
+	offsetsInRange := h.size >= h.sector() && h.prevEnd >= 0
+	return h.salt == saltOf(h.id, h.number) && firstInRange && offsetsInRange
 }
 
 // A frame begins on a sector boundary, so that writing one never touches a
@@ -198,10 +207,10 @@ const (
 	frameHeaderSize = 16
 
 	frameBatch  = 1 // records of one batch, or of several that recovery has copied
-	frameEnd    = 2 // the next segment is durable; no payload
-	frameSeal   = 3 // the process ended in order; no payload
-	frameFirst  = 4 // records of a batch that is written twice: a frame with the same payload follows
-	frameSecond = 5 // that one; it counts only if the first is bad
+	frameEnd    = 2 // end marker: the next segment is durable; no payload
+	frameSeal   = 3 // the process shut down gracefully; no payload
+	frameFirst  = 4 // first copy of a batch that is written twice (Batch.Twice)
+	frameSecond = 5 // second copy, directly after the first; used only if that is invalid
 
 	maxFrameBytes = 1 << 30
 )
@@ -213,8 +222,8 @@ func frameCRC(frame []byte, salt uint64, offset int64) uint32 {
 	return crc32.Update(crc32.Update(0, castagnoli, place[:]), castagnoli, frame[8:])
 }
 
-// finishFrame turns b (frameHeaderSize free bytes and the payload) into the
-// frame for that place, padded to whole sectors.
+// finishFrame fills in the header of a frame for the given offset, and pads the frame to whole
+// sectors. b holds frameHeaderSize reserved bytes, then the payload.
 func finishFrame(b []byte, kind byte, salt uint64, offset int64) []byte {
 	clear(b[:frameHeaderSize])
 	le.PutUint32(b, magicFrame)
@@ -226,40 +235,46 @@ func finishFrame(b []byte, kind byte, salt uint64, offset int64) []byte {
 
 type frame struct {
 	kind    byte
-	payload []byte // in the window: good until it moves on
+	payload []byte // aliases the window's buffer; valid until its next read
 	offset  int64
-	end     int64 // a multiple of the segment's sectors
+	end     int64 // offset of the next frame, after the padding
 }
 
-// nextFrame returns the frame at an offset, or the next good one after it, which its offset tells: then the one that was to be
-// there is bad. Of a batch that was written twice either frame will do. end is where the frames end, or negative.
+// nextFrame returns the first valid frame at or after offset. If f.offset > offset, the frame at
+// offset is invalid. The two copies of a batch that was written twice count as one frame, which is
+// valid if either copy is.
 //
-// If there is none, last is where the bytes end that are not zero.
-func (h *segmentHeader) nextFrame(w *window, offset, end int64) (f frame, ok bool, last int64) {
+// The search stops at limit. That is end, or the end of the file's nonzero bytes if end is negative.
+// limit is meaningful only if no frame was found.
+func (h *segmentHeader) nextFrame(w *window, offset, end int64) (f frame, ok bool, limit int64) {
 	f, ok = h.frameAt(w, offset)
 	if ok && f.kind != frameSecond {
 		if f.kind == frameFirst {
-			f.end += f.end - offset
+			f.end += f.end - offset // skip the second copy
 		}
 		return f, true, 0
 	}
-	if last = end; end < 0 {
-		last = w.lastByte(offset)
+	limit = end
+	if end < 0 {
+		limit = w.nonzeroEnd(offset)
 	}
-	for at := offset + h.sector(); at < last; at += h.sector() {
+	// An invalid frame's length cannot be trusted, so try every later sector.
+	for at := offset + h.sector(); at < limit; at += h.sector() {
 		f, ok := h.frameAt(w, at)
 		if ok && f.kind == frameSecond {
-			f.offset -= f.end - at // where the first is, or was
+			f.offset -= f.end - at // the offset of the first copy
 		}
-		// A second frame may be left of a batch that had no room (see ErrFull). Another has taken the place of its first.
+		// Ignore a second copy whose first copy would start before offset. It is left over from a
+		// batch that failed with ErrFull, and a later batch has overwritten the first copy.
 		if ok && f.offset >= offset {
-			return f, true, last
+			return f, true, limit
 		}
 	}
-	return frame{}, false, last
+	return frame{}, false, limit
 }
 
-// frameAt looks for a valid frame at an offset of the segment.
+// frameAt returns the frame at offset, if it is valid: it has the magic, fits in the file, and
+// matches its CRC.
 func (h *segmentHeader) frameAt(w *window, offset int64) (frame, bool) {
 	head := w.view(offset, frameHeaderSize)
 	if len(head) < frameHeaderSize || le.Uint32(head) != magicFrame {

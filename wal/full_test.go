@@ -8,8 +8,8 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 )
 
-// TestFullDisk leaves each amount of room in turn. What does not fit is refused and nothing else happens; it fits when there is
-// room; and nothing is lost by a crash in between, nor by a restart on the full disk.
+// TestFullDisk tries each amount of free space. A call that does not fit has no effect, and succeeds
+// once there is space. Neither a crash in between nor a restart on the full disk loses data.
 func TestFullDisk(t *testing.T) {
 	full, short := 0, 0
 	for free := int64(0); free < 20<<10; free += 512 {
@@ -50,7 +50,8 @@ func TestFullDisk(t *testing.T) {
 	}
 }
 
-// Once a segment is prepared, a batch needs no room on the disk, up to the end of that segment; and recovery takes its place.
+// Batches need no free space until the preallocated segment is full. Recovery reuses that segment's
+// space.
 func TestPreparedSegmentIsReserved(t *testing.T) {
 	w := started(t)
 	for {
@@ -89,7 +90,7 @@ func TestPreparedSegmentIsReserved(t *testing.T) {
 	}
 }
 
-// A disk that is full at start has room for recovery: what was prepared gives its own, or a short segment does.
+// On a full disk, recovery uses the space of the preallocated segment, or makes a minimal copy.
 func TestRecoveryOnAFullDisk(t *testing.T) {
 	w := started(t)
 	mustAppend(t, w, Batch{Entries: []*raftpb.Entry{entry(2, 1, "x")}})
@@ -113,8 +114,8 @@ func TestRecoveryOnAFullDisk(t *testing.T) {
 	}
 }
 
-// Where the file system writes nothing in place, as btrfs, or a file shares its blocks with a copy, a full disk stops the log also where it
-// has its bytes. The store waits, and goes on.
+// With copy-on-write, a full disk fails even writes to the active segment. The store resumes once
+// there is space.
 func TestFullDiskThatCopiesOnWrite(t *testing.T) {
 	w := started(t)
 	if err := w.store.Close(); err != nil {

@@ -17,8 +17,8 @@ func mayRefuse(err error) bool {
 	return errors.As(err, &damage) || errors.Is(err, ErrVersion) || errors.Is(err, ErrNoStore)
 }
 
-// FuzzOpen puts bytes in place of a store's segment or snapshot, with the checksums of its header and of its first frame set
-// right: Open refuses them by name and place, or what it returns can be written on.
+// FuzzOpen replaces a segment or snapshot with arbitrary bytes, with valid checksums for the header
+// and first frame. Open must report the file and offset, or return a store that accepts writes.
 func FuzzOpen(f *testing.F) {
 	d := simdisk.New(rand.NewPCG(1, 1))
 	must := func(err error) {
@@ -42,7 +42,7 @@ func FuzzOpen(f *testing.F) {
 	}
 	f.Add(true, read(segmentName(testDir, secondSegment)))
 	f.Add(false, read(snapshotName(testDir, 1)))
-	f.Add(false, append(encodeSnapshotHead(testID, joint(snapshot)), snapshot.Data...))
+	f.Add(false, append(encodeSnapshotHeader(testID, joint(snapshot)), snapshot.Data...))
 	f.Fuzz(func(t *testing.T, segment bool, data []byte) {
 		d := simdisk.New(rand.NewPCG(1, 1))
 		if err := Create(d.FS(), testDir, testID, snapshot); err != nil {
@@ -117,8 +117,8 @@ func replaceFile(t *testing.T, d *simdisk.Disk, name string, data []byte) {
 	}
 }
 
-// FuzzRecords: the payload of a frame with a good checksum holds records, or is said to hold none; what it holds is encoded to
-// the same bytes.
+// FuzzRecords checks that a payload is either rejected, or decodes to records that encode to the
+// same bytes.
 func FuzzRecords(f *testing.F) {
 	good := appendHardState(nil, hardState{1, 2, 3})
 	good = appendEntry(good, &raftpb.Entry{Term: new(uint64(1)), Index: new(uint64(2)), Data: []byte("data")})

@@ -10,17 +10,17 @@ import (
 	"dlm/wal/vfs"
 )
 
-// Inspection is what a directory holds, good or bad. Nothing in the directory was changed.
+// Inspection describes the files of a store, whether intact or corrupt.
 type Inspection struct {
 	Snapshots   []SnapshotFile // in order of their index
 	Segments    []SegmentFile  // in order of their number
-	Temporaries []string       // files that were being made, or removed; Open removes them
-	// Recovered is what Open would return; nil if it would fail, with Err.
+	Temporaries []string       // files that were being created or discarded; Open removes them
+	// Recovered is the result that Open would return. If Open would fail, it is nil and Err is set.
 	Recovered *Recovered
 	Err       error
 }
 
-// SnapshotFile is one snapshot. Only the newest counts: Open removes the others.
+// SnapshotFile describes one snapshot. Open uses the newest and removes the others.
 type SnapshotFile struct {
 	File        string
 	Bytes       int64
@@ -34,31 +34,36 @@ type SegmentFile struct {
 	File   string
 	Number uint64
 	Bytes  int64
-	// Used is where the frames end that were read.
+	// Used is the offset after the last frame that was read.
 	Used int64
-	// Leftover: another segment stands for it, or the snapshot covers it. Open removes it.
+	// Leftover reports that another segment replaces this one, or that the snapshot covers it. Open
+	// removes such a segment.
 	Leftover bool
 	Frames   int
-	// Entries, those that later ones replaced included; the lowest index, and that of the last entry, with which the log ended
-	// there. 0 if there are none.
-	Entries     int
+	// Entries counts the segment's entries, including those that were replaced later.
+	Entries int
+	// First is the lowest index in the segment, and Last is the index of the entry that was written
+	// last. Both are 0 if there are no entries.
 	First, Last uint64
 	Sealed      bool
-	// TornBytes follow the last frame: of a batch that was being written.
+	// TornBytes is the length of the torn write after the last valid frame.
 	TornBytes int64
-	Err       error // what is damaged, or why it cannot be read
+	Err       error // why the segment is corrupt or unreadable
 }
 
-// Record is one entry where it lies in the log.
+// Record is a log entry with its location.
 type Record struct {
 	File   string
 	Offset int64 // of its frame
 	Entry  *raftpb.Entry
 }
 
-// Inspect reads all of a store that can be read, past the first damage. visit, if it is not nil, gets every entry in every
-// segment that is not a leftover, also those that were overwritten later. Errors: ErrNoStore, ErrUnfinished, or that of listing the
-// directory; whatever else is wrong is in the Inspection.
+// Inspect reads as much of a store as it can, continuing past corruption, and changes nothing. If
+// visit is not nil, it receives every entry of every segment that is not a leftover, including
+// entries that were replaced later.
+//
+// Inspect fails only with ErrNoStore, ErrUnfinished, ErrSettingAside or an error from listing the
+// directory. It reports all other problems in the Inspection.
 func Inspect(fsys vfs.FS, dir string, visit func(Record)) (*Inspection, error) {
 	l, err := list(fsys, dir)
 	if err == nil {
@@ -72,8 +77,10 @@ func Inspect(fsys vfs.FS, dir string, visit func(Record)) (*Inspection, error) {
 	}
 	in := &Inspection{Temporaries: l.temporaries}
 	r := &recovery{fs: fsys, dir: dir, list: l}
-	for _, step := range []func() error{r.anySnapshot, r.readSnapshot, r.wholeChain, r.readChain, r.settle} {
-		if in.Err = step(); in.Err != nil {
+	steps := []func() error{r.requireSnapshot, r.readSnapshot, r.findWholeChain, r.readChain, r.reconcile}
+	for _, step := range steps {
+		in.Err = step()
+		if in.Err != nil {
 			break
 		}
 	}
@@ -85,7 +92,7 @@ func Inspect(fsys vfs.FS, dir string, visit func(Record)) (*Inspection, error) {
 	}
 	for _, number := range l.segments {
 		s := r.inspectSegment(number, visit)
-		// Some damage shows only beside the segments before it.
+		// Some corruption shows only when a segment is read after its predecessors.
 		if at := (*DamageError)(nil); s.Err == nil && errors.As(in.Err, &at) && at.File == s.File {
 			s.Err = in.Err
 		}
@@ -94,7 +101,7 @@ func Inspect(fsys vfs.FS, dir string, visit func(Record)) (*Inspection, error) {
 	return in, nil
 }
 
-func (r *recovery) anySnapshot() error {
+func (r *recovery) requireSnapshot() error {
 	if len(r.list.snapshots) == 0 {
 		return &DamageError{
 			File: r.dir, Why: "there is a log but no snapshot",
@@ -104,8 +111,9 @@ func (r *recovery) anySnapshot() error {
 	return nil
 }
 
-// wholeChain leaves no part of a chain behind: then every segment is looked at by itself.
-func (r *recovery) wholeChain() error {
+// findWholeChain is findChain, but drops a partial chain after an error. Each segment is then
+// inspected on its own, and none is mistaken for a leftover.
+func (r *recovery) findWholeChain() error {
 	err := r.findChain()
 	if err != nil {
 		r.chain = nil
@@ -116,7 +124,8 @@ func (r *recovery) wholeChain() error {
 func inspectSnapshot(fsys vfs.FS, name string) SnapshotFile {
 	s := SnapshotFile{File: name}
 	b, err := readAll(fsys, name)
-	if s.Bytes, s.Err = int64(len(b)), err; err != nil {
+	s.Bytes, s.Err = int64(len(b)), err
+	if err != nil {
 		return s
 	}
 	_, sn, err := decodeSnapshot(name, b)
@@ -124,11 +133,13 @@ func inspectSnapshot(fsys vfs.FS, name string) SnapshotFile {
 	return s
 }
 
-// inspectSegment looks at one segment by itself. Where its frames must end is known from its successor in the chain.
+// inspectSegment scans one segment. Its successor in the chain, if any, records where its frames
+// end.
 func (r *recovery) inspectSegment(number uint64, visit func(Record)) SegmentFile {
 	s := SegmentFile{File: segmentName(r.dir, number), Number: number}
 	w, err := openWindow(r.fs, s.File)
-	if s.Err = err; err != nil {
+	if err != nil {
+		s.Err = err
 		return s
 	}
 	defer w.close()
@@ -140,7 +151,7 @@ func (r *recovery) inspectSegment(number uint64, visit func(Record)) SegmentFile
 	}
 	at := slices.IndexFunc(r.chain, func(h segmentHeader) bool { return h.number == number })
 	id := r.out.Identity
-	if id == (Identity{}) && len(head) >= segmentHeaderSize { // no snapshot can be read that says whose it is
+	if id == (Identity{}) && len(head) >= segmentHeaderSize { // no readable snapshot gave the identity
 		id = getIdentity(head[40:])
 	}
 	s.Leftover = at < 0 && len(r.chain) > 0

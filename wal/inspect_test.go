@@ -105,7 +105,7 @@ func TestInspectAgreesWithOpen(t *testing.T) {
 	}
 }
 
-// Whatever crashes leave behind, Inspect sees what Open will make of it.
+// After any crash, Inspect predicts the result of Open.
 func TestInspectAfterCrashes(t *testing.T) {
 	for seed := range uint64(150) {
 		w := newWorld(seed, seed)
@@ -153,7 +153,7 @@ func TestInspectFile(t *testing.T) {
 		}
 		errs := inspect(w)
 		// The last sector has a second copy.
-		if at >= int(newLayout.lastData(uint64(len(content)))) {
+		if at >= int(layoutV2.lastDataSector(uint64(len(content)))) {
 			if len(errs) != 0 {
 				t.Fatalf("byte %d can be repaired: %v", at, errs)
 			}

@@ -12,7 +12,7 @@ import (
 	"dlm/wal/vfs"
 )
 
-// recovery is one run of Open.
+// recovery is the state of one call of Open or Inspect.
 type recovery struct {
 	fs   vfs.FS
 	dir  string
@@ -23,15 +23,15 @@ type recovery struct {
 	chain []segmentHeader // the segments to read, ascending
 
 	hard                hardState
-	settled             uint64 // what the hard state before that one had committed; no later entry replaces it
+	committed           uint64 // commit index before the current batch; entries up to it are final
 	lastIndex, lastTerm uint64
 	closed              []closedSegment
-	tail                int64 // where the last segment's frames end
+	validEnd            int64 // offset after the last segment's valid frames; a torn write starts here
 }
 
-// Open recovers a store (see the package documentation) and makes what it
-// found durable before it returns. Errors: ErrNoStore, ErrVersion, a
-// *DamageError, or what the file system said.
+// Open recovers a store, and makes the recovered state durable before it returns. It drops a torn
+// write at the end of the log (see "Recovery (Open)" in the package documentation). It fails with
+// ErrNoStore, ErrVersion, a *DamageError or an error of the file system.
 func Open(fsys vfs.FS, dir string, opt Options) (*Store, *Recovered, error) {
 	if opt.SegmentBytes == 0 {
 		opt.SegmentBytes = DefaultSegmentBytes
@@ -41,7 +41,8 @@ func Open(fsys vfs.FS, dir string, opt Options) (*Store, *Recovered, error) {
 	if err := r.begin(); err != nil {
 		return nil, nil, err
 	}
-	for _, step := range []func() error{r.readSnapshot, r.findChain, r.readChain, r.settle} {
+	// Read and verify everything first, so that a corrupt store is left unchanged.
+	for _, step := range []func() error{r.readSnapshot, r.findChain, r.readChain, r.reconcile} {
 		if err := step(); err != nil {
 			return nil, nil, err
 		}
@@ -52,26 +53,29 @@ func Open(fsys vfs.FS, dir string, opt Options) (*Store, *Recovered, error) {
 	s.log = segmentLog{
 		closed: r.closed, hard: r.hard, lastIndex: r.lastIndex, lastTerm: r.lastTerm,
 	}
+	// Then replace the last segment with a copy of its valid frames. This drops a torn write.
 	err := r.removeTemporaries()
 	if err == nil {
-		s.log.active, err = r.copyTail()
+		s.log.active, err = r.copyLastSegment()
 	}
 	if err != nil {
 		return nil, nil, err
 	}
-	s.noteRoom()
+	s.updateRoom()
 	if err := r.removeLeftovers(s.log.active.header.number); err != nil {
 		return nil, nil, errors.Join(err, s.log.active.file.Close())
 	}
 	return s, &r.out, nil
 }
 
-// begin looks at what there is.
+// begin lists the directory and checks that it holds a store.
 func (r *recovery) begin() error {
 	var err error
-	if r.list, err = list(r.fs, r.dir); errors.Is(err, fs.ErrNotExist) {
+	r.list, err = list(r.fs, r.dir)
+	if errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("%w: in %s: %w", ErrNoStore, r.dir, err)
-	} else if err != nil {
+	}
+	if err != nil {
 		return err
 	}
 	if err := r.list.unfinished(r.dir); err != nil {
@@ -86,8 +90,8 @@ func (r *recovery) begin() error {
 	return r.fs.MkdirAll(path.Join(r.dir, filesDir))
 }
 
-// readSnapshot reads the newest one. If that is damaged an older one is no
-// way out: the log that leads on from it may be gone.
+// readSnapshot reads the newest snapshot. It cannot fall back to an older one, because the log after
+// that one may have been compacted.
 func (r *recovery) readSnapshot() error {
 	index := r.list.snapshots[len(r.list.snapshots)-1]
 	name := snapshotName(r.dir, index)
@@ -95,7 +99,8 @@ func (r *recovery) readSnapshot() error {
 	if err != nil {
 		return err
 	}
-	if r.out.Identity, r.out.Snapshot, err = decodeSnapshot(name, b); err != nil {
+	r.out.Identity, r.out.Snapshot, err = decodeSnapshot(name, b)
+	if err != nil {
 		return err
 	}
 	if r.out.Snapshot.Index != index {
@@ -104,9 +109,9 @@ func (r *recovery) readSnapshot() error {
 	return nil
 }
 
-// findChain goes from the last segment down, from each to the one before
-// the first that it stands for. It ends where one is missing; what lies below
-// must not be needed.
+// findChain selects the segments that make up the log. It starts at the last segment and follows
+// each header to its predecessor, first-1, until a segment is missing. The snapshot must cover
+// everything before the chain.
 func (r *recovery) findChain() error {
 	if len(r.list.segments) == 0 {
 		return &DamageError{
@@ -117,7 +122,7 @@ func (r *recovery) findChain() error {
 	number := r.list.segments[len(r.list.segments)-1]
 	for {
 		name := segmentName(r.dir, number)
-		head, err := r.readHead(name)
+		head, err := r.readHeader(name)
 		if err != nil {
 			return err
 		}
@@ -127,7 +132,7 @@ func (r *recovery) findChain() error {
 		}
 		r.chain = append(r.chain, h)
 		number = h.first - 1
-		if _, there := slices.BinarySearch(r.list.segments, number); !there {
+		if _, found := slices.BinarySearch(r.list.segments, number); !found {
 			break
 		}
 	}
@@ -141,11 +146,12 @@ func (r *recovery) findChain() error {
 			Advice: "put back the missing file, or, " + adviceRejoin,
 		}
 	}
-	r.lastIndex, r.lastTerm, r.hard, r.settled = start.lastIndex, start.lastTerm, start.hard, start.hard.commit
+	r.lastIndex, r.lastTerm = start.lastIndex, start.lastTerm
+	r.hard, r.committed = start.hard, start.hard.commit
 	return nil
 }
 
-func (r *recovery) readHead(name string) ([]byte, error) {
+func (r *recovery) readHeader(name string) ([]byte, error) {
 	f, err := r.fs.Open(name)
 	if err != nil {
 		return nil, err
@@ -162,11 +168,14 @@ func (r *recovery) readHead(name string) ([]byte, error) {
 	return head, nil
 }
 
+// readChain replays the segments in order, and sets validEnd. Only the last segment may end in a
+// torn write: for each of the others, the next header records where its frames end.
 func (r *recovery) readChain() error {
 	for i, h := range r.chain {
 		name := segmentName(r.dir, h.number)
 		if h.lastIndex != r.lastIndex && h.lastIndex > r.out.Snapshot.Index {
-			return damaged(name, 80, "it begins after index %d, but the previous segment ends at %d", h.lastIndex, r.lastIndex)
+			return damaged(name, 80, "it begins after index %d, but the previous segment ends at %d",
+				h.lastIndex, r.lastIndex)
 		}
 		end := int64(endOpen)
 		if i < len(r.chain)-1 {
@@ -184,29 +193,30 @@ func (r *recovery) readChain() error {
 		if end != endOpen {
 			r.closed = append(r.closed, closedSegment{number: h.number, lastIndex: r.lastIndex})
 		}
-		r.tail = s.end
+		r.validEnd = s.end
 	}
 	return nil
 }
 
-func (r *recovery) readSegment(name string, h segmentHeader, end int64) (scan, error) {
+func (r *recovery) readSegment(name string, h segmentHeader, end int64) (scanResult, error) {
 	w, err := openWindow(r.fs, name)
 	if err != nil {
-		return scan{}, err
+		return scanResult{}, err
 	}
 	s, err := h.scan(name, w, end, r.setHard, r.addEntry)
 	return s, errors.Join(err, w.close())
 }
 
-// setHard takes a batch's hard state. It comes before the batch's entries and may commit them already.
-func (r *recovery) setHard(h hardState) { r.settled, r.hard = r.hard.commit, h }
+// setHard replays a batch's hard state. That record precedes the batch's entries and may already
+// commit them, so addEntry checks them against the previous commit index.
+func (r *recovery) setHard(h hardState) { r.committed, r.hard = r.hard.commit, h }
 
-// addEntry puts an entry in its place; what was there and after it gives way.
-// Whether the snapshot covered it then cannot be seen: most entries at or
-// below its index were written before it.
+// addEntry replays an entry, which replaces all entries at or after its index. An entry that the
+// snapshot covers is dropped without an error, since most such entries were written before the
+// snapshot.
 func (r *recovery) addEntry(_ int64, e *raftpb.Entry) error {
 	index, snapshot := e.GetIndex(), r.out.Snapshot.Index
-	if err := misplaced(index, max(r.lastIndex, snapshot), r.settled); err != nil {
+	if err := checkIndex(index, max(r.lastIndex, snapshot), r.committed); err != nil {
 		return fmt.Errorf("%w: %w", errRecord, err)
 	}
 	r.lastIndex, r.lastTerm = index, e.GetTerm()
@@ -225,16 +235,16 @@ func (r *recovery) addEntry(_ int64, e *raftpb.Entry) error {
 	return nil
 }
 
-// settle reconciles log and snapshot, which become durable one after the
-// other.
-func (r *recovery) settle() error {
+// reconcile makes the log and the hard state agree with the snapshot. They become durable
+// separately, so a crash can leave the snapshot ahead.
+func (r *recovery) reconcile() error {
 	sn := r.out.Snapshot
-	// A snapshot of a higher term was received and not all of the log that
-	// contradicts it was overwritten: raft had dropped it. Entries that
-	// contradict it may have a higher term too, if a leader of a still higher one
-	// had the snapshot's last entry committed. They do no harm: the leader's next
-	// entries replace them, and with them nobody wins an election, since a majority
-	// has that leader's entry.
+	// Entries after the snapshot with a lower term conflict with it. Raft dropped them when it
+	// received the snapshot, but they had not been overwritten yet.
+	//
+	// Conflicting entries can also have a higher term, if a leader of a still higher term committed
+	// the snapshot's last entry. Those are harmless. The leader's next entries replace them, and
+	// they cannot win an election, because a majority has that leader's entry.
 	if e := r.out.Entries; len(e) > 0 && e[0].GetTerm() < sn.Term {
 		r.out.Report.Overwritten += len(e)
 		r.out.Entries = nil
@@ -242,7 +252,8 @@ func (r *recovery) settle() error {
 	term := sn.Term
 	for _, e := range r.out.Entries {
 		if e.GetTerm() < term {
-			return damaged(r.dir, 0, "entry %d has term %d, but the previous entry has term %d", e.GetIndex(), e.GetTerm(), term)
+			return damaged(r.dir, 0, "entry %d has term %d, but the previous entry has term %d",
+				e.GetIndex(), e.GetTerm(), term)
 		}
 		term = e.GetTerm()
 	}
@@ -260,19 +271,20 @@ func (r *recovery) settle() error {
 	return nil
 }
 
-// copyTail makes the surviving frames of the last segment durable under a
-// new number. They may have been read from a page cache that the disk never
-// got, and no sync of the old file can be trusted to write them. What was
-// torn stays behind: after the copy there are zeros.
+// copyLastSegment copies the valid frames of the last segment into a new, zero-filled segment, which
+// becomes the active one. A torn write lies after validEnd, and is not copied.
 //
-// The sync of the directory that ends it also makes the names durable that
-// recovery has acted by, the snapshot's among them; nothing is removed before.
-func (r *recovery) copyTail() (activeSegment, error) {
+// The copy is needed even if nothing is torn. After a failed sync, valid frames may exist only in
+// the page cache, and another sync of the old file may succeed without writing them.
+//
+// The final directory sync also makes every name durable that recovery relied on, including the
+// snapshot's. No segment or snapshot may be removed before that.
+func (r *recovery) copyLastSegment() (activeSegment, error) {
 	old := r.chain[len(r.chain)-1]
-	header := old
+	header := old // keeps old.first, which records that the copy replaces the old segment
 	header.number++
 	header.version, header.salt = formatSegment.version, saltOf(header.id, header.number)
-	need := int64(2 * sectorSize)
+	need := int64(2 * sectorSize) // for the header and the end marker
 	err := r.pack(old, func(b []byte) error { need += roundUp(int64(len(b))); return nil })
 	if err != nil {
 		return activeSegment{}, err
@@ -281,12 +293,14 @@ func (r *recovery) copyTail() (activeSegment, error) {
 	name := segmentName(r.dir, header.number)
 	f, err := blankSegment(r.fs, name, header.size)
 	if errors.Is(err, ErrFull) {
-		// A short one will do: when it is there the old one can go.
+		// Fall back to the minimum size. Removing the old segment then frees space.
 		header.size = need
 		f, err = blankSegment(r.fs, name, header.size)
 	}
 	if err != nil {
-		return activeSegment{}, fmt.Errorf("recovery needs %d bytes to copy the last log segment; free some disk space and restart: %w", header.size, err)
+		return activeSegment{}, fmt.Errorf(
+			"recovery needs %d bytes to copy the last log segment; free some disk space and restart: %w",
+			header.size, err)
 	}
 	end := int64(sectorSize)
 	_, err = f.WriteAt(header.encode(), 0)
@@ -302,17 +316,18 @@ func (r *recovery) copyTail() (activeSegment, error) {
 		err = publish(r.fs, r.dir, name, name, f)
 	}
 	if err != nil {
-		return activeSegment{}, giveUp(r.fs, name, f, err)
+		return activeSegment{}, abortTemporary(r.fs, name, f, err)
 	}
 	return activeSegment{file: f, header: header, end: end}, nil
 }
 
-// packedBytes is how much of several batches goes into one frame of the copy. They are durable together, and small ones need
-// not fill a sector each any more.
+// packedBytes limits the batches that share one frame of the copy. The whole copy becomes durable at
+// once, so small batches no longer need a sector each.
 const packedBytes = 1 << 20
 
-// pack visits what the frames of the copy hold, each behind frameHeaderSize free bytes. The last one is empty: damage to the one
-// before it does not look like a torn write.
+// pack calls visit with each payload of the copy, preceded by frameHeaderSize reserved bytes. The
+// last payload is empty: it is a sync marker, so that later corruption of the frame before it is not
+// mistaken for a torn write.
 func (r *recovery) pack(h segmentHeader, visit func([]byte) error) error {
 	name := segmentName(r.dir, h.number)
 	w, err := openWindow(r.fs, name)
@@ -321,8 +336,8 @@ func (r *recovery) pack(h segmentHeader, visit func([]byte) error) error {
 	}
 	defer w.close()
 	b := make([]byte, frameHeaderSize)
-	for at := h.sector(); at < r.tail; {
-		f, ok, _ := h.nextFrame(w, at, r.tail)
+	for at := h.sector(); at < r.validEnd; {
+		f, ok, _ := h.nextFrame(w, at, r.validEnd)
 		if w.err != nil {
 			return unreadable(name, at, w.err)
 		}
@@ -346,8 +361,8 @@ func (r *recovery) pack(h segmentHeader, visit func([]byte) error) error {
 	return visit(b[:frameHeaderSize])
 }
 
-// removeTemporaries makes room before anything is made. They count for
-// nothing, so it does not matter how much of this survives.
+// removeTemporaries frees disk space for the copy. Recovery ignores temporary files, so the removals
+// need not be durable.
 func (r *recovery) removeTemporaries() error {
 	for _, name := range r.list.temporaries {
 		if err := r.fs.Remove(path.Join(r.dir, name)); err != nil {
@@ -357,8 +372,8 @@ func (r *recovery) removeTemporaries() error {
 	return nil
 }
 
-// removeLeftovers removes everything that the store no longer consists of.
-// A power cut may undo any part of it; the next Open does it again.
+// removeLeftovers removes obsolete segments and snapshots, including the segment that was just
+// copied. If a power failure undoes a removal, the next Open repeats it.
 func (r *recovery) removeLeftovers(active uint64) error {
 	live := func(n uint64) bool {
 		return n == active || slices.ContainsFunc(r.closed, func(c closedSegment) bool { return c.number == n })

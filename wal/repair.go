@@ -17,6 +17,12 @@ type FileSums struct {
 	CRC, TailCRC uint32 // CRC-32C of all bytes, and of those after the last full block
 }
 
+// hasBlocks reports whether [offset, end) consists of whole blocks of the file. The tail counts as one.
+func (f FileSums) hasBlocks(offset, end uint64) bool {
+	endsWithBlock := end%BlockSize == 0 || end == f.Length
+	return offset%BlockSize == 0 && end <= f.Length && endsWithBlock
+}
+
 // RepairFile replaces corrupt blocks of a file, and corrupt checksums of blocks, with another
 // member's copy. offset is the start of a block, and data ends with a block or with the file. All of
 // f.Length must have been written. The repair is durable when RepairFile returns nil.
@@ -28,7 +34,7 @@ func (s *Store) RepairFile(f FileSums, offset uint64, data []byte) error {
 		return err
 	}
 	st, end := s.files.state[f.ID], offset+uint64(len(data))
-	if st == nil || st.length < f.Length || offset%BlockSize != 0 || end > f.Length || end%BlockSize != 0 && end != f.Length {
+	if st == nil || st.length < f.Length || !f.hasBlocks(offset, end) {
 		return fmt.Errorf("%w: file %016x has no blocks from %d to %d", ErrUnverified, f.ID, offset, end)
 	}
 	crcs, err := s.repairBlocks(f, offset, data)
@@ -43,7 +49,7 @@ func (s *Store) RepairFile(f FileSums, offset uint64, data []byte) error {
 
 // crcRun is the checksums of consecutive blocks, as a sidecar stores them.
 type crcRun struct {
-	first uint64 // block
+	first uint64 // number of the first block
 	crcs  []byte
 }
 
@@ -59,7 +65,7 @@ func (s *Store) repairBlocks(f FileSums, offset uint64, data []byte) (_ crcRun, 
 	}
 	right := crcRun{first: offset / BlockSize}
 	stored := make([]byte, 4*(len(data)/BlockSize))
-	if err := readAtMost(o.side, stored, s.files.state[f.ID].layout().placeOf(right.first)); err != nil {
+	if err := readAtMost(o.sidecar, stored, s.files.state[f.ID].layout().crcOffset(right.first)); err != nil {
 		return crcRun{}, fmt.Errorf("%w: %w", ErrUnverified, err)
 	}
 	var differing []int // offsets in data
@@ -87,13 +93,13 @@ func (s *Store) repairBlocks(f FileSums, offset uint64, data []byte) (_ crcRun, 
 	name := fileName(s.dir, f.ID)
 	for _, at := range differing {
 		if _, err := o.data.WriteAt(data[at:min(at+BlockSize, len(data))], int64(offset)+int64(at)); err != nil {
-			return crcRun{}, fullError(named(name, err))
+			return crcRun{}, wrapFull(withName(name, err))
 		}
 	}
 	if bytes.Equal(right.crcs, stored) {
 		right = crcRun{}
 	}
-	return right, named(name, o.data.Sync())
+	return right, withName(name, o.data.Sync())
 }
 
 // matchesWith reports whether the file would match its replicated checksum with data at offset.
@@ -131,7 +137,7 @@ func (s *Store) repairCRCs(f FileSums, right crcRun) error {
 	st := s.files.state[f.ID]
 	tail, err := s.readTail(f.ID, o, st)
 	if err != nil && st.length == f.Length { // the tail is corrupt too, but a slot has a copy
-		var x *examination
+		var x *fileEnd
 		if x, err = s.examine(f.ID, f.Length, f.TailCRC, o); err == nil {
 			tail = x.tail
 		}
@@ -140,7 +146,7 @@ func (s *Store) repairCRCs(f FileSums, right crcRun) error {
 		return errors.Join(ErrUnverified, err, o.close())
 	}
 	if err = s.replaceSidecar(f.ID, st.length, o, st.layout(), right, tail); err == nil {
-		st.old, st.nextSlot = false, 1
+		st.version1, st.nextSlot = false, 1
 	}
 	return errors.Join(err, o.close())
 }

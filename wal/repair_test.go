@@ -30,7 +30,7 @@ func corruptFile(t *testing.T, seed uint64, offsets []int64, checksums []uint64)
 		flip(fileName(w.store.dir, 1), at)
 	}
 	for _, block := range checksums {
-		flip(fileName(w.store.dir, 1)+sidecarSuffix, newLayout.placeOf(block))
+		flip(fileName(w.store.dir, 1)+sidecarSuffix, layoutV2.crcOffset(block))
 	}
 	if err != nil {
 		t.Fatal(err)

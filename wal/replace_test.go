@@ -27,8 +27,8 @@ func span(from, to, term uint64) (entries []*raftpb.Entry) {
 	return entries
 }
 
-// A follower's log has entries that the next leader does not have. What that one sends takes their place, in the running store, in
-// what Cut keeps, and after each of two restarts.
+// A new leader's entries replace a follower's conflicting ones: in the running store, after Cut, and
+// after each of two restarts.
 func TestANewLeaderReplacesEntries(t *testing.T) {
 	for _, c := range []struct {
 		name    string
@@ -100,7 +100,7 @@ func busy(t *testing.T) *world {
 	return w
 }
 
-// What raft never does is refused before it is written. The log is as it was.
+// Append rejects batches that Raft never produces, and leaves the log unchanged.
 func TestMisusedBatchesAreRefused(t *testing.T) {
 	for name, b := range misuse {
 		w := busy(t)
@@ -114,7 +114,7 @@ func TestMisusedBatchesAreRefused(t *testing.T) {
 	}
 }
 
-// The same in a log on the disk is damage, and Inspect names the same place as Open.
+// A replaced committed entry on disk is corruption. Inspect and Open report the same location.
 func TestCommittedEntryIsReplacedOnTheDisk(t *testing.T) {
 	w := busy(t)
 	w.store.log.hard.commit = 2 // the store forgets what it must not replace
@@ -125,8 +125,9 @@ func TestCommittedEntryIsReplacedOnTheDisk(t *testing.T) {
 	}
 }
 
-// A batch that is only a vote is durable when Append returns, and no later one in its term is another.
-func TestVotesAlone(t *testing.T) {
+// A batch with only a vote is durable when Append returns, and the vote cannot change within its
+// term.
+func TestVoteOnlyBatches(t *testing.T) {
 	w := started(t)
 	rng := rand.New(rand.NewPCG(1, 1))
 	mustAppend(t, w, Batch{Entries: span(2, 3, 1)})
@@ -144,9 +145,9 @@ func TestVotesAlone(t *testing.T) {
 	}
 }
 
-// A member that was away gets the snapshot of another one while its own log goes on: with entries that the leader does not have, or from
-// before the snapshot's position. The disk stops after each change. What comes back is the old snapshot with the log, or the new one with
-// entries of the leader's log alone.
+// A lagging member saves another member's snapshot while its own log still grows, with entries that
+// conflict with the leader's or precede the snapshot. After a crash at any point, recovery returns
+// the old snapshot with its log, or the new snapshot with only the leader's entries.
 func TestSnapshotOfAnotherMember(t *testing.T) {
 	for _, c := range []struct {
 		name        string

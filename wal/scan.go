@@ -7,38 +7,50 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 )
 
-// Where the frames of a segment end, if no successor's head says so.
+// A segment's successor records the offset at which the segment's frames end. These negative values
+// take the place of that offset when there is no such record.
 const (
-	endOpen    = -1 // it is the last segment: a batch may have been on its way
-	endUnknown = -2 // it has a successor that does not say (inspection only)
+	endOpen    = -1 // the last segment, which may end in a torn write
+	endUnknown = -2 // a later segment exists, but its record is unavailable (Inspect only)
 )
 
-// scan is what a segment's frames came to.
-type scan struct {
-	end    int64 // of the last good one
+// scanResult summarizes the frames of a segment.
+type scanResult struct {
+	end    int64 // offset after the last valid frame
 	frames int
-	sealed bool  // the last one is a seal
-	torn   int64 // bytes behind it, of a batch that was being written
+	sealed bool  // the last valid frame is a seal
+	torn   int64 // length of the torn write that starts at end, or 0
 }
 
-// scan reads a segment's frames in order and judges whatever is wrong with them: the one judgement, for recovery and for
-// inspection. end is where the successor's head says that they end, or endOpen, or endUnknown. What was read before the damage
-// is in the result.
-func (h *segmentHeader) scan(name string, w *window, end int64, hard func(hardState), entry func(offset int64, e *raftpb.Entry) error) (s scan, err error) {
+// scan passes a segment's records to hard and entry, in order, and decides whether an invalid frame
+// is a torn write or corruption. Open and Inspect both use it, so they cannot disagree.
+//
+// end is the successor's prevEnd, or endOpen, or endUnknown. After an error, the result describes the
+// frames before it.
+func (h *segmentHeader) scan(
+	name string, w *window, end int64, hard func(hardState), entry func(offset int64, e *raftpb.Entry) error,
+) (s scanResult, err error) {
 	s.end = min(h.sector(), w.size)
 	if w.size < h.size {
 		return s, damaged(name, w.size, "the file is truncated, expected %d bytes", h.size)
 	}
-	for end < 0 || s.end < end {
-		f, ok, last := h.nextFrame(w, s.end, end)
-		if w.err != nil || end >= 0 && (!ok || f.offset > s.end || f.end > end) {
+	closed := end >= 0
+	for !closed || s.end < end {
+		f, found, limit := h.nextFrame(w, s.end, end)
+		if w.err != nil {
 			break
 		}
-		if !ok { // it is what was being written when the last run ended
-			s.torn = last - s.end
+		skippedInvalid := found && f.offset > s.end
+		if closed && (!found || skippedInvalid || f.end > end) {
+			break // corruption, reported below
+		}
+		if !found {
+			// The log ends here. Any nonzero bytes that remain are a torn write.
+			s.torn = limit - s.end
 			return s, nil
 		}
-		if f.offset > s.end { // a batch was written after this place had been synced
+		if skippedInvalid {
+			// Corruption: f was written only after the invalid frame had been synced.
 			return s, damaged(name, s.end, "an invalid frame is followed by a valid one at offset %d", f.offset)
 		}
 		if f.kind == frameEnd && end == endUnknown {
@@ -46,7 +58,8 @@ func (h *segmentHeader) scan(name string, w *window, end int64, hard func(hardSt
 		}
 		if f.kind == frameEnd {
 			return s, &DamageError{
-				File: segmentName(path.Dir(name), h.number+1), Why: fmt.Sprintf("it is missing, but %s records that it was created", name),
+				File:   segmentName(path.Dir(name), h.number+1),
+				Why:    fmt.Sprintf("it is missing, but %s records that it was created", name),
 				Advice: "put back the missing file, or, " + adviceRejoin,
 			}
 		}
@@ -63,7 +76,7 @@ func (h *segmentHeader) scan(name string, w *window, end int64, hard func(hardSt
 	if w.err != nil {
 		return s, unreadable(name, w.at, w.err)
 	}
-	if s.end != end { // up to there everything was durable when the successor was begun
+	if s.end != end { // a closed segment cannot be torn: it was durable before its successor existed
 		return s, damaged(name, s.end, "an invalid frame is followed by segment %d", h.number+1)
 	}
 	return s, nil

@@ -8,19 +8,19 @@ import (
 	"dlm/wal/vfs"
 )
 
-// segmentLog is what the log's goroutine owns.
+// segmentLog is the state of the log. The log goroutine owns it.
 type segmentLog struct {
 	active activeSegment
 	closed []closedSegment // ascending; before the active one
 	hard   hardState
-	// lastIndex is the index that an entry may follow. Entries up to the
-	// snapshot count as there.
+	// lastIndex and lastTerm identify the last entry. If the snapshot is ahead of it, a new entry
+	// may also follow the snapshot.
 	lastIndex, lastTerm uint64
-	buffer              []byte // of the last frame, to be used again
+	buffer              []byte // reused for each frame
 }
 
-// activeSegment is the one that frames are written to. [end, size) is zero
-// and durable, so that writing there changes no length and no map of blocks.
+// activeSegment is the segment that receives new frames. [end, size) holds durable zeros, so a write
+// there changes neither the file's length nor its block map.
 type activeSegment struct {
 	file   vfs.File
 	header segmentHeader
@@ -29,9 +29,8 @@ type activeSegment struct {
 
 type closedSegment struct{ number, lastIndex uint64 }
 
-// Append makes a batch durable, with one sync. An empty batch is
-// allowed and writes a mark: recovery can tell a batch that was lost from one
-// that was never finished only if a frame follows it.
+// Append makes a batch durable with one sync. An empty batch writes a sync marker: recovery can tell
+// a corrupt batch from a torn one only if a valid frame follows it.
 func (s *Store) Append(b Batch) error {
 	if err := s.usable(); err != nil {
 		return err
@@ -63,19 +62,21 @@ func (s *Store) Append(b Batch) error {
 	return nil
 }
 
-// checkBatch returns what holds after the batch: the hard state, and index and term of the last entry. What it lets through, Open
-// will accept.
+// checkBatch validates a batch, and returns the resulting hard state and the index and term of the
+// last entry. Open accepts every batch that passes this check.
 //
-// The snapshot may be another member's, and ahead of the log. Until raft is started anew from it, the log may go on below it.
+// A snapshot from another member may be ahead of the log. Until Raft restarts from that snapshot, it
+// may still append entries below the snapshot's index.
 func (s *Store) checkBatch(b Batch) (hard hardState, index, term uint64, err error) {
 	l, covered := &s.log, s.snapIndex.Load()
 	hard, index, term = l.hard, l.lastIndex, l.lastTerm
 	for _, e := range b.Entries {
-		if err := misplaced(e.GetIndex(), max(index, covered), l.hard.commit); err != nil {
+		if err := checkIndex(e.GetIndex(), max(index, covered), l.hard.commit); err != nil {
 			return hard, index, term, fmt.Errorf("%w: %w", ErrUse, err)
 		}
 		if e.GetIndex() == index+1 && index > covered && e.GetTerm() < term {
-			return hard, index, term, fmt.Errorf("%w: entry %d has term %d, but the previous entry has term %d", ErrUse, e.GetIndex(), e.GetTerm(), term)
+			return hard, index, term, fmt.Errorf("%w: entry %d has term %d, but the previous entry has term %d",
+				ErrUse, e.GetIndex(), e.GetTerm(), term)
 		}
 		index, term = e.GetIndex(), e.GetTerm()
 	}
@@ -87,26 +88,27 @@ func (s *Store) checkBatch(b Batch) (hard hardState, index, term uint64, err err
 	case hard.term < old.term:
 		err = fmt.Errorf("%w: term %d after term %d", ErrUse, hard.term, old.term)
 	case hard.term == old.term && old.vote != 0 && hard.vote != old.vote:
-		err = fmt.Errorf("%w: vote for %x in term %d, which already has a vote for %x", ErrUse, hard.vote, hard.term, old.vote)
+		err = fmt.Errorf("%w: vote for %x in term %d, which already has a vote for %x",
+			ErrUse, hard.vote, hard.term, old.vote)
 	case hard.commit > max(index, covered):
 		err = fmt.Errorf("%w: index %d is committed, but the log ends at %d", ErrUse, hard.commit, index)
 	}
 	return hard, index, term, err
 }
 
-// misplaced says why an entry cannot be added to a log that ends with last, and in which nothing up to settled can change any more.
-func misplaced(index, last, settled uint64) error {
+// checkIndex rejects an entry that would leave a gap after last, or replace a committed entry.
+func checkIndex(index, last, committed uint64) error {
 	if index > last+1 {
 		return fmt.Errorf("entry %d leaves a gap: the log ends at %d", index, last)
 	}
-	if index <= settled {
-		return fmt.Errorf("entry %d would replace a committed entry: the log is committed up to %d", index, settled)
+	if index <= committed {
+		return fmt.Errorf("entry %d would replace a committed entry: the log is committed up to %d", index, committed)
 	}
 	return nil
 }
 
-// Seal marks the end of an orderly run, durably: from then on the last batch
-// is known to have been whole. What is appended after it takes the mark back.
+// Seal durably records a graceful shutdown, which also proves that the last batch was written
+// completely. A later Append cancels the seal.
 func (s *Store) Seal() error {
 	if err := s.usable(); err != nil {
 		return err
@@ -117,8 +119,8 @@ func (s *Store) Seal() error {
 	return nil
 }
 
-// writeFrame writes and syncs one frame, or with frameFirst both. b has
-// frameHeaderSize free bytes before the payload.
+// writeFrame writes and syncs one frame, or both copies if kind is frameFirst. b holds
+// frameHeaderSize reserved bytes, then the payload.
 func (s *Store) writeFrame(b []byte, kind byte) error {
 	l := &s.log
 	length := len(b)
@@ -126,14 +128,15 @@ func (s *Store) writeFrame(b []byte, kind byte) error {
 	if kind == frameFirst {
 		need *= 2
 	}
-	// The last sector is kept for the end mark.
+	// The last sector is reserved for the end marker.
 	if l.active.end+need+sectorSize > l.active.header.size {
 		if err := s.rotate(need); err != nil {
 			return err
 		}
 	}
 	if end := l.active.end; end < sectorSize || end%sectorSize != 0 || end+need+sectorSize > l.active.header.size {
-		panic(broken("a frame of %d bytes is to be written at %d of a segment that has %d", need, end, l.active.header.size))
+		panic(broken("a frame of %d bytes is to be written at %d of a segment that has %d",
+			need, end, l.active.header.size))
 	}
 	b = finishFrame(b, kind, l.active.header.salt, l.active.end)
 	if kind == frameFirst {
@@ -145,36 +148,32 @@ func (s *Store) writeFrame(b []byte, kind byte) error {
 		l.buffer = b
 	}
 	if err := l.active.file.WriteSynced(b, l.active.end); err != nil {
-		// Where a file system does not write in place even this may need room. What there is of the frame is written over: by the
-		// next one, which begins here.
-		return fullError(named(segmentName(s.dir, l.active.header.number), err))
+		// On a copy-on-write file system, even this write can run out of space. end does not
+		// advance, so the next frame overwrites the partial one.
+		return wrapFull(withName(segmentName(s.dir, l.active.header.number), err))
 	}
 	l.active.end += need
-	s.noteRoom()
+	s.updateRoom()
 	return nil
 }
 
-// EntryRoom is how many bytes of a segment a batch takes that consists of one entry with so much data.
+// EntryRoom returns the segment space, in bytes, that a batch needs for one entry with data bytes.
 func EntryRoom(data int) int64 {
 	return roundUp(frameHeaderSize + 1 + hardStateSize + entryHeaderSize + int64(data))
 }
 
-// noteRoom keeps what Room says: the last sector is for the end mark.
-func (s *Store) noteRoom() {
+// updateRoom publishes the active segment's free space for Room, less the end marker's sector.
+func (s *Store) updateRoom() {
 	s.room.Store(max(s.log.active.header.size-s.log.active.end-sectorSize, 0))
 }
 
-// rotate makes the next segment the active one. Only when its head is
-// durable is the old one marked as ended: a marked one without a successor is
-// damage.
-//
-// The file was made ahead (PrepareSegment), unless the batch is larger or
-// comes too soon.
+// rotate closes the active segment and starts the next. It writes the end marker only after the new
+// segment is durable, because recovery treats an end marker without a successor as corruption.
 func (s *Store) rotate(need int64) error {
 	l := &s.log
 	old := l.active
 	number := old.header.number + 1
-	f, header, err := s.takeNext(number, need)
+	f, header, err := s.createSegment(number, need)
 	if err != nil {
 		return err
 	}
@@ -183,23 +182,24 @@ func (s *Store) rotate(need int64) error {
 	}
 	l.closed = append(l.closed, closedSegment{number: old.header.number, lastIndex: l.lastIndex})
 	l.active = activeSegment{file: f, header: header, end: sectorSize}
-	s.noteRoom()
-	mark := finishFrame(make([]byte, frameHeaderSize), frameEnd, old.header.salt, old.end)
-	err = old.file.WriteSynced(mark, old.end)
+	s.updateRoom()
+	marker := finishFrame(make([]byte, frameHeaderSize), frameEnd, old.header.salt, old.end)
+	err = old.file.WriteSynced(marker, old.end)
 	if errors.Is(err, vfs.ErrNoSpace) {
-		err = nil // it only helps to notice that the successor is missing
+		err = nil // the marker is optional: it only helps to detect a missing successor
 	}
-	return named(segmentName(s.dir, old.header.number), errors.Join(err, old.file.Close()))
+	return withName(segmentName(s.dir, old.header.number), errors.Join(err, old.file.Close()))
 }
 
-// takeNext gives a file of zeros, made ahead or made now, its head and its
-// name. If there is no room the log is as it was.
-func (s *Store) takeNext(number uint64, need int64) (vfs.File, segmentHeader, error) {
+// createSegment writes a header to a zero-filled file and publishes it as the next segment. It uses
+// the file from PrepareSegment, unless that is not ready or too small. After ErrFull the log is
+// unchanged.
+func (s *Store) createSegment(number uint64, need int64) (vfs.File, segmentHeader, error) {
 	l := &s.log
 	temporaryName := path.Join(s.dir, nextName)
 	next := s.next.Load()
 	if next != nil && next.size >= 2*sectorSize+need {
-		// Until it has another name the file goroutine must not begin one under this.
+		// The file goroutine must not reuse the temporary name until this file has been renamed.
 		defer s.next.Store(nil)
 	} else {
 		temporaryName = segmentName(s.dir, number)
@@ -211,7 +211,8 @@ func (s *Store) takeNext(number uint64, need int64) (vfs.File, segmentHeader, er
 		next = &nextSegment{file: f, size: size}
 	}
 	header := segmentHeader{
-		version: formatSegment.version, number: number, first: number, salt: saltOf(s.id, number), id: s.id, size: next.size,
+		version: formatSegment.version, number: number, first: number,
+		salt: saltOf(s.id, number), id: s.id, size: next.size,
 		prevEnd: l.active.end, lastIndex: l.lastIndex, lastTerm: l.lastTerm, hard: l.hard,
 	}
 	_, err := next.file.WriteAt(header.encode(), 0)
@@ -219,31 +220,29 @@ func (s *Store) takeNext(number uint64, need int64) (vfs.File, segmentHeader, er
 		err = publish(s.fs, s.dir, temporaryName, segmentName(s.dir, number), next.file)
 	}
 	if err != nil {
-		return nil, header, giveUp(s.fs, temporaryName, next.file, named(segmentName(s.dir, number), err))
+		return nil, header, abortTemporary(s.fs, temporaryName, next.file, withName(segmentName(s.dir, number), err))
 	}
 	return next.file, header, nil
 }
 
-// blankSegment makes the temporary file of a segment, full of zeros.
+// blankSegment creates a segment's temporary file and fills it with zeros.
 func blankSegment(fsys vfs.FS, name string, size int64) (vfs.File, error) {
 	f, err := createTemporary(fsys, name)
 	if err != nil {
 		return nil, err
 	}
 	if err := writeZeros(f, 0, size); err != nil {
-		return nil, giveUp(fsys, name, f, named(name, err))
+		return nil, abortTemporary(fsys, name, f, withName(name, err))
 	}
 	return f, nil
 }
 
-// Cut drops the segments that hold nothing after index, which a durable
-// snapshot covers. The active segment stays. The files of the others are set
-// aside, for Discard.
+// Cut compacts the log: it drops the closed segments that end at or before index, which a durable
+// snapshot must cover. It gives their files temporary names, and returns those for Discard.
 //
-// A segment also stays for entries that were replaced since: the next one's
-// head says after which index it begins, and Open accepts no log that begins
-// after the snapshot.
-func (s *Store) Cut(index uint64) (aside []string, err error) {
+// A segment that ends after index stays even if those entries have since been replaced. The next
+// segment's header still records that end, and Open rejects a log that begins after the snapshot.
+func (s *Store) Cut(index uint64) (retired []string, err error) {
 	if err := s.usable(); err != nil {
 		return nil, err
 	}
@@ -259,12 +258,12 @@ func (s *Store) Cut(index uint64) (aside []string, err error) {
 		if c.number >= l.active.header.number {
 			panic(broken("segment %d is to be removed, and %d is written to", c.number, l.active.header.number))
 		}
-		name, err := s.setAside(segmentName(s.dir, c.number))
+		name, err := s.retire(segmentName(s.dir, c.number))
 		if err != nil {
 			return nil, s.fail(err)
 		}
 		if name != "" {
-			aside = append(aside, name)
+			retired = append(retired, name)
 		}
 		removed++
 	}
@@ -275,5 +274,5 @@ func (s *Store) Cut(index uint64) (aside []string, err error) {
 	if err := s.fs.SyncDir(s.dir); err != nil {
 		return nil, s.fail(err)
 	}
-	return aside, nil
+	return retired, nil
 }

@@ -13,17 +13,18 @@ import (
 
 const (
 	setAsidePrefix = "set-aside-"
-	setAsideMark   = ".unfinished"
+	setAsideMarker = ".unfinished"
 )
 
 // ErrSettingAside says that SetAside was interrupted. The directory holds part of a store, and must
 // not be taken for an empty one.
-var ErrSettingAside = errors.New("wal: moving the old data aside was interrupted: start the server with --join and --rejoin to finish it")
+var ErrSettingAside = errors.New(
+	"wal: moving the old data aside was interrupted: start the server with --join and --rejoin to finish it")
 
 // SetAside moves the store and its fence into a new subdirectory of dir, whose path it returns. It
 // deletes nothing, and dir may be a mount point. The store must be closed.
 //
-//	set-aside-N.unfinished, synced | files moved into set-aside-N, synced | mark removed, synced
+//	set-aside-N.unfinished, synced | files moved into set-aside-N, synced | marker removed, synced
 //
 // After a crash in between, every call that looks for a store returns ErrSettingAside, and the next
 // SetAside finishes the move.
@@ -43,10 +44,11 @@ func SetAside(fsys vfs.FS, dir string) (string, error) {
 	if err := move(fsys, path.Join(dir, filesDir), path.Join(to, filesDir), files); err != nil {
 		return "", err
 	}
-	if err := move(fsys, dir, to, slices.DeleteFunc(names, func(name string) bool { return !ofStore(name) })); err != nil {
+	names = slices.DeleteFunc(names, func(name string) bool { return !isStoreFile(name) })
+	if err := move(fsys, dir, to, names); err != nil {
 		return "", err
 	}
-	if err := fsys.Remove(to + setAsideMark); err != nil {
+	if err := fsys.Remove(to + setAsideMarker); err != nil {
 		return "", err
 	}
 	return to, fsys.SyncDir(dir)
@@ -54,29 +56,33 @@ func SetAside(fsys vfs.FS, dir string) (string, error) {
 
 // beginSetAside returns the subdirectory of an interrupted move, or marks a new one.
 func beginSetAside(fsys vfs.FS, dir string, names []string) (string, error) {
-	if i := slices.IndexFunc(names, isSetAsideMark); i >= 0 {
-		return path.Join(dir, strings.TrimSuffix(names[i], setAsideMark)), fsys.SyncDir(dir)
+	if i := slices.IndexFunc(names, isSetAsideMarker); i >= 0 {
+		return path.Join(dir, strings.TrimSuffix(names[i], setAsideMarker)), fsys.SyncDir(dir)
 	}
 	number := 1
 	for slices.Contains(names, fmt.Sprint(setAsidePrefix, number)) {
 		number++
 	}
 	to := path.Join(dir, fmt.Sprint(setAsidePrefix, number))
-	f, err := fsys.Create(to + setAsideMark)
+	f, err := fsys.Create(to + setAsideMarker)
 	if err != nil {
-		return "", fullError(err)
+		return "", wrapFull(err)
 	}
 	return to, errors.Join(f.Close(), fsys.SyncDir(dir))
 }
 
-func isSetAsideMark(name string) bool {
-	return strings.HasPrefix(name, setAsidePrefix) && strings.HasSuffix(name, setAsideMark)
+func isSetAsideMarker(name string) bool {
+	return strings.HasPrefix(name, setAsidePrefix) && strings.HasSuffix(name, setAsideMarker)
 }
 
-// ofStore reports whether a file in a store's directory belongs to the store.
-func ofStore(name string) bool {
-	numbered := func(prefix string) bool { _, ok := parseHex(name, prefix); return ok }
-	return name == FenceName || strings.HasSuffix(name, temporary) || numbered(segmentPrefix) || numbered(snapshotPrefix) || numbered(startPrefix)
+// isStoreFile reports whether a file in a store's directory belongs to the store.
+func isStoreFile(name string) bool {
+	for _, prefix := range []string{segmentPrefix, snapshotPrefix, startPrefix} {
+		if _, ok := parseHex(name, prefix); ok {
+			return true
+		}
+	}
+	return name == FenceName || strings.HasSuffix(name, temporary)
 }
 
 func move(fsys vfs.FS, from, to string, names []string) error {

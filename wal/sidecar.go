@@ -18,13 +18,11 @@ const BlockSize = 4096
 //	header:  magic 8, version 4, CRC 4 (of these 24 bytes), file id 8
 //	CRC i:   of file id, i, and block i of the file, once it is full
 //
-// Files grow at any offset, so a write may hit a sector whose first bytes are
-// durable, and a power cut then takes those along. The slots keep a second
-// copy of the two sectors that this can happen to: the file's last one and
-// the one with the last CRCs. They are written in turn, in SyncFiles only:
-// while one is being written the other is durable, and everything that was
-// written in place since is newer than the other. No slot shares a sector with
-// anything else.
+// An append may start in the middle of a sector, so a torn write can destroy the durable bytes
+// before it. Two sectors are at risk: the file's last one, and the sidecar's last one. Each slot
+// holds a copy of both. SyncFiles writes the slots alternately: while one is being written, the
+// other is durable and predates every unsynced write in place. No slot shares a sector with anything
+// else.
 //
 //	 0     4     8        16
 //	+-----+-----+--------+--------------------+--------------------+
@@ -38,24 +36,24 @@ const (
 	slotHeaderSize    = 16
 )
 
-// layout is where things lie in a sidecar. It depends on the version.
+// layout gives the offsets in one version of the sidecar.
 type layout struct {
-	version          uint32
-	sector           uint64 // that a slot keeps two of, and that its place is counted in
-	slot, size, crcs int64  // of the first slot, of one, and of the first CRC
+	version                   uint32
+	sector                    uint64 // the sector size that this version assumes
+	slotsAt, slotSize, crcsAt int64
 }
 
 var (
-	newLayout = layout{formatSidecar.version, sectorSize, sectorSize, 3 * sectorSize, 7 * sectorSize}
-	// oldLayout counts on sectors that are smaller than a drive's may be. Its slots keep whole sectors.
-	oldLayout = layout{1, oldSector, oldSector, 3 * oldSector, 8 * oldSector}
+	layoutV2 = layout{formatSidecar.version, sectorSize, sectorSize, 3 * sectorSize, 7 * sectorSize}
+	// layoutV1 assumes sectors that may be smaller than the drive's. Its slots hold whole sectors.
+	layoutV1 = layout{1, sectorSizeV1, sectorSizeV1, 3 * sectorSizeV1, 8 * sectorSizeV1}
 )
 
 func layoutOf(version uint32) *layout {
-	if version == oldLayout.version {
-		return &oldLayout
+	if version == layoutV1.version {
+		return &layoutV1
 	}
-	return &newLayout
+	return &layoutV2
 }
 
 func encodeSidecarHeader(id uint64) []byte {
@@ -66,8 +64,8 @@ func encodeSidecarHeader(id uint64) []byte {
 	return b
 }
 
-// blockSeed is the running CRC before the first byte of a block. The place
-// is part of it, so that a block of elsewhere is not taken for this one.
+// blockSeed returns the initial CRC of a block. It covers the file ID and the block number, so a
+// misplaced block fails verification.
 func blockSeed(id, block uint64) uint32 {
 	var b [16]byte
 	le.PutUint64(b[:], id)
@@ -79,29 +77,29 @@ func blockCRC(id, block uint64, data []byte) uint32 {
 	return crc32.Update(blockSeed(id, block), castagnoli, data)
 }
 
-// placeOf is the place of a block's CRC.
-func (l *layout) placeOf(block uint64) int64 { return l.crcs + 4*int64(block) }
+// crcOffset returns the offset of a block's CRC in the sidecar.
+func (l *layout) crcOffset(block uint64) int64 { return l.crcsAt + 4*int64(block) }
 
-// lastCRCs is where the sector begins that gets the next CRC of a file with so
-// many bytes.
-func (l *layout) lastCRCs(length uint64) int64 {
-	return l.placeOf(length/BlockSize) / int64(l.sector) * int64(l.sector)
+// lastCRCSector returns the offset of the sidecar sector that receives the next CRC, for a file of
+// the given length.
+func (l *layout) lastCRCSector(length uint64) int64 {
+	return l.crcOffset(length/BlockSize) / int64(l.sector) * int64(l.sector)
 }
 
-// lastData is where the sector begins that gets the next byte of the file.
-func (l *layout) lastData(length uint64) uint64 { return length / l.sector * l.sector }
+// lastDataSector returns the offset of the sector that receives the file's next byte.
+func (l *layout) lastDataSector(length uint64) uint64 { return length / l.sector * l.sector }
 
 type slot struct {
 	valid      bool
 	length     uint64
-	data, crcs []byte // of the two sectors
+	data, crcs []byte // copies of the last sectors of the file and the sidecar
 }
 
 func slotCRC(id uint64, b []byte) uint32 {
 	return crc32.Update(blockSeed(id, ^uint64(0)), castagnoli, b[4:])
 }
 
-// encode is for the newest layout.
+// encode returns the slot in the current layout.
 func (t *slot) encode(id uint64) []byte {
 	b := make([]byte, slotHeaderSize, slotHeaderSize+len(t.data)+len(t.crcs))
 	le.PutUint64(b[8:], t.length)
@@ -110,11 +108,11 @@ func (t *slot) encode(id uint64) []byte {
 	return b
 }
 
-// decodeSlot reads the slot that begins with b.
+// decodeSlot decodes the slot at the start of b.
 func (l *layout) decodeSlot(id uint64, b []byte) slot {
 	length := le.Uint64(b[8:])
-	data, crcs := length-l.lastData(length), uint64(l.placeOf(length/BlockSize)-l.lastCRCs(length))
-	if l.version == oldLayout.version {
+	data, crcs := length-l.lastDataSector(length), uint64(l.crcOffset(length/BlockSize)-l.lastCRCSector(length))
+	if l.version == layoutV1.version {
 		data, crcs = l.sector, l.sector
 	}
 	b = b[:slotHeaderSize+data+crcs]
@@ -125,17 +123,17 @@ func (l *layout) decodeSlot(id uint64, b []byte) slot {
 	return slot{valid: true, length: length, data: b[:data], crcs: b[data:]}
 }
 
-// coversData: it has the last, incomplete sector of a file of that length.
+// coversData reports whether t holds the last, incomplete sector of a file of the given length.
 func (l *layout) coversData(t *slot, length uint64) bool {
-	return t.valid && t.length >= length && l.lastData(t.length) == l.lastData(length)
+	return t.valid && t.length >= length && l.lastDataSector(t.length) == l.lastDataSector(length)
 }
 
-// coversCRCs: the same for the sidecar's last sector.
+// coversCRCs reports whether t holds the sidecar's last sector for a file of the given length.
 func (l *layout) coversCRCs(t *slot, length uint64) bool {
-	return t.valid && t.length >= length && l.lastCRCs(t.length) == l.lastCRCs(length)
+	return t.valid && t.length >= length && l.lastCRCSector(t.length) == l.lastCRCSector(length)
 }
 
-// readAtMost reads what there is of b; the rest is zero.
+// readAtMost fills b from offset, with zeros past the end of the file.
 func readAtMost(f vfs.File, b []byte, offset int64) error {
 	size, err := f.Size()
 	if err != nil {

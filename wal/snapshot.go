@@ -26,15 +26,15 @@ import (
 //	| count  | 0 or 1     | count    | count    | count |      | 8 each  |        |
 //	+--------+------------+----------+----------+-------+------+---------+--------+
 //
-// Members are the voters, the learners, the outgoing voters and the next learners, in this order. A server that is alone
-// writes version 1, so that an older program can go on from there. A group writes version 2, which programs refuse that know
-// nothing of groups.
+// Members are the voters, the learners, the outgoing voters and the next learners, in this order. A
+// single server writes version 1, so that it can be rolled back to release 0.1. A cluster writes
+// version 2, which a program without cluster support rejects.
 const (
 	snapshotHeaderSize  = 64
 	snapshotHeaderSize2 = 80
 )
 
-// lists are the lists of members in the order in which they are written.
+// lists returns the lists of members in their order on disk.
 func (sn *Snapshot) lists() [4]*[]uint64 {
 	return [4]*[]uint64{&sn.Voters, &sn.Learners, &sn.VotersOutgoing, &sn.LearnersNext}
 }
@@ -46,21 +46,23 @@ func (sn *Snapshot) members() (n int) {
 	return n
 }
 
-// ConfState returns the members as raft has them.
+// ConfState returns the membership as Raft's type.
 func (sn *Snapshot) ConfState() *raftpb.ConfState {
 	return &raftpb.ConfState{
-		Voters: sn.Voters, Learners: sn.Learners, VotersOutgoing: sn.VotersOutgoing, LearnersNext: sn.LearnersNext, AutoLeave: new(sn.AutoLeave),
+		Voters: sn.Voters, Learners: sn.Learners,
+		VotersOutgoing: sn.VotersOutgoing, LearnersNext: sn.LearnersNext, AutoLeave: new(sn.AutoLeave),
 	}
 }
 
-// SetConfState takes all members from raft.
+// SetConfState sets the membership from Raft's type.
 func (sn *Snapshot) SetConfState(c *raftpb.ConfState) {
-	sn.Voters, sn.Learners, sn.VotersOutgoing, sn.LearnersNext = c.GetVoters(), c.GetLearners(), c.GetVotersOutgoing(), c.GetLearnersNext()
+	sn.Voters, sn.Learners = c.GetVoters(), c.GetLearners()
+	sn.VotersOutgoing, sn.LearnersNext = c.GetVotersOutgoing(), c.GetLearnersNext()
 	sn.AutoLeave = c.GetAutoLeave()
 }
 
-// encodeSnapshotHead is all that precedes the data, without the CRC.
-func encodeSnapshotHead(id Identity, sn Snapshot) []byte {
+// encodeSnapshotHeader encodes everything before the data, and leaves the CRC zero.
+func encodeSnapshotHeader(id Identity, sn Snapshot) []byte {
 	f, size := format{formatSnapshot.magic, 1}, snapshotHeaderSize
 	if len(sn.Voters) > 1 || sn.members() > len(sn.Voters) || sn.AutoLeave {
 		f, size = formatSnapshot, snapshotHeaderSize2
@@ -120,8 +122,7 @@ func decodeSnapshot(name string, b []byte) (id Identity, sn Snapshot, err error)
 	return id, sn, nil
 }
 
-// SaveSnapshot makes a snapshot durable at once: BeginSnapshot, its data, and
-// FinishSnapshot.
+// SaveSnapshot makes a complete snapshot durable: it calls BeginSnapshot and FinishSnapshot.
 func (s *Store) SaveSnapshot(sn Snapshot) error {
 	if err := s.BeginSnapshot(sn); err != nil {
 		return err
@@ -129,12 +130,11 @@ func (s *Store) SaveSnapshot(sn Snapshot) error {
 	return s.FinishSnapshot()
 }
 
-// BeginSnapshot begins to write a snapshot, whose data, or the first part of
-// it, is sn.Data. One that was begun and not finished is given up. The index
-// must not be below that of the last one.
+// BeginSnapshot starts a snapshot whose data begins with sn.Data, and aborts any unfinished one. The
+// index must not be lower than the previous snapshot's.
 //
-// After ErrFull, here and in the two calls that follow, the snapshot is given
-// up and the older one stands.
+// If BeginSnapshot, WriteSnapshot or FinishSnapshot returns ErrFull, the new snapshot is aborted and
+// the previous one remains valid.
 func (s *Store) BeginSnapshot(sn Snapshot) error {
 	if err := s.usable(); err != nil {
 		return err
@@ -154,9 +154,8 @@ func (s *Store) BeginSnapshot(sn Snapshot) error {
 	return s.WriteSnapshot(sn.Data)
 }
 
-// WriteSnapshot adds to the data of the snapshot that was begun. What it
-// writes is synced now and then, so that no later sync, the log's among them,
-// finds all of it to be written.
+// WriteSnapshot appends data to the snapshot in progress. It syncs periodically, so that no later
+// sync, including the log's, has to wait for the whole snapshot.
 func (s *Store) WriteSnapshot(data []byte) error {
 	w, err := s.savingSnapshot()
 	if err != nil {
@@ -169,8 +168,8 @@ func (s *Store) WriteSnapshot(data []byte) error {
 	return nil
 }
 
-// FinishSnapshot makes the snapshot durable and removes the older ones. The
-// data files that its state counts on have to be synced before (SyncFiles).
+// FinishSnapshot makes the snapshot durable and removes the previous one. Call SyncFiles first if
+// the snapshot depends on data files.
 func (s *Store) FinishSnapshot() error {
 	w, err := s.savingSnapshot()
 	if err != nil {
@@ -185,21 +184,22 @@ func (s *Store) FinishSnapshot() error {
 	if w.index == old {
 		return nil
 	}
-	// The removal need not be durable: Open removes what is left. But under its own name no snapshot is cut short.
-	aside, err := s.setAside(snapshotName(s.dir, old))
+	// The rename must be durable before Discard starts, or a crash could leave a truncated snapshot
+	// under its final name. The removal need not be durable, because Open repeats it.
+	retired, err := s.retire(snapshotName(s.dir, old))
 	if err == nil {
 		err = s.fs.SyncDir(s.dir)
 	}
 	if err != nil {
 		return s.fail(err)
 	}
-	if aside == "" {
+	if retired == "" {
 		return nil
 	}
-	return s.Discard([]string{aside})
+	return s.Discard([]string{retired})
 }
 
-// GiveUpSnapshot removes what there is of a snapshot that was begun.
+// GiveUpSnapshot aborts the snapshot in progress, if any, and removes its file.
 func (s *Store) GiveUpSnapshot() error {
 	w := s.saving
 	if w == nil {
@@ -222,23 +222,23 @@ func (s *Store) savingSnapshot() (*snapshotWriter, error) {
 	return s.saving, nil
 }
 
-// snapshotWriter is a snapshot that is being written, under another name:
-// under its own a snapshot is never in part.
+// snapshotWriter writes a snapshot under a temporary name, so a file with the final name is always
+// complete.
 type snapshotWriter struct {
 	fs        vfs.FS
 	dir, name string
 	file      vfs.File
 	index     uint64
-	head      []byte // written last, when the CRC is known
-	crc       uint32 // so far
+	header    []byte // written last, when the CRC is known
+	crc       uint32 // running CRC of the header and data
 	end       int64
 	unsynced  int64
 }
 
 func beginSnapshot(fsys vfs.FS, dir string, id Identity, sn Snapshot) (*snapshotWriter, error) {
 	w := &snapshotWriter{fs: fsys, dir: dir, name: snapshotName(dir, sn.Index), index: sn.Index}
-	w.head = encodeSnapshotHead(id, sn)
-	w.crc, w.end = headerCRC(w.head), int64(len(w.head))
+	w.header = encodeSnapshotHeader(id, sn)
+	w.crc, w.end = headerCRC(w.header), int64(len(w.header))
 	f, err := createTemporary(fsys, w.name)
 	if err != nil {
 		return nil, err
@@ -252,38 +252,39 @@ func (w *snapshotWriter) write(data []byte) error {
 		return nil
 	}
 	if _, err := w.file.WriteAt(data, w.end); err != nil {
-		return w.giveUp(err)
+		return w.abort(err)
 	}
 	w.crc = crc32.Update(w.crc, castagnoli, data)
 	w.end += int64(len(data))
-	if w.unsynced += int64(len(data)); w.unsynced < unsyncedMost {
+	w.unsynced += int64(len(data))
+	if w.unsynced < maxUnsyncedBytes {
 		return nil
 	}
 	w.unsynced = 0
 	if err := w.file.Sync(); err != nil {
-		return w.giveUp(err)
+		return w.abort(err)
 	}
 	return nil
 }
 
-// finish makes the file whole and durable, and only then gives it its name.
+// finish writes the header and publishes the file.
 func (w *snapshotWriter) finish() error {
-	le.PutUint32(w.head[crcAt:], w.crc)
-	_, err := w.file.WriteAt(w.head, 0)
+	le.PutUint32(w.header[crcAt:], w.crc)
+	_, err := w.file.WriteAt(w.header, 0)
 	if err == nil {
 		err = publish(w.fs, w.dir, w.name, w.name, w.file)
 	}
 	if err != nil {
-		return w.giveUp(err)
+		return w.abort(err)
 	}
 	return w.file.Close()
 }
 
-func (w *snapshotWriter) giveUp(err error) error {
-	return giveUp(w.fs, w.name, w.file, named(w.name, err))
+func (w *snapshotWriter) abort(err error) error {
+	return abortTemporary(w.fs, w.name, w.file, withName(w.name, err))
 }
 
-// writeSnapshot makes a snapshot's file at once.
+// writeSnapshot writes and publishes a complete snapshot.
 func writeSnapshot(fsys vfs.FS, dir string, id Identity, sn Snapshot) error {
 	w, err := beginSnapshot(fsys, dir, id, sn)
 	if err == nil {

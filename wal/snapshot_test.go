@@ -16,7 +16,7 @@ func joint(sn Snapshot) Snapshot {
 	return sn
 }
 
-// Both versions open, and each group gets the one that it needs.
+// Both versions can be read, and each membership is written in the version that it needs.
 func TestSnapshotVersions(t *testing.T) {
 	for _, c := range []struct {
 		conf    *raftpb.ConfState
@@ -51,16 +51,16 @@ func TestSnapshotVersions(t *testing.T) {
 	}
 }
 
-// A list that raft adds to its members needs a place in the snapshot.
+// If Raft adds a field to ConfState, the snapshot must store it too.
 func TestConfStateIsComplete(t *testing.T) {
 	if n := (&raftpb.ConfState{}).ProtoReflect().Descriptor().Fields().Len(); n != 5 {
 		t.Errorf("raft's ConfState has %d fields, a snapshot writes 5", n)
 	}
 }
 
-// A server that is alone writes what release 5ce0ff2 reads: these bytes.
+// A single server writes exactly the bytes that release 0.1 reads.
 func TestSnapshotOfOneServerIsAsReleased(t *testing.T) {
-	head := encodeSnapshotHead(testID, Snapshot{Index: 5, Term: 2, Voters: []uint64{7}})
+	head := encodeSnapshotHeader(testID, Snapshot{Index: 5, Term: 2, Voters: []uint64{7}})
 	const want = "444c4d2d736e700a" + "01000000" + "00000000" + "01020300000000000000000000000000" + "0700000000000000" +
 		"0500000000000000" + "0200000000000000" + "01000000" + "00000000" + "0700000000000000"
 	if got := fmt.Sprintf("%x", head); got != want {

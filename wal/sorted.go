@@ -6,5 +6,6 @@ import (
 	"slices"
 )
 
-// sortedKeys is the only way to walk a map here: the simulated disk must see the same operations in the same order in every run.
+// sortedKeys must be used for every iteration over a map in this package, so that the simulated disk
+// sees the same order of operations in every run.
 func sortedKeys[K cmp.Ordered, V any](m map[K]V) []K { return slices.Sorted(maps.Keys(m)) }

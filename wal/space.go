@@ -8,27 +8,24 @@ import (
 	"dlm/wal/vfs"
 )
 
-// ErrFull: the disk has no room for what was asked. Nothing of it counts,
-// everything else stands as it was, and the same call may be repeated when
-// there is room. It never breaks the store.
+// ErrFull means that a call failed for lack of disk space. The call had no effect, and may be
+// repeated when there is space. ErrFull never breaks the store.
 //
-// The room is missing where a file would grow or be made, and on a file system
-// that does not write in place also where it has its bytes: btrfs, ZFS, and any
-// file that shares its blocks with a copy. An error of a sync breaks the store,
-// whatever it says.
+// Space can run out when a file is created or grows. With copy-on-write (btrfs, ZFS, or a file that
+// shares blocks with a copy), an overwrite can fail too. A failed sync always breaks the store,
+// whatever its error code.
 var ErrFull = errors.New("wal: the disk is full")
 
-// Space is the room that is left.
+// Space describes the remaining disk space.
 type Space struct {
-	Free uint64 // bytes, of the file system
-	// Log is how many bytes of frames fit before another segment has to be
-	// made.
+	Free uint64 // bytes available in the file system
+	// Log is the number of bytes of frames that fit before another segment must be allocated.
 	Log int64
-	// Ready: the segment after the active one is made.
+	// Ready reports that the next segment is preallocated.
 	Ready bool
 }
 
-// Space belongs to the file goroutine.
+// Space returns the remaining disk space. Only the file goroutine may call it.
 func (s *Store) Space() (Space, error) {
 	free, err := s.fs.Free(s.dir)
 	if err != nil {
@@ -38,7 +35,7 @@ func (s *Store) Space() (Space, error) {
 	return Space{Free: free, Log: room, Ready: ready}, nil
 }
 
-// Room is Space without a look at the disk, for any goroutine.
+// Room returns Space.Log and Space.Ready without disk access. Any goroutine may call it.
 func (s *Store) Room() (log int64, ready bool) {
 	log = s.room.Load()
 	if next := s.next.Load(); next != nil {
@@ -47,30 +44,27 @@ func (s *Store) Room() (log int64, ready bool) {
 	return log, false
 }
 
-// nextSegment is a file of zeros that is to become the next segment. The
-// file goroutine makes it, and hands it over to the log's.
+// nextSegment is a preallocated, zero-filled file. The file goroutine creates it, and passes it to
+// the log goroutine through Store.next.
 type nextSegment struct {
-	file       vfs.File
-	made, size int64
+	file         vfs.File
+	filled, size int64
 }
 
-// nextName is the temporary name of the segment that is made ahead; its
-// number is not known yet.
+// nextName names the preallocated segment's temporary file, since its number is not known yet.
 const nextName = "next"
 
-// unsyncedMost is how many bytes of one file the file goroutine leaves
-// unsynced, where it has many to write. The log's syncs wait behind them: one
-// takes 0.1 ms alone, at worst 1 ms beside syncs of 256 KiB, and 6 to 11 ms
-// beside those of 4 MiB, which write hardly more a second.
-const unsyncedMost = 256 << 10
+// maxUnsyncedBytes is how much the file goroutine writes to one file between syncs, because the
+// log's syncs queue behind them. A log sync takes 0.1 ms alone, up to 1 ms behind syncs of 256 KiB,
+// and 6 to 11 ms behind syncs of 4 MiB, which have hardly more throughput.
+const maxUnsyncedBytes = 256 << 10
 
-// preparePart is how much of a segment one call of PrepareSegment makes: the
-// file goroutine has other things to do.
-func preparePart(size int64) int64 { return roundUp(min(max(size/16, 16<<10), unsyncedMost)) }
+// preparePart returns the bytes that one call of PrepareSegment writes. Small parts let the file
+// goroutine do other work in between.
+func preparePart(size int64) int64 { return roundUp(min(max(size/16, 16<<10), maxUnsyncedBytes)) }
 
-// PrepareSegment makes a part of the log's next segment, durably, and says
-// whether that is complete; then Append will not have to make it. It belongs
-// to the file goroutine.
+// PrepareSegment durably preallocates one part of the next segment, so that Append does not have to.
+// It reports whether the segment is complete. Only the file goroutine may call it.
 func (s *Store) PrepareSegment() (done bool, err error) {
 	if err := s.usable(); err != nil {
 		return false, err
@@ -87,9 +81,9 @@ func (s *Store) PrepareSegment() (done bool, err error) {
 
 func (s *Store) prepare() (done bool, err error) {
 	name := path.Join(s.dir, nextName)
-	n := s.unfinished
+	n := s.preparing
 	if n == nil {
-		// Half a segment is of no use, and its room may be needed elsewhere.
+		// A partial segment is useless, and takes space that other files may need.
 		if free, err := s.fs.Free(s.dir); err != nil {
 			return false, err
 		} else if free < uint64(s.segmentBytes) {
@@ -100,34 +94,34 @@ func (s *Store) prepare() (done bool, err error) {
 			return false, err
 		}
 		n = &nextSegment{file: f, size: s.segmentBytes}
-		s.unfinished = n
+		s.preparing = n
 	}
-	part := min(preparePart(n.size), n.size-n.made)
-	if err := writeZeros(n.file, n.made, n.made+part); err != nil {
-		s.unfinished = nil
-		return false, giveUp(s.fs, name, n.file, named(name+temporary, err))
+	part := min(preparePart(n.size), n.size-n.filled)
+	if err := writeZeros(n.file, n.filled, n.filled+part); err != nil {
+		s.preparing = nil
+		return false, abortTemporary(s.fs, name, n.file, withName(name+temporary, err))
 	}
 	if err := n.file.Sync(); err != nil {
-		return false, named(name+temporary, err)
+		return false, withName(name+temporary, err)
 	}
-	if n.made += part; n.made < n.size {
+	n.filled += part
+	if n.filled < n.size {
 		return false, nil
 	}
 	if s.next.Load() != nil {
 		panic(broken("a next segment was made, and there is one"))
 	}
-	s.unfinished = nil
+	s.preparing = nil
 	s.next.Store(n)
 	return true, nil
 }
 
-// zeros is only read. A log of small batches needs as many zeros as it has
-// bytes, which would be the most of its garbage.
+// zeros is shared and read-only. Every byte of the log is first written as zero, so allocating these
+// buffers would cause most of the garbage of a log with small batches.
 var zeros [1 << 20]byte
 
-// writeZeros fills a file. The zeros are written, not promised: a sparse or
-// preallocated file would have its map of blocks changed by the syncs that
-// answers wait for.
+// writeZeros fills [from, to) with zeros. A sparse file or fallocate would not do: each append would
+// then change the block map, and slow down the sync that responses wait for.
 func writeZeros(f vfs.File, from, to int64) error {
 	for at := from; at < to; at += int64(len(zeros)) {
 		if _, err := f.WriteAt(zeros[:min(int64(len(zeros)), to-at)], at); err != nil {
@@ -137,8 +131,8 @@ func writeZeros(f vfs.File, from, to int64) error {
 	return nil
 }
 
-// fullError is ErrFull if that is what the file system says.
-func fullError(cause error) error {
+// wrapFull wraps ErrFull around vfs.ErrNoSpace, and returns any other error unchanged.
+func wrapFull(cause error) error {
 	if errors.Is(cause, vfs.ErrNoSpace) && !errors.Is(cause, ErrFull) {
 		return fmt.Errorf("%w: %w", ErrFull, cause)
 	}

@@ -13,28 +13,27 @@ import (
 	"dlm/wal/vfs"
 )
 
-// Store is an open store. Append, Cut and Seal belong to one goroutine, the
-// snapshot and data file calls to one other (or the same); Close comes after
-// both have stopped.
+// Store is an open store. The log goroutine calls Append, Cut and Seal. The file goroutine, which
+// may be the same, makes the calls for snapshots and data files. Call Close after both have stopped.
 type Store struct {
 	fs  vfs.FS
 	dir string
 	id  Identity
 
-	broken    atomic.Pointer[error] // set once, by either side
-	snapIndex atomic.Uint64         // of the durable snapshot; Cut reads it
+	broken    atomic.Pointer[error] // the first fatal error, from either goroutine
+	snapIndex atomic.Uint64         // index of the durable snapshot; both goroutines read it
 
-	segmentBytes int64 // length of a new segment
-	room         atomic.Int64
-	next         atomic.Pointer[nextSegment] // made ahead, for the log to take
-	unfinished   *nextSegment                // of the file goroutine
-	saving       *snapshotWriter             // the same
+	segmentBytes int64                       // length of a new segment
+	room         atomic.Int64                // bytes left for frames in the active segment
+	next         atomic.Pointer[nextSegment] // fully preallocated; the log goroutine takes it
+	preparing    *nextSegment                // being preallocated; file goroutine only
+	saving       *snapshotWriter             // snapshot in progress; file goroutine only
 
 	log   segmentLog
 	files dataFiles
 }
 
-// usable is asked first by every call.
+// usable returns ErrBroken if the store has failed or is closed.
 func (s *Store) usable() error {
 	if cause := s.broken.Load(); cause != nil {
 		return fmt.Errorf("%w by: %w", ErrBroken, *cause)
@@ -42,8 +41,7 @@ func (s *Store) usable() error {
 	return nil
 }
 
-// fail breaks the store and returns its cause. For lack of room nothing is
-// broken.
+// fail marks the store as broken, unless cause is ErrFull. It returns cause.
 func (s *Store) fail(cause error) error {
 	if errors.Is(cause, ErrFull) {
 		return cause
@@ -52,13 +50,13 @@ func (s *Store) fail(cause error) error {
 	return cause
 }
 
-// Close releases the handles. It syncs nothing: what was not acknowledged is
-// not owed. See Seal for an end in order.
+// Close closes all files. It syncs nothing, because all acknowledged data is already durable. For a
+// graceful shutdown, call Seal first.
 func (s *Store) Close() error {
 	closed := errors.New("closed")
 	s.broken.CompareAndSwap(nil, &closed)
 	err := errors.Join(s.log.active.file.Close(), s.files.closeHandles())
-	for _, n := range []*nextSegment{s.next.Load(), s.unfinished} {
+	for _, n := range []*nextSegment{s.next.Load(), s.preparing} {
 		if n != nil {
 			err = errors.Join(err, n.file.Close())
 		}
@@ -74,7 +72,8 @@ func (s *Store) Close() error {
 //	segment-0000000000000001    by number
 //	snapshot-0000000000000001   by index
 //	*.tmp                       unfinished, or next.tmp; removed by Open
-//	restore-unfinished          a restore has not come to its end
+//	start-0000000000000001      the incarnation number (incarnation.go)
+//	restore-unfinished          a restore is in progress or was interrupted (restore.go)
 //	FENCED                      the directory must not vote or serve (fence.go)
 //	set-aside-1/                an earlier store (setaside.go)
 //	files/0000000000000001      by file id
@@ -108,16 +107,16 @@ func parseHex(name, prefix string) (uint64, bool) {
 	return n, err == nil
 }
 
-// listing is what a store's directory holds, each in ascending order.
+// listing holds the contents of a store's directory. Each slice is sorted.
 type listing struct {
 	segments, snapshots []uint64
 	starts              []uint64
 	temporaries         []string
-	restoring           bool // there is the mark of a restore
-	settingAside        bool // there is the mark of SetAside
+	restoring           bool // a restore's marker exists
+	settingAside        bool // SetAside's marker exists
 }
 
-// unfinished is ErrUnfinished or ErrSettingAside if a restore or SetAside has left its mark.
+// unfinished returns ErrUnfinished or ErrSettingAside if a restore or SetAside has left its marker.
 func (l *listing) unfinished(dir string) error {
 	if l.settingAside {
 		return ErrSettingAside
@@ -142,17 +141,17 @@ func list(fsys vfs.FS, dir string) (l listing, err error) {
 			l.starts = append(l.starts, n)
 		} else if strings.HasSuffix(name, temporary) {
 			l.temporaries = append(l.temporaries, name)
-		} else if name == restoreMark {
+		} else if name == restoreMarker {
 			l.restoring = true
-		} else if isSetAsideMark(name) {
+		} else if isSetAsideMarker(name) {
 			l.settingAside = true
 		}
 	}
 	return l, nil
 }
 
-// Exists says whether there is a store in dir: a snapshot with its name. A
-// missing directory holds none. ErrUnfinished, if a restore was broken off.
+// Exists reports whether dir holds a store, that is, a published snapshot. A missing directory is
+// not an error. After an interrupted restore, Exists returns ErrUnfinished.
 func Exists(fsys vfs.FS, dir string) (bool, error) {
 	l, err := list(fsys, dir)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -164,13 +163,13 @@ func Exists(fsys vfs.FS, dir string) (bool, error) {
 	return len(l.snapshots) > 0, err
 }
 
-// Create makes a store in dir, which is missing, empty, or what an
-// interrupted Create has left. The rename of the snapshot is the last step:
-// before it there is no store, after it there is a whole one.
+// Create creates a store in dir, which must be missing, empty, or left by an interrupted Create. The
+// store comes into existence atomically with the last step, the rename of the snapshot.
 func Create(fsys vfs.FS, dir string, id Identity, snap Snapshot) error {
-	blank := snap.Index == 0 && snap.Term == 0 && snap.members() == 0 // of a server that joins others
+	blank := snap.Index == 0 && snap.Term == 0 && snap.members() == 0 // the server is joining a cluster
 	if !blank && (snap.Index == 0 || snap.Term == 0) || snap.members() > maxMembers {
-		return fmt.Errorf("%w: create with a snapshot at index %d, term %d, %d members", ErrUse, snap.Index, snap.Term, snap.members())
+		return fmt.Errorf("%w: create with a snapshot at index %d, term %d, %d members",
+			ErrUse, snap.Index, snap.Term, snap.members())
 	}
 	if err := fsys.MkdirAll(path.Join(dir, filesDir)); err != nil {
 		return err
@@ -181,7 +180,7 @@ func Create(fsys vfs.FS, dir string, id Identity, snap Snapshot) error {
 	return createStore(fsys, dir, id, snap)
 }
 
-// createStore makes the first segment, then the snapshot.
+// createStore creates the first segment, then the snapshot.
 func createStore(fsys vfs.FS, dir string, id Identity, snap Snapshot) error {
 	const number = 1
 	name := segmentName(dir, number)
@@ -189,10 +188,11 @@ func createStore(fsys vfs.FS, dir string, id Identity, snap Snapshot) error {
 	if err != nil {
 		return err
 	}
-	// Open puts the frames of the last segment into one of full length
-	// anyway, so this one is a header only.
+	// This segment needs only a header, because Open replaces the last segment with a full-size
+	// copy.
 	header := segmentHeader{
-		version: formatSegment.version, number: number, first: number, salt: saltOf(id, number), id: id, size: sectorSize,
+		version: formatSegment.version, number: number, first: number,
+		salt: saltOf(id, number), id: id, size: sectorSize,
 		lastIndex: snap.Index, lastTerm: snap.Term,
 		hard: hardState{term: snap.Term, commit: snap.Index},
 	}

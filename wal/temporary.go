@@ -8,24 +8,23 @@ import (
 	"dlm/wal/vfs"
 )
 
-// A file that has to be whole or not there is written under a temporary name:
+// A file that must appear atomically is written under a temporary name:
 //
-//	createTemporary --> write --> publish     it has its name, durably
-//	                        \---> giveUp      the disk is full: nothing has happened
+//	createTemporary --> write --> publish           the file is durable under its final name
+//	                        \---> abortTemporary    a write failed
 //
-// What a crash leaves under such a name counts for nothing; Open removes it.
+// Open ignores and removes the temporary files that a crash leaves.
 
-// createTemporary makes the file that publish renames to name. A leftover
-// from a crash gives way.
+// createTemporary creates the temporary file for name, replacing any leftover from a crash.
 func createTemporary(fsys vfs.FS, name string) (vfs.File, error) {
 	if err := fsys.Remove(name + temporary); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
 	}
 	f, err := fsys.Create(name + temporary)
-	return f, fullError(err)
+	return f, wrapFull(err)
 }
 
-// publish syncs a temporary file, gives it its name and makes that durable.
+// publish syncs f, the temporary file for from, and durably renames it to name.
 func publish(fsys vfs.FS, dir, from, name string, f vfs.File) error {
 	if err := f.Sync(); err != nil {
 		return err
@@ -36,9 +35,9 @@ func publish(fsys vfs.FS, dir, from, name string, f vfs.File) error {
 	return fsys.SyncDir(dir)
 }
 
-// giveUp closes a temporary file that could not be finished. If the disk is
-// full it removes the file, and nothing has happened.
-func giveUp(fsys vfs.FS, name string, f vfs.File, cause error) error {
+// abortTemporary closes a temporary file after a failure. If the cause is a full disk, it also
+// removes the file and returns ErrFull, so the operation has had no effect.
+func abortTemporary(fsys vfs.FS, name string, f vfs.File, cause error) error {
 	err := f.Close()
 	if !errors.Is(cause, vfs.ErrNoSpace) {
 		return errors.Join(cause, err)
@@ -49,5 +48,5 @@ func giveUp(fsys vfs.FS, name string, f vfs.File, cause error) error {
 	if err != nil {
 		return errors.Join(fmt.Errorf("discarding %s: %w", name+temporary, err), cause)
 	}
-	return fullError(cause)
+	return wrapFull(cause)
 }

@@ -148,8 +148,8 @@ func TestVersion1Opens(t *testing.T) {
 	}
 }
 
-// What version 1 wrote lies in sectors that a write beside it may spoil: so nothing is written there. The power fails after each
-// change of the first run on such a store, whose last file may have a sector that is to be repaired.
+// Version 1 data shares sectors, so the store must not write next to it. The power fails after each
+// disk operation of the first run on such a store, whose last file may need a sector repaired.
 func TestVersion1SurvivesItsUpgrade(t *testing.T) {
 	changes := 0
 	for n := 0; ; n++ {
@@ -186,14 +186,15 @@ func TestVersion1SurvivesItsUpgrade(t *testing.T) {
 	}
 }
 
-// Another version is told apart from damage, also by a program that knows version 1 only: the checksum covers the same bytes.
-func TestNewerVersionIsNoDamage(t *testing.T) {
+// Even a program that knows only version 1 can tell a newer version from corruption, because the
+// checksum covers the same bytes.
+func TestNewerVersionIsNotCorruption(t *testing.T) {
 	w := started(t)
 	mustAppend(t, w, Batch{Entries: []*raftpb.Entry{entry(2, 1, "x")}})
 	name := names(t, w, segmentPrefix)[0]
-	head := w.disk.Bytes(name)[:oldSector]
+	head := w.disk.Bytes(name)[:sectorSizeV1]
 	if got := headerCRC(head); got != le.Uint32(head[crcAt:]) {
-		t.Errorf("the checksum of the first %d bytes is %08x, the header has %08x", oldSector, got, le.Uint32(head[crcAt:]))
+		t.Errorf("the checksum of the first %d bytes is %08x, the header has %08x", sectorSizeV1, got, le.Uint32(head[crcAt:]))
 	}
 	le.PutUint32(head[8:], formatSegment.version+1)
 	putHeaderCRC(head)

@@ -7,14 +7,14 @@ import (
 // windowBytes is how much of a file a window reads ahead.
 const windowBytes = 1 << 20
 
-// window shows a file piece by piece: a segment is mostly larger than what it holds, and a restart should need no more memory than
-// the run before it. Whoever moves on gets the next bytes in the memory of the last ones.
+// window reads a file through one reusable buffer. A segment is usually much larger than its
+// entries, and recovery should need no more memory than the run before it.
 type window struct {
-	f    vfs.File // nil: all of it is in b
+	f    vfs.File // nil if b holds the whole file
 	size int64
-	at   int64 // of b
+	at   int64 // file offset of b
 	b    []byte
-	err  error // of the first read that failed; from then on nothing is there
+	err  error // the first read error; once it is set, view returns nil
 }
 
 func openWindow(fsys vfs.FS, name string) (*window, error) {
@@ -30,7 +30,8 @@ func openWindow(fsys vfs.FS, name string) (*window, error) {
 	return &window{f: f, size: size}, nil
 }
 
-// view returns up to n bytes from an offset on, fewer at the end of the file. They are good until the next call.
+// view returns n bytes at offset, or fewer at the end of the file. They are valid until the next
+// call.
 func (w *window) view(offset, n int64) []byte {
 	n = min(n, w.size-offset)
 	if n <= 0 || w.err != nil {
@@ -42,15 +43,16 @@ func (w *window) view(offset, n int64) []byte {
 			w.b = make([]byte, size)
 		}
 		w.at, w.b = offset, w.b[:size]
-		if w.err = readFull(w.f, w.b, offset); w.err != nil {
+		w.err = readFull(w.f, w.b, offset)
+		if w.err != nil {
 			return nil
 		}
 	}
 	return w.b[offset-w.at:][:n]
 }
 
-// lastByte is the offset after the last byte from there on that is not zero.
-func (w *window) lastByte(from int64) int64 {
+// nonzeroEnd returns the offset after the file's last nonzero byte, but at least from.
+func (w *window) nonzeroEnd(from int64) int64 {
 	last := from
 	for at := from; at < w.size && w.err == nil; at += windowBytes {
 		b := w.view(at, windowBytes)

@@ -7,7 +7,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 )
 
-// A segment is read by the piece. Frames lie across the ends of pieces, and may be larger than one.
+// Frames may cross the end of the read window, or be larger than the window.
 func TestSegmentsLargerThanAWindow(t *testing.T) {
 	w := started(t)
 	open := func() *Recovered {

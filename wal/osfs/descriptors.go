@@ -7,34 +7,34 @@ import (
 )
 
 const (
-	// firstPause is how long who has got no descriptor waits before the second try; each further pause is twice as long.
-	firstPause = time.Millisecond
-	lastPause  = 250 * time.Millisecond
-	// tellAfter is how long it takes until somebody hears of it, and hears of it again.
-	tellAfter = 10 * time.Second
+	// The pause between attempts to get a file descriptor doubles from minBackoff up to maxBackoff.
+	minBackoff = time.Millisecond
+	maxBackoff = 250 * time.Millisecond
+	// reportInterval is the time between calls of onWait during one wait.
+	reportInterval = 10 * time.Second
 )
 
-// patiently repeats open while the process, or the machine, has as many files open as it may. That passes, while a store whose file
-// could not be opened has to stop: nobody else may find out what the disk holds.
-func (f osFS) patiently(open func() error) error {
-	pause := firstPause
+// retryOpen repeats open while the process or the machine is out of file descriptors. The shortage
+// is temporary, whereas a failed open would break the store and stop the server.
+func (f osFS) retryOpen(open func() error) error {
+	pause := minBackoff
 	var waited time.Duration
 	for {
 		err := open()
-		if !noDescriptor(err) {
+		if !outOfDescriptors(err) {
 			return err
 		}
-		if f.waits != nil && (waited == 0 || waited >= tellAfter) {
-			f.waits(err)
+		if f.onWait != nil && (waited == 0 || waited >= reportInterval) {
+			f.onWait(err)
 			waited = 0
 		}
 		time.Sleep(pause)
 		waited += pause
-		pause = min(2*pause, lastPause)
+		pause = min(2*pause, maxBackoff)
 	}
 }
 
-// noDescriptor says whether only a descriptor was missing.
-func noDescriptor(err error) bool {
+// outOfDescriptors reports whether err means that too many files are open.
+func outOfDescriptors(err error) bool {
 	return errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE)
 }

@@ -11,19 +11,20 @@ import (
 )
 
 const (
-	// directAlign is what the memory of a direct write begins on: no disk asks for more.
+	// directAlign is the memory alignment for direct writes. No disk requires more.
 	directAlign = 4096
-	// directMost bounds the buffer, in bytes. Larger writes go through the page cache.
-	directMost = 1 << 20
+	// maxDirectBytes bounds the buffer, in bytes. Larger writes go through the page cache.
+	maxDirectBytes = 1 << 20
 )
 
-// directWriter writes past the page cache (O_DIRECT) and returns when the bytes are durable (O_DSYNC): into sectors that exist that is one
-// command to the disk where it knows forced unit access. A write through the cache and fdatasync are two, the second for all
-// that the disk's own cache holds; measured on ext4 and a virtual disk, a fifth of the time more. The zero value is ready.
+// directWriter bypasses the page cache (O_DIRECT) and returns when the bytes are durable (O_DSYNC).
+// On a disk with forced unit access, overwriting allocated sectors this way takes one command. A
+// buffered write with fdatasync takes two, and the second flushes the disk's whole cache; on ext4
+// and a virtual disk, that took 20% longer. The zero value is ready to use.
 type directWriter struct {
-	state directState
-	fd    int    // while open
-	room  []byte // aligned
+	state  directState
+	fd     int    // valid in state directOpen
+	buffer []byte // aligned to directAlign
 }
 
 type directState int
@@ -31,12 +32,14 @@ type directState int
 const (
 	directUntried directState = iota
 	directOpen
-	directNot // the file system does not know it, or the disk's sectors are larger than ours
+	directDisabled // closed, unsupported by the file system, or the disk's sectors exceed vfs.SectorSize
 )
 
-// write says false, with nothing done or with a part of it, if the caller has to write in another way.
+// write attempts a direct write. If it returns false without an error, the caller must repeat the
+// whole write through the page cache; a part of p may have been written.
 func (d *directWriter) write(f *os.File, p []byte, off int64) (done bool, err error) {
-	if len(p)%vfs.SectorSize != 0 || off%vfs.SectorSize != 0 || len(p) > directMost || len(p) == 0 || !d.ready(f) {
+	wholeSectors := len(p) > 0 && len(p)%vfs.SectorSize == 0 && off%vfs.SectorSize == 0
+	if !wholeSectors || len(p) > maxDirectBytes || !d.ready(f) {
 		return false, nil
 	}
 	b := d.aligned(len(p))
@@ -50,44 +53,46 @@ func (d *directWriter) write(f *os.File, p []byte, off int64) (done bool, err er
 	}
 	switch {
 	case errors.Is(err, syscall.EINVAL) || errors.Is(err, syscall.EOPNOTSUPP):
-		d.state = directNot
-		return false, d.shut()
+		d.state = directDisabled
+		return false, d.closeFD()
 	case err != nil:
 		return false, os.NewSyscallError("pwrite", err)
 	}
 	return n == len(p), nil
 }
 
-// ready opens the file once more, by its descriptor: it may have another name by now.
+// ready reports whether direct writes are possible. On first use it reopens the file, by descriptor
+// because the file may have been renamed.
 func (d *directWriter) ready(f *os.File) bool {
 	if d.state == directUntried {
-		fd, err := syscall.Open(fmt.Sprintf("/proc/self/fd/%d", f.Fd()), syscall.O_WRONLY|syscall.O_DIRECT|syscall.O_DSYNC|syscall.O_CLOEXEC, 0)
+		const flags = syscall.O_WRONLY | syscall.O_DIRECT | syscall.O_DSYNC | syscall.O_CLOEXEC
+		fd, err := syscall.Open(fmt.Sprintf("/proc/self/fd/%d", f.Fd()), flags, 0)
 		switch {
 		case err == nil:
 			d.state, d.fd = directOpen, fd
-		case !noDescriptor(err): // else the next write tries again
-			d.state = directNot
+		case !outOfDescriptors(err): // after a shortage of descriptors, the next write tries again
+			d.state = directDisabled
 		}
 	}
 	return d.state == directOpen
 }
 
-// aligned is room for so many bytes.
+// aligned returns an aligned buffer of n bytes, which the next call reuses.
 func (d *directWriter) aligned(n int) []byte {
-	if n > len(d.room) {
-		b := make([]byte, max(n, min(2*len(d.room), directMost))+directAlign)
+	if n > len(d.buffer) {
+		b := make([]byte, max(n, min(2*len(d.buffer), maxDirectBytes))+directAlign)
 		skip := int(-uintptr(unsafe.Pointer(&b[0])) % directAlign)
-		d.room = b[skip : len(b)-directAlign+skip]
+		d.buffer = b[skip : len(b)-directAlign+skip]
 	}
-	return d.room[:n]
+	return d.buffer[:n]
 }
 
 func (d *directWriter) close() error {
 	if d.state != directOpen {
 		return nil
 	}
-	d.state = directNot
-	return d.shut()
+	d.state = directDisabled
+	return d.closeFD()
 }
 
-func (d *directWriter) shut() error { return os.NewSyscallError("close", syscall.Close(d.fd)) }
+func (d *directWriter) closeFD() error { return os.NewSyscallError("close", syscall.Close(d.fd)) }

@@ -12,7 +12,7 @@ import (
 
 func sectors(n int, fill byte) []byte { return bytes.Repeat([]byte{fill}, n*vfs.SectorSize) }
 
-// Through the page cache or past it, what was written is there, and what lies around it stays.
+// Both buffered and direct writes store their data and leave adjacent bytes unchanged.
 func TestWriteSynced(t *testing.T) {
 	dir := t.TempDir()
 	made, err := New().Create(filepath.Join(dir, "a"))
@@ -41,9 +41,9 @@ func TestWriteSynced(t *testing.T) {
 		{40, 0, sectors(3, 'c')},
 		{50, 7, []byte("not whole sectors")},
 		{51, 0, []byte("nor this")},
-		{63, 0, sectors(4, 'd')},                         // past the end
-		{70, 0, sectors(directMost/vfs.SectorSize, 'e')}, // as large as may be
-		{70, 0, sectors(directMost/vfs.SectorSize+1, 'f')},
+		{63, 0, sectors(4, 'd')},                             // past the end
+		{70, 0, sectors(maxDirectBytes/vfs.SectorSize, 'e')}, // as large as may be
+		{70, 0, sectors(maxDirectBytes/vfs.SectorSize+1, 'f')},
 	} {
 		off := w.sector*vfs.SectorSize + w.skip
 		if err := f.WriteSynced(w.data, int64(off)); err != nil {
@@ -74,8 +74,9 @@ func TestWriteSynced(t *testing.T) {
 	}
 }
 
-// A file system in memory need not know direct writes, and a file that cannot be written to says so.
-func TestWriteSyncedElsewhere(t *testing.T) {
+// WriteSynced works on an in-memory file system, which may lack direct I/O, and fails on a read-only
+// file.
+func TestWriteSyncedWithoutDirectIO(t *testing.T) {
 	dir, err := os.MkdirTemp("/dev/shm", "osfs")
 	if err != nil {
 		t.Skip("SKIPPED: no file system in memory: ", err)

@@ -9,7 +9,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// statfs asks the system about the file system of dir.
+// statfs returns the statistics of dir's file system.
 func statfs(dir string) (st syscall.Statfs_t, err error) {
 	for {
 		err = syscall.Statfs(dir, &st)
@@ -28,8 +28,8 @@ func (osFS) Free(dir string) (uint64, error) {
 	return freeOf(&st), err
 }
 
-// freeOf is what is left for users other than root. A file system that has no blocks at all has no size to tell of (tmpfs with size=0,
-// some of the network and of FUSE): there is as much room as its next write finds.
+// freeOf returns the bytes available to users other than root. A file system that reports no blocks
+// (tmpfs with size=0, some network and FUSE file systems) counts as unlimited.
 func freeOf(st *syscall.Statfs_t) uint64 {
 	if st.Blocks == 0 {
 		return math.MaxInt64
@@ -37,7 +37,8 @@ func freeOf(st *syscall.Statfs_t) uint64 {
 	return st.Bavail * uint64(st.Frsize)
 }
 
-// Hazard says what speaks against keeping a data directory on the file system of dir, "" if nothing is known.
+// Hazard returns the reason why dir's file system is unsafe for a data directory, or "" if none is
+// known.
 func Hazard(dir string) (string, error) {
 	st, err := statfs(dir)
 	return hazardOf(&st), err
@@ -64,5 +65,7 @@ func hazardOf(st *syscall.Statfs_t) string {
 	default:
 		return ""
 	}
-	return fmt.Sprintf("it is on %s, which can silently lose the directory lock, so two servers could grant the same locks; use a local disk, or a network block device attached to one machine", kind)
+	return fmt.Sprintf("it is on %s, which can silently lose the directory lock, "+
+		"so two servers could grant the same locks; "+
+		"use a local disk, or a network block device attached to one machine", kind)
 }

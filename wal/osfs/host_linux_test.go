@@ -53,7 +53,7 @@ func TestHazards(t *testing.T) {
 	}
 }
 
-// A process that has as many files open as it may waits, and goes on when one is closed. No other test of the package runs meanwhile.
+// At the descriptor limit, an open waits until a file is closed. This test must not run in parallel.
 func TestWaitsForADescriptor(t *testing.T) {
 	dir := t.TempDir()
 	there := filepath.Join(dir, "there")

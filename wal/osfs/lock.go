@@ -9,49 +9,49 @@ import (
 	"strings"
 )
 
-// Lock takes the directory for this process, until unlock or the end of the
-// process. If another one has it the error is ErrLocked and names it.
+// Lock locks the directory exclusively, until unlock is called or the process exits. If another
+// process holds the lock, the error wraps ErrLocked and names that process.
 func Lock(dir string) (unlock func() error, err error) {
 	name := filepath.Join(dir, LockName)
 	f, err := os.OpenFile(name, os.O_RDWR|os.O_CREATE, 0o600)
 	if err != nil {
-		return nil, denied(err)
+		return nil, explainDenied(err)
 	}
 	if err := lockFile(f, true); err != nil {
-		return nil, errors.Join(heldBy(f, dir, err), f.Close())
+		return nil, errors.Join(lockError(f, dir, err), f.Close())
 	}
-	// The process id is for the reader of the error above, and for whoever has to end the process (the README does).
+	// The process ID appears in the error above. Scripts also use it to stop the server.
 	if err := errors.Join(f.Truncate(0), writePID(f)); err != nil {
 		return nil, errors.Join(err, f.Close())
 	}
 	return unlocker(f), nil
 }
 
-// LockToRead keeps servers off the directory until unlock, and changes nothing in it. Several may read at the same time. If
-// a server has it the error is ErrLocked and names it.
+// LockToRead takes a shared lock, which keeps servers out of the directory until unlock is called.
+// It writes nothing. If a server holds the lock, the error wraps ErrLocked and names its process.
 func LockToRead(dir string) (unlock func() error, err error) {
 	name := filepath.Join(dir, LockName)
 	f, err := os.Open(name)
 	if errors.Is(err, os.ErrNotExist) {
-		return func() error { return nil }, nil // no server was ever here
+		return func() error { return nil }, nil // no server has used the directory
 	}
 	if err != nil {
-		return nil, denied(err)
+		return nil, explainDenied(err)
 	}
 	if err := lockFile(f, false); err != nil {
-		return nil, errors.Join(heldBy(f, dir, err), f.Close())
+		return nil, errors.Join(lockError(f, dir, err), f.Close())
 	}
 	return unlocker(f), nil
 }
 
-// unlocker does not leave it to the close: a child of this process that was forked and has not executed its program yet has
-// the file open too, and the lock would last until then.
+// unlocker returns a function that unlocks f and closes it. Closing alone is not enough: a forked
+// child shares the descriptor, and would keep the lock until it calls exec.
 func unlocker(f *os.File) func() error {
 	return func() error { return errors.Join(unlockFile(f), f.Close()) }
 }
 
-// heldBy puts into words why the lock could not be had.
-func heldBy(f *os.File, dir string, err error) error {
+// lockError explains why lockFile failed.
+func lockError(f *os.File, dir string, err error) error {
 	if !errors.Is(err, errHeld) {
 		return fmt.Errorf("osfs: lock %s: %w", f.Name(), err)
 	}

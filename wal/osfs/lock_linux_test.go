@@ -9,7 +9,8 @@ import (
 	"testing"
 )
 
-// A copy of the descriptor, as a forked child has one until it executes its program, does not keep the directory locked.
+// A duplicate descriptor, such as a forked child holds until exec, does not keep the directory
+// locked.
 func TestUnlockDoesNotWaitForAChild(t *testing.T) {
 	dir := t.TempDir()
 	unlock, err := Lock(dir)

@@ -19,28 +19,28 @@ import (
 	"dlm/wal/vfs"
 )
 
-// ErrLocked says that another process uses the directory; the error that
-// wraps it names the directory and, if it is known, the process.
+// ErrLocked means that another process uses the directory. The error that wraps it names the
+// directory and, if known, the process.
 var ErrLocked = errors.New("osfs: directory is in use")
 
-// LockName is the file by which Lock takes a directory. It stays: removing it
-// would let a process lock the removed file and another one lock its successor.
+// LockName is the name of the lock file. It is never removed: one process could then lock the
+// removed file while another locks its replacement.
 const LockName = "LOCK"
 
 type osFS struct {
-	waits func(cause error)
-	owner Owner
+	onWait func(cause error)
+	owner  Owner
 }
 
 // New returns the file system of this machine.
 func New() vfs.FS { return osFS{} }
 
-// NewTelling is New; waits is told when something begins to wait for a
-// descriptor, and every ten seconds until it has one.
-func NewTelling(waits func(cause error)) vfs.FS { return osFS{waits: waits} }
+// NewTelling is like New, but calls onWait when an operation starts to wait for a file descriptor,
+// and every ten seconds until it gets one.
+func NewTelling(onWait func(cause error)) vfs.FS { return osFS{onWait: onWait} }
 
-// MkdirAll also syncs the parent of each directory that it makes, so that
-// none of them is lost with what is stored in it.
+// MkdirAll also syncs the parent of each directory that it creates, so that a power failure cannot
+// lose the directory and its contents.
 func (f osFS) MkdirAll(dir string) error {
 	dir = filepath.Clean(dir)
 	info, err := os.Stat(dir)
@@ -50,7 +50,7 @@ func (f osFS) MkdirAll(dir string) error {
 	case err == nil:
 		return fmt.Errorf("osfs: cannot create directory %s: a file with that name exists", dir)
 	case !errors.Is(err, os.ErrNotExist):
-		return denied(err)
+		return explainDenied(err)
 	}
 	parent := filepath.Dir(dir)
 	if parent != dir {
@@ -63,7 +63,7 @@ func (f osFS) MkdirAll(dir string) error {
 			return err
 		}
 	} else if !errors.Is(err, os.ErrExist) {
-		return denied(noSpace(err))
+		return explainDenied(wrapNoSpace(err))
 	}
 	return f.SyncDir(parent)
 }
@@ -76,16 +76,16 @@ func (f osFS) Open(name string) (vfs.File, error) { return f.open(name, os.O_RDW
 
 func (osFS) Remove(name string) error { return remove(name) }
 
-func (osFS) Rename(from, to string) error { return noSpace(rename(from, to)) }
+func (osFS) Rename(from, to string) error { return wrapNoSpace(rename(from, to)) }
 
 func (f osFS) List(dir string) (names []string, err error) {
 	var entries []os.DirEntry
-	err = f.patiently(func() (err error) {
+	err = f.retryOpen(func() (err error) {
 		entries, err = os.ReadDir(dir)
 		return err
 	})
 	if err != nil {
-		return nil, denied(err)
+		return nil, explainDenied(err)
 	}
 	names = make([]string, len(entries))
 	for i, e := range entries {
@@ -97,7 +97,7 @@ func (f osFS) List(dir string) (names []string, err error) {
 
 func (f osFS) SyncDir(dir string) error {
 	var d *os.File
-	err := f.patiently(func() (err error) {
+	err := f.retryOpen(func() (err error) {
 		d, err = openToSync(dir)
 		return err
 	})
@@ -115,12 +115,12 @@ type file struct {
 
 func (f osFS) open(name string, flag int) (vfs.File, error) {
 	var o *os.File
-	err := f.patiently(func() (err error) {
+	err := f.retryOpen(func() (err error) {
 		o, err = openFile(name, flag)
 		return err
 	})
 	if err != nil {
-		return nil, denied(noSpace(err))
+		return nil, explainDenied(wrapNoSpace(err))
 	}
 	if flag&os.O_EXCL != 0 {
 		if err := f.owner.giveNew(name, o.Chown); err != nil {
@@ -132,18 +132,18 @@ func (f osFS) open(name string, flag int) (vfs.File, error) {
 
 func (f *file) WriteAt(p []byte, off int64) (int, error) {
 	n, err := f.File.WriteAt(p, off)
-	return n, noSpace(withoutName(err))
+	return n, wrapNoSpace(withoutName(err))
 }
 
-func (f *file) Truncate(size int64) error { return noSpace(withoutName(f.File.Truncate(size))) }
+func (f *file) Truncate(size int64) error { return wrapNoSpace(withoutName(f.File.Truncate(size))) }
 
 func (f *file) Sync() error { return syncData(f.File) }
 
-// WriteSynced goes past the page cache where that is possible.
+// WriteSynced bypasses the page cache where possible.
 func (f *file) WriteSynced(p []byte, off int64) error {
-	if f.writable { // it is opened once more for that
+	if f.writable { // a direct write would reopen even a read-only file for writing
 		if done, err := f.direct.write(f.File, p, off); done || err != nil {
-			return noSpace(err)
+			return wrapNoSpace(err)
 		}
 	}
 	if _, err := f.WriteAt(p, off); err != nil {
@@ -154,8 +154,8 @@ func (f *file) WriteSynced(p []byte, off int64) error {
 
 func (f *file) Close() error { return errors.Join(f.File.Close(), f.direct.close()) }
 
-// withoutName leaves the name out of an error: it is the one of the time when
-// the file was opened, and only the caller knows what it is called now.
+// withoutName strips the file name from an error. The file may have been renamed since it was
+// opened, and only the caller knows its current name.
 func withoutName(err error) error {
 	var p *os.PathError
 	if errors.As(err, &p) {

@@ -17,7 +17,7 @@ const LostAndFound = "lost+found"
 const SiteName = "SITE"
 
 // Owner is the user for whom an offline command creates files. An operator is often root, and the
-// server is not. Each file changes hands as it is created, so a command that fails or is killed
+// server is not. Each file gets its owner as it is created, so a command that fails or is killed
 // later leaves nothing that the server cannot open. The zero value is this process's user.
 type Owner struct{ uid, gid int }
 
@@ -26,14 +26,15 @@ type Owner struct{ uid, gid int }
 // or missing directory, it is the owner of the nearest directory that exists, unless everybody may
 // write there.
 func OwnerOf(dir string) Owner {
-	entries, _ := os.ReadDir(dir) // whoever uses dir next reports the error
+	entries, _ := os.ReadDir(dir) // the next use of dir reports the error
 	empty := true
 	for _, e := range entries {
 		info, err := e.Info()
 		if err != nil || e.Name() == LockName || e.Name() == LostAndFound {
 			continue
 		}
-		if empty = false; ownerOf(info) > 0 {
+		empty = false
+		if ownerOf(info) > 0 {
 			return otherOwner(info)
 		}
 	}
@@ -52,7 +53,8 @@ func OwnerOf(dir string) Owner {
 	return otherOwner(info)
 }
 
-// otherOwner is the zero Owner for our own files and for root's, who can open any file.
+// otherOwner returns a file's owner. It returns the zero Owner for this process's user, and for
+// root, who can open any file.
 func otherOwner(info fs.FileInfo) Owner {
 	uid, gid := idsOf(info)
 	if uid <= 0 || uid == os.Geteuid() {
@@ -61,10 +63,10 @@ func otherOwner(info fs.FileInfo) Owner {
 	return Owner{uid, gid}
 }
 
-// FS is [New], and gives what it creates to the owner.
+// FS is like [New], but new files and directories belong to o.
 func (o Owner) FS() vfs.FS { return osFS{owner: o} }
 
-// Lock is the function [Lock], and gives a new lock file to the owner.
+// Lock is like the function [Lock], but a new lock file belongs to o.
 func (o Owner) Lock(dir string) (unlock func() error, err error) {
 	f, err := o.FS().Create(filepath.Join(dir, LockName))
 	if err == nil {
@@ -76,12 +78,12 @@ func (o Owner) Lock(dir string) (unlock func() error, err error) {
 	return Lock(dir)
 }
 
-// Give hands over a directory, without its contents.
+// Give makes o the owner of a directory, but not of its contents.
 func (o Owner) Give(dir string) error {
 	return o.give(dir, func(uid, gid int) error { return os.Chown(dir, uid, gid) })
 }
 
-// giveNew hands over what was just created, or removes it again.
+// giveNew makes o the owner of a new file or directory, and removes it if that fails.
 func (o Owner) giveNew(name string, chown func(uid, gid int) error) error {
 	if err := o.give(name, chown); err != nil {
 		return errors.Join(err, os.Remove(name))

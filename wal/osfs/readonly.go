@@ -7,8 +7,8 @@ import (
 	"dlm/wal/vfs"
 )
 
-// ReadOnly returns the file system of this machine, without any way to change it: whatever would fails with
-// fs.ErrPermission.
+// ReadOnly returns a read-only view of this machine's file system. Calls that would change it fail
+// with fs.ErrPermission.
 func ReadOnly() vfs.FS { return readOnlyFS{} }
 
 type readOnlyFS struct{ osFS }

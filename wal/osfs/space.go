@@ -6,10 +6,9 @@ import (
 	"dlm/wal/vfs"
 )
 
-// noSpace marks the errors of a full file system, of a quota that is used up,
-// or of a file that may not be larger (ulimit -f, or the file system's own
-// limit), for whoever does not know this system's error numbers.
-func noSpace(err error) error {
+// wrapNoSpace wraps vfs.ErrNoSpace around the system's errors for a full file system, an exhausted
+// quota and a file size limit (ulimit -f, or the file system's own).
+func wrapNoSpace(err error) error {
 	if isFull(err) {
 		return fmt.Errorf("%w: %w", vfs.ErrNoSpace, err)
 	}

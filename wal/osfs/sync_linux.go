@@ -6,9 +6,9 @@ import (
 	"syscall"
 )
 
-// syncData uses fdatasync: it writes the bytes and whatever is needed to read
-// them back (the length among it) and leaves the times alone, which would
-// cost a commit of the journal for each batch in a zero-filled segment.
+// syncData uses fdatasync, which writes the data and the metadata needed to read it, such as the
+// length. It skips timestamps, which would cost a journal commit for each batch in a zero-filled
+// segment.
 func syncData(f *os.File) error {
 	for {
 		err := syscall.Fdatasync(int(f.Fd()))

@@ -31,7 +31,7 @@ func unlockFile(f *os.File) error {
 // that on Windows, but the methods of os.Root ask for POSIX semantics.
 
 func openFile(name string, flag int) (f *os.File, err error) {
-	err = beside(name, func(dir *os.Root, base string) (err error) {
+	err = inParentDir(name, func(dir *os.Root, base string) (err error) {
 		f, err = dir.OpenFile(base, flag, 0o600)
 		return err
 	})
@@ -42,13 +42,13 @@ func rename(from, to string) error {
 	if filepath.Dir(from) != filepath.Dir(to) { // only a closed store is moved elsewhere
 		return os.Rename(from, to)
 	}
-	return beside(from, func(dir *os.Root, base string) error { return dir.Rename(base, filepath.Base(to)) })
+	return inParentDir(from, func(dir *os.Root, base string) error { return dir.Rename(base, filepath.Base(to)) })
 }
 
-func remove(name string) error { return beside(name, (*os.Root).Remove) }
+func remove(name string) error { return inParentDir(name, (*os.Root).Remove) }
 
-// beside calls do with the directory and the last element of name.
-func beside(name string, do func(dir *os.Root, base string) error) error {
+// inParentDir calls do with the directory and the last element of name.
+func inParentDir(name string, do func(dir *os.Root, base string) error) error {
 	dir, err := os.OpenRoot(filepath.Dir(name))
 	if err != nil {
 		return err

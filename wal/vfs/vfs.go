@@ -26,21 +26,19 @@ package vfs
 
 import "errors"
 
-// ErrNoSpace says that the file system is full or a quota used up. Create,
-// WriteAt, Truncate, Rename and MkdirAll wrap it. A part of a write may have
-// taken place; of the others nothing has. A Sync never says so: one that fails
-// for lack of room is a failed sync.
+// ErrNoSpace means that the file system is full or a quota is exhausted. Create, WriteAt, Truncate,
+// Rename and MkdirAll wrap it. A write may have been partly performed; the other calls have had no
+// effect. Sync never returns it: a sync that runs out of space is a failed sync like any other.
 var ErrNoSpace = errors.New("vfs: no space left")
 
-// SectorSize is the unit, in bytes, in which a power cut does damage: the
-// physical sector of most drives. They may take writes of 512 bytes, for which
-// they read, change and write back the whole; what must survive a write beside
-// it lies in another one.
+// SectorSize is the unit, in bytes, that a power failure can corrupt: the physical sector of most
+// drives. Such drives may accept writes of 512 bytes, but rewrite the whole sector for them. Data
+// that must survive a write therefore has to be in a different sector.
 const SectorSize = 4096
 
 // FS is a tree of directories and files. Names are slash-separated paths.
 type FS interface {
-	// MkdirAll makes dir and the missing directories above it, durably.
+	// MkdirAll durably creates dir and its missing parents.
 	MkdirAll(dir string) error
 	// Create makes a new, empty file. If the name exists the error is
 	// fs.ErrExist.
@@ -50,32 +48,34 @@ type FS interface {
 	Open(name string) (File, error)
 	// Remove removes a file. If there is none the error is fs.ErrNotExist.
 	Remove(name string) error
-	// Rename gives a file another name in one step; a file that had it is
-	// replaced. A move between directories is durable after SyncDir of both.
+	// Rename renames a file atomically, replacing any file with the new name. A move between
+	// directories is durable after SyncDir of both.
 	Rename(from, to string) error
 	// List returns the names (without dir) of the files and directories in
 	// dir, sorted. If there is no dir the error is fs.ErrNotExist.
 	List(dir string) ([]string, error)
 	// SyncDir makes the names in dir durable.
 	SyncDir(dir string) error
-	// Free returns how many bytes the file system of dir has room for, about.
+	// Free returns the approximate number of bytes available in dir's file system.
 	Free(dir string) (uint64, error)
 }
 
-// SyncAll is Sync of each file, until one fails, or of all at once if the file system knows how: then they share what a sync costs. The
-// outcomes are those of the files in order; what has none was not tried.
+// SyncAll syncs the files and returns their results in order. If the file system has its own
+// SyncAll, the files share the cost of a sync. Otherwise they are synced one by one until the first
+// failure, and the remaining files have no result.
 func SyncAll(fs FS, files []File) []error {
-	if together, ok := fs.(interface{ SyncAll([]File) []error }); ok {
-		return together.SyncAll(files)
+	if concurrent, ok := fs.(interface{ SyncAll([]File) []error }); ok {
+		return concurrent.SyncAll(files)
 	}
-	var done []error
+	var results []error
 	for _, f := range files {
 		err := f.Sync()
-		if done = append(done, err); err != nil {
+		results = append(results, err)
+		if err != nil {
 			break
 		}
 	}
-	return done
+	return results
 }
 
 // File is an open file. One goroutine at a time uses it.
@@ -86,8 +86,8 @@ type File interface {
 	WriteAt(p []byte, off int64) (int, error)
 	// Sync makes bytes and length durable.
 	Sync() error
-	// WriteSynced is WriteAt that makes what it writes durable: these bytes, and the length if they are past the end. Of what
-	// was written before it and not synced it says nothing. It fails as either of the two does.
+	// WriteSynced writes p and makes it durable, along with the length if the file grows. It
+	// guarantees nothing about earlier unsynced writes. It can fail like WriteAt or like Sync.
 	WriteSynced(p []byte, off int64) error
 	// Truncate changes the length; new bytes are zero.
 	Truncate(size int64) error

@@ -55,9 +55,9 @@ func (f meddledFile) WriteAt(p []byte, off int64) (int, error) {
 
 func (f meddledFile) Sync() error { f.m.between(); return f.File.Sync() }
 
-// TestSidesInterleave lets the file goroutine work between any two operations of the log's: it makes segments ahead, also
-// while the log takes one, and saves snapshots.
-func TestSidesInterleave(t *testing.T) {
+// The file goroutine preallocates segments and saves snapshots between any two disk operations of
+// the log goroutine, including during rotation.
+func TestLogAndFileGoroutinesInterleave(t *testing.T) {
 	for seed := range uint64(40) {
 		w := newWorld(seed, seed)
 		m := &meddler{FS: w.disk.FS()}

@@ -23,9 +23,10 @@ func roomy(t *testing.T) *world {
 	return w
 }
 
-// The log has the batches x, B and z, each frame in a sector of its own. B is written twice, as B and b. Some frames are damaged: then
-// the batches that are left come back, or all is refused, because something is gone that had been synced.
-func TestDamagedFrames(t *testing.T) {
+// The log has the batches x, B and z, one sector per frame. B is written twice, as B and b. After
+// some frames are corrupted, Open returns the remaining batches, or fails if a batch that is known
+// to have been synced is lost.
+func TestCorruptFrames(t *testing.T) {
 	for damage, want := range map[string]string{
 		"":     "xBz",
 		"B":    "xBz",
@@ -76,8 +77,8 @@ func (f noRoom) WriteSynced(p []byte, off int64) error {
 	return errors.Join(f.File.WriteSynced(p, off), vfs.ErrNoSpace)
 }
 
-// A file system that does not write in place may refuse a batch of which a part is there. It counts for nothing once another has
-// taken its place, although its second frame is whole.
+// With copy-on-write, a batch may fail with ErrFull after a partial write. Once another batch
+// overwrites its first copy, recovery must ignore the intact second copy.
 func TestSecondFrameOfARefusedBatch(t *testing.T) {
 	for _, size := range []int{10, sectorSize, 2 * sectorSize} {
 		w := roomy(t)

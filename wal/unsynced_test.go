@@ -39,8 +39,8 @@ func (f *burdenFile) Sync() error {
 	return f.File.Sync()
 }
 
-// Whatever the file goroutine has to write, the log's syncs never wait for much of it.
-func TestLittleIsUnsynced(t *testing.T) {
+// The file goroutine syncs often, so the log's syncs never queue behind much data.
+func TestUnsyncedBytesAreBounded(t *testing.T) {
 	const piece = 64 << 10
 	big := make([]byte, 16*piece)
 	for name, write := range map[string]func(s *Store) error{
@@ -80,8 +80,8 @@ func TestLittleIsUnsynced(t *testing.T) {
 			if err := write(w.store); err != nil {
 				t.Fatal(err)
 			}
-			if most < piece || most >= unsyncedMost+piece {
-				t.Errorf("%d bytes waited for a sync, and at most %d may", most, unsyncedMost+piece)
+			if most < piece || most >= maxUnsyncedBytes+piece {
+				t.Errorf("%d bytes waited for a sync, and at most %d may", most, maxUnsyncedBytes+piece)
 			}
 		})
 	}

@@ -18,8 +18,9 @@ const (
 	stranger   = 65534 // nobody
 )
 
-// Who may not use a directory learns whose it is, and what mends that. No command takes away from root what may be another's.
-func TestDenied(t *testing.T) {
+// A permission error names the directory's owner and a fix. No suggested command takes over files
+// that may belong to another user.
+func TestPermissionAdvice(t *testing.T) {
 	if dir := os.Getenv(asStranger); dir != "" {
 		in := func(name string) string { return filepath.Join(dir, name) }
 		lock := func(name string) error { _, err := Lock(in(name)); return err }
@@ -85,7 +86,7 @@ func TestDenied(t *testing.T) {
 	if err := os.Chown(filepath.Join(dir, "ours"), stranger, stranger); err != nil {
 		t.Fatal(err)
 	}
-	cmd := exec.Command(test, "-test.run", "^TestDenied$")
+	cmd := exec.Command(test, "-test.run", "^TestPermissionAdvice$")
 	cmd.Dir, cmd.Env = dir, append(os.Environ(), asStranger+"="+dir)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: stranger, Gid: stranger}}
 	if out, err := cmd.CombinedOutput(); err != nil {

@@ -8,7 +8,7 @@ import (
 	"dlm/wal/vfs"
 )
 
-func TestSyncAllSyncsEachAndSaysWhichFailed(t *testing.T) {
+func TestSyncAllReportsEachResult(t *testing.T) {
 	const n, closed = 100, 57
 	fs := New()
 	var files []vfs.File

@@ -8,8 +8,8 @@ import (
 	"dlm/wal"
 )
 
-// The number of a start is whatever was kept last, whenever the power goes.
-func TestStartNumber(t *testing.T) {
+// The last stored incarnation number survives a power failure at any point.
+func TestIncarnationNumber(t *testing.T) {
 	for stop := range 12 {
 		disk := simdisk.New(rand.NewPCG(uint64(stop), 1))
 		if err := wal.Create(disk.FS(), "data", wal.Identity{MemberID: 1}, wal.Snapshot{Index: 1, Term: 1, Voters: []uint64{1}}); err != nil {

@@ -290,8 +290,8 @@ func amongZeros(image []byte, at int64) bool {
 	return at%few != 0 && len(bytes.Trim(near, "\x00")) == 0
 }
 
-// TestEveryBit flips every bit of every file: what comes back is exactly what was written; or the last batch, which nothing
-// follows, is cut; or the damage is refused with its file and its place; each where it has to be so and nowhere else.
+// TestEveryBit flips every bit of every file. The bit's location determines the one allowed outcome:
+// all data is recovered, the last batch is dropped as torn, or the error names the file and offset.
 func TestEveryBit(t *testing.T) {
 	first, step := int64(0), int64(61)
 	if *flagFlips != "" {
@@ -332,10 +332,10 @@ func TestEveryBit(t *testing.T) {
 	}
 }
 
-// TestCutAtEveryByte ends the log's last write at every byte of it: what was synced before is there, all of it, and of the
-// batch that was being written all or nothing. A segment that lacks its head, or one that is said to have a successor and has
-// none, was not left so by a crash: it is refused.
-func TestCutAtEveryByte(t *testing.T) {
+// The log's last write is torn at every byte. Recovery must return all synced batches, and all or
+// none of the torn one. It must reject a missing header or a missing successor, which no crash can
+// cause.
+func TestTornWriteAtEveryByte(t *testing.T) {
 	counts := map[string]int{}
 	p := newSpecimen(t, endsOpen)
 	for i, name := range p.segments {
@@ -393,7 +393,8 @@ func wipe(d *simdisk.Disk, name string, at, size int64) error {
 	return errors.Join(f.Sync(), f.Close())
 }
 
-// TestTruncatedAtEveryByte makes each file shorter: no wrong byte comes of it, and what is refused is that file.
+// TestTruncatedAtEveryByte truncates each file. The store must return no wrong data, and any error
+// must name that file.
 func TestTruncatedAtEveryByte(t *testing.T) {
 	counts := map[string]int{}
 	p := newSpecimen(t, endsSealed)

@@ -5,30 +5,31 @@ import (
 	"path"
 )
 
-// The number of a start is the name of an empty file, so that one rename changes it, also on a full disk.
+// The incarnation number identifies a start of the server. It is stored in the name of an empty
+// file, so that one rename updates it, even on a full disk.
 const startPrefix = "start-"
 
 func startName(dir string, number uint64) string {
 	return path.Join(dir, fmt.Sprintf("%s%016x", startPrefix, number))
 }
 
-// SetStart keeps a number, durably, in place of the one that Recovered.Start had. It is called before anything else is done with the store:
-// after an error, ErrFull too, open it anew.
+// SetStart durably replaces the incarnation number, which Open returns as Recovered.Start. Call it
+// before any other use of the store. After any error, including ErrFull, reopen the store.
 func (s *Store) SetStart(number uint64) error {
 	if err := s.usable(); err != nil {
 		return err
 	}
-	err := s.nameStart(number)
+	err := s.renameStartFile(number)
 	if err == nil {
 		err = s.fs.SyncDir(s.dir)
 	}
 	if err != nil {
-		return s.fail(fullError(err))
+		return s.fail(wrapFull(err))
 	}
 	return nil
 }
 
-func (s *Store) nameStart(number uint64) error {
+func (s *Store) renameStartFile(number uint64) error {
 	l, err := list(s.fs, s.dir)
 	if err != nil {
 		return err
@@ -40,7 +41,7 @@ func (s *Store) nameStart(number uint64) error {
 		}
 		return f.Close()
 	}
-	for _, newer := range l.starts[1:] { // an older copy was put back beside them
+	for _, newer := range l.starts[1:] { // several exist if an old backup was copied over the directory
 		if err := s.fs.Remove(startName(s.dir, newer)); err != nil {
 			return err
 		}

@@ -153,8 +153,8 @@ func TestCollectFiles(t *testing.T) {
 // whole is a window on bytes that are all there.
 func whole(b []byte) *window { return &window{size: int64(len(b)), b: b} }
 
-// What was written for another place, or another segment, is no frame here.
-func TestFrameIsGoodInItsPlaceOnly(t *testing.T) {
+// A frame is invalid at another offset or in another segment.
+func TestMisplacedFrameIsInvalid(t *testing.T) {
 	h := segmentHeader{version: formatSegment.version, salt: 7}
 	image := make([]byte, 4*sectorSize)
 	copy(image[sectorSize:], finishFrame(append(make([]byte, frameHeaderSize), "payload"...), frameBatch, h.salt, sectorSize))

@@ -2,8 +2,10 @@ package wal
 
 import "errors"
 
-// ReadSnapshot reads some of the newest snapshot's file, as it lies on the disk, for another member. index 0 is the newest; ok is false if
-// another one has taken the place of that at index. DecodeSnapshot reads what has arrived whole.
+// ReadSnapshot reads up to n raw bytes of the newest snapshot file, for transfer to another member.
+// It also returns the snapshot's index (at) and the file's size. ok is false if the snapshot at
+// index has been replaced; index 0 accepts any. The receiver passes the complete file to
+// DecodeSnapshot.
 func (s *Store) ReadSnapshot(index uint64, offset, n int64) (data []byte, at uint64, size int64, ok bool, err error) {
 	if err := s.usable(); err != nil {
 		return nil, 0, 0, false, err
@@ -31,7 +33,8 @@ func (s *Store) ReadSnapshot(index uint64, offset, n int64) (data []byte, at uin
 	return data, newest, size, true, nil
 }
 
-// DecodeSnapshot reads the bytes of a snapshot's file that another member of the cluster has sent. Its checksum covers all of it.
+// DecodeSnapshot verifies and decodes a snapshot file from another member. The checksum covers all
+// of it.
 func DecodeSnapshot(b []byte) (Identity, Snapshot, error) {
 	return decodeSnapshot("the snapshot from another member", b)
 }

@@ -20,9 +20,9 @@ func (f beforeRename) Rename(from, to string) error {
 	return f.FS.Rename(from, to)
 }
 
-// The file goroutine may make segments at any time, also while the log's goroutine takes the one that was made: the two must
-// not meet under one temporary name, or else a file of zeros gets the name of the log's active segment.
-func TestSegmentIsTakenWhileAnotherIsMade(t *testing.T) {
+// The file goroutine may preallocate a segment while the log goroutine takes the previous one. If
+// they used the temporary name at the same time, a file of zeros would become the active segment.
+func TestRotationDuringPreallocation(t *testing.T) {
 	w := started(t)
 	met := 0
 	w.store.fs = beforeRename{w.store.fs, func(from string) {

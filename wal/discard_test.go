@@ -97,7 +97,7 @@ func cutStore(t *testing.T, a *asideFS) (s *Store, aside []string) {
 	return s, aside
 }
 
-// While a file system frees a large file the log's sync waits.
+// Freeing a large file at once would delay the log's sync.
 func TestFilesAreRemovedInParts(t *testing.T) {
 	a := &asideFS{FS: simdisk.New(rand.NewPCG(1, 1)).FS()}
 	_, aside := cutStore(t, a)
@@ -109,16 +109,16 @@ func TestFilesAreRemovedInParts(t *testing.T) {
 	}
 }
 
-// Without room for another name files are removed at once.
-func TestFilesAreRemovedWithoutRoomForANewName(t *testing.T) {
+// If the disk is too full for a rename, files are removed at once.
+func TestFilesAreRemovedIfRenameLacksSpace(t *testing.T) {
 	a := &asideFS{FS: simdisk.New(rand.NewPCG(1, 1)).FS(), full: true}
 	if _, aside := cutStore(t, a); len(aside) > 0 || a.renamed < 4 {
 		t.Fatalf("%d files were to get another name, %v were set aside", a.renamed, aside)
 	}
 }
 
-// What was cut and not discarded goes with the next start.
-func TestOpenRemovesWhatWasSetAside(t *testing.T) {
+// Open removes segments that were cut but not discarded.
+func TestOpenRemovesRetiredFiles(t *testing.T) {
 	for _, power := range []bool{true, false} {
 		w := started(t)
 		var aside []string
@@ -157,7 +157,7 @@ func (a noTruncFS) Open(name string) (vfs.File, error) {
 }
 func (noTruncFile) Truncate(int64) error { return vfs.ErrNoSpace }
 
-// Where a full disk cannot even shorten a file, the file is removed as a whole.
+// If the disk is too full to truncate a file, the file is removed at once.
 func TestDiscardOnAFullDisk(t *testing.T) {
 	a := noTruncFS{simdisk.New(rand.NewPCG(1, 1)).FS()}
 	if err := Create(a, testDir, testID, Snapshot{Index: 1, Term: 1}); err != nil {
