@@ -5,7 +5,8 @@ import (
 	"time"
 )
 
-// A client that has a session, or had it, attaches it. What it still has of the former instance has no effect on the new one.
+// A client attaches a session that it owns or once owned. Handles of the old instance must not
+// affect the new one.
 func TestAttachInTheSameClient(t *testing.T) {
 	for _, name := range []string{"from itself", "back from another"} {
 		t.Run(name, func(t *testing.T) {

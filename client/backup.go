@@ -28,34 +28,34 @@ func (c *Client) Backup(ctx context.Context, w io.Writer, patience time.Duration
 		return fmt.Errorf("client: backup: %w", ErrUnsupported)
 	}
 	var err error
-	for turn := range max(len(n.listed), backupTries) {
+	for attempt := range max(len(n.listed), backupTries) {
 		var began bool
-		if began, err = backupFrom(ctx, n, turn, w, patience); err == nil {
+		if began, err = backupFrom(ctx, n, attempt, w, patience); err == nil {
 			return nil
 		}
-		if began || !errors.Is(err, ErrUnavailable) || errors.Is(err, errNoBackup) || ctx.Err() != nil {
+		if began || !errors.Is(err, ErrUnavailable) || errors.Is(err, errBackupTimeout) || ctx.Err() != nil {
 			break
 		}
 	}
 	return fmt.Errorf("client: backup: %w", err)
 }
 
-// backupTries is the least number of servers that may turn a backup away: a name can stand for several.
+// backupTries is the minimum number of attempts, because one name can resolve to several servers.
 const backupTries = 3
 
-var errNoBackup = fmt.Errorf("%w: the server did not answer in time", ErrUnavailable)
+var errBackupTimeout = fmt.Errorf("%w: the server did not answer in time", ErrUnavailable)
 
-// backupFrom says whether anything was written.
-func backupFrom(ctx context.Context, n *network, turn int, w io.Writer, patience time.Duration) (began bool, err error) {
+// backupFrom makes one attempt at a backup, and reports whether it began to write to w.
+func backupFrom(ctx context.Context, n *network, attempt int, w io.Writer, patience time.Duration) (bool, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	first := func() {}
 	if patience > 0 {
-		timer := time.AfterFunc(patience, func() { cancel(errNoBackup) })
+		timer := time.AfterFunc(patience, func() { cancel(errBackupTimeout) })
 		defer timer.Stop()
 		first = func() { timer.Stop() }
 	}
-	cc, err := n.connect(ctx, turn)
+	cc, err := n.connect(ctx, attempt)
 	if err != nil {
 		return false, fmt.Errorf("%w (%w: %w)", context.Cause(ctx), ErrUnavailable, err)
 	}
@@ -63,7 +63,7 @@ func backupFrom(ctx context.Context, n *network, turn int, w io.Writer, patience
 	return copyBackup(ctx, cc, w, first)
 }
 
-// copyBackup calls first when the first bytes have come.
+// copyBackup streams a backup to w. It calls first as soon as data arrives.
 func copyBackup(ctx context.Context, cc *grpc.ClientConn, w io.Writer, first func()) (began bool, err error) {
 	stream, err := dlmv1grpc.NewAdminClient(cc).Backup(ctx, &dlmv1.BackupRequest{})
 	for err == nil {

@@ -9,32 +9,34 @@ import (
 	"dlm/client/engine"
 )
 
-// operation is what a call asks for. Its methods, but for String, run on the loop.
+// operation is the work of one call. begin and end run on the event loop.
 type operation interface {
-	// begin hands it to the engine.
+	// begin submits the operation to the engine.
 	begin(l *loop, now, deadline time.Duration) engine.Call
-	// end takes what came of it, before any later event, and says what the caller is told.
+	// end processes the result, before any later event, and returns the caller's error.
 	end(l *loop, d engine.Completion) error
-	// String says what the call is for, in its error.
+	// String describes the call for error messages.
 	String() string
 }
 
-// words say what a call is for, in its error. Most calls have none, so they are found only then.
-type words func() string
+// description describes a call for error messages. It is lazy because most calls succeed.
+type description func() string
 
-func said(what string) words { return func() string { return what } }
+func describe(what string) description { return func() string { return what } }
 
-// request is an operation of which there are few.
+// request is an operation built from closures. The hot paths avoid those allocations with lockOp and
+// unlockOp.
 type request struct {
-	what  words
-	start func(l *loop, now, deadline time.Duration) engine.Call
-	then  func(l *loop, d engine.Completion) // may be nil
-	waits bool                               // it waits for what others do, and may for days
+	what     description
+	start    func(l *loop, now, deadline time.Duration) engine.Call
+	then     func(l *loop, d engine.Completion) // may be nil
+	longPoll bool                               // a watch, which may wait for days
 }
 
-// pending is how many calls it counts for: one that only waits does not keep others from being carried out by their callers.
-func pending(op operation) int {
-	if r, ok := op.(*request); ok && r.waits {
+// pendingCount returns an operation's contribution to loop.pending. A long poll does not count, so
+// that it does not disable the inline fast path.
+func pendingCount(op operation) int {
+	if r, ok := op.(*request); ok && r.longPoll {
 		return 0
 	}
 	return 1
@@ -53,16 +55,16 @@ func (r *request) end(l *loop, d engine.Completion) error {
 	return d.Err
 }
 
-// call is one call of the application that the engine works on. It is also the task that begins it.
+// call is an application's call in flight. It is also the task that starts that call.
 type call struct {
 	id   engine.Call
 	op   operation
-	due  time.Time // zero: it has no deadline
+	due  time.Time // deadline, or zero for none
 	done chan engine.Completion
 
-	after     uint64 // the last connection that was begun before it
-	unawaited bool   // nobody reads done
-	refused   error  // why it was given up, if its caller has not done that
+	lastConn  uint64 // ID of the last connection that was dialed before the call began
+	unawaited bool   // no caller reads done
+	authErr   error  // the authentication error for which the loop abandoned the call
 }
 
 func (k *call) run(l *loop, now time.Duration) {
@@ -71,17 +73,17 @@ func (k *call) run(l *loop, now time.Duration) {
 		// 0 would mean "none".
 		deadline = max(now+time.Until(k.due), 1)
 	}
-	k.after = l.dialled
+	k.lastConn = l.lastConn
 	k.id = k.op.begin(l, now, deadline)
 	for k.id.Place() >= len(l.calls) {
 		l.calls = append(l.calls, nil)
 	}
 	l.calls[k.id.Place()] = k
-	l.pending += pending(k.op)
+	l.pending += pendingCount(k.op)
 }
 
 func (c *Client) newCall(op operation, due time.Time) *call {
-	k, ok := c.spares.Get().(*call)
+	k, ok := c.callPool.Get().(*call)
 	if !ok {
 		k = &call{done: make(chan engine.Completion, 1)}
 	}
@@ -89,10 +91,11 @@ func (c *Client) newCall(op operation, due time.Time) *call {
 	return k
 }
 
-// spare gives back a call whose answer was taken, and which nobody knows any more: not the loop, and no task that would abandon it.
-func (c *Client) spare(k *call) {
+// recycle returns a completed call to the pool. Neither the loop nor a task that would abandon the
+// call may still refer to it.
+func (c *Client) recycle(k *call) {
 	*k = call{done: k.done}
-	c.spares.Put(k)
+	c.callPool.Put(k)
 }
 
 // start begins a call without waiting for it.
@@ -104,18 +107,18 @@ func (c *Client) start(op operation, due time.Time) (*call, error) {
 	return k, nil
 }
 
-// await waits for a call that goes on even if the caller does not wait for it.
+// await waits for a call's result. If ctx ends first, the call continues in the background.
 func (c *Client) await(ctx context.Context, k *call) error {
 	op := k.op
 	select {
 	case d := <-k.done:
-		c.spare(k)
+		c.recycle(k)
 		if d.Err != nil {
 			return fmt.Errorf("client: %s: %w", op, d.Err)
 		}
 		return nil
 	case <-ctx.Done():
-		if endedByUnlock(ctx) { // that is no reason not to wait for the answer
+		if endedByUnlock(ctx) { // the release itself cancelled ctx, so keep waiting for the response
 			ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), unlockGrace)
 			defer cancel()
 			return c.await(ctx, k)
@@ -124,18 +127,20 @@ func (c *Client) await(ctx context.Context, k *call) error {
 	}
 }
 
-// endedByUnlock says whether a context is over that Do and Lead have made, because their lock was let go of.
+// endedByUnlock reports whether ctx comes from Do or Lead, and was cancelled because its lock was
+// released or its session closed.
 func endedByUnlock(ctx context.Context) bool {
 	why := context.Cause(ctx)
 	return errors.Is(why, ErrReleased) || errors.Is(why, ErrSessionClosed)
 }
 
-// finish waits for a call. When ctx ends the call is abandoned, which the loop answers at once: so this never waits long
-// after ctx, and a success that crossed with the end of ctx is still seen here and not lost.
-func (c *Client) finish(ctx context.Context, k *call) engine.Completion {
+// awaitOrAbandon waits for a call's result, and abandons the call when ctx ends. The loop completes
+// an abandoned call at once, so the second wait is short. That wait also catches a success that
+// raced with the end of ctx.
+func (c *Client) awaitOrAbandon(ctx context.Context, k *call) engine.Completion {
 	select {
 	case d := <-k.done:
-		c.spare(k)
+		c.recycle(k)
 		return d
 	case <-ctx.Done():
 	}
@@ -145,7 +150,7 @@ func (c *Client) finish(ctx context.Context, k *call) engine.Completion {
 	return <-k.done
 }
 
-// do is start and finish, with the error put into words.
+// do runs a call to completion, and adds its description to any error.
 func (c *Client) do(ctx context.Context, op operation) (engine.Completion, error) {
 	if ctx.Err() != nil {
 		return engine.Completion{}, fmt.Errorf("client: %s: %w", op, context.Cause(ctx))
@@ -155,7 +160,7 @@ func (c *Client) do(ctx context.Context, op operation) (engine.Completion, error
 	if err != nil {
 		return engine.Completion{}, err
 	}
-	d := c.finish(ctx, k)
+	d := c.awaitOrAbandon(ctx, k)
 	if d.Err != nil {
 		return d, c.callError(ctx, op, d.Err)
 	}

@@ -85,8 +85,8 @@ func TestLockAndUnlock(t *testing.T) {
 	})
 }
 
-// G2, and G9's other side: the client knows before the cluster does.
-func TestLeaseEndsHereFirst(t *testing.T) {
+// The client sees its lease expire before the cluster does (G2, and the client's side of G9).
+func TestLeaseExpiresOnClientFirst(t *testing.T) {
 	for name, fault := range map[string]func(*fakeCluster){
 		"cut":  func(f *fakeCluster) { f.cut(false) },
 		"mute": func(f *fakeCluster) { f.setMute(true) },
@@ -128,9 +128,9 @@ func TestLeaseEndsHereFirst(t *testing.T) {
 	}
 }
 
-// Whoever hears from Held that a lease is over can ask why at once, also if the loop learns of it by that question: a process was
-// stopped, and its clock went on.
-func TestHeldKnowsWhy(t *testing.T) {
+// Once Held returns false, Err has the cause, even if that call of Held detected the expiry after a
+// process pause.
+func TestErrIsSetOnceHeldIsFalse(t *testing.T) {
 	bubble(t, func(t *testing.T, f *fakeCluster) {
 		var stopped atomic.Int64
 		c := f.client(WithClock(func() time.Duration { return time.Since(f.start) + time.Hour + time.Duration(stopped.Load()) }))
@@ -161,14 +161,14 @@ func TestHeldKnowsWhy(t *testing.T) {
 	})
 }
 
-// Timers go slower than the clock that leases are judged by, as while a time daemon slews them. The lock's context ends in time all the
-// same.
+// The lock's context ends in time even if timers run slower than the lease clock, as when a time
+// daemon slews them.
 func TestContextEndsInTimeWithSlowTimers(t *testing.T) {
 	bubble(t, func(t *testing.T, f *fakeCluster) {
 		now := func() time.Duration { return time.Since(f.start) * 11 / 10 }
 		c := f.client(WithClock(now))
 		defer c.Close()
-		l := lock(t, open(t, c, WithTTL(900*time.Millisecond)), "a") // less than lookAgain
+		l := lock(t, open(t, c, WithTTL(900*time.Millisecond)), "a") // less than maxSleep
 		f.cut(false)
 		end, _ := l.LeaseEnd()
 		<-l.Context().Done()
@@ -178,9 +178,9 @@ func TestContextEndsInTimeWithSlowTimers(t *testing.T) {
 	})
 }
 
-// A machine is stopped for 20 s of a lease of 30, and its clock does not count them. What the cluster answers to a mere question tells,
-// and Held, which had been told a later end, goes by it.
-func TestHeldHearsWhatTheClockMissed(t *testing.T) {
+// A machine is paused for 20 s of a 30 s lease, and its clock misses that time. The response to a
+// read reveals the gap, and Held corrects its cached lease end.
+func TestHeldAccountsForMissedTime(t *testing.T) {
 	bubble(t, func(t *testing.T, f *fakeCluster) {
 		began := time.Now()
 		c, other := f.client(WithClock(func() time.Duration { return time.Since(began) })), f.client()
@@ -241,7 +241,7 @@ func TestConnectionHeals(t *testing.T) {
 	})
 }
 
-// G8: a caller that gives up leaves nothing behind, whatever it crosses with.
+// An abandoned Lock call leaves no hold or waiter, whatever it races with (G8).
 func TestAbandonedLockLeavesNothing(t *testing.T) {
 	for wait := range 30 {
 		bubble(t, func(t *testing.T, f *fakeCluster) {
@@ -365,7 +365,7 @@ func TestGoroutinesOfOneSessionQueue(t *testing.T) {
 	})
 }
 
-func TestDoTellsOfALoss(t *testing.T) {
+func TestDoReportsLoss(t *testing.T) {
 	bubble(t, func(t *testing.T, f *fakeCluster) {
 		c := f.client()
 		defer c.Close()
@@ -593,7 +593,7 @@ func TestRevokeALongName(t *testing.T) {
 	})
 }
 
-// TestSlowAnswers: answers that take longer than an attempt is waited for make everything slow, and nothing impossible.
+// Calls still succeed when responses take longer than the attempt timeout.
 func TestSlowAnswers(t *testing.T) {
 	for _, slow := range []time.Duration{2500 * time.Millisecond, 5 * time.Second, 9 * time.Second} {
 		bubble(t, func(t *testing.T, f *fakeCluster) {
@@ -620,7 +620,7 @@ func TestSlowAnswers(t *testing.T) {
 	}
 }
 
-// TestReadersOfOneSession: shared holds of one session go together, and a writer gets its turn between them.
+// Shared holds of one session coexist, and do not starve a writer.
 func TestReadersOfOneSession(t *testing.T) {
 	bubble(t, func(t *testing.T, f *fakeCluster) {
 		c := f.client()

@@ -14,7 +14,8 @@ import (
 	"dlm/grpcserver"
 )
 
-// TestTwoClusters: two servers that were started by themselves are two clusters, and each would grant what the other has granted.
+// Two servers that were bootstrapped separately are two clusters, and would grant the same lock
+// twice.
 func TestTwoClusters(t *testing.T) {
 	a, b := listen(t, "tcp", "127.0.0.1:0"), listen(t, "tcp", "127.0.0.1:0")
 	serveOn(t, a, grpcserver.Options{})
@@ -30,7 +31,7 @@ func TestTwoClusters(t *testing.T) {
 	lockOnce(t, dial(t, both)) // with one of them down it is one cluster
 }
 
-// TestSecondClusterAppears: the second server comes when a lock of the first is held.
+// The second cluster appears while the client holds a lock in the first.
 func TestSecondClusterAppears(t *testing.T) {
 	a, b := listen(t, "tcp", "127.0.0.1:0"), listen(t, "tcp", "127.0.0.1:0")
 	serveOn(t, a, grpcserver.Options{})

@@ -11,28 +11,28 @@ import (
 	"dlm/client/engine"
 )
 
-// maxUnsent is how many frames may wait to be written. More means that the server takes none: the connection is given up,
-// and the engine sends what still matters over the next.
+// maxUnsent limits the send queue. A longer queue means that the server is not reading, so the
+// client closes the connection. The engine resends outstanding requests on the next one.
 const maxUnsent = 4096
 
-// claimBytes is the largest frame that a caller sends itself: the system takes as much from who has sent nothing else, whether or not the
-// server reads.
-const claimBytes = 16 << 10
+// maxInlineBytes is the largest frame that a caller sends itself. An empty socket buffer accepts
+// that much without blocking, even if the server is not reading.
+const maxInlineBytes = 16 << 10
 
-// stream is one connection. Send and Recv may be called by two goroutines at once; the context of dial ends both.
+// stream is one connection. Send and Recv may run concurrently. Cancelling dial's context ends both.
 type stream interface {
 	Send(*dlmv1.ClientFrame) error
 	Recv() (*dlmv1.ServerFrame, error)
 }
 
-// transport makes connections. Tests have one without a network.
+// transport makes connections. Tests substitute an in-memory one.
 type transport interface {
 	dial(context.Context, engine.Dial) (stream, error)
 	close()
 }
 
 // reachedKey is the context key of a function that dial calls before a TLS handshake. A busy server
-// puts the handshake off, and the engine must not take that for a broken route.
+// delays the handshake, and the engine must not mistake that for a broken route.
 type reachedKey struct{}
 
 // conn is one connection: run is its reader, write its writer.
@@ -42,39 +42,39 @@ type conn struct {
 	to     engine.Dial // belongs to the loop once the connection runs
 	ctx    context.Context
 	cancel context.CancelCauseFunc
-	stream stream  // from connected on
+	stream stream  // set once connected
 	inline arrival // the reader's task for runInline, without an allocation
 
 	// These belong to the loop.
 	up      bool
-	standby bool // a follower has answered it
-	last    item // of the last frame
-	clear   bool // it was answered: all frames have left, so that the next send cannot block
+	standby bool      // the server is a follower
+	last    requestID // the last request or read that was queued
+	flushed bool      // last was answered, so the socket buffer is empty and a send cannot block
 
 	mu      sync.Mutex
 	queue   []*dlmv1.ClientFrame
-	sending bool // somebody sends what was taken last
-	claimed bool // the queue belongs to who claimed it, not to the writer
+	sending bool // a goroutine is sending frames that it took from the queue
+	claimed bool // an inline caller sends the queue, instead of the writer
 	wake    chan struct{}
 }
 
-// run dials, reads until the end, and reports it.
+// run dials, reads until the connection ends, and reports the error to the loop.
 func (cn *conn) run(d engine.Dial) {
 	err := cn.read(d)
 	cn.cancel(err)
 	cn.c.post(taskFunc(func(l *loop, now time.Duration) {
 		if l.conns[cn.id] == cn {
 			l.c.log.Debug("dlm: connection ended", "server", d.Address, "why", err)
-			l.forget(cn.id)
+			l.closeConn(cn.id)
 			l.engine.Disconnected(now, cn.id)
-			l.blame(cause{d.Server, cn.to.Endpoint, cn.up, err})
-			l.refusedBy(cn, err, now)
+			l.recordConnError(connError{d.Server, cn.to.Endpoint, cn.up, err})
+			l.trackAuthFailure(cn, err, now)
 		}
 	}))
 }
 
-// resolve looks the name of a dial up, and returns what the engine wants dialed then. If the name
-// server is slow or down, an address from an earlier lookup is used.
+// resolve looks up d's name, and returns the dial that the engine chooses from the result. If the
+// name server is slow or down, it uses an address from an earlier lookup.
 func (cn *conn) resolve(n *network, d engine.Dial) (engine.Dial, error) {
 	var err error
 	done, resolved := make(chan struct{}), d
@@ -82,7 +82,7 @@ func (cn *conn) resolve(n *network, d engine.Dial) (engine.Dial, error) {
 		defer close(done)
 		var addresses []string
 		if addresses, err = n.routes.Resolve(cn.ctx, d.Address); err == nil {
-			cn.c.ask(func(l *loop, now time.Duration) {
+			cn.c.onLoop(func(l *loop, now time.Duration) {
 				var wanted bool
 				if resolved, wanted = l.engine.Resolved(now, d, addresses); wanted {
 					cn.to = resolved
@@ -136,15 +136,17 @@ func (cn *conn) read(d engine.Dial) (err error) {
 	}
 }
 
-// send queues a frame for the writer, or for who has claimed the queue; called by the loop, never blocks.
+// send queues a frame for the writer, or for the caller that claimed the queue. It runs on the loop,
+// and never blocks.
 func (cn *conn) send(f *dlmv1.ClientFrame) {
-	cn.last, cn.clear = lastOf(f), false
+	cn.last, cn.flushed = lastRequestOf(f), false
 	cn.mu.Lock()
 	cn.queue = append(cn.queue, f)
 	full, claimed := len(cn.queue) > maxUnsent, cn.claimed
 	cn.mu.Unlock()
 	if full {
-		cn.cancel(fmt.Errorf("client: the server is not reading: %d frames are unsent, the limit is %d", maxUnsent+1, maxUnsent))
+		cn.cancel(fmt.Errorf("client: the server is not reading: %d frames are unsent, the limit is %d",
+			maxUnsent+1, maxUnsent))
 	}
 	if !claimed {
 		cn.signal()
@@ -158,10 +160,11 @@ func (cn *conn) signal() {
 	}
 }
 
-// claim makes the queue the caller's to send, with sendClaimed, f first. It fails if something is being sent, or waits, or if a send
-// might block: a caller has a deadline. Called by the loop.
+// claim reserves the queue for an inline caller, who must then call sendClaimed. f is the first
+// frame to send. claim fails if other frames are queued or being sent, or if sending f might block
+// past the caller's deadline. It runs on the loop.
 func (cn *conn) claim(f *dlmv1.ClientFrame) bool {
-	if !cn.clear || f.SizeVT() > claimBytes {
+	if !cn.flushed || f.SizeVT() > maxInlineBytes {
 		return false
 	}
 	cn.mu.Lock()
@@ -173,19 +176,19 @@ func (cn *conn) claim(f *dlmv1.ClientFrame) bool {
 	return true
 }
 
-// sendClaimed sends what was queued since claim, and gives the queue back.
+// sendClaimed sends the frames that were queued since claim, and returns the queue to the writer.
 func (cn *conn) sendClaimed() {
 	err := cn.sendAll(true)
 	cn.mu.Lock()
 	defer cn.mu.Unlock()
 	cn.claimed = false
 	if err != nil || len(cn.queue) > 0 {
-		cn.signal() // the writer goes on, or finds the error too
+		cn.signal() // the writer sends the rest, or gets the same error
 	}
 }
 
-// take empties the queue. What was taken before is sent by then. For the writer a claimed queue is empty.
-// The slice that it returned before, if any, becomes the new queue.
+// take removes and returns the queued frames. The writer gets none while the queue is claimed. sent
+// is the previous result, whose frames have been sent; its memory becomes the new queue.
 func (cn *conn) take(claimer bool, sent []*dlmv1.ClientFrame) (frames []*dlmv1.ClientFrame) {
 	clear(sent)
 	cn.mu.Lock()
@@ -214,9 +217,10 @@ func (cn *conn) sendAll(claimer bool) error {
 	}
 }
 
-// write sends what is queued. A failed send ends the reader too, by the context.
+// write sends queued frames until a send fails or the connection ends.
 func (cn *conn) write() {
-	// After an error gRPC says io.EOF here and the reason to the reader: leave it the time to see it.
+	// A failed send does not cancel the context. gRPC returns only io.EOF here, and the reader needs
+	// time to receive the real error.
 	for cn.sendAll(false) == nil {
 		select {
 		case <-cn.wake:

@@ -61,7 +61,7 @@ func (st *yesStream) Send(f *dlmv1.ClientFrame) error {
 	return nil
 }
 
-// BenchmarkLibrary is what a lock and its release cost in the client alone.
+// BenchmarkLibrary measures the client's own cost of a lock and its release.
 func BenchmarkLibrary(b *testing.B) {
 	for _, workers := range []int{1, 64, 1024} {
 		b.Run(fmt.Sprintf("workers=%d", workers), func(b *testing.B) {

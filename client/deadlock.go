@@ -51,8 +51,9 @@ type DeadlockReport struct {
 	Doubt string
 }
 
-// deadlockPatience is how long a cycle must last. The threads of busy processes form short ones.
-const deadlockPatience = 3 * time.Second
+// minDeadlockAge is how long a cycle must last. The threads of busy processes form short-lived
+// cycles.
+const minDeadlockAge = 3 * time.Second
 
 // FindDeadlock returns the deadlock that [Client.CheckDeadlock] finds. It returns nil if there is
 // none, and also if CheckDeadlock cannot tell.
@@ -82,7 +83,7 @@ func (c *Client) CheckDeadlock(ctx context.Context) (DeadlockReport, error) {
 	if err != nil || first.report().Cycle == nil {
 		return DeadlockReport{}, err
 	}
-	pause := deadlockPatience
+	pause := minDeadlockAge
 	if deadline, ok := ctx.Deadline(); ok {
 		pause = min(pause, time.Until(deadline)/2)
 	}

@@ -88,7 +88,8 @@ var (
 // [errors.As].
 type Error = engine.Error
 
-// callError puts into words how a call ended; the result wraps everything that a caller may ask for.
+// callError builds the error of a failed call. It wraps the context's cause, the last rejection and
+// the connection errors where they apply, so that errors.Is finds each.
 func (c *Client) callError(ctx context.Context, what fmt.Stringer, err error) error {
 	switch {
 	case errors.Is(err, engine.ErrAbandoned) && ctx.Err() != nil:
@@ -102,7 +103,7 @@ func (c *Client) callError(ctx context.Context, what fmt.Stringer, err error) er
 	default:
 		return fmt.Errorf("client: %s: %w", what, err)
 	}
-	if why := c.health.Load(); why != nil && !errors.Is(err, ErrUnavailable) {
+	if why := c.connErr.Load(); why != nil && !errors.Is(err, ErrUnavailable) {
 		return fmt.Errorf("client: %s: %w (%w: %w)", what, err, ErrUnavailable, *why)
 	}
 	return fmt.Errorf("client: %s: %w", what, err)

@@ -47,7 +47,8 @@ func (s *Session) Events() <-chan Event { return s.events }
 // DroppedEvents returns the number of events that were dropped because the buffer was full.
 func (s *Session) DroppedEvents() uint64 { return s.dropped.Load() }
 
-// push adds an event; only the loop does, so making room cannot race with another sender.
+// push adds an event, and drops the oldest if the buffer is full. Only the loop calls it, so there
+// is no race with another sender.
 func (s *Session) push(ev Event) {
 	for {
 		select {

@@ -111,7 +111,7 @@ func ExampleSession_TryLock() {
 	// deploy is held for "release 7", <nil>
 }
 
-// TestOverTheNetwork: many goroutines over the real thing, and nothing of ours runs on afterwards.
+// Many goroutines use a real connection, and the client leaks no goroutine.
 func TestOverTheNetwork(t *testing.T) {
 	addr, stop := startServer()
 	c, err := client.Dial(addr)
@@ -156,7 +156,7 @@ func TestOverTheNetwork(t *testing.T) {
 	noGoroutines(t, "dlm/client", "google.golang.org/grpc")
 }
 
-// TestServerIsUnreachable: the error says who could not be reached, and why the call ended.
+// The error names the unreachable server and the reason why the call ended.
 func TestServerIsUnreachable(t *testing.T) {
 	const addr = "127.0.0.1:1" // a port that nobody is given by chance
 	c, err := client.Dial(addr)

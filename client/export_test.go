@@ -8,7 +8,7 @@ import (
 // ThroughProxy has bare connections go by a proxy, as if the environment named it.
 func ThroughProxy(proxy *url.URL) Option {
 	return func(o *options) {
-		net, err := newNetwork(o.addrs, nil, encryption{}, nil)
+		net, err := newNetwork(o.addrs, nil, security{}, nil)
 		if err != nil {
 			panic(err)
 		}

@@ -26,7 +26,7 @@ func (c *Client) runInline(t task, from *conn) bool {
 		return false
 	}
 	l.inline[0] = t
-	claimed := l.turn(l.inline[:], from == nil)
+	claimed := l.step(l.inline[:], from == nil)
 	l.inline[0] = nil
 	l.mu.Unlock()
 	if claimed != nil {
@@ -35,17 +35,17 @@ func (c *Client) runInline(t task, from *conn) bool {
 	return true
 }
 
-// idle says that nothing is posted and the client is not closed.
+// idle reports whether the inbox is empty and the client is open.
 func (c *Client) idle() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return len(c.inbox) == 0 && !c.closed
 }
 
-// submit is post for what begins a call.
+// submit starts a call, inline if possible. It returns false if the client is closed.
 func (c *Client) submit(t task) bool { return c.runInline(t, nil) || c.post(t) }
 
-// received is post for a frame of a connection.
+// received passes a frame to the engine, inline if possible.
 func (cn *conn) received(f *dlmv1.ServerFrame) {
 	cn.inline = arrival{cn, f}
 	if !cn.c.runInline(&cn.inline, cn) {
@@ -62,32 +62,32 @@ type arrival struct {
 
 func (a *arrival) run(l *loop, now time.Duration) {
 	if cn := a.from; l.conns[cn.id] == cn {
-		cn.clear = cn.clear || cn.last.answeredBy(a.frame)
+		cn.flushed = cn.flushed || cn.last.answeredBy(a.frame)
 		cn.standby = a.frame.GetHello().GetFollower()
 		l.engine.Receive(now, cn.id, a.frame)
 	}
 }
 
-// item names a request or a read. The zero value names nothing.
-type item struct {
+// requestID identifies a request or a read. The zero value matches nothing.
+type requestID struct {
 	read        bool
 	session, id uint64
 }
 
-// lastOf is the last item of a frame; the zero one if it has no number of its own.
-func lastOf(f *dlmv1.ClientFrame) item {
+// lastRequestOf identifies a frame's last request or read. It returns zero if that has no number.
+func lastRequestOf(f *dlmv1.ClientFrame) requestID {
 	if reads := f.GetReads(); len(reads) > 0 {
-		return item{read: true, id: reads[len(reads)-1].GetId()}
+		return requestID{read: true, id: reads[len(reads)-1].GetId()}
 	}
 	if requests := f.GetRequests(); len(requests) > 0 && requests[len(requests)-1].GetSequence() != 0 {
 		r := requests[len(requests)-1]
-		return item{session: r.GetSession(), id: r.GetSequence()}
+		return requestID{session: r.GetSession(), id: r.GetSequence()}
 	}
-	return item{}
+	return requestID{}
 }
 
-// answeredBy says whether the frame answers it.
-func (i item) answeredBy(f *dlmv1.ServerFrame) bool {
+// answeredBy reports whether f contains the response to i.
+func (i requestID) answeredBy(f *dlmv1.ServerFrame) bool {
 	if i.read {
 		for _, a := range f.GetReads() {
 			if a.GetId() == i.id {

@@ -78,8 +78,8 @@ func watch(t *testing.T) (*watched, *Client, *Session) {
 	return w, c, s
 }
 
-// One call at a time goes from the caller to the wire; calls that meet, and what nobody calls for, go through the loop.
-func TestACallThatIsAloneIsSentByItsCaller(t *testing.T) {
+// A single call is sent by its caller. Concurrent calls and background requests go through the loop.
+func TestSingleCallIsSentInline(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w, c, s := watch(t)
 		defer c.Close()
@@ -165,7 +165,7 @@ func pairUnder(t *testing.T, s *Session, name string) {
 }
 
 // A caller never sends while a send might block, so it keeps its deadline whatever the server does.
-func TestACallerDoesNotWaitForTheWire(t *testing.T) {
+func TestInlineSendNeverBlocks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w, c, s := watch(t)
 		defer c.Close()
@@ -194,7 +194,7 @@ func TestACallerDoesNotWaitForTheWire(t *testing.T) {
 	})
 }
 
-// Callers that come and go, alone and together, over connections that break.
+// Single and concurrent calls alternate while connections break.
 func TestInlineCallsRace(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w, c, s := watch(t)
@@ -226,8 +226,9 @@ func TestInlineCallsRace(t *testing.T) {
 	})
 }
 
-// Calls that have gathered leave in parts, so that the server begins with the first while the client prepares the others.
-func TestManyCallsLeaveInParts(t *testing.T) {
+// A burst of calls is split into frames, so the server starts on the first while the client prepares
+// the rest.
+func TestBurstIsSplitIntoFrames(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w, c, s := watch(t)
 		defer c.Close()
@@ -235,7 +236,7 @@ func TestManyCallsLeaveInParts(t *testing.T) {
 		c.post(taskFunc(func(*loop, time.Duration) { <-gathered }))
 		synctest.Wait()
 		var callers sync.WaitGroup
-		for i := range 2*turnTasks + 1 {
+		for i := range 2*maxTasksPerStep + 1 {
 			callers.Go(func() {
 				if _, err := s.Lock(t.Context(), strconv.Itoa(i)); err != nil {
 					t.Error(err)
@@ -246,8 +247,8 @@ func TestManyCallsLeaveInParts(t *testing.T) {
 		close(gathered)
 		callers.Wait()
 		synctest.Wait()
-		if w.largest != turnTasks {
-			t.Errorf("the largest frame has %d requests, want %d", w.largest, turnTasks)
+		if w.largest != maxTasksPerStep {
+			t.Errorf("the largest frame has %d requests, want %d", w.largest, maxTasksPerStep)
 		}
 	})
 }

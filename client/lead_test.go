@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// TestLeadEndsInTime: when no renewal gets through, the work is told to stop while the lock is still held.
+// If renewals fail, the leader's context is cancelled while the lock is still held.
 func TestLeadEndsInTime(t *testing.T) {
 	bubble(t, func(t *testing.T, f *fakeCluster) {
 		c := f.client()
@@ -37,7 +37,7 @@ func TestLeadEndsInTime(t *testing.T) {
 	})
 }
 
-// TestHandOver: the lock goes to whom its holder names, and not to who waits longer.
+// HandOver grants the lock to the named session, ahead of earlier waiters.
 func TestHandOver(t *testing.T) {
 	bubble(t, func(t *testing.T, f *fakeCluster) {
 		c := f.client()
@@ -73,8 +73,9 @@ func TestHandOver(t *testing.T) {
 	})
 }
 
-// TestLetGoWithin: who hands over, unlocks or closes within Do and Lead, with the context that he has there, hears what came of it.
-func TestLetGoWithin(t *testing.T) {
+// HandOver, Unlock and Close return their result inside Do and Lead, although they cancel the
+// context that they were given.
+func TestReleaseInsideDoAndLead(t *testing.T) {
 	bubble(t, func(t *testing.T, f *fakeCluster) {
 		c := f.client()
 		defer c.Close()
@@ -94,7 +95,8 @@ func TestLetGoWithin(t *testing.T) {
 	})
 }
 
-// TestReentrant: a hold lasts until all that have it have unlocked it, and no other hold does for an exclusive one.
+// A hold lasts until every caller has unlocked it. A shared hold cannot satisfy an exclusive
+// request.
 func TestReentrant(t *testing.T) {
 	bubble(t, func(t *testing.T, f *fakeCluster) {
 		c := f.client()
@@ -119,15 +121,16 @@ func TestReentrant(t *testing.T) {
 	})
 }
 
-// The goroutine that gives notice may be the first to see that a lead was given up. It must not blame renewals.
-func TestNoticeAfterTheEndNamesItsCause(t *testing.T) {
+// cancelBeforeExpiry may be the first to see that the leader resigned. It must not report a failed
+// renewal.
+func TestResignationIsNotReportedAsExpiry(t *testing.T) {
 	bubble(t, func(t *testing.T, f *fakeCluster) {
 		c := f.client()
 		defer c.Close()
 		l := lock(t, open(t, c), "l")
 		wantIs(t, l.Unlock(t.Context()), nil)
 		ctx, end := context.WithCancelCause(t.Context())
-		l.giveNotice(ctx, time.Second, new(atomic.Bool), end)
+		l.cancelBeforeExpiry(ctx, time.Second, new(atomic.Bool), end)
 		wantIs(t, context.Cause(ctx), ErrReleased)
 	})
 }

@@ -43,8 +43,9 @@ func acquire(s *Session, name string) <-chan *Lock {
 	return got
 }
 
-// Nobody else gets a lock that was revoked before its holder's Held says no, however long that takes.
-func TestRevokedLockIsOverBeforeAnotherHasIt(t *testing.T) {
+// A revoked lock is not granted again before its holder's Held returns false, however long that
+// takes.
+func TestRevokedLockEndsBeforeNextGrant(t *testing.T) {
 	f := newFakeCluster(t)
 	a, b, c := f.client(), f.client(), f.client()
 	defer a.Close()
@@ -53,7 +54,7 @@ func TestRevokedLockIsOverBeforeAnotherHasIt(t *testing.T) {
 	lb := lock(t, open(t, b), "x")
 	got := acquire(open(t, c), "x")
 	over := false
-	confirm := newGate(f, func() { over = lb.ended() != nil })
+	confirm := newGate(f, func() { over = lb.knownErr() != nil })
 	if _, err := a.Revoke(t.Context(), "x"); err != nil {
 		t.Fatal(err)
 	}
@@ -71,7 +72,8 @@ func TestRevokedLockIsOverBeforeAnotherHasIt(t *testing.T) {
 	}
 }
 
-// A grant and its loss may arrive in one turn: the caller gets a lock that is over.
+// If a grant and its loss arrive in one loop iteration, the caller gets a lock that has already
+// ended.
 func TestGrantThatIsLostAtOnce(t *testing.T) {
 	f := newFakeCluster(t)
 	a, b, c := f.client(), f.client(), f.client()
@@ -122,7 +124,8 @@ func TestGrantThatIsLostAtOnce(t *testing.T) {
 	}
 }
 
-// From Unlock on nothing says that the lock is held, also if the caller does not wait and the loop is busy.
+// A lock counts as released from the call of Unlock, even if the caller does not wait and the loop
+// is busy.
 func TestUnlockWithAnEndedContext(t *testing.T) {
 	f := newFakeCluster(t)
 	c := f.client()

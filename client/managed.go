@@ -11,7 +11,9 @@ import (
 )
 
 // Do runs f under the named lock, as [Session.Do] does, in the client's own [Client.Session].
-func (c *Client) Do(ctx context.Context, name string, f func(ctx context.Context, l *Lock) error, opts ...LockOption) error {
+func (c *Client) Do(
+	ctx context.Context, name string, f func(ctx context.Context, l *Lock) error, opts ...LockOption,
+) error {
 	lk, err := c.Lock(ctx, name, opts...)
 	if err != nil {
 		return err
@@ -21,7 +23,9 @@ func (c *Client) Do(ctx context.Context, name string, f func(ctx context.Context
 
 // Lead waits to become the leader and runs f, as [Session.Lead] does, in the client's own
 // [Client.Session]. It returns after one term. Call it again to campaign again.
-func (c *Client) Lead(ctx context.Context, name string, f func(ctx context.Context, l *Lock) error, opts ...LockOption) error {
+func (c *Client) Lead(
+	ctx context.Context, name string, f func(ctx context.Context, l *Lock) error, opts ...LockOption,
+) error {
 	return c.Do(ctx, name, leading(f, opts), opts...)
 }
 
@@ -57,14 +61,16 @@ func (c *Client) Session(ctx context.Context) (*Session, error) {
 		select {
 		case <-attempt.done:
 		case <-ctx.Done():
-			return nil, c.callError(ctx, &request{what: said("open session")}, engine.ErrAbandoned)
+			return nil, c.callError(ctx, &request{what: describe("open session")}, engine.ErrAbandoned)
 		}
 	}
 	return attempt.session, attempt.err
 }
 
 // acquireManaged repeats an acquire in each new session of the client, until one has a result.
-func acquireManaged[T any](ctx context.Context, c *Client, opts []LockOption, acquire func(*Session, []LockOption) (T, error)) (T, error) {
+func acquireManaged[T any](
+	ctx context.Context, c *Client, opts []LockOption, acquire func(*Session, []LockOption) (T, error),
+) (T, error) {
 	var none T
 	o, err := newLockOptions("", opts)
 	if err != nil {

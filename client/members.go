@@ -85,17 +85,18 @@ func (c *Client) Bootstrap(ctx context.Context, by string, expect int) (cluster 
 }
 
 const (
-	// changePatience is how long one server may take to answer before another one is asked.
-	changePatience = 3 * time.Second
-	changeEvery    = 100 * time.Millisecond
+	// changeTimeout is how long one server may take to respond before the client tries another.
+	changeTimeout   = 3 * time.Second
+	adminRetryPause = 100 * time.Millisecond
 )
 
 var errIncomplete = errors.New("the change has started but is not complete")
 
-// changeMembers asks until it is done: another leader than before does not know what was asked.
+// changeMembers repeats the request until the change is complete, because a new leader does not know
+// of requests to the previous one.
 func (c *Client) changeMembers(ctx context.Context, what string, r *dlmv1.ChangeMembersRequest) error {
 	return c.administer(ctx, what, func(cc *grpc.ClientConn) error {
-		try, cancel := context.WithTimeout(ctx, changePatience)
+		try, cancel := context.WithTimeout(ctx, changeTimeout)
 		defer cancel()
 		a, err := dlmv1grpc.NewGroupClient(cc).ChangeMembers(try, r)
 		if err == nil && !a.GetDone() {
@@ -113,15 +114,15 @@ func (c *Client) administer(ctx context.Context, what string, call func(*grpc.Cl
 	}
 	again := func() bool {
 		select {
-		case <-time.After(changeEvery):
+		case <-time.After(adminRetryPause):
 			return true
 		case <-ctx.Done():
 			return false
 		}
 	}
 	var last error
-	for turn := 0; turn == 0 || again(); turn++ {
-		cc, err := n.connect(ctx, turn)
+	for attempt := 0; attempt == 0 || again(); attempt++ {
+		cc, err := n.connect(ctx, attempt)
 		if err != nil {
 			last = cmp.Or(last, fmt.Errorf("%w: %w", ErrUnavailable, err))
 			break
@@ -130,7 +131,8 @@ func (c *Client) administer(ctx context.Context, what string, call func(*grpc.Cl
 			err = call(cc)
 		}
 		_ = cc.Close()
-		switch last = err; {
+		last = err
+		switch {
 		case err == nil:
 			return nil
 		case err != errIncomplete && !errors.Is(err, ErrUnavailable):
@@ -140,7 +142,7 @@ func (c *Client) administer(ctx context.Context, what string, call func(*grpc.Cl
 	return fmt.Errorf("client: %s: %w: %w", what, context.Cause(ctx), last)
 }
 
-// statusError makes an error of this package of what a call by gRPC ended with.
+// statusError converts a gRPC status to one of this package's errors.
 func statusError(err error) error {
 	st := status.Convert(err)
 	switch st.Code() {

@@ -116,7 +116,7 @@ func (o *opener) opened() string {
 // How connections open.
 const overGRPC, bare = "PRI", "DLM"
 
-// TestTransport: which way a client's stream takes, and that locks can be had by it.
+// The client chooses the expected transport, and can acquire locks over it.
 func TestTransport(t *testing.T) {
 	for name, test := range map[string]struct {
 		network, listen string
@@ -170,8 +170,8 @@ func lockOnce(t *testing.T, c *client.Client) {
 	}
 }
 
-// TestBackupBesideABareStream: a backup comes over gRPC, from the same port.
-func TestBackupBesideABareStream(t *testing.T) {
+// A backup uses gRPC on the same port as the raw TCP transport.
+func TestBackupWithRawTransport(t *testing.T) {
 	o := &opener{Listener: listen(t, "tcp", "127.0.0.1:0")}
 	serveOn(t, o, grpcserver.Options{})
 	c := dial(t, o.Addr().String())
@@ -239,9 +239,9 @@ func (o *oneConn) state(_ net.Conn, s http.ConnState) {
 	}
 }
 
-// TestStrangers: what answers is no lock server. The client goes on trying, at its leisure, and says what it has found; in the end it
-// leaves no connection behind.
-func TestStrangers(t *testing.T) {
+// If the peer is not a lock server, the client retries with backoff, reports the problem, and leaks
+// no connection.
+func TestPeerIsNotALockServer(t *testing.T) {
 	for name, stranger := range strangers {
 		t.Run(name, func(t *testing.T) {
 			const attempts, pause = 11, 100 * time.Millisecond
@@ -291,8 +291,8 @@ func TestStrangers(t *testing.T) {
 	}
 }
 
-// TestLastWord: why a server ends or refuses a stream is said to who waits for it.
-func TestLastWord(t *testing.T) {
+// A waiting caller gets the server's reason for closing or rejecting a stream.
+func TestStreamErrorReachesCaller(t *testing.T) {
 	t.Run("too many streams", func(t *testing.T) {
 		l := listen(t, "tcp", "127.0.0.1:0")
 		serveOn(t, l, grpcserver.Options{MaxStreams: 1})
@@ -325,8 +325,8 @@ func wantWord(t *testing.T, c *client.Client, want string) {
 	t.Errorf("got %v, want it to say %q", err, want)
 }
 
-// TestCutInAFrame: connections that end in the midst of a frame, either way, cost no call and repeat none.
-func TestCutInAFrame(t *testing.T) {
+// A connection that breaks within a frame, in either direction, neither loses nor duplicates a call.
+func TestDisconnectWithinAFrame(t *testing.T) {
 	const workers, cuts = 4, 24
 	l := listen(t, "tcp", "127.0.0.1:0")
 	serveOn(t, l, grpcserver.Options{})
@@ -459,7 +459,7 @@ func (c *frailConn) Close() error {
 	return c.Conn.Close()
 }
 
-// TestHalfOpenOverGRPC: a connection on which nothing comes any more is left for another one, while the locks are still held.
+// The client replaces a half-open connection before its locks expire.
 func TestHalfOpenOverGRPC(t *testing.T) {
 	for name, lost := range map[string]struct{ up, down bool }{
 		"the server's answers": {down: true}, "the client's requests": {up: true}, "both": {up: true, down: true},
@@ -488,7 +488,7 @@ func TestHalfOpenOverGRPC(t *testing.T) {
 	}
 }
 
-// TestThroughAProxy: what HTTPS_PROXY names is the way for bare connections too, and no dead end.
+// The raw TCP transport also works through the proxy in HTTPS_PROXY.
 func TestThroughAProxy(t *testing.T) {
 	l := listen(t, "tcp", "127.0.0.1:0")
 	serveOn(t, l, grpcserver.Options{})

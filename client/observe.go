@@ -62,7 +62,8 @@ func (c *Client) Observe(ctx context.Context, name string) iter.Seq2[Leader, err
 func (c *Client) ObserveWithin(ctx context.Context, name string, limit time.Duration) iter.Seq2[Leader, error] {
 	return func(yield func(Leader, error) bool) {
 		if limit <= 0 {
-			yield(Leader{}, fmt.Errorf("client: observe %q: %w: the limit must be positive, got %v", name, ErrInvalid, limit))
+			yield(Leader{},
+				fmt.Errorf("client: observe %q: %w: the limit must be positive, got %v", name, ErrInvalid, limit))
 			return
 		}
 		watching, stop := context.WithCancelCause(ctx)
@@ -92,11 +93,13 @@ func (c *Client) confirmContact(ctx context.Context, name string, limit time.Dur
 		sent := time.Now()
 		read, cancel := context.WithDeadline(ctx, confirmed.Add(limit))
 		// A watch without a position is answered at once, and needs the same permission as Observe.
-		_, err := c.watch(read, fmt.Sprintf("observe %q", name), &watcher{WatchLocks: &dlmv1.WatchLocks{Lock: name, Holders: true}})
+		watch := &watcher{WatchLocks: &dlmv1.WatchLocks{Lock: name, Holders: true}}
+		_, err := c.watch(read, fmt.Sprintf("observe %q", name), watch)
 		cancel()
 		switch {
 		case errors.Is(err, context.DeadlineExceeded), errors.Is(err, ErrDeadline):
-			return fmt.Errorf("client: observe %q: the leader could not be confirmed for %v: %w", name, limit, ErrUnavailable)
+			return fmt.Errorf("client: observe %q: the leader could not be confirmed for %v: %w",
+				name, limit, ErrUnavailable)
 		case err != nil:
 			return err
 		}
@@ -104,7 +107,7 @@ func (c *Client) confirmContact(ctx context.Context, name string, limit time.Dur
 	}
 }
 
-// leaderOf is the first of its holders whose token is valid.
+// leaderOf returns the lock's first holder with a valid token.
 func leaderOf(l *dlmv1.LockInfo) Leader {
 	for _, h := range l.GetHolders() {
 		if !h.GetRevoked() && !h.GetKept() {

@@ -11,7 +11,7 @@ import (
 	"dlm/grpcserver"
 )
 
-// TestForgottenUnits: a plain number is a duration of so many nanoseconds, which nobody means.
+// A duration without a unit means nanoseconds, and is rejected as a mistake.
 func TestForgottenUnits(t *testing.T) {
 	l := listen(t, "tcp", "127.0.0.1:0")
 	serveOn(t, l, grpcserver.Options{})

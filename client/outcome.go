@@ -54,8 +54,8 @@ func (lk *Lock) SetOutcome(o Outcome) error {
 	if !lk.s.c.RecordsOutcomes() {
 		return fmt.Errorf("client: set the outcome of %q: %w until all servers are upgraded", lk.name, ErrUnsupported)
 	}
-	lk.s.c.ask(func(l *loop, _ time.Duration) {
-		if !lk.s.over && !lk.left {
+	lk.s.c.onLoop(func(l *loop, _ time.Duration) {
+		if !lk.s.ended && !lk.unlocked {
 			l.engine.Declare(lk.s.id, lk.Token(), ending, o.End != NotStarted)
 		}
 	})
@@ -65,6 +65,6 @@ func (lk *Lock) SetOutcome(o Outcome) error {
 // RecordsOutcomes reports whether the cluster supports [Lock.SetOutcome], and keeps a lock for
 // [AtLeast] without its client. It is false until the client has opened a session.
 func (c *Client) RecordsOutcomes() (yes bool) {
-	c.ask(func(l *loop, _ time.Duration) { yes = l.engine.SendsEndings() })
+	c.onLoop(func(l *loop, _ time.Duration) { yes = l.engine.SendsEndings() })
 	return yes
 }

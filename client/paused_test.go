@@ -14,8 +14,9 @@ func jumping(f *fakeCluster, jump *atomic.Int64) Option {
 	return WithClock(func() time.Duration { return time.Since(f.start) + time.Hour + time.Duration(jump.Load()) })
 }
 
-// A process is stopped for longer than its lease while it works under a lock. Nobody has told it of the loss when the work is done.
-func TestStoppedAtWork(t *testing.T) {
+// A process is paused under a lock for longer than its lease. Its work ends before any notice of the
+// loss arrives.
+func TestPauseOutlastsLease(t *testing.T) {
 	bubble(t, func(t *testing.T, f *fakeCluster) {
 		var jump atomic.Int64
 		c := f.client(jumping(f, &jump))
@@ -33,7 +34,8 @@ func TestStoppedAtWork(t *testing.T) {
 	})
 }
 
-// Whoever leads is told in time that the lead ends, also if the machine has slept, and has led before that if the hold has a short limit.
+// A leader's context is cancelled in time, even after a system suspend. A short hold limit still
+// leaves time to lead.
 func TestLeadNotice(t *testing.T) {
 	bubble(t, func(t *testing.T, f *fakeCluster) {
 		var jump atomic.Int64
@@ -67,7 +69,8 @@ func TestLeadNotice(t *testing.T) {
 	})
 }
 
-// A hold is renewed with a shorter limit. Held asks while that is under way, so it knows when the hold ends though no answer comes.
+// Held bypasses its cache while a Renew with a shorter limit is in flight, so it sees the earlier
+// expiry even without a response.
 func TestHeldAfterAShorterLimit(t *testing.T) {
 	bubble(t, func(t *testing.T, f *fakeCluster) {
 		var jump atomic.Int64
@@ -109,7 +112,7 @@ func (b blocked) Handle(context.Context, slog.Record) error {
 	return nil
 }
 
-// A lease ends in time though the log stands still, and so does the client.
+// A blocked log handler delays neither lease expiry nor Close.
 func TestBlockedLog(t *testing.T) {
 	bubble(t, func(t *testing.T, f *fakeCluster) {
 		log := blocked{make(chan struct{})}
@@ -121,10 +124,10 @@ func TestBlockedLog(t *testing.T) {
 		if l.Context().Err() == nil || l.Held() {
 			t.Error("held after the lease")
 		}
-		for range 2 * mostUnwritten {
+		for range 2 * maxQueuedRecords {
 			c.log.Info("more")
 		}
-		if n := len(c.log.records); n > mostUnwritten {
+		if n := len(c.log.records); n > maxQueuedRecords {
 			t.Errorf("%d records wait", n)
 		}
 		began := time.Now()
@@ -135,7 +138,8 @@ func TestBlockedLog(t *testing.T) {
 	})
 }
 
-// A program ends in order after a signal has ended its context: Close waits for what others did not wait for.
+// After a signal cancels a program's context, Close waits for the releases that continue in the
+// background.
 func TestCloseAfterTheContext(t *testing.T) {
 	bubble(t, func(t *testing.T, f *fakeCluster) {
 		f.setSlow(50 * time.Millisecond)

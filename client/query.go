@@ -16,16 +16,16 @@ import (
 // pageSize is how many items one read asks for.
 const pageSize = 500
 
-// chunkBytes is how much of a file one read asks for: the most that a server gives.
+// chunkBytes is the size of one file read, which is the server's maximum.
 const chunkBytes = 256 << 10
 
 // Query performs one linearizable read. The argument what describes the read in error messages.
 func (c *Client) Query(ctx context.Context, what string, r *dlmv1.Read) (*dlmv1.ReadAnswer, error) {
-	return c.query(ctx, said(what), r)
+	return c.query(ctx, describe(what), r)
 }
 
-// query is for reads of which there are many: their words are made only for an error.
-func (c *Client) query(ctx context.Context, what words, r *dlmv1.Read) (*dlmv1.ReadAnswer, error) {
+// query is Query with a lazy description, for frequent reads.
+func (c *Client) query(ctx context.Context, what description, r *dlmv1.Read) (*dlmv1.ReadAnswer, error) {
 	d, err := c.do(ctx, &request{what: what, start: func(l *loop, now, deadline time.Duration) engine.Call {
 		return l.engine.Query(now, deadline, r)
 	}})
@@ -47,18 +47,19 @@ func (c *Client) GetLock(ctx context.Context, name string) (LockInfo, error) {
 		&dlmv1.Read{Op: &dlmv1.Read_GetLock{GetLock: &dlmv1.GetLock{Lock: name}}})
 	l := a.GetLock()
 	if err == nil {
-		l, err = c.whole(ctx, l)
+		l, err = c.readRemaining(ctx, l)
 	}
 	return LockInfo{l, a.GetStamp()}, err
 }
 
-// whole adds the holders and waiters that an answer had no room for.
-func (c *Client) whole(ctx context.Context, first *dlmv1.LockInfo) (*dlmv1.LockInfo, error) {
+// readRemaining fetches the holders and waiters that did not fit in the first response.
+func (c *Client) readRemaining(ctx context.Context, first *dlmv1.LockInfo) (*dlmv1.LockInfo, error) {
 	if !first.GetMore() {
 		return first, nil
 	}
 	l := &dlmv1.LockInfo{
-		Lock: first.GetLock(), DelayedUntil: first.GetDelayedUntil(), More: true, Permits: first.GetPermits(), Taken: first.GetTaken(),
+		Lock: first.GetLock(), DelayedUntil: first.GetDelayedUntil(), More: true,
+		Permits: first.GetPermits(), Taken: first.GetTaken(),
 		Holders: slices.Clone(first.GetHolders()), Waiters: slices.Clone(first.GetWaiters()),
 	}
 	for l.GetMore() {
@@ -70,7 +71,8 @@ func (c *Client) whole(ctx context.Context, first *dlmv1.LockInfo) (*dlmv1.LockI
 			h := l.GetHolders()[n-1]
 			next.AfterHolder = &dlmv1.Holder{Session: h.GetSession(), Token: h.GetToken()}
 		}
-		a, err := c.Query(ctx, fmt.Sprintf("get more of lock %q", l.GetLock()), &dlmv1.Read{Op: &dlmv1.Read_GetLock{GetLock: next}})
+		a, err := c.Query(ctx, fmt.Sprintf("get more of lock %q", l.GetLock()),
+			&dlmv1.Read{Op: &dlmv1.Read_GetLock{GetLock: next}})
 		if err != nil {
 			return first, err
 		}
@@ -106,7 +108,7 @@ func (c *Client) Locks(ctx context.Context, prefix string) iter.Seq2[LockInfo, e
 		var locks []LockInfo
 		for _, l := range a.GetLocks() {
 			if err == nil {
-				l, err = c.whole(ctx, l)
+				l, err = c.readRemaining(ctx, l)
 			}
 			locks = append(locks, LockInfo{l, a.GetStamp()})
 		}
@@ -146,7 +148,8 @@ func (c *Client) Files(ctx context.Context, prefix string) iter.Seq2[*dlmv1.File
 	})
 }
 
-// pages turns a function that reads the page after an item (the zero item: the first page) into an iterator over items.
+// pages returns an iterator over a paginated list. next reads the page after last, which is zero for
+// the first page.
 func pages[T any](next func(last T) (items []T, more bool, err error)) iter.Seq2[T, error] {
 	return func(yield func(T, error) bool) {
 		var last, none T
@@ -190,13 +193,14 @@ func (c *Client) File(ctx context.Context, name string) *File {
 // Seek sets the offset of the next read. The offset must not exceed the file's length.
 func (f *File) Seek(offset uint64) { f.offset, f.rest, f.err = offset, nil, nil }
 
-// fill gets the next bytes; afterwards there is a rest or an error.
+// fill reads the next chunk if needed. Afterwards, rest is not empty or err is set.
 func (f *File) fill() {
 	if len(f.rest) > 0 || f.err != nil {
 		return
 	}
+	op := &dlmv1.ReadFile{File: f.name, Offset: f.offset, Bytes: chunkBytes}
 	a, err := f.c.Query(f.ctx, fmt.Sprintf("read %q at %d", f.name, f.offset),
-		&dlmv1.Read{Op: &dlmv1.Read_ReadFile{ReadFile: &dlmv1.ReadFile{File: f.name, Offset: f.offset, Bytes: chunkBytes}}})
+		&dlmv1.Read{Op: &dlmv1.Read_ReadFile{ReadFile: op}})
 	f.rest = a.GetData()
 	f.offset += uint64(len(f.rest))
 	f.err = err

@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// TestRandomUse has goroutines take, change and unlock the same few locks with short deadlines, while answers come late and overtake each other. No lock
-// may be lost that was not let go of, and nothing may be left behind.
+// Goroutines lock, upgrade, downgrade and unlock a few locks with short deadlines, while responses
+// are delayed and reordered. No lock may be lost or leaked.
 func TestRandomUse(t *testing.T) {
 	for seed := range uint64(60) {
 		bubble(t, func(t *testing.T, f *fakeCluster) {

@@ -9,11 +9,12 @@ import (
 	"dlm/client/engine"
 )
 
-// lockAgain is Lock with Reentrant.
-func (s *Session) lockAgain(ctx context.Context, o lockOptions) (lk *Lock, err error) {
+// lockReentrant is Lock with Reentrant.
+func (s *Session) lockReentrant(ctx context.Context, o lockOptions) (lk *Lock, err error) {
 	a := o.acquire
-	_, err = s.c.do(ctx, &request{what: said(fmt.Sprintf("lock %q", a.GetLock())), start: func(l *loop, now, deadline time.Duration) engine.Call {
-		if s.over {
+	what := describe(fmt.Sprintf("lock %q", a.GetLock()))
+	_, err = s.c.do(ctx, &request{what: what, start: func(l *loop, now, deadline time.Duration) engine.Call {
+		if s.ended {
 			return l.refuse(now, s)
 		}
 		return l.engine.Reenter(now, deadline, s.id, a)
@@ -24,21 +25,21 @@ func (s *Session) lockAgain(ctx context.Context, o lockOptions) (lk *Lock, err e
 		if d.Again == 0 {
 			l.engine.HoldAtLeast(s.id, d.Answer.GetToken(), o.atLeast)
 		}
-		lk = l.user(s, a.GetLock(), max(d.Again, d.Answer.GetToken()))
+		lk = l.newHandle(s, a.GetLock(), max(d.Again, d.Answer.GetToken()))
 		lk.background = o.background
 	}})
 	return lk, err
 }
 
-// held is a hold of the session that does for one more of its callers. nil: there is none.
-func (s *Session) held(name string, mode dlmv1.Mode) (lk *Lock, err error) {
-	s.c.ask(func(l *loop, _ time.Duration) {
-		if s.over {
+// joinHold returns a new Lock on the session's existing hold of name, or nil if there is none.
+func (s *Session) joinHold(name string, mode dlmv1.Mode) (lk *Lock, err error) {
+	s.c.onLoop(func(l *loop, _ time.Duration) {
+		if s.ended {
 			return
 		}
 		token := uint64(0)
 		if token, err = l.engine.Join(s.id, name, mode); token != 0 {
-			lk = l.user(s, name, token)
+			lk = l.newHandle(s, name, token)
 		}
 	})
 	if err != nil {
@@ -47,16 +48,16 @@ func (s *Session) held(name string, mode dlmv1.Mode) (lk *Lock, err error) {
 	return lk, nil
 }
 
-// user is a Lock of its own for one more caller that has a hold.
-func (l *loop) user(s *Session, name string, token uint64) *Lock {
+// newHandle creates and registers a Lock for one more caller of a hold.
+func (l *loop) newHandle(s *Session, name string, token uint64) *Lock {
 	lk := newLock(s, name, dlmv1.Mode_MODE_EXCLUSIVE)
 	lk.shared.Store(l.engine.Shared(s.id, token))
 	lk.token.Store(token)
-	if s.over { // it ended within the same flush
+	if s.ended { // it ended within the same flush
 		lk.end(context.Cause(s.ctx))
 		return lk
 	}
-	l.keep(lk, 0)
-	l.refresh(lk)
+	l.addLock(lk, 0)
+	l.refreshLease(lk)
 	return lk
 }

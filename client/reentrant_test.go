@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// Who has a hold by Reentrant counts on it until he unlocks it: the others can neither hand it over nor share it.
-func TestReentrantKeepsItForAll(t *testing.T) {
+// While a caller uses a reentrant hold, the other callers can neither hand it over nor downgrade it.
+func TestReentrantBlocksHandOverAndDowngrade(t *testing.T) {
 	bubble(t, func(t *testing.T, f *fakeCluster) {
 		c := f.client()
 		defer c.Close()
@@ -30,7 +30,7 @@ func TestReentrantKeepsItForAll(t *testing.T) {
 	})
 }
 
-// Who waits for himself is told.
+// A caller that waits for its own hold gets an error that names the cause.
 func TestLockTwice(t *testing.T) {
 	bubble(t, func(t *testing.T, f *fakeCluster) {
 		c := f.client()
@@ -47,8 +47,9 @@ func TestLockTwice(t *testing.T) {
 	})
 }
 
-// A call that waits for another of its session gets the same hold as soon as that one has it, and all learn of its loss.
-func TestReentrantTogether(t *testing.T) {
+// A reentrant call that waits behind another call of its session joins that hold at the grant. All
+// callers learn of its loss.
+func TestReentrantWaitersJoinTheGrant(t *testing.T) {
 	bubble(t, func(t *testing.T, f *fakeCluster) {
 		c := f.client()
 		defer c.Close()
@@ -74,7 +75,7 @@ func TestReentrantTogether(t *testing.T) {
 	})
 }
 
-// Goroutines that take the same lock again and again, at once, are never left with one that another has given back.
+// Goroutines that repeatedly lock the same name never get a hold that another has released.
 func TestReentrantRaces(t *testing.T) {
 	f := newFakeCluster(t)
 	c := f.client()
@@ -105,7 +106,7 @@ func TestReentrantRaces(t *testing.T) {
 	lock(t, open(t, c), "l")
 }
 
-// A caller can let go of nothing but his own use of a hold, however often he unlocks it, and whatever becomes of its token meanwhile.
+// Repeated Unlock calls release only the caller's own use of a hold, even if its token changes.
 func TestReentrantUnlockedTwice(t *testing.T) {
 	bubble(t, func(t *testing.T, f *fakeCluster) {
 		c := f.client()

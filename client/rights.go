@@ -10,7 +10,8 @@ import (
 // Rights returns the cluster's permissions as the operator wrote them. It returns nil if none are
 // set, in which case every client may do everything. It requires the operate permission.
 func (c *Client) Rights(ctx context.Context) (*dlmv1.Rights, error) {
-	a, err := c.Query(ctx, "read the permissions", &dlmv1.Read{Op: &dlmv1.Read_GetRights{GetRights: &dlmv1.GetRights{}}})
+	a, err := c.Query(ctx, "read the permissions",
+		&dlmv1.Read{Op: &dlmv1.Read_GetRights{GetRights: &dlmv1.GetRights{}}})
 	return a.GetRights(), err
 }
 

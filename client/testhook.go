@@ -10,7 +10,7 @@ import (
 func init() {
 	testhook.Holds = func(c any, lock string) map[uint64][]context.Context {
 		var locks []*Lock
-		c.(*Client).ask(func(l *loop, _ time.Duration) {
+		c.(*Client).onLoop(func(l *loop, _ time.Duration) {
 			for _, s := range l.sessions {
 				for _, first := range s.locks {
 					for lk := first; lk != nil && lk.name == lock; lk = lk.next {

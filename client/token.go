@@ -24,8 +24,8 @@ import (
 	"dlm/wire"
 )
 
-// secret reads the access token by which the client says who it is. nil: it has none.
-type secret func(ctx context.Context) (string, error)
+// tokenSource returns the client's access token. It is nil if the client has none.
+type tokenSource func(ctx context.Context) (string, error)
 
 // WithTokenFile authenticates the client with the access token in file, instead of with a
 // certificate. Create a token with 'dlm rights token'. The client sends it only to the local
@@ -40,8 +40,8 @@ func WithTokenFile(file string) Option {
 			o.err = cmp.Or(o.err, fmt.Errorf("client: access token: %w: %w", ErrInvalid, err))
 			return
 		}
-		o.encryption.token = func(context.Context) (string, error) { return f.read() }
-		o.tokenEvery = lookEvery
+		o.security.token = func(context.Context) (string, error) { return f.read() }
+		o.tokenEvery = tokenFileInterval
 	}
 }
 
@@ -49,8 +49,8 @@ func WithTokenFile(file string) Option {
 // each new connection and each gRPC call, and every ten seconds to notice a new token.
 func WithToken(token func() (string, error)) Option {
 	return func(o *options) {
-		o.tokenEvery = askEvery
-		o.encryption.token = func(ctx context.Context) (string, error) {
+		o.tokenEvery = tokenFuncInterval
+		o.security.token = func(ctx context.Context) (string, error) {
 			var t string
 			var err error
 			done := make(chan struct{})
@@ -60,7 +60,7 @@ func WithToken(token func() (string, error)) Option {
 			}()
 			select {
 			case <-done:
-			case <-ctx.Done(): // it may take as long as it likes, and Close does not wait for it
+			case <-ctx.Done(): // token may block indefinitely, and Close must not wait for it
 				return "", context.Cause(ctx)
 			}
 			if err == nil {
@@ -71,24 +71,29 @@ func WithToken(token func() (string, error)) Option {
 	}
 }
 
-// checkToken never says what it has found: that may be another secret.
+// checkToken validates a token's syntax. Its errors never quote the input, which may be another
+// secret.
 func checkToken(token string) error {
+	invalidRune := func(r rune) bool { return r <= ' ' || r > '~' }
 	switch {
 	case token == "":
 		return errors.New("the access token is empty")
-	case !strings.HasPrefix(token, wire.TokenPrefix) || len(token) > wire.MaxToken || strings.ContainsFunc(token, func(r rune) bool { return r <= ' ' || r > '~' }):
-		return fmt.Errorf("malformed access token: expected one word that starts with %s; create one with 'dlm rights token NAME'", wire.TokenPrefix)
+	case !strings.HasPrefix(token, wire.TokenPrefix),
+		len(token) > wire.MaxToken,
+		strings.ContainsFunc(token, invalidRune):
+		return fmt.Errorf("malformed access token: expected one word that starts with %s; "+
+			"create one with 'dlm rights token NAME'", wire.TokenPrefix)
 	}
 	return nil
 }
 
 const (
-	lookEvery = time.Second      // bounds how often a file is read
-	askEvery  = 10 * time.Second // between calls of a function, which may be expensive
+	tokenFileInterval = time.Second      // bounds how often a file is read
+	tokenFuncInterval = 10 * time.Second // between calls of a function, which may be expensive
 )
 
-// onChange returns a secret that calls changed whenever s returns another token than before.
-func (s secret) onChange(changed func()) secret {
+// onChange wraps s, and calls changed whenever the token differs from the previous one.
+func (s tokenSource) onChange(changed func()) tokenSource {
 	var last atomic.Pointer[string]
 	return func(ctx context.Context) (string, error) {
 		token, err := s(ctx)
@@ -101,9 +106,9 @@ func (s secret) onChange(changed func()) secret {
 	}
 }
 
-// followToken makes the client reconnect when its token changes. It returns the secret for new
-// connections, and a function that polls it until the client has ended.
-func (c *Client) followToken(s secret, every time.Duration) (followed secret, poll func()) {
+// followToken makes the client reconnect when its token changes. It returns the source for new
+// connections, and a function that polls it until the client is closed.
+func (c *Client) followToken(s tokenSource, every time.Duration) (followed tokenSource, poll func()) {
 	followed = s.onChange(func() {
 		c.post(taskFunc(func(l *loop, now time.Duration) {
 			c.log.Info("dlm: the access token has changed")
@@ -113,7 +118,7 @@ func (c *Client) followToken(s secret, every time.Duration) (followed secret, po
 	return followed, func() {
 		ctx, cancel := context.WithCancel(context.Background())
 		go func() {
-			<-c.ended
+			<-c.stopped
 			cancel()
 		}()
 		for {
@@ -127,22 +132,23 @@ func (c *Client) followToken(s secret, every time.Duration) (followed secret, po
 	}
 }
 
-// tokenFile has the token that a file holds now, and if it cannot be read, the one that it held before.
+// tokenFile caches the token in a file. While the file is unreadable or invalid, it keeps the
+// previous token.
 type tokenFile struct {
 	name string
 
-	mu     sync.Mutex
-	looked time.Time
-	token  string
+	mu       sync.Mutex
+	lastRead time.Time
+	token    string
 }
 
 func (f *tokenFile) read() (string, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.token != "" && time.Since(f.looked).Abs() < lookEvery {
+	if f.token != "" && time.Since(f.lastRead).Abs() < tokenFileInterval {
 		return f.token, nil
 	}
-	f.looked = time.Now()
+	f.lastRead = time.Now()
 	b, err := textfile.Read(f.name)
 	token := strings.TrimSpace(string(b))
 	if err == nil {
@@ -159,25 +165,26 @@ func (f *tokenFile) read() (string, error) {
 	return f.token, nil
 }
 
-// errExposed keeps a token from a connection that others can read.
-func errExposed(server string) error {
-	return status.Errorf(codes.Unauthenticated, "refusing to send the access token to %s: the connection is not encrypted; "+
-		"enable TLS by passing the servers' CA certificate to WithTLS or dlm --ca", server)
+// errPlaintext is the refusal to send a token over an unencrypted connection.
+func errPlaintext(server string) error {
+	return status.Errorf(codes.Unauthenticated,
+		"refusing to send the access token to %s: the connection is not encrypted; "+
+			"enable TLS by passing the servers' CA certificate to WithTLS or dlm --ca", server)
 }
 
-// onThisMachine says whether what is sent to a host stays here.
-func onThisMachine(host string) bool {
+// isLoopback reports whether traffic to host stays on this machine.
+func isLoopback(host string) bool {
 	ip := net.ParseIP(host)
 	return host == "" || strings.EqualFold(host, "localhost") || ip != nil && ip.IsLoopback()
 }
 
-// showTo returns the token for a raw TCP connection to addr, or "" if the client has none.
-func (s secret) showTo(ctx context.Context, addr string, encrypted bool) (string, error) {
+// tokenFor returns the token for a raw TCP connection to addr, or "" if the client has none.
+func (s tokenSource) tokenFor(ctx context.Context, addr string, encrypted bool) (string, error) {
 	if s == nil {
 		return "", nil
 	}
-	if host, _, _ := net.SplitHostPort(addr); !encrypted && !onThisMachine(host) {
-		return "", errExposed(addr)
+	if host, _, _ := net.SplitHostPort(addr); !encrypted && !isLoopback(host) {
+		return "", errPlaintext(addr)
 	}
 	token, err := s(ctx)
 	if err != nil {
@@ -186,30 +193,31 @@ func (s secret) showTo(ctx context.Context, addr string, encrypted bool) (string
 	return token, nil
 }
 
-// tokenForGRPC sends the token with each call.
-type tokenForGRPC struct{ secret }
+// tokenCredentials sends the token with each call.
+type tokenCredentials struct{ tokenSource }
 
-func (t tokenForGRPC) GetRequestMetadata(ctx context.Context, uri ...string) (map[string]string, error) {
+func (t tokenCredentials) GetRequestMetadata(ctx context.Context, uri ...string) (map[string]string, error) {
 	var info credentials.RequestInfo
 	if i, ok := credentials.RequestInfoFromContext(ctx); ok {
 		info = i
 	}
 	if credentials.CheckSecurityLevel(info.AuthInfo, credentials.PrivacyAndIntegrity) != nil {
 		for _, to := range uri {
-			if u, err := url.Parse(to); err != nil || !onThisMachine(u.Hostname()) {
-				return nil, errExposed(to)
+			if u, err := url.Parse(to); err != nil || !isLoopback(u.Hostname()) {
+				return nil, errPlaintext(to)
 			}
 		}
 	}
-	token, err := t.secret(ctx)
+	token, err := t.tokenSource(ctx)
 	if err != nil {
 		return nil, status.Errorf(codes.Unauthenticated, "cannot get the client's access token: %v", err)
 	}
 	return map[string]string{"authorization": "Bearer " + token}, nil
 }
 
-// RequireTransportSecurity is asked by gRPC, which knows nothing of connections within a machine.
-func (t tokenForGRPC) RequireTransportSecurity() bool { return false }
+// RequireTransportSecurity returns false because gRPC makes no exception for loopback connections.
+// GetRequestMetadata does the check instead.
+func (t tokenCredentials) RequireTransportSecurity() bool { return false }
 
 // NewToken creates an access token that authenticates a client as the principal who. The cluster
 // stores only the token's hash, so the token cannot be retrieved later. NewToken requires the
@@ -220,7 +228,8 @@ func (c *Client) NewToken(ctx context.Context, who string) (token string, err er
 		return "", fmt.Errorf("client: cannot read random bytes: %w", err)
 	}
 	token = wire.TokenPrefix + base64.RawURLEncoding.EncodeToString(random[:])
-	line := fmt.Sprintf("%s token %x # made %s\n", acl.Quote(who), sha256.Sum256([]byte(token)), time.Now().UTC().Format(time.DateOnly))
+	today := time.Now().UTC().Format(time.DateOnly)
+	line := fmt.Sprintf("%s token %x # made %s\n", acl.Quote(who), sha256.Sum256([]byte(token)), today)
 	return token, c.changeRights(ctx, func(text string) (string, error) {
 		if text != "" && !strings.HasSuffix(text, "\n") {
 			text += "\n"
@@ -235,12 +244,15 @@ func (c *Client) NewToken(ctx context.Context, who string) (token string, err er
 // [ErrNotFound] if no valid token matches. If the permissions have no room for why, it revokes the
 // tokens without a reason.
 func (c *Client) WithdrawToken(ctx context.Context, which, why string) (err error) {
-	// Servers always leave room for the bare mark. Those of earlier releases need the comment's.
+	// If the permissions would exceed their size limit, retry without the reason: servers reserve
+	// space to mark every token as revoked. Earlier releases do not, so the last attempt frees space
+	// by dropping the token's comment.
 	for _, how := range []acl.Withdrawal{{Why: why}, {}, {DropComment: true}} {
 		err = c.changeRights(ctx, func(text string) (string, error) {
 			text, found := acl.Withdraw(text, which, how)
 			if found == 0 {
-				return "", fmt.Errorf("client: withdraw the access token of %q: %w: no valid token matches", which, ErrNotFound)
+				return "", fmt.Errorf("client: withdraw the access token of %q: %w: no valid token matches",
+					which, ErrNotFound)
 			}
 			return text, nil
 		})
@@ -251,7 +263,7 @@ func (c *Client) WithdrawToken(ctx context.Context, which, why string) (err erro
 	return err
 }
 
-// changeRights changes the text of the rights. Others may do so at the same time.
+// changeRights edits the permissions with compare-and-swap, and retries after a concurrent change.
 func (c *Client) changeRights(ctx context.Context, change func(string) (string, error)) error {
 	for tries := 1; ; tries++ {
 		now, err := c.Rights(ctx)

@@ -13,18 +13,18 @@ import (
 	"google.golang.org/grpc/credentials"
 )
 
-// A token that others could read is not sent, and the error says why.
-func TestTokenStaysHere(t *testing.T) {
-	token := secret(func(context.Context) (string, error) { return "dlm_secret", nil })
+// The client does not send a token in plaintext to another machine, and the error says why.
+func TestTokenIsNotSentInPlaintext(t *testing.T) {
+	token := tokenSource(func(context.Context) (string, error) { return "dlm_secret", nil })
 	for addr, here := range map[string]bool{
 		"127.0.0.1:1": true, "[::1]:1": true, "localhost:1": true, "LocalHost:1": true, ":1": true,
 		"a.example:1": false, "192.0.2.1:1": false, "127.0.0.1.example:1": false,
 	} {
-		got, err := token.showTo(t.Context(), addr, false)
+		got, err := token.tokenFor(t.Context(), addr, false)
 		if (err == nil) != here || (got == "dlm_secret") != here {
 			t.Errorf("%s: %v, sent %q", addr, err, got)
 		}
-		if err != nil && (!isRefusal(err) || !strings.Contains(err.Error(), "is not encrypted")) {
+		if err != nil && (!isAuthFailure(err) || !strings.Contains(err.Error(), "is not encrypted")) {
 			t.Errorf("%s: %v", addr, err)
 		}
 		host, _, _ := net.SplitHostPort(addr)
@@ -35,19 +35,19 @@ func TestTokenStaysHere(t *testing.T) {
 		if strings.Contains(host, ":") {
 			host = "[" + host + "]"
 		}
-		_, err = tokenForGRPC{token}.GetRequestMetadata(credentials.NewContextWithRequestInfo(context.Background(), info), "https://"+host+"/dlm.v1.Locks")
+		_, err = tokenCredentials{token}.GetRequestMetadata(credentials.NewContextWithRequestInfo(context.Background(), info), "https://"+host+"/dlm.v1.Locks")
 		if (err == nil) != here {
 			t.Errorf("%s over gRPC: %v", addr, err)
 		}
 	}
 }
 
-// What the file holds is used soon after it has changed, and what it held before while it holds no token.
+// The client picks up a changed token file, and keeps the previous token while the file is invalid.
 func TestTokenFile(t *testing.T) {
 	f := &tokenFile{name: filepath.Join(t.TempDir(), "token")}
 	is := func(want string) {
 		t.Helper()
-		f.looked = time.Time{}
+		f.lastRead = time.Time{}
 		if got, err := f.read(); got != want || (err == nil) != (want != "") {
 			t.Errorf("%q, %v; want %q", got, err, want)
 		}

@@ -26,7 +26,7 @@ var pinRules = []struct {
 }{
 	{(*waitSearch).pinByOwnWait, ""},
 	{(*waitSearch).pinByAnyThread, threadsDoubt},
-	{(*waitSearch).pinByStranger, "the labels do not show whether these holders and waiters belong together"},
+	{(*waitSearch).pinByUnidentified, "the labels do not show whether these holders and waiters belong together"},
 }
 
 // waitID identifies an acquire, which may be in the queues of several locks.
@@ -36,8 +36,8 @@ type waitID struct{ session, sequence uint64 }
 type waitingAcquire struct {
 	stuck   bool
 	waits   []*wait
-	blocked int         // how many of them are
-	lists   []*waitList // that have one of them
+	blocked int         // number of waits that are blocked
+	lists   []*waitList // the lists that contain one of the waits
 }
 
 // wait is an acquire's place in the queue of one lock.

@@ -37,7 +37,7 @@ type pinnedHold struct {
 	*dlmv1.Holder
 	queue *lockQueue
 	pins  []*pin
-	left  int // how many of them have not ended
+	left  int // number of pins that have not ended
 }
 
 // search finds the stuck waits under a rule.
@@ -162,9 +162,9 @@ func (s *waitSearch) pinByAnyThread(h *pinnedHold) {
 	s.nestedIn[h.GetSession()].pinWhileAny(h, false)
 }
 
-// pinByStranger also considers the waits whose labels cannot rule out that they are the holder's.
+// pinByUnidentified also considers the waits whose labels cannot rule out that they are the holder's.
 // A program that uses a library does not say whether it runs under 'dlm lock'.
-func (s *waitSearch) pinByStranger(h *pinnedHold) {
+func (s *waitSearch) pinByUnidentified(h *pinnedHold) {
 	s.pinByAnyThread(h)
 	switch _, named := processOf(h); {
 	case named.PID == "":

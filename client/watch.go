@@ -43,7 +43,7 @@ func (c *Client) Watch(ctx context.Context, prefix string, after uint64) iter.Se
 			}
 			for _, l := range a.GetLocks() {
 				if err == nil {
-					l, err = c.whole(ctx, l)
+					l, err = c.readRemaining(ctx, l)
 				}
 				news.Locks = append(news.Locks, LockInfo{l, a.GetStamp()})
 			}
@@ -64,16 +64,17 @@ type watcher struct {
 	clusterChanges int // when its last read began; only the event loop uses it
 }
 
-// watch waits for the next answer to a watch, and has it go on from there. In another cluster it
-// starts over.
+// watch waits for a watch's next response, and advances its position. If the cluster ID has changed,
+// the watch starts over.
 func (c *Client) watch(ctx context.Context, what string, w *watcher) (*dlmv1.ReadAnswer, error) {
 	op := &dlmv1.WatchLocks{Lock: w.GetLock(), Prefix: w.GetPrefix(), Holders: w.GetHolders(), After: w.GetAfter()}
-	d, err := c.do(ctx, &request{what: said(what), waits: true, start: func(l *loop, now, deadline time.Duration) engine.Call {
+	start := func(l *loop, now, deadline time.Duration) engine.Call {
 		if changes := l.engine.ClusterChanges(); changes != w.clusterChanges {
 			op.After, w.clusterChanges = 0, changes
 		}
 		return l.engine.Query(now, deadline, &dlmv1.Read{Op: &dlmv1.Read_WatchLocks{WatchLocks: op}})
-	}})
+	}
+	d, err := c.do(ctx, &request{what: describe(what), longPoll: true, start: start})
 	if err == nil {
 		w.After = d.Read.GetResume()
 	}

@@ -26,8 +26,9 @@ func (g *guarded) dial(ctx context.Context, d engine.Dial) (stream, error) {
 	return g.fakeCluster.dial(ctx, d)
 }
 
-// A client that no server lets in is told at once, and goes on as soon as one does. What it holds it keeps meanwhile.
-func TestRefused(t *testing.T) {
+// If every server rejects the client, calls fail at once. The client keeps its locks, and recovers
+// as soon as a server accepts it.
+func TestAuthFailure(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFakeCluster(t)
 		g := &guarded{f, func(int) bool { return false }}
@@ -69,8 +70,9 @@ func TestRefused(t *testing.T) {
 	})
 }
 
-// A handshake that was cut off, as by a server that restarts, is no refusal: the client tries again.
-func TestIsRefusal(t *testing.T) {
+// An interrupted handshake, as when a server restarts, is not an authentication failure, so the
+// client retries.
+func TestIsAuthFailure(t *testing.T) {
 	const handshake = `connection error: desc = "transport: authentication handshake failed: `
 	for _, c := range []struct {
 		err  error
@@ -85,7 +87,7 @@ func TestIsRefusal(t *testing.T) {
 		{status.Error(codes.Unavailable, handshake+errNotEncrypted.Error()+`"`), true},
 		{status.Error(codes.Unavailable, "connection refused"), false},
 	} {
-		if got := isRefusal(c.err); got != c.want {
+		if got := isAuthFailure(c.err); got != c.want {
 			t.Errorf("%v: %v", c.err, got)
 		}
 	}

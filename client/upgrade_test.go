@@ -10,8 +10,9 @@ import (
 	dlmv1 "dlm/api/dlm/v1"
 )
 
-// TestChangeOfMode: a hold becomes exclusive once nobody else shares the lock, and shared again, each time under a new token and without a gap.
-func TestChangeOfMode(t *testing.T) {
+// An upgrade waits for the other shared holders. Upgrade and downgrade each issue a new token, and
+// never release the lock in between.
+func TestUpgradeAndDowngrade(t *testing.T) {
 	bubble(t, func(t *testing.T, f *fakeCluster) {
 		c := f.client()
 		defer c.Close()
@@ -75,7 +76,8 @@ func TestChangeOfMode(t *testing.T) {
 	})
 }
 
-// TestUpgradeTwice: of two readers in one program who want to write one is refused, and is not told that it has the lock alone.
+// If two readers in one program upgrade, one is rejected and does not appear to hold the lock
+// exclusively.
 func TestUpgradeTwice(t *testing.T) {
 	bubble(t, func(t *testing.T, f *fakeCluster) {
 		c := f.client()
@@ -101,7 +103,7 @@ func TestUpgradeTwice(t *testing.T) {
 	})
 }
 
-// TestDowngradeWithoutAnAnswer: whoever does not know what came of it must not count on having the lock alone.
+// While a downgrade's outcome is unknown, the lock must not count as exclusive.
 func TestDowngradeWithoutAnAnswer(t *testing.T) {
 	f := newFakeCluster(t)
 	c := f.client()
@@ -125,7 +127,7 @@ func TestDowngradeWithoutAnAnswer(t *testing.T) {
 	}
 }
 
-// TestDowngradeAgain: one that was not even asked for does not count.
+// A downgrade that was never sent has no effect.
 func TestDowngradeAgain(t *testing.T) {
 	bubble(t, func(t *testing.T, f *fakeCluster) {
 		c := f.client()
@@ -142,8 +144,8 @@ func TestDowngradeAgain(t *testing.T) {
 	})
 }
 
-// TestUseWhileItChanges: what is asked for under the old token takes effect under the new one, and the hold goes on.
-func TestUseWhileItChanges(t *testing.T) {
+// A request with the old token takes effect under the new one, and the hold survives.
+func TestRequestDuringModeChange(t *testing.T) {
 	f := newFakeCluster(t)
 	c := f.client()
 	defer c.Close()
@@ -170,7 +172,7 @@ func TestUseWhileItChanges(t *testing.T) {
 	}
 }
 
-// TestReadersBehindAWriterThatGaveUp: they share what the session has.
+// Readers that queued behind an abandoned writer get the lock alongside the session's shared hold.
 func TestReadersBehindAWriterThatGaveUp(t *testing.T) {
 	bubble(t, func(t *testing.T, f *fakeCluster) {
 		c := f.client()
@@ -189,8 +191,8 @@ func TestReadersBehindAWriterThatGaveUp(t *testing.T) {
 	})
 }
 
-// TestUnlockWhileItChanges: whoever unlocks a hold that waits to be exclusive leaves nothing behind.
-func TestUnlockWhileItChanges(t *testing.T) {
+// Unlocking during an upgrade leaves neither a hold nor a waiter.
+func TestUnlockDuringUpgrade(t *testing.T) {
 	bubble(t, func(t *testing.T, f *fakeCluster) {
 		c := f.client()
 		defer c.Close()
@@ -210,7 +212,7 @@ func TestUnlockWhileItChanges(t *testing.T) {
 	})
 }
 
-// TestLockAll: several locks are had in one instant, and nothing of them before.
+// LockAll acquires all locks atomically, and holds none while it waits.
 func TestLockAll(t *testing.T) {
 	bubble(t, func(t *testing.T, f *fakeCluster) {
 		c := f.client()

@@ -18,12 +18,12 @@ func TestHTTPSAddresses(t *testing.T) {
 	if err := o.useHTTPS(); err != nil || !slices.Equal(o.addrs, []string{"a:1", "b:2", "c:443", "[::1]:443"}) {
 		t.Fatalf("%q, %v", o.addrs, err)
 	}
-	if c := o.encryption.settings("a"); c.RootCAs != nil || c.ServerName != "a" || c.InsecureSkipVerify {
+	if c := o.security.tlsConfig("a"); c.RootCAs != nil || c.ServerName != "a" || c.InsecureSkipVerify {
 		t.Errorf("it does not verify the host against the system's CAs: %+v", c)
 	}
 	o = options{addrs: []string{"https://b:2"}}
 	WithTLSConfig(&tls.Config{ServerName: "mine"})(&o)
-	if err := o.useHTTPS(); err != nil || o.encryption.settings("b").ServerName != "mine" {
+	if err := o.useHTTPS(); err != nil || o.security.tlsConfig("b").ServerName != "mine" {
 		t.Errorf("the application's settings are lost: %v", err)
 	}
 	for _, bad := range []string{"https://", "https://b:2/v1", "https://me@b:2"} {

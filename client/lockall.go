@@ -38,17 +38,18 @@ func (s *Session) LockAll(ctx context.Context, names []string, opts ...LockOptio
 	got := make([]*Lock, len(names))
 	for i, name := range names {
 		if o.reentrant && err == nil {
-			got[i], err = s.held(name, o.acquire.GetMode())
+			got[i], err = s.joinHold(name, o.acquire.GetMode())
 		}
 	}
 	if err == nil {
-		if err = s.lockTogether(ctx, names, got, o); errors.Is(err, ErrUnsupported) {
+		if err = s.lockAtomically(ctx, names, got, o); errors.Is(err, ErrUnsupported) {
 			err = s.lockEach(ctx, names, got, o.acquire, opts)
 		}
 	}
 	for _, lk := range got {
 		if lk != nil && err == nil && !lk.Held() {
-			err = fmt.Errorf("client: lock %q was lost while waiting for the other locks: %w", lk.name, errors.Join(lk.Err()))
+			err = fmt.Errorf("client: lock %q was lost while waiting for the other locks: %w",
+				lk.name, errors.Join(lk.Err()))
 		}
 	}
 	if err == nil {
@@ -60,15 +61,15 @@ func (s *Session) LockAll(ctx context.Context, names []string, opts ...LockOptio
 	var all sync.WaitGroup
 	for _, lk := range got {
 		if lk != nil {
-			all.Go(func() { _ = lk.unlockAfter(ctx) })
+			all.Go(func() { _ = lk.unlockWithGrace(ctx) })
 		}
 	}
 	all.Wait()
 	return nil, err
 }
 
-// lockTogether fills in the locks that are still missing, with one request.
-func (s *Session) lockTogether(ctx context.Context, names []string, got []*Lock, o lockOptions) error {
+// lockAtomically acquires the locks that are nil in got, with one request.
+func (s *Session) lockAtomically(ctx context.Context, names []string, got []*Lock, o lockOptions) error {
 	asked := o.acquire
 	var missing []string
 	for i, name := range names {
@@ -81,8 +82,9 @@ func (s *Session) lockTogether(ctx context.Context, names []string, got []*Lock,
 	}
 	asked.Lock, asked.Also = missing[0], missing[1:]
 	locks := make([]*Lock, len(missing))
-	_, err := s.c.do(ctx, &request{what: said(fmt.Sprintf("lock %q", missing)), start: func(l *loop, now, deadline time.Duration) engine.Call {
-		if s.over {
+	what := describe(fmt.Sprintf("lock %q", missing))
+	_, err := s.c.do(ctx, &request{what: what, start: func(l *loop, now, deadline time.Duration) engine.Call {
+		if s.ended {
 			return l.refuse(now, s)
 		}
 		return l.engine.Lock(now, deadline, s.id, asked)
@@ -97,11 +99,11 @@ func (s *Session) lockTogether(ctx context.Context, names []string, got []*Lock,
 			} else {
 				locks[i].token.Store(d.Answer.GetHolds()[i].GetToken())
 			}
-			if s.over { // it ended within the same flush
+			if s.ended { // it ended within the same flush
 				locks[i].end(context.Cause(s.ctx))
 			} else {
 				l.engine.HoldAtLeast(s.id, locks[i].Token(), o.atLeast)
-				l.keep(locks[i], d.LeaseEnd)
+				l.addLock(locks[i], d.LeaseEnd)
 			}
 		}
 	}})
@@ -116,9 +118,11 @@ func (s *Session) lockTogether(ctx context.Context, names []string, got []*Lock,
 	return nil
 }
 
-// lockEach fills in the locks that are still missing, one after the other in the order of the names' bytes: so those who take their locks with it
-// never wait for each other in a circle.
-func (s *Session) lockEach(ctx context.Context, names []string, got []*Lock, asked *dlmv1.Acquire, opts []LockOption) error {
+// lockEach acquires the locks that are nil in got, one at a time. All callers use lexical order, so
+// they cannot deadlock with each other.
+func (s *Session) lockEach(
+	ctx context.Context, names []string, got []*Lock, asked *dlmv1.Acquire, opts []LockOption,
+) error {
 	began := time.Now()
 	for _, name := range slices.Sorted(slices.Values(names)) {
 		i := slices.Index(names, name)

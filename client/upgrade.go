@@ -27,14 +27,15 @@ func (lk *Lock) Upgrade(ctx context.Context, opts ...LockOption) error {
 	}
 	o, err := newLockOptions(lk.name, opts)
 	if err == nil && o.acquire.GetMode() == dlmv1.Mode_MODE_SHARED {
-		err = fmt.Errorf("client: upgrade %q: %w: an exclusive hold cannot be shared or have permits", lk.name, ErrInvalid)
+		err = fmt.Errorf("client: upgrade %q: %w: an exclusive hold cannot be shared or have permits",
+			lk.name, ErrInvalid)
 	}
 	if err != nil {
 		return err
 	}
-	err = lk.change(ctx, "upgrade", o.acquire)
+	err = lk.changeMode(ctx, "upgrade", o.acquire)
 	switch reasonOf(err) {
-	case dlmv1.Reason_REASON_ALREADY_HELD: // a Downgrade that was given up has not taken place, or another Upgrade was quicker
+	case dlmv1.Reason_REASON_ALREADY_HELD: // an abandoned Downgrade had no effect, or another Upgrade won
 		return lk.Err()
 	case dlmv1.Reason_REASON_ALREADY_WAITING:
 		return fmt.Errorf("%w: another hold of the same session: %w", ErrUpgrade, err)
@@ -51,7 +52,7 @@ func (lk *Lock) Upgrade(ctx context.Context, opts ...LockOption) error {
 // Treat the lock as shared from the moment you call Downgrade. It returns [ErrAlreadyHeld] while
 // other callers use the same hold through [Reentrant], because they rely on its being exclusive.
 func (lk *Lock) Downgrade(ctx context.Context, opts ...LockOption) error {
-	if lk.Shared() && !lk.unsure.Load() {
+	if lk.Shared() && !lk.downgrading.Load() {
 		return lk.Err()
 	}
 	o, err := newLockOptions(lk.name, opts)
@@ -59,13 +60,14 @@ func (lk *Lock) Downgrade(ctx context.Context, opts ...LockOption) error {
 		return err
 	}
 	o.acquire.Mode = dlmv1.Mode_MODE_SHARED
-	if err = lk.change(ctx, "downgrade", o.acquire); reasonOf(err) == dlmv1.Reason_REASON_ALREADY_HELD && lk.Shared() {
+	err = lk.changeMode(ctx, "downgrade", o.acquire)
+	if reasonOf(err) == dlmv1.Reason_REASON_ALREADY_HELD && lk.Shared() {
 		return lk.Err()
 	}
 	return err
 }
 
-// reasonOf is why a server has refused something; 0 if it has not.
+// reasonOf returns the reason of a server's rejection, or REASON_OK if err is not one.
 func reasonOf(err error) dlmv1.Reason {
 	var refused *Error
 	errors.As(err, &refused)
@@ -75,30 +77,32 @@ func reasonOf(err error) dlmv1.Reason {
 	return refused.Reason
 }
 
-func (lk *Lock) change(ctx context.Context, verb string, a *dlmv1.Acquire) error {
-	what := said(fmt.Sprintf("%s %q (token %d)", verb, lk.name, lk.Token()))
+// changeMode sends an upgrade or a downgrade.
+func (lk *Lock) changeMode(ctx context.Context, verb string, a *dlmv1.Acquire) error {
+	what := describe(fmt.Sprintf("%s %q (token %d)", verb, lk.name, lk.Token()))
 	_, err := lk.s.c.do(ctx, &request{what: what, start: func(l *loop, now, deadline time.Duration) engine.Call {
-		if lk.s.over {
+		if lk.s.ended {
 			return l.refuse(now, lk.s)
 		}
-		a.Replaces = lk.yields(l) // not the hold of others, if this one has let go
+		a.Replaces = lk.usableToken(l) // an unlocked Lock must not change the hold of other callers
 		if a.GetMode() == dlmv1.Mode_MODE_SHARED {
 			lk.shared.Store(true)
-			lk.unsure.Store(true)
+			lk.downgrading.Store(true)
 		}
 		return l.engine.Change(now, deadline, lk.s.id, a)
 	}, then: func(l *loop, d engine.Completion) {
-		// If it has come to nothing the mode is what it was; if that is not known, it may be shared. Or else an event will tell.
-		if d.Err != nil && !lk.s.over && l.engine.Users(lk.s.id, lk.Token()) > 0 {
+		// After a failure, the engine has the mode: unchanged, or shared if the outcome is unknown.
+		// A success arrives as an event (see modeChanged).
+		if d.Err != nil && !lk.s.ended && l.engine.Users(lk.s.id, lk.Token()) > 0 {
 			lk.shared.Store(l.engine.Shared(lk.s.id, lk.Token()))
-			lk.unsure.Store(l.engine.Changes(lk.s.id, lk.Token()))
+			lk.downgrading.Store(l.engine.Changes(lk.s.id, lk.Token()))
 		}
 	}})
 	return err
 }
 
-// changed gives a hold its new token.
-func (l *loop) changed(s *Session, ev engine.Event) {
+// modeChanged gives every Lock of a hold its new token and mode.
+func (l *loop) modeChanged(s *Session, ev engine.Event) {
 	first := s.locks[ev.Token]
 	if first == nil {
 		return
@@ -108,8 +112,8 @@ func (l *loop) changed(s *Session, ev engine.Event) {
 	for lk := first; lk != nil; lk = lk.next {
 		lk.token.Store(ev.To)
 		lk.shared.Store(ev.Shared)
-		lk.unsure.Store(false)
+		lk.downgrading.Store(false)
 		l.copySlots(lk)
-		l.refresh(lk)
+		l.refreshLease(lk)
 	}
 }

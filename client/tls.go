@@ -17,10 +17,10 @@ import (
 	"dlm/wire"
 )
 
-// encryption is how connections are encrypted, and what the client shows on them besides a certificate.
-type encryption struct {
-	settings func(host string) *tls.Config // for one connection to a host; nil: they are not
-	token    secret
+// security holds the client's TLS settings and access token.
+type security struct {
+	tlsConfig func(host string) *tls.Config // called for each connection; nil disables TLS
+	token     tokenSource
 }
 
 // WithTLS enables TLS, for servers that were started with --tls-cert. The arguments are paths of
@@ -35,7 +35,8 @@ func WithTLS(ca, cert, key string) Option {
 	return func(o *options) {
 		store, err := certs.Open(certs.Files{CA: ca, Cert: cert, Key: key}, func(err error) {
 			if err != nil {
-				o.log.Warn("dlm: cannot reload the TLS certificates; still using the previous ones, and retrying", "error", err)
+				o.log.Warn("dlm: cannot reload the TLS certificates; still using the previous ones, and retrying",
+					"error", err)
 				return
 			}
 			o.log.Info("dlm: reloaded the TLS certificates")
@@ -44,7 +45,7 @@ func WithTLS(ca, cert, key string) Option {
 			o.err = cmp.Or(o.err, fmt.Errorf("client: %w: %w", ErrInvalid, err))
 			return
 		}
-		o.encryption.settings = func(host string) *tls.Config { return store.Now().ClientConfig(host) }
+		o.security.tlsConfig = func(host string) *tls.Config { return store.Now().ClientConfig(host) }
 	}
 }
 
@@ -52,10 +53,11 @@ func WithTLS(ca, cert, key string) Option {
 // a copy of it, with ServerName filled in if that is empty. A nil config disables TLS.
 func WithTLSConfig(config *tls.Config) Option {
 	return func(o *options) {
-		if o.encryption.settings = nil; config == nil {
+		if config == nil {
+			o.security.tlsConfig = nil
 			return
 		}
-		o.encryption.settings = func(host string) *tls.Config {
+		o.security.tlsConfig = func(host string) *tls.Config {
 			c := config.Clone()
 			c.ServerName = cmp.Or(c.ServerName, host)
 			return c
@@ -72,21 +74,23 @@ func (o *options) useHTTPS() error {
 			continue
 		}
 		if addr == "" || strings.ContainsAny(addr, "/@?#") {
-			return fmt.Errorf("client: server address %q: %w: it must be https://HOST:PORT, without a user or a path", listed, ErrInvalid)
+			return fmt.Errorf("client: server address %q: %w: it must be https://HOST:PORT, without a user or a path",
+				listed, ErrInvalid)
 		}
-		if o.addrs[i] = addr; o.encryption.settings == nil {
-			o.encryption.settings = new(certs.Set).ClientConfig
+		o.addrs[i] = addr
+		if o.security.tlsConfig == nil {
+			o.security.tlsConfig = new(certs.Set).ClientConfig
 		}
 	}
 	return nil
 }
 
-// encrypt shakes hands over a connection to host, and ends it after an error.
-func (e encryption) encrypt(ctx context.Context, raw net.Conn, host string) (net.Conn, error) {
-	if e.settings == nil {
+// encrypt performs the TLS handshake with host, if TLS is enabled. It closes raw after an error.
+func (e security) encrypt(ctx context.Context, raw net.Conn, host string) (net.Conn, error) {
+	if e.tlsConfig == nil {
 		return raw, nil
 	}
-	secure := tls.Client(wire.NewUnder(raw, nil), e.settings(host))
+	secure := tls.Client(wire.NewUnder(raw, nil), e.tlsConfig(host))
 	if err := secure.HandshakeContext(ctx); err != nil {
 		_ = raw.Close()
 		return nil, handshakeError(err)
@@ -94,40 +98,43 @@ func (e encryption) encrypt(ctx context.Context, raw net.Conn, host string) (net
 	return secure, nil
 }
 
-// lastingAlert matches the TLS alerts that another attempt would get too.
-var lastingAlert = regexp.MustCompile("no application protocol|protocol version not supported|handshake failure")
+// permanentAlert matches the TLS alerts that another attempt would get too.
+var permanentAlert = regexp.MustCompile("no application protocol|protocol version not supported|handshake failure")
 
-// handshakeError names what is wrong with a server that does not even shake hands.
+// handshakeError explains a handshake failure that the server's or a proxy's configuration caused.
 func handshakeError(err error) error {
 	if errors.As(err, new(tls.RecordHeaderError)) {
 		return errNotEncrypted
 	}
 	// crypto/tls does not export the type of an alert that it has received.
 	var alert *net.OpError
-	if errors.As(err, &alert) && alert.Op == "remote error" && lastingAlert.MatchString(alert.Err.Error()) {
-		return fmt.Errorf("%w (%w): if a proxy terminates TLS, it needs TLS 1.3 and HTTP/2, and the address dns:///HOST:PORT", errHandshakeRefused, alert.Err)
+	if errors.As(err, &alert) && alert.Op == "remote error" && permanentAlert.MatchString(alert.Err.Error()) {
+		return fmt.Errorf("%w (%w): if a proxy terminates TLS, it needs TLS 1.3 and HTTP/2, "+
+			"and the address dns:///HOST:PORT", errHandshakeRefused, alert.Err)
 	}
 	return err
 }
 
-// forGRPC are gRPC's credentials that look at the certificates anew for each connection.
-type forGRPC struct {
+// reloadingCredentials are gRPC credentials that use the current certificates for each connection.
+type reloadingCredentials struct {
 	credentials.TransportCredentials
-	encryption
+	security
 }
 
-func newForGRPC(e encryption) credentials.TransportCredentials {
-	return forGRPC{credentials.NewTLS(&tls.Config{MinVersion: tls.VersionTLS13}), e}
+func newReloadingCredentials(e security) credentials.TransportCredentials {
+	return reloadingCredentials{credentials.NewTLS(&tls.Config{MinVersion: tls.VersionTLS13}), e}
 }
 
-func (c forGRPC) Clone() credentials.TransportCredentials { return c }
+func (c reloadingCredentials) Clone() credentials.TransportCredentials { return c }
 
-func (c forGRPC) ClientHandshake(ctx context.Context, authority string, raw net.Conn) (net.Conn, credentials.AuthInfo, error) {
+func (c reloadingCredentials) ClientHandshake(
+	ctx context.Context, authority string, raw net.Conn,
+) (net.Conn, credentials.AuthInfo, error) {
 	host, _, err := net.SplitHostPort(authority)
 	if err != nil {
 		host = authority
 	}
-	settings := c.settings(host)
+	settings := c.tlsConfig(host)
 	settings.NextProtos = nil // gRPC sets its own
 	conn, info, err := credentials.NewTLS(settings).ClientHandshake(ctx, authority, raw)
 	if err != nil {

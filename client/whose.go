@@ -1,4 +1,0 @@
-package client
-
-// Client returns the client that opened or attached the session.
-func (s *Session) Client() *Client { return s.c }
