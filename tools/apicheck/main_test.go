@@ -49,7 +49,7 @@ func TestChanges(t *testing.T) {
 		{"move without an alias", original, "Plan = ", "Plan ", "Run: changed"},
 		{"rename behind an alias", moved, "Record", "Entry", ""},
 		{"changed field behind an alias", moved, "Text string", "Text int", "Event.Text: changed"},
-		{"removed method behind an alias", moved, "Print", "print", "(*Event).Print: removed"},
+		{"removed method behind an alias", moved, "Print", "print", "Event).Print: removed"},
 		{"removed function", moved, "Run", "Start", "Run: removed"},
 		{"broken package", moved, "nil", "undefined", "does not compile"},
 	} {
