@@ -10,6 +10,7 @@ import (
 )
 
 var (
+	comment = regexp.MustCompile(`^\s*(//|#)`)
 	// A command begins a line or a Go string, or follows a separator or a keyword.
 	negated = regexp.MustCompile("(?:^|[;{`\"']|\\\\n|&&|\\|\\||\\b(?:then|else|do) )\\s*! +[\\w\"$./[({]")
 	// The shell does use the status of a condition, and of a command with an alternative.
@@ -17,6 +18,9 @@ var (
 )
 
 func hasBareNegation(line string) bool {
+	if comment.MatchString(line) {
+		return false
+	}
 	for _, at := range negated.FindAllStringIndex(line, -1) {
 		isArgument := strings.HasPrefix(line[at[0]:], `" `) || strings.HasPrefix(line[at[0]:], `' `)
 		if !isArgument && !statusUsed.MatchString(line[at[1]:]) {

@@ -11,7 +11,7 @@ import (
 // `go get dlm/client` raises every module in the root go.mod to the version named there, even if
 // only a test imports it. Such a test needs a module of its own, like test/openapi.
 func TestRootModuleHasNoTestDependencies(t *testing.T) {
-	const list = `go list -buildvcs=false -deps -f '{{with .Module}}{{.Path}}{{end}}' ./cmd/dlm ./cmd/server`
+	const list = `go list -tags man -buildvcs=false -deps -f '{{with .Module}}{{.Path}}{{end}}' ./cmd/dlm ./cmd/server`
 	allowed := append(strings.Fields(sh(t, "../..", nil, list)),
 		"github.com/inconshreveable/mousetrap", // cobra imports it on Windows
 		"github.com/anishathalye/porcupine",    // `go test ./sim` needs these two
