@@ -100,7 +100,7 @@
 // failure may keep the marker and tear the batch, which is not corruption. Such a batch
 // (Batch.Twice) is therefore written as two frames with the same payload. If one is invalid,
 // whether torn or corrupted later, the other counts. If both are invalid, they are treated like a
-// single invalid frame. This needs no second sync.
+// single invalid frame. This needs no second sync. A membership change is written in the same way.
 //
 // # Format versions
 //

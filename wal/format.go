@@ -250,7 +250,7 @@ func (h *segmentHeader) nextFrame(w *window, offset, end int64) (f frame, ok boo
 	f, ok = h.frameAt(w, offset)
 	if ok && f.kind != frameSecond {
 		if f.kind == frameFirst {
-			f.end += f.end - offset // skip the second copy
+			f.end += f.end - offset // skip the second copy, which follows and is equally long
 		}
 		return f, true, 0
 	}
@@ -262,7 +262,7 @@ func (h *segmentHeader) nextFrame(w *window, offset, end int64) (f frame, ok boo
 	for at := offset + h.sector(); at < limit; at += h.sector() {
 		f, ok := h.frameAt(w, at)
 		if ok && f.kind == frameSecond {
-			f.offset -= f.end - at // the offset of the first copy
+			f.offset -= f.end - at // the first copy precedes it, and is equally long
 		}
 		// Ignore a second copy whose first copy would start before offset. It is left over from a
 		// batch that failed with ErrFull, and a later batch has overwritten the first copy.

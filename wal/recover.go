@@ -111,7 +111,7 @@ func (r *recovery) readSnapshot() error {
 
 // findChain selects the segments that make up the log. It starts at the last segment and follows
 // each header to its predecessor, first-1, until a segment is missing. The snapshot must cover
-// everything before the chain.
+// everything before the chain. (first is the segment's number, or the lowest one that a copy replaces.)
 func (r *recovery) findChain() error {
 	if len(r.list.segments) == 0 {
 		return &DamageError{

@@ -24,7 +24,8 @@ var ErrSettingAside = errors.New(
 // SetAside moves the store and its fence into a new subdirectory of dir, whose path it returns. It
 // deletes nothing, and dir may be a mount point. The store must be closed.
 //
-//	set-aside-N.unfinished, synced | files moved into set-aside-N, synced | marker removed, synced
+// It creates the marker set-aside-N.unfinished, moves the files into set-aside-N, and removes the
+// marker. It syncs after each step.
 //
 // After a crash in between, every call that looks for a store returns ErrSettingAside, and the next
 // SetAside finishes the move.

@@ -35,7 +35,7 @@ func (e ending) end() client.End {
 	case errors.Is(e.lost, supervise.ErrLeaseNear), errors.Is(e.lost, client.ErrExpired):
 		return client.OutOfLease
 	case e.lost != nil:
-		return client.Aborted // the record of a revoked lock keeps that reason
+		return client.Aborted // the history still shows a revoked lock as revoked
 	case !e.started:
 		return client.NotStarted
 	}
