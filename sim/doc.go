@@ -2,13 +2,11 @@
 // server nodes (replica on wal) and several real client engines on simulated disks and a simulated
 // network, in one thread of virtual time. Checkers verify the guarantees as it runs.
 //
-//	Plan --> World: [ client engine + actors ] x n <== netsim ==> [ replica.Node + wal.Store on simdisk ] x m
-//	                     | Held(), answers, calls                     | entries and outputs, state hashes
-//	                     v                                            v
-//	                LeaseChecker, ReplyChecker, sessionGuard     LogChecker, TwinChecker, GroupChecker --> Failure{G2, ...}
-//	                World.History -> package linear              AckedAppends: the bytes on the disk
+//	          +--> workload --calls--+                       +--> check, model --> Failure
+//	plan.Plan |                      +--> machine --observe--+--> probe
+//	          +--> fault ---injects--+                       +--> trace
 //
-// The capitalized checkers and the reference model are in package internal/check.
+// This package only connects those, and runs the phases. README.md describes each of them.
 //
 // # Contract
 //
@@ -19,14 +17,14 @@
 //  3. The world never reads a real clock or global randomness, and never ranges over a map. The
 //     code that runs it may.
 //  4. Time passes between the operations of a server's disk tasks. Log and file tasks interleave at
-//     every operation, so a crash can interrupt both (Config.Interleave, world_disk.go). Each step
+//     every operation, so a crash can interrupt both (Config.Interleave). Each step
 //     of the node itself is instantaneous.
 //  5. The reference model takes no decision from the code under test. It recomputes the expected
 //     state from the network traffic and the log. Each failure names the guarantee that was
 //     violated (G1 to G10, L1 to L5).
 //  6. Every run ends by healing all faults. Every call must then return, every queue must drain
 //     and every lock must become free.
-//  7. Probes count rare situations that random plans must reach (Probes, prober). They do not
+//  7. Probes count rare situations that random plans must reach. They do not
 //     affect a run. A batch of seeds that never reaches one fails, because it has a coverage gap.
 //  8. An attached Recorder receives every event with its causes. Recording does not change the run
 //     or its hash. Without a Recorder, the only cost is a nil check.

@@ -22,10 +22,10 @@ var (
 	flagFailures = flag.Int("failures", 5, "stop the batch after so many failures")
 )
 
-// given are the flags of the command line.
+// given holds the flags that the command line has set.
 var given = map[string]bool{}
 
-// TestMain runs nothing but the plan when one is asked for, so that its trace hash is the last thing said.
+// TestMain runs no other test if a single plan is requested, so that its trace hash is printed last.
 func TestMain(m *testing.M) {
 	run.ServeIfAsked()
 	debug.SetGCPercent(run.GCPercent)

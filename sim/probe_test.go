@@ -11,7 +11,7 @@ import (
 	"dlm/sim/run"
 )
 
-// Each probe has a name and a sentence of its own.
+// Each probe has its own name and description.
 func TestProbesAreDescribed(t *testing.T) {
 	names, sentences := map[string]bool{}, map[string]bool{}
 	for _, p := range sim.Probes() {
@@ -25,7 +25,7 @@ func TestProbesAreDescribed(t *testing.T) {
 	}
 }
 
-// needFaults are probes that cannot be met where nothing breaks. A detector that says otherwise is wrong.
+// needFaults lists the probes that must never fire in a run without faults.
 var needFaults = []string{
 	"a duplicate is answered by the next process",
 	"a waiting acquire is asked for again after a restart",

@@ -12,7 +12,8 @@ import (
 	"dlm/sim/run"
 )
 
-// mostMinimised bounds the time that a batch spends on failures; each of the others is minimised by its own line.
+// mostMinimised limits how many failures of a batch are minimised. Replaying any other failure
+// minimises it.
 const mostMinimised = 2
 
 // TestSeeds runs a batch of seeds over all cores.
@@ -33,7 +34,7 @@ func TestSeeds(t *testing.T) {
 	}
 }
 
-// TestClusters does the same with three and with five servers.
+// TestClusters runs seeds with three and with five servers.
 func TestClusters(t *testing.T) {
 	of3, of5 := run.Range{First: plan.ThreeServers, Last: plan.ThreeServers + 59}, run.Range{First: plan.FiveServers, Last: plan.FiveServers + 39}
 	if testing.Short() {
@@ -61,8 +62,8 @@ func TestClusters(t *testing.T) {
 	}
 }
 
-// TestStoppedInOrder does the same with three servers that are stopped in order, whatever else goes wrong.
-func TestStoppedInOrder(t *testing.T) {
+// TestGracefulShutdowns runs seeds in which three servers are shut down gracefully amid other faults.
+func TestGracefulShutdowns(t *testing.T) {
 	seeds := run.Range{First: plan.StoppedInTurn, Last: plan.StoppedInTurn + 39}
 	if testing.Short() {
 		seeds.Last = seeds.First + 7
@@ -75,8 +76,8 @@ func TestStoppedInOrder(t *testing.T) {
 	}
 }
 
-// TestGrowingGroups does the same with groups that begin with one server, and whose members come and go.
-func TestGrowingGroups(t *testing.T) {
+// TestMembershipChanges runs seeds whose cluster starts with one server and changes membership.
+func TestMembershipChanges(t *testing.T) {
 	seeds := run.Range{First: plan.GrowingGroups, Last: plan.GrowingGroups + 59}
 	if testing.Short() {
 		seeds.Last = seeds.First + 19

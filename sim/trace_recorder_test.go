@@ -10,9 +10,10 @@ import (
 	"dlm/sim/run"
 )
 
-// What is recorded hangs together: causes lie before their consequences, messages arrive after they were sent, every grant
-// comes from an acquire of a client, every belief from a grant, and no entry takes effect before the disk has it.
-func TestEventsHangTogether(t *testing.T) {
+// The trace is causally consistent. Causes precede effects, and messages arrive after they are sent.
+// Every grant follows an acquire, every client's belief follows a grant, and no entry is applied
+// before it is durable.
+func TestTraceIsCausal(t *testing.T) {
 	seen := map[sim.Kind]int{}
 	last := uint64(30)
 	if testing.Short() {
@@ -83,7 +84,7 @@ func ledBy(rec *sim.Recorder, e *sim.Event, kind sim.Kind) bool {
 	return false
 }
 
-// The readable trace is a line for each event, with its causes.
+// The text trace has one line per event, with its causes.
 func TestWriteText(t *testing.T) {
 	rec := sim.NewRecorder()
 	run.Run(plan.Expand(3), rec)

@@ -10,8 +10,8 @@ import (
 	"dlm/sim/run"
 )
 
-// TestDiskTasksEnd: a task that a crash, or the end of a run, has caught in the midst of its work ends too: its coroutine
-// would stay in memory for ever.
+// A disk task ends when a crash or the end of the run interrupts it. Otherwise its coroutine would
+// leak.
 func TestDiskTasksEnd(t *testing.T) {
 	before := coroutines()
 	next, stop := iter.Pull(func(yield func(int) bool) { yield(0) })

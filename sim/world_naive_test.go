@@ -8,9 +8,9 @@ import (
 	"dlm/sim/run"
 )
 
-// TestNaiveClientBites: what version 1 of the log's batches told a client that counts its lease from any answer was not safe, and the
-// checker of leases sees that by what the client says, whatever else is checked.
-func TestNaiveClientBites(t *testing.T) {
+// Log version 1 was unsafe for a client that counts its lease from any answer. The lease checker
+// detects that from the client's own claims, independently of the other checkers.
+func TestNaiveClientExposesUnsafeLease(t *testing.T) {
 	for seed := range uint64(40) {
 		p := plan.Expand(seed + 1)
 		p.Config.Naive, p.Config.OldLives, p.Faults = 3, 1000, nil

@@ -9,13 +9,15 @@ import (
 	"time"
 )
 
-// ledgerHead explains the ledger to its reader. One line a soak follows; they are only ever appended.
-const ledgerHead = `# Soaks of the simulator: one line for each finished one, appended by make soak. Lines are never changed.
+// ledgerHead starts a new ledger. Each soak then appends one line.
+const ledgerHead = "# Soaks of the simulator: one line for each finished one, appended by make soak. " +
+	`Lines are never changed.
 # A failing seed stands as number:seed.
 date	commit	seeds	runs	failed	simulated hours	events	failing seeds
 `
 
-// record appends a finished soak to the ledger. It refuses what cannot be repeated from a commit.
+// record appends a finished soak to the ledger. It rejects a soak that cannot be reproduced from a
+// commit.
 func record(file, commit string, s *state, now time.Time) error {
 	switch {
 	case !s.finished():
@@ -23,7 +25,8 @@ func record(file, commit string, s *state, now time.Time) error {
 	case commit == "":
 		return errors.New("nobody said which commit the code is (-commit); make soak does")
 	case strings.HasSuffix(commit, "-dirty"):
-		return fmt.Errorf("the code is not that of a commit: there were changed or new files when it was built on top of %s; commit them and soak again",
+		return fmt.Errorf("the code is not that of a commit: "+
+			"there were changed or new files when it was built on top of %s; commit them and soak again",
 			strings.TrimSuffix(commit, "-dirty"))
 	case strings.Trim(commit, "0123456789abcdef") != "" || len(commit) < 12:
 		return fmt.Errorf("%q is not a commit: want its hash", commit)

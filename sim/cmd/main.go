@@ -24,28 +24,29 @@ const usage = `usage: sim VERB [flags]
 'sim VERB -help' lists the flags of a verb.
 `
 
-// The exit codes of all verbs. A soak that was stopped has one more.
+// Exit codes of the subcommands.
 const (
-	exitOK     = 0
-	exitBroken = 1 // a promise was broken
-	exitUsage  = 2 // the call was wrong, or a file
+	exitOK          = 0
+	exitFailed      = 1   // a guarantee was violated
+	exitUsage       = 2   // invalid arguments, or a problem with a file
+	exitInterrupted = 130 // a soak was stopped and can be resumed
 )
 
 func main() {
 	run.ServeIfAsked()
-	os.Exit(do(os.Args[1:], os.Stdout, os.Stderr))
+	os.Exit(dispatch(os.Args[1:], os.Stdout, os.Stderr))
 }
 
-func do(args []string, out, errs io.Writer) int {
+func dispatch(args []string, out, errs io.Writer) int {
 	verb := "soak"
 	if len(args) > 0 && !strings.HasPrefix(args[0], "-") {
 		verb, args = args[0], args[1:]
 	}
 	switch verb {
 	case "run", "draw":
-		return one(verb, args, out, errs)
+		return replayCommand(verb, args, out, errs)
 	case "soak":
-		return soakFlags(args, out, errs)
+		return soakCommand(args, out, errs)
 	case "help":
 		fmt.Fprint(out, usage)
 		return exitOK
@@ -54,7 +55,7 @@ func do(args []string, out, errs io.Writer) int {
 	return exitUsage
 }
 
-// parse reads a verb's flags. Unless it says ok, the program ends with the code.
+// parse parses a subcommand's flags. If ok is false, the program must exit with code.
 func parse(f *flag.FlagSet, args []string, errs io.Writer) (code int, ok bool) {
 	f.SetOutput(errs)
 	switch err := f.Parse(args); {
@@ -63,7 +64,8 @@ func parse(f *flag.FlagSet, args []string, errs io.Writer) (code int, ok bool) {
 	case err != nil:
 		return exitUsage, false
 	case f.NArg() > 0:
-		fmt.Fprintf(errs, "%s: %q is one argument too many: everything is given by flags, see -help\n", f.Name(), f.Arg(0))
+		fmt.Fprintf(errs, "%s: %q is one argument too many: everything is given by flags, see -help\n",
+			f.Name(), f.Arg(0))
 		return exitUsage, false
 	}
 	return exitOK, true

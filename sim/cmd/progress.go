@@ -10,7 +10,8 @@ import (
 	"dlm/sim/explain"
 )
 
-// progress shows how far a soak is: on a terminal in one line that is written over, otherwise in a line now and then.
+// progress displays a soak's progress. It rewrites one line on a terminal, and otherwise prints a
+// line periodically.
 type progress struct {
 	out      io.Writer
 	s        *state
@@ -50,12 +51,13 @@ func (p *progress) show() {
 func (p *progress) text() string {
 	s, rate := p.s, p.s.rate()
 	left := time.Duration(float64(s.Seeds.Len()-s.Totals.Runs) / max(rate, 1e-3) * float64(time.Second))
-	return fmt.Sprintf("soak: %d of %d seeds (%.1f%%), %d failed, %.0f seeds/s, %.1f simulated hours, ends in about %s (%s)",
+	return fmt.Sprintf(
+		"soak: %d of %d seeds (%.1f%%), %d failed, %.0f seeds/s, %.1f simulated hours, ends in about %s (%s)",
 		s.Totals.Runs, s.Seeds.Len(), 100*float64(s.Totals.Runs)/float64(s.Seeds.Len()), s.Totals.Failed, rate,
 		s.Totals.Virtual.Hours(), left.Round(time.Second), time.Now().Add(left).Format("15:04"))
 }
 
-// line prints something that stays.
+// line prints a line that progress updates do not overwrite.
 func (p *progress) line(format string, args ...any) {
 	if p.terminal {
 		fmt.Fprint(p.out, clearLine)
@@ -69,7 +71,7 @@ func (p *progress) end() {
 	}
 }
 
-// summary prints what a soak did.
+// summary prints a soak's totals and failures.
 func summary(out io.Writer, s *state) {
 	t := &s.Totals
 	took := s.elapsed()
@@ -91,7 +93,8 @@ func summary(out io.Writer, s *state) {
 	}
 	fmt.Fprintln(out, "  failures:")
 	for _, r := range s.Failed {
-		fmt.Fprintf(out, "    %s\n        %s: %s\n", explain.SeedLine(r.Seed), r.Failure.Number, firstLine(r.Failure.Text))
+		fmt.Fprintf(out, "    %s\n        %s: %s\n",
+			explain.SeedLine(r.Seed), r.Failure.Number, firstLine(r.Failure.Text))
 	}
 	if more := t.Failed - uint64(len(s.Failed)); more > 0 {
 		fmt.Fprintf(out, "    and %d more\n", more)

@@ -19,47 +19,50 @@ import (
 type options struct {
 	seeds     run.Range
 	processes int
-	state     string // directory of what is to be resumed
+	state     string // directory for checkpoints
 	ledger    string // file, "" = do not record
 	commit    string // of the code that this program was built from
-	program   string // that runs the seeds, "" = this one
+	program   string // executable that runs the seeds, "" = this one
 	env       []string
 }
 
-// soakFlags is the verb soak. It shows how far it is, can be stopped (Ctrl-C) and goes on where it stopped when it is started again with
-// the same range and the same code, goes on past failures, and ends with a summary. What a soak of a clean commit found is appended to a
-// ledger, as `make soak SEEDS=100000` does.
-func soakFlags(args []string, out, errs io.Writer) int {
+// soakCommand implements the subcommand soak. A soak shows its progress, continues past failures, and
+// ends with a summary. After Ctrl-C, it resumes when it is restarted with the same range and code.
+// The result for a clean commit can be appended to a ledger, as `make soak SEEDS=100000` does.
+func soakCommand(args []string, out, errs io.Writer) int {
 	var o options
 	f := flag.NewFlagSet("sim soak", flag.ContinueOnError)
 	seeds := f.String("seeds", "1-1000", "the seeds A-B, or N for 1-N")
 	f.IntVar(&o.processes, "processes", runtime.NumCPU(), "how many processes run seeds")
 	f.StringVar(&o.state, "state", "bin/soaks", "directory for what a stopped soak needs to go on")
 	f.StringVar(&o.ledger, "ledger", "", "append the result of a finished soak to this file")
-	f.StringVar(&o.commit, "commit", "", "the commit that this program was built from, ending in -dirty if files were changed; needed for -ledger")
+	f.StringVar(&o.commit, "commit", "",
+		"the commit that this program was built from, ending in -dirty if files were changed; needed for -ledger")
 	if code, ok := parse(f, args, errs); !ok {
 		return code
 	}
 	var err error
-	if o.seeds, err = run.ParseRange(*seeds); err == nil && (o.processes < 1 || o.processes > 1024) {
+	o.seeds, err = run.ParseRange(*seeds)
+	if err == nil && (o.processes < 1 || o.processes > 1024) {
 		err = fmt.Errorf("-processes is %d; it must lie between 1 and 1024", o.processes)
 	}
 	if err != nil {
 		fmt.Fprintln(errs, "sim soak:", err)
 		return exitUsage
 	}
-	// The first interrupt lets the running seeds end; a second one ends the program, which loses nothing but these.
+	// The first interrupt lets the running seeds finish. A second one kills the program, and loses
+	// only those seeds.
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	context.AfterFunc(ctx, stop)
 	return soak(ctx, o, out)
 }
 
-// soak returns the program's exit code: 0 passed, 1 failed, 130 stopped.
+// soak runs or resumes a soak, and returns the exit code.
 func soak(ctx context.Context, o options, out io.Writer) int {
 	s, err := resume(o)
 	if err != nil {
 		fmt.Fprintln(out, "soak:", err)
-		return 2
+		return exitUsage
 	}
 	if s.Totals.Runs > 0 {
 		fmt.Fprintf(out, "soak: goes on after %d of %d seeds (%s)\n", s.Totals.Runs, o.seeds.Len(), s.file)
@@ -71,17 +74,18 @@ func soak(ctx context.Context, o options, out io.Writer) int {
 			p.line("%s\n    %s: %s", explain.SeedLine(r.Seed), r.Failure.Number, firstLine(r.Failure.Text))
 		}
 		p.show()
-		s.saveNowAndThen()
+		s.savePeriodically()
 	})
 	p.end()
-	if err = errors.Join(err, s.save()); err != nil {
+	err = errors.Join(err, s.save())
+	if err != nil {
 		fmt.Fprintln(out, "soak:", err)
-		return 2
+		return exitUsage
 	}
 	if !s.finished() {
 		summary(out, s)
 		fmt.Fprintln(out, "soak: stopped; the same command goes on from here")
-		return 130
+		return exitInterrupted
 	}
 	summary(out, s)
 	if o.ledger != "" {
@@ -95,7 +99,7 @@ func soak(ctx context.Context, o options, out io.Writer) int {
 		fmt.Fprintln(out, "soak:", err)
 	}
 	if s.Totals.Failed > 0 {
-		return 1
+		return exitFailed
 	}
-	return 0
+	return exitOK
 }

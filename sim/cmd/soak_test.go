@@ -15,7 +15,7 @@ import (
 	"dlm/sim/run"
 )
 
-// TestMain makes this test's program a soak, or a child of one: a real one, or one that makes some seeds fail.
+// TestMain lets the test binary act as a soak, as a real child, or as a child that fails some seeds.
 func TestMain(m *testing.M) {
 	switch {
 	case os.Getenv("DLM_SOAK_TEST_CHILD") != "":
@@ -45,7 +45,7 @@ func planted(t *testing.T, seeds run.Range) options {
 	}
 }
 
-// A soak goes on past failures, ends with a summary that names each with its line, and is recorded.
+// A soak continues past failures, lists each with its replay command, and is recorded in the ledger.
 func TestSoakWithFailures(t *testing.T) {
 	o := planted(t, run.Range{First: 1, Last: 30})
 	var out bytes.Buffer
@@ -113,7 +113,7 @@ func TestSoakStoppedAndResumed(t *testing.T) {
 	}
 }
 
-// Other code or another range begins anew; a damaged state is said to be one.
+// Different code or a different range starts a new soak. A corrupt checkpoint is reported.
 func TestSoakState(t *testing.T) {
 	o := planted(t, run.Range{First: 1, Last: 60})
 	s, err := resume(o)
@@ -155,7 +155,7 @@ func TestSoakState(t *testing.T) {
 	}
 }
 
-// What cannot be repeated from a commit is not recorded.
+// The ledger rejects a soak that cannot be reproduced from a commit.
 func TestLedgerRefuses(t *testing.T) {
 	done := &state{Seeds: run.Range{First: 1, Last: 2}, Next: 3}
 	file := filepath.Join(t.TempDir(), "LEDGER.tsv")
@@ -192,7 +192,7 @@ func (b *lockedBuffer) String() string {
 	return b.b.String()
 }
 
-// The program itself: an interrupt stops it, the same command goes on.
+// An interrupt stops the real program, and the same command resumes the soak.
 func TestInterrupt(t *testing.T) {
 	dir := t.TempDir()
 	for sitting := range 2 {
@@ -220,7 +220,7 @@ func TestInterrupt(t *testing.T) {
 	}
 }
 
-// saved says whether a state was saved in a sitting.
+// saved reports whether the given invocation of the soak has saved a checkpoint.
 func saved(dir string, sitting int) bool {
 	names, _ := filepath.Glob(dir + "/*.json")
 	for _, name := range names {

@@ -15,8 +15,8 @@ import (
 	"dlm/sim/run"
 )
 
-// state is how far a soak is. It is kept in a file that is named after the seeds and the code, so that results of different
-// code never mix: other code begins anew.
+// state is a soak's checkpoint. Its file is named after the seeds and a hash of the program, so
+// results of different code never mix.
 //
 //	First ........ Next - 1 | Next | Next + 1 ...
 //	     all done           | not  | only those in Ahead are done: other processes were faster
@@ -26,22 +26,22 @@ type state struct {
 	Next    uint64
 	Ahead   []uint64 `json:",omitempty"`
 	Totals  run.Totals
-	Failed  []run.Result `json:",omitempty"` // at most mostFailures
+	Failed  []run.Result `json:",omitempty"` // at most maxFailures
 	Elapsed time.Duration
-	Stops   int // how often it was begun again
+	Stops   int // how often the soak was resumed
 
-	file    string
-	begun   time.Time // this sitting
-	before  time.Duration
-	already uint64 // runs of former sittings
-	saved   time.Time
-	given   uint64 // the next seed to hand out
+	file      string
+	started   time.Time // when this process started the soak
+	priorTime time.Duration
+	priorRuns uint64 // runs completed by earlier processes
+	saved     time.Time
+	cursor    uint64 // the next seed to hand out
 }
 
-// mostFailures bounds what is remembered: after so many, the code needs a look and not more seeds.
-const mostFailures = 200
+// maxFailures limits the stored failures. More would not help to find the bug.
+const maxFailures = 200
 
-// resume reads the state of this soak, or begins one.
+// resume loads the soak's checkpoint, or starts a new soak.
 func resume(o options) (*state, error) {
 	code, err := codeHash(o.program)
 	if err != nil {
@@ -64,8 +64,8 @@ func resume(o options) (*state, error) {
 	case !errors.Is(err, os.ErrNotExist):
 		return nil, err
 	}
-	s.begun, s.saved = time.Now(), time.Now()
-	s.before, s.already, s.given = s.Elapsed, s.Totals.Runs, s.Next
+	s.started, s.saved = time.Now(), time.Now()
+	s.priorTime, s.priorRuns, s.cursor = s.Elapsed, s.Totals.Runs, s.Next
 	return s, nil
 }
 
@@ -88,11 +88,11 @@ func codeHash(program string) (string, error) {
 	return hex.EncodeToString(h.Sum(nil)), nil
 }
 
-// next hands out the seeds that are not done.
+// next returns the next seed that has not been run.
 func (s *state) next() (uint64, bool) {
-	for s.given <= s.Seeds.Last {
-		seed := s.given
-		s.given++
+	for s.cursor <= s.Seeds.Last {
+		seed := s.cursor
+		s.cursor++
 		if !slices.Contains(s.Ahead, seed) {
 			return seed, true
 		}
@@ -100,10 +100,10 @@ func (s *state) next() (uint64, bool) {
 	return 0, false
 }
 
-// add takes a result in.
+// add records a result.
 func (s *state) add(r run.Result) {
 	s.Totals.Add(r)
-	if r.Failure != nil && len(s.Failed) < mostFailures {
+	if r.Failure != nil && len(s.Failed) < maxFailures {
 		r.Counts, r.Checks = nil, nil
 		s.Failed = append(s.Failed, r)
 	}
@@ -120,17 +120,17 @@ func (s *state) add(r run.Result) {
 
 func (s *state) finished() bool { return s.Next > s.Seeds.Last }
 
-func (s *state) elapsed() time.Duration { return s.before + time.Since(s.begun) }
+func (s *state) elapsed() time.Duration { return s.priorTime + time.Since(s.started) }
 
-// rate is seeds a second of this sitting.
+// rate returns the seeds per second of this process.
 func (s *state) rate() float64 {
-	return float64(s.Totals.Runs-s.already) / max(time.Since(s.begun).Seconds(), 1e-3)
+	return float64(s.Totals.Runs-s.priorRuns) / max(time.Since(s.started).Seconds(), 1e-3)
 }
 
-func (s *state) saveNowAndThen() {
+func (s *state) savePeriodically() {
 	if time.Since(s.saved) > 2*time.Second {
 		s.saved = time.Now()
-		_ = s.save() // the last save of the soak tells of its error
+		_ = s.save() // the final save reports a persistent error
 	}
 }
 

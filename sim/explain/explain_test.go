@@ -13,7 +13,7 @@ import (
 	"dlm/sim/run"
 )
 
-// planted runs no world: it says that G3 is broken while two faults are left, and records events of its own.
+// planted is a fake runner. It reports G3 while two faults remain, and records made-up events.
 func planted(p plan.Plan, rec *sim.Recorder) run.Result {
 	r := run.Result{Seed: p.Seed}
 	fails := len(p.Faults) >= 2
@@ -75,8 +75,8 @@ func TestReport(t *testing.T) {
 	}
 }
 
-// A failure that does not repeat in this process is shown all the same, and that it does not.
-func TestReportOfWhatDoesNotRepeat(t *testing.T) {
+// A failure that cannot be reproduced in this process is still reported, and marked as such.
+func TestReportOfIrreproducibleFailure(t *testing.T) {
 	var b strings.Builder
 	p := plan.Expand(4)
 	p.Faults = nil
@@ -88,7 +88,7 @@ func TestReportOfWhatDoesNotRepeat(t *testing.T) {
 	}
 }
 
-// Each number of the contract has its words.
+// Every guarantee has a description.
 func TestPromises(t *testing.T) {
 	for _, number := range []string{
 		"G1", "G2", "G3", "G4", "G5", "G6", "G7", "G8", "G9", "G10", "L1", "L2", "L3", "L4", "L5", "sim", run.Panic, run.Died,

@@ -7,11 +7,12 @@ import (
 	"dlm/sim"
 )
 
-// lastEvents are the last of a run's events that have to do with its failure, as lines of the readable trace.
+// lastEvents formats the last events that are relevant to a run's failure.
 func lastEvents(rec *sim.Recorder, most int) string {
 	var b strings.Builder
 	events := rec.LastThatMatter(most)
-	fmt.Fprintf(&b, "the last %d events about it (of %d; the whole trace: -tracefile=FILE):\n", len(events), len(rec.Events()))
+	fmt.Fprintf(&b, "the last %d events about it (of %d; the whole trace: -tracefile=FILE):\n",
+		len(events), len(rec.Events()))
 	_ = sim.WriteText(&b, events) // a Builder never fails
 	return b.String()
 }

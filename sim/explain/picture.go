@@ -10,8 +10,8 @@ import (
 	"dlm/sim/timeline"
 )
 
-// Picture writes what rec holds of a run as an HTML file, named from the module's root unless its path is full. line is the
-// command that repeats the run.
+// Picture writes a recorded run as an HTML timeline. A relative path starts at the module's root.
+// line is the command that replays the run.
 func Picture(file, line string, r run.Result, rec *sim.Recorder) error {
 	file, err := run.FromRoot(file)
 	if err != nil {
@@ -24,7 +24,9 @@ func Picture(file, line string, r run.Result, rec *sim.Recorder) error {
 	if err != nil {
 		return err
 	}
-	page := timeline.Run{Seed: r.Seed, Hash: r.Hash, Command: line, Failure: r.Failure, Virtual: r.Virtual, Recorder: rec}
+	page := timeline.Run{
+		Seed: r.Seed, Hash: r.Hash, Command: line, Failure: r.Failure, Virtual: r.Virtual, Recorder: rec,
+	}
 	if r.Failure != nil {
 		page.Promise = Promise(r.Failure.Number)
 	}

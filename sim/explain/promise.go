@@ -25,7 +25,7 @@ var promises = map[string]string{
 	run.Died:  "the process of the simulation died or hung",
 }
 
-// Promise says in words what a failure's number stands for.
+// Promise describes the guarantee that a Failure.Number names.
 func Promise(number string) string {
 	if s, ok := promises[number]; ok {
 		return s

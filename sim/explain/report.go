@@ -12,32 +12,33 @@ import (
 	"dlm/sim/run"
 )
 
-// SeedLine is the command that repeats a seed.
+// SeedLine returns the command that replays a seed.
 func SeedLine(seed uint64) string { return fmt.Sprintf("go test ./sim -v -seed=%d", seed) }
 
-// PlanLine is the command that repeats a plan file.
+// PlanLine returns the command that replays a plan file.
 func PlanLine(file string) string { return fmt.Sprintf("go test ./sim -v -plan=%s", file) }
 
-// Options of a report.
+// Options configure Report.
 type Options struct {
-	// Line is the command that repeats the failure.
+	// Line is the command that reproduces the failure.
 	Line string
-	// Minimise is how many runs may be spent on making the plan small. 0 = none: the plan is shown as it is.
+	// Minimise is the budget of runs for shrinking the plan. 0 = do not shrink it.
 	Minimise int
 	// Events is how many of the last events are shown. 0 = 40.
 	Events int
-	// Run runs a plan; nil = run.Run. Tests break it on purpose.
+	// Run runs a plan; nil = run.Run. Tests substitute a runner that fails.
 	Run func(p plan.Plan, rec *sim.Recorder) run.Result
 }
 
-// Headline is the line that repeats a failure, and the broken promise in words.
+// Headline returns the command that reproduces a failure, and a description of the violation.
 func Headline(line string, f *sim.Failure) string {
-	return fmt.Sprintf("%s\n%s is broken: %s.\nAt %.6f s: %s\n", line, f.Number, Promise(f.Number), f.At.Seconds(), f.Text)
+	return fmt.Sprintf("%s\n%s is broken: %s.\nAt %.6f s: %s\n",
+		line, f.Number, Promise(f.Number), f.At.Seconds(), f.Text)
 }
 
-// Report writes what a person needs to know of a failure: first the one line that repeats it, then the broken promise in
-// words and what happened, then the smallest plan that breaks the same promise, the line that repeats that one, the last
-// events that have to do with it, and the file with its picture.
+// Report explains a failure. It writes the Headline, the smallest plan that violates the same
+// guarantee, the command that replays that plan, the last relevant events, and the path of a
+// timeline.
 func Report(w io.Writer, p plan.Plan, f *sim.Failure, o Options) {
 	if o.Run == nil {
 		o.Run = run.Run
@@ -47,11 +48,11 @@ func Report(w io.Writer, p plan.Plan, f *sim.Failure, o Options) {
 	}
 	fmt.Fprint(w, Headline(o.Line, f))
 	if f.Number == run.Died {
-		return // what ends its process would end this one too
+		return // rerunning the plan would kill this process too
 	}
 	kept := ""
 	if o.Minimise > 0 {
-		p, kept = smaller(w, p, f, o)
+		p, kept = shrink(w, p, f, o)
 	}
 	rec := sim.NewRecorder()
 	r := o.Run(p, rec)
@@ -66,8 +67,9 @@ func Report(w io.Writer, p plan.Plan, f *sim.Failure, o Options) {
 	}
 }
 
-// smaller minimises a plan, keeps it in a file and says so. It returns what it could do: the plan, and the file if it is new.
-func smaller(w io.Writer, p plan.Plan, f *sim.Failure, o Options) (small plan.Plan, kept string) {
+// shrink minimises a plan, saves it and reports the result. It returns the smallest plan that it has,
+// and the file's name if it saved one.
+func shrink(w io.Writer, p plan.Plan, f *sim.Failure, o Options) (small plan.Plan, kept string) {
 	out, err := minimise.Minimise(p, minimise.Options{
 		Runs:   o.Minimise,
 		Run:    func(p plan.Plan) *sim.Failure { return o.Run(p, nil).Failure },
@@ -81,7 +83,7 @@ func smaller(w io.Writer, p plan.Plan, f *sim.Failure, o Options) (small plan.Pl
 		fmt.Fprintf(w, "in this process the same plan breaks something else: %v\n", out.Failure)
 		return p, ""
 	}
-	rest := nearer(w, out.Others)
+	rest := reportInvariants(w, out.Others)
 	why := "nothing more can be left out"
 	if !out.Finished {
 		why = "more might be left out: the runs were used up"
@@ -102,15 +104,17 @@ func smaller(w io.Writer, p plan.Plan, f *sim.Failure, o Options) (small plan.Pl
 	return out.Plan, name
 }
 
-// nearer says first what is nearest to the cause: that on the way a plan broke an invariant of the lock table, which finds it
-// before anybody suffers from it. It returns the other findings.
-func nearer(w io.Writer, others []minimise.Other) (rest []minimise.Other) {
+// reportInvariants reports the candidates that violated an invariant of the lock table, and returns
+// the others. They are reported first because an invariant fails closer to the cause, before any
+// client is affected.
+func reportInvariants(w io.Writer, others []minimise.Other) (rest []minimise.Other) {
 	for _, o := range others {
 		if !o.Failure.Invariant {
 			rest = append(rest, o)
 			continue
 		}
-		fmt.Fprintf(w, "\nOn the way a plan broke an invariant, which is nearer to the cause: %v (%s)\n", o.Failure, run.Size(o.Plan))
+		fmt.Fprintf(w, "\nOn the way a plan broke an invariant, which is nearer to the cause: %v (%s)\n",
+			o.Failure, run.Size(o.Plan))
 		if name, err := run.KeepFailure(o.Plan, o.Failure.Number, "-invariant"); err == nil {
 			fmt.Fprintln(w, PlanLine(name))
 		}

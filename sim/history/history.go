@@ -6,27 +6,27 @@ package history
 
 import "math"
 
-// Kind says what an Op is.
+// Kind is the type of an Op.
 type Kind string
 
-// The kinds.
+// Values of Op.Kind.
 const (
 	Grant    Kind = "grant"     // Token of Lock was granted to Session
-	Release  Kind = "release"   // Token was given back
-	Refused  Kind = "refused"   // something under Token was refused, because it is not the current hold
-	Append   Kind = "append"    // Data was added to File at Offset under Token; unanswered: it may have been
-	Delete   Kind = "delete"    // File was removed under Token; unanswered: it may have been
+	Release  Kind = "release"   // Token was released
+	Refused  Kind = "refused"   // a request was refused because Token is not current
+	Append   Kind = "append"    // Data was appended to File at Offset under Token
+	Delete   Kind = "delete"    // File was deleted under Token
 	View     Kind = "view"      // a read saw the Holders of Lock
 	Current  Kind = "current"   // a read saw that Token is current
-	ReadFile Kind = "read-file" // a read saw Data of File at Offset, of Length in all
+	ReadFile Kind = "read-file" // a read saw Data at Offset of File, whose size was Length
 	NoFile   Kind = "no-file"   // a read saw that there is no File
 )
 
-// Never is the return of a call that was not answered.
+// Never is the return time of an unanswered call.
 const Never = math.MaxInt64
 
-// Op is one operation as its client saw it: it took place at one instant between Call and Return, in nanoseconds of true
-// time. One that was not answered may have taken place, or not.
+// Op is one operation as its client saw it. It took effect at one instant between Call and Return, in
+// nanoseconds of true time. An unanswered Append or Delete may or may not have taken effect.
 type Op struct {
 	Kind         Kind
 	Client       int
@@ -35,7 +35,7 @@ type Op struct {
 	Lock         string
 	Token        uint64
 	Shared       bool
-	Revoked      bool // of a Refused: because it was revoked
+	Revoked      bool // for Refused: the reason was a revocation
 	File         string
 	Offset       uint64
 	Length       uint64
@@ -43,15 +43,15 @@ type Op struct {
 	Holders      []Holder
 }
 
-// Holder is one that a read saw.
+// Holder is a lock holder that a read saw.
 type Holder struct {
 	Session, Token  uint64
 	Shared, Revoked bool
 }
 
-// Hold is what is known of a token besides the operations: the earliest instants at which the hold may have ended, or may
-// have been revoked, by anything that the clients know of: a release or a close that was sent, a revoke, the hold limit,
-// the end of the lease after its last renewal that was answered.
+// Hold gives the earliest times at which a hold may have ended or been revoked. They follow from what
+// the clients know: releases, closes and revocations that were sent, the hold limit, and the expiry
+// of the lease after its last acknowledged renewal.
 type Hold struct {
 	Token, Session   uint64
 	Lock             string
@@ -59,7 +59,7 @@ type Hold struct {
 	Ends, RevokeFrom int64
 }
 
-// History is a whole run.
+// History holds the observations of a whole run.
 type History struct {
 	Ops   []Op
 	Holds []Hold

@@ -18,15 +18,15 @@
 // Locks and files that no operation connects are checked as separate partitions. Each partition has
 // a budget of Steps model steps, so the result depends only on the history and not on the machine.
 // A partition that exceeds the budget is undecided, which counts as a failure. The pruning rules in
-// search.go, outlook.go and unseen.go keep the search far below the budget, and each explains why
+// search.go, outlook.go and unobserved.go keep the search far below the budget, and each explains why
 // it is sound:
 //
-//	spec      the sequential specification
-//	seen      drops unanswered calls that had no observable effect
-//	tighten   narrows the interval in which each grant took effect
-//	search    the specification plus pruning: it rejects dead ends, redundant steps, and states
-//	          that no remaining operation can tell from one already visited
-//	porcupine searches for a valid order
+//	spec            the sequential specification
+//	dropUnobserved  drops unanswered calls that had no observable effect
+//	tighten         narrows the interval in which each grant took effect
+//	search          the specification plus pruning: it rejects dead ends, redundant steps, and
+//	                states that no remaining operation can tell from one already visited
+//	porcupine       searches for a valid order
 //
 // Pruning can only reject orders, so it cannot hide a violation. TestRules and TestAgainstEveryOrder
 // show that it rejects no valid history. The hard case is many unanswered appends of different
@@ -44,29 +44,29 @@ import (
 	"dlm/sim/history"
 )
 
-// Steps bounds how often the model is asked for one part of a history.
+// Steps is the default budget of model steps for one partition of a history.
 const Steps = 2_000_000
 
-// Verdict is what a check came to.
+// Verdict is the result of Check.
 type Verdict struct {
-	// Ops is how many operations were checked, Steps how many steps of the model that took, Hardest how many of them for one
-	// part.
+	// Ops counts the checked operations, and Steps the model steps. Hardest is the most steps that
+	// one partition took.
 	Ops, Steps, Hardest int
-	// Wrong says what does not fit; empty: the history is linearizable.
+	// Wrong describes the violation. It is empty if the history is linearizable.
 	Wrong string
 }
 
-// Check checks a whole history. steps is the bound for each part, 0 = Steps.
+// Check checks a history for linearizability. steps is the budget per partition; 0 = Steps.
 func Check(h history.History, steps int) Verdict {
 	if steps == 0 {
 		steps = Steps
 	}
 	var v Verdict
 	rules := newSpec(h.Holds)
-	for _, part := range parts(h.Ops) {
-		m, wrong := rules.prepare(rules.seen(part), steps)
-		if v.Wrong = wrong; wrong != "" {
-			v.Wrong += ": " + describe(part)
+	for _, part := range partitions(h.Ops) {
+		m, wrong := rules.prepare(rules.dropUnobserved(part), steps)
+		if wrong != "" {
+			v.Wrong = wrong + ": " + describe(part)
 			return v
 		}
 		var ops []porcupine.Operation
@@ -90,18 +90,18 @@ func Check(h history.History, steps int) Verdict {
 	return v
 }
 
-// prepare makes a search of the operations of a part, or says what is wrong if that can be seen before.
+// prepare builds the search for a partition. It also returns any violation that tighten finds.
 func (m spec) prepare(ops []history.Op, most int) (*search, string) {
 	var calls []*call
 	for _, op := range ops {
-		calls = append(calls, &call{Op: &op, answered: !open(&op), from: op.Call, by: op.Return})
+		calls = append(calls, &call{Op: &op, answered: !unanswered(&op), from: op.Call, by: op.Return})
 	}
 	wrong := m.tighten(calls)
 	return newSearch(m, calls, most), wrong
 }
 
-// parts are the operations in groups that share neither a lock nor a file.
-func parts(ops []history.Op) [][]history.Op {
+// partitions splits the operations into groups that share neither a lock nor a file.
+func partitions(ops []history.Op) [][]history.Op {
 	root := map[string]string{}
 	var find func(string) string
 	find = func(x string) string {
@@ -142,12 +142,14 @@ func parts(ops []history.Op) [][]history.Op {
 	return all
 }
 
-// report says where the longest order that fits ends, and lists the operations.
+// report describes where the longest valid prefix ends, and lists the operations.
 func (m *search) report(part []history.Op) string {
 	var b strings.Builder
 	if m.deepest != nil {
-		fmt.Fprintf(&b, "the longest order that fits has %d of %d operations and holds %v (revoked %v) at %.6f; after it none of these fits: ",
-			m.deepest.n, len(part), m.deepest.holds, m.deepest.revoked, float64(m.deepest.at)/1e9)
+		fmt.Fprintf(&b,
+			"the longest order that fits has %d of %d operations and holds %v (revoked %v) at %.6f; "+
+				"after it none of these fits: ",
+			m.deepest.depth, len(part), m.deepest.holds, m.deepest.revoked, float64(m.deepest.at)/1e9)
 		for _, c := range m.stuck {
 			fmt.Fprintf(&b, "%s (between %.6f and %.6f); ", Say(*c.Op), float64(c.from)/1e9, float64(c.by)/1e9)
 		}
@@ -155,7 +157,7 @@ func (m *search) report(part []history.Op) string {
 	return b.String() + "all: " + describe(part)
 }
 
-// describe lists the operations, the last of them in full.
+// describe lists the latest operations, and counts the earlier ones.
 func describe(ops []history.Op) string {
 	ops = slices.Clone(ops)
 	slices.SortStableFunc(ops, func(a, b history.Op) int { return int(min(max(a.Call-b.Call, -1), 1)) })

@@ -7,7 +7,7 @@ import (
 	. "dlm/sim/history"
 )
 
-// Recorded histories, small ones by hand. Times are small numbers; holds end when the table says, at the earliest.
+// Small example histories. Times are small integers, and the table gives each hold's earliest end.
 
 func grant(call, ret int64, token uint64) Op {
 	return Op{Kind: Grant, Call: call, Return: ret, Lock: "a", Token: token}
@@ -41,7 +41,7 @@ func revoked(op Op) Op {
 	return op
 }
 
-// until is a hold that may end from then on.
+// until returns a hold with the given earliest end.
 func until(token uint64, ends int64) Hold {
 	return Hold{Token: token, Lock: "a", Ends: ends, RevokeFrom: Never}
 }
@@ -118,7 +118,7 @@ func TestCheck(t *testing.T) {
 	}
 }
 
-// A part that takes too many steps is undecided, and that is a failure.
+// A partition that exceeds the budget is undecided, which is a failure.
 func TestCheckIsBounded(t *testing.T) {
 	h := History{Holds: []Hold{until(1, 100)}, Ops: []Op{grant(0, 10, 1), write(11, 12, 1, 0, "ab"), read(15, 16, "ab")}}
 	if v := Check(h, 3); v.Wrong != "" || v.Steps != 3 || v.Ops != 3 {
@@ -129,8 +129,8 @@ func TestCheckIsBounded(t *testing.T) {
 	}
 }
 
-// Locks that nothing joins are checked apart.
-func TestCheckLooksAtEveryPart(t *testing.T) {
+// Unconnected locks are checked as separate partitions.
+func TestCheckCoversEveryPartition(t *testing.T) {
 	other := Op{Kind: View, Call: 0, Return: 10, Lock: "b", Holders: []Holder{{Token: 9}}}
 	if v := Check(History{Holds: []Hold{until(1, 100)}, Ops: []Op{grant(0, 10, 1), other}}, 0); v.Wrong == "" {
 		t.Error("the second lock was not looked at")

@@ -8,69 +8,70 @@ import (
 	"dlm/sim/history"
 )
 
-// outlook is what the operations that are left will make of a file as it is.
+// outlook describes how the remaining calls relate to a file's current content.
 type outlook struct {
-	// alive: no operation that has to see the file in this life of it (before any delete that is left can take place) sees
-	// something else than what it has or may grow into.
+	// alive is false if a call that must precede all remaining deletes saw content that the file
+	// cannot reach by appends.
 	alive bool
-	// seen: an operation that is left may see it in this life. removed: a delete is left that was answered, and so found it.
+	// seen means that a remaining call may observe the file before it is deleted. removed means that
+	// an answered delete remains, which must find the file.
 	seen, removed bool
-	look          look
+	view          fileView
 }
 
-// look is what can be told of a file by the operations that are left.
-type look struct {
+// fileView is the part of a file's state that the remaining calls can observe.
+type fileView struct {
 	name string
-	// is: nothing can be told but that it is there; its length can; its bytes can.
-	is   byte
-	len  int
-	sum  uint32
-	data string
+	// detail is how much they can observe: the file's existence, its length, or its bytes.
+	detail byte
+	len    int
+	sum    uint32
+	data   string
 }
 
 const (
-	isThere byte = iota + 1
-	isLong
-	isBytes
+	detailExists byte = iota + 1
+	detailLength
+	detailBytes
 )
 
 func (m *search) outlook(n *node, name string) outlook {
 	f := n.file(name)
 	o := outlook{alive: true}
-	end := int64(history.Never) // of this life, at the earliest
+	end := int64(history.Never) // the earliest time at which the file may be deleted
 	for _, i := range m.files[name] {
 		if c := m.calls[i]; c.Kind == history.Delete && !n.has(i) {
 			end = min(end, c.from)
 			o.removed = o.removed || c.answered
 		}
 	}
-	bytes := false
+	bytesSeen := false
 	for _, i := range m.files[name] {
 		c := m.calls[i]
 		if !c.answered || c.Kind == history.Delete || n.has(i) {
 			continue
 		}
-		if !grows(f, c) {
+		if !canGrowInto(f, c) {
 			o.alive = o.alive && c.by >= end
 			continue
 		}
 		o.seen = true
-		bytes = bytes || f != nil && c.Kind == history.ReadFile && f.at(c.Offset, len(c.Data)) != ""
+		bytesSeen = bytesSeen || f != nil && c.Kind == history.ReadFile && f.at(c.Offset, len(c.Data)) != ""
 	}
 	if f != nil {
-		o.look = look{name: name, is: isThere}
+		o.view = fileView{name: name, detail: detailExists}
 		if o.seen {
-			o.look.is, o.look.len = isLong, len(f.data)
+			o.view.detail, o.view.len = detailLength, len(f.data)
 		}
-		if bytes {
-			o.look.is, o.look.sum, o.look.data = isBytes, f.sum, f.data
+		if bytesSeen {
+			o.view.detail, o.view.sum, o.view.data = detailBytes, f.sum, f.data
 		}
 	}
 	return o
 }
 
-// grows says whether a file may become what an operation saw, by appends alone.
-func grows(f *file, c *call) bool {
+// canGrowInto reports whether appends alone can turn f into the file that c saw.
+func canGrowInto(f *file, c *call) bool {
 	if f == nil {
 		return true
 	}
@@ -84,50 +85,58 @@ func grows(f *file, c *call) bool {
 	return false
 }
 
-// with is the looks of all files, with the one that is new.
-func (n *node) with(name string, l look) []look {
-	all := slices.DeleteFunc(slices.Clone(n.looks), func(x look) bool { return x.name == name })
-	if l.is != 0 {
+// withView returns a copy of n.views in which l replaces the view of the named file.
+func (n *node) withView(name string, l fileView) []fileView {
+	all := slices.DeleteFunc(slices.Clone(n.views), func(x fileView) bool { return x.name == name })
+	if l.detail != 0 {
 		all = append(all, l)
-		slices.SortFunc(all, func(a, b look) int { return cmp.Compare(a.name, b.name) })
+		slices.SortFunc(all, func(a, b fileView) int { return cmp.Compare(a.name, b.name) })
 	}
 	return all
 }
 
-// canon is what the operations that are left can tell of a state. Two states are one if it is equal: what completes one
-// completes the other. What no longer matters is left out: a hold of which it makes no difference any more whether it is
-// there (free), what nobody will see of a file, and the instant (lives). So is what follows from which operations have
-// taken place, which porcupine compares itself: the last grant, and who is revoked.
-type canon struct {
+// stateKey is the part of a state that the remaining calls can observe. States with equal keys have
+// the same valid continuations. The key omits irrelevant holds, unobservable file content, and the
+// time (see viable). It also omits the last grant and the revocations, which follow from the set of
+// applied calls that porcupine compares itself.
+type stateKey struct {
 	holds []uint64
-	looks []look
+	views []fileView
 	hash  uint64
 }
 
-func (m *search) canonical(n *node) canon {
-	k := canon{looks: n.looks, hash: 14695981039346656037}
-	mix := func(v uint64) { k.hash = (k.hash ^ v) * 1099511628211; k.hash ^= k.hash >> 29 }
+func (m *search) canonical(n *node) stateKey {
+	k := stateKey{views: n.views, hash: 14695981039346656037}
+	mix := func(v uint64) {
+		k.hash = (k.hash ^ v) * 1099511628211
+		k.hash ^= k.hash >> 29
+	}
 	for _, token := range n.holds {
-		if m.free(n, token) {
+		if m.irrelevant(n, token) {
 			continue
 		}
 		k.holds = append(k.holds, token)
 		mix(token)
 	}
-	for i := range k.looks {
-		l := &k.looks[i]
-		mix(uint64(l.is)<<60 | uint64(l.len)<<32 | uint64(l.sum))
+	for i := range k.views {
+		l := &k.views[i]
+		mix(uint64(l.detail)<<60 | uint64(l.len)<<32 | uint64(l.sum))
 	}
 	return k
 }
 
-func (k *canon) equal(o *canon) bool {
-	return slices.Equal(k.holds, o.holds) && slices.Equal(k.looks, o.looks)
+func (k *stateKey) equal(o *stateKey) bool {
+	return slices.Equal(k.holds, o.holds) && slices.Equal(k.views, o.views)
 }
 
-// twins: two appends without an answer, under one token, to one file, of which everybody sees the same or nobody sees the
-// bytes. The one that was called first can stand for the other wherever that takes place, and the other then for it.
-func twins(a, b *call) bool {
-	return !a.answered && !b.answered && a.Kind == history.Append && b.Kind == history.Append && a.Token == b.Token &&
-		a.Lock == b.Lock && a.File == b.File && len(a.Data) == len(b.Data) && (bytes.Equal(a.Data, b.Data) || !a.read && !b.read)
+// interchangeable reports whether a and b are unanswered appends that no observer can tell apart.
+// They have the same token, file and length, and their bytes are equal or never read.
+func interchangeable(a, b *call) bool {
+	if a.answered || b.answered || a.Kind != history.Append || b.Kind != history.Append {
+		return false
+	}
+	if a.Token != b.Token || a.Lock != b.Lock || a.File != b.File || len(a.Data) != len(b.Data) {
+		return false
+	}
+	return bytes.Equal(a.Data, b.Data) || !a.read && !b.read
 }

@@ -12,13 +12,13 @@ import (
 	"dlm/test/kit/seeded"
 )
 
-// often checks thirty times as often as rapid does by itself (-rapid.checks): histories are small, and many are needed.
+// often runs thirty times as many checks as -rapid.checks, because the histories are small.
 func often(t *testing.T, check func(t *rapid.T)) {
 	seeded.Each(t, 30, func(t *testing.T) { rapid.Check(t, check) })
 }
 
-// TestAgainstEveryOrder compares Check with a judge that is too simple to be wrong, and shares nothing with it: it tries
-// every order of the operations, with every hold ending and being revoked at every place in it.
+// TestAgainstEveryOrder compares Check with an independent brute-force search. That search tries
+// every order of the operations, and ends and revokes every hold at every position.
 func TestAgainstEveryOrder(t *testing.T) {
 	right, wrong, open := 0, 0, 0
 	often(t, func(t *rapid.T) {
@@ -47,17 +47,17 @@ func TestAgainstEveryOrder(t *testing.T) {
 	}
 }
 
-// TestRules compares each rule of the search with what it says of itself, in every state that the specification can come to:
-// a state that it leaves is one that cannot be completed; where one can, it leaves a step after which one still can; and
-// states that it takes for one can both be completed, or neither.
+// TestRules checks the pruning rules in every reachable state of the specification. An abandoned
+// state cannot be completed. A state that can be completed keeps a step to another such state. Merged
+// states can both be completed, or neither.
 func TestRules(t *testing.T) {
 	states, same, left, firsts := 0, 0, 0, 0
 	often(t, func(t *rapid.T) {
 		h := drawHistory(t)
 		rules := newSpec(h.Holds)
-		for _, part := range parts(h.Ops) {
+		for _, part := range partitions(h.Ops) {
 			if rapid.Bool().Draw(t, "without the unseen") {
-				part = rules.seen(part)
+				part = rules.dropUnobserved(part)
 			}
 			m, wrong := rules.prepare(part, Steps)
 			if wrong != "" {
@@ -97,7 +97,7 @@ func TestRules(t *testing.T) {
 				case n.first != nil:
 					firsts++
 				}
-				kind := fmt.Sprint(n.done, n.canon.holds, n.canon.looks)
+				kind := fmt.Sprint(n.done, n.key.holds, n.key.views)
 				if other := one[kind]; other == nil {
 					one[kind] = n
 				} else if same++; can[fmt.Sprint(other.done, *other.state)] != ok {
@@ -118,14 +118,14 @@ func say(op Op) string {
 	return fmt.Sprintf("%d to %d: %s data %q shared %v revoked %v", op.Call, op.Return, Say(op), op.Data, op.Shared, op.Revoked)
 }
 
-// judge tries all orders. Histories are small: it remembers which worlds cannot be completed.
+// judge is the brute-force search. It memoizes the states that cannot be completed.
 type judge struct {
 	h     History
 	holds map[uint64]Hold
 	dead  map[string]bool
 }
 
-// world is what is the case at an instant, and which operations have been.
+// world is a state of the brute-force search, including the set of applied operations.
 type world struct {
 	at      int64
 	done    uint64
@@ -143,7 +143,7 @@ func newJudge(h History) *judge {
 	return j
 }
 
-// any says whether any order completes what has been.
+// any reports whether some order of the remaining operations is valid.
 func (j *judge) any(w world) bool {
 	left := false
 	for i, op := range j.h.Ops {
@@ -250,7 +250,7 @@ func (j *judge) fits(w *world, op Op) bool {
 	return false
 }
 
-// part: tokens are compared over the locks that files join, and no others.
+// part identifies a partition. Tokens are compared only among locks that files connect.
 func (j *judge) part(lock string) int {
 	for _, x := range j.h.Ops {
 		for _, y := range j.h.Ops {
@@ -267,8 +267,8 @@ func part(s string, from uint64, n int) string {
 	return s[from:min(int(from)+n, len(s))]
 }
 
-// drawHistory lets things happen one after the other, has clients see them a while before and after, and then changes
-// some of what they saw, mostly.
+// drawHistory generates a sequential execution, widens each operation to an interval, and usually
+// falsifies some observations.
 func drawHistory(t *rapid.T) History {
 	d := drawer{T: t, holds: map[uint64]*Hold{}, now: 50}
 	d.crowd = d.n("crowd", 2) == 2
@@ -320,12 +320,12 @@ type drawer struct {
 	crowd bool // all at the same time, of one lock and one file
 }
 
-// n draws from 0 to most, each as often: IntRange prefers what is small.
+// n draws uniformly from 0 to most. IntRange would favor small values.
 func (d *drawer) n(what string, most int) int {
 	return rapid.SampledFrom([]int{0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11}[:most+1]).Draw(d.T, what)
 }
 
-// seen adds an operation that takes place now.
+// seen records an operation that takes effect now.
 func (d *drawer) seen(op Op) {
 	op.Call, op.Return = d.now-int64(d.n("before", 4)*4), d.now+int64(d.n("after", 4)*4)
 	d.ops = append(d.ops, op)
@@ -386,7 +386,7 @@ func (d *drawer) event() {
 	}
 }
 
-// write appends or deletes, if the hold allows; every other call is not answered, and may not have arrived.
+// write appends or deletes, if the hold allows it. Half of the calls are unanswered, and may be lost.
 func (d *drawer) write(lock string, token uint64, file int) {
 	f, h := &d.files[file], d.holds[token]
 	op := Op{Kind: Append, Lock: lock, Token: token, File: string(rune('f' + file)), Data: []byte(rapid.SampledFrom([]string{"x", "y", "xy", "xx", ""}).Draw(d.T, "data"))}
@@ -412,7 +412,7 @@ func (d *drawer) write(lock string, token uint64, file int) {
 	}
 }
 
-// change makes something else of what a client saw.
+// change falsifies a client's observation.
 func (d *drawer) change(h *History) {
 	op := &h.Ops[d.n("op", min(len(h.Ops)-1, 11))]
 	switch how := d.n("how", 6); {

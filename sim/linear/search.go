@@ -9,57 +9,58 @@ import (
 	"dlm/sim/history"
 )
 
-// search is the specification with what keeps the search for an order small. Every step that it takes is a step of the
-// specification, and what it adds can only say no: so a history that it accepts is one that the specification accepts. That
-// it refuses no other rests on this: from each state from which an order can be completed, it leaves a step after which
-// one still can. The reasons stand beside the rules; TestRules compares them with what the specification can come to, and
-// TestAgainstEveryOrder the whole with a judge that knows no rules.
+// search is the specification plus pruning rules. It takes only steps of the specification, so it
+// accepts no invalid history. It also rejects no valid history, because from every state that can be
+// completed to a valid order, it allows a step to another such state. Each rule gives its reason.
+// TestRules checks the rules in every reachable state, and TestAgainstEveryOrder compares the result
+// with a brute-force search.
 //
-//   - A state that cannot be completed is left at once (lives, outlook).
-//   - Where an operation can go first without a loss, it does, and nothing else is tried (pick).
-//   - A call without an answer takes place where something may come of it, else after everything that was answered (possible).
-//   - States that nothing to come can tell apart are one (canonical).
+//   - A dead end is abandoned at once (viable, outlook).
+//   - If an operation can safely go first, no other is tried (forcedNext).
+//   - An unanswered call is tried where it may be observed, or after all answered calls (shouldTry).
+//   - States that no remaining operation can distinguish are merged (canonical).
 type search struct {
 	spec
-	calls []*call // by the instant from which they can have taken place
-	due   []int   // those that were answered, by the instant until which
-	rank  []int   // of a grant: how many there are with a lower token
-	uses  map[uint64]*uses
-	files map[string][]int // what is done to a file, or seen of it
-	twins [][]int          // of a call without an answer: those that could stand for it and come before it
-	steps int
-	most  int
-	// deepest is the state after the longest order that fits, stuck what could not follow it. For the report.
+	calls      []*call // sorted by call.from
+	due        []int   // the answered calls, sorted by call.by
+	rank       []int   // for each grant, the number of grants with a lower token
+	uses       map[uint64]*uses
+	files      map[string][]int // the calls on each file
+	equivalent [][]int          // for each unanswered call, the earlier interchangeable calls
+	steps      int
+	maxSteps   int
+	// For the report: deepest is the state after the longest valid prefix, and stuck lists the calls
+	// that could not follow it.
 	deepest *node
 	stuck   []*call
 }
 
-// uses of a token.
+// uses lists the calls that depend on a token.
 type uses struct {
-	there   []int // what was answered and needs the hold to be there
-	current []int // of these, what needs it not to be revoked
-	open    []int // what was not answered, and can change a file under it
+	held       []int // answered calls that need the hold to exist
+	current    []int // those among them that also need it to be unrevoked
+	unanswered []int // unanswered writes under the token
 }
 
-// node is a state of the search: one of the specification, and which operations have taken place. It is immutable.
+// node is an immutable search state: a state of the specification, and the set of applied calls.
 type node struct {
 	*state
-	done []uint64 // a bit for each call
-	n    int
-	// left is how many of those that were answered are not done, granted how many grants are.
+	done  []uint64 // a bit for each call
+	depth int
+	// left counts the answered calls that remain, and granted counts the applied grants.
 	left, granted int
-	// until is the first instant by which one of those that are left has taken place.
+	// until is the earliest deadline of the remaining answered calls.
 	until int64
-	alive bool  // as far as one can see, an order can be completed from here
-	first *call // the only one that is tried, nil: all are
-	looks []look
-	canon canon
+	alive bool  // no rule has found this state to be a dead end
+	first *call // if not nil, the only call to try next
+	views []fileView
+	key   stateKey
 }
 
-func newSearch(s spec, calls []*call, most int) *search {
-	m := &search{spec: s, calls: calls, most: most, uses: map[uint64]*uses{}, files: map[string][]int{}}
+func newSearch(s spec, calls []*call, maxSteps int) *search {
+	m := &search{spec: s, calls: calls, maxSteps: maxSteps, uses: map[uint64]*uses{}, files: map[string][]int{}}
 	slices.SortStableFunc(calls, func(a, b *call) int { return cmp.Compare(a.from, b.from) })
-	m.rank, m.twins = make([]int, len(calls)), make([][]int, len(calls))
+	m.rank, m.equivalent = make([]int, len(calls)), make([][]int, len(calls))
 	for i, c := range calls {
 		c.index = i
 		if c.answered {
@@ -68,22 +69,23 @@ func newSearch(s spec, calls []*call, most int) *search {
 		if c.File != "" {
 			m.files[c.File] = append(m.files[c.File], i)
 		}
-		m.note(c)
+		m.indexUses(c)
 		c.read = !c.answered && slices.ContainsFunc(calls, func(x *call) bool {
 			if x.Kind != history.ReadFile || x.File != c.File {
 				return false
 			}
-			_, visibly := contains(x.Op, c.Data)
+			_, visibly := mayContain(x.Op, c.Data)
 			return visibly
 		})
 	}
 	for i, c := range calls {
 		for j, other := range calls {
-			if c.Kind == history.Grant && other.Kind == history.Grant && (other.Token < c.Token || other.Token == c.Token && j < i) {
-				m.rank[i]++ // of two grants of a token the second never fits
+			earlier := other.Token < c.Token || other.Token == c.Token && j < i
+			if c.Kind == history.Grant && other.Kind == history.Grant && earlier {
+				m.rank[i]++ // a second grant of the same token is never valid
 			}
-			if j < i && twins(c, other) {
-				m.twins[i] = append(m.twins[i], j)
+			if j < i && interchangeable(c, other) {
+				m.equivalent[i] = append(m.equivalent[i], j)
 			}
 		}
 	}
@@ -91,22 +93,22 @@ func newSearch(s spec, calls []*call, most int) *search {
 	return m
 }
 
-func (m *search) of(token uint64) *uses {
+func (m *search) usesOf(token uint64) *uses {
 	if m.uses[token] == nil {
 		m.uses[token] = &uses{}
 	}
 	return m.uses[token]
 }
 
-func (m *search) note(c *call) {
+func (m *search) indexUses(c *call) {
 	if !c.answered {
-		u := m.of(c.Token)
-		u.open = append(u.open, c.index)
+		u := m.usesOf(c.Token)
+		u.unanswered = append(u.unanswered, c.index)
 		return
 	}
-	for _, token := range needed(c.Op) {
-		u := m.of(token)
-		u.there = append(u.there, c.index)
+	for _, token := range requiredTokens(c.Op) {
+		u := m.usesOf(token)
+		u.held = append(u.held, c.index)
 		if !slices.ContainsFunc(c.Holders, func(h history.Holder) bool { return h.Token == token && h.Revoked }) {
 			u.current = append(u.current, c.index)
 		}
@@ -117,46 +119,61 @@ func (m *search) porcupine() porcupine.Model {
 	return porcupine.Model{
 		Init: func() any { return m.begin() },
 		Step: func(s, in, _ any) (bool, any) {
-			if m.steps++; m.steps > m.most {
-				return false, s // the search ends soon, and nobody takes its result for one
+			m.steps++
+			if m.steps > m.maxSteps {
+				return false, s // ends the search quickly; Check reports it as undecided
 			}
 			before, op := s.(*node), in.(*call)
 			next, ok := m.try(before, op)
-			if ok && (m.deepest == nil || next.n > m.deepest.n) {
+			if ok && (m.deepest == nil || next.depth > m.deepest.depth) {
 				m.deepest, m.stuck = next, nil
 			} else if !ok && before == m.deepest && op.answered {
 				m.stuck = append(m.stuck, op)
 			}
 			return ok, next
 		},
-		Equal: func(a, b any) bool { return a.(*node).canon.equal(&b.(*node).canon) },
-		Hash:  func(s any) uint64 { return s.(*node).canon.hash },
+		Equal: func(a, b any) bool { return a.(*node).key.equal(&b.(*node).key) },
+		Hash:  func(s any) uint64 { return s.(*node).key.hash },
 	}
 }
 
-// try lets an operation take place, if the rules leave that.
+// try applies a call, unless a rule prunes that step.
 func (m *search) try(s *node, op *call) (*node, bool) {
-	if s.first != nil && s.first != op || op.Kind == history.Grant && m.rank[op.index] != s.granted || !op.answered && !m.possible(s, op) {
+	if m.pruned(s, op) {
 		return s, false
 	}
 	n, ok := m.after(s, op)
 	return n, ok && n.alive
 }
 
+// pruned reports whether a rule excludes op as the next step.
+func (m *search) pruned(s *node, op *call) bool {
+	if s.first != nil && s.first != op {
+		return true
+	}
+	if op.Kind == history.Grant && m.rank[op.index] != s.granted {
+		return true // tokens are granted in ascending order
+	}
+	return !op.answered && !m.shouldTry(s, op)
+}
+
 func (m *search) begin() *node {
 	n := &node{state: &state{}, done: make([]uint64, (len(m.calls)+63)/64), left: len(m.due), alive: true}
 	n.until = m.deadline(n)
-	n.first = m.pick(n)
+	n.first = m.forcedNext(n)
 	return n
 }
 
-// after is the state after an operation, if the specification has one.
+// after returns the state after a call, and whether the specification allows the call.
 func (m *search) after(s *node, op *call) (*node, bool) {
 	next, ok := m.step(s.state, op)
 	if !ok {
 		return s, false
 	}
-	n := &node{state: next, done: slices.Clone(s.done), n: s.n + 1, left: s.left, granted: s.granted, looks: s.looks}
+	n := &node{
+		state: next, done: slices.Clone(s.done), depth: s.depth + 1, left: s.left, granted: s.granted,
+		views: s.views,
+	}
 	n.done[op.index/64] |= 1 << (op.index % 64)
 	if op.answered {
 		n.left--
@@ -165,20 +182,20 @@ func (m *search) after(s *node, op *call) (*node, bool) {
 		n.granted++
 	}
 	n.until = m.deadline(n)
-	n.alive = m.lives(s, n)
+	n.alive = m.viable(s, n)
 	if op.File != "" {
 		o := m.outlook(n, op.File)
 		n.alive = n.alive && o.alive
-		n.looks = n.with(op.File, o.look)
+		n.views = n.withView(op.File, o.view)
 	}
 	if n.alive {
-		n.canon = m.canonical(n)
-		n.first = m.pick(n)
+		n.key = m.canonical(n)
+		n.first = m.forcedNext(n)
 	}
 	return n, true
 }
 
-// deadline is the first instant by which one of those that are left has taken place.
+// deadline returns the earliest deadline of the remaining answered calls.
 func (m *search) deadline(n *node) int64 {
 	for _, i := range m.due {
 		if !n.has(i) {
@@ -188,14 +205,13 @@ func (m *search) deadline(n *node) int64 {
 	return history.Never
 }
 
-// lives says whether what is left can still take place after op, as far as one can see:
+// viable reports whether the remaining calls may still be possible after the step from before to n:
 //
-//   - none of it has to have taken place before the instant to which op has moved the state. So the instant itself tells
-//     nothing in any state that is alive;
-//   - no hold is gone that is still needed, and none is revoked that is needed as it was.
+//   - No remaining call's deadline has passed. The time therefore never distinguishes viable states.
+//   - The step has not ended or revoked a hold in a way that a remaining call contradicts.
 //
-// What it takes of files is in outlook.
-func (m *search) lives(before, n *node) bool {
+// outlook makes the corresponding check for files.
+func (m *search) viable(before, n *node) bool {
 	if n.at > n.until {
 		return false
 	}
@@ -204,29 +220,29 @@ func (m *search) lives(before, n *node) bool {
 		if u == nil {
 			continue
 		}
-		if !slices.Contains(n.holds, token) && !n.hasAll(u.there) || !n.current(token) && !n.hasAll(u.current) {
+		if !slices.Contains(n.holds, token) && !n.hasAll(u.held) || !n.current(token) && !n.hasAll(u.current) {
 			return false
 		}
 	}
 	return true
 }
 
-// possible says whether a call without an answer is to be tried.
+// shouldTry reports whether to try an unanswered call next.
 //
-// When all that was answered has taken place it is, whatever becomes of it. Before that it is only where it does something
-// (where it does not, it may as well come later, and in the end it may) and where something may come of that (worth).
-// Of twins the first comes first: where the other takes place, it could have.
-func (m *search) possible(s *node, op *call) bool {
+// After all answered calls, it is always tried. Before that, it must have an effect that may be
+// observed; otherwise it can as well be ordered last. Interchangeable calls are tried only in call
+// order, because the earlier one is possible wherever the later one is.
+func (m *search) shouldTry(s *node, op *call) bool {
 	if s.left == 0 {
 		return true
 	}
-	return m.writable(s.state, op) && s.hasAll(m.twins[op.index]) && m.worth(s, op)
+	return m.writable(s.state, op) && s.hasAll(m.equivalent[op.index]) && m.affectsRemaining(s, op)
 }
 
-// worth says whether anything can come of the effect of a call without an answer: an append is to be seen by an operation
-// that is left, or it makes a file whose removal is left; a delete makes room for what is left. An effect of which nothing
-// comes may as well not be: nothing that is left tells the difference.
-func (m *search) worth(s *node, op *call) bool {
+// affectsRemaining reports whether a remaining call may depend on the unanswered call op. An append
+// must be observable, or create a file that a remaining delete needs. A delete must remove a file so
+// that a remaining call can follow. Any other effect can be omitted without a visible difference.
+func (m *search) affectsRemaining(s *node, op *call) bool {
 	f := s.file(op.File)
 	after, _ := m.step(s.state, op)
 	o := m.outlook(&node{state: after, done: s.done}, op.File)
@@ -236,39 +252,40 @@ func (m *search) worth(s *node, op *call) bool {
 	return o.seen || f == nil && o.removed
 }
 
-// pick finds an operation that can go first without a loss: it fits here, and whatever order completes this state, it can
-// be moved to its front. No operation that is left has to come before it (s.until), and for those that it overtakes
-// nothing changes: it changes nothing, or what it ends or revokes nobody needs any more.
-func (m *search) pick(s *node) *call {
+// forcedNext returns a call that can safely go first, or nil. Such a call is valid here, and can be
+// moved to the front of any valid order of the remaining calls. None of them must precede it
+// (s.until), and none is affected: it changes nothing, or ends or revokes only holds that they do not
+// need.
+func (m *search) forcedNext(s *node) *call {
 	for i, c := range m.calls {
 		if c.from > s.until {
 			break
 		}
-		if c.answered && !s.has(i) && m.idle(s, c) {
+		if c.answered && !s.has(i) && m.canGoFirst(s, c) {
 			return c
 		}
 	}
 	return nil
 }
 
-// idle: see pick.
-func (m *search) idle(s *node, c *call) bool {
-	there := slices.Contains(s.holds, c.Token)
+// canGoFirst reports whether c is valid in s and affects no remaining call.
+func (m *search) canGoFirst(s *node, c *call) bool {
+	held := slices.Contains(s.holds, c.Token)
 	switch c.Kind {
 	case history.Refused:
 		if c.Token > s.last {
 			return false
 		}
 		if c.Revoked {
-			return m.holds[c.Token].RevokeFrom <= s.until && (!s.current(c.Token) || m.mute(s, c.Token))
+			return m.holds[c.Token].RevokeFrom <= s.until && (!s.current(c.Token) || m.revocable(s, c.Token))
 		}
-		return !there || m.free(s, c.Token)
+		return !held || m.irrelevant(s, c.Token)
 	case history.Release:
-		return c.Token <= s.last && (!there || m.spent(s, c.Token))
+		return c.Token <= s.last && (!held || m.unused(s, c.Token))
 	case history.Current:
 		return s.current(c.Token)
 	case history.View:
-		return m.shows(s, c)
+		return m.viewCanGoFirst(s, c)
 	case history.ReadFile, history.NoFile:
 		_, ok := m.step(s.state, c)
 		return ok
@@ -276,15 +293,16 @@ func (m *search) idle(s *node, c *call) bool {
 	return false
 }
 
-// shows: the read fits, and what it ends or revokes nobody needs any more.
-func (m *search) shows(s *node, c *call) bool {
+// viewCanGoFirst reports whether a read of holders is valid in s, and ends or revokes only holds that
+// no remaining call needs.
+func (m *search) viewCanGoFirst(s *node, c *call) bool {
 	for _, token := range s.holds {
-		if m.holds[token].Lock == c.Lock && !listed(c.Holders, token) && !m.free(s, token) {
+		if m.holds[token].Lock == c.Lock && !listed(c.Holders, token) && !m.irrelevant(s, token) {
 			return false
 		}
 	}
 	for _, h := range c.Holders {
-		if h.Revoked && s.current(h.Token) && !(m.mute(s, h.Token) && m.holds[h.Token].RevokeFrom <= s.until) {
+		if h.Revoked && s.current(h.Token) && !(m.revocable(s, h.Token) && m.holds[h.Token].RevokeFrom <= s.until) {
 			return false
 		}
 	}
@@ -292,26 +310,26 @@ func (m *search) shows(s *node, c *call) bool {
 	return ok
 }
 
-// spent: nothing is left that needs the hold to be there.
-func (m *search) spent(s *node, token uint64) bool {
+// unused reports whether no remaining call needs the hold to exist.
+func (m *search) unused(s *node, token uint64) bool {
 	u := m.uses[token]
-	return u == nil || s.hasAll(u.there) && s.hasAll(u.open)
+	return u == nil || s.hasAll(u.held) && s.hasAll(u.unanswered)
 }
 
-// free: nothing is left that needs the hold to be there, or that has to come before it may have ended. Whether it is there
-// makes no difference any more.
-func (m *search) free(s *node, token uint64) bool {
-	return m.spent(s, token) && m.holds[token].Ends <= s.until
+// irrelevant reports whether the hold's existence no longer matters: no remaining call needs it, or
+// must precede its earliest end.
+func (m *search) irrelevant(s *node, token uint64) bool {
+	return m.unused(s, token) && m.holds[token].Ends <= s.until
 }
 
-// mute: nothing is left that needs the hold not to be revoked.
-func (m *search) mute(s *node, token uint64) bool {
+// revocable reports whether no remaining call needs the hold to be unrevoked.
+func (m *search) revocable(s *node, token uint64) bool {
 	u := m.uses[token]
-	return u == nil || s.hasAll(u.current) && s.hasAll(u.open)
+	return u == nil || s.hasAll(u.current) && s.hasAll(u.unanswered)
 }
 
-// needed are the tokens that an operation needs to be there.
-func needed(op *history.Op) (tokens []uint64) {
+// requiredTokens returns the tokens whose holds must exist when op takes effect.
+func requiredTokens(op *history.Op) (tokens []uint64) {
 	switch op.Kind {
 	case history.View:
 		for _, h := range op.Holders {

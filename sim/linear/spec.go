@@ -8,16 +8,16 @@ import (
 	"dlm/sim/history"
 )
 
-// spec is the sequential specification of some locks and files: what may follow what, one operation after the other. It is
-// deterministic: a hold stays in the state, and in force, until an operation needs it to be gone or revoked, since to let
-// that happen earlier explains nothing more.
+// spec is the sequential specification of locks and files. It is deterministic: a hold stays valid
+// until an operation needs it to be ended or revoked. Ending it earlier would explain no additional
+// history.
 type spec struct {
 	holds map[uint64]history.Hold
 }
 
 // state is immutable.
 type state struct {
-	at      int64 // the earliest instant that this may be
+	at      int64 // the earliest possible time of this state
 	last    uint64
 	holds   []uint64 // tokens, ascending
 	revoked []uint64
@@ -30,13 +30,14 @@ type file struct {
 	sum  uint32
 }
 
-// call is an operation with the instants between which it took place. One that was not answered has until the end of time.
+// call is an operation with the interval [from, by] in which it took effect. The interval of an
+// unanswered call never ends.
 type call struct {
 	*history.Op
 	answered bool
 	from, by int64
 	index    int  // in search.calls
-	read     bool // of an append that was not answered: a read may have seen some of its bytes
+	read     bool // for an unanswered append: a read may have seen some of its bytes
 }
 
 func newSpec(holds []history.Hold) spec {
@@ -47,13 +48,14 @@ func newSpec(holds []history.Hold) spec {
 	return m
 }
 
-// step lets an operation take place. next is the state after it, and ok whether its client could then have seen what it saw.
+// step applies an operation. It returns the next state, and whether the client's observation is
+// consistent with s.
 func (m spec) step(s *state, op *call) (next *state, ok bool) {
 	n := &state{at: max(s.at, op.from), last: s.last, holds: s.holds, revoked: s.revoked, files: s.files}
 	switch op.Kind {
 	case history.Grant:
 		ok = op.Token > s.last
-		m.admits(n, op)
+		m.endConflicting(n, op)
 		n.last = op.Token
 		n.holds = append(slices.Clone(n.holds), op.Token)
 	case history.Release:
@@ -61,11 +63,11 @@ func (m spec) step(s *state, op *call) (next *state, ok bool) {
 		n.drop(op.Token)
 	case history.Refused:
 		ok = op.Token <= s.last
-		m.refuses(n, op)
+		m.applyRefusal(n, op)
 	case history.Append, history.Delete:
-		ok = m.change(n, op)
+		ok = m.applyWrite(n, op)
 	case history.View:
-		ok = m.sees(n, op)
+		ok = m.applyView(n, op)
 	case history.Current:
 		ok = n.current(op.Token)
 	case history.ReadFile:
@@ -77,23 +79,30 @@ func (m spec) step(s *state, op *call) (next *state, ok bool) {
 	return n, ok && n.at <= op.by
 }
 
-// admits: every hold that is in the way of a grant is over.
-func (m spec) admits(n *state, op *call) {
+// endConflicting ends every hold that conflicts with a grant.
+func (m spec) endConflicting(n *state, op *call) {
 	for _, token := range slices.Clone(n.holds) {
-		if h := m.holds[token]; h.Lock == op.Lock && !(h.Shared && op.Shared) {
-			m.ends(n, token)
+		if m.conflicts(token, op.Op) {
+			m.endHold(n, token)
 		}
 	}
 }
 
-// ends lets a hold end, not before it may have.
-func (m spec) ends(n *state, token uint64) {
+// conflicts reports whether the token's hold must end before a grant.
+func (m spec) conflicts(token uint64, grant *history.Op) bool {
+	h := m.holds[token]
+	return h.Lock == grant.Lock && !(h.Shared && grant.Shared)
+}
+
+// endHold ends a hold, and advances the time to its earliest possible end.
+func (m spec) endHold(n *state, token uint64) {
 	n.at = max(n.at, m.holds[token].Ends)
 	n.drop(token)
 }
 
-// revokes lets a hold be revoked, not before it may have been. It is still in the way then.
-func (m spec) revokes(n *state, token uint64) {
+// revokeHold revokes a hold, and advances the time to its earliest possible revocation. The hold
+// still conflicts with grants.
+func (m spec) revokeHold(n *state, token uint64) {
 	n.at = max(n.at, m.holds[token].RevokeFrom)
 	if slices.Contains(n.holds, token) && !slices.Contains(n.revoked, token) {
 		n.revoked = append(slices.Clone(n.revoked), token)
@@ -101,17 +110,19 @@ func (m spec) revokes(n *state, token uint64) {
 	}
 }
 
-// refuses: the hold has been revoked, and may be gone since; or it is gone.
-func (m spec) refuses(n *state, op *call) {
+// applyRefusal revokes or ends a hold, according to the refusal's reason. A revoked hold may already
+// have ended.
+func (m spec) applyRefusal(n *state, op *call) {
 	if op.Revoked {
-		m.revokes(n, op.Token)
+		m.revokeHold(n, op.Token)
 	} else if slices.Contains(n.holds, op.Token) {
-		m.ends(n, op.Token)
+		m.endHold(n, op.Token)
 	}
 }
 
-// change carries out an append or a delete. One that was not answered does nothing where it cannot: it was refused then.
-func (m spec) change(n *state, op *call) bool {
+// applyWrite applies an append or a delete. An unanswered write that is not allowed counts as
+// refused, and has no effect.
+func (m spec) applyWrite(n *state, op *call) bool {
 	if !m.writable(n, op) {
 		return !op.answered
 	}
@@ -132,26 +143,29 @@ func (m spec) change(n *state, op *call) bool {
 	return offset == op.Offset || !op.answered
 }
 
-// writable says whether the operation's token lets it change files.
+// writable reports whether the operation's token permits writes.
 func (m spec) writable(s *state, op *call) bool {
 	return s.current(op.Token) && !m.holds[op.Token].Shared && m.holds[op.Token].Lock == op.Lock
 }
 
-// sees: a read saw exactly these holders of a lock.
-func (m spec) sees(n *state, op *call) bool {
+// applyView ends and revokes holds to match a read of a lock's holders, and reports whether they then
+// match exactly.
+func (m spec) applyView(n *state, op *call) bool {
 	for _, token := range slices.Clone(n.holds) {
 		if m.holds[token].Lock == op.Lock && !listed(op.Holders, token) {
-			m.ends(n, token)
+			m.endHold(n, token)
 		}
 	}
 	for _, h := range op.Holders {
 		known := m.holds[h.Token]
 		switch {
-		case !slices.Contains(n.holds, h.Token), known.Session != h.Session, known.Shared != h.Shared, known.Lock != op.Lock:
+		case !slices.Contains(n.holds, h.Token):
+			return false
+		case known.Session != h.Session, known.Shared != h.Shared, known.Lock != op.Lock:
 			return false
 		case h.Revoked:
 			if n.current(h.Token) {
-				m.revokes(n, h.Token)
+				m.revokeHold(n, h.Token)
 			}
 		case !n.current(h.Token):
 			return false

@@ -8,10 +8,10 @@ import (
 	"dlm/sim/history"
 )
 
-// tighten narrows when each grant can have taken place, by what every order has to keep: tokens are granted in ascending
-// order; a grant comes after everything that was done under the holds that were in its way, and before everything that
-// was done under its own. It leaves out no order that explains the history, and most of those that do not. It says what is
-// wrong if nothing is left.
+// tighten narrows the interval of each grant, using constraints that every valid order satisfies.
+// Tokens are granted in ascending order. A grant follows every use of earlier conflicting holds, and
+// precedes every use of its own hold. This excludes most invalid orders and no valid one. If an
+// interval becomes empty, tighten describes the violation.
 func (m spec) tighten(calls []*call) (wrong string) {
 	var grants []*call
 	for _, c := range calls {
@@ -20,7 +20,7 @@ func (m spec) tighten(calls []*call) (wrong string) {
 		}
 	}
 	slices.SortFunc(grants, func(a, b *call) int { return cmp.Compare(a.Token, b.Token) })
-	uses := usedWithin(calls)
+	uses := useSpans(calls)
 	from := int64(0)
 	for i, g := range grants {
 		for _, before := range grants[:i] {
@@ -39,26 +39,27 @@ func (m spec) tighten(calls []*call) (wrong string) {
 		g.by = min(g.by, by)
 		by = g.by
 		if g.from > g.by {
-			return fmt.Sprintf("token %d of %q was granted after %.6f by what came before it, and before %.6f by what came after it",
+			return fmt.Sprintf(
+				"token %d of %q was granted after %.6f by what came before it, and before %.6f by what came after it",
 				g.Token, g.Lock, float64(g.from)/1e9, float64(g.by)/1e9)
 		}
 	}
 	return ""
 }
 
-// needs bounds when a hold was needed: it had begun by first, and had not ended at last.
-type needs struct{ first, last int64 }
+// useSpan bounds when a hold was in use: it had begun by first, and had not ended at last.
+type useSpan struct{ first, last int64 }
 
-// usedWithin looks at every operation that needs a hold to be there.
-func usedWithin(calls []*call) map[uint64]needs {
-	all := map[uint64]needs{}
+// useSpans returns the useSpan of each token that some call requires.
+func useSpans(calls []*call) map[uint64]useSpan {
+	all := map[uint64]useSpan{}
 	for _, c := range calls {
-		for _, token := range needed(c.Op) {
+		for _, token := range requiredTokens(c.Op) {
 			n, ok := all[token]
 			if !ok {
 				n.first = history.Never
 			}
-			all[token] = needs{min(n.first, c.by), max(n.last, c.from)}
+			all[token] = useSpan{min(n.first, c.by), max(n.last, c.from)}
 		}
 	}
 	return all

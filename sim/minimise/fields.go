@@ -8,14 +8,14 @@ import (
 	"dlm/sim/plan"
 )
 
-// config makes the world simpler: first all of the network's faults at once, then field by field.
-func (m *minimiser) config() {
-	m.try(func(p *plan.Plan) { only(p, nil) })
+// simplifyConfig tries to remove all network faults at once, and then simplifies each field.
+func (m *minimiser) simplifyConfig() {
+	m.try(func(p *plan.Plan) { setHits(p, nil) })
 	m.simplify(func(p *plan.Plan) any { return &p.Config })
 }
 
-// fields makes what is left of the lists simpler.
-func (m *minimiser) fields() {
+// simplifyElements simplifies the fields of the remaining faults, actors and operations.
+func (m *minimiser) simplifyElements() {
 	for i := range m.plan.Faults {
 		m.simplify(func(p *plan.Plan) any { return &p.Faults[i] })
 	}
@@ -27,13 +27,13 @@ func (m *minimiser) fields() {
 	}
 }
 
-// simplify tries simpler values for every field of a struct that the plan holds at a place. It goes by reflection, so that
-// fields which are added to plans later are made simpler too.
+// simplify tries simpler values for each field of the struct that part selects. It uses reflection,
+// so it covers new fields automatically.
 func (m *minimiser) simplify(part func(*plan.Plan) any) {
 	count := len(leaves(reflect.ValueOf(part(&m.plan)).Elem(), nil))
 	for n := range count {
 		field := func(p *plan.Plan) reflect.Value { return leaves(reflect.ValueOf(part(p)).Elem(), nil)[n] }
-		for _, v := range simpler(field(&m.plan)) {
+		for _, v := range simplerValues(field(&m.plan)) {
 			if m.try(func(p *plan.Plan) { field(p).Set(v) }) {
 				break
 			}
@@ -41,8 +41,8 @@ func (m *minimiser) simplify(part func(*plan.Plan) any) {
 	}
 }
 
-// leaves are the fields of a struct that hold a number, a truth value or a choice, those of inner structs included. Names
-// are left out, and the sizes of the server's files: 0 stands for their defaults, which are large and make every run slow.
+// leaves appends the scalar fields of a struct and its nested structs to found. It skips kinds, names
+// and the server's file sizes: a size of 0 selects a large default, which would slow every run.
 func leaves(v reflect.Value, found []reflect.Value) []reflect.Value {
 	for i := range v.NumField() {
 		f := v.Field(i)
@@ -62,30 +62,30 @@ func leaves(v reflect.Value, found []reflect.Value) []reflect.Value {
 	return found
 }
 
-// simpler are the values to try for a field, the simplest first.
-func simpler(v reflect.Value) []reflect.Value {
+// simplerValues returns the values to try for a field, simplest first.
+func simplerValues(v reflect.Value) []reflect.Value {
 	if v.IsZero() {
 		return nil
 	}
 	values := []reflect.Value{reflect.Zero(v.Type())}
 	switch v.Kind() {
 	case reflect.Int, reflect.Int64:
-		if n := v.Int(); n >= 2 && n < 10 { // a number of times
+		if n := v.Int(); n >= 2 && n < 10 { // probably a count
 			values = append(values, reflect.ValueOf(int64(1)).Convert(v.Type()))
 		}
-		if n := rounder(v.Int()); n != v.Int() {
+		if n := roundDown(v.Int()); n != v.Int() {
 			values = append(values, reflect.ValueOf(n).Convert(v.Type()))
 		}
 	case reflect.Uint64:
-		if n := v.Uint(); n <= math.MaxInt64 && rounder(int64(n)) != int64(n) {
-			values = append(values, reflect.ValueOf(uint64(rounder(int64(n)))).Convert(v.Type()))
+		if n := v.Uint(); n <= math.MaxInt64 && roundDown(int64(n)) != int64(n) {
+			values = append(values, reflect.ValueOf(uint64(roundDown(int64(n)))).Convert(v.Type()))
 		}
 	}
 	return values
 }
 
-// rounder keeps the first digit of a number, so that a reader has less to read: 193.284784ms becomes 100ms.
-func rounder(n int64) int64 {
+// roundDown keeps one significant digit, for readability: 193.284784ms becomes 100ms.
+func roundDown(n int64) int64 {
 	if n < 0 {
 		return n
 	}

@@ -11,56 +11,57 @@ import (
 	"dlm/sim/run"
 )
 
-// DefaultRuns bounds the runs when Options.Runs is 0: half a minute or less, as small plans run fast. Most failures are as small
-// as they get after some hundred; those in which many faults play a part take thousands.
+// DefaultRuns is the budget if Options.Runs is 0. Small plans run fast, so it takes at most half a
+// minute. Most failures need a few hundred runs, and those that involve many faults need thousands.
 const DefaultRuns = 5000
 
-// Options of a minimisation.
+// Options configure Minimise.
 type Options struct {
-	// Runs is how many runs it may take. 0 = DefaultRuns.
+	// Runs is the budget of runs. 0 = DefaultRuns.
 	Runs int
-	// Run runs a plan and says what broke, nil = nothing. Default: run.Run.
+	// Run runs a plan and returns its failure, or nil. The default uses run.Run.
 	Run func(plan.Plan) *sim.Failure
-	// Struck runs a plan and lists what the network's faults hit. Default: run.Run.
+	// Struck runs a plan and lists the messages that network faults hit. The default uses run.Run.
 	Struck func(plan.Plan) []netsim.Hit
 }
 
 // Outcome is a minimised plan.
 type Outcome struct {
 	Plan plan.Plan
-	// Failure is what Plan brings about.
+	// Failure is the failure that Plan produces.
 	Failure *sim.Failure
-	// Runs is how many runs it took.
+	// Runs is the number of runs used.
 	Runs int
-	// Finished: nothing more can be taken away; otherwise the runs were used up.
+	// Finished is true if nothing more can be removed, and false if the budget ran out.
 	Finished bool
-	// Others are plans, met on the way, that broke something else: the first one for each number, and for an invariant.
+	// Others are candidates that failed differently: the first for each guarantee, with violations of
+	// invariants counted separately.
 	Others []Other
 }
 
-// Other is a plan that broke something else than the one that was to be minimised.
+// Other is a candidate plan whose failure differs from the one being minimised.
 type Other struct {
 	Plan    plan.Plan
 	Failure *sim.Failure
 }
 
-// ErrPasses says that there is nothing to minimise.
+// ErrPasses means that the plan does not fail, so there is nothing to minimise.
 var ErrPasses = errors.New("minimise: the plan breaks nothing")
 
-// Minimise makes a plan smaller that still breaks what it breaks.
+// Minimise shrinks a failing plan while preserving its failure.
 func Minimise(p plan.Plan, o Options) (Outcome, error) {
-	m := &minimiser{left: o.Runs, run: o.Run, struck: o.Struck, met: map[string]*sim.Failure{}}
+	m := &minimiser{left: o.Runs, run: o.Run, listHits: o.Struck, results: map[string]*sim.Failure{}}
 	if m.left == 0 {
 		m.left = DefaultRuns
 	}
 	if m.run == nil {
 		m.run = func(p plan.Plan) *sim.Failure { return run.Run(p, nil).Failure }
 	}
-	if m.struck == nil {
-		m.struck = func(p plan.Plan) []netsim.Hit { return run.Run(p, nil).Struck }
+	if m.listHits == nil {
+		m.listHits = func(p plan.Plan) []netsim.Hit { return run.Run(p, nil).Struck }
 	}
 	m.plan = clone(p)
-	m.failure = m.once(m.plan)
+	m.failure = m.runCached(m.plan)
 	if m.failure == nil {
 		return Outcome{Plan: p, Runs: m.runs}, ErrPasses
 	}
@@ -69,8 +70,8 @@ func Minimise(p plan.Plan, o Options) (Outcome, error) {
 		before := key(m.plan)
 		m.round()
 		if key(m.plan) == before {
-			// Last, since messages have other numbers when anything else is taken away.
-			m.network()
+			// This comes last, because removing anything else renumbers the messages.
+			m.reduceHits()
 		}
 		finished = m.left > 0 && key(m.plan) == before
 	}
@@ -78,39 +79,39 @@ func Minimise(p plan.Plan, o Options) (Outcome, error) {
 }
 
 type minimiser struct {
-	plan    plan.Plan // the smallest so far
-	failure *sim.Failure
-	run     func(plan.Plan) *sim.Failure
-	struck  func(plan.Plan) []netsim.Hit
-	runs    int
-	left    int
-	met     map[string]*sim.Failure // what was run before, by its key
-	others  []Other
+	plan     plan.Plan // the smallest so far
+	failure  *sim.Failure
+	run      func(plan.Plan) *sim.Failure
+	listHits func(plan.Plan) []netsim.Hit
+	runs     int
+	left     int
+	results  map[string]*sim.Failure // results of earlier runs, by key
+	others   []Other
 }
 
 func (m *minimiser) round() {
 	m.dropLate()
-	m.kinds()
-	m.lists()
-	m.config()
-	m.lists()
-	m.fields()
+	m.dropKinds()
+	m.reduceLists()
+	m.simplifyConfig()
+	m.reduceLists()
+	m.simplifyElements()
 }
 
-// once runs a plan, unless it was run before.
-func (m *minimiser) once(p plan.Plan) *sim.Failure {
+// runCached returns a plan's failure. It runs each distinct plan only once.
+func (m *minimiser) runCached(p plan.Plan) *sim.Failure {
 	k := key(p)
-	if f, ok := m.met[k]; ok {
+	if f, ok := m.results[k]; ok {
 		return f
 	}
 	m.runs++
 	m.left--
 	f := m.run(clone(p))
-	m.met[k] = f
+	m.results[k] = f
 	return f
 }
 
-// try takes a changed plan over if it can be run and breaks the same promise.
+// try keeps a change if the changed plan is valid and violates the same guarantee.
 func (m *minimiser) try(change func(p *plan.Plan)) bool {
 	if m.left <= 0 {
 		return false
@@ -120,27 +121,27 @@ func (m *minimiser) try(change func(p *plan.Plan)) bool {
 	if p.Check() != nil {
 		return false
 	}
-	f := m.once(p)
+	f := m.runCached(p)
 	if f == nil {
 		return false
 	}
 	if !run.Same(f, m.failure) {
-		m.other(p, f)
+		m.recordOther(p, f)
 		return false
 	}
 	m.plan, m.failure = p, f
 	return true
 }
 
-// other keeps what broke something else.
-func (m *minimiser) other(p plan.Plan, f *sim.Failure) {
+// recordOther records a candidate with a different failure, unless that failure is already known.
+func (m *minimiser) recordOther(p plan.Plan, f *sim.Failure) {
 	known := func(o Other) bool { return run.Same(o.Failure, f) && o.Failure.Invariant == f.Invariant }
 	if !slices.ContainsFunc(m.others, known) {
 		m.others = append(m.others, Other{Plan: p, Failure: f})
 	}
 }
 
-// dropLate takes away what comes after the failure.
+// dropLate removes the faults that come after the failure.
 func (m *minimiser) dropLate() {
 	at := m.failure.At
 	m.try(func(p *plan.Plan) {
@@ -151,13 +152,13 @@ func (m *minimiser) dropLate() {
 	}
 }
 
-// kinds takes whole kinds of faults away, before lists are cut where they happen to have their middle.
-func (m *minimiser) kinds() {
+// dropKinds tries to remove whole kinds of faults, before ddmin splits the lists at arbitrary points.
+func (m *minimiser) dropKinds() {
 	if len(m.plan.Faults) > 0 {
 		m.try(func(p *plan.Plan) { p.Faults = nil })
 	}
 	if !noRates(m.plan.Config.Net) {
-		m.try(func(p *plan.Plan) { only(p, nil) })
+		m.try(func(p *plan.Plan) { setHits(p, nil) })
 	}
 	tried := map[plan.FaultKind]bool{}
 	for _, f := range slices.Clone(m.plan.Faults) {
@@ -175,10 +176,10 @@ func (m *minimiser) kinds() {
 	}
 }
 
-// opAt is one operation of one actor.
+// opAt identifies one operation of one actor.
 type opAt struct{ actor, op int }
 
-func (m *minimiser) lists() {
+func (m *minimiser) reduceLists() {
 	m.reduce(len(m.plan.Faults), func(p *plan.Plan, keep []int) { p.Faults = pick(p.Faults, keep) })
 	m.reduce(len(m.plan.Actors), func(p *plan.Plan, keep []int) { p.Actors = pick(p.Actors, keep) })
 	var ops []opAt
@@ -197,11 +198,11 @@ func (m *minimiser) lists() {
 		}
 	})
 	m.reduce(len(m.plan.Actors), func(p *plan.Plan, keep []int) { p.Actors = pick(p.Actors, keep) })
-	m.fewerClients()
+	m.dropUnusedClients()
 }
 
-// reduce is ddmin over a list of n elements: it takes away as many as it can, in chunks that get smaller. apply makes a
-// plan from the whole list that keeps only the elements with these indexes.
+// reduce runs ddmin on a list of n elements: it removes as many as it can, in ever smaller chunks.
+// apply receives a plan with the whole list, and must keep only the given indexes.
 func (m *minimiser) reduce(n int, apply func(p *plan.Plan, keep []int)) {
 	whole := m.plan
 	kept := make([]int, n)
@@ -214,7 +215,7 @@ func (m *minimiser) reduce(n int, apply func(p *plan.Plan, keep []int)) {
 			rest := slices.Delete(slices.Clone(kept), from, min(from+chunk, len(kept)))
 			if m.try(func(p *plan.Plan) { *p = clone(whole); apply(p, rest) }) {
 				kept, removed = rest, true
-				continue // what followed stands at from now
+				continue // the next chunk has moved to this index
 			}
 			from += chunk
 		}
@@ -233,8 +234,8 @@ func pick[T any](list []T, keep []int) []T {
 	return out
 }
 
-// fewerClients takes clients away that no actor and no fault speaks of, and numbers the others anew.
-func (m *minimiser) fewerClients() {
+// dropUnusedClients removes the clients that no actor or fault refers to, and renumbers the rest.
+func (m *minimiser) dropUnusedClients() {
 	used := map[int]bool{}
 	for _, a := range m.plan.Actors {
 		used[a.Client] = true
@@ -280,11 +281,11 @@ func clone(p plan.Plan) plan.Plan {
 	return p
 }
 
-// key is a plan as text: equal plans have equal keys.
+// key serializes a plan. Equal plans have equal keys.
 func key(p plan.Plan) string {
 	b, err := json.Marshal(p)
 	if err != nil {
-		panic(err) // a plan is numbers and text
+		panic(err) // a plan contains only numbers and text
 	}
 	return string(b)
 }

@@ -12,7 +12,7 @@ import (
 	"dlm/sim/run"
 )
 
-// hasFault and hasOp say whether a plan holds a kind.
+// hasFault and hasOp report whether a plan contains the given kind.
 func hasFault(p plan.Plan, kind plan.FaultKind) bool {
 	return slices.ContainsFunc(p.Faults, func(f plan.Fault) bool { return f.Kind == kind })
 }
@@ -23,7 +23,7 @@ func hasOp(p plan.Plan, kind plan.OpKind) bool {
 	})
 }
 
-// breaks makes a runner that runs no world: a promise is broken when the plan says so.
+// breaks returns a fake runner, which decides from the plan alone whether it fails.
 func breaks(number string, when func(plan.Plan) bool) func(plan.Plan) *sim.Failure {
 	return func(p plan.Plan) *sim.Failure {
 		if when(p) {
@@ -52,8 +52,8 @@ func operations(p plan.Plan) (n int) {
 	return n
 }
 
-// Nothing is left but what matters.
-func TestOnlyWhatMatters(t *testing.T) {
+// Only the parts that cause the failure remain.
+func TestResultIsMinimal(t *testing.T) {
 	matters := func(p plan.Plan) bool {
 		crashes := 0
 		for _, f := range p.Faults {
@@ -82,8 +82,8 @@ func TestOnlyWhatMatters(t *testing.T) {
 	}
 }
 
-// A smaller plan that breaks another promise is never taken for the one that was to be found; it is reported.
-func TestNumberStays(t *testing.T) {
+// A smaller plan that violates a different guarantee is reported, but never adopted.
+func TestKeepsViolatedGuarantee(t *testing.T) {
 	// With many faults G1 breaks, with few of them G5 does.
 	p := large(t, func(p plan.Plan) bool { return len(p.Faults) >= 15 })
 	brittle := func(p plan.Plan) *sim.Failure {
@@ -105,7 +105,7 @@ func TestNumberStays(t *testing.T) {
 }
 
 // Two panics are one finding only if they come from the same place.
-func TestPanicPlaceStays(t *testing.T) {
+func TestKeepsPanicSite(t *testing.T) {
 	p := large(t, func(p plan.Plan) bool { return len(p.Faults) >= 8 })
 	panics := func(p plan.Plan) *sim.Failure {
 		if len(p.Faults) >= 5 {
@@ -122,7 +122,7 @@ func TestPanicPlaceStays(t *testing.T) {
 	}
 }
 
-// The bound is kept, and what was reached by then is a plan that fails.
+// Minimise stays within its budget, and still returns a failing plan.
 func TestBoundedAndRepeatable(t *testing.T) {
 	p := large(t, func(p plan.Plan) bool { return len(p.Faults) >= 15 })
 	matters := func(p plan.Plan) bool { return len(p.Faults) >= 3 && operations(p) >= 7 }
@@ -159,7 +159,7 @@ func TestNothingToMinimise(t *testing.T) {
 	}
 }
 
-// The plan that it was given is left alone.
+// Minimise does not modify its argument.
 func TestPlanIsNotChanged(t *testing.T) {
 	p := plan.Expand(9)
 	before := key(p)
@@ -171,10 +171,10 @@ func TestPlanIsNotChanged(t *testing.T) {
 	}
 }
 
-// Of the messages that the network's faults hit, those that matter are left.
-func TestMessagesThatMatter(t *testing.T) {
+// Only the network hits that cause the failure remain.
+func TestShrinksNetworkHits(t *testing.T) {
 	p := large(t, func(p plan.Plan) bool { return p.Config.Net.DropPPM > 0 && p.Config.Clients == 3 })
-	all := struck(200)
+	all := fakeHits(200)
 	matters := []netsim.Hit{all[17], all[150]}
 	lost := func(p plan.Plan) bool {
 		hits := p.Config.Net.Only
@@ -200,7 +200,7 @@ func TestMessagesThatMatter(t *testing.T) {
 	}
 }
 
-func struck(n int) (hits []netsim.Hit) {
+func fakeHits(n int) (hits []netsim.Hit) {
 	for i := range n {
 		hits = append(hits, netsim.Hit{Kind: netsim.HitDrop, Client: 0, Way: netsim.Way(i % 2), Number: uint64(i/2 + 1)})
 	}

@@ -7,27 +7,28 @@ import (
 	"dlm/sim/plan"
 )
 
-// network replaces the network's rates, which hit a message here and there, by a list of the messages that they hit, and
-// takes away those that do not matter.
-func (m *minimiser) network() {
+// reduceHits replaces the network's fault rates with the list of messages that they hit, and shrinks
+// that list.
+func (m *minimiser) reduceHits() {
 	hits := m.plan.Config.Net.Only
 	if hits == nil {
 		if noRates(m.plan.Config.Net) && noRates(m.plan.Config.Peers) || m.left <= 0 {
 			return
 		}
-		// Only what struck before the failure can matter: the run ends with it.
-		hits = m.struck(clone(m.plan))
-		m.left-- // that was a run
+		// The run ends at the failure, so this lists only the hits before it.
+		hits = m.listHits(clone(m.plan))
+		m.left-- // listing the hits took a run
 		m.runs++
-		if !m.try(func(p *plan.Plan) { only(p, hits) }) {
+		if !m.try(func(p *plan.Plan) { setHits(p, hits) }) {
 			return
 		}
 	}
 	hits = m.withoutGroups(hits)
-	m.reduce(len(hits), func(p *plan.Plan, keep []int) { only(p, pick(hits, keep)) })
+	m.reduce(len(hits), func(p *plan.Plan, keep []int) { setHits(p, pick(hits, keep)) })
 }
 
-// withoutGroups takes all hits away that have something in common: a kind, a client, and both with a way.
+// withoutGroups tries to remove whole groups of hits: by kind, by client, and by kind, client and
+// direction together.
 func (m *minimiser) withoutGroups(hits []netsim.Hit) []netsim.Hit {
 	type group struct {
 		kind   netsim.HitKind
@@ -47,7 +48,7 @@ func (m *minimiser) withoutGroups(hits []netsim.Hit) []netsim.Hit {
 			}
 			tried[g] = true
 			rest := slices.DeleteFunc(slices.Clone(hits), func(o netsim.Hit) bool { return of(o) == g })
-			if m.try(func(p *plan.Plan) { only(p, rest) }) {
+			if m.try(func(p *plan.Plan) { setHits(p, rest) }) {
 				hits = rest
 			}
 		}
@@ -55,24 +56,24 @@ func (m *minimiser) withoutGroups(hits []netsim.Hit) []netsim.Hit {
 	return hits
 }
 
-// only lets these hits strike and no others.
-func only(p *plan.Plan, hits []netsim.Hit) {
+// setHits restricts the network's faults to the given hits.
+func setHits(p *plan.Plan, hits []netsim.Hit) {
 	n := &p.Config.Net
 	n.Only = hits
 	if len(hits) == 0 {
 		n.Only = nil
-		quiet(n)
-		quiet(&p.Config.Peers)
+		clearRates(n)
+		clearRates(&p.Config.Peers)
 	}
 }
 
-// rates are the network's, one for each kind of hit.
+// rates returns the network's fault rates, one for each kind of hit.
 func rates(n *netsim.Faults) []*int {
 	return []*int{&n.DropPPM, &n.DupPPM, &n.LatePPM, &n.SlowPPM, &n.ResetPPM, &n.DialFailPPM}
 }
 
-// quiet sets all rates to zero.
-func quiet(n *netsim.Faults) {
+// clearRates sets all rates to zero.
+func clearRates(n *netsim.Faults) {
 	for _, r := range rates(n) {
 		*r = 0
 	}

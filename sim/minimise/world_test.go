@@ -10,9 +10,9 @@ import (
 	"dlm/sim/run"
 )
 
-// brokenChecker is a checker over a real world that is wrong on purpose: it reads the events and calls G2 broken when a
-// client is frozen, then the power is cut within some seconds of it, and a lock is acquired once the server is back. So the
-// failure needs two faults in an order, and an operation that meets them.
+// brokenChecker is a deliberately wrong checker of a real run. It reports G2 if a client freezes, the
+// power fails within a few seconds, and a lock is acquired after the restart. The failure thus needs
+// two faults in order, and one operation.
 type brokenChecker struct {
 	frozen, cut, back bool
 	sincePause        time.Duration
@@ -44,7 +44,7 @@ func runBroken(p plan.Plan) *sim.Failure {
 	return c.failure
 }
 
-// A bug planted in the world's checkers is found by seeds and made small: few faults, few operations.
+// Seeds find a bug planted in a checker, and its plan shrinks to a few faults and operations.
 func TestPlantedBug(t *testing.T) {
 	const few = 5 // how far one seed shrinks is a matter of luck
 	found, fewest := 0, 1<<30

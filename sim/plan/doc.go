@@ -1,5 +1,6 @@
 // Package plan describes a simulated run as data: the world's configuration, the applications'
-// operations, and the schedule of faults.
+// operations, and the schedule of faults. It generates and validates plans; package spec defines
+// their parts.
 //
 //	seed --Expand--> Plan <--JSON--> file
 //	                  |

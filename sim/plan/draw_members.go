@@ -5,16 +5,19 @@ import (
 	"time"
 )
 
-// drawMembers makes a plan for several servers one for a group that begins with the first of them and changes while clients work.
+// drawMembers makes a cluster start with its first server and change membership while clients work.
 func drawMembers(r Chooser, p *Plan) {
 	c := &p.Config
-	c.Grows, c.OldLives = true, 0 // the release knows no groups that change
-	// A group may shrink to one member. If the only copy of a file is damaged then nobody can join any more.
-	p.Faults = slices.DeleteFunc(p.Faults, func(f Fault) bool { return f.Kind == FaultRot || f.Kind == FaultStray || f.Kind == FaultStale })
+	c.Grows, c.OldLives = true, 0 // release 0.1 has no membership changes
+	// The cluster may shrink to one member. If the only copy of a file is corrupt, no server can
+	// join.
+	p.Faults = slices.DeleteFunc(p.Faults, func(f Fault) bool {
+		return f.Kind == FaultRot || f.Kind == FaultStray || f.Kind == FaultStale
+	})
 	for member := 1; member < c.Servers; member++ {
 		f := Fault{At: r.Tail(100*time.Millisecond, c.Faulty/2), Kind: FaultJoin, Member: member}
 		p.Faults = append(p.Faults, f)
-		if r.Chance(250_000) { // it dies half-way, while others join
+		if r.Chance(250_000) { // it crashes halfway through its join, while others join
 			p.Faults = append(p.Faults, Fault{
 				At: f.At + r.Tail(10*time.Millisecond, 2*time.Second), Kind: FaultServerCrash, Member: member,
 				Operations: r.IntN(8), Power: r.Chance(500_000), Down: r.Tail(10*time.Millisecond, 5*time.Second),
@@ -24,15 +27,16 @@ func drawMembers(r Chooser, p *Plan) {
 	if r.Chance(600_000) {
 		r.Times(1, 3, func(r Chooser) {
 			p.Faults = append(p.Faults, Fault{
-				At: r.Between(c.Faulty/5, c.Faulty), Kind: FaultWipe, Member: drawMember(r, c.Servers), Down: r.Tail(10*time.Millisecond, 3*time.Second),
+				At: r.Between(c.Faulty/5, c.Faulty), Kind: FaultWipe, Member: drawMember(r, c.Servers),
+				Down: r.Tail(10*time.Millisecond, 3*time.Second),
 			})
 		})
 	}
 	if r.Chance(500_000) {
 		r.Times(1, 3, func(r Chooser) {
 			p.Faults = append(p.Faults, Fault{
-				At: r.Between(c.Faulty/5, c.Faulty), Kind: FaultRemove, Member: drawMember(r, c.Servers), For: r.Tail(10*time.Millisecond, 3*time.Second),
-				Again: r.Chance(500_000),
+				At: r.Between(c.Faulty/5, c.Faulty), Kind: FaultRemove, Member: drawMember(r, c.Servers),
+				For: r.Tail(10*time.Millisecond, 3*time.Second), Again: r.Chance(500_000),
 			})
 		})
 	}

@@ -5,11 +5,11 @@ import (
 	"time"
 
 	"dlm/netsim"
+	"dlm/sim/internal/fault"
 )
 
-// drawPlacement gives some plans of a cluster a reason to move leadership or a vote, or a false one.
-// Half of them get nothing else that befalls servers, because only then is it certain where both
-// belong.
+// drawPlacement gives some cluster plans a real or apparent reason to move leadership or a vote. Half
+// of them have no other server faults, because only then is the correct placement certain.
 func drawPlacement(r Chooser, p *Plan) {
 	if !r.Chance(240_000) {
 		return
@@ -20,23 +20,25 @@ func drawPlacement(r Chooser, p *Plan) {
 		from += 3 * time.Second // the others join first
 	}
 	if r.Chance(500_000) {
-		steady(r, p, from)
+		removeServerFaults(r, p, from)
 	}
-	shapes := []func(Chooser, *Plan, time.Duration){degradeOne, degradeAll, degradeLeaders, fillOne}
+	scenarios := []func(Chooser, *Plan, time.Duration){degradeOne, degradeAll, degradeLeaders, fillOne}
 	if c.Grows {
-		shapes = append(shapes, outliveVoter, outliveVoter, outliveVoter, removeLeaders)
+		scenarios = append(scenarios, loseVoter, loseVoter, loseVoter, removeLeaders)
 	}
-	netsim.Pick(r, shapes...)(r, p, from)
+	netsim.Pick(r, scenarios...)(r, p, from)
 }
 
-// steady removes all faults of servers and between them, and adds a client that locks from the given
-// time on.
-func steady(r Chooser, p *Plan, from time.Duration) {
+// removeServerFaults removes all faults of servers and their links, and adds an actor that keeps
+// acquiring a lock from the given time on.
+func removeServerFaults(r Chooser, p *Plan, from time.Duration) {
 	c := &p.Config
 	c.Faulty, c.DiskSlow, c.ClocksBeyondRho, c.BrokenPulls = from+r.Between(20*time.Second, 25*time.Second), 0, false, 0
 	c.Peers = netsim.Faults{DelayMin: c.Peers.DelayMin, DelayMax: c.Peers.DelayMax, InOrder: true}
 	c.SnapshotBytes = 64 << 10 // or a slow follower would keep restarting from snapshots
-	p.Faults = slices.DeleteFunc(p.Faults, func(f Fault) bool { return !f.Kind.OfClients() && f.Kind != FaultJoin })
+	p.Faults = slices.DeleteFunc(p.Faults, func(f Fault) bool {
+		return !fault.AffectsOnlyClients(f.Kind) && f.Kind != FaultJoin
+	})
 	for i := range p.Faults {
 		if f := &p.Faults[i]; f.Kind == FaultJoin {
 			f.At = min(f.At, time.Second)
@@ -44,27 +46,27 @@ func steady(r Chooser, p *Plan, from time.Duration) {
 	}
 	a := Actor{Client: r.IntN(c.Clients), Start: from}
 	r.Times(80, 100, func(r Chooser) {
-		a.Ops = append(a.Ops, Op{Kind: OpLock, Lock: "lock-1", File: "file-1", Think: r.Between(0, 400*time.Millisecond), Deadline: 5 * time.Second})
+		a.Ops = append(a.Ops, Op{
+			Kind: OpLock, Lock: "lock-1", File: "file-1", Think: r.Between(0, 400*time.Millisecond),
+			Deadline: 5 * time.Second,
+		})
 	})
 	p.Actors = append(p.Actors, a)
-}
-
-// OfClients says whether a kind of fault leaves the servers and the links between them alone.
-func (k FaultKind) OfClients() bool {
-	return slices.Contains([]FaultKind{FaultClientCrash, FaultClientStall, FaultClientStop, FaultCut, FaultIsolate, FaultClog, FaultReset}, k)
 }
 
 func drawLatency(r Chooser) time.Duration {
 	return r.Between(60*time.Millisecond, netsim.Pick(r, 300*time.Millisecond, 1200*time.Millisecond))
 }
 
-// degradeOne slows one disk down for good, mostly the leader's.
+// degradeOne slows one disk, usually the leader's, until the world heals.
 func degradeOne(r Chooser, p *Plan, from time.Duration) {
 	member := netsim.Pick(r, TheLeader, TheLeader, r.IntN(p.Config.Servers))
-	p.Faults = append(p.Faults, Fault{At: from, Kind: FaultDegraded, Member: member, For: p.Config.Faulty, Latency: drawLatency(r)})
+	p.Faults = append(p.Faults, Fault{
+		At: from, Kind: FaultDegraded, Member: member, For: p.Config.Faulty, Latency: drawLatency(r),
+	})
 }
 
-// degradeAll slows all disks down by about as much, as when the storage under them is overloaded.
+// degradeAll slows all disks about equally, as when their shared storage is overloaded.
 func degradeAll(r Chooser, p *Plan, from time.Duration) {
 	latency := max(drawLatency(r), drawLatency(r))
 	if p.Config.Geography.Bandwidth != ThinLink {
@@ -72,12 +74,13 @@ func degradeAll(r Chooser, p *Plan, from time.Duration) {
 	}
 	for member := range p.Config.Servers {
 		p.Faults = append(p.Faults, Fault{
-			At: from, Kind: FaultDegraded, Member: member, For: p.Config.Faulty, Latency: r.Between(latency*4/5, latency),
+			At: from, Kind: FaultDegraded, Member: member, For: p.Config.Faulty,
+			Latency: r.Between(latency*4/5, latency),
 		})
 	}
 }
 
-// degradeLeaders slows down the disk of whoever leads, again and again, as when leading is the cause.
+// degradeLeaders repeatedly slows the current leader's disk, as when the leader's load is the cause.
 func degradeLeaders(r Chooser, p *Plan, from time.Duration) {
 	latency, every := r.Between(60*time.Millisecond, 250*time.Millisecond), r.Between(6*time.Second, 8*time.Second)
 	for at := from; at < p.Config.Faulty; at += every {
@@ -85,7 +88,7 @@ func degradeLeaders(r Chooser, p *Plan, from time.Duration) {
 	}
 }
 
-// fillOne has another program fill a disk for good, while no client appends.
+// fillOne has another program fill a disk until the world heals, while no client appends.
 func fillOne(r Chooser, p *Plan, from time.Duration) {
 	c := &p.Config
 	for _, a := range p.Actors {
@@ -93,26 +96,32 @@ func fillOne(r Chooser, p *Plan, from time.Duration) {
 			a.Ops[i].Steps = 0
 		}
 	}
-	if r.Chance(500_000) { // the log lasts, so no write fails
+	if r.Chance(500_000) { // the log has enough space, so no write fails
 		c.SegmentBytes, c.ReserveBytes, c.SnapshotBytes, c.CompareEvery = 1<<20, 2<<20, 1<<20, time.Hour
 		p.Faults = slices.DeleteFunc(p.Faults, func(f Fault) bool { return f.Kind == FaultFlip || f.Kind == FaultFull })
 	}
 	p.Faults = append(p.Faults, Fault{
-		At: from, Kind: FaultFull, Member: netsim.Pick(r, TheLeader, r.IntN(c.Servers)), For: c.Faulty, Free: r.IntN(4 << 10), Which: 1,
+		At: from, Kind: FaultFull, Member: netsim.Pick(r, TheLeader, r.IntN(c.Servers)), For: c.Faulty,
+		Free: r.IntN(4 << 10), Which: 1,
 	})
 }
 
-// outliveVoter adds a spare, and keeps a server down for a long time, or only for a restart.
-func outliveVoter(r Chooser, p *Plan, from time.Duration) {
+// loseVoter adds a spare server, and takes a voter down for a long time or only for a restart.
+func loseVoter(r Chooser, p *Plan, from time.Duration) {
 	c := &p.Config
-	p.Faults = append(p.Faults, Fault{At: r.Between(2*time.Second, from+5*time.Second), Kind: FaultJoin, Member: c.Servers})
+	p.Faults = append(p.Faults, Fault{
+		At: r.Between(2*time.Second, from+5*time.Second), Kind: FaultJoin, Member: c.Servers,
+	})
 	down := netsim.Pick(r, 4*time.Second, 28*time.Second, 28*time.Second, 28*time.Second)
-	p.Faults = append(p.Faults, Fault{At: from, Kind: FaultServerCrash, Member: drawMember(r, c.Servers), Power: r.Chance(500_000), Down: down})
+	p.Faults = append(p.Faults, Fault{
+		At: from, Kind: FaultServerCrash, Member: drawMember(r, c.Servers), Power: r.Chance(500_000),
+		Down: down,
+	})
 	c.Servers++
 	c.Faulty = max(c.Faulty, from+down)
 }
 
-// removeLeaders shrinks the cluster by removing whoever leads, down to the last server.
+// removeLeaders repeatedly removes the current leader, until one server is left.
 func removeLeaders(r Chooser, p *Plan, from time.Duration) {
 	c := &p.Config
 	c.Faulty = max(c.Faulty, from+time.Duration(c.Servers)*3*time.Second)

@@ -7,8 +7,8 @@ import (
 	"dlm/netsim"
 )
 
-// drawProgress adds faults that let heartbeats through to some plans of a cluster. A few plans are
-// replaced with one that has no other faults (Config.Impaired).
+// drawProgress adds gray failures, which let heartbeats through, to some cluster plans. A few plans
+// are replaced with one that has no other faults (Config.Impaired).
 func drawProgress(r Chooser, p *Plan) {
 	switch c := &p.Config; {
 	case !c.Grows && r.Chance(120_000):
@@ -19,7 +19,8 @@ func drawProgress(r Chooser, p *Plan) {
 	}
 }
 
-// impairOnly keeps a cluster near or far, and quiet or busy, and impairs it once or twice.
+// impairOnly replaces a plan with a healthy cluster of random latency and load, and impairs it once
+// or twice.
 func impairOnly(r Chooser, p *Plan) {
 	*p = healthyPlan(p.Config)
 	c := &p.Config
@@ -49,7 +50,7 @@ func impairOnly(r Chooser, p *Plan) {
 	}
 }
 
-// impair adds faults that begin together, and that last equally long.
+// impair adds gray failures that begin and end together.
 func impair(r Chooser, p *Plan, at, length time.Duration, largest int) {
 	servers := p.Config.Servers
 	draw := func(kind FaultKind, member int) Fault {

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// drawResize adds the transitions between one server and several to some plans of a changing group.
+// drawResize adds transitions between one server and several to some plans with membership changes.
 func drawResize(r Chooser, p *Plan) {
 	switch r.IntN(8) {
 	case 1:
@@ -35,7 +35,9 @@ func shrinkToOne(r Chooser, p *Plan) {
 	c.Faulty = max(c.Faulty, 10*time.Second)
 	at := r.Between(c.Faulty/2, c.Faulty-2*time.Second)
 	for member := 1; member < c.Servers; member++ {
-		p.Faults = append(p.Faults, Fault{At: at, Kind: FaultRemove, Member: member, For: r.Between(time.Second, 3*time.Second)})
+		p.Faults = append(p.Faults, Fault{
+			At: at, Kind: FaultRemove, Member: member, For: r.Between(time.Second, 3*time.Second),
+		})
 	}
 	for client := range c.Clients {
 		a := Actor{Client: client, Start: at - 100*time.Millisecond}

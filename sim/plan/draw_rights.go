@@ -6,11 +6,8 @@ import (
 	"time"
 )
 
-// Callers is how many names the clients have: number n has name n % Callers.
-const Callers = 3
-
-// changeRights has clients change who may do what, while requests are under way that this concerns. Those who have set the rights keep the
-// right to do so, and no other is sure of any.
+// changeRights has clients change the permissions while affected requests are in flight. The client
+// that sets them usually keeps its permission to do so; all other permissions are random.
 func changeRights(r Chooser, p *Plan) {
 	if len(p.Actors) == 0 {
 		return
@@ -22,32 +19,35 @@ func changeRights(r Chooser, p *Plan) {
 			return
 		}
 		at := r.IntN(len(a.Ops))
-		op := Op{Kind: OpSetRights, Think: r.Tail(0, time.Second), Async: r.Chance(500_000), Rights: drawRights(r, a.Client%Callers)}
+		op := Op{
+			Kind: OpSetRights, Think: r.Tail(0, time.Second), Async: r.Chance(500_000),
+			Rights: drawRights(r, a.Client%Callers),
+		}
 		a.Ops = append(a.Ops[:at:at], append([]Op{op}, a.Ops[at:]...)...)
 	})
 }
 
 func drawRights(r Chooser, by int) string {
 	var text strings.Builder
-	line := func(who, verbs, names string) { fmt.Fprintf(&text, "%s %s %s\n", who, verbs, names) }
+	line := func(principal, verbs, names string) { fmt.Fprintf(&text, "%s %s %s\n", principal, verbs, names) }
 	if r.Chance(900_000) {
 		line(CallerName(by), "operate", "")
 	}
 	for i := range Callers {
-		who := CallerName(i)
+		principal := CallerName(i)
 		if r.Chance(700_000) {
-			line(who, "operate", "")
+			line(principal, "operate", "")
 		}
 		switch r.IntN(5) {
 		case 0:
-			line(who, "acquire,append", "*")
+			line(principal, "acquire,append", "*")
 		case 1:
-			line(who, "share,revoke", "lock-* pool-*")
+			line(principal, "share,revoke", "lock-* pool-*")
 		case 2:
-			line(who, "acquire", "lock-0 lock-2 pool-0")
-			line(who, "append", "file-0 file-1*")
+			line(principal, "acquire", "lock-0 lock-2 pool-0")
+			line(principal, "append", "file-0 file-1*")
 		case 3:
-			line(who, "acquire,append,revoke", "lock-* file-*")
+			line(principal, "acquire,append,revoke", "lock-* file-*")
 		}
 	}
 	if r.Chance(300_000) {
@@ -55,6 +55,3 @@ func drawRights(r Chooser, by int) string {
 	}
 	return text.String()
 }
-
-// CallerName is the name that a client has for the server.
-func CallerName(client int) string { return fmt.Sprintf("caller-%d", client%Callers) }

@@ -7,17 +7,9 @@ import (
 	"strings"
 )
 
-// TokensEach is how many access tokens each name has.
-const TokensEach = 2
-
-// AccessToken is one of those that the clients of a name have. They show it where the rights know it, and else their certificate.
-func AccessToken(name string, which uint64) string {
-	return fmt.Sprintf("%s has token %d", name, which%TokensEach)
-}
-
-// boundClients has what clients set as rights say how much each may have, and by which tokens the servers know them. Half of it says nothing
-// else: then everybody may do everything.
-func boundClients(r Chooser, p *Plan) {
+// useTokensAndQuotas adds access tokens and quotas to the permissions that clients set. Half of the
+// texts contain nothing else, which permits every operation.
+func useTokensAndQuotas(r Chooser, p *Plan) {
 	if !p.Config.Rights {
 		changeRights(r, p)
 	}
@@ -57,25 +49,31 @@ func drawTokens(r Chooser) string {
 	return text.String()
 }
 
-// drawQuotas bounds no requests of those who watch: they ask again and again, and could not keep up with the locks.
+// drawQuotas draws quota lines. It sets no request quota if the plan has watchers, because they poll
+// continuously and would fall behind.
 func drawQuotas(r Chooser, watches bool) string {
 	var text strings.Builder
 	for i := range Callers + 1 {
-		who := "*"
+		principal := "*"
 		if i < Callers {
-			who = CallerName(i)
+			principal = CallerName(i)
 		}
 		var quota string
 		for _, of := range []struct {
 			name               string
 			share, least, most int
-		}{{"sessions", 200_000, 1, 4}, {"locks", 500_000, 1, 4}, {"waiters", 400_000, 1, 2}, {"requests", 600_000, 3, 12}} {
+		}{
+			{"sessions", 200_000, 1, 4},
+			{"locks", 500_000, 1, 4},
+			{"waiters", 400_000, 1, 2},
+			{"requests", 600_000, 3, 12},
+		} {
 			if r.Chance(of.share) && !(watches && of.name == "requests") {
 				quota += fmt.Sprintf(" %s=%d", of.name, of.least+r.IntN(of.most-of.least+1))
 			}
 		}
 		if quota != "" {
-			fmt.Fprintf(&text, "%s quota%s\n", who, quota)
+			fmt.Fprintf(&text, "%s quota%s\n", principal, quota)
 		}
 	}
 	return text.String()

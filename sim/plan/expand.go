@@ -4,29 +4,31 @@ import (
 	"time"
 
 	"dlm/netsim"
+	"dlm/sim/internal/fault"
 )
 
-// Expand draws the plan of a seed: each its own subset of the faults, its own sizes and speeds.
+// Expand generates the plan of a seed. Each seed has its own subset of the faults, and its own sizes
+// and speeds.
 func Expand(seed uint64) Plan {
 	from := func(label uint64) Chooser { return stream{netsim.NewRNG(seed, label)} }
 	p := Draw(from)
 	if n := serversOf(seed); n > 1 {
 		drawCluster(from(StreamCluster), &p, n)
 	}
-	if seed/seedsOfEach == GrowingGroups/seedsOfEach {
+	if seed/seedsPerRange == GrowingGroups/seedsPerRange {
 		drawMembers(from(StreamMembers), &p)
 	}
-	if seed/seedsOfEach == StoppedInTurn/seedsOfEach {
+	if seed/seedsPerRange == StoppedInTurn/seedsPerRange {
 		drawStops(from(StreamStops), &p)
 	}
 	if p.Config.Members() > 1 {
-		drawTwins(from(StreamTwins), &p)
+		drawDivergence(from(StreamTwins), &p)
 		if from(StreamPulls).Chance(80_000) {
 			p.Config.BrokenPulls = 5
 		}
 	}
 	if p.Config.Grows {
-		drawCopies(from(StreamCopies), &p)
+		drawRollbacks(from(StreamCopies), &p)
 		drawResize(from(StreamResize), &p)
 	}
 	if r := from(StreamGeography); p.Config.Members() > 1 && r.Chance(250_000) {
@@ -39,30 +41,32 @@ func Expand(seed uint64) Plan {
 		drawPlacement(from(StreamPlacement), &p)
 		drawProgress(from(StreamProgress), &p)
 	}
-	if r := from(StreamQuiet); !p.Config.Grows && r.Chance(quietShare(&p.Config)) { // last, because it replaces the plan
+	// This comes last, because it replaces the plan.
+	if r := from(StreamQuiet); !p.Config.Grows && r.Chance(quietShare(&p.Config)) {
 		drawQuiet(r, &p)
 	}
 	p.Seed = seed
 	return p
 }
 
-// Draw draws a plan without its seed. Configuration, workload and faults draw from streams of their own.
+// Draw generates a plan for one server, and leaves Seed zero. The configuration, the workload and the
+// faults use separate streams.
 func Draw(from func(stream uint64) Chooser) Plan {
 	var p Plan
 	p.Config = drawConfig(from(StreamConfig))
 	p.Actors = drawActors(from(StreamWork), p.Config)
-	p.Faults = drawFaults(from(StreamFaults), p.Config)
-	p.Faults = append(p.Faults, drawDiskFaults(from(StreamDiskFaults), p.Config)...)
-	drawShapes(from, &p)
+	p.Faults = fault.Draw(from(StreamFaults), p.Config)
+	p.Faults = append(p.Faults, fault.DrawDisk(from(StreamDiskFaults), p.Config)...)
+	drawScenarios(from, &p)
 	p.Config.OldLives = netsim.Pick(from(StreamOldLog), 0, 0, 0, 1, 1, 2, 1000) // none, some, all
 	p.Config.Uptime = netsim.Pick(from(StreamUptime), 0, 0, time.Nanosecond, 10*time.Minute)
 	p.Config.ReadWindow = netsim.Pick(from(StreamReads), 0, 0, 1, 400)
-	if p.Config.OldLives == 0 { // version 1 keeps G2 only for the library
+	if p.Config.OldLives == 0 { // log version 1 guarantees G2 only to the client library
 		p.Config.Naive = netsim.Pick(from(StreamNaive), 0, 0, 2, 3)
-	} else if p.Config.Window > 0 { // and gives windows that are too small for anybody
+	} else if p.Config.Window > 0 { // version 1 also accepts windows that are too small for any client
 		p.Config.Window = max(p.Config.Window, 4)
 	}
-	if p.Config.Rights { // neither the release nor those clients know of them
+	if p.Config.Rights { // neither release 0.1 nor naive clients support permissions
 		p.Config.OldLives, p.Config.Naive = 0, 0
 	}
 	return p
@@ -88,10 +92,10 @@ func drawConfig(r Chooser) Config {
 		QueuedRetry:    netsim.Pick(r, 0, r.Between(200*time.Millisecond, 3*time.Second)),
 	}
 	if r.Chance(100_000) {
-		c.Faulty = r.Between(longRun+5*time.Second, 90*time.Second)
+		c.Faulty = r.Between(fault.LongRun+5*time.Second, 90*time.Second)
 	}
 	c.ClocksBeyondRho = r.Chance(80_000)
-	if r.Chance(200_000) { // large appends in a line of their own, and many small frames
+	if r.Chance(200_000) { // a separate queue for large appends, and many small frames
 		c.FrameBytes, c.LargeBytes, c.LargeOutBytes = 600, 2000, 8000
 	}
 	if r.Chance(150_000) {
@@ -123,9 +127,6 @@ func drawConfig(r Chooser) Config {
 	c.SnapshotSlice = netsim.Pick(r, 1, 1, 2, 4, 16)
 	return c
 }
-
-// longRun: a run that is longer is about sessions of the default TTL, 30 s, and how they expire.
-const longRun = 35 * time.Second
 
 // drawLimits makes some of the limits so small that they are reached (G10).
 func drawLimits(r Chooser) Limits {

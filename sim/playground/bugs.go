@@ -1,12 +1,14 @@
 package playground
 
-// bugs are the recorded ones. Package record says how to make such a recording.
+// bugs lists the recorded bugs. Package record explains how to add one.
 func bugs() []bug {
 	return []bug{
 		{
 			Name: "engine-lease-never-ends", Title: "An expired lease is revived",
-			Text: "The planted bug: a client does not end its session when the lease expires by its own clock. It first reports the lock as lost. " +
-				"Then a late response arrives, and it reports the lock as held again. By then another client may hold it (G2).",
+			Text: "The planted bug: a client does not end its session when the lease expires by its own clock. " +
+				"It first reports the lock as lost. " +
+				"Then a late response arrives, and it reports the lock as held again. " +
+				"By then another client may hold it (G2).",
 		},
 		{
 			Name: "core-append-unfenced", Title: "The fencing token is not checked",
@@ -20,7 +22,8 @@ func bugs() []bug {
 		},
 		{
 			Name: "core-last-in-first-out", Title: "The queue is served last in, first out",
-			Text: "The planted bug: a released lock goes to the most recent waiter, so the longest waiter is skipped (G7).",
+			Text: "The planted bug: a released lock goes to the most recent waiter, " +
+				"so the longest waiter is skipped (G7).",
 		},
 	}
 }

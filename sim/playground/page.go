@@ -14,7 +14,7 @@ import (
 //go:embed page bugs
 var files embed.FS
 
-// bug is a recorded run of code with a bug that was planted. The recording is bugs/NAME.json.
+// bug is a recorded run of code with a planted bug. The recording is bugs/NAME.json.
 type bug struct {
 	Name  string `json:"-"` // of the mutant in test/mutants/patches
 	Title string `json:"title"`
@@ -22,7 +22,8 @@ type bug struct {
 	Page  string `json:"page"`
 }
 
-// Page is the whole playground as one HTML file. program is the simulator as WebAssembly, glue is Go's wasm_exec.js.
+// Page returns the playground as one HTML file. program is the simulator as WebAssembly, and glue is
+// Go's wasm_exec.js.
 func Page(program, glue []byte) ([]byte, error) {
 	recorded := bugs()
 	for i := range recorded {
@@ -53,17 +54,18 @@ func Page(program, glue []byte) ([]byte, error) {
 		return nil, err
 	}
 	var out bytes.Buffer
-	err = page.Execute(&out, map[string]any{ // our own files, and base64
-		"Style": template.CSS(style), "Code": template.JS(code), "Exec": template.JS(glue), "Wasm": template.HTML(packed(program)), "Bugs": template.HTML(packed(text)),
+	err = page.Execute(&out, map[string]any{ // trusted: embedded files and base64
+		"Style": template.CSS(style), "Code": template.JS(code), "Exec": template.JS(glue),
+		"Wasm": template.HTML(gzipBase64(program)), "Bugs": template.HTML(gzipBase64(text)),
 	})
 	return out.Bytes(), err
 }
 
-// packed is compressed, and in base64.
-func packed(b []byte) string {
+// gzipBase64 compresses b and encodes it in base64.
+func gzipBase64(b []byte) string {
 	var small bytes.Buffer
 	z := gzip.NewWriter(&small)
-	_, _ = z.Write(b) // a buffer takes everything
+	_, _ = z.Write(b) // writing to a bytes.Buffer cannot fail
 	_ = z.Close()
 	return base64.StdEncoding.EncodeToString(small.Bytes())
 }

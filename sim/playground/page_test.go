@@ -85,7 +85,7 @@ func timelineHas(text string) string {
 	return `document.querySelector("#timeline").contentDocument?.body?.innerText.includes("` + text + `") && document.querySelector("#timeline").contentWindow.timeline`
 }
 
-// drag takes something to the first element that fits, at this part of its width.
+// drag drops an element on the first matching target, at the given fraction of the target's width.
 func drag(b *browser.Browser, from, to string, part float64) {
 	b.T.Helper()
 	var a, z struct{ X, Y, W, H float64 }

@@ -24,7 +24,7 @@ import (
 	"dlm/sim/timeline"
 )
 
-// Scenario is what somebody has chosen in the page.
+// Scenario holds the visitor's choices.
 type Scenario struct {
 	Seed    uint64
 	Servers int // 1, 3 or 5
@@ -36,12 +36,13 @@ type Scenario struct {
 // Fault is a block in the schedule. Its times are seconds.
 type Fault struct {
 	Kind    string // one of Kinds
-	Client  bool   // it strikes a client and not a server
-	Machine int    // which, from 0
+	Client  bool   // the target is a client instead of a server
+	Machine int    // index of the target, from 0
 	At, For float64
 }
 
-// Length is how long faults may strike. After that all is healed, and whoever waits has to get his lock.
+// Length is how long faults may be injected. Then the world heals, and every waiter must get its
+// lock.
 const Length = 12 * time.Second
 
 // Kinds are the faults that can be chosen, for servers and for clients.
@@ -49,19 +50,24 @@ var Kinds = map[string]struct{ server, client plan.Fault }{
 	"crash":  {plan.Fault{Kind: plan.FaultServerCrash}, plan.Fault{Kind: plan.FaultClientCrash}},
 	"power":  {plan.Fault{Kind: plan.FaultServerCrash, Power: true}, plan.Fault{}},
 	"freeze": {plan.Fault{Kind: plan.FaultServerStall}, plan.Fault{Kind: plan.FaultClientStall}},
-	"cut":    {plan.Fault{Kind: plan.FaultPeersCut, Toward: plan.TowardBoth}, plan.Fault{Kind: plan.FaultCut, Toward: plan.TowardBoth}},
-	"disk":   {plan.Fault{Kind: plan.FaultSlow}, plan.Fault{}},
+	"cut": {
+		plan.Fault{Kind: plan.FaultPeersCut, Toward: plan.TowardBoth},
+		plan.Fault{Kind: plan.FaultCut, Toward: plan.TowardBoth},
+	},
+	"disk": {plan.Fault{Kind: plan.FaultSlow}, plan.Fault{}},
 }
 
-// Plan is what the simulator runs. What it does not check, plan.Check does.
+// Plan converts the scenario into a validated plan.
 func (s Scenario) Plan() (plan.Plan, error) {
-	if s.Servers != 1 && s.Servers != 3 && s.Servers != 5 || s.Clients < 1 || s.Clients > 6 || s.Loss < 0 || s.Loss > 50 {
-		return plan.Plan{}, fmt.Errorf("%d servers, %d clients and %d %% loss: choose 1, 3 or 5 servers, 1 to 6 clients and at most 50 %% loss", s.Servers, s.Clients, s.Loss)
+	if !s.inRange() {
+		return plan.Plan{}, fmt.Errorf("%d servers, %d clients and %d %% loss: choose 1, 3 or 5 servers, "+
+			"1 to 6 clients and at most 50 %% loss", s.Servers, s.Clients, s.Loss)
 	}
 	p := plan.Plan{Seed: s.Seed, Config: plan.Config{
 		Clients: s.Clients, Servers: s.Servers, DriftPPM: 10_000, Faulty: Length,
 		Net: netsim.Faults{
-			DelayMin: time.Millisecond, DelayMax: 8 * time.Millisecond, InOrder: true, DropPPM: s.Loss * 10_000, DupPPM: s.Loss * 5_000,
+			DelayMin: time.Millisecond, DelayMax: 8 * time.Millisecond, InOrder: true,
+			DropPPM: s.Loss * 10_000, DupPPM: s.Loss * 5_000,
 		},
 		Peers:   netsim.Faults{DelayMin: time.Millisecond, DelayMax: 4 * time.Millisecond, InOrder: true},
 		DiskMin: time.Millisecond, DiskMax: 3 * time.Millisecond, GapMax: time.Millisecond,
@@ -76,25 +82,38 @@ func (s Scenario) Plan() (plan.Plan, error) {
 		a := plan.Actor{Client: client, Start: time.Duration(client) * 150 * time.Millisecond, TTL: 2 * time.Second}
 		for i := range 8 {
 			a.Ops = append(a.Ops, plan.Op{
-				Kind: plan.OpLock, Lock: "reports", File: "journal", Wait: -1, Think: r.Between(50*time.Millisecond, 600*time.Millisecond),
-				Hold: r.Between(200*time.Millisecond, 900*time.Millisecond), Steps: 2, Bytes: 20, Zombie: i%2 == 0,
+				Kind: plan.OpLock, Lock: "reports", File: "journal", Wait: -1,
+				Think: r.Between(50*time.Millisecond, 600*time.Millisecond),
+				Hold:  r.Between(200*time.Millisecond, 900*time.Millisecond), Steps: 2, Bytes: 20,
+				Zombie: i%2 == 0,
 			})
 		}
-		// A late message of a former holder, which has to be refused.
-		a.Ops = slices.Insert(a.Ops, 4, plan.Op{Kind: plan.OpStale, Lock: "reports", File: "journal", Which: r.Uint64() >> 1, Bytes: 20})
+		// A delayed request from a former holder, which must be rejected.
+		a.Ops = slices.Insert(a.Ops, 4, plan.Op{
+			Kind: plan.OpStale, Lock: "reports", File: "journal", Which: r.Uint64() >> 1, Bytes: 20,
+		})
 		p.Actors = append(p.Actors, a)
 	}
 	for _, f := range s.Faults {
-		strikes, err := f.strikes(s)
+		faults, err := f.planFaults(s)
 		if err != nil {
 			return plan.Plan{}, err
 		}
-		p.Faults = append(p.Faults, strikes...)
+		p.Faults = append(p.Faults, faults...)
 	}
 	return p, p.Check()
 }
 
-func (f Fault) strikes(s Scenario) ([]plan.Fault, error) {
+// inRange reports whether the numbers of machines and the loss are among the allowed choices.
+func (s Scenario) inRange() bool {
+	servers := s.Servers == 1 || s.Servers == 3 || s.Servers == 5
+	clients := s.Clients >= 1 && s.Clients <= 6
+	loss := s.Loss >= 0 && s.Loss <= 50
+	return servers && clients && loss
+}
+
+// planFaults converts a block of the schedule into the faults of a plan.
+func (f Fault) planFaults(s Scenario) ([]plan.Fault, error) {
 	kind, known := Kinds[f.Kind]
 	x := kind.server
 	if f.Client {
@@ -109,7 +128,7 @@ func (f Fault) strikes(s Scenario) ([]plan.Fault, error) {
 		if x.Kind != plan.FaultCut {
 			return []plan.Fault{x}, nil
 		}
-		var all []plan.Fault // a cut is about one link
+		var all []plan.Fault // each FaultCut affects one link
 		for x.Member = range s.Servers {
 			all = append(all, x)
 		}
@@ -120,21 +139,21 @@ func (f Fault) strikes(s Scenario) ([]plan.Fault, error) {
 	case plan.FaultServerCrash:
 		x.For, x.Down = 0, x.For
 	case plan.FaultPeersCut:
-		if s.Servers == 1 { // from its clients, then
+		if s.Servers == 1 { // it has no peers, so partition it from its clients
 			x.Kind, x.Toward = plan.FaultIsolate, plan.TowardServer
 		}
 	}
 	return []plan.Fault{x}, nil
 }
 
-// Answer is what the page is told.
+// Answer is the result that the page receives.
 type Answer struct {
-	// Error: the scenario cannot be run, because.
+	// Error explains why the scenario cannot be run.
 	Error string `json:"error,omitempty"`
-	// Broken is the number of the promise that was broken, "" if none was, and Why what was seen.
+	// Broken names the violated guarantee, if any, and Why describes the violation.
 	Broken string `json:"broken"`
 	Why    string `json:"why"`
-	// Checks are how often each promise was checked.
+	// Checks says how often each guarantee was checked.
 	Checks  map[string]int `json:"checks"`
 	Seconds float64        `json:"seconds"` // simulated
 	Page    string         `json:"page"`    // the timeline, an HTML document
@@ -169,14 +188,18 @@ func (s Scenario) run() (run.Result, timeline.Run, error) {
 	}
 	rec := sim.NewRecorder()
 	r := run.Run(p, rec)
-	t := timeline.Run{Seed: r.Seed, Hash: r.Hash, Command: "make playground", Failure: r.Failure, Virtual: r.Virtual, Recorder: rec}
+	t := timeline.Run{
+		Seed: r.Seed, Hash: r.Hash, Command: "make playground", Failure: r.Failure, Virtual: r.Virtual,
+		Recorder: rec,
+	}
 	if r.Failure != nil {
 		t.Promise = explain.Promise(r.Failure.Number)
 	}
 	return r, t, nil
 }
 
-// Record looks for a short run in which this promise breaks and the checker says something like text, and returns what timeline.Replay draws. There is none unless a bug was planted.
+// Record searches for the shortest run that violates the given guarantee with a message that contains
+// text. It returns the input for timeline.Replay. Such a run exists only if a bug was planted.
 func Record(promise, text string, s Scenario, tries int) (data []byte, err error) {
 	fewest := uint64(0)
 	for range tries {
@@ -185,11 +208,15 @@ func Record(promise, text string, s Scenario, tries int) (data []byte, err error
 		if err != nil {
 			return nil, err
 		}
-		if r.Failure == nil || r.Failure.Number != promise || !strings.Contains(r.Failure.Text, text) || fewest > 0 && r.Steps >= fewest {
+		if r.Failure == nil || r.Failure.Number != promise || !strings.Contains(r.Failure.Text, text) {
+			continue
+		}
+		if fewest > 0 && r.Steps >= fewest {
 			continue
 		}
 		fewest = r.Steps
-		if data, err = timeline.Data(t); err != nil {
+		data, err = timeline.Data(t)
+		if err != nil {
 			return nil, err
 		}
 	}

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// TestScenarios: each fault alone, on each sort of machine, in groups of each size; the code keeps its promises, and the fault has struck.
+// Each fault is injected and violates no guarantee, on each kind of machine and in each cluster size.
 func TestScenarios(t *testing.T) {
 	for _, servers := range []int{1, 3, 5} {
 		for kind, k := range Kinds {
@@ -30,7 +30,7 @@ func TestScenarios(t *testing.T) {
 	}
 }
 
-func TestNoScenario(t *testing.T) {
+func TestInvalidScenarios(t *testing.T) {
 	for _, text := range []string{
 		``, `{"Servers": 2, "Clients": 1}`, `{"Servers": 1, "Clients": 9}`,
 		`{"Servers": 1, "Clients": 1, "Faults": [{"Kind": "flood"}]}`, `{"Servers": 1, "Clients": 1, "Faults": [{"Kind": "crash", "Machine": 3}]}`,

@@ -17,20 +17,24 @@ import (
 	"dlm/sim/run"
 )
 
-// Options say which plan is run, and what is kept of the run.
+// Options select the plan to run and the files to write.
 type Options struct {
-	// Seed draws the plan. With Plan it is the seed of what is drawn as the file's plan runs; 0 = one that the file asks for.
+	// Seed generates the plan. If Plan names a file, Seed drives only the draws during the run, and 0
+	// selects one of the file's seeds.
 	Seed uint64
 	Plan string
-	// Trace, HTML and Save name files for the readable trace, the picture and the plan. "" = none.
+	// Trace, HTML and Save name output files for the text trace, the timeline and the plan. "" =
+	// none.
 	Trace, HTML, Save string
-	// Minimise is how many runs may be spent on making a failing plan small. < 0 = thousands for a seed, none for a file.
+	// Minimise is the budget of runs for shrinking a failing plan. A negative value means
+	// minimise.DefaultRuns for a seed, and 0 for a file.
 	Minimise int
-	// Brief: of a broken promise say only which one it is.
+	// Brief reports only the headline of a failure.
 	Brief bool
 }
 
-// Run writes to out what a person needs to know. A broken promise is in the result, an error is about files.
+// Run runs the plan and writes a report to out. A violation is returned in the result; the error is
+// only for file problems.
 func Run(out io.Writer, o Options) (run.Result, error) {
 	p, line, err := o.choose()
 	if err != nil {
@@ -42,7 +46,7 @@ func Run(out io.Writer, o Options) (run.Result, error) {
 		}
 		fmt.Fprintf(out, "the plan is in %s\n", o.Save)
 	}
-	r, err := o.traced(out, p, line)
+	r, err := o.runTraced(out, p, line)
 	if err != nil {
 		return r, err
 	}
@@ -51,25 +55,30 @@ func Run(out io.Writer, o Options) (run.Result, error) {
 	case o.Brief:
 		fmt.Fprint(out, explain.Headline(line, r.Failure))
 	default:
-		small := o.Minimise
-		if small < 0 {
-			if small = minimise.DefaultRuns; o.Plan != "" {
-				small = 0
-			}
-		}
-		explain.Report(out, p, r.Failure, explain.Options{Line: line, Minimise: small})
+		explain.Report(out, p, r.Failure, explain.Options{Line: line, Minimise: o.minimiseRuns()})
 	}
 	return r, nil
 }
 
-// Counts are a run's own, as a table.
+// minimiseRuns resolves the default of Minimise.
+func (o *Options) minimiseRuns() int {
+	switch {
+	case o.Minimise >= 0:
+		return o.Minimise
+	case o.Plan != "":
+		return 0
+	}
+	return minimise.DefaultRuns
+}
+
+// Counts formats the counters of one run as tables.
 func Counts(r run.Result) string {
 	var total run.Totals
 	total.Add(r)
 	return fmt.Sprintf("%v simulated, %d events\n%s", r.Virtual, r.Steps, total.Tables())
 }
 
-// choose returns the plan, and the command that repeats it.
+// choose returns the plan, and the command that replays it.
 func (o *Options) choose() (plan.Plan, string, error) {
 	if o.Plan == "" {
 		return plan.Expand(o.Seed), explain.SeedLine(o.Seed), nil
@@ -85,8 +94,8 @@ func (o *Options) choose() (plan.Plan, string, error) {
 	return p, line, nil
 }
 
-// fromFile is the plan of a file, with the seed that was asked for; otherwise with the first seed that fails, of those that the file
-// asks for (or with the last one).
+// fromFile returns a file's plan with the requested seed. Without one, it uses the first of the
+// file's seeds that fails, or else the last.
 func (o *Options) fromFile(f run.PlanFile) plan.Plan {
 	if o.Seed != 0 {
 		f.Plan.Seed = o.Seed
@@ -101,8 +110,8 @@ func (o *Options) fromFile(f run.PlanFile) plan.Plan {
 	return runs[len(runs)-1]
 }
 
-// traced runs a plan and writes its trace and its picture, if files are named.
-func (o *Options) traced(out io.Writer, p plan.Plan, line string) (run.Result, error) {
+// runTraced runs a plan, and writes its trace and timeline if they are requested.
+func (o *Options) runTraced(out io.Writer, p plan.Plan, line string) (run.Result, error) {
 	if o.Trace == "" && o.HTML == "" {
 		return run.Run(p, nil), nil
 	}

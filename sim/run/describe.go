@@ -10,7 +10,7 @@ import (
 	"dlm/sim/plan"
 )
 
-// Describe says what is in a plan, part by part; it is meant for small ones.
+// Describe lists the contents of a plan. It is meant for small plans.
 func Describe(p plan.Plan) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "seed %d, %d clients, faults until %v\n", p.Seed, p.Config.Clients, p.Config.Faulty)
@@ -20,12 +20,15 @@ func Describe(p plan.Plan) string {
 	for _, h := range p.Config.Net.Only {
 		fmt.Fprintf(&b, "  only this is hit: %v\n", h)
 	}
-	inTime := slices.SortedStableFunc(slices.Values(p.Faults), func(a, b plan.Fault) int { return cmp.Compare(a.At, b.At) })
+	inTime := slices.SortedStableFunc(slices.Values(p.Faults), func(a, b plan.Fault) int {
+		return cmp.Compare(a.At, b.At)
+	})
 	for _, f := range inTime {
 		fmt.Fprintf(&b, "  fault %s\n", fields(f))
 	}
 	for i, a := range p.Actors {
-		fmt.Fprintf(&b, "  actor %d: client %d, starts at %v, TTL %v%s%s\n", i, a.Client, a.Start, a.TTL, yes(a.Attach, ", attaches"), yes(a.ByHand, ", confirms by hand"))
+		fmt.Fprintf(&b, "  actor %d: client %d, starts at %v, TTL %v%s%s\n",
+			i, a.Client, a.Start, a.TTL, textIf(a.Attach, ", attaches"), textIf(a.ByHand, ", confirms by hand"))
 		for _, op := range a.Ops {
 			fmt.Fprintf(&b, "    %s\n", fields(op))
 		}
@@ -33,35 +36,35 @@ func Describe(p plan.Plan) string {
 	return b.String()
 }
 
-func yes(b bool, text string) string {
+func textIf(b bool, text string) string {
 	if b {
 		return text
 	}
 	return ""
 }
 
-// Size says how large a plan is, in the things that a reader has to look at.
+// Size summarizes a plan by its numbers of faults, actors and operations.
 func Size(p plan.Plan) string {
 	ops := 0
 	for _, a := range p.Actors {
 		ops += len(a.Ops)
 	}
-	faults := many(len(p.Faults), "fault")
+	faults := plural(len(p.Faults), "fault")
 	if n := len(p.Config.Net.Only); n > 0 {
-		faults += " and " + many(n, "message") + " hit"
+		faults += " and " + plural(n, "message") + " hit"
 	}
-	return fmt.Sprintf("%s, %s, %s", faults, many(len(p.Actors), "actor"), many(ops, "operation"))
+	return fmt.Sprintf("%s, %s, %s", faults, plural(len(p.Actors), "actor"), plural(ops, "operation"))
 }
 
-func many(n int, what string) string {
+func plural(n int, what string) string {
 	if n != 1 {
 		what += "s"
 	}
 	return fmt.Sprintf("%d %s", n, what)
 }
 
-// fields prints those fields of a struct that are not zero, by reflection, so that fields which are added to plans later
-// are printed too.
+// fields formats the nonzero fields of a struct. It uses reflection, so it covers new fields
+// automatically.
 func fields(v any) string {
 	var parts []string
 	rv := reflect.ValueOf(v)

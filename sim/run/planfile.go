@@ -16,17 +16,18 @@ import (
 //
 //	{"Format": 1, "Broke": "G5", "Plan": {"Seed": 3401, "Config": {...}, "Actors": [...], "Faults": [...]}}
 //
-// Times are nanoseconds, rates millionths. A field that this version does not know is an error: a plan that is only half
-// understood would pass for the wrong reason.
+// Times are in nanoseconds, and rates in parts per million. An unknown field is an error, because a
+// partly understood plan could pass for the wrong reason.
 const PlanFormat = 1
 
 // PlanFile is a plan as it is saved.
 type PlanFile struct {
 	Format int
-	// Broke is the number of the promise that the plan broke when it was saved; empty if none.
+	// Broke is the guarantee that the plan violated when it was saved, if any.
 	Broke string `json:",omitempty"`
-	// Vary is with how many seeds the plan is run, counted from its own; 0 and 1 are one run. Latencies and crash points
-	// within the plan are drawn as it runs, and a change of the simulator draws others: one run alone would lose its bite.
+	// Vary is the number of consecutive seeds to run the plan with, starting at its own. 0 = 1.
+	// Latencies and crash points are drawn during the run and shift when the simulator changes, so a
+	// single seed could stop reproducing the bug.
 	Vary int `json:",omitempty"`
 	Plan plan.Plan
 }
@@ -34,7 +35,7 @@ type PlanFile struct {
 // maxVary bounds PlanFile.Vary.
 const maxVary = 1000
 
-// Runs are the plans of a file: one, or as many as Vary says.
+// Runs returns the file's plan once for each of its seeds (see Vary).
 func (f PlanFile) Runs() []plan.Plan {
 	var all []plan.Plan
 	for i := range max(f.Vary, 1) {
@@ -48,23 +49,25 @@ func (f PlanFile) Runs() []plan.Plan {
 // ErrPlanFile is wrapped by every error about the contents of a plan file.
 var ErrPlanFile = errors.New("not a usable plan file")
 
-// EncodePlan writes the text of a plan file.
+// EncodePlan returns the text of a plan file.
 func EncodePlan(p plan.Plan, broke string) ([]byte, error) {
 	b, err := json.MarshalIndent(PlanFile{Format: PlanFormat, Broke: broke, Plan: p}, "", " ")
 	return append(b, '\n'), err
 }
 
-// DecodePlan reads the text of a plan file. It refuses another format, unknown fields, anything after the plan, and a plan
-// that cannot be run.
+// DecodePlan parses a plan file. It rejects other formats, unknown fields, trailing data and invalid
+// plans.
 func DecodePlan(b []byte) (PlanFile, error) {
 	var version struct{ Format *int }
 	switch err := json.Unmarshal(b, &version); {
 	case err != nil:
 		return PlanFile{}, fmt.Errorf("%w: %s", ErrPlanFile, jsonProblem(b, err))
 	case version.Format == nil:
-		return PlanFile{}, fmt.Errorf("%w: it has no Format; this version writes and reads format %d", ErrPlanFile, PlanFormat)
+		return PlanFile{}, fmt.Errorf("%w: it has no Format; this version writes and reads format %d",
+			ErrPlanFile, PlanFormat)
 	case *version.Format != PlanFormat:
-		return PlanFile{}, fmt.Errorf("%w: it has format %d; this version reads format %d", ErrPlanFile, *version.Format, PlanFormat)
+		return PlanFile{}, fmt.Errorf("%w: it has format %d; this version reads format %d",
+			ErrPlanFile, *version.Format, PlanFormat)
 	}
 	var f PlanFile
 	d := json.NewDecoder(bytes.NewReader(b))
@@ -81,7 +84,7 @@ func DecodePlan(b []byte) (PlanFile, error) {
 	return f, nil
 }
 
-// jsonProblem adds the line to an error of the decoder, where it knows the place.
+// jsonProblem describes a decoding error, with its line number if that is known.
 func jsonProblem(b []byte, err error) string {
 	at := int64(-1)
 	var syntax *json.SyntaxError
@@ -98,8 +101,8 @@ func jsonProblem(b []byte, err error) string {
 	return fmt.Sprintf("line %d: %v", 1+bytes.Count(b[:at], []byte("\n")), err)
 }
 
-// LoadPlan reads a plan file. A relative name may start at the working directory or at the module's root, since `go test`
-// runs a package's tests inside the package.
+// LoadPlan reads a plan file. It looks for a relative name in the working directory and then in the
+// module's root, because `go test` runs in the package's directory.
 func LoadPlan(name string) (PlanFile, error) {
 	b, err := textfile.Read(name)
 	if errors.Is(err, os.ErrNotExist) && !filepath.IsAbs(name) {
@@ -119,7 +122,7 @@ func LoadPlan(name string) (PlanFile, error) {
 	return f, nil
 }
 
-// SavePlan writes a plan file whole or not at all.
+// SavePlan writes a plan file atomically.
 func SavePlan(name string, p plan.Plan, broke string) error {
 	b, err := EncodePlan(p, broke)
 	if err != nil {
@@ -131,7 +134,7 @@ func SavePlan(name string, p plan.Plan, broke string) error {
 	return WriteWhole(name, b)
 }
 
-// WriteWhole replaces a file whole or not at all.
+// WriteWhole replaces a file atomically.
 func WriteWhole(name string, b []byte) error {
 	f, err := os.CreateTemp(filepath.Dir(name), filepath.Base(name)+".*")
 	if err != nil {
@@ -148,8 +151,8 @@ func WriteWhole(name string, b []byte) error {
 	return err
 }
 
-// KeepFailure saves a plan that failed below bin/, which git ignores, and returns its name from the module's root. A plan that
-// is kept beside the one of its seed has a tag.
+// KeepFailure saves a failing plan under bin/, which git ignores, and returns its path relative to
+// the module's root. tag distinguishes several plans of one seed.
 func KeepFailure(p plan.Plan, broke, tag string) (string, error) {
 	name := fmt.Sprintf("bin/failures/seed-%d%s.json", p.Seed, tag)
 	path, err := FromRoot(name)
@@ -159,7 +162,7 @@ func KeepFailure(p plan.Plan, broke, tag string) (string, error) {
 	return name, SavePlan(path, p, broke)
 }
 
-// FromRoot is the path of a file that is named from the module's root; a full path stays what it is.
+// FromRoot resolves a path against the module's root. An absolute path is unchanged.
 func FromRoot(name string) (string, error) {
 	if filepath.IsAbs(name) {
 		return name, nil
@@ -168,7 +171,7 @@ func FromRoot(name string) (string, error) {
 	return filepath.Join(root, name), err
 }
 
-// moduleRoot is the nearest directory above the working directory that holds a go.mod.
+// moduleRoot returns the nearest directory with a go.mod, from the working directory upwards.
 func moduleRoot() (string, error) {
 	dir, err := os.Getwd()
 	if err != nil {

@@ -10,7 +10,7 @@ import (
 	"dlm/sim/plan"
 )
 
-// A plan survives being saved: it runs as it did.
+// A saved and reloaded plan produces the same run.
 func TestPlanFile(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "new", "plan.json")
 	p := plan.Expand(7)
@@ -29,8 +29,8 @@ func TestPlanFile(t *testing.T) {
 	}
 }
 
-// What seeds draw is inside the bounds of Check.
-func TestSeedsDrawGoodPlans(t *testing.T) {
+// Generated plans pass Check.
+func TestGeneratedPlansAreValid(t *testing.T) {
 	for seed := uint64(1); seed <= 2000; seed++ {
 		p := plan.Expand(seed)
 		if err := p.Check(); err != nil {

@@ -17,24 +17,25 @@ import (
 	"dlm/sim"
 )
 
-// Died is the number of a failure in which the process ended (or was ended, because it hung) instead of answering.
+// Died is the Failure.Number of a run whose process exited, or was killed because it hung.
 const Died = "died"
 
 // Pool runs seeds in child processes, one simulation at a time in each.
 type Pool struct {
-	// Program is started as a child; it has to call ServeIfAsked. Default: this very program.
+	// Program is the child's executable, which must call ServeIfAsked. The default is this program.
 	Program string
 	// Env is added to the children's environment.
 	Env []string
-	// Processes is how many run at once, 1 or more.
+	// Processes is the number of concurrent children, at least 1.
 	Processes int
-	// Hang is how long a seed may take in real time before its process is ended. It is there for endless loops only: a run
-	// is bounded by its number of events. Default 5 minutes.
+	// Hang is the real time after which a seed's process is killed. It only catches endless loops,
+	// because a run is bounded by its number of events. The default is 5 minutes.
 	Hang time.Duration
 }
 
-// Each runs the seeds that next gives (false = no more) and hands each result to got, one at a time, in the order in which
-// they end. When ctx ends no further seed begins; those that run are finished. The error is about starting children only.
+// Each runs seeds until next returns false, and passes the results to got, one at a time in order of
+// completion. When ctx ends, running seeds finish and no more start. Each returns an error only if it
+// cannot start a child.
 func (p Pool) Each(ctx context.Context, next func() (uint64, bool), got func(Result)) error {
 	if p.Program == "" {
 		self, err := os.Executable()
@@ -46,7 +47,7 @@ func (p Pool) Each(ctx context.Context, next func() (uint64, bool), got func(Res
 	if p.Hang == 0 {
 		p.Hang = 5 * time.Minute
 	}
-	var mu sync.Mutex // next and got are the caller's, who need not lock
+	var mu sync.Mutex // serializes next and got, so the caller needs no lock
 	take := func() (uint64, bool) {
 		mu.Lock()
 		defer mu.Unlock()
@@ -63,16 +64,16 @@ func (p Pool) Each(ctx context.Context, next func() (uint64, bool), got func(Res
 	errs := make([]error, max(p.Processes, 1))
 	var all sync.WaitGroup
 	for i := range errs {
-		all.Go(func() { errs[i] = p.one(take, give) })
+		all.Go(func() { errs[i] = p.worker(take, give) })
 	}
 	all.Wait()
 	return errors.Join(errs...)
 }
 
-// one keeps one child busy, and replaces it when it dies.
-func (p Pool) one(take func() (uint64, bool), give func(Result)) error {
+// worker keeps one child busy, and replaces it if it dies.
+func (p Pool) worker(take func() (uint64, bool), give func(Result)) error {
 	var c *child
-	defer func() { c.end() }()
+	defer func() { c.stop() }()
 	for {
 		seed, ok := take()
 		if !ok {
@@ -80,42 +81,47 @@ func (p Pool) one(take func() (uint64, bool), give func(Result)) error {
 		}
 		if c == nil {
 			var err error
-			if c, err = p.start(); err != nil {
+			c, err = p.start()
+			if err != nil {
 				give(Result{Seed: seed, Failure: &sim.Failure{Number: Died, Text: err.Error()}})
 				return err
 			}
 		}
 		r, err := c.run(seed, p.Hang)
 		if err != nil {
-			c.end()
-			r = Result{Seed: seed, Failure: &sim.Failure{Number: Died, Text: fmt.Sprintf("%v\n%s", err, c.said.String())}}
+			c.stop()
+			r = Result{
+				Seed:    seed,
+				Failure: &sim.Failure{Number: Died, Text: fmt.Sprintf("%v\n%s", err, c.stderr.String())},
+			}
 			c = nil
 		}
 		give(r)
 	}
 }
 
-// GCPercent suits a simulation: its heap is small, and its garbage much.
+// GCPercent suits a simulation, which has a small live heap and allocates heavily.
 const GCPercent = 2500
 
-// childEnv is the environment of a child unless Env says otherwise. With more processors than its one thread can use, it
-// pays twice for its garbage.
+// childEnv is a child's default environment. A simulation has one thread, and more processors would
+// double its cost of garbage collection.
 var childEnv = []string{"GOMAXPROCS=1", "GOGC=" + strconv.Itoa(GCPercent)}
 
 // child is one process.
 type child struct {
-	cmd  *exec.Cmd
-	in   io.WriteCloser
-	out  *bufio.Reader
-	said *tail
+	cmd    *exec.Cmd
+	in     io.WriteCloser
+	out    *bufio.Reader
+	stderr *excerpt
 }
 
 func (p Pool) start() (*child, error) {
-	c := &child{cmd: exec.Command(p.Program), said: &tail{most: 16 << 10}}
+	c := &child{cmd: exec.Command(p.Program), stderr: &excerpt{limit: 16 << 10}}
 	c.cmd.Env = slices.Concat(os.Environ(), childEnv, p.Env, []string{serveEnv + "=1"})
-	c.cmd.Stderr = c.said
+	c.cmd.Stderr = c.stderr
 	var err error
-	if c.in, err = c.cmd.StdinPipe(); err != nil {
+	c.in, err = c.cmd.StdinPipe()
+	if err != nil {
 		return nil, err
 	}
 	out, err := c.cmd.StdoutPipe()
@@ -148,8 +154,8 @@ func (c *child) run(seed uint64, hang time.Duration) (Result, error) {
 	return r, nil
 }
 
-// end closes the child's input and waits for its end.
-func (c *child) end() {
+// stop closes the child's input and waits for it to exit.
+func (c *child) stop() {
 	if c == nil {
 		return
 	}
@@ -159,28 +165,28 @@ func (c *child) end() {
 	slow.Stop()
 }
 
-// tail keeps the first and the last bytes of what is written to it: of a crash, the first lines say why.
-type tail struct {
-	most  int
+// excerpt keeps the first and last bytes written to it. The first lines of a crash give its cause.
+type excerpt struct {
+	limit int
 	first []byte
 	last  []byte
 }
 
-func (t *tail) Write(b []byte) (int, error) {
+func (t *excerpt) Write(b []byte) (int, error) {
 	n := len(b)
-	if room := t.most/2 - len(t.first); room > 0 {
+	if room := t.limit/2 - len(t.first); room > 0 {
 		take := min(room, len(b))
 		t.first = append(t.first, b[:take]...)
 		b = b[take:]
 	}
 	t.last = append(t.last, b...)
-	if over := len(t.last) - t.most/2; over > 0 {
+	if over := len(t.last) - t.limit/2; over > 0 {
 		t.last = append(t.last[:0], t.last[over:]...)
 	}
 	return n, nil
 }
 
-func (t *tail) String() string {
+func (t *excerpt) String() string {
 	if len(t.last) == 0 {
 		return string(t.first)
 	}

@@ -13,7 +13,7 @@ import (
 	"dlm/sim/plan"
 )
 
-// TestMain makes this test's program a child of the pools below; some of its seeds misbehave.
+// TestMain lets the test binary serve as a Pool's child, which misbehaves for some seeds.
 func TestMain(m *testing.M) {
 	if os.Getenv("DLM_SIM_TEST_CHILD") != "" {
 		misbehave()
@@ -23,7 +23,7 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// misbehave answers seeds as Serve does, except that seed 3 ends the process, seed 5 hangs and seed 7 is not a result.
+// misbehave is like Serve, but exits at seed 3, hangs at seed 5 and prints garbage at seed 7.
 func misbehave() {
 	for {
 		var seed uint64
@@ -44,7 +44,7 @@ func misbehave() {
 	}
 }
 
-// A process that dies, hangs or talks nonsense is a failure of its seed, and the others are run all the same.
+// A child that dies, hangs or prints garbage fails its seed. The other seeds still run.
 func TestPoolOutlivesItsChildren(t *testing.T) {
 	failed := map[uint64]string{}
 	var total Totals
@@ -76,8 +76,8 @@ func TestPoolWithoutProgram(t *testing.T) {
 	}
 }
 
-// What a child answers is what a run in this process brings about.
-func TestPoolRunsTheSame(t *testing.T) {
+// A child returns the same result as a run in this process.
+func TestPoolMatchesLocalRun(t *testing.T) {
 	err := Pool{Processes: 2}.Each(context.Background(), Range{1, 4}.Each(), func(r Result) {
 		if here := Run(plan.Expand(r.Seed), nil); here.Hash != r.Hash || here.Steps != r.Steps || !maps.Equal(here.Counts, r.Counts) {
 			t.Errorf("seed %d differs between processes", r.Seed)
@@ -88,7 +88,7 @@ func TestPoolRunsTheSame(t *testing.T) {
 	}
 }
 
-// When the context ends, what runs is finished and nothing else begins.
+// When the context ends, running seeds finish and no more start.
 func TestPoolStops(t *testing.T) {
 	ctx, stop := context.WithCancel(context.Background())
 	began, ended := 0, 0
@@ -116,13 +116,13 @@ func TestRanges(t *testing.T) {
 	}
 }
 
-// A panic anywhere in a run is a failure with its place, and two of the same place are one finding.
+// A panic becomes a failure that names its site. Two panics at one site are the same failure.
 func TestPanicIsAFailure(t *testing.T) {
 	boom := func() error { panic(fmt.Sprintf("index %d", os.Getpid())) }
 	var f, g *sim.Failure
 	for _, to := range []**sim.Failure{&f, &g} {
 		var ok bool
-		if *to, ok = guard(nil, boom).(*sim.Failure); !ok || (*to).Number != Panic {
+		if *to, ok = catchPanic(nil, boom).(*sim.Failure); !ok || (*to).Number != Panic {
 			t.Fatalf("got %v, want a panic as a failure", *to)
 		}
 	}
@@ -131,7 +131,7 @@ func TestPanicIsAFailure(t *testing.T) {
 	}
 }
 
-// The messages that the network's faults hit, listed, give the same run as the rates.
+// Replacing the network's fault rates with the list of their hits produces the same run.
 func TestHitsGiveTheSameRun(t *testing.T) {
 	last := uint64(20)
 	if testing.Short() {

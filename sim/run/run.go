@@ -15,41 +15,41 @@ import (
 	"dlm/sim/plan"
 )
 
-// Result is what came of one run.
+// Result is the outcome of one run.
 type Result struct {
 	Seed uint64
-	// Failure is the first broken promise, nil if there was none.
+	// Failure is the first violation, or nil.
 	Failure *sim.Failure `json:",omitempty"`
 	// Hash covers every event of the run.
 	Hash uint64
-	// Counts are how often what happened, Checks how often which promise was checked.
+	// Counts says how often each event occurred, and Checks how often each guarantee was checked.
 	Counts, Checks map[string]int
-	// Virtual is how much time passed in the simulation, Steps how many events it was.
+	// Virtual is the simulated time, and Steps is the number of events.
 	Virtual time.Duration
 	Steps   uint64
-	// Struck are the messages that the network's faults hit. They stay in this process.
+	// Struck lists the messages that network faults hit. A Pool's children do not report it.
 	Struck []netsim.Hit `json:"-"`
 }
 
-// Panic is the number of a failure that is a panic.
+// Panic is the Failure.Number of a panic.
 const Panic = "panic"
 
-var turn sync.Mutex // one simulation at a time in a process
+var running sync.Mutex // one simulation at a time in a process
 
-// Run runs a plan to its end or to its first failure. rec may be nil; otherwise it gets what happens.
+// Run runs a plan to its end or its first failure. It records the events in rec, unless rec is nil.
 func Run(p plan.Plan, rec *sim.Recorder) Result { return runOnly(p, rec, nil) }
 
 // runOnly stops only for the given guarantees, if there are any. It reports another failure only if
 // those hold.
 func runOnly(p plan.Plan, rec *sim.Recorder, numbers []string) Result {
-	turn.Lock()
-	defer turn.Unlock()
+	running.Lock()
+	defer running.Unlock()
 	w, err := build(p, rec)
 	if err == nil {
 		w.Only(numbers)
 		before := rand.Reader
 		rand.Reader = w.Entropy()
-		err = guard(w, w.Run)
+		err = catchPanic(w, w.Run)
 		rand.Reader = before
 	}
 	r := Result{Seed: p.Seed}
@@ -58,7 +58,7 @@ func runOnly(p plan.Plan, rec *sim.Recorder, numbers []string) Result {
 		r.Struck = w.Struck()
 	}
 	if err == nil {
-		err = guard(w, func() error { return judge(w, &r) })
+		err = catchPanic(w, func() error { return checkHistory(w, &r) })
 	}
 	if err == nil && w.Ignored() != nil {
 		err = w.Ignored()
@@ -72,8 +72,9 @@ func runOnly(p plan.Plan, rec *sim.Recorder, numbers []string) Result {
 	return r
 }
 
-// judge checks what the clients saw for linearizability, which the world cannot do itself: porcupine has goroutines.
-func judge(w *sim.World, r *Result) error {
+// checkHistory checks the clients' history for linearizability. The world cannot do that itself,
+// because porcupine starts goroutines.
+func checkHistory(w *sim.World, r *Result) error {
 	v := linear.Check(w.History(), 0)
 	r.Checks["G6 history"] += v.Ops
 	if v.Wrong != "" {
@@ -82,17 +83,17 @@ func judge(w *sim.World, r *Result) error {
 	return nil
 }
 
-// build makes the world; a plan that was changed by hand or by a minimiser may be one that the world cannot be made of.
+// build creates the world. It can fail for a plan that was edited or minimised.
 func build(p plan.Plan, rec *sim.Recorder) (w *sim.World, err error) {
 	if err := p.Check(); err != nil {
 		return nil, err
 	}
-	err = guard(nil, func() error { w = sim.New(p, rec); return nil })
+	err = catchPanic(nil, func() error { w = sim.New(p, rec); return nil })
 	return w, err
 }
 
-// guard turns a panic into a failure.
-func guard(w *sim.World, run func() error) (err error) {
+// catchPanic turns a panic into a failure.
+func catchPanic(w *sim.World, run func() error) (err error) {
 	defer func() {
 		if r := recover(); r != nil {
 			f := &sim.Failure{Number: Panic, Text: fmt.Sprintf("%v\n%s", r, stack())}
@@ -105,7 +106,8 @@ func guard(w *sim.World, run func() error) (err error) {
 	return run()
 }
 
-// stack lists the frames of this module below a panic, innermost first, without addresses: it is the same in every process.
+// stack lists this module's frames of a panic, innermost first. It omits addresses, so the text is
+// the same in every process.
 func stack() string {
 	pcs := make([]uintptr, 64)
 	frames := runtime.CallersFrames(pcs[:runtime.Callers(3, pcs)])
@@ -122,17 +124,17 @@ func stack() string {
 	}
 }
 
-// Same says whether two failures are one: the same promise, and the same place for a panic. A minimised plan that fails in
-// another way is another finding.
+// Same reports whether two failures violate the same guarantee, or are panics at the same site. A
+// minimised plan that fails differently is a separate finding.
 func Same(a, b *sim.Failure) bool {
 	if a == nil || b == nil {
 		return a == b
 	}
-	return a.Number == b.Number && (a.Number != Panic || place(a) == place(b))
+	return a.Number == b.Number && (a.Number != Panic || panicSite(a) == panicSite(b))
 }
 
-// place is the innermost frame of a panic.
-func place(f *sim.Failure) string {
+// panicSite returns the innermost frame of a panic.
+func panicSite(f *sim.Failure) string {
 	_, at, _ := strings.Cut(f.Text, "\tat ")
 	at, _, _ = strings.Cut(at, "\n")
 	return at

@@ -17,16 +17,17 @@ import (
 // serveEnv makes a program that calls ServeIfAsked a child of a Pool.
 const serveEnv = "DLM_SIM_SERVE"
 
-// onlyEnv lists the guarantees at whose violation such a child ends a run; all, if it is empty.
+// onlyEnv lists the guarantees whose violation ends a child's run. Empty means all.
 const onlyEnv = "DLM_SIM_ONLY"
 
-// ServeIfAsked turns this process into a Pool's child if its environment says so, and does not return then. Call it first
-// thing in main or TestMain.
+// ServeIfAsked serves seeds and exits if a Pool started this process. Otherwise it returns. Call it
+// at the start of main or TestMain.
 func ServeIfAsked() {
 	if os.Getenv(serveEnv) == "" {
 		return
 	}
-	// A signal to stop goes to the whole process group; the parent decides what it means, and closes our input.
+	// A stop signal reaches the whole process group. The parent handles it, and closes the child's
+	// input.
 	signal.Ignore(os.Interrupt, syscall.SIGTERM)
 	if err := Serve(os.Stdin, os.Stdout); err != nil {
 		fmt.Fprintln(os.Stderr, "sim:", err)
@@ -35,7 +36,8 @@ func ServeIfAsked() {
 	os.Exit(0)
 }
 
-// Serve reads seeds, one a line, runs each and writes its Result as a line of JSON, until the input ends.
+// Serve reads one seed per line until the input ends. It runs each, and writes its Result as a line
+// of JSON.
 func Serve(in io.Reader, out io.Writer) error {
 	lines := bufio.NewScanner(in)
 	enc := json.NewEncoder(out)

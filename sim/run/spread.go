@@ -11,26 +11,28 @@ import (
 	"dlm/sim/plan"
 )
 
-// Spread is how much happens in a single run: sums hide that a few wild runs do all the work, medians do not.
+// Spread is the distribution of activity per run. Unlike sums, its medians reveal when a few runs
+// account for all the activity.
 type Spread struct {
-	// Seen is, for each measure, how many runs had how much of it.
+	// Seen has a histogram for each metric: the number of runs with each value.
 	Seen map[string]map[int]int
-	// Meet is in how many runs a crash of the server, a cut link and a lost message come together.
+	// Meet counts the runs that combine a server crash, a partition and a lost message.
 	Meet int
 	Runs int
-	// Groups are runs of several servers, and Changing those in which members come and go.
+	// Groups counts the runs of clusters with fixed membership, and Changing those with membership
+	// changes.
 	Groups, Changing int
 }
 
-// measure is something that is counted in each run. The floors are about half of what the distribution had when they were
-// set: below them somebody has turned the faults down.
-type measure struct {
+// metric is a quantity that is counted in each run. Its floor is about half of the median at the time
+// it was set, so a median below the floor means that fault injection has been weakened.
+type metric struct {
 	name  string
 	floor int
 	of    func(Result) int
 }
 
-var measures = []measure{
+var metrics = []metric{
 	{"events", 1600, func(r Result) int { return int(r.Steps) }},
 	{"simulated seconds", 12, func(r Result) int { return int(r.Virtual / time.Second) }},
 	{"faults", 8, func(r Result) int {
@@ -44,7 +46,10 @@ var measures = []measure{
 	{"grants", 12, func(r Result) int { return r.Counts["lock granted to an actor"] }},
 	{"server crashes", 2, crashes},
 	{"frames lost", 28, lost},
-	{"frames that came twice", 12, func(r Result) int { return r.Counts["net duplicated"] + r.Counts["net late copies"] }},
+	{
+		"frames that came twice", 12,
+		func(r Result) int { return r.Counts["net duplicated"] + r.Counts["net late copies"] },
+	},
 	{"frames that took long", 3, func(r Result) int { return r.Counts["net slow"] }},
 	{"probes", 14, func(r Result) int {
 		probes, _ := Split(r.Counts, sim.ProbePrefix)
@@ -52,10 +57,10 @@ var measures = []measure{
 	}},
 }
 
-// meetFloor is the share of the runs, in percent, in which crash, cut and loss have to meet.
+// meetFloor is the minimum percentage of runs that combine a crash, a partition and a lost message.
 const meetFloor = 25
 
-// floorRuns is how many runs it takes to judge by floors, probeRuns to require every probe.
+// The floors apply from floorRuns runs on, and every probe must be hit from probeRuns runs on.
 const (
 	floorRuns = 200
 	probeRuns = 1500
@@ -70,12 +75,12 @@ func cuts(r Result) int {
 func (s *Spread) add(r Result) {
 	if s.Seen == nil {
 		s.Seen = map[string]map[int]int{}
-		for _, m := range measures {
+		for _, m := range metrics {
 			s.Seen[m.name] = map[int]int{}
 		}
 	}
 	s.Runs++
-	for _, m := range measures {
+	for _, m := range metrics {
 		s.Seen[m.name][m.of(r)]++
 	}
 	if several, changing := plan.GroupOf(r.Seed); changing {
@@ -88,12 +93,13 @@ func (s *Spread) add(r Result) {
 	}
 }
 
-// median is the least value that half of the runs do not exceed.
+// median returns the smallest value that half of the runs do not exceed.
 func (s *Spread) median(name string) int {
 	seen := s.Seen[name]
 	runs := 0
 	for _, v := range slices.Sorted(maps.Keys(seen)) {
-		if runs += seen[v]; 2*runs >= s.Runs {
+		runs += seen[v]
+		if 2*runs >= s.Runs {
 			return v
 		}
 	}
@@ -104,25 +110,28 @@ func (s *Spread) meetPercent() int { return 100 * s.Meet / max(s.Runs, 1) }
 
 func (s *Spread) table() string {
 	medians := map[string]int{}
-	for _, m := range measures {
+	for _, m := range metrics {
 		medians[m.name] = s.median(m.name)
 	}
 	return Table("medians of a run", medians) +
 		fmt.Sprintf("crash, cut and loss meet in %d %% of the runs\n", s.meetPercent())
 }
 
-// TooTame says in what the runs are less wild than they have to be; nothing for few runs.
+// TooTame lists the coverage targets that the runs missed. It is empty if there are too few runs to
+// tell.
 func (t *Totals) TooTame() []string {
 	var low []string
 	s := &t.Spread
 	if s.Runs >= floorRuns {
-		for _, m := range measures {
+		for _, m := range metrics {
 			if got := s.median(m.name); got < m.floor {
-				low = append(low, fmt.Sprintf("the median of %s in a run is %d, at least %d is wanted", m.name, got, m.floor))
+				low = append(low, fmt.Sprintf("the median of %s in a run is %d, at least %d is wanted",
+					m.name, got, m.floor))
 			}
 		}
 		if got := s.meetPercent(); got < meetFloor {
-			low = append(low, fmt.Sprintf("crash, cut and loss meet in %d %% of the runs, at least %d %% is wanted", got, meetFloor))
+			low = append(low, fmt.Sprintf("crash, cut and loss meet in %d %% of the runs, at least %d %% is wanted",
+				got, meetFloor))
 		}
 	}
 	if s.Runs-s.Groups-s.Changing >= probeRuns {
@@ -132,12 +141,12 @@ func (t *Totals) TooTame() []string {
 			}
 		}
 	}
-	low = append(low, t.unmet(s.Groups, sim.Situations(false))...)
-	return append(low, t.unmet(s.Changing, sim.Situations(true))...)
+	low = append(low, t.missedSituations(s.Groups, sim.Situations(false))...)
+	return append(low, t.missedSituations(s.Changing, sim.Situations(true))...)
 }
 
-// unmet are the situations that so many runs of groups should have met and have not.
-func (t *Totals) unmet(runs int, situations []sim.Probe) (never []string) {
+// missedSituations lists the situations that this many cluster runs should have reached but did not.
+func (t *Totals) missedSituations(runs int, situations []sim.Probe) (never []string) {
 	for _, p := range situations {
 		if runs >= probeRuns && t.Counts[p.Name]+t.Checks[p.Name] == 0 {
 			never = append(never, fmt.Sprintf("groups have never met this: %s (%s)", p.Name, p.What))
@@ -146,8 +155,8 @@ func (t *Totals) unmet(runs int, situations []sim.Probe) (never []string) {
 	return never
 }
 
-// met lists the probes, the rarest first: that is where the distribution is thin.
-func (t *Totals) met() string {
+// probeTable lists the probes, rarest first, to show where coverage is thin.
+func (t *Totals) probeTable() string {
 	all := sim.Probes()
 	slices.SortStableFunc(all, func(a, b sim.Probe) int {
 		return t.Counts[sim.ProbePrefix+a.Name] - t.Counts[sim.ProbePrefix+b.Name]

@@ -37,7 +37,7 @@ func TestSpread(t *testing.T) {
 	}
 }
 
-func TestUnmetProbesAreNamed(t *testing.T) {
+func TestMissedProbesAreReported(t *testing.T) {
 	var all Totals
 	for range probeRuns {
 		r := Result{Steps: 1, Counts: map[string]int{}}

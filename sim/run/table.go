@@ -7,11 +7,11 @@ import (
 	"strings"
 )
 
-// tableWidth is where lines of a Table are broken.
+// tableWidth is the column at which a Table wraps.
 const tableWidth = 120
 
-// Table prints counts under a title, in the order of their names, in lines of a readable width. Names of the form
-// "group: member" stand in a paragraph of their group.
+// Table formats counts under a title, sorted by name and wrapped. Names of the form "group: member"
+// get one paragraph per group.
 func Table(title string, counts map[string]int) string {
 	groups := map[string][]string{}
 	for _, name := range slices.Sorted(maps.Keys(counts)) {

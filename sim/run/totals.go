@@ -9,8 +9,8 @@ import (
 	"dlm/sim"
 )
 
-// Totals add up many results. The order in which results are added makes no difference, so that a soak which was stopped
-// and resumed ends with the same numbers as one that was not.
+// Totals sums many results. Their order does not matter, so an interrupted and resumed soak ends with
+// the same totals as an uninterrupted one.
 type Totals struct {
 	Runs    uint64
 	Failed  uint64
@@ -37,12 +37,13 @@ func (t *Totals) Add(r Result) {
 	sum(t.Checks, r.Checks)
 }
 
-// Unchecked lists the promises that were never checked. Some twenty runs are enough to check them all.
+// Unchecked lists the guarantees that were never checked. About twenty runs suffice to check them
+// all.
 func (t *Totals) Unchecked() []string {
 	var missing []string
 	for _, number := range sim.Required() {
 		if number == "G5 refused" && t.Spread.Changing > 0 && t.Spread.Changing == t.Spread.Runs {
-			continue // the plans of groups that change damage no files
+			continue // plans with membership changes corrupt no files
 		}
 		if t.Checks[number] == 0 {
 			missing = append(missing, number)
@@ -57,7 +58,7 @@ func sum(to, from map[string]int) {
 	}
 }
 
-// Split parts the counts by a prefix of their names: those that have it, without it, and the others.
+// Split separates the counts whose names have a prefix from the others, and strips that prefix.
 func Split(m map[string]int, prefix string) (with, without map[string]int) {
 	with, without = map[string]int{}, map[string]int{}
 	for k, v := range m {
@@ -70,14 +71,15 @@ func Split(m map[string]int, prefix string) (with, without map[string]int) {
 	return with, without
 }
 
-// Tables prints what many runs met: faults, probes, what else happened, and how often which promise was checked.
+// Tables formats the counts of faults, other events, probes and checks.
 func (t *Totals) Tables() string {
 	faults, rest := Split(t.Counts, "fault ")
 	_, rest = Split(rest, sim.ProbePrefix)
-	return Table("faults", faults) + Table("what happened", rest) + t.met() + t.Spread.table() + Table("checks", t.Checks)
+	return Table("faults", faults) + Table("what happened", rest) + t.probeTable() +
+		t.Spread.table() + Table("checks", t.Checks)
 }
 
-// Range is the seeds from First to Last.
+// Range is an inclusive range of seeds.
 type Range struct{ First, Last uint64 }
 
 // ParseRange reads "A-B", or "N" for 1-N.
@@ -96,10 +98,10 @@ func ParseRange(s string) (Range, error) {
 
 func (r Range) String() string { return fmt.Sprintf("%d-%d", r.First, r.Last) }
 
-// Len is how many seeds there are.
+// Len returns the number of seeds.
 func (r Range) Len() uint64 { return r.Last - r.First + 1 }
 
-// Each gives the seeds one after the other, for Pool.Each.
+// Each returns an iterator over the seeds, for Pool.Each.
 func (r Range) Each() func() (uint64, bool) {
 	seed := r.First
 	return func() (uint64, bool) {

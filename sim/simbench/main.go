@@ -17,7 +17,7 @@ import (
 	"dlm/sim/run"
 )
 
-// load is what is measured, and the events a second below which a soak of it takes too long to be run.
+// load is a workload to measure. Below target events per second, soaking it takes impractically long.
 type load struct {
 	what, seeds string
 	target      float64
@@ -60,14 +60,17 @@ func main() {
 	}
 }
 
-// run measures some rounds, and says whether a seed fails.
+// run measures several rounds, and reports whether any seed failed.
 func (l load) run(r run.Range, rounds int) (failed bool) {
 	fmt.Printf("%s: seeds %v on one core, all checkers on, %s\n", l.what, r, machine())
 	var all []round
 	for range rounds {
 		m := measure(r)
-		fmt.Printf("  %d events, %.0f simulated seconds in %.2f s (%.2f s of CPU): %.0f events/s, %.0f simulated seconds a second\n",
-			m.total.Steps, m.total.Virtual.Seconds(), m.wall.Seconds(), m.cpu.Seconds(), m.perSecond(), m.total.Virtual.Seconds()/m.wall.Seconds())
+		fmt.Printf(
+			"  %d events, %.0f simulated seconds in %.2f s (%.2f s of CPU): %.0f events/s, "+
+				"%.0f simulated seconds a second\n",
+			m.total.Steps, m.total.Virtual.Seconds(), m.wall.Seconds(), m.cpu.Seconds(),
+			m.perSecond(), m.total.Virtual.Seconds()/m.wall.Seconds())
 		all = append(all, m)
 	}
 	slices.SortFunc(all, func(a, b round) int { return int(a.wall - b.wall) })
@@ -79,13 +82,13 @@ func (l load) run(r run.Range, rounds int) (failed bool) {
 	return median.total.Failed > 0
 }
 
-// verdict compares a round with the target. If other programs had the core for a part of the time, the time on the core is
-// what counts.
+// verdict compares a round with the target. It uses CPU time if other programs competed for the core.
 func verdict(r round, target float64) string {
 	rate, busy := r.perSecond(), ""
 	if r.cpu > 0 && r.wall > r.cpu*6/5 {
 		rate = float64(r.total.Steps) / r.cpu.Seconds()
-		busy = fmt.Sprintf("but other programs had the core for %.0f %% of the time: %.0f events a second on the core, ",
+		busy = fmt.Sprintf(
+			"but other programs had the core for %.0f %% of the time: %.0f events a second on the core, ",
 			100*(1-r.cpu.Seconds()/r.wall.Seconds()), rate)
 	}
 	if target == 0 {
@@ -98,7 +101,7 @@ func verdict(r round, target float64) string {
 }
 
 func measure(seeds run.Range) round {
-	debug.FreeOSMemory() // what the round before left is not this one's to collect
+	debug.FreeOSMemory() // do not charge this round for the previous round's garbage
 	var m round
 	cpu, began := cpuTime(), time.Now()
 	next := seeds.Each()

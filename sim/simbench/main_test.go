@@ -8,7 +8,7 @@ import (
 	"dlm/sim/run"
 )
 
-// What is measured is the same work each time, and all of it.
+// Every round measures the same, complete workload.
 func TestMeasure(t *testing.T) {
 	seeds := run.Range{First: 3, Last: 7}
 	first, second := measure(seeds), measure(seeds)

@@ -6,7 +6,7 @@ import (
 	"slices"
 )
 
-// Clone copies the disk as it is; faults that wait to strike are not copied.
+// Clone copies the disk, without its pending faults.
 func (d *Disk) Clone(rng rand.Source) *Disk {
 	c := New(rng)
 	files := map[*inode]*inode{}
@@ -16,8 +16,9 @@ func (d *Disk) Clone(rng rand.Source) *Disk {
 		}
 		if files[n] == nil {
 			files[n] = &inode{
-				cache: slices.Clone(n.cache), medium: slices.Clone(n.medium), length: n.length, lengthIs: n.lengthIs,
-				sectorIs: slices.Clone(n.sectorIs), anyChange: n.anyChange, hidden: n.hidden,
+				cache: slices.Clone(n.cache), medium: slices.Clone(n.medium), length: n.length,
+				lengthState: n.lengthState, sectorState: slices.Clone(n.sectorState), unsynced: n.unsynced,
+				hidden: n.hidden,
 			}
 		}
 		return files[n]

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// Damage shows at once or at the next power cut, goes when it is written over, and can be undone.
+// Corruption is visible at once or after the next power cut. Overwriting or Undo removes it.
 func TestDamage(t *testing.T) {
 	good := bytes.Repeat([]byte{7}, 1024)
 	for _, cached := range []bool{true, false} {
@@ -45,8 +45,8 @@ func TestDamage(t *testing.T) {
 	}
 }
 
-// Damage that the cache hides is healed when the cache is written back.
-func TestHiddenDamageIsWrittenOver(t *testing.T) {
+// Writing the cache back repairs corruption that the cache was hiding.
+func TestWriteBackRepairsHiddenDamage(t *testing.T) {
 	d := New(rand.NewPCG(1, 0))
 	f := create(t, d, "a")
 	write(t, f, 0, make([]byte, 512))
@@ -67,7 +67,8 @@ func TestHiddenDamageIsWrittenOver(t *testing.T) {
 	}
 }
 
-// A user that reads damage and writes it again, in place or into a file that takes the name, has made a copy of it.
+// Copied detects corrupt bytes that were read and rewritten, in place or in a new file of the same
+// name.
 func TestCopiedDamage(t *testing.T) {
 	for _, fresh := range []bool{false, true} {
 		d := New(rand.NewPCG(1, 0))

@@ -9,12 +9,11 @@ import (
 	"dlm/wal/vfs"
 )
 
-// directory holds the names of files: as everybody sees them, as they are on
-// the medium, and the changes that lie between.
+// directory holds the visible file names, the durable ones, and the changes between the two.
 type directory struct {
 	names   map[string]*inode
 	durable map[string]*inode
-	pending []dirChange // durable with all of them applied is names
+	pending []dirChange // applying these to durable gives names
 }
 
 // dirChange sets up to two names at once; a nil file removes the name.
@@ -68,9 +67,9 @@ type fileSystem struct{ d *Disk }
 func (f fileSystem) MkdirAll(dir string) error {
 	dir = path.Clean(dir)
 	if f.d.dirs[dir] != nil {
-		return f.d.alive()
+		return f.d.beginRead()
 	}
-	if err := f.d.change("mkdir", dir, nil); err != nil {
+	if err := f.d.beginMutation("mkdir", dir, nil); err != nil {
 		return err
 	}
 	for f.d.dirs[dir] == nil {
@@ -81,7 +80,7 @@ func (f fileSystem) MkdirAll(dir string) error {
 }
 
 func (f fileSystem) Create(name string) (vfs.File, error) {
-	if err := f.d.change("create", name, nil); err != nil {
+	if err := f.d.beginMutation("create", name, nil); err != nil {
 		return nil, err
 	}
 	dir, err := f.d.directory("create", path.Dir(name))
@@ -100,12 +99,12 @@ func (f fileSystem) Create(name string) (vfs.File, error) {
 		return nil, err
 	}
 	dir.change(dirEntry{path.Base(name), n})
-	f.d.did("create", name)
+	f.d.notify("create", name)
 	return h, nil
 }
 
 func (f fileSystem) Open(name string) (vfs.File, error) {
-	if err := f.d.alive(); err != nil {
+	if err := f.d.beginRead(); err != nil {
 		return nil, err
 	}
 	n, err := f.d.find("open", name)
@@ -116,19 +115,19 @@ func (f fileSystem) Open(name string) (vfs.File, error) {
 }
 
 func (f fileSystem) Remove(name string) error {
-	if err := f.d.change("remove", name, nil); err != nil {
+	if err := f.d.beginMutation("remove", name, nil); err != nil {
 		return err
 	}
 	if _, err := f.d.find("remove", name); err != nil {
 		return err
 	}
 	f.d.dirs[path.Clean(path.Dir(name))].change(dirEntry{path.Base(name), nil})
-	f.d.did("remove", name)
+	f.d.notify("remove", name)
 	return nil
 }
 
 func (f fileSystem) Rename(from, to string) error {
-	if err := f.d.change("rename", to, nil); err != nil {
+	if err := f.d.beginMutation("rename", to, nil); err != nil {
 		return err
 	}
 	n, err := f.d.find("rename", from)
@@ -139,7 +138,7 @@ func (f fileSystem) Rename(from, to string) error {
 		return f.move(n, from, to)
 	}
 	f.d.dirs[path.Clean(path.Dir(from))].change(dirEntry{path.Base(from), nil}, dirEntry{path.Base(to), n})
-	f.d.did("rename", to)
+	f.d.notify("rename", to)
 	return nil
 }
 
@@ -155,12 +154,12 @@ func (f fileSystem) move(n *inode, from, to string) error {
 	target.change(dirEntry{path.Base(to), n})
 	source.sync()
 	target.sync()
-	f.d.did("rename", to)
+	f.d.notify("rename", to)
 	return nil
 }
 
 func (f fileSystem) List(dir string) ([]string, error) {
-	if err := f.d.alive(); err != nil {
+	if err := f.d.beginRead(); err != nil {
 		return nil, err
 	}
 	r, err := f.d.directory("list", dir)
@@ -179,24 +178,24 @@ func (f fileSystem) List(dir string) ([]string, error) {
 }
 
 func (f fileSystem) Free(string) (uint64, error) {
-	if err := f.d.alive(); err != nil {
+	if err := f.d.beginRead(); err != nil {
 		return 0, err
 	}
 	return uint64(f.d.Free()), nil
 }
 
 func (f fileSystem) SyncDir(dir string) error {
-	if err := f.d.change("syncdir", dir, nil); err != nil {
+	if err := f.d.beginMutation("syncdir", dir, nil); err != nil {
 		return err
 	}
 	r, err := f.d.directory("sync", dir)
 	if err != nil {
 		return err
 	}
-	if due(&f.d.failSync) {
+	if countDown(&f.d.failSync) {
 		return ErrInjected
 	}
 	r.sync()
-	f.d.did("syncdir", dir)
+	f.d.notify("syncdir", dir)
 	return nil
 }

@@ -7,43 +7,43 @@ import (
 	"slices"
 )
 
-// What became of a sector since it was last synced.
+// The sync state of a sector or of a file's length.
 const (
 	clean = iota // cache and medium agree
-	dirty        // written since; the next sync takes it
-	lost         // a sync of it failed; no later one takes it
+	dirty        // modified; the next sync stores it
+	lost         // its sync failed; later syncs skip it
 )
 
 const (
-	// sectorSize is what the disk shows as a sector: the unit in which old and new bytes mix.
+	// sectorSize is the unit in which a torn write mixes old and new bytes.
 	sectorSize = 512
-	// blockSectors of them make a block that is written as a whole.
+	// blockSectors is the number of sectors in a physical block, which the drive writes as a whole.
 	blockSectors = 4096 / sectorSize
 )
 
-// inode is a file: what its readers see, and what a power cut would leave.
+// inode is a file. Readers see the cache, and the medium survives a power cut.
 type inode struct {
-	cache     []byte
-	medium    []byte // sectors here may lie past length: not reachable then
-	length    int    // on the medium
-	lengthIs  uint8  // clean, dirty or lost, as for sectors
-	sectorIs  []uint8
-	anyChange bool // a sector or the length is not clean
+	cache       []byte
+	medium      []byte // may extend past length, where it is unreachable
+	length      int    // on the medium
+	lengthState uint8  // clean, dirty or lost, as for sectors
+	sectorState []uint8
+	unsynced    bool // a sector or the length is not clean
 
 	damage []*Damage
-	hidden bool // the medium has damage that the cache hides
+	hidden bool // the medium has corruption that the cache hides
 }
 
-func (n *inode) mark(from, to int) {
+func (n *inode) markDirty(from, to int) {
 	if from >= to {
 		return
 	}
-	n.anyChange = true
-	for last := (to - 1) / sectorSize; len(n.sectorIs) <= last; {
-		n.sectorIs = append(n.sectorIs, clean)
+	n.unsynced = true
+	for last := (to - 1) / sectorSize; len(n.sectorState) <= last; {
+		n.sectorState = append(n.sectorState, clean)
 	}
 	for s := from / sectorSize; s*sectorSize < to; s++ {
-		n.sectorIs[s] = dirty
+		n.sectorState[s] = dirty
 	}
 }
 
@@ -52,24 +52,24 @@ func (n *inode) resize(size int) {
 		return
 	}
 	if size < len(n.cache) {
-		// What is cut off reads as zeros if the file grows again.
-		n.mark(size, len(n.cache))
+		// Truncated bytes read as zeros if the file grows again.
+		n.markDirty(size, len(n.cache))
 		n.overwritten(size, len(n.cache))
 		n.cache = n.cache[:size]
 	} else {
 		n.cache = append(n.cache, make([]byte, size-len(n.cache))...)
 	}
-	n.lengthIs, n.anyChange = dirty, true
+	n.lengthState, n.unsynced = dirty, true
 }
 
 func (n *inode) write(p []byte, off int) {
 	n.resize(max(len(n.cache), off+len(p)))
 	copy(n.cache[off:], p)
-	n.mark(off, off+len(p))
+	n.markDirty(off, off+len(p))
 	n.overwritten(off, off+len(p))
 }
 
-// sector returns what the cache holds of sector s, zeros past its end.
+// sector returns the cached content of sector s, padded with zeros.
 func (n *inode) sector(s int) (content [sectorSize]byte) {
 	if from := s * sectorSize; from < len(n.cache) {
 		copy(content[:], n.cache[from:])
@@ -78,14 +78,14 @@ func (n *inode) sector(s int) (content [sectorSize]byte) {
 }
 
 func (n *inode) store(s int, content []byte) {
-	n.room(s + 1)
+	n.growMedium(s + 1)
 	copy(n.medium[s*sectorSize:], content)
 	n.stored(s, content)
 }
 
-// storeCached stores the sectors [first, end) as the cache has them.
+// storeCached copies the sectors [first, end) from the cache to the medium.
 func (n *inode) storeCached(first, end int) {
-	n.room(end)
+	n.growMedium(end)
 	from, to := first*sectorSize, end*sectorSize
 	k := 0
 	if from < len(n.cache) {
@@ -99,98 +99,99 @@ func (n *inode) storeCached(first, end int) {
 	}
 }
 
-// room lets the medium have so many sectors at least.
-func (n *inode) room(sectors int) {
+// growMedium extends the medium to at least the given number of sectors.
+func (n *inode) growMedium(sectors int) {
 	if end := sectors * sectorSize; len(n.medium) < end {
 		n.medium = append(n.medium, make([]byte, end-len(n.medium))...)
 	}
 }
 
 func (n *inode) sync() {
-	if !n.anyChange {
+	if !n.unsynced {
 		return
 	}
-	n.syncRange(0, len(n.sectorIs)*sectorSize)
-	if n.lengthIs == dirty {
-		n.length, n.lengthIs = len(n.cache), clean
+	n.syncRange(0, len(n.sectorState)*sectorSize)
+	if n.lengthState == dirty {
+		n.length, n.lengthState = len(n.cache), clean
 	}
-	n.anyChange = slices.Contains(n.sectorIs, lost) || n.lengthIs == lost
+	n.unsynced = slices.Contains(n.sectorState, lost) || n.lengthState == lost
 }
 
-// syncRange syncs the sectors of these bytes, and the length if it has to reach that far.
+// syncRange syncs the sectors of the bytes [from, to), and extends the durable length to cover them.
 func (n *inode) syncRange(from, to int) {
-	for s := from / sectorSize; s*sectorSize < to && s < len(n.sectorIs); s++ {
+	for s := from / sectorSize; s*sectorSize < to && s < len(n.sectorState); s++ {
 		first := s
-		for ; s*sectorSize < to && s < len(n.sectorIs) && n.sectorIs[s] == dirty; s++ {
-			n.sectorIs[s] = clean
+		for ; s*sectorSize < to && s < len(n.sectorState) && n.sectorState[s] == dirty; s++ {
+			n.sectorState[s] = clean
 		}
 		if first < s {
 			n.storeCached(first, s)
 		}
 	}
-	if to = min(to, len(n.cache)); to > n.length && n.lengthIs == dirty {
+	to = min(to, len(n.cache))
+	if to > n.length && n.lengthState == dirty {
 		n.length = to
 		if to == len(n.cache) {
-			n.lengthIs = clean
+			n.lengthState = clean
 		}
 	}
 }
 
 func (n *inode) syncFailed() {
-	n.syncRangeFailed(0, len(n.sectorIs)*sectorSize)
-	if n.lengthIs == dirty {
-		n.lengthIs = lost
+	n.syncRangeFailed(0, len(n.sectorState)*sectorSize)
+	if n.lengthState == dirty {
+		n.lengthState = lost
 	}
 }
 
 func (n *inode) syncRangeFailed(from, to int) {
-	for s := from / sectorSize; s*sectorSize < to && s < len(n.sectorIs); s++ {
-		if n.sectorIs[s] == dirty {
-			n.sectorIs[s] = lost
+	for s := from / sectorSize; s*sectorSize < to && s < len(n.sectorState); s++ {
+		if n.sectorState[s] == dirty {
+			n.sectorState[s] = lost
 		}
 	}
-	if to > n.length && n.lengthIs == dirty {
-		n.lengthIs = lost
+	if to > n.length && n.lengthState == dirty {
+		n.lengthState = lost
 	}
 }
 
 func (n *inode) powerCut(d *Disk) {
-	if !n.anyChange && !n.hidden {
+	if !n.unsynced && !n.hidden {
 		return
 	}
-	if n.lengthIs != clean {
-		switch low, high := min(n.length, len(n.cache)), max(n.length, len(n.cache)); d.below(3) {
+	if n.lengthState != clean {
+		switch low, high := min(n.length, len(n.cache)), max(n.length, len(n.cache)); d.intN(3) {
 		case 0:
 			n.length = len(n.cache)
 		case 1:
-			n.length = low + d.below(high-low+1)
+			n.length = low + d.intN(high-low+1)
 		}
-		n.lengthIs = clean
+		n.lengthState = clean
 	}
-	written := make([]bool, len(n.sectorIs)/blockSectors+1) // blocks that were being written
-	for s, state := range n.sectorIs {
+	written := make([]bool, len(n.sectorState)/blockSectors+1) // blocks that were being written
+	for s, state := range n.sectorState {
 		if state == clean {
 			continue
 		}
-		n.sectorIs[s] = clean
+		n.sectorState[s] = clean
 		written[s/blockSectors] = true
-		switch content := n.sector(s); d.below(3) {
+		switch content := n.sector(s); d.intN(3) {
 		case 0:
 			n.store(s, content[:])
 		case 1:
-			n.spoil(d, s)
+			n.corrupt(d, s)
 		}
 	}
-	n.spoilNeighbours(d, written)
+	n.corruptNeighbours(d, written)
 	// Sectors past the end are gone: a file that grows again shows zeros.
 	n.medium = n.medium[:min(len(n.medium), n.length)]
 	n.cache = make([]byte, n.length)
 	copy(n.cache, n.medium)
-	n.anyChange, n.hidden = false, false
+	n.unsynced, n.hidden = false, false
 }
 
-// spoil leaves garbage in a sector.
-func (n *inode) spoil(d *Disk, s int) {
+// corrupt fills a sector with garbage.
+func (n *inode) corrupt(d *Disk, s int) {
 	var garbage [sectorSize]byte
 	for i := 0; i < sectorSize; i += 8 {
 		binary.LittleEndian.PutUint64(garbage[i:], d.rng.Uint64())
@@ -198,16 +199,16 @@ func (n *inode) spoil(d *Disk, s int) {
 	n.store(s, garbage[:])
 }
 
-// spoilNeighbours takes sectors along that were durable and share a block with what was being written: the drive reads the
-// block, changes a part of it and writes all of it back.
-func (n *inode) spoilNeighbours(d *Disk, written []bool) {
+// corruptNeighbours corrupts some durable sectors that share a block with an interrupted write. The
+// drive's read-modify-write cycle rewrites the whole block.
+func (n *inode) corruptNeighbours(d *Disk, written []bool) {
 	for block, hit := range written {
-		if !hit || d.below(4) > 0 {
+		if !hit || d.intN(4) > 0 {
 			continue
 		}
 		for s := block * blockSectors; s < (block+1)*blockSectors && s*sectorSize < len(n.medium); s++ {
-			if d.chance() {
-				n.spoil(d, s)
+			if d.coinFlip() {
+				n.corrupt(d, s)
 			}
 		}
 	}
@@ -215,41 +216,41 @@ func (n *inode) spoilNeighbours(d *Disk, written []bool) {
 
 // handle is vfs.File on an inode.
 type handle struct {
-	d     *Disk
-	n     *inode
-	epoch uint64
-	gone  bool
+	d      *Disk
+	n      *inode
+	epoch  uint64
+	closed bool
 }
 
 func (h *handle) usable() error {
-	if h.gone || h.epoch != h.d.epoch {
+	if h.closed || h.epoch != h.d.epoch {
 		return ErrDead
 	}
 	return nil
 }
 
-func (h *handle) reading() error {
+func (h *handle) beginRead() error {
 	if err := h.usable(); err != nil {
 		return err
 	}
-	return h.d.alive()
+	return h.d.beginRead()
 }
 
-func (h *handle) changing(kind string) error {
+func (h *handle) beginMutation(kind string) error {
 	if err := h.usable(); err != nil {
 		return err
 	}
-	return h.d.change(kind, "", h.n)
+	return h.d.beginMutation(kind, "", h.n)
 }
 
 func (h *handle) ReadAt(p []byte, off int64) (int, error) {
-	if err := h.reading(); err != nil {
+	if err := h.beginRead(); err != nil {
 		return 0, err
 	}
 	if off < 0 {
 		return 0, fs.ErrInvalid
 	}
-	if due(&h.d.failRead) {
+	if countDown(&h.d.failRead) {
 		return 0, ErrInjected
 	}
 	if off >= int64(len(h.n.cache)) {
@@ -272,34 +273,34 @@ func (h *handle) WriteAt(p []byte, off int64) (int, error) {
 	if off < 0 {
 		return 0, fs.ErrInvalid
 	}
-	// The process is stopped half way, or the disk refuses the rest.
+	// A write is partial if the process stops during it, or if it fails.
 	wasStopped := h.d.stopped
-	cause := h.d.change("write", "", h.n)
+	cause := h.d.beginMutation("write", "", h.n)
 	if wasStopped {
 		return 0, cause
 	}
-	if cause == nil && due(&h.d.failWrite) {
+	if cause == nil && countDown(&h.d.failWrite) {
 		cause = ErrInjected
 	}
 	if cause != nil {
 		if len(p) == 0 {
 			return 0, cause
 		}
-		k := h.d.below(len(p) + 1)
-		if h.d.chance() {
+		k := h.d.intN(len(p) + 1)
+		if h.d.coinFlip() {
 			k = k / sectorSize * sectorSize
 		}
 		h.n.write(p[:k], int(off))
 		return k, cause
 	}
-	if h.d.copies && len(p) > 0 && h.d.Free() == 0 {
-		k := h.d.below(len(p)) / sectorSize * sectorSize // some of it had room
+	if h.d.copyOnWrite && len(p) > 0 && h.d.Free() == 0 {
+		k := h.d.intN(len(p)) / sectorSize * sectorSize // a prefix still fitted
 		if int(off)+k <= len(h.n.cache) {
 			h.n.write(p[:k], int(off))
 		}
 		return 0, noSpace("write in place")
 	}
-	if k := h.d.fits(h.n, int(off)+len(p)) - int(off); k < len(p) {
+	if k := h.d.allocate(h.n, int(off)+len(p)) - int(off); k < len(p) {
 		if k > 0 {
 			h.n.write(p[:k], int(off))
 		}
@@ -310,10 +311,10 @@ func (h *handle) WriteAt(p []byte, off int64) (int, error) {
 }
 
 func (h *handle) Sync() error {
-	if err := h.changing("sync"); err != nil {
+	if err := h.beginMutation("sync"); err != nil {
 		return err
 	}
-	if due(&h.d.failSync) {
+	if countDown(&h.d.failSync) {
 		h.n.syncFailed()
 		return ErrInjected
 	}
@@ -321,12 +322,12 @@ func (h *handle) Sync() error {
 	return nil
 }
 
-// SyncRange is the second half of WriteSynced, for who stops between the two.
+// SyncRange is the second half of WriteSynced, for callers that pause between the write and the sync.
 func (h *handle) SyncRange(off int64, length int) error {
-	if err := h.changing("sync"); err != nil {
+	if err := h.beginMutation("sync"); err != nil {
 		return err
 	}
-	if due(&h.d.failSync) {
+	if countDown(&h.d.failSync) {
 		h.n.syncRangeFailed(int(off), int(off)+length)
 		return ErrInjected
 	}
@@ -342,13 +343,13 @@ func (h *handle) WriteSynced(p []byte, off int64) error {
 }
 
 func (h *handle) Truncate(size int64) error {
-	if err := h.changing("truncate"); err != nil {
+	if err := h.beginMutation("truncate"); err != nil {
 		return err
 	}
 	if size < 0 {
 		return fs.ErrInvalid
 	}
-	if h.d.fits(h.n, int(size)) < int(size) {
+	if h.d.allocate(h.n, int(size)) < int(size) {
 		return noSpace("truncate")
 	}
 	h.n.resize(int(size))
@@ -356,7 +357,7 @@ func (h *handle) Truncate(size int64) error {
 }
 
 func (h *handle) Size() (int64, error) {
-	if err := h.reading(); err != nil {
+	if err := h.beginRead(); err != nil {
 		return 0, err
 	}
 	return int64(len(h.n.cache)), nil
@@ -366,7 +367,7 @@ func (h *handle) Close() error {
 	if err := h.usable(); err != nil {
 		return err
 	}
-	h.gone = true
+	h.closed = true
 	h.d.open--
 	return nil
 }

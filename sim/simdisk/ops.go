@@ -1,19 +1,19 @@
 package simdisk
 
-// Op is a changing operation: what was done to which file or directory.
+// Op describes a mutating operation.
 type Op struct {
 	Kind string // create, remove, rename, syncdir, mkdir, write, truncate, sync
-	Name string // path; of a rename the new one
+	Name string // the path; for a rename, the new path
 }
 
-// op is an Op before somebody asks for its name.
+// op is an Op whose name is resolved on demand.
 type op struct {
 	kind string
 	name string
 	n    *inode // of an open file, whose name may have changed since it was opened
 }
 
-func (d *Disk) public(o op) Op {
+func (d *Disk) resolve(o op) Op {
 	name := o.name
 	if o.n != nil {
 		name = d.nameOf(o.n)
@@ -21,8 +21,8 @@ func (d *Disk) public(o op) Op {
 	return Op{o.kind, name}
 }
 
-// did tells who watches of a change of names that has taken place.
-func (d *Disk) did(kind, name string) {
+// notify reports a completed directory operation to Watch.
+func (d *Disk) notify(kind, name string) {
 	if d.Watch != nil {
 		d.Watch(Op{kind, name})
 	}
@@ -31,5 +31,5 @@ func (d *Disk) did(kind, name string) {
 // Stopped returns the operation that StopAfter refused first since the last
 // crash, and the last one before it. ok is false if it refused none.
 func (d *Disk) Stopped() (before, refused Op, ok bool) {
-	return d.public(d.last), d.public(d.refused), d.refused.kind != ""
+	return d.resolve(d.last), d.resolve(d.refused), d.refused.kind != ""
 }

@@ -10,15 +10,15 @@ import (
 	"dlm/wal/vfs"
 )
 
-// Errors that a real disk does not give.
+// Errors that only the simulated disk returns.
 var (
-	// ErrStopped: StopAfter ran out; nothing works until the next crash.
+	// ErrStopped means that the budget of StopAfter is spent. Operations fail until the next crash.
 	ErrStopped = errors.New("simdisk: stopped")
-	// ErrDead: the handle was opened before the last crash, or closed.
+	// ErrDead means that the handle is closed, or was opened before the last crash.
 	ErrDead = errors.New("simdisk: handle is dead")
-	// ErrManyOpen: the process has more files open than LimitOpen allows.
+	// ErrManyOpen means that opening another file would exceed LimitOpen.
 	ErrManyOpen = errors.New("simdisk: too many open files")
-	// ErrInjected: FailSync, FailWrite or FailRead asked for it.
+	// ErrInjected is the failure that FailSync, FailWrite or FailRead scheduled.
 	ErrInjected = errors.New("simdisk: injected failure")
 )
 
@@ -26,30 +26,30 @@ var (
 type Disk struct {
 	rng   rand.Source
 	dirs  map[string]*directory
-	epoch uint64 // counts crashes; handles of an earlier one are dead
-	ops   int    // changing operations so far
+	epoch uint64 // counts crashes; handles from an earlier epoch are dead
+	ops   int    // mutating operations so far
 
-	// Faults; -1 is none, otherwise how many more succeed.
-	budget    int
-	failSync  int
-	failWrite int
-	failRead  int
-	capacity  int64 // of all files; -1 = no limit
-	copies    bool  // see CopyOnWrite
-	fillAfter int   // see FillAfter
-	fillDir   string
-	open      int  // files, by the process of this epoch
-	openMost  int  // how many that may be; 0 = no limit
-	stopped   bool // the budget has run out and somebody has noticed
+	// Each countdown is the number of operations that succeed before its fault. -1 = no fault.
+	budget      int
+	failSync    int
+	failWrite   int
+	failRead    int
+	capacity    int64 // of all files; -1 = no limit
+	copyOnWrite bool  // see CopyOnWrite
+	fillAfter   int   // see FillAfter
+	fillDir     string
+	open        int  // files that the current process has open
+	maxOpen     int  // 0 = no limit
+	stopped     bool // an operation has failed with ErrStopped
 
 	last, refused op // see Stopped
 
-	// Watch, if set, is told of every change of names that has taken place (create, remove, rename, syncdir). It must not
+	// Watch, if set, is called after each successful create, remove, rename and syncdir. It must not
 	// use the disk.
 	Watch func(Op)
 }
 
-// New returns an empty disk that draws its chance from rng.
+// New returns an empty disk that takes its randomness from rng.
 func New(rng rand.Source) *Disk {
 	return &Disk{
 		rng: rng, dirs: map[string]*directory{".": newDirectory(), "/": newDirectory()},
@@ -57,30 +57,29 @@ func New(rng rand.Source) *Disk {
 	}
 }
 
-// FS returns the disk's file system, for any number of processes in turn.
+// FS returns the disk's file system. It stays valid across crashes.
 func (d *Disk) FS() vfs.FS { return fileSystem{d} }
 
-// Ops returns how many changing operations there were: Create, Remove,
-// Rename, SyncDir, MkdirAll of a missing directory, WriteAt, Truncate, Sync.
+// Ops returns the number of mutating operations so far: Create, Remove, Rename, SyncDir, MkdirAll of
+// a missing directory, WriteAt, Truncate and Sync.
 func (d *Disk) Ops() int { return d.ops }
 
-// StopAfter lets n more changing operations pass. After that everything fails
-// with ErrStopped until the next Crash or PowerCut; if the first thing to
-// fail is a write, a part of it may still have happened. Below 0 there is no
-// end; but if something has failed already, that is too late.
+// StopAfter lets n more mutating operations succeed. Then every operation fails with ErrStopped until
+// the next Crash or PowerCut. If the first to fail is a write, it may be partly applied. A negative n
+// removes the limit. StopAfter has no effect once the disk has stopped.
 func (d *Disk) StopAfter(n int) {
 	if !d.stopped {
 		d.budget = n
 	}
 }
 
-// LimitOpen bounds the files that are open together. A real file system makes whoever wants one more wait, for ever if nobody else closes
-// his: here it fails.
-func (d *Disk) LimitOpen(n int) { d.openMost = n }
+// LimitOpen limits the number of open files. At the limit, the real file system blocks until a file
+// is closed, possibly forever. The simulated one returns ErrManyOpen.
+func (d *Disk) LimitOpen(n int) { d.maxOpen = n }
 
 // handle opens a file.
 func (d *Disk) handle(n *inode) (*handle, error) {
-	if d.openMost > 0 && d.open >= d.openMost {
+	if d.maxOpen > 0 && d.open >= d.maxOpen {
 		return nil, fmt.Errorf("%w: %d", ErrManyOpen, d.open)
 	}
 	d.open++
@@ -96,8 +95,8 @@ func (d *Disk) FailWrite(n int) { d.failWrite = n }
 // FailRead makes one read fail, after n others.
 func (d *Disk) FailRead(n int) { d.failRead = n }
 
-// Crash ends the process that uses the disk: faults are over, handles die,
-// and everything written is still there.
+// Crash simulates the death of the process. It cancels pending faults and invalidates handles, but
+// keeps all written data.
 func (d *Disk) Crash() {
 	d.epoch++
 	d.open = 0
@@ -106,19 +105,19 @@ func (d *Disk) Crash() {
 	d.last, d.refused = op{}, op{}
 }
 
-// PowerCut is a crash that also takes what was not synced.
+// PowerCut is a crash that may also lose unsynced changes.
 func (d *Disk) PowerCut() {
 	d.Crash()
 	for _, name := range sortedKeys(d.dirs) {
 		dir := d.dirs[name]
-		dir.powerCut(d.chance)
+		dir.powerCut(d.coinFlip)
 		for _, file := range sortedKeys(dir.names) {
 			dir.names[file].powerCut(d)
 		}
 	}
 }
 
-// Flip turns over one bit of a file, in the cache and on the medium.
+// Flip flips one bit of a file, in the cache and on the medium.
 func (d *Disk) Flip(name string, bit int64) error {
 	n, err := d.find("flip", name)
 	if err != nil {
@@ -134,7 +133,8 @@ func (d *Disk) Flip(name string, bit int64) error {
 	return nil
 }
 
-// Names are the files of a directory, sorted, as everybody sees them. It is for whoever watches, and disturbs no fault.
+// Names returns the sorted names of a directory's files, synced or not. It is for observers, and
+// triggers no fault.
 func (d *Disk) Names(dir string) []string {
 	if r := d.dirs[path.Clean(dir)]; r != nil {
 		return sortedKeys(r.names)
@@ -142,13 +142,13 @@ func (d *Disk) Names(dir string) []string {
 	return nil
 }
 
-// below draws a number in [0, n). The bias of the remainder does not matter.
-func (d *Disk) below(n int) int { return int(d.rng.Uint64() % uint64(n)) }
+// intN draws a number in [0, n). The modulo bias does not matter.
+func (d *Disk) intN(n int) int { return int(d.rng.Uint64() % uint64(n)) }
 
-func (d *Disk) chance() bool { return d.below(2) == 0 }
+func (d *Disk) coinFlip() bool { return d.intN(2) == 0 }
 
-// alive is asked before reading operations.
-func (d *Disk) alive() error {
+// beginRead must precede each reading operation. It fails if the disk has stopped.
+func (d *Disk) beginRead() error {
 	if d.budget == 0 {
 		d.stopped = true
 		return ErrStopped
@@ -156,9 +156,10 @@ func (d *Disk) alive() error {
 	return nil
 }
 
-// change is asked before changing operations, and counts them.
-func (d *Disk) change(kind, name string, n *inode) error {
-	if err := d.alive(); err != nil {
+// beginMutation must precede each mutating operation. It counts the operation, or fails if the disk
+// has stopped.
+func (d *Disk) beginMutation(kind, name string, n *inode) error {
+	if err := d.beginRead(); err != nil {
 		if d.refused.kind == "" {
 			d.refused = op{kind, name, n}
 		}
@@ -172,8 +173,8 @@ func (d *Disk) change(kind, name string, n *inode) error {
 	return nil
 }
 
-// due counts a fault down and says whether it is its turn.
-func due(counter *int) bool {
+// countDown advances a fault's countdown, and reports whether the fault fires now.
+func countDown(counter *int) bool {
 	if *counter < 0 {
 		return false
 	}

@@ -45,7 +45,8 @@ func content(t *testing.T, d *Disk, name string) []byte {
 
 const block = blockSectors * sectorSize
 
-// TestPowerCut: what was synced stays, but for what shares a block with what was being written; of the rest each outcome comes up.
+// Synced data survives, unless it shares a block with an interrupted write. Unsynced data shows every
+// possible outcome.
 func TestPowerCut(t *testing.T) {
 	oldBytes, newBytes := bytes.Repeat([]byte{1}, 2*block), bytes.Repeat([]byte{2}, sectorSize)
 	const at = block + sectorSize // where it is written: in the second block, behind a neighbour
@@ -96,7 +97,7 @@ func TestProcessCrashKeepsEverything(t *testing.T) {
 	}
 }
 
-// TestFailedSync: the bytes can be read, and no later sync writes them.
+// After a failed sync the bytes are readable, but no later sync stores them.
 func TestFailedSync(t *testing.T) {
 	lost := 0
 	for seed := range uint64(60) {
@@ -187,7 +188,7 @@ func TestStopAfter(t *testing.T) {
 	}
 }
 
-// TestWriteSynced: these bytes are durable, and nothing that was written before.
+// WriteSynced makes its own bytes durable, but not earlier writes.
 func TestWriteSynced(t *testing.T) {
 	lost := 0
 	for seed := range uint64(60) {
@@ -215,7 +216,7 @@ func TestWriteSynced(t *testing.T) {
 	}
 }
 
-// TestFailedWriteSynced: what it wrote is lost as by a failed sync, and a sync of what was written before fails not.
+// A failed WriteSynced loses its bytes as a failed sync does. Earlier writes can still be synced.
 func TestFailedWriteSynced(t *testing.T) {
 	lost := 0
 	for seed := range uint64(60) {
@@ -247,7 +248,7 @@ func TestFailedWriteSynced(t *testing.T) {
 	}
 }
 
-// TestStoppedStaysStopped: a process that has met the end dies of it, whatever the disk is told meanwhile.
+// A stopped disk stays stopped until the next crash, even if StopAfter is called again.
 func TestStoppedStaysStopped(t *testing.T) {
 	d := New(rand.NewPCG(1, 1))
 	f := create(t, d, "a")

@@ -6,5 +6,5 @@ import (
 	"slices"
 )
 
-// sortedKeys is the only way to walk a map here: what happens must have the same order in every run.
+// sortedKeys must be used for all map iteration in this package, to keep runs deterministic.
 func sortedKeys[K cmp.Ordered, V any](m map[K]V) []K { return slices.Sorted(maps.Keys(m)) }

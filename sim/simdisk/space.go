@@ -7,11 +7,10 @@ import (
 	"dlm/wal/vfs"
 )
 
-// plenty is what Free says of a disk without a limit.
-const plenty = 1 << 40
+// unlimitedFree is the free space that a disk without a limit reports.
+const unlimitedFree = 1 << 40
 
-// SetFree leaves room for n more bytes, counted in whole sectors of all
-// files; -1 lifts the limit.
+// SetFree sets the free space to n bytes. Files occupy whole sectors. -1 removes the limit.
 func (d *Disk) SetFree(n int64) {
 	d.fillAfter = -1
 	if n < 0 {
@@ -21,20 +20,20 @@ func (d *Disk) SetFree(n int64) {
 	d.capacity = d.used() + n
 }
 
-// FillAfter takes all room away when n more operations have taken some for
-// files of a directory: as when others fill the disk meanwhile.
+// FillAfter fills the disk, as another program might, after n more operations have allocated space
+// for files in dir.
 func (d *Disk) FillAfter(n int, dir string) { d.fillAfter, d.fillDir = n, path.Clean(dir) }
 
-// CopyOnWrite has every write need room, also one into bytes that are there: as on btrfs, or in a file that shares its blocks.
-func (d *Disk) CopyOnWrite(on bool) { d.copies = on }
+// CopyOnWrite makes overwrites need free space too, as on btrfs or in a file with shared blocks.
+func (d *Disk) CopyOnWrite(on bool) { d.copyOnWrite = on }
 
-// Limited says whether there is a limit.
+// Limited reports whether the disk's space is limited.
 func (d *Disk) Limited() bool { return d.capacity >= 0 }
 
-// Free returns how many bytes there is room for.
+// Free returns the free space in bytes.
 func (d *Disk) Free() int64 {
 	if d.capacity < 0 {
-		return plenty
+		return unlimitedFree
 	}
 	return max(d.capacity-d.used(), 0)
 }
@@ -42,23 +41,30 @@ func (d *Disk) Free() int64 {
 func (d *Disk) used() (n int64) {
 	for _, dir := range sortedKeys(d.dirs) {
 		for _, name := range sortedKeys(d.dirs[dir].names) {
-			n += sectors(len(d.dirs[dir].names[name].cache))
+			n += allocatedBytes(len(d.dirs[dir].names[name].cache))
 		}
 	}
 	return n
 }
 
-func sectors(size int) int64 { return int64(size+sectorSize-1) / sectorSize * sectorSize }
+func allocatedBytes(size int) int64 { return int64(size+sectorSize-1) / sectorSize * sectorSize }
 
-// fits returns up to which size a file can grow, at most to the one wanted.
-func (d *Disk) fits(n *inode, size int) int {
-	if d.fillAfter >= 0 && sectors(size) > sectors(len(n.cache)) && path.Dir(d.nameOf(n)) == d.fillDir && due(&d.fillAfter) {
+// allocate returns the size to which a file can grow, at most the requested size. It also advances
+// the countdown of FillAfter.
+func (d *Disk) allocate(n *inode, size int) int {
+	if d.countsTowardFill(n, size) && countDown(&d.fillAfter) {
 		d.SetFree(0)
 	}
 	if d.capacity < 0 || size <= len(n.cache) {
 		return size
 	}
-	return min(size, int(sectors(len(n.cache))+d.Free()))
+	return min(size, int(allocatedBytes(len(n.cache))+d.Free()))
+}
+
+// countsTowardFill reports whether growing a file to size is an allocation that FillAfter counts.
+func (d *Disk) countsTowardFill(n *inode, size int) bool {
+	grows := allocatedBytes(size) > allocatedBytes(len(n.cache))
+	return d.fillAfter >= 0 && grows && path.Dir(d.nameOf(n)) == d.fillDir
 }
 
 func noSpace(what string) error { return fmt.Errorf("%w: %s", vfs.ErrNoSpace, what) }

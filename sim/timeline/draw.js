@@ -1,6 +1,6 @@
 "use strict";
-// The canvas. Each frame draws what lies in the view and leaves a list of what can be pointed at. Lines of one style are drawn
-// in one stroke, so that ten thousand messages stay fluent.
+// Draws the canvas. Each frame draws the visible items and records their areas for hit testing. Lines
+// of one style share one stroke, so that ten thousand messages scroll smoothly.
 
 const FONT = "system-ui, -apple-system, 'Segoe UI', Roboto, 'Helvetica Neue', sans-serif";
 
@@ -100,7 +100,7 @@ const hit = (chart, e) => chart.view.hitSet && chart.view.hitSet.has(e.i);
 
 function hotBox(chart, e, x, y, w, h) { chart.hot.push({ e, x0: x, y0: y, x1: x + w, y1: y + h }); }
 
-// label draws a text where no other label is, if it has the room.
+// label draws a text if it fits without overlapping another label.
 function label(chart, text, x, y, o = {}) {
   const { ctx } = chart;
   if (o.room !== undefined && o.room < 14) return false;
@@ -211,7 +211,8 @@ function drawTasks(chart) {
     if (t.torn || t.failed) { ctx.fillStyle = colors.alarm; ctx.fillRect(x1 - 2, y - 2, 3, h + 4); }
     if (!t.files && t.e.ix) label(chart, w > 90 ? "log position " + t.e.ix : "" + t.e.ix, Math.max(x0, GUTTER) + 4, y + h / 2, { size: 9, inside: true, room: Math.min(x1, chart.width) - Math.max(x0, GUTTER) - 6, color: colors.paper });
     ctx.globalAlpha = 1;
-    // Ties to the server's line: what was asked when, and known when.
+    // Connectors to the server's line show when the task was requested and when its
+    // result was known.
     const above = layout.lanes.get(t.lane - 1);
     if (above && w > 5 && !t.files) {
       ctx.strokeStyle = colors.disk;
@@ -248,7 +249,7 @@ function drawCalls(chart) {
   }
 }
 
-// A message that does not arrive is drawn a part of its way.
+// A lost message is drawn for part of its path.
 const REACH = { lost: 0.55, cut: 0.86, reset: 0.72, pending: 0.9 };
 
 const DASH = { ok: [], dup: [1.5, 3], late: [9, 4], lost: [4, 3], cut: [4, 3], reset: [4, 3], pending: [1, 4] };
@@ -260,7 +261,7 @@ const MOST_NAMED = 80;
 function drawMessages(chart) {
   const { ctx, view, colors, layout } = chart, styles = new Map(), named = [];
   const scale = (chart.width - GUTTER) / (view.u1 - view.u0), keepalives = view.shows("keepalives"), messages = view.shows("messages");
-  // Of lines that would lie on each other one is drawn: from far away there are many for each pixel.
+  // Overlapping lines are drawn only once. When zoomed out, many fall on each pixel.
   const drawn = new Set();
   for (const s of view.model.messages) {
     if (s.u1 < view.u0 || s.u0 > view.u1) continue;
@@ -307,7 +308,7 @@ function drawMessages(chart) {
   }
 }
 
-// nameOf is a message in a few words: of what is in it, the part that the broken promise is about, if any is.
+// nameOf returns a short label for a message, preferring the part that relates to the violation.
 function nameOf(chart, s) {
   const parts = s.e.x.slice(s.e.x.indexOf(": ") + 2).split("; "), model = chart.view.model;
   const about = parts.find(p => [...model.concerned].some(t => p.includes("token " + t))) || parts.find(p => model.violation && (model.violation.lk || []).some(l => p.includes(l))) || parts[0];
@@ -316,7 +317,7 @@ function nameOf(chart, s) {
   return (what ? what[0] : s.e.w) + (token ? " " + token[1] : "") + (about.endsWith(", again") ? " again" : "");
 }
 
-// headOf ends a message's line: an arrow where it arrives, a cross, a bar or a bolt where it does not.
+// headOf draws the tip of a message: an arrow if it arrives, and otherwise a cross, a bar or a bolt.
 function headOf(p, s, { x0, y0, x1, y1 }) {
   const a = Math.atan2(y1 - y0, x1 - x0), c = Math.cos(a), d = Math.sin(a);
   const at = (u, v) => [x1 + u * c - v * d, y1 + u * d + v * c];
@@ -424,7 +425,7 @@ function drawHold(chart, strip, h) {
   hotBox(chart, h.e, x0, y, x1 - x0, rowH);
 }
 
-// drawEnd says how a hold ended, where there is room for it; what is odd is said in any case.
+// drawEnd labels how a hold ended, if there is space. Unusual endings are always labelled.
 function drawEnd(chart, strip, h) {
   const { ctx, colors } = chart, x1 = chart.x(h.t1), y = strip.y + strip.logH / 2;
   if (h.end && x1 > GUTTER && x1 < chart.width && chart.x(h.next) - x1 > 20 || h.oddEnd) {
@@ -491,7 +492,7 @@ function drawAppend(chart, strip, a) {
   hotBox(chart, a.e, x - 5, y - 6, 10, 11);
 }
 
-// drawMoments draws what cuts through everything: the end of the faults, and the broken promise.
+// drawMoments draws the markers that span all rows: the end of the faults, and the violation.
 function drawMoments(chart) {
   const { ctx, view, colors, layout } = chart, model = view.model, bottom = Math.max(layout.height, chart.height + view.scroll);
   if (model.heal !== null && model.heal >= view.t0 && model.heal <= view.t1) {
@@ -508,7 +509,7 @@ function drawMoments(chart) {
   }
 }
 
-// drawPointed rings what is selected, or under the pointer.
+// drawPointed outlines the selected or hovered item.
 function drawPointed(chart) {
   const { ctx, colors } = chart;
   for (const [id, color, width] of [[chart.hover, colors.muted, 1.5], [chart.view.selected, colors.ink, 2]]) {
@@ -551,7 +552,8 @@ function drawGutter(chart) {
   }
 }
 
-// ticks are round times, so many that their labels do not touch; how fine they are changes where time is folded.
+// ticks returns round times, spaced so that their labels do not touch. Their precision varies where
+// time is folded.
 function ticks(chart) {
   const { view } = chart, out = [], room = 100;
   let last = -Infinity;
@@ -601,7 +603,8 @@ function drawFlag(chart, v) {
   chart.hot.push({ e: v, x0: left, y0: 3 + view.scroll, x1: left + w, y1: AXIS + view.scroll });
 }
 
-// pick finds what lies at a point of the canvas; boxes win over lines, the last drawn over the first.
+// pick returns the item at a point of the canvas. Boxes take priority over lines, and later items
+// over earlier ones.
 function pick(chart, x, y) {
   y += chart.view.scroll;
   let best = null, near = 5;
@@ -621,7 +624,7 @@ function distance(x, y, { x0, y0, x1, y1 }) {
   return Math.hypot(x - x0 - s * dx, y - y0 - s * dy);
 }
 
-// drawOverview shows the whole run, how much happened when, and the part that is seen.
+// drawOverview shows the event density of the whole run, and the visible range.
 function drawOverview(canvas, chart) {
   const { view, colors } = chart, { width, height } = canvas.getBoundingClientRect(), ctx = resizeCanvas(canvas, width, height);
   const model = view.model, end = view.scale.u(model.end) || 1, x = t => GUTTER + view.scale.u(t) / end * (width - GUTTER - 12), bins = new Array(Math.max(1, Math.floor((width - GUTTER) / 3))).fill(0);

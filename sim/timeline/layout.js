@@ -1,6 +1,7 @@
 "use strict";
-// Which row lies where, from the top: the machines, then a strip for each lock with a row for what the log says and one for
-// each client that held or asked for it. Heights shrink, within limits, so that the whole fits.
+// Positions the rows. The machines come first. Each lock then has a strip, with one row for the log
+// and one for each client that held or requested it. Heights shrink, within limits, to fit the
+// window.
 
 const GUTTER = 104, AXIS = 26;
 
@@ -11,7 +12,7 @@ function buildLayout(model, view, height) {
   const gap = 10, head = 10;
   const rows = strips.reduce((n, s) => n + s.clients.length, 0);
   const fixed = AXIS + head + strips.length * gap + 8;
-  // What one unit is worth: a lane takes 3, the log's row 1.3, a client's row 1.
+  // The height of one unit. A lane takes 3 units, the log's row 1.3, and a client's row 1.
   const units = lanes.length * 3 + strips.length * 1.3 + rows;
   const unit = Math.max(10, Math.min(25, (height - fixed) / Math.max(units, 1)));
   const out = { lanes: new Map(), strips: [], unit, top: AXIS };
@@ -43,7 +44,7 @@ function showsLane(view, lane) {
   return lane.machine !== DISK || view.shows("disk");
 }
 
-// lockOrder puts the locks that the broken promise is about first.
+// lockOrder puts the locks that are involved in the violation first.
 function lockOrder(model) {
   const about = new Set(model.violation ? model.violation.lk || [] : []);
   return model.locks.filter(l => about.has(l)).concat(model.locks.filter(l => !about.has(l)))

@@ -1,5 +1,5 @@
 "use strict";
-// Pointer, wheel, keyboard, and the start.
+// Pointer, wheel and keyboard input, and startup.
 
 function start() {
   const model = buildModel(JSON.parse(document.getElementById("data").textContent));
@@ -17,7 +17,7 @@ function start() {
     const state = JSON.stringify([...Object.values(view.hidden).map(s => [...s]), view.query, view.hits.length, view.selected, view.folded]);
     if (state !== controls) { controls = state; renderToolbar(view); }
     if (shown !== view.selected) { shown = view.selected; renderPanel(panel, view); panel.scrollTop = 0; }
-    draw(chart); // after what may change the room for it
+    draw(chart); // after anything that may resize it
     scale = drawOverview(overview, chart);
     showLink(view);
   }
@@ -30,7 +30,7 @@ function start() {
   listenToKeys(view, chart);
   listenToButtons(view, chart);
   window.addEventListener("hashchange", () => { if (location.hash !== linkOf(view)) follow(view, location.hash); });
-  new ResizeObserver(paint).observe(canvas.parentElement); // at once: what was drawn for another size is stretched
+  new ResizeObserver(paint).observe(canvas.parentElement); // immediately, or the old image would be stretched
   matchMedia("(prefers-color-scheme: dark)").addEventListener("change", () => { chart.colors = null; view.changed(); });
   window.addEventListener("beforeprint", () => { document.documentElement.classList.add("print"); chart.colors = null; paint(); });
   window.addEventListener("afterprint", () => { document.documentElement.classList.remove("print"); chart.colors = null; paint(); });

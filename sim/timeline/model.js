@@ -1,6 +1,6 @@
 "use strict";
-// What the events of a run amount to: messages, calls, bands, holds, beliefs, waits, tasks. Each of these is a span with the
-// event that it stands for (`e`), so that a click on it selects that event.
+// Derives messages, calls, bands, holds, beliefs, waits and tasks from a run's events. Each is a span
+// that refers to its event (`e`), so that a click on it selects that event.
 
 const CLIENT = "client", SERVER = "server", DISK = "disk";
 
@@ -15,7 +15,8 @@ function buildModel(data) {
   };
   let before = -1;
   for (const e of m.events) {
-    // What happens at one instant happens one after the other: a nanosecond apart the order can be drawn.
+    // Simultaneous events are spaced a nanosecond apart, so that their order can be
+    // drawn.
     before = e.t = Math.max(e.t, before + 1e-9);
     m.byId.set(e.i, e);
     m.end = Math.max(m.end, e.t);
@@ -100,7 +101,8 @@ function buildCalls(m) {
   for (const c of m.calls) if (c.t1 === null) c.t1 = m.end;
 }
 
-// Bands say what befell a machine: down, power, freeze, cut (with a way), clog, slow; and when one of several servers leads.
+// Bands show a machine's condition: down, power, freeze, cut (with a direction), clog, slow, or
+// leader of a cluster.
 function buildBands(m) {
   const down = new Map(), cuts = new Map(), leads = new Map();
   const add = (kind, e, t1, extra) => { const b = { kind, e, lane: e.l, t0: e.t, t1, client: e.cl, ...extra }; m.bands.push(b); return b; };
@@ -137,7 +139,7 @@ function buildBands(m) {
   for (const b of m.bands) b.t1 = Math.max(b.t0, Math.min(b.t1, m.end));
 }
 
-// Who holds a lock by the log and by each client's own belief, who waits, and the appends under it.
+// Each lock's holders, according to the log and to each client, and its waiters and appends.
 function buildLocks(m) {
   const holds = new Map(), beliefs = new Map(), waits = new Map();
   const base = e => ({ e, lock: e.lk[0], client: e.cl, token: (e.tk || [])[0], session: (e.ss || [])[0], shared: !!e.sh, t0: e.t, t1: m.end, open: true });
@@ -158,7 +160,8 @@ function buildLocks(m) {
   }
 }
 
-// arrangeHolds finds the holds that lie beside each other in a strip, when the next begins, and how each ended in words.
+// arrangeHolds finds a strip's concurrent holds, the start of the next hold, and a label for each
+// hold's end.
 function arrangeHolds(m) {
   for (const lock of m.locks) {
     const all = m.holds.filter(h => h.lock === lock);
@@ -180,7 +183,8 @@ function sameServer(m, server, disk) {
   return s.machine === SERVER && s.number === d.number;
 }
 
-// Tasks of disks, entries of the log, and marks: faults, segments, snapshots, what libraries tell their applications.
+// Disk tasks, log entries, and markers for faults, segments, snapshots and notifications to
+// applications.
 function buildMachines(m) {
   const open = new Map();
   for (const e of m.events) {
@@ -193,8 +197,8 @@ function buildMachines(m) {
   }
 }
 
-// findEarly marks the log entries that took effect before the disk had them: the log up to the last position of each task that
-// has ended well is on the disk.
+// findEarly marks the log entries that were applied before they were durable. Each successful task
+// makes the log durable up to its last index.
 function findEarly(m) {
   if (m.lanes.filter(l => l.machine === SERVER).length > 1) return; // then a majority of disks counts
   const entries = new Map(m.entries.map(n => [n.e.i, n]));
@@ -205,7 +209,7 @@ function findEarly(m) {
   }
 }
 
-// ancestors are the events that led to one, the nearest first, at most so many.
+// ancestors returns a limited number of an event's transitive causes, nearest first.
 function ancestors(m, id, most) {
   const found = [id], seen = new Set(found);
   for (let i = 0; i < found.length && found.length < most; i++) {

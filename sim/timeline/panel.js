@@ -1,5 +1,5 @@
 "use strict";
-// The panel beside the chart: what the selected event is, what it came from and what came of it, all of it to walk along.
+// The side panel shows the selected event, with links to its causes and effects.
 
 const KIND_NAMES = {
   violation: "Violation", heal: "Healing", fault: "Fault", note: "Note", up: "Start", down: "Down", freeze: "Freeze", send: "Sent",
@@ -25,7 +25,7 @@ function laneName(model, e) {
   return l ? l.name : "";
 }
 
-// swatch says by colour and by text where an event lies.
+// swatch identifies an event's lane by colour and text.
 function swatch(model, e) {
   const l = model.lanes[(e.l || 0) - 1];
   const name = !l ? "" : l.machine === CLIENT ? "c" + l.number : l.machine;
@@ -41,7 +41,7 @@ function eventButton(view, id) {
   }, node("time", {}, e.t.toFixed(4)), swatch(view.model, e), node("span", { class: "words" }, shorten(e))));
 }
 
-// shorten leaves out what the event's place in a list says already.
+// shorten omits the text that the event's position in a list already implies.
 function shorten(e) {
   return e.k === "violation" ? e.w + " broken" : e.x;
 }
@@ -109,7 +109,7 @@ function renderToolbar(view) {
   document.getElementById("hits").textContent = view.query ? (view.hits.length ? `${Math.max(1, view.hits.indexOf(view.selected) + 1)} of ${view.hits.length}` : "none") : "";
 }
 
-// nextHit goes through what the search found.
+// nextHit steps through the search results.
 function nextHit(view, step) {
   if (!view.hits.length) return;
   const at = view.hits.indexOf(view.selected);

@@ -12,34 +12,34 @@ import (
 	"dlm/sim"
 )
 
-// Run is what a page shows.
+// Run is the input for a timeline.
 type Run struct {
 	Seed uint64
 	// Hash of the trace.
 	Hash uint64
-	// Command repeats the run.
+	// Command replays the run.
 	Command string
-	// Failure is the broken promise, nil if there was none, and Promise says in words what was promised.
+	// Failure is the violation, or nil. Promise describes the violated guarantee.
 	Failure *sim.Failure
 	Promise string
-	// Virtual is how much time passed in the simulation.
+	// Virtual is the simulated time.
 	Virtual time.Duration
 	// Recorder holds the events.
 	Recorder *sim.Recorder
 }
 
-// storyLength is how many events the page tells the story of a failure with.
+// storyLength is how many of the events that led to a failure the page lists.
 const storyLength = 60
 
 //go:embed page.html style.css *.js
 var parts embed.FS
 
-// scripts are embedded in this order: each uses only what stands before it.
+// scripts are embedded in this order. Each depends only on earlier ones.
 var scripts = []string{"model.js", "layout.js", "view.js", "draw.js", "panel.js", "main.js"}
 
 var page = template.Must(template.ParseFS(parts, "page.html"))
 
-// Data is what the page of a run has in its element "data". Replay makes the page of it, also later.
+// Data returns the JSON that a run's page embeds in its element "data". Replay turns it into a page.
 func Data(r Run) ([]byte, error) { return json.Marshal(export(r)) }
 
 // Write writes the page.
@@ -51,7 +51,7 @@ func Write(w io.Writer, r Run) error {
 	return write(w, title(r), data)
 }
 
-// Replay writes the page of a run that was recorded.
+// Replay writes the page for the output of Data.
 func Replay(w io.Writer, data []byte) error {
 	var d struct{ Seed, Number string }
 	if err := json.Unmarshal(data, &d); err != nil {
@@ -77,7 +77,7 @@ func write(w io.Writer, title string, data []byte) error {
 	}
 	return page.Execute(w, map[string]any{
 		"Title": title,
-		// These are our own files, and JSON in which Go has escaped everything that HTML could take for a tag.
+		// These are trusted: embedded files, and JSON with HTML characters escaped.
 		"Style": template.CSS(style), "Code": template.JS(code), "Data": template.JS(data),
 	})
 }
@@ -91,11 +91,11 @@ func title(r Run) string {
 
 // document is the JSON that the page reads.
 type document struct {
-	Seed    string  `json:"seed"` // a string: JavaScript's numbers end at 2^53
+	Seed    string  `json:"seed"` // a string, because JavaScript's integers are exact only to 2^53
 	Hash    string  `json:"hash"`
 	Command string  `json:"command"`
 	Virtual float64 `json:"virtual"` // seconds
-	// Number, Promise and Text are of the failure; Number is empty if there was none.
+	// Number, Promise and Text describe the failure. Number is empty if there was none.
 	Number  string      `json:"number"`
 	Promise string      `json:"promise"`
 	Text    string      `json:"text"`
@@ -104,8 +104,8 @@ type document struct {
 	Events  []jsonEvent `json:"events"`
 }
 
-// jsonEvent is a sim.Event with short names, since there are many. Times are in seconds; lanes are places in
-// document.Lanes, from 1.
+// jsonEvent is a sim.Event with short keys, to save space. Times are in seconds, and lanes are
+// 1-based indexes into document.Lanes.
 type jsonEvent struct {
 	ID       uint64   `json:"i"`
 	At       float64  `json:"t"`
@@ -140,26 +140,27 @@ func export(r Run) document {
 			d.Story = append(d.Story, e.ID)
 		}
 	}
-	places := map[sim.Lane]int{}
+	laneIndex := map[sim.Lane]int{}
 	for _, machine := range []sim.Machine{sim.Client, sim.Server, sim.Disk} {
-		for _, n := range numbers(r.Recorder.Events(), machine) {
+		for _, n := range laneNumbers(r.Recorder.Events(), machine) {
 			lane := sim.Lane{Machine: machine, Number: n}
 			d.Lanes = append(d.Lanes, lane)
-			places[lane] = len(d.Lanes)
+			laneIndex[lane] = len(d.Lanes)
 		}
 	}
 	for _, e := range r.Recorder.Events() {
 		d.Events = append(d.Events, jsonEvent{
-			ID: e.ID, At: e.At.Seconds(), Until: e.Until.Seconds(), Lane: places[e.Lane], Kind: e.Kind, What: e.What, Causes: e.Causes,
-			Text: e.Text, Client: e.Client, Message: e.Message, To: places[e.To], Copy: int(e.Copy), Way: int(e.Way), Index: e.Index,
-			Sequence: e.Sequence, Refused: e.Refused, Shared: e.Shared, Locks: e.Locks, Sessions: e.Sessions, Tokens: e.Tokens,
+			ID: e.ID, At: e.At.Seconds(), Until: e.Until.Seconds(), Lane: laneIndex[e.Lane], Kind: e.Kind,
+			What: e.What, Causes: e.Causes, Text: e.Text, Client: e.Client, Message: e.Message,
+			To: laneIndex[e.To], Copy: int(e.Copy), Way: int(e.Way), Index: e.Index, Sequence: e.Sequence,
+			Refused: e.Refused, Shared: e.Shared, Locks: e.Locks, Sessions: e.Sessions, Tokens: e.Tokens,
 		})
 	}
 	return d
 }
 
-// numbers are those of a sort of machine that occur, from 0 to the highest.
-func numbers(events []sim.Event, m sim.Machine) (all []int) {
+// laneNumbers returns the numbers from 0 to the highest that occurs for a kind of machine.
+func laneNumbers(events []sim.Event, m sim.Machine) (all []int) {
 	count := 0
 	for i := range events {
 		if l := events[i].Lane; l.Machine == m {

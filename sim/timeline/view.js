@@ -1,6 +1,6 @@
 "use strict";
-// What part of the run is seen: the time from t0 to t1, how far down, what is filtered out, what is selected. All of it is in
-// the page's link, so that a place can be shared.
+// The view: the time range from t0 to t1, the scroll position, the filters and the selection. The
+// page's URL holds all of it, so that a view can be shared.
 
 const KINDS = {
   messages: "Messages", keepalives: "Keep-alives", calls: "Calls", log: "Log", disk: "Disk", faults: "Faults",
@@ -19,9 +19,8 @@ function buildView(model) {
   return view;
 }
 
-// fold makes the scale of time: with yes, stretches in which nothing of weight happens are drawn short, and what happens within
-// an instant is drawn apart. Screen positions are
-// linear in u = scale.u(t), not in the time t itself.
+// fold builds the time scale. With yes, it compresses idle periods and spreads out simultaneous
+// events. Screen positions are linear in u = scale.u(t), not in the time t.
 function fold(view, yes) {
   const model = view.model, end = model.end || 1, times = [0];
   const light = e => ["lease", "connect", "disk", "done", "segment", "snapshot", "file", "syncdir"].includes(e.k) || e.w === "keep-alive" || e.w === "hello" || e.k === "entry" && !(e.lk || []).length;
@@ -57,7 +56,7 @@ function fold(view, yes) {
   setTime(view, view.t0, view.t1);
 }
 
-// passes says whether the filters let an event be seen.
+// passes reports whether an event passes the filters.
 function passes(view, e) {
   if (!view.showsClient(e.cl)) return false;
   if (e.lk && e.lk.length && !e.lk.some(l => view.showsLock(l))) return false;
@@ -77,7 +76,7 @@ function setScale(view, u0, u1) {
   view.changed();
 }
 
-// zoom keeps what lies at u where it is.
+// zoom scales the view around u.
 function zoom(view, factor, u = (view.u0 + view.u1) / 2) {
   const span = view.u1 - view.u0, want = Math.max(2e-6, span * factor), from = u - want * (u - view.u0) / span;
   setScale(view, from, from + want);
@@ -101,7 +100,7 @@ function select(view, id, bring) {
   view.changed();
 }
 
-// relatedTo are the events to stress: what led to an event, and what follows from it at once.
+// relatedTo returns the events to highlight: an event's causes and its direct effects.
 function relatedTo(model, e) {
   const related = new Set(e.k === "violation" ? [e.i].concat(...(e.c || []).map(c => ancestors(model, c, 36))) : ancestors(model, e.i, 40));
   const next = (model.effects.get(e.i) || []).slice(0, 40);
@@ -110,7 +109,7 @@ function relatedTo(model, e) {
     for (const o of model.events) {
       if ((o.tk || []).some(t => model.concerned.has(t)) && ["grant", "revoke", "end", "held", "unheld"].includes(o.k)) related.add(o.i);
     }
-    // What was sent because of these and never arrived matters as much as what did.
+    // Messages that these events caused are relevant even if they were lost.
     for (const id of [...related]) {
       for (const sent of model.effects.get(id) || []) {
         const lost = (model.effects.get(sent) || []).filter(i => model.byId.get(i).k === "drop");
@@ -121,7 +120,7 @@ function relatedTo(model, e) {
   return related;
 }
 
-// home is the first screen: the broken promise with what led to it, or the whole run.
+// home shows the initial view: the violation and its causes, or the whole run.
 function home(view) {
   const v = view.model.violation;
   if (!v) {
@@ -133,7 +132,7 @@ function home(view) {
     if (view.model.concerned.has(b.token)) led.push(b.t0, b.t1);
   }
   const times = led.filter(t => t <= v.t).map(view.scale.u).sort((a, b) => a - b), at = view.scale.u(v.t);
-  // A far ancestor must not make the rest small: leave out the earliest tenth.
+  // Omit the earliest tenth, so that one distant cause does not shrink the rest.
   const span = Math.max(at - (times[Math.floor(times.length * 0.1)] ?? at), 0.005);
   setScale(view, at - span * 1.06, at + span * 0.15);
   select(view, v.i);
@@ -147,7 +146,7 @@ function search(view, query) {
   view.changed();
 }
 
-// showLink puts the link to what is seen into the page's address. Within another page it has none of its own.
+// showLink stores the view in the page's URL. An embedded page has no URL of its own.
 function showLink(view) {
   if (location.protocol !== "about:" && location.hash !== linkOf(view)) history.replaceState(null, "", linkOf(view));
 }
@@ -163,7 +162,7 @@ function linkOf(view) {
   return "#" + part.join("&");
 }
 
-// follow goes where a link says; false = it says nothing.
+// follow restores the view from a link. It returns false if the link has none.
 function follow(view, hash) {
   const parts = new Map(hash.replace(/^#/, "").split("&").filter(p => p.includes("=")).map(p => [p.slice(0, p.indexOf("=")), p.slice(p.indexOf("=") + 1)]));
   if (!parts.size) return false;

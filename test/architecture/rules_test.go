@@ -213,21 +213,66 @@ var rules = []rule{
 		pkg: "dlm/sim/history", why: "recorded histories are data: who records and who judges them meet here", pure: true,
 	},
 	{
-		pkg: "dlm/sim/plan", why: "what a run depends on is data: the world that runs it and the runners that change it meet here",
-		ours: []string{api, "dlm/netsim"}, pure: true,
+		pkg: "dlm/sim/spec", why: "the parts of a plan are plain data",
+		ours: []string{api, "dlm/netsim"},
+		pure: true,
 	},
 	{
-		pkg: "dlm/sim", why: "the simulated world joins the real replica and the real engine by the simulated network and disk; the shells with their goroutines cannot live in it",
-		ours:   []string{api, "dlm/netsim", "dlm/sim/simdisk", "dlm/sim/history", "dlm/sim/internal/check", "dlm/sim/plan", "dlm/core", "dlm/wal", "dlm/wal/vfs", "dlm/replica", "dlm/replica/backup", "dlm/replica/relay", "dlm/client/engine", slewed},
-		theirs: []string{protobuf, raft, raft + "/"}, pure: true,
-		except: map[string]string{
-			"crypto/rand": "raft draws election timeouts from crypto/rand.Reader: the world puts a seeded reader there",
-			"io":          "the type of that reader",
-		},
+		pkg: "dlm/sim/plan", why: "it draws and validates plans, and takes the list of faults from their package",
+		ours: []string{api, "dlm/netsim", "dlm/sim/spec", "dlm/sim/internal/fault"},
+		pure: true,
 	},
 	{
-		pkg: "dlm/sim/internal/check", why: "the reference model must not share code with the replica and the engine that it judges",
-		ours: []string{api, "dlm/core", "dlm/sim/plan"}, theirs: []string{protobuf}, pure: true,
+		pkg: "dlm/sim", why: "the root only runs a plan, and decides nothing about the replica or the engine",
+		ours:   []string{"dlm/netsim", "dlm/sim/spec", "dlm/sim/plan", "dlm/sim/history", "dlm/sim/trace", "dlm/sim/internal/observe", "dlm/sim/internal/model", "dlm/sim/internal/probe", "dlm/sim/internal/check", "dlm/sim/internal/machine", "dlm/sim/internal/workload", "dlm/sim/internal/fault"},
+		pure:   true,
+		except: map[string]string{"io": "for the seeded reader that Raft gets, and the writer of a trace"},
+	},
+	{
+		pkg: "dlm/sim/internal/machine", why: "machines run the real replica and engine, and know neither their faults nor their checkers",
+		ours: []string{api, "dlm/netsim", "dlm/sim/spec", "dlm/sim/simdisk", "dlm/sim/trace", "dlm/sim/internal/observe", "dlm/sim/internal/digest", "dlm/core", "dlm/wal", "dlm/wal/vfs", "dlm/replica", "dlm/replica/relay", "dlm/client/engine", slewed},
+		pure: true,
+	},
+	{
+		pkg: "dlm/sim/internal/workload", why: "applications use their client machines, and know neither faults nor checkers",
+		ours: []string{api, "dlm/netsim", "dlm/sim/spec", "dlm/sim/internal/observe", "dlm/sim/internal/digest", "dlm/sim/internal/model", "dlm/sim/internal/probe", "dlm/sim/internal/machine", "dlm/client/engine"},
+		pure: true,
+	},
+	{
+		pkg: "dlm/sim/internal/fault", why: "faults act on machines, and never on the workload",
+		ours:   []string{api, "dlm/netsim", "dlm/sim/spec", "dlm/sim/simdisk", "dlm/sim/trace", "dlm/sim/internal/observe", "dlm/sim/internal/digest", "dlm/sim/internal/model", "dlm/sim/internal/probe", "dlm/sim/internal/check", "dlm/sim/internal/machine", "dlm/core", "dlm/wal", "dlm/wal/vfs", "dlm/replica", "dlm/replica/backup"},
+		theirs: []string{protobuf, raft + "/raftpb"}, pure: true,
+	},
+	{
+		pkg: "dlm/sim/internal/observe", why: "observations must give no access to the replica, the engine or the machines",
+		ours:   []string{api, "dlm/netsim", "dlm/sim/spec", "dlm/sim/simdisk", "dlm/core", "dlm/wal"},
+		theirs: []string{protobuf, raft + "/raftpb"}, pure: true,
+	},
+	{
+		pkg: "dlm/sim/internal/digest", why: "it hashes messages",
+		ours: []string{api, "dlm/core"},
+		pure: true,
+	},
+	{
+		pkg: "dlm/sim/internal/model", why: "the reference model must not share code with the replica and the engine that it judges",
+		ours:   []string{api, "dlm/sim/spec", "dlm/sim/internal/observe", "dlm/sim/internal/digest", "dlm/core"},
+		theirs: []string{protobuf, raft + "/raftpb"}, pure: true,
+	},
+	{
+		pkg: "dlm/sim/internal/check", why: "checkers see observations, and cannot reach the replica, the engine or the machines",
+		ours:   []string{api, "dlm/sim/spec", "dlm/sim/history", "dlm/sim/internal/observe", "dlm/sim/internal/digest", "dlm/sim/internal/model", "dlm/sim/internal/probe", "dlm/core"},
+		theirs: []string{protobuf, raft + "/raftpb"}, pure: true,
+	},
+	{
+		pkg: "dlm/sim/internal/probe", why: "probes only count what they observe",
+		ours: []string{api, "dlm/sim/simdisk", "dlm/sim/internal/observe", "dlm/core"},
+		pure: true,
+	},
+	{
+		pkg: "dlm/sim/trace", why: "recording must not change a run",
+		ours:   []string{api, "dlm/netsim", "dlm/sim/spec", "dlm/sim/simdisk", "dlm/sim/internal/observe", "dlm/sim/internal/digest", "dlm/sim/internal/model", "dlm/core"},
+		theirs: []string{protobuf, raft + "/raftpb"}, pure: true,
+		except: map[string]string{"io": "for the writer of a trace"},
 	},
 	{
 		pkg: "dlm/sim/...", why: "runners and reports of the simulator",

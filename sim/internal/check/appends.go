@@ -6,10 +6,11 @@ import (
 	"slices"
 
 	dlmv1 "dlm/api/dlm/v1"
+	"dlm/sim/internal/observe"
 )
 
-// AckedAppends holds the acknowledged appends, which must all be found on disk (G3, G4, G5).
-type AckedAppends struct{ list []ackedAppend }
+// ackedAppends holds the acknowledged appends, which must all be found on disk (G3, G4, G5).
+type ackedAppends struct{ list []ackedAppend }
 
 type ackedAppend struct {
 	file                 string
@@ -17,8 +18,16 @@ type ackedAppend struct {
 	data                 []byte
 }
 
+func watchAppends(s *Suite) {
+	s.On.CallEnded.Subscribe(func(r observe.Result) {
+		if r.Answer != nil {
+			s.appends.Ended(r.Call.Request, r.Answer)
+		}
+	})
+}
+
 // Ended records a request if it is an append that succeeded.
-func (c *AckedAppends) Ended(r *dlmv1.Request, a *dlmv1.Answer) {
+func (c *ackedAppends) Ended(r *dlmv1.Request, a *dlmv1.Answer) {
 	op := r.GetAppend()
 	if op == nil || a.GetReason() != dlmv1.Reason_REASON_OK {
 		return
@@ -28,7 +37,7 @@ func (c *AckedAppends) Ended(r *dlmv1.Request, a *dlmv1.Answer) {
 
 // Check looks for every acknowledged append since index born in a file's bytes. Each must be at the
 // offset in its response, none may overlap, and their fencing tokens must not decrease.
-func (c *AckedAppends) Check(w Reporter, file string, born uint64, disk []byte) {
+func (c *ackedAppends) Check(w observe.Reporter, file string, born uint64, disk []byte) {
 	var here []ackedAppend
 	for _, a := range c.list {
 		if a.file == file && a.index >= born {
@@ -43,7 +52,7 @@ func (c *AckedAppends) Check(w Reporter, file string, born uint64, disk []byte) 
 		w.Checked("G3 file")
 		last := a.offset + uint64(len(a.data))
 		if last > uint64(len(disk)) || !bytes.Equal(disk[a.offset:last], a.data) {
-			w.Fail("G5", "the %d bytes that were appended to %q at %d under token %d and acknowledged are not on the disk, which has %d bytes",
+			w.Fail("G5", "the %d acknowledged bytes of %q at %d under token %d are not among the %d on the disk",
 				len(a.data), file, a.offset, a.token, len(disk))
 			return
 		}
@@ -55,9 +64,4 @@ func (c *AckedAppends) Check(w Reporter, file string, born uint64, disk []byte) 
 		}
 		end, token = last, a.token
 	}
-}
-
-// DeletedAt reports whether the entry at index deleted a file of that name.
-func (l *LogChecker) DeletedAt(name string, index uint64) bool {
-	return slices.ContainsFunc(l.Files, func(f *logFile) bool { return f.Name == name && f.Died == index })
 }

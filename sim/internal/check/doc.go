@@ -1,9 +1,8 @@
-// Package check holds the simulator's reference model, and the checkers that need nothing but it.
-// LogChecker keeps a lock table of its own and recomputes from the log what every response must be.
-// The others compare messages, lease claims, file contents and the members' states with the log and
-// with each other.
+// Package check holds the checkers. Each subscribes to events of package observe, may consult the
+// read-only views and the reference model, and reports violations. No checker can act on a machine:
+// the package imports neither the machines, nor the replica, nor the client engine.
 //
-// The simulator feeds the checkers events as values and may read the model, and they report
-// violations to a Reporter. They never act on a run. They import neither the replica nor the client
-// engine, and the model takes no decision from package core: a bug in those cannot hide itself.
+// To add a checker, write a function like watchSoleVoterReads, and list it in checkers. If most runs
+// with one server reach it, add the name that it passes to Checked to [Required]. A batch of seeds
+// then fails if it never ran.
 package check

@@ -17,7 +17,7 @@ func TestTermCheckerRejects(t *testing.T) {
 		{"another server, in the same term", 1, 1, 4, true},
 	} {
 		w := &complaints{}
-		k := &TermChecker{Report: w}
+		k := &termChecker{Report: w}
 		k.Leads(0, 1, 2)
 		k.Leads(0, 1, 2)
 		k.Leads(0, 5, 4)

@@ -1,6 +1,6 @@
 "use strict";
 const $ = id => document.getElementById(id);
-const length = 12; // seconds in which faults may strike: Length in scenario.go
+const length = 12; // seconds in which faults may be injected: Length in scenario.go
 const kinds = {
   crash: { name: "Crash", of: ["server", "client"], lasts: 2 },
   power: { name: "Power cut", of: ["server"], lasts: 2 },
@@ -9,7 +9,7 @@ const kinds = {
   disk: { name: "Slow disk", of: ["server"], lasts: 4 },
 };
 
-// The scenario is in the page's address, so that it can be sent to somebody.
+// The page's URL holds the scenario, so that it can be shared.
 let faults = [];
 const choices = { servers: 3, clients: 3, loss: 2, seed: 7 };
 const start = [{ Kind: "crash", Client: false, Machine: 0, At: 2, For: 2 }, { Kind: "cut", Client: true, Machine: 1, At: 5, For: 3 }];
@@ -107,7 +107,7 @@ function key(e, f) {
 const trackAt = e => document.elementsFromPoint(e.clientX, e.clientY).find(x => x.className?.startsWith?.("track"));
 const timeAt = (track, e) => { const r = track.getBoundingClientRect(); return length * (e.clientX - r.x) / r.width; };
 
-// grab moves a block, or changes its length if it is taken by its right end.
+// grab moves a block, or resizes it if it is dragged by its right edge.
 function grab(e, f, b) {
   if (e.button) return;
   const r = b.getBoundingClientRect(), track = b.parentElement, edge = e.clientX > r.right - 10, from = timeAt(track, e), at = f.At, lasts = f.For;
@@ -126,7 +126,7 @@ function grab(e, f, b) {
   listen(go, () => {});
 }
 
-// listen follows the pointer until it is let go.
+// listen tracks the pointer until it is released.
 function listen(go, end) {
   const stop = new AbortController(), o = { signal: stop.signal };
   addEventListener("pointermove", go, o);
@@ -201,7 +201,7 @@ $("choices").onsubmit = e => {
 };
 $("choices").onchange = () => draw();
 
-// unpack reads what the page carries along: compressed, in base64.
+// unpack decodes the compressed base64 data that the page embeds.
 const unpack = async id => new Response((await fetch("data:;base64," + $(id).textContent.trim())).body.pipeThrough(new DecompressionStream("gzip")));
 
 window.simulatorReady = () => {

@@ -22,9 +22,10 @@ func main() {
 	servers := flag.Int("servers", 1, "in the scenario")
 	loss := flag.Int("loss", 2, "percent of messages that are lost")
 	flag.Parse()
-	data, err := playground.Record(*promise, *text, playground.Scenario{Servers: *servers, Clients: 3, Loss: *loss, Faults: []playground.Fault{
+	scenario := playground.Scenario{Servers: *servers, Clients: 3, Loss: *loss, Faults: []playground.Fault{
 		{Kind: "cut", Client: true, Machine: 0, At: 1, For: 4}, {Kind: "power", At: 6, For: 1},
-	}}, *tries)
+	}}
+	data, err := playground.Record(*promise, *text, scenario, *tries)
 	if err == nil {
 		_, err = os.Stdout.Write(data)
 	}

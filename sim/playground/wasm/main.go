@@ -14,10 +14,10 @@ import (
 func main() {
 	js.Global().Set("simulate", js.FuncOf(func(_ js.Value, args []js.Value) any {
 		done := args[1]
-		go func() { // a run waits for goroutines, which a callback must not
+		go func() { // a run blocks on goroutines, which a callback must not do
 			b, err := json.Marshal(playground.Run([]byte(args[0].String())))
 			if err != nil {
-				panic(err) // an Answer has nothing that JSON lacks
+				panic(err) // an Answer can always be encoded
 			}
 			done.Invoke(string(b))
 		}()

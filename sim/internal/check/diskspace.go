@@ -1,0 +1,116 @@
+package check
+
+import (
+	"slices"
+	"time"
+
+	dlmv1 "dlm/api/dlm/v1"
+	"dlm/core"
+	"dlm/sim/internal/observe"
+)
+
+const (
+	// freedWithin is how long a deleted file may stay on a disk that is short of space.
+	freedWithin = 4 * time.Second
+	// spaceNoticedWithin is how long a node may take to measure its disk again, behind slow tasks.
+	spaceNoticedWithin = 10 * time.Second
+)
+
+func shortOfSpace(s observe.Server) bool {
+	if !s.Up() {
+		return false
+	}
+	_, low := s.SpaceLevel()
+	return low
+}
+
+// fullDiskChecker checks G10. A request is refused for lack of space only if the disk was recently
+// full. A request that renews or releases is refused only if the log itself could not be written.
+type fullDiskChecker struct {
+	*Suite
+	essential map[[2]uint64]bool // by session and sequence: it renews or releases
+}
+
+func watchFullDisks(s *Suite) {
+	c := &fullDiskChecker{s, map[[2]uint64]bool{}}
+	s.On.RequestSent.Subscribe(func(r observe.Request) { c.requestSent(r.Request) })
+	s.On.NaiveRequestSent.Subscribe(c.requestSent)
+	s.On.AnswerSent.Subscribe(c.answerSent)
+}
+
+// requestSent marks a sequence as essential only if it is so in all instances of the session, because
+// a refusal does not name the instance.
+func (c *fullDiskChecker) requestSent(r *dlmv1.Request) {
+	id := [2]uint64{r.GetSession(), r.GetSequence()}
+	switch r.GetOp().(type) {
+	case *dlmv1.Request_KeepAlive, *dlmv1.Request_Renew,
+		*dlmv1.Request_Release, *dlmv1.Request_Close, *dlmv1.Request_Cancel:
+		if _, seen := c.essential[id]; !seen {
+			c.essential[id] = true
+		}
+	default:
+		c.essential[id] = false
+	}
+}
+
+func (c *fullDiskChecker) isEssential(a *dlmv1.Answer) bool {
+	return a.GetSequence() != 0 && c.essential[[2]uint64{a.GetSession(), a.GetSequence()}]
+}
+
+func (c *fullDiskChecker) answerSent(a observe.ServerAnswer) {
+	switch level, low := a.Server.SpaceLevel(); {
+	case a.GetReason() == dlmv1.Reason_REASON_DISK_FULL:
+		c.Count("refused on a disk that is " + level)
+		c.checkRefusal(a.Server, a.Answer)
+	case low && a.GetIndex() != 0 && c.isEssential(a.Answer):
+		c.Checked("G10 reserve")
+		c.Count("renewed or given back on a disk that is " + level)
+	}
+}
+
+func (c *fullDiskChecker) checkRefusal(s observe.Server, a *dlmv1.Answer) {
+	c.Checked("G10 disk full")
+	if a.GetIndex() != 0 {
+		c.Fail("G4", "a refusal for lack of space says that it is logged: %v", a)
+	}
+	disk := s.DiskState()
+	hadSpaceFor := c.Now() - max(disk.LimitedUntil, s.LastStallEnd())
+	if !disk.Limited && hadSpaceFor > spaceNoticedWithin {
+		c.Fail("G10", "refused for lack of space, and there was enough for %v: %v", hadSpaceFor, a)
+	}
+	if c.isEssential(a) && !disk.LogFull {
+		c.Fail("G10", "the log has space, and a renewal or a release is refused: %v", a)
+	}
+}
+
+// watchDeletedFiles requires in quiet plans that deleting a file frees its space when needed (G10).
+func watchDeletedFiles(s *Suite) {
+	if !s.Config.Quiet {
+		return
+	}
+	keptFor := make([]time.Duration, len(s.Servers))
+	s.pollDuringFaults(func() {
+		for id, server := range s.Servers {
+			if !shortOfSpace(server) || server.Table().DeletedFiles() == 0 {
+				continue
+			}
+			s.Checked("G10 space freed")
+			keptFor[id] += pollInterval
+			if !keepsDeletedFile(server) {
+				keptFor[id] = 0
+			}
+			if keptFor[id] > freedWithin {
+				s.Fail("G10", "server %d is short of space, and has kept a deleted file for %v", id, keptFor[id])
+			}
+		}
+	})
+}
+
+func keepsDeletedFile(s observe.Server) bool {
+	live := map[uint64]bool{}
+	s.Table().EachFile(func(r core.FileRecord) { live[r.ID] = true })
+	return slices.ContainsFunc(s.FileNames(observe.FilesDir), func(name string) bool {
+		id, ok := observe.DataFileID(name)
+		return ok && !live[id]
+	})
+}

@@ -1,0 +1,54 @@
+package check
+
+import (
+	"slices"
+	"time"
+
+	"dlm/sim/internal/observe"
+)
+
+// upgradeNoticedWithin is how long a leader may take to learn that all members are upgraded, once no
+// fault keeps one of them silent.
+const upgradeNoticedWithin = 3 * time.Second
+
+// versionChecker follows a rolling upgrade.
+type versionChecker struct {
+	supported []uint64      // the newest batch version, by server
+	written   uint64        // the newest in the log
+	writtenAt time.Duration // when a batch was last applied
+	changedAt time.Duration // the last upgrade or the end of the faults, whichever is later
+}
+
+func watchVersions(s *Suite) {
+	c := &versionChecker{supported: make([]uint64, len(s.Servers))}
+	s.versions = c
+	s.On.FaultsEnded.Subscribe(func(now time.Duration) { c.changedAt = now })
+	s.On.Recovered.Subscribe(func(r observe.Recovery) {
+		if id := r.Server.ID(); c.supported[id] != r.BatchVersion {
+			c.supported[id], c.changedAt = r.BatchVersion, s.Now()
+		}
+		differs := func(other observe.Server) bool { return other.Up() && c.supported[other.ID()] != r.BatchVersion }
+		if s.AnyServer(differs) {
+			s.Count("members of different versions")
+		}
+	})
+	s.On.EntryApplied.Subscribe(func(e observe.Entry) {
+		if c.written != 0 && e.Output.Version > c.written {
+			s.Count("a group goes on with a newer version")
+		}
+		c.written, c.writtenAt = max(c.written, e.Output.Version), s.Now()
+	})
+}
+
+// CheckVersion requires that a cluster writes the newest version that all members support, if it has
+// written anything since it could know that.
+func (s *Suite) CheckVersion() {
+	c := s.versions
+	if len(s.Servers) == 1 || c.writtenAt < c.changedAt+upgradeNoticedWithin {
+		return
+	}
+	s.Checked("G5 versions")
+	if common := slices.Min(c.supported); c.written < common {
+		s.Fail("G5", "all members apply version %d, and the cluster still writes version %d", common, c.written)
+	}
+}

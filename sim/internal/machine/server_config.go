@@ -1,0 +1,85 @@
+package machine
+
+import (
+	"cmp"
+	"strconv"
+
+	dlmv1 "dlm/api/dlm/v1"
+	"dlm/core"
+	"dlm/replica"
+	"dlm/sim/internal/digest"
+	"dlm/sim/internal/observe"
+	"dlm/wal"
+)
+
+func (c *Cluster) walOptions() wal.Options {
+	return wal.Options{SegmentBytes: c.Config.SegmentBytes, OpenFiles: c.Config.OpenFiles}
+}
+
+func (s *Server) nodeConfig() replica.Config {
+	cfg := s.cluster.Config
+	node := replica.Config{
+		MemberID: s.Member(), Version: "sim",
+		BatchVersion: s.batchVersion(), OldestVersion: observe.FirstBatchVersion(cfg),
+		SnapshotBytes: cfg.SnapshotBytes, EntryBytes: cfg.EntryBytes, SnapshotSlice: cfg.SnapshotSlice,
+		ReadWindow: cfg.ReadWindow, ReadSlice: cfg.ReadWindow / 4,
+		MaxPending: cfg.MaxPending, MaxWait: cfg.MaxWait, MaxFileBytes: cfg.MaxFileBytes,
+		ReserveBytes: cfg.ReserveBytes, LogReserveBytes: uint64(cfg.SegmentBytes) / 4,
+		CompareEvery: cmp.Or(cfg.CompareEvery, CompareEvery),
+		Observe:      s.onEntry, ObserveRepair: s.onRepair, ObserveSnapshot: s.onSnapshot,
+	}
+	if cfg.WallClocks {
+		node.WallMillis = s.wallMillis
+	}
+	if !cfg.Grows {
+		return node
+	}
+	address := "server-" + strconv.Itoa(s.id)
+	node.StartChance = uint32(s.incarnation)
+	node.Self = &dlmv1.Member{Id: s.Member(), Name: address, Address: address}
+	if s.Member() != observe.FirstMember {
+		node.Join = node.Self // at every start; it has no effect on a member
+	}
+	return node
+}
+
+// batchVersion returns the newest version that the starting incarnation supports. After Config.OldLives
+// starts with version 1, each restart upgrades the server by one version. A server that meets a newer
+// batch stops, which fails the run.
+func (s *Server) batchVersion() uint64 {
+	old := s.cluster.Config.OldLives
+	switch {
+	case old == 0:
+		return core.NewestVersion
+	case s.starts < old:
+		return core.Version1
+	}
+	return min(core.Version2+uint64(s.starts-old), core.NewestVersion)
+}
+
+// wallMillis is the server's wall clock. It runs at the wrong speed on most machines, and jumps either
+// way when they restart. It is never ahead, because a restore relies on that (G3).
+func (s *Server) wallMillis() int64 {
+	return s.cluster.Now().Milliseconds() / (1 + int64(s.Member()+s.incarnation)%3)
+}
+
+func (s *Server) onEntry(index, stamp uint64, requests []*dlmv1.Request, out core.Output) {
+	hash := digest.Entry(stamp, requests, out)
+	entry := observe.Entry{Server: s, Index: index, Stamp: stamp, Hash: hash, Requests: requests, Output: out}
+	s.cluster.HashEvent("entry", index, stamp, hash)
+	s.cluster.Trace.Entry(entry)
+	s.cluster.On.EntryApplied.Publish(entry)
+}
+
+func (s *Server) onRepair(r replica.Repair) {
+	s.cluster.Note("repair of file blocks", r.Offset, r.Bytes, r.Source)
+	if r.Source == 0 {
+		s.cluster.Count("a corrupt block cannot be repaired")
+	} else {
+		s.cluster.Count("a corrupt block is repaired")
+	}
+}
+
+func (s *Server) onSnapshot(index uint64) {
+	s.cluster.On.SnapshotBegan.Publish(observe.LogIndex{Server: s, Index: index})
+}

@@ -1,0 +1,34 @@
+package sim_test
+
+import (
+	"fmt"
+	"path/filepath"
+	"testing"
+
+	"dlm/sim/explain"
+	"dlm/sim/run"
+)
+
+// TestKeptPlans replays the plans of past failures. testdata/plans/README.md describes each.
+func TestKeptPlans(t *testing.T) {
+	names, err := filepath.Glob("testdata/plans/*.json")
+	if err != nil || len(names) == 0 {
+		t.Fatalf("no kept plans: %v", err)
+	}
+	for _, name := range names {
+		f, err := run.LoadPlan(name)
+		if err != nil {
+			t.Error(err)
+			continue
+		}
+		if testing.Short() {
+			f.Vary = (f.Vary + 4) / 5
+		}
+		for _, p := range f.Runs() {
+			if r := run.Run(p, nil); r.Failure != nil {
+				fail(t, fmt.Sprintf("%s -seed=%d", explain.PlanLine("sim/"+name), p.Seed), p, r.Failure, 0)
+				break
+			}
+		}
+	}
+}

@@ -1,0 +1,115 @@
+package spec
+
+import "time"
+
+// Actor is an application thread. It has one session at a time, and starts its operations in order.
+type Actor struct {
+	Client int
+	Start  time.Duration
+	// TTL of its sessions. 0 = the cluster's default, 30 s.
+	TTL time.Duration
+	// Attach resumes the old session after a crash of the client process, instead of opening a new
+	// one.
+	Attach bool
+	// ByHand acknowledges revocations only by unlocking (engine.SessionOptions.ConfirmByHand).
+	ByHand bool `json:",omitempty"`
+	Ops    []Op
+}
+
+// OpKind selects what an Op does.
+type OpKind string
+
+// Values of Op.Kind.
+const (
+	OpLock       OpKind = "lock"        // acquire, hold, append, renew, release
+	OpStale      OpKind = "stale"       // append, release or renew with an old token
+	OpRead       OpKind = "read"        // send one of the read requests
+	OpRevoke     OpKind = "revoke"      // revoke a lock
+	OpRevokeSess OpKind = "revoke-sess" // revoke a session
+	OpClose      OpKind = "close"       // close the session; the next operation opens another
+	OpTakeOver   OpKind = "take-over"   // attach to a session whose owner may still be running
+	OpSetLimits  OpKind = "set-limits"  // change the cluster's limits
+	OpWatch      OpKind = "watch"       // watch a lock or a prefix until the world drains
+	OpSetRights  OpKind = "set-rights"  // change the permissions
+	OpHistory    OpKind = "history"     // read the history of ended holds
+)
+
+// Op is one operation of an actor.
+type Op struct {
+	Kind OpKind
+	// Think is the pause before the operation.
+	Think time.Duration
+	// Async lets the actor start its next operation before this one ends.
+	Async bool   `json:",omitempty"`
+	Lock  string `json:",omitempty"`
+	// File is the file to append to under Lock.
+	File   string `json:",omitempty"`
+	Shared bool   `json:",omitempty"`
+	// Permits, if not 0, makes a shared lock a counting semaphore. Weight is how many permits the
+	// hold takes (0 = 1).
+	Permits, Weight uint64 `json:",omitempty"`
+	// Also are further locks, which are acquired together with Lock.
+	Also []string `json:",omitempty"`
+	// Reenter reuses the session's hold of Lock, if it has one, together with the hold's other users.
+	Reenter bool `json:",omitempty"`
+	// Guard makes the engine keep the hold until the actor has finished with it (engine.Guard).
+	Guard bool `json:",omitempty"`
+	// Change upgrades or downgrades the hold at every other step.
+	Change bool `json:",omitempty"`
+	// Wait is the wait timeout. A negative value waits forever, and 0 only tries.
+	Wait      time.Duration `json:",omitempty"`
+	HoldLimit time.Duration `json:",omitempty"`
+	LockDelay time.Duration `json:",omitempty"`
+	// Deadline of each call. 0 = none.
+	Deadline time.Duration `json:",omitempty"`
+	// AbandonAfter cancels the acquire after this time. 0 = never.
+	AbandonAfter time.Duration `json:",omitempty"`
+	// Hold is how long the lock is held, and Steps is how many appends or renewals happen meanwhile.
+	Hold  time.Duration `json:",omitempty"`
+	Steps int           `json:",omitempty"`
+	// AtOnce starts all steps concurrently.
+	AtOnce bool `json:",omitempty"`
+	// Overlap starts each step on schedule, even if the previous step is still in flight.
+	Overlap bool `json:",omitempty"`
+	// NewLimit is the hold limit that renewals ask for. 0 = unchanged.
+	NewLimit time.Duration `json:",omitempty"`
+	// Back follows each renewal that raises the hold limit with one that restores HoldLimit.
+	Back bool `json:",omitempty"`
+	// Revalue changes the hold's value at every other step.
+	Revalue bool `json:",omitempty"`
+	// HandOver ends the hold by handing it to a waiter.
+	HandOver bool `json:",omitempty"`
+	// Report reports an exit status at the end of the hold. An OpHistory reports one under a recent
+	// token of Lock.
+	Report bool `json:",omitempty"`
+	// Declare sends the exit status with the release instead, and sometimes marks the hold as given
+	// up.
+	Declare bool `json:",omitempty"`
+	// AtLeast is the minimum hold time.
+	AtLeast time.Duration `json:",omitempty"`
+	// Background releases the lock without waiting for the answer.
+	Background bool `json:",omitempty"`
+	// Delete deletes the file before the release.
+	Delete bool `json:",omitempty"`
+	// Forget skips the release, so the hold ends with its session.
+	Forget bool `json:",omitempty"`
+	// Zombie keeps using the old token in the next session, if the session is lost.
+	Zombie bool `json:",omitempty"`
+	// Now revokes without waiting for the holder.
+	Now bool `json:",omitempty"`
+	// Again, if not 0, repeats a revocation after this time, without waiting for the first answer.
+	// AgainNow is Now for the repetition.
+	Again    time.Duration `json:",omitempty"`
+	AgainNow bool          `json:",omitempty"`
+	// Recent picks the token to revoke or check among the latest tokens of Lock that actors received.
+	Recent bool `json:",omitempty"`
+	// Which picks among the variants of OpRead and OpStale, and among old tokens and sessions.
+	Which uint64 `json:",omitempty"`
+	// Bytes is the size of each append, and Value is the size of the acquire's value (0 = 1).
+	Bytes int `json:",omitempty"`
+	Value int `json:",omitempty"`
+	// Limits is the argument of OpSetLimits.
+	Limits *Limits `json:",omitempty"`
+	// Rights is the argument of OpSetRights.
+	Rights string `json:",omitempty"`
+}

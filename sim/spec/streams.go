@@ -1,0 +1,37 @@
+package spec
+
+// The random streams of a seed. Each part of a plan and of its run has its own stream, so an extra
+// draw in one part changes no other. Append new streams: renumbering one changes what seeds mean.
+const (
+	StreamConfig = iota + 1
+	StreamWork
+	StreamFaults
+	StreamDisk
+	StreamServer
+	StreamClient
+	StreamNet
+	StreamRaft
+	StreamData
+	StreamDiskFaults
+	StreamDrain
+	StreamDiskWork
+	StreamBackups
+	StreamShapes
+	StreamCalm
+	StreamOldLog
+	StreamReads
+	StreamNaive
+	StreamCluster
+	StreamMembers
+	StreamTwins
+	StreamCopies
+	StreamStops
+	StreamPulls
+	StreamUptime
+	StreamResize
+	StreamGeography
+	StreamRot
+	StreamQuiet
+	StreamPlacement
+	StreamProgress
+)
