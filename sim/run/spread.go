@@ -46,6 +46,7 @@ var metrics = []metric{
 	{"grants", 12, func(r Result) int { return r.Counts["lock granted to an actor"] }},
 	{"server crashes", 2, crashes},
 	{"frames lost", 28, lost},
+	{"frames dropped at random", 15, func(r Result) int { return r.Counts["net dropped"] }},
 	{
 		"frames that came twice", 12,
 		func(r Result) int { return r.Counts["net duplicated"] + r.Counts["net late copies"] },
