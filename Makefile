@@ -124,9 +124,12 @@ sim: bin/sim ## simulate: simulate seeds on all cores: SEEDS=A-B, or SEEDS=N for
 soak: bin/sim ## simulate: simulate a long range of seeds, recorded in sim/LEDGER.tsv; rerun to resume after Ctrl-C
 	@bin/sim soak -seeds='$(SEEDS)' -ledger=$(LEDGER) -commit='$(COMMIT)'
 
+FAMILY = $(firstword $(if $(FLEETS),Fleets) $(if $(HTTP),HTTP) $(if $(ROTATIONS),Rotations) $(if $(SNAPSHOTS),Snapshots) \
+	$(if $(OVERLOADS),Overloads) $(if $(LEAD),Jobs) $(if $(STARVATION),Starvation) $(if $(FULL),Full) $(if $(HISTORY),History) \
+	$(if $(TIGHT),Tight) Plans)
 .PHONY: wholecluster
-wholecluster: ## simulate: run real servers and clients under drawn operator actions and faults: SEEDS=A-B FLAGS=-keep-going FLEETS=1 OVERLOADS=1 HTTP=1 ROTATIONS=1 SNAPSHOTS=1 LEAD=1 STARVATION=1 FULL=1 HISTORY=1
-	@$(GO) test ./test/wholecluster -count 1 -run '^TestDrawn$(if $(FLEETS),Fleets,$(if $(HTTP),HTTP,$(if $(ROTATIONS),Rotations,$(if $(SNAPSHOTS),Snapshots,$(if $(OVERLOADS),Overloads,$(if $(LEAD),Jobs,$(if $(STARVATION),Starvation,$(if $(FULL),Full,$(if $(HISTORY),History,Plans)))))))))$$' -v -timeout 0 -args -seeds='$(SEEDS)' $(FLAGS)
+wholecluster: ## simulate: run real servers and clients under drawn operator actions and faults: SEEDS=A-B FLAGS=-keep-going FLEETS=1 OVERLOADS=1 HTTP=1 ROTATIONS=1 SNAPSHOTS=1 LEAD=1 STARVATION=1 FULL=1 HISTORY=1 TIGHT=1
+	@$(GO) test ./test/wholecluster -count 1 -run '^TestDrawn$(FAMILY)$$' -v -timeout 0 -args -seeds='$(SEEDS)' $(FLAGS)
 
 .PHONY: timeline
 timeline: bin/sim ## simulate: draw a simulated run as an HTML file: SEED=N
@@ -160,6 +163,10 @@ $(TOOLS)/mutants:
 releasetest: ## test: test the packages, the Go module, and compatibility with older releases
 	$(GO) -C tools test -vet=off ./apicheck
 	$(GO) test ./test/compat ./test/install -count 1 -v -timeout 1h -args -release
+
+.PHONY: regressions
+regressions: ## test: list the seeds that the last release passes and this code fails: PLANS=1-500 CONFORMANCE=1-100 OLD=0.3 NEW=0.4
+	@GO='$(GO)' scripts/regressions '$(or $(PLANS),1-500)' '$(or $(CONFORMANCE),1-100)' '$(OLD)' '$(NEW)'
 
 .PHONY: charttest kubetest
 charttest: build ## test: lint and render the Helm chart, and run its commands on loopback (needs helm)

@@ -20,6 +20,7 @@ var (
 	seeds       = flag.String("seeds", "1-2", "the seeds of the drawn faults, as A-B")
 	clients     = flag.String("clients", "go,python,asyncio,gevent,eventlet,typescript,bun,deno", "the clients to test")
 	released    = flag.String("libraries", "", "test the Python and TypeScript libraries of this release, such as 0.3, instead of today's")
+	outcomes    = flag.String("outcomes", "", "give each scenario one attempt, and append its name and failure to this file")
 	seedsAtOnce = flag.Int("at-once", 3, "how many seeds run at the same time")
 	traceLines  = flag.Int("trace", 60, "the number of commands, replies and faults to print after a failure")
 )
@@ -218,6 +219,9 @@ func (s *suite) perform(t *testing.T, j job, underWay func()) {
 		r := &run{suite: s, library: j.library, cluster: s.shared, stretch: stretch, underWay: underWay, awaited: j.want}
 		err := r.execute(t.Context(), j.play)
 		got := checkOf(err)
+		if *outcomes != "" {
+			recordOutcome(t, j.name, err)
+		}
 		switch {
 		case err == nil && j.want == "":
 			return
@@ -227,13 +231,27 @@ func (s *suite) perform(t *testing.T, j job, underWay func()) {
 		case err == nil:
 			err = fmt.Errorf("the broken client passed, but should fail %q", j.want)
 		}
-		if stretch == 4 || j.want == "" && !slices.Contains([]check{leaseKept, noLoss, staged}, got) {
+		lastAttempt := stretch == 4 || *outcomes != "" // in a comparison, a longer lease would hide a regression
+		if lastAttempt || j.want == "" && !slices.Contains([]check{leaseKept, noLoss, staged}, got) {
 			t.Fatalf("%v\n%s", err, r.lastLines())
 		}
 		// If this line is common on an idle machine, it shows a bug.
 		fmt.Printf("%s: starting again with longer leases after: %v\n", t.Name(), err)
 		t.Log(r.lastLines())
 	}
+}
+
+// recordOutcome writes a line for scripts/regressions: the name, a tab, and the failure if there is one.
+func recordOutcome(t *testing.T, name string, failure error) {
+	text := ""
+	if failure != nil {
+		text = strings.Join(strings.Fields(failure.Error()), " ")
+	}
+	file, err := os.OpenFile(*outcomes, os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o644)
+	must(t, err)
+	defer file.Close()
+	_, err = fmt.Fprintf(file, "%s\t%s\n", name, text)
+	must(t, err)
 }
 
 func (r *run) tempDir() string {

@@ -51,11 +51,7 @@ var procedures = map[action]func(*world, step){
 	actCutJobs:        (*world).cutJobs,
 	actPauseJob:       (*world).pauseJob,
 	actRevertUnderJob: (*world).revertUnderJobs,
-
-	actStartSchedule:   (*world).startSchedule,
-	actDisturbSchedule: (*world).disturbSchedule,
-	actFillHistory:     (*world).fillHistory,
-	actCheckHistory:    (*world).checkHistory,
+	actFailUnderJobs:  (*world).failUnderJobs,
 
 	actStartCallers:   (*world).startCallers,
 	actDisturbCallers: (*world).disturbCallers,

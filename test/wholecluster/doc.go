@@ -14,6 +14,7 @@
 //	audit.go                     what must hold for those callers
 //	snapshots.go                 snapshot plans: all machines are rolled back, and clocks are wrong
 //	jobs.go, jobfaults.go        job plans: work under Lead, and what happens to it
+//	tight.go                     tight plans: such jobs with shorter TTLs than the manual recommends
 //	account.go, sidecar.go       the resource that those jobs change, and their proxy
 //	schedule.go, history.go      history plans: scheduled jobs, and their records
 //	machine.go                   a data directory, a server process and its supervisor
@@ -54,6 +55,12 @@
 //   - A defective directory is refused once a witness can reach it, and stays refused.
 //   - --rejoin acts on a defective directory only, never on one that has granted locks in another
 //     cluster, and never while the other members lack a quorum.
+//
+// # Releases
+//
+// scripts/regressions copies this package into a release, and compiles it there with a tag such as
+// release0.4. A file that needs a newer API excludes itself by that tag. TestAgainstRelease compares
+// the two programs.
 //
 // # Limits
 //

@@ -28,8 +28,10 @@ var (
 
 const (
 	// childSeed, in the environment, makes a test run that one plan itself.
-	childSeed    = "DLM_WHOLECLUSTER_SEED"
-	resultPrefix = "result: "
+	childSeed = "DLM_WHOLECLUSTER_SEED"
+	// childVariation gives that plan other random numbers.
+	childVariation = "DLM_WHOLECLUSTER_VARIATION"
+	resultPrefix   = "result: "
 )
 
 func TestDrawnPlans(t *testing.T) { runPlans(t, planOf, "make wholecluster", 50, 120) }
@@ -102,6 +104,14 @@ func TestDrawnSnapshots(t *testing.T) {
 
 func TestDrawnJobs(t *testing.T) { runPlans(t, jobPlanOf, "make wholecluster LEAD=1", 12, 40) }
 
+// TestDrawnTight runs only on request, because no promise covers its plans.
+func TestDrawnTight(t *testing.T) {
+	if *seedsFlag == "" && os.Getenv(childSeed) == "" {
+		t.Skip("needs -seeds")
+	}
+	runPlans(t, tightPlanOf, "make wholecluster TIGHT=1", 0, 0)
+}
+
 // runPlans runs each plan in a process of its own. A panic in a server's or a client's goroutine cannot
 // be recovered, and crypto/rand can only be seeded for a whole process. Without -seeds it runs short
 // plans with -short, and else long.
@@ -126,7 +136,7 @@ func runPlans(t *testing.T, planOf func(seed int) plan, command string, short, l
 	for range runtime.GOMAXPROCS(0) {
 		workers.Go(func() {
 			for seed, ok := take(); ok; seed, ok = take() {
-				r, trace := runInChild(t, seed)
+				r, trace := child{program: os.Args[0], test: t.Name(), seed: seed}.run(t)
 				mu.Lock()
 				counts["plans"]++
 				for what, n := range r.Counts {
@@ -171,6 +181,8 @@ func seedRange(t *testing.T, short, long int) (first, last int) {
 }
 
 func runHere(t *testing.T, p plan) {
+	variation, _ := strconv.ParseUint(os.Getenv(childVariation), 10, 32)
+	p.seed += variation << 32
 	cryptotest.SetGlobalRandom(t, p.seed)
 	synctest.Test(t, func(t *testing.T) {
 		line, err := json.Marshal(run(p, os.Stdout))
@@ -181,13 +193,21 @@ func runHere(t *testing.T, p plan) {
 	})
 }
 
-func runInChild(t *testing.T, seed int) (r result, trace string) {
-	args := []string{"-test.run=^" + t.Name() + "$"}
+// child is a process that runs one plan.
+type child struct {
+	program         string // a test binary of this package
+	test            string
+	seed, variation int
+}
+
+func (c child) run(t *testing.T) (r result, trace string) {
+	args := []string{"-test.run=^" + c.test + "$"}
 	if deadline, ok := t.Deadline(); ok { // a child that hangs shows its goroutines first
 		args = append(args, fmt.Sprint("-test.timeout=", time.Until(deadline)*9/10))
 	}
-	cmd := exec.CommandContext(t.Context(), os.Args[0], args...)
-	cmd.Env = append(os.Environ(), fmt.Sprint(childSeed, "=", seed), "GOMAXPROCS=1", "GOGC=400")
+	cmd := exec.CommandContext(t.Context(), c.program, args...)
+	cmd.Env = append(os.Environ(), "GOMAXPROCS=1", "GOGC=400")
+	cmd.Env = append(cmd.Env, fmt.Sprint(childSeed, "=", c.seed), fmt.Sprint(childVariation, "=", c.variation))
 	var stderr strings.Builder
 	cmd.Stderr = &stderr
 	out, err := cmd.Output()

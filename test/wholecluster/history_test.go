@@ -1,3 +1,5 @@
+//go:build !release0.3 && !release0.4
+
 package wholecluster
 
 import "testing"

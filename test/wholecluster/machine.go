@@ -136,13 +136,14 @@ func (w *world) launch(m *machine) {
 		PeerSecret: []byte(secretFiles[m.secret]),
 
 		Network: p.sockets, Dir: dataDir, FS: m.dir.disk.mount(&m.slowDisk),
-		Clock: w.clock, Date: m.date, Logger: slog.New(serverLog{w.trace, m.name, p}),
+		Clock: w.clock, Logger: slog.New(serverLog{w.trace, m.name, p}),
 
 		SnapshotBytes: w.plan.snapshotBytes,
 		SegmentBytes:  64 << 10, // zeroing segments of the default size would take most of the CPU time
 
-		MaxConnections: cmp.Or(w.plan.connections, 1<<20), MaxStreams: 1 << 20, OpenFiles: 16, // the defaults depend on the real process's limits
+		MaxConnections: cmp.Or(w.plan.connections, 1<<20), OpenFiles: 16, // the defaults depend on the real process's limits
 	}
+	m.setNewerOptions(&o)
 	w.trace.printf(m.name, "starts at %s, --join %v, --rejoin=%t", m.host.ip, o.Join, o.Rejoin)
 	w.running.Go(func() {
 		err := grpcserver.ErrRestart

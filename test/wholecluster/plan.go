@@ -127,7 +127,7 @@ const (
 	sigterm  stopKind = "SIGTERM"
 	sigkill  stopKind = "SIGKILL"
 	powerOff stopKind = "power off" // unsynced writes are lost, and peers get no FIN or RST
-	sigstop  stopKind = "SIGSTOP"   // only for actPauseLeader
+	sigstop  stopKind = "SIGSTOP"   // only for actPauseLeader and actFailUnderJobs
 )
 
 // flags are the command-line flags that an operator can get wrong.

@@ -1,0 +1,7 @@
+//go:build release0.3
+
+package wholecluster
+
+import "dlm/grpcserver"
+
+func (*machine) setNewerOptions(*grpcserver.Options) {}
