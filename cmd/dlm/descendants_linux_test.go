@@ -33,19 +33,19 @@ func TestDescendantsEndBeforeTheNextHolder(t *testing.T) {
 		return func(_ *testing.T, _ string, p *process) { _ = p.Process.Signal(sig) }
 	}
 	for _, loss := range []struct {
-		name, ttl string
-		cause     func(*testing.T, string, *process)
+		name  string
+		ttl   time.Duration
+		cause func(*testing.T, string, *process)
 		// expires means that the lock does not wait for the processes, so a slow machine can be late.
 		expires bool
 	}{
-		{"revoked", "1h", revoke, false},
-		{"dlm killed", "6s", send(syscall.SIGKILL), true},
-		{"dlm stopped", "6s", send(syscall.SIGSTOP), true},
+		{"revoked", time.Hour, revoke, false},
+		{"dlm killed", 6 * time.Second, send(syscall.SIGKILL), true},
+		{"dlm stopped", 6 * time.Second, send(syscall.SIGSTOP), true},
 	} {
 		t.Run(loss.name, func(t *testing.T) {
 			t.Parallel()
 			addr, _ := startServer(t)
-			dir := t.TempDir()
 			script := `stay='trap "" TERM; : >ready; sleep 300'`
 			if loss.expires { // at full speed, the orphans of a stopped dlm could use up the machine's process IDs
 				script += "\nexport pause='sleep 0.01'"
@@ -53,10 +53,7 @@ func TestDescendantsEndBeforeTheNextHolder(t *testing.T) {
 			for name, escape := range escapes {
 				script += "\n(mkdir '" + name + "'; cd '" + name + "'; exec 9>flock; flock 9\n" + escape + "\nsleep 300 & wait) &"
 			}
-			p := start(t, addr, "lock", "a", "--ttl", loss.ttl, "--", "bash", "-c", "cd "+dir+"; "+script+"\nwait")
-			for name := range escapes {
-				waitFor(t, name, exists(filepath.Join(dir, name, "ready")))
-			}
+			p, dir := startEscapes(t, addr, loss.ttl, script)
 			loss.cause(t, addr, p)
 			start(t, addr, "lock", "a", "--", "true").end(0, "")
 			for name := range escapes {
@@ -70,6 +67,26 @@ func TestDescendantsEndBeforeTheNextHolder(t *testing.T) {
 			}
 		})
 	}
+}
+
+// startEscapes runs a script under a lock, and returns when all escapes are ready. If the lease ends
+// before that, it starts over with a longer TTL.
+func startEscapes(t *testing.T, addr string, ttl time.Duration, script string) (p *process, dir string) {
+	t.Helper()
+	for range lossTries {
+		dir = t.TempDir()
+		p = start(t, addr, "lock", "a", "--ttl", ttl.String(), "--", "bash", "-c", "cd "+dir+"; "+script+"\nwait")
+		for name := range escapes {
+			ready := exists(filepath.Join(dir, name, "ready"))
+			waitFor(t, name, func() bool { return ready() || p.exited() })
+		}
+		if !p.exited() {
+			return p, dir
+		}
+		ttl *= 2
+	}
+	t.Fatalf("the command ends before it is ready:\n%s", p.text())
+	return nil, ""
 }
 
 func flockIsFree(t *testing.T, path string) bool {
@@ -96,6 +113,7 @@ func TestDescendantGetsTimeToStop(t *testing.T) {
 		dlm revoke a >/dev/null 2>&1
 		dlm lock a -q -- cat log
 		wait $!; echo "exit code $?"
+		while grep -q 'State:.[RD]' /proc/$(cat older)/status; do sleep 0.02; done
 		grep -c 'State:.S' /proc/$(cat older)/status; kill $(cat older)`)
 	if want := "TERM\nstopped\nexit code 70\n1\n"; code != 0 || out != want {
 		t.Errorf("%d, %q, want %q", code, out, want)
@@ -112,6 +130,7 @@ func TestDaemonOutlivesFinishedCommand(t *testing.T) {
 		echo "exit code $?"
 		dlm lock a -- sh -c 'dlm revoke a; sleep 300' >/dev/null 2>&1
 		echo "exit code $?"
+		while grep -q 'State:.[RD]' /proc/$(cat pid)/status; do sleep 0.02; done
 		grep -c 'State:.S' /proc/$(cat pid)/status; kill $(cat pid)`)
 	if want := "exit code 0\nexit code 70\n1\n"; code != 0 || out != want {
 		t.Errorf("%d, %q, want %q", code, out, want)

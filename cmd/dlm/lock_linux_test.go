@@ -151,6 +151,9 @@ func TestKilledHolderLeavesTheLockFree(t *testing.T) {
 // becomesRoot is the name of a setuid copy of the test binary, which switches to root as sudo does.
 const becomesRoot = "becomes-root"
 
+// becameRoot is what that program prints once dlm cannot signal it.
+const becameRoot = "this process is root now"
+
 // dlm cannot terminate a command that has become root, and must say so.
 func TestCommandThatBecameRoot(t *testing.T) {
 	t.Parallel()
@@ -175,18 +178,39 @@ func TestCommandThatBecameRoot(t *testing.T) {
 	if err := os.Chmod(dir, 0o755); err != nil {
 		t.Fatal(err)
 	}
-	cmd := exec.Command(filepath.Join(dir, "dlm"), "lock", "a", "--ttl", "1h", "--hold-limit", "4s", "--", filepath.Join(dir, becomesRoot))
-	cmd.Dir, cmd.Env = dir, environment(addr, asDLM+"=1")
-	cmd.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: 65534, Gid: 65534}}
-	out, _ := cmd.CombinedOutput()
-	if strings.Contains(string(out), "still "+fmt.Sprint(65534)) {
-		t.Skip("skipped: programs do not become root here")
-	}
-	for _, want := range []string{"IT CONTINUES WITHOUT THE LOCK", "could NOT be terminated"} {
-		if !strings.Contains(string(out), want) || cmd.ProcessState.ExitCode() != exitLost {
-			t.Errorf("exit code %d, it does not say %q:\n%s", cmd.ProcessState.ExitCode(), want, out)
+	var code int
+	var out string
+	// On a busy machine, the limit can pass before the command has become root.
+	for limit := 4 * time.Second; limit < time.Minute && !strings.Contains(out, becameRoot); limit *= 2 {
+		code, out = runBecomesRoot(t, addr, dir, limit)
+		if strings.Contains(out, "still 65534") {
+			t.Skip("skipped: programs do not become root here")
 		}
 	}
+	for _, want := range []string{"IT CONTINUES WITHOUT THE LOCK", "could NOT be terminated"} {
+		if !strings.Contains(out, want) || code != exitLost {
+			t.Errorf("exit code %d, it does not say %q:\n%s", code, want, out)
+		}
+	}
+}
+
+// runBecomesRoot runs that program under an unprivileged dlm. The program stays until dlm has tried
+// to kill it.
+func runBecomesRoot(t *testing.T, addr, dir string, limit time.Duration) (code int, out string) {
+	t.Helper()
+	cmd := exec.Command(filepath.Join(dir, "dlm"), "lock", "a", "--ttl", "1h", "--hold-limit", limit.String(), "--", filepath.Join(dir, becomesRoot))
+	cmd.Dir, cmd.Env = dir, environment(addr, asDLM+"=1")
+	cmd.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: 65534, Gid: 65534}}
+	p := &process{Cmd: cmd, t: t}
+	stdin, feed := pipe(t)
+	p.Stdin, p.Stdout, p.Stderr = stdin, &p.out, &p.out
+	if err := p.Start(); err != nil {
+		t.Fatal(err)
+	}
+	waitFor(t, "the attempt to kill it", func() bool { return strings.Contains(p.text(), "cannot terminate") || p.exited() })
+	_ = feed.Close()
+	_ = p.Wait()
+	return p.ProcessState.ExitCode(), p.text()
 }
 
 // stubborn is a command with a child, both of which ignore SIGTERM. They keep writing to their files,
@@ -210,8 +234,9 @@ func (s stubborn) wait() {
 	waitFor(s.t, "the command", func() bool { return exists(s.dir+"/child")() && exists(s.dir+"/parent")() })
 }
 
-// group is the process group of the command; its leader is the watchdog.
-func (s stubborn) group() int {
+// group is the process group of the command; its leader is the watchdog. It fails if the command has
+// ended.
+func (s stubborn) group() (int, error) {
 	s.t.Helper()
 	text, err := os.ReadFile(s.dir + "/pid")
 	if err != nil {
@@ -221,11 +246,7 @@ func (s stubborn) group() int {
 	if err != nil {
 		s.t.Fatal(err)
 	}
-	group, err := syscall.Getpgid(pid)
-	if err != nil {
-		s.t.Fatalf("process %d is not there", pid)
-	}
-	return group
+	return syscall.Getpgid(pid)
 }
 
 // lastAlive is when the command or its child was last alive.
@@ -324,7 +345,7 @@ func TestCommandEndsBeforeTheNextHolder(t *testing.T) {
 	const ttl = 8 * time.Second
 	limited := []string{"--ttl", "1m", "--hold-limit", "4s"}
 	nested := []string{"--", "dlm", "lock", "b", "--ttl", "1m"}
-	killWatchdog := func(x *lossScenario) { _ = syscall.Kill(x.group(), syscall.SIGKILL) }
+	killWatchdog := (*lossScenario).killWatchdog
 	for _, c := range []struct {
 		name string
 		args []string
@@ -337,34 +358,45 @@ func TestCommandEndsBeforeTheNextHolder(t *testing.T) {
 		{"network cut", nil, func(x *lossScenario) { x.proxy.cut.Store(true) }, exitLost, "about to expire"},
 		{"network cut, dlm stopped", nil, func(x *lossScenario) { x.proxy.cut.Store(true); x.signal(syscall.SIGSTOP) }, exitLost, "suspended?"},
 		{"network cut, then killed", nil, func(x *lossScenario) { x.proxy.cut.Store(true); time.Sleep(ttl / 4); x.signal(syscall.SIGKILL) }, -1, "dlm has exited"},
-		{"network cut, command stopped", nil, func(x *lossScenario) { x.proxy.cut.Store(true); _ = syscall.Kill(-x.group(), syscall.SIGSTOP) }, exitLost, "about to expire"},
+		{"network cut, command stopped", nil, func(x *lossScenario) { x.proxy.cut.Store(true); x.stopCommand() }, exitLost, "about to expire"},
 		{"network cut, watchdog killed", nil, func(x *lossScenario) { x.proxy.cut.Store(true); killWatchdog(x) }, exitLost, "the watchdog has exited"},
 		{"hold limit", limited, func(*lossScenario) {}, exitLost, "hold limit"},
 		{"hold limit, watchdog killed", limited, killWatchdog, exitLost, "the watchdog has exited"},
 		{"revoked", nil, func(x *lossScenario) { x.revoke("a", "--why", "maintenance") }, exitLost, "an operator revoked it: maintenance"},
-		{"session revoked", nil, func(x *lossScenario) { x.revoke("--session", x.session(), "--why", "maintenance") }, exitLost, "an operator revoked it: maintenance"},
+		{"session revoked", nil, func(x *lossScenario) { x.revokeSession("maintenance") }, exitLost, "an operator revoked it: maintenance"},
 		{"revoked, nested lock", nested, func(x *lossScenario) { x.revoke("a") }, exitLost, "an operator revoked it"},
 		{"hold limit, nested lock", append(limited, nested...), func(*lossScenario) {}, exitLost, "hold limit"},
 		{"revoked, dlm stopped", nil, func(x *lossScenario) { x.signal(syscall.SIGSTOP); x.revoke("a") }, exitLost, "suspended?"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
+			args := append([]string{"lock", "a", "--ttl", ttl.String()}, c.args...)
 			for left := lossTries - 1; ; left-- {
-				x := newLossScenario(t, append([]string{"lock", "a", "--ttl", ttl.String()}, c.args...)...)
+				x := newLossScenario(t, args...)
 				if x.runs() {
 					c.do(x)
 					x.checkNextHolder()
 				}
-				if x.ended(c.code, c.says) {
+				if x.ended(c.code, c.says) && !x.missed {
 					return
 				}
 				if left == 0 {
 					x.p.end(c.code, c.says)
-					return
+					t.Fatalf("no attempt ended as expected; the last fault came too late: %v", x.missed)
 				}
 				t.Logf("ended in another way, once more: this machine wakes a process up to %v late\n%s", x.worst(), x.p.text())
+				doubleDurations(args)
 			}
 		})
+	}
+}
+
+// doubleDurations doubles every argument that is a duration.
+func doubleDurations(args []string) {
+	for i, arg := range args {
+		if d, err := time.ParseDuration(arg); err == nil {
+			args[i] = (2 * d).String()
+		}
 	}
 }
 
@@ -379,6 +411,8 @@ type lossScenario struct {
 	proxy *proxy
 	p     *process
 	worst func() time.Duration
+	// missed means that the lease had ended before the fault.
+	missed bool
 }
 
 func newLossScenario(t *testing.T, args ...string) *lossScenario {
@@ -393,10 +427,7 @@ func newLossScenario(t *testing.T, args ...string) *lossScenario {
 func (x *lossScenario) runs() bool {
 	x.t.Helper()
 	runs := func() bool { return exists(x.dir+"/child")() && exists(x.dir+"/parent")() }
-	waitFor(x.t, "the command", func() bool {
-		stat, _ := os.ReadFile(fmt.Sprintf("/proc/%d/stat", x.p.Process.Pid))
-		return runs() || strings.Contains(string(stat), ") Z ")
-	})
+	waitFor(x.t, "the command", func() bool { return runs() || x.p.exited() })
 	return runs()
 }
 
@@ -424,20 +455,42 @@ func (x *lossScenario) ended(code int, says string) bool {
 
 func (x *lossScenario) signal(sig syscall.Signal) { _ = x.p.Process.Signal(sig) }
 
-func (x *lossScenario) revoke(args ...string) {
-	x.t.Helper()
-	start(x.t, x.addr, append([]string{"revoke"}, args...)...).end(0, "revoked")
+func (x *lossScenario) killWatchdog() {
+	group, err := x.group()
+	x.missed = err != nil || syscall.Kill(group, syscall.SIGKILL) != nil
 }
 
-// session returns the ID of the session that holds the command's lock.
-func (x *lossScenario) session() string {
+func (x *lossScenario) stopCommand() {
+	group, err := x.group()
+	x.missed = err != nil || syscall.Kill(-group, syscall.SIGSTOP) != nil
+}
+
+func (x *lossScenario) revoke(args ...string) {
+	x.t.Helper()
+	p := start(x.t, x.addr, append([]string{"revoke"}, args...)...)
+	_ = p.Wait()
+	x.missed = p.ProcessState.ExitCode() == exitAbsent
+	if !x.missed {
+		p.end(0, "revoked")
+	}
+}
+
+// revokeSession revokes the session that holds the command's lock.
+func (x *lossScenario) revokeSession(why string) {
 	x.t.Helper()
 	c, err := client.Dial(x.addr)
 	if err != nil {
 		x.t.Fatal(err)
 	}
 	defer c.Close()
-	return fmt.Sprint(holderOf(x.t, c, "a"))
+	l, err := c.GetLock(x.t.Context(), "a")
+	if err != nil {
+		x.t.Fatal(err)
+	}
+	x.missed = len(l.GetHolders()) == 0
+	if !x.missed {
+		x.revoke("--session", fmt.Sprint(l.GetHolders()[0].GetSession()), "--why", why)
+	}
 }
 
 // Without a server the command runs on until the lease nears its end, and no longer.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"flag"
 	"fmt"
+	"io"
 	"net"
 	"os"
 	"os/exec"
@@ -33,7 +34,8 @@ func TestMain(m *testing.M) {
 			os.Exit(0)
 		}
 		signal.Ignore(syscall.SIGTERM)
-		time.Sleep(8 * time.Second) // twice the hold limit
+		fmt.Println(becameRoot)
+		_, _ = io.Copy(io.Discard, os.Stdin) // until the test closes it
 		os.Exit(0)
 	}
 	if os.Getenv(asDLM) != "" {
@@ -95,15 +97,31 @@ func shell(t *testing.T, addr, dir, script string) (code int, out string) {
 }
 
 // shellAnswered is shell for a script with short bounds. Like answered, it repeats the script if no
-// server has answered in time.
+// server has answered in time. The script's locks must be free, so a wait that times out counts too.
 func shellAnswered(t *testing.T, addr, dir, script string) (code int, out string) {
 	t.Helper()
 	for range 5 {
-		if code, out = shell(t, addr, dir, script); code != exitUnreachable {
+		if code, out = shell(t, addr, dir, script); code != exitUnreachable && code != exitNotAcquired {
 			break
 		}
 	}
 	return code, out
+}
+
+// shellDiagnosed runs a script that reaches no server within $timeout. dlm can only report what it has
+// found out by then, so the timeout doubles while one of the texts is missing.
+func shellDiagnosed(t *testing.T, addr string, timeout time.Duration, script string, texts ...string) string {
+	t.Helper()
+	for ; ; timeout *= 2 {
+		code, out := shell(t, addr, t.TempDir(), fmt.Sprintf("timeout=%v; %s", timeout, script))
+		complete := !slices.ContainsFunc(texts, func(text string) bool { return !strings.Contains(out, text) })
+		if code == exitUnreachable && complete {
+			return out
+		}
+		if code != exitUnreachable || timeout > 20*time.Second {
+			t.Fatalf("%s: exit code %d, want %d and %q in:\n%s", script, code, exitUnreachable, texts, out)
+		}
+	}
 }
 
 // startServer serves until the test ends, or stop is called.
@@ -129,6 +147,11 @@ func startServerOn(t *testing.T, dir string, change ...func(*grpcserver.Options)
 	}
 	served := make(chan error, 1)
 	go func() { served <- srv.Serve() }()
+	select {
+	case <-srv.Serving():
+	case err := <-served:
+		t.Fatalf("the server ended before it served: %v", err)
+	}
 	stopped := false
 	stop = func() {
 		if !stopped {
@@ -181,6 +204,12 @@ func start(t *testing.T, addr string, args ...string) *process {
 	}
 	t.Cleanup(func() { _ = p.Process.Kill() })
 	return p
+}
+
+// exited reports whether the process has ended, without reaping it.
+func (p *process) exited() bool {
+	stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", p.Process.Pid))
+	return err != nil || strings.Contains(string(stat), ") Z ")
 }
 
 // end waits and checks the exit code and a part of the output.

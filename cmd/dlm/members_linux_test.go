@@ -154,15 +154,14 @@ func TestReportWithoutQuorum(t *testing.T) {
 	}
 	stopB()
 	stopC()
-	code, out := shell(t, a, t.TempDir(), "dlm status --connect-timeout 1500ms")
-	if code != exitUnreachable || !strings.Contains(out, a+": the server is running but knows no leader") || strings.Contains(out, "members recover") {
-		t.Errorf("one of them alone: exit code %d:\n%s", code, out)
+	const timeout = 1500 * time.Millisecond
+	leaderless := a + ": the server is running but knows no leader"
+	out := shellDiagnosed(t, a, timeout, "dlm status --connect-timeout $timeout", leaderless)
+	if strings.Contains(out, "members recover") {
+		t.Errorf("one of them alone:\n%s", out)
 	}
 	for _, verb := range []string{"members", "status", "locks"} {
-		code, out := shell(t, all, t.TempDir(), "dlm "+verb+" --connect-timeout 1500ms")
-		if code != exitUnreachable || !strings.Contains(out, a+": the server is running but knows no leader") || !strings.Contains(out, b+": unreachable") || !strings.Contains(out, c+": unreachable") {
-			t.Errorf("%s: exit code %d:\n%s", verb, code, out)
-		}
+		shellDiagnosed(t, all, timeout, "dlm "+verb+" --connect-timeout $timeout", leaderless, b+": unreachable", c+": unreachable")
 	}
 }
 

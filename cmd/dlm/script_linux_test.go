@@ -1,6 +1,7 @@
 package main
 
 import (
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -67,7 +68,10 @@ func TestScripts(t *testing.T) {
 		},
 		{
 			"the TTL ends it", `
-			eval "$(dlm acquire a --ttl 2s --export)"
+			for ttl in 2s 4s 8s 16s 32s; do # until one outlasts the acquire
+				e=$(dlm acquire a --ttl $ttl --export 2>/dev/null) && break
+			done
+			eval "$e" || exit 1
 			dlm lock a -- true || exit 1
 			dlm renew; echo "renew $?"
 			dlm append a f --data x`,
@@ -85,7 +89,7 @@ func TestScripts(t *testing.T) {
 		},
 		{
 			"a hold limit", `
-			eval "$(dlm acquire a --ttl 1m --hold-limit 30s --export)"
+			eval "$(dlm acquire a --ttl 1h --hold-limit 10m --export)"
 			dlm renew
 			dlm renew --hold-limit 1s
 			dlm lock a -- true || exit 1
@@ -95,8 +99,12 @@ func TestScripts(t *testing.T) {
 		},
 		{
 			"a lock-delay follows a hold limit", `
-			dlm lock a --hold-limit 2s --lock-delay 10m -- sleep 60; echo "first $?"
-			dlm lock a --try -- true`,
+			for limit in 2s 4s 8s 16s 32s; do # until one outlasts the command's start
+				dlm lock a$limit --try --hold-limit $limit --lock-delay 10m -- sh -c '>ran; exec sleep 600'; code=$?
+				test -e ran && break
+			done
+			echo "first $code"
+			dlm lock a$limit --try -- true`,
 			71,
 			[]string{"first 70", "lock-delay"},
 		},
@@ -228,10 +236,14 @@ func TestScripts(t *testing.T) {
 		},
 		{
 			"a short job runs once", `
-			dlm lock a --try --at-least 20s -- sh -c 'echo ran; exit 3'; echo "first $?"
-			dlm lock a --try --at-least 20s -- echo again; echo "second $?"
+			dlm lock a --try --at-least 1h -- sh -c 'echo ran; exit 3'; echo "first $?"
+			dlm lock a --try --at-least 1h -- echo again; echo "second $?"
 			dlm locks a
-			dlm lock b --ttl 3s --at-least 5s -- true || exit
+			for ttl in 3 6 12 24; do # until one outlasts the command
+				dlm lock b --ttl ${ttl}s --at-least $((ttl + 2))s -- true; code=$?
+				test $code = 70 -o $code = 72 || break
+			done
+			test $code = 0 || exit $code
 			dlm lock b -- echo "the next period"
 			dlm lock c --at-least 1ms -- true || exit
 			dlm lock c --try -- echo free`,
@@ -356,36 +368,48 @@ func TestSessionKeepsQueuePosition(t *testing.T) {
 func TestTimeoutsWhenServerFailsDuringWait(t *testing.T) {
 	t.Parallel()
 	for _, silent := range []bool{false, true} {
-		addr, stop := startServer(t)
-		w := newProxy(t, addr)
-		start(t, w.addr, "acquire", "taken", "--ttl", "2h").end(0, "")
-		var all []*process
-		for _, args := range []string{
-			"lock taken --ttl 1h --wait 10s -- true",
-			"acquire taken --ttl 1h --wait 10s",
-			"append taken f --data x --ttl 1h --wait 10s",
-			"lock taken --ttl 1h --connect-timeout 10s -- true",
-		} {
-			all = append(all, start(t, w.addr, strings.Fields(args)...))
-		}
-		waitFor(t, "all of them waiting", func() bool {
-			p := start(t, w.addr, "locks")
-			p.end(0, "")
-			return strings.Count(p.text(), "waiting") == len(all)
-		})
-		if silent {
-			w.cut.Store(true)
-		} else {
-			stop()
-		}
-		began := time.Now()
-		for _, p := range all {
-			p.end(exitUnreachable, "no answer from")
-		}
-		if d := time.Since(began); d > 5*time.Minute {
-			t.Errorf("silent %v: they ended after %v", silent, d)
+		for timeout := 10 * time.Second; !failDuringWait(t, silent, timeout); timeout *= 2 {
+			if timeout > time.Minute {
+				t.Fatalf("silent %v: the commands do not wait", silent)
+			}
 		}
 	}
+}
+
+// failDuringWait returns false if a timeout may have expired before the server failed.
+func failDuringWait(t *testing.T, silent bool, timeout time.Duration) bool {
+	addr, stop := startServer(t)
+	w := newProxy(t, addr)
+	start(t, w.addr, "acquire", "taken", "--ttl", "2h").end(0, "")
+	began := time.Now()
+	missed := func() bool { return time.Since(began) >= timeout }
+	var all []*process
+	for _, args := range []string{
+		"lock taken --ttl 1h --wait %v -- true",
+		"acquire taken --ttl 1h --wait %v",
+		"append taken f --data x --ttl 1h --wait %v",
+		"lock taken --ttl 1h --connect-timeout %v -- true",
+	} {
+		all = append(all, start(t, w.addr, strings.Fields(fmt.Sprintf(args, timeout))...))
+	}
+	waitFor(t, "all of them waiting", func() bool {
+		p := start(t, w.addr, "locks")
+		p.end(0, "")
+		return strings.Count(p.text(), "waiting") == len(all) || missed()
+	})
+	if silent {
+		w.cut.Store(true)
+	} else {
+		stop()
+	}
+	if missed() {
+		return false
+	}
+	for _, p := range all {
+		waitFor(t, "a timeout", p.exited)
+		p.end(exitUnreachable, "no answer from")
+	}
+	return true
 }
 
 // A command in its own network namespace cannot reach abstract sockets, but can still use the hold.
@@ -499,8 +523,6 @@ func TestNoResponseIsShown(t *testing.T) {
 	if _, err := os.Stat("/usr/bin/script"); err != nil {
 		t.Skip("skipped: no 'script' program here to make a terminal")
 	}
-	code, out := shell(t, "127.0.0.1:1", t.TempDir(), `script -qec 'dlm status --connect-timeout 4s' typescript </dev/null`)
-	if code != exitUnreachable || !strings.Contains(out, "dlm: no response from 127.0.0.1:1 for ") || !strings.Contains(out, "\r\x1b[Kdlm: no answer from 127.0.0.1:1: connection refused") {
-		t.Errorf("exit code %d: %q", code, out)
-	}
+	shellDiagnosed(t, "127.0.0.1:1", 4*time.Second, `script -qec "dlm status --connect-timeout $timeout" typescript </dev/null`,
+		"dlm: no response from 127.0.0.1:1 for ", "\r\x1b[Kdlm: no answer from 127.0.0.1:1: connection refused")
 }

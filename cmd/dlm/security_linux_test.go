@@ -57,7 +57,7 @@ dlm certs ca --dir other; dlm certs issue alice --dir other`
 		{"a client", as("bob") + `dlm acquire web/1 --ttl 5m --export >bob.sh`, 0, ""},
 		{"who it is", as("alice") + "dlm locks", 0, "bob: "},
 		{"the first rights", "printf '@web = bob\n@web acquire,append web/*\nalice operate\n' >rights\n" + as("alice") + "dlm rights set rights", exitUsage, "These clients have sessions: bob"},
-		{"are not there", as("carol") + "dlm acquire db --ttl 1s --value x && dlm rights", 0, "no permissions are set"},
+		{"are not there", as("carol") + "dlm lock db --value x -- true && dlm rights", 0, "no permissions are set"},
 		{"an empty file", as("alice") + "dlm rights set /dev/null", exitUsage, "may still do everything"},
 		{"by one who would be shut out", as("carol") + "dlm rights set rights --yes", exitRefused, `remove your operate permission as "carol"`},
 		{"confirmed", as("alice") + "dlm rights set rights --yes && dlm rights", 0, "# version 1"},

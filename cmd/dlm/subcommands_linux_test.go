@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 )
 
 // Each row is one command line, on the same server one after the other.
@@ -161,8 +162,6 @@ func TestUsage(t *testing.T) {
 		{"status --server foo:1,bar", 2, `"bar"`},
 		{"status --server http://127.0.0.1:50051", 2, "without http://: 127.0.0.1:50051"},
 		{"lock a --server 127.0.0.1:99999 -- true", 2, "invalid port"},
-		{"status --server 127.0.0.1:2,127.0.0.1:1 --connect-timeout 2s", 72, ":\n  127.0.0.1:1: connection refused\n  127.0.0.1:2: connection refused\nIs the"},
-		{"status --server 127.0.0.1:1 --connect-timeout 2s", 72, "dlm: no answer from 127.0.0.1:1: connection refused\nIs the server running?"},
 		{"lock a --server 127.0.0.1:1 --connect-timeout 2s -- true", 72, "127.0.0.1:1"},
 		{"acquire a --server 127.0.0.1:1 --connect-timeout 2s", 72, "127.0.0.1:1"},
 		{"revoke a --server 127.0.0.1:1 --connect-timeout 2s", 72, "127.0.0.1:1"},
@@ -173,9 +172,21 @@ func TestUsage(t *testing.T) {
 		}
 		p := start(t, "127.0.0.1:1", args...)
 		p.end(c.code, c.says)
-		if out := p.out.String(); strings.Contains(out, "engine:") || strings.Contains(out, "client:") || strings.Contains(out, "rpc error") {
-			t.Errorf("dlm %s speaks of its insides:\n%s", c.args, out)
-		}
+		wantNoInternals(t, c.args, p.text())
+	}
+	for servers, says := range map[string]string{
+		"127.0.0.1:2,127.0.0.1:1": ":\n  127.0.0.1:1: connection refused\n  127.0.0.1:2: connection refused\nIs the",
+		"127.0.0.1:1":             "dlm: no answer from 127.0.0.1:1: connection refused\nIs the server running?",
+	} {
+		args := "status --connect-timeout $timeout --server " + servers
+		wantNoInternals(t, args, shellDiagnosed(t, "127.0.0.1:1", 2*time.Second, "dlm "+args, says))
+	}
+}
+
+func wantNoInternals(t *testing.T, args, out string) {
+	t.Helper()
+	if strings.Contains(out, "engine:") || strings.Contains(out, "client:") || strings.Contains(out, "rpc error") {
+		t.Errorf("dlm %s speaks of its insides:\n%s", args, out)
 	}
 }
 
@@ -186,7 +197,7 @@ func TestHTTPServerIsRecognized(t *testing.T) {
 	defer web.Close()
 	addr := web.Listener.Addr().String()
 	for _, args := range []string{"status", "lock a -- true"} {
-		start(t, addr, append([]string{"--connect-timeout", "3s"}, strings.Fields(args)...)...).end(exitUnreachable, "an HTTP server, not a lock server, answers at "+addr)
+		shellDiagnosed(t, addr, 3*time.Second, "dlm --connect-timeout $timeout "+args, "an HTTP server, not a lock server, answers at "+addr)
 	}
 }
 

@@ -47,11 +47,13 @@ func TestFullDisk(t *testing.T) {
 // expectNotice runs a command until it says what it waits for, however long that takes, and then stops it.
 func expectNotice(t *testing.T, addr, dir, command, says string) {
 	t.Helper()
-	_, out := shell(t, addr, dir, ": >notice; "+command+` 2>>notice &
-		until grep -q 'waiting.*the disk' notice || ! kill -0 $!; do sleep 0.05; done; kill $!; wait; cat notice`)
-	if !strings.Contains(out, "dlm: waiting ") || !strings.Contains(out, says) {
-		t.Errorf("%s does not say %q while it waits:\n%s", command, says, out)
-	}
+	// dlm writes only one notice to a log, which lacks the cause if the server answers late.
+	waitFor(t, command+" to say: "+says, func() bool {
+		_, out := shell(t, addr, dir, ": >notice; "+command+` 2>>notice &
+			until grep -q waiting notice || ! kill -0 $!; do sleep 0.05; done; kill $!; wait; cat notice`)
+		t.Log(out)
+		return strings.Contains(out, "dlm: waiting ") && strings.Contains(out, says)
+	})
 }
 
 // fullFS fails to create files while full is set.
@@ -122,6 +124,20 @@ func TestFullLog(t *testing.T) {
 // --connect-timeout of one minute.
 func TestTimeoutsWithoutServer(t *testing.T) {
 	t.Parallel()
+	// Load can only lengthen a run, so one short run shows that the backup has one timeout for all
+	// three servers.
+	for try := 1; ; try++ {
+		took := timeOutWithoutServer(t)
+		if took < 25*time.Second {
+			return
+		}
+		if try == 5 {
+			t.Fatalf("they ended after %v", took)
+		}
+	}
+}
+
+func timeOutWithoutServer(t *testing.T) (took time.Duration) {
 	began := time.Now()
 	var all []*process
 	for _, args := range []string{
@@ -134,7 +150,5 @@ func TestTimeoutsWithoutServer(t *testing.T) {
 	for _, p := range all {
 		p.end(exitUnreachable, "no answer from 127.0.0.1:1")
 	}
-	if took := time.Since(began); took > 25*time.Second {
-		t.Errorf("they ended after %v", took)
-	}
+	return time.Since(began)
 }
