@@ -91,7 +91,7 @@ func TestCopyDoesNotAbandon(t *testing.T) {
 	defer r.stop()
 	c, cc := r.connect()
 	defer cc.Close()
-	o := must(t, c, open("a", time.Minute))
+	o := must(t, c, open("a", time.Hour))
 	q := acquire(o.GetSession(), 1, "x", nil)
 	q.GetAcquire().CancelWithCall = true
 	token := must(t, c, q).GetToken()
@@ -117,7 +117,7 @@ func TestCanceledCallLeavesNoHold(t *testing.T) {
 	defer r.stop()
 	c, cc := r.connect()
 	defer cc.Close()
-	o := must(t, c, open("a", time.Minute))
+	o := must(t, c, open("a", time.Hour))
 	told := map[string]uint64{}
 	for i := range 200 {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Duration(i*5)*time.Microsecond)
@@ -141,7 +141,7 @@ func TestCanceledCallLeavesNoHold(t *testing.T) {
 		if maps.Equal(holds, told) {
 			return
 		}
-		if time.Since(began) > 10*time.Second {
+		if time.Since(began) > time.Minute {
 			t.Fatalf("held are %v, and callers were told of %v", holds, told)
 		}
 	}

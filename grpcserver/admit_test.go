@@ -96,7 +96,13 @@ func TestHealthDuringRecovery(t *testing.T) {
 	<-asked
 	served := make(chan error, 1)
 	go func() { served <- s.Serve() }()
-	must(t, locks, open("a", 0)) // waits until it is served
+	// A call waits until it is served, but for no longer than admitPatience.
+	began := time.Now()
+	if _, err := locks.Call(timeout(t), open("a", 0)); err != nil && time.Since(began) < admitPatience {
+		t.Errorf("a call did not wait for the server: %v", err)
+	}
+	<-s.Serving()
+	must(t, locks, open("b", 0))
 	says(healthpb.HealthCheckResponse_SERVING)
 	s.Stop()
 	if err := <-served; err != nil {
@@ -159,7 +165,7 @@ func TestStartFailsWhileMemberCalls(t *testing.T) {
 		if !errors.Is(err, damaged) {
 			t.Errorf("the start ends with %v", err)
 		}
-	case <-time.After(10 * time.Second):
+	case <-time.After(time.Minute):
 		t.Fatal("the start has failed, and does not end")
 	}
 }

@@ -44,6 +44,7 @@ func TestWallClocksADayApart(t *testing.T) {
 			time.Sleep(10 * time.Millisecond)
 		}
 	}
+	began := time.Now() // before the request from which the first lease counts
 	s, err := c.OpenSession(ctx, client.WithTTL(30*time.Second))
 	if err != nil {
 		t.Fatal(err)
@@ -52,7 +53,7 @@ func TestWallClocksADayApart(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	last, began := held.Token(), time.Now()
+	last := held.Token()
 	first, _ := s.LeaseEnd()
 	for range 2 {
 		for _, m := range all {

@@ -108,9 +108,8 @@ func TestCorruptMemberRejoins(t *testing.T) {
 func TestAskReady(t *testing.T) {
 	t.Parallel()
 	ctx := timeout(t)
-	all := startGroup(ctx, t)
+	all, _ := startStableGroup(ctx, t)
 	follower := all[2]
-	follower.waitUntilReady(ctx)
 	ask := func() (bool, string) {
 		c, err := net.Dial("tcp", follower.address)
 		if err != nil {

@@ -22,11 +22,8 @@ import (
 // the follower keeps it.
 func TestTokenIsNotForwarded(t *testing.T) {
 	var far atomic.Bool
-	all := startGroup(timeout(t), t, func(o *Options) { o.near = func(c net.Conn) bool { return listener.OneMachine(c) && !far.Load() } })
+	all, _ := startStableGroup(timeout(t), t, func(o *Options) { o.near = func(c net.Conn) bool { return listener.OneMachine(c) && !far.Load() } })
 	leader, follower := all[0], all[1]
-	if v := follower.server().router.View(); v.Leads {
-		leader, follower = follower, leader
-	}
 	leader.giveRights()
 	const token = "dlm_somebodys"
 	withToken := func() error {

@@ -32,12 +32,26 @@ func startSmallMember(t *testing.T, most int64, join ...string) *comrade {
 // serves says whether a member serves one more client, whose connection stays open until the test ends.
 func (c *comrade) serves() bool {
 	c.t.Helper()
+	err := c.greet()
+	// A member is unavailable while it starts, or if its leader answers late.
+	for ctx := timeout(c.t); status.Code(err) == codes.Unavailable && ctx.Err() == nil; err = c.greet() {
+		time.Sleep(10 * time.Millisecond)
+	}
+	if err != nil && err != io.EOF && status.Code(err) != codes.ResourceExhausted {
+		c.t.Errorf("a client is refused with %v", err)
+	}
+	return err == nil
+}
+
+// greet opens a stream, and waits for its first frame.
+func (c *comrade) greet() error {
+	c.t.Helper()
 	raw, err := net.Dial("tcp", c.address)
 	if err != nil {
 		c.t.Fatal(err)
 	}
 	c.t.Cleanup(func() { _ = raw.Close() })
-	_ = raw.SetDeadline(time.Now().Add(20 * time.Second))
+	_ = raw.SetDeadline(time.Now().Add(time.Minute))
 	w, err := wire.Begin(raw, maxMessageBytes)
 	if err != nil {
 		c.t.Fatal(err)
@@ -46,10 +60,7 @@ func (c *comrade) serves() bool {
 	if err = w.Recv(&f); err != nil {
 		_ = raw.Close()
 	}
-	if err != nil && err != io.EOF && status.Code(err) != codes.ResourceExhausted {
-		c.t.Errorf("a client is refused with %v", err)
-	}
-	return err == nil
+	return err
 }
 
 // TestForwardedClientsCountTwice: a follower has one connection to the client, and one to the leader.

@@ -66,7 +66,7 @@ func dialAll(t *testing.T, all ...*comrade) *client.Client {
 func TestOperateCluster(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
-	all := startGroup(ctx, t)
+	all, resume := startStableGroup(ctx, t)
 	byAddress := map[string]*comrade{}
 	for _, m := range all {
 		byAddress[m.address] = m
@@ -109,6 +109,7 @@ func TestOperateCluster(t *testing.T) {
 			t.Fatalf("%v leads, wanted %x", now, to)
 		}
 	}
+	resume()
 	if err := c.RemoveMember(ctx, 77, "test"); !errors.Is(err, client.ErrNotFound) {
 		t.Errorf("a stranger: %v", err)
 	}
@@ -246,7 +247,7 @@ func TestUnreachableMember(t *testing.T) {
 func TestEventsAreCountedOnce(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
-	all := startGroup(ctx, t)
+	all, _ := startStableGroup(ctx, t)
 	s, err := dialAll(t, all...).OpenSession(ctx)
 	if err != nil {
 		t.Fatal(err)

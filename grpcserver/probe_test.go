@@ -12,11 +12,8 @@ import (
 
 // A follower answers a probe itself, and forwards everything else. The leader serves either.
 func TestProbe(t *testing.T) {
-	all := startGroup(timeout(t), t, func(*Options) {})
+	all, _ := startStableGroup(timeout(t), t)
 	leader, follower := all[0], all[1]
-	if follower.server().router.View().Leads {
-		leader, follower = follower, leader
-	}
 	open := func(address string, o wire.Opening) (*wire.Conn, *dlmv1.Hello, error) {
 		raw, err := net.Dial("tcp", address)
 		if err != nil {
@@ -63,7 +60,7 @@ func TestStandby(t *testing.T) {
 
 func testStandby(t *testing.T, withToken bool) {
 	ctx := timeout(t)
-	all := startGroup(ctx, t, func(*Options) {})
+	all, resume := startStableGroup(ctx, t)
 	var token string
 	if withToken {
 		token = all[0].giveRights()
@@ -73,13 +70,8 @@ func testStandby(t *testing.T, withToken bool) {
 			}
 		}
 	}
-	var leader int
 	hellos := make(chan *dlmv1.Hello, len(all))
-	for i, m := range all {
-		if m.server().router.View().Leads {
-			leader = i
-			continue
-		}
+	for _, m := range all[1:] {
 		raw, err := net.Dial("tcp", m.address)
 		if err != nil {
 			t.Fatal(err)
@@ -104,7 +96,8 @@ func testStandby(t *testing.T, withToken bool) {
 			}
 		}()
 	}
-	all[leader].server().Kill()
+	resume()
+	all[0].server().Kill()
 	select {
 	case h := <-hellos:
 		if h.GetFollower() || h.GetTerm() == 0 {

@@ -141,7 +141,8 @@ func TestRecipeSurvivesFailover(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 			defer cancel()
-			members, frozen := startGroup(ctx, t), new(atomic.Bool)
+			members, resume := startStableGroup(ctx, t)
+			frozen := new(atomic.Bool)
 			c := recipeChannel(t, members, frozen)
 			holder, once := openRecipe(ctx, c, "a"), openRecipe(ctx, c, "b")
 			quitter, waiter := openRecipe(ctx, c, "c"), openRecipe(ctx, c, "d")
@@ -168,6 +169,7 @@ func TestRecipeSurvivesFailover(t *testing.T) {
 			go func() { granted <- waiter.call(ctx, lockCall("l")) }()
 			queued(3)
 
+			resume()
 			fail(members[0], frozen)
 			for _, q := range []*dlmv1.Request{keepAliveCall(), unlockCall("l", first)} {
 				if a := holder.call(ctx, q); a == nil || a.GetReason() != dlmv1.Reason_REASON_OK {

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"dlm/test/kit/rig"
 	"dlm/wal/osfs"
 )
 
@@ -36,8 +37,10 @@ func TestRecoverMember(t *testing.T) {
 	if _, err := RecoverMember(survivor.o.Dir, Recovery{Now: true}); !errors.Is(err, osfs.ErrLocked) {
 		t.Fatalf("while the server runs: %v", err)
 	}
-	for survivor.server().loop.appliedIndex() < all[0].server().loop.appliedIndex() {
-		time.Sleep(time.Millisecond)
+	for _, m := range all {
+		for survivor.server().loop.appliedIndex() < m.server().loop.appliedIndex() {
+			time.Sleep(time.Millisecond)
+		}
 	}
 	// A server that stops in order leaves a snapshot. What it had in its log before is what a machine has whose power failed.
 	unstopped := filepath.Join(t.TempDir(), "data")
@@ -57,7 +60,7 @@ func TestRecoverMember(t *testing.T) {
 		t.Errorf("after a power cut: %d bytes, %v", len(got), err)
 	}
 	one.stop()
-	const quiet = 1500 * time.Millisecond
+	const quiet = time.Hour
 	r, err := RecoverMember(survivor.o.Dir, Recovery{Wait: quiet})
 	if err != nil {
 		t.Fatal(err)
@@ -75,23 +78,34 @@ func TestRecoverMember(t *testing.T) {
 		t.Errorf("of a cluster that goes on by itself: %v", err)
 	}
 
-	began := time.Now()
-	next := startMemberOn(t, r.Dir)
+	l, err := rig.Listen()
+	check(t, err)
+	clock := newTestClock()
+	next := newMember(t, r.Dir, l)
+	next.o.Clock = clock.now
+	next.run(l)
+	<-next.started
 	c := dialAll(t, next)
 	got, err := c.ReadFile(ctx, "journal.log")
 	if err != nil || string(got) != want {
 		t.Errorf("%d bytes, %v", len(got), err)
 	}
-	short, giveUp := context.WithTimeout(ctx, quiet/3)
-	defer giveUp()
-	if _, err := c.OpenSession(short); err == nil || !strings.Contains(err.Error(), "grants no locks for another") {
-		t.Errorf("at once: %v", err)
+	const reason, rest = "grants no locks for another", 5 * time.Minute
+	for _, step := range []time.Duration{quiet - rest, rest} {
+		err := errorSaying(t, 500*time.Millisecond, reason, func(ctx context.Context) error {
+			_, err := c.OpenSession(ctx)
+			return err
+		})
+		if err == nil || !strings.Contains(err.Error(), reason) {
+			t.Errorf("after %v: %v", clock.now(), err)
+		}
+		clock.advance(step)
 	}
 	if s, err = c.OpenSession(ctx); err != nil {
 		t.Fatal(err)
 	}
-	if lock, err = s.Lock(ctx, "journal"); err != nil || lock.Token() < r.FirstToken || time.Since(began) < quiet {
-		t.Errorf("%v after %v, %v", lock, time.Since(began), err)
+	if lock, err = s.Lock(ctx, "journal"); err != nil || lock.Token() < r.FirstToken {
+		t.Errorf("%v, %v", lock, err)
 	}
 }
 

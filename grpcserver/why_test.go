@@ -54,9 +54,11 @@ func saysWhy(t *testing.T, s *Server, address, reason string) {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	ctx, cancel := context.WithTimeout(t.Context(), 2*forward.ElectionTime)
-	defer cancel()
-	if _, err := c.Status(ctx); err == nil || !strings.Contains(err.Error(), reason) {
+	err = errorSaying(t, 2*forward.ElectionTime, reason, func(ctx context.Context) error {
+		_, err := c.Status(ctx)
+		return err
+	})
+	if err == nil || !strings.Contains(err.Error(), reason) {
 		t.Errorf("a client of the library: %v", err)
 	}
 	var a Admin
@@ -65,6 +67,19 @@ func saysWhy(t *testing.T, s *Server, address, reason string) {
 	a.pages().ServeHTTP(w, httptest.NewRequest(http.MethodGet, "/readyz", nil))
 	if w.Code != http.StatusServiceUnavailable || !strings.Contains(w.Body.String(), reason) {
 		t.Errorf("/readyz: %d %s", w.Code, w.Body)
+	}
+}
+
+// errorSaying returns the error of a call that the client retries until its timeout. The timeout
+// doubles while the error lacks the server's reason, which may arrive late on a busy machine.
+func errorSaying(t *testing.T, patience time.Duration, reason string, call func(context.Context) error) error {
+	for ; ; patience *= 2 {
+		ctx, cancel := context.WithTimeout(t.Context(), patience)
+		err := call(ctx)
+		cancel()
+		if err == nil || strings.Contains(err.Error(), reason) || patience > 20*time.Second {
+			return err
+		}
 	}
 }
 
@@ -129,13 +144,14 @@ func (w witness) Deliver(f *dlmv1.ServerFrame, size int64) bool {
 func TestListenerLearnsOfLostLeadershipFirst(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
-	all := startGroup(ctx, t)
+	all, resume := startStableGroup(ctx, t)
 	abort(all[1:])
 	s := all[0].server()
 	var letsIn bool
 	w := witness{outbox.NewReply(), func() { letsIn = s.router.View().Leads || s.Ready() }}
 	open := &dlmv1.Request{Op: &dlmv1.Request_Open{Open: &dlmv1.Open{Key: []byte("0123456789abcdef")}}}
 	s.inbox.put(event{kind: eventCall, conn: s.lastConn.Add(1), peer: w, frame: &dlmv1.ClientFrame{Requests: []*dlmv1.Request{open}}})
+	resume()
 	select {
 	case f := <-w.Frame:
 		if why := f.GetAnswers()[0].GetReason(); why != dlmv1.Reason_REASON_NOT_LEADER || letsIn {

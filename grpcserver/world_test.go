@@ -59,6 +59,12 @@ func startOn(t *testing.T, o Options, l net.Listener, dial func(context.Context,
 	}
 	r := &running{Server: s, t: t, dial: dial, served: make(chan error, 1)}
 	go func() { r.served <- s.Serve() }()
+	// A server that is still starting refuses a call after admitPatience.
+	select {
+	case <-s.Serving():
+	case err := <-r.served:
+		t.Fatalf("the server ended before it served: %v", err)
+	}
 	return r
 }
 
