@@ -36,6 +36,11 @@ func serveOn(t *testing.T, l net.Listener, o grpcserver.Options) (stop func()) {
 	}
 	served := make(chan error, 1)
 	go func() { served <- srv.Serve() }()
+	select {
+	case <-srv.Serving():
+	case err := <-served:
+		t.Fatalf("the server ended before it served: %v", err)
+	}
 	stop = sync.OnceFunc(func() {
 		srv.Stop()
 		if err := <-served; err != nil {

@@ -104,8 +104,9 @@ func TestUpgradeTwice(t *testing.T) {
 }
 
 // While a downgrade's outcome is unknown, the lock must not count as exclusive.
-func TestDowngradeWithoutAnAnswer(t *testing.T) {
-	f := newFakeCluster(t)
+func TestDowngradeWithoutAnAnswer(t *testing.T) { bubble(t, testDowngradeWithoutAnAnswer) }
+
+func testDowngradeWithoutAnAnswer(t *testing.T, f *fakeCluster) {
 	c := f.client()
 	defer c.Close()
 	s := open(t, c)

@@ -123,12 +123,13 @@ func TestAddr(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	l := lock(t, session(t, c, client.WithTTL(time.Second)), "l")
+	l := lock(t, session(t, c, client.WithTTL(time.Hour)), "l")
 	s.Crash()
 	s.Restart()
 	if ok, _, err := c.CheckToken(t.Context(), "l", l.Token()); err != nil || !ok {
 		t.Errorf("after the restart the token is current: %v, %v", ok, err)
 	}
+	l = shortLease(t, c)
 	s.Expire(l.Session())
 	if !errors.Is(l.Err(), client.ErrExpired) {
 		t.Errorf("the lock's error is %v", l.Err())
@@ -140,5 +141,23 @@ func TestAddr(t *testing.T) {
 	defer r.Body.Close()
 	if r.StatusCode != http.StatusOK {
 		t.Errorf("over HTTP: %v", r.Status)
+	}
+}
+
+// shortLease returns a lock with a short TTL. The TTL doubles if the session expires before the grant.
+func shortLease(t *testing.T, c *client.Client) *client.Lock {
+	t.Helper()
+	for ttl := time.Second; ; ttl *= 2 {
+		var l *client.Lock
+		s, err := c.OpenSession(t.Context(), client.WithTTL(ttl))
+		if err == nil {
+			l, err = s.Lock(t.Context(), "short")
+		}
+		if err == nil {
+			return l
+		}
+		if !errors.Is(err, client.ErrExpired) || ttl > time.Minute {
+			t.Fatal(err)
+		}
 	}
 }

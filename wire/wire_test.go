@@ -14,6 +14,7 @@ import (
 	"sync"
 	"testing"
 	"testing/iotest"
+	"testing/synctest"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -449,8 +450,11 @@ func TestCloseEndsAllCalls(t *testing.T) {
 }
 
 // TestLimitTime: a large message that stops in its midst does not keep its memory. A small one may take any time.
-func TestLimitTime(t *testing.T) {
-	raw, other := tcpPair(t)
+func TestLimitTime(t *testing.T) { synctest.Test(t, testLimitTime) }
+
+func testLimitTime(t *testing.T) {
+	raw, other := net.Pipe()
+	defer raw.Close()
 	c := New(raw, testMost)
 	const most = 500 * time.Millisecond
 	c.LimitTime(func(int64) time.Duration { return most })
