@@ -52,6 +52,16 @@ func quick(addr, workload string) Options {
 	return o
 }
 
+// longestRun bounds the runs that are repeated with twice the duration.
+const longestRun = 10 * time.Second
+
+// starved reports whether a run was over before its workers had done anything to measure.
+func starved(r Report) bool {
+	return slices.ContainsFunc(r.Runs, func(run Run) bool {
+		return run.Operations == 0 || r.Options.Workload == "handoff" && run.OwnerChanges == 0
+	})
+}
+
 func TestWorkloads(t *testing.T) {
 	addr, admin := serve(t)
 	for _, kind := range Workloads() {
@@ -60,6 +70,11 @@ func TestWorkloads(t *testing.T) {
 			o.Admin, o.Sessions = admin, 3
 			told := 0
 			r, err := Load(t.Context(), o, func(Run) { told++ })
+			for err == nil && !kind.idle && starved(r) && o.Duration < longestRun {
+				o.Duration *= 2
+				told = 0
+				r, err = Load(t.Context(), o, func(Run) { told++ })
+			}
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -209,7 +224,15 @@ func TestTurns(t *testing.T) {
 		servers[i].Warmup, servers[i].Duration = time.Millisecond, 30*time.Millisecond
 	}
 	var turns []int
-	reports, err := Turns(t.Context(), servers, func(server int, _ Run) { turns = append(turns, server) })
+	note := func(server int, _ Run) { turns = append(turns, server) }
+	reports, err := Turns(t.Context(), servers, note)
+	for err == nil && slices.ContainsFunc(reports, starved) && servers[0].Duration < longestRun {
+		for i := range servers {
+			servers[i].Duration *= 2
+		}
+		turns = nil
+		reports, err = Turns(t.Context(), servers, note)
+	}
 	if err != nil {
 		t.Fatal(err)
 	}

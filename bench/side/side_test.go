@@ -68,7 +68,7 @@ func TestOurs(t *testing.T) {
 			}
 			t.Run(peer.Name+" "+w.Name, func(t *testing.T) {
 				w.Use.Workers = min(w.Use.Workers, 64)
-				run, err := Once(t.Context(), server, peer, w, loadgen.Job{Duration: 200 * time.Millisecond}, w.Name)
+				run, err := shortRun(t, server, peer, w)
 				if err != nil || len(run.Errors) > 0 || run.Operations == 0 {
 					t.Errorf("%+v, %v", run, err)
 				}
@@ -79,6 +79,18 @@ func TestOurs(t *testing.T) {
 					t.Errorf("%v owner changes", run.OwnerChanges)
 				}
 			})
+		}
+	}
+}
+
+// shortRun runs a workload briefly. The duration doubles if it ends before there is anything to measure.
+func shortRun(t *testing.T, server *Running, peer Peer, w Workload) (loadgen.Run, error) {
+	for d := 200 * time.Millisecond; ; d *= 2 {
+		run, err := Once(t.Context(), server, peer, w, loadgen.Job{Duration: d}, w.Name)
+		failed := err != nil || len(run.Errors) > 0
+		starved := run.Operations == 0 || w.Use.Apart && run.OwnerChanges == 0
+		if failed || !starved || d > 10*time.Second {
+			return run, err
 		}
 	}
 }
