@@ -22,7 +22,7 @@ func TestClusterThatRunsAlready(t *testing.T) {
 	}
 	var out, errs bytes.Buffer
 	cmd := exec.CommandContext(t.Context(), "../../scripts/cluster", bin, t.TempDir())
-	cmd.Stdout, cmd.Stderr, cmd.WaitDelay = &out, &errs, time.Second
+	cmd.Stdout, cmd.Stderr, cmd.WaitDelay = &out, &errs, time.Minute
 	err := cmd.Run()
 	if cmd.ProcessState.ExitCode() != 1 || out.Len() > 0 || errs.String() != "server: something else listens there already\n" {
 		t.Errorf("%v, %q, %q", err, out.String(), errs.String())

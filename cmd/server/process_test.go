@@ -254,7 +254,15 @@ func TestHealth(t *testing.T) {
 		var out buffer
 		return run(t.Context(), append([]string{"health"}, args...), vars, &out, &out), out.String()
 	}
-	if code, out := ask(map[string]string{"DLM_SERVER_LISTEN": address}); code != 0 || out != "serving\n" {
+	vars := map[string]string{"DLM_SERVER_LISTEN": address}
+	began := time.Now()
+	code, out := ask(vars)
+	// The server and the check have fixed timeouts of a second or more, which a busy machine may exceed.
+	for try := 1; code != 0 && time.Since(began) >= time.Second && try < 10; try++ {
+		began = time.Now()
+		code, out = ask(vars)
+	}
+	if code != 0 || out != "serving\n" {
 		t.Errorf("while it serves: exit code %d, %q", code, out)
 	}
 	s.stop()

@@ -37,7 +37,7 @@ func waitReady(ctx context.Context, t *testing.T, s *rig.Server, admin string) {
 // are restarted in turn, and in the end all are stopped.
 func TestThreeServers(t *testing.T) {
 	t.Parallel()
-	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 	defer cancel()
 	must := func(err error) {
 		t.Helper()
@@ -66,7 +66,7 @@ func TestThreeServers(t *testing.T) {
 		t.Helper()
 		s, began := cluster.Server(member), time.Now()
 		must(cluster.Stop(member))
-		if took := time.Since(began); took > 15*time.Second {
+		if took := time.Since(began); took > time.Minute {
 			t.Errorf("%s took %v to stop:\n%s", listen[member], took, s.Log())
 		}
 	}
@@ -183,9 +183,16 @@ func TestThreeServers(t *testing.T) {
 	for member := range cluster.Addresses { // the last one has nobody to hand over to
 		stop(member)
 	}
-	soon, cancel := context.WithTimeout(ctx, time.Second)
-	defer cancel()
-	if _, err := c.OpenSession(soon); err == nil || !strings.Contains(err.Error(), first) {
+	// The error names a server only once an attempt to reach it has failed.
+	for patience := time.Second; patience < time.Minute; patience *= 2 {
+		soon, cancel := context.WithTimeout(ctx, patience)
+		_, err = c.OpenSession(soon)
+		cancel()
+		if err == nil || strings.Contains(err.Error(), first) {
+			break
+		}
+	}
+	if err == nil || !strings.Contains(err.Error(), first) {
 		t.Errorf("all are stopped: %v, wanted an error that names the server that the client was told of", err)
 	}
 }

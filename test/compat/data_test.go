@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/encoding/protojson"
@@ -165,7 +166,8 @@ func start(t *testing.T, dirs ...string) *server {
 			leader = slices.IndexFunc(members, (*grpcserver.Server).Ready)
 		}
 	}
-	cc, err := grpc.NewClient("passthrough:///"+addresses[leader], grpc.WithTransportCredentials(insecure.NewCredentials()))
+	cc, err := grpc.NewClient("passthrough:///"+addresses[leader], grpc.WithTransportCredentials(insecure.NewCredentials()),
+		grpc.WithUnaryInterceptor(outlastElections))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -182,6 +184,19 @@ func start(t *testing.T, dirs ...string) *server {
 		}
 	}
 	return &server{t: t, locks: dlmv1grpc.NewLocksClient(cc), stop: stop, members: len(dirs)}
+}
+
+// outlastElections repeats a call that no leader has decided. A busy machine can cause an election at
+// any time.
+func outlastElections(
+	ctx context.Context, method string, in, out any, cc *grpc.ClientConn, invoke grpc.UnaryInvoker, opts ...grpc.CallOption,
+) error {
+	for began := time.Now(); ; time.Sleep(20 * time.Millisecond) {
+		err := invoke(ctx, method, in, out, cc, opts...)
+		if status.Code(err) != codes.Unavailable || time.Since(began) > time.Minute {
+			return err
+		}
+	}
 }
 
 func (s *server) query(r *dlmv1.Read) *dlmv1.ReadAnswer {

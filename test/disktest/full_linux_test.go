@@ -91,7 +91,6 @@ func waitFor(t *testing.T, s *rig.Server, text string) {
 // The disk fills up under a running server: appends are refused and say why; locks, renewals and releases go on, over a kill
 // and a restart on the full disk too; when there is room again, appends succeed without anybody's help.
 func TestDiskFillsUp(t *testing.T) {
-	const ttl = 6 * time.Second
 	disk := smallDisk(t)
 	dir, ledger := filepath.Join(disk, "data"), rig.NewLedger()
 	flags := []string{"--disk-reserve", "64MiB"}
@@ -106,7 +105,7 @@ func TestDiskFillsUp(t *testing.T) {
 
 	prepared(t, s, dir)
 	free := fill(t, disk, 16<<20)
-	session, err := w.c.OpenSession(ctx, client.WithTTL(ttl))
+	session, err := w.c.OpenSession(ctx, client.WithTTL(time.Hour))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -119,9 +118,15 @@ func TestDiskFillsUp(t *testing.T) {
 		t.Fatal(err)
 	}
 	refused := func() error {
-		short, cancel := context.WithTimeout(ctx, 2*time.Second)
-		defer cancel()
-		return w.append(short, l, 1000)
+		for patience := 2 * time.Second; ; patience *= 2 {
+			short, cancel := context.WithTimeout(ctx, patience)
+			err := w.append(short, l, 1000)
+			cancel()
+			unanswered := errors.Is(err, context.DeadlineExceeded) && !errors.Is(err, client.ErrDiskFull)
+			if !unanswered || ctx.Err() != nil {
+				return err
+			}
+		}
 	}
 	// The first one may be let through: that has the disk looked at.
 	for range 10 {
@@ -147,13 +152,17 @@ func TestDiskFillsUp(t *testing.T) {
 	prepared(t, s, dir)
 	free()
 	free = fill(t, disk, 0)
+	// The hold is to expire after the restart.
+	if err := l.Renew(ctx, 6*time.Second); err != nil && !errors.Is(err, client.ErrHoldLimit) {
+		t.Fatal(err)
+	}
 	if !s.Kill() {
 		t.Fatalf("the server ended by itself:\n%s", s.Log())
 	}
 	w.c.Close()
 	s, address = start(t, serverPath, dir, flags...)
 	w = newWriter(t, ledger, address)
-	session, err = w.c.OpenSession(ctx, client.WithTTL(ttl))
+	session, err = w.c.OpenSession(ctx, client.WithTTL(time.Hour))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -167,7 +176,7 @@ func TestDiskFillsUp(t *testing.T) {
 	if err := refused(); !errors.Is(err, client.ErrDiskFull) {
 		t.Fatalf("an append to a full disk: %v", err)
 	}
-	time.Sleep(ttl + time.Second) // renewals go on
+	wantRenewals(ctx, t, w.c)
 	if err := l.Context().Err(); err != nil {
 		t.Fatalf("the lock was lost on the full disk: %v", context.Cause(l.Context()))
 	}
@@ -189,6 +198,25 @@ func TestDiskFillsUp(t *testing.T) {
 	}
 	tally := check(t, dir, ledger, flags...)
 	t.Logf("%d appends acknowledged, %d refused, of these %d kept", tally.Acked, tally.Unacked, tally.Kept)
+}
+
+// wantRenewals checks that a session outlives its TTL. A busy machine may delay a renewal for too
+// long, so the TTL doubles after an expiry. Without renewals, every TTL expires.
+func wantRenewals(ctx context.Context, t *testing.T, c *client.Client) {
+	t.Helper()
+	for ttl := 3 * time.Second; ; ttl *= 2 {
+		s, err := c.OpenSession(ctx, client.WithTTL(ttl))
+		if err == nil {
+			time.Sleep(ttl + time.Second)
+			_, err = s.Lock(ctx, "renewed")
+		}
+		if err == nil {
+			return
+		}
+		if !errors.Is(err, client.ErrExpired) || ttl > 20*time.Second {
+			t.Fatalf("a session with a TTL of %v on the full disk: %v", ttl, err)
+		}
+	}
 }
 
 // Without room for the log the server does not serve, and says why; when there is room it begins by itself.

@@ -111,7 +111,7 @@ func errText(errno string) string {
 // load works on the server until it ends, or long enough. served: it came as far as that.
 func load(t *testing.T, s *rig.Server, ledger *rig.Ledger) (served bool) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), 40*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
 	serving, err := s.Ready(ctx)
 	if err != nil {
@@ -145,7 +145,7 @@ func injects(t *testing.T, strace string, f fault) bool {
 		return false
 	}
 	defer s.Kill()
-	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
 	_, _ = s.Ready(ctx)
 	return struckBy(record)

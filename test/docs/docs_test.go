@@ -81,6 +81,15 @@ var build = sync.OnceValue(func() (err error) {
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return fmt.Errorf("%w\n%s", err, out)
 	}
+	// The default --connect-timeout is too short for a busy machine.
+	dlm := filepath.Join(programs, "dlm")
+	if err := os.Rename(dlm, dlm+".real"); err != nil {
+		return err
+	}
+	wrapper := "#!/bin/sh\nexec '" + dlm + ".real' --connect-timeout 1m \"$@\"\n"
+	if err := os.WriteFile(dlm, []byte(wrapper), 0o755); err != nil {
+		return err
+	}
 	return os.Symlink("server", filepath.Join(programs, "dlm-server")) // as it is called where it is installed
 })
 

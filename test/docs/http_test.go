@@ -2,9 +2,12 @@ package docs
 
 import (
 	"bufio"
+	"context"
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -46,11 +49,13 @@ func TestHTTPExamples(t *testing.T) {
 				t.Errorf("%v\n%s", err, e.errors)
 			}
 
-			e = runExample(t, c.program, c.file, addr)
+			proxy, resume := pauseRenewals(t, addr)
+			e = runExample(t, c.program, c.file, proxy)
 			if next := e.step("step 1 token "); next == first {
 				t.Errorf("token %s is granted twice", next)
 			}
 			shell(t, dir, addr, `curl -s -f -H 'Content-Type: application/json' -d '{"why": "call Ann"}' http://$DLM_SERVER/v1/locks/reports/revoke`)
+			resume()
 			for e.out.Scan() {
 				if strings.HasPrefix(e.out.Text(), "step 5") {
 					t.Error("it goes on without its lock")
@@ -64,6 +69,22 @@ func TestHTTPExamples(t *testing.T) {
 			}
 		})
 	}
+}
+
+// pauseRenewals starts a proxy that delays the fourth and later renewals until resume is called. An
+// example renews before each step, so it cannot finish meanwhile.
+func pauseRenewals(t *testing.T, server string) (addr string, resume func()) {
+	paused, resume := context.WithCancel(t.Context())
+	forward := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: server})
+	var renewals atomic.Int64
+	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/v1/locks/reports/renew" && renewals.Add(1) >= 4 {
+			<-paused.Done()
+		}
+		forward.ServeHTTP(w, r)
+	}))
+	t.Cleanup(proxy.Close)
+	return proxy.Listener.Addr().String(), resume
 }
 
 // TestHTTPExamplesOnBadNetwork scripts the server. The examples must repeat an acquire unchanged until

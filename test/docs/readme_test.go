@@ -55,9 +55,12 @@ func makeRun(t *testing.T, dir, listen, admin string) {
 }
 
 // patient makes the tour certain, on a machine that is slower than a reader too: what the reader gives a second for has
-// happened, and the holder holds for long enough that the one who waits for two seconds waits in vain.
+// happened, and the holder holds until the one who waits for two seconds has given up.
 var patient = strings.NewReplacer(
-	"sleep 5 &\nsleep 1\n", "sleep 10 &\nuntil ./bin/dlm locks demo | grep held; do sleep 0.1; done\n",
+	"sleep 5 &\nsleep 1\n", "sh -c 'until test -e gave-up; do sleep 0.1; done; sleep 1' &\n"+
+		"until ./bin/dlm locks demo | grep held; do sleep 0.1; done\n",
+	"./bin/dlm lock demo -- echo 'my turn'", "touch gave-up; ./bin/dlm --connect-timeout 1m lock demo -- echo 'my turn'",
+	"./bin/dlm ", "./bin/dlm --connect-timeout 1m ",
 )
 
 // TestReadme does what the README says, from a fresh checkout on: a job under a lock, a crash survived, a stolen lock noticed, a

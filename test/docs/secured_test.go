@@ -61,9 +61,8 @@ func (s *site) must(err error) {
 
 // The credentials of the client machine, for a shell.
 const (
-	asAlice    = "export DLM_CA=client/ca.crt DLM_CERT=client/alice.crt DLM_KEY=client/alice.key\n"
-	asCI       = "export DLM_CA=client/ca.crt DLM_TOKEN_FILE=client/ci.token\n"
-	patientDLM = `dlm() { command dlm --connect-timeout 1m "$@"; }` + "\n"
+	asAlice = "export DLM_CA=client/ca.crt DLM_CERT=client/alice.crt DLM_KEY=client/alice.key\n"
+	asCI    = "export DLM_CA=client/ca.crt DLM_TOKEN_FILE=client/ci.token\n"
 )
 
 // run runs the operator's script, as alice once TLS is on.
@@ -72,7 +71,7 @@ func (s *site) run(script string) string {
 	if s.tls {
 		script = asAlice + script
 	}
-	out := shell(s.t, s.dir, strings.Join(s.Addresses, ","), patientDLM+script)
+	out := shell(s.t, s.dir, strings.Join(s.Addresses, ","), script)
 	if s.t.Failed() {
 		s.t.FailNow()
 	}
