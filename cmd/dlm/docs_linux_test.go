@@ -151,7 +151,11 @@ func fields(t *testing.T, b *reference, cmd *cobra.Command, typ reflect.Type, in
 		kind := map[reflect.Kind]string{
 			reflect.String: "string", reflect.Bool: "boolean", reflect.Float64: "number", reflect.Uint64: "number",
 			reflect.Int: "number", reflect.Int64: "number", reflect.Slice: "array", reflect.Pointer: "object",
+			reflect.Uint32: "number",
 		}[f.Type.Kind()]
+		if kind == "" {
+			t.Errorf("the field %s of %v has no JSON type", name, typ)
+		}
 		if option == "omitempty" {
 			kind += ", optional"
 		}
