@@ -62,6 +62,35 @@ func allPIDs() (pids []int) {
 	return pids
 }
 
+// children returns nothing if the kernel lacks CONFIG_PROC_CHILDREN. It can miss a child while another
+// one is being reaped.
+func children(parent int) (pids []int) {
+	threads, _ := os.ReadDir(fmt.Sprintf("/proc/%d/task", parent))
+	for _, thread := range threads {
+		list, _ := os.ReadFile(fmt.Sprintf("/proc/%d/task/%s/children", parent, thread.Name()))
+		for field := range strings.FieldsSeq(string(list)) {
+			pid, _ := strconv.Atoi(field)
+			pids = append(pids, pid)
+		}
+	}
+	return pids
+}
+
+// withDescendants returns the given processes and their descendants, each once.
+func withDescendants(roots []int) (pids []int) {
+	seen := map[int]bool{}
+	for queue := slices.Clone(roots); len(queue) > 0; queue = queue[1:] {
+		pid := queue[0]
+		if seen[pid] {
+			continue
+		}
+		seen[pid] = true
+		pids = append(pids, pid)
+		queue = append(queue, children(pid)...)
+	}
+	return pids
+}
+
 type process struct {
 	pid, parent, group, session int
 	started                     uint64 // in clock ticks; it tells apart two processes with one ID

@@ -17,6 +17,8 @@ func newTree(_, watchdog int) *tree { return &tree{group: watchdog} }
 
 func (t *tree) track() {}
 
+func (t *tree) onDLMExit() {}
+
 func (t *tree) alive() (pids []int, none bool) {
 	pids = groupMembers(t.group)
 	return pids, len(pids) == 0

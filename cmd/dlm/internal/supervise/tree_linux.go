@@ -27,10 +27,13 @@ type tree struct {
 	dlm      int
 	watchdog process         // leads the command's group
 	known    map[int]process // the members that the last scan found
+	// dlmExited: dlm's children are moving to another parent, so a list of them would be incomplete.
+	dlmExited bool
+	allPIDs   func() []int
 }
 
 func newTree(dlm, watchdog int) *tree {
-	t := &tree{dlm: dlm}
+	t := &tree{dlm: dlm, allPIDs: allPIDs}
 	t.watchdog, _ = stat(watchdog)
 	t.watchdog.pid = watchdog
 	return t
@@ -45,6 +48,9 @@ func (t *tree) track() {
 		_ = unix.Setrlimit(unix.RLIMIT_LOCKS, &limit)
 	}
 }
+
+// onDLMExit is called by the watchdog.
+func (t *tree) onDLMExit() { t.dlmExited = true }
 
 // mark identifies the watchdog, and so this run of the command. Process IDs have 22 bits.
 func (t *tree) mark() uint64 { return 1<<62 | t.watchdog.started<<22 | uint64(t.watchdog.pid) }
@@ -85,12 +91,12 @@ func (t *tree) isChildOfDLM(p process) bool {
 // maxPasses bounds a scan on a machine where processes come and go all the time.
 const maxPasses = 8
 
-// scan updates known, and calls visit for each member, including dead ones, as soon as it is found.
-// It returns false if it may have missed a member.
+// scan looks for members among the listed processes. It updates known, and calls visit for each member,
+// including dead ones, as soon as it is found. It returns false if it may have missed a member.
 //
 // A process that has died since it was listed may have left a child that is not in the list, so that
 // takes another pass over the new processes.
-func (t *tree) scan(visit func(process)) (complete bool) {
+func (t *tree) scan(list func() []int, visit func(process)) (complete bool) {
 	members, others := map[int]process{}, map[int]process{}
 	add := func(p process) {
 		members[p.pid] = p
@@ -99,7 +105,7 @@ func (t *tree) scan(visit func(process)) (complete bool) {
 	}
 	for pass := 0; pass < maxPasses && !complete; pass++ {
 		complete = true
-		for _, pid := range slices.Backward(allPIDs()) { // the newest are the first to disappear
+		for _, pid := range slices.Backward(list()) { // the newest are the first to disappear
 			if members[pid].pid != 0 || others[pid].pid != 0 {
 				continue
 			}
@@ -146,11 +152,25 @@ func isReplaced(p process) bool {
 	return ok && now.started != p.started
 }
 
-// alive returns the live members. none is true if there are certainly no more.
-func (t *tree) alive() (pids []int, none bool) { return t.visitAlive(func(process) {}) }
+// alive returns live members. none is true if there are certainly no more.
+//
+// Signals are due while it runs, so its time must not grow with the machine's other processes. It reads
+// those only if no descendant of dlm or of a known member is alive.
+func (t *tree) alive() (pids []int, none bool) {
+	roots := slices.Collect(maps.Keys(t.known))
+	if !t.dlmExited {
+		roots = append(roots, children(t.dlm)...)
+	}
+	related := withDescendants(roots)
+	pids, _ = t.visitAlive(func() []int { return related }, func(process) {})
+	if len(pids) > 0 {
+		return pids, false
+	}
+	return t.visitAlive(t.allPIDs, func(process) {})
+}
 
-func (t *tree) visitAlive(visit func(process)) (pids []int, none bool) {
-	complete := t.scan(visit)
+func (t *tree) visitAlive(list func() []int, visit func(process)) (pids []int, none bool) {
+	complete := t.scan(list, visit)
 	for pid, p := range t.known {
 		if !p.dead {
 			pids = append(pids, pid)
@@ -173,7 +193,7 @@ func (t *tree) terminate() {
 	signalEach(pids, unix.SIGCONT)
 }
 
-// killKnown kills the members that the last scan found. It is quick, whereas a scan reads the list of
+// killKnown kills the members that the last scan found. It is quick, whereas kill reads the list of
 // all processes, which is slow on a busy machine.
 func (t *tree) killKnown() {
 	for pid, known := range t.known {
@@ -187,7 +207,7 @@ func (t *tree) killKnown() {
 // kill kills the members that it finds. The caller repeats it until none remains.
 func (t *tree) kill() (none bool) {
 	t.killNewest()
-	_, none = t.visitAlive(t.killMember)
+	_, none = t.visitAlive(t.allPIDs, t.killMember)
 	return none
 }
 

@@ -1,7 +1,12 @@
 package supervise
 
 import (
+	"fmt"
+	"io"
 	"os"
+	"os/exec"
+	"slices"
+	"syscall"
 	"testing"
 )
 
@@ -32,4 +37,41 @@ func TestReusedIDMakesNoRelatives(t *testing.T) {
 			t.Errorf("%s: a process of its group is a member: %t", c.name, added)
 		}
 	}
+}
+
+// A machine with many processes must delay neither SIGTERM nor SIGKILL.
+func TestSignalsDoNotWaitForOtherProcesses(t *testing.T) {
+	t.Parallel()
+	if _, err := os.Stat("/proc/thread-self/children"); err != nil {
+		t.Skip("this kernel does not list children")
+	}
+	// The shell stands for dlm. Its first child is the watchdog, and its grandchild ignores SIGTERM.
+	dlm := exec.Command("bash", "-c", `set -m
+		sleep 3600 >&- & echo $!
+		sh -c 'trap "" TERM; sleep 3600 & echo $!; wait' & wait`)
+	out, err := dlm.StdoutPipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := dlm.Start(); err != nil {
+		t.Fatal(err)
+	}
+	var watchdog, grandchild int
+	if _, err := fmt.Fscan(out, &watchdog, &grandchild); err != nil {
+		t.Fatal(err)
+	}
+	tree := newTree(dlm.Process.Pid, watchdog)
+	tree.allPIDs = func() []int {
+		t.Error("it reads all processes of the machine")
+		return allPIDs()
+	}
+
+	tree.terminate()
+	if pids, _ := tree.alive(); !slices.Contains(pids, grandchild) {
+		t.Errorf("the members %v lack the grandchild %d", pids, grandchild)
+		_ = syscall.Kill(grandchild, syscall.SIGKILL)
+	}
+	tree.killKnown()
+	_, _ = io.Copy(io.Discard, out) // ends when all have exited
+	_ = dlm.Wait()
 }

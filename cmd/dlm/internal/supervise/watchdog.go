@@ -286,6 +286,7 @@ func (w *watchdogState) read() (over bool, err error) {
 		return false, fmt.Errorf("read: %w", err)
 	case n == 0:
 		w.parentGone = true
+		w.tree.onDLMExit()
 		return w.due == (deadlines{}), nil // before the first lease there is no command
 	}
 	w.buf = append(w.buf, chunk[:n]...)
