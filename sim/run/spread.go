@@ -32,6 +32,9 @@ type metric struct {
 	of    func(Result) int
 }
 
+// randomDrops has its floor only for single servers. Some kinds of cluster plans drop few frames.
+const randomDrops = "frames dropped at random"
+
 var metrics = []metric{
 	{"events", 1600, func(r Result) int { return int(r.Steps) }},
 	{"simulated seconds", 12, func(r Result) int { return int(r.Virtual / time.Second) }},
@@ -46,7 +49,7 @@ var metrics = []metric{
 	{"grants", 12, func(r Result) int { return r.Counts["lock granted to an actor"] }},
 	{"server crashes", 2, crashes},
 	{"frames lost", 28, lost},
-	{"frames dropped at random", 15, func(r Result) int { return r.Counts["net dropped"] }},
+	{randomDrops, 15, func(r Result) int { return r.Counts["net dropped"] }},
 	{
 		"frames that came twice", 12,
 		func(r Result) int { return r.Counts["net duplicated"] + r.Counts["net late copies"] },
@@ -125,6 +128,9 @@ func (t *Totals) TooTame() []string {
 	s := &t.Spread
 	if s.Runs >= floorRuns {
 		for _, m := range metrics {
+			if m.name == randomDrops && s.Groups+s.Changing > 0 {
+				continue
+			}
 			if got := s.median(m.name); got < m.floor {
 				low = append(low, fmt.Sprintf("the median of %s in a run is %d, at least %d is wanted",
 					m.name, got, m.floor))
