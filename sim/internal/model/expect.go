@@ -153,6 +153,19 @@ func (l *Log) expectAppend(s *Session, op *dlmv1.Append) dlmv1.Reason {
 	return dlmv1.Reason_REASON_OK
 }
 
+// conflictingPermits returns the number of permits of the first lock that an acquire disagrees with.
+func (l *Log) conflictingPermits(op *dlmv1.Acquire) uint64 {
+	for _, name := range LocksOf(op) {
+		k := l.Lock(name)
+		if op.GetReplaces() == 0 && k.otherPermits(holdModeOf(op)) {
+			permits, _ := k.requiredPermits()
+			return permits
+		}
+	}
+	permits, _ := l.Lock(op.GetLock()).declaredPermits()
+	return permits
+}
+
 // checkAnswer compares a response with the expected reason. It runs after the request's effect was applied,
 // so that a wrongly accepted request is reported under the guarantee that its effect violates. Any
 // other mismatch violates linearizability (G6) or a limit (G10).
@@ -180,7 +193,7 @@ func (l *Log) checkAnswer(s *Session, r *dlmv1.Request, a *dlmv1.Answer, want dl
 		}
 	}
 	if got == dlmv1.Reason_REASON_OTHER_PERMITS {
-		if n, _ := l.Lock(r.GetAcquire().GetLock()).declaredPermits(); n != a.GetLimit() {
+		if n := l.conflictingPermits(r.GetAcquire()); n != a.GetLimit() {
 			l.report.Fail("G6", "position %d: (%d, %d) is told that the lock has %d permits, it has %d",
 				l.Index, r.GetSession(), r.GetSequence(), a.GetLimit(), n)
 		}

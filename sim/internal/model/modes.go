@@ -48,15 +48,21 @@ func (k *lockState) declaredPermits() (permits uint64, some bool) {
 	return 0, false
 }
 
-// otherPermits reports whether a shared acquire disagrees on the number of permits with the lock's
-// other users, including a holder that has upgraded.
-func (k *lockState) otherPermits(m holdMode) bool {
-	permits, some := k.declaredPermits()
+// requiredPermits is like declaredPermits, but includes a holder that has upgraded.
+func (k *lockState) requiredPermits() (permits uint64, some bool) {
+	permits, some = k.declaredPermits()
 	for _, h := range k.Holds {
 		if h.Suspended.Permits > 0 && !h.Revoked {
 			permits, some = h.Suspended.Permits, true
 		}
 	}
+	return permits, some
+}
+
+// otherPermits reports whether a shared acquire disagrees on the number of permits with the lock's
+// other users.
+func (k *lockState) otherPermits(m holdMode) bool {
+	permits, some := k.requiredPermits()
 	return m.shared && some && permits != m.Permits
 }
 
