@@ -56,9 +56,11 @@ func (g *group) wantLeader(of []uint64) {
 	g.t.Errorf("%v live, and nobody leads after a minute", of)
 }
 
-// The lead is to be handed over while a change of the group is on its way. Raft does not end the change then, and nothing else is logged before.
+// Raft does not end a membership change during a leadership transfer. If the transfer then fails, the
+// leader must end the change itself, because it logs nothing else before.
 func TestTransferDuringMembershipChange(t *testing.T) {
-	for step := range uint64(4) {
+	for run := range uint64(8) {
+		step, transferFails := run%4, run >= 4
 		g := three(t)
 		g.join("four")
 		g.join("five")
@@ -73,7 +75,11 @@ func TestTransferDuringMembershipChange(t *testing.T) {
 		}
 		asked := false
 		g.alter = func(_ uint64, data []byte) []byte {
-			if r := raftMessage(data); !asked && r.GetFrom() == first && changeIn(r, false) != 0 {
+			r := raftMessage(data)
+			if transferFails && r.GetType() == raftpb.MsgTimeoutNow {
+				return nil
+			}
+			if !asked && r.GetFrom() == first && changeIn(r, false) != 0 {
 				asked = true
 				if done, err := g.member(first).node.TransferLead(g.now, first, to); done || err != nil {
 					t.Fatal(done, err)
