@@ -124,7 +124,7 @@ func (w *world) checkNewJob(on *host, followers []*machine) {
 	c := w.dialOn(j.network, j.servers...)
 	defer c.Leave()
 	w.checkRoute("a new job", func(ctx context.Context) error {
-		_, err := c.Lock(ctx, fmt.Sprintf("new-%08x", j.rng.Uint32()))
+		_, err := managed(c).Lock(ctx, fmt.Sprintf("new-%08x", j.rng.Uint32()))
 		return err
 	})
 }
@@ -170,7 +170,7 @@ func (w *world) startSuccessor(a *account) {
 	c := w.dial(w.opsHost, w.listed.Load().addresses...)
 	w.running.Go(func() {
 		defer c.Leave()
-		_ = c.Lead(w.ctx, a.lock, func(ctx context.Context, l *client.Lock) error {
+		_ = managed(c).Lead(w.ctx, a.lock, func(ctx context.Context, l *client.Lock) error {
 			r := &jobRun{job: j, account: a, token: l.Token(), began: time.Now(), finish: func() {}}
 			w.jobs.begin(r)
 			defer w.jobs.end(r)
