@@ -9,9 +9,23 @@ import (
 // mustWait is the result of expect for an acquire that has to be queued. No response has this reason.
 const mustWait = dlmv1.Reason(-1)
 
+// firstVersionOf returns the first version whose members know all fields of a request. It does not
+// call Request.NeededVersion, because that is what it checks.
+func firstVersionOf(r *dlmv1.Request) uint64 {
+	switch {
+	case r.GetAcquire().GetBehindOwn(), r.GetAcquire().GetMinHoldNanos() > 0:
+		return core.Version5
+	case r.GetRelease().GetEnding() != nil, r.GetClose().GetEnding() != nil, len(r.GetClose().GetHolds()) > 0:
+		return core.Version5
+	case r.GetReportExit() != nil:
+		return core.Version4
+	}
+	return core.Version1
+}
+
 // expect computes from the preceding log the reason that the response to a new request must have.
 func (l *Log) expect(s *Session, r *dlmv1.Request) dlmv1.Reason {
-	if r.NeededVersion() > l.version {
+	if firstVersionOf(r) > l.version {
 		l.report.Fail("G5", "position %d has %v, at which members of version %d stop", l.Index, r, l.version)
 	}
 	if !l.wellFormed(r) {
