@@ -95,6 +95,7 @@ racetest: $(TOOLS)/testsum ## test: test wire, client and grpcserver under the r
 
 longtest: $(TOOLS)/testsum ## test: run what `make test` skips: more seeds and crash points, the examples, the race detector
 	@GO='$(GO)' scripts/test '$(TOOLS)/testsum' thorough
+	@$(MAKE) -s sim fuzz mutantslice SEEDS=201-300 TIME=2s
 
 lint: $(TOOLS)/gofumpt $(TOOLS)/staticcheck ## test: run go vet, gofumpt and staticcheck
 	$(GO) vet ./... && $(GO) -C tools vet ./... && $(GO) -C examples vet ./...
@@ -151,7 +152,7 @@ mutants: $(TOOLS)/mutants ## test: plant bugs one at a time, and require that ea
 mutantcheck: $(TOOLS)/mutants ## test: type-check all mutants, without running them: RUN=regexp
 	@$< -go='$(GO)' -run='$(RUN)' -typecheck
 
-# A few of them at each commit, other ones each time: for .ci/run.
+# A few of them at each commit, other ones each time: for longtest.
 mutantslice: $(TOOLS)/mutants
 	@$< -go='$(GO)' -slice=2
 
