@@ -47,6 +47,11 @@ func TestRarePlans(t *testing.T) {
 
 func TestDrawnFleets(t *testing.T) { runPlans(t, fleetPlanOf, "make wholecluster FLEETS=1", 2, 12) }
 
+// In this plan, clients list a follower by its IP address, and the follower advertises its name.
+func TestFleetWithTwoNamesForAMember(t *testing.T) {
+	runPlans(t, func(int) plan { return fleetPlanOf(197) }, "go test ./test/wholecluster -run "+t.Name(), 1, 1)
+}
+
 func TestDrawnOverloads(t *testing.T) {
 	runPlans(t, overloadPlanOf, "make wholecluster OVERLOADS=1", 2, 12)
 }

@@ -109,9 +109,8 @@ func (w *world) killLeader(s step) {
 
 func (w *world) loseLeader(s step) {
 	// The failover itself needs no connection. Afterwards a client opens a standby connection to the
-	// former leader, which may take two attempts. Each other member dials it too, about 45 times in 10 s.
-	perClient := 2 + 0.25*float64(len(w.fleet)-1)
-	w.boundConnections("a kill", perClient, func() {
+	// former leader, which may take two attempts. The members dial it too.
+	w.boundConnections("a kill", 2.5, func() {
 		w.disturb(s.down)
 		w.after(s.down, w.takeDown(w.leader, s.stop))
 		w.pause(aftermath)

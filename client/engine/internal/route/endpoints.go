@@ -98,12 +98,17 @@ func (b *addressBook) isAt(p *endpoint, address string) bool {
 	return address == b.target(p) || slices.ContainsFunc(b.endpoints, resolvesToIt) || address == b.names[p.server]
 }
 
+// sameTarget reports whether two endpoints dial one address, such as a name and what it resolves to.
+func (b *addressBook) sameTarget(p, o *endpoint) bool {
+	return p == o || b.target(p) != "" && b.target(p) == b.target(o)
+}
+
 // same reports whether two endpoints are known to lead to one server.
 func (b *addressBook) same(p, o *endpoint) bool {
 	switch {
 	case p == nil || o == nil:
 		return false
-	case p == o, b.target(p) != "" && b.target(p) == b.target(o):
+	case b.sameTarget(p, o):
 		return true
 	}
 	return b.rank(p) >= 0 && b.rank(p) == b.rank(o)

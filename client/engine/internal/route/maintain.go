@@ -58,8 +58,8 @@ func (r *Router) maintain(now time.Duration) {
 
 func (r *Router) wantsProbe(p *endpoint) bool {
 	switch {
-	case r.linksAt(p), r.has(func(c *conn) bool { return c.to == p }):
-		return false
+	case r.sameTarget(p, r.link.to), r.has(func(c *conn) bool { return r.sameTarget(p, c.to) }):
+		return false // that connection shows the cluster ID
 	case r.isUnchecked(p):
 		return true
 	case p.useless, p.failed && !p.met: // an advertised address may lead nowhere from here
