@@ -82,8 +82,7 @@ func TestOldClusterKeepsLocksAfterSIGTERM(t *testing.T) {
 		keep() {
 			dlm lock "$@" --ttl 10m --at-least 1h -- sh -c 'echo $$ >pid' & dlm=$!
 			until test -s pid && ! kill -0 $(cat pid) 2>/dev/null; do sleep 0.1; done
-			while kill $dlm 2>/dev/null; do sleep 0.5; done
-			wait $dlm; echo "$1 $?"; rm pid
+			kill $dlm; wait $dlm; echo "$1 $?"; rm pid
 		}
 		keep a b; keep c --shared
 		dlm lock d --ttl 10m --at-least 1h -- sh -c '>runs; exec sleep 600' & dlm=$!
