@@ -160,10 +160,13 @@ mutantslice: $(TOOLS)/mutants
 $(TOOLS)/mutants:
 	@$(GO) build $(SIMFLAGS) -o $@ ./test/mutants
 
-.PHONY: releasetest
-releasetest: ## test: test the packages, the Go module, and compatibility with older releases
+.PHONY: releasetest compattest
+releasetest: compattest ## test: test the packages, the Go module, and compatibility with older releases
+	$(GO) test ./test/install -count 1 -v -timeout 1h -args -release
+
+compattest: ## test: test only the compatibility with older releases
 	$(GO) -C tools test -vet=off ./apicheck
-	$(GO) test ./test/compat ./test/install -count 1 -v -timeout 1h -args -release
+	$(GO) test ./test/compat -vet=off -count 1 -v -timeout 1h -args -release
 
 .PHONY: regressions
 regressions: ## test: list the seeds that the last release passes and this code fails: PLANS=1-500 CONFORMANCE=1-100 OLD=0.3 NEW=0.4

@@ -19,7 +19,7 @@ func stablePackages(commit string) []string {
 // Programs written against the Go packages of a release still compile.
 func TestGoAPI(t *testing.T) {
 	if !*release {
-		t.Skip("this compiles the packages of old releases: make releasetest")
+		t.Skip("this compiles the packages of old releases: make compattest")
 	}
 	apicheck := filepath.Join(t.TempDir(), "apicheck")
 	cmd := exec.Command("go", "-C", "../../tools", "build", "-buildvcs=false", "-o", apicheck, "./apicheck")

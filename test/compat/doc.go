@@ -1,8 +1,8 @@
 // Package compat is a test: what the releases have written and what was written against them still works.
 //
 //   - data_test.go: data directories and backups of releases, as record wrote them (testdata/COMMIT)
-//   - api_test.go: the Go API of releases, compared by tools/apicheck (make releasetest)
+//   - api_test.go: the Go API of releases, compared by tools/apicheck (make compattest)
 //   - chart_test.go: the values of the Helm chart (testdata/COMMIT/values.yaml)
-//   - programs_test.go: the programs of releases, built from their commits, beside those of today (make releasetest)
-//   - upgrade_test.go: a cluster of a release, upgraded member by member (make releasetest)
+//   - programs_test.go: the programs of releases, built from their commits, beside those of today (make compattest)
+//   - upgrade_test.go: a cluster of a release, upgraded member by member (make compattest)
 package compat
