@@ -18,8 +18,6 @@ import (
 	"testing"
 	"time"
 
-	_ "modernc.org/sqlite"
-
 	"dlm/client"
 	"dlm/grpcserver"
 )
