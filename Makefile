@@ -95,7 +95,7 @@ racetest: $(TOOLS)/testsum ## test: test wire, client and grpcserver under the r
 
 longtest: $(TOOLS)/testsum ## test: run what `make test` skips: more seeds and crash points, the examples, the race detector
 	@GO='$(GO)' scripts/test '$(TOOLS)/testsum' thorough
-	@$(MAKE) -s sim fuzz mutantslice SEEDS=201-300 TIME=2s
+	@$(MAKE) -s sim fuzz mutantslice chaos SEEDS=201-300 TIME=2s DURATION=20s
 
 lint: $(TOOLS)/gofumpt $(TOOLS)/staticcheck ## test: run go vet, gofumpt and staticcheck
 	$(GO) vet ./... && $(GO) -C tools vet ./... && $(GO) -C examples vet -tags lint ./...
@@ -200,8 +200,8 @@ vmtest: ## test: test the packages, the unit and the Compose file under systemd 
 	@test/install/vm/run '$(or $(SUITE),trixie)' '$(or $(RUN),.)'
 
 .PHONY: sdktest
-sdktest: build ## test: lint, type-check and unit-test the Python and TypeScript libraries (needs Python and Node)
-	@scripts/sdktest
+sdktest: build ## test: lint, type-check and unit-test the Python and TypeScript libraries (needs Python and Node): RELEASES=0.4
+	@scripts/sdktest $(RELEASES)
 
 .PHONY: conformance longconformance
 conformance: ## test: test the Go, Python and TypeScript clients through a fault proxy: RUN=/python/fork FLAGS=-seeds=7-7

@@ -121,8 +121,12 @@ func raceProgram(t *testing.T) string {
 // A run does not depend on how long its machines have been up. Code that takes a zero time for
 // "long ago" behaves differently just after a boot, and so changes the trace.
 func TestUptimeDoesNotMatter(t *testing.T) {
+	seeds := uint64(4)
+	if testing.Short() {
+		seeds = 1
+	}
 	for _, first := range []uint64{1, plan.ThreeServers, plan.GrowingGroups} {
-		for seed := first; seed < first+4; seed++ {
+		for seed := first; seed < first+seeds; seed++ {
 			p := plan.Expand(seed)
 			p.Config.Uptime = time.Nanosecond
 			booted := run.Run(p, nil)

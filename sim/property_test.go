@@ -149,7 +149,10 @@ func (quiet) FailNow()              { runtime.Goexit() }
 
 // Plans from rapid resemble those from seeds, and shrink to the cause of a failure.
 func TestDrawnPlansShrink(t *testing.T) {
-	set(t, "rapid.checks", "2000")    // it ends with the first that fails, of some fifty; -short takes a fifth of them
+	if testing.Short() {
+		t.Skip("-short: shrinking takes long")
+	}
+	set(t, "rapid.checks", "2000")    // it ends with the first that fails, of some fifty
 	set(t, "rapid.shrinktime", "30m") // a slow machine shrinks as far as a fast one
 	setUnlessGiven(t, "rapid.nofailfile", "true")
 	hasFault := func(p plan.Plan, kind plan.FaultKind) bool {

@@ -49,8 +49,8 @@ type suite struct {
 	sdk                       string // the directory with the libraries under test
 	server                    string
 	suspendShim, resolverShim string // libraries to preload
-	oldServer, previousServer string // "" if the clone is too shallow
-	latestServer              string // likewise
+	oldServer, previousServer string // "" with -short, or if the clone is too shallow
+	latestServer              string // "" if the clone is too shallow
 	nodeProject               string // has the TypeScript library installed
 	esbuild                   string
 	firstSeed, lastSeed       uint64
@@ -74,7 +74,9 @@ func newSuite(t *testing.T) *suite {
 	}
 	s.server, s.suspendShim, s.resolverShim = filepath.Join(s.dir, "server"), buildShim(t, "suspend"), buildShim(t, "resolver")
 	goBuild(t, root, s.server, "./cmd/server")
-	s.oldServer, s.previousServer = buildRelease(t, oldRelease), buildRelease(t, previousRelease)
+	if !testing.Short() {
+		s.oldServer, s.previousServer = buildRelease(t, oldRelease), buildRelease(t, previousRelease)
+	}
 	s.latestServer = buildRelease(t, latestRelease)
 	s.reference = goLibrary(t)
 	for name := range strings.SplitSeq(*clients, ",") {

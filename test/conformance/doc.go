@@ -32,4 +32,5 @@
 // for the tables.
 //
 // Each client in broken_test.go has one planted bug, and must fail the check that is meant for it.
+// The flag -test.short skips those clients, and the servers of all but the last release.
 package conformance

@@ -189,7 +189,7 @@ func (s *suite) jobs(t *testing.T) (jobs []job) {
 	}
 	for _, sc := range joint {
 		if server, needed := servers[sc.name]; needed && server == "" {
-			fmt.Printf("skipping %s: this clone lacks the release's commit (git fetch --unshallow gets it)\n", sc.name)
+			fmt.Printf("skipping %s: -short, or this clone lacks the release's commit (git fetch --unshallow gets it)\n", sc.name)
 			continue
 		}
 		jobs = append(jobs, job{name: "all/" + sc.name, play: sc.play})
@@ -204,8 +204,11 @@ func (s *suite) jobs(t *testing.T) (jobs []job) {
 			}
 		}
 	}
+	if *released != "" || testing.Short() {
+		return jobs
+	}
 	for _, b := range bugs {
-		if *released == "" && slices.Contains(strings.Split(*clients, ","), b.library) && (b.library != "go" || *long) {
+		if slices.Contains(strings.Split(*clients, ","), b.library) && (b.library != "go" || *long) {
 			jobs = append(jobs, job{b.library + "/broken-" + b.name, s.plant(t, b), b.play, b.check})
 		}
 	}

@@ -26,6 +26,9 @@ type rotation struct {
 // the replacement of an access token. Meanwhile two jobs hold locks and append, one with a
 // certificate and one with a token.
 func TestRotateEverything(t *testing.T) {
+	if testing.Short() {
+		t.Skip("-short: the jobs keep the machine busy for a minute")
+	}
 	t.Parallel()
 	r := &rotation{site: newSite(t, true)}
 	r.run(`printf '%s\n' 'alice operate' '* acquire,append *' > rights.txt; dlm rights set rights.txt --yes
@@ -154,6 +157,9 @@ func (s *site) refused(command, why string) {
 // The procedure has the cost that the manual states: a job without TLS fails, and nothing
 // that is stored is lost.
 func TestTurnOnTLS(t *testing.T) {
+	if testing.Short() {
+		t.Skip("-short: the jobs keep the machine busy for a minute")
+	}
 	t.Parallel()
 	s := newSite(t, false)
 	s.run("dlm members transfer " + s.Addresses[0])

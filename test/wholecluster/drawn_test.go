@@ -34,7 +34,7 @@ const (
 	resultPrefix   = "result: "
 )
 
-func TestDrawnPlans(t *testing.T) { runPlans(t, planOf, "make wholecluster", 50, 120) }
+func TestDrawnPlans(t *testing.T) { runPlans(t, planOf, "make wholecluster", 20, 120) }
 
 // TestRarePlans runs the seeds that have found a bug which few others find.
 func TestRarePlans(t *testing.T) {
@@ -45,15 +45,18 @@ func TestRarePlans(t *testing.T) {
 	runPlans(t, func(i int) plan { return planOf(seeds[i-1]) }, "go test ./test/wholecluster -run TestRarePlans", len(seeds), len(seeds))
 }
 
-func TestDrawnFleets(t *testing.T) { runPlans(t, fleetPlanOf, "make wholecluster FLEETS=1", 2, 12) }
+func TestDrawnFleets(t *testing.T) { runPlans(t, fleetPlanOf, "make wholecluster FLEETS=1", 1, 12) }
 
 // In this plan, clients list a follower by its IP address, and the follower advertises its name.
 func TestFleetWithTwoNamesForAMember(t *testing.T) {
+	if testing.Short() {
+		t.Skip("-short: TestDrawnFleets runs a fleet")
+	}
 	runPlans(t, func(int) plan { return fleetPlanOf(197) }, "go test ./test/wholecluster -run "+t.Name(), 1, 1)
 }
 
 func TestDrawnOverloads(t *testing.T) {
-	runPlans(t, overloadPlanOf, "make wholecluster OVERLOADS=1", 2, 12)
+	runPlans(t, overloadPlanOf, "make wholecluster OVERLOADS=1", 1, 12)
 }
 
 // TestHardOverloads runs an overload for each of the product's defenses.
@@ -97,7 +100,7 @@ func TestLargeFleet(t *testing.T) {
 	})
 }
 
-func TestDrawnHTTP(t *testing.T) { runPlans(t, httpPlanOf, "make wholecluster HTTP=1", 10, 60) }
+func TestDrawnHTTP(t *testing.T) { runPlans(t, httpPlanOf, "make wholecluster HTTP=1", 5, 60) }
 
 func TestDrawnRotations(t *testing.T) {
 	runPlans(t, rotationPlanOf, "make wholecluster ROTATIONS=1", 3, 10)
@@ -107,7 +110,7 @@ func TestDrawnSnapshots(t *testing.T) {
 	runPlans(t, snapshotPlanOf, "make wholecluster SNAPSHOTS=1", 6, 20)
 }
 
-func TestDrawnJobs(t *testing.T) { runPlans(t, jobPlanOf, "make wholecluster LEAD=1", 12, 40) }
+func TestDrawnJobs(t *testing.T) { runPlans(t, jobPlanOf, "make wholecluster LEAD=1", 6, 40) }
 
 // TestDrawnTight runs only on request, because no promise covers its plans.
 func TestDrawnTight(t *testing.T) {

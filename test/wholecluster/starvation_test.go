@@ -3,5 +3,5 @@ package wholecluster
 import "testing"
 
 func TestDrawnStarvation(t *testing.T) {
-	runPlans(t, starvationPlanOf, "make wholecluster STARVATION=1", 3, 20)
+	runPlans(t, starvationPlanOf, "make wholecluster STARVATION=1", 1, 20)
 }
