@@ -200,8 +200,8 @@ vmtest: ## test: test the packages, the unit and the Compose file under systemd 
 	@test/install/vm/run '$(or $(SUITE),trixie)' '$(or $(RUN),.)'
 
 .PHONY: sdktest
-sdktest: build ## test: lint, type-check and unit-test the Python and TypeScript libraries (needs Python and Node): RELEASES=0.4
-	@scripts/sdktest $(RELEASES)
+sdktest: build ## test: lint, type-check and unit-test the Python and TypeScript libraries (needs Python and Node): SHORT=1 skips the releases' own tests
+	@SHORT='$(SHORT)' scripts/sdktest
 
 .PHONY: conformance longconformance
 conformance: ## test: test the Go, Python and TypeScript clients through a fault proxy: RUN=/python/fork FLAGS=-seeds=7-7
