@@ -28,7 +28,7 @@ func (w *world) reroute(s step) {
 	}
 	victim, remote := w.leader, w.net.addHost(clientTimeout)
 	servers := []string{withPort(untidyName)}
-	var b *balancer
+	var b, own *balancer // own is only for the idle client
 	switch s.variant {
 	case deadInList:
 		servers = append([]string{withPort(deadAddresses[0]), withPort(deadAddresses[1])}, w.listed.Load().addresses...)
@@ -42,8 +42,14 @@ func (w *world) reroute(s step) {
 			w.net.cut(remote, m.host)
 		}
 	}
+	idleServers := servers
+	if b != nil { // or the busy client would use up the connections that lead to the victim
+		own = w.startBalancer()
+		defer own.stop()
+		idleServers = []string{withPort(own.sockets.host.ip)}
+	}
 	busySockets := w.socketsOn(remote)
-	busy, idle := w.dialOn(busySockets, servers...), w.dial(remote, servers...)
+	busy, idle := w.dialOn(busySockets, servers...), w.dial(remote, idleServers...)
 	defer busy.Leave()
 	defer idle.Leave()
 	var session *client.Session
@@ -66,12 +72,13 @@ func (w *world) reroute(s step) {
 	case throughFollower:
 		heals = append(heals, w.net.cut(remote, victim.host))
 	case balancedFrozen:
-		heals = append(w.begin(isolate, victim), w.net.cut(b.sockets.host, victim.host))
-		b.prefer(victim, 2)
+		heals = w.begin(isolate, victim)
+		heals = append(heals, w.net.cut(b.sockets.host, victim.host), w.net.cut(own.sockets.host, victim.host))
 	case balancedCutOff:
 		heals = w.begin(minority, victim)
-		b.prefer(victim, 2)
 	}
+	b.prefer(victim, 2)
+	own.prefer(victim, 2)
 	w.trace.printf("fault", "%s: %s", victim.name, s.name())
 	w.checkFailover(victim, busy, session)
 	if s.variant == withoutDNS {
