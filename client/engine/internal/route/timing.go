@@ -156,16 +156,16 @@ func (r *Router) slowestFollower() (took time.Duration) {
 // afterQueueTime returns how long to wait for the queued connections.
 func (r *Router) afterQueueTime(d demand) time.Duration {
 	since := max(r.search.joinedQueue, r.search.began)
-	wait := r.queueTime(since, d)
+	wait := r.queueTime(since, r.cfg.AttemptTimeout, d.deadline)
 	return since + r.between(wait, wait*5/4)
 }
 
 // queueTime grows with the time that the search has already spent in a queue, so a longer overload
-// causes fewer dials, not more.
-func (r *Router) queueTime(at time.Duration, d demand) time.Duration {
+// causes fewer dials, not more. A near deadline shortens it, down to least.
+func (r *Router) queueTime(at, least, deadline time.Duration) time.Duration {
 	timeout := r.cfg.AttemptTimeout
 	wait := min(max(2*r.waited(at), queuePatience*timeout), attemptLife*timeout)
-	return min(wait, max(timeout, (d.deadline-at)/2))
+	return min(wait, max(least, (deadline-at)/2))
 }
 
 // waited returns how long this search had had its oldest queued connection at some time.
@@ -188,9 +188,13 @@ func (r *Router) restAfterDial(p *endpoint) time.Duration {
 }
 
 // restWhileQueued is rule 4 for a load balancer. Another connection might fare better there, so the
-// wait begins short, and doubles.
+// wait begins short, doubles, and halves again toward the deadline.
 func (r *Router) restWhileQueued(now time.Duration, p *endpoint) time.Duration {
-	return min(r.restAfterDial(p)+r.waited(now), r.queueTime(now, r.demand()))
+	least, deadline := r.restAfterDial(p), r.host.Deadline()
+	if now >= deadline { // the work has stopped, and only the lease can still be saved
+		deadline = r.host.LeaseDownTo(0)
+	}
+	return min(least+r.waited(now), r.queueTime(now, least, deadline))
 }
 
 // restAfterFailure backs off. With a standby connection the member is probably down, and the others

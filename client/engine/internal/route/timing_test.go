@@ -39,8 +39,10 @@ type situation struct {
 	unanswered bool // the link has carried only its hello
 	calling    bool
 	deadline   time.Duration // 0 without a session
+	lease      time.Duration // its end, where that matters
 	event      event
 	a, b, c    behavior // from time 0 on
+	lb         behavior // likewise. If only this load balancer is listed, no other address can be reached
 }
 
 // The dials of the first 20 s, or up to the next link, for the lowest and the highest random numbers.
@@ -164,6 +166,34 @@ func TestDialTimes(t *testing.T) {
 	}
 }
 
+// A load balancer that keeps choosing a frozen member gets several attempts before the work stops, and
+// again before the lease ends. Their number grows only with the logarithm of the time.
+func TestBalancerAttempts(t *testing.T) {
+	for _, deadline := range []time.Duration{2 * sec, 3 * sec, 5 * sec, 10 * sec} {
+		for _, random := range []uint64{0, math.MaxUint64} {
+			s := situation{deadline: deadline, lease: 2 * deadline, listed: "lb", lb: accepts}
+			dials := dialsIn(s, random)
+			inTime := countDials(dials, "lb", s.deadline)
+			late := countDials(dials, "lb", s.lease) - inTime
+			if min(inTime, late) < 3 || max(inTime, late) > 7 {
+				t.Errorf("deadline %v: %d attempts before it and %d after it, want 3 to 7 of each: %s", deadline, inTime, late, dials)
+			}
+		}
+	}
+}
+
+// countDials counts those of an address before a time, in a result of dialsIn.
+func countDials(dials, address string, before time.Duration) (n int) {
+	for dial := range strings.SplitSeq(dials, ", ") {
+		var at float64
+		_, err := fmt.Sscanf(dial, address+" %f", &at)
+		if err == nil && at < before.Seconds() {
+			n++
+		}
+	}
+	return n
+}
+
 type fixedRand uint64
 
 func (r fixedRand) Uint64() uint64 { return uint64(r) }
@@ -215,9 +245,12 @@ func (b *bench) run(d time.Duration, done func() bool) {
 func (b *bench) connect(d Dial) {
 	mark := map[bool]string{true: "?"}[d.Probe]
 	b.dials = append(b.dials, fmt.Sprintf("%s%s %.2f", d.Address, mark, (b.now-b.zero).Seconds()))
-	does := map[string]behavior{"a": b.a, "b": b.b, "c": b.c}[d.Address]
+	does := map[string]behavior{"a": b.a, "b": b.b, "c": b.c, "lb": b.lb}[d.Address]
 	if b.zero == 0 {
 		does = works
+	}
+	if b.listed == "lb" && d.Address != "lb" {
+		does = drops
 	}
 	switch does {
 	case refuses:
@@ -253,7 +286,7 @@ func (b *bench) Calling() bool                             { return b.calling ||
 func (b *bench) MayWait() bool                             { return b.deadline != 0 }
 func (b *bench) Resumes() bool                             { return false }
 func (b *bench) SendsLarge() bool                          { return false }
-func (b *bench) LeaseDownTo(int64) time.Duration           { return 0 }
+func (b *bench) LeaseDownTo(int64) time.Duration           { return b.zero + b.lease }
 func (b *bench) Linked(time.Duration, Place, *dlmv1.Hello) { b.links++ }
 func (b *bench) Unlinked(Place, error)                     {}
 func (b *bench) Late(Place)                                {}
