@@ -213,6 +213,9 @@ func (w *world) remove(s step) {
 	for _, m := range leaving {
 		id, _ := strconv.ParseUint(m.dir.id.member, 16, 64)
 		ids[id], m.dir.defect, m.retiring = m, removed, s.variant != keepRunning
+		if m.retiring {
+			m.flags.rejoin = false // or a reboot would bring it back, as the manual warns
+		}
 	}
 	defer w.startReaders()()
 	w.inject(s)
