@@ -47,3 +47,21 @@ func TestRollbackEndsTheSession(t *testing.T) {
 		}
 	}
 }
+
+// A late copy of the open is answered right after the hello, before the reattach has been sent.
+func TestLateAnswerIsNoRollback(t *testing.T) {
+	s := newScript(t, Config{})
+	id := s.open()
+	s.lock(id, "x", 5)
+	s.e.Disconnected(s.now, s.conn)
+	s.dialed()
+	s.hello("one", 10_000, 64)
+	s.answer(&dlmv1.Answer{Key: s.e.sessions[id].key, Session: id, Instance: 1, Index: 1, Stamp: stampAt(0), NextSequence: 1})
+	r := s.requests()
+	if !s.e.Held(s.now, id, "x", 5) {
+		t.Error("the lock is lost")
+	}
+	if len(r) == 0 || r[0].GetAttach() == nil {
+		t.Errorf("got %v, want a reattach", r)
+	}
+}
