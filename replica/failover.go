@@ -63,6 +63,9 @@ func (n *Node) answerPing(from, ping uint64) {
 // suspectLeader treats the leader as failed, and answers the recent pre-votes that Raft has
 // ignored.
 func (n *Node) suspectLeader() {
+	if leader := n.Leader(); leader != raft.None && leader != n.detector.Leader() {
+		return // its successor has just been heard, which the detector learns with the next Ready
+	}
 	n.forgetLeader()
 	n.processReady()
 	early := n.peers.early

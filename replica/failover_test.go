@@ -282,6 +282,44 @@ func TestLateAppendLeavesTheNextLeader(t *testing.T) {
 	}
 }
 
+// A member may hear the successor in the same step in which it finds that the old leader has failed.
+func TestLateSuspicionLeavesTheNextLeader(t *testing.T) {
+	const tick = 10 * time.Millisecond
+	// alone returns a follower that hears nothing more, its leader, and a successor's heartbeat.
+	alone := func() (*member, uint64, *raftpb.Message) {
+		g := newGroup(t, 3, replica.Config{})
+		leader := g.leader()
+		g.advance(time.Second)
+		low, high := g.followers(leader)
+		term := g.member(leader).node.Term() + 1
+		beat := &raftpb.Message{Type: raftpb.MessageType_MsgHeartbeat.Enum(), From: &low, To: &high, Term: &term}
+		return g.member(high), leader, beat
+	}
+	step := func(m *member) {
+		m.now += tick
+		m.settle()
+	}
+	timeout := 0
+	for m, _, _ := alone(); m.node.Leader() != 0; timeout++ {
+		step(m)
+	}
+
+	for _, exited := range []bool{false, true} {
+		m, leader, beat := alone()
+		for range timeout - 1 {
+			step(m)
+		}
+		m.deliverRaft(beat)
+		if exited {
+			m.node.PeerLost(m.now, leader)
+		}
+		step(m)
+		if got := m.node.Leader(); got != beat.GetFrom() {
+			t.Errorf("exited: %t: it follows member %d instead of %d", exited, got, beat.GetFrom())
+		}
+	}
+}
+
 // A deposed leader has the longest log. It must leave the election to the others if they are prompt
 // and it is starved, but only for a while, because they may need that log.
 func TestStarvedLeaderCampaignsLast(t *testing.T) {
