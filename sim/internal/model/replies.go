@@ -198,7 +198,8 @@ func (c *Replies) Ended(k CallStart, a *dlmv1.Answer) {
 	c.report.Checked("G6 order")
 	before := a.GetIndex() <= k.Acked
 	if a.GetReason() == dlmv1.Reason_REASON_INSTANCE_FENCED {
-		before = a.GetIndex() < k.Acked // may be said from applied state
+		// It may be said from applied state, even a former leader's, and is true while the session lasts.
+		before = a.GetIndex() < k.Acked && !c.existedAt(a.GetSession(), k.Acked)
 	}
 	if before && k.Op.GetRelease() != nil {
 		before = !c.sentBefore(a, k.Made) // the call may have joined a release that was in flight
@@ -208,6 +209,12 @@ func (c *Replies) Ended(k CallStart, a *dlmv1.Answer) {
 			"a call took effect at position %d, though position %d had been answered before it was made: %v",
 			a.GetIndex(), k.Acked, a)
 	}
+}
+
+// existedAt reports whether a session was known, and had not ended by a log index.
+func (c *Replies) existedAt(session, index uint64) bool {
+	s := c.Log.Session(session)
+	return s != nil && (s.endedAt == 0 || s.endedAt > index)
 }
 
 // sentBefore reports whether the request that is answered went out before a time.

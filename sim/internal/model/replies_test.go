@@ -84,6 +84,19 @@ func TestRepliesCheckRealTimeOrder(t *testing.T) {
 	}
 }
 
+// A former leader may report a takeover from its own state, unless the session has ended since.
+func TestRepliesCheckStaleTakeover(t *testing.T) {
+	for endedAt, stale := range map[uint64]bool{0: false, 6: false, 5: true} {
+		w, c := replies()
+		c.Log.Sessions = append(c.Log.Sessions, &Session{ID: 1, endedAt: endedAt})
+		a := &dlmv1.Answer{Session: 1, Sequence: 1, Index: 3, Reason: dlmv1.Reason_REASON_INSTANCE_FENCED}
+		c.Ended(CallStart{Acked: 5, Op: write("a", 10)}, a)
+		if w.first("G6") != stale {
+			t.Errorf("the session ended at index %d: complains %q", endedAt, w.got)
+		}
+	}
+}
+
 func TestReadsAreCompared(t *testing.T) {
 	holder := func(token uint64) *dlmv1.LockInfo {
 		return &dlmv1.LockInfo{Lock: "a", Holders: []*dlmv1.Holder{{Session: 1, Token: token}}}
