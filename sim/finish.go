@@ -91,9 +91,10 @@ func (w *World) require(number string, limit time.Duration, problem func() strin
 // time stands still in an outage, so such a session would otherwise live on, and be granted locks.
 //
 // A client that awaits a hello cannot tell a busy server from one that has lost power. It waits until
-// TCP ends the connection, so the time counts from then.
+// TCP ends the connection, so the time counts from then, and from the end of any guarded work.
 func (w *World) awaitAbandonedSessions() {
 	c := w.cluster
+	c.Await(24*time.Hour, func() bool { return !w.checks.CloseAwaitsGuard() })
 	for client := range c.Clients {
 		c.Net.KeepAlive(client)
 	}

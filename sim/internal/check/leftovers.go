@@ -26,21 +26,42 @@ func (s *Suite) CheckNoOrphans(client int, session uint64) {
 	}
 }
 
-// AbandonedSession describes a session that its client has given up, but that is live in the log.
+// AbandonedSession describes a session that its client has given up and may close, but that is live
+// in the log.
 func (s *Suite) AbandonedSession() string {
+	for client, session := range s.abandoned {
+		if !s.losses.hasGuard(session.ID) {
+			return fmt.Sprintf("session %d lives until cluster time %d, and client %d has given it up",
+				session.ID, session.Deadline, client)
+		}
+	}
+	return ""
+}
+
+// CloseAwaitsGuard reports whether a client has given up a session under which it still works. G2
+// forbids the close until that work has ended.
+func (s *Suite) CloseAwaitsGuard() bool {
+	for _, session := range s.abandoned {
+		if s.losses.hasGuard(session.ID) {
+			return true
+		}
+	}
+	return false
+}
+
+// abandoned yields the sessions that a client has given up and has yet to close, each with that client.
+func (s *Suite) abandoned(yield func(client int, session *model.Session) bool) {
 	for _, c := range s.Clients {
 		for _, session := range s.Log.Sessions {
 			if !c.Up() || !s.mustBeClosed(session) || c.Instance(session.ID) != session.Instance {
 				continue
 			}
 			s.Checked("G8 ghosts")
-			if !sessionIsLive(c, session.ID) {
-				return fmt.Sprintf("session %d lives until cluster time %d, and client %d has given it up",
-					session.ID, session.Deadline, c.ID())
+			if !sessionIsLive(c, session.ID) && !yield(c.ID(), session) {
+				return
 			}
 		}
 	}
-	return ""
 }
 
 // mustBeClosed reports whether a client that gives a session up has to close it.
