@@ -97,13 +97,15 @@ longtest: $(TOOLS)/testsum ## test: run what `make test` skips: more seeds and c
 	@GO='$(GO)' scripts/test '$(TOOLS)/testsum' thorough
 	@$(MAKE) -s sim fuzz mutantslice chaos SEEDS=201-300 TIME=2s DURATION=20s
 
+# The rest of bench needs the peers' clients, and is linted when it is built.
+LINTED   := -tags lint ./... ./examples/... ./test/openapi ./bench/side
+LINTWORK := GOWORK="$$(scripts/workspace lint examples test/openapi bench)"
 lint: $(TOOLS)/gofumpt $(TOOLS)/staticcheck ## test: run go vet, gofumpt and staticcheck
-	$(GO) vet ./... && $(GO) -C tools vet ./... && $(GO) -C examples vet -tags lint ./...
+	$(GO) -C tools vet ./...
+	$(LINTWORK) $(GO) vet $(LINTED)
 	@bad="$$($(TOOLS)/gofumpt -l $$(git ls-files -co --exclude-standard "*.go" ":!*.pb.go" ":!*/testdata/*"))"; if [ -n "$$bad" ]; then \
 		echo "gofumpt: these files are not formatted; run '$(TOOLS)/gofumpt -w' on them:"; echo "$$bad"; exit 1; fi
-	$(TOOLS)/staticcheck ./... && cd examples && ../$(TOOLS)/staticcheck -tags lint ./...
-	$(GO) -C test/openapi vet . && cd test/openapi && ../../$(TOOLS)/staticcheck .
-	$(GO) -C bench vet ./side && cd bench && ../$(TOOLS)/staticcheck ./side # the rest of it needs the peers' clients: bench-peers
+	$(LINTWORK) $(TOOLS)/staticcheck $(LINTED)
 
 .PHONY: crosscheck
 crosscheck: $(TOOLS)/crosscheck ## test: type-check client, dlmtest and dlm for macOS, Windows and 32-bit ARM, without compiling them
