@@ -49,10 +49,13 @@ func (f PlanFile) Runs() []plan.Plan {
 // ErrPlanFile is wrapped by every error about the contents of a plan file.
 var ErrPlanFile = errors.New("not a usable plan file")
 
-// EncodePlan returns the text of a plan file.
+// EncodePlan returns the text of a plan file, with one operation or fault per line.
 func EncodePlan(p plan.Plan, broke string) ([]byte, error) {
-	b, err := json.MarshalIndent(PlanFile{Format: PlanFormat, Broke: broke, Plan: p}, "", " ")
-	return append(b, '\n'), err
+	b, err := json.Marshal(PlanFile{Format: PlanFormat, Broke: broke, Plan: p})
+	if err != nil {
+		return nil, err
+	}
+	return layOut(b)
 }
 
 // DecodePlan parses a plan file. It rejects other formats, unknown fields, trailing data and invalid

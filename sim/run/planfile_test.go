@@ -1,9 +1,11 @@
 package run
 
 import (
+	"encoding/json"
 	"errors"
 	"os"
 	"path/filepath"
+	"reflect"
 	"strings"
 	"testing"
 
@@ -26,6 +28,18 @@ func TestPlanFile(t *testing.T) {
 	}
 	if first, second := Run(p, nil), Run(f.Plan, nil); first.Hash != second.Hash {
 		t.Errorf("trace %016x, from the file %016x", first.Hash, second.Hash)
+	}
+}
+
+// Earlier releases wrote each field on a line of its own.
+func TestFullyIndentedPlanFile(t *testing.T) {
+	want := PlanFile{Format: PlanFormat, Plan: plan.Expand(7)}
+	text, err := json.MarshalIndent(want, "", " ")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got, err := DecodePlan(text); err != nil || !reflect.DeepEqual(got, want) {
+		t.Errorf("the file decodes to a different plan: %v", err)
 	}
 }
 
