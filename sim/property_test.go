@@ -15,7 +15,6 @@ import (
 	"dlm/netsim"
 	"dlm/sim"
 	"dlm/sim/explain"
-	"dlm/sim/minimise"
 	"dlm/sim/plan"
 	"dlm/sim/run"
 	_ "dlm/test/kit/seeded"
@@ -114,7 +113,7 @@ func TestDrawnPlans(t *testing.T) {
 		if err != nil {
 			t.Error(err)
 		}
-		fail(t, explain.PlanLine(name), last, failure, minimise.DefaultRuns)
+		fail(t, explain.PlanLine(name), last, failure, explain.DefaultBudget)
 	}()
 	rapid.Check(t, func(rt *rapid.T) {
 		p := plans.Draw(rt, "plan").Plan

@@ -26,7 +26,7 @@ func TestKeptPlans(t *testing.T) {
 		}
 		for _, p := range f.Runs() {
 			if r := run.Run(p, nil); r.Failure != nil {
-				fail(t, fmt.Sprintf("%s -seed=%d", explain.PlanLine("sim/"+name), p.Seed), p, r.Failure, 0)
+				fail(t, fmt.Sprintf("%s -seed=%d", explain.PlanLine("sim/"+name), p.Seed), p, r.Failure, explain.Budget{})
 				break
 			}
 		}

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"dlm/sim/explain"
-	"dlm/sim/minimise"
 	"dlm/sim/plan"
 	"dlm/sim/run"
 )
@@ -116,11 +115,11 @@ func batch(t *testing.T, seeds run.Range) run.Totals {
 		t.Fatal(err)
 	}
 	for i, r := range failed {
-		runs := minimise.DefaultRuns
+		budget := explain.DefaultBudget
 		if i >= mostMinimised {
-			runs = 0
+			budget = explain.Budget{}
 		}
-		fail(t, explain.SeedLine(r.Seed), plan.Expand(r.Seed), r.Failure, runs)
+		fail(t, explain.SeedLine(r.Seed), plan.Expand(r.Seed), r.Failure, budget)
 	}
 	took := time.Since(began)
 	t.Logf("%d seeds, %d failures, %.1f simulated hours, %d events in %.1f s: %.0f seeds/s, %.0f events/s",

@@ -23,7 +23,7 @@ func replayCommand(verb string, args []string, out, errs io.Writer) int {
 		f.StringVar(&o.Trace, "trace", "", "write the readable trace to this file")
 		f.StringVar(&o.Save, "save", "", "save the plan to this JSON file")
 		f.IntVar(&o.Minimise, "minimise", -1,
-			"spend so many runs on making a failing plan small, 0 = none (default: thousands for a seed, 0 for -plan)")
+			"minimize a failing plan for this many runs, without a time limit; 0 = none (default: a minute for a seed, 0 for -plan)")
 	}
 	if code, ok := parse(f, args, errs); !ok {
 		return code

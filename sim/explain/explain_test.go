@@ -37,7 +37,7 @@ func TestReport(t *testing.T) {
 	p := plan.Expand(4)
 	p.Seed = 1<<63 + 4 // a name of its own below bin/failures
 	var b strings.Builder
-	Report(&b, p, planted(p, nil).Failure, Options{Line: SeedLine(p.Seed), Minimise: 300, Run: planted})
+	Report(&b, p, planted(p, nil).Failure, Options{Line: SeedLine(p.Seed), Budget: Budget{Runs: 300}, Run: planted})
 	out := b.String()
 
 	lines := strings.Split(out, "\n")
@@ -80,7 +80,7 @@ func TestReportOfIrreproducibleFailure(t *testing.T) {
 	var b strings.Builder
 	p := plan.Expand(4)
 	p.Faults = nil
-	Report(&b, p, &sim.Failure{Number: "G3", Text: "once"}, Options{Line: "the line", Minimise: 300, Run: planted})
+	Report(&b, p, &sim.Failure{Number: "G3", Text: "once"}, Options{Line: "the line", Budget: Budget{Runs: 300}, Run: planted})
 	for _, want := range []string{"the line\nG3 is broken", "once", "does not repeat"} {
 		if !strings.Contains(b.String(), want) {
 			t.Errorf("nothing says %q:\n%s", want, b.String())

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"strings"
+	"time"
 
 	"dlm/netsim"
 	"dlm/sim"
@@ -22,12 +23,16 @@ func PlanLine(file string) string { return fmt.Sprintf("go test ./sim -v -plan=%
 type Options struct {
 	// Line is the command that reproduces the failure.
 	Line string
-	// Minimise is the budget of runs for shrinking the plan. 0 = do not shrink it.
-	Minimise int
+	// Budget bounds the shrinking of the plan. The zero value does not shrink it.
+	Budget Budget
+	// Progress receives a line every few seconds while the plan is shrunk. nil = the report's writer.
+	Progress io.Writer
 	// Events is how many of the last events are shown. 0 = 40.
 	Events int
 	// Run runs a plan; nil = run.Run. Tests substitute a runner that fails.
 	Run func(p plan.Plan, rec *sim.Recorder) run.Result
+	// Now reads the clock; nil = time.Now.
+	Now func() time.Time
 }
 
 // Headline returns the command that reproduces a failure, and a description of the violation.
@@ -46,12 +51,18 @@ func Report(w io.Writer, p plan.Plan, f *sim.Failure, o Options) {
 	if o.Events == 0 {
 		o.Events = 40
 	}
+	if o.Progress == nil {
+		o.Progress = w
+	}
+	if o.Now == nil {
+		o.Now = time.Now
+	}
 	fmt.Fprint(w, Headline(o.Line, f))
 	if f.Number == run.Died {
 		return // rerunning the plan would kill this process too
 	}
 	kept := ""
-	if o.Minimise > 0 {
+	if o.Budget.Runs > 0 {
 		p, kept = shrink(w, p, f, o)
 	}
 	rec := sim.NewRecorder()
@@ -71,9 +82,10 @@ func Report(w io.Writer, p plan.Plan, f *sim.Failure, o Options) {
 // and the file's name if it saved one.
 func shrink(w io.Writer, p plan.Plan, f *sim.Failure, o Options) (small plan.Plan, kept string) {
 	out, err := minimise.Minimise(p, minimise.Options{
-		Runs:   o.Minimise,
-		Run:    func(p plan.Plan) *sim.Failure { return o.Run(p, nil).Failure },
-		Struck: func(p plan.Plan) []netsim.Hit { return o.Run(p, nil).Struck },
+		Runs:    o.Budget.Runs,
+		Proceed: startProgress(p, f, o).proceed,
+		Run:     func(p plan.Plan) *sim.Failure { return o.Run(p, nil).Failure },
+		Struck:  func(p plan.Plan) []netsim.Hit { return o.Run(p, nil).Struck },
 	})
 	switch {
 	case err != nil:
@@ -86,7 +98,7 @@ func shrink(w io.Writer, p plan.Plan, f *sim.Failure, o Options) (small plan.Pla
 	rest := reportInvariants(w, out.Others)
 	why := "nothing more can be left out"
 	if !out.Finished {
-		why = "more might be left out: the runs were used up"
+		why = "more might be left out: the budget was used up"
 	}
 	fmt.Fprintf(w, "\nMade smaller in %d runs: %s, of %s (%s).\n", out.Runs, run.Size(out.Plan), run.Size(p), why)
 	name, err := run.KeepFailure(out.Plan, out.Failure.Number, "")
@@ -95,6 +107,9 @@ func shrink(w io.Writer, p plan.Plan, f *sim.Failure, o Options) (small plan.Pla
 		name = ""
 	} else {
 		fmt.Fprintln(w, PlanLine(name))
+	}
+	if name != "" && !out.Finished {
+		fmt.Fprintf(w, "To minimize it further, add -minimise=%d -timeout=0 to that command.\n", minimise.DefaultRuns)
 	}
 	fmt.Fprintf(w, "At %.6f s: %s\n%s", out.Failure.At.Seconds(), out.Failure.Text, run.Describe(out.Plan))
 	for _, other := range rest {

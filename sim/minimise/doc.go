@@ -5,9 +5,9 @@
 //  1. The result violates the same guarantee as the original plan (run.Same). A smaller plan that
 //     violates a different one is reported separately, in Outcome.Others.
 //  2. The result has actually been run, and Outcome.Failure is the failure that it produced.
-//  3. The result depends only on the plan, the run budget and the code under test.
-//  4. The search stops after at most Options.Runs runs, with the smallest plan found so far.
-//     Outcome.Finished reports whether it stopped because nothing more could be removed.
+//  3. The result depends only on the plan, the number of runs and the code under test.
+//  4. The search stops after at most Options.Runs runs, or when Options.Proceed says so, with the
+//     smallest plan found so far. Outcome.Finished reports whether nothing more could be removed.
 //
 // # Algorithm
 //

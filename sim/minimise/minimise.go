@@ -11,8 +11,8 @@ import (
 	"dlm/sim/run"
 )
 
-// DefaultRuns is the budget if Options.Runs is 0. Small plans run fast, so it takes at most half a
-// minute. Most failures need a few hundred runs, and those that involve many faults need thousands.
+// DefaultRuns is the budget if Options.Runs is 0. Most failures need a few hundred runs, and those
+// that involve many faults need thousands.
 const DefaultRuns = 5000
 
 // Options configure Minimise.
@@ -23,6 +23,9 @@ type Options struct {
 	Run func(plan.Plan) *sim.Failure
 	// Struck runs a plan and lists the messages that network faults hit. The default uses run.Run.
 	Struck func(plan.Plan) []netsim.Hit
+	// Proceed is called after each run, with the number of runs and the smallest plan so far. If it
+	// returns false, the search stops. nil = always proceed.
+	Proceed func(runs int, smallest plan.Plan) bool
 }
 
 // Outcome is a minimised plan.
@@ -32,7 +35,7 @@ type Outcome struct {
 	Failure *sim.Failure
 	// Runs is the number of runs used.
 	Runs int
-	// Finished is true if nothing more can be removed, and false if the budget ran out.
+	// Finished is true if nothing more can be removed, and false if the search was cut short.
 	Finished bool
 	// Others are candidates that failed differently: the first for each guarantee, with violations of
 	// invariants counted separately.
@@ -50,7 +53,7 @@ var ErrPasses = errors.New("minimise: the plan breaks nothing")
 
 // Minimise shrinks a failing plan while preserving its failure.
 func Minimise(p plan.Plan, o Options) (Outcome, error) {
-	m := &minimiser{left: o.Runs, run: o.Run, listHits: o.Struck, results: map[string]*sim.Failure{}}
+	m := &minimiser{left: o.Runs, run: o.Run, listHits: o.Struck, proceed: o.Proceed, results: map[string]*sim.Failure{}}
 	if m.left == 0 {
 		m.left = DefaultRuns
 	}
@@ -83,6 +86,7 @@ type minimiser struct {
 	failure  *sim.Failure
 	run      func(plan.Plan) *sim.Failure
 	listHits func(plan.Plan) []netsim.Hit
+	proceed  func(int, plan.Plan) bool
 	runs     int
 	left     int
 	results  map[string]*sim.Failure // results of earlier runs, by key
@@ -104,11 +108,19 @@ func (m *minimiser) runCached(p plan.Plan) *sim.Failure {
 	if f, ok := m.results[k]; ok {
 		return f
 	}
-	m.runs++
-	m.left--
 	f := m.run(clone(p))
 	m.results[k] = f
+	m.countRun()
 	return f
+}
+
+// countRun charges a run to the budget, and empties the budget if the caller wants to stop.
+func (m *minimiser) countRun() {
+	m.runs++
+	m.left--
+	if m.proceed != nil && !m.proceed(m.runs, m.plan) {
+		m.left = 0
+	}
 }
 
 // try keeps a change if the changed plan is valid and violates the same guarantee.

@@ -17,8 +17,7 @@ func (m *minimiser) reduceHits() {
 		}
 		// The run ends at the failure, so this lists only the hits before it.
 		hits = m.listHits(clone(m.plan))
-		m.left-- // listing the hits took a run
-		m.runs++
+		m.countRun()
 		if !m.try(func(p *plan.Plan) { setHits(p, hits) }) {
 			return
 		}

@@ -12,7 +12,6 @@ import (
 
 	"dlm/sim"
 	"dlm/sim/explain"
-	"dlm/sim/minimise"
 	"dlm/sim/plan"
 	"dlm/sim/run"
 )
@@ -27,8 +26,10 @@ type Options struct {
 	// none.
 	Trace, HTML, Save string
 	// Minimise is the budget of runs for shrinking a failing plan. A negative value means
-	// minimise.DefaultRuns for a seed, and 0 for a file.
+	// explain.DefaultBudget for a seed, and 0 for a file.
 	Minimise int
+	// Progress receives progress lines while the plan is shrunk. nil = the report's writer.
+	Progress io.Writer
 	// Brief reports only the headline of a failure.
 	Brief bool
 }
@@ -55,20 +56,20 @@ func Run(out io.Writer, o Options) (run.Result, error) {
 	case o.Brief:
 		fmt.Fprint(out, explain.Headline(line, r.Failure))
 	default:
-		explain.Report(out, p, r.Failure, explain.Options{Line: line, Minimise: o.minimiseRuns()})
+		explain.Report(out, p, r.Failure, explain.Options{Line: line, Budget: o.budget(), Progress: o.Progress})
 	}
 	return r, nil
 }
 
-// minimiseRuns resolves the default of Minimise.
-func (o *Options) minimiseRuns() int {
+// budget resolves the default of Minimise.
+func (o *Options) budget() explain.Budget {
 	switch {
 	case o.Minimise >= 0:
-		return o.Minimise
+		return explain.Budget{Runs: o.Minimise}
 	case o.Plan != "":
-		return 0
+		return explain.Budget{}
 	}
-	return minimise.DefaultRuns
+	return explain.DefaultBudget
 }
 
 // Counts formats the counters of one run as tables.
