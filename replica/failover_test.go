@@ -169,6 +169,26 @@ func TestCampaignsAreStaggered(t *testing.T) {
 	}
 }
 
+// Two members with the same turn split the votes of a cluster of five.
+func TestRestartedFollowerKeepsItsTurn(t *testing.T) {
+	g := newGroup(t, 3, replica.Config{})
+	leader := g.leader()
+	low, high := g.followers(leader)
+	second := g.member(high)
+	g.crash(low)
+	second.node.PeerLost(g.now, low)
+	g.restart(low)
+	g.advance(time.Second)
+	second.node.PeerLost(g.now, leader)
+	second.settle()
+	if len(second.raftMessages()) != 0 {
+		t.Errorf("member %d campaigns in the turn of member %d", high, low)
+	}
+	if !second.node.Ready() {
+		t.Errorf("member %d is not ready, although it has a quorum with member %d", high, low)
+	}
+}
+
 // followers returns the two other members of a group of three, in the order of their IDs.
 func (g *group) followers(leader uint64) (low, high uint64) {
 	a, b := leader%3+1, (leader+1)%3+1

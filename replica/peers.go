@@ -95,6 +95,7 @@ func (n *Node) ReceivePeer(now time.Duration, from uint64, data []byte) {
 		n.receiveRaft(from, m.GetRaft(), m.GetHistory())
 		n.learnCommit(from, m.GetCommitted())
 	case m.GetPing() != 0:
+		n.detector.Pinged(from)
 		n.answerPing(from, m.GetPing())
 	case m.GetPong() != nil:
 		sentAt := n.detector.Origin() + time.Duration(m.GetPong().GetPing())

@@ -123,6 +123,10 @@ func (d *Detector) Lost(now time.Duration, id, term uint64) (leader bool) {
 // Exited reports whether a member was lost and has not been heard since.
 func (d *Detector) Exited(id uint64) bool { return d.peer(id).lost }
 
+// Pinged records a member's ping, which shows that its process runs. Followers send each other no Raft
+// messages, so only this tells them that one has restarted and takes its turn to campaign again.
+func (d *Detector) Pinged(from uint64) { d.peer(from).lost = false }
+
 // Message is the kind of a Raft message, as far as it says something about a leader.
 type Message int
 
