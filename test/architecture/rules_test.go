@@ -301,6 +301,10 @@ var rules = []rule{
 		ours: []string{api, stubs, "dlm/wire", "dlm/client"}, theirs: []string{protobuf + "proto", grpc, grpc + "/"},
 	},
 	{
+		pkg: "dlm/test/kit/acquirefields", why: "the tests of both the lock table and the engine use it",
+		ours: []string{api}, theirs: []string{protobuf},
+	},
+	{
 		pkg: "dlm/test/kit/powerfs", why: "the file system that forgets knows the interface it provides, nothing of who uses it",
 		ours: []string{"dlm/wal/vfs"},
 	},
