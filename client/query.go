@@ -11,6 +11,7 @@ import (
 
 	dlmv1 "dlm/api/dlm/v1"
 	"dlm/client/engine"
+	"dlm/internal/samefile"
 )
 
 // pageSize is how many items one read asks for.
@@ -173,13 +174,14 @@ func pages[T any](next func(last T) (items []T, more bool, err error)) iter.Seq2
 }
 
 // A File reads a file stored by the service. It implements [io.Reader] and [io.WriterTo], and also
-// returns data that is appended while it reads. If the file is deleted meanwhile, reading fails
-// with [ErrNotFound]. A File is not safe for concurrent use.
+// returns data that is appended while it reads. If the file is deleted or replaced meanwhile,
+// reading fails with [ErrNotFound]. A File is not safe for concurrent use.
 type File struct {
 	c      *Client
 	ctx    context.Context
 	name   string
 	offset uint64
+	same   samefile.Check
 	rest   []byte
 	err    error
 }
@@ -190,23 +192,40 @@ func (c *Client) File(ctx context.Context, name string) *File {
 	return &File{c: c, ctx: ctx, name: name}
 }
 
-// Seek sets the offset of the next read. The offset must not exceed the file's length.
-func (f *File) Seek(offset uint64) { f.offset, f.rest, f.err = offset, nil, nil }
+// Seek sets the offset of the next read. The offset must not exceed the file's length. Seek(0) starts
+// over with the file that has the name now; any other offset stays with the file read so far.
+func (f *File) Seek(offset uint64) {
+	f.offset, f.rest, f.err = offset, nil, nil
+	if offset == 0 {
+		f.same = samefile.Check{}
+	}
+}
 
 // fill reads the next chunk if needed. Afterwards, rest is not empty or err is set.
 func (f *File) fill() {
 	if len(f.rest) > 0 || f.err != nil {
 		return
 	}
-	op := &dlmv1.ReadFile{File: f.name, Offset: f.offset, Bytes: chunkBytes}
-	a, err := f.c.Query(f.ctx, fmt.Sprintf("read %q at %d", f.name, f.offset),
-		&dlmv1.Read{Op: &dlmv1.Read_ReadFile{ReadFile: op}})
-	f.rest = a.GetData()
+	f.rest, f.err = f.nextChunk()
 	f.offset += uint64(len(f.rest))
-	f.err = err
-	if err == nil && len(f.rest) == 0 {
-		f.err = io.EOF
+}
+
+// nextChunk returns at least one byte from the current offset, or an error.
+func (f *File) nextChunk() ([]byte, error) {
+	what := fmt.Sprintf("read %q at %d", f.name, f.offset)
+	op := &dlmv1.ReadFile{File: f.name, Offset: f.offset, Bytes: chunkBytes}
+	a, err := f.c.Query(f.ctx, what, &dlmv1.Read{Op: &dlmv1.Read_ReadFile{ReadFile: op}})
+	if err != nil {
+		return nil, err
 	}
+	if !f.same.Page(a.GetFiles()[0], f.offset, a.GetData()) {
+		replaced := &Error{Reason: dlmv1.Reason_REASON_NOT_FOUND, Detail: "the file was replaced during the read"}
+		return nil, fmt.Errorf("%s: %w", what, replaced)
+	}
+	if len(a.GetData()) == 0 {
+		return nil, io.EOF
+	}
+	return a.GetData(), nil
 }
 
 // Read implements io.Reader.

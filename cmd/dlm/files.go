@@ -14,6 +14,7 @@ import (
 	dlmv1 "dlm/api/dlm/v1"
 	"dlm/client"
 	"dlm/cmd/internal/human"
+	"dlm/internal/samefile"
 )
 
 // fileView is one file as printed.
@@ -64,11 +65,11 @@ func newCat(g *globals) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "cat FILE",
 		Short: "Print a stored file",
-		Long: `Writes the contents of FILE to standard output. Each chunk is a consistent read and is verified
-against its checksums.
+		Long: `Writes the contents of FILE to standard output. The file may grow meanwhile. If it is deleted or
+replaced, dlm stops with exit code 73.
 
-With -f, keeps printing new data until dlm is interrupted, the file is deleted (exit code 73), or no
-server responds within --connect-timeout (exit code 72).`,
+With -f, keeps printing new data until that happens, dlm is interrupted, or no server responds
+within --connect-timeout (exit code 72).`,
 		Example: `  dlm cat journal.log
   dlm cat journal.log --offset 4096 | tail
   timeout 2s dlm cat -f journal.log || true`,
@@ -87,6 +88,7 @@ server responds within --connect-timeout (exit code 72).`,
 
 // cat prints a file. --connect-timeout applies to each chunk, so the file may be of any size.
 func (g *globals) cat(ctx context.Context, c *client.Client, name string, offset uint64, follow bool) error {
+	var same samefile.Check
 	for {
 		callCtx, cancel := g.withTimeout(ctx)
 		read := &dlmv1.ReadFile{File: name, Offset: offset, Bytes: chunkBytes}
@@ -96,7 +98,11 @@ func (g *globals) cat(ctx context.Context, c *client.Client, name string, offset
 		if err != nil {
 			return err
 		}
-		if length := a.GetFiles()[0].GetLength(); length < offset {
+		file := a.GetFiles()[0]
+		if !same.Page(file, offset, a.GetData()) {
+			return exitErrorf(exitAbsent, "%q was replaced during the read, at offset %d", name, offset)
+		}
+		if length := file.GetLength(); length < offset {
 			return exitErrorf(exitAbsent, "%q has only %d bytes, so offset %d is past its end (was it deleted "+
 				"and recreated?)", name, length, offset)
 		}

@@ -2,6 +2,7 @@ package web
 
 import (
 	"encoding/base64"
+	"fmt"
 	"mime"
 	"net/http"
 	"path"
@@ -85,7 +86,13 @@ func (h *Handler) deleteFile(c *call, in *deleteIn) (*deleteOut, error) {
 
 type readIn struct {
 	Offset number `json:"offset" doc:"Offset at which to start reading."`
+	ID     string `json:"id" doc:"The Dlm-File-Id header of an earlier response. The read fails with 404 if that file has been replaced."`
 }
+
+const fileIDHeader = "Dlm-File-Id"
+
+// fileID returns the ID of the file that a read has found.
+func fileID(a *dlmv1.ReadAnswer) string { return fmt.Sprintf("%016x", a.GetFiles()[0].GetId()) }
 
 // content is a file's bytes from an offset to the end that it had when the request came.
 type content struct {
@@ -98,6 +105,10 @@ func (h *Handler) readFile(c *call, in *readIn) (*content, error) {
 	a, err := h.piece(c, c.name, uint64(in.Offset))
 	if err != nil {
 		return nil, err
+	}
+	if in.ID != "" && in.ID != fileID(a) {
+		detail := fmt.Sprintf("the file has been replaced: its ID is now %s, not %.40q", fileID(a), in.ID)
+		return nil, told(dlmv1.Reason_REASON_NOT_FOUND, detail, 0, 0)
 	}
 	return &content{h, a, uint64(in.Offset)}, nil
 }
@@ -115,12 +126,10 @@ func (f *content) respond(c *call, w http.ResponseWriter) {
 	left := info.GetLength() - min(info.GetLength(), f.from)
 	w.Header().Set("Content-Type", f.contentType())
 	w.Header().Set("Content-Disposition", mime.FormatMediaType("attachment", map[string]string{"filename": path.Base(info.GetFile())}))
+	w.Header().Set(fileIDHeader, fileID(f.first))
 	w.Header().Set("Content-Length", strconv.FormatUint(left, 10))
 	for data, from := f.first.GetData(), f.from; left > 0; {
 		data = data[:min(uint64(len(data)), left)]
-		if len(data) == 0 {
-			panic(http.ErrAbortHandler) // the file has been deleted meanwhile
-		}
 		_ = c.answer.SetWriteDeadline(time.Now().Add(transferTime))
 		if _, err := w.Write(data); err != nil {
 			return
@@ -129,7 +138,7 @@ func (f *content) respond(c *call, w http.ResponseWriter) {
 		from += uint64(len(data))
 		if left > 0 {
 			a, err := f.h.piece(c, info.GetFile(), from)
-			if err != nil {
+			if err != nil || fileID(a) != fileID(f.first) {
 				panic(http.ErrAbortHandler) // the caller sees that it is not whole
 			}
 			data = a.GetData()

@@ -18,6 +18,7 @@ const (
 		"sent as a string of digits. A duration is a number of seconds, or a string such as 1m30s. Responses may gain fields."
 	aboutTokens    = "An access token from `dlm rights token`. A server with TLS requires a token or a client certificate."
 	aboutClusterID = "Cluster ID in hexadecimal. Absent while the server does not know its cluster."
+	aboutFileID    = "Identifies the file while it grows. Pass it as id to read on from an offset."
 	aboutEvents    = "Server-sent events. The schema describes the data of each event. If the request accepts text/event-stream and " +
 		"the server is unavailable, the stream ends without an event: reconnect."
 )
@@ -81,6 +82,7 @@ func (e *endpoint) responses(named schemas) object {
 		all["200"] = response(aboutEvents, eventStream, named.of(reflect.TypeFor[watchEvent](), true))
 	case responder:
 		all["200"] = response("Success", out.contentType(), object{"type": "string", "format": "binary"})
+		all["200"].(object)["headers"].(object)[fileIDHeader] = object{"description": aboutFileID, "schema": object{"type": "string"}}
 	default:
 		all["200"] = response("Success", "application/json", named.of(e.out, true))
 	}

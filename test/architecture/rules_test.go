@@ -24,6 +24,7 @@ const (
 	grpc     = "google.golang.org/grpc"
 	raft     = "go.etcd.io/raft/v3"
 	codec    = "github.com/planetscale/vtprotobuf/protohelpers"
+	samefile = "dlm/internal/samefile"
 	slewed   = "dlm/internal/slew"
 	steady   = "dlm/internal/steady"
 	certs    = "dlm/internal/certs"
@@ -163,7 +164,7 @@ var rules = []rule{
 	},
 	{
 		pkg: "dlm/client/...", why: "applications import the client: it must not bring the server along",
-		ours:   []string{api, stubs, "dlm/wire", "dlm/client/", acl, certs, labels, reach, slewed, steady, testhook, textfile},
+		ours:   []string{api, stubs, "dlm/wire", "dlm/client/", acl, certs, labels, reach, samefile, slewed, steady, testhook, textfile},
 		theirs: []string{protobuf, grpc, grpc + "/", "golang.org/x/sync/errgroup", "golang.org/x/sys/unix"},
 	},
 	{
@@ -191,6 +192,7 @@ var rules = []rule{
 	{pkg: acl, why: "the text of the permissions is split in one way for the lock table, the client and the command line", pure: true},
 	{pkg: holdend, why: "the command line and the HTTP API describe the end of a hold in the same words"},
 	{pkg: whole, why: "it names a file, and does not know what is in it", theirs: []string{"golang.org/x/sys/unix"}},
+	{pkg: samefile, why: "the client and the command line judge the pages of a read alike"},
 	{pkg: textfile, why: "it reads a file, and does not know what the text means"},
 	{
 		pkg: "dlm/internal/slew", why: "what slewed timers mean for a deadline is arithmetic, for the shells and the simulator alike", pure: true,
@@ -289,7 +291,7 @@ var rules = []rule{
 	},
 	{
 		pkg: "dlm/cmd/...", why: "commands are thin: they start the server's shell, use the client, or run the simulator, and reach below these for nothing",
-		ours:   []string{api, "dlm/grpcserver", "dlm/grpcserver/", "dlm/client", "dlm/sim", "dlm/sim/", "dlm/loadgen", "dlm/cmd/", "dlm/wal/osfs", acl, certs, labels, reach, secrets, slewed, steady, textfile, whole, holdend},
+		ours:   []string{api, "dlm/grpcserver", "dlm/grpcserver/", "dlm/client", "dlm/sim", "dlm/sim/", "dlm/loadgen", "dlm/cmd/", "dlm/wal/osfs", acl, certs, labels, reach, samefile, secrets, slewed, steady, textfile, whole, holdend},
 		theirs: []string{"github.com/spf13/cobra", "github.com/spf13/cobra/doc", "github.com/spf13/pflag", "golang.org/x/sys/unix", "golang.org/x/sync/errgroup", grpc, grpc + "/", protobuf},
 	},
 	{

@@ -3812,7 +3812,7 @@ func (x *ListFiles) GetLimit() uint64 {
 // ReadFile reads part of a file.
 //
 // Returns: files (just this one), and data (up to `bytes` bytes from `offset`; empty at the end of
-// the file).
+// the file). A client that reads several pages must fail if FileInfo.id changes between them.
 type ReadFile struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	File   string                 `protobuf:"bytes,1,opt,name=file,proto3" json:"file,omitempty"`
@@ -5132,7 +5132,10 @@ type FileInfo struct {
 	Lock   string                 `protobuf:"bytes,2,opt,name=lock,proto3" json:"lock,omitempty"`
 	Length uint64                 `protobuf:"varint,3,opt,name=length,proto3" json:"length,omitempty"`
 	// CRC-32C of the whole file.
-	Checksum      uint32 `protobuf:"varint,4,opt,name=checksum,proto3" json:"checksum,omitempty"`
+	Checksum uint32 `protobuf:"varint,4,opt,name=checksum,proto3" json:"checksum,omitempty"`
+	// Identifies the file while it grows. A file that is deleted and created again has a new ID, and so
+	// has every file of a restored cluster. 0 if the server is too old to send it.
+	Id            uint64 `protobuf:"varint,5,opt,name=id,proto3" json:"id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5191,6 +5194,13 @@ func (x *FileInfo) GetLength() uint64 {
 func (x *FileInfo) GetChecksum() uint32 {
 	if x != nil {
 		return x.Checksum
+	}
+	return 0
+}
+
+func (x *FileInfo) GetId() uint64 {
+	if x != nil {
+		return x.Id
 	}
 	return 0
 }
@@ -6679,12 +6689,13 @@ const file_dlm_v1_dlm_proto_rawDesc = "" +
 	"\x05waits\x18\b \x01(\x04R\x05waits\x12\x18\n" +
 	"\arevoked\x18\t \x01(\bR\arevoked\x12\x10\n" +
 	"\x03who\x18\n" +
-	" \x01(\tR\x03who\"f\n" +
+	" \x01(\tR\x03who\"v\n" +
 	"\bFileInfo\x12\x12\n" +
 	"\x04file\x18\x01 \x01(\tR\x04file\x12\x12\n" +
 	"\x04lock\x18\x02 \x01(\tR\x04lock\x12\x16\n" +
 	"\x06length\x18\x03 \x01(\x04R\x06length\x12\x1a\n" +
-	"\bchecksum\x18\x04 \x01(\rR\bchecksum\"\xe5\x03\n" +
+	"\bchecksum\x18\x04 \x01(\rR\bchecksum\x12\x0e\n" +
+	"\x02id\x18\x05 \x01(\x04R\x02id\"\xe5\x03\n" +
 	"\n" +
 	"MemberInfo\x12&\n" +
 	"\x06member\x18\x01 \x01(\v2\x0e.dlm.v1.MemberR\x06member\x12\x14\n" +
