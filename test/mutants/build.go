@@ -9,7 +9,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strings"
 	"sync"
 	"syscall"
@@ -173,9 +172,9 @@ type death struct {
 	Failure *struct{ Number, Text string }
 }
 
-// simulate runs the seeds of worlds with so many servers: all of them, or until one fails. If some
-// promises are wanted, the simulator goes on past the others, within a run and with the next seed.
-func (w *workshop) simulate(ctx context.Context, binary string, servers int, wanted []string, all bool) ([]death, error) {
+// simulate runs the seeds of worlds with so many servers, until isLast accepts a failure. If some
+// promises are wanted, a run goes on past the others.
+func (w *workshop) simulate(ctx context.Context, binary string, servers int, wanted []string, isLast func(death) bool) ([]death, error) {
 	what := fmt.Sprint(simulator, " ", servers)
 	first := uint64(servers) * 1_000_000_000 // package sim/plan says which seeds are of which world
 	cmd, cancel := w.command(ctx, what, binary)
@@ -220,7 +219,7 @@ func (w *workshop) simulate(ctx context.Context, binary string, servers int, wan
 			continue
 		}
 		deaths = append(deaths, d)
-		if !all && (len(wanted) == 0 || slices.Contains(wanted, d.Failure.Number)) {
+		if isLast(d) {
 			break
 		}
 	}

@@ -105,7 +105,7 @@ func control(ctx context.Context, w *workshop, mutants []mutant) error {
 			continue
 		}
 		for _, servers := range slices.Sorted(maps.Keys(worlds)) {
-			if deaths, err := w.simulate(ctx, binary, servers, nil, false); err != nil {
+			if deaths, err := w.simulate(ctx, binary, servers, nil, func(death) bool { return true }); err != nil {
 				return err
 			} else if len(deaths) > 0 {
 				return fmt.Errorf("seed %d breaks %s: %s", deaths[0].Seed, deaths[0].Failure.Number, deaths[0].Failure.Text)
@@ -134,18 +134,18 @@ func (w *workshop) hunt(ctx context.Context, m *mutant, all bool) (r result) {
 		w.judgeTest(ctx, &r, binary)
 		return r
 	}
-	wanted := m.numbers
+	wanted, isLast := m.numbers, m.isNamed
 	if all {
-		wanted = nil
+		wanted, isLast = nil, func(death) bool { return false }
 	}
-	deaths, err := w.simulate(ctx, binary, m.servers, wanted, all)
+	deaths, err := w.simulate(ctx, binary, m.servers, wanted, isLast)
 	switch {
 	case err != nil:
 		r.wrong, r.detail = "BROKE THE RUN", err.Error()
 	case len(deaths) == 0:
 		r.wrong = "SURVIVED"
 	default:
-		named := slices.IndexFunc(deaths, func(d death) bool { return slices.Contains(m.numbers, d.Failure.Number) })
+		named := slices.IndexFunc(deaths, m.isNamed)
 		d := deaths[max(named, 0)]
 		r.killer, r.seed = d.Failure.Number, d.Seed
 		if named < 0 {
@@ -166,8 +166,8 @@ func (w *workshop) judgeTest(ctx context.Context, r *result, binary string) {
 		r.wrong, r.detail = "BROKE THE RUN", err.Error()+"\n"+tail(out, 20)
 	case passed:
 		r.wrong = "SURVIVED"
-	case !strings.Contains(out, r.test.says):
-		r.wrong = fmt.Sprintf("killed, but the test does not say %q", r.test.says)
+	case !r.says.isIn(out):
+		r.wrong = fmt.Sprintf("killed, but the test does not say %q", r.says)
 		r.detail = tail(out, 20)
 	default:
 		r.killer = r.test.name
@@ -179,7 +179,11 @@ func (m *mutant) killers() string {
 	if m.test != nil {
 		return m.test.name
 	}
-	return strings.Join(m.numbers, ", ")
+	numbers := strings.Join(m.numbers, ", ")
+	if m.says != "" {
+		return fmt.Sprintf("%s saying %q", numbers, m.says)
+	}
+	return numbers
 }
 
 func (r *result) line() string {

@@ -58,8 +58,16 @@ func TestParseSelfTest(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if want := (selfTest{"./m", "TestTwice", "3 is not 2", "too simple to simulate"}); m.test == nil || *m.test != want {
-		t.Fatalf("%+v", m.test)
+	if want := (selfTest{"./m", "TestTwice", "too simple to simulate"}); m.test == nil || *m.test != want || m.says != "3 is not 2" {
+		t.Fatalf("%+v says %q", m.test, m.says)
+	}
+}
+
+func TestQuote(t *testing.T) {
+	for q, want := range map[quote]bool{"": true, "b c": true, "a ... c": true, "c ... a": false, "a c": false} {
+		if got := q.isIn("a b c"); got != want {
+			t.Errorf("%q is in the text: %t", q, got)
+		}
 	}
 }
 
@@ -164,7 +172,7 @@ func main() {
 		return "--- a/m/m.go\n+++ b/m/m.go\n@@ -1 +1 @@\n-	return " + from + "\n+	return " + to + "\n"
 	}
 	for name, text := range map[string]string{
-		"1-killed":    "What: a\nKilled by: G1, G3\n\n" + patch("2 * n", "3 * n"),
+		"1-killed":    "What: a\nKilled by: G1, G3\nSays: text\n\n" + patch("2 * n", "3 * n"),
 		"2-by-test":   "What: b\nKilled by: test ./m TestTwice\nSays: not 2 but 4\nWhy: x\n\n" + patch("2 * n", "4 * n"),
 		"3-survives":  "What: c\nKilled by: G3\n\n" + patch("1", "5"),
 		"4-otherwise": "What: d\nKilled by: G1\n\n" + patch("2 * n", "6 * n"),
@@ -175,6 +183,7 @@ func main() {
 		"8b-crashes":  "What: h\nKilled by: G1\n\n" + patch("2 * n", "8 * n"),
 		"8c-hangs":    "What: h\nKilled by: G1\n\n" + patch("2 * n", "9 * n"),
 		"9-survives":  "What: i\nKilled by: test ./m TestTwice\nWhy: x\n\n" + patch("1", "5"),
+		"9b-unsaid":   "What: j\nKilled by: G3\nSays: more\n\n" + patch("2 * n", "3 * n"),
 	} {
 		write("mutants/"+name+".patch", text)
 	}
@@ -197,13 +206,13 @@ func main() {
 	lines := strings.Split(table, "\n")
 	for i, want := range []string{
 		"  G3 ", "TestTwice", "SURVIVED", "killed by G6 instead of G1", "BROKEN PATCH", "BROKEN PATCH",
-		"killed, but the test does not say", "BROKE THE RUN", "BROKE THE RUN", "SURVIVED",
+		"killed, but the test does not say", "BROKE THE RUN", "BROKE THE RUN", "SURVIVED", `instead of G3 saying "more"`,
 	} {
 		if i >= len(lines) || !strings.Contains(lines[i], want) {
 			t.Errorf("line %d of the table: want %q in\n%s", i+1, want, table)
 		}
 	}
-	if !strings.Contains(table, "\n2 killed, 2 survived, 6 not as their header says") {
+	if !strings.Contains(table, "\n2 killed, 2 survived, 7 not as their header says") {
 		t.Error(table)
 	}
 	if b, err := os.ReadFile(filepath.Join(root, "m/m.go")); err != nil || strings.Contains(string(b), "3 * n") {

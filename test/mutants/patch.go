@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 )
 
@@ -23,24 +24,44 @@ import (
 // The killers are promises (the Number of a sim.Failure), or one self-test:
 //
 //	Killed by: test ./core TestStoryTakeover
-//	Says: text that the failing test prints (optional)
 //	Why: the reason for which the simulator does not show it
+//
+// The killer may have to report a particular failure. A mutant for test/wholecluster must name one:
+//
+//	Says: no progress ... still lists      parts of the failure's text, in order
 type mutant struct {
 	name    string
 	what    string
 	numbers []string  // promises, one of which has to break, whatever breaks before; none if test is set
 	servers int       // in the simulated world; 0 = one, changing = so many as there are
 	test    *selfTest // nil: the simulator has to notice
+	says    quote     // what the killer has to report
 	hunks   []hunk
+}
+
+// quote is some parts of a text, with " ... " between them.
+type quote string
+
+func (q quote) parts() []string { return strings.Split(string(q), " ... ") }
+
+// isIn reports whether a text has all the parts, in order. An empty quote is in every text.
+func (q quote) isIn(text string) bool {
+	for _, part := range q.parts() {
+		var found bool
+		if _, text, found = strings.Cut(text, part); !found {
+			return false
+		}
+	}
+	return true
 }
 
 // changing stands for groups whose members come and go: their seeds lie between those of three and of five servers.
 const changing = 4
 
-// selfTest is a test that must fail, and with which words.
+// selfTest is a test that must fail.
 type selfTest struct {
 	pkg, name string
-	says, why string
+	why       string
 }
 
 // hunk is a place in a file: whole lines that have to be there exactly once, and what takes their place. The line numbers
@@ -104,6 +125,7 @@ func (m *mutant) parseHeader(header string) error {
 	if m.what == "" || killers == "" {
 		return fmt.Errorf("the header must say What and Killed by")
 	}
+	m.says = quote(says)
 	switch servers {
 	case "":
 	case "3", "5":
@@ -121,11 +143,11 @@ func (m *mutant) parseHeader(header string) error {
 		if why == "" {
 			return fmt.Errorf("a mutant for a self-test must say Why the simulator does not show it")
 		}
-		m.test = &selfTest{pkg: pkg, name: name, says: says, why: why}
+		m.test = &selfTest{pkg: pkg, name: name, why: why}
 		return nil
 	}
-	if says != "" || why != "" {
-		return fmt.Errorf("%q is no self-test, to which Says and Why belong", killers)
+	if why != "" {
+		return fmt.Errorf("%q is no self-test, to which Why belongs", killers)
 	}
 	for number := range strings.SplitSeq(killers, ",") {
 		m.numbers = append(m.numbers, strings.TrimSpace(number))
@@ -173,6 +195,11 @@ func (m *mutant) parseDiff(diff string) error {
 		return fmt.Errorf("the diff is empty")
 	}
 	return nil
+}
+
+// isNamed reports whether a failure of the simulator is one that the header names.
+func (m *mutant) isNamed(d death) bool {
+	return slices.Contains(m.numbers, d.Failure.Number) && m.says.isIn(d.Failure.Text)
 }
 
 // files are those that the mutant changes, each once.
