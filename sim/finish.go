@@ -80,11 +80,9 @@ func (w *World) leaderLimit() time.Duration {
 	return restarts + check.StartToLead
 }
 
-// require fails with a guarantee's number unless problem returns "" within the limit.
-func (w *World) require(number string, limit time.Duration, problem func() string) {
-	if !w.cluster.Await(limit, func() bool { return problem() == "" }) {
-		w.cluster.Fail(number, "%s", problem())
-	}
+// goesAway reports whether problem returns "" within the limit.
+func (w *World) goesAway(limit time.Duration, problem func() string) bool {
+	return w.cluster.Await(limit, func() bool { return problem() == "" })
 }
 
 // awaitAbandonedSessions requires that clients soon close the sessions that they have given up. Cluster
@@ -98,7 +96,9 @@ func (w *World) awaitAbandonedSessions() {
 	for client := range c.Clients {
 		c.Net.KeepAlive(client)
 	}
-	w.require("G8", 2*(c.Config.AttemptTimeout+c.Config.BackoffMax)+healthySlack, w.checks.AbandonedSession)
+	if limit := 2*(c.Config.AttemptTimeout+c.Config.BackoffMax) + healthySlack; !w.goesAway(limit, w.checks.AbandonedSession) {
+		c.Fail("G8", "an abandoned session is not closed: %s", w.checks.AbandonedSession())
+	}
 }
 
 // drain stops the operations, makes every holder release, adds more waiters and kills one client. It
@@ -121,7 +121,9 @@ func (w *World) drain() {
 		return !stillWaiting
 	})
 	missedChange := func() string { return w.checks.MissedChange(w.apps.Watches) }
-	w.require("L3", maxQueuedRetry+time.Second+healthySlack, missedChange)
+	if !w.goesAway(maxQueuedRetry+time.Second+healthySlack, missedChange) {
+		c.Fail("L3", "a watch misses a change: %s", missedChange())
+	}
 	w.apps.EndWatches()
 	if !c.Await(time.Minute, w.allCallsEnded) {
 		c.Fail("L1", "%s, a minute after the last queue has emptied", w.openCalls())

@@ -8,7 +8,7 @@ import (
 	"dlm/sim/internal/digest"
 )
 
-func TestAckedAppendsAreLookedFor(t *testing.T) {
+func TestAppendCheckerRejects(t *testing.T) {
 	x := func(token, offset uint64, data string) ackedAppend {
 		return ackedAppend{file: "f", token: token, offset: offset, index: 5, data: []byte(data)}
 	}
@@ -24,7 +24,7 @@ func TestAckedAppendsAreLookedFor(t *testing.T) {
 		{"two at one place", "G4", "aa", []ackedAppend{x(7, 0, "aa"), x(8, 1, "a")}},
 		{"an old token after a new one", "G3", "aabbb", []ackedAppend{x(8, 0, "aa"), x(7, 2, "bbb")}},
 	} {
-		w := &complaints{}
+		w := &complaints{t: t}
 		(&ackedAppends{c.list}).Check(w, "f", 2, []byte(c.disk))
 		if c.number == "" && len(w.got) > 0 || c.number != "" && !w.first(c.number) {
 			t.Errorf("%s: complains %q, want %q", c.name, w.got, c.number)
@@ -32,14 +32,14 @@ func TestAckedAppendsAreLookedFor(t *testing.T) {
 	}
 }
 
-func TestReplayChecker(t *testing.T) {
+func TestReplayCheckerRejects(t *testing.T) {
 	limits := core.DefaultLimits()
 	limits.MinTtlNanos = 1
 	cfg := core.Config{Limits: limits}
 	// run applies entries to a server and to the checker; corrupt may alter the server's output
 	// or its state.
 	run := func(corrupt func(index uint64, hash *uint64, server **core.Core)) *complaints {
-		w := &complaints{}
+		w := &complaints{t: t}
 		checker, err := newReplayChecker(w, cfg)
 		if err != nil {
 			t.Fatal(err)

@@ -19,7 +19,7 @@ func TestAvailabilityCheckerRejects(t *testing.T) {
 		{"nobody leads, and one of three is well", func(time.Duration) bool { return false }, func(a, b int) bool { return a == 1 && b == 1 }, false},
 		{"nobody leads, and each hears the next one only", func(time.Duration) bool { return false }, func(a, b int) bool { return a == b || b == (a+1)%3 }, false},
 	} {
-		w := &complaints{}
+		w := &complaints{t: t}
 		l := newAvailabilityChecker(w, 3)
 		for at := pollInterval; at < 2*maxLeaderless; at += pollInterval {
 			l.poll(at, c.led(at), c.hears)

@@ -4,5 +4,5 @@
 //
 // To add a checker, write a function like watchSoleVoterReads, and list it in checkers. If most runs
 // with one server reach it, add the name that it passes to Checked to [Required]. A batch of seeds
-// then fails if it never ran.
+// then fails if it never ran. Trigger each of its failures in a test, as clients_test.go does.
 package check

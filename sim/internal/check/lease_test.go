@@ -3,8 +3,8 @@ package check
 import "testing"
 
 // libraries answers for each claim what the test says.
-func libraries(claims ...*claim) (*complaints, *leaseChecker, map[*claim]bool) {
-	c, yes, excused := &complaints{}, map[*claim]bool{}, map[*claim]bool{}
+func libraries(t *testing.T, claims ...*claim) (*complaints, *leaseChecker, map[*claim]bool) {
+	c, yes, excused := &complaints{t: t}, map[*claim]bool{}, map[*claim]bool{}
 	l := &leaseChecker{
 		Report:  c,
 		Held:    func(k *claim) bool { return yes[k] },
@@ -18,7 +18,7 @@ func libraries(claims ...*claim) (*complaints, *leaseChecker, map[*claim]bool) {
 	return c, l, yes
 }
 
-func TestLeaseChecker(t *testing.T) {
+func TestLeaseCheckerRejects(t *testing.T) {
 	for _, c := range []struct {
 		name  string
 		a, b  claim
@@ -33,16 +33,16 @@ func TestLeaseChecker(t *testing.T) {
 		{"one session's, before and after a takeover", claim{Lock: "a", Token: 1}, claim{Client: 1, Lock: "a", Token: 1}, false},
 	} {
 		// Told at once: what is only true inside an event is seen too.
-		got, _, _ := libraries(&c.a, &c.b)
+		got, _, _ := libraries(t, &c.a, &c.b)
 		if got.first("G2") != c.wrong {
 			t.Errorf("%s: complains %q", c.name, got.got)
 		}
 	}
 }
 
-func TestLeaseCheckerLooksAgain(t *testing.T) {
+func TestLeaseCheckerRejectsRevivedHolds(t *testing.T) {
 	a, b := &claim{Lock: "a", Token: 1}, &claim{Client: 1, Lock: "a", Token: 2}
-	c, l, yes := libraries(a)
+	c, l, yes := libraries(t, a)
 	yes[a] = false
 	l.Check()
 	yes[b] = true
@@ -62,7 +62,7 @@ func TestLeaseCheckerLooksAgain(t *testing.T) {
 func TestLeaseCheckerSkipsLapsedClaims(t *testing.T) {
 	asked := 0
 	l := &leaseChecker{
-		Report: &complaints{}, Expired: func(*claim) bool { return false },
+		Report: &complaints{t: t}, Expired: func(*claim) bool { return false },
 		Held: func(*claim) bool {
 			asked++
 			return false
@@ -79,8 +79,8 @@ func TestLeaseCheckerSkipsLapsedClaims(t *testing.T) {
 }
 
 // What was revoked at once is excused until the lease as of the revoke ends, whether there is a next holder or not.
-func TestLeaseCheckerEndsTheExcuseOfRevokeNow(t *testing.T) {
-	c := &complaints{}
+func TestLeaseCheckerRejectsExpiredHolds(t *testing.T) {
+	c := &complaints{t: t}
 	late := false
 	l := &leaseChecker{
 		Report: c, Held: func(*claim) bool { return true }, Excused: func(*claim) bool { return true },

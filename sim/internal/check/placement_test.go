@@ -27,6 +27,14 @@ func TestPlacementCheckerRejects(t *testing.T) {
 			leads(all, int((at+2*time.Second)/(6*time.Second)))
 		}, "L5"},
 		{"a full disk is not shown", func(_ time.Duration, all []serverState) { all[0].term, all[1].limited, all[1].full = 1, true, true }, "G10"},
+		{"it stays on a full disk", func(_ time.Duration, all []serverState) {
+			all[0].term, all[0].limited, all[0].full, all[0].warns = 1, true, true, true
+		}, "L5"},
+		{"a member that is down is removed", func(at time.Duration, all []serverState) {
+			if all[0].term, all[1].up = 1, false; at > 3*time.Second {
+				all[1].role = outsider
+			}
+		}, "L5"},
 		{"the spare never votes", func(_ time.Duration, all []serverState) { all[0].term, all[1].up = 1, false }, "L5"},
 		{"a restart costs the vote", func(at time.Duration, all []serverState) {
 			if all[0].term, all[1].up = 1, false; at > 3*time.Second {
@@ -34,7 +42,7 @@ func TestPlacementCheckerRejects(t *testing.T) {
 			}
 		}, "L5"},
 	} {
-		w := &complaints{}
+		w := &complaints{t: t}
 		checker := &placementChecker{report: w}
 		for at := pollInterval; at < 30*time.Second; at += pollInterval {
 			all := make([]serverState, 4)

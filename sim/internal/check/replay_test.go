@@ -9,10 +9,10 @@ import (
 )
 
 // A snapshot that lost something which no answer shows yet is noticed by the state's hash.
-func TestReplayCheckerComparesStates(t *testing.T) {
+func TestReplayCheckerRejectsAnotherTwin(t *testing.T) {
 	cfg := core.Config{Limits: core.DefaultLimits()}
 	cfg.Limits.MinTtlNanos = 1
-	w := &complaints{}
+	w := &complaints{t: t}
 	checker, err := newReplayChecker(w, cfg)
 	if err != nil {
 		t.Fatal(err)
@@ -38,4 +38,19 @@ func TestReplayCheckerComparesStates(t *testing.T) {
 	if !w.first("G5") {
 		t.Errorf("complains %q of a twin in another state, want G5", w.got)
 	}
+}
+
+func TestReplayCheckerRejectsOtherResultsOfTheTwin(t *testing.T) {
+	cfg := core.Config{Limits: core.DefaultLimits()}
+	cfg.Limits.MinTtlNanos = 1
+	w := &complaints{t: t}
+	checker, err := newReplayChecker(w, cfg)
+	if err != nil {
+		t.Fatal(err)
+	}
+	checker.twin = newTable(t, core.Config{Limits: cfg.Limits, FirstToken: 1000})
+	server, reqs := newTable(t, cfg), []*dlmv1.Request{openRequest(1)}
+	b := &dlmv1.Batch{Version: core.NewestVersion, Requests: reqs}
+	checker.Entry(1, b, digest.Entry(0, reqs, server.Replay(1, b)), server)
+	w.requireFirst("other results after a snapshot")
 }

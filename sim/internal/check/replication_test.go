@@ -7,7 +7,7 @@ import (
 	"dlm/core"
 )
 
-func TestReplicationCheckerComparesStates(t *testing.T) {
+func TestReplicationCheckerRejectsAnotherState(t *testing.T) {
 	table := func(session bool) *core.Core {
 		c, err := core.New(core.Config{Limits: core.DefaultLimits()})
 		if err != nil {
@@ -18,7 +18,7 @@ func TestReplicationCheckerComparesStates(t *testing.T) {
 		}
 		return c
 	}
-	w := &complaints{}
+	w := &complaints{t: t}
 	g := newReplicationChecker(w, 3)
 	g.Applied(0, stateEvery, table(true))
 	g.Applied(2, stateEvery, table(true))
@@ -32,8 +32,8 @@ func TestReplicationCheckerComparesStates(t *testing.T) {
 	}
 }
 
-func TestReplicationCheckerCountsDisks(t *testing.T) {
-	w := &complaints{}
+func TestReplicationCheckerRejectsMinorities(t *testing.T) {
+	w := &complaints{t: t}
 	g := newReplicationChecker(w, 5)
 	for server, last := range []uint64{9, 7, 9, 7, 6} {
 		g.Synced(server, last)
@@ -52,4 +52,13 @@ func TestReplicationCheckerCountsDisks(t *testing.T) {
 	if !w.first("G5") {
 		t.Errorf("complains %q of an answer that one of five has on the disk, want G5", w.got)
 	}
+}
+
+func TestReplicationCheckerRejectsMinoritiesOfMembers(t *testing.T) {
+	w := &complaints{t: t}
+	g := newReplicationChecker(w, 3)
+	g.Majority = func(index uint64, _ []uint64) bool { return index <= 7 }
+	g.Answered(7)
+	g.Answered(8)
+	w.requireFirst("position 8 is answered before a majority")
 }

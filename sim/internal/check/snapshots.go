@@ -41,7 +41,7 @@ func (c *snapshotChecker) written(report observe.Reporter, part observe.Snapshot
 	restored, err := core.Restore(c.data)
 	switch {
 	case err != nil:
-		report.Fail("G5", "the snapshot of position %d cannot be restored: %v", part.Index, err)
+		report.Fail("G5", "the written snapshot of position %d cannot be restored: %v", part.Index, err)
 	case restored.Hash() != c.hashes[part.Index]:
 		report.Fail("G5", "the snapshot of position %d does not hold the state at that position", part.Index)
 	}

@@ -16,7 +16,7 @@ func TestTermCheckerRejects(t *testing.T) {
 		{"the same server, in a term before", 0, 7, 3, true},
 		{"another server, in the same term", 1, 1, 4, true},
 	} {
-		w := &complaints{}
+		w := &complaints{t: t}
 		k := &termChecker{Report: w}
 		k.Leads(0, 1, 2)
 		k.Leads(0, 1, 2)

@@ -139,8 +139,7 @@ func (c *Client) nextTimer() (time.Duration, bool) { return c.Engine.NextTimer()
 
 func (c *Client) receive(now time.Duration, conn uint64, frame []byte) {
 	f, on := &dlmv1.ServerFrame{}, c.cluster.On
-	if err := f.UnmarshalVT(frame); err != nil {
-		c.cluster.Fail("sim", "a frame does not decode: %v", err)
+	if !c.cluster.Decode(frame, f) {
 		return
 	}
 	c.cluster.HashEvent("client gets", uint64(c.id), uint64(len(f.GetAnswers())), digest.ServerFrame(f))
@@ -208,10 +207,7 @@ func (c *Client) send(conn uint64, f *dlmv1.ClientFrame) {
 		c.cluster.On.RequestSent.Publish(observe.Request{Client: c, Request: r})
 	}
 	c.cluster.On.FrameSent.Publish(observe.ClientFrame{Client: c, Frame: f})
-	frame, err := f.MarshalVT()
-	if err != nil {
-		c.cluster.Fail("sim", "a frame does not encode: %v", err)
-		return
+	if frame, ok := c.cluster.Encode(f); ok {
+		c.cluster.Net.SendToServer(c.id, conn, frame)
 	}
-	c.cluster.Net.SendToServer(c.id, conn, frame)
 }

@@ -84,7 +84,7 @@ func (s *Server) Start() {
 	c.On.Recovered.Publish(recovery)
 	s.Replica, err = replica.Start(s.nodeConfig(), rec, s.LocalTime())
 	if err != nil {
-		c.Fail("G5", "the server cannot start: %v", err)
+		c.Fail("G5", "the node cannot start on what recovery has read: %v", err)
 		return
 	}
 	if number := s.Replica.StartNumber(); number != rec.Start {

@@ -138,8 +138,7 @@ func (f *frontend) receive(now time.Duration, id uint64, frame []byte) {
 
 func (f *frontend) serve(now time.Duration, id uint64, frame []byte) {
 	cluster, decoded := f.server.cluster, &dlmv1.ClientFrame{}
-	if err := decoded.UnmarshalVT(frame); err != nil {
-		cluster.Fail("sim", "a frame does not decode: %v", err)
+	if !cluster.Decode(frame, decoded) {
 		return
 	}
 	cluster.Trace.ServerReceived(f.server.id, decoded)
@@ -152,12 +151,9 @@ func (f *frontend) send(id uint64, frame *dlmv1.ServerFrame) {
 	for _, a := range frame.GetAnswers() {
 		cluster.On.AnswerSent.Publish(observe.ServerAnswer{Server: f.server, Answer: a})
 	}
-	encoded, err := frame.MarshalVT()
-	if err != nil {
-		cluster.Fail("sim", "a frame does not encode: %v", err)
-		return
+	if encoded, ok := cluster.Encode(frame); ok {
+		f.net().SendToClient(id, encoded)
 	}
-	f.net().SendToClient(id, encoded)
 }
 
 // perform carries out a decision of package relay.

@@ -6,8 +6,8 @@ import (
 )
 
 // Two sessions wait behind a holder with a TTL of 1000. A live holder needs 10 to release.
-func TestDrainDeadlines(t *testing.T) {
-	w := &complaints{}
+func TestDrainRejectsLateWaiters(t *testing.T) {
+	w := &complaints{t: t}
 	l := testLog(w)
 	for i, e := range []entry{
 		at(1, opening(1), opening(2), opening(3)), at(2, ask(1, 1, acquire("a"), token(10))), at(3, queue(2, 1, acquire("a"))),
@@ -32,18 +32,7 @@ func TestDrainDeadlines(t *testing.T) {
 	w.got = nil
 	l.trueNow = 1500 * time.Nanosecond
 	l.answerWaiter(told(2, 1, token(11)).answer)
-	if !contains(w.got, "L2") {
+	if !w.first("L2") {
 		t.Errorf("complains %q of one that waited too long, want L2", w.got)
 	}
-}
-
-func contains(got []string, number string) bool {
-	c := &complaints{}
-	for _, g := range got {
-		c.got = []string{g}
-		if c.first(number) {
-			return true
-		}
-	}
-	return false
 }

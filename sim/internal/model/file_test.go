@@ -2,8 +2,8 @@ package model
 
 import "testing"
 
-func TestBytesAreAppendedOnce(t *testing.T) {
-	w := &complaints{}
+func TestLogRejectsRepeatedBytes(t *testing.T) {
+	w := &complaints{t: t}
 	l := &Log{report: w}
 	for _, data := range []string{"short", "short", "long enough to be told apart", "long enough to be told apar!"} {
 		l.checkAppendedOnce([]byte(data))

@@ -17,11 +17,28 @@ import (
 // from index 1 on, each with a TTL of 1000.
 
 // complaints is a fake reporter that collects violations.
-type complaints struct{ got []string }
+type complaints struct {
+	t   *testing.T
+	got []string
+}
 
 func (c *complaints) Checked(string) {}
+
+// Fail also tells test/mutants that the test has triggered a failure, unless another one hides it.
 func (c *complaints) Fail(number, format string, args ...any) {
-	c.got = append(c.got, number+" "+fmt.Sprintf(format, args...))
+	text := fmt.Sprintf(format, args...)
+	if len(c.got) == 0 {
+		c.t.Attr("failure", text)
+	}
+	c.got = append(c.got, number+" "+text)
+}
+
+// requireFirst requires that the first violation contains a text.
+func (c *complaints) requireFirst(text string) {
+	c.t.Helper()
+	if len(c.got) == 0 || !strings.Contains(c.got[0], text) {
+		c.t.Errorf("complains %q, want %q first", c.got, text)
+	}
 }
 
 // first reports whether the first violation is of this guarantee. A run reports only its first.
@@ -36,11 +53,14 @@ type (
 		req    *dlmv1.Request
 		answer *dlmv1.Answer
 		notice *dlmv1.Notice
+		// noDetail leaves a refusal without its explanation.
+		noDetail bool
 	}
 	entry struct {
 		stamp   uint64
 		steps   []step
 		version uint64 // 0 = the newest
+		caller  string // of all its requests
 	}
 )
 
@@ -182,7 +202,7 @@ func (l *Log) enter(index uint64, e entry) {
 	out := core.Output{Version: cmp.Or(e.version, core.NewestVersion)}
 	for _, s := range e.steps {
 		if s.req != nil {
-			reqs = append(reqs, s.req)
+			reqs, out.Callers = append(reqs, s.req), append(out.Callers, e.caller)
 		}
 		if s.notice != nil {
 			out.Notices = append(out.Notices, s.notice)
@@ -197,7 +217,7 @@ func (l *Log) enter(index uint64, e entry) {
 		if a.SessionDeadline == 0 {
 			a.SessionDeadline = e.stamp + 1000
 		}
-		if a.Reason != 0 {
+		if a.Reason != 0 && !s.noDetail {
 			a.Detail = "because"
 		}
 		out.Answers = append(out.Answers, a)
@@ -205,8 +225,8 @@ func (l *Log) enter(index uint64, e entry) {
 	l.Entry(time.Duration(e.stamp), index, e.stamp, digest.Entry(e.stamp, reqs, out), reqs, out)
 }
 
-func play(entries []entry) *complaints {
-	c := &complaints{}
+func play(t *testing.T, entries []entry) *complaints {
+	c := &complaints{t: t}
 	l := testLog(c)
 	for i, e := range append([]entry{at(1, opening(1), opening(2), opening(3))}, entries...) {
 		l.enter(uint64(i+1), e)
@@ -317,7 +337,7 @@ func TestLogAccepts(t *testing.T) {
 			at(4, ask(2, 2, acquire("c"), &dlmv1.Answer{Reason: dlmv1.Reason_REASON_LIMIT, Limit: 1}), ask(1, 3, release("b", 11), ok())),
 		},
 	} {
-		if c := play(entries); len(c.got) > 0 {
+		if c := play(t, entries); len(c.got) > 0 {
 			t.Errorf("%s: complains %q", name, c.got)
 		}
 	}
@@ -551,15 +571,15 @@ func TestLogRejects(t *testing.T) {
 			at(4, ask(3, 1, revoke("a", true), &dlmv1.Answer{Losses: lost(10)})), at(54),
 		}},
 	} {
-		if got := play(c.entries); !got.first(c.number) {
+		if got := play(t, c.entries); !got.first(c.number) {
 			t.Errorf("%s: complains %q, want %s first", c.name, got.got, c.number)
 		}
 	}
 }
 
 // An entry that is replayed after a restart must have the same output.
-func TestLogComparesReplays(t *testing.T) {
-	c := &complaints{}
+func TestLogRejectsAnotherReplay(t *testing.T) {
+	c := &complaints{t: t}
 	l := testLog(c)
 	l.enter(1, at(1, opening(1)))
 	l.enter(1, at(1, opening(1)))
@@ -578,7 +598,7 @@ type forged struct{}
 func (forged) sent(*dlmv1.Request) (time.Duration, uint64, bool) { return 0, 1, true }
 
 func TestLogRejectsUnsentRequests(t *testing.T) {
-	c := &complaints{}
+	c := &complaints{t: t}
 	l := testLog(c)
 	l.wire = forged{}
 	l.enter(1, at(1, opening(1)))
@@ -588,8 +608,8 @@ func TestLogRejectsUnsentRequests(t *testing.T) {
 }
 
 // A session must live in true time too.
-func TestLogMeasuresTrueTime(t *testing.T) {
-	c := &complaints{}
+func TestLogRejectsEarlyExpiry(t *testing.T) {
+	c := &complaints{t: t}
 	l := testLog(c)
 	open := opening(1)
 	open.req.GetOpen().TtlNanos, open.answer.TtlNanos = uint64(time.Second), uint64(time.Second)
@@ -608,7 +628,7 @@ func slots(token, first, count uint64) *dlmv1.Answer {
 
 // After a takeover, the former instance may rely on its holds until its lease expires.
 func TestTakenUntil(t *testing.T) {
-	l := testLog(&complaints{})
+	l := testLog(&complaints{t: t})
 	l.enter(1, at(1, opening(1), opening(2), opening(3)))
 	l.enter(2, at(2, ask(1, 1, acquire("a"), token(10))))
 	l.enter(3, at(3, takingOver(1, 1, withHold(10))))

@@ -33,7 +33,7 @@ func TestMembershipRejectsWeakSteps(t *testing.T) {
 		{"a healthy one is replaced, a lost one stays", voting(1, 2, 3), voting(1, 3, 4), 3, false},
 		{"a lost one is replaced while another leaves", voting(1, 2, 3), &raftpb.ConfState{Voters: []uint64{1, 3, 4}, VotersOutgoing: []uint64{1, 2, 3}}, 3, false},
 	} {
-		w := &complaints{}
+		w := &complaints{t: t}
 		m := NewMembership(w)
 		if c.lost != 0 {
 			m.DirectoryLost(0, c.lost, 0)
@@ -49,7 +49,7 @@ func TestMembershipRejectsWeakSteps(t *testing.T) {
 
 // Whoever has lost its directory or was removed must not lead under its old id.
 func TestMembershipRejectsFormerLeaders(t *testing.T) {
-	w := &complaints{}
+	w := &complaints{t: t}
 	m := NewMembership(w)
 	m.Update(time.Minute, 5, voting(1, 2, 4), &dlmv1.Members{Removed: []uint64{3}}, always)
 	m.DirectoryLost(time.Minute, 2, 0)
@@ -69,7 +69,7 @@ func TestMembershipRejectsFormerLeaders(t *testing.T) {
 
 // An answer counts on the disks of a majority of the members, and not of the servers.
 func TestMembershipCountsVoters(t *testing.T) {
-	m := NewMembership(&complaints{})
+	m := NewMembership(&complaints{t: t})
 	m.Update(time.Minute, 5, &raftpb.ConfState{Voters: []uint64{1, 2, 3}, Learners: []uint64{4, 5}}, &dlmv1.Members{}, always)
 	if !m.MajorityStored(9, []uint64{9, 0, 9, 0, 0}) || m.MajorityStored(9, []uint64{9, 0, 0, 9, 9}) {
 		t.Error("two of three voters are a majority, one voter and two learners are none")
@@ -85,7 +85,7 @@ func TestMembershipCountsVoters(t *testing.T) {
 
 // Two servers that are to get a vote are not lost at once: the leader may be giving it to them.
 func TestMembershipSparesLearnersDuringPromotion(t *testing.T) {
-	m := NewMembership(&complaints{})
+	m := NewMembership(&complaints{t: t})
 	m.Update(0, 5, &raftpb.ConfState{Voters: []uint64{1}, Learners: []uint64{2, 3}}, &dlmv1.Members{}, always)
 	if !m.SurvivesLoss(0, 2, nil) {
 		t.Error("one of three is spared")
@@ -98,7 +98,7 @@ func TestMembershipSparesLearnersDuringPromotion(t *testing.T) {
 
 // Servers elect a leader if they are a majority of each group that one of them knows of.
 func TestMembershipQuorums(t *testing.T) {
-	m := NewMembership(&complaints{})
+	m := NewMembership(&complaints{t: t})
 	now := &raftpb.ConfState{Voters: []uint64{1, 2, 3}}
 	changing := &raftpb.ConfState{Voters: []uint64{1, 2, 3}, VotersOutgoing: []uint64{1}}
 	m.Update(time.Minute, 5, now, &dlmv1.Members{}, always)
@@ -116,7 +116,7 @@ func TestMembershipQuorums(t *testing.T) {
 // What a leader has decided is judged by what it could know then.
 func TestMembershipIgnoresLaterLosses(t *testing.T) {
 	for _, made := range []time.Duration{time.Minute, time.Hour} {
-		c := &complaints{}
+		c := &complaints{t: t}
 		m := NewMembership(c)
 		m.Update(time.Second, 5, voting(1, 3, 4), &dlmv1.Members{}, func(uint64) time.Duration { return time.Second })
 		m.DirectoryLost(2*time.Minute, 3, 9)

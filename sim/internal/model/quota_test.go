@@ -22,12 +22,12 @@ func (a sentAt) sent(r *dlmv1.Request) (time.Duration, uint64, bool) {
 
 // A server measures request rates by its own clock. So the permitted number of requests depends on
 // the rate of that clock, which in some runs is twice that of true time.
-func TestQuotaUsesServerClock(t *testing.T) {
+func TestQuotaRejectsByServerClock(t *testing.T) {
 	for _, c := range []struct {
 		rates   uint64
 		allowed int // in ten seconds, with what may be asked at once
 	}{{0, 4 * (10 + 2)}, {100_000, 4 * (11 + 2)}, {1_000_000, 4 * (20 + 2)}} {
-		w := &leader{}
+		w := &leader{complaints{t: t}}
 		l := testLog(w)
 		l.driftPPM = c.rates
 		l.Rights = permissions{caller: "ci", Version: 1, text: "ci quota requests=4"}

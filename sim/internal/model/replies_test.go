@@ -16,8 +16,8 @@ func answered(session, seq, index, token uint64) *dlmv1.Answer {
 	return &dlmv1.Answer{Session: session, Sequence: seq, Index: index, Token: token}
 }
 
-func replies(logged ...*dlmv1.Answer) (*complaints, *Replies) {
-	w := &complaints{}
+func replies(t *testing.T, logged ...*dlmv1.Answer) (*complaints, *Replies) {
+	w := &complaints{t: t}
 	c := NewReplies(w)
 	c.Log = NewLog(w, c, testLog(w).limits, 0)
 	for _, a := range logged {
@@ -26,9 +26,9 @@ func replies(logged ...*dlmv1.Answer) (*complaints, *Replies) {
 	return w, c
 }
 
-func TestReplies(t *testing.T) {
+func TestRepliesRejects(t *testing.T) {
 	a, b := answered(1, 1, 5, 10), answered(1, 1, 6, 11)
-	w, c := replies(a, b)
+	w, c := replies(t, a, b)
 	c.Answer(a)
 	c.Answer(a)
 	c.Answer(&dlmv1.Answer{Session: 1, Sequence: 2, Reason: dlmv1.Reason_REASON_OVERLOADED, Detail: "busy"})
@@ -45,9 +45,11 @@ func TestReplies(t *testing.T) {
 		{"a fence that the log does not hold", "G5", &dlmv1.Answer{Session: 2, Sequence: 1, Index: 7, Instance: 2, Reason: dlmv1.Reason_REASON_INSTANCE_FENCED}},
 		{"a grant before the log", "G4", answered(1, 3, 0, 12)},
 		{"an expiry before the log", "G4", &dlmv1.Answer{Session: 1, Sequence: 3, Reason: dlmv1.Reason_REASON_SESSION_EXPIRED, Detail: "because"}},
+		{"a limit before the log", "G4", &dlmv1.Answer{Session: 1, Sequence: 3, Reason: dlmv1.Reason_REASON_INVALID, Limit: 9, Detail: "because"}},
+		{"a denial before the log", "G4", &dlmv1.Answer{Session: 1, Sequence: 3, Reason: dlmv1.Reason_REASON_DENIED, Detail: "because"}},
 		{"a refusal without a word", "G10", &dlmv1.Answer{Session: 1, Sequence: 3, Reason: dlmv1.Reason_REASON_OVERLOADED}},
 	} {
-		w, c := replies(a, b)
+		w, c := replies(t, a, b)
 		c.Answer(a)
 		c.Answer(bad.answer)
 		if !w.first(bad.number) {
@@ -56,8 +58,8 @@ func TestReplies(t *testing.T) {
 	}
 }
 
-func TestRepliesCompareCopies(t *testing.T) {
-	w, c := replies()
+func TestRepliesRejectsReusedSequences(t *testing.T) {
+	w, c := replies(t)
 	send := func(r *dlmv1.Request) { c.Request(time.Second, ask(1, 1, r, ok()).req) }
 	send(release("a", 10))
 	send(release("a", 10))
@@ -70,9 +72,17 @@ func TestRepliesCompareCopies(t *testing.T) {
 	}
 }
 
+func TestRepliesRejectsRefusedKeepAlives(t *testing.T) {
+	w, c := replies(t)
+	c.Log.Sessions = append(c.Log.Sessions, &Session{ID: 1, Instance: 1})
+	c.Request(time.Second, ask(1, 1, keepAlive(), ok()).req)
+	c.Answer(&dlmv1.Answer{Session: 1, Sequence: 1, Reason: dlmv1.Reason_REASON_WINDOW_FULL, Detail: "because"})
+	w.requireFirst("for want of room in the window")
+}
+
 // A call must take effect after every response that was received before it began.
-func TestRepliesCheckRealTimeOrder(t *testing.T) {
-	w, c := replies()
+func TestRepliesRejectsEarlyEffects(t *testing.T) {
+	w, c := replies(t)
 	k := CallStart{Acked: 5, Made: time.Second, Op: write("a", 10)}
 	c.Ended(k, answered(1, 1, 6, 0))
 	if len(w.got) != 0 {
@@ -87,7 +97,7 @@ func TestRepliesCheckRealTimeOrder(t *testing.T) {
 // A former leader may report a takeover from its own state, unless the session has ended since.
 func TestRepliesCheckStaleTakeover(t *testing.T) {
 	for endedAt, stale := range map[uint64]bool{0: false, 6: false, 5: true} {
-		w, c := replies()
+		w, c := replies(t)
 		c.Log.Sessions = append(c.Log.Sessions, &Session{ID: 1, endedAt: endedAt})
 		a := &dlmv1.Answer{Session: 1, Sequence: 1, Index: 3, Reason: dlmv1.Reason_REASON_INSTANCE_FENCED}
 		c.Ended(CallStart{Acked: 5, Op: write("a", 10)}, a)
@@ -97,7 +107,7 @@ func TestRepliesCheckStaleTakeover(t *testing.T) {
 	}
 }
 
-func TestReadsAreCompared(t *testing.T) {
+func TestLogRejectsWrongReads(t *testing.T) {
 	holder := func(token uint64) *dlmv1.LockInfo {
 		return &dlmv1.LockInfo{Lock: "a", Holders: []*dlmv1.Holder{{Session: 1, Token: token}}}
 	}
@@ -136,7 +146,7 @@ func TestReadsAreCompared(t *testing.T) {
 		{"a file list without its file", files, &dlmv1.ReadAnswer{Index: 3}, 2, true},
 		{"a file with another checksum", files, &dlmv1.ReadAnswer{Index: 3, Files: []*dlmv1.FileInfo{{File: "f", Lock: "a", Length: 2}}}, 2, true},
 	} {
-		w := &complaints{}
+		w := &complaints{t: t}
 		l := testLog(w)
 		for i, e := range []entry{
 			at(1, opening(1), opening(2), opening(3)),

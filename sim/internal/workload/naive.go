@@ -144,12 +144,9 @@ func (n *naive) send(r *naiveRequest) {
 	f := &dlmv1.ClientFrame{Requests: []*dlmv1.Request{r.Request}}
 	n.cluster.HashEvent("naive client sends", uint64(n.id), 1, digest.ClientFrame(f))
 	n.cluster.On.NaiveRequestSent.Publish(r.Request)
-	frame, err := f.MarshalVT()
-	if err != nil {
-		n.cluster.Fail("sim", "a frame does not encode: %v", err)
-		return
+	if frame, ok := n.cluster.Encode(f); ok {
+		n.cluster.Net.SendToServer(n.id, n.conn, frame)
 	}
-	n.cluster.Net.SendToServer(n.id, n.conn, frame)
 }
 
 // expire forgets a session whose lease has ended.
@@ -173,8 +170,7 @@ func (n *naive) Receive(conn uint64, frame []byte) {
 	}
 	n.cluster.On.ClientRan.Publish(n.id)
 	var f dlmv1.ServerFrame
-	if err := f.UnmarshalVT(frame); err != nil {
-		n.cluster.Fail("sim", "a frame does not decode: %v", err)
+	if !n.cluster.Decode(frame, &f) {
 		return
 	}
 	if f.GetHello() != nil {
