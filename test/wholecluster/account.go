@@ -6,21 +6,23 @@ import "sync"
 // store their token, and fail if the account has seen a higher one.
 type account struct {
 	lock string
+	// unfenced: it accepts every token, so only mutual exclusion protects it.
+	unfenced bool
 
 	mu      sync.Mutex
 	fence   uint64
 	balance int
 	// reader is the token of the latest read.
 	reader uint64
-	// deposited is the sum of the accepted deposits. It must equal the balance.
-	deposited int
 }
+
+func (a *account) isStale(token uint64) bool { return !a.unfenced && token < a.fence }
 
 // read returns the balance, unless the token is stale.
 func (a *account) read(token uint64) (balance int, ok bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if token < a.fence {
+	if a.isStale(token) {
 		return 0, false
 	}
 	a.fence = token
@@ -36,14 +38,14 @@ func (a *account) wasReadAfter(token uint64) bool {
 }
 
 // deposit replaces the balance with the one that was read plus the amount, unless the token is stale.
-// It returns by how much the new balance falls short of all accepted deposits.
-func (a *account) deposit(token uint64, read, amount int) (missing int, ok bool) {
+// It returns by how much others have changed the balance since that read.
+func (a *account) deposit(token uint64, read, amount int) (overwritten int, ok bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if token < a.fence {
+	if a.isStale(token) {
 		return 0, false
 	}
+	overwritten = a.balance - read
 	a.fence, a.balance = token, read+amount
-	a.deposited += amount
-	return a.deposited - a.balance, true
+	return overwritten, true
 }

@@ -50,6 +50,7 @@ var procedures = map[action]func(*world, step){
 	actStartJobs:      (*world).startJobs,
 	actCutJobs:        (*world).cutJobs,
 	actPauseJob:       (*world).pauseJob,
+	actIsolateJob:     (*world).isolateJob,
 	actRevertUnderJob: (*world).revertUnderJobs,
 	actFailUnderJobs:  (*world).failUnderJobs,
 

@@ -112,6 +112,17 @@ func TestDrawnSnapshots(t *testing.T) {
 
 func TestDrawnJobs(t *testing.T) { runPlans(t, jobPlanOf, "make wholecluster LEAD=1", 6, 40) }
 
+// TestIsolatedJob has no other jobs, so only the unfenced account can show that a lease is unsafe.
+func TestIsolatedJob(t *testing.T) {
+	runPlans(t, func(seed int) plan {
+		return plan{seed: uint64(seed), rtt: 20 * ms, uptime: 10 * time.Minute, steps: []step{
+			{action: actGrow, count: 3, flags: flags{join: joinAll}},
+			{action: actStartJobs, ttl: 30 * sec},
+			{action: actIsolateJob},
+		}}
+	}, "go test ./test/wholecluster -run TestIsolatedJob", 1, 3)
+}
+
 // TestDrawnTight runs only on request, because no promise covers its plans.
 func TestDrawnTight(t *testing.T) {
 	if *seedsFlag == "" && os.Getenv(childSeed) == "" {
@@ -150,6 +161,9 @@ func runPlans(t *testing.T, planOf func(seed int) plan, command string, short, l
 				for what, n := range r.Counts {
 					counts[what] += n
 				}
+				if r.Violation == "" && r.Counts[plansJudged] == 0 {
+					counts[string(plansUnjudged)]++
+				}
 				if r.Violation != "" {
 					counts["plans failed"]++
 					t.Errorf("%s SEEDS=%d-%d\n%s\n\n%v\n%s", command, seed, seed, r.Violation, planOf(seed), lastLines(trace, *traceFlag))
@@ -164,8 +178,10 @@ func runPlans(t *testing.T, planOf func(seed int) plan, command string, short, l
 		fmt.Fprintf(&table, "%8d  %s\n", counts[what], what)
 	}
 	t.Logf("seeds %d-%d:\n%s", first, last, &table)
-	if judged, plans := counts["plans judged to their end"], counts["plans"]; !t.Failed() && plans >= 50 && judged < plans*3/4 {
-		t.Errorf("only %d of %d plans were judged to their end: the exceptions are too wide", judged, plans)
+	l := newLedger(&trace{out: io.Discard})
+	batch{test: t.Name(), plans: counts["plans"], chosenSeeds: *seedsFlag != "", counts: counts}.checkExcuses(l)
+	if l.verdict() != "" && !t.Failed() {
+		t.Error(l.verdict())
 	}
 }
 

@@ -3,7 +3,9 @@ package wholecluster
 import (
 	"context"
 	"fmt"
+	"math"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"pgregory.net/rapid"
@@ -15,6 +17,7 @@ const (
 	actStartJobs      action = "start jobs that change accounts under Lead"
 	actCutJobs        action = "cut paths between those jobs and single members"
 	actPauseJob       action = "pause one of those jobs between its read and its write"
+	actIsolateJob     action = "cut a job with an unfenced account off from all members"
 	actRevertUnderJob action = "restart all machines from snapshots under those jobs"
 
 	fromLeader     variant = "to the leader" // actCutJobs
@@ -37,8 +40,8 @@ const (
 // jobPlanOf returns the job plan of a seed.
 func jobPlanOf(seed int) plan { return example(drawJobPlan, seed) }
 
-// drawJobPlan draws jobs, and three things that happen to them. Nothing else breaks, so a job that
-// stops has a known cause.
+// drawJobPlan draws jobs and three things that happen to them, and then isolates a job. Nothing else
+// breaks, so a job that stops has a known cause.
 func drawJobPlan(t *rapid.T) plan {
 	p := plan{rtt: oneOf(t, ms/5, 2*ms, 20*ms, 80*ms, 150*ms), names: oneOf(t, false, true), uptime: 10 * time.Minute}
 	size, ttl := oneOf(t, 1, 3, 3, 3, 3, 5), oneOf(t, nearTTL, nearTTL, farTTL, failoverTTL, 30*sec)
@@ -73,6 +76,7 @@ func drawJobPlan(t *rapid.T) plan {
 		}
 		p.steps = append(p.steps, s)
 	}
+	p.steps = append(p.steps, step{action: actIsolateJob})
 	return p
 }
 
@@ -142,14 +146,11 @@ func (w *world) pauseJob(step) {
 		paused = runs[w.rng.IntN(len(runs))]
 		return nil
 	})
-	js.allowStops(time.Hour)
+	js.excuseFor(time.Hour)
 	resume := js.pause(paused)
-	var heals []func()
-	for _, m := range w.fleet {
-		heals = append(heals, w.net.cut(paused.job.host, m.host))
-	}
+	heal := w.cutFromMembers(paused.job.host)
 	w.disturb(js.ttl)
-	w.startSuccessor(paused.account)
+	w.startSuccessor(paused.account, 1)
 	w.await(func() error {
 		if !paused.account.wasReadAfter(paused.token) {
 			return fmt.Errorf("nobody succeeds %s", paused.job.name)
@@ -157,15 +158,67 @@ func (w *world) pauseJob(step) {
 		return nil
 	})
 	resume()
-	for _, heal := range heals {
-		heal()
-	}
-	js.allowStops(tick)
+	heal()
+	js.excuseFor(tick)
 	w.pause(js.ttl)
 }
 
-// startSuccessor makes sure that somebody waits for an account. It works there once.
-func (w *world) startSuccessor(a *account) {
+func (w *world) cutFromMembers(h *host) (heal func()) {
+	var heals []func()
+	for _, m := range w.fleet {
+		heals = append(heals, w.net.cut(h, m.host))
+	}
+	return func() {
+		for _, heal := range heals {
+			heal()
+		}
+	}
+}
+
+// isolateJob cuts off a job that works until Lead stops it, while a successor waits. Nothing pauses,
+// so the lease alone must protect their unfenced account. The ledger is not told of their grants:
+// it would report two holders before the account could show the damage.
+func (w *world) isolateJob(step) {
+	const deposits = 8 // of the successor
+	w.calm()
+	ttl := w.jobs.ttl
+	a := &account{lock: fmt.Sprintf("isolated-%08x", w.rng.Uint32()), unfenced: true}
+	j := w.newJob("isolated", w.net.addHost(clientTimeout), w.drawServers())
+	w.running.Go(func() { w.workUntilStopped(j, a) })
+	w.await(func() error {
+		if !a.wasReadAfter(0) {
+			return fmt.Errorf("no job works on %s", a.lock)
+		}
+		return nil
+	})
+	done := w.startSuccessor(a, deposits)
+	w.pause(time.Duration(w.rng.Int64N(int64(ttl))))
+	defer w.cutFromMembers(j.host)()
+	w.disturb(ttl)
+	w.await(func() error {
+		if !done.Load() {
+			return fmt.Errorf("nobody succeeds %s", j.name)
+		}
+		return nil
+	})
+}
+
+// workUntilStopped makes deposits for as long as Lead allows.
+func (w *world) workUntilStopped(j *job, a *account) {
+	c := w.dialOn(j.network, j.servers...)
+	defer c.Leave()
+	s, err := c.OpenSession(w.ctx, client.WithTTL(w.jobs.ttl))
+	if err == nil {
+		err = s.Lead(w.ctx, a.lock, func(ctx context.Context, l *client.Lock) error {
+			return w.makeDeposits(ctx, &jobRun{job: j, account: a, token: l.Token()}, math.MaxInt)
+		})
+	}
+	w.trace.printf(j.name, "stops: %v", err)
+}
+
+// startSuccessor makes sure that somebody waits for an account. It makes a few deposits there.
+func (w *world) startSuccessor(a *account, deposits int) (done *atomic.Bool) {
+	done = &atomic.Bool{}
 	j := &job{worker: w.newWorker("successor")}
 	c := w.dial(w.opsHost, w.listed.Load().addresses...)
 	w.running.Go(func() {
@@ -174,9 +227,11 @@ func (w *world) startSuccessor(a *account) {
 			r := &jobRun{job: j, account: a, token: l.Token(), began: time.Now(), finish: func() {}}
 			w.jobs.begin(r)
 			defer w.jobs.end(r)
-			return w.makeDeposit(ctx, r)
+			defer done.Store(true)
+			return w.makeDeposits(ctx, r, deposits)
 		})
 	})
+	return done
 }
 
 // revertUnderJobs copies the machines, lets the jobs change locks, and restarts the machines from the
@@ -196,7 +251,7 @@ func (w *world) revertUnderJobs(s step) {
 		w.pause(time.Duration(w.rng.Int64N(int64(js.ttl))))
 	}
 
-	js.allowStops(time.Hour)
+	js.excuseFor(time.Hour)
 	boot := w.stop(sigkill, w.fleet...)
 	reverted := time.Now()
 	w.ledger.forgetHolds()
@@ -232,7 +287,7 @@ func (w *world) revertUnderJobs(s step) {
 	w.checkForgottenRuns(reverted)
 	w.calm()
 	w.pause(js.ttl)
-	js.allowStops(0)
+	js.excuseFor(0)
 	w.checkForgottenHolds()
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"sync"
 	"time"
@@ -18,10 +19,10 @@ type jobs struct {
 	all      []*job
 	accounts []*account
 
-	mu       sync.Mutex
-	runs     []*jobRun // in progress
-	counts   map[string]int
-	stopsEnd time.Time // until then a run may be stopped; zero if none may
+	mu        sync.Mutex
+	runs      []*jobRun // in progress
+	counts    map[string]int
+	excuseEnd time.Time // of the latest pause or rollback
 }
 
 // job is a process on a host of its own.
@@ -46,12 +47,12 @@ type jobRun struct {
 }
 
 // startJobs starts jobs that know the members in various ways. There are fewer accounts than jobs,
-// so some jobs wait.
+// so some jobs wait. The first account is unfenced.
 func (w *world) startJobs(s step) {
 	w.calm()
 	w.jobs = &jobs{ttl: s.ttl, counts: map[string]int{}}
 	for i := range s.count - 1 {
-		w.jobs.accounts = append(w.jobs.accounts, &account{lock: fmt.Sprint("account-", i)})
+		w.jobs.accounts = append(w.jobs.accounts, &account{lock: fmt.Sprint("account-", i), unfenced: i == 0})
 	}
 	for i := range s.count {
 		j := w.newJob(fmt.Sprint("job-", i), w.net.addHost(clientTimeout), w.drawServers())
@@ -116,7 +117,7 @@ func (w *world) useJobSession(j *job, c *client.Client) {
 var errStaleToken = errors.New("the account has seen a higher token")
 
 // work makes deposits for one to four TTLs, or until Lead stops it.
-func (w *world) work(lead context.Context, j *job, a *account, token uint64) (err error) {
+func (w *world) work(lead context.Context, j *job, a *account, token uint64) error {
 	js := w.jobs
 	ctx, finish := context.WithTimeout(lead, js.ttl+time.Duration(j.rng.Int64N(int64(3*js.ttl))))
 	defer finish()
@@ -124,20 +125,31 @@ func (w *world) work(lead context.Context, j *job, a *account, token uint64) (er
 	w.trace.printf(j.name, "works on %s with token %d", a.lock, token)
 	js.begin(r)
 	defer js.end(r)
-	for err == nil && ctx.Err() == nil {
-		err = w.makeDeposit(ctx, r)
-	}
+	err := w.makeDeposits(ctx, r, math.MaxInt)
 	if err == nil {
 		err = context.Cause(lead)
 	}
-	if err != nil && w.ctx.Err() == nil && !js.mayStop() {
+	switch {
+	case err == nil, w.ctx.Err() != nil:
+	case js.isExcusedSince(time.Now()):
+		js.count(string(stopsExcused))
+	default:
 		w.ledger.fail("job stopped without need: %s can reach a member that reaches the leader: %v", j.name, err)
+	}
+	return err
+}
+
+// makeDeposits makes n deposits, or fewer if ctx ends.
+func (w *world) makeDeposits(ctx context.Context, r *jobRun, n int) (err error) {
+	for ; n > 0 && err == nil && ctx.Err() == nil; n-- {
+		err = w.makeDeposit(ctx, r)
 	}
 	return err
 }
 
 // makeDeposit reads the balance, takes a while, and writes the new one.
 func (w *world) makeDeposit(ctx context.Context, r *jobRun) error {
+	readAt := time.Now()
 	balance, ok := r.account.read(r.token)
 	if !ok {
 		return errStaleToken
@@ -156,15 +168,20 @@ func (w *world) makeDeposit(ctx context.Context, r *jobRun) error {
 	if stopped {
 		return nil
 	}
-	missing, ok := r.account.deposit(r.token, balance, 1+r.job.rng.IntN(100))
+	overwritten, ok := r.account.deposit(r.token, balance, 1+r.job.rng.IntN(100))
 	switch {
 	case !ok:
-		w.jobs.count("stale writes rejected")
+		w.jobs.count("jobs: stale writes rejected")
 		return errStaleToken
-	case missing != 0:
-		w.ledger.fail("lost update: after a write with token %d, %s lacks %d", r.token, r.account.lock, missing)
+	case overwritten == 0:
+	case !r.account.unfenced:
+		w.ledger.fail("lost update in spite of fencing: a write with token %d to %s overwrites %d", r.token, r.account.lock, overwritten)
+	case w.jobs.isExcusedSince(readAt):
+		w.jobs.count(string(lostUpdatesExcused))
+	default:
+		w.ledger.fail("lost update without fencing: a write with token %d to %s overwrites %d", r.token, r.account.lock, overwritten)
 	}
-	w.jobs.count("deposits")
+	w.jobs.count("jobs: deposits")
 	return nil
 }
 
@@ -172,7 +189,7 @@ func (js *jobs) begin(r *jobRun) {
 	js.mu.Lock()
 	defer js.mu.Unlock()
 	js.runs = append(js.runs, r)
-	js.counts["runs"]++
+	js.counts["jobs: runs"]++
 }
 
 func (js *jobs) end(r *jobRun) {
@@ -217,17 +234,18 @@ func (js *jobs) pause(r *jobRun) (resume func()) {
 	}
 }
 
-// allowStops excuses the runs that are stopped within d.
-func (js *jobs) allowStops(d time.Duration) {
+// excuseFor allows runs to be stopped, and to overlap, for the next d.
+func (js *jobs) excuseFor(d time.Duration) {
 	js.mu.Lock()
 	defer js.mu.Unlock()
-	js.stopsEnd = time.Now().Add(d)
+	js.excuseEnd = time.Now().Add(d)
 }
 
-func (js *jobs) mayStop() bool {
+// isExcusedSince reports whether an excuse has applied at any time from t until now.
+func (js *jobs) isExcusedSince(t time.Time) bool {
 	js.mu.Lock()
 	defer js.mu.Unlock()
-	return time.Now().Before(js.stopsEnd)
+	return t.Before(js.excuseEnd)
 }
 
 func (js *jobs) count(what string) {

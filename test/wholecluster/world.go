@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"maps"
 	"math/rand/v2"
 	"slices"
 	"sync"
@@ -65,6 +66,9 @@ type result struct {
 	Counts map[string]int
 }
 
+// plansJudged counts the plans that no exception has cut short.
+const plansJudged = "plans judged to their end"
+
 // endOfRun is the panic with which the world's goroutine leaves a plan early.
 type endOfRun struct{}
 
@@ -86,11 +90,9 @@ func run(p plan, out io.Writer) result {
 	cancel()
 	w.running.Wait()
 	time.Sleep(time.Minute) // the bubble reports a goroutine that still sleeps as leaked
-	w.counts["grants judged"], w.counts["grants excused"] = w.ledger.judged, w.ledger.excused
+	w.counts["grants judged"], w.counts[string(grantsExcused)] = w.ledger.judged, w.ledger.excused
 	if w.jobs != nil {
-		for what, n := range w.jobs.counts {
-			w.counts["jobs: "+what] = n
-		}
+		maps.Copy(w.counts, w.jobs.counts)
 	}
 	if w.audit != nil {
 		for what, n := range w.audit.counts {
@@ -115,7 +117,7 @@ func (w *world) play() {
 		procedures[s.action](w, s)
 	}
 	w.checkProgress()
-	w.count("plans judged to their end")
+	w.count(plansJudged)
 }
 
 func (w *world) count(what string) { w.counts[what]++ }
