@@ -176,7 +176,12 @@ func (w *world) checkHistory(step) {
 	sc.stop()
 	_ = w.call(time.Minute, func(context.Context) error { sc.running.Wait(); return nil })
 	w.pause(sc.ttl)
-	records := w.readHistory(schedulePrefix)
+	w.compareHistory(w.readHistory(schedulePrefix))
+}
+
+// compareHistory judges the records of the scheduled locks, by token.
+func (w *world) compareHistory(records map[uint64]*dlmv1.EndedHold) {
+	sc := w.schedule
 	sc.mu.Lock()
 	defer sc.mu.Unlock()
 	for _, run := range sc.runs {

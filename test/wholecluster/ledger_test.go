@@ -2,13 +2,12 @@ package wholecluster
 
 import (
 	"io"
-	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 )
 
-func TestLedger(t *testing.T) {
+func TestLedgerRejects(t *testing.T) {
 	for _, c := range []struct {
 		name, lock string
 		token      uint64
@@ -34,9 +33,7 @@ func TestLedger(t *testing.T) {
 			}
 			time.Sleep(sec)
 			l.granted(l.request("second", c.lock), c.token, func() bool { return true })
-			if got, _, _ := strings.Cut(l.verdict(), ":"); got != c.want {
-				t.Errorf("%s: the verdict is %q, want %q", c.name, l.verdict(), c.want)
-			}
+			requireVerdict(t, c.name, l.verdict(), c.want)
 		})
 	}
 }

@@ -66,7 +66,9 @@ func (w *world) starve(s step) {
 	began := time.Now()
 	w.stealCPU(starved, s.down, began)
 	if s.variant != "" {
-		w.watchLeader(starvedFor, func(m *machine) bool { return m == first }, "needless election")
+		if other := w.awaitLeaderAmong(w.others(first), starvedFor); other != nil {
+			w.ledger.fail("needless election: %s leads in place of %s", other.name, first.name)
+		}
 		return
 	}
 	for first.leads() && time.Since(began) < givesWayWithin {
@@ -74,7 +76,9 @@ func (w *world) starve(s step) {
 	}
 	w.count("starved leaders")
 	w.counts["starved leaders: milliseconds until they gave way"] += int(time.Since(began).Milliseconds())
-	w.watchLeader(starvedFor/2, func(m *machine) bool { return m != first }, "a starved leader keeps leading")
+	if w.awaitLeaderAmong(starved, starvedFor/2) != nil {
+		w.ledger.fail("a starved leader keeps leading: %s", first.name)
+	}
 	w.checkPromptGrant()
 }
 
@@ -95,15 +99,16 @@ func (w *world) stealCPU(machines []*machine, longest time.Duration, began time.
 	w.after(wait+timeSlice, func() { w.stealCPU(machines, longest, began) })
 }
 
-// watchLeader fails the plan if a machine leads that may not.
-func (w *world) watchLeader(d time.Duration, may func(*machine) bool, violation string) {
+// awaitLeaderAmong returns the first of the machines that leads within d, or nil.
+func (w *world) awaitLeaderAmong(machines []*machine, d time.Duration) *machine {
 	for end := time.Now().Add(d); !due(end); w.advance() {
-		for _, m := range w.fleet {
-			if m.leads() && !may(m) {
-				w.ledger.fail("%s: %s leads", violation, m.name)
+		for _, m := range machines {
+			if m.leads() {
+				return m
 			}
 		}
 	}
+	return nil
 }
 
 // checkPromptGrant requires that a new client of the leader gets a lock as on an idle cluster.
