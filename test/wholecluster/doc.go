@@ -22,7 +22,7 @@
 //	resolver.go, disk.go         DNS; the simulator's disk
 //	workload.go                  Go applications, and an HTTP caller for each process
 //	ledger.go, checkers.go       what must hold
-//	exceptions.go                what no server can detect
+//	exceptions.go, excuses.go    what no server can detect, and how much may go unjudged
 //	world.go, trace.go           the loop that drives all this, and its log
 //
 // # Checkers
@@ -35,8 +35,9 @@
 //     service, each is ready, and every client gets a lock.
 //   - If a route to a working cluster exists, a client finds it within 2.5 seconds and 50 round
 //     trips, and a session that only renews survives the search.
-//   - In a job plan no update is lost, and no job stops while it can reach a member that reaches the
-//     leader. A lease after a rollback, nobody works under a hold that the cluster has forgotten.
+//   - In a job plan no update is lost: with fencing never, and without only in a pause or a rollback.
+//     No job stops while it can reach a member that reaches the leader. A lease after a rollback,
+//     nobody works under a hold that the cluster has forgotten.
 //   - In a history plan each record agrees with what its holder was told, also in a full history. A
 //     minimum hold time lasts as long as was asked, and after a crash no longer.
 //   - In a fleet plan no holder loses its lock, and the start, a pause and a kill of the leader each
@@ -55,6 +56,8 @@
 //   - A defective directory is refused once a witness can reach it, and stays refused.
 //   - --rejoin acts on a defective directory only, never on one that has granted locks in another
 //     cluster, and never while the other members lack a quorum.
+//
+// Each call of ledger.fail needs a mutant whose Says quotes it, or a case as in rejects_test.go.
 //
 // # Releases
 //
