@@ -136,8 +136,19 @@ func (d *Detector) Voted(now time.Duration) {
 // await postpones this member's campaigns until the election in progress must have ended.
 func (d *Detector) await(now time.Duration) {
 	v := &d.vacancy
-	patience := min(max(minPatience, d.QuorumTime(now))<<min(v.votes, maxDoublings), maxPatience)
-	v.waitUntil = max(v.waitUntil, now+patience+time.Duration(d.rank())*d.turn())
+	v.waitUntil = max(v.waitUntil, now+d.patience(now)+time.Duration(d.rank())*d.turn())
+}
+
+// patience returns how long to wait for an election's result. A slow disk that no quorum needs must
+// not delay the next attempt. It counts once several elections have failed, because the quick voters
+// may be unable to reach each other.
+func (d *Detector) patience(now time.Duration) time.Duration {
+	v := &d.vacancy
+	sync := d.quickestQuorum(now, v.former)
+	if v.votes > maxDoublings {
+		sync = d.slowest(now)
+	}
+	return min(max(minPatience, d.quorumTime(sync))<<min(v.votes, maxDoublings), maxPatience)
 }
 
 // settle reports whether this is the first contest with a rival for a term.

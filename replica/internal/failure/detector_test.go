@@ -87,6 +87,34 @@ func TestFailedElectionsDoubleTheWait(t *testing.T) {
 	}
 }
 
+func TestWaitIgnoresADiskThatNoQuorumNeeds(t *testing.T) {
+	const slow = 500 * ms
+	for _, c := range []struct {
+		syncs []time.Duration // of members 2 to 5; 5 is the failed leader
+		waits []time.Duration
+	}{
+		{[]time.Duration{0, 0, slow, 0}, []time.Duration{250 * ms, 500 * ms, time.Second, 16 * slow}},
+		{[]time.Duration{0, slow, slow, 0}, []time.Duration{4 * slow, 8 * slow, 16 * slow, 16 * slow}},
+	} {
+		d := New(1, tick, 0)
+		d.SetVoters([]uint64{1, 2, 3, 4, 5}, nil)
+		d.LeaderChanged(0, 5)
+		d.LeaderChanged(0, 0)
+		var now time.Duration
+		for _, want := range c.waits {
+			for i, sync := range c.syncs {
+				d.Pong(now, uint64(i+2), now, sync)
+			}
+			d.Voted(now)
+			at, _ := d.CampaignAt()
+			if at-now != want {
+				t.Errorf("with syncs of %v it waits for %v instead of %v", c.syncs, at-now, want)
+			}
+			now = at
+		}
+	}
+}
+
 // Member 1 can send but not receive, so it asks for pre-votes for ever.
 func TestGivesWayOncePerTerm(t *testing.T) {
 	d, now := follower(0, 0)
