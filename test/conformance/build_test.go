@@ -15,10 +15,10 @@ import (
 )
 
 const (
-	root            = "../.."
-	oldRelease      = "d087ab7" // 0.2, too old for the libraries
-	previousRelease = "38d67e4" // 0.3
-	latestRelease   = "07a4f9c" // 0.4
+	root                  = "../.."
+	oldRelease            = "d087ab7" // 0.2, too old for the libraries
+	previousRelease       = "38d67e4" // 0.3
+	releaseWithoutEndings = "07a4f9c" // 0.4
 )
 
 // library is a client library with its driver.
@@ -50,7 +50,7 @@ type suite struct {
 	server                    string
 	suspendShim, resolverShim string // libraries to preload
 	oldServer, previousServer string // "" with -short, or if the clone is too shallow
-	latestServer              string // "" if the clone is too shallow
+	serverWithoutEndings      string // "" if the clone is too shallow
 	nodeProject               string // has the TypeScript library installed
 	esbuild                   string
 	firstSeed, lastSeed       uint64
@@ -77,7 +77,7 @@ func newSuite(t *testing.T) *suite {
 	if !testing.Short() {
 		s.oldServer, s.previousServer = buildRelease(t, oldRelease), buildRelease(t, previousRelease)
 	}
-	s.latestServer = buildRelease(t, latestRelease)
+	s.serverWithoutEndings = buildRelease(t, releaseWithoutEndings)
 	s.reference = goLibrary(t)
 	for name := range strings.SplitSeq(*clients, ",") {
 		switch name {

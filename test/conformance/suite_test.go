@@ -139,7 +139,7 @@ var jointScenarios = []scenario{
 	{"security", security, nil},
 	{"old-server", oldServer, nil},
 	{"without-batches", withoutEndings(func(r *run) string { return r.previousServer }), nil},
-	{"without-endings", withoutEndings(func(r *run) string { return r.latestServer }), nil},
+	{"without-endings", withoutEndings(func(r *run) string { return r.serverWithoutEndings }), nil},
 	{"rollback", rollback, nil},
 	{"session-limit", sessionLimit, nil},
 }
@@ -185,7 +185,7 @@ func (s *suite) jobs(t *testing.T) (jobs []job) {
 	}
 	servers := map[string]string{
 		"old-server": s.oldServer, "rolling-upgrade": s.previousServer,
-		"without-batches": s.previousServer, "without-endings": s.latestServer,
+		"without-batches": s.previousServer, "without-endings": s.serverWithoutEndings,
 	}
 	for _, sc := range joint {
 		if server, needed := servers[sc.name]; needed && server == "" {

@@ -325,12 +325,17 @@ func (t *teller) awaitVoters(n int) {
 	})
 }
 
-// wait puts an acquire into the lock's queue and leaves it there.
 func (t *teller) wait(session uint64, lock string, mode dlmv1.Mode) {
+	t.queue(session, acquire(lock, mode))
+}
+
+// queue puts an acquire into the lock's queue and leaves it there.
+func (t *teller) queue(session uint64, r *dlmv1.Request) {
+	lock := r.GetAcquire().GetLock()
 	waiters := func() int {
 		return len(t.query(&dlmv1.Read{Op: &dlmv1.Read_GetLock{GetLock: &dlmv1.GetLock{Lock: lock}}}).GetLock().GetWaiters())
 	}
-	r := t.next(session, acquire(lock, mode))
+	t.next(session, r)
 	t.Exchanges = append(t.Exchanges, Exchange{Request: raw(r)})
 	before := waiters()
 	go func() { _, _ = t.locks.Call(t.ctx, r) }() // ends with the server
@@ -404,6 +409,7 @@ func (t *teller) story(withSnapshot bool) {
 	r.GetAcquire().Replaces = t.ask(c, acquire("downgraded", exclusive)).GetToken()
 	t.ask(c, r)
 	t.ask(d, &dlmv1.Request{Op: &dlmv1.Request_SetValue{SetValue: &dlmv1.SetValue{Lock: "journal", Token: journal, Value: []byte("changed")}}})
+	t.endings(a, b)
 	// Released, refused, cancelled.
 	released := t.ask(d, acquire("released", exclusive)).GetToken()
 	t.ask(d, &dlmv1.Request{Op: &dlmv1.Request_Release{Release: &dlmv1.Release{Lock: "released", Token: released}}})
@@ -444,6 +450,24 @@ func (t *teller) story(withSnapshot bool) {
 		sum := sha256.Sum256(read.GetData())
 		t.SHA256[f.GetFile()] = hex.EncodeToString(sum[:])
 	}
+}
+
+// endings adds minimum hold times and declared endings, which need log entries of version 5.
+func (t *teller) endings(holder, waiter uint64) {
+	const minimum = uint64(12 * time.Hour)
+	withMinimum := func(lock string) *dlmv1.Request {
+		r := acquire(lock, exclusive)
+		r.GetAcquire().MinHoldNanos = minimum
+		return r
+	}
+	end := func(lock string, ending *dlmv1.Ending) {
+		release := &dlmv1.Release{Lock: lock, Token: t.ask(holder, withMinimum(lock)).GetToken(), Ending: ending}
+		t.ask(holder, &dlmv1.Request{Op: &dlmv1.Request_Release{Release: release}})
+	}
+	t.ask(holder, withMinimum("minimum"))
+	t.queue(waiter, withMinimum("minimum"))
+	end("kept", &dlmv1.Ending{KeepNanos: minimum, ExitStatus: proto.Uint32(3)})
+	end("given up", &dlmv1.Ending{Kind: dlmv1.Ending_KIND_LEASE})
 }
 
 func (t *teller) backup(admin dlmv1grpc.AdminClient, path string) {

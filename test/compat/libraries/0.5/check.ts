@@ -1,0 +1,22 @@
+// This compiles if today's library can stand in for the release.
+
+import * as today from "dlm-client";
+import * as todayTesting from "dlm-client/testing";
+import type * as releasedTesting from "./testing";
+import type * as released from "./typescript";
+
+export const values: typeof released = today;
+export const fakes: typeof releasedTesting = todayTesting;
+
+type Accepts<Wide, Narrow extends Wide> = [Wide, Narrow];
+
+export type Results = [Accepts<released.Lock, today.Lock>, Accepts<released.Leader, today.Leader>];
+
+// Pick fails if an option has gone.
+export type Options = [
+  Accepts<Pick<today.ClientOptions, keyof released.ClientOptions>, released.ClientOptions>,
+  Accepts<Pick<today.LeadOptions, keyof released.LeadOptions>, released.LeadOptions>,
+  Accepts<Pick<today.LockOptions, keyof released.LockOptions>, released.LockOptions>,
+  Accepts<Pick<today.ObserveOptions, keyof released.ObserveOptions>, released.ObserveOptions>,
+  Accepts<Pick<today.TryOptions, keyof released.TryOptions>, released.TryOptions>,
+];
