@@ -1,0 +1,67 @@
+"""The only list of released tests that do not pass unchanged with today's libraries.
+
+A released test that has to be edited is a regression, unless it expects a wrong result. Each entry
+names that result. edit_tests.py applies the entries, and fails for one that is no longer needed.
+"""
+
+from dataclasses import dataclass
+
+
+@dataclass(frozen=True)
+class Edit:
+    """Replaces texts that occur exactly once in a file below sdk/."""
+
+    releases: tuple[str, ...]
+    file: str
+    test: str
+    replace: dict[str, str]
+    wrong_result: str
+
+
+@dataclass(frozen=True)
+class Omission:
+    """Leaves out a file of Python tests that depend on the library's private parts."""
+
+    releases: tuple[str, ...]
+    file: str
+    private_parts: str
+
+
+EDITS = [
+    Edit(
+        releases=("0.3", "0.4"),
+        file="typescript/test/protocol.test.mjs",
+        test="the lease is nine tenths from the request, and is read without the event loop",
+        replace={
+            '("a", {}, ({ signal }) => {\n      skipped +=': '("a", {}, (lock) => {\n      skipped +=',
+            "assert(!signal.aborted)": "assert(!lock.signal.aborted)",
+            "assert(signal.aborted)": "assert(lock.signal.aborted)",
+            "() => signal.throwIfAborted()": "() => lock.signal.throwIfAborted()",
+        },
+        wrong_result="None: this is a REGRESSION. A signal that is kept in a variable no longer reads the "
+        "clock, so a leader whose event loop was blocked past its lease takes another step.",
+    ),
+    Edit(
+        releases=("0.4",),
+        file="typescript/test/server.test.mjs",
+        test="an impossible minimum hold time is refused",
+        replace={"atLeastMs: 1e9": "atLeastMs: 1e12"},
+        wrong_result="A minimum hold time above max-ttl was refused, although max-hold-limit allows it.",
+    ),
+    Edit(
+        releases=("0.4",),
+        file="typescript/test/protocol.test.mjs",
+        test="a minimum hold time sets a TTL and a hold limit",
+        replace={'sent("sessions")[0].ttl, 600': 'sent("sessions").at(-1).ttl, 600'},
+        wrong_result="A minimum hold time always raised the TTL, so a run that crashed after it blocked the "
+        "next one for that long again. Only a second session, for an old server, has that TTL now.",
+    ),
+]
+
+OMISSIONS = [
+    Omission(
+        releases=("0.3", "0.4"),
+        file="python/tests/test_protocol.py",
+        private_parts="Its setUp moves _clock.now, which the library's timers no longer follow.",
+    ),
+]
