@@ -90,7 +90,7 @@ bin/share: build
 	@GO='$(GO)' scripts/share $@ '$(VERSION)'
 
 .PHONY: racetest
-racetest: $(TOOLS)/testsum ## test: test wire, client and grpcserver under the race detector
+racetest: $(TOOLS)/testsum ## test: test wire, client, dlmtest, grpcserver and a few whole-cluster plans under the race detector
 	@GO='$(GO)' scripts/test '$(TOOLS)/testsum' race
 
 longtest: $(TOOLS)/testsum ## test: run what `make test` skips: more seeds and crash points, the examples, the race detector
@@ -166,12 +166,12 @@ $(TOOLS)/mutants:
 releasetest: compattest ## test: test the packages, the Go module, and compatibility with older releases
 	$(GO) test ./test/install -count 1 -v -timeout 1h -args -release
 
-compattest: ## test: test only the compatibility with older releases
+compattest: ## test: test only the compatibility with older releases: RUN=/COMMIT selects one
 	$(GO) -C tools test -vet=off ./apicheck
-	$(GO) test ./test/compat -vet=off -count 1 -v -timeout 1h -args -release
+	$(GO) test ./test/compat -vet=off -count 1 -v -timeout 1h -run '$(RUN)' -args -release
 
 .PHONY: regressions
-regressions: ## test: list the seeds that the last release passes and this code fails: PLANS=1-500 CONFORMANCE=1-100 OLD=0.3 NEW=0.4
+regressions: ## test: list the seeds that the last release passes and this code fails: PLANS=1-500 CONFORMANCE=1-100 OLD=0.4 NEW=0.5
 	@GO='$(GO)' scripts/regressions '$(or $(PLANS),1-500)' '$(or $(CONFORMANCE),1-100)' '$(OLD)' '$(NEW)'
 
 .PHONY: charttest kubetest
@@ -202,8 +202,8 @@ vmtest: ## test: test the packages, the unit and the Compose file under systemd 
 	@test/install/vm/run '$(or $(SUITE),trixie)' '$(or $(RUN),.)'
 
 .PHONY: sdktest
-sdktest: build ## test: lint, type-check and unit-test the Python and TypeScript libraries (needs Python and Node): SHORT=1 skips the releases' own tests
-	@SHORT='$(SHORT)' scripts/sdktest
+sdktest: build ## test: lint, type-check and unit-test the Python and TypeScript libraries (needs Python and Node): RELEASES=0.5; SHORT=1 skips the releases' own tests
+	@SHORT='$(SHORT)' RELEASES='$(RELEASES)' scripts/sdktest
 
 .PHONY: conformance longconformance
 conformance: ## test: test the Go, Python and TypeScript clients through a fault proxy: RUN=/python/fork FLAGS=-seeds=7-7
