@@ -2,18 +2,15 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"io"
+	"math"
 	"os"
 	"slices"
-	"strings"
 
 	"github.com/spf13/cobra"
 
 	dlmv1 "dlm/api/dlm/v1"
 	"dlm/client"
-	"dlm/cmd/internal/human"
 )
 
 // fileWriter appends to files and deletes them under a hold. The hold belongs to an enclosing `dlm
@@ -23,6 +20,7 @@ type fileWriter struct {
 	token uint64
 	send  func(ctx context.Context, e controlRequest) (offset uint64, err error)
 	close func()
+	held  context.Context // ends when a hold that belongs to this command alone is lost
 }
 
 // openWriter returns a writer under the named lock, whose writes report a full disk.
@@ -67,7 +65,7 @@ func (g *globals) findOrAcquireWriter(
 			ctx, cancel := g.withExplicitTimeout(ctx)
 			defer cancel()
 			return v.send(ctx, e)
-		}, v.close}, nil
+		}, v.close, context.Background()}, nil
 	}
 	held, err := h.find(name)
 	if err != nil {
@@ -100,7 +98,7 @@ func (g *globals) findOrAcquireWriter(
 	send := func(ctx context.Context, e controlRequest) (uint64, error) {
 		return g.writeFile(ctx, s, name, l.Token(), e)
 	}
-	return &fileWriter{name, l.Token(), send, func() { release(l, releaseTimeout); _ = c.Close() }}, nil
+	return &fileWriter{name, l.Token(), send, func() { release(l, releaseTimeout); _ = c.Close() }, l.Context()}, nil
 }
 
 // sessionHolds reports whether the session of h has the lock now, and fills in the token.
@@ -152,7 +150,7 @@ func (g *globals) scriptWriter(ctx context.Context, h hold) (*fileWriter, error)
 		}
 		return offset, err
 	}
-	return &fileWriter{h.lock, h.token, send, func() {}}, nil
+	return &fileWriter{h.lock, h.token, send, func() {}, context.Background()}, nil
 }
 
 // writeFile sends an append or a delete under one of the session's holds.
@@ -176,115 +174,6 @@ func (g *globals) writeFile(
 const writerHelp = `dlm acquires the lock for the operation and releases it afterwards. If the lock is already held
 by an enclosing 'dlm lock', by 'dlm acquire --export' or by the session in --session, dlm uses that
 hold. If that hold was lost, nothing is changed and the exit code is 70.`
-
-func newAppend(g *globals) *cobra.Command {
-	f, h := &lockFlags{}, &holdFlags{}
-	var data string
-	var out format
-	cmd := &cobra.Command{
-		Use:   "append NAME FILE",
-		Short: "Append to a stored file under a lock",
-		Long: `Appends standard input, or --data, to FILE under the lock NAME. The first append creates the file,
-even without data, and binds it to NAME. Input larger than 256 KiB is sent as several appends under
-the same hold.
-
-` + writerHelp + `
-
-` + exitCodeHelp,
-		Example: `  dlm append journal journal.log --data 'one line
-'
-  date | dlm append journal journal.log
-  dlm lock reports -- sh -c './report.sh | dlm append reports today.txt'`,
-		Args:              twoNames("append"),
-		ValidArgsFunction: g.completeLockAndFile,
-		RunE: func(cmd *cobra.Command, args []string) error {
-			var in io.Reader = os.Stdin
-			if cmd.Flags().Changed("data") {
-				in = strings.NewReader(data)
-			}
-			return g.runAppend(cmd, f, h, args[0], args[1], in, out)
-		},
-	}
-	f.add(g, cmd, false)
-	h.add(cmd)
-	out.add(cmd)
-	cmd.Flags().StringVar(&data, "data", "", "data to append instead of standard input")
-	return cmd
-}
-
-func twoNames(verb string) cobra.PositionalArgs {
-	return func(cmd *cobra.Command, args []string) error {
-		if len(args) != 2 {
-			return fmt.Errorf("%s: expected a lock name and a file name; usage: dlm %s", verb, cmd.Use)
-		}
-		return nil
-	}
-}
-
-// appendView is what `append` prints.
-type appendView struct {
-	File   string `json:"file" doc:"file name"`
-	Lock   string `json:"lock" doc:"lock name"`
-	Token  uint64 `json:"token" doc:"fencing token of the hold"`
-	Offset uint64 `json:"offset" doc:"offset of the first appended byte"`
-	Bytes  uint64 `json:"bytes" doc:"number of bytes appended"`
-}
-
-func (g *globals) runAppend(
-	cmd *cobra.Command, f *lockFlags, h *holdFlags, name, file string, in io.Reader, out format,
-) error {
-	ctx, stop := untilSignal()
-	defer stop()
-	writer, err := g.openWriter(ctx, cmd, name, f, h)
-	if err != nil {
-		return err
-	}
-	v := appendView{File: file, Lock: name, Token: writer.token}
-	err = writer.copy(ctx, &v, in)
-	writer.close()
-	if err != nil {
-		if v.Bytes > 0 {
-			err = fmt.Errorf("%w (%d bytes were appended)", err, v.Bytes)
-		}
-		return err
-	}
-	stop() // nothing is held any more, so a signal may end a write that blocks
-	err = out.print(v, func(w io.Writer) {
-		line(w, fmt.Sprintf("%d bytes at offset %d of %s (token %d)",
-			v.Bytes, v.Offset, human.Printable(v.File), v.Token))
-	})
-	if err != nil {
-		return fmt.Errorf(
-			"the data was appended (%d bytes at offset %d, token %d), but the result could not be printed: %w",
-			v.Bytes, v.Offset, v.Token, err)
-	}
-	return nil
-}
-
-// copy appends the input in chunks. Empty input causes one empty append, which creates the file.
-func (writer *fileWriter) copy(ctx context.Context, v *appendView, in io.Reader) error {
-	buf := make([]byte, chunkBytes)
-	for first := true; ; first = false {
-		n, end := interruptibly(ctx, func() (int, error) { return io.ReadFull(in, buf) })
-		last := errors.Is(end, io.EOF) || errors.Is(end, io.ErrUnexpectedEOF)
-		if end != nil && !last {
-			return fmt.Errorf("standard input: %w", end)
-		}
-		if n > 0 || first {
-			offset, err := writer.send(ctx, controlRequest{Op: "append", File: v.File, Data: buf[:n]})
-			if err != nil {
-				return err
-			}
-			if first {
-				v.Offset = offset
-			}
-			v.Bytes += uint64(n)
-		}
-		if last {
-			return nil
-		}
-	}
-}
 
 func newRm(g *globals) *cobra.Command {
 	f, h := &lockFlags{}, &holdFlags{}
@@ -320,7 +209,8 @@ func newRm(g *globals) *cobra.Command {
 	return cmd
 }
 
-// lockOfFile returns the lock that a file is bound to.
+// lockOfFile returns the lock that a file is bound to. It reads beyond the file's end, so it also works
+// if the data is corrupt or waits for disk space.
 func (g *globals) lockOfFile(f *lockFlags, file string) (lock string, err error) {
 	err = g.withClient(func(ctx context.Context, c *client.Client) error {
 		ctx, cancelWait := f.withWaitDeadline(ctx)
@@ -328,7 +218,7 @@ func (g *globals) lockOfFile(f *lockFlags, file string) (lock string, err error)
 		ctx, cancel := g.withTimeout(ctx)
 		defer cancel()
 		a, err := c.Query(ctx, fmt.Sprintf("look up %q", file),
-			&dlmv1.Read{Op: &dlmv1.Read_ReadFile{ReadFile: &dlmv1.ReadFile{File: file, Bytes: 1}}})
+			&dlmv1.Read{Op: &dlmv1.Read_ReadFile{ReadFile: &dlmv1.ReadFile{File: file, Offset: math.MaxUint64}}})
 		if err == nil {
 			lock = a.GetFiles()[0].GetLock()
 		}
