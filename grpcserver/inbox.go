@@ -5,6 +5,7 @@ import (
 	"sync"
 
 	dlmv1 "dlm/api/dlm/v1"
+	"dlm/grpcserver/internal/intake"
 	"dlm/grpcserver/internal/outbox"
 	"dlm/replica"
 )
@@ -25,6 +26,8 @@ type event struct {
 	leads chan<- bool               // eventStop: whether there is a lead to hand over; holds one
 	data  []byte                    // eventPeer
 	cost  int64                     // eventCall, eventFrame, eventPeer: bytes of memory, about
+
+	refused *intake.Refusal // eventFrame: why its only request or read was not decoded; usually nil
 }
 
 type eventKind int
@@ -49,18 +52,18 @@ const (
 	eventAbort      // end now
 )
 
-// budget is a class of events whose bytes are limited together. Each has the whole limit, so that
+// eventClass is a class of events whose bytes are limited together. Each has the whole limit, so that
 // neither clients nor large appends keep a heartbeat or a vote waiting.
-type budget int
+type eventClass int
 
 const (
-	clientBudget budget = iota
+	clientBudget eventClass = iota
 	bulkBudget
 	controlBudget
 	budgets
 )
 
-func (e *event) budget() budget {
+func (e *event) budget() eventClass {
 	switch {
 	case e.kind != eventPeer:
 		return clientBudget
@@ -151,5 +154,12 @@ func (b *inbox) close() []event {
 // frameCost is about what a frame takes in memory: a request with nothing in it is two bytes on the wire and some
 // hundred here.
 func frameCost(f *dlmv1.ClientFrame) int64 {
-	return int64(f.SizeVT()) + 256*int64(1+len(f.GetRequests())+len(f.GetReads()))
+	cost := 256 * (1 + len(f.GetRequests()) + len(f.GetReads()))
+	for _, r := range f.GetRequests() {
+		cost += r.Footprint()
+	}
+	for _, r := range f.GetReads() {
+		cost += r.Footprint()
+	}
+	return int64(cost)
 }

@@ -15,8 +15,8 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	dlmv1 "dlm/api/dlm/v1"
 	"dlm/client"
-	"dlm/grpcserver/internal/listener"
 	"dlm/internal/certs"
 	"dlm/test/kit/rig"
 	"dlm/wire"
@@ -178,7 +178,7 @@ func TestAccessTokenRefused(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		_, err = listener.RawStream{Conn: w}.Recv()
+		err = w.Recv(&dlmv1.ServerFrame{})
 		if want := []string{"unknown access token", "the connection is not encrypted"}[exposed]; status.Code(err) != codes.Unauthenticated || !strings.Contains(err.Error(), want) {
 			t.Errorf("exposed %d: %v, want %v", exposed, err, want)
 		}

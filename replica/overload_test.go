@@ -1,9 +1,13 @@
 package replica_test
 
 import (
+	"fmt"
 	"maps"
+	"strings"
 	"testing"
 	"time"
+
+	"google.golang.org/protobuf/encoding/protowire"
 
 	dlmv1 "dlm/api/dlm/v1"
 	"dlm/replica"
@@ -108,5 +112,50 @@ func TestLateRenewalsRefuseNewSessions(t *testing.T) {
 	m.node.SetDelay(400 * time.Millisecond)
 	if got := open("a newcomer's key"); got != dlmv1.Reason_REASON_OK {
 		t.Errorf("a new session afterwards: %v", got)
+	}
+}
+
+// Large requests that fill their memory keep out neither small ones nor renewals.
+func TestOverloadLimitsPendingBytes(t *testing.T) {
+	m := newMember(t, replica.Config{MaxPendingBytes: 100 << 10})
+	s := m.open(1, 1)
+	goOn := behind(m, s)
+	large := func(seq uint64) *dlmv1.Request { return appendTo(s, seq, "f", "a", 1, strings.Repeat("x", 60<<10)) }
+	refused := whileBehind(m, large(2), large(3), large(4), acquire(s, 5, "b"), keepAlive(s, 6))
+	if want := map[uint64]dlmv1.Reason{4: dlmv1.Reason_REASON_OVERLOADED}; !maps.Equal(refused, want) {
+		t.Errorf("refused %v, want %v", refused, want)
+	}
+	goOn()
+	m.answers(1)
+	if a := m.call(1, large(7)); a.GetReason() == dlmv1.Reason_REASON_OVERLOADED {
+		t.Errorf("after the backlog was logged: %v", a)
+	}
+}
+
+// A read counts with its size for as long as it waits, whether for its turn or for a change.
+func TestOverloadLimitsTheBytesOfReads(t *testing.T) {
+	m := newMember(t, replica.Config{MaxPendingBytes: 100 << 10})
+	s := m.open(1, 1)
+	// watch sends a large watch, and returns its first response.
+	watch := func(id, after uint64) (a *dlmv1.ReadAnswer) {
+		r := &dlmv1.Read{Id: id, Op: &dlmv1.Read_WatchLocks{WatchLocks: &dlmv1.WatchLocks{After: after}}}
+		r.ProtoReflect().SetUnknown(protowire.AppendBytes([]byte{15<<3 | 2}, make([]byte, 60<<10)))
+		m.node.Receive(m.now, 1, &dlmv1.ClientFrame{Reads: []*dlmv1.Read{r}})
+		for a == nil {
+			for _, f := range m.node.Flush(m.now).Frames {
+				a = f.Frame.GetReads()[0]
+			}
+		}
+		return a
+	}
+	for round := range uint64(3) {
+		after := watch(1, 0).GetResume()
+		if !watch(2, after).GetWaits() || !watch(3, after).GetWaits() {
+			t.Fatalf("round %d: a watch that fits does not wait", round)
+		}
+		if a := watch(4, after); a.GetReason() != dlmv1.Reason_REASON_OVERLOADED {
+			t.Fatalf("round %d: a third large watch got %v", round, a)
+		}
+		m.call(1, acquire(s, round+1, fmt.Sprint("lock", round))) // wakes them
 	}
 }

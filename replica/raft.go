@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"slices"
 
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
@@ -27,7 +28,7 @@ func (n *Node) processReady() {
 			case raft.LocalApplyThread:
 				n.applyEntries(m.GetEntries())
 				n.deliverResponses(m.GetResponses())
-				n.compactApplied()
+				n.compactApplied(m.GetEntries())
 			default:
 				n.sendRaft(m)
 			}
@@ -57,13 +58,21 @@ func (n *Node) deliverResponses(responses []*raftpb.Message) {
 	}
 }
 
-// compactEvery is how many applied entries a server without peers keeps in memory at most.
-const compactEvery = 64
+// A server without peers keeps at most compactEvery applied entries in memory, and none that is
+// larger than compactBytes.
+const (
+	compactEvery = 64
+	compactBytes = 64 << 10
+)
 
 // compactApplied drops applied entries from memory if there is no follower to send them to. They
 // remain in the log on disk.
-func (n *Node) compactApplied() {
-	if !n.hasPeers && n.applied >= n.compacted+compactEvery {
+func (n *Node) compactApplied(latest []*raftpb.Entry) {
+	if n.hasPeers || n.applied <= n.compacted {
+		return
+	}
+	isLarge := func(e *raftpb.Entry) bool { return len(e.GetData()) > compactBytes }
+	if n.applied >= n.compacted+compactEvery || slices.ContainsFunc(latest, isLarge) {
 		n.compact(n.applied)
 	}
 }

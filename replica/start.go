@@ -80,12 +80,13 @@ func Start(cfg Config, rec *wal.Recovered, now time.Duration) (*Node, error) {
 		digests:      digest.New(cfg.MemberID),
 	}
 	n.front = frontend.New(frontend.Config{
-		EntryBytes:     cfg.EntryBytes,
-		MaxPending:     cfg.MaxPending,
-		ReadSlice:      cfg.ReadSlice,
-		ReadWindow:     cfg.ReadWindow,
-		MaxWait:        cfg.MaxWait,
-		KeepAliveDelay: cfg.KeepAliveDelay,
+		EntryBytes:      cfg.EntryBytes,
+		MaxPending:      cfg.MaxPending,
+		MaxPendingBytes: cfg.MaxPendingBytes,
+		ReadSlice:       cfg.ReadSlice,
+		ReadWindow:      cfg.ReadWindow,
+		MaxWait:         cfg.MaxWait,
+		KeepAliveDelay:  cfg.KeepAliveDelay,
 	}, c, frontendHost{n})
 	n.files.writes.init()
 	n.files.repairs.Observe = cfg.ObserveRepair

@@ -28,7 +28,7 @@
 //
 //  1. Any number of goroutines may call Send, StartSend and End concurrently, while one goroutine calls Recv.
 //  2. Recv allocates at most about twice the bytes that have actually arrived, whatever length a
-//     header announces. It rejects lengths above its limit.
+//     header announces. It rejects lengths above its limit. RecvTo leaves that memory to its Decoder.
 //  3. Closing the underlying connection unblocks all calls.
 //  4. A Conn must not be used after an error.
 package wire

@@ -237,22 +237,70 @@ func (c *Conn) Interrupt() (resume func()) {
 
 // Recv receives the next frame into m, which must be empty.
 func (c *Conn) Recv(m Message) error {
+	length, err := c.nextFrame(c.most)
+	if err != nil {
+		return err
+	}
+	return c.read(m, length)
+}
+
+// A Decoder takes encoded frames, for a receiver that cannot afford to hold a whole one in memory.
+type Decoder interface {
+	// Decode takes a frame that fits into the connection's buffer. It must not retain the bytes.
+	Decode(frame []byte) error
+	// Stream takes a larger frame, and must read exactly length bytes unless it fails.
+	Stream(r io.Reader, length int) error
+}
+
+// RecvTo is like Recv, but passes the frame to d, and returns its error.
+func (c *Conn) RecvTo(d Decoder) error {
+	length, err := c.nextFrame(firstBytes)
+	if err != nil {
+		return err
+	}
+	if length > bufferBytes {
+		defer c.limitTime(length)()
+		return d.Stream(c.in, int(length))
+	}
+	b, err := c.peek(int(length))
+	if err != nil {
+		return cut(err, headerBytes)
+	}
+	err = d.Decode(b)
+	_, _ = c.in.Discard(int(length))
+	return err
+}
+
+// nextFrame reads the header of the next frame, and returns its length. If an end comes instead, it
+// returns the error of end, unless that message has more than maxEnd bytes.
+func (c *Conn) nextFrame(maxEnd int) (int64, error) {
 	header, err := c.peek(headerBytes)
 	if err != nil {
-		return cut(err, len(header))
+		return 0, cut(err, len(header))
 	}
 	kind, length := header[0], int64(binary.BigEndian.Uint32(header[1:]))
 	switch {
 	case kind != kindFrame && kind != kindEnd:
-		return fmt.Errorf("%w: got a message of kind %d, want kind %d or %d", ErrMalformed, kind, kindFrame, kindEnd)
+		return 0, fmt.Errorf("%w: got a message of kind %d, want kind %d or %d", ErrMalformed, kind, kindFrame, kindEnd)
 	case length > int64(c.most):
-		return fmt.Errorf("%w: it has %d bytes, at most %d are allowed", ErrTooLarge, length, c.most)
+		return 0, fmt.Errorf("%w: it has %d bytes, at most %d are allowed", ErrTooLarge, length, c.most)
+	case kind == kindEnd && length > int64(maxEnd):
+		return 0, fmt.Errorf("%w: a status has %d bytes, at most %d are allowed", ErrTooLarge, length, maxEnd)
 	}
 	_, _ = c.in.Discard(headerBytes) // they are there
 	if kind == kindEnd {
-		return c.end(length)
+		return 0, c.end(length)
 	}
-	return c.read(m, length)
+	return length, nil
+}
+
+// limitTime applies LimitTime to a message, until the result is called.
+func (c *Conn) limitTime(length int64) (arrived func()) {
+	if c.within == nil {
+		return func() {}
+	}
+	_ = c.raw.SetReadDeadline(time.Now().Add(c.within(length)))
+	return func() { _ = c.raw.SetReadDeadline(time.Time{}) }
 }
 
 // read reads a message of so many bytes.
@@ -272,10 +320,7 @@ func (c *Conn) read(m Message, length int64) error {
 			c.large = bytes.Buffer{}
 		}
 	}()
-	if c.within != nil {
-		_ = c.raw.SetReadDeadline(time.Now().Add(c.within(length)))
-		defer func() { _ = c.raw.SetReadDeadline(time.Time{}) }()
-	}
+	defer c.limitTime(length)()
 	if _, err := io.CopyN(&c.large, c.in, length); err != nil {
 		return cut(err, headerBytes)
 	}

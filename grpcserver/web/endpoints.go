@@ -18,7 +18,7 @@ func at[In, Out any](operation, method, path, does string, f func(*Handler, *cal
 	e := endpoint{operation: operation, method: method, path: path, does: does, in: reflect.TypeFor[In](), out: reflect.TypeFor[Out]()}
 	e.serve = func(h *Handler, c *call) (any, error) {
 		in := new(In)
-		if err := c.read(in); err != nil {
+		if err := c.read(h.Budgets, in); err != nil {
 			return nil, err
 		}
 		return f(h, c, in)

@@ -35,8 +35,15 @@ type failure struct {
 
 func (f *failure) Error() string { return f.Reason + ": " + f.Message }
 
+// maxMessage shortens a message that quotes the request. A caller that does not read would keep it in memory.
+const maxMessage = 2048
+
 func invalid(format string, args ...any) error {
-	return &failure{status: http.StatusBadRequest, Reason: "invalid", Message: fmt.Sprintf(format, args...)}
+	message := fmt.Sprintf(format, args...)
+	if len(message) > maxMessage {
+		message = strings.ToValidUTF8(message[:maxMessage], "") + "..."
+	}
+	return &failure{status: http.StatusBadRequest, Reason: "invalid", Message: message}
 }
 
 var statusOf = map[dlmv1.Reason]int{

@@ -96,9 +96,9 @@ func fileID(a *dlmv1.ReadAnswer) string { return fmt.Sprintf("%016x", a.GetFiles
 
 // content is a file's bytes from an offset to the end that it had when the request came.
 type content struct {
-	h     *Handler
-	first *dlmv1.ReadAnswer
-	from  uint64
+	h      *Handler
+	latest *dlmv1.ReadAnswer // the piece that begins at from
+	from   uint64
 }
 
 func (h *Handler) readFile(c *call, in *readIn) (*content, error) {
@@ -122,26 +122,30 @@ func (*content) contentType() string { return "application/octet-stream" }
 
 // respond sends the file as a download: whatever is in it, no browser may take it for a page.
 func (f *content) respond(c *call, w http.ResponseWriter) {
-	info := f.first.GetFiles()[0]
+	info := f.latest.GetFiles()[0]
 	left := info.GetLength() - min(info.GetLength(), f.from)
 	w.Header().Set("Content-Type", f.contentType())
 	w.Header().Set("Content-Disposition", mime.FormatMediaType("attachment", map[string]string{"filename": path.Base(info.GetFile())}))
-	w.Header().Set(fileIDHeader, fileID(f.first))
+	id := fileID(f.latest)
+	w.Header().Set(fileIDHeader, id)
 	w.Header().Set("Content-Length", strconv.FormatUint(left, 10))
-	for data, from := f.first.GetData(), f.from; left > 0; {
+	for left > 0 {
+		data := f.latest.GetData()
 		data = data[:min(uint64(len(data)), left)]
 		_ = c.answer.SetWriteDeadline(time.Now().Add(transferTime))
 		if _, err := w.Write(data); err != nil {
 			return
 		}
 		left -= uint64(len(data))
-		from += uint64(len(data))
-		if left > 0 {
-			a, err := f.h.piece(c, info.GetFile(), from)
-			if err != nil || fileID(a) != fileID(f.first) {
-				panic(http.ErrAbortHandler) // the caller sees that it is not whole
-			}
-			data = a.GetData()
+		f.from += uint64(len(data))
+		if left == 0 {
+			return
 		}
+		f.latest = nil // the next piece may have to wait for its turn
+		a, err := f.h.piece(c, info.GetFile(), f.from)
+		if err != nil || fileID(a) != id {
+			panic(http.ErrAbortHandler) // the caller sees that it is not whole
+		}
+		f.latest = a
 	}
 }

@@ -43,9 +43,13 @@ func isOf(x interface {
 	return contains(x.GetLabel(), find) || contains(x.GetWho(), find) || strconv.FormatUint(x.GetSession(), 10) == find
 }
 
+// foundBytes ends a search early if its results are large, as the lock table ends a page.
+const foundBytes = 512 << 10
+
 func (h *Handler) locks(c *call, in *locksIn) (*locksOut, error) {
 	list := &dlmv1.ListLocks{Prefix: in.Prefix, After: in.After, Limit: uint64(in.Limit)}
 	out := &locksOut{Locks: []lockInfo{}}
+	bytes := 0
 	return out, scan(uint64(in.Limit), in.Find != "" || in.Waiters > 0, func(limit uint64) (n int, more bool, err error) {
 		list.Limit = limit
 		a, err := h.Calls.Query(c, &dlmv1.Read{Op: &dlmv1.Read_ListLocks{ListLocks: list}})
@@ -59,7 +63,9 @@ func (h *Handler) locks(c *call, in *locksIn) (*locksOut, error) {
 				continue
 			}
 			out.Locks = append(out.Locks, lockOf(l, a.GetStamp()))
-			if full(len(out.Locks), in.Limit) && (a.GetMore() || i+1 < len(a.GetLocks())) {
+			bytes += l.SizeVT()
+			enough := full(len(out.Locks), in.Limit) || bytes > foundBytes
+			if enough && (a.GetMore() || i+1 < len(a.GetLocks())) {
 				out.Next = list.After
 				return len(a.GetLocks()), false, nil
 			}

@@ -84,6 +84,7 @@ func (w *watching) respond(c *call, to http.ResponseWriter) {
 	err := w.send(c, "") // the headers
 	if err == nil && w.first != nil {
 		err = w.tell(c, w.first)
+		w.first = nil // it may be large, and a watch lasts long
 	}
 	for err == nil && c.Err() == nil { // after an error the watcher reconnects
 		var a *dlmv1.ReadAnswer

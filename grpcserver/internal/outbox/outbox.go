@@ -8,6 +8,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	dlmv1 "dlm/api/dlm/v1"
+	"dlm/grpcserver/internal/budget"
 )
 
 // Peer is a client's connection as the event loop sees it. None of its methods blocks.
@@ -41,7 +42,9 @@ type Outbox struct {
 	frames   []sized
 	first    [1]sized // backs frames while they are few, which saves an allocation
 	bytes    int64
-	lastErr  error // the status, once finishing or done
+	shared   int64    // the bytes that count against share.Total: queued or outgoing, and without a turn
+	outgoing outgoing // what next has returned last
+	lastErr  error    // the status, once finishing or done
 	finishes bool
 	ended    bool
 	// The client sends nothing more.
@@ -53,6 +56,35 @@ type Outbox struct {
 type sized struct {
 	frame *dlmv1.ServerFrame
 	bytes int64
+	turn  *budget.Turn // nil unless it has large reads
+}
+
+// shared returns the bytes that count against Budget.Total.
+func (s sized) shared() int64 {
+	if s.turn != nil {
+		return 0
+	}
+	return s.bytes
+}
+
+// outgoing describes the frame that is being sent.
+type outgoing struct {
+	bytes, shared int64
+	turns         []*budget.Turn
+}
+
+func (o *outgoing) add(part sized) {
+	o.bytes += part.bytes
+	o.shared += part.shared()
+	if part.turn != nil {
+		o.turns = append(o.turns, part.turn)
+	}
+}
+
+func endAll(turns []*budget.Turn) {
+	for _, t := range turns {
+		t.End()
+	}
 }
 
 // Budget limits the unsent bytes of each stream and of all streams together.
@@ -61,15 +93,26 @@ type Budget struct {
 	Total     int64
 	Streams   atomic.Int64
 	Bytes     atomic.Int64
+	// Reads is for large responses to reads, which then do not count against Total. It may be nil.
+	Reads *budget.Budget
 }
 
-// limit returns how many bytes one stream may have queued. When memory is short, all get an equal
-// share.
-func (o *Budget) limit() int64 {
-	if o.Bytes.Load() < o.Total {
-		return o.PerStream
+// overLimit reports whether the stream cannot take a frame. When memory is short, all streams get an
+// equal share.
+func (o *Outbox) overLimit(next sized) bool {
+	b := o.share
+	if o.bytes > 0 && o.bytes+next.bytes > b.PerStream {
+		return true
 	}
-	return min(o.PerStream, o.Total/max(o.Streams.Load(), 1))
+	if o.shared == 0 || b.Bytes.Load() < b.Total {
+		return false
+	}
+	return o.shared+next.shared() > b.Total/max(b.Streams.Load(), 1)
+}
+
+func (o *Outbox) addShared(bytes int64) {
+	o.shared += bytes
+	o.share.Bytes.Add(bytes)
 }
 
 // New returns an empty Outbox for a stream. It counts against share.
@@ -119,7 +162,9 @@ func (o *Outbox) Deliver(f *dlmv1.ServerFrame, size int64) bool {
 	if o.ended || o.finishes {
 		return false
 	}
-	if o.bytes > 0 && o.bytes+size > o.share.limit() {
+	next := o.admitReads(f, size)
+	if o.overLimit(next) {
+		next.turn.End()
 		o.endLocked(ErrNotReading)
 		return false
 	}
@@ -128,9 +173,9 @@ func (o *Outbox) Deliver(f *dlmv1.ServerFrame, size int64) bool {
 			delete(o.asked, askedIn(a.GetSession(), a.GetSequence(), a.GetKey()))
 		}
 	}
-	o.frames = append(o.frames, sized{f, size})
-	o.bytes += size
-	o.share.Bytes.Add(size)
+	o.frames = append(o.frames, next)
+	o.bytes += next.bytes
+	o.addShared(next.shared())
 	return true
 }
 
@@ -174,7 +219,11 @@ func (o *Outbox) endLocked(err error) {
 		return
 	}
 	o.ended, o.lastErr = true, err
-	o.share.Bytes.Add(-o.bytes)
+	o.finishOutgoing()
+	o.addShared(-o.shared)
+	for _, queued := range o.frames {
+		queued.turn.End()
+	}
 	o.frames, o.bytes = nil, 0
 	close(o.done)
 }
@@ -192,6 +241,7 @@ func (o *Outbox) Err() error {
 func (o *Outbox) next() (f *dlmv1.ServerFrame, size int64) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
+	o.finishOutgoing()
 	o.sending = len(o.frames) > 0
 	if !o.sending {
 		o.tellTaken()
@@ -207,14 +257,27 @@ func (o *Outbox) next() (f *dlmv1.ServerFrame, size int64) {
 		n++
 	}
 	f = merge(o.frames[:n])
+	for _, part := range o.frames[:n] {
+		o.outgoing.add(part)
+	}
+	clear(o.frames[:n])
 	if o.frames = o.frames[n:]; len(o.frames) == 0 {
 		clear(o.first[:])
 		o.frames = o.first[:0]
 	}
 	o.bytes -= size
-	o.share.Bytes.Add(-size)
 	o.sends(f)
 	return f, size
+}
+
+// finishOutgoing gives back the memory of the frame that was being sent. The caller holds mu.
+func (o *Outbox) finishOutgoing() {
+	if o.outgoing.bytes == 0 {
+		return
+	}
+	o.addShared(-o.outgoing.shared)
+	endAll(o.outgoing.turns)
+	o.outgoing = outgoing{}
 }
 
 // merge appends frames without a hello to the first. It modifies that frame, but not the responses

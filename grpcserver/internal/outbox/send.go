@@ -12,6 +12,14 @@ type starter interface {
 	StartSend(*dlmv1.ServerFrame) (finish func() error)
 }
 
+// queueing is a Sender whose Send returns before the frame has left the process, as gRPC's does.
+type queueing interface {
+	// SendWatched is Send, and calls sent as [Watched] describes.
+	SendWatched(f *dlmv1.ServerFrame, sent func()) error
+	// HangUp drops what is queued.
+	HangUp()
+}
+
 // flushBytes is the largest frame that Flush encodes on its caller's goroutine.
 const flushBytes = 16 << 10
 
@@ -54,11 +62,27 @@ func (o *Outbox) Claim() bool {
 // read.
 func (o *Outbox) Drain() {
 	for f, _ := o.next(); f != nil; f, _ = o.next() {
-		if err := o.stream.Send(f); err != nil {
+		if err := o.send(f); err != nil {
 			o.Abort(err)
 			return
 		}
 	}
+}
+
+// send sends the frame that next has returned.
+func (o *Outbox) send(f *dlmv1.ServerFrame) error {
+	stream, ok := o.stream.(queueing)
+	if !ok {
+		return o.stream.Send(f)
+	}
+	o.mu.Lock()
+	turns := o.outgoing.turns
+	o.outgoing.turns = nil
+	o.mu.Unlock()
+	if len(turns) == 0 {
+		return o.stream.Send(f)
+	}
+	return stream.SendWatched(f, func() { endAll(turns) })
 }
 
 // drainAfter completes a send, and then drains the queue.

@@ -87,6 +87,9 @@ func (t *connTable) principal(id uint64) string {
 func (f *Frontend) Disconnect(id uint64) {
 	if c := f.conns.live[id]; c != nil {
 		f.reads.parked -= len(c.parked)
+		for _, r := range c.parked {
+			f.reads.memory -= r.memory
+		}
 		f.reads.watches.drop(c, func(*lockWatch) bool { return true })
 		delete(f.conns.live, id)
 		if f.conns.ownsAcquire(c) {

@@ -53,6 +53,7 @@ type Host interface {
 type Config struct {
 	EntryBytes                        uint64
 	MaxPending, ReadSlice, ReadWindow int
+	MaxPendingBytes                   int
 	MaxWait, KeepAliveDelay           time.Duration
 }
 

@@ -37,6 +37,18 @@ func (f *Frontend) overloaded(now time.Duration, r *dlmv1.Request) string {
 	return ""
 }
 
+// outOfMemory returns why a new request cannot be kept until it is logged, or "".
+func (f *Frontend) outOfMemory(p *pending) string {
+	used, limit := *f.requests.memoryOf(p), f.cfg.MaxPendingBytes
+	if renewsOrReleases(p.req) {
+		limit *= 2
+	}
+	if used < limit {
+		return ""
+	}
+	return fmt.Sprintf("%d bytes of requests are waiting to be logged; the limit is %d", used, limit)
+}
+
 // opensClientSession is false for an operator's session, which is needed to relieve the server.
 func opensClientSession(r *dlmv1.Request) bool {
 	return r.GetOpen() != nil && !dlmv1.IsOperatorKey(r.GetOpen().GetKey())

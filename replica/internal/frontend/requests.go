@@ -41,7 +41,8 @@ type pending struct {
 	first     [1]uint64     // backs conns, which usually has one element
 	since     time.Duration // when it arrived
 	state     pendingState
-	size      int
+	size      int // encoded
+	memory    int
 }
 
 type pendingState int
@@ -75,6 +76,16 @@ type requestTable struct {
 	bulkInFlight int
 	// appendBytes is the approximate size of the pending appends.
 	appendBytes int
+	// smallMemory and bulkMemory are the footprints of the requests that wait or are logged.
+	smallMemory, bulkMemory int
+}
+
+// memoryOf returns the sum to which a request's footprint belongs.
+func (t *requestTable) memoryOf(p *pending) *int {
+	if p.isBulk() {
+		return &t.bulkMemory
+	}
+	return &t.smallMemory
 }
 
 func (t *requestTable) init() {
@@ -103,6 +114,7 @@ func (t *requestTable) remove(p *pending) {
 		panic(broken("completing request %+v leaves %d requests in flight", p.id, t.inFlight))
 	}
 	p.state = done
+	*t.memoryOf(p) -= p.memory
 	if p.id.key == "" {
 		delete(t.open, seqID{p.id.session, p.id.sequence})
 	} else {
@@ -133,6 +145,7 @@ func (t *requestTable) add(p *pending) {
 	} else {
 		t.small = append(t.small, p)
 	}
+	*t.memoryOf(p) += p.memory
 	if p.isUrgent() {
 		t.urgent++
 	}
@@ -212,6 +225,16 @@ func (f *Frontend) Receive(now time.Duration, id uint64, frame *dlmv1.ClientFram
 	}
 }
 
+// Refuse answers the requests and reads of a frame without looking at them.
+func (f *Frontend) Refuse(id uint64, frame *dlmv1.ClientFrame, reason dlmv1.Reason, detail string) {
+	for _, r := range frame.GetRequests() {
+		f.refuse(id, r, reason, detail)
+	}
+	for _, r := range frame.GetReads() {
+		f.refuseRead(readRequest{conn: id, read: r}, reason, detail)
+	}
+}
+
 func (f *Frontend) receiveRequest(now time.Duration, id uint64, r *dlmv1.Request) {
 	if reason, detail := f.host.Closed(); reason != dlmv1.Reason_REASON_OK {
 		f.refuse(id, r, reason, detail)
@@ -287,7 +310,11 @@ func (f *Frontend) receiveRequest(now time.Duration, id uint64, r *dlmv1.Request
 	principal := f.conns.principal(id)
 	size := r.SizeVT() + len(principal)
 	p := &pending{id: key, req: r, principal: principal, first: [1]uint64{id}, since: now, size: size}
-	p.conns = p.first[:]
+	p.conns, p.memory = p.first[:], r.Footprint()
+	if detail := f.outOfMemory(p); detail != "" {
+		f.refuse(id, r, dlmv1.Reason_REASON_OVERLOADED, detail)
+		return
+	}
 	f.requests.add(p)
 	if r.GetAcquire().GetCancelWithCall() {
 		f.conns.trackAcquire(id, r, f.core.LastToken())
@@ -402,4 +429,5 @@ func (t *requestTable) refuseAll(f *Frontend, reason dlmv1.Reason, detail string
 	}
 	t.init()
 	t.small, t.bulk, t.urgent, t.inFlight, t.bulkInFlight, t.appendBytes = nil, nil, 0, 0, 0, 0
+	t.smallMemory, t.bulkMemory = 0, 0
 }

@@ -25,6 +25,7 @@ type watches struct {
 	byLock    map[string]*watchers
 	byPrefix  watchers
 	count     int
+	memory    int // of their reads
 }
 
 // change records that a lock changed at a log index.
@@ -128,6 +129,7 @@ func (f *Frontend) wake(in *watchers, c change) {
 		f.reads.watches.end(x)
 		f.reads.ready = append(f.reads.ready, x.readRequest)
 		f.reads.count++
+		f.reads.memory += x.memory
 	}
 	f.reads.watches.compact(in)
 }
@@ -140,6 +142,7 @@ func (w *watches) end(x *lockWatch) {
 	x.ended = true
 	x.in.ended++
 	w.count--
+	w.memory -= x.memory
 }
 
 func (w *watches) compact(in *watchers) {
@@ -187,6 +190,7 @@ func (f *Frontend) await(c *conn, r readRequest) bool {
 	x := &lockWatch{readRequest: r, in: in}
 	in.all, c.watches = append(in.all, x), append(c.watches, x)
 	w.count++
+	w.memory += x.memory
 	return true
 }
 

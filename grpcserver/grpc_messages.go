@@ -1,0 +1,132 @@
+package grpcserver
+
+import (
+	"context"
+	"errors"
+	"io"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
+
+	dlmv1 "dlm/api/dlm/v1"
+	"dlm/api/dlm/v1/dlmv1grpc"
+	"dlm/grpcserver/internal/budget"
+	"dlm/grpcserver/internal/intake"
+	"dlm/grpcserver/internal/listener"
+	"dlm/grpcserver/internal/outbox"
+)
+
+// Every gRPC service receives its messages through package intake, and not through RecvMsg, so that
+// large ones wait their turn.
+
+// budgetedServer registers services whose unary calls stay within the server's budgets.
+type budgetedServer struct {
+	*grpc.Server
+	budgets *budget.Set
+}
+
+// RegisterService implements grpc.ServiceRegistrar.
+func (g budgetedServer) RegisterService(desc *grpc.ServiceDesc, service any) {
+	budgeted := *desc
+	budgeted.Methods = nil
+	for _, m := range desc.Methods {
+		budgeted.Methods = append(budgeted.Methods, grpc.MethodDesc{MethodName: m.MethodName, Handler: g.wrap(m.Handler)})
+	}
+	g.Server.RegisterService(&budgeted, service)
+}
+
+func (g budgetedServer) wrap(handle grpc.MethodHandler) grpc.MethodHandler {
+	return func(service any, ctx context.Context, decode func(any) error, next grpc.UnaryServerInterceptor) (any, error) {
+		var turns budget.Request
+		defer turns.End()
+		if rpc := intake.NewRPC(ctx, maxMessageBytes); rpc != nil {
+			decode = func(m any) error { return receiveOnly(ctx, rpc, g.budgets, &turns, m) }
+		}
+		call := &callContext{Context: ctx}
+		response, err := handle(service, call, decode, next)
+		if err != nil || call.response == nil {
+			call.response.End()
+			return response, err
+		}
+		return outbox.Watched{Message: response.(proto.Message), Sent: call.response.End}, nil
+	}
+}
+
+// receiveOnly decodes the request of a unary call.
+func receiveOnly(ctx context.Context, rpc *intake.RPC, budgets *budget.Set, turns *budget.Request, m any) error {
+	err := receive(ctx, rpc, budgets, turns, m)
+	if errors.Is(err, io.EOF) {
+		return status.Error(codes.Internal, "cardinality violation: received no request for a unary call")
+	}
+	if err != nil {
+		return err
+	}
+	return rpc.ExpectEnd()
+}
+
+// receive decodes the next message of an RPC.
+func receive(ctx context.Context, rpc *intake.RPC, budgets *budget.Set, turns *budget.Request, m any) error {
+	length, err := rpc.Next()
+	if err != nil {
+		return err
+	}
+	if length > budget.Small { // an unauthenticated client gets no turn
+		if err := listener.Refusal(ctx); err != nil {
+			return err
+		}
+	}
+	err = rpc.Decode(ctx, budgets, turns, length, m.(proto.Message))
+	refused, ok := errors.AsType[*intake.Refusal](err)
+	if !ok {
+		return err
+	}
+	reason, detail := refused.Reason, refused.Detail
+	if _, isRead := m.(*dlmv1.Read); isRead {
+		return reasonError(reason, detail, &dlmv1.ReadAnswer{Reason: reason, Detail: detail})
+	}
+	return reasonError(reason, detail, &dlmv1.Answer{Reason: reason, Detail: detail})
+}
+
+// budgetedStream is a stream whose RecvMsg stays within the server's budgets.
+type budgetedStream struct {
+	grpc.ServerStream
+	budgets *budget.Set
+}
+
+func (s budgetedStream) RecvMsg(m any) error {
+	rpc := intake.NewRPC(s.Context(), maxMessageBytes)
+	if rpc == nil {
+		return s.ServerStream.RecvMsg(m)
+	}
+	var turns budget.Request
+	defer turns.End()
+	return receive(s.Context(), rpc, s.budgets, &turns, m)
+}
+
+// grpcStream is a client's stream of frames over gRPC.
+type grpcStream struct {
+	dlmv1grpc.Locks_StreamServer
+	rpc *intake.RPC // may be nil
+}
+
+func (s grpcStream) Receive(frames *intake.Frames) error {
+	if s.rpc != nil {
+		return s.rpc.Frame(frames)
+	}
+	f, err := s.Recv()
+	if err == nil && !frames.Deliver(f, nil) {
+		return intake.ErrClosed
+	}
+	return err
+}
+
+func (grpcStream) Unmarshal(b []byte, f *dlmv1.ClientFrame) error { return proto.Unmarshal(b, f) }
+
+func (s grpcStream) SendWatched(f *dlmv1.ServerFrame, sent func()) error {
+	return s.SendMsg(outbox.Watched{Message: f, Sent: sent})
+}
+
+// HangUp closes the connection, because gRPC keeps the unsent data of a stream that has ended.
+func (s grpcStream) HangUp() { listener.HangUp(s.Context()) }

@@ -1,0 +1,45 @@
+package budget
+
+const (
+	// Small is the size up to which a request or a response needs no turn. The memory that is set
+	// aside for each connection covers it.
+	Small = 16 << 10
+	// SmallLists is the same for the memory that a request's lists take once they are decoded.
+	SmallLists = 64 << 10
+	// medium covers a full batch of renewals, with its awaited numbers.
+	medium = 128 << 10
+)
+
+// Set has a server's budgets. A call (HTTP or unary gRPC) can wait for its turn. A stream cannot
+// wait for long, because its renewals would wait too. So streams have budgets of their own, or they
+// would never reach the front of a queue of calls.
+type Set struct {
+	StreamRequests, StreamResponses *Budget
+	CallResponses                   *Budget
+	// Lists is for the decoded lists of a request. Its turn comes after the one for the request's
+	// bytes, never before, so the two cannot deadlock.
+	Lists *Budget
+
+	mediumCalls, largeCalls *Budget
+}
+
+// Share returns the size of one budget in a process that may use so many bytes. Decoding and
+// encoding copy a message up to four times, and the lock table needs memory too.
+func Share(memory int64) int { return int(min(max(memory/24, 8<<20), 64<<20)) }
+
+// NewSet returns budgets of the size that [Share] has returned.
+func NewSet(share int) *Set {
+	return &Set{
+		StreamRequests: New(share), StreamResponses: New(share), CallResponses: New(share), Lists: New(share),
+		mediumCalls: New(share / 2), largeCalls: New(share),
+	}
+}
+
+// ForCall returns the budget for a call's request of so many bytes. A batch of renewals never
+// waits behind uploads.
+func (s *Set) ForCall(bytes int) *Budget {
+	if bytes <= medium {
+		return s.mediumCalls
+	}
+	return s.largeCalls
+}

@@ -1,0 +1,39 @@
+package outbox
+
+import (
+	"google.golang.org/grpc/encoding"
+	grpcproto "google.golang.org/grpc/encoding/proto"
+	"google.golang.org/grpc/mem"
+	"google.golang.org/protobuf/proto"
+)
+
+// Watched is a gRPC response whose sender learns when it has left the process. SendMsg itself returns
+// as soon as gRPC has queued a message. Sent is not called if the connection fails first.
+type Watched struct {
+	Message proto.Message
+	Sent    func()
+}
+
+// Codec returns gRPC's protobuf codec, extended to [Watched].
+func Codec() encoding.CodecV2 { return codec{encoding.GetCodecV2(grpcproto.Name)} }
+
+type codec struct{ encoding.CodecV2 }
+
+func (c codec) Marshal(v any) (mem.BufferSlice, error) {
+	w, ok := v.(Watched)
+	if !ok {
+		return c.CodecV2.Marshal(v)
+	}
+	b, err := proto.Marshal(w.Message)
+	if err != nil || mem.IsBelowBufferPoolingThreshold(cap(b)) { // gRPC gives no such buffer back
+		w.Sent()
+		return mem.BufferSlice{mem.SliceBuffer(b)}, err
+	}
+	return mem.BufferSlice{mem.NewBuffer(&b, notifyingPool(w.Sent))}, nil
+}
+
+// notifyingPool is a function that is called when gRPC gives a buffer back.
+type notifyingPool func()
+
+func (notifyingPool) Get(length int) *[]byte { return new(make([]byte, length)) }
+func (p notifyingPool) Put(*[]byte)          { p() }

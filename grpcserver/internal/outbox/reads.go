@@ -1,0 +1,49 @@
+package outbox
+
+import (
+	dlmv1 "dlm/api/dlm/v1"
+	"dlm/grpcserver/internal/budget"
+)
+
+// tinyRead is the size up to which a response to a read is never refused.
+const tinyRead = 512
+
+// ReadBytes returns the share of a budget that the response to a read takes. Unlike a file's data, a
+// list takes several times its encoded size.
+func ReadBytes(a *dlmv1.ReadAnswer) int {
+	const listFactor = 3
+	data := len(a.GetData())
+	return data + listFactor*(a.SizeVT()-data)
+}
+
+// admitReads takes a turn for the reads in a frame, unless little is unsent. If there is none it
+// refuses the reads, because waiting would delay the stream's renewals. The caller holds mu.
+func (o *Outbox) admitReads(f *dlmv1.ServerFrame, size int64) sized {
+	unsent := o.bytes + o.outgoing.bytes + size
+	if o.share.Reads == nil || len(f.GetReads()) == 0 || unsent <= budget.Small {
+		return sized{frame: f, bytes: size}
+	}
+	bytes := int(size)
+	for _, a := range f.GetReads() {
+		bytes += ReadBytes(a) - a.SizeVT()
+	}
+	if turn := o.share.Reads.TryTake(bytes); turn != nil {
+		turn.Limit(budget.TransferTime(unsent), o.evict)
+		return sized{frame: f, bytes: size, turn: turn}
+	}
+	for i, a := range f.GetReads() {
+		if a.SizeVT() > tinyRead {
+			const detail = "too many large responses are waiting to be sent"
+			f.Reads[i] = &dlmv1.ReadAnswer{Id: a.GetId(), Reason: dlmv1.Reason_REASON_OVERLOADED, Detail: detail}
+		}
+	}
+	return sized{frame: f, bytes: int64(f.SizeVT())}
+}
+
+// evict ends a stream whose unsent responses keep others from reading.
+func (o *Outbox) evict() {
+	o.Abort(ErrNotReading)
+	if stream, ok := o.stream.(queueing); ok {
+		stream.HangUp()
+	}
+}
