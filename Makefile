@@ -265,6 +265,11 @@ overload: build ## measure: test a server at twice its capacity: throughput, ren
 	@mkdir -p bin/tools && $(GO) build -o bin/tools/overload ./test/perf/overload
 	@bin/tools/overload -server bin/server
 
+.PHONY: memory
+memory: build ## measure: measure peak memory with the largest request of each route from 200 connections: FLAGS=-members=3 (five minutes)
+	@mkdir -p bin/tools && $(GO) build -o bin/tools/memory ./test/perf/memory
+	@bin/tools/memory -server bin/server $(FLAGS)
+
 .PHONY: failover
 failover: build ## measure: measure failover after the leader is killed, frozen or shut down: N=20 (five minutes, on an idle machine)
 	@mkdir -p bin/tools && $(GO) build -o bin/tools/failover ./test/perf/failover

@@ -319,6 +319,10 @@ var rules = []rule{
 		ours: []string{"dlm/client", "dlm/test/kit/rig"},
 	},
 	{
+		pkg: "dlm/test/perf/memory", why: "it sends what no library would, and knows servers only as processes",
+		ours: []string{api, stubs, "dlm/wire", "dlm/client", "dlm/test/kit/rig"}, theirs: []string{protobuf, grpc, grpc + "/"},
+	},
+	{
 		pkg: "dlm/test/perf/overload", why: "it loads as the benchmark does; its holders speak to the service without the library, which would hide a refusal",
 		ours: []string{api, "dlm/loadgen", "dlm/test/kit/rig"}, theirs: []string{"github.com/HdrHistogram/hdrhistogram-go", "golang.org/x/sys/unix"},
 	},
