@@ -15,7 +15,6 @@ import (
 	"dlm/grpcserver/internal/budget"
 	"dlm/grpcserver/internal/intake"
 	"dlm/grpcserver/internal/listener"
-	"dlm/grpcserver/internal/outbox"
 )
 
 // Every gRPC service receives its messages through package intake, and not through RecvMsg, so that
@@ -50,7 +49,7 @@ func (g budgetedServer) wrap(handle grpc.MethodHandler) grpc.MethodHandler {
 			call.response.End()
 			return response, err
 		}
-		return outbox.Watched{Message: response.(proto.Message), Sent: call.response.End}, nil
+		return watched{message: response.(proto.Message), sent: call.response.End}, nil
 	}
 }
 
@@ -125,7 +124,7 @@ func (s grpcStream) Receive(frames *intake.Frames) error {
 func (grpcStream) Unmarshal(b []byte, f *dlmv1.ClientFrame) error { return proto.Unmarshal(b, f) }
 
 func (s grpcStream) SendWatched(f *dlmv1.ServerFrame, sent func()) error {
-	return s.SendMsg(outbox.Watched{Message: f, Sent: sent})
+	return s.SendMsg(watched{message: f, sent: sent})
 }
 
 // HangUp closes the connection, because gRPC keeps the unsent data of a stream that has ended.

@@ -5,6 +5,7 @@ import (
 	"sync"
 
 	dlmv1 "dlm/api/dlm/v1"
+	"dlm/grpcserver/internal/budget"
 	"dlm/grpcserver/internal/intake"
 	"dlm/grpcserver/internal/outbox"
 	"dlm/replica"
@@ -53,11 +54,12 @@ const (
 )
 
 // eventClass is a class of events whose bytes are limited together. Each has the whole limit, so that
-// neither clients nor large appends keep a heartbeat or a vote waiting.
+// neither clients nor large appends keep a heartbeat or a vote waiting, and no large frame a renewal.
 type eventClass int
 
 const (
 	clientBudget eventClass = iota
+	uploadBudget
 	bulkBudget
 	controlBudget
 	budgets
@@ -65,6 +67,8 @@ const (
 
 func (e *event) budget() eventClass {
 	switch {
+	case e.cost > budget.Small && e.kind != eventPeer:
+		return uploadBudget
 	case e.kind != eventPeer:
 		return clientBudget
 	case len(e.data) > replica.MaxControlBytes:

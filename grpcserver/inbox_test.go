@@ -72,9 +72,12 @@ func TestHeartbeatsPassAFullInbox(t *testing.T) {
 		const limit = 1 << 20
 		b := newInbox(limit)
 		b.put(event{kind: eventFrame, cost: limit})
+		for range limit / 1024 { // renewals pass the uploads
+			b.put(event{kind: eventFrame, cost: 1024})
+		}
 		b.put(event{kind: eventPeer, data: make([]byte, limit), cost: limit})
 		b.put(event{kind: eventPeer, data: make([]byte, 40), cost: 40})
-		if got := len(b.take(nil)); got != 3 {
+		if got := len(b.take(nil)); got != 3+limit/1024 {
 			t.Errorf("took %d events", got)
 		}
 	})

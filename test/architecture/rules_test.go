@@ -24,6 +24,7 @@ const (
 	grpc     = "google.golang.org/grpc"
 	raft     = "go.etcd.io/raft/v3"
 	codec    = "github.com/planetscale/vtprotobuf/protohelpers"
+	budget   = "dlm/grpcserver/internal/budget"
 	samefile = "dlm/internal/samefile"
 	slewed   = "dlm/internal/slew"
 	steady   = "dlm/internal/steady"
@@ -128,9 +129,14 @@ var rules = []rule{
 	{
 		pkg: "dlm/grpcserver/internal/ratelog", why: "a rate limit for log lines knows nothing of what they say",
 	},
+	{pkg: budget, why: "it counts bytes, and does not know whose they are"},
+	{
+		pkg: "dlm/grpcserver/internal/intake", why: "it decodes messages, and knows neither the node nor the port",
+		ours: []string{api, budget}, theirs: []string{protobuf, grpc, grpc + "/"},
+	},
 	{
 		pkg: "dlm/grpcserver/internal/outbox", why: "a send queue knows frames, and neither the node that fills it nor the connection that drains it",
-		ours: []string{api}, theirs: []string{grpc + "/codes", grpc + "/status"},
+		ours: []string{budget, api}, theirs: []string{grpc + "/codes", grpc + "/status"},
 	},
 	{
 		pkg: "dlm/grpcserver/internal/datadir", why: "a data directory is created, opened and restored without the network",
@@ -138,7 +144,7 @@ var rules = []rule{
 	},
 	{
 		pkg: "dlm/grpcserver/internal/listener", why: "the port classifies and authenticates connections; it knows neither the node nor the other members",
-		ours: []string{api, "dlm/core", "dlm/wal", "dlm/wire", "dlm/grpcserver/internal/pace", certs}, theirs: []string{grpc + "/", "golang.org/x/sys/unix", "github.com/prometheus/client_golang/"},
+		ours: []string{budget, "dlm/grpcserver/internal/intake", api, "dlm/core", "dlm/wal", "dlm/wire", "dlm/grpcserver/internal/pace", certs}, theirs: []string{grpc + "/", "golang.org/x/sys/unix", "github.com/prometheus/client_golang/"},
 	},
 	{
 		pkg: "dlm/grpcserver/internal/forward", why: "forwarding follows the view that it is given, and never asks the node",

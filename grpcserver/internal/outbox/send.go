@@ -14,7 +14,7 @@ type starter interface {
 
 // queueing is a Sender whose Send returns before the frame has left the process, as gRPC's does.
 type queueing interface {
-	// SendWatched is Send, and calls sent as [Watched] describes.
+	// SendWatched is Send, and calls sent once the frame has left, unless the connection fails first.
 	SendWatched(f *dlmv1.ServerFrame, sent func()) error
 	// HangUp drops what is queued.
 	HangUp()

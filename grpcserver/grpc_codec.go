@@ -1,4 +1,4 @@
-package outbox
+package grpcserver
 
 import (
 	"google.golang.org/grpc/encoding"
@@ -7,29 +7,29 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// Watched is a gRPC response whose sender learns when it has left the process. SendMsg itself returns
-// as soon as gRPC has queued a message. Sent is not called if the connection fails first.
-type Watched struct {
-	Message proto.Message
-	Sent    func()
+// watched is a gRPC response whose sender learns when it has left the process. SendMsg itself returns
+// as soon as gRPC has queued a message. sent is not called if the connection fails first.
+type watched struct {
+	message proto.Message
+	sent    func()
 }
 
-// Codec returns gRPC's protobuf codec, extended to [Watched].
-func Codec() encoding.CodecV2 { return codec{encoding.GetCodecV2(grpcproto.Name)} }
+// newCodec returns gRPC's protobuf codec, extended to watched.
+func newCodec() encoding.CodecV2 { return codec{encoding.GetCodecV2(grpcproto.Name)} }
 
 type codec struct{ encoding.CodecV2 }
 
 func (c codec) Marshal(v any) (mem.BufferSlice, error) {
-	w, ok := v.(Watched)
+	w, ok := v.(watched)
 	if !ok {
 		return c.CodecV2.Marshal(v)
 	}
-	b, err := proto.Marshal(w.Message)
+	b, err := proto.Marshal(w.message)
 	if err != nil || mem.IsBelowBufferPoolingThreshold(cap(b)) { // gRPC gives no such buffer back
-		w.Sent()
+		w.sent()
 		return mem.BufferSlice{mem.SliceBuffer(b)}, err
 	}
-	return mem.BufferSlice{mem.NewBuffer(&b, notifyingPool(w.Sent))}, nil
+	return mem.BufferSlice{mem.NewBuffer(&b, notifyingPool(w.sent))}, nil
 }
 
 // notifyingPool is a function that is called when gRPC gives a buffer back.
