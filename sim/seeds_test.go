@@ -121,6 +121,9 @@ func batch(t *testing.T, seeds run.Range) run.Totals {
 		}
 		fail(t, explain.SeedLine(r.Seed), plan.Expand(r.Seed), r.Failure, budget)
 	}
+	for _, excess := range total.TooLenient() {
+		t.Error(excess)
+	}
 	took := time.Since(began)
 	t.Logf("%d seeds, %d failures, %.1f simulated hours, %d events in %.1f s: %.0f seeds/s, %.0f events/s",
 		total.Runs, total.Failed, total.Virtual.Hours(), total.Steps, took.Seconds(),

@@ -88,6 +88,9 @@ func summary(out io.Writer, s *state) {
 	for _, low := range t.TooTame() {
 		fmt.Fprintf(out, "  TOO TAME: %s\n", low)
 	}
+	for _, excess := range t.TooLenient() {
+		fmt.Fprintf(out, "  TOO LENIENT: %s\n", excess)
+	}
 	if t.Failed == 0 {
 		return
 	}

@@ -19,6 +19,7 @@ type Totals struct {
 	Counts  map[string]int
 	Checks  map[string]int
 	Spread  Spread
+	Excuses Excuses
 }
 
 // Add adds a result.
@@ -33,6 +34,7 @@ func (t *Totals) Add(r Result) {
 	t.Virtual += r.Virtual
 	t.Steps += r.Steps
 	t.Spread.add(r)
+	t.Excuses.add(r)
 	sum(t.Counts, r.Counts)
 	sum(t.Checks, r.Checks)
 }
