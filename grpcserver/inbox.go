@@ -1,7 +1,6 @@
 package grpcserver
 
 import (
-	"slices"
 	"sync"
 
 	dlmv1 "dlm/api/dlm/v1"
@@ -53,7 +52,7 @@ const (
 	eventAbort      // end now
 )
 
-// eventClass is a class of events whose bytes are limited together. Each has the whole limit, so that
+// eventClass is a class of events whose bytes are limited together. Each has its own limit, so that
 // neither clients nor large appends keep a heartbeat or a vote waiting, and no large frame a renewal.
 type eventClass int
 
@@ -86,12 +85,13 @@ type inbox struct {
 	space  sync.Cond // signalled when bytes falls or closed is set
 	events []event
 	bytes  [budgets]int64 // of the events; above limit by at most one event
-	limit  int64
+	limit  [budgets]int64
 	closed bool
 }
 
 func newInbox(limit int64) *inbox {
-	b := &inbox{wake: make(chan struct{}, 1), limit: limit}
+	b := &inbox{wake: make(chan struct{}, 1), limit: [budgets]int64{limit, limit, limit, limit}}
+	b.limit[uploadBudget] /= 4 // a renewal waits while the node works through them
 	b.space.L = &b.mu
 	return b
 }
@@ -103,8 +103,8 @@ func (b *inbox) put(e event) bool {
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	used := &b.bytes[e.budget()]
-	for e.cost > 0 && *used >= b.limit && !b.closed {
+	used, limit := &b.bytes[e.budget()], b.limit[e.budget()]
+	for e.cost > 0 && *used >= limit && !b.closed {
 		b.space.Wait()
 	}
 	if b.closed {
@@ -134,9 +134,7 @@ func (b *inbox) take(reuse []event) []event {
 	defer b.mu.Unlock()
 	taken := b.events
 	b.events = reuse[:0]
-	if slices.Max(b.bytes[:]) >= b.limit {
-		b.space.Broadcast()
-	}
+	b.space.Broadcast()
 	clear(b.bytes[:])
 	select {
 	case <-b.wake:
