@@ -37,8 +37,9 @@
 // Each data file has a sidecar (files/ID.crc). It holds a checksum for every 4 KiB block, and two
 // slots with spare copies of the sectors that a power failure may corrupt.
 //
-// To follow a batch, read segment.go. For startup, read recover.go and scan.go. For data files, read
-// files.go, sidecar.go, filerecovery.go and repair.go. The layouts are in format.go and sidecar.go.
+// To follow a batch, read segment.go. For startup, read recover.go, scan.go and recover_copy.go. For
+// data files, read files.go, sidecar.go, filerecovery.go, repair.go and removal.go. The layouts are
+// in format.go and sidecar.go.
 // fence.go marks a directory that must not serve, and setaside.go moves a store into a subdirectory.
 //
 // # The log
@@ -82,7 +83,8 @@
 //  3. It copies the last segment's valid frames to a new, zero-filled segment, packing many small
 //     batches into each frame (copyLastSegment). A torn write is not copied, so it never has to be
 //     erased in place. Open makes the copy even if nothing is torn: after a failed sync, frames may
-//     exist only in the page cache.
+//     exist only in the page cache. If the copy does not fit, Open copies only the last frame, and
+//     closes the old segment before it (copyLastFrame).
 //  4. It removes the old segment once the copy's name is durable (removeLeftovers). The copy records
 //     which segment numbers it replaces, so the old segment is ignored if a crash leaves both.
 //
@@ -130,9 +132,10 @@
 // disk's contents are unknown.
 //
 // Open removes temporary files before it copies the last segment, so the preallocated segment
-// provides the space for recovery. If that segment was used up and the disk is full, Open makes a
-// copy just large enough for the frames, since the old segment is removed next. If even that does
-// not fit, Open fails with ErrFull and has changed nothing.
+// provides the space for recovery. If that segment was used up, Open makes a copy just large enough
+// for the frames, or for the last one. Data files and new segments leave the space for that
+// (headroom.go), and return ErrFull instead. So Open fails with ErrFull only if another program has
+// filled the disk, or if the last batch was larger than a quarter of a segment.
 //
 // # Crash points
 //
@@ -185,12 +188,16 @@
 //
 // Open changes nothing until it has read and verified everything. It then removes temporary files.
 // They are always ignored, so it does not matter which of those removals survive. It removes
-// nothing else until the copy's name is durable, and with it every name that Open saw: a removal
-// must not survive a crash that undoes the rename which allowed it.
+// nothing else until every name that it saw is durable, nor the old segment until the copy's name
+// is: a removal must not survive a crash that undoes the rename which allowed it.
 //   - During the copy: the copy has a temporary name, and the old segment is intact.
 //   - After the copy's name is durable: the copy replaces the old segment, which is never read
 //     again. It does not matter what a power failure does to the old segment's unsynced pages.
 //   - During the removals: the next Open repeats them.
+//
+// RemoveDeleted makes its marker durable, and then removes the files.
+//   - Before the marker is durable: all files are intact, because one of them becomes the marker.
+//   - Afterwards: RecoverFile accepts that files are missing. The next call removes the rest.
 //
 // WriteFile overwrites a sector whose first part may already be durable.
 //   - If a power failure corrupts that sector, or the sector with the last CRCs: the sidecar's

@@ -14,13 +14,18 @@ import (
 // at least length bytes, and have a tail that matches tailCRC. If a power failure tore the last
 // sector during an append, RecoverFile restores it from a slot. Writes then continue at length.
 //
-// Full blocks are verified when they are read.
+// Full blocks are verified when they are read. A file that RemoveDeleted has removed may be missing.
 func (s *Store) RecoverFile(id, length uint64, tailCRC uint32) error {
 	if err := s.usable(); err != nil {
 		return err
 	}
 	if length == 0 {
 		return nil // the file need not exist: the first write creates it
+	}
+	if s.RemovedEarly(id) {
+		s.files.early.missing[id] = true
+		s.files.dirDirty = true // the removal may not be durable yet
+		return nil
 	}
 	o, err := s.openPair(id)
 	if err != nil {

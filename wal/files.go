@@ -6,7 +6,6 @@ import (
 	"hash/crc32"
 	"io/fs"
 	"path"
-	"strings"
 
 	"dlm/wal/vfs"
 )
@@ -15,8 +14,9 @@ import (
 type dataFiles struct {
 	state    map[uint64]*fileState
 	open     map[uint64]*openFile // written since the last SyncFiles
-	dirDirty bool                 // a file was created since the last SyncFiles
+	dirDirty bool                 // the next SyncFiles must also sync the files' directory
 	maxOpen  int                  // limit on len(open), at least 1
+	early    earlyRemoval
 }
 
 // fileState is the in-memory state of a data file. It must stay small: there may be a million.
@@ -70,6 +70,11 @@ func (s *Store) openPair(id uint64) (*openFile, error) {
 // createPair creates an empty data file and its sidecar. It truncates leftovers from an earlier run,
 // whose bytes may come from log entries that did not survive.
 func (s *Store) createPair(id uint64) (*openFile, error) {
+	if FileMissing(s.fs, s.dir, id) { // reusing leftovers frees space instead
+		if err := s.requireFreeForFile(); err != nil {
+			return nil, err
+		}
+	}
 	v := &s.files
 	v.dirDirty = true
 	createEmpty := func(name string) (vfs.File, error) {
@@ -138,7 +143,7 @@ func (s *Store) writable(id uint64) (*openFile, error) {
 // WriteFile writes data at offset; SyncFiles makes it durable. The offset must not exceed the file's
 // length, as written in this run or passed to RecoverFile. Bytes below that length are skipped, so a
 // write may be repeated. A file that was neither written nor recovered in this run starts empty.
-// After ErrFull the length is unchanged.
+// After ErrFull the length is unchanged. Writes to files that RemoveDeleted has removed are skipped.
 func (s *Store) WriteFile(id, offset uint64, data []byte) error {
 	if err := s.usable(); err != nil {
 		return err
@@ -150,6 +155,9 @@ func (s *Store) WriteFile(id, offset uint64, data []byte) error {
 }
 
 func (s *Store) writeFile(id, offset uint64, data []byte) error {
+	if s.files.early.covers(id) {
+		return nil
+	}
 	var length uint64
 	if st := s.files.state[id]; st != nil {
 		length = st.length
@@ -169,6 +177,9 @@ func (s *Store) writeFile(id, offset uint64, data []byte) error {
 		panic(broken("file %016x was opened to be written at %d, and has %d bytes", id, length, st.length))
 	}
 	data = data[length-offset:]
+	if err := s.requireFreeForWrite(len(data)); err != nil {
+		return err
+	}
 	if _, err := o.data.WriteAt(data, int64(length)); err != nil {
 		return wrapFull(withName(fileName(s.dir, id), err))
 	}
@@ -368,43 +379,4 @@ func (s *Store) readError(id uint64, f vfs.File, offset int64, want uint64, err 
 		return s.fileDamage(id, size, "the file is truncated, expected at least %d bytes", want)
 	}
 	return unreadable(fileName(s.dir, id), offset, err)
-}
-
-// CollectFiles removes every file whose ID is less than limit and for which live returns false. The
-// durable snapshot must no longer depend on those files.
-func (s *Store) CollectFiles(limit uint64, live func(id uint64) bool) error {
-	if err := s.usable(); err != nil {
-		return err
-	}
-	if err := s.collect(limit, live); err != nil {
-		return s.fail(err)
-	}
-	return nil
-}
-
-func (s *Store) collect(limit uint64, live func(id uint64) bool) error {
-	v := &s.files
-	dir := path.Join(s.dir, filesDir)
-	names, err := s.fs.List(dir)
-	if err != nil {
-		return err
-	}
-	for _, name := range names {
-		stem, _, _ := strings.Cut(name, ".") // also matches sidecars and their temporary files
-		id, ok := parseHex(stem, "")
-		if !ok || id >= limit || live(id) {
-			continue
-		}
-		if o := v.open[id]; o != nil {
-			delete(v.open, id)
-			if err := o.close(); err != nil {
-				return err
-			}
-		}
-		delete(v.state, id)
-		if err := s.fs.Remove(path.Join(dir, name)); err != nil {
-			return err
-		}
-	}
-	return nil
 }

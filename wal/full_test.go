@@ -81,7 +81,7 @@ func TestPreparedSegmentIsReserved(t *testing.T) {
 			t.Fatalf("appended without room: %v", err)
 		}
 	}
-	w.disk.SetFree(minSegmentBytes)
+	w.disk.SetFree(minSegmentBytes + int64(headroom(minSegmentBytes)))
 	mustAppend(t, w, Batch{Entries: []*raftpb.Entry{entry(index, 1, "y")}})
 	w.disk.SetFree(-1)
 	rec, err := reopen(t, w)

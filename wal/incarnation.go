@@ -35,11 +35,7 @@ func (s *Store) renameStartFile(number uint64) error {
 		return err
 	}
 	if len(l.starts) == 0 {
-		f, err := s.fs.Create(startName(s.dir, number))
-		if err != nil {
-			return err
-		}
-		return f.Close()
+		return touch(s.fs, startName(s.dir, number))
 	}
 	for _, newer := range l.starts[1:] { // several exist if an old backup was copied over the directory
 		if err := s.fs.Remove(startName(s.dir, newer)); err != nil {

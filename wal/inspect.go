@@ -169,7 +169,7 @@ func (r *recovery) inspectSegment(number uint64, visit func(Record)) SegmentFile
 	case number < r.list.segments[len(r.list.segments)-1]:
 		end = endUnknown
 	}
-	found, err := h.scan(s.File, w, end, func(hardState) {}, func(offset int64, e *raftpb.Entry) error {
+	entry := func(offset int64, e *raftpb.Entry) error {
 		if s.Entries == 0 || e.GetIndex() < s.First {
 			s.First = e.GetIndex()
 		}
@@ -179,7 +179,8 @@ func (r *recovery) inspectSegment(number uint64, visit func(Record)) SegmentFile
 			visit(Record{s.File, offset, e})
 		}
 		return nil
-	})
+	}
+	found, err := h.scan(s.File, w, end, scanVisitor{func(int64) {}, func(hardState) {}, entry})
 	s.Used, s.Frames, s.Sealed = found.end, found.frames, found.sealed
 	if !s.Leftover {
 		s.TornBytes, s.Err = found.torn, err

@@ -46,6 +46,7 @@ func agree(t *testing.T, what string, w *world) *Inspection {
 		t.Fatalf("%s: Open says %v, Inspect %v", what, openErr, in.Err)
 	}
 	if openErr == nil {
+		rec.Opened = Opened{}
 		if !reflect.DeepEqual(rec, in.Recovered) {
 			t.Fatalf("%s: Open found %+v, Inspect %+v", what, rec, in.Recovered)
 		}

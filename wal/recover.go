@@ -27,6 +27,8 @@ type recovery struct {
 	lastIndex, lastTerm uint64
 	closed              []closedSegment
 	validEnd            int64 // offset after the last segment's valid frames; a torn write starts here
+	// beforeLast has the offset of the last valid frame, and the state of the log before it.
+	beforeLast segmentHeader
 }
 
 // Open recovers a store, and makes the recovered state durable before it returns. It drops a torn
@@ -50,20 +52,25 @@ func Open(fsys vfs.FS, dir string, opt Options) (*Store, *Recovered, error) {
 	s := &Store{fs: fsys, dir: dir, id: r.out.Identity, segmentBytes: opt.SegmentBytes}
 	s.snapIndex.Store(r.out.Snapshot.Index)
 	s.files = newDataFiles(opt.OpenFiles)
-	s.log = segmentLog{
-		closed: r.closed, hard: r.hard, lastIndex: r.lastIndex, lastTerm: r.lastTerm,
-	}
-	// Then replace the last segment with a copy of its valid frames. This drops a torn write.
+	s.files.early = earlyRemoval{marker: r.out.RemovedAt, missing: map[uint64]bool{}}
+	// Then continue the log in a new segment, without a torn write.
+	var active activeSegment
 	err := r.removeTemporaries()
 	if err == nil {
-		s.log.active, err = r.copyLastSegment()
+		active, err = r.continueLog()
 	}
 	if err != nil {
 		return nil, nil, err
 	}
+	s.log = segmentLog{active: active, closed: r.closed, hard: r.hard, lastIndex: r.lastIndex, lastTerm: r.lastTerm}
 	s.updateRoom()
-	if err := r.removeLeftovers(s.log.active.header.number); err != nil {
-		return nil, nil, errors.Join(err, s.log.active.file.Close())
+	r.out.Opened.NextCut, r.out.Opened.CanCut = s.NextCut()
+	err = r.removeLeftovers(active.header.number)
+	if err == nil {
+		r.out.Opened.Space, err = s.Space()
+	}
+	if err != nil {
+		return nil, nil, errors.Join(err, active.file.Close())
 	}
 	return s, &r.out, nil
 }
@@ -102,6 +109,9 @@ func (r *recovery) readSnapshot() error {
 	r.out.Identity, r.out.Snapshot, err = decodeSnapshot(name, b)
 	if err != nil {
 		return err
+	}
+	if n := len(r.list.removals); n > 0 {
+		r.out.RemovedAt = r.list.removals[n-1]
 	}
 	if r.out.Snapshot.Index != index {
 		return damaged(name, 40, "its header names the snapshot at index %d", r.out.Snapshot.Index)
@@ -181,6 +191,7 @@ func (r *recovery) readChain() error {
 		if i < len(r.chain)-1 {
 			end = r.chain[i+1].prevEnd
 		}
+		r.beginFrame(h.sector())
 		s, err := r.readSegment(name, h, end)
 		if err != nil {
 			return err
@@ -203,8 +214,13 @@ func (r *recovery) readSegment(name string, h segmentHeader, end int64) (scanRes
 	if err != nil {
 		return scanResult{}, err
 	}
-	s, err := h.scan(name, w, end, r.setHard, r.addEntry)
+	s, err := h.scan(name, w, end, scanVisitor{r.beginFrame, r.setHard, r.addEntry})
 	return s, errors.Join(err, w.close())
+}
+
+// beginFrame notes the state before a frame, in case that frame is the last.
+func (r *recovery) beginFrame(offset int64) {
+	r.beforeLast = segmentHeader{prevEnd: offset, lastIndex: r.lastIndex, lastTerm: r.lastTerm, hard: r.hard}
 }
 
 // setHard replays a batch's hard state. That record precedes the batch's entries and may already
@@ -271,96 +287,6 @@ func (r *recovery) reconcile() error {
 	return nil
 }
 
-// copyLastSegment copies the valid frames of the last segment into a new, zero-filled segment, which
-// becomes the active one. A torn write lies after validEnd, and is not copied.
-//
-// The copy is needed even if nothing is torn. After a failed sync, valid frames may exist only in
-// the page cache, and another sync of the old file may succeed without writing them.
-//
-// The final directory sync also makes every name durable that recovery relied on, including the
-// snapshot's. No segment or snapshot may be removed before that.
-func (r *recovery) copyLastSegment() (activeSegment, error) {
-	old := r.chain[len(r.chain)-1]
-	header := old // keeps old.first, which records that the copy replaces the old segment
-	header.number++
-	header.version, header.salt = formatSegment.version, saltOf(header.id, header.number)
-	need := int64(2 * sectorSize) // for the header and the end marker
-	err := r.pack(old, func(b []byte) error { need += roundUp(int64(len(b))); return nil })
-	if err != nil {
-		return activeSegment{}, err
-	}
-	header.size = max(r.opt.SegmentBytes, need)
-	name := segmentName(r.dir, header.number)
-	f, err := blankSegment(r.fs, name, header.size)
-	if errors.Is(err, ErrFull) {
-		// Fall back to the minimum size. Removing the old segment then frees space.
-		header.size = need
-		f, err = blankSegment(r.fs, name, header.size)
-	}
-	if err != nil {
-		return activeSegment{}, fmt.Errorf(
-			"recovery needs %d bytes to copy the last log segment; free some disk space and restart: %w",
-			header.size, err)
-	}
-	end := int64(sectorSize)
-	_, err = f.WriteAt(header.encode(), 0)
-	if err == nil {
-		err = r.pack(old, func(b []byte) error {
-			at := end
-			end += roundUp(int64(len(b)))
-			_, err := f.WriteAt(finishFrame(b, frameBatch, header.salt, at), at)
-			return err
-		})
-	}
-	if err == nil {
-		err = publish(r.fs, r.dir, name, name, f)
-	}
-	if err != nil {
-		return activeSegment{}, abortTemporary(r.fs, name, f, err)
-	}
-	return activeSegment{file: f, header: header, end: end}, nil
-}
-
-// packedBytes limits the batches that share one frame of the copy. The whole copy becomes durable at
-// once, so small batches no longer need a sector each.
-const packedBytes = 1 << 20
-
-// pack calls visit with each payload of the copy, preceded by frameHeaderSize reserved bytes. The
-// last payload is empty: it is a sync marker, so that later corruption of the frame before it is not
-// mistaken for a torn write.
-func (r *recovery) pack(h segmentHeader, visit func([]byte) error) error {
-	name := segmentName(r.dir, h.number)
-	w, err := openWindow(r.fs, name)
-	if err != nil {
-		return err
-	}
-	defer w.close()
-	b := make([]byte, frameHeaderSize)
-	for at := h.sector(); at < r.validEnd; {
-		f, ok, _ := h.nextFrame(w, at, r.validEnd)
-		if w.err != nil {
-			return unreadable(name, at, w.err)
-		}
-		if !ok || f.offset > at {
-			return damaged(name, at, "a frame that was valid earlier in this recovery is now invalid")
-		}
-		if len(b) > frameHeaderSize && len(b)+len(f.payload) > packedBytes {
-			if err := visit(b); err != nil {
-				return err
-			}
-			b = b[:frameHeaderSize]
-		}
-		b = append(b, f.payload...)
-		at = f.end
-	}
-	if len(b) > frameHeaderSize {
-		if err := visit(b); err != nil {
-			return err
-		}
-	}
-	return visit(b[:frameHeaderSize])
-}
-
 // removeTemporaries frees disk space for the copy. Recovery ignores temporary files, so the removals
 // need not be durable.
 func (r *recovery) removeTemporaries() error {
@@ -372,8 +298,8 @@ func (r *recovery) removeTemporaries() error {
 	return nil
 }
 
-// removeLeftovers removes obsolete segments and snapshots, including the segment that was just
-// copied. If a power failure undoes a removal, the next Open repeats it.
+// removeLeftovers removes obsolete snapshots, and all segments but the closed ones and the active
+// one. If a power failure undoes a removal, the next Open repeats it.
 func (r *recovery) removeLeftovers(active uint64) error {
 	live := func(n uint64) bool {
 		return n == active || slices.ContainsFunc(r.closed, func(c closedSegment) bool { return c.number == n })
@@ -386,10 +312,13 @@ func (r *recovery) removeLeftovers(active uint64) error {
 			return err
 		}
 	}
-	for _, index := range r.list.snapshots[:len(r.list.snapshots)-1] {
+	newest := len(r.list.snapshots) - 1
+	for _, index := range r.list.snapshots[:newest] {
 		if err := r.fs.Remove(snapshotName(r.dir, index)); err != nil {
 			return err
 		}
 	}
+	r.list.segments = slices.DeleteFunc(r.list.segments, func(n uint64) bool { return !live(n) })
+	r.list.snapshots = r.list.snapshots[newest:]
 	return r.fs.SyncDir(r.dir)
 }

@@ -22,13 +22,20 @@ type scanResult struct {
 	torn   int64 // length of the torn write that starts at end, or 0
 }
 
-// scan passes a segment's records to hard and entry, in order, and decides whether an invalid frame
+// scanVisitor receives each frame of a segment, and then its records.
+type scanVisitor struct {
+	frame func(offset int64)
+	hard  func(hardState)
+	entry func(offset int64, e *raftpb.Entry) error
+}
+
+// scan passes a segment's frames and records to visit, in order, and decides whether an invalid frame
 // is a torn write or corruption. Open and Inspect both use it, so they cannot disagree.
 //
 // end is the successor's prevEnd, or endOpen, or endUnknown. After an error, the result describes the
 // frames before it.
 func (h *segmentHeader) scan(
-	name string, w *window, end int64, hard func(hardState), entry func(offset int64, e *raftpb.Entry) error,
+	name string, w *window, end int64, visit scanVisitor,
 ) (s scanResult, err error) {
 	s.end = min(h.sector(), w.size)
 	if w.size < h.size {
@@ -66,7 +73,8 @@ func (h *segmentHeader) scan(
 		if f.kind == 0 || f.kind > frameSecond {
 			return s, fmt.Errorf("%w: %s has a frame of kind %d at offset %d", ErrVersion, name, f.kind, f.offset)
 		}
-		err := eachRecord(f.payload, hard, func(e *raftpb.Entry) error { return entry(f.offset, e) })
+		visit.frame(f.offset)
+		err := eachRecord(f.payload, visit.hard, func(e *raftpb.Entry) error { return visit.entry(f.offset, e) })
 		if err != nil {
 			return s, damaged(name, f.offset, "the frame has a valid checksum but invalid contents: %v", err)
 		}

@@ -183,12 +183,18 @@ func (s *Store) rotate(need int64) error {
 	l.closed = append(l.closed, closedSegment{number: old.header.number, lastIndex: l.lastIndex})
 	l.active = activeSegment{file: f, header: header, end: sectorSize}
 	s.updateRoom()
-	marker := finishFrame(make([]byte, frameHeaderSize), frameEnd, old.header.salt, old.end)
-	err = old.file.WriteSynced(marker, old.end)
+	return withName(segmentName(s.dir, old.header.number), errors.Join(old.writeEndMarker(), old.file.Close()))
+}
+
+// writeEndMarker records that the segment's successor is durable. The marker only helps to detect a
+// missing successor, so it is left out on a full disk.
+func (a activeSegment) writeEndMarker() error {
+	marker := finishFrame(make([]byte, frameHeaderSize), frameEnd, a.header.salt, a.end)
+	err := a.file.WriteSynced(marker, a.end)
 	if errors.Is(err, vfs.ErrNoSpace) {
-		err = nil // the marker is optional: it only helps to detect a missing successor
+		return nil
 	}
-	return withName(segmentName(s.dir, old.header.number), errors.Join(err, old.file.Close()))
+	return err
 }
 
 // createSegment writes a header to a zero-filled file and publishes it as the next segment. It uses
@@ -204,6 +210,9 @@ func (s *Store) createSegment(number uint64, need int64) (vfs.File, segmentHeade
 	} else {
 		temporaryName = segmentName(s.dir, number)
 		size := max(s.segmentBytes, 2*sectorSize+need)
+		if err := s.requireFreeForSegment(size); err != nil {
+			return nil, segmentHeader{}, err
+		}
 		f, err := blankSegment(s.fs, temporaryName, size)
 		if err != nil {
 			return nil, segmentHeader{}, err
@@ -235,6 +244,15 @@ func blankSegment(fsys vfs.FS, name string, size int64) (vfs.File, error) {
 		return nil, abortTemporary(fsys, name, f, withName(name, err))
 	}
 	return f, nil
+}
+
+// NextCut returns the lowest index at which Cut would drop a segment. ok is false if the log has only
+// its active segment. Only the log goroutine may call it.
+func (s *Store) NextCut() (index uint64, ok bool) {
+	if len(s.log.closed) == 0 {
+		return 0, false
+	}
+	return s.log.closed[0].lastIndex, true
 }
 
 // Cut compacts the log: it drops the closed segments that end at or before index, which a durable

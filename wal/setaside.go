@@ -78,7 +78,7 @@ func isSetAsideMarker(name string) bool {
 
 // isStoreFile reports whether a file in a store's directory belongs to the store.
 func isStoreFile(name string) bool {
-	for _, prefix := range []string{segmentPrefix, snapshotPrefix, startPrefix} {
+	for _, prefix := range []string{segmentPrefix, snapshotPrefix, startPrefix, removedPrefix} {
 		if _, ok := parseHex(name, prefix); ok {
 			return true
 		}

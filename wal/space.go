@@ -18,7 +18,8 @@ var ErrFull = errors.New("wal: the disk is full")
 
 // Space describes the remaining disk space.
 type Space struct {
-	Free uint64 // bytes available in the file system
+	Free   uint64 // bytes available in the file system
+	Inodes uint64 // inodes available in it
 	// Log is the number of bytes of frames that fit before another segment must be allocated.
 	Log int64
 	// Ready reports that the next segment is preallocated.
@@ -31,8 +32,12 @@ func (s *Store) Space() (Space, error) {
 	if err != nil {
 		return Space{}, err
 	}
+	inodes, err := vfs.FreeInodes(s.fs, s.dir)
+	if err != nil {
+		return Space{}, err
+	}
 	room, ready := s.Room()
-	return Space{Free: free, Log: room, Ready: ready}, nil
+	return Space{Free: free, Inodes: inodes, Log: room, Ready: ready}, nil
 }
 
 // Room returns Space.Log and Space.Ready without disk access. Any goroutine may call it.
@@ -84,10 +89,8 @@ func (s *Store) prepare() (done bool, err error) {
 	n := s.preparing
 	if n == nil {
 		// A partial segment is useless, and takes space that other files may need.
-		if free, err := s.fs.Free(s.dir); err != nil {
+		if err := s.requireFreeForSegment(s.segmentBytes); err != nil {
 			return false, err
-		} else if free < uint64(s.segmentBytes) {
-			return false, fmt.Errorf("%w: %d bytes are free, the next segment needs %d", ErrFull, free, s.segmentBytes)
 		}
 		f, err := createTemporary(s.fs, name)
 		if err != nil {
@@ -97,7 +100,11 @@ func (s *Store) prepare() (done bool, err error) {
 		s.preparing = n
 	}
 	part := min(preparePart(n.size), n.size-n.filled)
-	if err := writeZeros(n.file, n.filled, n.filled+part); err != nil {
+	err = s.requireFree("the rest of a log segment", s.segmentNeeds(n.size-n.filled), 0) // files have grown meanwhile
+	if err == nil {
+		err = writeZeros(n.file, n.filled, n.filled+part)
+	}
+	if err != nil {
 		s.preparing = nil
 		return false, abortTemporary(s.fs, name, n.file, withName(name+temporary, err))
 	}

@@ -28,6 +28,7 @@ type Store struct {
 	next         atomic.Pointer[nextSegment] // fully preallocated; the log goroutine takes it
 	preparing    *nextSegment                // being preallocated; file goroutine only
 	saving       *snapshotWriter             // snapshot in progress; file goroutine only
+	expected     atomic.Uint64               // see Expect
 
 	log   segmentLog
 	files dataFiles
@@ -73,6 +74,7 @@ func (s *Store) Close() error {
 //	snapshot-0000000000000001   by index
 //	*.tmp                       unfinished, or next.tmp; removed by Open
 //	start-0000000000000001      the incarnation number (incarnation.go)
+//	removed-0000000000000001    deleted files may be missing, up to this index (removal.go)
 //	restore-unfinished          a restore is in progress or was interrupted (restore.go)
 //	FENCED                      the directory must not vote or serve (fence.go)
 //	set-aside-1/                an earlier store (setaside.go)
@@ -110,7 +112,7 @@ func parseHex(name, prefix string) (uint64, bool) {
 // listing holds the contents of a store's directory. Each slice is sorted.
 type listing struct {
 	segments, snapshots []uint64
-	starts              []uint64
+	starts, removals    []uint64
 	temporaries         []string
 	restoring           bool // a restore's marker exists
 	settingAside        bool // SetAside's marker exists
@@ -139,6 +141,8 @@ func list(fsys vfs.FS, dir string) (l listing, err error) {
 			l.snapshots = append(l.snapshots, n)
 		} else if n, ok := parseHex(name, startPrefix); ok {
 			l.starts = append(l.starts, n)
+		} else if n, ok := parseHex(name, removedPrefix); ok {
+			l.removals = append(l.removals, n)
 		} else if strings.HasSuffix(name, temporary) {
 			l.temporaries = append(l.temporaries, name)
 		} else if name == restoreMarker {

@@ -39,7 +39,7 @@ func publish(fsys vfs.FS, dir, from, name string, f vfs.File) error {
 // removes the file and returns ErrFull, so the operation has had no effect.
 func abortTemporary(fsys vfs.FS, name string, f vfs.File, cause error) error {
 	err := f.Close()
-	if !errors.Is(cause, vfs.ErrNoSpace) {
+	if !errors.Is(wrapFull(cause), ErrFull) {
 		return errors.Join(cause, err)
 	}
 	if e := fsys.Remove(name + temporary); e != nil && !errors.Is(e, fs.ErrNotExist) {

@@ -128,7 +128,19 @@ type Recovered struct {
 	HardState *raftpb.HardState // never nil; its commit is in [Snapshot.Index, last index]
 	Entries   []*raftpb.Entry   // consecutive, from Snapshot.Index+1
 	Start     uint64            // incarnation number from SetStart, or 0; the lowest if several exist
+	// RemovedAt is the log index by which deleted files were removed (RemoveDeleted), or 0. If it is
+	// beyond the snapshot, some of the snapshot's files may be missing.
+	RemovedAt uint64
+	Opened    Opened // zero if only Inspect has read the store
 	Report    Report
+}
+
+// Opened is the state of the disk at the end of Open.
+type Opened struct {
+	Space Space
+	// NextCut and CanCut are the result of Store.NextCut.
+	NextCut uint64
+	CanCut  bool
 }
 
 // Report tells the operator what recovery read, and how the previous run ended.

@@ -90,7 +90,7 @@ func (f fileSystem) Create(name string) (vfs.File, error) {
 	if dir.names[path.Base(name)] != nil {
 		return nil, &fs.PathError{Op: "create", Path: name, Err: fs.ErrExist}
 	}
-	if f.d.Free() == 0 {
+	if f.d.Free() == 0 || f.d.freeInodes() == 0 {
 		return nil, noSpace("create")
 	}
 	n := &inode{}
@@ -182,6 +182,10 @@ func (f fileSystem) Free(string) (uint64, error) {
 		return 0, err
 	}
 	return uint64(f.d.Free()), nil
+}
+
+func (f fileSystem) FreeInodes(string) (uint64, error) {
+	return uint64(f.d.freeInodes()), f.d.beginRead()
 }
 
 func (f fileSystem) SyncDir(dir string) error {

@@ -35,6 +35,7 @@ type Disk struct {
 	failWrite   int
 	failRead    int
 	capacity    int64 // of all files; -1 = no limit
+	inodes      int   // likewise; 0 = no limit
 	copyOnWrite bool  // see CopyOnWrite
 	fillAfter   int   // see FillAfter
 	fillDir     string

@@ -1,6 +1,7 @@
 package simdisk
 
 import (
+	"cmp"
 	"fmt"
 	"path"
 
@@ -18,6 +19,32 @@ func (d *Disk) SetFree(n int64) {
 		return
 	}
 	d.capacity = d.used() + n
+}
+
+// SetSize limits the bytes and the inodes of all files. 0 = no limit.
+func (d *Disk) SetSize(bytes int64, inodes int) {
+	d.capacity, d.inodes = cmp.Or(bytes, -1), inodes
+}
+
+// Grow raises each of those limits to at least the given one.
+func (d *Disk) Grow(bytes int64, inodes int) {
+	if d.capacity >= 0 {
+		d.capacity = max(d.capacity, bytes)
+	}
+	if d.inodes > 0 {
+		d.inodes = max(d.inodes, inodes)
+	}
+}
+
+func (d *Disk) freeInodes() int64 {
+	if d.inodes == 0 {
+		return unlimitedFree
+	}
+	free := d.inodes
+	for _, dir := range sortedKeys(d.dirs) {
+		free -= len(d.dirs[dir].names)
+	}
+	return int64(max(free, 0))
 }
 
 // FillAfter fills the disk, as another program might, after n more operations have allocated space

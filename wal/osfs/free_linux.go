@@ -37,6 +37,20 @@ func freeOf(st *syscall.Statfs_t) uint64 {
 	return st.Bavail * uint64(st.Frsize)
 }
 
+func (osFS) FreeInodes(dir string) (uint64, error) {
+	st, err := statfs(dir)
+	return freeInodesOf(&st), err
+}
+
+// freeInodesOf counts a file system that reports no inodes (btrfs, tmpfs with nr_inodes=0) as
+// unlimited.
+func freeInodesOf(st *syscall.Statfs_t) uint64 {
+	if st.Files == 0 {
+		return math.MaxInt64
+	}
+	return min(st.Ffree, math.MaxInt64)
+}
+
 // Hazard returns the reason why dir's file system is unsafe for a data directory, or "" if none is
 // known.
 func Hazard(dir string) (string, error) {

@@ -24,7 +24,10 @@
 //     therefore keep few files open, and simdisk fails an open that exceeds the limit.
 package vfs
 
-import "errors"
+import (
+	"errors"
+	"math"
+)
 
 // ErrNoSpace means that the file system is full or a quota is exhausted. Create, WriteAt, Truncate,
 // Rename and MkdirAll wrap it. A write may have been partly performed; the other calls have had no
@@ -76,6 +79,15 @@ func SyncAll(fs FS, files []File) []error {
 		}
 	}
 	return results
+}
+
+// FreeInodes returns how many more files dir's file system can hold. There is no limit unless the
+// file system has its own FreeInodes.
+func FreeInodes(fs FS, dir string) (uint64, error) {
+	if limited, ok := fs.(interface{ FreeInodes(string) (uint64, error) }); ok {
+		return limited.FreeInodes(dir)
+	}
+	return math.MaxInt64, nil
 }
 
 // File is an open file. One goroutine at a time uses it.
