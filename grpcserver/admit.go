@@ -33,7 +33,8 @@ var (
 	errParts      = status.Error(codes.Unavailable, "the server is no longer the leader: connect again")
 	errBegins     = status.Error(codes.Unavailable, "the server has just been elected leader and does not serve yet")
 	errBehind     = status.Error(codes.Unavailable, "the server has not caught up with the leader yet, or is waiting to become a voter")
-	errNoRoom     = status.Error(codes.Unavailable, "the server cannot write its log: the disk is full; it resumes as soon as there is space")
+	errNoRoom     = status.Error(codes.Unavailable, "the server cannot store its log or the cluster's files: the disk is full; it resumes as soon as there is space")
+	errNoInodes   = status.Error(codes.Unavailable, "the server cannot store its log or the cluster's files: the disk is full, for lack of inodes; it resumes as soon as there are enough")
 )
 
 // admit returns when the server can serve, or why it does not.
@@ -69,6 +70,9 @@ func (s *Server) why() error {
 		return errChecking
 	case phase != admission.Running && waitsFor != "":
 		return status.Error(codes.Unavailable, "the server belongs to no cluster yet: "+waitsFor)
+	}
+	if s.noRoom.Load() && s.noInodes.Load() {
+		return errNoInodes
 	}
 	if s.noRoom.Load() {
 		return errNoRoom

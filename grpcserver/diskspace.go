@@ -7,16 +7,21 @@ import (
 
 // tellDisk logs each change of the disk's room: what is refused from now on, and when that is over.
 func (s *Server) tellDisk(d replica.Disk) {
+	s.noInodes.Store(d.LacksInodes)
 	s.noRoom.Store(d.Level == replica.DiskFull)
-	args := []any{"dir", s.opts.Dir, "free_bytes", d.Free, "reserve_bytes", d.Reserve, "log_bytes", d.Log}
-	switch d.Level {
-	case replica.DiskOK:
+	args := []any{
+		"dir", s.opts.Dir, "free_bytes", d.Free, "reserve_bytes", d.Reserve, "log_bytes", d.Log, "lacks_inodes", d.LacksInodes,
+	}
+	switch {
+	case d.Level == replica.DiskOK:
 		s.opts.Logger.Info("the disk has free space again: all requests are accepted", args...)
-	case replica.DiskTight:
+	case d.Level == replica.DiskTight && d.LacksInodes:
+		s.opts.Logger.Warn("the disk has few inodes left: new files are refused until some are deleted", args...)
+	case d.Level == replica.DiskTight:
 		s.opts.Logger.Warn("the disk is nearly full: appends are refused until space is freed", args...)
-	case replica.DiskLow:
+	case d.Level == replica.DiskLow:
 		s.opts.Logger.Warn("the disk is full: appends, new sessions and acquires are refused; renewals, releases and closes use the log's remaining space", args...)
-	case replica.DiskFull:
+	default:
 		s.opts.Logger.Error("the disk and the log are full: all requests are refused until space is freed", args...)
 	}
 }

@@ -123,6 +123,7 @@ func (h startHost) NewNode(held *wal.Recovered, start uint32) (*replica.Node, er
 		MemberID:      self.GetId(),
 		Version:       o.Version,
 		BatchVersion:  testhook.BatchVersion(o.Dir),
+		InflightBytes: testhook.InflightBytes(o.Dir),
 		SnapshotBytes: o.SnapshotBytes,
 		ReserveBytes:  o.ReserveBytes, LogReserveBytes: uint64(o.SegmentBytes) / 4,
 		MaxPendingBytes: 2 * o.budgetBytes, // calls that have waited for their turn are not refused as well

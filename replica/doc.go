@@ -54,6 +54,7 @@
 //	failure     measured timeouts, which members respond, and when to campaign
 //	digest      comparison of lock table hashes; the source of a verified snapshot
 //	rollback    where tokens continue after a restart, which may have been from an older copy
+//	capacity    what the other members' disks have left for appends
 //	catchup     both sides of the transfer of a snapshot and of the data files' missing tails
 //	repair      the replacement of corrupt file blocks with another member's copy
 //
@@ -74,10 +75,11 @@
 //	commithint                      how members without a leader learn of membership changes
 //	files, filetask, filewrites     the file goroutine's jobs, and what follows each
 //	fileread, filerepair            clients' reads of data files; the repair of corrupt blocks
+//	fileremoval                     deleted files on a disk that is too full for a snapshot
 //	snapshot, backup                incremental copies of the state
 //	digests                         checkpoint entries, and the exchange of their hashes
 //	catchup, catchup_serve          downloading a snapshot after a long absence
-//	overload, space                 requests that are refused before they are logged
+//	overload, space, space_admit    requests that are refused before they are logged
 //	incarnation, rollback           rolled-back data directories: of a member, and of a quorum
 //	contents, describe              a data directory's contents; the member's state for admission
 //	operate, survivor               operators' commands; recovery from a surviving member
@@ -104,7 +106,7 @@
 // A snapshot holds the lock table as of the index at which it began, even if more entries are
 // applied while it is written. One begins when a restart would have to replay more than
 // Config.SnapshotBytes of log, counting each entry as its data plus 512 bytes. On a nearly full
-// disk, the log's size on disk counts instead.
+// disk, one begins whenever it would free a log segment or a deleted file.
 //
 // Each Flush encodes at most Config.SnapshotSlice records, and the next slice follows once those
 // are written. The last slice is written only after every append applied before its encoding has
@@ -133,7 +135,7 @@
 // wait for a quorum at a time.
 //
 // A member that was away receives the entries that it missed. The leader keeps the entries since
-// its second-newest snapshot. If a member needs older ones, the leader names another member, from
+// its second-newest snapshot, or more. If a member needs older ones, the leader names another member, from
 // which it downloads a snapshot and the missing tails of the data files. When the download is
 // durable, the member sets Effects.Restart (package catchup). Raft itself never sends a snapshot.
 //
@@ -157,14 +159,19 @@
 // in any Flush after SpaceInterval. A request that it refuses for lack of space is never logged. The
 // response has REASON_DISK_FULL and index 0, and the same request may succeed later.
 //
-//	level      condition                          refused
-//	DiskTight  less than the reserve is free      appends
-//	DiskLow    no next segment, log nearly full   appends, opens, acquires, new limits
-//	DiskFull   a batch does not fit               everything; the batch waits
+//	level      condition                              refused
+//	DiskTight  less than the reserve is free          appends; for lack of inodes, only to new files
+//	DiskLow    no next segment, log nearly full       appends, opens, acquires, new limits
+//	DiskFull   a batch or a download does not fit     everything; the batch waits
 //
 // Requests that renew or release (keep-alive, renew, release, cancel, close, attach, delete,
 // revoke) continue in the space that the log already owns: the rest of the active segment and the
 // preallocated one. Logged work that needs more space waits. Appended bytes wait until they fit,
 // and file reads are refused meanwhile. A snapshot waits until there is space for all of it. The
 // node retries every Config.SpaceRetry and resumes by itself when space is available.
+//
+// A leader also refuses an append for which no healthy quorum has room (space_admit.go). A follower
+// outside that quorum fills up, and stops taking entries once its log is full. It frees the space of
+// deleted files as soon as it learns of the deletion: from its log, or else from a snapshot, which
+// the leader offers to every member at DiskFull (fileremoval.go).
 package replica

@@ -8,6 +8,7 @@ import (
 
 	dlmv1 "dlm/api/dlm/v1"
 	"dlm/core"
+	"dlm/replica/internal/capacity"
 	"dlm/replica/internal/catchup"
 	"dlm/replica/internal/repair"
 	"dlm/wal"
@@ -16,6 +17,7 @@ import (
 // fileState holds the work for the file goroutine. Each FileTask takes a limited amount of every
 // kind, so that no kind delays another for long. Within a task the order is:
 //
+//	removal    frees space for all the rest
 //	jobs       a repair follows the pending writes to its file; other jobs need no writes
 //	reads      in order of arrival, each after the pending writes to its file
 //	writes     file by file, so that small writes to one file share its overhead
@@ -26,6 +28,7 @@ type fileState struct {
 	full bool // a job did not fit on the disk; all jobs wait for the next retry
 
 	obsolete []string // log segments to delete before anything else, which frees space
+	removal  fileRemoval
 	jobs     []fileJob
 	reads    []*fileRead
 	writes   writeQueue
@@ -35,6 +38,7 @@ type fileState struct {
 	source    catchup.Source  // other members' requests for pieces, which become jobs
 	repairs   repair.Repairer // repairs in progress, and the jobs that wait for them
 	unwritten int             // the bytes of the writes that are queued or running
+	uncreated int             // how many of those writes may create a file
 }
 
 // The limits of one task. It always takes at least one waiting read, and one file's writes.
@@ -45,35 +49,40 @@ const (
 
 // recover queues the check of the files that the snapshot refers to. It must be the first job.
 func (f *fileState) recover(c *core.Core) {
-	var all fileCheck
-	c.EachFile(func(r core.FileRecord) { all = append(all, r) })
-	if len(all) > 0 {
-		f.jobs = append(f.jobs, all)
+	check := fileCheck{nextFileID: c.NextFileID()}
+	c.EachFile(func(r core.FileRecord) { check.files = append(check.files, r) })
+	if check.nextFileID > 1 {
+		f.jobs = append(f.jobs, check)
 	}
 }
 
 // write queues the bytes of applied appends. There is no counterpart for deletions: a deleted file
-// stays on disk until the next snapshot, because a restart from the previous one needs it.
+// stays on disk until the next snapshot, or until the disk is full (fileremoval.go).
 func (f *fileState) write(appends []core.FileAppend) {
 	for _, a := range appends {
 		f.unwritten += len(a.Data)
+		f.uncreated += capacity.Creates(a)
 		f.writes.add(a)
 	}
 }
 
-// wrote accounts for bytes that have reached their files.
-func (f *fileState) wrote(bytes int) {
-	f.unwritten -= bytes
+// wrote accounts for the appends that a job has written.
+func (f *fileState) wrote(w *fileWrites) {
+	f.unwritten -= w.written
+	f.uncreated -= w.created
 	if f.unwritten < 0 {
-		panic(broken("wrote %d bytes, which is %d more than were queued", bytes, -f.unwritten))
+		panic(broken("wrote %d bytes, which is %d more than were queued", w.written, -f.unwritten))
 	}
 }
 
 // hasWork reports whether any work other than writes is waiting. Writes can be left undone, because
 // the log has their bytes.
 func (f *fileState) hasWork() bool {
-	return len(f.jobs)+len(f.reads)+len(f.obsolete) > 0 || f.backup != nil || f.snapshot != nil
+	return len(f.jobs)+len(f.reads) > 0 || f.backup != nil || f.snapshot != nil || f.freesSpace()
 }
+
+// freesSpace reports whether the next task begins by deleting something.
+func (f *fileState) freesSpace() bool { return len(f.obsolete) > 0 || f.removal.next != nil }
 
 // backlog estimates the cost of the queued writes, in bytes. Besides its data, each write takes
 // some memory, and each file at least a disk block and a sync.
@@ -90,11 +99,14 @@ func (f *fileState) start(retry, stopped bool) *FileTask {
 	if f.busy || !f.hasWork() && !hasWrites {
 		return nil
 	}
-	if f.full && !retry && len(f.obsolete) == 0 {
+	if f.full && !retry && !f.freesSpace() {
 		return nil // there is no reason to expect more space than last time
 	}
 
 	t := &FileTask{obsolete: f.obsolete}
+	if j := f.removal.next; j != nil {
+		t.jobs, f.removal.next = append(t.jobs, j), nil
+	}
 	for _, j := range f.jobs {
 		if r, isRepair := j.(repairJob); isRepair {
 			f.takeWritesTo(t, r.File())

@@ -12,12 +12,14 @@ import (
 type FileTask struct {
 	obsolete []string // log segments to delete first
 	jobs     []fileJob
+	owed     uint64 // see wal.Store.Expect
 }
 
 // fileJob is one step of a task. The file goroutine owns it while the task runs, and the node
 // before and after, so a job can store its result in itself.
 //
 //	fileCheck      verifies the snapshot's data files at startup
+//	removalJob     removes deleted files ahead of the snapshot
 //	segmentJob     preallocates a part of the log's next segment
 //	measureJob     does nothing, so that its task measures the free space
 //	fileRead       reads bytes for a client
@@ -50,6 +52,7 @@ type FileResult struct {
 // Run performs the task. It blocks for as long as the disk takes.
 func (t *FileTask) Run(s *wal.Store) FileResult {
 	res := FileResult{done: t.jobs, freedSpace: len(t.obsolete) > 0}
+	s.Expect(t.owed)
 	res.err = s.Discard(t.obsolete)
 	if res.err != nil {
 		res.done = nil
@@ -72,16 +75,22 @@ func (t *FileTask) Run(s *wal.Store) FileResult {
 	return res
 }
 
-// fileCheck verifies the data files that the snapshot refers to, before any other job uses them.
-type fileCheck []core.FileRecord
+// fileCheck verifies the data files that the snapshot refers to, before any other job uses them. It
+// also removes those that the snapshot has deleted, which a crash or a download may have left.
+type fileCheck struct {
+	files      []core.FileRecord
+	nextFileID uint64
+}
 
 func (c fileCheck) run(s *wal.Store) error {
-	for _, r := range c {
+	live := make(map[uint64]bool, len(c.files))
+	for _, r := range c.files {
 		if err := s.RecoverFile(r.ID, r.Length, r.TailCRC); err != nil {
 			return fmt.Errorf("file %q: %w", r.Name, err)
 		}
+		live[r.ID] = true
 	}
-	return nil
+	return s.CollectFiles(c.nextFileID, func(id uint64) bool { return live[id] })
 }
 
 func (c fileCheck) done(*Node) {}
@@ -90,19 +99,28 @@ func (c fileCheck) requeue(f *fileState) { f.jobs = append(f.jobs, c) }
 
 // segmentJob preallocates a part of the log's next segment.
 type segmentJob struct {
-	full bool // the part did not fit; run does not return that, so that later jobs still run
+	complete bool
+	full     bool // the part did not fit; run does not return that, so that later jobs still run
 }
 
-func (j *segmentJob) run(s *wal.Store) error {
-	_, err := s.PrepareSegment()
-	j.full = errors.Is(err, wal.ErrFull)
-	if j.full {
+func (j *segmentJob) run(s *wal.Store) (err error) {
+	j.complete, err = s.PrepareSegment()
+	return absorbFull(err, &j.full)
+}
+
+// absorbFull records whether an error is wal.ErrFull, and returns any other. It is for jobs that
+// must not be requeued, or hold up later ones, when they do not fit.
+func absorbFull(err error, full *bool) error {
+	if *full = errors.Is(err, wal.ErrFull); *full {
 		return nil
 	}
 	return err
 }
 
-func (j *segmentJob) done(n *Node) { n.space.preparing, n.space.noSegment = false, j.full }
+func (j *segmentJob) done(n *Node) {
+	s := &n.space
+	s.preparing, s.noSegment, s.segmentBegun = false, j.full, !j.full && !j.complete
+}
 
 func (j *segmentJob) requeue(f *fileState) { f.jobs = append(f.jobs, j) }
 

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"dlm/core"
+	"dlm/replica/internal/capacity"
 	"dlm/wal"
 )
 
@@ -25,6 +26,7 @@ type fileWrites struct {
 	ops     []core.FileAppend // run removes those that it has written
 	taken   bool              // it has left the queue
 	written int               // the bytes that run has written
+	created int               // how many of the written appends may have created the file
 }
 
 func (q *writeQueue) init() { q.files = map[uint64]*fileWrites{} }
@@ -100,6 +102,9 @@ func (w *fileWrites) run(s *wal.Store) error {
 			return err
 		}
 		w.written += len(data)
+		for _, op := range w.ops[:n] {
+			w.created += capacity.Creates(op)
+		}
 		w.ops = w.ops[n:]
 	}
 	return nil
@@ -109,10 +114,10 @@ func (w *fileWrites) done(n *Node) {
 	if len(w.ops) > 0 {
 		panic(broken("file %d: a completed job has left %d appends unwritten", w.id, len(w.ops)))
 	}
-	n.files.wrote(w.written)
+	n.files.wrote(w)
 }
 
 func (w *fileWrites) requeue(f *fileState) {
-	f.wrote(w.written)
+	f.wrote(w)
 	f.writes.requeue(w)
 }

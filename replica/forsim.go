@@ -49,12 +49,25 @@ func (t *FileTask) Writes() bool {
 	})
 }
 
-// LetsGo reports whether the task completes a snapshot and then deletes the data file, if it
-// exists.
+// LetsGo reports whether the task deletes the data file, if it exists: after it has completed a
+// snapshot, or ahead of one.
 func (t *FileTask) LetsGo(id uint64) bool {
 	return slices.ContainsFunc(t.jobs, func(j fileJob) bool {
-		p, is := j.(*snapshotPart)
-		return is && p.last && id < p.nextFileID && !p.live[id]
+		switch j := j.(type) {
+		case *snapshotPart:
+			return j.last && id < j.nextFileID && !j.live[id]
+		case *removalJob:
+			return id < j.limit && !j.live[id]
+		}
+		return false
+	})
+}
+
+// RemovedEarly reports whether the task has removed deleted files ahead of a snapshot.
+func (r FileResult) RemovedEarly() bool {
+	return slices.ContainsFunc(r.done, func(j fileJob) bool {
+		removal, is := j.(*removalJob)
+		return is && !removal.full
 	})
 }
 

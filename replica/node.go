@@ -107,6 +107,7 @@ func (n *Node) Flush(now time.Duration) Effects {
 		return Effects{Restart: !n.log.busy && !n.files.busy}
 	}
 	retry := n.space.retryDue(n.now)
+	n.removeDeletedFiles(retry)
 	n.takeSnapshot(retry)
 	n.watchSpace(retry)
 	if n.err != nil { // a snapshot whose hash shows that this member has diverged must not be written
@@ -116,7 +117,9 @@ func (n *Node) Flush(now time.Duration) Effects {
 	e := Effects{Backup: n.backups.parts, Peers: n.peers.out, Hangup: n.handover.hangup}
 	n.backups.parts, n.peers.out, n.handover.hangup = nil, nil, false
 	e.Log = n.startLogTask(retry)
-	e.File = n.files.start(retry, n.stopped)
+	if e.File = n.files.start(retry, n.stopped); e.File != nil {
+		e.File.owed = n.owed().Bytes
+	}
 	e.Frames, e.Await = n.front.Drain()
 	e.Denials = n.front.Denials()
 	return e

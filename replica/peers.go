@@ -145,6 +145,9 @@ func (n *Node) receiveRaft(from uint64, data []byte, h *dlmv1.PeerHistory) {
 	if !n.mayStep(m, h) {
 		return
 	}
+	if n.log.full && m.GetType() == raftpb.MessageType_MsgApp {
+		return // it would wait in memory for as long as the disk is full; the leader sends it again
+	}
 	n.stepPeer(m)
 	if n.detector.Heard(n.now, from, m.GetTerm(), kindOf(m)) && n.Leader() == from {
 		n.forgetLeader() // the message is a late one from a leader that has exited

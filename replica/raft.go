@@ -79,11 +79,14 @@ func (n *Node) compactApplied(latest []*raftpb.Entry) {
 
 // compactToSnapshot drops the entries up to the previous snapshot from memory, when a new snapshot
 // is durable. The later ones stay, so that a member can catch up from the log after a short
-// absence.
-func (n *Node) compactToSnapshot(snapshot uint64) {
-	if n.hasPeers && snapshot > n.compacted {
-		n.compact(snapshot)
+// absence. So do the earlier ones while they are few: a full disk makes snapshots frequent.
+func (n *Node) compactToSnapshot(previous, sincePrevious uint64) {
+	s := &n.snap
+	if n.hasPeers && previous > n.compacted && s.kept >= n.cfg.SnapshotBytes/4 {
+		n.compact(previous)
+		s.kept = 0
 	}
+	s.kept += sincePrevious
 }
 
 // compact drops the entries up to an index from Raft's in-memory storage.
@@ -99,4 +102,5 @@ func (n *Node) compact(index uint64) {
 		n.fail(fmt.Errorf("replica: %w", err))
 	}
 	n.compacted = index
+	n.space.ledger.Compact(index)
 }

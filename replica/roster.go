@@ -63,6 +63,8 @@ func (r roster) describe(
 			Version:     last.GetVersion(),
 			DiskLevel:   last.GetDiskLevel(),
 			DiskFree:    last.GetDiskFree(),
+
+			DiskLacksInodes: last.GetRoom().GetLacksInodes(),
 		})
 	}
 	return all

@@ -1,10 +1,10 @@
 package replica
 
 import (
-	"fmt"
+	"math"
 	"time"
 
-	dlmv1 "dlm/api/dlm/v1"
+	"dlm/replica/internal/capacity"
 	"dlm/wal"
 )
 
@@ -15,12 +15,14 @@ type DiskLevel int
 const (
 	// DiskOK: nothing is refused.
 	DiskOK DiskLevel = iota
-	// DiskTight: less than the reserve is free, or a write did not fit. Appends are refused.
+	// DiskTight: less than the reserve is free, or a write did not fit. Appends are refused. If only
+	// inodes are short, appends to existing files are not.
 	DiskTight
 	// DiskLow: the log's next segment does not fit, and the active one is nearly full. Opens,
 	// acquires and new limits are refused as well.
 	DiskLow
-	// DiskFull: a batch does not fit in the log. It waits for space, and all requests are refused.
+	// DiskFull: a batch does not fit in the log, or the files that the member has missed do not fit.
+	// It waits for space, and all requests are refused.
 	DiskFull
 )
 
@@ -34,6 +36,8 @@ type Disk struct {
 	// Free is the file system's free space at the last measurement. Reserve is the part of it that
 	// appends may not use.
 	Free, Reserve uint64
+	// LacksInodes says that the level is above DiskOK for lack of inodes.
+	LacksInodes bool
 	// Log is how many bytes the log can take before it needs another segment.
 	Log int64
 	// Sync is how long a write to the log takes: the median of the latest writes, or the duration
@@ -44,7 +48,10 @@ type Disk struct {
 // Disk returns the state of the node's disk.
 func (n *Node) Disk() Disk {
 	s := &n.space
-	return Disk{Level: s.level, Free: s.free, Reserve: n.reserve(), Log: s.logFree, Sync: n.log.syncTime(n.now)}
+	return Disk{
+		Level: s.level, Free: s.free, Reserve: n.reserve().Bytes, LacksInodes: s.lacksInodes,
+		Log: s.logFree, Sync: n.log.syncTime(n.now),
+	}
 }
 
 // spaceState tracks the disk's free space, and schedules retries of writes that did not fit.
@@ -52,7 +59,12 @@ type spaceState struct {
 	level   DiskLevel
 	retryAt time.Duration // when to measure and retry; ignored at DiskOK
 
+	room        capacity.Amount // what appends may still use
+	lacksInodes bool
+	ledger      capacity.Ledger
+
 	free       uint64 // the file system's free bytes, if measured
+	freeInodes uint64
 	measured   bool
 	measuredAt time.Duration
 	measuring  bool // a measureJob is queued or running
@@ -60,33 +72,62 @@ type spaceState struct {
 	logFree      int64 // the bytes that the log can take without a new segment
 	segmentReady bool  // the log's next segment is preallocated
 	preparing    bool  // a segmentJob is queued or running
-	noSegment    bool  // the last segmentJob did not fit
+	segmentBegun bool  // a part of it is preallocated
+	noSegment    bool  // the last segmentJob did not fit, or it waits for a snapshot
+
+	// canCut says that the log has a closed segment, and nextCut which snapshot would free it.
+	canCut  bool
+	nextCut uint64
 }
 
 // retryDue reports whether it is time to measure again, and to retry writes that did not fit.
 func (s *spaceState) retryDue(now time.Duration) bool { return s.level != DiskOK && now >= s.retryAt }
 
-// reserve returns the free space that new appends must leave: for the log, for the next snapshot
-// beside the last one, and for the appends that are already accepted.
-func (n *Node) reserve() uint64 {
-	return n.cfg.ReserveBytes + 2*n.snap.size + uint64(n.files.unwritten) + uint64(n.front.Load().AppendBytes)
+// above returns what is free beyond a reserve. There is no limit before the first measurement.
+func (s *spaceState) above(reserve capacity.Amount) capacity.Amount {
+	if !s.measured {
+		return capacity.Amount{Bytes: math.MaxInt64, Inodes: math.MaxInt64}
+	}
+	return capacity.Amount{Bytes: s.free, Inodes: s.freeInodes}.Minus(reserve)
 }
 
-// updateDiskLevel derives the level from the last measurement and from writes that did not fit.
+// reservedInodes is how many inodes new files may not use. The log and snapshots need few of them; the
+// rest is for appends that a follower gets although it has no room.
+const reservedInodes = 32
+
+// owed returns what the disk has to take before the log can be compacted: the applied appends, and
+// the next snapshot beside the last one.
+func (n *Node) owed() capacity.Amount {
+	return capacity.InFiles(n.files.unwritten, n.files.uncreated).Plus(capacity.Amount{Bytes: 2 * n.snap.size})
+}
+
+// reserve returns what new appends must leave free: for the log, and for what is already accepted.
+func (n *Node) reserve() capacity.Amount {
+	return capacity.Amount{Bytes: n.cfg.ReserveBytes, Inodes: reservedInodes}.Plus(n.owed()).Plus(n.pendingAppends())
+}
+
+// updateDiskLevel derives the room and the level from the last measurement, and from writes that did
+// not fit.
 func (n *Node) updateDiskLevel() {
 	s := &n.space
+	s.noSegment = s.noSegment && !s.segmentReady
 	need := n.reserve()
-	if s.level != DiskOK {
-		need += need / 8 // hysteresis, so that the level does not change with every append
+	if s.room.Bytes == 0 && s.level != DiskOK {
+		need.Bytes += need.Bytes / 8 // hysteresis, so that the level does not change with every append
 	}
-	belowReserve := s.measured && s.free < need
+	s.room = s.above(need)
+	s.lacksInodes = s.room.Inodes == 0 && s.room.Bytes > 0
+	full := n.log.full || n.download.LacksSpace()
+	if full || s.noSegment || n.noSpaceForSnapshot() {
+		s.room.Bytes = 0
+	}
 	before := s.level
 	switch {
-	case n.log.full:
+	case full:
 		s.level = DiskFull
-	case s.noSegment && !s.segmentReady && s.logFree < int64(n.cfg.LogReserveBytes):
+	case s.noSegment && s.logFree < int64(n.cfg.LogReserveBytes):
 		s.level = DiskLow
-	case belowReserve || s.noSegment || n.noSpaceForSnapshot():
+	case s.room.Lacks(true) != capacity.None:
 		s.level = DiskTight
 	default:
 		s.level = DiskOK
@@ -94,30 +135,6 @@ func (n *Node) updateDiskLevel() {
 	if before == DiskOK && s.level != DiskOK {
 		s.retryAt = n.now + n.cfg.SpaceRetry
 	}
-}
-
-// noRoomFor returns why a request must be refused for lack of disk space, or "" if it need not be.
-func (n *Node) noRoomFor(r *dlmv1.Request) string {
-	grows := false
-	switch r.GetOp().(type) {
-	case *dlmv1.Request_Append:
-		n.space.refresh(&n.files, n.now-n.cfg.SpaceRetry)
-		n.updateDiskLevel()
-		if n.space.level >= DiskTight {
-			return fmt.Sprintf("the disk is nearly full: %d bytes are free, %d are reserved for renewals and releases",
-				n.space.free, n.reserve())
-		}
-		return ""
-	case *dlmv1.Request_Open, *dlmv1.Request_Acquire, *dlmv1.Request_SetLimits:
-		grows = true
-	}
-	switch {
-	case n.space.level == DiskFull:
-		return "the disk is full, and the log has no space left"
-	case n.space.level == DiskLow && grows:
-		return "the disk is full: the log's remaining space is reserved for renewals and releases"
-	}
-	return ""
 }
 
 // refresh measures the free space again, unless the last measurement is newer than the given time.
@@ -143,7 +160,12 @@ const SpaceInterval = 5 * time.Second
 func (n *Node) watchSpace(retry bool) {
 	s := &n.space
 	needsSegment := !s.segmentReady && !s.preparing && !n.stopped
-	if needsSegment && (!s.noSegment || retry) {
+	switch {
+	case !needsSegment:
+	case n.segmentAwaitsSnapshot():
+		s.noSegment = true
+		n.updateDiskLevel()
+	case !s.noSegment || retry:
 		s.preparing = true
 		n.files.jobs = append(n.files.jobs, &segmentJob{})
 	}
@@ -155,13 +177,30 @@ func (n *Node) watchSpace(retry bool) {
 	}
 }
 
+// segmentAwaitsSnapshot reports whether the next segment would come out of the reserve, although a
+// snapshot can free an old one in time. Appends that are on their way may need that reserve.
+func (n *Node) segmentAwaitsSnapshot() bool {
+	s, segment := &n.space, 4*n.cfg.LogReserveBytes
+	usesReserve := s.measured && s.free < n.reserve().Bytes+segment
+	return usesReserve && s.canCut && s.logFree >= int64(segment/2) && !s.segmentBegun
+}
+
+// recordCut records the log's oldest closed segment, and drops it if the snapshot covers it.
+func (n *Node) recordCut(index uint64, ok bool) {
+	n.space.nextCut, n.space.canCut = index, ok
+	if ok && index <= n.snap.index {
+		n.log.cut = n.snap.index
+	}
+}
+
 // recordSpace records a file task's measurement. freedSpace says that the task deleted log segments.
 func (n *Node) recordSpace(found wal.Space, freedSpace bool) {
 	s := &n.space
 	newSegment := found.Ready && !s.segmentReady
-	s.measured, s.free, s.measuredAt = true, found.Free, n.now
+	s.measured, s.measuredAt = true, n.now
+	s.free, s.freeInodes = found.Free, found.Inodes
 	s.logFree, s.segmentReady = found.Log, found.Ready
-	if n.log.full && (newSegment || freedSpace) { // the waiting batch may fit now
+	if n.log.full && newSegment || freedSpace { // what waits for space may fit now
 		s.retryAt = n.now
 	}
 	n.updateDiskLevel()

@@ -51,10 +51,10 @@ func Start(cfg Config, rec *wal.Recovered, now time.Duration) (*Node, error) {
 		Storage:                   snapshotlessStorage{storage},
 		Applied:                   rec.Snapshot.Index,
 		AsyncStorageWrites:        true,
-		MaxSizePerMsg:             maxAppendMessage,
+		MaxSizePerMsg:             min(maxAppendMessage, cfg.InflightBytes/2),
 		MaxCommittedSizePerReady:  64 << 20,
 		MaxInflightMsgs:           256,
-		MaxInflightBytes:          maxInflightBytes,
+		MaxInflightBytes:          cfg.InflightBytes,
 		CheckQuorum:               true,
 		PreVote:                   true,
 		DisableProposalForwarding: true,
@@ -107,8 +107,21 @@ func Start(cfg Config, rec *wal.Recovered, now time.Duration) (*Node, error) {
 	n.snap.index, n.snap.size = rec.Snapshot.Index, uint64(len(rec.Snapshot.Data))
 	n.checkpoints.start(now)
 	n.files.recover(c)
-	n.snap.deletedFiles = c.DeletedFiles()
+	n.snap.deletedFiles, n.files.removal.index = c.DeletedFiles(), rec.RemovedAt
+	if opened := rec.Opened; opened != (wal.Opened{}) {
+		n.recordSpace(opened.Space, false)
+		n.recordCut(opened.NextCut, opened.CanCut)
+	} else {
+		n.updateDiskLevel()
+	}
 	return n, nil
+}
+
+// Started reports whether the node has done all that it can after Start without other members. A
+// member of a cluster does not wait for disk space, because it may need the others to free some.
+func (n *Node) Started() bool {
+	awaitsSpace := n.log.full || n.files.full
+	return n.leading || n.Idle() || awaitsSpace && !isSoleVoter(n.members.conf, n.cfg.MemberID)
 }
 
 // loadStorage returns Raft's in-memory copy of the recovered log.

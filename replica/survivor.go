@@ -53,8 +53,10 @@ func (s *Survivor) LongestTTL() (longest time.Duration) {
 	return longest
 }
 
-// Backup writes the survivor's state in the backup format. It does not change the data directory.
+// Backup writes the survivor's state in the backup format. It repairs torn writes to data files, as a
+// start would, and changes nothing else.
 func (s *Survivor) Backup(from *wal.Store, write func([]byte) error) error {
+	s.forgetRemovedFiles(from)
 	var e backup.Encoder
 	if err := write(e.Begin(*newHeader(s.Core, s.member, s.term), s.Core.Backup())); err != nil {
 		return err
@@ -72,8 +74,25 @@ func (s *Survivor) Backup(from *wal.Store, write func([]byte) error) error {
 	return write(e.End())
 }
 
+// forgetRemovedFiles leaves out the files that the cluster has deleted, and this member has removed,
+// after the end of its log.
+func (s *Survivor) forgetRemovedFiles(from *wal.Store) {
+	var removed []string
+	s.Core.EachFile(func(r core.FileRecord) {
+		if s.onDisk[r.ID].Length > 0 && from.RemovedEarly(r.ID) {
+			removed = append(removed, r.Name)
+		}
+	})
+	for _, name := range removed {
+		s.Core.ForgetFile(name)
+	}
+}
+
 // file writes one data file: the part that is on disk, and then the log's appends.
 func (s *Survivor) file(from *wal.Store, onDisk core.FileRecord, appended [][]byte, write func([]byte) error) error {
+	if err := from.RecoverFile(onDisk.ID, onDisk.Length, onDisk.TailCRC); err != nil { // a power cut may have torn its end
+		return err
+	}
 	for at := uint64(0); at < onDisk.Length; {
 		data, err := from.ReadFile(onDisk.ID, onDisk.Length, onDisk.TailCRC, at, min(backupJobBytes, onDisk.Length-at))
 		if err == nil {

@@ -122,6 +122,9 @@ func (r *Report) restore(dir string, rec *wal.Recovered, places map[uint64]place
 	}
 	c := held.Core
 	c.EachFile(func(f core.FileRecord) {
+		if rec.RemovedAt > rec.Snapshot.Index && wal.FileMissing(osfs.ReadOnly(), dir, f.ID) {
+			return // it was deleted after the snapshot
+		}
 		errs := wal.InspectFile(osfs.ReadOnly(), dir, f.ID, f.Length, f.TailCRC)
 		for _, err := range errs {
 			r.damage(err)

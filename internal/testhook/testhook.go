@@ -21,3 +21,15 @@ func BatchVersion(dir string) uint64 {
 	version, _ := stored.(uint64)
 	return version
 }
+
+var inflightBytes sync.Map // by data directory
+
+// LimitInflightBytes sets replica.Config.InflightBytes for the server on a data directory.
+func LimitInflightBytes(dir string, bytes uint64) { inflightBytes.Store(dir, bytes) }
+
+// InflightBytes returns the limit for a data directory, or 0.
+func InflightBytes(dir string) uint64 {
+	stored, _ := inflightBytes.Load(dir)
+	bytes, _ := stored.(uint64)
+	return bytes
+}

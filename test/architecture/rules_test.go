@@ -93,8 +93,12 @@ var rules = []rule{
 		ours: []string{"dlm/core"}, pure: true,
 	},
 	{
+		pkg: "dlm/replica/internal/capacity", why: "it adds up appends and reports; the node measures the disk",
+		ours: []string{"dlm/core", "dlm/wal"}, pure: true,
+	},
+	{
 		pkg: "dlm/replica/internal/catchup", why: "a download returns requests and writes; the node sends and performs them",
-		ours: []string{api, "dlm/core", "dlm/wal", "dlm/replica/internal/repair"}, pure: true,
+		ours: []string{api, "dlm/core", "dlm/wal", "dlm/replica/internal/repair", "dlm/replica/internal/capacity"}, pure: true,
 	},
 	{
 		pkg: "dlm/replica/internal/repair", why: "a repair returns requests and writes; the node sends and performs them",
@@ -178,8 +182,8 @@ var rules = []rule{
 		ours: []string{"dlm/client", "dlm/grpcserver", testhook}, theirs: []string{grpc, grpc + "/"},
 	},
 	{
-		pkg: "dlm/test/wholecluster", why: "it runs real servers and clients through their public API, on the simulator's disk; core and backup are for restoring onto that disk",
-		ours:   []string{api, "dlm/client", "dlm/grpcserver", "dlm/sim/simdisk", "dlm/wal", "dlm/wal/vfs", "dlm/core", "dlm/replica/backup"},
+		pkg: "dlm/test/wholecluster", why: "it runs real servers and clients through their public API, on the simulator's disk; core and backup are for restoring onto that disk, and testhook scales a limit to it",
+		ours:   []string{api, "dlm/client", "dlm/grpcserver", "dlm/sim/simdisk", "dlm/wal", "dlm/wal/vfs", "dlm/core", "dlm/replica/backup", "dlm/internal/testhook"},
 		theirs: []string{"pgregory.net/rapid"},
 	},
 	{

@@ -5240,9 +5240,11 @@ type MemberInfo struct {
 	SlowDisk bool `protobuf:"varint,15,opt,name=slow_disk,json=slowDisk,proto3" json:"slow_disk,omitempty"`
 	// The member has reported to this leader, so version, disk_level, disk_free and unready are known.
 	// Servers up to version 0.4 never set this.
-	Reported      bool `protobuf:"varint,16,opt,name=reported,proto3" json:"reported,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Reported bool `protobuf:"varint,16,opt,name=reported,proto3" json:"reported,omitempty"`
+	// disk_level is above 0 for lack of inodes, not of bytes.
+	DiskLacksInodes bool `protobuf:"varint,17,opt,name=disk_lacks_inodes,json=diskLacksInodes,proto3" json:"disk_lacks_inodes,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *MemberInfo) Reset() {
@@ -5383,6 +5385,13 @@ func (x *MemberInfo) GetSlowDisk() bool {
 func (x *MemberInfo) GetReported() bool {
 	if x != nil {
 		return x.Reported
+	}
+	return false
+}
+
+func (x *MemberInfo) GetDiskLacksInodes() bool {
+	if x != nil {
+		return x.DiskLacksInodes
 	}
 	return false
 }
@@ -6695,7 +6704,7 @@ const file_dlm_v1_dlm_proto_rawDesc = "" +
 	"\x04lock\x18\x02 \x01(\tR\x04lock\x12\x16\n" +
 	"\x06length\x18\x03 \x01(\x04R\x06length\x12\x1a\n" +
 	"\bchecksum\x18\x04 \x01(\rR\bchecksum\x12\x0e\n" +
-	"\x02id\x18\x05 \x01(\x04R\x02id\"\xe5\x03\n" +
+	"\x02id\x18\x05 \x01(\x04R\x02id\"\x91\x04\n" +
 	"\n" +
 	"MemberInfo\x12&\n" +
 	"\x06member\x18\x01 \x01(\v2\x0e.dlm.v1.MemberR\x06member\x12\x14\n" +
@@ -6716,7 +6725,8 @@ const file_dlm_v1_dlm_proto_rawDesc = "" +
 	"\n" +
 	"sync_nanos\x18\x0e \x01(\x04R\tsyncNanos\x12\x1b\n" +
 	"\tslow_disk\x18\x0f \x01(\bR\bslowDisk\x12\x1a\n" +
-	"\breported\x18\x10 \x01(\bR\breportedB\x0f\n" +
+	"\breported\x18\x10 \x01(\bR\breported\x12*\n" +
+	"\x11disk_lacks_inodes\x18\x11 \x01(\bR\x0fdiskLacksInodesB\x0f\n" +
 	"\r_silent_nanos\"\xd8\x02\n" +
 	"\x06Status\x12\x1d\n" +
 	"\n" +

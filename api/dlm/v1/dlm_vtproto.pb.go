@@ -4398,6 +4398,18 @@ func (m *MemberInfo) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.DiskLacksInodes {
+		i--
+		if m.DiskLacksInodes {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x1
+		i--
+		dAtA[i] = 0x88
+	}
 	if m.Reported {
 		i--
 		if m.Reported {
@@ -7205,6 +7217,9 @@ func (m *MemberInfo) SizeVT() (n int) {
 		n += 2
 	}
 	if m.Reported {
+		n += 3
+	}
+	if m.DiskLacksInodes {
 		n += 3
 	}
 	n += len(m.unknownFields)
@@ -18286,6 +18301,26 @@ func (m *MemberInfo) UnmarshalVT(dAtA []byte) error {
 				}
 			}
 			m.Reported = bool(v != 0)
+		case 17:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field DiskLacksInodes", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.DiskLacksInodes = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

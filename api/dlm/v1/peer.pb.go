@@ -809,7 +809,9 @@ type PeerReport struct {
 	// leader should do the same.
 	CooldownNanos uint64 `protobuf:"varint,12,opt,name=cooldown_nanos,json=cooldownNanos,proto3" json:"cooldown_nanos,omitempty"`
 	// From the leader only: the receiver responds, and has the log as it was a moment ago.
-	Healthy       *bool `protobuf:"varint,13,opt,name=healthy,proto3,oneof" json:"healthy,omitempty"`
+	Healthy *bool `protobuf:"varint,13,opt,name=healthy,proto3,oneof" json:"healthy,omitempty"`
+	// Absent up to release 0.5.
+	Room          *PeerRoom `protobuf:"bytes,14,opt,name=room,proto3" json:"room,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -935,6 +937,75 @@ func (x *PeerReport) GetHealthy() bool {
 	return false
 }
 
+func (x *PeerReport) GetRoom() *PeerRoom {
+	if x != nil {
+		return x.Room
+	}
+	return nil
+}
+
+// PeerRoom is what a member's disk has left for appends beyond the index in its report.
+type PeerRoom struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Bytes  uint64                 `protobuf:"varint,1,opt,name=bytes,proto3" json:"bytes,omitempty"`
+	Inodes uint64                 `protobuf:"varint,2,opt,name=inodes,proto3" json:"inodes,omitempty"`
+	// The disk's level is above 0 for lack of inodes.
+	LacksInodes   bool `protobuf:"varint,3,opt,name=lacks_inodes,json=lacksInodes,proto3" json:"lacks_inodes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PeerRoom) Reset() {
+	*x = PeerRoom{}
+	mi := &file_dlm_v1_peer_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PeerRoom) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PeerRoom) ProtoMessage() {}
+
+func (x *PeerRoom) ProtoReflect() protoreflect.Message {
+	mi := &file_dlm_v1_peer_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PeerRoom.ProtoReflect.Descriptor instead.
+func (*PeerRoom) Descriptor() ([]byte, []int) {
+	return file_dlm_v1_peer_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *PeerRoom) GetBytes() uint64 {
+	if x != nil {
+		return x.Bytes
+	}
+	return 0
+}
+
+func (x *PeerRoom) GetInodes() uint64 {
+	if x != nil {
+		return x.Inodes
+	}
+	return 0
+}
+
+func (x *PeerRoom) GetLacksInodes() bool {
+	if x != nil {
+		return x.LacksInodes
+	}
+	return false
+}
+
 // PeerJoin asks the leader to add the sender as a member.
 type PeerJoin struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -945,7 +1016,7 @@ type PeerJoin struct {
 
 func (x *PeerJoin) Reset() {
 	*x = PeerJoin{}
-	mi := &file_dlm_v1_peer_proto_msgTypes[8]
+	mi := &file_dlm_v1_peer_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -957,7 +1028,7 @@ func (x *PeerJoin) String() string {
 func (*PeerJoin) ProtoMessage() {}
 
 func (x *PeerJoin) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_peer_proto_msgTypes[8]
+	mi := &file_dlm_v1_peer_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -970,7 +1041,7 @@ func (x *PeerJoin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerJoin.ProtoReflect.Descriptor instead.
 func (*PeerJoin) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_peer_proto_rawDescGZIP(), []int{8}
+	return file_dlm_v1_peer_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *PeerJoin) GetMember() *Member {
@@ -995,7 +1066,7 @@ type PeerRemoved struct {
 
 func (x *PeerRemoved) Reset() {
 	*x = PeerRemoved{}
-	mi := &file_dlm_v1_peer_proto_msgTypes[9]
+	mi := &file_dlm_v1_peer_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1007,7 +1078,7 @@ func (x *PeerRemoved) String() string {
 func (*PeerRemoved) ProtoMessage() {}
 
 func (x *PeerRemoved) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_peer_proto_msgTypes[9]
+	mi := &file_dlm_v1_peer_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1020,7 +1091,7 @@ func (x *PeerRemoved) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerRemoved.ProtoReflect.Descriptor instead.
 func (*PeerRemoved) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_peer_proto_rawDescGZIP(), []int{9}
+	return file_dlm_v1_peer_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *PeerRemoved) GetClusterId() []byte {
@@ -1057,7 +1128,7 @@ type PeerDigest struct {
 
 func (x *PeerDigest) Reset() {
 	*x = PeerDigest{}
-	mi := &file_dlm_v1_peer_proto_msgTypes[10]
+	mi := &file_dlm_v1_peer_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1069,7 +1140,7 @@ func (x *PeerDigest) String() string {
 func (*PeerDigest) ProtoMessage() {}
 
 func (x *PeerDigest) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_peer_proto_msgTypes[10]
+	mi := &file_dlm_v1_peer_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1082,7 +1153,7 @@ func (x *PeerDigest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerDigest.ProtoReflect.Descriptor instead.
 func (*PeerDigest) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_peer_proto_rawDescGZIP(), []int{10}
+	return file_dlm_v1_peer_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *PeerDigest) GetIndex() uint64 {
@@ -1126,7 +1197,7 @@ type PeerBehind struct {
 
 func (x *PeerBehind) Reset() {
 	*x = PeerBehind{}
-	mi := &file_dlm_v1_peer_proto_msgTypes[11]
+	mi := &file_dlm_v1_peer_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1138,7 +1209,7 @@ func (x *PeerBehind) String() string {
 func (*PeerBehind) ProtoMessage() {}
 
 func (x *PeerBehind) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_peer_proto_msgTypes[11]
+	mi := &file_dlm_v1_peer_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1151,7 +1222,7 @@ func (x *PeerBehind) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerBehind.ProtoReflect.Descriptor instead.
 func (*PeerBehind) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_peer_proto_rawDescGZIP(), []int{11}
+	return file_dlm_v1_peer_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *PeerBehind) GetTerm() uint64 {
@@ -1215,7 +1286,7 @@ type PeerPull struct {
 
 func (x *PeerPull) Reset() {
 	*x = PeerPull{}
-	mi := &file_dlm_v1_peer_proto_msgTypes[12]
+	mi := &file_dlm_v1_peer_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1227,7 +1298,7 @@ func (x *PeerPull) String() string {
 func (*PeerPull) ProtoMessage() {}
 
 func (x *PeerPull) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_peer_proto_msgTypes[12]
+	mi := &file_dlm_v1_peer_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1240,7 +1311,7 @@ func (x *PeerPull) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerPull.ProtoReflect.Descriptor instead.
 func (*PeerPull) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_peer_proto_rawDescGZIP(), []int{12}
+	return file_dlm_v1_peer_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *PeerPull) GetSnapshot() uint64 {
@@ -1327,7 +1398,7 @@ type PeerRange struct {
 
 func (x *PeerRange) Reset() {
 	*x = PeerRange{}
-	mi := &file_dlm_v1_peer_proto_msgTypes[13]
+	mi := &file_dlm_v1_peer_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1339,7 +1410,7 @@ func (x *PeerRange) String() string {
 func (*PeerRange) ProtoMessage() {}
 
 func (x *PeerRange) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_peer_proto_msgTypes[13]
+	mi := &file_dlm_v1_peer_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1352,7 +1423,7 @@ func (x *PeerRange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerRange.ProtoReflect.Descriptor instead.
 func (*PeerRange) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_peer_proto_rawDescGZIP(), []int{13}
+	return file_dlm_v1_peer_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *PeerRange) GetFile() uint64 {
@@ -1412,7 +1483,7 @@ type PeerPiece struct {
 
 func (x *PeerPiece) Reset() {
 	*x = PeerPiece{}
-	mi := &file_dlm_v1_peer_proto_msgTypes[14]
+	mi := &file_dlm_v1_peer_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1424,7 +1495,7 @@ func (x *PeerPiece) String() string {
 func (*PeerPiece) ProtoMessage() {}
 
 func (x *PeerPiece) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_peer_proto_msgTypes[14]
+	mi := &file_dlm_v1_peer_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1437,7 +1508,7 @@ func (x *PeerPiece) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerPiece.ProtoReflect.Descriptor instead.
 func (*PeerPiece) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_peer_proto_rawDescGZIP(), []int{14}
+	return file_dlm_v1_peer_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *PeerPiece) GetOf() *PeerPull {
@@ -1551,7 +1622,7 @@ const file_dlm_v1_peer_proto_rawDesc = "" +
 	"\tPeerStale\x12\x14\n" +
 	"\x05start\x18\x01 \x01(\x04R\x05start\x12\x1d\n" +
 	"\n" +
-	"lost_index\x18\x02 \x01(\x04R\tlostIndex\"\xd5\x03\n" +
+	"lost_index\x18\x02 \x01(\x04R\tlostIndex\"\xfb\x03\n" +
 	"\n" +
 	"PeerReport\x12&\n" +
 	"\x06member\x18\x01 \x01(\v2\x0e.dlm.v1.MemberR\x06member\x12\x18\n" +
@@ -1569,9 +1640,14 @@ const file_dlm_v1_peer_proto_rawDesc = "" +
 	"\n" +
 	"sync_nanos\x18\v \x01(\x04R\tsyncNanos\x12%\n" +
 	"\x0ecooldown_nanos\x18\f \x01(\x04R\rcooldownNanos\x12\x1d\n" +
-	"\ahealthy\x18\r \x01(\bH\x00R\ahealthy\x88\x01\x01B\n" +
+	"\ahealthy\x18\r \x01(\bH\x00R\ahealthy\x88\x01\x01\x12$\n" +
+	"\x04room\x18\x0e \x01(\v2\x10.dlm.v1.PeerRoomR\x04roomB\n" +
 	"\n" +
-	"\b_healthy\"2\n" +
+	"\b_healthy\"[\n" +
+	"\bPeerRoom\x12\x14\n" +
+	"\x05bytes\x18\x01 \x01(\x04R\x05bytes\x12\x16\n" +
+	"\x06inodes\x18\x02 \x01(\x04R\x06inodes\x12!\n" +
+	"\flacks_inodes\x18\x03 \x01(\bR\vlacksInodes\"2\n" +
 	"\bPeerJoin\x12&\n" +
 	"\x06member\x18\x01 \x01(\v2\x0e.dlm.v1.MemberR\x06member\"l\n" +
 	"\vPeerRemoved\x12\x1d\n" +
@@ -1637,7 +1713,7 @@ func file_dlm_v1_peer_proto_rawDescGZIP() []byte {
 }
 
 var file_dlm_v1_peer_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_dlm_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 15)
+var file_dlm_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 16)
 var file_dlm_v1_peer_proto_goTypes = []any{
 	(PeerPhase)(0),        // 0: dlm.v1.PeerPhase
 	(*PeerMessage)(nil),   // 1: dlm.v1.PeerMessage
@@ -1648,22 +1724,23 @@ var file_dlm_v1_peer_proto_goTypes = []any{
 	(*PeerHistory)(nil),   // 6: dlm.v1.PeerHistory
 	(*PeerStale)(nil),     // 7: dlm.v1.PeerStale
 	(*PeerReport)(nil),    // 8: dlm.v1.PeerReport
-	(*PeerJoin)(nil),      // 9: dlm.v1.PeerJoin
-	(*PeerRemoved)(nil),   // 10: dlm.v1.PeerRemoved
-	(*PeerDigest)(nil),    // 11: dlm.v1.PeerDigest
-	(*PeerBehind)(nil),    // 12: dlm.v1.PeerBehind
-	(*PeerPull)(nil),      // 13: dlm.v1.PeerPull
-	(*PeerRange)(nil),     // 14: dlm.v1.PeerRange
-	(*PeerPiece)(nil),     // 15: dlm.v1.PeerPiece
-	(*Members)(nil),       // 16: dlm.v1.Members
-	(*Member)(nil),        // 17: dlm.v1.Member
+	(*PeerRoom)(nil),      // 9: dlm.v1.PeerRoom
+	(*PeerJoin)(nil),      // 10: dlm.v1.PeerJoin
+	(*PeerRemoved)(nil),   // 11: dlm.v1.PeerRemoved
+	(*PeerDigest)(nil),    // 12: dlm.v1.PeerDigest
+	(*PeerBehind)(nil),    // 13: dlm.v1.PeerBehind
+	(*PeerPull)(nil),      // 14: dlm.v1.PeerPull
+	(*PeerRange)(nil),     // 15: dlm.v1.PeerRange
+	(*PeerPiece)(nil),     // 16: dlm.v1.PeerPiece
+	(*Members)(nil),       // 17: dlm.v1.Members
+	(*Member)(nil),        // 18: dlm.v1.Member
 }
 var file_dlm_v1_peer_proto_depIdxs = []int32{
-	12, // 0: dlm.v1.PeerMessage.behind:type_name -> dlm.v1.PeerBehind
-	13, // 1: dlm.v1.PeerMessage.pull:type_name -> dlm.v1.PeerPull
-	15, // 2: dlm.v1.PeerMessage.piece:type_name -> dlm.v1.PeerPiece
-	9,  // 3: dlm.v1.PeerMessage.join:type_name -> dlm.v1.PeerJoin
-	10, // 4: dlm.v1.PeerMessage.removed:type_name -> dlm.v1.PeerRemoved
+	13, // 0: dlm.v1.PeerMessage.behind:type_name -> dlm.v1.PeerBehind
+	14, // 1: dlm.v1.PeerMessage.pull:type_name -> dlm.v1.PeerPull
+	16, // 2: dlm.v1.PeerMessage.piece:type_name -> dlm.v1.PeerPiece
+	10, // 3: dlm.v1.PeerMessage.join:type_name -> dlm.v1.PeerJoin
+	11, // 4: dlm.v1.PeerMessage.removed:type_name -> dlm.v1.PeerRemoved
 	8,  // 5: dlm.v1.PeerMessage.report:type_name -> dlm.v1.PeerReport
 	7,  // 6: dlm.v1.PeerMessage.stale:type_name -> dlm.v1.PeerStale
 	5,  // 7: dlm.v1.PeerMessage.committed:type_name -> dlm.v1.PeerCommitted
@@ -1671,19 +1748,20 @@ var file_dlm_v1_peer_proto_depIdxs = []int32{
 	3,  // 9: dlm.v1.PeerMessage.pong:type_name -> dlm.v1.PeerPong
 	2,  // 10: dlm.v1.PeerMessage.probe:type_name -> dlm.v1.PeerProbe
 	0,  // 11: dlm.v1.PeerHello.phase:type_name -> dlm.v1.PeerPhase
-	16, // 12: dlm.v1.PeerHello.members:type_name -> dlm.v1.Members
-	17, // 13: dlm.v1.PeerReport.member:type_name -> dlm.v1.Member
-	11, // 14: dlm.v1.PeerReport.digest:type_name -> dlm.v1.PeerDigest
-	11, // 15: dlm.v1.PeerReport.agreed:type_name -> dlm.v1.PeerDigest
-	17, // 16: dlm.v1.PeerJoin.member:type_name -> dlm.v1.Member
-	17, // 17: dlm.v1.PeerRemoved.voters:type_name -> dlm.v1.Member
-	14, // 18: dlm.v1.PeerPull.more:type_name -> dlm.v1.PeerRange
-	13, // 19: dlm.v1.PeerPiece.of:type_name -> dlm.v1.PeerPull
-	20, // [20:20] is the sub-list for method output_type
-	20, // [20:20] is the sub-list for method input_type
-	20, // [20:20] is the sub-list for extension type_name
-	20, // [20:20] is the sub-list for extension extendee
-	0,  // [0:20] is the sub-list for field type_name
+	17, // 12: dlm.v1.PeerHello.members:type_name -> dlm.v1.Members
+	18, // 13: dlm.v1.PeerReport.member:type_name -> dlm.v1.Member
+	12, // 14: dlm.v1.PeerReport.digest:type_name -> dlm.v1.PeerDigest
+	12, // 15: dlm.v1.PeerReport.agreed:type_name -> dlm.v1.PeerDigest
+	9,  // 16: dlm.v1.PeerReport.room:type_name -> dlm.v1.PeerRoom
+	18, // 17: dlm.v1.PeerJoin.member:type_name -> dlm.v1.Member
+	18, // 18: dlm.v1.PeerRemoved.voters:type_name -> dlm.v1.Member
+	15, // 19: dlm.v1.PeerPull.more:type_name -> dlm.v1.PeerRange
+	14, // 20: dlm.v1.PeerPiece.of:type_name -> dlm.v1.PeerPull
+	21, // [21:21] is the sub-list for method output_type
+	21, // [21:21] is the sub-list for method input_type
+	21, // [21:21] is the sub-list for extension type_name
+	21, // [21:21] is the sub-list for extension extendee
+	0,  // [0:21] is the sub-list for field type_name
 }
 
 func init() { file_dlm_v1_peer_proto_init() }
@@ -1699,7 +1777,7 @@ func file_dlm_v1_peer_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_dlm_v1_peer_proto_rawDesc), len(file_dlm_v1_peer_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   15,
+			NumMessages:   16,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

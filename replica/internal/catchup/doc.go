@@ -5,7 +5,7 @@
 //	Download                                                     Source
 //	Begin
 //	Poll, Piece ...            the snapshot  -- pulls -->        Ask, Next, Reading.Run, Done
-//	Load                                     <-- pieces --
+//	Decode, Load                             <-- pieces --
 //	Poll, Piece, Writes ...    the files' tails
 //	Install, Installed
 //
@@ -15,4 +15,5 @@
 //
 // The member takes part in Raft as usual meanwhile, and restarts from its data directory once the
 // snapshot is installed. A download that is interrupted at any point leaves only valid bytes behind.
+// One that does not fit on the disk is postponed, and then starts from the newest snapshot.
 package catchup

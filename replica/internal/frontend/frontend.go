@@ -150,6 +150,7 @@ type Load struct {
 	InFlight     int  // requests in batches that are not applied yet
 	BulkInFlight int  // the bytes of the large ones among them
 	AppendBytes  int  // the approximate size of the appends among Requests
+	NewFiles     int  // how many of those appends may create a file
 	Reads        int  // pending, except watches and reads held back by flow control
 	ReadsWait    bool // some reads wait for a read index, or for it to be applied
 	ReadsReady   bool // ServeReads has more to serve now
@@ -163,6 +164,7 @@ func (f *Frontend) Load() Load {
 		InFlight:     f.requests.inFlight,
 		BulkInFlight: f.requests.bulkInFlight,
 		AppendBytes:  f.requests.appendBytes,
+		NewFiles:     f.requests.newFiles,
 		Reads:        f.reads.count,
 		ReadsWait:    len(f.reads.groups)+len(f.reads.fresh) > 0,
 		ReadsReady:   len(f.reads.ready) > 0,

@@ -43,6 +43,7 @@ type pending struct {
 	state     pendingState
 	size      int // encoded
 	memory    int
+	newFile   bool // it is an append to a file that did not exist when it arrived
 }
 
 type pendingState int
@@ -74,8 +75,9 @@ type requestTable struct {
 	inFlight int                   // logged
 	// bulkInFlight is the size of the large requests that are logged.
 	bulkInFlight int
-	// appendBytes is the approximate size of the pending appends.
-	appendBytes int
+	// appendBytes is the approximate size of the pending appends, and newFiles how many of them may
+	// create a file.
+	appendBytes, newFiles int
 	// smallMemory and bulkMemory are the footprints of the requests that wait or are logged.
 	smallMemory, bulkMemory int
 }
@@ -151,6 +153,9 @@ func (t *requestTable) add(p *pending) {
 	}
 	if p.req.GetAppend() != nil {
 		t.appendBytes += p.size
+	}
+	if p.newFile {
+		t.newFiles++
 	}
 }
 
@@ -315,6 +320,10 @@ func (f *Frontend) receiveRequest(now time.Duration, id uint64, r *dlmv1.Request
 		f.refuse(id, r, dlmv1.Reason_REASON_OVERLOADED, detail)
 		return
 	}
+	if op := r.GetAppend(); op != nil {
+		_, exists := f.core.File(op.GetFile())
+		p.newFile = !exists
+	}
 	f.requests.add(p)
 	if r.GetAcquire().GetCancelWithCall() {
 		f.conns.trackAcquire(id, r, f.core.LastToken())
@@ -427,7 +436,6 @@ func (t *requestTable) refuseAll(f *Frontend, reason dlmv1.Reason, detail string
 			f.refuse(c, p.req, reason, detail)
 		}
 	}
+	*t = requestTable{}
 	t.init()
-	t.small, t.bulk, t.urgent, t.inFlight, t.bulkInFlight, t.appendBytes = nil, nil, 0, 0, 0, 0
-	t.smallMemory, t.bulkMemory = 0, 0
 }

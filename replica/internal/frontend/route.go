@@ -53,6 +53,9 @@ func (t *requestTable) answered(a *dlmv1.Answer) *pending {
 			panic(broken("applied an append of %d bytes, which is %d more than were pending", p.size, -t.appendBytes))
 		}
 	}
+	if p.newFile {
+		t.newFiles--
+	}
 	t.remove(p)
 	return p
 }

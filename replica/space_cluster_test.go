@@ -1,0 +1,118 @@
+package replica_test
+
+import (
+	"bytes"
+	"strings"
+	"testing"
+	"time"
+
+	dlmv1 "dlm/api/dlm/v1"
+	"dlm/replica"
+	"dlm/replica/backup"
+	"dlm/wal"
+)
+
+// storing is a cluster of three with a client that holds the lock "l".
+type storing struct {
+	*group
+	lead, small, other       uint64
+	session, token, sequence uint64
+}
+
+func newStoring(t *testing.T) *storing {
+	g := newGroup(t, 3, replica.Config{SnapshotBytes: 128 << 10, ReserveBytes: 256 << 10, LogReserveBytes: 32 << 10})
+	s := &storing{group: g, lead: g.leader(), sequence: 1}
+	s.small, s.other = g.followers(s.lead)
+	s.session = g.open(s.lead, 1, 1)
+	s.token = g.call(s.lead, 1, acquire(s.session, 1, "l")).GetToken()
+	return s
+}
+
+func (s *storing) append(file string, bytes int) *dlmv1.Answer {
+	s.sequence++
+	s.advance(10 * time.Millisecond)
+	return s.call(s.lead, 1, appendTo(s.session, s.sequence, file, "l", s.token, strings.Repeat("x", bytes)))
+}
+
+func (s *storing) mustAppend(file string, times int) {
+	s.t.Helper()
+	for range times {
+		if a := s.append(file, 16<<10); a.GetReason() != dlmv1.Reason_REASON_OK {
+			s.t.Fatal(a)
+		}
+	}
+}
+
+func (s *storing) delete(file string) {
+	s.t.Helper()
+	s.sequence++
+	r := appendTo(s.session, s.sequence, "", "", 0, "")
+	r.Op = &dlmv1.Request_Delete{Delete: &dlmv1.Delete{File: file, Lock: "l", Token: s.token}}
+	if a := s.call(s.lead, 1, r); a.GetReason() != dlmv1.Reason_REASON_OK {
+		s.t.Fatal(a)
+	}
+}
+
+func TestInodesLimitOnlyNewFiles(t *testing.T) {
+	s := newStoring(t)
+	s.mustAppend("old", 1)
+	s.member(s.small).disk.SetSize(0, 20)
+	s.member(s.other).disk.SetSize(0, 20)
+	s.advance(replica.SpaceInterval + time.Second)
+	if a := s.append("new", 1); a.GetReason() != dlmv1.Reason_REASON_DISK_FULL || !strings.Contains(a.GetDetail(), "inodes") {
+		t.Errorf("a new file: %v", a)
+	}
+	s.mustAppend("old", 1)
+}
+
+// Releases up to 0.5 report a level, but no room.
+func TestOlderFollowersAreJudgedByTheirLevel(t *testing.T) {
+	s := newStoring(t)
+	s.alter = editPeerMessages(t, func(m *dlmv1.PeerMessage) bool {
+		if m.GetReport() != nil {
+			m.Report.Room = nil
+		}
+		return true
+	})
+	for i, id := range []uint64{s.small, s.other} {
+		s.member(id).disk.SetFree(200 << 10)
+		s.advance(replica.SpaceInterval + time.Second)
+		if a := s.append("f", 1); (a.GetReason() == dlmv1.Reason_REASON_DISK_FULL) != (i == 1) {
+			t.Errorf("with %d full followers: %v", i+1, a)
+		}
+	}
+}
+
+// A full member learns from a snapshot that a file was deleted, and removes it. If the quorum is then
+// lost, its directory must still yield a backup.
+func TestSurvivorLeavesOutRemovedFiles(t *testing.T) {
+	s := newStoring(t)
+	m := s.member(s.small)
+	s.mustAppend("deleted", 20)
+	s.mustAppend("kept", 10)
+	m.disk.SetFree(0)
+	s.mustAppend("too large", 60)
+	s.delete("deleted")
+	s.advance(5 * time.Second)
+	if level := m.node.Disk().Level; level != replica.DiskFull {
+		t.Fatalf("the small member's disk is %v", level)
+	}
+
+	s.crash(s.small)
+	store, rec, err := wal.Open(m.disk.FS(), "data", wal.Options{SegmentBytes: 128 << 10})
+	m.ok(err)
+	survivor, err := replica.Survive(rec)
+	m.ok(err)
+	if _, listed := survivor.Core.File("deleted"); !listed || rec.RemovedAt <= rec.Snapshot.Index {
+		t.Fatalf("the member was not in the intended state: listed=%t, marker at %d", listed, rec.RemovedAt)
+	}
+	var file bytes.Buffer
+	m.ok(survivor.Backup(store, func(b []byte) error { _, err := file.Write(b); return err }))
+	r, err := backup.NewReader(&file)
+	m.ok(err)
+	m.ok(r.Verify())
+	_, deleted := survivor.Core.File("deleted")
+	if kept, _ := survivor.Core.File("kept"); deleted || kept.Length != 160<<10 {
+		t.Errorf("the backup has the deleted file: %t; and %d bytes of the other", deleted, kept.Length)
+	}
+}
