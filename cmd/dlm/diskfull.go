@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
+	"strings"
 	"time"
 
 	dlmv1 "dlm/api/dlm/v1"
@@ -24,32 +26,40 @@ const (
 // errDiskFull cancels a request that the server rejects for lack of disk space.
 var errDiskFull = errors.New("the disk is full")
 
-// runWatchingDisk runs a request that servers reject from the given disk level on. After a second, it
+// diskNeed describes the space that a request needs.
+type diskNeed struct {
+	level uint64 // from which servers reject the request
+	file  string // of an append, which needs inodes only if that file is new
+}
+
+// runWatchingDisk runs a request that servers may reject for lack of disk space. After a second, it
 // tells the user why the request is waiting.
 //
 // With --try, it cancels the request as soon as the disk is known to be full. When --wait expires, it
 // cancels the request if the disk is full or no server answers.
 func (g *globals) runWatchingDisk(
-	ctx context.Context, f *lockFlags, level uint64, run func(context.Context) error,
+	ctx context.Context, f *lockFlags, need diskNeed, run func(context.Context) error,
 ) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		g.watchDisk(ctx, f, level, cancel)
+		g.watchDisk(ctx, f, need, cancel)
 	}()
 	err := run(ctx)
 	cancel(nil)
 	<-done
-	ended := errors.Is(context.Cause(ctx), errDiskFull) || errors.Is(err, context.DeadlineExceeded) && g.diskFull.Load()
-	if err != nil && ended && !errors.Is(err, client.ErrDiskFull) { // a control socket does not report the cause
-		err = &client.Error{Reason: dlmv1.Reason_REASON_DISK_FULL, Detail: g.diskFullText()}
+	shortage := g.diskShortage.Load()
+	ended := errors.Is(context.Cause(ctx), errDiskFull) || errors.Is(err, context.DeadlineExceeded)
+	lacksCause := err != nil && !errors.Is(err, client.ErrDiskFull) // a control socket does not report it
+	if ended && lacksCause && shortage != nil {
+		err = &client.Error{Reason: dlmv1.Reason_REASON_DISK_FULL, Detail: *shortage}
 	}
 	return err
 }
 
-// watchDisk polls the leader's disk level for runWatchingDisk, and calls end to cancel the request.
-func (g *globals) watchDisk(ctx context.Context, f *lockFlags, level uint64, end context.CancelCauseFunc) {
+// watchDisk polls the members' disk levels for runWatchingDisk, and calls end to cancel the request.
+func (g *globals) watchDisk(ctx context.Context, f *lockFlags, need diskNeed, end context.CancelCauseFunc) {
 	line := &statusLine{}
 	defer line.clear()
 	var c *client.Client
@@ -75,12 +85,16 @@ func (g *globals) watchDisk(ctx context.Context, f *lockFlags, level uint64, end
 			}
 			defer c.Leave()
 		}
-		full, err := leaderDiskFull(ctx, c, level)
+		why, err := g.findShortage(ctx, c, need)
 		if ctx.Err() != nil {
 			return
 		}
-		expired := !until.IsZero() && !time.Now().Before(until)
-		why := ""
+		full, expired := why != "", !until.IsZero() && !time.Now().Before(until)
+		if full {
+			g.diskShortage.Store(new(why))
+		} else if err == nil || !expired { // a poll that the deadline has cut short says nothing
+			g.diskShortage.Store(nil)
+		}
 		switch {
 		case full && (expired || f.try):
 			end(errDiskFull)
@@ -88,12 +102,9 @@ func (g *globals) watchDisk(ctx context.Context, f *lockFlags, level uint64, end
 		case err != nil && expired:
 			end(context.DeadlineExceeded)
 			return
-		case full:
-			why = g.diskFullText()
-		case err != nil && level != diskRejectsSessions: // while a session opens, showNoResponse reports this
+		case err != nil && need.level != diskRejectsSessions: // while a session opens, showNoResponse reports this
 			why = "no server responds"
 		}
-		g.diskFull.Store(full)
 		waited := time.Since(began)
 		text := fmt.Sprintf("dlm: waiting %s: %s", human.Span(waited), why)
 		switch {
@@ -108,17 +119,65 @@ func (g *globals) watchDisk(ctx context.Context, f *lockFlags, level uint64, end
 	}
 }
 
-// leaderDiskFull reports whether the leader's disk has reached the given level.
-func leaderDiskFull(ctx context.Context, c *client.Client, level uint64) (bool, error) {
+// findShortage names the disks that make the cluster reject a request. It returns "" if none do.
+func (g *globals) findShortage(ctx context.Context, c *client.Client, need diskNeed) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
 	all, err := listMembers(ctx, c)
 	if errors.Is(err, client.ErrUnsupported) { // an old server does not report its disk
 		err = nil
 	}
-	return leaderOf(all).DiskLevel >= level, err
+	lacksInodes := func(v memberView) bool { return v.DiskLacksInodes }
+	spared := slices.ContainsFunc(all, lacksInodes) && fileExists(ctx, c, need.file)
+	var names []string
+	for _, v := range blockingMembers(all, need.level, spared) {
+		name := v.displayName()
+		if len(all) == 1 {
+			name = g.server
+		}
+		if v.DiskLacksInodes {
+			name += " (too few inodes)"
+		}
+		names = append(names, name)
+	}
+	if len(names) == 0 {
+		return "", err
+	}
+	const format = "the disk of %s is nearly full; the request is rejected until space is freed"
+	return fmt.Sprintf(format, strings.Join(names, " and ")), nil
 }
 
-func (g *globals) diskFullText() string {
-	return fmt.Sprintf("the disk of %s is nearly full; the request is rejected until space is freed", g.server)
+// blockingMembers returns the members whose disks cause requests of a level to be rejected: the leader,
+// or for an append the voters without which there is no healthy quorum.
+func blockingMembers(all []memberView, level uint64, needsNoInode bool) (blocking []memberView) {
+	voters, withRoom := 0, 0
+	for _, v := range all {
+		spared := needsNoInode && v.DiskLacksInodes && v.DiskLevel == diskRejectsAppends
+		short := v.DiskLevel >= level && !spared
+		switch {
+		case v.Role == "learner":
+			continue
+		case short && v.Role == "leader":
+			return []memberView{v}
+		case short:
+			blocking = append(blocking, v)
+		case v.Works:
+			withRoom++
+		}
+		voters++
+	}
+	if level != diskRejectsAppends || withRoom > voters/2 {
+		return nil
+	}
+	return blocking
+}
+
+func fileExists(ctx context.Context, c *client.Client, name string) bool {
+	if name == "" {
+		return false
+	}
+	for first, err := range c.Files(ctx, name) {
+		return err == nil && first.GetFile() == name
+	}
+	return false
 }

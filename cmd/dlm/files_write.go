@@ -33,11 +33,11 @@ func (g *globals) openWriter(
 	}
 	send := writer.send
 	writer.send = func(ctx context.Context, e controlRequest) (offset uint64, err error) {
-		level := uint64(diskRejectsAll)
+		need := diskNeed{level: diskRejectsAll}
 		if e.Op == "append" {
-			level = diskRejectsAppends
+			need = diskNeed{level: diskRejectsAppends, file: e.File}
 		}
-		err = g.runWatchingDisk(ctx, f, level, func(ctx context.Context) (err error) {
+		err = g.runWatchingDisk(ctx, f, need, func(ctx context.Context) (err error) {
 			offset, err = send(ctx, e)
 			return err
 		})

@@ -32,8 +32,8 @@ type globals struct {
 	connectGiven bool
 	// parsed is set once the flags and arguments are accepted. Any earlier error is a usage error.
 	parsed bool
-	// diskFull is set while the leader is known to reject our request for lack of disk space.
-	diskFull atomic.Bool
+	// diskShortage is set while the leader is known to reject our request for lack of disk space.
+	diskShortage atomic.Pointer[string]
 }
 
 func (g *globals) add(root *cobra.Command) {

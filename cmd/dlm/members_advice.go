@@ -92,7 +92,7 @@ func advise(all []memberView) string {
 			leaving = append(leaving, v.displayName())
 		}
 		if v.DiskLevel > 0 && v.state() != "silent" {
-			lowOnSpace = append(lowOnSpace, fmt.Sprintf("%s (%dMiB free)", v.displayName(), v.DiskFree>>20))
+			lowOnSpace = append(lowOnSpace, fmt.Sprintf("%s (%s)", v.displayName(), v.shortage()))
 		}
 		if v.SlowDisk || v.SyncSecs >= slowSync.Seconds() {
 			slow = append(slow, fmt.Sprintf("%s (%.0f ms per sync)", v.displayName(), v.SyncSecs*1000))

@@ -32,6 +32,8 @@ type memberView struct {
 	SlowDisk   bool    `json:"slow_disk" doc:"its disk is clearly slower than those of a majority of the voters"`
 	Disputed   bool    `json:"disputed" doc:"its lock table has diverged from another member's, and no majority says which is right"`
 
+	DiskLacksInodes bool `json:"disk_lacks_inodes" doc:"disk_level is above 0 for lack of inodes, not of bytes"`
+
 	id          uint64
 	silent      time.Duration
 	reported    bool // to this leader
@@ -45,7 +47,7 @@ func viewMember(m client.MemberInfo) memberView {
 		Index: m.GetIndex(), Lag: m.Lag, Version: m.GetVersion(), DiskLevel: m.GetDiskLevel(),
 		DiskFree: m.GetDiskFree(), Disputed: m.GetDisputed(), SyncSecs: time.Duration(m.GetSyncNanos()).Seconds(),
 		SlowDisk: m.GetSlowDisk(), id: m.GetMember().GetId(), silent: time.Duration(m.GetSilentNanos()),
-		unreachable: m.GetUnreachable(), reported: m.GetReported(),
+		unreachable: m.GetUnreachable(), reported: m.GetReported(), DiskLacksInodes: m.GetDiskLacksInodes(),
 	}
 	v.SilentSecs = secs(v.silent)
 	switch {
@@ -82,8 +84,18 @@ func (v memberView) disk() string {
 		return fmt.Sprintf("%d.%dGiB free", v.DiskFree>>30, v.DiskFree%(1<<30)*10>>30)
 	case v.DiskLevel == 0:
 		return fmt.Sprintf("%dMiB free", v.DiskFree>>20)
+	case v.DiskLevel == 1 && v.DiskLacksInodes:
+		return "no new files"
 	}
 	return []string{"", "no appends", "no new locks", "full"}[min(v.DiskLevel, 3)]
+}
+
+// shortage describes a disk whose level is above 0.
+func (v memberView) shortage() string {
+	if v.DiskLacksInodes {
+		return "too few inodes"
+	}
+	return fmt.Sprintf("%dMiB free", v.DiskFree>>20)
 }
 
 func (v memberView) state() string {

@@ -65,8 +65,8 @@ func (g *globals) showWait(ctx context.Context, c *client.Client, session uint64
 			mayWaitForSelf = false
 			why := waitReason(info, err, session)
 			if why == "" { // the lock is free, so a full disk may be the cause
-				if full, _ := leaderDiskFull(ctx, c, diskRejectsSessions); full {
-					why = ": " + g.diskFullText()
+				if shortage, _ := g.findShortage(ctx, c, diskNeed{level: diskRejectsSessions}); shortage != "" {
+					why = ": " + shortage
 				}
 			}
 			text := fmt.Sprintf("dlm: waiting %s so far for %q%s", human.Span(time.Since(began)), name, why)
@@ -142,7 +142,7 @@ func (g *globals) showNoResponse(ctx context.Context) (stop func()) {
 				return
 			case <-time.After(progressDelay):
 			}
-			if g.diskFull.Load() {
+			if g.diskShortage.Load() != nil {
 				line.clear() // watchDisk shows its own line
 			} else if ctx.Err() == nil {
 				line.set(fmt.Sprintf("dlm: no response from %s for %s", g.server, human.Span(time.Since(began))))

@@ -24,7 +24,7 @@ func (g *globals) openSession(ctx context.Context, f *lockFlags) (*client.Client
 	ctx, cancel := g.withTimeout(ctx)
 	defer cancel()
 	var s *client.Session
-	err = g.runWatchingDisk(ctx, f, diskRejectsSessions, func(ctx context.Context) (err error) {
+	err = g.runWatchingDisk(ctx, f, diskNeed{level: diskRejectsSessions}, func(ctx context.Context) (err error) {
 		opts := []client.SessionOption{f.owner.label(), client.WithConfirmByHand()}
 		s, err = c.OpenSession(ctx, append(opts, client.WithTTL(f.ttl))...)
 		if err == nil && f.ttl == 0 && f.atLeast > 0 && !c.RecordsOutcomes() {
