@@ -75,6 +75,23 @@ func TestGracefulShutdowns(t *testing.T) {
 	}
 }
 
+// TestSmallDisks runs seeds in which files come and go on disks whose limits are never lifted.
+func TestSmallDisks(t *testing.T) {
+	seeds := run.Range{First: plan.SmallDisks, Last: plan.SmallDisks + 99}
+	if testing.Short() {
+		seeds.Last = seeds.First + 29
+	}
+	total := batch(t, seeds)
+	for _, situation := range []string{
+		"a batch did not fit into the log", "deleted files are removed ahead of the snapshot",
+		"a server restarts without files of its snapshot",
+	} {
+		if total.Counts[situation] == 0 {
+			t.Errorf("seeds %v never meet this: %s", seeds, situation)
+		}
+	}
+}
+
 // TestMembershipChanges runs seeds whose cluster starts with one server and changes membership.
 func TestMembershipChanges(t *testing.T) {
 	seeds := run.Range{First: plan.GrowingGroups, Last: plan.GrowingGroups + 59}

@@ -140,6 +140,7 @@ const (
 	StreamRot        = spec.StreamRot
 	StreamQuiet      = spec.StreamQuiet
 	StreamPlacement  = spec.StreamPlacement
+	StreamSmallDisks = spec.StreamSmallDisks
 	StreamProgress   = spec.StreamProgress
 )
 

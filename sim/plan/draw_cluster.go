@@ -14,13 +14,14 @@ const (
 	GrowingGroups = 4_000_000_000 // starts with one server, and changes membership
 	FiveServers   = 5_000_000_000
 	StoppedInTurn = 6_000_000_000 // three servers, with repeated graceful shutdowns
+	SmallDisks    = 7_000_000_000 // three servers, whose disks have unequal, permanent limits
 	seedsPerRange = 1_000_000_000
 )
 
 // serversOf returns the size of a seed's cluster, or 0 for a single server.
 func serversOf(seed uint64) int {
 	switch seed / seedsPerRange {
-	case ThreeServers / seedsPerRange, StoppedInTurn / seedsPerRange:
+	case ThreeServers / seedsPerRange, StoppedInTurn / seedsPerRange, SmallDisks / seedsPerRange:
 		return 3
 	case GrowingGroups / seedsPerRange:
 		return [...]int{3, 3, 3, 5}[seed%4]

@@ -41,9 +41,12 @@ func Expand(seed uint64) Plan {
 		drawPlacement(from(StreamPlacement), &p)
 		drawProgress(from(StreamProgress), &p)
 	}
-	// This comes last, because it replaces the plan.
+	// These come last, because they replace the plan.
 	if r := from(StreamQuiet); !p.Config.Grows && r.Chance(quietShare(&p.Config)) {
 		drawQuiet(r, &p)
+	}
+	if HasSmallDisks(seed) {
+		drawSmallDisks(from(StreamSmallDisks), &p)
 	}
 	p.Seed = seed
 	return p

@@ -77,6 +77,9 @@ func cuts(r Result) int {
 }
 
 func (s *Spread) add(r Result) {
+	if plan.HasSmallDisks(r.Seed) {
+		return // the floors are for network faults, of which those plans have few
+	}
 	if s.Seen == nil {
 		s.Seen = map[string]map[int]int{}
 		for _, m := range metrics {

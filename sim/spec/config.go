@@ -94,6 +94,9 @@ type Config struct {
 	ReadWindow int `json:",omitempty"`
 	// ReserveBytes is the disk space that appends may not use. It is at least one segment.
 	ReserveBytes uint64
+	// Disks are the sizes of the servers' disks; none = unlimited. When the world heals, each grows only
+	// as far as the existing files require (DiskFor).
+	Disks []DiskSize `json:",omitempty"`
 	// MaxPending sets the server option of that name. 0 = its default.
 	MaxPending int
 	// MaxWait sets the server option of that name. 0 = its default.
@@ -112,6 +115,21 @@ type Config struct {
 	FrameBytes, LargeBytes, LargeOutBytes int           `json:",omitempty"`
 	// UnderWay sets the engine's in-flight limit. 0 = its default, which no simulated client reaches.
 	UnderWay int `json:",omitempty"`
+}
+
+// DiskSize is the size of a file system. 0 = no limit.
+type DiskSize struct {
+	Bytes  int64 `json:",omitempty"`
+	Inodes int   `json:",omitempty"`
+}
+
+// DiskFor returns the smallest disk on which the manual promises room for so many files and bytes.
+func (c *Config) DiskFor(files, bytes int) DiskSize {
+	const perFile, snapshots = 36 << 10, 64 << 10
+	return DiskSize{
+		Bytes:  int64(c.ReserveBytes)*9/8 + 3*c.SegmentBytes + snapshots + int64(files*perFile+bytes),
+		Inodes: 60 + 2*files,
+	}
 }
 
 // Members returns the number of servers.

@@ -34,4 +34,5 @@ const (
 	StreamQuiet
 	StreamPlacement
 	StreamProgress
+	StreamSmallDisks
 )

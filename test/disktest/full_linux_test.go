@@ -3,6 +3,7 @@ package disktest
 import (
 	"context"
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -14,12 +15,14 @@ import (
 	"dlm/test/kit/rig"
 )
 
-// smallDisk mounts a file system of its own.
-func smallDisk(t *testing.T) string {
+func smallDisk(t *testing.T) string { return mountDisk(t, 256) }
+
+// mountDisk mounts a file system of so many MiB.
+func mountDisk(t *testing.T, mib int) string {
 	t.Helper()
 	needRoot(t)
 	dir := t.TempDir()
-	if err := syscall.Mount("disktest", dir, "tmpfs", 0, "size=256m,mode=0700"); err != nil {
+	if err := syscall.Mount("disktest", dir, "tmpfs", 0, fmt.Sprintf("size=%dm,mode=0700", mib)); err != nil {
 		t.Skipf("SKIPPED: a small file system cannot be mounted here: %v", err)
 	}
 	t.Cleanup(func() {

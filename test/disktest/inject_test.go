@@ -13,7 +13,7 @@ import (
 	"dlm/test/kit/rig"
 )
 
-var flagAll = flag.Bool("all", false, "inject every fault of the list, not a few")
+var flagAll = flag.Bool("all", false, "inject every fault of the list, not a few, and rotate gigabytes")
 
 // fault fails one system call of each thread of the server.
 type fault struct {

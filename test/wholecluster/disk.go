@@ -2,7 +2,11 @@ package wholecluster
 
 import (
 	"errors"
+	"fmt"
+	"math"
 	"math/rand/v2"
+	"path"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -27,6 +31,29 @@ type disk struct {
 	mu   sync.Mutex
 	sim  *simdisk.Disk
 	user *mount // the only one whose calls succeed
+
+	limit diskLimit
+}
+
+// diskLimit is the size of a file system. 0 means no limit.
+type diskLimit struct {
+	bytes  int64
+	inodes int
+}
+
+// setLimit limits an empty disk for good.
+func (d *disk) setLimit(l diskLimit) {
+	d.limit = l
+	d.sim.SetFree(l.bytes)
+}
+
+// freeInodes needs d.mu. It is not left to simdisk, because that of a release has no such limit.
+func (d *disk) freeInodes() uint64 {
+	if d.limit.inodes == 0 {
+		return math.MaxInt64
+	}
+	used := len(d.sim.Names(dataDir)) + len(d.sim.Names(dataDir+"/files"))
+	return uint64(max(d.limit.inodes-used, 0))
 }
 
 func newDisk(seed uint64) *disk { return &disk{sim: simdisk.New(rand.NewPCG(seed, 0))} }
@@ -125,8 +152,17 @@ func (m *mount) open(op func(string) (vfs.File, error), name string) (vfs.File, 
 	return file{m, f}, nil
 }
 
-func (m *mount) Create(name string) (vfs.File, error) { return m.open(m.fs.Create, name) }
-func (m *mount) Open(name string) (vfs.File, error)   { return m.open(m.fs.Open, name) }
+func (m *mount) Open(name string) (vfs.File, error) { return m.open(m.fs.Open, name) }
+
+func (m *mount) Create(name string) (vfs.File, error) {
+	return m.open(func(name string) (vfs.File, error) {
+		exists := slices.Contains(m.disk.sim.Names(path.Dir(name)), path.Base(name))
+		if !exists && m.disk.freeInodes() == 0 {
+			return nil, fmt.Errorf("%w: no inode for %s", vfs.ErrNoSpace, name)
+		}
+		return m.fs.Create(name)
+	}, name)
+}
 
 func (m *mount) MkdirAll(dir string) error {
 	return m.do(func() error { return m.fs.MkdirAll(dir) })
@@ -150,6 +186,10 @@ func (m *mount) List(dir string) ([]string, error) {
 
 func (m *mount) Free(dir string) (uint64, error) {
 	return get(m, func() (uint64, error) { return m.fs.Free(dir) })
+}
+
+func (m *mount) FreeInodes(string) (uint64, error) {
+	return get(m, func() (uint64, error) { return m.disk.freeInodes(), nil })
 }
 
 type file struct {

@@ -17,6 +17,7 @@
 //	tight.go                     tight plans: such jobs with shorter TTLs than the manual recommends
 //	account.go, sidecar.go       the resource that those jobs change, and their proxy
 //	schedule.go, history.go      history plans: scheduled jobs, and their records
+//	storage*.go                  storage plans: the life of files on small, unequal disks
 //	machine.go                   a data directory, a server process and its supervisor
 //	network.go, tcp.go           hosts, partitions, latency, retransmission
 //	resolver.go, disk.go         DNS; the simulator's disk
@@ -40,6 +41,9 @@
 //     nobody works under a hold that the cluster has forgotten.
 //   - In a history plan each record agrees with what its holder was told, also in a full history. A
 //     minimum hold time lasts as long as was asked, and after a crash no longer.
+//   - In a storage plan appends stop no lock and no delete, and are refused only if no quorum has
+//     room. A member on which the files fit becomes ready, and any other names its disk. No
+//     acknowledged byte is lost, and no read mixes two files.
 //   - In a fleet plan no holder loses its lock, and the start, a pause and a kill of the leader each
 //     cause a bounded number of connections per client.
 //   - In an overload plan the same holds through one crowd or failure, while renewals take up to 30%

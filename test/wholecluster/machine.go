@@ -138,11 +138,15 @@ func (w *world) launch(m *machine) {
 		Network: p.sockets, Dir: dataDir, FS: m.dir.disk.mount(&m.slowDisk),
 		Clock: w.clock, Logger: slog.New(serverLog{w.trace, m.name, p}),
 
-		SnapshotBytes: w.plan.snapshotBytes,
-		SegmentBytes:  64 << 10, // zeroing segments of the default size would take most of the CPU time
+		SnapshotBytes: w.plan.snapshotBytes, ReserveBytes: w.plan.reserveBytes,
+		SegmentBytes: cmp.Or(w.plan.segmentBytes, 64<<10), // zeroing segments of the default size would take most of the CPU time
 
 		MaxConnections: cmp.Or(w.plan.connections, 1<<20), OpenFiles: 16, // the defaults depend on the real process's limits
 	}
+	if len(w.plan.disks) > 0 {
+		o.OpenFiles = 2 // each may grow by several sectors when it is synced, which a small reserve must cover
+	}
+	limitInflight(w.plan.segmentBytes)
 	m.setNewerOptions(&o)
 	w.trace.printf(m.name, "starts at %s, --join %v, --rejoin=%t", m.host.ip, o.Join, o.Rejoin)
 	w.running.Go(func() {

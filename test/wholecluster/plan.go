@@ -15,6 +15,11 @@ type plan struct {
 	snapshotBytes uint64        // 0: the server's default
 	connections   int64         // each server's limit; 0: none
 	steps         []step
+
+	// Only in storage plans:
+	disks        []diskLimit // of the machines, in the order in which they are set up
+	segmentBytes int64
+	reserveBytes uint64
 }
 
 // step is one operator action, and the faults that begin at its most critical moment.
@@ -167,6 +172,9 @@ type fault struct {
 func (p plan) String() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "RTT %v, advertise names: %t, uptime %v, snapshot bytes %d\n", p.rtt, p.names, p.uptime, p.snapshotBytes)
+	if len(p.disks) > 0 {
+		fmt.Fprintf(&b, "reserve %d, disks %+v\n", p.reserveBytes, p.disks)
+	}
 	for i, s := range p.steps {
 		fmt.Fprintf(&b, "%d. %v\n", i+1, s)
 		for _, f := range s.faults {

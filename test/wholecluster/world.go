@@ -42,6 +42,7 @@ type world struct {
 	audit         *audit    // of those
 	jobs          *jobs     // nil unless the plan has started them
 	schedule      *schedule // likewise
+	catalog       catalog   // of the files of a storage plan
 	// planEnded: the last step is over, so those callers and their path have no more mishaps.
 	planEnded atomic.Bool
 
@@ -163,6 +164,9 @@ func (w *world) call(timeout time.Duration, f func(context.Context) error) error
 // newMachine sets up a machine that is neither in service nor started.
 func (w *world) newMachine(dir *directory) *machine {
 	m := &machine{name: fmt.Sprint("m", len(w.machines)+1), host: w.net.addHost(serverTimeout), dir: dir}
+	if i := len(w.machines); i < len(w.plan.disks) {
+		dir.disk.setLimit(w.plan.disks[i])
+	}
 	w.machines = append(w.machines, m)
 	w.publish()
 	return m

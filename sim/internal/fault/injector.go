@@ -119,6 +119,7 @@ func (in *Injector) Heal() {
 		s.Unstall()
 		s.FinishShutdown()
 	}
+	in.growDisksToFit()
 }
 
 func (in *Injector) anyServer(holds func(*server) bool) bool {

@@ -63,6 +63,9 @@ func (s *server) BeforeRecovery() {
 }
 
 func (s *server) Recovered(rec *wal.Recovered) {
+	if rec.RemovedAt > rec.Snapshot.Index {
+		s.in.Count("a server restarts without files of its snapshot")
+	}
 	s.keepCopy(rec)
 	s.disk.recovered()
 }
@@ -74,7 +77,7 @@ func (s *server) RecoveryFailed(err error) {
 	case isInjected(err):
 		s.in.Count("crash in recovery")
 		s.countInterruption(true)
-	case errors.Is(err, wal.ErrFull) && s.Disk.Limited():
+	case errors.Is(err, wal.ErrFull) && s.Disk.Limited() && len(s.in.Config.Disks) == 0: // another program has filled it
 		s.in.Count("no room for recovery")
 	case s.disk.repairIfExplained(err):
 	default:

@@ -27,6 +27,8 @@ func (f pausingFS) Create(name string) (file vfs.File, err error) {
 	return pausingFile{file, f.tasks, name}, nil
 }
 
+func (f pausingFS) FreeInodes(dir string) (uint64, error) { return vfs.FreeInodes(f.FS, dir) }
+
 func (f pausingFS) Open(name string) (vfs.File, error) {
 	file, err := f.FS.Open(name)
 	if err != nil {

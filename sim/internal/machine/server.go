@@ -42,6 +42,9 @@ func newServer(c *Cluster, id int) *Server {
 	s := &Server{}
 	s.Process = newProcess(c, trace.ServerLane(id), c.ServerStream(id, spec.StreamServer), s)
 	s.Disk = simdisk.New(c.ServerStream(id, spec.StreamDisk))
+	if id < len(c.Config.Disks) {
+		s.Disk.SetSize(c.Config.Disks[id].Bytes, c.Config.Disks[id].Inodes)
+	}
 	s.front.server = s
 	s.tasks = &taskRunner{cluster: c, rng: c.ServerStream(id, spec.StreamDiskWork)}
 	if c.Trace != nil {

@@ -28,6 +28,9 @@ func (s *Server) nodeConfig() replica.Config {
 		CompareEvery: cmp.Or(cfg.CompareEvery, CompareEvery),
 		Observe:      s.onEntry, ObserveRepair: s.onRepair, ObserveSnapshot: s.onSnapshot,
 	}
+	if len(cfg.Disks) > 0 {
+		node.InflightBytes = uint64(cfg.SegmentBytes) / 10
+	}
 	if cfg.WallClocks {
 		node.WallMillis = s.wallMillis
 	}

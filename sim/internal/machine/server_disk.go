@@ -86,8 +86,11 @@ func (s *Server) RestoreDiskSpeed() {
 	s.cluster.ExtendDisturbance(s.volume.slowTasksEnd)
 }
 
-// RestoreDiskSpace lifts any limit on the disk's capacity.
+// RestoreDiskSpace lifts any limit on the disk's capacity, unless the plan has permanent ones.
 func (s *Server) RestoreDiskSpace() {
+	if len(s.cluster.Config.Disks) > 0 {
+		return
+	}
 	if s.Disk.Limited() {
 		s.volume.limitedUntil = s.cluster.Now()
 	}
@@ -222,6 +225,9 @@ func (s *Server) countLackOfSpace(result replica.FileResult) {
 	}
 	if snapshot {
 		s.cluster.Count("a snapshot did not fit")
+	}
+	if result.RemovedEarly() {
+		s.cluster.Count("deleted files are removed ahead of the snapshot")
 	}
 	if segment {
 		s.cluster.Count("the next segment did not fit")

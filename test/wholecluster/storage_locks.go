@@ -1,0 +1,73 @@
+//go:build !release0.3 && !release0.4
+
+package wholecluster
+
+import (
+	"context"
+	"regexp"
+	"time"
+
+	"dlm/client"
+	"dlm/grpcserver"
+)
+
+var namesDisk = regexp.MustCompile(`disk is (nearly )?full`)
+
+// whyNotReady returns what `server health` prints.
+func (w *world) whyNotReady(m *machine) (why string) {
+	err := w.call(2*sec, func(ctx context.Context) error {
+		c, err := w.socketsOn(m.host).DialContext(ctx, "tcp", withPort(m.host.ip))
+		if err != nil {
+			return err
+		}
+		defer c.Close()
+		_, why, err = grpcserver.AskReady(ctx, c)
+		return err
+	})
+	if err != nil {
+		return err.Error()
+	}
+	return why
+}
+
+// lockLimit is how long a lock request may take while no fault is active. It allows for a transfer
+// of leadership, and for a follower that lags as much as a healthy one may.
+func (w *world) lockLimit() time.Duration { return 3*sec + 20*w.plan.rtt }
+
+// whileLocksWork runs f, and requires meanwhile that one client keeps its lock and that it can
+// acquire and release another.
+func (w *world) whileLocksWork(f func()) {
+	c := w.dial(w.opsHost, w.listed.Load().addresses...)
+	defer c.Leave()
+	var session *client.Session
+	w.await(func() error {
+		return w.call(5*sec, func(ctx context.Context) (err error) {
+			session, err = c.OpenSession(ctx, client.WithTTL(holderTTL))
+			return err
+		})
+	})
+	ctx, cancel := context.WithCancel(w.ctx)
+	defer cancel()
+	w.running.Go(func() {
+		for ; ctx.Err() == nil; _ = sleep(ctx, 500*ms) {
+			if err := w.lockOnce(ctx, session); err != nil && ctx.Err() == nil {
+				w.ledger.fail("appends stop locks: %v", err)
+			}
+		}
+	})
+	f()
+	w.pause(holderTTL) // full logs would take a while to show
+	w.count("storage: periods in which locks must work")
+	cancel()
+	_ = w.call(w.lockLimit(), session.Close)
+}
+
+func (w *world) lockOnce(ctx context.Context, s *client.Session) error {
+	ctx, cancel := context.WithTimeout(ctx, w.lockLimit())
+	defer cancel()
+	l, err := s.Lock(ctx, "beside-appends")
+	if err != nil {
+		return err
+	}
+	return l.Unlock(ctx)
+}

@@ -1,0 +1,43 @@
+//go:build !release0.3 && !release0.4
+
+package wholecluster
+
+import (
+	"context"
+	"testing"
+	"time"
+
+	dlmv1 "dlm/api/dlm/v1"
+	"dlm/client"
+)
+
+func TestDrawnStorage(t *testing.T) {
+	runPlans(t, storagePlanOf, "make wholecluster STORAGE=1", 8, 60)
+}
+
+func TestWorldRejectsWrongStorage(t *testing.T) {
+	refused := &client.Error{Reason: dlmv1.Reason_REASON_DISK_FULL, Detail: "no space"}
+	withDisk := func(bytes int64, do func(*writer)) func(*world) {
+		return func(w *world) {
+			w.fleet[0].dir.disk.limit.bytes = bytes
+			w.withWriter(true, do)
+		}
+	}
+	requireFailures(t, []step{{action: actGrow, count: 1}}, []misdeed{
+		{"no lock", func(w *world) { w.whileLocksWork(func() { w.kill(w.fleet[0]); w.fleet[0].enabled = false }) }, "appends stop locks"},
+		{"no response", withDisk(0, func(k *writer) { k.mayRetry(context.DeadlineExceeded, time.Now()) }), "neither stored nor refused"},
+		{"a vague refusal", withDisk(0, func(k *writer) { k.mayRetry(refused, time.Now()) }), "does not name the member"},
+		{"a refusal with room", withDisk(mib, func(k *writer) { k.mayRetry(refused, time.Time{}) }), "needless refusal"},
+		{"a failed delete", withDisk(0, func(k *writer) { k.delete(k.catalog.file("unknown").name) }), "appends stop a delete"},
+		{"a lost append", withDisk(0, func(k *writer) {
+			k.catalog.file("lost")
+			k.catalog.update(storedFile{name: "lost", acked: 8, sent: 8})
+			k.relock()
+		}), "wrong length"},
+		{"other bytes", withDisk(mib, func(k *writer) {
+			_ = k.extend("other", 8)
+			k.catalog.update(storedFile{name: "other", generation: 9, acked: 8, sent: 8})
+			_ = k.checkFilesOn(k.fleet[0])
+		}), "wrong contents"},
+	})
+}
