@@ -99,12 +99,11 @@ func (c fileCheck) requeue(f *fileState) { f.jobs = append(f.jobs, c) }
 
 // segmentJob preallocates a part of the log's next segment.
 type segmentJob struct {
-	complete bool
-	full     bool // the part did not fit; run does not return that, so that later jobs still run
+	full bool // the part did not fit; run does not return that, so that later jobs still run
 }
 
-func (j *segmentJob) run(s *wal.Store) (err error) {
-	j.complete, err = s.PrepareSegment()
+func (j *segmentJob) run(s *wal.Store) error {
+	_, err := s.PrepareSegment()
 	return absorbFull(err, &j.full)
 }
 
@@ -117,10 +116,7 @@ func absorbFull(err error, full *bool) error {
 	return err
 }
 
-func (j *segmentJob) done(n *Node) {
-	s := &n.space
-	s.preparing, s.noSegment, s.segmentBegun = false, j.full, !j.full && !j.complete
-}
+func (j *segmentJob) done(n *Node) { n.space.preparing, n.space.noSegment = false, j.full }
 
 func (j *segmentJob) requeue(f *fileState) { f.jobs = append(f.jobs, j) }
 

@@ -65,6 +65,7 @@ type spaceState struct {
 
 	free       uint64 // the file system's free bytes, if measured
 	freeInodes uint64
+	unprepared uint64 // how many of those bytes the log's next segment is going to take
 	measured   bool
 	measuredAt time.Duration
 	measuring  bool // a measureJob is queued or running
@@ -72,7 +73,6 @@ type spaceState struct {
 	logFree      int64 // the bytes that the log can take without a new segment
 	segmentReady bool  // the log's next segment is preallocated
 	preparing    bool  // a segmentJob is queued or running
-	segmentBegun bool  // a part of it is preallocated
 	noSegment    bool  // the last segmentJob did not fit, or it waits for a snapshot
 
 	// canCut says that the log has a closed segment, and nextCut which snapshot would free it.
@@ -103,7 +103,8 @@ func (n *Node) owed() capacity.Amount {
 
 // reserve returns what new appends must leave free: for the log, and for what is already accepted.
 func (n *Node) reserve() capacity.Amount {
-	return capacity.Amount{Bytes: n.cfg.ReserveBytes, Inodes: reservedInodes}.Plus(n.owed()).Plus(n.pendingAppends())
+	forLog := capacity.Amount{Bytes: n.cfg.ReserveBytes + n.space.unprepared, Inodes: reservedInodes}
+	return forLog.Plus(n.owed()).Plus(n.pendingAppends())
 }
 
 // updateDiskLevel derives the room and the level from the last measurement, and from writes that did
@@ -180,9 +181,9 @@ func (n *Node) watchSpace(retry bool) {
 // segmentAwaitsSnapshot reports whether the next segment would come out of the reserve, although a
 // snapshot can free an old one in time. Appends that are on their way may need that reserve.
 func (n *Node) segmentAwaitsSnapshot() bool {
-	s, segment := &n.space, 4*n.cfg.LogReserveBytes
-	usesReserve := s.measured && s.free < n.reserve().Bytes+segment
-	return usesReserve && s.canCut && s.logFree >= int64(segment/2) && !s.segmentBegun
+	s := &n.space
+	usesReserve := s.measured && s.free < n.reserve().Bytes
+	return usesReserve && s.canCut && s.logFree >= 2*int64(n.cfg.LogReserveBytes)
 }
 
 // recordCut records the log's oldest closed segment, and drops it if the snapshot covers it.
@@ -199,6 +200,7 @@ func (n *Node) recordSpace(found wal.Space, freedSpace bool) {
 	newSegment := found.Ready && !s.segmentReady
 	s.measured, s.measuredAt = true, n.now
 	s.free, s.freeInodes = found.Free, found.Inodes
+	s.unprepared = found.Unprepared
 	s.logFree, s.segmentReady = found.Log, found.Ready
 	if n.log.full && newSegment || freedSpace { // what waits for space may fit now
 		s.retryAt = n.now

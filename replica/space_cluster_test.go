@@ -116,3 +116,17 @@ func TestSurvivorLeavesOutRemovedFiles(t *testing.T) {
 		t.Errorf("the backup has the deleted file: %t; and %d bytes of the other", deleted, kept.Length)
 	}
 }
+
+// Otherwise appends would get some of the reserve each time the log has freed a segment.
+func TestNextSegmentIsNoRoomForAppends(t *testing.T) {
+	m := newMember(t, replica.Config{ReserveBytes: 128 << 10, LogReserveBytes: 32 << 10})
+	m.disk.Crash()
+	m.disk.SetFree(64 << 10) // and the next segment, which Open removes
+	_, rec, err := wal.Open(m.disk.FS(), "data", wal.Options{SegmentBytes: 128 << 10})
+	m.ok(err)
+	node, err := replica.Start(m.cfg, rec, m.now)
+	m.ok(err)
+	if d := node.Disk(); d.Free <= m.cfg.ReserveBytes || d.Level != replica.DiskTight {
+		t.Errorf("before the next segment is allocated, the disk is %+v", d)
+	}
+}

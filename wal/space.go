@@ -24,6 +24,8 @@ type Space struct {
 	Log int64
 	// Ready reports that the next segment is preallocated.
 	Ready bool
+	// Unprepared is how many of the free bytes that segment is still going to take.
+	Unprepared uint64
 }
 
 // Space returns the remaining disk space. Only the file goroutine may call it.
@@ -36,8 +38,14 @@ func (s *Store) Space() (Space, error) {
 	if err != nil {
 		return Space{}, err
 	}
-	room, ready := s.Room()
-	return Space{Free: free, Inodes: inodes, Log: room, Ready: ready}, nil
+	found := Space{Free: free, Inodes: inodes}
+	found.Log, found.Ready = s.Room()
+	if n := s.preparing; n != nil {
+		found.Unprepared = uint64(n.size - n.filled)
+	} else if !found.Ready {
+		found.Unprepared = uint64(s.segmentBytes)
+	}
+	return found, nil
 }
 
 // Room returns Space.Log and Space.Ready without disk access. Any goroutine may call it.
