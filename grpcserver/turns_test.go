@@ -14,6 +14,9 @@ import (
 	"testing/synctest"
 	"time"
 
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/encoding/gzip"
+
 	dlmv1 "dlm/api/dlm/v1"
 )
 
@@ -303,4 +306,24 @@ func TestUnreadResponsesAreLimited(t *testing.T) {
 			})
 		})
 	}
+}
+
+// A program that embeds the server may have added compression. gRPC then reads the messages itself.
+func TestCompressedMessages(t *testing.T) {
+	inTurnWorld(t, func(t *testing.T, w *turnWorld) {
+		c, cc := w.connect()
+		defer cc.Close()
+		if _, err := c.Call(w.ctx, w.upload(), grpc.UseCompressor(gzip.Name)); err != nil {
+			t.Error(err)
+		}
+		compressed, err := c.Stream(w.ctx, grpc.UseCompressor(gzip.Name))
+		if err != nil {
+			t.Fatal(err)
+		}
+		st := greeted(t, compressed)
+		st.send(w.upload())
+		if err := reasonOrNil(st.answer()); err != nil {
+			t.Error(err)
+		}
+	})
 }

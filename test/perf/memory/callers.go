@@ -24,7 +24,7 @@ import (
 // readLate is how long after its first request a reader takes nothing.
 const readLate = 3 * time.Second
 
-// dawdle sleeps until readLate has passed since the first call.
+// dawdle returns once readLate has passed since its first call.
 func (t *target) dawdle() {
 	t.firstRead.Do(func() { time.Sleep(readLate) })
 }
@@ -120,7 +120,7 @@ func judge(got, want dlmv1.Reason) error {
 	switch got {
 	case want:
 		return nil
-	case dlmv1.Reason_REASON_OVERLOADED:
+	case dlmv1.Reason_REASON_OVERLOADED, dlmv1.Reason_REASON_NOT_LEADER, dlmv1.Reason_REASON_UNAVAILABLE:
 		return errRetry
 	}
 	return fmt.Errorf("got %v, want %v", got, want)

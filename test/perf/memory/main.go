@@ -36,7 +36,7 @@ func main() {
 	flag.IntVar(&s.members, "members", 1, "size of the cluster, 1 to 3")
 	flag.IntVar(&s.connections, "connections", 200, "connections, 1 to 1000")
 	flag.IntVar(&s.limitMiB, "limit", 512, "memory limit of each server in MiB, 64 to 4096")
-	flag.DurationVar(&s.duration, "duration", time.Minute, "longest time for one load, up to 5m")
+	flag.DurationVar(&s.duration, "duration", 3*time.Minute, "longest time for one load, up to 5m")
 	pattern := flag.String("run", "", "run only the loads whose names match this regular expression")
 	flag.Parse()
 	only, err := regexp.Compile(*pattern)

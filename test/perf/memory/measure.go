@@ -5,12 +5,16 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"net"
 	"os"
 	"os/exec"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
 	"dlm/client"
 	"dlm/test/kit/rig"
@@ -28,6 +32,12 @@ type result struct {
 
 // errRetry is a refusal after which a client tries again.
 var errRetry = errors.New("the server is overloaded")
+
+// mayRetry also covers a follower that takes no more connections for now, and a change of leader.
+func mayRetry(err error) bool {
+	_, isNetwork := errors.AsType[*net.OpError](err)
+	return isNetwork || errors.Is(err, errRetry) || status.Code(err) == codes.Unavailable
+}
 
 func measure(ctx context.Context, s settings, l load) (result, error) {
 	dir, err := os.MkdirTemp("", "dlm-memory-")
@@ -124,7 +134,7 @@ func apply(ctx context.Context, s settings, l load, t *target) result {
 	for i := range s.connections {
 		all.Go(func() {
 			err := l.send(ctx, t, i)
-			for errors.Is(err, errRetry) && ctx.Err() == nil {
+			for mayRetry(err) && ctx.Err() == nil {
 				retries.Add(1)
 				time.Sleep(rand.N(2 * time.Second))
 				err = l.send(ctx, t, i)
@@ -146,8 +156,8 @@ func apply(ctx context.Context, s settings, l load, t *target) result {
 
 // peakMiB returns the most memory that a process has had resident, or 0 if it has ended.
 func peakMiB(pid int) int {
-	status, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
-	_, line, _ := strings.Cut(string(status), "VmHWM:")
+	text, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
+	_, line, _ := strings.Cut(string(text), "VmHWM:")
 	var kib int
 	_, _ = fmt.Sscan(line, &kib)
 	return kib >> 10
