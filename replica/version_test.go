@@ -78,3 +78,79 @@ func TestBehindOwnAwaitsTheLastMember(t *testing.T) {
 	g.advance(time.Second)
 	check(3, dlmv1.Reason_REASON_OK)
 }
+
+// A leader is cut off before the last member is upgraded. Its successor logs a request of the new
+// version, which the client then repeats to the deposed leader.
+func TestDeposedLeaderDoesNotSayUnsupported(t *testing.T) {
+	g := newGroup(t, 3, replica.Config{BatchVersion: core.Version4})
+	upgrade := func(id uint64) {
+		g.crash(id)
+		g.member(id).cfg.BatchVersion = core.Version5
+		g.restart(id)
+	}
+	g.leader()
+	upgrade(1)
+	upgrade(2)
+	g.crash(3)
+	first := g.leader()
+	s := g.open(first, 1, 1)
+	g.advance(time.Second)
+
+	// It stalls, and only its reports of its version still reach the others.
+	old := g.member(first)
+	var reports [][]byte
+	g.alter = func(to uint64, data []byte) []byte {
+		m := &dlmv1.PeerMessage{}
+		if old.ok(m.UnmarshalVT(data)); to != first && m.GetReport() != nil {
+			reports = append(reports, data)
+		}
+		return data
+	}
+	g.advance(3 * time.Second)
+	g.alter, g.down[first] = nil, true
+	upgrade(3)
+	second := g.leader()
+	g.advance(2 * time.Second)
+	g.member(second).node.ReceivePeer(g.now, first, reports[0])
+	g.open(second, 2, 2)
+	r := acquire(s, 1, "l")
+	r.GetAcquire().BehindOwn = true
+	if a := g.call(second, 2, r); a.GetToken() == 0 {
+		t.Fatalf("the successor answers %v", a)
+	}
+
+	g.down[first] = false
+	old.node.Receive(g.now, 1, &dlmv1.ClientFrame{Requests: []*dlmv1.Request{r}})
+	g.advance(2 * time.Second)
+	answers := old.answers(1)[1:] // without that of the open
+	if len(answers) != 1 || answers[0].GetReason() != dlmv1.Reason_REASON_NOT_LEADER {
+		t.Errorf("the deposed leader answers %v", answers)
+	}
+}
+
+// The leader raises its version while a refusal waits for the quorum. Another copy of the request
+// could be logged by then.
+func TestUpgradeOvertakesUnsupported(t *testing.T) {
+	g := newGroup(t, 3, replica.Config{BatchVersion: core.Version4})
+	g.leader()
+	for id := range uint64(3) {
+		g.crash(id + 1)
+		g.member(id + 1).cfg.BatchVersion = core.Version5
+	}
+	g.restart(1)
+	g.restart(2)
+	leader := g.leader()
+	s := g.open(leader, 1, 1)
+	g.restart(3)
+	g.advance(3 * time.Second)
+	r := acquire(s, 1, "l")
+	r.GetAcquire().BehindOwn = true
+	m := g.member(leader)
+	m.node.Receive(g.now, 1, &dlmv1.ClientFrame{Requests: []*dlmv1.Request{r, acquire(s, 2, "m")}})
+	g.settle()
+	for _, a := range m.answers(1) {
+		if a.GetReason() == dlmv1.Reason_REASON_UNSUPPORTED {
+			t.Errorf("after the upgrade it answers %v", a)
+		}
+	}
+}

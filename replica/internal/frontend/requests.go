@@ -308,7 +308,12 @@ func (f *Frontend) receiveRequest(now time.Duration, id uint64, r *dlmv1.Request
 		f.refuse(id, r, dlmv1.Reason_REASON_OVERLOADED, detail)
 		return
 	}
-	if reason, detail := f.host.Admit(r); reason != dlmv1.Reason_REASON_OK {
+	reason, detail := f.host.Admit(r)
+	if reason == dlmv1.Reason_REASON_UNSUPPORTED {
+		f.queueUnsupported(id, r)
+		return
+	}
+	if reason != dlmv1.Reason_REASON_OK {
 		f.refuse(id, r, reason, detail)
 		return
 	}
