@@ -57,6 +57,7 @@ func (n *Node) answerPing(from, ping uint64) {
 	n.sendTo(from, &dlmv1.PeerMessage{Pong: &dlmv1.PeerPong{
 		Ping: ping, SyncNanos: uint64(n.detector.SyncTime()), DelayNanos: uint64(n.excusedDelay()),
 		WaitNanos: uint64(n.usage.Wait()), Connections: uint64(n.connectionsToReserve()),
+		LogIdle: n.logIdle(),
 	}})
 }
 
@@ -112,6 +113,12 @@ func (n *Node) mayCampaign() bool {
 func (n *Node) writesVote() bool {
 	hasVote := func(m *raftpb.Message) bool { return slices.ContainsFunc(m.GetResponses(), isVote) }
 	return slices.ContainsFunc(n.log.inFlight, hasVote) || slices.ContainsFunc(n.log.appends, hasVote)
+}
+
+// logIdle reports whether nothing waits for the log's disk, not even inside Raft. A pre-vote is not
+// written, but its response waits for earlier writes.
+func (n *Node) logIdle() bool {
+	return len(n.log.inFlight) == 0 && len(n.log.appends) == 0 && !n.rn.HasReady()
 }
 
 func isVote(m *raftpb.Message) bool {

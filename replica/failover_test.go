@@ -113,6 +113,59 @@ func TestSuccessorCampaignsOnce(t *testing.T) {
 	}
 }
 
+// pauseInWrite stops all processes for a while during a follower's write, and then crashes the leader.
+func (g *group) pauseInWrite(leader, follower uint64, pause time.Duration) {
+	g.t.Helper()
+	m := g.member(follower)
+	g.alter = func(to uint64, data []byte) []byte {
+		if to != follower {
+			return data
+		}
+		m.node.ReceivePeer(g.now, leader, data)
+		e := m.node.Flush(g.now)
+		m.peers = append(m.peers, e.Peers...)
+		if e.Log != nil {
+			g.alter = nil
+			g.now += pause
+			m.node.LogDone(g.now, e.Log.Run(m.st))
+			g.crash(leader)
+		}
+		return nil
+	}
+	old := g.member(leader)
+	old.node.Connect(g.now, 1)
+	open := &dlmv1.Request{Op: &dlmv1.Request_Open{Open: &dlmv1.Open{Key: make16(1)}}}
+	old.node.Receive(g.now, 1, &dlmv1.ClientFrame{Requests: []*dlmv1.Request{open}})
+	g.settle()
+	if g.alter != nil {
+		g.t.Fatal("the follower has written nothing")
+	}
+}
+
+// A follower's last write has seemed to take seconds. No later write corrects that, because the
+// request for its vote is lost.
+func TestOldSlowWriteDoesNotDelayTheNextElection(t *testing.T) {
+	g := newGroup(t, 3, replica.Config{})
+	leader := g.leader()
+	g.advance(time.Second)
+	_, paused := g.followers(leader)
+	g.pauseInWrite(leader, paused, 5*time.Second)
+	var lostAt time.Duration
+	g.alter = func(_ uint64, data []byte) []byte {
+		p, r := &dlmv1.PeerMessage{}, &raftpb.Message{}
+		g.member(paused).ok(errors.Join(p.UnmarshalVT(data), proto.Unmarshal(p.GetRaft(), r)))
+		if lostAt == 0 && r.GetType() == raftpb.MessageType_MsgVote {
+			lostAt = g.now
+			return nil
+		}
+		return data
+	}
+	g.leader()
+	if took := g.now - lostAt; lostAt == 0 || took > 2*time.Second {
+		t.Errorf("a leader is elected %v after the lost request", took)
+	}
+}
+
 // A failed campaign is repeated soon: the others may not have known yet that the leader is gone.
 func TestFailedCampaignIsRepeated(t *testing.T) {
 	g := newGroup(t, 3, replica.Config{})

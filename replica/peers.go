@@ -100,6 +100,7 @@ func (n *Node) ReceivePeer(now time.Duration, from uint64, data []byte) {
 	case m.GetPong() != nil:
 		sentAt := n.detector.Origin() + time.Duration(m.GetPong().GetPing())
 		n.detector.Pong(now, from, sentAt, time.Duration(m.GetPong().GetSyncNanos()))
+		n.detector.LogIdle(now, from, sentAt, m.GetPong().GetLogIdle())
 		n.detector.Delayed(from, time.Duration(m.GetPong().GetDelayNanos()))
 		n.detector.SetWait(from, time.Duration(m.GetPong().GetWaitNanos()))
 		if from == n.detector.Leader() {

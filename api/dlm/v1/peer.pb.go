@@ -342,7 +342,9 @@ type PeerPong struct {
 	// How many connections the sender's successor should keep free, if the sender is the leader.
 	Connections uint64 `protobuf:"varint,4,opt,name=connections,proto3" json:"connections,omitempty"`
 	// Like delay_nanos, but whatever the cause, and including stops of the whole process.
-	WaitNanos     uint64 `protobuf:"varint,5,opt,name=wait_nanos,json=waitNanos,proto3" json:"wait_nanos,omitempty"`
+	WaitNanos uint64 `protobuf:"varint,5,opt,name=wait_nanos,json=waitNanos,proto3" json:"wait_nanos,omitempty"`
+	// The sender has nothing to write to its log, so its disk delays no vote.
+	LogIdle       bool `protobuf:"varint,6,opt,name=log_idle,json=logIdle,proto3" json:"log_idle,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -410,6 +412,13 @@ func (x *PeerPong) GetWaitNanos() uint64 {
 		return x.WaitNanos
 	}
 	return 0
+}
+
+func (x *PeerPong) GetLogIdle() bool {
+	if x != nil {
+		return x.LogIdle
+	}
+	return false
 }
 
 // PeerHello describes a server process. Both sides send one when a peer connection opens, and the
@@ -1579,7 +1588,7 @@ const file_dlm_v1_peer_proto_rawDesc = "" +
 	"\aapplied\x18\x01 \x01(\x04R\aapplied\x12\x14\n" +
 	"\x05route\x18\x02 \x03(\x04R\x05route\x12\x12\n" +
 	"\x04hops\x18\x03 \x01(\x04R\x04hops\x12\x18\n" +
-	"\apadding\x18\x04 \x01(\fR\apadding\"\x9f\x01\n" +
+	"\apadding\x18\x04 \x01(\fR\apadding\"\xba\x01\n" +
 	"\bPeerPong\x12\x12\n" +
 	"\x04ping\x18\x01 \x01(\x04R\x04ping\x12\x1d\n" +
 	"\n" +
@@ -1588,7 +1597,8 @@ const file_dlm_v1_peer_proto_rawDesc = "" +
 	"delayNanos\x12 \n" +
 	"\vconnections\x18\x04 \x01(\x04R\vconnections\x12\x1d\n" +
 	"\n" +
-	"wait_nanos\x18\x05 \x01(\x04R\twaitNanos\"\xe6\x03\n" +
+	"wait_nanos\x18\x05 \x01(\x04R\twaitNanos\x12\x19\n" +
+	"\blog_idle\x18\x06 \x01(\bR\alogIdle\"\xe6\x03\n" +
 	"\tPeerHello\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\fR\tclusterId\x12\x16\n" +

@@ -296,6 +296,16 @@ func (m *PeerPong) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.LogIdle {
+		i--
+		if m.LogIdle {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x30
+	}
 	if m.WaitNanos != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.WaitNanos))
 		i--
@@ -1401,6 +1411,9 @@ func (m *PeerPong) SizeVT() (n int) {
 	}
 	if m.WaitNanos != 0 {
 		n += 1 + protohelpers.SizeOfVarint(uint64(m.WaitNanos))
+	}
+	if m.LogIdle {
+		n += 2
 	}
 	n += len(m.unknownFields)
 	return n
@@ -2649,6 +2662,26 @@ func (m *PeerPong) UnmarshalVT(dAtA []byte) error {
 					break
 				}
 			}
+		case 6:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field LogIdle", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.LogIdle = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

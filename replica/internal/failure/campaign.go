@@ -15,6 +15,9 @@ import (
 //
 // A member gives way to another, or prevails over it, once per term. Otherwise a member that can
 // send but not receive would keep all others from campaigning.
+//
+// The wait of rule 2 allows for the disks' sync times. Those may be outdated, because nothing is
+// written without a leader. So it is cut short once the voters report that their logs are idle.
 
 const (
 	// campaignGap plus a round trip separates two turns.
@@ -35,7 +38,9 @@ type vacancy struct {
 	since      time.Duration
 	former     uint64        // the last leader
 	campaignAt time.Duration // this member's next turn
-	waitUntil  time.Duration // it awaits an election's result until then
+	waitFrom   time.Duration // when it last began to await an election's result
+	waitUntil  time.Duration // it awaits that result until then
+	yieldUntil time.Duration // see LetOthersWin
 	votes      int           // the elections in which it has voted
 
 	hadTurn   bool
@@ -70,7 +75,7 @@ func (d *Detector) turn() time.Duration { return campaignGap + d.farthest(d.vaca
 
 // CampaignAt returns the time of the next campaign, if one is scheduled.
 func (d *Detector) CampaignAt() (at time.Duration, ok bool) {
-	at = max(d.vacancy.campaignAt, d.vacancy.waitUntil, d.abstains)
+	at = max(d.vacancy.campaignAt, d.vacancy.waitUntil, d.vacancy.yieldUntil, d.abstains)
 	return at, d.leader == 0 && slices.Contains(d.voters, d.self)
 }
 
@@ -80,7 +85,7 @@ func (d *Detector) Abstain(now time.Duration) { d.abstains = now + 4*d.ElectionT
 // LetOthersWin keeps a leader that has just stepped down from campaigning until its last follower has
 // timed out, and has had time for an election. Unlike Abstain, it ends when there is a new leader.
 func (d *Detector) LetOthersWin(now time.Duration) {
-	d.vacancy.waitUntil = max(d.vacancy.waitUntil, now+2*d.ElectionTimeout(now))
+	d.vacancy.yieldUntil = now + 2*d.ElectionTimeout(now)
 }
 
 // CampaignDue reports whether it is this member's turn to campaign, and if so schedules the next one.
@@ -136,19 +141,50 @@ func (d *Detector) Voted(now time.Duration) {
 // await postpones this member's campaigns until the election in progress must have ended.
 func (d *Detector) await(now time.Duration) {
 	v := &d.vacancy
-	v.waitUntil = max(v.waitUntil, now+d.patience(now)+time.Duration(d.rank())*d.turn())
+	v.waitFrom = now
+	v.waitUntil = max(v.waitUntil, now+d.patience(d.electionSync(now)))
 }
 
-// patience returns how long to wait for an election's result. A slow disk that no quorum needs must
-// not delay the next attempt. It counts once several elections have failed, because the quick voters
-// may be unable to reach each other.
-func (d *Detector) patience(now time.Duration) time.Duration {
+// LogIdle records whether a peer had nothing to write when it answered a ping that was sent at the
+// given time. If no disk delays the election, only messages in flight remain to be awaited.
+func (d *Detector) LogIdle(now time.Duration, from uint64, sent time.Duration, idle bool) {
+	p := d.peer(from)
+	p.idleAt = 0
+	if idle && sent <= now {
+		p.idleAt = sent
+	}
+	if v := &d.vacancy; now < v.waitUntil && !d.mayWriteVotes(now) {
+		v.waitUntil = min(v.waitUntil, now+d.patience(0))
+	}
+}
+
+// mayWriteVotes reports whether a voter that responds may still write its vote in the awaited election.
+func (d *Detector) mayWriteVotes(now time.Duration) bool {
+	asked := d.vacancy.waitFrom + d.turn() // the candidate's requests have arrived by then
+	for _, id := range d.voters {
+		if p := d.peer(id); id != d.self && p.responds(now) && p.idleAt < asked {
+			return true
+		}
+	}
+	return false
+}
+
+// electionSync returns the sync time that an election must allow for. A slow disk that no quorum needs
+// must not delay the next attempt. It counts once several elections have failed, because the quick
+// voters may be unable to reach each other.
+func (d *Detector) electionSync(now time.Duration) time.Duration {
 	v := &d.vacancy
 	sync := d.quickestQuorum(now, v.former)
 	if v.votes > maxDoublings {
 		sync = d.slowest(now)
 	}
-	return min(max(minPatience, d.quorumTime(sync))<<min(v.votes, maxDoublings), maxPatience)
+	return sync
+}
+
+// patience returns how long to wait for an election's result, and then for this member's turn.
+func (d *Detector) patience(sync time.Duration) time.Duration {
+	result := max(minPatience, d.quorumTime(sync)) << min(d.vacancy.votes, maxDoublings)
+	return min(result, maxPatience) + time.Duration(d.rank())*d.turn()
 }
 
 // settle reports whether this is the first contest with a rival for a term.

@@ -115,6 +115,36 @@ func TestWaitIgnoresADiskThatNoQuorumNeeds(t *testing.T) {
 	}
 }
 
+// The sync times of 2 s ask for a wait of over 8 s, which only a disk that is writing deserves.
+func TestIdleLogsEndTheWait(t *testing.T) {
+	const roundTrip = 150 * ms
+	for _, c := range []struct {
+		name     string
+		pingedAt time.Duration // after the vote
+		idle     [2]bool       // of members 1 and 3
+		short    bool
+	}{
+		{"both are idle", time.Second, [2]bool{true, true}, true},
+		{"one is writing", time.Second, [2]bool{true, false}, false},
+		{"the ping may have overtaken the candidate's request", roundTrip / 2, [2]bool{true, true}, false},
+	} {
+		d, voted := follower(roundTrip, maxSync)
+		d.LeaderChanged(voted, 0)
+		d.Voted(voted)
+		want, _ := d.CampaignAt()
+		sent := voted + c.pingedAt
+		now := sent + roundTrip
+		d.LogIdle(now, 1, sent, c.idle[0])
+		d.LogIdle(now, 3, sent, c.idle[1])
+		if c.short {
+			want = now + 4*roundTrip + d.turn() // doubled by the vote, and member 1 goes first
+		}
+		if at, _ := d.CampaignAt(); at != want {
+			t.Errorf("%s: waits for %v instead of %v", c.name, at-voted, want-voted)
+		}
+	}
+}
+
 // Member 1 can send but not receive, so it asks for pre-votes for ever.
 func TestGivesWayOncePerTerm(t *testing.T) {
 	d, now := follower(0, 0)
