@@ -4,6 +4,7 @@ package wholecluster
 
 import (
 	"context"
+	"fmt"
 	"regexp"
 	"time"
 
@@ -34,38 +35,38 @@ func (w *world) whyNotReady(m *machine) (why string) {
 // of leadership, and for a follower that lags as much as a healthy one may.
 func (w *world) lockLimit() time.Duration { return 3*sec + 20*w.plan.rtt }
 
-// whileLocksWork runs f, and requires meanwhile that one client keeps its lock and that it can
-// acquire and release another.
+// whileLocksWork runs f, and requires meanwhile that a client keeps its session, and can
+// acquire and release a lock.
 func (w *world) whileLocksWork(f func()) {
 	c := w.dial(w.opsHost, w.listed.Load().addresses...)
 	defer c.Leave()
-	var session *client.Session
-	w.await(func() error {
-		return w.call(5*sec, func(ctx context.Context) (err error) {
-			session, err = c.OpenSession(ctx, client.WithTTL(holderTTL))
-			return err
-		})
-	})
 	ctx, cancel := context.WithCancel(w.ctx)
 	defer cancel()
 	w.running.Go(func() {
-		for ; ctx.Err() == nil; _ = sleep(ctx, 500*ms) {
-			if err := w.lockOnce(ctx, session); err != nil && ctx.Err() == nil {
-				w.ledger.fail("appends stop locks: %v", err)
-			}
+		if err := w.lockRepeatedly(ctx, c); ctx.Err() == nil {
+			w.ledger.fail("appends stop locks: %v", err)
 		}
 	})
 	f()
 	w.pause(holderTTL) // full logs would take a while to show
 	w.count("storage: periods in which locks must work")
-	cancel()
-	_ = w.call(w.lockLimit(), session.Close)
+}
+
+// lockRepeatedly returns the first error.
+func (w *world) lockRepeatedly(ctx context.Context, c *client.Client) error {
+	opening, cancel := context.WithTimeout(ctx, 2*w.lockLimit()) // it has to find the leader first
+	defer cancel()
+	session, err := c.OpenSession(opening, client.WithTTL(holderTTL))
+	for ; err == nil; _ = sleep(ctx, 500*ms) {
+		err = w.lockOnce(ctx, session)
+	}
+	return err
 }
 
 func (w *world) lockOnce(ctx context.Context, s *client.Session) error {
 	ctx, cancel := context.WithTimeout(ctx, w.lockLimit())
 	defer cancel()
-	l, err := s.Lock(ctx, "beside-appends")
+	l, err := s.Lock(ctx, fmt.Sprint("beside-appends-", s.ID()))
 	if err != nil {
 		return err
 	}

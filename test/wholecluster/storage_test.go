@@ -12,7 +12,25 @@ import (
 )
 
 func TestDrawnStorage(t *testing.T) {
-	runPlans(t, storagePlanOf, "make wholecluster STORAGE=1", 8, 60)
+	runPlans(t, storagePlanOf, "make wholecluster STORAGE=1", 8, 30)
+}
+
+// TestSmallFollowers lets two followers run out of bytes, and out of inodes, behind a large leader.
+func TestSmallFollowers(t *testing.T) {
+	runPlans(t, func(i int) plan {
+		p := plan{seed: 1, rtt: 2 * ms, uptime: 600 * sec, segmentBytes: storageSegment, reserveBytes: storageSegment}
+		small, files := diskLimit{bytes: p.overhead() + 300*kib}, largeFiles
+		if i == 2 {
+			small, files = diskLimit{bytes: 16 * mib, inodes: reservedInodes + 10}, smallFiles
+		}
+		p.disks = []diskLimit{{bytes: 16 * mib}, small, small}
+		p.steps = []step{{action: actGrow, count: 3, flags: flags{join: joinAll}}}
+		for range 4 { // without inodes, the log still grows for a while
+			p.steps = append(p.steps, step{action: actStore, variant: files})
+		}
+		p.steps = append(p.steps, step{action: actDelete, variant: allFiles})
+		return p
+	}, "go test ./test/wholecluster -run TestSmallFollowers", 2, 2)
 }
 
 func TestWorldRejectsWrongStorage(t *testing.T) {

@@ -168,6 +168,7 @@ func (k *writer) appendRest(ctx context.Context, f *storedFile) error {
 // refusal has to end by itself.
 func (k *writer) mayRetry(err error, refusedSince time.Time) bool {
 	if !errors.Is(err, client.ErrDiskFull) {
+		k.pause(k.lockLimit()) // if locks have stopped too, that is the more telling failure
 		k.ledger.fail("an append is neither stored nor refused: %v", err)
 		return false
 	}
