@@ -8,6 +8,7 @@ const (
 	grantsExcused      excuse = "grants excused"
 	stopsExcused       excuse = "jobs: stops excused"
 	lostUpdatesExcused excuse = "jobs: lost updates excused"
+	lossesExcused      excuse = "history: losses excused"
 )
 
 // allowance bounds one excuse in a batch of plans. Without a bound, an excuse that has grown too
@@ -36,6 +37,9 @@ var allowances = map[string]map[excuse]allowance{
 		stopsExcused:       {perPlan: 7, forBadLuck: 30},
 		lostUpdatesExcused: {perPlan: 1, forBadLuck: 10},
 	},
+	"TestDrawnHistory": {
+		lossesExcused: {perPlan: 1, forBadLuck: 10},
+	},
 }
 
 // batch is the plans that one test has run.
@@ -48,7 +52,7 @@ type batch struct {
 
 // checkExcuses requires that a batch stays within its test's allowances.
 func (b batch) checkExcuses(l *ledger) {
-	for _, e := range []excuse{plansUnjudged, grantsExcused, stopsExcused, lostUpdatesExcused} {
+	for _, e := range []excuse{plansUnjudged, grantsExcused, stopsExcused, lostUpdatesExcused, lossesExcused} {
 		a := allowances[b.test][e]
 		most := int(a.perPlan * float64(b.plans))
 		if b.chosenSeeds {

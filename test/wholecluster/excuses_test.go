@@ -17,6 +17,7 @@ func TestBatchRejectsTooManyExcuses(t *testing.T) {
 		{"the grants of CI", batch{test: "TestDrawnPlans", plans: 20}, grantsExcused, 100},
 		{"the stops of CI", batch{test: "TestDrawnJobs", plans: 6}, stopsExcused, 42},
 		{"the lost updates of CI", batch{test: "TestDrawnJobs", plans: 6}, lostUpdatesExcused, 6},
+		{"the losses of CI", batch{test: "TestDrawnHistory", plans: 4}, lossesExcused, 4},
 		{"a family without allowances", batch{test: "TestDrawnHTTP", plans: 1000, chosenSeeds: true}, grantsExcused, 0},
 	} {
 		for n, want := range map[int]string{c.most: "", c.most + 1: string(c.excuse)} {

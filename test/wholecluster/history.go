@@ -185,7 +185,9 @@ func (w *world) compareHistory(records map[uint64]*dlmv1.EndedHold) {
 	sc.mu.Lock()
 	defer sc.mu.Unlock()
 	for _, run := range sc.runs {
-		if wrong := run.contradiction(records[run.token]); wrong != "" {
+		if run.excusesLoss(records[run.token]) {
+			w.count(string(lossesExcused))
+		} else if wrong := run.contradiction(records[run.token]); wrong != "" {
 			w.ledger.fail("the history is wrong: %s was told %q about token %d of %s, but %s: {%v}",
 				run.runner.name, run.told, run.token, run.lock, wrong, records[run.token])
 		}
@@ -201,18 +203,23 @@ func (w *world) compareHistory(records map[uint64]*dlmv1.EndedHold) {
 
 // contradiction says how a record, which may be nil, differs from the run. It returns "" if they agree.
 func (run *scheduledRun) contradiction(r *dlmv1.EndedHold) string {
-	isLoss := r.GetEnd() >= dlmv1.EndedHold_END_SESSION_EXPIRED
 	switch {
-	case run.told != succeeded && !isLoss:
+	case run.told != succeeded && !isLoss(r):
 		return "no loss is recorded"
 	case run.told != succeeded:
-	case isLoss && !r.GetGivenUp() && run.couldNotReport(r):
-	case isLoss:
+	case isLoss(r):
 		return "a loss is recorded"
 	case run.exitStatus != nil && (r == nil || r.ExitStatus == nil || *r.ExitStatus != *run.exitStatus):
 		return fmt.Sprint("the exit status was ", *run.exitStatus)
 	}
 	return ""
+}
+
+func isLoss(r *dlmv1.EndedHold) bool { return r.GetEnd() >= dlmv1.EndedHold_END_SESSION_EXPIRED }
+
+// excusesLoss reports whether a run that succeeded is recorded as a loss through no fault of the product.
+func (run *scheduledRun) excusesLoss(r *dlmv1.EndedHold) bool {
+	return run.told == succeeded && isLoss(r) && !r.GetGivenUp() && run.couldNotReport(r)
 }
 
 // couldNotReport reports whether the cluster may have ended the hold before the release could arrive.
