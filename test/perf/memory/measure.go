@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"math/rand/v2"
 	"net"
 	"os"
@@ -36,7 +37,10 @@ var errRetry = errors.New("the server is overloaded")
 // mayRetry also covers a follower that takes no more connections for now, and a change of leader.
 func mayRetry(err error) bool {
 	_, isNetwork := errors.AsType[*net.OpError](err)
-	return isNetwork || errors.Is(err, errRetry) || status.Code(err) == codes.Unavailable
+	if isNetwork || errors.Is(err, io.EOF) {
+		return true
+	}
+	return errors.Is(err, errRetry) || status.Code(err) == codes.Unavailable
 }
 
 func measure(ctx context.Context, s settings, l load) (result, error) {
