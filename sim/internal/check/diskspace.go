@@ -25,14 +25,16 @@ func shortOfSpace(s observe.Server) bool {
 }
 
 // fullDiskChecker checks G10. A request is refused for lack of space only if the disk was recently
-// full. A request that renews or releases is refused only if the log itself could not be written.
+// full; for an append, that may be another member's disk. A request that renews or releases is refused
+// only if the log itself could not be written.
 type fullDiskChecker struct {
 	*Suite
 	essential map[[2]uint64]bool // by session and sequence: it renews or releases
+	appends   map[[2]uint64]bool // likewise: it is an append in some instance of the session
 }
 
 func watchFullDisks(s *Suite) {
-	c := &fullDiskChecker{s, map[[2]uint64]bool{}}
+	c := &fullDiskChecker{s, map[[2]uint64]bool{}, map[[2]uint64]bool{}}
 	s.On.RequestSent.Subscribe(func(r observe.Request) { c.requestSent(r.Request) })
 	s.On.NaiveRequestSent.Subscribe(c.requestSent)
 	s.On.AnswerSent.Subscribe(c.answerSent)
@@ -50,6 +52,9 @@ func (c *fullDiskChecker) requestSent(r *dlmv1.Request) {
 		}
 	default:
 		c.essential[id] = false
+	}
+	if r.GetAppend() != nil {
+		c.appends[id] = true
 	}
 }
 
@@ -73,14 +78,38 @@ func (c *fullDiskChecker) checkRefusal(s observe.Server, a *dlmv1.Answer) {
 	if a.GetIndex() != 0 {
 		c.Fail("G4", "a refusal for lack of space says that it is logged: %v", a)
 	}
-	disk := s.DiskState()
-	hadSpaceFor := c.Now() - max(disk.LimitedUntil, s.LastStallEnd())
-	if !disk.Limited && hadSpaceFor > spaceNoticedWithin {
+	hadSpaceFor := c.hadSpaceFor(s)
+	if c.appends[[2]uint64{a.GetSession(), a.GetSequence()}] {
+		hadSpaceFor = min(hadSpaceFor, c.othersHadSpaceFor(s))
+	}
+	if hadSpaceFor > spaceNoticedWithin {
 		c.Fail("G10", "refused for lack of space, and there was enough for %v: %v", hadSpaceFor, a)
 	}
-	if c.isEssential(a) && !disk.LogFull {
+	if c.isEssential(a) && !s.DiskState().LogFull {
 		c.Fail("G10", "the log has space, and a renewal or a release is refused: %v", a)
 	}
+}
+
+// hadSpaceFor returns how long a server has been able to notice that its disk has space.
+func (c *fullDiskChecker) hadSpaceFor(s observe.Server) time.Duration {
+	disk := s.DiskState()
+	if disk.Limited {
+		return 0
+	}
+	return c.Now() - max(disk.LimitedUntil, s.LastStallEnd())
+}
+
+// othersHadSpaceFor returns the least hadSpaceFor among the other servers whose disks were ever full.
+func (c *fullDiskChecker) othersHadSpaceFor(leader observe.Server) time.Duration {
+	least := c.Now()
+	for _, s := range c.Servers {
+		disk := s.DiskState()
+		wasFull := disk.Limited || disk.LimitedUntil > 0
+		if s.ID() != leader.ID() && wasFull {
+			least = min(least, c.hadSpaceFor(s))
+		}
+	}
+	return least
 }
 
 // watchDeletedFiles requires in quiet plans that deleting a file frees its space when needed (G10).

@@ -120,6 +120,12 @@ func TestSuiteRejectsWrongUseOfSpace(t *testing.T) {
 			s.wait(2 * spaceNoticedWithin)
 			refuse(s, &dlmv1.Answer{})
 		}},
+		{"there was enough for", func(s *scene) {
+			op := &dlmv1.Request_Append{Append: &dlmv1.Append{}}
+			s.On.NaiveRequestSent.Publish(&dlmv1.Request{Session: 1, Sequence: 1, Op: op})
+			s.wait(2 * spaceNoticedWithin)
+			refuse(s, &dlmv1.Answer{Session: 1, Sequence: 1})
+		}},
 		{"a renewal or a release is refused", func(s *scene) {
 			h := s.hold(&dlmv1.Acquire{})
 			s.servers[0].disk.Limited = true
