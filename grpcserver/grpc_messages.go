@@ -45,11 +45,12 @@ func (g budgetedServer) wrap(handle grpc.MethodHandler) grpc.MethodHandler {
 		}
 		call := &callContext{Context: ctx}
 		response, err := handle(service, call, decode, next)
-		if err != nil || call.response == nil {
-			call.response.End()
+		turn := call.response.Load()
+		if err != nil || turn == nil {
+			turn.End()
 			return response, err
 		}
-		return watched{message: response.(proto.Message), sent: call.response.End}, nil
+		return watched{message: response.(proto.Message), sent: turn.End}, nil
 	}
 }
 

@@ -2,6 +2,7 @@ package grpcserver
 
 import (
 	"context"
+	"sync/atomic"
 
 	"google.golang.org/grpc/status"
 
@@ -15,7 +16,7 @@ import (
 // latest large response, which its owner ends once the response has been sent.
 type callContext struct {
 	context.Context
-	response *budget.Turn
+	response atomic.Pointer[budget.Turn] // an HTTP request may make several reads at once
 }
 
 type callKey struct{}
@@ -30,20 +31,21 @@ func (c *callContext) Value(key any) any {
 // queryInTurn makes a read whose response may be large. Its size is not known in advance, and most are
 // small. So a large one that finds no turn is dropped, and the read is repeated in its turn.
 func (s service) queryInTurn(ctx context.Context, call *callContext, r *dlmv1.Read) (*dlmv1.ReadAnswer, error) {
-	call.response.End() // a call that reads again has sent the previous response
-	call.response = nil
+	call.response.Swap(nil).End() // a call that reads again has sent the previous response
 	a, err := s.query(ctx, r)
 	size := a.SizeVT()
 	if size <= budget.Small {
 		return a, err
 	}
 	responses, bytes := s.budgets.CallResponses, outbox.ReadBytes(a)
-	if call.response = responses.TryTake(bytes); call.response == nil {
-		if call.response, err = responses.Take(ctx, bytes); err != nil {
+	turn := responses.TryTake(bytes)
+	if turn == nil {
+		if turn, err = responses.Take(ctx, bytes); err != nil {
 			return nil, status.FromContextError(err).Err()
 		}
 		a, err = s.query(ctx, r)
 	}
-	call.response.Limit(budget.TransferTime(int64(bytes)), func() { listener.HangUp(call) })
+	turn.Limit(budget.TransferTime(int64(bytes)), func() { listener.HangUp(call) })
+	call.response.Swap(turn).End()
 	return a, err
 }
