@@ -3,7 +3,6 @@
 package wholecluster
 
 import (
-	"fmt"
 	"time"
 
 	"pgregory.net/rapid"
@@ -146,30 +145,32 @@ func (w *world) awaitRecovery() {
 	w.pause(time.Until(w.healed))
 	w.disturb(0)
 	for since := time.Now(); time.Since(since) < 6*sec; w.pause(500 * ms) {
-		err := w.checkHealth()
-		if err == nil {
+		m, why := w.firstUnexplained()
+		if m == nil {
 			continue
 		}
 		since = time.Now()
-		if time.Since(w.healed) > progressLimit {
-			w.ledger.fail("a member does not recover: %v", err)
+		switch {
+		case time.Since(w.healed) <= progressLimit:
+		case w.fits(m):
+			w.ledger.fail("a member does not recover: the files fit on %s, but it is not ready: %s", m.name, why)
+		default:
+			w.ledger.fail("a member does not recover: %s is not ready, and does not name its disk: %s", m.name, why)
 		}
 	}
 }
 
-func (w *world) checkHealth() error {
+// firstUnexplained returns a member that is not ready without good reason, and what its health says.
+func (w *world) firstUnexplained() (m *machine, why string) {
 	for _, m := range w.fleet {
 		if m.ready() {
 			continue
 		}
 		why := w.whyNotReady(m)
-		if w.fits(m) {
-			return fmt.Errorf("the files fit on %s, but it is not ready: %s", m.name, why)
-		}
-		if !namesDisk.MatchString(why) {
-			return fmt.Errorf("%s is not ready, and does not name its disk: %s", m.name, why)
+		if w.fits(m) || !namesDisk.MatchString(why) {
+			return m, why
 		}
 		w.count("storage: health checks that name the disk")
 	}
-	return nil
+	return nil, ""
 }
