@@ -12,11 +12,12 @@ import (
 
 // dataFiles is the state of the data files. The file goroutine owns it.
 type dataFiles struct {
-	state    map[uint64]*fileState
-	open     map[uint64]*openFile // written since the last SyncFiles
-	dirDirty bool                 // the next SyncFiles must also sync the files' directory
-	maxOpen  int                  // limit on len(open), at least 1
-	early    earlyRemoval
+	state     map[uint64]*fileState
+	open      map[uint64]*openFile // written since the last SyncFiles
+	dirDirty  bool                 // the next SyncFiles must also sync the files' directory
+	maxOpen   int                  // limit on len(open), at least 1
+	early     earlyRemoval
+	unchecked uint64 // bytes that may be written before the free space is read again
 }
 
 // fileState is the in-memory state of a data file. It must stay small: there may be a million.

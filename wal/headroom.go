@@ -45,7 +45,7 @@ func (s *Store) requireFree(what string, bytes, inodes uint64) error {
 		return err
 	}
 	if free < bytes {
-		return fmt.Errorf("%w: %d bytes are free, and %s needs %d", ErrFull, free, what, bytes)
+		return errFewBytes(what, free, bytes)
 	}
 	if inodes == 0 {
 		return nil
@@ -72,7 +72,33 @@ func (s *Store) requireFreeForFile() error {
 	return s.requireFree("a new file", FileBytes+headroom(s.segmentBytes), FileInodes+fileHeadroomInodes)
 }
 
+// Reading the free space costs as much as a small write. So if ampleBytes are free besides the
+// headroom, uncheckedBytes may be written without reading it, until the next call of Space.
+const (
+	ampleBytes     = 256 << 20
+	uncheckedBytes = 4 << 20
+)
+
 func (s *Store) requireFreeForWrite(bytes int) error {
-	need := roundUp(int64(bytes+bytes/1024)) + int64(len(s.files.open))*slotBytes
-	return s.requireFree("a write", uint64(need)+headroom(s.segmentBytes), 0)
+	takes := uint64(roundUp(int64(bytes + bytes/1024)))
+	if takes <= s.files.unchecked {
+		s.files.unchecked -= takes
+		return nil
+	}
+	s.files.unchecked = 0
+	need := takes + uint64(len(s.files.open))*slotBytes + headroom(s.segmentBytes)
+	free, err := s.fs.Free(s.dir)
+	switch {
+	case err != nil:
+		return err
+	case free < need:
+		return errFewBytes("a write", free, need)
+	case free-need >= ampleBytes:
+		s.files.unchecked = uncheckedBytes
+	}
+	return nil
+}
+
+func errFewBytes(what string, free, need uint64) error {
+	return fmt.Errorf("%w: %d bytes are free, and %s needs %d", ErrFull, free, what, need)
 }

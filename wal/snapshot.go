@@ -157,6 +157,7 @@ func (s *Store) BeginSnapshot(sn Snapshot) error {
 // WriteSnapshot appends data to the snapshot in progress. It syncs periodically, so that no later
 // sync, including the log's, has to wait for the whole snapshot.
 func (s *Store) WriteSnapshot(data []byte) error {
+	s.files.unchecked = 0 // a snapshot may take any amount of space
 	w, err := s.savingSnapshot()
 	if err != nil {
 		return err

@@ -30,6 +30,7 @@ type Space struct {
 
 // Space returns the remaining disk space. Only the file goroutine may call it.
 func (s *Store) Space() (Space, error) {
+	s.files.unchecked = 0
 	free, err := s.fs.Free(s.dir)
 	if err != nil {
 		return Space{}, err
