@@ -29,6 +29,7 @@ type lockFlags struct {
 	killAfter    time.Duration
 	owner        owner
 	leaveRunning bool // --leave-running
+	spareDaemons bool // --spare-daemons
 	conflictCode uint8
 }
 

@@ -22,6 +22,8 @@ func TestGateCountsPermits(t *testing.T) {
 		{"children share their parent's weight", counted(0, 4, 4), []entry{counted(0, 4, 1), counted(1, 4, 1), counted(1, 4, 1)}, busy},
 		{"--shared in between adds no permits", counted(0, 2, 1), []entry{{Shared: true}, {Shared: true}, counted(1, 2, 1), counted(2, 2, 1)}, busy},
 		{"an exclusive hold has all permits", entry{}, []entry{counted(0, 3, 2), counted(0, 3, 1), counted(0, 3, 1)}, busy},
+		{"exclusive commands under two shared ones", entry{}, []entry{{Shared: true}, {Shared: true}, {Within: 1}, {Within: 2}}, busy},
+		{"an exclusive command under another one", entry{}, []entry{{}, {Within: 1, Shared: true}, {Within: 2}}, 0},
 		{"siblings disagree", entry{}, []entry{counted(0, 3, 1), counted(0, 4, 1)}, exitUsage},
 		{"another size", counted(0, 2, 1), []entry{counted(0, 3, 1)}, exitUsage},
 		{"a weight above the size", entry{}, []entry{counted(0, 2, 3)}, exitUsage},

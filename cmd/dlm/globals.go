@@ -15,11 +15,15 @@ import (
 	"github.com/spf13/cobra"
 
 	"dlm/client"
+	"dlm/cmd/dlm/internal/supervise"
 	"dlm/internal/steady"
 )
 
 // globals holds the flags and the state that all subcommands share.
 type globals struct {
+	// interrupt is a Ctrl-C to pass on when dlm exits.
+	interrupt supervise.Interrupt
+
 	args        []string // the arguments as they were typed
 	server      string
 	connect     time.Duration

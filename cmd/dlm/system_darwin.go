@@ -9,20 +9,21 @@ import (
 
 const abstractSockets = false
 
-// sameUserOrRoot reports whether the peer runs as our user or as root.
-func sameUserOrRoot(conn net.Conn) bool {
+// peerOf returns the peer's process ID, or 0, and whether it runs as our user or as root.
+func peerOf(conn net.Conn) (pid int, trusted bool) {
 	raw, err := conn.(*net.UnixConn).SyscallConn()
 	if err != nil {
-		return false
+		return 0, false
 	}
 	var cred *unix.Xucred
 	controlErr := raw.Control(func(fd uintptr) {
+		pid, _ = unix.GetsockoptInt(int(fd), unix.SOL_LOCAL, unix.LOCAL_PEERPID)
 		cred, err = unix.GetsockoptXucred(int(fd), unix.SOL_LOCAL, unix.LOCAL_PEERCRED)
 	})
 	if controlErr != nil || err != nil {
-		return false
+		return 0, false
 	}
-	return cred.Uid == uint32(os.Geteuid()) || cred.Uid == 0
+	return pid, cred.Uid == uint32(os.Geteuid()) || cred.Uid == 0
 }
 
 // blockTTOU does nothing, because Go offers no signal mask here. If a write stops dlm under

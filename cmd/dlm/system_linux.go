@@ -11,20 +11,20 @@ import (
 // abstractSockets says that a Unix socket can have a name without a file.
 const abstractSockets = true
 
-// sameUserOrRoot reports whether the peer runs as our user or as root.
-func sameUserOrRoot(conn net.Conn) bool {
+// peerOf returns the peer's process ID, or 0, and whether it runs as our user or as root.
+func peerOf(conn net.Conn) (pid int, trusted bool) {
 	raw, err := conn.(*net.UnixConn).SyscallConn()
 	if err != nil {
-		return false
+		return 0, false
 	}
 	var cred *unix.Ucred
 	controlErr := raw.Control(func(fd uintptr) {
 		cred, err = unix.GetsockoptUcred(int(fd), unix.SOL_SOCKET, unix.SO_PEERCRED)
 	})
 	if controlErr != nil || err != nil {
-		return false
+		return 0, false
 	}
-	return cred.Uid == uint32(os.Geteuid()) || cred.Uid == 0
+	return int(cred.Pid), cred.Uid == uint32(os.Geteuid()) || cred.Uid == 0
 }
 
 // blockTTOU blocks SIGTTOU on the calling goroutine's thread, because with `stty tostop` a write

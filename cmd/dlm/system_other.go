@@ -6,4 +6,4 @@ import "net"
 
 const abstractSockets = false
 
-func sameUserOrRoot(net.Conn) bool { return false }
+func peerOf(net.Conn) (pid int, trusted bool) { return 0, false }

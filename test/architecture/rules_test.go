@@ -292,8 +292,12 @@ var rules = []rule{
 		theirs: []string{protobuf, raft, raft + "/", "pgregory.net/rapid", "github.com/anishathalye/porcupine", "golang.org/x/sync/errgroup"},
 	},
 	{
+		pkg: "dlm/cmd/dlm/internal/jobend", why: "the end of a job is a function of events and process tables; supervise reads and signals the processes",
+		pure: true,
+	},
+	{
 		pkg: "dlm/cmd/dlm/internal/supervise", why: "it runs a command under locks that are already held, and knows no flags or subcommands",
-		ours: []string{"dlm/client", "dlm/cmd/internal/human", slewed, steady}, theirs: []string{"golang.org/x/sys/unix"},
+		ours: []string{"dlm/client", "dlm/cmd/dlm/internal/jobend", "dlm/cmd/internal/human", slewed, steady}, theirs: []string{"golang.org/x/sys/unix"},
 	},
 	{
 		pkg: "dlm/cmd/internal/goals", why: "the goal programs use what applications use, and the rig",

@@ -3,10 +3,10 @@ package supervise
 import (
 	"bytes"
 	"os"
-	"slices"
 
 	"golang.org/x/sys/unix"
 
+	"dlm/cmd/dlm/internal/jobend"
 	"dlm/cmd/internal/human"
 )
 
@@ -17,29 +17,25 @@ const zombie = 5
 
 func ownExecutable() (string, error) { return os.Executable() }
 
-// groupMembers returns the live processes of a group, except its leader, the watchdog.
-func groupMembers(group int) []int {
-	procs, _ := unix.SysctlKinfoProcSlice("kern.proc.pgrp", group)
-	var pids []int
-	for i := range procs {
-		if p := &procs[i].Proc; int(p.P_pid) != group && p.P_stat != zombie {
-			pids = append(pids, int(p.P_pid))
-		}
+func namelessFile() (*os.File, error) {
+	f, err := os.CreateTemp("", "dlm-journal-")
+	if err == nil {
+		_ = os.Remove(f.Name())
 	}
-	return pids
+	return f, err
 }
 
-// ledByChildren returns the groups whose leaders are children of the given processes.
-func ledByChildren(parents []int) []int {
-	procs, _ := unix.SysctlKinfoProcSlice("kern.proc.all")
-	var groups []int
-	for i := range procs {
-		pid, e := int(procs[i].Proc.P_pid), &procs[i].Eproc
-		if pid == int(e.Pgid) && slices.Contains(parents, int(e.Ppid)) {
-			groups = append(groups, pid)
-		}
+func idOf(p *unix.KinfoProc) jobend.ID {
+	return jobend.ID{PID: int(p.Proc.P_pid), Started: uint64(p.Proc.P_starttime.Nano())}
+}
+
+// identify returns the ID of a live process.
+func identify(pid int) (id jobend.ID, alive bool) {
+	p, err := unix.SysctlKinfoProc("kern.proc.pid", pid)
+	if err != nil || pid == 0 {
+		return jobend.ID{}, false
 	}
-	return groups
+	return idOf(p), p.Proc.P_stat != zombie
 }
 
 func isWatchdog(pid int) bool {

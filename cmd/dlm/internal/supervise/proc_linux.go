@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"dlm/cmd/dlm/internal/jobend"
 	"dlm/cmd/internal/human"
 )
 
@@ -18,26 +19,29 @@ const getTermios = unix.TCGETS
 // ownExecutable works even if an upgrade has replaced the file.
 func ownExecutable() (string, error) { return "/proc/self/exe", nil }
 
-// groupMembers returns the live processes of a group, except its leader, the watchdog.
-func groupMembers(group int) (pids []int) {
-	for _, pid := range allPIDs() {
-		p, ok := stat(pid)
-		if ok && !p.dead && p.group == group && pid != group {
-			pids = append(pids, pid)
-		}
+func namelessFile() (*os.File, error) {
+	fd, err := unix.MemfdCreate("dlm-journal", unix.MFD_CLOEXEC)
+	if err != nil {
+		return nil, err
 	}
-	return pids
+	return os.NewFile(uintptr(fd), "journal"), nil
 }
 
-// ledByChildren returns the groups whose leaders are children of the given processes.
-func ledByChildren(parents []int) (groups []int) {
-	for _, pid := range allPIDs() {
-		p, ok := stat(pid)
-		if ok && p.group == pid && slices.Contains(parents, p.parent) {
-			groups = append(groups, pid)
-		}
+// identify returns the ID of a live process.
+func identify(pid int) (id jobend.ID, alive bool) {
+	p, ok := stat(pid)
+	return jobend.ID{PID: pid, Started: p.started}, ok && !p.dead
+}
+
+// readsPipe reports whether a process's input is a pipe other than ours, as that of a filter is. Some
+// shells make their pipes of sockets.
+func readsPipe(pid int) bool {
+	input, err := os.Stat(fmt.Sprintf("/proc/%d/fd/0", pid))
+	if err != nil || input.Mode()&(os.ModeNamedPipe|os.ModeSocket) == 0 {
+		return false
 	}
-	return groups
+	ours, err := os.Stdin.Stat()
+	return err != nil || !os.SameFile(input, ours)
 }
 
 func isWatchdog(pid int) bool {
@@ -95,6 +99,14 @@ type process struct {
 	pid, parent, group, session int
 	started                     uint64 // in clock ticks; it tells apart two processes with one ID
 	dead                        bool   // it only waits to be reaped
+	runs                        bool   // or waits for a CPU or a disk
+}
+
+// describe returns p as package jobend sees it.
+func (p process) describe() jobend.Process {
+	return jobend.Process{
+		ID: jobend.ID{PID: p.pid, Started: p.started}, Parent: p.parent, Group: p.group, Session: p.session,
+	}
 }
 
 // newerThan reports whether p was started after q.
@@ -116,6 +128,7 @@ func stat(pid int) (p process, ok bool) {
 	p = process{pid: pid, parent: number(1), group: number(2), session: number(3)}
 	p.started, _ = strconv.ParseUint(fields[19], 10, 64)
 	state, threads := fields[0], number(17)
+	p.runs = state == "R" || state == "D"
 	p.dead = state == "X" || state == "Z" && threads <= 1 // the state is that of the first thread
 	return p, p.group >= 0                                // -1 while it is being reaped
 }

@@ -7,6 +7,8 @@ import (
 	"io"
 	"net"
 	"os"
+
+	"dlm/cmd/dlm/internal/jobend"
 )
 
 // LookPath always fails, so that 'dlm lock' ends before it acquires anything.
@@ -19,7 +21,15 @@ func LookPath(string) (string, error) {
 }
 
 // Run requires Linux or macOS.
-func Run(Command) (code int, lost, err error) { return NotRun, nil, errors.ErrUnsupported }
+func Run(c Command) (Result, error) {
+	c.Nested.close()
+	return Result{Code: NotRun}, errors.ErrUnsupported
+}
+
+func identify(int) (jobend.ID, bool) { return jobend.ID{}, false }
+
+// Repeat requires Linux or macOS.
+func (Interrupt) Repeat() {}
 
 // Exec requires Linux or macOS.
 func Exec(net.Conn, string, []string, []string) error { return errors.ErrUnsupported }

@@ -75,11 +75,11 @@ func (t *terminal) reclaim() {
 	t.given = false
 }
 
-// set is tcsetpgrp. It ignores SIGTTOU, which would stop a caller in the background.
+// set is tcsetpgrp. SIGTTOU would stop a caller in the background. Go cannot stop ignoring a signal, but
+// by then the command has been started, and does not inherit that.
 func (t *terminal) set(pgrp int) bool {
-	if !signal.Ignored(unix.SIGTTOU) {
+	if t.foreground() != t.own {
 		signal.Ignore(unix.SIGTTOU)
-		defer signal.Reset(unix.SIGTTOU)
 	}
 	return unix.IoctlSetPointerInt(int(t.f.Fd()), unix.TIOCSPGRP, pgrp) == nil
 }

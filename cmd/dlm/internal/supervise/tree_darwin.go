@@ -1,39 +1,52 @@
 package supervise
 
 import (
-	"syscall"
-
 	"golang.org/x/sys/unix"
+
+	"dlm/cmd/dlm/internal/jobend"
 )
 
-// tree is the command's process group, and the groups of the commands under a nested dlm. macOS
-// cannot tell which other processes descend from the command. See the Linux version for the methods.
+// tree is the command's process group, and the commands under a nested dlm. macOS cannot tell which
+// other processes descend from the command. See the Linux version for the methods.
 type tree struct {
-	group  int
-	nested nested // as of the SIGTERM
+	group int
+	// nested are the commands of nested dlms of the same lock, and the watchdogs of the others.
+	nested map[jobend.ID]bool
 }
 
-func newTree(_, watchdog int) *tree { return &tree{group: watchdog} }
+func newTree(_, watchdog int) *tree { return &tree{group: watchdog, nested: map[jobend.ID]bool{}} }
 
 func (t *tree) track() {}
 
 func (t *tree) onDLMExit() {}
 
-func (t *tree) alive() (pids []int, none bool) {
-	pids = groupMembers(t.group)
-	return pids, len(pids) == 0
-}
+func (t *tree) include(id jobend.ID) { t.nested[id] = true }
 
-func (t *tree) terminate() {
-	signalGroup(t.group, unix.SIGTERM)
-	t.nested = findNested(groupMembers(t.group))
-}
+func (t *tree) listRelated() (members []jobend.Process, complete bool) { return t.listAll(nil) }
 
-func (t *tree) killKnown() { t.nested.kill() }
-
-func (t *tree) kill() (none bool) {
-	pids, none := t.alive()
-	findNested(pids).kill()
-	signalEach(pids, syscall.SIGKILL)
-	return none
+// listAll needs no visitor, because the kernel lists all processes at once.
+func (t *tree) listAll(func(jobend.Process)) (members []jobend.Process, complete bool) {
+	all, err := unix.SysctlKinfoProcSlice("kern.proc.all")
+	groups, found := map[int]bool{t.group: true}, map[int]bool{}
+	for before := -1; before < len(members); {
+		before = len(members)
+		for i := range all {
+			p := jobend.Process{ID: idOf(&all[i]), Parent: int(all[i].Eproc.Ppid), Group: int(all[i].Eproc.Pgid)}
+			if found[p.PID] || p.PID == t.group || all[i].Proc.P_stat == zombie {
+				continue
+			}
+			p.Watchdog = p.PID == p.Group && (found[p.Parent] || t.nested[p.ID]) && isWatchdog(p.PID)
+			if !groups[p.Group] && !t.nested[p.ID] && !p.Watchdog {
+				continue
+			}
+			if p.Watchdog {
+				t.include(p.ID)
+			}
+			p.Session, _ = unix.Getsid(p.PID)
+			p.Foreign = isForeign(p.PID)
+			found[p.PID], groups[p.PID] = true, p.PID == p.Group && t.nested[p.ID]
+			members = append(members, p)
+		}
+	}
+	return members, err == nil
 }

@@ -5,21 +5,22 @@ import (
 	"fmt"
 	"maps"
 	"os"
-	"regexp"
 	"slices"
 	"strconv"
 
 	"golang.org/x/sys/unix"
+
+	"dlm/cmd/dlm/internal/jobend"
 )
 
-// tree finds and signals the command and all its descendants, but never the watchdog. dlm and the
+// tree finds the command and all its descendants, but never the watchdog. dlm and the
 // watchdog have one each.
 //
 // A process can leave its group, its session and its parent. Two things still identify it:
 //
 //   - dlm is a child subreaper, so it becomes the parent of every orphan, even while it is stopped.
 //   - Every descendant inherits a mark, which outlasts a killed dlm. The mark is the soft value of
-//     RLIMIT_LOCKS, which Linux does not enforce. An environment variable or a file descriptor would
+//     one of the markLimits. An environment variable or a file descriptor would
 //     not do, because daemons overwrite the one and close the other.
 //
 // So a process escapes only if dlm was killed, and it had lost both its parent and its mark by then.
@@ -29,11 +30,13 @@ type tree struct {
 	known    map[int]process // the members that the last scan found
 	// dlmExited: dlm's children are moving to another parent, so a list of them would be incomplete.
 	dlmExited bool
-	allPIDs   func() []int
+	// adopts: this is dlm, and it is a subreaper.
+	adopts  bool
+	allPIDs func() []int
 }
 
 func newTree(dlm, watchdog int) *tree {
-	t := &tree{dlm: dlm, allPIDs: allPIDs}
+	t := &tree{dlm: dlm, known: map[int]process{}, allPIDs: allPIDs}
 	t.watchdog, _ = stat(watchdog)
 	t.watchdog.pid = watchdog
 	return t
@@ -41,11 +44,41 @@ func newTree(dlm, watchdog int) *tree {
 
 // track is called by dlm just before it starts the command.
 func (t *tree) track() {
-	_ = unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0)
-	var limit unix.Rlimit
-	if unix.Getrlimit(unix.RLIMIT_LOCKS, &limit) == nil {
+	t.adopts = unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0) == nil
+	if resource, limit, ok := limitForMark(); ok {
 		limit.Cur = t.mark()
-		_ = unix.Setrlimit(unix.RLIMIT_LOCKS, &limit)
+		_ = unix.Setrlimit(resource, &limit)
+	}
+}
+
+// markLimits can hold a mark without any effect. Linux does not enforce the first two, and a mark is
+// more than 100,000 years of real-time CPU use.
+var markLimits = []int{unix.RLIMIT_LOCKS, unix.RLIMIT_RSS, unix.RLIMIT_RTTIME}
+
+const leastMark = 1 << 62
+
+// limitForMark returns the first limit that the user has not set, and that has no mark of an enclosing
+// dlm. Failing that, it returns the last one that can hold a mark.
+func limitForMark() (resource int, limit unix.Rlimit, ok bool) {
+	for _, r := range markLimits {
+		var l unix.Rlimit
+		if unix.Getrlimit(r, &l) != nil || l.Max != unix.RLIM_INFINITY {
+			continue
+		}
+		if l.Cur == unix.RLIM_INFINITY {
+			return r, l, true
+		}
+		if l.Cur >= leastMark || r != unix.RLIMIT_RTTIME {
+			resource, limit, ok = r, l, true
+		}
+	}
+	return resource, limit, ok
+}
+
+// include makes a process a member, even if it is no descendant.
+func (t *tree) include(id jobend.ID) {
+	if id.Started != 0 {
+		t.known[id.PID] = process{pid: id.PID, started: id.Started}
 	}
 }
 
@@ -53,16 +86,12 @@ func (t *tree) track() {
 func (t *tree) onDLMExit() { t.dlmExited = true }
 
 // mark identifies the watchdog, and so this run of the command. Process IDs have 22 bits.
-func (t *tree) mark() uint64 { return 1<<62 | t.watchdog.started<<22 | uint64(t.watchdog.pid) }
-
-var softLocksLimit = regexp.MustCompile(`Max file locks +(\d+)`)
+func (t *tree) mark() uint64 { return leastMark | t.watchdog.started<<22 | uint64(t.watchdog.pid) }
 
 // hasMark reads /proc, because prlimit is refused for another user's process.
 func (t *tree) hasMark(pid int) (has, ok bool) {
 	limits, _ := os.ReadFile(fmt.Sprintf("/proc/%d/limits", pid))
-	found := softLocksLimit.FindSubmatch(limits)
-	has = found != nil && string(found[1]) == strconv.FormatUint(t.mark(), 10)
-	return has, len(limits) > 0
+	return bytes.Contains(limits, fmt.Appendf(nil, " %d ", t.mark())), len(limits) > 0
 }
 
 // examine reads a process, and says whether it is a member regardless of its relatives. ok is false
@@ -111,7 +140,7 @@ func (t *tree) scan(list func() []int, visit func(process)) (complete bool) {
 			}
 			switch p, member, ok := t.examine(pid); {
 			case !ok:
-				complete = complete && isHidden(pid)
+				complete = complete && isForeign(pid) // /proc may hide such a process
 			case member:
 				add(p)
 			default:
@@ -127,9 +156,6 @@ func (t *tree) scan(list func() []int, visit func(process)) (complete bool) {
 	t.known = members
 	return complete
 }
-
-// isHidden reports whether a process that cannot be read is another user's, which /proc may hide.
-func isHidden(pid int) bool { return unix.Kill(pid, 0) == unix.EPERM }
 
 // addRelatives removes from others, and adds, the processes whose parent or leader is a member.
 func addRelatives(members, others map[int]process, add func(process)) {
@@ -152,71 +178,55 @@ func isReplaced(p process) bool {
 	return ok && now.started != p.started
 }
 
-// alive returns live members. none is true if there are certainly no more.
-//
-// Signals are due while it runs, so its time must not grow with the machine's other processes. It reads
-// those only if no descendant of dlm or of a known member is alive.
-func (t *tree) alive() (pids []int, none bool) {
-	roots := slices.Collect(maps.Keys(t.known))
-	if !t.dlmExited {
-		roots = append(roots, children(t.dlm)...)
+// listRelated returns the live members that descend from dlm or from a known member. Signals are due
+// while it runs, so its time does not grow with the machine's other processes. complete is true if
+// there are certainly no other members.
+func (t *tree) listRelated() (members []jobend.Process, complete bool) {
+	if !t.dlmExited && !slices.Contains(children(t.dlm), t.watchdog.pid) { // this kernel lists no children
+		return t.listAll(nil)
 	}
-	related := withDescendants(roots)
-	pids, _ = t.visitAlive(func() []int { return related }, func(process) {})
-	if len(pids) > 0 {
-		return pids, false
+	related := func() []int {
+		roots := slices.Collect(maps.Keys(t.known))
+		if !t.dlmExited {
+			roots = append(roots, children(t.dlm)...)
+		}
+		return withDescendants(roots)
 	}
-	return t.visitAlive(t.allPIDs, func(process) {})
+	complete = t.scan(related, func(process) {})
+	return t.describe(), complete && t.adopts
 }
 
-func (t *tree) visitAlive(list func() []int, visit func(process)) (pids []int, none bool) {
-	complete := t.scan(list, visit)
-	for pid, p := range t.known {
-		if !p.dead {
-			pids = append(pids, pid)
+// listAll looks among all processes, which is slow on a busy machine. It calls visit, if not nil, for
+// each member as soon as it is found, including dead ones.
+func (t *tree) listAll(visit func(jobend.Process)) (members []jobend.Process, complete bool) {
+	found := func(process) {}
+	if visit != nil {
+		found = func(p process) { visit(p.describe()) }
+		t.visitNewest(found)
+	}
+	complete = t.scan(t.allPIDs, found)
+	return t.describe(), complete
+}
+
+func (t *tree) describe() (members []jobend.Process) {
+	for _, pid := range slices.Sorted(maps.Keys(t.known)) {
+		if p := t.known[pid]; !p.dead {
+			d := p.describe()
+			d.Watchdog = pid == p.group && isWatchdog(pid)
+			d.Busy = p.runs || !d.Watchdog && readsPipe(pid)
+			d.Foreign = isForeign(pid)
+			members = append(members, d)
 		}
 	}
-	slices.Sort(pids)
-	return pids, complete && len(pids) == 0
+	return members
 }
 
-// terminate sends SIGTERM to each member, and resumes it if it is stopped. It scans first, because
-// the signal ends parents by which their children are recognized.
-func (t *tree) terminate() {
-	pids, _ := t.alive()
-	signalGroup(t.watchdog.pid, unix.SIGTERM)
-	pids = slices.DeleteFunc(pids, func(pid int) bool {
-		group := t.known[pid].group
-		return group == t.watchdog.pid || isWatchdog(group) // a nested dlm forwards the signal
-	})
-	signalEach(pids, unix.SIGTERM)
-	signalEach(pids, unix.SIGCONT)
-}
-
-// killKnown kills the members that the last scan found. It is quick, whereas kill reads the list of
-// all processes, which is slow on a busy machine.
-func (t *tree) killKnown() {
-	for pid, known := range t.known {
-		p, ok := stat(pid)
-		if ok && p.started == known.started {
-			t.killMember(p)
-		}
-	}
-}
-
-// kill kills the members that it finds. The caller repeats it until none remains.
-func (t *tree) kill() (none bool) {
-	t.killNewest()
-	_, none = t.visitAlive(t.allPIDs, t.killMember)
-	return none
-}
-
-// newestPIDs is how many of the most recently assigned process IDs killNewest tries.
+// newestPIDs is how many of the most recently assigned process IDs visitNewest tries.
 const newestPIDs = 32
 
-// killNewest catches a member that forks and exits in less time than it takes to list all processes.
+// visitNewest catches a member that forks and exits in less time than it takes to list all processes.
 // That list grows long while dlm is stopped, because nobody reaps the orphans.
-func (t *tree) killNewest() {
+func (t *tree) visitNewest(visit func(process)) {
 	load, _ := os.ReadFile("/proc/loadavg") // ends with the last ID that was assigned
 	last, _ := strconv.Atoi(string(bytes.TrimSpace(load[bytes.LastIndexByte(load, ' ')+1:])))
 	for pid := last; pid > max(last-newestPIDs, 1); pid-- {
@@ -224,16 +234,7 @@ func (t *tree) killNewest() {
 			continue // gone, or only a thread, which may be one of dlm's
 		}
 		if p, member, ok := t.examine(pid); ok && member {
-			t.killMember(p)
+			visit(p)
 		}
 	}
-}
-
-// killMember also kills the member's group if that is in another session, which only a member can have
-// created. No process can fork its way out of a signal to its group.
-func (t *tree) killMember(p process) {
-	if p.session != t.watchdog.session && p.group > 1 {
-		_ = unix.Kill(-p.group, unix.SIGKILL)
-	}
-	_ = unix.Kill(p.pid, unix.SIGKILL)
 }

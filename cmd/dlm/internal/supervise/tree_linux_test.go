@@ -8,6 +8,8 @@ import (
 	"slices"
 	"syscall"
 	"testing"
+
+	"dlm/cmd/dlm/internal/jobend"
 )
 
 // The kernel reuses process IDs. A member that has exited still identifies its group and its session,
@@ -66,12 +68,15 @@ func TestSignalsDoNotWaitForOtherProcesses(t *testing.T) {
 		return allPIDs()
 	}
 
-	tree.terminate()
-	if pids, _ := tree.alive(); !slices.Contains(pids, grandchild) {
-		t.Errorf("the members %v lack the grandchild %d", pids, grandchild)
+	members, _ := tree.listRelated()
+	if !slices.ContainsFunc(members, func(p jobend.Process) bool { return p.PID == grandchild }) {
+		t.Errorf("the members %v lack the grandchild %d", members, grandchild)
 		_ = syscall.Kill(grandchild, syscall.SIGKILL)
 	}
-	tree.killKnown()
+	for _, p := range members {
+		_ = syscall.Kill(p.PID, syscall.SIGKILL)
+	}
+	_ = syscall.Kill(watchdog, syscall.SIGKILL)
 	_, _ = io.Copy(io.Discard, out) // ends when all have exited
 	_ = dlm.Wait()
 }

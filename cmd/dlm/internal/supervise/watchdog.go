@@ -7,14 +7,18 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"os"
 	"os/exec"
 	"os/signal"
+	"slices"
+	"strconv"
 	"syscall"
 	"time"
 
 	"golang.org/x/sys/unix"
 
+	"dlm/cmd/dlm/internal/jobend"
 	"dlm/internal/slew"
 	"dlm/internal/steady"
 )
@@ -22,13 +26,18 @@ import (
 // The watchdog terminates the command when dlm cannot, because dlm was killed or suspended.
 //
 //	dlm --(fd 3): deadlines---------> watchdog    (leader of the command's process group)
-//	 |  <-(fd 4): ready, acted, signals-- | SIGTERM, SIGKILL
+//	 |  <-(fd 4): ready, acted, signals-- |
+//	 |  <-(fd 5): journal---------------> | SIGTERM, SIGKILL
 //	 +--------- starts ------------> command (same group) and its descendants (see tree)
 //
 // The watchdog leads the group for two reasons. The group is protected before the command joins it.
 // And signals cannot reach the wrong group: a group's ID is not reused until its leader has been
 // reaped, and dlm reaps the watchdog last. In return the watchdog receives every signal sent to
 // the group, so it ignores all that it can. SIGKILL and SIGSTOP affect it along with the command.
+//
+// It is not the command's parent, although it could then adopt all orphans. A parent in the group
+// cannot tell `kill $PPID`, which it must pass on, from `kill 0`, which it must not. And a parent
+// outside the group cannot report the signals that reach the group.
 
 // One-byte messages from the watchdog to dlm.
 const (
@@ -40,24 +49,41 @@ const (
 // deadlines tells the watchdog when to send SIGTERM and SIGKILL. The times are by steady.Now, and
 // by steady.Shared on the pipe. The zero value tells it to exit because the command has ended. If
 // the pipe closes without that message, dlm has died.
-type deadlines struct{ term, kill time.Duration }
+type deadlines jobend.Deadlines
 
 const deadlinesBytes = 16
 
 func (r deadlines) encode() []byte {
 	if r != (deadlines{}) {
-		r = deadlines{steady.Shared(r.term), steady.Shared(r.kill)}
+		r = deadlines{steady.Shared(r.Term), steady.Shared(r.Kill)}
 	}
-	b := binary.LittleEndian.AppendUint64(make([]byte, 0, deadlinesBytes), uint64(r.term))
-	return binary.LittleEndian.AppendUint64(b, uint64(r.kill))
+	b := binary.LittleEndian.AppendUint64(make([]byte, 0, deadlinesBytes), uint64(r.Term))
+	return binary.LittleEndian.AppendUint64(b, uint64(r.Kill))
 }
 
 func decodeDeadlines(b []byte) deadlines {
 	r := deadlines{time.Duration(binary.LittleEndian.Uint64(b)), time.Duration(binary.LittleEndian.Uint64(b[8:]))}
 	if r != (deadlines{}) {
-		r = deadlines{steady.Own(r.term), steady.Own(r.kill)}
+		r = deadlines{steady.Own(r.Term), steady.Own(r.Kill)}
 	}
 	return r
+}
+
+// The watchdog receives its settings in these variables.
+const (
+	envKillAfter    = "DLM_GUARDED_KILL_AFTER"
+	envSpareDaemons = "DLM_GUARDED_SPARE_DAEMONS"
+)
+
+func watchdogEnv(c Command) []string {
+	return append(slices.Clone(c.WatchdogEnv),
+		envKillAfter+"="+c.KillAfter.String(), envSpareDaemons+"="+strconv.FormatBool(c.SpareDaemons))
+}
+
+func watchdogConfig() (cfg jobend.Config) {
+	cfg.KillAfter, _ = time.ParseDuration(os.Getenv(envKillAfter))
+	cfg.SpareDaemons, _ = strconv.ParseBool(os.Getenv(envSpareDaemons))
+	return cfg
 }
 
 // watchdog is dlm's handle on the watchdog process.
@@ -66,13 +92,13 @@ type watchdog struct {
 	to   *os.File
 	from *os.File
 	// groupSignals delivers the signals that the watchdog received, and is closed when it exits.
-	// After that, acted says whether it signalled the group.
 	groupSignals chan syscall.Signal
-	acted        bool
+	// acted is closed when it begins to terminate the job.
+	acted chan struct{}
 }
 
 // startWatchdog returns once the watchdog has its first deadlines.
-func startWatchdog(first deadlines, env []string) (*watchdog, error) {
+func startWatchdog(first jobend.Deadlines, env []string, journal *os.File) (*watchdog, error) {
 	self, err := ownExecutable()
 	if err != nil {
 		return nil, err
@@ -91,7 +117,7 @@ func startWatchdog(first deadlines, env []string) (*watchdog, error) {
 	cmd.Args[0] = "dlm-guardian"
 	cmd.Stderr = os.Stderr
 	cmd.Env = env
-	cmd.ExtraFiles = []*os.File{orders, ready}
+	cmd.ExtraFiles = []*os.File{orders, ready, journal}
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	err = cmd.Start()
 	ready.Close()
@@ -100,7 +126,7 @@ func startWatchdog(first deadlines, env []string) (*watchdog, error) {
 		from.Close()
 		return nil, err
 	}
-	wd := &watchdog{cmd: cmd, to: to, from: from, groupSignals: make(chan syscall.Signal, 64)}
+	wd := &watchdog{cmd: cmd, to: to, from: from, groupSignals: make(chan syscall.Signal, 64), acted: make(chan struct{})}
 	err = wd.send(first)
 	if err == nil {
 		_, err = io.ReadFull(from, make([]byte, 1))
@@ -123,7 +149,7 @@ func (wd *watchdog) listen() {
 		}
 		switch {
 		case msg[0] == msgActed:
-			wd.acted = true
+			close(wd.acted)
 		case msg[0] >= msgSignal:
 			select {
 			case wd.groupSignals <- syscall.Signal(msg[0] - msgSignal):
@@ -139,7 +165,7 @@ func (wd *watchdog) group() int { return wd.cmd.Process.Pid }
 // send passes on new deadlines, and fails if the watchdog has exited. It never blocks: if a
 // suspended watchdog lets the pipe fill up, the message is dropped. A write deadline would not do,
 // because it can pass before the write is attempted.
-func (wd *watchdog) send(r deadlines) error {
+func (wd *watchdog) send(due jobend.Deadlines) error {
 	raw, err := wd.to.SyscallConn()
 	if err != nil {
 		return err
@@ -147,7 +173,7 @@ func (wd *watchdog) send(r deadlines) error {
 	var failed error
 	err = raw.Write(func(fd uintptr) bool {
 		for failed = unix.EINTR; errors.Is(failed, unix.EINTR); {
-			_, failed = unix.Write(int(fd), r.encode()) // non-blocking and atomic
+			_, failed = unix.Write(int(fd), deadlines(due).encode()) // non-blocking and atomic
 		}
 		return true
 	})
@@ -159,7 +185,7 @@ func (wd *watchdog) send(r deadlines) error {
 
 // stop ends the watchdog and reports whether it signalled the group.
 func (wd *watchdog) stop() (acted bool) {
-	_ = wd.send(deadlines{})
+	_ = wd.send(jobend.Deadlines{})
 	wd.to.Close()
 	// It may have been stopped together with the group.
 	kill := time.AfterFunc(time.Second, func() { _ = wd.cmd.Process.Kill() })
@@ -167,7 +193,12 @@ func (wd *watchdog) stop() (acted bool) {
 	for range wd.groupSignals { // closed when the watchdog exits
 	}
 	wd.from.Close()
-	return wd.acted
+	select {
+	case <-wd.acted:
+		return true
+	default:
+		return false
+	}
 }
 
 // reap frees the group's ID, so no signal may be sent to the group afterwards. It follows stop.
@@ -187,7 +218,7 @@ func Watchdog(stderr io.Writer, cleanUp func()) int {
 	}
 	reportSignals()
 	_ = os.Chdir("/") // keep no file system busy
-	w := &watchdogState{stderr: stderr, group: os.Getpid(), tree: newTree(os.Getppid(), os.Getpid())}
+	w := &watchdogState{stderr: stderr, stopper: newStopper(watchdogConfig(), math.MaxInt64, os.Getppid(), os.Getpid(), os.NewFile(5, "journal"))}
 	var err error
 	w.timer, err = newAlarm()
 	if err != nil {
@@ -230,15 +261,14 @@ func reportSignals() {
 
 // watchdogState is the state inside the watchdog process.
 type watchdogState struct {
+	stopper
 	stderr     io.Writer
 	timer      alarm
-	group      int
 	due        deadlines
 	buf        []byte
-	tree       *tree
 	armed      bool // msgReady was sent
 	parentGone bool // dlm has exited
-	termSent   bool // the group was sent SIGTERM
+	termSent   bool // it has taken over
 }
 
 // exitPollInterval is how often the watchdog checks for remaining processes after SIGTERM.
@@ -251,9 +281,9 @@ const maxSleep = time.Second
 // sleepTime returns how long to wait next. It errs short, because time daemons slew the timer but
 // not the clock.
 func (w *watchdogState) sleepTime(now time.Duration) time.Duration {
-	left := w.due.term - now
+	left := w.due.Term - now
 	if w.termSent {
-		left = min(exitPollInterval, w.due.kill-now)
+		left = min(exitPollInterval, w.due.Kill-now)
 	}
 	return min(slew.Nap(left), maxSleep)
 }
@@ -308,7 +338,7 @@ func (w *watchdogState) act(now time.Duration) (over bool) {
 	if w.due == (deadlines{}) {
 		return false
 	}
-	if !w.termSent && (w.parentGone || now >= w.due.term) {
+	if !w.termSent && (w.parentGone || now >= w.due.Term) {
 		w.termSent = true
 		w.report(msgActed)
 		why := "dlm has stopped renewing the lock (is it suspended?)"
@@ -316,29 +346,26 @@ func (w *watchdogState) act(now time.Duration) (over bool) {
 			why = "dlm has exited"
 		}
 		fmt.Fprintf(w.stderr, "dlm: watchdog: %s: terminating the command\n", why)
-		w.tree.terminate()
-		now = steady.Now()
 	}
-	if now >= w.due.kill {
-		if !w.killTree() || !w.parentGone {
-			signalGroup(w.group, unix.SIGKILL) // this kills the watchdog too
-		}
-		return true
-	}
-	if !w.termSent || !w.parentGone {
+	if !w.termSent {
 		return false
 	}
-	_, none := w.tree.alive()
-	return none
+	w.machine.TakeOver(now, w.due.Kill)
+	if !w.machine.Killing(now) {
+		return w.step().Release && w.parentGone
+	}
+	if !w.killTree() || !w.parentGone {
+		_ = unix.Kill(-w.group, unix.SIGKILL) // this kills the watchdog too
+	}
+	return true
 }
 
 // killTree repeats SIGKILL, because the processes may fork meanwhile. It gives up after about a second,
 // but not while it has had only a few tries.
 func (w *watchdogState) killTree() (none bool) {
-	w.tree.killKnown()
 	end := steady.Now() + time.Second
 	for tries := 0; tries < 20 || steady.Now() < end; tries++ {
-		if w.tree.kill() {
+		if w.step().Release {
 			return true
 		}
 		time.Sleep(time.Millisecond)

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"dlm/cmd/dlm/internal/jobend"
 	"dlm/internal/steady"
 )
 
@@ -19,12 +20,12 @@ func TestSendToWatchdog(t *testing.T) {
 	}
 	defer to.Close()
 	wd := &watchdog{to: to}
-	want := deadlines{term: 1, kill: 2}
+	want := jobend.Deadlines{Term: 1, Kill: 2}
 	if err := wd.send(want); err != nil {
 		t.Fatal(err)
 	}
 	got := make([]byte, deadlinesBytes)
-	if _, err := io.ReadFull(from, got); err != nil || string(got) != string(want.encode()) {
+	if _, err := io.ReadFull(from, got); err != nil || string(got) != string(deadlines(want).encode()) {
 		t.Fatalf("got %v, %v", got, err)
 	}
 	for range 1 << 16 { // more than any pipe holds
@@ -43,7 +44,7 @@ func TestSendToWatchdog(t *testing.T) {
 func TestWatchdogSleepsUntilDeadline(t *testing.T) {
 	t.Parallel()
 	now := steady.Now()
-	w := &watchdogState{due: deadlines{term: now + 800*time.Millisecond, kill: now + 2*time.Second}}
+	w := &watchdogState{due: deadlines{Term: now + 800*time.Millisecond, Kill: now + 2*time.Second}}
 	for _, c := range []struct {
 		after       time.Duration
 		termSent    bool
@@ -60,7 +61,7 @@ func TestWatchdogSleepsUntilDeadline(t *testing.T) {
 			t.Errorf("after %v it sleeps for %v, want %v to %v", c.after, got, c.least, c.most)
 		}
 	}
-	w.due.term, w.termSent = now+time.Hour, false
+	w.due.Term, w.termSent = now+time.Hour, false
 	if got := w.sleepTime(now); got > maxSleep {
 		t.Errorf("it sleeps for %v", got)
 	}

@@ -1,0 +1,65 @@
+package jobend
+
+import "time"
+
+// DefaultKillAfter is the usual Config.KillAfter. It also applies when another process takes the
+// session over.
+const DefaultKillAfter = 2 * time.Second
+
+// Cause is why a job has lost its lock. It decides how much time the job has left.
+type Cause int
+
+// The causes of a loss.
+const (
+	// LeaseNear: renewals have failed, or the hold limit is near. The lease sets the deadline.
+	LeaseNear Cause = iota
+	// Revoked: the next holder waits for the release, so the job gets Config.KillAfter.
+	Revoked
+	// Expired: the lease ended unnoticed, as when the machine was suspended. Another client may
+	// already hold the lock.
+	Expired
+	// TakenOver: another process has attached to the session.
+	TakenOver
+)
+
+// Deadlines say when a job whose lease is not renewed gets SIGTERM and SIGKILL.
+type Deadlines struct{ Term, Kill time.Duration }
+
+// lease turns the end of a lease into deadlines.
+type lease struct {
+	span time.Duration // a full lease: TTL or hold limit
+	// end is the last known end of the lease. It stops moving at a loss. The client learns of a
+	// revocation before it learns of any later renewal, so the server blocks the lock until then.
+	end time.Duration
+}
+
+func (l lease) deadlines() Deadlines {
+	return Deadlines{
+		Term: max(l.end-min(l.span/4, 10*time.Second), 1),
+		Kill: max(l.end-min(l.span/20, 2*time.Second), 1),
+	}
+}
+
+// killAfterLoss returns the deadline for SIGKILL after a loss.
+func (l lease) killAfterLoss(now time.Duration, why Cause, killAfter time.Duration) time.Duration {
+	latest := l.deadlines().Kill
+	switch why {
+	case Revoked:
+		return min(latest, now+min(killAfter, l.span)) // the inner minimum prevents an overflow
+	case Expired:
+		return min(latest, now)
+	case TakenOver:
+		return min(latest, now+DefaultKillAfter)
+	}
+	return latest
+}
+
+// WatchdogDeadlines are slightly later than the lease's, so that the watchdog acts only if dlm does
+// not. After a loss it has nothing to do before SIGKILL is overdue.
+func (m *Machine) WatchdogDeadlines() Deadlines {
+	due, slack := m.lease.deadlines(), min(m.lease.span/50, 200*time.Millisecond)
+	if m.phase == lost {
+		return Deadlines{due.Kill + slack/2, due.Kill + slack}
+	}
+	return Deadlines{due.Term + slack, due.Kill + slack}
+}

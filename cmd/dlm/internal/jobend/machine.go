@@ -1,0 +1,274 @@
+package jobend
+
+import (
+	"math"
+	"time"
+)
+
+// ID identifies a process, even if the kernel reuses its number.
+type ID struct {
+	PID     int
+	Started uint64
+}
+
+// Process is a live descendant of the command, or the command itself. The watchdog is none.
+type Process struct {
+	ID
+	Parent, Group, Session int
+	// Watchdog: it is the watchdog of a nested `dlm lock` of another lock.
+	Watchdog bool
+	// Busy: it is about to finish or to detach, as far as can be told. It runs, or reads a pipe.
+	Busy bool
+	// Foreign: it belongs to another user, so signals do not reach it.
+	Foreign bool
+}
+
+// Config describes a job.
+type Config struct {
+	// Group is the process group that the command starts in, which the watchdog leads.
+	Group, Session int
+	// Span is a full lease: the TTL, or the hold limit if that is shorter.
+	Span time.Duration
+	// KillAfter is the time for processes to stop after a cancellation or a revocation.
+	KillAfter time.Duration
+	// LeaveRunning spares all but nested commands, unless the lock is lost.
+	LeaveRunning bool
+	// SpareDaemons spares daemons even if the lock is lost.
+	SpareDaemons bool
+}
+
+type phase int
+
+const (
+	running phase = iota
+	exited
+	cancelled
+	lost
+)
+
+// never is a deadline that does not come.
+const never = time.Duration(math.MaxInt64)
+
+// Machine follows one job. It is not safe for concurrent use.
+type Machine struct {
+	cfg     Config
+	lease   lease
+	command int // its PID; 0 in the watchdog, and after its exit
+
+	phase         phase
+	began, killAt time.Duration // of that phase
+
+	// The termination signals that dlm or the command's group has received:
+	gotTerm, gotOther bool
+	groupGotTerm      bool // from somebody else
+	forwards          int  // SIGTERMs that the next Step has to pass on
+
+	members members
+	terms   terms
+}
+
+// New returns the machine for a job whose lease ends at the given time.
+func New(cfg Config, leaseEnd time.Duration) *Machine {
+	return &Machine{
+		cfg: cfg, lease: lease{span: cfg.Span, end: leaseEnd}, killAt: never,
+		members: members{nested: map[ID]bool{}, attached: map[ID]bool{}, groups: map[int]bool{}},
+		terms:   terms{processes: map[ID]bool{}, groups: map[int]bool{}},
+	}
+}
+
+// Started reports the command's process ID.
+func (m *Machine) Started(pid int) { m.command = pid }
+
+// Renewed reports a new end of the lease. It has no effect after a loss.
+func (m *Machine) Renewed(end time.Duration) {
+	if m.phase != lost {
+		m.lease.end = end
+	}
+}
+
+// LeaseEnd returns the last end of the lease that counts.
+func (m *Machine) LeaseEnd() time.Duration { return m.lease.end }
+
+// Expiring reports whether the lease is so near its end that the caller must call Lose.
+func (m *Machine) Expiring(now time.Duration) bool {
+	return m.phase != lost && now >= m.lease.deadlines().Term
+}
+
+// Lose begins to stop the job, and returns when it gets SIGKILL. A further loss can only bring that
+// forward.
+func (m *Machine) Lose(now time.Duration, why Cause) (killAt time.Duration) {
+	m.TakeOver(now, m.lease.killAfterLoss(now, why, m.cfg.KillAfter))
+	return m.killAt
+}
+
+// TakeOver is Lose for the watchdog, which is told the deadline.
+func (m *Machine) TakeOver(now, killAt time.Duration) {
+	if m.phase == lost {
+		m.killAt = min(m.killAt, killAt)
+		return
+	}
+	m.begin(lost, now, killAt)
+}
+
+func (m *Machine) begin(p phase, now, killAt time.Duration) {
+	m.phase, m.began, m.killAt = p, now, killAt
+	m.terms.earlier = nil
+}
+
+// Request is a signal that asks a job to end.
+type Request struct {
+	// Term: it is SIGTERM. The others are SIGHUP, SIGINT and SIGQUIT, which a command may well survive.
+	Term bool
+	// InGroup: the command's group has received it. Otherwise only dlm has.
+	InGroup bool
+}
+
+// Signaled reports such a signal. While the command runs, it only matters for how its exit is taken.
+func (m *Machine) Signaled(now time.Duration, r Request) {
+	m.gotTerm = m.gotTerm || r.Term
+	m.gotOther = m.gotOther || !r.Term
+	m.groupGotTerm = m.groupGotTerm || r.Term && r.InGroup
+	if m.phase == exited {
+		m.cancel(now)
+	}
+}
+
+// ForwardTerm asks for dlm's own SIGTERM to be passed on to the command.
+func (m *Machine) ForwardTerm() { m.forwards++ }
+
+// Exit is how the command has ended.
+type Exit int
+
+// The kinds of exit.
+const (
+	Success Exit = iota
+	Failure      // any other exit code, or a crash
+	Stopped      // by SIGHUP, SIGINT, SIGQUIT, SIGTERM or SIGKILL
+)
+
+// Exited reports the end of the command.
+func (m *Machine) Exited(now time.Duration, how Exit) {
+	m.command = 0
+	switch {
+	case m.phase == lost:
+	case how == Stopped, m.gotTerm, how == Failure && m.gotOther:
+		m.cancel(now)
+	default:
+		m.gotOther = false // the command has handled it
+		m.begin(exited, now, never)
+	}
+}
+
+func (m *Machine) cancel(now time.Duration) {
+	m.begin(cancelled, now, now+min(m.cfg.KillAfter, never/2))
+}
+
+// Entered reports that a process now runs under the lock as a nested `dlm lock`.
+func (m *Machine) Entered(id ID) { m.members.nested[id] = true }
+
+// Decision is the result of a Step.
+type Decision struct {
+	Signals []Signal
+	// Release: no process of the job is in the table.
+	Release bool
+	// Wake is when the next Step is due.
+	Wake time.Duration
+	// Leftovers are the processes that a normal exit has left, and that now get SIGTERM.
+	Leftovers []Process
+	// Overdue are the processes that now get SIGKILL.
+	Overdue []Process
+}
+
+// NeedsTable reports whether the next Step looks at processes.
+func (m *Machine) NeedsTable() bool { return m.phase != running || m.forwards > 0 }
+
+// Lost reports whether the job has lost its lock.
+func (m *Machine) Lost() bool { return m.phase == lost }
+
+// Cancelled reports whether the command's exit counts as a cancellation.
+func (m *Machine) Cancelled() bool { return m.phase == cancelled }
+
+// Step decides what to do about the job's processes. The caller sends the signals in order.
+func (m *Machine) Step(now time.Duration, processes []Process) Decision {
+	t := newTable(processes)
+	d := Decision{Wake: m.wake(now)}
+	if !m.NeedsTable() {
+		return d
+	}
+	m.members.update(t, m.inScope)
+	d.Signals = m.forwardTerms(t)
+	if m.phase == running {
+		return d
+	}
+	job := t.filter(m.inScope)
+	switch {
+	case m.hasEnded(now, t, job):
+		d.Release = true
+	case now >= m.killAt:
+		d.Overdue = job
+		for _, p := range job {
+			d.Signals = append(d.Signals, m.Kill(p)...)
+		}
+	case m.phase == exited:
+		m.endLeftovers(now, t, job, &d)
+	default:
+		d.Signals = append(d.Signals, m.dueTerms(now, t, job)...)
+	}
+	return d
+}
+
+// How often the processes are looked at while the job ends: often at first, and then less.
+const (
+	quickPoll = 20 * time.Millisecond
+	slowPoll  = 250 * time.Millisecond
+)
+
+func (m *Machine) wake(now time.Duration) time.Duration {
+	at := m.lease.deadlines().Term
+	if m.phase == lost {
+		at = never
+	}
+	if m.phase == running {
+		return at
+	}
+	if now < m.killAt {
+		at = min(at, m.killAt)
+	}
+	if now < m.began+busyTime {
+		return min(at, now+quickPoll)
+	}
+	return min(at, now+slowPoll)
+}
+
+// noticeTime is how long the report of a signal to the command's group may lag behind its effects.
+const noticeTime = 250 * time.Millisecond
+
+func (m *Machine) hasEnded(now time.Duration, t table, job []Process) bool {
+	switch {
+	case m.phase == lost && now >= max(m.lease.end, m.killAt):
+		// Another user's daemons may never exit, and to wait no longer keeps the next holder out.
+		return all(job, func(p Process) bool { return p.Foreign && p.Group != m.cfg.Group })
+	case len(job) > 0, some(t.processes, m.members.isNested):
+		return false
+	case m.phase == exited && now < m.began+noticeTime && !m.cfg.LeaveRunning:
+		return !some(t.processes, m.inSession) // the exit may yet turn out to be a cancellation
+	}
+	return true
+}
+
+// The time for leftovers after a normal exit.
+const (
+	idleTime      = time.Second      // for any of them, for example to detach
+	busyTime      = 10 * time.Second // while one is Busy, such as a filter of the command's output
+	leftoverGrace = 2 * time.Second  // between SIGTERM and SIGKILL
+)
+
+func (m *Machine) endLeftovers(now time.Duration, t table, job []Process, d *Decision) {
+	busy := some(job, func(p Process) bool { return p.Busy })
+	if m.killAt != never || now < m.began+idleTime || busy && now < m.began+busyTime {
+		return
+	}
+	m.killAt = now + leftoverGrace
+	d.Leftovers = t.group(m.cfg.Group)
+	d.Signals = append(d.Signals, m.term(t, m.cfg.Group)...)
+}

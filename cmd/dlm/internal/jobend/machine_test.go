@@ -1,0 +1,64 @@
+package jobend
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"pgregory.net/rapid"
+
+	"dlm/test/kit/seeded"
+)
+
+// The machine follows the manual's table, whatever the processes do and however the job ends.
+func TestDrawnProcesses(t *testing.T) {
+	seeded.Each(t, 20, func(t *testing.T) { rapid.Check(t, runDrawnProcesses) })
+}
+
+func runDrawnProcesses(t *rapid.T) {
+	w := newWorld(t)
+	for range rapid.IntRange(0, 15).Draw(t, "start") {
+		if w.ending == noEnding {
+			w.act()
+		}
+	}
+	pauses := []time.Duration{tick, 100 * time.Millisecond, 700 * time.Millisecond, 3 * time.Second}
+	for range rapid.IntRange(1, 12).Draw(t, "steps") {
+		if len(w.procs) > 0 && w.now < w.killAt && rapid.Bool().Draw(t, "a process acts") {
+			w.act()
+		} else {
+			w.disturb()
+		}
+		w.advance(rapid.SampledFrom(pauses).Draw(t, "pause"))
+		if w.released {
+			return
+		}
+	}
+	if command := w.find(commandPID); command != nil && w.ending == noEnding {
+		w.exit(command, Success)
+	}
+	w.advance(40 * time.Second)
+	waitsForNested := w.ending == normalExit && slices.ContainsFunc(w.procs, func(p *proc) bool { return p.entered })
+	if !w.released && !waitsForNested {
+		w.fatalf("the lock is never released")
+	}
+}
+
+// A process gets SIGTERM before SIGKILL, also if its parent does not stop it.
+func TestWorkerOfAStubbornParentGetsTerm(t *testing.T) {
+	table := []Process{
+		{ID: ID{PID: commandPID}, Parent: dlmPID, Group: watchdogPID, Session: callerPID},
+		{ID: ID{PID: 20}, Parent: commandPID, Group: 20, Session: callerPID},
+	}
+	m := New(Config{Group: watchdogPID, Session: callerPID, Span: time.Hour, KillAfter: 20 * time.Second}, time.Hour)
+	m.Lose(0, Revoked)
+	termed := map[int]time.Duration{}
+	for now := time.Duration(0); now < 20*time.Second; now += time.Second {
+		for _, s := range m.Step(now, table).Signals {
+			termed[s.Group] = now
+		}
+	}
+	if len(termed) != 2 || termed[watchdogPID] != 0 || termed[20] != 10*time.Second {
+		t.Errorf("the groups get SIGTERM at %v", termed)
+	}
+}

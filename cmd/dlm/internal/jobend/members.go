@@ -1,0 +1,93 @@
+package jobend
+
+import "slices"
+
+// table is a list of processes with an index.
+type table struct {
+	processes []Process
+	byPID     map[int]Process
+	byGroup   map[int][]Process
+}
+
+func newTable(processes []Process) table {
+	t := table{processes: processes, byPID: map[int]Process{}, byGroup: map[int][]Process{}}
+	for _, p := range processes {
+		t.byPID[p.PID] = p
+		t.byGroup[p.Group] = append(t.byGroup[p.Group], p)
+	}
+	return t
+}
+
+func (t table) group(id int) []Process { return t.byGroup[id] }
+
+func (t table) filter(keep func(Process) bool) []Process {
+	return slices.DeleteFunc(slices.Clone(t.processes), func(p Process) bool { return !keep(p) })
+}
+
+// hasAncestor reports whether one of p's ancestors in the table matches.
+func (t table) hasAncestor(p Process, matches func(Process) bool) bool {
+	for range len(t.processes) { // a table is not read at one instant, so it could have a cycle
+		parent, ok := t.byPID[p.Parent]
+		if !ok || matches(parent) {
+			return ok
+		}
+		p = parent
+	}
+	return false
+}
+
+func some(processes []Process, is func(Process) bool) bool { return slices.ContainsFunc(processes, is) }
+
+func all(processes []Process, is func(Process) bool) bool {
+	return !some(processes, func(p Process) bool { return !is(p) })
+}
+
+// members remembers what later tables may no longer show, because parents exit.
+type members struct {
+	nested   map[ID]bool  // the commands of nested `dlm lock`s of the same lock
+	attached map[ID]bool  // their descendants
+	groups   map[int]bool // led by a member of the job, now or earlier
+	guarded  []int        // the groups of nested `dlm lock`s of other locks, whose dlm is in the job
+}
+
+func (s *members) isNested(p Process) bool { return s.nested[p.ID] }
+
+func (s *members) belongsToNested(p Process) bool { return s.nested[p.ID] || s.attached[p.ID] }
+
+func (s *members) update(t table, inScope func(Process) bool) {
+	for _, p := range t.processes {
+		if len(s.nested) > 0 && t.hasAncestor(p, s.belongsToNested) {
+			s.attached[p.ID] = true
+		}
+		if p.Watchdog && !slices.Contains(s.guarded, p.Group) && t.hasAncestor(p, inScope) {
+			s.guarded = append(s.guarded, p.Group)
+		}
+	}
+	for _, p := range t.processes {
+		if p.PID == p.Group && inScope(p) {
+			s.groups[p.Group] = true
+		}
+	}
+}
+
+func (m *Machine) inSession(p Process) bool { return p.Session == m.cfg.Session }
+
+// inScope reports whether a process is one that the current phase has to stop.
+func (m *Machine) inScope(p Process) bool {
+	switch {
+	case m.phase == lost:
+		return !m.cfg.SpareDaemons || m.inSession(p) || m.members.belongsToNested(p)
+	case m.phase == cancelled:
+		return m.inSession(p) && !m.cfg.LeaveRunning || m.members.belongsToNested(p)
+	case m.cfg.LeaveRunning:
+		return false
+	}
+	return p.Group == m.cfg.Group || slices.Contains(m.members.guarded, p.Group)
+}
+
+// ownsGroup reports whether all processes of p's group are descendants of the command, listed or
+// not. A process can also join a group, such as that of dlm's caller.
+func (m *Machine) ownsGroup(p Process) bool {
+	createdByDaemon := !m.inSession(p) && !m.members.belongsToNested(p)
+	return p.Group == m.cfg.Group || p.Group == p.PID || m.members.groups[p.Group] || createdByDaemon
+}

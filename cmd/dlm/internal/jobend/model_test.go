@@ -1,0 +1,301 @@
+package jobend
+
+import (
+	"fmt"
+	"math"
+	"slices"
+	"time"
+
+	"pgregory.net/rapid"
+)
+
+// The model's fixed process IDs. dlm and its caller share the group callerPID.
+const (
+	callerPID = iota + 10
+	dlmPID
+	watchdogPID
+	commandPID
+)
+
+const tick = 10 * time.Millisecond
+
+// proc is a descendant of the command, or the command itself.
+type proc struct {
+	Process
+	// stopTime is how long it takes to exit after SIGTERM, or never.
+	stopTime, exitAt time.Duration
+	nested           bool // it runs under a nested dlm of the same lock
+	entered          bool // it is that dlm's command
+	terms            int
+}
+
+// ending is a row of the manual's table.
+type ending int
+
+const (
+	noEnding ending = iota
+	normalExit
+	cancellation
+	loss
+)
+
+// world runs a machine for dlm, and later perhaps one for the watchdog, against model processes.
+type world struct {
+	t       *rapid.T
+	cfg     Config
+	m       *Machine
+	now     time.Duration
+	wake    time.Duration
+	procs   []*proc
+	lastPID int
+	journal []func(*Machine) // what dlm leaves for the watchdog
+
+	ending            ending
+	endingAt, killAt  time.Duration
+	gotTerm, released bool
+	orphaned          bool // dlm was killed
+}
+
+func newWorld(t *rapid.T) *world {
+	cfg := Config{
+		Group: watchdogPID, Session: callerPID, Span: 30 * time.Second,
+		KillAfter:    rapid.SampledFrom([]time.Duration{time.Second, 2 * time.Second, 15 * time.Second}).Draw(t, "kill-after"),
+		LeaveRunning: rapid.IntRange(0, 4).Draw(t, "leave-running") == 4,
+		SpareDaemons: rapid.Bool().Draw(t, "spare-daemons"),
+	}
+	w := &world{t: t, cfg: cfg, m: New(cfg, cfg.Span), now: time.Second, killAt: never, lastPID: commandPID - 1}
+	w.fork(&proc{Process: Process{ID: ID{PID: dlmPID}, Group: watchdogPID, Session: callerPID}})
+	w.m.Started(commandPID)
+	return w
+}
+
+func (w *world) fatalf(format string, args ...any) {
+	w.t.Helper()
+	w.t.Fatalf("%v after ending %d: %s", w.now-w.endingAt, w.ending, fmt.Sprintf(format, args...))
+}
+
+func (w *world) find(pid int) *proc {
+	if i := slices.IndexFunc(w.procs, func(p *proc) bool { return p.PID == pid }); i >= 0 {
+		return w.procs[i]
+	}
+	return nil
+}
+
+func (w *world) fork(parent *proc) {
+	w.lastPID++
+	stopTimes := []time.Duration{0, 300 * time.Millisecond, 4 * time.Second, never}
+	w.procs = append(w.procs, &proc{
+		Process: Process{
+			ID: ID{w.lastPID, 1}, Parent: parent.PID, Group: parent.Group, Session: parent.Session,
+			Busy: rapid.IntRange(0, 3).Draw(w.t, "busy") == 3,
+		},
+		stopTime: rapid.SampledFrom(stopTimes).Draw(w.t, "stop time"), exitAt: never, nested: parent.nested,
+	})
+}
+
+func (w *world) exit(p *proc, how Exit) {
+	w.procs = slices.DeleteFunc(w.procs, func(q *proc) bool { return q == p })
+	for _, child := range w.procs {
+		if child.Parent == p.PID {
+			child.Parent = dlmPID
+		}
+	}
+	if p.PID != commandPID || w.ending == loss {
+		return
+	}
+	w.m.Exited(w.now, how)
+	if w.gotTerm || how == Stopped {
+		w.begin(cancellation, w.now+w.cfg.KillAfter)
+	} else {
+		w.begin(normalExit, never)
+	}
+}
+
+func (w *world) begin(e ending, killAt time.Duration) {
+	w.ending, w.endingAt, w.killAt, w.wake = e, w.now, killAt, w.now
+}
+
+// act lets a process do something.
+func (w *world) act() {
+	p := w.procs[rapid.IntRange(0, len(w.procs)-1).Draw(w.t, "process")]
+	leads := slices.ContainsFunc(w.procs, func(q *proc) bool { return q.Group == p.PID })
+	childless := !slices.ContainsFunc(w.procs, func(q *proc) bool { return q.Parent == p.PID })
+	switch rapid.SampledFrom([]string{"fork", "fork", "fork", "setpgid", "setsid", "join", "nest", "exit"}).Draw(w.t, "action") {
+	case "fork":
+		w.fork(p)
+	case "setpgid":
+		p.Group = p.PID
+	case "setsid":
+		if !leads {
+			p.Group, p.Session = p.PID, p.PID
+		}
+	case "join":
+		if p.Session == callerPID {
+			p.Group = callerPID
+		}
+	case "nest":
+		if childless && !w.orphaned {
+			p.nested, p.entered = true, true
+			w.record(func(m *Machine) { m.Entered(p.ID) })
+			w.m.Entered(p.ID)
+		}
+	case "exit":
+		w.exit(p, Success)
+	}
+}
+
+func (w *world) record(f func(*Machine)) { w.journal = append(w.journal, f) }
+
+// disturb does something to dlm or its lock.
+func (w *world) disturb() {
+	w.wake = w.now
+	leaseKill := w.m.LeaseEnd() - w.cfg.Span/20
+	switch what := rapid.SampledFrom([]string{"exit", "term", "revoke", "lease", "kill dlm"}).Draw(w.t, "event"); {
+	case what == "exit" && w.find(commandPID) != nil:
+		w.exit(w.find(commandPID), Success)
+	case what == "term" && !w.gotTerm && w.ending != loss:
+		w.gotTerm = true
+		w.m.Signaled(w.now, Request{Term: true})
+		w.m.ForwardTerm()
+		if w.ending == normalExit {
+			w.begin(cancellation, w.now+w.cfg.KillAfter)
+		}
+	case what == "revoke" && w.ending != loss:
+		w.m.Lose(w.now, Revoked)
+		w.begin(loss, min(leaseKill, w.now+w.cfg.KillAfter))
+	case what == "lease" && w.ending != loss:
+		w.m.Lose(w.now, LeaseNear)
+		w.begin(loss, leaseKill)
+	case what == "kill dlm" && !w.orphaned:
+		killAt := w.m.WatchdogDeadlines().Kill
+		if killAt >= w.m.LeaseEnd() {
+			w.fatalf("the watchdog would kill after the end of the lease")
+		}
+		w.m = New(w.cfg, math.MaxInt64)
+		for _, tell := range w.journal {
+			tell(w.m)
+		}
+		w.orphaned = true
+		w.m.TakeOver(w.now, killAt)
+		w.begin(loss, killAt)
+	}
+}
+
+// inJob is the second column of the table.
+func (w *world) inJob(p *proc) bool {
+	daemon := p.Session != callerPID
+	switch w.ending {
+	case normalExit:
+		return p.entered || p.Group == watchdogPID && !w.cfg.LeaveRunning
+	case cancellation:
+		return p.entered || !daemon && !w.cfg.LeaveRunning
+	}
+	return p.entered || !daemon || !w.cfg.SpareDaemons
+}
+
+// mayStop also allows for the descendants of nested commands, which count only while they can be told.
+func (w *world) mayStop(p *proc) bool {
+	if w.ending == normalExit {
+		return p.Group == watchdogPID && !w.cfg.LeaveRunning
+	}
+	return w.ending != noEnding && (w.inJob(p) || p.nested)
+}
+
+// advance lets time pass.
+func (w *world) advance(d time.Duration) {
+	for end := w.now + d; w.now < end && !w.released; w.now += tick {
+		for _, p := range slices.Clone(w.procs) {
+			if p.exitAt <= w.now {
+				w.exit(p, Stopped)
+			}
+		}
+		w.m.Renewed(w.now + w.cfg.Span)
+		if w.now >= w.wake {
+			w.step()
+		}
+		if w.now >= w.killAt && w.ending > normalExit && slices.ContainsFunc(w.procs, w.inJob) {
+			w.fatalf("the job has outlived its deadline")
+		}
+	}
+}
+
+func (w *world) step() {
+	var table []Process
+	for _, p := range w.procs {
+		table = append(table, p.Process)
+	}
+	d := w.m.Step(w.now, table)
+	w.wake, w.released = min(d.Wake, w.now+time.Second), d.Release
+	if d.Release && (w.ending == noEnding || slices.ContainsFunc(w.procs, w.inJob)) {
+		w.fatalf("the lock is released while the job runs: %+v", table)
+	}
+	if !d.Release && w.ending != noEnding && len(table) == 0 {
+		w.fatalf("nothing is left, but the lock is kept")
+	}
+	if len(d.Leftovers) > 0 {
+		w.killAt = w.now + 2*time.Second
+	}
+	before := slices.Clone(w.procs)
+	var killed []*proc
+	for _, s := range d.Signals {
+		if s.PID == 0 && (s.Group == callerPID || s.Kill && s.Group == watchdogPID) {
+			w.fatalf("%+v reaches dlm or the watchdog", s)
+		}
+		for _, id := range append(s.Termed, ID{}) {
+			if !s.Kill {
+				w.record(func(m *Machine) { m.Termed(s.Group, id) })
+			}
+		}
+		for _, p := range before {
+			if s.PID == p.PID || s.PID == 0 && s.Group == p.Group {
+				w.deliver(s, p)
+				if s.Kill {
+					killed = append(killed, p)
+				}
+			}
+		}
+	}
+	for _, p := range killed {
+		if w.find(p.PID) != nil {
+			w.exit(p, Stopped)
+		}
+	}
+}
+
+func (w *world) deliver(s Signal, p *proc) {
+	if !s.Forwarded && !w.mayStop(p) {
+		w.fatalf("%+v reaches %+v, which is not part of the job", s, *p)
+	}
+	if s.Kill {
+		if w.now < w.killAt {
+			w.fatalf("%+v is killed %v early", *p, w.killAt-w.now)
+		}
+		return
+	}
+	if p.terms++; p.terms > 1 {
+		w.fatalf("%+v gets a second SIGTERM", *p)
+	}
+	if p.stopTime != never {
+		p.exitAt = w.now + p.stopTime
+	}
+	if !s.Forwarded {
+		w.checkTimeBeforeTerm(p)
+	}
+}
+
+// checkTimeBeforeTerm is the third column of the table, and the time for parents.
+func (w *world) checkTimeBeforeTerm(p *proc) {
+	waited := w.now - w.endingAt
+	if w.ending == normalExit {
+		if waited < time.Second || p.Busy && waited < 10*time.Second {
+			w.fatalf("%+v has had no time to finish or to detach", *p)
+		}
+		return
+	}
+	parent := w.find(p.Parent)
+	if parent != nil && w.inJob(parent) && parent.Group != p.Group && p.Group != watchdogPID {
+		if waited < min(w.killAt-w.endingAt, w.cfg.KillAfter)/2 {
+			w.fatalf("the parent of %+v has had no time to stop it", *p)
+		}
+	}
+}

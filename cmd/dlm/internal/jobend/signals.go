@@ -1,0 +1,168 @@
+package jobend
+
+import (
+	"slices"
+	"time"
+)
+
+// Signal is SIGTERM or SIGKILL for a process group or for one process.
+type Signal struct {
+	Kill bool
+	// Group is the group of the recipients. If PID is not 0, only that process gets the signal.
+	Group, PID int
+	// Termed are the known recipients of a SIGTERM. The caller passes them to the other Machine.
+	Termed []ID
+	// Forwarded: this SIGTERM is one that dlm has received. It may be repeated, if the sender does so.
+	Forwarded bool
+}
+
+// terms remembers who has had a SIGTERM from dlm or its watchdog.
+type terms struct {
+	processes map[ID]bool
+	groups    map[int]bool
+	// own: this machine has terminated the command's group, and not merely forwarded a signal.
+	own bool
+	// earlier are the processes of the phase's first table. Later ones are taken for cleanup.
+	earlier map[ID]bool
+}
+
+// Termed reports that the other Machine has sent SIGTERM to a process, as a member of a group.
+func (m *Machine) Termed(group int, id ID) { m.terms.groups[group], m.terms.processes[id] = true, true }
+
+// term returns the signals for the job's processes in a group, unless one of them has had one.
+func (m *Machine) term(t table, group int) []Signal {
+	members := t.group(group)
+	had := m.terms.groups[group] || some(members, func(p Process) bool { return m.terms.processes[p.ID] })
+	if had {
+		m.recordTerm(group, members)
+		return nil
+	}
+	m.terms.own = m.terms.own || group == m.cfg.Group
+	if all(members, m.inScope) && some(members, m.ownsGroup) {
+		return []Signal{{Group: group, Termed: m.recordTerm(group, members)}}
+	}
+	var each []Signal
+	for _, p := range members {
+		if m.inScope(p) {
+			each = append(each, Signal{Group: group, PID: p.PID, Termed: m.recordTerm(group, []Process{p})})
+		}
+	}
+	return each
+}
+
+func (m *Machine) recordTerm(group int, members []Process) (ids []ID) {
+	m.terms.groups[group] = true
+	for _, p := range members {
+		m.Termed(group, p.ID)
+		ids = append(ids, p.ID)
+	}
+	return ids
+}
+
+// forwardTerms passes dlm's SIGTERMs on to the command's group, and to the one that the command has
+// made for itself, as timeout(1) does. A job that is being terminated has had its signal.
+func (m *Machine) forwardTerms(t table) (signals []Signal) {
+	groups := []int{m.cfg.Group}
+	if command, ok := t.byPID[m.command]; ok && command.Group == command.PID {
+		groups = append(groups, command.Group)
+	}
+	for ; m.forwards > 0; m.forwards-- {
+		for _, group := range groups {
+			if !m.terms.own && m.phase != lost {
+				signals = append(signals, Signal{Group: group, Termed: m.recordTerm(group, t.group(group)), Forwarded: true})
+			}
+		}
+	}
+	return signals
+}
+
+// dueTerms returns the SIGTERMs that are due in a cancellation or a loss.
+func (m *Machine) dueTerms(now time.Duration, t table, job []Process) (signals []Signal) {
+	if m.terms.earlier == nil {
+		m.terms.earlier = map[ID]bool{}
+		for _, p := range t.processes {
+			m.terms.earlier[p.ID] = true
+		}
+	}
+	m.leaveToNestedDLMs(t)
+	var groups []int
+	for _, p := range job {
+		groups = append(groups, p.Group)
+	}
+	slices.Sort(groups)
+	for _, group := range slices.Compact(groups) {
+		if m.terms.groups[group] || now >= m.termDue(t, group) {
+			signals = append(signals, m.term(t, group)...)
+		}
+	}
+	return signals
+}
+
+// leaveToNestedDLMs counts the jobs of nested `dlm lock`s of other locks as terminated. Each such dlm
+// gets SIGTERM, and then cancels its job. That spares daemons, so those are still to be terminated.
+func (m *Machine) leaveToNestedDLMs(t table) {
+	for _, watchdog := range t.filter(func(p Process) bool { return p.Watchdog }) {
+		isItsDLM := func(p Process) bool { return p.PID == watchdog.Parent }
+		for _, p := range t.processes {
+			if p.Group == watchdog.Group || p.Session == watchdog.Session && t.hasAncestor(p, isItsDLM) {
+				m.terms.processes[p.ID] = true
+			}
+		}
+	}
+}
+
+// termDue returns when a group gets SIGTERM.
+func (m *Machine) termDue(t table, group int) time.Duration {
+	if group == m.cfg.Group {
+		return m.ownTermDue()
+	}
+	members := t.group(group)
+	hasParent := func(p Process) bool {
+		parent, ok := t.byPID[p.Parent]
+		return ok && parent.Group != group && m.inScope(parent)
+	}
+	switch {
+	case !some(members, hasParent):
+		return m.began
+	case some(members, func(p Process) bool { return m.terms.earlier[p.ID] }):
+		return m.halfway()
+	}
+	return never
+}
+
+func (m *Machine) ownTermDue() time.Duration {
+	switch {
+	case m.phase == lost:
+		return m.began
+	case m.groupGotTerm:
+		return never
+	case m.gotOther: // they may be handling that signal, but background processes ignore Ctrl-C
+		return m.halfway()
+	}
+	return min(m.began+noticeTime, m.halfway())
+}
+
+// halfway is when parents have had their time. It is early if a killed dlm leaves a long lease.
+func (m *Machine) halfway() time.Duration {
+	return m.began + min(m.killAt-m.began, max(m.cfg.KillAfter, busyTime))/2
+}
+
+// Killing reports whether the job's time is up.
+func (m *Machine) Killing(now time.Duration) bool { return now >= m.killAt }
+
+// Kill returns the signals for a process while Killing. The caller may use it as soon as it finds a
+// process, because one that forks and exits can be faster than a whole table is read.
+//
+// No process can fork its way out of a signal to its group. The command's group is the exception,
+// because the watchdog is in it.
+func (m *Machine) Kill(p Process) []Signal {
+	if !m.inScope(p) {
+		return nil
+	}
+	one := Signal{Kill: true, Group: p.Group, PID: p.PID}
+	mayShareGroup := m.members.belongsToNested(p) && !m.members.groups[p.Group]
+	if p.Group == m.cfg.Group || !m.ownsGroup(p) || mayShareGroup {
+		return []Signal{one}
+	}
+	return []Signal{{Kill: true, Group: p.Group}, one}
+}

@@ -1,0 +1,160 @@
+//go:build linux || darwin
+
+package supervise
+
+import (
+	"os"
+	"os/signal"
+	"slices"
+	"syscall"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"dlm/cmd/dlm/internal/jobend"
+	"dlm/internal/steady"
+)
+
+// forwarded lists the signals that are forwarded to the command's process group.
+var forwarded = []os.Signal{
+	unix.SIGHUP, unix.SIGINT, unix.SIGQUIT, unix.SIGTERM, unix.SIGUSR1, unix.SIGUSR2, unix.SIGALRM,
+	unix.SIGWINCH, unix.SIGTSTP, unix.SIGCONT,
+}
+
+// broadcast lists the signals that may be sent to both dlm and the command, as systemd does when it
+// stops a unit. They must not arrive twice: a command may treat a second one as "exit now".
+var broadcast = []os.Signal{unix.SIGHUP, unix.SIGINT, unix.SIGQUIT, unix.SIGTERM}
+
+// broadcastTime is the longest expected delay between two processes receiving one broadcast.
+const broadcastTime = 250 * time.Millisecond
+
+// duplicates tracks the broadcast signals. See onSignal.
+type duplicates struct {
+	waiting  map[syscall.Signal]int       // received by dlm, not yet seen in the group
+	sent     map[syscall.Signal]time.Time // when dlm last sent each to the group
+	external map[syscall.Signal]time.Time // when the group last received each from another sender
+	overdue  chan syscall.Signal
+}
+
+func newDuplicates() duplicates {
+	return duplicates{
+		waiting: map[syscall.Signal]int{}, sent: map[syscall.Signal]time.Time{},
+		external: map[syscall.Signal]time.Time{}, overdue: make(chan syscall.Signal, 64),
+	}
+}
+
+// Notify relays the forwarded signals to the channel. Signals that dlm's parent ignored stay
+// ignored, so that the command inherits that setting.
+func Notify(signals chan<- os.Signal) {
+	for _, sig := range forwarded {
+		if !signal.Ignored(sig) {
+			signal.Notify(signals, sig)
+		}
+	}
+}
+
+// onSignal forwards a signal that dlm received. A broadcast signal is delayed by broadcastTime, and
+// dropped if the group receives it directly.
+func (j *job) onSignal(sig syscall.Signal) {
+	if !slices.Contains(broadcast, os.Signal(sig)) {
+		j.forward(sig)
+		return
+	}
+	j.machine.Signaled(steady.Now(), jobend.Request{Term: sig == unix.SIGTERM})
+	if sig == unix.SIGINT {
+		j.interrupt = InterruptSelf
+	}
+	if time.Since(j.external[sig]) < broadcastTime {
+		delete(j.external, sig) // each broadcast cancels only one signal
+		return
+	}
+	j.waiting[sig]++
+	time.AfterFunc(broadcastTime, func() { j.overdue <- sig })
+}
+
+// onGroupSignal records a signal that the watchdog saw in the group, whoever sent it.
+func (j *job) onGroupSignal(sig syscall.Signal) {
+	switch {
+	case time.Since(j.sent[sig]) < broadcastTime:
+		return
+	case j.waiting[sig] > 0:
+		j.waiting[sig]--
+	default:
+		j.external[sig] = time.Now()
+	}
+	if sig == unix.SIGINT && j.tty.given && j.interrupt == NoInterrupt {
+		j.interrupt = InterruptGroup
+	}
+	if sig != unix.SIGTERM || j.sent[sig].IsZero() { // else it may be a late report of dlm's own
+		j.machine.Signaled(steady.Now(), jobend.Request{Term: sig == unix.SIGTERM, InGroup: true})
+	}
+}
+
+// forwardOverdue forwards a delayed signal that the group has not received directly.
+func (j *job) forwardOverdue(sig syscall.Signal) {
+	if j.waiting[sig] > 0 {
+		j.waiting[sig]--
+		j.forward(sig)
+	}
+}
+
+// forward sends a signal to the command's group, and to one that the command has made for itself.
+func (j *job) forward(sig syscall.Signal) {
+	switch sig {
+	case unix.SIGTERM:
+		j.machine.ForwardTerm()
+		return
+	case unix.SIGCONT: // the shell's fg or bg resumes the job
+		j.tty.giveIfInteractive()
+	}
+	j.sent[sig] = time.Now()
+	_ = unix.Kill(-j.watchdog.group(), sig)
+	if j.child != 0 {
+		_ = unix.Kill(-j.child, sig) // fails unless it leads a group
+	}
+}
+
+// onStop handles a command that was stopped by Ctrl-Z or by terminal access from the background.
+// dlm stops too, so that the shell sees the whole job stop. The lease is not renewed meanwhile, and
+// the watchdog enforces it.
+func (j *job) onStop(sig syscall.Signal) {
+	if j.lost != nil {
+		_ = unix.Kill(-j.watchdog.group(), unix.SIGCONT) // so that it can handle its SIGTERM
+		return
+	}
+	if (sig == unix.SIGTTIN || sig == unix.SIGTTOU) && j.tty.give() {
+		_ = unix.Kill(-j.watchdog.group(), unix.SIGCONT)
+		return
+	}
+	if sig == unix.SIGSTOP || !j.tty.exists() {
+		// The stop was deliberate, or there is no shell to notify: keep renewing the lock.
+		return
+	}
+	j.tty.reclaim()
+	if jobControl() {
+		// Stop our own group, as Ctrl-Z would. Use SIGSTOP because Go keeps its SIGTSTP handler.
+		_ = unix.Kill(0, unix.SIGSTOP)
+		time.Sleep(20 * time.Millisecond) // the process stops here until SIGCONT
+	}
+	j.tty.giveIfInteractive()
+	_ = unix.Kill(-j.watchdog.group(), unix.SIGCONT)
+}
+
+// jobControl reports whether an ancestor in our session, normally a shell, could resume us. Without
+// one the kernel would ignore SIGTSTP.
+func jobControl() bool {
+	own := unix.Getpgrp()
+	for pid := os.Getppid(); pid > 1; {
+		pgrp, parent, ok := family(pid)
+		if !ok {
+			return false
+		}
+		if pgrp != own {
+			sid, err := unix.Getsid(pid)
+			mine, _ := unix.Getsid(0)
+			return err == nil && sid == mine
+		}
+		pid = parent
+	}
+	return false
+}
