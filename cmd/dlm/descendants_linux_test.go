@@ -163,3 +163,34 @@ func TestPostgreSQLCommitsNothingAfterRevocation(t *testing.T) {
 	}
 	holder.end(exitLost, "the command was terminated")
 }
+
+// These jobs each wait for a signal, or for a process that a wrong signal would end. No deadline is near.
+func TestJobsThatLeaveTheGroup(t *testing.T) {
+	t.Parallel()
+	const files = `echo 'trap "touch $1.termed" TERM; touch $1.ready; until test -e $2; do sleep 0.02; done' >worker
+		await() { for f; do until test -e $f; do sleep 0.02; done; done; }
+		lock='dlm lock a --ttl 1h --kill-after 10m'
+		`
+	for name, script := range map[string]string{
+		"a nested command does not hide the rest from the watchdog": `
+			$lock -- sh -c 'dlm lock -q a -- setsid sh worker nested main.termed & exec sh worker main main.termed' &
+			await nested.ready main.ready; kill -9 $!; await main.termed`,
+		"the command is no daemon": `
+			$lock --spare-daemons -- setsid sh worker main main.termed &
+			await main.ready; dlm revoke a; exits 70 wait $!`,
+		"nor is it for the watchdog": `
+			$lock --spare-daemons -- setsid sh -c 'dlm lock -q a -- true; exec sh worker main main.termed' &
+			await main.ready; kill -9 $!; await main.termed`,
+		"a cancellation spares the daemon of a nested command": `
+			$lock -- dlm lock -q a -- sh -c 'setsid sh -c "sh worker daemon stop; touch stopped" & sleep 600' &
+			await daemon.ready; kill $!; exits 143 wait $!; touch stop; await stopped; test ! -e daemon.termed`,
+		"a filter under timeout finishes": `
+			$lock -- timeout 600 bash -c 'exec > >(sleep 0.6; cat >out); echo text'; test -s out`,
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			addr, _ := startServer(t)
+			wantOutput(t, addr, files+"set -e; "+strings.TrimSpace(script)+"; dlm lock a -- echo free", "free")
+		})
+	}
+}

@@ -69,3 +69,16 @@ func TestGateDividesSlots(t *testing.T) {
 		}
 	}
 }
+
+func TestGateKnowsAncestorsBeyondAnEntryThatLeft(t *testing.T) {
+	g := &gate{}
+	for within := range uint64(2) {
+		if _, err := g.enter(entry{Within: within, Try: true}, nil); err != nil {
+			t.Fatal(err)
+		}
+	}
+	g.leave(2)
+	if _, err := g.enter(entry{Within: 2, Try: true}, nil); err != nil {
+		t.Error(err)
+	}
+}

@@ -15,11 +15,11 @@
 //	cancelled  the descendants, not daemons   see below                    after KillAfter
 //	lost       all descendants                see below                    by the lease and the Cause
 //
-// A daemon is a process in another session. A nested `dlm lock` of the same lock belongs to the job in
-// every phase, with its descendants. After a normal exit it may take as long as it likes, unless it is
+// A daemon is in neither dlm's session nor the command's. A nested `dlm lock` of the same lock belongs
+// to the job in every phase, with the descendants in its session. After a normal exit it may take as long as it likes, unless it is
 // an ordinary leftover in the command's group.
 //
 // SIGTERM goes to whole process groups, and to each at most once. So a process that a signal handler
-// starts gets none. The command's group is first. Another group follows when its parent has exited, or
+// starts gets none. A group other than the command's gets it when its parent has exited, or
 // halfway to SIGKILL, because that parent may want to stop it by itself.
 package jobend

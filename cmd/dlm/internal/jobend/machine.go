@@ -53,7 +53,7 @@ const never = time.Duration(math.MaxInt64)
 type Machine struct {
 	cfg     Config
 	lease   lease
-	command int // its PID; 0 in the watchdog, and after its exit
+	command int // its PID, or 0 before it has started
 
 	phase         phase
 	began, killAt time.Duration // of that phase
@@ -61,7 +61,8 @@ type Machine struct {
 	// The termination signals that dlm or the command's group has received:
 	gotTerm, gotOther bool
 	groupGotTerm      bool // from somebody else
-	forwards          int  // SIGTERMs that the next Step has to pass on
+	dlmGotTerm        bool
+	forwards          int // SIGTERMs that the next Step has to pass on
 
 	members members
 	terms   terms
@@ -71,7 +72,7 @@ type Machine struct {
 func New(cfg Config, leaseEnd time.Duration) *Machine {
 	return &Machine{
 		cfg: cfg, lease: lease{span: cfg.Span, end: leaseEnd}, killAt: never,
-		members: members{nested: map[ID]bool{}, attached: map[ID]bool{}, groups: map[int]bool{}},
+		members: members{nested: map[ID]bool{}, attached: map[ID]int{}, groups: map[int]bool{}},
 		terms:   terms{processes: map[ID]bool{}, groups: map[int]bool{}},
 	}
 }
@@ -128,6 +129,7 @@ func (m *Machine) Signaled(now time.Duration, r Request) {
 	m.gotTerm = m.gotTerm || r.Term
 	m.gotOther = m.gotOther || !r.Term
 	m.groupGotTerm = m.groupGotTerm || r.Term && r.InGroup
+	m.dlmGotTerm = m.dlmGotTerm || r.Term && !r.InGroup
 	if m.phase == exited {
 		m.cancel(now)
 	}
@@ -148,7 +150,6 @@ const (
 
 // Exited reports the end of the command.
 func (m *Machine) Exited(now time.Duration, how Exit) {
-	m.command = 0
 	switch {
 	case m.phase == lost:
 	case how == Stopped, m.gotTerm, how == Failure && m.gotOther:
@@ -250,10 +251,13 @@ func (m *Machine) hasEnded(now time.Duration, t table, job []Process) bool {
 		return all(job, func(p Process) bool { return p.Foreign && p.Group != m.cfg.Group })
 	case len(job) > 0, some(t.processes, m.members.isNested):
 		return false
-	case m.phase == exited && now < m.began+noticeTime && !m.cfg.LeaveRunning:
+	case m.phase != exited, m.cfg.LeaveRunning:
+		return true
+	case now < m.began+noticeTime:
 		return !some(t.processes, m.inSession) // the exit may yet turn out to be a cancellation
 	}
-	return true
+	// A group that the command has made, as timeout(1) does, is spared. But its filters get their time.
+	return now >= m.began+busyTime || !some(t.group(m.command), func(p Process) bool { return p.Busy })
 }
 
 // The time for leftovers after a normal exit.
@@ -265,7 +269,7 @@ const (
 
 func (m *Machine) endLeftovers(now time.Duration, t table, job []Process, d *Decision) {
 	busy := some(job, func(p Process) bool { return p.Busy })
-	if m.killAt != never || now < m.began+idleTime || busy && now < m.began+busyTime {
+	if len(job) == 0 || m.killAt != never || now < m.began+idleTime || busy && now < m.began+busyTime {
 		return
 	}
 	m.killAt = now + leftoverGrace

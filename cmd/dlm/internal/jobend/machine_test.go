@@ -62,3 +62,16 @@ func TestWorkerOfAStubbornParentGetsTerm(t *testing.T) {
 		t.Errorf("the groups get SIGTERM at %v", termed)
 	}
 }
+
+// A signal that has reached dlm and the command's group has probably reached the other groups too.
+func TestBroadcastIsNotRepeatedAtOnce(t *testing.T) {
+	table := []Process{{ID: ID{PID: 20}, Parent: dlmPID, Group: 20, Session: callerPID}}
+	m := New(Config{Group: watchdogPID, Session: callerPID, Span: time.Hour, KillAfter: 20 * time.Second}, time.Hour)
+	m.Signaled(0, Request{Term: true})
+	m.Signaled(0, Request{Term: true, InGroup: true})
+	m.Exited(0, Stopped)
+	early, halfway := m.Step(9*time.Second, table), m.Step(10*time.Second, table)
+	if len(early.Signals) != 0 || len(halfway.Signals) != 1 {
+		t.Errorf("signals after 9 s: %v; after 10 s: %v", early.Signals, halfway.Signals)
+	}
+}

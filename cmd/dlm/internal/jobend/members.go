@@ -45,19 +45,23 @@ func all(processes []Process, is func(Process) bool) bool {
 // members remembers what later tables may no longer show, because parents exit.
 type members struct {
 	nested   map[ID]bool  // the commands of nested `dlm lock`s of the same lock
-	attached map[ID]bool  // their descendants
+	attached map[ID]int   // their descendants, while these stay in the session that they share
 	groups   map[int]bool // led by a member of the job, now or earlier
 	guarded  []int        // the groups of nested `dlm lock`s of other locks, whose dlm is in the job
 }
 
 func (s *members) isNested(p Process) bool { return s.nested[p.ID] }
 
-func (s *members) belongsToNested(p Process) bool { return s.nested[p.ID] || s.attached[p.ID] }
+func (s *members) belongsToNested(p Process) bool {
+	session, attached := s.attached[p.ID]
+	return s.nested[p.ID] || attached && session == p.Session
+}
 
 func (s *members) update(t table, inScope func(Process) bool) {
 	for _, p := range t.processes {
-		if len(s.nested) > 0 && t.hasAncestor(p, s.belongsToNested) {
-			s.attached[p.ID] = true
+		attaches := func(q Process) bool { return q.Session == p.Session && s.belongsToNested(q) }
+		if len(s.nested) > 0 && t.hasAncestor(p, attaches) {
+			s.attached[p.ID] = p.Session
 		}
 		if p.Watchdog && !slices.Contains(s.guarded, p.Group) && t.hasAncestor(p, inScope) {
 			s.guarded = append(s.guarded, p.Group)
@@ -70,7 +74,10 @@ func (s *members) update(t table, inScope func(Process) bool) {
 	}
 }
 
-func (m *Machine) inSession(p Process) bool { return p.Session == m.cfg.Session }
+// inSession reports whether p is no daemon. The command may have made a session of its own.
+func (m *Machine) inSession(p Process) bool {
+	return p.Session == m.cfg.Session || m.command != 0 && p.Session == m.command
+}
 
 // inScope reports whether a process is one that the current phase has to stop.
 func (m *Machine) inScope(p Process) bool {
@@ -88,6 +95,6 @@ func (m *Machine) inScope(p Process) bool {
 // ownsGroup reports whether all processes of p's group are descendants of the command, listed or
 // not. A process can also join a group, such as that of dlm's caller.
 func (m *Machine) ownsGroup(p Process) bool {
-	createdByDaemon := !m.inSession(p) && !m.members.belongsToNested(p)
+	createdByDaemon := p.Session != m.cfg.Session && !m.members.belongsToNested(p)
 	return p.Group == m.cfg.Group || p.Group == p.PID || m.members.groups[p.Group] || createdByDaemon
 }

@@ -66,6 +66,7 @@ func newWorld(t *rapid.T) *world {
 	w := &world{t: t, cfg: cfg, m: New(cfg, cfg.Span), now: time.Second, killAt: never, lastPID: commandPID - 1}
 	w.fork(&proc{Process: Process{ID: ID{PID: dlmPID}, Group: watchdogPID, Session: callerPID}})
 	w.m.Started(commandPID)
+	w.record(func(m *Machine) { m.Started(commandPID) })
 	return w
 }
 
@@ -127,7 +128,7 @@ func (w *world) act() {
 		p.Group = p.PID
 	case "setsid":
 		if !leads {
-			p.Group, p.Session = p.PID, p.PID
+			p.Group, p.Session, p.nested = p.PID, p.PID, p.entered
 		}
 	case "join":
 		if p.Session == callerPID {
@@ -183,7 +184,7 @@ func (w *world) disturb() {
 
 // inJob is the second column of the table.
 func (w *world) inJob(p *proc) bool {
-	daemon := p.Session != callerPID
+	daemon := p.Session != callerPID && p.Session != commandPID
 	switch w.ending {
 	case normalExit:
 		return p.entered || p.Group == watchdogPID && !w.cfg.LeaveRunning
@@ -231,6 +232,9 @@ func (w *world) step() {
 	}
 	if !d.Release && w.ending != noEnding && len(table) == 0 {
 		w.fatalf("nothing is left, but the lock is kept")
+	}
+	if len(d.Leftovers) > 0 && w.cfg.LeaveRunning {
+		w.fatalf("leftovers are reported despite --leave-running")
 	}
 	if len(d.Leftovers) > 0 {
 		w.killAt = w.now + 2*time.Second

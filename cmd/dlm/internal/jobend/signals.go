@@ -123,11 +123,21 @@ func (m *Machine) termDue(t table, group int) time.Duration {
 	}
 	switch {
 	case !some(members, hasParent):
-		return m.began
+		return m.orphanTermDue()
 	case some(members, func(p Process) bool { return m.terms.earlier[p.ID] }):
 		return m.halfway()
 	}
 	return never
+}
+
+func (m *Machine) orphanTermDue() time.Duration {
+	switch {
+	case m.phase == lost:
+		return m.began
+	case m.dlmGotTerm && m.groupGotTerm: // the sender has probably reached all processes, as systemd does
+		return m.halfway()
+	}
+	return min(m.began+noticeTime, m.halfway())
 }
 
 func (m *Machine) ownTermDue() time.Duration {

@@ -98,7 +98,7 @@ func (j *job) forwardOverdue(sig syscall.Signal) {
 	}
 }
 
-// forward sends a signal to the command's group, and to one that the command has made for itself.
+// forward passes a signal on to the command.
 func (j *job) forward(sig syscall.Signal) {
 	switch sig {
 	case unix.SIGTERM:
@@ -108,6 +108,11 @@ func (j *job) forward(sig syscall.Signal) {
 		j.tty.giveIfInteractive()
 	}
 	j.sent[sig] = time.Now()
+	j.signalCommand(sig)
+}
+
+// signalCommand signals the command's group, and one that the command has made for itself.
+func (j *job) signalCommand(sig syscall.Signal) {
 	_ = unix.Kill(-j.watchdog.group(), sig)
 	if j.child != 0 {
 		_ = unix.Kill(-j.child, sig) // fails unless it leads a group
@@ -119,11 +124,11 @@ func (j *job) forward(sig syscall.Signal) {
 // the watchdog enforces it.
 func (j *job) onStop(sig syscall.Signal) {
 	if j.lost != nil {
-		_ = unix.Kill(-j.watchdog.group(), unix.SIGCONT) // so that it can handle its SIGTERM
+		j.signalCommand(unix.SIGCONT) // so that it can handle its SIGTERM
 		return
 	}
 	if (sig == unix.SIGTTIN || sig == unix.SIGTTOU) && j.tty.give() {
-		_ = unix.Kill(-j.watchdog.group(), unix.SIGCONT)
+		j.signalCommand(unix.SIGCONT)
 		return
 	}
 	if sig == unix.SIGSTOP || !j.tty.exists() {
@@ -137,7 +142,7 @@ func (j *job) onStop(sig syscall.Signal) {
 		time.Sleep(20 * time.Millisecond) // the process stops here until SIGCONT
 	}
 	j.tty.giveIfInteractive()
-	_ = unix.Kill(-j.watchdog.group(), unix.SIGCONT)
+	j.signalCommand(unix.SIGCONT)
 }
 
 // jobControl reports whether an ancestor in our session, normally a shell, could resume us. Without

@@ -13,24 +13,6 @@ import (
 
 const exitInterrupted = ExitSignal + int(unix.SIGINT)
 
-// awaitInterrupt waits for the watchdog's report of a Ctrl-C, which may come after the command's exit.
-func (j *job) awaitInterrupt() {
-	if j.code != exitInterrupted || !j.tty.given {
-		return
-	}
-	for late := time.After(time.Second); j.interrupt == NoInterrupt; {
-		select {
-		case sig, ok := <-j.watchdog.groupSignals:
-			if !ok {
-				return
-			}
-			j.onGroupSignal(sig)
-		case <-late:
-			return
-		}
-	}
-}
-
 // Repeat ends this process by SIGINT if it runs in the foreground of a terminal, and otherwise returns.
 // A shell stops its script only if it has received the SIGINT, and its child has died of it. Elsewhere
 // the caller may be a program that expects the exit code 130.

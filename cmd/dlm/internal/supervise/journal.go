@@ -25,12 +25,20 @@ type journal struct {
 	owners map[int32]int32 // the first to claim each process group
 }
 
-// record says that a process gets SIGTERM as a member of a group, or is a nested command.
+// record says something about a process.
 type record struct {
 	Writer, Group, PID int32
 	Started            uint64
-	Nested             bool
+	Kind               recordKind
 }
+
+type recordKind uint8
+
+const (
+	termed    recordKind = iota // it gets SIGTERM as a member of Group
+	isNested                    // it is the command of a nested dlm
+	isCommand                   // dlm has started it
+)
 
 // newJournalFile falls back to a file that keeps nothing.
 func newJournalFile() (*os.File, error) {
@@ -59,7 +67,7 @@ func (j *journal) read() {
 	n, _ := binary.Decode(rest, binary.LittleEndian, records)
 	j.offset += int64(n)
 	for _, r := range records {
-		if !r.Nested && j.owners[r.Group] == 0 {
+		if r.Kind == termed && j.owners[r.Group] == 0 {
 			j.owners[r.Group] = r.Writer
 		}
 		if r.Writer != j.self {

@@ -89,9 +89,15 @@ func (s *stopper) killIfDue(p jobend.Process) {
 	}
 }
 
+// started reports the command's process ID.
+func (s *stopper) started(pid int) {
+	s.journal.write(record{Kind: isCommand, PID: int32(pid)})
+	s.machine.Started(pid)
+}
+
 // enter adds the command of a nested `dlm lock` to the job.
 func (s *stopper) enter(id jobend.ID) {
-	s.journal.write(record{Nested: true, PID: int32(id.PID), Started: id.Started})
+	s.journal.write(record{Kind: isNested, PID: int32(id.PID), Started: id.Started})
 	s.machine.Entered(id)
 	s.tree.include(id)
 }
@@ -100,10 +106,13 @@ func (s *stopper) enter(id jobend.ID) {
 func (s *stopper) readJournal() {
 	for _, r := range s.journal.news() {
 		id := jobend.ID{PID: int(r.PID), Started: r.Started}
-		if r.Nested {
+		switch r.Kind {
+		case isCommand:
+			s.machine.Started(id.PID)
+		case isNested:
 			s.machine.Entered(id)
 			s.tree.include(id)
-		} else {
+		case termed:
 			s.machine.Termed(int(r.Group), id)
 		}
 	}

@@ -30,6 +30,8 @@ type tree struct {
 	known    map[int]process // the members that the last scan found
 	// dlmExited: dlm's children are moving to another parent, so a list of them would be incomplete.
 	dlmExited bool
+	// orphansUnknown: dlm has exited, and all processes have not been read since.
+	orphansUnknown bool
 	// adopts: this is dlm, and it is a subreaper.
 	adopts  bool
 	allPIDs func() []int
@@ -83,7 +85,7 @@ func (t *tree) include(id jobend.ID) {
 }
 
 // onDLMExit is called by the watchdog.
-func (t *tree) onDLMExit() { t.dlmExited = true }
+func (t *tree) onDLMExit() { t.dlmExited, t.orphansUnknown = true, true }
 
 // mark identifies the watchdog, and so this run of the command. Process IDs have 22 bits.
 func (t *tree) mark() uint64 { return leastMark | t.watchdog.started<<22 | uint64(t.watchdog.pid) }
@@ -182,7 +184,8 @@ func isReplaced(p process) bool {
 // while it runs, so its time does not grow with the machine's other processes. complete is true if
 // there are certainly no other members.
 func (t *tree) listRelated() (members []jobend.Process, complete bool) {
-	if !t.dlmExited && !slices.Contains(children(t.dlm), t.watchdog.pid) { // this kernel lists no children
+	kernelListsNoChildren := !t.dlmExited && !slices.Contains(children(t.dlm), t.watchdog.pid)
+	if kernelListsNoChildren || t.orphansUnknown {
 		return t.listAll(nil)
 	}
 	related := func() []int {
@@ -199,6 +202,7 @@ func (t *tree) listRelated() (members []jobend.Process, complete bool) {
 // listAll looks among all processes, which is slow on a busy machine. It calls visit, if not nil, for
 // each member as soon as it is found, including dead ones.
 func (t *tree) listAll(visit func(jobend.Process)) (members []jobend.Process, complete bool) {
+	t.orphansUnknown = false
 	found := func(process) {}
 	if visit != nil {
 		found = func(p process) { visit(p.describe()) }

@@ -133,7 +133,7 @@ func startWatchdog(first jobend.Deadlines, env []string, journal *os.File) (*wat
 	}
 	go wd.listen()
 	if err != nil {
-		wd.stop()
+		wd.stop(func(syscall.Signal) {})
 		wd.reap()
 		return nil, fmt.Errorf("the watchdog did not start: %w", err)
 	}
@@ -183,14 +183,16 @@ func (wd *watchdog) send(due jobend.Deadlines) error {
 	return errors.Join(err, failed)
 }
 
-// stop ends the watchdog and reports whether it signalled the group.
-func (wd *watchdog) stop() (acted bool) {
+// stop ends the watchdog and reports whether it signalled the group. It passes on the last signals that
+// the watchdog has received.
+func (wd *watchdog) stop(onSignal func(syscall.Signal)) (acted bool) {
 	_ = wd.send(jobend.Deadlines{})
 	wd.to.Close()
 	// It may have been stopped together with the group.
 	kill := time.AfterFunc(time.Second, func() { _ = wd.cmd.Process.Kill() })
 	defer kill.Stop()
-	for range wd.groupSignals { // closed when the watchdog exits
+	for sig := range wd.groupSignals { // closed when the watchdog exits
+		onSignal(sig)
 	}
 	wd.from.Close()
 	select {
@@ -216,7 +218,7 @@ func Watchdog(stderr io.Writer, cleanUp func()) int {
 			signal.Ignore(sig)
 		}
 	}
-	reportSignals()
+	finishReports := reportSignals()
 	_ = os.Chdir("/") // keep no file system busy
 	w := &watchdogState{stderr: stderr, stopper: newStopper(watchdogConfig(), math.MaxInt64, os.Getppid(), os.Getpid(), os.NewFile(5, "journal"))}
 	var err error
@@ -236,6 +238,7 @@ func Watchdog(stderr io.Writer, cleanUp func()) int {
 			w.parentGone = true
 		}
 		if over {
+			finishReports()
 			return 0
 		}
 		if w.act(steady.Now()) {
@@ -246,17 +249,23 @@ func Watchdog(stderr io.Writer, cleanUp func()) int {
 }
 
 // reportSignals tells dlm of each broadcast signal that reaches the group, so that dlm does not
-// forward a duplicate.
-func reportSignals() {
-	got := make(chan os.Signal, 16)
+// forward a duplicate. finish returns once the signals received so far have been reported.
+func reportSignals() (finish func()) {
+	got, done := make(chan os.Signal, 16), make(chan struct{})
 	for _, sig := range broadcast {
 		signal.Notify(got, sig)
 	}
 	go func() {
+		defer close(done)
 		for sig := range got {
 			_, _ = unix.Write(4, []byte{msgSignal + byte(sig.(syscall.Signal))})
 		}
 	}()
+	return func() {
+		signal.Stop(got)
+		close(got)
+		<-done
+	}
 }
 
 // watchdogState is the state inside the watchdog process.
