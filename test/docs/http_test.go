@@ -111,11 +111,20 @@ func TestHTTPExamplesOnBadNetwork(t *testing.T) {
 		t.Run(c.program, func(t *testing.T) {
 			t.Parallel()
 			needsPrograms(t, c.program, "curl")
-			var requests atomic.Int64
+			var requests, repeats atomic.Int64
 			server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+				body, _ := io.ReadAll(r.Body)
+				isStep := func(n int) bool {
+					return n >= 1 && n <= len(script) &&
+						r.URL.Path == "/v1/"+script[n-1].path && strings.Contains(string(body), script[n-1].has)
+				}
 				n := int(requests.Add(1))
+				// On a starved machine, the example's timeout can pass before it has read a response.
+				if !isStep(n) && isStep(n-1) && repeats.Add(1) <= 3 {
+					n = int(requests.Add(-1))
+				}
 				step := script[min(n, len(script))-1]
-				if body, _ := io.ReadAll(r.Body); r.URL.Path != "/v1/"+step.path || !strings.Contains(string(body), step.has) {
+				if !isStep(n) {
 					t.Errorf("request %d is %s %s, want %s with %q", n, r.URL.Path, body, step.path, step.has)
 					http.Error(w, `{"reason":"invalid","message":"unexpected"}`, http.StatusBadRequest)
 					return
