@@ -23,8 +23,11 @@ type fileRemoval struct {
 // another attempt after an incomplete one.
 func (n *Node) removeDeletedFiles(retry bool) {
 	r := &n.files.removal
+	if !retry || r.running || n.stopped {
+		return
+	}
 	blocked := n.log.full || n.noSpaceForSnapshot()
-	if retry && blocked && !r.running && !n.stopped && n.core.DeletedFiles() > r.covered {
+	if blocked && n.core.DeletedFiles() > r.covered {
 		n.removeAllBut(n.applied, n.core)
 	}
 }

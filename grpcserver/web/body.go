@@ -30,7 +30,8 @@ func (c *call) decodeBody(budgets *budget.Set, in any) error {
 		return err
 	}
 	if lists > budget.SmallLists+batchLists {
-		if c.turns.Lists, err = budgets.Lists.Take(c, lists); err != nil {
+		c.turns.Lists, err = budgets.Lists.Take(c, lists)
+		if err != nil {
 			return err
 		}
 	}
@@ -55,7 +56,8 @@ func (c *call) readBody(budgets *budget.Set) ([]byte, error) {
 		length = maxBody + 1
 	}
 	var err error
-	if c.turns.Bytes, err = budgets.ForCall(int(length)).Take(c, int(length)); err != nil {
+	c.turns.Bytes, err = budgets.ForCall(int(length)).Take(c, int(length))
+	if err != nil {
 		return nil, err
 	}
 	_ = c.answer.SetReadDeadline(time.Now().Add(budget.ArrivalTime(length)))

@@ -94,7 +94,8 @@ func (r *RPC) Frame(frames *Frames) error {
 // an error. The error may be a *Refusal.
 func (r *RPC) Decode(ctx context.Context, budgets *budget.Set, turns *budget.Request, length int, m proto.Message) (err error) {
 	if length > budget.Small {
-		if turns.Bytes, err = await(ctx, budgets.ForCall(length), length); err != nil {
+		turns.Bytes, err = await(ctx, budgets.ForCall(length), length)
+		if err != nil {
 			return err
 		}
 	}
@@ -110,7 +111,8 @@ func (r *RPC) Decode(ctx context.Context, budgets *budget.Set, turns *budget.Req
 		return refused
 	}
 	if l.bytes > budget.SmallLists {
-		if turns.Lists, err = await(ctx, budgets.Lists, l.bytes); err != nil {
+		turns.Lists, err = await(ctx, budgets.Lists, l.bytes)
+		if err != nil {
 			return err
 		}
 	}

@@ -12,6 +12,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"flag"
 	"fmt"
@@ -54,10 +55,12 @@ func main() {
 }
 
 func (s settings) valid() bool {
-	return s.members >= 1 && s.members <= 3 &&
-		s.connections >= 1 && s.connections <= 1000 &&
-		s.limitMiB >= 64 && s.limitMiB <= 4096 &&
-		s.duration > 0 && s.duration <= 5*time.Minute
+	return within(s.members, 1, 3) && within(s.connections, 1, 1000) &&
+		within(s.limitMiB, 64, 4096) && within(s.duration, 1, 5*time.Minute)
+}
+
+func within[T cmp.Ordered](value, least, most T) bool {
+	return least <= value && value <= most
 }
 
 func runAll(ctx context.Context, s settings, only *regexp.Regexp) error {

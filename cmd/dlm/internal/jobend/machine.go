@@ -268,8 +268,16 @@ const (
 )
 
 func (m *Machine) endLeftovers(now time.Duration, t table, job []Process, d *Decision) {
+	alreadyTermed := m.killAt != never
+	if len(job) == 0 || alreadyTermed {
+		return
+	}
 	busy := some(job, func(p Process) bool { return p.Busy })
-	if len(job) == 0 || m.killAt != never || now < m.began+idleTime || busy && now < m.began+busyTime {
+	allowed := idleTime
+	if busy {
+		allowed = busyTime
+	}
+	if now < m.began+allowed {
 		return
 	}
 	m.killAt = now + leftoverGrace
