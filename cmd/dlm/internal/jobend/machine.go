@@ -73,7 +73,7 @@ func New(cfg Config, leaseEnd time.Duration) *Machine {
 	return &Machine{
 		cfg: cfg, lease: lease{span: cfg.Span, end: leaseEnd}, killAt: never,
 		members: members{nested: map[ID]bool{}, attached: map[ID]int{}, groups: map[int]bool{}},
-		terms:   terms{processes: map[ID]bool{}, groups: map[int]bool{}},
+		terms:   terms{processes: map[ID]bool{}, groups: map[int]bool{}, forwarded: map[int]bool{}},
 	}
 }
 

@@ -75,3 +75,18 @@ func TestBroadcastIsNotRepeatedAtOnce(t *testing.T) {
 		t.Errorf("signals after 9 s: %v; after 10 s: %v", early.Signals, halfway.Signals)
 	}
 }
+
+// A command may survive a forwarded SIGTERM. Its later workers still get one at a loss.
+func TestLossAfterAForwardedTerm(t *testing.T) {
+	command := Process{ID: ID{PID: commandPID}, Parent: dlmPID, Group: watchdogPID, Session: callerPID}
+	worker := Process{ID: ID{PID: 20}, Parent: commandPID, Group: watchdogPID, Session: callerPID}
+	m := New(Config{Group: watchdogPID, Session: callerPID, Span: time.Hour, KillAfter: time.Minute}, time.Hour)
+	m.Started(commandPID)
+	m.ForwardTerm()
+	m.Step(0, []Process{command})
+	m.Lose(time.Minute, Revoked)
+	got := m.Step(time.Minute, []Process{command, worker}).Signals
+	if len(got) != 1 || got[0].PID != worker.PID || got[0].Kill {
+		t.Errorf("the signals are %+v, want only a SIGTERM for the worker", got)
+	}
+}

@@ -20,6 +20,8 @@ type Signal struct {
 type terms struct {
 	processes map[ID]bool
 	groups    map[int]bool
+	// forwarded are the groups whose only SIGTERM is one that dlm has passed on.
+	forwarded map[int]bool
 	// own: this machine has terminated the command's group, and not merely forwarded a signal.
 	own bool
 	// earlier are the processes of the phase's first table. Later ones are taken for cleanup.
@@ -32,6 +34,10 @@ func (m *Machine) Termed(group int, id ID) { m.terms.groups[group], m.terms.proc
 // term returns the signals for the job's processes in a group, unless one of them has had one.
 func (m *Machine) term(t table, group int) []Signal {
 	members := t.group(group)
+	if m.phase == lost && m.terms.forwarded[group] { // it may have lived on for long, and started others
+		delete(m.terms.forwarded, group)
+		return m.termEach(group, members)
+	}
 	had := m.terms.groups[group] || some(members, func(p Process) bool { return m.terms.processes[p.ID] })
 	if had {
 		m.recordTerm(group, members)
@@ -41,9 +47,13 @@ func (m *Machine) term(t table, group int) []Signal {
 	if all(members, m.inScope) && some(members, m.ownsGroup) {
 		return []Signal{{Group: group, Termed: m.recordTerm(group, members)}}
 	}
-	var each []Signal
+	return m.termEach(group, members)
+}
+
+// termEach returns a signal for each of the job's processes among the members that has had none.
+func (m *Machine) termEach(group int, members []Process) (each []Signal) {
 	for _, p := range members {
-		if m.inScope(p) {
+		if m.inScope(p) && !m.terms.processes[p.ID] {
 			each = append(each, Signal{Group: group, PID: p.PID, Termed: m.recordTerm(group, []Process{p})})
 		}
 	}
@@ -69,6 +79,7 @@ func (m *Machine) forwardTerms(t table) (signals []Signal) {
 	for ; m.forwards > 0; m.forwards-- {
 		for _, group := range groups {
 			if !m.terms.own && m.phase != lost {
+				m.terms.forwarded[group] = true
 				signals = append(signals, Signal{Group: group, Termed: m.recordTerm(group, t.group(group)), Forwarded: true})
 			}
 		}
