@@ -181,7 +181,7 @@ func TestBatchRefusesMistakes(t *testing.T) {
 		good := op(1, "acquire", "lock", "a", "session", b.handle)
 		for want, in := range map[string]fields{
 			"16 to 64 bytes":        {"client": "short", "requests": []fields{good}},
-			"more than 256":         {"client": b.client, "requests": make([]fields, 257)},
+			"the limit is 256":      {"client": b.client, "requests": make([]fields, 257)},
 			"request 1: op must be": {"client": b.client, "requests": []fields{good, op(2, "abandon", "session", b.handle)}},
 			"starts at 1":           {"client": b.client, "requests": []fields{good, op(0, "renew", "session", b.handle)}},
 			"more than 4096":        {"client": b.client, "requests": []fields{good}, "awaited": []fields{{"sequences": make([]int, 4097)}}},

@@ -78,7 +78,7 @@ func measureLists(b []byte) (memory int, err error) {
 		list := &open[len(open)-1]
 		list.elements++
 		if list.elements > list.most {
-			return 0, invalid("%s has more than %d elements", list.field, list.most)
+			return 0, invalid("%s has more than %d elements; the limit is %[2]d", list.field, list.most)
 		}
 		if list.listLimit == &anObject {
 			continue
