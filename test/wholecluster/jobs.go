@@ -139,12 +139,18 @@ func (w *world) work(lead context.Context, j *job, a *account, token uint64) err
 	return err
 }
 
-// makeDeposits makes n deposits, or fewer if ctx ends.
-func (w *world) makeDeposits(ctx context.Context, r *jobRun, n int) (err error) {
-	for ; n > 0 && err == nil && ctx.Err() == nil; n-- {
-		err = w.makeDeposit(ctx, r)
+// makeDeposits makes n deposits, or fewer if ctx ends. It also stops with the plan, so that a Lead
+// which never cancels ctx gets a verdict.
+func (w *world) makeDeposits(ctx context.Context, r *jobRun, n int) error {
+	for range n {
+		if ctx.Err() != nil || w.ctx.Err() != nil {
+			break
+		}
+		if err := w.makeDeposit(ctx, r); err != nil {
+			return err
+		}
 	}
-	return err
+	return nil
 }
 
 // makeDeposit reads the balance, takes a while, and writes the new one.
