@@ -23,7 +23,8 @@ type workshop struct {
 	dir      string // temporary
 	from, to uint64 // seeds
 	// limit is how much CPU time the runs of one mutant may take; 0 = by what the unmutated code took.
-	limit time.Duration
+	limit  time.Duration
+	record record
 
 	mu   sync.Mutex
 	took map[string]time.Duration // CPU time of the first run by what was run, which is the unmutated code's

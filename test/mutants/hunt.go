@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"maps"
@@ -40,9 +41,10 @@ func hunt(ctx context.Context, out io.Writer, w *workshop, mutants []mutant, wor
 
 	results := make([]result, len(mutants))
 	var (
-		wg   sync.WaitGroup
-		mu   sync.Mutex
-		done int
+		wg         sync.WaitGroup
+		mu         sync.Mutex
+		done       int
+		unrecorded error
 	)
 	next := make(chan int)
 	for range workers {
@@ -52,6 +54,9 @@ func hunt(ctx context.Context, out io.Writer, w *workshop, mutants []mutant, wor
 				mu.Lock()
 				results[i] = r
 				done++
+				if ctx.Err() == nil { // an interruption makes a test fail too
+					unrecorded = errors.Join(unrecorded, w.record.add(&r))
+				}
 				fmt.Fprintf(out, "[%*d/%d] %s: %s (%.1f s)\n", len(fmt.Sprint(len(mutants))), done, len(mutants), r.name, r.line(), r.took.Seconds())
 				if r.detail != "" {
 					fmt.Fprintf(out, "%s\n", indent(r.detail))
@@ -71,7 +76,7 @@ func hunt(ctx context.Context, out io.Writer, w *workshop, mutants []mutant, wor
 	if ctx.Err() != nil {
 		return false, fmt.Errorf("stopped after %d of %d", done, len(mutants))
 	}
-	return table(out, results, time.Since(began)), nil
+	return table(out, results, time.Since(began)), unrecorded
 }
 
 // control runs what the mutants will be judged by over the code as it is.

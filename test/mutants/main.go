@@ -5,6 +5,7 @@
 //	mutants -run 'wal-'     those whose name matches
 //	mutants -slice 5        five that the commit picks: every commit tries others
 //	mutants -all -run NAME  all seeds, with every promise that breaks
+//	mutants -record FILE    skip those that FILE lists as killed, and add the others as they are
 //	mutants -typecheck      only check that the patched packages would compile
 //
 // It ends with a table and exits with 1 unless every mutant was killed by what its header names. The unmutated code has to
@@ -50,6 +51,7 @@ func mainErr(ctx context.Context) (bool, error) {
 		all     = flag.Bool("all", false, "run all seeds and list every promise that breaks")
 		limit   = flag.Duration("limit", 0, "how much CPU time the runs of one mutant may take (default ten times what the unmutated code takes, and 30s)")
 		check   = flag.Bool("typecheck", false, "only type-check the mutants")
+		killed  = flag.String("record", "", "a file of killed mutants, from which an interrupted run of the same code resumes")
 		goTool  = flag.String("go", "go", "the go command")
 	)
 	flag.Parse()
@@ -79,12 +81,16 @@ func mainErr(ctx context.Context) (bool, error) {
 		debug.SetGCPercent(400) // each collection scans all cached syntax trees
 		return typeCheck(ctx, os.Stdout, *goTool, root, mutants)
 	}
+	mutants, err = record(*killed).pending(mutants)
+	if err != nil {
+		return false, err
+	}
 	tmp, err := os.MkdirTemp("", "mutants-")
 	if err != nil {
 		return false, err
 	}
 	defer os.RemoveAll(tmp)
-	w := &workshop{goTool: *goTool, root: root, dir: tmp, limit: *limit}
+	w := &workshop{goTool: *goTool, root: root, dir: tmp, limit: *limit, record: record(*killed)}
 	if _, err := fmt.Sscanf(*seeds, "%d-%d", &w.from, &w.to); err != nil || w.from < 1 || w.from > w.to {
 		return false, fmt.Errorf("-seeds=%q: want A-B", *seeds)
 	}
