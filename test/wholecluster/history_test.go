@@ -10,6 +10,10 @@ import (
 	"dlm/client"
 )
 
+func init() {
+	compared = append(compared, family{test: "TestDrawnHistory", variable: "HISTORY=1", share: 2})
+}
+
 func TestDrawnHistory(t *testing.T) {
 	runPlans(t, historyPlanOf, "make wholecluster HISTORY=1", 4, 30)
 }

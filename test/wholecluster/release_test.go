@@ -21,7 +21,8 @@ type family struct {
 	byChance bool
 }
 
-// compared gives most seeds to the plans that are cheap, and in which jobs can stop.
+// compared gives most seeds to the plans that are cheap, and in which jobs can stop. Families that do
+// not compile with every release add themselves.
 var compared = []family{
 	{test: "TestDrawnTight", variable: "TIGHT=1", share: 18, byChance: true},
 	{test: "TestDrawnJobs", variable: "LEAD=1", share: 12},
@@ -33,6 +34,8 @@ var compared = []family{
 	{test: "TestDrawnOverloads", variable: "OVERLOADS=1", share: 1},
 	{test: "TestDrawnStarvation", variable: "STARVATION=1", share: 1},
 	{test: "TestDrawnFull", variable: "FULL=1", share: 1},
+	{test: "TestDrawnSlips", variable: "SLIPS=1", share: 1},
+	{test: "TestDrawnOutages", variable: "OUTAGES=1", share: 1},
 }
 
 func familyOf(seed int) family {
@@ -55,6 +58,7 @@ const (
 // comparison is what two programs made of one plan.
 type comparison struct {
 	oldPasses, newPasses bool
+	violation            string // of the new program
 	regression           string // empty if there is none
 }
 
@@ -63,7 +67,7 @@ type planRunner func(variation int) string
 
 func compare(f family, runOld, runNew planRunner) comparison {
 	violation := runNew(0)
-	c := comparison{oldPasses: runOld(0) == "", newPasses: violation == ""}
+	c := comparison{oldPasses: runOld(0) == "", newPasses: violation == "", violation: violation}
 	if c.newPasses || !c.oldPasses {
 		return c
 	}
@@ -92,7 +96,7 @@ func (run planRunner) passes() (n int) {
 }
 
 // TestAgainstRelease runs the same plans with the servers and clients of a release and with these,
-// and lists the plans that only the release passes.
+// and lists the plans that these fail.
 func TestAgainstRelease(t *testing.T) {
 	if *releaseFlag == "" {
 		t.Skip("needs -release: make regressions")
@@ -136,7 +140,8 @@ func compareSeed(t *testing.T, seed int) comparison {
 		fmt.Printf("worse: %s: %s\n", command, c.regression)
 		t.Fail()
 	case !c.newPasses && !f.byChance:
-		fmt.Printf("both fail: %s\n", command)
+		fmt.Printf("both fail: %s: %s\n", command, c.violation)
+		t.Fail()
 	}
 	return c
 }

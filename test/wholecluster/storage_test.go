@@ -11,6 +11,10 @@ import (
 	"dlm/client"
 )
 
+func init() {
+	compared = append(compared, family{test: "TestDrawnStorage", variable: "STORAGE=1", share: 6})
+}
+
 func TestDrawnStorage(t *testing.T) {
 	runPlans(t, storagePlanOf, "make wholecluster STORAGE=1", 8, 30)
 }

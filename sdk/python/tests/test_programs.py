@@ -20,7 +20,10 @@ import dlm
 
 SEED = int(os.environ.get("SEED", "1"))
 PROGRAMS = int(os.environ.get("PROGRAMS", "200"))
+SHRINK = [] if os.environ.get("DLM_TEST_UNSHRUNK") else [Phase.shrink]
 NAME = "gpus"
+# scripts/regressions also runs this test with a released library, which may lack take().
+TAKE = ["take"] if hasattr(dlm.Lock, "take") else []
 
 
 @dataclass(frozen=True)
@@ -45,7 +48,7 @@ begins = st.builds(
     Begin,
     actor=st.integers(0, 3),
     lock=st.sampled_from([0, 0, 0, 1]),
-    how=st.sampled_from(["try", "timeout", "wait_for", "cancel", "cancel at once", "with", "take"]),
+    how=st.sampled_from(["try", "timeout", "wait_for", "cancel", "cancel at once", "with", *TAKE]),
     reads_slots=st.booleans(),
     hands_over=st.booleans(),
     cleanup=st.sampled_from(["release", "release if held", "shielded release", "nothing"]),
@@ -204,7 +207,7 @@ def drawn(test: Callable[..., None]) -> Callable[..., None]:
         max_examples=PROGRAMS,
         deadline=None,
         database=None,
-        phases=[Phase.generate, Phase.shrink],
+        phases=[Phase.generate, *SHRINK],
         suppress_health_check=list(HealthCheck),
     )
     return seed(SEED)(how(given(permits=st.integers(0, 3), steps=steps)(test)))
