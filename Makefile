@@ -112,9 +112,9 @@ crosscheck: $(TOOLS)/crosscheck ## test: type-check client, dlmtest and dlm for 
 	@$(GO) -C tools test -vet=off ./crosscheck
 	@GO='$(GO)' $< -platforms darwin/arm64,windows/amd64,linux/arm ./client ./dlmtest ./cmd/dlm
 
-proto: $(TOOLS)/buf ## generate: lint api/**/*.proto and regenerate the Go code
-	$(TOOLS)/buf lint
-	$(TOOLS)/buf generate
+proto: ## generate: lint api/**/*.proto and regenerate the Go code
+	GO='$(GO)' scripts/buf lint
+	GO='$(GO)' scripts/buf generate
 	@scripts/protosums > api/proto.sums
 
 protocheck: ## test: fail if the generated code is out of date with the .proto files
@@ -135,8 +135,8 @@ wholecluster: ## simulate: run real servers and clients under drawn operator act
 	@$(GO) test ./test/wholecluster -count 1 -run '^TestDrawn$(FAMILY)$$' -v -timeout 0 -args -seeds='$(SEEDS)' $(FLAGS)
 
 .PHONY: timeline
-timeline: bin/sim ## simulate: draw a simulated run as an HTML file: SEED=N
-	@bin/sim draw -seed='$(SEED)'
+timeline: bin/sim ## simulate: draw a simulated run as an HTML file: SEED=N, or PLAN=FILE
+	@bin/sim draw $(if $(PLAN),-plan='$(PLAN)',-seed='$(SEED)')
 
 .PHONY: playground
 playground: ## simulate: build bin/playground.html, which runs the simulator in a browser
@@ -148,7 +148,7 @@ bin/sim:
 	@$(GO) build $(SIMFLAGS) -o $@ ./sim/cmd
 
 mutants: $(TOOLS)/mutants ## test: plant bugs one at a time, and require that each is caught: RUN=regexp
-	@$< -go='$(GO)' -run='$(RUN)'
+	@$< -go='$(GO)' -run='$(RUN)' $(FLAGS)
 
 .PHONY: mutantcheck
 mutantcheck: $(TOOLS)/mutants ## test: type-check all mutants, without running them: RUN=regexp
@@ -171,8 +171,13 @@ compattest: ## test: test only the compatibility with older releases: RUN=/COMMI
 	$(GO) test ./test/compat -vet=off -count 1 -v -timeout 1h -run '$(RUN)' -args -release
 
 .PHONY: regressions
-regressions: ## test: list the seeds that the last release passes and this code fails: PLANS=1-500 CONFORMANCE=1-100 OLD=0.4 NEW=0.5
-	@GO='$(GO)' scripts/regressions '$(or $(PLANS),1-500)' '$(or $(CONFORMANCE),1-100)' '$(OLD)' '$(NEW)'
+regressions: ## test: compare seeds and speed with the last release: PLANS=1-500 CONFORMANCE=1-100 JOBS=1-100 PROGRAMS=1-20 SPEED=15 OLD=0.4 NEW=0.5
+	@GO='$(GO)' PLANS='$(PLANS)' CONFORMANCE='$(CONFORMANCE)' JOBS='$(JOBS)' PROGRAMS='$(PROGRAMS)' SPEED='$(SPEED)' OLD='$(OLD)' NEW='$(NEW)' \
+		scripts/regressions
+
+.PHONY: release
+release: ## test: run the steps of a release on this commit; rerun to resume: STEPS='mutants figures' (hours, as root)
+	@GO='$(GO)' scripts/release $(STEPS)
 
 .PHONY: charttest kubetest
 charttest: build ## test: lint and render the Helm chart, and run its commands on loopback (needs helm)
@@ -236,7 +241,7 @@ PEERS := bin/peers
 # What bench-all itself writes does not make the tree a changed one, so that a run can be resumed.
 GENERATED := docs/benchmarks docs/benchmarks.md bench/README.md README.md
 MEASURED   = $(shell git describe --exclude '*' --always)$(shell git status --porcelain -- . $(GENERATED:%=':!%') | grep -q . && echo -dirty)
-bench-all: $(PEERS)/bench $(PEERS)/etcd ## measure: measure every published figure and regenerate the pages: PARTS=failover,sizing FLAGS=-quick (50 minutes, on an idle machine)
+bench-all: $(PEERS)/bench $(PEERS)/etcd ## measure: measure every published figure and regenerate the pages: PARTS=failover,sizing FLAGS=-quick (40 minutes, on an idle machine)
 	@$(MAKE) -s build VERSION='$(MEASURED)'
 	$(PEERS)/bench all -commit '$(MEASURED)' $(if $(PARTS),-parts '$(PARTS)') $(if $(OUT),-out '$(OUT)') $(FLAGS)
 
@@ -322,9 +327,7 @@ clean: ## use: remove bin/ (never data/)
 	rm -rf bin
 
 # The tools are pinned in a module of their own, so that they stay out of the dependencies of what we ship.
-# Each is built only by the target that needs it: buf, the largest, only by `make proto`.
-$(TOOLS)/buf: tools/go.mod
-	$(GO) -C tools build -buildvcs=false -o ../$@ github.com/bufbuild/buf/cmd/buf
+# Each is built only by the target that needs it. scripts/buf finds or builds buf.
 $(TOOLS)/gofumpt: tools/go.mod
 	$(GO) -C tools build -buildvcs=false -o ../$@ mvdan.cc/gofumpt
 $(TOOLS)/staticcheck: tools/go.mod
