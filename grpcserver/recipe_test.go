@@ -99,7 +99,7 @@ func (c frozenConn) Close() error {
 	return c.Conn.Close()
 }
 
-// recipeChannel has the settings of service.proto. frozen applies to the first member.
+// recipeChannel has the settings of docs/client.md. frozen applies to the first member.
 func recipeChannel(t *testing.T, members []*comrade, frozen *atomic.Bool) dlmv1grpc.LocksClient {
 	t.Helper()
 	var all resolver.State

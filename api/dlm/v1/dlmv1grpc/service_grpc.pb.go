@@ -55,12 +55,8 @@ const (
 // To give up an undecided acquire, send cancel {sequence} until that is decided. If its answer has a
 // token, release it. Closing the session does both.
 //
-// A frozen server keeps its connections open, and gRPC's default channel never leaves it. Use:
-//
-//	target               a DNS name with the addresses of all members, as in dns:///dlm.example:50051
-//	service config       {"loadBalancingConfig": [{"round_robin": {}}]}, so that a retry goes elsewhere
-//	keep-alive time      10 s; the server disconnects clients that ping more often than every 5 s
-//	keep-alive timeout   5 s; after a ping without a reply, the channel stops using that server
+// A frozen server keeps its connections open, and gRPC's default channel never leaves it.
+// "Other languages" in docs/client.md has the channel settings, and examples/grpc is such a client.
 type LocksClient interface {
 	// Stream multiplexes any number of sessions and concurrent requests, and pushes notices. Client
 	// libraries should use it.
@@ -157,12 +153,8 @@ func (c *locksClient) Query(ctx context.Context, in *v1.Read, opts ...grpc.CallO
 // To give up an undecided acquire, send cancel {sequence} until that is decided. If its answer has a
 // token, release it. Closing the session does both.
 //
-// A frozen server keeps its connections open, and gRPC's default channel never leaves it. Use:
-//
-//	target               a DNS name with the addresses of all members, as in dns:///dlm.example:50051
-//	service config       {"loadBalancingConfig": [{"round_robin": {}}]}, so that a retry goes elsewhere
-//	keep-alive time      10 s; the server disconnects clients that ping more often than every 5 s
-//	keep-alive timeout   5 s; after a ping without a reply, the channel stops using that server
+// A frozen server keeps its connections open, and gRPC's default channel never leaves it.
+// "Other languages" in docs/client.md has the channel settings, and examples/grpc is such a client.
 type LocksServer interface {
 	// Stream multiplexes any number of sessions and concurrent requests, and pushes notices. Client
 	// libraries should use it.
