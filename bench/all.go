@@ -18,7 +18,7 @@ import (
 // scale is the size of a run of all parts.
 type scale struct {
 	rounds       int // of each comparison of rates
-	closeRounds  int // of the comparisons with Redis alone, whose results are close
+	closeRounds  int // of the libraries, whose results are close to those of Redis
 	cell, warmup time.Duration
 	pairs        int // the least that a single caller makes in one measurement
 	rtts         string
@@ -30,7 +30,7 @@ type scale struct {
 
 var (
 	fullScale = scale{
-		rounds: 3, closeRounds: 21, cell: 2 * time.Second, warmup: 250 * time.Millisecond, pairs: 50,
+		rounds: 5, closeRounds: 9, cell: 2 * time.Second, warmup: 250 * time.Millisecond, pairs: 50,
 		rtts: "2ms,30ms,150ms", failures: 5, fleetRounds: 3, thousand: 1000, ttl: 10 * time.Second,
 	}
 	quickScale = scale{
@@ -56,7 +56,8 @@ func (o *options) measureAll(ctx context.Context) error {
 	if o.quick {
 		c.size = quickScale
 	}
-	parts, err := pick(side.Parts, o.parts, "part", func(p side.Part) string { return p.Name })
+	names := strings.ReplaceAll(o.parts, "background", "one") // the part that has those workloads
+	parts, err := pick(side.Parts, names, "part", func(p side.Part) string { return p.Name })
 	if err != nil {
 		return err
 	}
@@ -121,19 +122,17 @@ func (c campaign) prepare() (side.Stamp, error) {
 // measurePart writes the results of one part to file.
 func (c campaign) measurePart(ctx context.Context, name, file string) error {
 	s := c.size
-	rates := func(rounds int, warmup time.Duration, peers string, workloads ...string) error {
-		return c.execute(ctx, self, "peers", "-bin", c.bin, "-json", file, "-locks", 0, "-rounds", rounds,
+	rates := func(warmup time.Duration, peers string, workloads ...string) error {
+		return c.execute(ctx, self, "peers", "-bin", c.bin, "-json", file, "-locks", 0, "-rounds", s.rounds,
 			"-cell", s.cell, "-warmup", warmup, "-peers", peers, "-workloads", strings.Join(workloads, ","))
 	}
 	switch name {
 	case "libraries":
 		return c.execute(ctx, "sdk/bench/cpu", s.closeRounds, s.pairs, file, s.cell.Seconds())
-	case "background":
-		return rates(s.closeRounds, s.warmup, "dlm,redis,redis-next", side.Background()...)
 	case "one":
-		return rates(s.rounds, s.warmup, "", side.General()...)
+		return rates(s.warmup, "")
 	case "three": // its responses take longer
-		return rates(s.rounds, 2*s.warmup, "dlm-three,etcd-three", "pairs-1", "pairs-64", "pairs-1024")
+		return rates(2*s.warmup, "dlm-three,etcd-three", "pairs-1", "pairs-64", "pairs-1024")
 	case "latency":
 		return c.execute(ctx, self, "latency", "-bin", c.bin, "-json", file, "-rtt", "30ms", "-times", s.pairs)
 	case "failover":

@@ -21,6 +21,7 @@ const zookeeperJar = "/usr/share/java/zookeeper.jar"
 func zookeeper() side.Peer {
 	return side.Peer{
 		Name: "zookeeper", Title: "ZooKeeper", How: "the lock recipe of go-zookeeper: 8 connections, which are sessions",
+		Only: side.General(),
 		Service: &side.Service{
 			Name: "zookeeper", Setup: "standalone, default settings, `-Xmx2g`", Ports: 1,
 			Find: func() error {

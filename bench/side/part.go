@@ -21,7 +21,6 @@ type Part struct {
 // Parts are in the order in which they are measured. The first needs the most software.
 var Parts = []Part{
 	{"libraries", "libraries.json", func(r *Report) any { return &r.Libraries }},
-	{"background", "background.json", func(r *Report) any { return &r.Background }},
 	{"one", ResultsFile, func(r *Report) any { return &r.One }},
 	{"three", "three.json", func(r *Report) any { return &r.Three }},
 	{"latency", "latency.json", func(r *Report) any { return &r.Latencies }},

@@ -11,7 +11,6 @@ import (
 type Report struct {
 	Stamps                []Stamp // in the order of Parts
 	One, Three, Libraries Results
-	Background            Results
 	Latencies             Latencies
 	Failovers             Failovers
 	Overload, Sizing      Fleets
@@ -21,7 +20,7 @@ type Report struct {
 func (r *Report) sections() []section {
 	return []section{
 		{"headline", r.headline()},
-		{"background", r.Background.ratesBesideRedis()},
+		{"background", r.One.subset(Background()).ratesBesideRedis()},
 		{"three", r.Three.Summary()},
 		{"latency", r.Latencies.Table()},
 		{"libraries", r.Libraries.libraries()},
@@ -32,62 +31,41 @@ func (r *Report) sections() []section {
 	}
 }
 
-// headline is the README's table. Its rows are fixed, whoever wins them.
+// headline is the README's table. Its rows are fixed, whoever wins them. The figures of a row come
+// from the same rounds.
 func (r *Report) headline() string {
-	const same = "the same" + NotAwaited
 	table := header(1, "", "dlm", "etcd", "best of the others")
-	for _, x := range []struct {
-		what     string
-		results  *Results
-		workload string
-	}{
-		{"one server, 1 worker", &r.One, "pairs-1"},
-		{same, &r.Background, "pairs-1-background"},
-		{"one server, 64 workers that share a client", &r.One, "pairs-64"},
-		{"one server, 1,024 workers that share a client", &r.One, "pairs-1024"},
-		{"one server, 64 clients with a connection each", &r.One, "clients-64"},
-		{same, &r.Background, "clients-64-background"},
-		{"one server, 1,024 clients with a connection each", &r.One, "clients-1024"},
-		{same, &r.Background, "clients-1024-background"},
-		{"one server, 1 Python thread", &r.Libraries, "threads"},
-		{same, &r.Libraries, "threads-background"},
-		{"one server, 1 TypeScript caller", &r.Libraries, "node"},
-		{same, &r.Libraries, "node-background"},
-		{"three servers, 1 worker", &r.Three, "pairs-1"},
-		{"three servers, 64 workers that share a client", &r.Three, "pairs-64"},
-	} {
-		table += x.results.headlineRow("pairs/s: "+x.what, x.workload)
-	}
+	table += r.One.headlineRow("one caller", "pairs-1")
+	table += r.One.headlineRow("64 callers that share a client", "pairs-64")
+	table += r.One.headlineRow("64 clients with a connection each", "clients-64")
+	table += r.One.headlineRow("8 clients that want one lock", "handoff-8")
+	table += r.Libraries.headlineRow("one Python thread", "threads")
+	table += r.Three.headlineRow("three servers, 64 callers that share a client", "pairs-64")
 	rtts := r.Failovers.rtts()
-	for i, rtt := range rtts {
-		if i > 0 && i < len(rtts)-1 {
-			continue
-		}
-		cells := []string{fmt.Sprintf("ms without grants after the leader is killed, at an RTT of %d ms", rtt.Milliseconds())}
+	if len(rtts) == 0 {
+		return table
+	}
+	for _, failure := range []string{"killed", "frozen"} {
+		cells := []string{fmt.Sprintf("ms without grants: the leader is %s, at an RTT of %d ms", failure, rtts[0].Milliseconds())}
 		for _, service := range replicated {
-			pause, _ := r.Failovers.pause(service, "killed", rtt)
+			pause, _ := r.Failovers.pause(service, failure, rtts[0])
 			cells = append(cells, whole(pause.Median))
 		}
 		table += row(append(cells, "-")...)
 	}
-	for _, s := range r.Overload.settings() {
-		if s.Event == "none" {
-			continue
-		}
-		what := "locks lost, servers short of CPU: " + describe(s)
-		table += row(what, r.Overload.cell("dlm", s, locksLost), r.Overload.cell("etcd", s, locksLost), "-")
-	}
 	return table
 }
 
-// headlineRow compares with services that sync every write, as dlm does.
+// headlineRow compares with clients that an application can use, of services that sync every write.
 func (r *Results) headlineRow(what, workload string) string {
+	unit, of := throughput(workload)
 	etcd := strings.Replace(r.ours(), "dlm", "etcd", 1)
 	others := "-"
-	if rival := r.rival(workload, r.without(etcd, "redis-memory"), rate, false); rival.Name != "" {
-		others = fmt.Sprintf("%s (%s)", r.median(workload, rival.Name, rate, false), rival.Title)
+	rival := r.rival(workload, r.without(etcd, "redis-memory", "redis-next"), of, false)
+	if rival.Name != "" {
+		others = fmt.Sprintf("%s (%s)", r.median(workload, rival.Name, of, false), rival.Title)
 	}
-	return row(what, r.median(workload, r.ours(), rate, false), r.median(workload, etcd, rate, false), others)
+	return row(unit+": "+what, r.median(workload, r.ours(), of, false), r.median(workload, etcd, of, false), others)
 }
 
 // machine describes the run, the hardware, and how idle it was during each part.
@@ -109,8 +87,7 @@ func (r *Report) machine() string {
 		"cores used by other processes", "cores withheld by the host"))
 	rounds := map[string]int{
 		"one": s.Rounds, "three": r.Three.Settings.Rounds, "libraries": r.Libraries.Settings.Rounds,
-		"background": r.Background.Settings.Rounds, "latency": 1,
-		"failover": r.Failovers.rounds(), "overload": r.Overload.rounds(), "sizing": r.Sizing.rounds(),
+		"latency": 1, "failover": r.Failovers.rounds(), "overload": r.Overload.rounds(), "sizing": r.Sizing.rounds(),
 	}
 	for i, p := range Parts {
 		x := r.Stamps[i]

@@ -114,3 +114,16 @@ func TestFailureRowsNeedAPassedControl(t *testing.T) {
 		}
 	}
 }
+
+func TestHeadlineIsShortAndComparesUsableClients(t *testing.T) {
+	r := sampleReport()
+	for name, perSecond := range map[string]float64{"redis": 800, "redis-next": 9000, "redis-memory": 9000} {
+		r.One.Peers = append(r.One.Peers, About{Name: name, Title: name})
+		r.One.Cells = append(r.One.Cells, Cell{Workload: "clients-64", Peer: name, Run: loadgen.Run{Operations: 1, Rate: perSecond}})
+	}
+	table := r.headline()
+	const headerLines = 2
+	if strings.Count(table, "\n") > headerLines+8 || !strings.Contains(table, "| 500 | 1,000 | 800 (redis) |") {
+		t.Error(table)
+	}
+}

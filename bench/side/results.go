@@ -89,6 +89,17 @@ func Load(path string, v any) error {
 	return nil
 }
 
+// subset returns the results of some workloads, with the peers that took part in them.
+func (r *Results) subset(workloads []string) *Results {
+	s := *r
+	s.Rows = slices.DeleteFunc(slices.Clone(r.Rows), func(w RowAbout) bool { return !slices.Contains(workloads, w.Name) })
+	s.Cells = slices.DeleteFunc(slices.Clone(r.Cells), func(c Cell) bool { return !slices.Contains(workloads, c.Workload) })
+	s.Peers = slices.DeleteFunc(slices.Clone(r.Peers), func(p About) bool {
+		return !slices.ContainsFunc(s.Cells, func(c Cell) bool { return c.Peer == p.Name })
+	})
+	return &s
+}
+
 // metric is a figure of a cell.
 type metric func(loadgen.Run) float64
 

@@ -28,12 +28,12 @@ func (r *Results) Summary() string {
 	return b.String()
 }
 
-// oneServer is the summary, followed by the CPU time of the uncontended workloads and by the rate
+// oneServer is the summary, followed by the CPU time of three uncontended workloads and by the rate
 // of unary calls.
 func (r *Results) oneServer() string {
 	text := r.Summary()
 	for _, w := range r.Rows {
-		if strings.HasPrefix(w.Name, "pairs-") || strings.HasPrefix(w.Name, "clients-") {
+		if slices.Contains([]string{"pairs-1", "pairs-64", "clients-64"}, w.Name) {
 			text += r.summaryRow(w, r.without("dlm-unary"), "CPU µs", bothCPU, true)
 		}
 	}

@@ -80,7 +80,8 @@ func sections(dir string) (*Results, []section, error) {
 		return nil, nil, err
 	}
 	if report != nil {
-		return &report.One, append(report.One.sections(dir), report.sections()...), nil
+		general := report.One.subset(General())
+		return general, append(general.sections(dir), report.sections()...), nil
 	}
 	var results Results
 	if err := Load(filepath.Join(dir, ResultsFile), &results); err != nil {

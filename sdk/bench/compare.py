@@ -37,7 +37,7 @@ KINDS = {
 }
 REDIS = {"redis": ["--appendonly", "yes", "--appendfsync", "always"], "redis-memory": []}
 APIS = {"threads": "Python, threads", "asyncio": "Python, asyncio", "node": "TypeScript"}
-LEFT_OUT = [("asyncio", "redis-next")]  # to keep 21 rounds within ten minutes
+LEFT_OUT = [("asyncio", "redis-next")]  # to keep the rounds short
 # Each row's suffix and description, and the kind of client for each peer. The rows share the ordinary Redis
 # clients, which always await their releases.
 AWAITED = {"dlm": "dlm", "redis": "redis", "redis-memory": "redis-memory"}
