@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"dlm/cmd/dlm/internal/access"
 	"dlm/cmd/dlm/internal/admin"
@@ -32,8 +33,8 @@ const (
 
 # dlm command reference
 
-This page lists every subcommand with its flags and JSON output. The same text is available from
-"dlm help COMMAND" and the man pages. For an introduction, see the [command-line guide](cli.md).
+This page has the text of "dlm help COMMAND" and the man pages, and the fields that "-o json" ("--output")
+prints instead of a table. For an introduction, see the [command-line guide](cli.md).
 
 `
 )
@@ -57,7 +58,7 @@ func testRoot(t *testing.T) *cobra.Command {
 // reference is the page, which links to anything long instead of repeating it.
 type reference struct {
 	strings.Builder
-	first map[any]string // for a paragraph or a JSON type, the command that documents it
+	first map[any]string // for a paragraph, a flag or a JSON type, the command that documents it
 }
 
 // earlier returns a link to where a paragraph or type is documented, or "" on its first use.
@@ -99,7 +100,7 @@ func document(t *testing.T, b *reference, cmd *cobra.Command) {
 	if cmd.Hidden || cmd.Name() == "help" || cmd.Name() == "completion" {
 		return
 	}
-	fmt.Fprintf(b, "\n## %s\n\n%s.\n\n", cmd.CommandPath(), cmd.Short)
+	fmt.Fprintf(b, "\n## %s\n\n", cmd.CommandPath())
 	if cmd.Runnable() {
 		fmt.Fprintf(b, "```\n%s\n```\n\n", cmd.UseLine())
 	}
@@ -117,8 +118,8 @@ func document(t *testing.T, b *reference, cmd *cobra.Command) {
 			fmt.Fprintf(b, "%s\n\n", paragraph)
 		}
 	}
-	if flags := cmd.NonInheritedFlags().FlagUsagesWrapped(100); strings.TrimSpace(flags) != "" && cmd.Runnable() {
-		fmt.Fprintf(b, "```\n%s```\n\n", flags)
+	if cmd.Runnable() {
+		b.flags(cmd)
 	}
 	if cmd.Example != "" {
 		fmt.Fprintf(b, "```sh\n%s\n```\n", strings.Join(examples(cmd), "\n"))
@@ -133,6 +134,34 @@ func document(t *testing.T, b *reference, cmd *cobra.Command) {
 	}
 	for _, c := range cmd.Commands() {
 		document(t, b, c)
+	}
+}
+
+// flags describes a subcommand's new flags, and links to those that an earlier one has described.
+func (r *reference) flags(cmd *cobra.Command) {
+	fresh := pflag.NewFlagSet("", pflag.ContinueOnError)
+	fresh.SortFlags = false
+	var links []string
+	shared := map[string][]string{}
+	cmd.NonInheritedFlags().VisitAll(func(f *pflag.Flag) {
+		if f.Hidden || f.Name == "output" { // the JSON fields follow
+			return
+		}
+		link := r.earlier([3]string{f.Name, f.Usage, f.DefValue}, cmd)
+		if link == "" {
+			fresh.AddFlag(f)
+			return
+		}
+		if shared[link] == nil {
+			links = append(links, link)
+		}
+		shared[link] = append(shared[link], "`--"+f.Name+"`")
+	})
+	if fresh.HasFlags() {
+		fmt.Fprintf(r, "```\n%s```\n\n", fresh.FlagUsagesWrapped(100))
+	}
+	for _, link := range links {
+		fmt.Fprintf(r, "As in %s: %s.\n\n", link, strings.Join(shared[link], ", "))
 	}
 }
 

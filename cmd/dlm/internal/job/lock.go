@@ -55,17 +55,13 @@ With --permits, DLM_SLOTS lists the hold's slots, separated by commas: the lowes
 --permits that no other holder has, one for each permit taken. It is not set for a --weight above 1024,
 or if a server is too old to assign slots, of which dlm warns.
 
-dlm holds the lock until the job has ended. A running nested 'dlm lock NAME' is part of the job. A
-daemon is a process in another session (setsid). On macOS the job is only COMMAND's process group and
-nested commands.
+dlm holds the lock until the job has ended, including any nested 'dlm lock NAME'. When COMMAND exits,
+the processes left in its group get 1s to finish or to detach, or up to 10s while one of them runs or
+reads a pipe. Then they get SIGTERM, and SIGKILL 2s later, even if started with nohup. Processes that
+have left the group continue without the lock, and must use the fencing token.
 
-When COMMAND exits, the processes left in its group get 1s to finish or to detach, or up to 10s while
-one of them runs or reads a pipe. Then dlm terminates them, including those started with nohup. With
---leave-running they continue without the lock. So do processes that have left the group; these must
-use the fencing token.
-
-If a signal has cancelled COMMAND, dlm stops all its descendants except daemons. They get SIGKILL after
---kill-after, and dlm renews the lease until then.
+If a signal has cancelled COMMAND, dlm stops all its descendants except daemons (setsid). They get
+SIGKILL after --kill-after, and dlm renews the lease until then.
 
 If dlm cannot renew the lease, it stops all descendants before another client can get the lock,
 including daemons unless you pass --spare-daemons. It
@@ -73,16 +69,15 @@ sends SIGTERM when a quarter of the TTL remains (at most 10s), and SIGKILL when 
 (at most 2s). If an operator revokes the lock, dlm sends SIGTERM immediately and SIGKILL after
 --kill-after, but no later than the lease as of the revocation allows. That leaves at least half the TTL
 while renewals work. The next holder waits until they have all exited, unless the operator used --now.
-dlm cannot signal processes of another user (sudo), so run dlm itself as that user.
+dlm cannot signal processes of another user (sudo), so run dlm itself as that user. On macOS it
+signals only COMMAND's process group and nested commands.
 
 A watchdog process leads the group. If dlm is killed, the watchdog sends SIGTERM immediately and
 releases the lock once they have all exited. If dlm is suspended, the watchdog stops them before
 the lease expires. A job suspended with Ctrl-Z therefore keeps its lock for at most one TTL.
 
-For cron jobs, --try -q -E 0 silently skips a run while the previous one is active. --at-least keeps
-the lock after a short job, so that a machine with a late clock does not repeat it. dlm exits with the
-job, and the cluster keeps the lock, also after a crash; 'dlm revoke' frees it. While a server is too
-old for that, --at-least raises the default TTL instead, and with a shorter --ttl dlm stays until the
+With --at-least, dlm exits with the job, and the cluster keeps the lock, also after a crash; 'dlm
+revoke' frees it. While a server is too old for that, --at-least raises the default TTL instead, and with a shorter --ttl dlm stays until the
 lease covers the rest.
 
 With several names, dlm acquires all locks atomically, each with its own token. Such requests cannot
@@ -90,8 +85,7 @@ deadlock, whatever the order of the names, and are served in arrival order. DLM_
 and DLM_SLOTS refer to the name that sorts last; pass the other names to 'dlm append' and 'dlm renew'
 explicitly. Losing any of the locks terminates COMMAND.
 
-The exit code is COMMAND's, unless dlm itself fails. The lock's history records COMMAND's, and whether
-dlm had to stop it.
+The lock's history records COMMAND's exit code, and whether dlm had to stop it.
 
 ` + exit.Help,
 		Example: `  dlm lock nightly-report -- ./report.sh

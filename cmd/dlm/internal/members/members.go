@@ -32,10 +32,8 @@ func New(g *cli.Globals) *cobra.Command {
 		Short: "List and change the members of the cluster",
 		Long: `Lists the members of the cluster as the leader sees them, and says which may be stopped.
 
-ROLE is leader, voter or learner. A learner replicates the log but does not vote. The leader
-promotes learners that have caught up, so that the number of voters is odd. A ready learner takes
-the vote of a member that has been out of service for 15 s, and gives it back when that member returns.
-If two of five voters are out of service for 2 minutes, they become learners until both are back.
+ROLE is leader, voter or learner. A learner replicates the log but does not vote. The leader promotes
+learners that have caught up, so that the number of voters is odd, and demotes voters that stay down.
 
 STATE is one of:
   works       healthy and ready
