@@ -1,11 +1,15 @@
 package main
 
 import (
+	"context"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"google.golang.org/grpc"
+
 	dlmv1 "dlm/api/dlm/v1"
+	"dlm/api/dlm/v1/dlmv1grpc"
 	"dlm/client"
 	"dlm/dlmtest"
 )
@@ -48,6 +52,40 @@ func TestWaitsThroughACrash(t *testing.T) {
 	if _, err := other.TryLock(ctx, "reports"); err != nil {
 		t.Errorf("the lock is not free: %v", err)
 	}
+}
+
+// slowLocks grants a lease of 30 s with every answer. Its second answer comes after an outage.
+type slowLocks struct {
+	dlmv1grpc.LocksClient
+	calls int
+}
+
+func (l *slowLocks) Call(context.Context, *dlmv1.Request, ...grpc.CallOption) (*dlmv1.Answer, error) {
+	l.calls++
+	if l.calls == 2 {
+		time.Sleep(time.Minute)
+	}
+	return &dlmv1.Answer{TtlNanos: 30e9, SessionDeadline: 30e9}, nil
+}
+
+func TestRenewsAtOnceAfterAnOutage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, err := openSession(t.Context(), &slowLocks{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer s.close()
+		time.Sleep(69 * time.Second)
+		if s.isAlive() {
+			t.Error("the lease outlasts the outage")
+		}
+		for range 100 {
+			time.Sleep(2 * time.Second)
+			if !s.isAlive() {
+				t.Fatal("the session is not renewed")
+			}
+		}
+	})
 }
 
 func TestLeaseCountsFromTheFirstAttempt(t *testing.T) {

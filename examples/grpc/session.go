@@ -46,8 +46,11 @@ func openSession(ctx context.Context, locks dlmv1grpc.LocksClient) (*session, er
 	return s, nil
 }
 
+// renew counts each interval from the previous first attempt, as the lease does.
 func (s *session) renew(ctx context.Context, interval time.Duration) {
-	for sleep(ctx, interval) {
+	next := time.Now().Add(interval)
+	for sleep(ctx, time.Until(next)) {
+		next = time.Now().Add(interval)
 		_, err := s.call(ctx, &dlmv1.Request{Op: &dlmv1.Request_KeepAlive{KeepAlive: &dlmv1.KeepAlive{}}})
 		if err != nil {
 			return // the session has ended, and its lease runs out
@@ -110,7 +113,7 @@ func isDecided(answer *dlmv1.Answer) bool {
 }
 
 // extendLease counts from the first attempt, which may be the one that took effect. It leaves out an
-// eighth, for the drift between the clocks and for NTP's corrections.
+// eighth, which covers NTP's corrections and the default drift-ppm.
 func (s *session) extendLease(firstSent time.Time, answer *dlmv1.Answer) {
 	if answer.GetSessionDeadline() <= answer.GetStamp() {
 		return
