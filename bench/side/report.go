@@ -46,7 +46,7 @@ func (r *Report) headline() string {
 		return table
 	}
 	for _, failure := range []string{"killed", "frozen"} {
-		cells := []string{fmt.Sprintf("ms without grants: the leader is %s, at an RTT of %d ms", failure, rtts[0].Milliseconds())}
+		cells := []string{fmt.Sprintf("ms without grants: three servers, leader %s, RTT of %d ms", failure, rtts[0].Milliseconds())}
 		for _, service := range replicated {
 			pause, _ := r.Failovers.pause(service, failure, rtts[0])
 			cells = append(cells, whole(pause.Median))

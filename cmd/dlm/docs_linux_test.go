@@ -104,6 +104,9 @@ func document(t *testing.T, b *reference, cmd *cobra.Command) {
 	if cmd.Runnable() {
 		fmt.Fprintf(b, "```\n%s\n```\n\n", cmd.UseLine())
 	}
+	for _, alias := range cmd.Aliases {
+		fmt.Fprintf(b, "Alias: `%s`.\n\n", alias)
+	}
 	long := strings.Replace(cmd.Long, exit.Help, "", 1)
 	for _, paragraph := range strings.Split(long, "\n\n") {
 		see := b.earlier(paragraph, cmd)

@@ -61,7 +61,7 @@ reads a pipe. Then they get SIGTERM, and SIGKILL 2s later, even if started with 
 have left the group continue without the lock, and must use the fencing token.
 
 If a signal has cancelled COMMAND, dlm stops all its descendants except daemons (setsid). They get
-SIGKILL after --kill-after, and dlm renews the lease until then.
+SIGKILL --kill-after after COMMAND exits, and dlm renews the lease until then.
 
 If dlm cannot renew the lease, it stops all descendants before another client can get the lock,
 including daemons unless you pass --spare-daemons. It
