@@ -45,6 +45,7 @@ type clusterClock struct {
 	stamp    uint64
 	at       time.Duration // the monotonic clock's reading at that stamp
 	stopping bool          // Stop has been called since that stamp, so a last one may be due
+	offered  bool          // a transfer of leadership has begun since that stamp
 }
 
 // read returns the cluster time at a clock reading, which must not precede the last stamp.

@@ -86,9 +86,21 @@ func (n *Node) transferLeader(to uint64) {
 	}
 	// Log the time first, so that the successor resumes from it. Raft lets the successor campaign
 	// only when it has that entry, so there is no need to wait for this leader's disk.
-	if _, deadlines := n.core.NextDeadline(); deadlines && n.now >= n.clock.at+maxUnloggedAtTransfer {
+	if n.transferNeedsStamp() {
 		n.proposeStamp()
 	}
+	n.clock.offered = true
 	n.rn.TransferLeader(to)
 	n.processReady()
+}
+
+// transferNeedsStamp reports whether the successor would lose too much time. A stalled leader logs it
+// only at its first attempt: if the followers get its entries but no heartbeat and no call to
+// campaign, an entry at every attempt would keep them from electing another.
+func (n *Node) transferNeedsStamp() bool {
+	if n.clock.offered && n.applied < n.log.last {
+		return false
+	}
+	_, deadlines := n.core.NextDeadline()
+	return deadlines && n.now >= n.clock.at+maxUnloggedAtTransfer
 }
