@@ -93,8 +93,8 @@ func TestReleaseResumes(t *testing.T) {
 
 	p.commit()
 	out, next := p.run(0, "scripts/release sim")
-	if strings.Count(next, "make sim") != 6 || !strings.Contains(out, "not yet passed") {
-		t.Errorf("another commit must start over, but called:\n%s\n%s", next, out)
+	if next == "" || !strings.Contains(first, next) || !strings.Contains(out, "not yet passed") {
+		t.Errorf("another commit must repeat the same seeds, but called:\n%s\n%s", next, out)
 	}
 }
 
