@@ -35,3 +35,18 @@ func TestVoteThatDidNotFit(t *testing.T) {
 		t.Error("the vote is written once")
 	}
 }
+
+// A restarted member that waits for a snapshot answers many probes, and must not write for each.
+func TestUnchangedCommitIsNotWrittenAgain(t *testing.T) {
+	stored := &raftpb.HardState{Term: new(uint64(4)), Vote: new(uint64(0)), Commit: new(uint64(40))}
+	l := logState{hard: stored, written: stored, last: 42, lastConfChange: 42}
+	responses := []*raftpb.Message{{Type: raftpb.MessageType_MsgAppResp.Enum()}}
+	ready := l.add(&raftpb.Message{Responses: responses})
+	if len(ready) != 1 || l.hasWork() {
+		t.Error("a response waits for a write that changes nothing")
+	}
+	ready = l.add(&raftpb.Message{Term: stored.Term, Vote: stored.Vote, Commit: new(uint64(42)), Responses: responses})
+	if len(ready) != 0 || !l.hasWork() {
+		t.Error("the commit of a possible membership change is not written")
+	}
+}
