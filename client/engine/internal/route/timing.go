@@ -121,6 +121,7 @@ func (r *Router) afterSilence(p *endpoint, d demand) time.Duration {
 func (r *Router) callsWaitUntil(d demand) time.Duration {
 	since, slow := r.search.began, 4*r.latency.slowest
 	if r.state == Searching {
+		slow = min(slow, queuePatience*r.cfg.AttemptTimeout) // the link has ended, and a watch has no deadline
 		return since + min(max(r.cfg.AttemptTimeout/2, slow), (d.deadline-since)/3)
 	}
 	since = r.link.silentSince // the link still stands, so a slow leader gets all of its time

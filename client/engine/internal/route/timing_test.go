@@ -40,6 +40,7 @@ type situation struct {
 	calling    bool
 	deadline   time.Duration // 0 without a session
 	lease      time.Duration // its end, where that matters
+	slowest    time.Duration // of the recent answers
 	event      event
 	a, b, c    behavior // from time 0 on
 	lb         behavior // likewise. If only this load balancer is listed, no other address can be reached
@@ -139,6 +140,11 @@ func TestDialTimes(t *testing.T) {
 			"a? 0.00", "a? 0.02",
 		},
 		{
+			"a call, a slow leader has died",
+			situation{calling: true, event: reset, slowest: 6 * sec, a: refuses},
+			"a? 0.00, b 8.00", "a? 0.02, b 8.00",
+		},
+		{
 			"a call, no standby, the path is cut",
 			situation{calling: true, noStandby: true, a: drops},
 			"b 0.25", "b 0.30",
@@ -223,6 +229,7 @@ func dialsIn(s situation, random uint64) string {
 		b.r.Worked()
 	}
 	b.zero, b.dials, b.links = b.now, nil, 0
+	b.r.latency.slowest = max(b.r.latency.slowest, s.slowest)
 	switch s.event {
 	case silence:
 		b.r.Sent(b.now)
