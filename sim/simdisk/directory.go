@@ -51,9 +51,21 @@ func (r *directory) sync() {
 	r.pending = nil
 }
 
-func (r *directory) powerCut(keep func() bool) {
+func (c dirChange) isRemoval() bool { return len(c) == 1 && c[0].file == nil }
+
+// removedBytes returns the size of the files that only the durable names still refer to.
+func (r *directory) removedBytes() (n int64) {
+	for _, name := range sortedKeys(r.durable) {
+		if r.names[name] == nil {
+			n += allocatedBytes(len(r.durable[name].cache))
+		}
+	}
+	return n
+}
+
+func (r *directory) powerCut(keep func() bool, keepRemovals bool) {
 	for _, c := range r.pending {
-		if keep() {
+		if keep() || keepRemovals && c.isRemoval() {
 			c.apply(r.durable)
 		}
 	}

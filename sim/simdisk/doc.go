@@ -14,7 +14,7 @@
 //  2. A power cut keeps an arbitrary subset of a directory's pending changes. A file's length ends
 //     up anywhere between its synced and its current length. Each unsynced sector has its old
 //     contents, its new contents or garbage. Synced sectors are occasionally corrupted too, if they
-//     share a 4,096-byte block with an unsynced one.
+//     share a 4,096-byte block with an unsynced one. A removed file stays removed if its space is in use.
 //  3. A failed sync leaves its sectors readable and marks them clean. Later syncs skip them, and
 //     the next power cut treats them as unsynced.
 //  4. StopAfter counts only mutating operations (see Ops), because a crash before a read is

@@ -109,9 +109,10 @@ func (d *Disk) Crash() {
 // PowerCut is a crash that may also lose unsynced changes.
 func (d *Disk) PowerCut() {
 	d.Crash()
+	keepRemovals := d.reusesRemovedSpace()
 	for _, name := range sortedKeys(d.dirs) {
 		dir := d.dirs[name]
-		dir.powerCut(d.coinFlip)
+		dir.powerCut(d.coinFlip, keepRemovals)
 		for _, file := range sortedKeys(dir.names) {
 			dir.names[file].powerCut(d)
 		}

@@ -263,3 +263,22 @@ func TestStoppedStaysStopped(t *testing.T) {
 	d.Crash()
 	write(t, create(t, d, "b"), 0, []byte("x"))
 }
+
+func TestPowerCutDoesNotOverfillTheDisk(t *testing.T) {
+	for seed := range uint64(20) {
+		d := New(rand.New(rand.NewPCG(seed, 0)))
+		d.SetSize(sectorSize, 0)
+		if err := d.FS().MkdirAll("d"); err != nil {
+			t.Fatal(err)
+		}
+		write(t, create(t, d, "d/old"), 0, make([]byte, sectorSize))
+		if err := errors.Join(d.FS().SyncDir("d"), d.FS().Remove("d/old")); err != nil {
+			t.Fatal(err)
+		}
+		write(t, create(t, d, "d/new"), 0, make([]byte, sectorSize))
+		d.PowerCut()
+		if _, err := d.FS().Open("d/old"); !errors.Is(err, fs.ErrNotExist) {
+			t.Fatalf("seed %d: the removed file has returned, although its space was reused: %v", seed, err)
+		}
+	}
+}

@@ -74,6 +74,16 @@ func (d *Disk) used() (n int64) {
 	return n
 }
 
+// reusesRemovedSpace reports whether the files whose removal is not synced would no longer fit. A file
+// system commits a removal before it hands out the blocks again.
+func (d *Disk) reusesRemovedSpace() bool {
+	var removed int64
+	for _, dir := range sortedKeys(d.dirs) {
+		removed += d.dirs[dir].removedBytes()
+	}
+	return removed > d.Free()
+}
+
 func allocatedBytes(size int) int64 { return int64(size+sectorSize-1) / sectorSize * sectorSize }
 
 // allocate returns the size to which a file can grow, at most the requested size. It also advances
