@@ -144,12 +144,24 @@ func (c *renewalChecker) mustKeepLink(client observe.Client) bool {
 	return wasHeard && c.Now() > c.DisturbedUntil()+reconnectWithin
 }
 
+// mayBeLateRefusal reports whether a server's refusal may be a copy from the time of the faults. The
+// network delivers those on the current connection, where they look like a new one.
+func (c *renewalChecker) mayBeLateRefusal(n observe.Notification) bool {
+	net := c.Config.Net
+	if net.LatePPM == 0 || !n.CausedBy(observe.FromServer) {
+		return false
+	}
+	return c.mustKeepLink(n.Client) && c.Now() <= c.DisturbedUntil()+net.LateMax
+}
+
 func (c *renewalChecker) notified(n observe.Notification) {
 	switch {
 	case n.CausedBy(observe.Detour):
 		c.Count("a client ends a detour")
 	case n.CausedBy(observe.Credentials):
 		c.Count("a client replaces its token")
+	case n.Kind == observe.Disconnected && c.mayBeLateRefusal(n):
+		c.Count("a client leaves a server for a refusal that may be a late copy")
 	case n.Kind == observe.Disconnected && n.Err != nil && c.mustKeepLink(n.Client):
 		c.Fail("L4", "client %d gives up its connection, though all is well: %v", n.Client.ID(), n.Err)
 	}
