@@ -122,6 +122,7 @@ func (h *historyRecorder) setHold(token uint64, hold *pastHold) {
 // sawHold records a hold whose grant may not have reached any caller. It was granted after the
 // session's first acquire of that lock. If there is none, no order of operations will explain it.
 func (h *historyRecorder) sawHold(token, session uint64, lock string, shared bool) {
+	h.forgetGuess(token) // this sighting is better evidence
 	if h.holds[token] != nil {
 		return
 	}
@@ -192,9 +193,9 @@ func (h *historyRecorder) notified(n observe.Notification) {
 	switch n.Kind {
 	case observe.ModeChanged: // its call may have been abandoned
 		if h.holds[n.NewToken] == nil {
+			h.sawHold(n.NewToken, n.Session, n.Lock, n.Shared)
 			h.announcedAt[n.NewToken] = h.Now()
 		}
-		h.sawHold(n.NewToken, n.Session, n.Lock, n.Shared)
 	case observe.LockLost:
 		h.forgetGuess(n.Token)
 		h.holdLostAt[n.Token] = cmp.Or(h.holdLostAt[n.Token], h.Now())
@@ -203,11 +204,12 @@ func (h *historyRecorder) notified(n observe.Notification) {
 	}
 }
 
-// forgetGuess drops a lost hold that is known only from a mode change of this instant. An engine that
+// forgetGuess drops a hold that is known only from a mode change of this instant. An engine that
 // hears of an unknown token's loss assumes that its pending change was granted, and reports both.
 // The token may be that of another acquire, in another mode.
 func (h *historyRecorder) forgetGuess(token uint64) {
 	at, announced := h.announcedAt[token]
+	delete(h.announcedAt, token)
 	hold := h.holds[token]
 	if !announced || at != h.Now() || hold == nil || !hold.unclaimed {
 		return
