@@ -87,7 +87,10 @@ func (p *pipes) DialContext(ctx context.Context, _, address string) (net.Conn, e
 	}
 	here, there := net.Pipe()
 	go func() {
-		if _, err := io.ReadFull(there, make([]byte, len(PeerPreface))); err == nil {
+		stop := context.AfterFunc(p.t.Context(), func() { _ = there.Close() }) // the preface may be dropped
+		_, err := io.ReadFull(there, make([]byte, len(PeerPreface)))
+		stop()
+		if err == nil {
 			_ = s.Accept(Incoming{Conn: lossy{there, drops}}, func() bool { return true })
 		}
 	}()
@@ -215,6 +218,21 @@ func TestSlowPathIsConnected(t *testing.T) {
 		b, a := p.start(1, 2, addressB), p.start(1, 1, addressA, at(2, addressB))
 		if !a.reaches(b, p.dialTakes) {
 			p.t.Error("no link")
+		}
+	})
+}
+
+// An empty server without --join waits 2 s for members before it creates a second cluster.
+func TestStalledHandshakeDoesNotDelayTheNext(t *testing.T) {
+	withPipes(t, func(p *pipes) {
+		p.blackhole.Store(true)
+		b, a := p.start(1, 2, addressB), p.start(1, 1, addressA, at(2, addressB))
+		if a.reaches(b, time.Millisecond) {
+			p.t.Fatal("the first handshake has not stalled")
+		}
+		p.silence()
+		if !a.reaches(b, 2*time.Second) {
+			p.t.Error("the link waits for the stalled handshake")
 		}
 	})
 }
