@@ -34,7 +34,7 @@ func (r *Report) sections() []section {
 // headline is the README's table. Its rows are fixed, whoever wins them. The figures of a row come
 // from the same rounds.
 func (r *Report) headline() string {
-	table := header(1, "", "dlm", "etcd", "best of the others")
+	table := header(1, "", "dlm", "etcd", "best of the others", "dlm vs. the best")
 	table += r.One.headlineRow("one caller", "pairs-1")
 	table += r.One.headlineRow("64 callers that share a client", "pairs-64")
 	table += r.One.headlineRow("64 clients with a connection each", "clients-64")
@@ -51,7 +51,7 @@ func (r *Report) headline() string {
 			pause, _ := r.Failovers.pause(service, failure, rtts[0])
 			cells = append(cells, whole(pause.Median))
 		}
-		table += row(append(cells, "-")...)
+		table += row(append(cells, "-", "-")...)
 	}
 	return table
 }
@@ -60,12 +60,14 @@ func (r *Report) headline() string {
 func (r *Results) headlineRow(what, workload string) string {
 	unit, of := throughput(workload)
 	etcd := strings.Replace(r.ours(), "dlm", "etcd", 1)
+	usable := r.without("redis-memory", "redis-next")
 	others := "-"
 	rival := r.rival(workload, r.without(etcd, "redis-memory", "redis-next"), of, false)
 	if rival.Name != "" {
 		others = fmt.Sprintf("%s (%s)", r.median(workload, rival.Name, of, false), rival.Title)
 	}
-	return row(unit+": "+what, r.median(workload, r.ours(), of, false), r.median(workload, etcd, of, false), others)
+	advantage := r.advantage(workload, r.rival(workload, usable, of, false).Name, of, false)
+	return row(unit+": "+what, r.median(workload, r.ours(), of, false), r.median(workload, etcd, of, false), others, advantage)
 }
 
 // machine describes the run, the hardware, and how idle it was during each part.
