@@ -74,14 +74,13 @@ func unreachableReport(g *cli.Globals, err error) string {
 			g.Server, rejectionText(refused))
 	}
 	servers := serverErrorsOf(err)
-	answered := servers.with(client.CauseNotReady, client.CauseFull)
 	switch {
 	case servers.has(client.CauseHTTP):
 		return foreignReport("an HTTP server, not a lock server,", servers.with(client.CauseHTTP)[0])
 	case servers.has(client.CauseOtherProtocol):
 		return foreignReport("something that is not a lock server", servers.with(client.CauseOtherProtocol)[0])
-	case len(answered) > 0 && len(g.Addresses()) == 1:
-		return fmt.Sprintf("dlm: %s answers: %s", g.Server, detailOf(answered[0]))
+	case servers.has(client.CauseFull) && len(g.Addresses()) == 1:
+		return fmt.Sprintf("dlm: %s answers: %s", g.Server, detailOf(servers.with(client.CauseFull)[0]))
 	case servers.has(client.CauseFull): // a full server is ready, so its status would explain nothing
 		return "dlm: no server takes the connection:\n  " + servers.lines("\n  ")
 	}

@@ -46,6 +46,18 @@ func TestReportHasEachServersReason(t *testing.T) {
 	}
 }
 
+// Whether a refusal arrives before the timeout depends on timing, so it must not change the report's
+// form. That form has the advice to list the other members.
+func TestReportOfOneServerThatIsNotReady(t *testing.T) {
+	const address = "unix:a"
+	refusal := &client.ServerError{Address: address, Err: status.Error(codes.Unavailable, "no leader")}
+	err := fmt.Errorf("client: status: %w: %w", client.ErrUnavailable, refusal)
+	const want = "dlm: no server is ready:\n  unix:a: no leader\nIf the cluster has other members"
+	if got := Report(&cli.Globals{Server: address}, err, exit.CodeOf(err)); !strings.HasPrefix(got, want) {
+		t.Errorf("got:\n%s\nwant:\n%s", got, want)
+	}
+}
+
 func TestLastRejectionReplacesTheTimeout(t *testing.T) {
 	full := &client.Error{Reason: dlmv1.Reason_REASON_DISK_FULL, Detail: "2 MiB are left"}
 	refused := func(why error) error { return fmt.Errorf("%w; last refused: %w", why, full) }
