@@ -73,7 +73,7 @@ func (w *world) holdIfAdmitted(ctx context.Context, c *client.Client, name strin
 		}
 		select {
 		case <-lock.Context().Done():
-			w.ledger.fail("lock lost: %s only renews on a full server: %v", name, context.Cause(lock.Context()))
+			w.reportLoss(name, context.Cause(lock.Context()))
 		case <-ctx.Done():
 		}
 		return

@@ -60,8 +60,13 @@ func (w *world) hold(k *worker, own *sockets, servers []string, guarded bool) {
 		err = w.holdOnce(k, c, ms, guarded)
 	}
 	if w.ctx.Err() == nil {
-		w.ledger.fail("lock lost: %s only renews: %v", k.name, err)
+		w.reportLoss(k.name, err)
 	}
+}
+
+// reportLoss fails the plan, because a client that only renews has lost its lock.
+func (w *world) reportLoss(holder string, why error) {
+	w.ledger.fail("lock lost: %s only renews: %v", holder, why)
 }
 
 // holdOnce opens a session, takes a lock within the given time, and returns why that was lost.
