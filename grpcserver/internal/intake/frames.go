@@ -45,8 +45,8 @@ const (
 	period   = time.Second
 )
 
-// itemFields are the fields of a frame: its requests and its reads.
-var itemFields = (*dlmv1.ClientFrame)(nil).ProtoReflect().Descriptor().Fields()
+// frameLayout has the layouts of a frame's items: its requests and its reads.
+var frameLayout = layoutOf((*dlmv1.ClientFrame)(nil).ProtoReflect().Descriptor())
 
 // Frames decodes the frames of one stream.
 type Frames struct {
@@ -118,9 +118,7 @@ func nextPart(b []byte) (size int, all lists) {
 			break
 		}
 		with := all
-		if item := itemFields.ByNumber(f.number); item != nil {
-			with.measure(b[size+f.start:size+f.end], item.Message())
-		}
+		with.measure(b[size+f.start:size+f.end], frameLayout.field(f.number).inner)
 		if with.bytes > budget.SmallLists && items > 0 {
 			break
 		}

@@ -105,7 +105,7 @@ func (r *RPC) Decode(ctx context.Context, budgets *budget.Set, turns *budget.Req
 	}
 	var l lists
 	if length > tinyFrame {
-		l.measure(b, m.ProtoReflect().Descriptor())
+		l.measure(b, layoutOf(m.ProtoReflect().Descriptor()))
 	}
 	if refused := l.check(); refused != nil {
 		return refused

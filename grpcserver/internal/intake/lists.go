@@ -4,7 +4,6 @@ import (
 	"fmt"
 
 	"google.golang.org/protobuf/encoding/protowire"
-	"google.golang.org/protobuf/reflect/protoreflect"
 
 	dlmv1 "dlm/api/dlm/v1"
 )
@@ -25,12 +24,12 @@ type lists struct{ elements, bytes int }
 
 // measure counts without decoding. It stops above maxElements, and at a malformed field, which the
 // decoder then reports.
-func (l *lists) measure(b []byte, of protoreflect.MessageDescriptor) {
-	fields := of.Fields()
+func (l *lists) measure(b []byte, of layout) {
+	if of == nil {
+		return
+	}
 	for f, ok := firstField(b); ok && f.end <= len(b); f, ok = firstField(b) {
-		if known := fields.ByNumber(f.number); known != nil {
-			l.measureField(b[f.start:f.end], known)
-		}
+		l.measureField(b[f.start:f.end], of.field(f.number))
 		if l.elements > maxElements {
 			return
 		}
@@ -38,20 +37,13 @@ func (l *lists) measure(b []byte, of protoreflect.MessageDescriptor) {
 	}
 }
 
-func (l *lists) measureField(value []byte, field protoreflect.FieldDescriptor) {
-	if field.Kind() == protoreflect.MessageKind {
-		l.measure(value, field.Message())
-	}
-	if !field.IsList() {
-		return
-	}
-	switch field.Kind() {
-	case protoreflect.MessageKind:
-		l.add(1, messageBytes)
-	case protoreflect.StringKind, protoreflect.BytesKind:
-		l.add(1, stringBytes)
-	default:
-		l.add(countVarints(value), numberBytes)
+func (l *lists) measureField(value []byte, field fieldLayout) {
+	l.measure(value, field.inner)
+	switch {
+	case field.numbers:
+		l.add(countVarints(value), field.elementBytes)
+	case field.elementBytes > 0:
+		l.add(1, field.elementBytes)
 	}
 }
 

@@ -1,0 +1,67 @@
+package intake
+
+import (
+	"sync"
+
+	"google.golang.org/protobuf/reflect/protoreflect"
+)
+
+// A layout says which fields of a message type are lists or contain lists. Its index is the field
+// number. It is empty for a type without lists. A lookup in a descriptor costs about as much as
+// decoding the field.
+type layout []fieldLayout
+
+type fieldLayout struct {
+	elementBytes int    // zero unless the field is a list
+	numbers      bool   // one value may have many elements
+	inner        layout // of the field's message type
+}
+
+func (l layout) field(number protoreflect.FieldNumber) fieldLayout {
+	if int(number) >= len(l) {
+		return fieldLayout{}
+	}
+	return l[number]
+}
+
+// layouts caches the results of layoutOf.
+var layouts sync.Map
+
+// layoutOf requires a type that does not contain itself.
+func layoutOf(message protoreflect.MessageDescriptor) layout {
+	if cached, ok := layouts.Load(message); ok {
+		return cached.(layout)
+	}
+	var l layout
+	for i := range message.Fields().Len() {
+		field := message.Fields().Get(i)
+		f := layoutOfField(field)
+		if f.elementBytes == 0 && f.inner == nil {
+			continue
+		}
+		for len(l) <= int(field.Number()) {
+			l = append(l, fieldLayout{})
+		}
+		l[field.Number()] = f
+	}
+	layouts.Store(message, l)
+	return l
+}
+
+func layoutOfField(field protoreflect.FieldDescriptor) (f fieldLayout) {
+	if field.Kind() == protoreflect.MessageKind {
+		f.inner = layoutOf(field.Message())
+	}
+	if !field.IsList() {
+		return f
+	}
+	switch field.Kind() {
+	case protoreflect.MessageKind:
+		f.elementBytes = messageBytes
+	case protoreflect.StringKind, protoreflect.BytesKind:
+		f.elementBytes = stringBytes
+	default:
+		f.elementBytes, f.numbers = numberBytes, true
+	}
+	return f
+}
