@@ -73,7 +73,7 @@ func (n *Node) TransferLead(now time.Duration, from, to uint64) (done bool, err 
 	}
 	n.members.resignUntil = n.now + resignFor
 	if len(view.Voters) > 1 { // otherwise proposeMembershipChange promotes the successor first
-		n.transferLeader(cmp.Or(to, view.Successor()))
+		n.transferLeader(cmp.Or(to, view.HealthySuccessor()))
 	}
 	return false, nil
 }

@@ -272,6 +272,44 @@ func TestLeadershipAvoidsLeavingMembers(t *testing.T) {
 	}
 }
 
+// A transfer blocks proposals until it times out, and a lagging successor may need one: the checkpoint
+// for its snapshot. So the leader serves until that member has caught up.
+func TestTransferWaitsForALaggingSuccessor(t *testing.T) {
+	for name, request := range map[string]func(n *replica.Node, now time.Duration) (bool, error){
+		"remove":   func(n *replica.Node, now time.Duration) (bool, error) { return n.Remove(now, 1) },
+		"transfer": func(n *replica.Node, now time.Duration) (bool, error) { return n.TransferLead(now, 1, 0) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			g := three(t)
+			leader := g.member(1)
+			g.alter = func(to uint64, data []byte) []byte {
+				p, r := &dlmv1.PeerMessage{}, &raftpb.Message{}
+				leader.ok(p.UnmarshalVT(data))
+				leader.ok(proto.Unmarshal(p.GetRaft(), r))
+				if to == 3 && r.GetType() == raftpb.MessageType_MsgApp {
+					return nil
+				}
+				return data
+			}
+			g.open(1, 1, 1)
+			g.advance(3 * time.Second)
+			_, err := leader.node.Remove(g.now, 2)
+			leader.ok(err)
+			_, err = request(leader.node, g.now)
+			leader.ok(err)
+			g.advance(100 * time.Millisecond)
+			g.open(1, 2, 2)
+
+			g.alter = nil
+			g.advance(time.Second)
+			g.until(func(n *replica.Node) (bool, error) { return request(n, g.now) })
+			if got := g.leader(); got != 3 {
+				t.Errorf("member %d leads, want 3, the one that stays", got)
+			}
+		})
+	}
+}
+
 // A follower hears the leader's address in its reports. That is out of date if the leader moves.
 func TestNewLeaderKeepsAMovedAddress(t *testing.T) {
 	g := three(t)

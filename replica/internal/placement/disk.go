@@ -120,6 +120,15 @@ func (v *View) Successor() uint64 {
 	return v.best(slices.DeleteFunc(slices.Clone(v.Voters), excluded))
 }
 
+// HealthySuccessor returns the Successor, or 0 until it has caught up. A transfer to a lagging member
+// would block all proposals, including the checkpoint that it may need for a snapshot.
+func (v *View) HealthySuccessor() uint64 {
+	if id := v.Successor(); v.Healthy[id] {
+		return id
+	}
+	return 0
+}
+
 // sameSite is the resolution at which round trips are compared.
 const sameSite = 10 * time.Millisecond
 
