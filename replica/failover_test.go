@@ -88,6 +88,40 @@ func TestVoterLetsItsCandidateLead(t *testing.T) {
 	}
 }
 
+// Raft drops the call to campaign while a committed membership change is not applied. The commit and
+// the call can arrive in one turn.
+func TestSuccessorAppliesAChangeBeforeItCampaigns(t *testing.T) {
+	g := three(t)
+	leader := g.leader()
+	id := leader%3 + 1
+	m := g.member(id)
+	before, term := m.node.Applied(), m.node.Term()
+	g.alter = func(to uint64, data []byte) []byte {
+		p, r := &dlmv1.PeerMessage{}, &raftpb.Message{}
+		m.ok(p.UnmarshalVT(data))
+		m.ok(proto.Unmarshal(p.GetRaft(), r))
+		if to == id && (r.GetCommit() > before || len(p.GetRaft()) == 0) {
+			return nil
+		}
+		return data
+	}
+	g.join("four")
+	g.advance(200 * time.Millisecond)
+	if committed := g.member(leader).node.Applied(); committed == before || m.node.Applied() != before {
+		t.Fatalf("it has applied %d of %d, want %d", m.node.Applied(), committed, before)
+	}
+
+	m.raftMessages()
+	m.deliverRaft(&raftpb.Message{
+		Type: raftpb.MessageType_MsgHeartbeat.Enum(), From: new(leader), To: new(id), Term: new(term), Commit: new(before + 1),
+	})
+	m.receiveRaft(&raftpb.Message{Type: raftpb.MessageType_MsgTimeoutNow.Enum(), From: new(leader), To: new(id), Term: new(term)})
+	sent := m.raftMessages()
+	if !slices.ContainsFunc(sent, func(r *raftpb.Message) bool { return r.GetType() == raftpb.MessageType_MsgVote }) {
+		t.Errorf("it asks for no vote: %v", sent)
+	}
+}
+
 // Whom the leader hands over to stands for election once, and waits for the votes.
 func TestSuccessorCampaignsOnce(t *testing.T) {
 	g := newGroup(t, 5, replica.Config{})
