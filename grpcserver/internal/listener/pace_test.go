@@ -151,6 +151,7 @@ func TestSilentClientKeepsNoTurn(t *testing.T) {
 				c.VerifyConnection = func(tls.ConnectionState) error { <-resume; return nil }
 			})
 			p.endRound <- struct{}{}
+			synctest.Wait() // or the next client would join the round that is ending
 		}
 		if !isClosed(p.connect(nil)) {
 			t.Error("clients that stop in their handshakes delay the next")
