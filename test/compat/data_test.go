@@ -385,6 +385,9 @@ func TestBackup(t *testing.T) {
 			}
 			s := start(t, dir)
 			defer s.stop()
+			for _, file := range r.files.GetFiles() {
+				file.Id = 0 // every file of a restored cluster has a new one
+			}
 			s.sameFiles(r)
 			table := s.query(&dlmv1.Read{Op: &dlmv1.Read_GetStatus{GetStatus: &dlmv1.GetStatus{}}}).GetStatus()
 			s.kept("limits", r.status.GetStatus().GetLimits(), table.GetLimits())

@@ -425,6 +425,7 @@ func (t *teller) story(withSnapshot bool) {
 	for i, s := range []uint64{closed, revoked, expired} {
 		t.ask(s, acquire(fmt.Sprint("ended/", i), exclusive))
 	}
+	t.end(revoked, "kept until revoked", &dlmv1.Ending{KeepNanos: minimumHold}) // entries of version 6 free it
 	t.ask(closed, &dlmv1.Request{Op: &dlmv1.Request_Close{Close: &dlmv1.Close{}}})
 	t.ask(c, &dlmv1.Request{Op: &dlmv1.Request_RevokeSession{RevokeSession: &dlmv1.RevokeSession{Session: revoked, Now: true}}})
 	sessions := &dlmv1.Read{Op: &dlmv1.Read_ListSessions{ListSessions: &dlmv1.ListSessions{}}}
@@ -454,20 +455,24 @@ func (t *teller) story(withSnapshot bool) {
 
 // endings adds minimum hold times and declared endings, which need log entries of version 5.
 func (t *teller) endings(holder, waiter uint64) {
-	const minimum = uint64(12 * time.Hour)
-	withMinimum := func(lock string) *dlmv1.Request {
-		r := acquire(lock, exclusive)
-		r.GetAcquire().MinHoldNanos = minimum
-		return r
-	}
-	end := func(lock string, ending *dlmv1.Ending) {
-		release := &dlmv1.Release{Lock: lock, Token: t.ask(holder, withMinimum(lock)).GetToken(), Ending: ending}
-		t.ask(holder, &dlmv1.Request{Op: &dlmv1.Request_Release{Release: release}})
-	}
 	t.ask(holder, withMinimum("minimum"))
 	t.queue(waiter, withMinimum("minimum"))
-	end("kept", &dlmv1.Ending{KeepNanos: minimum, ExitStatus: proto.Uint32(3)})
-	end("given up", &dlmv1.Ending{Kind: dlmv1.Ending_KIND_LEASE})
+	t.end(holder, "kept", &dlmv1.Ending{KeepNanos: minimumHold, ExitStatus: proto.Uint32(3)})
+	t.end(holder, "given up", &dlmv1.Ending{Kind: dlmv1.Ending_KIND_LEASE})
+}
+
+const minimumHold = uint64(12 * time.Hour)
+
+func withMinimum(lock string) *dlmv1.Request {
+	r := acquire(lock, exclusive)
+	r.GetAcquire().MinHoldNanos = minimumHold
+	return r
+}
+
+// end acquires a lock with a minimum hold time, and releases it with an ending.
+func (t *teller) end(session uint64, lock string, ending *dlmv1.Ending) {
+	release := &dlmv1.Release{Lock: lock, Token: t.ask(session, withMinimum(lock)).GetToken(), Ending: ending}
+	t.ask(session, &dlmv1.Request{Op: &dlmv1.Request_Release{Release: release}})
 }
 
 func (t *teller) backup(admin dlmv1grpc.AdminClient, path string) {
