@@ -57,6 +57,15 @@ func TestSuiteRejectsWrongEndings(t *testing.T) {
 			s.notify(observe.LockLost, h, observe.Revoked)
 			s.send(h.Session, releaseRequest(h))
 		}},
+		{"gives up the lost token", func(s *scene) { // although only one of its two users has unlocked it
+			h := s.hold(&dlmv1.Acquire{})
+			s.On.GuardBegan.Publish(&h)
+			s.On.HoldJoined.Publish(observe.Join{Hold: h})
+			s.client.users = 1
+			s.call(h.Session, releaseRequest(h))
+			s.notify(observe.LockLost, h, observe.Revoked)
+			s.send(h.Session, releaseRequest(h))
+		}},
 		{"skips its lock-delay", func(s *scene) {
 			h := s.hold(&dlmv1.Acquire{LockDelayNanos: uint64(time.Second)})
 			s.notify(observe.LockLost, h, observe.Expired)
@@ -66,6 +75,29 @@ func TestSuiteRejectsWrongEndings(t *testing.T) {
 		{"within its minimum hold time", releaseAfter(observe.Outcome{Keep: time.Second})},
 		{"but its exit status is 3", releaseAfter(observe.Outcome{ExitStatus: new(uint32(3))})},
 	})
+}
+
+func TestSuiteAcceptsUnlockOfLostGuardedHold(t *testing.T) {
+	for _, cause := range []observe.Cause{observe.HoldLimit, observe.Revoked, observe.Expired} {
+		for _, toldFirst := range []bool{true, false} {
+			s := newScene(t, spec.Config{})
+			h := s.hold(&dlmv1.Acquire{})
+			s.On.GuardBegan.Publish(&h)
+			if toldFirst {
+				s.notify(observe.LockLost, h, cause)
+			}
+			s.call(h.Session, releaseRequest(h))
+			if !toldFirst {
+				s.notify(observe.LockLost, h, cause)
+			}
+			release := releaseRequest(h)
+			release.GetRelease().Ending = &dlmv1.Ending{Kind: dlmv1.Ending_KIND_ABORTED}
+			s.send(h.Session, release)
+			if s.Failure != nil {
+				t.Errorf("cause %v, told before the unlock: %t: %v", cause, toldFirst, s.Failure)
+			}
+		}
+	}
 }
 
 func TestSuiteRejectsWrongReentrancy(t *testing.T) {

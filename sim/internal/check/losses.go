@@ -18,6 +18,8 @@ type lossChecker struct {
 	*Suite
 	guards []*observe.Hold
 	told   []toldLoss
+	// unlocked has the token with which the application has unlocked a hold that is still guarded.
+	unlocked map[*observe.Hold]uint64
 	// mayBeLeftToExpire has the sessions that may have a hold with a lock-delay, in a cluster that
 	// accepts no Ending. When such a lease runs out, the engine must not close the session.
 	mayBeLeftToExpire map[uint64]bool
@@ -31,12 +33,13 @@ type toldLoss struct {
 }
 
 func watchLosses(s *Suite) {
-	c := &lossChecker{Suite: s, mayBeLeftToExpire: map[uint64]bool{}}
+	c := &lossChecker{Suite: s, unlocked: map[*observe.Hold]uint64{}, mayBeLeftToExpire: map[uint64]bool{}}
 	s.losses = c
 	s.On.GuardBegan.Subscribe(func(h *observe.Hold) { c.guards = append(c.guards, h) })
 	s.On.GuardEnded.Subscribe(func(h *observe.Hold) {
 		c.guards = slices.DeleteFunc(c.guards, func(other *observe.Hold) bool { return other == h })
 		c.told = slices.DeleteFunc(c.told, func(l toldLoss) bool { return l.guard == h })
+		delete(c.unlocked, h)
 	})
 	s.On.Notified.Subscribe(c.notified)
 	s.On.CallMade.Subscribe(c.callMade)
@@ -71,18 +74,28 @@ func (c *lossChecker) notified(n observe.Notification) {
 	}
 	for _, h := range c.guards {
 		sameInstance := h.Client == n.Client && h.Session == lost.Session && h.Instance == lost.Instance
-		if sameInstance && n.Client.CurrentToken(h.Token) == lost.Token {
+		if sameInstance && n.Client.CurrentToken(h.Token) == lost.Token && c.unlocked[h] != lost.Token {
 			c.told = append(c.told, toldLoss{Hold: lost, guard: h, revoked: n.CausedBy(observe.Revoked)})
 		}
 	}
 }
 
 // callMade takes the unlock of a guarded hold as the application's statement that its work has stopped.
+// The notification of a loss may follow the unlock, because the engine reports it in the next Flush.
 func (c *lossChecker) callMade(call *observe.Call) {
 	released := call.Request.GetRelease().GetToken()
 	c.told = slices.DeleteFunc(c.told, func(l toldLoss) bool {
 		return l.guard != nil && l.Session == call.Session && l.Token == released
 	})
+	for _, h := range c.guards {
+		sameLock := h.Client == call.Client && h.Session == call.Session && h.Lock == call.Request.GetRelease().GetLock()
+		if !sameLock || h.Client.CurrentToken(h.Token) != released {
+			continue
+		}
+		if h.Client.Library().Users(h.Session, released) == 0 {
+			c.unlocked[h] = released
+		}
+	}
 }
 
 func (c *lossChecker) requestSent(r observe.Request) {
