@@ -10,6 +10,7 @@ import (
 	"dlm/sim/explain"
 	"dlm/sim/plan"
 	"dlm/sim/replay"
+	"dlm/sim/run"
 )
 
 // TestOne runs the plan of -seed or -plan. With both, it runs the file's plan with that seed.
@@ -20,6 +21,10 @@ func TestOne(t *testing.T) {
 	r, err := replay.Run(t.Output(), replay.Options{
 		Seed: *flagSeed, Plan: *flagPlan, Trace: *flagTrace, HTML: *flagHTML, Save: *flagSave, Minimise: *flagMinimise,
 		Progress: progressOutput(t),
+		Finished: func(r run.Result) {
+			t.Log(replay.Counts(r))
+			fmt.Printf("seed %d trace %016x\n", r.Seed, r.Hash)
+		},
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -27,8 +32,6 @@ func TestOne(t *testing.T) {
 	if r.Failure != nil {
 		t.Fail()
 	}
-	t.Log(replay.Counts(r))
-	fmt.Printf("seed %d trace %016x\n", r.Seed, r.Hash)
 }
 
 // fail reports a plan's failure, starting with the command that reproduces it. budget bounds the

@@ -131,13 +131,6 @@ func batch(t *testing.T, seeds run.Range) run.Totals {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for i, r := range failed {
-		budget := explain.DefaultBudget
-		if i >= mostMinimised {
-			budget = explain.Budget{}
-		}
-		fail(t, explain.SeedLine(r.Seed), plan.Expand(r.Seed), r.Failure, budget)
-	}
 	for _, excess := range total.TooLenient() {
 		t.Error(excess)
 	}
@@ -146,5 +139,12 @@ func batch(t *testing.T, seeds run.Range) run.Totals {
 		total.Runs, total.Failed, total.Virtual.Hours(), total.Steps, took.Seconds(),
 		float64(total.Runs)/took.Seconds(), float64(total.Steps)/took.Seconds())
 	t.Log("\n" + total.Tables())
+	for i, r := range failed {
+		budget := explain.DefaultBudget
+		if i >= mostMinimised {
+			budget = explain.Budget{}
+		}
+		fail(t, explain.SeedLine(r.Seed), plan.Expand(r.Seed), r.Failure, budget)
+	}
 	return total
 }

@@ -102,6 +102,7 @@ func summary(out io.Writer, s *state) {
 	if more := t.Failed - uint64(len(s.Failed)); more > 0 {
 		fmt.Fprintf(out, "    and %d more\n", more)
 	}
+	fmt.Fprintln(out, "  Each command minimizes its failure, and draws a picture of it.")
 }
 
 func firstLine(s string) string {

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"dlm/sim/replay"
+	"dlm/sim/run"
 )
 
 // replayCommand implements the subcommands run and draw. draw succeeds if it writes a timeline, even
@@ -39,6 +40,12 @@ func replayCommand(verb string, args []string, out, errs io.Writer) int {
 		}
 		o.HTML = filepath.Join("bin", "timelines", name+".html")
 	}
+	if verb == "run" {
+		o.Finished = func(r run.Result) {
+			fmt.Fprintln(out, replay.Counts(r))
+			fmt.Fprintf(out, "seed %d trace %016x\n", r.Seed, r.Hash)
+		}
+	}
 	r, err := replay.Run(out, o)
 	if err != nil {
 		fmt.Fprintf(errs, "%s: %v\n", f.Name(), err)
@@ -47,8 +54,6 @@ func replayCommand(verb string, args []string, out, errs io.Writer) int {
 	if verb == "draw" {
 		return exitOK
 	}
-	fmt.Fprintln(out, replay.Counts(r))
-	fmt.Fprintf(out, "seed %d trace %016x\n", r.Seed, r.Hash)
 	if r.Failure != nil {
 		return exitFailed
 	}

@@ -75,6 +75,30 @@ func TestReport(t *testing.T) {
 	}
 }
 
+func TestReportEndsWithViolationAndPicture(t *testing.T) {
+	p := plan.Expand(4)
+	p.Seed = 1<<63 + 6 // a name of its own below bin/failures
+	line, kept := SeedLine(p.Seed), fmt.Sprintf("bin/failures/seed-%d", p.Seed)
+	defer os.Remove(filepath.Join("..", "..", kept+".json"))
+	defer os.Remove(filepath.Join("..", "..", kept+".html"))
+	f := planted(p, nil).Failure
+	for _, c := range []struct {
+		options Options
+		last    string
+	}{
+		{Options{}, "to draw it: " + line + " -html=bin/timelines/failure.html"},
+		{Options{Picture: "run.html"}, "a picture of it: run.html"},
+		{Options{Budget: Budget{Runs: 3}}, "a picture of it: " + kept + ".html"},
+	} {
+		c.options.Line, c.options.Run = line, planted
+		var b strings.Builder
+		Report(&b, p, f, c.options)
+		if want := Headline(line, f) + c.last + "\n"; !strings.HasSuffix(b.String(), want) {
+			t.Errorf("the report does not end with %q:\n%s", want, &b)
+		}
+	}
+}
+
 // A failure that cannot be reproduced in this process is still reported, and marked as such.
 func TestReportOfIrreproducibleFailure(t *testing.T) {
 	var b strings.Builder

@@ -23,6 +23,8 @@ func PlanLine(file string) string { return fmt.Sprintf("go test ./sim -v -plan=%
 type Options struct {
 	// Line is the command that reproduces the failure.
 	Line string
+	// Picture is the file that already has a timeline of the failed run. "" = none.
+	Picture string
 	// Budget bounds the shrinking of the plan. The zero value does not shrink it.
 	Budget Budget
 	// Progress receives a line every few seconds while the plan is shrunk. nil = the report's writer.
@@ -42,8 +44,8 @@ func Headline(line string, f *sim.Failure) string {
 }
 
 // Report explains a failure. It writes the Headline, the smallest plan that violates the same
-// guarantee, the command that replays that plan, the last relevant events, and the path of a
-// timeline.
+// guarantee, the command that replays that plan, and the last relevant events. It ends with what
+// should stay on the screen: the Headline again, and the way to a timeline.
 func Report(w io.Writer, p plan.Plan, f *sim.Failure, o Options) {
 	if o.Run == nil {
 		o.Run = run.Run
@@ -68,14 +70,25 @@ func Report(w io.Writer, p plan.Plan, f *sim.Failure, o Options) {
 	rec := sim.NewRecorder()
 	r := o.Run(p, rec)
 	fmt.Fprint(w, lastEvents(rec, o.Events))
-	if kept != "" && r.Failure != nil {
-		picture := strings.TrimSuffix(kept, ".json") + ".html"
-		if err := Picture(picture, PlanLine(kept), r, rec); err != nil {
-			fmt.Fprintf(w, "no picture of it: %v\n", err)
-		} else {
-			fmt.Fprintf(w, "a picture of it: %s\n", picture)
-		}
+	fmt.Fprint(w, "\n", Headline(o.Line, f))
+	if kept == "" || r.Failure == nil {
+		fmt.Fprintln(w, o.wayToPicture())
+		return
 	}
+	picture := strings.TrimSuffix(kept, ".json") + ".html"
+	if err := Picture(picture, PlanLine(kept), r, rec); err != nil {
+		fmt.Fprintf(w, "no picture of it: %v\n", err)
+		return
+	}
+	fmt.Fprintf(w, "a picture of it: %s\n", picture)
+}
+
+// wayToPicture names the timeline of the original run, or the command that draws it.
+func (o Options) wayToPicture() string {
+	if o.Picture != "" {
+		return "a picture of it: " + o.Picture
+	}
+	return "to draw it: " + o.Line + " -html=bin/timelines/failure.html"
 }
 
 // shrink minimises a plan, saves it and reports the result. It returns the smallest plan that it has,

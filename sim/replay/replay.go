@@ -32,6 +32,9 @@ type Options struct {
 	Progress io.Writer
 	// Brief reports only the headline of a failure.
 	Brief bool
+	// Finished gets the result before a failure is reported, so that the report comes last. It may be
+	// nil.
+	Finished func(run.Result)
 }
 
 // Run runs the plan and writes a report to out. A violation is returned in the result; the error is
@@ -51,12 +54,17 @@ func Run(out io.Writer, o Options) (run.Result, error) {
 	if err != nil {
 		return r, err
 	}
+	if o.Finished != nil {
+		o.Finished(r)
+	}
 	switch {
 	case r.Failure == nil:
 	case o.Brief:
 		fmt.Fprint(out, explain.Headline(line, r.Failure))
 	default:
-		explain.Report(out, p, r.Failure, explain.Options{Line: line, Budget: o.budget(), Progress: o.Progress})
+		explain.Report(out, p, r.Failure, explain.Options{
+			Line: line, Picture: o.HTML, Budget: o.budget(), Progress: o.Progress,
+		})
 	}
 	return r, nil
 }
