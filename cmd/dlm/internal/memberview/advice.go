@@ -138,7 +138,7 @@ func Advise(all []Member) string {
 	return ""
 }
 
-// howToReplace says how to replace a member that will not come back.
+// howToReplace says how to replace or remove a member that will not come back.
 func howToReplace(all []Member) string {
 	spare := slices.IndexFunc(all, func(v Member) bool { return v.Role == "learner" && v.State() != "silent" })
 	dead := slices.IndexFunc(all, func(v Member) bool { return v.Role != "learner" && v.State() == "silent" })
@@ -147,7 +147,33 @@ func howToReplace(all []Member) string {
 			"Otherwise %[2]s will take its vote. If it is permanently lost, run 'dlm members replace %[1]s %[2]s'.",
 			all[dead].DisplayName(), all[spare].DisplayName())
 	}
-	return "If it is permanently lost, start a new server at the same address, with --join and an empty data directory."
+	const replace = "start a new server at the same address, with --join and an empty data directory."
+	if commands := removals(all); len(commands) > 0 {
+		return "If a member is permanently lost, and not just cut off from the leader, remove it: " +
+			strings.Join(commands, ", ") + ". Or " + replace
+	}
+	return "If it is permanently lost, " + replace
+}
+
+// longSilence outlasts most reboots.
+const longSilence = 2 * time.Minute
+
+// removals returns the commands that remove the voters that have long been silent. It returns none
+// unless three ready members would remain, because fewer cannot fail over.
+func removals(all []Member) (commands []string) {
+	ready := 0
+	for _, v := range all {
+		switch {
+		case v.State() == "works":
+			ready++
+		case v.State() == "silent" && v.Role != "learner" && v.Silent >= longSilence:
+			commands = append(commands, fmt.Sprintf("'dlm members remove %s'", v.DisplayName()))
+		}
+	}
+	if ready < 3 {
+		return nil
+	}
+	return commands
 }
 
 // Diverged returns the IDs of members whose lock tables differ with no majority for either.

@@ -43,6 +43,32 @@ func TestAdvice(t *testing.T) {
 	}
 }
 
+func TestAdvisesRemovingLongDeadVoters(t *testing.T) {
+	// One letter for each member: a ready voter, a voter dead for a minute or an hour, a learner.
+	silence := map[rune]time.Duration{'m': time.Minute, 'h': time.Hour}
+	for members, want := range map[string]string{
+		"vvvhh": "34", "vvvmh": "4", "vvvvh": "4", "vvvmm": "", "vvh": "", "vvvvhl": "",
+	} {
+		var all []Member
+		for i, kind := range members {
+			v := Member{Address: strconv.Itoa(i), Role: "voter", Ready: silence[kind] == 0, Silent: silence[kind]}
+			if kind == 'l' {
+				v.Role = "learner"
+			}
+			all = append(all, v)
+		}
+		advice, got := Advise(all), ""
+		for _, v := range all {
+			if strings.Contains(advice, "'dlm members remove "+v.Address+"'") {
+				got += v.Address
+			}
+		}
+		if got != want {
+			t.Errorf("%s: the advice is to remove %q, want %q: %s", members, got, want, advice)
+		}
+	}
+}
+
 func TestSafeToStop(t *testing.T) {
 	// One letter for each member: a ready voter, a voter that catches up, a dead voter, a learner.
 	for members, want := range map[string]string{
