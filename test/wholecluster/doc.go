@@ -10,7 +10,7 @@
 //	overload.go                  overload plans: such a fleet on servers with a capacity
 //	starvation.go                starvation plans: other processes take a server's CPU time
 //	full.go                      full plans: more clients than the connection limit allows
-//	outage.go                    outage plans: one or two of five voters are away for minutes
+//	outage.go                    outage plans: five voters lose members, links and sites
 //	callers.go, courier.go       HTTP plans: callers whose requests are lost, repeated and delayed
 //	audit.go                     what must hold for those callers
 //	slips.go                     slip plans: --name and --advertise are copied to other machines
@@ -54,8 +54,9 @@
 //   - A starved leader gives way within 10 seconds, and no holder loses its lock. Leadership stays if
 //     a follower is starved, or every member.
 //   - Clients beyond the connection limit cost no holder its lock at a failover.
-//   - In an outage plan two dead voters of five become learners after two minutes and no sooner,
-//     unless a spare can vote. Nobody is removed, and the others tolerate one more failure.
+//   - In an outage plan any three connected voters of five grant locks, and a holder survives the loss
+//     of a site. A vote moves only to a spare, and not in a brief outage. Only the operator removes
+//     members.
 //   - In an HTTP plan no held_ms outlasts the next grant (G2), all copies of a request have one
 //     result and one effect (G4), a waiter keeps its place (G7), and a caller that has finished
 //     neither holds nor waits (G8).

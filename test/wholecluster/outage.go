@@ -3,7 +3,9 @@ package wholecluster
 import (
 	"context"
 	"fmt"
+	"reflect"
 	"slices"
+	"strconv"
 	"time"
 
 	"pgregory.net/rapid"
@@ -14,26 +16,20 @@ import (
 const (
 	actOutage action = "take voters out of service"
 
-	forMinutes    variant = "for minutes, and then a third one"
-	interrupted   variant = "for minutes, while a third one reboots"
-	twiceBriefly  variant = "twice for less than two minutes"
+	afterCutLink  variant = "with their site, whose link to another site has been cut"
+	inTurns       variant = "for minutes, and others as they return"
+	untilRemoved  variant = "until they are removed, and then a third one"
 	withoutDanger variant = "for minutes, while four others run"
+	briefly       variant = "several times for seconds, beside a spare"
 
 	partitioned stopKind = "partition" // only for actOutage
-)
-
-const (
-	// keepsVoteFor is how long a voter may be out of service without a spare, and keep its vote.
-	keepsVoteFor = 2 * time.Minute
-	// demotedWithin is how long two dead voters of five may keep their votes under one leader.
-	demotedWithin = keepsVoteFor + 20*sec
 )
 
 // outagePlanOf returns the outage plan of a seed.
 func outagePlanOf(seed int) plan { return example(drawOutagePlan, seed) }
 
-// drawOutagePlan draws five voters, of which step.count are away. step.down is the length of a brief
-// outage, or the time of the reboot. The step's faults begin when the voters return.
+// drawOutagePlan draws five voters, of which step.count are away. step.down is the length of that
+// outage, or of the cut that precedes it. The step's faults begin when the voters return.
 func drawOutagePlan(t *rapid.T) plan {
 	p := plan{
 		rtt: oneOf(t, ms/5, 2*ms, 20*ms, 80*ms, 150*ms), names: oneOf(t, false, true), uptime: 10 * time.Minute,
@@ -41,15 +37,19 @@ func drawOutagePlan(t *rapid.T) plan {
 	}
 	machines := 5
 	outage := step{
-		action: actOutage, variant: oneOf(t, forMinutes, forMinutes, interrupted, twiceBriefly, withoutDanger),
+		action: actOutage, variant: oneOf(t, afterCutLink, afterCutLink, inTurns, untilRemoved, withoutDanger, briefly),
 		machine: oneOf(t, leader, leader, 0, 1, 2, 3), count: 2, stop: oneOf(t, sigterm, sigkill, powerOff, partitioned),
-		wiped: oneOf(t, 0, 0, 1, 2),
+		wiped: oneOf(t, 0, 0, 1, 2), down: oneOf(t, 135*sec, 135*sec, 70*sec, 200*sec),
 	}
 	switch outage.variant {
-	case interrupted: // most often in the middle of the change
-		outage.down = oneOf(t, time.Minute, keepsVoteFor, keepsVoteFor) + oneOf(t, 0, 100*ms, 300*ms, 600*ms, sec)
-	case twiceBriefly:
-		outage.down = oneOf(t, 65*sec, 100*sec)
+	case afterCutLink:
+		outage.sites = oneOf(t, []int{2, 2, 1}, []int{2, 2, 1}, []int{2, 1, 2}, []int{1, 2, 2})
+		outage.count = outage.sites[0]
+	case untilRemoved:
+		outage.wiped = outage.count
+	case briefly:
+		outage.down = oneOf(t, 2*sec, 5*sec)
+		machines = 6
 	case withoutDanger:
 		outage.count = oneOf(t, 1, 2)
 		machines = 4 + outage.count
@@ -64,46 +64,47 @@ func drawOutagePlan(t *rapid.T) plan {
 	return p
 }
 
-// outage is some voters' absence.
-type outage struct {
-	away, running []*machine
-	began         time.Time
-}
-
-// outage requires that the running members tolerate a failure after minutes. That all five vote in the
+// outage requires that locks are granted whenever a quorum is connected. That five members vote in the
 // end is left to checkProgress.
 func (w *world) outage(s step) {
 	w.calm()
-	first := w.pick(s.machine)
 	voters := w.listVoters(w.fleet)
-	others := without(voters, first)
-	o := outage{away: append([]*machine{first}, others[len(others)-s.count+1:]...)}
-	o.running = slices.DeleteFunc(slices.Clone(w.fleet), func(m *machine) bool { return slices.Contains(o.away, m) })
+	first := w.pick(s.machine)
+	others := w.shuffled(without(voters, first))
+	away := append([]*machine{first}, others[:s.count-1]...)
+	running := w.shuffled(w.allBut(away))
 
-	o.began = time.Now()
-	bringBack := w.takeAway(s.stop, o.away...)
+	var bringBack func()
 	switch s.variant {
-	case twiceBriefly:
-		w.watchVoters(o, s.down)
+	case afterCutLink:
+		bringBack = w.loseSite(s, away, running[:s.sites[1]])
+	case inTurns:
+		bringBack = w.takeAway(s.stop, away...)
+		w.watchVoters(running, voters, s.down)
+		away = running[:s.count]
+		bringOthersBack := w.takeAway(powerOff, away...)
 		bringBack()
-		w.calm()
-		o.began = time.Now()
-		bringBack = w.takeAway(s.stop, o.away...)
-		w.watchVoters(o, s.down)
+		bringBack = bringOthersBack
+		w.awaitGrant()
+	case untilRemoved:
+		bringBack = w.takeAway(s.stop, away...)
+		w.watchVoters(running, voters, s.down)
+		w.removeDead(running, away)
+		w.failAnother(running[0])
 	case withoutDanger:
-		w.watchVoters(o, demotedWithin)
-		w.failAnother(o)
-	case interrupted:
-		w.watchVoters(o, s.down-10*sec)
-		w.pause(time.Until(o.began.Add(s.down)))
-		w.after(sec, w.takeDown(w.anyOf(o.running), powerOff))
-		fallthrough
-	default:
-		w.awaitDemotion(o)
-		w.failAnother(o)
+		bringBack = w.takeAway(s.stop, away...)
+		w.watchVoters(running, w.fleet, s.down)
+		w.failAnother(running[0])
+	case briefly:
+		for range 4 {
+			w.after(s.down, w.takeAway(s.stop, away...))
+			w.watchVoters(running, voters, s.down+10*sec)
+			w.calm()
+		}
+		bringBack = w.takeAway(s.stop, away...)
 	}
 
-	for _, m := range o.away[:min(s.wiped, s.count)] {
+	for _, m := range away[:min(s.wiped, s.count)] {
 		w.kill(m)
 		m.dir, m.flags = w.emptyDir(), flags{join: joinAll}
 	}
@@ -111,17 +112,44 @@ func (w *world) outage(s step) {
 	w.inject(s)
 }
 
+// loseSite cuts the link between two sites, and later takes the first away. The third site reaches
+// both, so a quorum is connected at all times, and a holder must keep its lock.
+func (w *world) loseSite(s step, site, farSite []*machine) (bringBack func()) {
+	holder, own := w.newWorker("holder"), w.socketsOn(w.appHost)
+	w.running.Go(func() { w.hold(holder, own, w.listed.Load().addresses, false) })
+	defer w.lossesAllowed.Store(true)
+	w.pause(holderTTL)
+
+	heals := w.cutBetween(site, farSite)
+	w.pause(s.down)
+	w.awaitGrant()
+	restart := w.takeAway(s.stop, site...)
+	w.pause(holderTTL)
+	w.awaitGrant()
+	return func() {
+		for _, heal := range heals {
+			heal()
+		}
+		restart()
+	}
+}
+
+// cutBetween cuts all links between two groups of machines.
+func (w *world) cutBetween(these, those []*machine) (heals []func()) {
+	for _, a := range these {
+		for _, b := range those {
+			w.trace.printf("fault", "%s: cut off from %s", a.name, b.name)
+			heals = append(heals, w.net.cut(a.host, b.host))
+		}
+	}
+	return heals
+}
+
 // takeAway stops machines or cuts them off from all others, until bringBack is called.
 func (w *world) takeAway(how stopKind, machines ...*machine) (bringBack func()) {
 	var heals []func()
 	if how == partitioned {
-		for _, m := range machines {
-			for _, other := range w.fleet {
-				if !slices.Contains(machines, other) {
-					heals = append(heals, w.net.cut(m.host, other.host))
-				}
-			}
-		}
+		heals = w.cutBetween(machines, w.allBut(machines))
 	} else {
 		heals = append(heals, w.stop(how, machines...))
 	}
@@ -135,56 +163,65 @@ func (w *world) takeAway(how stopKind, machines ...*machine) (bringBack func()) 
 	}
 }
 
-func (w *world) anyOf(machines []*machine) *machine { return machines[w.rng.IntN(len(machines))] }
+// allBut returns the machines in service except the given ones.
+func (w *world) allBut(machines []*machine) []*machine {
+	return slices.DeleteFunc(slices.Clone(w.fleet), func(m *machine) bool { return slices.Contains(machines, m) })
+}
 
-// failAnother requires that locks are granted without one of the running members. That member
-// returns at once, or only after those that are away.
-func (w *world) failAnother(o outage) {
+// shuffled puts machines in a random order, in place.
+func (w *world) shuffled(machines []*machine) []*machine {
+	w.rng.Shuffle(len(machines), reflect.Swapper(machines))
+	return machines
+}
+
+// removeDead removes members one after the other, as dlm members advises.
+func (w *world) removeDead(asked, dead []*machine) {
+	for _, m := range dead {
+		id, _ := strconv.ParseUint(m.dir.id.member, 16, 64)
+		w.await(func() error {
+			return w.ask(asked, func(ctx context.Context, c *client.Client) error {
+				return c.RemoveMember(ctx, id, "the operator")
+			})
+		})
+	}
+}
+
+// failAnother requires that locks are granted without one more member. That member returns at once,
+// or only after those that are away.
+func (w *world) failAnother(m *machine) {
 	w.pause(2 * sec) // the last change may still be in its joint configuration
-	bringBack := w.takeAway(powerOff, w.anyOf(o.running))
-	since := time.Now()
-	w.await(func() error {
-		if service := w.apps[0]; !service.progressedSince(since) {
-			return fmt.Errorf("%s gets no lock after one more failure", service.name)
-		}
-		return nil
-	})
-	w.count("outages: further failures tolerated")
+	bringBack := w.takeAway(powerOff, m)
+	w.awaitGrant()
 	down := time.Duration(w.rng.IntN(2)) * 20 * sec
 	w.disturb(down)
 	w.after(down, bringBack)
 }
 
-// watchVoters checks the voters until the outage has lasted for d.
-func (w *world) watchVoters(o outage, d time.Duration) {
-	for end := o.began.Add(d); !due(end); w.pause(min(5*sec, time.Until(end))) {
-		w.checkVoters(o)
-	}
+// awaitGrant requires that an application gets a lock.
+func (w *world) awaitGrant() {
+	since := time.Now()
+	w.await(func() error {
+		if service := w.apps[0]; !service.progressedSince(since) {
+			return fmt.Errorf("%s gets no lock although a quorum is connected", service.name)
+		}
+		return nil
+	})
+	w.count("outages: failures tolerated")
 }
 
-// awaitDemotion waits until only the running members vote.
-func (w *world) awaitDemotion(o outage) {
-	for end := time.Now().Add(demotedWithin); !w.checkVoters(o); w.pause(5 * sec) {
-		if due(end) {
-			w.ledger.fail("dead voters keep their votes after %v", time.Since(o.began).Round(sec))
+// watchVoters requires for some time that five members vote, and only eligible ones.
+func (w *world) watchVoters(asked, eligible []*machine, d time.Duration) {
+	for end := time.Now().Add(d); !due(end); w.pause(min(5*sec, time.Until(end))) {
+		voters := w.listVoters(asked)
+		if len(voters) != 5 {
+			w.ledger.fail("wrong demotion: only %d members vote", len(voters))
+		}
+		for _, m := range voters {
+			if !slices.Contains(eligible, m) {
+				w.ledger.fail("early demotion: the spare %s has taken a vote in a brief outage", m.name)
+			}
 		}
 	}
-	w.count("outages: demotions")
-}
-
-// checkVoters requires five voters, or after two minutes the three that run. It reports which.
-func (w *world) checkVoters(o outage) (demoted bool) {
-	voters := w.listVoters(o.running)
-	if len(voters) == 5 {
-		return false
-	}
-	if len(o.running) != 3 || !slices.Equal(voters, o.running) {
-		w.ledger.fail("wrong demotion: %d members vote while %d run", len(voters), len(o.running))
-	}
-	if lasted := time.Since(o.began); lasted < keepsVoteFor {
-		w.ledger.fail("early demotion: voters have lost their votes after only %v", lasted.Round(sec))
-	}
-	return true
 }
 
 // listVoters asks some machines for the voters, and requires that all machines are still members.

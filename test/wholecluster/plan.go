@@ -42,6 +42,7 @@ type step struct {
 	years      int           // for actSetClocks: how far the clocks are ahead
 	grants     int           // for actRevertAll: before a late machine boots
 	wiped      int           // for actOutage: how many machines return with an empty disk
+	sites      []int         // for actOutage: the number of machines in each site
 	ttl        time.Duration // for actStartJobs and actStartSchedule
 	stop       stopKind
 	down       time.Duration // between the stop and the next start
@@ -214,6 +215,9 @@ func (s step) String() string {
 	}
 	if s.grants > 0 {
 		details = append(details, fmt.Sprint(s.grants, " grants"))
+	}
+	if len(s.sites) > 0 {
+		details = append(details, fmt.Sprint("sites of ", s.sites))
 	}
 	if s.wiped > 0 {
 		details = append(details, fmt.Sprint(s.wiped, " wiped"))

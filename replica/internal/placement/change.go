@@ -19,7 +19,9 @@ import (
 //  4. Swap a steadily healthy learner with a voter that joined later (senioritySwap). If that voter
 //     is the leader, the Monitor first moves leadership.
 //  5. Make all other promotions, demotions and removals.
-//  6. Demote two of five voters that have been dead for minutes (demoteDeadPair).
+//
+// A dead voter loses its vote only to a learner, or when an operator removes a member. "Dead" is just
+// the leader's view: behind a cut link, that voter may be part of the quorum that outlives the leader.
 //
 // In these examples, each row is one step. Voters are in braces, and learners follow them.
 //
@@ -31,7 +33,6 @@ import (
 //	3 is to leave, and there is no learner        {1 2 3}      {1} 2
 //	3 is dead                                     {1 2 3} 4    {1 2 4} 3
 //	3 has recovered                               {1 2 4} 3    {1 2 3} 4
-//	4 and 5 have been dead for minutes            {1 2 3 4 5}  {1 2 3} 4 5
 //	1 is to leave, and needs a successor          {1} 2        {1 2}
 //	2 has taken over from it                      {1 2}        {2}
 func (v *View) NextChange() []*raftpb.ConfChangeSingle {
@@ -57,33 +58,7 @@ func (v *View) NextChange() []*raftpb.ConfChangeSingle {
 			Change(raftpb.ConfChangeType_ConfChangeAddLearnerNode, juniorVoter),
 		}
 	}
-	if change := v.safeStep(); len(change) > 0 {
-		return change
-	}
-	return v.demoteDeadPair()
-}
-
-// demoteDeadPair returns the change that leaves three healthy voters of five on their own, or nil.
-// As three of five they are all critical, and as three of three none is. WantedVoters gives the pair
-// its votes back once both are healthy, in every release.
-//
-// One dead voter keeps its vote: the other four tolerate a failure, and three would do no better.
-func (v *View) demoteDeadPair() []*raftpb.ConfChangeSingle {
-	var change []*raftpb.ConfChangeSingle
-	for _, id := range v.Voters {
-		switch {
-		case !v.Healthy[id] && v.isLongDead(id):
-			change = append(change, Change(raftpb.ConfChangeType_ConfChangeAddLearnerNode, id))
-		case !v.Healthy[id] || v.Leaving[id]:
-			return nil // fewer than three would remain
-		}
-	}
-	// A spare is better, because commits still reach three disks. But one that is stuck is no help.
-	upcoming := func(id uint64) bool { return v.CatchingUp[id] && !v.isLongDead(id) }
-	if len(v.Voters) != maxVoters || len(change) != 2 || slices.ContainsFunc(v.Learners, upcoming) {
-		return nil
-	}
-	return change
+	return v.safeStep()
 }
 
 // withoutRemovalsOf returns the view as if nobody had asked to remove the matching members.

@@ -8,16 +8,16 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 )
 
-// twoOfFiveDead returns five voters, of which 4 and 5 have been dead for long enough.
+// twoOfFiveDead returns five voters, of which 4 and 5 have been dead for an hour.
 func twoOfFiveDead() *View {
 	return &View{
 		Self: 1, Voters: []uint64{1, 2, 3, 4, 5}, Healthy: map[uint64]bool{1: true, 2: true, 3: true},
-		Service:    map[uint64]Service{4: {Out: shrinkAfter}, 5: {Out: shrinkAfter}},
+		Service:    map[uint64]Service{4: {Out: time.Hour}, 5: {Out: time.Hour}},
 		CatchingUp: map[uint64]bool{}, Leaving: map[uint64]bool{},
 	}
 }
 
-func TestDemotesADeadPair(t *testing.T) {
+func TestVotesOfADeadPair(t *testing.T) {
 	three, five := []uint64{1, 2, 3}, []uint64{1, 2, 3, 4, 5}
 	spare := func(healthy bool, out time.Duration) func(*View) {
 		return func(v *View) {
@@ -31,21 +31,20 @@ func TestDemotesADeadPair(t *testing.T) {
 		change func(*View)
 		want   []uint64
 	}{
-		{"both are dead", func(*View) {}, three},
-		{"this leader has never heard of them", unheard, three},
-		{"one has died later", func(v *View) { v.Service[5] = Service{Out: shrinkAfter - tick} }, five},
-		{"one has returned since the last tick", func(v *View) { v.Healthy[5] = true }, five},
+		{"both are dead", func(*View) {}, five},
+		{"this leader has never heard of them", unheard, five},
 		{"a third one lags", func(v *View) { v.Healthy[3] = false }, five},
 		{"a third one is to leave", func(v *View) { unheard(v); v.Leaving[3] = true }, five},
 		{"a spare is healthy", spare(true, 0), []uint64{1, 2, 3, 4, 6}},
 		{"a spare is catching up", spare(false, Grace), five},
-		{"a spare is stuck", spare(false, shrinkAfter), three},
-		{"a spare is dead", func(v *View) { v.Learners = []uint64{6} }, three},
+		{"a spare is stuck", spare(false, time.Hour), five},
+		{"a spare is dead", func(v *View) { v.Learners = []uint64{6} }, five},
 		{"two of three are dead", func(v *View) { v.Voters = []uint64{1, 4, 5} }, []uint64{1, 4, 5}},
-		{"one has returned", func(v *View) {
+		// Release 0.6 demoted such a pair.
+		{"one of a demoted pair has returned", func(v *View) {
 			v.Voters, v.Learners, v.Healthy[4] = three, []uint64{4, 5}, true
 		}, three},
-		{"both have returned", func(v *View) {
+		{"a demoted pair has returned", func(v *View) {
 			v.Voters, v.Learners, v.Healthy[4], v.Healthy[5] = three, []uint64{4, 5}, true, true
 		}, five},
 	} {
@@ -60,28 +59,5 @@ func TestDemotesADeadPair(t *testing.T) {
 				t.Errorf("%s: %d is removed", tc.name, c.GetNodeId())
 			}
 		}
-	}
-}
-
-// A new leader cannot know how long the others have been out of the last leader's reach, or its own.
-func TestNewLeaderCountsAgain(t *testing.T) {
-	c := newCluster(make([]Disk, 5)...)
-	for _, id := range []uint64{4, 5} {
-		c.view.Healthy[id], c.view.Peers[id] = false, Peer{}
-	}
-	demotesAfter := func(d time.Duration) bool {
-		c.run(d, false)
-		c.view.Service = c.Service(c.term)
-		return len(c.view.NextChange()) > 0
-	}
-	if demotesAfter(shrinkAfter - tick) {
-		t.Error("the first leader demotes too early")
-	}
-	c.term++
-	if demotesAfter(shrinkAfter - tick) {
-		t.Error("the second leader demotes too early")
-	}
-	if !demotesAfter(tick) {
-		t.Error("the second leader demotes nobody")
 	}
 }

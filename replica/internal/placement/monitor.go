@@ -19,9 +19,6 @@ const (
 	// Grace is how long a voter may be out of service before a spare takes its vote. It outlasts
 	// the restart of a process, and can be short because a demoted member loses nothing.
 	Grace = 15 * time.Second
-	// shrinkAfter is how long two of five voters may be out of service before they become learners
-	// although there is no spare. Commits then reach one disk fewer, so it outlasts most reboots.
-	shrinkAfter = 2 * time.Minute
 	// steadyAfter is how long a learner must be healthy before it takes a vote from a healthy spare.
 	steadyAfter = 10 * time.Second
 	// lostAfter is how long a member may be out of service, while a server of another name has its

@@ -56,9 +56,6 @@ func (v *View) CountHealthy(ids []uint64) (count int) {
 // isDead reports whether a member has been out of service for Grace.
 func (v *View) isDead(id uint64) bool { return v.Service[id].Out >= Grace }
 
-// isLongDead reports whether a member has been out of service for shrinkAfter.
-func (v *View) isLongDead(id uint64) bool { return v.Service[id].Out >= shrinkAfter }
-
 // isLeaving reports whether a member other than the leader is to be removed.
 func (v *View) isLeaving(id uint64) bool { return v.Leaving[id] && id != v.Self }
 

@@ -33,7 +33,8 @@ func New(g *cli.Globals) *cobra.Command {
 		Long: `Lists the members of the cluster as the leader sees them, and says which may be stopped.
 
 ROLE is leader, voter or learner. A learner replicates the log but does not vote. The leader promotes
-learners that have caught up, so that the number of voters is odd, and demotes voters that stay down.
+learners that have caught up, so that the number of voters is odd. A voter that stays down keeps its
+vote until a learner takes it, or until you remove a member.
 
 STATE is one of:
   works       healthy and ready
