@@ -84,7 +84,7 @@ func (s adminService) Backup(_ *dlmv1.BackupRequest, stream grpc.ServerStreaming
 	if err := s.mayOperate(stream.Context(), "take a backup"); err != nil {
 		return err
 	}
-	s.audit.action("backup", "backup started", listener.Caller(stream.Context()))
+	s.audit.Action("backup", "backup started", listener.Caller(stream.Context()))
 	ctx, cancel := context.WithCancelCause(stream.Context())
 	defer cancel(nil)
 	slow := status.Error(codes.DeadlineExceeded, fmt.Sprintf("backup aborted: the client read nothing for %v", backupPatience))

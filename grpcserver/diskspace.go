@@ -37,7 +37,7 @@ func (s *Server) tellMove(to uint64, reason string) {
 	case "spare":
 		log.Info("transferring leadership, to give this server's vote back to a member that has returned")
 	default:
-		s.metrics.diskMoves.WithLabelValues(reason).Inc()
+		s.metrics.CountDiskTransfer(reason)
 		log.Warn("transferring leadership to a member with a better disk", "dir", s.opts.Dir)
 	}
 }

@@ -63,6 +63,9 @@
 //	budget      the turns of large requests and responses
 //	intake      decodes frames and gRPC requests within those budgets
 //	outbox      the send queue of each stream
+//	metrics     the Prometheus metrics
+//	eventlog    logs the events of locks and sessions
+//	audit       logs refusals, and administrative actions that bypass the replicated log
 //
 // To follow a request, read service.go (a stream's reader), inbox.go, node.go (the event loop) and
 // inline.go. To follow a start, read Open in server.go, then package startup and admit.go.

@@ -11,6 +11,7 @@ import (
 
 	dlmv1 "dlm/api/dlm/v1"
 	"dlm/api/dlm/v1/dlmv1grpc"
+	"dlm/grpcserver/internal/audit"
 	"dlm/grpcserver/internal/listener"
 	"dlm/grpcserver/internal/startup"
 	"dlm/internal/memberid"
@@ -55,14 +56,14 @@ func (s groupService) ChangeMembers(ctx context.Context, r *dlmv1.ChangeMembersR
 	if !asked {
 		return nil, errStopping
 	}
-	caller, args := listener.Caller(ctx), []any{"by", clip(r.GetBy()), "asked", clip(r.String()), "done", done}
+	caller, args := listener.Caller(ctx), []any{"by", audit.Clip(r.GetBy()), "asked", audit.Clip(r.String()), "done", done}
 	if id := max(r.GetRemove().GetId(), r.GetTransfer().GetTo()); id != 0 {
 		args = append(args, "member", memberid.Format(id))
 	}
 	if err != nil {
-		s.audit.refused("members", "membership change refused", caller, append(args, "error", err)...)
+		s.audit.Refused("members", "membership change refused", caller, append(args, "error", err)...)
 	} else if text := r.String(); !done && *s.asked.Swap(&text) != text { // whoever asks asks again until it is done
-		s.audit.action("members", "membership change requested by an operator", caller, args...)
+		s.audit.Action("members", "membership change requested by an operator", caller, args...)
 	}
 	switch {
 	case err == nil:
@@ -83,7 +84,7 @@ func (s *Server) mayOperate(ctx context.Context, what string) error {
 	if err != nil || a.GetAllowed() {
 		return err
 	}
-	s.audit.denied(listener.Caller(ctx), fmt.Sprintf("%q lacks the operate permission to %s", a.GetWho(), what))
+	s.audit.Denied(listener.Caller(ctx), fmt.Sprintf("%q lacks the operate permission to %s", a.GetWho(), what))
 	return status.Errorf(codes.PermissionDenied, "%q lacks the operate permission", a.GetWho())
 }
 
@@ -92,9 +93,9 @@ func (s *Server) mayOperate(ctx context.Context, what string) error {
 func (s groupService) Found(ctx context.Context, r *dlmv1.FoundRequest) (*dlmv1.FoundAnswer, error) {
 	servers, err := s.starter.Bootstrap(ctx, int(r.GetExpect()))
 	if caller := listener.Caller(ctx); err == nil {
-		s.audit.action("found", "an operator is bootstrapping a cluster on this server", caller, "by", clip(r.GetBy()), "with", s.opts.Join)
+		s.audit.Action("found", "an operator is bootstrapping a cluster on this server", caller, "by", audit.Clip(r.GetBy()), "with", s.opts.Join)
 	} else if !errors.Is(err, startup.ErrBusy) {
-		s.audit.refused("found", "bootstrap refused", caller, "by", clip(r.GetBy()), "error", err)
+		s.audit.Refused("found", "bootstrap refused", caller, "by", audit.Clip(r.GetBy()), "error", err)
 	}
 	switch {
 	case errors.Is(err, startup.ErrBusy):

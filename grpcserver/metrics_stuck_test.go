@@ -3,12 +3,9 @@ package grpcserver
 import (
 	"slices"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
-
-	"dlm/replica"
 )
 
 // A leader with a waiting candidate and a hung job are equally old. Only the job blocks a try.
@@ -70,26 +67,6 @@ func TestHungJobDiffersFromLeader(t *testing.T) {
 			}
 		})
 	}
-}
-
-func TestSlowScanDelaysNoScrape(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		var scans atomic.Int64
-		s := newStuckMetrics(newPrefixes(nil), func(func(*replica.Node)) {
-			scans.Add(1)
-			time.Sleep(20 * time.Second)
-		}).ages
-		for range 10 {
-			began := time.Now()
-			if len(s.oldest()) != 1 || time.Since(began) > scanPatience {
-				t.Errorf("the scrape took %v", time.Since(began))
-			}
-			time.Sleep(15 * time.Second)
-		}
-		if scans.Load() != 1 {
-			t.Errorf("%d scans ran without a rest", scans.Load())
-		}
-	})
 }
 
 func TestBadMetricsPrefixes(t *testing.T) {

@@ -156,8 +156,7 @@ func TestCountersExistBeforeTheirFirstEvent(t *testing.T) {
 				events = append(events, core.Event{Kind: kind, Reason: reason, Lock: "cron/a"}, core.Event{Kind: kind, Reason: reason})
 			}
 		}
-		s.metrics.entry(0, nil, events)
-		s.byPrefix.entry(0, events)
+		s.metrics.CountEvents(0, nil, events)
 		after := gathered(t, s.Server)
 		for series := range after {
 			if _, existed := before[series]; !existed && strings.Contains(series, "_total") {

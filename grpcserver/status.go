@@ -96,7 +96,7 @@ func (s *Server) writeStatus(ctx context.Context, w io.Writer) {
 	} else {
 		fmt.Fprintln(w, "ready")
 	}
-	if stats, ok := s.metrics.stats(); ok {
+	if stats, ok := s.stats(); ok {
 		fmt.Fprintf(w, "disk: %v, %d bytes free, %v per sync\n", stats.Disk.Level, stats.Disk.Free, stats.Disk.Sync.Round(time.Microsecond))
 	}
 	survey := s.survey(ctx)

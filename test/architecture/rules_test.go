@@ -134,6 +134,16 @@ var rules = []rule{
 	{
 		pkg: "dlm/grpcserver/internal/ratelog", why: "a rate limit for log lines knows nothing of what they say",
 	},
+	{
+		pkg: "dlm/grpcserver/internal/audit", why: "the audit log writes what it is told, and decides nothing",
+		ours: []string{"dlm/core", "dlm/grpcserver/internal/ratelog"},
+	},
+	{pkg: "dlm/grpcserver/internal/eventlog", why: "it knows only the lock table's events", ours: []string{api, "dlm/core"}},
+	{
+		pkg: "dlm/grpcserver/internal/metrics", why: "metrics read the node, and know no connection",
+		ours:   []string{api, "dlm/core", "dlm/replica", "dlm/grpcserver/internal/eventlog"},
+		theirs: []string{"github.com/prometheus/client_golang/"},
+	},
 	{pkg: budget, why: "it counts bytes, and does not know whose they are"},
 	{
 		pkg: "dlm/grpcserver/internal/intake", why: "it decodes messages, and knows neither the node nor the port",

@@ -1,4 +1,4 @@
-package grpcserver
+package metrics
 
 import (
 	"github.com/prometheus/client_golang/prometheus"
@@ -25,7 +25,6 @@ func prefixDesc(name, help string) *prometheus.Desc {
 // stuckMetrics show locks that are held or awaited for too long.
 type stuckMetrics struct {
 	prefixes prefixes
-	// withNode calls f between two turns of the event loop, unless the server is not running.
 	withNode func(f func(*replica.Node))
 	tries    *prometheus.CounterVec
 	triesOf  []prometheus.Counter // by prefix

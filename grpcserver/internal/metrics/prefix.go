@@ -1,4 +1,4 @@
-package grpcserver
+package metrics
 
 import (
 	"fmt"
@@ -9,18 +9,20 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"dlm/core"
+	"dlm/grpcserver/internal/eventlog"
 )
 
 const (
-	// maxMetricsPrefixes bounds the number of series, and the time that it takes to match a name.
-	maxMetricsPrefixes = 64
+	// maxPrefixes bounds the number of series, and the time that it takes to match a name.
+	maxPrefixes = 64
 	// otherNames is the label of the locks that match no prefix.
 	otherNames = "*"
 )
 
-func checkMetricsPrefixes(prefixes []string) error {
-	if len(prefixes) > maxMetricsPrefixes {
-		return fmt.Errorf("at most %d are allowed, got %d", maxMetricsPrefixes, len(prefixes))
+// CheckPrefixes returns why prefixes cannot be used as Config.Prefixes, or nil.
+func CheckPrefixes(prefixes []string) error {
+	if len(prefixes) > maxPrefixes {
+		return fmt.Errorf("at most %d are allowed, got %d", maxPrefixes, len(prefixes))
 	}
 	for i, p := range prefixes {
 		switch {
@@ -92,8 +94,8 @@ func newPrefixMetrics(p prefixes) *prefixMetrics {
 
 func (m *prefixMetrics) enabled() bool { return len(m.prefixes) > 1 }
 
-func (m *prefixMetrics) collectors() collectorsOf {
-	return collectorsOf{m.waits, m.holds, m.gaveUp, m.losses}
+func (m *prefixMetrics) collectors() Collectors {
+	return Collectors{m.waits, m.holds, m.gaveUp, m.losses}
 }
 
 // entry counts the events of a log entry.
@@ -113,9 +115,9 @@ func (m *prefixMetrics) entry(stamp uint64, events []core.Event) {
 		case core.EventLost:
 			at := m.prefixes.match(e.Lock)
 			m.holdsOf[at].Observe(between(e.Since, stamp))
-			m.losses.WithLabelValues(m.prefixes[at], inLabel(e.Reason)).Inc()
+			m.losses.WithLabelValues(m.prefixes[at], eventlog.ReasonName(e.Reason)).Inc()
 		case core.EventGaveUp:
-			m.gaveUp.WithLabelValues(m.prefixes[m.prefixes.match(e.Lock)], inLabel(e.Reason)).Inc()
+			m.gaveUp.WithLabelValues(m.prefixes[m.prefixes.match(e.Lock)], eventlog.ReasonName(e.Reason)).Inc()
 		}
 	}
 }

@@ -1,7 +1,6 @@
-package grpcserver
+package metrics
 
 import (
-	"strings"
 	"sync/atomic"
 	"time"
 
@@ -9,15 +8,15 @@ import (
 
 	dlmv1 "dlm/api/dlm/v1"
 	"dlm/core"
+	"dlm/grpcserver/internal/eventlog"
 	"dlm/replica"
 )
 
-// metrics are what an operator watches. Histograms and counters are kept as things happen; gauges are read from the node
-// when somebody asks. Durations of holds and waits are in cluster time, which stands still while nobody leads.
-type metrics struct {
+// totals are the metrics of the whole server.
+type totals struct {
 	version  string
 	stats    func() (replica.Stats, bool)
-	recovery *atomic.Int64 // nanoseconds until the server served; 0 = not yet
+	recovery atomic.Int64 // nanoseconds until the server served; 0 = not yet
 
 	grants   *prometheus.CounterVec // by mode
 	losses   *prometheus.CounterVec // by reason
@@ -43,10 +42,10 @@ type gauge struct {
 	of   func(replica.Stats) float64
 }
 
-func newMetrics(version string, stats func() (replica.Stats, bool), recovery *atomic.Int64) *metrics {
+func newTotals(version string, stats func() (replica.Stats, bool)) *totals {
 	seconds := prometheus.ExponentialBuckets(0.001, 4, 12) // 1 ms to 70 min
-	m := &metrics{
-		version: version, stats: stats, recovery: recovery,
+	m := &totals{
+		version: version, stats: stats,
 		grants:   counters("dlm_grants_total", "Locks granted, by mode.", "mode"),
 		losses:   counters("dlm_holds_lost_total", "Holds that expired, were revoked, or were given up by their holder, by reason.", "reason"),
 		gaveUp:   counters("dlm_waits_ended_total", "Acquires that left their queue without a grant, by reason.", "reason"),
@@ -76,7 +75,7 @@ func counters(name, help string, labels ...string) *prometheus.CounterVec {
 // series that first appears with the value 1. labels are those before the reason.
 func createSeries(counter *prometheus.CounterVec, kind core.EventKind, labels ...string) {
 	for _, reason := range kind.Reasons() {
-		counter.WithLabelValues(append(labels, inLabel(reason))...)
+		counter.WithLabelValues(append(labels, eventlog.ReasonName(reason))...)
 	}
 }
 
@@ -84,7 +83,7 @@ func histogram(name, help string, buckets []float64) prometheus.Histogram {
 	return prometheus.NewHistogram(prometheus.HistogramOpts{Name: name, Help: help, Buckets: buckets})
 }
 
-func (m *metrics) addGauges() {
+func (m *totals) addGauges() {
 	add := func(name, help string, kind prometheus.ValueType, of func(replica.Stats) float64) {
 		m.gauges = append(m.gauges, gauge{prometheus.NewDesc(name, help, nil, nil), kind, of})
 	}
@@ -149,12 +148,12 @@ var (
 	descBuild    = prometheus.NewDesc("dlm_build_info", "Always 1; the version is in the label.", []string{"version"}, nil)
 )
 
-func (m *metrics) kept() []prometheus.Collector {
+func (m *totals) kept() []prometheus.Collector {
 	return []prometheus.Collector{m.grants, m.losses, m.gaveUp, m.sessions, m.holds, m.waits, m.batches, m.syncs, m.diskMoves}
 }
 
 // Describe implements prometheus.Collector.
-func (m *metrics) Describe(out chan<- *prometheus.Desc) {
+func (m *totals) Describe(out chan<- *prometheus.Desc) {
 	for _, c := range m.kept() {
 		c.Describe(out)
 	}
@@ -167,7 +166,7 @@ func (m *metrics) Describe(out chan<- *prometheus.Desc) {
 }
 
 // Collect implements prometheus.Collector. It waits for the node goroutine; once that has ended only what was kept is left.
-func (m *metrics) Collect(out chan<- prometheus.Metric) {
+func (m *totals) Collect(out chan<- prometheus.Metric) {
 	for _, c := range m.kept() {
 		c.Collect(out)
 	}
@@ -184,13 +183,13 @@ func (m *metrics) Collect(out chan<- prometheus.Metric) {
 	}
 	for reason, n := range s.Answers {
 		if _, known := dlmv1.Reason_name[int32(reason)]; known {
-			out <- prometheus.MustNewConstMetric(descAnswers, prometheus.CounterValue, float64(n), inLabel(dlmv1.Reason(reason)))
+			out <- prometheus.MustNewConstMetric(descAnswers, prometheus.CounterValue, float64(n), eventlog.ReasonName(dlmv1.Reason(reason)))
 		}
 	}
 }
 
 // entry takes in what a log entry brought about.
-func (m *metrics) entry(stamp uint64, requests []*dlmv1.Request, events []core.Event) {
+func (m *totals) entry(stamp uint64, requests []*dlmv1.Request, events []core.Event) {
 	m.batches.Observe(float64(len(requests)))
 	for i := range events {
 		e := &events[i]
@@ -208,11 +207,11 @@ func (m *metrics) entry(stamp uint64, requests []*dlmv1.Request, events []core.E
 			m.holds.Observe(between(e.Since, stamp))
 		case core.EventLost:
 			m.holds.Observe(between(e.Since, stamp))
-			m.losses.WithLabelValues(inLabel(e.Reason)).Inc()
+			m.losses.WithLabelValues(eventlog.ReasonName(e.Reason)).Inc()
 		case core.EventGaveUp:
-			m.gaveUp.WithLabelValues(inLabel(e.Reason)).Inc()
+			m.gaveUp.WithLabelValues(eventlog.ReasonName(e.Reason)).Inc()
 		case core.EventEnded:
-			m.sessions.WithLabelValues(inLabel(e.Reason)).Inc()
+			m.sessions.WithLabelValues(eventlog.ReasonName(e.Reason)).Inc()
 		}
 	}
 }
@@ -223,26 +222,4 @@ func between(from, to uint64) float64 {
 		return 0
 	}
 	return time.Duration(to - from).Seconds()
-}
-
-// inLabel is a reason as a label and in log lines: session_expired.
-func inLabel(r dlmv1.Reason) string {
-	return strings.ToLower(strings.TrimPrefix(r.String(), "REASON_"))
-}
-
-// collectorsOf are several collectors as one.
-type collectorsOf []prometheus.Collector
-
-// Describe implements prometheus.Collector.
-func (all collectorsOf) Describe(out chan<- *prometheus.Desc) {
-	for _, c := range all {
-		c.Describe(out)
-	}
-}
-
-// Collect implements prometheus.Collector.
-func (all collectorsOf) Collect(out chan<- prometheus.Metric) {
-	for _, c := range all {
-		c.Collect(out)
-	}
 }

@@ -1,29 +1,29 @@
-package grpcserver
+// Package eventlog logs the events of locks and sessions, so that they can be followed by name, token
+// or session. Ordinary events have the level debug, and losses the level info. Administrative actions
+// have the level warn, and the attribute audit.
+package eventlog
 
 import (
 	"cmp"
 	"context"
 	"log/slog"
+	"strings"
 	"time"
 
 	dlmv1 "dlm/api/dlm/v1"
 	"dlm/core"
 )
 
-// story writes the life of locks and sessions to the log, so that it can be followed by name, token or session. What goes as
-// its clients wish is told at level debug, what was taken from them at info, and each administrative action
-// at warn, with the attribute audit.
-type story struct{ log *slog.Logger }
-
-func (s story) entry(stamp uint64, events []core.Event) {
+// Write logs the events of one entry.
+func Write(log *slog.Logger, stamp uint64, events []core.Event) {
 	for i := range events {
-		if e := &events[i]; s.log.Enabled(context.Background(), s.level(e)) {
-			s.tell(stamp, e)
+		if e := &events[i]; log.Enabled(context.Background(), level(e)) {
+			write(log, stamp, e)
 		}
 	}
 }
 
-func (story) level(e *core.Event) slog.Level {
+func level(e *core.Event) slog.Level {
 	switch {
 	case e.By != 0:
 		return slog.LevelWarn
@@ -33,8 +33,8 @@ func (story) level(e *core.Event) slog.Level {
 	return slog.LevelDebug
 }
 
-// words are the messages, by kind.
-var words = map[core.EventKind]string{
+// messages are the texts of the log lines.
+var messages = map[core.EventKind]string{
 	core.EventOpened:       "session opened",
 	core.EventTakenOver:    "session taken over by another instance",
 	core.EventEnded:        "session ended",
@@ -59,7 +59,7 @@ var audits = map[core.EventKind]string{
 	core.EventRights: "rights", core.EventLimits: "limits", core.EventTokenAdded: "token", core.EventTokenRevoked: "token",
 }
 
-func (s story) tell(stamp uint64, e *core.Event) {
+func write(log *slog.Logger, stamp uint64, e *core.Event) {
 	attrs := make([]slog.Attr, 0, 8)
 	if e.By != 0 {
 		attrs = append(attrs, slog.String("audit", cmp.Or(audits[e.Kind], "revoke")), slog.String("by", e.ByLabel), slog.Uint64("by_session", e.By))
@@ -84,7 +84,7 @@ func (s story) tell(stamp uint64, e *core.Event) {
 		attrs = append(attrs, slog.Uint64("session", e.Session))
 	}
 	if e.Reason != 0 {
-		attrs = append(attrs, slog.String("reason", inLabel(e.Reason)))
+		attrs = append(attrs, slog.String("reason", ReasonName(e.Reason)))
 	}
 	if e.Why != "" {
 		key := "why"
@@ -100,5 +100,10 @@ func (s story) tell(stamp uint64, e *core.Event) {
 	if e.GivenUp {
 		attrs = append(attrs, slog.Bool("given_up", true))
 	}
-	s.log.LogAttrs(context.Background(), s.level(e), words[e.Kind], attrs...)
+	log.LogAttrs(context.Background(), level(e), messages[e.Kind], attrs...)
+}
+
+// ReasonName returns a reason as log lines and metrics spell it: session_expired.
+func ReasonName(r dlmv1.Reason) string {
+	return strings.ToLower(strings.TrimPrefix(r.String(), "REASON_"))
 }

@@ -1,0 +1,95 @@
+// Package audit logs what the lock table's events do not show: refusals, and the administrative
+// actions that bypass the replicated log. Every line has the attribute audit.
+//
+// Refusals cost a client nothing, so their rate is limited. Each principal and each kind of failed
+// authentication has a limit of its own: one client's flood does not hide another's refusal.
+package audit
+
+import (
+	"log/slog"
+	"sync"
+	"time"
+
+	"dlm/core"
+	"dlm/grpcserver/internal/ratelog"
+)
+
+// Log is safe for concurrent use.
+type Log struct {
+	log *slog.Logger
+
+	mu         sync.Mutex
+	principals map[string]*ratelog.Limiter
+	failures   map[string]*ratelog.Limiter
+}
+
+const (
+	// An authenticated client gets this many lines, and then one every principalEvery.
+	principalBurst = 1000
+	principalEvery = 100 * time.Millisecond
+	// Beyond these numbers of limits, all others share one.
+	mostPrincipals = 4096
+	mostFailures   = 32
+	// mostText bounds text that a client has chosen, in bytes.
+	mostText = 512
+)
+
+// New returns a Log that writes to log.
+func New(log *slog.Logger) *Log {
+	return &Log{log: log, principals: map[string]*ratelog.Limiter{}, failures: map[string]*ratelog.Limiter{}}
+}
+
+// principal returns the attributes that name a caller.
+func principal(caller string) []any {
+	name, hash := core.SplitCaller(caller)
+	if hash == "" {
+		return []any{"who", name}
+	}
+	return []any{"who", name, "token_hash", hash}
+}
+
+// Action logs what an operator has done.
+func (a *Log) Action(kind, text, caller string, args ...any) {
+	a.log.Warn(text, append(append([]any{"audit", kind}, principal(caller)...), args...)...)
+}
+
+// Refused logs a request that was refused although its client got in.
+func (a *Log) Refused(kind, text, caller string, args ...any) {
+	burst, every := principalBurst, principalEvery
+	if caller == "" {
+		burst, every = 0, 0 // as for any stranger
+	}
+	limit := a.limit(a.principals, mostPrincipals, caller, burst, every)
+	limit.Warn(a.log, text, append(append([]any{"audit", kind}, principal(caller)...), args...)...)
+}
+
+// Denied logs a request or read for which the caller has no permission.
+func (a *Log) Denied(caller, why string) {
+	a.Refused("denied", "permission denied", caller, "why", Clip(why))
+}
+
+// Rejected logs a request that was turned away before its permissions were looked at.
+func (a *Log) Rejected(from, why string) {
+	why = Clip(why)
+	a.limit(a.failures, mostFailures, why, 0, 0).Warn(a.log, "client rejected", "audit", "rejected", "from", from, "why", why)
+}
+
+func (a *Log) limit(all map[string]*ratelog.Limiter, most int, key string, burst int, every time.Duration) *ratelog.Limiter {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if all[key] == nil && len(all) >= most {
+		key = "\x00others"
+	}
+	if all[key] == nil {
+		all[key] = &ratelog.Limiter{Burst: burst, Every: every}
+	}
+	return all[key]
+}
+
+// Clip shortens a text that a client has chosen.
+func Clip(text string) string {
+	if len(text) > mostText {
+		return text[:mostText] + "..."
+	}
+	return text
+}
