@@ -67,8 +67,8 @@ func (n *Node) applyBatch(e *raftpb.Entry, batch *dlmv1.Batch, own proposal) {
 	if n.cfg.Observe != nil {
 		n.cfg.Observe(e.GetIndex(), batch.GetStamp(), batch.GetRequests(), out)
 	}
-	n.files.write(out.Files)
-	n.space.ledger.Applied(e.GetIndex(), out.Files)
+	n.files.Write(out.Files)
+	n.space.Applied(e.GetIndex(), out.Files)
 	n.resizeBulkWindow(own)
 	n.front.Route(own.requests, out)
 	if batch.GetMark() {

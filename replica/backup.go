@@ -7,6 +7,7 @@ import (
 	dlmv1 "dlm/api/dlm/v1"
 	"dlm/core"
 	"dlm/replica/backup"
+	"dlm/replica/internal/files"
 	"dlm/replica/internal/repair"
 	"dlm/wal"
 )
@@ -92,14 +93,14 @@ func (n *Node) NextBackup(now time.Duration, id uint64) {
 	switch {
 	case n.stopped:
 		n.backups.refuse(dlmv1.Reason_REASON_UNAVAILABLE, "the server is stopping")
-	case n.files.full:
-		n.backups.refuse(dlmv1.Reason_REASON_DISK_FULL, filesFullDetail)
+	case n.files.Full():
+		n.backups.refuse(dlmv1.Reason_REASON_DISK_FULL, files.FullDetail)
 	case len(b.files) == 0:
 		n.backups.running = nil
 		n.backups.parts = append(n.backups.parts, BackupPart{ID: id, Done: true})
 	default:
 		b.reading = true
-		n.files.backup = b.next()
+		n.files.Add(b.next())
 	}
 }
 
@@ -161,8 +162,17 @@ func (b *runningBackup) next() *backupRead {
 	return r
 }
 
-// run reads the pieces. It stops at the first corrupt one.
-func (r *backupRead) run(s *wal.Store) error {
+var _ files.BackupJob = (*backupRead)(nil)
+
+func (r *backupRead) Files() (ids []uint64) {
+	for _, p := range r.pieces {
+		ids = append(ids, p.record.ID)
+	}
+	return ids
+}
+
+// Run reads the pieces. It stops at the first corrupt one.
+func (r *backupRead) Run(s *wal.Store) error {
 	r.data = nil
 	for _, p := range r.pieces {
 		data, err := r.reader.Read(s, repair.Sums(p.record), p.offset, p.bytes)
@@ -190,15 +200,13 @@ func (r *backupRead) done(n *Node) {
 	corrupt := r.pieces[slices.IndexFunc(r.pieces, func(p backupPiece) bool { return p.record.ID == fault.File })]
 	resume := func() {
 		if n.backups.running == b { // the read of a later backup must not be replaced
-			r.requeue(&n.files)
+			n.files.Add(r)
 		}
 	}
-	if !n.files.repairs.Begin(&r.reader, corrupt.record, 0, resume) {
+	if !n.files.Repair(&r.reader, corrupt.record, 0, resume) {
 		n.backups.refuse(dlmv1.Reason_REASON_DAMAGED, r.reader.Detail())
 	}
 }
-
-func (r *backupRead) requeue(f *fileState) { f.backup = r }
 
 // keep adds the running backup's files to those that a snapshot must not delete.
 func (s *backupState) keep(live map[uint64]bool) {

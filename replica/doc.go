@@ -54,6 +54,8 @@
 //	failure     measured timeouts, which members respond, and when to campaign
 //	digest      comparison of lock table hashes; the source of a verified snapshot
 //	rollback    where tokens continue after a restart, which may have been from an older copy
+//	files       the file goroutine's queue: writes, reads, repairs and removals of data files
+//	space       the disk's free space and level, and the requests that are refused for lack of it
 //	capacity    what the other members' disks have left for appends
 //	catchup     both sides of the transfer of a snapshot and of the data files' missing tails
 //	repair      the replacement of corrupt file blocks with another member's copy
@@ -73,13 +75,11 @@
 //	report, health, ready           members' reports, the leader's view of their health, readiness
 //	roster                          the next member table, and the list for operators
 //	commithint                      how members without a leader learn of membership changes
-//	files, filetask, filewrites     the file goroutine's jobs, and what follows each
-//	fileread, filerepair            clients' reads of data files; the repair of corrupt blocks
-//	fileremoval                     deleted files on a disk that is too full for a snapshot
+//	filetask, disk                  the calls into packages files and space
 //	snapshot, backup                incremental copies of the state
 //	digests                         checkpoint entries, and the exchange of their hashes
 //	catchup, catchup_serve          downloading a snapshot after a long absence
-//	overload, space, space_admit    requests that are refused before they are logged
+//	overload                        requests that are refused before they are logged
 //	incarnation, rollback           rolled-back data directories: of a member, and of a quorum
 //	contents, describe              a data directory's contents; the member's state for admission
 //	operate, survivor               operators' commands; recovery from a surviving member
@@ -170,8 +170,8 @@
 // and file reads are refused meanwhile. A snapshot waits until there is space for all of it. The
 // node retries every Config.SpaceRetry and resumes by itself when space is available.
 //
-// A leader also refuses an append for which no healthy quorum has room (space_admit.go). A follower
+// A leader also refuses an append for which no healthy quorum has room (package space). A follower
 // outside that quorum fills up, and stops taking entries once its log is full. It frees the space of
 // deleted files as soon as it learns of the deletion: from its log, or else from a snapshot, which
-// the leader offers to every member at DiskFull (fileremoval.go).
+// the leader offers to every member at DiskFull (package files).
 package replica

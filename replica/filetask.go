@@ -3,128 +3,111 @@ package replica
 import (
 	"errors"
 	"fmt"
+	"slices"
+	"time"
 
-	"dlm/core"
+	dlmv1 "dlm/api/dlm/v1"
+	"dlm/replica/internal/files"
+	"dlm/replica/internal/repair"
+	"dlm/replica/internal/space"
 	"dlm/wal"
 )
 
 // FileTask is a list of jobs for the file goroutine.
 type FileTask struct {
-	obsolete []string // log segments to delete first
-	jobs     []fileJob
-	owed     uint64 // see wal.Store.Expect
-}
-
-// fileJob is one step of a task. The file goroutine owns it while the task runs, and the node
-// before and after, so a job can store its result in itself.
-//
-//	fileCheck      verifies the snapshot's data files at startup
-//	removalJob     removes deleted files ahead of the snapshot
-//	segmentJob     preallocates a part of the log's next segment
-//	measureJob     does nothing, so that its task measures the free space
-//	fileRead       reads bytes for a client
-//	fileWrites     writes appends to one file
-//	backupRead     reads a part of a backup
-//	snapshotPart   writes a part of a snapshot
-//	serveJob       reads pieces of the snapshot or of files for another member
-//	tailJob        writes downloaded bytes that this member's files lack
-//	repairJob      overwrites corrupt blocks with another member's copy
-//	installJob     saves a downloaded snapshot, which replaces this member's log
-type fileJob interface {
-	// run performs the job on the file goroutine. After wal.ErrFull, this job and all later ones
-	// are requeued. Any other error is fatal.
-	run(s *wal.Store) error
-	// done passes the result of a successful run to the node.
-	done(n *Node)
-	// requeue queues the job for a later task.
-	requeue(f *fileState)
+	task files.Task
+	owed uint64 // see wal.Store.Expect
 }
 
 // FileResult is the outcome of a FileTask.
-type FileResult struct {
-	err        error
-	done       []fileJob
-	undone     []fileJob // the job that did not fit, and all later ones
-	freedSpace bool      // log segments were deleted
-	space      wal.Space // measured after the last job
-}
+type FileResult struct{ result files.Result }
 
 // Run performs the task. It blocks for as long as the disk takes.
 func (t *FileTask) Run(s *wal.Store) FileResult {
-	res := FileResult{done: t.jobs, freedSpace: len(t.obsolete) > 0}
 	s.Expect(t.owed)
-	res.err = s.Discard(t.obsolete)
-	if res.err != nil {
-		res.done = nil
-		return res
+	return FileResult{t.task.Run(s)}
+}
+
+// nodeJob is a file job of a snapshot, a backup or a download.
+type nodeJob interface {
+	files.Job
+	// done passes the result of a successful run to the node.
+	done(n *Node)
+}
+
+// startFileTask returns the next file task, or nil. retry allows jobs that did not fit before.
+func (n *Node) startFileTask(retry bool) *FileTask {
+	for _, r := range n.source.Next() {
+		n.files.Add(serveJob{r})
 	}
-	for i, j := range t.jobs {
-		err := j.run(s)
-		if err == nil {
-			continue
-		}
-		res.done = t.jobs[:i]
-		if !errors.Is(err, wal.ErrFull) {
-			res.err = err
-			return res
-		}
-		res.undone = t.jobs[i:]
-		break
-	}
-	res.space, res.err = s.Space()
-	return res
-}
-
-// fileCheck verifies the data files that the snapshot refers to, before any other job uses them. It
-// also removes those that the snapshot has deleted, which a crash or a download may have left.
-type fileCheck struct {
-	files      []core.FileRecord
-	nextFileID uint64
-}
-
-func (c fileCheck) run(s *wal.Store) error {
-	live := make(map[uint64]bool, len(c.files))
-	for _, r := range c.files {
-		if err := s.RecoverFile(r.ID, r.Length, r.TailCRC); err != nil {
-			return fmt.Errorf("file %q: %w", r.Name, err)
-		}
-		live[r.ID] = true
-	}
-	return s.CollectFiles(c.nextFileID, func(id uint64) bool { return live[id] })
-}
-
-func (c fileCheck) done(*Node) {}
-
-func (c fileCheck) requeue(f *fileState) { f.jobs = append(f.jobs, c) }
-
-// segmentJob preallocates a part of the log's next segment.
-type segmentJob struct {
-	full bool // the part did not fit; run does not return that, so that later jobs still run
-}
-
-func (j *segmentJob) run(s *wal.Store) error {
-	_, err := s.PrepareSegment()
-	return absorbFull(err, &j.full)
-}
-
-// absorbFull records whether an error is wal.ErrFull, and returns any other. It is for jobs that
-// must not be requeued, or hold up later ones, when they do not fit.
-func absorbFull(err error, full *bool) error {
-	if *full = errors.Is(err, wal.ErrFull); *full {
+	t := n.files.Start(retry, n.stopped)
+	if t == nil {
 		return nil
 	}
-	return err
+	return &FileTask{task: *t, owed: n.space.Owed(n.demand()).Bytes}
 }
 
-func (j *segmentJob) done(n *Node) { n.space.preparing, n.space.noSegment = false, j.full }
+// FileDone reports the result of the running FileTask.
+func (n *Node) FileDone(now time.Duration, res FileResult) {
+	n.observeClock(now)
+	err := n.files.Finish(res.result, n.fileJobDone)
+	if errors.As(err, new(*wal.DamageError)) {
+		n.fail(fmt.Errorf("replica: the data files: %w", err)) // the error has its own advice
+		return
+	} else if err != nil {
+		n.fail(fmt.Errorf("replica: the data files: %w; %s", err, diskAdvice))
+		return
+	}
+	if n.files.Full() { // reads would have to wait for writes that do not fit
+		for _, r := range n.files.RefuseReads() {
+			n.fileJobDone(r)
+		}
+		if b := n.backups.running; b != nil && b.reading {
+			n.backups.refuse(dlmv1.Reason_REASON_DISK_FULL, files.FullDetail)
+		}
+	}
+	n.space.Record(n.demand(), res.result.Space, res.result.FreedSpace)
+}
 
-func (j *segmentJob) requeue(f *fileState) { f.jobs = append(f.jobs, j) }
+// fileJobDone passes a job's result to the part of the node that waits for it.
+func (n *Node) fileJobDone(j files.Job) {
+	switch j := j.(type) {
+	case *files.Read:
+		n.front.FileReadDone(&j.FileRead, j.Answer)
+	case *files.Removal:
+		n.space.Freed(n.now)
+	case space.Job:
+		j.Done(n.space)
+	case nodeJob:
+		j.done(n)
+	default:
+		panic(broken("nothing waits for a file job of type %T", j))
+	}
+}
 
-// measureJob does nothing. It causes a task, and every task ends by measuring the free space.
-type measureJob struct{}
+// removeDeletedFiles starts a removal if the disk is too full to leave that to the next snapshot.
+// retry allows another attempt after an incomplete one.
+func (n *Node) removeDeletedFiles(retry bool) {
+	if !retry || n.stopped {
+		return
+	}
+	blocked := n.log.full || n.noSpaceForSnapshot()
+	if blocked && n.files.CanRemove(n.core) {
+		n.files.RemoveDeleted(n.applied, n.core, n.backups.keep)
+	}
+}
 
-func (measureJob) run(*wal.Store) error { return nil }
+// Repair describes an attempt to replace corrupt blocks of a data file with another member's copy.
+type Repair = repair.Outcome
 
-func (measureJob) done(n *Node) { n.space.measuring = false }
-
-func (j measureJob) requeue(f *fileState) { f.jobs = append(f.jobs, j) }
+// repairFiles advances the repairs in each Flush. In a cluster the ticks provide its timer.
+func (n *Node) repairFiles() {
+	if !n.files.Repairing() {
+		return
+	}
+	others := slices.Concat(n.members.conf.GetVoters(), n.members.conf.GetLearners())
+	others = slices.DeleteFunc(others, func(id uint64) bool { return id == n.cfg.MemberID })
+	for _, p := range n.files.PollRepairs(n.now, others) {
+		n.sendTo(p.To, &dlmv1.PeerMessage{Pull: p.Pull})
+	}
+}

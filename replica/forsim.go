@@ -3,6 +3,8 @@ package replica
 import (
 	"slices"
 
+	"dlm/replica/internal/files"
+	"dlm/replica/internal/space"
 	"dlm/wal"
 )
 
@@ -42,22 +44,17 @@ func (r LogResult) Err() error { return r.err }
 func (r LogResult) Wrote() bool { return r.wrote && r.err == nil }
 
 // Writes reports whether the task writes appends to a data file.
-func (t *FileTask) Writes() bool {
-	return slices.ContainsFunc(t.jobs, func(j fileJob) bool {
-		_, is := j.(*fileWrites)
-		return is
-	})
-}
+func (t *FileTask) Writes() bool { return t.task.Writes() }
 
 // LetsGo reports whether the task deletes the data file, if it exists: after it has completed a
 // snapshot, or ahead of one.
 func (t *FileTask) LetsGo(id uint64) bool {
-	return slices.ContainsFunc(t.jobs, func(j fileJob) bool {
+	return t.task.Contains(func(j files.Job) bool {
 		switch j := j.(type) {
 		case *snapshotPart:
 			return j.last && id < j.nextFileID && !j.live[id]
-		case *removalJob:
-			return id < j.limit && !j.live[id]
+		case *files.Removal:
+			return j.Removes(id)
 		}
 		return false
 	})
@@ -65,33 +62,33 @@ func (t *FileTask) LetsGo(id uint64) bool {
 
 // RemovedEarly reports whether the task has removed deleted files ahead of a snapshot.
 func (r FileResult) RemovedEarly() bool {
-	return slices.ContainsFunc(r.done, func(j fileJob) bool {
-		removal, is := j.(*removalJob)
-		return is && !removal.full
+	return slices.ContainsFunc(r.result.Done, func(j files.Job) bool {
+		removal, is := j.(*files.Removal)
+		return is && removal.Succeeded()
 	})
 }
 
 // Err returns the task's fatal error, if any.
-func (r FileResult) Err() error { return r.err }
+func (r FileResult) Err() error { return r.result.Err }
 
 // DidNotFit reports what the disk had no space for: a file write, a snapshot, or the log's next
 // segment.
 func (r FileResult) DidNotFit() (write, snapshot, segment bool) {
-	for _, j := range r.done {
+	for _, j := range r.result.Done {
 		switch j := j.(type) {
 		case *snapshotPart:
 			snapshot = j.full
-		case *segmentJob:
-			segment = j.full
+		case *space.SegmentJob:
+			segment = j.Full
 		}
 	}
-	return len(r.undone) > 0, snapshot, segment
+	return r.result.Full(), snapshot, segment
 }
 
 // SnapshotPart returns the part of a snapshot that the task has written, if any, and whether it is
 // the first or the last one.
 func (r FileResult) SnapshotPart() (part wal.Snapshot, first, last, ok bool) {
-	for _, j := range r.done {
+	for _, j := range r.result.Done {
 		if p, is := j.(*snapshotPart); is && !p.full {
 			return p.meta, p.first, p.last, true
 		}

@@ -89,7 +89,7 @@ func (n *Node) describePeer(id uint64, pr tracker.Progress) placement.Peer {
 	peer := placement.Peer{Responds: n.detector.Healthy(id), Match: pr.Match}
 	peer.RoundTrip, peer.Wait = n.detector.RoundTrip(id), n.detector.Wait(id)
 	if id == n.cfg.MemberID {
-		peer.Disk = placement.Disk{Level: uint64(n.space.level), Sync: n.log.syncTime(n.now)}
+		peer.Disk = placement.Disk{Level: uint64(n.space.Status().Level), Sync: n.log.syncTime(n.now)}
 	} else if r, current := n.currentReport(id); current {
 		peer.Disk = placement.Disk{Level: r.GetDiskLevel(), Sync: time.Duration(r.GetSyncNanos())}
 		peer.Cooldown = time.Duration(r.GetCooldownNanos())

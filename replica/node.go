@@ -11,7 +11,9 @@ import (
 	"dlm/replica/internal/catchup"
 	"dlm/replica/internal/digest"
 	"dlm/replica/internal/failure"
+	"dlm/replica/internal/files"
 	"dlm/replica/internal/frontend"
+	"dlm/replica/internal/space"
 )
 
 // Node is one member of a cluster. It is not safe for concurrent use.
@@ -52,14 +54,15 @@ type Node struct {
 	succession  succession
 	rollback    rollbackState
 	download    catchup.Download
+	source      catchup.Source // other members' requests for pieces, which become file jobs
 
 	front       *frontend.Frontend
 	log         logState
-	files       fileState
+	files       *files.Queue
 	snap        snapshotState
 	checkpoints checkpoints
 	digests     *digest.Tracker
-	space       spaceState
+	space       *space.Tracker
 	backups     backupState
 }
 
@@ -104,12 +107,12 @@ func (n *Node) Flush(now time.Duration) Effects {
 	n.catchUp()
 	n.repairFiles()
 	if n.download.Done() {
-		return Effects{Restart: !n.log.busy && !n.files.busy}
+		return Effects{Restart: !n.log.busy && !n.files.Busy()}
 	}
-	retry := n.space.retryDue(n.now)
+	retry := n.space.RetryDue(n.now)
 	n.removeDeletedFiles(retry)
 	n.takeSnapshot(retry)
-	n.watchSpace(retry)
+	n.space.Watch(n.demand(), retry, n.stopped)
 	if n.err != nil { // a snapshot whose hash shows that this member has diverged must not be written
 		return Effects{Err: n.err}
 	}
@@ -117,9 +120,7 @@ func (n *Node) Flush(now time.Duration) Effects {
 	e := Effects{Backup: n.backups.parts, Peers: n.peers.out, Hangup: n.handover.hangup}
 	n.backups.parts, n.peers.out, n.handover.hangup = nil, nil, false
 	e.Log = n.startLogTask(retry)
-	if e.File = n.files.start(retry, n.stopped); e.File != nil {
-		e.File.owed = n.owed().Bytes
-	}
+	e.File = n.startFileTask(retry)
 	e.Frames, e.Await = n.front.Drain()
 	e.Denials = n.front.Denials()
 	return e
@@ -170,7 +171,7 @@ func (n *Node) NextTimer() (at time.Duration, ok bool) {
 	if n.log.busy {
 		return next.at, next.ok // everything below waits for LogDone, and a Flush follows that
 	}
-	next.add(n.space.retryAt, n.space.level != DiskOK)
+	next.add(n.space.NextRetry())
 	if n.log.full {
 		return next.at, next.ok
 	}

@@ -115,9 +115,7 @@ func (n *Node) ReceivePeer(now time.Duration, from uint64, data []byte) {
 		n.handlePull(from, m.GetPull())
 	case m.GetPiece() != nil:
 		n.download.Piece(n.now, from, m.GetPiece())
-		if w := n.files.repairs.Piece(from, m.GetPiece()); w != nil {
-			n.files.jobs = append(n.files.jobs, repairJob{w})
-		}
+		n.files.ReceivePiece(from, m.GetPiece())
 	case m.GetJoin() != nil:
 		n.handleJoin(from, joiningMember(from, m))
 	case m.GetReport() != nil:

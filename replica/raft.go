@@ -102,5 +102,5 @@ func (n *Node) compact(index uint64) {
 		n.fail(fmt.Errorf("replica: %w", err))
 	}
 	n.compacted = index
-	n.space.ledger.Compact(index)
+	n.space.Compact(index)
 }

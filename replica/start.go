@@ -14,7 +14,9 @@ import (
 	"dlm/internal/memberid"
 	"dlm/replica/internal/digest"
 	"dlm/replica/internal/failure"
+	"dlm/replica/internal/files"
 	"dlm/replica/internal/frontend"
+	"dlm/replica/internal/space"
 	"dlm/wal"
 )
 
@@ -89,8 +91,12 @@ func Start(cfg Config, rec *wal.Recovered, now time.Duration) (*Node, error) {
 		MaxWait:         cfg.MaxWait,
 		KeepAliveDelay:  cfg.KeepAliveDelay,
 	}, c, frontendHost{n})
-	n.files.writes.init()
-	n.files.repairs.Observe = cfg.ObserveRepair
+	n.files = files.New(c, rec.RemovedAt, cfg.ObserveRepair)
+	n.space = space.New(space.Config{
+		ReserveBytes:    cfg.ReserveBytes,
+		LogReserveBytes: cfg.LogReserveBytes,
+		SpaceRetry:      cfg.SpaceRetry,
+	}, n.files)
 	n.log.hard, n.log.written = rec.HardState, rec.HardState
 	n.log.synced = rec.Snapshot.Index
 	if k := len(rec.Entries); k > 0 {
@@ -107,13 +113,12 @@ func Start(cfg Config, rec *wal.Recovered, now time.Duration) (*Node, error) {
 	}
 	n.snap.index, n.snap.size = rec.Snapshot.Index, uint64(len(rec.Snapshot.Data))
 	n.checkpoints.start(now)
-	n.files.recover(c)
-	n.snap.deletedFiles, n.files.removal.index = c.DeletedFiles(), rec.RemovedAt
+	n.snap.deletedFiles = c.DeletedFiles()
 	if opened := rec.Opened; opened != (wal.Opened{}) {
-		n.recordSpace(opened.Space, false)
+		n.space.Record(n.demand(), opened.Space, false)
 		n.recordCut(opened.NextCut, opened.CanCut)
 	} else {
-		n.updateDiskLevel()
+		n.space.Update(n.demand())
 	}
 	return n, nil
 }
@@ -121,7 +126,7 @@ func Start(cfg Config, rec *wal.Recovered, now time.Duration) (*Node, error) {
 // Started reports whether the node has done all that it can after Start without other members. A
 // member of a cluster does not wait for disk space, because it may need the others to free some.
 func (n *Node) Started() bool {
-	awaitsSpace := n.log.full || n.files.full
+	awaitsSpace := n.log.full || n.files.Full()
 	return n.leading || n.Idle() || awaitsSpace && !isSoleVoter(n.members.conf, n.cfg.MemberID)
 }
 

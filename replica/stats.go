@@ -44,6 +44,7 @@ type Stats struct {
 
 // Stats returns the node's current state. It allocates a few hundred bytes, and changes nothing.
 func (n *Node) Stats() Stats {
+	repaired, failedRepairs := n.files.RepairCounts()
 	conf, load := n.members.conf, n.front.Load()
 	status := &dlmv1.Read{Op: &dlmv1.Read_GetStatus{GetStatus: &dlmv1.GetStatus{}}}
 	s := Stats{
@@ -52,15 +53,15 @@ func (n *Node) Stats() Stats {
 		Table:          n.core.Read(status).GetStatus(),
 		Connections:    load.Connections,
 		Pending:        load.Requests + load.Reads,
-		UnwrittenBytes: n.files.unwritten,
+		UnwrittenBytes: n.files.Backlog().Bytes,
 		Disk:           n.Disk(),
 		Answers:        n.front.Answers(),
 		QuotaRefusals:  n.front.QuotaRefusals(),
 		Snapshots:      n.snap.count,
 		SnapshotIndex:  n.snap.index,
 		SnapshotTook:   n.snap.took,
-		RepairedBlocks: n.files.repairs.Repaired,
-		FailedRepairs:  n.files.repairs.Failed,
+		RepairedBlocks: repaired,
+		FailedRepairs:  failedRepairs,
 		Members:        len(conf.GetVoters()) + len(conf.GetLearners()),
 		Voters:         len(conf.GetVoters()),
 		Disputed:       len(n.disputed()),

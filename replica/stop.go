@@ -14,7 +14,7 @@ func (n *Node) Stop() {
 
 // Idle reports whether no task is in flight and nothing is waiting to be logged, read or written.
 func (n *Node) Idle() bool {
-	if n.log.busy || n.files.busy || len(n.backups.parts) > 0 {
+	if n.log.busy || n.files.Busy() || len(n.backups.parts) > 0 {
 		return false
 	}
 	load := n.front.Load()
@@ -25,14 +25,14 @@ func (n *Node) Idle() bool {
 		}
 		// Do not wait for disk space. A batch that does not fit in the log was never acknowledged,
 		// and an append that does not fit in its file is in the log.
-		if n.log.full || n.files.full && load.Requests == 0 {
+		if n.log.full || n.files.Full() && load.Requests == 0 {
 			return true
 		}
 	}
 	switch {
-	case n.log.hasWork() || n.files.hasWork():
+	case n.log.hasWork() || n.files.HasWork():
 		return false
-	case !n.stopped && n.files.writes.oldest() != nil: // after Stop, the next start writes these
+	case !n.stopped && n.files.Backlog().Appends > 0: // after Stop, the next start writes these
 		return false
 	case load.Requests > 0 || load.Reads > 0:
 		return false

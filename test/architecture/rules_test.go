@@ -98,6 +98,18 @@ var rules = []rule{
 		ours: []string{"dlm/core", "dlm/wal"}, pure: true,
 	},
 	{
+		pkg: "dlm/replica/internal/files", why: "it orders the file goroutine's jobs; the node delivers their results",
+		ours: []string{
+			api, "dlm/core", "dlm/wal", "dlm/replica/internal/capacity", "dlm/replica/internal/frontend", "dlm/replica/internal/repair",
+		},
+		pure: true,
+	},
+	{
+		pkg: "dlm/replica/internal/space", why: "the disk's level is a function of measurements, and of the demand that the node passes in",
+		ours:   []string{memberid, api, "dlm/core", "dlm/wal", "dlm/replica/internal/capacity", "dlm/replica/internal/files"},
+		theirs: []string{raft + "/raftpb"}, pure: true,
+	},
+	{
 		pkg: "dlm/replica/internal/catchup", why: "a download returns requests and writes; the node sends and performs them",
 		ours: []string{api, "dlm/core", "dlm/wal", "dlm/replica/internal/repair", "dlm/replica/internal/capacity"}, pure: true,
 	},

@@ -1,4 +1,4 @@
-package replica
+package files
 
 import (
 	"cmp"
@@ -23,9 +23,9 @@ type writeQueue struct {
 type fileWrites struct {
 	id      uint64
 	first   uint64            // the serial number of the first append
-	ops     []core.FileAppend // run removes those that it has written
+	ops     []core.FileAppend // Run removes those that it has written
 	taken   bool              // it has left the queue
-	written int               // the bytes that run has written
+	written int               // the bytes that Run has written
 	created int               // how many of the written appends may have created the file
 }
 
@@ -88,8 +88,8 @@ func (q *writeQueue) requeue(undone *fileWrites) {
 // coalesceBytes is the size up to which consecutive appends are combined into one write.
 const coalesceBytes = 256 << 10
 
-// run writes the appends to their file.
-func (w *fileWrites) run(s *wal.Store) error {
+// Run writes the appends to their file.
+func (w *fileWrites) Run(s *wal.Store) error {
 	for len(w.ops) > 0 {
 		n, data := 1, w.ops[0].Data
 		for ; n < len(w.ops) && len(data)+len(w.ops[n].Data) <= coalesceBytes; n++ {
@@ -108,16 +108,4 @@ func (w *fileWrites) run(s *wal.Store) error {
 		w.ops = w.ops[n:]
 	}
 	return nil
-}
-
-func (w *fileWrites) done(n *Node) {
-	if len(w.ops) > 0 {
-		panic(broken("file %d: a completed job has left %d appends unwritten", w.id, len(w.ops)))
-	}
-	n.files.wrote(w)
-}
-
-func (w *fileWrites) requeue(f *fileState) {
-	f.wrote(w)
-	f.writes.requeue(w)
 }

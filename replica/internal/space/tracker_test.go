@@ -1,9 +1,9 @@
-package replica
+package space
 
 import (
 	"testing"
 
-	"dlm/replica/internal/frontend"
+	"dlm/replica/internal/files"
 )
 
 // The leader admits appends by a member's last report, in which the next segment's space is room.
@@ -19,9 +19,9 @@ func TestSegmentWaitsWhileItsSpaceIsPromised(t *testing.T) {
 		{false, reserve + segment, false},
 		{false, reserve + segment - 1, true},
 	} {
-		n := &Node{cfg: Config{ReserveBytes: reserve}, front: &frontend.Frontend{}, hasPeers: c.hasPeers}
-		n.space = spaceState{measured: true, canCut: true, free: c.free, unprepared: segment}
-		if got := n.segmentAwaitsSnapshot(); got != c.waits {
+		s := New(Config{ReserveBytes: reserve}, &files.Queue{})
+		s.measured, s.canCut, s.free, s.unprepared = true, true, c.free, segment
+		if got := s.segmentAwaitsSnapshot(Demand{HasPeers: c.hasPeers}); got != c.waits {
 			t.Errorf("%+v: the segment waits for a snapshot: %t", c, got)
 		}
 	}

@@ -1,4 +1,4 @@
-package replica
+package space
 
 import (
 	"cmp"
@@ -7,10 +7,10 @@ import (
 	"slices"
 	"strings"
 
-	"go.etcd.io/raft/v3"
-	"go.etcd.io/raft/v3/tracker"
+	"go.etcd.io/raft/v3/raftpb"
 
 	dlmv1 "dlm/api/dlm/v1"
+	"dlm/core"
 	"dlm/internal/memberid"
 	"dlm/replica/internal/capacity"
 )
@@ -19,36 +19,43 @@ import (
 // stores the appends in the same order, so that quorum has had room for all earlier ones too. It can
 // go on committing whatever becomes of the other members.
 
-// admitForSpace returns why a request must be refused for lack of disk space, or REASON_OK.
-func (n *Node) admitForSpace(r *dlmv1.Request) (dlmv1.Reason, string) {
+// Cluster is the leader's view of the members.
+type Cluster struct {
+	Self      uint64
+	Conf      *raftpb.ConfState
+	Responds  func(id uint64) bool
+	Unhealthy func() []uint64                   // the members that are silent or lag
+	Report    func(id uint64) *dlmv1.PeerReport // the latest one, also of Self
+}
+
+// Admit returns why a request other than an append must be refused, or REASON_OK.
+func (s *Tracker) Admit(r *dlmv1.Request) (dlmv1.Reason, string) {
 	grows := false
-	switch op := r.GetOp().(type) {
-	case *dlmv1.Request_Append:
-		return n.admitAppend(op.Append)
+	switch r.GetOp().(type) {
 	case *dlmv1.Request_Open, *dlmv1.Request_Acquire, *dlmv1.Request_SetLimits:
 		grows = true
 	}
 	switch {
-	case n.space.level == DiskFull:
+	case s.level == Full:
 		return dlmv1.Reason_REASON_DISK_FULL, "the disk is full, and the log has no space left"
-	case n.space.level == DiskLow && grows:
+	case s.level == Low && grows:
 		return dlmv1.Reason_REASON_DISK_FULL,
 			"the disk is full: the log's remaining space is reserved for renewals and releases"
 	}
 	return dlmv1.Reason_REASON_OK, ""
 }
 
-func (n *Node) admitAppend(op *dlmv1.Append) (dlmv1.Reason, string) {
-	n.space.refresh(&n.files, n.now-n.cfg.SpaceRetry)
-	n.updateDiskLevel()
-	_, exists := n.core.File(op.GetFile())
-	if lacks := n.space.room.Lacks(!exists); lacks != capacity.None {
-		return refuseAppend(describeShortage(n.cfg.MemberID, lacks, n.newReport()))
+// AdmitAppend returns why an append must be refused, or REASON_OK.
+func (s *Tracker) AdmitAppend(d Demand, c Cluster, newFile bool) (dlmv1.Reason, string) {
+	s.refresh(d.Now - s.cfg.SpaceRetry)
+	s.Update(d)
+	if lacks := s.room.Lacks(newFile); lacks != capacity.None {
+		return refuseAppend(describeShortage(c.Self, lacks, c.Report(c.Self)))
 	}
-	if !n.hasPeers {
+	if !d.HasPeers {
 		return dlmv1.Reason_REASON_OK, ""
 	}
-	return n.admitOnQuorum(!exists)
+	return s.admitOnQuorum(c, d.Pending, newFile)
 }
 
 func refuseAppend(shortages ...string) (dlmv1.Reason, string) {
@@ -56,22 +63,21 @@ func refuseAppend(shortages ...string) (dlmv1.Reason, string) {
 }
 
 // admitOnQuorum checks the other voters' disks.
-func (n *Node) admitOnQuorum(newFile bool) (dlmv1.Reason, string) {
-	pending := n.pendingAppends()
+func (s *Tracker) admitOnQuorum(c Cluster, pending capacity.Amount, newFile bool) (dlmv1.Reason, string) {
 	lacks := func(id uint64) capacity.Resource {
-		room, _ := n.space.ledger.Room(id, pending)
+		room, _ := s.ledger.Room(id, pending)
 		return room.Lacks(newFile)
 	}
 	var short, unknown []uint64
-	for id := range n.otherVoters {
-		switch _, reported := n.space.ledger.Room(id, pending); {
-		case !reported && n.detector.Healthy(id):
+	for id := range c.otherVoters {
+		switch _, reported := s.ledger.Room(id, pending); {
+		case !reported && c.Responds(id):
 			unknown = append(unknown, id)
 		case reported && lacks(id) != capacity.None:
 			short = append(short, id)
 		}
 	}
-	if len(short)+len(unknown) == 0 || n.hasHealthyQuorumWithout(slices.Concat(short, unknown)) {
+	if len(short)+len(unknown) == 0 || c.hasHealthyQuorumWithout(slices.Concat(short, unknown)) {
 		return dlmv1.Reason_REASON_OK, ""
 	}
 	if len(short) == 0 {
@@ -79,33 +85,28 @@ func (n *Node) admitOnQuorum(newFile bool) (dlmv1.Reason, string) {
 	}
 	var shortages []string
 	for _, id := range short {
-		shortages = append(shortages, describeShortage(id, lacks(id), n.members.reports.received[id].PeerReport))
+		shortages = append(shortages, describeShortage(id, lacks(id), c.Report(id)))
 	}
 	return refuseAppend(shortages...)
 }
 
 // hasHealthyQuorumWithout reports whether commits are independent of some members. They are not if
 // too many of the others are silent or lag.
-func (n *Node) hasHealthyQuorumWithout(excluded []uint64) bool {
-	n.rn.WithProgress(func(id uint64, _ raft.ProgressType, pr tracker.Progress) {
-		if !n.isHealthy(id, pr) {
-			excluded = append(excluded, id)
-		}
-	})
-	conf := n.members.conf
-	return isQuorumWithout(conf.GetVoters(), excluded) && isQuorumWithout(conf.GetVotersOutgoing(), excluded)
+func (c Cluster) hasHealthyQuorumWithout(excluded []uint64) bool {
+	excluded = append(excluded, c.Unhealthy()...)
+	return isQuorumWithout(c.Conf.GetVoters(), excluded) && isQuorumWithout(c.Conf.GetVotersOutgoing(), excluded)
 }
 
 // otherVoters yields the present and the outgoing voters, except this member.
-func (n *Node) otherVoters(yield func(uint64) bool) {
-	voters := n.members.conf.GetVoters()
+func (c Cluster) otherVoters(yield func(uint64) bool) {
+	voters := c.Conf.GetVoters()
 	for _, id := range voters {
-		if id != n.cfg.MemberID && !yield(id) {
+		if id != c.Self && !yield(id) {
 			return
 		}
 	}
-	for _, id := range n.members.conf.GetVotersOutgoing() {
-		if id != n.cfg.MemberID && !slices.Contains(voters, id) && !yield(id) {
+	for _, id := range c.Conf.GetVotersOutgoing() {
+		if id != c.Self && !slices.Contains(voters, id) && !yield(id) {
 			return
 		}
 	}
@@ -130,20 +131,23 @@ func describeShortage(id uint64, lacks capacity.Resource, r *dlmv1.PeerReport) s
 	return fmt.Sprintf("on member %s, %d bytes are free, which are reserved for renewals and releases", name, r.GetDiskFree())
 }
 
-// pendingAppends returns what the appends take that are accepted, but not applied yet.
-func (n *Node) pendingAppends() capacity.Amount {
-	load := n.front.Load()
-	return capacity.InLogAndFiles(load.AppendBytes, load.NewFiles)
-}
+// Applied records the appends of a log entry, which the other members have to store too.
+func (s *Tracker) Applied(index uint64, appends []core.FileAppend) { s.ledger.Applied(index, appends) }
 
-// recordRoom records the room in another member's report. Releases up to 0.5 report only their level.
-func (n *Node) recordRoom(from uint64, p *dlmv1.PeerReport) {
+// Appended returns what all appends since the node's start take.
+func (s *Tracker) Appended() capacity.Amount { return s.ledger.Total() }
+
+// Compact forgets the entries up to an index.
+func (s *Tracker) Compact(index uint64) { s.ledger.Compact(index) }
+
+// RecordRoom records the room in another member's report. Releases up to 0.5 report only their level.
+func (s *Tracker) RecordRoom(from uint64, p *dlmv1.PeerReport) {
 	room := capacity.Amount{Bytes: p.GetRoom().GetBytes(), Inodes: p.GetRoom().GetInodes()}
 	if p.GetRoom() == nil {
 		room.Inodes = math.MaxInt64
-		if p.GetDiskLevel() == uint64(DiskOK) {
+		if p.GetDiskLevel() == uint64(OK) {
 			room.Bytes = math.MaxInt64
 		}
 	}
-	n.space.ledger.Report(from, p.GetIndex(), room)
+	s.ledger.Report(from, p.GetIndex(), room)
 }

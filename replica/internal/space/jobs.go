@@ -1,0 +1,34 @@
+package space
+
+import (
+	"dlm/replica/internal/files"
+	"dlm/wal"
+)
+
+// Job is a job that a Tracker has added to the file queue.
+type Job interface {
+	files.Job
+	// Done passes the result of a successful run to that tracker.
+	Done(s *Tracker)
+}
+
+// SegmentJob preallocates a part of the log's next segment.
+type SegmentJob struct {
+	Full bool // the part did not fit; Run does not return that, so that later jobs still run
+}
+
+// Run implements Job.
+func (j *SegmentJob) Run(s *wal.Store) error {
+	_, err := s.PrepareSegment()
+	return files.AbsorbFull(err, &j.Full)
+}
+
+// Done implements Job.
+func (j *SegmentJob) Done(s *Tracker) { s.preparing, s.noSegment = false, j.Full }
+
+// measureJob does nothing. It causes a task, and every task ends by measuring the free space.
+type measureJob struct{}
+
+func (measureJob) Run(*wal.Store) error { return nil }
+
+func (measureJob) Done(s *Tracker) { s.measuring = false }
