@@ -156,7 +156,7 @@ func (b *inbox) close() []event {
 // frameCost is about what a frame takes in memory: a request with nothing in it is two bytes on the wire and some
 // hundred here.
 func frameCost(f *dlmv1.ClientFrame) int64 {
-	cost := 256 * (1 + len(f.GetRequests()) + len(f.GetReads()))
+	cost := dlmv1.RequestFootprint * (1 + len(f.GetRequests()) + len(f.GetReads()))
 	for _, r := range f.GetRequests() {
 		cost += r.Footprint()
 	}

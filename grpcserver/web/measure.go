@@ -9,31 +9,32 @@ import (
 // encoding/json builds a whole array before its length can be checked, and an element of three bytes
 // can take three hundred in memory. So the elements of a body are counted first.
 
-// listLimit is how many elements an array may have, and what each takes once it is decoded and translated.
+// listLimit is how many elements an array may have, and what each takes once it is decoded.
 type listLimit struct {
 	field       string
 	most, bytes int
 }
 
-const requestBytes = 1024
+// copies is how often an element is in memory: as it is decoded, and translated to protobuf.
+const copies = 2
 
 var listLimits = []listLimit{
-	{"requests", maxBatch, requestBytes},
-	{"awaited", 1 << 16, 128},
-	{"sequences", maxAwaited, 32},
-	{"holds", dlmv1.MaxCloseHolds, 256},
-	{"also", 255, 64},
+	{"requests", maxBatch, dlmv1.RequestFootprint},
+	{"awaited", 1 << 16, dlmv1.MessageFootprint},
+	{"sequences", maxAwaited, dlmv1.NumberFootprint},
+	{"holds", dlmv1.MaxCloseHolds, dlmv1.MessageFootprint},
+	{"also", 255, dlmv1.StringFootprint},
 }
 
 var (
 	// otherList is for a field that is unknown, or whose name has escapes.
-	otherList = listLimit{"an array", maxAwaited, requestBytes}
+	otherList = listLimit{"an array", maxAwaited, dlmv1.RequestFootprint}
 	anObject  = listLimit{"an object", 1024, 0}
 )
 
 const (
-	// batchLists is what the lists of a full batch of renewals take. They need no turn.
-	batchLists = maxBatch*requestBytes + maxAwaited*32
+	// batchLists is what the lists of a full batch of renewals take. They need no reservation.
+	batchLists = copies * (maxBatch*(dlmv1.RequestFootprint+dlmv1.MessageFootprint) + maxAwaited*dlmv1.NumberFootprint)
 	// maxElements is more than a valid body has: the shortest hold takes 12 bytes.
 	maxElements = maxBody / 12
 	// maxDepth is more than any request needs.
@@ -83,7 +84,7 @@ func measureLists(b []byte) (memory int, err error) {
 		if list.listLimit == &anObject {
 			continue
 		}
-		memory += list.bytes
+		memory += copies * list.bytes
 		total++
 		if total > maxElements {
 			return 0, invalid("the arrays have more than %d elements together", maxElements)

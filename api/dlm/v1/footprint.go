@@ -1,25 +1,27 @@
 package dlmv1
 
-// A decoded list can take 40 times the memory of its encoding, so the size of a message says little
-// about the memory that it holds.
+// These estimate the bytes that one element of a list takes once it is decoded, including the growth
+// of its slice. That can be 80 times its encoding. Every limit on the server's memory uses them.
 const (
-	numberBytes  = 8
-	stringBytes  = 16
-	messageBytes = 128
+	NumberFootprint  = 16
+	StringFootprint  = 32
+	MessageFootprint = 160
+	// RequestFootprint is for a Request or a Read, to which its own Footprint adds.
+	RequestFootprint = 256
 )
 
 // Footprint estimates the bytes of memory that the request's texts, data and lists take.
 func (x *Request) Footprint() int {
 	return x.SizeVT() +
-		numberBytes*len(x.GetAwaited()) +
-		stringBytes*len(x.GetAcquire().GetAlso()) +
-		stringBytes*len(x.GetAbandon().GetAlso()) +
-		messageBytes*len(x.GetClose().GetHolds())
+		NumberFootprint*len(x.GetAwaited()) +
+		StringFootprint*len(x.GetAcquire().GetAlso()) +
+		StringFootprint*len(x.GetAbandon().GetAlso()) +
+		MessageFootprint*len(x.GetClose().GetHolds())
 }
 
 // Footprint is like [Request.Footprint].
 func (x *Read) Footprint() int {
 	return x.SizeVT() +
-		messageBytes*len(x.GetGetLock().GetAfterHolder().GetSlots()) +
-		messageBytes*len(x.GetListHolds().GetAfter().GetSlots())
+		MessageFootprint*len(x.GetGetLock().GetAfterHolder().GetSlots()) +
+		MessageFootprint*len(x.GetListHolds().GetAfter().GetSlots())
 }

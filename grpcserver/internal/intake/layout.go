@@ -4,6 +4,8 @@ import (
 	"sync"
 
 	"google.golang.org/protobuf/reflect/protoreflect"
+
+	dlmv1 "dlm/api/dlm/v1"
 )
 
 // A layout says which fields of a message type are lists or contain lists. Its index is the field
@@ -57,11 +59,11 @@ func layoutOfField(field protoreflect.FieldDescriptor) (f fieldLayout) {
 	}
 	switch field.Kind() {
 	case protoreflect.MessageKind:
-		f.elementBytes = messageBytes
+		f.elementBytes = dlmv1.MessageFootprint
 	case protoreflect.StringKind, protoreflect.BytesKind:
-		f.elementBytes = stringBytes
+		f.elementBytes = dlmv1.StringFootprint
 	default:
-		f.elementBytes, f.numbers = numberBytes, true
+		f.elementBytes, f.numbers = dlmv1.NumberFootprint, true
 	}
 	return f
 }

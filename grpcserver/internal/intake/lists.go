@@ -12,13 +12,6 @@ import (
 // and the holds of a Close.
 const maxElements = 2 * dlmv1.MaxCloseHolds
 
-// What one element of a list takes once it is decoded, including the growth of its slice.
-const (
-	numberBytes  = 16
-	stringBytes  = 32
-	messageBytes = 160
-)
-
 // lists is a count of the elements in the lists of an encoded message.
 type lists struct{ elements, bytes int }
 

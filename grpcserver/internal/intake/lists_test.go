@@ -8,6 +8,8 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/reflect/protoregistry"
 	"google.golang.org/protobuf/types/dynamicpb"
+
+	dlmv1 "dlm/api/dlm/v1"
 )
 
 // drawLists fills some lists of a message and of those in it, and counts what it adds.
@@ -36,14 +38,14 @@ func drawElement(r *rand.Rand, list protoreflect.List, kind protoreflect.Kind, c
 	switch kind {
 	case protoreflect.MessageKind:
 		drawLists(r, element.Message(), count)
-		count.add(1, messageBytes)
+		count.add(1, dlmv1.MessageFootprint)
 	case protoreflect.StringKind, protoreflect.BytesKind:
-		count.add(1, stringBytes)
+		count.add(1, dlmv1.StringFootprint)
 	case protoreflect.Uint64Kind:
 		element = protoreflect.ValueOfUint64(r.Uint64() >> r.IntN(64))
 		fallthrough
 	default:
-		count.add(1, numberBytes)
+		count.add(1, dlmv1.NumberFootprint)
 	}
 	list.Append(element)
 }
@@ -73,5 +75,24 @@ func TestEveryListOfEveryMessageIsCounted(t *testing.T) {
 	})
 	if elements == 0 {
 		t.Error("no message had a list")
+	}
+}
+
+// A list that is added to a request must also be added to its Footprint.
+func TestEncodedAndDecodedListsHaveOneFootprint(t *testing.T) {
+	type item interface {
+		proto.Message
+		SizeVT() int
+		Footprint() int
+	}
+	r := rand.New(rand.NewPCG(2, 0))
+	for range 1000 {
+		for _, m := range []item{&dlmv1.Request{}, &dlmv1.Read{}} {
+			var want lists
+			drawLists(r, m.ProtoReflect(), &want)
+			if got := m.Footprint() - m.SizeVT(); got != want.bytes {
+				t.Fatalf("got %d bytes, want %d for %v", got, want.bytes, m)
+			}
+		}
 	}
 }
