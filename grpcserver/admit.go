@@ -162,7 +162,7 @@ func (s *Server) admitStream(srv any, st grpc.ServerStream, info *grpc.StreamSer
 			return err
 		}
 	}
-	return serve(srv, budgetedStream{st, s.budgets})
+	return serve(srv, budgetedStream{st, s})
 }
 
 // interruptible is a listener whose Accept can be ended without closing it, as those of TCP and of Unix sockets can.

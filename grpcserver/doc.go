@@ -24,7 +24,7 @@
 //  6. No client can block the node. Received requests are limited in bytes: at the limit the
 //     readers wait, and TCP or gRPC flow control slows the clients down. Unsent responses are
 //     limited per stream and in total: a client that does not read its responses is disconnected.
-//     Large requests and responses take turns, so their memory does not grow with the clients.
+//     Large requests and responses share budgets, so their memory does not grow with the clients.
 //  7. The limits on connections, streams and buffers protect only this process. Its file
 //     descriptors are divided between data files and connections, so that disk I/O can always get
 //     one. Limits on locks are replicated state: [Options.Limits] initializes a new cluster and is
@@ -60,7 +60,7 @@
 //	transport   one authenticated link to every other member
 //	startup     carries out the decisions of replica/admission: join, fence, rejoin
 //	datadir     locks, creates and restores the data directory
-//	budget      the turns of large requests and responses
+//	budget      reserves memory for large requests and responses
 //	intake      decodes frames and gRPC requests within those budgets
 //	outbox      the send queue of each stream
 //	metrics     the Prometheus metrics

@@ -18,12 +18,23 @@ import (
 )
 
 // Every gRPC service receives its messages through package intake, and not through RecvMsg, so that
-// large ones wait their turn.
+// large ones stay within the budgets.
+
+// newRPC returns the reader of a handler's RPC, or nil if the caller has to use RecvMsg.
+func (s *Server) newRPC(ctx context.Context) *intake.RPC {
+	rpc, err := intake.NewRPC(ctx, listener.ConnOf(ctx), maxMessageBytes)
+	if err != nil {
+		s.unbudgeted.Do(func() {
+			s.opts.Logger.Warn("gRPC requests bypass the memory budgets, so many large ones can exhaust the memory", "why", err)
+		})
+	}
+	return rpc
+}
 
 // budgetedServer registers services whose unary calls stay within the server's budgets.
 type budgetedServer struct {
 	*grpc.Server
-	budgets *budget.Set
+	owner *Server
 }
 
 // RegisterService implements grpc.ServiceRegistrar.
@@ -38,25 +49,25 @@ func (g budgetedServer) RegisterService(desc *grpc.ServiceDesc, service any) {
 
 func (g budgetedServer) wrap(handle grpc.MethodHandler) grpc.MethodHandler {
 	return func(service any, ctx context.Context, decode func(any) error, next grpc.UnaryServerInterceptor) (any, error) {
-		var turns budget.Request
-		defer turns.End()
-		if rpc := intake.NewRPC(ctx, maxMessageBytes); rpc != nil {
-			decode = func(m any) error { return receiveOnly(ctx, rpc, g.budgets, &turns, m) }
+		var reserved budget.Request
+		defer reserved.Release()
+		if rpc := g.owner.newRPC(ctx); rpc != nil {
+			decode = func(m any) error { return receiveOnly(ctx, rpc, g.owner.budgets, &reserved, m) }
 		}
 		call := &callContext{Context: ctx}
 		response, err := handle(service, call, decode, next)
-		turn := call.response.Load()
-		if err != nil || turn == nil {
-			turn.End()
+		reservation := call.response.Load()
+		if err != nil || reservation == nil {
+			reservation.Release()
 			return response, err
 		}
-		return watched{message: response.(proto.Message), sent: turn.End}, nil
+		return watched{message: response.(proto.Message), sent: reservation.Release}, nil
 	}
 }
 
 // receiveOnly decodes the request of a unary call.
-func receiveOnly(ctx context.Context, rpc *intake.RPC, budgets *budget.Set, turns *budget.Request, m any) error {
-	err := receive(ctx, rpc, budgets, turns, m)
+func receiveOnly(ctx context.Context, rpc *intake.RPC, budgets *budget.Set, reserved *budget.Request, m any) error {
+	err := receive(ctx, rpc, budgets, reserved, m)
 	if errors.Is(err, io.EOF) {
 		return status.Error(codes.Internal, "cardinality violation: received no request for a unary call")
 	}
@@ -67,17 +78,17 @@ func receiveOnly(ctx context.Context, rpc *intake.RPC, budgets *budget.Set, turn
 }
 
 // receive decodes the next message of an RPC.
-func receive(ctx context.Context, rpc *intake.RPC, budgets *budget.Set, turns *budget.Request, m any) error {
+func receive(ctx context.Context, rpc *intake.RPC, budgets *budget.Set, reserved *budget.Request, m any) error {
 	length, err := rpc.Next()
 	if err != nil {
 		return err
 	}
-	if length > budget.Small { // an unauthenticated client gets no turn
+	if length > budget.Small { // an unauthenticated client gets no reservation
 		if err := listener.Refusal(ctx); err != nil {
 			return err
 		}
 	}
-	err = rpc.Decode(ctx, budgets, turns, length, m.(proto.Message))
+	err = rpc.Decode(ctx, budgets, reserved, length, m.(proto.Message))
 	refused, ok := errors.AsType[*intake.Refusal](err)
 	if !ok {
 		return err
@@ -92,17 +103,17 @@ func receive(ctx context.Context, rpc *intake.RPC, budgets *budget.Set, turns *b
 // budgetedStream is a stream whose RecvMsg stays within the server's budgets.
 type budgetedStream struct {
 	grpc.ServerStream
-	budgets *budget.Set
+	owner *Server
 }
 
 func (s budgetedStream) RecvMsg(m any) error {
-	rpc := intake.NewRPC(s.Context(), maxMessageBytes)
+	rpc := s.owner.newRPC(s.Context())
 	if rpc == nil {
 		return s.ServerStream.RecvMsg(m)
 	}
-	var turns budget.Request
-	defer turns.End()
-	return receive(s.Context(), rpc, s.budgets, &turns, m)
+	var reserved budget.Request
+	defer reserved.Release()
+	return receive(s.Context(), rpc, s.owner.budgets, &reserved, m)
 }
 
 // grpcStream is a client's stream of frames over gRPC.

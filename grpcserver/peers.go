@@ -126,7 +126,7 @@ func (h startHost) NewNode(held *wal.Recovered, start uint32) (*replica.Node, er
 		InflightBytes: testhook.InflightBytes(o.Dir),
 		SnapshotBytes: o.SnapshotBytes,
 		ReserveBytes:  o.ReserveBytes, LogReserveBytes: uint64(o.SegmentBytes) / 4,
-		MaxPendingBytes: 2 * o.budgetBytes, // calls that have waited for their turn are not refused as well
+		MaxPendingBytes: 3 * o.budgetBytes, // requests that have a reservation are not refused as well
 		WallMillis:      s.wallMillis,
 		ObserveRollback: func(err error) { o.Logger.Warn("possible rollback", "error", err) },
 

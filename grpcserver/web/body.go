@@ -1,6 +1,8 @@
 package web
 
 import (
+	"bytes"
+	"context"
 	"errors"
 	"io"
 	"net/http"
@@ -15,10 +17,14 @@ const maxBody = 6 << 20
 var (
 	errBodySize = &failure{status: http.StatusRequestEntityTooLarge, Reason: "invalid", Message: "the body is larger than 6 MiB"}
 	errSlowBody = &failure{status: http.StatusServiceUnavailable, Reason: "overloaded", Message: budget.ErrSlow.Error()}
+	errNoMemory = &failure{
+		status: http.StatusServiceUnavailable, Reason: "overloaded",
+		Message: "too many large requests are in progress; retry, or send a Content-Length to wait instead",
+	}
 )
 
-// decodeBody reads the body into in. A large body, or one with long lists, first waits for its turn.
-// The call keeps its turns until it has an answer.
+// decodeBody reads the body into in. A large body, or one with long lists, needs reservations.
+// The call keeps them until it has an answer.
 func (c *call) decodeBody(budgets *budget.Set, in any) error {
 	b, err := c.readBody(budgets)
 	if err != nil {
@@ -30,12 +36,12 @@ func (c *call) decodeBody(budgets *budget.Set, in any) error {
 		return err
 	}
 	if lists > budget.SmallLists+batchLists {
-		c.turns.Lists, err = budgets.Lists.Take(c, lists)
+		c.reserved.Lists, err = budgets.Lists.Reserve(c, c.conn, lists)
 		if err != nil {
 			return err
 		}
 	}
-	defer c.turns.Decoded()
+	defer c.reserved.Decoded()
 	return decode(b, in)
 }
 
@@ -43,36 +49,65 @@ func (c *call) readBody(budgets *budget.Set) ([]byte, error) {
 	length, body := c.http.ContentLength, c.http.Body
 	_ = c.answer.SetReadDeadline(time.Now().Add(transferTime))
 	if length > maxBody {
-		_, _ = io.CopyN(io.Discard, body, maxBody) // many clients read no response while they send
-		return nil, errBodySize
+		return nil, c.skipBody(errBodySize)
 	}
 	if 0 <= length && length <= budget.Small {
 		b := make([]byte, length)
 		_, err := io.ReadFull(body, b)
 		return b, bodyError(err)
 	}
-	var head []byte
-	if length < 0 { // unknown
-		var err error
-		head, err = io.ReadAll(io.LimitReader(body, budget.Small+1))
-		if err != nil || len(head) <= budget.Small {
-			return head, bodyError(err)
+	if length < 0 {
+		return c.readUnknownLength(budgets)
+	}
+	c.allowFor(length)
+	from := c.source(body)
+	b, err := c.reserved.ReceiveExactly(budgets, from, int(length), func() (*budget.Reservation, error) {
+		_ = c.answer.SetReadDeadline(time.Time{})
+		defer c.allowFor(length)
+		return budgets.ForCall(int(length)).Reserve(c, from.Conn, int(length))
+	})
+	return b, bodyError(err)
+}
+
+// readUnknownLength never waits for memory, because it cannot say how much it will need.
+func (c *call) readUnknownLength(budgets *budget.Set) ([]byte, error) {
+	body := c.http.Body
+	head, err := io.ReadAll(io.LimitReader(body, budget.Small+1))
+	if err != nil || len(head) <= budget.Small {
+		return head, bodyError(err)
+	}
+	c.allowFor(maxBody)
+	from := c.source(io.MultiReader(bytes.NewReader(head), body))
+	b, err := c.reserved.Receive(budgets, from, maxBody+1, func(size int) (*budget.Reservation, error) {
+		if reservation := budgets.ForCall(size).TryReserve(from.Conn, size); reservation != nil {
+			return reservation, nil
 		}
-		length = maxBody + 1
+		return nil, errNoMemory
+	})
+	if errors.Is(err, errNoMemory) {
+		c.reserved.Release()
+		return nil, c.skipBody(err)
 	}
-	var err error
-	c.turns.Bytes, err = budgets.ForCall(int(length)).Take(c, int(length))
-	if err != nil {
-		return nil, err
-	}
-	_ = c.answer.SetReadDeadline(time.Now().Add(budget.ArrivalTime(length)))
-	b := make([]byte, length)
-	copy(b, head)
-	n, err := c.turns.Bytes.Fill(b[len(head):], body, func() { _ = c.answer.SetReadDeadline(time.Unix(1, 0)) })
-	if n += len(head); n > maxBody {
+	if len(b) > maxBody {
 		return nil, errBodySize
 	}
-	return b[:n], bodyError(err)
+	return b, bodyError(err)
+}
+
+// skipBody discards the body of a refused request, because many clients read no response while they send.
+func (c *call) skipBody(why error) error {
+	_, _ = io.CopyN(io.Discard, c.http.Body, maxBody)
+	return why
+}
+
+// allowFor sets the deadline for a body of the length.
+func (c *call) allowFor(length int64) {
+	_ = c.answer.SetReadDeadline(time.Now().Add(budget.ArrivalTime(length)))
+}
+
+func (c *call) source(body io.Reader) budget.Source {
+	interrupt := func() { _ = c.answer.SetReadDeadline(time.Unix(1, 0)) }
+	return budget.Source{Reader: body, Conn: c.conn, Interrupt: interrupt}
 }
 
 func bodyError(err error) error {
@@ -81,6 +116,8 @@ func bodyError(err error) error {
 		return nil
 	case errors.Is(err, budget.ErrSlow):
 		return errSlowBody
+	case errors.Is(err, context.Canceled):
+		return err
 	}
 	return invalid("cannot read the request body: %v", err)
 }

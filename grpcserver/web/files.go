@@ -10,6 +10,7 @@ import (
 	"time"
 
 	dlmv1 "dlm/api/dlm/v1"
+	"dlm/grpcserver/internal/budget"
 )
 
 type appendIn struct {
@@ -132,7 +133,7 @@ func (f *content) respond(c *call, w http.ResponseWriter) {
 	for left > 0 {
 		data := f.latest.GetData()
 		data = data[:min(uint64(len(data)), left)]
-		_ = c.answer.SetWriteDeadline(time.Now().Add(transferTime))
+		_ = c.answer.SetWriteDeadline(time.Now().Add(budget.SendTime(len(data))))
 		if _, err := w.Write(data); err != nil {
 			return
 		}
@@ -141,7 +142,7 @@ func (f *content) respond(c *call, w http.ResponseWriter) {
 		if left == 0 {
 			return
 		}
-		f.latest = nil // the next piece may have to wait for its turn
+		f.latest = nil // the next piece may have to wait for memory
 		a, err := f.h.piece(c, info.GetFile(), f.from)
 		if err != nil || fileID(a) != id {
 			panic(http.ErrAbortHandler) // the caller sees that it is not whole

@@ -167,7 +167,7 @@ func (w *watching) event(c *call, locks []*dlmv1.LockInfo, stamp uint64, anew bo
 
 func (w *watching) send(c *call, text string) error {
 	_ = c.answer.SetWriteDeadline(time.Now().Add(transferTime))
-	if _, err := w.to.Write([]byte(text)); err != nil {
+	if _, err := (patientWriter{w.to}).Write([]byte(text)); err != nil {
 		return err
 	}
 	return c.answer.Flush()

@@ -1,179 +1,197 @@
 // Package budget limits the memory of large requests and responses while they are in transit.
 //
-// A large message takes a [Turn] for all of its bytes before the first is read or sent, so two
-// messages never wait for each other. Turns are given in order of arrival. A turn may be kept for
-// any time while nobody else wants one. Otherwise it is taken away once it is overdue.
+// A large message needs a [Reservation]. It may keep that for any time while nobody else needs the
+// memory. Otherwise the reservation is evicted once it is overdue.
+//
+// Reservations are granted in order of arrival, but half of a budget is kept for connections that
+// have none. So a slow client cannot fill a budget by making many calls at once.
 package budget
 
 import (
 	"context"
 	"slices"
 	"sync"
-	"time"
 )
 
-// Budget is a number of bytes that turns share. It is safe for concurrent use.
+// Budget is a number of bytes that reservations share. It is safe for concurrent use.
 type Budget struct {
 	size int
 
 	mu      sync.Mutex
-	used    int     // by the turns that have begun; at most size
-	queue   []*Turn // waiting
-	overdue []*Turn // empty unless queue is
+	used    int            // by the granted reservations; at most size
+	granted map[Conn]int   // how many of those each connection has
+	queue   []*Reservation // waiting
+	overdue []*Reservation // empty unless queue is
 }
 
 // New returns a budget of so many bytes. A larger message gets all of it.
-func New(bytes int) *Budget { return &Budget{size: bytes} }
+func New(bytes int) *Budget { return &Budget{size: bytes, granted: map[Conn]int{}} }
 
-// Turn is the right to use some of a budget. A nil Turn stands for a message that needs none.
-type Turn struct {
+// Reservation is the right to use some of a budget. Nil stands for a message that needs none.
+type Reservation struct {
 	budget *Budget
-	bytes  int
-	begun  chan struct{} // closed when a turn that had to wait begins
+	conn   Conn          // may be nil
+	ready  chan struct{} // closed when a reservation that had to wait is granted
 
 	// Guarded by budget.mu.
+	bytes  int
 	active bool
-	timer  *time.Timer // nil without a limit
-	evict  func()
+	limit  *limit // nil if it cannot become overdue
 }
 
-// TryTake returns a turn, or nil if it would have to wait.
-func (b *Budget) TryTake(bytes int) *Turn {
+// TryReserve returns a reservation, or nil if it would have to wait. conn may be nil.
+func (b *Budget) TryReserve(conn Conn, bytes int) *Reservation {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	t := &Turn{budget: b, bytes: min(bytes, b.size)}
-	if !b.beginNow(t) {
+	r := &Reservation{budget: b, conn: conn, bytes: min(bytes, b.size)}
+	if !b.grantNow(r) {
 		return nil
 	}
-	return t
+	return r
 }
 
-// Take waits for a turn. It fails only if ctx ends while it waits.
-func (b *Budget) Take(ctx context.Context, bytes int) (*Turn, error) {
-	t := &Turn{budget: b, bytes: min(bytes, b.size), begun: make(chan struct{})}
+// reserveSpare returns a reservation if three quarters of the budget stay free, and otherwise nil.
+func (b *Budget) reserveSpare(conn Conn, bytes int) *Reservation {
 	b.mu.Lock()
-	if b.beginNow(t) {
-		b.mu.Unlock()
-		return t, nil
+	defer b.mu.Unlock()
+	if b.used+bytes > b.size/4 {
+		return nil
 	}
-	b.queue = append(b.queue, t)
+	r := &Reservation{budget: b, conn: conn, bytes: bytes}
+	b.grant(r)
+	return r
+}
+
+// Reserve waits for a reservation. It fails only if ctx ends while it waits.
+func (b *Budget) Reserve(ctx context.Context, conn Conn, bytes int) (*Reservation, error) {
+	r := &Reservation{budget: b, conn: conn, bytes: min(bytes, b.size), ready: make(chan struct{})}
+	b.mu.Lock()
+	if b.grantNow(r) {
+		b.mu.Unlock()
+		return r, nil
+	}
+	b.queue = append(b.queue, r)
 	b.mu.Unlock()
 	select {
-	case <-t.begun:
-		return t, nil
+	case <-r.ready:
+		return r, nil
 	case <-ctx.Done():
-		t.End()
+		r.Release()
 		return nil, ctx.Err()
 	}
 }
 
-// Waiting returns how many calls of Take wait.
-func (b *Budget) Waiting() int {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return len(b.queue)
-}
-
-// beginNow begins a turn that need not wait, if necessary at the cost of overdue ones.
-func (b *Budget) beginNow(t *Turn) bool {
-	for !b.fits(t) && len(b.overdue) > 0 {
-		b.takeAway(b.overdue[0])
-	}
-	if len(b.queue) > 0 || !b.fits(t) {
+// grantNow grants a reservation that need not wait, if necessary at the cost of overdue ones.
+func (b *Budget) grantNow(r *Reservation) bool {
+	if !b.makeRoom(r, r.bytes) {
 		return false
 	}
-	b.begin(t)
+	if len(b.queue) > 0 && !r.isSole() {
+		return false
+	}
+	if slices.ContainsFunc(b.queue, (*Reservation).isSole) {
+		return false
+	}
+	b.grant(r)
 	return true
 }
 
-func (b *Budget) fits(t *Turn) bool { return b.used+t.bytes <= b.size }
-
-func (b *Budget) begin(t *Turn) {
-	b.used += t.bytes
-	t.active = true
-}
-
-func (b *Budget) takeAway(t *Turn) {
-	if t.evict != nil {
-		go t.evict() // the caller may hold a lock that evict needs
+// makeRoom evicts overdue reservations until r can have more bytes, and reports whether it can.
+func (b *Budget) makeRoom(r *Reservation, more int) bool {
+	for !b.fits(r, more) && len(b.overdue) > 0 {
+		b.evict(b.overdue[0])
 	}
-	b.end(t)
+	return b.fits(r, more)
 }
 
-// end removes a turn that waits or has begun, and begins those that then fit.
-func (b *Budget) end(t *Turn) {
-	b.clearLimit(t)
-	if t.active {
-		b.used -= t.bytes
-		t.active = false
+func (b *Budget) fits(r *Reservation, more int) bool {
+	if r.isSole() {
+		return b.used+more <= b.size
+	}
+	return b.used+more <= b.size/2
+}
+
+// isSole reports whether the reservation's connection has been granted no other.
+func (r *Reservation) isSole() bool {
+	others := r.budget.granted[r.conn]
+	if r.active {
+		others--
+	}
+	return r.conn == nil || others == 0
+}
+
+func (b *Budget) grant(r *Reservation) {
+	b.used += r.bytes
+	b.granted[r.conn]++
+	r.active = true
+}
+
+func (b *Budget) evict(r *Reservation) {
+	if free := r.limit.evict; free != nil {
+		go free() // the caller may hold a lock that it needs
+	}
+	b.release(r)
+}
+
+// release removes a reservation that waits or is granted.
+func (b *Budget) release(r *Reservation) {
+	b.clearLimit(r)
+	if r.active {
+		r.active = false
+		b.used -= r.bytes
+		b.granted[r.conn]--
 	} else {
-		b.queue = without(b.queue, t)
+		b.queue = without(b.queue, r)
 	}
-	for len(b.queue) > 0 && b.fits(b.queue[0]) {
-		b.begin(b.queue[0])
-		close(b.queue[0].begun)
-		b.queue = b.queue[1:]
+	if b.granted[r.conn] == 0 {
+		delete(b.granted, r.conn)
+	}
+	b.grantWaiting()
+}
+
+// grantWaiting grants what fits. Only a connection's sole reservation overtakes, and only those that
+// are not.
+func (b *Budget) grantWaiting() {
+	for i := 0; i < len(b.queue); {
+		r := b.queue[i]
+		isNext := i == 0 || r.isSole()
+		switch {
+		case isNext && b.fits(r, r.bytes):
+			b.grant(r)
+			close(r.ready)
+			b.queue = slices.Delete(b.queue, i, i+1)
+		case r.isSole():
+			return
+		default:
+			i++
+		}
 	}
 }
 
-func (b *Budget) clearLimit(t *Turn) {
-	if t.timer != nil && !t.timer.Stop() {
-		b.overdue = without(b.overdue, t)
+func without(all []*Reservation, r *Reservation) []*Reservation {
+	return slices.DeleteFunc(all, func(other *Reservation) bool { return other == r })
+}
+
+// growTo enlarges a reservation without waiting, and reports whether it could.
+func (r *Reservation) growTo(bytes int) bool {
+	b := r.budget
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	more := bytes - r.bytes
+	if !b.makeRoom(r, more) || !r.active {
+		return false
 	}
-	t.timer, t.evict = nil, nil
+	r.bytes += more
+	b.used += more
+	return true
 }
 
-func without(turns []*Turn, t *Turn) []*Turn {
-	return slices.DeleteFunc(turns, func(other *Turn) bool { return other == t })
-}
-
-// End gives the bytes back. It may be called again.
-func (t *Turn) End() {
-	if t == nil {
+// Release gives the bytes back. It may be called again.
+func (r *Reservation) Release() {
+	if r == nil {
 		return
 	}
-	t.budget.mu.Lock()
-	defer t.budget.mu.Unlock()
-	t.budget.end(t)
-}
-
-// unlimit removes the turn's limit. It reports false if the turn has already ended.
-func (t *Turn) unlimit() bool {
-	if t == nil {
-		return true
-	}
-	t.budget.mu.Lock()
-	defer t.budget.mu.Unlock()
-	t.budget.clearLimit(t)
-	return t.active
-}
-
-// Limit makes the turn overdue after d, and replaces any earlier limit. If the turn is then taken
-// away, evict is called to free its memory, unless it is nil. Limit reports false if the turn has
-// already ended.
-func (t *Turn) Limit(d time.Duration, evict func()) bool {
-	if t == nil {
-		return true
-	}
-	b := t.budget
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if !t.active {
-		return false
-	}
-	b.clearLimit(t)
-	var timer *time.Timer
-	timer = time.AfterFunc(d, func() {
-		b.mu.Lock()
-		defer b.mu.Unlock()
-		switch {
-		case t.timer != timer: // the limit was cleared while this call waited for the lock
-		case len(b.queue) > 0:
-			b.takeAway(t)
-		default:
-			b.overdue = append(b.overdue, t)
-		}
-	})
-	t.timer, t.evict = timer, evict
-	return true
+	r.budget.mu.Lock()
+	defer r.budget.mu.Unlock()
+	r.budget.release(r)
 }

@@ -1,8 +1,8 @@
 // Package intake decodes clients' protobuf messages in bounded memory.
 //
-// It counts the elements of a message's lists before it decodes them, and takes a turn (package
-// budget) before it reads a large message. A frame is not decoded as a whole: its requests are
-// passed on in parts as they arrive, so that only a single large request needs a turn.
+// It counts the elements of a message's lists before it decodes them, and reserves memory (package
+// budget) while it reads a large message. A frame is not decoded as a whole: its requests are
+// passed on in parts as they arrive, so that only a single large request needs a reservation.
 package intake
 
 import (
@@ -27,7 +27,7 @@ type Refusal struct {
 
 func (r *Refusal) Error() string { return r.Detail }
 
-var errNoTurn = &Refusal{dlmv1.Reason_REASON_OVERLOADED, "too many large requests are in progress"}
+var errNoMemory = &Refusal{dlmv1.Reason_REASON_OVERLOADED, "too many large requests are in progress"}
 
 // ErrClosed means that Frames.Deliver has reported false.
 var ErrClosed = errors.New("intake: the stream is closed")
@@ -39,7 +39,7 @@ const (
 	// tinyFrame is the size up to which a frame is not worth measuring.
 	tinyFrame = 512
 
-	// A stream waits for turns for at most patience in each period, because its client's renewals are
+	// A stream waits for memory for at most patience in each period, because its client's renewals are
 	// behind the request that waits. After that, large requests are skipped and refused.
 	patience = 250 * time.Millisecond
 	period   = time.Second
@@ -51,6 +51,7 @@ var frameLayout = layoutOf((*dlmv1.ClientFrame)(nil).ProtoReflect().Descriptor()
 // Frames decodes the frames of one stream.
 type Frames struct {
 	Budgets *budget.Set
+	Conn    budget.Conn
 	// Unmarshal decodes a frame. It must not retain b.
 	Unmarshal func(b []byte, f *dlmv1.ClientFrame) error
 	// Deliver takes the next part of a frame, and reports false if the stream takes no more. With a
@@ -134,17 +135,21 @@ func (s *Frames) deliverLarge(in *bufio.Reader, head []byte, left int) (size int
 	if !ok || f.end > left {
 		return 0, malformed(errTruncated)
 	}
-	turn := s.take(s.Budgets.StreamRequests, f.end)
-	if turn == nil {
-		identity := identify(head)
-		if _, err := in.Discard(f.end); err != nil {
+	identity := identify(head) // reading overwrites head
+	var reserved budget.Request
+	defer reserved.Release()
+	from := budget.Source{Reader: in, Conn: s.Conn, Interrupt: s.Interrupt}
+	item, err := reserved.ReceiveExactly(s.Budgets, from, f.end, func() (*budget.Reservation, error) {
+		return s.reserve(s.Budgets.StreamRequests, f.end)
+	})
+	if errors.Is(err, errNoMemory) {
+		reserved.Release()
+		if _, err := in.Discard(f.end - len(item)); err != nil {
 			return 0, unexpected(err)
 		}
-		return f.end, s.pass(identity, errNoTurn)
+		return f.end, s.pass(identity, errNoMemory)
 	}
-	defer turn.End()
-	item := make([]byte, f.end)
-	if _, err := turn.Fill(item, in, s.Interrupt); err != nil {
+	if err != nil {
 		return 0, unexpected(err)
 	}
 	return s.deliverWhole(item)
@@ -157,11 +162,11 @@ func (s *Frames) deliverMeasured(part []byte, l lists) error {
 	if refused := l.check(); refused != nil {
 		return s.pass(identify(part), refused)
 	}
-	turn := s.take(s.Budgets.Lists, l.bytes)
-	if turn == nil {
-		return s.pass(identify(part), errNoTurn)
+	reservation, err := s.reserve(s.Budgets.Lists, l.bytes)
+	if err != nil {
+		return s.pass(identify(part), errNoMemory)
 	}
-	defer turn.End()
+	defer reservation.Release()
 	return s.deliver(part)
 }
 
@@ -180,18 +185,21 @@ func (s *Frames) pass(f *dlmv1.ClientFrame, refused *Refusal) error {
 	return nil
 }
 
-// take returns a turn, or nil if the stream's patience is used up.
-func (s *Frames) take(b *budget.Budget, bytes int) *budget.Turn {
-	if turn := b.TryTake(bytes); turn != nil {
-		return turn
+// reserve fails with errNoMemory if the stream's patience is used up.
+func (s *Frames) reserve(b *budget.Budget, bytes int) (*budget.Reservation, error) {
+	if reservation := b.TryReserve(s.Conn, bytes); reservation != nil {
+		return reservation, nil
 	}
 	if time.Since(s.periodStart) >= period {
 		s.periodStart = time.Now()
 	}
 	ctx, cancel := context.WithDeadline(context.Background(), s.periodStart.Add(patience))
 	defer cancel()
-	turn, _ := b.Take(ctx, bytes)
-	return turn
+	reservation, err := b.Reserve(ctx, s.Conn, bytes)
+	if err != nil {
+		return nil, errNoMemory
+	}
+	return reservation, nil
 }
 
 var errTruncated = errors.New("a field is invalid, or ends beyond the message")

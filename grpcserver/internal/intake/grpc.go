@@ -6,7 +6,6 @@ import (
 	"errors"
 	"io"
 
-	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
@@ -14,42 +13,30 @@ import (
 	"dlm/grpcserver/internal/budget"
 )
 
-// transportStream is the part of gRPC's stream that lies below its messages. RecvMsg reads a whole
-// message as soon as it is announced, and gRPC has no hook in between.
-type transportStream interface {
-	// ReadMessageHeader fills b with the next bytes of the stream, whatever they are.
-	ReadMessageHeader(b []byte) error
-	RecvCompress() string
-	WriteStatus(*status.Status) error
-}
-
-// maxWaitingCalls limits the calls that wait for a turn, because gRPC buffers a window of each.
-const maxWaitingCalls = 512
+// StreamWindow is how much a client may send in an RPC before the server reads it. A smaller window
+// would keep a distant client's renewals behind its appends for several round trips.
+const StreamWindow = 1 << 20
 
 // RPC reads the messages of one gRPC call or stream.
 type RPC struct {
-	stream transportStream
+	budget.Source
 	most   int
 	header [5]byte
 }
 
-// NewRPC returns the reader of a handler's RPC, which accepts messages of up to most bytes. It returns
-// nil if the caller has to use RecvMsg: in a program that has added compression, or whose version of
-// gRPC lacks the methods.
-func NewRPC(ctx context.Context, most int) *RPC {
-	stream, ok := grpc.ServerTransportStreamFromContext(ctx).(transportStream)
-	if !ok {
-		return nil
+// NewRPC returns the reader of a handler's RPC, which accepts messages of up to most bytes. Its error
+// says why the caller has to use RecvMsg instead.
+func NewRPC(ctx context.Context, conn budget.Conn, most int) (*RPC, error) {
+	stream, err := byteStreamOf(ctx)
+	if err != nil {
+		return nil, err
 	}
-	if c := stream.RecvCompress(); c != "" && c != "identity" {
-		return nil
-	}
-	return &RPC{stream: stream, most: most}
+	return &RPC{Source: budget.Source{Reader: stream, Conn: conn, Interrupt: stream.interrupt}, most: most}, nil
 }
 
 // Next returns the length of the next message, or io.EOF after the last.
 func (r *RPC) Next() (length int, err error) {
-	if err := r.stream.ReadMessageHeader(r.header[:]); err != nil {
+	if _, err := r.Read(r.header[:]); err != nil {
 		return 0, err
 	}
 	if r.header[0] != 0 {
@@ -62,18 +49,6 @@ func (r *RPC) Next() (length int, err error) {
 	return int(n), nil
 }
 
-// Read fills b, which must not reach beyond the current message. It opens the client's window for
-// that many bytes.
-func (r *RPC) Read(b []byte) (int, error) {
-	if err := r.stream.ReadMessageHeader(b); err != nil {
-		return 0, err
-	}
-	return len(b), nil
-}
-
-// Interrupt ends the RPC with [ErrSlow].
-func (r *RPC) Interrupt() { _ = r.stream.WriteStatus(status.Convert(ErrSlow)) }
-
 // Frame passes the next message to frames.
 func (r *RPC) Frame(frames *Frames) error {
 	length, err := r.Next()
@@ -81,7 +56,7 @@ func (r *RPC) Frame(frames *Frames) error {
 		return err
 	}
 	if length > budget.Small {
-		return frames.Stream(r, length)
+		return r.largeFrame(frames, length)
 	}
 	b := make([]byte, length)
 	if _, err := r.Read(b); err != nil {
@@ -90,17 +65,29 @@ func (r *RPC) Frame(frames *Frames) error {
 	return frames.Decode(b)
 }
 
-// Decode reads a message of the length that Next has returned. The caller ends the turns, also after
-// an error. The error may be a *Refusal.
-func (r *RPC) Decode(ctx context.Context, budgets *budget.Set, turns *budget.Request, length int, m proto.Message) (err error) {
-	if length > budget.Small {
-		turns.Bytes, err = await(ctx, budgets.ForCall(length), length)
-		if err != nil {
-			return err
-		}
+// largeFrame reads a frame that fills the window at once, if memory is plentiful. gRPC extends the
+// window only for such a read, which saves a distant client round trips.
+func (r *RPC) largeFrame(frames *Frames, length int) error {
+	if length <= StreamWindow*3/4 { // the rest may be unacknowledged
+		return frames.Stream(r, length)
 	}
-	b := make([]byte, length)
-	if _, err := turns.Bytes.Fill(b, r, r.Interrupt); err != nil {
+	var reserved budget.Request
+	defer reserved.Release()
+	b, err := reserved.ReceiveAtOnce(frames.Budgets, r.Source, length)
+	switch {
+	case err != nil:
+		return unexpected(err)
+	case b == nil:
+		return frames.Stream(r, length)
+	}
+	return frames.Decode(b)
+}
+
+// Decode reads a message of the length that Next has returned. The caller releases reserved, also
+// after an error. The error may be a *Refusal.
+func (r *RPC) Decode(ctx context.Context, budgets *budget.Set, reserved *budget.Request, length int, m proto.Message) error {
+	b, err := r.receive(ctx, budgets, reserved, length)
+	if err != nil {
 		return unexpected(err)
 	}
 	var l lists
@@ -111,12 +98,12 @@ func (r *RPC) Decode(ctx context.Context, budgets *budget.Set, turns *budget.Req
 		return refused
 	}
 	if l.bytes > budget.SmallLists {
-		turns.Lists, err = await(ctx, budgets.Lists, l.bytes)
+		reserved.Lists, err = r.await(ctx, budgets, length, budgets.Lists, l.bytes)
 		if err != nil {
 			return err
 		}
 	}
-	defer turns.Decoded()
+	defer reserved.Decoded()
 	if err := proto.Unmarshal(b, m); err != nil {
 		return malformed(err)
 	}
@@ -135,10 +122,28 @@ func (r *RPC) ExpectEnd() error {
 	return err
 }
 
-func await(ctx context.Context, b *budget.Budget, bytes int) (*budget.Turn, error) {
-	if b.Waiting() >= maxWaitingCalls {
-		return nil, errNoTurn
+func (r *RPC) receive(ctx context.Context, budgets *budget.Set, reserved *budget.Request, length int) ([]byte, error) {
+	if length <= budget.Small {
+		b := make([]byte, length)
+		_, err := r.Read(b)
+		return b, err
 	}
-	turn, err := b.Take(ctx, bytes)
-	return turn, status.FromContextError(err).Err()
+	return reserved.ReceiveExactly(budgets, r.Source, length, func() (*budget.Reservation, error) {
+		return r.await(ctx, budgets, length, budgets.ForCall(length), length)
+	})
+}
+
+// await reserves bytes in b for a call whose request has the length. Only some calls may wait, because
+// gRPC buffers up to a window of each.
+func (r *RPC) await(ctx context.Context, budgets *budget.Set, length int, b *budget.Budget, bytes int) (*budget.Reservation, error) {
+	if reservation := b.TryReserve(r.Conn, bytes); reservation != nil {
+		return reservation, nil
+	}
+	buffered := budgets.ForWaiting(length).TryReserve(nil, min(length, StreamWindow))
+	if buffered == nil {
+		return nil, errNoMemory
+	}
+	defer buffered.Release()
+	reservation, err := b.Reserve(ctx, r.Conn, bytes)
+	return reservation, status.FromContextError(err).Err()
 }

@@ -189,14 +189,5 @@ func Refusal(ctx context.Context) error {
 	return p.AuthInfo.(callerInfo).conn.reject(err)
 }
 
-// HangUp closes the connection of an HTTP request or a gRPC call.
-func HangUp(ctx context.Context) {
-	if c, ok := ctx.Value(connKey{}).(*Conn); ok {
-		_ = c.Close()
-	} else if p, ok := grpcpeer.FromContext(ctx); ok {
-		_ = p.AuthInfo.(callerInfo).conn.Close()
-	}
-}
-
 // SetTokens is told the access tokens of the applied state.
 func (m *Mux) SetTokens(t *core.AccessTokens) { m.accessTokens.Store(t) }

@@ -9,12 +9,34 @@ import (
 
 // boundUnacknowledged bounds how long sent data may go without the peer's acknowledgement: meanwhile keep-alives are not sent.
 func boundUnacknowledged(tcp *net.TCPConn) {
-	raw, err := tcp.SyscallConn()
-	if err != nil {
-		return // it is closed
-	}
-	_ = raw.Control(func(fd uintptr) {
-		most := int((PingAfter + PingTimeout) / time.Millisecond)
-		_ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, most)
+	most := int((PingAfter + PingTimeout) / time.Millisecond)
+	control(tcp, func(fd int) { _ = unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, most) })
+}
+
+// BoundUnsent keeps the kernel from buffering much more than it can send. The leader sees a forwarded
+// client's progress only as the follower's reads, which would otherwise come in rare bursts.
+func BoundUnsent(c net.Conn) {
+	const most = 128 << 10
+	control(tcpOf(c), func(fd int) { _ = unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_NOTSENT_LOWAT, most) })
+}
+
+// kernelCount returns the bytes that a connection has received and had acknowledged, or 0 if that is
+// not known.
+func kernelCount(tcp *net.TCPConn) (bytes int64) {
+	control(tcp, func(fd int) {
+		if info, err := unix.GetsockoptTCPInfo(fd, unix.IPPROTO_TCP, unix.TCP_INFO); err == nil {
+			bytes = int64(info.Bytes_received + info.Bytes_acked)
+		}
 	})
+	return bytes
+}
+
+// control calls f with the socket, unless tcp is nil or closed.
+func control(tcp *net.TCPConn, f func(fd int)) {
+	if tcp == nil {
+		return
+	}
+	if raw, err := tcp.SyscallConn(); err == nil {
+		_ = raw.Control(func(fd uintptr) { f(int(fd)) })
+	}
 }

@@ -62,13 +62,13 @@ func carrier(raw net.Conn) net.Conn {
 	if c, ok := raw.(*Conn); ok && len(c.unread) > 0 {
 		return c // the client has not waited for the hello
 	}
+	if kernelCount(tcpOf(raw)) == 0 {
+		return raw // which counts the bytes itself
+	}
 	if c, ok := raw.(*Conn); ok && c.secure != nil {
 		return c.secure
 	}
-	if tcp := tcpOf(raw); tcp != nil {
-		return tcp // wire is faster with a connection that it knows
-	}
-	return raw
+	return tcpOf(raw) // wire is faster with a connection that it knows
 }
 
 // callerInfo is what a gRPC call knows about its connection.

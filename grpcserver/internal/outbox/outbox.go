@@ -31,6 +31,9 @@ const MergeBytes = 1 << 20
 
 // Outbox is the send queue of one stream.
 type Outbox struct {
+	// Conn carries the stream. It may be set before the first frame is delivered.
+	Conn budget.Conn
+
 	share  *Budget
 	stream Sender
 	done   chan struct{} // closed when the stream is to end
@@ -42,7 +45,7 @@ type Outbox struct {
 	frames   []sized
 	first    [1]sized // backs frames while they are few, which saves an allocation
 	bytes    int64
-	shared   int64    // the bytes that count against share.Total: queued or outgoing, and without a turn
+	shared   int64    // the bytes that count against share.Total: queued or outgoing, and without a reservation
 	outgoing outgoing // what next has returned last
 	lastErr  error    // the status, once finishing or done
 	finishes bool
@@ -54,14 +57,14 @@ type Outbox struct {
 }
 
 type sized struct {
-	frame *dlmv1.ServerFrame
-	bytes int64
-	turn  *budget.Turn // nil unless it has large reads
+	frame       *dlmv1.ServerFrame
+	bytes       int64
+	reservation *budget.Reservation // nil unless it has large reads
 }
 
 // shared returns the bytes that count against Budget.Total.
 func (s sized) shared() int64 {
-	if s.turn != nil {
+	if s.reservation != nil {
 		return 0
 	}
 	return s.bytes
@@ -70,20 +73,20 @@ func (s sized) shared() int64 {
 // outgoing describes the frame that is being sent.
 type outgoing struct {
 	bytes, shared int64
-	turns         []*budget.Turn
+	reservations  []*budget.Reservation
 }
 
 func (o *outgoing) add(part sized) {
 	o.bytes += part.bytes
 	o.shared += part.shared()
-	if part.turn != nil {
-		o.turns = append(o.turns, part.turn)
+	if part.reservation != nil {
+		o.reservations = append(o.reservations, part.reservation)
 	}
 }
 
-func endAll(turns []*budget.Turn) {
-	for _, t := range turns {
-		t.End()
+func releaseAll(reservations []*budget.Reservation) {
+	for _, r := range reservations {
+		r.Release()
 	}
 }
 
@@ -164,7 +167,7 @@ func (o *Outbox) Deliver(f *dlmv1.ServerFrame, size int64) bool {
 	}
 	next := o.admitReads(f, size)
 	if o.overLimit(next) {
-		next.turn.End()
+		next.reservation.Release()
 		o.endLocked(ErrNotReading)
 		return false
 	}
@@ -222,7 +225,7 @@ func (o *Outbox) endLocked(err error) {
 	o.finishOutgoing()
 	o.addShared(-o.shared)
 	for _, queued := range o.frames {
-		queued.turn.End()
+		queued.reservation.Release()
 	}
 	o.frames, o.bytes = nil, 0
 	close(o.done)
@@ -276,7 +279,7 @@ func (o *Outbox) finishOutgoing() {
 		return
 	}
 	o.addShared(-o.outgoing.shared)
-	endAll(o.outgoing.turns)
+	releaseAll(o.outgoing.reservations)
 	o.outgoing = outgoing{}
 }
 

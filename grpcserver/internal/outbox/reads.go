@@ -16,7 +16,7 @@ func ReadBytes(a *dlmv1.ReadAnswer) int {
 	return data + listFactor*(a.SizeVT()-data)
 }
 
-// admitReads takes a turn for the reads in a frame, unless little is unsent. If there is none it
+// admitReads reserves memory for the reads in a frame, unless little is unsent. If there is none it
 // refuses the reads, because waiting would delay the stream's renewals. The caller holds mu.
 func (o *Outbox) admitReads(f *dlmv1.ServerFrame, size int64) sized {
 	unsent := o.bytes + o.outgoing.bytes + size
@@ -27,9 +27,9 @@ func (o *Outbox) admitReads(f *dlmv1.ServerFrame, size int64) sized {
 	for _, a := range f.GetReads() {
 		bytes += ReadBytes(a) - a.SizeVT()
 	}
-	if turn := o.share.Reads.TryTake(bytes); turn != nil {
-		turn.Limit(budget.TransferTime(unsent), o.evict)
-		return sized{frame: f, bytes: size, turn: turn}
+	if reservation := o.share.Reads.TryReserve(o.Conn, bytes); reservation != nil {
+		reservation.Watch(o.evict)
+		return sized{frame: f, bytes: size, reservation: reservation}
 	}
 	for i, a := range f.GetReads() {
 		if a.SizeVT() > tinyRead {

@@ -76,13 +76,18 @@ func (o *Outbox) send(f *dlmv1.ServerFrame) error {
 		return o.stream.Send(f)
 	}
 	o.mu.Lock()
-	turns := o.outgoing.turns
-	o.outgoing.turns = nil
+	reservations := o.outgoing.reservations
+	o.outgoing.reservations = nil
 	o.mu.Unlock()
-	if len(turns) == 0 {
+	if len(reservations) == 0 {
 		return o.stream.Send(f)
 	}
-	return stream.SendWatched(f, func() { endAll(turns) })
+	release := func() { releaseAll(reservations) }
+	err := stream.SendWatched(f, release)
+	if err != nil {
+		release()
+	}
+	return err
 }
 
 // drainAfter completes a send, and then drains the queue.

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"log/slog"
 	"net"
 	"net/http"
 	"strings"
@@ -20,8 +21,8 @@ import (
 	dlmv1 "dlm/api/dlm/v1"
 )
 
-// turnBytes is the size of each budget in these tests, and of their uploads.
-const turnBytes = 1 << 20
+// uploadBytes is the size of the uploads in these tests.
+const uploadBytes = 1 << 20
 
 // link carries what a client sends at some rate, and stalls after some bytes.
 type link struct {
@@ -53,21 +54,31 @@ func (l *link) Close() error {
 	return l.Conn.Close()
 }
 
-// turnWorld is a server with small budgets, in virtual time.
-type turnWorld struct {
+// warnings counts the log lines about the budgets.
+type warnings struct{ atomic.Int64 }
+
+func (w *warnings) Write(line []byte) (int, error) {
+	w.Add(int64(bytes.Count(line, []byte("bypass the memory budgets"))))
+	return len(line), nil
+}
+
+// budgetWorld is a server in virtual time.
+type budgetWorld struct {
 	*running
 	session, token uint64 // of the lock "a"
 	sequence       atomic.Uint64
 	held           said // the lock "http"
 	ctx            context.Context
+	log            *warnings
 	clients        sync.WaitGroup
 }
 
-func inTurnWorld(t *testing.T, f func(t *testing.T, w *turnWorld)) {
+func inBudgetWorld(t *testing.T, share int, f func(t *testing.T, w *budgetWorld)) {
 	synctest.Test(t, func(t *testing.T) {
 		l := pipes{make(chan net.Conn), make(chan struct{})}
 		ctx, cancel := context.WithCancel(t.Context())
-		w := &turnWorld{running: startOn(t, Options{Dir: t.TempDir(), budgetBytes: turnBytes}, l, l.dial), ctx: ctx}
+		log := &warnings{}
+		w := &budgetWorld{running: startOn(t, Options{Dir: t.TempDir(), budgetBytes: share, Logger: slog.New(slog.NewTextHandler(log, nil))}, l, l.dial), ctx: ctx, log: log}
 		defer w.stop()
 		defer time.Sleep(10 * time.Second) // gRPC's last words take time on a slow link
 		defer w.clients.Wait()
@@ -83,7 +94,7 @@ func inTurnWorld(t *testing.T, f func(t *testing.T, w *turnWorld)) {
 }
 
 // through returns the server as it is reached over links of a rate, which stall after some bytes.
-func (w *turnWorld) through(rate, stallAfter int) *running {
+func (w *budgetWorld) through(rate, stallAfter int) *running {
 	r, dial := *w.running, w.dial
 	r.dial = func(ctx context.Context, address string) (net.Conn, error) {
 		c, err := dial(ctx, address)
@@ -98,18 +109,18 @@ func (w *turnWorld) through(rate, stallAfter int) *running {
 	return &r
 }
 
-func (w *turnWorld) request(op *dlmv1.Request) *dlmv1.Request {
+func (w *budgetWorld) request(op *dlmv1.Request) *dlmv1.Request {
 	op.Session, op.Instance, op.Sequence, op.Watermark = w.session, 1, w.sequence.Add(1), 1
 	return op
 }
 
-func (w *turnWorld) upload() *dlmv1.Request {
-	op := &dlmv1.Append{File: "f", Lock: "a", Token: w.token, Data: make([]byte, turnBytes)}
+func (w *budgetWorld) upload() *dlmv1.Request {
+	op := &dlmv1.Append{File: "f", Lock: "a", Token: w.token, Data: make([]byte, uploadBytes)}
 	return w.request(&dlmv1.Request{Op: &dlmv1.Request_Append{Append: op}})
 }
 
 // streamTo opens a stream without a deadline.
-func (w *turnWorld) streamTo(r *running, overGRPC bool) (clientStream, error) {
+func (w *budgetWorld) streamTo(r *running, overGRPC bool) (clientStream, error) {
 	if !overGRPC {
 		b := r.bare()
 		return b, b.raw.SetDeadline(time.Time{})
@@ -119,11 +130,11 @@ func (w *turnWorld) streamTo(r *running, overGRPC bool) (clientStream, error) {
 	return c.Stream(w.ctx)
 }
 
-// An uploader appends turnBytes. On a stream it retries as the Go client does.
-type uploader func(w *turnWorld, r *running) error
+// An uploader appends uploadBytes. On a stream it retries as the Go client does.
+type uploader func(w *budgetWorld, r *running) error
 
 func streamUploader(overGRPC bool) uploader {
-	return func(w *turnWorld, r *running) error {
+	return func(w *budgetWorld, r *running) error {
 		st, err := w.streamTo(r, overGRPC)
 		frame := &dlmv1.ClientFrame{Requests: []*dlmv1.Request{w.upload()}}
 		for err == nil {
@@ -151,14 +162,14 @@ func reasonOrNil(a *dlmv1.Answer) error {
 var uploaders = map[string]uploader{
 	"raw TCP":     streamUploader(false),
 	"gRPC stream": streamUploader(true),
-	"gRPC call": func(w *turnWorld, r *running) error {
+	"gRPC call": func(w *budgetWorld, r *running) error {
 		c, cc := r.connect()
 		defer cc.Close()
 		_, err := c.Call(w.ctx, w.upload())
 		return err
 	},
-	"HTTP": func(w *turnWorld, r *running) error {
-		body := fields{"session": w.held.Session, "token": w.held.Token, "lock": "http", "text": strings.Repeat("x", turnBytes)}
+	"HTTP": func(w *budgetWorld, r *running) error {
+		body := fields{"session": w.held.Session, "token": w.held.Token, "lock": "http", "text": strings.Repeat("x", uploadBytes)}
 		s, err := r.httpUser().ask(w.ctx, http.MethodPost, "/v1/files/g/append", body)
 		if err == nil && s.Status != http.StatusOK {
 			err = fmt.Errorf("got %d %s", s.Status, s.body)
@@ -167,10 +178,13 @@ var uploaders = map[string]uploader{
 	},
 }
 
+// tinyShare is too small for an upload to grow, so each takes a whole budget.
+const tinyShare = 128 << 10
+
 func TestUploadWaitsForASlowOne(t *testing.T) {
 	for name, upload := range uploaders {
 		t.Run(name, func(t *testing.T) {
-			inTurnWorld(t, func(t *testing.T, w *turnWorld) {
+			inBudgetWorld(t, tinyShare, func(t *testing.T, w *budgetWorld) {
 				const rate = 32 << 10
 				began, slow := time.Now(), make(chan error, 1)
 				w.clients.Go(func() { slow <- upload(w, w.through(rate, 1<<40)) })
@@ -178,7 +192,7 @@ func TestUploadWaitsForASlowOne(t *testing.T) {
 				if err := upload(w, w.running); err != nil {
 					t.Errorf("the upload that waited: %v", err)
 				}
-				if took := time.Since(began); took < turnBytes/rate*time.Second {
+				if took := time.Since(began); took < uploadBytes/rate*time.Second {
 					t.Errorf("two uploads were in memory at once: the second was done after %v", took)
 				}
 				if err := <-slow; err != nil {
@@ -189,15 +203,15 @@ func TestUploadWaitsForASlowOne(t *testing.T) {
 	}
 }
 
-func TestStalledUploadLosesItsTurn(t *testing.T) {
+func TestStalledUploadIsEvicted(t *testing.T) {
 	for name, upload := range uploaders {
 		t.Run(name, func(t *testing.T) {
-			inTurnWorld(t, func(t *testing.T, w *turnWorld) {
+			inBudgetWorld(t, tinyShare, func(t *testing.T, w *budgetWorld) {
 				began := time.Now()
-				w.clients.Go(func() { _ = upload(w, w.through(0, 48<<10)) })
+				w.clients.Go(func() { _ = upload(w, w.through(0, 2*tinyShare)) })
 				time.Sleep(2 * time.Second)
 				err := upload(w, w.running)
-				if took := time.Since(began); err != nil || took < 5*time.Second || took > 10*time.Second {
+				if took := time.Since(began); err != nil || took < 5*time.Second || took > 16*time.Second {
 					t.Errorf("the next upload has ended after %v, with the error %v", took, err)
 				}
 			})
@@ -205,13 +219,13 @@ func TestStalledUploadLosesItsTurn(t *testing.T) {
 	}
 }
 
-// While all turns are taken, renewals go on: also behind an upload on the same stream, and in a large batch.
+// While the budgets are full, renewals go on: also behind an upload on the same stream, and in a large batch.
 func TestUploadsDelayNoRenewal(t *testing.T) {
-	inTurnWorld(t, func(t *testing.T, w *turnWorld) {
+	inBudgetWorld(t, tinyShare, func(t *testing.T, w *budgetWorld) {
 		for _, upload := range uploaders {
 			w.clients.Go(func() { _ = upload(w, w.through(32<<10, 1<<40)) })
 		}
-		time.Sleep(2 * time.Second)
+		time.Sleep(6 * time.Second)
 		for _, tr := range transports {
 			st, began := tr.over(w.running), time.Now()
 			renewal := w.request(&dlmv1.Request{Op: &dlmv1.Request_KeepAlive{KeepAlive: &dlmv1.KeepAlive{}}})
@@ -249,14 +263,14 @@ func TestUploadsDelayNoRenewal(t *testing.T) {
 	})
 }
 
-// Readers that take nothing get a budget's worth of responses, and then lose their turns.
+// Readers that take nothing get a budget's worth of responses, and then are evicted.
 func TestUnreadResponsesAreLimited(t *testing.T) {
 	const piece = 256 << 10
 	read := &dlmv1.Read{Id: 5, Op: &dlmv1.Read_ReadFile{ReadFile: &dlmv1.ReadFile{File: "f", Bytes: piece}}}
 	// A reader asks, and returns a function that reads and reports whether it got the data.
-	type reader func(t *testing.T, w *turnWorld) (take func() bool)
+	type reader func(t *testing.T, w *budgetWorld) (take func() bool)
 	onStream := func(overGRPC bool) reader {
-		return func(t *testing.T, w *turnWorld) func() bool {
+		return func(t *testing.T, w *budgetWorld) func() bool {
 			st, err := w.streamTo(w.running, overGRPC)
 			if err != nil {
 				t.Fatal(err)
@@ -272,23 +286,23 @@ func TestUnreadResponsesAreLimited(t *testing.T) {
 			}
 		}
 	}
-	overHTTP := func(t *testing.T, w *turnWorld) func() bool {
+	overHTTP := func(t *testing.T, w *budgetWorld) func() bool {
 		c := w.dialRaw()
 		_, _ = io.WriteString(c, "GET /v1/files/f HTTP/1.0\r\n\r\n")
 		return func() bool {
 			all, _ := io.ReadAll(c)
-			return bytes.Count(all, []byte{0}) == turnBytes
+			return bytes.Count(all, []byte{0}) == uploadBytes
 		}
 	}
 	for name, ask := range map[string]reader{"raw TCP": onStream(false), "gRPC": onStream(true), "HTTP": overHTTP} {
 		t.Run(name, func(t *testing.T) {
-			inTurnWorld(t, func(t *testing.T, w *turnWorld) {
+			inBudgetWorld(t, uploadBytes, func(t *testing.T, w *budgetWorld) {
 				if err := uploaders["gRPC call"](w, w.running); err != nil {
 					t.Fatal(err)
 				}
 				for range 10 {
 					if !ask(t, w)() {
-						t.Fatal("a response that was read has kept its turn")
+						t.Fatal("a response that was read has kept its reservation")
 					}
 					synctest.Wait()
 				}
@@ -300,7 +314,7 @@ func TestUnreadResponsesAreLimited(t *testing.T) {
 				for !ask(t, w)() {
 					time.Sleep(time.Second)
 				}
-				if took := time.Since(began); took < 10*time.Second || took > 20*time.Second {
+				if took := time.Since(began); took < 5*time.Second || took > 11*time.Second {
 					t.Errorf("the next reader got its data after %v", took)
 				}
 			})
@@ -310,9 +324,12 @@ func TestUnreadResponsesAreLimited(t *testing.T) {
 
 // A program that embeds the server may have added compression. gRPC then reads the messages itself.
 func TestCompressedMessages(t *testing.T) {
-	inTurnWorld(t, func(t *testing.T, w *turnWorld) {
+	inBudgetWorld(t, uploadBytes, func(t *testing.T, w *budgetWorld) {
 		c, cc := w.connect()
 		defer cc.Close()
+		if w.log.Load() != 0 {
+			t.Error("plain calls bypass the budgets")
+		}
 		if _, err := c.Call(w.ctx, w.upload(), grpc.UseCompressor(gzip.Name)); err != nil {
 			t.Error(err)
 		}
@@ -324,6 +341,9 @@ func TestCompressedMessages(t *testing.T) {
 		st.send(w.upload())
 		if err := reasonOrNil(st.answer()); err != nil {
 			t.Error(err)
+		}
+		if n := w.log.Load(); n != 1 {
+			t.Errorf("the server has warned %d times", n)
 		}
 	})
 }

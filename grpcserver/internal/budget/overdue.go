@@ -1,0 +1,131 @@
+package budget
+
+import "time"
+
+const (
+	// minRate is the rate, in bytes per second, at which a transfer never becomes overdue.
+	minRate = 32 << 10
+	// grace is how far a connection may fall behind minRate. It covers round trips and retransmissions.
+	grace = 5 * time.Second
+	// maxCredit limits what a connection gains by having been faster. It covers a client that takes a
+	// page of a file at once, and then processes it at minRate.
+	maxCredit = 8 * time.Second
+	// arrivalGrace replaces grace for a message that keeps nobody waiting.
+	arrivalGrace = 30 * time.Second
+	// socketBytes is how much the kernel may have to send before it takes more of a response.
+	socketBytes = 4 << 20
+
+	checkEvery = time.Second
+)
+
+func atMinRate(bytes int64) time.Duration { return time.Duration(bytes) * time.Second / minRate }
+
+// ArrivalTime is how long a request may take even if nobody waits. That is 158 s for 4 MiB.
+func ArrivalTime(bytes int64) time.Duration { return arrivalGrace + atMinRate(bytes) }
+
+// SendTime is the same for a write of a large response.
+func SendTime(bytes int) time.Duration { return ArrivalTime(int64(bytes) + socketBytes) }
+
+// Conn is the connection that carries a message. Its rate counts instead of the message's, because
+// many calls may share it. The type must be comparable.
+type Conn interface {
+	// Transferred returns how many bytes it has carried, in both directions together.
+	Transferred() int64
+	// AfterClose is like context.AfterFunc for the end of the connection.
+	AfterClose(f func()) (stop func() bool)
+}
+
+// limit decides when a reservation is overdue.
+type limit struct {
+	isOverdue func() bool // called every checkEvery
+	evict     func()      // frees the memory; may be nil
+	detach    func() bool // from the connection; may be nil
+	timer     *time.Timer
+	listed    bool // in Budget.overdue
+}
+
+// Watch is called when a message's transfer begins. From then on the reservation ends with its
+// connection, and is overdue while that is too slow. If it is evicted, evict must free its memory.
+func (r *Reservation) Watch(evict func()) {
+	if r == nil || r.conn == nil {
+		return
+	}
+	now := time.Now()
+	p := progress{conn: r.conn, due: now.Add(grace), last: now.Add(SendTime(2 * r.budget.size))}
+	l := &limit{isOverdue: p.isBehind, evict: evict, detach: r.conn.AfterClose(r.Release)}
+	if !r.setLimit(l) {
+		l.detach()
+	}
+}
+
+// progress compares a connection with minRate.
+type progress struct {
+	conn    Conn
+	counted int64     // bytes that due includes
+	due     time.Time // when it falls behind, unless it transfers more
+	last    time.Time // the end for a call that has stalled on a busy connection
+}
+
+func (p *progress) isBehind() bool {
+	now, total := time.Now(), p.conn.Transferred()
+	earned := atMinRate(min(total-p.counted, socketBytes)) // more could overflow
+	ahead := min(p.due.Sub(now)+earned, grace+maxCredit)
+	p.counted, p.due = total, now.Add(max(ahead, 0))
+	return ahead < 0 || now.After(p.last)
+}
+
+// expireAfter makes the reservation overdue after d. Its eviction then frees nothing.
+func (r *Reservation) expireAfter(d time.Duration) {
+	if r == nil {
+		return
+	}
+	began := time.Now()
+	r.setLimit(&limit{isOverdue: func() bool { return time.Since(began) >= d }})
+}
+
+// setLimit replaces the limit; l may be nil. It reports false if the reservation has already ended.
+func (r *Reservation) setLimit(l *limit) bool {
+	b := r.budget
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.clearLimit(r)
+	if r.active && l != nil {
+		r.limit = l
+		l.timer = time.AfterFunc(checkEvery, func() { b.check(r, l) })
+	}
+	return r.active
+}
+
+func (b *Budget) check(r *Reservation, l *limit) {
+	overdue := l.isOverdue()
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	switch {
+	case r.limit != l: // it was cleared meanwhile
+		return
+	case overdue && len(b.queue) > 0:
+		b.evict(r)
+		return
+	case overdue && !l.listed:
+		b.overdue = append(b.overdue, r)
+	case !overdue && l.listed:
+		b.overdue = without(b.overdue, r)
+	}
+	l.listed = overdue
+	l.timer.Reset(checkEvery)
+}
+
+func (b *Budget) clearLimit(r *Reservation) {
+	l := r.limit
+	if l == nil {
+		return
+	}
+	r.limit = nil
+	l.timer.Stop()
+	if l.detach != nil {
+		l.detach()
+	}
+	if l.listed {
+		b.overdue = without(b.overdue, r)
+	}
+}
