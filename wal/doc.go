@@ -134,8 +134,12 @@
 // Open removes temporary files before it copies the last segment, so the preallocated segment
 // provides the space for recovery. If that segment was used up, Open makes a copy just large enough
 // for the frames, or for the last one. Data files and new segments leave the space for that
-// (headroom.go), and return ErrFull instead. So Open fails with ErrFull only if another program has
-// filled the disk, or if the last batch was larger than a quarter of a segment.
+// (headroom.go). So Open fails with ErrFull only if another program has filled the disk, or if the
+// last batch was larger than a quarter of a segment.
+//
+// On a disk that lacks this headroom, new segments are shorter, down to a quarter of their size. So
+// the log goes on in the space of the segments that it drops. Data files may use the headroom while a
+// segment is preallocated, which is then shortened before its first use.
 //
 // # Crash points
 //

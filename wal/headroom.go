@@ -8,6 +8,9 @@ import (
 
 // Data files and new segments leave some of the disk free, so that the store can always be opened
 // again. Open needs one inode, and the space for a copy of the log's last frame (copyLastFrame).
+//
+// If the disk lacks that headroom, the log gives it up instead of stopping: its next segment is
+// shorter. A segment that is already preallocated counts as headroom, because Open removes it.
 
 const (
 	// recoverySlack is what repeated recoveries need besides the last frame: a header, a sync marker
@@ -38,38 +41,119 @@ func headroom(segmentBytes int64) uint64 {
 // writes. Any goroutine may call it.
 func (s *Store) Expect(bytes uint64) { s.expected.Store(bytes) }
 
-// requireFree returns ErrFull unless so much is free.
-func (s *Store) requireFree(what string, bytes, inodes uint64) error {
-	free, err := s.fs.Free(s.dir)
-	if err != nil {
-		return err
-	}
-	if free < bytes {
-		return errFewBytes(what, free, bytes)
-	}
-	if inodes == 0 {
-		return nil
-	}
-	if free, err = vfs.FreeInodes(s.fs, s.dir); err != nil {
-		return err
-	}
-	if free < inodes {
+// requireInodes returns ErrFull unless so many inodes are free.
+func (s *Store) requireInodes(what string, inodes uint64) error {
+	free, err := vfs.FreeInodes(s.fs, s.dir)
+	if err == nil && free < inodes {
 		return fmt.Errorf("%w: %d inodes are free, and %s needs %d", ErrFull, free, what, inodes)
 	}
-	return nil
+	return err
 }
 
-// segmentNeeds returns how much must be free to add bytes to the log.
-func (s *Store) segmentNeeds(bytes int64) uint64 {
-	return uint64(bytes) + headroom(s.segmentBytes) + s.expected.Load()
+// shortestSegment returns the least size of a new segment. It holds a frame of a quarter segment.
+func shortestSegment(segmentBytes int64) int64 {
+	return max(roundUp(segmentBytes/4)+2*sectorSize, minSegmentBytes)
 }
 
-func (s *Store) requireFreeForSegment(size int64) error {
-	return s.requireFree("a log segment", s.segmentNeeds(size), 1+segmentHeadroomInodes)
+// fitSegment returns the size of a new segment, if so many bytes are available for it and the
+// headroom. other is the size of the segment before it. The result is 0 if none fits.
+func fitSegment(segmentBytes, available, other int64) int64 {
+	room, shortest := available-int64(headroom(segmentBytes)), shortestSegment(segmentBytes)
+	if room < shortest {
+		return 0
+	}
+	// Only a log of two segments can be compacted, so one must not take the space of both.
+	size := min(room, (room+other)/2)
+	if size >= segmentBytes {
+		return segmentBytes
+	}
+	size -= segmentBytes / 8 // for appends that are under way, and the file system's own blocks
+	return max(size-size%sectorSize, shortest)
+}
+
+// freeBytes returns the free space, limited so that sums of it cannot overflow.
+func freeBytes(fsys vfs.FS, dir string) (int64, error) {
+	free, err := fsys.Free(dir)
+	return int64(min(free, 1<<60)), err
+}
+
+// nextSegmentSize is fitSegment for the next segment, of which so many bytes are already allocated.
+func (s *Store) nextSegmentSize(allocated int64) (int64, error) {
+	free, err := freeBytes(s.fs, s.dir)
+	return fitSegment(s.segmentBytes, free+allocated-int64(s.expected.Load()), s.activeBytes.Load()), err
+}
+
+// sizeNewSegment returns the size of a new segment of at least minSize bytes, or ErrFull.
+func (s *Store) sizeNewSegment(minSize int64) (int64, error) {
+	size, err := s.nextSegmentSize(0)
+	if err != nil {
+		return 0, err
+	}
+	size = max(size, minSize, shortestSegment(s.segmentBytes))
+	if err := s.requireFreeForLog(size); err != nil {
+		return 0, err
+	}
+	return size, s.requireInodes("a log segment", 1+segmentHeadroomInodes)
+}
+
+// requireFreeForLog returns ErrFull unless the log may grow by so many bytes.
+func (s *Store) requireFreeForLog(bytes int64) error {
+	free, err := s.fs.Free(s.dir)
+	need := uint64(bytes) + headroom(s.segmentBytes) + s.expected.Load()
+	if err == nil && free < need {
+		return errFewBytes("a log segment", free, need)
+	}
+	return err
+}
+
+// borrowHeadroom reports whether a data file may use the headroom, because the preallocated segment
+// can give it back. The log cannot be compacted until the appends in it have reached their files.
+func (s *Store) borrowHeadroom() bool {
+	next := s.next.Load()
+	if next == nil || fitSegment(s.segmentBytes, next.size, next.size) == 0 {
+		return false
+	}
+	next.owesHeadroom.Store(true) // before taken is read: restoreHeadroom uses the opposite order
+	return !next.taken.Load()
+}
+
+// restoreHeadroom shortens the preallocated segment if data files have used the headroom, but not
+// below minSize. It returns the size. The log goroutine calls it when it takes the segment.
+func (s *Store) restoreHeadroom(next *nextSegment, minSize int64) (int64, error) {
+	next.taken.Store(true)
+	if !next.owesHeadroom.Load() {
+		return next.size, nil
+	}
+	size, err := s.nextSegmentSize(next.size)
+	if err != nil {
+		return 0, err
+	}
+	size = min(next.size, max(size, minSize, shortestSegment(s.segmentBytes)))
+	return size, next.file.Truncate(size)
 }
 
 func (s *Store) requireFreeForFile() error {
-	return s.requireFree("a new file", FileBytes+headroom(s.segmentBytes), FileInodes+fileHeadroomInodes)
+	if err := s.requireInodes("a new file", FileInodes+fileHeadroomInodes); err != nil {
+		return err
+	}
+	_, err := s.requireFreeForData("a new file", FileBytes)
+	return err
+}
+
+// requireFreeForData returns ErrFull unless the data files may grow by so many bytes. spare is what
+// is then free besides the headroom.
+func (s *Store) requireFreeForData(what string, bytes uint64) (spare uint64, err error) {
+	free, err := s.fs.Free(s.dir)
+	need := bytes + headroom(s.segmentBytes)
+	switch {
+	case err != nil:
+		return 0, err
+	case free >= need:
+		return free - need, nil
+	case free >= bytes && s.borrowHeadroom():
+		return 0, nil
+	}
+	return 0, errFewBytes(what, free, need)
 }
 
 // Reading the free space costs as much as a small write. So if ampleBytes are free besides the
@@ -86,17 +170,11 @@ func (s *Store) requireFreeForWrite(bytes int) error {
 		return nil
 	}
 	s.files.unchecked = 0
-	need := takes + uint64(len(s.files.open))*slotBytes + headroom(s.segmentBytes)
-	free, err := s.fs.Free(s.dir)
-	switch {
-	case err != nil:
-		return err
-	case free < need:
-		return errFewBytes("a write", free, need)
-	case free-need >= ampleBytes:
+	spare, err := s.requireFreeForData("a write", takes+uint64(len(s.files.open))*slotBytes)
+	if spare >= ampleBytes {
 		s.files.unchecked = uncheckedBytes
 	}
-	return nil
+	return err
 }
 
 func errFewBytes(what string, free, need uint64) error {

@@ -29,18 +29,17 @@ func (r *recovery) continueLog() (activeSegment, error) {
 
 func (r *recovery) lastSegment() segmentHeader { return r.chain[len(r.chain)-1] }
 
-// copyLastSegment replaces the last segment with a copy of its valid frames. If a segment of the
-// normal size does not fit, the copy is just large enough for them.
+// copyLastSegment replaces the last segment with a copy of its valid frames. If no segment with
+// room for more fits, the copy is just large enough for them.
 func (r *recovery) copyLastSegment() (activeSegment, error) {
 	old := r.lastSegment()
 	header := old // keeps old.first, which records that the copy replaces the old segment
-	free, err := r.fs.Free(r.dir)
+	free, err := freeBytes(r.fs, r.dir)
 	if err != nil {
 		return activeSegment{}, err
 	}
 	// The old segment is removed next, and the headroom must be free after that.
-	size := r.opt.SegmentBytes
-	if free+uint64(old.size) >= uint64(size)+headroom(size) {
+	if size := fitSegment(r.opt.SegmentBytes, free+old.size, 0); size > 0 {
 		active, err := r.copyFrames(header, old.sector(), size)
 		if !errors.Is(err, ErrFull) {
 			return active, err

@@ -163,8 +163,9 @@ func EntryRoom(data int) int64 {
 	return roundUp(frameHeaderSize + 1 + hardStateSize + entryHeaderSize + int64(data))
 }
 
-// updateRoom publishes the active segment's free space for Room, less the end marker's sector.
+// updateRoom publishes the active segment's size, and its free space less the end marker's sector.
 func (s *Store) updateRoom() {
+	s.activeBytes.Store(s.log.active.header.size)
 	s.room.Store(max(s.log.active.header.size-s.log.active.end-sectorSize, 0))
 }
 
@@ -210,8 +211,8 @@ func (s *Store) createSegment(number uint64, need int64) (vfs.File, segmentHeade
 		defer s.next.Store(nil)
 	} else {
 		temporaryName = segmentName(s.dir, number)
-		size := max(s.segmentBytes, 2*sectorSize+need)
-		if err := s.requireFreeForSegment(size); err != nil {
+		size, err := s.sizeNewSegment(2*sectorSize + need)
+		if err != nil {
 			return nil, segmentHeader{}, err
 		}
 		f, err := blankSegment(s.fs, temporaryName, size)
@@ -220,12 +221,15 @@ func (s *Store) createSegment(number uint64, need int64) (vfs.File, segmentHeade
 		}
 		next = &nextSegment{file: f, size: size}
 	}
+	size, err := s.restoreHeadroom(next, 2*sectorSize+need)
 	header := segmentHeader{
 		version: formatSegment.version, number: number, first: number,
-		salt: saltOf(s.id, number), id: s.id, size: next.size,
+		salt: saltOf(s.id, number), id: s.id, size: size,
 		prevEnd: l.active.end, lastIndex: l.lastIndex, lastTerm: l.lastTerm, hard: l.hard,
 	}
-	_, err := next.file.WriteAt(header.encode(), 0)
+	if err == nil {
+		_, err = next.file.WriteAt(header.encode(), 0)
+	}
 	if err == nil {
 		err = publish(s.fs, s.dir, temporaryName, segmentName(s.dir, number), next.file)
 	}

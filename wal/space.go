@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"path"
+	"sync/atomic"
 
 	"dlm/wal/vfs"
 )
@@ -63,6 +64,9 @@ func (s *Store) Room() (log int64, ready bool) {
 type nextSegment struct {
 	file         vfs.File
 	filled, size int64
+
+	owesHeadroom atomic.Bool // data files have used the headroom
+	taken        atomic.Bool // the log goroutine is making it the active segment
 }
 
 // nextName names the preallocated segment's temporary file, since its number is not known yet.
@@ -98,18 +102,19 @@ func (s *Store) prepare() (done bool, err error) {
 	n := s.preparing
 	if n == nil {
 		// A partial segment is useless, and takes space that other files may need.
-		if err := s.requireFreeForSegment(s.segmentBytes); err != nil {
+		size, err := s.sizeNewSegment(0)
+		if err != nil {
 			return false, err
 		}
 		f, err := createTemporary(s.fs, name)
 		if err != nil {
 			return false, err
 		}
-		n = &nextSegment{file: f, size: s.segmentBytes}
+		n = &nextSegment{file: f, size: size}
 		s.preparing = n
 	}
 	part := min(preparePart(n.size), n.size-n.filled)
-	err = s.requireFree("the rest of a log segment", s.segmentNeeds(n.size-n.filled), 0) // files have grown meanwhile
+	err = s.requireFreeForLog(n.size - n.filled) // files have grown meanwhile
 	if err == nil {
 		err = writeZeros(n.file, n.filled, n.filled+part)
 	}

@@ -23,7 +23,8 @@ type Store struct {
 	broken    atomic.Pointer[error] // the first fatal error, from either goroutine
 	snapIndex atomic.Uint64         // index of the durable snapshot; both goroutines read it
 
-	segmentBytes int64                       // length of a new segment
+	segmentBytes int64                       // length of a new segment, if the disk has room
+	activeBytes  atomic.Int64                // length of the active segment
 	room         atomic.Int64                // bytes left for frames in the active segment
 	next         atomic.Pointer[nextSegment] // fully preallocated; the log goroutine takes it
 	preparing    *nextSegment                // being preallocated; file goroutine only

@@ -41,10 +41,17 @@ type diskLimit struct {
 	inodes int
 }
 
-// setLimit limits an empty disk for good.
+// setLimit limits an empty disk.
 func (d *disk) setLimit(l diskLimit) {
 	d.limit = l
 	d.sim.SetFree(l.bytes)
+}
+
+// leaveFree changes the free space, as another program on the same file system would.
+func (d *disk) leaveFree(bytes int64) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.sim.SetFree(bytes)
 }
 
 // freeInodes needs d.mu. It is not left to simdisk, because that of a release has no such limit.

@@ -45,7 +45,8 @@
 //     minimum hold time lasts as long as was asked, and after a crash no longer.
 //   - In a storage plan appends stop no lock and no delete, and are refused only if no quorum has
 //     room. A member on which the files fit becomes ready, and any other names its disk. No
-//     acknowledged byte is lost, and no read mixes two files.
+//     acknowledged byte is lost, and no read mixes two files. Locks also work on disks that are
+//     nearly full for other reasons.
 //   - In a fleet plan no holder loses its lock, and the start, a pause and a kill of the leader each
 //     cause a bounded number of connections per client.
 //   - In an overload plan the same holds through one crowd or failure, while renewals take up to 30%

@@ -41,7 +41,8 @@ const (
 // storagePlanOf returns the storage plan of a seed.
 func storagePlanOf(seed int) plan { return example(drawStoragePlan, seed) }
 
-// drawStoragePlan draws the life of files on disks whose limits differ and are never lifted.
+// drawStoragePlan draws the life of files on disks whose limits differ, and are not lifted while
+// the files exist.
 func drawStoragePlan(t *rapid.T) plan {
 	p := plan{
 		rtt: oneOf(t, ms/5, 2*ms, 2*ms, 20*ms, 150*ms), uptime: 10 * time.Minute,
@@ -66,6 +67,9 @@ func drawStoragePlan(t *rapid.T) plan {
 		})
 	}
 	p.steps = append(p.steps, step{action: actCheckFiles}, step{action: actDelete, variant: allFiles})
+	if oneOf(t, false, true) {
+		p.steps = append(p.steps, drawScarcity(t)...)
+	}
 	return p
 }
 

@@ -37,6 +37,24 @@ func TestSmallFollowers(t *testing.T) {
 	}, "go test ./test/wholecluster -run TestSmallFollowers", 2, 2)
 }
 
+// TestSmallVolumes runs clusters on volumes that hold little more than two log segments.
+func TestSmallVolumes(t *testing.T) {
+	runPlans(t, func(i int) plan {
+		p := plan{seed: uint64(i), rtt: 2 * ms, uptime: 600 * sec, segmentBytes: storageSegment, snapshotBytes: storageSegment}
+		for range 1 + i%2*2 {
+			p.disks = append(p.disks, diskLimit{bytes: 2*storageSegment + int64(i%8+3)*8*kib})
+		}
+		p.steps = []step{
+			{action: actGrow, count: len(p.disks), flags: flags{join: joinAll}},
+			{action: actCycleLog},
+			{action: actRestart, machine: leader, flags: flags{join: joinAll}, stop: powerOff},
+			{action: actCycleLog},
+			{action: actEnlarge},
+		}
+		return p
+	}, "go test ./test/wholecluster -run TestSmallVolumes", 2, 8)
+}
+
 func TestWorldRejectsWrongStorage(t *testing.T) {
 	refused := &client.Error{Reason: dlmv1.Reason_REASON_DISK_FULL, Detail: "no space"}
 	withDisk := func(bytes int64, do func(*writer)) func(*world) {
