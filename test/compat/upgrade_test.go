@@ -86,8 +86,9 @@ func rollingUpgrade(t *testing.T, old, today string) {
 	noneMissing(t, "a metric of a cluster", oldMetrics, metrics(t, admins...))
 
 	holder.finish(t)
-	if got := waiter.token(t); got != token+1 {
-		t.Errorf("the waiter got token %d, want %d", got, token+1)
+	// The counter jumps if a member that has just restarted helps to elect a leader (G3).
+	if got := waiter.token(t); got <= token {
+		t.Errorf("the waiter got token %d, want one above %d", got, token)
 	}
 	waiter.finish(t)
 	if got := must(today, "dlm cat journal.log"); got != want {
