@@ -4,6 +4,7 @@
  * The holds share one session. Another is opened only for an acquire that does not fit: a session can be in
  * the queue of an exclusive lock only once, and its window limits its waiters. One request renews them all.
  * Beyond a few acquires of one lock, or if no session can be added, the others wait in the process, in order.
+ * A group counts for each of its locks, and no later acquire of any of them passes it.
  */
 
 import type { Opened } from "./batch.js";
@@ -13,6 +14,7 @@ import { type Reply, Route } from "./cluster.js";
 import { type DlmError, LimitExceededError, NotAcquiredError, tooOld, UnavailableError } from "./errors.js";
 import { GRACE, type Hold } from "./hold.js";
 import type { Opener } from "./opener.js";
+import { Queues } from "./queues.js";
 import { type Placer, Session } from "./session.js";
 import { SingleSession } from "./single.js";
 
@@ -23,8 +25,10 @@ const FULL_PAUSE = 5000; // after a limit or quota has refused a further session
 
 export class Pool implements Placer {
   #sessions: Session[] = [];
-  readonly #backlog = new Map<string, Set<Hold>>(); // by lock, in order
-  readonly #asking = new Map<string, Map<Hold, Claim>>(); // by lock: those that have a claim and no grant
+  readonly #backlog = new Queues(); // the holds that have no claim
+  readonly #crowdedOut = new Set<Hold>(); // those of them that found all windows full, in order
+  readonly #asking = new Queues(); // the holds that have a claim and no grant
+  readonly #claims = new Map<Hold, Claim>(); // of those
   readonly #route = new Route(true, true); // leaves a connection for the renewals
   #opening = false;
   #full?: { error: DlmError; until: number }; // why no session can be added
@@ -39,43 +43,71 @@ export class Pool implements Placer {
   ) {}
 
   add(hold: Hold): void {
-    const { name } = hold.request;
     hold.awaitGrant(this.#withdraw);
-    this.#backlog.set(name, (this.#backlog.get(name) ?? new Set<Hold>()).add(hold));
+    this.#backlog.append(hold);
     if (hold.giveUp < Infinity) hold.setTimer(hold.giveUp, () => this.#timeOut(hold));
-    this.#place(name);
+    this.#place(hold.request.names);
   }
 
   readonly #withdraw = (hold: Hold): void => {
-    if (this.#backlog.get(hold.request.name)?.delete(hold)) hold.onReleased();
-    else this.#takeClaim(hold)?.withdraw(false);
-    this.#place(hold.request.name);
-    if (this.#opening && this.#backlog.size === 0 && this.#route.failures.size > 0) this.#route.interrupt();
+    const claim = this.#takeClaim(hold);
+    if (claim) {
+      claim.withdraw(false);
+    } else {
+      this.#leaveBacklog(hold);
+      hold.onReleased();
+    }
+    this.#place(hold.request.names);
+    if (this.#opening && this.#backlog.isEmpty() && this.#route.failures.size > 0) this.#route.interrupt();
   };
 
+  #leaveBacklog(hold: Hold): void {
+    this.#backlog.remove(hold);
+    this.#crowdedOut.delete(hold);
+  }
+
   #takeClaim(hold: Hold): Claim | undefined {
-    const asking = this.#asking.get(hold.request.name);
-    const claim = asking?.get(hold);
-    if (asking?.delete(hold) && asking.size === 0) this.#asking.delete(hold.request.name);
+    const claim = this.#claims.get(hold);
+    this.#claims.delete(hold);
+    this.#asking.remove(hold);
     return claim;
   }
 
-  /** Sends as many of a lock's backlog to the server as may go. */
-  #place(name: string): void {
-    const backlog = this.#backlog.get(name);
-    for (const hold of backlog ?? []) {
-      if (!this.#mayAsk(hold)) return;
-      if (!this.#fits(hold)) {
-        backlog?.delete(hold);
-        this.reassign(hold);
-        continue;
-      }
-      const session = this.#sessions.find((session) => session.accepts(hold));
-      if (!session) return void this.#open();
-      backlog?.delete(hold);
-      this.#asking.set(name, (this.#asking.get(name) ?? new Map<Hold, Claim>()).set(hold, session.claim(hold)));
+  /** Sends as many of the locks' backlog to the server as may go. */
+  #place(names: readonly string[]): void {
+    if (this.#backlog.isEmpty()) return;
+    const pending = [...names];
+    let tried: Hold | undefined;
+    for (const name of pending) {
+      const hold = this.#backlog.first(name);
+      if (!hold || hold === tried) continue; // a group is not tried again for each of its locks
+      tried = hold;
+      if (this.#send(hold)) pending.push(...hold.request.names);
     }
-    this.#backlog.delete(name);
+  }
+
+  /** Takes a hold out of the backlog, or reports that it has to stay. */
+  #send(hold: Hold): boolean {
+    if (!this.#mayAsk(hold) || !this.#backlog.isNext(hold)) return false;
+    if (!this.#fits(hold)) {
+      this.#leaveBacklog(hold);
+      this.reassign(hold);
+      return true;
+    }
+    const session = this.#sessions.find((session) => session.accepts(hold));
+    if (!session) {
+      if (!this.#hasRoom()) this.#crowdedOut.add(hold);
+      void this.#open();
+      return false;
+    }
+    this.#leaveBacklog(hold);
+    this.#asking.append(hold);
+    this.#claims.set(hold, session.claim(hold));
+    return true;
+  }
+
+  #hasRoom(): boolean {
+    return this.#sessions.some((session) => session.hasRoom());
   }
 
   #fits({ request }: Hold): boolean {
@@ -84,28 +116,32 @@ export class Pool implements Placer {
 
   #mayAsk({ request, behind }: Hold): boolean {
     if (behind.some((earlier) => !earlier.released)) return false;
-    return (this.#asking.get(request.name)?.size ?? 0) < (request.shared ? MOST_SHARED_WAITERS : MOST_EXCLUSIVE_WAITERS);
+    const most = request.shared ? MOST_SHARED_WAITERS : MOST_EXCLUSIVE_WAITERS;
+    return request.names.every((name) => this.#asking.of(name).size < most);
   }
 
   update(claim: Claim): void {
     if (claim.state === "held") this.#takeClaim(claim.hold);
-    this.#place(claim.name);
+    for (const hold of this.#crowdedOut) {
+      if (!this.#hasRoom()) break;
+      this.#crowdedOut.delete(hold);
+      this.#place(hold.request.names);
+    }
+    this.#place(claim.hold.request.names);
   }
 
   /** Puts the users of claims back at the front of the backlog. */
   requeue(claims: Claim[]): void {
-    const moved = new Map<string, Set<Hold>>();
+    const moved = new Queues();
     for (const claim of claims) {
       claim.withdraw(true);
-      moved.set(claim.name, (moved.get(claim.name) ?? new Set<Hold>()).add(claim.hold));
+      moved.append(claim.hold);
     }
-    for (const [name, holds] of moved) {
-      for (const hold of holds) this.#takeClaim(hold);
-      this.#backlog.set(name, new Set([...holds, ...(this.#backlog.get(name) ?? [])]));
-      this.#place(name);
-    }
-    for (const { hold, name } of claims) {
-      for (const earlier of hold.behind) earlier.afterRelease(() => this.#place(name));
+    for (const { hold } of claims) this.#takeClaim(hold);
+    this.#backlog.prepend(moved);
+    this.#place(moved.names());
+    for (const { hold } of claims) {
+      for (const earlier of hold.behind) earlier.afterRelease(() => this.#place(hold.request.names));
     }
   }
 
@@ -121,7 +157,7 @@ export class Pool implements Placer {
       const opened = await opener.open(this.ttl, { deadline: now() + opener.cluster.retryFor, route: this.#route });
       const refused = this.#refuseGroups();
       if (!opener.batches) this.#useSingles(opened);
-      else if (refused && this.#inBacklog().length === 0) void opener.discard(opened);
+      else if (refused && this.#backlog.isEmpty()) void opener.discard(opened);
       else this.#sessions.push(new Session(this, opener.channelTo(opened.cluster), opened));
       this.#full = undefined;
     } catch (error) {
@@ -133,20 +169,19 @@ export class Pool implements Placer {
 
   /** Fails the groups if the cluster cannot grant them, and reports whether it has failed any. */
   #refuseGroups(): boolean {
-    const groups = this.opener.cluster.groups ? [] : this.#inBacklog().filter((hold) => hold.request.names.length > 1);
+    const groups = this.opener.cluster.groups ? [] : this.#backlog.holds().filter((hold) => hold.request.names.length > 1);
     for (const hold of groups) hold.fail(tooOld("acquire several locks at once"));
     return groups.length > 0;
   }
 
   #useSingles(opened: Reply<Opened>): void {
-    const first = this.#inBacklog().find((hold) => this.#fits(hold));
-    for (const hold of this.#inBacklog()) new SingleSession(this.opener, hold, hold === first ? opened : undefined);
+    const holds = this.#backlog.holds();
+    const first = holds.find((hold) => this.#fits(hold));
+    for (const hold of holds) {
+      this.#leaveBacklog(hold);
+      new SingleSession(this.opener, hold, hold === first ? opened : undefined);
+    }
     if (!first) void this.opener.discard(opened);
-    this.#backlog.clear();
-  }
-
-  #inBacklog(): Hold[] {
-    return [...this.#backlog.values()].flatMap((holds) => [...holds]);
   }
 
   #refused(error: DlmError): void {
@@ -157,7 +192,7 @@ export class Pool implements Placer {
     }
     // A hold that came later gets its own `retryForMs`.
     const latest = error instanceof UnavailableError ? now() - this.opener.cluster.retryFor + TICK : Infinity;
-    for (const hold of this.#inBacklog().reverse()) if (this.#mayAsk(hold) && hold.started <= latest) hold.fail(error);
+    for (const hold of this.#backlog.holds().reverse()) if (this.#mayAsk(hold) && hold.started <= latest) hold.fail(error);
   }
 
   maintainAt(wanted: number): void {
@@ -175,16 +210,15 @@ export class Pool implements Placer {
     for (const session of this.#sessions) this.maintainAt(Math.max(session.maintain(time), time + 5));
     // Together, so that they share a request.
     if (this.#sessions.some((session) => session.isDue(time))) for (const session of this.#sessions) session.renew();
-    for (const name of this.#opening ? [] : [...this.#backlog.keys()]) this.#place(name);
+    if (!this.#opening) this.#place(this.#backlog.names());
     this.#failStalled(time - this.opener.cluster.retryFor);
     if (this.#sessions.length === 0 && !this.#opening) this.onEmpty();
   }
 
   /** The server ends the wait of a hold that has a claim, unless it does not answer. */
   #timeOut(hold: Hold): void {
-    const [{ name, names }, time] = [hold.request, now()];
-    const inBacklog = this.#backlog.get(name)?.has(hold);
-    if (inBacklog && names.some((one) => this.#isTaken(one))) {
+    const [time, inBacklog] = [now(), !this.#claims.has(hold)];
+    if (inBacklog && this.#backlog.awaitedLocks(hold).some((name) => this.#isTaken(name))) {
       hold.fail(new NotAcquiredError("timed out waiting for it", "wait_timeout"));
     } else if (time < hold.giveUp + GRACE) {
       hold.setTimer(Math.min(hold.giveUp + GRACE, time + Math.max(10, time - hold.giveUp)), () => this.#timeOut(hold));
@@ -195,19 +229,19 @@ export class Pool implements Placer {
 
   /** Reports whether other users of a lock are what keeps its backlog from the server. */
   #isTaken(name: string): boolean {
-    if ([...(this.#asking.get(name)?.values() ?? [])].some((claim) => claim.queued)) return true;
+    if ([...this.#asking.of(name)].some((hold) => this.#claims.get(hold)!.queued)) return true;
     return this.#full !== undefined && this.#sessions.some((session) => session.holds(name));
   }
 
   /** The opening has a deadline of its own, so its route never counts as stalled. */
   #stall(hold: Hold): Route {
-    const user = this.#asking.get(hold.request.name)?.get(hold) ?? (this.#opening ? undefined : this.#sessions.at(-1));
+    const user = this.#claims.get(hold) ?? (this.#opening ? undefined : this.#sessions.at(-1));
     return user?.window.channel.stall() ?? this.#route;
   }
 
   #failStalled(latest: number): void {
     if (!this.#sessions.some((session) => session.window.channel.stall().owedSince <= latest)) return;
-    for (const hold of [...this.#inBacklog(), ...[...this.#asking.values()].flatMap((asking) => [...asking.keys()])]) {
+    for (const hold of [...this.#backlog.holds(), ...this.#claims.keys()]) {
       const route = this.#stall(hold);
       if (Math.max(route.owedSince, hold.started) <= latest) hold.fail(route.error());
     }

@@ -3,12 +3,13 @@
 The holds share one session. Another is opened only for an acquire that does not fit: a session can be in
 the queue of an exclusive lock only once, and its window limits its waiters. One request renews them all.
 Beyond a few acquires of one lock, or if no session can be added, the others wait in the process, in order.
+A group counts for each of its locks, and no later acquire of any of them passes it.
 """
 
 import asyncio
 import functools
 import math
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 
 from . import _background, _clock
 from ._claim import Claim, State
@@ -16,7 +17,7 @@ from ._cluster import Reply, Route
 from ._errors import Error, LimitExceeded, NotAcquired, Unavailable, too_old_to
 from ._hold import GRACE, Hold
 from ._opener import Opener
-from ._request import Request
+from ._queues import Queues
 from ._session import Session
 from ._single import SingleSession
 
@@ -37,8 +38,10 @@ class Pool:
         self._opener, self._ttl, self._reassign, self._on_empty = opener, ttl, reassign, on_empty
         self._retry_for, self._background = opener.cluster.retry_for, _background.current()
         self._sessions: list[Session] = []
-        self._backlog: dict[str, dict[Hold, None]] = {}  # by lock, in order
-        self._asking: dict[str, dict[Hold, Claim]] = {}  # by lock: those that have a claim and no grant
+        self._backlog = Queues()  # the holds that have no claim
+        self._crowded_out: dict[Hold, None] = {}  # those of them that found all windows full, in order
+        self._asking = Queues()  # the holds that have a claim and no grant
+        self._claims: dict[Hold, Claim] = {}  # of those
         self._opening: asyncio.Task[None] | None = None
         self._route = Route(lasting=True, reserved=True)  # leaves a connection for the renewals
         self._full: Error | None = None  # why no session can be added
@@ -47,49 +50,65 @@ class Pool:
 
     def add(self, hold: Hold) -> None:
         hold.await_grant(self._withdraw)
-        self._backlog.setdefault(hold.request.name, {})[hold] = None
+        self._backlog.append(hold)
         if hold.give_up < math.inf:
             hold.set_timer(hold.give_up, lambda: self._time_out(hold))
-        self._place(hold.request.name)
+        self._place(hold.request.names)
 
     def _withdraw(self, hold: Hold) -> None:
         if claim := self._take_claim(hold):
             claim.withdraw(moves=False)
         else:
-            del self._backlog[hold.request.name][hold]
+            self._leave_backlog(hold)
             hold.released.settle()
-        self._place(hold.request.name)
-        if self._opening and not self._backlog and self._route.failures:
+        self._place(hold.request.names)
+        if self._opening and not self._backlog.by_lock and self._route.failures:
             self._opening.cancel()
             self._opening = None
             self.maintain_at(_clock.now())
 
+    def _leave_backlog(self, hold: Hold) -> None:
+        self._backlog.remove(hold)
+        self._crowded_out.pop(hold, None)
+
     def _take_claim(self, hold: Hold) -> Claim | None:
-        asking = self._asking.get(hold.request.name, {})
-        claim = asking.pop(hold, None)
-        if not asking:
-            self._asking.pop(hold.request.name, None)
+        if claim := self._claims.pop(hold, None):
+            self._asking.remove(hold)
         return claim
 
-    def _place(self, name: str) -> None:
-        """Sends as many of a lock's backlog to the server as may go."""
-        backlog = self._backlog.get(name, {})
-        while (hold := next(iter(backlog), None)) and self._may_ask(hold):
-            if not self._fits(hold):
-                del backlog[hold]
-                self._reassign(hold)
+    def _place(self, names: Iterable[str]) -> None:
+        """Sends as many of the locks' backlog to the server as may go."""
+        pending, tried = list(names), None
+        for name in pending:
+            hold = self._backlog.first(name)
+            if hold is None or hold is tried:  # a group is not tried again for each of its locks
                 continue
-            for session in self._sessions:
-                if claim := session.claim(hold):
-                    break
-            else:
-                if not self._opening and not (self._sessions and _clock.now() < self._full_until):
-                    self._opening = self._background.spawn(self._open())
-                return
-            del backlog[hold]
-            self._asking.setdefault(name, {})[hold] = claim
-        if not backlog:
-            self._backlog.pop(name, None)
+            tried = hold
+            if self._send(hold):
+                pending += hold.request.names
+
+    def _send(self, hold: Hold) -> bool:
+        """Takes the first hold of a lock out of the backlog, or reports that it has to stay."""
+        if not self._may_ask(hold) or (hold.request.also and not self._backlog.is_next(hold)):
+            return False
+        if not self._fits(hold):
+            self._leave_backlog(hold)
+            self._reassign(hold)
+            return True
+        for session in self._sessions:
+            if claim := session.claim(hold):
+                self._leave_backlog(hold)
+                self._asking.append(hold)
+                self._claims[hold] = claim
+                return True
+        if not self._has_room():
+            self._crowded_out[hold] = None
+        if not self._opening and not (self._sessions and _clock.now() < self._full_until):
+            self._opening = self._background.spawn(self._open())
+        return False
+
+    def _has_room(self) -> bool:
+        return any(session.has_room() for session in self._sessions)
 
     def _fits(self, hold: Hold) -> bool:
         return self._opener.ttl_of(hold.request) == self._ttl
@@ -98,28 +117,31 @@ class Pool:
         if hold.behind and hold.is_behind():
             return False
         most = _MOST_SHARED_WAITERS if hold.request.shared else _MOST_EXCLUSIVE_WAITERS
-        return len(self._asking.get(hold.request.name, ())) < most
+        return all(len(self._asking.of(name)) < most for name in hold.request.names)
 
     def update(self, claim: Claim) -> None:
         if claim.state is State.HELD:
             self._take_claim(claim.hold)
-        if claim.request.name in self._backlog:
-            self._place(claim.request.name)
+        while self._crowded_out and self._has_room():
+            hold = next(iter(self._crowded_out))
+            del self._crowded_out[hold]
+            self._place(hold.request.names)
+        if self._backlog.by_lock:
+            self._place(claim.request.names)
 
     def requeue(self, claims: list[Claim]) -> None:
         """Puts the users of claims back at the front of the backlog."""
-        moved: dict[str, dict[Hold, None]] = {}
+        moved = Queues()
         for claim in claims:
             claim.withdraw(moves=True)
-            moved.setdefault(claim.request.name, {})[claim.hold] = None
-        for name, holds in moved.items():
-            for hold in holds:
-                self._take_claim(hold)
-            self._backlog[name] = holds | self._backlog.get(name, {})
-            self._place(name)
+            moved.append(claim.hold)
+        for claim in claims:
+            self._take_claim(claim.hold)
+        self._backlog.prepend(moved)
+        self._place(moved.by_lock)
         for claim in claims:
             for release in claim.hold.behind:
-                release.then(functools.partial(self._place, claim.request.name))
+                release.then(functools.partial(self._place, claim.request.names))
 
     async def _open(self) -> None:
         try:
@@ -143,27 +165,25 @@ class Pool:
         if self._opener.batches:
             self._sessions.append(Session(self, self._opener.channel_to(opened.cluster), opened))
             return
-        holds, self._backlog = self._in_backlog(), {}
+        holds = self._backlog.holds()
         first = next(filter(self._fits, holds), None)
         for hold in holds:
+            self._leave_backlog(hold)
             SingleSession(self._opener, hold, opened if hold is first else None)
         if first is None:
             self._background.spawn(self._opener.discard(opened))
 
     def _refuse_groups(self) -> bool:
         """Fails the acquires of several locks. Reports whether the new session is still of use."""
-        groups = [hold for hold in self._in_backlog() if hold.request.also]
+        groups = [hold for hold in self._backlog.holds() if hold.request.also]
         for hold in groups:
             hold.fail(too_old_to("acquire several locks at once"))
-        return not groups or bool(self._in_backlog())
-
-    def _in_backlog(self) -> list[Hold]:
-        return [hold for backlog in self._backlog.values() for hold in backlog]
+        return not groups or bool(self._backlog.by_lock)
 
     def _refuse_starved(self, error: Error) -> None:
         # A hold that came later gets its own `retry_for`.
         latest = _clock.now() - self._retry_for if isinstance(error, Unavailable) else math.inf
-        for hold in reversed(self._in_backlog()):
+        for hold in reversed(self._backlog.holds()):
             if self._may_ask(hold) and hold.started <= latest + _clock.TICK:
                 hold.fail(type(error)(str(error), error.reason))
 
@@ -184,17 +204,16 @@ class Pool:
         if any(session.is_due(now) for session in self._sessions):
             for session in self._sessions:  # together, so that they share a request
                 session.renew()
-        for name in () if self._opening else list(self._backlog):
-            self._place(name)
+        if not self._opening:
+            self._place(self._backlog.by_lock)
         self._fail_stalled(now - self._retry_for)
-        if not (self._sessions or self._backlog or self._opening or self._timer):
+        if not (self._sessions or self._backlog.by_lock or self._opening or self._timer):
             self._on_empty()
 
     def _time_out(self, hold: Hold) -> None:
         """The server ends the wait of a hold that has a claim, unless it does not answer."""
-        name, now = hold.request.name, _clock.now()
-        in_backlog = hold in self._backlog.get(name, ())
-        if in_backlog and self._is_taken(hold.request):
+        now, in_backlog = _clock.now(), hold not in self._claims
+        if in_backlog and any(map(self._is_taken, self._backlog.awaited_locks(hold))):
             hold.fail(NotAcquired("timed out waiting for it", "wait_timeout"))
         elif now < hold.give_up + GRACE:
             again = min(hold.give_up + GRACE, now + max(0.01, now - hold.give_up))
@@ -204,14 +223,14 @@ class Pool:
         else:
             hold.fail(self._stall(hold).error())
 
-    def _is_taken(self, request: Request) -> bool:
+    def _is_taken(self, name: str) -> bool:
         """Reports whether other users of a lock are what keeps its backlog from the server."""
-        if any(claim.queued for claim in self._asking.get(request.name, {}).values()):
+        if any(self._claims[hold].queued for hold in self._asking.of(name)):
             return True
-        return bool(self._full) and any(s.holds(name) for s in self._sessions for name in request.names)
+        return bool(self._full) and any(session.holds(name) for session in self._sessions)
 
     def _stall(self, hold: Hold) -> Route:
-        claim = self._asking.get(hold.request.name, {}).get(hold)
+        claim = self._claims.get(hold)
         if claim is None and (self._opening or not self._sessions):
             return self._route  # the opening has its own deadline
         return (claim or self._sessions[-1]).window.channel.stall()
@@ -219,7 +238,7 @@ class Pool:
     def _fail_stalled(self, latest: float) -> None:
         if not any(session.window.channel.stall().owed_since <= latest for session in self._sessions):
             return
-        for hold in self._in_backlog() + [hold for asking in self._asking.values() for hold in asking]:
+        for hold in [*self._backlog.holds(), *self._claims]:
             route = self._stall(hold)
             if max(route.owed_since, hold.started) <= latest:
                 hold.fail(route.error())
