@@ -1,9 +1,11 @@
 /** The holds of one client, whether a cluster or the fake grants them. */
 
-import { keepRunning, now, sleep } from "./clock.js";
+import { keepRunning, now, Patience, sleep } from "./clock.js";
 import { GRACE, type Hold, type Owner } from "./hold.js";
 import type { Leader } from "./observer.js";
 import type { Queries } from "./queries.js";
+
+const releases = new Patience(GRACE);
 
 export abstract class Backend implements Owner {
   abstract readonly queries: Queries;
@@ -25,6 +27,10 @@ export abstract class Backend implements Owner {
 
   now(): number {
     return now();
+  }
+
+  limitWait(onEnd: () => void): () => void {
+    return releases.begin(onEnd);
   }
 
   start(hold: Hold): void {

@@ -7,7 +7,7 @@ import { InvalidArgumentError, NotAcquiredError, NotFoundError } from "./errors.
 import { type End, type Grant, type Hold, MOST_SLOTS, type Part, TRUST } from "./hold.js";
 import { type Leader, same } from "./observer.js";
 import type { Queries } from "./queries.js";
-import type { Request } from "./request.js";
+import { check, type Request } from "./request.js";
 import type { Holder, LockState, StoredFile, Waiter } from "./state.js";
 
 /** The slots from `first` up to, but without, `end`. */
@@ -18,7 +18,7 @@ const PIECE = 64 << 10; // bytes
 
 /** A hold in the fake's table. It is listed by each of its locks. */
 class Claim implements Grant {
-  readonly mostJoined = Infinity;
+  readonly mostJoined = 256 << 10;
   readonly weight: number;
   readonly locks: Lock[];
   /** Its slots of each lock. A weight may be too large to list them. */
@@ -116,6 +116,8 @@ class Claim implements Grant {
   }
 
   append({ name }: Part, file: string, data: Buffer): Promise<number> {
+    const { appendBytes } = this.table;
+    check(data.length <= appendBytes, `the append has ${data.length} bytes, but the fake's appendBytes is ${appendBytes}`);
     const { lock, content } = this.table.files.get(file) ?? { lock: name, content: Buffer.alloc(0) };
     this.#checkWriter(name, file, lock);
     this.table.files.set(file, { lock, content: Buffer.concat([content, data]) });
@@ -215,6 +217,8 @@ class Table {
   readonly now = testClock();
   lastToken = 0n;
 
+  constructor(readonly appendBytes: number) {}
+
   lock(name: string): Lock {
     if (!this.#locks.has(name)) this.#locks.set(name, new Lock(this, name));
     return this.#locks.get(name)!;
@@ -281,8 +285,15 @@ class FakeBackend extends Backend {
     return this.table.now();
   }
 
+  /** A release always ends at once, and a test environment may have no real timers. */
+  override limitWait(onEnd: () => void): () => void {
+    return onEnd;
+  }
+
   protected acquire(hold: Hold): void {
-    new Claim(this.table, hold, this.label).acquire();
+    const [earlier] = this.unawaitedReleases(hold.request.names); // it must not fail a try
+    if (earlier) earlier.afterRelease(() => this.acquire(hold));
+    else if (!hold.ended) new Claim(this.table, hold, this.label).acquire();
   }
 
   async *observe(name: string, _: number, signal: AbortSignal): AsyncGenerator<Leader | null, void, undefined> {
@@ -305,7 +316,13 @@ class FakeBackend extends Backend {
 
 /** A cluster in memory. Its clients exclude each other, and lose a lock only when the test says so. */
 export class Fake {
-  readonly #table = new Table();
+  readonly #table: Table;
+
+  /** `appendBytes` is the cluster's limit on one append, and has the same default. */
+  constructor({ appendBytes = 1 << 20 }: { appendBytes?: number } = {}) {
+    check(Number.isInteger(appendBytes) && appendBytes >= 0, "appendBytes must be a number of bytes");
+    this.#table = new Table(appendBytes);
+  }
 
   client(label = "fake"): Client {
     return new Client({}, new FakeBackend(this.#table, label));

@@ -34,7 +34,12 @@ export class Writer {
   constructor(
     private readonly perform: (write: Write) => Promise<number>,
     private readonly mostBytes: number,
+    private readonly onIdle: () => void,
   ) {}
+
+  isBusy(): boolean {
+    return this.#queue.length > 0;
+  }
 
   add(write: Write): Promise<number> {
     if (this.#queue.length === 0) soon(() => void this.#run()); // the calls of one step share a request
@@ -61,6 +66,7 @@ export class Writer {
       this.#done += writes.length;
       if (2 * this.#done >= this.#queue.length) [this.#queue, this.#done] = [this.#queue.slice(this.#done), 0];
     }
+    this.onIdle();
   }
 
   #next(): Queued[] {

@@ -64,7 +64,7 @@ class _Warnings:
 
     def flush(self, timeout: float) -> None:
         if not self.hub and self._logging.acquire(True, timeout):
-            self._logging.release()
+            self._log()  # from Python 3.12, no thread can start during the exit
 
 
 class Background:

@@ -77,8 +77,8 @@ class _Holder(Holder):
     def append(self, file: str, data: bytes | str, *, lock: str | None = None) -> int:
         """Appends to a file on the server, exactly once, and returns the offset of the data.
 
-        Concurrent appends keep the order of the calls. The server refuses if the lock is lost. After
-        LockLost or Unavailable, the data may be there.
+        Concurrent appends keep the order of the calls, and a release is sent after them. The server
+        refuses if the lock is lost. After LockLost or Unavailable, the data may be there.
         With `lock_all`, `lock` names the one that guards the file. Default: the first.
         """
         return self._append(file, data, lock).wait().result()

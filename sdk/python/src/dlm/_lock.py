@@ -27,6 +27,7 @@ class Holder:
     name: str
     _request: Request
     _signal: Signal
+    _users: Users
 
     def _meant(self) -> list[Hold]:
         """Returns the holds that a question can be about."""
@@ -127,7 +128,7 @@ class BaseHold(Holder):
 
     def __init__(self, lock: "BaseLock", hold: Hold) -> None:
         self.name, self._request, self._lock, self._hold = lock.name, lock._request, lock, hold
-        self._signal = Signal(lock._users.sleepers)
+        self._users, self._signal = lock._users, Signal(lock._users.sleepers)
 
     def __repr__(self) -> str:
         return self._describe([] if self._hold.ended else [self._hold])
@@ -142,7 +143,7 @@ class BaseHold(Holder):
         return [self._hold]
 
     def _end(self, must_be_first: bool) -> list[Hold]:
-        if self._lock._users.pick_first([self._hold]):
+        if self._users.pick_first([self._hold]):
             self._lock._end(self._hold)
             return [self._hold]
         if must_be_first:

@@ -47,6 +47,7 @@ class Users(Signal):
         self.holds: dict[Hold, bool] = {}  # in the order of asking
         self.latest: Hold | None = None
         self.turns: Turns = {}
+        self.latest_write: weakref.ref[Any] | None = None  # the coroutine of an append or a delete
         self._attempts: dict[weakref.ref[Caller], Attempt] = {}  # a WeakKeyDictionary is slow to create
         self._unclear: list[set[Hold]] = []  # for each postponed release, the holds that it may mean
 

@@ -9,6 +9,7 @@ import asyncio
 import collections
 import copy
 import math
+from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any, Protocol
 
@@ -30,8 +31,8 @@ class Files(Protocol):
 
 
 class Holder(Protocol):
-    def current_grant(self) -> Files:
-        """Raises LockLost unless the lock is held."""
+    def files(self) -> Files:
+        """Raises LockLost if the lock is lost or has been given back."""
 
     def lose(self, cause: str, reason: str) -> None: ...
 
@@ -50,6 +51,19 @@ class Writer:
         self._queue: collections.deque[Write] = collections.deque()  # those in flight are still at its head
         self._most = math.inf  # appends to join
         self._task: asyncio.Task[None] | None = None
+        self._on_drained: Callable[[Error | None], None] | None = None
+
+    def is_busy(self) -> bool:
+        return bool(self._queue)
+
+    def drain(self, on_drained: Callable[[Error | None], None]) -> None:
+        """Calls back when all writes have their results, with the error that has cut them off, if any."""
+        self._on_drained = on_drained
+
+    def _drained(self, error: Error | None) -> None:
+        on_drained, self._on_drained = self._on_drained, None
+        if on_drained:
+            on_drained(error)
 
     def add(self, write: Write) -> None:
         self._queue.append(write)
@@ -60,23 +74,28 @@ class Writer:
             self._task.cancel()
         self._task = None
         self._fail(len(self._queue), error)
+        self._drained(error)
 
     async def _run(self) -> None:
         while self._queue:
             writes = [self._queue[0]]
             try:
-                files = self._holder.current_grant()
+                files = self._holder.files()
                 writes = self._next(files.most_joined)
                 await self._send(files, writes)
             except LockLost as e:
                 self._task = None
                 if e.reason != "not_held":  # else the program has released it
                     self._holder.lose(str(e), e.reason)
-                self._fail(len(self._queue), e)
+                self.interrupt(e)
                 return
             except Exception as e:
                 self._refused(len(writes), e)
+                if self._on_drained and isinstance(e, Unavailable):  # or each would delay the release as long
+                    self._task = None
+                    self.interrupt(e)
         self._task, self._most = None, math.inf
+        self._drained(None)
 
     def _next(self, most_bytes: int) -> list[Write]:
         first, size = self._queue[0], 0

@@ -60,12 +60,29 @@ class _Lost(asyncio.Event):
 
 def _exit_for(block: Block) -> Callable[..., Coroutine[Any, Any, None]]:
     async def __aexit__(self: "Lock", kind: "type[BaseException] | None", *_: object) -> None:
-        await _finish(self._end_meant(block), raises=kind is None)
+        await _finish(self, lambda: self._end_meant(block), raises=kind is None)
 
     return __aexit__
 
 
 _plain_exit = _exit_for(Block())
+
+
+def _precedes_release(write: F) -> F:
+    """Notes each call, because `create_task` starts its coroutine only in the next turn of the loop."""
+
+    def call(self: Holder, /, *args: Any, **kwargs: Any) -> Any:
+        coroutine = write(self, *args, **kwargs)
+        self._users.latest_write = weakref.ref(coroutine)
+        return coroutine
+
+    return begins_with(call)(write)
+
+
+def _has_unstarted_write(holder: Holder) -> bool:
+    latest = holder._users.latest_write
+    coroutine = latest() if latest else None
+    return coroutine is not None and inspect.getcoroutinestate(coroutine) == inspect.CORO_CREATED
 
 
 class _Holder(Holder):
@@ -74,15 +91,17 @@ class _Holder(Holder):
         """An event that is set when the lock is lost. A release does not set it."""
         return _Lost(self)
 
+    @_precedes_release
     async def append(self, file: str, data: bytes | str, *, lock: str | None = None) -> int:
         """Appends to a file on the server, exactly once, and returns the offset of the data.
 
-        Concurrent appends keep the order of the calls. The server refuses if the lock is lost. After
-        LockLost, Unavailable or a cancellation, the data may be there.
+        Concurrent appends keep the order of the calls, and a release is sent after them. The server
+        refuses if the lock is lost. After LockLost, Unavailable or a cancellation, the data may be there.
         With `lock_all`, `lock` names the one that guards the file. Default: the first.
         """
         return (await self._append(file, data, lock).wait_async()).result()
 
+    @_precedes_release
     async def delete(self, file: str, *, lock: str | None = None) -> None:
         """Deletes a file that this lock guards, after the earlier appends, or raises NotFound."""
         (await self._write(file, None, lock).wait_async()).result()
@@ -92,7 +111,12 @@ class _Holder(Holder):
         (await self._extend(hold_limit).wait_async()).result()
 
 
-async def _finish(holds: list[_hold.Hold], raises: bool) -> None:
+async def _finish(holder: Holder, end: Callable[[], list[_hold.Hold]], raises: bool) -> None:
+    try:
+        if _has_unstarted_write(holder):
+            await asyncio.sleep(0)
+    finally:
+        holds = end()
     for hold in holds:
         if hold.is_awaited():
             await hold.released.wait_async(RELEASE_WAIT)
@@ -107,13 +131,13 @@ class Hold(_Holder, BaseHold):
 
     async def release(self) -> None:
         """Releases it. Raises LockLost if it had been lost, and RuntimeError if it has been released."""
-        await _finish(self._end(must_be_first=True), raises=True)
+        await _finish(self, lambda: self._end(must_be_first=True), raises=True)
 
     async def __aenter__(self) -> "Hold":
         return self
 
     async def __aexit__(self, kind: type[BaseException] | None, *_: object) -> None:
-        await _finish(self._end(must_be_first=False), raises=kind is None)
+        await _finish(self, lambda: self._end(must_be_first=False), raises=kind is None)
 
 
 class Lock(_Holder, BaseLock):
@@ -211,7 +235,7 @@ class Lock(_Holder, BaseLock):
         return hold
 
     async def _release(self, asker: Caller) -> None:
-        await _finish(self._end_meant(None, asker), raises=True)
+        await _finish(self, lambda: self._end_meant(None, asker), raises=True)
 
 
 async def _stream(items: Items) -> AsyncGenerator[Any, None]:
