@@ -195,6 +195,7 @@ export class Client {
   ): Promise<T> {
     if (typeof callback !== "function") throw new InvalidArgumentError("the callback is missing");
     const hold = await this.#acquire(names, options, leads, true);
+    hold?.requireUsable();
     const lock = hold && wrap(hold);
     let result: T;
     try {

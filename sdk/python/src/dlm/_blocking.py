@@ -17,7 +17,7 @@ from ._block import Block, ExitMethod, take_block
 from ._errors import NotAcquired
 from ._file import Download
 from ._hold import RELEASE_WAIT
-from ._lock import BaseHold, BaseLock, Holder, raise_loss
+from ._lock import BaseHold, BaseLock, Holder, raise_loss, refuse_lost_block
 from ._observer import Leader
 from ._promise import Promise
 from ._records import FileInfo, LockInfo
@@ -33,6 +33,9 @@ class _Lost(threading.Event):
 
     def __init__(self, lock: Holder) -> None:  # it uses nothing of the base class, whose mutex is dear
         self._owner = lock
+
+    def __repr__(self) -> str:
+        return f"<lost event of {self._owner.name!r}: {'set' if self.is_set() else 'unset'}>"
 
     def is_set(self) -> bool:
         return self._owner._signal.woken or self._owner._until_loss() == -math.inf
@@ -110,6 +113,9 @@ class Hold(_Holder, BaseHold):
         _finish(self._end(must_be_first=True), raises=True)
 
     def __enter__(self) -> "Hold":
+        """Raises as `release` does if the hold is lost or released, so that the block does not start."""
+        if not self.held():
+            self.release()
         return self
 
     def __exit__(self, kind: type[BaseException] | None, *_: object) -> None:
@@ -194,9 +200,10 @@ class Lock(_Holder, BaseLock):
             if len(self._users.holds) > 1 and hold.give_up == math.inf and hold.caller.is_task():
                 self._refuse_deadlock(hold)
             hold.granted.wait().result()
+            refuse_lost_block(hold)
             self._users.succeed(hold)
-        except BaseException:
-            self._give_up(hold)
+        except BaseException as e:
+            self._give_up(hold, e)
             raise
         return hold
 

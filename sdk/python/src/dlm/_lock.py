@@ -257,12 +257,12 @@ class BaseLock(Holder):
         self._users.holds.pop(hold, None)
         self._users.latest, hold.guard = hold, None
 
-    def _give_up(self, hold: Hold) -> None:
+    def _give_up(self, hold: Hold, error: BaseException) -> None:
         hold.unused = True
         self._end(hold)
         if not hold.explicit:  # so that its `finally` does not release another's hold
-            self._users.attempt(hold.caller)
-            self._users.attempt(hold.asker)
+            for caller in hold.caller, hold.asker:
+                self._users.attempt(caller).cause = type(error).__name__
 
     def _end_meant(self, block: Block | None, asker: Caller | None = None) -> list[Hold]:
         """Ends the hold of a block, or without one what `release` means. Returns the ended holds."""
@@ -286,9 +286,15 @@ class BaseLock(Holder):
 
     def _why_not_released(self, caller: Caller) -> str:
         advice = "to release a hold from elsewhere, get it with take()"
-        if self._users.failure_of(caller):
-            return f"the lock {self.name!r} is not acquired: the caller's last acquire failed; {advice}"
+        if failure := self._users.failure_of(caller):
+            return f"the lock {self.name!r} is not acquired: {failure.describe()}; {advice}"
         return f"the lock {self.name!r} is not acquired, or belongs to another caller's block; {advice}"
+
+
+def refuse_lost_block(hold: Hold) -> None:
+    """A caller that wakes late may have lost its grant already."""
+    if hold.scoped and not hold.explicit:
+        raise_loss(hold)
 
 
 def raise_loss(*holds: Hold | None) -> None:

@@ -12,6 +12,7 @@ import contextlib
 import weakref
 from typing import Any
 
+from . import _clock
 from ._caller import Caller
 from ._hold import Hold, Turns
 from ._promise import Promise
@@ -30,9 +31,17 @@ class Attempt:
 
     def __init__(self, beside_others: bool) -> None:
         self.beside_others = beside_others  # whether the object had other users
+        self.moment, self.cause = _clock.now(), "it never started"
         # Set while another task may be running the acquire. A cancellation can keep it from ever starting.
         self.coroutine: weakref.ref[Any] | None = None
         self.sleep: asyncio.Future[None] | None = None
+
+    def describe(self) -> str:
+        cause = "CancelledError" if self.sleep and self.sleep.cancelled() else self.cause
+        return (
+            f"the caller's last acquire failed ({cause}, {_clock.now() - self.moment:.1f} s ago), "
+            "so this thread or task may not release what another has acquired"
+        )
 
     def has_failed(self) -> bool:
         coroutine = self.coroutine() if self.coroutine else None

@@ -16,7 +16,7 @@ from ._block import Block, ExitMethod, take_block
 from ._caller import Caller, begins_with, inherited
 from ._errors import NotAcquired
 from ._hold import RELEASE_WAIT
-from ._lock import BaseHold, BaseLock, Holder, raise_loss
+from ._lock import BaseHold, BaseLock, Holder, raise_loss, refuse_lost_block
 from ._observer import Leader
 from ._promise import Promise
 from ._records import FileInfo, LockInfo
@@ -41,6 +41,9 @@ class _Lost(asyncio.Event):
     def __init__(self, lock: Holder) -> None:
         super().__init__()
         self._owner = lock
+
+    def __repr__(self) -> str:
+        return f"<lost event of {self._owner.name!r}: {'set' if self.is_set() else 'unset'}>"
 
     def is_set(self) -> bool:
         return self._owner._until_loss() == -math.inf
@@ -134,6 +137,9 @@ class Hold(_Holder, BaseHold):
         await _finish(self, lambda: self._end(must_be_first=True), raises=True)
 
     async def __aenter__(self) -> "Hold":
+        """Raises as `release` does if the hold is lost or released, so that the block does not start."""
+        if not self.held():
+            await self.release()
         return self
 
     async def __aexit__(self, kind: type[BaseException] | None, *_: object) -> None:
@@ -228,9 +234,10 @@ class Lock(_Holder, BaseLock):
         try:
             self._begin(hold)
             (await hold.granted.wait_async(woken=sleep)).result()
+            refuse_lost_block(hold)
             self._users.succeed(hold)
-        except BaseException:
-            self._give_up(hold)
+        except BaseException as e:
+            self._give_up(hold, e)
             raise
         return hold
 
