@@ -3,7 +3,7 @@
 import { keepRunning, now } from "./clock.js";
 import { type Cluster, pathOf, type Query } from "./cluster.js";
 import { Download } from "./download.js";
-import type { Holder, LockState, StoredFile } from "./state.js";
+import type { Holder, LockState, StoredFile, Waiter } from "./state.js";
 import { Turns } from "./turns.js";
 
 const MOST_AT_ONCE = 8;
@@ -18,9 +18,17 @@ export interface Queries {
 }
 
 /** A holder or a waiter, as the server lists it. */
-export interface Party extends Partial<Omit<Holder, "token">> {
+export interface Party extends Partial<Omit<Holder, "token" | "ageMs">> {
   token: string;
   value_base64?: string;
+  age_seconds?: number;
+}
+
+interface ListedLock {
+  holders: Party[];
+  waiters: Party[];
+  more?: boolean;
+  delay_seconds?: number;
 }
 
 interface FilePage {
@@ -28,10 +36,27 @@ interface FilePage {
   next?: string;
 }
 
+/** Adds the age, which `console.log` shows although it is not enumerable. */
+export function withAge<T extends Waiter>(party: T, age: number): T {
+  const ageMs = Math.round(age);
+  return Object.defineProperties(party, {
+    ageMs: { value: ageMs },
+    [Symbol.for("nodejs.util.inspect.custom")]: { value: () => ({ ...party, ageMs }) },
+  });
+}
+
+export function withDelay(state: LockState, delay: number): LockState {
+  return delay > 0 ? { ...state, lockDelayMs: Math.ceil(delay) } : state;
+}
+
+function waiterOf({ label = "", mode = "exclusive", age_seconds = 0 }: Party): Waiter {
+  return withAge({ label, mode }, 1000 * age_seconds);
+}
+
 export function holderOf(party: Party): Holder {
-  const { label = "", mode = "exclusive", slots = [], revoked = false, kept = false } = party;
+  const { label = "", mode = "exclusive", slots = [], revoked = false, kept = false, age_seconds = 0 } = party;
   const value = party.value ?? Buffer.from(party.value_base64 ?? "", "base64").toString();
-  return { label, mode, token: BigInt(party.token), value, slots, revoked, kept };
+  return withAge({ label, mode, token: BigInt(party.token), value, slots, revoked, kept }, 1000 * age_seconds);
 }
 
 export class ClusterQueries implements Queries {
@@ -41,9 +66,8 @@ export class ClusterQueries implements Queries {
   constructor(private readonly cluster: Cluster) {}
 
   async lookup(name: string, signal: AbortSignal): Promise<LockState> {
-    const lock = await this.#ask<{ holders: Party[]; waiters: Party[]; more?: boolean }>({ path: pathOf("locks", name) }, signal);
-    const waiters = lock.waiters.map(({ label = "", mode = "exclusive" }) => ({ label, mode }));
-    return { holders: lock.holders.map(holderOf), waiters, more: lock.more ?? false };
+    const { holders, waiters, more = false, delay_seconds = 0 } = await this.#ask<ListedLock>({ path: pathOf("locks", name) }, signal);
+    return withDelay({ holders: holders.map(holderOf), waiters: waiters.map(waiterOf), more }, 1000 * delay_seconds);
   }
 
   async check(name: string, token: bigint, signal: AbortSignal): Promise<boolean> {

@@ -5,6 +5,11 @@ export interface Waiter {
   /** The label of its client. */
   readonly label: string;
   readonly mode: "exclusive" | "shared";
+  /**
+   * The time since the grant, or since the wait began. Every lookup sets it. It is not enumerable, so
+   * that two lookups of an unchanged hold are deeply equal.
+   */
+  readonly ageMs?: number;
 }
 
 export interface Holder extends Waiter {
@@ -25,6 +30,8 @@ export interface LockState {
   readonly waiters: readonly Waiter[];
   /** Whether there are more holders or waiters than the server lists. */
   readonly more: boolean;
+  /** What is left of a running lock-delay, during which nobody gets the lock. Absent if none runs. */
+  readonly lockDelayMs?: number;
 }
 
 export interface StoredFile {

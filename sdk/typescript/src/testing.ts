@@ -6,7 +6,7 @@ import { testClock } from "./clock.js";
 import { InvalidArgumentError, NotAcquiredError, NotFoundError } from "./errors.js";
 import { type End, type Grant, type Hold, MOST_SLOTS, type Part, TRUST } from "./hold.js";
 import { type Leader, same } from "./observer.js";
-import type { Queries } from "./queries.js";
+import { type Queries, withAge, withDelay } from "./queries.js";
 import { check, type Request } from "./request.js";
 import type { Holder, LockState, StoredFile, Waiter } from "./state.js";
 
@@ -26,12 +26,14 @@ class Claim implements Grant {
   readonly revoked = new Set<Lock>();
   /** Whether it only waits for the end of its minimum hold time. */
   kept = false;
+  #since: number; // when it began to wait, and later when it was granted
 
   constructor(
     private readonly table: Table,
     readonly hold: Hold,
     readonly label: string,
   ) {
+    this.#since = table.now();
     this.weight = hold.request.fields.weight ?? 1;
     this.locks = hold.request.names.map((name) => table.lock(name));
   }
@@ -51,6 +53,7 @@ class Claim implements Grant {
 
   grant(): void {
     const { hold, table } = this;
+    this.#since = table.now();
     const parts = this.locks.map((lock) => {
       lock.admit(this);
       const listed = this.weight > MOST_SLOTS ? [] : (this.spans.get(lock) ?? []);
@@ -106,13 +109,13 @@ class Claim implements Grant {
   }
 
   asWaiter(): Waiter {
-    return { label: this.label, mode: this.hold.request.shared ? "shared" : "exclusive" };
+    return withAge({ label: this.label, mode: this.hold.request.shared ? "shared" : "exclusive" }, this.table.now() - this.#since);
   }
 
   asHolderOf(lock: Lock): Holder {
     const { token, slots } = this.hold.parts[this.locks.indexOf(lock)]!;
     const value = this.hold.request.fields.value ?? "";
-    return { ...this.asWaiter(), token, value, slots: [...slots], revoked: this.revoked.has(lock), kept: this.kept };
+    return Object.assign(this.asWaiter(), { token, value, slots: [...slots], revoked: this.revoked.has(lock), kept: this.kept });
   }
 
   append({ name }: Part, file: string, data: Buffer): Promise<number> {
@@ -139,6 +142,7 @@ class Lock {
   holders: Claim[] = [];
   waiters: Claim[] = [];
   #delays = 0; // the lock-delays that are running
+  #delayedUntil = -Infinity;
 
   constructor(
     private readonly table: Table,
@@ -153,6 +157,7 @@ class Lock {
   remove(claim: Claim, lost: boolean): void {
     const delay = claim.hold.request.fields.lock_delay;
     if (delay && lost && this.holders.includes(claim)) {
+      this.#delayedUntil = this.table.now() + Math.max(this.delayLeft(), 1000 * delay);
       this.#delays++;
       setTimeout(() => {
         this.#delays--;
@@ -161,6 +166,11 @@ class Lock {
     }
     this.holders = this.holders.filter((other) => other !== claim);
     this.waiters = this.waiters.filter((other) => other !== claim);
+  }
+
+  /** The timers decide whether a lock-delay runs, because fake ones need not agree with the clock. */
+  delayLeft(): number {
+    return this.#delays > 0 ? Math.max(1, this.#delayedUntil - this.table.now()) : 0;
   }
 
   /** Makes its first waiter a holder. */
@@ -251,7 +261,8 @@ class FakeQueries implements Queries {
   lookup(name: string): Promise<LockState> {
     const lock = this.table.lock(name);
     const holders = lock.holders.map((claim) => claim.asHolderOf(lock));
-    return Promise.resolve({ holders, waiters: lock.waiters.map((claim) => claim.asWaiter()), more: false });
+    const waiters = lock.waiters.map((claim) => claim.asWaiter());
+    return Promise.resolve(withDelay({ holders, waiters, more: false }, lock.delayLeft()));
   }
 
   check(name: string, token: bigint): Promise<boolean> {

@@ -1,7 +1,7 @@
-"""What lookups and listings return."""
+"""What lookups and listings return. Times do not count in comparisons, so an unchanged lock stays equal."""
 
 import base64
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Any
 
 
@@ -16,6 +16,7 @@ class Party:
     slots: tuple[int, ...] = ()
     revoked: bool = False  # it blocks the lock only until it has stopped
     kept: bool = False  # it has ended, and blocks the lock for its minimum hold time
+    age: float = field(default=0.0, compare=False)  # seconds since the grant, or since the wait began
 
 
 @dataclass(frozen=True)
@@ -27,6 +28,7 @@ class LockInfo:
     waiters: tuple[Party, ...] = ()
     permits: int | None = None  # of a semaphore
     truncated: bool = False  # whether there are more holders or waiters than the server lists
+    lock_delay: float = field(default=0.0, compare=False)  # seconds that are left of a running lock-delay
 
 
 @dataclass(frozen=True)
@@ -48,9 +50,11 @@ def party_of(fields: dict[str, Any]) -> Party:
         slots=tuple(fields.get("slots", ())),
         revoked=fields.get("revoked", False),
         kept=fields.get("kept", False),
+        age=float(fields.get("age_seconds", 0)),
     )
 
 
 def lock_of(fields: dict[str, Any]) -> LockInfo:
     holders, waiters = (tuple(map(party_of, fields[role])) for role in ("holders", "waiters"))
-    return LockInfo(fields["lock"], holders, waiters, fields.get("permits"), fields.get("more", False))
+    delay = float(fields.get("delay_seconds", 0))
+    return LockInfo(fields["lock"], holders, waiters, fields.get("permits"), fields.get("more", False), delay)
