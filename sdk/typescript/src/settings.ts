@@ -6,6 +6,15 @@ import { InvalidArgumentError } from "./errors.js";
 import type { ClientOptions } from "./options.js";
 
 const FILE_LIMIT = 1 << 20;
+/** Each option with its name in the dlm command, and its variable. */
+const CREDENTIALS = [
+  ["ca", "ca", "DLM_CA"],
+  ["cert", "cert", "DLM_CERT"],
+  ["key", "key", "DLM_KEY"],
+  ["tokenFile", "token-file", "DLM_TOKEN_FILE"],
+] as const;
+
+type Credentials = Pick<ClientOptions, "ca" | "cert" | "key" | "tokenFile">;
 
 export interface Address {
   host: string;
@@ -93,21 +102,54 @@ function loadTls(ca?: string, cert?: string, key = cert): SecureContext {
   }
 }
 
+const env = (name: string): string | undefined => process.env[name] || undefined;
+
+/** Reports whether the dlm command has passed a variable on to this job. */
+function isInherited(setting: string, value: string): boolean {
+  const listed = env("DLM_INHERITED_CLUSTER");
+  return listed ? new URLSearchParams(listed).get(setting) === value : env("DLM_LOCK") !== undefined;
+}
+
+/** Returns the files that the program or its user has chosen, and those that its job has inherited. */
+function credentialsOf(options: ClientOptions): { own: Credentials; inherited: Credentials } {
+  const [own, inherited]: [Credentials, Credentials] = [{}, {}];
+  for (const [option, setting, variable] of CREDENTIALS) {
+    const value = env(variable);
+    if (options[option]) own[option] = options[option];
+    else if (value) (isInherited(setting, value) ? inherited : own)[option] = value;
+  }
+  return { own, inherited };
+}
+
+function containsKey(path: string): boolean {
+  versionOf(path); // refuses a file that is too large to read
+  return readText(path).includes("PRIVATE KEY-----");
+}
+
+/** An inherited credential of the other kind could change the client's identity, or be unreadable. */
+function withoutOverruled(inherited: Credentials, own: Credentials, hasToken: boolean): Credentials {
+  const { ca, key } = inherited;
+  if (own.cert) return key && !containsKey(own.cert) ? { ca, key } : { ca };
+  if (!own.key && (hasToken || own.tokenFile)) return { ca };
+  return inherited;
+}
+
 export function settingsOf(options: ClientOptions): Settings {
-  const env = (name: string): string | undefined => process.env[name] || undefined;
   const servers = options.servers ?? env("DLM_SERVER") ?? "127.0.0.1:50051";
   const texts = (typeof servers === "string" ? servers.split(",") : servers).map((text) => text.trim());
   const settings: Settings = { addresses: [...new Set(texts)].filter(Boolean).map(parseAddress) };
   if (settings.addresses.length === 0) throw new InvalidArgumentError("the list of servers is empty");
 
-  const [ca, cert, key] = [options.ca || env("DLM_CA"), options.cert || env("DLM_CERT"), options.key || env("DLM_KEY")];
+  const { own, inherited: passedOn } = credentialsOf(options);
+  const forAnotherCluster = (passedOn.ca ?? passedOn.cert) && settings.addresses.every(({ scheme }) => scheme === "http");
+  const inherited = forAnotherCluster ? {} : passedOn;
+  const { ca, cert, key, tokenFile } = { ...withoutOverruled(inherited, own, options.token !== undefined), ...own };
   if (key && !cert) throw new InvalidArgumentError("a key (DLM_KEY) needs its certificate (DLM_CERT)");
-  if (ca || cert || settings.addresses.some((address) => address.scheme === "https")) {
+  if (ca || cert || inherited.cert || settings.addresses.some((address) => address.scheme === "https")) {
     const files = [ca, cert, key].filter((path) => path !== undefined);
     settings.tls = reloading(files, () => loadTls(ca, cert, key));
   }
 
-  const tokenFile = options.tokenFile || env("DLM_TOKEN_FILE");
   if (options.token !== undefined) {
     const token = checkedToken(options.token, "token");
     settings.token = () => token;

@@ -118,6 +118,37 @@ def _load_tls(ca: Path | None, cert: Path | None, key: Path | None) -> ssl.SSLCo
     return context
 
 
+def _is_inherited(setting: str, value: str) -> bool:
+    """Reports whether the dlm command has passed a variable on to this job."""
+    if listed := os.environ.get("DLM_INHERITED_CLUSTER"):
+        return (setting, value) in urllib.parse.parse_qsl(listed)
+    return bool(os.environ.get("DLM_LOCK"))
+
+
+def _credentials(given: dict[str, Path | None]) -> tuple[dict[str, Path], dict[str, Path]]:
+    """Returns the files that the program or its user has chosen, and those that its job has inherited."""
+    own: dict[str, Path] = {}
+    inherited: dict[str, Path] = {}
+    for setting, path in given.items():
+        if path:
+            own[setting] = path
+        elif value := os.environ.get("DLM_" + setting.upper().replace("-", "_")):
+            (inherited if _is_inherited(setting, value) else own)[setting] = value
+    return own, inherited
+
+
+def _without_overruled(inherited: dict[str, Path], own: dict[str, Path], has_token: bool) -> dict[str, Path]:
+    """An inherited credential of the other kind could change the client's identity, or be unreadable."""
+    overruled = []
+    if "cert" in own:
+        overruled = ["token-file"]
+        if "key" in inherited and "PRIVATE KEY-----" in _read_text(own["cert"]):
+            overruled.append("key")
+    elif "key" not in own and (has_token or "token-file" in own):
+        overruled = ["cert", "key"]
+    return {setting: path for setting, path in inherited.items() if setting not in overruled}
+
+
 class Settings:
     """What a client needs to reach its servers. Mistakes are reported here, before any request."""
 
@@ -131,28 +162,33 @@ class Settings:
         token: str | None,
         token_file: Path | None,
     ) -> None:
-        env = os.environ.get
         if servers is None:
-            servers = env("DLM_SERVER") or "127.0.0.1:50051"
+            servers = os.environ.get("DLM_SERVER") or "127.0.0.1:50051"
         texts = servers.split(",") if isinstance(servers, str) else servers
         self.addresses = list(dict.fromkeys(parse_address(t.strip()) for t in texts if t.strip()))
         if not self.addresses:
             raise InvalidArgument("the list of servers is empty")
 
+        own, inherited = _credentials({"ca": ca, "cert": cert, "key": key, "token-file": token_file})
+        schemes = {address.scheme for address in self.addresses}
+        if schemes == {"http"} and inherited.keys() & {"ca", "cert"}:  # they are for another cluster
+            inherited = {}
+        chosen = own | _without_overruled(inherited, own, token is not None)
+        ca, cert, key = chosen.get("ca"), chosen.get("cert"), chosen.get("key")
+
         self.tls: Callable[[], ssl.SSLContext] | None = None
-        ca, cert, key = ca or env("DLM_CA"), cert or env("DLM_CERT"), key or env("DLM_KEY")
         if ssl_context:
             self.tls = functools.partial(_same, ssl_context)
         elif key and not cert:
             raise InvalidArgument("a key (DLM_KEY) needs its certificate (DLM_CERT)")
-        elif ca or cert or any(a.scheme == "https" for a in self.addresses):
+        elif ca or cert or "cert" in inherited or "https" in schemes:
             files = [path for path in (ca, cert, key) if path]
-            self.tls = Reloading(files, functools.partial(_load_tls, ca, cert, key or None)).get
+            self.tls = Reloading(files, functools.partial(_load_tls, ca, cert, key)).get
 
         self.token: Callable[[], str] | None = None
         if token is not None:
             self.token = functools.partial(_same, _checked_token(token, "token"))
-        elif path := token_file or env("DLM_TOKEN_FILE"):
+        elif path := chosen.get("token-file"):
             self.token = Reloading([path], functools.partial(_load_token, path)).get
 
         for address in self.addresses:
