@@ -33,11 +33,7 @@ func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 
-	options := []client.Option{client.WithSession(client.WithTTL(ttl))}
-	if ca := os.Getenv("DLM_CA"); ca != "" {
-		options = append(options, client.WithTLS(ca, os.Getenv("DLM_CERT"), os.Getenv("DLM_KEY")))
-	}
-	c, err := client.Dial(os.Getenv("DLM_SERVER"), options...)
+	c, err := client.DialEnv(client.WithSession(client.WithTTL(ttl)))
 	if err != nil {
 		log.Fatal(err)
 	}

@@ -17,7 +17,7 @@ func main() {
 	defer stop()
 
 	// For TLS, add client.WithTLS("ca.crt", "app.crt", "app.key").
-	c, err := client.Dial(os.Getenv("DLM_SERVER"), client.WithSession(client.WithTTL(15*time.Second)))
+	c, err := client.DialEnv(client.WithSession(client.WithTTL(15*time.Second)))
 	if err != nil {
 		log.Fatal(err)
 	}
