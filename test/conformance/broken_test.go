@@ -96,6 +96,10 @@ var bugs = []bug{
 	{"python", "reads-any-file", largeFile, oneFile, []edit{
 		{"_reader.py", "(first is None or _identity(reply) == _identity(first))", "True"},
 	}},
+	{"asyncio", "release-drops-appends", func(r *run) { r.start(r.library).drawnLastWrites(1) }, ordered, []edit{
+		{"_hold.py", "if self._writer and self.lost:", "if self._writer:"},
+		{"aio.py", "if _has_unstarted_write(holder):", "if False:"},
+	}},
 	{"asyncio", "appends-in-reverse", concurrentAppends, ordered, []edit{
 		{"_writer.py", "self._queue.append(write)", "self._queue.insert(1, write)"},
 		{"_writer.py", "len(writes) >= self._most", "writes"},
@@ -156,6 +160,9 @@ var bugs = []bug{
 	}},
 	{"typescript", "appends-share-an-offset", func(r *run) { r.start(r.library).drawnCalls(1) }, exactlyOnce, []edit{
 		{"writer.ts", "offset += write.data?.length ?? 0;", ""},
+	}},
+	{"typescript", "release-drops-appends", func(r *run) { r.start(r.library).drawnLastWrites(1) }, ordered, []edit{
+		{"hold.ts", "this.#draining = !this.lost && ", "this.#draining = false && "},
 	}},
 	{"typescript", "releases-one-of-several", severalCancelled, noOrphans, []edit{
 		{"claim.ts", "this.#release(part, onReleased);", "part === this.parts[0] ? this.#release(part, onReleased) : onReleased();"},

@@ -13,8 +13,8 @@
 //	G7  waiters are served in the order in which the server listed them
 //	G8  no lock, waiter or session remains
 //
-// Concurrent appends must keep their order, and a read must return one whole file or fail. The locks of
-// one acquire are each judged as a hold.
+// Concurrent appends must keep their order, also before a release, and a read must return one whole
+// file or fail. The locks of one acquire are each judged as a hold.
 //
 // The history must also agree with each holder. A hold that its holder lost is recorded as a loss. One that
 // its holder finished is not, unless the server had ended it before the release arrived.

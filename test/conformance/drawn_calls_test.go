@@ -39,6 +39,25 @@ func (p *process) drawnCalls(seed uint64) {
 	own.send("release").expect("", protocol.Lost)
 }
 
+// releasesAfterWrites reports whether a library orders a release after its hold's pending appends.
+func (s *suite) releasesAfterWrites(l *library) bool {
+	return l != s.reference && s.hasCalls(l) && !s.isOfRelease(l, "0.6")
+}
+
+// drawnLastWrites plays a job that does not wait for its appends. Like drawnCalls, it shares nothing.
+func (p *process) drawnLastWrites(seed uint64) {
+	r, name := p.run, p.library.name+"/last-writes"
+	a, source := p.actor("last-writes", r.lease(shortLease)), proxy.Source(seed, name, "job")
+	h := a.acquire(request{Lock: name, Background: source.IntN(2) == 0})
+	a.inject(proxy.Drawn(seed, name, slices.Concat(proxy.Faults, proxy.HTTPFaults), 3, shortLease/2))
+	h.releaseBehindAppends(1 + source.IntN(8))
+	a.proxy.SetRule(nil)
+	r.until(noOrphans, func() string {
+		holders, _ := r.labels(name)
+		return unless(len(holders) == 0, "%s has left %q behind", a.name, name)
+	})
+}
+
 func (a *actor) drawnGroup(source *rand.Rand) {
 	locks := slices.Clone(groupLocks)
 	source.Shuffle(len(locks), func(i, j int) { locks[i], locks[j] = locks[j], locks[i] })

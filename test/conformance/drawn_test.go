@@ -27,6 +27,9 @@ func drawn(seed uint64) func(*run) {
 			if l != r.reference {
 				scripts = append(scripts, func() { p.drawnService(seed) })
 			}
+			if r.releasesAfterWrites(l) {
+				scripts = append(scripts, func() { p.drawnLastWrites(seed) })
+			}
 			if r.hasCalls(l) {
 				scripts = append(scripts, func() { p.drawnCalls(seed) })
 			}

@@ -157,22 +157,39 @@ func manyFiles(r *run) {
 // beginAppends begins n appends to the lock's file at once. The returned function expects one of the
 // errors, and checks the order. The ledger checks later that each append is at its offset.
 func (h *hold) beginAppends(n, size int) (await func(...protocol.Error)) {
+	c, check := h.sendAppends("appends", n, size)
+	return func(errors ...protocol.Error) {
+		if got := c.expect(errors...); got.Error == "" {
+			check(got.Offsets)
+		}
+	}
+}
+
+// releaseBehindAppends releases the lock while n appends are pending. Only a lease that has ended may
+// fail them.
+func (h *hold) releaseBehindAppends(n int) {
+	c, check := h.sendAppends("finish", n, 0)
+	h.ending = c
+	got := c.expect("", protocol.Lost)
+	if got.Error != "" || slices.Contains([]string{"lease_expired", "session_expired", "session_ended"}, got.Value) {
+		return
+	}
+	h.actor.run.require(got.Value == "", ordered, "the release of %s has failed an append: %s", h.actor.name, got.Value)
+	check(got.Offsets)
+}
+
+func (h *hold) sendAppends(op string, n, size int) (_ *call, check func(offsets []uint64)) {
 	a, r := h.actor, h.actor.run
-	command := protocol.Command{Op: "appends", Hold: h.id, File: h.grant.Lock + ".log"}
+	command := protocol.Command{Op: op, Hold: h.id, File: h.grant.Lock + ".log"}
 	var acked []func(offset uint64)
 	for i := range n {
 		write := r.ledger.Try(command.File, h.grant.token, a.name, size+i%7)
 		command.Texts, acked = append(command.Texts, write.Line), append(acked, write.Acked)
 	}
-	c := a.process.send(command)
-	return func(errors ...protocol.Error) {
-		got := c.expect(errors...)
-		if got.Error != "" {
-			return
-		}
-		r.require(len(got.Offsets) == n, result, "%d appends of %s have %d offsets", n, a.name, len(got.Offsets))
-		r.require(slices.IsSorted(got.Offsets), ordered, "the appends of %s are at %v", a.name, got.Offsets)
-		for i, offset := range got.Offsets {
+	return a.process.send(command), func(offsets []uint64) {
+		r.require(len(offsets) == n, result, "%d appends of %s have %d offsets", n, a.name, len(offsets))
+		r.require(slices.IsSorted(offsets), ordered, "the appends of %s are at %v", a.name, offsets)
+		for i, offset := range offsets {
 			acked[i](offset)
 		}
 		h.appended = true

@@ -21,6 +21,13 @@ import dlm
 SEED = int(os.environ.get("SEED", "1"))
 PROGRAMS = int(os.environ.get("PROGRAMS", "200"))
 SHRINK = [] if os.environ.get("DLM_TEST_UNSHRUNK") else [Phase.shrink]
+HOW = settings(
+    max_examples=PROGRAMS,
+    deadline=None,
+    database=None,
+    phases=[Phase.generate, *SHRINK],
+    suppress_health_check=list(HealthCheck),
+)
 NAME = "gpus"
 # scripts/regressions also runs this test with a released library, which may lack take().
 TAKE = ["take"] if hasattr(dlm.Lock, "take") else []
@@ -203,14 +210,46 @@ async def play(tasks: bool, permits: int, steps: list[Begin | Finish]) -> None:
 
 def drawn(test: Callable[..., None]) -> Callable[..., None]:
     steps = st.lists(st.one_of(begins, begins, finishes), min_size=6, max_size=20)
-    how = settings(
-        max_examples=PROGRAMS,
-        deadline=None,
-        database=None,
-        phases=[Phase.generate, *SHRINK],
-        suppress_health_check=list(HealthCheck),
-    )
-    return seed(SEED)(how(given(permits=st.integers(0, 3), steps=steps)(test)))
+    return seed(SEED)(HOW(given(permits=st.integers(0, 3), steps=steps)(test)))
+
+
+async def play_pool(tasks: bool, steps: list[tuple[str, int]]) -> None:
+    """Holds wait in a pool, where they may be lost. A worker runs each job any number of times."""
+    fake = dlm.testing.Fake()
+    gpus: Any = (fake.aio_client() if tasks else fake.client()).semaphore(NAME, len(steps) + 1)
+    holds = [await outcome(gpus.take())]
+    errors: dict[Any, type[Exception]] = {}  # of the holds that have ended
+    for step, number in steps:
+        hold = holds[number % len(holds)]
+        if step == "take":
+            holds.append(await outcome(gpus.take()))
+        elif step == "run":
+            assert await error_at_entry(hold, tasks) is errors.get(hold)
+            assert all(one.token != hold.token for one in fake.client().lookup(NAME).holders)
+            errors[hold] = RuntimeError
+        elif fake.holders(NAME):
+            getattr(fake, step)(NAME)
+            errors = dict.fromkeys(holds, dlm.LockLost) | errors
+
+
+async def error_at_entry(hold: Any, tasks: bool) -> type[Exception] | None:
+    async with contextlib.AsyncExitStack() as stack:
+        try:
+            await outcome((stack.enter_async_context if tasks else stack.enter_context)(hold))
+        except Exception as e:
+            return type(e)
+    return None
+
+
+pool_steps = st.tuples(st.sampled_from(["take", "run", "run", "lose", "revoke"]), st.integers(0, 5))
+
+
+class Pools(unittest.TestCase):
+    @seed(SEED)
+    @settings(HOW, max_examples=1 + PROGRAMS // 4)
+    @given(tasks=st.booleans(), steps=st.lists(pool_steps, min_size=4, max_size=12))
+    def test_no_job_starts_on_an_ended_hold(self, tasks: bool, steps: list[tuple[str, int]]) -> None:
+        asyncio.run(play_pool(tasks, steps))
 
 
 class Programs(unittest.TestCase):

@@ -1,12 +1,11 @@
 // Concurrent appends must end as if they had been awaited one by one. SEED repeats a drawn case.
 
 import assert from "node:assert/strict";
-import { createHash } from "node:crypto";
 import { text } from "node:stream/consumers";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Client } from "dlm-client";
-import { proxyTo, realServer } from "./harness.mjs";
+import { drawing, proxyTo, realServer } from "./harness.mjs";
 
 const [APPEND_BYTES, FILE_BYTES] = [4096, 30_000];
 const [server, limited] = await Promise.all([realServer(), realServer()]);
@@ -14,12 +13,6 @@ limited.dlm("limits", "set", "append-bytes", String(APPEND_BYTES));
 limited.dlm("limits", "set", "file-bytes", String(FILE_BYTES));
 
 const appendsIn = (body) => JSON.parse(body || "{}").requests?.filter(({ op }) => op === "append") ?? [];
-
-/** Returns a function that draws an integer below its argument. */
-function drawing(seed) {
-  let turn = 0;
-  return (bound) => createHash("sha256").update(`${seed} ${turn++}`).digest().readUInt32BE() % bound;
-}
 
 /** Returns the result of a write, and applies it to the model. */
 function expected(files, { file, data }) {

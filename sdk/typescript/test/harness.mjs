@@ -2,6 +2,7 @@
 
 import assert from "node:assert/strict";
 import { execFileSync, spawn, spawnSync } from "node:child_process";
+import { createHash } from "node:crypto";
 import { once } from "node:events";
 import { mkdtempSync, rmSync } from "node:fs";
 import { createServer } from "node:http";
@@ -21,6 +22,12 @@ export async function eventually(condition) {
   for (const deadline = Date.now() + 60_000; !(await condition()); await sleep(10)) {
     assert(Date.now() < deadline, "the condition never became true");
   }
+}
+
+/** Returns a function that draws an integer below its argument. */
+export function drawing(seed) {
+  let turn = 0;
+  return (bound) => createHash("sha256").update(`${seed} ${turn++}`).digest().readUInt32BE() % bound;
 }
 
 export function temporary() {

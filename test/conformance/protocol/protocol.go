@@ -26,6 +26,8 @@
 //	lookup   client, lock         holders and waiters, as labels
 //	check    client, lock, token  asks the cluster whether the token is current: held
 //	release  hold                 releases the lock, or resigns. Go adds held, as of just before that
+//	finish   hold, file, texts    begins the appends, releases at once, and then awaits them: offsets, or in
+//	                              value the reason of the first failure. The error is the release's. Not in Go
 //	observe  client, lock         begins to observe an election
 //	next     observer             waits for the next leader: token and value, or neither
 //	block    hold, gil            replies, and blocks its event loop or keeps the GIL until it has

@@ -40,6 +40,15 @@ async def acquire_again(lock, command):
     return {"token": str(lock.token)}
 
 
+async def finish(lock: dlm.aio.Lock, command: dict) -> dict:
+    appends = (lock.append(command["file"], text) for text in command["texts"])
+    begun = asyncio.gather(*appends, return_exceptions=True)
+    await lock.__aexit__(None, None, None)
+    results = await begun
+    reasons = [result.reason for result in results if isinstance(result, dlm.Error)]
+    return {"value": reasons[0]} if reasons else {"offsets": results}
+
+
 async def do(command):
     client, lock = objects.get(command.get("client")), objects.get(command.get("hold"))
     match command["op"]:
@@ -86,6 +95,8 @@ async def do(command):
             await releases[command["hold"]]()
         case "release":
             await lock.__aexit__(None, None, None)
+        case "finish":
+            return await finish(lock, command)
         case "observe":
             objects[command["id"]] = client.observe(command["lock"], within=common.OBSERVE_WITHIN)
         case "next":

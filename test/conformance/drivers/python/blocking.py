@@ -98,6 +98,17 @@ def work_with_time_limits(client, command):
                 signal.setitimer(signal.ITIMER_REAL, 0)
 
 
+def finish(lock: dlm.Lock, command: dict) -> dict:
+    try:
+        begun = [lock._append(command["file"], text, None) for text in command["texts"]]
+    finally:
+        lock.__exit__(None, None, None)
+    try:
+        return {"offsets": [offset.wait().result() for offset in begun]}
+    except dlm.Error as e:
+        return {"value": e.reason}
+
+
 def do(command):
     client, lock = objects.get(command.get("client")), objects.get(command.get("hold"))
     match command["op"]:
@@ -146,6 +157,8 @@ def do(command):
             releases[command["hold"]]()
         case "release":
             lock.__exit__(None, None, None)
+        case "finish":
+            return finish(lock, command)
         case "observe":
             objects[command["id"]] = client.observe(command["lock"], within=common.OBSERVE_WITHIN)
         case "next":

@@ -128,6 +128,13 @@ async function run(command) {
     case "release":
       hold.leave();
       return hold.done;
+    case "finish": {
+      const appends = Promise.all(command.texts.map((one) => hold.first.append(command.file, one)));
+      const outcome = appends.then((offsets) => ({ offsets }), ({ reason }) => ({ value: reason }));
+      hold.leave();
+      await hold.done;
+      return outcome;
+    }
     case "observe":
       return void objects.set(command.id, client.observe(command.lock, { withinMs: OBSERVE_WITHIN_MS }));
     case "next": {
