@@ -37,6 +37,22 @@ func (s *suite) testInstallation(t *testing.T) {
 			s.runExample(t, elsewhere, nil, "node", "bundle.mjs")
 		})
 	}
+	if s.nodeProject != "" && *long {
+		t.Run("typescript/install-from-git", s.installWithPnpm)
+	}
+}
+
+// installWithPnpm installs the last commit as the README says. It downloads pnpm and the compiler.
+func (s *suite) installWithPnpm(t *testing.T) {
+	commit, err := exec.Command("git", "rev-parse", "HEAD").Output()
+	must(t, err)
+	source := "git+file://" + absolute(t, root) + "#" + strings.TrimSpace(string(commit)) + "&path:sdk/typescript"
+	project := t.TempDir()
+	must(t, os.WriteFile(project+"/package.json", []byte("{}"), 0o600))
+	command(t, project, "env", "NODE_ENV=production", "npx", "--yes", "pnpm@10.34.10",
+		"add", "--store-dir", t.TempDir(), "--allow-build=dlm-client@"+source, source)
+	must(t, os.WriteFile(project+"/example.mjs", firstExample(t, "typescript"), 0o600))
+	s.runExample(t, project, nil, "node", "example.mjs")
 }
 
 // pip builds with the machine's setuptools and wheel, and downloads nothing.
