@@ -33,12 +33,13 @@ const EnvControl = "DLM_HOLD"
 
 // Request is answered by one Response. Both are sent as JSON.
 type Request struct {
-	Op    string // "append", "delete", "renew", "value", "lease" or "enter"
-	Token uint64 // the token that the sender expects to be current
-	File  string
-	Data  []byte
-	Limit time.Duration
-	Entry // for "enter"
+	Op     string // "append", "delete", "renew", "value", "lease" or "enter"
+	Token  uint64 // the token that the sender expects to be current
+	File   string
+	Data   []byte
+	Limit  time.Duration
+	Entry         // for "enter"
+	Socket uint64 // for "enter": the sender's supervise.SocketID
 }
 
 type Response struct {
@@ -190,7 +191,7 @@ func (s *Socket) handle(conn net.Conn, pid int) {
 	}()
 	for req := range requests {
 		if req.Op == "enter" && req.Token == s.l.Token() {
-			s.enter(ctx.Done(), out, req.Entry, pid)
+			s.enter(ctx.Done(), out, req, pid)
 			return
 		}
 		var resp Response
@@ -229,25 +230,25 @@ func (s *Socket) run(ctx context.Context, req Request) (offset uint64, err error
 	return 0, fmt.Errorf("unknown operation %q", req.Op)
 }
 
-// enter admits a nested `dlm lock` of the same lock until its process has exited and its connection is
-// closed. The nested command and its children inherit that connection. If the job has ended, enter does
-// not respond.
-func (s *Socket) enter(gone <-chan struct{}, out *json.Encoder, req Entry, pid int) {
+// enter admits a nested `dlm lock` of the same lock until its process has exited, and only daemons
+// still have its connection, which the command's children inherit. If the job has ended, enter does not
+// respond.
+func (s *Socket) enter(gone <-chan struct{}, out *json.Encoder, req Request, pid int) {
 	if s.l.Shared() && !req.Shared {
 		const format = "the enclosing 'dlm lock' holds %q with --shared, so a nested command cannot hold it exclusively"
 		_ = out.Encode(Response{Code: exit.NotAcquired, Error: fmt.Sprintf(format, s.l.Name())})
 		return
 	}
-	id, err := s.gate.enter(req, gone)
+	id, err := s.gate.enter(req.Entry, gone)
 	if err != nil {
 		_ = out.Encode(Response{Code: exit.CodeOf(err), Error: err.Error()})
 		return
 	}
 	defer s.gate.leave(id)
-	awaitExit, ok := s.nested.Enter(pid)
+	step, ok := s.nested.Enter(pid, req.Socket)
 	if ok && out.Encode(Response{Entry: id, Slots: s.gate.slotsOf(id)}) == nil {
-		<-gone
-		awaitExit()
+		step.AwaitConnection(gone)
+		step.AwaitExit()
 	}
 }
 

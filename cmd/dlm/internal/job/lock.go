@@ -57,11 +57,13 @@ or if a server is too old to assign slots, of which dlm warns.
 
 dlm holds the lock until the job has ended, including any nested 'dlm lock NAME'. When COMMAND exits,
 the processes left in its group get 1s to finish or to detach, or up to 10s while one of them runs or
-reads a pipe. Then they get SIGTERM, and SIGKILL 2s later, even if started with nohup. Processes that
-have left the group continue without the lock, and must use the fencing token.
+reads a pipe. Then they get SIGTERM, and SIGKILL 2s later, even if started with nohup. A hold limit
+shortens these times. Processes that have left the group continue without the lock, and must use the
+fencing token.
 
 If a signal has cancelled COMMAND, dlm stops all its descendants except daemons (setsid). They get
-SIGKILL --kill-after after COMMAND exits, and dlm renews the lease until then.
+SIGKILL --kill-after after COMMAND exits, and dlm renews the lease until then. A step that runs under
+'su -c' or 'runuser -c' is no daemon.
 
 If dlm cannot renew the lease, it stops all descendants before another client can get the lock,
 including daemons unless you pass --spare-daemons. It
@@ -299,7 +301,8 @@ func execNested(ctx context.Context, g *cli.Globals, a enclosing.Hold, f *jobFla
 		ctx, cancel = context.WithTimeoutCause(ctx, f.Wait, &exit.Error{Code: exit.NotAcquired, Err: timedOut})
 		defer cancel()
 	}
-	o, err := control.RoundTrip(ctx, enclosing.Request{Op: "enter", Entry: f.entry(a.Entry)})
+	enter := enclosing.Request{Op: "enter", Entry: f.entry(a.Entry), Socket: supervise.SocketID(control.Conn)}
+	o, err := control.RoundTrip(ctx, enter)
 	if errors.Is(err, enclosing.ErrExited) {
 		return enclosing.ErrGone
 	}

@@ -15,9 +15,12 @@
 //	cancelled  the descendants, not daemons   see below                    after KillAfter
 //	lost       all descendants                see below                    by the lease and the Cause
 //
-// A daemon is in neither dlm's session nor the command's. A nested `dlm lock` of the same lock belongs
-// to the job in every phase, with the descendants in its session. After a normal exit it may take as long as it likes, unless it is
-// an ordinary leftover in the command's group.
+// A hold limit shortens the times after a normal exit, so that leftovers do not turn it into a loss.
+//
+// A daemon is not in dlm's session, the command's, or one that `su -c` has made for a running step. A
+// nested `dlm lock` of the same lock belongs to the job in every phase, with the descendants in its
+// session. After a normal exit it may take as long as it likes, unless it is an ordinary leftover in the
+// command's group.
 //
 // SIGTERM goes to whole process groups, and to each at most once. So a process that a signal handler
 // starts gets none. A group other than the command's gets it when its parent has exited, or

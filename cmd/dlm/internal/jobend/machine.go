@@ -21,6 +21,10 @@ type Process struct {
 	Busy bool
 	// Foreign: it belongs to another user, so signals do not reach it.
 	Foreign bool
+	// Stopped: a signal has suspended it.
+	Stopped bool
+	// SuSession is the session that its child leads, if it is su or runuser. That child may have exited.
+	SuSession int
 }
 
 // Config describes a job.
@@ -35,6 +39,8 @@ type Config struct {
 	LeaveRunning bool
 	// SpareDaemons spares daemons even if the lock is lost.
 	SpareDaemons bool
+	// CommandIsSu: the command is su or runuser.
+	CommandIsSu bool
 }
 
 type phase int
@@ -64,7 +70,11 @@ type Machine struct {
 	dlmGotTerm        bool
 	forwards          int // SIGTERMs that the next Step has to pass on
 
+	// awaitsNested: the last table had a nested command that is no leftover.
+	awaitsNested bool
+
 	members members
+	su      suSessions
 	terms   terms
 }
 
@@ -73,6 +83,7 @@ func New(cfg Config, leaseEnd time.Duration) *Machine {
 	return &Machine{
 		cfg: cfg, lease: lease{span: cfg.Span, end: leaseEnd}, killAt: never,
 		members: members{nested: map[ID]bool{}, attached: map[ID]int{}, groups: map[int]bool{}},
+		su:      newSuSessions(),
 		terms:   terms{processes: map[ID]bool{}, groups: map[int]bool{}, forwarded: map[int]bool{}},
 	}
 }
@@ -87,12 +98,15 @@ func (m *Machine) Renewed(end time.Duration) {
 	}
 }
 
+// Limited reports whether it is the hold limit that ends the lease.
+func (m *Machine) Limited(limited bool) { m.lease.limited = limited }
+
 // LeaseEnd returns the last end of the lease that counts.
 func (m *Machine) LeaseEnd() time.Duration { return m.lease.end }
 
 // Expiring reports whether the lease is so near its end that the caller must call Lose.
 func (m *Machine) Expiring(now time.Duration) bool {
-	return m.phase != lost && now >= m.lease.deadlines().Term
+	return m.phase != lost && now >= m.deadlines().Term
 }
 
 // Lose begins to stop the job, and returns when it gets SIGKILL. A further loss can only bring that
@@ -157,6 +171,9 @@ func (m *Machine) Exited(now time.Duration, how Exit) {
 	default:
 		m.gotOther = false // the command has handled it
 		m.begin(exited, now, never)
+		if how == Success {
+			clear(m.su.cutOff) // su may have been just about to reap its child
+		}
 	}
 }
 
@@ -178,6 +195,9 @@ type Decision struct {
 	Leftovers []Process
 	// Overdue are the processes that now get SIGKILL.
 	Overdue []Process
+	// UnderSu are the processes that are new in su's sessions. The caller passes them to the other
+	// Machine, which could not recognize them once su has exited.
+	UnderSu []Process
 }
 
 // NeedsTable reports whether the next Step looks at processes.
@@ -197,11 +217,15 @@ func (m *Machine) Step(now time.Duration, processes []Process) Decision {
 		return d
 	}
 	m.members.update(t, m.inScope)
+	m.observe(now, t)
+	d.UnderSu = m.newUnderSu(t)
 	d.Signals = m.forwardTerms(t)
 	if m.phase == running {
 		return d
 	}
 	job := t.filter(m.inScope)
+	m.awaitsNested = some(t.processes, func(p Process) bool { return m.members.isNested(p) && !m.inScope(p) })
+	d.Wake = m.wake(now)
 	switch {
 	case m.hasEnded(now, t, job):
 		d.Release = true
@@ -225,7 +249,7 @@ const (
 )
 
 func (m *Machine) wake(now time.Duration) time.Duration {
-	at := m.lease.deadlines().Term
+	at := m.deadlines().Term
 	if m.phase == lost {
 		at = never
 	}
@@ -253,11 +277,14 @@ func (m *Machine) hasEnded(now time.Duration, t table, job []Process) bool {
 		return false
 	case m.phase != exited, m.cfg.LeaveRunning:
 		return true
+	case now >= m.leftoverDeadlines().Term:
+		return true
 	case now < m.began+noticeTime:
 		return !some(t.processes, m.inSession) // the exit may yet turn out to be a cancellation
 	}
 	// A group that the command has made, as timeout(1) does, is spared. But its filters get their time.
-	return now >= m.began+busyTime || !some(t.group(m.command), func(p Process) bool { return p.Busy })
+	isFilter := func(p Process) bool { return p.Busy && (p.Group == m.command || m.mayBeLeftBySu(t, p)) }
+	return now >= m.began+busyTime || !some(t.processes, isFilter)
 }
 
 // The time for leftovers after a normal exit.
@@ -277,10 +304,21 @@ func (m *Machine) endLeftovers(now time.Duration, t table, job []Process, d *Dec
 	if busy {
 		allowed = busyTime
 	}
-	if now < m.began+allowed {
+	latest := m.leftoverDeadlines()
+	if now < min(m.began+allowed, latest.Term) {
 		return
 	}
-	m.killAt = now + leftoverGrace
-	d.Leftovers = t.group(m.cfg.Group)
+	m.killAt = min(now+leftoverGrace, latest.Kill)
+	for _, p := range job {
+		if p.SuSession != 0 {
+			m.su.cutOff[p.SuSession] = true
+		}
+	}
+	d.Leftovers = t.filter(func(p Process) bool { return p.Group == m.cfg.Group || m.su.isLeftover(p) })
 	d.Signals = append(d.Signals, m.term(t, m.cfg.Group)...)
+	for _, p := range d.Leftovers {
+		if !m.terms.groups[p.Group] {
+			d.Signals = append(d.Signals, m.term(t, p.Group)...)
+		}
+	}
 }

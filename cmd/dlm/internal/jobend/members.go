@@ -59,7 +59,10 @@ func (s *members) belongsToNested(p Process) bool {
 
 func (s *members) update(t table, inScope func(Process) bool) {
 	for _, p := range t.processes {
-		attaches := func(q Process) bool { return q.Session == p.Session && s.belongsToNested(q) }
+		attaches := func(q Process) bool {
+			throughSu := q.SuSession != 0 && q.SuSession == p.Session && !p.Foreign
+			return (q.Session == p.Session || throughSu) && s.belongsToNested(q)
+		}
 		if len(s.nested) > 0 && t.hasAncestor(p, attaches) {
 			s.attached[p.ID] = p.Session
 		}
@@ -76,7 +79,7 @@ func (s *members) update(t table, inScope func(Process) bool) {
 
 // inSession reports whether p is no daemon. The command may have made a session of its own.
 func (m *Machine) inSession(p Process) bool {
-	return p.Session == m.cfg.Session || m.command != 0 && p.Session == m.command
+	return p.Session == m.cfg.Session || m.command != 0 && p.Session == m.command || m.su.has(p)
 }
 
 // inScope reports whether a process is one that the current phase has to stop.
@@ -89,7 +92,7 @@ func (m *Machine) inScope(p Process) bool {
 	case m.cfg.LeaveRunning:
 		return false
 	}
-	return p.Group == m.cfg.Group || slices.Contains(m.members.guarded, p.Group)
+	return p.Group == m.cfg.Group || slices.Contains(m.members.guarded, p.Group) || m.su.isLeftover(p)
 }
 
 // ownsGroup reports whether all processes of p's group are descendants of the command, listed or

@@ -61,6 +61,7 @@ func (j *job) onSignal(sig syscall.Signal) {
 		return
 	}
 	j.machine.Signaled(steady.Now(), jobend.Request{Term: sig == unix.SIGTERM})
+	j.nextLook = steady.Now()
 	if sig == unix.SIGINT {
 		j.interrupt = InterruptSelf
 	}
@@ -75,18 +76,25 @@ func (j *job) onSignal(sig syscall.Signal) {
 // onGroupSignal records a signal that the watchdog saw in the group, whoever sent it.
 func (j *job) onGroupSignal(sig syscall.Signal) {
 	switch {
+	case slices.Contains(terminalStops, os.Signal(sig)):
+		j.onStopReport(sig)
+		return
 	case time.Since(j.sent[sig]) < broadcastTime:
 		return
 	case j.waiting[sig] > 0:
 		j.waiting[sig]--
 	default:
 		j.external[sig] = time.Now()
+		if sig == unix.SIGINT || sig == unix.SIGQUIT {
+			j.relayKey(sig)
+		}
 	}
-	if sig == unix.SIGINT && j.tty.given && j.interrupt == NoInterrupt {
+	if sig == unix.SIGINT && j.tty.given != 0 && j.interrupt == NoInterrupt {
 		j.interrupt = InterruptGroup
 	}
 	if sig != unix.SIGTERM || j.sent[sig].IsZero() { // else it may be a late report of dlm's own
 		j.machine.Signaled(steady.Now(), jobend.Request{Term: sig == unix.SIGTERM, InGroup: true})
+		j.nextLook = steady.Now()
 	}
 }
 
@@ -106,6 +114,8 @@ func (j *job) forward(sig syscall.Signal) {
 		return
 	case unix.SIGCONT: // the shell's fg or bg resumes the job
 		j.tty.giveIfInteractive()
+		j.resume()
+		return
 	}
 	j.sent[sig] = time.Now()
 	j.signalCommand(sig)
@@ -117,49 +127,4 @@ func (j *job) signalCommand(sig syscall.Signal) {
 	if j.child != 0 {
 		_ = unix.Kill(-j.child, sig) // fails unless it leads a group
 	}
-}
-
-// onStop handles a command that was stopped by Ctrl-Z or by terminal access from the background.
-// dlm stops too, so that the shell sees the whole job stop. The lease is not renewed meanwhile, and
-// the watchdog enforces it.
-func (j *job) onStop(sig syscall.Signal) {
-	if j.lost != nil {
-		j.signalCommand(unix.SIGCONT) // so that it can handle its SIGTERM
-		return
-	}
-	if (sig == unix.SIGTTIN || sig == unix.SIGTTOU) && j.tty.give() {
-		j.signalCommand(unix.SIGCONT)
-		return
-	}
-	if sig == unix.SIGSTOP || !j.tty.exists() {
-		// The stop was deliberate, or there is no shell to notify: keep renewing the lock.
-		return
-	}
-	j.tty.reclaim()
-	if jobControl() {
-		// Stop our own group, as Ctrl-Z would. Use SIGSTOP because Go keeps its SIGTSTP handler.
-		_ = unix.Kill(0, unix.SIGSTOP)
-		time.Sleep(20 * time.Millisecond) // the process stops here until SIGCONT
-	}
-	j.tty.giveIfInteractive()
-	j.signalCommand(unix.SIGCONT)
-}
-
-// jobControl reports whether an ancestor in our session, normally a shell, could resume us. Without
-// one the kernel would ignore SIGTSTP.
-func jobControl() bool {
-	own := unix.Getpgrp()
-	for pid := os.Getppid(); pid > 1; {
-		pgrp, parent, ok := family(pid)
-		if !ok {
-			return false
-		}
-		if pgrp != own {
-			sid, err := unix.Getsid(pid)
-			mine, _ := unix.Getsid(0)
-			return err == nil && sid == mine
-		}
-		pid = parent
-	}
-	return false
 }

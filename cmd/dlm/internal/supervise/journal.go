@@ -38,6 +38,7 @@ const (
 	termed    recordKind = iota // it gets SIGTERM as a member of Group
 	isNested                    // it is the command of a nested dlm
 	isCommand                   // dlm has started it
+	underSu                     // it is in the session Group, which su has made
 )
 
 // newJournalFile falls back to a file that keeps nothing.

@@ -18,21 +18,45 @@ func NewNested() *Nested { return &Nested{make(chan jobend.ID), make(chan struct
 
 func (n *Nested) close() { close(n.ended) }
 
-// Enter makes a process part of the job, unless the job has ended. The returned function waits for
-// the exit of that process. If dlm cannot see the process, the function returns at once.
-func (n *Nested) Enter(pid int) (awaitExit func(), ok bool) {
-	id, visible := identify(pid)
+// Step is the command of a nested `dlm lock`.
+type Step struct {
+	id           jobend.ID
+	visible      bool
+	hasLeftovers func() bool
+}
+
+// Enter makes a process part of the job, unless the job has ended. socket is the [SocketID] of the
+// connection that the process passes on to its children, or 0 if that is unknown.
+func (n *Nested) Enter(pid int, socket uint64) (s Step, ok bool) {
+	s.id, s.visible = identify(pid)
+	s.hasLeftovers = watchLeftovers(pid, socket)
 	select {
-	case n.entered <- id:
+	case n.entered <- s.id:
+		return s, true
 	case <-n.ended:
-		return nil, false
+		return Step{}, false
 	}
-	return func() {
-		for pause := time.Millisecond; visible; pause = min(2*pause, 50*time.Millisecond) {
-			if now, alive := identify(pid); !alive || now != id {
-				return
-			}
-			time.Sleep(pause)
+}
+
+func (s Step) runs() bool {
+	now, alive := identify(s.id.PID)
+	return s.visible && alive && now == s.id
+}
+
+// AwaitExit waits for the command's exit. If dlm cannot see the process, it returns at once.
+func (s Step) AwaitExit() {
+	for pause := time.Millisecond; s.runs(); pause = min(2*pause, 50*time.Millisecond) {
+		time.Sleep(pause)
+	}
+}
+
+// AwaitConnection waits until the connection is closed, or only the command's daemons keep it open.
+func (s Step) AwaitConnection(closed <-chan struct{}) {
+	for pause := 10 * time.Millisecond; s.runs() || s.hasLeftovers(); pause = min(2*pause, 250*time.Millisecond) {
+		select {
+		case <-closed:
+			return
+		case <-time.After(pause):
 		}
-	}, true
+	}
 }

@@ -12,8 +12,11 @@ import (
 
 const getTermios = unix.TIOCGETA
 
-// zombie is SZOMB in sys/proc.h.
-const zombie = 5
+// SSTOP and SZOMB in sys/proc.h.
+const (
+	stopped = 4
+	zombie  = 5
+)
 
 func ownExecutable() (string, error) { return os.Executable() }
 
@@ -42,6 +45,15 @@ func isWatchdog(pid int) bool {
 	args, _ := unix.SysctlRaw("kern.procargs2", pid)
 	return bytes.Contains(args, []byte("\x00"+WatchdogVerb+"\x00"))
 }
+
+// hasResumed reports whether a process that had stopped is known to be stopped no longer.
+func hasResumed(pid int) bool {
+	p, err := unix.SysctlKinfoProc("kern.proc.pid", pid)
+	return err == nil && p.Proc.P_stat != stopped
+}
+
+// watchLeftovers cannot see other processes' descriptors, so daemons count as leftovers.
+func watchLeftovers(int, uint64) (remain func() bool) { return func() bool { return true } }
 
 // family returns a process's group and parent.
 func family(pid int) (pgrp, parent int, ok bool) {

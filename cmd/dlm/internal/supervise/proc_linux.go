@@ -100,6 +100,7 @@ type process struct {
 	started                     uint64 // in clock ticks; it tells apart two processes with one ID
 	dead                        bool   // it only waits to be reaped
 	runs                        bool   // or waits for a CPU or a disk
+	stopped                     bool   // by a signal
 }
 
 // describe returns p as package jobend sees it.
@@ -129,8 +130,15 @@ func stat(pid int) (p process, ok bool) {
 	p.started, _ = strconv.ParseUint(fields[19], 10, 64)
 	state, threads := fields[0], number(17)
 	p.runs = state == "R" || state == "D"
+	p.stopped = state == "T"
 	p.dead = state == "X" || state == "Z" && threads <= 1 // the state is that of the first thread
 	return p, p.group >= 0                                // -1 while it is being reaped
+}
+
+// hasResumed reports whether a process that had stopped is known to be stopped no longer.
+func hasResumed(pid int) bool {
+	p, ok := stat(pid)
+	return ok && !p.stopped
 }
 
 // family returns a process's group and parent.

@@ -43,6 +43,15 @@ func Exec(conn net.Conn, path string, argv, env []string) error {
 	return &StartError{ExitCannotRun, fmt.Errorf("%s: %w", path, err)}
 }
 
+// SocketID returns the inode by which [Nested.Enter] finds the processes that inherit conn, or 0.
+func SocketID(conn net.Conn) uint64 {
+	var info unix.Stat_t
+	if raw, err := conn.(*net.UnixConn).SyscallConn(); err == nil {
+		_ = raw.Control(func(fd uintptr) { _ = unix.Fstat(int(fd), &info) })
+	}
+	return info.Ino
+}
+
 // start starts the command in a process group. The caller has to reap it.
 func start(c Command, group int) (pid int, failure *StartError) {
 	err := likeAShell(c.Path, c.Args, func(path string, argv []string) error {

@@ -61,6 +61,13 @@ func (s *stopper) step() decision {
 	return last
 }
 
+// observe shows the machine the processes, and returns them.
+func (s *stopper) observe() []jobend.Process {
+	processes, _ := s.tree.listRelated()
+	s.machine.Observe(steady.Now(), processes)
+	return processes
+}
+
 // killGroupIfDue does not wait for a list of processes, unless there has been none: macOS recognizes
 // nested commands by their parents. The watchdog dies with the group, so it leaves this to the end.
 func (s *stopper) killGroupIfDue() {
@@ -72,6 +79,9 @@ func (s *stopper) killGroupIfDue() {
 func (s *stopper) decide(processes []jobend.Process) decision {
 	d := decision{Decision: s.machine.Step(steady.Now(), processes)}
 	d.summary = summarize(append(d.Leftovers, d.Overdue...))
+	for _, p := range d.UnderSu {
+		s.journal.write(record{Kind: underSu, Group: int32(p.Session), PID: int32(p.PID), Started: p.Started})
+	}
 	for _, sig := range d.Signals {
 		if sig.Kill || s.journal.claim(sig) || sig.Forwarded {
 			send(sig)
@@ -112,6 +122,9 @@ func (s *stopper) readJournal() {
 		case isNested:
 			s.machine.Entered(id)
 			s.tree.include(id)
+		case underSu:
+			s.machine.FoundSuSession(int(r.Group))
+			s.tree.include(id)
 		case termed:
 			s.machine.Termed(int(r.Group), id)
 		}
@@ -148,3 +161,6 @@ func summarize(processes []jobend.Process) string {
 
 // isForeign reports whether a process belongs to another user, as after sudo.
 func isForeign(pid int) bool { return unix.Kill(pid, 0) == unix.EPERM }
+
+// isSu reports whether a program of this name may start an ordinary command in a new session.
+func isSu(name string) bool { return name == "su" || name == "runuser" }

@@ -28,6 +28,11 @@ func Run(c Command) (Result, error) {
 
 func identify(int) (jobend.ID, bool) { return jobend.ID{}, false }
 
+func watchLeftovers(int, uint64) (remain func() bool) { return func() bool { return true } }
+
+// SocketID requires Linux or macOS.
+func SocketID(net.Conn) uint64 { return 0 }
+
 // Repeat requires Linux or macOS.
 func (Interrupt) Repeat() {}
 

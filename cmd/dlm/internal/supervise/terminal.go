@@ -20,8 +20,8 @@ type terminal struct {
 	group       int // the command's
 	own         int // ours
 	interactive bool
-	// given is set while dlm has put the command's group in the foreground.
-	given bool
+	// given is the group of the job that dlm has put in the foreground, or 0.
+	given int
 }
 
 func openTerminal(group int) *terminal {
@@ -53,26 +53,32 @@ func (t *terminal) foreground() int {
 
 // giveIfInteractive calls give unless dlm's input or output is redirected.
 func (t *terminal) giveIfInteractive() {
-	if t.f != nil && t.interactive {
-		t.give()
+	if t.f != nil && t.interactive && t.foreground() == t.own {
+		t.give(t.group)
 	}
 }
 
-// give puts the command's group in the foreground, if dlm's group is there now.
-func (t *terminal) give() bool {
-	if t.f == nil || t.foreground() != t.own {
+// isWith reports whether dlm has put the group in the foreground, and it is still there.
+func (t *terminal) isWith(group int) bool {
+	return group != 0 && t.given == group && t.foreground() == group
+}
+
+// give puts a group of the job in the foreground, if that is for dlm to decide.
+func (t *terminal) give(group int) bool {
+	ours := t.f != nil && (t.foreground() == t.own || t.isWith(t.given))
+	if !ours || !t.set(group) {
 		return false
 	}
-	t.given = t.set(t.group)
-	return t.given
+	t.given = group
+	return true
 }
 
-// reclaim returns dlm's group to the foreground, if the command's is still there.
+// reclaim returns dlm's group to the foreground, if the job's is still there.
 func (t *terminal) reclaim() {
-	if t.f != nil && t.given && t.foreground() == t.group {
+	if t.isWith(t.given) {
 		t.set(t.own)
 	}
-	t.given = false
+	t.given = 0
 }
 
 // set is tcsetpgrp. SIGTTOU would stop a caller in the background. Go cannot stop ignoring a signal, but

@@ -43,6 +43,7 @@ func (t *tree) listAll(func(jobend.Process)) (members []jobend.Process, complete
 				t.include(p.ID)
 			}
 			p.Session, _ = unix.Getsid(p.PID)
+			p.Stopped = all[i].Proc.P_stat == stopped
 			p.Foreign = isForeign(p.PID)
 			found[p.PID], groups[p.PID] = true, p.PID == p.Group && t.nested[p.ID]
 			members = append(members, p)

@@ -213,12 +213,19 @@ func (t *tree) listAll(visit func(jobend.Process)) (members []jobend.Process, co
 }
 
 func (t *tree) describe() (members []jobend.Process) {
+	suSessions := map[int]int{}
+	for pid, p := range t.known { // including the dead: su reaps the child that it has terminated late
+		if pid == p.session && isSu(processName(p.parent)) {
+			suSessions[p.parent] = pid
+		}
+	}
 	for _, pid := range slices.Sorted(maps.Keys(t.known)) {
 		if p := t.known[pid]; !p.dead {
 			d := p.describe()
 			d.Watchdog = pid == p.group && isWatchdog(pid)
 			d.Busy = p.runs || !d.Watchdog && readsPipe(pid)
 			d.Foreign = isForeign(pid)
+			d.Stopped, d.SuSession = p.stopped, suSessions[pid]
 			members = append(members, d)
 		}
 	}

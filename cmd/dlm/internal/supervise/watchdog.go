@@ -249,10 +249,11 @@ func Watchdog(stderr io.Writer, cleanUp func()) int {
 }
 
 // reportSignals tells dlm of each broadcast signal that reaches the group, so that dlm does not
-// forward a duplicate. finish returns once the signals received so far have been reported.
+// forward a duplicate, and of each stop signal. finish returns once the signals received so far have
+// been reported.
 func reportSignals() (finish func()) {
 	got, done := make(chan os.Signal, 16), make(chan struct{})
-	for _, sig := range broadcast {
+	for _, sig := range slices.Concat(broadcast, terminalStops) {
 		signal.Notify(got, sig)
 	}
 	go func() {
@@ -350,6 +351,7 @@ func (w *watchdogState) act(now time.Duration) (over bool) {
 	if !w.termSent && (w.parentGone || now >= w.due.Term) {
 		w.termSent = true
 		w.report(msgActed)
+		signal.Ignore(unix.SIGTTOU) // or a message from the background could stop the group
 		why := "dlm has stopped renewing the lock (is it suspended?)"
 		if w.parentGone {
 			why = "dlm has exited"

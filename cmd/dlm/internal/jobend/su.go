@@ -1,0 +1,90 @@
+package jobend
+
+import "time"
+
+// suSessions are the sessions that `su -c` and `runuser -c` have made for steps of the job. Only its
+// su tells such a session from a daemon's, and the signal that cancels the job also ends that su. So the
+// machine looks for them while the command runs, and remembers them.
+type suSessions struct {
+	// until is when each session becomes a daemon's. It is never while its su runs.
+	until map[int]time.Duration
+	// cutOff are those whose su was terminated, as by timeout(1). su then stops only its child, and waits
+	// 2 s before it reaps that.
+	cutOff   map[int]bool
+	reported map[ID]bool
+}
+
+func newSuSessions() suSessions {
+	return suSessions{until: map[int]time.Duration{}, cutOff: map[int]bool{}, reported: map[ID]bool{}}
+}
+
+// isLeftover reports whether p belongs to the job even after a normal exit.
+func (s suSessions) isLeftover(p Process) bool { return s.has(p) && s.cutOff[p.Session] }
+
+func (s suSessions) forget(session int) {
+	delete(s.until, session)
+	delete(s.cutOff, session)
+}
+
+// has excludes other users' processes, for which a cancelled job could wait for ever.
+func (s suSessions) has(p Process) bool {
+	_, known := s.until[p.Session]
+	return known && !p.Foreign
+}
+
+// FoundSuSession reports the session of a process in the other Machine's Decision.UnderSu.
+func (m *Machine) FoundSuSession(session int) { m.su.until[session] = never }
+
+// Observe shows the machine the processes of a running job. The caller does so from time to time, and
+// at each Request.
+func (m *Machine) Observe(now time.Duration, processes []Process) {
+	m.observe(now, newTable(processes))
+}
+
+func (m *Machine) observe(now time.Duration, t table) {
+	hasSu, inUse := map[int]bool{}, map[int]bool{}
+	for before := -1; before < len(hasSu); { // one su may run under another
+		before = len(hasSu)
+		for _, p := range t.processes {
+			inUse[p.Session] = true
+			if p.SuSession != 0 && (m.inSession(p) || m.members.belongsToNested(p)) {
+				hasSu[p.SuSession], m.su.until[p.SuSession] = true, never
+			}
+		}
+	}
+	for _, session := range sortedKeys(m.su.until) {
+		switch until := m.su.until[session]; {
+		case hasSu[session] && m.phase == running:
+			_, hasLeader := t.byPID[session]
+			m.su.cutOff[session] = !hasLeader
+		case hasSu[session]:
+		case !inUse[session]:
+			m.su.forget(session) // its number may be reused
+		case m.mayBeEnding():
+		case now >= until:
+			m.su.forget(session) // a service, as after su -c 'nohup server &'
+		default:
+			m.su.until[session] = min(until, now+noticeTime)
+		}
+	}
+}
+
+func (m *Machine) mayBeEnding() bool { return m.phase != running || m.gotTerm || m.gotOther }
+
+// UnderSu reports whether p belongs to the job through a session that su has made.
+func (m *Machine) UnderSu(p Process) bool { return m.su.has(p) }
+
+func (m *Machine) newUnderSu(t table) []Process {
+	found := t.filter(func(p Process) bool { return m.su.has(p) && !m.su.reported[p.ID] })
+	for _, p := range found {
+		m.su.reported[p.ID] = true
+	}
+	return found
+}
+
+// mayBeLeftBySu reports whether p could be in the session that the command has made as su. A short
+// command ends before any table has shown that session.
+func (m *Machine) mayBeLeftBySu(t table, p Process) bool {
+	_, hasLeader := t.byPID[p.Session]
+	return m.cfg.CommandIsSu && p.Group == p.Session && !hasLeader
+}
