@@ -21,11 +21,11 @@ const (
 )
 
 // Collect collects names from f until it has maxCompletions, the timeout passes, or a read
-// fails.
+// fails. It leaves out the names that a shell could run.
 func Collect(
 	g *cli.Globals, f func(ctx context.Context, c *client.Client, add func(name string) bool),
 ) ([]string, cobra.ShellCompDirective) {
-	var names []string
+	var names offers
 	g.Resolve() // cobra parses the flags of the line to complete only after its hooks
 	opts, err := g.Credentials.Options()
 	if err != nil {
@@ -36,11 +36,11 @@ func Collect(
 		ctx, cancel := context.WithTimeout(context.Background(), completeTimeout)
 		defer cancel()
 		f(ctx, c, func(name string) bool {
-			names = append(names, name)
-			return len(names) < maxCompletions
+			names.add(name)
+			return len(names.lines) < maxCompletions
 		})
 	}
-	return names, cobra.ShellCompDirectiveNoFileComp
+	return names.lines, cobra.ShellCompDirectiveNoFileComp
 }
 
 func Locks(g *cli.Globals) cobra.CompletionFunc {

@@ -1,0 +1,46 @@
+package complete
+
+import (
+	"strings"
+	"unicode"
+	"unicode/utf8"
+
+	"dlm/cmd/dlm/internal/cmdline"
+	"dlm/cmd/internal/human"
+)
+
+// offers collects completions whose text other clients have chosen. bash inserts the common beginning of
+// several completions unquoted, and evaluates the line at the next Tab.
+type offers struct {
+	lines []string
+	words map[string]bool
+}
+
+// add takes a word, which a tab and a description may follow. It skips a word that a shell would not
+// take literally. It also skips a repeated one, whose description would be part of the common beginning.
+func (o *offers) add(line string) {
+	word, description, described := strings.Cut(line, "\t")
+	if !isLiteral(word) || o.words[word] {
+		return
+	}
+	if o.words == nil {
+		o.words = map[string]bool{}
+	}
+	o.words[word] = true
+	if described {
+		word += "\t" + strings.NewReplacer("\n", `\n`, "\t", `\t`).Replace(human.Inert(description))
+	}
+	o.lines = append(o.lines, word)
+}
+
+func isLiteral(word string) bool {
+	if word == "" || word[0] == '-' || word[0] == '=' { // a flag, and a command's path in zsh
+		return false
+	}
+	return !strings.ContainsFunc(word, func(r rune) bool {
+		if r < utf8.RuneSelf {
+			return cmdline.ShellQuote(string(r)) != string(r)
+		}
+		return r == utf8.RuneError || !unicode.IsPrint(r)
+	})
+}
