@@ -186,7 +186,7 @@ func (a *appender) copyLines(ctx context.Context) error {
 	}
 	for {
 		end := a.in.await(reading)
-		if errors.Is(end, io.EOF) && ctx.Err() == nil {
+		if errors.Is(end, io.EOF) && !a.endedBySignal(ctx) {
 			return a.finish(sending)
 		}
 		if lost := context.Cause(a.writer.held); lost != nil {
@@ -203,6 +203,21 @@ func (a *appender) copyLines(ctx context.Context) error {
 			return cmp.Or(context.Cause(ctx), end)
 		}
 	}
+}
+
+// signalLag is how much later than the producer dlm may learn of a signal to both.
+const signalLag = 250 * time.Millisecond
+
+// endedBySignal reports whether a signal explains the end of the input. It waits for one only if an
+// unfinished line depends on that.
+func (a *appender) endedBySignal(ctx context.Context) bool {
+	if wholeLines(a.in.pending) < len(a.in.pending) {
+		select {
+		case <-ctx.Done():
+		case <-time.After(signalLag):
+		}
+	}
+	return ctx.Err() != nil
 }
 
 // outlast returns a context that ends a while after ctx, with the same cause.
@@ -258,9 +273,14 @@ func (a *appender) send(ctx context.Context, data []byte) error {
 	return nil
 }
 
+// unsentError is a failure that came before the request.
+type unsentError struct{ error }
+
+func (e unsentError) Unwrap() error { return e.error }
+
 // hadNoEffect reports whether an append that failed with err has certainly not been stored.
 func hadNoEffect(err error) bool {
-	if code := exit.CodeOf(err); code == exit.Usage || code == exit.Refused {
+	if code := exit.CodeOf(err); code == exit.Usage || code == exit.Refused || errors.As(err, new(unsentError)) {
 		return true
 	}
 	rejected, ok := errors.AsType[*client.Error](err)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"slices"
+	"strings"
 	"syscall"
 	"testing"
 	"testing/synctest"
@@ -59,6 +60,26 @@ func TestFollowAtASignal(t *testing.T) {
 			err := a.copyLines(ctx)
 			if !errors.Is(err, signal) || !slices.Equal(stored, c.want) || a.unconfirmed != c.unconfirmed {
 				t.Errorf("%s: stored %q, with %d bytes unconfirmed and the error %v", c.name, stored, a.unconfirmed, err)
+			}
+		})
+	}
+}
+
+// The signal that has ended the producer reaches dlm after the end of the input.
+func TestFollowAtALateSignal(t *testing.T) {
+	for lag, want := range map[time.Duration]string{100 * time.Millisecond: "whole\n", time.Hour: "whole\nhal"} {
+		synctest.Test(t, func(t *testing.T) {
+			stored := ""
+			send := func(_ context.Context, r enclosing.Request) (uint64, error) {
+				stored += string(r.Data)
+				return 0, nil
+			}
+			ctx, cancel := context.WithTimeout(t.Context(), lag)
+			defer cancel()
+			writer := &fileWriter{send: send, held: context.Background()}
+			a := &appender{writer: writer, in: readAhead(strings.NewReader("whole\nhal")), follow: true, most: ChunkBytes}
+			if err := a.copyLines(ctx); stored != want {
+				t.Errorf("with a signal after %v, stored %q (%v), want %q", lag, stored, err, want)
 			}
 		})
 	}

@@ -150,7 +150,7 @@ func scriptWriter(ctx context.Context, g *cli.Globals, h scripthold.Hold) (*file
 	send := func(ctx context.Context, e enclosing.Request) (uint64, error) {
 		attached, err := scripthold.Attach(ctx, g, h.Session)
 		if err != nil {
-			return 0, err
+			return 0, unsentError{err}
 		}
 		defer attached.Detach()
 		offset, err := writeFile(ctx, g, attached.Session, h.Lock, h.Token, e)
