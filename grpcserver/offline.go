@@ -6,11 +6,14 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"slices"
 	"sync"
 	"time"
 
+	dlmv1 "dlm/api/dlm/v1"
 	"dlm/core"
 	"dlm/grpcserver/internal/datadir"
+	"dlm/replica"
 	"dlm/replica/backup"
 	"dlm/wal"
 	"dlm/wal/osfs"
@@ -28,6 +31,9 @@ func ParseBackupHeader(head []byte) (BackupHeader, error) { return backup.ParseH
 // BackupDamage is the error for a corrupt backup.
 type BackupDamage = backup.DamageError
 
+// StoreDamage is the error for a corrupt data directory.
+type StoreDamage = wal.DamageError
+
 // ErrNoStore means that the directory is not a server's data directory.
 var ErrNoStore = wal.ErrNoStore
 
@@ -44,14 +50,63 @@ func CheckBackup(from io.Reader) (BackupHeader, error) {
 // starting server would, serves no clients, and closes it cleanly. New files in dir belong to the
 // owner of the others. It returns [ErrNoStore] or any error of [Open] and [Server.Backup].
 func BackupDir(ctx context.Context, dir string, write func([]byte) error) error {
+	_, err := BackupStopped(ctx, dir, write)
+	return err
+}
+
+// BackupStopped is [BackupDir], and also reports whether the server has other members. Its backup may
+// then lack the latest writes, and include some that were never committed.
+func BackupStopped(ctx context.Context, dir string, write func([]byte) error) (mayLag bool, err error) {
 	exists, err := wal.Exists(osfs.New(), dir)
 	if err == nil && !exists {
 		err = fmt.Errorf("%w: in %s", ErrNoStore, dir)
 	}
 	if err != nil {
-		return err
+		return false, err
 	}
 	owner := osfs.OwnerOf(dir)
+	mayLag, err = backupMember(ctx, dir, owner, write)
+	if mayLag || err != nil {
+		return mayLag, err
+	}
+	return false, backupSoleServer(ctx, dir, owner, write)
+}
+
+// backupMember backs up the log of a server that needs others to elect it. It skips any other server.
+func backupMember(
+	ctx context.Context, dir string, owner osfs.Owner, write func([]byte) error,
+) (isMember bool, err error) {
+	unlock, err := owner.Lock(dir)
+	if err != nil {
+		return false, err
+	}
+	defer func() { err = errors.Join(err, unlock()) }()
+	store, held, err := wal.Open(owner.FS(), dir, wal.Options{})
+	if err != nil {
+		return false, err
+	}
+	defer func() { err = errors.Join(err, store.Close()) }()
+	if held.Snapshot.Index == 0 {
+		return true, errors.New("this member had not received the cluster's state yet; use another member's directory")
+	}
+	s, err := replica.Survive(held)
+	if err != nil {
+		return false, err
+	}
+	isOther := func(m *dlmv1.Member) bool { return m.GetId() != held.Identity.MemberID }
+	if !slices.ContainsFunc(s.Core.Members().GetMembers(), isOther) {
+		return false, nil
+	}
+	return true, s.Backup(store, func(b []byte) error {
+		if ctx.Err() != nil {
+			return context.Cause(ctx)
+		}
+		return write(b)
+	})
+}
+
+// backupSoleServer runs the server without a network.
+func backupSoleServer(ctx context.Context, dir string, owner osfs.Owner, write func([]byte) error) error {
 	s, err := Open(Options{
 		Dir: dir, FS: owner.FS(), Lock: owner.Lock,
 		offline: true, Network: noNetwork{}, Listener: &deafListener{closed: make(chan struct{})},
@@ -132,3 +187,9 @@ func restore(dir string, owner osfs.Owner, from io.Reader, how core.Rebirth) (Re
 
 // CheckRights returns why a server would refuse a text of permissions as invalid, or nil.
 func CheckRights(text string) error { return core.CheckRights(text) }
+
+// CheckLockout returns why a server would not let the client who replace the current permissions by
+// next, or nil. Both texts must pass [CheckRights]. token is that client's access token, or "".
+func CheckLockout(current, next, who, token string) error {
+	return core.CheckLockout(current, next, who, token)
+}

@@ -45,7 +45,9 @@ fails if the permissions have changed since that version.
 A line that cannot mean what it seems to, such as one with commas between names, is an error. Three
 changes require --yes: the first rules, which lock out every client that they do not name; an empty
 file; and a file without a version line that would drop a valid access token or revive a revoked one.
-A client that loses a permission keeps the locks that it holds and can release them.`,
+A client that loses a permission keeps the locks that it holds and can release them.
+
+A dry run warns if the same command without --dry-run would be refused, and still exits with 0.`,
 		Example: `  dlm rights set rights.txt --keep-tokens --dry-run
   dlm rights set rights.txt --keep-tokens --yes`,
 		Args: cmdline.OneName("rights set", "file"),
@@ -122,9 +124,39 @@ func (r *rightsChange) run(ctx context.Context, g *cli.Globals, c *client.Client
 	}
 	ctx, cancel := g.WithTimeout(ctx) // only now, because the changes may have had a slow reader
 	defer cancel()
+	unconfirmed := r.confirm(ctx, c, diff, empty, now.GetText())
 	switch {
 	case r.dryRun:
-		return nil
+		r.warn(unconfirmed)
+		return r.warnOfLockout(ctx, g, c, now.GetText())
+	case unconfirmed != nil:
+		return unconfirmed
+	}
+	return c.SetRights(ctx, now.GetVersion(), r.text)
+}
+
+// warn reports a refusal, if any, in a dry run. That is no error, because another operator may apply the
+// file, or with other flags.
+func (r *rightsChange) warn(refusal error) {
+	if refusal != nil {
+		fmt.Fprintf(r.log, "dlm: warning: without --dry-run, this would fail: %s\n", human.Inert(refusal.Error()))
+	}
+}
+
+// warnOfLockout makes the cluster's check that the caller remains an operator.
+func (r *rightsChange) warnOfLockout(ctx context.Context, g *cli.Globals, c *client.Client, current string) error {
+	self, err := c.TestRight(ctx, "", "operate", "")
+	if err != nil {
+		return err
+	}
+	r.warn(grpcserver.CheckLockout(current, r.text, self.Who, g.Credentials.Token()))
+	return nil
+}
+
+// confirm refuses a change that needs --yes. empty describes the file, without the tokens that are kept.
+func (r *rightsChange) confirm(ctx context.Context, c *client.Client, diff acl.Diff, empty bool, current string) error {
+	restricted := acl.Restricts(current)
+	switch {
 	case r.yes:
 	case r.version == nil && len(diff.Dropped)+len(diff.Revived) > 0:
 		return exit.Usagef("%s would drop %s and revive %s.\nNothing was changed. "+
@@ -133,10 +165,10 @@ func (r *rightsChange) run(ctx context.Context, g *cli.Globals, c *client.Client
 			output.Count(len(diff.Revived), "revoked one"))
 	case empty && !restricted:
 		return exit.Usagef("%s is empty, or has only comments.\nNothing was changed. Use --yes to apply it.", r.file)
-	case restricts && !restricted:
+	case acl.Restricts(r.text) && !restricted:
 		return confirmFirst(ctx, c)
 	}
-	return c.SetRights(ctx, now.GetVersion(), r.text)
+	return nil
 }
 
 // maxShown bounds the problems and the changes of one kind that are printed, except in a dry run.

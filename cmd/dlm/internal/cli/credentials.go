@@ -2,6 +2,7 @@ package cli
 
 import (
 	"os"
+	"strings"
 
 	"github.com/spf13/pflag"
 
@@ -9,6 +10,7 @@ import (
 	"dlm/cmd/dlm/internal/config"
 	"dlm/cmd/dlm/internal/exit"
 	"dlm/internal/certs"
+	"dlm/internal/textfile"
 )
 
 // Credentials names the files for TLS and authentication. Any of ca, cert and key enables TLS.
@@ -64,6 +66,15 @@ func (k *Credentials) Options() (opts []client.Option, err error) {
 		return nil, exit.Usagef("--ca, --cert, --key (or DLM_CA, DLM_CERT, DLM_KEY): %w", err)
 	}
 	return append(opts, client.WithTLS(k.ca, k.cert, k.key)), nil
+}
+
+// Token returns the access token, or "" if there is none in a file that can be read again.
+func (k *Credentials) Token() string {
+	if info, err := os.Stat(k.token); err != nil || !info.Mode().IsRegular() {
+		return ""
+	}
+	text, _ := textfile.Read(k.token)
+	return strings.TrimSpace(string(text))
 }
 
 // CredentialsFromEnv is for the watchdog, which has no flags.

@@ -17,6 +17,7 @@ import (
 	"dlm/cmd/dlm/internal/cmdline"
 	"dlm/cmd/dlm/internal/exit"
 	"dlm/cmd/dlm/internal/output"
+	"dlm/cmd/dlm/internal/stdio"
 	"dlm/cmd/internal/human"
 	"dlm/grpcserver"
 	"dlm/internal/memberid"
@@ -76,7 +77,8 @@ If the leader changes meanwhile, a backup to FILE starts over, up to five times.
 output cannot, so dlm says that the leader has changed and exits with 72.
 
 With --data, dlm backs up the data directory of a stopped server. This runs crash recovery on the
-directory, as starting the server would. Its files keep their owner, even if you are root.
+directory, as starting the server would. Its files keep their owner, even if you are root. The backup of
+one member of a cluster may lack the latest writes, and may include some that were never acknowledged.
 
 If a block is corrupt and no member has an intact copy, dlm reports the file and offset, writes no
 backup and exits with 74.`,
@@ -124,9 +126,16 @@ func streamBackup(ctx context.Context, g *cli.Globals, w io.Writer) error {
 }
 
 func backupDir(ctx context.Context, dir string, w io.Writer) error {
-	err := grpcserver.BackupDir(ctx, dir, func(b []byte) error { _, err := w.Write(b); return err })
+	mayLag, err := grpcserver.BackupStopped(ctx, dir, func(b []byte) error { _, err := w.Write(b); return err })
 	if errors.Is(err, grpcserver.ErrNoStore) {
 		return exit.Errorf(exit.Absent, "%s is not a server's data directory", human.Printable(dir))
+	}
+	if mayLag && errors.As(err, new(*grpcserver.StoreDamage)) {
+		return exit.Errorf(exit.Damaged, "%w\nBack up another member's directory", err)
+	}
+	if mayLag && err == nil {
+		fmt.Fprintln(stdio.Stderr, "dlm: warning: this is one member of a cluster, so the backup may lack the latest "+
+			"writes. Of several members' backups, prefer the highest term, and then the highest index.")
 	}
 	return err
 }

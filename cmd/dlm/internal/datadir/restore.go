@@ -42,7 +42,8 @@ are root, the files belong to the owner of the directory, or of its parent if it
 A restore brings back the stored files, their lock bindings, the limits and the permissions. Sessions,
 locks and all changes after the backup are lost. The cluster gets a new ID, which tells clients that
 their locks are gone. First stop the old servers permanently, then wait for the longest TTL in use:
-until then, a partitioned client may believe that it still holds a lock.
+until then, a partitioned client may believe that it still holds a lock. Access tokens that were revoked
+after the backup are valid again, so revoke them again.
 
 Tokens are never reused. They continue above the backup's last token and above the wall clock in
 milliseconds times 2048. If this machine's clock may be wrong, set --token-floor above every token that
@@ -68,6 +69,9 @@ was ever granted.
 			if err != nil {
 				return restoreError(err)
 			}
+			if !check && out.String() == "json" {
+				fmt.Fprintln(cmd.ErrOrStderr(), "dlm:", revivedTokens)
+			}
 			return out.Print(v, v.table)
 		},
 	}
@@ -78,6 +82,9 @@ was ever granted.
 	return cmd
 }
 
+const revivedTokens = "warning: any access token that was revoked after the backup is valid again; " +
+	"check 'dlm rights', and repeat 'dlm rights withdraw'"
+
 func (v RestoredView) table(w io.Writer) {
 	v.From.table(w)
 	if v.Checked {
@@ -87,6 +94,8 @@ func (v RestoredView) table(w io.Writer) {
 	}
 	output.Line(w)
 	output.Pairs(w, "restored to", human.Printable(v.Dir), "new cluster", v.NewClusterID, "first token", v.FirstToken)
+	output.Line(w)
+	output.Line(w, revivedTokens)
 }
 
 // restore creates dir from a backup, or only verifies the backup if dir is "". It reads a file twice,
