@@ -34,7 +34,11 @@ func Library() string {
 // Command returns the label of a session of the dlm command. under lists the sessions whose locks
 // the process runs under.
 func Command(program string, pid int, under []uint64) string {
-	text := cut(filepath.Base(program), programBytes)
+	return Named(cut(filepath.Base(program), programBytes), pid, under)
+}
+
+// Named is Command with the user's text in place of the program.
+func Named(text string, pid int, under []uint64) string {
 	if len(under) > 0 {
 		ids := make([]string, len(under))
 		for i, id := range under {

@@ -4,7 +4,9 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"os"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -27,6 +29,7 @@ type Flags struct {
 	Permits   uint64
 	Weight    uint64
 	value     string
+	label     string
 	HoldLimit time.Duration
 	LockDelay time.Duration
 	TimedWait bool      // --wait was given, and is not 0
@@ -43,6 +46,8 @@ func (f *Flags) Add(g *cli.Globals, cmd *cobra.Command, hold bool) {
 		"renewal (default: the cluster's default-ttl, initially 30s)")
 	f.AddWait(g, flags)
 	flags.StringVar(&f.value, "value", "", "text to show in 'dlm locks' (default: host name and process ID)")
+	flags.StringVar(&f.label, "label", "",
+		"`text` that names this run in listings and the history, instead of the command's name ("+envLabel+")")
 	if hold {
 		flags.BoolVar(&f.Shared, "shared", false, "acquire the lock in shared mode")
 		f.AddPermits(flags)
@@ -94,6 +99,10 @@ func (f *Flags) AddPermits(flags *pflag.FlagSet) {
 
 // Options returns the library's options, and records whose lock it is.
 func (f *Flags) Options(cmd *cobra.Command, o Owner) ([]client.LockOption, error) {
+	if cmd.Flags().Changed("label") {
+		_ = os.Setenv(envLabel, f.label) // nested commands belong to the same run
+	}
+	o.name = strings.ToValidUTF8(strings.TrimSpace(os.Getenv(envLabel)), "\ufffd")
 	f.Owner = o
 	wait, err := f.WaitOptions(cmd)
 	if err != nil {

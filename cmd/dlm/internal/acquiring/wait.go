@@ -30,9 +30,9 @@ func OpenSession(ctx context.Context, g *cli.Globals, f *Flags) (*client.Client,
 	defer cancel()
 	var s *client.Session
 	err = RunWatchingDisk(ctx, g, f, DiskNeed{Level: DiskRejectsSessions}, func(ctx context.Context) (err error) {
-		opts := []client.SessionOption{f.Owner.Label(), client.WithConfirmByHand()}
-		s, err = c.OpenSession(ctx, append(opts, client.WithTTL(f.Ttl))...)
+		s, err = f.Owner.open(ctx, c, client.WithConfirmByHand(), client.WithTTL(f.Ttl))
 		if err == nil && f.Ttl == 0 && f.AtLeast > 0 && !c.RecordsOutcomes() {
+			opts := []client.SessionOption{f.Owner.Label(), client.WithConfirmByHand()}
 			s, err = reopenToKeep(ctx, s, f.AtLeast, opts)
 		}
 		return err
