@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"errors"
 	"maps"
 	"os"
 	"os/user"
@@ -27,6 +28,9 @@ func newSources(flags *pflag.FlagSet) sources {
 	for _, v := range os.Environ() {
 		name, _, _ := strings.Cut(v, "=")
 		env[name] = os.Getenv(name)
+	}
+	if path, named := env[config.FileVariable]; named {
+		env[config.FileVariable] = absolute(path)
 	}
 	return sources{flags, env, sync.OnceValue(func() []config.File { return readFiles(env) })}
 }
@@ -103,8 +107,8 @@ func (g *Globals) Resolve() {
 
 func (g *Globals) environment() []config.Variable {
 	all := g.settings.Environment()
-	if path := g.sources.env[config.FileVariable]; path != "" && g.UsesCluster() {
-		all = append(all, config.Variable{Name: config.FileVariable, Value: absolute(path)})
+	if path := g.sources.env[config.FileVariable]; path != "" {
+		all = append(all, config.Variable{Name: config.FileVariable, Value: path})
 	}
 	return all
 }
@@ -112,7 +116,11 @@ func (g *Globals) environment() []config.Variable {
 // ConnectionVariables returns the changes to the caller's environment with which its next command
 // reaches the same servers with the same credentials.
 func (g *Globals) ConnectionVariables() []config.Variable {
-	return slices.DeleteFunc(g.environment(), func(v config.Variable) bool { return !g.mustExport(v) })
+	all := g.environment()
+	if !g.UsesCluster() { // the exported flags become the caller's own variables
+		all[slices.IndexFunc(all, config.Variable.IsRecord)].Value = ""
+	}
+	return slices.DeleteFunc(all, func(v config.Variable) bool { return !g.mustExport(v) })
 }
 
 // mustExport leaves out the caller's own variables, unless they complete a cluster. The output of
@@ -127,6 +135,39 @@ func (g *Globals) mustExport(v config.Variable) bool {
 		return g.sources.env[v.Name] != ""
 	}
 	return g.UsesCluster()
+}
+
+// ClusterVariables returns the changes to the caller's environment that replace its addresses and
+// credentials by those of the chosen cluster.
+func (g *Globals) ClusterVariables() (all []config.Variable, err error) {
+	choice, only := config.Name.Variable(), g.sources
+	only.env = map[string]string{}
+	if g.UsesCluster() {
+		only.env[choice] = g.settings.Values[config.Name].Text
+	} else if name, named := g.sources.env[choice]; named {
+		only.env[choice] = name
+	}
+	settings, err := only.merge()
+	if err != nil {
+		return nil, err
+	}
+	if settings.Values[config.Name].Text == "" {
+		text := "no cluster is chosen; name one"
+		for _, f := range g.sources.files() {
+			text += "\n  " + f.Summary()
+		}
+		return nil, errors.New(text)
+	}
+	for _, v := range settings.Environment() {
+		if !v.Chooses() {
+			all = append(all, v)
+		} else if _, set := g.sources.env[v.Name]; set {
+			all = append(all, config.Variable{Name: v.Name})
+		}
+	}
+	var credentials Credentials
+	credentials.set(settings.Values)
+	return all, credentials.err
 }
 
 // UsesCluster reports whether a cluster from a configuration file has supplied settings.

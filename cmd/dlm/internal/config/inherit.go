@@ -1,54 +1,133 @@
 package config
 
-import "net/url"
+import (
+	"net/url"
+	"slices"
+)
 
-// inheritedVariable tells a nested dlm which variables stand for a cluster from a file. It then treats
-// them as that cluster, and does not send the credentials to another address. The value is a URL query
-// of the cluster's settings.
+// inheritedVariable tells a nested dlm, and the libraries, which values an earlier dlm has passed on.
+// Any other value was set since, and wins. It is a URL query of the credentials and the fields below. For
+// a cluster from a file it also has the name and the addresses: a nested dlm then does not send the
+// credentials to another address.
 const inheritedVariable = "DLM_INHERITED_CLUSTER"
+
+const (
+	fieldAddress = "address" // DLM_SERVER
+	fieldChoice  = "choice"  // DLM_CLUSTER
+	fieldFile    = "file"    // DLM_CLUSTERS_FILE
+	fieldOwn     = "own"     // each setting that came from the user's own variable
+)
 
 const inheritedSource = "an earlier dlm"
 
 // Variable is a change to the environment. An empty value removes the variable.
 type Variable struct{ Name, Value string }
 
+// Chooses reports whether the variable selects a cluster, or records a selection.
+func (v Variable) Chooses() bool { return v.Name == Name.Variable() || v.IsRecord() }
+
+// IsRecord reports whether the variable only describes the others.
+func (v Variable) IsRecord() bool { return v.Name == inheritedVariable }
+
 // Environment returns the variables with which a nested dlm or a library gets these settings without
 // reading a file.
 func (s Settings) Environment() (all []Variable) {
-	inherited := url.Values{}
-	for _, k := range Keys {
-		text := s.Values[k].Text
-		if k != Name {
-			all = append(all, Variable{k.Variable(), text})
+	for _, k := range clusterKeys {
+		all = append(all, Variable{k.Variable(), s.Values[k].Text})
+	}
+	record := url.Values{fieldAddress: {s.Values[Server].Text}, fieldFile: {s.file}}
+	for _, k := range Credentials {
+		if path := s.Values[k].Text; path != "" {
+			record.Set(string(k), path)
 		}
-		if text != "" {
-			inherited.Set(string(k), text)
-		}
 	}
-	if s.Values.has(Name) || s.overruled {
-		all = append(all, Variable{Name: Name.Variable()})
+	for _, k := range s.own {
+		record.Add(fieldOwn, string(k))
 	}
-	if !s.Values.has(Name) {
-		return append(all, Variable{Name: inheritedVariable})
+	if s.choice != "" {
+		record.Set(fieldChoice, s.choice)
 	}
-	inherited.Set(string(Server), s.listed)
-	return append(all, Variable{inheritedVariable, inherited.Encode()})
+	if s.Values.has(Name) {
+		record.Set(string(Name), s.Values[Name].Text)
+		record.Set(string(Server), s.listed)
+	}
+	return append(all, Variable{Name.Variable(), s.choice}, Variable{inheritedVariable, record.Encode()})
 }
 
-// takeInherited returns the cluster that an earlier dlm has passed on, or nil. It moves the credentials
+// inheritance is the value of inheritedVariable.
+type inheritance struct{ url.Values }
+
+func parseInheritance(text string) inheritance {
+	record, err := url.ParseQuery(text)
+	if err != nil {
+		return inheritance{}
+	}
+	return inheritance{record}
+}
+
+// unchanged reports whether a variable still has the value that was passed on.
+func (h inheritance) unchanged(vars Values, k Key) bool {
+	field := string(k)
+	switch k {
+	case Name:
+		field = fieldChoice
+	case Server:
+		field = fieldAddress
+	}
+	return vars[k].Text != "" && vars[k].Text == h.Get(field)
+}
+
+// setByDLM reports whether a variable is dlm's, and not the user's.
+func (h inheritance) setByDLM(vars Values, k Key) bool {
+	return h.unchanged(vars, k) && !slices.Contains(h.Values[fieldOwn], string(k))
+}
+
+// hasOtherFile reports whether the user has named another file since.
+func (h inheritance) hasOtherFile(file string) bool {
+	return file != "" && h.Has(fieldFile) && file != h.Get(fieldFile)
+}
+
+// newChoice returns the cluster that the user's variables have chosen since, in place of dlm's address.
+func (h inheritance) newChoice(in Input, flags, vars Values) (name Value, err error) {
+	otherFile := h.hasOtherFile(in.Env[FileVariable])
+	otherName := vars.has(Name) && !h.unchanged(vars, Name)
+	switch {
+	case flags.has(Name), flags.has(Server), !h.setByDLM(vars, Server), !otherFile && !otherName:
+		return Value{}, nil
+	case !slices.ContainsFunc(in.Files(), File.Exists):
+		return Value{}, nil
+	case vars.has(Name):
+		return vars[Name], nil
+	}
+	f, former := in.Files()[0], h.Get(string(Name))
+	if f.Default.Text == "" && f.Clusters[former] != nil {
+		return Value{Text: former, Source: FileVariable}, nil
+	}
+	return f.Default, f.Err
+}
+
+// dropReplacedToken removes an inherited access token if a certificate was given since. The server
+// would prefer the token.
+func (h inheritance) dropReplacedToken(flags, vars Values) {
+	hasCert := flags[Cert].Text != "" || !flags.has(Cert) && vars[Cert].Text != ""
+	if hasCert && !h.Has(string(Cert)) && h.unchanged(vars, TokenFile) {
+		delete(vars, TokenFile)
+	}
+}
+
+// takeCluster returns the cluster that an earlier dlm has passed on, or nil. It moves the credentials
 // that nobody has changed since from vars to that cluster.
-func takeInherited(text string, vars Values) Values {
-	inherited, err := url.ParseQuery(text)
-	if err != nil || !inherited.Has(string(Server)) {
+func (h inheritance) takeCluster(vars Values) Values {
+	if !h.Has(string(Server)) {
 		return nil
 	}
 	cluster := Values{}
 	for _, k := range []Key{Name, Server} {
-		cluster[k] = Value{Text: inherited.Get(string(k)), Source: inheritedSource}
+		cluster[k] = Value{Text: h.Get(string(k)), Source: inheritedSource}
 	}
 	for _, k := range Credentials {
-		if path := vars[k].Text; path != "" && path == inherited.Get(string(k)) {
-			cluster[k] = Value{Text: path, Source: inheritedSource}
+		if h.unchanged(vars, k) {
+			cluster[k] = Value{Text: vars[k].Text, Source: inheritedSource}
 			delete(vars, k)
 		}
 	}

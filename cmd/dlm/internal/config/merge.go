@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -30,22 +31,82 @@ type Settings struct {
 	Withheld bool
 	// listed is the applied cluster's list of addresses, of which Server may be a part.
 	listed string
-	// overruled is set if DLM_CLUSTER names a cluster, but a flag has led elsewhere.
-	overruled bool
+	// What Environment passes on besides:
+	choice string // DLM_CLUSTER, unless it is overruled
+	file   string // DLM_CLUSTERS_FILE
+	own    []Key  // the settings that came from the user's own variables
 }
 
 // Merge combines the settings: flags win over variables, and variables over a cluster from a file. A
-// cluster contributes nothing unless it lists every address that will be called.
+// cluster contributes nothing unless it lists every address that will be called. Whatever an earlier
+// dlm has passed on yields to what the user has set since.
 func Merge(in Input) (Settings, error) {
 	flags, vars := given(in)
-	outer := takeInherited(in.Env[inheritedVariable], vars)
+	h := parseInheritance(in.Env[inheritedVariable])
+	h.dropReplacedToken(flags, vars)
+	own := maps.Clone(vars)
+	maps.DeleteFunc(own, func(k Key, _ Value) bool { return k != Name && h.setByDLM(vars, k) })
+	chosen, err := h.newChoice(in, flags, vars)
+	if err != nil {
+		return Settings{}, err
+	}
+	if chosen.Text != "" {
+		h, vars = inheritance{}, maps.Clone(own)
+		vars[Name] = chosen
+	}
+	outer := h.takeCluster(vars)
+	if vars.has(Server) && h.unchanged(vars, Name) && !h.hasOtherFile(in.Env[FileVariable]) {
+		delete(vars, Name) // the earlier dlm has applied it
+	}
 	cluster, err := choose(flags, vars, outer, in.Files)
 	if err != nil {
 		return Settings{}, err
 	}
+	if outer != nil && takesOwnCredentials(flags, vars, cluster) {
+		for _, k := range Credentials {
+			if own.has(k) {
+				vars[k] = own[k]
+			}
+		}
+	}
 	if err := settleAddress(flags, vars, cluster, outer); err != nil {
 		return Settings{}, err
 	}
+	s := combine(flags, vars, cluster, outer)
+	s.file = in.Env[FileVariable]
+	s.keepOwn(own, flags, cluster)
+	return s, nil
+}
+
+// takesOwnCredentials reports whether a nested command leaves the inherited cluster, and takes along the
+// credentials of the user's variables, as it would outside the job.
+func takesOwnCredentials(flags, vars, cluster Values) bool {
+	switch {
+	case flags.has(Name):
+		return cluster.lists(vars[Server].Text)
+	case cluster[Name].Source == inheritedSource:
+		return !cluster.lists(cmp.Or(flags[Server].Text, vars[Server].Text))
+	}
+	return true
+}
+
+// keepOwn records which of the user's variables are still in force.
+func (s *Settings) keepOwn(own, flags, cluster Values) {
+	for _, k := range clusterKeys {
+		if own.has(k) && own[k].Text == s.Values[k].Text {
+			s.own = append(s.own, k)
+		}
+	}
+	choice := own[Name].Text
+	byName := flags.has(Name) && flags[Name].Text != choice
+	byAddress := s.Withheld && cluster[Name].Text == choice
+	if !byName && !byAddress { // an overruled name would lead a nested dlm elsewhere
+		s.choice = choice
+	}
+}
+
+// combine stacks the flags, the variables and the cluster.
+func combine(flags, vars, cluster, outer Values) Settings {
 	s := Settings{Values: Values{}}
 	for _, k := range clusterKeys {
 		if flags.has(k) {
@@ -58,10 +119,9 @@ func Merge(in Input) (Settings, error) {
 	if applies {
 		s.listed = cluster[Server].Text
 		s.Values.fillFrom(cluster)
-		return s, nil
+		return s
 	}
 	s.Withheld = cluster != nil
-	s.overruled = s.Withheld && vars.has(Name)
 	if !s.Values.has(Server) {
 		s.Values[Server] = Value{Text: DefaultServer, Source: DefaultSource}
 	}
@@ -70,7 +130,7 @@ func Merge(in Input) (Settings, error) {
 	if authenticates && outer.has(CA) && !s.Values.has(CA) {
 		s.Values[CA] = outer[CA]
 	}
-	return s, nil
+	return s
 }
 
 // given returns the settings of the flags and of the variables.

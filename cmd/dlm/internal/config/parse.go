@@ -50,12 +50,17 @@ func (r Reader) parse(path string, data []byte) (File, error) {
 		case keyDefault:
 			f.Default, err = p.name(keyDefault, value)
 		case keyClusters:
-			err = p.eachEntry(value, func(name, settings *yaml.Node) (err error) {
-				f.Clusters[name.Value], err = p.cluster(name, settings)
+			err = p.eachEntry(value, func(name, settings *yaml.Node) error {
+				cluster, err := p.cluster(name, settings)
+				if cluster != nil {
+					f.Clusters[name.Value] = cluster
+				}
 				return err
 			})
 		default:
-			err = p.errorf(key, "%s", unknownKey(key.Value, []Key{keyDefault, keyClusters}))
+			if !onlyDefinesAnchors(key, value) {
+				err = p.errorf(key, "%s", unknownKey(key.Value, []Key{keyDefault, keyClusters}))
+			}
 		}
 		return err
 	})
@@ -73,21 +78,7 @@ func (p parser) eachEntry(n *yaml.Node, visit func(key, value *yaml.Node) error)
 	if n.Kind != yaml.MappingNode {
 		return p.errorf(n, expectedEntry)
 	}
-	lines := map[string]int{}
-	for i := 0; i < len(n.Content); i += 2 {
-		key, value := n.Content[i], n.Content[i+1]
-		if first, repeated := lines[key.Value]; repeated {
-			return p.errorf(key, "%q is already on line %d; remove one of them", key.Value, first)
-		}
-		lines[key.Value] = key.Line
-		if value.Kind == yaml.AliasNode {
-			value = value.Alias
-		}
-		if err := visit(key, value); err != nil {
-			return err
-		}
-	}
-	return nil
+	return merger{p, visit, map[string]bool{}, map[*yaml.Node]bool{}}.walk(n)
 }
 
 func (p parser) name(k Key, n *yaml.Node) (Value, error) {
@@ -120,6 +111,8 @@ func (p parser) cluster(name, settings *yaml.Node) (Values, error) {
 	switch {
 	case err != nil:
 		return nil, err
+	case !cluster.has(Server) && settings.Anchor != "":
+		return nil, nil // it only has settings for others to merge
 	case !cluster.has(Server):
 		return nil, p.errorf(name, `the cluster %s needs an indented line "server: HOST:PORT"`, name.Value)
 	}
@@ -144,12 +137,12 @@ func (p parser) scalar(k Key, n *yaml.Node) (Value, error) {
 // servers accepts a YAML list, or a text with commas as in --server.
 func (p parser) servers(n *yaml.Node) (Value, error) {
 	const form = "server takes HOST:PORT addresses, separated by commas"
-	items := []*yaml.Node{n}
-	if n.Kind == yaml.SequenceNode {
-		items = n.Content
+	var listed []*yaml.Node
+	for _, item := range items(n) {
+		listed = append(listed, items(item)...) // it may be the alias of another list
 	}
 	var all []string
-	for _, item := range items {
+	for _, item := range listed {
 		v, err := p.scalar(Server, item)
 		if err != nil {
 			return v, err

@@ -50,7 +50,7 @@ func syntaxError(text string, err error) (line int, problem string) {
 	}
 	switch {
 	case anchorOrAlias.MatchString(lines[line-1]): // the parser's message would quote the file
-		return line, "a value that starts with * or & needs quotes"
+		return line, "a value that starts with * or & needs quotes, and an alias needs an anchor on an earlier line"
 	case strings.Contains(lines[line-1], "]:"):
 		return line, `an IPv6 address needs quotes, as in "[::1]:50051"`
 	case !keyAndValue.MatchString(lines[line-1]):

@@ -64,6 +64,8 @@ session meanwhile.
 			switch {
 			case export != "" && cmd.Flags().Changed("output"):
 				return exit.Usagef("--export cannot be combined with -o")
+			case session != 0 && cmd.Flags().Changed("label"):
+				return exit.Usagef("--label cannot be combined with --session: session %d already has a label", session)
 			case session != 0 && f.Ttl != 0:
 				return exit.Usagef("--ttl cannot be combined with --session: session %d already has a TTL", session)
 			}
@@ -79,7 +81,7 @@ session meanwhile.
 	}
 	f.Add(g, cmd, true)
 	out.Add(cmd)
-	export.add(cmd)
+	export.add(cmd, exportHoldUsage)
 	cmd.Flags().Var(cmdline.ID(&session), "session", "use the existing session with this `id`")
 	return cmd
 }

@@ -105,7 +105,7 @@ unchanged.
 	f.AddPermits(flags)
 	f.AddWait(g, flags)
 	out.Add(cmd)
-	export.add(cmd)
+	export.add(cmd, exportHoldUsage)
 	return cmd
 }
 

@@ -52,6 +52,12 @@ func (s dialect) export(v HoldView, given []config.Variable) string {
 	} else {
 		code = append(code, s.unset(enclosing.EnvSlots))
 	}
+	code = append(code, s.change(given)...)
+	return strings.Join(append(code, s.unset(enclosing.EnvControl)), "; ")
+}
+
+// change returns the commands that set or unset the variables.
+func (s dialect) change(given []config.Variable) (code []string) {
 	for _, o := range given {
 		if o.Value == "" {
 			code = append(code, s.unset(o.Name))
@@ -59,7 +65,7 @@ func (s dialect) export(v HoldView, given []config.Variable) string {
 			code = append(code, s.set(o.Name, o.Value))
 		}
 	}
-	return strings.Join(append(code, s.unset(enclosing.EnvControl)), "; ")
+	return code
 }
 
 // exportFlag is the shell for which --export prints; "" without the flag.
@@ -82,9 +88,10 @@ func (f *exportFlag) Set(s string) error {
 	return nil
 }
 
-func (f *exportFlag) add(cmd *cobra.Command) {
-	cmd.Flags().Var(f, "export",
-		"print shell commands that set DLM_LOCK, DLM_TOKEN and DLM_SESSION, or that fail if dlm does")
+const exportHoldUsage = "print shell commands that set DLM_LOCK, DLM_TOKEN and DLM_SESSION, or that fail if dlm does"
+
+func (f *exportFlag) add(cmd *cobra.Command, usage string) {
+	cmd.Flags().Var(f, "export", usage)
 	cmd.Flags().Lookup("export").NoOptDefVal = "sh"
 	_ = cmd.RegisterFlagCompletionFunc("export",
 		cobra.FixedCompletions([]string{"sh", "fish"}, cobra.ShellCompDirectiveNoFileComp))

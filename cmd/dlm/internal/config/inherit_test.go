@@ -1,0 +1,84 @@
+package config
+
+import (
+	"maps"
+	"strings"
+	"testing"
+)
+
+// runNested runs each of the commands, which ">" separates, under the previous one. A command is a list
+// of --FLAG=VALUE and VARIABLE=VALUE. It returns the variables of the last one's job.
+func runNested(t *testing.T, commands string) string {
+	t.Helper()
+	files := map[string]string{
+		"":        "{default: prod, clusters: {prod: {server: 'p:1', token-file: /p}, dev: {server: 'd:1'}}}",
+		"staging": "{default: staging, clusters: {staging: {server: 's:1'}}}",
+		"moved":   "clusters: {prod: {server: 'm:1'}}",
+		"empty":   "",
+	}
+	env := map[string]string{}
+	for command := range strings.SplitSeq(commands, ">") {
+		flags := map[Key]string{}
+		for word := range strings.FieldsSeq(command) {
+			name, value, _ := strings.Cut(word, "=")
+			if flag, ok := strings.CutPrefix(name, "--"); ok {
+				flags[Key(flag)] = value
+			} else {
+				env["DLM_"+name] = value
+			}
+		}
+		f, err := parseText(files[env[FileVariable]])
+		if err != nil {
+			t.Fatal(err)
+		}
+		s, err := Merge(Input{flags, env, func() []File { return []File{f} }})
+		if err != nil {
+			return err.Error()
+		}
+		for _, v := range s.Environment() {
+			env[v.Name] = v.Value
+		}
+		maps.DeleteFunc(env, func(_, value string) bool { return value == "" })
+	}
+	var values []string
+	for _, k := range Keys {
+		if value, ok := env[k.Variable()]; ok {
+			values = append(values, value)
+		}
+	}
+	return strings.Join(values, " ")
+}
+
+func TestSettingsInsideAJob(t *testing.T) {
+	for commands, want := range map[string]string{
+		// They win over inherited ones.
+		"> CLUSTERS_FILE=staging":                     "s:1",
+		"> > CLUSTERS_FILE=staging >":                 "s:1",
+		"> CLUSTERS_FILE=moved":                       "m:1",
+		"> CLUSTERS_FILE=empty":                       "p:1 /p",
+		"CLUSTER=prod > CLUSTERS_FILE=moved":          "prod m:1",
+		"CLUSTER=prod > SERVER=x:1 >":                 "x:1",
+		"CLUSTERS_FILE=empty > CLUSTERS_FILE=staging": "s:1",
+		"--server=x:1 --token-file=/x > CLUSTER=dev":  "dev d:1",
+		"--server=x:1 --token-file=/x > CERT=/c":      "x:1 /c",
+		"SERVER=x:1 TOKEN_FILE=/own > --cert=/c":      "x:1 /c",
+		"--server=x:1 --token-file=/x --cert=/c >":    "x:1 /c /x",
+		// The user's variables stay.
+		"CLUSTER=dev >":                      "dev d:1",
+		"CLUSTER=dev --cluster=dev":          "dev d:1",
+		"SERVER=x:1 > CLUSTERS_FILE=staging": "x:1",
+		"TOKEN_FILE=/own > > SERVER=x:1":     "x:1 /own",
+		"TOKEN_FILE=/own > CLUSTER=dev":      "dev d:1 /own",
+		"TOKEN_FILE=/own > --cluster=prod":   "p:1 /own",
+		// A flag overrules them.
+		"CLUSTER=prod --cluster=dev":               "d:1",
+		"CLUSTER=prod --server=x:1":                "x:1",
+		"CLUSTER=prod > --cluster=dev >":           "d:1",
+		"SERVER=x:1 TOKEN_FILE=/own --cluster=dev": "d:1",
+		"TOKEN_FILE=/own > --cluster=dev":          "d:1",
+	} {
+		if got := runNested(t, commands); got != want {
+			t.Errorf("%s: the job gets %q, want %q", commands, got, want)
+		}
+	}
+}

@@ -1,0 +1,61 @@
+package script
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"dlm/cmd/dlm/internal/cli"
+	"dlm/cmd/dlm/internal/cmdline"
+	"dlm/cmd/dlm/internal/exit"
+)
+
+// EnvVerb is the subcommand whose output is for a shell even without --export.
+const EnvVerb = "env"
+
+// NewEnv returns `dlm env`.
+func NewEnv(g *cli.Globals) *cobra.Command {
+	var shell exportFlag
+	cmd := &cobra.Command{
+		Use:   EnvVerb + " [CLUSTER]",
+		Short: "Print a cluster's settings as shell variables",
+		Long: `Prints shell commands that set DLM_SERVER, DLM_CA, DLM_CERT, DLM_KEY and DLM_TOKEN_FILE to the
+settings of a cluster in the configuration files, for programs that use a client library. They unset the
+credentials that the cluster lacks, and any earlier choice of a cluster. dlm contacts no server.
+
+Without CLUSTER, dlm prints the cluster that other commands would use, or else the default. Flags
+replace its settings, but the present values of the five variables do not. If dlm fails, it prints a
+command that fails too.`,
+		Example: `  export DLM_CLUSTERS_FILE=clusters.yaml &&
+    echo 'clusters: {prod: {server: "a.example:50051"}}' >clusters.yaml &&
+    eval "$(dlm env prod)" && ./deploy`,
+		Args: cmdline.Arguments(0, 1),
+		ValidArgsFunction: func(_ *cobra.Command, args []string, _ string) ([]string, cobra.ShellCompDirective) {
+			if len(args) > 0 {
+				return nil, cobra.ShellCompDirectiveNoFileComp
+			}
+			return g.ClusterNames(), cobra.ShellCompDirectiveNoFileComp
+		},
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if len(args) > 0 {
+				if cmd.Flags().Changed("cluster") {
+					return exit.Usagef("env: name the cluster either as an argument or with --cluster")
+				}
+				if err := cmd.Flags().Set("cluster", args[0]); err != nil {
+					return err
+				}
+			}
+			variables, err := g.ClusterVariables()
+			if err != nil {
+				return exit.Usagef("%w", err)
+			}
+			code := dialects[cmp.Or(string(shell), "sh")].change(variables)
+			_, err = fmt.Println(strings.Join(code, "; "))
+			return err
+		},
+	}
+	shell.add(cmd, "the kind of shell to print commands for (default: sh)")
+	return cmd
+}
