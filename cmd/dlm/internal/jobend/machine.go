@@ -279,8 +279,8 @@ func (m *Machine) hasEnded(now time.Duration, t table, job []Process) bool {
 		return true
 	case now >= m.leftoverDeadlines().Term:
 		return true
-	case now < m.began+noticeTime:
-		return !some(t.processes, m.inSession) // the exit may yet turn out to be a cancellation
+	case now < m.began+noticeTime && some(t.processes, m.inSession):
+		return false // the exit may yet turn out to be a cancellation
 	}
 	// A group that the command has made, as timeout(1) does, is spared. But its filters get their time.
 	isFilter := func(p Process) bool { return p.Busy && (p.Group == m.command || m.mayBeLeftBySu(t, p)) }

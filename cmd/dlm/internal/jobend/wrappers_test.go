@@ -101,3 +101,16 @@ func TestStepOfATerminatedSuIsALeftover(t *testing.T) {
 		}
 	}
 }
+
+// su is the command, and exits before any table has shown its session.
+func TestFilterOfAShortSuGetsItsTime(t *testing.T) {
+	m := newTestMachine(time.Hour)
+	m.cfg.CommandIsSu = true
+	m.Exited(0, Success)
+	filter := []Process{{ID: ID{PID: 22}, Parent: dlmPID, Group: 21, Session: 21, Busy: true}}
+	for _, now := range []time.Duration{0, busyTime - tick, busyTime} {
+		if d := m.Step(now, filter); d.Release != (now == busyTime) || len(d.Signals) > 0 {
+			t.Errorf("after %v: %+v", now, d)
+		}
+	}
+}
