@@ -59,10 +59,10 @@ func shortestSegment(segmentBytes int64) int64 {
 // headroom. other is the size of the segment before it. The result is 0 if none fits.
 func fitSegment(segmentBytes, available, other int64) int64 {
 	room, shortest := available-int64(headroom(segmentBytes)), shortestSegment(segmentBytes)
-	if room < shortest {
+	// Only a log of two segments can be compacted, so one must not take the space of both.
+	if room < shortest || room+other < min(2*shortest, segmentBytes) {
 		return 0
 	}
-	// Only a log of two segments can be compacted, so one must not take the space of both.
 	size := min(room, (room+other)/2)
 	if size >= segmentBytes {
 		return segmentBytes
@@ -106,14 +106,18 @@ func (s *Store) requireFreeForLog(bytes int64) error {
 	return err
 }
 
-// borrowHeadroom reports whether a data file may use the headroom, because the preallocated segment
-// can give it back. The log cannot be compacted until the appends in it have reached their files.
-func (s *Store) borrowHeadroom() bool {
+// borrowHeadroom reports whether the headroom may lack so many bytes after a write to a data file,
+// because the preallocated segment can give them back. The log cannot be compacted until the appends
+// in it have reached their files.
+func (s *Store) borrowHeadroom(bytes uint64) bool {
 	next := s.next.Load()
 	if next == nil || fitSegment(s.segmentBytes, next.size, next.size) == 0 {
 		return false
 	}
-	next.owesHeadroom.Store(true) // before taken is read: restoreHeadroom uses the opposite order
+	// The estimate assumes the worst of each sidecar, so a few sectors do not cost the log its space.
+	if negligible := min(slotBytes, headroom(s.segmentBytes)/4); bytes > negligible {
+		next.owesHeadroom.Store(true) // before taken is read: restoreHeadroom uses the opposite order
+	}
 	return !next.taken.Load()
 }
 
@@ -150,7 +154,7 @@ func (s *Store) requireFreeForData(what string, bytes uint64) (spare uint64, err
 		return 0, err
 	case free >= need:
 		return free - need, nil
-	case free >= bytes && s.borrowHeadroom():
+	case free >= bytes && s.borrowHeadroom(need-free):
 		return 0, nil
 	}
 	return 0, errFewBytes(what, free, need)
