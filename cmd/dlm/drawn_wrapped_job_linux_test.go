@@ -164,8 +164,8 @@ func (j wrappedJob) run(r jobRun, seed uint64) {
 	if want := !j.ending.isLoss() || j.spareDaemons; spared != want || !want && got.alive[1] {
 		t.Errorf("the daemon runs: %t, after %d SIGTERMs; want it spared: %t", got.alive[1], got.terms[1], want)
 	}
-	if got.output != "" {
-		t.Error(got.output)
+	if complaints := r.read("out/prompt") + r.read("out/nested"); complaints != "" {
+		t.Error(complaints)
 	}
 	if !slices.Contains(codes, strings.TrimSpace(got.caller)) {
 		t.Errorf("the exit code is %q, want one of %q", got.caller, codes)
