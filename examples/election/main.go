@@ -16,8 +16,8 @@ func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 
-	// For TLS, add client.WithTLS("ca.crt", "app.crt", "app.key").
-	c, err := client.DialEnv(client.WithSession(client.WithTTL(15*time.Second)))
+	// For TLS, set DLM_CA, DLM_CERT and DLM_KEY.
+	c, err := client.DialEnv(client.WithSession(client.WithTTL(15 * time.Second)))
 	if err != nil {
 		log.Fatal(err)
 	}
