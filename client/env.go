@@ -40,10 +40,11 @@ func (c *envCredentials) preferOwn() {
 	inherited, _ := url.ParseQuery(os.Getenv("DLM_INHERITED_CLUSTER"))
 	ownCert := c.cert != "" && c.cert != inherited.Get("cert")
 	ownToken := c.tokenFile != "" && c.tokenFile != inherited.Get("token-file")
+	wantsCert := ownCert || slices.Contains(inherited["own"], "cert") // the user's variable, not dlm's
 	switch {
 	case ownCert && !ownToken:
 		c.tokenFile = ""
-	case ownToken && !ownCert:
+	case ownToken && !wantsCert:
 		c.cert, c.key = "", ""
 	}
 }

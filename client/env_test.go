@@ -56,6 +56,7 @@ func TestEnvPrecedence(t *testing.T) {
 		{both, none, "a:1 tls cert dlm_file"},
 		{both + " INHERITED_CLUSTER=token-file=token", none, "a:1 tls cert"},
 		{both + " INHERITED_CLUSTER=cert=" + url.QueryEscape(alice.Cert), none, "a:1 tls dlm_file"},
+		{both + " INHERITED_CLUSTER=own=cert&cert=" + url.QueryEscape(alice.Cert), none, "a:1 tls cert dlm_file"},
 		{both, WithTLS(ca.Cert, "", ""), "a:1 tls dlm_file"},
 		{both, WithTLSConfig(nil), "a:1 dlm_file"},
 		{unreadable, WithTLS("", alice.Cert, alice.Key), "a:1 tls cert"},

@@ -52,3 +52,7 @@ class Credentials(unittest.TestCase):
     def test_overruled_certificate_still_asks_for_tls(self) -> None:
         with Server() as server, mock.patch.dict(os.environ, DLM_LOCK="a", DLM_CERT="missing"):
             self.assertRaises(dlm.TLSError, dlm.Client(server.address, token="dlm_own").lookup, "a")
+
+    def test_users_certificate_stays_beside_a_token(self) -> None:
+        with mock.patch.dict(os.environ, DLM_INHERITED_CLUSTER="cert=missing&own=cert", DLM_CERT="missing"):
+            self.assertRaisesRegex(dlm.InvalidArgument, "cannot read missing", dlm.Client, token="dlm_own")

@@ -104,10 +104,14 @@ function loadTls(ca?: string, cert?: string, key = cert): SecureContext {
 
 const env = (name: string): string | undefined => process.env[name] || undefined;
 
+/** Returns the settings of the dlm command that runs this job. "own" marks its user's variables. */
+const wrapperSettings = (): URLSearchParams => new URLSearchParams(env("DLM_INHERITED_CLUSTER") ?? "");
+
 /** Reports whether the dlm command has passed a variable on to this job. */
 function isInherited(setting: string, value: string): boolean {
-  const listed = env("DLM_INHERITED_CLUSTER");
-  return listed ? new URLSearchParams(listed).get(setting) === value : env("DLM_LOCK") !== undefined;
+  const listed = wrapperSettings();
+  if (listed.size > 0) return listed.get(setting) === value;
+  return env("DLM_LOCK") !== undefined; // an older dlm lists only a cluster from a file
 }
 
 /** Returns the files that the program or its user has chosen, and those that its job has inherited. */
@@ -130,7 +134,8 @@ function containsKey(path: string): boolean {
 function withoutOverruled(inherited: Credentials, own: Credentials, hasToken: boolean): Credentials {
   const { ca, key } = inherited;
   if (own.cert) return key && !containsKey(own.cert) ? { ca, key } : { ca };
-  if (!own.key && (hasToken || own.tokenFile)) return { ca };
+  const wantsCert = own.key || wrapperSettings().getAll("own").includes("cert"); // a proxy may need it beside a token
+  if (!wantsCert && (hasToken || own.tokenFile)) return { ca };
   return inherited;
 }
 

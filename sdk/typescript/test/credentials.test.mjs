@@ -40,3 +40,8 @@ test("http:// overrules inherited TLS", async () => {
 test("an overruled certificate still asks for TLS", async () => {
   await assert.rejects(clientWith({ DLM_LOCK: "a", DLM_CERT: "missing" }, { servers: plain.address, token: "dlm_own" }).lookup("a"), TlsError);
 });
+
+test("the user's certificate stays beside a token", () => {
+  const env = { DLM_INHERITED_CLUSTER: "cert=missing&own=cert", DLM_CERT: "missing" };
+  assert.throws(() => clientWith(env, { token: "dlm_own" }), /cannot read missing/);
+});

@@ -118,11 +118,16 @@ def _load_tls(ca: Path | None, cert: Path | None, key: Path | None) -> ssl.SSLCo
     return context
 
 
+def _passed_on() -> list[tuple[str, str]]:
+    """Returns the settings of the dlm command that runs this job. "own" marks its user's variables."""
+    return urllib.parse.parse_qsl(os.environ.get("DLM_INHERITED_CLUSTER", ""))
+
+
 def _is_inherited(setting: str, value: str) -> bool:
     """Reports whether the dlm command has passed a variable on to this job."""
-    if listed := os.environ.get("DLM_INHERITED_CLUSTER"):
-        return (setting, value) in urllib.parse.parse_qsl(listed)
-    return bool(os.environ.get("DLM_LOCK"))
+    if listed := _passed_on():
+        return (setting, value) in listed
+    return bool(os.environ.get("DLM_LOCK"))  # an older dlm lists only a cluster from a file
 
 
 def _credentials(given: dict[str, Path | None]) -> tuple[dict[str, Path], dict[str, Path]]:
@@ -140,11 +145,12 @@ def _credentials(given: dict[str, Path | None]) -> tuple[dict[str, Path], dict[s
 def _without_overruled(inherited: dict[str, Path], own: dict[str, Path], has_token: bool) -> dict[str, Path]:
     """An inherited credential of the other kind could change the client's identity, or be unreadable."""
     overruled = []
+    wants_cert = "key" in own or ("own", "cert") in _passed_on()  # a proxy may need it beside a token
     if "cert" in own:
         overruled = ["token-file"]
         if "key" in inherited and "PRIVATE KEY-----" in _read_text(own["cert"]):
             overruled.append("key")
-    elif "key" not in own and (has_token or "token-file" in own):
+    elif not wants_cert and (has_token or "token-file" in own):
         overruled = ["cert", "key"]
     return {setting: path for setting, path in inherited.items() if setting not in overruled}
 
