@@ -186,6 +186,8 @@ class Background(unittest.TestCase):
             self.assertFalse(releases[0].done())
             self.relay.open.set()
             await releases[0]
+            self.patch(aio, "RELEASE_WAIT", ENDLESS)
+            await client.close()  # or its retries would count in later tests
 
         asyncio.run(main())
 

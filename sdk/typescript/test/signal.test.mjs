@@ -19,10 +19,12 @@ test("each read of a kept signal sees a loss, and fires it once", async () => {
     (signal) => assert.throws(() => signal.throwIfAborted(), LockLostError),
   ];
   for (const read of reads) {
-    const { signal } = await new Fake().client().acquire("a", { holdLimitMs: LIMIT });
+    const lock = await new Fake().client().acquire("a");
+    const { signal } = lock;
     const derived = AbortSignal.any([signal]);
     const seen = [];
     signal.addEventListener("abort", () => seen.push(signal.aborted));
+    await lock.extend(LIMIT).catch(() => {}); // on a slow machine, the limit may pass at once
     block();
     read(signal);
     read(signal);
