@@ -68,6 +68,10 @@ func drawOutagePlan(t *rapid.T) plan {
 // end is left to checkProgress.
 func (w *world) outage(s step) {
 	w.calm()
+	if s.variant == briefly {
+		w.pause(15 * sec) // a member that joined early but caught up late takes its vote after 10 s
+		w.calm()
+	}
 	voters := w.listVoters(w.fleet)
 	first := w.pick(s.machine)
 	others := w.shuffled(without(voters, first))
