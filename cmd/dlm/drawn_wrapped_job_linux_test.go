@@ -193,16 +193,27 @@ func (r jobRun) pid(name string) int {
 }
 
 func (r jobRun) suspendAndResume(keyboard io.Writer) {
-	stopped := func() bool {
-		stat, _ := os.ReadFile(fmt.Sprintf("/proc/%d/stat", r.pid("step")))
-		return strings.Contains(string(stat), ") T ")
-	}
 	_, _ = keyboard.Write([]byte{'Z' - '@'})
 	waitFor(r.t, "the shell after Ctrl-Z", exists(r.path("suspended")))
-	waitFor(r.t, "the step's stop", stopped)
+	waitFor(r.t, "the step's stop", func() bool { return strings.HasPrefix(r.states(), "T") })
 	time.Sleep(300 * time.Millisecond) // the user types fg
 	r.must(os.WriteFile(r.path("resume"), []byte("\n"), 0o600))
-	waitFor(r.t, "the step after fg", func() bool { return !stopped() })
+	// su overlooks a signal that comes before it waits for its child again.
+	waitFor(r.t, "the job after fg", func() bool { return strings.Trim(r.states(), "S") == "" })
+}
+
+// states returns the letters that ps shows for the step and its ancestors below dlm.
+func (r jobRun) states() (letters string) {
+	for pid, holder := r.pid("step"), r.pid("holder"); pid != holder; {
+		stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
+		r.must(err)
+		_, fields, _ := strings.Cut(string(stat), ") ")
+		var state string
+		_, err = fmt.Sscan(fields, &state, &pid)
+		r.must(err)
+		letters += state
+	}
+	return letters
 }
 
 // endWrapped brings about the job's ending, and returns the exit codes that the caller may see.

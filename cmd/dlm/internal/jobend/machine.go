@@ -23,6 +23,8 @@ type Process struct {
 	Foreign bool
 	// Stopped: a signal has suspended it.
 	Stopped bool
+	// ChildOfSu: its parent is su or runuser.
+	ChildOfSu bool
 	// SuSession is the session that its child leads, if it is su or runuser. That child may have exited.
 	SuSession int
 }
@@ -39,8 +41,8 @@ type Config struct {
 	LeaveRunning bool
 	// SpareDaemons spares daemons even if the lock is lost.
 	SpareDaemons bool
-	// CommandIsSu: the command is su or runuser.
-	CommandIsSu bool
+	// NamesSu: a word of the command line is su or runuser.
+	NamesSu bool
 }
 
 type phase int

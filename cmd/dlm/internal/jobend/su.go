@@ -12,6 +12,10 @@ type suSessions struct {
 	// 2 s before it reaps that.
 	cutOff   map[int]bool
 	reported map[ID]bool
+
+	// For guessMissedSu:
+	settled bool         // there is nothing to guess
+	older   map[int]bool // the sessions of the running job's last table
 }
 
 func newSuSessions() suSessions {
@@ -52,6 +56,7 @@ func (m *Machine) observe(now time.Duration, t table) {
 			}
 		}
 	}
+	m.guessMissedSu(t, inUse)
 	for _, session := range sortedKeys(m.su.until) {
 		switch until := m.su.until[session]; {
 		case hasSu[session] && m.phase == running:
@@ -69,6 +74,27 @@ func (m *Machine) observe(now time.Duration, t table) {
 	}
 }
 
+// guessMissedSu handles a job that is cancelled before any table has shown the su of its command line at
+// work. su exits at once if it gets two signals, as under timeout(1). A daemon of that same moment looks
+// like its session, but to stop that is better than to run two jobs at once.
+func (m *Machine) guessMissedSu(t table, sessions map[int]bool) {
+	_, commandRuns := t.byPID[m.command]
+	showsSu := some(t.processes, func(p Process) bool { return p.ChildOfSu || p.SuSession != 0 })
+	switch {
+	case m.su.settled, showsSu, m.phase == exited:
+		m.su.settled = true
+	case m.phase == cancelled:
+		m.su.settled = true
+		for _, p := range t.processes {
+			if m.mayBeLeftBySu(t, p) && !m.su.older[p.Session] {
+				m.FoundSuSession(p.Session)
+			}
+		}
+	case commandRuns && !m.mayBeEnding():
+		m.su.older = sessions
+	}
+}
+
 func (m *Machine) mayBeEnding() bool { return m.phase != running || m.gotTerm || m.gotOther }
 
 // UnderSu reports whether p belongs to the job through a session that su has made.
@@ -82,9 +108,9 @@ func (m *Machine) newUnderSu(t table) []Process {
 	return found
 }
 
-// mayBeLeftBySu reports whether p could be in the session that the command has made as su. A short
+// mayBeLeftBySu reports whether p could be in the session of the command line's su. A short
 // command ends before any table has shown that session.
 func (m *Machine) mayBeLeftBySu(t table, p Process) bool {
 	_, hasLeader := t.byPID[p.Session]
-	return m.cfg.CommandIsSu && p.Group == p.Session && !hasLeader
+	return m.cfg.NamesSu && p.Group == p.Session && !hasLeader
 }

@@ -105,12 +105,35 @@ func TestStepOfATerminatedSuIsALeftover(t *testing.T) {
 // su is the command, and exits before any table has shown its session.
 func TestFilterOfAShortSuGetsItsTime(t *testing.T) {
 	m := newTestMachine(time.Hour)
-	m.cfg.CommandIsSu = true
+	m.cfg.NamesSu = true
 	m.Exited(0, Success)
 	filter := []Process{{ID: ID{PID: 22}, Parent: dlmPID, Group: 21, Session: 21, Busy: true}}
 	for _, now := range []time.Duration{0, busyTime - tick, busyTime} {
 		if d := m.Step(now, filter); d.Release != (now == busyTime) || len(d.Signals) > 0 {
 			t.Errorf("after %v: %+v", now, d)
+		}
+	}
+}
+
+func TestCancellationBeforeSuWasSeen(t *testing.T) {
+	command := Process{ID: ID{PID: commandPID}, Parent: dlmPID, Group: watchdogPID, Session: callerPID}
+	child := Process{ID: ID{PID: 20}, Parent: commandPID, Group: watchdogPID, Session: callerPID, ChildOfSu: true}
+	orphan := Process{ID: ID{PID: 22}, Parent: dlmPID, Group: 21, Session: 21}
+	for _, c := range []struct {
+		name   string
+		seen   []Process
+		spared bool
+	}{
+		{"su had not forked yet", []Process{command}, false},
+		{"su has made no session", []Process{command, child}, true},
+		{"the session is older", []Process{command, orphan}, true},
+	} {
+		m := newTestMachine(time.Hour)
+		m.cfg.NamesSu = true
+		m.Observe(0, c.seen)
+		m.Exited(tick, Stopped)
+		if d := m.Step(tick, []Process{orphan}); d.Release != c.spared {
+			t.Errorf("%s: %+v", c.name, d)
 		}
 	}
 }

@@ -100,6 +100,7 @@ type process struct {
 	started                     uint64 // in clock ticks; it tells apart two processes with one ID
 	dead                        bool   // it only waits to be reaped
 	runs                        bool   // or waits for a CPU or a disk
+	su                          bool   // it is su or runuser
 	stopped                     bool   // by a signal
 }
 
@@ -130,6 +131,7 @@ func stat(pid int) (p process, ok bool) {
 	p.started, _ = strconv.ParseUint(fields[19], 10, 64)
 	state, threads := fields[0], number(17)
 	p.runs = state == "R" || state == "D"
+	p.su = isSu(string(line[bytes.IndexByte(line, '(')+1 : bytes.LastIndexByte(line, ')')]))
 	p.stopped = state == "T"
 	p.dead = state == "X" || state == "Z" && threads <= 1 // the state is that of the first thread
 	return p, p.group >= 0                                // -1 while it is being reaped

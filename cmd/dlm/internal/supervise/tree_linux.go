@@ -215,7 +215,7 @@ func (t *tree) listAll(visit func(jobend.Process)) (members []jobend.Process, co
 func (t *tree) describe() (members []jobend.Process) {
 	suSessions := map[int]int{}
 	for pid, p := range t.known { // including the dead: su reaps the child that it has terminated late
-		if pid == p.session && isSu(processName(p.parent)) {
+		if pid == p.session && t.known[p.parent].su {
 			suSessions[p.parent] = pid
 		}
 	}
@@ -226,6 +226,7 @@ func (t *tree) describe() (members []jobend.Process) {
 			d.Busy = p.runs || !d.Watchdog && readsPipe(pid)
 			d.Foreign = isForeign(pid)
 			d.Stopped, d.SuSession = p.stopped, suSessions[pid]
+			d.ChildOfSu = t.known[p.parent].su
 			members = append(members, d)
 		}
 	}
