@@ -121,11 +121,19 @@ func (s *Store) borrowHeadroom(bytes uint64) bool {
 	return !next.taken.Load()
 }
 
-// restoreHeadroom shortens the preallocated segment if data files have used the headroom, but not
-// below minSize. It returns the size. The log goroutine calls it when it takes the segment.
+// restoreHeadroom shortens the preallocated segment if the headroom is missing, but not below minSize.
+// It returns the size. The log goroutine calls it when it takes the segment, after which data files
+// can borrow no more.
 func (s *Store) restoreHeadroom(next *nextSegment, minSize int64) (int64, error) {
 	next.taken.Store(true)
-	if !next.owesHeadroom.Load() {
+	free, err := s.fs.Free(s.dir)
+	if err != nil {
+		return 0, err
+	}
+	// A program that has left no space for a snapshot would also take what the log gives up.
+	expected := s.expected.Load()
+	crowded := free > expected && free < expected+headroom(s.segmentBytes)
+	if !crowded && !next.owesHeadroom.Load() {
 		return next.size, nil
 	}
 	size, err := s.nextSegmentSize(next.size)

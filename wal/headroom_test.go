@@ -105,3 +105,12 @@ func TestSegmentGivesBackTheHeadroomThatFilesHaveUsed(t *testing.T) {
 	l.fillSegment()
 	l.cutPowerAndOpen()
 }
+
+// The append may be the very entry that has taken the preallocated segment.
+func TestAppendFitsAfterTheLogHasMovedOn(t *testing.T) {
+	l := newCyclingLog(t, 400*unit)
+	l.disk.SetFree(8 * unit)
+	l.fillSegment()
+	must(t, l.store.WriteFile(1, 0, make([]byte, unit)))
+	l.compact()
+}
