@@ -112,6 +112,8 @@ func (j *job) forward(sig syscall.Signal) {
 	case unix.SIGTERM:
 		j.machine.ForwardTerm()
 		return
+	case unix.SIGTSTP: // the job may stop before the watchdog reports why
+		j.keyUntil = steady.Now() + stopTime
 	case unix.SIGCONT: // the shell's fg or bg resumes the job
 		j.tty.giveIfInteractive()
 		j.resume()

@@ -38,6 +38,8 @@ type stops struct {
 	keyUntil, accessUntil time.Duration
 	// Until staleUntil, a report of Ctrl-Z refers to the suspension that has just ended.
 	staleUntil time.Duration
+	// suspended: this nested dlm has passed Ctrl-Z on, and its job stays stopped until SIGCONT.
+	suspended bool
 	// paused are the groups under su that dlm has stopped.
 	paused []int
 }
@@ -98,6 +100,7 @@ func (j *job) findStops(processes []jobend.Process) {
 	hasNestedDLM := some(func(p jobend.Process) bool { return p.Watchdog })
 	afterKey := now < j.keyUntil
 	switch {
+	case j.suspended:
 	case afterKey && (commandStopped || some(j.machine.UnderSu)):
 		j.suspend(unix.SIGTSTP)
 	case afterKey && hasNestedDLM && anyStopped:
@@ -154,6 +157,7 @@ func (j *job) suspend(why syscall.Signal) {
 	switch {
 	case j.isNested(): // the enclosing dlm decides, and sends SIGCONT in the end
 		if why == unix.SIGTSTP {
+			j.suspended = true
 			j.pauseUnderSu()
 		} else {
 			j.accessUntil = steady.Now() + stopTime // keep asking while a sibling has the terminal
