@@ -109,8 +109,11 @@ func (h inheritance) newChoice(in Input, flags, vars Values) (name Value, err er
 // dropReplacedToken removes an inherited access token if a certificate was given since. The server
 // would prefer the token.
 func (h inheritance) dropReplacedToken(flags, vars Values) {
-	hasCert := flags[Cert].Text != "" || !flags.has(Cert) && vars[Cert].Text != ""
-	if hasCert && !h.Has(string(Cert)) && h.unchanged(vars, TokenFile) {
+	cert := vars[Cert].Text
+	if flags.has(Cert) {
+		cert = flags[Cert].Text
+	}
+	if cert != "" && cert != h.Get(string(Cert)) && h.unchanged(vars, TokenFile) {
 		delete(vars, TokenFile)
 	}
 }
