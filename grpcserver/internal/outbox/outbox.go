@@ -59,15 +59,27 @@ type Outbox struct {
 type sized struct {
 	frame       *dlmv1.ServerFrame
 	bytes       int64
+	refusals    int64               // see refusalBytes
 	reservation *budget.Reservation // nil unless it has large reads
+}
+
+// refusalBytes estimates the memory of a frame's unlogged responses, which is ten times their
+// encoding. The lock table keeps the logged ones anyway.
+func refusalBytes(f *dlmv1.ServerFrame) (bytes int64) {
+	for _, a := range f.GetAnswers() {
+		if a.GetIndex() == 0 && a.GetReason() != dlmv1.Reason_REASON_OK {
+			bytes += dlmv1.RequestFootprint
+		}
+	}
+	return bytes
 }
 
 // shared returns the bytes that count against Budget.Total.
 func (s sized) shared() int64 {
 	if s.reservation != nil {
-		return 0
+		return s.refusals
 	}
-	return s.bytes
+	return s.bytes + s.refusals
 }
 
 // outgoing describes the frame that is being sent.
@@ -166,6 +178,7 @@ func (o *Outbox) Deliver(f *dlmv1.ServerFrame, size int64) bool {
 		return false
 	}
 	next := o.admitReads(f, size)
+	next.refusals = refusalBytes(f)
 	if o.overLimit(next) {
 		next.reservation.Release()
 		o.endLocked(ErrNotReading)

@@ -176,3 +176,17 @@ func TestHastyClientIsAlone(t *testing.T) {
 }
 
 var errStopping, errFailed = errors.New("stopping"), errors.New("failed")
+
+func TestRefusalsCountWithTheirMemory(t *testing.T) {
+	for index, wantCut := range []bool{true, false} {
+		share := &Budget{PerStream: 1 << 20, Total: 100 << 10}
+		o := New(share, nil)
+		for range 1000 {
+			a := &dlmv1.Answer{Index: uint64(index), Reason: dlmv1.Reason_REASON_INVALID}
+			deliver(o, &dlmv1.ServerFrame{Answers: []*dlmv1.Answer{a}})
+		}
+		if cut := errors.Is(o.Err(), ErrNotReading); cut != wantCut {
+			t.Errorf("with index %d the stream was ended: %v", index, cut)
+		}
+	}
+}
