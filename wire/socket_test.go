@@ -66,6 +66,9 @@ func TestSocketIsUsed(t *testing.T) {
 		{"underneath TLS", NewUnder(one, nil).to, runtime.GOOS == "linux"},
 		{"a wrapper with its own methods", New(plainly{one}, testMost).to, false},
 	} {
+		if q, ok := row.to.(*sendQueue); ok {
+			row.to = q.socket
+		}
 		if _, used := row.to.(*socket); used != row.want {
 			t.Errorf("%s: raw system calls are used: %v, want %v", row.name, used, row.want)
 		}
@@ -116,6 +119,33 @@ func crossing(t *testing.T, one, other net.Conn) {
 // StartSend fills the socket without blocking, and no later frame overtakes the unfinished one.
 func TestStartSendOnAFullSocket(t *testing.T) {
 	one, other := tcpPair(t)
+	startSendUntilFull(t, one, other)
+}
+
+func TestStartSendOnAFullSocketWithTLS(t *testing.T) {
+	one, other := tcpPair(t)
+	client, server := encrypted(t, one, other)
+	startSendUntilFull(t, server, client)
+}
+
+// TLS answers a key update from its reader, which never flushes the queue.
+func TestSendQueueIsBounded(t *testing.T) {
+	one, _ := tcpPair(t)
+	q := sendQueue{socket: socketOf(one)}
+	if q.socket == nil {
+		t.Skip("this system has no send queue")
+	}
+	q.enabled.Store(true)
+	var err error
+	for err == nil && len(q.queued) <= maxQueued {
+		_, err = q.Write(make([]byte, 1000))
+	}
+	if !errors.Is(err, errNotReading) {
+		t.Errorf("%d bytes are queued: %v", len(q.queued), err)
+	}
+}
+
+func startSendUntilFull(t *testing.T, one, other net.Conn) {
 	from, to, frame := New(one, testMost), New(other, testMost), sized(t, 10_007)
 	var finish func() error
 	frames := 0

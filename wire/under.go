@@ -12,6 +12,7 @@ type Under struct {
 	first []byte    // was read before, and is read again
 	from  io.Reader // Conn, or its socket
 	to    io.Writer
+	queue sendQueue
 }
 
 // NewUnder wraps raw. The bytes in first have already been read from raw, and are returned by the
@@ -19,7 +20,8 @@ type Under struct {
 func NewUnder(raw net.Conn, first []byte) *Under {
 	u := &Under{Conn: raw, first: first, from: raw, to: raw}
 	if s := socketOf(raw); s != nil {
-		u.from, u.to = s, s
+		u.queue.socket = s
+		u.from, u.to = s, &u.queue
 	}
 	return u
 }

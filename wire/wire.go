@@ -80,6 +80,9 @@ func New(raw net.Conn, most int) *Conn {
 	if s := socketOf(raw); s != nil {
 		return &Conn{raw: raw, most: most, to: s, in: bufio.NewReaderSize(s, firstBytes)}
 	}
+	if s := secureSocketOf(raw); s != nil {
+		return &Conn{raw: raw, most: most, to: s, in: bufio.NewReaderSize(raw, firstBytes)}
+	}
 	return &Conn{raw: raw, most: most, to: raw, in: bufio.NewReaderSize(raw, firstBytes)}
 }
 
@@ -136,11 +139,23 @@ func (c *Conn) Send(m Message) error { return c.send(kindFrame, m) }
 // connection. It may also do so while End is blocked, because the other side may not be reading.
 func (c *Conn) End(why *status.Status) error { return c.send(kindEnd, lastWord{why.Proto()}) }
 
+// starter is a writer that can begin without blocking.
+type starter interface {
+	io.Writer
+	// start writes what it can. Unless it is done, a Write of the rest must follow, even if that is empty.
+	start(b []byte) (rest []byte, done bool)
+}
+
+func (s *socket) start(b []byte) (rest []byte, done bool) {
+	rest = b[s.writeNow(b):]
+	return rest, len(rest) == 0
+}
+
 // StartSend is Send for a caller that must not block. It returns nil if the frame has been sent.
 // Otherwise some goroutine must call finish, which sends the rest, may block, and reports any error.
-// Only unencrypted TCP connections on Linux send anything before that.
+// Only TCP connections on Linux send anything before that, with TLS only on top of an [Under].
 func (c *Conn) StartSend(m Message) (finish func() error) {
-	s, direct := c.to.(*socket)
+	s, direct := c.to.(starter)
 	if !direct || !c.mu.TryLock() {
 		return func() error { return c.Send(m) }
 	}
@@ -149,8 +164,8 @@ func (c *Conn) StartSend(m Message) (finish func() error) {
 		c.mu.Unlock()
 		return func() error { return c.fail(err) }
 	}
-	rest := out[s.writeNow(out):]
-	if len(rest) == 0 {
+	rest, done := s.start(out)
+	if done {
 		c.mu.Unlock()
 		return nil
 	}
