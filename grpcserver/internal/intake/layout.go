@@ -19,6 +19,8 @@ type fieldLayout struct {
 	inner        layout // of the field's message type
 }
 
+func (f *fieldLayout) hasLists() bool { return f.elementBytes > 0 || f.inner != nil }
+
 func (l layout) field(number protoreflect.FieldNumber) fieldLayout {
 	if int(number) >= len(l) {
 		return fieldLayout{}
@@ -38,7 +40,7 @@ func layoutOf(message protoreflect.MessageDescriptor) layout {
 	for i := range message.Fields().Len() {
 		field := message.Fields().Get(i)
 		f := layoutOfField(field)
-		if f.elementBytes == 0 && f.inner == nil {
+		if !f.hasLists() {
 			continue
 		}
 		for len(l) <= int(field.Number()) {

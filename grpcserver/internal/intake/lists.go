@@ -18,16 +18,40 @@ type lists struct{ elements, bytes int }
 // measure counts without decoding. It stops above maxElements, and at a malformed field, which the
 // decoder then reports.
 func (l *lists) measure(b []byte, of layout) {
-	if of == nil {
-		return
-	}
-	for f, ok := firstField(b); ok && f.end <= len(b); f, ok = firstField(b) {
-		l.measureField(b[f.start:f.end], of.field(f.number))
-		if l.elements > maxElements {
+	for b = of.skipPlain(b); len(b) > 0 && l.elements <= maxElements; b = of.skipPlain(b) {
+		f, ok := firstField(b)
+		if !ok || f.end > len(b) {
 			return
 		}
+		l.measureField(b[f.start:f.end], of.field(f.number))
 		b = b[f.end:]
 	}
+}
+
+// skipPlain skips leading numbers and short texts that are not in lists. Most fields are such, and
+// firstField would take several times as long for them.
+func (l layout) skipPlain(b []byte) (rest []byte) {
+	if l == nil {
+		return nil
+	}
+	for len(b) >= 2 && b[0] < 0x80 {
+		if n := int(b[0] >> 3); n < len(l) && l[n].hasLists() {
+			break
+		}
+		last := 1
+		switch kind := protowire.Type(b[0] & 7); {
+		case kind == protowire.VarintType:
+			for last < len(b) && b[last] >= 0x80 {
+				last++
+			}
+		case kind == protowire.BytesType && b[1] < 0x80:
+			last += int(b[1])
+		default:
+			return b
+		}
+		b = b[min(last+1, len(b)):]
+	}
+	return b
 }
 
 func (l *lists) measureField(value []byte, field fieldLayout) {
