@@ -29,6 +29,8 @@
 //     descriptors are divided between data files and connections, so that disk I/O can always get
 //     one. Limits on locks are replicated state: [Options.Limits] initializes a new cluster and is
 //     ignored for an existing one.
+//  8. The program needs a GOMAXPROCS of at least 2, even on one core. Otherwise no request is read
+//     during a sync, and throughput can fall to a tenth. Open warns of that.
 //
 // # Request path
 //
@@ -45,7 +47,7 @@
 //
 // Each arrow in the diagram may wake a thread, which costs more than the request itself. So the node
 // goroutine writes responses to the sockets itself, without blocking. A stream gets a writer
-// goroutine only while a send may block: when its socket is full, or with TLS or gRPC. And while a
+// goroutine only while a send may block: when its socket is full, or with gRPC. And while a
 // client sends one request at a time, its stream's reader takes an inline fast path (inline.go): it
 // runs the node, writes the log and sends the response itself.
 //

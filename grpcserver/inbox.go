@@ -118,6 +118,13 @@ func (b *inbox) put(e event) bool {
 	return true
 }
 
+// pending counts the events that have not been taken.
+func (b *inbox) pending() int {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return len(b.events)
+}
+
 // nudge wakes the node goroutine.
 func (b *inbox) nudge() {
 	select {
