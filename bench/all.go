@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -92,14 +93,14 @@ func (o *options) measureAll(ctx context.Context) error {
 
 // prepare checks that the run can be completed and published, and returns what all parts share.
 func (c campaign) prepare() (side.Stamp, error) {
-	stamp := side.Stamp{Commit: c.commit, Quick: c.quick, Root: os.Geteuid() == 0}
+	stamp := side.Stamp{Commit: c.commit, Quick: c.quick}
 	if c.commit == "" {
 		return stamp, errors.New("-commit is missing: run make bench-all")
 	}
 	if err := stamp.Publishable(); err != nil && c.publishes() {
 		return stamp, fmt.Errorf("%w; name another directory with OUT=", err)
 	}
-	for _, peer := range c.all() {
+	for _, peer := range c.all(nil) {
 		if err := peer.Service.Find(); err != nil {
 			return stamp, fmt.Errorf("%s is not installed (see bench/README.md): %w", peer.Title, err)
 		}
@@ -122,17 +123,24 @@ func (c campaign) prepare() (side.Stamp, error) {
 // measurePart writes the results of one part to file.
 func (c campaign) measurePart(ctx context.Context, name, file string) error {
 	s := c.size
-	rates := func(warmup time.Duration, peers string, workloads ...string) error {
-		return c.execute(ctx, self, "peers", "-bin", c.bin, "-json", file, "-locks", 0, "-rounds", s.rounds,
-			"-cell", s.cell, "-warmup", warmup, "-peers", peers, "-workloads", strings.Join(workloads, ","))
+	rates := func(warmup time.Duration, peers string, workloads ...string) []any {
+		return []any{
+			"peers", "-bin", c.bin, "-json", file, "-locks", 0, "-rounds", s.rounds,
+			"-cell", s.cell, "-warmup", warmup, "-peers", peers, "-workloads", strings.Join(workloads, ","),
+		}
 	}
+	const groups = "dlm-three,etcd-three"
 	switch name {
 	case "libraries":
 		return c.execute(ctx, "sdk/bench/cpu", s.closeRounds, s.pairs, file, s.cell.Seconds())
 	case "one":
-		return rates(s.warmup, "")
+		return c.execute(ctx, self, rates(s.warmup, "")...)
+	case "core":
+		return c.onOneCore(ctx, rates(s.warmup, "dlm,redis", "pairs-1", "clients-64", "clients-1024"))
 	case "three": // its responses take longer
-		return rates(2*s.warmup, "dlm-three,etcd-three", "pairs-1", "pairs-64", "pairs-1024")
+		return c.execute(ctx, self, rates(2*s.warmup, groups, "pairs-1", "pairs-64", "pairs-1024")...)
+	case "tls":
+		return c.execute(ctx, self, append(rates(2*s.warmup, groups, "pairs-1", "pairs-64", "clients-64"), "-tls")...)
 	case "latency":
 		return c.execute(ctx, self, "latency", "-bin", c.bin, "-json", file, "-rtt", "30ms", "-times", s.pairs)
 	case "failover":
@@ -143,6 +151,19 @@ func (c campaign) measurePart(ctx context.Context, name, file string) error {
 		return c.sizing(ctx, file)
 	}
 	return errors.New("it has no measurement")
+}
+
+// onOneCore runs this program with the servers on one core, and the clients on the others.
+func (c campaign) onOneCore(ctx context.Context, args []any) error {
+	server, clients, err := side.SplitCores()
+	if err != nil {
+		return err
+	}
+	program, err := os.Executable()
+	if err != nil {
+		return err
+	}
+	return c.execute(ctx, "taskset", slices.Concat([]any{"-c", clients, program}, args, []any{"-server-cores", server})...)
 }
 
 // self is this program.

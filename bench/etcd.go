@@ -15,6 +15,8 @@ import (
 	"go.uber.org/zap"
 
 	"dlm/bench/side"
+	"dlm/internal/certs"
+	"dlm/test/kit/rig"
 )
 
 // etcd is a server of one member; bin is the directory of its program.
@@ -39,15 +41,19 @@ func etcd(bin string) side.Peer {
 				}}
 			},
 		},
-		Dial: dialEtcd,
+		Dial: etcdDialer{}.dial,
 	}
 }
 
-// etcdGroup is three servers that keep the same log.
-func etcdGroup(bin string) side.Peer {
+// etcdGroup is three servers that keep the same log. secure may be nil.
+func etcdGroup(bin string, secure *rig.MutualTLS) side.Peer {
 	p := etcd(bin)
 	s, program := *p.Service, filepath.Join(bin, "etcd")
-	url := func(port int) string { return "http://127.0.0.1:" + strconv.Itoa(port) }
+	scheme := "http"
+	if secure != nil {
+		scheme = "https"
+	}
+	url := func(port int) string { return scheme + "://127.0.0.1:" + strconv.Itoa(port) }
 	s.Name, s.Setup, s.Ports = "etcd-three", "three of them, with a quota of 8 GiB", 2*side.Members
 	s.Start = func(dir string, ports []int) side.Command {
 		clients, peers := ports[:side.Members], ports[side.Members:]
@@ -63,12 +69,41 @@ func etcdGroup(bin string) side.Peer {
 				"--listen-client-urls", url(clients[i]), "--advertise-client-urls", url(clients[i]),
 				"--listen-peer-urls", url(peers[i]), "--initial-advertise-peer-urls", url(peers[i]), "--initial-cluster", strings.Join(cluster, ","),
 			}})
+			all[i].Args = append(all[i].Args, etcdTLSFlags(secure)...)
 		}
 		return side.Together(all...)
 	}
 	p.Name, p.Title, p.How = "etcd-three", "etcd, three members", "as etcd"
-	p.Service, p.Only = &s, []string{"pairs-1", "pairs-64", "pairs-1024"}
+	p.Service, p.Only = &s, []string{"pairs-1", "pairs-64", "pairs-1024", "clients-64"}
+	p.Dial = etcdDialer{secure}.dial
 	return p
+}
+
+// etcdTLSFlags require certificates of clients and of members.
+func etcdTLSFlags(secure *rig.MutualTLS) (flags []string) {
+	if secure == nil {
+		return nil
+	}
+	own := secure.Server
+	for _, prefix := range []string{"--", "--peer-"} {
+		flags = append(flags, prefix+"cert-file", own.Cert, prefix+"key-file", own.Key)
+		flags = append(flags, prefix+"trusted-ca-file", own.CA, prefix+"client-cert-auth")
+	}
+	return flags
+}
+
+type etcdDialer struct{ secure *rig.MutualTLS }
+
+func (d etcdDialer) config(addr string) (clientv3.Config, error) {
+	config := clientv3.Config{Endpoints: []string{addr}, DialTimeout: 10 * time.Second, Logger: zap.NewNop()}
+	if d.secure == nil {
+		return config, nil
+	}
+	store, err := certs.Open(d.secure.Client, func(error) {})
+	if err == nil {
+		config.TLS = store.Now().ClientConfig("localhost")
+	}
+	return config, err
 }
 
 type etcdClient struct {
@@ -76,14 +111,18 @@ type etcdClient struct {
 	sessions []*concurrency.Session
 }
 
-func dialEtcd(ctx context.Context, addr string, use side.Use) (side.Client, error) {
+func (d etcdDialer) dial(ctx context.Context, addr string, use side.Use) (side.Client, error) {
+	config, err := d.config(addr)
+	if err != nil {
+		return nil, err
+	}
 	e := &etcdClient{}
 	connections := min(use.Workers, 4)
 	if use.One {
 		connections = 1
 	}
 	for range connections {
-		c, err := clientv3.New(clientv3.Config{Endpoints: []string{addr}, DialTimeout: 10 * time.Second, Logger: zap.NewNop()})
+		c, err := clientv3.New(config)
 		if err != nil {
 			return nil, errors.Join(err, e.Close())
 		}

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"dlm/bench/side"
+	"dlm/test/kit/rig"
 )
 
 func main() {
@@ -40,6 +41,8 @@ type options struct {
 	json             string
 	budget           time.Duration
 	commit, parts    string
+	serverCores      string
+	tls              bool
 }
 
 const usage = `usage: bench all|document|peers|profile|failover|latency [flags], or bench fleet dlm|etcd [flags]
@@ -55,6 +58,9 @@ const usage = `usage: bench all|document|peers|profile|failover|latency [flags],
 func run(ctx context.Context, args []string) error {
 	if len(args) == 0 || strings.HasPrefix(args[0], "-") {
 		return errors.New(strings.TrimSpace(usage))
+	}
+	if err := side.DropPrivilege(); err != nil {
+		return fmt.Errorf("dropping CAP_SYS_NICE: %w", err)
 	}
 	if args[0] == "fleet" {
 		return runFleet(ctx, args[1:])
@@ -87,6 +93,8 @@ func run(ctx context.Context, args []string) error {
 	f.BoolVar(&o.quick, "quick", false, "a short try that shows that all works: one round of one second each")
 	f.StringVar(&o.peers, "peers", "", "only these, with commas between (default: all but groups of three servers)")
 	f.StringVar(&o.workloads, "workloads", "", "only these, with commas between")
+	f.StringVar(&o.serverCores, "server-cores", "", "with peers: confine the servers to these cores, as taskset names them")
+	f.BoolVar(&o.tls, "tls", false, "with peers: groups of three servers and their clients use mutual TLS")
 	if err := f.Parse(args[1:]); err != nil {
 		return err
 	}
@@ -155,17 +163,24 @@ func (o *options) withDir(f func() error) (err error) {
 }
 
 // all are the peers that there are, ours first.
-func (o *options) all() []side.Peer {
+func (o *options) all(secure *rig.MutualTLS) []side.Peer {
 	ours, redis := side.DLM(o.bin), redisService()
 	return []side.Peer{
 		side.Library(ours), side.Unary(ours), etcd(filepath.Join(o.bin, "peers")),
 		redisPooled(redis), redisPipelined(redis), redisNext(redis), zookeeper(), postgres(),
-		side.Group(o.bin), etcdGroup(filepath.Join(o.bin, "peers")),
+		side.Group(o.bin, secure), etcdGroup(filepath.Join(o.bin, "peers"), secure),
 	}
 }
 
 func (o *options) measure(ctx context.Context) error {
-	all := o.all()
+	var secure *rig.MutualTLS
+	if o.tls {
+		secure = rig.MutualTLSIn(o.dir)
+		if err := secure.Issue(); err != nil {
+			return err
+		}
+	}
+	all := o.all(secure)
 	if o.peers == "" { // groups are measured by themselves, or a round would take a third longer
 		all = slices.DeleteFunc(all, func(p side.Peer) bool { return strings.HasSuffix(p.Name, "-three") })
 	}
@@ -179,8 +194,9 @@ func (o *options) measure(ctx context.Context) error {
 	}
 	results, err := side.Measure(ctx, side.Plan{
 		Peers: peers, Workloads: workloads, Rounds: o.rounds, Duration: o.cell, Warmup: o.warmup, Budget: o.budget, Dir: o.dir,
-		Settings: side.Settings{Rounds: o.rounds, Seconds: o.cell.Seconds(), Warmup: o.warmup.Seconds(), Locks: o.locks},
-		Log:      func(format string, args ...any) { fmt.Printf(format+"\n", args...) },
+		Settings:    side.Settings{Rounds: o.rounds, Seconds: o.cell.Seconds(), Warmup: o.warmup.Seconds(), Locks: o.locks},
+		Log:         func(format string, args ...any) { fmt.Printf(format+"\n", args...) },
+		ServerCores: o.serverCores,
 	})
 	if err != nil {
 		return err

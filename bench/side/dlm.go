@@ -50,7 +50,11 @@ type library struct {
 }
 
 func dialLibrary(ctx context.Context, addr string, use Use) (Client, error) {
-	c, err := client.Dial(addr)
+	return dialLibraryWith(ctx, addr, use, nil)
+}
+
+func dialLibraryWith(ctx context.Context, addr string, use Use, options []client.Option) (Client, error) {
+	c, err := client.Dial(addr, options...)
 	if err != nil {
 		return nil, err
 	}

@@ -25,8 +25,8 @@ func Together(commands ...Command) Command {
 	return Command{Path: "/bin/sh", Args: []string{"-c", script.String()}}
 }
 
-// Group is three of our servers that keep the same log.
-func Group(bin string) Peer {
+// Group is three of our servers that keep the same log. secure may be nil.
+func Group(bin string, secure *rig.MutualTLS) Peer {
 	s := *DLM(bin)
 	server := filepath.Join(bin, "server")
 	s.Name, s.Setup, s.Ports = "dlm-three", "three of them: the others with `--join`", Members
@@ -38,23 +38,25 @@ func Group(bin string) Peer {
 		}
 		var all []Command
 		for i := range Members {
-			args := rig.MemberArgs(rig.MemberDir(dir, i), addresses, i)
+			args := append(rig.MemberArgs(rig.MemberDir(dir, i), addresses, i), secure.ServerArgs()...)
 			all = append(all, Command{Path: server, Args: append(args, "--log-level", "warn")})
 		}
 		return Together(all...)
 	}
 	return Peer{
 		Name: "dlm-three", Title: "dlm, three members", How: "as dlm; two of three members have each lock on the disk",
-		Service: &s, Only: []string{"pairs-1", "pairs-64", "pairs-1024"},
-		Dial: func(ctx context.Context, _ string, use Use) (Client, error) { return dialGroup(ctx, addresses, use) },
+		Service: &s, Only: []string{"pairs-1", "pairs-64", "pairs-1024", "clients-64"},
+		Dial: func(ctx context.Context, _ string, use Use) (Client, error) {
+			return dialGroup(ctx, addresses, use, secure.ClientOptions())
+		},
 	}
 }
 
 // dialGroup waits until all vote, and names all of them to the client.
-func dialGroup(ctx context.Context, addresses []string, use Use) (Client, error) {
+func dialGroup(ctx context.Context, addresses []string, use Use, options []client.Option) (Client, error) {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	c, err := client.Dial(addresses[0])
+	c, err := client.Dial(addresses[0], options...)
 	if err != nil {
 		return nil, err
 	}
@@ -62,5 +64,5 @@ func dialGroup(ctx context.Context, addresses []string, use Use) (Client, error)
 	if _, err := rig.WaitHealthy(ctx, c, addresses); err != nil {
 		return nil, err
 	}
-	return dialLibrary(ctx, strings.Join(addresses, ","), use)
+	return dialLibraryWith(ctx, strings.Join(addresses, ","), use, options)
 }

@@ -28,6 +28,8 @@ type Plan struct {
 	Dir       string        // the servers' data
 	Settings  Settings
 	Log       func(format string, args ...any)
+
+	ServerCores string // as taskset names them; empty = all
 }
 
 // warming is how long each server is loaded before the first round, unless cells are very short.
@@ -143,7 +145,7 @@ func (p Plan) start(ctx context.Context, running map[*Service]*Running, results 
 			if err != nil {
 				return nil, fmt.Errorf("%s: its version: %w", s.Name, err)
 			}
-			if running[s], err = s.Run(ctx, p.Dir); err != nil {
+			if running[s], err = s.onCores(p.ServerCores).Run(ctx, p.Dir); err != nil {
 				delete(running, s)
 				return nil, err
 			}

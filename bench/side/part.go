@@ -22,7 +22,9 @@ type Part struct {
 var Parts = []Part{
 	{"libraries", "libraries.json", func(r *Report) any { return &r.Libraries }},
 	{"one", ResultsFile, func(r *Report) any { return &r.One }},
+	{"core", "core.json", func(r *Report) any { return &r.OneCore }},
 	{"three", "three.json", func(r *Report) any { return &r.Three }},
+	{"tls", "tls.json", func(r *Report) any { return &r.ThreeTLS }},
 	{"latency", "latency.json", func(r *Report) any { return &r.Latencies }},
 	{"failover", "failover.json", func(r *Report) any { return &r.Failovers }},
 	{"sizing", "sizing.json", func(r *Report) any { return &r.Sizing }},
@@ -35,7 +37,6 @@ type Stamp struct {
 	Version string    `json:"version"`
 	Quick   bool      `json:"quick,omitempty"`
 	Machine Machine   `json:"machine"`
-	Root    bool      `json:"root"` // which lets our server set timer slack
 	Began   time.Time `json:"began"`
 	Seconds float64   `json:"seconds"`
 	// Sync is the time to write and sync 4 KiB just before.

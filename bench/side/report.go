@@ -11,6 +11,7 @@ import (
 type Report struct {
 	Stamps                []Stamp // in the order of Parts
 	One, Three, Libraries Results
+	OneCore, ThreeTLS     Results
 	Latencies             Latencies
 	Failovers             Failovers
 	Overload, Sizing      Fleets
@@ -21,7 +22,9 @@ func (r *Report) sections() []section {
 	return []section{
 		{"headline", r.headline()},
 		{"background", r.One.subset(Background()).ratesBesideRedis()},
+		{"core", r.OneCore.Summary()},
 		{"three", r.Three.Summary()},
+		{"tls", r.ThreeTLS.Summary()},
 		{"latency", r.Latencies.Table()},
 		{"libraries", r.Libraries.libraries()},
 		{"failover", r.Failovers.table()},
@@ -78,17 +81,14 @@ func (r *Report) machine() string {
 		fmt.Fprintf(&b, "**These figures are only a trial: %v.**\n\n", err)
 	}
 	m, s := first.Machine, r.One.Settings
-	user := "an ordinary user"
-	if first.Root {
-		user = "root"
-	}
-	fmt.Fprintf(&b, "Measured on %s as %s, with dlm %s and %s.\n", first.Began.Format("2 January 2006"), user, first.Version, m.Go)
+	fmt.Fprintf(&b, "Measured on %s, with dlm %s and %s.\n", first.Began.Format("2 January 2006"), first.Version, m.Go)
 	fmt.Fprintf(&b, "The machine: %s, %d cores, %d GB, %s, %s.\n", m.CPU, m.Cores, m.MemoryGB, m.Kernel, m.FileSystem)
 	fmt.Fprintf(&b, "In each round, a rate is measured for %s s, after a warm-up.\n\n", trim(s.Seconds))
 	b.WriteString(header(1, "part", "rounds", "took", "µs to sync 4 KiB",
 		"cores used by other processes", "cores withheld by the host"))
 	rounds := map[string]int{
 		"one": s.Rounds, "three": r.Three.Settings.Rounds, "libraries": r.Libraries.Settings.Rounds,
+		"core": r.OneCore.Settings.Rounds, "tls": r.ThreeTLS.Settings.Rounds,
 		"latency": 1, "failover": r.Failovers.rounds(), "overload": r.Overload.rounds(), "sizing": r.Sizing.rounds(),
 	}
 	for i, p := range Parts {

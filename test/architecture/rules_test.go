@@ -347,7 +347,7 @@ var rules = []rule{
 	},
 	{
 		pkg: "dlm/test/kit/rig", why: "what breaks the path between client and server knows the client and the wire, and servers only as processes",
-		ours: []string{api, stubs, "dlm/wire", "dlm/client"}, theirs: []string{protobuf + "proto", grpc, grpc + "/"},
+		ours: []string{api, stubs, "dlm/wire", "dlm/client", certs}, theirs: []string{protobuf + "proto", grpc, grpc + "/"},
 	},
 	{
 		pkg: "dlm/test/kit/acquirefields", why: "the tests of both the lock table and the engine use it",

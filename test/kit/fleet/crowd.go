@@ -65,7 +65,7 @@ func prepareCrowd(ctx context.Context, target, dir string) (release func() (stri
 
 // beCrowd prints a line when it is prepared, connects when its input ends, and prints its report.
 func beCrowd(target, dir string, size int) error {
-	store, err := certs.Open(certificates(dir, "client"), func(error) {})
+	store, err := certs.Open(rig.MutualTLSIn(dir).Client, func(error) {})
 	if err != nil {
 		return err
 	}

@@ -3,12 +3,10 @@ package fleet
 import (
 	"context"
 	"os/exec"
-	"path/filepath"
 	"strings"
 	"time"
 
 	"dlm/client"
-	"dlm/internal/certs"
 	"dlm/test/kit/rig"
 )
 
@@ -20,11 +18,12 @@ func DLM(s Settings, dir string) (*Cluster, error) {
 	}
 	var options []client.Option
 	if s.TLS {
-		if err := requireTLS(members, dir); err != nil {
+		m := rig.MutualTLSIn(dir)
+		if err := m.Issue(); err != nil {
 			return nil, err
 		}
-		theirs := certificates(dir, "client")
-		options = append(options, client.WithTLS(theirs.CA, theirs.Cert, theirs.Key))
+		requireTLS(members, m)
+		options = append(options, m.ClientOptions()...)
 	}
 	dial := func() (*client.Client, error) {
 		return client.Dial(strings.Join(members.Addresses, ","), options...)
@@ -46,28 +45,14 @@ func DLM(s Settings, dir string) (*Cluster, error) {
 	}, nil
 }
 
-// requireTLS issues certificates in dir, and makes the members use them.
-func requireTLS(members *rig.Cluster, dir string) error {
-	if _, err := certs.CreateCA(dir, "fleet", time.Hour); err != nil {
-		return err
-	}
-	for _, r := range []certs.Request{{Name: "server", Hosts: []string{"localhost"}}, {Name: "client"}} {
-		r.Lifetime = time.Hour
-		if _, _, err := certs.Issue(dir, r); err != nil {
-			return err
-		}
-	}
-	plain, own := members.Command, certificates(dir, "server")
+// requireTLS makes the members use a certificate.
+func requireTLS(members *rig.Cluster, m *rig.MutualTLS) {
+	plain := members.Command
 	members.Command = func(member int) *exec.Cmd {
 		cmd := plain(member)
-		cmd.Args = append(cmd.Args, "--tls-cert", own.Cert, "--tls-key", own.Key, "--tls-client-ca", own.CA)
+		cmd.Args = append(cmd.Args, m.ServerArgs()...)
 		return cmd
 	}
-	return nil
-}
-
-func certificates(dir, name string) certs.Files {
-	return certs.Files{CA: filepath.Join(dir, "ca.crt"), Cert: filepath.Join(dir, name+".crt"), Key: filepath.Join(dir, name+".key")}
 }
 
 type dlmClient struct{ *client.Client }
