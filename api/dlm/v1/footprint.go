@@ -12,11 +12,25 @@ const (
 
 // Footprint estimates the bytes of memory that the request's texts, data and lists take.
 func (x *Request) Footprint() int {
-	return x.SizeVT() +
+	return x.contentBytes() +
 		NumberFootprint*len(x.GetAwaited()) +
 		StringFootprint*len(x.GetAcquire().GetAlso()) +
 		StringFootprint*len(x.GetAbandon().GetAlso()) +
 		MessageFootprint*len(x.GetClose().GetHolds())
+}
+
+// numbersBytes is about the encoded size of an ordinary request's numbers.
+const numbersBytes = 32
+
+// contentBytes is about SizeVT, which would take 3% of a server's time for the most frequent requests.
+func (x *Request) contentBytes() int {
+	if a := x.GetAcquire(); a != nil && len(a.Also) == 0 {
+		return numbersBytes + len(x.unknownFields) + len(a.unknownFields) + len(a.Lock) + len(a.Value)
+	}
+	if r := x.GetRelease(); r != nil && r.Ending == nil {
+		return numbersBytes + len(x.unknownFields) + len(r.unknownFields) + len(r.Lock)
+	}
+	return x.SizeVT()
 }
 
 // Footprint is like [Request.Footprint].
