@@ -35,6 +35,9 @@ func TestSnapshotCarriesAcquireFields(t *testing.T) {
 func restoredLocks(t *testing.T, a *dlmv1.Acquire) []string {
 	x := newTable(t)
 	session, other := x.open(1), x.open(2)
+	if a.Pool {
+		x.want(x.do(other, setSize(a.Lock, 3)), ok)
+	}
 	blocking := exclusive(a.Lock)
 	if a.Replaces != 0 {
 		blocking.Mode = dlmv1.Mode_MODE_SHARED

@@ -72,6 +72,8 @@ func (x *table) req(s uint64, op any) *dlmv1.Request {
 	switch op := op.(type) {
 	case *dlmv1.KeepAlive:
 		r.Op = &dlmv1.Request_KeepAlive{KeepAlive: op}
+	case *dlmv1.ChangePool:
+		r.Op = &dlmv1.Request_ChangePool{ChangePool: op}
 	case *dlmv1.Close:
 		r.Op = &dlmv1.Request_Close{Close: op}
 	case *dlmv1.Acquire:

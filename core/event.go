@@ -28,6 +28,7 @@ const (
 	EventTokenAdded             // an access token became valid: By, Who, Hash; no Session
 	EventTokenRevoked           // an access token was withdrawn or removed: By, Who, Hash, Why; no Session
 	EventKeepOver               // a kept hold stopped blocking its lock: By and Why if it was revoked
+	EventPool                   // a pool changed: Lock, By; Why describes the change; no Session
 )
 
 // Reasons lists every Reason that an event of this kind can have, so that metrics can have a series
@@ -46,7 +47,7 @@ func (k EventKind) Reasons() []dlmv1.Reason {
 	case EventGaveUp:
 		return append(EventEnded.Reasons(),
 			dlmv1.Reason_REASON_WAIT_TIMEOUT, dlmv1.Reason_REASON_CANCELLED, dlmv1.Reason_REASON_INSTANCE_FENCED,
-			dlmv1.Reason_REASON_DENIED, dlmv1.Reason_REASON_ALREADY_HELD,
+			dlmv1.Reason_REASON_DENIED, dlmv1.Reason_REASON_ALREADY_HELD, dlmv1.Reason_REASON_OTHER_PERMITS,
 			// An upgrade whose shared hold has ended:
 			dlmv1.Reason_REASON_STALE_TOKEN, dlmv1.Reason_REASON_LOCK_REVOKED, dlmv1.Reason_REASON_HOLD_LIMIT,
 		)

@@ -11,13 +11,13 @@ import (
 // It also returns the estimated size.
 func (c *Core) lockInfo(from *dlmv1.GetLock, maxBytes int, withWaiters bool) (info *dlmv1.LockInfo, size int) {
 	info = &dlmv1.LockInfo{Lock: from.GetLock()}
-	size = len(info.Lock) + 16
+	size = len(info.Lock) + 16 + c.addPoolInfo(info)
 	l := c.locks.byName[info.Lock]
 	if l == nil {
 		return info, size
 	}
 	info.DelayedUntil = l.delayedUntil()
-	if p := c.semaphoreOf(l); p != nil {
+	if p := c.semaphoreOf(l); p != nil && info.Pool == nil {
 		info.Permits, info.Taken = p.total, p.taken
 	}
 	fits := func(item int) bool {
@@ -67,7 +67,7 @@ func (c *Core) waiterInfo(w *waiter) *dlmv1.Waiter {
 		Session: s.id, Label: s.label, Who: clientName(s.who),
 		Mode: w.mode, Sequence: w.sequence, Since: w.since, WaitDeadline: w.timer.stamp(), Place: w.id,
 		Weight: w.options.get().weight, Replaces: w.replaces(),
-		Together: c.lockCount(w),
+		Together: c.lockCount(w), SlotsBelow: c.slotsBelow(w),
 	}
 }
 

@@ -26,8 +26,13 @@ import (
 // parsePermissions parses the text, or describes its first problem. It must accept whatever it has
 // ever accepted: snapshots and backups store the text, and it is parsed again when they are loaded.
 func parsePermissions(text string) (t permissionTable, problem string) {
+	return parsePermissionsIn(NewestVersion, text)
+}
+
+// parsePermissionsIn accepts only the syntax of a batch version.
+func parsePermissionsIn(version uint64, text string) (t permissionTable, problem string) {
 	t.clients, t.tokens.byID = map[string]*principal{}, map[string]*accessToken{}
-	p := permissionParser{table: &t, roles: map[string]*subject{}, memberships: map[membership]bool{}}
+	p := permissionParser{version: version, table: &t, roles: map[string]*subject{}, memberships: map[membership]bool{}}
 	if line, problem := p.parse(text); problem != "" {
 		return t, fmt.Sprintf("line %d: %s", line, problem)
 	}
@@ -42,6 +47,7 @@ func parsePermissions(text string) (t permissionTable, problem string) {
 
 // permissionParser fills a table. Its methods return the problem that they found, if any.
 type permissionParser struct {
+	version     uint64
 	table       *permissionTable
 	clients     []*principal // table.clients, in the order of the text
 	roles       map[string]*subject
@@ -80,6 +86,19 @@ func (p *permissionParser) parse(text string) (line int, problem string) {
 		}
 	}
 	return 0, ""
+}
+
+// supports reports whether syntax that a batch version has added may be used, and records its use.
+func (p *permissionParser) supports(version uint64) bool {
+	p.table.since = max(p.table.since, version)
+	return p.version >= version
+}
+
+func (p *permissionParser) verbNames() string {
+	if p.version < Version7 {
+		return oldVerbNames
+	}
+	return verbNames
 }
 
 func isRole(name string) bool { return strings.HasPrefix(name, "@") }
@@ -130,7 +149,7 @@ func (p *permissionParser) subject(name string) *subject {
 func (p *permissionParser) addStatement(line int, words []string) (problem string) {
 	who := words[0]
 	if len(words) == 1 {
-		return fmt.Sprintf("missing permission for %s: the permissions are %s", who, verbNames)
+		return fmt.Sprintf("missing permission for %s: the permissions are %s", who, p.verbNames())
 	}
 	to, args := p.subject(who), words[2:]
 	switch words[1] {
@@ -142,22 +161,28 @@ func (p *permissionParser) addStatement(line int, words []string) (problem strin
 	case "token":
 		return p.addToken(who, args)
 	}
-	rules, problem := parseRules(line, who, words[1], args)
+	rules, problem := p.parseRules(line, who, words[1], args)
 	to.rules = append(to.rules, rules...)
 	p.table.restricts = true
 	return problem
 }
 
 // parseRules returns a rule for each permission in a comma-separated list.
-func parseRules(line int, who, verbList string, patterns []string) (rules []rule, problem string) {
+func (p *permissionParser) parseRules(line int, who, verbList string, patterns []string) (rules []rule, problem string) {
 	if verbList == "operate" && len(patterns) > 0 {
 		return nil, "operate applies to the whole cluster and takes no names"
 	}
 	for name := range strings.SplitSeq(verbList, ",") {
 		v, known := verbs[name]
+		if v == verbPools {
+			known = p.supports(Version7)
+		}
+		if !known && v == verbPools && p.version >= Version4 {
+			return nil, "the cluster does not support the pools permission until all members are upgraded"
+		}
 		if !known {
 			return nil, fmt.Sprintf("unknown permission %q: the permissions are %s, separated by commas without spaces",
-				name, verbNames)
+				name, p.verbNames())
 		}
 		if v != verbOperate && len(patterns) == 0 {
 			return nil, fmt.Sprintf("missing names for '%s %s': list locks or files, or * for all", who, name)

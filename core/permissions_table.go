@@ -15,19 +15,24 @@ const (
 	verbRead         // see a lock's holders and waiters, and read a file
 	verbAppend       // append to a file, or delete it
 	verbRevoke       // revoke a lock
+	verbPools        // define, change and remove a pool
 	verbOperate      // change limits, permissions and members, and take backups
 	verbAny          // only in a need: any permission will do
 )
 
 var verbs = map[string]verb{
 	"acquire": verbAcquire, "share": verbShare, "read": verbRead,
-	"append": verbAppend, "revoke": verbRevoke, "operate": verbOperate,
+	"append": verbAppend, "revoke": verbRevoke, "pools": verbPools, "operate": verbOperate,
 }
 
-const verbNames = "acquire, share, read, append, revoke and operate"
+const (
+	verbNames = "acquire, share, read, append, revoke, pools and operate"
+	// oldVerbNames are those before Version7. Messages that list them are hashed before Version4.
+	oldVerbNames = "acquire, share, read, append, revoke and operate"
+)
 
 func (v verb) String() string {
-	return []string{"", "acquire", "share", "read", "append", "revoke", "operate", "use"}[v]
+	return []string{"", "acquire", "share", "read", "append", "revoke", "pools", "operate", "use"}[v]
 }
 
 // implies reports whether permission v includes permission w.
@@ -38,8 +43,8 @@ func (v verb) implies(w verb) bool {
 	case w == verbShare:
 		return v == verbAcquire
 	case w == verbRead:
-		return v == verbAcquire || v == verbShare || v == verbAppend || v == verbOperate
-	case w == verbRevoke:
+		return v == verbAcquire || v == verbShare || v == verbAppend || v == verbPools || v == verbOperate
+	case w == verbRevoke, w == verbPools:
 		return v == verbOperate
 	}
 	return false
@@ -53,6 +58,7 @@ type permissionTable struct {
 	restricts bool // there is a rule, so whatever no rule allows is denied
 	hasQuotas bool
 	tokens    AccessTokens
+	since     uint64 // the first batch version that accepts the text, or 0 if all do
 }
 
 // identityMatters reports whether clients may be treated differently.

@@ -1,24 +1,216 @@
 package core
 
-// pool recycles records, so that a table of steady size does not allocate them.
-type pool[T any] struct{ spare []*T }
+import (
+	"cmp"
+	"iter"
+	"slices"
+	"strings"
 
-const maxSpare = 4096
+	dlmv1 "dlm/api/dlm/v1"
+)
 
-func (p *pool[T]) get() *T {
-	n := len(p.spare)
-	if n == 0 {
-		return new(T)
-	}
-	x := p.spare[n-1]
-	p.spare = p.spare[:n-1]
-	return x
+// A pool is a semaphore whose size the cluster stores. Its record is separate from the lock's, and
+// outlives it.
+//
+//	slot     0      1      2          3          |  4
+//	         held   free   disabled   disabled,  |  beyond the size, held
+//	                                  held       |
+//	         in service               draining      draining
+//
+// In a pool, an acquire's permits only bound the numbers of its slots. Acquire.pool is the bound that
+// every slot meets, so holds and waiters need no further state. That relies on two rules: a pool is not
+// removed while it has any, and each of its shared holds has slots.
+
+// anySlot is the number of permits of an acquire with Acquire.pool.
+const anySlot = dlmv1.MaxPoolSlots
+
+type pool struct {
+	name     string
+	size     uint64
+	disabled []*dlmv1.DisabledSlot // by slot; responses share the messages, so they are never modified
 }
 
-// put zeroes a record and keeps it for reuse. Nothing may refer to it any more.
-func (p *pool[T]) put(x *T) {
-	if len(p.spare) < maxSpare {
-		*x = *new(T)
-		p.spare = append(p.spare, x)
+// poolTable has the pools in the order of their names.
+type poolTable []*pool
+
+func (t poolTable) search(name string) (at int, found bool) {
+	return slices.BinarySearchFunc(t, name, func(p *pool, name string) int { return strings.Compare(p.name, name) })
+}
+
+// find returns nil if the lock is not a pool.
+func (t poolTable) find(name string) *pool {
+	if at, found := t.search(name); found {
+		return t[at]
 	}
+	return nil
+}
+
+func (t poolTable) disabledSlots() (n uint64) {
+	for _, p := range t {
+		n += uint64(len(p.disabled))
+	}
+	return n
+}
+
+func (p *pool) searchDisabled(slot uint64) (at int, found bool) {
+	return slices.BinarySearchFunc(p.disabled, slot, func(d *dlmv1.DisabledSlot, slot uint64) int {
+		return cmp.Compare(d.Slot, slot)
+	})
+}
+
+// inService counts the slots below a number that are in service.
+func (p *pool) inService(below uint64) uint64 {
+	end := min(p.size, below)
+	disabled, _ := p.searchDisabled(end)
+	return end - uint64(disabled)
+}
+
+func (p *pool) paused() bool { return p.inService(anySlot) == 0 }
+
+// free yields the slots below a number that are in service and not taken, in ascending order.
+func (p *pool) free(taken slotSet, below uint64) iter.Seq[uint64] {
+	return func(yield func(uint64) bool) {
+		for n := uint64(0); n < min(p.size, below); n++ {
+			if len(taken) > 0 && taken[0].first == n {
+				n, taken = taken[0].end-1, taken[1:]
+				continue
+			}
+			if _, disabled := p.searchDisabled(n); !disabled && !yield(n) {
+				return
+			}
+		}
+	}
+}
+
+// lowestFree returns the slots for an acquire, or nil if too few are free. They fit into maxSlotRanges.
+func (p *pool) lowestFree(taken slotSet, o *acquireOptions) (slots []*dlmv1.SlotRange) {
+	var last *dlmv1.SlotRange
+	missing := o.weight
+	for n := range p.free(taken, o.permits) {
+		if last == nil || last.First+last.Count != n {
+			last = &dlmv1.SlotRange{First: n}
+			slots = append(slots, last)
+		}
+		last.Count++
+		missing--
+		if missing == 0 {
+			return slots
+		}
+	}
+	return nil
+}
+
+// admit rejects a shared acquire that must not wait, because it would block the queue for ever.
+func (p *pool) admit(o *acquireOptions) rejection {
+	if o.isSemaphore() && p.paused() {
+		return rejection{}
+	}
+	return p.canServe(o)
+}
+
+// canServe rejects a shared acquire that could not be granted even if the pool had no holder.
+func (p *pool) canServe(o *acquireOptions) rejection {
+	if !o.isSemaphore() {
+		const text = "the lock is a pool, so a shared acquire must ask for slots of it"
+		return rejection{reason: dlmv1.Reason_REASON_OTHER_PERMITS, limit: p.size, detail: messagef(text)}
+	}
+	usable := p.inService(o.permits)
+	if o.weight <= usable {
+		return rejection{}
+	}
+	detail := messagef("the acquire needs %d of the pool's slots, but it has %d in service", o.weight, usable)
+	if o.permits < p.size {
+		detail = messagef("%s among the first %d, which are all that its number of permits allows", detail, o.permits)
+	}
+	return rejection{reason: dlmv1.Reason_REASON_OTHER_PERMITS, limit: usable, detail: detail}
+}
+
+// poolConflict rejects an acquire that does not fit the lock's pool, or needs one that is not defined.
+func (c *Core) poolConflict(name string, op *dlmv1.Acquire) rejection {
+	if op.Mode != dlmv1.Mode_MODE_SHARED {
+		return rejection{}
+	}
+	p, asked := c.pools.find(name), optionsOf(op)
+	switch {
+	case p == nil && op.Pool:
+		return noPool(name)
+	case p == nil:
+		return rejection{}
+	case op.Replaces != 0: // a downgrade cannot wait
+		return p.canServe(&asked)
+	}
+	return p.admit(&asked)
+}
+
+func noPool(name string) rejection {
+	return rejectionf(dlmv1.Reason_REASON_NOT_FOUND, "there is no pool %q; 'dlm pools set' defines one", name)
+}
+
+// pausedFor reports whether an acquire has to wait even if the lock is free.
+func (c *Core) pausedFor(name string, o *acquireOptions) bool {
+	if !o.isSemaphore() {
+		return false
+	}
+	p := c.pools.find(name)
+	return p != nil && p.paused()
+}
+
+func poolPaused(name string) rejection {
+	return rejectionf(dlmv1.Reason_REASON_NOT_ACQUIRED, "the pool %q has no slot in service", name)
+}
+
+// holdWithoutSlots returns a shared hold that has no slots, or nil. l may be nil.
+func (c *Core) holdWithoutSlots(l *lock) *hold {
+	if l == nil {
+		return nil
+	}
+	for h := range c.locks.allHolds(l) {
+		if h.mode == dlmv1.Mode_MODE_SHARED && len(h.slots()) == 0 {
+			return h
+		}
+	}
+	return nil
+}
+
+// admitWaiter is admit for a waiter in any mode.
+func (p *pool) admitWaiter(w *waiter) rejection {
+	if w.mode != dlmv1.Mode_MODE_SHARED {
+		return rejection{}
+	}
+	return p.admit(w.options)
+}
+
+func (c *Core) checkPools() error {
+	previous := ""
+	for _, p := range c.pools {
+		if p.name <= previous {
+			return broken("the pool %q follows %q", p.name, previous)
+		}
+		previous = p.name
+		if err := c.checkPool(p); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (c *Core) checkPool(p *pool) error {
+	for i := 1; i < len(p.disabled); i++ {
+		if p.disabled[i].Slot <= p.disabled[i-1].Slot {
+			return broken("the pool %q: the disabled slot %d is out of order", p.name, p.disabled[i].Slot)
+		}
+	}
+	l := c.locks.byName[p.name]
+	if l == nil {
+		return nil
+	}
+	if h := c.holdWithoutSlots(l); h != nil {
+		return broken("the pool %q: hold %d has no slots", p.name, h.token)
+	}
+	for w := range l.waiters.all() {
+		if f := p.admitWaiter(w); f.reason != dlmv1.Reason_REASON_OK {
+			return broken("the pool %q: waiter %d can never be granted: %s", p.name, w.id, f.detail)
+		}
+	}
+	return nil
 }

@@ -28,11 +28,23 @@ func (c *Core) assignSlots(h *hold) {
 	if c.version < Version4 {
 		return
 	}
-	var taken slotSet
-	if sem := c.locks.semaphores[h.lock]; sem != nil {
-		taken = sem.slots
+	taken := c.takenSlots(h.lock)
+	if p := c.pools.find(h.lock.name); p != nil {
+		h.options.slots = p.lowestFree(taken, h.options)
+		if h.options.slots == nil {
+			panic(broken("the pool %q is granted to hold %d, but has too few free slots", p.name, h.token))
+		}
+		return
 	}
 	h.options.slots = taken.lowestFree(h.options.weight)
+}
+
+// takenSlots returns the slots of a lock's holds.
+func (c *Core) takenSlots(l *lock) slotSet {
+	if sem := c.locks.semaphores[l]; sem != nil {
+		return sem.slots
+	}
+	return nil
 }
 
 // slots returns the hold's slots. Responses share them, so they must not be modified.

@@ -41,6 +41,7 @@ var codeOf = map[dlmv1.Reason]codes.Code{
 	dlmv1.Reason_REASON_DISK_FULL:       codes.ResourceExhausted,
 	dlmv1.Reason_REASON_UNSUPPORTED:     codes.Unimplemented,
 	dlmv1.Reason_REASON_OTHER_PERMITS:   codes.FailedPrecondition,
+	dlmv1.Reason_REASON_IN_USE:          codes.FailedPrecondition,
 	dlmv1.Reason_REASON_OTHER_UPGRADE:   codes.FailedPrecondition,
 	dlmv1.Reason_REASON_DENIED:          codes.PermissionDenied,
 	dlmv1.Reason_REASON_ABORTED:         codes.FailedPrecondition,

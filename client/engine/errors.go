@@ -38,6 +38,8 @@ var (
 	ErrDenied = errors.New("permission denied")
 	// ErrPermits means that the semaphore is in use with a different number of permits.
 	ErrPermits = errors.New("the lock has a different number of permits")
+	// ErrInUse means that a lock's holders or waiters prevent a change of its pool.
+	ErrInUse = errors.New("the lock is in use")
 	// ErrUpgrade means that another holder is already waiting to upgrade.
 	ErrUpgrade = errors.New("another holder is already waiting to upgrade")
 	// ErrStaleToken means that the token does not belong to a current hold of the lock.
@@ -137,6 +139,8 @@ func sentinelOf(r dlmv1.Reason) error {
 		return ErrDenied
 	case dlmv1.Reason_REASON_OTHER_PERMITS:
 		return ErrPermits
+	case dlmv1.Reason_REASON_IN_USE:
+		return ErrInUse
 	case dlmv1.Reason_REASON_OTHER_UPGRADE:
 		return ErrUpgrade
 	case dlmv1.Reason_REASON_STALE_TOKEN:

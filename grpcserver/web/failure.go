@@ -62,6 +62,7 @@ var statusOf = map[dlmv1.Reason]int{
 	dlmv1.Reason_REASON_NOT_EXCLUSIVE:   http.StatusConflict,
 	dlmv1.Reason_REASON_WRONG_LOCK:      http.StatusConflict,
 	dlmv1.Reason_REASON_OTHER_PERMITS:   http.StatusConflict,
+	dlmv1.Reason_REASON_IN_USE:          http.StatusConflict,
 	dlmv1.Reason_REASON_OTHER_UPGRADE:   http.StatusConflict,
 
 	dlmv1.Reason_REASON_NO_SESSION:      http.StatusGone,

@@ -35,6 +35,7 @@ const (
 	OpSetLimits  = spec.OpSetLimits
 	OpWatch      = spec.OpWatch
 	OpSetRights  = spec.OpSetRights
+	OpPool       = spec.OpPool
 	OpHistory    = spec.OpHistory
 )
 

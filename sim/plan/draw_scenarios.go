@@ -42,6 +42,7 @@ var scenarios = []struct {
 	{250_000, useHistory},
 	{250_000, declareEndings},
 	{250_000, releaseInBackground},
+	{250_000, usePools},
 }
 
 func drawScenarios(from func(stream uint64) Chooser, p *Plan) {

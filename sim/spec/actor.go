@@ -32,6 +32,7 @@ const (
 	OpWatch      OpKind = "watch"       // watch a lock or a prefix until the world drains
 	OpSetRights  OpKind = "set-rights"  // change the permissions
 	OpHistory    OpKind = "history"     // read the history of ended holds
+	OpPool       OpKind = "pool"        // define, change or remove a pool
 )
 
 // Op is one operation of an actor.
@@ -48,6 +49,8 @@ type Op struct {
 	// Permits, if not 0, makes a shared lock a counting semaphore. Weight is how many permits the
 	// hold takes (0 = 1).
 	Permits, Weight uint64 `json:",omitempty"`
+	// Pool takes Weight slots of a pool, instead of naming Permits.
+	Pool bool `json:",omitempty"`
 	// Also are further locks, which are acquired together with Lock.
 	Also []string `json:",omitempty"`
 	// Reenter reuses the session's hold of Lock, if it has one, together with the hold's other users.
@@ -103,7 +106,7 @@ type Op struct {
 	AgainNow bool          `json:",omitempty"`
 	// Recent picks the token to revoke or check among the latest tokens of Lock that actors received.
 	Recent bool `json:",omitempty"`
-	// Which picks among the variants of OpRead and OpStale, and among old tokens and sessions.
+	// Which picks among the variants of OpRead, OpStale and OpPool, and among old tokens and sessions.
 	Which uint64 `json:",omitempty"`
 	// Bytes is the size of each append, and Value is the size of the acquire's value (0 = 1).
 	Bytes int `json:",omitempty"`

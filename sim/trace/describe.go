@@ -38,6 +38,8 @@ func requestName(r *dlmv1.Request) string {
 		return "append"
 	case *dlmv1.Request_Delete:
 		return "delete"
+	case *dlmv1.Request_ChangePool:
+		return "change pool"
 	}
 	return strings.ToLower(strings.TrimPrefix(fmt.Sprintf("%T", r.GetOp()), "*dlmv1.Request_"))
 }
@@ -48,6 +50,9 @@ func describeRequest(r *dlmv1.Request) string {
 	switch op := r.GetOp().(type) {
 	case *dlmv1.Request_Open:
 		return s + " a session, TTL " + spanText(op.Open.GetTtlNanos())
+	case *dlmv1.Request_ChangePool:
+		p := op.ChangePool
+		s += fmt.Sprintf(" %s: %v %d", p.GetPool(), p.GetKind(), p.GetSize()+p.GetSlot())
 	case *dlmv1.Request_Attach:
 		return fmt.Sprintf("%s to session %d in place of instance %d", s, r.GetSession(), op.Attach.GetReplaces())
 	case *dlmv1.Request_Acquire:
@@ -55,6 +60,9 @@ func describeRequest(r *dlmv1.Request) string {
 		s += " " + a.GetLock() + " " + modeText(a.GetMode() == dlmv1.Mode_MODE_SHARED)
 		if a.GetPermits() > 0 {
 			s += fmt.Sprintf(", %d of %d permits", max(a.GetWeight(), 1), a.GetPermits())
+		}
+		if a.GetPool() {
+			s += fmt.Sprintf(", %d of the pool's slots", max(a.GetWeight(), 1))
 		}
 		if len(a.GetAlso()) > 0 {
 			s += ", together with " + strings.Join(a.GetAlso(), ", ")

@@ -125,10 +125,11 @@ const (
 	Reason_REASON_DAMAGED       Reason = 26 // stored data is corrupt and was not returned
 	Reason_REASON_DISK_FULL     Reason = 27
 	Reason_REASON_UNSUPPORTED   Reason = 28 // this server does not support the operation or one of its fields
-	Reason_REASON_OTHER_PERMITS Reason = 29 // the semaphore is in use with a different number of permits, given in `limit`
+	Reason_REASON_OTHER_PERMITS Reason = 29 // the semaphore is in use with a different number of permits, given in `limit`; see also ChangePool
 	Reason_REASON_DENIED        Reason = 30 // permission denied
 	Reason_REASON_OTHER_UPGRADE Reason = 31 // another holder is already waiting to upgrade; `token` is its token
 	Reason_REASON_ABORTED       Reason = 32 // only in logs and metrics: see Ending.KIND_ABORTED
+	Reason_REASON_IN_USE        Reason = 33 // the lock's holders or waiters prevent this ChangePool
 )
 
 // Enum value maps for Reason.
@@ -167,6 +168,7 @@ var (
 		30: "REASON_DENIED",
 		31: "REASON_OTHER_UPGRADE",
 		32: "REASON_ABORTED",
+		33: "REASON_IN_USE",
 	}
 	Reason_value = map[string]int32{
 		"REASON_OK":              0,
@@ -202,6 +204,7 @@ var (
 		"REASON_DENIED":          30,
 		"REASON_OTHER_UPGRADE":   31,
 		"REASON_ABORTED":         32,
+		"REASON_IN_USE":          33,
 	}
 )
 
@@ -285,6 +288,64 @@ func (Ending_Kind) EnumDescriptor() ([]byte, []int) {
 	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{5, 0}
 }
 
+type ChangePool_Kind int32
+
+const (
+	ChangePool_KIND_UNSPECIFIED ChangePool_Kind = 0
+	// Defines the pool if necessary. That fails with REASON_IN_USE if a shared hold has no slots.
+	ChangePool_KIND_SET_SIZE ChangePool_Kind = 1
+	// The slot may lie beyond the size, and stays disabled whatever the size becomes.
+	ChangePool_KIND_DISABLE ChangePool_Kind = 2
+	ChangePool_KIND_ENABLE  ChangePool_Kind = 3
+	// Fails with REASON_IN_USE while the pool has holders or waiters.
+	ChangePool_KIND_REMOVE ChangePool_Kind = 4
+)
+
+// Enum value maps for ChangePool_Kind.
+var (
+	ChangePool_Kind_name = map[int32]string{
+		0: "KIND_UNSPECIFIED",
+		1: "KIND_SET_SIZE",
+		2: "KIND_DISABLE",
+		3: "KIND_ENABLE",
+		4: "KIND_REMOVE",
+	}
+	ChangePool_Kind_value = map[string]int32{
+		"KIND_UNSPECIFIED": 0,
+		"KIND_SET_SIZE":    1,
+		"KIND_DISABLE":     2,
+		"KIND_ENABLE":      3,
+		"KIND_REMOVE":      4,
+	}
+)
+
+func (x ChangePool_Kind) Enum() *ChangePool_Kind {
+	p := new(ChangePool_Kind)
+	*p = x
+	return p
+}
+
+func (x ChangePool_Kind) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (ChangePool_Kind) Descriptor() protoreflect.EnumDescriptor {
+	return file_dlm_v1_dlm_proto_enumTypes[3].Descriptor()
+}
+
+func (ChangePool_Kind) Type() protoreflect.EnumType {
+	return &file_dlm_v1_dlm_proto_enumTypes[3]
+}
+
+func (x ChangePool_Kind) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use ChangePool_Kind.Descriptor instead.
+func (ChangePool_Kind) EnumDescriptor() ([]byte, []int) {
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{17, 0}
+}
+
 type Notice_Kind int32
 
 const (
@@ -324,11 +385,11 @@ func (x Notice_Kind) String() string {
 }
 
 func (Notice_Kind) Descriptor() protoreflect.EnumDescriptor {
-	return file_dlm_v1_dlm_proto_enumTypes[3].Descriptor()
+	return file_dlm_v1_dlm_proto_enumTypes[4].Descriptor()
 }
 
 func (Notice_Kind) Type() protoreflect.EnumType {
-	return &file_dlm_v1_dlm_proto_enumTypes[3]
+	return &file_dlm_v1_dlm_proto_enumTypes[4]
 }
 
 func (x Notice_Kind) Number() protoreflect.EnumNumber {
@@ -337,7 +398,7 @@ func (x Notice_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Notice_Kind.Descriptor instead.
 func (Notice_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{29, 0}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{30, 0}
 }
 
 type EndedHold_End int32
@@ -395,11 +456,11 @@ func (x EndedHold_End) String() string {
 }
 
 func (EndedHold_End) Descriptor() protoreflect.EnumDescriptor {
-	return file_dlm_v1_dlm_proto_enumTypes[4].Descriptor()
+	return file_dlm_v1_dlm_proto_enumTypes[5].Descriptor()
 }
 
 func (EndedHold_End) Type() protoreflect.EnumType {
-	return &file_dlm_v1_dlm_proto_enumTypes[4]
+	return &file_dlm_v1_dlm_proto_enumTypes[5]
 }
 
 func (x EndedHold_End) Number() protoreflect.EnumNumber {
@@ -408,7 +469,7 @@ func (x EndedHold_End) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use EndedHold_End.Descriptor instead.
 func (EndedHold_End) EnumDescriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{41, 0}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{42, 0}
 }
 
 // Request is one operation from a client. It is proposed, logged and applied in this form.
@@ -460,6 +521,7 @@ type Request struct {
 	//	*Request_SetValue
 	//	*Request_SetRights
 	//	*Request_ReportExit
+	//	*Request_ChangePool
 	Op            isRequest_Op `protobuf_oneof:"op"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -690,6 +752,15 @@ func (x *Request) GetReportExit() *ReportExit {
 	return nil
 }
 
+func (x *Request) GetChangePool() *ChangePool {
+	if x != nil {
+		if x, ok := x.Op.(*Request_ChangePool); ok {
+			return x.ChangePool
+		}
+	}
+	return nil
+}
+
 type isRequest_Op interface {
 	isRequest_Op()
 }
@@ -763,6 +834,10 @@ type Request_ReportExit struct {
 	ReportExit *ReportExit `protobuf:"bytes,32,opt,name=report_exit,json=reportExit,proto3,oneof"`
 }
 
+type Request_ChangePool struct {
+	ChangePool *ChangePool `protobuf:"bytes,33,opt,name=change_pool,json=changePool,proto3,oneof"`
+}
+
 func (*Request_Open) isRequest_Op() {}
 
 func (*Request_Attach) isRequest_Op() {}
@@ -796,6 +871,8 @@ func (*Request_SetValue) isRequest_Op() {}
 func (*Request_SetRights) isRequest_Op() {}
 
 func (*Request_ReportExit) isRequest_Op() {}
+
+func (*Request_ChangePool) isRequest_Op() {}
 
 // Open opens a session. It is idempotent while the session lives: the same key gets the same
 // answer.
@@ -1146,7 +1223,8 @@ type Acquire struct {
 	// Uses the lock as a counting semaphore with this many permits. Requires MODE_SHARED. 0 allows
 	// any number of shared holders. All shared holders and waiters must use the same number.
 	// Otherwise the acquire fails with REASON_OTHER_PERMITS, and `limit` is the number in use. An
-	// exclusive hold has no permits; it takes the whole lock.
+	// exclusive hold has no permits; it takes the whole lock. In a pool, the numbers may differ, and the
+	// hold gets only slots below its own.
 	Permits uint64 `protobuf:"varint,9,opt,name=permits,proto3" json:"permits,omitempty"`
 	// The number of permits that the hold takes. 0 means 1. A revoked hold keeps its permits for as
 	// long as it blocks the lock.
@@ -1186,7 +1264,10 @@ type Acquire struct {
 	// A Release or Close keeps it only with Ending.keep_nanos. At most max_hold_limit_nanos, and the
 	// acquire fails if as many holds are kept as Limits.locks allows locks. A mode change inherits what
 	// is left of it. Send it only if Hello.batch_version is at least 5.
-	MinHoldNanos  uint64 `protobuf:"varint,14,opt,name=min_hold_nanos,json=minHoldNanos,proto3" json:"min_hold_nanos,omitempty"`
+	MinHoldNanos uint64 `protobuf:"varint,14,opt,name=min_hold_nanos,json=minHoldNanos,proto3" json:"min_hold_nanos,omitempty"`
+	// Takes `weight` slots of a pool, whatever its size; see ChangePool. Requires MODE_SHARED and no
+	// permits. It fails with REASON_NOT_FOUND if the lock is not a pool. Since Batch.version 7.
+	Pool          bool `protobuf:"varint,15,opt,name=pool,proto3" json:"pool,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1317,6 +1398,13 @@ func (x *Acquire) GetMinHoldNanos() uint64 {
 		return x.MinHoldNanos
 	}
 	return 0
+}
+
+func (x *Acquire) GetPool() bool {
+	if x != nil {
+		return x.Pool
+	}
+	return false
 }
 
 // Abandon is logged by the server when the call of an Acquire with `cancel_with_call` ends without
@@ -1975,6 +2063,96 @@ func (x *Delete) GetToken() uint64 {
 	return 0
 }
 
+// ChangePool defines, changes or removes a pool: a semaphore whose size the cluster stores. Each change
+// is safe to repeat. It needs the pools permission. Since Batch.version 7; until then it fails with
+// REASON_UNSUPPORTED.
+//
+// A slot is in service if it is below the size and not disabled. Only such slots are granted, but a
+// holder keeps a slot that goes out of service. While none is in service, all acquires of slots wait.
+// Otherwise one that needs more than are in service for it fails with REASON_OTHER_PERMITS, on arrival
+// or by the change, and `limit` is their number. A downgrade cannot wait, so it then fails in both cases.
+// A shared acquire without `pool` or `permits` fails with the same reason.
+//
+// Returns: length, the number of waiting acquires that the change has rejected.
+type ChangePool struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Pool  string                 `protobuf:"bytes,1,opt,name=pool,proto3" json:"pool,omitempty"`
+	Kind  ChangePool_Kind        `protobuf:"varint,2,opt,name=kind,proto3,enum=dlm.v1.ChangePool_Kind" json:"kind,omitempty"`
+	// For KIND_SET_SIZE: 0 to 1000.
+	Size uint64 `protobuf:"varint,3,opt,name=size,proto3" json:"size,omitempty"`
+	// For KIND_DISABLE and KIND_ENABLE: 0 to 999.
+	Slot uint64 `protobuf:"varint,4,opt,name=slot,proto3" json:"slot,omitempty"`
+	// For KIND_DISABLE: an explanation of up to 256 bytes. If it is empty, an earlier one stays.
+	Why           string `protobuf:"bytes,5,opt,name=why,proto3" json:"why,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ChangePool) Reset() {
+	*x = ChangePool{}
+	mi := &file_dlm_v1_dlm_proto_msgTypes[17]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ChangePool) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ChangePool) ProtoMessage() {}
+
+func (x *ChangePool) ProtoReflect() protoreflect.Message {
+	mi := &file_dlm_v1_dlm_proto_msgTypes[17]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ChangePool.ProtoReflect.Descriptor instead.
+func (*ChangePool) Descriptor() ([]byte, []int) {
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{17}
+}
+
+func (x *ChangePool) GetPool() string {
+	if x != nil {
+		return x.Pool
+	}
+	return ""
+}
+
+func (x *ChangePool) GetKind() ChangePool_Kind {
+	if x != nil {
+		return x.Kind
+	}
+	return ChangePool_KIND_UNSPECIFIED
+}
+
+func (x *ChangePool) GetSize() uint64 {
+	if x != nil {
+		return x.Size
+	}
+	return 0
+}
+
+func (x *ChangePool) GetSlot() uint64 {
+	if x != nil {
+		return x.Slot
+	}
+	return 0
+}
+
+func (x *ChangePool) GetWhy() string {
+	if x != nil {
+		return x.Why
+	}
+	return ""
+}
+
 // SetLimits changes the cluster's limits. A zero field leaves that limit unchanged. A smaller
 // window applies only to sessions that are opened later.
 type SetLimits struct {
@@ -1986,7 +2164,7 @@ type SetLimits struct {
 
 func (x *SetLimits) Reset() {
 	*x = SetLimits{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[17]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1998,7 +2176,7 @@ func (x *SetLimits) String() string {
 func (*SetLimits) ProtoMessage() {}
 
 func (x *SetLimits) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[17]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2011,7 +2189,7 @@ func (x *SetLimits) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetLimits.ProtoReflect.Descriptor instead.
 func (*SetLimits) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{17}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *SetLimits) GetLimits() *Limits {
@@ -2032,7 +2210,7 @@ type SetRights struct {
 
 func (x *SetRights) Reset() {
 	*x = SetRights{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[18]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2044,7 +2222,7 @@ func (x *SetRights) String() string {
 func (*SetRights) ProtoMessage() {}
 
 func (x *SetRights) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[18]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2057,7 +2235,7 @@ func (x *SetRights) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetRights.ProtoReflect.Descriptor instead.
 func (*SetRights) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{18}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *SetRights) GetRights() *Rights {
@@ -2082,7 +2260,7 @@ type Rights struct {
 
 func (x *Rights) Reset() {
 	*x = Rights{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[19]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2094,7 +2272,7 @@ func (x *Rights) String() string {
 func (*Rights) ProtoMessage() {}
 
 func (x *Rights) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[19]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2107,7 +2285,7 @@ func (x *Rights) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rights.ProtoReflect.Descriptor instead.
 func (*Rights) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{19}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Rights) GetVersion() uint64 {
@@ -2154,7 +2332,7 @@ type Limits struct {
 
 func (x *Limits) Reset() {
 	*x = Limits{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[20]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2166,7 +2344,7 @@ func (x *Limits) String() string {
 func (*Limits) ProtoMessage() {}
 
 func (x *Limits) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[20]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2179,7 +2357,7 @@ func (x *Limits) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Limits.ProtoReflect.Descriptor instead.
 func (*Limits) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{20}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Limits) GetSessions() uint64 {
@@ -2338,7 +2516,7 @@ type Batch struct {
 
 func (x *Batch) Reset() {
 	*x = Batch{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[21]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2350,7 +2528,7 @@ func (x *Batch) String() string {
 func (*Batch) ProtoMessage() {}
 
 func (x *Batch) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[21]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2363,7 +2541,7 @@ func (x *Batch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Batch.ProtoReflect.Descriptor instead.
 func (*Batch) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{21}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Batch) GetVersion() uint64 {
@@ -2437,7 +2615,7 @@ type Members struct {
 
 func (x *Members) Reset() {
 	*x = Members{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[22]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2449,7 +2627,7 @@ func (x *Members) String() string {
 func (*Members) ProtoMessage() {}
 
 func (x *Members) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[22]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2462,7 +2640,7 @@ func (x *Members) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Members.ProtoReflect.Descriptor instead.
 func (*Members) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{22}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Members) GetMembers() []*Member {
@@ -2503,7 +2681,7 @@ type Former struct {
 
 func (x *Former) Reset() {
 	*x = Former{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[23]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2515,7 +2693,7 @@ func (x *Former) String() string {
 func (*Former) ProtoMessage() {}
 
 func (x *Former) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[23]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2528,7 +2706,7 @@ func (x *Former) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Former.ProtoReflect.Descriptor instead.
 func (*Former) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{23}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Former) GetClusterId() []byte {
@@ -2577,7 +2755,7 @@ type Member struct {
 
 func (x *Member) Reset() {
 	*x = Member{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[24]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2589,7 +2767,7 @@ func (x *Member) String() string {
 func (*Member) ProtoMessage() {}
 
 func (x *Member) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[24]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2602,7 +2780,7 @@ func (x *Member) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Member.ProtoReflect.Descriptor instead.
 func (*Member) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{24}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Member) GetId() uint64 {
@@ -2688,7 +2866,7 @@ type Answer struct {
 
 func (x *Answer) Reset() {
 	*x = Answer{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[25]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2700,7 +2878,7 @@ func (x *Answer) String() string {
 func (*Answer) ProtoMessage() {}
 
 func (x *Answer) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[25]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2713,7 +2891,7 @@ func (x *Answer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Answer.ProtoReflect.Descriptor instead.
 func (*Answer) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{25}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Answer) GetSession() uint64 {
@@ -2885,7 +3063,7 @@ type SlotRange struct {
 
 func (x *SlotRange) Reset() {
 	*x = SlotRange{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[26]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2897,7 +3075,7 @@ func (x *SlotRange) String() string {
 func (*SlotRange) ProtoMessage() {}
 
 func (x *SlotRange) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[26]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2910,7 +3088,7 @@ func (x *SlotRange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SlotRange.ProtoReflect.Descriptor instead.
 func (*SlotRange) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{26}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *SlotRange) GetFirst() uint64 {
@@ -2946,7 +3124,7 @@ type Hold struct {
 
 func (x *Hold) Reset() {
 	*x = Hold{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[27]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2958,7 +3136,7 @@ func (x *Hold) String() string {
 func (*Hold) ProtoMessage() {}
 
 func (x *Hold) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[27]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2971,7 +3149,7 @@ func (x *Hold) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Hold.ProtoReflect.Descriptor instead.
 func (*Hold) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{27}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *Hold) GetLock() string {
@@ -3036,7 +3214,7 @@ type Loss struct {
 
 func (x *Loss) Reset() {
 	*x = Loss{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[28]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3048,7 +3226,7 @@ func (x *Loss) String() string {
 func (*Loss) ProtoMessage() {}
 
 func (x *Loss) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[28]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3061,7 +3239,7 @@ func (x *Loss) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Loss.ProtoReflect.Descriptor instead.
 func (*Loss) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{28}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *Loss) GetLock() string {
@@ -3110,7 +3288,7 @@ type Notice struct {
 
 func (x *Notice) Reset() {
 	*x = Notice{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[29]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3122,7 +3300,7 @@ func (x *Notice) String() string {
 func (*Notice) ProtoMessage() {}
 
 func (x *Notice) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[29]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3135,7 +3313,7 @@ func (x *Notice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Notice.ProtoReflect.Descriptor instead.
 func (*Notice) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{29}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *Notice) GetKind() Notice_Kind {
@@ -3212,6 +3390,7 @@ type Read struct {
 	//	*Read_WatchLocks
 	//	*Read_GetRights
 	//	*Read_ListHistory
+	//	*Read_ListPools
 	Op            isRead_Op `protobuf_oneof:"op"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3219,7 +3398,7 @@ type Read struct {
 
 func (x *Read) Reset() {
 	*x = Read{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[30]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3231,7 +3410,7 @@ func (x *Read) String() string {
 func (*Read) ProtoMessage() {}
 
 func (x *Read) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[30]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3244,7 +3423,7 @@ func (x *Read) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Read.ProtoReflect.Descriptor instead.
 func (*Read) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{30}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *Read) GetId() uint64 {
@@ -3369,6 +3548,15 @@ func (x *Read) GetListHistory() *ListHistory {
 	return nil
 }
 
+func (x *Read) GetListPools() *ListPools {
+	if x != nil {
+		if x, ok := x.Op.(*Read_ListPools); ok {
+			return x.ListPools
+		}
+	}
+	return nil
+}
+
 type isRead_Op interface {
 	isRead_Op()
 }
@@ -3421,6 +3609,10 @@ type Read_ListHistory struct {
 	ListHistory *ListHistory `protobuf:"bytes,27,opt,name=list_history,json=listHistory,proto3,oneof"`
 }
 
+type Read_ListPools struct {
+	ListPools *ListPools `protobuf:"bytes,28,opt,name=list_pools,json=listPools,proto3,oneof"`
+}
+
 func (*Read_GetLock) isRead_Op() {}
 
 func (*Read_ListLocks) isRead_Op() {}
@@ -3445,6 +3637,8 @@ func (*Read_GetRights) isRead_Op() {}
 
 func (*Read_ListHistory) isRead_Op() {}
 
+func (*Read_ListPools) isRead_Op() {}
+
 // GetLock reads one lock.
 //
 // Returns: lock. A free lock has no holders and no waiters.
@@ -3462,7 +3656,7 @@ type GetLock struct {
 
 func (x *GetLock) Reset() {
 	*x = GetLock{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[31]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3474,7 +3668,7 @@ func (x *GetLock) String() string {
 func (*GetLock) ProtoMessage() {}
 
 func (x *GetLock) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[31]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3487,7 +3681,7 @@ func (x *GetLock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetLock.ProtoReflect.Descriptor instead.
 func (*GetLock) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{31}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *GetLock) GetLock() string {
@@ -3528,7 +3722,7 @@ type ListLocks struct {
 
 func (x *ListLocks) Reset() {
 	*x = ListLocks{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[32]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3540,7 +3734,7 @@ func (x *ListLocks) String() string {
 func (*ListLocks) ProtoMessage() {}
 
 func (x *ListLocks) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[32]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3553,7 +3747,7 @@ func (x *ListLocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListLocks.ProtoReflect.Descriptor instead.
 func (*ListLocks) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{32}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *ListLocks) GetPrefix() string {
@@ -3582,7 +3776,7 @@ func (x *ListLocks) GetLimit() uint64 {
 // WatchLocks with the answer's `resume` in `after`.
 //
 // A lock changes when a hold starts, ends, is revoked or gets a new value, when a waiter joins or
-// leaves its queue, and when its lock-delay ends. A renewal is not a change.
+// leaves its queue, when its lock-delay ends, and by a ChangePool. A renewal is not a change.
 //
 // If nothing has changed yet, the server immediately answers with `waits`, and sends the real
 // answer later with the same ID. Resend the watch if nothing arrives for a long time; the copy
@@ -3598,7 +3792,7 @@ type WatchLocks struct {
 	Lock string `protobuf:"bytes,2,opt,name=lock,proto3" json:"lock,omitempty"`
 	// Report changes after this log index. 0 starts a new watch.
 	After uint64 `protobuf:"varint,3,opt,name=after,proto3" json:"after,omitempty"`
-	// Report only changes to holders, not to waiters.
+	// Report only changes to holders and pools, not to waiters.
 	Holders       bool `protobuf:"varint,4,opt,name=holders,proto3" json:"holders,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3606,7 +3800,7 @@ type WatchLocks struct {
 
 func (x *WatchLocks) Reset() {
 	*x = WatchLocks{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[33]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3618,7 +3812,7 @@ func (x *WatchLocks) String() string {
 func (*WatchLocks) ProtoMessage() {}
 
 func (x *WatchLocks) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[33]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3631,7 +3825,7 @@ func (x *WatchLocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchLocks.ProtoReflect.Descriptor instead.
 func (*WatchLocks) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{33}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *WatchLocks) GetPrefix() string {
@@ -3675,7 +3869,7 @@ type ListSessions struct {
 
 func (x *ListSessions) Reset() {
 	*x = ListSessions{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[34]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3687,7 +3881,7 @@ func (x *ListSessions) String() string {
 func (*ListSessions) ProtoMessage() {}
 
 func (x *ListSessions) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[34]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3700,7 +3894,7 @@ func (x *ListSessions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSessions.ProtoReflect.Descriptor instead.
 func (*ListSessions) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{34}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *ListSessions) GetAfter() uint64 {
@@ -3730,7 +3924,7 @@ type CheckToken struct {
 
 func (x *CheckToken) Reset() {
 	*x = CheckToken{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[35]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3742,7 +3936,7 @@ func (x *CheckToken) String() string {
 func (*CheckToken) ProtoMessage() {}
 
 func (x *CheckToken) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[35]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3755,7 +3949,7 @@ func (x *CheckToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckToken.ProtoReflect.Descriptor instead.
 func (*CheckToken) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{35}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *CheckToken) GetLock() string {
@@ -3786,7 +3980,7 @@ type ListFiles struct {
 
 func (x *ListFiles) Reset() {
 	*x = ListFiles{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[36]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3798,7 +3992,7 @@ func (x *ListFiles) String() string {
 func (*ListFiles) ProtoMessage() {}
 
 func (x *ListFiles) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[36]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3811,7 +4005,7 @@ func (x *ListFiles) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListFiles.ProtoReflect.Descriptor instead.
 func (*ListFiles) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{36}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *ListFiles) GetPrefix() string {
@@ -3851,7 +4045,7 @@ type ReadFile struct {
 
 func (x *ReadFile) Reset() {
 	*x = ReadFile{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[37]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3863,7 +4057,7 @@ func (x *ReadFile) String() string {
 func (*ReadFile) ProtoMessage() {}
 
 func (x *ReadFile) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[37]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3876,7 +4070,7 @@ func (x *ReadFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadFile.ProtoReflect.Descriptor instead.
 func (*ReadFile) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{37}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *ReadFile) GetFile() string {
@@ -3908,7 +4102,7 @@ type GetStatus struct {
 
 func (x *GetStatus) Reset() {
 	*x = GetStatus{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[38]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3920,7 +4114,7 @@ func (x *GetStatus) String() string {
 func (*GetStatus) ProtoMessage() {}
 
 func (x *GetStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[38]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3933,7 +4127,7 @@ func (x *GetStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetStatus.ProtoReflect.Descriptor instead.
 func (*GetStatus) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{38}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{39}
 }
 
 // ListHolds lists a session's holds, except revoked ones. The list is empty if no such session is
@@ -3960,7 +4154,7 @@ type ListHolds struct {
 
 func (x *ListHolds) Reset() {
 	*x = ListHolds{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[39]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3972,7 +4166,7 @@ func (x *ListHolds) String() string {
 func (*ListHolds) ProtoMessage() {}
 
 func (x *ListHolds) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[39]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3985,7 +4179,7 @@ func (x *ListHolds) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListHolds.ProtoReflect.Descriptor instead.
 func (*ListHolds) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{39}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *ListHolds) GetSession() uint64 {
@@ -4031,7 +4225,7 @@ type ListHistory struct {
 
 func (x *ListHistory) Reset() {
 	*x = ListHistory{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[40]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4043,7 +4237,7 @@ func (x *ListHistory) String() string {
 func (*ListHistory) ProtoMessage() {}
 
 func (x *ListHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[40]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4056,7 +4250,7 @@ func (x *ListHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListHistory.ProtoReflect.Descriptor instead.
 func (*ListHistory) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{40}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *ListHistory) GetPrefix() string {
@@ -4131,7 +4325,7 @@ type EndedHold struct {
 
 func (x *EndedHold) Reset() {
 	*x = EndedHold{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[41]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4143,7 +4337,7 @@ func (x *EndedHold) String() string {
 func (*EndedHold) ProtoMessage() {}
 
 func (x *EndedHold) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[41]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4156,7 +4350,7 @@ func (x *EndedHold) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndedHold.ProtoReflect.Descriptor instead.
 func (*EndedHold) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{41}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *EndedHold) GetNumber() uint64 {
@@ -4292,6 +4486,272 @@ func (x *EndedHold) GetSlots() []*SlotRange {
 	return nil
 }
 
+// ListPools lists the pools that the caller may read.
+//
+// Returns: pools in order of name, and more.
+type ListPools struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Prefix string                 `protobuf:"bytes,1,opt,name=prefix,proto3" json:"prefix,omitempty"`
+	// Start after this name.
+	After string `protobuf:"bytes,2,opt,name=after,proto3" json:"after,omitempty"`
+	// The maximum number of results, up to 1000. 0 means 100.
+	Limit uint64 `protobuf:"varint,3,opt,name=limit,proto3" json:"limit,omitempty"`
+	// List only the pool with this name, instead of a prefix. That fails with REASON_NOT_FOUND or
+	// REASON_DENIED rather than list nothing.
+	Pool          string `protobuf:"bytes,4,opt,name=pool,proto3" json:"pool,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListPools) Reset() {
+	*x = ListPools{}
+	mi := &file_dlm_v1_dlm_proto_msgTypes[43]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListPools) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListPools) ProtoMessage() {}
+
+func (x *ListPools) ProtoReflect() protoreflect.Message {
+	mi := &file_dlm_v1_dlm_proto_msgTypes[43]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListPools.ProtoReflect.Descriptor instead.
+func (*ListPools) Descriptor() ([]byte, []int) {
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{43}
+}
+
+func (x *ListPools) GetPrefix() string {
+	if x != nil {
+		return x.Prefix
+	}
+	return ""
+}
+
+func (x *ListPools) GetAfter() string {
+	if x != nil {
+		return x.After
+	}
+	return ""
+}
+
+func (x *ListPools) GetLimit() uint64 {
+	if x != nil {
+		return x.Limit
+	}
+	return 0
+}
+
+func (x *ListPools) GetPool() string {
+	if x != nil {
+		return x.Pool
+	}
+	return ""
+}
+
+type PoolInfo struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Pool  string                 `protobuf:"bytes,1,opt,name=pool,proto3" json:"pool,omitempty"`
+	Size  uint64                 `protobuf:"varint,2,opt,name=size,proto3" json:"size,omitempty"`
+	// The number of slots below the size that are not disabled.
+	InService uint64 `protobuf:"varint,3,opt,name=in_service,json=inService,proto3" json:"in_service,omitempty"`
+	// The slots that have a holder, also a revoked or kept one.
+	Held []*SlotRange `protobuf:"bytes,4,rep,name=held,proto3" json:"held,omitempty"`
+	// The number of those, and how many of them are out of service.
+	Taken    uint64 `protobuf:"varint,5,opt,name=taken,proto3" json:"taken,omitempty"`
+	Draining uint64 `protobuf:"varint,6,opt,name=draining,proto3" json:"draining,omitempty"`
+	Waiters  uint64 `protobuf:"varint,7,opt,name=waiters,proto3" json:"waiters,omitempty"`
+	// An exclusive hold has the whole pool, and no slots.
+	Exclusive bool `protobuf:"varint,8,opt,name=exclusive,proto3" json:"exclusive,omitempty"`
+	// In ascending order.
+	Disabled      []*DisabledSlot `protobuf:"bytes,9,rep,name=disabled,proto3" json:"disabled,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PoolInfo) Reset() {
+	*x = PoolInfo{}
+	mi := &file_dlm_v1_dlm_proto_msgTypes[44]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PoolInfo) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PoolInfo) ProtoMessage() {}
+
+func (x *PoolInfo) ProtoReflect() protoreflect.Message {
+	mi := &file_dlm_v1_dlm_proto_msgTypes[44]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PoolInfo.ProtoReflect.Descriptor instead.
+func (*PoolInfo) Descriptor() ([]byte, []int) {
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{44}
+}
+
+func (x *PoolInfo) GetPool() string {
+	if x != nil {
+		return x.Pool
+	}
+	return ""
+}
+
+func (x *PoolInfo) GetSize() uint64 {
+	if x != nil {
+		return x.Size
+	}
+	return 0
+}
+
+func (x *PoolInfo) GetInService() uint64 {
+	if x != nil {
+		return x.InService
+	}
+	return 0
+}
+
+func (x *PoolInfo) GetHeld() []*SlotRange {
+	if x != nil {
+		return x.Held
+	}
+	return nil
+}
+
+func (x *PoolInfo) GetTaken() uint64 {
+	if x != nil {
+		return x.Taken
+	}
+	return 0
+}
+
+func (x *PoolInfo) GetDraining() uint64 {
+	if x != nil {
+		return x.Draining
+	}
+	return 0
+}
+
+func (x *PoolInfo) GetWaiters() uint64 {
+	if x != nil {
+		return x.Waiters
+	}
+	return 0
+}
+
+func (x *PoolInfo) GetExclusive() bool {
+	if x != nil {
+		return x.Exclusive
+	}
+	return false
+}
+
+func (x *PoolInfo) GetDisabled() []*DisabledSlot {
+	if x != nil {
+		return x.Disabled
+	}
+	return nil
+}
+
+type DisabledSlot struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Slot  uint64                 `protobuf:"varint,1,opt,name=slot,proto3" json:"slot,omitempty"`
+	Why   string                 `protobuf:"bytes,2,opt,name=why,proto3" json:"why,omitempty"`
+	// The label (its first 256 bytes) and the principal of the session that disabled it.
+	ByLabel string `protobuf:"bytes,3,opt,name=by_label,json=byLabel,proto3" json:"by_label,omitempty"`
+	ByWho   string `protobuf:"bytes,4,opt,name=by_who,json=byWho,proto3" json:"by_who,omitempty"`
+	// When, by the leader's wall clock, in milliseconds since 1970. 0 = unknown.
+	UnixMillis    uint64 `protobuf:"varint,5,opt,name=unix_millis,json=unixMillis,proto3" json:"unix_millis,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DisabledSlot) Reset() {
+	*x = DisabledSlot{}
+	mi := &file_dlm_v1_dlm_proto_msgTypes[45]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DisabledSlot) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DisabledSlot) ProtoMessage() {}
+
+func (x *DisabledSlot) ProtoReflect() protoreflect.Message {
+	mi := &file_dlm_v1_dlm_proto_msgTypes[45]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DisabledSlot.ProtoReflect.Descriptor instead.
+func (*DisabledSlot) Descriptor() ([]byte, []int) {
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{45}
+}
+
+func (x *DisabledSlot) GetSlot() uint64 {
+	if x != nil {
+		return x.Slot
+	}
+	return 0
+}
+
+func (x *DisabledSlot) GetWhy() string {
+	if x != nil {
+		return x.Why
+	}
+	return ""
+}
+
+func (x *DisabledSlot) GetByLabel() string {
+	if x != nil {
+		return x.ByLabel
+	}
+	return ""
+}
+
+func (x *DisabledSlot) GetByWho() string {
+	if x != nil {
+		return x.ByWho
+	}
+	return ""
+}
+
+func (x *DisabledSlot) GetUnixMillis() uint64 {
+	if x != nil {
+		return x.UnixMillis
+	}
+	return 0
+}
+
 // ListMembers lists the cluster's members.
 //
 // Returns: members, as the leader sees them.
@@ -4303,7 +4763,7 @@ type ListMembers struct {
 
 func (x *ListMembers) Reset() {
 	*x = ListMembers{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[42]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4315,7 +4775,7 @@ func (x *ListMembers) String() string {
 func (*ListMembers) ProtoMessage() {}
 
 func (x *ListMembers) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[42]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4328,7 +4788,7 @@ func (x *ListMembers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListMembers.ProtoReflect.Descriptor instead.
 func (*ListMembers) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{42}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{46}
 }
 
 // GetRights reads the permissions, or checks one permission if `verb` is set.
@@ -4339,7 +4799,7 @@ type GetRights struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The principal to check. Empty means the caller.
 	Who string `protobuf:"bytes,1,opt,name=who,proto3" json:"who,omitempty"`
-	// The action to check: acquire, share, read, append, revoke or operate.
+	// The action to check: acquire, share, read, append, revoke, pools or operate.
 	Verb string `protobuf:"bytes,2,opt,name=verb,proto3" json:"verb,omitempty"`
 	// The name of the lock or file.
 	Name          string `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`
@@ -4349,7 +4809,7 @@ type GetRights struct {
 
 func (x *GetRights) Reset() {
 	*x = GetRights{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[43]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4361,7 +4821,7 @@ func (x *GetRights) String() string {
 func (*GetRights) ProtoMessage() {}
 
 func (x *GetRights) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[43]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4374,7 +4834,7 @@ func (x *GetRights) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRights.ProtoReflect.Descriptor instead.
 func (*GetRights) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{43}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *GetRights) GetWho() string {
@@ -4433,14 +4893,16 @@ type ReadAnswer struct {
 	// For ListHolds with `expiring`.
 	Losses []*Loss `protobuf:"bytes,24,rep,name=losses,proto3" json:"losses,omitempty"`
 	// For ListHistory.
-	History       []*EndedHold `protobuf:"bytes,25,rep,name=history,proto3" json:"history,omitempty"`
+	History []*EndedHold `protobuf:"bytes,25,rep,name=history,proto3" json:"history,omitempty"`
+	// For ListPools.
+	Pools         []*PoolInfo `protobuf:"bytes,26,rep,name=pools,proto3" json:"pools,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ReadAnswer) Reset() {
 	*x = ReadAnswer{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[44]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4452,7 +4914,7 @@ func (x *ReadAnswer) String() string {
 func (*ReadAnswer) ProtoMessage() {}
 
 func (x *ReadAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[44]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4465,7 +4927,7 @@ func (x *ReadAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadAnswer.ProtoReflect.Descriptor instead.
 func (*ReadAnswer) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{44}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *ReadAnswer) GetId() uint64 {
@@ -4643,6 +5105,13 @@ func (x *ReadAnswer) GetHistory() []*EndedHold {
 	return nil
 }
 
+func (x *ReadAnswer) GetPools() []*PoolInfo {
+	if x != nil {
+		return x.Pools
+	}
+	return nil
+}
+
 type LockInfo struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Lock  string                 `protobuf:"bytes,1,opt,name=lock,proto3" json:"lock,omitempty"`
@@ -4656,16 +5125,18 @@ type LockInfo struct {
 	// The lock has more holders or waiters than fit. Continue with GetLock after the last one.
 	More bool `protobuf:"varint,5,opt,name=more,proto3" json:"more,omitempty"`
 	// The semaphore's total number of permits, and the number in use. 0 if the lock is not used as a
-	// semaphore.
-	Permits       uint64 `protobuf:"varint,6,opt,name=permits,proto3" json:"permits,omitempty"`
-	Taken         uint64 `protobuf:"varint,7,opt,name=taken,proto3" json:"taken,omitempty"`
+	// semaphore. The permits of a pool are its slots that are in service or draining.
+	Permits uint64 `protobuf:"varint,6,opt,name=permits,proto3" json:"permits,omitempty"`
+	Taken   uint64 `protobuf:"varint,7,opt,name=taken,proto3" json:"taken,omitempty"`
+	// Set if the lock is a pool. Its disabled slots have only their numbers; ListPools has the rest.
+	Pool          *PoolInfo `protobuf:"bytes,8,opt,name=pool,proto3" json:"pool,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *LockInfo) Reset() {
 	*x = LockInfo{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[45]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4677,7 +5148,7 @@ func (x *LockInfo) String() string {
 func (*LockInfo) ProtoMessage() {}
 
 func (x *LockInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[45]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4690,7 +5161,7 @@ func (x *LockInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LockInfo.ProtoReflect.Descriptor instead.
 func (*LockInfo) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{45}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *LockInfo) GetLock() string {
@@ -4742,6 +5213,13 @@ func (x *LockInfo) GetTaken() uint64 {
 	return 0
 }
 
+func (x *LockInfo) GetPool() *PoolInfo {
+	if x != nil {
+		return x.Pool
+	}
+	return nil
+}
+
 type Holder struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Session uint64                 `protobuf:"varint,1,opt,name=session,proto3" json:"session,omitempty"`
@@ -4774,7 +5252,7 @@ type Holder struct {
 
 func (x *Holder) Reset() {
 	*x = Holder{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[46]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4786,7 +5264,7 @@ func (x *Holder) String() string {
 func (*Holder) ProtoMessage() {}
 
 func (x *Holder) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[46]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4799,7 +5277,7 @@ func (x *Holder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Holder.ProtoReflect.Descriptor instead.
 func (*Holder) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{46}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *Holder) GetSession() uint64 {
@@ -4924,14 +5402,16 @@ type Waiter struct {
 	// The number of locks in a multi-lock acquire. 0 if the acquire is for this lock only.
 	Together uint64 `protobuf:"varint,10,opt,name=together,proto3" json:"together,omitempty"`
 	// For an upgrade: the token of the waiter's shared hold. An upgrade is served first.
-	Replaces      uint64 `protobuf:"varint,11,opt,name=replaces,proto3" json:"replaces,omitempty"`
+	Replaces uint64 `protobuf:"varint,11,opt,name=replaces,proto3" json:"replaces,omitempty"`
+	// In a pool: the waiter can get only slots below this number. 0 means any.
+	SlotsBelow    uint64 `protobuf:"varint,12,opt,name=slots_below,json=slotsBelow,proto3" json:"slots_below,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Waiter) Reset() {
 	*x = Waiter{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[47]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4943,7 +5423,7 @@ func (x *Waiter) String() string {
 func (*Waiter) ProtoMessage() {}
 
 func (x *Waiter) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[47]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4956,7 +5436,7 @@ func (x *Waiter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Waiter.ProtoReflect.Descriptor instead.
 func (*Waiter) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{47}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *Waiter) GetSession() uint64 {
@@ -5036,6 +5516,13 @@ func (x *Waiter) GetReplaces() uint64 {
 	return 0
 }
 
+func (x *Waiter) GetSlotsBelow() uint64 {
+	if x != nil {
+		return x.SlotsBelow
+	}
+	return 0
+}
+
 type SessionInfo struct {
 	state           protoimpl.MessageState `protogen:"open.v1"`
 	Session         uint64                 `protobuf:"varint,1,opt,name=session,proto3" json:"session,omitempty"`
@@ -5054,7 +5541,7 @@ type SessionInfo struct {
 
 func (x *SessionInfo) Reset() {
 	*x = SessionInfo{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[48]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5066,7 +5553,7 @@ func (x *SessionInfo) String() string {
 func (*SessionInfo) ProtoMessage() {}
 
 func (x *SessionInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[48]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5079,7 +5566,7 @@ func (x *SessionInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionInfo.ProtoReflect.Descriptor instead.
 func (*SessionInfo) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{48}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *SessionInfo) GetSession() uint64 {
@@ -5168,7 +5655,7 @@ type FileInfo struct {
 
 func (x *FileInfo) Reset() {
 	*x = FileInfo{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[49]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5180,7 +5667,7 @@ func (x *FileInfo) String() string {
 func (*FileInfo) ProtoMessage() {}
 
 func (x *FileInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[49]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5193,7 +5680,7 @@ func (x *FileInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FileInfo.ProtoReflect.Descriptor instead.
 func (*FileInfo) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{49}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *FileInfo) GetFile() string {
@@ -5275,7 +5762,7 @@ type MemberInfo struct {
 
 func (x *MemberInfo) Reset() {
 	*x = MemberInfo{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[50]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5287,7 +5774,7 @@ func (x *MemberInfo) String() string {
 func (*MemberInfo) ProtoMessage() {}
 
 func (x *MemberInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[50]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5300,7 +5787,7 @@ func (x *MemberInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberInfo.ProtoReflect.Descriptor instead.
 func (*MemberInfo) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{50}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *MemberInfo) GetMember() *Member {
@@ -5442,7 +5929,7 @@ type Status struct {
 
 func (x *Status) Reset() {
 	*x = Status{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[51]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5454,7 +5941,7 @@ func (x *Status) String() string {
 func (*Status) ProtoMessage() {}
 
 func (x *Status) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[51]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5467,7 +5954,7 @@ func (x *Status) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Status.ProtoReflect.Descriptor instead.
 func (*Status) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{51}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *Status) GetClusterId() []byte {
@@ -5565,7 +6052,7 @@ type ClientFrame struct {
 
 func (x *ClientFrame) Reset() {
 	*x = ClientFrame{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[52]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5577,7 +6064,7 @@ func (x *ClientFrame) String() string {
 func (*ClientFrame) ProtoMessage() {}
 
 func (x *ClientFrame) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[52]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5590,7 +6077,7 @@ func (x *ClientFrame) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClientFrame.ProtoReflect.Descriptor instead.
 func (*ClientFrame) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{52}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *ClientFrame) GetRequests() []*Request {
@@ -5621,7 +6108,7 @@ type ServerFrame struct {
 
 func (x *ServerFrame) Reset() {
 	*x = ServerFrame{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[53]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5633,7 +6120,7 @@ func (x *ServerFrame) String() string {
 func (*ServerFrame) ProtoMessage() {}
 
 func (x *ServerFrame) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[53]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5646,7 +6133,7 @@ func (x *ServerFrame) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServerFrame.ProtoReflect.Descriptor instead.
 func (*ServerFrame) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{53}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *ServerFrame) GetHello() *Hello {
@@ -5715,7 +6202,7 @@ type Hello struct {
 
 func (x *Hello) Reset() {
 	*x = Hello{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[54]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5727,7 +6214,7 @@ func (x *Hello) String() string {
 func (*Hello) ProtoMessage() {}
 
 func (x *Hello) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[54]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5740,7 +6227,7 @@ func (x *Hello) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Hello.ProtoReflect.Descriptor instead.
 func (*Hello) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{54}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *Hello) GetClusterId() []byte {
@@ -5835,7 +6322,7 @@ type BackupRequest struct {
 
 func (x *BackupRequest) Reset() {
 	*x = BackupRequest{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[55]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5847,7 +6334,7 @@ func (x *BackupRequest) String() string {
 func (*BackupRequest) ProtoMessage() {}
 
 func (x *BackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[55]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5860,7 +6347,7 @@ func (x *BackupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupRequest.ProtoReflect.Descriptor instead.
 func (*BackupRequest) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{55}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{59}
 }
 
 // BackupPart is the next chunk of a backup file. Package replica/backup defines the format.
@@ -5873,7 +6360,7 @@ type BackupPart struct {
 
 func (x *BackupPart) Reset() {
 	*x = BackupPart{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[56]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5885,7 +6372,7 @@ func (x *BackupPart) String() string {
 func (*BackupPart) ProtoMessage() {}
 
 func (x *BackupPart) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[56]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5898,7 +6385,7 @@ func (x *BackupPart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupPart.ProtoReflect.Descriptor instead.
 func (*BackupPart) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{56}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *BackupPart) GetData() []byte {
@@ -5926,7 +6413,7 @@ type ChangeMembersRequest struct {
 
 func (x *ChangeMembersRequest) Reset() {
 	*x = ChangeMembersRequest{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[57]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5938,7 +6425,7 @@ func (x *ChangeMembersRequest) String() string {
 func (*ChangeMembersRequest) ProtoMessage() {}
 
 func (x *ChangeMembersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[57]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5951,7 +6438,7 @@ func (x *ChangeMembersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeMembersRequest.ProtoReflect.Descriptor instead.
 func (*ChangeMembersRequest) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{57}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *ChangeMembersRequest) GetOp() isChangeMembersRequest_Op {
@@ -6016,7 +6503,7 @@ type RemoveMember struct {
 
 func (x *RemoveMember) Reset() {
 	*x = RemoveMember{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[58]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6028,7 +6515,7 @@ func (x *RemoveMember) String() string {
 func (*RemoveMember) ProtoMessage() {}
 
 func (x *RemoveMember) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[58]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6041,7 +6528,7 @@ func (x *RemoveMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveMember.ProtoReflect.Descriptor instead.
 func (*RemoveMember) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{58}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *RemoveMember) GetId() uint64 {
@@ -6070,7 +6557,7 @@ type TransferLead struct {
 
 func (x *TransferLead) Reset() {
 	*x = TransferLead{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[59]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6082,7 +6569,7 @@ func (x *TransferLead) String() string {
 func (*TransferLead) ProtoMessage() {}
 
 func (x *TransferLead) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[59]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6095,7 +6582,7 @@ func (x *TransferLead) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferLead.ProtoReflect.Descriptor instead.
 func (*TransferLead) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{59}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *TransferLead) GetFrom() uint64 {
@@ -6121,7 +6608,7 @@ type ChangeMembersAnswer struct {
 
 func (x *ChangeMembersAnswer) Reset() {
 	*x = ChangeMembersAnswer{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[60]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6133,7 +6620,7 @@ func (x *ChangeMembersAnswer) String() string {
 func (*ChangeMembersAnswer) ProtoMessage() {}
 
 func (x *ChangeMembersAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[60]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6146,7 +6633,7 @@ func (x *ChangeMembersAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeMembersAnswer.ProtoReflect.Descriptor instead.
 func (*ChangeMembersAnswer) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{60}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *ChangeMembersAnswer) GetDone() bool {
@@ -6170,7 +6657,7 @@ type FoundRequest struct {
 
 func (x *FoundRequest) Reset() {
 	*x = FoundRequest{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[61]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6182,7 +6669,7 @@ func (x *FoundRequest) String() string {
 func (*FoundRequest) ProtoMessage() {}
 
 func (x *FoundRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[61]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6195,7 +6682,7 @@ func (x *FoundRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FoundRequest.ProtoReflect.Descriptor instead.
 func (*FoundRequest) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{61}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *FoundRequest) GetBy() string {
@@ -6222,7 +6709,7 @@ type FoundAnswer struct {
 
 func (x *FoundAnswer) Reset() {
 	*x = FoundAnswer{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[62]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6234,7 +6721,7 @@ func (x *FoundAnswer) String() string {
 func (*FoundAnswer) ProtoMessage() {}
 
 func (x *FoundAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[62]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6247,7 +6734,7 @@ func (x *FoundAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FoundAnswer.ProtoReflect.Descriptor instead.
 func (*FoundAnswer) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{62}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *FoundAnswer) GetClusterId() []byte {
@@ -6267,7 +6754,7 @@ type Close_Hold struct {
 
 func (x *Close_Hold) Reset() {
 	*x = Close_Hold{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[63]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6279,7 +6766,7 @@ func (x *Close_Hold) String() string {
 func (*Close_Hold) ProtoMessage() {}
 
 func (x *Close_Hold) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[63]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6313,7 +6800,7 @@ var File_dlm_v1_dlm_proto protoreflect.FileDescriptor
 
 const file_dlm_v1_dlm_proto_rawDesc = "" +
 	"\n" +
-	"\x10dlm/v1/dlm.proto\x12\x06dlm.v1\"\xa8\a\n" +
+	"\x10dlm/v1/dlm.proto\x12\x06dlm.v1\"\xdf\a\n" +
 	"\aRequest\x12\x18\n" +
 	"\asession\x18\x01 \x01(\x04R\asession\x12\x1a\n" +
 	"\binstance\x18\x02 \x01(\x04R\binstance\x12\x1a\n" +
@@ -6340,7 +6827,9 @@ const file_dlm_v1_dlm_proto_rawDesc = "" +
 	"\n" +
 	"set_rights\x18\x1f \x01(\v2\x11.dlm.v1.SetRightsH\x00R\tsetRights\x125\n" +
 	"\vreport_exit\x18  \x01(\v2\x12.dlm.v1.ReportExitH\x00R\n" +
-	"reportExitB\x04\n" +
+	"reportExit\x125\n" +
+	"\vchange_pool\x18! \x01(\v2\x12.dlm.v1.ChangePoolH\x00R\n" +
+	"changePoolB\x04\n" +
 	"\x02op\"K\n" +
 	"\x04Open\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12\x1b\n" +
@@ -6368,7 +6857,7 @@ const file_dlm_v1_dlm_proto_rawDesc = "" +
 	"KIND_LEASE\x10\x01\x12\x13\n" +
 	"\x0fKIND_HOLD_LIMIT\x10\x02\x12\x10\n" +
 	"\fKIND_ABORTED\x10\x03B\x0e\n" +
-	"\f_exit_status\"\xc7\x03\n" +
+	"\f_exit_status\"\xdb\x03\n" +
 	"\aAcquire\x12\x12\n" +
 	"\x04lock\x18\x01 \x01(\tR\x04lock\x12 \n" +
 	"\x04mode\x18\x02 \x01(\x0e2\f.dlm.v1.ModeR\x04mode\x12\"\n" +
@@ -6386,7 +6875,8 @@ const file_dlm_v1_dlm_proto_rawDesc = "" +
 	"\breplaces\x18\f \x01(\x04R\breplaces\x12\x1d\n" +
 	"\n" +
 	"behind_own\x18\r \x01(\bR\tbehindOwn\x12$\n" +
-	"\x0emin_hold_nanos\x18\x0e \x01(\x04R\fminHoldNanosB\r\n" +
+	"\x0emin_hold_nanos\x18\x0e \x01(\x04R\fminHoldNanos\x12\x12\n" +
+	"\x04pool\x18\x0f \x01(\bR\x04poolB\r\n" +
 	"\v_wait_nanos\"M\n" +
 	"\aAbandon\x12\x12\n" +
 	"\x04lock\x18\x01 \x01(\tR\x04lock\x12\x1a\n" +
@@ -6429,7 +6919,20 @@ const file_dlm_v1_dlm_proto_rawDesc = "" +
 	"\x06Delete\x12\x12\n" +
 	"\x04file\x18\x01 \x01(\tR\x04file\x12\x12\n" +
 	"\x04lock\x18\x02 \x01(\tR\x04lock\x12\x14\n" +
-	"\x05token\x18\x03 \x01(\x04R\x05token\"3\n" +
+	"\x05token\x18\x03 \x01(\x04R\x05token\"\xec\x01\n" +
+	"\n" +
+	"ChangePool\x12\x12\n" +
+	"\x04pool\x18\x01 \x01(\tR\x04pool\x12+\n" +
+	"\x04kind\x18\x02 \x01(\x0e2\x17.dlm.v1.ChangePool.KindR\x04kind\x12\x12\n" +
+	"\x04size\x18\x03 \x01(\x04R\x04size\x12\x12\n" +
+	"\x04slot\x18\x04 \x01(\x04R\x04slot\x12\x10\n" +
+	"\x03why\x18\x05 \x01(\tR\x03why\"c\n" +
+	"\x04Kind\x12\x14\n" +
+	"\x10KIND_UNSPECIFIED\x10\x00\x12\x11\n" +
+	"\rKIND_SET_SIZE\x10\x01\x12\x10\n" +
+	"\fKIND_DISABLE\x10\x02\x12\x0f\n" +
+	"\vKIND_ENABLE\x10\x03\x12\x0f\n" +
+	"\vKIND_REMOVE\x10\x04\"3\n" +
 	"\tSetLimits\x12&\n" +
 	"\x06limits\x18\x01 \x01(\v2\x0e.dlm.v1.LimitsR\x06limits\"3\n" +
 	"\tSetRights\x12&\n" +
@@ -6544,7 +7047,7 @@ const file_dlm_v1_dlm_proto_rawDesc = "" +
 	"\vKIND_QUEUED\x10\x01\x12\x12\n" +
 	"\x0eKIND_LOCK_LOST\x10\x02\x12\x15\n" +
 	"\x11KIND_SESSION_LOST\x10\x03\x12\x12\n" +
-	"\x0eKIND_CONTENDED\x10\x04\"\x9e\x05\n" +
+	"\x0eKIND_CONTENDED\x10\x04\"\xd2\x05\n" +
 	"\x04Read\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12,\n" +
 	"\bget_lock\x18\x10 \x01(\v2\x0f.dlm.v1.GetLockH\x00R\agetLock\x122\n" +
@@ -6565,7 +7068,9 @@ const file_dlm_v1_dlm_proto_rawDesc = "" +
 	"watchLocks\x122\n" +
 	"\n" +
 	"get_rights\x18\x1a \x01(\v2\x11.dlm.v1.GetRightsH\x00R\tgetRights\x128\n" +
-	"\flist_history\x18\x1b \x01(\v2\x13.dlm.v1.ListHistoryH\x00R\vlistHistoryB\x04\n" +
+	"\flist_history\x18\x1b \x01(\v2\x13.dlm.v1.ListHistoryH\x00R\vlistHistory\x122\n" +
+	"\n" +
+	"list_pools\x18\x1c \x01(\v2\x11.dlm.v1.ListPoolsH\x00R\tlistPoolsB\x04\n" +
 	"\x02op\"\x83\x01\n" +
 	"\aGetLock\x12\x12\n" +
 	"\x04lock\x18\x01 \x01(\tR\x04lock\x121\n" +
@@ -6641,12 +7146,35 @@ const file_dlm_v1_dlm_proto_rawDesc = "" +
 	"\vEND_REVOKED\x10\a\x12\x17\n" +
 	"\x13END_SESSION_REVOKED\x10\b\x12\x0f\n" +
 	"\vEND_ABORTED\x10\tB\x0e\n" +
-	"\f_exit_status\"\r\n" +
+	"\f_exit_status\"c\n" +
+	"\tListPools\x12\x16\n" +
+	"\x06prefix\x18\x01 \x01(\tR\x06prefix\x12\x14\n" +
+	"\x05after\x18\x02 \x01(\tR\x05after\x12\x14\n" +
+	"\x05limit\x18\x03 \x01(\x04R\x05limit\x12\x12\n" +
+	"\x04pool\x18\x04 \x01(\tR\x04pool\"\x94\x02\n" +
+	"\bPoolInfo\x12\x12\n" +
+	"\x04pool\x18\x01 \x01(\tR\x04pool\x12\x12\n" +
+	"\x04size\x18\x02 \x01(\x04R\x04size\x12\x1d\n" +
+	"\n" +
+	"in_service\x18\x03 \x01(\x04R\tinService\x12%\n" +
+	"\x04held\x18\x04 \x03(\v2\x11.dlm.v1.SlotRangeR\x04held\x12\x14\n" +
+	"\x05taken\x18\x05 \x01(\x04R\x05taken\x12\x1a\n" +
+	"\bdraining\x18\x06 \x01(\x04R\bdraining\x12\x18\n" +
+	"\awaiters\x18\a \x01(\x04R\awaiters\x12\x1c\n" +
+	"\texclusive\x18\b \x01(\bR\texclusive\x120\n" +
+	"\bdisabled\x18\t \x03(\v2\x14.dlm.v1.DisabledSlotR\bdisabled\"\x87\x01\n" +
+	"\fDisabledSlot\x12\x12\n" +
+	"\x04slot\x18\x01 \x01(\x04R\x04slot\x12\x10\n" +
+	"\x03why\x18\x02 \x01(\tR\x03why\x12\x19\n" +
+	"\bby_label\x18\x03 \x01(\tR\abyLabel\x12\x15\n" +
+	"\x06by_who\x18\x04 \x01(\tR\x05byWho\x12\x1f\n" +
+	"\vunix_millis\x18\x05 \x01(\x04R\n" +
+	"unixMillis\"\r\n" +
 	"\vListMembers\"E\n" +
 	"\tGetRights\x12\x10\n" +
 	"\x03who\x18\x01 \x01(\tR\x03who\x12\x12\n" +
 	"\x04verb\x18\x02 \x01(\tR\x04verb\x12\x12\n" +
-	"\x04name\x18\x03 \x01(\tR\x04name\"\xfe\x05\n" +
+	"\x04name\x18\x03 \x01(\tR\x04name\"\xa6\x06\n" +
 	"\n" +
 	"ReadAnswer\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x14\n" +
@@ -6674,7 +7202,8 @@ const file_dlm_v1_dlm_proto_rawDesc = "" +
 	"\x04line\x18\x16 \x01(\x04R\x04line\x12\x10\n" +
 	"\x03who\x18\x17 \x01(\tR\x03who\x12$\n" +
 	"\x06losses\x18\x18 \x03(\v2\f.dlm.v1.LossR\x06losses\x12+\n" +
-	"\ahistory\x18\x19 \x03(\v2\x11.dlm.v1.EndedHoldR\ahistory\"\xdb\x01\n" +
+	"\ahistory\x18\x19 \x03(\v2\x11.dlm.v1.EndedHoldR\ahistory\x12&\n" +
+	"\x05pools\x18\x1a \x03(\v2\x10.dlm.v1.PoolInfoR\x05pools\"\x81\x02\n" +
 	"\bLockInfo\x12\x12\n" +
 	"\x04lock\x18\x01 \x01(\tR\x04lock\x12(\n" +
 	"\aholders\x18\x02 \x03(\v2\x0e.dlm.v1.HolderR\aholders\x12(\n" +
@@ -6682,7 +7211,8 @@ const file_dlm_v1_dlm_proto_rawDesc = "" +
 	"\rdelayed_until\x18\x04 \x01(\x04R\fdelayedUntil\x12\x12\n" +
 	"\x04more\x18\x05 \x01(\bR\x04more\x12\x18\n" +
 	"\apermits\x18\x06 \x01(\x04R\apermits\x12\x14\n" +
-	"\x05taken\x18\a \x01(\x04R\x05taken\"\xc1\x03\n" +
+	"\x05taken\x18\a \x01(\x04R\x05taken\x12$\n" +
+	"\x04pool\x18\b \x01(\v2\x10.dlm.v1.PoolInfoR\x04pool\"\xc1\x03\n" +
 	"\x06Holder\x12\x18\n" +
 	"\asession\x18\x01 \x01(\x04R\asession\x12\x14\n" +
 	"\x05label\x18\x02 \x01(\tR\x05label\x12 \n" +
@@ -6701,7 +7231,7 @@ const file_dlm_v1_dlm_proto_rawDesc = "" +
 	"\aexpired\x18\x0e \x01(\bR\aexpired\x12$\n" +
 	"\vexit_status\x18\x0f \x01(\rH\x00R\n" +
 	"exitStatus\x88\x01\x01B\x0e\n" +
-	"\f_exit_status\"\xa9\x02\n" +
+	"\f_exit_status\"\xca\x02\n" +
 	"\x06Waiter\x12\x18\n" +
 	"\asession\x18\x01 \x01(\x04R\asession\x12\x14\n" +
 	"\x05label\x18\x02 \x01(\tR\x05label\x12 \n" +
@@ -6714,7 +7244,9 @@ const file_dlm_v1_dlm_proto_rawDesc = "" +
 	"\x03who\x18\t \x01(\tR\x03who\x12\x1a\n" +
 	"\btogether\x18\n" +
 	" \x01(\x04R\btogether\x12\x1a\n" +
-	"\breplaces\x18\v \x01(\x04R\breplaces\"\x91\x02\n" +
+	"\breplaces\x18\v \x01(\x04R\breplaces\x12\x1f\n" +
+	"\vslots_below\x18\f \x01(\x04R\n" +
+	"slotsBelow\"\x91\x02\n" +
 	"\vSessionInfo\x12\x18\n" +
 	"\asession\x18\x01 \x01(\x04R\asession\x12\x14\n" +
 	"\x05label\x18\x02 \x01(\tR\x05label\x12\x1a\n" +
@@ -6820,7 +7352,7 @@ const file_dlm_v1_dlm_proto_rawDesc = "" +
 	"cluster_id\x18\x01 \x01(\fR\tclusterId*+\n" +
 	"\x04Mode\x12\x12\n" +
 	"\x0eMODE_EXCLUSIVE\x10\x00\x12\x0f\n" +
-	"\vMODE_SHARED\x10\x01*\x94\x06\n" +
+	"\vMODE_SHARED\x10\x01*\xa7\x06\n" +
 	"\x06Reason\x12\r\n" +
 	"\tREASON_OK\x10\x00\x12\x12\n" +
 	"\x0eREASON_INVALID\x10\x01\x12\x15\n" +
@@ -6855,7 +7387,8 @@ const file_dlm_v1_dlm_proto_rawDesc = "" +
 	"\x14REASON_OTHER_PERMITS\x10\x1d\x12\x11\n" +
 	"\rREASON_DENIED\x10\x1e\x12\x18\n" +
 	"\x14REASON_OTHER_UPGRADE\x10\x1f\x12\x12\n" +
-	"\x0eREASON_ABORTED\x10 B\x16Z\x14dlm/api/dlm/v1;dlmv1b\x06proto3"
+	"\x0eREASON_ABORTED\x10 \x12\x11\n" +
+	"\rREASON_IN_USE\x10!B\x16Z\x14dlm/api/dlm/v1;dlmv1b\x06proto3"
 
 var (
 	file_dlm_v1_dlm_proto_rawDescOnce sync.Once
@@ -6869,169 +7402,181 @@ func file_dlm_v1_dlm_proto_rawDescGZIP() []byte {
 	return file_dlm_v1_dlm_proto_rawDescData
 }
 
-var file_dlm_v1_dlm_proto_enumTypes = make([]protoimpl.EnumInfo, 5)
-var file_dlm_v1_dlm_proto_msgTypes = make([]protoimpl.MessageInfo, 64)
+var file_dlm_v1_dlm_proto_enumTypes = make([]protoimpl.EnumInfo, 6)
+var file_dlm_v1_dlm_proto_msgTypes = make([]protoimpl.MessageInfo, 68)
 var file_dlm_v1_dlm_proto_goTypes = []any{
 	(Mode)(0),                    // 0: dlm.v1.Mode
 	(Reason)(0),                  // 1: dlm.v1.Reason
 	(Ending_Kind)(0),             // 2: dlm.v1.Ending.Kind
-	(Notice_Kind)(0),             // 3: dlm.v1.Notice.Kind
-	(EndedHold_End)(0),           // 4: dlm.v1.EndedHold.End
-	(*Request)(nil),              // 5: dlm.v1.Request
-	(*Open)(nil),                 // 6: dlm.v1.Open
-	(*Attach)(nil),               // 7: dlm.v1.Attach
-	(*KeepAlive)(nil),            // 8: dlm.v1.KeepAlive
-	(*Close)(nil),                // 9: dlm.v1.Close
-	(*Ending)(nil),               // 10: dlm.v1.Ending
-	(*Acquire)(nil),              // 11: dlm.v1.Acquire
-	(*Abandon)(nil),              // 12: dlm.v1.Abandon
-	(*Cancel)(nil),               // 13: dlm.v1.Cancel
-	(*Release)(nil),              // 14: dlm.v1.Release
-	(*SetValue)(nil),             // 15: dlm.v1.SetValue
-	(*ReportExit)(nil),           // 16: dlm.v1.ReportExit
-	(*Renew)(nil),                // 17: dlm.v1.Renew
-	(*Revoke)(nil),               // 18: dlm.v1.Revoke
-	(*RevokeSession)(nil),        // 19: dlm.v1.RevokeSession
-	(*Append)(nil),               // 20: dlm.v1.Append
-	(*Delete)(nil),               // 21: dlm.v1.Delete
-	(*SetLimits)(nil),            // 22: dlm.v1.SetLimits
-	(*SetRights)(nil),            // 23: dlm.v1.SetRights
-	(*Rights)(nil),               // 24: dlm.v1.Rights
-	(*Limits)(nil),               // 25: dlm.v1.Limits
-	(*Batch)(nil),                // 26: dlm.v1.Batch
-	(*Members)(nil),              // 27: dlm.v1.Members
-	(*Former)(nil),               // 28: dlm.v1.Former
-	(*Member)(nil),               // 29: dlm.v1.Member
-	(*Answer)(nil),               // 30: dlm.v1.Answer
-	(*SlotRange)(nil),            // 31: dlm.v1.SlotRange
-	(*Hold)(nil),                 // 32: dlm.v1.Hold
-	(*Loss)(nil),                 // 33: dlm.v1.Loss
-	(*Notice)(nil),               // 34: dlm.v1.Notice
-	(*Read)(nil),                 // 35: dlm.v1.Read
-	(*GetLock)(nil),              // 36: dlm.v1.GetLock
-	(*ListLocks)(nil),            // 37: dlm.v1.ListLocks
-	(*WatchLocks)(nil),           // 38: dlm.v1.WatchLocks
-	(*ListSessions)(nil),         // 39: dlm.v1.ListSessions
-	(*CheckToken)(nil),           // 40: dlm.v1.CheckToken
-	(*ListFiles)(nil),            // 41: dlm.v1.ListFiles
-	(*ReadFile)(nil),             // 42: dlm.v1.ReadFile
-	(*GetStatus)(nil),            // 43: dlm.v1.GetStatus
-	(*ListHolds)(nil),            // 44: dlm.v1.ListHolds
-	(*ListHistory)(nil),          // 45: dlm.v1.ListHistory
-	(*EndedHold)(nil),            // 46: dlm.v1.EndedHold
-	(*ListMembers)(nil),          // 47: dlm.v1.ListMembers
-	(*GetRights)(nil),            // 48: dlm.v1.GetRights
-	(*ReadAnswer)(nil),           // 49: dlm.v1.ReadAnswer
-	(*LockInfo)(nil),             // 50: dlm.v1.LockInfo
-	(*Holder)(nil),               // 51: dlm.v1.Holder
-	(*Waiter)(nil),               // 52: dlm.v1.Waiter
-	(*SessionInfo)(nil),          // 53: dlm.v1.SessionInfo
-	(*FileInfo)(nil),             // 54: dlm.v1.FileInfo
-	(*MemberInfo)(nil),           // 55: dlm.v1.MemberInfo
-	(*Status)(nil),               // 56: dlm.v1.Status
-	(*ClientFrame)(nil),          // 57: dlm.v1.ClientFrame
-	(*ServerFrame)(nil),          // 58: dlm.v1.ServerFrame
-	(*Hello)(nil),                // 59: dlm.v1.Hello
-	(*BackupRequest)(nil),        // 60: dlm.v1.BackupRequest
-	(*BackupPart)(nil),           // 61: dlm.v1.BackupPart
-	(*ChangeMembersRequest)(nil), // 62: dlm.v1.ChangeMembersRequest
-	(*RemoveMember)(nil),         // 63: dlm.v1.RemoveMember
-	(*TransferLead)(nil),         // 64: dlm.v1.TransferLead
-	(*ChangeMembersAnswer)(nil),  // 65: dlm.v1.ChangeMembersAnswer
-	(*FoundRequest)(nil),         // 66: dlm.v1.FoundRequest
-	(*FoundAnswer)(nil),          // 67: dlm.v1.FoundAnswer
-	(*Close_Hold)(nil),           // 68: dlm.v1.Close.Hold
+	(ChangePool_Kind)(0),         // 3: dlm.v1.ChangePool.Kind
+	(Notice_Kind)(0),             // 4: dlm.v1.Notice.Kind
+	(EndedHold_End)(0),           // 5: dlm.v1.EndedHold.End
+	(*Request)(nil),              // 6: dlm.v1.Request
+	(*Open)(nil),                 // 7: dlm.v1.Open
+	(*Attach)(nil),               // 8: dlm.v1.Attach
+	(*KeepAlive)(nil),            // 9: dlm.v1.KeepAlive
+	(*Close)(nil),                // 10: dlm.v1.Close
+	(*Ending)(nil),               // 11: dlm.v1.Ending
+	(*Acquire)(nil),              // 12: dlm.v1.Acquire
+	(*Abandon)(nil),              // 13: dlm.v1.Abandon
+	(*Cancel)(nil),               // 14: dlm.v1.Cancel
+	(*Release)(nil),              // 15: dlm.v1.Release
+	(*SetValue)(nil),             // 16: dlm.v1.SetValue
+	(*ReportExit)(nil),           // 17: dlm.v1.ReportExit
+	(*Renew)(nil),                // 18: dlm.v1.Renew
+	(*Revoke)(nil),               // 19: dlm.v1.Revoke
+	(*RevokeSession)(nil),        // 20: dlm.v1.RevokeSession
+	(*Append)(nil),               // 21: dlm.v1.Append
+	(*Delete)(nil),               // 22: dlm.v1.Delete
+	(*ChangePool)(nil),           // 23: dlm.v1.ChangePool
+	(*SetLimits)(nil),            // 24: dlm.v1.SetLimits
+	(*SetRights)(nil),            // 25: dlm.v1.SetRights
+	(*Rights)(nil),               // 26: dlm.v1.Rights
+	(*Limits)(nil),               // 27: dlm.v1.Limits
+	(*Batch)(nil),                // 28: dlm.v1.Batch
+	(*Members)(nil),              // 29: dlm.v1.Members
+	(*Former)(nil),               // 30: dlm.v1.Former
+	(*Member)(nil),               // 31: dlm.v1.Member
+	(*Answer)(nil),               // 32: dlm.v1.Answer
+	(*SlotRange)(nil),            // 33: dlm.v1.SlotRange
+	(*Hold)(nil),                 // 34: dlm.v1.Hold
+	(*Loss)(nil),                 // 35: dlm.v1.Loss
+	(*Notice)(nil),               // 36: dlm.v1.Notice
+	(*Read)(nil),                 // 37: dlm.v1.Read
+	(*GetLock)(nil),              // 38: dlm.v1.GetLock
+	(*ListLocks)(nil),            // 39: dlm.v1.ListLocks
+	(*WatchLocks)(nil),           // 40: dlm.v1.WatchLocks
+	(*ListSessions)(nil),         // 41: dlm.v1.ListSessions
+	(*CheckToken)(nil),           // 42: dlm.v1.CheckToken
+	(*ListFiles)(nil),            // 43: dlm.v1.ListFiles
+	(*ReadFile)(nil),             // 44: dlm.v1.ReadFile
+	(*GetStatus)(nil),            // 45: dlm.v1.GetStatus
+	(*ListHolds)(nil),            // 46: dlm.v1.ListHolds
+	(*ListHistory)(nil),          // 47: dlm.v1.ListHistory
+	(*EndedHold)(nil),            // 48: dlm.v1.EndedHold
+	(*ListPools)(nil),            // 49: dlm.v1.ListPools
+	(*PoolInfo)(nil),             // 50: dlm.v1.PoolInfo
+	(*DisabledSlot)(nil),         // 51: dlm.v1.DisabledSlot
+	(*ListMembers)(nil),          // 52: dlm.v1.ListMembers
+	(*GetRights)(nil),            // 53: dlm.v1.GetRights
+	(*ReadAnswer)(nil),           // 54: dlm.v1.ReadAnswer
+	(*LockInfo)(nil),             // 55: dlm.v1.LockInfo
+	(*Holder)(nil),               // 56: dlm.v1.Holder
+	(*Waiter)(nil),               // 57: dlm.v1.Waiter
+	(*SessionInfo)(nil),          // 58: dlm.v1.SessionInfo
+	(*FileInfo)(nil),             // 59: dlm.v1.FileInfo
+	(*MemberInfo)(nil),           // 60: dlm.v1.MemberInfo
+	(*Status)(nil),               // 61: dlm.v1.Status
+	(*ClientFrame)(nil),          // 62: dlm.v1.ClientFrame
+	(*ServerFrame)(nil),          // 63: dlm.v1.ServerFrame
+	(*Hello)(nil),                // 64: dlm.v1.Hello
+	(*BackupRequest)(nil),        // 65: dlm.v1.BackupRequest
+	(*BackupPart)(nil),           // 66: dlm.v1.BackupPart
+	(*ChangeMembersRequest)(nil), // 67: dlm.v1.ChangeMembersRequest
+	(*RemoveMember)(nil),         // 68: dlm.v1.RemoveMember
+	(*TransferLead)(nil),         // 69: dlm.v1.TransferLead
+	(*ChangeMembersAnswer)(nil),  // 70: dlm.v1.ChangeMembersAnswer
+	(*FoundRequest)(nil),         // 71: dlm.v1.FoundRequest
+	(*FoundAnswer)(nil),          // 72: dlm.v1.FoundAnswer
+	(*Close_Hold)(nil),           // 73: dlm.v1.Close.Hold
 }
 var file_dlm_v1_dlm_proto_depIdxs = []int32{
-	6,  // 0: dlm.v1.Request.open:type_name -> dlm.v1.Open
-	7,  // 1: dlm.v1.Request.attach:type_name -> dlm.v1.Attach
-	8,  // 2: dlm.v1.Request.keep_alive:type_name -> dlm.v1.KeepAlive
-	9,  // 3: dlm.v1.Request.close:type_name -> dlm.v1.Close
-	11, // 4: dlm.v1.Request.acquire:type_name -> dlm.v1.Acquire
-	13, // 5: dlm.v1.Request.cancel:type_name -> dlm.v1.Cancel
-	14, // 6: dlm.v1.Request.release:type_name -> dlm.v1.Release
-	17, // 7: dlm.v1.Request.renew:type_name -> dlm.v1.Renew
-	18, // 8: dlm.v1.Request.revoke:type_name -> dlm.v1.Revoke
-	19, // 9: dlm.v1.Request.revoke_session:type_name -> dlm.v1.RevokeSession
-	20, // 10: dlm.v1.Request.append:type_name -> dlm.v1.Append
-	21, // 11: dlm.v1.Request.delete:type_name -> dlm.v1.Delete
-	22, // 12: dlm.v1.Request.set_limits:type_name -> dlm.v1.SetLimits
-	12, // 13: dlm.v1.Request.abandon:type_name -> dlm.v1.Abandon
-	15, // 14: dlm.v1.Request.set_value:type_name -> dlm.v1.SetValue
-	23, // 15: dlm.v1.Request.set_rights:type_name -> dlm.v1.SetRights
-	16, // 16: dlm.v1.Request.report_exit:type_name -> dlm.v1.ReportExit
-	10, // 17: dlm.v1.Close.ending:type_name -> dlm.v1.Ending
-	68, // 18: dlm.v1.Close.holds:type_name -> dlm.v1.Close.Hold
-	2,  // 19: dlm.v1.Ending.kind:type_name -> dlm.v1.Ending.Kind
-	0,  // 20: dlm.v1.Acquire.mode:type_name -> dlm.v1.Mode
-	10, // 21: dlm.v1.Release.ending:type_name -> dlm.v1.Ending
-	25, // 22: dlm.v1.SetLimits.limits:type_name -> dlm.v1.Limits
-	24, // 23: dlm.v1.SetRights.rights:type_name -> dlm.v1.Rights
-	5,  // 24: dlm.v1.Batch.requests:type_name -> dlm.v1.Request
-	27, // 25: dlm.v1.Batch.members:type_name -> dlm.v1.Members
-	29, // 26: dlm.v1.Members.members:type_name -> dlm.v1.Member
-	28, // 27: dlm.v1.Members.former:type_name -> dlm.v1.Former
-	29, // 28: dlm.v1.Former.members:type_name -> dlm.v1.Member
-	1,  // 29: dlm.v1.Answer.reason:type_name -> dlm.v1.Reason
-	1,  // 30: dlm.v1.Answer.cancelled:type_name -> dlm.v1.Reason
-	32, // 31: dlm.v1.Answer.holds:type_name -> dlm.v1.Hold
-	33, // 32: dlm.v1.Answer.losses:type_name -> dlm.v1.Loss
-	31, // 33: dlm.v1.Answer.slots:type_name -> dlm.v1.SlotRange
-	0,  // 34: dlm.v1.Hold.mode:type_name -> dlm.v1.Mode
-	31, // 35: dlm.v1.Hold.slots:type_name -> dlm.v1.SlotRange
-	1,  // 36: dlm.v1.Loss.reason:type_name -> dlm.v1.Reason
-	3,  // 37: dlm.v1.Notice.kind:type_name -> dlm.v1.Notice.Kind
-	1,  // 38: dlm.v1.Notice.reason:type_name -> dlm.v1.Reason
-	36, // 39: dlm.v1.Read.get_lock:type_name -> dlm.v1.GetLock
-	37, // 40: dlm.v1.Read.list_locks:type_name -> dlm.v1.ListLocks
-	39, // 41: dlm.v1.Read.list_sessions:type_name -> dlm.v1.ListSessions
-	40, // 42: dlm.v1.Read.check_token:type_name -> dlm.v1.CheckToken
-	41, // 43: dlm.v1.Read.list_files:type_name -> dlm.v1.ListFiles
-	42, // 44: dlm.v1.Read.read_file:type_name -> dlm.v1.ReadFile
-	43, // 45: dlm.v1.Read.get_status:type_name -> dlm.v1.GetStatus
-	44, // 46: dlm.v1.Read.list_holds:type_name -> dlm.v1.ListHolds
-	47, // 47: dlm.v1.Read.list_members:type_name -> dlm.v1.ListMembers
-	38, // 48: dlm.v1.Read.watch_locks:type_name -> dlm.v1.WatchLocks
-	48, // 49: dlm.v1.Read.get_rights:type_name -> dlm.v1.GetRights
-	45, // 50: dlm.v1.Read.list_history:type_name -> dlm.v1.ListHistory
-	51, // 51: dlm.v1.GetLock.after_holder:type_name -> dlm.v1.Holder
-	52, // 52: dlm.v1.GetLock.after_waiter:type_name -> dlm.v1.Waiter
-	32, // 53: dlm.v1.ListHolds.after:type_name -> dlm.v1.Hold
-	0,  // 54: dlm.v1.EndedHold.mode:type_name -> dlm.v1.Mode
-	4,  // 55: dlm.v1.EndedHold.end:type_name -> dlm.v1.EndedHold.End
-	31, // 56: dlm.v1.EndedHold.slots:type_name -> dlm.v1.SlotRange
-	1,  // 57: dlm.v1.ReadAnswer.reason:type_name -> dlm.v1.Reason
-	50, // 58: dlm.v1.ReadAnswer.lock:type_name -> dlm.v1.LockInfo
-	50, // 59: dlm.v1.ReadAnswer.locks:type_name -> dlm.v1.LockInfo
-	53, // 60: dlm.v1.ReadAnswer.sessions:type_name -> dlm.v1.SessionInfo
-	54, // 61: dlm.v1.ReadAnswer.files:type_name -> dlm.v1.FileInfo
-	56, // 62: dlm.v1.ReadAnswer.status:type_name -> dlm.v1.Status
-	32, // 63: dlm.v1.ReadAnswer.holds:type_name -> dlm.v1.Hold
-	55, // 64: dlm.v1.ReadAnswer.members:type_name -> dlm.v1.MemberInfo
-	24, // 65: dlm.v1.ReadAnswer.rights:type_name -> dlm.v1.Rights
-	33, // 66: dlm.v1.ReadAnswer.losses:type_name -> dlm.v1.Loss
-	46, // 67: dlm.v1.ReadAnswer.history:type_name -> dlm.v1.EndedHold
-	51, // 68: dlm.v1.LockInfo.holders:type_name -> dlm.v1.Holder
-	52, // 69: dlm.v1.LockInfo.waiters:type_name -> dlm.v1.Waiter
-	0,  // 70: dlm.v1.Holder.mode:type_name -> dlm.v1.Mode
-	31, // 71: dlm.v1.Holder.slots:type_name -> dlm.v1.SlotRange
-	0,  // 72: dlm.v1.Waiter.mode:type_name -> dlm.v1.Mode
-	29, // 73: dlm.v1.MemberInfo.member:type_name -> dlm.v1.Member
-	25, // 74: dlm.v1.Status.limits:type_name -> dlm.v1.Limits
-	5,  // 75: dlm.v1.ClientFrame.requests:type_name -> dlm.v1.Request
-	35, // 76: dlm.v1.ClientFrame.reads:type_name -> dlm.v1.Read
-	59, // 77: dlm.v1.ServerFrame.hello:type_name -> dlm.v1.Hello
-	30, // 78: dlm.v1.ServerFrame.answers:type_name -> dlm.v1.Answer
-	49, // 79: dlm.v1.ServerFrame.reads:type_name -> dlm.v1.ReadAnswer
-	34, // 80: dlm.v1.ServerFrame.notices:type_name -> dlm.v1.Notice
-	63, // 81: dlm.v1.ChangeMembersRequest.remove:type_name -> dlm.v1.RemoveMember
-	64, // 82: dlm.v1.ChangeMembersRequest.transfer:type_name -> dlm.v1.TransferLead
-	10, // 83: dlm.v1.Close.Hold.ending:type_name -> dlm.v1.Ending
-	84, // [84:84] is the sub-list for method output_type
-	84, // [84:84] is the sub-list for method input_type
-	84, // [84:84] is the sub-list for extension type_name
-	84, // [84:84] is the sub-list for extension extendee
-	0,  // [0:84] is the sub-list for field type_name
+	7,  // 0: dlm.v1.Request.open:type_name -> dlm.v1.Open
+	8,  // 1: dlm.v1.Request.attach:type_name -> dlm.v1.Attach
+	9,  // 2: dlm.v1.Request.keep_alive:type_name -> dlm.v1.KeepAlive
+	10, // 3: dlm.v1.Request.close:type_name -> dlm.v1.Close
+	12, // 4: dlm.v1.Request.acquire:type_name -> dlm.v1.Acquire
+	14, // 5: dlm.v1.Request.cancel:type_name -> dlm.v1.Cancel
+	15, // 6: dlm.v1.Request.release:type_name -> dlm.v1.Release
+	18, // 7: dlm.v1.Request.renew:type_name -> dlm.v1.Renew
+	19, // 8: dlm.v1.Request.revoke:type_name -> dlm.v1.Revoke
+	20, // 9: dlm.v1.Request.revoke_session:type_name -> dlm.v1.RevokeSession
+	21, // 10: dlm.v1.Request.append:type_name -> dlm.v1.Append
+	22, // 11: dlm.v1.Request.delete:type_name -> dlm.v1.Delete
+	24, // 12: dlm.v1.Request.set_limits:type_name -> dlm.v1.SetLimits
+	13, // 13: dlm.v1.Request.abandon:type_name -> dlm.v1.Abandon
+	16, // 14: dlm.v1.Request.set_value:type_name -> dlm.v1.SetValue
+	25, // 15: dlm.v1.Request.set_rights:type_name -> dlm.v1.SetRights
+	17, // 16: dlm.v1.Request.report_exit:type_name -> dlm.v1.ReportExit
+	23, // 17: dlm.v1.Request.change_pool:type_name -> dlm.v1.ChangePool
+	11, // 18: dlm.v1.Close.ending:type_name -> dlm.v1.Ending
+	73, // 19: dlm.v1.Close.holds:type_name -> dlm.v1.Close.Hold
+	2,  // 20: dlm.v1.Ending.kind:type_name -> dlm.v1.Ending.Kind
+	0,  // 21: dlm.v1.Acquire.mode:type_name -> dlm.v1.Mode
+	11, // 22: dlm.v1.Release.ending:type_name -> dlm.v1.Ending
+	3,  // 23: dlm.v1.ChangePool.kind:type_name -> dlm.v1.ChangePool.Kind
+	27, // 24: dlm.v1.SetLimits.limits:type_name -> dlm.v1.Limits
+	26, // 25: dlm.v1.SetRights.rights:type_name -> dlm.v1.Rights
+	6,  // 26: dlm.v1.Batch.requests:type_name -> dlm.v1.Request
+	29, // 27: dlm.v1.Batch.members:type_name -> dlm.v1.Members
+	31, // 28: dlm.v1.Members.members:type_name -> dlm.v1.Member
+	30, // 29: dlm.v1.Members.former:type_name -> dlm.v1.Former
+	31, // 30: dlm.v1.Former.members:type_name -> dlm.v1.Member
+	1,  // 31: dlm.v1.Answer.reason:type_name -> dlm.v1.Reason
+	1,  // 32: dlm.v1.Answer.cancelled:type_name -> dlm.v1.Reason
+	34, // 33: dlm.v1.Answer.holds:type_name -> dlm.v1.Hold
+	35, // 34: dlm.v1.Answer.losses:type_name -> dlm.v1.Loss
+	33, // 35: dlm.v1.Answer.slots:type_name -> dlm.v1.SlotRange
+	0,  // 36: dlm.v1.Hold.mode:type_name -> dlm.v1.Mode
+	33, // 37: dlm.v1.Hold.slots:type_name -> dlm.v1.SlotRange
+	1,  // 38: dlm.v1.Loss.reason:type_name -> dlm.v1.Reason
+	4,  // 39: dlm.v1.Notice.kind:type_name -> dlm.v1.Notice.Kind
+	1,  // 40: dlm.v1.Notice.reason:type_name -> dlm.v1.Reason
+	38, // 41: dlm.v1.Read.get_lock:type_name -> dlm.v1.GetLock
+	39, // 42: dlm.v1.Read.list_locks:type_name -> dlm.v1.ListLocks
+	41, // 43: dlm.v1.Read.list_sessions:type_name -> dlm.v1.ListSessions
+	42, // 44: dlm.v1.Read.check_token:type_name -> dlm.v1.CheckToken
+	43, // 45: dlm.v1.Read.list_files:type_name -> dlm.v1.ListFiles
+	44, // 46: dlm.v1.Read.read_file:type_name -> dlm.v1.ReadFile
+	45, // 47: dlm.v1.Read.get_status:type_name -> dlm.v1.GetStatus
+	46, // 48: dlm.v1.Read.list_holds:type_name -> dlm.v1.ListHolds
+	52, // 49: dlm.v1.Read.list_members:type_name -> dlm.v1.ListMembers
+	40, // 50: dlm.v1.Read.watch_locks:type_name -> dlm.v1.WatchLocks
+	53, // 51: dlm.v1.Read.get_rights:type_name -> dlm.v1.GetRights
+	47, // 52: dlm.v1.Read.list_history:type_name -> dlm.v1.ListHistory
+	49, // 53: dlm.v1.Read.list_pools:type_name -> dlm.v1.ListPools
+	56, // 54: dlm.v1.GetLock.after_holder:type_name -> dlm.v1.Holder
+	57, // 55: dlm.v1.GetLock.after_waiter:type_name -> dlm.v1.Waiter
+	34, // 56: dlm.v1.ListHolds.after:type_name -> dlm.v1.Hold
+	0,  // 57: dlm.v1.EndedHold.mode:type_name -> dlm.v1.Mode
+	5,  // 58: dlm.v1.EndedHold.end:type_name -> dlm.v1.EndedHold.End
+	33, // 59: dlm.v1.EndedHold.slots:type_name -> dlm.v1.SlotRange
+	33, // 60: dlm.v1.PoolInfo.held:type_name -> dlm.v1.SlotRange
+	51, // 61: dlm.v1.PoolInfo.disabled:type_name -> dlm.v1.DisabledSlot
+	1,  // 62: dlm.v1.ReadAnswer.reason:type_name -> dlm.v1.Reason
+	55, // 63: dlm.v1.ReadAnswer.lock:type_name -> dlm.v1.LockInfo
+	55, // 64: dlm.v1.ReadAnswer.locks:type_name -> dlm.v1.LockInfo
+	58, // 65: dlm.v1.ReadAnswer.sessions:type_name -> dlm.v1.SessionInfo
+	59, // 66: dlm.v1.ReadAnswer.files:type_name -> dlm.v1.FileInfo
+	61, // 67: dlm.v1.ReadAnswer.status:type_name -> dlm.v1.Status
+	34, // 68: dlm.v1.ReadAnswer.holds:type_name -> dlm.v1.Hold
+	60, // 69: dlm.v1.ReadAnswer.members:type_name -> dlm.v1.MemberInfo
+	26, // 70: dlm.v1.ReadAnswer.rights:type_name -> dlm.v1.Rights
+	35, // 71: dlm.v1.ReadAnswer.losses:type_name -> dlm.v1.Loss
+	48, // 72: dlm.v1.ReadAnswer.history:type_name -> dlm.v1.EndedHold
+	50, // 73: dlm.v1.ReadAnswer.pools:type_name -> dlm.v1.PoolInfo
+	56, // 74: dlm.v1.LockInfo.holders:type_name -> dlm.v1.Holder
+	57, // 75: dlm.v1.LockInfo.waiters:type_name -> dlm.v1.Waiter
+	50, // 76: dlm.v1.LockInfo.pool:type_name -> dlm.v1.PoolInfo
+	0,  // 77: dlm.v1.Holder.mode:type_name -> dlm.v1.Mode
+	33, // 78: dlm.v1.Holder.slots:type_name -> dlm.v1.SlotRange
+	0,  // 79: dlm.v1.Waiter.mode:type_name -> dlm.v1.Mode
+	31, // 80: dlm.v1.MemberInfo.member:type_name -> dlm.v1.Member
+	27, // 81: dlm.v1.Status.limits:type_name -> dlm.v1.Limits
+	6,  // 82: dlm.v1.ClientFrame.requests:type_name -> dlm.v1.Request
+	37, // 83: dlm.v1.ClientFrame.reads:type_name -> dlm.v1.Read
+	64, // 84: dlm.v1.ServerFrame.hello:type_name -> dlm.v1.Hello
+	32, // 85: dlm.v1.ServerFrame.answers:type_name -> dlm.v1.Answer
+	54, // 86: dlm.v1.ServerFrame.reads:type_name -> dlm.v1.ReadAnswer
+	36, // 87: dlm.v1.ServerFrame.notices:type_name -> dlm.v1.Notice
+	68, // 88: dlm.v1.ChangeMembersRequest.remove:type_name -> dlm.v1.RemoveMember
+	69, // 89: dlm.v1.ChangeMembersRequest.transfer:type_name -> dlm.v1.TransferLead
+	11, // 90: dlm.v1.Close.Hold.ending:type_name -> dlm.v1.Ending
+	91, // [91:91] is the sub-list for method output_type
+	91, // [91:91] is the sub-list for method input_type
+	91, // [91:91] is the sub-list for extension type_name
+	91, // [91:91] is the sub-list for extension extendee
+	0,  // [0:91] is the sub-list for field type_name
 }
 
 func init() { file_dlm_v1_dlm_proto_init() }
@@ -7057,10 +7602,11 @@ func file_dlm_v1_dlm_proto_init() {
 		(*Request_SetValue)(nil),
 		(*Request_SetRights)(nil),
 		(*Request_ReportExit)(nil),
+		(*Request_ChangePool)(nil),
 	}
 	file_dlm_v1_dlm_proto_msgTypes[5].OneofWrappers = []any{}
 	file_dlm_v1_dlm_proto_msgTypes[6].OneofWrappers = []any{}
-	file_dlm_v1_dlm_proto_msgTypes[30].OneofWrappers = []any{
+	file_dlm_v1_dlm_proto_msgTypes[31].OneofWrappers = []any{
 		(*Read_GetLock)(nil),
 		(*Read_ListLocks)(nil),
 		(*Read_ListSessions)(nil),
@@ -7073,11 +7619,12 @@ func file_dlm_v1_dlm_proto_init() {
 		(*Read_WatchLocks)(nil),
 		(*Read_GetRights)(nil),
 		(*Read_ListHistory)(nil),
+		(*Read_ListPools)(nil),
 	}
-	file_dlm_v1_dlm_proto_msgTypes[41].OneofWrappers = []any{}
-	file_dlm_v1_dlm_proto_msgTypes[46].OneofWrappers = []any{}
+	file_dlm_v1_dlm_proto_msgTypes[42].OneofWrappers = []any{}
 	file_dlm_v1_dlm_proto_msgTypes[50].OneofWrappers = []any{}
-	file_dlm_v1_dlm_proto_msgTypes[57].OneofWrappers = []any{
+	file_dlm_v1_dlm_proto_msgTypes[54].OneofWrappers = []any{}
+	file_dlm_v1_dlm_proto_msgTypes[61].OneofWrappers = []any{
 		(*ChangeMembersRequest_Remove)(nil),
 		(*ChangeMembersRequest_Transfer)(nil),
 	}
@@ -7086,8 +7633,8 @@ func file_dlm_v1_dlm_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_dlm_v1_dlm_proto_rawDesc), len(file_dlm_v1_dlm_proto_rawDesc)),
-			NumEnums:      5,
-			NumMessages:   64,
+			NumEnums:      6,
+			NumMessages:   68,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

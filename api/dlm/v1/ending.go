@@ -16,7 +16,12 @@ func (x *Ending) HasExitStatus() bool { return x != nil && x.ExitStatus != nil }
 // earlier version would stop at the log entry.
 func (x *Request) NeededVersion() uint64 {
 	switch op := x.GetOp().(type) {
+	case *Request_ChangePool:
+		return 7
 	case *Request_Acquire:
+		if op.Acquire.GetPool() {
+			return 7
+		}
 		if op.Acquire.GetBehindOwn() || op.Acquire.GetMinHoldNanos() != 0 {
 			return 5
 		}

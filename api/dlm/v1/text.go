@@ -47,6 +47,8 @@ func BadText(r *Request) string {
 		return FirstBad("file", o.Append.GetFile(), "lock", o.Append.GetLock())
 	case *Request_Delete:
 		return FirstBad("file", o.Delete.GetFile(), "lock", o.Delete.GetLock())
+	case *Request_ChangePool:
+		return FirstBad("pool", o.ChangePool.GetPool(), "why", o.ChangePool.GetWhy())
 	case *Request_SetRights:
 		return FirstBad("rights", o.SetRights.GetRights().GetText())
 	}
@@ -66,6 +68,8 @@ func BadReadText(r *Read) string {
 		return FirstBad("prefix", o.WatchLocks.GetPrefix(), "lock", o.WatchLocks.GetLock())
 	case *Read_ListHistory:
 		return FirstBad("prefix", o.ListHistory.GetPrefix(), "lock", o.ListHistory.GetLock())
+	case *Read_ListPools:
+		return FirstBad("prefix", o.ListPools.GetPrefix(), "after", o.ListPools.GetAfter(), "pool", o.ListPools.GetPool())
 	case *Read_CheckToken:
 		return FirstBad("lock", o.CheckToken.GetLock())
 	case *Read_ListFiles:

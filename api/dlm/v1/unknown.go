@@ -21,6 +21,7 @@ func (x *Delete) Understood() bool        { return len(x.unknownFields) == 0 }
 func (x *Abandon) Understood() bool       { return len(x.unknownFields) == 0 }
 func (x *SetValue) Understood() bool      { return len(x.unknownFields) == 0 }
 func (x *ReportExit) Understood() bool    { return len(x.unknownFields) == 0 }
+func (x *ChangePool) Understood() bool    { return len(x.unknownFields) == 0 }
 func (x *SetLimits) Understood() bool     { return len(x.unknownFields) == 0 }
 func (x *SetRights) Understood() bool     { return len(x.unknownFields) == 0 }
 func (x *Rights) Understood() bool        { return len(x.unknownFields) == 0 }

@@ -49,6 +49,7 @@ var messages = map[core.EventKind]string{
 	core.EventRevalued:     "value changed",
 	core.EventDelayOver:    "lock-delay ended",
 	core.EventRights:       "permissions replaced",
+	core.EventPool:         "pool changed",
 	core.EventLimits:       "limits changed",
 	core.EventTokenAdded:   "access token added",
 	core.EventTokenRevoked: "access token revoked",
@@ -57,6 +58,7 @@ var messages = map[core.EventKind]string{
 // audits are the values of the attribute audit, other than "revoke".
 var audits = map[core.EventKind]string{
 	core.EventRights: "rights", core.EventLimits: "limits", core.EventTokenAdded: "token", core.EventTokenRevoked: "token",
+	core.EventPool: "pool",
 }
 
 func write(log *slog.Logger, stamp uint64, e *core.Event) {
@@ -70,7 +72,9 @@ func write(log *slog.Logger, stamp uint64, e *core.Event) {
 	if e.Hash != "" {
 		attrs = append(attrs, slog.String("client", e.Who), slog.String("client_hash", e.Hash))
 	}
-	if e.Lock != "" {
+	if e.Kind == core.EventPool {
+		attrs = append(attrs, slog.String("pool", e.Lock))
+	} else if e.Lock != "" {
 		mode := "exclusive"
 		if e.Shared {
 			mode = "shared"

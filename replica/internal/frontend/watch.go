@@ -78,7 +78,7 @@ const maxEntryChangeBytes = 2 << 20
 func changedBy(k core.EventKind) (lock, holders bool) {
 	switch k {
 	case core.EventGranted, core.EventReleased, core.EventLost, core.EventUnblocked, core.EventRevalued,
-		core.EventKeepOver:
+		core.EventKeepOver, core.EventPool:
 		return true, true
 	case core.EventQueued, core.EventGaveUp, core.EventDelayOver:
 		return true, false

@@ -22,6 +22,9 @@ func (s *Suite) CheckTable(server observe.Server) {
 			s.Fail("G6", "server %d has %s", server.ID(), wrong)
 		}
 	}
+	if wrong := s.Log.PoolsError(server.Table().Pools(), server.Table().Index()); wrong != "" {
+		s.Fail("G6", "server %d has %s", server.ID(), wrong)
+	}
 }
 
 // StoredFile is a file as one server has it.

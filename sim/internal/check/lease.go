@@ -20,6 +20,8 @@ type leaseChecker struct {
 	Held, Excused func(*claim) bool
 	// Expired reports whether the hold has expired in the log, so that the lock can be granted again.
 	Expired func(*claim) bool
+	// Pooled reports whether a lock may be a pool, whose holders need not agree on its permits.
+	Pooled func(lock string) bool
 }
 
 // claim is a hold that a client library has reported to its application.
@@ -112,6 +114,9 @@ func (l *leaseChecker) ask(claims []*claim) {
 func (l *leaseChecker) checkPermits(a *claim) {
 	taken, believed := uint64(0), map[uint64]bool{}
 	for _, b := range l.current {
+		if b.Permits > a.Permits && b.Lock == a.Lock && l.Pooled(a.Lock) {
+			continue // its slots may lie beyond a's permits
+		}
 		if b.Lock == a.Lock && !believed[b.Token] {
 			believed[b.Token] = true
 			taken += b.Weight

@@ -27,6 +27,7 @@ type suspension struct {
 func watchLeases(s *Suite) {
 	l := &leaseObserver{Suite: s, suspensions: make([]suspension, len(s.Clients))}
 	l.checker = leaseChecker{Report: s.Report, Held: l.held, Excused: l.excused, Expired: l.expiredInLog}
+	l.checker.Pooled = func(lock string) bool { return s.Log.Lock(lock).Pooled }
 	s.leases = l
 	s.On.StepEnded.Subscribe(func(time.Duration) { l.checker.Check() })
 	s.On.ClientRan.Subscribe(func(int) { l.checker.Invalidate() })

@@ -82,6 +82,12 @@ func (d *Digest) op(r *dlmv1.Request) {
 		if a.GetMinHoldNanos() != 0 {
 			d.Num(34, a.GetMinHoldNanos())
 		}
+		if a.GetPool() {
+			d.Num(35)
+		}
+	case *dlmv1.Request_ChangePool:
+		d.Num(33, uint64(op.ChangePool.GetKind()), op.ChangePool.GetSize(), op.ChangePool.GetSlot())
+		d.Text(op.ChangePool.GetPool())
 	case *dlmv1.Request_Cancel:
 		d.Num(21, op.Cancel.GetSequence())
 	case *dlmv1.Request_Release:

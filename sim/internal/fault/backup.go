@@ -184,6 +184,9 @@ func (in *Injector) serveRestored(d *simdisk.Disk, r *backup.Reader) {
 	if !ok {
 		return
 	}
+	if wrong := in.checks.Log.PoolsError(table.Pools(), r.Header.Index); wrong != "" {
+		in.Fail("G5", "a restored cluster has %s", wrong)
+	}
 	in.checks.CheckRestored(table)
 	contents := map[string][]byte{}
 	for _, f := range r.Files {

@@ -61,7 +61,7 @@ func (d *drainChecker) maxWait(l *Log, k *lockState, before []*waiter) time.Dura
 		seen[k] = len(before)
 		if !known {
 			turns++
-			delay = max(delay, k.delayed-min(k.delayed, l.Now))
+			delay = max(delay, k.delayed-min(k.delayed, l.Now), k.pauseLeft(l.Now))
 			for _, h := range k.Holds {
 				of(max(h.Session, h.keptFor), max(h.Delay, h.minimum, h.keptRest(l.Now)))
 			}

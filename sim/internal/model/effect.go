@@ -94,6 +94,8 @@ func (l *Log) applyEffect(s *Session, r *dlmv1.Request, a *dlmv1.Answer) {
 		l.append(s, op.Append, a)
 	case *dlmv1.Request_Delete:
 		l.delete(s, op.Delete)
+	case *dlmv1.Request_ChangePool:
+		l.changePool(op.ChangePool, a)
 	case *dlmv1.Request_SetRights:
 		l.Rights.change(l.Index, op.SetRights.GetRights().GetText())
 	case *dlmv1.Request_SetLimits:

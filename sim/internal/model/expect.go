@@ -13,6 +13,8 @@ const mustWait = dlmv1.Reason(-1)
 // call Request.NeededVersion, because that is what it checks.
 func firstVersionOf(r *dlmv1.Request) uint64 {
 	switch {
+	case r.GetAcquire().GetPool(), r.GetChangePool() != nil:
+		return core.Version7
 	case r.GetAcquire().GetBehindOwn(), r.GetAcquire().GetMinHoldNanos() > 0:
 		return core.Version5
 	case r.GetRelease().GetEnding() != nil, r.GetClose().GetEnding() != nil, len(r.GetClose().GetHolds()) > 0:
@@ -37,6 +39,8 @@ func (l *Log) expect(s *Session, r *dlmv1.Request) dlmv1.Reason {
 	switch op := r.GetOp().(type) {
 	case *dlmv1.Request_SetRights:
 		return l.expectRights(op.SetRights)
+	case *dlmv1.Request_ChangePool:
+		return l.expectPoolChange(op.ChangePool)
 	case *dlmv1.Request_Acquire:
 		return l.expectAcquire(s, op.Acquire)
 	case *dlmv1.Request_Cancel:
@@ -85,6 +89,9 @@ func (l *Log) expectAcquire(s *Session, op *dlmv1.Acquire) dlmv1.Reason {
 	free, full, unused := true, false, uint64(0)
 	for _, name := range all {
 		k := l.Lock(name)
+		if reason := k.poolConflict(op, m); reason != dlmv1.Reason_REASON_OK {
+			return reason
+		}
 		if reason := k.ownConflict(s, op); reason != dlmv1.Reason_REASON_OK && !l.mayWaitBehindOwn(s, k, op) {
 			return reason
 		}
@@ -172,6 +179,9 @@ func (l *Log) expectAppend(s *Session, op *dlmv1.Append) dlmv1.Reason {
 func (l *Log) conflictingPermits(op *dlmv1.Acquire) uint64 {
 	for _, name := range LocksOf(op) {
 		k := l.Lock(name)
+		if limit, refused := k.pool.refuses(k.modeAsked(op), op.GetReplaces() == 0); refused {
+			return limit
+		}
 		if op.GetReplaces() == 0 && k.otherPermits(holdModeOf(op)) {
 			permits, _ := k.requiredPermits()
 			return permits

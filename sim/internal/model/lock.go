@@ -43,6 +43,7 @@ type waiter struct {
 	// Its session's revoked hold has ended unacknowledged, so this entry must refuse it. If that hold was
 	// shared and a timer ended it, an earlier timer may have granted the lock to the waiter instead.
 	refused, mayBeGranted bool
+	unservable            bool   // its pool has changed, so this entry must reject it
 	since                 uint64 // when it was asked for
 }
 
@@ -59,6 +60,8 @@ type lockState struct {
 	handed      handOverTarget
 	freeing     []uint64 // the slots of holds that end in this step, perhaps only after a grant
 	history     []lockVersion
+	pool        *poolState // nil unless it is a pool
+	Pooled      bool       // a ChangePool has named it
 }
 
 // lockVersion is a lock's state from a log index on.
@@ -67,6 +70,7 @@ type lockVersion struct {
 	holds   []holdState
 	waits   []waiter
 	delayed uint64
+	pool    *poolState
 }
 
 // Lock returns the lock with a name, and creates it if necessary.
@@ -140,7 +144,7 @@ func (k *lockState) unqueue(w *waiter) {
 
 // saveVersion adds the lock's current state to its history.
 func (k *lockState) saveVersion(index uint64) {
-	v := lockVersion{index: index, delayed: k.delayed}
+	v := lockVersion{index: index, delayed: k.delayed, pool: k.pool}
 	for _, h := range k.Holds {
 		v.holds = append(v.holds, *h)
 	}

@@ -14,6 +14,9 @@ type holdMode struct {
 
 func holdModeOf(a *dlmv1.Acquire) holdMode {
 	m := holdMode{shared: a.GetMode() == dlmv1.Mode_MODE_SHARED, Permits: a.GetPermits(), Weight: a.GetWeight()}
+	if a.GetPool() {
+		m.Permits = dlmv1.MaxPoolSlots
+	}
 	if m.Permits > 0 {
 		m.Weight = max(m.Weight, 1)
 	}
@@ -28,6 +31,9 @@ func (k *lockState) admits(m holdMode) bool {
 			return false
 		}
 		taken += h.Weight
+	}
+	if k.pool != nil {
+		return k.hasFreeSlots(m)
 	}
 	return taken <= m.Permits || m.Permits == 0
 }
@@ -63,7 +69,7 @@ func (k *lockState) requiredPermits() (permits uint64, some bool) {
 // other users.
 func (k *lockState) otherPermits(m holdMode) bool {
 	permits, some := k.requiredPermits()
-	return m.shared && some && permits != m.Permits
+	return k.pool == nil && m.shared && some && permits != m.Permits
 }
 
 // consistentOptions reports whether the options of an acquire can be combined.
@@ -75,7 +81,11 @@ func consistentOptions(a *dlmv1.Acquire) bool {
 	if a.GetReplaces() != 0 && (a.GetHoldLimitNanos() != 0 || a.GetSeveral() || len(a.GetAlso()) > 0) {
 		return false
 	}
-	return a.GetWeight() <= a.GetPermits() && (a.GetPermits() == 0 || a.GetMode() == dlmv1.Mode_MODE_SHARED)
+	if a.GetPool() && a.GetPermits() != 0 {
+		return false
+	}
+	m := holdModeOf(a)
+	return m.Weight <= m.Permits && (m.Permits == 0 || m.shared)
 }
 
 // AsGranted checks that a hold reported to a client has the mode that its application asked for.

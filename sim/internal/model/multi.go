@@ -220,12 +220,22 @@ func (l *Log) replace(k *lockState, s *Session, w *waiter, now *holdState) {
 	}
 }
 
+// modeAsked is holdModeOf, but a downgrade without permits restores those from before the upgrade.
+func (k *lockState) modeAsked(op *dlmv1.Acquire) holdMode {
+	m, old := holdModeOf(op), k.Hold(op.GetReplaces())
+	if old != nil && old.Suspended.Permits > 0 && m.shared && m.Permits == 0 {
+		return old.Suspended
+	}
+	return m
+}
+
 // expectChange is expect for an acquire that replaces a hold.
 func (l *Log) expectChange(s *Session, op *dlmv1.Acquire) dlmv1.Reason {
 	if reason := l.expectHold(s, op.GetLock(), op.GetReplaces(), false); reason != dlmv1.Reason_REASON_OK {
 		return reason
 	}
-	k, m := l.Lock(op.GetLock()), holdModeOf(op)
+	k := l.Lock(op.GetLock())
+	m := k.modeAsked(op)
 	if k.Hold(op.GetReplaces()).shared == m.shared {
 		return dlmv1.Reason_REASON_ALREADY_HELD
 	}
@@ -238,13 +248,12 @@ func (l *Log) expectChange(s *Session, op *dlmv1.Acquire) dlmv1.Reason {
 			return dlmv1.Reason_REASON_OTHER_UPGRADE
 		}
 	}
-	was := k.Hold(op.GetReplaces()).Suspended
-	if was.Permits > 0 && m.Permits == 0 {
-		m = was
+	if reason := k.poolConflict(op, m); reason != dlmv1.Reason_REASON_OK {
+		return reason
 	}
 	permits, some := k.declaredPermits()
 	switch {
-	case m.shared && some && permits != m.Permits:
+	case k.pool == nil && m.shared && some && permits != m.Permits:
 		return dlmv1.Reason_REASON_OTHER_PERMITS
 	case m.shared, len(k.Holds) == 1 && k.delayed == 0:
 		return dlmv1.Reason_REASON_OK

@@ -115,6 +115,9 @@ func (l *Log) possible(a *dlmv1.Answer) bool {
 	case dlmv1.Reason_REASON_ALREADY_HELD:
 		_, w, _ := l.findWaiter(a)
 		return w == nil || w.refused
+	case dlmv1.Reason_REASON_OTHER_PERMITS:
+		_, w, _ := l.findWaiter(a)
+		return w == nil || w.unservable
 	default:
 		return true
 	}
@@ -167,6 +170,8 @@ func (l *Log) answerWaiter(a *dlmv1.Answer) {
 	switch a.GetReason() {
 	case dlmv1.Reason_REASON_ALREADY_HELD:
 		l.checkRefusal(w, true)
+	case dlmv1.Reason_REASON_OTHER_PERMITS:
+		l.checkUnservable(w, true)
 	case dlmv1.Reason_REASON_OK:
 		if !w.mayBeGranted {
 			l.checkRefusal(w, false)
@@ -228,6 +233,7 @@ func (l *Log) finishEntry() {
 		for i, w := range k.queue {
 			l.report.Checked("L3")
 			l.checkRefusal(w, false)
+			l.checkUnservable(w, false)
 			if w.gone {
 				l.report.Fail("G8", "position %d: (%d, %d) still waits for %q, its session has ended",
 					l.Index, w.session, w.sequence, k.Name)

@@ -79,30 +79,41 @@ func (l *Log) wrongLock(name string, got *dlmv1.LockInfo, at uint64) string {
 	if want != have || got.GetLock() != name {
 		return fmt.Sprintf("%q as %q: %s; the log says: %s", name, got.GetLock(), have, want)
 	}
-	return ""
+	return v.wrongPoolUse(got.GetPool())
 }
 
 // Describe returns a text that is equal for states that a read cannot tell apart.
 func (v *lockVersion) Describe() string {
 	var b strings.Builder
+	if v.pool != nil {
+		fmt.Fprintf(&b, "it is a pool of %d without %v, ", v.pool.size, v.pool.disabled)
+	}
 	for _, h := range v.holds {
 		if h.Kept() {
 			fmt.Fprintf(&b, "it is kept until %d for session %d (expired %v), and ", h.deadline, h.keptFor, h.expired)
 		}
 		fmt.Fprintf(&b,
 			"session %d holds it under token %d (shared %v, %d of %d permits, slots %v, revoked %v, value %q), ",
-			h.Session, h.Token, h.shared, h.Weight, h.Permits, h.slots, h.Revoked, h.value)
+			h.Session, h.Token, h.shared, h.Weight, v.shownPermits(h.holdMode), h.slots, h.Revoked, h.value)
 	}
 	for _, w := range v.waits {
 		fmt.Fprintf(&b, "(%d, %d) waits (shared %v, %d of %d permits, for %d locks, in place of %d), ",
-			w.session, w.sequence, w.shared, w.Weight, w.Permits, w.together, w.replaces)
+			w.session, w.sequence, w.shared, w.Weight, v.shownPermits(w.holdMode), w.together, w.replaces)
 	}
 	fmt.Fprintf(&b, "delay until %d", v.delayed)
 	return b.String()
 }
 
+// shownPermits hides the permits in a pool, where they differ and a read does not list them.
+func (v *lockVersion) shownPermits(m holdMode) uint64 {
+	if v.pool != nil {
+		return 0
+	}
+	return m.Permits
+}
+
 func describeLock(i *dlmv1.LockInfo) string {
-	v := lockVersion{delayed: i.GetDelayedUntil()}
+	v := lockVersion{delayed: i.GetDelayedUntil(), pool: poolStateOf(i.GetPool())}
 	holdModeOf := func(mode dlmv1.Mode, weight uint64) holdMode {
 		if mode != dlmv1.Mode_MODE_SHARED {
 			return holdMode{}

@@ -64,7 +64,7 @@ func (l *Log) MayRead(client int, r *dlmv1.Read, a *dlmv1.ReadAnswer) (denied bo
 	if denied && strings.Contains(a.GetDetail(), "the token of") {
 		return denied // the connection's access token was refused, whatever the permissions are
 	}
-	for _, verb := range []string{"acquire", "share", "read", "append"} {
+	for _, verb := range []string{"acquire", "share", "read", "append", "pools"} {
 		may = may || allowedBy(text, who, verb, name)
 	}
 	may = may || allowedBy(text, who, "operate", "")
@@ -92,7 +92,7 @@ func allowedBy(text, who, verb, name string) bool {
 		}
 		for _, has := range strings.Split(f[1], ",") {
 			switch {
-			case verb == "any", has == "operate" && (verb == "operate" || verb == "revoke"):
+			case verb == "any", has == "operate" && (verb == "operate" || verb == "revoke" || verb == "pools"):
 				return true
 			case has != verb && !(has == "acquire" && verb == "share"):
 				continue
@@ -130,6 +130,8 @@ func (l *Log) mayAsk(r *dlmv1.Request) bool {
 		verb, name = "revoke", op.Revoke.GetLock()
 	case *dlmv1.Request_RevokeSession:
 		verb = "revoke"
+	case *dlmv1.Request_ChangePool:
+		verb, name = "pools", op.ChangePool.GetPool()
 	case *dlmv1.Request_SetLimits, *dlmv1.Request_SetRights:
 		verb = "operate"
 	}

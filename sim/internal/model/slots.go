@@ -20,7 +20,7 @@ func slotNumbers(ranges []*dlmv1.SlotRange) (numbers []uint64) {
 func sameSlots(a, b []*dlmv1.SlotRange) bool { return slices.Equal(slotNumbers(a), slotNumbers(b)) }
 
 // checkSlots checks the slots of a hold that is about to join its lock: one for each permit, none
-// that another hold has, and the lowest such numbers.
+// that another hold has or that is out of service, and the lowest such numbers.
 func (l *Log) checkSlots(k *lockState, h *holdState) {
 	want := h.Weight
 	if l.version < core.Version4 {
@@ -39,8 +39,11 @@ func (l *Log) checkSlots(k *lockState, h *holdState) {
 		l.report.Fail("G1", "position %d: token %d has slot %d of %d permits", l.Index, h.Token, highest, h.Permits)
 	}
 	for n := range highest + 1 {
-		taken := slices.ContainsFunc(k.Holds, func(o *holdState) bool { return slices.Contains(o.slots, n) })
-		switch has := slices.Contains(h.slots, n); {
+		switch has, taken := slices.Contains(h.slots, n), k.taken(n); {
+		case has && !k.pool.serves(n):
+			l.report.Fail("G1", "position %d: token %d gets slot %d, which is out of service", l.Index, h.Token, n)
+		case !k.pool.serves(n):
+			l.report.Checked("G1 disabled slots")
 		case has && taken:
 			l.report.Fail("G1", "position %d: token %d gets slot %d, which another hold has", l.Index, h.Token, n)
 		case !has && !taken && !slices.Contains(k.freeing, n):

@@ -48,6 +48,7 @@ func (l *Log) wrongWatch(op *dlmv1.WatchLocks, a *dlmv1.ReadAnswer) string {
 		if op.GetHolders() {
 			got = &dlmv1.LockInfo{
 				Lock: i.GetLock(), Holders: i.GetHolders(), Waiters: i.GetWaiters(), Permits: i.GetPermits(),
+				Pool: i.GetPool(),
 			}
 		}
 		if want, have := v.describeFor(op), describeLock(got); want != have {

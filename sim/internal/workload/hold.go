@@ -41,6 +41,7 @@ func acquireOf(op *spec.Op) *dlmv1.Acquire {
 	if op.Shared {
 		acquire.Mode = dlmv1.Mode_MODE_SHARED
 		acquire.Permits, acquire.Weight = op.Permits, op.Weight
+		acquire.Pool = op.Pool
 	}
 	return acquire
 }

@@ -118,6 +118,9 @@ func (h *hold) prepareDowngrade(acquire *dlmv1.Acquire) {
 	if hadPermits && (h.op.Permits == 0 || token%2 == 0) { // the server restores them by itself
 		acquire.Permits = 0
 		expected.Permits, expected.Weight = logged.Suspended.Permits, logged.Suspended.Weight
+	} else if h.op.Pool {
+		acquire.Pool = true
+		expected.Permits, expected.Weight = dlmv1.MaxPoolSlots, 1
 	}
 	if !a.client.Superseded(h.session, h.instance) {
 		a.cluster.On.Downgrading.Publish(expected)

@@ -33,6 +33,8 @@ func (a *actor) run(op *spec.Op) {
 		a.takeOver(op)
 	case spec.OpHistory:
 		a.history(op)
+	case spec.OpPool:
+		a.write(op, &dlmv1.Request{Op: &dlmv1.Request_ChangePool{ChangePool: poolChange(op)}})
 	case spec.OpWatch:
 		a.watch(op)
 	case spec.OpSetRights:
@@ -41,6 +43,22 @@ func (a *actor) run(op *spec.Op) {
 		change := &dlmv1.SetLimits{Limits: op.Limits.Message()}
 		a.write(op, &dlmv1.Request{Op: &dlmv1.Request_SetLimits{SetLimits: change}})
 	}
+}
+
+// poolChange uses so few slots that holders, waiters and changes meet often.
+func poolChange(op *spec.Op) *dlmv1.ChangePool {
+	change, n := &dlmv1.ChangePool{Pool: op.Lock}, op.Which/10
+	switch op.Which % 10 {
+	case 0, 1, 2, 3:
+		change.Kind, change.Size = dlmv1.ChangePool_KIND_SET_SIZE, n%7
+	case 4, 5:
+		change.Kind, change.Slot, change.Why = dlmv1.ChangePool_KIND_DISABLE, n%4, "sim"
+	case 6, 7, 8:
+		change.Kind, change.Slot = dlmv1.ChangePool_KIND_ENABLE, n%4
+	default:
+		change.Kind = dlmv1.ChangePool_KIND_REMOVE
+	}
+	return change
 }
 
 // write performs an operation that consists of one request.

@@ -52,7 +52,7 @@ func Follow(t *testing.T, omitted map[string]string, carries func(t *testing.T, 
 func validWith(name string) *dlmv1.Acquire {
 	a := &dlmv1.Acquire{Lock: Lock}
 	switch name {
-	case "several", "permits":
+	case "several", "permits", "pool":
 		a.Mode = dlmv1.Mode_MODE_SHARED
 	case "weight":
 		a.Mode, a.Permits = dlmv1.Mode_MODE_SHARED, 5

@@ -1,0 +1,164 @@
+package core
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	dlmv1 "dlm/api/dlm/v1"
+)
+
+// This file validates and applies ChangePool. No change touches a hold.
+
+func (c *Core) checkChangePool(m *dlmv1.ChangePool) rejection {
+	if f := c.checkName("pool", m.Pool); f.reason != dlmv1.Reason_REASON_OK {
+		return f
+	}
+	namesSlot := m.Kind == dlmv1.ChangePool_KIND_DISABLE || m.Kind == dlmv1.ChangePool_KIND_ENABLE
+	switch {
+	case m.Kind < dlmv1.ChangePool_KIND_SET_SIZE || m.Kind > dlmv1.ChangePool_KIND_REMOVE:
+		return invalid("unknown kind of change %d: set the size, disable or enable a slot, or remove the pool", m.Kind)
+	case m.Size > dlmv1.MaxPoolSlots:
+		return invalid("the size is %d, at most %d is allowed", m.Size, dlmv1.MaxPoolSlots)
+	case m.Slot >= dlmv1.MaxPoolSlots:
+		return invalid("the slot is %d, at most %d is allowed", m.Slot, dlmv1.MaxPoolSlots-1)
+	case len(m.Why) > dlmv1.MaxSlotTextBytes:
+		return invalid("the reason has %d bytes, at most %d are allowed", len(m.Why), dlmv1.MaxSlotTextBytes)
+	case m.Size != 0 && m.Kind != dlmv1.ChangePool_KIND_SET_SIZE:
+		return invalid("%v takes no size", m.Kind)
+	case m.Slot != 0 && !namesSlot:
+		return invalid("%v takes no slot", m.Kind)
+	case m.Why != "" && m.Kind != dlmv1.ChangePool_KIND_DISABLE:
+		return invalid("%v takes no reason", m.Kind)
+	}
+	return rejection{}
+}
+
+// changePool applies a change, and then serves the queue, in the same entry.
+func (c *Core) changePool(s *session, seq uint64, op *dlmv1.ChangePool) *dlmv1.Answer {
+	change, f := c.editPool(s, op)
+	if f.reason != dlmv1.Reason_REASON_OK {
+		return c.reject(s, seq, f)
+	}
+	rejected := uint64(0)
+	if change != "" {
+		c.event(Event{Kind: EventPool, Lock: op.Pool, By: s.id, Why: change})
+		rejected = c.reviseQueue(op.Pool)
+	}
+	a := c.reply(s, seq, dlmv1.Reason_REASON_OK)
+	a.Length = rejected
+	return a
+}
+
+// editPool changes the pool's record. It describes the change, or returns "" if there was none.
+func (c *Core) editPool(s *session, op *dlmv1.ChangePool) (change string, f rejection) {
+	p := c.pools.find(op.Pool)
+	switch {
+	case op.Kind == dlmv1.ChangePool_KIND_REMOVE:
+		return c.removePool(op.Pool)
+	case op.Kind == dlmv1.ChangePool_KIND_SET_SIZE && p == nil:
+		return c.definePool(op.Pool, op.Size)
+	case p == nil:
+		return "", noPool(op.Pool)
+	case op.Kind == dlmv1.ChangePool_KIND_SET_SIZE:
+		return p.resize(op.Size), f
+	case op.Kind == dlmv1.ChangePool_KIND_ENABLE:
+		return p.enable(op.Slot), f
+	}
+	return c.disableSlot(s, p, op)
+}
+
+func (c *Core) definePool(name string, size uint64) (change string, f rejection) {
+	if n := uint64(len(c.pools)); n >= dlmv1.MaxPools {
+		return "", limitReached(dlmv1.MaxPools, "too many pools: the cluster has %d, and the limit is %d", n)
+	}
+	l := c.locks.byName[name]
+	if h := c.holdWithoutSlots(l); h != nil {
+		const format = "the lock cannot become a pool while it has shared holds without slots, such as that of session %d"
+		return "", rejectionf(dlmv1.Reason_REASON_IN_USE, format, h.session.id)
+	}
+	at, _ := c.pools.search(name)
+	c.pools = slices.Insert(c.pools, at, &pool{name: strings.Clone(name), size: size})
+	if sem := c.locks.semaphores[l]; sem != nil {
+		sem.total = pooledTotal
+	}
+	return fmt.Sprintf("defined with size %d", size), f
+}
+
+func (c *Core) removePool(name string) (change string, f rejection) {
+	at, found := c.pools.search(name)
+	if !found {
+		return "", f
+	}
+	if l := c.locks.byName[name]; l != nil && c.locks.holdCount(l)+l.waiters.n > 0 {
+		const format = "the pool is in use (holders: %d, waiters: %d)"
+		return "", rejectionf(dlmv1.Reason_REASON_IN_USE, format, c.locks.holdCount(l), l.waiters.n)
+	}
+	c.pools = slices.Delete(c.pools, at, at+1)
+	return "removed", f
+}
+
+func (p *pool) resize(size uint64) (change string) {
+	if size != p.size {
+		change = fmt.Sprintf("resized from %d to %d", p.size, size)
+	}
+	p.size = size
+	return change
+}
+
+func (p *pool) enable(slot uint64) (change string) {
+	at, found := p.searchDisabled(slot)
+	if !found {
+		return ""
+	}
+	p.disabled = slices.Delete(p.disabled, at, at+1)
+	return fmt.Sprintf("slot %d enabled", slot)
+}
+
+func (c *Core) disableSlot(s *session, p *pool, op *dlmv1.ChangePool) (change string, f rejection) {
+	at, found := p.searchDisabled(op.Slot)
+	switch n := c.pools.disabledSlots(); {
+	case found && (op.Why == "" || op.Why == p.disabled[at].Why):
+		return "", f
+	case found:
+	case n >= dlmv1.MaxDisabledSlots:
+		const format = "too many disabled slots: all pools together have %d, and the limit is %d"
+		return "", limitReached(dlmv1.MaxDisabledSlots, format, n)
+	default:
+		p.disabled = slices.Insert(p.disabled, at, nil)
+	}
+	label := strings.ToValidUTF8(s.label[:min(len(s.label), dlmv1.MaxSlotTextBytes)], "")
+	p.disabled[at] = &dlmv1.DisabledSlot{
+		Slot: op.Slot, Why: op.Why, ByLabel: strings.Clone(label), ByWho: clientName(s.who), UnixMillis: c.date(),
+	}
+	change = fmt.Sprintf("slot %d disabled", op.Slot)
+	if op.Why != "" {
+		change += ": " + op.Why
+	}
+	return change, f
+}
+
+// reviseQueue rejects the waiters that a changed pool cannot serve, and then serves the others.
+func (c *Core) reviseQueue(name string) (rejected uint64) {
+	p, l := c.pools.find(name), c.locks.byName[name]
+	if p == nil || l == nil {
+		return 0
+	}
+	var queues queuesToServe
+	queues.add(l)
+	for w := range l.waiters.all() {
+		f := p.admitWaiter(w)
+		if f.reason == dlmv1.Reason_REASON_OK {
+			continue
+		}
+		rejected++
+		f.detail = messagef("the pool %q was changed: %s", name, f.detail)
+		c.answerWaiter(w, c.reject(w.session, w.sequence, f))
+		for part := range c.parts(w) {
+			queues.add(part.lock)
+			c.discardWaiter(part, f.reason)
+		}
+	}
+	c.serveAll(queues)
+	return rejected
+}

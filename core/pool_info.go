@@ -1,0 +1,101 @@
+package core
+
+import (
+	"slices"
+	"strings"
+
+	dlmv1 "dlm/api/dlm/v1"
+)
+
+// Pools describes all pools, in the order of their names.
+func (c *Core) Pools() (all []*dlmv1.PoolInfo) {
+	for _, p := range c.pools {
+		all = append(all, c.poolInfo(p))
+	}
+	return all
+}
+
+func (c *Core) poolInfo(p *pool) *dlmv1.PoolInfo {
+	info := &dlmv1.PoolInfo{Pool: p.name, Size: p.size, InService: p.inService(anySlot), Disabled: slices.Clone(p.disabled)}
+	l := c.locks.byName[p.name]
+	if l == nil {
+		return info
+	}
+	for _, span := range c.takenSlots(l) {
+		count := span.end - span.first
+		info.Held = append(info.Held, &dlmv1.SlotRange{First: span.first, Count: count})
+		info.Taken += count
+		info.Draining += count - (p.inService(span.end) - p.inService(span.first))
+	}
+	h := c.locks.anyHold(l)
+	info.Exclusive = h != nil && h.mode == dlmv1.Mode_MODE_EXCLUSIVE
+	info.Waiters = uint64(l.waiters.n)
+	return info
+}
+
+// addPoolInfo completes the description of a lock that is a pool, and returns the bytes that it adds.
+func (c *Core) addPoolInfo(info *dlmv1.LockInfo) int {
+	p := c.pools.find(info.Lock)
+	if p == nil {
+		return 0
+	}
+	info.Pool = c.poolInfo(p)
+	for i, d := range p.disabled {
+		info.Pool.Disabled[i] = &dlmv1.DisabledSlot{Slot: d.Slot}
+	}
+	info.Permits, info.Taken = info.Pool.InService+info.Pool.Draining, info.Pool.Taken
+	return info.Pool.SizeVT()
+}
+
+// slotsBelow returns the value of Waiter.slots_below.
+func (c *Core) slotsBelow(w *waiter) uint64 {
+	if permits := w.options.get().permits; permits < anySlot && c.pools.find(w.lock.name) != nil {
+		return permits
+	}
+	return 0
+}
+
+// listPools lists the pools for which visible is true.
+func (c *Core) listPools(a *dlmv1.ReadAnswer, op *dlmv1.ListPools, visible func(name string) bool) rejection {
+	if op.GetPool() != "" {
+		return c.getPool(a, op)
+	}
+	n, f := pageLimit(op.GetLimit())
+	if f.reason != dlmv1.Reason_REASON_OK {
+		return f
+	}
+	first, _ := c.pools.search(max(op.GetPrefix(), op.GetAfter()))
+	bytes := 0
+	for _, p := range c.pools[first:] {
+		c.scanned++
+		if !strings.HasPrefix(p.name, op.GetPrefix()) {
+			break
+		}
+		if p.name == op.GetAfter() || !visible(p.name) {
+			continue
+		}
+		if len(a.Pools) == n || bytes > pageBytes {
+			a.More = true
+			break
+		}
+		info := c.poolInfo(p)
+		a.Pools = append(a.Pools, info)
+		bytes += info.SizeVT()
+	}
+	return rejection{}
+}
+
+func (c *Core) getPool(a *dlmv1.ReadAnswer, op *dlmv1.ListPools) rejection {
+	if op.Prefix != "" || op.After != "" {
+		return invalid("a listing takes either a pool or a prefix and a position, not both")
+	}
+	if f := c.checkName("pool", op.Pool); f.reason != dlmv1.Reason_REASON_OK {
+		return f
+	}
+	p := c.pools.find(op.Pool)
+	if p == nil {
+		return noPool(op.Pool)
+	}
+	a.Pools = []*dlmv1.PoolInfo{c.poolInfo(p)}
+	return rejection{}
+}

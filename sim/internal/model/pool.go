@@ -1,0 +1,188 @@
+package model
+
+import (
+	"fmt"
+	"slices"
+
+	dlmv1 "dlm/api/dlm/v1"
+)
+
+// poolState is the definition of a pool. It is replaced, never modified.
+type poolState struct {
+	size     uint64
+	disabled []uint64 // sorted
+}
+
+// inService lists the slots that a hold with so many permits may get.
+func (p *poolState) inService(permits uint64) (slots []uint64) {
+	for n := range min(p.size, permits) {
+		if !slices.Contains(p.disabled, n) {
+			slots = append(slots, n)
+		}
+	}
+	return slots
+}
+
+// serves reports whether a slot may be granted. Without a pool, all may.
+func (p *poolState) serves(slot uint64) bool {
+	return p == nil || slices.Contains(p.inService(p.size), slot)
+}
+
+// refuses reports whether the pool, which may be nil, must reject an acquire, and with which limit.
+func (p *poolState) refuses(m holdMode, canWait bool) (limit uint64, refused bool) {
+	switch {
+	case p == nil || !m.shared:
+		return 0, false
+	case m.Permits == 0:
+		return p.size, true
+	case canWait && len(p.inService(p.size)) == 0:
+		return 0, false
+	}
+	limit = uint64(len(p.inService(m.Permits)))
+	return limit, m.Weight > limit
+}
+
+// hasFreeSlots reports whether the lock's pool has enough for a hold.
+func (k *lockState) hasFreeSlots(m holdMode) bool {
+	return uint64(len(slices.DeleteFunc(k.pool.inService(m.Permits), k.taken))) >= m.Weight
+}
+
+func (k *lockState) taken(slot uint64) bool {
+	return slices.ContainsFunc(k.Holds, func(h *holdState) bool { return slices.Contains(h.slots, slot) })
+}
+
+// poolConflict returns why an acquire in mode m does not fit the lock's pool, or OK.
+func (k *lockState) poolConflict(op *dlmv1.Acquire, m holdMode) dlmv1.Reason {
+	if op.GetPool() && k.pool == nil {
+		return dlmv1.Reason_REASON_NOT_FOUND
+	}
+	if _, refused := k.pool.refuses(m, op.GetReplaces() == 0); refused {
+		return dlmv1.Reason_REASON_OTHER_PERMITS
+	}
+	return dlmv1.Reason_REASON_OK
+}
+
+func (l *Log) expectPoolChange(op *dlmv1.ChangePool) dlmv1.Reason {
+	k := l.Lock(op.GetPool())
+	switch op.GetKind() {
+	case dlmv1.ChangePool_KIND_SET_SIZE:
+		if slices.ContainsFunc(k.Holds, func(h *holdState) bool { return h.shared && len(h.slots) == 0 }) {
+			return dlmv1.Reason_REASON_IN_USE
+		}
+	case dlmv1.ChangePool_KIND_REMOVE:
+		if k.pool != nil && len(k.Holds)+len(k.queue) > 0 {
+			return dlmv1.Reason_REASON_IN_USE
+		}
+	default:
+		if k.pool == nil {
+			return dlmv1.Reason_REASON_NOT_FOUND
+		}
+	}
+	return dlmv1.Reason_REASON_OK
+}
+
+// after returns the definition after a change. Both may be nil.
+func (p *poolState) after(op *dlmv1.ChangePool) *poolState {
+	next := &poolState{}
+	if p != nil {
+		next.size, next.disabled = p.size, slices.Clone(p.disabled)
+	}
+	switch op.GetKind() {
+	case dlmv1.ChangePool_KIND_SET_SIZE:
+		next.size = op.GetSize()
+	case dlmv1.ChangePool_KIND_DISABLE:
+		next.disabled = slices.Compact(slices.Sorted(slices.Values(append(next.disabled, op.GetSlot()))))
+	case dlmv1.ChangePool_KIND_ENABLE:
+		next.disabled = slices.DeleteFunc(next.disabled, func(n uint64) bool { return n == op.GetSlot() })
+	default:
+		return nil
+	}
+	return next
+}
+
+// changePool applies a change, and marks the waiters that this entry must reject.
+func (l *Log) changePool(op *dlmv1.ChangePool, a *dlmv1.Answer) {
+	k := l.Lock(op.GetPool())
+	k.pool, k.changed, k.Pooled = k.pool.after(op), true, true
+	rejected := uint64(0)
+	for _, w := range k.queue {
+		if _, refused := k.pool.refuses(w.holdMode, true); !refused {
+			continue
+		}
+		rejected++
+		for _, p := range l.positions(&dlmv1.Answer{Session: w.session, Sequence: w.sequence}) {
+			p.w.unservable = true
+		}
+	}
+	if a.GetLength() != rejected {
+		l.report.Fail("G6", "position %d: a change of %q reports %d rejected waiters, but must reject %d",
+			l.Index, k.Name, a.GetLength(), rejected)
+	}
+}
+
+// checkUnservable checks that a waiter is rejected exactly if its pool cannot serve it any more.
+func (l *Log) checkUnservable(w *waiter, rejected bool) {
+	if rejected {
+		l.report.Checked("G7 pool rejects")
+	}
+	if w.unservable != rejected {
+		l.report.Fail("G7", "position %d: (%d, %d) needs more slots than are in service: %v; it is rejected: %v",
+			l.Index, w.session, w.sequence, w.unservable, rejected)
+	}
+}
+
+// pauseLeft returns how long a paused pool can keep its waiters. Plans give each a wait timeout.
+func (k *lockState) pauseLeft(now uint64) (longest uint64) {
+	if !k.Pooled {
+		return 0
+	}
+	for _, w := range k.queue {
+		longest = max(longest, w.deadline-min(w.deadline, now))
+	}
+	return longest
+}
+
+func poolStateOf(i *dlmv1.PoolInfo) *poolState {
+	if i == nil {
+		return nil
+	}
+	p := &poolState{size: i.GetSize()}
+	for _, d := range i.GetDisabled() {
+		p.disabled = append(p.disabled, d.GetSlot())
+	}
+	return p
+}
+
+// PoolsError describes how a list differs from the definitions at a log index, or returns "".
+func (l *Log) PoolsError(pools []*dlmv1.PoolInfo, index uint64) string {
+	var want, got []string
+	for _, k := range l.Locks {
+		if p := k.At(index).pool; p != nil {
+			want = append(want, fmt.Sprint(k.Name, " ", *p))
+		}
+	}
+	for _, i := range pools {
+		got = append(got, fmt.Sprint(i.GetPool(), " ", *poolStateOf(i)))
+	}
+	slices.Sort(want)
+	return wrongPage("pools", want, got)
+}
+
+// wrongPoolUse describes what is wrong with the counts of a pool, which may be nil, or returns "".
+func (v *lockVersion) wrongPoolUse(i *dlmv1.PoolInfo) string {
+	if v.pool == nil {
+		return ""
+	}
+	var held []uint64
+	for _, h := range v.holds {
+		held = append(held, h.slots...)
+	}
+	slices.Sort(held)
+	draining := slices.DeleteFunc(slices.Clone(held), v.pool.serves)
+	want := fmt.Sprint(held, len(held), len(draining), len(v.pool.inService(v.pool.size)), len(v.waits))
+	got := fmt.Sprint(slotNumbers(i.GetHeld()), i.GetTaken(), i.GetDraining(), i.GetInService(), i.GetWaiters())
+	if want != got {
+		return fmt.Sprintf("the pool %q (held, taken, draining, in service, waiters) as %s; the log says %s", i.GetPool(), got, want)
+	}
+	return ""
+}

@@ -1,0 +1,69 @@
+package plan
+
+import (
+	"strconv"
+	"time"
+
+	"dlm/netsim"
+)
+
+// usePools adds operators who change pools, and actors that use them: as new clients do, as released ones
+// that name a size, exclusively, and without slots.
+func usePools(r Chooser, p *Plan) {
+	pools, permits := 1+r.IntN(2), 1+uint64(r.IntN(4))
+	name := func(r Chooser) string { return "rigs-" + strconv.Itoa(r.IntN(pools)) }
+	use := func(r Chooser) Op {
+		op := drawPoolHold(r, name(r), permits)
+		if other := name(r); other != op.Lock && r.Chance(400_000) {
+			op.Also, op.Change = []string{other}, false
+		}
+		return op
+	}
+	change := func(r Chooser) Op {
+		return Op{Kind: OpPool, Lock: name(r), Think: r.Between(0, time.Second), Which: r.Uint64() >> 1}
+	}
+	addActors(r, p, 4, use)
+	addActors(r, p, 3, use)
+	addActors(r, p, 3, change)
+	for i := range p.Actors {
+		for j := range p.Actors[i].Ops {
+			if op := &p.Actors[i].Ops[j]; op.Kind == OpSetRights && r.Chance(700_000) {
+				op.Rights += "\n* acquire rigs-*\n" + CallerName(r.IntN(Callers)) + " pools " + name(r) + "\n"
+			}
+		}
+	}
+}
+
+// drawPoolHold always limits the wait, because the pool may stay paused.
+func drawPoolHold(r Chooser, lock string, permits uint64) Op {
+	op := Op{
+		Kind: OpLock, Lock: lock, File: lock, Bytes: 20, Which: r.Uint64() >> 1,
+		Think: r.Between(0, 600*time.Millisecond), Async: r.Chance(400_000),
+		Shared: true, Pool: true, Weight: netsim.Pick[uint64](r, 0, 0, 1, 2, 2, 3),
+		Wait: netsim.Pick(r, 0, 5*time.Second, 5*time.Second, r.Between(10*time.Millisecond, 3*time.Second)),
+		Hold: r.Between(10*time.Millisecond, time.Second), Steps: r.IntN(4),
+		Change: r.Chance(200_000), HandOver: r.Chance(200_000),
+	}
+	switch {
+	case r.Chance(350_000):
+		op.Pool, op.Permits = false, netsim.Pick(r, permits, permits, permits+2)
+		op.Weight = min(op.Weight, op.Permits)
+	case r.Chance(100_000):
+		op.Shared = false
+	case r.Chance(60_000):
+		op.Pool, op.Weight = false, 0
+	case r.Chance(80_000):
+		op.Kind, op.Now, op.Recent = OpRevoke, r.Chance(300_000), r.Chance(500_000)
+	case r.Chance(150_000):
+		op.Kind, op.Which = OpRead, 0
+	}
+	switch some := r.Between(50*time.Millisecond, time.Second); r.IntN(12) {
+	case 0:
+		op.HoldLimit, op.LockDelay = some, some/2
+	case 1:
+		op.AtLeast = some
+	case 2:
+		op.AbandonAfter = some
+	}
+	return op
+}
