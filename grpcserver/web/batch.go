@@ -35,7 +35,8 @@ type requestIn struct {
 	Mode      mode   `json:"mode" doc:"For acquire: exclusive (default) or shared. A session can have several shared holds of a lock."`
 	Value     string `json:"value" doc:"For acquire: value that lookups and watches show."`
 	Permits   number `json:"permits" doc:"For acquire: the semaphore's number of permits."`
-	Weight    number `json:"weight" doc:"For acquire: number of permits to take. Default 1."`
+	Pool      bool   `json:"pool" doc:"For acquire: take slots of a pool, instead of naming permits. It needs the feature pools."`
+	Weight    number `json:"weight" doc:"For acquire: number of permits or slots to take. Default 1."`
 	HoldLimit span   `json:"hold_limit" doc:"For acquire: time after which the hold expires. An extend restarts it."`
 	LockDelay span   `json:"lock_delay" doc:"For acquire: how long no client can acquire the lock after this hold is lost."`
 	AtLeast   span   `json:"at_least" doc:"For acquire: if the session expires, the lock is kept until this long after the grant. Pass the same time as keep in the release."`
@@ -61,7 +62,7 @@ type outcome struct {
 	Reason  string   `json:"reason,omitempty" doc:"Machine-readable error code."`
 	Message string   `json:"message,omitempty" doc:"Human-readable description of the error."`
 	Token   uint64   `json:"token,omitempty" doc:"For acquire and extend: the fencing token."`
-	Slots   []uint64 `json:"slots,omitempty" doc:"For acquire of a semaphore: the lowest free numbers below permits, one for each permit taken. Absent if the acquire takes more than 1024 permits in all."`
+	Slots   []uint64 `json:"slots,omitempty" doc:"For acquire of a semaphore or a pool: the lowest free slots, one for each permit taken. Absent if the acquire takes more than 1024 permits in all."`
 	HeldMS  int64    `json:"held_ms,omitempty" doc:"For renew: the session's granted locks, except those in lost, last this many milliseconds from when the caller first sent this sequence. Hold limits apply separately."`
 	LimitMS int64    `json:"limit_ms,omitempty" doc:"For acquire and extend: the hold limit passes no earlier than this many milliseconds after the caller first sent this sequence."`
 	Offset  uint64   `json:"offset,omitempty" doc:"For append: offset at which the data begins."`
@@ -175,7 +176,7 @@ func (in *requestIn) operation() (*dlmv1.Request, error) {
 	case "acquire":
 		op := &dlmv1.Acquire{
 			Lock: in.Lock, Also: in.Also, Mode: dlmv1.Mode(in.Mode), Value: []byte(in.Value),
-			Permits: uint64(in.Permits), Weight: uint64(in.Weight),
+			Permits: uint64(in.Permits), Pool: in.Pool, Weight: uint64(in.Weight),
 			HoldLimitNanos: uint64(in.HoldLimit), LockDelayNanos: uint64(in.LockDelay),
 			MinHoldNanos: uint64(in.AtLeast),
 		}

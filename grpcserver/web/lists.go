@@ -22,10 +22,12 @@ type lockInfo struct {
 	Lock      string  `json:"lock" doc:"Lock name."`
 	Holders   []party `json:"holders" doc:"Holders, in the order in which they were granted the lock."`
 	Waiters   []party `json:"waiters" doc:"Waiters, in queue order."`
-	Permits   uint64  `json:"permits,omitempty" doc:"Total number of permits, if the lock is used as a semaphore."`
+	Permits   uint64  `json:"permits,omitempty" doc:"Total number of permits, if the lock is used as a semaphore. Those of a pool are its slots that are in service or draining."`
 	Taken     uint64  `json:"taken,omitempty" doc:"Number of permits in use."`
 	DelaySecs float64 `json:"delay_seconds,omitempty" doc:"Remaining lock-delay, during which no client can acquire the lock."`
 	More      bool    `json:"more,omitempty" doc:"True if the lock has more holders or waiters than are listed."`
+
+	Pool *poolInfo `json:"pool,omitempty" doc:"Present if the lock is a pool."`
 }
 
 // party is a holder or a waiter.
@@ -36,6 +38,7 @@ type party struct {
 	Mode        string   `json:"mode" doc:"Lock mode: exclusive or shared."`
 	Weight      uint64   `json:"weight,omitempty" doc:"Number of permits held or requested."`
 	Slots       []uint64 `json:"slots,omitempty" doc:"Slots of a semaphore's holder, as in the response to its acquire."`
+	SlotsBelow  uint64   `json:"slots_below,omitempty" doc:"For a waiter that names permits in a pool: it can get only slots below this number."`
 	Token       uint64   `json:"token,omitempty" doc:"Holder's fencing token."`
 	Value       string   `json:"value,omitempty" doc:"Holder's value, if it is valid UTF-8."`
 	ValueBase64 string   `json:"value_base64,omitempty" doc:"Holder's value, base64-encoded, if it is not valid UTF-8."`
@@ -51,7 +54,7 @@ type party struct {
 func lockOf(l *dlmv1.LockInfo, stamp uint64) lockInfo {
 	v := lockInfo{
 		Lock: l.GetLock(), Holders: []party{}, Waiters: []party{}, Permits: l.GetPermits(), Taken: l.GetTaken(),
-		DelaySecs: secs(stamp, l.GetDelayedUntil()), More: l.GetMore(),
+		DelaySecs: secs(stamp, l.GetDelayedUntil()), More: l.GetMore(), Pool: poolOf(l.GetPool()),
 	}
 	for _, x := range l.GetHolders() {
 		until := x.GetSessionDeadline()
@@ -76,7 +79,7 @@ func lockOf(l *dlmv1.LockInfo, stamp uint64) lockInfo {
 	for _, x := range l.GetWaiters() {
 		v.Waiters = append(v.Waiters, party{
 			Session: x.GetSession(), Label: x.GetLabel(), Client: x.GetWho(), Mode: modeName(x.GetMode()), Weight: x.GetWeight(),
-			AgeSecs: secs(x.GetSince(), stamp), TimeoutSecs: secs(stamp, x.GetWaitDeadline()),
+			AgeSecs: secs(x.GetSince(), stamp), TimeoutSecs: secs(stamp, x.GetWaitDeadline()), SlotsBelow: x.GetSlotsBelow(),
 		})
 	}
 	return v
@@ -181,7 +184,7 @@ type statusOut struct {
 	Files     uint64 `json:"files" doc:"Number of files."`
 	LastToken uint64 `json:"last_token" doc:"Highest fencing token granted so far."`
 
-	Features []string `json:"features" doc:"Optional features of this server: sequence, poll, value, handover, upgrade_wait, batch, endings, batch_also and batch_delete. Servers that lack this field have none of them."`
+	Features []string `json:"features" doc:"Optional features of this server: sequence, poll, value, handover, upgrade_wait, batch, endings, batch_also, batch_delete and pools. Servers that lack this field have none of them."`
 }
 
 func (h *Handler) status(c *call, _ *empty) (*statusOut, error) {

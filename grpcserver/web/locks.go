@@ -170,7 +170,7 @@ type revokeOut struct {
 }
 
 func (h *Handler) revoke(c *call, in *revokeIn) (*revokeOut, error) {
-	return h.asOperator(c, in.By, &dlmv1.Request{Op: &dlmv1.Request_Revoke{Revoke: &dlmv1.Revoke{Lock: c.name, Token: uint64(in.Token), Why: in.Why, Now: in.Now}}})
+	return h.sendRevoke(c, in.By, &dlmv1.Request{Op: &dlmv1.Request_Revoke{Revoke: &dlmv1.Revoke{Lock: c.name, Token: uint64(in.Token), Why: in.Why, Now: in.Now}}})
 }
 
 type revokeSessionIn struct {
@@ -184,17 +184,22 @@ func (h *Handler) revokeSession(c *call, in *revokeSessionIn) (*revokeOut, error
 	if err := id.UnmarshalJSON([]byte(c.name)); err != nil {
 		return nil, invalid("%v", fmt.Errorf("session ID: %w", err))
 	}
-	return h.asOperator(c, in.By, &dlmv1.Request{Op: &dlmv1.Request_RevokeSession{RevokeSession: &dlmv1.RevokeSession{Session: uint64(id), Why: in.Why, Now: in.Now}}})
+	return h.sendRevoke(c, in.By, &dlmv1.Request{Op: &dlmv1.Request_RevokeSession{RevokeSession: &dlmv1.RevokeSession{Session: uint64(id), Why: in.Why, Now: in.Now}}})
 }
 
 // asOperator makes a request in a session of its own, whose label the log of the server names.
-func (h *Handler) asOperator(c *call, by string, r *dlmv1.Request) (*revokeOut, error) {
+func (h *Handler) asOperator(c *call, by string, r *dlmv1.Request) (*dlmv1.Answer, error) {
 	s, _, err := h.open(c, nil, by, forOperator)
 	if err != nil {
 		return nil, err
 	}
 	defer func() { _ = h.close(c, s) }()
 	a, _, err := h.send(c, s, r)
+	return a, err
+}
+
+func (h *Handler) sendRevoke(c *call, by string, r *dlmv1.Request) (*revokeOut, error) {
+	a, err := h.asOperator(c, by, r)
 	if err != nil {
 		return nil, err
 	}

@@ -44,6 +44,8 @@ func (in *requestIn) field(name []byte) any {
 		return &in.Mode
 	case "permits":
 		return &in.Permits
+	case "pool":
+		return &in.Pool
 	case "weight":
 		return &in.Weight
 	case "hold_limit":
@@ -110,6 +112,10 @@ func (s *scanner) value(to any) bool {
 		}
 		*to = string(quoted[1 : len(quoted)-1])
 		return true
+	case *bool: // the libraries leave out a field that is false
+		s.skipSpace()
+		s.rest, *to = bytes.CutPrefix(s.rest, []byte("true"))
+		return *to
 	case *number:
 		return to.UnmarshalJSON(s.scalar()) == nil
 	case *span:

@@ -11,6 +11,7 @@ var plainBodies = []string{
 		`"permits":4,"weight":2,"hold_limit":"1m","lock_delay":3,"at_least":5,"value":"v","keep":6}],"awaited":[{"session":"s","sequences":[1, "2"]}]}`,
 	`{"client": "c", "requests": [{"op":"append","token":"7","file":"f","base64":"eA=="}, {"op":""}], "awaited": []}` + "\n",
 	`{"client":"c","mailbox":"m","after":0,"poll":20}`,
+	`{"requests":[{"pool":true,"weight":2},{"pool": true}]}`,
 }
 
 // scanBoth reports whether the scanner accepts a batch or a poll, which encoding/json must then read alike.

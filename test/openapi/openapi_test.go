@@ -162,6 +162,16 @@ func TestOpenAPI(t *testing.T) {
 	opened := d.call(200, "openSession", "", object{"ttl": 3600})
 	d.call(202, "acquireLock", "a/b", object{"session": opened["session"], "sequence": opened["sequence"], "wait": "1h", "poll": 0.01})
 
+	d.call(404, "getPool", "ml/gpus", nil)
+	d.call(200, "setPool", "ml/gpus", object{"size": 4})
+	d.call(200, "getPool", "ml/gpus", nil)
+	d.call(200, "disableSlot", "ml/gpus", object{"slot": 0, "why": "fan", "by": "on call"})
+	d.call(200, "enableSlot", "ml/gpus", object{"slot": 1})
+	d.call(200, "acquireLock", "ml/gpus", object{"mode": "shared", "pool": true, "ttl": 3600})
+	d.call(200, "listPools", "?prefix=ml/", nil)
+	d.call(409, "removePool", "ml/gpus", object{})
+	d.call(200, "removePool", "missing", object{})
+
 	batched := d.call(200, "openSession", "", object{"ttl": 3600})["session"]
 	client := object{"client": "0123456789abcdef"}
 	mailbox := d.call(200, "sendBatch", "", with(client, object{"requests": []object{

@@ -1,0 +1,146 @@
+package web
+
+import (
+	dlmv1 "dlm/api/dlm/v1"
+	"dlm/internal/holdend"
+)
+
+type poolInfo struct {
+	Pool      string         `json:"pool" doc:"Pool name, which is also the name of its lock."`
+	Size      uint64         `json:"size" doc:"Number of slots, including disabled ones."`
+	InService uint64         `json:"in_service" doc:"Number of slots below the size that are not disabled."`
+	Taken     uint64         `json:"taken" doc:"Number of slots that have a holder, also a revoked or kept one."`
+	Held      []uint64       `json:"held" doc:"Those slots, in ascending order. Empty if holds from before the definition take more than 1024."`
+	Draining  uint64         `json:"draining" doc:"Number of slots that are out of service, but still have a holder."`
+	Waiters   uint64         `json:"waiters" doc:"Number of waiting acquires."`
+	Exclusive bool           `json:"exclusive,omitempty" doc:"True if an exclusive hold has the whole pool."`
+	Disabled  []disabledSlot `json:"disabled" doc:"Disabled slots, in ascending order. Within a lock, they have only their numbers."`
+}
+
+type disabledSlot struct {
+	Slot     uint64 `json:"slot" doc:"Slot number. It may lie beyond the size."`
+	Why      string `json:"why,omitempty" doc:"The operator's explanation."`
+	By       string `json:"by,omitempty" doc:"Label of the session that disabled the slot."`
+	ByClient string `json:"by_client,omitempty" doc:"Authenticated principal of that session."`
+	Since    string `json:"since,omitempty" doc:"Time of that change by the leader's clock, in RFC 3339. Absent if unknown."`
+}
+
+// poolOf returns nil for a lock that is not a pool.
+func poolOf(p *dlmv1.PoolInfo) *poolInfo {
+	if p == nil {
+		return nil
+	}
+	v := &poolInfo{
+		Pool: p.GetPool(), Size: p.GetSize(), InService: p.GetInService(), Taken: p.GetTaken(),
+		Draining: p.GetDraining(), Waiters: p.GetWaiters(), Exclusive: p.GetExclusive(),
+		Held: append([]uint64{}, dlmv1.SlotNumbers(p.GetHeld())...), Disabled: []disabledSlot{},
+	}
+	for _, d := range p.GetDisabled() {
+		v.Disabled = append(v.Disabled, disabledSlot{
+			Slot: d.GetSlot(), Why: d.GetWhy(), By: d.GetByLabel(), ByClient: d.GetByWho(),
+			Since: holdend.Date(d.GetUnixMillis()),
+		})
+	}
+	return v
+}
+
+type poolsOut struct {
+	Pools []*poolInfo `json:"pools" doc:"The pools that the caller may read, in order of name."`
+	Next  string      `json:"next,omitempty" doc:"Present if there are more results. Pass it as after to get the next page."`
+}
+
+// pageSlots ends a page early. The lock table measures held slots as ranges, but JSON lists each one.
+const pageSlots = 16_000
+
+func (h *Handler) pools(c *call, in *pageIn) (*poolsOut, error) {
+	a, err := h.listPools(c, &dlmv1.ListPools{Prefix: in.Prefix, After: in.After, Limit: uint64(in.Limit)})
+	if err != nil {
+		return nil, err
+	}
+	out, slots := &poolsOut{Pools: []*poolInfo{}}, 0
+	for _, p := range a.GetPools() {
+		info := poolOf(p)
+		out.Pools = append(out.Pools, info)
+		slots += len(info.Held)
+		if slots >= pageSlots {
+			break
+		}
+	}
+	if n := len(out.Pools); a.GetMore() || n < len(a.GetPools()) {
+		out.Next = out.Pools[n-1].Pool
+	}
+	return out, nil
+}
+
+func (h *Handler) pool(c *call, _ *empty) (*poolInfo, error) {
+	a, err := h.listPools(c, &dlmv1.ListPools{Pool: c.name})
+	if err != nil {
+		return nil, err
+	}
+	return poolOf(a.GetPools()[0]), nil
+}
+
+func (h *Handler) listPools(c *call, op *dlmv1.ListPools) (*dlmv1.ReadAnswer, error) {
+	return h.Calls.Query(c, &dlmv1.Read{Op: &dlmv1.Read_ListPools{ListPools: op}})
+}
+
+type poolChangeIn struct {
+	By string `json:"by" doc:"Requester's name, for the server's log and for a disabled slot. Defaults to the caller's user agent and address."`
+}
+
+// A size and a slot are pointers, so that a forgotten field neither pauses a pool nor disables slot 0.
+type setPoolIn struct {
+	Size *number `json:"size" required:"true" doc:"Number of slots, up to 1000. 0 pauses the pool."`
+	poolChangeIn
+}
+
+type slotIn struct {
+	Slot *number `json:"slot" required:"true" doc:"Slot number, from 0 to 999. It may lie beyond the size."`
+	poolChangeIn
+}
+
+type disableSlotIn struct {
+	slotIn
+	Why string `json:"why" doc:"Explanation of up to 256 bytes. Without one, an earlier explanation stays."`
+}
+
+type poolChangeOut struct {
+	Pool     string `json:"pool" doc:"Pool name."`
+	Rejected uint64 `json:"rejected_waiters" doc:"Number of waiting acquires that this request has rejected, because the pool cannot serve them any more."`
+}
+
+func (h *Handler) setPool(c *call, in *setPoolIn) (*poolChangeOut, error) {
+	if in.Size == nil {
+		return nil, invalid("size is required; 0 pauses the pool")
+	}
+	return h.changePool(c, in.By, &dlmv1.ChangePool{Kind: dlmv1.ChangePool_KIND_SET_SIZE, Size: uint64(*in.Size)})
+}
+
+func (h *Handler) disableSlot(c *call, in *disableSlotIn) (*poolChangeOut, error) {
+	return h.changeSlot(c, &in.slotIn, &dlmv1.ChangePool{Kind: dlmv1.ChangePool_KIND_DISABLE, Why: in.Why})
+}
+
+func (h *Handler) enableSlot(c *call, in *slotIn) (*poolChangeOut, error) {
+	return h.changeSlot(c, in, &dlmv1.ChangePool{Kind: dlmv1.ChangePool_KIND_ENABLE})
+}
+
+func (h *Handler) removePool(c *call, in *poolChangeIn) (*poolChangeOut, error) {
+	return h.changePool(c, in.By, &dlmv1.ChangePool{Kind: dlmv1.ChangePool_KIND_REMOVE})
+}
+
+func (h *Handler) changeSlot(c *call, in *slotIn, op *dlmv1.ChangePool) (*poolChangeOut, error) {
+	if in.Slot == nil {
+		return nil, invalid("slot is required; the first slot is 0")
+	}
+	op.Slot = uint64(*in.Slot)
+	return h.changePool(c, in.By, op)
+}
+
+func (h *Handler) changePool(c *call, by string, op *dlmv1.ChangePool) (*poolChangeOut, error) {
+	op.Pool = c.name
+	a, err := h.asOperator(c, by, &dlmv1.Request{Op: &dlmv1.Request_ChangePool{ChangePool: op}})
+	if err != nil {
+		return nil, err
+	}
+	return &poolChangeOut{Pool: c.name, Rejected: a.GetLength()}, nil
+}
