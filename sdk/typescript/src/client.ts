@@ -15,7 +15,7 @@ type Callback<L, T> = (lock: L) => T | PromiseLike<T>;
 const ENDED = new Error("the call has ended"); // an abort without a reason would make one each time
 const CLIENT_OPTIONS = ["servers", "ca", "cert", "key", "token", "tokenFile", "label", "retryForMs"];
 const LEAD_OPTIONS = ["ttlMs", "waitMs", "signal", "value"];
-const LOCK_OPTIONS = [...LEAD_OPTIONS, "mode", "permits", "weight", "holdLimitMs", "lockDelayMs", "atLeastMs", "ifAvailable", "releaseInBackground"];
+const LOCK_OPTIONS = [...LEAD_OPTIONS, "mode", "permits", "pool", "weight", "holdLimitMs", "lockDelayMs", "atLeastMs", "ifAvailable", "releaseInBackground"];
 
 /** Without types, a misspelled option such as `ttl` would be ignored. */
 function checkOptions(options: object, known: string[]): void {

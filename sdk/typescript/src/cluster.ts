@@ -129,6 +129,8 @@ export class Cluster {
   groups = false;
   /** Likewise, whether a batch can delete a file. */
   deletes = false;
+  /** Likewise, whether a batch can take slots of a pool. */
+  pools = false;
   readonly #clusterOf = new Map<Server, string>();
 
   constructor(

@@ -32,7 +32,7 @@ export class InvalidArgumentError extends DlmError {
   }
 }
 
-/** The file does not exist, or was deleted or replaced while it was read. */
+/** The pool or file does not exist, or the file was deleted or replaced while it was read. */
 export class NotFoundError extends InvalidArgumentError {}
 
 /** A limit or quota of the cluster is reached, or its disk is full. */

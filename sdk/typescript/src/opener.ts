@@ -52,6 +52,7 @@ export class Opener {
     this.batches = features.includes("batch");
     cluster.endings = features.includes("endings");
     cluster.groups = this.batches && features.includes("batch_also");
+    cluster.pools = this.batches && features.includes("pools");
     cluster.deletes = features.includes("batch_delete");
     return opened;
   }

@@ -30,11 +30,17 @@ export interface LeadOptions {
 }
 
 export interface LockOptions extends LeadOptions {
-  /** Default: "exclusive", or "shared" with `permits`. */
+  /** Default: "exclusive", or "shared" with `permits` or `pool`. */
   mode?: "exclusive" | "shared";
   /** Makes the lock a semaphore with this many permits. All users must agree on the number. */
   permits?: number;
-  /** How many permits to take. Default: 1. */
+  /**
+   * Takes slots of the pool with this name, whose size `dlm pools set` has stored. Fails with NotFoundError
+   * if it is not defined. Waits while no slot is in service. Otherwise it fails with InvalidArgumentError
+   * and the reason "other_permits" as soon as fewer than `weight` are.
+   */
+  pool?: boolean;
+  /** How many permits or slots to take. Default: 1. */
   weight?: number;
   /** Lose the lock after this long, even though the process is alive. */
   holdLimitMs?: number;

@@ -9,7 +9,7 @@ export interface Request {
   readonly names: readonly string[];
   /** In seconds, as are the durations in `fields`. */
   readonly ttl?: number;
-  readonly fields: { permits?: number; weight?: number; value?: string; hold_limit?: number; lock_delay?: number };
+  readonly fields: { permits?: number; pool?: true; weight?: number; value?: string; hold_limit?: number; lock_delay?: number };
   readonly shared: boolean;
   /** Whether a loss is reported early, to leave a leader time to stop. */
   readonly leads: boolean;
@@ -20,6 +20,7 @@ export interface Request {
 }
 
 const MOST_LOCKS = 256;
+export const MOST_POOL_SLOTS = 1000;
 
 export function check(ok: boolean, problem: string): void {
   if (!ok) throw new InvalidArgumentError(problem);
@@ -54,21 +55,35 @@ function seconds(ms: number | undefined): number | undefined {
 export function requestOf(names: readonly string[], options: LockOptions | TryOptions, leads: boolean): Request {
   const { ifAvailable, waitMs = Infinity, value, atLeastMs = 0, holdLimitMs = Infinity, releaseInBackground = false } = options;
   const [permits, weight] = [countOf("permits", options.permits), countOf("weight", options.weight)];
-  const mode = String(options.mode ?? (permits ? "shared" : "")).toLowerCase() || "exclusive";
+  const pool = options.pool || undefined; // an older server refuses the field even if it is false
+  const mode = String(options.mode ?? (permits || pool ? "shared" : "")).toLowerCase() || "exclusive";
   check(!ifAvailable || !options.waitMs, "ifAvailable does not wait, so it cannot have waitMs");
   check(mode === "exclusive" || mode === "shared", 'mode must be "exclusive" or "shared"');
   check(options.permits === undefined || permits !== undefined, "permits must be at least 1");
   check(!permits || mode === "shared", "only a shared lock can have permits");
-  check(!weight || weight <= (permits ?? 0), "a weight needs at least as many permits");
+  check(typeof (options.pool ?? false) === "boolean", "pool must be a boolean; the pool's name is that of the lock");
+  if (pool) {
+    check(!permits, "a pool has its own size, so pool cannot be combined with permits");
+    check(mode === "shared", "only a shared lock can take slots of a pool");
+    check(!weight || weight <= MOST_POOL_SLOTS, `the weight is ${weight}, but a pool has at most ${MOST_POOL_SLOTS} slots`);
+  } else {
+    check(!weight || weight <= (permits ?? 0), "a weight needs at least as many permits");
+  }
   check(typeof (value ?? "") === "string", "value must be a string");
   check(typeof releaseInBackground === "boolean", "releaseInBackground must be a boolean");
   check(atLeastMs < Infinity, "atLeastMs must be finite");
   check(atLeastMs <= holdLimitMs, "atLeastMs cannot be longer than holdLimitMs");
-  const fields = { mode, permits, weight, value, hold_limit: seconds(holdLimitMs), lock_delay: seconds(options.lockDelayMs) };
+  const fields = { mode, permits, pool, weight, value, hold_limit: seconds(holdLimitMs), lock_delay: seconds(options.lockDelayMs) };
   const ttl = seconds(options.ttlMs);
   const shared = mode === "shared";
   const name = names[0]!;
   return { name, names, ttl, fields, shared, leads, releaseInBackground, waitMs: ifAvailable ? 0 : waitMs, atLeastMs, holdLimitMs };
+}
+
+/** Returns what a request needs and the cluster is too old to do, or "". Such a request would fail its whole batch. */
+export function unsupported({ names, fields }: Request, cluster: { groups: boolean; pools: boolean }): string {
+  if (fields.pool && !cluster.pools) return "have pools";
+  return names.length > 1 && !cluster.groups ? "acquire several locks at once" : "";
 }
 
 export function noticeOf(request: Request, ttl: number): number {

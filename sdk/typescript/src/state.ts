@@ -15,7 +15,7 @@ export interface Waiter {
 export interface Holder extends Waiter {
   readonly token: bigint;
   readonly value: string;
-  /** Its slots, if the lock is a semaphore. */
+  /** Its slots, if the lock is a semaphore or a pool. */
   readonly slots: readonly number[];
   /** Whether it was revoked, and blocks the lock only until it has stopped. */
   readonly revoked: boolean;

@@ -7,7 +7,7 @@ import { InvalidArgumentError, NotAcquiredError, NotFoundError } from "./errors.
 import { type End, type Grant, type Hold, MOST_SLOTS, type Part, TRUST } from "./hold.js";
 import { type Leader, same } from "./observer.js";
 import { type Queries, withAge, withDelay } from "./queries.js";
-import { check, type Request } from "./request.js";
+import { check, checkName, MOST_POOL_SLOTS } from "./request.js";
 import type { Holder, LockState, StoredFile, Waiter } from "./state.js";
 
 /** The slots from `first` up to, but without, `end`. */
@@ -20,6 +20,8 @@ const PIECE = 64 << 10; // bytes
 class Claim implements Grant {
   readonly mostJoined = 256 << 10;
   readonly weight: number;
+  /** In a pool, they only bound the numbers of its slots. */
+  readonly permits: number | undefined;
   readonly locks: Lock[];
   /** Its slots of each lock. A weight may be too large to list them. */
   readonly spans = new Map<Lock, Span[]>();
@@ -35,18 +37,21 @@ class Claim implements Grant {
   ) {
     this.#since = table.now();
     this.weight = hold.request.fields.weight ?? 1;
+    this.permits = hold.request.fields.pool ? MOST_POOL_SLOTS : hold.request.fields.permits;
     this.locks = hold.request.names.map((name) => table.lock(name));
   }
 
   acquire(): void {
     const { hold, locks } = this;
-    const unfit = locks.find((lock) => !lock.hasPermitsOf(hold.request));
-    if (unfit) return hold.fail(new InvalidArgumentError(`"${unfit.name}" is in use with other permits`, "other_permits"));
+    const conflict = locks.map((lock) => lock.conflict(this)).find(Boolean);
+    if (conflict) return hold.fail(conflict);
     hold.awaitGrant(() => this.end("finished", false));
     for (const lock of locks) lock.waiters.push(this);
     this.table.serve(locks);
     if (hold.token || hold.giveUp === Infinity) return;
-    const refuse = (reason: string): void => hold.fail(new NotAcquiredError("another client has it", reason));
+    const paused = this.permits && locks.some(({ pool }) => pool?.isPaused());
+    const why = paused ? "the pool has no slot in service" : "another client has it";
+    const refuse = (reason: string): void => hold.fail(new NotAcquiredError(why, reason));
     if (hold.request.waitMs === 0) refuse("not_acquired");
     else hold.setTimer(hold.giveUp, () => refuse("wait_timeout"));
   }
@@ -138,7 +143,49 @@ class Claim implements Grant {
   }
 }
 
+function noPool(name: string): NotFoundError {
+  return new NotFoundError(`there is no pool "${name}"; the fake's setPool defines one`, "not_found");
+}
+
+function otherPermits(why: string): InvalidArgumentError {
+  return new InvalidArgumentError(why, "other_permits");
+}
+
+function checkUpTo(name: string, value: number, most: number): void {
+  check(Number.isInteger(value) && value >= 0 && value <= most, `${name} must be an integer from 0 to ${most}, not ${value}`);
+}
+
+class Pool {
+  size = 0;
+  readonly disabled = new Set<number>();
+
+  constructor(private readonly lock: Lock) {}
+
+  #inService(below: number): number[] {
+    return [...Array(Math.min(this.size, below)).keys()].filter((slot) => !this.disabled.has(slot));
+  }
+
+  isPaused(): boolean {
+    return this.#inService(this.size).length === 0;
+  }
+
+  free(below = this.size): number[] {
+    const taken = new Uint8Array(this.size);
+    for (const [first, end] of this.lock.taken()) taken.fill(1, first, end);
+    return this.#inService(below).filter((slot) => !taken[slot]);
+  }
+
+  conflict({ permits, weight }: Claim): InvalidArgumentError | undefined {
+    const { name } = this.lock;
+    if (!permits) return otherPermits(`"${name}" is a pool, so a shared acquire must ask for slots of it`);
+    const usable = this.#inService(permits).length;
+    if (weight <= usable || this.isPaused()) return undefined;
+    return otherPermits(`the acquire needs ${weight} slots, but "${name}" has ${usable} in service for it`);
+  }
+}
+
 class Lock {
+  pool?: Pool;
   holders: Claim[] = [];
   waiters: Claim[] = [];
   #delays = 0; // the lock-delays that are running
@@ -149,9 +196,22 @@ class Lock {
     readonly name: string,
   ) {}
 
-  hasPermitsOf({ shared, fields }: Request): boolean {
-    const other = [...this.holders, ...this.waiters].find((other) => other.hold.request.shared);
-    return !shared || !other || other.hold.request.fields.permits === fields.permits;
+  /** Returns why a claim may not wait for this lock. */
+  conflict(claim: Claim): InvalidArgumentError | undefined {
+    const { shared, fields } = claim.hold.request;
+    if (!shared) return undefined;
+    if (this.pool) return this.pool.conflict(claim);
+    if (fields.pool) return noPool(this.name);
+    const other = [...this.holders, ...this.waiters].find((other) => other.hold.request.shared) ?? claim;
+    return other.permits === claim.permits ? undefined : otherPermits(`"${this.name}" is in use with other permits`);
+  }
+
+  /** Rejects and counts the waiters that a changed pool cannot serve, and serves the others. */
+  reviseQueue(): number {
+    const rejected = this.waiters.filter((claim) => this.conflict(claim));
+    for (const claim of rejected) claim.hold.fail(this.conflict(claim));
+    this.table.serve([this]);
+    return rejected.length;
   }
 
   remove(claim: Claim, lost: boolean): void {
@@ -176,7 +236,7 @@ class Lock {
   /** Makes its first waiter a holder. */
   admit(claim: Claim): void {
     this.waiters.shift();
-    if (claim.hold.request.fields.permits) claim.spans.set(this, this.#lowestSlots(claim.weight));
+    if (claim.permits) claim.spans.set(this, this.#lowestSlots(claim.weight));
     this.holders.push(claim);
   }
 
@@ -188,11 +248,17 @@ class Lock {
     if (this.waiters[0] !== claim) return false;
     const all = [...this.holders, claim];
     if (this.#delays > 0 || (all.length > 1 && !all.every(({ hold }) => hold.request.shared))) return false;
-    return all.reduce((sum, { weight }) => sum + weight, 0) <= (claim.hold.request.fields.permits ?? Infinity);
+    if (this.pool && claim.hold.request.shared) return claim.weight <= this.pool.free(claim.permits ?? 0).length;
+    return all.reduce((sum, { weight }) => sum + weight, 0) <= (claim.permits ?? Infinity);
+  }
+
+  taken(): Span[] {
+    return this.holders.flatMap((holder) => holder.spans.get(this) ?? []);
   }
 
   #lowestSlots(weight: number): Span[] {
-    const taken = this.holders.flatMap((holder) => holder.spans.get(this) ?? []).sort(([a], [b]) => a - b);
+    if (this.pool) return this.pool.free().slice(0, weight).map((slot) => [slot, slot + 1]);
+    const taken = this.taken().sort(([a], [b]) => a - b);
     const spans: Span[] = [];
     let [first, missing] = [0, weight];
     for (const [next, end] of [...taken, [Infinity, Infinity] as Span]) {
@@ -360,6 +426,37 @@ export class Fake {
     this.#table.serve([lock]);
   }
 
+  /** Defines or resizes a pool. Returns the number of waiters that the change has rejected. */
+  setPool(name: string, size: number): number {
+    checkName(name);
+    checkUpTo("size", size, MOST_POOL_SLOTS);
+    const lock = this.#table.lock(name);
+    if (lock.holders.some(({ hold, permits }) => hold.request.shared && !permits)) {
+      throw new InvalidArgumentError(`"${name}" has shared holds without slots`, "in_use");
+    }
+    lock.pool ??= new Pool(lock);
+    lock.pool.size = size;
+    return lock.reviseQueue();
+  }
+
+  /** Takes a slot out of service; its holder keeps it. Returns the number of rejected waiters. */
+  disableSlot(name: string, slot: number): number {
+    return this.#changeSlot(name, slot, ({ disabled }) => disabled.add(slot));
+  }
+
+  /** Puts a slot back into service. Returns the number of rejected waiters. */
+  enableSlot(name: string, slot: number): number {
+    return this.#changeSlot(name, slot, ({ disabled }) => disabled.delete(slot));
+  }
+
+  /** Removes a pool. Throws InvalidArgumentError while it has holders or waiters. */
+  removePool(name: string): void {
+    const lock = this.#table.lock(name);
+    const users = lock.holders.length + lock.waiters.length;
+    if (lock.pool && users > 0) throw new InvalidArgumentError(`the pool "${name}" is in use`, "in_use");
+    lock.pool = undefined;
+  }
+
   /** Returns the labels of the clients that have the lock. */
   holders(name: string): string[] {
     return this.#table.lock(name).holders.map((claim) => claim.label);
@@ -373,6 +470,14 @@ export class Fake {
   /** Returns all that was appended to a file. */
   read(file: string): Uint8Array {
     return Buffer.from(this.#table.files.get(file)?.content ?? []);
+  }
+
+  #changeSlot(name: string, slot: number, change: (pool: Pool) => void): number {
+    checkUpTo("slot", slot, MOST_POOL_SLOTS - 1);
+    const lock = this.#table.lock(name);
+    if (!lock.pool) throw noPool(name);
+    change(lock.pool);
+    return lock.reviseQueue();
   }
 
   #holds(name: string): Claim[] {

@@ -123,7 +123,7 @@ class Hold(_Holder, BaseHold):
 
 
 class Lock(_Holder, BaseLock):
-    """A lock, as a context manager or a decorator. Get it from Client.lock, Client.semaphore or Client.lead.
+    """A lock, as a context manager or a decorator. Get it from a Client's lock, semaphore, pool or lead.
 
     Threads can share one, as they share the locks and semaphores of `threading`.
     """
@@ -148,7 +148,7 @@ class Lock(_Holder, BaseLock):
     def take(self, blocking: bool = True, timeout: float | None = -1) -> Hold | None:
         """Like `acquire`, but returns the hold as an object of its own, or None.
 
-        Only that object ends the hold, so it is the way to hand work to a pool.
+        Only that object ends the hold, so it is the way to hand work to an executor.
         """
         hold = self._new_hold(self._wait_of(blocking, timeout), None, explicit=True)
         try:

@@ -237,7 +237,7 @@ class Claim:
         return lasts
 
     async def delete(self, lock: str, file: str) -> None:
-        if not self.window.takes_deletes:
+        if "batch_delete" not in self.window.features:
             raise too_old_to("delete a file")
         fields = f'"op":"delete",{self._target(lock, file)}'
         await self._channel.appends.ask(self.window, fields, self._channel.cluster.retry_for)

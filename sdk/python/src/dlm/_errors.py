@@ -40,7 +40,7 @@ class InvalidArgument(Error, ValueError):
 
 
 class NotFound(InvalidArgument):
-    """The file does not exist, or was deleted or replaced while it was read."""
+    """The pool or file does not exist, or the file was deleted or replaced while it was read."""
 
 
 class LimitExceeded(Error):

@@ -45,7 +45,7 @@ class Holder:
 
     @property
     def slots(self) -> tuple[int, ...]:
-        """The numbers below `permits` that the latest grant of a semaphore has, one for each permit.
+        """The latest grant's numbers below a semaphore's `permits` or a pool's size, one for each permit.
 
         No other holder has the same number. Raises ServerTooOld if the cluster assigns none, and
         LimitExceeded for a weight above 1,024. Other locks have no slots.
@@ -205,7 +205,7 @@ class BaseLock(Holder):
         if failure is None or not failure.beside_others:
             return False
         # The jobs that a dispatcher started with its earlier permits are not concerned.
-        return "permits" not in self._request.fields or caller.is_running(self._client._runner())
+        return not self._request.takes_slots() or caller.is_running(self._client._runner())
 
     def _identify(self) -> Caller:
         return _caller.identify(self._client._runner())
@@ -238,7 +238,7 @@ class BaseLock(Holder):
     def _begin(self, hold: Hold) -> None:
         users = self._users
         if not hold.explicit:
-            if users.holds and "permits" not in hold.request.fields:
+            if users.holds and not hold.request.takes_slots():
                 self._refuse_nesting(hold)
             self._hold = None
         users.latest, users.woken = hold, False

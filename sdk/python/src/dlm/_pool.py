@@ -4,6 +4,8 @@ The holds share one session. Another is opened only for an acquire that does not
 the queue of an exclusive lock only once, and its window limits its waiters. One request renews them all.
 Beyond a few acquires of one lock, or if no session can be added, the others wait in the process, in order.
 A group counts for each of its locks, and no later acquire of any of them passes it.
+
+This is not about pools of slots. The module has its name because the tests of releases import it.
 """
 
 import asyncio
@@ -25,9 +27,10 @@ _MOST_EXCLUSIVE_WAITERS = 8  # of one lock, in the server's queue
 _MOST_SHARED_WAITERS = 256
 _MOST_SESSIONS = 64
 _FULL_PAUSE = 5.0  # after a limit or quota has refused a further session
+_NEEDED_TO = {"batch_also": "acquire several locks at once", "pools": "have pools"}  # by feature
 
 
-class Pool:
+class SessionPlacer:
     def __init__(
         self,
         opener: Opener,
@@ -153,13 +156,15 @@ class Pool:
             self._route.failures.clear()
             if isinstance(e, LimitExceeded) and self._sessions:
                 self._full, self._full_until = e, _clock.now() + _FULL_PAUSE
+                self._refuse_needing({"pools"}.difference(self._sessions[-1].window.features))
             else:
                 self._refuse_starved(e)
         self._opening = None
         self.maintain_at(_clock.now())
 
     def _use(self, opened: Reply) -> None:
-        if "batch_also" not in opened.body["features"] and not self._refuse_groups():
+        refused = self._refuse_needing(_NEEDED_TO.keys() - opened.body["features"])
+        if refused and not self._backlog.by_lock:
             self._background.spawn(self._opener.discard(opened))
             return
         if self._opener.batches:
@@ -173,12 +178,12 @@ class Pool:
         if first is None:
             self._background.spawn(self._opener.discard(opened))
 
-    def _refuse_groups(self) -> bool:
-        """Fails the acquires of several locks. Reports whether the new session is still of use."""
-        groups = [hold for hold in self._backlog.holds() if hold.request.also]
-        for hold in groups:
-            hold.fail(too_old_to("acquire several locks at once"))
-        return not groups or bool(self._backlog.by_lock)
+    def _refuse_needing(self, missing: set[str]) -> bool:
+        """Fails the acquires that need one of these features, and reports whether there were any."""
+        holds = [hold for hold in self._backlog.holds() if hold.request.feature in missing]
+        for hold in holds:
+            hold.fail(too_old_to(_NEEDED_TO[hold.request.feature]))
+        return bool(holds)
 
     def _refuse_starved(self, error: Error) -> None:
         # A hold that came later gets its own `retry_for`.

@@ -26,7 +26,7 @@ class LockInfo:
     name: str
     holders: tuple[Party, ...] = ()
     waiters: tuple[Party, ...] = ()
-    permits: int | None = None  # of a semaphore
+    permits: int | None = None  # of a semaphore; of a pool, the slots that are in service or still held
     truncated: bool = False  # whether there are more holders or waiters than the server lists
     lock_delay: float = field(default=0.0, compare=False)  # seconds that are left of a running lock-delay
 

@@ -10,6 +10,8 @@ from ._errors import InvalidArgument
 
 quote = json.encoder.encode_basestring_ascii  # what json.dumps does with a string, in far fewer steps
 
+MOST_POOL_SLOTS = 1000
+
 _DEFAULTS = {"mode": "exclusive", "value": ""}
 _MOST_NAMES = 256
 _NOT_IN_NAMES = re.compile(r"[\x00-\x1f\x7f-\x9f]|(^|/)\.\.(/|\Z)")
@@ -44,6 +46,11 @@ def check_unsigned(name: str, value: int) -> None:
         raise InvalidArgument(f"{name} must be an integer of up to 64 bits, not {value!r}")
 
 
+def check_range(name: str, value: int, least: int, most: int) -> None:
+    if isinstance(value, bool) or not isinstance(value, int) or not least <= value <= most:
+        raise InvalidArgument(f"{name} must be an integer from {least} to {most}, not {value!r}")
+
+
 def distinct_names(names: Iterable[str]) -> list[str]:
     if isinstance(names, str | bytes):
         raise InvalidArgument(f"names must be a list of names, not the string {names!r}")
@@ -57,6 +64,8 @@ def distinct_names(names: Iterable[str]) -> list[str]:
 
 
 class Request:
+    feature = ""  # that the cluster must have; an older one would refuse the whole batch
+
     def __init__(
         self,
         name: str,
@@ -71,7 +80,9 @@ class Request:
         for one in self.names:
             check_text(one)
         if also:
-            fields["also"] = also
+            fields["also"], self.feature = also, "batch_also"
+        elif "pool" in fields:
+            self.feature = "pools"
         if not isinstance(value := fields.get("value", ""), str):
             raise InvalidArgument(f"value must be a string, not {type(value).__name__}")
         for field in ("hold_limit", "lock_delay"):
@@ -91,6 +102,10 @@ class Request:
         self.encoded = '"lock":' + quote(name)
         if fields != _DEFAULTS:
             self.encoded += "," + json.dumps(fields)[1:-1]
+
+    def takes_slots(self) -> bool:
+        """Reports whether it is for a semaphore or a pool."""
+        return "weight" in self.fields
 
     def check(self) -> None:
         """Refuses an acquire that every cluster would refuse, whatever its limits."""

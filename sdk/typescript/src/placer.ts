@@ -15,6 +15,7 @@ import { type DlmError, LimitExceededError, NotAcquiredError, tooOld, Unavailabl
 import { GRACE, type Hold } from "./hold.js";
 import type { Opener } from "./opener.js";
 import { Queues } from "./queues.js";
+import { unsupported } from "./request.js";
 import { type Placer, Session } from "./session.js";
 import { SingleSession } from "./single.js";
 
@@ -23,7 +24,7 @@ const MOST_SHARED_WAITERS = 256;
 const MOST_SESSIONS = 64;
 const FULL_PAUSE = 5000; // after a limit or quota has refused a further session
 
-export class Pool implements Placer {
+export class SessionPlacer implements Placer {
   #sessions: Session[] = [];
   readonly #backlog = new Queues(); // the holds that have no claim
   readonly #crowdedOut = new Set<Hold>(); // those of them that found all windows full, in order
@@ -155,7 +156,7 @@ export class Pool implements Placer {
         throw new LimitExceededError(`this client's ${MOST_SESSIONS} sessions are full of waiters`, "limit");
       }
       const opened = await opener.open(this.ttl, { deadline: now() + opener.cluster.retryFor, route: this.#route });
-      const refused = this.#refuseGroups();
+      const refused = this.#refuseUnsupported();
       if (!opener.batches) this.#useSingles(opened);
       else if (refused && this.#backlog.isEmpty()) void opener.discard(opened);
       else this.#sessions.push(new Session(this, opener.channelTo(opened.cluster), opened));
@@ -167,11 +168,12 @@ export class Pool implements Placer {
     this.#maintain();
   }
 
-  /** Fails the groups if the cluster cannot grant them, and reports whether it has failed any. */
-  #refuseGroups(): boolean {
-    const groups = this.opener.cluster.groups ? [] : this.#backlog.holds().filter((hold) => hold.request.names.length > 1);
-    for (const hold of groups) hold.fail(tooOld("acquire several locks at once"));
-    return groups.length > 0;
+  /** Fails the acquires that the cluster is too old for, and reports whether there were any. */
+  #refuseUnsupported(): boolean {
+    const { cluster } = this.opener;
+    const holds = this.#backlog.holds().filter(({ request }) => unsupported(request, cluster));
+    for (const hold of holds) hold.fail(tooOld(unsupported(hold.request, cluster)));
+    return holds.length > 0;
   }
 
   #useSingles(opened: Reply<Opened>): void {
@@ -187,7 +189,7 @@ export class Pool implements Placer {
   #refused(error: DlmError): void {
     if (error instanceof LimitExceededError && this.#sessions.length > 0) {
       this.#full = { error, until: now() + FULL_PAUSE };
-      this.#refuseGroups();
+      this.#refuseUnsupported();
       return;
     }
     // A hold that came later gets its own `retryForMs`.

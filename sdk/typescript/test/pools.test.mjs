@@ -1,0 +1,121 @@
+// Pools. Drawn programs must have the same results on the fake and on a server.
+
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { setImmediate as nextTurn } from "node:timers/promises";
+import { Client, DlmError, InvalidArgumentError, ServerTooOldError } from "dlm-client";
+import { Fake } from "dlm-client/testing";
+import { drawing, eventually, proxyTo, realServer, scripted } from "./harness.mjs";
+
+const SEEDS = Number(process.env.POOL_SEEDS ?? 10);
+const server = await realServer();
+
+async function post(name, verb, fields) {
+  const options = { method: "POST", body: JSON.stringify(fields), headers: { "Content-Type": "application/json" } };
+  const result = await (await fetch(`http://${server.address}/v1/pools/${name}/${verb}`, options)).json();
+  if (result.reason) throw new DlmError(result.message, result.reason);
+  return result.rejected_waiters;
+}
+
+/** Has the fake's methods, but changes the server's pools. */
+const operator = {
+  client: () => new Client({ servers: server.address }),
+  setPool: (name, size) => post(name, "set", { size }),
+  disableSlot: (name, slot) => post(name, "disable", { slot }),
+  enableSlot: (name, slot) => post(name, "enable", { slot }),
+  removePool: async (name) => void (await post(name, "remove", {})),
+};
+
+async function play(world, seed) {
+  const [client, draw] = [world.client(), drawing(seed)];
+  const [a, b] = [`drawn/${seed}/a`, `drawn/${seed}/b`];
+  const pick = (items) => items[draw(items.length)];
+  const [jobs, trace] = [new Set(), []];
+
+  function take() {
+    const weight = pick([1, 1, 2, 3]);
+    const [pool, semaphore] = [{ pool: true, weight }, { permits: weight + draw(3), weight }];
+    const options = pick([pool, pool, pool, semaphore, semaphore, { mode: pick(["shared", "exclusive"]) }]);
+    const job = { names: pick([[a], [a], [b], [a, b], [b, a]]), outcome: "waiting" };
+    jobs.add(job);
+    client.acquireAll(job.names, { ...options, ifAvailable: draw(3) === 0 }).then(
+      (group) => Object.assign(job, { group, outcome: group?.locks.map(({ slots }) => slots) ?? "busy" }),
+      (error) => (job.outcome = `${error.name} ${error.reason}`),
+    );
+  }
+
+  async function release() {
+    const job = pick([...jobs].filter(({ group }) => group));
+    if (jobs.delete(job)) await job.group.release();
+  }
+
+  async function change() {
+    const method = pick(["setPool", "setPool", "disableSlot", "enableSlot", "removePool"]);
+    try {
+      return await world[method](pick([a, b]), pick([0, 0, 1, 2, 3, 5]));
+    } catch (error) {
+      if (!(error instanceof DlmError)) throw error;
+      return error.reason;
+    }
+  }
+
+  /** Reports whether each acquire has its result or is in its queues. */
+  async function isSettled() {
+    await nextTurn();
+    const queued = (await Promise.all([client.lookup(a), client.lookup(b)])).flatMap(({ waiters }) => waiters);
+    return queued.length === [...jobs].filter(({ outcome }) => outcome === "waiting").flatMap(({ names }) => names).length;
+  }
+
+  while (trace.length < 60) {
+    const result = await pick([take, release, change])();
+    await eventually(isSettled);
+    trace.push([result, ...[...jobs].map(({ outcome }) => outcome)]);
+  }
+  await client.close();
+  return trace;
+}
+
+test("the fake agrees with the server", async () => {
+  const seen = [];
+  for (let seed = 0; seed < SEEDS; seed++) {
+    const [fake, real] = [await play(new Fake(), seed), await play(operator, seed)];
+    for (const [step, want] of real.entries()) assert.deepEqual([seed, step, fake[step]], [seed, step, want]);
+    seen.push(...real.flat());
+  }
+  for (const outcome of ["NotFoundError not_found", "InvalidArgumentError other_permits", "in_use", "waiting", "busy", 1]) {
+    assert(seen.includes(outcome), `no program had the outcome ${outcome}`);
+  }
+});
+
+test("an old cluster never gets the field, and an upgrade is noticed", async (t) => {
+  let [old, sent] = [true, ""];
+  await operator.setPool("new", 1);
+  const servers = await proxyTo(t, server, async ({ body, forward }) => {
+    sent += body;
+    const answer = await forward();
+    return old ? { ...answer, body: String(answer.body).replace('"pools"', '"other"') } : answer;
+  });
+  const client = new Client({ servers });
+  await client.request("old/held", { pool: false }, async () => {
+    const refuse = () => assert.rejects(client.acquire("new", { pool: true }), ServerTooOldError);
+    // More turns than a client may have sessions.
+    for (let turn = 0; turn < 70; turn++) await Promise.all([refuse(), client.request("old/other", () => {})]);
+    assert.doesNotMatch(sent, /"pool"/);
+    old = false;
+    assert.deepEqual(await client.request("new", { pool: true }, ({ slots }) => slots), [0]);
+  });
+  await client.close();
+  const withoutBatches = new Client({ servers: (await scripted(t)).address });
+  for (let turn = 0; turn < 2; turn++) await assert.rejects(withoutBatches.acquire("a", { pool: true }), ServerTooOldError);
+});
+
+test("bad options and numbers are refused", async () => {
+  const fake = new Fake();
+  fake.setPool("a", 1000);
+  for (const options of [{ pool: "a" }, { pool: 0 }, { permits: 2 }, { mode: "exclusive" }, { weight: 1001 }, { weight: 1.5 }]) {
+    await assert.rejects(fake.client().acquire("a", { pool: true, ...options }), { reason: "invalid" });
+  }
+  for (const number of [-1, 1001, 1.5, "2", undefined]) {
+    for (const method of ["setPool", "disableSlot", "enableSlot"]) assert.throws(() => fake[method]("a", number), InvalidArgumentError);
+  }
+});
