@@ -15,9 +15,9 @@
 // resource can protect itself against stale holders by rejecting tokens lower than the highest it
 // has seen. The service does this for its own files; see [Lock.Append].
 //
-// The package also provides read-write locks ([Shared]), counting semaphores ([Permits]), leader
-// election ([Client.Lead]), atomic acquisition of several locks ([Client.LockAll]) and watches
-// ([Client.Watch]).
+// The package also provides read-write locks ([Shared]), counting semaphores ([Permits]), pools that an
+// operator can resize ([Pool]), leader election ([Client.Lead]), atomic acquisition of several locks
+// ([Client.LockAll]) and watches ([Client.Watch]).
 //
 // # Guarantees
 //

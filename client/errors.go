@@ -39,9 +39,11 @@ var (
 	// ErrDenied means that the client lacks permission. The message names the principal that the
 	// server sees.
 	ErrDenied = engine.ErrDenied
-	// ErrPermits means that the semaphore is in use with a different number of permits. The message
-	// gives both numbers.
+	// ErrPermits means that the semaphore is in use with a different number of permits, that a pool has
+	// too few slots in service, or that a shared acquire of a pool asks for none. The message says which.
 	ErrPermits = engine.ErrPermits
+	// ErrInUse means that a lock's holders or waiters prevent the definition or removal of its pool.
+	ErrInUse = engine.ErrInUse
 	// ErrUpgrade means that another holder is already waiting to upgrade. Unlock to let it proceed.
 	ErrUpgrade = engine.ErrUpgrade
 	// ErrStaleToken means that the token does not belong to a current hold of the lock.
@@ -64,7 +66,7 @@ var (
 	ErrTooOld = engine.ErrTooOld
 	// ErrWrongLock means that the file is bound to a different lock.
 	ErrWrongLock = engine.ErrWrongLock
-	// ErrNotFound means that the file or lock does not exist, or that there is nothing to revoke.
+	// ErrNotFound means that the file, lock or pool does not exist, or that there is nothing to revoke.
 	ErrNotFound = engine.ErrNotFound
 	// ErrLimit means that a table is full or a size limit has been reached.
 	ErrLimit = engine.ErrLimit

@@ -33,7 +33,7 @@ func (c *Client) query(ctx context.Context, what description, r *dlmv1.Read) (*d
 	return d.Read, err
 }
 
-// LockInfo describes a lock's holders and waiters.
+// LockInfo describes a lock's holders and waiters, and its pool if it is one.
 type LockInfo struct {
 	*dlmv1.LockInfo
 	// Stamp is the cluster time of the read. Subtract a hold's or a waiter's start time from it to
@@ -60,7 +60,7 @@ func (c *Client) readRemaining(ctx context.Context, first *dlmv1.LockInfo) (*dlm
 	}
 	l := &dlmv1.LockInfo{
 		Lock: first.GetLock(), DelayedUntil: first.GetDelayedUntil(), More: true,
-		Permits: first.GetPermits(), Taken: first.GetTaken(),
+		Permits: first.GetPermits(), Taken: first.GetTaken(), Pool: first.GetPool(),
 		Holders: slices.Clone(first.GetHolders()), Waiters: slices.Clone(first.GetWaiters()),
 	}
 	for l.GetMore() {

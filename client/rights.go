@@ -36,7 +36,7 @@ type Right struct {
 }
 
 // TestRight checks whether the principal who may apply verb to the named lock or file. An empty who
-// means this client. The verbs are acquire, share, read, append, revoke and operate. Checking
+// means this client. The verbs are acquire, share, read, append, revoke, pools and operate. Checking
 // another principal requires the operate permission.
 func (c *Client) TestRight(ctx context.Context, who, verb, name string) (Right, error) {
 	a, err := c.Query(ctx, fmt.Sprintf("check the permission to %s", verb), &dlmv1.Read{Op: &dlmv1.Read_GetRights{

@@ -27,7 +27,7 @@ func (lk *Lock) Upgrade(ctx context.Context, opts ...LockOption) error {
 	}
 	o, err := newLockOptions(lk.name, opts)
 	if err == nil && o.acquire.GetMode() == dlmv1.Mode_MODE_SHARED {
-		err = fmt.Errorf("client: upgrade %q: %w: an exclusive hold cannot be shared or have permits",
+		err = fmt.Errorf("client: upgrade %q: %w: an exclusive hold cannot be shared or have permits or slots",
 			lk.name, ErrInvalid)
 	}
 	if err != nil {
@@ -46,8 +46,9 @@ func (lk *Lock) Upgrade(ctx context.Context, opts ...LockOption) error {
 // Downgrade converts an exclusive hold to a shared one without releasing it, so no other client can
 // change the protected data in between. Shared waiters at the front of the queue are granted the
 // lock immediately. On success, the lock has a new token. Downgrading a shared hold does nothing.
-// Only the [Permits], [Weight] and [Value] options apply. Without Permits, a hold that was upgraded
-// from a semaphore hold gets its permits and weight back.
+// Only the [Permits], [Pool], [Weight] and [Value] options apply. Without the first two, a hold that was
+// upgraded from a semaphore hold gets its permits and weight back. If a pool has too few slots in
+// service, Downgrade returns [ErrPermits], and the hold stays exclusive.
 //
 // Treat the lock as shared from the moment you call Downgrade. It returns [ErrAlreadyHeld] while
 // other callers use the same hold through [Reentrant], because they rely on its being exclusive.

@@ -213,6 +213,9 @@ func (q *lockQueue) conflicts(w *wait) bool {
 	if others == 0 {
 		return false
 	}
+	if w.needsSlots() {
+		return w.lacksSlots()
+	}
 	exclusive := q.exclusive > 0 || w.GetMode() == dlmv1.Mode_MODE_EXCLUSIVE
 	return exclusive || w.GetWeight() > q.GetPermits()-min(q.GetPermits(), q.weight)
 }
@@ -286,9 +289,17 @@ func (a *waitingAcquire) block() block {
 	if !q.conflicts(w) {
 		return block{wait: w, by: q.waits[0], until: q.waits[0].acquire}
 	}
-	h := q.holds[slices.IndexFunc(q.holds, func(h *pinnedHold) bool { return h.left > 0 && !w.upgrades(h) })]
+	h := q.holds[slices.IndexFunc(q.holds, w.blockedBy)]
 	p := h.pins[slices.IndexFunc(h.pins, func(p *pin) bool { return !p.ended })]
 	return block{wait: w, by: h, token: h.GetToken(), until: p.wait().acquire}
+}
+
+// blockedBy reports whether a hold is one of those that conflict with a blocked wait.
+func (w *wait) blockedBy(h *pinnedHold) bool {
+	if h.left == 0 || w.upgrades(h) {
+		return false
+	}
+	return !w.needsSlots() || w.usableOf(h) > 0
 }
 
 // threadsCompete reports whether a process is queued for the lock with which it blocks another process.

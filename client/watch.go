@@ -22,8 +22,9 @@ type News struct {
 
 // Watch yields changes to the locks whose names start with prefix, beginning after the log index
 // after. A lock changes when a hold starts, ends, is revoked or gets a new value, when a waiter
-// joins or leaves its queue, and when its lock-delay ends. If after is 0 or older than the server's
-// history, Watch first yields a complete listing. It does so again if the client meets a new cluster.
+// joins or leaves its queue, when its lock-delay ends, and when its pool changes. If after is 0 or older
+// than the server's history, Watch first yields a complete listing, which omits free pools like all free
+// locks. It does so again if the client meets a new cluster.
 //
 // Watch does not poll or buffer. A slow consumer may skip intermediate states but always receives
 // the latest state of every changed lock. The sequence ends with an error.

@@ -36,8 +36,9 @@ var (
 	ErrAlreadyHeld = errors.New("the session already holds or is waiting for this lock")
 	// ErrDenied means that the client lacks permission.
 	ErrDenied = errors.New("permission denied")
-	// ErrPermits means that the semaphore is in use with a different number of permits.
-	ErrPermits = errors.New("the lock has a different number of permits")
+	// ErrPermits means that the semaphore is in use with a different number of permits, or that a pool
+	// cannot serve the acquire.
+	ErrPermits = errors.New("the acquire does not fit the semaphore or pool")
 	// ErrInUse means that a lock's holders or waiters prevent a change of its pool.
 	ErrInUse = errors.New("the lock is in use")
 	// ErrUpgrade means that another holder is already waiting to upgrade.
@@ -63,7 +64,7 @@ var (
 	ErrTooOld = errors.New("the request's result is no longer available")
 	// ErrWrongLock means that the file is bound to a different lock.
 	ErrWrongLock = errors.New("the file is bound to another lock")
-	// ErrNotFound means that the file or lock does not exist, or that there is nothing to revoke.
+	// ErrNotFound means that the file, lock or pool does not exist, or that there is nothing to revoke.
 	ErrNotFound = errors.New("not found")
 	// ErrLimit means that a table is full or a size limit has been reached.
 	ErrLimit = errors.New("limit reached")

@@ -1,0 +1,133 @@
+package client
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+	"slices"
+
+	dlmv1 "dlm/api/dlm/v1"
+	"dlm/client/engine"
+)
+
+// PoolInfo describes a [Pool]. Its holders and waiters are those of the lock with the same name.
+type PoolInfo struct{ *dlmv1.PoolInfo }
+
+// SlotInService reports whether a slot is below the pool's size and not disabled.
+func (p PoolInfo) SlotInService(slot uint64) bool { return slot < p.GetSize() && !p.SlotDisabled(slot) }
+
+// SlotDisabled reports whether a slot is disabled.
+func (p PoolInfo) SlotDisabled(slot uint64) bool {
+	_, found := p.searchDisabled(slot)
+	return found
+}
+
+// Paused reports whether the pool exists, and has no slot in service.
+func (p PoolInfo) Paused() bool { return p.PoolInfo != nil && p.GetInService() == 0 }
+
+func (p PoolInfo) searchDisabled(slot uint64) (at int, found bool) {
+	return slices.BinarySearchFunc(p.GetDisabled(), slot, func(d *dlmv1.DisabledSlot, slot uint64) int {
+		return cmp.Compare(d.GetSlot(), slot)
+	})
+}
+
+// GetPool describes one pool. It returns [ErrNotFound] if the lock is not a pool.
+func (c *Client) GetPool(ctx context.Context, name string) (PoolInfo, error) {
+	what := fmt.Sprintf("get pool %q", name)
+	if name == "" { // the server would list all pools
+		return PoolInfo{}, fmt.Errorf("client: %s: %w: a pool's name cannot be empty", what, ErrInvalid)
+	}
+	pools, _, err := c.listPools(ctx, what, &dlmv1.ListPools{Pool: name})
+	if len(pools) == 0 {
+		return PoolInfo{}, cmp.Or(err, ErrNotFound)
+	}
+	return pools[0], err
+}
+
+// Pools yields the pools whose names start with prefix and that the client may read, in order of
+// name. It reads them in pages, like [Client.Locks].
+func (c *Client) Pools(ctx context.Context, prefix string) iter.Seq2[PoolInfo, error] {
+	return pages(func(last PoolInfo) ([]PoolInfo, bool, error) {
+		return c.listPools(ctx, "list pools", &dlmv1.ListPools{Prefix: prefix, After: last.GetPool(), Limit: pageSize})
+	})
+}
+
+func (c *Client) listPools(
+	ctx context.Context, what string, op *dlmv1.ListPools,
+) (pools []PoolInfo, more bool, err error) {
+	a, err := c.Query(ctx, what, &dlmv1.Read{Op: &dlmv1.Read_ListPools{ListPools: op}})
+	for _, p := range a.GetPools() {
+		pools = append(pools, PoolInfo{p})
+	}
+	return pools, a.GetMore(), poolError(what, err)
+}
+
+// PoolOption configures a change of a pool.
+type PoolOption func(*poolOptions)
+
+type poolOptions struct{ by string }
+
+// PoolBy names the requester, such as a user and host, in the server's audit log and in the record of
+// a disabled slot. The length limit of session labels applies.
+func PoolBy(who string) PoolOption { return func(o *poolOptions) { o.by = who } }
+
+// SetPoolSize defines or resizes a [Pool], also while its lock is in use. The size is at most 1,000,
+// and 0 pauses the pool. Holders keep their slots beyond the size. The call returns how many waiters
+// it has rejected, because the pool can no longer serve them.
+//
+// A definition fails with [ErrInUse] while the lock has shared holds without slots. Every change of a
+// pool requires the pools permission, and is safe to repeat.
+func (c *Client) SetPoolSize(
+	ctx context.Context, pool string, size uint64, opts ...PoolOption,
+) (rejected uint64, err error) {
+	op := &dlmv1.ChangePool{Pool: pool, Kind: dlmv1.ChangePool_KIND_SET_SIZE, Size: size}
+	return c.changePool(ctx, fmt.Sprintf("set the size of pool %q", pool), op, opts)
+}
+
+// DisableSlot takes a slot out of service, whatever the pool's size becomes. Its holder keeps it. why
+// has up to 256 bytes; if it is empty, an earlier explanation stays. The result is as for
+// [Client.SetPoolSize].
+func (c *Client) DisableSlot(
+	ctx context.Context, pool string, slot uint64, why string, opts ...PoolOption,
+) (rejected uint64, err error) {
+	op := &dlmv1.ChangePool{Pool: pool, Kind: dlmv1.ChangePool_KIND_DISABLE, Slot: slot, Why: why}
+	return c.changePool(ctx, fmt.Sprintf("disable slot %d of %q", slot, pool), op, opts)
+}
+
+// EnableSlot undoes [Client.DisableSlot]. If that ends a pause, it rejects the waiters that one slot
+// cannot serve, and returns their number.
+func (c *Client) EnableSlot(
+	ctx context.Context, pool string, slot uint64, opts ...PoolOption,
+) (rejected uint64, err error) {
+	op := &dlmv1.ChangePool{Pool: pool, Kind: dlmv1.ChangePool_KIND_ENABLE, Slot: slot}
+	return c.changePool(ctx, fmt.Sprintf("enable slot %d of %q", slot, pool), op, opts)
+}
+
+// RemovePool makes a pool an ordinary lock again. It returns [ErrInUse] while the pool has holders or
+// waiters, and does nothing if there is no such pool.
+func (c *Client) RemovePool(ctx context.Context, pool string, opts ...PoolOption) error {
+	op := &dlmv1.ChangePool{Pool: pool, Kind: dlmv1.ChangePool_KIND_REMOVE}
+	_, err := c.changePool(ctx, fmt.Sprintf("remove pool %q", pool), op, opts)
+	return err
+}
+
+func (c *Client) changePool(
+	ctx context.Context, what string, op *dlmv1.ChangePool, opts []PoolOption,
+) (rejected uint64, err error) {
+	var o poolOptions
+	for _, opt := range opts {
+		opt(&o)
+	}
+	a, err := c.operate(ctx, what, o.by, &dlmv1.Request{Op: &dlmv1.Request_ChangePool{ChangePool: op}})
+	return a.GetLength(), poolError(what, err)
+}
+
+// poolError rewords the refusal of a server that does not know pools, and returns any other error.
+func poolError(what string, err error) error {
+	if refused, ok := errors.AsType[*Error](err); ok && errors.Is(refused, ErrUnsupported) {
+		return fmt.Errorf("client: %s: %w", what, engine.PoolsUnsupported(refused.Answer))
+	}
+	return err
+}
