@@ -21,6 +21,7 @@ import (
 	"dlm/cmd/dlm/internal/inspect"
 	"dlm/cmd/dlm/internal/lockview"
 	"dlm/cmd/dlm/internal/memberview"
+	"dlm/cmd/dlm/internal/pools"
 	"dlm/cmd/dlm/internal/script"
 )
 
@@ -47,6 +48,7 @@ var printed = map[string]any{
 	"locks": []lockview.Lock{}, "sessions": []inspect.SessionView{}, "status": inspect.StatusView{}, "revoke": admin.RevokeView{}, "limits": []admin.LimitView{},
 	"debug wal": datadir.WALView{}, "backup": datadir.BackupView{}, "restore": datadir.RestoredView{}, "members": []memberview.Member{}, "rights test": access.RightView{},
 	"members recover": datadir.RecoveredView{}, "history": []inspect.EndedView{},
+	"pools": []pools.View{}, "pools set": pools.ChangeView{}, "pools disable": pools.ChangeView{}, "pools enable": pools.ChangeView{}, "pools rm": pools.ChangeView{},
 }
 
 func testRoot(t *testing.T) *cobra.Command {
@@ -239,6 +241,10 @@ var prelude = map[string]string{
 
 	"certs issue":     `dlm certs ca`,
 	"rights withdraw": `dlm rights token ci`,
+	"pools":           `dlm pools set gpus --size 4`,
+	"pools disable":   `dlm pools set gpus --size 4`,
+	"pools enable":    `dlm pools set gpus --size 4`,
+	"pools rm":        `dlm pools set gpus --size 4`,
 }
 
 // Programs that examples run.

@@ -27,6 +27,7 @@ var commandSynonyms = map[string][]string{
 	"sessions": {"clients"},
 	"status":   {"info", "ping", "health", "stats", "members"},
 	"revoke":   {"kill", "steal", "force-unlock", "break"},
+	"pools":    {"pool", "slots", "resize", "drain"},
 	"limits":   {"config", "quota", "set"},
 	"backup":   {"snapshot", "dump", "save"},
 	"restore":  {"load"},
@@ -156,6 +157,9 @@ func unknownFlagError(cmd *cobra.Command, err *pflag.NotExistError) error {
 func negativeNumberError(cmd *cobra.Command, word string) error {
 	if subcommandName(cmd) == "limits set" {
 		return fmt.Errorf("%s: a limit must not be negative", word)
+	}
+	if strings.HasPrefix(subcommandName(cmd), "pools ") {
+		return fmt.Errorf("%s: a slot or size must not be negative", word)
 	}
 	example := append(strings.Fields(subcommandName(cmd)), "--", word)
 	if cmd.Name() == "lock" {

@@ -12,7 +12,7 @@ import (
 // is one client, and "// was: *" allows three more locks. Lint finds such lines before they are stored.
 
 // Verbs are the permissions.
-var Verbs = []string{"acquire", "share", "read", "append", "revoke", "operate"}
+var Verbs = []string{"acquire", "share", "read", "append", "revoke", "pools", "operate"}
 
 // LineFeeds makes a line feed of every line end: the parser would take a lone CR for a space.
 func LineFeeds(text string) string {
@@ -100,6 +100,7 @@ func typoIn(word string, isLock bool) string {
 		return "only straight double quotes around a whole name are quotes"
 	case strings.ContainsFunc(word, func(r rune) bool { return r >= '！' && r <= '～' }):
 		return "it has a full-width character"
+	case word == "pools": // files that predate this permission may name such a lock
 	case isLock && (slices.Contains(Verbs, word) || word == "quota"):
 		return "it would be the name of a lock; separate permissions with commas and no spaces, and give a quota its own line"
 	case isLock && (strings.ContainsAny(word, "?[{(") || strings.HasSuffix(word, "/.*") || word == ".*"):

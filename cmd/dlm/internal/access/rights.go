@@ -35,8 +35,8 @@ allows is denied.
   *        quota           locks=1000  # a limit for each client
 
 The permissions are acquire, share (shared mode only), read, append (append to and delete files),
-revoke and operate. acquire, share and append imply read. operate covers limits, permissions, members
-and backups, and allows reading and revoking everything.
+revoke, pools (define and change pools) and operate. acquire, share, append and pools imply read.
+operate covers limits, permissions, members, pools and backups, and allows reading and revoking everything.
 
 A client's name comes from its certificate or access token. Quotas are sessions=N, locks=N, waiters=N
 and requests=N (per second); if several lines set the same quota for a client, the first applies.
@@ -94,7 +94,7 @@ func newRightsTest(g *cli.Globals) *cobra.Command {
 		Use:   "test WHO VERB [NAME]",
 		Short: "Check a client's permission and show the matching rule",
 		Long: `Checks whether the client WHO (- for yourself) has the permission VERB on the lock or file NAME,
-and prints the line that allows it. VERB is acquire, share, read, append, revoke or operate. Exits with
+and prints the line that allows it. VERB is acquire, share, read, append, revoke, pools or operate. Exits with
 0 if the operation is allowed and with 76 if it is denied.`,
 		Example: `  dlm rights test alice acquire deploy/web
   dlm rights test - operate -o json`,

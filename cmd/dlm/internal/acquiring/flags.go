@@ -27,6 +27,7 @@ type Flags struct {
 	Try       bool
 	Shared    bool
 	Permits   uint64
+	Pool      bool
 	Weight    uint64
 	value     string
 	label     string
@@ -94,8 +95,12 @@ func (f *Flags) deadlineAt(now time.Time) time.Time {
 func (f *Flags) AddPermits(flags *pflag.FlagSet) {
 	flags.Var(cmdline.PositiveCount(&f.Permits), "permits",
 		"use the lock as a semaphore with this `number` of permits; all holders must pass the same number")
-	flags.Var(cmdline.PositiveCount(&f.Weight), "weight", "`number` of permits to take (default: 1)")
+	flags.BoolVar(&f.Pool, "pool", false, "take slots of a pool that 'dlm pools set' has defined")
+	flags.Var(cmdline.PositiveCount(&f.Weight), "weight", "`number` of permits or slots to take (default: 1)")
 }
+
+// TakesSlots reports whether the lock is used as a semaphore or a pool.
+func (f *Flags) TakesSlots() bool { return f.Permits > 0 || f.Pool }
 
 // Options returns the library's options, and records whose lock it is.
 func (f *Flags) Options(cmd *cobra.Command, o Owner) ([]client.LockOption, error) {
@@ -124,10 +129,14 @@ func (f *Flags) Options(cmd *cobra.Command, o Owner) ([]client.LockOption, error
 
 func (f *Flags) PermitOptions() ([]client.LockOption, error) {
 	switch {
+	case f.Pool && f.Permits > 0:
+		return nil, exit.Usagef("--pool cannot be combined with --permits: the cluster stores a pool's size")
+	case f.Pool:
+		return []client.LockOption{client.Pool(), client.Weight(max(f.Weight, 1))}, nil
 	case f.Permits > 0:
 		return []client.LockOption{client.Permits(f.Permits), client.Weight(max(f.Weight, 1))}, nil
 	case f.Weight > 0:
-		return nil, exit.Usagef("--weight %d requires --permits", f.Weight)
+		return nil, exit.Usagef("--weight %d requires --permits or --pool", f.Weight)
 	}
 	return nil, nil
 }

@@ -103,6 +103,11 @@ func waitReason(l client.LockInfo, err error, session uint64) string {
 	if ahead > 0 {
 		text = fmt.Sprintf(", %d ahead in the queue", ahead)
 	}
+	if waiters := l.GetWaiters(); ahead < len(waiters) && waiters[ahead].GetWeight() > 0 {
+		if supply := lockview.PoolSupply(lockview.PoolOf(l), waiters[ahead].GetSlotsBelow()); supply != "" {
+			text += " (" + supply + ")"
+		}
+	}
 	isOwn := func(h *dlmv1.Holder) bool { return h.GetSession() == session }
 	holders := slices.DeleteFunc(slices.Clone(l.GetHolders()), isOwn)
 	if len(holders) == 0 {

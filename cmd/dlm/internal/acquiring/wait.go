@@ -80,8 +80,7 @@ func WaitForLocks(
 	timedOut := f.TimedWait && errors.Is(wait.Err(), context.DeadlineExceeded)
 	switch {
 	case errors.Is(err, client.ErrPermits):
-		return nil, exit.Usagef("%s\nAll concurrent holders must use the same --permits, or none. "+
-			"Run 'dlm locks' to see the current value", explain.Text(err))
+		return nil, exit.Usagef("%s\n%s", explain.Text(err), f.permitsAdvice(ctx, c, names))
 	case errors.Is(err, client.ErrDiskFull):
 		return nil, err
 	case errors.Is(err, client.ErrExpired):
@@ -100,7 +99,7 @@ func WaitForLocks(
 			err = exit.Errorf(exit.NotAcquired, "lock %q: the wait timed out", name)
 		}
 		if e == nil {
-			err = fmt.Errorf("%w\n%s", err, capitalize(describeLock(info)))
+			err = fmt.Errorf("%w\n%s", err, capitalize(f.describeObstacle(info)))
 		}
 	}
 	return nil, err
@@ -206,7 +205,8 @@ func blockingLock(
 			found = info
 		}
 		othersAhead := len(waiters) > 0 && waiters[0].GetSession() != session
-		if len(info.GetHolders()) > 0 || othersAhead || info.GetDelayedUntil() != 0 {
+		closed := info.GetDelayedUntil() != 0 || lockview.PoolOf(info).Paused()
+		if len(info.GetHolders()) > 0 || othersAhead || closed {
 			return info, name, nil
 		}
 	}

@@ -65,6 +65,9 @@ func Lock(g *cli.Globals) cobra.CompletionFunc {
 		if cmd.Name() == "lock" && len(args) > 0 {
 			return nil, cobra.ShellCompDirectiveDefault
 		}
+		if cmd.Flags().Changed("pool") {
+			return Pools(g)(cmd, args, prefix)
+		}
 		return Locks(g)(cmd, args, prefix)
 	}
 }

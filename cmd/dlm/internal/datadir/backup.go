@@ -66,7 +66,7 @@ func NewBackup(g *cli.Globals) *cobra.Command {
 		Use:   "backup FILE",
 		Short: "Back up a running server",
 		Long: `Writes a backup to FILE, or to standard output if FILE is -. The backup contains the limits,
-permissions, counters and stored files as of one log index. It does not contain sessions or locks. The
+permissions, pools, counters and stored files as of one log index. It does not contain sessions or locks. The
 server keeps serving during the backup.
 
 dlm writes to a temporary file and renames it to FILE after syncing and verifying it. An existing FILE

@@ -69,7 +69,9 @@ func describeRequest(r *dlmv1.Request) string {
 	case *dlmv1.Request_Close:
 		return who + "close" + describeClose(op.Close)
 	case *dlmv1.Request_Acquire:
-		return who + fmt.Sprintf("acquire %q, %s", op.Acquire.GetLock(), output.ModeName(op.Acquire.GetMode()))
+		return who + describeAcquire(op.Acquire)
+	case *dlmv1.Request_ChangePool:
+		return who + describePoolChange(op.ChangePool)
 	case *dlmv1.Request_Cancel:
 		return who + fmt.Sprintf("cancel #%d", op.Cancel.GetSequence())
 	case *dlmv1.Request_Release:
@@ -95,6 +97,28 @@ func describeRequest(r *dlmv1.Request) string {
 		return who + "set limits: " + strings.Join(strings.Fields(op.SetLimits.GetLimits().String()), " ")
 	}
 	return who + fmt.Sprintf("%T", r.GetOp())
+}
+
+func describeAcquire(op *dlmv1.Acquire) string {
+	text := fmt.Sprintf("acquire %q, %s", op.GetLock(), output.ModeName(op.GetMode()))
+	if op.GetPool() {
+		text += fmt.Sprintf(", %d of the pool's slots", max(op.GetWeight(), 1))
+	}
+	return text
+}
+
+func describePoolChange(op *dlmv1.ChangePool) string {
+	switch op.GetKind() {
+	case dlmv1.ChangePool_KIND_SET_SIZE:
+		return fmt.Sprintf("set the size of pool %q to %d", op.GetPool(), op.GetSize())
+	case dlmv1.ChangePool_KIND_DISABLE:
+		return fmt.Sprintf("disable slot %d of pool %q: %q", op.GetSlot(), op.GetPool(), op.GetWhy())
+	case dlmv1.ChangePool_KIND_ENABLE:
+		return fmt.Sprintf("enable slot %d of pool %q", op.GetSlot(), op.GetPool())
+	case dlmv1.ChangePool_KIND_REMOVE:
+		return fmt.Sprintf("remove pool %q", op.GetPool())
+	}
+	return fmt.Sprintf("change pool %q: %v", op.GetPool(), op.GetKind())
 }
 
 func describeClose(op *dlmv1.Close) string {

@@ -40,7 +40,7 @@ func NewRecover() *cobra.Command {
 the voters is permanently lost. If they can be restarted instead, nothing is lost. If several members
 survive, use the one with the highest log index, which 'dlm debug wal DIR' prints.
 
-Files and limits survive; sessions and locks do not. Committed writes that had not reached this
+Files, pools and limits survive; sessions and locks do not. Committed writes that had not reached this
 member are lost. New fencing tokens are higher than all old ones. Former members that come back are
 fenced when they reach the new cluster; start them with an empty data directory.
 

@@ -39,11 +39,12 @@ func NewRestore() *cobra.Command {
 BACKUP is -. The directory must be empty or not exist. Start the server on it as usual. If you
 are root, the files belong to the owner of the directory, or of its parent if it does not exist.
 
-A restore brings back the stored files, their lock bindings, the limits and the permissions. Sessions,
+A restore brings back the stored files, their lock bindings, the pools, limits and permissions. Sessions,
 locks and all changes after the backup are lost. The cluster gets a new ID, which tells clients that
 their locks are gone. First stop the old servers permanently, then wait for the longest TTL in use:
 until then, a partitioned client may believe that it still holds a lock. Access tokens that were revoked
-after the backup are valid again, so revoke them again.
+after the backup are valid again, so revoke them again. Slots that were disabled after it are in service
+again.
 
 Tokens are never reused. They continue above the backup's last token and above the wall clock in
 milliseconds times 2048. If this machine's clock may be wrong, set --token-floor above every token that

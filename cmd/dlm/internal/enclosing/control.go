@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"dlm/client"
@@ -51,6 +52,7 @@ type Response struct {
 	Code   int
 	Error  string
 	Limit  uint64 // see ExceededLimit
+	Pools  bool   // the sender knows Entry.Pool
 }
 
 // limitError is an error of the enclosing `dlm lock`. Its limit may be 0.
@@ -78,6 +80,8 @@ type Socket struct {
 	gate gate
 	// nested keeps the lock for the commands that the gate admits.
 	nested *supervise.Nested
+	// numbersSlots is set once an exclusive hold has found that its lock is not a pool.
+	numbersSlots atomic.Bool
 }
 
 // listenControl opens a control socket that accepts only this user and root. held says how the lock is
@@ -191,10 +195,10 @@ func (s *Socket) handle(conn net.Conn, pid int) {
 	}()
 	for req := range requests {
 		if req.Op == "enter" && req.Token == s.l.Token() {
-			s.enter(ctx.Done(), out, req, pid)
+			s.enter(ctx, out, req, pid)
 			return
 		}
-		var resp Response
+		resp := Response{Pools: true}
 		var err error
 		resp.Offset, err = s.run(ctx, req)
 		if err != nil {
@@ -233,12 +237,17 @@ func (s *Socket) run(ctx context.Context, req Request) (offset uint64, err error
 // enter admits a nested `dlm lock` of the same lock until its process has exited, and only daemons
 // still have its connection, which the command's children inherit. If the job has ended, enter does not
 // respond.
-func (s *Socket) enter(gone <-chan struct{}, out *json.Encoder, req Request, pid int) {
+func (s *Socket) enter(ctx context.Context, out *json.Encoder, req Request, pid int) {
 	if s.l.Shared() && !req.Shared {
 		const format = "the enclosing 'dlm lock' holds %q with --shared, so a nested command cannot hold it exclusively"
 		_ = out.Encode(Response{Code: exit.NotAcquired, Error: fmt.Sprintf(format, s.l.Name())})
 		return
 	}
+	if err := s.findPool(ctx, req.Entry); err != nil {
+		_ = out.Encode(Response{Code: exit.CodeOf(err), Error: explain.Text(err)})
+		return
+	}
+	gone := ctx.Done()
 	id, err := s.gate.enter(req.Entry, gone)
 	if err != nil {
 		_ = out.Encode(Response{Code: exit.CodeOf(err), Error: err.Error()})
@@ -281,6 +290,20 @@ func Dial(a Hold) (*Client, error) {
 func (c *Client) Send(ctx context.Context, req Request) (uint64, error) {
 	resp, err := c.RoundTrip(ctx, req)
 	return resp.Offset, err
+}
+
+// Enter waits until the enclosing `dlm lock` admits this process.
+func (c *Client) Enter(ctx context.Context, e Entry) (Response, error) {
+	if e.Pool { // an older dlm would never respond
+		resp, err := c.RoundTrip(ctx, Request{Op: "lease"})
+		if err != nil {
+			return resp, err
+		}
+		if !resp.Pools {
+			return resp, errors.New("the enclosing 'dlm lock' is too old for a nested --pool; upgrade it, or use --permits")
+		}
+	}
+	return c.RoundTrip(ctx, Request{Op: "enter", Entry: e, Socket: supervise.SocketID(c.Conn)})
 }
 
 func (c *Client) RoundTrip(ctx context.Context, req Request) (Response, error) {

@@ -2,6 +2,7 @@ package enclosing
 
 import (
 	"sync"
+	"sync/atomic"
 
 	"dlm/client"
 	"dlm/cmd/dlm/internal/exit"
@@ -12,6 +13,7 @@ type Entry struct {
 	Within          uint64 // the entry that it runs under, or 0 for the outermost command
 	Shared          bool
 	Permits, Weight uint64 // 0 unless it uses the lock as a semaphore
+	Pool            bool   // it has a Weight, but no Permits
 	Try             bool
 }
 
@@ -26,6 +28,8 @@ type Entry struct {
 type gate struct {
 	lock  string
 	outer admitted // the hold on the server
+
+	foundPool atomic.Bool // see pool.go
 
 	mu      sync.Mutex
 	last    uint64
@@ -63,7 +67,7 @@ func (g *gate) try(e Entry) (id uint64, left <-chan struct{}, err error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	lender := g.lenderOf(e)
-	free, err := g.budget(lender, e)
+	slots, enough, err := g.share(lender, e)
 	if err != nil {
 		return 0, nil, err
 	}
@@ -73,14 +77,8 @@ func (g *gate) try(e Entry) (id uint64, left <-chan struct{}, err error) {
 		if sibling && !compatible || !o.Shared && !e.Shared && !g.encloses(other, e) {
 			blocked = true
 		}
-		if o.lender == lender && o.Permits > 0 && e.Permits > 0 {
-			if o.Permits != e.Permits {
-				return 0, nil, g.permitsMismatch(e, o.Permits)
-			}
-			free -= min(free, o.Weight)
-		}
 	}
-	if blocked || e.Weight > free {
+	if blocked || !enough {
 		if g.left == nil {
 			g.left = make(chan struct{})
 		}
@@ -91,8 +89,34 @@ func (g *gate) try(e Entry) (id uint64, left <-chan struct{}, err error) {
 	}
 	g.last++
 	g.parents[g.last] = e.Within
-	g.inside[g.last] = admitted{e, lender, g.freeSlots(lender, e)}
+	g.inside[g.last] = admitted{e, lender, slots}
 	return g.last, nil, nil
+}
+
+// share returns the slots that an entry would get now, and whether the lender has enough permits left.
+func (g *gate) share(lender uint64, e Entry) (slots []uint64, enough bool, err error) {
+	if e.Weight == 0 {
+		return nil, true, nil
+	}
+	if e.Pool || g.inPool() {
+		return g.poolSlots(lender, e)
+	}
+	free, err := g.budget(lender, e)
+	if err != nil {
+		return nil, false, err
+	}
+	for _, o := range g.inside {
+		if o.lender == lender && o.Permits > 0 {
+			if o.Permits != e.Permits {
+				return nil, false, g.permitsMismatch(e, o.Permits)
+			}
+			free -= min(free, o.Weight)
+		}
+	}
+	if e.Weight > free {
+		return nil, false, nil
+	}
+	return g.freeSlots(lender, e), true, nil
 }
 
 // encloses reports whether e runs under the entry with that ID.
@@ -107,7 +131,7 @@ func (g *gate) encloses(id uint64, e Entry) bool {
 // lenderOf returns the nearest enclosing entry that has permits, or 0.
 func (g *gate) lenderOf(e Entry) uint64 {
 	parent := g.inside[e.Within]
-	if parent.Permits > 0 {
+	if parent.Weight > 0 {
 		return e.Within
 	}
 	return parent.lender
@@ -128,14 +152,7 @@ func (g *gate) freeSlots(lender uint64, e Entry) (slots []uint64) {
 	if e.Weight > client.MaxSlots || from.Shared && len(from.slots) == 0 {
 		return nil
 	}
-	taken := map[uint64]bool{}
-	for _, o := range g.inside {
-		if o.lender == lender {
-			for _, slot := range o.slots {
-				taken[slot] = true
-			}
-		}
-	}
+	taken := g.lent(lender)
 	for i := uint64(0); uint64(len(slots)) < e.Weight; i++ {
 		slot := i
 		if from.Shared {
@@ -148,6 +165,19 @@ func (g *gate) freeSlots(lender uint64, e Entry) (slots []uint64) {
 	return slots
 }
 
+// lent returns the slots that entries have from a lender.
+func (g *gate) lent(lender uint64) map[uint64]bool {
+	taken := map[uint64]bool{}
+	for _, o := range g.inside {
+		if o.lender == lender {
+			for _, slot := range o.slots {
+				taken[slot] = true
+			}
+		}
+	}
+	return taken
+}
+
 func (g *gate) slotsOf(id uint64) []uint64 {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -158,8 +188,6 @@ func (g *gate) slotsOf(id uint64) []uint64 {
 func (g *gate) budget(lender uint64, e Entry) (uint64, error) {
 	from := g.lender(lender)
 	switch {
-	case e.Permits == 0:
-		return 0, nil
 	case e.Weight > e.Permits:
 		return 0, exit.Usagef("lock %q: --weight %d exceeds --permits %d", g.lock, e.Weight, e.Permits)
 	case !from.Shared:
@@ -171,12 +199,16 @@ func (g *gate) budget(lender uint64, e Entry) (uint64, error) {
 	case from.Permits != e.Permits:
 		return 0, g.permitsMismatch(e, from.Permits)
 	case e.Weight > from.Weight:
-		return 0, exit.Errorf(exit.NotAcquired,
-			"this command needs %d permits of %q, but the enclosing 'dlm lock' has only %d\n"+
-				"Nested commands share the permits of the enclosing one, so give that one --weight %d or more",
-			e.Weight, g.lock, from.Weight, e.Weight)
+		return 0, g.tooHeavy(e, from.Weight)
 	}
 	return from.Weight, nil
+}
+
+func (g *gate) tooHeavy(e Entry, available uint64) error {
+	return exit.Errorf(exit.NotAcquired,
+		"this command needs %d permits of %q, but the enclosing 'dlm lock' has only %d\n"+
+			"Nested commands share the permits of the enclosing one, so give that one --weight %d or more",
+		e.Weight, g.lock, available, e.Weight)
 }
 
 func (g *gate) permitsMismatch(e Entry, theirs uint64) error {

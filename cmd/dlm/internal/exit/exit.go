@@ -16,7 +16,7 @@ const (
 	Lost        = 70  // the lock was lost, or the token is not the current hold
 	NotAcquired = 71  // the lock was not free, or not within --wait
 	Unreachable = 72  // no server answered, or servers of two clusters did
-	Absent      = 73  // no such lock, session or file
+	Absent      = 73  // no such lock, session, file or pool
 	Damaged     = 74  // stored data is corrupt
 	Limit       = 75  // a limit of the cluster is reached, or a server's disk is full
 	Refused     = 76  // permission denied, or authentication failed
@@ -28,9 +28,9 @@ const Help = `Exit codes:
       1  any other error
       2  usage error
      70  the lock was lost, or the token is not current
-     71  the lock was not acquired (--try, --wait)
+     71  the lock was not acquired (--try, --wait), or a pool is still in use
      72  no server responded, or the servers belong to different clusters
-     73  no such lock, session or file
+     73  no such lock, session, file or pool
      74  stored data is corrupt
      75  a limit or quota was reached, or a server's disk is full
      76  permission denied, or authentication failed
@@ -71,7 +71,7 @@ func CodeOf(err error) int {
 		return Refused
 	case errors.As(err, &sig):
 		return Signal + int(sig.Sig)
-	case errors.Is(err, client.ErrNotAcquired), errors.Is(err, client.ErrWaitTimeout):
+	case errors.Is(err, client.ErrNotAcquired), errors.Is(err, client.ErrWaitTimeout), errors.Is(err, client.ErrInUse):
 		return NotAcquired
 	case errors.Is(err, client.ErrDiskFull): // ahead of the timeouts: a refused call is retried until one expires
 		return Limit

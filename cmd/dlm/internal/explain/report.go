@@ -72,8 +72,21 @@ func reasonSuffix(why string) string {
 	return ": " + human.Printable(why)
 }
 
+// WithHint gives an error its own advice, which Report prints instead of the usual one.
+func WithHint(err error, hint string) error { return hinted{err, hint} }
+
+type hinted struct {
+	error
+	hint string
+}
+
+func (e hinted) Unwrap() error { return e.error }
+
 // hintFor returns advice on what to do after an error, or "".
 func hintFor(err error, code int) string {
+	if own, ok := errors.AsType[hinted](err); ok {
+		return own.hint
+	}
 	refused := (*client.Error)(nil)
 	switch {
 	case exit.IsDenied(err):
@@ -96,7 +109,7 @@ func hintFor(err error, code int) string {
 	case code == exit.NotAcquired, errors.Is(err, client.ErrNotAcquired), errors.Is(err, client.ErrWaitTimeout):
 		return "To wait for the lock, omit --try or increase --wait. Run 'dlm locks' to see the queue."
 	case errors.Is(err, client.ErrNotFound):
-		return "Run 'dlm locks', 'dlm sessions' or 'dlm files' to see what exists."
+		return "Run 'dlm locks', 'dlm sessions', 'dlm files' or 'dlm pools' to see what exists."
 	case errors.Is(err, client.ErrDamaged):
 		return "Start any members that are down, and try again. If none has an intact copy, " +
 			"delete the file and append it again from a backup."

@@ -49,11 +49,12 @@ The environment contains DLM_LOCK (the name), DLM_TOKEN (the fencing token), DLM
 DLM_SERVER. Inside COMMAND, 'dlm append', 'dlm rm' and 'dlm renew' use the lock that is already held.
 A nested 'dlm lock NAME' reuses the outer lock.
 If COMMAND starts several nested 'dlm lock NAME' commands at once, they run one at a time; with
---permits, they share the permits and slots that the outer command took.
+--permits or --pool, they share the permits and slots that the outer command took.
 
 With --permits, DLM_SLOTS lists the hold's slots, separated by commas: the lowest numbers below
 --permits that no other holder has, one for each permit taken. It is not set for a --weight above 1024,
-or if a server is too old to assign slots, of which dlm warns.
+or if a server is too old to assign slots, of which dlm warns. With --pool, it lists the lowest free slots
+in service. dlm waits while the pool is paused, and exits with 2 if it has too few slots in service.
 
 dlm holds the lock until the job has ended, including any nested 'dlm lock NAME'. When COMMAND exits,
 the processes left in its group get 1s to finish or to detach, or up to 10s while one of them runs or
@@ -301,8 +302,7 @@ func execNested(ctx context.Context, g *cli.Globals, a enclosing.Hold, f *jobFla
 		ctx, cancel = context.WithTimeoutCause(ctx, f.Wait, &exit.Error{Code: exit.NotAcquired, Err: timedOut})
 		defer cancel()
 	}
-	enter := enclosing.Request{Op: "enter", Entry: f.entry(a.Entry), Socket: supervise.SocketID(control.Conn)}
-	o, err := control.RoundTrip(ctx, enter)
+	o, err := control.Enter(ctx, f.entry(a.Entry))
 	if errors.Is(err, enclosing.ErrExited) {
 		return enclosing.ErrGone
 	}
@@ -358,9 +358,9 @@ func lostLock(locks []*client.Lock) *client.Lock {
 }
 
 func (f *jobFlags) entry(within uint64) enclosing.Entry {
-	e := enclosing.Entry{Within: within, Shared: f.Shared || f.Permits > 0, Permits: f.Permits, Try: f.Try}
-	if f.Permits > 0 {
-		e.Weight = max(f.Weight, 1)
+	e := enclosing.Entry{Within: within, Shared: f.Shared, Permits: f.Permits, Pool: f.Pool, Try: f.Try}
+	if f.TakesSlots() {
+		e.Shared, e.Weight = true, max(f.Weight, 1)
 	}
 	return e
 }

@@ -17,11 +17,13 @@ type Lock struct {
 	Lock      string  `json:"lock" doc:"lock name"`
 	Holders   []Party `json:"holders" doc:"holders, in grant order"`
 	Waiters   []Party `json:"waiters" doc:"waiters, in queue order"`
-	Permits   uint64  `json:"permits,omitempty" doc:"semaphores only: total permits"`
+	Permits   uint64  `json:"permits,omitempty" doc:"semaphores only: total permits; in a pool, the slots that are in service or draining"`
 	Taken     uint64  `json:"taken,omitempty" doc:"semaphores only: permits in use"`
+	PoolState string  `json:"pool_state,omitempty" doc:"pools only: available, full, paused or exclusive"`
 	DelaySecs float64 `json:"delay_seconds,omitempty" doc:"remaining lock-delay"`
 
 	delay time.Duration
+	pool  client.PoolInfo
 }
 
 // Party is a holder or a waiter.
@@ -32,6 +34,7 @@ type Party struct {
 	Mode        string   `json:"mode" doc:"exclusive or shared"`
 	Weight      uint64   `json:"weight,omitempty" doc:"permits held or requested"`
 	Slots       []uint64 `json:"slots,omitempty" doc:"holders of a semaphore only: its slots, if its weight is at most 1024"`
+	SlotsBelow  uint64   `json:"slots_below,omitempty" doc:"waiters in a pool only: their --permits, below which their slots must be"`
 	Together    uint64   `json:"together,omitempty" doc:"waiters only: number of locks requested atomically"`
 	Replaces    uint64   `json:"replaces,omitempty" doc:"waiters only: token of the hold being upgraded"`
 	Token       uint64   `json:"token,omitempty" doc:"holders only: fencing token"`
@@ -85,7 +88,7 @@ func viewWaiter(w *dlmv1.Waiter, stamp uint64) Party {
 	p := Party{
 		Session: w.GetSession(), Label: w.GetLabel(), Client: w.GetWho(), Mode: output.ModeName(w.GetMode()),
 		Weight: w.GetWeight(), Together: w.GetTogether(), Replaces: w.GetReplaces(),
-		Age: output.Between(w.GetSince(), stamp),
+		Age: output.Between(w.GetSince(), stamp), SlotsBelow: w.GetSlotsBelow(),
 	}
 	if w.GetWaitDeadline() != 0 {
 		p.Left, p.Limited = output.Between(stamp, w.GetWaitDeadline()), true
@@ -98,8 +101,9 @@ func viewWaiter(w *dlmv1.Waiter, stamp uint64) Party {
 func Of(l client.LockInfo) Lock {
 	v := Lock{
 		Lock: l.GetLock(), Permits: l.GetPermits(), Taken: l.GetTaken(), Holders: []Party{},
-		Waiters: []Party{}, delay: output.Between(l.Stamp, l.GetDelayedUntil()),
+		Waiters: []Party{}, delay: output.Between(l.Stamp, l.GetDelayedUntil()), pool: PoolOf(l),
 	}
+	v.PoolState = PoolState(v.pool)
 	v.DelaySecs = output.Secs(v.delay)
 	for _, h := range l.GetHolders() {
 		v.Holders = append(v.Holders, OfHolder(h, l.Stamp))
@@ -151,8 +155,16 @@ func (p Party) State() string {
 	return "finished"
 }
 
-// mode describes the mode and the permits that a party holds or requests.
+// mode is a party's cell in the column MODE.
 func (p Party) mode(l Lock) string {
+	if note := p.poolNote(l.pool); note != "" {
+		return p.share(l) + ", " + note
+	}
+	return p.share(l)
+}
+
+// share describes the mode and the permits that a party holds or requests.
+func (p Party) share(l Lock) string {
 	switch {
 	case p.Together > 0:
 		return fmt.Sprintf("%s, with %d more", p.Mode, p.Together-1)

@@ -43,7 +43,7 @@ automatically and terminates the command if the lock is lost.
 
 Prints the fencing token and the session ID. With --export, prints shell commands that set DLM_LOCK,
 DLM_TOKEN and DLM_SESSION, which are the defaults for renew, change, release, check, append and rm, and
-for a semaphore DLM_SLOTS. If the lock is not acquired, the printed commands change no variable and fail
+for a semaphore or pool DLM_SLOTS. If the lock is not acquired, the printed commands change no variable and fail
 with dlm's exit code, so that 'eval' fails too. If the result cannot be printed within 5s, dlm
 releases the lock and fails.
 

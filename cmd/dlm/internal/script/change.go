@@ -16,6 +16,7 @@ import (
 	"dlm/cmd/dlm/internal/complete"
 	"dlm/cmd/dlm/internal/enclosing"
 	"dlm/cmd/dlm/internal/exit"
+	"dlm/cmd/dlm/internal/explain"
 	"dlm/cmd/dlm/internal/output"
 	"dlm/cmd/dlm/internal/scripthold"
 	"dlm/cmd/dlm/internal/stdio"
@@ -37,7 +38,8 @@ func NewChange(g *cli.Globals) *cobra.Command {
 		Long: `Changes the mode of a script's lock atomically. --shared downgrades it, and shared waiters at
 the front of the queue join immediately. --exclusive upgrades it: the request goes to the front of the
 queue and waits for the other holders to release. Two concurrent upgrades would deadlock, so the second
-one fails and keeps its shared hold.
+one fails and keeps its shared hold. --permits and --pool also downgrade. If a pool has too few slots in
+service, that fails, and the hold stays exclusive.
 
 The hold gets a new token. --export prints shell commands that update DLM_TOKEN, as for 'dlm acquire'.
 Commands that use the old token exit with 70 and report the new one. After exit code 71 the hold is
@@ -114,7 +116,9 @@ func (f *changeFlags) changeOptions(cmd *cobra.Command) ([]client.LockOption, er
 	switch {
 	case f.exclusive && (f.Shared || f.Permits > 0):
 		return nil, exit.Usagef("--exclusive cannot be combined with --shared or --permits")
-	case !f.exclusive && !f.Shared && f.Permits == 0:
+	case f.exclusive && f.Pool:
+		return nil, exit.Usagef("--exclusive cannot be combined with --pool")
+	case !f.exclusive && !f.Shared && !f.TakesSlots():
 		return nil, exit.Usagef("missing mode: pass --shared or --exclusive")
 	}
 	f.Shared = !f.exclusive
@@ -144,9 +148,7 @@ func runChange(g *cli.Globals, h scripthold.Hold, f *changeFlags, opts []client.
 		if l == nil {
 			err = h.LossError(ctx, g, attached.Session)
 		} else if f.Shared {
-			callCtx, cancel := g.WithTimeout(ctx)
-			err = l.Downgrade(callCtx, opts...)
-			cancel()
+			err = downgrade(ctx, g, attached.Client, l, f, opts)
 		}
 		if err != nil {
 			attached.Detach()
@@ -174,6 +176,22 @@ func runChange(g *cli.Globals, h scripthold.Hold, f *changeFlags, opts []client.
 		h.Token = 0 // the upgrade may have been granted, with a new token
 		attached.Client.Leave()
 	}
+}
+
+func downgrade(
+	ctx context.Context, g *cli.Globals, c *client.Client, l *client.Lock, f *changeFlags, opts []client.LockOption,
+) error {
+	ctx, cancel := g.WithTimeout(ctx)
+	defer cancel()
+	if f.Pool && l.Shared() { // there is nothing to change, but the lock must be a pool
+		_, err := c.GetPool(ctx, l.Name())
+		return err
+	}
+	err := l.Downgrade(ctx, opts...)
+	if errors.Is(err, client.ErrPermits) {
+		return explain.WithHint(err, "The hold is still exclusive.")
+	}
+	return err
 }
 
 // upgrade waits until the other holders have released the lock, and shows progress meanwhile.

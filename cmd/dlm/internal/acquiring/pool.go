@@ -1,0 +1,40 @@
+package acquiring
+
+import (
+	"context"
+	"slices"
+
+	"dlm/client"
+	"dlm/cmd/dlm/internal/cli"
+	"dlm/cmd/dlm/internal/lockview"
+)
+
+// permitsAdvice says what to do after client.ErrPermits.
+func (f *Flags) permitsAdvice(ctx context.Context, c *client.Client, names []string) string {
+	ctx, cancel := cli.WithDetailTimeout(ctx)
+	defer cancel()
+	isPool := func(name string) bool {
+		_, err := c.GetPool(ctx, name)
+		return err == nil
+	}
+	switch {
+	case f.Pool:
+		return "Run 'dlm pools' to see the slots in service"
+	case slices.ContainsFunc(names, isPool):
+		return "With --pool, a command can get any slot in service. Run 'dlm pools' to see them"
+	}
+	return "All concurrent holders must use the same --permits, or none. Run 'dlm locks' to see the current value"
+}
+
+// describeObstacle says in a sentence why the acquire did not get a lock.
+func (f *Flags) describeObstacle(l client.LockInfo) string {
+	pool := lockview.PoolOf(l)
+	supply := lockview.PoolSupply(pool, f.Permits)
+	switch {
+	case !f.TakesSlots() || supply == "":
+		return describeLock(l)
+	case pool.Paused():
+		return supply + ": no slot is in service"
+	}
+	return describeLock(l) + "; " + supply
+}

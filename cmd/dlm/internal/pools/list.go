@@ -1,0 +1,101 @@
+package pools
+
+import (
+	"context"
+	"errors"
+	"io"
+	"iter"
+
+	"github.com/spf13/cobra"
+
+	"dlm/client"
+	"dlm/cmd/dlm/internal/cli"
+	"dlm/cmd/dlm/internal/cmdline"
+	"dlm/cmd/dlm/internal/complete"
+	"dlm/cmd/dlm/internal/exit"
+	"dlm/cmd/dlm/internal/explain"
+	"dlm/cmd/dlm/internal/listing"
+	"dlm/cmd/dlm/internal/output"
+)
+
+// New returns `dlm pools`.
+func New(g *cli.Globals) *cobra.Command {
+	var out output.Format
+	var prefix string
+	cmd := &cobra.Command{
+		Use:   "pools [NAME]",
+		Short: "List, resize and repair pools of slots",
+		Long: `A pool is a semaphore whose size the cluster stores. Jobs take its slots with --pool.
+
+Lists the pools that you may read, and their disabled slots. With NAME, shows each slot of that pool
+with its holder. A slot is in service if it is below the size and not disabled. It is draining if it is
+out of service, but still held. A pool without a slot in service is paused.
+
+Changes need the pools permission. They take nothing from a holder, and are safe to repeat. Unless the
+pool is paused, a change rejects the waiters that need more slots than are in service for them, and
+reports their number.`,
+		Example: `  dlm pools
+  dlm pools gpus -o json`,
+		Args:              cmdline.Arguments(0, 1),
+		ValidArgsFunction: complete.Pools(g),
+		RunE: func(_ *cobra.Command, args []string) error {
+			switch {
+			case len(args) == 0:
+				return list(g, out, prefix)
+			case prefix != "":
+				return exit.Usagef("--prefix cannot be combined with a pool's name")
+			}
+			return withAdvice(show(g, out, args[0]))
+		},
+	}
+	out.Add(cmd)
+	cmd.Flags().StringVar(&prefix, "prefix", "", "list only the pools whose names start with this `text`")
+	cmd.AddCommand(newSet(g), newDisable(g), newEnable(g), newRm(g))
+	return cmd
+}
+
+func list(g *cli.Globals, out output.Format, prefix string) error {
+	all := []View{}
+	err := g.WithClient(func(ctx context.Context, c *client.Client) error {
+		read := func(ctx context.Context) iter.Seq2[client.PoolInfo, error] { return c.Pools(ctx, prefix) }
+		return listing.ForEach(ctx, g, read, func(p client.PoolInfo) { all = append(all, viewOf(p)) })
+	})
+	if err != nil {
+		return err
+	}
+	return out.Print(all, func(w io.Writer) { poolTable(w, all) })
+}
+
+func show(g *cli.Globals, out output.Format, name string) error {
+	var v View
+	err := g.Call(func(ctx context.Context, c *client.Client) error {
+		p, err := c.GetPool(ctx, name)
+		if err != nil {
+			return err
+		}
+		l, err := c.GetLock(ctx, name)
+		v = viewOf(p)
+		v.Slots = slotsOf(l)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	return out.Print([]View{v}, func(w io.Writer) {
+		poolTable(w, []View{v})
+		slotTable(w, v.Slots)
+	})
+}
+
+// withAdvice replaces the usual advice for an error, where that does not fit a pool.
+func withAdvice(err error) error {
+	switch {
+	case errors.Is(err, client.ErrNotFound):
+		return explain.WithHint(err, "Run 'dlm pools' to list the pools.")
+	case errors.Is(err, client.ErrInUse):
+		return explain.WithHint(err, "Nothing was changed. Run 'dlm locks' to see the holders and waiters.")
+	case errors.Is(err, client.ErrLimit):
+		return explain.WithHint(err, "The limits on pools and disabled slots are fixed. 'dlm limits' shows the others.")
+	}
+	return err
+}
