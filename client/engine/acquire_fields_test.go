@@ -50,6 +50,10 @@ func adopt(t *testing.T, a *dlmv1.Acquire) (all []adopted) {
 	w.batchVersion = core.NewestVersion
 	first, second := w.client(Config{}, 1), w.client(Config{}, 1)
 	session := first.session(time.Minute)
+	if a.GetPool() {
+		define := &dlmv1.ChangePool{Pool: a.GetLock(), Kind: dlmv1.ChangePool_KIND_SET_SIZE, Size: 3}
+		first.must(first.e.Do(first.clock(), 0, session, &dlmv1.Request{Op: &dlmv1.Request_ChangePool{ChangePool: define}}))
+	}
 	if a.GetReplaces() == 0 {
 		first.lock(session, a)
 	} else {
