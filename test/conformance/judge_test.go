@@ -62,7 +62,7 @@ type grant struct {
 
 func (g grant) String() string { return fmt.Sprintf("%s (token %d)", g.who, g.token) }
 
-func (g grant) exclusive() bool { return !g.Shared && g.Permits == 0 }
+func (g grant) exclusive() bool { return !g.Shared && !g.Pool && g.Permits == 0 }
 
 // judgeLeases checks G2. A hold with a lower token that was claimed after a grant had been reported
 // was held, by its client's account, at the instant of that grant.

@@ -108,6 +108,8 @@ var scenarios = []scenario{
 	{"shared", sharedLock, withoutFaults},
 	{"semaphore", semaphore, withoutFaults},
 	{"slots", slots, withoutFaults},
+	{"pool", changedPool, withoutFaults},
+	{"semaphore-in-pool", semaphoreInPool, nil},
 	{"queue-order", queueOrder, nil},
 	{"election", election, withoutFaults},
 	{"fenced-append", fencedAppend, nil},
@@ -215,6 +217,9 @@ func (s *suite) jobs(t *testing.T) (jobs []job) {
 	for i, sc := range slices.Concat(selected, callScenarios) {
 		for _, l := range slices.Concat(s.libraries, s.variants) {
 			if strings.HasPrefix(sc.name, "background-") && !s.releasesInBackground(l) {
+				continue
+			}
+			if sc.name == "pool" && s.isOfRelease(l, "0.3", "0.4", "0.5", "0.6") {
 				continue
 			}
 			if i >= len(selected) && !s.hasCalls(l) {

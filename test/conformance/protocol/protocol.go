@@ -50,6 +50,10 @@
 //	lookup   lock                 holders and waiters, as labels
 //	revoke   lock                 revokes it
 //	expire   lock                 lets its holders lose it
+//	resize   lock, number         defines a pool, or sets its size
+//	disable  lock, number         disables a slot of the pool
+//	enable   lock, number         enables it
+//	remove   lock                 removes the pool
 //	read     lock                 the content of the file with this name: value
 //
 // A command with the field then is followed at once by that command, in the same thread or task.
@@ -68,6 +72,7 @@ type Command struct {
 	Label    string `json:"label,omitempty"`
 	File     string `json:"file,omitempty"`
 	Text     string `json:"text,omitempty"`
+	Number   uint64 `json:"number,omitempty"`
 	GIL      bool   `json:"gil,omitempty"`
 	Token    uint64 `json:"token,omitempty,string"`
 
@@ -85,6 +90,7 @@ type Request struct {
 	Wait      *float64 `json:"wait,omitempty"` // absent: no limit; 0: try
 	Shared    bool     `json:"shared,omitempty"`
 	Permits   uint64   `json:"permits,omitempty"`
+	Pool      bool     `json:"pool,omitempty"`
 	Weight    uint64   `json:"weight,omitempty"`
 	AtLeast   float64  `json:"at_least,omitempty"` // the minimum hold time
 	HoldLimit float64  `json:"hold_limit,omitempty"`

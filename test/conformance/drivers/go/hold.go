@@ -55,6 +55,9 @@ func (h *hold) acquire(conn *connection, r protocol.Request) error {
 	if r.Permits > 0 {
 		opts = append(opts, client.Permits(r.Permits), client.Weight(max(1, r.Weight)))
 	}
+	if r.Pool {
+		opts = append(opts, client.Pool(), client.Weight(max(1, r.Weight)))
+	}
 	if len(r.Also) > 0 {
 		return h.acquireAll(session, append([]string{r.Lock}, r.Also...), opts)
 	}

@@ -84,6 +84,8 @@ def new_lock(client, command):
     options = {name: command[name] for name in known if name in command} | command.get("options", {})
     if "also" in command:
         return client.lock_all([command["lock"], *command["also"]], **options)
+    if "pool" in command:
+        return client.pool(command["lock"], **options)
     if "lead" in command:
         return client.lead(command["lock"], command["lead"], **options)
     return (client.semaphore if "permits" in options else client.lock)(command["lock"], **options)
@@ -98,6 +100,14 @@ def do(command):
             fake.revoke(command["lock"])
         case "expire":
             fake.lose(command["lock"])
+        case "resize":
+            fake.set_pool(command["lock"], command.get("number", 0))
+        case "disable":
+            fake.disable_slot(command["lock"], command.get("number", 0))
+        case "enable":
+            fake.enable_slot(command["lock"], command.get("number", 0))
+        case "remove":
+            fake.remove_pool(command["lock"])
         case "read":
             return {"value": fake.read(command["lock"]).decode()}
         case "exit":

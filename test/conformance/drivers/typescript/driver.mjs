@@ -32,9 +32,9 @@ const fake = process.env.USE_FAKE && new (await import("dlm-client/testing")).Fa
 const reply = ({ id }, fields) => process.stdout.write(`${JSON.stringify({ id, ...fields })}\n`);
 
 /** Leaves out what is not asked for, because an older library may not know the option. */
-function optionsOf({ ttl, wait, shared, permits, weight, at_least, hold_limit, lock_delay, release_in_background, options }) {
+function optionsOf({ ttl, wait, shared, permits, pool, weight, at_least, hold_limit, lock_delay, release_in_background, options }) {
   const durations = { ttlMs: ttl, waitMs: wait, atLeastMs: at_least, holdLimitMs: hold_limit, lockDelayMs: lock_delay };
-  const all = { mode: shared && "shared", permits, weight, ifAvailable: wait === 0, releaseInBackground: release_in_background };
+  const all = { mode: shared && "shared", permits, pool, weight, ifAvailable: wait === 0, releaseInBackground: release_in_background };
   for (const [name, seconds] of Object.entries(durations)) all[name] = seconds * 1000;
   return { ...Object.fromEntries(Object.entries(all).filter(([, value]) => value)), ...options };
 }
@@ -154,6 +154,14 @@ async function run(command) {
       return fake.revoke(command.lock);
     case "expire":
       return fake.lose(command.lock);
+    case "resize":
+      return void fake.setPool(command.lock, command.number ?? 0);
+    case "disable":
+      return void fake.disableSlot(command.lock, command.number ?? 0);
+    case "enable":
+      return void fake.enableSlot(command.lock, command.number ?? 0);
+    case "remove":
+      return fake.removePool(command.lock);
     case "read":
       if (client) return { value: await text(client.read(command.file)) };
       return { value: new TextDecoder().decode(fake.read(command.lock)) };
