@@ -15,7 +15,7 @@ from unittest import mock
 from harness import Relay, Scripted, Server
 
 import dlm
-from dlm import _opener
+from dlm import _opener, _pool
 
 logging.getLogger("dlm").setLevel(logging.ERROR)
 
@@ -132,6 +132,7 @@ def without_pools() -> Iterator[None]:
 class Pools(unittest.TestCase):
     maxDiff = None
 
+    @mock.patch.object(_pool, "_MOST_EXCLUSIVE_WAITERS", 256)  # no lookup shows a waiter in the process
     def test_fake_agrees_with_the_server(self) -> None:
         seen = ""
         for seed in range(SEEDS):

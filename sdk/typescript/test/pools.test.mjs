@@ -31,8 +31,10 @@ async function play(world, seed) {
   const [a, b] = [`drawn/${seed}/a`, `drawn/${seed}/b`];
   const pick = (items) => items[draw(items.length)];
   const [jobs, trace] = [new Set(), []];
+  const waiting = () => [...jobs].filter(({ outcome }) => outcome === "waiting");
 
   function take() {
+    if (waiting().length === 8) return; // the next may wait in the process, where no lookup shows it
     const weight = pick([1, 1, 2, 3]);
     const [pool, semaphore] = [{ pool: true, weight }, { permits: weight + draw(3), weight }];
     const options = pick([pool, pool, pool, semaphore, semaphore, { mode: pick(["shared", "exclusive"]) }]);
@@ -63,7 +65,7 @@ async function play(world, seed) {
   async function isSettled() {
     await nextTurn();
     const queued = (await Promise.all([client.lookup(a), client.lookup(b)])).flatMap(({ waiters }) => waiters);
-    return queued.length === [...jobs].filter(({ outcome }) => outcome === "waiting").flatMap(({ names }) => names).length;
+    return queued.length === waiting().flatMap(({ names }) => names).length;
   }
 
   while (trace.length < 60) {
