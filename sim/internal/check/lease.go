@@ -122,7 +122,7 @@ func (l *leaseChecker) checkPermits(a *claim) {
 			taken += b.Weight
 		}
 	}
-	if taken <= a.Permits {
+	if taken <= a.Permits || l.Excused(a) { // after an excused hold, the semaphore may have another size
 		return
 	}
 	for _, b := range l.current {
