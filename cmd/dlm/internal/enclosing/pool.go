@@ -2,15 +2,17 @@ package enclosing
 
 import (
 	"context"
-	"errors"
 	"slices"
+	"time"
 
-	"dlm/client"
 	"dlm/cmd/dlm/internal/exit"
 )
 
 // In a pool, nested commands divide only slots that the server has granted, because any other may be
 // out of service. As on the server, --permits then only bounds the numbers of a command's slots.
+
+// poolLookupTime bounds the delay of a nested --permits, which has to work during an outage.
+const poolLookupTime = time.Second
 
 // findPool asks the server whether the lock is a pool, if that decides about an entry. A job that has
 // begun to number slots under its exclusive hold may go on, even if a pool is defined later.
@@ -18,13 +20,18 @@ func (s *Socket) findPool(ctx context.Context, e Entry) error {
 	if !s.gate.dependsOnPool(e) || s.numbersSlots.Load() {
 		return nil
 	}
-	_, err := s.l.Session().Client().GetPool(ctx, s.l.Name())
+	asking, cancel := context.WithTimeout(ctx, poolLookupTime)
+	defer cancel()
+	if e.Pool {
+		asking = ctx
+	}
+	_, err := s.l.Session().Client().GetPool(asking, s.l.Name())
 	switch {
 	case err == nil:
 		s.gate.foundPool.Store(true)
-	case e.Pool || ctx.Err() != nil || !errors.As(err, new(*client.Error)):
+	case e.Pool || ctx.Err() != nil:
 		return err
-	default: // also if the server is too old, or the holder has lost its permissions
+	default: // also if the server is too old or silent, or the holder has lost its permissions
 		s.numbersSlots.Store(!s.gate.outer.Shared)
 	}
 	return nil
