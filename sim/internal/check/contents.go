@@ -17,13 +17,11 @@ func (s *Suite) CheckTable(server observe.Server) {
 		{Op: &dlmv1.Read_ListSessions{ListSessions: &dlmv1.ListSessions{}}},
 		{Op: &dlmv1.Read_ListFiles{ListFiles: &dlmv1.ListFiles{}}},
 		{Op: &dlmv1.Read_ListHistory{ListHistory: &dlmv1.ListHistory{Limit: 1000}}},
+		{Op: &dlmv1.Read_ListPools{ListPools: &dlmv1.ListPools{}}},
 	} {
 		if wrong := s.Log.ReadError(r, server.Table().Read(r)); wrong != "" {
 			s.Fail("G6", "server %d has %s", server.ID(), wrong)
 		}
-	}
-	if wrong := s.Log.PoolsError(server.Table().Pools(), server.Table().Index()); wrong != "" {
-		s.Fail("G6", "server %d has %s", server.ID(), wrong)
 	}
 }
 

@@ -185,7 +185,7 @@ func (in *Injector) serveRestored(d *simdisk.Disk, r *backup.Reader) {
 		return
 	}
 	if wrong := in.checks.Log.PoolsError(table.Pools(), r.Header.Index); wrong != "" {
-		in.Fail("G5", "a restored cluster has %s", wrong)
+		in.Fail("G5", "a restore has changed pools: it has %s", wrong)
 	}
 	in.checks.CheckRestored(table)
 	contents := map[string][]byte{}

@@ -53,6 +53,8 @@ func (l *Log) ReadError(r *dlmv1.Read, a *dlmv1.ReadAnswer) string {
 		return l.wrongWatch(op.WatchLocks, a)
 	case *dlmv1.Read_ListHistory:
 		return l.wrongHistory(op.ListHistory, a)
+	case *dlmv1.Read_ListPools:
+		return l.PoolsError(a.GetPools(), at)
 	case *dlmv1.Read_ListSessions:
 		return l.wrongSessions(op.ListSessions, a)
 	case *dlmv1.Read_ListFiles:

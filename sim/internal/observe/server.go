@@ -65,8 +65,6 @@ type Node interface {
 
 // Table is the read-only part of a lock table.
 type Table interface {
-	Index() uint64
-	Pools() []*dlmv1.PoolInfo
 	Read(*dlmv1.Read) *dlmv1.ReadAnswer
 	Hash() uint64
 	Now() uint64
