@@ -12,7 +12,8 @@ import (
 // out of service. As on the server, --permits then only bounds the numbers of a command's slots.
 
 // poolLookupTime bounds the delay of a nested --permits, which has to work during an outage.
-const poolLookupTime = time.Second
+// It outlasts a failover.
+const poolLookupTime = 3 * time.Second
 
 // findPool asks the server whether the lock is a pool, if that decides about an entry. A job that has
 // begun to number slots under its exclusive hold may go on, even if a pool is defined later.
