@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"unicode/utf8"
 
 	dlmv1 "dlm/api/dlm/v1"
 )
@@ -16,6 +17,8 @@ func (c *Core) checkChangePool(m *dlmv1.ChangePool) rejection {
 	}
 	namesSlot := m.Kind == dlmv1.ChangePool_KIND_DISABLE || m.Kind == dlmv1.ChangePool_KIND_ENABLE
 	switch {
+	case !utf8.ValidString(m.Why):
+		return invalid("the reason is not valid UTF-8")
 	case m.Kind < dlmv1.ChangePool_KIND_SET_SIZE || m.Kind > dlmv1.ChangePool_KIND_REMOVE:
 		return invalid("unknown kind of change %d: set the size, disable or enable a slot, or remove the pool", m.Kind)
 	case m.Size > dlmv1.MaxPoolSlots:
