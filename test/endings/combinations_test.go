@@ -139,7 +139,7 @@ func TestCombinations(t *testing.T) {
 // knownNames says how the combinations cover each LockOption, and each value of End.
 var knownNames = map[string]string{
 	"AtLeast": "an option", "LockDelay": "an option", "HoldLimit": "an option", "ReleaseInBackground": "an option",
-	"Shared": "a way", "Permits": "a way", "Weight": "a way", "Reentrant": "a way",
+	"Shared": "a way", "Permits": "a way", "Pool": "a way", "Weight": "a way", "Reentrant": "a way",
 	"Wait":     "it has no effect after the grant",
 	"Value":    "only lookups use it",
 	"Finished": "an outcome", "NotStarted": "an outcome", "OutOfLease": "an outcome",

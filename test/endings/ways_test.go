@@ -39,6 +39,11 @@ var ways = []way{
 		attaching(r)
 	}},
 	{name: "handed over", hold: succeeding},
+	{name: "pool", like: []client.LockOption{client.Pool()}, hold: func(r *run) {
+		_, err := r.session.Client().SetPoolSize(r.ctx, r.lock, 2)
+		r.ok("define the pool", err)
+		locking(client.Pool(), client.Weight(2))(r)
+	}},
 	{name: "Do", hold: guarding((*client.Session).Do), guarded: true},
 	{name: "Lead", hold: guarding((*client.Session).Lead), guarded: true, leads: true},
 }
