@@ -3,10 +3,9 @@ module dlm
 go 1.26.0
 
 // An npm package may contain Go code.
-ignore (
-	./sdk/typescript/node_modules
-	./test/page/node_modules
-)
+ignore ./sdk/typescript/node_modules
+
+ignore ./test/page/node_modules
 
 require (
 	github.com/HdrHistogram/hdrhistogram-go v1.4.0
