@@ -30,18 +30,18 @@ func (r *Results) quotient(workload, a, b string, of metric) quotient {
 	return divide(number(x.Median), number(y.Median), rounds.Least, rounds.Most)
 }
 
-// withinNoise reports whether the printed range includes 1: neither side was ahead in every round.
-func (q quotient) withinNoise() bool {
+// roundsDisagree reports whether the printed range includes 1: neither side was ahead in every round.
+func (q quotient) roundsDisagree() bool {
 	return parseFigure(factor(q.least)) <= 1 && parseFigure(factor(q.most)) >= 1
 }
 
-// String is the quotient without its range: "2.70 x", or "1.02 x, within noise".
+// String is the quotient without its range: "2.70 x", or "1.02 x, rounds disagree".
 func (q quotient) String() string {
 	switch {
 	case !q.known:
 		return "-"
-	case q.withinNoise():
-		return ratio(q.value) + ", within noise"
+	case q.roundsDisagree():
+		return ratio(q.value) + ", rounds disagree"
 	}
 	return ratio(q.value)
 }
@@ -55,7 +55,7 @@ func (q quotient) withRange() string {
 	return fmt.Sprintf("%s (%s to %s)", q, least, most)
 }
 
-// winner names the peer with the best median, unless another one is within the noise of it.
+// winner names the peer with the best median, unless another one matched it in some round.
 func (r *Results) winner(workload string, peers []About, of metric, lowerIsBetter bool) string {
 	best := r.best(workload, peers, of, lowerIsBetter).Name
 	for _, p := range peers {
@@ -63,7 +63,7 @@ func (r *Results) winner(workload string, peers []About, of metric, lowerIsBette
 			continue
 		}
 		// A page may print either quotient, and they round differently.
-		if r.quotient(workload, best, p.Name, of).withinNoise() || r.quotient(workload, p.Name, best, of).withinNoise() {
+		if r.quotient(workload, best, p.Name, of).roundsDisagree() || r.quotient(workload, p.Name, best, of).roundsDisagree() {
 			return ""
 		}
 	}
