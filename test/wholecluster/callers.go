@@ -17,6 +17,8 @@ const (
 	alsoLock  = "turns-too"
 	turnFile  = "turns"
 	callerTTL = 6 * sec
+
+	acquirePath = "locks/" + turnLock + "/acquire"
 )
 
 // caller is a program that follows docs/http.md: it repeats each request until it is decided.
@@ -98,7 +100,7 @@ func (c *caller) useSession(label string) {
 	defer die()
 	c.w.running.Go(c.renewer(alive))
 	for range 1 + c.rng.IntN(4) {
-		if end := c.takeTurn(); end == dies {
+		if end := c.takeTurn(die); end == dies {
 			return
 		} else if end == givesUp {
 			break
@@ -134,7 +136,7 @@ const (
 )
 
 // takeTurn acquires the lock, appends under it, and releases it.
-func (c *caller) takeTurn() ending {
+func (c *caller) takeTurn(stopRenewing func()) ending {
 	began := time.Now()
 	body, numbered := c.drawAcquire()
 	turn := c.audit.asking(c.session, numbered)
@@ -142,7 +144,8 @@ func (c *caller) takeTurn() ending {
 	if c.misbehaves(8) {
 		giveUpAt = began.Add(time.Duration(c.rng.Int64N(int64(2 * sec))))
 	}
-	r := c.decideBy(giveUpAt, "locks/"+turnLock+"/acquire", body, numbered, func(r response) { c.audit.acquired(turn, r) })
+	witness := func(r response) { c.audit.acquired(turn, r) }
+	r := c.decideBy(giveUpAt, acquirePath, body, numbered, witness)
 	switch {
 	case r.status == http.StatusLocked && numbered:
 		c.audit.idle(c.session)
@@ -150,6 +153,11 @@ func (c *caller) takeTurn() ending {
 	case r.status != http.StatusOK && r.Reason != "already_held":
 		return givesUp
 	case c.misbehaves(12):
+		stopRenewing()
+		if numbered && c.rng.IntN(2) == 0 { // no later renewal hides what this repeat promises
+			c.think(c.w.ctx, callerTTL/2)
+			c.courier.post(acquirePath, body, callerTTL/3, false, witness)
+		}
 		return dies
 	}
 	line := c.audit.newLine(c.session)
@@ -205,7 +213,7 @@ func (c *caller) decideBy(deadline time.Time, path string, body map[string]any, 
 	s := c.session
 	body["session"] = s.handle
 	patience := callerTTL / 3
-	if _, polls := body["poll"]; !polls && path == "locks/"+turnLock+"/acquire" {
+	if _, polls := body["poll"]; !polls && path == acquirePath {
 		patience = 20 * sec
 	}
 	var sequence uint64
