@@ -106,7 +106,7 @@ func TestDescendantGetsTimeToStop(t *testing.T) {
 	addr, _ := startServer(t)
 	code, out := shell(t, addr, t.TempDir(), `
 		echo 'ulimit -Sx hard; trap "echo TERM >>log" TERM; touch ready
-			until test -s log; do sleep 0.02; done; sleep 0.3; echo stopped >>log' >daemon
+			until test -s log || ! test -e daemon; do sleep 0.02; done; sleep 0.3; echo stopped >>log' >daemon
 		(sleep 300 >/dev/null 2>&1 & echo $! >older
 			exec dlm lock a --ttl 1h --kill-after 10m -- sh -c '(setsid bash daemon &); sleep 300' 2>/dev/null) &
 		until test -e ready; do sleep 0.02; done
