@@ -105,9 +105,9 @@ func TestDerivedFiguresFollowFromPrintedOnes(t *testing.T) {
 	slow := gap.Sample{Service: "etcd", Failure: "killed", RTT: 2 * ms, Pause: 5000 * ms}
 	overlapping.Failovers.Samples = append(overlapping.Failovers.Samples, slow)
 	for want, table := range map[string]string{
-		"| 200 (100 to 400) | 5.0 |":                   latencies.Table(),
-		"| 47 KiB | 0 KiB | 4.5 GiB |":                 sizing.sizing(),
-		"| 2,000 | 1,000 | - | 0.50 x |":               sampleReport().headline(),
+		"| 200 (100 to 400) | 5.0 |":                      latencies.Table(),
+		"| 47 KiB | 0 KiB | 4.5 GiB |":                    sizing.sizing(),
+		"| 2,000 | 1,000 | - | 0.50 x |":                  sampleReport().headline(),
 		"| 2,000 | 3,000 | - | 1.50 x, rounds disagree |": overlapping.headline(),
 	} {
 		if !strings.Contains(table, want) {
