@@ -97,6 +97,7 @@ func Start(cfg Config, rec *wal.Recovered, now time.Duration) (*Node, error) {
 		LogReserveBytes: cfg.LogReserveBytes,
 		SpaceRetry:      cfg.SpaceRetry,
 	}, n.files)
+	n.space.Compact(rec.Snapshot.Index)
 	n.log.hard, n.log.written = rec.HardState, rec.HardState
 	n.log.synced = rec.Snapshot.Index
 	if k := len(rec.Entries); k > 0 {

@@ -19,6 +19,11 @@ func TestDrawnStorage(t *testing.T) {
 	runPlans(t, storagePlanOf, "make wholecluster STORAGE=1", 8, 30)
 }
 
+// In this plan, a follower lags behind compacted appends while the other one runs out of space.
+func TestLaggingFollowerBesideAFullOne(t *testing.T) {
+	runPlans(t, func(int) plan { return storagePlanOf(107232098) }, "go test ./test/wholecluster -run "+t.Name(), 1, 1)
+}
+
 // TestSmallFollowers lets two followers run out of bytes, and out of inodes, behind a large leader.
 func TestSmallFollowers(t *testing.T) {
 	runPlans(t, func(i int) plan {

@@ -53,9 +53,10 @@ const (
 // Ledger adds up the applied appends, and compares them with the members' reports. The zero value is
 // ready for use. It is not safe for concurrent use.
 type Ledger struct {
-	total  Amount
-	marks  []mark            // one for each entry with appends that has not been compacted
-	limits map[uint64]Amount // by member: the total at which its disk reaches its reserve
+	total     Amount
+	compacted uint64            // the appends up to this index are unknown
+	marks     []mark            // one for each later entry with appends
+	limits    map[uint64]Amount // by member: the total at which its disk reaches its reserve
 }
 
 type mark struct {
@@ -76,9 +77,11 @@ func (l *Ledger) Applied(index uint64, appends []core.FileAppend) {
 	}
 }
 
-// Compact forgets the entries up to an index. A member that lacks them is not healthy, so its room
-// does not count.
-func (l *Ledger) Compact(index uint64) { l.marks = slices.Delete(l.marks, 0, l.after(index)) }
+// Compact forgets the entries up to an index.
+func (l *Ledger) Compact(index uint64) {
+	l.compacted = index
+	l.marks = slices.Delete(l.marks, 0, l.after(index))
+}
 
 // after returns the position of the first mark beyond an index.
 func (l *Ledger) after(index uint64) int {
@@ -86,8 +89,13 @@ func (l *Ledger) after(index uint64) int {
 	return at
 }
 
-// Report records that a member had so much room when it had applied an index.
+// Report records that a member had so much room when it had applied an index. If it lacks compacted
+// entries, those may take all of that room, so it counts as not having reported.
 func (l *Ledger) Report(member, index uint64, room Amount) {
+	if index < l.compacted && room.Bytes > 0 {
+		delete(l.limits, member)
+		return
+	}
 	then := l.total
 	if at := l.after(index); at < len(l.marks) {
 		then = l.marks[at].before

@@ -28,6 +28,26 @@ func TestLedgerChargesAppendsAfterTheReport(t *testing.T) {
 	}
 }
 
+func TestReportBeforeCompactedEntriesPromisesNoRoom(t *testing.T) {
+	var l Ledger
+	room := Amount{1 << 20, 50}
+	l.Report(2, 4, room)
+	l.Applied(5, []core.FileAppend{{Data: make([]byte, 1<<20)}})
+	l.Compact(5)
+	l.Report(2, 4, room)
+	if got, reported := l.Room(2, Amount{}); reported {
+		t.Errorf("a member that lacks a compacted append is promised %v", got)
+	}
+	l.Report(2, 4, Amount{})
+	if got, reported := l.Room(2, Amount{}); !reported || got != (Amount{}) {
+		t.Errorf("a full member has %v (reported: %t)", got, reported)
+	}
+	l.Report(2, 5, room)
+	if got, _ := l.Room(2, Amount{}); got != room {
+		t.Errorf("a member that has caught up has %v, want %v", got, room)
+	}
+}
+
 func TestOnlyNewFilesNeedInodes(t *testing.T) {
 	if room := (Amount{Bytes: 1}); room.Lacks(true) != Inodes || room.Lacks(false) != None {
 		t.Errorf("without inodes a new file lacks %v, and an existing one %v", room.Lacks(true), room.Lacks(false))
