@@ -160,7 +160,7 @@ func kindOf(m *raftpb.Message) failure.Message {
 func (n *Node) noteVote(r *raftpb.Message) {
 	switch {
 	case isVote(r):
-		n.detector.Voted(n.now)
+		n.detector.Voted(n.now, r.GetTo())
 	case r.GetType() != raftpb.MessageType_MsgPreVoteResp || r.GetTo() == n.cfg.MemberID:
 	case r.GetReject():
 		n.detector.RejectedPreVote(n.now)

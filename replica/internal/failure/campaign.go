@@ -14,7 +14,8 @@ import (
 //  3. If the pre-votes of two members with equal logs cross, the lower ID prevails.
 //
 // A member gives way to another, or prevails over it, once per term. Otherwise a member that can
-// send but not receive would keep all others from campaigning.
+// send but not receive would keep all others from campaigning. One that crashes in each of its
+// elections returns with a new term, so a candidate that has lost twice extends no running wait.
 //
 // The wait of rule 2 allows for the disks' sync times. Those may be outdated, because nothing is
 // written without a leader. So it is cut short once the voters report that their logs are idle.
@@ -31,6 +32,8 @@ const (
 	// maxDoublings bounds how often failed elections double the wait, and maxPatience the result.
 	maxDoublings = 2
 	maxPatience  = 10 * time.Second
+	// maxSupport is how many elections a candidate may lose before it stops extending a wait.
+	maxSupport = 2
 )
 
 // vacancy is a time without a known leader.
@@ -44,13 +47,14 @@ type vacancy struct {
 	votes      int           // the elections in which it has voted
 
 	hadTurn   bool
-	openUntil time.Duration // its pre-vote requests are on their way until then
-	withdrawn bool          // it has given way since its last turn
-	settled   []leadership  // the rivals that it has given way to or prevailed over, by term
+	openUntil time.Duration  // its pre-vote requests are on their way until then
+	withdrawn bool           // it has given way since its last turn
+	settled   []leadership   // the rivals that it has given way to or prevailed over, by term
+	votesFor  map[uint64]int // its votes, by candidate
 }
 
 func (d *Detector) openVacancy(now time.Duration, former uint64) {
-	d.vacancy = vacancy{since: now, former: former}
+	d.vacancy = vacancy{since: now, former: former, votesFor: map[uint64]int{}}
 	d.vacancy.campaignAt = now + time.Duration(d.rank())*d.turn()
 	if former == d.self { // it may have heard of a later term before the candidate's request arrives
 		d.await(now)
@@ -118,7 +122,7 @@ func (d *Detector) Prevails(now time.Duration, rival, term uint64) bool {
 func (d *Detector) GrantedPreVote(now time.Duration, rival, term uint64) {
 	if v := &d.vacancy; d.leader == 0 && v.settle(rival, term) {
 		v.withdrawn = true
-		d.await(now)
+		d.awaitCandidate(now, rival)
 	}
 }
 
@@ -133,9 +137,20 @@ func (d *Detector) RejectedPreVote(now time.Duration) {
 }
 
 // Voted records that this member's vote, for itself or another, has become durable.
-func (d *Detector) Voted(now time.Duration) {
-	d.await(now)
+func (d *Detector) Voted(now time.Duration, candidate uint64) {
+	d.awaitCandidate(now, candidate)
 	d.vacancy.votes++
+	d.vacancy.votesFor[candidate]++
+}
+
+// awaitCandidate is await, unless the candidate keeps failing.
+func (d *Detector) awaitCandidate(now time.Duration, candidate uint64) {
+	v := &d.vacancy
+	keepsFailing := candidate != d.self && v.votesFor[candidate] >= maxSupport
+	if keepsFailing && now < v.waitUntil {
+		return
+	}
+	d.await(now)
 }
 
 // await postpones this member's campaigns until the election in progress must have ended.

@@ -64,7 +64,8 @@ type leadership struct{ id, term uint64 }
 // New returns the detector of member self, which starts now and is ticked at the given interval.
 func New(self uint64, tick, now time.Duration) *Detector {
 	d := &Detector{self: self, tick: tick, origin: now - 1, peers: map[uint64]*peer{}}
-	d.vacancy = vacancy{since: now, campaignAt: now + ElectionTicks*tick} // there may be a leader
+	d.openVacancy(now, 0)
+	d.vacancy.campaignAt = now + ElectionTicks*tick // there may be a leader
 	return d
 }
 

@@ -78,7 +78,7 @@ func TestFailedElectionsDoubleTheWait(t *testing.T) {
 	d, now := follower(0, 0)
 	d.LeaderChanged(now, 0)
 	for _, want := range []time.Duration{250 * ms, 500 * ms, time.Second, time.Second} {
-		d.Voted(now)
+		d.Voted(now, 1)
 		at, _ := d.CampaignAt()
 		if wait := at - now - campaignGap; wait != want { // member 1 goes first
 			t.Errorf("waits for %v instead of %v", wait, want)
@@ -105,7 +105,7 @@ func TestWaitIgnoresADiskThatNoQuorumNeeds(t *testing.T) {
 			for i, sync := range c.syncs {
 				d.Pong(now, uint64(i+2), now, sync)
 			}
-			d.Voted(now)
+			d.Voted(now, 1)
 			at, _ := d.CampaignAt()
 			if at-now != want {
 				t.Errorf("with syncs of %v it waits for %v instead of %v", c.syncs, at-now, want)
@@ -130,7 +130,7 @@ func TestIdleLogsEndTheWait(t *testing.T) {
 	} {
 		d, voted := follower(roundTrip, maxSync)
 		d.LeaderChanged(voted, 0)
-		d.Voted(voted)
+		d.Voted(voted, 1)
 		want, _ := d.CampaignAt()
 		sent := voted + c.pingedAt
 		now := sent + roundTrip
@@ -156,6 +156,34 @@ func TestGivesWayOncePerTerm(t *testing.T) {
 	}
 	if d.GrantedPreVote(now, 1, 2); d.Withdrawn() {
 		t.Error("it withdraws again")
+	}
+}
+
+// Member 1 crashes in each of its elections, and returns before the others have stopped waiting.
+func TestCandidateThatLostTwiceExtendsNoWait(t *testing.T) {
+	d, now := follower(0, 0)
+	d.LeaderChanged(now, 0)
+	var term uint64
+	extends := func(candidate uint64) bool {
+		before, _ := d.CampaignAt()
+		now += 10 * ms
+		term++
+		d.GrantedPreVote(now, candidate, term)
+		d.Voted(now, candidate)
+		after, _ := d.CampaignAt()
+		return after > before
+	}
+	for i, want := range []bool{true, true, false, false} {
+		if got := extends(1); got != want {
+			t.Errorf("election %d of member 1 extends the wait: %t", i+1, got)
+		}
+	}
+	if !extends(3) {
+		t.Error("another candidate is not awaited")
+	}
+	now, _ = d.CampaignAt()
+	if !extends(1) {
+		t.Error("member 1 is not awaited after this member's turn has come")
 	}
 }
 
