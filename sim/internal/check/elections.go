@@ -65,10 +65,15 @@ func (c *ElectionChecker) poll() {
 		return
 	}
 	for id, s := range run.Servers {
-		if s.Up() && s.Node().Term() > c.maxTerm {
-			run.Fail("L5", "a needless election: server %d is in term %d, and failures account for term %d at most",
-				id, s.Node().Term(), c.maxTerm)
+		if !s.Up() || s.Node().Term() <= c.maxTerm {
+			continue
 		}
+		if c.linksMaySeemTooThin() {
+			c.reset()
+			return
+		}
+		run.Fail("L5", "a needless election: server %d is in term %d, and failures account for term %d at most",
+			id, s.Node().Term(), c.maxTerm)
 	}
 	switch {
 	case c.failed == nil:
@@ -78,6 +83,12 @@ func (c *ElectionChecker) poll() {
 		run.Checked("L5 one election")
 		c.failed = nil
 	}
+}
+
+// linksMaySeemTooThin reports whether a leader can measure less than the least supported bandwidth.
+// With a clock that runs twice as fast, it cannot tell a thin link from one that blocks its log.
+func (c *ElectionChecker) linksMaySeemTooThin() bool {
+	return c.run.Config.ClocksBeyondRho && c.run.Config.Geography.Bandwidth == spec.ThinLink
 }
 
 func (c *ElectionChecker) awaitSettling() {
