@@ -217,3 +217,26 @@ func TestFullMemberDoesNotRestartWithEachSnapshot(t *testing.T) {
 		t.Errorf("with space, the member is ready: %v, and its disk is %+v", m.node.Ready(), m.node.Disk())
 	}
 }
+
+// A full member repeats its download for as long as it is full. The source's log would meanwhile grow
+// into the space that its data files need.
+func TestTightSourceDoesNotPostponeItsSnapshot(t *testing.T) {
+	g := newGroup(t, 3, replica.Config{SnapshotBytes: 1 << 20, ReserveBytes: 256 << 10, LogReserveBytes: 64 << 10})
+	lead := g.leader()
+	source, downloader := g.followers(lead)
+	session := g.open(lead, 1, 1)
+	m := g.member(source)
+	m.disk.SetFree(250 << 10) // enough for another segment, but less than the reserve
+	g.advance(replica.SpaceInterval + time.Second)
+	pull, err := (&dlmv1.PeerMessage{Pull: &dlmv1.PeerPull{Any: true}}).MarshalVT()
+	m.ok(err)
+	before := m.node.Stats().SnapshotIndex
+	for i := range uint64(45) { // one segment and a half
+		m.node.ReceivePeer(g.now, downloader, pull)
+		g.call(lead, 1, acquire(session, 1+i, "l"))
+		g.advance(50 * time.Millisecond)
+	}
+	if m.node.Stats().SnapshotIndex == before {
+		t.Errorf("the source has freed no segment, and its disk is %+v", m.node.Disk())
+	}
+}
