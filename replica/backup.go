@@ -142,7 +142,7 @@ func newHeader(c *core.Core, member, term uint64) *backup.Header {
 		Index: c.Index(), Term: term, Stamp: c.Now(), LastToken: c.LastToken(),
 		Sessions: st.GetSessions(), Locks: st.GetLocks(), Files: st.GetFiles(),
 	}
-	c.EachFile(func(r core.FileRecord) { h.FileBytes += r.Length })
+	_, h.FileBytes = c.FileTotals()
 	return h
 }
 

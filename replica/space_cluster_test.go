@@ -166,6 +166,33 @@ func TestLaggingMemberReplacesOneThatStoresNothing(t *testing.T) {
 	}
 }
 
+// The quorum needs a member that has yet to download the files. Only a lack of space refuses an append.
+func TestAppendWaitsForALaggingMemberWithSpace(t *testing.T) {
+	for free, want := range map[int64]dlmv1.Reason{64 << 20: dlmv1.Reason_REASON_OK, 2 << 20: dlmv1.Reason_REASON_OVERLOADED} {
+		s := newStoring(t)
+		s.cut[s.other] = true
+		s.member(s.other).disk.SetFree(free)
+		for range 4 {
+			s.mustAppend("f", 40)
+			s.advance(6 * time.Second)
+		}
+		s.alter = editPeerMessages(t, func(m *dlmv1.PeerMessage) bool { return m.GetBehind() == nil })
+		s.cut[s.other] = false
+		s.advance(2 * time.Second)
+		s.crash(s.small)
+		s.advance(2 * time.Second)
+
+		lead := s.member(s.lead)
+		before := len(lead.answers(1))
+		lead.send(1, appendTo(s.session, s.sequence+1, "f", "l", s.token, "x"))
+		s.alter = nil
+		s.advance(5 * time.Second)
+		if got := lead.answers(1)[before:]; len(got) != 1 || got[0].GetReason() != want {
+			t.Errorf("with %d free bytes: %v, want %v", free, got, want)
+		}
+	}
+}
+
 // The leader reports only its newest agreement, so a member that catches up may never hear of the one
 // that its snapshot waits for. That must not keep it from freeing deleted files.
 func TestTightMemberDoesNotWaitForAMissedAgreement(t *testing.T) {

@@ -89,12 +89,17 @@ func (l *Ledger) after(index uint64) int {
 	return at
 }
 
-// Report records that a member had so much room when it had applied an index. If it lacks compacted
-// entries, those may take all of that room, so it counts as not having reported.
-func (l *Ledger) Report(member, index uint64, room Amount) {
+// Report records that a member had so much room when it had applied an index.
+//
+// A member that lacks compacted entries may have to download all files, so it is charged with them.
+// If that leaves it no room, it counts as not having reported, because it may have most of them.
+func (l *Ledger) Report(member, index uint64, room, allFiles Amount) {
 	if index < l.compacted && room.Bytes > 0 {
-		delete(l.limits, member)
-		return
+		room = room.Minus(allFiles)
+		if room.Bytes == 0 {
+			delete(l.limits, member)
+			return
+		}
 	}
 	then := l.total
 	if at := l.after(index); at < len(l.marks) {

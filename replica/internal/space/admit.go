@@ -141,7 +141,7 @@ func (s *Tracker) Appended() capacity.Amount { return s.ledger.Total() }
 func (s *Tracker) Compact(index uint64) { s.ledger.Compact(index) }
 
 // RecordRoom records the room in another member's report. Releases up to 0.5 report only their level.
-func (s *Tracker) RecordRoom(from uint64, p *dlmv1.PeerReport) {
+func (s *Tracker) RecordRoom(from uint64, p *dlmv1.PeerReport, allFiles capacity.Amount) {
 	room := capacity.Amount{Bytes: p.GetRoom().GetBytes(), Inodes: p.GetRoom().GetInodes()}
 	if p.GetRoom() == nil {
 		room.Inodes = math.MaxInt64
@@ -149,5 +149,5 @@ func (s *Tracker) RecordRoom(from uint64, p *dlmv1.PeerReport) {
 			room.Bytes = math.MaxInt64
 		}
 	}
-	s.ledger.Report(from, p.GetIndex(), room)
+	s.ledger.Report(from, p.GetIndex(), room, allFiles)
 }
