@@ -19,11 +19,19 @@ func newCodec() encoding.CodecV2 { return codec{encoding.GetCodecV2(grpcproto.Na
 
 type codec struct{ encoding.CodecV2 }
 
+// Marshal does not use gRPC's pool, which takes 1 MiB for any message above 32 KiB.
 func (c codec) Marshal(v any) (mem.BufferSlice, error) {
-	w, ok := v.(watched)
-	if !ok {
-		return c.CodecV2.Marshal(v)
+	switch v := v.(type) {
+	case watched:
+		return v.marshal()
+	case proto.Message:
+		b, err := proto.Marshal(v)
+		return mem.BufferSlice{mem.SliceBuffer(b)}, err
 	}
+	return c.CodecV2.Marshal(v)
+}
+
+func (w watched) marshal() (mem.BufferSlice, error) {
 	b, err := proto.Marshal(w.message)
 	if err != nil || mem.IsBelowBufferPoolingThreshold(cap(b)) { // gRPC gives no such buffer back
 		w.sent()

@@ -101,7 +101,11 @@ func newInbox(limit int64) *inbox {
 }
 
 // put adds an event, after waiting for space if it is a frame. It says false if the node goroutine has ended.
-func (b *inbox) put(e event) bool {
+func (b *inbox) put(e event) bool { return b.putUnlessEnded(e, nil) }
+
+// putUnlessEnded is put for a stream. It stops waiting once the stream has ended, because the node
+// would drop the frame, and the stream's buffers stay in memory meanwhile.
+func (b *inbox) putUnlessEnded(e event, ended <-chan struct{}) bool {
 	if e.frame != nil {
 		e.cost = frameCost(e.frame)
 	}
@@ -109,7 +113,12 @@ func (b *inbox) put(e event) bool {
 	defer b.mu.Unlock()
 	used, limit := &b.bytes[e.budget()], b.limit[e.budget()]
 	for e.cost > 0 && *used >= limit && !b.closed {
-		b.space.Wait()
+		select {
+		case <-ended:
+			return false
+		default:
+			b.space.Wait()
+		}
 	}
 	if b.closed {
 		return false

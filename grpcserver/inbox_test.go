@@ -82,3 +82,20 @@ func TestHeartbeatsPassAFullInbox(t *testing.T) {
 		}
 	})
 }
+
+func TestEndedStreamStopsWaitingForTheInbox(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		e := event{kind: eventFrame, frame: &dlmv1.ClientFrame{Reads: []*dlmv1.Read{{Id: 1}}}}
+		b := newInbox(frameCost(e.frame))
+		b.put(e)
+		ended := make(chan struct{})
+		var wg sync.WaitGroup
+		for range 5 {
+			wg.Go(func() { b.putUnlessEnded(e, ended) })
+		}
+		synctest.Wait()
+		close(ended)
+		b.take(nil) // makes space for only one of them
+		wg.Wait()
+	})
+}

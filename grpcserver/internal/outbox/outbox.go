@@ -241,6 +241,7 @@ func (o *Outbox) endLocked(err error) {
 		queued.reservation.Release()
 	}
 	o.frames, o.bytes = nil, 0
+	clear(o.first[:])
 	close(o.done)
 }
 
@@ -277,8 +278,8 @@ func (o *Outbox) next() (f *dlmv1.ServerFrame, size int64) {
 		o.outgoing.add(part)
 	}
 	clear(o.frames[:n])
+	clear(o.first[:]) // it keeps a copy of the first frame when the queue outgrows it
 	if o.frames = o.frames[n:]; len(o.frames) == 0 {
-		clear(o.first[:])
 		o.frames = o.first[:0]
 	}
 	o.bytes -= size

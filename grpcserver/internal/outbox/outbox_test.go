@@ -190,3 +190,18 @@ func TestRefusalsCountWithTheirMemory(t *testing.T) {
 		}
 	}
 }
+
+func TestOutboxKeepsNoFrameThatHasLeftItsQueue(t *testing.T) {
+	for name, leave := range map[string]func(*Outbox){
+		"sent":    func(o *Outbox) { take(o) },
+		"aborted": func(o *Outbox) { o.Abort(ErrNotReading) },
+	} {
+		o := New(&Budget{PerStream: 1 << 20, Total: 1 << 30}, nil)
+		deliver(o, answers(1))
+		deliver(o, &dlmv1.ServerFrame{Hello: &dlmv1.Hello{MemberId: 1}})
+		leave(o)
+		if kept := o.first[0].frame; kept != nil {
+			t.Errorf("%s: the outbox still refers to %v", name, kept)
+		}
+	}
+}
