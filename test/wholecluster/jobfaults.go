@@ -139,7 +139,8 @@ func (w *world) pauseJob(step) {
 	js := w.jobs
 	var paused *jobRun
 	w.await(func() error {
-		runs := js.running(func(r *jobRun) bool { return r.hasRead })
+		// A successor has no host of its own to cut off, so its client would go on renewing.
+		runs := js.running(func(r *jobRun) bool { return r.hasRead && r.job.host != nil })
 		if len(runs) == 0 {
 			return fmt.Errorf("no job works")
 		}
