@@ -2,6 +2,8 @@ package replica_test
 
 import (
 	"bytes"
+	"cmp"
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -166,30 +168,65 @@ func TestLaggingMemberReplacesOneThatStoresNothing(t *testing.T) {
 	}
 }
 
-// The quorum needs a member that has yet to download the files. Only a lack of space refuses an append.
+// The quorum needs a member that has yet to download a part of the files. Only a lack of space for that
+// part refuses an append.
 func TestAppendWaitsForALaggingMemberWithSpace(t *testing.T) {
-	for free, want := range map[int64]dlmv1.Reason{64 << 20: dlmv1.Reason_REASON_OK, 2 << 20: dlmv1.Reason_REASON_OVERLOADED} {
-		s := newStoring(t)
-		s.cut[s.other] = true
-		s.member(s.other).disk.SetFree(free)
-		for range 4 {
-			s.mustAppend("f", 40)
+	const ok, full = dlmv1.Reason_REASON_OK, dlmv1.Reason_REASON_DISK_FULL
+	for name, c := range map[string]struct {
+		free               int64 // 0 = plenty
+		inodes             int
+		hasFiles, newFiles int // of 16 KiB each
+		restarts, isOlder  bool
+		want               dlmv1.Reason
+	}{
+		"empty disk":           {newFiles: 40, want: ok},
+		"too few bytes":        {free: 2 << 20, newFiles: 40, want: full},
+		"too few inodes":       {inodes: 100, newFiles: 40, want: full},
+		"has most bytes":       {free: 8 << 20, hasFiles: 200, newFiles: 40, want: ok},
+		"has most inodes":      {inodes: 600, hasFiles: 200, newFiles: 40, want: ok},
+		"has most, restarted":  {free: 8 << 20, hasFiles: 200, newFiles: 40, restarts: true, want: ok},
+		"has most, runs 0.6.0": {free: 8 << 20, hasFiles: 200, newFiles: 40, isOlder: true, want: ok},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newStoring(t)
+			for i := range c.hasFiles {
+				s.mustAppend(fmt.Sprint("old", i), 1)
+			}
 			s.advance(6 * time.Second)
-		}
-		s.alter = editPeerMessages(t, func(m *dlmv1.PeerMessage) bool { return m.GetBehind() == nil })
-		s.cut[s.other] = false
-		s.advance(2 * time.Second)
-		s.crash(s.small)
-		s.advance(2 * time.Second)
+			s.cut[s.other] = true
+			s.member(s.other).disk.SetSize(0, c.inodes)
+			s.member(s.other).disk.SetFree(cmp.Or(c.free, 64<<20))
+			for i := range c.newFiles {
+				s.mustAppend(fmt.Sprint("new", i), 4)
+				s.advance(600 * time.Millisecond)
+			}
+			s.alter = editPeerMessages(t, func(m *dlmv1.PeerMessage) bool {
+				if room := m.GetReport().GetRoom(); room != nil && c.isOlder {
+					room.FileBytes, room.FileInodes = nil, nil
+				}
+				return m.GetBehind() == nil
+			})
+			if c.restarts {
+				s.crash(s.other)
+				s.restart(s.other)
+			}
+			s.cut[s.other] = false
+			s.advance(2 * time.Second)
+			s.crash(s.small)
+			s.advance(2 * time.Second)
+			if _, has := s.member(s.other).node.Core().File("new0"); has {
+				t.Fatal("the member has caught up without a download")
+			}
 
-		lead := s.member(s.lead)
-		before := len(lead.answers(1))
-		lead.send(1, appendTo(s.session, s.sequence+1, "f", "l", s.token, "x"))
-		s.alter = nil
-		s.advance(5 * time.Second)
-		if got := lead.answers(1)[before:]; len(got) != 1 || got[0].GetReason() != want {
-			t.Errorf("with %d free bytes: %v, want %v", free, got, want)
-		}
+			lead := s.member(s.lead)
+			before := len(lead.answers(1))
+			lead.send(1, appendTo(s.session, s.sequence+1, "last", "l", s.token, "x"))
+			s.alter = nil
+			s.advance(5 * time.Second)
+			if got := lead.answers(1)[before:]; len(got) != 1 || got[0].GetReason() != c.want {
+				t.Errorf("got %v, want %v", got, c.want)
+			}
+		})
 	}
 }
 

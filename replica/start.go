@@ -116,6 +116,7 @@ func Start(cfg Config, rec *wal.Recovered, now time.Duration) (*Node, error) {
 	n.checkpoints.start(now)
 	n.snap.deletedFiles = c.DeletedFiles()
 	if opened := rec.Opened; opened != (wal.Opened{}) {
+		opened.Space.Files, opened.Space.FileBytes = c.FileTotals() // the store has yet to recover them
 		n.space.Record(n.demand(), opened.Space, false)
 		n.recordCut(opened.NextCut, opened.CanCut)
 	} else {

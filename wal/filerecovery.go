@@ -38,6 +38,8 @@ func (s *Store) RecoverFile(id, length uint64, tailCRC uint32) error {
 	if err = errors.Join(err, o.close()); err != nil {
 		return s.fail(err)
 	}
+	s.files.forget(id)
+	s.files.bytes += length
 	s.files.state[id] = &fileState{
 		length: length, crc: blockCRC(id, length/BlockSize, x.tail), inherited: true, version1: x.layout == &layoutV1,
 	}

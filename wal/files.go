@@ -13,6 +13,7 @@ import (
 // dataFiles is the state of the data files. The file goroutine owns it.
 type dataFiles struct {
 	state     map[uint64]*fileState
+	bytes     uint64               // the sum of their lengths
 	open      map[uint64]*openFile // written since the last SyncFiles
 	dirDirty  bool                 // the next SyncFiles must also sync the files' directory
 	maxOpen   int                  // limit on len(open), at least 1
@@ -49,6 +50,14 @@ func newDataFiles(maxOpen int) dataFiles {
 		maxOpen = DefaultOpenFiles
 	}
 	return dataFiles{state: map[uint64]*fileState{}, open: map[uint64]*openFile{}, maxOpen: maxOpen}
+}
+
+// forget drops a file's state, if it has any.
+func (v *dataFiles) forget(id uint64) {
+	if st := v.state[id]; st != nil {
+		v.bytes -= st.length
+		delete(v.state, id)
+	}
 }
 
 func (s *Store) fileDamage(id uint64, offset int64, format string, args ...any) error {
@@ -195,6 +204,7 @@ func (s *Store) writeFile(id, offset uint64, data []byte) error {
 			id, length, after.length, len(data), len(full)))
 	}
 	*st = after // only now, so that a retry after ErrFull repeats the whole write
+	s.files.bytes += uint64(len(data))
 	o.unsynced += len(data)
 	if o.unsynced < maxUnsyncedBytes {
 		return nil

@@ -199,7 +199,7 @@ func (s *Store) removeFiles(names []string) error {
 				return err
 			}
 		}
-		delete(v.state, id)
+		v.forget(id)
 		err := s.fs.Remove(path.Join(s.dir, filesDir, name))
 		if err != nil && !errors.Is(err, fs.ErrNotExist) { // one may have become the marker
 			return err

@@ -138,3 +138,22 @@ func TestStoreOpensOnTheDiskThatItHasFilled(t *testing.T) {
 		}
 	}
 }
+
+func TestSpaceCountsTheDataFiles(t *testing.T) {
+	w := withThreeFiles(t, 1)
+	want := func(after string, files, copies int) {
+		t.Helper()
+		found, err := w.store.Space()
+		must(t, err)
+		if found.Files != files || found.FileBytes != uint64(copies*len(fileContent)) {
+			t.Errorf("after %s: %d files with %d bytes", after, found.Files, found.FileBytes)
+		}
+	}
+	want("the first writes", 3, 3)
+	must(t, recoverThreeFiles(t, w))
+	want("a restart", 3, 3)
+	must(t, w.store.WriteFile(3, 0, bytes.Repeat(fileContent, 2)))
+	want("a write that overlaps", 3, 4)
+	must(t, w.store.RemoveDeleted(9, 4, onlyFile3))
+	want("a removal", 1, 2)
+}

@@ -27,6 +27,10 @@ type Space struct {
 	Ready bool
 	// Unprepared is how many of the free bytes that segment is still going to take.
 	Unprepared uint64
+	// Files is the number of data files that were written or recovered in this run and still exist.
+	// FileBytes is the sum of their lengths.
+	Files     int
+	FileBytes uint64
 }
 
 // Space returns the remaining disk space. Only the file goroutine may call it.
@@ -40,7 +44,7 @@ func (s *Store) Space() (Space, error) {
 	if err != nil {
 		return Space{}, err
 	}
-	found := Space{Free: free, Inodes: inodes}
+	found := Space{Free: free, Inodes: inodes, Files: len(s.files.state), FileBytes: s.files.bytes}
 	found.Log, found.Ready = s.Room()
 	if n := s.preparing; n != nil {
 		found.Unprepared = uint64(n.size - n.filled)

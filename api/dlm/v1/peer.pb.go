@@ -959,7 +959,10 @@ type PeerRoom struct {
 	Bytes  uint64                 `protobuf:"varint,1,opt,name=bytes,proto3" json:"bytes,omitempty"`
 	Inodes uint64                 `protobuf:"varint,2,opt,name=inodes,proto3" json:"inodes,omitempty"`
 	// The disk's level is above 0 for lack of inodes.
-	LacksInodes   bool `protobuf:"varint,3,opt,name=lacks_inodes,json=lacksInodes,proto3" json:"lacks_inodes,omitempty"`
+	LacksInodes bool `protobuf:"varint,3,opt,name=lacks_inodes,json=lacksInodes,proto3" json:"lacks_inodes,omitempty"`
+	// What the member's data files take already. Releases up to 0.6 do not say.
+	FileBytes     *uint64 `protobuf:"varint,4,opt,name=file_bytes,json=fileBytes,proto3,oneof" json:"file_bytes,omitempty"`
+	FileInodes    *uint64 `protobuf:"varint,5,opt,name=file_inodes,json=fileInodes,proto3,oneof" json:"file_inodes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1013,6 +1016,20 @@ func (x *PeerRoom) GetLacksInodes() bool {
 		return x.LacksInodes
 	}
 	return false
+}
+
+func (x *PeerRoom) GetFileBytes() uint64 {
+	if x != nil && x.FileBytes != nil {
+		return *x.FileBytes
+	}
+	return 0
+}
+
+func (x *PeerRoom) GetFileInodes() uint64 {
+	if x != nil && x.FileInodes != nil {
+		return *x.FileInodes
+	}
+	return 0
 }
 
 // PeerJoin asks the leader to add the sender as a member.
@@ -1653,11 +1670,17 @@ const file_dlm_v1_peer_proto_rawDesc = "" +
 	"\ahealthy\x18\r \x01(\bH\x00R\ahealthy\x88\x01\x01\x12$\n" +
 	"\x04room\x18\x0e \x01(\v2\x10.dlm.v1.PeerRoomR\x04roomB\n" +
 	"\n" +
-	"\b_healthy\"[\n" +
+	"\b_healthy\"\xc4\x01\n" +
 	"\bPeerRoom\x12\x14\n" +
 	"\x05bytes\x18\x01 \x01(\x04R\x05bytes\x12\x16\n" +
 	"\x06inodes\x18\x02 \x01(\x04R\x06inodes\x12!\n" +
-	"\flacks_inodes\x18\x03 \x01(\bR\vlacksInodes\"2\n" +
+	"\flacks_inodes\x18\x03 \x01(\bR\vlacksInodes\x12\"\n" +
+	"\n" +
+	"file_bytes\x18\x04 \x01(\x04H\x00R\tfileBytes\x88\x01\x01\x12$\n" +
+	"\vfile_inodes\x18\x05 \x01(\x04H\x01R\n" +
+	"fileInodes\x88\x01\x01B\r\n" +
+	"\v_file_bytesB\x0e\n" +
+	"\f_file_inodes\"2\n" +
 	"\bPeerJoin\x12&\n" +
 	"\x06member\x18\x01 \x01(\v2\x0e.dlm.v1.MemberR\x06member\"l\n" +
 	"\vPeerRemoved\x12\x1d\n" +
@@ -1781,6 +1804,7 @@ func file_dlm_v1_peer_proto_init() {
 	}
 	file_dlm_v1_dlm_proto_init()
 	file_dlm_v1_peer_proto_msgTypes[7].OneofWrappers = []any{}
+	file_dlm_v1_peer_proto_msgTypes[8].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

@@ -819,6 +819,16 @@ func (m *PeerRoom) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.FileInodes != nil {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(*m.FileInodes))
+		i--
+		dAtA[i] = 0x28
+	}
+	if m.FileBytes != nil {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(*m.FileBytes))
+		i--
+		dAtA[i] = 0x20
+	}
 	if m.LacksInodes {
 		i--
 		if m.LacksInodes {
@@ -1612,6 +1622,12 @@ func (m *PeerRoom) SizeVT() (n int) {
 	}
 	if m.LacksInodes {
 		n += 2
+	}
+	if m.FileBytes != nil {
+		n += 1 + protohelpers.SizeOfVarint(uint64(*m.FileBytes))
+	}
+	if m.FileInodes != nil {
+		n += 1 + protohelpers.SizeOfVarint(uint64(*m.FileInodes))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -3980,6 +3996,46 @@ func (m *PeerRoom) UnmarshalVT(dAtA []byte) error {
 				}
 			}
 			m.LacksInodes = bool(v != 0)
+		case 4:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field FileBytes", wireType)
+			}
+			var v uint64
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= uint64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.FileBytes = &v
+		case 5:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field FileInodes", wireType)
+			}
+			var v uint64
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= uint64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.FileInodes = &v
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

@@ -53,19 +53,24 @@ const (
 // Ledger adds up the applied appends, and compares them with the members' reports. The zero value is
 // ready for use. It is not safe for concurrent use.
 type Ledger struct {
-	total     Amount
+	total     sum
 	compacted uint64            // the appends up to this index are unknown
 	marks     []mark            // one for each later entry with appends
 	limits    map[uint64]Amount // by member: the total at which its disk reaches its reserve
 }
 
+// sum is what some appends take.
+type sum struct{ log, files Amount }
+
+func (s sum) all() Amount { return s.log.Plus(s.files) }
+
 type mark struct {
 	index  uint64
-	before Amount // the total before that entry
+	before sum // the total before that entry
 }
 
 // Total returns what all appends since the node's start take.
-func (l *Ledger) Total() Amount { return l.total }
+func (l *Ledger) Total() Amount { return l.total.all() }
 
 // Applied adds the appends of a log entry.
 func (l *Ledger) Applied(index uint64, appends []core.FileAppend) {
@@ -73,7 +78,8 @@ func (l *Ledger) Applied(index uint64, appends []core.FileAppend) {
 		l.marks = append(l.marks, mark{index, l.total})
 	}
 	for _, a := range appends {
-		l.total = l.total.Plus(InLogAndFiles(len(a.Data), Creates(a)))
+		l.total.log.Bytes += uint64(len(a.Data))
+		l.total.files = l.total.files.Plus(InFiles(len(a.Data), Creates(a)))
 	}
 }
 
@@ -89,33 +95,29 @@ func (l *Ledger) after(index uint64) int {
 	return at
 }
 
-// Report records that a member had so much room when it had applied an index.
-//
-// A member that lacks compacted entries may have to download all files, so it is charged with them.
-// If that leaves it no room, it counts as not having reported, because it may have most of them.
-func (l *Ledger) Report(member, index uint64, room, allFiles Amount) {
-	if index < l.compacted && room.Bytes > 0 {
-		room = room.Minus(allFiles)
-		if room.Bytes == 0 {
-			delete(l.limits, member)
-			return
-		}
-	}
+// Report records that a member had so much room when it had applied an index. missing is how much
+// less its files took than the leader's do now.
+func (l *Ledger) Report(member, index uint64, room, missing Amount) {
 	then := l.total
 	if at := l.after(index); at < len(l.marks) {
 		then = l.marks[at].before
 	}
+	if index < l.compacted {
+		// The compacted appends are the part of what is missing that the later ones do not explain.
+		later := l.total.files.Minus(then.files)
+		room = room.Minus(missing.Minus(later))
+	}
 	if l.limits == nil {
 		l.limits = map[uint64]Amount{}
 	}
-	l.limits[member] = then.Plus(room)
+	l.limits[member] = then.all().Plus(room)
 }
 
 // Room returns what a member has left once the applied appends and the pending ones are stored.
 // reported is false if it has sent no report.
 func (l *Ledger) Room(member uint64, pending Amount) (room Amount, reported bool) {
 	limit, reported := l.limits[member]
-	return limit.Minus(l.total.Plus(pending)), reported
+	return limit.Minus(l.Total().Plus(pending)), reported
 }
 
 // Lacks returns the resource that keeps a disk with this much room from taking another append. Any

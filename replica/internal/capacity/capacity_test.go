@@ -28,27 +28,26 @@ func TestLedgerChargesAppendsAfterTheReport(t *testing.T) {
 	}
 }
 
-func TestReportBeforeCompactedEntriesPromisesNoRoom(t *testing.T) {
+func TestLedgerChargesCompactedAppendsOnce(t *testing.T) {
 	var l Ledger
-	room, files := Amount{1 << 20, 50}, InFiles(1<<20, 1)
-	l.Report(2, 4, room, Amount{})
-	l.Applied(5, []core.FileAppend{{Data: make([]byte, 1<<20)}})
+	l.Applied(5, []core.FileAppend{{Data: make([]byte, 1000)}})
+	l.Applied(6, []core.FileAppend{{Data: make([]byte, 10)}})
 	l.Compact(5)
-	l.Report(2, 4, room, files)
-	if got, reported := l.Room(2, Amount{}); reported {
-		t.Errorf("a member that lacks a compacted append is promised %v", got)
-	}
-	l.Report(2, 4, room.Plus(files), files)
-	if got, _ := l.Room(2, Amount{}); got != room {
-		t.Errorf("a member with space for all files has %v, want %v", got, room)
-	}
-	l.Report(2, 4, Amount{}, files)
-	if got, reported := l.Room(2, Amount{}); !reported || got != (Amount{}) {
-		t.Errorf("a full member has %v (reported: %t)", got, reported)
-	}
-	l.Report(2, 5, room, files)
-	if got, _ := l.Room(2, Amount{}); got != room {
-		t.Errorf("a member that has caught up has %v, want %v", got, room)
+	room, compacted, later := Amount{1 << 20, 50}, InFiles(1000, 1), InLogAndFiles(10, 1)
+	for _, c := range []struct {
+		name          string
+		index         uint64
+		missing, used Amount
+	}{
+		{"lacks a compacted append", 4, InFiles(1010, 2), compacted.Plus(later)},
+		{"has downloaded a part of it", 4, InFiles(310, 1), InFiles(300, 0).Plus(later)},
+		{"has more than the leader", 4, Amount{}, later},
+		{"lacks only the later append", 5, InFiles(10, 1), later},
+	} {
+		l.Report(2, c.index, room, c.missing)
+		if got, _ := l.Room(2, Amount{}); got != room.Minus(c.used) {
+			t.Errorf("a member that %s has %v, want %v", c.name, got, room.Minus(c.used))
+		}
 	}
 }
 

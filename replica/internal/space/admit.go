@@ -140,7 +140,8 @@ func (s *Tracker) Appended() capacity.Amount { return s.ledger.Total() }
 // Compact forgets the entries up to an index.
 func (s *Tracker) Compact(index uint64) { s.ledger.Compact(index) }
 
-// RecordRoom records the room in another member's report. Releases up to 0.5 report only their level.
+// RecordRoom records the room in another member's report. Releases up to 0.5 report only their level,
+// and 0.6 does not report what its files take.
 func (s *Tracker) RecordRoom(from uint64, p *dlmv1.PeerReport, allFiles capacity.Amount) {
 	room := capacity.Amount{Bytes: p.GetRoom().GetBytes(), Inodes: p.GetRoom().GetInodes()}
 	if p.GetRoom() == nil {
@@ -149,5 +150,9 @@ func (s *Tracker) RecordRoom(from uint64, p *dlmv1.PeerReport, allFiles capacity
 			room.Bytes = math.MaxInt64
 		}
 	}
-	s.ledger.Report(from, p.GetIndex(), room, allFiles)
+	var missing capacity.Amount
+	if r := p.GetRoom(); r != nil && r.FileBytes != nil {
+		missing = allFiles.Minus(capacity.Amount{Bytes: r.GetFileBytes(), Inodes: r.GetFileInodes()})
+	}
+	s.ledger.Report(from, p.GetIndex(), room, missing)
 }

@@ -58,7 +58,8 @@ type Tracker struct {
 
 	free       uint64 // the file system's free bytes, if measured
 	freeInodes uint64
-	unprepared uint64 // how many of those bytes the log's next segment is going to take
+	stored     capacity.Amount // what the data files take
+	unprepared uint64          // how many of those bytes the log's next segment is going to take
 	measured   bool
 	measuredAt time.Duration
 	measuring  bool // a measureJob is queued or running
@@ -80,6 +81,7 @@ func New(cfg Config, queue *files.Queue) *Tracker { return &Tracker{cfg: cfg, fi
 type Status struct {
 	Level       Level
 	Room        capacity.Amount // what appends may still use
+	InFiles     capacity.Amount // what the data files take once the applied appends are written
 	LacksInodes bool
 	Free        uint64 // the file system's free bytes; 0 before the first measurement
 	LogFree     int64  // the bytes that the log can take without a new segment
@@ -89,7 +91,7 @@ type Status struct {
 // Status returns the current view. Its level and room are those of the last Update.
 func (s *Tracker) Status() Status {
 	return Status{
-		Level: s.level, Room: s.room, LacksInodes: s.lacksInodes,
+		Level: s.level, Room: s.room, InFiles: s.stored.Plus(s.unwritten()), LacksInodes: s.lacksInodes,
 		Free: s.free, LogFree: s.logFree, NoSegment: s.noSegment,
 	}
 }
@@ -129,8 +131,13 @@ const reservedInodes = 32
 // Owed returns what the disk has to take before the log can be compacted: the applied appends, and
 // the next snapshot beside the last one.
 func (s *Tracker) Owed(d Demand) capacity.Amount {
+	return s.unwritten().Plus(capacity.Amount{Bytes: 2 * d.SnapshotBytes})
+}
+
+// unwritten returns what the applied appends have yet to take in their files.
+func (s *Tracker) unwritten() capacity.Amount {
 	b := s.files.Backlog()
-	return capacity.InFiles(b.Bytes, b.NewFiles).Plus(capacity.Amount{Bytes: 2 * d.SnapshotBytes})
+	return capacity.InFiles(b.Bytes, b.NewFiles)
 }
 
 // Reserve returns what new appends must leave free: for the log, and for what is already accepted.
@@ -237,6 +244,7 @@ func (s *Tracker) Record(d Demand, found wal.Space, freedSpace bool) {
 	newSegment := found.Ready && !s.segmentReady
 	s.measured, s.measuredAt = true, d.Now
 	s.free, s.freeInodes = found.Free, found.Inodes
+	s.stored = capacity.InFiles(int(found.FileBytes), found.Files)
 	s.unprepared = found.Unprepared
 	s.logFree, s.segmentReady = found.Log, found.Ready
 	if d.LogFull && newSegment || freedSpace { // what waits for space may fit now
