@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -227,6 +228,27 @@ func TestAppendWaitsForALaggingMemberWithSpace(t *testing.T) {
 				t.Errorf("got %v, want %v", got, c.want)
 			}
 		})
+	}
+}
+
+// Checking many files after a restart takes long, and the leader must not think them missing meanwhile.
+func TestReportCountsFilesThatAreStillBeingChecked(t *testing.T) {
+	s := newStoring(t)
+	s.mustAppend("f", 40)
+	s.advance(6 * time.Second)
+	s.crash(s.other)
+	s.member(s.other).hold = true
+	s.restart(s.other)
+	var reported []uint64
+	s.alter = editPeerMessages(t, func(m *dlmv1.PeerMessage) bool {
+		if r := m.GetReport(); r.GetMember().GetId() == s.other {
+			reported = append(reported, r.GetRoom().GetFileBytes())
+		}
+		return true
+	})
+	s.advance(2 * time.Second)
+	if len(reported) == 0 || slices.Max(reported) < 40*16<<10 {
+		t.Errorf("the member reports files of %v bytes", reported)
 	}
 }
 

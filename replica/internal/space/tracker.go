@@ -54,12 +54,12 @@ type Tracker struct {
 
 	room        capacity.Amount // what appends may still use
 	lacksInodes bool
+	stored      capacity.Amount // what the data files took at the last measurement
 	ledger      capacity.Ledger
 
 	free       uint64 // the file system's free bytes, if measured
 	freeInodes uint64
-	stored     capacity.Amount // what the data files take
-	unprepared uint64          // how many of those bytes the log's next segment is going to take
+	unprepared uint64 // how many of those bytes the log's next segment is going to take
 	measured   bool
 	measuredAt time.Duration
 	measuring  bool // a measureJob is queued or running
