@@ -139,8 +139,7 @@ func (w *world) pauseJob(step) {
 	js := w.jobs
 	var paused *jobRun
 	w.await(func() error {
-		// A successor has no host of its own to cut off, so its client would go on renewing.
-		runs := js.running(func(r *jobRun) bool { return r.hasRead && r.job.host != nil })
+		runs := js.running(func(r *jobRun) bool { return r.hasRead })
 		if len(runs) == 0 {
 			return fmt.Errorf("no job works")
 		}
@@ -220,8 +219,8 @@ func (w *world) workUntilStopped(j *job, a *account) {
 // startSuccessor makes sure that somebody waits for an account. It makes a few deposits there.
 func (w *world) startSuccessor(a *account, deposits int) (done *atomic.Bool) {
 	done = &atomic.Bool{}
-	j := &job{worker: w.newWorker("successor")}
-	c := w.dial(w.opsHost, w.listed.Load().addresses...)
+	j := &job{worker: w.newWorker("successor"), host: w.net.addHost(clientTimeout)}
+	c := w.dial(j.host, w.listed.Load().addresses...)
 	w.running.Go(func() {
 		defer c.Leave()
 		_ = managed(c).Lead(w.ctx, a.lock, func(ctx context.Context, l *client.Lock) error {
