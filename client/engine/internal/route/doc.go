@@ -32,6 +32,9 @@
 //     If the connection to the leader is established, this step comes later: the leader is probably
 //     only busy. It still comes in time for the host's deadline.
 //
+// Any frame ends a silence. If a renewal is still unanswered at the last moment for a search, the
+// silence counts from the last frame.
+//
 // Without a standby connection it dials the endpoints in turn. If no renewal is answered in time,
 // the engine ends the session by its own clock, before the server can grant its locks to another.
 //

@@ -26,7 +26,8 @@ const (
 type link struct {
 	*conn
 	since       time.Duration
-	silentSince time.Duration // the first send after the last received frame; Never without such a send
+	silentSince time.Duration // the first send after the last received frame, or see renewalIsOverdue; else Never
+	heardAt     time.Duration // the last received frame
 	answered    bool          // it has carried more than hellos
 	denied      bool          // a session could not use its credentials
 }
@@ -95,6 +96,7 @@ func (r *Router) heard(now time.Duration, h *dlmv1.Hello) {
 		r.endSearch()
 	}
 	l.silentSince, l.answered = Never, l.answered || h == nil
+	l.heardAt = now
 	if h == nil || h.GetFollower() || h.GetTerm() < l.hello.GetTerm() {
 		return
 	}
@@ -106,6 +108,9 @@ func (r *Router) heard(now time.Duration, h *dlmv1.Hello) {
 
 // watchLink makes a silent link Suspect, and then Silent.
 func (r *Router) watchLink(now time.Duration) {
+	if r.state == Linked && r.link.silentSince == Never && r.renewalIsOverdue(now) {
+		r.link.silentSince = r.link.heardAt
+	}
 	since := r.link.silentSince
 	if r.state == Searching || since == Never {
 		return
@@ -119,6 +124,12 @@ func (r *Router) watchLink(now time.Duration) {
 		r.distrust()
 		r.host.Late(r.link.to.place())
 	}
+}
+
+// renewalIsOverdue reports whether a search must begin now to save an unanswered renewal. Until then,
+// any later frame vouches for the link, although the link may have broken since.
+func (r *Router) renewalIsOverdue(now time.Duration) bool {
+	return r.host.AwaitsRenewal() && r.reached(now, r.latestDial(r.demand()))
 }
 
 // isSuspect reports whether the link has been silent for twice the usual response time, or for a
