@@ -257,7 +257,7 @@ func (r *Router) switchAt(c *conn) time.Duration {
 func (r *Router) adopt(now time.Duration, c *conn) {
 	r.forget(c)
 	r.state, r.wake = Linked, now
-	r.link = link{conn: c, since: now, silentSince: Never}
+	r.link = link{conn: c, since: now, silentSince: Never, heardAt: now}
 	r.acceptVersion()
 	r.endSearch()
 	if r.trust(c) {
