@@ -20,7 +20,7 @@ type holder struct {
 }
 
 func (*holder) Uint64() uint64                            { return 0 }
-func (*holder) AwaitsRenewal() bool                       { return false }
+func (*holder) RenewalDeadline() time.Duration            { return Never }
 func (*holder) Needed() bool                              { return true }
 func (*holder) Calling() bool                             { return true }
 func (*holder) Resumes() bool                             { return true }

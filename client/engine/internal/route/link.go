@@ -129,7 +129,8 @@ func (r *Router) watchLink(now time.Duration) {
 // renewalIsOverdue reports whether a search must begin now to save an unanswered renewal. Until then,
 // any later frame vouches for the link, although the link may have broken since.
 func (r *Router) renewalIsOverdue(now time.Duration) bool {
-	return r.host.AwaitsRenewal() && r.reached(now, r.latestDial(r.demand()))
+	deadline := r.host.RenewalDeadline()
+	return deadline != Never && r.reached(now, r.latestDial(demand{deadline: deadline}))
 }
 
 // isSuspect reports whether the link has been silent for twice the usual response time, or for a

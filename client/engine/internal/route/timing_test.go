@@ -292,7 +292,7 @@ func (b *bench) Needed() bool                              { return true }
 func (b *bench) Calling() bool                             { return b.calling || b.zero == 0 }
 func (b *bench) MayWait() bool                             { return b.deadline != 0 }
 func (b *bench) Resumes() bool                             { return false }
-func (b *bench) AwaitsRenewal() bool                       { return false }
+func (b *bench) RenewalDeadline() time.Duration            { return Never }
 func (b *bench) SendsLarge() bool                          { return false }
 func (b *bench) LeaseDownTo(int64) time.Duration           { return b.zero + b.lease }
 func (b *bench) Linked(time.Duration, Place, *dlmv1.Hello) { b.links++ }
