@@ -410,6 +410,7 @@ func (t *teller) story(withSnapshot bool) {
 	t.ask(c, r)
 	t.ask(d, &dlmv1.Request{Op: &dlmv1.Request_SetValue{SetValue: &dlmv1.SetValue{Lock: "journal", Token: journal, Value: []byte("changed")}}})
 	t.endings(a, b)
+	t.pools(c, d)
 	// Released, refused, cancelled.
 	released := t.ask(d, acquire("released", exclusive)).GetToken()
 	t.ask(d, &dlmv1.Request{Op: &dlmv1.Request_Release{Release: &dlmv1.Release{Lock: "released", Token: released}}})
@@ -459,6 +460,27 @@ func (t *teller) endings(holder, waiter uint64) {
 	t.queue(waiter, withMinimum("minimum"))
 	t.end(holder, "kept", &dlmv1.Ending{KeepNanos: minimumHold, ExitStatus: proto.Uint32(3)})
 	t.end(holder, "given up", &dlmv1.Ending{Kind: dlmv1.Ending_KIND_LEASE})
+}
+
+// pools adds a pool with a disabled slot, a holder and a waiter, which need log entries of version 7.
+func (t *teller) pools(holder, waiter uint64) {
+	change := func(op *dlmv1.ChangePool) {
+		op.Pool = "pool"
+		t.ask(holder, &dlmv1.Request{Op: &dlmv1.Request_ChangePool{ChangePool: op}})
+	}
+	slots := func(weight uint64) *dlmv1.Request {
+		r := acquire("pool", shared)
+		r.GetAcquire().Pool, r.GetAcquire().Weight = true, weight
+		return r
+	}
+	change(&dlmv1.ChangePool{Kind: dlmv1.ChangePool_KIND_SET_SIZE, Size: 2})
+	change(&dlmv1.ChangePool{Kind: dlmv1.ChangePool_KIND_DISABLE, Slot: 0})
+	change(&dlmv1.ChangePool{Kind: dlmv1.ChangePool_KIND_DISABLE, Slot: 1, Why: "fan"})
+	t.queue(waiter, slots(2))
+	t.Exchanges = t.Exchanges[:len(t.Exchanges)-1] // in entries of version 7, the next change rejects it
+	change(&dlmv1.ChangePool{Kind: dlmv1.ChangePool_KIND_ENABLE, Slot: 0})
+	t.ask(holder, slots(1))
+	t.queue(waiter, slots(1))
 }
 
 const minimumHold = uint64(12 * time.Hour)
