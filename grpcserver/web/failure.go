@@ -10,6 +10,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	dlmv1 "dlm/api/dlm/v1"
+	"dlm/internal/refusal"
 )
 
 // failure is an answer that is not what was asked for. Its status says what to do:
@@ -31,6 +32,8 @@ type failure struct {
 	Limit   uint64    `json:"limit,omitempty" doc:"The value of the limit that was reached. For denied, the time at which the caller's token expired, in Unix seconds. For unavailable and overloaded, 1 if the server cannot verify the JWT now."`
 	Also    []alsoOut `json:"also,omitempty" doc:"For already_held, the session's holds of the locks in also."`
 	kind    dlmv1.Reason
+
+	ExpiredUnused bool `json:"expired_unused,omitempty" doc:"For forbidden, the leader has confirmed that the JWT has expired and that no session uses it. A session that last used this token has ended."`
 }
 
 func (f *failure) Error() string { return f.Reason + ": " + f.Message }
@@ -129,7 +132,8 @@ func failureOf(err error) *failure {
 	case codes.ResourceExhausted:
 		return &failure{status: http.StatusServiceUnavailable, Reason: "overloaded", Message: st.Message()}
 	case codes.PermissionDenied, codes.Unauthenticated:
-		return &failure{status: http.StatusForbidden, Reason: "forbidden", Message: st.Message()}
+		_, unused := refusal.Unused(err)
+		return &failure{status: http.StatusForbidden, Reason: "forbidden", Message: st.Message(), ExpiredUnused: unused}
 	}
 	return &failure{status: http.StatusInternalServerError, Reason: "internal", Message: st.Message()}
 }

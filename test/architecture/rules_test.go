@@ -37,6 +37,7 @@ const (
 	acl      = "dlm/internal/acl"
 	jwttext  = "dlm/internal/jwttext"
 	oidc     = "dlm/grpcserver/internal/oidc"
+	refusal  = "dlm/internal/refusal"
 	labels   = "dlm/internal/label"
 	memberid = "dlm/internal/memberid"
 	testhook = "dlm/internal/testhook"
@@ -180,7 +181,7 @@ var rules = []rule{
 	},
 	{
 		pkg: "dlm/grpcserver/internal/listener", why: "the port classifies and authenticates connections; it knows neither the node nor the other members",
-		ours: []string{budget, "dlm/grpcserver/internal/intake", api, "dlm/core", "dlm/wal", "dlm/wire", "dlm/grpcserver/internal/pace", acl, oidc, certs}, theirs: []string{grpc + "/", "golang.org/x/sys/unix", "github.com/prometheus/client_golang/"},
+		ours: []string{budget, "dlm/grpcserver/internal/intake", api, refusal, "dlm/core", "dlm/wal", "dlm/wire", "dlm/grpcserver/internal/pace", acl, oidc, certs}, theirs: []string{grpc + "/", "golang.org/x/sys/unix", "github.com/prometheus/client_golang/"},
 	},
 	{
 		pkg: "dlm/grpcserver/internal/forward", why: "forwarding follows the view that it is given, and never asks the node",
@@ -197,7 +198,7 @@ var rules = []rule{
 	},
 	{
 		pkg: "dlm/grpcserver/...", why: "the server's shell runs a replica on a disk behind gRPC; it must not reach past the replica into raft, nor know clients or the simulator",
-		ours:   []string{memberid, api, stubs, "dlm/wire", "dlm/replica", "dlm/replica/admission", "dlm/replica/backup", "dlm/replica/relay", "dlm/core", "dlm/wal", "dlm/wal/vfs", "dlm/wal/osfs", "dlm/grpcserver/", certs, secrets, slewed, steady, textfile, holdend, testhook},
+		ours:   []string{memberid, api, refusal, stubs, "dlm/wire", "dlm/replica", "dlm/replica/admission", "dlm/replica/backup", "dlm/replica/relay", "dlm/core", "dlm/wal", "dlm/wal/vfs", "dlm/wal/osfs", "dlm/grpcserver/", certs, secrets, slewed, steady, textfile, holdend, testhook},
 		theirs: []string{protobuf, raft + "/raftpb", grpc, grpc + "/", "google.golang.org/genproto/googleapis/rpc/", "golang.org/x/sync/errgroup", "golang.org/x/sys/unix", "github.com/prometheus/client_golang/"},
 	},
 	{
@@ -206,7 +207,7 @@ var rules = []rule{
 	},
 	{
 		pkg: "dlm/client/...", why: "applications import the client: it must not bring the server along",
-		ours:   []string{api, stubs, "dlm/wire", "dlm/client/", acl, certs, jwttext, labels, reach, samefile, slewed, steady, testhook, textfile},
+		ours:   []string{api, stubs, "dlm/wire", "dlm/client/", acl, certs, jwttext, labels, reach, refusal, samefile, slewed, steady, testhook, textfile},
 		theirs: []string{protobuf, grpc, grpc + "/", "golang.org/x/sync/errgroup", "golang.org/x/sys/unix"},
 	},
 	{
@@ -241,6 +242,10 @@ var rules = []rule{
 	},
 	{pkg: jwttext, why: "it only searches text", pure: true, except: map[string]string{"regexp": "a match depends only on the text"}},
 	{pkg: "dlm/test/kit/issuer", why: "the mock must not share a fault with the verifier"},
+	{
+		pkg: refusal, why: "the server and the client encode a refusal's mark alike",
+		theirs: []string{grpc + "/", "google.golang.org/genproto/googleapis/rpc/errdetails"},
+	},
 	{pkg: memberid, why: "every program and message writes a member ID alike", pure: true},
 	{pkg: holdend, why: "the command line and the HTTP API describe the end of a hold in the same words"},
 	{pkg: whole, why: "it names a file, and does not know what is in it", theirs: []string{"golang.org/x/sys/unix"}},

@@ -81,7 +81,7 @@ func (c *Conn) prove(ctx context.Context, token string) (who Identity, err error
 	if why != nil {
 		return unproven, why
 	}
-	if who, err = c.lookUp(ctx, token); err == nil {
+	if who, err = c.lookUpAndMark(ctx, token); err == nil {
 		c.proven.Store(true)
 	}
 	return who, err

@@ -11,6 +11,7 @@ import (
 	dlmv1 "dlm/api/dlm/v1"
 	"dlm/grpcserver/internal/oidc"
 	"dlm/internal/acl"
+	"dlm/internal/refusal"
 	"dlm/wire"
 )
 
@@ -44,7 +45,35 @@ func (c *Conn) proveJWT(ctx context.Context, token string) (Identity, error) {
 	if _, temporary := status.FromError(err); temporary {
 		return unproven, err
 	}
-	return unproven, status.Errorf(codes.Unauthenticated, "this server refuses the client: %v", err)
+	return unproven, jwtRefusal{err}
+}
+
+// jwtRefusal is the status Unauthenticated, with the verifier's error as its cause.
+type jwtRefusal struct{ cause error }
+
+func (r jwtRefusal) Error() string { return r.GRPCStatus().String() }
+func (r jwtRefusal) Unwrap() error { return r.cause }
+
+func (r jwtRefusal) GRPCStatus() *status.Status {
+	return status.Newf(codes.Unauthenticated, "this server refuses the client: %v", r.cause)
+}
+
+// lookUpAndMark is lookUp, but marks the refusal of an expired token that no session uses. Clients end
+// their sessions on that mark, so it requires a lock table that is known to be current.
+func (c *Conn) lookUpAndMark(ctx context.Context, token string) (Identity, error) {
+	who, err := c.lookUp(ctx, token)
+	if !errors.Is(err, oidc.ErrUnused) {
+		return who, err
+	}
+	cluster, current := c.mux.config.ConfirmLeader()
+	if !current {
+		return who, err
+	}
+	who, err = c.lookUp(ctx, token) // the first look may have missed committed entries
+	if errors.Is(err, oidc.ErrUnused) {
+		err = refusal.MarkUnused(err, cluster)
+	}
+	return who, err
 }
 
 // markUnverified adds the limit 1, as in the lock table's refusal of an unverified token. That tells a

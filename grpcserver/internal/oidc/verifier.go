@@ -31,6 +31,10 @@ const (
 var ErrKeyMissing = status.Error(codes.Unavailable,
 	"the token cannot be verified until the server has fetched its key from the issuer; try again")
 
+// ErrUnused is part of the refusal of an expired token that no session in this member's lock table
+// remembers.
+var ErrUnused = errors.New("no open session uses it")
+
 // A Verifier authenticates JWTs. It is safe for concurrent use.
 type Verifier struct {
 	config     Config
@@ -161,8 +165,8 @@ func (t *Token) checkValid(current standing, now time.Time) error {
 	clock := now.UTC().Format(time.RFC3339)
 	switch {
 	case current.expired:
-		return fmt.Errorf("the token expired at %s, and no open session uses it; the server's clock shows %s",
-			acl.FormatDate(uint64(t.expires)), clock)
+		return fmt.Errorf("the token expired at %s, and %w; the server's clock shows %s",
+			acl.FormatDate(uint64(t.expires)), ErrUnused, clock)
 	case current.undecided:
 		return ErrKeyMissing
 	case current.key != core.KeyVerified:

@@ -1,0 +1,66 @@
+package grpcserver
+
+import (
+	"encoding/json"
+	"net/http"
+	"testing"
+	"time"
+
+	"dlm/client"
+	mark "dlm/internal/refusal"
+)
+
+// expectMark asks both members over every protocol.
+func (c *oidcCluster) expectMark(what, token string, want bool) {
+	c.Helper()
+	config := c.tlsAs("")
+	for _, address := range c.addresses {
+		for protocol, isMarked := range map[string]func() bool{
+			"raw TCP":     func() bool { return hasMark(callerOverRaw(timeout(c.TB), address, config, token)) },
+			"unary gRPC":  func() bool { return hasMark(callerOverGRPC(true)(timeout(c.TB), address, config, token)) },
+			"gRPC stream": func() bool { return hasMark(callerOverGRPC(false)(timeout(c.TB), address, config, token)) },
+			"HTTP":        func() bool { return c.markedOverHTTP(address, token) },
+		} {
+			for ctx := timeout(c.TB); isMarked() != want; { // a slow leader omits the mark
+				if !want || ctx.Err() != nil {
+					c.Fatalf("%s, over %s: marked is not %v", what, protocol, want)
+				}
+			}
+		}
+	}
+}
+
+func hasMark(_ string, err error) bool {
+	cluster, marked := mark.Unused(err)
+	return marked && cluster != ""
+}
+
+func (c *oidcCluster) markedOverHTTP(address, token string) bool {
+	r, _ := http.NewRequestWithContext(timeout(c.TB), http.MethodGet, "https://"+address+"/v1/status", nil)
+	r.Header.Set("Authorization", "Bearer "+token)
+	response, err := (&http.Transport{TLSClientConfig: c.tlsAs(""), DisableKeepAlives: true}).RoundTrip(r)
+	c.check(err)
+	defer response.Body.Close()
+	var body map[string]any
+	c.check(json.NewDecoder(response.Body).Decode(&body))
+	return body["expired_unused"] == true && body["reason"] == "forbidden"
+}
+
+func TestOnlyAnExpiredUnusedTokenIsMarked(t *testing.T) {
+	c := startOIDC(t)
+	token := c.token(nil)
+	c.expect("valid", c.tlsAs(""), token, "@oidc:ci:team/job", "")
+	c.expectMark("without permissions", c.token(map[string]any{"sub": "stranger"}), false)
+	source := func() (string, error) { return token, nil }
+	job, err := client.Dial(c.addresses[0], client.WithTLSConfig(c.tlsAs("")), client.WithToken(source))
+	c.check(err)
+	defer job.Close()
+	session, err := job.OpenSession(timeout(t), client.WithTTL(10*time.Minute))
+	c.check(err)
+
+	c.ahead.Store(int64(48 * time.Hour))
+	c.expectMark("in use", token, false)
+	c.check(session.Close(timeout(t)))
+	c.ahead.Add(int64(time.Minute)) // beyond the time for which it has been admitted
+	c.expectMark("unused", token, true)
+}

@@ -1,0 +1,38 @@
+// Package refusal encodes the mark with which a leader says that a token has expired, and that no
+// session uses it.
+//
+// The mark is a google.rpc.ErrorInfo among the details of the status Unauthenticated. It is not an
+// Answer, which a gRPC client would take for the result of its request.
+package refusal
+
+import (
+	"google.golang.org/genproto/googleapis/rpc/errdetails"
+	"google.golang.org/grpc/status"
+)
+
+const (
+	domain        = "dlm"
+	expiredUnused = "EXPIRED_UNUSED"
+	clusterKey    = "cluster"
+)
+
+// MarkUnused adds the mark to a gRPC status error. The cluster's ID is in hexadecimal.
+func MarkUnused(refused error, cluster string) error {
+	mark := &errdetails.ErrorInfo{Domain: domain, Reason: expiredUnused, Metadata: map[string]string{clusterKey: cluster}}
+	marked, err := status.Convert(refused).WithDetails(mark)
+	if err != nil {
+		return refused
+	}
+	return marked.Err()
+}
+
+// Unused reports whether an error has the mark, and which cluster has set it.
+func Unused(err error) (cluster string, marked bool) {
+	for _, detail := range status.Convert(err).Details() {
+		info, _ := detail.(*errdetails.ErrorInfo)
+		if info.GetDomain() == domain && info.GetReason() == expiredUnused {
+			return info.GetMetadata()[clusterKey], true
+		}
+	}
+	return "", false
+}
