@@ -15,6 +15,7 @@ import (
 //	expired             yes                         no                             denied
 //	KeyMissing          yes                         while a session remembers it   retry
 //	KeyRefused          yes                         no                             retry
+//	KeyForeign          yes                         no                             retry
 //
 // Apply judges expiry by the date of the batch. Keys are in the leader's memory, so the leader judges
 // them before the log (credential_screen.go).
@@ -26,6 +27,7 @@ const (
 	KeyVerified KeyState = iota // also for any other credential
 	KeyMissing                  // it has fetched none of the issuer's keys yet
 	KeyRefused                  // none of the fetched keys has made the signature
+	KeyForeign                  // its audience or its issuer's address is no longer accepted
 )
 
 // A Credential is what the leader knows about a caller at one moment.
@@ -96,7 +98,7 @@ func (c *Core) rejectUnremembered(s *session, by Credential, r *dlmv1.Request) *
 	switch {
 	case c.expired(by):
 		f = c.checkExpiry(by)
-	case by.Key == KeyRefused, by.Key == KeyMissing && !c.remembers(by.Caller):
+	case by.Key == KeyRefused, by.Key == KeyForeign, by.Key == KeyMissing && !c.remembers(by.Caller):
 		f = denied("%s", checkVerified(by).detail)
 	default:
 		return nil

@@ -21,6 +21,9 @@ func checkVerified(by Credential) rejection {
 	case KeyRefused:
 		f.detail = messagef("the token of %q matches none of the keys last fetched from its issuer",
 			clientName(by.Caller))
+	case KeyForeign:
+		f.detail = messagef("the token of %q has an audience or an issuer (iss) that the server no longer accepts for new work",
+			clientName(by.Caller))
 	}
 	f.reason = dlmv1.Reason_REASON_OVERLOADED
 	f.limit = 1 // tells clients that sending less would not help

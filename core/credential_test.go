@@ -122,6 +122,7 @@ func TestOnlyNewWorkStops(t *testing.T) {
 		"no date":              {firstJWT, secondJWT, func(s *signIn) { s.seconds = 0 }, reasonNo, reasonNo},
 		"missing key":          {firstJWT, secondJWT, func(s *signIn) { s.keys[firstJWT] = KeyMissing }, reasonRetry, reasonOK},
 		"retired key":          {firstJWT, secondJWT, func(s *signIn) { s.keys[firstJWT] = KeyRefused }, reasonRetry, reasonNo},
+		"former audience":      {firstJWT, secondJWT, func(s *signIn) { s.keys[firstJWT] = KeyForeign }, reasonRetry, reasonNo},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s, me := newSignIn(t), row.token

@@ -16,8 +16,10 @@ import (
 // the same on all members.
 type OIDC struct {
 	Issuers []OIDCIssuer
-	// Audience must be among a token's audiences. Required if there is an issuer.
+	// Audience must be among a token's audiences. Required if an issuer has none of its own.
 	Audience string
+	// IssuerAudiences replaces Audience for the issuers with these names. A token needs one of them.
+	IssuerAudiences map[string][]string
 	// Transport fetches from the issuers, and must verify their certificates. Default: one that uses
 	// each issuer's CAFile, and the proxy in the environment.
 	Transport http.RoundTripper
@@ -38,6 +40,7 @@ type OIDCIssuer struct {
 
 func (o Options) oidc() oidc.Config {
 	config := oidc.Config{Audience: o.OIDC.Audience, Transport: o.OIDC.Transport, Date: o.Date, Log: o.Logger}
+	config.IssuerAudiences = o.OIDC.IssuerAudiences
 	for _, i := range o.OIDC.Issuers {
 		config.Issuers = append(config.Issuers, oidc.Issuer(i))
 	}

@@ -11,16 +11,18 @@ import (
 	"dlm/internal/jwttext"
 )
 
-// oidcFlags are the values of the --oidc flags. Each item but an audience is NAME=VALUE.
+// oidcFlags are the values of the --oidc flags. Each item but that of --oidc-audience is NAME=VALUE.
 type oidcFlags struct {
-	audiences, issuers, cas, tokenFiles []string
+	audiences, issuers, issuerAudiences, cas, tokenFiles []string
 }
 
 func (o *oidcFlags) add(f *pflag.FlagSet) {
 	f.StringSliceVar(&o.issuers, "oidc-issuer", nil,
 		"accept the JWTs of these OpenID Connect issuers, NAME=URL,..., from clients that the\n"+
-			"permissions call @oidc:NAME:SUBJECT; needs --oidc-audience and TLS")
+			"permissions call @oidc:NAME:SUBJECT; needs an audience and TLS")
 	f.StringSliceVar(&o.audiences, "oidc-audience", nil, "the `audience` that a JWT must name; use one that no other service accepts")
+	f.StringSliceVar(&o.issuerAudiences, "oidc-issuer-audience", nil,
+		"an issuer's own audiences, which replace --oidc-audience for it, NAME=AUDIENCE,...;\nrepeat a NAME to accept several")
 	f.StringSliceVar(&o.cas, "oidc-ca", nil, "CA certificates for an issuer's URL, NAME=FILE,... (default: the system's)")
 	f.StringSliceVar(&o.tokenFiles, "oidc-token-file", nil,
 		"for an issuer whose URL is a Kubernetes API server: the bearer token with which\nto fetch its keys, NAME=FILE,...")
@@ -29,7 +31,7 @@ func (o *oidcFlags) add(f *pflag.FlagSet) {
 func (o *oidcFlags) options() (grpcserver.OIDC, error) {
 	config := grpcserver.OIDC{Audience: strings.Join(o.audiences, ",")}
 	if len(o.audiences) > 1 {
-		return config, fmt.Errorf("%w: --oidc-audience takes one audience, which applies to all issuers", errUsage)
+		return config, fmt.Errorf("%w: --oidc-audience takes one audience; give an issuer several with --oidc-issuer-audience NAME=A,NAME=B", errUsage)
 	}
 	for _, item := range o.issuers {
 		name, url, found := strings.Cut(strings.TrimSpace(item), "=")
@@ -37,6 +39,10 @@ func (o *oidcFlags) options() (grpcserver.OIDC, error) {
 			return config, fmt.Errorf("%w: --oidc-issuer must be NAME=URL, such as gitlab=https://gitlab.com", errUsage)
 		}
 		config.Issuers = append(config.Issuers, grpcserver.OIDCIssuer{Name: name, URL: url})
+	}
+	var err error
+	if config.IssuerAudiences, err = audiencesByIssuer(o.issuerAudiences); err != nil {
+		return config, err
 	}
 	cas, err := filesByIssuer("--oidc-ca", o.cas, config.Issuers)
 	if err != nil {
@@ -47,6 +53,21 @@ func (o *oidcFlags) options() (grpcserver.OIDC, error) {
 		config.Issuers[n].CAFile, config.Issuers[n].TokenFile = cas[i.Name], tokenFiles[i.Name]
 	}
 	return config, err
+}
+
+func audiencesByIssuer(items []string) (map[string][]string, error) {
+	if len(items) == 0 {
+		return nil, nil
+	}
+	audiences := map[string][]string{}
+	for _, item := range items {
+		name, audience, _ := strings.Cut(strings.TrimSpace(item), "=")
+		if audience == "" {
+			return nil, fmt.Errorf("%w: each item of --oidc-issuer-audience must be NAME=AUDIENCE, with the NAME from --oidc-issuer", errUsage)
+		}
+		audiences[name] = append(audiences[name], audience)
+	}
+	return audiences, nil
 }
 
 func filesByIssuer(flag string, items []string, issuers []grpcserver.OIDCIssuer) (map[string]string, error) {

@@ -26,6 +26,12 @@ func IsWorkload(name string) bool { return strings.HasPrefix(name, WorkloadPrefi
 // WorkloadName returns the name of an issuer's subject.
 func WorkloadName(issuer, subject string) string { return WorkloadPrefix + issuer + ":" + subject }
 
+// IssuerOf returns the issuer in a workload's name.
+func IssuerOf(workload string) string {
+	issuer, _, _ := strings.Cut(strings.TrimPrefix(workload, WorkloadPrefix), ":")
+	return issuer
+}
+
 // CheckIssuerName checks the name that an operator gives to an issuer.
 func CheckIssuerName(name string) error {
 	const alphabet = "abcdefghijklmnopqrstuvwxyz0123456789-_."

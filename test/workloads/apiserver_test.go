@@ -19,6 +19,7 @@ type apiServer struct {
 	dir, address, etcd string
 	tls                *rig.MutualTLS
 	adminToken         string
+	issuerPath         string // of the claim iss
 	process            *rig.Server
 }
 
@@ -34,6 +35,7 @@ func startAPIServer(t *testing.T) *apiServer {
 	check(t, err)
 	dir := t.TempDir()
 	a := &apiServer{dir: dir, address: addresses[0], etcd: "http://" + addresses[1], tls: rig.MutualTLSIn(dir), adminToken: rand.Text()}
+	a.issuerPath = "/elsewhere"
 	check(t, a.tls.Issue())
 	replaceFile(t, dir+"/users", a.adminToken+",admin,admin,system:masters\n")
 	peer := "http://" + addresses[2]
@@ -60,7 +62,7 @@ func (a *apiServer) startWithNewKey(t *testing.T) {
 		"--tls-cert-file", a.tls.Server.Cert, "--tls-private-key-file", a.tls.Server.Key,
 		"--token-auth-file", a.dir+"/users", "--authorization-mode", "RBAC",
 		// As in most clusters, the issuer's name and the advertised keys are not where dlm fetches them.
-		"--service-account-issuer", a.url()+"/elsewhere", "--service-account-jwks-uri", a.url()+"/elsewhere/keys",
+		"--service-account-issuer", a.url()+a.issuerPath, "--service-account-jwks-uri", a.url()+"/elsewhere/keys",
 		"--service-account-key-file", keyFile, "--service-account-signing-key-file", keyFile)
 	await(t, func() error {
 		if a.process.Ended() {

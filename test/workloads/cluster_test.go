@@ -100,6 +100,7 @@ func manualBlock(t *testing.T, heading string) string {
 type cluster struct {
 	*rig.Cluster
 	dir, ca string
+	flags   []string // for the next start of a server
 }
 
 func startCluster(t *testing.T, flags ...string) *cluster {
@@ -107,9 +108,9 @@ func startCluster(t *testing.T, flags ...string) *cluster {
 	check(t, err)
 	dir := t.TempDir()
 	tls := rig.MutualTLSIn(dir + "/certs")
-	c := &cluster{Cluster: &rig.Cluster{Addresses: addresses}, dir: dir, ca: tls.Server.CA}
+	c := &cluster{Cluster: &rig.Cluster{Addresses: addresses}, dir: dir, ca: tls.Server.CA, flags: flags}
 	c.Command = func(member int) *exec.Cmd {
-		args := slices.Concat(rig.MemberArgs(rig.MemberDir(dir, member), addresses, member), tls.ServerArgs(), flags)
+		args := slices.Concat(rig.MemberArgs(rig.MemberDir(dir, member), addresses, member), tls.ServerArgs(), c.flags)
 		return exec.Command(inRepository(t, "bin/server"), args...)
 	}
 	c.operate(t, "dlm certs ca; dlm certs issue server --host 127.0.0.1; dlm certs issue admin")

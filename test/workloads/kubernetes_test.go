@@ -128,3 +128,50 @@ func TestServiceAccounts(t *testing.T) {
 	}
 	check(t, c.Check())
 }
+
+func TestNewAudienceAndIssuer(t *testing.T) {
+	need(t, "kube-apiserver", "etcd", "python3", "node", "npm", "curl", "jq")
+	api := startAPIServer(t)
+	api.createNamespace(t, "billing")
+	serverToken := api.dir + "/dlm.token"
+	replaceFile(t, serverToken, api.token(t, "billing"))
+	flags := func(audiences string) []string {
+		return []string{
+			"--oidc-issuer", "k8s=" + api.url(), "--oidc-issuer-audience", audiences,
+			"--oidc-ca", "k8s=" + api.tls.Server.CA, "--oidc-token-file", "k8s=" + serverToken,
+		}
+	}
+	c := startCluster(t, flags("k8s=new,k8s=old")...)
+	c.buildHolders(t)
+	replaceFile(t, c.tokenFile(), api.token(t, "billing", "old"))
+	var holds []hold
+	for client := range holders {
+		holds = append(holds, c.hold(t, client))
+	}
+
+	t.Log("the servers drop the holders' audience, for which the kubelet goes on issuing tokens")
+	c.flags = flags("k8s=new")
+	for member := range c.Addresses {
+		check(t, c.Kill(member))
+	}
+	unused := api.token(t, "billing", "old")
+	replaceFile(t, c.tokenFile(), unused)
+	check(t, c.StartAll())
+	c.operate(t, "dlm members --wait 2m --voters 3")
+	refused(t, c.holder(t, "dlm", "billing/a"), "audience", unused)
+
+	t.Log("the API server signs with another address, and a new pod need not wait for the periodic fetch")
+	api.process.Kill()
+	api.issuerPath = "/moved"
+	api.startWithNewKey(t)
+	replaceFile(t, serverToken, api.token(t, "billing"))
+	replaceFile(t, c.dir+"/newcomer", api.token(t, "billing", "new"))
+	succeeds(t, c.shell(t, "dlm lock billing/newcomer --token-file newcomer --connect-timeout 2m -- true"))
+	time.Sleep(ttl + ttl/10)
+	replaceFile(t, c.tokenFile(), api.token(t, "billing", "new"))
+	for _, h := range holds {
+		c.operate(t, fmt.Sprintf("dlm check %s %d", h.lock, h.token))
+		h.finish()
+	}
+	check(t, c.Check())
+}

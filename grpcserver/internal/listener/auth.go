@@ -65,7 +65,10 @@ func (m *Mux) Tokens() *core.AccessTokens { return m.accessTokens.Load() }
 
 // prove returns the owner of an access token that has arrived on the connection.
 func (c *Conn) prove(ctx context.Context, token string) (who Identity, err error) {
-	if c.ignores(token) {
+	switch foreign, wellFormed := c.foreignBesideCertificate(token); {
+	case foreign && wellFormed:
+		return c.ignoreUnlessRemembered(ctx, token)
+	case foreign:
 		return Identity{Caller: c.who}, nil
 	}
 	if c.exposed {
@@ -163,7 +166,7 @@ func proveCall(ctx context.Context) (who Identity, err error) {
 	}
 	if said := metadata.ValueFromIncomingContext(ctx, "authorization"); len(said) > 0 {
 		if token, shown := info.conn.tokenOf(said[0]); shown {
-			return info.conn.prove(ctx, token)
+			return info.conn.proveInCall(ctx, token)
 		}
 	}
 	if info.refused != nil {

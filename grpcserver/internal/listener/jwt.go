@@ -29,9 +29,43 @@ func (c *Conn) forVerifier(token string) bool {
 	return c.mux.config.Verifier != nil && !strings.HasPrefix(token, wire.TokenPrefix)
 }
 
-// ignores reports whether a token is another service's, and a certificate names the client instead.
-func (c *Conn) ignores(token string) bool {
-	return c.certified() && c.forVerifier(token) && c.mux.config.Verifier.IsForeign(token)
+// foreignBesideCertificate is Verifier.IsForeign for a client that a certificate can name instead.
+func (c *Conn) foreignBesideCertificate(token string) (foreign, wellFormed bool) {
+	if !c.certified() || !c.forVerifier(token) {
+		return false, false
+	}
+	return c.mux.config.Verifier.IsForeign(token)
+}
+
+// ignoreUnlessRemembered returns the workload whose session remembers a foreign token, or else the
+// name in the certificate.
+func (c *Conn) ignoreUnlessRemembered(ctx context.Context, token string) (Identity, error) {
+	if !c.standby {
+		if err := c.mux.handler.Admit(ctx); err != nil { // the sessions are not known earlier
+			return unproven, err
+		}
+	}
+	jwt, err := c.mux.config.Verifier.Authenticate(ctx, token)
+	if err == nil {
+		return Identity{Caller: jwt.Caller(), JWT: jwt}, nil
+	}
+	if _, temporary := status.FromError(err); temporary && !errors.Is(err, oidc.ErrKeyMissing) {
+		return unproven, err
+	}
+	return Identity{Caller: c.who}, nil
+}
+
+// proveInCall is prove for gRPC, which has calls for a server without a lock table, such as Found. A
+// foreign token must not block those. Any other call is proven again once the server has admitted it.
+func (c *Conn) proveInCall(ctx context.Context, token string) (Identity, error) {
+	who, err := c.prove(ctx, token)
+	if status.Code(err) != codes.Unavailable {
+		return who, err
+	}
+	if foreign, _ := c.foreignBesideCertificate(token); foreign {
+		return Identity{Caller: c.who}, nil
+	}
+	return who, err
 }
 
 func (c *Conn) proveJWT(ctx context.Context, token string) (Identity, error) {

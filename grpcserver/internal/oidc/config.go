@@ -16,8 +16,10 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 	"time"
 
@@ -25,11 +27,12 @@ import (
 	"dlm/internal/acl"
 )
 
-// Config describes a Verifier. grpcserver.OIDC documents the first three fields.
+// Config describes a Verifier. grpcserver.OIDC documents the first four fields.
 type Config struct {
-	Audience  string
-	Issuers   []Issuer
-	Transport http.RoundTripper
+	Audience        string
+	IssuerAudiences map[string][]string
+	Issuers         []Issuer
+	Transport       http.RoundTripper
 
 	Date func() time.Time
 	Log  *slog.Logger
@@ -40,20 +43,48 @@ type Config struct {
 // Issuer is a grpcserver.OIDCIssuer.
 type Issuer struct{ Name, URL, CAFile, TokenFile string }
 
-// Check returns the first problem of the audience or an issuer. It contacts no issuer.
+// Check returns the first problem of an audience or an issuer. It contacts no issuer.
 func (c Config) Check() error {
-	switch {
-	case len(c.Issuers) == 0 && c.Audience != "":
-		return errors.New("an OIDC audience requires an OIDC issuer")
-	case len(c.Issuers) > 0 && strings.TrimSpace(c.Audience) == "":
-		return errors.New("an OIDC issuer requires an OIDC audience; otherwise a token for any other service would be accepted")
-	}
 	for n, i := range c.Issuers {
 		if err := i.check(c.Issuers[:n]); err != nil {
 			return fmt.Errorf("the issuer %q: %w", i.Name, err)
 		}
 	}
+	return c.checkAudiences()
+}
+
+func (c Config) checkAudiences() error {
+	isBlank := func(audience string) bool { return strings.TrimSpace(audience) == "" }
+	for _, name := range slices.Sorted(maps.Keys(c.IssuerAudiences)) {
+		if !c.hasIssuer(name) {
+			return fmt.Errorf("%.64q has its own audiences, but no issuer has that name", name)
+		}
+	}
+	for _, i := range c.Issuers {
+		if audiences := c.audiencesOf(i); len(audiences) == 0 || slices.ContainsFunc(audiences, isBlank) {
+			return fmt.Errorf("an OIDC issuer requires an OIDC audience or its own audiences; "+
+				"otherwise a token of %q for any other service would be accepted", i.Name)
+		}
+	}
+	switch {
+	case c.Audience == "":
+	case len(c.Issuers) == 0:
+		return errors.New("an OIDC audience requires an OIDC issuer")
+	case len(c.Issuers) == len(c.IssuerAudiences):
+		return errors.New("an OIDC audience applies to no issuer, because each has its own audiences; add it there, or omit it")
+	}
 	return nil
+}
+
+func (c Config) hasIssuer(name string) bool {
+	return slices.ContainsFunc(c.Issuers, func(i Issuer) bool { return i.Name == name })
+}
+
+func (c Config) audiencesOf(i Issuer) []string {
+	if own, has := c.IssuerAudiences[i.Name]; has {
+		return own
+	}
+	return []string{c.Audience}
 }
 
 func (i Issuer) check(earlier []Issuer) error {

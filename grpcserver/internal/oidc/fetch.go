@@ -5,7 +5,6 @@ import (
 	"context"
 	"crypto"
 	"crypto/rsa"
-	"crypto/tls"
 	"crypto/x509"
 	"encoding/json"
 	"errors"
@@ -27,6 +26,8 @@ const (
 	fetchTimeout = 30 * time.Second
 	maxDocument  = 1 << 20
 	minRSABits   = 2048
+	// maxUnusable bounds the warnings of one fetch.
+	maxUnusable = 64
 )
 
 // fetchKeys reads an issuer's discovery document and its keys. The transport may be nil.
@@ -34,14 +35,7 @@ func (i Issuer) fetchKeys(ctx context.Context, transport http.RoundTripper) (*ke
 	ctx, cancel := context.WithTimeout(ctx, fetchTimeout)
 	defer cancel()
 	if transport == nil {
-		roots, err := i.roots()
-		if err != nil {
-			return nil, err
-		}
-		transport = &http.Transport{
-			Proxy: http.ProxyFromEnvironment, TLSClientConfig: &tls.Config{RootCAs: roots},
-			TLSHandshakeTimeout: fetchTimeout, DisableKeepAlives: true,
-		}
+		transport = i.newTransport()
 	}
 	name, keysURL, err := i.discover(ctx, transport)
 	if err != nil {
@@ -56,10 +50,9 @@ func (i Issuer) fetchKeys(ctx context.Context, transport http.RoundTripper) (*ke
 	}
 	set := &keySet{issuer: name}
 	for _, text := range published.Keys {
-		if k, usable := parseKey(text); usable {
-			set.keys = append(set.keys, k)
-		}
+		set.add(text)
 	}
+	set.unusable = set.unusable[:min(len(set.unusable), maxUnusable)]
 	return set, nil
 }
 
@@ -123,24 +116,42 @@ func decode(response *http.Response, to any) error {
 	return json.Unmarshal(body, to)
 }
 
-// parseKey skips what is not a strong public key for signatures, as RFC 7517 asks.
-func parseKey(text []byte) (k key, usable bool) {
-	if k.UnmarshalJSON(text) != nil || !k.IsPublic() {
-		return k, false
+// add skips what is not a strong public key for signatures, as RFC 7517 asks.
+func (set *keySet) add(text []byte) {
+	var label struct{ Kid, Use string }
+	_ = json.Unmarshal(text, &label) // parseKey reports what is malformed
+	k, err := parseKey(text)
+	switch {
+	case err == nil:
+		set.keys = append(set.keys, k)
+	case label.Use != "enc": // issuers publish those on purpose
+		set.unusable = append(set.unusable, unusableKey{fmt.Sprintf("%.100s", label.Kid), fmt.Sprintf("%.200s", err)})
+	}
+}
+
+func parseKey(text []byte) (k key, err error) {
+	if err := k.UnmarshalJSON(text); err != nil {
+		return k, err
+	}
+	if !k.IsPublic() {
+		return k, errors.New("it is not a public key")
 	}
 	if k.Use != "" && k.Use != "sig" {
-		return k, false
+		return k, fmt.Errorf("its use is %q, not \"sig\"", k.Use)
 	}
 	if public, isRSA := k.Key.(*rsa.PublicKey); isRSA {
 		if public.N.BitLen() < minRSABits {
-			return k, false
+			return k, fmt.Errorf("it has %d bits, but needs at least %d", public.N.BitLen(), minRSABits)
 		}
 		k.Algorithm = cmp.Or(k.Algorithm, string(jose.RS256)) // RFC 8725 allows one for each key
 	}
 	thumbprint, err := k.Thumbprint(crypto.SHA256)
 	k.thumbprint = string(thumbprint)
-	return k, err == nil
+	return k, err
 }
+
+// unusableKey is a published key that verifies nothing.
+type unusableKey struct{ id, reason string }
 
 // key is a public key of an issuer.
 type key struct {

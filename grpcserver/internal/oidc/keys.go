@@ -2,6 +2,7 @@ package oidc
 
 import (
 	"context"
+	"net/http"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -17,29 +18,44 @@ const (
 	fetchPause = 10 * time.Second
 	// firstRetry doubles after each failed fetch, up to fetchPause.
 	firstRetry = time.Second
-	// maxKeyIDs bounds each list of key IDs, which anybody can make up.
-	maxKeyIDs = 64
+	// maxQuestions bounds each list of questions, which anybody can make up.
+	maxQuestions = 64
 )
 
 // keySet is the result of one fetch. It does not change once it is published.
 type keySet struct {
-	issuer string // as in the claim iss
-	keys   []key
-	// asked has key IDs that were known before the fetch began, newest first. If keys lacks one of
-	// them, that is not because the set is too old. Anybody can add to this list, so it decides only
-	// whether a refusal is temporary.
-	asked []string
+	issuer   string // as in the claim iss
+	keys     []key
+	unusable []unusableKey
+	// asked has what was known before the fetch began, newest first. If the set lacks one of these,
+	// that is not because it is too old. Anybody can add to this list, so it decides only whether a
+	// refusal is temporary.
+	asked []question
 }
+
+// question is a token's claim iss and key ID.
+type question struct{ issuer, keyID string }
 
 // keySource keeps one issuer's keys current.
 type keySource struct {
 	Issuer
+	audiences []string
+	transport http.RoundTripper
+
 	set               atomic.Pointer[keySet] // nil until the first fetch has succeeded
 	wake              chan struct{}
 	fetches, failures atomic.Uint64
 
 	mu    sync.Mutex
-	asked []string // for the next keySet
+	asked []question // for the next keySet
+}
+
+func newKeySource(i Issuer, config Config) *keySource {
+	s := &keySource{Issuer: i, audiences: config.audiencesOf(i), transport: config.Transport, wake: make(chan struct{}, 1)}
+	if s.transport == nil {
+		s.transport = i.newTransport()
+	}
+	return s
 }
 
 // mayHaveIssued reports whether a token with this claim iss can be the issuer's.
@@ -50,6 +66,11 @@ func (s *keySource) mayHaveIssued(set *keySet, issuer string) bool {
 	return s.isAPIServer() || sameURL(s.URL, issuer)
 }
 
+// acceptsAny reports whether one of a token's audiences is the issuer's.
+func (s *keySource) acceptsAny(audiences []string) bool {
+	return slices.ContainsFunc(audiences, func(a string) bool { return slices.Contains(s.audiences, a) })
+}
+
 // requestFetch does not block.
 func (s *keySource) requestFetch() {
 	select {
@@ -58,12 +79,18 @@ func (s *keySource) requestFetch() {
 	}
 }
 
-func (s *keySource) noteKeyID(keyID string) {
+func (s *keySource) note(q question) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if !slices.Contains(s.asked, keyID) {
-		s.asked = append([]string{keyID}, s.asked[:min(len(s.asked), maxKeyIDs-1)]...)
+	s.asked = remember(s.asked, q, maxQuestions)
+}
+
+// remember returns a list that has the item, newest first. It does not change the given list.
+func remember[T comparable](list []T, item T, limit int) []T {
+	if slices.Contains(list, item) {
+		return list
 	}
+	return append([]T{item}, list[:min(len(list), limit-1)]...)
 }
 
 // run fetches the keys until ctx ends. While fetches fail, the last keys stay in use.
@@ -95,20 +122,26 @@ func (s *keySource) refresh(ctx context.Context, v *Verifier) error {
 	s.mu.Lock()
 	asked := s.asked
 	s.mu.Unlock()
-	set, err := s.fetchKeys(ctx, v.config.Transport)
+	set, err := s.fetchKeys(ctx, s.transport)
 	if err != nil {
 		return err
 	}
 	set.asked = asked
 	for _, k := range set.keys {
-		s.noteKeyID(k.KeyID)
+		s.note(question{set.issuer, k.KeyID})
 	}
 	before := s.set.Swap(set)
 	v.generation.Add(1)
 	s.fetches.Add(1)
 	sameKey := func(a, b key) bool { return a.thumbprint == b.thumbprint }
-	if before == nil || !slices.EqualFunc(before.keys, set.keys, sameKey) {
+	if before == nil || before.issuer != set.issuer || !slices.EqualFunc(before.keys, set.keys, sameKey) {
 		v.config.Log.Info("fetched an OIDC issuer's keys", "issuer", s.Name, "iss", set.issuer, "usable_keys", len(set.keys))
+	}
+	for _, k := range set.unusable {
+		if before == nil || !slices.Contains(before.unusable, k) {
+			v.config.Log.Warn("cannot use a key of an OIDC issuer; the tokens that it signs are refused",
+				"issuer", s.Name, "kid", k.id, "reason", k.reason)
+		}
 	}
 	return nil
 }

@@ -1,9 +1,11 @@
 package oidc
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/go-jose/go-jose/v4"
@@ -31,8 +33,9 @@ type foreignError struct{ error }
 
 func foreign(format string, args ...any) error { return foreignError{fmt.Errorf(format, args...)} }
 
-// parse checks everything that depends neither on keys nor on the time. It drops the library's
-// errors, which may quote the token.
+// parse checks everything that depends neither on keys nor on the time. A well-formed token passes
+// with any issuer and audience, because a session may remember it. parse drops the library's errors,
+// which may quote the token.
 func (v *Verifier) parse(raw string) (*jose.JSONWebSignature, *jwt.Claims, error) {
 	if len(raw) > wire.MaxJWT {
 		return nil, nil, foreign("the token is too large: it has %d bytes, at most %d are allowed", len(raw), wire.MaxJWT)
@@ -49,25 +52,44 @@ func (v *Verifier) parse(raw string) (*jose.JSONWebSignature, *jwt.Claims, error
 	if err != nil || json.Unmarshal(signed.UnsafePayloadWithoutVerification(), &claims) != nil {
 		return nil, nil, foreign("the token is a malformed JWT")
 	}
-	if err := v.checkClaims(&claims); err != nil {
-		return nil, nil, err
-	}
-	header, typed := signed.Signatures[0].Protected.ExtraHeaders[jose.HeaderType]
-	kind := fmt.Sprint(header)
-	if typed && !slices.Contains(types, strings.TrimPrefix(strings.ToLower(kind), "application/")) {
-		return nil, nil, fmt.Errorf("the token has the type %.32q, which is not for signing in", kind)
+	if err := cmp.Or(checkClaims(&claims), checkType(signed)); err != nil {
+		return nil, nil, cmp.Or(v.checkOrigin(claims.Issuer, claims.Audience), err)
 	}
 	return signed, &claims, nil
 }
 
-func (v *Verifier) checkClaims(claims *jwt.Claims) error {
-	mayBeIssuer := func(s *keySource) bool { return s.mayHaveIssued(s.set.Load(), claims.Issuer) }
+func checkType(signed *jose.JSONWebSignature) error {
+	header, typed := signed.Signatures[0].Protected.ExtraHeaders[jose.HeaderType]
+	kind := fmt.Sprint(header)
+	if typed && !slices.Contains(types, strings.TrimPrefix(strings.ToLower(kind), "application/")) {
+		return fmt.Errorf("the token has the type %.32q, which is not for signing in", kind)
+	}
+	return nil
+}
+
+// checkOrigin explains why no issuer has this claim iss and one of these audiences, if none has.
+func (v *Verifier) checkOrigin(issuer string, audiences []string) error {
+	var wanted []string
+	for _, s := range v.sources {
+		if !s.mayHaveIssued(s.set.Load(), issuer) {
+			continue
+		}
+		if s.acceptsAny(audiences) {
+			return nil
+		}
+		for _, audience := range s.audiences {
+			wanted = append(wanted, strconv.Quote(audience))
+		}
+	}
+	if wanted == nil {
+		return foreign("the token's issuer %.100q is not one of the server's (--oidc-issuer)", issuer)
+	}
+	return foreign("the token's audience is %.100q, but must include %s",
+		strings.Join(audiences, ", "), strings.Join(slices.Compact(wanted), " or "))
+}
+
+func checkClaims(claims *jwt.Claims) error {
 	switch {
-	case !slices.ContainsFunc(v.sources, mayBeIssuer):
-		return foreign("the token's issuer %.100q is not one of the server's (--oidc-issuer)", claims.Issuer)
-	case !claims.Audience.Contains(v.config.Audience):
-		return foreign("the token's audience is %.100q, but must include %q",
-			strings.Join(claims.Audience, ", "), v.config.Audience)
 	case claims.Expiry == nil:
 		return errors.New("the token has no expiry (exp)")
 	case *claims.Expiry <= 0 || *claims.Expiry > lastDate:

@@ -8,13 +8,16 @@ import (
 	"github.com/go-jose/go-jose/v4"
 
 	"dlm/core"
+	"dlm/internal/acl"
 )
 
-// A Token is a well-formed JWT for this server's audience. It is safe for concurrent use.
+// A Token is a well-formed JWT. It is safe for concurrent use.
 type Token struct {
 	verifier           *Verifier
 	id                 string // see core.JWTID
 	issuer, subject    string
+	audiences          []string
+	keyID              string
 	validFrom, expires int64 // in Unix seconds
 
 	mu         sync.Mutex
@@ -23,7 +26,7 @@ type Token struct {
 	thumbprint string                 // of that key
 	generation uint64                 // of the key sets that state is about
 	state      core.KeyState
-	undecided  bool // the next fetch may bring its key
+	undecided  bool // the next fetch may bring its key or its claim iss
 
 	caller string // never changes once it is set
 	// admitted and admittedAt describe the last time that the lock table admitted the token.
@@ -54,6 +57,9 @@ func (t *Token) Key() core.KeyState {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.refresh()
+	if t.source != nil && t.source.Name != acl.IssuerOf(t.caller) {
+		return core.KeyForeign // the name under which a session remembers it now belongs to another issuer
+	}
 	return t.state
 }
 
@@ -69,50 +75,71 @@ func (t *Token) verify() core.KeyState {
 	if t.source != nil {
 		return t.verifyAgain()
 	}
-	var candidates []*keySource
-	hasKeys := false
-	keyID := t.signed.Signatures[0].Protected.KeyID
 	t.undecided = false
+	var matching, apiServers []candidate
 	for _, s := range t.verifier.sources { // Kubernetes clusters may share a claim iss
-		set := s.set.Load()
-		if !s.mayHaveIssued(set, t.issuer) {
-			continue
-		}
-		if set != nil && t.tryKeys(s, set) {
-			t.undecided = false
-			return core.KeyVerified
-		}
-		candidates = append(candidates, s)
-		hasKeys = hasKeys || set != nil
-		t.undecided = t.undecided || set == nil || !set.decides(keyID)
-	}
-	if isNew := t.generation == 0; isNew || t.undecided { // the issuer may have published the key since
-		for _, s := range candidates {
-			s.noteKeyID(keyID)
-			s.requestFetch()
+		switch set := s.set.Load(); {
+		case !s.acceptsAny(t.audiences):
+		case s.mayHaveIssued(set, t.issuer):
+			if set != nil && t.tryKeys(s, set) {
+				return core.KeyVerified
+			}
+			matching = append(matching, candidate{s, set})
+		case s.isAPIServer():
+			apiServers = append(apiServers, candidate{s, set})
 		}
 	}
-	if t.undecided && !hasKeys {
-		return core.KeyMissing
+	if len(matching) == 0 {
+		t.ask(apiServers) // one of them may have changed its claim iss
+		return core.KeyForeign
 	}
-	return core.KeyRefused
+	t.ask(matching)
+	if slices.ContainsFunc(matching, func(c candidate) bool { return c.set != nil }) {
+		return core.KeyRefused
+	}
+	return core.KeyMissing
 }
 
-// verifyAgain checks that the issuer still publishes the key that has verified the token.
+// candidate is an issuer whose next fetch may verify a token, with the keys that have not.
+type candidate struct {
+	source *keySource
+	set    *keySet
+}
+
+// ask records whether the token is undecided, and requests the fetches that may verify it.
+func (t *Token) ask(candidates []candidate) {
+	q := question{t.issuer, t.keyID}
+	t.undecided = slices.ContainsFunc(candidates, func(c candidate) bool { return c.set == nil || !c.set.decides(q) })
+	if isNew := t.generation == 0; isNew || t.undecided { // the issuer may have published the key since
+		for _, c := range candidates {
+			c.source.note(q)
+			c.source.requestFetch()
+		}
+	}
+}
+
+// verifyAgain checks that the issuer still has the token's claim iss, and the key that has verified it.
 func (t *Token) verifyAgain() core.KeyState {
-	if slices.ContainsFunc(t.source.set.Load().keys, func(k key) bool { return k.thumbprint == t.thumbprint }) {
+	set, state := t.source.set.Load(), core.KeyRefused
+	switch {
+	case set.issuer != t.issuer:
+		state = core.KeyForeign
+	case slices.ContainsFunc(set.keys, func(k key) bool { return k.thumbprint == t.thumbprint }):
 		return core.KeyVerified
 	}
 	if t.state == core.KeyVerified {
-		t.source.requestFetch() // the list may have come from an outdated replica
+		t.source.requestFetch() // the set may have come from an outdated replica
 	}
-	return core.KeyRefused
+	return state
 }
 
-// decides reports whether the set is recent enough to refuse a token with this key ID.
-func (set *keySet) decides(keyID string) bool {
-	hasID := func(k key) bool { return k.KeyID == keyID }
-	return slices.Contains(set.asked, keyID) || slices.ContainsFunc(set.keys, hasID)
+// decides reports whether the set is recent enough to refuse a token.
+func (set *keySet) decides(q question) bool {
+	return slices.Contains(set.asked, q) || set.issuer == q.issuer && set.has(q.keyID)
+}
+
+func (set *keySet) has(keyID string) bool {
+	return slices.ContainsFunc(set.keys, func(k key) bool { return k.KeyID == keyID })
 }
 
 // tryKeys reports whether a key of the set has signed the token, and records which.

@@ -28,8 +28,17 @@ const (
 )
 
 // ErrKeyMissing refuses a token that may be accepted once its issuer has answered.
-var ErrKeyMissing = status.Error(codes.Unavailable,
-	"the token cannot be verified until the server has fetched its key from the issuer; try again")
+var ErrKeyMissing = errors.New("the token cannot be verified yet")
+
+// undecidedError is ErrKeyMissing as the status Unavailable. It says what the server has yet to do.
+type undecidedError string
+
+func (e undecidedError) Error() string { return e.GRPCStatus().String() }
+func (e undecidedError) Unwrap() error { return ErrKeyMissing }
+
+func (e undecidedError) GRPCStatus() *status.Status {
+	return status.Newf(codes.Unavailable, "the token cannot be verified until the server has %s; try again", string(e))
+}
 
 // ErrUnused is part of the refusal of an expired token that no session in this member's lock table
 // remembers.
@@ -53,7 +62,7 @@ func New(config Config) *Verifier {
 	v := &Verifier{config: config, cached: map[[sha256.Size]byte]*Token{}}
 	v.generation.Store(1)
 	for _, i := range config.Issuers {
-		v.sources = append(v.sources, &keySource{Issuer: i, wake: make(chan struct{}, 1)})
+		v.sources = append(v.sources, newKeySource(i, config))
 	}
 	return v
 }
@@ -70,8 +79,9 @@ func (v *Verifier) Run(ctx context.Context) {
 	running.Wait()
 }
 
-// Authenticate admits a token that a session remembers, or a valid one whose subject has a permission
-// or a session. An error that is a gRPC status is temporary. Any other says why the token is refused.
+// Authenticate admits a token that a session remembers under the name of a configured issuer, or a
+// valid one whose subject has a permission or a session. An error that is a gRPC status is temporary.
+// Any other says why the token is refused.
 func (v *Verifier) Authenticate(ctx context.Context, raw string) (*Token, error) {
 	hash := sha256.Sum256([]byte(raw))
 	t := v.find(hash)
@@ -84,6 +94,7 @@ func (v *Verifier) Authenticate(ctx context.Context, raw string) (*Token, error)
 	}
 	t = &Token{
 		verifier: v, signed: signed, issuer: claims.Issuer, subject: claims.Subject,
+		audiences: claims.Audience, keyID: signed.Signatures[0].Protected.KeyID,
 		validFrom: validFrom(claims), expires: int64(*claims.Expiry),
 	}
 	t.id = core.JWTID(hash, t.expires)
@@ -94,13 +105,17 @@ func (v *Verifier) Authenticate(ctx context.Context, raw string) (*Token, error)
 	return t, nil
 }
 
-// IsForeign reports whether a token may be meant for another service.
-func (v *Verifier) IsForeign(raw string) bool {
-	if v.find(sha256.Sum256([]byte(raw))) != nil {
-		return false
+// IsForeign reports whether a token may be meant for another service. If it is also well-formed, a
+// session may remember it from before a change of its audience or issuer.
+func (v *Verifier) IsForeign(raw string) (foreign, wellFormed bool) {
+	if t := v.find(sha256.Sum256([]byte(raw))); t != nil {
+		return v.checkOrigin(t.issuer, t.audiences) != nil, true
 	}
-	_, _, err := v.parse(raw)
-	return errors.As(err, new(foreignError))
+	_, claims, err := v.parse(raw)
+	if err != nil {
+		return errors.As(err, new(foreignError)), false
+	}
+	return v.checkOrigin(claims.Issuer, claims.Audience) != nil, true
 }
 
 func (v *Verifier) find(hash [sha256.Size]byte) *Token {
@@ -145,6 +160,9 @@ func (v *Verifier) admit(ctx context.Context, t *Token) error {
 	if err != nil {
 		return err
 	}
+	if issuer := acl.IssuerOf(remembered); remembered != "" && !v.config.hasIssuer(issuer) {
+		return fmt.Errorf("the token's session is of the issuer %q, which is no longer one of the server's (--oidc-issuer)", issuer)
+	}
 	if remembered == "" {
 		if err := t.checkValid(current, now); err != nil {
 			return err
@@ -167,10 +185,15 @@ func (t *Token) checkValid(current standing, now time.Time) error {
 	case current.expired:
 		return fmt.Errorf("the token expired at %s, and %w; the server's clock shows %s",
 			acl.FormatDate(uint64(t.expires)), ErrUnused, clock)
+	case current.key == core.KeyForeign:
+		if err := t.verifier.checkOrigin(t.issuer, t.audiences); err != nil && !current.undecided {
+			return err
+		}
+		return undecidedError(fmt.Sprintf("asked Kubernetes whether its issuer is now %.100q", t.issuer))
 	case current.undecided:
-		return ErrKeyMissing
+		return undecidedError(fmt.Sprintf("fetched its key from the issuer (kid %.100q)", t.keyID))
 	case current.key != core.KeyVerified:
-		return errors.New("the token's signature matches none of its issuer's current keys")
+		return fmt.Errorf("the token's signature matches none of its issuer's current keys; it names the key %.100q", t.keyID)
 	case t.validFrom > now.Add(clockLeeway).Unix():
 		return fmt.Errorf("the token is valid only from %s, but the server's clock shows %s; check that clock and the issuer's",
 			acl.FormatDate(uint64(t.validFrom)), clock)
