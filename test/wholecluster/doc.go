@@ -49,8 +49,8 @@
 //     acknowledged byte is lost, and no read mixes two files. Locks also work on disks that are
 //     nearly full for other reasons.
 //   - In an expiry plan every hold stays usable, and every waiter keeps its place. An expired token
-//     gets no new work, and new work does not fail while the client has a valid one. Servers fetch
-//     keys at a bounded rate.
+//     gets no new work, nor does one of a former audience or address. New work does not fail while
+//     the client has a valid token. Servers fetch keys at a bounded rate.
 //   - In a fleet plan no holder loses its lock, and the start, a pause and a kill of the leader each
 //     cause a bounded number of connections per client.
 //   - In an overload plan the same holds through one crowd or failure, while renewals take up to 30%

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"net/http"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -22,11 +23,19 @@ import (
 )
 
 const (
-	actTrustIssuer  action = "start servers that trust an issuer"
-	actStartTenants action = "start clients whose tokens expire"
-	actUpsetTokens  action = "upset those tokens"
-	actStopServers  action = "stop servers under those clients"
-	actServeQueue   action = "release the lock for which those clients wait"
+	actTrustIssuer    action = "start servers that trust an issuer"
+	actStartTenants   action = "start clients whose tokens expire"
+	actUpsetTokens    action = "upset those tokens"
+	actStopServers    action = "stop servers under those clients"
+	actServeQueue     action = "release the lock for which those clients wait"
+	actChangePlatform action = "change what the issuer's tokens contain"
+
+	publicIssuer variant = "(a public one)" // actTrustIssuer
+	apiServer    variant = "(an API server)"
+
+	audienceReplaced variant = "(another audience)" // actChangePlatform
+	audienceAdded    variant = "(a second audience)"
+	addressReplaced  variant = "(another address)"
 
 	timePasses    variant = "by waiting" // actUpsetTokens
 	issuerFails   variant = "by an outage of the issuer"
@@ -50,11 +59,11 @@ func init() {
 	procedures[actUpsetTokens] = (*world).upsetTokens
 	procedures[actStopServers] = (*world).stopUnderTenants
 	procedures[actServeQueue] = (*world).serveQueue
+	procedures[actChangePlatform] = (*world).changePlatform
 }
 
 const (
-	issuerURL = "https://issuer.test"
-	audience  = "dlm"
+	issuerURL = "https://issuer.test" // at first
 	// A server fetches once in 10 s, except that its first retries after a failure come sooner.
 	fetchWindow = 20 * sec
 	maxFetches  = 10
@@ -77,7 +86,14 @@ func drawExpiryPlan(t *rapid.T) plan {
 		}
 		events = append(events, s)
 	}
-	return expiryPlan(oneOf(t, ms/5, 20*ms, 80*ms, 150*ms), oneOf(t, 30*sec, time.Minute), events...)
+	rtt, lifetime := oneOf(t, ms/5, 20*ms, 80*ms, 150*ms), oneOf(t, 30*sec, time.Minute)
+	for _, change := range []variant{oneOf(t, audienceReplaced, audienceReplaced, audienceAdded), addressReplaced} {
+		s := step{action: actChangePlatform, variant: change, down: oneOf(t, 0, 15*sec, 35*sec)}
+		events = slices.Insert(events, oneOf(t, 0, 2, 4, 6, 9), s)
+	}
+	p := expiryPlan(rtt, lifetime, events...)
+	p.steps[0].variant = oneOf(t, publicIssuer, apiServer)
+	return p
 }
 
 // expiryPlan is a plan whose tokens have the given lifetime.
@@ -94,16 +110,20 @@ type signIn struct {
 	files  []*tokenFile
 	queue  tenantQueue
 
+	apiTokenFile string // the servers' own token, if the issuer is an API server
+
 	mu     sync.Mutex
 	skewed []*machine
 	era    era
 	counts map[string]int
 }
 
-// era is a period in which no clock is set and no key is retired.
+// era is a period in which no clock is set, no key is retired and the platform stays the same.
 type era struct {
 	number int
 	skew   time.Duration // of the skewed machines' clocks
+	platform
+	restarting bool // some servers may still have the flags for the previous platform
 }
 
 // trueDate is the issuer's clock. A bubble begins in 2000, which servers find implausible.
@@ -118,7 +138,8 @@ func (in *signIn) currentEra() era {
 func (in *signIn) beginEra(skew time.Duration, skewed []*machine) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
-	in.era, in.skewed = era{in.era.number + 1, skew}, skewed
+	in.era.number++
+	in.era.skew, in.skewed = skew, skewed
 }
 
 func (in *signIn) dateOn(m *machine) time.Time {
@@ -144,7 +165,8 @@ type fetchCounter struct {
 }
 
 func (f *fetchCounter) RoundTrip(r *http.Request) (*http.Response, error) {
-	if strings.HasSuffix(r.URL.Path, "openid-configuration") {
+	discovery := strings.HasSuffix(r.URL.Path, "openid-configuration")
+	if discovery {
 		f.w.signIn.count("fetches")
 		f.recent = slices.DeleteFunc(append(f.recent, time.Now()), func(t time.Time) bool { return time.Since(t) > fetchWindow })
 		if len(f.recent) > maxFetches {
@@ -154,7 +176,11 @@ func (f *fetchCounter) RoundTrip(r *http.Request) (*http.Response, error) {
 	if err := sleep(r.Context(), 50*ms); err != nil {
 		return nil, err
 	}
-	return f.w.signIn.issuer.RoundTrip(r)
+	response, err := f.w.signIn.issuer.RoundTrip(r)
+	if err == nil && discovery && response.StatusCode == http.StatusOK {
+		return f.w.signIn.currentEra().discoveryDocument(), nil
+	}
+	return response, err
 }
 
 // check is for errors of the machine that runs the test.
@@ -187,6 +213,11 @@ func (w *world) trustIssuer(s step) {
 		check(os.RemoveAll(dir))
 	})
 	in := &signIn{dir: dir, issuer: issuer.New(issuerURL), counts: map[string]int{}}
+	in.era.platform = platform{address: issuerURL, audience: "dlm"}
+	if s.variant == apiServer {
+		in.apiTokenFile = filepath.Join(dir, "api.token")
+		check(os.WriteFile(in.apiTokenFile, []byte("server"), 0o600))
+	}
 	var hosts []string
 	for range s.count {
 		hosts = append(hosts, w.enlist(w.newMachine(w.emptyDir())).host.ip)
@@ -196,10 +227,7 @@ func (w *world) trustIssuer(s step) {
 	w.configure = func(m *machine, o *grpcserver.Options) {
 		o.TLS = serverTLS
 		o.Date = func() time.Time { return in.dateOn(m) }
-		o.OIDC = grpcserver.OIDC{
-			Audience: audience, Issuers: []grpcserver.OIDCIssuer{{Name: "mock", URL: issuerURL}},
-			Transport: &fetchCounter{w: w, server: m.name},
-		}
+		o.OIDC = in.serverOptions(&fetchCounter{w: w, server: m.name})
 	}
 	w.start(w.fleet[0], flags{})
 	w.awaitReady(w.fleet[0])
@@ -258,7 +286,11 @@ func (w *world) stopUnderTenants(s step) {
 
 func (w *world) presentUnknownKeys() {
 	for i := range 2 * maxFetches {
-		token := issuer.New(issuerURL).Token(fmt.Sprint("stranger-", i), audience, trueDate(), trueDate().Add(time.Hour))
+		p := w.signIn.currentEra().platform
+		if w.signIn.isAPIServer() && i%2 == 0 {
+			p.address = fmt.Sprintf("https://stranger-%d.test", i)
+		}
+		token := issuer.New(p.address).Token(fmt.Sprint("stranger-", i), p.audience, trueDate(), trueDate().Add(time.Hour))
 		_ = w.call(200*ms+4*w.plan.rtt, func(ctx context.Context) error {
 			c := w.dialTenant([]string{w.address(w.leader)}, withFixedToken(token))
 			defer c.Leave()

@@ -180,7 +180,7 @@ func (w *world) serveQueue(step) {
 	maps.Copy(w.counts, in.counts)
 }
 
-// askForWork requires that new work fails with an expired token, and only with such a token.
+// askForWork requires that new work fails with an expired or outdated token, and only with such a token.
 func (w *world) askForWork(k *worker, session *client.Session, f *tokenFile) {
 	in := w.signIn
 	for ; w.ctx.Err() == nil; k.think(w.ctx, 10*sec) {
@@ -195,11 +195,15 @@ func (w *world) askForWork(k *worker, session *client.Session, f *tokenFile) {
 		switch {
 		case err == nil && expiredEverywhere:
 			w.ledger.fail("work after expiry: the last token of %s expired %v ago", k.name, date.Sub(token.expires))
+		case err == nil && f.jwt && in.outdatedEverywhere(token, era):
+			w.ledger.fail("work with an outdated token: %s has one of %s for %s", k.name, token.era.address, token.era.audience)
 		case err == nil:
 			in.count("new work granted")
 			k.progress.Store(&began)
 		case errors.Is(err, context.DeadlineExceeded):
 			in.count("new work delayed")
+		case f.jwt && era.restarting:
+			in.count("calls during a change")
 		case validEverywhere:
 			w.ledger.fail("valid token unused: %s: %v", k.name, err)
 		default:
@@ -238,7 +242,7 @@ func (w *world) joinSplitSessions() {
 	var locks []*client.Lock
 	for range 2 {
 		now := w.signIn.dateOn(w.leader)
-		tokens = append(tokens, w.signIn.issuer.Token("script", audience, now, now.Add(lifetime)))
+		tokens = append(tokens, w.signIn.issuer.Sign(w.signIn.currentEra().claims("script", now, now.Add(lifetime))))
 		c := w.dialTenant(w.drawTransport(), withFixedToken(tokens[len(tokens)-1]))
 		name := fmt.Sprintf("split-%08x", w.rng.Uint32())
 		err := w.call(lifetime, func(ctx context.Context) error {

@@ -22,3 +22,11 @@ func TestHoursAfterExpiry(t *testing.T) {
 	p.steps = append(p.steps, wait, failover, wait)
 	runPlans(t, func(int) plan { return p }, "go test ./test/wholecluster -seeds 1 -run "+t.Name(), 1, 1)
 }
+
+// These tokens outlast the plan, so only the changes can keep them from new work.
+func TestOutdatedTokens(t *testing.T) {
+	p := expiryPlan(20*ms, 10*time.Minute,
+		step{action: actChangePlatform, variant: audienceReplaced, down: 35 * sec},
+		step{action: actChangePlatform, variant: addressReplaced})
+	runPlans(t, func(int) plan { return p }, "go test ./test/wholecluster -run "+t.Name(), 1, 1)
+}

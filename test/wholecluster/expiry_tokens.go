@@ -29,7 +29,7 @@ type issuedToken struct {
 	text    string
 	expires time.Time // of the latest usable token so far
 	usable  bool
-	era     era
+	era     era // of the latest usable token so far
 }
 
 // accessTokens is how many tokens the permissions list for a file. Their dates are a lifetime apart.
@@ -53,7 +53,7 @@ func (f *tokenFile) permissions() string {
 }
 
 func (f *tokenFile) write(t issuedToken) {
-	f.content.Store(&issuedToken{text: t.text, expires: t.expires}) // a client may see either token for now
+	f.content.Store(&issuedToken{text: t.text, expires: t.expires, era: t.era}) // a client may see either token for now
 	check(os.WriteFile(f.path+".new", []byte(t.text), 0o600))
 	check(os.Rename(f.path+".new", f.path))
 	f.content.Store(&t)
@@ -78,7 +78,7 @@ func (w *world) replaceToken(f *tokenFile) {
 	now := trueDate().Truncate(sec)
 	t := issuedToken{usable: true, era: w.signIn.currentEra(), expires: now.Add(f.lifetime)}
 	if f.jwt {
-		t.text = w.signIn.issuer.Token(f.subject, audience, now, t.expires)
+		t.text = w.signIn.issuer.Sign(t.era.claims(f.subject, now, t.expires))
 	} else {
 		t.text, t.expires = f.accessToken(int(now.Sub(f.created)/f.lifetime) + 1)
 	}
@@ -99,9 +99,10 @@ func (w *world) supplyTokens() {
 // writeBadTokens writes JWTs for another audience, and access tokens that have expired.
 func (w *world) writeBadTokens() {
 	for _, f := range w.signIn.files {
-		t := issuedToken{expires: f.content.Load().expires}
+		t := issuedToken{expires: f.content.Load().expires, era: f.content.Load().era}
 		if t.text, _ = f.accessToken(0); f.jwt {
-			t.text = w.signIn.issuer.Token(f.subject, "other", trueDate(), trueDate().Add(time.Hour))
+			other := platform{address: w.signIn.currentEra().address, audience: "other"}
+			t.text = w.signIn.issuer.Sign(other.claims(f.subject, trueDate(), trueDate().Add(time.Hour)))
 		}
 		f.write(t)
 	}
