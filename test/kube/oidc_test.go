@@ -31,6 +31,20 @@ func TestIssuers(t *testing.T) {
 			"audience=locks.example " + accountFlags + " issuer=ci=https://ci.example ca=ci=/etc/dlm/oidc/ci.crt",
 			"[" + accountFiles + ", {configMap: {name: roots, items: [{key: ca.crt, path: ci.crt}]}}]",
 		},
+		withAccounts + "," + anIssuer + ",oidc.issuers[0].audiences={a,b}": {
+			"audience=dlm.$(OWN_NAMESPACE).svc " + accountFlags + " issuer=ci=https://ci.example issuer-audience=ci=a issuer-audience=ci=b",
+			"[" + accountFiles + "]",
+		},
+		withAccounts + ",oidc.serviceAccountAudiences={a,b}": {
+			accountFlags + " issuer-audience=k8s=a issuer-audience=k8s=b", "[" + accountFiles + "]",
+		},
+		withAccounts + ",oidc.serviceAccountIssuer=https://public.example/id/1": {
+			"audience=dlm.$(OWN_NAMESPACE).svc issuer=k8s=https://public.example/id/1", "",
+		},
+		withIssuer + ",oidc.issuers[0].tokenSecret=west": {
+			"audience=locks.example issuer=ci=https://ci.example token-file=ci=/etc/dlm/oidc/ci.token",
+			"[{secret: {name: west, items: [{key: token, path: ci.token}]}}]",
+		},
 	} {
 		spec := decode[pod](t, render(t, values)["StatefulSet/dlm"].Spec.Template).Spec
 		var flags []string
@@ -80,6 +94,11 @@ func TestMistakesInIssuersAreRefused(t *testing.T) {
 		{"oidc.audience=locks.example," + anIssuer, "needs TLS"},
 		{withTLS + ",oidc.serviceAccount=true", "serviceAccount"},
 		{withTLS + "," + anIssuer, "needs oidc.audience"},
+		{withAccounts + "," + anIssuer, "needs oidc.audience"},
+		{withIssuer + ",oidc.issuers[0].audiences={a}", "applies to no issuer"},
+		{withAccounts + `,oidc.serviceAccountAudiences[0]=a\,ci=b`, "serviceAccountAudiences"},
+		{withAccounts + ",oidc.serviceAccountIssuer=http://public.example", "serviceAccountIssuer"},
+		{withTLS + ",oidc.serviceAccountIssuer=https://public.example", "need oidc.serviceAccounts"},
 		{withIssuer + ",oidc.issuers[0].url=http://ci.example", "url"},
 		{withIssuer + ",oidc.issuers[0].name=GitHub", "name"},
 		{withIssuer + ",oidc.issuers[0].name=k8s,oidc.serviceAccounts=true", "two issuers"},
