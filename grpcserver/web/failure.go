@@ -33,7 +33,7 @@ type failure struct {
 	Also    []alsoOut `json:"also,omitempty" doc:"For already_held, the session's holds of the locks in also."`
 	kind    dlmv1.Reason
 
-	ExpiredUnused bool `json:"expired_unused,omitempty" doc:"For forbidden, the leader has confirmed that the JWT has expired and that no session uses it. A session that last used this token has ended."`
+	ExpiredUnused bool `json:"expired_unused,omitempty" doc:"For forbidden, the leader has confirmed that the JWT has expired, or has a former audience or issuer, and that no session uses it. A session that last used this token has ended."`
 }
 
 func (f *failure) Error() string { return f.Reason + ": " + f.Message }

@@ -1,5 +1,5 @@
 // Package refusal encodes the mark with which a leader says that a token has expired, and that no
-// session uses it.
+// session uses it. A token of a former audience or issuer's address counts as expired.
 //
 // The mark is a google.rpc.ErrorInfo among the details of the status Unauthenticated. It is not an
 // Answer, which a gRPC client would take for the result of its request.

@@ -13,6 +13,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	dlmv1 "dlm/api/dlm/v1"
 	"dlm/core"
 	"dlm/test/kit/issuer"
 )
@@ -92,6 +93,22 @@ func TestChangeLeavesOnlyRememberedTokens(t *testing.T) {
 			expect(t, v, remembered, "")
 		})
 	}
+}
+
+func TestFormerAudienceIsUnusedOnceItsSessionEnds(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		i, table := issuer.New(address), newTable()
+		raw := fresh(i)
+		caller := expect(t, start(t, table, i, ci), raw, "").Caller()
+		session := openSession(table, caller)
+		v := startWith(t, table, hosts{"issuer.test": i}, Config{Audience: "new", Issuers: []Issuer{ci}})
+		expect(t, v, raw, "")
+		apply(table, caller, &dlmv1.Request{Session: session, Instance: 1, Sequence: 1, Op: &dlmv1.Request_Close{Close: &dlmv1.Close{}}})
+		time.Sleep(admitFor)
+		if _, err := v.Authenticate(t.Context(), raw); !errors.Is(err, ErrUnused) {
+			t.Errorf("got %v", err)
+		}
+	})
 }
 
 func TestRemovedNameEndsAccess(t *testing.T) {

@@ -41,7 +41,7 @@ func (e undecidedError) GRPCStatus() *status.Status {
 }
 
 // ErrUnused is part of the refusal of an expired token that no session in this member's lock table
-// remembers.
+// remembers. A token of a former audience or issuer's address counts as expired.
 var ErrUnused = errors.New("no open session uses it")
 
 // A Verifier authenticates JWTs. It is safe for concurrent use.
@@ -186,10 +186,7 @@ func (t *Token) checkValid(current standing, now time.Time) error {
 		return fmt.Errorf("the token expired at %s, and %w; the server's clock shows %s",
 			acl.FormatDate(uint64(t.expires)), ErrUnused, clock)
 	case current.key == core.KeyForeign:
-		if err := t.verifier.checkOrigin(t.issuer, t.audiences); err != nil && !current.undecided {
-			return err
-		}
-		return undecidedError(fmt.Sprintf("asked Kubernetes whether its issuer is now %.100q", t.issuer))
+		return t.refuseForeign(current.undecided)
 	case current.undecided:
 		return undecidedError(fmt.Sprintf("fetched its key from the issuer (kid %.100q)", t.keyID))
 	case current.key != core.KeyVerified:
@@ -199,4 +196,18 @@ func (t *Token) checkValid(current standing, now time.Time) error {
 			acl.FormatDate(uint64(t.validFrom)), clock)
 	}
 	return nil
+}
+
+// refuseForeign refuses an unexpired token of another audience or issuer, which no session remembers.
+// Only one that was admitted before is known to be outdated. Any other may be too new for this member,
+// and the next leader may move a session to it.
+func (t *Token) refuseForeign(undecided bool) error {
+	err := t.verifier.checkOrigin(t.issuer, t.audiences)
+	switch {
+	case undecided || err == nil: // nil if a fetch has just ended
+		return undecidedError(fmt.Sprintf("asked Kubernetes whether its issuer is now %.100q", t.issuer))
+	case t.Caller() != "":
+		return fmt.Errorf("%w, and %w", err, ErrUnused)
+	}
+	return err
 }
