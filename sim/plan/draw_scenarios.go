@@ -43,6 +43,7 @@ var scenarios = []struct {
 	{250_000, declareEndings},
 	{250_000, releaseInBackground},
 	{250_000, usePools},
+	{80_000, changeTokenFiles},
 }
 
 func drawScenarios(from func(stream uint64) Chooser, p *Plan) {

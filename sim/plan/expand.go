@@ -5,6 +5,7 @@ import (
 
 	"dlm/netsim"
 	"dlm/sim/internal/fault"
+	"dlm/sim/spec"
 )
 
 // Expand generates the plan of a seed. Each seed has its own subset of the faults, and its own sizes
@@ -42,6 +43,9 @@ func Expand(seed uint64) Plan {
 		drawProgress(from(StreamProgress), &p)
 	}
 	// These come last, because they replace the plan.
+	if r := from(spec.StreamTokenFiles); !p.Config.Grows && r.Chance(30_000) {
+		drawQuietTokenFiles(r, &p)
+	}
 	if r := from(StreamQuiet); !p.Config.Grows && r.Chance(quietShare(&p.Config)) {
 		drawQuiet(r, &p)
 	}

@@ -78,6 +78,8 @@ type Config struct {
 	Rights bool `json:",omitempty"`
 	// Tokens lets clients also authenticate with access tokens (see AccessToken).
 	Tokens bool `json:",omitempty"`
+	// TokenFiles gives each client a token that only a fault changes. It needs Rights, and overrides Tokens.
+	TokenFiles bool `json:",omitempty"`
 	// WallClocks gives the servers wall clocks, which date the history and raise tokens after a
 	// restart.
 	WallClocks bool `json:",omitempty"`

@@ -35,4 +35,5 @@ const (
 	StreamPlacement
 	StreamProgress
 	StreamSmallDisks
+	StreamTokenFiles
 )

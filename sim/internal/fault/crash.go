@@ -164,3 +164,7 @@ func crashClient(s *server, f *spec.Fault) {
 	}
 	s.client(f).Crash(f.For, silent)
 }
+
+func replaceToken(s *server, f *spec.Fault) {
+	s.client(f).ReplaceToken(int(f.Which%spec.Callers), f.Which/spec.Callers)
+}

@@ -23,6 +23,7 @@ type Client struct {
 	ended      map[uint64]uint64 // by session: the last instance that is known to have ended
 	successors map[uint64]Mode   // by token: what an upgrade or a downgrade made of it
 	probes     map[uint64]bool   // the connections that were dialed as probes
+	token tokenFile
 
 	freezeFor      time.Duration   // the process stalls this long before it next sends
 	frozen         *engine.Effects // what it had decided when that stall began
@@ -30,7 +31,7 @@ type Client struct {
 }
 
 func newClient(cluster *Cluster, id int) *Client {
-	c := &Client{}
+	c := &Client{token: newTokenFile(credentialOf(id, 0))}
 	c.Process = newProcess(cluster, trace.ClientLane(id), cluster.Stream(spec.StreamClient, uint64(id)), c)
 	return c
 }
@@ -52,6 +53,7 @@ func (c *Client) Start() {
 		FrameBytes: cfg.FrameBytes, LargeBytes: cfg.LargeBytes, LargeOutBytes: cfg.LargeOutBytes,
 	}, rng)
 	c.up = true
+	c.token = newTokenFile(c.token.content())
 	c.instances, c.ended = map[uint64]uint64{}, map[uint64]uint64{}
 	c.successors, c.probes = map[uint64]Mode{}, map[uint64]bool{}
 	c.cluster.HashEvent("client up", uint64(c.id), c.incarnation, 0)
@@ -180,6 +182,9 @@ func (c *Client) perform(effects engine.Effects) {
 	}
 	for _, d := range effects.Dial {
 		c.probes[d.Conn] = d.Probe
+		if c.cluster.Config.TokenFiles {
+			c.token.dialed[d.Conn] = c.token.versions[d.Credentials]
+		}
 		c.cluster.Net.Dial(c.id, d.Conn, (c.id+d.Server)%len(c.cluster.Servers))
 	}
 	// The library records a change of mode before the call that asked for it returns.

@@ -36,7 +36,7 @@ type Cluster struct {
 	proposals      map[uint64]observe.Proposal // by log index
 	geography      spec.Geography
 	impairments    []Impairment
-	forwardedFor   map[upstreamID]string // the principal behind each forwarded connection
+	forwardedFor   map[upstreamID]credential // of the client behind each forwarded connection
 }
 
 // NewCluster returns machines that have not started yet. rec may be nil.
@@ -44,7 +44,7 @@ func NewCluster(seed uint64, cfg *spec.Config, rec *trace.Recorder) *Cluster {
 	c := &Cluster{
 		Config: cfg, Sim: netsim.NewSim(), On: &observe.Events{},
 		seed: seed, hash: digest.New(),
-		proposals: map[uint64]observe.Proposal{}, forwardedFor: map[upstreamID]string{},
+		proposals: map[uint64]observe.Proposal{}, forwardedFor: map[upstreamID]credential{},
 	}
 	c.Trace = trace.NewTracer(rec, c.Sim, cfg.Members())
 	c.Report = observe.NewReport(c.Sim.Now, c.Trace.Violation)

@@ -76,31 +76,36 @@ func (f *frontend) isProbe(id uint64) bool {
 	return client >= 0 && client < len(clients) && clients[client].probes[conn]
 }
 
-// principal returns the name of the client behind a connection, or "" in a plan without permissions.
-func (f *frontend) principal(id uint64) string {
+// credential returns what the client behind a connection presents: nothing in a plan without permissions.
+func (f *frontend) credential(id uint64) credential {
 	cluster := f.server.cluster
 	if !cluster.Config.Rights {
-		return ""
+		return credential{}
 	}
 	client, conn := f.net().Origin(id)
 	if client < 0 {
 		return cluster.forwardedFor[upstreamID{client, conn}]
 	}
-	return spec.CallerName(client)
+	if dialed, ok := cluster.Clients[client].token.dialed[conn]; ok {
+		return dialed
+	}
+	return credential{name: spec.CallerName(client)}
 }
 
 // connectNode gives a connection to the node, and authenticates it.
 func (f *frontend) connectNode(now time.Duration, id uint64) {
 	node, cluster := f.server.Replica, f.server.cluster
 	node.Connect(now, id)
-	name := f.principal(id)
-	if cluster.Config.Tokens {
-		if bearer := node.Core().AccessTokens().Caller(spec.AccessToken(name, id)); bearer != "" {
-			cluster.Count("tokens shown")
-			name = bearer
-		}
+	presented := f.credential(id)
+	if cluster.Config.Tokens && !cluster.Config.TokenFiles {
+		presented.token = spec.AccessToken(presented.name, id)
 	}
-	node.Knows(id, name)
+	caller := presented.name
+	if bearer := node.Core().AccessTokens().Caller(presented.token); bearer != "" {
+		cluster.Count("tokens shown")
+		caller = bearer
+	}
+	node.Knows(id, caller)
 }
 
 func (f *frontend) disconnected(id uint64) {
@@ -172,7 +177,7 @@ func (f *frontend) perform(now time.Duration, c *clientConn, action relay.Action
 		f.closeUpstream(c)
 		s.dials++
 		c.upstream = s.dials
-		cluster.forwardedFor[upstreamID{f.dialer(), c.upstream}] = f.principal(c.id)
+		cluster.forwardedFor[upstreamID{f.dialer(), c.upstream}] = f.credential(c.id)
 		f.net().Dial(f.dialer(), c.upstream, observe.ServerOf(c.route.To()))
 		cluster.Count("connections passed on")
 	case relay.Identify:

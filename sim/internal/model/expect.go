@@ -36,6 +36,9 @@ func (l *Log) expect(s *Session, r *dlmv1.Request) dlmv1.Reason {
 	if !l.mayAsk(r) || !l.mayHaveAll(r.GetAcquire()) {
 		return dlmv1.Reason_REASON_DENIED
 	}
+	if isAdministrative(r) && l.callerExpired() {
+		return dlmv1.Reason_REASON_DENIED
+	}
 	switch op := r.GetOp().(type) {
 	case *dlmv1.Request_SetRights:
 		return l.expectRights(op.SetRights)
@@ -103,6 +106,8 @@ func (l *Log) expectAcquire(s *Session, op *dlmv1.Acquire) dlmv1.Reason {
 		unused += digest.Bit(!k.Used())
 	}
 	switch {
+	case l.callerExpired():
+		return dlmv1.Reason_REASON_DENIED
 	case l.quotaExceeded(s.who, "locks", all),
 		l.holdsAndWaits(s)+uint64(len(all)) > l.limits.GetHoldsPerSession(),
 		unused > 0 && l.usedLocks()+unused > l.limits.GetLocks():

@@ -255,6 +255,8 @@ func (l *Log) expectChange(s *Session, op *dlmv1.Acquire) dlmv1.Reason {
 	switch {
 	case k.pool == nil && m.shared && some && permits != m.Permits:
 		return dlmv1.Reason_REASON_OTHER_PERMITS
+	case !m.shared && l.callerExpired():
+		return dlmv1.Reason_REASON_DENIED
 	case m.shared, len(k.Holds) == 1 && k.delayed == 0:
 		return dlmv1.Reason_REASON_OK
 	case op.WaitNanos != nil && op.GetWaitNanos() == 0:

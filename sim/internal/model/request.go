@@ -29,7 +29,7 @@ func (l *Log) applyRequest(r *dlmv1.Request, a *dlmv1.Answer) {
 		l.checkSessionGone(s, r, a)
 		return
 	}
-	if l.isForeign(s) {
+	if l.isForeign(s) || l.isUnremembered(s) {
 		l.checkForeignDenied(s, r, a)
 		return
 	}

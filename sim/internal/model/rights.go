@@ -224,6 +224,7 @@ func tokenWithdrawn(text, caller string) bool {
 		return false
 	}
 	for _, line := range strings.Split(text, "\n") {
+		line, _, _ = strings.Cut(line, "#")
 		if f := strings.Fields(line); len(f) == 3 && f[0] == name && f[1] == "token" && strings.HasPrefix(f[2], id) {
 			return false
 		}

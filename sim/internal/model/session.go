@@ -164,7 +164,7 @@ func (l *Log) open(r *dlmv1.Request, op *dlmv1.Open, a *dlmv1.Answer, at time.Du
 	want := dlmv1.Reason_REASON_OK
 	if !l.wellFormed(r) {
 		want = dlmv1.Reason_REASON_INVALID
-	} else if !l.mayAsk(r) {
+	} else if !l.mayAsk(r) || l.callerExpired() {
 		want = dlmv1.Reason_REASON_DENIED
 	} else if l.quotaSpent(l.Rights.caller, "sessions") || alive >= l.limits.GetSessions() {
 		want = dlmv1.Reason_REASON_LIMIT
@@ -211,6 +211,10 @@ func (l *Log) attach(r *dlmv1.Request, op *dlmv1.Attach, a *dlmv1.Answer, at tim
 			return
 		}
 		l.checkSessionGone(s, r, a)
+		return
+	}
+	if l.isUnremembered(s) {
+		l.checkForeignDenied(s, r, a)
 		return
 	}
 	l.report.Checked("G8")

@@ -132,7 +132,7 @@ func (a *actor) history(op *spec.Op) {
 }
 
 func (a *actor) setRights(op *spec.Op) {
-	if a.cluster.Config.Tokens { // the next connection presents another access token
+	if a.cluster.Config.Tokens && !a.cluster.Config.TokenFiles { // the next connection presents another access token
 		a.client.Engine.CredentialsChanged(a.now())
 	}
 	rights := &dlmv1.Rights{Version: a.log.Rights.Version, Text: op.Rights}

@@ -1,0 +1,38 @@
+package model
+
+import (
+	"strings"
+	"time"
+
+	dlmv1 "dlm/api/dlm/v1"
+)
+
+// callerExpired reports whether the date of the entry has reached that of the caller's token.
+func (l *Log) callerExpired() bool {
+	_, id, byToken := strings.Cut(l.Rights.caller, "\x00")
+	if !byToken {
+		return false
+	}
+	for line := range strings.SplitSeq(l.Rights.text, "\n") {
+		_, date, dated := strings.Cut(line, "@expires=")
+		if dated && strings.Contains(line, " token "+id) {
+			l.report.Checked("G6 expiring tokens")
+			expiry, _ := time.ParseInLocation(time.RFC3339, date, time.UTC)
+			return l.date == 0 || int64(l.date) >= expiry.UnixMilli()
+		}
+	}
+	return false
+}
+
+// isUnremembered reports whether the caller's token has expired, and the session last used another.
+func (l *Log) isUnremembered(s *Session) bool { return s.who != l.Rights.caller && l.callerExpired() }
+
+// isAdministrative reports whether a request concerns more than its own session and its locks.
+func isAdministrative(r *dlmv1.Request) bool {
+	switch r.GetOp().(type) {
+	case *dlmv1.Request_Revoke, *dlmv1.Request_RevokeSession, *dlmv1.Request_ChangePool,
+		*dlmv1.Request_SetLimits, *dlmv1.Request_SetRights:
+		return true
+	}
+	return false
+}

@@ -1,0 +1,71 @@
+package plan
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"strings"
+	"time"
+
+	"dlm/netsim"
+	"dlm/sim/internal/fault"
+)
+
+// changeTokenFiles gives the clients token files, whose tokens are replaced, renamed, withdrawn and
+// expire. All principals have all permissions, so only the owners of sessions matter.
+func changeTokenFiles(r Chooser, p *Plan) {
+	c := &p.Config
+	if c.Rights {
+		return
+	}
+	c.Rights, c.TokenFiles, c.WallClocks = true, true, true
+	operator := Actor{Client: c.Clients - 1}
+	think := time.Duration(0)
+	r.Times(1, 3, func(r Chooser) {
+		text := "* operate\n* acquire,append *\n" + drawDatedTokens(r, c.Faulty)
+		operator.Ops = append(operator.Ops, Op{Kind: OpSetRights, Think: think, Rights: text})
+		think = r.Between(0, c.Faulty/2)
+	})
+	p.Actors = append(p.Actors, operator)
+	r.Times(2, 6, func(r Chooser) {
+		p.Faults = append(p.Faults, Fault{
+			At: r.Between(0, c.Faulty), Kind: fault.Token, Client: r.IntN(c.Clients),
+			Which: uint64(r.IntN(Callers * TokensEach)),
+		})
+	})
+}
+
+// drawDatedTokens lists every token. Some are withdrawn, and some expire within the given time.
+func drawDatedTokens(r Chooser, within time.Duration) string {
+	var text strings.Builder
+	for i := range Callers {
+		for which := range uint64(TokensEach) {
+			name := CallerName(i)
+			expiry := time.Unix(1, 0).Add(r.Between(0, within/2)).UTC().Format(time.RFC3339)
+			state := netsim.Pick(r, "", "", "", " withdrawn lost", " # @expires="+expiry)
+			fmt.Fprintf(&text, "%s token %x%s\n", name, sha256.Sum256([]byte(AccessToken(name, which))), state)
+		}
+	}
+	return text.String()
+}
+
+// drawQuietTokenFiles replaces a plan with one in which tokens change under long holds and waits.
+// Little is logged, so the last entry is often seconds old. A cluster also loses its leader once.
+func drawQuietTokenFiles(r Chooser, p *Plan) {
+	*p = healthyPlan(p.Config)
+	c := &p.Config
+	c.Quiet, c.Faulty = true, 40*time.Second
+	for client := range c.Clients {
+		a := Actor{Client: client, TTL: r.Between(10*time.Second, 20*time.Second)}
+		r.Times(2, 4, func(r Chooser) {
+			a.Ops = append(a.Ops, Op{
+				Kind: OpLock, Lock: "lock-0", File: "file-0", Wait: -1, Steps: 1, Bytes: 10,
+				Think: r.Between(0, 5*time.Second), Hold: r.Between(time.Second, 25*time.Second),
+			})
+		})
+		p.Actors = append(p.Actors, a)
+	}
+	if c.Members() > 1 {
+		p.Faults = []Fault{{At: r.Between(0, c.Faulty), Kind: FaultServerCrash, Member: TheLeader, Client: -1}}
+	}
+	changeTokenFiles(r, p)
+}
