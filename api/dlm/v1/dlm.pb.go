@@ -2816,9 +2816,10 @@ func (x *Member) GetStart() uint64 {
 //
 // Computing a lease. Read your clock before you first send a request, and call that time s. A
 // deadline D in the answer then passes no earlier than s + (D - stamp) / rho on your clock, where
-// rho = 1 + drift_ppm / 1,000,000 (see Hello and Limits). You may compute this for any answers you
-// like, and the session and its locks are yours until the latest result. After that you hold
+// rho = 1 + drift_ppm / 1,000,000 (see Hello and Limits). You may compute this for any successful
+// answers, and the session and its locks are yours until the latest result. After that you hold
 // nothing and must open a new session. A hold with a hold limit ends earlier, at its hold_deadline.
+// The stamp of a failure or of a Notice may precede s, so it would make a lease too long.
 //
 // This rule is also safe for revoked holds. Until the client acknowledges a revocation by releasing
 // the token, session_deadline does not extend past the lease as of the revocation. No other client

@@ -66,6 +66,7 @@ type Frontend struct {
 	host Host
 
 	requests requestTable
+	denials  denialQueue
 	queued   queuedTable
 	conns    connTable
 	reads    readQueue
@@ -83,7 +84,10 @@ func New(cfg Config, table *core.Core, host Host) *Frontend {
 
 // Proposal identifies the requests of one batch. The zero value stands for a batch that another
 // leader proposed.
-type Proposal struct{ requests []*pending }
+type Proposal struct {
+	requests []*pending
+	denials  int // how many get the batch's stamp
+}
 
 // HasBulk reports whether the batch has a large request. Large requests come last in a batch.
 func (p Proposal) HasBulk() bool {
@@ -92,12 +96,18 @@ func (p Proposal) HasBulk() bool {
 
 // BatchDue reports whether the waiting requests are worth a log entry.
 func (f *Frontend) BatchDue(now time.Duration) bool {
+	if since, ok := f.denials.waitingSince(); ok && now >= since+f.cfg.KeepAliveDelay {
+		return true
+	}
 	return f.requests.ready(now, f.cfg.KeepAliveDelay, f.host.BulkWindow())
 }
 
-// KeepAlivesDue returns when a batch is due, if only keep-alives are waiting.
+// KeepAlivesDue returns when a batch is due, if only keep-alives and denials are waiting.
 func (f *Frontend) KeepAlivesDue() (at time.Duration, ok bool) {
 	since, ok := f.requests.keepAlivesSince()
+	if denied, waits := f.denials.waitingSince(); waits && (!ok || denied < since) {
+		since, ok = denied, true
+	}
 	return since + f.cfg.KeepAliveDelay, ok
 }
 
@@ -115,7 +125,7 @@ func (f *Frontend) TakeBatch(batch *dlmv1.Batch) Proposal {
 			batch.Callers[i] = p.principal
 		}
 	}
-	return Proposal{asked}
+	return Proposal{asked, f.denials.propose()}
 }
 
 // ConfirmReads takes Raft's response to Host.ReadIndex.
@@ -132,6 +142,7 @@ func (f *Frontend) QueueBackup(id uint64) {
 func (f *Frontend) RefuseAll(reason dlmv1.Reason, detail string) {
 	f.queued.refuseAll(f, reason, detail)
 	f.requests.refuseAll(f, reason, detail)
+	f.denials.refuseAll(f, reason, detail)
 	f.reads.refuseAll(f, reason, detail)
 }
 

@@ -262,7 +262,7 @@ func (f *Frontend) receiveRequest(now time.Duration, id uint64, r *dlmv1.Request
 		return
 	}
 	if a := f.core.Screen(by, r); a != nil {
-		f.conns.answer(id, a)
+		f.answerScreened(now, id, r, a)
 		return
 	}
 	f.noteAccepted(id, by, r)
