@@ -38,8 +38,11 @@ var ErrTokenFile = errors.New("access token")
 // machine or over TLS; use [WithTLS], which then needs no client certificate.
 //
 // The client reads the file every second. When the token changes, it moves its sessions to a new
-// connection, so a token can be replaced by another of the same name without losing a lock. Until
-// the cluster accepts the new token, the sessions keep using the previous one, even if it has expired.
+// connection, so a token can be replaced without losing a lock. Until the cluster accepts the new
+// token, the sessions keep using the previous one, even if it has expired.
+//
+// If the new token has another name, the client goes on under the previous name while it holds or awaits
+// a lock. Its sessions then end with [ErrSessionClosed], and new ones belong to the new name.
 func WithTokenFile(file string) Option {
 	return func(o *options) {
 		f := &tokenFile{name: file}

@@ -2,6 +2,7 @@ package engine
 
 import (
 	"errors"
+	"slices"
 	"time"
 
 	dlmv1 "dlm/api/dlm/v1"
@@ -15,7 +16,10 @@ import (
 
 // CredentialsChanged reports the next version of the credentials. The engine moves its sessions and
 // calls to a connection with that version, once the leader accepts it.
-func (e *Engine) CredentialsChanged(now time.Duration) { e.router.CredentialsChanged(e.advance(now)) }
+func (e *Engine) CredentialsChanged(now time.Duration) {
+	e.forgetForeign()
+	e.router.CredentialsChanged(e.advance(now))
+}
 
 // AcceptedCredentials returns the versions that a session may remember, the likeliest first.
 func (e *Engine) AcceptedCredentials() []int { return e.router.AcceptedCredentials() }
@@ -66,6 +70,13 @@ func (e *Engine) RetryExpired(now, first, last time.Duration) (pause time.Durati
 }
 
 func (h routeHost) HasSessions() bool { return len(h.e.sessions) > 0 }
+
+func (h routeHost) Opening() bool {
+	return slices.ContainsFunc(sortedKeys(h.e.keyed), func(key string) bool {
+		r := h.e.keyed[key]
+		return r.kind == kindOpen && r.sent
+	})
+}
 
 func (h routeHost) RenewedSince(at time.Duration) bool {
 	for _, id := range sortedKeys(h.e.sessions) {

@@ -21,8 +21,11 @@ import (
 
 var errRolledBack = lossError(errors.New("the cluster has restarted from older data"), "")
 
-// predates reports whether an answer was logged before its request was first sent.
-func predates(a *dlmv1.Answer, r *request) bool { return isLogged(a) && a.GetStamp() < r.notBefore }
+// predates reports whether an answer was logged before its request was first sent. A denial shows
+// nothing: it may have the last stamp of a leader that has been replaced.
+func predates(a *dlmv1.Answer, r *request) bool {
+	return isLogged(a) && a.GetReason() != dlmv1.Reason_REASON_DENIED && a.GetStamp() < r.notBefore
+}
 
 // progress is how far a session is known to have come.
 type progress struct {

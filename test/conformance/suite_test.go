@@ -154,6 +154,7 @@ var jointScenarios = []scenario{
 	{"leader-frozen", failover(syscall.SIGSTOP), nil},
 	{"leader-killed", failover(syscall.SIGKILL), nil},
 	{"security", security, nil},
+	{"renamed-token", renamedToken, nil},
 	{"old-server", oldServer, nil},
 	{"without-batches", withoutEndings(func(r *run) string { return r.previousServer }), nil},
 	{"without-endings", withoutEndings(func(r *run) string { return r.serverWithoutEndings }), nil},

@@ -16,6 +16,7 @@ import (
 //  3. If a server refuses a dial of the search, it is dialed again at once with the next version.
 //  4. If the leader denies the link's version to a session, the link moves to another version.
 //     Sessions that need different versions thus take turns.
+//  5. A newest version that is Foreign does not replace the link until AdoptNewest.
 
 // maxAccepted bounds the versions that are kept.
 const maxAccepted = 8
@@ -29,6 +30,8 @@ const (
 	Unverified
 	// Rejected credentials are invalid or have expired.
 	Rejected
+	// Foreign credentials are valid, but a session belongs to another name.
+	Foreign
 )
 
 type credentials struct {
@@ -81,10 +84,8 @@ func (r *Router) usualVersions() []int {
 // CredentialsChanged reports that there is a new version of the credentials.
 func (r *Router) CredentialsChanged(now time.Duration) {
 	r.forgetUnusedVersions()
-	k := &r.credentials
-	*k = credentials{newest: k.newest + 1, accepted: k.accepted}
-	k.replacement.plan(now)
-	r.wake = now
+	r.credentials.newest++
+	r.planNewest(now)
 	if r.mayFallBack() {
 		return
 	}
@@ -93,6 +94,37 @@ func (r *Router) CredentialsChanged(now time.Duration) {
 		r.unlink(now, ErrCredentials)
 	}
 }
+
+// planNewest forgets any verdict on the newest version, and dials with it at once.
+func (r *Router) planNewest(now time.Duration) {
+	k := &r.credentials
+	*k = credentials{newest: k.newest, accepted: k.accepted}
+	k.replacement.plan(now)
+	r.wake = now
+}
+
+// AdoptNewest reports that the sessions to which the newest version was Foreign have ended.
+func (r *Router) AdoptNewest(now time.Duration) {
+	r.planNewest(now)
+	r.link.denied = false
+	if r.host.HasSessions() {
+		return
+	}
+	// The next call must not open a session under the earlier name.
+	r.closeAll(func(c *conn) bool { return c.version != r.credentials.newest })
+	if r.state != Searching && !r.LinkHasNewest() {
+		r.unlink(now, ErrCredentials)
+	}
+}
+
+// HadOtherCredentials reports whether the newest version is not the first.
+func (r *Router) HadOtherCredentials() bool { return r.credentials.newest > 0 }
+
+// LinkCredentials returns the version of the latest link. There must have been one.
+func (r *Router) LinkCredentials() int { return r.link.version }
+
+// LinkHasNewest reports whether that version is the newest.
+func (r *Router) LinkHasNewest() bool { return r.link.version == r.credentials.newest }
 
 // PresentsNewest reports that a connection has the newest version, whichever its Dial has named.
 func (r *Router) PresentsNewest(id uint64) {
@@ -149,7 +181,7 @@ func (r *Router) Denied(now time.Duration, verdict Verdict) {
 func (r *Router) NeedsNewest(now, began time.Duration) bool {
 	k := &r.credentials
 	switch {
-	case k.newest == 0 || k.verdict == Rejected:
+	case k.newest == 0 || k.verdict == Rejected || k.verdict == Foreign:
 		return false
 	case r.state == Searching:
 		return true
@@ -183,7 +215,7 @@ func (r *Router) betterVersions() []int {
 		return without(r.credentials.accepted, r.link.version) // in this order, each gets its turn
 	case r.link.denied:
 		return slices.Insert(without(r.credentials.accepted, r.link.version), 0, newest)
-	case r.link.version != newest:
+	case r.link.version != newest && r.credentials.verdict != Foreign:
 		return []int{newest}
 	}
 	return nil
@@ -206,7 +238,7 @@ func (r *Router) replaceOutdatedLink(now time.Duration) {
 func (r *Router) acceptVersion() {
 	k, version := &r.credentials, r.link.version
 	r.judge(version, unopposed)
-	if !r.mayFallBack() {
+	if !r.mayFallBack() && !r.host.Opening() {
 		k.accepted = nil
 	}
 	k.accepted = slices.Insert(without(k.accepted, version), 0, version)

@@ -8,6 +8,7 @@ import (
 	dlmv1 "dlm/api/dlm/v1"
 )
 
+func (*bench) Opening() bool                   { return false }
 func (*bench) HasSessions() bool               { return false }
 func (*bench) RenewedSince(time.Duration) bool { return false }
 

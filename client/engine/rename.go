@@ -1,0 +1,92 @@
+package engine
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	dlmv1 "dlm/api/dlm/v1"
+	"dlm/client/engine/internal/route"
+)
+
+// A session belongs to a client's name, and new credentials may have another. The engine learns of
+// that when the leader denies them a session:
+//
+//  1. The denial is not the request's result. The link goes back to the earlier credentials, and
+//     serves all calls under the earlier name.
+//  2. Once the denied sessions are idle, they end, and the link moves to the new name. They expire
+//     on the server: a Close would keep the link on the earlier name, where new work could begin.
+
+// ErrRenamed ends an idle session when the client's credentials have another name than its owner.
+var ErrRenamed = fmt.Errorf("%w: the client's credentials now have another name", ErrSessionClosed)
+
+// isForeign reports whether an answer to a request with a sequence says that its session belongs to
+// another name. A denial for lack of permission renews the session, and so has its deadline.
+func isForeign(a *dlmv1.Answer) bool {
+	return a.GetReason() == dlmv1.Reason_REASON_DENIED && isLogged(a) && a.GetSessionDeadline() == 0
+}
+
+// onForeign handles such an answer in a client that has had other credentials. r is nil if it is no
+// longer awaited.
+func (s *session) onForeign(now time.Duration, r *request, a *dlmv1.Answer) {
+	e := s.e
+	if e.router.LinkHasNewest() && !s.foreign {
+		s.foreign = true
+		e.foreign = append(e.foreign, s)
+	}
+	e.router.Denied(now, route.Foreign)
+	if r == nil {
+		return
+	}
+	r.refusal = errorOf(a)
+	if r.awaitsRetry() {
+		e.backOff(now, r)
+	}
+}
+
+// mayRetryTakeover reports whether a takeover was denied, and Config.EarlierCredentials has a version
+// that it has not tried. The previous process may have had another name.
+func (e *Engine) mayRetryTakeover(r *request, a *dlmv1.Answer) bool {
+	if r.kind != kindAttach || a.GetReason() != dlmv1.Reason_REASON_DENIED {
+		return false
+	}
+	if version := e.router.LinkCredentials(); !slices.Contains(e.takeoverDenied, version) {
+		e.takeoverDenied = append(e.takeoverDenied, version)
+	}
+	return slices.ContainsFunc(e.router.AcceptedCredentials(), func(version int) bool {
+		return version < e.cfg.EarlierCredentials && !slices.Contains(e.takeoverDenied, version)
+	})
+}
+
+// adoptNewName applies rule 2.
+func (e *Engine) adoptNewName(now time.Duration) {
+	if len(e.foreign) == 0 || slices.ContainsFunc(e.foreign, (*session).needsOwner) {
+		return
+	}
+	for _, s := range e.foreign {
+		s.lose(now, lossError(ErrRenamed, ""), false)
+	}
+	e.forgetForeign()
+	e.router.AdoptNewest(now)
+}
+
+func (e *Engine) forgetForeign() {
+	for _, s := range e.foreign {
+		s.foreign = false
+	}
+	e.foreign = nil
+}
+
+// needsOwner reports whether a session has more to do than to renew itself.
+func (s *session) needsOwner() bool {
+	switch {
+	case s.e.sessions[s.id] != s:
+		return false
+	case s.err != nil, s.draining != nil, s.adopting != nil, s.guards > 0:
+		return true
+	case len(s.locks) > 0, len(s.unconfirmed) > 0, len(s.kept) > 0:
+		return true
+	}
+	requests := slices.Concat(s.awaited.all(), slices.Concat(s.waiting[:]...), s.e.congestion.queue.of(s))
+	return slices.ContainsFunc(requests, func(r *request) bool { return r.kind != kindKeepAlive })
+}

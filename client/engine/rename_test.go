@@ -1,0 +1,103 @@
+package engine
+
+import (
+	"errors"
+	"slices"
+	"testing"
+	"time"
+
+	dlmv1 "dlm/api/dlm/v1"
+)
+
+// deny answers as servers up to 0.7 answer another name: with the stamp of their last entry.
+func (s *script) deny(r *dlmv1.Request, stamp time.Duration) {
+	s.answer(&dlmv1.Answer{
+		Session: r.GetSession(), Sequence: r.GetSequence(), Key: r.GetAttach().GetKey(),
+		Index: 2, Stamp: stampAt(stamp), Reason: dlmv1.Reason_REASON_DENIED,
+	})
+}
+
+// linkWith waits for a dial with a version of the credentials, greets it, and returns the requests.
+func (s *script) linkWith(version int) []*dlmv1.Request {
+	s.t.Helper()
+	for range 100 {
+		if dials := s.flush().Dial; len(dials) > 0 {
+			if dials[0].Credentials != version {
+				s.t.Fatalf("dialed with version %d, want %d", dials[0].Credentials, version)
+			}
+			s.conn = dials[0].Conn
+			s.hello("one", 10_000, 64)
+			return s.requests()
+		}
+		s.now += 10 * time.Millisecond
+	}
+	s.t.Fatalf("no dial with version %d", version)
+	return nil
+}
+
+func TestStampOfADenialMovesNoLease(t *testing.T) {
+	for name, stamp := range map[string]time.Duration{"quiet leader": time.Second, "deposed leader": -time.Second} {
+		s := newScript(t, Config{})
+		id := s.open()
+		s.lock(id, "x", 5)
+		before, _ := s.e.LeaseEnd(id, "x", 5)
+		s.now += 4 * time.Second
+		s.deny(s.requests()[0], stamp)
+		if after, held := s.e.LeaseEnd(id, "x", 5); !held || after != before {
+			t.Errorf("%s: the lease has moved from %v to %v; held: %t", name, before, after, held)
+		}
+	}
+}
+
+func TestNewNameIsAdoptedAfterTheLastRelease(t *testing.T) {
+	s := newScript(t, Config{})
+	id := s.open()
+	s.lock(id, "x", 5)
+	s.e.CredentialsChanged(s.now)
+	for _, r := range s.linkWith(1) {
+		s.deny(r, 0)
+	}
+	succeed := func(r *dlmv1.Request) {
+		s.answer(&dlmv1.Answer{
+			Session: id, Sequence: r.GetSequence(), Key: r.GetAttach().GetKey(), MoreHolds: true,
+			Index: 3, Stamp: stampAt(s.now), SessionDeadline: stampAt(s.now + 10*time.Second),
+		})
+	}
+	for _, r := range s.linkWith(0) {
+		succeed(r)
+	}
+	for range 30 {
+		s.now += 4 * time.Second
+		fx := s.flush()
+		if len(fx.Dial) > 0 || !s.e.Held(s.now, id, "x", 5) {
+			t.Fatalf("the client does not stay with its earlier name: %+v", fx)
+		}
+		succeed(fx.Frames[0].Frame.GetRequests()[0])
+	}
+
+	s.e.HandOver(s.now, 0, id, "x", 5, 0)
+	succeed(s.requests()[0])
+	ended := func(ev Event) bool { return ev.Kind == EventSessionLost && errors.Is(ev.Err, ErrRenamed) }
+	if fx := s.flush(); fx.Done[0].Err != nil || !slices.ContainsFunc(fx.Events, ended) {
+		t.Fatalf("want a release and the end of the session: %+v", fx)
+	}
+	s.e.OpenSession(s.now, 0, SessionOptions{})
+	if sent := s.linkWith(1); sent[0].GetOpen() == nil {
+		t.Errorf("got %v, want an open", sent)
+	}
+}
+
+func TestTakeoverTriesEachNameOnce(t *testing.T) {
+	s := newScript(t, Config{EarlierCredentials: 1})
+	s.e.AttachSession(s.now, 0, 7, SessionOptions{})
+	s.deny(s.linkWith(1)[0], 0)
+	sent := s.linkWith(0)
+	for len(sent) == 0 {
+		s.now, _ = s.e.NextTimer()
+		sent = s.requests()
+	}
+	s.deny(sent[0], 0)
+	if done := s.flush().Done; len(done) != 1 || !errors.Is(done[0].Err, ErrDenied) {
+		t.Errorf("got %v, want a denial", done)
+	}
+}
