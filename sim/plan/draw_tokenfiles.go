@@ -26,9 +26,13 @@ func changeTokenFiles(r Chooser, p *Plan) {
 		think = r.Between(0, c.Faulty/2)
 	})
 	p.Actors = append(p.Actors, operator)
+	const listedAt = time.Second // unless a fault delays the operator
+	for client := range c.Clients {
+		p.Faults = append(p.Faults, Fault{At: listedAt, Kind: fault.Token, Client: client, Which: uint64(client)})
+	}
 	r.Times(2, 6, func(r Chooser) {
 		p.Faults = append(p.Faults, Fault{
-			At: r.Between(0, c.Faulty), Kind: fault.Token, Client: r.IntN(c.Clients),
+			At: r.Between(listedAt, c.Faulty), Kind: fault.Token, Client: r.IntN(c.Clients),
 			Which: uint64(r.IntN(Callers * TokensEach)),
 		})
 	})
@@ -65,7 +69,7 @@ func drawQuietTokenFiles(r Chooser, p *Plan) {
 		p.Actors = append(p.Actors, a)
 	}
 	if c.Members() > 1 {
-		p.Faults = []Fault{{At: r.Between(0, c.Faulty), Kind: FaultServerCrash, Member: TheLeader, Client: -1}}
+		p.Faults = []Fault{{At: r.Between(time.Second, c.Faulty), Kind: FaultServerCrash, Member: TheLeader, Client: -1}}
 	}
 	changeTokenFiles(r, p)
 }

@@ -181,6 +181,11 @@ func (c *renewalChecker) checkSessionLost(n observe.Notification) {
 		c.Fail("G2", "client %d hears of the end of session %d when its next instance has begun: "+
 			"it cannot tell whose locks are lost", client, n.Session)
 	}
+	if n.CausedBy(observe.Renamed) { // it has no work, and its client has adopted another name
+		c.Count("a client adopts a new name")
+		delete(c.protected, n.Session)
+		c.losses.mayBeLeftToExpire[n.Session] = true
+	}
 	if slices.Contains(c.justProtected, n.Session) {
 		delete(c.protected, n.Session) // its lease had ended before the answer arrived
 		return

@@ -24,7 +24,9 @@ var checkers = []func(*Suite){
 	watchVersions,
 	watchInvariants,
 	watchLeases,
+	watchStamps,
 	watchRenewals,
+	watchTokenFiles,
 	watchReentrancy,
 	watchCallOrder,
 	watchLosses,
@@ -47,6 +49,7 @@ var checkers = []func(*Suite){
 func Required() []string {
 	return []string{
 		"G1", "G1 permits", "G1 slots", "G1 lock-delay", "G2", "G3", "G3 file",
+		"G2 stamps", "G2 stamps of reads", "G2 stamps of notices",
 		"G1 disabled slots", "G7 pool rejects",
 		"G4", "G4 sent", "G4 reply", "G4 once", "G4 passed over",
 		"G5", "G5 reply", "G5 file", "G5 image", "G5 refused", "G5 state", "G5 twin", "G5 vote", "G5 term",

@@ -38,7 +38,7 @@ const (
 	Isolate     spec.FaultKind = "isolate"       // so do the links of all clients, both ways
 	Clog        spec.FaultKind = "clog"          // the link delays everything until the fault ends
 	Reset       spec.FaultKind = "reset"         // its connections to all servers break
-	Token spec.FaultKind = "token-file" // its token file gets the token Which, of any principal
+	Token       spec.FaultKind = "token-file"    // its token file gets the token Which, of any principal
 
 	// The clocks of Client, or those of Member if Client is -1.
 	Rate spec.FaultKind = "clock-rate" // they run PPM faster than true time

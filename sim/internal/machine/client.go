@@ -23,7 +23,7 @@ type Client struct {
 	ended      map[uint64]uint64 // by session: the last instance that is known to have ended
 	successors map[uint64]Mode   // by token: what an upgrade or a downgrade made of it
 	probes     map[uint64]bool   // the connections that were dialed as probes
-	token tokenFile
+	token      tokenFile
 
 	freezeFor      time.Duration   // the process stalls this long before it next sends
 	frozen         *engine.Effects // what it had decided when that stall began
@@ -31,7 +31,7 @@ type Client struct {
 }
 
 func newClient(cluster *Cluster, id int) *Client {
-	c := &Client{token: newTokenFile(credentialOf(id, 0))}
+	c := &Client{token: newTokenFile(credential{name: spec.CallerName(id)})}
 	c.Process = newProcess(cluster, trace.ClientLane(id), cluster.Stream(spec.StreamClient, uint64(id)), c)
 	return c
 }

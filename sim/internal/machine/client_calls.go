@@ -97,6 +97,7 @@ var causes = []struct {
 	{engine.ErrTooOld, observe.TooOld},
 	{engine.ErrDetour, observe.Detour},
 	{engine.ErrCredentials, observe.Credentials},
+	{engine.ErrRenamed, observe.Renamed},
 }
 
 // classify translates an error for observers, which cannot import the engine.

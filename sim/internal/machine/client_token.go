@@ -6,7 +6,7 @@ import "dlm/sim/spec"
 // Otherwise the client is authenticated by a certificate with the same name.
 type credential struct{ name, token string }
 
-// tokenFile is a client's access token in a plan with Config.TokenFiles.
+// tokenFile is a client's access token in a plan with Config.TokenFiles. It is empty at first.
 type tokenFile struct {
 	versions []credential          // that this incarnation has read; the file has the last one
 	dialed   map[uint64]credential // by connection
@@ -18,14 +18,10 @@ func newTokenFile(content credential) tokenFile {
 
 func (f *tokenFile) content() credential { return f.versions[len(f.versions)-1] }
 
-func credentialOf(principal int, which uint64) credential {
-	name := spec.CallerName(principal)
-	return credential{name, spec.AccessToken(name, which)}
-}
-
 // ReplaceToken puts one of a principal's tokens into the client's token file.
 func (c *Client) ReplaceToken(principal int, which uint64) {
-	next := credentialOf(principal, which)
+	name := spec.CallerName(principal)
+	next := credential{name, spec.AccessToken(name, which)}
 	if !c.up {
 		c.token = newTokenFile(next)
 		return

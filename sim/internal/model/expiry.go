@@ -8,12 +8,14 @@ import (
 )
 
 // callerExpired reports whether the date of the entry has reached that of the caller's token.
-func (l *Log) callerExpired() bool {
+func (l *Log) callerExpired() bool { return l.callerExpiredIn(l.Rights.text) }
+
+func (l *Log) callerExpiredIn(rights string) bool {
 	_, id, byToken := strings.Cut(l.Rights.caller, "\x00")
 	if !byToken {
 		return false
 	}
-	for line := range strings.SplitSeq(l.Rights.text, "\n") {
+	for line := range strings.SplitSeq(rights, "\n") {
 		_, date, dated := strings.Cut(line, "@expires=")
 		if dated && strings.Contains(line, " token "+id) {
 			l.report.Checked("G6 expiring tokens")

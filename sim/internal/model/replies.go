@@ -94,6 +94,9 @@ func (c *Replies) Answer(a *dlmv1.Answer) {
 	if isRefusal(a) || a.GetSequence() == 0 {
 		return // opens and attaches are compared in the log
 	}
+	if a.GetReason() == dlmv1.Reason_REASON_DENIED && a.GetSessionDeadline() == 0 {
+		return // the answer to another name, which must neither see nor set the owner's result
+	}
 	id := RequestID{Session: a.GetSession(), Sequence: a.GetSequence()}
 	first := c.first[id]
 	if first == nil {

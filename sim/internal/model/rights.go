@@ -179,7 +179,7 @@ func (l *Log) expectRights(op *dlmv1.SetRights) dlmv1.Reason {
 	text, caller := op.GetRights().GetText(), l.Rights.caller
 	free := !restricts(text) && !restricts(l.Rights.text)
 	switch {
-	case tokenWithdrawn(text, caller), !free && !allowedBy(text, clientName(caller), "operate", ""):
+	case tokenWithdrawn(text, caller), l.callerExpiredIn(text), !free && !allowedBy(text, clientName(caller), "operate", ""):
 		return dlmv1.Reason_REASON_DENIED
 	case op.GetRights().GetVersion() != l.Rights.Version:
 		return dlmv1.Reason_REASON_NOT_FOUND

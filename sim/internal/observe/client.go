@@ -87,6 +87,7 @@ const (
 	TooOld
 	Detour
 	Credentials
+	Renamed
 	FromServer // the error is an *engine.Error, so the client did not decide it by itself
 )
 
