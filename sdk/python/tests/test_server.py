@@ -40,6 +40,16 @@ class Blocking(unittest.TestCase):
         self.assertEqual((result.returncode, result.stderr), (0, ""))
         self.assertEqual(server.dlm("cat", "import.log"), "a\nb\n")
 
+    def test_readme_executor_serves_more_callers_than_threads(self) -> None:
+        examples = re.findall(r"```python\n(.*?)```", (ROOT / "sdk/python/README.md").read_text(), re.DOTALL)
+        export = next(example for example in examples if "run_in_executor" in example)
+        crowd = "async def crowd(): await asyncio.gather(*(export() for _ in range(70)))"
+        program = (
+            f"import dlm\nclient = dlm.Client({server.address!r})\n{export}\n{crowd}\nasyncio.run(crowd())"
+        )
+        output = subprocess.check_output([sys.executable, "-c", program], text=True, timeout=120)
+        self.assertEqual(output.count("exporting"), 1 + 70)
+
     def test_readme_shutdown_releases(self):
         examples = re.findall(r"```python\n(.*?)```", (ROOT / "sdk/python/README.md").read_text(), re.DOTALL)
         serve = next(example for example in examples if "SIGTERM" in example)
