@@ -8,7 +8,7 @@
 
 import { randomUUID } from "node:crypto";
 import { afterTurn, Alarm, jitter, now, sleep, soon, timerAt } from "./clock.js";
-import { type Cluster, LARGE, type Query, type Reply, Route, SLOW_LINK } from "./cluster.js";
+import { checked, type Cluster, LARGE, type Query, type Reply, Route, SLOW_LINK } from "./cluster.js";
 import { AccessDeniedError, DlmError, fromResponse, InvalidArgumentError, UnavailableError } from "./errors.js";
 import type { Choice } from "./tokens.js";
 
@@ -19,6 +19,7 @@ const TURN = 2000; // before a queued acquire is repeated with another token
 const LONGEST_PAUSE = 2000; // before the repeat of a batch
 const POLL = 5000; // a frozen follower can delay a grant by this long
 const STANDBY_POLL = 10_000; // a client that has vanished counts as waiting for this long
+const ENDED_UNUSED = "the session has ended; the server does not tell an expired token why";
 
 export interface Opened {
   session: string;
@@ -282,7 +283,9 @@ export class Lane {
     const tokens = this.#chooseTokens(batch[0]!);
     let reply: Reply<Answered>;
     try {
-      reply = await channel.cluster.call({ path: "/v1/batch", body, hedge, takes, cluster: channel.clusterId, route, neededBy, tokens });
+      const answer = await channel.cluster.ask({ path: "/v1/batch", body, hedge, takes, cluster: channel.clusterId, route, neededBy, tokens });
+      if (answer.status === 403) endSessions(batch, answer.exchange.unused);
+      reply = checked(answer);
     } catch (error) {
       for (const call of batch) call.doubtful ||= route.unrefused > unrefused;
       // A lease that runs out then names the cause.
@@ -364,6 +367,13 @@ function awaitedBeside(batch: Call[]): string {
   }
   const awaited = [...others].filter(([, all]) => all.size > 0).map(([{ handle }, all]) => ({ session: handle, sequences: [...all] }));
   return awaited.length > 0 ? `,"awaited":${JSON.stringify(awaited)}` : "";
+}
+
+/** Ends the sessions of a refused batch, if the leader says that no session uses their tokens. */
+function endSessions(batch: Call[], unused: readonly string[]): void {
+  for (const call of batch) {
+    if (unused.includes(call.window.token)) call.finish({ status: 410, reason: "session_ended", message: ENDED_UNUSED });
+  }
 }
 
 /** Deals with the refusal of a whole batch, and returns the calls to send again. */

@@ -357,6 +357,7 @@ class Copies {
     route.unrefused++;
     const pool = route.reserved ? server.reserved : server.shared;
     const send = (): void => server.send(this.call.path, this.#body, exchange, pool, this.#sent > 1);
+    if (this.call.path === "/v1/batch") exchange.batchTokens = this.cluster.tokens;
     exchange.start(this.call.tokens ?? this.cluster.tokens.forReads, send);
   }
 

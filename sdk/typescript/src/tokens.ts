@@ -26,6 +26,7 @@ export class Tokens {
   offers = 0;
   #newest: string;
   #kept: string[]; // the preferred one first
+  #uses = new Map<string, number>(); // the opens and batches with each token, except the refused ones
   #offerAt = Infinity;
   #pause = FIRST_PAUSE;
   #warned = false;
@@ -57,7 +58,17 @@ export class Tokens {
     if (this.newest() !== this.#kept[0] && time >= this.#offerAt) this.#offer();
   }
 
+  countUse(token: string, change = 1): void {
+    this.#uses.set(token, Math.max((this.#uses.get(token) ?? 0) + change, 0));
+  }
+
+  /** A session cannot remember a token that has only ever been refused. */
+  maybeRemembered(): string[] {
+    return this.#kept.filter((token) => this.#uses.get(token));
+  }
+
   openedWith(token: string): void {
+    this.countUse(token);
     this.confirmed = token;
     if (token === this.#newest && token !== this.#kept[0]) this.#offer();
   }
@@ -83,5 +94,6 @@ export class Tokens {
 
   #prefer(token: string): void {
     this.#kept = [...new Set([token, this.confirmed, this.#newest, ...this.#kept])].slice(0, MOST_TOKENS);
+    this.#uses = new Map(this.#kept.map((kept) => [kept, this.#uses.get(kept) ?? 0]));
   }
 }

@@ -29,6 +29,7 @@ _TURN = 2.0  # before a queued acquire is repeated with another token
 _LONGEST_PAUSE = 2.0  # before the repeat of a batch
 _POLL = 5.0  # a frozen follower can delay a grant by this long
 _STANDBY_POLL = 10.0  # a client that has vanished counts as waiting for this long
+_ENDED_UNUSED = "the session has ended; the server does not tell an expired token why"
 
 
 def error_of(result: Result) -> Error:
@@ -217,6 +218,7 @@ class Lane:
         elif outcome.status >= 300:
             if outcome.status == 403:  # a lease that runs out then names the cause
                 self.route.failures[outcome.server] = outcome.error()
+            _end_sessions(batch, outcome)
             again = _refused(batch, outcome.error())
         else:
             again = self._deliver(batch, outcome)
@@ -294,6 +296,13 @@ class Lane:
         ]
         rest = f',"awaited":{json.dumps(awaited)}' if awaited else ""
         return f'{{"client":"{self._channel.id}","requests":[{",".join(requests)}]{rest}}}'
+
+
+def _end_sessions(batch: list[Call], refusal: Reply) -> None:
+    """Ends the sessions of a refused batch, if the leader says that no session uses their tokens."""
+    for call in batch:
+        if call.window.token in refusal.exchange.unused:
+            call.finish({"status": 410, "reason": "session_ended", "message": _ENDED_UNUSED})
 
 
 def _refused(batch: list[Call], error: Error) -> list[Call]:

@@ -374,6 +374,8 @@ class Query:
 
     def _transmit(self, server: Server, exchange: Attempt) -> None:
         pool = server.reserved if self.route.reserved else server.shared
+        if self.path == "/v1/batch":
+            exchange.batch_tokens = self.cluster.tokens
         exchange.start(server, self.path, self._data, pool, self.tokens or self.cluster.tokens.for_reads)
 
     def _examine(self, copy: _Copy, now: float) -> Reply | None:

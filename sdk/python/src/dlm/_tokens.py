@@ -27,6 +27,7 @@ class Tokens:
         self._load = load or str
         self._newest = self._load()
         self._kept = [self._newest]  # the preferred one first
+        self._uses: dict[str, int] = {}  # the opens and batches with each token, except the refused ones
         self._offer_at, self._pause = math.inf, _FIRST_PAUSE
         self._warned = False
         self.confirmed = self._newest  # that last opened or renewed a session
@@ -52,7 +53,15 @@ class Tokens:
         if self.newest() != self._kept[0] and now >= self._offer_at:
             self._offer()
 
+    def count_use(self, token: str, change: int = 1) -> None:
+        self._uses[token] = max(self._uses.get(token, 0) + change, 0)
+
+    def maybe_remembered(self) -> list[str]:
+        """A session cannot remember a token that has only ever been refused."""
+        return [token for token in self._kept if self._uses.get(token)]
+
     def opened_with(self, token: str) -> None:
+        self.count_use(token)
         self.confirmed = token
         if token == self._newest != self._kept[0]:
             self._offer()
@@ -73,3 +82,4 @@ class Tokens:
 
     def _prefer(self, token: str) -> None:
         self._kept = list(dict.fromkeys([token, self.confirmed, self._newest, *self._kept]))[:_MOST_TOKENS]
+        self._uses = {kept: self._uses.get(kept, 0) for kept in self._kept}
