@@ -49,6 +49,9 @@ changes require --yes: the first rules, which lock out every client that they do
 file; and a file without a version line that would drop a valid access token or revive a revoked one.
 A client that loses a permission keeps the locks that it holds and can release them.
 
+A permission for @oidc:ISSUER:*, or for the subjects repo:* or project_path:*, gets a warning: on GitHub
+and GitLab it admits everyone with an account.
+
 A dry run warns if the same command without --dry-run would be refused, and still exits with 0.`,
 		Example: `  dlm rights set rights.txt --keep-tokens --dry-run
   dlm rights set rights.txt --keep-tokens --yes`,
@@ -118,6 +121,9 @@ func (r *rightsChange) run(ctx context.Context, g *cli.Globals, c *client.Client
 	diff := acl.Compare(now.GetText(), r.text)
 	if err := r.show(diff, acl.CompareDates(now.GetText(), r.text)); err != nil {
 		return err
+	}
+	for _, p := range acl.TooBroad(r.text) {
+		fmt.Fprintf(r.log, "dlm: warning: %s: %s\n", r.file, p)
 	}
 	restricts, restricted := acl.Restricts(r.text), acl.Restricts(now.GetText())
 	if !restricts && !restricted {
