@@ -140,23 +140,9 @@ func (g *Globals) mustExport(v config.Variable) bool {
 // ClusterVariables returns the changes to the caller's environment that replace its addresses and
 // credentials by those of the chosen cluster.
 func (g *Globals) ClusterVariables() (all []config.Variable, err error) {
-	choice, only := config.Name.Variable(), g.sources
-	only.env = map[string]string{}
-	if g.UsesCluster() {
-		only.env[choice] = g.settings.Values[config.Name].Text
-	} else if name, named := g.sources.env[choice]; named {
-		only.env[choice] = name
-	}
-	settings, err := only.merge()
+	settings, err := g.chosenSettings()
 	if err != nil {
 		return nil, err
-	}
-	if settings.Values[config.Name].Text == "" {
-		text := "no cluster is chosen; name one"
-		for _, f := range g.sources.files() {
-			text += "\n  " + f.Summary()
-		}
-		return nil, errors.New(text)
 	}
 	for _, v := range settings.Environment() {
 		if !v.Chooses() {
@@ -168,6 +154,48 @@ func (g *Globals) ClusterVariables() (all []config.Variable, err error) {
 	var credentials Credentials
 	credentials.set(settings.Values)
 	return all, credentials.err
+}
+
+// chosenSettings returns the settings in force if DLM_SERVER chooses the servers, and otherwise those of
+// the named or default cluster.
+func (g *Globals) chosenSettings() (config.Settings, error) {
+	if g.chosenByAddress() {
+		return g.sources.merge()
+	}
+	choice, only := config.Name.Variable(), g.sources
+	only.env = map[string]string{}
+	if g.UsesCluster() {
+		only.env[choice] = g.settings.Values[config.Name].Text
+	} else if name, named := g.sources.env[choice]; named {
+		only.env[choice] = name
+	}
+	settings, err := only.merge()
+	if err != nil {
+		return settings, err
+	}
+	if settings.Values[config.Name].Text == "" {
+		text := "no cluster is chosen; name one"
+		for _, f := range g.sources.files() {
+			text += "\n  " + f.Summary()
+		}
+		return settings, errors.New(text)
+	}
+	return settings, nil
+}
+
+func (g *Globals) chosenByAddress() bool {
+	_, named := g.sources.env[config.Name.Variable()]
+	if named || g.sources.flags.Changed(string(config.Name)) || g.sources.env[config.Server.Variable()] == "" {
+		return false
+	}
+	return g.UsesCluster() || !g.requiresName()
+}
+
+// requiresName reports whether the files define clusters, but no default. Scripts then rely on the
+// failure of `dlm env $NAME` if NAME is empty.
+func (g *Globals) requiresName() bool {
+	hasDefault := func(f config.File) bool { return f.Default.Text != "" }
+	return len(g.ClusterNames()) > 0 && !slices.ContainsFunc(g.sources.files(), hasDefault)
 }
 
 // UsesCluster reports whether a cluster from a configuration file has supplied settings.

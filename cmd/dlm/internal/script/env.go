@@ -25,9 +25,12 @@ func NewEnv(g *cli.Globals) *cobra.Command {
 settings of a cluster in the configuration files, for programs that use a client library. They unset the
 credentials that the cluster lacks, and any earlier choice of a cluster. dlm contacts no server.
 
-Without CLUSTER, dlm prints the cluster that other commands would use, or else the default. Flags
-replace its settings, but the present values of the five variables do not. If dlm fails, it prints a
-command that fails too.`,
+Flags replace a cluster's settings, but the present values of the five variables do not. If dlm fails,
+it prints a command that fails too.
+
+Without CLUSTER, dlm prints the cluster of --cluster or DLM_CLUSTER. Otherwise it prints the settings in
+force if DLM_SERVER is set, or else the default cluster. If the files define clusters but no default,
+DLM_SERVER is not enough: name one.`,
 		Example: `  export DLM_CLUSTERS_FILE=clusters.yaml &&
     echo 'clusters: {prod: {server: "a.example:50051"}}' >clusters.yaml &&
     eval "$(dlm env prod)" && ./deploy`,
