@@ -26,16 +26,17 @@ func OpenSession(ctx context.Context, g *cli.Globals, f *Flags) (*client.Client,
 	}
 	ctx, cancelWait := f.WithWaitDeadline(ctx)
 	defer cancelWait()
-	ctx, cancel := g.WithTimeout(ctx)
-	defer cancel()
 	var s *client.Session
-	err = RunWatchingDisk(ctx, g, f, DiskNeed{Level: DiskRejectsSessions}, func(ctx context.Context) (err error) {
+	open := func(ctx context.Context) (err error) {
 		s, err = f.Owner.open(ctx, c, client.WithConfirmByHand(), client.WithTTL(f.Ttl))
 		if err == nil && f.Ttl == 0 && f.AtLeast > 0 && !c.RecordsOutcomes() {
 			opts := []client.SessionOption{f.Owner.Label(), client.WithConfirmByHand()}
 			s, err = reopenToKeep(ctx, s, f.AtLeast, opts)
 		}
 		return err
+	}
+	err = f.awaitKey(ctx, g, func(ctx context.Context) error {
+		return RunWatchingDisk(ctx, g, f, DiskNeed{Level: DiskRejectsSessions}, open)
 	})
 	if err != nil {
 		_ = c.Close()

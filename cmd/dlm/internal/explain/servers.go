@@ -71,6 +71,11 @@ func authFailureReport(err error) string {
 
 // unreachableReport explains why no server has served a call.
 func unreachableReport(g *cli.Globals, err error) string {
+	if detail, missing := MissingKey(err); missing {
+		return fmt.Sprintf("dlm: %s answers, and refuses for now: %s\n"+
+			"A new key takes up to 10s. If this lasts, check in the servers' logs that they can reach the issuer.",
+			g.Server, detail)
+	}
 	if refused := (*client.Error)(nil); errors.As(err, &refused) && refused.Reason == dlmv1.Reason_REASON_OVERLOADED {
 		return fmt.Sprintf("dlm: %s answers, and refuses for now: %s\n--connect-timeout says how long to try.",
 			g.Server, rejectionText(refused))
