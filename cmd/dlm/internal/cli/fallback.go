@@ -1,10 +1,14 @@
 package cli
 
 import (
+	"errors"
 	"slices"
 
+	"dlm/client"
+	"dlm/cmd/dlm/internal/exit"
 	"dlm/cmd/dlm/internal/lasttoken"
 	"dlm/internal/jwttext"
+	"dlm/internal/refusal"
 )
 
 // LastTokens returns where a script's commands keep the JWTs of a session.
@@ -24,4 +28,21 @@ func (g *Globals) fallbackTokens(session uint64) []string {
 		tokens = g.EnclosingTokens(current)
 	}
 	return slices.DeleteFunc(tokens, func(token string) bool { return token == current })
+}
+
+// AsSessionEnd turns a failed authentication into the loss of a script's session, if the leader says
+// that no session uses the expired token. The client has then tried the session's saved tokens too.
+// Without any, the session may be alive under a token that this machine has never seen.
+func (g *Globals) AsSessionEnd(session uint64, err error) error {
+	unused := func(e *client.ServerError) bool {
+		_, marked := refusal.Unused(e)
+		return marked
+	}
+	if !errors.Is(err, client.ErrUnauthenticated) || !slices.ContainsFunc(client.ServerErrors(err), unused) {
+		return err
+	}
+	if len(g.LastTokens(session).Load()) == 0 {
+		return err
+	}
+	return exit.Errorf(exit.Lost, "session %d has ended; the server does not tell an expired token why", session)
 }

@@ -23,9 +23,10 @@ import (
 	"dlm/internal/steady"
 )
 
-const sessionHelp = `No process keeps the lock's session alive. It expires one TTL after the last dlm command that
-used it. Each command attaches to the session briefly. Concurrent commands on one machine take turns.
-Across machines, the later command takes over the session and the earlier one may exit with 70.`
+const sessionHelp = `No process keeps the lock's session alive. It expires one TTL after the last acquire, renew,
+change, release, append or rm in that session. Other commands, such as check, do not renew it. Each of
+the six attaches to the session briefly. Concurrent commands on one machine take turns. Across
+machines, the later command takes over the session and the earlier one may exit with 70.`
 
 func NewAcquire(g *cli.Globals) *cobra.Command {
 	f := &acquiring.Flags{}

@@ -33,7 +33,7 @@ func NewCheck(g *cli.Globals) *cobra.Command {
 		Use:   "check [NAME TOKEN]",
 		Short: "Check whether a token currently holds a lock",
 		Long: `Exits with 0 if TOKEN currently holds the lock NAME, and with 70 otherwise. The arguments default
-to DLM_LOCK and DLM_TOKEN, which 'dlm lock' and 'dlm acquire --export' set.
+to DLM_LOCK and DLM_TOKEN, which 'dlm lock' and 'dlm acquire --export' set. A check does not renew the lock.
 
 The result was true at some instant during the call, and may be stale by the time you act on it. To
 reject late writes from a former holder, the resource itself must compare tokens.
@@ -58,6 +58,12 @@ reject late writes from a former holder, the resource itself must compare tokens
 				v.Current, v.Holders = current, lockview.Of(info).Holders
 				return err
 			})
+			if own, _ := (&scripthold.Flags{}).Find(v.Lock); own.Token == v.Token {
+				err = g.AsSessionEnd(own.Session, err)
+			}
+			if quiet && exit.CodeOf(err) == exit.Lost {
+				return &exit.Error{Code: exit.Lost}
+			}
 			if err != nil {
 				return err
 			}

@@ -136,7 +136,7 @@ func attachWithin(ctx context.Context, g *cli.Globals, f *acquiring.Flags, sessi
 	if err != nil {
 		c.Leave()
 		done()
-		return nil, err
+		return nil, g.AsSessionEnd(session, err)
 	}
 	last := g.LastTokens(session)
 	last.Save(c.AcceptedTokens(), s.TTL())
