@@ -124,6 +124,7 @@ func (m *Machine) TakeOver(now, killAt time.Duration) {
 		m.killAt = min(m.killAt, killAt)
 		return
 	}
+	m.su.signaled(now)
 	m.begin(lost, now, killAt)
 }
 
@@ -142,6 +143,7 @@ type Request struct {
 
 // Signaled reports such a signal. While the command runs, it only matters for how its exit is taken.
 func (m *Machine) Signaled(now time.Duration, r Request) {
+	m.su.signaled(now)
 	m.gotTerm = m.gotTerm || r.Term
 	m.gotOther = m.gotOther || !r.Term
 	m.groupGotTerm = m.groupGotTerm || r.Term && r.InGroup
@@ -152,7 +154,10 @@ func (m *Machine) Signaled(now time.Duration, r Request) {
 }
 
 // ForwardTerm asks for dlm's own SIGTERM to be passed on to the command.
-func (m *Machine) ForwardTerm() { m.forwards++ }
+func (m *Machine) ForwardTerm() {
+	m.forwards++
+	m.su.afterSignal = true
+}
 
 // Exit is how the command has ended.
 type Exit int
@@ -166,6 +171,9 @@ const (
 
 // Exited reports the end of the command.
 func (m *Machine) Exited(now time.Duration, how Exit) {
+	if !m.mayBeEnding() {
+		m.su.signaled(now) // the signal may have reached only the command
+	}
 	switch {
 	case m.phase == lost:
 	case how == Stopped, m.gotTerm, how == Failure && m.gotOther:
@@ -205,6 +213,9 @@ type Decision struct {
 // NeedsTable reports whether the next Step looks at processes.
 func (m *Machine) NeedsTable() bool { return m.phase != running || m.forwards > 0 }
 
+// AwaitsFilters reports whether the next Step looks at Process.Busy.
+func (m *Machine) AwaitsFilters() bool { return m.phase == exited }
+
 // Lost reports whether the job has lost its lock.
 func (m *Machine) Lost() bool { return m.phase == lost }
 
@@ -240,6 +251,23 @@ func (m *Machine) Step(now time.Duration, processes []Process) Decision {
 		m.endLeftovers(now, t, job, &d)
 	default:
 		d.Signals = append(d.Signals, m.dueTerms(now, t, job)...)
+	}
+	return d
+}
+
+// Stalled stands in for Step while the caller waits for a table. known are the processes that it is
+// still sure of. Only a loss is urgent: in the other phases the job keeps its lock.
+func (m *Machine) Stalled(now time.Duration, known []Process) Decision {
+	d := Decision{Wake: m.wake(now)}
+	switch {
+	case m.phase != lost:
+	case m.Killing(now):
+		for _, p := range known {
+			d.Signals = append(d.Signals, m.Kill(p)...)
+		}
+	case now >= m.halfway() && !m.terms.groups[m.cfg.Group]:
+		members := newTable(known).group(m.cfg.Group)
+		d.Signals = []Signal{{Group: m.cfg.Group, Termed: m.recordTerm(m.cfg.Group, members)}}
 	}
 	return d
 }

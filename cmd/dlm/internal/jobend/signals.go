@@ -133,6 +133,8 @@ func (m *Machine) termDue(t table, group int) time.Duration {
 		return ok && parent.Group != group && m.inScope(parent)
 	}
 	switch {
+	case some(members, m.su.isBecomingDaemon):
+		return never
 	case !some(members, hasParent):
 		return m.orphanTermDue()
 	case some(members, func(p Process) bool { return m.terms.earlier[p.ID] }):

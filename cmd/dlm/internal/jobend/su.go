@@ -1,6 +1,9 @@
 package jobend
 
-import "time"
+import (
+	"maps"
+	"time"
+)
 
 // suSessions are the sessions that `su -c` and `runuser -c` have made for steps of the job. Only its
 // su tells such a session from a daemon's, and the signal that cancels the job also ends that su. So the
@@ -13,13 +16,33 @@ type suSessions struct {
 	cutOff   map[int]bool
 	reported map[ID]bool
 
+	// interrupted are those that a signal may have reached. They stay in the job, however their su ends.
+	interrupted map[int]bool
+	signalAt    time.Duration
+	afterSignal bool // the next table is the first since then
+	// terminated are those whose su has certainly not finished by itself. Nested steps wait for them, so
+	// they are remembered for as long as they have processes.
+	terminated map[int]bool
+	// unreaped is since when su has left the dead leader of each unreaped.
+	unreaped map[int]time.Duration
+
 	// For guessMissedSu:
 	settled bool         // there is nothing to guess
 	older   map[int]bool // the sessions of the running job's last table
 }
 
 func newSuSessions() suSessions {
-	return suSessions{until: map[int]time.Duration{}, cutOff: map[int]bool{}, reported: map[ID]bool{}}
+	return suSessions{
+		until: map[int]time.Duration{}, cutOff: map[int]bool{}, reported: map[ID]bool{},
+		interrupted: map[int]bool{}, terminated: map[int]bool{}, unreaped: map[int]time.Duration{},
+	}
+}
+
+func (s *suSessions) signaled(now time.Duration) { s.signalAt, s.afterSignal = now, true }
+
+// isBecomingDaemon reports whether p's su seems to have finished, but a signal may yet be reported.
+func (s suSessions) isBecomingDaemon(p Process) bool {
+	return s.has(p) && s.until[p.Session] != never
 }
 
 // isLeftover reports whether p belongs to the job even after a normal exit.
@@ -28,6 +51,8 @@ func (s suSessions) isLeftover(p Process) bool { return s.has(p) && s.cutOff[p.S
 func (s suSessions) forget(session int) {
 	delete(s.until, session)
 	delete(s.cutOff, session)
+	delete(s.interrupted, session)
+	delete(s.unreaped, session)
 }
 
 // has excludes other users' processes, for which a cancelled job could wait for ever.
@@ -37,7 +62,21 @@ func (s suSessions) has(p Process) bool {
 }
 
 // FoundSuSession reports the session of a process in the other Machine's Decision.UnderSu.
-func (m *Machine) FoundSuSession(session int) { m.su.until[session] = never }
+func (m *Machine) FoundSuSession(session int) {
+	m.su.until[session] = never
+	m.su.interrupted[session] = true
+}
+
+// Adopted reports that dlm has become the parent of a session's leader, which may have exited. A su
+// that finishes by itself reaps its child.
+func (m *Machine) Adopted(leader int) {
+	if _, known := m.su.until[leader]; known {
+		m.su.terminated[leader] = true
+	}
+}
+
+// TerminatedSuSessions returns the sessions of the last table whose su has not finished by itself.
+func (m *Machine) TerminatedSuSessions() []int { return sortedKeys(m.su.terminated) }
 
 // Observe shows the machine the processes of a running job. The caller does so from time to time, and
 // at each Request.
@@ -58,20 +97,54 @@ func (m *Machine) observe(now time.Duration, t table) {
 	}
 	m.guessMissedSu(t, inUse)
 	for _, session := range sortedKeys(m.su.until) {
-		switch until := m.su.until[session]; {
-		case hasSu[session] && m.phase == running:
-			_, hasLeader := t.byPID[session]
-			m.su.cutOff[session] = !hasLeader
+		until := m.su.until[session]
+		_, hasLeader := t.byPID[session]
+		if m.su.afterSignal && m.su.signalAt < until {
+			m.su.interrupted[session] = true
+		}
+		switch {
 		case hasSu[session]:
+			m.observeLiveSu(now, session, hasLeader)
 		case !inUse[session]:
 			m.su.forget(session) // its number may be reused
-		case m.mayBeEnding():
+		case m.outlastsItsSu(now, session, hasLeader):
+			m.su.until[session] = never
 		case now >= until:
 			m.su.forget(session) // a service, as after su -c 'nohup server &'
+			maps.DeleteFunc(m.members.attached, func(_ ID, in int) bool { return in == session })
 		default:
 			m.su.until[session] = min(until, now+noticeTime)
 		}
 	}
+	m.su.afterSignal = false
+	maps.DeleteFunc(m.su.terminated, func(session int, _ bool) bool { return !inUse[session] })
+}
+
+// observeLiveSu recognizes a terminated su by the child that it does not reap.
+func (m *Machine) observeLiveSu(now time.Duration, session int, hasLeader bool) {
+	if m.phase == running {
+		m.su.cutOff[session] = !hasLeader
+	}
+	switch since, seen := m.su.unreaped[session]; {
+	case hasLeader:
+	case !seen:
+		m.su.unreaped[session] = now
+	case now >= since+noticeTime:
+		m.su.terminated[session] = true
+	}
+}
+
+// outlastsItsSu reports whether a session stays in the job although its su has exited.
+func (m *Machine) outlastsItsSu(now time.Duration, session int, hasLeader bool) bool {
+	switch {
+	case !m.mayBeEnding():
+		return false
+	case m.phase == exited, m.su.interrupted[session]:
+		return true
+	case m.su.terminated[session], hasLeader:
+		return true
+	}
+	return m.Killing(now) && m.su.until[session] == never // the SIGKILL may have ended su
 }
 
 // guessMissedSu handles a job that is cancelled before any table has shown the su of its command line at

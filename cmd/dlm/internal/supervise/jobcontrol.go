@@ -70,7 +70,7 @@ func (j *job) onStop(sig syscall.Signal) {
 	case j.lost != nil:
 		j.signalCommand(unix.SIGCONT) // so that it can handle its SIGTERM
 	case !j.tty.exists(): // there is no shell to notify: keep renewing the lock
-	case hasResumed(j.child): // the watchdog's report came first
+	case awaitValue(j.stopper, hasResumed, j.child): // the watchdog's report came first
 	case sig == unix.SIGSTOP && !j.tty.isWith(j.child):
 		j.nextLook = steady.Now() // without a report the stop is deliberate, and dlm keeps renewing
 	case sig == unix.SIGSTOP, sig == unix.SIGTSTP:
@@ -112,7 +112,7 @@ func (j *job) findStops(processes []jobend.Process) {
 	case ownGroupStopped && !j.tty.isWith(j.child):
 		j.onAccess(j.child, j.isNested()) // without a report, the stop may be deliberate
 	case j.tty.given != 0:
-		resumeLateSu(processes)
+		j.resumeLateSu(processes)
 	}
 }
 
@@ -137,17 +137,17 @@ func (j *job) stopGroup(processes []jobend.Process) {
 }
 
 // resumeLateSu resumes each su that has imitated its child's stop only after both were resumed.
-func resumeLateSu(processes []jobend.Process) {
+func (j *job) resumeLateSu(processes []jobend.Process) {
 	for _, su := range processes {
 		isStoppedChild := func(p jobend.Process) bool { return p.Parent == su.PID && p.Stopped }
-		if su.Stopped && isSu(processName(su.PID)) && !slices.ContainsFunc(processes, isStoppedChild) {
+		if su.Stopped && isSu(awaitValue(j.stopper, processName, su.PID)) && !slices.ContainsFunc(processes, isStoppedChild) {
 			_ = unix.Kill(su.PID, unix.SIGCONT)
 		}
 	}
 }
 
 // isNested reports whether dlm runs in the group of another dlm's command.
-func (j *job) isNested() bool { return isWatchdog(j.tty.own) }
+func (j *job) isNested() bool { return awaitValue(j.stopper, isWatchdog, j.tty.own) }
 
 // suspend stops dlm too, so that the shell sees the whole job stop. The lease is not renewed meanwhile,
 // and the watchdog enforces it.
@@ -164,7 +164,7 @@ func (j *job) suspend(why syscall.Signal) {
 		}
 		_ = unix.Kill(j.tty.own, why)
 		return
-	case jobControl():
+	case awaitValue(j.stopper, jobControl, os.Getppid()):
 		j.pauseUnderSu()
 		// Stop our own group, as Ctrl-Z would. Use SIGSTOP because Go keeps its SIGTSTP handler.
 		_ = unix.Kill(0, unix.SIGSTOP)
@@ -196,9 +196,9 @@ func (j *job) resume() {
 
 // jobControl reports whether an ancestor in our session, normally a shell, could resume us. Without
 // one the kernel would ignore SIGTSTP.
-func jobControl() bool {
+func jobControl(caller int) bool {
 	own := unix.Getpgrp()
-	for pid := os.Getppid(); pid > 1; {
+	for pid := caller; pid > 1; {
 		pgrp, parent, ok := family(pid)
 		if !ok {
 			return false

@@ -35,10 +35,11 @@ type record struct {
 type recordKind uint8
 
 const (
-	termed    recordKind = iota // it gets SIGTERM as a member of Group
-	isNested                    // it is the command of a nested dlm
-	isCommand                   // dlm has started it
-	underSu                     // it is in the session Group, which su has made
+	termed        recordKind = iota // it gets SIGTERM as a member of Group
+	isNested                        // it is the command of a nested dlm
+	isCommand                       // dlm has started it
+	underSu                         // it is in the session Group, which su has made
+	commandReaped                   // the command has exited
 )
 
 // newJournalFile falls back to a file that keeps nothing.

@@ -9,14 +9,29 @@ import (
 // Nested adds the commands of nested `dlm lock`s of the same locks to a job. It is safe for concurrent
 // use, and serves one call of [Run].
 type Nested struct {
-	entered chan jobend.ID
-	ended   chan struct{}
+	entered   chan jobend.ID
+	suQueries chan chan []int // see terminatedSuSessions
+	ended     chan struct{}
 }
 
 // NewNested returns a value for Command.Nested.
-func NewNested() *Nested { return &Nested{make(chan jobend.ID), make(chan struct{})} }
+func NewNested() *Nested {
+	return &Nested{entered: make(chan jobend.ID), suQueries: make(chan chan []int), ended: make(chan struct{})}
+}
 
 func (n *Nested) close() { close(n.ended) }
+
+// terminatedSuSessions makes the job look at its processes, and returns the sessions whose su has not
+// finished by itself.
+func (n *Nested) terminatedSuSessions() []int {
+	answer := make(chan []int, 1)
+	select {
+	case n.suQueries <- answer:
+		return <-answer
+	case <-n.ended:
+		return nil
+	}
+}
 
 // Step is the command of a nested `dlm lock`.
 type Step struct {
@@ -29,7 +44,7 @@ type Step struct {
 // connection that the process passes on to its children, or 0 if that is unknown.
 func (n *Nested) Enter(pid int, socket uint64) (s Step, ok bool) {
 	s.id, s.visible = identify(pid)
-	s.hasLeftovers = watchLeftovers(pid, socket)
+	s.hasLeftovers = watchLeftovers(pid, socket, n.terminatedSuSessions)
 	select {
 	case n.entered <- s.id:
 		return s, true

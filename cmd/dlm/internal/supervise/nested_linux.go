@@ -5,33 +5,69 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"slices"
 
 	"golang.org/x/sys/unix"
 )
 
 // watchLeftovers returns a function that reports whether a nested command, which is still running, may
-// have left processes other than daemons. Those are in its session, and have inherited its socket.
-func watchLeftovers(command int, socket uint64) (remain func() bool) {
+// have left processes other than daemons. Those have inherited its socket, and are in its session or
+// in that of a terminated su.
+func watchLeftovers(command int, socket uint64, suSessions func() []int) (remain func() bool) {
 	step, visible := stat(command)
-	return func() bool { return !visible || socket == 0 || sessionHasSocket(step, socket) }
+	if !visible || socket == 0 {
+		return func() bool { return true }
+	}
+	l := &leftovers{step: step, socket: fmt.Sprintf("socket:[%d]", socket), suSessions: suSessions, allPIDs: allPIDs}
+	return l.remain
 }
 
-// sessionHasSocket repeats its search among new processes, because one may fork and exit meanwhile.
-func sessionHasSocket(step process, socket uint64) bool {
+// leftovers finds the processes that a nested command has left.
+type leftovers struct {
+	step       process
+	socket     string // as a link in /proc shows it
+	suSessions func() []int
+	allPIDs    func() []int
+
+	// The last one found. While it lasts, there is no need to search the machine.
+	pid, session int
+	descriptor   string
+}
+
+func (l *leftovers) remain() bool {
+	if l.lastRemains() || l.search([]int{l.step.session}) {
+		return true
+	}
+	sessions := l.suSessions() // only now, when the step's su has exited
+	return len(sessions) > 0 && l.search(sessions)
+}
+
+func (l *leftovers) lastRemains() bool {
+	session, err := unix.Getsid(l.pid)
+	if l.pid == 0 || err != nil || session != l.session {
+		return false
+	}
+	target, _ := os.Readlink(l.descriptor)
+	return target == l.socket || l.mayHaveSocket(l.pid)
+}
+
+// search repeats among new processes, because one may fork and exit meanwhile.
+func (l *leftovers) search(sessions []int) bool {
 	seen := map[int]bool{}
 	for range maxPasses {
 		complete := true
-		for _, pid := range allPIDs() {
+		for _, pid := range l.allPIDs() {
 			if seen[pid] {
 				continue
 			}
 			seen[pid] = true
-			if session, err := unix.Getsid(pid); err == nil && session != step.session {
+			session, err := unix.Getsid(pid)
+			if err == nil && !slices.Contains(sessions, session) {
 				continue
 			}
 			complete = false
-			has, err := hasSocket(pid, socket)
-			if has || errors.Is(err, fs.ErrPermission) && orphanedSince(step, pid) {
+			if l.mayHaveSocket(pid) {
+				l.pid, l.session = pid, session
 				return true
 			}
 		}
@@ -42,16 +78,26 @@ func sessionHasSocket(step process, socket uint64) bool {
 	return true
 }
 
-func hasSocket(pid int, inode uint64) (bool, error) {
-	dir, want := fmt.Sprintf("/proc/%d/fd/", pid), fmt.Sprintf("socket:[%d]", inode)
+func (l *leftovers) mayHaveSocket(pid int) bool {
+	var err error
+	l.descriptor, err = findDescriptor(pid, l.socket)
+	if errors.Is(err, fs.ErrPermission) {
+		return orphanedSince(l.step, pid)
+	}
+	return l.descriptor != ""
+}
+
+// findDescriptor returns the process's link in /proc that has the wanted target, or "".
+func findDescriptor(pid int, want string) (link string, err error) {
+	dir := fmt.Sprintf("/proc/%d/fd/", pid)
 	descriptors, err := os.ReadDir(dir)
 	for _, fd := range descriptors {
 		target, err := os.Readlink(dir + fd.Name())
 		if target == want || errors.Is(err, fs.ErrPermission) {
-			return err == nil, err
+			return dir + fd.Name(), err
 		}
 	}
-	return false, err
+	return "", err
 }
 
 // orphanedSince reports whether dlm has adopted the process, or an ancestor, that is newer than step.

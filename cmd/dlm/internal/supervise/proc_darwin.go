@@ -53,7 +53,9 @@ func hasResumed(pid int) bool {
 }
 
 // watchLeftovers cannot see other processes' descriptors, so daemons count as leftovers.
-func watchLeftovers(int, uint64) (remain func() bool) { return func() bool { return true } }
+func watchLeftovers(int, uint64, func() []int) (remain func() bool) {
+	return func() bool { return true }
+}
 
 // family returns a process's group and parent.
 func family(pid int) (pgrp, parent int, ok bool) {
@@ -73,5 +75,5 @@ func processName(pid int) string {
 	return human.Printable(unix.ByteSliceToString(p.Proc.P_comm[:]))
 }
 
-// reapOrphans has nothing to do: launchd gets all orphans.
-func reapOrphans(...int) {}
+// markFilters cannot see other processes' descriptors.
+func markFilters([]jobend.Process) {}

@@ -33,18 +33,39 @@ func identify(pid int) (id jobend.ID, alive bool) {
 	return jobend.ID{PID: pid, Started: p.started}, ok && !p.dead
 }
 
-// readsPipe reports whether a process's input is a pipe other than ours, as that of a filter is. Some
-// shells make their pipes of sockets.
-func readsPipe(pid int) bool {
-	input, err := os.Stat(fmt.Sprintf("/proc/%d/fd/0", pid))
-	if err != nil || input.Mode()&(os.ModeNamedPipe|os.ModeSocket) == 0 {
-		return false
+// markFilters marks as busy the processes whose input is a pipe other than ours.
+func markFilters(processes []jobend.Process) {
+	ours, _ := os.Readlink("/proc/self/fd/0")
+	for i, p := range processes {
+		if p.Busy || p.Watchdog {
+			continue
+		}
+		input := fmt.Sprintf("/proc/%d/fd/0", p.PID)
+		target, err := os.Readlink(input)
+		processes[i].Busy = err == nil && target != ours && isPipe(input)
 	}
-	ours, err := os.Stdin.Stat()
-	return err != nil || !os.SameFile(input, ours)
 }
 
+// isPipe uses cached attributes, because the file may be on a stalled share. Some shells make their
+// pipes of sockets.
+func isPipe(path string) bool {
+	var cached unix.Statx_t
+	err := unix.Statx(unix.AT_FDCWD, path, unix.AT_STATX_DONT_SYNC, unix.STATX_TYPE, &cached)
+	if err == unix.ENOSYS || err == unix.EPERM { // before Linux 4.11, or under a seccomp profile of that age
+		info, err := os.Stat(path)
+		return err == nil && info.Mode()&(os.ModeNamedPipe|os.ModeSocket) != 0
+	}
+	kind := cached.Mode & unix.S_IFMT
+	return err == nil && (kind == unix.S_IFIFO || kind == unix.S_IFSOCK)
+}
+
+// isWatchdog checks the name first. The arguments are in the process's memory, which a page fault on a
+// stalled share can keep locked.
 func isWatchdog(pid int) bool {
+	name := processName(pid)
+	if name != "exe" && !strings.HasPrefix(name, "dlm") { // an emulator may resolve ownExecutable
+		return false
+	}
 	args, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", pid))
 	return strings.HasSuffix(string(args), "\x00"+WatchdogVerb+"\x00")
 }

@@ -5,6 +5,7 @@ package supervise
 import (
 	"fmt"
 	"os"
+	"sync"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -19,14 +20,23 @@ type stopper struct {
 	machine *jobend.Machine
 	tree    *tree
 	journal *journal
-	group   int  // the command's
-	listed  bool // the tree has been read
+	group   int // the command's
+
+	// For enforceLease:
+	followLease func()           // tells the machine of renewals and losses
+	lastSeen    []jobend.Process // the last list
+	seenAt      time.Duration    // when it was last checked
+	command     int              // its PID, or 0 once it has exited
+	duringRead  sync.Mutex       // guards the machine while a read runs
 }
 
-func newStopper(cfg jobend.Config, leaseEnd time.Duration, dlm, watchdog int, shared *os.File) stopper {
+func newStopper(cfg jobend.Config, leaseEnd time.Duration, dlm, watchdog int, shared *os.File) *stopper {
 	cfg.Group = watchdog
 	cfg.Session, _ = unix.Getsid(0)
-	return stopper{machine: jobend.New(cfg, leaseEnd), tree: newTree(dlm, watchdog), journal: newJournal(shared), group: watchdog}
+	return &stopper{
+		machine: jobend.New(cfg, leaseEnd), tree: newTree(dlm, watchdog), journal: newJournal(shared), group: watchdog,
+		followLease: func() {},
+	}
 }
 
 // decision is the machine's, with what has come of it.
@@ -43,15 +53,14 @@ func (s *stopper) step() decision {
 	}
 	s.killGroupIfDue()
 	s.readJournal()
-	processes, complete := s.tree.listRelated()
-	s.listed = true
+	processes, complete := s.list(s.tree.listRelated)
 	d := s.decide(processes)
 	s.killGroupIfDue()
 	mayHaveMissed := d.Release && (!complete || s.machine.Lost())
 	if len(d.Overdue) == 0 && !mayHaveMissed {
 		return d
 	}
-	processes, complete = s.tree.listAll(s.killIfDue)
+	processes, complete = s.list(func() ([]jobend.Process, bool) { return s.tree.listAll(s.killIfDue) })
 	last := s.decide(processes)
 	last.Release = last.Release && complete
 	last.termedGroup = last.termedGroup || d.termedGroup
@@ -63,35 +72,51 @@ func (s *stopper) step() decision {
 
 // observe shows the machine the processes, and returns them.
 func (s *stopper) observe() []jobend.Process {
-	processes, _ := s.tree.listRelated()
+	processes, _ := s.list(s.tree.listRelated)
 	s.machine.Observe(steady.Now(), processes)
 	return processes
 }
 
-// killGroupIfDue does not wait for a list of processes, unless there has been none: macOS recognizes
-// nested commands by their parents. The watchdog dies with the group, so it leaves this to the end.
-func (s *stopper) killGroupIfDue() {
-	if s.listed && s.machine.Lost() && s.machine.Killing(steady.Now()) && s.group != os.Getpid() {
-		_ = unix.Kill(-s.group, unix.SIGKILL)
+// list reads the processes by one of the tree's methods.
+func (s *stopper) list(read func() ([]jobend.Process, bool)) (processes []jobend.Process, complete bool) {
+	findFilters := s.machine.AwaitsFilters()
+	s.await(func() {
+		processes, complete = read()
+		if findFilters {
+			markFilters(processes)
+		}
+	})
+	s.remember(processes)
+	for _, pid := range s.tree.adoptedLeaders() {
+		s.machine.Adopted(pid)
 	}
+	return processes, complete
 }
 
 func (s *stopper) decide(processes []jobend.Process) decision {
 	d := decision{Decision: s.machine.Step(steady.Now(), processes)}
-	d.summary = summarize(append(d.Leftovers, d.Overdue...))
+	d.summary = s.summarize(append(d.Leftovers, d.Overdue...))
 	for _, p := range d.UnderSu {
 		s.journal.write(record{Kind: underSu, Group: int32(p.Session), PID: int32(p.PID), Started: p.Started})
 	}
-	for _, sig := range d.Signals {
-		if sig.Kill || s.journal.claim(sig) || sig.Forwarded {
-			send(sig)
-			d.termedGroup = d.termedGroup || !sig.Kill && sig.Group == s.group
-		}
-	}
+	d.termedGroup = s.sendAll(d.Signals)
 	return d
 }
 
+// sendAll skips the SIGTERMs that the other process has sent.
+func (s *stopper) sendAll(signals []jobend.Signal) (termedGroup bool) {
+	for _, sig := range signals {
+		if sig.Kill || s.journal.claim(sig) || sig.Forwarded {
+			send(sig)
+			termedGroup = termedGroup || !sig.Kill && sig.Group == s.group
+		}
+	}
+	return termedGroup
+}
+
 func (s *stopper) killIfDue(p jobend.Process) {
+	s.duringRead.Lock()
+	defer s.duringRead.Unlock()
 	if s.machine.Killing(steady.Now()) {
 		for _, sig := range s.machine.Kill(p) {
 			send(sig)
@@ -103,6 +128,13 @@ func (s *stopper) killIfDue(p jobend.Process) {
 func (s *stopper) started(pid int) {
 	s.journal.write(record{Kind: isCommand, PID: int32(pid)})
 	s.machine.Started(pid)
+	s.command = pid
+}
+
+// reaped reports that the command's ID may be reused.
+func (s *stopper) reaped() {
+	s.journal.write(record{Kind: commandReaped})
+	s.command = 0
 }
 
 // enter adds the command of a nested `dlm lock` to the job.
@@ -119,6 +151,9 @@ func (s *stopper) readJournal() {
 		switch r.Kind {
 		case isCommand:
 			s.machine.Started(id.PID)
+			s.command = id.PID
+		case commandReaped:
+			s.command = 0
 		case isNested:
 			s.machine.Entered(id)
 			s.tree.include(id)
@@ -149,14 +184,14 @@ func send(sig jobend.Signal) {
 	}
 }
 
-func summarize(processes []jobend.Process) string {
+func (s *stopper) summarize(processes []jobend.Process) string {
 	switch len(processes) {
 	case 0:
 		return ""
 	case 1:
-		return fmt.Sprintf("1 process running (%s)", processName(processes[0].PID))
+		return fmt.Sprintf("1 process running (%s)", awaitValue(s, processName, processes[0].PID))
 	}
-	return fmt.Sprintf("%d processes running (%s)", len(processes), processName(processes[0].PID))
+	return fmt.Sprintf("%d processes running (%s)", len(processes), awaitValue(s, processName, processes[0].PID))
 }
 
 // isForeign reports whether a process belongs to another user, as after sudo.

@@ -28,7 +28,9 @@ func Run(c Command) (Result, error) {
 
 func identify(int) (jobend.ID, bool) { return jobend.ID{}, false }
 
-func watchLeftovers(int, uint64) (remain func() bool) { return func() bool { return true } }
+func watchLeftovers(int, uint64, func() []int) (remain func() bool) {
+	return func() bool { return true }
+}
 
 // SocketID requires Linux or macOS.
 func SocketID(net.Conn) uint64 { return 0 }

@@ -1,6 +1,9 @@
 package supervise
 
 import (
+	"os"
+	"sync/atomic"
+
 	"golang.org/x/sys/unix"
 
 	"dlm/cmd/dlm/internal/jobend"
@@ -12,6 +15,7 @@ type tree struct {
 	group int
 	// nested are the commands of nested dlms of the same lock, and the watchdogs of the others.
 	nested map[jobend.ID]bool
+	listed atomic.Bool
 }
 
 func newTree(_, watchdog int) *tree { return &tree{group: watchdog, nested: map[jobend.ID]bool{}} }
@@ -20,6 +24,19 @@ func (t *tree) track() {}
 
 func (t *tree) onDLMExit() {}
 
+// reapOrphans has nothing to do: launchd gets all orphans.
+func (t *tree) reapOrphans(...int) {}
+
+func (t *tree) adoptedLeaders() []int { return nil }
+
+// killGroup does nothing before the first list, which recognizes nested commands by their parents. The
+// watchdog dies with the group, so it leaves this to the end.
+func (t *tree) killGroup() {
+	if t.listed.Load() && t.group != os.Getpid() {
+		_ = unix.Kill(-t.group, unix.SIGKILL)
+	}
+}
+
 func (t *tree) include(id jobend.ID) { t.nested[id] = true }
 
 func (t *tree) listRelated() (members []jobend.Process, complete bool) { return t.listAll(nil) }
@@ -27,6 +44,7 @@ func (t *tree) listRelated() (members []jobend.Process, complete bool) { return 
 // listAll needs no visitor, because the kernel lists all processes at once.
 func (t *tree) listAll(func(jobend.Process)) (members []jobend.Process, complete bool) {
 	all, err := unix.SysctlKinfoProcSlice("kern.proc.all")
+	defer t.listed.Store(true)
 	groups, found := map[int]bool{t.group: true}, map[int]bool{}
 	for before := -1; before < len(members); {
 		before = len(members)

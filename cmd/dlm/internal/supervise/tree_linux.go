@@ -35,6 +35,8 @@ type tree struct {
 	// adopts: this is dlm, and it is a subreaper.
 	adopts  bool
 	allPIDs func() []int
+	// reapedLeaders are the adopted session leaders that have exited since the last list.
+	reapedLeaders chan int
 }
 
 func newTree(dlm, watchdog int) *tree {
@@ -223,7 +225,7 @@ func (t *tree) describe() (members []jobend.Process) {
 		if p := t.known[pid]; !p.dead {
 			d := p.describe()
 			d.Watchdog = pid == p.group && isWatchdog(pid)
-			d.Busy = p.runs || !d.Watchdog && readsPipe(pid)
+			d.Busy = p.runs
 			d.Foreign = isForeign(pid)
 			d.Stopped, d.SuSession = p.stopped, suSessions[pid]
 			d.ChildOfSu = t.known[p.parent].su

@@ -271,7 +271,7 @@ func reportSignals() (finish func()) {
 
 // watchdogState is the state inside the watchdog process.
 type watchdogState struct {
-	stopper
+	*stopper
 	stderr     io.Writer
 	timer      alarm
 	due        deadlines
@@ -366,7 +366,8 @@ func (w *watchdogState) act(now time.Duration) (over bool) {
 		return w.step().Release && w.parentGone
 	}
 	if !w.killTree() || !w.parentGone {
-		_ = unix.Kill(-w.group, unix.SIGKILL) // this kills the watchdog too
+		_ = unix.Kill(-w.group, unix.SIGKILL)
+		_ = unix.Kill(os.Getpid(), unix.SIGKILL) // it may have left the group, and must not release the lock
 	}
 	return true
 }
