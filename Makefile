@@ -346,8 +346,8 @@ flips: ## test: flip each bit of the stored files in turn (minutes); `make test`
 	$(GO) test ./wal -v -run 'TestEveryBit|TestTornWriteAtEveryByte|TestTruncatedAtEveryByte' -timeout 30m -args -flips=0/1
 
 .PHONY: jobtest
-jobtest: ## test: run drawn shell jobs under flock and dlm lock, and behind wrappers such as su: SEEDS=A-B
-	$(GO) test ./cmd/dlm -count 1 -run '^TestDrawn(Wrapped)?Jobs$$' -timeout 0 -args -jobs='$(SEEDS)' $(FLAGS)
+jobtest: ## test: run drawn shell jobs under flock and dlm lock, behind wrappers such as su, and with stalled I/O: SEEDS=A-B
+	$(GO) test ./cmd/dlm -count 1 -run '^TestDrawn(Wrapped|Stalled)?Jobs$$' -timeout 0 -args -jobs='$(SEEDS)' $(FLAGS)
 
 disktest: ## test: test a real server on failing and full disks (needs strace and root)
 	$(GO) test ./test/disktest -v -timeout 30m -args -all
