@@ -42,7 +42,7 @@ func TestNestedStepAfterSu(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			runWithSu(t, `
-				echo '(sh await finish; : >ended) & : >ready; exec sh await leave' >work
+				echo '(sh await finish; test -e finish && : >ended) & : >ready; exec sh await leave' >work
 				echo '$again $su "exec sh work" >/dev/null 2>&1 &
 					sh await ready; sh seen; `+c.end+`
 					$again test -e ended && echo the work ended || echo the work runs' >steps
