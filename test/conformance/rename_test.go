@@ -5,7 +5,6 @@ import (
 	"path/filepath"
 	"time"
 
-	"dlm/client"
 	"dlm/test/conformance/protocol"
 )
 
@@ -46,23 +45,40 @@ func renamedToken(r *run) {
 		blocker.release()
 		waiter.granted().finish()
 
+		if l != r.reference { // they keep an idle session for reuse
+			r.untilNoSession(a)
+		}
 		r.until(progress, func() string {
 			later := a.ask(request{Lock: l.name + "-later"}).outcome("", protocol.Lost)
 			if later == nil {
 				return a.name + " still uses a session that has ended"
 			}
-			who := r.holderName(admin, later)
+			who := r.holderName(later)
 			later.release()
 			return unless(who == "shop", "%s still takes locks as %q", a.name, who)
 		})
 	})
 }
 
-func (r *run) holderName(admin *client.Client, h *hold) string {
+func (r *run) holderName(h *hold) string {
 	ctx, cancel := r.bounded(harness)
 	defer cancel()
-	info, err := admin.GetLock(ctx, h.grant.Lock)
+	info, err := r.cluster.admin.GetLock(ctx, h.grant.Lock)
 	r.must(harness, err)
 	r.require(len(info.GetHolders()) == 1, leaseKept, "%s has lost %q", h.actor.name, h.lock)
 	return info.GetHolders()[0].GetWho()
+}
+
+func (r *run) untilNoSession(a *actor) {
+	r.until(noOrphans, func() string {
+		ctx, cancel := r.bounded(harness)
+		defer cancel()
+		for s, err := range r.cluster.admin.Sessions(ctx) {
+			r.must(harness, err)
+			if s.GetLabel() == a.name {
+				return a.name + " keeps an idle session"
+			}
+		}
+		return ""
+	})
 }
