@@ -23,6 +23,8 @@ type suSessions struct {
 	// terminated are those whose su has certainly not finished by itself. Nested steps wait for them, so
 	// they are remembered for as long as they have processes.
 	terminated map[int]bool
+	// firstSeen is when a table first showed each with its su.
+	firstSeen map[int]time.Duration
 	// unreaped is since when su has left the dead leader of each unreaped.
 	unreaped map[int]time.Duration
 
@@ -34,7 +36,8 @@ type suSessions struct {
 func newSuSessions() suSessions {
 	return suSessions{
 		until: map[int]time.Duration{}, cutOff: map[int]bool{}, reported: map[ID]bool{},
-		interrupted: map[int]bool{}, terminated: map[int]bool{}, unreaped: map[int]time.Duration{},
+		interrupted: map[int]bool{}, terminated: map[int]bool{},
+		firstSeen: map[int]time.Duration{}, unreaped: map[int]time.Duration{},
 	}
 }
 
@@ -52,6 +55,7 @@ func (s suSessions) forget(session int) {
 	delete(s.until, session)
 	delete(s.cutOff, session)
 	delete(s.interrupted, session)
+	delete(s.firstSeen, session)
 	delete(s.unreaped, session)
 }
 
@@ -125,6 +129,12 @@ func (m *Machine) observeLiveSu(now time.Duration, session int, hasLeader bool) 
 	if m.phase == running {
 		m.su.cutOff[session] = !hasLeader
 	}
+	if _, seen := m.su.firstSeen[session]; !seen {
+		m.su.firstSeen[session] = now
+	}
+	if hasLeader && m.hasMissedSignal(now, session) {
+		delete(m.su.interrupted, session)
+	}
 	switch since, seen := m.su.unreaped[session]; {
 	case hasLeader:
 	case !seen:
@@ -132,6 +142,16 @@ func (m *Machine) observeLiveSu(now time.Duration, session int, hasLeader bool) 
 	case now >= since+noticeTime:
 		m.su.terminated[session] = true
 	}
+}
+
+// hasMissedSignal reports whether a su that is still at work has probably begun after the signal. A trap
+// can start su before dlm learns of a signal to the group. If su did get it, Adopted will tell.
+func (m *Machine) hasMissedSignal(now time.Duration, session int) bool {
+	if m.phase != running || m.forwards > 0 || m.terms.forwarded[m.cfg.Group] {
+		return false // dlm looks before it sends a signal itself
+	}
+	isNew := m.su.firstSeen[session] >= m.su.signalAt-noticeTime
+	return isNew && now >= m.su.signalAt+noticeTime
 }
 
 // outlastsItsSu reports whether a session stays in the job although its su has exited.

@@ -40,6 +40,7 @@ func TestSuDuringTheCleanup(t *testing.T) {
 		for name, end := range endings {
 			m := newTestMachine(time.Hour)
 			m.cfg.KillAfter, m.cfg.SpareDaemons = time.Minute, true
+			m.Observe(-at, c.atSignal)
 			end(m)
 			m.Observe(0, c.atSignal)
 			m.Observe(at, working)
@@ -56,6 +57,35 @@ func TestSuDuringTheCleanup(t *testing.T) {
 			if signaled == c.spared {
 				t.Errorf("after %s, %s: %+v", name, c.name, d)
 			}
+		}
+	}
+}
+
+// The first table after a signal to the group shows a new su.
+func TestSuThatIsFasterThanTheReport(t *testing.T) {
+	su := Process{ID: ID{PID: 20}, Parent: commandPID, Group: watchdogPID, Session: callerPID, SuSession: 21}
+	shell := Process{ID: ID{PID: 21}, Parent: 20, Group: 21, Session: 21}
+	left := Process{ID: ID{PID: 22}, Parent: dlmPID, Group: 21, Session: 21}
+	for _, c := range []struct {
+		name            string
+		worksUntil      time.Duration
+		adopted, spared bool
+	}{
+		{"it works on, and finishes", time.Second, false, true},
+		{"it ends with the signal", tick, false, false},
+		{"it gives up on a slow shell", time.Second, true, false},
+	} {
+		m := newTestMachine(time.Hour)
+		m.Signaled(0, Request{Term: true, InGroup: true})
+		m.Observe(0, []Process{su, shell, left})
+		m.Observe(c.worksUntil, []Process{su, shell, left})
+		if c.adopted {
+			m.Adopted(shell.PID)
+		}
+		m.Exited(2*time.Second, Failure)
+		m.Step(2*time.Second, []Process{left})
+		if d := m.Step(3*time.Second, []Process{left}); d.Release != c.spared {
+			t.Errorf("%s: %+v", c.name, d)
 		}
 	}
 }
