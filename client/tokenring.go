@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"dlm/client/engine"
+	"dlm/internal/refusal"
 	"dlm/wire"
 )
 
@@ -103,6 +104,9 @@ func (l *loop) reportEnd(cn *conn, err error, now time.Duration) (authFailed boo
 	if l.c.token == nil || cause != CauseCredentials && cause != CauseNotReady {
 		l.engine.Disconnected(now, cn.id)
 		return isAuthFailure(err), err
+	}
+	if cluster, marked := refusal.Unused(err); marked {
+		l.engine.Unused(now, cn.id, cluster)
 	}
 	ring := &l.tokens
 	switch {

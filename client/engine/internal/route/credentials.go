@@ -38,6 +38,7 @@ type credentials struct {
 	newest   int
 	verdict  Verdict // the last one on newest
 	accepted []int   // the versions that a session may remember, the likeliest first
+	unused   []int   // see Router.Unused
 
 	replacement schedule // of dials that are to replace the link
 	hurried     bool     // the next of them has been brought forward
@@ -243,6 +244,7 @@ func (r *Router) acceptVersion() {
 	}
 	k.accepted = slices.Insert(without(k.accepted, version), 0, version)
 	k.accepted = k.accepted[:min(len(k.accepted), maxAccepted)]
+	k.unused = nil
 	r.closeAll(func(c *conn) bool { return c.phase == standby && r.isOutdated(c) })
 }
 
