@@ -44,6 +44,15 @@ var bugs = []bug{
 		{"_cluster.py", "        first_failure = ", "        if b'\"append\"' in self._data:\n            raise error\n        first_failure = "},
 		{"_batch.py", "        call.alone = isinstance(", "        call.sequence, call.on_error = 0, None\n        call.alone = isinstance("},
 	}},
+	{"python", "expired-ignores-the-mark", expiredAndRevoked, result, []edit{
+		{"_attempt.py", `failure.get("expired_unused") is True`, "False"},
+	}},
+	{"python", "expired-needs-no-mark", expiredAndRefused, result, []edit{
+		{"_attempt.py", `failure.get("expired_unused") is True`, "True"},
+	}},
+	{"python", "expired-needs-one-mark", expiredAndInDoubt, result, []edit{
+		{"_tokens.py", "if self._uses.get(token)]", "if False]"},
+	}},
 	{"python", "logs-on-its-own-thread", blockedLog, leaseKept, []edit{
 		{"_background.py", "_native.start_thread(self._log, ())", "self._log()"},
 	}},
@@ -106,6 +115,15 @@ var bugs = []bug{
 	}},
 
 	// These edits are made in the compiler's output, so they use only text that it leaves as it is.
+	{"typescript", "expired-needs-one-mark", expiredAndInDoubt, result, []edit{
+		{"attempt.ts", "maybeRemembered().every(", "maybeRemembered().some("},
+	}},
+	{"typescript", "expired-ignores-the-mark", expiredAndRevoked, result, []edit{
+		{"attempt.ts", "marked === true", "false"},
+	}},
+	{"typescript", "expired-needs-no-mark", expiredAndRefused, result, []edit{
+		{"attempt.ts", "marked === true", "true"},
+	}},
 	{"typescript", "lease-from-answer", lateRenewal, safeLeases, []edit{
 		{"session.ts", "lease.until, call.sent + ", `lease.until, require("./clock.js").now() + `},
 	}},
@@ -172,6 +190,12 @@ var bugs = []bug{
 	{"go", "lease-from-answer", lateRenewal, safeLeases, []edit{
 		{"engine/receive.go", "addSample(clockSample{r.firstSent, ", "addSample(clockSample{now, "},
 		{"engine/receive.go", "s.onUnawaitedAnswer(a)", "s.e.addSample(clockSample{now, a.GetStamp()})\ns.onUnawaitedAnswer(a)"},
+	}},
+	{"go", "expired-ignores-the-mark", expiredAndRevoked, result, []edit{
+		{"tokenring.go", "refusal.Unused(err); marked", "refusal.Unused(err); marked && false"},
+	}},
+	{"go", "expired-believes-any-cluster", expiredAndRefused, result, []edit{
+		{"engine/unused.go", "cluster != hex.EncodeToString(e.cluster)", `hex.EncodeToString(e.cluster) == ""`},
 	}},
 	{"go", "retry-with-new-sequence", eachFault(proxy.Append), exactlyOnce, []edit{
 		{"engine/send.go", "	first := !r.sent\n", `	first := !r.sent

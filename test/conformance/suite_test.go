@@ -55,6 +55,9 @@ var scenarios = []scenario{
 	{"gil-within-lease", blockedWithinLease(true), python},
 	{"loop-blocked-within-lease", blockedWithinLease(false), []string{"typescript"}},
 	{"loop-blocked-keeps-lock", renewsWhileBlocked, append([]string{"asyncio"}, green...)},
+	{"expired-and-refused", expiredAndRefused, engines},
+	{"expired-and-revoked", expiredAndRevoked, engines},
+	{"expired-and-in-doubt", expiredAndInDoubt, []string{"python", "typescript"}},
 	{"blocked-log", blockedLog, slices.Concat(python, green)},
 	{"frozen-behind-balancer", frozenBehindBalancer, overHTTP},
 	{"outage", outage, engines},
@@ -221,6 +224,9 @@ func (s *suite) jobs(t *testing.T) (jobs []job) {
 				continue
 			}
 			if sc.name == "pool" && s.isOfRelease(l, "0.3", "0.4", "0.5", "0.6") {
+				continue
+			}
+			if strings.HasPrefix(sc.name, "expired-") && s.isOfRelease(l, "0.3", "0.4", "0.5", "0.6", "0.7") {
 				continue
 			}
 			if i >= len(selected) && !s.hasCalls(l) {
