@@ -8,6 +8,7 @@ import (
 
 	"dlm/netsim"
 	"dlm/sim/internal/fault"
+	"dlm/sim/spec"
 )
 
 // changeTokenFiles gives the clients token files, whose tokens are replaced, renamed, withdrawn and
@@ -44,7 +45,8 @@ func drawDatedTokens(r Chooser, within time.Duration) string {
 	for i := range Callers {
 		for which := range uint64(TokensEach) {
 			name := CallerName(i)
-			expiry := time.Unix(1, 0).Add(r.Between(0, within/2)).UTC().Format(time.RFC3339)
+			seconds := 1 + int(r.Between(0, within/2)/time.Second)
+			expiry := fmt.Sprintf(spec.ExpiryFormat, seconds/60, seconds%60)
 			state := netsim.Pick(r, "", "", "", " withdrawn lost", " # @expires="+expiry)
 			fmt.Fprintf(&text, "%s token %x%s\n", name, sha256.Sum256([]byte(AccessToken(name, which))), state)
 		}

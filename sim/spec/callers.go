@@ -16,3 +16,6 @@ const TokensEach = 2
 func AccessToken(name string, which uint64) string {
 	return fmt.Sprintf("%s has token %d", name, which%TokensEach)
 }
+
+// ExpiryFormat formats and scans the minutes and seconds of a token's date. Simulated clocks begin in 1970.
+const ExpiryFormat = "1970-01-01T00:%02d:%02dZ"

@@ -1,10 +1,11 @@
 package model
 
 import (
+	"fmt"
 	"strings"
-	"time"
 
 	dlmv1 "dlm/api/dlm/v1"
+	"dlm/sim/spec"
 )
 
 // callerExpired reports whether the date of the entry has reached that of the caller's token.
@@ -19,8 +20,9 @@ func (l *Log) callerExpiredIn(rights string) bool {
 		_, date, dated := strings.Cut(line, "@expires=")
 		if dated && strings.Contains(line, " token "+id) {
 			l.report.Checked("G6 expiring tokens")
-			expiry, _ := time.ParseInLocation(time.RFC3339, date, time.UTC)
-			return l.date == 0 || int64(l.date) >= expiry.UnixMilli()
+			var minutes, seconds uint64
+			_, _ = fmt.Sscanf(date, spec.ExpiryFormat, &minutes, &seconds)
+			return l.date == 0 || l.date/1000 >= 60*minutes+seconds
 		}
 	}
 	return false
