@@ -230,6 +230,15 @@ type memberInfo struct {
 
 	DiskLevel uint64 `json:"disk_level,omitempty" doc:"As the metric dlm_disk_level. Absent if the member has enough space."`
 	Disputed  bool   `json:"disputed,omitempty" doc:"True if the member's lock table has diverged from another member's."`
+
+	Stalled  float64       `json:"stalled_seconds,omitempty" doc:"Only for the leader of a cluster that cannot commit: how long its pending log entries have made no progress."`
+	Lagging  bool          `json:"lagging,omitempty" doc:"True if the cluster cannot commit, and this voter has not stored the oldest pending entry."`
+	Download *downloadInfo `json:"download,omitempty" doc:"Present while the member downloads a snapshot and its files."`
+}
+
+type downloadInfo struct {
+	Received uint64 `json:"received_bytes" doc:"Bytes received in this attempt."`
+	Total    uint64 `json:"total_bytes" doc:"Bytes known to be needed: 0 at first, then the snapshot's size, and then also the missing file data."`
 }
 
 type membersOut struct {
@@ -247,6 +256,10 @@ func (h *Handler) members(c *call, _ *empty) (*membersOut, error) {
 			Member: memberid.Format(m.GetMember().GetId()), Name: m.GetMember().GetName(), Address: m.GetMember().GetAddress(),
 			Leads: m.GetLeads(), Votes: m.GetVotes(), Works: m.GetWorks(), Version: m.GetVersion(), Leaving: m.GetLeaving(),
 			DiskLevel: m.GetDiskLevel(), Disputed: m.GetDisputed(),
+			Stalled: secs(0, m.GetStalledNanos()), Lagging: m.GetLagging(),
+		}
+		if d := m.GetDownload(); d != nil {
+			v.Download = &downloadInfo{Received: d.GetReceivedBytes(), Total: d.GetTotalBytes()}
 		}
 		if m.SilentNanos != nil {
 			v.Silent = new(secs(0, m.GetSilentNanos()))

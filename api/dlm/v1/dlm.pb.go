@@ -6137,8 +6137,15 @@ type MemberInfo struct {
 	Reported bool `protobuf:"varint,16,opt,name=reported,proto3" json:"reported,omitempty"`
 	// disk_level is above 0 for lack of inodes, not of bytes.
 	DiskLacksInodes bool `protobuf:"varint,17,opt,name=disk_lacks_inodes,json=diskLacksInodes,proto3" json:"disk_lacks_inodes,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// Set only for the leader, and only while the cluster cannot commit: for this long, which is at
+	// least 5 s, its pending log entries have made no progress.
+	StalledNanos uint64 `protobuf:"varint,18,opt,name=stalled_nanos,json=stalledNanos,proto3" json:"stalled_nanos,omitempty"`
+	// The cluster cannot commit, and this voter has not stored the oldest pending entry.
+	Lagging bool `protobuf:"varint,19,opt,name=lagging,proto3" json:"lagging,omitempty"`
+	// Set while the member reports that it downloads a snapshot and its files.
+	Download      *DownloadProgress `protobuf:"bytes,20,opt,name=download,proto3" json:"download,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *MemberInfo) Reset() {
@@ -6290,6 +6297,81 @@ func (x *MemberInfo) GetDiskLacksInodes() bool {
 	return false
 }
 
+func (x *MemberInfo) GetStalledNanos() uint64 {
+	if x != nil {
+		return x.StalledNanos
+	}
+	return 0
+}
+
+func (x *MemberInfo) GetLagging() bool {
+	if x != nil {
+		return x.Lagging
+	}
+	return false
+}
+
+func (x *MemberInfo) GetDownload() *DownloadProgress {
+	if x != nil {
+		return x.Download
+	}
+	return nil
+}
+
+// DownloadProgress describes a member's download. The total is 0 at first, then the snapshot's size,
+// and grows by the missing file data once the snapshot has arrived. A new attempt counts from 0.
+type DownloadProgress struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	ReceivedBytes uint64                 `protobuf:"varint,1,opt,name=received_bytes,json=receivedBytes,proto3" json:"received_bytes,omitempty"`
+	TotalBytes    uint64                 `protobuf:"varint,2,opt,name=total_bytes,json=totalBytes,proto3" json:"total_bytes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DownloadProgress) Reset() {
+	*x = DownloadProgress{}
+	mi := &file_dlm_v1_dlm_proto_msgTypes[58]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DownloadProgress) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DownloadProgress) ProtoMessage() {}
+
+func (x *DownloadProgress) ProtoReflect() protoreflect.Message {
+	mi := &file_dlm_v1_dlm_proto_msgTypes[58]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DownloadProgress.ProtoReflect.Descriptor instead.
+func (*DownloadProgress) Descriptor() ([]byte, []int) {
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{58}
+}
+
+func (x *DownloadProgress) GetReceivedBytes() uint64 {
+	if x != nil {
+		return x.ReceivedBytes
+	}
+	return 0
+}
+
+func (x *DownloadProgress) GetTotalBytes() uint64 {
+	if x != nil {
+		return x.TotalBytes
+	}
+	return 0
+}
+
 type Status struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	ClusterId     []byte                 `protobuf:"bytes,1,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
@@ -6312,7 +6394,7 @@ type Status struct {
 
 func (x *Status) Reset() {
 	*x = Status{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[58]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6324,7 +6406,7 @@ func (x *Status) String() string {
 func (*Status) ProtoMessage() {}
 
 func (x *Status) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[58]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6337,7 +6419,7 @@ func (x *Status) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Status.ProtoReflect.Descriptor instead.
 func (*Status) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{58}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *Status) GetClusterId() []byte {
@@ -6442,7 +6524,7 @@ type ClientFrame struct {
 
 func (x *ClientFrame) Reset() {
 	*x = ClientFrame{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[59]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6454,7 +6536,7 @@ func (x *ClientFrame) String() string {
 func (*ClientFrame) ProtoMessage() {}
 
 func (x *ClientFrame) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[59]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6467,7 +6549,7 @@ func (x *ClientFrame) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClientFrame.ProtoReflect.Descriptor instead.
 func (*ClientFrame) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{59}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *ClientFrame) GetRequests() []*Request {
@@ -6498,7 +6580,7 @@ type ServerFrame struct {
 
 func (x *ServerFrame) Reset() {
 	*x = ServerFrame{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[60]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6510,7 +6592,7 @@ func (x *ServerFrame) String() string {
 func (*ServerFrame) ProtoMessage() {}
 
 func (x *ServerFrame) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[60]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6523,7 +6605,7 @@ func (x *ServerFrame) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServerFrame.ProtoReflect.Descriptor instead.
 func (*ServerFrame) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{60}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *ServerFrame) GetHello() *Hello {
@@ -6592,7 +6674,7 @@ type Hello struct {
 
 func (x *Hello) Reset() {
 	*x = Hello{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[61]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6604,7 +6686,7 @@ func (x *Hello) String() string {
 func (*Hello) ProtoMessage() {}
 
 func (x *Hello) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[61]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6617,7 +6699,7 @@ func (x *Hello) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Hello.ProtoReflect.Descriptor instead.
 func (*Hello) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{61}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *Hello) GetClusterId() []byte {
@@ -6712,7 +6794,7 @@ type BackupRequest struct {
 
 func (x *BackupRequest) Reset() {
 	*x = BackupRequest{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[62]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6724,7 +6806,7 @@ func (x *BackupRequest) String() string {
 func (*BackupRequest) ProtoMessage() {}
 
 func (x *BackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[62]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6737,7 +6819,7 @@ func (x *BackupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupRequest.ProtoReflect.Descriptor instead.
 func (*BackupRequest) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{62}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{63}
 }
 
 // BackupPart is the next chunk of a backup file. Package replica/backup defines the format.
@@ -6750,7 +6832,7 @@ type BackupPart struct {
 
 func (x *BackupPart) Reset() {
 	*x = BackupPart{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[63]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6762,7 +6844,7 @@ func (x *BackupPart) String() string {
 func (*BackupPart) ProtoMessage() {}
 
 func (x *BackupPart) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[63]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6775,7 +6857,7 @@ func (x *BackupPart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupPart.ProtoReflect.Descriptor instead.
 func (*BackupPart) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{63}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *BackupPart) GetData() []byte {
@@ -6803,7 +6885,7 @@ type ChangeMembersRequest struct {
 
 func (x *ChangeMembersRequest) Reset() {
 	*x = ChangeMembersRequest{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[64]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6815,7 +6897,7 @@ func (x *ChangeMembersRequest) String() string {
 func (*ChangeMembersRequest) ProtoMessage() {}
 
 func (x *ChangeMembersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[64]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6828,7 +6910,7 @@ func (x *ChangeMembersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeMembersRequest.ProtoReflect.Descriptor instead.
 func (*ChangeMembersRequest) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{64}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *ChangeMembersRequest) GetOp() isChangeMembersRequest_Op {
@@ -6893,7 +6975,7 @@ type RemoveMember struct {
 
 func (x *RemoveMember) Reset() {
 	*x = RemoveMember{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[65]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6905,7 +6987,7 @@ func (x *RemoveMember) String() string {
 func (*RemoveMember) ProtoMessage() {}
 
 func (x *RemoveMember) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[65]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6918,7 +7000,7 @@ func (x *RemoveMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveMember.ProtoReflect.Descriptor instead.
 func (*RemoveMember) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{65}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *RemoveMember) GetId() uint64 {
@@ -6947,7 +7029,7 @@ type TransferLead struct {
 
 func (x *TransferLead) Reset() {
 	*x = TransferLead{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[66]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6959,7 +7041,7 @@ func (x *TransferLead) String() string {
 func (*TransferLead) ProtoMessage() {}
 
 func (x *TransferLead) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[66]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6972,7 +7054,7 @@ func (x *TransferLead) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferLead.ProtoReflect.Descriptor instead.
 func (*TransferLead) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{66}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *TransferLead) GetFrom() uint64 {
@@ -6998,7 +7080,7 @@ type ChangeMembersAnswer struct {
 
 func (x *ChangeMembersAnswer) Reset() {
 	*x = ChangeMembersAnswer{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[67]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7010,7 +7092,7 @@ func (x *ChangeMembersAnswer) String() string {
 func (*ChangeMembersAnswer) ProtoMessage() {}
 
 func (x *ChangeMembersAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[67]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7023,7 +7105,7 @@ func (x *ChangeMembersAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeMembersAnswer.ProtoReflect.Descriptor instead.
 func (*ChangeMembersAnswer) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{67}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *ChangeMembersAnswer) GetDone() bool {
@@ -7047,7 +7129,7 @@ type FoundRequest struct {
 
 func (x *FoundRequest) Reset() {
 	*x = FoundRequest{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[68]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7059,7 +7141,7 @@ func (x *FoundRequest) String() string {
 func (*FoundRequest) ProtoMessage() {}
 
 func (x *FoundRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[68]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7072,7 +7154,7 @@ func (x *FoundRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FoundRequest.ProtoReflect.Descriptor instead.
 func (*FoundRequest) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{68}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *FoundRequest) GetBy() string {
@@ -7099,7 +7181,7 @@ type FoundAnswer struct {
 
 func (x *FoundAnswer) Reset() {
 	*x = FoundAnswer{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[69]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7111,7 +7193,7 @@ func (x *FoundAnswer) String() string {
 func (*FoundAnswer) ProtoMessage() {}
 
 func (x *FoundAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[69]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7124,7 +7206,7 @@ func (x *FoundAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FoundAnswer.ProtoReflect.Descriptor instead.
 func (*FoundAnswer) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{69}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *FoundAnswer) GetClusterId() []byte {
@@ -7144,7 +7226,7 @@ type Close_Hold struct {
 
 func (x *Close_Hold) Reset() {
 	*x = Close_Hold{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[70]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7156,7 +7238,7 @@ func (x *Close_Hold) String() string {
 func (*Close_Hold) ProtoMessage() {}
 
 func (x *Close_Hold) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[70]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7197,7 +7279,7 @@ type Browse_Ranking struct {
 
 func (x *Browse_Ranking) Reset() {
 	*x = Browse_Ranking{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[71]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7209,7 +7291,7 @@ func (x *Browse_Ranking) String() string {
 func (*Browse_Ranking) ProtoMessage() {}
 
 func (x *Browse_Ranking) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[71]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7742,7 +7824,7 @@ const file_dlm_v1_dlm_proto_rawDesc = "" +
 	"\x04lock\x18\x02 \x01(\tR\x04lock\x12\x16\n" +
 	"\x06length\x18\x03 \x01(\x04R\x06length\x12\x1a\n" +
 	"\bchecksum\x18\x04 \x01(\rR\bchecksum\x12\x0e\n" +
-	"\x02id\x18\x05 \x01(\x04R\x02id\"\x91\x04\n" +
+	"\x02id\x18\x05 \x01(\x04R\x02id\"\x86\x05\n" +
 	"\n" +
 	"MemberInfo\x12&\n" +
 	"\x06member\x18\x01 \x01(\v2\x0e.dlm.v1.MemberR\x06member\x12\x14\n" +
@@ -7764,8 +7846,15 @@ const file_dlm_v1_dlm_proto_rawDesc = "" +
 	"sync_nanos\x18\x0e \x01(\x04R\tsyncNanos\x12\x1b\n" +
 	"\tslow_disk\x18\x0f \x01(\bR\bslowDisk\x12\x1a\n" +
 	"\breported\x18\x10 \x01(\bR\breported\x12*\n" +
-	"\x11disk_lacks_inodes\x18\x11 \x01(\bR\x0fdiskLacksInodesB\x0f\n" +
-	"\r_silent_nanos\"\xf0\x02\n" +
+	"\x11disk_lacks_inodes\x18\x11 \x01(\bR\x0fdiskLacksInodes\x12#\n" +
+	"\rstalled_nanos\x18\x12 \x01(\x04R\fstalledNanos\x12\x18\n" +
+	"\alagging\x18\x13 \x01(\bR\alagging\x124\n" +
+	"\bdownload\x18\x14 \x01(\v2\x18.dlm.v1.DownloadProgressR\bdownloadB\x0f\n" +
+	"\r_silent_nanos\"Z\n" +
+	"\x10DownloadProgress\x12%\n" +
+	"\x0ereceived_bytes\x18\x01 \x01(\x04R\rreceivedBytes\x12\x1f\n" +
+	"\vtotal_bytes\x18\x02 \x01(\x04R\n" +
+	"totalBytes\"\xf0\x02\n" +
 	"\x06Status\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\fR\tclusterId\x12\x1b\n" +
@@ -7882,7 +7971,7 @@ func file_dlm_v1_dlm_proto_rawDescGZIP() []byte {
 }
 
 var file_dlm_v1_dlm_proto_enumTypes = make([]protoimpl.EnumInfo, 6)
-var file_dlm_v1_dlm_proto_msgTypes = make([]protoimpl.MessageInfo, 72)
+var file_dlm_v1_dlm_proto_msgTypes = make([]protoimpl.MessageInfo, 73)
 var file_dlm_v1_dlm_proto_goTypes = []any{
 	(Mode)(0),                    // 0: dlm.v1.Mode
 	(Reason)(0),                  // 1: dlm.v1.Reason
@@ -7948,20 +8037,21 @@ var file_dlm_v1_dlm_proto_goTypes = []any{
 	(*SessionInfo)(nil),          // 61: dlm.v1.SessionInfo
 	(*FileInfo)(nil),             // 62: dlm.v1.FileInfo
 	(*MemberInfo)(nil),           // 63: dlm.v1.MemberInfo
-	(*Status)(nil),               // 64: dlm.v1.Status
-	(*ClientFrame)(nil),          // 65: dlm.v1.ClientFrame
-	(*ServerFrame)(nil),          // 66: dlm.v1.ServerFrame
-	(*Hello)(nil),                // 67: dlm.v1.Hello
-	(*BackupRequest)(nil),        // 68: dlm.v1.BackupRequest
-	(*BackupPart)(nil),           // 69: dlm.v1.BackupPart
-	(*ChangeMembersRequest)(nil), // 70: dlm.v1.ChangeMembersRequest
-	(*RemoveMember)(nil),         // 71: dlm.v1.RemoveMember
-	(*TransferLead)(nil),         // 72: dlm.v1.TransferLead
-	(*ChangeMembersAnswer)(nil),  // 73: dlm.v1.ChangeMembersAnswer
-	(*FoundRequest)(nil),         // 74: dlm.v1.FoundRequest
-	(*FoundAnswer)(nil),          // 75: dlm.v1.FoundAnswer
-	(*Close_Hold)(nil),           // 76: dlm.v1.Close.Hold
-	(*Browse_Ranking)(nil),       // 77: dlm.v1.Browse.Ranking
+	(*DownloadProgress)(nil),     // 64: dlm.v1.DownloadProgress
+	(*Status)(nil),               // 65: dlm.v1.Status
+	(*ClientFrame)(nil),          // 66: dlm.v1.ClientFrame
+	(*ServerFrame)(nil),          // 67: dlm.v1.ServerFrame
+	(*Hello)(nil),                // 68: dlm.v1.Hello
+	(*BackupRequest)(nil),        // 69: dlm.v1.BackupRequest
+	(*BackupPart)(nil),           // 70: dlm.v1.BackupPart
+	(*ChangeMembersRequest)(nil), // 71: dlm.v1.ChangeMembersRequest
+	(*RemoveMember)(nil),         // 72: dlm.v1.RemoveMember
+	(*TransferLead)(nil),         // 73: dlm.v1.TransferLead
+	(*ChangeMembersAnswer)(nil),  // 74: dlm.v1.ChangeMembersAnswer
+	(*FoundRequest)(nil),         // 75: dlm.v1.FoundRequest
+	(*FoundAnswer)(nil),          // 76: dlm.v1.FoundAnswer
+	(*Close_Hold)(nil),           // 77: dlm.v1.Close.Hold
+	(*Browse_Ranking)(nil),       // 78: dlm.v1.Browse.Ranking
 }
 var file_dlm_v1_dlm_proto_depIdxs = []int32{
 	7,   // 0: dlm.v1.Request.open:type_name -> dlm.v1.Open
@@ -7983,7 +8073,7 @@ var file_dlm_v1_dlm_proto_depIdxs = []int32{
 	17,  // 16: dlm.v1.Request.report_exit:type_name -> dlm.v1.ReportExit
 	23,  // 17: dlm.v1.Request.change_pool:type_name -> dlm.v1.ChangePool
 	11,  // 18: dlm.v1.Close.ending:type_name -> dlm.v1.Ending
-	76,  // 19: dlm.v1.Close.holds:type_name -> dlm.v1.Close.Hold
+	77,  // 19: dlm.v1.Close.holds:type_name -> dlm.v1.Close.Hold
 	2,   // 20: dlm.v1.Ending.kind:type_name -> dlm.v1.Ending.Kind
 	0,   // 21: dlm.v1.Acquire.mode:type_name -> dlm.v1.Mode
 	11,  // 22: dlm.v1.Release.ending:type_name -> dlm.v1.Ending
@@ -8028,7 +8118,7 @@ var file_dlm_v1_dlm_proto_depIdxs = []int32{
 	39,  // 61: dlm.v1.Browse.locks:type_name -> dlm.v1.ListLocks
 	41,  // 62: dlm.v1.Browse.sessions:type_name -> dlm.v1.ListSessions
 	47,  // 63: dlm.v1.Browse.history:type_name -> dlm.v1.ListHistory
-	77,  // 64: dlm.v1.Browse.overview:type_name -> dlm.v1.Browse.Ranking
+	78,  // 64: dlm.v1.Browse.overview:type_name -> dlm.v1.Browse.Ranking
 	51,  // 65: dlm.v1.BrowseAnswer.session_locks:type_name -> dlm.v1.SessionLock
 	58,  // 66: dlm.v1.SessionLock.lock:type_name -> dlm.v1.LockInfo
 	59,  // 67: dlm.v1.SessionLock.holder:type_name -> dlm.v1.Holder
@@ -8040,7 +8130,7 @@ var file_dlm_v1_dlm_proto_depIdxs = []int32{
 	58,  // 73: dlm.v1.ReadAnswer.locks:type_name -> dlm.v1.LockInfo
 	61,  // 74: dlm.v1.ReadAnswer.sessions:type_name -> dlm.v1.SessionInfo
 	62,  // 75: dlm.v1.ReadAnswer.files:type_name -> dlm.v1.FileInfo
-	64,  // 76: dlm.v1.ReadAnswer.status:type_name -> dlm.v1.Status
+	65,  // 76: dlm.v1.ReadAnswer.status:type_name -> dlm.v1.Status
 	34,  // 77: dlm.v1.ReadAnswer.holds:type_name -> dlm.v1.Hold
 	63,  // 78: dlm.v1.ReadAnswer.members:type_name -> dlm.v1.MemberInfo
 	26,  // 79: dlm.v1.ReadAnswer.rights:type_name -> dlm.v1.Rights
@@ -8055,21 +8145,22 @@ var file_dlm_v1_dlm_proto_depIdxs = []int32{
 	33,  // 88: dlm.v1.Holder.slots:type_name -> dlm.v1.SlotRange
 	0,   // 89: dlm.v1.Waiter.mode:type_name -> dlm.v1.Mode
 	31,  // 90: dlm.v1.MemberInfo.member:type_name -> dlm.v1.Member
-	27,  // 91: dlm.v1.Status.limits:type_name -> dlm.v1.Limits
-	6,   // 92: dlm.v1.ClientFrame.requests:type_name -> dlm.v1.Request
-	37,  // 93: dlm.v1.ClientFrame.reads:type_name -> dlm.v1.Read
-	67,  // 94: dlm.v1.ServerFrame.hello:type_name -> dlm.v1.Hello
-	32,  // 95: dlm.v1.ServerFrame.answers:type_name -> dlm.v1.Answer
-	57,  // 96: dlm.v1.ServerFrame.reads:type_name -> dlm.v1.ReadAnswer
-	36,  // 97: dlm.v1.ServerFrame.notices:type_name -> dlm.v1.Notice
-	71,  // 98: dlm.v1.ChangeMembersRequest.remove:type_name -> dlm.v1.RemoveMember
-	72,  // 99: dlm.v1.ChangeMembersRequest.transfer:type_name -> dlm.v1.TransferLead
-	11,  // 100: dlm.v1.Close.Hold.ending:type_name -> dlm.v1.Ending
-	101, // [101:101] is the sub-list for method output_type
-	101, // [101:101] is the sub-list for method input_type
-	101, // [101:101] is the sub-list for extension type_name
-	101, // [101:101] is the sub-list for extension extendee
-	0,   // [0:101] is the sub-list for field type_name
+	64,  // 91: dlm.v1.MemberInfo.download:type_name -> dlm.v1.DownloadProgress
+	27,  // 92: dlm.v1.Status.limits:type_name -> dlm.v1.Limits
+	6,   // 93: dlm.v1.ClientFrame.requests:type_name -> dlm.v1.Request
+	37,  // 94: dlm.v1.ClientFrame.reads:type_name -> dlm.v1.Read
+	68,  // 95: dlm.v1.ServerFrame.hello:type_name -> dlm.v1.Hello
+	32,  // 96: dlm.v1.ServerFrame.answers:type_name -> dlm.v1.Answer
+	57,  // 97: dlm.v1.ServerFrame.reads:type_name -> dlm.v1.ReadAnswer
+	36,  // 98: dlm.v1.ServerFrame.notices:type_name -> dlm.v1.Notice
+	72,  // 99: dlm.v1.ChangeMembersRequest.remove:type_name -> dlm.v1.RemoveMember
+	73,  // 100: dlm.v1.ChangeMembersRequest.transfer:type_name -> dlm.v1.TransferLead
+	11,  // 101: dlm.v1.Close.Hold.ending:type_name -> dlm.v1.Ending
+	102, // [102:102] is the sub-list for method output_type
+	102, // [102:102] is the sub-list for method input_type
+	102, // [102:102] is the sub-list for extension type_name
+	102, // [102:102] is the sub-list for extension extendee
+	0,   // [0:102] is the sub-list for field type_name
 }
 
 func init() { file_dlm_v1_dlm_proto_init() }
@@ -8125,7 +8216,7 @@ func file_dlm_v1_dlm_proto_init() {
 	}
 	file_dlm_v1_dlm_proto_msgTypes[53].OneofWrappers = []any{}
 	file_dlm_v1_dlm_proto_msgTypes[57].OneofWrappers = []any{}
-	file_dlm_v1_dlm_proto_msgTypes[64].OneofWrappers = []any{
+	file_dlm_v1_dlm_proto_msgTypes[65].OneofWrappers = []any{
 		(*ChangeMembersRequest_Remove)(nil),
 		(*ChangeMembersRequest_Transfer)(nil),
 	}
@@ -8135,7 +8226,7 @@ func file_dlm_v1_dlm_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_dlm_v1_dlm_proto_rawDesc), len(file_dlm_v1_dlm_proto_rawDesc)),
 			NumEnums:      6,
-			NumMessages:   72,
+			NumMessages:   73,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -820,7 +820,9 @@ type PeerReport struct {
 	// From the leader only: the receiver responds, and has the log as it was a moment ago.
 	Healthy *bool `protobuf:"varint,13,opt,name=healthy,proto3,oneof" json:"healthy,omitempty"`
 	// Absent up to release 0.5.
-	Room          *PeerRoom `protobuf:"bytes,14,opt,name=room,proto3" json:"room,omitempty"`
+	Room *PeerRoom `protobuf:"bytes,14,opt,name=room,proto3" json:"room,omitempty"`
+	// Set while the sender downloads a snapshot. Absent up to release 0.7.
+	Download      *DownloadProgress `protobuf:"bytes,15,opt,name=download,proto3" json:"download,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -949,6 +951,13 @@ func (x *PeerReport) GetHealthy() bool {
 func (x *PeerReport) GetRoom() *PeerRoom {
 	if x != nil {
 		return x.Room
+	}
+	return nil
+}
+
+func (x *PeerReport) GetDownload() *DownloadProgress {
+	if x != nil {
+		return x.Download
 	}
 	return nil
 }
@@ -1649,7 +1658,7 @@ const file_dlm_v1_peer_proto_rawDesc = "" +
 	"\tPeerStale\x12\x14\n" +
 	"\x05start\x18\x01 \x01(\x04R\x05start\x12\x1d\n" +
 	"\n" +
-	"lost_index\x18\x02 \x01(\x04R\tlostIndex\"\xfb\x03\n" +
+	"lost_index\x18\x02 \x01(\x04R\tlostIndex\"\xb1\x04\n" +
 	"\n" +
 	"PeerReport\x12&\n" +
 	"\x06member\x18\x01 \x01(\v2\x0e.dlm.v1.MemberR\x06member\x12\x18\n" +
@@ -1668,7 +1677,8 @@ const file_dlm_v1_peer_proto_rawDesc = "" +
 	"sync_nanos\x18\v \x01(\x04R\tsyncNanos\x12%\n" +
 	"\x0ecooldown_nanos\x18\f \x01(\x04R\rcooldownNanos\x12\x1d\n" +
 	"\ahealthy\x18\r \x01(\bH\x00R\ahealthy\x88\x01\x01\x12$\n" +
-	"\x04room\x18\x0e \x01(\v2\x10.dlm.v1.PeerRoomR\x04roomB\n" +
+	"\x04room\x18\x0e \x01(\v2\x10.dlm.v1.PeerRoomR\x04room\x124\n" +
+	"\bdownload\x18\x0f \x01(\v2\x18.dlm.v1.DownloadProgressR\bdownloadB\n" +
 	"\n" +
 	"\b_healthy\"\xc4\x01\n" +
 	"\bPeerRoom\x12\x14\n" +
@@ -1748,25 +1758,26 @@ func file_dlm_v1_peer_proto_rawDescGZIP() []byte {
 var file_dlm_v1_peer_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
 var file_dlm_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 16)
 var file_dlm_v1_peer_proto_goTypes = []any{
-	(PeerPhase)(0),        // 0: dlm.v1.PeerPhase
-	(*PeerMessage)(nil),   // 1: dlm.v1.PeerMessage
-	(*PeerProbe)(nil),     // 2: dlm.v1.PeerProbe
-	(*PeerPong)(nil),      // 3: dlm.v1.PeerPong
-	(*PeerHello)(nil),     // 4: dlm.v1.PeerHello
-	(*PeerCommitted)(nil), // 5: dlm.v1.PeerCommitted
-	(*PeerHistory)(nil),   // 6: dlm.v1.PeerHistory
-	(*PeerStale)(nil),     // 7: dlm.v1.PeerStale
-	(*PeerReport)(nil),    // 8: dlm.v1.PeerReport
-	(*PeerRoom)(nil),      // 9: dlm.v1.PeerRoom
-	(*PeerJoin)(nil),      // 10: dlm.v1.PeerJoin
-	(*PeerRemoved)(nil),   // 11: dlm.v1.PeerRemoved
-	(*PeerDigest)(nil),    // 12: dlm.v1.PeerDigest
-	(*PeerBehind)(nil),    // 13: dlm.v1.PeerBehind
-	(*PeerPull)(nil),      // 14: dlm.v1.PeerPull
-	(*PeerRange)(nil),     // 15: dlm.v1.PeerRange
-	(*PeerPiece)(nil),     // 16: dlm.v1.PeerPiece
-	(*Members)(nil),       // 17: dlm.v1.Members
-	(*Member)(nil),        // 18: dlm.v1.Member
+	(PeerPhase)(0),           // 0: dlm.v1.PeerPhase
+	(*PeerMessage)(nil),      // 1: dlm.v1.PeerMessage
+	(*PeerProbe)(nil),        // 2: dlm.v1.PeerProbe
+	(*PeerPong)(nil),         // 3: dlm.v1.PeerPong
+	(*PeerHello)(nil),        // 4: dlm.v1.PeerHello
+	(*PeerCommitted)(nil),    // 5: dlm.v1.PeerCommitted
+	(*PeerHistory)(nil),      // 6: dlm.v1.PeerHistory
+	(*PeerStale)(nil),        // 7: dlm.v1.PeerStale
+	(*PeerReport)(nil),       // 8: dlm.v1.PeerReport
+	(*PeerRoom)(nil),         // 9: dlm.v1.PeerRoom
+	(*PeerJoin)(nil),         // 10: dlm.v1.PeerJoin
+	(*PeerRemoved)(nil),      // 11: dlm.v1.PeerRemoved
+	(*PeerDigest)(nil),       // 12: dlm.v1.PeerDigest
+	(*PeerBehind)(nil),       // 13: dlm.v1.PeerBehind
+	(*PeerPull)(nil),         // 14: dlm.v1.PeerPull
+	(*PeerRange)(nil),        // 15: dlm.v1.PeerRange
+	(*PeerPiece)(nil),        // 16: dlm.v1.PeerPiece
+	(*Members)(nil),          // 17: dlm.v1.Members
+	(*Member)(nil),           // 18: dlm.v1.Member
+	(*DownloadProgress)(nil), // 19: dlm.v1.DownloadProgress
 }
 var file_dlm_v1_peer_proto_depIdxs = []int32{
 	13, // 0: dlm.v1.PeerMessage.behind:type_name -> dlm.v1.PeerBehind
@@ -1786,15 +1797,16 @@ var file_dlm_v1_peer_proto_depIdxs = []int32{
 	12, // 14: dlm.v1.PeerReport.digest:type_name -> dlm.v1.PeerDigest
 	12, // 15: dlm.v1.PeerReport.agreed:type_name -> dlm.v1.PeerDigest
 	9,  // 16: dlm.v1.PeerReport.room:type_name -> dlm.v1.PeerRoom
-	18, // 17: dlm.v1.PeerJoin.member:type_name -> dlm.v1.Member
-	18, // 18: dlm.v1.PeerRemoved.voters:type_name -> dlm.v1.Member
-	15, // 19: dlm.v1.PeerPull.more:type_name -> dlm.v1.PeerRange
-	14, // 20: dlm.v1.PeerPiece.of:type_name -> dlm.v1.PeerPull
-	21, // [21:21] is the sub-list for method output_type
-	21, // [21:21] is the sub-list for method input_type
-	21, // [21:21] is the sub-list for extension type_name
-	21, // [21:21] is the sub-list for extension extendee
-	0,  // [0:21] is the sub-list for field type_name
+	19, // 17: dlm.v1.PeerReport.download:type_name -> dlm.v1.DownloadProgress
+	18, // 18: dlm.v1.PeerJoin.member:type_name -> dlm.v1.Member
+	18, // 19: dlm.v1.PeerRemoved.voters:type_name -> dlm.v1.Member
+	15, // 20: dlm.v1.PeerPull.more:type_name -> dlm.v1.PeerRange
+	14, // 21: dlm.v1.PeerPiece.of:type_name -> dlm.v1.PeerPull
+	22, // [22:22] is the sub-list for method output_type
+	22, // [22:22] is the sub-list for method input_type
+	22, // [22:22] is the sub-list for extension type_name
+	22, // [22:22] is the sub-list for extension extendee
+	0,  // [0:22] is the sub-list for field type_name
 }
 
 func init() { file_dlm_v1_peer_proto_init() }
