@@ -96,8 +96,8 @@ func (c *Client) DisableSlot(
 	return c.changePool(ctx, fmt.Sprintf("disable slot %d of %q", slot, pool), op, opts)
 }
 
-// EnableSlot undoes [Client.DisableSlot]. If that ends a pause, it rejects the waiters that one slot
-// cannot serve, and returns their number.
+// EnableSlot undoes [Client.DisableSlot]. A waiter that needs more slots keeps its place, so the result
+// is 0. Until all servers run release 0.8, it rejects such waiters, and returns their number.
 func (c *Client) EnableSlot(
 	ctx context.Context, pool string, slot uint64, opts ...PoolOption,
 ) (rejected uint64, err error) {

@@ -146,13 +146,14 @@ func noPool(name string) rejection {
 	return rejectionf(dlmv1.Reason_REASON_NOT_FOUND, "there is no pool %q; 'dlm pools set' defines one", name)
 }
 
-// pausedFor reports whether an acquire has to wait even if the lock is free.
+// pausedFor reports whether an acquire has to wait even if the lock is free. Unless the whole pool is
+// paused, that is a waiter from a pause, for which too few slots have been enabled since.
 func (c *Core) pausedFor(name string, o *acquireOptions) bool {
 	if !o.isSemaphore() {
 		return false
 	}
 	p := c.pools.find(name)
-	return p != nil && p.paused()
+	return p != nil && p.inService(o.permits) < o.weight
 }
 
 func poolPaused(name string) rejection {
@@ -208,6 +209,9 @@ func (c *Core) checkPool(p *pool) error {
 		return broken("the pool %q: hold %d has no slots", p.name, h.token)
 	}
 	for w := range l.waiters.all() {
+		if c.version >= Version8 && w.options.isSemaphore() {
+			continue // see pausedFor
+		}
 		if f := p.admitWaiter(w); f.reason != dlmv1.Reason_REASON_OK {
 			return broken("the pool %q: waiter %d can never be granted: %s", p.name, w.id, f.detail)
 		}

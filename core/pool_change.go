@@ -46,7 +46,7 @@ func (c *Core) changePool(s *session, seq uint64, op *dlmv1.ChangePool) *dlmv1.A
 	rejected := uint64(0)
 	if change != "" {
 		c.event(Event{Kind: EventPool, Lock: op.Pool, By: s.id, Why: change})
-		rejected = c.reviseQueue(op.Pool)
+		rejected = c.reviseQueue(op.Pool, op.Kind)
 	}
 	a := c.reply(s, seq, dlmv1.Reason_REASON_OK)
 	a.Length = rejected
@@ -142,13 +142,17 @@ func (c *Core) disableSlot(s *session, p *pool, op *dlmv1.ChangePool) (change st
 }
 
 // reviseQueue rejects the waiters that a changed pool cannot serve, and then serves the others.
-func (c *Core) reviseQueue(name string) (rejected uint64) {
+func (c *Core) reviseQueue(name string, change dlmv1.ChangePool_Kind) (rejected uint64) {
 	p, l := c.pools.find(name), c.locks.byName[name]
 	if p == nil || l == nil {
 		return 0
 	}
 	var queues queuesToServe
 	queues.add(l)
+	if change == dlmv1.ChangePool_KIND_ENABLE && c.version >= Version8 { // more slots are likely to follow
+		c.serveAll(queues)
+		return 0
+	}
 	for w := range l.waiters.all() {
 		f := p.admitWaiter(w)
 		if f.reason == dlmv1.Reason_REASON_OK {

@@ -70,6 +70,31 @@ func TestPoolUnderRunningJobs(t *testing.T) {
 	x.want(x.do(s, &dlmv1.ChangePool{Pool: "p", Kind: dlmv1.ChangePool_KIND_REMOVE}), inUse)
 }
 
+func TestEnableKeepsHeavyWaiters(t *testing.T) {
+	enable := func(slot uint64) *dlmv1.ChangePool {
+		return &dlmv1.ChangePool{Pool: "p", Kind: dlmv1.ChangePool_KIND_ENABLE, Slot: slot}
+	}
+	x := newTable(t)
+	s := x.open(1)
+	x.do(s, setSize("p", 3))
+	for slot := range uint64(3) {
+		x.do(s, disable("p", slot, ""))
+	}
+	for _, weight := range []uint64{2, 1, 3} {
+		x.do(s, fromPool(0, weight))
+	}
+	x.do(s, enable(0))
+	x.wantPool("[], 0 draining, 3 waiting")
+	x.want(x.do(s, fromPool(0, 2)), otherPermits)
+	x.do(s, enable(1))
+	x.wantPool("[0 1], 0 draining, 2 waiting")
+	x.do(s, disable("p", 1, ""))
+	x.wantPool("[0 1], 1 draining, 1 waiting")
+	if format := x.c.Backup()[len(snapshotMagic)]; format != snapshot15 {
+		t.Errorf("the backup has format %d, which release 0.7 cannot verify", format)
+	}
+}
+
 func TestNothingBypassesThePool(t *testing.T) {
 	x := newTable(t)
 	s, plain := x.open(1), &dlmv1.Acquire{Lock: "p", Mode: dlmv1.Mode_MODE_SHARED}

@@ -36,9 +36,16 @@ func TestPools(t *testing.T) {
 			"defined with size 4", `fan\x1b[2J\nx`, "slot 4 is out of service anyway", "got 1,2", "2     held", "3     free",
 			"rm: 71", "\n0\n4\n", `"in_service": 4`, "gpus: removed", "nothing was removed",
 		}},
+		"several slots": {`
+			dlm pools disable gpus 3 0 1 2 1 --wait 1m
+			dlm lock gpus --pool --weight 2 -- sh -c 'echo got $DLM_SLOTS' &
+			until dlm locks gpus | grep -q waiting; do sleep 0.05; done
+			dlm pools enable gpus 1
+			dlm pools enable gpus 2 3
+			wait $!`, []string{"drained slots 0,1,2,3", "1 in service, 0 taken, 0 draining, 1 waiting", "got 1,2"}},
 		"mistakes": {`
 			for line in 'set gpus' 'set gpus --size=' 'set gpus --size 1001' 'set gpus --size 1 --wait 5' \
-				'disable gpus' 'disable gpus 1 2' 'disable gpus x' 'disable gpus -1'; do exits 2 dlm pools $line; done
+				'disable gpus' 'disable gpus 1 x' 'disable gpus x' 'disable gpus -1'; do exits 2 dlm pools $line; done
 			for flags in --shared '--pool --permits 4' '--pool --weight 5'; do exits 2 dlm lock gpus $flags -- true; done
 			dlm pools -o json`, []string{"missing --size", "With --pool, a command", `"in_service": 4`}},
 		"a pause and a rejection": {`

@@ -32,6 +32,28 @@ func usePools(r Chooser, p *Plan) {
 			}
 		}
 	}
+	if r.Chance(500_000) {
+		p.Actors = append(p.Actors, maintainPool(r, name(r)))
+	}
+}
+
+// maintainPool disables all slots of a pool, and enables them again one by one.
+func maintainPool(r Chooser, pool string) (operator Actor) {
+	const setSize, disable, enable = 0, 4, 6 // the last digit of Op.Which; the others are the number
+	add := func(kind, number uint64) {
+		think := r.Between(0, 500*time.Millisecond)
+		operator.Ops = append(operator.Ops, Op{Kind: OpPool, Lock: pool, Think: think, Which: 10*number + kind})
+	}
+	r.Times(1, 3, func(Chooser) {
+		const size = 2
+		add(setSize, size)
+		for _, kind := range []uint64{disable, enable} {
+			for slot := range uint64(size) {
+				add(kind, slot)
+			}
+		}
+	})
+	return operator
 }
 
 // drawPoolHold always limits the wait, because the pool may stay paused.

@@ -434,6 +434,7 @@ export class Fake {
     if (lock.holders.some(({ hold, permits }) => hold.request.shared && !permits)) {
       throw new InvalidArgumentError(`"${name}" has shared holds without slots`, "in_use");
     }
+    if (lock.pool?.size === size) return 0;
     lock.pool ??= new Pool(lock);
     lock.pool.size = size;
     return lock.reviseQueue();
@@ -441,12 +442,17 @@ export class Fake {
 
   /** Takes a slot out of service; its holder keeps it. Returns the number of rejected waiters. */
   disableSlot(name: string, slot: number): number {
-    return this.#changeSlot(name, slot, ({ disabled }) => disabled.add(slot));
+    const { disabled } = this.#poolOf(name, slot);
+    if (disabled.has(slot)) return 0;
+    disabled.add(slot);
+    return this.#table.lock(name).reviseQueue();
   }
 
-  /** Puts a slot back into service. Returns the number of rejected waiters. */
+  /** Puts a slot back into service. That rejects no waiter, so it returns 0. */
   enableSlot(name: string, slot: number): number {
-    return this.#changeSlot(name, slot, ({ disabled }) => disabled.delete(slot));
+    this.#poolOf(name, slot).disabled.delete(slot);
+    this.#table.serve([this.#table.lock(name)]);
+    return 0;
   }
 
   /** Removes a pool. Throws InvalidArgumentError while it has holders or waiters. */
@@ -472,12 +478,11 @@ export class Fake {
     return Buffer.from(this.#table.files.get(file)?.content ?? []);
   }
 
-  #changeSlot(name: string, slot: number, change: (pool: Pool) => void): number {
+  #poolOf(name: string, slot: number): Pool {
     checkUpTo("slot", slot, MOST_POOL_SLOTS - 1);
     const lock = this.#table.lock(name);
     if (!lock.pool) throw noPool(name);
-    change(lock.pool);
-    return lock.reviseQueue();
+    return lock.pool;
   }
 
   #holds(name: string): Claim[] {

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	dlmv1 "dlm/api/dlm/v1"
+	"dlm/core"
 )
 
 // poolState is the definition of a pool. It is replaced, never modified.
@@ -103,10 +104,17 @@ func (p *poolState) after(op *dlmv1.ChangePool) *poolState {
 // changePool applies a change, and marks the waiters that this entry must reject.
 func (l *Log) changePool(op *dlmv1.ChangePool, a *dlmv1.Answer) {
 	k := l.Lock(op.GetPool())
-	k.pool, k.changed, k.Pooled = k.pool.after(op), true, true
+	next := k.pool.after(op)
+	repeated := fmt.Sprint(next) == fmt.Sprint(k.pool)
+	enables := op.GetKind() == dlmv1.ChangePool_KIND_ENABLE && l.version >= core.Version8
+	k.pool, k.changed, k.Pooled = next, true, true
 	rejected := uint64(0)
 	for _, w := range k.queue {
 		if _, refused := k.pool.refuses(w.holdMode, true); !refused {
+			continue
+		}
+		if repeated || enables {
+			l.report.Checked("G7 pool keeps")
 			continue
 		}
 		rejected++

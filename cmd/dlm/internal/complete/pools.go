@@ -2,6 +2,7 @@ package complete
 
 import (
 	"context"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -31,7 +32,7 @@ func Pools(g *cli.Globals) cobra.CompletionFunc {
 // PoolAndSlot completes a pool's name, then those of its slots that match.
 func PoolAndSlot(g *cli.Globals, match func(client.PoolInfo, uint64) bool) cobra.CompletionFunc {
 	return func(cmd *cobra.Command, args []string, prefix string) ([]string, cobra.ShellCompDirective) {
-		if len(args) != 1 {
+		if len(args) == 0 {
 			return Pools(g)(cmd, args, prefix)
 		}
 		return Collect(g, func(ctx context.Context, c *client.Client, add func(string) bool) {
@@ -41,6 +42,9 @@ func PoolAndSlot(g *cli.Globals, match func(client.PoolInfo, uint64) bool) cobra
 			}
 			for slot := range uint64(dlmv1.MaxPoolSlots) {
 				text := strconv.FormatUint(slot, 10)
+				if slices.Contains(args[1:], text) {
+					continue
+				}
 				if match(p, slot) && strings.HasPrefix(text, prefix) && !add(text) {
 					return
 				}

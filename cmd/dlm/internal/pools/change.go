@@ -28,10 +28,10 @@ type change struct {
 	wait waitFlag
 
 	pool         string
-	slot         *uint64 // nil unless it concerns one slot
-	drain        drain   // what --wait waits for
-	done         string  // describes the change
-	doneIfAbsent string  // if set, replaces done if there was no such pool, which may be a typo
+	slots        []uint64 // those that it enables or disables
+	drain        drain    // what --wait waits for
+	done         string   // describes the change
+	doneIfAbsent string   // if set, replaces done if there was no such pool, which may be a typo
 }
 
 // request sends a change, and returns the number of waiters that it has rejected.
@@ -44,9 +44,11 @@ func (ch *change) run(send request) error {
 			return withAdvice(err)
 		}
 		v := ChangeView{Pool: ch.pool, Rejected: rejected, After: ch.read(ctx, c)}
-		if ch.slot != nil && v.After != nil && *ch.slot >= v.After.Size {
-			fmt.Fprintf(stdio.Stderr, "dlm: warning: the pool has size %d and slots are numbered from 0, "+
-				"so slot %d is out of service anyway until the pool grows\n", v.After.Size, *ch.slot)
+		for _, slot := range ch.slots {
+			if v.After != nil && slot >= v.After.Size {
+				fmt.Fprintf(stdio.Stderr, "dlm: warning: the pool has size %d and slots are numbered from 0, "+
+					"so slot %d is out of service anyway until the pool grows\n", v.After.Size, slot)
+			}
 		}
 		report := func() error { return ch.out.Print(v, func(w io.Writer) { v.table(w, ch.done) }) }
 		switch {
@@ -69,14 +71,31 @@ func (ch *change) run(send request) error {
 }
 
 func (ch *change) apply(ctx context.Context, c *client.Client, send request) (rejected uint64, err error) {
-	ctx, cancel := ch.g.WithTimeout(ctx)
-	defer cancel()
 	if ch.doneIfAbsent != "" {
 		if _, err := ch.lookUp(ctx, c); errors.Is(err, client.ErrNotFound) {
 			ch.done = ch.doneIfAbsent
 		}
 	}
 	return send(ctx, c, client.PoolBy(cli.Operator()))
+}
+
+// eachSlot sends a change for each slot, and adds up the rejected waiters.
+func (ch *change) eachSlot(
+	ctx context.Context, send func(ctx context.Context, slot uint64) (uint64, error),
+) (rejected uint64, err error) {
+	for i, slot := range ch.slots {
+		ctx, cancel := ch.g.WithTimeout(ctx)
+		n, err := send(ctx, slot)
+		cancel()
+		if err != nil && i > 0 {
+			fmt.Fprintf(stdio.Stderr, "dlm: changed %d of %d slots; the command is safe to repeat\n", i, len(ch.slots))
+		}
+		if err != nil {
+			return rejected, err
+		}
+		rejected += n
+	}
+	return rejected, nil
 }
 
 func (ch *change) lookUp(ctx context.Context, c *client.Client) (client.PoolInfo, error) {

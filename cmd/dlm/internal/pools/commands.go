@@ -3,6 +3,7 @@ package pools
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strconv"
 
 	"github.com/spf13/cobra"
@@ -13,6 +14,7 @@ import (
 	"dlm/cmd/dlm/internal/cmdline"
 	"dlm/cmd/dlm/internal/complete"
 	"dlm/cmd/dlm/internal/exit"
+	"dlm/cmd/dlm/internal/lockview"
 )
 
 const waitHelp = `With --wait, dlm returns when those slots are free. It also waits for a lock-delay, and for an exclusive
@@ -35,7 +37,7 @@ once. Holders keep their slots beyond the size, which are not granted again.
   dlm pools set gpus --size 2 --wait 1h`,
 		ValidArgsFunction: complete.Pools(g),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			args, err := ch.wait.arguments(cmd, args, 1)
+			args, err := ch.wait.arguments(cmd, args, 1, 1)
 			if err != nil {
 				return err
 			}
@@ -49,6 +51,8 @@ once. Holders keep their slots beyond the size, which are not granted again.
 			ch.pool, ch.drain = args[0], beyondSize(size)
 			ch.done, ch.doneIfAbsent = fmt.Sprintf("set the size to %d", size), fmt.Sprintf("defined with size %d", size)
 			return ch.run(func(ctx context.Context, c *client.Client, by client.PoolOption) (uint64, error) {
+				ctx, cancel := g.WithTimeout(ctx)
+				defer cancel()
 				return c.SetPoolSize(ctx, ch.pool, size, by)
 			})
 		},
@@ -63,25 +67,27 @@ func newDisable(g *cli.Globals) *cobra.Command {
 	ch := &change{g: g}
 	var why string
 	cmd := &cobra.Command{
-		Use:   "disable NAME SLOT",
-		Short: "Take a slot out of service",
-		Long: `Stops granting a slot of the pool NAME. Slots are numbered from 0. Disabled slots stay disabled
-whatever the size becomes, and their holders keep them until they release.
+		Use:   "disable NAME SLOT...",
+		Short: "Take slots out of service",
+		Long: `Stops granting slots of the pool NAME. Slots are numbered from 0. Disabled slots stay disabled
+whatever the size becomes, and their holders keep them until they release. Several slots are disabled one
+after the other, and each may reject waiters. To pause the pool and keep its queue, set the size to 0.
 
 ` + waitHelp,
 		Example:           `  dlm pools disable gpus 3 --why "the fan is broken" --wait`,
 		ValidArgsFunction: complete.PoolAndSlot(g, client.PoolInfo.SlotInService),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			slot, err := ch.selectSlot(cmd, args)
-			if err != nil {
+			if err := ch.selectSlots(cmd, args); err != nil {
 				return err
 			}
 			if len(why) > dlmv1.MaxSlotTextBytes {
 				return exit.Usagef("--why has %d bytes, at most %d are allowed", len(why), dlmv1.MaxSlotTextBytes)
 			}
-			ch.done, ch.drain = fmt.Sprintf("disabled slot %d", slot), disabledSlot(slot)
+			ch.done, ch.drain = "disabled "+lockview.DescribeSlots(ch.slots), disabledSlots(ch.slots)
 			return ch.run(func(ctx context.Context, c *client.Client, by client.PoolOption) (uint64, error) {
-				return c.DisableSlot(ctx, ch.pool, slot, why, by)
+				return ch.eachSlot(ctx, func(ctx context.Context, slot uint64) (uint64, error) {
+					return c.DisableSlot(ctx, ch.pool, slot, why, by)
+				})
 			})
 		},
 	}
@@ -94,19 +100,21 @@ whatever the size becomes, and their holders keep them until they release.
 func newEnable(g *cli.Globals) *cobra.Command {
 	ch := &change{g: g}
 	cmd := &cobra.Command{
-		Use:               "enable NAME SLOT",
-		Short:             "Return a disabled slot to service",
-		Long:              `Undoes 'dlm pools disable'. A waiter can get the slot at once.`,
-		Example:           `  dlm pools enable gpus 3`,
+		Use:   "enable NAME SLOT...",
+		Short: "Return disabled slots to service",
+		Long: `Undoes 'dlm pools disable'. A waiter can get the slots at once. One that needs more keeps its
+place in the queue.`,
+		Example:           `  dlm pools enable gpus 2 3`,
 		ValidArgsFunction: complete.PoolAndSlot(g, client.PoolInfo.SlotDisabled),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			slot, err := ch.selectSlot(cmd, args)
-			if err != nil {
+			if err := ch.selectSlots(cmd, args); err != nil {
 				return err
 			}
-			ch.done = fmt.Sprintf("enabled slot %d", slot)
+			ch.done = "enabled " + lockview.DescribeSlots(ch.slots)
 			return ch.run(func(ctx context.Context, c *client.Client, by client.PoolOption) (uint64, error) {
-				return c.EnableSlot(ctx, ch.pool, slot, by)
+				return ch.eachSlot(ctx, func(ctx context.Context, slot uint64) (uint64, error) {
+					return c.EnableSlot(ctx, ch.pool, slot, by)
+				})
 			})
 		},
 	}
@@ -127,6 +135,8 @@ holders or waiters, and with 0 if there is no such pool.`,
 		RunE: func(_ *cobra.Command, args []string) error {
 			ch.pool = args[0]
 			return ch.run(func(ctx context.Context, c *client.Client, by client.PoolOption) (uint64, error) {
+				ctx, cancel := g.WithTimeout(ctx)
+				defer cancel()
 				return 0, c.RemovePool(ctx, ch.pool, by)
 			})
 		},
@@ -135,15 +145,22 @@ holders or waiters, and with 0 if there is no such pool.`,
 	return cmd
 }
 
-// selectSlot reads the arguments NAME and SLOT.
-func (ch *change) selectSlot(cmd *cobra.Command, args []string) (uint64, error) {
-	args, err := ch.wait.arguments(cmd, args, 2)
+// selectSlots reads the arguments NAME and SLOT.
+func (ch *change) selectSlots(cmd *cobra.Command, args []string) error {
+	args, err := ch.wait.arguments(cmd, args, 2, 1+dlmv1.MaxPoolSlots)
 	if err != nil {
-		return 0, err
+		return err
 	}
-	slot, err := parseNumber("slot", args[1], dlmv1.MaxPoolSlots-1)
-	ch.pool, ch.slot = args[0], &slot
-	return slot, err
+	for _, text := range args[1:] {
+		slot, err := parseNumber("slot", text, dlmv1.MaxPoolSlots-1)
+		if err != nil {
+			return err
+		}
+		ch.slots = append(ch.slots, slot)
+	}
+	slices.Sort(ch.slots)
+	ch.pool, ch.slots = args[0], slices.Compact(ch.slots)
+	return nil
 }
 
 func parseNumber(what, text string, most uint64) (uint64, error) {

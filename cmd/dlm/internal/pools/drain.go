@@ -33,11 +33,13 @@ func beyondSize(size uint64) drain {
 	}
 }
 
-func disabledSlot(disabled uint64) drain {
+func disabledSlots(disabled []uint64) drain {
 	return drain{
-		what:     fmt.Sprintf("slot %d", disabled),
-		includes: func(slot uint64) bool { return slot == disabled },
-		undone:   func(p client.PoolInfo) bool { return !p.SlotDisabled(disabled) },
+		what:     lockview.DescribeSlots(disabled),
+		includes: func(slot uint64) bool { return slices.Contains(disabled, slot) },
+		undone: func(p client.PoolInfo) bool {
+			return slices.ContainsFunc(disabled, func(slot uint64) bool { return !p.SlotDisabled(slot) })
+		},
 	}
 }
 

@@ -32,7 +32,7 @@ with its holder. A slot is in service if it is below the size and not disabled. 
 out of service, but still held. A pool without a slot in service is paused.
 
 Changes need the pools permission. They take nothing from a holder, and are safe to repeat. Unless the
-pool is paused, a change rejects the waiters that need more slots than are in service for them, and
+pool is paused, set or disable rejects the waiters that need more slots than are in service for them, and
 reports their number.`,
 		Example: `  dlm pools
   dlm pools gpus -o json`,

@@ -43,15 +43,15 @@ func (f *waitFlag) Set(text string) (err error) {
 }
 
 // arguments returns the command's arguments without the flag's duration, and checks their number.
-func (f *waitFlag) arguments(cmd *cobra.Command, args []string, want int) ([]string, error) {
+func (f *waitFlag) arguments(cmd *cobra.Command, args []string, least, most int) ([]string, error) {
 	mayHaveValue := f.given && !f.limited && f.next < len(args)
-	if at := f.next; mayHaveValue && len(args) > want {
+	if at := f.next; mayHaveValue && len(args) > least {
 		if err := f.Set(args[at]); err != nil {
 			return nil, exit.Usagef("invalid argument %q for \"--wait\" flag: %w", args[at], err)
 		}
 		args = slices.Concat(args[:at], args[at+1:])
 	}
-	if err := cmdline.Arguments(want, want)(cmd, args); err != nil {
+	if err := cmdline.Arguments(least, most)(cmd, args); err != nil {
 		return nil, &exit.Error{Code: exit.Usage, Err: err}
 	}
 	return args, nil
