@@ -23,6 +23,8 @@ type browser struct {
 	parties  int // see Browse.parties
 	budget   int // what is left of maxBrowsed
 	answer   *dlmv1.ReadAnswer
+
+	explainer *explainer // nil without Browse.explain
 }
 
 // browse answers a caller whose credential is valid.
@@ -47,6 +49,9 @@ func (b *browser) view(op *dlmv1.Browse) rejection {
 		return f
 	}
 	b.parties = int(op.GetParties())
+	if op.GetExplain() {
+		b.explainer = b.c.newExplainer(b.readable.has)
+	}
 	switch view := op.GetView().(type) {
 	case *dlmv1.Browse_Locks:
 		return b.locks(view.Locks)
@@ -76,9 +81,14 @@ func (b *browser) examine() bool {
 
 func (b *browser) describe(l *lock) (info *dlmv1.LockInfo, size int) {
 	if b.parties == 0 {
-		return b.c.lockInfo(&dlmv1.GetLock{Lock: l.name}, listedLockBytes, true)
+		info, size = b.c.lockInfo(&dlmv1.GetLock{Lock: l.name}, listedLockBytes, true)
+	} else {
+		info, size = b.c.briefLockInfo(l, b.parties)
 	}
-	return b.c.briefLockInfo(l, b.parties)
+	if b.explainer != nil {
+		size += b.explainer.explainNext(info, l)
+	}
+	return info, size
 }
 
 func (b *browser) locks(op *dlmv1.ListLocks) rejection {

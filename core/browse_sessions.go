@@ -161,6 +161,9 @@ func (b *browser) addUses(uses iter.Seq[lockUse]) {
 		} else {
 			item.Lock, _ = b.describe(u.waiter.lock)
 			item.Waiter, item.Position = b.c.waiterInfo(u.waiter), b.position(u.waiter)
+			if b.explainer != nil {
+				item.Explanation = b.explainer.explain(u.waiter)
+			}
 		}
 		out.SessionLocks = append(out.SessionLocks, item)
 		bytes += item.SizeVT()

@@ -97,11 +97,18 @@ func (c *Core) servingOrder(l *lock) iter.Seq[*waiter] {
 }
 
 func holderInfo(h *hold) *dlmv1.Holder {
+	info := briefHolderInfo(h)
+	info.Value, info.Slots = slices.Clone(h.options.get().value), h.slots()
+	return info
+}
+
+// briefHolderInfo leaves out the value and the slots, which may be large.
+func briefHolderInfo(h *hold) *dlmv1.Holder {
 	s, options := h.session, h.options.get()
 	info := &dlmv1.Holder{
 		Session: s.id, Label: s.label, Who: clientName(s.who), SessionDeadline: s.deadline(),
 		Mode: h.mode, Token: h.token, Granted: h.granted, HoldDeadline: h.deadline(), Revoked: h.revoked,
-		Value: slices.Clone(options.value), Weight: options.weight, Slots: options.slots,
+		Weight: options.weight,
 	}
 	if h.kept() {
 		info.Kept, info.Expired = true, options.kept == keptLost

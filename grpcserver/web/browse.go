@@ -17,7 +17,10 @@ type partialOut struct {
 	Partial bool `json:"partial,omitempty" doc:"True if the caller may read more than one request examines, so that lists and counts may be incomplete."`
 }
 
-func browse(op *dlmv1.Browse) *dlmv1.Read { return &dlmv1.Read{Op: &dlmv1.Read_Browse{Browse: op}} }
+func browse(op *dlmv1.Browse) *dlmv1.Read {
+	op.Explain = true
+	return &dlmv1.Read{Op: &dlmv1.Read_Browse{Browse: op}}
+}
 
 type overviewIn struct {
 	Prefix string `json:"prefix" doc:"Consider only names with this prefix."`
@@ -133,7 +136,8 @@ func (h *Handler) sessionLocks(c *call, _ *empty) (*sessionLocksOut, error) {
 		if x.GetHolder() != nil {
 			out.Holds = append(out.Holds, sessionLock{Lock: lock, Own: holderOf(x.GetHolder(), stamp)})
 		} else {
-			out.Waits = append(out.Waits, sessionLock{Lock: lock, Own: waiterOf(x.GetWaiter(), stamp), Position: x.GetPosition()})
+			own := explainedWaiterOf(x.GetWaiter(), x.GetExplanation(), stamp)
+			out.Waits = append(out.Waits, sessionLock{Lock: lock, Own: own, Position: x.GetPosition()})
 		}
 	}
 	return out, nil

@@ -54,6 +54,8 @@ type party struct {
 	ExitStatus  *int64   `json:"exit_status,omitempty" doc:"Exit status of a kept hold, as in the history."`
 	Upgrade     bool     `json:"upgrade,omitempty" doc:"True if the waiter upgrades its shared hold. It is served first."`
 	Together    uint64   `json:"together,omitempty" doc:"Number of locks that the waiter acquires at once, if more than one."`
+
+	BlockedBy *waitExplanation `json:"blocked_by,omitempty" doc:"Why the waiter waits. A single lock has it for its first 100 waiters and an upgrade, a session for its waits, and the overview and readable lists for each lock's next waiter."`
 }
 
 func lockOf(l *dlmv1.LockInfo, stamp uint64) lockInfo {
@@ -66,7 +68,7 @@ func lockOf(l *dlmv1.LockInfo, stamp uint64) lockInfo {
 		v.Holders = append(v.Holders, holderOf(x, stamp))
 	}
 	for _, x := range l.GetWaiters() {
-		v.Waiters = append(v.Waiters, waiterOf(x, stamp))
+		v.Waiters = append(v.Waiters, explainedWaiterOf(x, l.ExplanationOf(x), stamp))
 	}
 	return v
 }
@@ -116,7 +118,7 @@ type locksOut struct {
 }
 
 func (h *Handler) lock(c *call, _ *empty) (*lockInfo, error) {
-	a, err := h.Calls.Query(c, &dlmv1.Read{Op: &dlmv1.Read_GetLock{GetLock: &dlmv1.GetLock{Lock: c.name}}})
+	a, err := h.Calls.Query(c, &dlmv1.Read{Op: &dlmv1.Read_GetLock{GetLock: &dlmv1.GetLock{Lock: c.name, Explain: true}}})
 	if err != nil {
 		return nil, err
 	}

@@ -118,7 +118,10 @@ func (named schemas) of(t reflect.Type, inResponse bool) object {
 	case reflect.Slice:
 		return object{"type": "array", "items": named.of(t.Elem(), inResponse)}
 	case reflect.Struct:
-		named[schemaName(t)] = named.ofStruct(t, inResponse)
+		if schema, known := named[schemaName(t)]; !known || schema != nil {
+			named[schemaName(t)] = nil // marks a type in progress, which may contain itself
+			named[schemaName(t)] = named.ofStruct(t, inResponse)
+		}
 		return reference(schemaName(t))
 	case reflect.Bool:
 		return object{"type": "boolean"}

@@ -3665,10 +3665,15 @@ type GetLock struct {
 	// To continue after an answer whose lock has `more` set, pass its last waiter, or its last holder
 	// if it lists no waiters. Holders are listed before waiters. A holder needs only session and
 	// token; a waiter needs only session, sequence and place.
-	AfterHolder   *Holder `protobuf:"bytes,2,opt,name=after_holder,json=afterHolder,proto3" json:"after_holder,omitempty"`
-	AfterWaiter   *Waiter `protobuf:"bytes,3,opt,name=after_waiter,json=afterWaiter,proto3" json:"after_waiter,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	AfterHolder *Holder `protobuf:"bytes,2,opt,name=after_holder,json=afterHolder,proto3" json:"after_holder,omitempty"`
+	AfterWaiter *Waiter `protobuf:"bytes,3,opt,name=after_waiter,json=afterWaiter,proto3" json:"after_waiter,omitempty"`
+	// Return explanations for the first 100 waiters of the answer, and for a waiting upgrade. Servers
+	// that do not know this field return none.
+	Explain bool `protobuf:"varint,4,opt,name=explain,proto3" json:"explain,omitempty"`
+	// With `explain`: only for the waiters of this session, wherever they are in the answer.
+	ExplainSession uint64 `protobuf:"varint,5,opt,name=explain_session,json=explainSession,proto3" json:"explain_session,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *GetLock) Reset() {
@@ -3720,6 +3725,20 @@ func (x *GetLock) GetAfterWaiter() *Waiter {
 		return x.AfterWaiter
 	}
 	return nil
+}
+
+func (x *GetLock) GetExplain() bool {
+	if x != nil {
+		return x.Explain
+	}
+	return false
+}
+
+func (x *GetLock) GetExplainSession() uint64 {
+	if x != nil {
+		return x.ExplainSession
+	}
+	return 0
 }
 
 // ListLocks lists the locks that are in use.
@@ -4517,7 +4536,9 @@ type Browse struct {
 	View isBrowse_View `protobuf_oneof:"view"`
 	// List at most this many holders, and as many waiters, of each lock, with a waiting upgrade first.
 	// 0 lists them as ListLocks does.
-	Parties       uint64 `protobuf:"varint,6,opt,name=parties,proto3" json:"parties,omitempty"`
+	Parties uint64 `protobuf:"varint,6,opt,name=parties,proto3" json:"parties,omitempty"`
+	// Explain the next waiter of each lock, and each wait in browse.session_locks.
+	Explain       bool `protobuf:"varint,10,opt,name=explain,proto3" json:"explain,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4609,6 +4630,13 @@ func (x *Browse) GetParties() uint64 {
 		return x.Parties
 	}
 	return 0
+}
+
+func (x *Browse) GetExplain() bool {
+	if x != nil {
+		return x.Explain
+	}
+	return false
 }
 
 type isBrowse_View interface {
@@ -4778,7 +4806,9 @@ type SessionLock struct {
 	Holder *Holder                `protobuf:"bytes,2,opt,name=holder,proto3" json:"holder,omitempty"`
 	Waiter *Waiter                `protobuf:"bytes,3,opt,name=waiter,proto3" json:"waiter,omitempty"`
 	// The waiter's place in the queue, from 1. 0 if it is too far back to be counted.
-	Position      uint64 `protobuf:"varint,4,opt,name=position,proto3" json:"position,omitempty"`
+	Position uint64 `protobuf:"varint,4,opt,name=position,proto3" json:"position,omitempty"`
+	// For a wait, with Browse.explain.
+	Explanation   *WaitExplanation `protobuf:"bytes,5,opt,name=explanation,proto3" json:"explanation,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4839,6 +4869,13 @@ func (x *SessionLock) GetPosition() uint64 {
 		return x.Position
 	}
 	return 0
+}
+
+func (x *SessionLock) GetExplanation() *WaitExplanation {
+	if x != nil {
+		return x.Explanation
+	}
+	return nil
 }
 
 // ListPools lists the pools that the caller may read.
@@ -5497,8 +5534,11 @@ type LockInfo struct {
 	// The numbers of holders and waiters that Browse.parties has left out.
 	UnlistedHolders uint64 `protobuf:"varint,9,opt,name=unlisted_holders,json=unlistedHolders,proto3" json:"unlisted_holders,omitempty"`
 	UnlistedWaiters uint64 `protobuf:"varint,10,opt,name=unlisted_waiters,json=unlistedWaiters,proto3" json:"unlisted_waiters,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// See GetLock.explain and Browse.explain. They are not in Waiter, because requests contain that
+	// message, and could then nest without limit.
+	Explanations  []*WaitExplanation `protobuf:"bytes,15,rep,name=explanations,proto3" json:"explanations,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *LockInfo) Reset() {
@@ -5599,6 +5639,13 @@ func (x *LockInfo) GetUnlistedWaiters() uint64 {
 		return x.UnlistedWaiters
 	}
 	return 0
+}
+
+func (x *LockInfo) GetExplanations() []*WaitExplanation {
+	if x != nil {
+		return x.Explanations
+	}
+	return nil
 }
 
 type Holder struct {
@@ -5904,6 +5951,181 @@ func (x *Waiter) GetSlotsBelow() uint64 {
 	return 0
 }
 
+// WaitExplanation says why an acquire has not been granted. Unless it is hidden or truncated, it has
+// at least one obstacle.
+type WaitExplanation struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// One for each lock of the acquire that it cannot have now, the waiter's own lock first. At most 8.
+	Obstacles []*Obstacle `protobuf:"bytes,1,rep,name=obstacles,proto3" json:"obstacles,omitempty"`
+	// The acquire also needs locks that the caller may not read. They may or may not be in the way.
+	Hidden bool `protobuf:"varint,2,opt,name=hidden,proto3" json:"hidden,omitempty"`
+	// A limit has ended the explanation, so there may be further obstacles.
+	Truncated bool `protobuf:"varint,3,opt,name=truncated,proto3" json:"truncated,omitempty"`
+	// Identifies the waiter: see Waiter.place.
+	Place         uint64 `protobuf:"varint,4,opt,name=place,proto3" json:"place,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *WaitExplanation) Reset() {
+	*x = WaitExplanation{}
+	mi := &file_dlm_v1_dlm_proto_msgTypes[55]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *WaitExplanation) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*WaitExplanation) ProtoMessage() {}
+
+func (x *WaitExplanation) ProtoReflect() protoreflect.Message {
+	mi := &file_dlm_v1_dlm_proto_msgTypes[55]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use WaitExplanation.ProtoReflect.Descriptor instead.
+func (*WaitExplanation) Descriptor() ([]byte, []int) {
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{55}
+}
+
+func (x *WaitExplanation) GetObstacles() []*Obstacle {
+	if x != nil {
+		return x.Obstacles
+	}
+	return nil
+}
+
+func (x *WaitExplanation) GetHidden() bool {
+	if x != nil {
+		return x.Hidden
+	}
+	return false
+}
+
+func (x *WaitExplanation) GetTruncated() bool {
+	if x != nil {
+		return x.Truncated
+	}
+	return false
+}
+
+func (x *WaitExplanation) GetPlace() uint64 {
+	if x != nil {
+		return x.Place
+	}
+	return 0
+}
+
+// Obstacle is what keeps a waiter from one lock. Several of its causes may apply at once.
+type Obstacle struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Lock  string                 `protobuf:"bytes,1,opt,name=lock,proto3" json:"lock,omitempty"`
+	// The lock's next waiter, if that is another one. Nobody passes it.
+	Behind *Waiter `protobuf:"bytes,2,opt,name=behind,proto3" json:"behind,omitempty"`
+	// The three oldest holds that are in the way of this waiter or the next one, without values and
+	// slots. They may be revoked or kept. In a semaphore, the end of some of them may be enough.
+	Holders []*Holder `protobuf:"bytes,3,rep,name=holders,proto3" json:"holders,omitempty"`
+	// The number of further holds that are in the way.
+	UnlistedHolders uint64 `protobuf:"varint,4,opt,name=unlisted_holders,json=unlistedHolders,proto3" json:"unlisted_holders,omitempty"`
+	// The stamp at which the lock-delay ends. 0 if there is none.
+	DelayedUntil uint64 `protobuf:"varint,5,opt,name=delayed_until,json=delayedUntil,proto3" json:"delayed_until,omitempty"`
+	// In a pool: how many slots this waiter needs beyond those in service for it. No release provides
+	// them, so the holders of slots do not count as being in its way.
+	MissingSlots uint64 `protobuf:"varint,6,opt,name=missing_slots,json=missingSlots,proto3" json:"missing_slots,omitempty"`
+	// The same for the waiter in `behind`.
+	MissingSlotsAhead uint64 `protobuf:"varint,7,opt,name=missing_slots_ahead,json=missingSlotsAhead,proto3" json:"missing_slots_ahead,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
+}
+
+func (x *Obstacle) Reset() {
+	*x = Obstacle{}
+	mi := &file_dlm_v1_dlm_proto_msgTypes[56]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Obstacle) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Obstacle) ProtoMessage() {}
+
+func (x *Obstacle) ProtoReflect() protoreflect.Message {
+	mi := &file_dlm_v1_dlm_proto_msgTypes[56]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Obstacle.ProtoReflect.Descriptor instead.
+func (*Obstacle) Descriptor() ([]byte, []int) {
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{56}
+}
+
+func (x *Obstacle) GetLock() string {
+	if x != nil {
+		return x.Lock
+	}
+	return ""
+}
+
+func (x *Obstacle) GetBehind() *Waiter {
+	if x != nil {
+		return x.Behind
+	}
+	return nil
+}
+
+func (x *Obstacle) GetHolders() []*Holder {
+	if x != nil {
+		return x.Holders
+	}
+	return nil
+}
+
+func (x *Obstacle) GetUnlistedHolders() uint64 {
+	if x != nil {
+		return x.UnlistedHolders
+	}
+	return 0
+}
+
+func (x *Obstacle) GetDelayedUntil() uint64 {
+	if x != nil {
+		return x.DelayedUntil
+	}
+	return 0
+}
+
+func (x *Obstacle) GetMissingSlots() uint64 {
+	if x != nil {
+		return x.MissingSlots
+	}
+	return 0
+}
+
+func (x *Obstacle) GetMissingSlotsAhead() uint64 {
+	if x != nil {
+		return x.MissingSlotsAhead
+	}
+	return 0
+}
+
 type SessionInfo struct {
 	state           protoimpl.MessageState `protogen:"open.v1"`
 	Session         uint64                 `protobuf:"varint,1,opt,name=session,proto3" json:"session,omitempty"`
@@ -5922,7 +6144,7 @@ type SessionInfo struct {
 
 func (x *SessionInfo) Reset() {
 	*x = SessionInfo{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[55]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5934,7 +6156,7 @@ func (x *SessionInfo) String() string {
 func (*SessionInfo) ProtoMessage() {}
 
 func (x *SessionInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[55]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5947,7 +6169,7 @@ func (x *SessionInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionInfo.ProtoReflect.Descriptor instead.
 func (*SessionInfo) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{55}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *SessionInfo) GetSession() uint64 {
@@ -6036,7 +6258,7 @@ type FileInfo struct {
 
 func (x *FileInfo) Reset() {
 	*x = FileInfo{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[56]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6048,7 +6270,7 @@ func (x *FileInfo) String() string {
 func (*FileInfo) ProtoMessage() {}
 
 func (x *FileInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[56]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6061,7 +6283,7 @@ func (x *FileInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FileInfo.ProtoReflect.Descriptor instead.
 func (*FileInfo) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{56}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *FileInfo) GetFile() string {
@@ -6150,7 +6372,7 @@ type MemberInfo struct {
 
 func (x *MemberInfo) Reset() {
 	*x = MemberInfo{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[57]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6162,7 +6384,7 @@ func (x *MemberInfo) String() string {
 func (*MemberInfo) ProtoMessage() {}
 
 func (x *MemberInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[57]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6175,7 +6397,7 @@ func (x *MemberInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberInfo.ProtoReflect.Descriptor instead.
 func (*MemberInfo) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{57}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *MemberInfo) GetMember() *Member {
@@ -6330,7 +6552,7 @@ type DownloadProgress struct {
 
 func (x *DownloadProgress) Reset() {
 	*x = DownloadProgress{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[58]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6342,7 +6564,7 @@ func (x *DownloadProgress) String() string {
 func (*DownloadProgress) ProtoMessage() {}
 
 func (x *DownloadProgress) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[58]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6355,7 +6577,7 @@ func (x *DownloadProgress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DownloadProgress.ProtoReflect.Descriptor instead.
 func (*DownloadProgress) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{58}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *DownloadProgress) GetReceivedBytes() uint64 {
@@ -6394,7 +6616,7 @@ type Status struct {
 
 func (x *Status) Reset() {
 	*x = Status{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[59]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6406,7 +6628,7 @@ func (x *Status) String() string {
 func (*Status) ProtoMessage() {}
 
 func (x *Status) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[59]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6419,7 +6641,7 @@ func (x *Status) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Status.ProtoReflect.Descriptor instead.
 func (*Status) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{59}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *Status) GetClusterId() []byte {
@@ -6524,7 +6746,7 @@ type ClientFrame struct {
 
 func (x *ClientFrame) Reset() {
 	*x = ClientFrame{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[60]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6536,7 +6758,7 @@ func (x *ClientFrame) String() string {
 func (*ClientFrame) ProtoMessage() {}
 
 func (x *ClientFrame) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[60]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6549,7 +6771,7 @@ func (x *ClientFrame) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClientFrame.ProtoReflect.Descriptor instead.
 func (*ClientFrame) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{60}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *ClientFrame) GetRequests() []*Request {
@@ -6580,7 +6802,7 @@ type ServerFrame struct {
 
 func (x *ServerFrame) Reset() {
 	*x = ServerFrame{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[61]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6592,7 +6814,7 @@ func (x *ServerFrame) String() string {
 func (*ServerFrame) ProtoMessage() {}
 
 func (x *ServerFrame) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[61]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6605,7 +6827,7 @@ func (x *ServerFrame) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServerFrame.ProtoReflect.Descriptor instead.
 func (*ServerFrame) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{61}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *ServerFrame) GetHello() *Hello {
@@ -6674,7 +6896,7 @@ type Hello struct {
 
 func (x *Hello) Reset() {
 	*x = Hello{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[62]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6686,7 +6908,7 @@ func (x *Hello) String() string {
 func (*Hello) ProtoMessage() {}
 
 func (x *Hello) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[62]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6699,7 +6921,7 @@ func (x *Hello) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Hello.ProtoReflect.Descriptor instead.
 func (*Hello) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{62}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *Hello) GetClusterId() []byte {
@@ -6794,7 +7016,7 @@ type BackupRequest struct {
 
 func (x *BackupRequest) Reset() {
 	*x = BackupRequest{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[63]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6806,7 +7028,7 @@ func (x *BackupRequest) String() string {
 func (*BackupRequest) ProtoMessage() {}
 
 func (x *BackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[63]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6819,7 +7041,7 @@ func (x *BackupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupRequest.ProtoReflect.Descriptor instead.
 func (*BackupRequest) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{63}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{65}
 }
 
 // BackupPart is the next chunk of a backup file. Package replica/backup defines the format.
@@ -6832,7 +7054,7 @@ type BackupPart struct {
 
 func (x *BackupPart) Reset() {
 	*x = BackupPart{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[64]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6844,7 +7066,7 @@ func (x *BackupPart) String() string {
 func (*BackupPart) ProtoMessage() {}
 
 func (x *BackupPart) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[64]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6857,7 +7079,7 @@ func (x *BackupPart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupPart.ProtoReflect.Descriptor instead.
 func (*BackupPart) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{64}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *BackupPart) GetData() []byte {
@@ -6885,7 +7107,7 @@ type ChangeMembersRequest struct {
 
 func (x *ChangeMembersRequest) Reset() {
 	*x = ChangeMembersRequest{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[65]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6897,7 +7119,7 @@ func (x *ChangeMembersRequest) String() string {
 func (*ChangeMembersRequest) ProtoMessage() {}
 
 func (x *ChangeMembersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[65]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6910,7 +7132,7 @@ func (x *ChangeMembersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeMembersRequest.ProtoReflect.Descriptor instead.
 func (*ChangeMembersRequest) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{65}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *ChangeMembersRequest) GetOp() isChangeMembersRequest_Op {
@@ -6975,7 +7197,7 @@ type RemoveMember struct {
 
 func (x *RemoveMember) Reset() {
 	*x = RemoveMember{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[66]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6987,7 +7209,7 @@ func (x *RemoveMember) String() string {
 func (*RemoveMember) ProtoMessage() {}
 
 func (x *RemoveMember) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[66]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7000,7 +7222,7 @@ func (x *RemoveMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveMember.ProtoReflect.Descriptor instead.
 func (*RemoveMember) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{66}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *RemoveMember) GetId() uint64 {
@@ -7029,7 +7251,7 @@ type TransferLead struct {
 
 func (x *TransferLead) Reset() {
 	*x = TransferLead{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[67]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7041,7 +7263,7 @@ func (x *TransferLead) String() string {
 func (*TransferLead) ProtoMessage() {}
 
 func (x *TransferLead) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[67]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7054,7 +7276,7 @@ func (x *TransferLead) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferLead.ProtoReflect.Descriptor instead.
 func (*TransferLead) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{67}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *TransferLead) GetFrom() uint64 {
@@ -7080,7 +7302,7 @@ type ChangeMembersAnswer struct {
 
 func (x *ChangeMembersAnswer) Reset() {
 	*x = ChangeMembersAnswer{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[68]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7092,7 +7314,7 @@ func (x *ChangeMembersAnswer) String() string {
 func (*ChangeMembersAnswer) ProtoMessage() {}
 
 func (x *ChangeMembersAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[68]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7105,7 +7327,7 @@ func (x *ChangeMembersAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeMembersAnswer.ProtoReflect.Descriptor instead.
 func (*ChangeMembersAnswer) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{68}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *ChangeMembersAnswer) GetDone() bool {
@@ -7129,7 +7351,7 @@ type FoundRequest struct {
 
 func (x *FoundRequest) Reset() {
 	*x = FoundRequest{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[69]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7141,7 +7363,7 @@ func (x *FoundRequest) String() string {
 func (*FoundRequest) ProtoMessage() {}
 
 func (x *FoundRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[69]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7154,7 +7376,7 @@ func (x *FoundRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FoundRequest.ProtoReflect.Descriptor instead.
 func (*FoundRequest) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{69}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *FoundRequest) GetBy() string {
@@ -7181,7 +7403,7 @@ type FoundAnswer struct {
 
 func (x *FoundAnswer) Reset() {
 	*x = FoundAnswer{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[70]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7193,7 +7415,7 @@ func (x *FoundAnswer) String() string {
 func (*FoundAnswer) ProtoMessage() {}
 
 func (x *FoundAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[70]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7206,7 +7428,7 @@ func (x *FoundAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FoundAnswer.ProtoReflect.Descriptor instead.
 func (*FoundAnswer) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{70}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *FoundAnswer) GetClusterId() []byte {
@@ -7226,7 +7448,7 @@ type Close_Hold struct {
 
 func (x *Close_Hold) Reset() {
 	*x = Close_Hold{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[71]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7238,7 +7460,7 @@ func (x *Close_Hold) String() string {
 func (*Close_Hold) ProtoMessage() {}
 
 func (x *Close_Hold) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[71]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7279,7 +7501,7 @@ type Browse_Ranking struct {
 
 func (x *Browse_Ranking) Reset() {
 	*x = Browse_Ranking{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[72]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7291,7 +7513,7 @@ func (x *Browse_Ranking) String() string {
 func (*Browse_Ranking) ProtoMessage() {}
 
 func (x *Browse_Ranking) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[72]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7597,11 +7819,13 @@ const file_dlm_v1_dlm_proto_rawDesc = "" +
 	"\n" +
 	"list_pools\x18\x1c \x01(\v2\x11.dlm.v1.ListPoolsH\x00R\tlistPools\x12(\n" +
 	"\x06browse\x18\x1d \x01(\v2\x0e.dlm.v1.BrowseH\x00R\x06browseB\x04\n" +
-	"\x02op\"\x83\x01\n" +
+	"\x02op\"\xc6\x01\n" +
 	"\aGetLock\x12\x12\n" +
 	"\x04lock\x18\x01 \x01(\tR\x04lock\x121\n" +
 	"\fafter_holder\x18\x02 \x01(\v2\x0e.dlm.v1.HolderR\vafterHolder\x121\n" +
-	"\fafter_waiter\x18\x03 \x01(\v2\x0e.dlm.v1.WaiterR\vafterWaiter\"O\n" +
+	"\fafter_waiter\x18\x03 \x01(\v2\x0e.dlm.v1.WaiterR\vafterWaiter\x12\x18\n" +
+	"\aexplain\x18\x04 \x01(\bR\aexplain\x12'\n" +
+	"\x0fexplain_session\x18\x05 \x01(\x04R\x0eexplainSession\"O\n" +
 	"\tListLocks\x12\x16\n" +
 	"\x06prefix\x18\x01 \x01(\tR\x06prefix\x12\x14\n" +
 	"\x05after\x18\x02 \x01(\tR\x05after\x12\x14\n" +
@@ -7672,14 +7896,16 @@ const file_dlm_v1_dlm_proto_rawDesc = "" +
 	"\vEND_REVOKED\x10\a\x12\x17\n" +
 	"\x13END_SESSION_REVOKED\x10\b\x12\x0f\n" +
 	"\vEND_ABORTED\x10\tB\x0e\n" +
-	"\f_exit_status\"\xc5\x02\n" +
+	"\f_exit_status\"\xdf\x02\n" +
 	"\x06Browse\x12)\n" +
 	"\x05locks\x18\x01 \x01(\v2\x11.dlm.v1.ListLocksH\x00R\x05locks\x122\n" +
 	"\bsessions\x18\x02 \x01(\v2\x14.dlm.v1.ListSessionsH\x00R\bsessions\x12/\n" +
 	"\ahistory\x18\x03 \x01(\v2\x13.dlm.v1.ListHistoryH\x00R\ahistory\x12\x1a\n" +
 	"\asession\x18\x04 \x01(\x04H\x00R\asession\x124\n" +
 	"\boverview\x18\x05 \x01(\v2\x16.dlm.v1.Browse.RankingH\x00R\boverview\x12\x18\n" +
-	"\aparties\x18\x06 \x01(\x04R\aparties\x1a7\n" +
+	"\aparties\x18\x06 \x01(\x04R\aparties\x12\x18\n" +
+	"\aexplain\x18\n" +
+	" \x01(\bR\aexplain\x1a7\n" +
 	"\aRanking\x12\x16\n" +
 	"\x06prefix\x18\x01 \x01(\tR\x06prefix\x12\x14\n" +
 	"\x05limit\x18\x02 \x01(\x04R\x05limitB\x06\n" +
@@ -7697,12 +7923,13 @@ const file_dlm_v1_dlm_proto_rawDesc = "" +
 	"may_revoke\x18\b \x03(\tR\tmayRevoke\x12(\n" +
 	"\x10may_change_pools\x18\t \x03(\tR\x0emayChangePools\x128\n" +
 	"\rsession_locks\x18\n" +
-	" \x03(\v2\x13.dlm.v1.SessionLockR\fsessionLocks\"\x9f\x01\n" +
+	" \x03(\v2\x13.dlm.v1.SessionLockR\fsessionLocks\"\xda\x01\n" +
 	"\vSessionLock\x12$\n" +
 	"\x04lock\x18\x01 \x01(\v2\x10.dlm.v1.LockInfoR\x04lock\x12&\n" +
 	"\x06holder\x18\x02 \x01(\v2\x0e.dlm.v1.HolderR\x06holder\x12&\n" +
 	"\x06waiter\x18\x03 \x01(\v2\x0e.dlm.v1.WaiterR\x06waiter\x12\x1a\n" +
-	"\bposition\x18\x04 \x01(\x04R\bposition\"c\n" +
+	"\bposition\x18\x04 \x01(\x04R\bposition\x129\n" +
+	"\vexplanation\x18\x05 \x01(\v2\x17.dlm.v1.WaitExplanationR\vexplanation\"c\n" +
 	"\tListPools\x12\x16\n" +
 	"\x06prefix\x18\x01 \x01(\tR\x06prefix\x12\x14\n" +
 	"\x05after\x18\x02 \x01(\tR\x05after\x12\x14\n" +
@@ -7760,7 +7987,7 @@ const file_dlm_v1_dlm_proto_rawDesc = "" +
 	"\x06losses\x18\x18 \x03(\v2\f.dlm.v1.LossR\x06losses\x12+\n" +
 	"\ahistory\x18\x19 \x03(\v2\x11.dlm.v1.EndedHoldR\ahistory\x12&\n" +
 	"\x05pools\x18\x1a \x03(\v2\x10.dlm.v1.PoolInfoR\x05pools\x12,\n" +
-	"\x06browse\x18\x1b \x01(\v2\x14.dlm.v1.BrowseAnswerR\x06browse\"\xd7\x02\n" +
+	"\x06browse\x18\x1b \x01(\v2\x14.dlm.v1.BrowseAnswerR\x06browse\"\x94\x03\n" +
 	"\bLockInfo\x12\x12\n" +
 	"\x04lock\x18\x01 \x01(\tR\x04lock\x12(\n" +
 	"\aholders\x18\x02 \x03(\v2\x0e.dlm.v1.HolderR\aholders\x12(\n" +
@@ -7772,7 +7999,8 @@ const file_dlm_v1_dlm_proto_rawDesc = "" +
 	"\x04pool\x18\b \x01(\v2\x10.dlm.v1.PoolInfoR\x04pool\x12)\n" +
 	"\x10unlisted_holders\x18\t \x01(\x04R\x0funlistedHolders\x12)\n" +
 	"\x10unlisted_waiters\x18\n" +
-	" \x01(\x04R\x0funlistedWaiters\"\xc1\x03\n" +
+	" \x01(\x04R\x0funlistedWaiters\x12;\n" +
+	"\fexplanations\x18\x0f \x03(\v2\x17.dlm.v1.WaitExplanationR\fexplanations\"\xc1\x03\n" +
 	"\x06Holder\x12\x18\n" +
 	"\asession\x18\x01 \x01(\x04R\asession\x12\x14\n" +
 	"\x05label\x18\x02 \x01(\tR\x05label\x12 \n" +
@@ -7806,7 +8034,20 @@ const file_dlm_v1_dlm_proto_rawDesc = "" +
 	" \x01(\x04R\btogether\x12\x1a\n" +
 	"\breplaces\x18\v \x01(\x04R\breplaces\x12\x1f\n" +
 	"\vslots_below\x18\f \x01(\x04R\n" +
-	"slotsBelow\"\x91\x02\n" +
+	"slotsBelow\"\x8d\x01\n" +
+	"\x0fWaitExplanation\x12.\n" +
+	"\tobstacles\x18\x01 \x03(\v2\x10.dlm.v1.ObstacleR\tobstacles\x12\x16\n" +
+	"\x06hidden\x18\x02 \x01(\bR\x06hidden\x12\x1c\n" +
+	"\ttruncated\x18\x03 \x01(\bR\ttruncated\x12\x14\n" +
+	"\x05place\x18\x04 \x01(\x04R\x05place\"\x95\x02\n" +
+	"\bObstacle\x12\x12\n" +
+	"\x04lock\x18\x01 \x01(\tR\x04lock\x12&\n" +
+	"\x06behind\x18\x02 \x01(\v2\x0e.dlm.v1.WaiterR\x06behind\x12(\n" +
+	"\aholders\x18\x03 \x03(\v2\x0e.dlm.v1.HolderR\aholders\x12)\n" +
+	"\x10unlisted_holders\x18\x04 \x01(\x04R\x0funlistedHolders\x12#\n" +
+	"\rdelayed_until\x18\x05 \x01(\x04R\fdelayedUntil\x12#\n" +
+	"\rmissing_slots\x18\x06 \x01(\x04R\fmissingSlots\x12.\n" +
+	"\x13missing_slots_ahead\x18\a \x01(\x04R\x11missingSlotsAhead\"\x91\x02\n" +
 	"\vSessionInfo\x12\x18\n" +
 	"\asession\x18\x01 \x01(\x04R\asession\x12\x14\n" +
 	"\x05label\x18\x02 \x01(\tR\x05label\x12\x1a\n" +
@@ -7971,7 +8212,7 @@ func file_dlm_v1_dlm_proto_rawDescGZIP() []byte {
 }
 
 var file_dlm_v1_dlm_proto_enumTypes = make([]protoimpl.EnumInfo, 6)
-var file_dlm_v1_dlm_proto_msgTypes = make([]protoimpl.MessageInfo, 73)
+var file_dlm_v1_dlm_proto_msgTypes = make([]protoimpl.MessageInfo, 75)
 var file_dlm_v1_dlm_proto_goTypes = []any{
 	(Mode)(0),                    // 0: dlm.v1.Mode
 	(Reason)(0),                  // 1: dlm.v1.Reason
@@ -8034,24 +8275,26 @@ var file_dlm_v1_dlm_proto_goTypes = []any{
 	(*LockInfo)(nil),             // 58: dlm.v1.LockInfo
 	(*Holder)(nil),               // 59: dlm.v1.Holder
 	(*Waiter)(nil),               // 60: dlm.v1.Waiter
-	(*SessionInfo)(nil),          // 61: dlm.v1.SessionInfo
-	(*FileInfo)(nil),             // 62: dlm.v1.FileInfo
-	(*MemberInfo)(nil),           // 63: dlm.v1.MemberInfo
-	(*DownloadProgress)(nil),     // 64: dlm.v1.DownloadProgress
-	(*Status)(nil),               // 65: dlm.v1.Status
-	(*ClientFrame)(nil),          // 66: dlm.v1.ClientFrame
-	(*ServerFrame)(nil),          // 67: dlm.v1.ServerFrame
-	(*Hello)(nil),                // 68: dlm.v1.Hello
-	(*BackupRequest)(nil),        // 69: dlm.v1.BackupRequest
-	(*BackupPart)(nil),           // 70: dlm.v1.BackupPart
-	(*ChangeMembersRequest)(nil), // 71: dlm.v1.ChangeMembersRequest
-	(*RemoveMember)(nil),         // 72: dlm.v1.RemoveMember
-	(*TransferLead)(nil),         // 73: dlm.v1.TransferLead
-	(*ChangeMembersAnswer)(nil),  // 74: dlm.v1.ChangeMembersAnswer
-	(*FoundRequest)(nil),         // 75: dlm.v1.FoundRequest
-	(*FoundAnswer)(nil),          // 76: dlm.v1.FoundAnswer
-	(*Close_Hold)(nil),           // 77: dlm.v1.Close.Hold
-	(*Browse_Ranking)(nil),       // 78: dlm.v1.Browse.Ranking
+	(*WaitExplanation)(nil),      // 61: dlm.v1.WaitExplanation
+	(*Obstacle)(nil),             // 62: dlm.v1.Obstacle
+	(*SessionInfo)(nil),          // 63: dlm.v1.SessionInfo
+	(*FileInfo)(nil),             // 64: dlm.v1.FileInfo
+	(*MemberInfo)(nil),           // 65: dlm.v1.MemberInfo
+	(*DownloadProgress)(nil),     // 66: dlm.v1.DownloadProgress
+	(*Status)(nil),               // 67: dlm.v1.Status
+	(*ClientFrame)(nil),          // 68: dlm.v1.ClientFrame
+	(*ServerFrame)(nil),          // 69: dlm.v1.ServerFrame
+	(*Hello)(nil),                // 70: dlm.v1.Hello
+	(*BackupRequest)(nil),        // 71: dlm.v1.BackupRequest
+	(*BackupPart)(nil),           // 72: dlm.v1.BackupPart
+	(*ChangeMembersRequest)(nil), // 73: dlm.v1.ChangeMembersRequest
+	(*RemoveMember)(nil),         // 74: dlm.v1.RemoveMember
+	(*TransferLead)(nil),         // 75: dlm.v1.TransferLead
+	(*ChangeMembersAnswer)(nil),  // 76: dlm.v1.ChangeMembersAnswer
+	(*FoundRequest)(nil),         // 77: dlm.v1.FoundRequest
+	(*FoundAnswer)(nil),          // 78: dlm.v1.FoundAnswer
+	(*Close_Hold)(nil),           // 79: dlm.v1.Close.Hold
+	(*Browse_Ranking)(nil),       // 80: dlm.v1.Browse.Ranking
 }
 var file_dlm_v1_dlm_proto_depIdxs = []int32{
 	7,   // 0: dlm.v1.Request.open:type_name -> dlm.v1.Open
@@ -8073,7 +8316,7 @@ var file_dlm_v1_dlm_proto_depIdxs = []int32{
 	17,  // 16: dlm.v1.Request.report_exit:type_name -> dlm.v1.ReportExit
 	23,  // 17: dlm.v1.Request.change_pool:type_name -> dlm.v1.ChangePool
 	11,  // 18: dlm.v1.Close.ending:type_name -> dlm.v1.Ending
-	77,  // 19: dlm.v1.Close.holds:type_name -> dlm.v1.Close.Hold
+	79,  // 19: dlm.v1.Close.holds:type_name -> dlm.v1.Close.Hold
 	2,   // 20: dlm.v1.Ending.kind:type_name -> dlm.v1.Ending.Kind
 	0,   // 21: dlm.v1.Acquire.mode:type_name -> dlm.v1.Mode
 	11,  // 22: dlm.v1.Release.ending:type_name -> dlm.v1.Ending
@@ -8118,49 +8361,54 @@ var file_dlm_v1_dlm_proto_depIdxs = []int32{
 	39,  // 61: dlm.v1.Browse.locks:type_name -> dlm.v1.ListLocks
 	41,  // 62: dlm.v1.Browse.sessions:type_name -> dlm.v1.ListSessions
 	47,  // 63: dlm.v1.Browse.history:type_name -> dlm.v1.ListHistory
-	78,  // 64: dlm.v1.Browse.overview:type_name -> dlm.v1.Browse.Ranking
+	80,  // 64: dlm.v1.Browse.overview:type_name -> dlm.v1.Browse.Ranking
 	51,  // 65: dlm.v1.BrowseAnswer.session_locks:type_name -> dlm.v1.SessionLock
 	58,  // 66: dlm.v1.SessionLock.lock:type_name -> dlm.v1.LockInfo
 	59,  // 67: dlm.v1.SessionLock.holder:type_name -> dlm.v1.Holder
 	60,  // 68: dlm.v1.SessionLock.waiter:type_name -> dlm.v1.Waiter
-	33,  // 69: dlm.v1.PoolInfo.held:type_name -> dlm.v1.SlotRange
-	54,  // 70: dlm.v1.PoolInfo.disabled:type_name -> dlm.v1.DisabledSlot
-	1,   // 71: dlm.v1.ReadAnswer.reason:type_name -> dlm.v1.Reason
-	58,  // 72: dlm.v1.ReadAnswer.lock:type_name -> dlm.v1.LockInfo
-	58,  // 73: dlm.v1.ReadAnswer.locks:type_name -> dlm.v1.LockInfo
-	61,  // 74: dlm.v1.ReadAnswer.sessions:type_name -> dlm.v1.SessionInfo
-	62,  // 75: dlm.v1.ReadAnswer.files:type_name -> dlm.v1.FileInfo
-	65,  // 76: dlm.v1.ReadAnswer.status:type_name -> dlm.v1.Status
-	34,  // 77: dlm.v1.ReadAnswer.holds:type_name -> dlm.v1.Hold
-	63,  // 78: dlm.v1.ReadAnswer.members:type_name -> dlm.v1.MemberInfo
-	26,  // 79: dlm.v1.ReadAnswer.rights:type_name -> dlm.v1.Rights
-	35,  // 80: dlm.v1.ReadAnswer.losses:type_name -> dlm.v1.Loss
-	48,  // 81: dlm.v1.ReadAnswer.history:type_name -> dlm.v1.EndedHold
-	53,  // 82: dlm.v1.ReadAnswer.pools:type_name -> dlm.v1.PoolInfo
-	50,  // 83: dlm.v1.ReadAnswer.browse:type_name -> dlm.v1.BrowseAnswer
-	59,  // 84: dlm.v1.LockInfo.holders:type_name -> dlm.v1.Holder
-	60,  // 85: dlm.v1.LockInfo.waiters:type_name -> dlm.v1.Waiter
-	53,  // 86: dlm.v1.LockInfo.pool:type_name -> dlm.v1.PoolInfo
-	0,   // 87: dlm.v1.Holder.mode:type_name -> dlm.v1.Mode
-	33,  // 88: dlm.v1.Holder.slots:type_name -> dlm.v1.SlotRange
-	0,   // 89: dlm.v1.Waiter.mode:type_name -> dlm.v1.Mode
-	31,  // 90: dlm.v1.MemberInfo.member:type_name -> dlm.v1.Member
-	64,  // 91: dlm.v1.MemberInfo.download:type_name -> dlm.v1.DownloadProgress
-	27,  // 92: dlm.v1.Status.limits:type_name -> dlm.v1.Limits
-	6,   // 93: dlm.v1.ClientFrame.requests:type_name -> dlm.v1.Request
-	37,  // 94: dlm.v1.ClientFrame.reads:type_name -> dlm.v1.Read
-	68,  // 95: dlm.v1.ServerFrame.hello:type_name -> dlm.v1.Hello
-	32,  // 96: dlm.v1.ServerFrame.answers:type_name -> dlm.v1.Answer
-	57,  // 97: dlm.v1.ServerFrame.reads:type_name -> dlm.v1.ReadAnswer
-	36,  // 98: dlm.v1.ServerFrame.notices:type_name -> dlm.v1.Notice
-	72,  // 99: dlm.v1.ChangeMembersRequest.remove:type_name -> dlm.v1.RemoveMember
-	73,  // 100: dlm.v1.ChangeMembersRequest.transfer:type_name -> dlm.v1.TransferLead
-	11,  // 101: dlm.v1.Close.Hold.ending:type_name -> dlm.v1.Ending
-	102, // [102:102] is the sub-list for method output_type
-	102, // [102:102] is the sub-list for method input_type
-	102, // [102:102] is the sub-list for extension type_name
-	102, // [102:102] is the sub-list for extension extendee
-	0,   // [0:102] is the sub-list for field type_name
+	61,  // 69: dlm.v1.SessionLock.explanation:type_name -> dlm.v1.WaitExplanation
+	33,  // 70: dlm.v1.PoolInfo.held:type_name -> dlm.v1.SlotRange
+	54,  // 71: dlm.v1.PoolInfo.disabled:type_name -> dlm.v1.DisabledSlot
+	1,   // 72: dlm.v1.ReadAnswer.reason:type_name -> dlm.v1.Reason
+	58,  // 73: dlm.v1.ReadAnswer.lock:type_name -> dlm.v1.LockInfo
+	58,  // 74: dlm.v1.ReadAnswer.locks:type_name -> dlm.v1.LockInfo
+	63,  // 75: dlm.v1.ReadAnswer.sessions:type_name -> dlm.v1.SessionInfo
+	64,  // 76: dlm.v1.ReadAnswer.files:type_name -> dlm.v1.FileInfo
+	67,  // 77: dlm.v1.ReadAnswer.status:type_name -> dlm.v1.Status
+	34,  // 78: dlm.v1.ReadAnswer.holds:type_name -> dlm.v1.Hold
+	65,  // 79: dlm.v1.ReadAnswer.members:type_name -> dlm.v1.MemberInfo
+	26,  // 80: dlm.v1.ReadAnswer.rights:type_name -> dlm.v1.Rights
+	35,  // 81: dlm.v1.ReadAnswer.losses:type_name -> dlm.v1.Loss
+	48,  // 82: dlm.v1.ReadAnswer.history:type_name -> dlm.v1.EndedHold
+	53,  // 83: dlm.v1.ReadAnswer.pools:type_name -> dlm.v1.PoolInfo
+	50,  // 84: dlm.v1.ReadAnswer.browse:type_name -> dlm.v1.BrowseAnswer
+	59,  // 85: dlm.v1.LockInfo.holders:type_name -> dlm.v1.Holder
+	60,  // 86: dlm.v1.LockInfo.waiters:type_name -> dlm.v1.Waiter
+	53,  // 87: dlm.v1.LockInfo.pool:type_name -> dlm.v1.PoolInfo
+	61,  // 88: dlm.v1.LockInfo.explanations:type_name -> dlm.v1.WaitExplanation
+	0,   // 89: dlm.v1.Holder.mode:type_name -> dlm.v1.Mode
+	33,  // 90: dlm.v1.Holder.slots:type_name -> dlm.v1.SlotRange
+	0,   // 91: dlm.v1.Waiter.mode:type_name -> dlm.v1.Mode
+	62,  // 92: dlm.v1.WaitExplanation.obstacles:type_name -> dlm.v1.Obstacle
+	60,  // 93: dlm.v1.Obstacle.behind:type_name -> dlm.v1.Waiter
+	59,  // 94: dlm.v1.Obstacle.holders:type_name -> dlm.v1.Holder
+	31,  // 95: dlm.v1.MemberInfo.member:type_name -> dlm.v1.Member
+	66,  // 96: dlm.v1.MemberInfo.download:type_name -> dlm.v1.DownloadProgress
+	27,  // 97: dlm.v1.Status.limits:type_name -> dlm.v1.Limits
+	6,   // 98: dlm.v1.ClientFrame.requests:type_name -> dlm.v1.Request
+	37,  // 99: dlm.v1.ClientFrame.reads:type_name -> dlm.v1.Read
+	70,  // 100: dlm.v1.ServerFrame.hello:type_name -> dlm.v1.Hello
+	32,  // 101: dlm.v1.ServerFrame.answers:type_name -> dlm.v1.Answer
+	57,  // 102: dlm.v1.ServerFrame.reads:type_name -> dlm.v1.ReadAnswer
+	36,  // 103: dlm.v1.ServerFrame.notices:type_name -> dlm.v1.Notice
+	74,  // 104: dlm.v1.ChangeMembersRequest.remove:type_name -> dlm.v1.RemoveMember
+	75,  // 105: dlm.v1.ChangeMembersRequest.transfer:type_name -> dlm.v1.TransferLead
+	11,  // 106: dlm.v1.Close.Hold.ending:type_name -> dlm.v1.Ending
+	107, // [107:107] is the sub-list for method output_type
+	107, // [107:107] is the sub-list for method input_type
+	107, // [107:107] is the sub-list for extension type_name
+	107, // [107:107] is the sub-list for extension extendee
+	0,   // [0:107] is the sub-list for field type_name
 }
 
 func init() { file_dlm_v1_dlm_proto_init() }
@@ -8215,8 +8463,8 @@ func file_dlm_v1_dlm_proto_init() {
 		(*Browse_Overview)(nil),
 	}
 	file_dlm_v1_dlm_proto_msgTypes[53].OneofWrappers = []any{}
-	file_dlm_v1_dlm_proto_msgTypes[57].OneofWrappers = []any{}
-	file_dlm_v1_dlm_proto_msgTypes[65].OneofWrappers = []any{
+	file_dlm_v1_dlm_proto_msgTypes[59].OneofWrappers = []any{}
+	file_dlm_v1_dlm_proto_msgTypes[67].OneofWrappers = []any{
 		(*ChangeMembersRequest_Remove)(nil),
 		(*ChangeMembersRequest_Transfer)(nil),
 	}
@@ -8226,7 +8474,7 @@ func file_dlm_v1_dlm_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_dlm_v1_dlm_proto_rawDesc), len(file_dlm_v1_dlm_proto_rawDesc)),
 			NumEnums:      6,
-			NumMessages:   73,
+			NumMessages:   75,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
