@@ -2,7 +2,6 @@ package grpcserver
 
 import (
 	"context"
-	"errors"
 	"net"
 
 	"dlm/grpcserver/internal/listener"
@@ -28,15 +27,4 @@ func (systemNetwork) DialContext(ctx context.Context, network, address string) (
 		listener.DetectSilence(c)
 	}
 	return c, err
-}
-
-// noNetwork keeps a directory that is only being read from speaking for its member.
-type noNetwork struct{}
-
-var errOffline = errors.New("the data directory is opened offline")
-
-func (noNetwork) LookupHost(context.Context, string) ([]string, error) { return nil, errOffline }
-
-func (noNetwork) DialContext(context.Context, string, string) (net.Conn, error) {
-	return nil, errOffline
 }

@@ -5,9 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"slices"
-	"sync"
 	"time"
 
 	dlmv1 "dlm/api/dlm/v1"
@@ -46,8 +44,14 @@ func CheckBackup(from io.Reader) (BackupHeader, error) {
 	return r.Header, r.Verify()
 }
 
+// IsNewerBackup reports whether an error of [CheckBackup] means that a later release has written the backup.
+func IsNewerBackup(err error) bool { return backup.IsNewer(err) }
+
+// CheckBackupChecksums is [CheckBackup] for such a backup. It verifies only that no byte is missing or changed.
+func CheckBackupChecksums(from io.Reader) (BackupHeader, error) { return backup.VerifyChecksums(from) }
+
 // BackupDir backs up the data directory of a stopped server. It recovers the directory as a
-// starting server would, serves no clients, and closes it cleanly. New files in dir belong to the
+// starting server would, logs no entry, and closes it cleanly. New files in dir belong to the
 // owner of the others. It returns [ErrNoStore] or any error of [Open] and [Server.Backup].
 func BackupDir(ctx context.Context, dir string, write func([]byte) error) error {
 	_, err := BackupStopped(ctx, dir, write)
@@ -65,17 +69,6 @@ func BackupStopped(ctx context.Context, dir string, write func([]byte) error) (m
 		return false, err
 	}
 	owner := osfs.OwnerOf(dir)
-	mayLag, err = backupMember(ctx, dir, owner, write)
-	if mayLag || err != nil {
-		return mayLag, err
-	}
-	return false, backupSoleServer(ctx, dir, owner, write)
-}
-
-// backupMember backs up the log of a server that needs others to elect it. It skips any other server.
-func backupMember(
-	ctx context.Context, dir string, owner osfs.Owner, write func([]byte) error,
-) (isMember bool, err error) {
 	unlock, err := owner.Lock(dir)
 	if err != nil {
 		return false, err
@@ -94,51 +87,14 @@ func backupMember(
 		return false, err
 	}
 	isOther := func(m *dlmv1.Member) bool { return m.GetId() != held.Identity.MemberID }
-	if !slices.ContainsFunc(s.Core.Members().GetMembers(), isOther) {
-		return false, nil
-	}
-	return true, s.Backup(store, func(b []byte) error {
+	mayLag = slices.ContainsFunc(s.Core.Members().GetMembers(), isOther)
+	return mayLag, s.Backup(store, func(b []byte) error {
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
 		}
 		return write(b)
 	})
 }
-
-// backupSoleServer runs the server without a network.
-func backupSoleServer(ctx context.Context, dir string, owner osfs.Owner, write func([]byte) error) error {
-	s, err := Open(Options{
-		Dir: dir, FS: owner.FS(), Lock: owner.Lock,
-		offline: true, Network: noNetwork{}, Listener: &deafListener{closed: make(chan struct{})},
-	})
-	if err != nil {
-		return err
-	}
-	served := make(chan error, 1)
-	go func() { served <- s.Serve() }()
-	select {
-	case <-s.loop.ready:
-		err = s.Backup(ctx, write)
-		s.Stop()
-	case <-ctx.Done():
-		err = context.Cause(ctx)
-		s.Stop()
-	case fatal := <-served:
-		return fatal
-	}
-	return errors.Join(err, <-served)
-}
-
-// deafListener accepts nobody.
-type deafListener struct {
-	once   sync.Once
-	closed chan struct{}
-}
-
-func (l *deafListener) Accept() (net.Conn, error) { <-l.closed; return nil, net.ErrClosed }
-func (l *deafListener) Close() error              { l.once.Do(func() { close(l.closed) }); return nil }
-
-func (l *deafListener) Addr() net.Addr { return &net.UnixAddr{Name: "nowhere", Net: "unix"} }
 
 // ErrClock means that this machine's wall clock is not ahead of the tokens in the backup, or is
 // ignored because it is past the year 2099. Tokens derived from that clock might not exceed those

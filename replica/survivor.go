@@ -9,7 +9,7 @@ import (
 	"dlm/wal"
 )
 
-// Survivor is the state of a member whose cluster has permanently lost its quorum: its snapshot,
+// Survivor is the state of a stopped server, such as a member that has lost its quorum: its snapshot,
 // with every entry of its log applied. It may lack committed entries that had not reached this
 // member. It may also include entries that were never committed. That is safe, because their
 // clients got no response and must allow for either outcome.
@@ -28,7 +28,7 @@ func Survive(rec *wal.Recovered) (*Survivor, error) {
 		return nil, err
 	}
 	s := &Survivor{
-		Core: contents.Core, member: rec.Identity.MemberID, term: max(rec.HardState.GetTerm(), rec.Snapshot.Term),
+		Core: contents.Core, member: rec.Identity.MemberID, term: lastTerm(rec),
 		onDisk: map[uint64]core.FileRecord{}, appended: map[uint64][][]byte{},
 	}
 	s.Core.EachFile(func(r core.FileRecord) { s.onDisk[r.ID] = r })
@@ -38,6 +38,15 @@ func Survive(rec *wal.Recovered) (*Survivor, error) {
 		}
 	})
 	return s, err
+}
+
+// lastTerm returns the term of the last entry. Unlike the current term, which a vote raises, it tells
+// which of several members has the latest writes.
+func lastTerm(rec *wal.Recovered) uint64 {
+	if n := len(rec.Entries); n > 0 {
+		return rec.Entries[n-1].GetTerm()
+	}
+	return rec.Snapshot.Term
 }
 
 // LongestTTL returns the longest TTL among the survivor's sessions.

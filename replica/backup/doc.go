@@ -31,6 +31,9 @@
 // its file offset (8 bytes), length, kind and payload, which locates any corruption. The SHA-256
 // covers the whole file. Nothing follows the end frame, and a file without one is truncated.
 //
+// A later version must keep this header, the frames' layout and the end frame. Released programs rely
+// on them to check and keep a backup that they cannot decode (VerifyChecksums).
+//
 // # Contract
 //
 //  1. The Reader returns only verified data. It returns io.EOF only after it has checked every

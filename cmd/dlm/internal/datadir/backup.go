@@ -31,7 +31,7 @@ type BackupView struct {
 	ClusterID   string  `json:"cluster_id" doc:"source cluster, in hexadecimal"`
 	MemberID    string  `json:"member_id" doc:"source member, in hexadecimal"`
 	Index       uint64  `json:"index" doc:"last log index included"`
-	Term        uint64  `json:"term" doc:"Raft term at that index"`
+	Term        uint64  `json:"term" doc:"Raft term of the last log entry"`
 	ClusterTime float64 `json:"cluster_time_seconds" doc:"cluster time at that index"`
 	LastToken   uint64  `json:"last_token" doc:"highest token granted up to that index"`
 	Files       uint64  `json:"files" doc:"number of stored files"`
@@ -71,13 +71,13 @@ server keeps serving during the backup.
 
 dlm writes to a temporary file and renames it to FILE after syncing and verifying it. An existing FILE
 is replaced only with --force. A backup on standard output may be truncated by a failure, so verify it
-with 'dlm restore --check'.
+with 'dlm restore --check'. Of a backup in a newer format, dlm verifies only the checksums, and warns.
 
 If the leader changes meanwhile, a backup to FILE starts over, up to five times. A backup on standard
 output cannot, so dlm says that the leader has changed and exits with 72.
 
 With --data, dlm backs up the data directory of a stopped server. This runs crash recovery on the
-directory, as starting the server would. Its files keep their owner, even if you are root. The backup of
+directory, but logs no entry. Its files keep their owner, even if you are root. The backup of
 one member of a cluster may lack the latest writes, and may include some that were never acknowledged.
 
 If a block is corrupt and no member has an intact copy, dlm reports the file and offset, writes no
@@ -192,5 +192,22 @@ func verifyWritten(temp, name string) (BackupView, error) {
 	defer func() { _ = f.Close() }()
 	in := &countingReader{r: f}
 	h, err := grpcserver.CheckBackup(bufio.NewReaderSize(in, 1<<20))
+	if grpcserver.IsNewerBackup(err) {
+		return verifyNewer(f, name)
+	}
+	return newBackupView(name, in.n, h), err
+}
+
+// verifyNewer lets scheduled backups go on when the servers are upgraded before this program.
+func verifyNewer(f *os.File, name string) (BackupView, error) {
+	if _, err := f.Seek(0, io.SeekStart); err != nil {
+		return BackupView{}, err
+	}
+	in := &countingReader{r: f}
+	h, err := grpcserver.CheckBackupChecksums(bufio.NewReaderSize(in, 1<<20))
+	if err == nil {
+		fmt.Fprintln(stdio.Stderr, "dlm: warning: the backup has a newer format. Its checksums are right, but this dlm "+
+			"can verify no more, and cannot restore it. Upgrade dlm to the servers' version.")
+	}
 	return newBackupView(name, in.n, h), err
 }
