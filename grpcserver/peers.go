@@ -118,11 +118,16 @@ func (h startHost) NewNode(held *wal.Recovered, start uint32) (*replica.Node, er
 	if len(o.Join) > 0 || held.Snapshot.Index == 0 {
 		join = self
 	}
+	limit, err := o.versionLimit()
+	if err != nil {
+		return nil, err
+	}
 	return replica.Start(replica.Config{
 		Self: self, Join: join, StartChance: start,
 		MemberID:      self.GetId(),
 		Version:       o.Version,
 		BatchVersion:  testhook.BatchVersion(o.Dir),
+		VersionLimit:  limit,
 		InflightBytes: testhook.InflightBytes(o.Dir),
 		SnapshotBytes: o.SnapshotBytes,
 		ReserveBytes:  o.ReserveBytes, LogReserveBytes: uint64(o.SegmentBytes) / 4,

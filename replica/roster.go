@@ -65,6 +65,7 @@ func (r roster) describe(
 			DiskFree:    last.GetDiskFree(),
 
 			DiskLacksInodes: last.GetRoom().GetLacksInodes(),
+			CompatibleWith:  last.GetCompatibleWith(),
 		})
 	}
 	return all

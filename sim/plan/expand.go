@@ -52,6 +52,9 @@ func Expand(seed uint64) Plan {
 	if HasSmallDisks(seed) {
 		drawSmallDisks(from(StreamSmallDisks), &p)
 	}
+	if r := from(spec.StreamVersionLimits); !p.Config.Grows && r.Chance(150_000) {
+		p.Config.LimitedLives = r.Uint64() >> 24
+	}
 	p.Seed = seed
 	return p
 }

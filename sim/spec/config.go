@@ -86,6 +86,9 @@ type Config struct {
 	// OldLives is how many of a server's first incarnations write log version 1, as release 0.1 does.
 	// Each later incarnation supports one more version.
 	OldLives int `json:",omitempty"`
+	// LimitedLives has a byte for each server. Bit n says that its start n, modulo 8, is compatible with
+	// release 0.7.
+	LimitedLives uint64 `json:",omitempty"`
 	// OpenFiles is how many data files the server has open at once. 0 = its default.
 	OpenFiles int `json:",omitempty"`
 	// SnapshotSlice is how many records of a snapshot are encoded between two steps. 0 = the server's

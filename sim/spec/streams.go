@@ -36,4 +36,5 @@ const (
 	StreamProgress
 	StreamSmallDisks
 	StreamTokenFiles
+	StreamVersionLimits
 )

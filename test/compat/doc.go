@@ -5,6 +5,7 @@
 //   - chart_test.go: the values of the Helm chart (testdata/COMMIT/values.yaml)
 //   - programs_test.go: the programs of releases, built from their commits, beside those of today (make compattest)
 //   - upgrade_test.go: a cluster of a release, upgraded member by member (make compattest)
+//   - downgrade_test.go: the way back to a release, after an upgrade or an offline backup (make compattest)
 //   - pools_test.go: pools with the jobs and servers of the last release without them (make compattest)
 //   - libraries: the Python and TypeScript libraries of releases, with their own tests (make sdktest)
 package compat

@@ -56,13 +56,10 @@ func rollingUpgrade(t *testing.T, old, today string) {
 	must(old, healthy)
 	oldMetrics := metrics(t, admins...)
 
-	holder := startJob(t, old, all, `while read -r line; do
-		"$DLM" --connect-timeout 1m append journal journal.log --data "$line," >/dev/null || exit
-		echo "$DLM_TOKEN"
-	done`)
+	holder := startJob(t, old, all, appendEachLine)
 	token, want := holder.step(t, "start"), "start,"
 	waiter := startJob(t, old, all, `echo "$DLM_TOKEN"`)
-	must(old, `for i in $(seq 6000); do dlm locks | grep -q waiting && exit; sleep 0.01; done; exit 1`)
+	must(old, awaitWaiter)
 
 	version = today
 	for _, i := range []int{1, 0, 2} {
@@ -95,6 +92,14 @@ func rollingUpgrade(t *testing.T, old, today string) {
 		t.Errorf("the file is %q, want %q", got, want)
 	}
 }
+
+const (
+	appendEachLine = `while read -r line; do
+		"$DLM" --connect-timeout 1m append journal journal.log --data "$line," >/dev/null || exit
+		echo "$DLM_TOKEN"
+	done`
+	awaitWaiter = `for i in $(seq 6000); do dlm locks | grep -q waiting && exit; sleep 0.01; done; exit 1`
+)
 
 // job is a shell script under `dlm lock journal`.
 type job struct {

@@ -2071,7 +2071,8 @@ func (x *Delete) GetToken() uint64 {
 // holder keeps a slot that goes out of service. While none is in service, all acquires of slots wait.
 // Otherwise one that needs more than are in service for it fails with REASON_OTHER_PERMITS, on arrival
 // or by the change, and `limit` is their number. A downgrade cannot wait, so it then fails in both cases.
-// A shared acquire without `pool` or `permits` fails with the same reason.
+// A shared acquire without `pool` or `permits` fails with the same reason. Since Batch.version 8,
+// KIND_ENABLE rejects no waiter.
 //
 // Returns: length, the number of waiting acquires that the change has rejected.
 type ChangePool struct {
@@ -6365,9 +6366,12 @@ type MemberInfo struct {
 	// The cluster cannot commit, and this voter has not stored the oldest pending entry.
 	Lagging bool `protobuf:"varint,19,opt,name=lagging,proto3" json:"lagging,omitempty"`
 	// Set while the member reports that it downloads a snapshot and its files.
-	Download      *DownloadProgress `protobuf:"bytes,20,opt,name=download,proto3" json:"download,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Download *DownloadProgress `protobuf:"bytes,20,opt,name=download,proto3" json:"download,omitempty"`
+	// The earlier release, such as "0.7", for whose sake this member keeps the cluster from writing a newer
+	// format. Empty without the server's flag --compatible-with, or if the data is already newer.
+	CompatibleWith string `protobuf:"bytes,21,opt,name=compatible_with,json=compatibleWith,proto3" json:"compatible_with,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *MemberInfo) Reset() {
@@ -6538,6 +6542,13 @@ func (x *MemberInfo) GetDownload() *DownloadProgress {
 		return x.Download
 	}
 	return nil
+}
+
+func (x *MemberInfo) GetCompatibleWith() string {
+	if x != nil {
+		return x.CompatibleWith
+	}
+	return ""
 }
 
 // DownloadProgress describes a member's download. The total is 0 at first, then the snapshot's size,
@@ -8065,7 +8076,7 @@ const file_dlm_v1_dlm_proto_rawDesc = "" +
 	"\x04lock\x18\x02 \x01(\tR\x04lock\x12\x16\n" +
 	"\x06length\x18\x03 \x01(\x04R\x06length\x12\x1a\n" +
 	"\bchecksum\x18\x04 \x01(\rR\bchecksum\x12\x0e\n" +
-	"\x02id\x18\x05 \x01(\x04R\x02id\"\x86\x05\n" +
+	"\x02id\x18\x05 \x01(\x04R\x02id\"\xaf\x05\n" +
 	"\n" +
 	"MemberInfo\x12&\n" +
 	"\x06member\x18\x01 \x01(\v2\x0e.dlm.v1.MemberR\x06member\x12\x14\n" +
@@ -8090,7 +8101,8 @@ const file_dlm_v1_dlm_proto_rawDesc = "" +
 	"\x11disk_lacks_inodes\x18\x11 \x01(\bR\x0fdiskLacksInodes\x12#\n" +
 	"\rstalled_nanos\x18\x12 \x01(\x04R\fstalledNanos\x12\x18\n" +
 	"\alagging\x18\x13 \x01(\bR\alagging\x124\n" +
-	"\bdownload\x18\x14 \x01(\v2\x18.dlm.v1.DownloadProgressR\bdownloadB\x0f\n" +
+	"\bdownload\x18\x14 \x01(\v2\x18.dlm.v1.DownloadProgressR\bdownload\x12'\n" +
+	"\x0fcompatible_with\x18\x15 \x01(\tR\x0ecompatibleWithB\x0f\n" +
 	"\r_silent_nanos\"Z\n" +
 	"\x10DownloadProgress\x12%\n" +
 	"\x0ereceived_bytes\x18\x01 \x01(\x04R\rreceivedBytes\x12\x1f\n" +

@@ -802,7 +802,7 @@ type PeerReport struct {
 	DiskFree  uint64                 `protobuf:"varint,4,opt,name=disk_free,json=diskFree,proto3" json:"disk_free,omitempty"`
 	// The last log index that the sender has applied.
 	Index uint64 `protobuf:"varint,5,opt,name=index,proto3" json:"index,omitempty"`
-	// The newest Batch.version that the sender can apply.
+	// The newest Batch.version that the sender can apply, and allows the cluster to write.
 	BatchVersion uint64 `protobuf:"varint,6,opt,name=batch_version,json=batchVersion,proto3" json:"batch_version,omitempty"`
 	// The hash of the sender's lock table at the newest checkpoint entry.
 	Digest *PeerDigest `protobuf:"bytes,7,opt,name=digest,proto3" json:"digest,omitempty"`
@@ -822,9 +822,11 @@ type PeerReport struct {
 	// Absent up to release 0.5.
 	Room *PeerRoom `protobuf:"bytes,14,opt,name=room,proto3" json:"room,omitempty"`
 	// Set while the sender downloads a snapshot. Absent up to release 0.7.
-	Download      *DownloadProgress `protobuf:"bytes,15,opt,name=download,proto3" json:"download,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Download *DownloadProgress `protobuf:"bytes,15,opt,name=download,proto3" json:"download,omitempty"`
+	// See MemberInfo.compatible_with.
+	CompatibleWith string `protobuf:"bytes,16,opt,name=compatible_with,json=compatibleWith,proto3" json:"compatible_with,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *PeerReport) Reset() {
@@ -960,6 +962,13 @@ func (x *PeerReport) GetDownload() *DownloadProgress {
 		return x.Download
 	}
 	return nil
+}
+
+func (x *PeerReport) GetCompatibleWith() string {
+	if x != nil {
+		return x.CompatibleWith
+	}
+	return ""
 }
 
 // PeerRoom is what a member's disk has left for appends beyond the index in its report.
@@ -1658,7 +1667,7 @@ const file_dlm_v1_peer_proto_rawDesc = "" +
 	"\tPeerStale\x12\x14\n" +
 	"\x05start\x18\x01 \x01(\x04R\x05start\x12\x1d\n" +
 	"\n" +
-	"lost_index\x18\x02 \x01(\x04R\tlostIndex\"\xb1\x04\n" +
+	"lost_index\x18\x02 \x01(\x04R\tlostIndex\"\xda\x04\n" +
 	"\n" +
 	"PeerReport\x12&\n" +
 	"\x06member\x18\x01 \x01(\v2\x0e.dlm.v1.MemberR\x06member\x12\x18\n" +
@@ -1678,7 +1687,8 @@ const file_dlm_v1_peer_proto_rawDesc = "" +
 	"\x0ecooldown_nanos\x18\f \x01(\x04R\rcooldownNanos\x12\x1d\n" +
 	"\ahealthy\x18\r \x01(\bH\x00R\ahealthy\x88\x01\x01\x12$\n" +
 	"\x04room\x18\x0e \x01(\v2\x10.dlm.v1.PeerRoomR\x04room\x124\n" +
-	"\bdownload\x18\x0f \x01(\v2\x18.dlm.v1.DownloadProgressR\bdownloadB\n" +
+	"\bdownload\x18\x0f \x01(\v2\x18.dlm.v1.DownloadProgressR\bdownload\x12'\n" +
+	"\x0fcompatible_with\x18\x10 \x01(\tR\x0ecompatibleWithB\n" +
 	"\n" +
 	"\b_healthy\"\xc4\x01\n" +
 	"\bPeerRoom\x12\x14\n" +

@@ -45,7 +45,7 @@ func (s *Starter) Open(ctx context.Context, attach func(*replica.Node) Loop) (*d
 func (s *Starter) admitDirectory(ctx context.Context, st *datadir.Dir, attach func(*replica.Node) Loop) error {
 	o, self := s.config, s.presence
 	exists, err := wal.Exists(o.Dir.FS, o.Dir.Path)
-	if err == nil && !o.Offline {
+	if err == nil {
 		err = storedFence(o)
 	}
 	if err == nil && !exists {
@@ -60,7 +60,7 @@ func (s *Starter) admitDirectory(ctx context.Context, st *datadir.Dir, attach fu
 	}
 	id, held := st.Recovered.Identity, node.Describe()
 	self.begin(admission.Starting, id.ClusterID, id.MemberID, func() *dlmv1.PeerHello { return proto.CloneOf(held) })
-	if exists && !o.Offline {
+	if exists {
 		if err := s.gate(ctx, held); err != nil {
 			return err
 		}
@@ -154,8 +154,6 @@ type Config struct {
 	KnownToOthers bool
 	// Listening says that the server accepts connections during Open.
 	Listening bool
-	// Offline opens even a fenced directory, and asks no other server.
-	Offline bool
 
 	Network     transport.Network
 	Credentials transport.Credentials

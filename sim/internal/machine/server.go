@@ -83,7 +83,7 @@ func (s *Server) Start() {
 	}
 	s.volume.logFull = false
 	s.Hooks.Recovered(rec)
-	recovery := observe.Recovery{Server: s, Recovered: rec, BatchVersion: s.batchVersion()}
+	recovery := observe.Recovery{Server: s, Recovered: rec, BatchVersion: s.offeredVersion()}
 	c.On.Recovered.Publish(recovery)
 	s.Replica, err = replica.Start(s.nodeConfig(), rec, s.LocalTime())
 	if err != nil {

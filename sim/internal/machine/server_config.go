@@ -28,6 +28,9 @@ func (s *Server) nodeConfig() replica.Config {
 		CompareEvery: cmp.Or(cfg.CompareEvery, CompareEvery),
 		Observe:      s.onEntry, ObserveRepair: s.onRepair, ObserveSnapshot: s.onSnapshot,
 	}
+	if s.offeredVersion() < node.BatchVersion {
+		node.VersionLimit = replica.VersionLimit{Release: "0.7", Batch: s.offeredVersion()}
+	}
 	if len(cfg.Disks) > 0 {
 		node.InflightBytes = uint64(cfg.SegmentBytes) / 10
 	}
@@ -58,6 +61,14 @@ func (s *Server) batchVersion() uint64 {
 		return core.Version1
 	}
 	return min(core.Version2+uint64(s.starts-old), core.NewestVersion)
+}
+
+// offeredVersion is batchVersion within the limit of Config.LimitedLives.
+func (s *Server) offeredVersion() uint64 {
+	if bit := 8*s.id + s.starts%8; s.cluster.Config.LimitedLives>>bit&1 != 0 {
+		return min(s.batchVersion(), core.Version7)
+	}
+	return s.batchVersion()
 }
 
 // wallMillis is the server's wall clock. It runs at the wrong speed on most machines, and jumps either

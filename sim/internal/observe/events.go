@@ -188,7 +188,7 @@ type ServerFrame struct {
 type Recovery struct {
 	Server Server
 	*wal.Recovered
-	BatchVersion uint64 // the newest that this incarnation supports
+	BatchVersion uint64 // the newest that this incarnation lets the cluster write
 }
 
 // Exit is the end of a server's process.

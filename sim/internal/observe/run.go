@@ -89,5 +89,8 @@ func FirstBatchVersion(cfg *spec.Config) uint64 {
 	if cfg.OldLives > 0 {
 		return core.Version1
 	}
+	if cfg.LimitedLives != 0 {
+		return core.Version7
+	}
 	return core.NewestVersion
 }

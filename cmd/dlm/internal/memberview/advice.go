@@ -56,6 +56,9 @@ func PrintAdvice(w io.Writer, all []Member) {
 	if len(all) > 1 {
 		lines = append(lines, safeToStop(all))
 	}
+	if limits := versionLimits(all); limits != "" {
+		lines = append(lines, limits)
+	}
 	if next := NextStep(all); next != "" {
 		lines = append(lines, next)
 	}

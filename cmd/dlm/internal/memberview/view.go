@@ -34,7 +34,8 @@ type Member struct {
 	SlowDisk   bool    `json:"slow_disk" doc:"its disk is clearly slower than those of a majority of the voters"`
 	Disputed   bool    `json:"disputed" doc:"its lock table has diverged from another member's, and no majority says which is right"`
 
-	DiskLacksInodes bool `json:"disk_lacks_inodes" doc:"disk_level is above 0 for lack of inodes, not of bytes"`
+	DiskLacksInodes bool   `json:"disk_lacks_inodes" doc:"disk_level is above 0 for lack of inodes, not of bytes"`
+	CompatibleWith  string `json:"compatible_with,omitempty" doc:"the earlier release for which its --compatible-with keeps the data readable"`
 
 	RawID       uint64        `json:"-"`
 	Silent      time.Duration `json:"-"`
@@ -50,6 +51,7 @@ func viewMember(m client.MemberInfo) Member {
 		DiskFree: m.GetDiskFree(), Disputed: m.GetDisputed(), SyncSecs: time.Duration(m.GetSyncNanos()).Seconds(),
 		SlowDisk: m.GetSlowDisk(), RawID: m.GetMember().GetId(), Silent: time.Duration(m.GetSilentNanos()),
 		Unreachable: m.GetUnreachable(), reported: m.GetReported(), DiskLacksInodes: m.GetDiskLacksInodes(),
+		CompatibleWith: m.GetCompatibleWith(),
 	}
 	v.SilentSecs = output.Secs(v.Silent)
 	switch {

@@ -1,0 +1,48 @@
+package grpcserver
+
+import (
+	"fmt"
+	"regexp"
+	"strconv"
+
+	"dlm/core"
+	"dlm/replica"
+)
+
+// oldestCompatible is the minor number of the first release that Options.CompatibleWith accepts.
+const oldestCompatible = 7
+
+// batchVersions has the newest batch version of each release 0.N from that one on, by N.
+var batchVersions = map[int]uint64{7: core.Version7, 8: core.Version8}
+
+var releasePattern = regexp.MustCompile(`^v?(\d{1,4})\.(\d{1,4})(\.\d+(\+\S+)?)?$`)
+
+// versionLimit translates CompatibleWith. A later release opens all that this one writes, so it sets no limit.
+func (o Options) versionLimit() (limit replica.VersionLimit, err error) {
+	if o.CompatibleWith == "" {
+		return limit, nil
+	}
+	var major, minor int
+	if parts := releasePattern.FindStringSubmatch(o.CompatibleWith); parts != nil {
+		major, _ = strconv.Atoi(parts[1])
+		minor, _ = strconv.Atoi(parts[2])
+	}
+	switch {
+	case major > 0:
+		return limit, nil
+	case minor < oldestCompatible:
+		return limit, fmt.Errorf("%w: CompatibleWith must be release 0.%d or a later one, not %.40q",
+			ErrOptions, oldestCompatible, o.CompatibleWith)
+	}
+	return replica.VersionLimit{Release: fmt.Sprintf("0.%d", minor), Batch: batchVersions[minor]}, nil
+}
+
+// warnOfLateLimit warns once if the data is too new for CompatibleWith. A member may learn that only
+// from the leader.
+func (l *nodeLoop) warnOfLateLimit() {
+	if release, exceeded := l.node.ExceedsVersionLimit(); exceeded && !l.warnedOfLimit {
+		l.warnedOfLimit = true
+		l.log.Warn("--compatible-with comes too late: the data already has a format that the earlier release cannot open",
+			"release", release)
+	}
+}
