@@ -71,6 +71,7 @@ func (c *Core) agesOf(l *lock) Ages {
 func (c *Core) noteFailedTry(l *lock) {
 	if h := c.openEndedHold(l); h != nil && c.now-h.granted >= minBlockingAge {
 		c.changeOptions(h).blockedAt = c.now
+		c.locks.suspectIfStuck(h)
 	}
 }
 

@@ -15,6 +15,9 @@ import (
 // maxBrowsed limits the locks, holds and waiters that a Browse examines besides those that it returns.
 const maxBrowsed = 200_000
 
+// maxQueues limits the ranking by the number of waiters.
+const maxQueues = 10
+
 // browser answers one Browse.
 type browser struct {
 	c        *Core
@@ -87,6 +90,7 @@ func (b *browser) describe(l *lock) (info *dlmv1.LockInfo, size int) {
 	}
 	if b.explainer != nil {
 		size += b.explainer.explainNext(info, l)
+		addFailedTry(info, l)
 	}
 	return info, size
 }
@@ -119,32 +123,85 @@ func (b *browser) overview(op *dlmv1.Browse_Ranking) rejection {
 	if f.reason != dlmv1.Reason_REASON_OK {
 		return f
 	}
+	if f := checkSize("queues", op.GetQueues(), maxQueues); f.reason != dlmv1.Reason_REASON_OK {
+		return f
+	}
 	names, out := b.readable.narrow(op.GetPrefix(), ""), b.answer.Browse
 	out.Locks = uint64(b.c.locks.names.count(names, &b.c.scanned))
 	out.MayRead = b.readable.patterns()
 	out.MayRevoke = b.c.permittedNames(b.caller, verbRevoke).patterns()
 	out.MayChangePools = b.c.permittedNames(b.caller, verbPools).patterns()
-	b.addLocks(slices.Values(b.longestWaits(names, n)), n)
+	b.addContended(names, n, int(op.GetQueues()))
+	b.addStuck(names, n)
 	b.addFullPools(names, n)
 	f = b.c.listHistory(b.answer, &dlmv1.ListHistory{Losses: true, Limit: uint64(n)}, names.has)
 	b.answer.More = false // an overview has no next page
 	return f
 }
 
-// longestWaits counts the contended locks, and returns the n whose first waiters came earliest.
-func (b *browser) longestWaits(names nameSet, n int) (longest []*lock) {
-	byArrival := func(x, y *lock) int { return cmp.Compare(x.waiters.first.id, y.waiters.first.id) }
+// rank inserts an item into a sorted list, of which it keeps the first n.
+func rank[T any](first []T, n int, item T, order func(x, y T) int) []T {
+	if len(first) == n && (n == 0 || order(item, first[n-1]) > 0) {
+		return first
+	}
+	at, _ := slices.BinarySearchFunc(first, item, order)
+	return slices.Insert(first[:min(len(first), n-1)], at, item)
+}
+
+func longestWaitFirst(x, y *lock) int { return cmp.Compare(x.waiters.first.id, y.waiters.first.id) }
+
+// longestQueueFirst breaks ties against the other ranking, or elections' standbys would fill both.
+func longestQueueFirst(x, y *lock) int {
+	return cmp.Or(cmp.Compare(y.waiters.n, x.waiters.n), longestWaitFirst(y, x))
+}
+
+// addContended counts the contended locks, and lists the longest waits and the longest queues.
+func (b *browser) addContended(names nameSet, waits, queues int) {
+	out, bytes := b.answer.Browse, 0
+	var byWait, byQueue []*lock
 	for l := range b.c.locks.contended.in(names) {
 		if !b.examine() {
 			break
 		}
-		b.answer.Browse.ContendedLocks++
-		b.answer.Browse.Waiters += uint64(l.waiters.n)
-		if at, _ := slices.BinarySearchFunc(longest, l, byArrival); at < n {
-			longest = slices.Insert(longest[:min(len(longest), n-1)], at, l)
+		out.ContendedLocks++
+		out.Waiters += uint64(l.waiters.n)
+		byWait = rank(byWait, waits, l, longestWaitFirst)
+		byQueue = rank(byQueue, queues, l, longestQueueFirst)
+	}
+	for _, l := range byQueue {
+		if bytes > pageBytes {
+			break
+		}
+		info, size := b.describe(l)
+		out.LongestQueues = append(out.LongestQueues, info)
+		bytes += size
+	}
+	b.addLocks(slices.Values(byWait), waits)
+}
+
+// addStuck counts the stuck holds, and lists the newest n. The oldest are often elected leaders whose
+// rivals poll.
+func (b *browser) addStuck(names nameSet, n int) {
+	out, bytes := b.answer.Browse, 0
+	var newest []*hold
+	for l := range b.c.locks.suspects.in(names) {
+		if !b.examine() {
+			break
+		}
+		if h := b.c.stuckHold(l); h != nil {
+			out.StuckHolds++
+			newest = rank(newest, n, h, func(x, y *hold) int { return cmp.Compare(y.token, x.token) })
 		}
 	}
-	return longest
+	for _, h := range newest {
+		if bytes > pageBytes {
+			break
+		}
+		item := &dlmv1.SessionLock{Lock: &dlmv1.LockInfo{Lock: h.lock.name}, Holder: holderInfo(h)}
+		item.Holder.FailedTry = h.options.blockedAt
+		out.Stuck = append(out.Stuck, item)
+		bytes += item.SizeVT()
+	}
 }
 
 // addFullPools counts the pools, and lists at most n of those that could not grant a slot.

@@ -41,3 +41,31 @@ func TestHTTPReadable(t *testing.T) {
 		}
 	})
 }
+
+// A search finds a team's own past holds and idle pools, and no others.
+func TestHTTPSearch(t *testing.T) {
+	inHTTPWorld(t, func(t *testing.T, s *running, u httpUser) {
+		ci, other := withRights(t, s, u, "ci read ci/*\nother acquire,revoke,pools *\n")
+		for _, name := range []string{"ci/first", "ci/second", "secret"} {
+			other.must("/v1/locks/acquire?name="+name, fields{"ttl": 600, "label": "Build of " + name})
+			other.must("/v1/locks/revoke?name="+name, fields{})
+			other.must("/v1/pools/set?name="+name+"/gpus", fields{"size": 1})
+		}
+		time.Sleep(time.Minute)
+		for _, c := range []struct{ path, has, lacks string }{
+			{"/v1/history?readable=true&find=bUILD", "ci/first", "secret"},
+			{"/v1/history?readable=true&find=of+ci/f&limit=1", "ci/first", "next"},
+			{"/v1/history?readable=true&find=other", "ci/first", "secret"},
+			{"/v1/history?readable=true&session=999999", `"history":[]`, "next"},
+			{"/v1/history?readable=true&find=%ff", "UTF-8", "ci/"},
+			{"/v1/pools?find=GPUS", "ci/second/gpus", "secret"},
+			{"/v1/pools?find=gpus&limit=1", `"next":"ci/first/gpus"`, "second"},
+			{"/v1/pools?find=sec&limit=1", "ci/second/gpus", "next"},
+			{"/v1/sessions?readable=true&find=first", `"age_seconds":0,`, "second\""},
+		} {
+			if got := ci.get(c.path).body; !strings.Contains(got, c.has) || strings.Contains(got, c.lacks) {
+				t.Errorf("%s: %s", c.path, got)
+			}
+		}
+	})
+}

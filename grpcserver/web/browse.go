@@ -1,6 +1,8 @@
 package web
 
 import (
+	"cmp"
+
 	dlmv1 "dlm/api/dlm/v1"
 )
 
@@ -8,6 +10,9 @@ import (
 
 // briefParties is how many holders and waiters a summary lists for each lock.
 const briefParties = 3
+
+// rankedQueues is the length of the ranking by the number of waiters.
+const rankedQueues = 5
 
 type readableIn struct {
 	Readable boolean `json:"readable" doc:"Leave out what the caller may not read, instead of failing. Unless it may read all locks, sessions have only their ID, label, client, holds and waits, and 0 in the other fields."`
@@ -34,9 +39,16 @@ type overviewOut struct {
 	May       permittedNames `json:"may" doc:"The names for which the caller has each permission. A final * makes a name a prefix."`
 	Counts    readableCounts `json:"counts" doc:"Totals of what the caller may read."`
 	Contended []lockInfo     `json:"contended" doc:"Locks with waiters, longest wait first. Each lists its first three holders and waiters."`
+	Queues    []lockInfo     `json:"longest_queues" doc:"Up to five locks with the most waiters. Of equally long queues, the one with the shortest wait is first."`
+	Stuck     []stuckHold    `json:"stuck" doc:"Holds that made a try fail in the last 25 hours, when they were over an hour old. Newest first."`
 	FullPools []*poolInfo    `json:"full_pools" doc:"Pools without a free slot, in order of name."`
 	Losses    []agedLoss     `json:"losses" doc:"The latest losses, newest first."`
 	partialOut
+}
+
+type stuckHold struct {
+	Lock   string `json:"lock" doc:"Lock name."`
+	Holder party  `json:"holder" doc:"The hold."`
 }
 
 type agedLoss struct {
@@ -56,10 +68,12 @@ type readableCounts struct {
 	Waiters   uint64 `json:"waiters" doc:"Waiters of those locks."`
 	Pools     uint64 `json:"pools" doc:"Pools."`
 	FullPools uint64 `json:"full_pools" doc:"Pools without a free slot."`
+	Stuck     uint64 `json:"stuck" doc:"Stuck holds."`
 }
 
 func (h *Handler) overview(c *call, in *overviewIn) (*overviewOut, error) {
 	view := &dlmv1.Browse_Overview{Overview: &dlmv1.Browse_Ranking{Prefix: in.Prefix, Limit: uint64(in.Limit)}}
+	view.Overview.Queues = min(cmp.Or(uint64(in.Limit), rankedQueues), rankedQueues)
 	a, err := h.Calls.Query(c, browse(&dlmv1.Browse{View: view, Parties: briefParties}))
 	if err != nil {
 		return nil, err
@@ -87,13 +101,20 @@ func overviewOf(a *dlmv1.ReadAnswer) *overviewOut {
 		},
 		Counts: readableCounts{
 			Locks: b.GetLocks(), Contended: b.GetContendedLocks(), Waiters: b.GetWaiters(),
-			Pools: b.GetPools(), FullPools: b.GetFullPools(),
+			Pools: b.GetPools(), FullPools: b.GetFullPools(), Stuck: b.GetStuckHolds(),
 		},
 		Contended: []lockInfo{}, FullPools: poolPage(a.GetPools()), Losses: []agedLoss{},
+		Queues: []lockInfo{}, Stuck: []stuckHold{},
 		partialOut: partialOut{b.GetPartial()},
 	}
 	for _, l := range a.GetLocks() {
 		out.Contended = append(out.Contended, lockOf(l, a.GetStamp()))
+	}
+	for _, l := range b.GetLongestQueues() {
+		out.Queues = append(out.Queues, lockOf(l, a.GetStamp()))
+	}
+	for _, x := range b.GetStuck() {
+		out.Stuck = append(out.Stuck, stuckHold{x.GetLock().GetLock(), holderOf(x.GetHolder(), a.GetStamp())})
 	}
 	for _, e := range a.GetHistory() {
 		out.Losses = append(out.Losses, agedLoss{endedHoldOf(e), secs(e.GetEnded(), a.GetStamp())})

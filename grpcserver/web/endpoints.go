@@ -70,7 +70,7 @@ func init() { // the description of all is one of them
 		at("listLosses", get, "/v1/losses", "List recently lost locks, with reasons", (*Handler).losses),
 		at("readFile", get, "/v1/files/{file}", "Read a file", (*Handler).readFile),
 		at("listFiles", get, "/v1/files", "List files", (*Handler).files),
-		at("getOverview", get, "/v1/overview", "Get the longest waits, full pools and latest losses", (*Handler).overview),
+		at("getOverview", get, "/v1/overview", "Get the longest waits and queues, stuck holds, full pools and latest losses", (*Handler).overview),
 		at("getStatus", get, "/v1/status", "Get the server's status and table sizes", (*Handler).status),
 		at("listMembers", get, "/v1/members", "List the cluster's members", (*Handler).members),
 		at("getDescription", get, "/openapi.json", "Get this OpenAPI description", (*Handler).describe),

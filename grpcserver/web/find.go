@@ -31,6 +31,21 @@ func (in *locksIn) fits(l *dlmv1.LockInfo) bool {
 		slices.ContainsFunc(l.GetWaiters(), func(x *dlmv1.Waiter) bool { return isOf(x, in.Find) })
 }
 
+// marked describes a lock, and marks the holders and waiters that the search has found.
+func (in *locksIn) marked(l *dlmv1.LockInfo, stamp uint64) lockInfo {
+	v := lockOf(l, stamp)
+	if in.Find == "" {
+		return v
+	}
+	for i, x := range l.GetHolders() {
+		v.Holders[i].Found = isOf(x, in.Find)
+	}
+	for i, x := range l.GetWaiters() {
+		v.Waiters[i].Found = isOf(x, in.Find)
+	}
+	return v
+}
+
 func contains(text, find string) bool {
 	return strings.Contains(strings.ToLower(text), strings.ToLower(find))
 }
@@ -70,7 +85,7 @@ func (h *Handler) locks(c *call, in *locksIn) (*locksOut, error) {
 			if !in.fits(l) {
 				continue
 			}
-			out.Locks = append(out.Locks, lockOf(l, a.GetStamp()))
+			out.Locks = append(out.Locks, in.marked(l, a.GetStamp()))
 			bytes += l.SizeVT()
 			enough := full(len(out.Locks), in.Limit) || bytes > foundBytes
 			if enough && (a.GetMore() || i+1 < len(a.GetLocks())) {

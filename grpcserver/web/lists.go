@@ -56,6 +56,9 @@ type party struct {
 	Together    uint64   `json:"together,omitempty" doc:"Number of locks that the waiter acquires at once, if more than one."`
 
 	BlockedBy *waitExplanation `json:"blocked_by,omitempty" doc:"Why the waiter waits. A single lock has it for its first 100 waiters and an upgrade, a session for its waits, and the overview and readable lists for each lock's next waiter."`
+
+	Found         bool     `json:"found,omitempty" doc:"In a search for locks: true if this holder or waiter matches find."`
+	FailedTrySecs *float64 `json:"failed_try_seconds,omitempty" doc:"Time since the hold last made a try fail. A try counts for the lock's newest hold, if that is at least a second old and has no hold limit. Only in a single lock, the overview and readable lists."`
 }
 
 func lockOf(l *dlmv1.LockInfo, stamp uint64) lockInfo {
@@ -85,6 +88,9 @@ func holderOf(x *dlmv1.Holder, stamp uint64) party {
 	p.Kept, p.Expired = x.GetKept(), x.GetExpired()
 	if x.ExitStatus != nil {
 		p.ExitStatus = new(int64(x.GetExitStatus()))
+	}
+	if at := x.GetFailedTry(); at != 0 {
+		p.FailedTrySecs = new(secs(at, stamp))
 	}
 	if utf8.Valid(x.GetValue()) {
 		p.Value = string(x.GetValue())
@@ -156,11 +162,15 @@ type sessionsOut struct {
 }
 
 func sessionOf(s *dlmv1.SessionInfo, stamp uint64) sessionInfo {
-	return sessionInfo{
+	v := sessionInfo{
 		Session: s.GetSession(), Label: s.GetLabel(), Client: s.GetWho(), Instance: s.GetInstance(), TTLSecs: secs(0, s.GetTtlNanos()),
-		AgeSecs: secs(s.GetOpened(), stamp), LeftSecs: secs(stamp, s.GetSessionDeadline()),
-		Holds: s.GetHolds(), Waits: s.GetWaits(), Revoked: s.GetRevoked(),
+		LeftSecs: secs(stamp, s.GetSessionDeadline()),
+		Holds:    s.GetHolds(), Waits: s.GetWaits(), Revoked: s.GetRevoked(),
 	}
+	if s.GetTtlNanos() != 0 { // a caller that may read only some locks gets none of a session's times
+		v.AgeSecs = secs(s.GetOpened(), stamp)
+	}
+	return v
 }
 
 type fileInfo struct {

@@ -52,14 +52,39 @@ type poolsOut struct {
 // pageSlots ends a page early. The lock table measures held slots as ranges, but JSON lists each one.
 const pageSlots = 16_000
 
-func (h *Handler) pools(c *call, in *pageIn) (*poolsOut, error) {
-	a, err := h.listPools(c, &dlmv1.ListPools{Prefix: in.Prefix, After: in.After, Limit: uint64(in.Limit)})
+type poolsIn struct {
+	pageIn
+	Find string `json:"find" doc:"Return only pools with this text in their name."`
+}
+
+func (h *Handler) pools(c *call, in *poolsIn) (*poolsOut, error) {
+	list := &dlmv1.ListPools{Prefix: in.Prefix, After: in.After}
+	var found []*dlmv1.PoolInfo
+	unread := false
+	err := scan(uint64(in.Limit), in.Find != "", func(limit uint64) (n int, more bool, err error) {
+		list.Limit = limit
+		a, err := h.listPools(c, list)
+		for _, p := range a.GetPools() {
+			if full(len(found), in.Limit) {
+				unread = true
+				return 0, false, nil
+			}
+			list.After = p.GetPool()
+			if contains(p.GetPool(), in.Find) {
+				found = append(found, p)
+			}
+		}
+		unread = a.GetMore()
+		return len(a.GetPools()), unread && len(found) == 0, err // one page of matches bounds the response
+	})
 	if err != nil {
 		return nil, err
 	}
-	out := &poolsOut{Pools: poolPage(a.GetPools())}
-	if n := len(out.Pools); a.GetMore() || n < len(a.GetPools()) {
+	out := &poolsOut{Pools: poolPage(found)}
+	if n := len(out.Pools); n < len(found) {
 		out.Next = out.Pools[n-1].Pool
+	} else if unread {
+		out.Next = list.After
 	}
 	return out, nil
 }

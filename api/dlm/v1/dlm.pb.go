@@ -4255,7 +4255,12 @@ type ListHistory struct {
 	// The maximum number of results, up to 1000. 0 means 100.
 	Limit uint64 `protobuf:"varint,4,opt,name=limit,proto3" json:"limit,omitempty"`
 	// List only holds that were lost.
-	Losses        bool `protobuf:"varint,5,opt,name=losses,proto3" json:"losses,omitempty"`
+	Losses bool `protobuf:"varint,5,opt,name=losses,proto3" json:"losses,omitempty"`
+	// List only holds with this text in their lock's name, label or principal, in any letter case, or
+	// whose session has this ID. Older servers ignore this field and the next.
+	Find string `protobuf:"bytes,6,opt,name=find,proto3" json:"find,omitempty"`
+	// List only holds of this session.
+	Session       uint64 `protobuf:"varint,7,opt,name=session,proto3" json:"session,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4323,6 +4328,20 @@ func (x *ListHistory) GetLosses() bool {
 		return x.Losses
 	}
 	return false
+}
+
+func (x *ListHistory) GetFind() string {
+	if x != nil {
+		return x.Find
+	}
+	return ""
+}
+
+func (x *ListHistory) GetSession() uint64 {
+	if x != nil {
+		return x.Session
+	}
+	return 0
 }
 
 // EndedHold is one record in the history of a lock.
@@ -4695,7 +4714,13 @@ type BrowseAnswer struct {
 	MayRevoke      []string `protobuf:"bytes,8,rep,name=may_revoke,json=mayRevoke,proto3" json:"may_revoke,omitempty"`
 	MayChangePools []string `protobuf:"bytes,9,rep,name=may_change_pools,json=mayChangePools,proto3" json:"may_change_pools,omitempty"`
 	// The session's waits, and then its holds, including kept ones. At most 1000.
-	SessionLocks  []*SessionLock `protobuf:"bytes,10,rep,name=session_locks,json=sessionLocks,proto3" json:"session_locks,omitempty"`
+	SessionLocks []*SessionLock `protobuf:"bytes,10,rep,name=session_locks,json=sessionLocks,proto3" json:"session_locks,omitempty"`
+	// The locks with the most waiters. Of equally long queues, the one with the shortest wait is first.
+	LongestQueues []*LockInfo `protobuf:"bytes,11,rep,name=longest_queues,json=longestQueues,proto3" json:"longest_queues,omitempty"`
+	// The number of holds that raise the alert LockIsStuck at its default threshold of an hour.
+	StuckHolds uint64 `protobuf:"varint,12,opt,name=stuck_holds,json=stuckHolds,proto3" json:"stuck_holds,omitempty"`
+	// Those holds, newest first. Their locks have only a name.
+	Stuck         []*SessionLock `protobuf:"bytes,13,rep,name=stuck,proto3" json:"stuck,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4796,6 +4821,27 @@ func (x *BrowseAnswer) GetMayChangePools() []string {
 func (x *BrowseAnswer) GetSessionLocks() []*SessionLock {
 	if x != nil {
 		return x.SessionLocks
+	}
+	return nil
+}
+
+func (x *BrowseAnswer) GetLongestQueues() []*LockInfo {
+	if x != nil {
+		return x.LongestQueues
+	}
+	return nil
+}
+
+func (x *BrowseAnswer) GetStuckHolds() uint64 {
+	if x != nil {
+		return x.StuckHolds
+	}
+	return 0
+}
+
+func (x *BrowseAnswer) GetStuck() []*SessionLock {
+	if x != nil {
+		return x.Stuck
 	}
 	return nil
 }
@@ -5674,7 +5720,11 @@ type Holder struct {
 	// For a kept hold: its session expired before it was released.
 	Expired bool `protobuf:"varint,14,opt,name=expired,proto3" json:"expired,omitempty"`
 	// For a kept hold: as in its Ending.
-	ExitStatus    *uint32 `protobuf:"varint,15,opt,name=exit_status,json=exitStatus,proto3,oneof" json:"exit_status,omitempty"`
+	ExitStatus *uint32 `protobuf:"varint,15,opt,name=exit_status,json=exitStatus,proto3,oneof" json:"exit_status,omitempty"`
+	// The stamp at which the hold last made a try fail, or 0. A try counts for the lock's newest hold,
+	// if that is at least a second old and has no hold_deadline. Set only with `explain`, and in
+	// BrowseAnswer.stuck.
+	FailedTry     uint64 `protobuf:"varint,16,opt,name=failed_try,json=failedTry,proto3" json:"failed_try,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5810,6 +5860,13 @@ func (x *Holder) GetExpired() bool {
 func (x *Holder) GetExitStatus() uint32 {
 	if x != nil && x.ExitStatus != nil {
 		return *x.ExitStatus
+	}
+	return 0
+}
+
+func (x *Holder) GetFailedTry() uint64 {
+	if x != nil {
+		return x.FailedTry
 	}
 	return 0
 }
@@ -7505,7 +7562,9 @@ type Browse_Ranking struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Prefix string                 `protobuf:"bytes,1,opt,name=prefix,proto3" json:"prefix,omitempty"`
 	// The maximum number of results in each list, up to 1000. 0 means 100.
-	Limit         uint64 `protobuf:"varint,2,opt,name=limit,proto3" json:"limit,omitempty"`
+	Limit uint64 `protobuf:"varint,2,opt,name=limit,proto3" json:"limit,omitempty"`
+	// The maximum length of browse.longest_queues, up to 10.
+	Queues        uint64 `protobuf:"varint,3,opt,name=queues,proto3" json:"queues,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -7550,6 +7609,13 @@ func (x *Browse_Ranking) GetPrefix() string {
 func (x *Browse_Ranking) GetLimit() uint64 {
 	if x != nil {
 		return x.Limit
+	}
+	return 0
+}
+
+func (x *Browse_Ranking) GetQueues() uint64 {
+	if x != nil {
+		return x.Queues
 	}
 	return 0
 }
@@ -7866,13 +7932,15 @@ const file_dlm_v1_dlm_proto_rawDesc = "" +
 	"\tListHolds\x12\x18\n" +
 	"\asession\x18\x01 \x01(\x04R\asession\x12\"\n" +
 	"\x05after\x18\x02 \x01(\v2\f.dlm.v1.HoldR\x05after\x12\x1a\n" +
-	"\bexpiring\x18\x03 \x01(\bR\bexpiring\"}\n" +
+	"\bexpiring\x18\x03 \x01(\bR\bexpiring\"\xab\x01\n" +
 	"\vListHistory\x12\x16\n" +
 	"\x06prefix\x18\x01 \x01(\tR\x06prefix\x12\x12\n" +
 	"\x04lock\x18\x02 \x01(\tR\x04lock\x12\x14\n" +
 	"\x05after\x18\x03 \x01(\x04R\x05after\x12\x14\n" +
 	"\x05limit\x18\x04 \x01(\x04R\x05limit\x12\x16\n" +
-	"\x06losses\x18\x05 \x01(\bR\x06losses\"\xa2\x06\n" +
+	"\x06losses\x18\x05 \x01(\bR\x06losses\x12\x12\n" +
+	"\x04find\x18\x06 \x01(\tR\x04find\x12\x18\n" +
+	"\asession\x18\a \x01(\x04R\asession\"\xa2\x06\n" +
 	"\tEndedHold\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x04R\x06number\x12\x12\n" +
 	"\x04lock\x18\x02 \x01(\tR\x04lock\x12 \n" +
@@ -7907,7 +7975,7 @@ const file_dlm_v1_dlm_proto_rawDesc = "" +
 	"\vEND_REVOKED\x10\a\x12\x17\n" +
 	"\x13END_SESSION_REVOKED\x10\b\x12\x0f\n" +
 	"\vEND_ABORTED\x10\tB\x0e\n" +
-	"\f_exit_status\"\xdf\x02\n" +
+	"\f_exit_status\"\xf7\x02\n" +
 	"\x06Browse\x12)\n" +
 	"\x05locks\x18\x01 \x01(\v2\x11.dlm.v1.ListLocksH\x00R\x05locks\x122\n" +
 	"\bsessions\x18\x02 \x01(\v2\x14.dlm.v1.ListSessionsH\x00R\bsessions\x12/\n" +
@@ -7916,11 +7984,12 @@ const file_dlm_v1_dlm_proto_rawDesc = "" +
 	"\boverview\x18\x05 \x01(\v2\x16.dlm.v1.Browse.RankingH\x00R\boverview\x12\x18\n" +
 	"\aparties\x18\x06 \x01(\x04R\aparties\x12\x18\n" +
 	"\aexplain\x18\n" +
-	" \x01(\bR\aexplain\x1a7\n" +
+	" \x01(\bR\aexplain\x1aO\n" +
 	"\aRanking\x12\x16\n" +
 	"\x06prefix\x18\x01 \x01(\tR\x06prefix\x12\x14\n" +
-	"\x05limit\x18\x02 \x01(\x04R\x05limitB\x06\n" +
-	"\x04view\"\xd4\x02\n" +
+	"\x05limit\x18\x02 \x01(\x04R\x05limit\x12\x16\n" +
+	"\x06queues\x18\x03 \x01(\x04R\x06queuesB\x06\n" +
+	"\x04view\"\xd9\x03\n" +
 	"\fBrowseAnswer\x12\x18\n" +
 	"\apartial\x18\x01 \x01(\bR\apartial\x12\x14\n" +
 	"\x05locks\x18\x02 \x01(\x04R\x05locks\x12'\n" +
@@ -7934,7 +8003,11 @@ const file_dlm_v1_dlm_proto_rawDesc = "" +
 	"may_revoke\x18\b \x03(\tR\tmayRevoke\x12(\n" +
 	"\x10may_change_pools\x18\t \x03(\tR\x0emayChangePools\x128\n" +
 	"\rsession_locks\x18\n" +
-	" \x03(\v2\x13.dlm.v1.SessionLockR\fsessionLocks\"\xda\x01\n" +
+	" \x03(\v2\x13.dlm.v1.SessionLockR\fsessionLocks\x127\n" +
+	"\x0elongest_queues\x18\v \x03(\v2\x10.dlm.v1.LockInfoR\rlongestQueues\x12\x1f\n" +
+	"\vstuck_holds\x18\f \x01(\x04R\n" +
+	"stuckHolds\x12)\n" +
+	"\x05stuck\x18\r \x03(\v2\x13.dlm.v1.SessionLockR\x05stuck\"\xda\x01\n" +
 	"\vSessionLock\x12$\n" +
 	"\x04lock\x18\x01 \x01(\v2\x10.dlm.v1.LockInfoR\x04lock\x12&\n" +
 	"\x06holder\x18\x02 \x01(\v2\x0e.dlm.v1.HolderR\x06holder\x12&\n" +
@@ -8011,7 +8084,7 @@ const file_dlm_v1_dlm_proto_rawDesc = "" +
 	"\x10unlisted_holders\x18\t \x01(\x04R\x0funlistedHolders\x12)\n" +
 	"\x10unlisted_waiters\x18\n" +
 	" \x01(\x04R\x0funlistedWaiters\x12;\n" +
-	"\fexplanations\x18\x0f \x03(\v2\x17.dlm.v1.WaitExplanationR\fexplanations\"\xc1\x03\n" +
+	"\fexplanations\x18\x0f \x03(\v2\x17.dlm.v1.WaitExplanationR\fexplanations\"\xe0\x03\n" +
 	"\x06Holder\x12\x18\n" +
 	"\asession\x18\x01 \x01(\x04R\asession\x12\x14\n" +
 	"\x05label\x18\x02 \x01(\tR\x05label\x12 \n" +
@@ -8029,7 +8102,9 @@ const file_dlm_v1_dlm_proto_rawDesc = "" +
 	"\x04kept\x18\r \x01(\bR\x04kept\x12\x18\n" +
 	"\aexpired\x18\x0e \x01(\bR\aexpired\x12$\n" +
 	"\vexit_status\x18\x0f \x01(\rH\x00R\n" +
-	"exitStatus\x88\x01\x01B\x0e\n" +
+	"exitStatus\x88\x01\x01\x12\x1d\n" +
+	"\n" +
+	"failed_try\x18\x10 \x01(\x04R\tfailedTryB\x0e\n" +
 	"\f_exit_status\"\xca\x02\n" +
 	"\x06Waiter\x12\x18\n" +
 	"\asession\x18\x01 \x01(\x04R\asession\x12\x14\n" +
@@ -8375,52 +8450,54 @@ var file_dlm_v1_dlm_proto_depIdxs = []int32{
 	47,  // 63: dlm.v1.Browse.history:type_name -> dlm.v1.ListHistory
 	80,  // 64: dlm.v1.Browse.overview:type_name -> dlm.v1.Browse.Ranking
 	51,  // 65: dlm.v1.BrowseAnswer.session_locks:type_name -> dlm.v1.SessionLock
-	58,  // 66: dlm.v1.SessionLock.lock:type_name -> dlm.v1.LockInfo
-	59,  // 67: dlm.v1.SessionLock.holder:type_name -> dlm.v1.Holder
-	60,  // 68: dlm.v1.SessionLock.waiter:type_name -> dlm.v1.Waiter
-	61,  // 69: dlm.v1.SessionLock.explanation:type_name -> dlm.v1.WaitExplanation
-	33,  // 70: dlm.v1.PoolInfo.held:type_name -> dlm.v1.SlotRange
-	54,  // 71: dlm.v1.PoolInfo.disabled:type_name -> dlm.v1.DisabledSlot
-	1,   // 72: dlm.v1.ReadAnswer.reason:type_name -> dlm.v1.Reason
-	58,  // 73: dlm.v1.ReadAnswer.lock:type_name -> dlm.v1.LockInfo
-	58,  // 74: dlm.v1.ReadAnswer.locks:type_name -> dlm.v1.LockInfo
-	63,  // 75: dlm.v1.ReadAnswer.sessions:type_name -> dlm.v1.SessionInfo
-	64,  // 76: dlm.v1.ReadAnswer.files:type_name -> dlm.v1.FileInfo
-	67,  // 77: dlm.v1.ReadAnswer.status:type_name -> dlm.v1.Status
-	34,  // 78: dlm.v1.ReadAnswer.holds:type_name -> dlm.v1.Hold
-	65,  // 79: dlm.v1.ReadAnswer.members:type_name -> dlm.v1.MemberInfo
-	26,  // 80: dlm.v1.ReadAnswer.rights:type_name -> dlm.v1.Rights
-	35,  // 81: dlm.v1.ReadAnswer.losses:type_name -> dlm.v1.Loss
-	48,  // 82: dlm.v1.ReadAnswer.history:type_name -> dlm.v1.EndedHold
-	53,  // 83: dlm.v1.ReadAnswer.pools:type_name -> dlm.v1.PoolInfo
-	50,  // 84: dlm.v1.ReadAnswer.browse:type_name -> dlm.v1.BrowseAnswer
-	59,  // 85: dlm.v1.LockInfo.holders:type_name -> dlm.v1.Holder
-	60,  // 86: dlm.v1.LockInfo.waiters:type_name -> dlm.v1.Waiter
-	53,  // 87: dlm.v1.LockInfo.pool:type_name -> dlm.v1.PoolInfo
-	61,  // 88: dlm.v1.LockInfo.explanations:type_name -> dlm.v1.WaitExplanation
-	0,   // 89: dlm.v1.Holder.mode:type_name -> dlm.v1.Mode
-	33,  // 90: dlm.v1.Holder.slots:type_name -> dlm.v1.SlotRange
-	0,   // 91: dlm.v1.Waiter.mode:type_name -> dlm.v1.Mode
-	62,  // 92: dlm.v1.WaitExplanation.obstacles:type_name -> dlm.v1.Obstacle
-	60,  // 93: dlm.v1.Obstacle.behind:type_name -> dlm.v1.Waiter
-	59,  // 94: dlm.v1.Obstacle.holders:type_name -> dlm.v1.Holder
-	31,  // 95: dlm.v1.MemberInfo.member:type_name -> dlm.v1.Member
-	66,  // 96: dlm.v1.MemberInfo.download:type_name -> dlm.v1.DownloadProgress
-	27,  // 97: dlm.v1.Status.limits:type_name -> dlm.v1.Limits
-	6,   // 98: dlm.v1.ClientFrame.requests:type_name -> dlm.v1.Request
-	37,  // 99: dlm.v1.ClientFrame.reads:type_name -> dlm.v1.Read
-	70,  // 100: dlm.v1.ServerFrame.hello:type_name -> dlm.v1.Hello
-	32,  // 101: dlm.v1.ServerFrame.answers:type_name -> dlm.v1.Answer
-	57,  // 102: dlm.v1.ServerFrame.reads:type_name -> dlm.v1.ReadAnswer
-	36,  // 103: dlm.v1.ServerFrame.notices:type_name -> dlm.v1.Notice
-	74,  // 104: dlm.v1.ChangeMembersRequest.remove:type_name -> dlm.v1.RemoveMember
-	75,  // 105: dlm.v1.ChangeMembersRequest.transfer:type_name -> dlm.v1.TransferLead
-	11,  // 106: dlm.v1.Close.Hold.ending:type_name -> dlm.v1.Ending
-	107, // [107:107] is the sub-list for method output_type
-	107, // [107:107] is the sub-list for method input_type
-	107, // [107:107] is the sub-list for extension type_name
-	107, // [107:107] is the sub-list for extension extendee
-	0,   // [0:107] is the sub-list for field type_name
+	58,  // 66: dlm.v1.BrowseAnswer.longest_queues:type_name -> dlm.v1.LockInfo
+	51,  // 67: dlm.v1.BrowseAnswer.stuck:type_name -> dlm.v1.SessionLock
+	58,  // 68: dlm.v1.SessionLock.lock:type_name -> dlm.v1.LockInfo
+	59,  // 69: dlm.v1.SessionLock.holder:type_name -> dlm.v1.Holder
+	60,  // 70: dlm.v1.SessionLock.waiter:type_name -> dlm.v1.Waiter
+	61,  // 71: dlm.v1.SessionLock.explanation:type_name -> dlm.v1.WaitExplanation
+	33,  // 72: dlm.v1.PoolInfo.held:type_name -> dlm.v1.SlotRange
+	54,  // 73: dlm.v1.PoolInfo.disabled:type_name -> dlm.v1.DisabledSlot
+	1,   // 74: dlm.v1.ReadAnswer.reason:type_name -> dlm.v1.Reason
+	58,  // 75: dlm.v1.ReadAnswer.lock:type_name -> dlm.v1.LockInfo
+	58,  // 76: dlm.v1.ReadAnswer.locks:type_name -> dlm.v1.LockInfo
+	63,  // 77: dlm.v1.ReadAnswer.sessions:type_name -> dlm.v1.SessionInfo
+	64,  // 78: dlm.v1.ReadAnswer.files:type_name -> dlm.v1.FileInfo
+	67,  // 79: dlm.v1.ReadAnswer.status:type_name -> dlm.v1.Status
+	34,  // 80: dlm.v1.ReadAnswer.holds:type_name -> dlm.v1.Hold
+	65,  // 81: dlm.v1.ReadAnswer.members:type_name -> dlm.v1.MemberInfo
+	26,  // 82: dlm.v1.ReadAnswer.rights:type_name -> dlm.v1.Rights
+	35,  // 83: dlm.v1.ReadAnswer.losses:type_name -> dlm.v1.Loss
+	48,  // 84: dlm.v1.ReadAnswer.history:type_name -> dlm.v1.EndedHold
+	53,  // 85: dlm.v1.ReadAnswer.pools:type_name -> dlm.v1.PoolInfo
+	50,  // 86: dlm.v1.ReadAnswer.browse:type_name -> dlm.v1.BrowseAnswer
+	59,  // 87: dlm.v1.LockInfo.holders:type_name -> dlm.v1.Holder
+	60,  // 88: dlm.v1.LockInfo.waiters:type_name -> dlm.v1.Waiter
+	53,  // 89: dlm.v1.LockInfo.pool:type_name -> dlm.v1.PoolInfo
+	61,  // 90: dlm.v1.LockInfo.explanations:type_name -> dlm.v1.WaitExplanation
+	0,   // 91: dlm.v1.Holder.mode:type_name -> dlm.v1.Mode
+	33,  // 92: dlm.v1.Holder.slots:type_name -> dlm.v1.SlotRange
+	0,   // 93: dlm.v1.Waiter.mode:type_name -> dlm.v1.Mode
+	62,  // 94: dlm.v1.WaitExplanation.obstacles:type_name -> dlm.v1.Obstacle
+	60,  // 95: dlm.v1.Obstacle.behind:type_name -> dlm.v1.Waiter
+	59,  // 96: dlm.v1.Obstacle.holders:type_name -> dlm.v1.Holder
+	31,  // 97: dlm.v1.MemberInfo.member:type_name -> dlm.v1.Member
+	66,  // 98: dlm.v1.MemberInfo.download:type_name -> dlm.v1.DownloadProgress
+	27,  // 99: dlm.v1.Status.limits:type_name -> dlm.v1.Limits
+	6,   // 100: dlm.v1.ClientFrame.requests:type_name -> dlm.v1.Request
+	37,  // 101: dlm.v1.ClientFrame.reads:type_name -> dlm.v1.Read
+	70,  // 102: dlm.v1.ServerFrame.hello:type_name -> dlm.v1.Hello
+	32,  // 103: dlm.v1.ServerFrame.answers:type_name -> dlm.v1.Answer
+	57,  // 104: dlm.v1.ServerFrame.reads:type_name -> dlm.v1.ReadAnswer
+	36,  // 105: dlm.v1.ServerFrame.notices:type_name -> dlm.v1.Notice
+	74,  // 106: dlm.v1.ChangeMembersRequest.remove:type_name -> dlm.v1.RemoveMember
+	75,  // 107: dlm.v1.ChangeMembersRequest.transfer:type_name -> dlm.v1.TransferLead
+	11,  // 108: dlm.v1.Close.Hold.ending:type_name -> dlm.v1.Ending
+	109, // [109:109] is the sub-list for method output_type
+	109, // [109:109] is the sub-list for method input_type
+	109, // [109:109] is the sub-list for extension type_name
+	109, // [109:109] is the sub-list for extension extendee
+	0,   // [0:109] is the sub-list for field type_name
 }
 
 func init() { file_dlm_v1_dlm_proto_init() }

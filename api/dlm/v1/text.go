@@ -67,13 +67,14 @@ func BadReadText(r *Read) string {
 	case *Read_WatchLocks:
 		return FirstBad("prefix", o.WatchLocks.GetPrefix(), "lock", o.WatchLocks.GetLock())
 	case *Read_ListHistory:
-		return FirstBad("prefix", o.ListHistory.GetPrefix(), "lock", o.ListHistory.GetLock())
+		return FirstBad("prefix", o.ListHistory.GetPrefix(), "lock", o.ListHistory.GetLock(), "find", o.ListHistory.GetFind())
 	case *Read_ListPools:
 		return FirstBad("prefix", o.ListPools.GetPrefix(), "after", o.ListPools.GetAfter(), "pool", o.ListPools.GetPool())
 	case *Read_Browse:
 		locks, history := o.Browse.GetLocks(), o.Browse.GetHistory()
 		return FirstBad("prefix", locks.GetPrefix(), "after", locks.GetAfter(),
-			"prefix", history.GetPrefix(), "lock", history.GetLock(), "prefix", o.Browse.GetOverview().GetPrefix())
+			"prefix", history.GetPrefix(), "lock", history.GetLock(), "prefix", o.Browse.GetOverview().GetPrefix(),
+			"find", history.GetFind())
 	case *Read_CheckToken:
 		return FirstBad("lock", o.CheckToken.GetLock())
 	case *Read_ListFiles:

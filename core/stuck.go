@@ -1,0 +1,64 @@
+package core
+
+import (
+	"time"
+
+	dlmv1 "dlm/api/dlm/v1"
+)
+
+// A hold is stuck if it has lately made a try fail at an age above stuckAge (see ages.go). The index
+// of suspects lets a read find such holds without visiting the other locks. A lock enters it with
+// such a try, and stays until it is free. Snapshots do not contain it, and no decision depends on it.
+
+// stuckAge is the default threshold of the alert LockIsStuck.
+const stuckAge = uint64(time.Hour)
+
+func (h *hold) failedLateTry() bool { return h.options.get().blockedAt > h.granted+stuckAge }
+
+// suspectIfStuck is called when a hold has made a try fail, or was loaded from a snapshot.
+func (t *lockTable) suspectIfStuck(h *hold) {
+	if h.failedLateTry() && !h.lock.suspect {
+		h.lock.suspect = true
+		t.suspects.add(h.lock)
+	}
+}
+
+// stuckHold returns the hold for which the alert counts a lock, or nil.
+func (c *Core) stuckHold(l *lock) *hold {
+	if c.agesOf(l).Blocking <= stuckAge {
+		return nil
+	}
+	return c.openEndedHold(l)
+}
+
+// addFailedTry completes a lock's description for a read that asks for explanations. l may be nil.
+func addFailedTry(info *dlmv1.LockInfo, l *lock) {
+	if l == nil || l.holds.last == nil {
+		return
+	}
+	newest := l.holds.last
+	for _, holder := range info.Holders {
+		if holder.Token == newest.token {
+			holder.FailedTry = newest.options.get().blockedAt
+		}
+	}
+}
+
+func (c *Core) checkSuspects() error {
+	indexed, err := c.locks.suspects.check("suspects'")
+	if err != nil {
+		return err
+	}
+	marked := 0
+	for l := range c.locks.order.all() {
+		if l.suspect {
+			marked++
+		} else if h := l.holds.last; h != nil && h.failedLateTry() {
+			return broken("lock %q may be stuck, but is no suspect", l.name)
+		}
+	}
+	if marked != indexed {
+		return broken("%d locks are suspects, but %d are indexed", marked, indexed)
+	}
+	return nil
+}
