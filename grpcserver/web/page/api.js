@@ -44,6 +44,31 @@ export function setToken(text) {
  */
 const parse = (text) => JSON.parse(text.replace(/("(?:token|session|next)":)(\d+)/g, '$1"$2"'));
 
+/** @param {string} path */
+const urlOf = (path) => new URL(`v1/${path}`, location.origin + location.pathname); // which may have a proxy's prefix
+
+/** The server itself never responds with this status. */
+const unauthorized = 401;
+const probeMs = 3000;
+
+/**
+ * Reports whether a proxy wants its own password in the header that the token would take.
+ * @param {string} candidate
+ */
+export async function proxyRefuses(candidate) {
+  /** @param {RequestCredentials} credentials */
+  const probe = (credentials) => {
+    const headers = { Authorization: `Bearer ${candidate}` };
+    return fetch(urlOf("status"), { headers, credentials, signal: AbortSignal.timeout(probeMs) }).catch(
+      () => undefined,
+    );
+  };
+  // A browser withholds the refusal while it asks for the password. It does not ask for a request without
+  // credentials, but that one also lacks cookies, so it cannot decide alone.
+  const response = (await probe("same-origin")) ?? (await probe("omit"));
+  return response?.status === unauthorized;
+}
+
 /** @typedef {Record<string, string | number | boolean | undefined>} Fields */
 
 /**
@@ -52,7 +77,7 @@ const parse = (text) => JSON.parse(text.replace(/("(?:token|session|next)":)(\d+
  * @param {Fields} [body]
  */
 async function request(path, query, body) {
-  const url = new URL(`v1/${path}`, location.origin + location.pathname); // which may have a proxy's prefix
+  const url = urlOf(path);
   for (const [name, value] of Object.entries(query)) {
     if (value) url.searchParams.set(name, String(value));
   }
@@ -66,7 +91,11 @@ async function request(path, query, body) {
   } catch {
     throw new Failure("The server is not responding");
   }
-  if (!response.headers.get("Content-Type")?.startsWith("application/json")) {
+  const json = response.headers.get("Content-Type")?.startsWith("application/json");
+  if (response.status === unauthorized || (response.status === 403 && !json)) {
+    throw new Failure(`A proxy has refused the request with status ${response.status}`);
+  }
+  if (!json) {
     throw new Failure(`The server is not responding (the proxy reports ${response.status})`);
   }
   clusterID = response.headers.get("Dlm-Cluster-Id") ?? clusterID;

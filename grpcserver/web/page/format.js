@@ -38,6 +38,6 @@ let dateFormat;
 
 /** @param {string | number | undefined} time */
 export function date(time) {
-  dateFormat ??= new Intl.DateTimeFormat(undefined, { ...day, ...second });
+  dateFormat ??= new Intl.DateTimeFormat(undefined, { ...day, ...second, timeZoneName: "short" });
   return time ? dateFormat.format(new Date(time)) : "unknown";
 }

@@ -20,7 +20,7 @@ export function drawHeader(view, overview) {
   /** @type {Record<string, number | undefined>} */
   const totals = { waits: counts?.contended, locks: counts?.locks, pools: counts?.pools };
   const tabs = [...lists].map(([name, { title }]) => {
-    const total = totals[name] ? badge(totals[name].toLocaleString(), name === "waits" ? "amber" : "") : "";
+    const total = totals[name] ? badge(totals[name].toLocaleString()) : "";
     return el("a", { href: `#${name}`, "aria-current": name === view && "page" }, title, total);
   });
   update("tabs", tabs);

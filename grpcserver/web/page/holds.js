@@ -59,28 +59,16 @@ export function heldBy(lock) {
   if (lock.holders.length === 0) {
     return muted(lock.delay_seconds ? `nobody (lock-delay ends in ${duration(lock.delay_seconds)})` : "nobody");
   }
-  const named = lock.holders.slice(0, 2).map((hold) => [who(hold), stateOf(hold) && muted(` (${stateOf(hold)})`)]);
-  return commaList(named, holderCount(lock));
+  const named = lock.holders.filter((hold) => hold.found);
+  return commaList((named.length > 0 ? named : lock.holders).slice(0, 2).map(holderName), holderCount(lock));
 }
+
+/** @type {(hold: Holder) => Content} */
+export const holderName = (hold) => [who(hold), stateOf(hold) && muted(` (${stateOf(hold)})`)];
 
 /**
- * Names what keeps the next waiter from getting the lock.
- * @type {(lock: LockState) => Content}
+ * Returns "" if the hold has made no try fail.
+ * @param {Holder} hold
  */
-export function blockedBy(lock) {
-  const next = nextWaiter(lock);
-  if (lock.delay_seconds) return `a lock-delay after a lost hold, for another ${duration(lock.delay_seconds)}`;
-  if (lock.pool?.in_service === 0 && next.weight) return "the paused pool, which has no slot in service";
-  if (next.together && !conflicts(lock, next))
-    return ["another lock that ", who(next), " acquires together with this one"];
-  if (next.upgrade)
-    return heldBy({ ...lock, holders: lock.holders.filter((h) => h.session !== next.session || stateOf(h)) });
-  return heldBy(lock);
-}
-
-/** @type {(lock: LockState, waiter: Waiter) => boolean} */
-function conflicts({ holders, permits = 0, taken = 0 }, waiter) {
-  if (holders.length === 0) return false;
-  if (waiter.mode === "exclusive" || holders[0].mode === "exclusive") return true;
-  return (waiter.weight ?? 0) > Math.min(permits, waiter.slots_below ?? permits) - taken;
-}
+export const skippedRun = ({ failed_try_seconds: seconds }) =>
+  seconds === undefined ? "" : `Last made a try fail ${duration(seconds)} ago`;

@@ -1,27 +1,36 @@
 // What each list loads, and its columns.
 
-import { get } from "./api.js";
+import { asFailure, Failure, get } from "./api.js";
 import { el } from "./dom.js";
-import { date, duration, lasted } from "./format.js";
-import { byName, memberName, problemOf, roleOf, silenceOf } from "./health.js";
-import { blockedBy, failed, heldBy, longestWait, modeOf, nextWaiter, waiterCount, whatIsRecorded } from "./holds.js";
+import { date, duration, lasted, slotList } from "./format.js";
+import { byName, downloadOf, memberName, problemOf, roleOf, silenceOf } from "./health.js";
+import { failed, heldBy, longestWait, modeOf, nextWaiter, waiterCount, whatIsRecorded } from "./holds.js";
 import { labelOf, linked, lockLink, plain, principal, who } from "./links.js";
+import { blockedBy } from "./obstacles.js";
 import { addressOf } from "./route.js";
 import { freeSlots, slotMeter, usageOf } from "./slots.js";
-import { age, badge, muted } from "./widgets.js";
+import { age, badge, card, commaList, empty, muted, table } from "./widgets.js";
 
 /** @type {Column<{lock: string, pool?: Pool}>} */
 const lockColumn = { title: "Lock", show: (l) => lockLink(l.lock, l.pool), order: (l) => l.lock };
 
+/**
+ * Names the waiters that a search has found, with their places, or else the next one.
+ * @type {(lock: LockState) => Content}
+ */
+function namedWaiters(lock) {
+  const next = nextWaiter(lock);
+  const queue = [next, ...lock.waiters.filter((waiter) => waiter !== next)];
+  const found = queue.filter((waiter) => waiter.found);
+  if (found.length === 0) return [muted("next: "), who(next)];
+  const named = found.slice(0, 3).map((waiter) => [who(waiter), muted(` is number ${queue.indexOf(waiter) + 1}`)]);
+  return commaList(named, found.length);
+}
+
 /** @type {Column<LockState>} */
 const waitersColumn = {
   title: "Waiters",
-  show: (l) =>
-    l.waiters.length > 0 && [
-      badge(`${waiterCount(l)}${l.more ? "+" : ""}`, "amber"),
-      muted(" next: "),
-      who(nextWaiter(l)),
-    ],
+  show: (l) => l.waiters.length > 0 && [badge(`${waiterCount(l)}${l.more ? "+" : ""}`, "blue"), " ", namedWaiters(l)],
   order: waiterCount,
 };
 
@@ -36,15 +45,43 @@ const figure = (title, order, format = String) => ({
 /** @type {<T>(column: Column<T>) => Column<T>} */
 const optional = (column) => ({ ...column, optional: true });
 
+const rowsElsewhere = 20;
+
+/**
+ * Searches another list. Its failure does not hide the locks.
+ * @type {<T>(list: List<T>, find: string) => Promise<Rows<T> | Failure>}
+ */
+const searchAlso = (list, find) => list.load({ find, limit: rowsElsewhere, waiters: false }).catch(asFailure);
+
+/** @type {<T>(title: string, list: List<T>, find: string, rows: Rows<T> | Failure) => Content} */
+function foundCard(title, list, find, rows) {
+  if (rows instanceof Failure) return card(title, "", empty(`The search has failed: ${rows.message}`));
+  const href = `#${list.title.toLowerCase()}?${new URLSearchParams({ find })}`;
+  const more = rows.more && el("a", { href }, "Show more");
+  return rows.items.length > 0 && card(title, more, table(list.columns, rows.items, list.key));
+}
+
+/**
+ * Adds pools and past holds to the main search, because the list has only locks that are in use.
+ * @type {(find: string) => Promise<() => Content>}
+ */
+async function searchElsewhere(find) {
+  const [named, past] = await Promise.all([searchAlso(pools, find), searchAlso(history, find)]);
+  return () => [foundCard("Pools", pools, find, named), foundCard("Past holds", history, find, past)];
+}
+
 /** @type {List<LockState>} */
 const locks = {
   title: "Locks",
-  hint: "Search locks by name, label or session",
+  hint: "Search jobs, locks and pools",
   empty: "No locks are held.",
   async load({ find, limit, waiters }) {
     const parties = find ? 0 : 2; // a search must see every holder and waiter
-    const page = await get("locks", { readable: true, find, limit, waiters: Number(waiters), parties });
-    return { items: page.locks, more: Boolean(page.next) };
+    const [page, elsewhere] = await Promise.all([
+      get("locks", { readable: true, find, limit, waiters: Number(waiters), parties }),
+      find && !waiters ? searchElsewhere(find) : undefined,
+    ]);
+    return { items: page.locks, more: Boolean(page.next), elsewhere };
   },
   key: (l) => l.lock,
   name: (l) => l.lock,
@@ -52,7 +89,7 @@ const locks = {
   columns: [
     lockColumn,
     { title: "Held by", show: heldBy, order: (l) => l.holders.map(labelOf).join() },
-    figure("Held for", (l) => l.holders.at(0)?.age_seconds ?? 0, age),
+    figure("Held for", (l) => (l.holders.find((h) => h.found) ?? l.holders.at(0))?.age_seconds ?? 0, age),
     { title: "Mode", show: modeOf, order: modeOf, short: true },
     waitersColumn,
   ],
@@ -71,7 +108,7 @@ const waits = {
   columns: [
     lockColumn,
     figure("Longest wait", longestWait, age),
-    { title: "Blocked by", show: blockedBy },
+    { title: "Blocked by", show: (l) => blockedBy(l) },
     waitersColumn,
   ],
 };
@@ -79,10 +116,10 @@ const waits = {
 /** @type {List<Pool>} */
 const pools = {
   title: "Pools",
-  hint: "Search pools by the start of a name",
+  hint: "Search pools by name",
   empty: "No pools are defined.",
   async load({ find, limit }) {
-    const page = await get("pools", { prefix: find, limit });
+    const page = await get("pools", { find, limit });
     return { items: page.pools, more: Boolean(page.next) };
   },
   key: (p) => p.pool,
@@ -95,7 +132,7 @@ const pools = {
     figure(
       "Waiters",
       (p) => p.waiters,
-      (n) => badge(String(n), "amber"),
+      (n) => badge(String(n), "blue"),
     ),
   ],
 };
@@ -127,7 +164,7 @@ const sessions = {
     figure(
       "Waits",
       (s) => s.waits,
-      (n) => badge(String(n), "amber"),
+      (n) => badge(String(n), "blue"),
     ),
     optional(figure("Age", (s) => s.age_seconds, age)),
     optional(figure("Expires in", (s) => s.lease_seconds, duration)),
@@ -138,14 +175,14 @@ const sessions = {
 const loadHistory =
   (losses) =>
   async ({ find, limit }) => {
-    const page = await get("history", { readable: true, prefix: find, limit, losses });
+    const page = await get("history", { readable: true, find, limit, losses });
     return { items: page.history, more: Boolean(page.next) };
   };
 
 /** @type {List<EndedHold>} */
-const history = {
+export const history = {
   title: "History",
-  hint: "Search history by the start of a name",
+  hint: "Search history by lock, label or session",
   empty: `No ended holds. ${whatIsRecorded}`,
   load: loadHistory(false),
   key: (h) => h.token,
@@ -156,7 +193,7 @@ const history = {
     { title: "Held by", show: who, order: labelOf },
     { title: "Ended", show: (h) => date(h.ended), order: (h) => Date.parse(h.ended ?? "") || 0, short: true },
     figure("Held for", (h) => h.held_seconds, lasted),
-    optional({ title: "Slots", show: (h) => h.slots?.join(", ") }),
+    optional({ title: "Held", show: (h) => h.slots && slotList(h.slots) }),
     optional({
       title: "Exit status",
       show: (h) => h.exit_status?.toString(),
@@ -171,7 +208,7 @@ const history = {
 const losses = {
   ...history,
   title: "Losses",
-  hint: "Search losses by the start of a name",
+  hint: "Search losses by lock, label or session",
   empty: "No losses are on record.",
   load: loadHistory(true),
   warn: undefined,
@@ -194,6 +231,7 @@ const members = {
       order: problemOf,
     },
     optional({ title: "No contact", show: silenceOf, short: true }),
+    optional({ title: "Download", show: downloadOf }),
     { title: "Version", show: (m) => m.version },
     { title: "ID", show: (m) => el("span.id", {}, m.member), short: true },
   ],

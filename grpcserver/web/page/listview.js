@@ -3,11 +3,11 @@
 import { grouped, sorted, sortName } from "./arrange.js";
 import { actionButton } from "./confirm.js";
 import { byId, el, update } from "./dom.js";
-import { clock, count } from "./format.js";
+import { count, date } from "./format.js";
 import { plain } from "./links.js";
 import { definePool } from "./poolactions.js";
 import { showList } from "./route.js";
-import { badge, cells, empty, footnote, muted } from "./widgets.js";
+import { badge, cells, empty, footnote, muted, usedColumns } from "./widgets.js";
 
 const firstRows = 100;
 const furtherRows = 300;
@@ -45,7 +45,7 @@ export function drawToolbar(list, { view, params }, feed, may) {
       "div.buttons",
       {},
       rarelyRefreshed && [
-        muted(`As of ${clock(feed.updated, "second")}`),
+        muted(`As of ${date(feed.updated)}`),
         el("button", { "data-key": "refresh", onclick: () => feed.refresh() }, "Refresh"),
       ],
       view === "locks" && toggle("waiters", "With waiters"),
@@ -69,7 +69,7 @@ function extent({ items, more }, params) {
 export function drawRows(list, params, rows) {
   const sort = params.get("sort") ?? "";
   const items = sorted(rows?.items ?? [], list.columns, sort);
-  const columns = list.columns.filter((column) => !column.optional || items.some(column.show));
+  const columns = usedColumns(list.columns, items);
   /** @param {unknown} item */
   const row = (item) => el(list.warn?.(item) ? "tr.warn" : "tr", { "data-key": list.key(item) }, cells(columns, item));
   /** @type {(group: [string, unknown[]]) => Content} */
@@ -84,6 +84,7 @@ export function drawRows(list, params, rows) {
   );
   update("rows", list.name && params.has("group") ? [...grouped(items, list.name)].map(group) : items.map(row));
   update("rest", rows ? remainder(list, params, rows) : empty("Loading…"));
+  update("elsewhere", rows?.elsewhere?.());
 }
 
 /** @type {(column: Column<unknown>, sort: string, sample: unknown) => Content} */
@@ -115,7 +116,7 @@ function groupHead(prefix, rows, columns, redraw) {
 }
 
 /** @type {(list: List<unknown>, params: URLSearchParams, rows: Rows<unknown>) => Content} */
-function remainder(list, params, { items, more, partial }) {
+function remainder(list, params, { items, more, partial, elsewhere }) {
   const { find, limit, waiters } = queryOf(params);
   if (more && items.length === limit && limit < mostRows) {
     const onclick = () => showList({ limit: String(Math.min(limit + furtherRows, mostRows)) }, { replace: true });
@@ -124,5 +125,6 @@ function remainder(list, params, { items, more, partial }) {
   if (partial) return footnote("There are too many locks to examine them all, so this list may be incomplete.");
   if (items.length > 0) return more && footnote("There are more. Narrow the search to find them.");
   if (more) return empty("No matches in the part that was searched.");
+  if (elsewhere) return empty("No matches among the locks that are in use.");
   return empty(find || waiters ? "No matches." : list.empty);
 }

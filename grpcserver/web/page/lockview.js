@@ -2,9 +2,10 @@
 
 import { asFailure, Failure, get, getLock } from "./api.js";
 import { el } from "./dom.js";
-import { count, duration } from "./format.js";
-import { blockedBy, holderCount, modeOf, stateOf, waiterCount, wishOf } from "./holds.js";
+import { count, duration, slotList } from "./format.js";
+import { holderCount, modeOf, nextWaiter, skippedRun, stateOf, waiterCount, wishOf } from "./holds.js";
 import { labelOf, linked, plain, sessionLink, who } from "./links.js";
+import { blockedBy, deadlockHint } from "./obstacles.js";
 import { covers } from "./permissions.js";
 import { poolButtons, slotCard } from "./poolview.js";
 import { revokeAllButton, revokeButton } from "./revoke.js";
@@ -70,10 +71,16 @@ function kindOf({ pool, permits }) {
 /** @type {(lock: LockState) => Content} */
 function obstacle(lock) {
   if (lock.waiters.length > 0) {
+    const behind = waiterCount(lock) - 1;
     return notice(
-      "amber",
-      el("b", {}, `${count(waiterCount(lock), "waiter is", "waiters are")} blocked by `),
+      "",
+      el("b", {}, "The next waiter is blocked by "),
       blockedBy(lock),
+      behind > 0 && [
+        el("br"),
+        `${count(behind, "more client waits", "more clients wait")} behind `,
+        who(nextWaiter(lock)),
+      ],
     );
   }
   const delay = lock.delay_seconds ?? 0;
@@ -96,7 +103,8 @@ function holders(lock, mayRevoke) {
       stateOf(hold) && el("p", {}, badge(stateOf(hold), hold.revoked ? "red" : "amber")),
       facts({
         "Held for": [age(hold.age_seconds), muted(leaseOf(hold))],
-        Slots: hold.slots?.join(", ") ?? (hold.weight ? `${hold.weight} in all` : ""),
+        Holds: hold.slots ? slotList(hold.slots) : hold.weight !== undefined && count(hold.weight, "slot"),
+        "Skipped runs": skippedRun(hold),
         Value: hold.value ? linked(hold.value) : hold.value_base64 && [hold.value_base64, muted(" (base64)")],
         Token: el("span.id", {}, hold.token),
         Session: sessionLink(hold),
@@ -141,12 +149,13 @@ function queue(lock) {
   const columns = waiters.some((w) => w.timeout_seconds) ? queueColumns : queueColumns.slice(0, -1);
   return card(
     "Queue",
-    badge(count(waiterCount(lock), "waiter"), "amber"),
+    badge(count(waiterCount(lock), "waiter"), "blue"),
     el(
       "div.queue",
       {},
       table(columns, waiters, (w) => w.session),
     ),
     remainder(lock.unlisted_waiters, "waiter"),
+    deadlockHint(),
   );
 }

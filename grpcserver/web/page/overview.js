@@ -2,9 +2,10 @@
 
 import { el } from "./dom.js";
 import { count, duration } from "./format.js";
-import { byName, memberName, problemOf, roleOf } from "./health.js";
-import { blockedBy, longestWait, nextWaiter, waiterCount } from "./holds.js";
+import { byName, memberName, problemOf, roleOf, stallOf } from "./health.js";
+import { longestWait, nextWaiter, skippedRun, waiterCount } from "./holds.js";
 import { lockLink, plain, who } from "./links.js";
+import { blockedBy, deadlockHint } from "./obstacles.js";
 import { coversAll } from "./permissions.js";
 import { slotMeter, usageOf } from "./slots.js";
 import { age, badge, card, commaList, empty, footnote, muted } from "./widgets.js";
@@ -31,14 +32,21 @@ export function attention(overview, stale) {
   const losses = overview.losses.filter((hold) => hold.age_seconds < recentSeconds);
   const quiet = overview.counts.contended + overview.counts.full_pools + losses.length === 0;
   const side = el("div.stack", {}, fullPools(overview), recentLosses(losses));
-  return [verdict(overview, losses.length, stale), !quiet && el("div.columns", {}, longestWaits(overview), side)];
+  const queues = overview.counts.contended > 1 && longestQueues(overview);
+  return [
+    verdict(overview, losses.length, stale),
+    stuckHolds(overview),
+    !quiet && el(queues ? "div.columns.three" : "div.columns", {}, queues, longestWaits(overview), side),
+  ];
 }
 
 /** @type {(overview: Overview, losses: number) => string[]} */
 function findingsOf({ members, counts, partial }, losses) {
   const unhealthy = members.filter(problemOf).length;
+  const { stuck = 0 } = counts;
   return [
     unhealthy > 0 && count(unhealthy, "unhealthy member"),
+    stuck > 0 && count(stuck, "stuck hold"),
     counts.waiters > 0 &&
       `${partial ? "over " : ""}${count(counts.waiters, "waiter")} on ${count(counts.contended, "lock")}`,
     counts.full_pools > 0 && count(counts.full_pools, "full pool"),
@@ -48,7 +56,7 @@ function findingsOf({ members, counts, partial }, losses) {
 
 /** @type {(overview: Overview, losses: number, stale: boolean) => Content} */
 function verdict(overview, losses, stale) {
-  const { members, may } = overview;
+  const { members, may, counts } = overview;
   const findings = findingsOf(overview, losses);
   const healthy = members.filter((m) => !problemOf(m)).length;
   const title = commaList(findings.map((finding) => el("span", {}, finding)));
@@ -61,11 +69,17 @@ function verdict(overview, losses, stale) {
       title: "The current state is unknown",
       text: "Below is the last state that the server sent.",
     };
+  } else if (stallOf(members) > 0) {
+    const text = "No lock can be acquired, renewed or released.";
+    look = { ...look, tone: "red", title: "The cluster cannot commit", text };
   } else if (healthy < members.length) {
     look = { ...look, tone: "red", text: `Healthy members: ${healthy} of ${members.length}.` };
   } else if (findings.length === 0) {
     const text = "The cluster is healthy. Nobody waits, no pool is full, and no lock was lost in the last hour.";
     look = { tone: "green", sign: "✓", title: "All is well", text };
+  } else if (findings.length === 1 && counts.waiters > 0) {
+    const text = "The cluster is healthy. Waiting alone is no fault: an election's standbys always wait.";
+    look = { tone: "blue", sign: "i", title, text };
   }
   return el(
     "div.card.verdict",
@@ -96,7 +110,7 @@ function longestWaits({ contended, counts, partial }) {
   const entries = contended.map((lock) =>
     entry(
       lock.lock,
-      [lockLink(lock.lock, lock.pool), " ", badge(count(waiterCount(lock), "waiter"), "amber")],
+      [lockLink(lock.lock, lock.pool), " ", badge(count(waiterCount(lock), "waiter"), "blue")],
       el("b", {}, age(longestWait(lock))),
       [muted("Blocked by "), blockedBy(lock)],
       [muted("Next is "), who(nextWaiter(lock))],
@@ -109,6 +123,42 @@ function longestWaits({ contended, counts, partial }) {
     entries.length > 0 ? entries : empty("Nobody waits."),
     unlisted > 0 && footnote(`${count(unlisted, "more lock has", "more locks have")} waiters.`),
     partial && footnote("There are too many contended locks to rank them all."),
+    entries.length > 0 && deadlockHint(),
+  );
+}
+
+/** @param {Overview} overview */
+function longestQueues({ longest_queues = [] }) {
+  const entries = longest_queues.map((lock) =>
+    entry(
+      lock.lock,
+      lockLink(lock.lock, lock.pool),
+      el("b", {}, count(waiterCount(lock), "waiter")),
+      [muted("Blocked by "), blockedBy(lock)],
+      [muted("Longest wait "), age(longestWait(lock))],
+    ),
+  );
+  return entries.length > 0 && card("Longest queues", "", entries);
+}
+
+/** @param {Overview} overview */
+function stuckHolds({ stuck = [], counts }) {
+  if (stuck.length === 0) return "";
+  const entries = stuck.map(({ lock, holder }) =>
+    entry(
+      lock,
+      lockLink(lock),
+      el("b", {}, age(holder.age_seconds)),
+      [muted("Held by "), who(holder)],
+      muted(skippedRun(holder)),
+    ),
+  );
+  const unlisted = (counts.stuck ?? 0) - stuck.length;
+  return card(
+    "Stuck holds",
+    muted("Runs were skipped after these had lasted an hour"),
+    el("div.across", {}, entries),
+    unlisted > 0 && footnote(`${count(unlisted, "older hold is", "older holds are")} stuck too.`),
   );
 }
 

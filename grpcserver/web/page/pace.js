@@ -14,5 +14,7 @@ export const sessionPause = (overview) => (overview && !coversAll(overview.may.r
  */
 export function listPause(view, searching, tookMs, overview) {
   if (view === "sessions") return Math.max(sessionPause(overview), searching ? 10 * tookMs : 0);
-  return view === "locks" && searching ? 1.2 * (overview?.counts.locks ?? 0) : 0;
+  if (!searching) return 0;
+  const forLocks = view === "locks" ? 1.2 * (overview?.counts.locks ?? 0) : 0;
+  return Math.max(forLocks, 10 * tookMs);
 }

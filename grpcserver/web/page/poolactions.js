@@ -26,7 +26,7 @@ const inService = (size, disabled) =>
 const waiterLine = (waiter) => [named(waiter), muted(` ${wishOf(waiter)}`)];
 
 /**
- * Predicts whether the server rejects a waiter, because these slots could never serve it.
+ * Predicts whether these slots could never serve a waiter. Any change but enabling then rejects it.
  * @type {(waiter: Waiter, slots: number[]) => boolean}
  */
 function unservable({ mode, weight, slots_below = mostSlots }, slots) {
@@ -37,9 +37,9 @@ function unservable({ mode, weight, slots_below = mostSlots }, slots) {
 
 /**
  * Says who is affected if the pool gets this size and these disabled slots.
- * @type {(lock: LockState, change: {size?: number, disabled?: number[]}) => Content}
+ * @type {(lock: LockState, change: {size?: number, disabled?: number[], enabling?: boolean}) => Content}
  */
-function effectOf(lock, { size = lock.pool?.size ?? 0, disabled = disabledSlots(lock) }) {
+function effectOf(lock, { size = lock.pool?.size ?? 0, disabled = disabledSlots(lock), enabling = false }) {
   const before = inService(lock.pool?.size ?? lock.permits ?? 0, disabledSlots(lock));
   const after = inService(size, disabled);
   /** @type {(from: number[], to: number[]) => Content[]} */
@@ -47,15 +47,22 @@ function effectOf(lock, { size = lock.pool?.size ?? 0, disabled = disabledSlots(
     lock.holders
       .filter((hold) => hold.slots?.some((slot) => from.includes(slot) && !to.includes(slot)))
       .map((hold) => [named(hold), muted(` ${slotList(hold.slots ?? [])}`)]);
-  const rejected = lock.waiters.filter((waiter) => unservable(waiter, after));
-  const staying = lock.waiters.filter((waiter) => !rejected.includes(waiter));
+  const unserved = lock.waiters.filter((waiter) => unservable(waiter, after));
+  const staying = lock.waiters.filter((waiter) => !unserved.includes(waiter));
+  const fate = enabling
+    ? "These waiters need more slots. They keep their places, unless an upgrade is unfinished:"
+    : "These waiters are rejected, because the pool could not serve them:";
+  const first = lock.waiters.indexOf(unserved[0]);
+  const behind = enabling && first >= 0 ? staying.filter((waiter) => lock.waiters.indexOf(waiter) > first) : [];
+  const moving = staying.filter((waiter) => !behind.includes(waiter));
   const outlook = after.length > before.length ? "may get a slot sooner" : "may wait longer";
   const groups = [
     affected("These holders keep their slots until they release them:", holdersOnlyIn(before, after)),
     affected("The slots of these holders stop draining:", holdersOnlyIn(after, before)),
-    affected("These waiters are rejected, because the pool could not serve them:", rejected.map(waiterLine)),
+    affected(fate, unserved.map(waiterLine)),
+    affected("These waiters stay behind them:", behind.map(waiterLine)),
     after.length !== before.length &&
-      affected(`These waiters ${outlook}:`, staying.map(waiterLine), Boolean(lock.unlisted_waiters)),
+      affected(`These waiters ${outlook}:`, moving.map(waiterLine), Boolean(lock.unlisted_waiters)),
   ];
   return [
     el("p", {}, after.length > 0 ? `${count(after.length, "slot")} will be in service.` : "The pool will be paused."),
@@ -118,7 +125,7 @@ export const enableSlot = (lock, { slot, why }) => ({
   fields: nameField(),
   effect: () => [
     why && el("p", {}, "It was disabled for this reason: ", plain(why)),
-    effectOf(lock, { disabled: disabledSlots(lock).filter((other) => other !== slot) }),
+    effectOf(lock, { disabled: disabledSlots(lock).filter((other) => other !== slot), enabling: true }),
   ],
   run: ({ by }) => change(lock, "enable", { slot, by }, `Slot ${slot} is enabled.`),
 });

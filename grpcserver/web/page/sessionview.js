@@ -1,42 +1,53 @@
 // The view of a session: what it waits for, and what it holds.
 
-import { get } from "./api.js";
+import { asFailure, Failure, get } from "./api.js";
 import { el } from "./dom.js";
 import { count, duration, slotList } from "./format.js";
-import { blockedBy, stateOf, waiterCount, wishOf } from "./holds.js";
+import { stateOf, waiterCount, whatIsRecorded, wishOf } from "./holds.js";
 import { labelOf, linked, lockLink, plain } from "./links.js";
+import { history } from "./lists.js";
+import { blockedBy, deadlockHint } from "./obstacles.js";
 import { covers, coversAll } from "./permissions.js";
 import { revokeButton, revokeSessionButton } from "./revoke.js";
-import { age, badge, card, empty, facts, muted, notice } from "./widgets.js";
+import { age, badge, card, empty, facts, muted, notice, table } from "./widgets.js";
+
+const mostPastHolds = 50;
 
 /** @type {(id: string) => Promise<(may: Permitted) => Detail>} */
 export async function loadSession(id) {
-  if (!/^\d{1,19}$/.test(id)) {
+  if (!/^[1-9]\d{0,18}$/.test(id)) {
     return () => ({ title: plain(id), actions: "", body: notice("amber", "This is not a session ID.") });
   }
-  const locks = await get(`sessions/${id}/locks`);
-  return (may) => sessionView(id, locks, may);
+  const [locks, past] = await Promise.all([
+    get(`sessions/${id}/locks`),
+    get("history", { readable: true, session: id, limit: mostPastHolds }).catch(asFailure),
+  ]);
+  return (may) => sessionView(id, locks, past, may);
 }
 
-/** @type {(id: string, locks: SessionLocks, may: Permitted) => Detail} */
-function sessionView(id, locks, may) {
+/** @type {(id: string, locks: SessionLocks, past: PastHolds | Failure, may: Permitted) => Detail} */
+function sessionView(id, locks, past, may) {
   const { session, holds, waits } = locks;
   const complete = coversAll(may.read);
   const known = session ?? holds.at(0)?.own;
-  const client = known ?? { session: id };
+  const recorded = past instanceof Failure ? undefined : past.history.at(0);
+  /** @type {Client} */
+  const client = known ?? recorded ?? { session: id };
   const revocable = coversAll(may.revoke) && (known || !complete);
   const uses = el(
     "div.stack",
     {},
-    card("Waits for", "", waits.length > 0 ? waits.map(waitEntry) : empty("Nothing.")),
+    card("Waits for", "", waits.length > 0 ? [waits.map(waitEntry), deadlockHint()] : empty("Nothing.")),
     card("Holds", "", holds.length > 0 ? holds.map((hold) => holdEntry(hold, may)) : empty("Nothing.")),
   );
   return {
-    title: [linked(labelOf(client)), " ", known?.label && badge("session")],
+    title: [linked(labelOf(client)), " ", client.label && badge("session")],
     actions: revocable && revokeSessionButton(client, locks, complete),
     body: [
       session?.revoked && notice("red", "The session is revoked. It blocks its locks until it closes or expires."),
-      !session && complete && notice("", "The session has ended, or never existed."),
+      !session &&
+        complete &&
+        notice("", (known ?? recorded) ? "The session has ended." : "The session has ended, or never existed."),
       !complete &&
         notice(
           "",
@@ -46,8 +57,19 @@ function sessionView(id, locks, may) {
         ),
       (locks.more || locks.partial) && notice("amber", "There are too many locks to show them all."),
       known && el("div.columns", {}, uses, about(client, session)),
+      pastHolds(id, past),
     ],
   };
+}
+
+/** @type {(id: string, past: PastHolds | Failure) => Content} */
+function pastHolds(id, past) {
+  const title = "Past holds";
+  if (past instanceof Failure) return card(title, "", empty(past.message));
+  if (past.history.length === 0) return card(title, "", empty(`None is on record. ${whatIsRecorded}`));
+  const columns = history.columns.filter((column) => column.title !== "Held by");
+  const more = past.next && el("a", { href: `#history?find=${id}` }, "Show more");
+  return card(title, more, table(columns, past.history, history.key));
 }
 
 /** @type {(client: Client, session?: Session) => Content} */
@@ -79,9 +101,9 @@ function waitEntry({ lock, own, position }) {
   return el(
     "div.entry",
     { "data-key": lock.lock },
-    el("p", {}, lockLink(lock.lock, lock.pool), " ", badge(place, "amber")),
+    el("p", {}, lockLink(lock.lock, lock.pool), " ", badge(place, "blue")),
     facts({
-      "Blocked by": blockedBy(lock),
+      "Blocked by": blockedBy(lock, own),
       Waited: [
         age(own.age_seconds),
         own.timeout_seconds !== undefined && muted(`, times out in ${duration(own.timeout_seconds)}`),
@@ -93,7 +115,7 @@ function waitEntry({ lock, own, position }) {
 
 /** @type {(hold: SessionLocks["holds"][number], may: Permitted) => Content} */
 function holdEntry({ lock, own }, may) {
-  const waiters = waiterCount(lock) > 0 && badge(count(waiterCount(lock), "waiter"), "amber");
+  const waiters = waiterCount(lock) > 0 && badge(count(waiterCount(lock), "waiter"), "blue");
   const state = stateOf(own) || [own.slots ? slotList(own.slots) : own.mode, ", held for ", age(own.age_seconds)];
   return el(
     "div.entry.spread",

@@ -1,12 +1,15 @@
 // Signing in and out.
 
-import { hasToken, setToken } from "./api.js";
+import { hasToken, proxyRefuses, setToken } from "./api.js";
 import { byId, update } from "./dom.js";
 
 const form = byId("signin", HTMLFormElement);
 const field = byId("token", HTMLInputElement);
 const accessToken = /^dlm_[!-~]+$/;
 const jwt = /^[\w-]+\.[\w-]+\.[\w-]+$/;
+const behindPassword =
+  "A proxy has refused the token, because it expects its own password in the Authorization header. " +
+  "To sign in, open the page at an address without that password.";
 
 let required = false;
 
@@ -19,10 +22,10 @@ export function askForToken(refusal) {
 }
 
 /** @param {string} token */
-function problemWith(token) {
+async function problemWith(token) {
   if (!isSecureContext)
     return "This connection is not encrypted, so others could read the token. Open the page with https.";
-  if (accessToken.test(token) || jwt.test(token)) return "";
+  if (accessToken.test(token) || jwt.test(token)) return (await proxyRefuses(token)) ? behindPassword : "";
   return "An access token is one word that starts with dlm_. A JWT has three parts, separated by dots.";
 }
 
@@ -38,11 +41,12 @@ export function setUpSignIn({ opened, changed }) {
     drawButton();
     changed();
   };
-  form.onsubmit = (event) => {
+  form.onsubmit = async (event) => {
     event.preventDefault();
     const token = field.value.trim();
-    update("refusal", problemWith(token));
-    if (!problemWith(token)) use(token);
+    const problem = await problemWith(token);
+    update("refusal", problem);
+    if (!problem) use(token);
   };
   byId("account", HTMLButtonElement).onclick = () => {
     if (hasToken()) use("");

@@ -3,10 +3,12 @@
 import { el } from "./dom.js";
 import { clock, date, lasted, slotList } from "./format.js";
 import { failed, stateOf, whatIsRecorded } from "./holds.js";
-import { who } from "./links.js";
+import { labelOf, who } from "./links.js";
+import { addressOf } from "./route.js";
 import { empty, footnote, legend } from "./widgets.js";
 
 export const mostBars = 50;
+const mostLanes = 64;
 
 export const timelineLegend = () =>
   legend(Object.entries({ amber: "waited", blue: "current", green: "ended", red: "failed or lost" }));
@@ -37,11 +39,13 @@ export function timeline(lock, { history, now, next }) {
   const first = Math.min(last - 3000, ...bars.map((bar) => bar.from - bar.wait));
   /** @type {Scale} */
   const scale = (time) => (100 * (time - first)) / (last - first);
+  const lanes = lock.pool ? slotLanes(bars, scale) : [];
   return [
     el(
-      "div.timeline",
+      lanes.length > 0 ? "div.timeline.by-slot" : "div.timeline",
       {},
       axis(first, last, scale),
+      lanes,
       bars.map((bar) => barRow(bar, scale)),
     ),
     history.length === 0 && footnote(`No ended holds. ${whatIsRecorded}`),
@@ -74,11 +78,40 @@ function endedBar(hold, now) {
   };
 }
 
+/** @type {(from: number, to: number, scale: Scale) => string} */
+const placed = (from, to, scale) => `left: min(${scale(from)}%, 100% - 4px); width: ${scale(to) - scale(from)}%`;
+
+/**
+ * Draws a row for each slot that these holds have used, so that a slot whose jobs fail stands out.
+ * @type {(bars: Bar[], scale: Scale) => Content[]}
+ */
+function slotLanes(bars, scale) {
+  const slots = [...new Set(bars.flatMap(({ hold }) => hold.slots ?? []))].sort((a, b) => a - b);
+  /** @param {Bar} bar */
+  const link = ({ hold, kind, from, to, outcome, times }) =>
+    el(`a.bar.${kind}`, {
+      "data-key": hold.token,
+      href: addressOf("session", hold.session),
+      title: `${labelOf(hold)}: ${outcome}, ${times}`,
+      style: placed(from, to, scale),
+      tabindex: "-1", // the rows below have the same links
+    });
+  const lanes = slots.slice(0, mostLanes).map((slot) => {
+    const own = bars.filter(({ hold }) => hold.mode === "exclusive" || hold.slots?.includes(slot));
+    return el(
+      "div.lane",
+      { "data-key": `slot ${slot}` },
+      el("small", {}, `Slot ${slot}`),
+      el("div.track", {}, own.map(link)),
+    );
+  });
+  return slots.length > mostLanes ? [lanes, el("p.muted", {}, "Higher slots have no row.")] : lanes;
+}
+
 /** @type {(bar: Bar, scale: Scale) => Content} */
 function barRow({ hold, kind, from, to, wait, outcome, times }, scale) {
   /** @type {(selector: string, begin: number, end: number) => Content} */
-  const span = (selector, begin, end) =>
-    el(selector, { style: `left: min(${scale(begin)}%, 100% - 4px); width: ${scale(end) - scale(begin)}%` });
+  const span = (selector, begin, end) => el(selector, { style: placed(begin, end, scale) });
   return el(
     `div.hold.${kind}`,
     { "data-key": hold.token },

@@ -11,6 +11,8 @@ interface Party extends Client {
   mode: "exclusive" | "shared";
   weight?: number;
   age_seconds: number;
+  /** It matches the search. */
+  found?: boolean;
 }
 
 interface Holder extends Party {
@@ -23,6 +25,7 @@ interface Holder extends Party {
   kept?: boolean;
   expired?: boolean;
   exit_status?: number;
+  failed_try_seconds?: number;
 }
 
 interface Waiter extends Party {
@@ -30,6 +33,17 @@ interface Waiter extends Party {
   slots_below?: number;
   upgrade?: boolean;
   together?: number;
+  blocked_by?: { obstacles: Obstacle[]; hidden?: boolean; truncated?: boolean };
+}
+
+interface Obstacle {
+  lock: string;
+  behind?: Waiter;
+  holders: Holder[];
+  unlisted_holders?: number;
+  delay_seconds?: number;
+  missing_slots?: number;
+  missing_slots_ahead?: number;
 }
 
 interface LockState {
@@ -116,6 +130,9 @@ interface Member {
   leaving?: boolean;
   disk_level?: number;
   disputed?: boolean;
+  stalled_seconds?: number;
+  lagging?: boolean;
+  download?: { received_bytes: number; total_bytes: number };
 }
 
 interface Permitted {
@@ -129,8 +146,11 @@ interface Overview {
   caller?: string;
   members: Member[];
   may: Permitted;
-  counts: { locks: number; contended: number; waiters: number; pools: number; full_pools: number };
+  counts: { locks: number; contended: number; waiters: number; pools: number; full_pools: number; stuck?: number };
   contended: LockState[];
+  /** An older leader sends neither this nor the stuck holds. */
+  longest_queues?: LockState[];
+  stuck?: { lock: string; holder: Holder }[];
   full_pools: Pool[];
   losses: (EndedHold & { age_seconds: number })[];
   partial?: boolean;
@@ -173,6 +193,8 @@ interface Column<T> {
 interface Rows<T> {
   items: T[];
   more: boolean;
+  /** Draws what the search has found in other lists. */
+  elsewhere?(): Content;
   partial?: boolean;
 }
 

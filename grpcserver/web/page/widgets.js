@@ -1,7 +1,7 @@
 // Small elements that several views use.
 
 import { el } from "./dom.js";
-import { duration } from "./format.js";
+import { date, duration } from "./format.js";
 
 /** @typedef {"" | "green" | "amber" | "red" | "blue"} Tone */
 
@@ -21,8 +21,7 @@ export const empty = (...content) => el("p.empty", {}, content);
 export const footnote = (...content) => el("p.card-foot", {}, content);
 
 /** @type {(seconds: number) => HTMLElement} */
-export const age = (seconds) =>
-  el("time", { title: `since ${new Date(Date.now() - seconds * 1000).toLocaleString()}` }, duration(seconds));
+export const age = (seconds) => el("time", { title: `since ${date(Date.now() - seconds * 1000)}` }, duration(seconds));
 
 /** @type {(title: string, aside: Content, ...content: Content[]) => HTMLElement} */
 export const card = (title, aside, ...content) =>
@@ -59,8 +58,12 @@ export const commaList = (items, total = items.length) => [
 export const cells = (columns, item) =>
   columns.map((c) => el(c.short ? "td.short" : "td", { "data-title": c.title }, c.show(item)));
 
-/** @type {<T>(columns: Column<T>[], items: T[], key: (item: T) => string) => HTMLElement} */
-export function table(columns, items, key) {
+/** @type {<T>(columns: Column<T>[], items: T[]) => Column<T>[]} */
+export const usedColumns = (columns, items) => columns.filter((column) => !column.optional || items.some(column.show));
+
+/** @type {<T>(all: Column<T>[], items: T[], key: (item: T) => string) => HTMLElement} */
+export function table(all, items, key) {
+  const columns = usedColumns(all, items);
   const titles = columns.map((c) => el("th", { scope: "col" }, c.title));
   const rows = items.map((item) => el("tr", { "data-key": key(item) }, cells(columns, item)));
   return el("table", {}, el("thead", {}, el("tr", {}, titles)), el("tbody", {}, rows));
