@@ -90,12 +90,25 @@ func (c *Core) ScreenRead(by Credential, r *dlmv1.Read) *dlmv1.ReadAnswer {
 	if f.reason == dlmv1.Reason_REASON_OK {
 		f = c.checkCurrent(by)
 	}
-	if f.reason == dlmv1.Reason_REASON_OK || c.readsOwn(by.Caller, r) {
+	if f.reason == dlmv1.Reason_REASON_OK {
 		return c.DeniedRead(by.Caller, r)
+	}
+	if c.readsOwn(by.Caller, r) {
+		return c.deniedOwnRead(by.Caller, r)
 	}
 	a := c.readAnswer(r)
 	a.Reason, a.Detail, a.Limit = f.reason, f.detail.String(), f.limit
 	return a
+}
+
+// deniedOwnRead is DeniedRead for a read that only readsOwn allows. That covers one lock, so an
+// explanation must not show the others for which the caller has permission.
+func (c *Core) deniedOwnRead(caller string, r *dlmv1.Read) *dlmv1.ReadAnswer {
+	op := r.GetGetLock()
+	if op.GetExplain() && c.authorize(caller, c.needOfRead(caller, r)).reason == dlmv1.Reason_REASON_OK {
+		return c.readVisible(r, func(name string) bool { return name == op.Lock })
+	}
+	return c.DeniedRead(caller, r)
 }
 
 // readsOwn reports whether a read is part of the work of a session that remembers the caller's token.

@@ -79,13 +79,15 @@ func (e *explainer) readableParts(w *waiter) (parts []*waiter, hidden bool) {
 func (e *explainer) obstacle(w *waiter) *dlmv1.Obstacle {
 	l, own := w.lock, e.shortfallOf(w)
 	o := &dlmv1.Obstacle{Lock: l.name, DelayedUntil: l.delayedUntil(), MissingSlots: own.missingSlots}
+	available := own == (shortfall{}) && l.delay == nil
 	var ahead shortfall
 	if next := e.c.nextWaiter(l); next != w {
 		ahead = e.shortfallOf(next)
 		o.Behind = e.c.waiterInfo(next)
+		o.OnlyBehind = available
 		o.MissingSlotsAhead = ahead.missingSlots
 		e.steps -= int(o.Behind.Together) // waiterInfo has scanned them
-	} else if own == (shortfall{}) && l.delay == nil {
+	} else if available {
 		return nil
 	}
 	e.nameHolders(o, l, own, ahead)

@@ -11,6 +11,7 @@ type waitExplanation struct {
 type obstacle struct {
 	Lock              string  `json:"lock" doc:"Lock name."`
 	Behind            *party  `json:"behind,omitempty" doc:"The lock's next waiter, if that is another one. Nobody passes it."`
+	OnlyBehind        bool    `json:"only_behind,omitempty" doc:"True if this waiter could have the lock if it were next, so that the holders are only in the way of that one."`
 	Holders           []party `json:"holders" doc:"The three oldest holds that are in the way of this waiter or the next one, without values and slots. They may be revoked or kept."`
 	UnlistedHolders   uint64  `json:"unlisted_holders,omitempty" doc:"Number of further holds that are in the way."`
 	DelaySecs         float64 `json:"delay_seconds,omitempty" doc:"Remaining lock-delay."`
@@ -39,7 +40,7 @@ func explanationOf(why *dlmv1.WaitExplanation, stamp uint64) *waitExplanation {
 func obstacleOf(o *dlmv1.Obstacle, stamp uint64) obstacle {
 	v := obstacle{
 		Lock: o.GetLock(), Holders: []party{}, UnlistedHolders: o.GetUnlistedHolders(),
-		DelaySecs:    secs(stamp, o.GetDelayedUntil()),
+		DelaySecs: secs(stamp, o.GetDelayedUntil()), OnlyBehind: o.GetOnlyBehind(),
 		MissingSlots: o.GetMissingSlots(), MissingSlotsAhead: o.GetMissingSlotsAhead(),
 	}
 	if o.GetBehind() != nil {

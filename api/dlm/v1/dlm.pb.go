@@ -6101,8 +6101,10 @@ type Obstacle struct {
 	MissingSlots uint64 `protobuf:"varint,6,opt,name=missing_slots,json=missingSlots,proto3" json:"missing_slots,omitempty"`
 	// The same for the waiter in `behind`.
 	MissingSlotsAhead uint64 `protobuf:"varint,7,opt,name=missing_slots_ahead,json=missingSlotsAhead,proto3" json:"missing_slots_ahead,omitempty"`
-	unknownFields     protoimpl.UnknownFields
-	sizeCache         protoimpl.SizeCache
+	// This waiter could have the lock if it were next, so `holders` are only in the way of `behind`.
+	OnlyBehind    bool `protobuf:"varint,8,opt,name=only_behind,json=onlyBehind,proto3" json:"only_behind,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Obstacle) Reset() {
@@ -6182,6 +6184,13 @@ func (x *Obstacle) GetMissingSlotsAhead() uint64 {
 		return x.MissingSlotsAhead
 	}
 	return 0
+}
+
+func (x *Obstacle) GetOnlyBehind() bool {
+	if x != nil {
+		return x.OnlyBehind
+	}
+	return false
 }
 
 type SessionInfo struct {
@@ -8125,7 +8134,7 @@ const file_dlm_v1_dlm_proto_rawDesc = "" +
 	"\tobstacles\x18\x01 \x03(\v2\x10.dlm.v1.ObstacleR\tobstacles\x12\x16\n" +
 	"\x06hidden\x18\x02 \x01(\bR\x06hidden\x12\x1c\n" +
 	"\ttruncated\x18\x03 \x01(\bR\ttruncated\x12\x14\n" +
-	"\x05place\x18\x04 \x01(\x04R\x05place\"\x95\x02\n" +
+	"\x05place\x18\x04 \x01(\x04R\x05place\"\xb6\x02\n" +
 	"\bObstacle\x12\x12\n" +
 	"\x04lock\x18\x01 \x01(\tR\x04lock\x12&\n" +
 	"\x06behind\x18\x02 \x01(\v2\x0e.dlm.v1.WaiterR\x06behind\x12(\n" +
@@ -8133,7 +8142,9 @@ const file_dlm_v1_dlm_proto_rawDesc = "" +
 	"\x10unlisted_holders\x18\x04 \x01(\x04R\x0funlistedHolders\x12#\n" +
 	"\rdelayed_until\x18\x05 \x01(\x04R\fdelayedUntil\x12#\n" +
 	"\rmissing_slots\x18\x06 \x01(\x04R\fmissingSlots\x12.\n" +
-	"\x13missing_slots_ahead\x18\a \x01(\x04R\x11missingSlotsAhead\"\x91\x02\n" +
+	"\x13missing_slots_ahead\x18\a \x01(\x04R\x11missingSlotsAhead\x12\x1f\n" +
+	"\vonly_behind\x18\b \x01(\bR\n" +
+	"onlyBehind\"\x91\x02\n" +
 	"\vSessionInfo\x12\x18\n" +
 	"\asession\x18\x01 \x01(\x04R\asession\x12\x14\n" +
 	"\x05label\x18\x02 \x01(\tR\x05label\x12\x1a\n" +

@@ -5221,6 +5221,16 @@ func (m *Obstacle) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.OnlyBehind {
+		i--
+		if m.OnlyBehind {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x40
+	}
 	if m.MissingSlotsAhead != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.MissingSlotsAhead))
 		i--
@@ -8719,6 +8729,9 @@ func (m *Obstacle) SizeVT() (n int) {
 	}
 	if m.MissingSlotsAhead != 0 {
 		n += 1 + protohelpers.SizeOfVarint(uint64(m.MissingSlotsAhead))
+	}
+	if m.OnlyBehind {
+		n += 2
 	}
 	n += len(m.unknownFields)
 	return n
@@ -21771,6 +21784,26 @@ func (m *Obstacle) UnmarshalVT(dAtA []byte) error {
 					break
 				}
 			}
+		case 8:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field OnlyBehind", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.OnlyBehind = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
