@@ -44,17 +44,31 @@ type LockInfo struct {
 // GetLock returns a lock's holders and waiters. An unused name is a free lock, not an error. Very
 // long lists are read in pages, and only each page is a consistent snapshot.
 func (c *Client) GetLock(ctx context.Context, name string) (LockInfo, error) {
-	a, err := c.query(ctx, func() string { return fmt.Sprintf("get lock %q", name) },
-		&dlmv1.Read{Op: &dlmv1.Read_GetLock{GetLock: &dlmv1.GetLock{Lock: name}}})
+	return c.getLock(ctx, &dlmv1.GetLock{Lock: name})
+}
+
+// ExplainLock is like [Client.GetLock], but also says why the waiters of a session wait, or the first
+// 100 waiters if session is 0. The result's ExplanationOf method returns nil for the others, and for
+// all if the leader is too old.
+func (c *Client) ExplainLock(ctx context.Context, name string, session uint64) (LockInfo, error) {
+	return c.getLock(ctx, &dlmv1.GetLock{Lock: name, Explain: true, ExplainSession: session})
+}
+
+func (c *Client) getLock(ctx context.Context, op *dlmv1.GetLock) (LockInfo, error) {
+	a, err := c.query(ctx, func() string { return fmt.Sprintf("get lock %q", op.Lock) },
+		&dlmv1.Read{Op: &dlmv1.Read_GetLock{GetLock: op}})
 	l := a.GetLock()
 	if err == nil {
-		l, err = c.readRemaining(ctx, l)
+		l, err = c.readRemaining(ctx, l, op)
 	}
 	return LockInfo{l, a.GetStamp()}, err
 }
 
-// readRemaining fetches the holders and waiters that did not fit in the first response.
-func (c *Client) readRemaining(ctx context.Context, first *dlmv1.LockInfo) (*dlmv1.LockInfo, error) {
+// readRemaining fetches the holders and waiters that did not fit in the first response. asked is
+// nil unless that was the response to a GetLock.
+func (c *Client) readRemaining(
+	ctx context.Context, first *dlmv1.LockInfo, asked *dlmv1.GetLock,
+) (*dlmv1.LockInfo, error) {
 	if !first.GetMore() {
 		return first, nil
 	}
@@ -62,9 +76,11 @@ func (c *Client) readRemaining(ctx context.Context, first *dlmv1.LockInfo) (*dlm
 		Lock: first.GetLock(), DelayedUntil: first.GetDelayedUntil(), More: true,
 		Permits: first.GetPermits(), Taken: first.GetTaken(), Pool: first.GetPool(),
 		Holders: slices.Clone(first.GetHolders()), Waiters: slices.Clone(first.GetWaiters()),
+		Explanations: slices.Clone(first.GetExplanations()),
 	}
 	for l.GetMore() {
-		next := &dlmv1.GetLock{Lock: l.GetLock()}
+		next := &dlmv1.GetLock{Lock: l.GetLock(), ExplainSession: asked.GetExplainSession()}
+		next.Explain = asked.GetExplain() && (next.ExplainSession != 0 || len(l.Explanations) == 0)
 		if n := len(l.GetWaiters()); n > 0 {
 			w := l.GetWaiters()[n-1]
 			next.AfterWaiter = &dlmv1.Waiter{Session: w.GetSession(), Sequence: w.GetSequence(), Place: w.GetPlace()}
@@ -79,6 +95,7 @@ func (c *Client) readRemaining(ctx context.Context, first *dlmv1.LockInfo) (*dlm
 		}
 		page := a.GetLock()
 		l.Holders, l.Waiters = append(l.Holders, page.GetHolders()...), append(l.Waiters, page.GetWaiters()...)
+		l.Explanations = append(l.Explanations, page.GetExplanations()...)
 		l.More = page.GetMore() && len(page.GetHolders())+len(page.GetWaiters()) > 0
 	}
 	return l, nil
@@ -128,7 +145,7 @@ func (c *Client) lockPages(
 		var locks []LockInfo
 		for _, l := range a.GetLocks() {
 			if err == nil {
-				l, err = c.readRemaining(ctx, l)
+				l, err = c.readRemaining(ctx, l, nil)
 			}
 			locks = append(locks, LockInfo{l, a.GetStamp()})
 		}

@@ -44,7 +44,7 @@ func (c *Client) Watch(ctx context.Context, prefix string, after uint64) iter.Se
 			}
 			for _, l := range a.GetLocks() {
 				if err == nil {
-					l, err = c.readRemaining(ctx, l)
+					l, err = c.readRemaining(ctx, l, nil)
 				}
 				news.Locks = append(news.Locks, LockInfo{l, a.GetStamp()})
 			}

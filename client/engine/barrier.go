@@ -73,7 +73,7 @@ func (e *Engine) advanceBarrier() {
 func mayShow(r *dlmv1.Read, lock string) bool {
 	switch op := r.GetOp().(type) {
 	case *dlmv1.Read_GetLock:
-		return op.GetLock.GetLock() == lock
+		return op.GetLock.GetLock() == lock || op.GetLock.GetExplain()
 	case *dlmv1.Read_CheckToken:
 		return op.CheckToken.GetLock() == lock
 	case *dlmv1.Read_ListLocks:

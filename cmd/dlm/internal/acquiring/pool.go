@@ -36,5 +36,20 @@ func (f *Flags) describeObstacle(l client.LockInfo) string {
 	case pool.Paused():
 		return supply + ": no slot is in service"
 	}
+	f.putUsableFirst(l)
 	return describeLock(l) + "; " + supply
+}
+
+// putUsableFirst lets a description of a pool name the holder of a slot that the acquire could have got.
+// The acquire has left the queue, so the server no longer explains it.
+func (f *Flags) putUsableFirst(l client.LockInfo) {
+	usable := func(slot uint64) bool {
+		return lockview.PoolOf(l).SlotInService(slot) && (f.Permits == 0 || slot < f.Permits)
+	}
+	for i, h := range l.Holders {
+		if slices.ContainsFunc(client.SlotNumbers(h.GetSlots()), usable) {
+			l.Holders[0], l.Holders[i] = h, l.Holders[0]
+			return
+		}
+	}
 }

@@ -98,6 +98,9 @@ func waitReason(l client.LockInfo, err error, session uint64) string {
 	if err != nil {
 		return ": no server responds"
 	}
+	if w, o := explainedWait(l, session); w != nil {
+		return obstacleReason(l, w, o)
+	}
 	text, ahead := "", 0
 	for _, w := range l.GetWaiters() {
 		if w.GetSession() == session {
@@ -118,7 +121,11 @@ func waitReason(l client.LockInfo, err error, session uint64) string {
 	if len(holders) == 0 {
 		return text
 	}
-	h := lockview.OfHolder(holders[0], l.Stamp)
+	return text + heldBy(lockview.OfHolder(holders[0], l.Stamp), len(holders)-1)
+}
+
+// heldBy ends a wait's reason with a holder, and the number of others.
+func heldBy(h lockview.Party, others int) (text string) {
 	state := "held"
 	if h.Revoked {
 		state = "revoked, held"
@@ -128,8 +135,8 @@ func waitReason(l client.LockInfo, err error, session uint64) string {
 	} else {
 		text += fmt.Sprintf(": %s for %s (lease expires in %s) by ", state, human.Span(h.Age), human.Span(h.Left))
 	}
-	if n := len(holders) - 1; n > 0 {
-		text += fmt.Sprintf("%d others and ", n)
+	if others > 0 {
+		text += fmt.Sprintf("%d others and ", others)
 	}
 	return text + h.Who()
 }

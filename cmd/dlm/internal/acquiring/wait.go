@@ -197,13 +197,18 @@ func blockingLock(
 	ctx context.Context, c *client.Client, session uint64, names []string,
 ) (found client.LockInfo, name string, err error) {
 	for i, name := range names {
-		info, err := c.GetLock(ctx, name)
+		info, err := c.ExplainLock(ctx, name, session)
 		if err != nil {
 			return info, name, err
 		}
 		waiters := info.GetWaiters()
 		if i == 0 {
 			found = info
+		}
+		if w, obstacle := explainedWait(info, session); obstacle != nil {
+			return info, name, nil
+		} else if w != nil {
+			continue
 		}
 		othersAhead := len(waiters) > 0 && waiters[0].GetSession() != session
 		closed := info.GetDelayedUntil() != 0 || lockview.PoolOf(info).Paused()

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"iter"
 	"os"
 	"slices"
@@ -39,6 +40,8 @@ SINCE is the time since the grant or the start of the wait. UNTIL is the time un
 unless renewed, the hold limit expires ("limit"), a revocation completes ("at most") or the wait times
 out ("timeout"). A hold that is "finished" or "expired" only waits for the end of its minimum hold time
 ("minimum"). Times are in cluster time, which pauses while there is no leader.
+
+If PREFIX is the whole name of a lock with waiters, a second table says what blocks them.
 
 --watch prints the list after every change and every --interval. It redraws a terminal in place. With
 -o json it prints one line per update.
@@ -80,13 +83,25 @@ Each wait in the cycle has session, label, lock, blocked_by, blocker_label and b
 			if readable {
 				source, noun = readableLocksUnder, "readable lock"
 			}
+			source = explainingExactName(source)
 			if watch {
 				return watchLocks(g, source, prefix, out, interval)
 			}
 			return g.WithClient(func(ctx context.Context, c *client.Client) error {
 				found := false
-				view := func(l client.LockInfo) lockview.Lock { found = true; return lockview.Of(l) }
+				var named lockview.Lock
+				view := func(l client.LockInfo) lockview.Lock {
+					found = true
+					v := lockview.Of(l)
+					if v.Lock == prefix {
+						named = v
+					}
+					return v
+				}
 				err := listing.Print(ctx, g, out, source(c, prefix), view, lockview.Head, lockview.Lines)
+				if err == nil && out != "json" {
+					err = output.WriteTable(os.Stdout, func(w io.Writer) { lockview.CausesTable(w, named) })
+				}
 				if errors.Is(err, client.ErrDenied) && !readable && prefix == "" {
 					return fmt.Errorf("%w; 'dlm locks --readable' lists what you may read", err)
 				}
@@ -116,6 +131,33 @@ func mistakesWatchForFormat(prefix string) bool {
 
 // lockSource selects the locks to list.
 type lockSource func(c *client.Client, prefix string) listing.Reader[client.LockInfo]
+
+// explainingExactName reads the lock whose name is the prefix again with explanations, if it has waiters.
+func explainingExactName(source lockSource) lockSource {
+	return func(c *client.Client, prefix string) listing.Reader[client.LockInfo] {
+		return func(ctx context.Context) iter.Seq2[client.LockInfo, error] {
+			return func(yield func(client.LockInfo, error) bool) {
+				source(c, prefix)(ctx)(func(l client.LockInfo, err error) bool {
+					if err == nil && l.GetLock() == prefix && len(l.GetWaiters()) > 0 {
+						l = withExplanations(ctx, c, l)
+					}
+					return yield(l, err)
+				})
+			}
+		}
+	}
+}
+
+// withExplanations keeps the listed state if the read fails, or if the waiters have gone meanwhile.
+func withExplanations(ctx context.Context, c *client.Client, listed client.LockInfo) client.LockInfo {
+	ctx, cancel := cli.WithDetailTimeout(ctx)
+	defer cancel()
+	l, err := c.ExplainLock(ctx, listed.GetLock(), 0)
+	if err != nil || len(l.GetExplanations()) == 0 {
+		return listed
+	}
+	return l
+}
 
 func readableLocksUnder(c *client.Client, prefix string) listing.Reader[client.LockInfo] {
 	return func(ctx context.Context) iter.Seq2[client.LockInfo, error] { return c.ReadableLocks(ctx, prefix) }

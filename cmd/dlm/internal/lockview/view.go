@@ -48,6 +48,8 @@ type Party struct {
 	Expired     bool     `json:"expired,omitempty" doc:"kept holds only: true if the session expired before the release"`
 	ExitStatus  *uint32  `json:"exit_status,omitempty" doc:"kept holds only: exit status of the command under 'dlm lock'"`
 
+	BlockedBy *Explanation `json:"blocked_by,omitempty" doc:"waiters only, in 'dlm locks NAME' and 'dlm pools': why it waits"`
+
 	value     []byte
 	Age, Left time.Duration `json:"-"`
 	Limited   bool          `json:"-"` // Left ends with a hold limit or a wait timeout
@@ -109,7 +111,9 @@ func Of(l client.LockInfo) Lock {
 		v.Holders = append(v.Holders, OfHolder(h, l.Stamp))
 	}
 	for _, w := range l.GetWaiters() {
-		v.Waiters = append(v.Waiters, viewWaiter(w, l.Stamp))
+		p := viewWaiter(w, l.Stamp)
+		p.BlockedBy = viewExplanation(l.ExplanationOf(w), l.Stamp)
+		v.Waiters = append(v.Waiters, p)
 	}
 	return v
 }
@@ -121,6 +125,9 @@ func Table(locks []Lock) func(w io.Writer) {
 		output.Line(w, Head...)
 		for _, l := range locks {
 			Lines(w, l)
+		}
+		for _, l := range locks {
+			CausesTable(w, l)
 		}
 	}
 }

@@ -29,7 +29,8 @@ func New(g *cli.Globals) *cobra.Command {
 
 Lists the pools that you may read, and their disabled slots. With NAME, shows each slot of that pool
 with its holder. A slot is in service if it is below the size and not disabled. It is draining if it is
-out of service, but still held. A pool without a slot in service is paused.
+out of service, but still held. A pool without a slot in service is paused. A last table says
+what blocks the next waiter of each pool.
 
 Changes need the pools permission. They take nothing from a holder, and are safe to repeat. Unless the
 pool is paused, set or disable rejects the waiters that need more slots than are in service for them, and
@@ -58,12 +59,19 @@ func list(g *cli.Globals, out output.Format, prefix string) error {
 	all := []View{}
 	err := g.WithClient(func(ctx context.Context, c *client.Client) error {
 		read := func(ctx context.Context) iter.Seq2[client.PoolInfo, error] { return c.Pools(ctx, prefix) }
-		return listing.ForEach(ctx, g, read, func(p client.PoolInfo) { all = append(all, viewOf(p)) })
+		err := listing.ForEach(ctx, g, read, func(p client.PoolInfo) { all = append(all, viewOf(p)) })
+		if err == nil {
+			explainQueues(ctx, c, all)
+		}
+		return err
 	})
 	if err != nil {
 		return err
 	}
-	return out.Print(all, func(w io.Writer) { poolTable(w, all) })
+	return out.Print(all, func(w io.Writer) {
+		poolTable(w, all)
+		blockedTable(w, all)
+	})
 }
 
 func show(g *cli.Globals, out output.Format, name string) error {
@@ -73,9 +81,10 @@ func show(g *cli.Globals, out output.Format, name string) error {
 		if err != nil {
 			return err
 		}
-		l, err := c.GetLock(ctx, name)
+		l, err := c.ExplainLock(ctx, name, 0)
 		v = viewOf(p)
 		v.Slots = slotsOf(l)
+		v.NextWaiter = explainedNext(l)
 		return err
 	})
 	if err != nil {
@@ -84,6 +93,7 @@ func show(g *cli.Globals, out output.Format, name string) error {
 	return out.Print([]View{v}, func(w io.Writer) {
 		poolTable(w, []View{v})
 		slotTable(w, v.Slots)
+		blockedTable(w, []View{v})
 	})
 }
 

@@ -24,6 +24,8 @@ type View struct {
 	Waiters   uint64         `json:"waiters" doc:"number of waiters"`
 	Disabled  []disabledView `json:"disabled" doc:"disabled slots, in ascending order"`
 	Slots     []slotView     `json:"slots,omitempty" doc:"only for 'dlm pools NAME': the slots that are below the size, held or disabled"`
+
+	NextWaiter *lockview.Party `json:"next_waiter,omitempty" doc:"the waiter whose turn it is, with what blocks it; in a list, for up to 20 pools"`
 }
 
 type disabledView struct {
