@@ -20,6 +20,13 @@ groups:
         annotations:
           summary: The lock cluster has no leader
           description: Locks cannot be granted or renewed. A majority of the voters must be running and able to reach each other. Run 'dlm status'.
+      - alert: LocksCannotCommit
+        expr: max by (job, namespace) (dlm_commit_stalled_seconds) > 0
+        for: 10s
+        labels: {severity: page}
+        annotations:
+          summary: "The lock cluster's leader has been unable to commit for {{ $value | humanizeDuration }}"
+          description: Locks cannot be granted or renewed. 'dlm status' names the voters that the leader waits for. Start those that are down, and do not restart one that is downloading.
       - alert: LocksHaveSeveralLeaders
         expr: sum by (job, namespace) (dlm_leading) > 1
         for: 2m

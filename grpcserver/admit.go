@@ -77,6 +77,9 @@ func (s *Server) why() error {
 	if s.noRoom.Load() {
 		return errNoRoom
 	}
+	if text := s.stall.text.Load(); text != nil {
+		return status.Error(codes.Unavailable, *text)
+	}
 	v := s.router.View()
 	if v != nil && v.Leader == 0 {
 		return s.diagnosis.err()

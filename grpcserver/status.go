@@ -95,6 +95,9 @@ func (s *Server) writeStatus(ctx context.Context, w io.Writer) {
 		fmt.Fprintln(w, "not ready:", why)
 	} else {
 		fmt.Fprintln(w, "ready")
+		if text := s.stall.text.Load(); text != nil {
+			fmt.Fprintln(w, *text)
+		}
 	}
 	if stats, ok := s.stats(); ok {
 		fmt.Fprintf(w, "disk: %v, %d bytes free, %v per sync\n", stats.Disk.Level, stats.Disk.Free, stats.Disk.Sync.Round(time.Microsecond))

@@ -14,6 +14,7 @@ import (
 	"dlm/replica/internal/files"
 	"dlm/replica/internal/frontend"
 	"dlm/replica/internal/space"
+	"dlm/replica/internal/stall"
 )
 
 // Node is one member of a cluster. It is not safe for concurrent use.
@@ -40,6 +41,7 @@ type Node struct {
 	clock        clusterClock // valid while leading
 	writeVersion uint64       // the version of the batches that it proposes (version.go)
 	proposed     proposals
+	stall        stall.Timer
 
 	// hasPeers is false if this node is the only member. It then sends no messages and needs no
 	// ticks.
@@ -146,6 +148,7 @@ func (n *Node) runRaft() {
 	n.leaveJointConfig()
 	n.propose()
 	n.processReady()
+	n.observeStall()
 
 	if n.leading {
 		n.front.ServeReads(n.members.conf)

@@ -84,5 +84,8 @@ const resignFor = 2 * time.Second
 
 // Group returns the leader's view of the members, in the order of their IDs.
 func (n *Node) Group() []*dlmv1.MemberInfo {
-	return n.roster().describe(n.now, n.placementView(), n.newReport(), n.disputed())
+	view := n.placementView()
+	members := n.roster().describe(n.now, view, n.newReport(), n.disputed())
+	n.markStall(members, view)
+	return members
 }

@@ -46,6 +46,10 @@ func (r roster) describe(
 		if id == r.self {
 			last, index, silent = report{PeerReport: own}, own.GetIndex(), 0
 		}
+		var download *dlmv1.DownloadProgress
+		if peer.Responds || silent < reportGrace {
+			download = last.GetDownload()
+		}
 		all = append(all, &dlmv1.MemberInfo{
 			Member:      r.record(id),
 			Leads:       id == r.self,
@@ -63,6 +67,7 @@ func (r roster) describe(
 			Version:     last.GetVersion(),
 			DiskLevel:   last.GetDiskLevel(),
 			DiskFree:    last.GetDiskFree(),
+			Download:    download,
 
 			DiskLacksInodes: last.GetRoom().GetLacksInodes(),
 			CompatibleWith:  last.GetCompatibleWith(),

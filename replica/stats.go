@@ -40,6 +40,8 @@ type Stats struct {
 	Leader, CaughtUp bool
 	// Lag is how many entries this member is behind the applied index that the leader last reported.
 	Lag uint64
+	// Stalled is the result of Node.Stalled.
+	Stalled time.Duration
 }
 
 // Stats returns the node's current state. It allocates a few hundred bytes, and changes nothing.
@@ -67,6 +69,7 @@ func (n *Node) Stats() Stats {
 		Disputed:       len(n.disputed()),
 		Leader:         n.Leader() != 0,
 		CaughtUp:       n.CaughtUp(),
+		Stalled:        n.Stalled(),
 	}
 	if n.leading {
 		s.Silent = s.Members - n.placementView().CountHealthy(slices.Concat(conf.GetVoters(), conf.GetLearners()))

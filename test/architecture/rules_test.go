@@ -135,6 +135,14 @@ var rules = []rule{
 		pure: true,
 	},
 	{
+		pkg: "dlm/replica/internal/stall", why: "a stall follows from clock readings and log indexes",
+		pure: true,
+	},
+	{
+		pkg: "dlm/grpcserver/stalltext", why: "the server and the command line describe a stall in the same words",
+		ours: []string{memberid, api},
+	},
+	{
 		pkg: "dlm/replica/admission", why: "whether a data directory may serve is decided from hellos alone",
 		ours: []string{memberid, api}, pure: true,
 	},

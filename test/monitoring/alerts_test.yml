@@ -15,6 +15,20 @@ tests:
         exp_samples:
           - {labels: '{alertname="LocksHaveNoLeader", job="dlm", namespace="b"}', value: 1}
 
+  - name: a leader cannot commit, and another one recovers at once
+    interval: 1m
+    input_series:
+      - {series: 'dlm_leading{job="dlm", namespace="a", instance="1"}', values: 1x10}
+      - {series: 'dlm_commit_stalled_seconds{job="dlm", namespace="a", instance="1"}', values: 0x4 6 0x4}
+      - {series: 'dlm_leading{job="dlm", namespace="b", instance="1"}', values: 1x10}
+      - {series: 'dlm_commit_stalled_seconds{job="dlm", namespace="b", instance="1"}', values: 0+60x10}
+      - {series: 'dlm_commit_stalled_seconds{job="dlm", namespace="b", instance="2"}', values: 0x10}
+    promql_expr_test:
+      - expr: group by (alertname, job, namespace) (ALERTS{alertstate="firing"})
+        eval_time: 5m
+        exp_samples:
+          - {labels: '{alertname="LocksCannotCommit", job="dlm", namespace="b"}', value: 1}
+
   - name: all servers of a cluster are down for hours
     interval: 1m
     input_series:

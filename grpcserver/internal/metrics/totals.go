@@ -112,6 +112,8 @@ func (m *totals) addGauges() {
 	add("dlm_members_voting", "Voting members known to this server.", prometheus.GaugeValue, func(s replica.Stats) float64 { return float64(s.Voters) })
 	add("dlm_members_silent", "Members that are unreachable or have not caught up. 0 except on the leader.", prometheus.GaugeValue,
 		func(s replica.Stats) float64 { return float64(s.Silent) })
+	add("dlm_commit_stalled_seconds", "How long the leader's pending log entries have made no progress. 0 below 5 s, and on other members.",
+		prometheus.GaugeValue, func(s replica.Stats) float64 { return s.Stalled.Seconds() })
 	add("dlm_members_disputed", "Members whose lock tables have diverged while no majority agrees on one. 0 except on the leader.", prometheus.GaugeValue,
 		func(s replica.Stats) float64 { return float64(s.Disputed) })
 	add("dlm_connections", "Open streams and unary calls in flight.", prometheus.GaugeValue,

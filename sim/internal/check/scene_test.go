@@ -223,6 +223,7 @@ type fakeServer struct {
 	term  uint64
 	disk  observe.DiskState
 	files []string
+	stall time.Duration
 
 	lowOnSpace, unready, listedAsUnhealthy, readsWait bool
 }
@@ -238,6 +239,7 @@ func (s *fakeServer) Leader() uint64               { return observe.MemberID(s.c
 func (s *fakeServer) Term() uint64                 { return s.term }
 func (s *fakeServer) Applied() uint64              { return s.scene.table.Index() }
 func (s *fakeServer) Ready() bool                  { return !s.unready }
+func (s *fakeServer) Stalled() time.Duration       { return s.stall }
 func (s *fakeServer) ReadsWait() bool              { return s.readsWait }
 func (*fakeServer) Healthy() bool                  { return true }
 func (*fakeServer) Stopping() bool                 { return false }

@@ -34,6 +34,7 @@ var checkers = []func(*Suite){
 	watchBackgroundReleases,
 	watchAppends,
 	watchAvailability,
+	watchStalls,
 	watchPlacement,
 	watchElections,
 	watchClusterTime,

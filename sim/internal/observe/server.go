@@ -59,6 +59,7 @@ type Node interface {
 	Members() *raftpb.ConfState
 	Group() []*dlmv1.MemberInfo
 	Ready() bool
+	Stalled() time.Duration
 	ReadsWait() bool
 	Snapshotting() (index uint64, encoding bool)
 }

@@ -32,6 +32,7 @@ func Situations(changing bool) []Probe {
 			{"L2 time after a stop", "an idle leader passes on the time that has elapsed"},
 			{"L2 time after a crash", "or all but a few seconds of it"},
 			{"L5 grants", "heartbeats pass while entries do not, or a disk hangs"},
+			{"L5 stall reported", "a leader keeps its quorum's heartbeats, and commits nothing"},
 			{"L5 lag", "a follower's disk hangs, in a quiet cluster or a busy one"},
 			{"L5 healthy", "and a distant member is none the worse for its distance"},
 			{"G10 space freed", "a file is deleted on a full disk"},

@@ -36,6 +36,7 @@ type StatusView struct {
 	Members           []memberview.Member `json:"members" doc:"all members, including the leader"`
 	ToleratedFailures int                 `json:"tolerated_failures" doc:"how many more ready voters may stop without losing quorum"`
 	Disputed          []string            `json:"disputed,omitempty" doc:"IDs of members whose lock tables have diverged, if no majority says which is right"`
+	Stalled           string              `json:"stalled,omitempty" doc:"why the cluster cannot commit; dlm then exits with 1"`
 	Next              string              `json:"next,omitempty" doc:"what an operator should do next"`
 
 	Settings []cli.Setting `json:"settings" doc:"the connection settings, and where each came from"`
@@ -49,7 +50,10 @@ func NewStatus(g *cli.Globals) *cobra.Command {
 		Long: `Shows the leader's member ID, its Raft term and log index, and the number of sessions, locks,
 waiters and files, the name under which you are authenticated, and where dlm's settings came from.
 For a cluster it also lists the members and says which of them may be stopped. If something needs
-attention, the last line says what to do next.`,
+attention, the last line says what to do next.
+
+If the leader's pending log entries have made no progress for 5 s, the cluster cannot commit. dlm
+then prints the same output, names the lagging voters on standard error, and exits with 1.`,
 		Example: `  dlm status
   dlm status -o json`,
 		Args:              cmdline.NoArguments,
@@ -74,7 +78,8 @@ attention, the last line says what to do next.`,
 				v.Next = memberview.NextStep(v.Members)
 				v.Disputed = memberview.Diverged(v.Members)
 				v.ToleratedFailures = memberview.ToleratedFailures(v.Members)
-				return out.Print(v, func(w io.Writer) {
+				v.Stalled = memberview.Stall(v.Members)
+				err = out.Print(v, func(w io.Writer) {
 					output.Pairs(w, "server", v.Server, "version", v.Version, "cluster", v.ClusterID,
 						"member", v.MemberID, "term", v.Term, "index", v.Index, "snapshot", v.SnapshotIndex,
 						"sessions", v.Sessions,
@@ -89,6 +94,10 @@ attention, the last line says what to do next.`,
 					}
 					memberview.PrintAdvice(w, v.Members)
 				})
+				if err == nil && v.Stalled != "" {
+					return errors.New(v.Stalled)
+				}
+				return err
 			})
 		},
 	}

@@ -16,7 +16,7 @@ func ToleratedFailures(all []Member) int {
 	for _, v := range all {
 		if v.Role != "learner" {
 			voters++
-			if v.Ready {
+			if v.Ready && !v.Lagging {
 				ready++
 			}
 		}
@@ -42,6 +42,8 @@ func safeToStop(all []Member) string {
 		}
 	}
 	switch tolerated := ToleratedFailures(all); {
+	case Outage(all) != "":
+		return "Safe to stop: no voter. The cluster has no healthy quorum."
 	case tolerated > 0:
 		return "Safe to stop: any " + output.Count(tolerated, "member") + "."
 	case len(safe) > 0:
@@ -53,6 +55,11 @@ func safeToStop(all []Member) string {
 // PrintAdvice prints the lines below a table of members.
 func PrintAdvice(w io.Writer, all []Member) {
 	var lines []string
+	for _, v := range all {
+		if v.Download != nil {
+			lines = append(lines, fmt.Sprintf("%s is %v.", v.DisplayName(), v.Download))
+		}
+	}
 	if len(all) > 1 {
 		lines = append(lines, safeToStop(all))
 	}
@@ -118,6 +125,8 @@ func Advise(all []Member) string {
 	switch {
 	case len(lowOnSpace) > 0:
 		return "Next: free space on the disk of " + strings.Join(lowOnSpace, " and ") + "."
+	case Outage(all) != "":
+		return adviseOnOutage(all)
 	case len(silent) > 0 && ToleratedFailures(all) == 0 && voters > 1:
 		return fmt.Sprintf("Next: start %s again, now. One more failure would lose quorum. %s",
 			strings.Join(silent, " and "), howToReplace(all))

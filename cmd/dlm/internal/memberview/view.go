@@ -8,9 +8,11 @@ import (
 	"slices"
 	"time"
 
+	dlmv1 "dlm/api/dlm/v1"
 	"dlm/client"
 	"dlm/cmd/dlm/internal/output"
 	"dlm/cmd/internal/human"
+	"dlm/grpcserver/stalltext"
 	"dlm/internal/memberid"
 )
 
@@ -37,11 +39,24 @@ type Member struct {
 	DiskLacksInodes bool   `json:"disk_lacks_inodes" doc:"disk_level is above 0 for lack of inodes, not of bytes"`
 	CompatibleWith  string `json:"compatible_with,omitempty" doc:"the earlier release for which its --compatible-with keeps the data readable"`
 
+	StalledSecs float64   `json:"stalled_seconds,omitempty" doc:"for the leader of a cluster that cannot commit: how long its pending log entries have made no progress"`
+	Lagging     bool      `json:"lagging,omitempty" doc:"the cluster cannot commit, and this voter has not stored the oldest pending entry"`
+	Download    *Download `json:"download,omitempty" doc:"present while it downloads a snapshot and its files"`
+
+	info        *dlmv1.MemberInfo
 	RawID       uint64        `json:"-"`
 	Silent      time.Duration `json:"-"`
 	reported    bool          // to this leader
 	Unreachable bool          `json:"-"`
 }
+
+// Download is the progress of a member's download.
+type Download struct {
+	Received uint64 `json:"received_bytes" doc:"bytes received in this attempt"`
+	Total    uint64 `json:"total_bytes" doc:"bytes known to be needed: 0 at first, then the snapshot's size, and then also the missing file data"`
+}
+
+func (d *Download) String() string { return stalltext.DescribeDownload(d.Received, d.Total) }
 
 func viewMember(m client.MemberInfo) Member {
 	v := Member{
@@ -52,6 +67,10 @@ func viewMember(m client.MemberInfo) Member {
 		SlowDisk: m.GetSlowDisk(), RawID: m.GetMember().GetId(), Silent: time.Duration(m.GetSilentNanos()),
 		Unreachable: m.GetUnreachable(), reported: m.GetReported(), DiskLacksInodes: m.GetDiskLacksInodes(),
 		CompatibleWith: m.GetCompatibleWith(),
+		StalledSecs:    output.Secs(time.Duration(m.GetStalledNanos())), Lagging: m.GetLagging(), info: m.MemberInfo,
+	}
+	if d := m.GetDownload(); d != nil {
+		v.Download = &Download{Received: d.GetReceivedBytes(), Total: d.GetTotalBytes()}
 	}
 	v.SilentSecs = output.Secs(v.Silent)
 	switch {

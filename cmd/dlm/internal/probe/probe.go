@@ -11,6 +11,7 @@ import (
 
 	"dlm/client"
 	"dlm/cmd/dlm/internal/cli"
+	"dlm/cmd/dlm/internal/memberview"
 	"dlm/cmd/internal/human"
 	"dlm/grpcserver"
 	"dlm/internal/reach"
@@ -76,7 +77,8 @@ func AwaitServer(ctx context.Context, g *cli.Globals) error {
 // told has what the authenticated client has learned, by address. The other servers are asked without
 // credentials, and may withhold their reason.
 //
-// It adds no advice of its own: servers that this client cannot reach may have a quorum.
+// If a leader answers and lacks a quorum, it reports that instead. Otherwise it adds no advice: servers
+// that this client cannot reach may have a quorum.
 func ServerStatuses(g *cli.Globals, told map[string]string) string {
 	all := g.Addresses()
 	states, lines := make([]string, len(all)), make([]string, len(all))
@@ -91,6 +93,11 @@ func ServerStatuses(g *cli.Globals, told map[string]string) string {
 		})
 	}
 	asking.Wait()
+	if mayReachLeader(all, states, told) {
+		if outage := askLeader(g); outage != "" {
+			return outage
+		}
+	}
 	states = slices.DeleteFunc(states, func(s string) bool { return s == stateUnchecked || s == stateUnreachable })
 	if len(states) == 0 {
 		return ""
@@ -103,11 +110,42 @@ func ServerStatuses(g *cli.Globals, told map[string]string) string {
 		"\nIf the cluster has other members, add their addresses to --server, HOST:PORT,..."
 }
 
+// mayReachLeader reports whether some server responds, and has not refused this client. A follower that
+// is not ready still forwards.
+func mayReachLeader(addresses, states []string, told map[string]string) bool {
+	for i, address := range addresses {
+		responds := !slices.Contains([]string{stateUnchecked, stateUnreachable, stateUnresponsive}, states[i])
+		if responds && told[address] == "" {
+			return true
+		}
+	}
+	return false
+}
+
+// askLeader returns why the cluster completes no request and what to do, or "". A leader that cannot
+// commit still answers reads.
+func askLeader(g *cli.Globals) string {
+	c, err := g.Dial()
+	if err != nil {
+		return ""
+	}
+	defer c.Leave()
+	ctx, cancel := cli.WithDetailTimeout(context.Background())
+	defer cancel()
+	all, err := memberview.List(ctx, c)
+	outage := memberview.Outage(all)
+	if err != nil || outage == "" {
+		return ""
+	}
+	return outage + "\n" + memberview.NextStep(all)
+}
+
 // ownStatus returns these for a server that reports no status.
 const (
 	stateUnchecked    = "not checked"
 	stateUnreachable  = "unreachable"
 	stateUnresponsive = "accepts connections, but does not respond"
+	stateReady        = "the server was ready a moment ago, but the request did not complete"
 )
 
 // ownStatus asks a server why it does not serve.
@@ -125,7 +163,7 @@ func ownStatus(address string) string {
 	case err != nil:
 		return stateUnresponsive
 	case ready:
-		return "the server was ready a moment ago; an election may be in progress"
+		return stateReady
 	default:
 		return why
 	}

@@ -1,0 +1,68 @@
+// Package stalltext words a leader's report that it cannot commit, alike for the server and for dlm.
+// It is not a public API.
+package stalltext
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+	"time"
+
+	dlmv1 "dlm/api/dlm/v1"
+	"dlm/internal/memberid"
+)
+
+// Explain says in one line that the cluster cannot commit, and which voters lag. It returns "" unless
+// the leader among the members reports a stall.
+func Explain(members []*dlmv1.MemberInfo) string {
+	var length time.Duration
+	var lagging []string
+	for _, m := range members {
+		length = max(length, time.Duration(m.GetStalledNanos()))
+		if m.GetLagging() {
+			record := m.GetMember()
+			name := cmp.Or(record.GetAddress(), record.GetName(), memberid.Format(record.GetId()))
+			lagging = append(lagging, fmt.Sprintf("%s (%s)", name, cause(m)))
+		}
+	}
+	if length == 0 {
+		return ""
+	}
+	text := fmt.Sprintf("the cluster cannot commit: no progress for %v", length.Truncate(time.Second))
+	if len(lagging) > 0 {
+		text += "; the leader waits for " + strings.Join(lagging, " and ")
+	}
+	return text
+}
+
+// longSync is a write that explains a stall. It is shorter than one, because a report may be seconds old.
+const longSync = 2 * time.Second
+
+// cause says what the leader knows about a lagging voter.
+func cause(m *dlmv1.MemberInfo) string {
+	switch d := m.GetDownload(); {
+	case m.GetUnreachable():
+		return "unreachable"
+	case d != nil:
+		return DescribeDownload(d.GetReceivedBytes(), d.GetTotalBytes())
+	case m.GetDiskLevel() > 0:
+		return "short of disk space"
+	case m.GetLeads(), time.Duration(m.GetSyncNanos()) >= longSync:
+		return "waiting for its disk"
+	case m.GetIndex() > 0:
+		return fmt.Sprintf("reachable, but behind at log index %d", m.GetIndex())
+	}
+	return "reachable, but behind"
+}
+
+// DescribeDownload words the progress of a download. A total of 0 is unknown.
+func DescribeDownload(received, total uint64) string {
+	const text = "downloading a snapshot"
+	switch {
+	case total == 0:
+		return text
+	case total < 1<<20:
+		return fmt.Sprintf("%s: %d of %d bytes", text, received, total)
+	}
+	return fmt.Sprintf("%s: %.1f of %.1f MiB", text, float64(received)/(1<<20), float64(total)/(1<<20))
+}

@@ -1,0 +1,39 @@
+package replica
+
+import (
+	"slices"
+	"time"
+
+	dlmv1 "dlm/api/dlm/v1"
+	"dlm/replica/internal/placement"
+)
+
+// Stalled returns for how long this member, as the elected leader, has been unable to commit its
+// pending entries. It is 0 until that has lasted for stall.After.
+func (n *Node) Stalled() time.Duration { return n.stall.Stalled(n.now) }
+
+// observeStall must follow everything that applies or proposes entries, before a read is served.
+func (n *Node) observeStall() {
+	elected := n.leading || n.Leader() == n.cfg.MemberID
+	n.stall.Observe(n.now, n.applied, elected && n.applied < n.log.last)
+}
+
+// markStall adds a stall, and the voters that cause it, to the list of members.
+func (n *Node) markStall(members []*dlmv1.MemberInfo, v *placement.View) {
+	length := n.Stalled()
+	if length == 0 {
+		return
+	}
+	awaited := n.applied + 1
+	if !n.leading {
+		awaited = n.log.last // entries of earlier terms commit only with the first of this term
+	}
+	voters := slices.Concat(v.Voters, v.Outgoing)
+	for _, m := range members {
+		id := m.GetMember().GetId()
+		m.Lagging = slices.Contains(voters, id) && v.Peers[id].Match < awaited
+		if m.GetLeads() {
+			m.StalledNanos = uint64(length)
+		}
+	}
+}
