@@ -37,7 +37,7 @@ type Member struct {
 	Disputed   bool    `json:"disputed" doc:"its lock table has diverged from another member's, and no majority says which is right"`
 
 	DiskLacksInodes bool   `json:"disk_lacks_inodes" doc:"disk_level is above 0 for lack of inodes, not of bytes"`
-	CompatibleWith  string `json:"compatible_with,omitempty" doc:"the earlier release for which its --compatible-with keeps the data readable"`
+	CompatibleWith  string `json:"compatible_with,omitempty" doc:"the release for which its --compatible-with keeps the data readable"`
 
 	StalledSecs float64   `json:"stalled_seconds,omitempty" doc:"for the leader of a cluster that cannot commit: how long its pending log entries have made no progress"`
 	Lagging     bool      `json:"lagging,omitempty" doc:"the cluster cannot commit, and this voter has not stored the oldest pending entry"`
