@@ -156,17 +156,24 @@ func TestStalledCluster(t *testing.T) {
 
 func TestProxyWithPassword(t *testing.T) {
 	t.Parallel()
-	b := open(t, intercepting(t, startCluster(t, 1), func(w http.ResponseWriter, r *http.Request, server http.Handler) {
-		if strings.HasPrefix(r.Header.Get("Authorization"), "Bearer") {
+	c := startCluster(t, 1)
+	proxy := intercepting(t, c, func(w http.ResponseWriter, r *http.Request, server http.Handler) {
+		if _, _, ok := r.BasicAuth(); !ok && strings.HasPrefix(r.URL.Path, "/v1/") {
 			w.Header().Set("WWW-Authenticate", `Basic realm="dlm"`)
 			w.WriteHeader(http.StatusUnauthorized)
 			return
 		}
 		server.ServeHTTP(w, r)
-	}))
+	})
+	b := open(t, proxy+"openapi.json")
+	b.Call("Page.navigate", fields{"url": strings.Replace(proxy, "//", "//ops:secret@", 1) + "v1/status"}, nil)
+	b.sees("body", "cluster_id") // the browser now remembers the password
+	b.Open(proxy)
 	b.loaded()
+	b.Complaints = nil // about the address with the password, and icons for the JSON documents
 	b.press("header", "Sign in")
 	b.signIn("dlm_token")
 	b.sees("#refusal", "A proxy has refused the token")
-	b.sees("#attention", "All is well")
+	c.jobs("later", fields{}, "job")
+	b.sees("#rows", "later") // and still does
 }

@@ -56,17 +56,14 @@ const probeMs = 3000;
  * @param {string} candidate
  */
 export async function proxyRefuses(candidate) {
-  /** @param {RequestCredentials} credentials */
-  const probe = (credentials) => {
-    const headers = { Authorization: `Bearer ${candidate}` };
-    return fetch(urlOf("status"), { headers, credentials, signal: AbortSignal.timeout(probeMs) }).catch(
-      () => undefined,
-    );
-  };
-  // A browser withholds the refusal while it asks for the password. It does not ask for a request without
-  // credentials, but that one also lacks cookies, so it cannot decide alone.
-  const response = (await probe("same-origin")) ?? (await probe("omit"));
-  return response?.status === unauthorized;
+  const response = await fetch(urlOf("status"), {
+    headers: { Authorization: `Bearer ${candidate}` },
+    credentials: "omit", // or a refusal would make the browser forget the password, and ask for it
+    redirect: "manual",
+    signal: AbortSignal.timeout(probeMs),
+  }).catch(() => undefined);
+  const challenge = response?.headers.get("WWW-Authenticate") ?? "";
+  return response?.status === unauthorized && /\b(basic|digest|negotiate|ntlm)\b/i.test(challenge);
 }
 
 /** @typedef {Record<string, string | number | boolean | undefined>} Fields */

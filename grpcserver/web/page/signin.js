@@ -9,9 +9,11 @@ const accessToken = /^dlm_[!-~]+$/;
 const jwt = /^[\w-]+\.[\w-]+\.[\w-]+$/;
 const behindPassword =
   "A proxy has refused the token, because it expects its own password in the Authorization header. " +
-  "To sign in, open the page at an address without that password.";
+  "Open the page at an address without that password. If the proxy also accepts a cookie, sign in once more.";
 
 let required = false;
+/** The test for a proxy sends no cookies, so the user may overrule it. */
+let warnedOfProxy = false;
 
 /** @param {string} refusal the server's reason, or "" if the user has asked for the form */
 export function askForToken(refusal) {
@@ -25,8 +27,14 @@ export function askForToken(refusal) {
 async function problemWith(token) {
   if (!isSecureContext)
     return "This connection is not encrypted, so others could read the token. Open the page with https.";
-  if (accessToken.test(token) || jwt.test(token)) return (await proxyRefuses(token)) ? behindPassword : "";
+  if (accessToken.test(token) || jwt.test(token)) return problemWithProxy(token);
   return "An access token is one word that starts with dlm_. A JWT has three parts, separated by dots.";
+}
+
+/** @param {string} token */
+async function problemWithProxy(token) {
+  warnedOfProxy = !warnedOfProxy && (await proxyRefuses(token));
+  return warnedOfProxy ? behindPassword : "";
 }
 
 /** @type {(events: {opened: () => void, changed: () => void}) => void} */
