@@ -59,6 +59,6 @@ func TestPicture(t *testing.T) {
 	b := open(t, startDemo(t))
 	time.Sleep(50 * time.Second) // so that the waits differ
 	b.Call("Emulation.setScrollbarsHidden", fields{"hidden": true}, nil)
-	b.Window(1120, 608, "light")
+	b.Window(1340, 668, "light")
 	b.Screenshot("page")
 }
