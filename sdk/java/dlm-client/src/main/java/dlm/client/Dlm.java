@@ -1,0 +1,139 @@
+package dlm.client;
+
+import dlm.client.internal.ClientBuilder;
+import java.io.InputStream;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.List;
+import java.util.Map;
+import java.util.concurrent.CompletableFuture;
+import javax.net.ssl.SSLContext;
+
+/**
+ * A client of one cluster. Create one for the application, and share it. It connects at its first
+ * call, and stays connected until it is closed.
+ *
+ * <pre>{@code
+ * try (Dlm dlm = Dlm.fromEnvironment();
+ *     Hold hold = dlm.lock("reports").waitAtMost(Duration.ofSeconds(5)).acquire()) {
+ *   hold.onLost(loss -> job.cancel());
+ *   store.write(data, hold.token());
+ * }
+ * }</pre>
+ */
+public interface Dlm extends AutoCloseable {
+  /** Creates a client that has only the settings of the environment: see {@link Builder}. */
+  static Dlm fromEnvironment() {
+    return builder().build();
+  }
+
+  /** Returns a builder, whose settings win over those of the environment. */
+  static Builder builder() {
+    return new ClientBuilder();
+  }
+
+  /** Describes an exclusive lock. Nothing is sent until it is acquired. */
+  LockRequest lock(String name);
+
+  /** Describes up to 256 locks that are granted together or not at all, and lost together. */
+  LockRequest lockAll(List<String> names);
+
+  /** Describes a counting semaphore. All of its users must name the same number of permits. */
+  LockRequest semaphore(String name, int permits);
+
+  /** Describes a pool: a semaphore whose size an operator sets with {@code dlm pools}. */
+  LockRequest pool(String name);
+
+  /**
+   * Describes a candidacy: a lock with {@link LockRequest#value} and {@link LockRequest#stopEarly}.
+   */
+  LockRequest lead(String name, String value);
+
+  /** Follows an election, and tolerates 15 seconds without contact to the cluster. */
+  LeaderObserver observe(String name);
+
+  /** Follows an election, and tolerates the given time without contact to the cluster. */
+  LeaderObserver observe(String name, Duration within);
+
+  /** Asks the cluster who holds and awaits a lock. */
+  LockState lookup(String name) throws InterruptedException;
+
+  /** Like {@link #lookup}, without blocking. */
+  CompletableFuture<LockState> lookupAsync(String name);
+
+  /** Asks the cluster whether a token belongs to a current hold of a lock. */
+  boolean check(String name, long token) throws InterruptedException;
+
+  /** Like {@link #check}, without blocking. */
+  CompletableFuture<Boolean> checkAsync(String name, long token);
+
+  /** Lists the files whose names have a prefix, in order of name. */
+  List<StoredFile> files(String prefix) throws InterruptedException;
+
+  /** Like {@link #files}, without blocking. */
+  CompletableFuture<List<StoredFile>> filesAsync(String prefix);
+
+  /**
+   * Opens a file, up to its present length. The stream continues after a failover. Its {@code
+   * IOException}s have a {@link DlmException} as their cause, which is a {@link NotFoundException}
+   * if the file was deleted or replaced meanwhile.
+   *
+   * @throws NotFoundException if there is no such file
+   */
+  InputStream read(String file) throws InterruptedException;
+
+  /**
+   * Ends all waits, and signals a loss to every hold. It releases none: each stays taken, and
+   * renewed, until its user releases it. The client's threads end after that.
+   *
+   * <p>This method waits up to 5 seconds for those releases, also if the thread is interrupted.
+   */
+  @Override
+  void close();
+
+  /** The settings of a client. Files are read again when they change. */
+  interface Builder {
+    /**
+     * Sets the members' addresses, each {@code HOST:PORT} or a list with commas. {@code https://}
+     * enables TLS with the JVM's CAs. Default: {@code DLM_SERVER}, or 127.0.0.1:50051.
+     */
+    Builder servers(String... addresses);
+
+    /** Enables TLS with the CA certificates of a PEM file. Default: {@code DLM_CA}. */
+    Builder ca(Path file);
+
+    /**
+     * Sets the PEM file of the client's certificate, which may contain the key. Default: {@code
+     * DLM_CERT}.
+     */
+    Builder cert(Path file);
+
+    /** Sets the PEM file of an unencrypted PKCS#1, SEC1 or PKCS#8 key. Default: {@code DLM_KEY}. */
+    Builder key(Path file);
+
+    /** Enables TLS with this context instead of PEM files. Host names are always verified. */
+    Builder sslContext(SSLContext context);
+
+    /** Sets an access token or a JWT. It is sent only over TLS or to this machine. */
+    Builder token(String token);
+
+    /** Sets a file with such a token. Default: {@code DLM_TOKEN_FILE}. */
+    Builder tokenFile(Path file);
+
+    /** Identifies the client in {@code dlm locks}. Default: program, host and process ID. */
+    Builder label(String label);
+
+    /** Sets how long a call is retried while no server answers. Default: 30 seconds. */
+    Builder retryFor(Duration time);
+
+    /** Replaces the process's environment as the source of the {@code DLM_} variables. */
+    Builder environment(Map<String, String> variables);
+
+    /**
+     * Creates the client, without connecting.
+     *
+     * @throws InvalidArgumentException if an address or a file is unusable
+     */
+    Dlm build();
+  }
+}

@@ -1,0 +1,28 @@
+package dlm.client;
+
+import java.util.concurrent.locks.Lock;
+
+/**
+ * A reentrant lock that belongs to a thread. All objects of one client for the same name and kind
+ * of hold are the same lock, so they need no cache. Reentry keeps the first entry's options. Tasks
+ * that share or change threads must use a {@link Hold} instead.
+ *
+ * <p>A lost lock is never acquired again silently. Reentering it throws {@link LockLostException}
+ * and does not count as an entry. The last {@link #unlock} releases it, and then throws that too.
+ * Methods that acquire throw {@link UnavailableException} if no server answers. Conditions are not
+ * supported.
+ */
+public interface FencedLock extends Lock {
+  /**
+   * Returns the current thread's hold, for its token and its loss. End it with {@link #unlock}.
+   *
+   * @throws IllegalMonitorStateException if the thread has not locked this lock
+   */
+  Hold hold();
+
+  /** Returns whether the current thread has locked this lock, and has not lost it. */
+  boolean isHeldByCurrentThread();
+
+  /** Returns how many times the current thread has yet to unlock, even after a loss. */
+  int getHoldCount();
+}

@@ -1,0 +1,100 @@
+package dlm.client;
+
+import java.time.Duration;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.concurrent.CompletableFuture;
+import java.util.function.Consumer;
+
+/**
+ * One grant of a lock, which the client renews until it is released. It belongs to no thread, and
+ * neither a thread's death nor the JVM's shutdown releases it.
+ *
+ * <p>A loss is final, and is reported before the cluster can grant the lock again. Stop the work,
+ * and then close the hold as usual.
+ */
+public interface Hold extends AutoCloseable {
+  /** Returns the name of the lock, or of the first of several. */
+  String name();
+
+  /** Returns that lock's fencing token, which is higher than those of all earlier grants. */
+  long token();
+
+  /** Returns each lock's token, in the order of the request. */
+  Map<String, Long> tokens();
+
+  /** Returns the slots of a semaphore or pool, in ascending order. Other holds have none. */
+  List<Integer> slots();
+
+  /** Returns whether the lock is certainly held now. It reads the clock, and sends nothing. */
+  boolean isHeld();
+
+  /**
+   * Throws unless {@link #isHeld}.
+   *
+   * @throws LockLostException if the hold was lost
+   * @throws IllegalStateException if it was released
+   */
+  void check();
+
+  /** Returns how long the hold lasts if no further renewal is answered, or zero if it has ended. */
+  Duration remaining();
+
+  /** Returns why the hold was lost, if it was. */
+  Optional<Loss> loss();
+
+  /** Runs a callback once, on another thread, if the hold is or gets lost before its release. */
+  void onLost(Consumer<? super Loss> callback);
+
+  /** Returns a new future that completes when a callback of {@link #onLost} would run. */
+  CompletableFuture<Loss> whenLost();
+
+  /** Restarts the hold limit that the lock was acquired with. */
+  void extend() throws InterruptedException;
+
+  /** Sets the hold limit to this long from now, which may also shorten it. */
+  void extend(Duration limit) throws InterruptedException;
+
+  /** Like {@link #extend(Duration)}, without blocking. */
+  CompletableFuture<Void> extendAsync(Duration limit);
+
+  /**
+   * Appends to a file on the servers, which accept that only while this exclusive hold is current.
+   * A hold's writes take effect once, in order, and before its release. After an interrupt, a loss
+   * or an {@link UnavailableException}, the write may or may not take effect.
+   *
+   * @return the offset at which the data begins
+   */
+  long append(String file, byte[] data) throws InterruptedException;
+
+  /** Like {@link #append}, without blocking. Consecutive appends share requests. */
+  CompletableFuture<Long> appendAsync(String file, byte[] data);
+
+  /** Deletes a file that belongs to this lock. It is a write like {@link #append}. */
+  void delete(String file) throws InterruptedException;
+
+  /** Like {@link #delete}, without blocking. */
+  CompletableFuture<Void> deleteAsync(String file);
+
+  /**
+   * Releases the lock. It waits up to 5 seconds for the cluster, also if the thread is interrupted,
+   * and then leaves the release to the background. Further releases do nothing.
+   *
+   * @throws LockLostException if the hold had been lost. It is released all the same.
+   */
+  @Override
+  void close();
+
+  /**
+   * Like {@link #close}, with another minimum hold time than that of {@link
+   * LockRequest#holdAtLeast}. It counts from the grant, and zero frees the lock at once.
+   */
+  void release(Duration holdAtLeast);
+
+  /** Like {@link #close}, without blocking. Cancelling the future does not stop the release. */
+  CompletableFuture<Void> releaseAsync();
+
+  /** Like {@link #release}, without blocking. */
+  CompletableFuture<Void> releaseAsync(Duration holdAtLeast);
+}

@@ -1,0 +1,11 @@
+package dlm.client;
+
+/** Others had the lock for as long as the caller would wait. */
+public class NotAcquiredException extends DlmException {
+  private static final long serialVersionUID = 1;
+
+  /** Creates an exception with a message for people. */
+  public NotAcquiredException(String message) {
+    super(message);
+  }
+}

@@ -1,0 +1,121 @@
+package dlm.client.internal;
+
+import static dlm.client.internal.engine.Nanos.FOREVER;
+
+import dlm.client.Dlm;
+import dlm.client.InvalidArgumentException;
+import dlm.client.LeaderObserver;
+import dlm.client.LockRequest;
+import dlm.client.LockState;
+import dlm.client.StoredFile;
+import dlm.client.internal.engine.LockOptions;
+import dlm.v1.Dlm.Acquire;
+import java.io.InputStream;
+import java.time.Duration;
+import java.util.List;
+import java.util.Map;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentHashMap;
+
+/** The implementation of {@link Dlm}. */
+final class Client implements Dlm {
+  final EventLoop loop;
+
+  /** Has an entry only while a thread is inside a lock, so it needs no eviction. */
+  final Map<ThreadLock.Owner, ThreadLock.Ownership> owners = new ConcurrentHashMap<>();
+
+  private final Queries queries;
+
+  Client(EventLoop loop) {
+    this.loop = loop;
+    queries = new Queries(loop);
+  }
+
+  @Override
+  public LockRequest lock(String name) {
+    return request(name, Acquire.newBuilder());
+  }
+
+  @Override
+  public LockRequest lockAll(List<String> names) {
+    if (names.isEmpty()) {
+      throw new InvalidArgumentException("the list of locks is empty");
+    }
+    return request(
+        names.get(0),
+        Acquire.newBuilder().addAllAlso(names.stream().skip(1).map(Arguments::name).toList()));
+  }
+
+  @Override
+  public LockRequest semaphore(String name, int permits) {
+    return request(
+            name,
+            Acquire.newBuilder().setPermits(Arguments.positive("the number of permits", permits)))
+        .shared();
+  }
+
+  @Override
+  public LockRequest pool(String name) {
+    return request(name, Acquire.newBuilder().setPool(true)).shared();
+  }
+
+  @Override
+  public LockRequest lead(String name, String value) {
+    return lock(name).value(value).stopEarly();
+  }
+
+  private LockRequest request(String name, Acquire.Builder acquire) {
+    acquire.setLock(Arguments.name(name)).setBehindOwn(true);
+    return new ClientLockRequest(this, new LockOptions(acquire.build(), 0, false, false), FOREVER);
+  }
+
+  @Override
+  public LeaderObserver observe(String name) {
+    return observe(name, Duration.ofSeconds(15));
+  }
+
+  @Override
+  public LeaderObserver observe(String name, Duration within) {
+    return new ClientObserver(loop, Arguments.name(name), Arguments.positive("within", within));
+  }
+
+  @Override
+  public LockState lookup(String name) throws InterruptedException {
+    return Futures.await(queries.lookup(name));
+  }
+
+  @Override
+  public CompletableFuture<LockState> lookupAsync(String name) {
+    return Futures.publish(queries.lookup(name), loop.helpers);
+  }
+
+  @Override
+  public boolean check(String name, long token) throws InterruptedException {
+    return Futures.await(queries.check(name, token));
+  }
+
+  @Override
+  public CompletableFuture<Boolean> checkAsync(String name, long token) {
+    return Futures.publish(queries.check(name, token), loop.helpers);
+  }
+
+  @Override
+  public List<StoredFile> files(String prefix) throws InterruptedException {
+    return Futures.await(queries.files(prefix));
+  }
+
+  @Override
+  public CompletableFuture<List<StoredFile>> filesAsync(String prefix) {
+    return Futures.publish(queries.files(prefix), loop.helpers);
+  }
+
+  @Override
+  public InputStream read(String file) throws InterruptedException {
+    return new FileStream(queries, Futures.await(queries.readFile(Arguments.name(file), 0)));
+  }
+
+  @Override
+  public void close() {
+    loop.close();
+  }
+}

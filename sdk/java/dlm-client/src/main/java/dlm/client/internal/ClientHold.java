@@ -1,0 +1,193 @@
+package dlm.client.internal;
+
+import static java.util.Objects.requireNonNull;
+
+import com.google.protobuf.ByteString;
+import dlm.client.Hold;
+import dlm.client.InvalidArgumentException;
+import dlm.client.LockLostException;
+import dlm.client.Loss;
+import dlm.client.internal.engine.Grant;
+import java.time.Duration;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.concurrent.atomic.AtomicLong;
+import java.util.function.Consumer;
+import org.jspecify.annotations.Nullable;
+
+/** The implementation of {@link Hold}. */
+final class ClientHold implements Hold {
+  /**
+   * Every release writes it and every grant reads it, so that a holder sees its predecessor's
+   * memory writes even through another client.
+   */
+  private static final AtomicLong RELEASES = new AtomicLong();
+
+  private final EventLoop loop;
+  private final Grant grant;
+  private final AtomicBoolean released = new AtomicBoolean();
+
+  ClientHold(EventLoop loop, Grant grant) {
+    this.loop = loop;
+    this.grant = grant;
+    long unused = RELEASES.get();
+  }
+
+  @Override
+  public String name() {
+    return grant.options.name();
+  }
+
+  @Override
+  public long token() {
+    return grant.token;
+  }
+
+  @Override
+  public Map<String, Long> tokens() {
+    return grant.tokens;
+  }
+
+  @Override
+  public List<Integer> slots() {
+    return new SlotList(grant.slots);
+  }
+
+  @Override
+  public boolean isHeld() {
+    return loss().isEmpty() && !released.get();
+  }
+
+  @Override
+  public void check() {
+    Optional<Loss> loss = loss();
+    if (loss.isPresent()) {
+      throw new LockLostException(loss.get());
+    }
+    if (released.get()) {
+      throw grant.released();
+    }
+  }
+
+  @Override
+  public Duration remaining() {
+    long left = grant.end() - loop.clock.now();
+    return isHeld() ? Duration.ofNanos(Math.max(0, left)) : Duration.ZERO;
+  }
+
+  @Override
+  public Optional<Loss> loss() {
+    Loss found = grant.lossAt(loop.clock.now());
+    // Makes an expiry final, even if the engine is extending the lease at this moment.
+    if (found != null && !released.get() && grant.lost.complete(found)) {
+      loop.post(engine -> grant.lose(found));
+    }
+    return grant.lost.isDone() ? Optional.of(grant.lost.join()) : Optional.empty();
+  }
+
+  @Override
+  public void onLost(Consumer<? super Loss> callback) {
+    requireNonNull(callback);
+    Futures.whenDone(
+        grant.lost, () -> loop.helpers.execute(() -> callback.accept(grant.lost.join())));
+  }
+
+  @Override
+  public CompletableFuture<Loss> whenLost() {
+    Optional<Loss> loss = loss();
+    return loss.isPresent()
+        ? CompletableFuture.completedFuture(loss.get())
+        : Futures.publish(grant.lost, loop.helpers);
+  }
+
+  @Override
+  public void extend() throws InterruptedException {
+    long limit = grant.options.acquire().getHoldLimitNanos();
+    if (limit == 0) {
+      throw new InvalidArgumentException("the lock was acquired without a hold limit, so name one");
+    }
+    extend(Duration.ofNanos(limit));
+  }
+
+  @Override
+  public void extend(Duration limit) throws InterruptedException {
+    Futures.await(startExtend(limit));
+  }
+
+  @Override
+  public CompletableFuture<Void> extendAsync(Duration limit) {
+    return Futures.publish(startExtend(limit), loop.helpers);
+  }
+
+  private CompletableFuture<Void> startExtend(Duration limit) {
+    long nanos = Arguments.holdLimit(limit);
+    return loop.call((engine, result) -> grant.extend(nanos, result));
+  }
+
+  @Override
+  public long append(String file, byte[] data) throws InterruptedException {
+    return Futures.await(startWrite(file, ByteString.copyFrom(data)));
+  }
+
+  @Override
+  public CompletableFuture<Long> appendAsync(String file, byte[] data) {
+    return Futures.publish(startWrite(file, ByteString.copyFrom(data)), loop.helpers);
+  }
+
+  @Override
+  public void delete(String file) throws InterruptedException {
+    Futures.await(startWrite(file, null));
+  }
+
+  @Override
+  public CompletableFuture<Void> deleteAsync(String file) {
+    return Futures.publish(startWrite(file, null).thenAccept(offset -> {}), loop.helpers);
+  }
+
+  private CompletableFuture<Long> startWrite(String file, @Nullable ByteString data) {
+    Arguments.size(
+        "the append", 3L * Arguments.name(file).length() + (data == null ? 0 : data.size()));
+    return loop.call((engine, result) -> grant.write(file, data, result));
+  }
+
+  @Override
+  public void close() {
+    release(minimum());
+  }
+
+  @Override
+  public void release(Duration holdAtLeast) {
+    Futures.awaitUninterruptibly(startRelease(holdAtLeast));
+  }
+
+  @Override
+  public CompletableFuture<Void> releaseAsync() {
+    return releaseAsync(minimum());
+  }
+
+  @Override
+  public CompletableFuture<Void> releaseAsync(Duration holdAtLeast) {
+    return Futures.publish(startRelease(holdAtLeast), loop.helpers);
+  }
+
+  private Duration minimum() {
+    return Duration.ofNanos(grant.options.acquire().getMinHoldNanos());
+  }
+
+  private CompletableFuture<Void> startRelease(Duration holdAtLeast) {
+    long keep = Arguments.nanos("the minimum hold time", holdAtLeast);
+    if (released.getAndSet(true)) {
+      return CompletableFuture.completedFuture(null);
+    }
+    RELEASES.incrementAndGet();
+    return loop.call((engine, result) -> grant.release(keep, result));
+  }
+
+  @Override
+  public String toString() {
+    return "Hold" + grant.tokens;
+  }
+}

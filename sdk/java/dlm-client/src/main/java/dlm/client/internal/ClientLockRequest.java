@@ -1,0 +1,195 @@
+package dlm.client.internal;
+
+import static dlm.client.internal.engine.Nanos.MILLISECOND;
+
+import com.google.protobuf.ByteString;
+import dlm.client.FencedLock;
+import dlm.client.Hold;
+import dlm.client.InvalidArgumentException;
+import dlm.client.LockRequest;
+import dlm.client.NotAcquiredException;
+import dlm.client.internal.engine.Grant;
+import dlm.client.internal.engine.LockOptions;
+import dlm.v1.Dlm.Acquire;
+import dlm.v1.Dlm.Mode;
+import java.time.Duration;
+import java.util.Optional;
+import java.util.concurrent.CompletableFuture;
+import java.util.function.Function;
+
+/** The implementation of {@link LockRequest}. */
+final class ClientLockRequest implements LockRequest {
+  private final Client client;
+  private final EventLoop loop;
+  private final LockOptions options;
+  private final long waitNanos;
+
+  ClientLockRequest(Client client, LockOptions options, long waitNanos) {
+    Arguments.size("the request", options.acquire().getSerializedSize());
+    this.client = client;
+    this.loop = client.loop;
+    this.options = options;
+    this.waitNanos = waitNanos;
+  }
+
+  private Acquire.Builder message() {
+    return options.acquire().toBuilder();
+  }
+
+  private LockRequest with(Acquire.Builder acquire) {
+    return with(
+        new LockOptions(
+            acquire.build(), options.ttl(), options.stopEarly(), options.keepWhenLost()));
+  }
+
+  private LockRequest with(LockOptions changed) {
+    return new ClientLockRequest(client, changed, waitNanos);
+  }
+
+  @Override
+  public LockRequest ttl(Duration ttl) {
+    long nanos = Arguments.positive("the TTL", ttl);
+    return with(
+        new LockOptions(options.acquire(), nanos, options.stopEarly(), options.keepWhenLost()));
+  }
+
+  @Override
+  public LockRequest waitAtMost(Duration wait) {
+    return new ClientLockRequest(client, options, Arguments.waitNanos(wait));
+  }
+
+  @Override
+  public LockRequest shared() {
+    return with(message().setMode(Mode.MODE_SHARED).setSeveral(true));
+  }
+
+  @Override
+  public LockRequest weight(int weight) {
+    if (options.acquire().getPermits() == 0 && !options.acquire().getPool()) {
+      throw new InvalidArgumentException("only a semaphore or a pool takes a weight");
+    }
+    return with(message().setWeight(Arguments.positive("the weight", weight)));
+  }
+
+  @Override
+  public LockRequest holdLimit(Duration limit) {
+    return with(message().setHoldLimitNanos(Arguments.holdLimit(limit)));
+  }
+
+  @Override
+  public LockRequest holdAtLeast(Duration minimum) {
+    return with(message().setMinHoldNanos(Arguments.nanos("the minimum hold time", minimum)));
+  }
+
+  @Override
+  public LockRequest keepWhenLost() {
+    return with(new LockOptions(options.acquire(), options.ttl(), options.stopEarly(), true));
+  }
+
+  @Override
+  public LockRequest lockDelay(Duration delay) {
+    return with(message().setLockDelayNanos(Arguments.nanos("the lock-delay", delay)));
+  }
+
+  @Override
+  public LockRequest value(String value) {
+    return with(message().setValue(ByteString.copyFromUtf8(Arguments.text("the value", value))));
+  }
+
+  @Override
+  public LockRequest stopEarly() {
+    return with(new LockOptions(options.acquire(), options.ttl(), true, options.keepWhenLost()));
+  }
+
+  @Override
+  public Hold acquire() throws InterruptedException {
+    return required(await(waitNanos));
+  }
+
+  @Override
+  public Optional<Hold> tryAcquire() {
+    return awaitUninterruptibly(0);
+  }
+
+  @Override
+  public Optional<Hold> tryAcquire(Duration wait) throws InterruptedException {
+    return await(Arguments.waitNanos(wait));
+  }
+
+  @Override
+  public CompletableFuture<Hold> acquireAsync() {
+    return publish(waitNanos, this::required);
+  }
+
+  @Override
+  public CompletableFuture<Optional<Hold>> tryAcquireAsync() {
+    return publish(0, Function.identity());
+  }
+
+  @Override
+  public FencedLock asLock() {
+    return new ThreadLock(this, options.acquire(), client.owners);
+  }
+
+  private CompletableFuture<Optional<Grant>> start(long wait) {
+    return loop.call((engine, result) -> engine.acquire(options, wait, result));
+  }
+
+  Optional<Hold> await(long wait) throws InterruptedException {
+    if (Thread.interrupted()) {
+      throw new InterruptedException();
+    }
+    CompletableFuture<Optional<Grant>> call = start(wait);
+    try {
+      return holdOf(Futures.await(call));
+    } catch (InterruptedException e) {
+      if (!loop.abandon(call) && !call.isCompletedExceptionally()) {
+        discard(call.join());
+      }
+      throw e;
+    }
+  }
+
+  Optional<Hold> awaitUninterruptibly(long wait) {
+    return holdOf(Futures.awaitUninterruptibly(start(wait)));
+  }
+
+  private <T> CompletableFuture<T> publish(long wait, Function<Optional<Hold>, T> convert) {
+    CompletableFuture<Optional<Grant>> call = start(wait);
+    CompletableFuture<T> published = new WaitFuture<>(() -> loop.abandon(call));
+    Futures.forward(
+        call,
+        loop.helpers,
+        published,
+        grant -> {
+          if (!published.complete(convert.apply(holdOf(grant)))) {
+            discard(grant);
+          }
+        });
+    return published;
+  }
+
+  private Optional<Hold> holdOf(Optional<Grant> granted) {
+    return granted.map(grant -> new ClientHold(loop, grant));
+  }
+
+  private void discard(Optional<Grant> granted) {
+    granted.ifPresent(grant -> loop.post(engine -> grant.discard()));
+  }
+
+  private Hold required(Optional<Hold> hold) {
+    return hold.orElseThrow(
+        () ->
+            new NotAcquiredException(
+                "the lock \""
+                    + options.name()
+                    + "\" was not free within "
+                    + waitNanos / MILLISECOND
+                    + " ms"));
+  }
+
+  @Override
+  public String toString() {
+    return "LockRequest[" + options.name() + "]";
+  }
+}

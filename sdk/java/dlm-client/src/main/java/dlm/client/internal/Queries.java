@@ -1,0 +1,118 @@
+package dlm.client.internal;
+
+import dlm.client.LockState;
+import dlm.client.StoredFile;
+import dlm.v1.Dlm.CheckToken;
+import dlm.v1.Dlm.FileInfo;
+import dlm.v1.Dlm.GetLock;
+import dlm.v1.Dlm.ListFiles;
+import dlm.v1.Dlm.LockInfo;
+import dlm.v1.Dlm.Mode;
+import dlm.v1.Dlm.Read;
+import dlm.v1.Dlm.ReadAnswer;
+import dlm.v1.Dlm.ReadFile;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.concurrent.CompletableFuture;
+
+/** Turns reads, and their pages, into the public records. */
+final class Queries {
+  private final EventLoop loop;
+
+  Queries(EventLoop loop) {
+    this.loop = loop;
+  }
+
+  private CompletableFuture<ReadAnswer> read(Read.Builder read) {
+    return loop.call((engine, result) -> engine.read(read, result));
+  }
+
+  CompletableFuture<Boolean> check(String name, long token) {
+    CheckToken.Builder check =
+        CheckToken.newBuilder().setLock(Arguments.name(name)).setToken(token);
+    return read(Read.newBuilder().setCheckToken(check)).thenApply(ReadAnswer::getCurrent);
+  }
+
+  CompletableFuture<ReadAnswer> readFile(String file, long offset) {
+    return read(
+        Read.newBuilder()
+            .setReadFile(
+                ReadFile.newBuilder().setFile(file).setOffset(offset).setBytes(256 << 10)));
+  }
+
+  CompletableFuture<List<StoredFile>> files(String prefix) {
+    return filesFrom(
+        ListFiles.newBuilder().setPrefix(Arguments.text("the prefix", prefix)).setLimit(1000),
+        new ArrayList<>());
+  }
+
+  private CompletableFuture<List<StoredFile>> filesFrom(
+      ListFiles.Builder page, List<StoredFile> found) {
+    return read(Read.newBuilder().setListFiles(page))
+        .thenCompose(
+            answer -> {
+              for (FileInfo file : answer.getFilesList()) {
+                found.add(new StoredFile(file.getFile(), file.getLock(), file.getLength()));
+                page.setAfter(file.getFile());
+              }
+              return answer.getMore()
+                  ? filesFrom(page, found)
+                  : CompletableFuture.completedFuture(List.copyOf(found));
+            });
+  }
+
+  CompletableFuture<LockState> lookup(String name) {
+    return lookupFrom(GetLock.newBuilder().setLock(Arguments.name(name)), LockInfo.newBuilder());
+  }
+
+  private CompletableFuture<LockState> lookupFrom(GetLock.Builder page, LockInfo.Builder found) {
+    return read(Read.newBuilder().setGetLock(page))
+        .thenComposeAsync(
+            answer -> {
+              LockInfo lock = answer.getLock();
+              found.mergeFrom(lock);
+              if (!lock.getMore()) {
+                return CompletableFuture.completedFuture(stateOf(found.build(), answer.getStamp()));
+              }
+              if (lock.getWaitersCount() > 0) {
+                page.clearAfterHolder().setAfterWaiter(lock.getWaiters(lock.getWaitersCount() - 1));
+              } else {
+                page.setAfterHolder(lock.getHolders(lock.getHoldersCount() - 1));
+              }
+              return lookupFrom(page, found);
+            },
+            loop.helpers);
+  }
+
+  private static LockState stateOf(LockInfo lock, long now) {
+    List<LockState.Holder> holders = new ArrayList<>();
+    for (var holder : lock.getHoldersList()) {
+      holders.add(
+          new LockState.Holder(
+              holder.getLabel(),
+              holder.getWho(),
+              holder.getToken(),
+              holder.getMode() == Mode.MODE_SHARED,
+              holder.getValue().toStringUtf8(),
+              new SlotList(holder.getSlotsList()),
+              between(holder.getGranted(), now),
+              holder.getRevoked(),
+              holder.getKept()));
+    }
+    List<LockState.Waiter> waiters = new ArrayList<>();
+    for (var waiter : lock.getWaitersList()) {
+      waiters.add(
+          new LockState.Waiter(
+              waiter.getLabel(),
+              waiter.getWho(),
+              waiter.getMode() == Mode.MODE_SHARED,
+              between(waiter.getSince(), now)));
+    }
+    return new LockState(holders, waiters, between(now, lock.getDelayedUntil()));
+  }
+
+  private static Duration between(long from, long to) {
+    return Duration.ofNanos(Math.max(0, to - from));
+  }
+}

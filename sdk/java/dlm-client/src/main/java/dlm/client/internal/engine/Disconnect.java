@@ -1,0 +1,25 @@
+package dlm.client.internal.engine;
+
+/**
+ * Why a connection has ended.
+ *
+ * @param unusedIn the cluster, in hexadecimal, whose leader has marked the token as expired and
+ *     unused; otherwise empty
+ */
+public record Disconnect(Kind kind, String message, String unusedIn) {
+  /** Other credentials may help in all cases but the first. */
+  public enum Kind {
+    BROKEN,
+    UNAVAILABLE,
+    UNAUTHENTICATED,
+    TLS
+  }
+
+  public Disconnect(Kind kind, String message) {
+    this(kind, message, "");
+  }
+
+  boolean isPermanent() {
+    return kind == Kind.UNAUTHENTICATED || kind == Kind.TLS;
+  }
+}

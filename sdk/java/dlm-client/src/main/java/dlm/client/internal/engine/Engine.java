@@ -1,0 +1,236 @@
+package dlm.client.internal.engine;
+
+import static dlm.client.internal.engine.Nanos.FOREVER;
+import static dlm.client.internal.engine.Nanos.SECOND;
+
+import com.google.protobuf.ByteString;
+import dlm.client.DlmException;
+import dlm.client.Leader;
+import dlm.client.UnavailableException;
+import dlm.v1.Dlm.Answer;
+import dlm.v1.Dlm.Read;
+import dlm.v1.Dlm.ReadAnswer;
+import dlm.v1.Dlm.Reason;
+import dlm.v1.Dlm.ServerFrame;
+import java.util.HashMap;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.concurrent.CompletableFuture;
+import java.util.function.Predicate;
+import java.util.function.Supplier;
+import java.util.random.RandomGenerator;
+
+/**
+ * The client as a state machine. One thread calls {@link #advance}, then any inputs, including
+ * those of {@link Router} and {@link Grant}, and then {@link #flush}.
+ */
+public final class Engine {
+  /** Long enough for a replaced token file to be noticed. */
+  static final long TOKEN_WAIT = SECOND;
+
+  /** NTP can slow the local clock by a tenth. */
+  private static final double SLOWEST_CLOCK = 0.9;
+
+  public final Router router;
+  final Timers timers = new Timers();
+  final Effects effects;
+  final String label;
+  final long retryFor;
+  final Outbox outbox;
+  final Sessions sessions;
+  final Reads reads;
+  final Map<CompletableFuture<?>, Acquisition> acquisitions = new LinkedHashMap<>();
+  final Map<CompletableFuture<?>, LeaderWatch> watches = new HashMap<>();
+  private final RandomGenerator random;
+  private boolean closed;
+
+  public Engine(
+      List<String> servers,
+      Credentials credentials,
+      String label,
+      long retryFor,
+      RandomGenerator random,
+      Effects effects) {
+    this.effects = effects;
+    this.label = label;
+    this.retryFor = retryFor;
+    this.random = random;
+    outbox = new Outbox(this);
+    sessions = new Sessions(this);
+    reads = new Reads(this);
+    router = new Router(this, servers, credentials);
+  }
+
+  /** Sets the time. Leases that have expired end here, before an answer could renew them (R2). */
+  public void advance(long now) {
+    timers.advance(now);
+  }
+
+  /** Sends what is ready, and returns the time at which the engine next has work of its own. */
+  public long flush() {
+    timers.advance(now());
+    sessions.settle();
+    Dial link = router.link();
+    if (isFinished()) {
+      router.disconnect();
+    } else if (link != null) {
+      outbox.flush(link);
+    }
+    return timers.next();
+  }
+
+  /** Acquires a lock. The result is empty if the wait passes. */
+  public void acquire(LockOptions options, long wait, CompletableFuture<Optional<Grant>> result) {
+    if (admits(result)) {
+      Acquisition call = new Acquisition(this, options, wait, result);
+      acquisitions.put(result, call);
+      call.start();
+    }
+  }
+
+  public void read(Read.Builder read, CompletableFuture<ReadAnswer> result) {
+    if (admits(result)) {
+      reads.start(read, retryFor, result::complete, result::completeExceptionally);
+    }
+  }
+
+  /** Waits until the leader of an election is not the known one. */
+  public void watch(
+      String name,
+      long within,
+      Predicate<Optional<Leader>> isKnown,
+      CompletableFuture<Optional<Leader>> result) {
+    if (admits(result)) {
+      LeaderWatch watch = new LeaderWatch(this, name, within, isKnown, result);
+      watches.put(result, watch);
+      watch.readState();
+    }
+  }
+
+  private boolean admits(CompletableFuture<?> result) {
+    if (closed) {
+      result.completeExceptionally(Reasons.closed());
+    } else {
+      router.connect();
+    }
+    return !result.isDone();
+  }
+
+  /** Withdraws the acquire or watch whose result was cancelled. */
+  public void abandon(CompletableFuture<?> result) {
+    Optional.ofNullable(acquisitions.get(result)).ifPresent(Acquisition::end);
+    Optional.ofNullable(watches.get(result)).ifPresent(LeaderWatch::end);
+  }
+
+  /** Ends all waits and signals a loss to all holds, which stay taken until they are released. */
+  public void close() {
+    closed = true;
+    List.copyOf(acquisitions.values()).forEach(call -> call.fail(Reasons.closed()));
+    reads.failAll(Reasons::closed);
+    sessions.onClientClosed();
+  }
+
+  /** Ends every call and hold at once, without telling the cluster. */
+  public void abort(String why) {
+    sessions.forgetAll(why);
+    close();
+  }
+
+  /** Returns whether the engine is closed, and has nothing left to do. */
+  public boolean isFinished() {
+    return closed && sessions.isEmpty();
+  }
+
+  public void receive(Dial from, ServerFrame frame) {
+    if (frame.hasHello()) {
+      router.onHello(from, frame.getHello());
+    }
+    if (from == router.link()) {
+      judgeLink(frame);
+      frame.getNoticesList().forEach(sessions::onNotice);
+      frame.getAnswersList().forEach(sessions::onAnswer);
+      frame.getReadsList().forEach(reads::onAnswer);
+    } else if (router.isRetired(
+        from)) { // its failures may concern only that server, or its credentials
+      frame.getAnswersList().stream().filter(Reasons::isOk).forEach(sessions::onAnswer);
+      frame.getReadsList().stream()
+          .filter(read -> read.getReason() == Reason.REASON_OK)
+          .forEach(reads::onAnswer);
+    }
+  }
+
+  private void judgeLink(ServerFrame frame) {
+    boolean refused = false;
+    for (Answer answer : frame.getAnswersList()) {
+      refused |= Reasons.needsOtherServer(answer.getReason());
+    }
+    for (ReadAnswer answer : frame.getReadsList()) {
+      refused |= Reasons.needsOtherServer(answer.getReason());
+    }
+    if (refused) {
+      router.search();
+    } else if (frame.getAnswersCount() + frame.getReadsCount() + frame.getNoticesCount() > 0) {
+      router.onServed();
+    }
+  }
+
+  void onLinked() {
+    sessions.onLinked();
+    reads.resend();
+  }
+
+  /**
+   * Fails the calls that no retry can help. Holds and queued acquires last as long as their leases.
+   */
+  void failUnserved(Supplier<DlmException> why) {
+    for (Acquisition call : List.copyOf(acquisitions.values())) {
+      if (!call.isQueued()) {
+        call.fail(why.get());
+      }
+    }
+    reads.failAll(why);
+  }
+
+  /** Returns whether a call was denied to an expired token that may be about to be replaced. */
+  boolean awaitsNewToken(Reason reason, long limit, long since) {
+    if (!Reasons.isExpiredToken(reason, limit)) {
+      return false;
+    }
+    return now() - since < (router.expectsBetterCredentials() ? retryFor : TOKEN_WAIT);
+  }
+
+  boolean isClosed() {
+    return closed;
+  }
+
+  long now() {
+    return timers.now();
+  }
+
+  /** Returns the least local time in which cluster time can advance by so much (R1). */
+  long localDuration(long nanos) {
+    return (long) (Math.min(nanos, FOREVER) * SLOWEST_CLOCK / (1 + router.driftPpm() / 1e6));
+  }
+
+  long jitter(long limit) {
+    return random.nextLong(limit + 1);
+  }
+
+  /** Returns between half and all of a pause that doubles with each attempt. */
+  long backoff(long first, int attempts, long limit) {
+    long pause = Math.min(first << Math.min(attempts, 16), limit);
+    return pause - jitter(pause / 2);
+  }
+
+  ByteString newKey() {
+    byte[] key = new byte[16];
+    random.nextBytes(key);
+    return ByteString.copyFrom(key);
+  }
+
+  DlmException unavailable() {
+    return new UnavailableException("no server answered in time: " + router.describeFailures());
+  }
+}

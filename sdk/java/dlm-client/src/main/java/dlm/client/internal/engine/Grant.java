@@ -1,0 +1,298 @@
+package dlm.client.internal.engine;
+
+import static dlm.client.internal.engine.Nanos.SECOND;
+import static java.util.Objects.requireNonNull;
+
+import com.google.protobuf.ByteString;
+import dlm.client.DlmException;
+import dlm.client.LockLostException;
+import dlm.client.Loss;
+import dlm.v1.Dlm.Answer;
+import dlm.v1.Dlm.Ending;
+import dlm.v1.Dlm.Reason;
+import dlm.v1.Dlm.Release;
+import dlm.v1.Dlm.Request;
+import dlm.v1.Dlm.SlotRange;
+import java.lang.System.Logger.Level;
+import java.util.List;
+import java.util.Locale;
+import java.util.Map;
+import java.util.concurrent.CompletableFuture;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * One hold, of one or several locks, from its grant to the answer to its release.
+ *
+ * <p>Any thread may use the public fields, {@link #end} and {@link #lossAt}, so that a holder
+ * learns of an expiry even if the engine does not run (R2).
+ */
+public final class Grant {
+  private static final long RELEASE_WAIT = 5 * SECOND;
+
+  public final LockOptions options;
+  public final Map<String, Long> tokens;
+  public final long token;
+  public final List<SlotRange> slots;
+
+  /** Completes with the first loss before the release. */
+  public final CompletableFuture<Loss> lost = new CompletableFuture<>();
+
+  final Session session;
+  private final Engine engine;
+  private final long stopTime;
+  private final HoldLimit limit;
+  private final Writes writes;
+
+  /** Ends a lost hold that is never released, or else the caller's wait for its release. */
+  private final Timers.Timer timer;
+
+  /** The first loss other than the client's close, even after the release. */
+  private @Nullable Loss invalidated;
+
+  /** Decided when the work ends. */
+  private @Nullable Ending ending;
+
+  private @Nullable CompletableFuture<Void> releaseCall;
+  private int unansweredReleases;
+
+  Grant(
+      Engine engine,
+      Session session,
+      LockOptions options,
+      Map<String, Long> tokens,
+      List<SlotRange> slots,
+      long limitEnd) {
+    this.engine = engine;
+    this.session = session;
+    this.options = options;
+    this.tokens = tokens;
+    this.slots = slots;
+    token = requireNonNull(tokens.get(options.name()));
+    stopTime = options.stopEarly() ? session.stopTime() : 0;
+    limit = new HoldLimit(engine, this, limitEnd);
+    writes = new Writes(engine, this);
+    timer = engine.timers.create(this::onTimer);
+    tokens.values().forEach(each -> session.grants.put(each, this));
+  }
+
+  /** Returns when the hold is lost unless it is renewed. */
+  public long end() {
+    return Math.min(session.leaseEnd() - stopTime, limit.end());
+  }
+
+  /** Returns why the hold cannot be relied on at a time, or null if it can. */
+  public @Nullable Loss lossAt(long now) {
+    // The engine records losses before it extends the lease, so read them in the opposite order.
+    Loss expiry = expiryAt(now);
+    return lost.isDone() ? lost.join() : expiry;
+  }
+
+  private @Nullable Loss expiryAt(long now) {
+    if (now < end()) {
+      return null;
+    }
+    return now >= limit.end()
+        ? describe(Loss.Cause.HOLD_LIMIT, "")
+        : describe(Loss.Cause.LEASE_EXPIRED, Session.NOT_RENEWED);
+  }
+
+  private Loss describe(Loss.Cause cause, String detail) {
+    String kind = cause.name().toLowerCase(Locale.ROOT).replace('_', ' ');
+    String message = "lost the lock \"" + options.name() + "\" (" + kind + ")";
+    return new Loss(cause, detail.isEmpty() ? message : message + ": " + detail);
+  }
+
+  boolean isCurrent() {
+    return invalidated == null;
+  }
+
+  void checkClock() {
+    Loss expiry = expiryAt(engine.now());
+    if (expiry != null) {
+      lose(expiry);
+    }
+  }
+
+  void onClientClosed() {
+    if (ending == null) {
+      lost.complete(describe(Loss.Cause.CLIENT_CLOSED, ""));
+    }
+  }
+
+  /** Takes the answer to a request with this hold's token, and returns whether it shows a loss. */
+  boolean isLostBy(Answer answer) {
+    Loss.Cause cause = Reasons.holdLoss(answer.getReason());
+    if (cause != null) {
+      onServerLoss(cause, answer.getDetail());
+    }
+    return cause != null;
+  }
+
+  void onServerLoss(Loss.Cause cause, String detail) {
+    lose(cause, detail);
+    if (cause == Loss.Cause.HOLD_LIMIT && tokens.size() == 1) {
+      forfeit();
+    }
+  }
+
+  void lose(Loss.Cause cause, String detail) {
+    lose(describe(cause, detail));
+  }
+
+  /** Ends the hold here. The lock stays taken, so that the work has time to stop (R5). */
+  public void lose(Loss loss) {
+    if (invalidated != null) {
+      return;
+    }
+    invalidated = loss;
+    if (ending == null) {
+      lost.complete(loss);
+      engine.effects.log(Level.WARNING, loss.message());
+      timer.after(session.ttl() + (loss.cause() == Loss.Cause.HOLD_LIMIT ? limit.margin() : 0));
+    }
+    limit.stop(() -> new LockLostException(loss));
+    writes.failAll(() -> new LockLostException(loss));
+  }
+
+  public void extend(long nanos, CompletableFuture<Void> result) {
+    if (admits(result)) {
+      limit.extend(nanos, result);
+    }
+  }
+
+  /** Appends data to a file, or deletes the file if the data is null. The result is the offset. */
+  public void write(String file, @Nullable ByteString data, CompletableFuture<Long> result) {
+    if (admits(result)) {
+      writes.add(file, data, result);
+    }
+  }
+
+  private boolean admits(CompletableFuture<?> call) {
+    if (lost.isDone()) {
+      call.completeExceptionally(new LockLostException(lost.join()));
+    } else if (ending != null) {
+      call.completeExceptionally(released());
+    }
+    return !call.isDone();
+  }
+
+  public IllegalStateException released() {
+    return new IllegalStateException("the lock \"" + options.name() + "\" was released");
+  }
+
+  /** Ends the work under the hold. Call it at most once. */
+  public void release(long keep, CompletableFuture<Void> result) {
+    releaseCall = result;
+    if (ending != null) {
+      finishCall();
+      return;
+    }
+    timer.after(RELEASE_WAIT);
+    endWith(endingFor(keep));
+    if (!session.isLive() && !engine.router.isHealthy()) {
+      finishCall();
+    }
+  }
+
+  /** Releases a hold that no caller has seen, so neither a loss nor a minimum hold time applies. */
+  public void discard() {
+    if (ending == null) {
+      timer.cancel();
+      endWith(Ending.getDefaultInstance());
+    }
+  }
+
+  /** Releases a lost hold without waiting for its user any longer (R7). */
+  void forfeit() {
+    if (ending == null) {
+      timer.cancel();
+      endWith(endingFor(0));
+    }
+  }
+
+  private void onTimer() {
+    forfeit();
+    finishCall();
+  }
+
+  private Ending endingFor(long keep) {
+    if (invalidated == null) {
+      return Ending.newBuilder().setKeepNanos(keep).build();
+    }
+    if (options.keepWhenLost()) {
+      return Ending.newBuilder()
+          .setKeepNanos(Math.max(keep, options.acquire().getMinHoldNanos()))
+          .build();
+    }
+    Ending.Kind kind =
+        switch (invalidated.cause()) {
+          case LEASE_EXPIRED, SESSION_EXPIRED -> Ending.Kind.KIND_LEASE;
+          case HOLD_LIMIT -> Ending.Kind.KIND_HOLD_LIMIT;
+          default -> Ending.Kind.KIND_ABORTED;
+        };
+    return Ending.newBuilder().setKind(kind).build();
+  }
+
+  private void endWith(Ending decided) {
+    ending = decided;
+    releaseIfReady();
+  }
+
+  /** Sends the release once the work has ended and its writes are answered (R11). */
+  void releaseIfReady() {
+    Ending decided = ending;
+    if (decided == null || !writes.isEmpty() || !session.grants.containsKey(token)) {
+      return;
+    }
+    tokens.values().forEach(session.grants::remove);
+    limit.stop(this::released);
+    if (options.keepWhenLost()
+        && invalidated != null
+        && invalidated.cause() == Loss.Cause.LEASE_EXPIRED
+        && !session.isLive()) {
+      session.leaveToExpire();
+      finishCall();
+      return;
+    }
+    unansweredReleases = tokens.size();
+    tokens.forEach(
+        (lock, each) -> {
+          Release.Builder release = Release.newBuilder().setLock(lock).setToken(each);
+          if (decided.getKind() != Ending.Kind.KIND_FINISHED || decided.getKeepNanos() != 0) {
+            release.setEnding(decided);
+          }
+          session.window.submit(
+              Request.newBuilder().setRelease(release), (sent, answer) -> onReleased(lock, answer));
+        });
+  }
+
+  private void onReleased(String lock, Answer answer) {
+    if (answer.getReason()
+        == Reason.REASON_INVALID) { // the minimum hold time, which must not cost the release
+      session.releaseUnused(lock, requireNonNull(tokens.get(lock)));
+      failCall(Reasons.exception(answer));
+    } else if (answer.getReason() == Reason.REASON_LOCK_REVOKED && !lost.isDone()) {
+      // Any other loss came after the work, which has ended within its lease.
+      failCall(new LockLostException(describe(Loss.Cause.LOCK_REVOKED, answer.getDetail())));
+    }
+    engine.sessions.onReleased(lock);
+    if (--unansweredReleases == 0) {
+      finishCall();
+    }
+  }
+
+  private void failCall(DlmException failure) {
+    if (releaseCall != null) {
+      releaseCall.completeExceptionally(failure);
+    }
+  }
+
+  private void finishCall() {
+    timer.cancel();
+    if (lost.isDone()) {
+      failCall(new LockLostException(lost.join()));
+    } else if (releaseCall != null) {
+      releaseCall.complete(null);
+    }
+  }
+}

@@ -1,0 +1,447 @@
+package dlm.client.internal.engine;
+
+import static dlm.client.internal.engine.Nanos.FOREVER;
+import static dlm.client.internal.engine.Nanos.MILLISECOND;
+import static dlm.client.internal.engine.Nanos.SECOND;
+
+import com.google.protobuf.ByteString;
+import dlm.client.DlmException;
+import dlm.client.Loss;
+import dlm.v1.Dlm.Answer;
+import dlm.v1.Dlm.Attach;
+import dlm.v1.Dlm.ClientFrame;
+import dlm.v1.Dlm.Close;
+import dlm.v1.Dlm.KeepAlive;
+import dlm.v1.Dlm.Notice;
+import dlm.v1.Dlm.Open;
+import dlm.v1.Dlm.Reason;
+import dlm.v1.Dlm.Release;
+import dlm.v1.Dlm.Request;
+import java.util.ArrayList;
+import java.util.HashSet;
+import java.util.LinkedHashMap;
+import java.util.LinkedHashSet;
+import java.util.List;
+import java.util.Map;
+import java.util.Objects;
+import java.util.Set;
+import java.util.function.BiConsumer;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * One session and its lease.
+ *
+ * <pre>
+ * OPENING --&gt; LIVE --lost or idle--&gt; DRAINING --all released--&gt; CLOSING --&gt; GONE
+ * </pre>
+ *
+ * <p>A draining session is not renewed, but still sends releases and cancellations. The Close
+ * follows their answers, so it cannot overtake an Ending.
+ */
+final class Session {
+  private enum State {
+    OPENING,
+    LIVE,
+    DRAINING,
+    CLOSING,
+    GONE
+  }
+
+  /** How long a session without users is kept for reuse, and then how long it tries to close. */
+  private static final long LINGER = 30 * SECOND;
+
+  static final String NOT_RENEWED = "no renewal was answered in time";
+
+  final long requestedTtl;
+  final ByteString key;
+  final Window window;
+
+  /** The holds whose release has not been submitted, by each of their tokens. */
+  final Map<Long, Grant> grants = new LinkedHashMap<>();
+
+  /** The acquires whose outcome is open. */
+  final Set<Attempt> attempts = new LinkedHashSet<>();
+
+  private final Engine engine;
+  private final Timers.Timer renewal;
+  private final Timers.Timer earlyStop;
+  private final Timers.Timer expiry;
+  private final Timers.Timer idle;
+  private final List<BiConsumer<Exchange, Answer>> sampleWaiters = new ArrayList<>();
+  private State state = State.OPENING;
+  private long id;
+  private long ttl = FOREVER;
+  private long highestSuccess;
+  private boolean mustExpire;
+  private @Nullable Handshake handshake;
+  private Window.@Nullable Operation keepAlive;
+
+  /** Application threads read it, through {@link Grant#lossAt}. */
+  private volatile long leaseEnd;
+
+  Session(Engine engine, long requestedTtl) {
+    this.engine = engine;
+    this.requestedTtl = requestedTtl;
+    key = engine.newKey();
+    window = new Window(engine);
+    renewal = engine.timers.create(this::renew);
+    earlyStop = engine.timers.create(this::checkGrants);
+    expiry = engine.timers.create(() -> lose(Loss.Cause.LEASE_EXPIRED, NOT_RENEWED));
+    idle = engine.timers.create(this::onIdle);
+    begin(
+        Request.newBuilder()
+            .setOpen(
+                Open.newBuilder().setKey(key).setTtlNanos(requestedTtl).setLabel(engine.label)));
+  }
+
+  long id() {
+    return id;
+  }
+
+  long ttl() {
+    return ttl;
+  }
+
+  long leaseEnd() {
+    return leaseEnd;
+  }
+
+  long stopTime() {
+    return Math.min(ttl / 4, 10 * SECOND);
+  }
+
+  boolean isOpening() {
+    return state == State.OPENING;
+  }
+
+  boolean isLive() {
+    return state == State.LIVE;
+  }
+
+  boolean isGone() {
+    return state == State.GONE;
+  }
+
+  boolean isUnused() {
+    return grants.isEmpty() && attempts.isEmpty() && window.isEmpty();
+  }
+
+  boolean mayExist() {
+    return id != 0 || (handshake != null && handshake.wasSent());
+  }
+
+  boolean hasRoom() {
+    return isLive() && attempts.size() < window.acquireLimit();
+  }
+
+  boolean isFullOfWaiters() {
+    return !hasRoom() && attempts.stream().allMatch(Attempt::isQueued);
+  }
+
+  DlmException openTimeout() {
+    return handshake != null ? handshake.timeout() : engine.unavailable();
+  }
+
+  /** Rules out a Close, which would end a minimum hold time that an expiry keeps. */
+  void leaveToExpire() {
+    mustExpire = true;
+  }
+
+  void onLinked() {
+    if (isLive()) {
+      begin(Request.newBuilder().setSession(id).setAttach(Attach.newBuilder().setKey(key)));
+      renew();
+    } else if (handshake != null) {
+      engine.outbox.add(handshake);
+    }
+    window.resend();
+  }
+
+  private void begin(Request.Builder request) {
+    endHandshake();
+    handshake = new Handshake(request.build());
+    engine.outbox.add(handshake);
+  }
+
+  private void endHandshake() {
+    if (handshake != null) {
+      handshake.finish();
+    }
+    handshake = null;
+  }
+
+  void onHandshakeAnswer(Answer answer) {
+    Handshake sent = handshake;
+    if (sent == null || !sent.wasSent()) {
+      return;
+    }
+    if (Reasons.isRefusal(answer) && answer.getReason() != Reason.REASON_DENIED) {
+      sent.onRefused(answer.getReason(), answer.getDetail());
+    } else if (isOpening()) {
+      onOpenAnswer(sent, answer);
+    } else if (!Reasons.isOk(answer)) {
+      endHandshake();
+      loseIfEnded(answer.getReason(), answer.getDetail());
+    } else if (answer.getStamp() > sent.stampBefore()) {
+      // With an older stamp, it may answer an earlier request with this key.
+      onAttached(sent, answer);
+    }
+  }
+
+  private void onOpenAnswer(Handshake sent, Answer answer) {
+    sent.onAnswered();
+    handshake = null;
+    if (!Reasons.isOk(answer)) {
+      forget(answer.getDetail());
+      engine.sessions.onOpenFailed(requestedTtl, answer);
+    } else if (!engine.sessions.detectRollback(sent, answer)) {
+      state = State.LIVE;
+      id = answer.getSession();
+      ttl = answer.getTtlNanos();
+      window.open(answer);
+      extendLease(sent, answer);
+    }
+  }
+
+  private void onAttached(Handshake sent, Answer answer) {
+    endHandshake();
+    applyLosses(answer);
+    if (sent.isContradictedBy(answer)) {
+      forget(Sessions.ROLLED_BACK);
+    }
+  }
+
+  void onAnswer(Answer answer) {
+    Window.Operation operation = window.find(answer.getSequence());
+    if (operation == null || !operation.wasSent()) {
+      return;
+    }
+    // A denial for lack of permission renews the session, and so has its deadline (R15).
+    boolean foreign =
+        answer.getReason() == Reason.REASON_DENIED && answer.getSessionDeadline() == 0;
+    if ((foreign && engine.router.onSessionDenied()) || Reasons.isRefusal(answer)) {
+      operation.onRefused(answer.getReason(), answer.getDetail());
+      return;
+    }
+    if (engine.sessions.detectRollback(operation, answer)) {
+      return;
+    }
+    if (answer.getIndex() != 0 && !foreign) {
+      window.onLogged(answer.getSequence());
+    }
+    if (Reasons.isOk(answer)) {
+      highestSuccess = Math.max(highestSuccess, answer.getSequence());
+    }
+    operation.onAnswered();
+    loseIfEnded(answer.getReason(), answer.getDetail());
+    operation.complete(answer);
+  }
+
+  void onNotice(Notice notice) {
+    switch (notice.getKind()) {
+      case KIND_QUEUED -> {
+        Window.Operation operation = window.find(notice.getSequence());
+        if (operation != null && operation.wasSent()) {
+          window.onLogged(notice.getSequence());
+          operation.onQueued();
+        }
+      }
+      case KIND_LOCK_LOST ->
+          onHoldLost(notice.getLock(), notice.getToken(), notice.getReason(), notice.getWhy());
+      case KIND_SESSION_LOST -> loseIfEnded(notice.getReason(), notice.getWhy());
+      default -> {}
+    }
+  }
+
+  /** Renews the session now, and passes that clock sample on, unless the session is lost first. */
+  void sampleClock(BiConsumer<Exchange, Answer> waiter) {
+    sampleWaiters.add(waiter);
+    renew();
+  }
+
+  private void renew() {
+    if (keepAlive == null) {
+      keepAlive =
+          window.submit(
+              Request.newBuilder().setKeepAlive(KeepAlive.getDefaultInstance()), this::onRenewed);
+    }
+  }
+
+  private void onRenewed(Exchange sent, Answer answer) {
+    keepAlive = null;
+    applyLosses(answer); // R3: before the lease moves
+    if (!Reasons.isOk(answer) || answer.getMoreLosses()) {
+      renewal.after(engine.outbox.patience());
+      return;
+    }
+    extendLease(sent, answer);
+    var waiters = List.copyOf(sampleWaiters);
+    sampleWaiters.clear();
+    waiters.forEach(waiter -> waiter.accept(sent, answer));
+  }
+
+  private void extendLease(Exchange sent, Answer answer) {
+    long end = Math.max(leaseEnd, sent.localTime(answer, answer.getSessionDeadline()));
+    leaseEnd = end;
+    expiry.at(end);
+    earlyStop.at(end - stopTime());
+    // The jitter separates clients that have started together.
+    renewal.at(sent.firstSent() + ttl / 3 - engine.jitter(ttl / 30));
+  }
+
+  private void applyLosses(Answer answer) {
+    for (var loss : answer.getLossesList()) {
+      if (!grants.containsKey(loss.getToken())) {
+        releaseUnused(loss.getLock(), loss.getToken());
+      }
+      onHoldLost(loss.getLock(), loss.getToken(), loss.getReason(), loss.getWhy());
+    }
+  }
+
+  private void onHoldLost(String lock, long token, Reason reason, String why) {
+    Grant grant = grants.get(token);
+    if (grant != null) {
+      grant.onServerLoss(
+          Objects.requireNonNullElse(Reasons.holdLoss(reason), Loss.Cause.STALE_TOKEN), why);
+    } else if (reason != Reason.REASON_HOLD_LIMIT) { // a late grant shows that by its deadline
+      attempts.forEach(attempt -> attempt.onUnknownLoss(lock, token));
+    }
+  }
+
+  /** Releases a token under which no work runs. */
+  void releaseUnused(String lock, long token) {
+    window.submit(
+        Request.newBuilder().setRelease(Release.newBuilder().setLock(lock).setToken(token)),
+        (sent, answer) -> engine.sessions.onReleased(lock));
+  }
+
+  private void checkGrants() {
+    List.copyOf(grants.values()).forEach(Grant::checkClock);
+  }
+
+  private void loseIfEnded(Reason reason, String detail) {
+    Loss.Cause cause = Reasons.sessionLoss(reason);
+    if (cause != null) {
+      lose(cause, detail);
+    }
+  }
+
+  private void lose(Loss.Cause cause, String detail) {
+    if (!isLive()) {
+      return;
+    }
+    drain();
+    List.copyOf(grants.values()).forEach(grant -> grant.lose(cause, detail));
+    List.copyOf(attempts).forEach(Attempt::onSessionLost);
+  }
+
+  private void drain() {
+    state = State.DRAINING;
+    renewal.cancel();
+    earlyStop.cancel();
+    expiry.cancel();
+    idle.cancel();
+    sampleWaiters.clear();
+    endHandshake();
+    if (keepAlive != null) {
+      keepAlive.drop();
+    }
+  }
+
+  /** Ends the session without telling the cluster. */
+  void forget(String why) {
+    lose(Loss.Cause.SESSION_ENDED, why);
+    drain();
+    state = State.GONE;
+    List.copyOf(grants.values()).forEach(Grant::forfeit);
+    window.completeAll(
+        Answer.newBuilder().setReason(Reason.REASON_SESSION_ENDED).setDetail(why).build());
+  }
+
+  private void onIdle() {
+    if (isLive()) {
+      drain();
+    } else {
+      forget("the cluster does not answer");
+    }
+  }
+
+  /** Draws the conclusions from all inputs since the last flush. */
+  void settle() {
+    if (isGone()) {
+      return;
+    }
+    if (engine.isClosed() && !mayExist()) {
+      forget("the client is closed");
+      return;
+    }
+    if (engine.isClosed() && isLive() && grants.isEmpty()) {
+      drain();
+    }
+    if (!grants.isEmpty() || (isLive() && !attempts.isEmpty())) {
+      idle.cancel();
+    } else if (!idle.isSet()) {
+      idle.after(LINGER);
+    }
+    if (state == State.DRAINING && isUnused()) {
+      close();
+    }
+    if (isLive() && window.isStuck() && engine.router.isHealthy()) {
+      renewSoon();
+    }
+    window.admit();
+  }
+
+  private void renewSoon() {
+    renewal.noLaterThan(engine.now() + 20 * MILLISECOND);
+  }
+
+  private void close() {
+    if (mustExpire) {
+      forget("the session is left to expire");
+      return;
+    }
+    state = State.CLOSING;
+    window.submit(
+        Request.newBuilder().setClose(Close.getDefaultInstance()),
+        (sent, answer) -> forget("the session is closed"));
+  }
+
+  /** An Open or an Attach, with what the cluster had confirmed before it. */
+  private final class Handshake extends Exchange {
+    private final Request request;
+    private final long knownSequence = highestSuccess;
+    private final Set<Long> knownTokens = Set.copyOf(grants.keySet());
+
+    Handshake(Request request) {
+      super(engine);
+      this.request = request;
+    }
+
+    @Override
+    boolean isUrgent() {
+      return request.hasAttach();
+    }
+
+    @Override
+    int addTo(ClientFrame.Builder frame) {
+      frame.addRequests(request);
+      return request.getSerializedSize();
+    }
+
+    /** Returns whether the cluster has forgotten a request or a hold (R13). */
+    boolean isContradictedBy(Answer answer) {
+      if (answer.getNextSequence() <= knownSequence) {
+        return true;
+      }
+      if (answer.getMoreHolds() || answer.getMoreLosses()) {
+        return false;
+      }
+      Set<Long> missing = new HashSet<>(knownTokens);
+      answer.getHoldsList().forEach(hold -> missing.remove(hold.getToken()));
+      return missing.stream()
+          .map(grants::get)
+          .anyMatch(grant -> grant != null && grant.isCurrent());
+    }
+  }
+}

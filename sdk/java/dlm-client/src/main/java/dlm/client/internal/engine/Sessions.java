@@ -1,0 +1,202 @@
+package dlm.client.internal.engine;
+
+import static dlm.client.internal.engine.Nanos.FOREVER;
+import static dlm.client.internal.engine.Nanos.SECOND;
+
+import dlm.client.DlmException;
+import dlm.v1.Dlm.Answer;
+import dlm.v1.Dlm.Notice;
+import dlm.v1.Dlm.Reason;
+import java.util.ArrayList;
+import java.util.HashMap;
+import java.util.Iterator;
+import java.util.LinkedHashMap;
+import java.util.LinkedHashSet;
+import java.util.List;
+import java.util.Map;
+import java.util.Set;
+
+/**
+ * Gives each acquire a session with its TTL. A further one is opened only when waiters fill the
+ * others, because a free lock must not wait behind those.
+ */
+final class Sessions {
+  static final String ROLLED_BACK = "the cluster has restarted from older data";
+  private static final int MAX_PER_TTL = 64;
+
+  private final Engine engine;
+  private final List<Session> all = new ArrayList<>();
+
+  /** The acquires that wait for a session, by TTL. */
+  private final Map<Long, Set<Acquisition>> backlog = new LinkedHashMap<>();
+
+  /** The acquires that the server would not queue behind their session's own, by lock. */
+  private final Map<String, Set<Acquisition>> parked = new HashMap<>();
+
+  /** Runs after the cluster has refused a further session. */
+  private final Timers.Timer atLimit;
+
+  private long latestStamp;
+
+  Sessions(Engine engine) {
+    this.engine = engine;
+    atLimit = engine.timers.create(() -> {});
+  }
+
+  boolean isEmpty() {
+    return all.isEmpty();
+  }
+
+  boolean mayExist() {
+    return all.stream().anyMatch(session -> !session.isGone() && session.mayExist());
+  }
+
+  long latestStamp() {
+    return latestStamp;
+  }
+
+  long shortestTtl() {
+    long shortest = FOREVER;
+    for (Session session : all) {
+      if (session.isLive()) {
+        shortest = Math.min(shortest, session.ttl());
+      }
+    }
+    return shortest;
+  }
+
+  void enqueue(Acquisition call) {
+    backlog.computeIfAbsent(call.options.ttl(), ttl -> new LinkedHashSet<>()).add(call);
+  }
+
+  void park(Acquisition call) {
+    parked.computeIfAbsent(call.options.name(), name -> new LinkedHashSet<>()).add(call);
+  }
+
+  void remove(Acquisition call) {
+    removeFrom(backlog, call.options.ttl(), call);
+    removeFrom(parked, call.options.name(), call);
+  }
+
+  private static <K> void removeFrom(Map<K, Set<Acquisition>> queues, K key, Acquisition call) {
+    Set<Acquisition> queue = queues.get(key);
+    if (queue != null && queue.remove(call) && queue.isEmpty()) {
+      queues.remove(key);
+    }
+  }
+
+  void onReleased(String lock) {
+    Set<Acquisition> queue = parked.get(lock);
+    if (queue != null) {
+      queue.iterator().next().start();
+    }
+  }
+
+  void settle() {
+    if (engine.router.usesEarlierName()
+        && all.stream().allMatch(Session::isUnused)
+        && !engine.isClosed()) {
+      forgetAll("the client's credentials have another name");
+      engine.router.adoptNewName();
+    }
+    if (engine.router.link() != null) {
+      backlog.forEach(this::place);
+      backlog.values().removeIf(Set::isEmpty);
+    }
+    all.forEach(Session::settle);
+    all.removeIf(Session::isGone);
+  }
+
+  private void place(long ttl, Set<Acquisition> queue) {
+    Iterator<Acquisition> calls = queue.iterator();
+    for (Session session : all) {
+      while (calls.hasNext() && session.requestedTtl == ttl && session.hasRoom()) {
+        calls.next().sendIn(session);
+        calls.remove();
+      }
+    }
+    if (calls.hasNext() && needsAnother(usable(ttl))) {
+      all.add(new Session(engine, ttl));
+    }
+  }
+
+  private List<Session> usable(long ttl) {
+    return all.stream()
+        .filter(s -> s.requestedTtl == ttl && (s.isLive() || s.isOpening()))
+        .toList();
+  }
+
+  private boolean needsAnother(List<Session> present) {
+    if (present.isEmpty()) {
+      return true;
+    }
+    boolean allowed = present.size() < MAX_PER_TTL && !atLimit.isSet();
+    return allowed && present.stream().allMatch(s -> s.isLive() && s.isFullOfWaiters());
+  }
+
+  boolean hasLive(long ttl) {
+    return usable(ttl).stream().anyMatch(Session::isLive);
+  }
+
+  DlmException openTimeout(long ttl) {
+    return usable(ttl).stream()
+        .findFirst()
+        .map(Session::openTimeout)
+        .orElseGet(engine::unavailable);
+  }
+
+  void onOpenFailed(long ttl, Answer answer) {
+    if (answer.getReason() == Reason.REASON_LIMIT && hasLive(ttl)) {
+      atLimit.after(5 * SECOND);
+      return;
+    }
+    List.copyOf(backlog.getOrDefault(ttl, Set.of())).forEach(call -> call.onFailure(answer));
+  }
+
+  void onLinked() {
+    all.forEach(Session::onLinked);
+  }
+
+  void onAnswer(Answer answer) {
+    boolean keyed = !answer.getKey().isEmpty();
+    for (Session session : all) {
+      if (keyed && session.key.equals(answer.getKey())) {
+        session.onHandshakeAnswer(answer);
+      } else if (!keyed && session.id() == answer.getSession()) {
+        session.onAnswer(answer);
+      }
+    }
+  }
+
+  void onNotice(Notice notice) {
+    for (Session session : all) {
+      if (session.id() == notice.getSession()) {
+        session.onNotice(notice);
+      }
+    }
+  }
+
+  /**
+   * Ends all sessions, and returns true, if a result shows that cluster time has gone back (R13).
+   */
+  boolean detectRollback(Exchange sent, Answer answer) {
+    if (!Reasons.isOk(answer)) {
+      return false;
+    }
+    if (answer.getStamp() < sent.stampBefore()) {
+      forgetAll(ROLLED_BACK);
+      return true;
+    }
+    latestStamp = Math.max(latestStamp, answer.getStamp());
+    return false;
+  }
+
+  void forgetAll(String why) {
+    latestStamp = 0;
+    all.forEach(session -> session.forget(why));
+  }
+
+  void onClientClosed() {
+    all.forEach(session -> session.grants.values().forEach(Grant::onClientClosed));
+  }
+}

@@ -1,0 +1,183 @@
+package dlm.client.internal.engine;
+
+import dlm.v1.Dlm.Answer;
+import dlm.v1.Dlm.ClientFrame;
+import dlm.v1.Dlm.Request;
+import java.util.ArrayList;
+import java.util.Iterator;
+import java.util.LinkedHashSet;
+import java.util.List;
+import java.util.Map;
+import java.util.NavigableMap;
+import java.util.Set;
+import java.util.TreeMap;
+import java.util.function.BiConsumer;
+import org.jspecify.annotations.Nullable;
+
+/** A session's unanswered requests, and their sequence numbers (R10). */
+final class Window {
+  /** Each priority leaves part of the window to those before it. */
+  private enum Priority {
+    RENEWAL,
+    RELEASE,
+    ORDINARY
+  }
+
+  private final Engine engine;
+  private final NavigableMap<Long, Operation> awaited = new TreeMap<>();
+
+  /** The requests that have no number yet. */
+  private final Map<Priority, Set<Operation>> waiting = new TreeMap<>();
+
+  private long session;
+  private long size;
+  private long next = 1;
+  private long highestLogged;
+
+  Window(Engine engine) {
+    this.engine = engine;
+  }
+
+  void open(Answer answer) {
+    session = answer.getSession();
+    size = answer.getLimit();
+  }
+
+  /** Returns how many acquires may be pending. Holders need the rest to finish their work. */
+  long acquireLimit() {
+    return Math.max(1, limit(Priority.ORDINARY) * 3 / 4);
+  }
+
+  private long limit(Priority priority) {
+    return switch (priority) {
+      case RENEWAL -> size;
+      case RELEASE -> size - 1;
+      case ORDINARY -> size - 1 - Math.max(1, size / 64);
+    };
+  }
+
+  /**
+   * Sends a request when there is room. The handler gets its result, unless it is dropped first.
+   */
+  Operation submit(Request.Builder request, BiConsumer<Operation, Answer> handler) {
+    Operation operation = new Operation(request, handler);
+    waitingWith(operation.priority).add(operation);
+    return operation;
+  }
+
+  private Set<Operation> waitingWith(Priority priority) {
+    return waiting.computeIfAbsent(priority, unused -> new LinkedHashSet<>());
+  }
+
+  void admit() {
+    waiting.forEach(
+        (priority, operations) -> {
+          Iterator<Operation> each = operations.iterator();
+          while (each.hasNext() && hasRoom(limit(priority))) {
+            Operation operation = each.next();
+            each.remove();
+            operation.sequence = next++;
+            awaited.put(operation.sequence, operation);
+            engine.outbox.add(operation);
+          }
+        });
+  }
+
+  private boolean hasRoom(long limit) {
+    return awaited.size() < limit && next <= highestLogged + limit;
+  }
+
+  /**
+   * Returns whether dropped requests have used up the numbers, so that only a renewal can go on.
+   */
+  boolean isStuck() {
+    return awaited.isEmpty() && !hasRoom(limit(Priority.ORDINARY));
+  }
+
+  @Nullable Operation find(long sequence) {
+    return awaited.get(sequence);
+  }
+
+  void onLogged(long sequence) {
+    highestLogged = Math.max(highestLogged, sequence);
+  }
+
+  void resend() {
+    awaited.values().forEach(engine.outbox::add);
+  }
+
+  boolean isEmpty() {
+    return awaited.isEmpty() && waiting.values().stream().allMatch(Set::isEmpty);
+  }
+
+  /** Gives every request the same result, including those that the handlers submit. */
+  void completeAll(Answer answer) {
+    while (!isEmpty()) {
+      List<Operation> all = new ArrayList<>(awaited.values());
+      waiting.values().forEach(all::addAll);
+      all.forEach(operation -> operation.complete(answer));
+    }
+  }
+
+  /** A request with a sequence number. */
+  final class Operation extends Exchange {
+    private final Request.Builder request;
+    private final BiConsumer<Operation, Answer> handler;
+    private final Priority priority;
+    private long sequence;
+    private boolean dropped;
+
+    private Operation(Request.Builder request, BiConsumer<Operation, Answer> handler) {
+      super(engine);
+      this.request = request;
+      this.handler = handler;
+      priority =
+          switch (request.getOpCase()) {
+            case KEEP_ALIVE -> Priority.RENEWAL;
+            case RELEASE, CANCEL, CLOSE, RENEW -> Priority.RELEASE;
+            default -> Priority.ORDINARY;
+          };
+    }
+
+    long sequence() {
+      return sequence;
+    }
+
+    @Override
+    boolean isUrgent() {
+      return priority == Priority.RENEWAL;
+    }
+
+    @Override
+    int addTo(ClientFrame.Builder frame) {
+      request.setSession(session).setInstance(1).setSequence(sequence).clearAwaited();
+      long oldest = awaited.firstKey();
+      if (sequence - oldest < limit(Priority.ORDINARY)) {
+        request.setWatermark(oldest);
+      } else {
+        request.setWatermark(sequence).addAllAwaited(awaited.headMap(sequence).keySet());
+      }
+      Request message = request.build();
+      frame.addRequests(message);
+      return message.getSerializedSize();
+    }
+
+    void complete(Answer answer) {
+      if (!dropped) {
+        drop();
+        handler.accept(this, answer);
+      }
+    }
+
+    /** Stops sending it. A copy that was sent may still take effect. */
+    void drop() {
+      dropped = true;
+      finish();
+      if (sequence == 0) {
+        waitingWith(priority).remove(this);
+      } else {
+        awaited.remove(sequence);
+      }
+    }
+  }
+}

@@ -1,0 +1,85 @@
+package dlm.client;
+
+import static java.nio.charset.StandardCharsets.UTF_8;
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+
+import java.net.InetAddress;
+import java.net.ServerSocket;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.Map;
+import java.util.Set;
+import java.util.concurrent.Callable;
+
+/** A real server process, from {@code make build}. */
+public final class Server implements AutoCloseable {
+  public static final Path ROOT = Path.of("../../..").toAbsolutePath().normalize();
+
+  public final int port;
+  public final String address;
+  private final Path directory;
+  private final ProcessBuilder command;
+  private Process process;
+
+  public Server(Path directory, String flags) throws Exception {
+    this.directory = directory;
+    try (ServerSocket free = new ServerSocket(0, 1, InetAddress.getLoopbackAddress())) {
+      port = free.getLocalPort();
+    }
+    address = "127.0.0.1:" + port;
+    command =
+        command(directory, "server --data data-" + port + " --listen " + address + " " + flags);
+    start();
+  }
+
+  public void start() throws Exception {
+    Path log = directory.resolve(port + ".log");
+    process = command.redirectOutput(log.toFile()).start();
+    until(
+        () -> {
+          String text = Files.readString(log);
+          assertTrue(process.isAlive(), text);
+          return text.contains("msg=serving ");
+        });
+  }
+
+  public Dlm.Builder client() {
+    return Dlm.builder().environment(Map.of()).servers(address);
+  }
+
+  public String dlm(String arguments) throws Exception {
+    return run(directory, "dlm " + arguments + " --server " + address);
+  }
+
+  /** Runs a command line, whose words are separated by spaces, and returns its output. */
+  public static String run(Path directory, String line) throws Exception {
+    Process process = command(directory, line).start();
+    String output = new String(process.getInputStream().readAllBytes(), UTF_8);
+    assertEquals(0, process.waitFor(), line + ": " + output);
+    return output;
+  }
+
+  private static ProcessBuilder command(Path directory, String line) {
+    String[] words = line.split(" ");
+    if (Set.of("dlm", "server").contains(words[0])) {
+      words[0] = ROOT.resolve("bin").resolve(words[0]).toString();
+    }
+    ProcessBuilder command =
+        new ProcessBuilder(words).directory(directory.toFile()).redirectErrorStream(true);
+    command.environment().keySet().removeIf(name -> name.startsWith("DLM_"));
+    return command;
+  }
+
+  /** Waits for a condition. The test's own timeout ends the wait. */
+  public static void until(Callable<Boolean> condition) throws Exception {
+    while (!condition.call()) {
+      Thread.sleep(10);
+    }
+  }
+
+  @Override
+  public void close() {
+    process.destroyForcibly().onExit().join();
+  }
+}

@@ -1,0 +1,58 @@
+<?xml version="1.0" encoding="UTF-8"?>
+<project xmlns="http://maven.apache.org/POM/4.0.0">
+  <modelVersion>4.0.0</modelVersion>
+  <parent>
+    <groupId>dlm</groupId>
+    <artifactId>dlm-parent</artifactId>
+    <version>0.7.0</version>
+  </parent>
+  <artifactId>dlm-messages</artifactId>
+  <description>The classes generated from dlm.proto, so that they are compiled once. dlm-client contains a relocated copy.</description>
+
+  <dependencies>
+    <dependency>
+      <groupId>com.google.protobuf</groupId>
+      <artifactId>protobuf-javalite</artifactId>
+      <version>${protobuf.version}</version>
+    </dependency>
+  </dependencies>
+
+  <build>
+    <plugins>
+      <plugin>
+        <groupId>io.github.ascopes</groupId>
+        <artifactId>protobuf-maven-plugin</artifactId>
+        <version>3.10.3</version>
+        <configuration>
+          <protocVersion>${protobuf.version}</protocVersion>
+          <liteOnly>true</liteOnly>
+          <embedSourcesInClassOutputs>false</embedSourcesInClassOutputs>
+          <ignoreProjectDependencies>true</ignoreProjectDependencies>
+          <sourceDirectories>
+            <sourceDirectory>${project.basedir}/../../../api</sourceDirectory>
+          </sourceDirectories>
+          <includes>
+            <include>dlm/v1/dlm.proto</include>
+          </includes>
+        </configuration>
+        <executions>
+          <execution>
+            <goals>
+              <goal>generate</goal>
+            </goals>
+          </execution>
+        </executions>
+      </plugin>
+      <plugin>
+        <artifactId>maven-compiler-plugin</artifactId>
+        <executions>
+          <execution>
+            <id>default-compile</id>
+            <!-- Generated code is not linted. -->
+            <configuration combine.self="override"/>
+          </execution>
+        </executions>
+      </plugin>
+    </plugins>
+  </build>
+</project>
