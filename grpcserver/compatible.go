@@ -31,7 +31,7 @@ func (o Options) versionLimit() (limit replica.VersionLimit, err error) {
 	case major > 0:
 		return limit, nil
 	case minor < oldestCompatible:
-		return limit, fmt.Errorf("%w: CompatibleWith must be release 0.%d or a later one, not %.40q",
+		return limit, fmt.Errorf("%w: CompatibleWith must be release 0.%d or a later one, not %q",
 			ErrOptions, oldestCompatible, o.CompatibleWith)
 	}
 	return replica.VersionLimit{Release: fmt.Sprintf("0.%d", minor), Batch: batchVersions[minor]}, nil
