@@ -242,7 +242,7 @@ pagetest: ## test: lint and type-check the web page, and test it with axe-core (
 	@GO='$(GO)' scripts/pagetest -run '$(RUN)'
 
 .PHONY: conformance longconformance
-conformance: ## test: test the Go, Python and TypeScript clients through a fault proxy: RUN=/python/fork FLAGS=-seeds=7-7
+conformance: ## test: test the Go, Python, TypeScript and Java clients through a fault proxy: RUN=/python/fork FLAGS=-seeds=7-7
 	@CGO_ENABLED=0 $(GO) -C test/conformance test -count 1 -vet=off -timeout 0 -run '$(RUN)' -args -conformance $(FLAGS)
 
 longconformance: ## test: the same with more seeds, longer holds and more broken clients: SEEDS=1-200

@@ -93,9 +93,18 @@
   </build>
 
   <profiles>
+    <profile>
+      <id>conformance</id>
+      <modules>
+        <module>../../test/conformance/drivers/java</module>
+      </modules>
+    </profile>
     <!-- mvn -Dlint verify. The tools' versions are the last that run on Java 17. -->
     <profile>
       <id>lint</id>
+      <modules>
+        <module>../../test/conformance/drivers/java</module>
+      </modules>
       <activation>
         <property>
           <name>lint</name>

@@ -28,7 +28,7 @@ func (p *process) actor(name string, ttl time.Duration) *actor {
 }
 
 func (p *process) actorFor(members []string, name string, ttl time.Duration) *actor {
-	through, err := proxy.New(p.library.protocol, members)
+	through, err := proxy.New(p.library.protocol(), members)
 	p.run.must(harness, err)
 	p.run.onExit(through.Close)
 	return p.connect(through, name, ttl, nil)
@@ -36,7 +36,7 @@ func (p *process) actorFor(members []string, name string, ttl time.Duration) *ac
 
 // actorBehind creates a client whose only address is a load balancer.
 func (p *process) actorBehind(balance proxy.Balance, name string, ttl time.Duration) *actor {
-	through, err := proxy.NewBalancer(p.run.cluster.Addresses, balance)
+	through, err := proxy.NewBalancer(p.library.protocol(), p.run.cluster.Addresses, balance)
 	p.run.must(harness, err)
 	p.run.onExit(through.Close)
 	return p.connect(through, name, ttl, nil)

@@ -13,7 +13,9 @@ import (
 var inBackground = request{Lock: "lock", Background: true}
 
 // releasesInBackground reports whether a library has the option. The released ones do not.
-func (s *suite) releasesInBackground(l *library) bool { return !s.isOfRelease(l, "0.3", "0.4") }
+func (s *suite) releasesInBackground(l *library) bool {
+	return l.has(hasBackgroundReleases) && !s.isOfRelease(l, "0.3", "0.4")
+}
 
 // backgroundRelease makes no request after a release, which must arrive all the same.
 func backgroundRelease(r *run) {

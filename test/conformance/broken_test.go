@@ -3,8 +3,10 @@ package conformance
 import (
 	"bytes"
 	"encoding/json"
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -186,6 +188,72 @@ var bugs = []bug{
 		{"claim.ts", "this.#release(part, onReleased);", "part === this.parts[0] ? this.#release(part, onReleased) : onReleased();"},
 	}},
 
+	{"java", "lease-from-answer", lateRenewal, safeLeases, []edit{
+		{"engine/Exchange.java", "return firstSent + ", "return engine.now() + "},
+	}},
+	{"java", "lease-from-last-copy", repeatedGrant, safeLeases, []edit{
+		{"engine/Exchange.java", "if (!wasSent()) {", "firstSent = engine.now(); if (attempts == 0) {"},
+	}},
+	{"java", "clock-stops-in-suspend", suspend, safeLeases, []edit{
+		{"LeaseClock.java", "known.added + jump", "known.added"},
+	}},
+	{"java", "trusts-notices", lostNotice, safeLeases, []edit{
+		{"engine/Session.java", "answer.getLossesList()", "answer.getLossesList().subList(0, 0)"},
+	}},
+	{"java", "forgets-early-loss", overtakenGrant, safeLeases, []edit{
+		{"engine/Attempt.java", "!Collections.disjoint(lostTokens, tokens.values())", "false"},
+	}},
+	{"java", "acknowledges-at-once", revokeUnderWork, leaseKept, []edit{
+		{"engine/Grant.java", "cause == Loss.Cause.HOLD_LIMIT && tokens.size() == 1", "true"},
+	}},
+	{"java", "loss-as-release", earlyNotice, truthful, []edit{
+		{"engine/Grant.java", ".setKind(kind)", ""},
+	}},
+	{"java", "assumes-longer-limit", unansweredExtend, safeLeases, []edit{
+		{"engine/HoldLimit.java", "Math.min(endBefore, ", "Math.max(endBefore, "},
+	}},
+	{"java", "never-gives-up", lostLeader, noOrphans, []edit{
+		{"engine/Grant.java", "timer.after(session.ttl() + ", "timer.after(1000 * session.ttl() + "},
+	}},
+	{"java", "refusal-ends-a-release", refusedRelease, noOrphans, []edit{
+		{"engine/Reasons.java", "isTransient(answer.getReason()) || answer.getIndex() == 0", "false"},
+	}},
+	{"java", "repeat-with-new-sequence", eachFault(proxy.Append), exactlyOnce, []edit{
+		{"engine/Window.java", "request.setSession(session)", "if (wasSent() && request.hasAppend()) { awaited.remove(sequence); awaited.put(sequence = next++, this); }\nrequest.setSession(session)"},
+	}},
+	{"java", "never-cancels", cancellation, noOrphans, []edit{
+		{"engine/Attempt.java", "undelivered != null || !operation.wasSent()", "true"},
+	}},
+	{"java", "waiters-fill-the-window", fullWindow, noLoss, []edit{
+		{"engine/Window.java", "limit(Priority.ORDINARY) * 3 / 4", "size"},
+		{"engine/Window.java", "size - 1 - Math.max(1, size / 64)", "size"},
+	}},
+	{"java", "release-drops-appends", lastWrites, ordered, []edit{
+		{"engine/Grant.java", "ending = decided;", "ending = decided; writes.failAll(() -> new DlmException(\"released\"));"},
+	}},
+	{"java", "stays-with-frozen-member", frozenBehindBalancer, noLoss, []edit{
+		{"engine/Router.java", "create(this::search)", "create(() -> {})"},
+	}},
+	{"java", "ignores-rollback", alone(rollback), result, []edit{
+		{"engine/Session.java", "sent.isContradictedBy(answer)", "false"},
+		{"engine/Sessions.java", "answer.getStamp() < sent.stampBefore()", "false"},
+	}},
+	{"java", "forgets-earlier-token", alone(renamedToken), leaseKept, []edit{
+		{"engine/Keyring.java", "if (!hasSessions) {", "if (true) {"},
+	}},
+	{"java", "expired-ignores-the-mark", expiredAndRevoked, result, []edit{
+		{"engine/Router.java", "cluster.equals(why.unusedIn())", "false"},
+	}},
+	{"java", "expired-needs-one-mark", expiredAndInDoubt, result, []edit{
+		{"engine/Keyring.java", "unused.containsAll(accepted)", "!unused.isEmpty()"},
+	}},
+	{"java", "forgets-addresses", nameOutage, noLoss, []edit{
+		{"engine/Endpoints.java", "!addresses.isEmpty()", "true"},
+	}},
+	{"java", "reads-any-file", largeFile, oneFile, []edit{
+		{"FileStream.java", "answer.getFiles(0).getId() != file.getId()", "false"},
+	}},
+
 	// Each of these needs a compilation, so only the long run has them.
 	{"go", "lease-from-answer", lateRenewal, safeLeases, []edit{
 		{"engine/receive.go", "addSample(clockSample{r.firstSent, ", "addSample(clockSample{now, "},
@@ -215,11 +283,22 @@ var bugs = []bug{
 	}},
 }
 
+// alone plays a joint scenario with only the run's library.
+func alone(play func(*run)) func(*run) {
+	return func(r *run) {
+		narrowed := *r.suite
+		narrowed.libraries = []*library{r.library}
+		r.suite = &narrowed
+		play(r)
+	}
+}
+
 // sources has the directory of each library, to which the files of an edit are relative.
 var sources = map[string]string{
 	"go":         root + "/client",
 	"python":     root + "/sdk/python/src/dlm",
 	"asyncio":    root + "/sdk/python/src/dlm",
+	"java":       root + "/sdk/java/dlm-client/src/main/java/dlm/client/internal",
 	"typescript": root + "/sdk/typescript/src",
 }
 
@@ -259,6 +338,9 @@ func (s *suite) plant(t *testing.T, b bug) *library {
 	for _, e := range b.edits {
 		change(filepath.Join(dir, e.file), e)
 		overlay[absolute(t, filepath.Join(sources[b.library], e.file))] = filepath.Join(dir, e.file)
+	}
+	if b.library == "java" {
+		return s.patchedJava(t, slices.Collect(maps.Values(overlay)))
 	}
 	if b.library != "go" {
 		return pythonLibrary(t, b.library, dir)

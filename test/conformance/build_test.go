@@ -10,8 +10,6 @@ import (
 	"strings"
 	"sync"
 	"testing"
-
-	"dlm/test/conformance/proxy"
 )
 
 const (
@@ -23,12 +21,12 @@ const (
 
 // library is a client library with its driver.
 type library struct {
-	name     string
-	command  []string
-	env      []string
-	protocol proxy.Protocol
-	fake     bool // its clients are those of the library's in-memory fake
-	shared   func() (*driver, error)
+	capability
+	name    string
+	command []string
+	env     []string
+	fake    bool // its clients are those of the library's in-memory fake
+	shared  func() (*driver, error)
 }
 
 // finish gives the library a shared driver, which starts on first use and ends with the test.
@@ -52,6 +50,7 @@ type suite struct {
 	oldServer, previousServer string // "" with -short, or if the clone is too shallow
 	serverWithoutEndings      string // "" if the clone is too shallow
 	nodeProject               string // has the TypeScript library installed
+	javaClassPath             string // the driver and the library
 	esbuild                   string
 	firstSeed, lastSeed       uint64
 	libraries                 []*library
@@ -63,7 +62,7 @@ type suite struct {
 // newSuite builds everything first, so that no compiler competes with a lease.
 func newSuite(t *testing.T) *suite {
 	if !*enabled {
-		t.Skip("this needs Python and Node: make conformance")
+		t.Skip("this needs Python, Node and Maven: make conformance")
 	}
 	s := &suite{dir: t.TempDir(), sdk: root + "/sdk"}
 	if *released != "" {
@@ -90,16 +89,18 @@ func newSuite(t *testing.T) *suite {
 		case "typescript":
 			s.installTarball(t)
 			s.libraries = append(s.libraries, nodeLibrary(t, s.nodeProject))
+		case "java":
+			s.addJava(t)
 		case "bun", "deno":
 			s.installTarball(t)
 			s.variants = append(s.variants, s.runtimeLibrary(t, name))
 		default:
-			t.Fatalf("-clients: %q is not go, python, asyncio, gevent, eventlet, typescript, bun or deno", name)
+			t.Fatalf("-clients: %q is not go, python, asyncio, gevent, eventlet, typescript, bun, deno or java", name)
 		}
 	}
 	for _, l := range s.libraries {
-		if l != s.reference {
-			fake := &library{name: l.name + "-fake", command: l.command, env: append([]string{"USE_FAKE=1"}, l.env...), fake: true}
+		if l.has(hasFake) {
+			fake := &library{capability: l.capability, name: l.name + "-fake", command: l.command, env: append([]string{"USE_FAKE=1"}, l.env...), fake: true}
 			s.variants = append(s.variants, fake.finish(t))
 		}
 	}
@@ -131,7 +132,7 @@ func goLibrary(t *testing.T, flags ...string) *library {
 	driver := filepath.Join(t.TempDir(), "driver")
 	goBuild(t, root, driver, append(flags, "./test/conformance/drivers/go")...)
 	env := []string{"GOMAXPROCS=2"} // so that the number of threads does not depend on the machine
-	return (&library{name: "go", command: []string{driver}, env: env, protocol: proxy.Stream}).finish(t)
+	return (&library{capability: capabilities["go"], name: "go", command: []string{driver}, env: env}).finish(t)
 }
 
 // interpreter is the path of Python itself. A version manager's wrapper would start slowly, and
@@ -153,9 +154,10 @@ func pythonProgram(t *testing.T) string {
 func pythonLibrary(t *testing.T, name, dir string) *library {
 	driver := map[string]string{"python": "blocking.py", "asyncio": "asynchronous.py"}[name]
 	return (&library{
-		name:    name,
-		command: []string{pythonProgram(t), "-S", filepath.Join(copyOf(t, "drivers/python"), driver)},
-		env:     []string{"PYTHONPATH=" + filepath.Dir(dir), "PYTHONDONTWRITEBYTECODE="},
+		capability: capabilities[name],
+		name:       name,
+		command:    []string{pythonProgram(t), "-S", filepath.Join(copyOf(t, "drivers/python"), driver)},
+		env:        []string{"PYTHONPATH=" + filepath.Dir(dir), "PYTHONDONTWRITEBYTECODE="},
 	}).finish(t)
 }
 
@@ -178,7 +180,7 @@ func (s *suite) greenLibrary(t *testing.T, name string) []*library {
 func nodeLibrary(t *testing.T, project string) *library {
 	command(t, ".", "cp", "drivers/typescript/driver.mjs", project)
 	node := command(t, ".", "node", "--print", "process.execPath")
-	return (&library{name: "typescript", command: []string{node, filepath.Join(project, "driver.mjs")}}).finish(t)
+	return (&library{capability: capabilities["typescript"], name: "typescript", command: []string{node, filepath.Join(project, "driver.mjs")}}).finish(t)
 }
 
 // runtimeLibrary runs the TypeScript library under Bun or Deno.

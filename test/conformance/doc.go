@@ -1,5 +1,5 @@
-// Package conformance runs the Go, Python and TypeScript clients through the same scenarios, against
-// real server processes, and judges them from outside. Run it with `make conformance`.
+// Package conformance runs the Go, Python, TypeScript and Java clients through the same scenarios,
+// against real server processes, and judges them from outside. Run it with `make conformance`.
 //
 //	runner ── JSON lines ── driver + library ── proxy ── three servers
 //	   └────────────── reads tables and files directly ──────────┘
@@ -29,6 +29,9 @@
 // A scenario waits for conditions, each for up to a minute. Some need a lease to last, or a fault
 // to hit before a lease ends, which a starved machine can prevent. Only those two outcomes make a
 // scenario start again, at most twice, with leases twice as long.
+//
+// The table in capabilities_test.go says how the libraries differ, and so which scenarios and faults each
+// gets. The Java driver uses the blocking acquire for even command IDs, and the future for odd ones.
 //
 // A scenario can also name variants of a library: Python under gevent or eventlet, TypeScript under Bun
 // or Deno, and the in-memory fakes. A fake has neither a proxy nor servers, so the runner asks its driver

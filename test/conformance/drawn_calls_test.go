@@ -18,10 +18,7 @@ func (p *process) drawnCalls(seed uint64) {
 	r, name := p.run, p.library.name+"/calls"
 	a := p.actor("calls", r.lease(shortLease))
 	own := a.acquire(request{Lock: name})
-	faults := proxy.Faults
-	if p.library != r.reference {
-		faults = slices.Concat(faults, proxy.HTTPFaults, []proxy.Fault{proxy.Refuse})
-	}
+	faults := append(p.library.faults(), proxy.Refuse)
 	a.inject(proxy.Drawn(seed, name, faults, 6, shortLease/2))
 	together(r, []func(){
 		func() { a.drawnGroup(proxy.Source(seed, name, 0)) },
@@ -41,15 +38,15 @@ func (p *process) drawnCalls(seed uint64) {
 
 // releasesAfterWrites reports whether a library orders a release after its hold's pending appends.
 func (s *suite) releasesAfterWrites(l *library) bool {
-	return l != s.reference && s.hasCalls(l) && !s.isOfRelease(l, "0.6")
+	return l.has(ordersWrites) && s.hasCalls(l) && !s.isOfRelease(l, "0.6")
 }
 
 // drawnLastWrites plays a job that does not wait for its appends. Like drawnCalls, it shares nothing.
 func (p *process) drawnLastWrites(seed uint64) {
 	r, name := p.run, p.library.name+"/last-writes"
 	a, source := p.actor("last-writes", r.lease(shortLease)), proxy.Source(seed, name, "job")
-	h := a.acquire(request{Lock: name, Background: source.IntN(2) == 0})
-	a.inject(proxy.Drawn(seed, name, slices.Concat(proxy.Faults, proxy.HTTPFaults), 3, shortLease/2))
+	h := a.acquire(request{Lock: name, Background: source.IntN(2) == 0 && r.releasesInBackground(p.library)})
+	a.inject(proxy.Drawn(seed, name, p.library.faults(), 3, shortLease/2))
 	h.releaseBehindAppends(1 + source.IntN(8))
 	a.proxy.SetRule(nil)
 	r.until(noOrphans, func() string {

@@ -13,7 +13,7 @@ import (
 
 // drawn lets two clients of each runtime compete for a read-write lock and a semaphore, while
 // faults hit one message in six. Locks may be lost, but no guarantee may break. Beside them, each
-// library over HTTP has a client whose faults must cost it nothing.
+// library that manages sessions has a client whose faults must cost it nothing.
 func drawn(seed uint64) func(*run) {
 	return func(r *run) {
 		var workers []*actor
@@ -24,7 +24,7 @@ func drawn(seed uint64) func(*run) {
 			workers = append(workers, canceller, worker)
 			mayCancel := !slices.Contains(green, l.name) // a signal interrupts whichever greenlet runs
 			scripts = append(scripts, func() { canceller.drawnRounds(seed, mayCancel) }, func() { worker.drawnRounds(seed, false) })
-			if l != r.reference {
+			if l.has(managesSessions) {
 				scripts = append(scripts, func() { p.drawnService(seed) })
 			}
 			if r.releasesAfterWrites(l) {
@@ -39,19 +39,19 @@ func drawn(seed uint64) func(*run) {
 	}
 }
 
-// drawnRounds plays three rounds under faults. Over HTTP, a client that cancels none plays them all at
+// drawnRounds plays three rounds under faults. Except in Go, a client that cancels none plays them all at
 // once, so that they share batches and sessions. Meanwhile it holds a lock of its own: a session that
 // is closed for being idle would hide what the client has left in it.
 func (a *actor) drawnRounds(seed uint64, mayCancel bool) {
 	r, name := a.run, a.name[len(a.run.prefix):]
 	anchor := a.acquire(request{Lock: name + "/anchor"})
 	faults := proxy.Faults
-	if a.process.library != r.reference && seed%4 == 0 {
-		faults = slices.Concat(faults, proxy.HTTPFaults)
+	if seed%4 == 0 {
+		faults = a.process.library.faults()
 	}
 	a.inject(proxy.Drawn(seed, name, faults, 6, shortLease/2))
 	round := func(number int) { a.drawnRound(proxy.Source(seed, name, number), mayCancel) }
-	if mayCancel || a.process.library == r.reference {
+	if mayCancel || !a.process.library.has(managesSessions) {
 		for number := range 3 {
 			round(number)
 		}
@@ -110,7 +110,7 @@ func (a *actor) drawnRound(source *rand.Rand, mayCancel bool) {
 
 // minimumHold returns seconds, or 0 for the libraries of 0.3, which have no minimum hold time.
 func (a *actor) minimumHold(seconds float64) float64 {
-	if *released == "0.3" && a.process.library != a.run.reference {
+	if a.run.isOfRelease(a.process.library, "0.3") {
 		return 0
 	}
 	return seconds
@@ -135,7 +135,11 @@ func (p *process) drawnService(seed uint64) {
 		resume = a.proxy.Freeze(source.IntN(members))
 	} else {
 		hit := []proxy.Kind{proxy.Acquire, proxy.Renew, proxy.Close, proxy.Close}[source.IntN(4)]
-		a.inject(proxy.Only(hit, proxy.Spaced(proxy.Drawn(seed, "service", proxy.HTTPFaults, 2, 1))))
+		faults := proxy.HTTPFaults
+		if !p.library.has(speaksHTTP) {
+			faults = []proxy.Fault{proxy.Cut, proxy.Refuse}
+		}
+		a.inject(proxy.Only(hit, proxy.Spaced(proxy.Drawn(seed, "service", faults, 2, 1))))
 	}
 	jobs := []string{name + "0", name + "1", name + "2", name + "3"}
 	background := proxy.Source(seed, "background") // apart, so that the option changes no other draw

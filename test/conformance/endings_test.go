@@ -153,7 +153,7 @@ func earlyNotice(r *run) {
 func withoutEndings(program func(*run) string) func(*run) {
 	return func(r *run) {
 		r.ownCluster(clusterSpec{program: program(r), size: 1})
-		together(r, r.overHTTP(), func(l *library) {
+		together(r, r.librariesWith(speaksHTTP), func(l *library) {
 			r.join(l).keepByTTL(l.name + "/kept")
 			r.join(l).delayAfterLimit(l.name + "/limited")
 			if r.releasesInBackground(l) {

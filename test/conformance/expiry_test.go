@@ -135,17 +135,29 @@ func expiredAndRevoked(r *run) {
 	e.hold.send("release").expect(protocol.Lost)
 }
 
-// expiredAndInDoubt loses the responses to a new token, which the session may therefore remember. The
+// expiredAndInDoubt has the holder present a new token, which the session may therefore remember. The
 // mark on its earlier token is then not enough.
 func expiredAndInDoubt(r *run) {
 	e := r.expiredHolder()
-	e.gateway.begin(r.ctx, func(string) tokenRefusal { return tokenRefusal{lost: true} })
-	next := e.replaceToken("dlm", time.Now().Add(time.Hour))
-	e.untilRefused("a broken connection", next)
+	next := e.presentNewToken()
 	e.gateway.begin(r.ctx, func(token string) tokenRefusal {
 		return tokenRefusal{cluster: e.clusterID, marked: token == e.remembered}
 	})
 	e.untilRefused("a leader that marks only the earlier token", next, e.remembered)
 	e.gateway.begin(r.ctx, nil)
 	e.hold.finish()
+}
+
+// presentNewToken loses the responses to it over HTTP. A stream carries no request before its hello,
+// so there the token has to reach the server.
+func (e *expiredHolder) presentNewToken() string {
+	if !e.library.has(speaksHTTP) {
+		next := e.replaceToken("dlm", time.Now().Add(time.Hour))
+		e.hold.actor.acquire(request{Lock: "later"}).release()
+		return next
+	}
+	e.gateway.begin(e.ctx, func(string) tokenRefusal { return tokenRefusal{lost: true} })
+	next := e.replaceToken("dlm", time.Now().Add(time.Hour))
+	e.untilRefused("a broken connection", next)
+	return next
 }

@@ -98,7 +98,7 @@ func (a *actor) interruptRead(file string) (read *call, resume func()) {
 			return proxy.Fate{Fault: proxy.Delay, Until: resumed}
 		case m.Answer:
 			answered = true
-			if a.process.library.protocol == proxy.HTTP { // one response may have all pages
+			if a.process.library.has(speaksHTTP) { // one response may have all pages
 				return proxy.Fate{Fault: proxy.Cut}
 			}
 		}
@@ -251,7 +251,7 @@ func appendsAtTheLimit(r *run) {
 	const limit = 256
 	r.ownCluster(clusterSpec{program: r.server, size: 1})
 	r.must(harness, r.cluster.admin.SetLimits(r.ctx, &dlmv1.Limits{AppendBytes: limit}))
-	together(r, r.withCalls(r.overHTTP()), func(l *library) {
+	together(r, r.withCalls(r.librariesWith(ordersWrites)), func(l *library) {
 		h := r.join(l).actor("holder", forever).acquire(request{Lock: l.name})
 		h.beginAppends(16, limit/2)("")
 		texts := []string{"a", "b", strings.Repeat("x", limit+1), "c"}

@@ -62,8 +62,7 @@ func (h *hold) account() (told account, known bool) {
 		// A close tells the code under a lock to stop, and that code may well finish.
 		return toldLost, !a.closed.Load()
 	}
-	// By default, Go waits for the answer to a release. The other libraries leave a slow one to the background.
-	awaited := a.process.library.name == "go" && !h.grant.Background
+	awaited := a.process.library.has(awaitsReleases) && !h.grant.Background
 	if awaited || a.proxy != nil && a.proxy.Released(h.grant.token) {
 		return confirmed, true
 	}

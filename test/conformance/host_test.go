@@ -37,7 +37,7 @@ func blockedLog(r *run) {
 	other.finish()
 }
 
-// busyThreads holds many locks while four threads compete for the GIL.
+// busyThreads holds many locks while four threads compete for the GIL, or Java's common pool is busy.
 func busyThreads(r *run) {
 	a := r.start(r.library).actor("holder", r.lease(6*time.Second))
 	holds := a.askMany("", 200, request{})
@@ -50,8 +50,8 @@ func busyThreads(r *run) {
 	holds.release()
 }
 
-// interrupted raises exceptions from a signal handler at random points of many locks. That must
-// neither harm another lock nor leave one behind.
+// interrupted raises exceptions from a signal handler at random points of many locks, or in Java
+// interrupts and cancels. That must neither harm another lock nor leave one behind.
 func interrupted(r *run) {
 	a := r.start(r.library).actor("worker", r.lease(12*time.Second))
 	h := a.acquire(theLock)
@@ -152,12 +152,17 @@ func deadWaiter(r *run) {
 // ownQueue lets one client ask for a lock more often than it may be in the server's queue.
 func ownQueue(r *run) {
 	blocker, a := r.rival().acquire(theLock), r.join(r.library).actor("waiter", forever)
+	const acquires = 12
+	queued := acquires
+	if r.library.has(speaksHTTP) {
+		queued = 8
+	}
 	var queue []*attempt
-	for i := range 12 {
+	for i := range acquires {
 		queue = append(queue, a.ask(theLock))
 		r.until(progress, func() string {
 			_, waiters := r.labels("lock")
-			return unless(len(waiters) > min(i, 7), "%d waiters are in the queue", len(waiters))
+			return unless(len(waiters) > min(i, queued-1), "%d waiters are in the queue", len(waiters))
 		})
 	}
 	a.requireBusy(request{Lock: "lock", Wait: new(0.1)})
@@ -304,11 +309,13 @@ func boundedPool(r *run) {
 // badInput requires that the fakes refuse what a cluster refuses.
 func badInput(r *run) {
 	a := r.join(r.library).actor("client", forever)
-	bad := []request{{Lock: "line\n"}, {Lock: "a/../b"}, {Lock: "next\u0085line"}}
+	bad := []request{{Lock: "line\n"}, {Lock: "a/../b"}, {Lock: "next\u0085line"}, {Lock: "lock", Permits: 2, Weight: 3}}
 	for _, options := range []map[string]any{
-		{"permits": 2.5}, {"permits": 1e20}, {"permits": true}, {"permits": 2, "weight": 1.5}, {"permits": 2, "weight": 3}, {"value": 8080},
+		{"permits": 2.5}, {"permits": 1e20}, {"permits": true}, {"permits": 2, "weight": 1.5}, {"value": 8080},
 	} {
-		bad = append(bad, request{Lock: "lock", Options: options})
+		if r.library.has(takesAnyType) {
+			bad = append(bad, request{Lock: "lock", Options: options})
+		}
 	}
 	if strings.HasPrefix(r.library.name, "typescript") { // Python's signatures leave no room for these
 		for _, options := range []map[string]any{{"mode": "read"}, {"weight": 2}, {"mode": "exclusive", "permits": 2}} {

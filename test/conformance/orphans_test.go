@@ -43,11 +43,16 @@ func (h *hold) requireNoOrphans(locks ...string) {
 	h.requireHeld()
 }
 
-// refusedRelease lets a proxy respond to the first copies of a release in dlm's place.
+// refusedRelease lets a proxy respond to the first copies of a release in dlm's place. On a stream,
+// the response is that of an overloaded server.
 func refusedRelease(r *run) {
 	a := r.join(r.library).actor("service", r.lease(serviceLease))
 	anchor, job := a.acquire(request{Lock: "anchor"}), a.acquire(theLock)
-	a.inject(proxy.First(4, closeRequest, proxy.Fate{Fault: proxy.Substitute, Response: proxy.Responses[0]}))
+	refusal := proxy.Fate{Fault: proxy.Refuse}
+	if r.library.has(speaksHTTP) {
+		refusal = proxy.Fate{Fault: proxy.Substitute, Response: proxy.Responses[0]}
+	}
+	a.inject(proxy.First(4, closeRequest, refusal))
 	job.release()
 	a.untilInjected(1)
 	anchor.requireNoOrphans(job.lock)

@@ -11,15 +11,19 @@ import (
 	"dlm/test/conformance/proxy"
 )
 
-// frozenBehindBalancer sends four copies of each renewal in a row to a frozen follower.
+// frozenBehindBalancer sends four copies of each renewal in a row to a frozen follower, or four
+// streams, beginning with the one in use.
 func frozenBehindBalancer(r *run) {
 	const frozen, streak = 0, 4
-	renewals := 0
+	counted, count := proxy.Other, 0
+	if r.library.has(speaksHTTP) {
+		counted = proxy.Renew
+	}
 	balance := func(kind proxy.Kind) int {
-		if kind == proxy.Renew {
-			renewals++
+		if kind == counted {
+			count++
 		}
-		if kind == proxy.Renew && renewals%(streak+1) != 0 {
+		if kind == counted && count%(streak+1) != 0 {
 			return frozen
 		}
 		return frozen + 1
@@ -64,7 +68,7 @@ func proxyResponses(r *run) {
 // nameOutage breaks a holder's connections after the servers' name has stopped resolving.
 func nameOutage(r *run) {
 	outage := filepath.Join(r.tempDir(), "outage")
-	through, err := proxy.NewBalancer(r.cluster.Addresses, func(proxy.Kind) int { return 0 })
+	through, err := proxy.NewBalancer(r.library.protocol(), r.cluster.Addresses, func(proxy.Kind) int { return 0 })
 	r.must(harness, err)
 	r.onExit(through.Close)
 	through.Addresses[0] = strings.Replace(through.Addresses[0], "127.0.0.1", "locks.test", 1)

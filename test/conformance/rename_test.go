@@ -45,7 +45,7 @@ func renamedToken(r *run) {
 		blocker.release()
 		waiter.granted().finish()
 
-		if l != r.reference { // they keep an idle session for reuse
+		if l.has(keepsIdleSessions) {
 			r.untilNoSession(a)
 		}
 		r.until(progress, func() string {

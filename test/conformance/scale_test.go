@@ -63,11 +63,6 @@ func (m many) requireHeld() {
 
 func (m many) release() { m.each("release") }
 
-// overHTTP returns the libraries other than Go's.
-func (r *run) overHTTP() []*library {
-	return slices.DeleteFunc(slices.Clone(r.libraries), func(l *library) bool { return l == r.reference })
-}
-
 func (r *run) findLeader() int {
 	ctx, cancel := r.bounded(harness)
 	defer cancel()
@@ -100,7 +95,7 @@ func thousands(r *run) {
 		renewals, opened int
 	}
 	var parties []*party
-	for _, l := range r.overHTTP() {
+	for _, l := range r.librariesWith(managesSessions) {
 		a := r.start(l).actorFor(r.membersFrom(leader), "holder", ttl)
 		p := &party{actor: a, holds: a.askMany(l.name+"/", locks, request{})}
 		p.holds.granted()

@@ -129,7 +129,7 @@ func rollingUpgrade(r *run) {
 	r.ownCluster(clusterSpec{programs: programs, size: len(programs)})
 	var holds []*hold
 	var waiters []*attempt
-	for _, l := range r.overHTTP() {
+	for _, l := range r.librariesWith(speaksHTTP) {
 		p := r.start(l)
 		holds = append(holds, p.actor("holder", r.lease(20*time.Second)).acquire(request{Lock: l.name}))
 		waiters = append(waiters, p.actor("waiter", r.lease(20*time.Second)).enqueue(request{Lock: l.name}))
@@ -167,7 +167,7 @@ func sessionLimit(r *run) {
 	ctx, cancel := r.bounded(harness)
 	defer cancel()
 	r.must(harness, r.cluster.admin.SetLimits(ctx, &dlmv1.Limits{Sessions: 2}))
-	for _, l := range r.overHTTP() {
+	for _, l := range r.librariesWith(managesSessions) {
 		a := r.start(l).direct("client")
 		first := a.acquire(request{Lock: l.name})
 		queue := []*attempt{a.enqueue(request{Lock: l.name})}

@@ -15,10 +15,10 @@ import (
 )
 
 var (
-	enabled     = flag.Bool("conformance", false, "run the suite, which needs Python, Node and a C compiler")
+	enabled     = flag.Bool("conformance", false, "run the suite, which needs Python, Node, Maven and a C compiler")
 	long        = flag.Bool("long", false, "hold 5,000 locks for a minute, add the slower checks, and print measurements")
 	seeds       = flag.String("seeds", "1-2", "the seeds of the drawn faults, as A-B")
-	clients     = flag.String("clients", "go,python,asyncio,gevent,eventlet,typescript,bun,deno", "the clients to test")
+	clients     = flag.String("clients", "go,python,asyncio,gevent,eventlet,typescript,bun,deno,java", "the clients to test")
 	released    = flag.String("libraries", "", "test the Python and TypeScript libraries of this release, such as 0.3, instead of today's")
 	outcomes    = flag.String("outcomes", "", "give each scenario one attempt, and append its name and failure to this file")
 	seedsAtOnce = flag.Int("at-once", 3, "how many seeds run at the same time")
@@ -35,17 +35,18 @@ type scenario struct {
 var (
 	python     = []string{"python", "asyncio"}
 	eventLoops = []string{"asyncio", "typescript"}
-	// Go reads its clocks without libc. Package steady tests a suspend with fake ones.
-	usesLibc = []string{"python", "asyncio", "typescript"}
-	overHTTP = usesLibc
-	green    = []string{"gevent", "eventlet"}
-	fakes    = []string{"python-fake", "asyncio-fake", "typescript-fake"}
-	runtimes = []string{"bun", "deno"}
+	overHTTP   = namesWith(speaksHTTP)
+	managed    = namesWith(managesSessions)
+	overStream = slices.DeleteFunc(slices.Clone(everyLibrary), func(name string) bool { return slices.Contains(overHTTP, name) })
+	java       = []string{"java"}
+	green      = []string{"gevent", "eventlet"}
+	fakes      = []string{"python-fake", "asyncio-fake", "typescript-fake"}
+	runtimes   = []string{"bun", "deno"}
 	// withoutFaults is for the scenarios that need no network.
-	withoutFaults = slices.Concat([]string{"go"}, overHTTP, green, runtimes, fakes)
-	everyRuntime  = slices.Concat([]string{"go"}, overHTTP, runtimes)
+	withoutFaults = slices.Concat(everyLibrary, green, runtimes, fakes)
+	everyRuntime  = slices.Concat(everyLibrary, runtimes)
 	// engines is for costly scenarios in which the two Python APIs run the same code.
-	engines = []string{"go", "python", "typescript"}
+	engines = []string{"go", "python", "typescript", "java"}
 )
 
 // scenarios run once for each library. The slowest come first.
@@ -57,28 +58,28 @@ var scenarios = []scenario{
 	{"loop-blocked-keeps-lock", renewsWhileBlocked, append([]string{"asyncio"}, green...)},
 	{"expired-and-refused", expiredAndRefused, engines},
 	{"expired-and-revoked", expiredAndRevoked, engines},
-	{"expired-and-in-doubt", expiredAndInDoubt, []string{"python", "typescript"}},
-	{"blocked-log", blockedLog, slices.Concat(python, green)},
-	{"frozen-behind-balancer", frozenBehindBalancer, overHTTP},
+	{"expired-and-in-doubt", expiredAndInDoubt, []string{"python", "typescript", "java"}},
+	{"blocked-log", blockedLog, slices.Concat(python, green, java)},
+	{"frozen-behind-balancer", frozenBehindBalancer, managed},
 	{"outage", outage, engines},
 	{"at-least-after-crash", atLeastAfterCrash, engines},
 	{"at-least-after-exit", atLeastAfterExit, engines},
-	{"lost-leader", lostLeader, overHTTP},
-	{"busy-threads", busyThreads, python},
-	{"slow-servers", slowServers, overHTTP},
-	{"crowded-semaphore", crowdedSemaphore, overHTTP},
-	{"interrupted", interrupted, []string{"python"}},
-	{"close-under-work", closeUnderWork, slices.Concat(overHTTP, green, fakes)},
-	{"revoke-under-work", revokeUnderWork, slices.Concat(overHTTP, fakes)},
-	{"revoked-session", revokedSession, overHTTP},
-	{"closed-without-release", closedWithoutRelease, slices.Concat(overHTTP, fakes)},
-	{"hold-limit", holdLimit, slices.Concat(overHTTP, fakes)},
+	{"lost-leader", lostLeader, managed},
+	{"busy-threads", busyThreads, slices.Concat(python, java)},
+	{"slow-servers", slowServers, managed},
+	{"crowded-semaphore", crowdedSemaphore, managed},
+	{"interrupted", interrupted, []string{"python", "java"}},
+	{"close-under-work", closeUnderWork, slices.Concat(managed, green, fakes)},
+	{"revoke-under-work", revokeUnderWork, slices.Concat(managed, fakes)},
+	{"revoked-session", revokedSession, managed},
+	{"closed-without-release", closedWithoutRelease, slices.Concat(namesWith(endsHoldsOnClose), fakes)},
+	{"hold-limit", holdLimit, slices.Concat(managed, fakes)},
 	{"early-notice", earlyNotice, engines},
 	{"early-loss", earlyLoss, nil},
-	{"left-to-hold-limit", leftToHoldLimit, overHTTP},
+	{"left-to-hold-limit", leftToHoldLimit, managed},
 	{"proxy-responses", proxyResponses, overHTTP},
-	{"refused-release", refusedRelease, overHTTP},
-	{"name-outage", nameOutage, []string{"python", "typescript"}},
+	{"refused-release", refusedRelease, managed},
+	{"name-outage", nameOutage, []string{"python", "typescript", "java"}},
 	{"frozen-clock", frozenClock, []string{"python", "typescript"}},
 	{"idle-client", idleClient, overHTTP},
 	{"dead-waiter", deadWaiter, overHTTP},
@@ -95,6 +96,14 @@ var scenarios = []scenario{
 	{"background-shares", backgroundShares, slices.Concat(everyRuntime, green)},
 	{"background-release", backgroundRelease, withoutFaults},
 	{"background-order", backgroundOrder, withoutFaults},
+	{"full-window", fullWindow, overStream},
+	{"lost-notice", lostNotice, overStream},
+	{"repeated-grant", repeatedGrant, overStream},
+	{"unanswered-extend", unansweredExtend, overStream},
+	{"other-cluster", otherCluster, overStream},
+	{"short-wait", shortWait, java},
+	{"overtaken-grant", overtakenGrant, overStream},
+	{"last-writes", lastWrites, java},
 	{"cancellation", cancellation, nil},
 	{"late-renewal", lateRenewal, nil},
 	{"revocation", revocation, everyRuntime},
@@ -104,7 +113,7 @@ var scenarios = []scenario{
 	{"gil-past-lease", blockedPastLease(true), python},
 	{"loop-blocked-past-lease", blockedPastLease(false), eventLoops},
 	{"fork", fork, python},
-	{"suspend", suspend, usesLibc},
+	{"suspend", suspend, namesWith(callsLibc)},
 	{"at-least", atLeast, withoutFaults},
 	{"at-least-after-close", atLeastAfterClose, withoutFaults},
 	{"exclusive", exclusiveLock, withoutFaults},
@@ -116,22 +125,22 @@ var scenarios = []scenario{
 	{"queue-order", queueOrder, nil},
 	{"election", election, withoutFaults},
 	{"fenced-append", fencedAppend, nil},
-	{"own-queue", ownQueue, slices.Concat(overHTTP, fakes)},
+	{"own-queue", ownQueue, slices.Concat(managed, fakes)},
 	{"shared-object", sharedObject, slices.Concat(python, green, fakes[:2])},
 	{"moved-blocks", movedBlocks, python},
 	{"bounded-pool", boundedPool, slices.Concat(python, fakes[:2])},
-	{"bad-input", badInput, slices.Concat(overHTTP, fakes)},
+	{"bad-input", badInput, slices.Concat(managed, fakes)},
 	{"lost-on-demand", lostOnDemand, fakes},
 }
 
 // callScenarios are like those, for the libraries that have their calls: see hasCalls.
 var callScenarios = []scenario{
-	{"appends-under-faults", appendsUnderFaults, overHTTP},
-	{"extend", extend, slices.Concat([]string{"go"}, overHTTP, fakes)},
-	{"several-lose-one", severalLoseOne, slices.Concat([]string{"go"}, overHTTP, fakes)},
+	{"appends-under-faults", appendsUnderFaults, namesWith(ordersWrites)},
+	{"extend", extend, slices.Concat(everyLibrary, fakes)},
+	{"several-lose-one", severalLoseOne, slices.Concat(everyLibrary, fakes)},
 	{"several-cancelled", severalCancelled, nil},
 	{"large-file", largeFile, slices.Concat(everyRuntime, green)},
-	{"appends-share", appendsShare, slices.Concat(overHTTP, runtimes)},
+	{"appends-share", appendsShare, slices.Concat(namesWith(ordersWrites), runtimes)},
 	{"concurrent-appends", concurrentAppends, withoutFaults},
 	{"several-locks", severalLocks, withoutFaults},
 	{"several-in-any-order", severalInAnyOrder, withoutFaults},
@@ -141,7 +150,7 @@ var callScenarios = []scenario{
 
 // longScenarios are left out of the quick run.
 var longScenarios = []scenario{
-	{"200-locks", manyLocks, overHTTP},
+	{"200-locks", manyLocks, managed},
 }
 
 // measurements run once with all libraries, in the long run. Select them alone to get useful times.

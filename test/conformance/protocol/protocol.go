@@ -9,7 +9,7 @@
 //	connect  servers, label, env  sets the variables in env, or unsets the empty ones, and creates a
 //	                              client; without servers, it takes them from the environment
 //	close    client               closes the client
-//	exit                          ends the process as a program does, without a reply. Not in Go
+//	exit                          ends the process as a program does, without a reply. Not in Go or Java
 //	acquire  client, lock, ...    waits for the lock: token. With hold, Python uses that hold's lock
 //	                              object again, and runs all such commands in one thread. With also: tokens,
 //	                              for all of its locks in order; the hold is then the whole group
@@ -42,7 +42,7 @@
 //	                              ("busy-threads"), stops them (""), or replaces the clocks and timers
 //	                              as a test framework does ("frozen-clock")
 //	interrupt client, lock, ttl   takes many locks with this prefix, while a signal handler raises
-//	                              exceptions at random moments
+//	                              exceptions at random moments. Java interrupts threads and cancels futures
 //
 // With USE_FAKE set, a driver's clients are those of one in-memory fake, which also has these
 // commands without a client:
@@ -57,6 +57,7 @@
 //	read     lock                 the content of the file with this name: value
 //
 // A command with the field then is followed at once by that command, in the same thread or task.
+// Only the libraries with background releases get such commands.
 //
 // The fields client, hold and observer are the ID of the command that created the object.
 package protocol
@@ -97,7 +98,7 @@ type Request struct {
 	LockDelay float64  `json:"lock_delay,omitempty"`
 	// Background has the library release the lock without waiting.
 	Background bool `json:"release_in_background,omitempty"`
-	// Manual takes the lock with a call, and not with a block or a callback. Go ignores it.
+	// Manual takes the lock with a call, and not with a block or a callback. Go and Java ignore it.
 	Manual bool `json:"manual,omitempty"`
 	// Options are passed to the library unchecked. Go ignores them.
 	Options map[string]any `json:"options,omitempty"`

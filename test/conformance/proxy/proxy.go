@@ -1,5 +1,5 @@
 // Package proxy stands between one client and the members of a cluster, and decides the fate of
-// each request and answer. It understands both HTTP and the Go client's stream, so that one [Rule]
+// each request and answer. It understands both HTTP and the raw TCP stream, so that one [Rule]
 // means the same for every client.
 package proxy
 
@@ -16,7 +16,7 @@ type Kind string
 
 // Close stands for every request that gives something up: a release, a cancellation, or closing a
 // session. A poll for grants counts as an Acquire, and a delete as an Append. Read stands for lookups,
-// checks, and reading and listing files. Other stands for the other reads, watches, greetings and notices.
+// checks, and reading and listing files. Other stands for the other reads, watches and greetings.
 const (
 	Open    Kind = "open"
 	Acquire Kind = "acquire"
@@ -24,6 +24,7 @@ const (
 	Append  Kind = "append"
 	Close   Kind = "close"
 	Read    Kind = "read"
+	Notice  Kind = "notice"
 	Other   Kind = "other"
 )
 
@@ -53,8 +54,8 @@ const (
 	Substitute Fault = "substitute"
 	// Interim delivers the message, and gives an HTTP client an interim response first.
 	Interim Fault = "interim"
-	// Refuse answers the first request of an HTTP batch as an overloaded server does, and delivers the
-	// others. It delivers any other message.
+	// Refuse answers a request on a stream, or the first one of an HTTP batch, as an overloaded server
+	// does. It delivers any other message.
 	Refuse Fault = "refuse"
 )
 
@@ -137,9 +138,10 @@ func New(protocol Protocol, members []string) (*Proxy, error) {
 	return listen(protocol, members, len(members), nil)
 }
 
-// NewBalancer is like New, for an HTTP load balancer that chooses a member for each request.
-func NewBalancer(members []string, balance Balance) (*Proxy, error) {
-	return listen(HTTP, members, 1, balance)
+// NewBalancer is like New, for a load balancer. It chooses a member for each HTTP request, or for each
+// stream as if that were a request of kind Other.
+func NewBalancer(protocol Protocol, members []string, balance Balance) (*Proxy, error) {
+	return listen(protocol, members, 1, balance)
 }
 
 func listen(protocol Protocol, members []string, addresses int, balance Balance) (*Proxy, error) {
@@ -164,7 +166,7 @@ func listen(protocol Protocol, members []string, addresses int, balance Balance)
 		if protocol == HTTP {
 			go p.serveHTTP(l, i)
 		} else {
-			go p.serveStreams(l, members[i])
+			go p.serveStreams(l, i)
 		}
 	}
 	return p, nil
@@ -177,7 +179,7 @@ func (p *Proxy) SetRule(rule Rule) {
 	p.rule = rule
 }
 
-// Freeze makes a member look to an HTTP client like a stopped follower: it takes requests, and handles
+// Freeze makes a member look to the client like a stopped follower: it takes requests, and handles
 // them only after the returned function is called. The member goes on serving other proxies.
 func (p *Proxy) Freeze(member int) (resume func()) {
 	p.mu.Lock()

@@ -41,7 +41,7 @@ func Drawn(seed uint64, name string, faults []Fault, oneIn int, longest time.Dur
 	sourceOf := sources(seed, name)
 	return func(m Message) Fate {
 		source := sourceOf(m)
-		if m.Kind == Other || source.IntN(oneIn) != 0 {
+		if m.Kind == Other || m.Kind == Notice || source.IntN(oneIn) != 0 {
 			return Fate{}
 		}
 		return Fate{

@@ -20,7 +20,7 @@ const (
 	kindFrame   = 1
 )
 
-func (p *Proxy) serveStreams(l net.Listener, member string) {
+func (p *Proxy) serveStreams(l net.Listener, address int) {
 	for {
 		client, err := l.Accept()
 		if err != nil {
@@ -30,17 +30,39 @@ func (p *Proxy) serveStreams(l net.Listener, member string) {
 			p.track(client, true)
 			defer p.track(client, false)
 			defer client.Close()
-			if server, err := net.Dial("tcp", member); err == nil {
-				(&stream{proxy: p, client: client, server: server}).run()
+			member := p.memberFor(address)
+			if server, err := net.Dial("tcp", p.members[member]); err == nil {
+				(&stream{proxy: p, member: member, client: client, server: server}).run()
 			}
 		}()
 	}
 }
 
-// stream is one connection of the Go client. The proxy puts each request and answer into a frame of
+// memberFor returns the member for a stream that has arrived at an address.
+func (p *Proxy) memberFor(address int) int {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.balance != nil {
+		return p.balance(Other)
+	}
+	return address
+}
+
+// waitWhileFrozen returns when a member runs, or the proxy is closed.
+func (p *Proxy) waitWhileFrozen(member int) {
+	p.mu.Lock()
+	resumed := p.frozen[member]
+	p.mu.Unlock()
+	if resumed != nil {
+		p.wait(Fate{Until: resumed})
+	}
+}
+
+// stream is one connection of a client. The proxy puts each request and answer into a frame of
 // its own, so that each can have its own fate.
 type stream struct {
 	proxy          *Proxy
+	member         int
 	client, server net.Conn
 	kinds          sync.Map       // requestID to Kind, because an answer does not name its operation
 	reads          sync.Map       // the IDs of the reads of kind Read
@@ -108,7 +130,7 @@ func (s *stream) kindOfReads(reads []*dlmv1.Read) Kind {
 	return kind
 }
 
-// describeRest describes a frame without its answers to requests.
+// describeRest describes a frame without its notices and its answers to requests.
 func (s *stream) describeRest(frame *dlmv1.ServerFrame) Message {
 	for _, a := range frame.GetReads() {
 		if _, ok := s.reads.Load(a.GetId()); ok {
@@ -146,10 +168,13 @@ func (s *stream) answers() {
 			_, _ = s.client.Write(raw) // why the server ends the stream
 			return
 		}
-		answers := frame.GetAnswers()
-		if frame.Answers = nil; frame.SizeVT() > 0 {
+		answers, notices := frame.GetAnswers(), frame.GetNotices()
+		if frame.Answers, frame.Notices = nil, nil; frame.SizeVT() > 0 {
 			s.proxy.disguise(frame.GetHello())
 			s.send(s.describeRest(&frame), 0, &frame)
+		}
+		if len(notices) > 0 {
+			s.send(Message{Kind: Notice, Answer: true}, 0, &dlmv1.ServerFrame{Notices: notices})
 		}
 		for _, a := range answers {
 			m := Message{Kind: Other, Answer: true, OK: a.GetReason() == dlmv1.Reason_REASON_OK}
@@ -171,7 +196,7 @@ func (p *Proxy) disguise(hello *dlmv1.Hello) {
 	}
 	ours := func(address string) string {
 		if i := slices.Index(p.members, address); i >= 0 {
-			return p.Addresses[i]
+			return p.Addresses[i%len(p.Addresses)] // a load balancer has only one
 		}
 		return address
 	}
@@ -184,17 +209,19 @@ func (p *Proxy) disguise(hello *dlmv1.Hello) {
 // send gives a frame its fate. It ignores write errors, because the connection's reader gets them
 // too. Concurrent writes to a TCP connection do not interleave.
 func (s *stream) send(m Message, token uint64, frame wire.Message) {
-	raw := make([]byte, headerBytes+frame.SizeVT())
-	raw[0] = kindFrame
-	binary.BigEndian.PutUint32(raw[1:], uint32(len(raw)-headerBytes))
-	_, _ = frame.MarshalToSizedBufferVT(raw[headerBytes:]) // it fits
-	to := s.server
+	s.proxy.waitWhileFrozen(s.member)
+	raw, to := encode(frame), s.server
 	if m.Answer {
 		to = s.client
 	}
 	fate := s.proxy.decide(m, token)
 	switch fate.Fault {
 	case Pass, Duplicate:
+		_, _ = to.Write(raw)
+	case Refuse:
+		if refusal := refusalOf(frame); refusal != nil {
+			raw, to = encode(refusal), s.client
+		}
 		_, _ = to.Write(raw)
 	case Cut:
 		_, _ = to.Write(raw[:len(raw)/2])
@@ -215,6 +242,27 @@ func (s *stream) send(m Message, token uint64, frame wire.Message) {
 		deliver()
 		s.proxy.delivered()
 	})
+}
+
+// refusalOf returns an overloaded server's answer to a frame with one request, or nil for another frame.
+func refusalOf(frame wire.Message) *dlmv1.ServerFrame {
+	fromClient, _ := frame.(*dlmv1.ClientFrame)
+	if len(fromClient.GetRequests()) == 0 {
+		return nil
+	}
+	r := fromClient.GetRequests()[0]
+	return &dlmv1.ServerFrame{Answers: []*dlmv1.Answer{{
+		Session: r.GetSession(), Sequence: r.GetSequence(), Reason: dlmv1.Reason_REASON_OVERLOADED,
+		Key: slices.Concat(r.GetOpen().GetKey(), r.GetAttach().GetKey()),
+	}}}
+}
+
+func encode(frame wire.Message) []byte {
+	raw := make([]byte, headerBytes+frame.SizeVT())
+	raw[0] = kindFrame
+	binary.BigEndian.PutUint32(raw[1:], uint32(len(raw)-headerBytes))
+	_, _ = frame.MarshalToSizedBufferVT(raw[headerBytes:]) // it fits
+	return raw
 }
 
 // readMessage returns the next message with its header.

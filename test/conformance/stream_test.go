@@ -1,0 +1,148 @@
+package conformance
+
+// The scenarios of this file check rules of docs/protocol.md that the general scenarios do not reach.
+
+import (
+	"fmt"
+	"os"
+	"slices"
+	"time"
+
+	dlmv1 "dlm/api/dlm/v1"
+	"dlm/test/conformance/protocol"
+	"dlm/test/conformance/proxy"
+)
+
+// lostNotice revokes a lock whose holder gets no notices. Only the answers that extend its lease tell it.
+func lostNotice(r *run) {
+	a, rival := r.join(r.library).actor("holder", r.lease(6*time.Second)), r.rival()
+	anchor, h := a.acquire(request{Lock: "anchor"}), a.acquire(theLock)
+	signal, waiter := h.send("lost"), rival.enqueue(theLock)
+	a.inject(proxy.Every(proxy.Message{Kind: proxy.Notice, Answer: true}, proxy.Fate{Fault: proxy.Drop}))
+	r.revoke(h)
+	a.untilInjected(1)
+	next := waiter.granted()
+	r.require(!h.held(), safeLeases, "%s has extended the lease of a revoked lock", a.name)
+	h.requireLost(signal)
+	next.finish()
+	anchor.finish()
+}
+
+// overtakenGrant delays a grant until it has been revoked, and a rival has the lock. The client may fail,
+// or queue again.
+func overtakenGrant(r *run) {
+	a, rival, late := r.join(r.library).actor("waiter", r.lease(6*time.Second)), r.rival(), make(chan struct{})
+	anchor := a.acquire(request{Lock: "anchor"})
+	a.inject(proxy.Every(grantAnswer, proxy.Fate{Fault: proxy.Delay, Until: late}))
+	at := a.ask(theLock)
+	a.untilInjected(1)
+	_, err := r.cluster.admin.Revoke(r.ctx, at.command.Lock)
+	r.must(leaseKept, err)
+	rival.acquire(theLock).finish()
+	a.proxy.SetRule(nil)
+	close(late)
+	if h := at.outcome("", protocol.Lost); h != nil {
+		h.held()
+		h.send("release").expect("", protocol.Lost)
+	}
+	anchor.finish()
+}
+
+// lastWrites releases a lock while its appends are delayed.
+func lastWrites(r *run) {
+	a := r.join(r.library).actor("job", forever)
+	h := a.acquire(theLock)
+	a.inject(proxy.Every(appendRequest, proxy.Fate{Fault: proxy.Delay, After: 300 * time.Millisecond}))
+	h.releaseBehindAppends(8)
+}
+
+// unansweredExtend shortens a hold limit, and never learns that the server has done so.
+func unansweredExtend(r *run) {
+	a, rival := r.join(r.library).actor("holder", forever), r.rival()
+	h := a.acquire(request{Lock: "lock", HoldLimit: forever.Seconds()})
+	waiter := rival.enqueue(theLock)
+	a.inject(func(m proxy.Message) proxy.Fate {
+		if m.Answer && m.Kind != proxy.Other {
+			return proxy.Fate{Fault: proxy.Drop}
+		}
+		return proxy.Fate{}
+	})
+	extending := h.extend(300 * time.Millisecond)
+	next := waiter.granted()
+	a.heal()
+	extending.expect("", protocol.Lost)
+	h.send("release").expect(protocol.Lost)
+	next.finish()
+}
+
+// repeatedGrant drops the answers to an acquire for half of its hold limit. The answer to a later copy
+// still has the stamp of the first.
+func repeatedGrant(r *run) {
+	limit := r.lease(6 * time.Second)
+	a, rival := r.join(r.library).actor("holder", forever), r.rival()
+	a.inject(proxy.Every(grantAnswer, proxy.Fate{Fault: proxy.Drop}))
+	at := a.ask(request{Lock: "lock", HoldLimit: limit.Seconds()})
+	a.untilInjected(1)
+	r.underWay()
+	waiter := rival.enqueue(theLock)
+	r.sleep(limit / 2)
+	a.heal()
+	h := at.granted()
+	a.inject(proxy.Partition)
+	next := waiter.granted()
+	a.heal()
+	h.send("release").expect(protocol.Lost)
+	next.finish()
+}
+
+// fullWindow waits for more locks than a session's window has room for. The client must still renew and
+// release, and get each lock, although its first waiter is by then several windows old.
+func fullWindow(r *run) {
+	const window = 16
+	r.ownCluster(clusterSpec{program: r.server, size: 1})
+	blockers := r.rival().askMany("taken/", 2*window, request{})
+	blockers.granted()
+	r.must(harness, r.cluster.admin.SetLimits(r.ctx, &dlmv1.Limits{Window: window}))
+	a := r.join(r.library).actor("holder", r.lease(serviceLease))
+	anchor, job := a.acquire(request{Lock: "anchor"}), a.acquire(request{Lock: "job"})
+	blocker := r.rival().acquire(theLock)
+	oldest := a.enqueue(theLock)
+	for range 2 * window {
+		anchor.append("")
+	}
+	waits := a.askMany("taken/", len(blockers), request{})
+	anchor.requireKept(4)
+	job.release()
+	anchor.requireNoOrphans(job.lock)
+	a.proxy.Disconnect()
+	blocker.release()
+	oldest.granted().release()
+	blockers.release()
+	waits.granted()
+	waits.release()
+	anchor.finish()
+}
+
+// otherCluster replaces the server with a new one at the same address, long before a lease ends.
+func otherCluster(r *run) {
+	r.ownCluster(clusterSpec{program: r.server, size: 1})
+	a := r.join(r.library).actor("holder", forever)
+	h := a.acquire(theLock)
+	h.forgotten = true
+	signal := h.send("lost")
+	args := r.cluster.Command(0).Args
+	r.must(harness, r.cluster.Kill(0))
+	r.must(harness, os.RemoveAll(args[slices.Index(args, "--data")+1]))
+	r.must(harness, r.cluster.Start(0))
+	h.requireLost(signal)
+	a.acquire(request{Lock: "later"}).finish()
+}
+
+// shortWait has waits that end before a request can leave. Each must get a free lock, as a try does.
+func shortWait(r *run) {
+	a := r.join(r.library).actor("client", forever)
+	a.acquire(theLock).release()
+	for _, wait := range []float64{1e-9, 1e-6, 1e-4} {
+		a.acquire(request{Lock: fmt.Sprint(wait), Wait: &wait}).release()
+	}
+}
