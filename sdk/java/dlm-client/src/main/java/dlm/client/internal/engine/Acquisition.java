@@ -64,7 +64,7 @@ final class Acquisition {
     boolean waitsForRoom =
         attempt == null && engine.router.isHealthy() && engine.sessions.hasLive(options.ttl());
     long overdue = engine.now() - waitEnd;
-    if (overdue >= 0 && waitsForRoom) {
+    if (overdue >= 0 && waitsForRoom && engine.sessions.areFull(options.ttl())) {
       onBusy();
     } else if (overdue >= 0 && overdue < GRACE) {
       deadline.at(waitEnd + GRACE);

@@ -131,11 +131,21 @@ final class Sessions {
       return true;
     }
     boolean allowed = present.size() < MAX_PER_TTL && !atLimit.isSet();
-    return allowed && present.stream().allMatch(s -> s.isLive() && s.isFullOfWaiters());
+    return allowed && areFull(present);
   }
 
   boolean hasLive(long ttl) {
     return usable(ttl).stream().anyMatch(Session::isLive);
+  }
+
+  /** Returns whether an acquire cannot be sent until a waiter leaves. */
+  boolean areFull(long ttl) {
+    List<Session> present = usable(ttl);
+    return !needsAnother(present) && areFull(present);
+  }
+
+  private static boolean areFull(List<Session> present) {
+    return present.stream().allMatch(s -> s.isLive() && s.isFullOfWaiters());
   }
 
   DlmException openTimeout(long ttl) {
