@@ -3,6 +3,7 @@ package dlm.client.internal.engine;
 import static dlm.client.internal.engine.Nanos.FOREVER;
 
 import dlm.client.DlmException;
+import dlm.client.Loss;
 import dlm.v1.Dlm.Acquire;
 import dlm.v1.Dlm.Answer;
 import dlm.v1.Dlm.Cancel;
@@ -26,6 +27,9 @@ final class Attempt {
   /** The tokens whose loss may have overtaken this attempt's grant (R4). */
   private final Set<Long> lostTokens = new HashSet<>();
 
+  /** Likewise for hold limits. Such a grant is delivered, because a retry might fare no better. */
+  private final Set<Long> expiredTokens = new HashSet<>();
+
   /** A grant that waits for a better clock sample. */
   private @Nullable Answer undelivered;
 
@@ -48,9 +52,9 @@ final class Attempt {
     return operation.timeout();
   }
 
-  void onUnknownLoss(String lock, long token) {
+  void onUnknownLoss(String lock, long token, Reason reason) {
     if (acquire.getLock().equals(lock) || acquire.getAlsoList().contains(lock)) {
-      lostTokens.add(token);
+      (reason == Reason.REASON_HOLD_LIMIT ? expiredTokens : lostTokens).add(token);
     }
   }
 
@@ -97,6 +101,9 @@ final class Attempt {
             : sampled.localTime(sample, granted.getHoldDeadline());
     Grant grant =
         new Grant(engine, session, call.options, tokens, granted.getSlotsList(), limitEnd);
+    if (expiredTokens.contains(grant.token)) {
+      grant.onServerLoss(Loss.Cause.HOLD_LIMIT, "");
+    }
     if (call.deliver(grant)) {
       grant.checkClock();
     } else {

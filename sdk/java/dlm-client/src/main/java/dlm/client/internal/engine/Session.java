@@ -303,8 +303,8 @@ final class Session {
     if (grant != null) {
       grant.onServerLoss(
           Objects.requireNonNullElse(Reasons.holdLoss(reason), Loss.Cause.STALE_TOKEN), why);
-    } else if (reason != Reason.REASON_HOLD_LIMIT) { // a late grant shows that by its deadline
-      attempts.forEach(attempt -> attempt.onUnknownLoss(lock, token));
+    } else {
+      attempts.forEach(attempt -> attempt.onUnknownLoss(lock, token, reason));
     }
   }
 
