@@ -197,6 +197,12 @@ var bugs = []bug{
 	{"java", "clock-stops-in-suspend", suspend, safeLeases, []edit{
 		{"LeaseClock.java", "known.added + jump", "known.added"},
 	}},
+	{"java", "held-ignores-clock", clockJump, safeLeases, []edit{
+		{"engine/Grant.java", "lost.join() : expiry", "lost.join() : null"},
+	}},
+	{"java", "accepts-any-name", otherName, result, []edit{
+		{"net/TlsTransport.java", `Algorithm("HTTPS")`, "Algorithm(null)"},
+	}},
 	{"java", "trusts-notices", lostNotice, safeLeases, []edit{
 		{"engine/Session.java", "answer.getLossesList()", "answer.getLossesList().subList(0, 0)"},
 	}},
@@ -234,9 +240,8 @@ var bugs = []bug{
 	{"java", "stays-with-frozen-member", frozenBehindBalancer, noLoss, []edit{
 		{"engine/Router.java", "create(this::search)", "create(() -> {})"},
 	}},
-	{"java", "ignores-rollback", alone(rollback), result, []edit{
+	{"java", "ignores-rollback", alone(lateRollback), result, []edit{
 		{"engine/Session.java", "sent.isContradictedBy(answer)", "false"},
-		{"engine/Sessions.java", "answer.getStamp() < sent.stampBefore()", "false"},
 	}},
 	{"java", "forgets-earlier-token", alone(renamedToken), leaseKept, []edit{
 		{"engine/Keyring.java", "if (!hasSessions) {", "if (true) {"},

@@ -39,7 +39,7 @@ func (r *run) expiredHolder() *expiredHolder {
 	return e
 }
 
-func (e *expiredHolder) startCluster() {
+func (e *expiredHolder) startCluster() (caFile string) {
 	dir := e.tempDir()
 	ca, err := certs.CreateCA(dir, "test", 24*time.Hour)
 	e.must(harness, err)
@@ -67,6 +67,7 @@ func (e *expiredHolder) startCluster() {
 	e.must(harness, err)
 	e.issuer, e.clusterID = mock, fmt.Sprintf("%x", status.GetClusterId())
 	e.gateway = e.newGateway(e.cluster.Addresses[0], &tls.Config{RootCAs: trusted.Now().Roots})
+	return ca.Cert
 }
 
 func (e *expiredHolder) replaceToken(audience string, expiry time.Time) string {

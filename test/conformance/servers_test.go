@@ -15,6 +15,7 @@ import (
 	"dlm/client"
 	"dlm/internal/certs"
 	"dlm/test/conformance/protocol"
+	"dlm/test/conformance/proxy"
 )
 
 // direct creates a client that takes all of its settings from the environment. The calls for one
@@ -92,13 +93,19 @@ func oldServer(r *run) {
 }
 
 // rollback restarts a server from a copy that has each client's session, but not its newer hold.
-func rollback(r *run) {
+func rollback(r *run) { r.rollBack(r.lease(12*time.Second), false) }
+
+// lateRollback keeps the clients away until cluster time has caught up, so that no stamp shows it.
+func lateRollback(r *run) { r.rollBack(forever, true) }
+
+func (r *run) rollBack(ttl time.Duration, late bool) {
+	began := time.Now()
 	r.ownCluster(clusterSpec{program: r.server, size: 1})
 	args := r.cluster.Command(0).Args
 	data, copied := args[slices.Index(args, "--data")+1], r.tempDir()
 	var older, newer []*hold
 	for _, l := range r.libraries {
-		a := r.start(l).actor("holder", r.lease(12*time.Second))
+		a := r.start(l).actor("holder", ttl)
 		older = append(older, a.acquire(request{Lock: l.name + "-older"}))
 	}
 	r.must(harness, r.cluster.Signal(0, syscall.SIGSTOP))
@@ -106,11 +113,20 @@ func rollback(r *run) {
 	r.must(harness, r.cluster.Signal(0, syscall.SIGCONT))
 	for _, h := range older {
 		newer = append(newer, h.actor.acquire(request{Lock: h.lock + "-newer"}))
+		if late {
+			h.actor.inject(proxy.Partition)
+		}
 	}
+	age := time.Since(began)
 	r.must(harness, r.cluster.Kill(0))
 	r.must(harness, os.RemoveAll(data))
 	r.must(harness, os.Rename(copied, data))
 	r.must(harness, r.cluster.Start(0))
+	if late {
+		r.findLeader()
+		r.sleep(age)
+		together(r, newer, func(h *hold) { h.actor.heal() })
+	}
 	for i, h := range newer {
 		h.forgotten = true
 		r.until(result, func() string {
@@ -118,6 +134,9 @@ func rollback(r *run) {
 		})
 		h.send("release").expect(protocol.Lost)
 		older[i].send("release").expect("", protocol.Lost)
+		if late { // the session would outlast the scenario
+			r.must(harness, r.cluster.admin.RevokeSession(r.ctx, r.sessionOf(older[i]), client.RevokeNow()))
+		}
 	}
 }
 

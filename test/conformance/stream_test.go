@@ -5,7 +5,9 @@ package conformance
 import (
 	"fmt"
 	"os"
+	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	dlmv1 "dlm/api/dlm/v1"
@@ -145,4 +147,30 @@ func shortWait(r *run) {
 	for _, wait := range []float64{1e-9, 1e-6, 1e-4} {
 		a.acquire(request{Lock: fmt.Sprint(wait), Wait: &wait}).release()
 	}
+}
+
+// clockJump asks right after a suspend, while the library's own thread still sleeps.
+func clockJump(r *run) {
+	slept := filepath.Join(r.tempDir(), "slept")
+	a := r.start(r.library, "LD_PRELOAD="+r.suspendShim, "SUSPEND_FILE="+slept).actor("holder", forever)
+	h := a.acquire(theLock)
+	r.sleep(100 * time.Millisecond)
+	r.must(harness, os.WriteFile(slept, nil, 0o600))
+	r.require(!h.held(), safeLeases, "the lock is held after the sleep")
+	h.requireLost(h.send("lost"))
+}
+
+// otherName reaches a server by a name that is neither the loopback's nor in its certificate. The client
+// must send its token neither with TLS nor without.
+func otherName(r *run) {
+	e := &expiredHolder{run: r, tokenFile: filepath.Join(r.tempDir(), "token")}
+	ca := e.startCluster()
+	e.replaceToken("dlm", time.Now().Add(time.Hour))
+	byName := strings.NewReplacer("127.0.0.1", "locks.test").Replace
+	p := r.start(r.library, "LD_PRELOAD="+r.resolverShim, "OUTAGE_FILE="+filepath.Join(r.tempDir(), "never"))
+	trust, token := "DLM_CA="+ca, "DLM_TOKEN_FILE="+e.tokenFile
+	p.direct("by-address", trust, token).acquire(theLock).release()
+	p.direct("by-name", trust, token, "DLM_SERVER="+byName(r.cluster.Addresses[0])).ask(theLock).expect(protocol.Refused)
+	plaintext := map[string]string{"DLM_SERVER": byName(e.gateway.address), "DLM_TOKEN_FILE": e.tokenFile, "DLM_CA": ""}
+	p.send(protocol.Command{Op: "connect", Env: plaintext}).expect(protocol.Invalid)
 }

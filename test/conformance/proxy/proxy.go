@@ -240,7 +240,7 @@ func (p *Proxy) Granted(token uint64) bool {
 	return p.tokens[token]
 }
 
-// Released reports whether a server has accepted a release of this token in a batch.
+// Released reports whether a server has accepted a release of this token, in a batch or on a stream.
 func (p *Proxy) Released(token uint64) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -65,6 +65,7 @@ type stream struct {
 	member         int
 	client, server net.Conn
 	kinds          sync.Map       // requestID to Kind, because an answer does not name its operation
+	releases       sync.Map       // requestID to the token, in decimal
 	reads          sync.Map       // the IDs of the reads of kind Read
 	late           sync.WaitGroup // requests that keep the connection to the server open
 }
@@ -107,6 +108,9 @@ func (s *stream) requests() {
 			kind := kindOf(r)
 			if kind == Acquire {
 				s.proxy.use(strconv.FormatUint(r.GetSession(), 10))
+			}
+			if token := r.GetRelease().GetToken(); token != 0 {
+				s.releases.Store(requestID{r.GetSession(), r.GetSequence()}, strconv.FormatUint(token, 10))
 			}
 			s.kinds.Store(requestID{r.GetSession(), r.GetSequence()}, kind)
 			s.send(Message{Kind: kind}, 0, &dlmv1.ClientFrame{Requests: []*dlmv1.Request{r}})
@@ -182,6 +186,9 @@ func (s *stream) answers() {
 				m.Kind = Open
 			} else if kind, ok := s.kinds.Load(requestID{a.GetSession(), a.GetSequence()}); ok {
 				m.Kind = kind.(Kind)
+			}
+			if token, ok := s.releases.Load(requestID{a.GetSession(), a.GetSequence()}); ok && m.OK {
+				s.proxy.release([]string{token.(string)})
 			}
 			s.send(m, a.GetToken(), &dlmv1.ServerFrame{Answers: []*dlmv1.Answer{a}})
 		}
