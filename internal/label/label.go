@@ -1,6 +1,6 @@
 // Package label writes and reads the default labels of sessions, which name a process.
 //
-//	PROGRAM HOST pid PID                       the libraries, in all three languages
+//	PROGRAM HOST pid PID                       the libraries, in all languages
 //	PROGRAM HOST/PID                           the dlm command; release 0.3 omits PROGRAM
 //	PROGRAM (under session ID, ID) HOST/PID    the same, run by a command that holds locks
 //

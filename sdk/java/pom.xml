@@ -93,6 +93,18 @@
   </build>
 
   <profiles>
+    <!-- Tests with this tag need `make build`, so they run only with -Dservers. -->
+    <profile>
+      <id>without-servers</id>
+      <activation>
+        <property>
+          <name>!servers</name>
+        </property>
+      </activation>
+      <properties>
+        <excludedGroups>servers</excludedGroups>
+      </properties>
+    </profile>
     <profile>
       <id>conformance</id>
       <modules>

@@ -47,7 +47,10 @@ public interface Hold extends AutoCloseable {
   /** Runs a callback once, on another thread, if the hold is or gets lost before its release. */
   void onLost(Consumer<? super Loss> callback);
 
-  /** Returns a new future that completes when a callback of {@link #onLost} would run. */
+  /**
+   * Returns a new future that completes when a callback of {@link #onLost} would run. The hold
+   * retains each one, so reuse it in a loop.
+   */
   CompletableFuture<Loss> whenLost();
 
   /** Restarts the hold limit that the lock was acquired with. */

@@ -154,6 +154,24 @@ class FeaturesTest extends ServerTestBase {
   }
 
   @Test
+  void onlyADefaultLabelIsShortenedToTheLimit() throws Exception {
+    server.dlm("limits set text-bytes 11");
+    try (Dlm unnamed = server.client().build();
+        Dlm named = server.client().label("a label that is too long").build();
+        Hold hold = unnamed.lock(name).acquire()) {
+      assertTrue(
+          dlm.lookup(hold.name())
+              .holders()
+              .get(0)
+              .label()
+              .endsWith("pid " + ProcessHandle.current().pid()));
+      assertThrows(InvalidArgumentException.class, named.lock(name)::tryAcquire);
+    } finally {
+      server.dlm("limits set text-bytes 256");
+    }
+  }
+
+  @Test
   void badInputCostsNoOtherLock() throws Exception {
     try (Hold hold = request.acquire()) {
       for (String bad :

@@ -11,9 +11,11 @@ import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.io.TempDir;
 
 /** Gives each test two clients of a shared server, and checks that it leaves its lock free. */
+@Tag("servers")
 abstract class ServerTestBase {
   static final Duration HOUR = Duration.ofHours(1);
   @TempDir static Path directory;
@@ -45,7 +47,10 @@ abstract class ServerTestBase {
 
   @AfterEach
   void requireNoOrphan() throws Exception {
-    rival.lock(name).acquire().close();
+    // The close of an idle session would free an orphan.
+    try (Hold anchor = dlm.lock("anchor").ttl(HOUR).acquire()) {
+      rival.lock(name).acquire().close();
+    }
     dlm.close();
     rival.close();
   }

@@ -86,7 +86,7 @@ final class Client implements Dlm {
 
   @Override
   public CompletableFuture<LockState> lookupAsync(String name) {
-    return Futures.publish(queries.lookup(name), loop.helpers);
+    return Futures.publish(queries.lookup(name), loop::dispatch);
   }
 
   @Override
@@ -96,7 +96,7 @@ final class Client implements Dlm {
 
   @Override
   public CompletableFuture<Boolean> checkAsync(String name, long token) {
-    return Futures.publish(queries.check(name, token), loop.helpers);
+    return Futures.publish(queries.check(name, token), loop::dispatch);
   }
 
   @Override
@@ -106,7 +106,7 @@ final class Client implements Dlm {
 
   @Override
   public CompletableFuture<List<StoredFile>> filesAsync(String prefix) {
-    return Futures.publish(queries.files(prefix), loop.helpers);
+    return Futures.publish(queries.files(prefix), loop::dispatch);
   }
 
   @Override

@@ -6,6 +6,7 @@ import static java.util.Objects.requireNonNull;
 import dlm.client.Dlm;
 import dlm.client.InvalidArgumentException;
 import dlm.client.internal.engine.Credentials;
+import dlm.client.internal.engine.Label;
 import dlm.client.internal.net.Address;
 import java.io.File;
 import java.io.IOException;
@@ -109,7 +110,12 @@ public final class ClientBuilder implements Dlm.Builder {
     addresses.forEach(address -> checkEncryption(address, source.current()));
     List<String> names = addresses.stream().map(Address::toString).toList();
     EventLoop loop =
-        new EventLoop(names, source, resolver, label != null ? label : defaultLabel(), retryFor);
+        new EventLoop(
+            names,
+            source,
+            resolver,
+            label != null ? Label.chosen(label) : Label.byDefault(defaultLabel()),
+            retryFor);
     loop.start();
     return new Client(loop);
   }
@@ -148,7 +154,7 @@ public final class ClientBuilder implements Dlm.Builder {
     String command = System.getProperty("sun.java.command", "java").split(" ", 2)[0];
     String program = new File(command).getName().replaceAll("[^!-~]", "_");
     return String.format(
-        Locale.ROOT, "%.100s@%.64s:%d", program, hostName(), ProcessHandle.current().pid());
+        Locale.ROOT, "%.40s %.64s pid %d", program, hostName(), ProcessHandle.current().pid());
   }
 
   /** Avoids {@code InetAddress.getLocalHost}, which waits for the name server. */
@@ -157,7 +163,7 @@ public final class ClientBuilder implements Dlm.Builder {
       return Files.readString(Path.of("/proc/sys/kernel/hostname")).strip();
     } catch (IOException e) {
       return System.getenv()
-          .getOrDefault("HOSTNAME", System.getenv().getOrDefault("COMPUTERNAME", "unknown"));
+          .getOrDefault("HOSTNAME", System.getenv().getOrDefault("COMPUTERNAME", "unknown-host"));
     }
   }
 }

@@ -91,8 +91,7 @@ final class ClientHold implements Hold {
   @Override
   public void onLost(Consumer<? super Loss> callback) {
     requireNonNull(callback);
-    Futures.whenDone(
-        grant.lost, () -> loop.helpers.execute(() -> callback.accept(grant.lost.join())));
+    Futures.whenDone(grant.lost, () -> loop.dispatch(() -> callback.accept(grant.lost.join())));
   }
 
   @Override
@@ -100,7 +99,7 @@ final class ClientHold implements Hold {
     Optional<Loss> loss = loss();
     return loss.isPresent()
         ? CompletableFuture.completedFuture(loss.get())
-        : Futures.publish(grant.lost, loop.helpers);
+        : Futures.publish(grant.lost, loop::dispatch);
   }
 
   @Override
@@ -119,7 +118,7 @@ final class ClientHold implements Hold {
 
   @Override
   public CompletableFuture<Void> extendAsync(Duration limit) {
-    return Futures.publish(startExtend(limit), loop.helpers);
+    return Futures.publish(startExtend(limit), loop::dispatch);
   }
 
   private CompletableFuture<Void> startExtend(Duration limit) {
@@ -134,7 +133,7 @@ final class ClientHold implements Hold {
 
   @Override
   public CompletableFuture<Long> appendAsync(String file, byte[] data) {
-    return Futures.publish(startWrite(file, ByteString.copyFrom(data)), loop.helpers);
+    return Futures.publish(startWrite(file, ByteString.copyFrom(data)), loop::dispatch);
   }
 
   @Override
@@ -144,7 +143,7 @@ final class ClientHold implements Hold {
 
   @Override
   public CompletableFuture<Void> deleteAsync(String file) {
-    return Futures.publish(startWrite(file, null).thenAccept(offset -> {}), loop.helpers);
+    return Futures.publish(startWrite(file, null).thenAccept(offset -> {}), loop::dispatch);
   }
 
   private CompletableFuture<Long> startWrite(String file, @Nullable ByteString data) {
@@ -170,7 +169,7 @@ final class ClientHold implements Hold {
 
   @Override
   public CompletableFuture<Void> releaseAsync(Duration holdAtLeast) {
-    return Futures.publish(startRelease(holdAtLeast), loop.helpers);
+    return Futures.publish(startRelease(holdAtLeast), loop::dispatch);
   }
 
   private Duration minimum() {

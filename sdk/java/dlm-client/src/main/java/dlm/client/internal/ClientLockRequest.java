@@ -159,7 +159,7 @@ final class ClientLockRequest implements LockRequest {
     CompletableFuture<T> published = new WaitFuture<>(() -> loop.abandon(call));
     Futures.forward(
         call,
-        loop.helpers,
+        loop::dispatch,
         published,
         grant -> {
           if (!published.complete(convert.apply(holdOf(grant)))) {

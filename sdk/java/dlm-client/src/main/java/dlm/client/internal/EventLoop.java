@@ -9,6 +9,7 @@ import dlm.client.internal.engine.Dial;
 import dlm.client.internal.engine.Disconnect;
 import dlm.client.internal.engine.Effects;
 import dlm.client.internal.engine.Engine;
+import dlm.client.internal.engine.Label;
 import dlm.client.internal.net.Address;
 import dlm.client.internal.net.Connection;
 import dlm.v1.Dlm.ClientFrame;
@@ -52,7 +53,7 @@ final class EventLoop implements Effects, Connection.Listener {
   private static final int COMMANDS_PER_ITERATION = 1024;
 
   final LeaseClock clock = new LeaseClock(System::nanoTime, System::currentTimeMillis);
-  final Helpers helpers = new Helpers();
+  private final Helpers helpers = new Helpers();
   private final Queue<Consumer<Engine>> commands = new ConcurrentLinkedQueue<>();
   private final AtomicBoolean sleeping = new AtomicBoolean();
   private final Map<Dial, Connection> connections = new HashMap<>();
@@ -68,7 +69,7 @@ final class EventLoop implements Effects, Connection.Listener {
       List<String> servers,
       CredentialSource credentials,
       Resolver resolver,
-      String label,
+      Label label,
       long retryFor) {
     this.credentials = credentials;
     this.resolver = resolver;
@@ -102,6 +103,17 @@ final class EventLoop implements Effects, Connection.Listener {
     CompletableFuture<T> result = new CompletableFuture<>();
     post(target -> command.accept(target, result));
     return result;
+  }
+
+  /**
+   * Runs a task on a helper thread. Callers go through this thread, because the pool has a lock.
+   */
+  void dispatch(Runnable task) {
+    if (Thread.currentThread().equals(thread)) {
+      helpers.execute(task);
+    } else {
+      post(unused -> helpers.execute(task));
+    }
   }
 
   /** Withdraws a call, and returns false if it already has its outcome. */

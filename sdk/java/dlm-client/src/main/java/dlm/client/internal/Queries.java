@@ -82,7 +82,7 @@ final class Queries {
               }
               return lookupFrom(page, found);
             },
-            loop.helpers);
+            loop::dispatch);
   }
 
   private static LockState stateOf(LockInfo lock, long now) {

@@ -33,6 +33,7 @@ import java.util.function.Consumer;
 import javax.net.ssl.SSLContext;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -40,6 +41,7 @@ import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.MethodSource;
 
 /** Names, TLS and credentials, against a server with mutual TLS. */
+@Tag("servers")
 class ConnectionTest {
   private static final String ADMIN =
       " --ca certs/ca.crt --cert certs/admin.crt --key certs/admin.key";

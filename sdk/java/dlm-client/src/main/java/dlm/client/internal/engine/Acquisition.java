@@ -117,6 +117,7 @@ final class Acquisition {
     result.completeExceptionally(failure);
   }
 
+  @SuppressWarnings("CollectionUndefinedEquality") // identity is meant
   void end() {
     leave();
     engine.acquisitions.remove(result);

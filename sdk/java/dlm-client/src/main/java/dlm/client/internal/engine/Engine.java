@@ -36,20 +36,23 @@ public final class Engine {
   public final Router router;
   final Timers timers = new Timers();
   final Effects effects;
-  final String label;
+  final Label label;
   final long retryFor;
   final Outbox outbox;
   final Sessions sessions;
   final Reads reads;
+
+  // The calls that can be abandoned, by the identity of their results.
   final Map<CompletableFuture<?>, Acquisition> acquisitions = new LinkedHashMap<>();
   final Map<CompletableFuture<?>, LeaderWatch> watches = new HashMap<>();
+
   private final RandomGenerator random;
   private boolean closed;
 
   public Engine(
       List<String> servers,
       Credentials credentials,
-      String label,
+      Label label,
       long retryFor,
       RandomGenerator random,
       Effects effects) {
@@ -119,6 +122,7 @@ public final class Engine {
   }
 
   /** Withdraws the acquire or watch whose result was cancelled. */
+  @SuppressWarnings("CollectionUndefinedEquality") // identity is meant
   public void abandon(CompletableFuture<?> result) {
     Optional.ofNullable(acquisitions.get(result)).ifPresent(Acquisition::end);
     Optional.ofNullable(watches.get(result)).ifPresent(LeaderWatch::end);

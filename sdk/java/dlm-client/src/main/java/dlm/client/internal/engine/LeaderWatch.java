@@ -92,6 +92,7 @@ final class LeaderWatch {
     result.completeExceptionally(failure);
   }
 
+  @SuppressWarnings("CollectionUndefinedEquality") // identity is meant
   void end() {
     engine.watches.remove(result);
     nextRead.cancel();

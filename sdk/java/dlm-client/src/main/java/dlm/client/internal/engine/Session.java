@@ -91,7 +91,10 @@ final class Session {
     begin(
         Request.newBuilder()
             .setOpen(
-                Open.newBuilder().setKey(key).setTtlNanos(requestedTtl).setLabel(engine.label)));
+                Open.newBuilder()
+                    .setKey(key)
+                    .setTtlNanos(requestedTtl)
+                    .setLabel(engine.label.text())));
   }
 
   long id() {
@@ -193,7 +196,9 @@ final class Session {
     handshake = null;
     if (!Reasons.isOk(answer)) {
       forget(answer.getDetail());
-      engine.sessions.onOpenFailed(requestedTtl, answer);
+      if (!engine.label.shortenAfter(sent.request.getOpen(), answer)) {
+        engine.sessions.onOpenFailed(requestedTtl, answer);
+      }
     } else if (!engine.sessions.detectRollback(sent, answer)) {
       state = State.LIVE;
       id = answer.getSession();
@@ -380,8 +385,8 @@ final class Session {
     }
     if (!grants.isEmpty() || (isLive() && !attempts.isEmpty())) {
       idle.cancel();
-    } else if (!idle.isSet()) {
-      idle.after(LINGER);
+    } else {
+      idle.noLaterThan(engine.now() + linger());
     }
     if (state == State.DRAINING && isUnused()) {
       close();
@@ -390,6 +395,11 @@ final class Session {
       renewSoon();
     }
     window.admit();
+  }
+
+  /** An unanswered release is worth repeating for as long as the cluster may keep its hold. */
+  private long linger() {
+    return state == State.DRAINING && !engine.isClosed() ? Math.max(LINGER, ttl) : LINGER;
   }
 
   private void renewSoon() {

@@ -1,0 +1,173 @@
+package dlm.client.internal.engine;
+
+import static dlm.client.internal.engine.Nanos.FOREVER;
+import static dlm.client.internal.engine.Nanos.MILLISECOND;
+import static dlm.client.internal.engine.Nanos.SECOND;
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertInstanceOf;
+import static org.junit.jupiter.api.Assertions.assertThrows;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+
+import com.google.protobuf.ByteString;
+import dlm.client.ClusterMismatchException;
+import dlm.client.Loss;
+import dlm.client.ServerTooOldException;
+import dlm.client.UnavailableException;
+import dlm.v1.Dlm.Acquire;
+import dlm.v1.Dlm.Hello;
+import dlm.v1.Dlm.Request;
+import java.util.List;
+import java.util.Optional;
+import java.util.Set;
+import java.util.concurrent.CompletionException;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
+import org.junit.jupiter.params.provider.ValueSource;
+
+/** Situations that drawn programs do not reach or do not judge. */
+class EngineTest {
+  private static final long TTL = 30 * SECOND;
+  private static final Hello OTHER_CLUSTER =
+      Simulation.HELLO.toBuilder().setClusterId(ByteString.copyFromUtf8("B")).build();
+
+  private final Simulation world = new Simulation(1, 1024);
+
+  private Throwable failureOfAcquire() {
+    return assertThrows(CompletionException.class, () -> world.hold("a", TTL)).getCause();
+  }
+
+  @Test
+  void oldClusterGetsNoRequest() {
+    world.greeting = dial -> Simulation.HELLO.toBuilder().setBatchVersion(6).build();
+    assertInstanceOf(ServerTooOldException.class, failureOfAcquire());
+    assertEquals(List.of(), world.sent);
+  }
+
+  @Test
+  void addressesOfTwoClustersGetNoRequest() {
+    world.greeting =
+        dial -> dial.endpoint.server().equals("c:1") ? OTHER_CLUSTER : Simulation.HELLO;
+    assertInstanceOf(ClusterMismatchException.class, failureOfAcquire());
+    assertInstanceOf(ClusterMismatchException.class, failureOfAcquire());
+    assertEquals(List.of(), world.sent);
+  }
+
+  @Test
+  void outageEndsACallAndKeepsFewConnections() {
+    world.partitioned = true;
+    assertInstanceOf(UnavailableException.class, failureOfAcquire());
+    assertTrue(world.connections.size() <= 9);
+  }
+
+  @ParameterizedTest
+  @ValueSource(booleans = {false, true})
+  void restoreOrRollbackEndsHolds(boolean restored) {
+    Grant grant = world.hold("a", TTL);
+    if (restored) {
+      world.greeting = dial -> OTHER_CLUSTER;
+    } else {
+      world.cluster.holds.clear();
+    }
+    world.breakConnections();
+    assertEquals(Loss.Cause.SESSION_ENDED, world.await(grant.lost).cause());
+  }
+
+  @Test
+  void revocationThatOvertakesItsGrantCounts() {
+    world.withheld =
+        frame -> frame.getAnswersList().stream().anyMatch(answer -> answer.getToken() != 0);
+    var call = world.acquire(Acquire.newBuilder().setLock("a"), TTL, FOREVER);
+    world.run(SECOND);
+    long revoked = world.cluster.holds.keySet().iterator().next();
+    world.cluster.revoke(revoked);
+    world.run(TTL / 2);
+    world.withheld = frame -> false;
+    assertTrue(world.await(call).orElseThrow().token > revoked);
+  }
+
+  @Test
+  void longWaitDoesNotShortenAHoldLimit() {
+    Grant first = world.hold("a", TTL);
+    var next =
+        world.acquire(Acquire.newBuilder().setLock("a").setHoldLimitNanos(SECOND), TTL, FOREVER);
+    world.run(3 * TTL);
+    world.release(first);
+    assertTrue(world.await(next).orElseThrow().end() - world.localTime() > 800 * MILLISECOND);
+  }
+
+  @Test
+  void slownessCausesLittleMoreWork() {
+    Grant anchor = world.hold("anchor", TTL);
+    world.latency = SECOND;
+    for (int pair = 0; pair < 20; pair++) {
+      world.await(world.release(world.hold("a", TTL)));
+    }
+    assertTrue(world.isHeld(anchor));
+    assertTrue(world.sent.stream().filter(Request::hasAcquire).count() <= 23);
+    assertTrue(world.dials <= 10);
+  }
+
+  @Test
+  void releaseOutlastsALongOutage() {
+    Grant grant = world.hold("a", 3600 * SECOND);
+    world.partitioned = true;
+    world.await(world.release(grant));
+    world.run(300 * SECOND);
+    world.partitioned = false;
+    world.run(10 * SECOND);
+    assertEquals(Set.of(), world.cluster.holds.keySet());
+  }
+
+  /** Redisson 7272. */
+  @Test
+  void renewalsEndAfterTheRelease() {
+    world.await(world.release(world.hold("a", TTL)));
+    world.run(2 * TTL);
+    world.sent.clear();
+    world.run(2 * TTL);
+    assertEquals(List.of(), world.sent);
+    assertEquals(1, world.connections.size());
+  }
+
+  /** Curator 727. */
+  @Test
+  void holderLearnsOfItsExpiryWithoutAnyMessage() {
+    Grant grant = world.hold("a", TTL);
+    world.partitioned = true;
+    assertEquals(Loss.Cause.LEASE_EXPIRED, world.await(grant.lost).cause());
+    assertTrue(world.cluster.holds.containsKey(grant.token));
+  }
+
+  @Test
+  void closedClientRenewsUntilTheRelease() {
+    Grant grant = world.hold("a", TTL);
+    world.engine.close();
+    world.run(5 * TTL);
+    assertTrue(world.cluster.holds.containsKey(grant.token));
+  }
+
+  @Test
+  void refusedTokenFallsBackToTheEarlierOne() {
+    Grant grant = world.hold("a", TTL);
+    world.refusal =
+        dial ->
+            Optional.of(new Disconnect(Disconnect.Kind.UNAUTHENTICATED, "unknown"))
+                .filter(why -> dial.credentials.token().equals("second"));
+    world.engine.router.credentialsChanged(new Credentials("second", null));
+    world.breakConnections();
+    world.run(3 * TTL);
+    assertTrue(world.isHeld(grant));
+  }
+
+  @ParameterizedTest
+  @CsvSource({"41, false", "42, true", "'', true"})
+  void onlyItsOwnClustersMarkEndsASession(String cluster, boolean held) {
+    Grant grant = world.hold("a", TTL);
+    world.refusal =
+        dial -> Optional.of(new Disconnect(Disconnect.Kind.UNAUTHENTICATED, "expired", cluster));
+    world.breakConnections();
+    world.run(TTL / 2);
+    assertEquals(held, world.isHeld(grant));
+  }
+}
