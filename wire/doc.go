@@ -24,6 +24,8 @@
 // its next connection. A half-close by the client counts as a disconnect. The transport has no
 // checksums or pings: TCP has its own, and the log and the files are checksummed separately.
 //
+// docs/protocol.md has the rules for clients.
+//
 // # Contract
 //
 //  1. Any number of goroutines may call Send, StartSend and End concurrently, while one goroutine calls Recv.

@@ -33,6 +33,10 @@ func TestOneVersion(t *testing.T) {
 		{"deploy/helm/dlm/Chart.yaml", `(?m)^version: (.*)$`},
 		{"deploy/helm/dlm/Chart.yaml", `(?m)^appVersion: "(.*)"$`},
 		{"sdk/python/pyproject.toml", `(?m)^version = "(.*)"$`},
+		{"sdk/java/README.md", `<artifactId>dlm-client</artifactId>\s+<version>(.*)</version>`},
+		{"sdk/java/pom.xml", `<artifactId>dlm-parent</artifactId>\s+<version>(.*)</version>`},
+		{"sdk/java/dlm-client/pom.xml", `<artifactId>dlm-parent</artifactId>\s+<version>(.*)</version>`},
+		{"sdk/java/dlm-messages/pom.xml", `<artifactId>dlm-parent</artifactId>\s+<version>(.*)</version>`},
 		{"sdk/typescript/package.json", `"name": "dlm-client",\s+"version": "(.*)"`},
 		{"sdk/typescript/package-lock.json", `"name": "dlm-client",\s+"version": "(.*)"`},
 	} {
