@@ -272,9 +272,18 @@ PEERS := bin/peers
 # What bench-all itself writes does not make the tree a changed one, so that a run can be resumed.
 GENERATED := docs/benchmarks docs/benchmarks.md bench/README.md README.md
 MEASURED   = $(shell git describe --exclude '*' --always)$(shell git status --porcelain -- . $(GENERATED:%=':!%') | grep -q . && echo -dirty)
-bench-all: $(PEERS)/bench $(PEERS)/etcd ## measure: measure every published figure and regenerate the pages: PARTS=failover,sizing FLAGS=-quick (40 minutes, on an idle machine)
+bench-all: $(PEERS)/bench $(PEERS)/etcd ## measure: measure every published figure but Java's, and regenerate the pages: PARTS=failover,sizing FLAGS=-quick (40 minutes, on an idle machine)
 	@$(MAKE) -s build VERSION='$(MEASURED)'
 	$(PEERS)/bench all -commit '$(MEASURED)' $(if $(PARTS),-parts '$(PARTS)') $(if $(OUT),-out '$(OUT)') $(FLAGS)
+
+.PHONY: bench-java
+JAVABENCH := sdk/bench/java/target/classpath
+bench-java: $(PEERS)/bench $(JAVABENCH) ## measure: compare the Java client with Redisson and Curator, and regenerate the pages: FLAGS=-quick (four minutes, on an idle machine)
+	@$(MAKE) -s build VERSION='$(MEASURED)'
+	$(PEERS)/bench java -commit '$(MEASURED)' $(if $(OUT),-out '$(OUT)') $(FLAGS)
+
+$(JAVABENCH): $(wildcard $(shell git ls-files sdk/java sdk/bench/java '*/dlm.proto' 2>/dev/null))
+	cd sdk/java && mvn -B -q -Pbench -pl :dlm-bench -am -Dmaven.test.skip package
 
 bench-peers: build $(PEERS)/bench $(PEERS)/etcd ## measure: compare with etcd, Redis, ZooKeeper, PostgreSQL: ROUNDS=3 CELL=5s OUT=bin/peers/latest FLAGS=-quick
 	$(PEERS)/bench peers $(if $(ROUNDS),-rounds '$(ROUNDS)') $(if $(CELL),-cell '$(CELL)') $(if $(OUT),-out '$(OUT)') $(FLAGS)

@@ -21,6 +21,7 @@ type scale struct {
 	rounds       int // of each comparison of rates
 	closeRounds  int // of the libraries, whose results are close to those of Redis
 	cell, warmup time.Duration
+	jvmWarming   time.Duration
 	pairs        int // the least that a single caller makes in one measurement
 	rtts         string
 	failures     int // of each kind, at each RTT
@@ -33,10 +34,12 @@ var (
 	fullScale = scale{
 		rounds: 5, closeRounds: 9, cell: 2 * time.Second, warmup: 250 * time.Millisecond, pairs: 50,
 		rtts: "2ms,30ms,150ms", failures: 5, fleetRounds: 3, thousand: 1000, ttl: 10 * time.Second,
+		jvmWarming: 30 * time.Second,
 	}
 	quickScale = scale{
 		rounds: 1, closeRounds: 1, cell: 200 * time.Millisecond, warmup: 100 * time.Millisecond, pairs: 10,
 		rtts: "30ms", failures: 1, fleetRounds: 1, thousand: 30, ttl: 3 * time.Second,
+		jvmWarming: time.Second,
 	}
 )
 
@@ -50,19 +53,23 @@ type campaign struct {
 	size scale
 }
 
+func (o *options) campaign() campaign {
+	if o.quick {
+		return campaign{o, quickScale}
+	}
+	return campaign{o, fullScale}
+}
+
 // measureAll measures the parts that are wanted, saves each as it ends, and regenerates the pages.
 // A part that fails does not stop the others.
 func (o *options) measureAll(ctx context.Context) error {
-	c := campaign{o, fullScale}
-	if o.quick {
-		c.size = quickScale
-	}
+	c := o.campaign()
 	names := strings.ReplaceAll(o.parts, "background", "one") // the part that has those workloads
 	parts, err := pick(side.Parts, names, "part", func(p side.Part) string { return p.Name })
 	if err != nil {
 		return err
 	}
-	stamp, err := c.prepare()
+	stamp, err := c.prepare(c.all(nil))
 	if err != nil {
 		return err
 	}
@@ -92,7 +99,7 @@ func (o *options) measureAll(ctx context.Context) error {
 }
 
 // prepare checks that the run can be completed and published, and returns what all parts share.
-func (c campaign) prepare() (side.Stamp, error) {
+func (c campaign) prepare(peers []side.Peer) (side.Stamp, error) {
 	stamp := side.Stamp{Commit: c.commit, Quick: c.quick}
 	if c.commit == "" {
 		return stamp, errors.New("-commit is missing: run make bench-all")
@@ -100,7 +107,7 @@ func (c campaign) prepare() (side.Stamp, error) {
 	if err := stamp.Publishable(); err != nil && c.publishes() {
 		return stamp, fmt.Errorf("%w; name another directory with OUT=", err)
 	}
-	for _, peer := range c.all(nil) {
+	for _, peer := range peers {
 		if err := peer.Service.Find(); err != nil {
 			return stamp, fmt.Errorf("%s is not installed (see bench/README.md): %w", peer.Title, err)
 		}

@@ -45,8 +45,9 @@ type options struct {
 	tls              bool
 }
 
-const usage = `usage: bench all|document|peers|profile|failover|latency [flags], or bench fleet dlm|etcd [flags]
-  all       measure every published figure, save the results and regenerate the pages
+const usage = `usage: bench all|java|document|peers|profile|failover|latency [flags], or bench fleet dlm|etcd [flags]
+  all       measure every published figure but Java's, save the results and regenerate the pages
+  java      the same for the Java client, Redisson and Curator
   document  regenerate the plot and the pages from the saved results
   peers     measure all services in turns, and write the results, a plot and a page
   profile   measure where dlm spends its time, and add that to the page
@@ -70,9 +71,9 @@ func run(ctx context.Context, args []string) error {
 	f.StringVar(&o.bin, "bin", "bin", "directory of our server; the peers' own programs are in peers/ below it")
 	f.StringVar(&o.dir, "dir", "", "directory for the servers' data, on a disk (default: one in bin/peers that is removed at the end)")
 	f.StringVar(&o.out, "out", "", "directory for the results and the plot; the page is this with .md\n"+
-		"(default: "+published+" for all and document, else bin/peers/latest; with -quick: bin/peers/quick)")
+		"(default: "+published+" for all, java and document, else bin/peers/latest; with -quick: bin/peers/quick)")
 	f.StringVar(&o.json, "json", "", "with peers, latency, or failover -rtt: a file for the results, and no page")
-	f.StringVar(&o.commit, "commit", "", "with all: the commit that was built, with -dirty if the work tree differs")
+	f.StringVar(&o.commit, "commit", "", "with all or java: the commit that was built, with -dirty if the work tree differs")
 	f.StringVar(&o.parts, "parts", "", "with all: measure these again, with commas between (default: those that the commit lacks)")
 	f.DurationVar(&o.budget, "budget", 0, "with peers: begin no round that would end after this time; 0 for no limit")
 	f.IntVar(&o.rounds, "rounds", 3, "rounds; in each, everything is measured once")
@@ -116,6 +117,8 @@ func run(ctx context.Context, args []string) error {
 	switch args[0] {
 	case "all":
 		return o.withDir(func() error { return o.measureAll(ctx) })
+	case "java":
+		return o.withDir(func() error { return o.campaign().measureJava(ctx) })
 	case "peers":
 		return o.withDir(func() error { return o.measure(ctx) })
 	case "profile":
@@ -134,7 +137,7 @@ func (o *options) defaultOut(command string) string {
 	switch {
 	case o.quick:
 		return filepath.Join(o.bin, "peers", "quick")
-	case command == "all" || command == "document":
+	case command == "all" || command == "java" || command == "document":
 		return published
 	}
 	return filepath.Join(o.bin, "peers", "latest")

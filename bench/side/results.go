@@ -31,6 +31,8 @@ type Settings struct {
 	Seconds float64 `json:"seconds_a_cell"`
 	Warmup  float64 `json:"warmup_seconds"`
 	Locks   int     `json:"locks_held"`
+	// Warming is how long each JVM was under load before the first round.
+	Warming float64 `json:"warming_seconds,omitempty"`
 }
 
 // About is a service or a peer in words.
@@ -63,6 +65,8 @@ type Cell struct {
 	// Others is how many cores were busy with what is neither the server nor the load generator, the kernel's own work
 	// included.
 	Others float64 `json:"others_cores"`
+	// Compiling is the share of the time for which a Java client's JIT compiler was at work.
+	Compiling float64 `json:"compiling_share,omitempty"`
 	// Failed is why there are no figures.
 	Failed string      `json:"failed,omitempty"`
 	Run    loadgen.Run `json:"run"`

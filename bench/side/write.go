@@ -81,7 +81,8 @@ func sections(dir string) (*Results, []section, error) {
 	}
 	if report != nil {
 		general := report.One.usable().subset(General())
-		return general, append(general.sections(dir), report.sections()...), nil
+		java, err := JavaSection(dir)
+		return general, slices.Concat(general.sections(dir), report.sections(), []section{{Java.Name, java}}), err
 	}
 	var results Results
 	if err := Load(filepath.Join(dir, ResultsFile), &results); err != nil {

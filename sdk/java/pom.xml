@@ -106,6 +106,12 @@
       </properties>
     </profile>
     <profile>
+      <id>bench</id>
+      <modules>
+        <module>../bench/java</module>
+      </modules>
+    </profile>
+    <profile>
       <id>conformance</id>
       <modules>
         <module>../../test/conformance/drivers/java</module>
@@ -115,6 +121,7 @@
     <profile>
       <id>lint</id>
       <modules>
+        <module>../bench/java</module>
         <module>../../test/conformance/drivers/java</module>
       </modules>
       <activation>
