@@ -38,6 +38,7 @@ func TestOneVersion(t *testing.T) {
 		{"sdk/java/dlm-client/pom.xml", `<artifactId>dlm-parent</artifactId>\s+<version>(.*)</version>`},
 		{"sdk/java/dlm-messages/pom.xml", `<artifactId>dlm-parent</artifactId>\s+<version>(.*)</version>`},
 		{"test/conformance/drivers/java/pom.xml", `<artifactId>dlm-parent</artifactId>\s+<version>(.*)</version>`},
+		{"sdk/bench/java/pom.xml", `<artifactId>dlm-parent</artifactId>\s+<version>(.*)</version>`},
 		{"sdk/typescript/package.json", `"name": "dlm-client",\s+"version": "(.*)"`},
 		{"sdk/typescript/package-lock.json", `"name": "dlm-client",\s+"version": "(.*)"`},
 	} {
