@@ -241,6 +241,10 @@ sdktest: build ## test: lint, type-check and unit-test the Python and TypeScript
 javatest: build ## test: lint and test the Java libraries, and run their README's code (needs Maven and two JDKs): FORMAT=1
 	@GO='$(GO)' FORMAT='$(FORMAT)' scripts/javatest
 
+.PHONY: frameworktest
+frameworktest: build ## test: run three copies of an application while copies are killed or cut off and the leader dies: RUN=Spring
+	$(GO) test ./test/frameworks -count 1 -vet=off -v -timeout 30m -run '$(RUN)' -args -frameworks
+
 .PHONY: pagetest
 pagetest: ## test: lint and type-check the web page, and test it with axe-core (needs Chromium and Node): RUN=Team FORMAT=1 SCREENSHOTS=/dir
 	@GO='$(GO)' scripts/pagetest -run '$(RUN)'

@@ -426,6 +426,7 @@ var rules = []rule{
 	{pkg: "dlm/test/container", why: "it has only tests, which know the server as an image"},
 	{pkg: "dlm/test/page", why: "this package is a test only"},
 	{pkg: "dlm/test/java", why: "it has only tests, which know the Java client as a jar"},
+	{pkg: "dlm/test/frameworks", why: "it has only tests, which know the applications as processes"},
 	{pkg: "dlm/test/demo", why: "it starts servers, and its jobs are applications", ours: []string{"dlm/client", "dlm/test/kit/rig"}},
 	{pkg: "dlm/test/kube", why: "it has only tests, which know the chart as helm renders it"},
 	{pkg: "dlm/test/kube/holder", why: "it is an application", ours: []string{"dlm/client"}},

@@ -1,0 +1,11 @@
+// Package frameworks runs three copies of an application against three servers, while copies are
+// killed or cut off and the cluster's leader dies: `make frameworktest`.
+//
+// A copy gets the variables DLM_SERVER, COPY (0 to 2) and RECORDS. It runs its jobs frequently, and
+// appends lines to the file RECORDS, each with a single write:
+//
+//	JOB begin|step|end TOKEN COPY
+//
+// TOKEN is the fencing token of the run. A run that is killed or loses its lock has no end. The
+// runs of a job must never interleave, and must resume after each fault.
+package frameworks
