@@ -86,8 +86,10 @@ func (f *frontend) credential(id uint64) credential {
 	if client < 0 {
 		return cluster.forwardedFor[upstreamID{client, conn}]
 	}
-	if dialed, ok := cluster.Clients[client].token.dialed[conn]; ok {
-		return dialed
+	if client < len(cluster.Clients) { // the others are naive
+		if dialed, ok := cluster.Clients[client].token.dialed[conn]; ok {
+			return dialed
+		}
 	}
 	return credential{name: spec.CallerName(client)}
 }
