@@ -13,6 +13,17 @@ import (
 // helpWidth is the width of the narrowest common terminal.
 const helpWidth = 80
 
+// wrapHelpOnDemand postpones wrapHelp until help is shown, so that other runs do not pay for it.
+func wrapHelpOnDemand(root *cobra.Command) {
+	show := root.HelpFunc()
+	root.SetHelpFunc(func(cmd *cobra.Command, args []string) {
+		if !strings.HasPrefix(cmd.CommandPath(), "dlm completion") { // cobra's texts have their own layout
+			wrapHelp(cmd)
+		}
+		show(cmd, args)
+	})
+}
+
 // wrapHelp wraps the long help of cmd and its subcommands to helpWidth.
 func wrapHelp(cmd *cobra.Command) {
 	paragraphs := strings.Split(cmd.Long, "\n\n")

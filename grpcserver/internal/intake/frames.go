@@ -10,6 +10,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"sync"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -46,7 +47,9 @@ const (
 )
 
 // frameLayout has the layouts of a frame's items: its requests and its reads.
-var frameLayout = layoutOf((*dlmv1.ClientFrame)(nil).ProtoReflect().Descriptor())
+var frameLayout = sync.OnceValue(func() layout {
+	return layoutOf((*dlmv1.ClientFrame)(nil).ProtoReflect().Descriptor())
+})
 
 // Frames decodes the frames of one stream.
 type Frames struct {
@@ -119,7 +122,7 @@ func nextPart(b []byte) (size int, all lists) {
 			break
 		}
 		with := all
-		with.measure(b[size+f.start:size+f.end], frameLayout.field(f.number).inner)
+		with.measure(b[size+f.start:size+f.end], frameLayout().field(f.number).inner)
 		if with.bytes > budget.SmallLists && items > 0 {
 			break
 		}

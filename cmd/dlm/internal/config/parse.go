@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
+	"sync"
 
 	"go.yaml.in/yaml/v3"
 )
@@ -15,8 +16,11 @@ const (
 	keyClusters Key = "clusters"
 )
 
-// clusterName is too short for an access token, so messages may quote a name.
-var clusterName = regexp.MustCompile(`^[\pL\d][\pL\d._-]{0,31}$`)
+// clusterName is too short for an access token, so messages may quote a name. Compiling it
+// allocates a megabyte, which most runs of dlm do not need.
+var clusterName = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`^[\pL\d][\pL\d._-]{0,31}$`)
+})
 
 const nameRule = "a cluster's name has up to 32 letters, digits, dots, hyphens and underscores"
 
@@ -83,7 +87,7 @@ func (p parser) eachEntry(n *yaml.Node, visit func(key, value *yaml.Node) error)
 
 func (p parser) name(k Key, n *yaml.Node) (Value, error) {
 	v, err := p.scalar(k, n)
-	if err == nil && !clusterName.MatchString(v.Text) {
+	if err == nil && !clusterName().MatchString(v.Text) {
 		err = p.errorf(n, nameRule)
 	}
 	return v, err
