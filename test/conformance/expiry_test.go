@@ -30,7 +30,7 @@ func (r *run) expiredHolder() *expiredHolder {
 	e := &expiredHolder{run: r, tokenFile: filepath.Join(r.tempDir(), "token")}
 	e.startCluster()
 	p := r.start(r.library)
-	expiry := time.Now().Add(r.lease(4 * time.Second))
+	expiry := time.Now().Add(r.lease(10 * time.Second)) // a new JVM has yet to load the library
 	e.remembered = e.replaceToken("dlm", expiry)
 	a := p.direct("holder", "DLM_SERVER="+e.gateway.address, "DLM_TOKEN_FILE="+e.tokenFile)
 	e.hold = a.ask(theLock).outcome("", protocol.Refused, protocol.Other)
