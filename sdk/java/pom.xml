@@ -10,6 +10,8 @@
   <modules>
     <module>dlm-messages</module>
     <module>dlm-client</module>
+    <module>dlm-shedlock</module>
+    <module>dlm-spring-integration</module>
   </modules>
 
   <properties>
@@ -121,6 +123,7 @@
     <profile>
       <id>lint</id>
       <modules>
+        <module>../../examples/spring</module>
         <module>../bench/java</module>
         <module>../../test/conformance/drivers/java</module>
       </modules>

@@ -39,6 +39,9 @@ func TestOneVersion(t *testing.T) {
 		{"sdk/java/dlm-messages/pom.xml", `<artifactId>dlm-parent</artifactId>\s+<version>(.*)</version>`},
 		{"test/conformance/drivers/java/pom.xml", `<artifactId>dlm-parent</artifactId>\s+<version>(.*)</version>`},
 		{"sdk/bench/java/pom.xml", `<artifactId>dlm-parent</artifactId>\s+<version>(.*)</version>`},
+		{"sdk/java/dlm-shedlock/pom.xml", `<artifactId>dlm-.*</artifactId>\s+<version>(\d.*)</version>`},
+		{"sdk/java/dlm-spring-integration/pom.xml", `<artifactId>dlm-.*</artifactId>\s+<version>(\d.*)</version>`},
+		{"examples/spring/pom.xml", `<artifactId>dlm-.*</artifactId>\s+<version>(\d.*)</version>`},
 		{"sdk/typescript/package.json", `"name": "dlm-client",\s+"version": "(.*)"`},
 		{"sdk/typescript/package-lock.json", `"name": "dlm-client",\s+"version": "(.*)"`},
 	} {

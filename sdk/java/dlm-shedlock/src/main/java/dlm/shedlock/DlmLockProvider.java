@@ -1,0 +1,80 @@
+package dlm.shedlock;
+
+import static java.util.Objects.requireNonNull;
+
+import dlm.client.Dlm;
+import dlm.client.Hold;
+import java.time.Duration;
+import java.util.Map;
+import java.util.Optional;
+import java.util.concurrent.ConcurrentHashMap;
+import net.javacrumbs.shedlock.core.ExtensibleLockProvider;
+import net.javacrumbs.shedlock.core.LockConfiguration;
+import net.javacrumbs.shedlock.core.SimpleLock;
+
+/**
+ * Provides the locks of {@code @SchedulerLock}.
+ *
+ * <p>ShedLock cannot stop a job. So one that is cut off or killed keeps others out for its original
+ * {@code lockAtMostFor}, even if it finishes sooner. Time added by {@link SimpleLock#extend} is
+ * protected only while the client's session lives.
+ */
+public final class DlmLockProvider implements ExtensibleLockProvider {
+  private final Dlm dlm;
+  private final String namespace;
+
+  /** By thread, so that a job that overruns never sees its successor's token. */
+  @SuppressWarnings("ThreadLocalUsage") // providers may have jobs of the same name
+  private final ThreadLocal<Map<String, Hold>> running =
+      ThreadLocal.withInitial(ConcurrentHashMap::new);
+
+  /** Creates a provider of locks named {@code NAMESPACE/JOB}. */
+  public DlmLockProvider(Dlm dlm, String namespace) {
+    if (namespace.isEmpty()) {
+      throw new IllegalArgumentException("the namespace is empty");
+    }
+    this.dlm = requireNonNull(dlm);
+    this.namespace = namespace;
+  }
+
+  /**
+   * Takes a job's lock if it is free.
+   *
+   * @throws dlm.client.DlmException if no server answers, or the cluster refuses the request
+   */
+  @Override
+  public Optional<SimpleLock> lock(LockConfiguration job) {
+    Duration limit = JobLock.holdLimit(job);
+    long requestedAt = System.nanoTime();
+    Optional<Hold> granted =
+        dlm.lock(namespace + "/" + job.getName())
+            .holdLimit(limit)
+            .holdAtLeast(limit)
+            .keepWhenLost()
+            .tryAcquire();
+    if (granted.isEmpty()) {
+      return Optional.empty();
+    }
+    Hold hold = granted.get();
+    Map<String, Hold> holds = running.get();
+    holds.put(job.getName(), hold);
+    Runnable onUnlock = () -> holds.remove(job.getName(), hold);
+    return Optional.of(new JobLock(hold, requestedAt, JobLock.minimum(job, 0), onUnlock));
+  }
+
+  /**
+   * Returns the hold of a job that runs in this thread, for its fencing token and its loss. Leave
+   * its extension and release to ShedLock.
+   *
+   * @param job the name in {@code @SchedulerLock}
+   * @throws IllegalStateException if this thread has not taken the job's lock
+   */
+  public Hold hold(String job) {
+    Hold hold = running.get().get(job);
+    if (hold == null) {
+      throw new IllegalStateException(
+          "this thread does not run under the @SchedulerLock \"" + job + "\"");
+    }
+    return hold;
+  }
+}

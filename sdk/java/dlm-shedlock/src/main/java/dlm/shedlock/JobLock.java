@@ -1,0 +1,88 @@
+package dlm.shedlock;
+
+import dlm.client.DlmException;
+import dlm.client.Hold;
+import dlm.client.LockLostException;
+import dlm.client.UnavailableException;
+import java.lang.System.Logger.Level;
+import java.time.Duration;
+import java.time.Instant;
+import java.util.Optional;
+import java.util.concurrent.CompletionException;
+import java.util.concurrent.atomic.AtomicBoolean;
+import net.javacrumbs.shedlock.core.LockConfiguration;
+import net.javacrumbs.shedlock.core.SimpleLock;
+
+/**
+ * ShedLock's handle of a hold. Any thread may use it, once. Unlike with {@code AbstractSimpleLock},
+ * a failed extension does not count, because ShedLock unlocks the same handle afterwards.
+ */
+final class JobLock implements SimpleLock {
+  private static final System.Logger LOG = System.getLogger("dlm.shedlock");
+  private static final Duration SHORTEST_LIMIT = Duration.ofMillis(1);
+
+  private final Hold hold;
+
+  /** No later than the grant, so the hold's age is never underestimated. */
+  private final long requestedAt;
+
+  private final Duration minimum;
+  private final Runnable onUnlock;
+  private final AtomicBoolean used = new AtomicBoolean();
+
+  JobLock(Hold hold, long requestedAt, Duration minimum, Runnable onUnlock) {
+    this.hold = hold;
+    this.requestedAt = requestedAt;
+    this.minimum = minimum;
+    this.onUnlock = onUnlock;
+  }
+
+  static Duration holdLimit(LockConfiguration job) {
+    Duration limit = job.getLockAtMostFor();
+    return limit.compareTo(SHORTEST_LIMIT) < 0 ? SHORTEST_LIMIT : limit;
+  }
+
+  /** Converts {@code lockAtLeastFor}, which counts from now, to a time from the grant. */
+  static Duration minimum(LockConfiguration job, long ageNanos) {
+    Duration time = job.getLockAtLeastFor();
+    return time.compareTo(Duration.ZERO) > 0 ? time.plusNanos(ageNanos) : Duration.ZERO;
+  }
+
+  @Override
+  public void unlock() {
+    use();
+    onUnlock.run();
+    try {
+      hold.release(minimum);
+    } catch (LockLostException e) {
+      // An exception would replace the job's own result.
+      LOG.log(Level.WARNING, "a job has ended after it " + e.getMessage());
+    }
+  }
+
+  @Override
+  public Optional<SimpleLock> extend(Duration lockAtMostFor, Duration lockAtLeastFor) {
+    LockConfiguration job =
+        new LockConfiguration(Instant.now(), hold.name(), lockAtMostFor, lockAtLeastFor);
+    Duration newMinimum = minimum(job, System.nanoTime() - requestedAt);
+    use();
+    try {
+      hold.extendAsync(holdLimit(job)).join(); // also in an interrupted thread
+      return Optional.of(new JobLock(hold, requestedAt, newMinimum, onUnlock));
+    } catch (CompletionException e) {
+      used.set(false);
+      if (e.getCause() instanceof LockLostException
+          || e.getCause() instanceof UnavailableException) {
+        return Optional.empty();
+      }
+      throw e.getCause() instanceof DlmException cause ? cause : e;
+    }
+  }
+
+  private void use() {
+    if (used.getAndSet(true)) {
+      throw new IllegalStateException(
+          "the lock \"" + hold.name() + "\" was already unlocked or extended");
+    }
+  }
+}

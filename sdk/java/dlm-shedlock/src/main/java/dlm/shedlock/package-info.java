@@ -1,0 +1,5 @@
+/** A ShedLock provider on dlm. */
+@NullMarked
+package dlm.shedlock;
+
+import org.jspecify.annotations.NullMarked;

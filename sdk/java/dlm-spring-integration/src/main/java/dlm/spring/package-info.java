@@ -1,0 +1,5 @@
+/** Spring Integration's LockRegistry on dlm. */
+@NullMarked
+package dlm.spring;
+
+import org.jspecify.annotations.NullMarked;
