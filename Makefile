@@ -237,6 +237,10 @@ sqltest: ## test: test the SQL fencing recipe on private PostgreSQL and MariaDB 
 sdktest: build ## test: lint, type-check and unit-test the Python and TypeScript libraries (needs Python and Node): RELEASES=0.7; SHORT=1 skips the releases' own tests
 	@SHORT='$(SHORT)' RELEASES='$(RELEASES)' scripts/sdktest
 
+.PHONY: servicetest
+servicetest: build ## test: lint, type-check and test examples/python with Celery, Django and FastAPI (needs Python 3.11)
+	@scripts/servicetest
+
 .PHONY: javatest
 javatest: build ## test: lint and test the Java libraries, and run their README's code (needs Maven and two JDKs): FORMAT=1
 	@GO='$(GO)' FORMAT='$(FORMAT)' scripts/javatest
