@@ -313,6 +313,10 @@ $(PEERS)/bench: $(TOOLS)/staticcheck
 $(PEERS)/etcd: bench/etcdserver/go.mod
 	$(GO) -C bench/etcdserver build -trimpath -buildvcs=false -o ../../$@ go.etcd.io/etcd/server/v3
 
+.PHONY: bench-occasional
+bench-occasional: build ## measure: compare an acquire every 20 s with Redis, and dlm lock with etcdctl lock (three minutes, on an idle machine)
+	@sdk/bench/occasional
+
 .PHONY: benchpage
 benchpage: ## measure: measure the web page's first screen with 100,000 locks, and what ten open pages cost (needs Chromium)
 	$(GO) test ./test/page -count 1 -vet=off -v -run '^TestMeasure$$' -args -page -measure
