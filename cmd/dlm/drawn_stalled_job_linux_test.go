@@ -110,14 +110,16 @@ func (j stalledJob) run(r jobRun, ttl time.Duration) (judged bool) {
 		defer share.close()
 	}
 	waitFor(t, "the job", func() bool { return exists(r.path("ready"))() || isClosed(exited) })
-	if isClosed(exited) {
+	watchdog := watchdogOf(holder.Process)
+	if watchdog == nil || isClosed(exited) {
 		return false
 	}
+	defer func() { _ = watchdog.Kill() }() // it would wait for the blocked file for ever
 	if share != nil {
 		share.stall()
 	}
 	if j.ending != jobExits {
-		j.lose(r, holder.Process, link)
+		j.lose(r, holder.Process, watchdog, link)
 		j.checkWorkersEnd(r, worst)
 		return true
 	}
@@ -167,12 +169,23 @@ func (r jobRun) unblockProc() {
 	r.must(f.Close())
 }
 
+// watchdogOf returns nil if dlm has none any more.
+func watchdogOf(dlm *os.Process) *os.Process {
+	out, _ := exec.Command("sh", "-c", fmt.Sprintf(`for child in $(cat /proc/%d/task/*/children); do
+		grep -qx exe /proc/$child/comm && echo $child; done`, dlm.Pid)).Output()
+	var pid int
+	if _, err := fmt.Sscan(string(out), &pid); err != nil {
+		return nil
+	}
+	watchdog, _ := os.FindProcess(pid)
+	return watchdog
+}
+
 // lose ignores errors, because on a slow machine the lock may be lost already.
-func (j stalledJob) lose(r jobRun, dlm *os.Process, link *proxy) {
+func (j stalledJob) lose(r jobRun, dlm, watchdog *os.Process, link *proxy) {
 	switch j.ending {
 	case jobUnguarded:
-		_ = exec.Command("sh", "-c", fmt.Sprintf(`for child in $(cat /proc/%d/task/*/children); do
-			grep -qx exe /proc/$child/comm && kill -KILL $child; done`, dlm.Pid)).Run()
+		_ = watchdog.Kill()
 		link.cut.Store(true)
 	case jobPartitioned:
 		link.cut.Store(true)
