@@ -8,8 +8,8 @@ import (
 	"testing"
 )
 
-// releasesPage is the only page that may name releases and commits.
-const releasesPage = "docs/upgrading.md"
+// releasesPages are the only pages that may name releases and commits.
+var releasesPages = []string{"docs/upgrading.md", "docs/upgrading-older.md"}
 
 // exampleCommit is no real commit. It appears in sample output.
 const exampleCommit = "1a2b3c4"
@@ -40,7 +40,7 @@ func TestOnlyUpgradingNamesReleases(t *testing.T) {
 		t.Fatalf("pages: %q, %v", pages, err)
 	}
 	for _, page := range pages {
-		if page == releasesPage {
+		if slices.Contains(releasesPages, page) {
 			continue
 		}
 		if found := releasesIn(read(t, page)); len(found) > 0 {
