@@ -24,6 +24,7 @@ var guides = map[string]func(guide){
 	"docs/fencing.md":    guide.fencing,
 	"docs/pipelines.md":  guide.pipelines,
 	"docs/production.md": guide.production,
+	"docs/teams.md":      guide.teams,
 }
 
 // Every console block of docs/ shows what the programs print.

@@ -95,6 +95,20 @@ func TestLinks(t *testing.T) {
 	}
 }
 
+func TestContentsListEveryPage(t *testing.T) {
+	listed := []string{"README.md"}
+	for _, m := range link.FindAllStringSubmatch(read(t, "docs/README.md"), -1) {
+		listed = append(listed, m[1])
+	}
+	pages, err := fs.Glob(os.DirFS(filepath.Join(root, "docs")), "*.md")
+	check(t, err)
+	for _, page := range pages {
+		if !slices.Contains(listed, page) {
+			t.Errorf("docs/README.md does not list %s", page)
+		}
+	}
+}
+
 func TestBrokenLinksAreFound(t *testing.T) {
 	broken, _ := brokenLinks(fstest.MapFS{
 		"README.md": {Data: []byte("[a](docs/a.md#1-use-dlm-lock) [b](docs/a.md#comment) [c](https://example.com/#x)")},
