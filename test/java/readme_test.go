@@ -8,6 +8,7 @@ import (
 	"context"
 	"flag"
 	"fmt"
+	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -72,6 +73,7 @@ func buildProject(t *testing.T) string {
 		t.Fatalf("the client brings dependencies: %q", jars)
 	}
 	requireRelocated(t, jars[0])
+	requireProtobufLicense(t, jars[0])
 	return filepath.Join(dir, "target/classes") + string(filepath.ListSeparator) + jars[0]
 }
 
@@ -83,6 +85,20 @@ func requireRelocated(t *testing.T, path string) {
 	for _, file := range jar.File {
 		if !own.MatchString(file.Name) {
 			t.Errorf("%s could conflict with another jar", file.Name)
+		}
+	}
+}
+
+// Protobuf's license requires its text in each binary that contains the library.
+func requireProtobufLicense(t *testing.T, path string) {
+	jar, err := zip.OpenReader(path)
+	check(t, err)
+	defer jar.Close()
+	text, err := fs.ReadFile(jar, "META-INF/LICENSE-protobuf.txt")
+	check(t, err)
+	for _, part := range []string{"Copyright 2008 Google Inc.", "Redistributions in binary form", `"AS IS"`} {
+		if !strings.Contains(string(text), part) {
+			t.Errorf("protobuf's license in the jar lacks %q", part)
 		}
 	}
 }
