@@ -29,7 +29,11 @@ func TestGoAPI(t *testing.T) {
 	for _, release := range releases(t) {
 		commit := filepath.Base(release)
 		t.Run(commit, func(t *testing.T) {
-			args := append([]string{checkout(t, commit), "../.."}, stablePackages(commit)...)
+			old := checkout(t, commit)
+			if out, err := exec.Command("../../scripts/setmodule", old).CombinedOutput(); err != nil {
+				t.Fatalf("setmodule: %v\n%s", err, out)
+			}
+			args := append([]string{old, "../.."}, stablePackages(commit)...)
 			if out, err := exec.Command(apicheck, args...).CombinedOutput(); err != nil {
 				t.Errorf("programs written against this release may no longer compile: %v\n%s", err, out)
 			}

@@ -1,7 +1,7 @@
 // Record writes what a release leaves behind: data directories, a backup, and the server's last
 // responses about them. Package compat opens them with the current server.
 //
-//	git worktree add /tmp/release COMMIT
+//	git worktree add /tmp/release COMMIT && scripts/setmodule /tmp/release
 //	mkdir -p /tmp/release/test && cp -r test/compat /tmp/release/test/
 //	cd /tmp/release && go run ./test/compat/record -out DIR
 //	cp deploy/helm/dlm/values.yaml DIR
