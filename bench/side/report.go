@@ -37,8 +37,8 @@ func (r *Report) sections() []section {
 const headlineLegend = `
 A pair is one lock and its release. Every service syncs each write to disk; Redis is faster if it does not. Clients and
 one server, unless a row says three, share a small machine. The figures are medians. The ratio compares dlm with the best
-other figure in its row, and above 1 dlm is faster. "Rounds disagree" means that neither was ahead in every round.
-[Benchmarks](docs/benchmarks.md) has the ranges and the method.
+other figure in its row, and above 1 dlm is faster. "Rounds disagree" means no clear winner: the measurement was repeated,
+and neither was ahead every time. [Benchmarks](docs/benchmarks.md) has the ranges and the method.
 `
 
 // headline is the README's table. Its rows are fixed, whoever wins them. The figures of a row come
@@ -84,7 +84,7 @@ func (r *Results) headlineRow(what, workload string) string {
 	return row(unit+": "+what, r.median(workload, r.ours(), of, false), r.median(workload, etcd, of, false), others, advantage)
 }
 
-// machine describes the run, the hardware, and how idle it was during each part.
+// machine describes the run, the hardware, and how idle it was.
 func (r *Report) machine() string {
 	var b strings.Builder
 	first := slices.MinFunc(r.Stamps, func(a, b Stamp) int { return a.Began.Compare(b.Began) })
@@ -95,18 +95,21 @@ func (r *Report) machine() string {
 	fmt.Fprintf(&b, "Measured on %s, with dlm %s and %s.\n", first.Began.Format("2 January 2006"), first.Version, m.Go)
 	fmt.Fprintf(&b, "The machine: %s, %d cores, %d GB, %s, %s.\n", m.CPU, m.Cores, m.MemoryGB, m.Kernel, m.FileSystem)
 	fmt.Fprintf(&b, "In each round, a rate is measured for %s s, after a warm-up.\n\n", trim(s.Seconds))
-	b.WriteString(header(1, "part", "rounds", "took", "µs to sync 4 KiB",
-		"cores used by other processes", "cores withheld by the host"))
+	b.WriteString(header(1, "part", "rounds", "took", "µs to sync 4 KiB"))
 	rounds := map[string]int{
 		"one": s.Rounds, "three": r.Three.Settings.Rounds, "libraries": r.Libraries.Settings.Rounds,
 		"core": r.OneCore.Settings.Rounds, "tls": r.ThreeTLS.Settings.Rounds,
 		"latency": 1, "failover": r.Failovers.rounds(), "overload": r.Overload.rounds(), "sizing": r.Sizing.rounds(),
 	}
+	var others, stolen float64
 	for i, p := range Parts {
 		x := r.Stamps[i]
 		took := time.Duration(x.Seconds) * time.Second
-		b.WriteString(row(fmt.Sprintf("`%s`", p.Name), fmt.Sprint(rounds[p.Name]), took.String(), whole(x.Sync),
-			fmt.Sprintf("%.2f", x.Others), fmt.Sprintf("%.2f", x.Stolen)))
+		b.WriteString(row(fmt.Sprintf("`%s`", p.Name), fmt.Sprint(rounds[p.Name]), took.String(), whole(x.Sync)))
+		others = max(others, x.Others)
+		stolen = max(stolen, x.Stolen)
 	}
+	fmt.Fprintf(&b, "\nAveraged over a part, other processes used at most %.2f cores, and the host withheld at most %.2f.\n",
+		others, stolen)
 	return b.String()
 }
