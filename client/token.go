@@ -42,7 +42,8 @@ var ErrTokenFile = errors.New("access token")
 // token, the sessions keep using the previous one, even if it has expired.
 //
 // If the new token has another name, the client goes on under the previous name while it holds or awaits
-// a lock. Its sessions then end with [ErrSessionClosed], and new ones belong to the new name.
+// a lock. Its sessions then end with [ErrSessionClosed], and new ones belong to the new name. If the
+// previous token expires before that, new work fails with [ErrTokenExpired] in the meantime.
 func WithTokenFile(file string) Option {
 	return func(o *options) {
 		f := &tokenFile{name: file}

@@ -85,7 +85,8 @@ digits; see 'dlm rights'). The change takes effect immediately. A client that us
 its locks and can release them, but cannot acquire more. Certificates and other tokens are unaffected.
 
 The token's line stays in the permissions, so that the client can be told the reason. If you delete the
-line, the client can no longer connect, and its locks expire with its lease.`,
+line, the client can no longer connect, and its locks expire with its lease once its connection
+ends. To free them sooner, use 'dlm revoke'.`,
 		Example: `  dlm rights withdraw ci --why "laptop lost"`,
 		Args:    cmdline.OneName("rights withdraw", "client"),
 		RunE: func(_ *cobra.Command, args []string) error {
