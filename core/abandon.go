@@ -5,9 +5,9 @@ import dlmv1 "dlm/api/dlm/v1"
 // Abandons returns an Abandon for each waiting acquire with cancel_with_call. Calls do not outlive
 // their leader, so a new leader logs these before anything else.
 func (c *Core) Abandons() (all []*dlmv1.Request) {
-	for s := range c.sessions.order.all() {
+	for s := range c.sessions.order.All() {
 		var last *dlmv1.Abandon
-		for w := range s.waits.all() {
+		for w := range s.waits.All() {
 			switch {
 			case !w.cancelWithCall:
 			case last != nil && last.Sequence == w.sequence: // the parts of one acquire are adjacent

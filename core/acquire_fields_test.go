@@ -71,7 +71,7 @@ func describeRestored(t *testing.T, c *Core) []string {
 // reflection, so that it also finds fields that the snapshot's encoder does not know.
 func describeLocks(c *Core) []string {
 	d := &description{seen: map[uintptr]bool{}}
-	for l := range c.locks.order.all() {
+	for l := range c.locks.order.All() {
 		d.add("lock", reflect.ValueOf(l))
 	}
 	return d.lines

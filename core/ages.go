@@ -32,12 +32,12 @@ type Ages struct {
 // least once.
 func (c *Core) ScanAges(from string, visit func(Ages)) (next string) {
 	if from == "" { // the recent locks go first, because they may move into the index behind the scan
-		for l := c.locks.names.firstRecent; l != nil; l = l.link.next {
+		for l := c.locks.names.firstRecent; l != nil; l = l.link.Next {
 			visit(c.agesOf(l))
 		}
 	}
 	visited := 0
-	for l := range c.locks.names.sorted.from(from) {
+	for l := range c.locks.names.sorted.From(from) {
 		if visited == agesPerScan {
 			return l.name
 		}
@@ -49,13 +49,13 @@ func (c *Core) ScanAges(from string, visit func(Ages)) (next string) {
 
 func (c *Core) agesOf(l *lock) Ages {
 	ages := Ages{Lock: l.name}
-	if h := l.holds.first; h != nil {
+	if h := l.holds.First; h != nil {
 		ages.Hold = c.now - h.granted
 	}
 	if h := c.locks.kept.from(l, 0); h != nil {
 		ages.Kept = c.now - h.granted
 	}
-	if w := l.waiters.first; w != nil {
+	if w := l.waiters.First; w != nil {
 		ages.Wait = c.now - w.since
 	}
 	if h := c.openEndedHold(l); h != nil {
@@ -78,13 +78,13 @@ func (c *Core) noteFailedTry(l *lock) {
 // openEndedHold returns the lock's newest hold, unless that will end by itself. So a semaphore counts
 // as stuck only while none of its permits change hands. l may be nil.
 func (c *Core) openEndedHold(l *lock) *hold {
-	if l == nil || l.holds.last == nil || l.holds.last.deadline() != 0 {
+	if l == nil || l.holds.Last == nil || l.holds.Last.deadline() != 0 {
 		return nil
 	}
-	if c.locks.kept.after(l, l.holds.last.token) != nil {
+	if c.locks.kept.after(l, l.holds.Last.token) != nil {
 		return nil
 	}
-	return l.holds.last
+	return l.holds.Last
 }
 
 // OpenEndedHold returns the token and the age of a lock's newest hold. It returns 0, 0 if the lock has

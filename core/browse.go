@@ -6,6 +6,8 @@ import (
 	"slices"
 
 	dlmv1 "dlm/api/dlm/v1"
+	"dlm/core/internal/container"
+	"dlm/core/internal/permission"
 )
 
 // A Browse is answered as if the cluster had only the locks that the caller may read. That includes
@@ -22,7 +24,7 @@ const maxQueues = 10
 type browser struct {
 	c        *Core
 	caller   string
-	readable nameSet
+	readable container.NameSet
 	parties  int // see Browse.parties
 	budget   int // what is left of maxBrowsed
 	answer   *dlmv1.ReadAnswer
@@ -40,7 +42,7 @@ func (c *Core) browseWithin(budget int, caller string, r *dlmv1.Read) *dlmv1.Rea
 	f := checkReadEncoding(r)
 	if f.reason == dlmv1.Reason_REASON_OK {
 		a.Browse = &dlmv1.BrowseAnswer{}
-		b := browser{c: c, caller: caller, readable: c.permittedNames(caller, verbRead), budget: budget, answer: a}
+		b := browser{c: c, caller: caller, readable: c.permittedNames(caller, permission.Read), budget: budget, answer: a}
 		f = b.view(r.GetBrowse())
 	}
 	a.Reason, a.Detail, a.Limit = f.reason, f.detail.String(), f.limit
@@ -53,7 +55,7 @@ func (b *browser) view(op *dlmv1.Browse) rejection {
 	}
 	b.parties = int(op.GetParties())
 	if op.GetExplain() {
-		b.explainer = b.c.newExplainer(b.readable.has)
+		b.explainer = b.c.newExplainer(b.readable.Has)
 	}
 	switch view := op.GetView().(type) {
 	case *dlmv1.Browse_Locks:
@@ -61,7 +63,7 @@ func (b *browser) view(op *dlmv1.Browse) rejection {
 	case *dlmv1.Browse_Sessions:
 		return b.sessions(view.Sessions)
 	case *dlmv1.Browse_History:
-		return b.c.listHistory(b.answer, view.History, b.readable.has)
+		return b.c.listHistory(b.answer, view.History, b.readable.Has)
 	case *dlmv1.Browse_Session:
 		b.session(view.Session)
 		return rejection{}
@@ -98,7 +100,7 @@ func (b *browser) describe(l *lock) (info *dlmv1.LockInfo, size int) {
 func (b *browser) locks(op *dlmv1.ListLocks) rejection {
 	n, f := pageLimit(op.GetLimit())
 	if f.reason == dlmv1.Reason_REASON_OK {
-		names := b.readable.narrow(op.GetPrefix(), op.GetAfter())
+		names := b.readable.Narrow(op.GetPrefix(), op.GetAfter())
 		b.addLocks(b.c.locks.names.in(names, &b.c.scanned), n)
 	}
 	return f
@@ -126,15 +128,15 @@ func (b *browser) overview(op *dlmv1.Browse_Ranking) rejection {
 	if f := checkSize("queues", op.GetQueues(), maxQueues); f.reason != dlmv1.Reason_REASON_OK {
 		return f
 	}
-	names, out := b.readable.narrow(op.GetPrefix(), ""), b.answer.Browse
+	names, out := b.readable.Narrow(op.GetPrefix(), ""), b.answer.Browse
 	out.Locks = uint64(b.c.locks.names.count(names, &b.c.scanned))
-	out.MayRead = b.readable.patterns()
-	out.MayRevoke = b.c.permittedNames(b.caller, verbRevoke).patterns()
-	out.MayChangePools = b.c.permittedNames(b.caller, verbPools).patterns()
+	out.MayRead = b.readable.Patterns()
+	out.MayRevoke = b.c.permittedNames(b.caller, permission.Revoke).Patterns()
+	out.MayChangePools = b.c.permittedNames(b.caller, permission.Pools).Patterns()
 	b.addContended(names, n, int(op.GetQueues()))
 	b.addStuck(names, n)
 	b.addFullPools(names, n)
-	f = b.c.listHistory(b.answer, &dlmv1.ListHistory{Losses: true, Limit: uint64(n)}, names.has)
+	f = b.c.listHistory(b.answer, &dlmv1.ListHistory{Losses: true, Limit: uint64(n)}, names.Has)
 	b.answer.More = false // an overview has no next page
 	return f
 }
@@ -148,23 +150,23 @@ func rank[T any](first []T, n int, item T, order func(x, y T) int) []T {
 	return slices.Insert(first[:min(len(first), n-1)], at, item)
 }
 
-func longestWaitFirst(x, y *lock) int { return cmp.Compare(x.waiters.first.id, y.waiters.first.id) }
+func longestWaitFirst(x, y *lock) int { return cmp.Compare(x.waiters.First.id, y.waiters.First.id) }
 
 // longestQueueFirst breaks ties against the other ranking, or elections' standbys would fill both.
 func longestQueueFirst(x, y *lock) int {
-	return cmp.Or(cmp.Compare(y.waiters.n, x.waiters.n), longestWaitFirst(y, x))
+	return cmp.Or(cmp.Compare(y.waiters.Len, x.waiters.Len), longestWaitFirst(y, x))
 }
 
 // addContended counts the contended locks, and lists the longest waits and the longest queues.
-func (b *browser) addContended(names nameSet, waits, queues int) {
+func (b *browser) addContended(names container.NameSet, waits, queues int) {
 	out, bytes := b.answer.Browse, 0
 	var byWait, byQueue []*lock
-	for l := range b.c.locks.contended.in(names) {
+	for l := range b.c.locks.contended.In(names) {
 		if !b.examine() {
 			break
 		}
 		out.ContendedLocks++
-		out.Waiters += uint64(l.waiters.n)
+		out.Waiters += uint64(l.waiters.Len)
 		byWait = rank(byWait, waits, l, longestWaitFirst)
 		byQueue = rank(byQueue, queues, l, longestQueueFirst)
 	}
@@ -181,10 +183,10 @@ func (b *browser) addContended(names nameSet, waits, queues int) {
 
 // addStuck counts the stuck holds, and lists the newest n. The oldest are often elected leaders whose
 // rivals poll.
-func (b *browser) addStuck(names nameSet, n int) {
+func (b *browser) addStuck(names container.NameSet, n int) {
 	out, bytes := b.answer.Browse, 0
 	var newest []*hold
-	for l := range b.c.locks.suspects.in(names) {
+	for l := range b.c.locks.suspects.In(names) {
 		if !b.examine() {
 			break
 		}
@@ -205,11 +207,11 @@ func (b *browser) addStuck(names nameSet, n int) {
 }
 
 // addFullPools counts the pools, and lists at most n of those that could not grant a slot.
-func (b *browser) addFullPools(names nameSet, n int) {
+func (b *browser) addFullPools(names container.NameSet, n int) {
 	a, bytes := b.answer, 0
 	for _, p := range b.c.pools {
 		b.c.scanned++
-		if !names.has(p.name) {
+		if !names.Has(p.name) {
 			continue
 		}
 		a.Browse.Pools++

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	dlmv1 "dlm/api/dlm/v1"
+	"dlm/core/internal/permission"
 )
 
 // A caller that may read only some locks knows a session only as a holder or waiter of those. So its
@@ -31,14 +32,14 @@ func (u lockUse) countIn(info *dlmv1.SessionInfo) {
 
 // sessionName has only what the description of a lock tells about a session.
 func sessionName(s *session) *dlmv1.SessionInfo {
-	return &dlmv1.SessionInfo{Session: s.id, Label: s.label, Who: clientName(s.who)}
+	return &dlmv1.SessionInfo{Session: s.id, Label: s.label, Who: permission.ClientName(s.who)}
 }
 
 // readableUses iterates over the waits and then the holds of the readable locks, within the budget.
 func (b *browser) readableUses(yield func(lockUse) bool) {
 	t := &b.c.locks
-	for l := range t.contended.in(b.readable) {
-		for w := range l.waiters.all() {
+	for l := range t.contended.In(b.readable) {
+		for w := range l.waiters.All() {
 			if !b.examine() || !yield(lockUse{session: w.session, waiter: w}) {
 				return
 			}
@@ -60,18 +61,18 @@ func (b *browser) readableUses(yield func(lockUse) bool) {
 func (c *Core) usesOf(id uint64) iter.Seq[lockUse] {
 	return func(yield func(lockUse) bool) {
 		if s := c.sessions.byID[id]; s != nil {
-			for w := range s.waits.all() {
+			for w := range s.waits.All() {
 				if !yield(lockUse{session: s, waiter: w}) {
 					return
 				}
 			}
-			for h := range s.holds.all() {
+			for h := range s.holds.All() {
 				if !yield(lockUse{session: s, hold: h}) {
 					return
 				}
 			}
 		}
-		for h := range c.locks.kept.bySession.from(sessionAndToken{session: id}) {
+		for h := range c.locks.kept.bySession.From(sessionAndToken{session: id}) {
 			if h.session.id != id || !yield(lockUse{session: h.session, hold: h}) {
 				return
 			}
@@ -80,7 +81,7 @@ func (c *Core) usesOf(id uint64) iter.Seq[lockUse] {
 }
 
 func (b *browser) sessions(op *dlmv1.ListSessions) rejection {
-	if b.readable.hasAll() {
+	if b.readable.HasAll() {
 		return b.c.listSessions(b.answer, op)
 	}
 	n, f := pageLimit(op.GetLimit())
@@ -120,7 +121,7 @@ func (b *browser) firstSessions(after uint64, n int) (first []*dlmv1.SessionInfo
 
 func (b *browser) session(id uint64) {
 	a := b.answer
-	if b.readable.hasAll() {
+	if b.readable.HasAll() {
 		if s := b.c.sessions.byID[id]; s != nil {
 			a.Sessions = append(a.Sessions, sessionInfo(s))
 		}

@@ -262,7 +262,7 @@ func TestRevoke(t *testing.T) {
 	x.want(x.do(a, &dlmv1.RevokeSession{Session: b}), ok)
 	x.want(x.do(b, &dlmv1.KeepAlive{}), dlmv1.Reason_REASON_SESSION_REVOKED)
 	x.want(x.do(b, &dlmv1.Close{}), ok)
-	if x.c.locks.order.n != 0 {
+	if x.c.locks.order.Len != 0 {
 		t.Fatal("the lock is not free")
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"strings"
 
 	dlmv1 "dlm/api/dlm/v1"
+	"dlm/core/internal/permission"
 	"dlm/internal/acl"
 )
 
@@ -43,28 +44,26 @@ func (c *Core) credential() Credential { return Credential{Caller: c.caller, Uni
 
 // Expiry returns when a caller's token expires, in Unix seconds, or 0 if it never does.
 func (c *Core) Expiry(caller string) uint64 {
-	id := tokenIDOf(caller)
+	id := permission.TokenIDOf(caller)
 	switch {
-	case strings.HasPrefix(id, jwtIDPrefix):
-		return jwtExpiry(id)
+	case strings.HasPrefix(id, permission.JWTIDPrefix):
+		return permission.JWTExpiry(id)
 	case id == "" || c.permissions == nil || c.version < Version7:
 		return 0
 	}
-	return c.permissions.table.tokens.expiry(id)
+	return c.permissions.table.TokenExpiry(id)
 }
 
-func hasPassed(expiry, unixMillis uint64) bool {
-	return expiry != 0 && (unixMillis == 0 || unixMillis/1000 >= expiry)
+func (c *Core) expired(by Credential) bool {
+	return permission.HasPassed(c.Expiry(by.Caller), by.UnixMillis)
 }
-
-func (c *Core) expired(by Credential) bool { return hasPassed(c.Expiry(by.Caller), by.UnixMillis) }
 
 // checkExpiry rejects a caller whose token has expired.
 func (c *Core) checkExpiry(by Credential) rejection {
 	if !c.expired(by) {
 		return rejection{}
 	}
-	who, expiry := clientName(by.Caller), c.Expiry(by.Caller)
+	who, expiry := permission.ClientName(by.Caller), c.Expiry(by.Caller)
 	f := denied("the token of %q expired at %s; the leader's clock shows %s",
 		who, acl.FormatDate(expiry), acl.FormatDate(by.UnixMillis/1000))
 	if by.UnixMillis == 0 {
@@ -131,13 +130,13 @@ type rememberedToken struct {
 func (c *Core) Remembered(id string) string { return c.sessions.tokens[id].caller }
 
 func (c *Core) remembers(caller string) bool {
-	return c.sessions.tokens[tokenIDOf(caller)].sessions > 0
+	return c.sessions.tokens[permission.TokenIDOf(caller)].sessions > 0
 }
 
 // countCredential adds n to everything that is counted for a session's credential.
 func (t *sessionTable) countCredential(s *session, n int) {
 	t.countOperator(s, n)
-	id := tokenIDOf(s.who)
+	id := permission.TokenIDOf(s.who)
 	if id == "" {
 		return
 	}

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	dlmv1 "dlm/api/dlm/v1"
+	"dlm/core/internal/permission"
 )
 
 // This file has the leader's checks of a Credential, which precede the log and change nothing.
@@ -17,13 +18,13 @@ func checkVerified(by Credential) rejection {
 		return f
 	case KeyMissing:
 		f.detail = messagef("the token of %q cannot be verified until the server has fetched its issuer's keys",
-			clientName(by.Caller))
+			permission.ClientName(by.Caller))
 	case KeyRefused:
 		f.detail = messagef("the token of %q matches none of the keys last fetched from its issuer",
-			clientName(by.Caller))
+			permission.ClientName(by.Caller))
 	case KeyForeign:
 		f.detail = messagef("the token of %q has an audience or an issuer (iss) that the server no longer accepts for new work",
-			clientName(by.Caller))
+			permission.ClientName(by.Caller))
 	}
 	f.reason = dlmv1.Reason_REASON_OVERLOADED
 	f.limit = 1 // tells clients that sending less would not help
@@ -41,10 +42,10 @@ func (c *Core) checkCurrent(by Credential) rejection {
 // checkStranger rejects a workload whose requests must not reach the log.
 func (c *Core) checkStranger(by Credential) rejection {
 	switch {
-	case !isWorkload(by.Caller) || c.remembers(by.Caller):
+	case !permission.IsWorkload(by.Caller) || c.remembers(by.Caller):
 		return rejection{}
 	case !c.Knows(by.Caller):
-		return c.authorize(by.Caller, need{verb: verbAny})
+		return c.authorize(by.Caller, permission.Need{Verb: permission.Any})
 	}
 	return c.checkCurrent(by)
 }
@@ -144,12 +145,12 @@ func (c *Core) usesLock(caller, name string) bool {
 	if l == nil || !c.remembers(caller) {
 		return false
 	}
-	for h := range l.holds.all() {
+	for h := range l.holds.All() {
 		if h.session.who == caller {
 			return true
 		}
 	}
-	for w := range l.waiters.all() {
+	for w := range l.waiters.All() {
 		if w.session.who == caller {
 			return true
 		}

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	dlmv1 "dlm/api/dlm/v1"
+	"dlm/core/internal/permission"
 )
 
 // signIn passes requests through the leader's checks and the log. It continues from a snapshot after
@@ -190,7 +191,7 @@ func TestTokenExpiresBeforeItsEntry(t *testing.T) {
 	renewal, takeover := s.renewal(), s.takeover()
 	renewal.Session, renewal.Instance, renewal.Sequence, takeover.Session = session, 1, 1, session
 	for _, r := range []*dlmv1.Request{renewal, takeover} {
-		if a := s.log(firstJWT, r); a.GetReason() != reasonNo || s.c.Remembered(tokenIDOf(secondJWT)) != secondJWT {
+		if a := s.log(firstJWT, r); a.GetReason() != reasonNo || s.c.Remembered(permission.TokenIDOf(secondJWT)) != secondJWT {
 			t.Errorf("%v: %v", r, a)
 		}
 	}
@@ -219,7 +220,7 @@ func TestStrangersStayOutOfTheLog(t *testing.T) {
 	// A subject that has lost its permissions keeps its session, also with its next token.
 	s.do("alice", s.operator, setRightsTo(1, "alice operate"), reasonOK)
 	s.do(byJWT("@oidc:ci:job", "third", 2*tokenExpiry), open, s.renewal(), reasonOK)
-	if s.c.Remembered(tokenIDOf(secondJWT)) != "" {
+	if s.c.Remembered(permission.TokenIDOf(secondJWT)) != "" {
 		t.Error("the replaced token is still remembered")
 	}
 }

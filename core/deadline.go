@@ -1,5 +1,7 @@
 package core
 
+import "dlm/core/internal/invariant"
+
 // deadlineKind orders the timers that are due at the same time. The order affects which waiter is
 // granted a lock, so it must never change.
 type deadlineKind uint8
@@ -65,7 +67,7 @@ func (h *deadlines) remove(d *deadline) {
 		return
 	}
 	if h.heap[d.place-1] != d {
-		panic(broken("timer %d of kind %d is not at its place %d in the heap", d.id, d.kind, d.place))
+		panic(invariant.Broken("timer %d of kind %d is not at its place %d in the heap", d.id, d.kind, d.place))
 	}
 	end := len(h.heap) - 1
 	last := h.heap[end]

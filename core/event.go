@@ -2,6 +2,7 @@ package core
 
 import (
 	dlmv1 "dlm/api/dlm/v1"
+	"dlm/core/internal/permission"
 )
 
 // EventKind is the type of an Event.
@@ -78,7 +79,7 @@ type Event struct {
 func (c *Core) event(e Event) {
 	if e.By != 0 { // spares most events the map lookup
 		if s := c.sessions.byID[e.By]; s != nil {
-			e.ByLabel, e.ByWho = s.label, clientName(s.who)
+			e.ByLabel, e.ByWho = s.label, permission.ClientName(s.who)
 		}
 	}
 	c.events = append(c.events, e)

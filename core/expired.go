@@ -42,7 +42,7 @@ func (x expiredHolds) released(session uint64, lock string, token uint64) {
 func (c *Core) listExpiring(a *dlmv1.ReadAnswer, s *session) {
 	a.Current = true
 	var first *hold
-	for h := range s.holds.all() {
+	for h := range s.holds.All() {
 		c.scanned++
 		if h.revoked || h.deadline() == 0 {
 			continue

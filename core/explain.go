@@ -189,7 +189,7 @@ func (e *explainer) explainListed(info *dlmv1.LockInfo, op *dlmv1.GetLock) {
 		if asked && (len(info.Explanations) < maxExplainedWaiters || listed.Replaces != 0) {
 			info.Explanations = append(info.Explanations, e.explain(w))
 		}
-		w = w.inLock.next
+		w = w.inLock.Next
 	}
 }
 

@@ -68,7 +68,7 @@ func (i *Image) beginSplitLock(l *lock) {
 	if x.byLock == nil {
 		x.byLock, x.early = map[*lock]*splitLock{}, map[uint64]bool{}
 	}
-	at := &splitLock{lock: l, holds: i.c.locks.firstHold(l), nextWaiter: x.waiterInImage(l.waiters.first)}
+	at := &splitLock{lock: l, holds: i.c.locks.firstHold(l), nextWaiter: x.waiterInImage(l.waiters.First)}
 	x.queue = append(x.queue, at)
 	x.byLock[l] = at
 }
@@ -87,7 +87,7 @@ func (i *Image) continueSplitLock() int {
 	}
 	for ; at.nextWaiter != nil && n < x.maxItems; n++ {
 		x.waiters = append(x.waiters, at.nextWaiter)
-		at.nextWaiter = x.waiterInImage(at.nextWaiter.inLock.next)
+		at.nextWaiter = x.waiterInImage(at.nextWaiter.inLock.Next)
 	}
 	if len(x.holds)+len(x.waiters) > 0 {
 		i.lockEncoder().lockPart(at.lock, nil, x.holds, x.waiters)
@@ -137,6 +137,6 @@ func (i *Image) willRemoveWaiter(w *waiter) {
 	}
 	i.lockEncoder().lockPart(w.lock, nil, nil, []*waiter{w})
 	if at.nextWaiter == w {
-		at.nextWaiter = x.waiterInImage(w.inLock.next)
+		at.nextWaiter = x.waiterInImage(w.inLock.Next)
 	}
 }

@@ -30,10 +30,10 @@ func TestImageEncodesSlices(t *testing.T) {
 		before = left()
 		var requests []*dlmv1.Request
 		for i := range changes {
-			name := string(c.locks.order.first.name)
-			h := c.locks.order.first.holds.head()
+			name := string(c.locks.order.First.name)
+			h := c.locks.order.First.holds.Head()
 			if i%2 == 0 { // the list's end, where the cursor comes last
-				name, h = c.locks.order.last.name, c.locks.order.last.holds.head()
+				name, h = c.locks.order.Last.name, c.locks.order.Last.holds.Head()
 			}
 			seq++
 			requests = append(requests, &dlmv1.Request{

@@ -40,7 +40,7 @@ func (x *table) unchecked(session uint64, op any) *dlmv1.Answer {
 // Requests walk only through the lists of a lock and of a session, and kept holds are in neither.
 func TestKeptHoldsAreInNoList(t *testing.T) {
 	x, session, _ := withKeptHolds(t, 600)
-	if inLock, inSession := x.c.locks.byName["rate"].holds.n, x.c.sessions.byID[session].holds.n; inLock+inSession != 0 {
+	if inLock, inSession := x.c.locks.byName["rate"].holds.Len, x.c.sessions.byID[session].holds.Len; inLock+inSession != 0 {
 		t.Errorf("the lock lists %d holds, and the session %d", inLock, inSession)
 	}
 	try := exclusive("rate")
@@ -58,8 +58,8 @@ func TestRevokedSessionListsItsFirstHolds(t *testing.T) {
 	x.want(x.do(session, &dlmv1.Close{}), ok)
 	operator := x.open(2)
 	a := x.do(operator, &dlmv1.RevokeSession{Session: session})
-	if len(a.Losses) != dlmv1.MaxRevokedListed || a.Length != dlmv1.MaxRevokedListed+5 || x.c.locks.order.n != 0 {
-		t.Errorf("it lists %d of %d holds, and leaves %d locks", len(a.Losses), a.Length, x.c.locks.order.n)
+	if len(a.Losses) != dlmv1.MaxRevokedListed || a.Length != dlmv1.MaxRevokedListed+5 || x.c.locks.order.Len != 0 {
+		t.Errorf("it lists %d of %d holds, and leaves %d locks", len(a.Losses), a.Length, x.c.locks.order.Len)
 	}
 	x.want(x.do(operator, &dlmv1.RevokeSession{Session: session}), dlmv1.Reason_REASON_NOT_FOUND)
 }

@@ -5,13 +5,16 @@ import (
 	"iter"
 	"maps"
 	"strings"
+
+	"dlm/core/internal/container"
+	"dlm/core/internal/invariant"
 )
 
 // keptIndex contains the kept holds (minhold.go). They are in no list of a lock or a session. A rate
 // limit can leave a million of them on one lock, and no request may have to walk past those.
 type keptIndex struct {
-	byLock    sortedIndex[hold, lockAndToken, keptByLock]
-	bySession sortedIndex[hold, sessionAndToken, keptBySession]
+	byLock    container.SortedIndex[hold, lockAndToken, keptByLock]
+	bySession container.SortedIndex[hold, sessionAndToken, keptBySession]
 
 	count    int
 	ofLock   map[*lock]int
@@ -33,27 +36,27 @@ type (
 	keptBySession struct{}
 )
 
-func (keptByLock) key(h *hold) lockAndToken { return lockAndToken{h.lock.name, h.token} }
+func (keptByLock) Key(h *hold) lockAndToken { return lockAndToken{h.lock.name, h.token} }
 
-func (keptByLock) compare(h *hold, k lockAndToken) int {
+func (keptByLock) Compare(h *hold, k lockAndToken) int {
 	return cmp.Or(strings.Compare(h.lock.name, k.lock), cmp.Compare(h.token, k.token))
 }
 
-func (keptBySession) key(h *hold) sessionAndToken { return sessionAndToken{h.session.id, h.token} }
+func (keptBySession) Key(h *hold) sessionAndToken { return sessionAndToken{h.session.id, h.token} }
 
-func (keptBySession) compare(h *hold, k sessionAndToken) int {
+func (keptBySession) Compare(h *hold, k sessionAndToken) int {
 	return cmp.Or(cmp.Compare(h.session.id, k.session), cmp.Compare(h.token, k.token))
 }
 
 func (x *keptIndex) add(h *hold) {
-	x.byLock.add(h)
-	x.bySession.add(h)
+	x.byLock.Add(h)
+	x.bySession.Add(h)
 	x.tally(h, 1)
 }
 
 func (x *keptIndex) remove(h *hold) {
-	x.byLock.remove(h)
-	x.bySession.remove(h)
+	x.byLock.Remove(h)
+	x.bySession.Remove(h)
 	x.tally(h, -1)
 }
 
@@ -70,7 +73,7 @@ func (x *keptIndex) from(l *lock, token uint64) *hold {
 	if x.ofLock[l] == 0 {
 		return nil
 	}
-	h := x.byLock.first(lockAndToken{l.name, token})
+	h := x.byLock.First(lockAndToken{l.name, token})
 	if h == nil || h.lock != l {
 		return nil
 	}
@@ -87,7 +90,7 @@ func (x *keptIndex) after(l *lock, token uint64) *hold {
 
 // oldestOf returns the first kept hold that a session has had, or nil. The session may have ended.
 func (x *keptIndex) oldestOf(session uint64) *hold {
-	h := x.bySession.first(sessionAndToken{session: session})
+	h := x.bySession.First(sessionAndToken{session: session})
 	if h == nil || h.session.id != session {
 		return nil
 	}
@@ -98,7 +101,7 @@ func (x *keptIndex) oldestOf(session uint64) *hold {
 type holdCursor struct{ listed, kept *hold }
 
 func (t *lockTable) firstHold(l *lock) holdCursor {
-	return holdCursor{listed: l.holds.first, kept: t.kept.from(l, 0)}
+	return holdCursor{listed: l.holds.First, kept: t.kept.from(l, 0)}
 }
 
 // at returns the cursor's hold, or nil at the end.
@@ -117,7 +120,7 @@ func (k *holdCursor) at() *hold {
 func (t *lockTable) skip(k *holdCursor, h *hold) {
 	switch h {
 	case k.listed:
-		k.listed = h.inLock.next
+		k.listed = h.inLock.Next
 	case k.kept:
 		k.kept = t.kept.after(h.lock, h.token)
 	}
@@ -135,12 +138,12 @@ func (t *lockTable) allHolds(l *lock) iter.Seq[*hold] {
 }
 
 // holdCount returns the number of a lock's holds, kept or not.
-func (t *lockTable) holdCount(l *lock) int { return l.holds.n + t.kept.ofLock[l] }
+func (t *lockTable) holdCount(l *lock) int { return l.holds.Len + t.kept.ofLock[l] }
 
 // anyHold returns one of the lock's holds, or nil. They all have the same mode.
 func (t *lockTable) anyHold(l *lock) *hold {
-	if l.holds.n > 0 {
-		return l.holds.first
+	if l.holds.Len > 0 {
+		return l.holds.First
 	}
 	return t.kept.from(l, 0)
 }
@@ -148,31 +151,32 @@ func (t *lockTable) anyHold(l *lock) *hold {
 // checkKeptIndex checks that both orders have the same holds, and that the counts match them.
 func (c *Core) checkKeptIndex() error {
 	x, actual := &c.locks.kept, newKeptIndex()
-	if _, err := x.byLock.check("kept holds' lock"); err != nil {
+	if _, err := x.byLock.Check("kept holds' lock"); err != nil {
 		return err
 	}
-	bySession, err := x.bySession.check("kept holds' session")
+	bySession, err := x.bySession.Check("kept holds' session")
 	if err != nil {
 		return err
 	}
-	for h := range x.byLock.from(lockAndToken{}) {
+	for h := range x.byLock.From(lockAndToken{}) {
 		switch {
 		case !h.kept():
-			return broken("hold %d is in the index of kept holds, but is not kept", h.token)
+			return invariant.Broken("hold %d is in the index of kept holds, but is not kept", h.token)
 		case c.locks.byName[h.lock.name] != h.lock:
-			return broken("the lock of the kept hold %d has no record", h.token)
-		case x.bySession.first(keptBySession{}.key(h)) != h:
-			return broken("the kept hold %d is not indexed by its session", h.token)
+			return invariant.Broken("the lock of the kept hold %d has no record", h.token)
+		case x.bySession.First(keptBySession{}.Key(h)) != h:
+			return invariant.Broken("the kept hold %d is not indexed by its session", h.token)
 		}
 		actual.tally(h, 1)
 	}
 	switch {
 	case actual.count != x.count || actual.count != bySession:
-		return broken("%d holds are kept, but %d are counted and %d indexed by session", actual.count, x.count, bySession)
+		return invariant.Broken("%d holds are kept, but %d are counted and %d indexed by session",
+			actual.count, x.count, bySession)
 	case !maps.Equal(actual.ofLock, x.ofLock):
-		return broken("the locks' kept holds are miscounted")
+		return invariant.Broken("the locks' kept holds are miscounted")
 	case !maps.Equal(actual.ofClient, x.ofClient):
-		return broken("the clients' kept holds are %v, but are counted as %v", actual.ofClient, x.ofClient)
+		return invariant.Broken("the clients' kept holds are %v, but are counted as %v", actual.ofClient, x.ofClient)
 	}
 	return nil
 }

@@ -4,6 +4,9 @@ import (
 	"iter"
 	"slices"
 	"strings"
+
+	"dlm/core/internal/container"
+	"dlm/core/internal/invariant"
 )
 
 // lockIndex lists locks by name. Keeping every lock sorted would add two index updates to each acquire
@@ -12,7 +15,7 @@ import (
 //
 //	lockTable.order:  indexed, ..., indexed, firstRecent, ..., newest
 type lockIndex struct {
-	sorted      ordered[lock, lockByName]
+	sorted      container.Ordered[lock, lockByName]
 	firstRecent *lock // nil if all locks are indexed
 	recent      int   // how many locks are not indexed
 }
@@ -22,7 +25,7 @@ const maxRecent = 2048
 
 type lockByName struct{}
 
-func (lockByName) name(l *lock) string { return l.name }
+func (lockByName) Name(l *lock) string { return l.name }
 
 // added must be called after a lock is appended to lockTable.order.
 func (x *lockIndex) added(l *lock) {
@@ -32,31 +35,31 @@ func (x *lockIndex) added(l *lock) {
 	x.recent++
 	if x.recent > maxRecent {
 		oldest := x.firstRecent
-		x.firstRecent = oldest.link.next
+		x.firstRecent = oldest.link.Next
 		x.recent--
 		oldest.indexed = true
-		x.sorted.add(oldest)
+		x.sorted.Add(oldest)
 	}
 }
 
 // willRemove must be called before a lock is removed from lockTable.order.
 func (x *lockIndex) willRemove(l *lock) {
 	if l.indexed {
-		x.sorted.remove(l)
+		x.sorted.Remove(l)
 		return
 	}
 	if x.firstRecent == l {
-		x.firstRecent = l.link.next
+		x.firstRecent = l.link.Next
 	}
 	x.recent--
 }
 
-// page is ordered.page over all locks, whether indexed or recent.
+// page is Ordered.Page over all locks, whether indexed or recent.
 func (x *lockIndex) page(prefix, after string, n int, scanned *uint64) []*lock {
-	locks := x.sorted.page(prefix, after, n, scanned)
+	locks := x.sorted.Page(prefix, after, n, scanned)
 	indexed := len(locks)
 	full := indexed == n
-	for l := x.firstRecent; l != nil; l = l.link.next {
+	for l := x.firstRecent; l != nil; l = l.link.Next {
 		*scanned++
 		beyondPage := full && l.name >= locks[n-1].name
 		if l.name > after && !beyondPage && strings.HasPrefix(l.name, prefix) {
@@ -69,12 +72,12 @@ func (x *lockIndex) page(prefix, after string, n int, scanned *uint64) []*lock {
 	return locks[:min(n, len(locks))]
 }
 
-// in is ordered.in over all locks, whether indexed or recent.
-func (x *lockIndex) in(names nameSet, scanned *uint64) iter.Seq[*lock] {
+// in is Ordered.In over all locks, whether indexed or recent.
+func (x *lockIndex) in(names container.NameSet, scanned *uint64) iter.Seq[*lock] {
 	return func(yield func(*lock) bool) {
 		recent := x.recentIn(names, scanned)
 		slices.SortFunc(recent, func(a, b *lock) int { return strings.Compare(a.name, b.name) })
-		for l := range x.sorted.in(names) {
+		for l := range x.sorted.In(names) {
 			for ; len(recent) > 0 && recent[0].name < l.name; recent = recent[1:] {
 				if !yield(recent[0]) {
 					return
@@ -89,17 +92,17 @@ func (x *lockIndex) in(names nameSet, scanned *uint64) iter.Seq[*lock] {
 }
 
 // count returns the number of locks whose names are in the set.
-func (x *lockIndex) count(names nameSet, scanned *uint64) int {
+func (x *lockIndex) count(names container.NameSet, scanned *uint64) int {
 	n := len(x.recentIn(names, scanned))
 	for _, r := range names {
-		n += x.sorted.count(r.from, r.to)
+		n += x.sorted.Count(r.From, r.To)
 	}
 	return n
 }
 
-func (x *lockIndex) recentIn(names nameSet, scanned *uint64) (locks []*lock) {
-	for l := x.firstRecent; l != nil; l = l.link.next {
-		if names.has(l.name) {
+func (x *lockIndex) recentIn(names container.NameSet, scanned *uint64) (locks []*lock) {
+	for l := x.firstRecent; l != nil; l = l.link.Next {
+		if names.Has(l.name) {
 			locks = append(locks, l)
 		}
 	}
@@ -109,24 +112,24 @@ func (x *lockIndex) recentIn(names nameSet, scanned *uint64) (locks []*lock) {
 
 // check verifies that each lock of the table is either indexed or recent.
 func (x *lockIndex) check(t *lockTable) error {
-	indexed, err := x.sorted.check("lock")
+	indexed, err := x.sorted.Check("lock")
 	if err != nil {
 		return err
 	}
 	recent := 0
-	for l := x.firstRecent; l != nil; l = l.link.next {
+	for l := x.firstRecent; l != nil; l = l.link.Next {
 		if l.indexed {
-			return broken("lock %q is indexed, but an older lock is not", l.name)
+			return invariant.Broken("lock %q is indexed, but an older lock is not", l.name)
 		}
 		recent++
 	}
 	switch {
 	case recent != x.recent:
-		return broken("%d recent locks are counted as %d", recent, x.recent)
+		return invariant.Broken("%d recent locks are counted as %d", recent, x.recent)
 	case recent > maxRecent:
-		return broken("%d locks are not indexed, but the limit is %d", recent, maxRecent)
-	case indexed+recent != t.order.n:
-		return broken("%d indexed and %d recent locks, but the table has %d", indexed, recent, t.order.n)
+		return invariant.Broken("%d locks are not indexed, but the limit is %d", recent, maxRecent)
+	case indexed+recent != t.order.Len:
+		return invariant.Broken("%d indexed and %d recent locks, but the table has %d", indexed, recent, t.order.Len)
 	}
 	return nil
 }

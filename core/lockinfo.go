@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	dlmv1 "dlm/api/dlm/v1"
+	"dlm/core/internal/permission"
 )
 
 // lockInfo describes a lock, which may be free. It lists the holders, and then the waiters if asked
@@ -33,7 +34,7 @@ func (c *Core) lockInfo(from *dlmv1.GetLock, maxBytes int, withWaiters bool) (in
 	if !withWaiters {
 		return info, size
 	}
-	for w := c.waiterAfter(l, from.GetAfterWaiter()); w != nil; w = w.inLock.next {
+	for w := c.waiterAfter(l, from.GetAfterWaiter()); w != nil; w = w.inLock.Next {
 		c.scanned++
 		if !fits(len(w.session.label) + len(w.session.who) + 48) {
 			return info, size
@@ -77,7 +78,7 @@ func (c *Core) briefLockInfo(l *lock, n int) (info *dlmv1.LockInfo, size int) {
 		size += waiter.SizeVT()
 	}
 	info.UnlistedHolders = uint64(c.locks.holdCount(l) - len(info.Holders))
-	info.UnlistedWaiters = uint64(l.waiters.n - len(info.Waiters))
+	info.UnlistedWaiters = uint64(l.waiters.Len - len(info.Waiters))
 	return info, size
 }
 
@@ -88,7 +89,7 @@ func (c *Core) servingOrder(l *lock) iter.Seq[*waiter] {
 		if next == nil || !yield(next) {
 			return
 		}
-		for w := range l.waiters.all() {
+		for w := range l.waiters.All() {
 			if w != next && !yield(w) {
 				return
 			}
@@ -106,7 +107,7 @@ func holderInfo(h *hold) *dlmv1.Holder {
 func briefHolderInfo(h *hold) *dlmv1.Holder {
 	s, options := h.session, h.options.get()
 	info := &dlmv1.Holder{
-		Session: s.id, Label: s.label, Who: clientName(s.who), SessionDeadline: s.deadline(),
+		Session: s.id, Label: s.label, Who: permission.ClientName(s.who), SessionDeadline: s.deadline(),
 		Mode: h.mode, Token: h.token, Granted: h.granted, HoldDeadline: h.deadline(), Revoked: h.revoked,
 		Weight: options.weight,
 	}
@@ -120,7 +121,7 @@ func briefHolderInfo(h *hold) *dlmv1.Holder {
 func (c *Core) waiterInfo(w *waiter) *dlmv1.Waiter {
 	s := w.session
 	return &dlmv1.Waiter{
-		Session: s.id, Label: s.label, Who: clientName(s.who),
+		Session: s.id, Label: s.label, Who: permission.ClientName(s.who),
 		Mode: w.mode, Sequence: w.sequence, Since: w.since, WaitDeadline: w.timer.stamp(), Place: w.id,
 		Weight: w.options.get().weight, Replaces: w.replaces(),
 		Together: c.lockCount(w), SlotsBelow: c.slotsBelow(w),
@@ -144,11 +145,11 @@ func (c *Core) holderAfter(l *lock, from *dlmv1.GetLock) holdCursor {
 func (c *Core) listedHoldAfter(l *lock, after *dlmv1.Holder) *hold {
 	if s := c.sessions.byID[after.GetSession()]; s != nil {
 		if h := l.byToken(s, after.GetToken()); h != nil {
-			return h.inLock.next
+			return h.inLock.Next
 		}
 	}
-	first := l.holds.first
-	for ; first != nil && first.token <= after.GetToken(); first = first.inLock.next {
+	first := l.holds.First
+	for ; first != nil && first.token <= after.GetToken(); first = first.inLock.Next {
 		c.scanned++
 	}
 	return first
@@ -157,7 +158,7 @@ func (c *Core) listedHoldAfter(l *lock, after *dlmv1.Holder) *hold {
 // waiterAfter returns the first waiter of the next page. It scans the queue only if the last waiter of
 // the previous page has gone. That scan is usually short, because those before it were granted first.
 func (c *Core) waiterAfter(l *lock, after *dlmv1.Waiter) *waiter {
-	first := l.waiters.first
+	first := l.waiters.First
 	if after == nil {
 		return first
 	}
@@ -165,10 +166,10 @@ func (c *Core) waiterAfter(l *lock, after *dlmv1.Waiter) *waiter {
 		at := s.window.find(after.GetSequence())
 		stillWaits := at != nil && at.kind == slotWaiting
 		if stillWaits && at.waiter.lock == l && at.waiter.id == after.GetPlace() {
-			return at.waiter.inLock.next
+			return at.waiter.inLock.Next
 		}
 	}
-	for ; first != nil && first.id <= after.GetPlace(); first = first.inLock.next {
+	for ; first != nil && first.id <= after.GetPlace(); first = first.inLock.Next {
 		c.scanned++
 	}
 	return first

@@ -1,6 +1,10 @@
 package core
 
-import dlmv1 "dlm/api/dlm/v1"
+import (
+	dlmv1 "dlm/api/dlm/v1"
+	"dlm/core/internal/invariant"
+	"dlm/core/internal/permission"
+)
 
 // A hold that ends before its minimum hold time is kept. Its token is invalid, and its end is in the
 // history, but it still conflicts with acquires like any other hold. It moves to the keptIndex.
@@ -46,7 +50,7 @@ func (c *Core) allowedMinimum(h *hold, asked uint64) uint64 {
 
 // mayAcquireAgain reports whether the caller still has the permission that a hold's acquire needed.
 func (c *Core) mayAcquireAgain(h *hold) bool {
-	needed := need{verb: verbOf(h.mode), name: h.lock.name}
+	needed := permission.Need{Verb: verbOf(h.mode), Name: h.lock.name}
 	return c.version < Version6 || c.authorize(c.caller, needed).reason == dlmv1.Reason_REASON_OK
 }
 
@@ -82,7 +86,7 @@ func (c *Core) endOrKeep(h *hold, outcome holdOutcome, minimum uint64) {
 	c.setExpiry(h, dueHold, c.after(rest))
 	c.willKeepHold(h)
 	h.unlist()
-	h.session = formerHolder(s.id, s.label, clientName(s.who))
+	h.session = formerHolder(s.id, s.label, permission.ClientName(s.who))
 	c.locks.kept.add(h)
 	c.failUpgrade(h.lock, h.token)
 	c.serve(h.lock) // the upgrade may have been holding up the queue
@@ -105,11 +109,12 @@ func (c *Core) freeKept(h *hold, by uint64, why string) {
 func checkKept(h *hold) error {
 	switch {
 	case h.kept() != h.session.ended:
-		return broken("hold %d has the state %d, and its session has ended: %v", h.token, h.options.get().kept, h.session.ended)
+		return invariant.Broken("hold %d has the state %d, and its session has ended: %v",
+			h.token, h.options.get().kept, h.session.ended)
 	case h.kept() && h.revoked:
-		return broken("hold %d is both kept and revoked", h.token)
+		return invariant.Broken("hold %d is both kept and revoked", h.token)
 	case h.kept() && h.expiry == nil:
-		return broken("hold %d is kept forever", h.token)
+		return invariant.Broken("hold %d is kept forever", h.token)
 	}
 	return nil
 }

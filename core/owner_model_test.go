@@ -11,6 +11,7 @@ import (
 	"pgregory.net/rapid"
 
 	dlmv1 "dlm/api/dlm/v1"
+	"dlm/core/internal/permission"
 	_ "dlm/test/kit/seeded"
 )
 
@@ -43,7 +44,7 @@ const (
 )
 
 func byToken(name, token string) string {
-	return name + callerSeparator + TokenHash(token)[:tokenIDDigits]
+	return name + permission.CallerSeparator + TokenHash(token)[:permission.TokenIDDigits]
 }
 
 var tenantCallers = []string{"", "root", byToken("root", "r"), "ci", byToken("ci", "old"), byToken("ci", "new"), "bob"}
@@ -70,20 +71,20 @@ func (m *tenants) newKey(prefix string) []byte {
 }
 
 func (m *tenants) mayOperate(caller string) bool {
-	return !m.withdrawn[caller] && (!m.restricted || clientName(caller) == "root")
+	return !m.withdrawn[caller] && (!m.restricted || permission.ClientName(caller) == "root")
 }
 
 func (m *tenants) owns(caller string, s *tenantSession) bool {
 	if m.withdrawn[caller] {
 		return caller == s.credential
 	}
-	return clientName(caller) == clientName(s.credential) || !m.restricted && !m.quotas
+	return permission.ClientName(caller) == permission.ClientName(s.credential) || !m.restricted && !m.quotas
 }
 
 func (m *tenants) caller() string {
 	caller := rapid.SampledFrom(tenantCallers).Draw(m.T, "caller")
 	if m.rightsVersion == 0 { // no token is known yet
-		return clientName(caller)
+		return permission.ClientName(caller)
 	}
 	return caller
 }
@@ -128,7 +129,7 @@ func (m *tenants) act(caller string, s *tenantSession, r *dlmv1.Request) (done b
 	if !denied && (!owns || m.withdrawn[caller] && !keeps) || denied && owns && keeps {
 		m.Fatalf("%q (withdrawn: %v) sends %v in the session of %q: %v", caller, m.withdrawn[caller], r, s.credential, a)
 	}
-	if owns && !m.withdrawn[caller] && (r.GetAttach() != nil || clientName(caller) == clientName(s.credential)) {
+	if owns && !m.withdrawn[caller] && (r.GetAttach() != nil || permission.ClientName(caller) == permission.ClientName(s.credential)) {
 		s.credential = caller
 	}
 	return a != nil && a.GetReason() == dlmv1.Reason_REASON_OK, a
@@ -187,7 +188,7 @@ func (m *tenants) acquire(caller string, s *tenantSession) {
 		return
 	}
 	s.holds[op.Lock] = a.GetToken()
-	name, has := clientName(caller), 0
+	name, has := permission.ClientName(caller), 0
 	for _, lock := range append(op.Also, op.Lock) {
 		m.creator[lock] = name
 	}

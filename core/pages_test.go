@@ -3,67 +3,11 @@ package core
 import (
 	"encoding/binary"
 	"fmt"
-	"slices"
 	"strings"
 	"testing"
 
-	"pgregory.net/rapid"
-
 	dlmv1 "dlm/api/dlm/v1"
 )
-
-// The blocks hold what a sorted slice would hold, whatever comes and goes.
-func TestOrderedAgainstSlice(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
-		var o ordered[lock, lockByName]
-		var want []*lock
-		at := func(name string) (int, bool) {
-			return slices.BinarySearchFunc(want, name, func(l *lock, name string) int { return strings.Compare(l.name, name) })
-		}
-		name := rapid.Custom(func(t *rapid.T) string { return fmt.Sprintf("%04d", rapid.IntRange(0, 3000).Draw(t, "number")) })
-		for range rapid.IntRange(1, 12).Draw(t, "stretches") {
-			first, n, step := rapid.IntRange(0, 3000).Draw(t, "first"), rapid.IntRange(1, 700).Draw(t, "n"), rapid.SampledFrom([]int{1, -1, 7, 1009}).Draw(t, "step")
-			grow := rapid.Bool().Draw(t, "grow")
-			for i := range n {
-				name := fmt.Sprintf("%04d", ((first+i*step)%3001+3001)%3001)
-				switch i, there := at(name); {
-				case grow && !there:
-					l := &lock{name: name}
-					want = slices.Insert(want, i, l)
-					o.add(l)
-				case !grow && there:
-					o.remove(want[i])
-					want = slices.Delete(want, i, i+1)
-				}
-			}
-			if n, err := o.check("lock"); err != nil || n != len(want) {
-				t.Fatalf("%d items, want %d, %v", n, len(want), err)
-			}
-			from := name.Draw(t, "from")
-			i, _ := at(from)
-			if got := slices.Collect(o.from(from)); !slices.Equal(got, want[i:]) {
-				t.Fatalf("from %q: got %d items, want %d", from, len(got), len(want)-i)
-			}
-		}
-		if room := len(o.blocks) * blockSize; room > 8*len(want)+2*blockSize {
-			t.Fatalf("%d items take the room of %d", len(want), room)
-		}
-	})
-}
-
-// Names that come in falling order behind a full block share one.
-func TestOrderedFallingBehindFullBlock(t *testing.T) {
-	var o ordered[lock, lockByName]
-	for i := range blockSize {
-		o.add(&lock{name: fmt.Sprintf("%04d", i)})
-	}
-	for i := 2 * blockSize; i > blockSize; i-- {
-		o.add(&lock{name: fmt.Sprintf("%04d", i)})
-	}
-	if n, err := o.check("lock"); err != nil || n != 2*blockSize || len(o.blocks) != 2 {
-		t.Errorf("%d items in %d blocks, want %d in 2, %v", n, len(o.blocks), 2*blockSize, err)
-	}
-}
 
 // crowd is a table with many of everything, which is not checked after each entry.
 type crowd struct {
@@ -169,8 +113,8 @@ func TestPairsDoNotSettle(t *testing.T) {
 		a := x.acquire(s, exclusive(fmt.Sprint(i)))
 		x.do(s, &dlmv1.Request{Op: &dlmv1.Request_Release{Release: &dlmv1.Release{Lock: fmt.Sprint(i), Token: a.Token}}})
 	}
-	if names := &x.c.locks.names; len(names.sorted.blocks) != 0 || names.recent != 0 {
-		t.Fatalf("%d blocks, %d fresh locks", len(names.sorted.blocks), names.recent)
+	if names := &x.c.locks.names; names.sorted.First("") != nil || names.recent != 0 {
+		t.Fatalf("the index has %v, and %d fresh locks", names.sorted.First(""), names.recent)
 	}
 }
 

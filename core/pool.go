@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	dlmv1 "dlm/api/dlm/v1"
+	"dlm/core/internal/invariant"
 )
 
 // A pool is a semaphore whose size the cluster stores. Its record is separate from the lock's, and
@@ -185,7 +186,7 @@ func (c *Core) checkPools() error {
 	previous := ""
 	for _, p := range c.pools {
 		if p.name <= previous {
-			return broken("the pool %q follows %q", p.name, previous)
+			return invariant.Broken("the pool %q follows %q", p.name, previous)
 		}
 		previous = p.name
 		if err := c.checkPool(p); err != nil {
@@ -198,7 +199,7 @@ func (c *Core) checkPools() error {
 func (c *Core) checkPool(p *pool) error {
 	for i := 1; i < len(p.disabled); i++ {
 		if p.disabled[i].Slot <= p.disabled[i-1].Slot {
-			return broken("the pool %q: the disabled slot %d is out of order", p.name, p.disabled[i].Slot)
+			return invariant.Broken("the pool %q: the disabled slot %d is out of order", p.name, p.disabled[i].Slot)
 		}
 	}
 	l := c.locks.byName[p.name]
@@ -206,14 +207,14 @@ func (c *Core) checkPool(p *pool) error {
 		return nil
 	}
 	if h := c.holdWithoutSlots(l); h != nil {
-		return broken("the pool %q: hold %d has no slots", p.name, h.token)
+		return invariant.Broken("the pool %q: hold %d has no slots", p.name, h.token)
 	}
-	for w := range l.waiters.all() {
+	for w := range l.waiters.All() {
 		if c.version >= Version8 && w.options.isSemaphore() {
 			continue // see pausedFor
 		}
 		if f := p.admitWaiter(w); f.reason != dlmv1.Reason_REASON_OK {
-			return broken("the pool %q: waiter %d can never be granted: %s", p.name, w.id, f.detail)
+			return invariant.Broken("the pool %q: waiter %d can never be granted: %s", p.name, w.id, f.detail)
 		}
 	}
 	return nil

@@ -7,6 +7,7 @@ import (
 	"unicode/utf8"
 
 	dlmv1 "dlm/api/dlm/v1"
+	"dlm/core/internal/permission"
 )
 
 // This file validates and applies ChangePool. No change touches a hold.
@@ -93,9 +94,9 @@ func (c *Core) removePool(name string) (change string, f rejection) {
 	if !found {
 		return "", f
 	}
-	if l := c.locks.byName[name]; l != nil && c.locks.holdCount(l)+l.waiters.n > 0 {
+	if l := c.locks.byName[name]; l != nil && c.locks.holdCount(l)+l.waiters.Len > 0 {
 		const format = "the pool is in use (holders: %d, waiters: %d)"
-		return "", rejectionf(dlmv1.Reason_REASON_IN_USE, format, c.locks.holdCount(l), l.waiters.n)
+		return "", rejectionf(dlmv1.Reason_REASON_IN_USE, format, c.locks.holdCount(l), l.waiters.Len)
 	}
 	c.pools = slices.Delete(c.pools, at, at+1)
 	return "removed", f
@@ -132,7 +133,7 @@ func (c *Core) disableSlot(s *session, p *pool, op *dlmv1.ChangePool) (change st
 	}
 	label := strings.ToValidUTF8(s.label[:min(len(s.label), dlmv1.MaxSlotTextBytes)], "")
 	p.disabled[at] = &dlmv1.DisabledSlot{
-		Slot: op.Slot, Why: op.Why, ByLabel: strings.Clone(label), ByWho: clientName(s.who), UnixMillis: c.date(),
+		Slot: op.Slot, Why: op.Why, ByLabel: strings.Clone(label), ByWho: permission.ClientName(s.who), UnixMillis: c.date(),
 	}
 	change = fmt.Sprintf("slot %d disabled", op.Slot)
 	if op.Why != "" {
@@ -153,7 +154,7 @@ func (c *Core) reviseQueue(name string, change dlmv1.ChangePool_Kind) (rejected 
 		c.serveAll(queues)
 		return 0
 	}
-	for w := range l.waiters.all() {
+	for w := range l.waiters.All() {
 		f := p.admitWaiter(w)
 		if f.reason == dlmv1.Reason_REASON_OK {
 			continue

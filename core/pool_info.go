@@ -29,7 +29,7 @@ func (c *Core) poolInfo(p *pool) *dlmv1.PoolInfo {
 	}
 	h := c.locks.anyHold(l)
 	info.Exclusive = h != nil && h.mode == dlmv1.Mode_MODE_EXCLUSIVE
-	info.Waiters = uint64(l.waiters.n)
+	info.Waiters = uint64(l.waiters.Len)
 	return info
 }
 

@@ -153,7 +153,7 @@ func TestEndOfTime(t *testing.T) {
 		t.Fatalf("the next deadline is %d", at)
 	}
 	x.entry(math.MaxUint64 - x.c.Now())
-	if n := x.c.sessions.order.n + x.c.locks.order.n; n != 0 {
+	if n := x.c.sessions.order.Len + x.c.locks.order.Len; n != 0 {
 		t.Fatalf("%d sessions and locks are left", n)
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"sort"
 
 	dlmv1 "dlm/api/dlm/v1"
+	"dlm/core/internal/invariant"
 )
 
 // From Version4 on, a semaphore hold gets the lowest free slot numbers, as many as its weight. It
@@ -32,7 +33,7 @@ func (c *Core) assignSlots(h *hold) {
 	if p := c.pools.find(h.lock.name); p != nil {
 		h.options.slots = p.lowestFree(taken, h.options)
 		if h.options.slots == nil {
-			panic(broken("the pool %q is granted to hold %d, but has too few free slots", p.name, h.token))
+			panic(invariant.Broken("the pool %q is granted to hold %d, but has too few free slots", p.name, h.token))
 		}
 		return
 	}
@@ -81,12 +82,12 @@ func (s slotSet) search(number uint64) int {
 func (s *slotSet) take(slots []*dlmv1.SlotRange, total uint64) error {
 	for _, r := range slots {
 		if r.Count == 0 || r.Count > total || r.First > total-r.Count {
-			return broken("a semaphore with %d permits has no %d slots from %d on", total, r.Count, r.First)
+			return invariant.Broken("a semaphore with %d permits has no %d slots from %d on", total, r.Count, r.First)
 		}
 		span := slotSpan{r.First, r.First + r.Count}
 		i := s.search(span.first)
 		if i < len(*s) && (*s)[i].first < span.end {
-			return broken("two holds have slot %d", max(span.first, (*s)[i].first))
+			return invariant.Broken("two holds have slot %d", max(span.first, (*s)[i].first))
 		}
 		from, to := i, i // the ranges that the new one touches
 		if i > 0 && (*s)[i-1].end == span.first {
@@ -125,14 +126,14 @@ func (c *Core) checkSemaphoreSlots(l *lock) error {
 			count += r.Count
 		}
 		if len(o.slots) > 0 && count != o.weight {
-			return broken("hold %d has %d slots, but the weight %d", h.token, count, o.weight)
+			return invariant.Broken("hold %d has %d slots, but the weight %d", h.token, count, o.weight)
 		}
 		if err := want.take(o.slots, o.permits); err != nil {
 			return err
 		}
 	}
 	if sem := c.locks.semaphores[l]; sem != nil && !slices.Equal(sem.slots, want) {
-		return broken("the lock %q has the slots %v taken, but its holds have %v", l.name, sem.slots, want)
+		return invariant.Broken("the lock %q has the slots %v taken, but its holds have %v", l.name, sem.slots, want)
 	}
 	return nil
 }

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	dlmv1 "dlm/api/dlm/v1"
+	"dlm/core/internal/invariant"
 )
 
 // A hold is stuck if it has lately made a try fail at an age above stuckAge (see ages.go). The index
@@ -19,7 +20,7 @@ func (h *hold) failedLateTry() bool { return h.options.get().blockedAt > h.grant
 func (t *lockTable) suspectIfStuck(h *hold) {
 	if h.failedLateTry() && !h.lock.suspect {
 		h.lock.suspect = true
-		t.suspects.add(h.lock)
+		t.suspects.Add(h.lock)
 	}
 }
 
@@ -33,10 +34,10 @@ func (c *Core) stuckHold(l *lock) *hold {
 
 // addFailedTry completes a lock's description for a read that asks for explanations. l may be nil.
 func addFailedTry(info *dlmv1.LockInfo, l *lock) {
-	if l == nil || l.holds.last == nil {
+	if l == nil || l.holds.Last == nil {
 		return
 	}
-	newest := l.holds.last
+	newest := l.holds.Last
 	for _, holder := range info.Holders {
 		if holder.Token == newest.token {
 			holder.FailedTry = newest.options.get().blockedAt
@@ -45,20 +46,20 @@ func addFailedTry(info *dlmv1.LockInfo, l *lock) {
 }
 
 func (c *Core) checkSuspects() error {
-	indexed, err := c.locks.suspects.check("suspects'")
+	indexed, err := c.locks.suspects.Check("suspects'")
 	if err != nil {
 		return err
 	}
 	marked := 0
-	for l := range c.locks.order.all() {
+	for l := range c.locks.order.All() {
 		if l.suspect {
 			marked++
-		} else if h := l.holds.last; h != nil && h.failedLateTry() {
-			return broken("lock %q may be stuck, but is no suspect", l.name)
+		} else if h := l.holds.Last; h != nil && h.failedLateTry() {
+			return invariant.Broken("lock %q may be stuck, but is no suspect", l.name)
 		}
 	}
 	if marked != indexed {
-		return broken("%d locks are suspects, but %d are indexed", marked, indexed)
+		return invariant.Broken("%d locks are suspects, but %d are indexed", marked, indexed)
 	}
 	return nil
 }

@@ -1,6 +1,11 @@
 package core
 
-import "maps"
+import (
+	"maps"
+
+	"dlm/core/internal/invariant"
+	"dlm/core/internal/permission"
+)
 
 // This file counts what each authenticated client has, so that checking a quota takes constant time.
 
@@ -51,7 +56,7 @@ func (t *sessionTable) setOwner(s *session, caller string) {
 	t.countCredential(s, -1)
 	s.who = caller
 	t.countCredential(s, 1)
-	name := clientName(caller)
+	name := permission.ClientName(caller)
 	if name == "" {
 		return
 	}
@@ -61,7 +66,7 @@ func (t *sessionTable) setOwner(s *session, caller string) {
 	s.usage = t.usage[name]
 	s.usage.sessions++
 	s.usage.tombstones += len(s.tombstones)
-	s.usage.add(s.holds.n, s.waits.n)
+	s.usage.add(s.holds.Len, s.waits.Len)
 }
 
 // uncount subtracts a session and all that it has from its client's usage.
@@ -71,9 +76,9 @@ func (t *sessionTable) uncount(s *session) {
 	}
 	s.usage.sessions--
 	s.usage.tombstones -= len(s.tombstones)
-	s.usage.add(-s.holds.n, -s.waits.n)
+	s.usage.add(-s.holds.Len, -s.waits.Len)
 	if s.usage.sessions == 0 {
-		delete(t.usage, clientName(s.who))
+		delete(t.usage, permission.ClientName(s.who))
 	}
 	s.usage = nil
 }
@@ -81,30 +86,30 @@ func (t *sessionTable) uncount(s *session) {
 // checkUsage recounts everything that is counted for each client.
 func (c *Core) checkUsage() error {
 	actual := map[string]usage{}
-	for s := range c.sessions.order.all() {
-		name := clientName(s.who)
+	for s := range c.sessions.order.All() {
+		name := permission.ClientName(s.who)
 		if name == "" {
 			if s.usage != nil {
-				return broken("session %d is unauthenticated, but is charged to a client", s.id)
+				return invariant.Broken("session %d is unauthenticated, but is charged to a client", s.id)
 			}
 			continue
 		}
 		if s.usage != c.sessions.usage[name] {
-			return broken("session %d is not charged to its client %q", s.id, name)
+			return invariant.Broken("session %d is not charged to its client %q", s.id, name)
 		}
 		u := actual[name]
 		u.sessions++
 		u.tombstones += len(s.tombstones)
-		u.add(s.holds.n, s.waits.n)
+		u.add(s.holds.Len, s.waits.Len)
 		actual[name] = u
 	}
-	for s := range c.sessions.order.all() {
-		if name := clientName(s.who); name != "" && *s.usage != actual[name] {
-			return broken("client %q has %+v, but is charged %+v", name, actual[name], *s.usage)
+	for s := range c.sessions.order.All() {
+		if name := permission.ClientName(s.who); name != "" && *s.usage != actual[name] {
+			return invariant.Broken("client %q has %+v, but is charged %+v", name, actual[name], *s.usage)
 		}
 	}
 	if len(c.sessions.usage) != len(actual) {
-		return broken("%d clients have sessions, but %d are charged", len(actual), len(c.sessions.usage))
+		return invariant.Broken("%d clients have sessions, but %d are charged", len(actual), len(c.sessions.usage))
 	}
 	if err := c.checkCredentialCounts(); err != nil {
 		return err
@@ -114,28 +119,30 @@ func (c *Core) checkUsage() error {
 
 func (c *Core) checkCredentialCounts() error {
 	actual := newSessionTable()
-	for s := range c.sessions.order.all() {
+	for s := range c.sessions.order.All() {
 		actual.countCredential(s, 1)
 	}
 	if !maps.Equal(actual.operators, c.sessions.operators) {
-		return broken("the operator sessions are %v, but are counted as %v", actual.operators, c.sessions.operators)
+		return invariant.Broken("the operator sessions are %v, but are counted as %v",
+			actual.operators, c.sessions.operators)
 	}
 	sameCount := func(a, b rememberedToken) bool { return a.sessions == b.sessions }
 	if !maps.EqualFunc(actual.tokens, c.sessions.tokens, sameCount) {
-		return broken("the sessions remember the tokens %v, which are counted as %v", actual.tokens, c.sessions.tokens)
+		return invariant.Broken("the sessions remember the tokens %v, which are counted as %v",
+			actual.tokens, c.sessions.tokens)
 	}
 	return nil
 }
 
 func (c *Core) checkDelayCounts() error {
 	actual := map[string]int{}
-	for l := range c.locks.order.all() {
+	for l := range c.locks.order.All() {
 		if l.delay != nil && l.delay.who != "" {
 			actual[l.delay.who]++
 		}
 	}
 	if !maps.Equal(actual, c.locks.delays) {
-		return broken("the clients' lock-delays are %v, but are counted as %v", actual, c.locks.delays)
+		return invariant.Broken("the clients' lock-delays are %v, but are counted as %v", actual, c.locks.delays)
 	}
 	return nil
 }

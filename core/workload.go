@@ -4,80 +4,25 @@ import (
 	"crypto/sha256"
 	"encoding/base64"
 	"strconv"
-	"strings"
+
+	"dlm/core/internal/permission"
 )
-
-// A workload authenticates with the JWT of an OpenID Connect issuer. The server verifies the token,
-// and logs only its hash and its expiry in Unix seconds:
-//
-//	@oidc:ISSUER:SUBJECT  \0  jwt:HASH@EXPIRY
-//	name                      token ID
-//
-// The ID, not the name, makes a caller a workload, so no certificate can pass for one. A public issuer
-// signs tokens for strangers. A workload therefore has only the permissions that name its issuer.
-
-const jwtIDPrefix = "jwt:"
 
 // JWTID returns the ID of a JWT with this hash. The expiry must be positive.
 func JWTID(hash [sha256.Size]byte, expires int64) string {
-	return jwtIDPrefix + base64.RawURLEncoding.EncodeToString(hash[:]) + "@" + strconv.FormatInt(expires, 10)
+	return permission.JWTIDPrefix + base64.RawURLEncoding.EncodeToString(hash[:]) + "@" + strconv.FormatInt(expires, 10)
 }
 
 // WorkloadCaller returns the caller for a workload's name and a JWTID.
-func WorkloadCaller(name, id string) string { return name + callerSeparator + id }
+func WorkloadCaller(name, id string) string { return name + permission.CallerSeparator + id }
 
 // anyTokenOf returns a caller with which a workload's permissions can be looked up.
-func anyTokenOf(workload string) string { return WorkloadCaller(workload, jwtIDPrefix) }
-
-func isWorkload(caller string) bool { return strings.HasPrefix(tokenIDOf(caller), jwtIDPrefix) }
-
-// sameClient reports whether two callers differ at most in their credentials.
-func sameClient(a, b string) bool {
-	return clientName(a) == clientName(b) && isWorkload(a) == isWorkload(b)
-}
-
-// jwtExpiry returns the expiry in a JWTID.
-func jwtExpiry(id string) uint64 {
-	_, digits, _ := strings.Cut(id, "@")
-	seconds, _ := strconv.ParseUint(digits, 10, 64)
-	return max(seconds, 1) // 0 would mean never
-}
+func anyTokenOf(workload string) string { return WorkloadCaller(workload, permission.JWTIDPrefix) }
 
 // Knows reports whether a workload has a permission or a session.
 func (c *Core) Knows(workload string) bool {
-	if c.sessions.usage[clientName(workload)] != nil {
+	if c.sessions.usage[permission.ClientName(workload)] != nil {
 		return true
 	}
-	return c.restricted() && c.permissions.table.allowingLine(workload, need{verb: verbAny}) > 0
-}
-
-// workloadTable has the workloads and the prefixes that the permissions name.
-type workloadTable struct {
-	exact    map[string]*principal
-	prefixes map[string]*principal // without the *, so each ends in : or /
-}
-
-// find returns the principal that names a workload most exactly, or nil.
-func (t *workloadTable) find(name string) *principal {
-	if p := t.exact[name]; p != nil {
-		return p
-	}
-	return t.longestPrefix(name)
-}
-
-func (t *workloadTable) longestPrefix(name string) *principal {
-	for end := strings.LastIndexAny(name, ":/"); end >= 0; end = strings.LastIndexAny(name[:end], ":/") {
-		if p := t.prefixes[name[:end+1]]; p != nil {
-			return p
-		}
-	}
-	return nil
-}
-
-// wider returns the longest other prefix that covers a name or a prefix in the permissions, or nil.
-func (t *workloadTable) wider(pattern string) *principal {
-	if prefix, isPrefix := strings.CutSuffix(pattern, "*"); isPrefix {
-		return t.longestPrefix(prefix[:len(prefix)-1])
-	}
-	return t.longestPrefix(pattern)
+	return c.restricted() && c.permissions.table.AllowingLine(workload, permission.Need{Verb: permission.Any}) > 0
 }

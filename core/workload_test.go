@@ -2,55 +2,15 @@ package core
 
 import (
 	"crypto/sha256"
-	"fmt"
 	"strings"
 	"testing"
 
-	"pgregory.net/rapid"
-
 	dlmv1 "dlm/api/dlm/v1"
+	"dlm/core/internal/permission"
 )
 
 func byJWT(name, token string, expires int64) string {
 	return WorkloadCaller(name, JWTID(sha256.Sum256([]byte(token)), expires))
-}
-
-// The first line that covers a workload decides, and no such line covers a certificate of that name.
-func TestWorkloadPatterns(t *testing.T) {
-	names := rapid.StringMatching(`@oidc:aa?:[ab:/]{1,4}`)
-	patterns := rapid.OneOf(names, rapid.StringMatching(`@oidc:aa?:([ab:/]{0,2}[:/])?\*`), rapid.Just("*"))
-	rapid.Check(t, func(t *rapid.T) {
-		all := rapid.SliceOfN(patterns, 1, 12).Draw(t, "patterns")
-		var text, roles string
-		for n, who := range all {
-			if who != "*" && rapid.Bool().Draw(t, "role") {
-				roles += fmt.Sprintf("@r%d = %s\n", n, who)
-				who = fmt.Sprint("@r", n)
-			}
-			text += fmt.Sprintf("%s read x\n%s quota locks=1\n", who, who)
-		}
-		table, problem := parsePermissions(text + roles)
-		if problem != "" {
-			t.Fatal(problem)
-		}
-		for _, name := range append(rapid.SliceOfN(names, 10, 10).Draw(t, "names"), strings.TrimSuffix(all[0], "*")+"a") {
-			var rule, quota, star int
-			for n := len(all) - 1; n >= 0; n-- {
-				prefix, isPrefix := strings.CutSuffix(all[n], "*")
-				switch {
-				case all[n] == "*":
-					star, quota = 2*n+1, 2*n+2
-				case name == all[n], isPrefix && strings.HasPrefix(name, prefix):
-					rule, quota = 2*n+1, 2*n+2
-				}
-			}
-			read, caller := need{verb: verbRead, name: "x"}, byJWT(name, "", 1)
-			got := [3]int{table.allowingLine(caller, read), table.quotaOf(caller).locks.line, table.allowingLine(name, read)}
-			if want := [3]int{rule, quota, star}; got != want {
-				t.Fatalf("%s: the lines of its rule, its quota and a certificate's rule are %v, want %v", name, got, want)
-			}
-		}
-	})
 }
 
 func TestWorkloadSyntax(t *testing.T) {
@@ -64,15 +24,15 @@ func TestWorkloadSyntax(t *testing.T) {
 		"@oidc:ci:a token " + hash:            "cannot have an access token",
 		"@r = @oidc:ci:a\n@oidc:ci:a = alice": "only client names",
 	} {
-		if _, problem := parsePermissions(text); !strings.Contains(problem, want) {
+		if _, problem := permission.Parse(text); !strings.Contains(problem, want) {
 			t.Errorf("%q: %q, want %q", text, problem, want)
 		}
 	}
 	for _, text := range []string{"@oidc:ci:* read x", "@r = @oidc:ci:a"} {
 		for version := uint64(Version1); version <= NewestVersion; version++ {
-			table, problem := parsePermissionsIn(version, text)
-			if accepted := problem == ""; accepted != (version >= Version7) || accepted && table.since != Version7 {
-				t.Errorf("%q in version %d: %q, since %d", text, version, problem, table.since)
+			table, problem := permission.ParseIn(version, text)
+			if accepted := problem == ""; accepted != (version >= Version7) || accepted && table.Since != Version7 {
+				t.Errorf("%q in version %d: %q, since %d", text, version, problem, table.Since)
 			}
 		}
 	}

@@ -61,7 +61,16 @@ var rules = []rule{
 	},
 	{
 		pkg: "dlm/core", why: "the lock table is a function of the log: it must not know how entries are stored, replicated or sent",
-		ours: []string{api, acl, jwttext}, theirs: []string{protobuf}, pure: true,
+		ours: []string{api, acl, jwttext, "dlm/core/internal/"}, theirs: []string{protobuf}, pure: true,
+	},
+	{pkg: "dlm/core/internal/invariant", why: "it is only an error", pure: true},
+	{
+		pkg: "dlm/core/internal/container", why: "containers know nothing of locks",
+		ours: []string{"dlm/core/internal/invariant"}, pure: true,
+	},
+	{
+		pkg: "dlm/core/internal/permission", why: "the rules can be audited without the lock table and its messages",
+		ours: []string{acl, "dlm/core/internal/container"}, pure: true,
 	},
 	{
 		pkg: "dlm/wal/vfs", why: "the file system that is injected must not know who provides or uses it", pure: true,

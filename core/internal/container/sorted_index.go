@@ -1,26 +1,28 @@
-package core
+package container
 
 import (
 	"iter"
 	"slices"
+
+	"dlm/core/internal/invariant"
 )
 
-// sortedIndex keeps records sorted by a key, so that a search can start at any key. It is a sorted
+// SortedIndex keeps records sorted by a key, so that a search can start at any key. It is a sorted
 // slice of sorted blocks, none of which is empty:
 //
 //	blocks:  [a b c d . . .] [e f . . . . .] [g h i j k l m]
 //
 // A lookup takes two binary searches. Adding or removing a record shifts part of one block. The
 // memory is 8 to 16 bytes per record.
-type sortedIndex[T, K any, O sortOrder[T, K]] struct {
+type SortedIndex[T, K any, O SortOrder[T, K]] struct {
 	blocks []*block[T]
 	spare  *block[T] // the last emptied block, so that adding and removing one record does not allocate
 }
 
-// sortOrder defines the records' keys and their order. Like a linker, it is an empty struct.
-type sortOrder[T, K any] interface {
-	key(item *T) K
-	compare(item *T, key K) int
+// SortOrder defines the records' keys and their order. Like a Linker, it is an empty struct.
+type SortOrder[T, K any] interface {
+	Key(item *T) K
+	Compare(item *T, key K) int
 }
 
 const blockSize = 255 // with its count, a block takes 2 KiB
@@ -53,14 +55,14 @@ func (b *block[T]) moveFrom(from *block[T], at int) {
 
 // find returns the block in which a key belongs, and the index in it of the first record whose key
 // is not smaller.
-func (o *sortedIndex[T, K, O]) find(key K) (block, at int) {
+func (o *SortedIndex[T, K, O]) find(key K) (block, at int) {
 	if len(o.blocks) == 0 {
 		return 0, 0
 	}
 	var by O
 	low, high := 0, len(o.blocks)
 	for low < high {
-		if mid := (low + high) / 2; by.compare(o.blocks[mid].items[0], key) <= 0 {
+		if mid := (low + high) / 2; by.Compare(o.blocks[mid].items[0], key) <= 0 {
 			low = mid + 1
 		} else {
 			high = mid
@@ -70,7 +72,7 @@ func (o *sortedIndex[T, K, O]) find(key K) (block, at int) {
 	items := o.blocks[block].all()
 	low, high = 0, len(items)
 	for low < high {
-		if mid := (low + high) / 2; by.compare(items[mid], key) < 0 {
+		if mid := (low + high) / 2; by.Compare(items[mid], key) < 0 {
 			low = mid + 1
 		} else {
 			high = mid
@@ -79,10 +81,10 @@ func (o *sortedIndex[T, K, O]) find(key K) (block, at int) {
 	return block, low
 }
 
-// add inserts a record whose key is not present yet.
-func (o *sortedIndex[T, K, O]) add(item *T) {
+// Add inserts a record whose key is not present yet.
+func (o *SortedIndex[T, K, O]) Add(item *T) {
 	var by O
-	i, at := o.find(by.key(item))
+	i, at := o.find(by.Key(item))
 	switch {
 	case len(o.blocks) == 0:
 		o.insertBlock(0)
@@ -104,7 +106,7 @@ func (o *sortedIndex[T, K, O]) add(item *T) {
 }
 
 // insertBlock adds an empty block at index i. The caller must put a record into it.
-func (o *sortedIndex[T, K, O]) insertBlock(i int) *block[T] {
+func (o *SortedIndex[T, K, O]) insertBlock(i int) *block[T] {
 	b := o.spare
 	o.spare = nil
 	if b == nil {
@@ -114,10 +116,10 @@ func (o *sortedIndex[T, K, O]) insertBlock(i int) *block[T] {
 	return b
 }
 
-// remove deletes a record. It must be present, and its key must not have changed.
-func (o *sortedIndex[T, K, O]) remove(item *T) {
+// Remove deletes a record. It must be present, and its key must not have changed.
+func (o *SortedIndex[T, K, O]) Remove(item *T) {
 	var by O
-	i, at := o.find(by.key(item))
+	i, at := o.find(by.Key(item))
 	b := o.blocks[i]
 	b.remove(at)
 	if o.shouldMerge(i) {
@@ -131,15 +133,15 @@ func (o *sortedIndex[T, K, O]) remove(item *T) {
 }
 
 // shouldMerge reports whether block i is nearly empty, and can absorb the next one with room to spare.
-func (o *sortedIndex[T, K, O]) shouldMerge(i int) bool {
+func (o *SortedIndex[T, K, O]) shouldMerge(i int) bool {
 	n := o.blocks[i].n
 	sparse := n > 0 && n < blockSize/4
 	return sparse && i+1 < len(o.blocks) && n+o.blocks[i+1].n <= blockSize*3/4
 }
 
-// from iterates in order over the records whose key is not smaller than the given one. The loop body
+// From iterates in order over the records whose key is not smaller than the given one. The loop body
 // must not add or remove records.
-func (o *sortedIndex[T, K, O]) from(key K) iter.Seq[*T] {
+func (o *SortedIndex[T, K, O]) From(key K) iter.Seq[*T] {
 	return func(yield func(*T) bool) {
 		i, at := o.find(key)
 		for ; i < len(o.blocks); i, at = i+1, 0 {
@@ -152,16 +154,16 @@ func (o *sortedIndex[T, K, O]) from(key K) iter.Seq[*T] {
 	}
 }
 
-// first returns the first record whose key is not smaller than the given one, or nil.
-func (o *sortedIndex[T, K, O]) first(key K) *T {
-	for item := range o.from(key) {
+// First returns the first record whose key is not smaller than the given one, or nil.
+func (o *SortedIndex[T, K, O]) First(key K) *T {
+	for item := range o.From(key) {
 		return item
 	}
 	return nil
 }
 
-// count returns the number of records with from <= key < to. It visits blocks, but no records.
-func (o *sortedIndex[T, K, O]) count(from, to K) int {
+// Count returns the number of records with from <= key < to. It visits blocks, but no records.
+func (o *SortedIndex[T, K, O]) Count(from, to K) int {
 	first, skipped := o.find(from)
 	last, n := o.find(to)
 	for _, b := range o.blocks[first:last] {
@@ -170,17 +172,17 @@ func (o *sortedIndex[T, K, O]) count(from, to K) int {
 	return n - skipped
 }
 
-// check verifies the blocks, and returns the number of records.
-func (o *sortedIndex[T, K, O]) check(what string) (n int, err error) {
+// Check verifies the blocks, and returns the number of records.
+func (o *SortedIndex[T, K, O]) Check(what string) (n int, err error) {
 	var by O
 	var last *T
 	for i, b := range o.blocks {
 		if b.n == 0 {
-			return n, broken("block %d of the %s index is empty", i, what)
+			return n, invariant.Broken("block %d of the %s index is empty", i, what)
 		}
 		for _, item := range b.all() {
-			if last != nil && by.compare(item, by.key(last)) <= 0 {
-				return n, broken("the %s index has %v after %v", what, by.key(item), by.key(last))
+			if last != nil && by.Compare(item, by.Key(last)) <= 0 {
+				return n, invariant.Broken("the %s index has %v after %v", what, by.Key(item), by.Key(last))
 			}
 			last = item
 			n++

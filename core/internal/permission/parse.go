@@ -1,4 +1,4 @@
-package core
+package permission
 
 import (
 	"encoding/hex"
@@ -11,28 +11,21 @@ import (
 	"dlm/internal/acl"
 )
 
-// The permissions are a text with one statement on each line:
-//
-//	# comment
-//	@deploy = ci spiffe://example.org/deployer      a role and its clients
-//	@deploy  acquire,append  deploy/* "a name"      a rule: who may do what to which locks and files
-//	alice    operate
-//	*        read            public/*               * is every authenticated client but a workload
-//	@oidc:ci:repo:acme/*  acquire  build/*          see workload.go
-//	ci       quota           locks=100              see quota.go
-//	ci       token           HASH                   see accesstoken.go
-//
-// Rules only allow. Whatever no rule allows is denied, unless the text has no rule at all.
+// The batch versions that affect parsing; see core/version.go.
+const (
+	version4 = 4 // the wording of a problem is no longer hashed
+	version7 = 7 // adds workloads, dates of tokens and the pools permission
+)
 
-// parsePermissions parses the text, or describes its first problem. It must accept whatever it has
+// Parse parses the text, or describes its first problem. It must accept whatever it has
 // ever accepted: snapshots and backups store the text, and it is parsed again when they are loaded.
-func parsePermissions(text string) (t permissionTable, problem string) {
-	return parsePermissionsIn(NewestVersion, text)
+func Parse(text string) (t Table, problem string) {
+	return ParseIn(math.MaxUint64, text)
 }
 
-// parsePermissionsIn accepts only the syntax of a batch version.
-func parsePermissionsIn(version uint64, text string) (t permissionTable, problem string) {
-	t.clients, t.tokens.byID = map[string]*principal{}, map[string]*accessToken{}
+// ParseIn accepts only the syntax of a batch version.
+func ParseIn(version uint64, text string) (t Table, problem string) {
+	t.clients, t.Tokens.byID = map[string]*principal{}, map[string]*AccessToken{}
 	t.workloads = workloadTable{exact: map[string]*principal{}, prefixes: map[string]*principal{}}
 	p := permissionParser{version: version, table: &t, roles: map[string]*subject{}, memberships: map[membership]bool{}}
 	if line, problem := p.parse(text); problem != "" {
@@ -64,7 +57,7 @@ func (p *permissionParser) linkWorkloads() {
 // permissionParser fills a table. Its methods return the problem that they found, if any.
 type permissionParser struct {
 	version     uint64
-	table       *permissionTable
+	table       *Table
 	clients     []*principal // table.clients and table.workloads, in the order of the text
 	workloads   []string     // the names and prefixes of the latter
 	roles       map[string]*subject
@@ -117,15 +110,15 @@ func (p *permissionParser) parse(text string) (line int, problem string) {
 
 // supports reports whether syntax that a batch version has added may be used, and records its use.
 func (p *permissionParser) supports(version uint64) bool {
-	p.table.since = max(p.table.since, version)
+	p.table.Since = max(p.table.Since, version)
 	return p.version >= version
 }
 
 func (p *permissionParser) verbNames() string {
-	if p.version < Version7 {
+	if p.version < version7 {
 		return oldVerbNames
 	}
-	return verbNames
+	return VerbNames
 }
 
 func isRole(name string) bool { return strings.HasPrefix(name, "@") }
@@ -133,11 +126,11 @@ func isRole(name string) bool { return strings.HasPrefix(name, "@") }
 // namesWorkload is false for a role, whatever its name: a stored text must keep its meaning. Before
 // Version4 it is always false, because the wording of a problem is hashed.
 func (p *permissionParser) namesWorkload(name string) bool {
-	return acl.IsWorkload(name) && p.roles[name] == nil && p.version >= Version4
+	return acl.IsWorkload(name) && p.roles[name] == nil && p.version >= version4
 }
 
 func (p *permissionParser) checkWorkload(pattern string) (problem string) {
-	if !p.supports(Version7) {
+	if !p.supports(version7) {
 		return "the cluster does not support @oidc names until all members are upgraded"
 	}
 	if err := acl.CheckWorkloadPattern(pattern); err != nil {
@@ -216,7 +209,7 @@ func (p *permissionParser) addStatement(l acl.Line) (problem string) {
 	}
 	rules, problem := p.parseRules(line, who, words[1], args)
 	to.rules = append(to.rules, rules...)
-	p.table.restricts = true
+	p.table.Restricts = true
 	return problem
 }
 
@@ -226,18 +219,18 @@ func (p *permissionParser) parseRules(line int, who, verbList string, patterns [
 		return nil, "operate applies to the whole cluster and takes no names"
 	}
 	for name := range strings.SplitSeq(verbList, ",") {
-		v, known := verbs[name]
-		if v == verbPools {
-			known = p.supports(Version7)
+		v, known := Verbs[name]
+		if v == Pools {
+			known = p.supports(version7)
 		}
-		if !known && v == verbPools && p.version >= Version4 {
+		if !known && v == Pools && p.version >= version4 {
 			return nil, "the cluster does not support the pools permission until all members are upgraded"
 		}
 		if !known {
 			return nil, fmt.Sprintf("unknown permission %q: the permissions are %s, separated by commas without spaces",
 				name, p.verbNames())
 		}
-		if v != verbOperate && len(patterns) == 0 {
+		if v != Operate && len(patterns) == 0 {
 			return nil, fmt.Sprintf("missing names for '%s %s': list locks or files, or * for all", who, name)
 		}
 		if !slices.ContainsFunc(rules, func(r rule) bool { return r.verb == v }) {
@@ -248,7 +241,7 @@ func (p *permissionParser) parseRules(line int, who, verbList string, patterns [
 }
 
 // parseQuota parses the words after "quota".
-func parseQuota(line int, settings []string) (q quota, problem string) {
+func parseQuota(line int, settings []string) (q Quota, problem string) {
 	const syntax = "sessions=N, locks=N, waiters=N or requests=N, separated by spaces, with N above 0"
 	if len(settings) == 0 {
 		return q, "empty quota: expected " + syntax
@@ -260,10 +253,10 @@ func parseQuota(line int, settings []string) (q quota, problem string) {
 		switch {
 		case limit == nil || err != nil || n == 0 || n > math.MaxInt32:
 			return q, fmt.Sprintf("invalid quota %q: expected %s", setting, syntax)
-		case limit.max != 0:
+		case limit.Max != 0:
 			return q, fmt.Sprintf("the quota sets %s twice", name)
 		}
-		*limit = quotaLimit{n, line}
+		*limit = QuotaLimit{n, line}
 	}
 	return q, ""
 }
@@ -278,13 +271,13 @@ func (p *permissionParser) addToken(who string, args []string, expires uint64) (
 	if who == "*" || isRole(who) {
 		return fmt.Sprintf("a token must belong to a single client, not to %s: %s", who, syntax)
 	}
-	a := &accessToken{who: who, expires: expires}
+	a := &AccessToken{Who: who, expires: expires}
 	switch {
 	case len(args) == 1:
 	case len(args) == 2 && args[1] == "withdrawn":
-		a.withdrawn = true
+		a.Withdrawn = true
 	case len(args) == 3 && args[1] == "withdrawn":
-		a.withdrawn, a.why = true, args[2]
+		a.Withdrawn, a.Why = true, args[2]
 	default:
 		return "invalid token line: " + syntax
 	}
@@ -293,26 +286,26 @@ func (p *permissionParser) addToken(who string, args []string, expires uint64) (
 		return fmt.Sprintf("invalid token hash %q: expected %d hexadecimal digits; %s", args[0], 2*len(a.hash), syntax)
 	}
 	copy(a.hash[:], hash)
-	a.id = tokenID(a.hash)
-	tokens := &p.table.tokens
-	if tokens.byID[a.id] != nil {
-		return fmt.Sprintf("the token %s is listed twice", a.id)
+	a.ID = tokenID(a.hash)
+	tokens := &p.table.Tokens
+	if tokens.byID[a.ID] != nil {
+		return fmt.Sprintf("the token %s is listed twice", a.ID)
 	}
-	tokens.byID[a.id] = a
+	tokens.byID[a.ID] = a
 	tokens.order = append(tokens.order, a)
 	return ""
 }
 
 // expiryOf returns the date of a token line, or 0. It cannot fail, because a stored text may have any
-// comment. Only parseNewPermissions rejects an invalid date.
+// comment. Core rejects an invalid date only in a new text.
 func (p *permissionParser) expiryOf(l acl.Line) uint64 {
 	expires, err := l.Expiry()
-	if err != nil && p.table.invalidExpiry == "" {
-		p.table.invalidExpiry = fmt.Sprintf("line %d: %v", l.Number, err)
+	if err != nil && p.table.InvalidExpiry == "" {
+		p.table.InvalidExpiry = fmt.Sprintf("line %d: %v", l.Number, err)
 	}
 	if expires.IsZero() {
 		return 0
 	}
-	p.table.since = max(p.table.since, Version7)
+	p.table.Since = max(p.table.Since, version7)
 	return uint64(expires.Unix())
 }
