@@ -360,7 +360,7 @@ simbench: ## measure: measure the simulator's speed on one core
 	@$(GO) run ./sim/simbench
 
 docs: ## develop: generate the references in docs/ from the help texts
-	$(GO) test ./cmd/dlm ./cmd/server -count 1 -run "^TestDocs$$" -args -update
+	$(GO) test ./cmd/dlm/processtest ./cmd/server -count 1 -run "^TestDocs$$" -args -update
 
 .PHONY: pictures
 pictures: ## generate: regenerate the timelines and the screenshot in docs/img (needs Chromium and patch)
@@ -372,7 +372,7 @@ flips: ## test: flip each bit of the stored files in turn (minutes); `make test`
 
 .PHONY: jobtest
 jobtest: ## test: run drawn shell jobs under flock and dlm lock, behind wrappers such as su, and with stalled I/O: SEEDS=A-B
-	$(GO) test ./cmd/dlm -count 1 -run '^TestDrawn(Wrapped|Stalled)?Jobs$$' -timeout 0 -args -jobs='$(SEEDS)' $(FLAGS)
+	$(GO) test ./cmd/dlm/processtest -count 1 -run '^TestDrawn(Wrapped|Stalled)?Jobs$$' -timeout 0 -args -jobs='$(SEEDS)' $(FLAGS)
 
 disktest: ## test: test a real server on failing and full disks (needs strace and root)
 	$(GO) test ./test/disktest -v -timeout 30m -args -all

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/cobra/doc"
 
+	"dlm/cmd/dlm/internal/program"
 	"dlm/cmd/internal/origin"
 )
 
@@ -17,7 +18,7 @@ import (
 // tag keeps the generator and its dependencies out of the shipped binary.
 func init() {
 	version = origin.Version(version)
-	root := newRoot(&invocation{})
+	root := program.Commands(version)
 	root.DisableAutoGenTag = true
 	forMarkdown(root)
 	header := &doc.GenManHeader{Section: "1", Source: "dlm " + version, Manual: "Distributed lock manager"}

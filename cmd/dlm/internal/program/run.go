@@ -1,0 +1,222 @@
+// Package program assembles the subcommands of dlm, runs a command line, and explains its mistakes.
+package program
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"os"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"dlm/cmd/dlm/internal/access"
+	"dlm/cmd/dlm/internal/admin"
+	"dlm/cmd/dlm/internal/bench"
+	"dlm/cmd/dlm/internal/cli"
+	"dlm/cmd/dlm/internal/cmdline"
+	"dlm/cmd/dlm/internal/complete"
+	"dlm/cmd/dlm/internal/datadir"
+	"dlm/cmd/dlm/internal/enclosing"
+	"dlm/cmd/dlm/internal/exit"
+	"dlm/cmd/dlm/internal/explain"
+	"dlm/cmd/dlm/internal/files"
+	"dlm/cmd/dlm/internal/inspect"
+	"dlm/cmd/dlm/internal/job"
+	"dlm/cmd/dlm/internal/members"
+	"dlm/cmd/dlm/internal/pools"
+	"dlm/cmd/dlm/internal/script"
+	"dlm/cmd/dlm/internal/stdio"
+	"dlm/cmd/dlm/internal/supervise"
+)
+
+// Help lists the subcommands in the order in which they are added. The setting is global, so it is made only once.
+func init() { cobra.EnableCommandSorting = false }
+
+// invocation is one run of dlm.
+type invocation struct {
+	version string
+	globals cli.Globals
+	args    []string // the arguments as they were typed
+	// parsed is set once the flags and arguments are accepted. Any earlier error is a usage error.
+	parsed    bool
+	evaluated bool // a shell evaluates the output even without --export
+	warned    bool // of a misplaced access token
+	// interrupt is a Ctrl-C to pass on when dlm exits.
+	interrupt supervise.Interrupt
+}
+
+// Run runs a command line, and returns its exit code.
+func Run(version string, args []string) int {
+	if len(args) == 1 && args[0] == supervise.WatchdogVerb {
+		defer stdio.Stderr.Flush(stdio.FlushBriefly) // dlm waits for it before the release
+		return supervise.Watchdog(stdio.Stderr, job.CleanUpOrphan)
+	}
+	in := &invocation{version: version}
+	code := in.execute(args)
+	if code == 0 {
+		stdio.Stderr.Flush(stdio.FlushOnSuccess)
+	} else {
+		stdio.Stderr.Flush(stdio.FlushOnFailure)
+	}
+	in.interrupt.Repeat()
+	sh := script.ShellFor(args)
+	if sh != "" && !in.parsed {
+		code = exit.Usage // even for --help, because no lock was acquired
+	}
+	if in.evaluated {
+		sh = cmp.Or(sh, "sh")
+	}
+	if sh != "" && code != 0 {
+		// With empty output, eval would succeed and the script would continue without its lock.
+		_ = stdio.PrintResult(context.Background(), func() error {
+			_, err := fmt.Println(script.FailingCode(sh, code))
+			return err
+		})
+	}
+	return code
+}
+
+// execute runs the command line, prints any error, and returns the exit code.
+func (in *invocation) execute(args []string) int {
+	args = members.UnwrapChartCommand(args)
+	root := newCommands(in)
+	wrapHelpOnDemand(root)
+	root.SetArgs(args)
+	root.SetErr(stdio.Stderr)
+	in.args = args
+	if script.ShellFor(args) != "" {
+		root.SetOut(stdio.Stderr) // the shell must not evaluate help text
+	}
+	cmd, err := root.ExecuteContextC(context.Background())
+	in.evaluated = cmd.Name() == script.EnvVerb && !stdio.IsTerminal(os.Stdout)
+	if err == nil {
+		err = checkSubcommand(cmd)
+	}
+	if err == nil {
+		return 0
+	}
+	if name, unknown := unknownName(root, args); unknown && !in.parsed {
+		err = unknownCommand(root, name)
+	}
+	code := exit.CodeOf(err)
+	if !in.parsed {
+		code = exit.Usage
+	}
+	if e, ok := err.(*exit.Error); ok && e.Err == nil || in.globals.Quiet && code == exit.NotAcquired {
+		return code
+	}
+	fmt.Fprintln(stdio.Stderr, explain.Report(&in.globals, err, code))
+	if note := in.globals.SettingsNote(code); note != "" {
+		fmt.Fprintln(stdio.Stderr, note)
+	}
+	in.explainSlips(cmd)
+	if code == exit.Usage {
+		fmt.Fprintf(stdio.Stderr, "Try '%s --help'.\n", cmd.CommandPath())
+	}
+	return code
+}
+
+// prepare runs after the flags are parsed, and before every subcommand.
+func (in *invocation) prepare(cmd *cobra.Command, _ []string) error {
+	if err := cmp.Or(cmdline.CheckEmptyPaths(cmd), cmdline.CheckBooleanValues(cmd, in.args)); err != nil {
+		return err
+	}
+	in.parsed = true
+	if err := in.warnOfSlips(cmd); err != nil {
+		return err
+	}
+	in.globals.Resolve()
+	return nil
+}
+
+// The help lists the subcommands in these groups.
+const (
+	groupLocks   = "locks"
+	groupFiles   = "files"
+	groupInspect = "look"
+	groupAdmin   = "operate"
+)
+
+// Commands returns the tree of commands, with wrapped help texts.
+func Commands(version string) *cobra.Command {
+	root := newCommands(&invocation{version: version})
+	wrapHelp(root)
+	return root
+}
+
+func newCommands(in *invocation) *cobra.Command {
+	g := &in.globals
+	root := &cobra.Command{
+		Use:   "dlm",
+		Short: "Run commands under distributed locks",
+		Long: `dlm is the command-line client of the distributed lock manager. It runs commands under locks,
+holds locks for scripts, and inspects and administers a cluster.
+
+Every grant carries a fencing token, a number that increases with each grant of any lock. A resource
+that rejects tokens below the highest it has seen is safe from clients that have lost their lock
+without noticing.
+
+dlm takes the servers' addresses and its credentials from flags, from variables, or from a cluster in
+~/.config/dlm/clusters.yaml or /etc/dlm/clusters.yaml, in this order. DLM_CLUSTERS_FILE replaces both
+files. A file looks like this:
+
+  default: prod
+  clusters:
+    prod:
+      server: a.example:50051,b.example:50051,c.example:50051
+      ca: ca.crt
+      cert: alice.crt
+      key: alice.key
+
+` + exit.Help,
+		Example: `  dlm lock nightly-report -- ./report.sh
+  dlm locks
+  dlm status -o json`,
+		Version:           in.version,
+		SilenceErrors:     true,
+		SilenceUsage:      true,
+		PersistentPreRunE: in.prepare,
+
+		SuggestionsMinimumDistance: 2,
+	}
+	root.SetFlagErrorFunc(flagError)
+	root.SetHelpCommand(newHelp(root))
+	root.AddCommand(newVersion(root), members.NewChart(g))
+	g.Add(root)
+	g.EnclosingTokens = enclosing.AcceptedTokens
+	root.AddGroup(
+		&cobra.Group{ID: groupLocks, Title: "Locks:"},
+		&cobra.Group{ID: groupFiles, Title: "Stored files:"},
+		&cobra.Group{ID: groupInspect, Title: "Inspection:"},
+		&cobra.Group{ID: groupAdmin, Title: "Administration:"},
+	)
+	for _, group := range []struct {
+		id    string
+		verbs []*cobra.Command
+	}{
+		{groupLocks, []*cobra.Command{
+			job.NewLock(g, &in.interrupt), script.NewAcquire(g), script.NewRenew(g), script.NewChange(g),
+			script.NewRelease(g), script.NewCheck(g),
+		}},
+		{groupFiles, []*cobra.Command{files.NewAppend(g), files.NewCat(g), files.NewFiles(g), files.NewRm(g)}},
+		{groupInspect, []*cobra.Command{
+			inspect.NewLocks(g), inspect.NewHistory(g), inspect.NewSessions(g), inspect.NewStatus(g),
+			script.NewEnv(g),
+		}},
+		{groupAdmin, []*cobra.Command{
+			members.New(g), admin.NewRevoke(g), pools.New(g), access.NewRights(g), admin.NewLimits(g),
+			datadir.NewBackup(g), datadir.NewRestore(), access.NewCerts(), datadir.NewDebug(), bench.New(g),
+		}},
+	} {
+		for _, verb := range group.verbs {
+			verb.GroupID = group.id
+			root.AddCommand(verb)
+		}
+	}
+	complete.Flags(g, root)
+	// Wrap the descriptions of flags to the same width.
+	wrappedUsages := fmt.Sprintf("FlagUsagesWrapped %d ", helpWidth)
+	root.SetUsageTemplate(strings.ReplaceAll(root.UsageTemplate(), "FlagUsages ", wrappedUsages))
+	return root
+}

@@ -1,0 +1,209 @@
+package program
+
+import (
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"dlm/cmd/dlm/internal/cmdline"
+)
+
+// commandSynonyms lists, for each subcommand, the names that users guess or know from other tools.
+var commandSynonyms = map[string][]string{
+	"lock":     {"run", "exec", "with", "mutex", "flock"},
+	"acquire":  {"take", "get-lock", "hold", "session"},
+	"renew":    {"refresh", "extend", "keepalive", "keep-alive", "heartbeat", "touch"},
+	"release":  {"unlock", "free", "drop"},
+	"check":    {"verify", "test", "held"},
+	"append":   {"put", "write", "add", "echo"},
+	"cat":      {"get", "read", "download", "tail"},
+	"files":    {"dir"},
+	"rm":       {"delete", "del", "remove"},
+	"locks":    {"ls", "list", "ps", "show", "watch", "who", "holders"},
+	"sessions": {"clients"},
+	"status":   {"info", "ping", "health", "stats", "members"},
+	"revoke":   {"kill", "steal", "force-unlock", "break"},
+	"pools":    {"pool", "slots", "resize", "drain"},
+	"limits":   {"config", "quota", "set"},
+	"backup":   {"snapshot", "dump", "save"},
+	"restore":  {"load"},
+	"bench":    {"benchmark", "perf"},
+}
+
+// unknownName returns the word that is in the place of a subcommand, if there is no such subcommand.
+func unknownName(root *cobra.Command, args []string) (name string, unknown bool) {
+	for i, word := range args {
+		if _, _, err := root.Find(args[:i+1]); err != nil {
+			return word, true
+		}
+	}
+	return "", false
+}
+
+// checkSubcommand fails for an unknown subcommand of a group such as `dlm certs`. Cobra only prints the
+// group's help, and a script would go on as if the work were done.
+func checkSubcommand(group *cobra.Command) error {
+	args := group.Flags().Args()
+	if group.Runnable() || len(args) == 0 {
+		return nil
+	}
+	if args[0] == "help" || group.Flags().Changed("help") || group.Flags().Changed("version") {
+		return nil
+	}
+	return fmt.Errorf("unknown command %q for %q", args[0], group.CommandPath())
+}
+
+// unknownCommand suggests a subcommand. Synonyms take precedence over similar spellings, which would
+// suggest 'rm' for 'ls'.
+func unknownCommand(root *cobra.Command, name string) error {
+	var meant []string
+	for _, c := range root.Commands() {
+		for _, other := range commandSynonyms[c.Name()] {
+			if strings.EqualFold(other, name) {
+				meant = append(meant, c.Name())
+			}
+		}
+	}
+	if len(meant) == 0 {
+		meant = root.SuggestionsFor(name)
+	}
+	text := fmt.Sprintf("unknown command %q; run 'dlm --help' for a list", name)
+	for i, m := range meant {
+		if c, _, err := root.Find([]string{m}); err == nil {
+			intro := "Or"
+			if i == 0 {
+				intro = "Did you mean"
+			}
+			text += fmt.Sprintf("\n%s 'dlm %s': %s", intro, m, c.Short)
+		}
+	}
+	return errors.New(text)
+}
+
+const noFlag = "the default, so omit the flag"
+
+// flagEquivalents maps the flags of flock, consul lock and etcdctl lock to their equivalents in dlm.
+var flagEquivalents = map[string]string{
+	"-n": "--try", "--nb": "--try", "--nonblock": "--try", "--nonblocking": "--try",
+	"--timeout": "--wait, with a unit: --wait 10s", "-w": "--wait, with a unit: --wait 10s",
+	"-s": "--shared", "-x": noFlag, "-e": noFlag, "--exclusive": noFlag,
+	"-c": "-- sh -c 'COMMAND'", "--command": "-- sh -c 'COMMAND'", "--shell": "-- sh -c 'COMMAND'",
+	"-u": "'dlm release'", "--unlock": "'dlm release'",
+	"--child-exit-code": noFlag, "--pass-stdin": noFlag,
+	"--endpoints": "--server", "--http-addr": "--server", "--dial-timeout": "--connect-timeout",
+	"--command-timeout": "--connect-timeout",
+	"--write-out":       "--output", "--json": "-o json",
+}
+
+// hintApplies reports whether a hint from flagEquivalents is valid for the command.
+func hintApplies(cmd *cobra.Command, hint string) bool {
+	flag, _, _ := strings.Cut(strings.ReplaceAll(hint, ",", " "), " ")
+	switch {
+	case hint == "":
+		return false
+	case flag == "--": // before a command line
+		return cmd.Name() == "lock"
+	case strings.HasPrefix(flag, "--"):
+		return cmd.Flags().Lookup(flag[2:]) != nil
+	case strings.HasPrefix(flag, "-"):
+		return cmd.Flags().ShorthandLookup(flag[1:]) != nil
+	}
+	return cmd.Name() == "lock" || cmd.Name() == "acquire" // the remaining hints are about acquiring
+}
+
+// flagError rewords a flag parser's error for users.
+func flagError(cmd *cobra.Command, err error) error {
+	if unknown, ok := errors.AsType[*pflag.NotExistError](err); ok {
+		return unknownFlagError(cmd, unknown)
+	}
+	invalid, ok := errors.AsType[*pflag.InvalidValueError](err)
+	if !ok {
+		return err
+	}
+	number, ok := invalid.Unwrap().(*strconv.NumError)
+	if !ok {
+		return err
+	}
+	expected := expectedValue(cmd, invalid.GetFlag().Name, errors.Is(number, strconv.ErrRange))
+	return fmt.Errorf("invalid argument %q for %q flag: %s", invalid.GetValue(), flagNames(invalid.GetFlag()), expected)
+}
+
+func flagNames(f *pflag.Flag) string {
+	if f.Shorthand != "" {
+		return "-" + f.Shorthand + ", --" + f.Name
+	}
+	return "--" + f.Name
+}
+
+func unknownFlagError(cmd *cobra.Command, err *pflag.NotExistError) error {
+	name := "--" + err.GetSpecifiedName()
+	if letters := err.GetSpecifiedShortnames(); letters != "" {
+		name = "-" + err.GetSpecifiedName()
+		if '0' <= letters[0] && letters[0] <= '9' {
+			return negativeNumberError(cmd, "-"+letters)
+		}
+	}
+	if same := flagEquivalents[name]; hintApplies(cmd, same) {
+		return fmt.Errorf("unknown flag %s for dlm %s; the equivalent is %s", name, subcommandName(cmd), same)
+	}
+	return err
+}
+
+// negativeNumberError explains an argument that the parser has taken for a flag.
+func negativeNumberError(cmd *cobra.Command, word string) error {
+	if subcommandName(cmd) == "limits set" {
+		return fmt.Errorf("%s: a limit must not be negative", word)
+	}
+	if strings.HasPrefix(subcommandName(cmd), "pools ") {
+		return fmt.Errorf("%s: a slot or size must not be negative", word)
+	}
+	example := append(strings.Fields(subcommandName(cmd)), "--", word)
+	if cmd.Name() == "lock" {
+		example = append(example, "--", "COMMAND")
+	}
+	text := word + " looks like a flag; put a name that starts with - after --"
+	if Parses(example) {
+		text += fmt.Sprintf(", as in 'dlm %s'", strings.Join(example, " "))
+	}
+	return errors.New(text)
+}
+
+// Parses reports whether dlm accepts the subcommand, the flags and the number of arguments.
+func Parses(args []string) bool {
+	cmd, rest, err := Commands("").Find(args)
+	if err != nil {
+		return false
+	}
+	cmd.InitDefaultHelpFlag()
+	if cmd.ParseFlags(rest) != nil {
+		return false
+	}
+	return cmd.Flags().Changed("help") || cmd.ValidateArgs(cmd.Flags().Args()) == nil
+}
+
+// expectedValue says which values a flag takes. large means that the given number was out of range.
+func expectedValue(cmd *cobra.Command, name string, large bool) string {
+	kind := ""
+	if f := cmd.Flag(name); f != nil {
+		kind = f.Value.Type()
+	}
+	switch {
+	case kind == "bool" && name == "watch":
+		return "takes no value; set the period with --interval, as in '--watch --interval 2s'"
+	case kind == "bool":
+		return fmt.Sprintf("takes no value; write just --%s", name)
+	case kind == "uint8":
+		return "must be a whole number from 0 to 255"
+	case large:
+		return "the number is too large"
+	case strings.HasPrefix(kind, "float"):
+		return "must be a number"
+	}
+	return "must be a whole number, 0 or more"
+}
+
+func subcommandName(cmd *cobra.Command) string { return cmdline.SubcommandName(cmd) }

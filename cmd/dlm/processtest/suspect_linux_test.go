@@ -1,0 +1,136 @@
+package processtest
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"dlm/cmd/dlm/internal/cli"
+	"dlm/cmd/dlm/internal/program"
+	"dlm/cmd/dlm/internal/suspect"
+)
+
+// Each slip gets its corrected line, and the legitimate use that resembles it gets no warning.
+func TestSuspiciousLines(t *testing.T) {
+	dir := t.TempDir()
+	if err := os.WriteFile(filepath.Join(dir, "kubectl"), nil, 0o700); err != nil {
+		t.Fatal(err)
+	}
+	t.Setenv("PATH", dir)
+	for _, c := range []struct{ typed, meant string }{
+		{"lock x --ttl 1m kubectl exec pod -- ls", "lock x --ttl 1m -- kubectl exec pod -- ls"},
+		{"lock kubectl x -- kubectl exec pod -- ls", ""},
+		{"lock x --value kubectl -- ls", ""},
+		{"lock db --wait 1s 30s -- ls", "lock db --wait 1s --ttl 30s -- ls"},
+		{"lock deploys 4 -- ls", "lock deploys --permits 4 -- ls"},
+		{"lock 7 3 -- ls", ""},
+		{"lock x —try –q -- ls", "lock x --try -q -- ls"},
+		{"lock nightly–report -- ls", "lock nightly-report -- ls"},
+		{"lock größe–2 -- ls –l “a”", ""},
+		{"lock x\u00a0--try -- ls", "lock x --try -- ls"},
+		{"acquire x\r", "acquire x"},
+		{"lock “two words” -- ls", "lock 'two words' -- ls"},
+		{"lock ann’s -- ls", ""},
+		{"revoke --why “laptop lost”", "revoke --why 'laptop lost'"},
+		{"revoke x --why “hung”", ""},
+		{"append x f --data=1–2\r", ""},
+		{"lock x $ -- ls", "lock x -- ls"},
+		{"locks # holders", "locks"},
+		{"revoke x --why --now", "revoke x --why WHY --now"},
+		{"revoke x --why=--now", ""},
+		{"append journal.log --data x journal", "append journal --data x journal.log"},
+		{"append journal.log journal.log", ""},
+		{"append db.example notes", ""},
+		{"rights token list", "rights"},
+		{"rights token lister", ""},
+	} {
+		args := strings.Split(c.typed, " ")
+		cmd, rest, err := program.Commands(version).Find(args)
+		if err != nil || cmd.ParseFlags(rest) != nil {
+			t.Fatalf("%q does not parse", c.typed)
+		}
+		got := ""
+		if slip, found := suspect.Find(cmd, args); found {
+			got = strings.TrimPrefix(cli.CommandLine(slip.Meant...), "dlm ")
+		}
+		if got != c.meant {
+			t.Errorf("%q: meant %q, want %q", c.typed, got, c.meant)
+		}
+	}
+}
+
+// A terminal gets warnings and notes. Without one, the same script prints none, and the same results.
+func TestOnlyATerminalIsTold(t *testing.T) {
+	t.Parallel()
+	const script = `set -e
+dlm lock x true -- echo ran
+dlm rights token list >token; dlm --token-file token locks
+dlm rights withdraw list
+dlm append journal journal.log --data x >/dev/null; dlm rm journal.log
+dlm limits set max-lock-delay 2h
+dlm acquire hung --ttl 1h >/dev/null; dlm revoke hung >/dev/null
+eval "$(dlm acquire billing --ttl 1h --export)"; dlm revoke --session $DLM_SESSION >/dev/null
+`
+	addr, _ := startServer(t)
+	got := atTerminal(t, addr, script)
+	for _, want := range []string{
+		"warning: true is a program", " lock x -- true -- echo ran\n", "press Ctrl-C",
+		"Did you mean:\n  dlm rights\n", "created an access token for the client list",
+		"revoked the access tokens that match list", "deleted journal.log", "max-lock-delay is now 2h",
+	} {
+		if !strings.Contains(got.terminal, want) {
+			t.Errorf("exit code %d, and no %q in:\n%s", got.code, want, got.terminal)
+		}
+	}
+	checkProposals(t, got.terminal)
+	addr, _ = startServer(t)
+	if code, out := shell(t, addr, t.TempDir(), script); code != 0 || got.code != 0 || out != got.stdout {
+		t.Errorf("exit code %d:\n%s\nbut at a terminal %d:\n%s", code, out, got.code, got.stdout)
+	}
+	if got := atTerminal(t, addr, "dlm lock build test install -q -- true"); got != (outcome{}) {
+		t.Errorf("with -q: %+v", got)
+	}
+}
+
+// A revocation names its victim, and recognizes a token in the place of a session ID. The reads behind
+// that give up on a slow machine, so the test tries again.
+func TestRevokeSaysWhom(t *testing.T) {
+	t.Parallel()
+	for script, want := range map[string]string{
+		"dlm revoke hung":                   "dlm: hung was held by dlm acquire ",
+		"dlm revoke --session $DLM_SESSION": " belonged to dlm acquire ",
+		"dlm revoke --session $DLM_TOKEN":   "is the fencing token of hung. Did you mean:\n  dlm revoke --token ",
+	} {
+		var got outcome
+		for try := 0; try < 5 && !strings.Contains(got.terminal, want); try++ {
+			addr, _ := startServer(t)
+			got = atTerminal(t, addr, `dlm lock a b -- true; eval "$(dlm acquire hung --ttl 1h --export)"; `+script)
+		}
+		if !strings.Contains(got.terminal, want) {
+			t.Errorf("%s: no %q in:\n%s", script, want, got.terminal)
+		}
+		checkProposals(t, got.terminal)
+	}
+}
+
+func TestMisplacedTokenInAVariable(t *testing.T) {
+	t.Parallel()
+	addr, _ := startServer(t)
+	secret := strings.Repeat("aB3", 14) + "x"
+	for _, name := range []string{"DLM_TOKEN", "DLM_TOKEN_FILE", "DLM_SERVER", "DLM_CA"} {
+		script := fmt.Sprintf("DLM_LOCK=x DLM_SESSION=1 %s=dlm_%s dlm renew", name, secret)
+		code, out := shell(t, addr, t.TempDir(), script)
+		if code != exitUsage || strings.Contains(out, secret[:20]) || !strings.Contains(out, name+" contains an access token") {
+			t.Errorf("%s: exit code %d:\n%s", name, code, out)
+		}
+	}
+}
+
+func TestUnknownSubcommandOfAGroupFails(t *testing.T) {
+	t.Parallel()
+	addr, _ := startServer(t)
+	wantOutput(t, addr, "set -e; exits 2 dlm certs isue; exits 2 dlm debug log; dlm certs; dlm certs help; dlm certs x -h",
+		`unknown command "isue" for "dlm certs"`)
+}
