@@ -37,7 +37,7 @@ func TestPictures(t *testing.T) {
 	crop(b, "header", 1000, 490)
 	b.Screenshot("timeline-failover")
 
-	overlay := plant(t, "core-revoke-grants-at-once", "core/revoke.go")
+	overlay := plant(t, "locks/core-revoke-grants-at-once", "core/revoke.go")
 	b.Open(draw(t, "revoke", "-overlay", overlay))
 	wantTrue(t, b, "the bug is caught", `timeline.model.data.number === "G1"`)
 	crop(b, "#facts", 1000, 450)

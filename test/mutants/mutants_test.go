@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/fstest"
 	"time"
 
 	"dlm/test/kit/seeded"
@@ -243,5 +244,16 @@ func TestPatchesApply(t *testing.T) {
 		if _, err := w.overlay(&all[i], t.TempDir()); err != nil {
 			t.Errorf("%s: %v", all[i].name, err)
 		}
+	}
+}
+
+// RUN and the record of killed mutants know a mutant only by its name.
+func TestNamesAreUniqueAcrossFolders(t *testing.T) {
+	dir := t.TempDir()
+	if err := os.CopyFS(dir, fstest.MapFS{"a/x.patch": {}, "b/x.patch": {}}); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := load(dir); err == nil || !strings.Contains(err.Error(), "the same name") {
+		t.Errorf("got %v", err)
 	}
 }

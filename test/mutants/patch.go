@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
@@ -71,9 +72,21 @@ type hunk struct {
 	old, new string
 }
 
-// load reads all mutants of a directory, in order of their names.
+// load reads all mutants below a directory. A mutant's name is that of its file, and must be unique.
 func load(dir string) ([]mutant, error) {
-	paths, err := filepath.Glob(filepath.Join(dir, "*.patch"))
+	var paths []string
+	byName := map[string]string{}
+	err := filepath.WalkDir(dir, func(path string, file fs.DirEntry, err error) error {
+		if err != nil || filepath.Ext(path) != ".patch" {
+			return err
+		}
+		if other, taken := byName[file.Name()]; taken {
+			return fmt.Errorf("%s and %s have the same name", other, path)
+		}
+		byName[file.Name()] = path
+		paths = append(paths, path)
+		return nil
+	})
 	if err != nil {
 		return nil, err
 	}

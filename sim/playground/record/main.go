@@ -1,7 +1,7 @@
 // Record writes a run in which a planted bug violates a guarantee, for the playground to replay.
 // Run it in a disposable copy of the sources:
 //
-//	patch -p1 < test/mutants/patches/BUG.patch
+//	patch -p1 < test/mutants/patches/*/BUG.patch
 //	go run ./sim/playground/record -promise=G2 > BUG.json
 //
 // Then copy BUG.json to sim/playground/bugs and add it to bugs.go.
