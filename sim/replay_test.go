@@ -22,7 +22,9 @@ func TestOne(t *testing.T) {
 		Seed: *flagSeed, Plan: *flagPlan, Trace: *flagTrace, HTML: *flagHTML, Save: *flagSave, Minimise: *flagMinimise,
 		Progress: progressOutput(t),
 		Finished: func(r run.Result) {
-			t.Log(replay.Counts(r))
+			if r.Failure == nil {
+				t.Log(replay.Counts(r))
+			}
 			fmt.Printf("seed %d trace %016x\n", r.Seed, r.Hash)
 		},
 	})

@@ -1,8 +1,11 @@
 package sim_test
 
 import (
+	"cmp"
 	"context"
+	"fmt"
 	"runtime"
+	"slices"
 	"testing"
 	"time"
 
@@ -10,10 +13,6 @@ import (
 	"dlm/sim/plan"
 	"dlm/sim/run"
 )
-
-// mostMinimised limits how many failures of a batch are minimised. Replaying any other failure
-// minimises it.
-const mostMinimised = 2
 
 // TestSeeds runs a batch of seeds over all cores.
 func TestSeeds(t *testing.T) {
@@ -131,20 +130,29 @@ func batch(t *testing.T, seeds run.Range) run.Totals {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, excess := range total.TooLenient() {
-		t.Error(excess)
-	}
 	took := time.Since(began)
 	t.Logf("%d seeds, %d failures, %.1f simulated hours, %d events in %.1f s: %.0f seeds/s, %.0f events/s",
 		total.Runs, total.Failed, total.Virtual.Hours(), total.Steps, took.Seconds(),
 		float64(total.Runs)/took.Seconds(), float64(total.Steps)/took.Seconds())
-	t.Log("\n" + total.Tables())
-	for i, r := range failed {
-		budget := explain.DefaultBudget
-		if i >= mostMinimised {
-			budget = explain.Budget{}
-		}
-		fail(t, explain.SeedLine(r.Seed), plan.Expand(r.Seed), r.Failure, budget)
+	if testing.Verbose() {
+		t.Log("\n" + total.Tables())
+	}
+	for _, excess := range total.TooLenient() {
+		t.Error(excess)
+	}
+	if len(failed) > 0 {
+		reportSeeds(t, failed)
+		t.FailNow() // what an unfinished batch has not reached is no further finding
 	}
 	return total
+}
+
+// reportSeeds explains the lowest failed seed, and gives each other one a line.
+func reportSeeds(t *testing.T, failed []run.Result) {
+	slices.SortFunc(failed, func(a, b run.Result) int { return cmp.Compare(a.Seed, b.Seed) })
+	for _, r := range failed[1:] {
+		fmt.Fprintf(t.Output(), "%s   # also fails: %s\n", explain.SeedLine(r.Seed), r.Failure.Number)
+	}
+	first := failed[0]
+	fail(t, explain.SeedLine(first.Seed), plan.Expand(first.Seed), first.Failure, explain.DefaultBudget)
 }

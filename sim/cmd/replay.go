@@ -42,7 +42,9 @@ func replayCommand(verb string, args []string, out, errs io.Writer) int {
 	}
 	if verb == "run" {
 		o.Finished = func(r run.Result) {
-			fmt.Fprintln(out, replay.Counts(r))
+			if r.Failure == nil {
+				fmt.Fprintln(out, replay.Counts(r))
+			}
 			fmt.Fprintf(out, "seed %d trace %016x\n", r.Seed, r.Hash)
 		}
 	}

@@ -29,7 +29,7 @@ type Options struct {
 	Budget Budget
 	// Progress receives a line every few seconds while the plan is shrunk. nil = the report's writer.
 	Progress io.Writer
-	// Events is how many of the last events are shown. 0 = 40.
+	// Events is how many of the last events are shown. 0 = 15.
 	Events int
 	// Run runs a plan; nil = run.Run. Tests substitute a runner that fails.
 	Run func(p plan.Plan, rec *sim.Recorder) run.Result
@@ -51,7 +51,7 @@ func Report(w io.Writer, p plan.Plan, f *sim.Failure, o Options) {
 		o.Run = run.Run
 	}
 	if o.Events == 0 {
-		o.Events = 40
+		o.Events = 15
 	}
 	if o.Progress == nil {
 		o.Progress = w

@@ -21,7 +21,7 @@ import (
 
 var (
 	seedsFlag = flag.String("seeds", "", "the plans to run: N or A-B (default: the first few, and fewer with -short)")
-	traceFlag = flag.Int("trace", 60, "how many lines of a failed plan's trace to print")
+	traceFlag = flag.Int("trace", 25, "how many lines of a failed plan's trace to print")
 	holders   = flag.Int("holders", 0, "the number of clients in TestLargeFleet, which otherwise does not run")
 	keepGoing = flag.Bool("keep-going", false, "run the remaining plans after a failure")
 )
@@ -179,7 +179,9 @@ func runPlans(t *testing.T, planOf func(seed int) plan, command string, short, l
 	for _, what := range slices.Sorted(maps.Keys(counts)) {
 		fmt.Fprintf(&table, "%8d  %s\n", counts[what], what)
 	}
-	t.Logf("seeds %d-%d:\n%s", first, last, &table)
+	if !t.Failed() || *keepGoing {
+		t.Logf("seeds %d-%d:\n%s", first, last, &table)
+	}
 	l := newLedger(&trace{out: io.Discard})
 	batch{test: t.Name(), plans: counts["plans"], chosenSeeds: *seedsFlag != "", counts: counts}.checkExcuses(l)
 	if l.verdict() != "" && !t.Failed() {
