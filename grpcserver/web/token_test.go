@@ -65,7 +65,7 @@ func TestPageWithToken(t *testing.T) {
 	b.Screenshot("signed-in")
 	wants(t, b, "a token that stays in its tab", `!localStorage.length && !document.cookie && !location.href.includes("dlm_") && !document.querySelector("#token").value`)
 
-	b.Eval(`location.search = "again"`, nil)
+	b.Call("Page.navigate", map[string]any{"url": "http://" + address + "/?again"}, nil)
 	b.Until(`location.search && document.readyState === "complete" && ` + lists)
 	b.ClickOn("#rows .open")
 	b.Until(`document.querySelector("#parts button")`)
