@@ -21,7 +21,26 @@ func TestDrawnStorage(t *testing.T) {
 
 // In this plan, a follower lags behind compacted appends while the other one runs out of space.
 func TestLaggingFollowerBesideAFullOne(t *testing.T) {
-	runPlans(t, func(int) plan { return storagePlanOf(107232098) }, "go test ./test/wholecluster -run "+t.Name(), 1, 1)
+	p := plan{
+		seed: 107232098, rtt: 2 * ms, uptime: 600 * sec,
+		segmentBytes: 256 * kib, reserveBytes: 256 * kib, snapshotBytes: 128 * kib,
+		disks: []diskLimit{{bytes: 3360 * kib}, {bytes: 3360 * kib, inodes: 120}, {bytes: 4384 * kib}},
+		steps: []step{
+			{action: actGrow, count: 3, flags: flags{join: joinAll}},
+			{action: actStartReaders},
+			{action: actStore, variant: largeFiles, faults: []fault{
+				{kind: slowDisk, machine: leader, after: 50 * ms, lasts: 3 * sec},
+				{kind: staleDNS, machine: 2, lasts: 3 * sec},
+			}},
+			{action: actDelete, variant: allFiles},
+			{action: actCheckFiles},
+			{action: actDelete, variant: allFiles},
+			{action: actCrowdDisks},
+			{action: actCycleLog},
+			{action: actEnlarge},
+		},
+	}
+	runPlans(t, func(int) plan { return p }, "go test ./test/wholecluster -run "+t.Name(), 1, 1)
 }
 
 // TestSmallFollowers lets two followers run out of bytes, and out of inodes, behind a large leader.
