@@ -139,3 +139,12 @@ func TestReleaseRunsTheSlowHarnesses(t *testing.T) {
 		}
 	}
 }
+
+func TestReleaseRunsWhatNothingElseDoes(t *testing.T) {
+	_, calls := newStubProject(t).run(0, "scripts/release proto plans")
+	for _, want := range []string{"make proto FORCE=1\n", "^TestHoursAfterExpiry$ -args -seeds=1\n"} {
+		if !strings.Contains(calls, want) {
+			t.Errorf("%q is not among the calls:\n%s", want, calls)
+		}
+	}
+}
