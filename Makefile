@@ -9,6 +9,7 @@ LISTEN     ?= 127.0.0.1:50051
 ADMIN      ?= 127.0.0.1:50052
 SEEDS      ?= 1-200
 RUN        ?=
+PKG        :=
 SECONDS    ?= 5
 RUNS       ?= 3
 N          ?= 200
@@ -18,6 +19,11 @@ PREFIX     ?= /usr/local
 DESTDIR    ?=
 VERSION    := $(shell git describe --exclude '*' --always --dirty 2>/dev/null || echo unknown)
 TOOLS      := bin/tools
+
+# All targets compile with the settings of scripts/goenv, so they share their compiled packages. Your own GOFLAGS stay.
+SHAREDFLAGS := $(shell . scripts/goenv && echo "$$GOFLAGS")
+export GOFLAGS := $(SHAREDFLAGS) $(filter-out $(SHAREDFLAGS),$(shell $(GO) env GOFLAGS 2>/dev/null))
+export CGO_ENABLED ?= 0
 
 # The binaries must run on any Linux of the architecture: static, without paths of the machine that built them.
 # VERSION names the commit, and the programs append it to the number in cmd/internal/origin/VERSION.
@@ -57,8 +63,12 @@ demo: ## start: run a temporary cluster with sample jobs, to try the web page
 	@CGO_ENABLED=0 $(GO) build $(BUILDFLAGS) -o bin/ ./cmd/dlm ./cmd/server ./test/demo
 	@exec bin/demo -bin bin
 
-test: $(TOOLS)/testsum ## develop: run the tests, with the long ones shortened
-	@GO='$(GO)' scripts/test '$(TOOLS)/testsum' quick
+test: $(TOOLS)/testsum ## develop: run the quick tests of all packages, or all tests of one: PKG=core RUN=TestStory
+	@GO='$(GO)' RUN='$(RUN)' scripts/test '$(TOOLS)/testsum' $(if $(PKG),packages $(PKG),quick)
+
+.PHONY: slowtest
+slowtest: $(TOOLS)/testsum ## test: run the tests in test/slow.txt, which `make test` leaves out
+	@GO='$(GO)' scripts/test '$(TOOLS)/testsum' slow
 
 # As root there may be no Go: then what was built before is installed.
 .PHONY: install package bin/share
@@ -99,26 +109,42 @@ bin/share: build
 racetest: $(TOOLS)/testsum ## test: test wire, client, dlmtest, grpcserver and a few whole-cluster plans under the race detector
 	@GO='$(GO)' scripts/test '$(TOOLS)/testsum' race
 
-longtest: $(TOOLS)/testsum ## test: run what `make test` skips: more seeds and crash points, the examples, the race detector
+longtest: $(TOOLS)/testsum ## test: run what CI skips: more seeds and crash points, the examples, the race detector
 	@GO='$(GO)' scripts/test '$(TOOLS)/testsum' thorough
 	@$(MAKE) -s sim fuzz mutantslice chaos SEEDS=201-300 TIME=2s DURATION=20s
 
 # The rest of bench needs the peers' clients, and is linted when it is built.
 LINTED   := -tags lint ./... ./examples/... ./test/openapi ./test/sqlfencing ./bench/side
 LINTWORK := GOWORK="$$(scripts/workspace lint examples test/openapi test/sqlfencing bench)"
-lint: $(TOOLS)/gofumpt $(TOOLS)/staticcheck ## develop: run go vet, gofumpt and staticcheck
+lint: formatcheck $(TOOLS)/staticcheck ## develop: run gofumpt, go vet and staticcheck
 	$(GO) -C tools vet ./...
 	$(LINTWORK) $(GO) vet $(LINTED)
+	$(LINTWORK) $(TOOLS)/staticcheck $(LINTED)
+
+.PHONY: formatcheck
+formatcheck: $(TOOLS)/gofumpt
 	@bad="$$($(TOOLS)/gofumpt -l $$(git ls-files -co --exclude-standard "*.go" ":!*.pb.go" ":!*/testdata/*"))"; if [ -n "$$bad" ]; then \
 		echo "gofumpt: these files are not formatted; run '$(TOOLS)/gofumpt -w' on them:"; echo "$$bad"; exit 1; fi
-	$(LINTWORK) $(TOOLS)/staticcheck $(LINTED)
+
+.PHONY: lintothers
+lintothers: ## test: lint and type-check the shell, Python, TypeScript, JavaScript and Java code (needs what .ci/install installs)
+	scripts/lintshell
+	LINT_ONLY=1 scripts/sdktest
+	LINT_ONLY=1 scripts/servicetest
+	LINT_ONLY=1 scripts/pagetest
+	LINT_ONLY=1 scripts/javatest
 
 .PHONY: crosscheck
 crosscheck: $(TOOLS)/crosscheck ## test: type-check client, dlmtest and dlm for macOS, Windows and 32-bit ARM, without compiling them
 	@$(GO) -C tools test -vet=off ./crosscheck
 	@GO='$(GO)' $< -platforms darwin/arm64,windows/amd64,linux/arm ./client ./dlmtest ./cmd/dlm
 
-proto: ## generate: lint api/**/*.proto and regenerate the Go code
+proto: ## generate: lint api/**/*.proto and regenerate the Go code, unless it is current: FORCE=1
+	@if [ -z '$(FORCE)' ] && scripts/protosums | cmp -s api/proto.sums -; then \
+		echo "the generated code is current; FORCE=1 regenerates it"; else $(MAKE) --no-print-directory protogen; fi
+
+.PHONY: protogen
+protogen:
 	GO='$(GO)' scripts/buf lint
 	GO='$(GO)' scripts/buf generate
 	@scripts/protosums > api/proto.sums
@@ -367,7 +393,7 @@ pictures: ## generate: regenerate the timelines and the screenshot in docs/img (
 	SCREENSHOTS='$(CURDIR)/docs/img' $(GO) test ./sim/timeline -count 1 -v -run '^TestPicture'
 	SCREENSHOTS='$(CURDIR)/docs/img' $(GO) test ./test/page -count 1 -run '^TestPicture' -args -page -picture
 
-flips: ## test: flip each bit of the stored files in turn (minutes); `make test` flips one in 61
+flips: ## test: flip each bit of the stored files in turn (minutes); `make slowtest` flips one in 61
 	$(GO) test ./wal -v -run 'TestEveryBit|TestTornWriteAtEveryByte|TestTruncatedAtEveryByte' -timeout 30m -args -flips=0/1
 
 .PHONY: jobtest

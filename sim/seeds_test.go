@@ -32,6 +32,14 @@ func TestSeeds(t *testing.T) {
 	}
 }
 
+// TestSampleOfEachRange is what `make test` runs instead of the larger batches.
+func TestSampleOfEachRange(t *testing.T) {
+	batch(t, run.Range{First: 1, Last: 20})
+	for _, first := range []uint64{plan.ThreeServers, plan.GrowingGroups, plan.FiveServers, plan.StoppedInTurn, plan.SmallDisks} {
+		batch(t, run.Range{First: first, Last: first + 1})
+	}
+}
+
 // TestClusters runs seeds with three and with five servers.
 func TestClusters(t *testing.T) {
 	of3, of5 := run.Range{First: plan.ThreeServers, Last: plan.ThreeServers + 59}, run.Range{First: plan.FiveServers, Last: plan.FiveServers + 39}
