@@ -60,7 +60,7 @@ func (r *Results) plot() string {
 		}
 		y += height + margin
 	}
-	fmt.Fprintf(&b, "<text class=\"soft\" x=\"%d\" y=\"%d\">Bars: medians of %d rounds. Lines: range. Bold: best in every round. Rounds disagree: neither was always ahead.</text>\n",
+	fmt.Fprintf(&b, "<text class=\"soft\" x=\"%d\" y=\"%d\">Bars: medians of %d rounds. Lines: range. Bold: best in every round. No clear winner: neither was always ahead.</text>\n",
 		margin, y, r.Settings.Rounds)
 	y += margin
 	return fmt.Sprintf("<svg xmlns=\"http://www.w3.org/2000/svg\" viewBox=\"0 0 %d %d\" width=\"%d\" height=\"%d\" role=\"img\" aria-label=\"Rates of all services under each workload\">\n%s\n<rect class=\"ground\" width=\"100%%\" height=\"100%%\"/>\n%s</svg>\n",

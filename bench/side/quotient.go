@@ -35,13 +35,13 @@ func (q quotient) roundsDisagree() bool {
 	return parseFigure(factor(q.least)) <= 1 && parseFigure(factor(q.most)) >= 1
 }
 
-// String is the quotient without its range: "2.70 x", or "1.02 x, rounds disagree".
+// String is the quotient without its range: "2.70 x", or "1.02 x, no clear winner".
 func (q quotient) String() string {
 	switch {
 	case !q.known:
 		return "-"
 	case q.roundsDisagree():
-		return ratio(q.value) + ", rounds disagree"
+		return ratio(q.value) + ", no clear winner"
 	}
 	return ratio(q.value)
 }

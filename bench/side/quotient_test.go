@@ -53,7 +53,7 @@ func contradiction(line string, lowerIsBetter bool) string {
 		best, want = slices.Min(medians), slices.Min(medians[1:])/medians[0]
 	}
 	_, fromBold, bold := strings.Cut(line, "**")
-	noisy := strings.Contains(line, "rounds disagree")
+	noisy := strings.Contains(line, "no clear winner")
 	switch {
 	case !strings.Contains(line, "| "+ratio(want)):
 		return "the ratio is not that of the figures"
@@ -91,7 +91,7 @@ func TestNoiseIsNoWinInAnyView(t *testing.T) {
 	r := rounds("pairs-64", []float64{950, 1552, 1900}, []float64{1000, 1406, 2000})
 	for _, view := range []string{r.Summary(), r.headlineRow("", "pairs-64"), r.tables(), r.plot()} {
 		bold := regexp.MustCompile(`(\*\*|bold[^>]*>)1,552`).MatchString(view)
-		if bold || !strings.Contains(view, "1.10 x, rounds disagree") {
+		if bold || !strings.Contains(view, "1.10 x, no clear winner") {
 			t.Error(view)
 		}
 	}
@@ -108,7 +108,7 @@ func TestDerivedFiguresFollowFromPrintedOnes(t *testing.T) {
 		"| 200 (100 to 400) | 5.0 |":                      latencies.Table(),
 		"| 47 KiB | 0 KiB | 4.5 GiB |":                    sizing.sizing(),
 		"| 2,000 | 1,000 | - | 0.50 x |":                  sampleReport().headline(),
-		"| 2,000 | 3,000 | - | 1.50 x, rounds disagree |": overlapping.headline(),
+		"| 2,000 | 3,000 | - | 1.50 x, no clear winner |": overlapping.headline(),
 	} {
 		if !strings.Contains(table, want) {
 			t.Errorf("want %q in\n%s", want, table)

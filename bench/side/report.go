@@ -37,7 +37,7 @@ func (r *Report) sections() []section {
 const headlineLegend = `
 A pair is one lock and its release. Every service syncs each write to disk; Redis is faster if it does not. Clients and
 one server, unless a row says three, share a small machine. The figures are medians. The ratio compares dlm with the best
-other figure in its row, and above 1 dlm is faster. "Rounds disagree" means no clear winner: the measurement was repeated,
+other figure in its row, and above 1 dlm is faster. "No clear winner" means that the measurement was repeated,
 and neither was ahead every time. [Benchmarks](docs/benchmarks.md) has the ranges and the method.
 `
 
