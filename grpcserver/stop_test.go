@@ -196,6 +196,7 @@ func TestFailedSyncEndsAllStreams(t *testing.T) {
 		s.dialRaw()
 		st.send(open("a", 0))
 		session := st.answer().GetSession()
+		synctest.Wait() // or a sync that is still in flight stops the server before the acquire is sent
 		disk.fail.Store(true)
 		began := time.Now()
 		st.send(acquire(session, 1, "x", nil))
