@@ -5,6 +5,7 @@ import (
 	"context"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"testing/fstest"
@@ -255,5 +256,26 @@ func TestNamesAreUniqueAcrossFolders(t *testing.T) {
 	}
 	if _, err := load(dir); err == nil || !strings.Contains(err.Error(), "the same name") {
 		t.Errorf("got %v", err)
+	}
+}
+
+// Without this test, only the run of all mutants would notice that a killer was renamed or moved.
+func TestKillersExist(t *testing.T) {
+	all, err := load("patches")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, m := range all {
+		if m.test == nil {
+			continue
+		}
+		files, _ := filepath.Glob(filepath.Join("../..", m.test.pkg, "*_test.go"))
+		declares := func(file string) bool {
+			text, _ := os.ReadFile(file)
+			return bytes.Contains(text, []byte("\nfunc "+m.test.name+"("))
+		}
+		if !slices.ContainsFunc(files, declares) {
+			t.Errorf("%s: %s has no %s", m.name, m.test.pkg, m.test.name)
+		}
 	}
 }
