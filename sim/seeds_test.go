@@ -142,9 +142,11 @@ func batch(t *testing.T, seeds run.Range) run.Totals {
 	t.Logf("%d seeds, %d failures, %.1f simulated hours, %d events in %.1f s: %.0f seeds/s, %.0f events/s",
 		total.Runs, total.Failed, total.Virtual.Hours(), total.Steps, took.Seconds(),
 		float64(total.Runs)/took.Seconds(), float64(total.Steps)/took.Seconds())
-	if testing.Verbose() {
-		t.Log("\n" + total.Tables())
-	}
+	t.Cleanup(func() {
+		if !t.Failed() { // the tables would bury a failure
+			t.Logf("seeds %v:\n%s", seeds, total.Tables())
+		}
+	})
 	for _, excess := range total.TooLenient() {
 		t.Error(excess)
 	}
