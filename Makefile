@@ -20,10 +20,10 @@ DESTDIR    ?=
 VERSION    := $(shell git describe --exclude '*' --always --dirty 2>/dev/null || echo unknown)
 TOOLS      := bin/tools
 
-# All targets compile with the settings of scripts/goenv, so they share their compiled packages. Your own GOFLAGS stay.
+# All targets compile with the settings of scripts/goenv, so they share their compiled packages.
 SHAREDFLAGS := $(shell . scripts/goenv && echo "$$GOFLAGS")
 export GOFLAGS := $(SHAREDFLAGS) $(filter-out $(SHAREDFLAGS),$(shell $(GO) env GOFLAGS 2>/dev/null))
-export CGO_ENABLED ?= 0
+export CGO_ENABLED ?= $(if $(filter -race,$(GOFLAGS)),1,0)
 
 # The binaries must run on any Linux of the architecture: static, without paths of the machine that built them.
 # VERSION names the commit, and the programs append it to the number in cmd/internal/origin/VERSION.
@@ -63,8 +63,8 @@ demo: ## start: run a temporary cluster with sample jobs, to try the web page
 	@CGO_ENABLED=0 $(GO) build $(BUILDFLAGS) -o bin/ ./cmd/dlm ./cmd/server ./test/demo
 	@exec bin/demo -bin bin
 
-test: $(TOOLS)/testsum ## develop: run the quick tests of all packages, or all tests of one: PKG=core RUN=TestStory
-	@GO='$(GO)' RUN='$(RUN)' scripts/test '$(TOOLS)/testsum' $(if $(PKG),packages $(PKG),quick)
+test: $(TOOLS)/testsum ## develop: run the quick tests of all packages, or the quick and slow ones that you select: PKG=core/... RUN=TestStory
+	@GO='$(GO)' RUN='$(RUN)' scripts/test '$(TOOLS)/testsum' $(if $(PKG),packages $(PKG),$(if $(RUN),packages ./...,quick))
 
 .PHONY: slowtest
 slowtest: $(TOOLS)/testsum ## test: run the tests in test/slow.txt, which `make test` leaves out
@@ -109,7 +109,7 @@ bin/share: build
 racetest: $(TOOLS)/testsum ## test: test wire, client, dlmtest, grpcserver and a few whole-cluster plans under the race detector
 	@GO='$(GO)' scripts/test '$(TOOLS)/testsum' race
 
-longtest: $(TOOLS)/testsum ## test: run what CI skips: more seeds and crash points, the examples, the race detector
+longtest: slowtest ## test: run what `make test` skips: the slow tests, more seeds and crash points, the examples, the race detector
 	@GO='$(GO)' scripts/test '$(TOOLS)/testsum' thorough
 	@$(MAKE) -s sim fuzz mutantslice chaos SEEDS=201-300 TIME=2s DURATION=20s
 
