@@ -8,15 +8,6 @@ import (
 	dlmv1 "dlm/api/dlm/v1"
 )
 
-const someRights = `# who may do what
-@deploy = ci "Bob Smith"  spiffe://example.org/deployer
-@deploy   acquire,append  deploy/* "a name"
-alice     operate
-carol     share,revoke    pool/*   # and nothing else
-*         read            public/*
-ci        acquire         public/ci
-`
-
 // people is a cluster in which each has a session of his own.
 type people struct {
 	*testing.T

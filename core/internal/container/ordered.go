@@ -15,6 +15,8 @@ type Namer[T any] interface{ Name(item *T) string }
 
 type byName[T any, N Namer[T]] struct{}
 
+var _ SortOrder[int, string] = byName[int, Namer[int]]{}
+
 func (byName[T, N]) Key(item *T) string {
 	var by N
 	return by.Name(item)
