@@ -101,3 +101,23 @@ func TestTakeoverTriesEachNameOnce(t *testing.T) {
 		t.Errorf("got %v, want a denial", done)
 	}
 }
+
+func TestNewLinkRenewsTheShortestLeaseFirst(t *testing.T) {
+	s := newScript(t, Config{})
+	s.open()
+	s.e.OpenSession(s.now, 0, SessionOptions{})
+	s.answer(&dlmv1.Answer{
+		Key: s.requests()[0].GetOpen().GetKey(), Session: 8, Instance: 1, Index: 2, Stamp: stampAt(0), NextSequence: 1,
+		SessionDeadline: stampAt(5 * time.Second), TtlNanos: uint64(5 * time.Second),
+	})
+	s.e.CredentialsChanged(s.now)
+	var renewed []uint64
+	for _, r := range s.linkWith(1) {
+		if r.GetKeepAlive() != nil {
+			renewed = append(renewed, r.GetSession())
+		}
+	}
+	if !slices.Equal(renewed, []uint64{8, 7}) {
+		t.Errorf("it renews %v, want [8 7]", renewed)
+	}
+}
