@@ -3,6 +3,7 @@ package explain
 import (
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"time"
 
@@ -124,12 +125,23 @@ func shrink(w io.Writer, p plan.Plan, f *sim.Failure, o Options) (small plan.Pla
 	if name != "" && !out.Finished {
 		fmt.Fprintf(w, "To minimize it further, add -minimise=%d -timeout=0 to that command.\n", minimise.DefaultRuns)
 	}
-	fmt.Fprintf(w, "At %.6f s: %s\n%s", out.Failure.At.Seconds(), out.Failure.Text, run.Describe(out.Plan))
+	fmt.Fprintf(w, "At %.6f s: %s\n%s", out.Failure.At.Seconds(), out.Failure.Text, firstLines(run.Describe(out.Plan), planLines))
 	for _, other := range rest {
 		fmt.Fprintf(w, "On the way another plan broke something else: %v (%s)\n", other.Failure, run.Size(other.Plan))
 	}
 	fmt.Fprintln(w)
 	return out.Plan, name
+}
+
+// planLines bounds the description of a plan that has stayed large. Its file has all of it.
+const planLines = 15
+
+func firstLines(text string, most int) string {
+	lines := slices.Collect(strings.Lines(text))
+	if len(lines) <= most {
+		return text
+	}
+	return strings.Join(lines[:most], "") + fmt.Sprintf("  ... and %d more lines\n", len(lines)-most)
 }
 
 // reportInvariants reports the candidates that violated an invariant of the lock table, and returns
