@@ -29,6 +29,7 @@ type renewalChecker struct {
 	justProtected []uint64           // in this step, which may also reveal that they had expired
 	expiredSeen   int                // how much of Log.Expired was checked
 	heardAt       []time.Duration    // by client: its first link or answer since the last disturbance
+	refusedAt     []time.Duration    // by client: when a server last said that it cannot serve
 }
 
 // renewer is the process that has last renewed a session.
@@ -39,6 +40,8 @@ type renewer struct {
 
 func watchRenewals(s *Suite) {
 	c := &renewalChecker{Suite: s, protected: map[uint64]renewer{}, heardAt: make([]time.Duration, len(s.Clients))}
+	c.refusedAt = make([]time.Duration, len(s.Clients))
+	s.On.FrameReceived.Subscribe(c.frameReceived)
 	s.On.CalmBegan.Subscribe(func(time.Duration) { c.calmIndex = s.Log.Index + 1 })
 	s.On.StepEnded.Subscribe(func(time.Duration) { c.justProtected = c.justProtected[:0] })
 	s.On.AnswerReceived.Subscribe(c.answerReceived)
@@ -144,11 +147,21 @@ func (c *renewalChecker) mustKeepLink(client observe.Client) bool {
 	return wasHeard && c.Now() > c.DisturbedUntil()+reconnectWithin
 }
 
+func (c *renewalChecker) frameReceived(f observe.ServerFrame) {
+	if slices.ContainsFunc(f.Frame.GetAnswers(), cannotServe) || slices.ContainsFunc(f.Frame.GetReads(), cannotServe) {
+		c.refusedAt[f.Client.ID()] = c.Now()
+	}
+}
+
+func cannotServe[A interface{ GetReason() dlmv1.Reason }](a A) bool {
+	return a.GetReason() == dlmv1.Reason_REASON_NOT_LEADER || a.GetReason() == dlmv1.Reason_REASON_UNAVAILABLE
+}
+
 // mayBeLateRefusal reports whether a server's refusal may be a copy from the time of the faults. The
 // network delivers those on the current connection, where they look like a new one.
 func (c *renewalChecker) mayBeLateRefusal(n observe.Notification) bool {
 	net := c.Config.Net
-	if net.LatePPM == 0 || !n.CausedBy(observe.FromServer) {
+	if net.LatePPM == 0 || c.refusedAt[n.Client.ID()] != c.Now() {
 		return false
 	}
 	return c.mustKeepLink(n.Client) && c.Now() <= c.DisturbedUntil()+net.LateMax
