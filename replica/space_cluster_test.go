@@ -326,3 +326,30 @@ func TestTightSourceDoesNotPostponeItsSnapshot(t *testing.T) {
 		t.Errorf("the source has freed no segment, and its disk is %+v", m.node.Disk())
 	}
 }
+
+// The member's snapshot takes longer than the time between two checkpoints.
+func TestSlowMemberRecoversFromAFullDisk(t *testing.T) {
+	g := newGroup(t, 3, replica.Config{SnapshotBytes: 1 << 20, SnapshotSlice: 2, CompareEvery: time.Second})
+	leader := g.leader()
+	session, m := g.open(leader, 1, 1), g.member(leader%3+1)
+	sequence := uint64(0)
+	work := func(rounds int) {
+		for range rounds {
+			sequence++
+			g.call(leader, 1, acquire(session, sequence, fmt.Sprint(sequence)))
+			g.advance(400 * time.Millisecond)
+			if task := m.held; task != nil {
+				m.held = nil
+				m.node.FileDone(g.now, task.Run(m.st))
+			}
+		}
+	}
+	work(5)
+	m.disk.SetFree(0)
+	work(5)
+	m.level(replica.DiskTight)
+	m.disk.SetFree(-1)
+	m.hold = true
+	work(50)
+	m.level(replica.DiskOK)
+}
