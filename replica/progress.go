@@ -24,7 +24,8 @@ func (n *Node) watchProgress() {
 	move := n.members.monitor.Tick(n.now, n.cfg.Tick, term, view, log)
 	for _, r := range n.members.monitor.Probes(view, log) {
 		route := []uint64{r.Candidate, r.Witness, r.Candidate, n.cfg.MemberID}
-		n.sendTo(r.Candidate, &dlmv1.PeerMessage{Probe: &dlmv1.PeerProbe{Applied: log.Applied, Route: route}})
+		probe := &dlmv1.PeerProbe{Applied: log.Applied, Route: route, Repeated: n.members.monitor.MovedInVain()}
+		n.sendTo(r.Candidate, &dlmv1.PeerMessage{Probe: probe})
 	}
 	if move.To == 0 {
 		return
@@ -67,7 +68,12 @@ func (n *Node) forwardProbe(p *dlmv1.PeerProbe) {
 		n.members.monitor.Returned(p.GetApplied(), placement.Route{Candidate: route[0], Witness: route[1]})
 	case n.mayCampaign():
 		p.Padding = nil
-		if p.Hops == 1 { // the hop that the candidate's entries would take as leader
+		isCandidate := p.Hops == 1
+		if isCandidate && p.GetRepeated() {
+			p.CandidateLast = n.log.last
+		}
+		winsInstead := p.Hops == 2 && p.GetCandidateLast() != 0 && n.log.last > p.GetCandidateLast()
+		if isCandidate || winsInstead { // the hop that this member's entries would take as leader
 			p.Padding = make([]byte, probeBytes)
 		}
 		n.sendTo(route[p.Hops], &dlmv1.PeerMessage{Probe: p})

@@ -267,8 +267,13 @@ type PeerProbe struct {
 	Route []uint64 `protobuf:"varint,2,rep,packed,name=route,proto3" json:"route,omitempty"`
 	// How many of them have been visited.
 	Hops uint64 `protobuf:"varint,3,opt,name=hops,proto3" json:"hops,omitempty"`
-	// Makes the message to the witness as hard to deliver as an entry.
-	Padding       []byte `protobuf:"bytes,4,opt,name=padding,proto3" json:"padding,omitempty"`
+	// Makes the message as hard to deliver as an entry.
+	Padding []byte `protobuf:"bytes,4,opt,name=padding,proto3" json:"padding,omitempty"`
+	// The leader has given way before, and was elected again without having applied anything since.
+	Repeated bool `protobuf:"varint,5,opt,name=repeated,proto3" json:"repeated,omitempty"`
+	// The candidate's last log index, in a repeated probe. A witness with a longer log is likely to
+	// win the election instead, so it pads its message to the candidate. Absent up to release 0.7.
+	CandidateLast uint64 `protobuf:"varint,6,opt,name=candidate_last,json=candidateLast,proto3" json:"candidate_last,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -329,6 +334,20 @@ func (x *PeerProbe) GetPadding() []byte {
 		return x.Padding
 	}
 	return nil
+}
+
+func (x *PeerProbe) GetRepeated() bool {
+	if x != nil {
+		return x.Repeated
+	}
+	return false
+}
+
+func (x *PeerProbe) GetCandidateLast() uint64 {
+	if x != nil {
+		return x.CandidateLast
+	}
+	return 0
 }
 
 // PeerPong answers a ping at once. Election timeouts follow from it.
@@ -1618,12 +1637,14 @@ const file_dlm_v1_peer_proto_rawDesc = "" +
 	"\ahistory\x18\x1e \x01(\v2\x13.dlm.v1.PeerHistoryR\ahistory\x12\x12\n" +
 	"\x04ping\x18\x14 \x01(\x04R\x04ping\x12$\n" +
 	"\x04pong\x18\x15 \x01(\v2\x10.dlm.v1.PeerPongR\x04pong\x12'\n" +
-	"\x05probe\x18\x16 \x01(\v2\x11.dlm.v1.PeerProbeR\x05probe\"i\n" +
+	"\x05probe\x18\x16 \x01(\v2\x11.dlm.v1.PeerProbeR\x05probe\"\xac\x01\n" +
 	"\tPeerProbe\x12\x18\n" +
 	"\aapplied\x18\x01 \x01(\x04R\aapplied\x12\x14\n" +
 	"\x05route\x18\x02 \x03(\x04R\x05route\x12\x12\n" +
 	"\x04hops\x18\x03 \x01(\x04R\x04hops\x12\x18\n" +
-	"\apadding\x18\x04 \x01(\fR\apadding\"\xba\x01\n" +
+	"\apadding\x18\x04 \x01(\fR\apadding\x12\x1a\n" +
+	"\brepeated\x18\x05 \x01(\bR\brepeated\x12%\n" +
+	"\x0ecandidate_last\x18\x06 \x01(\x04R\rcandidateLast\"\xba\x01\n" +
 	"\bPeerPong\x12\x12\n" +
 	"\x04ping\x18\x01 \x01(\x04R\x04ping\x12\x1d\n" +
 	"\n" +

@@ -226,6 +226,21 @@ func (m *PeerProbe) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.CandidateLast != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.CandidateLast))
+		i--
+		dAtA[i] = 0x30
+	}
+	if m.Repeated {
+		i--
+		if m.Repeated {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x28
+	}
 	if len(m.Padding) > 0 {
 		i -= len(m.Padding)
 		copy(dAtA[i:], m.Padding)
@@ -1416,6 +1431,12 @@ func (m *PeerProbe) SizeVT() (n int) {
 	if l > 0 {
 		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
+	if m.Repeated {
+		n += 2
+	}
+	if m.CandidateLast != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.CandidateLast))
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -2559,6 +2580,45 @@ func (m *PeerProbe) UnmarshalVT(dAtA []byte) error {
 				m.Padding = []byte{}
 			}
 			iNdEx = postIndex
+		case 5:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Repeated", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.Repeated = bool(v != 0)
+		case 6:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field CandidateLast", wireType)
+			}
+			m.CandidateLast = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.CandidateLast |= uint64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

@@ -58,6 +58,8 @@ type Monitor struct {
 	halvings  int           // of thinLink
 	blockedAt time.Duration // when it was last halved
 
+	blockedIn, blockedAfter uint64 // the term and the applied index of the last move as Blocked
+
 	cooldown    time.Duration // the length of the last one
 	cooldownEnd time.Duration
 	movedIn     uint64 // the term in which it began

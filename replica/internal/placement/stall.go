@@ -93,6 +93,17 @@ func (m *Monitor) Probes(v *View, log Log) (due []Route) {
 	return due
 }
 
+// MovedInVain reports whether this member gave way as Blocked in an earlier term, and has applied
+// nothing since. Only then must a probe also show who would win the election: a candidate that loses
+// may still make way for a member that the leader cannot hear. For the same reason, the result is false
+// again after a cooldown.
+func (m *Monitor) MovedInVain() bool {
+	if m.stall.length >= minCooldown {
+		return false
+	}
+	return m.blockedIn != 0 && m.blockedIn < m.term && m.blockedAfter == m.stall.applied
+}
+
 // Returned records that a probe with the given label has come back.
 func (m *Monitor) Returned(applied uint64, r Route) {
 	if s := &m.stall; applied == s.applied && s.probedAt != 0 {
@@ -128,6 +139,7 @@ func (m *Monitor) stalled(now time.Duration, v *View, log Log) Move {
 	}
 	s.returned = nil
 	m.halvings, m.blockedAt = min(m.halvings+1, maxHalvings), now
+	m.blockedIn, m.blockedAfter = m.term, s.applied
 	return Move{s.successor(v, able), Blocked}
 }
 

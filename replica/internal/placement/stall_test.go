@@ -1,0 +1,21 @@
+package placement
+
+import "testing"
+
+func TestMovedInVain(t *testing.T) {
+	for name, c := range map[string]struct {
+		term  uint64
+		stall stall
+		want  bool
+	}{
+		"elected again":                 {6, stall{applied: 8}, true},
+		"the call to campaign was lost": {2, stall{applied: 8}, false},
+		"a successor has committed":     {6, stall{applied: 9}, false},
+		"after the cooldown":            {6, stall{applied: 8, length: minCooldown}, false},
+	} {
+		m := Monitor{blockedIn: 2, blockedAfter: 8, term: c.term, stall: c.stall}
+		if got := m.MovedInVain(); got != c.want {
+			t.Errorf("%s: got %t", name, got)
+		}
+	}
+}
