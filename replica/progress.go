@@ -24,7 +24,7 @@ func (n *Node) watchProgress() {
 	move := n.members.monitor.Tick(n.now, n.cfg.Tick, term, view, log)
 	for _, r := range n.members.monitor.Probes(view, log) {
 		route := []uint64{r.Candidate, r.Witness, r.Candidate, n.cfg.MemberID}
-		probe := &dlmv1.PeerProbe{Applied: log.Applied, Route: route, Repeated: n.members.monitor.MovedInVain()}
+		probe := &dlmv1.PeerProbe{Applied: log.Applied, Route: route, Repeated: n.members.monitor.MovedInVain(n.now)}
 		n.sendTo(r.Candidate, &dlmv1.PeerMessage{Probe: probe})
 	}
 	if move.To == 0 {

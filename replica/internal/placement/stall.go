@@ -97,8 +97,8 @@ func (m *Monitor) Probes(v *View, log Log) (due []Route) {
 // nothing since. Only then must a probe also show who would win the election: a candidate that loses
 // may still make way for a member that the leader cannot hear. For the same reason, the result is false
 // again after a cooldown.
-func (m *Monitor) MovedInVain() bool {
-	if m.stall.length >= minCooldown {
+func (m *Monitor) MovedInVain(now time.Duration) bool {
+	if now >= m.blockedAt+minCooldown {
 		return false
 	}
 	return m.blockedIn != 0 && m.blockedIn < m.term && m.blockedAfter == m.stall.applied

@@ -11,11 +11,13 @@ func TestMovedInVain(t *testing.T) {
 		"elected again":                 {6, stall{applied: 8}, true},
 		"the call to campaign was lost": {2, stall{applied: 8}, false},
 		"a successor has committed":     {6, stall{applied: 9}, false},
-		"after the cooldown":            {6, stall{applied: 8, length: minCooldown}, false},
 	} {
 		m := Monitor{blockedIn: 2, blockedAfter: 8, term: c.term, stall: c.stall}
-		if got := m.MovedInVain(); got != c.want {
+		if got := m.MovedInVain(minCooldown - 1); got != c.want {
 			t.Errorf("%s: got %t", name, got)
+		}
+		if m.MovedInVain(minCooldown) {
+			t.Errorf("%s: it still counts after the cooldown", name)
 		}
 	}
 }
