@@ -306,8 +306,8 @@ var rules = []rule{
 	},
 	{
 		pkg: "dlm/sim/internal/machine", why: "machines run the real replica and engine, and know neither their faults nor their checkers",
-		ours: []string{api, "dlm/netsim", "dlm/sim/spec", "dlm/sim/simdisk", "dlm/sim/trace", "dlm/sim/internal/observe", "dlm/sim/internal/digest", "dlm/core", "dlm/wal", "dlm/wal/vfs", "dlm/replica", "dlm/replica/relay", "dlm/client/engine", slewed},
-		pure: true,
+		ours:   []string{api, "dlm/netsim", "dlm/sim/spec", "dlm/sim/simdisk", "dlm/sim/trace", "dlm/sim/internal/observe", "dlm/sim/internal/digest", "dlm/core", "dlm/wal", "dlm/wal/vfs", "dlm/replica", "dlm/replica/relay", "dlm/client/engine", slewed},
+		theirs: []string{protobuf, raft + "/raftpb"}, pure: true,
 	},
 	{
 		pkg: "dlm/sim/internal/workload", why: "applications use their client machines, and know neither faults nor checkers",

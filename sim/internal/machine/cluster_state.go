@@ -4,6 +4,10 @@ import (
 	"fmt"
 	"slices"
 
+	"go.etcd.io/raft/v3/raftpb"
+	"google.golang.org/protobuf/proto"
+
+	dlmv1 "dlm/api/dlm/v1"
 	"dlm/sim/internal/observe"
 )
 
@@ -120,5 +124,21 @@ func (c *Cluster) recordProposals(s *Server, first, last uint64) {
 		}
 		contested := known && (old.Contested || old.Server != s.id)
 		c.proposals[index] = observe.Proposal{At: c.Now(), Server: s.id, Term: term, Contested: contested}
+	}
+}
+
+// replaceProposals takes a message to a peer. A leader may send an entry and die before it begins to
+// write it. That entry must not get the time of an earlier leader's entry at its index.
+func (c *Cluster) replaceProposals(s *Server, data []byte) {
+	var envelope dlmv1.PeerMessage
+	var m raftpb.Message
+	if envelope.UnmarshalVT(data) != nil || proto.Unmarshal(envelope.GetRaft(), &m) != nil {
+		return
+	}
+	for _, e := range m.GetEntries() {
+		old, known := c.proposals[e.GetIndex()]
+		if known && old.Term < e.GetTerm() && e.GetTerm() == m.GetTerm() {
+			c.recordProposals(s, e.GetIndex(), e.GetIndex())
+		}
 	}
 }
