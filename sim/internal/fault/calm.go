@@ -67,7 +67,11 @@ func (in *Injector) RunAtDistance() {
 	}
 	in.RunFor(undisturbed)
 	rng := in.Stream(spec.StreamCalm, 2)
-	stable := func() bool { return in.checks.Elections.Stable() && in.replaceableLeader() != nil && in.LinksIdle() }
+	stable := func() bool {
+		idle := in.checks.Elections.Stable() && in.replaceableLeader() != nil && in.LinksIdle()
+		// A large append in the leader's inbox is about to occupy a thin link.
+		return idle && (geography.Bandwidth != spec.ThinLink || !in.Leader().HasInput())
+	}
 	for range 2 {
 		if !in.Await(settlePatience, stable) {
 			break

@@ -100,6 +100,9 @@ func (p *Process) Deliver(handle func(now time.Duration)) {
 	p.wake(p.RNG.Between(0, maxDelay))
 }
 
+// HasInput reports whether the inbox has an event.
+func (p *Process) HasInput() bool { return len(p.inbox) > 0 }
+
 // Later runs f inside the process after d, unless the process has exited by then.
 func (p *Process) Later(d time.Duration, f func()) {
 	p.After(d, func() { p.Deliver(func(time.Duration) { f() }) })
