@@ -70,7 +70,7 @@ func (in *Injector) RunAtDistance() {
 	stable := func() bool {
 		idle := in.checks.Elections.Stable() && in.replaceableLeader() != nil && in.LinksIdle()
 		// A large append in the leader's inbox is about to occupy a thin link.
-		return idle && (geography.Bandwidth != spec.ThinLink || !in.Leader().HasInput())
+		return idle && (geography.Bandwidth != spec.ThinLink || in.Leader().UnreadBytes() < spec.LargeAppend)
 	}
 	for range 2 {
 		if !in.Await(settlePatience, stable) {

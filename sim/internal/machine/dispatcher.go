@@ -104,7 +104,7 @@ func (d dispatcher) ServerDisconnected(server int, conn uint64) {
 func (d dispatcher) ServerReceive(server int, conn uint64, frame []byte) {
 	d.HashEvent("arrives at server", conn, uint64(len(frame)), 0)
 	s := d.Servers[server]
-	s.Deliver(func(now time.Duration) { s.front.receive(now, conn, frame) })
+	s.deliverFrame(len(frame), func(now time.Duration) { s.front.receive(now, conn, frame) })
 }
 
 func (d dispatcher) ServerPosted(server, from int, frame []byte) {

@@ -48,6 +48,7 @@ type program interface {
 type arrival struct {
 	handle func(now time.Duration)
 	cause  uint64 // for the trace
+	bytes  int    // the size of a client's frame
 }
 
 func newProcess(c *Cluster, lane trace.Lane, rng *netsim.RNG, program program) Process {
@@ -100,8 +101,21 @@ func (p *Process) Deliver(handle func(now time.Duration)) {
 	p.wake(p.RNG.Between(0, maxDelay))
 }
 
-// HasInput reports whether the inbox has an event.
-func (p *Process) HasInput() bool { return len(p.inbox) > 0 }
+// deliverFrame is Deliver for a client's frame of the given size.
+func (p *Process) deliverFrame(bytes int, handle func(now time.Duration)) {
+	if p.up {
+		p.Deliver(handle)
+		p.inbox[len(p.inbox)-1].bytes = bytes
+	}
+}
+
+// UnreadBytes returns the size of the clients' frames in the inbox.
+func (p *Process) UnreadBytes() (bytes int) {
+	for _, a := range p.inbox {
+		bytes += a.bytes
+	}
+	return bytes
+}
 
 // Later runs f inside the process after d, unless the process has exited by then.
 func (p *Process) Later(d time.Duration, f func()) {
