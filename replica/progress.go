@@ -23,9 +23,7 @@ func (n *Node) watchProgress() {
 	term, view, log := n.rn.BasicStatus().GetTerm(), n.placementView(), n.placementLog()
 	move := n.members.monitor.Tick(n.now, n.cfg.Tick, term, view, log)
 	for _, r := range n.members.monitor.Probes(view, log) {
-		route := []uint64{r.Candidate, r.Witness, r.Candidate, n.cfg.MemberID}
-		probe := &dlmv1.PeerProbe{Applied: log.Applied, Route: route, Repeated: n.members.monitor.MovedInVain(n.now)}
-		n.sendTo(r.Candidate, &dlmv1.PeerMessage{Probe: probe})
+		n.sendProbes(r, n.members.monitor.MovedInVain(n.now, view))
 	}
 	if move.To == 0 {
 		return
@@ -58,6 +56,19 @@ func (n *Node) placementLog() placement.Log {
 	}
 }
 
+// sendProbes tests whether an election that the candidate starts would lead to a commit.
+func (n *Node) sendProbes(r placement.Route, repeated bool) {
+	send := func(route ...uint64) {
+		probe := &dlmv1.PeerProbe{Applied: n.applied, Route: route, Repeated: repeated}
+		n.sendTo(r.Candidate, &dlmv1.PeerMessage{Probe: probe})
+	}
+	self := n.cfg.MemberID
+	send(r.Candidate, r.Witness, r.Candidate, self)
+	if repeated { // a witness that wins may also form a quorum with this member
+		send(r.Candidate, r.Witness, self, r.Witness, r.Candidate, self)
+	}
+}
+
 // forwardProbe takes a stalled leader's probe one hop further, if this member could write an entry.
 func (n *Node) forwardProbe(p *dlmv1.PeerProbe) {
 	p.Hops++
@@ -70,12 +81,25 @@ func (n *Node) forwardProbe(p *dlmv1.PeerProbe) {
 		p.Padding = nil
 		isCandidate := p.Hops == 1
 		if isCandidate && p.GetRepeated() {
-			p.CandidateLast = n.log.last
+			p.CandidateLast, p.CandidateTerm = n.lastDurableEntry()
 		}
-		winsInstead := p.Hops == 2 && p.GetCandidateLast() != 0 && n.log.last > p.GetCandidateLast()
+		winsInstead := p.Hops == 2 && p.GetCandidateLast() != 0 && n.hasNewerLog(p.GetCandidateLast(), p.GetCandidateTerm())
 		if isCandidate || winsInstead { // the hop that this member's entries would take as leader
 			p.Padding = make([]byte, probeBytes)
 		}
 		n.sendTo(route[p.Hops], &dlmv1.PeerMessage{Probe: p})
 	}
+}
+
+// hasNewerLog reports whether this member would refuse to vote for a log that ends with the given entry.
+func (n *Node) hasNewerLog(index, term uint64) bool {
+	ownIndex, ownTerm := n.lastDurableEntry()
+	return ownTerm > term || (ownTerm == term && ownIndex > index)
+}
+
+func (n *Node) lastDurableEntry() (index, term uint64) {
+	// Neither call can fail: the storage is in memory, and compaction keeps the last entry's term.
+	index, _ = n.storage.LastIndex()
+	term, _ = n.storage.Term(index)
+	return index, term
 }

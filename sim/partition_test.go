@@ -133,3 +133,30 @@ func TestFlappingMember(t *testing.T) {
 		}
 	}
 }
+
+// A leader that gave way in vain does so again once the winner could commit. L5 does not require
+// this, because entries pass in only one direction between the two.
+func TestWinnerCommitsThroughFormerLeader(t *testing.T) {
+	kept, err := run.LoadPlan("testdata/plans/successor-that-cannot-win.json")
+	if err != nil {
+		t.Fatal(err)
+	}
+	const change, length = 11 * time.Second, 8 * time.Second
+	p := kept.Plan
+	for i := range p.Faults {
+		p.Faults[i].For = change + time.Millisecond - p.Faults[i].At
+	}
+	for _, link := range [][2]int{{0, 1}, {0, 2}, {2, 1}} {
+		p.Faults = append(p.Faults, plan.Fault{At: change, Kind: plan.FaultPeersLane, Member: link[0], Others: 1 << link[1], For: length})
+	}
+	rec := sim.NewRecorder()
+	if r := run.Run(p, rec); r.Failure != nil {
+		t.Fatal(r.Failure)
+	}
+	for _, e := range rec.Events() {
+		if e.Kind == sim.KindGrant && e.At > change && e.At < change+length/2 {
+			return
+		}
+	}
+	t.Error("no lock was granted soon after the links changed")
+}

@@ -271,9 +271,10 @@ type PeerProbe struct {
 	Padding []byte `protobuf:"bytes,4,opt,name=padding,proto3" json:"padding,omitempty"`
 	// The leader has given way before, and was elected again without having applied anything since.
 	Repeated bool `protobuf:"varint,5,opt,name=repeated,proto3" json:"repeated,omitempty"`
-	// The candidate's last log index, in a repeated probe. A witness with a longer log is likely to
-	// win the election instead, so it pads its message to the candidate. Absent up to release 0.7.
+	// The index and the term of the candidate's last entry, in a repeated probe. A witness with a newer
+	// log would win the election instead, so it pads its message too. Absent up to release 0.7.
 	CandidateLast uint64 `protobuf:"varint,6,opt,name=candidate_last,json=candidateLast,proto3" json:"candidate_last,omitempty"`
+	CandidateTerm uint64 `protobuf:"varint,7,opt,name=candidate_term,json=candidateTerm,proto3" json:"candidate_term,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -346,6 +347,13 @@ func (x *PeerProbe) GetRepeated() bool {
 func (x *PeerProbe) GetCandidateLast() uint64 {
 	if x != nil {
 		return x.CandidateLast
+	}
+	return 0
+}
+
+func (x *PeerProbe) GetCandidateTerm() uint64 {
+	if x != nil {
+		return x.CandidateTerm
 	}
 	return 0
 }
@@ -1637,14 +1645,15 @@ const file_dlm_v1_peer_proto_rawDesc = "" +
 	"\ahistory\x18\x1e \x01(\v2\x13.dlm.v1.PeerHistoryR\ahistory\x12\x12\n" +
 	"\x04ping\x18\x14 \x01(\x04R\x04ping\x12$\n" +
 	"\x04pong\x18\x15 \x01(\v2\x10.dlm.v1.PeerPongR\x04pong\x12'\n" +
-	"\x05probe\x18\x16 \x01(\v2\x11.dlm.v1.PeerProbeR\x05probe\"\xac\x01\n" +
+	"\x05probe\x18\x16 \x01(\v2\x11.dlm.v1.PeerProbeR\x05probe\"\xd3\x01\n" +
 	"\tPeerProbe\x12\x18\n" +
 	"\aapplied\x18\x01 \x01(\x04R\aapplied\x12\x14\n" +
 	"\x05route\x18\x02 \x03(\x04R\x05route\x12\x12\n" +
 	"\x04hops\x18\x03 \x01(\x04R\x04hops\x12\x18\n" +
 	"\apadding\x18\x04 \x01(\fR\apadding\x12\x1a\n" +
 	"\brepeated\x18\x05 \x01(\bR\brepeated\x12%\n" +
-	"\x0ecandidate_last\x18\x06 \x01(\x04R\rcandidateLast\"\xba\x01\n" +
+	"\x0ecandidate_last\x18\x06 \x01(\x04R\rcandidateLast\x12%\n" +
+	"\x0ecandidate_term\x18\a \x01(\x04R\rcandidateTerm\"\xba\x01\n" +
 	"\bPeerPong\x12\x12\n" +
 	"\x04ping\x18\x01 \x01(\x04R\x04ping\x12\x1d\n" +
 	"\n" +

@@ -226,6 +226,11 @@ func (m *PeerProbe) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.CandidateTerm != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.CandidateTerm))
+		i--
+		dAtA[i] = 0x38
+	}
 	if m.CandidateLast != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.CandidateLast))
 		i--
@@ -1437,6 +1442,9 @@ func (m *PeerProbe) SizeVT() (n int) {
 	if m.CandidateLast != 0 {
 		n += 1 + protohelpers.SizeOfVarint(uint64(m.CandidateLast))
 	}
+	if m.CandidateTerm != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.CandidateTerm))
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -2615,6 +2623,25 @@ func (m *PeerProbe) UnmarshalVT(dAtA []byte) error {
 				b := dAtA[iNdEx]
 				iNdEx++
 				m.CandidateLast |= uint64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+		case 7:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field CandidateTerm", wireType)
+			}
+			m.CandidateTerm = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.CandidateTerm |= uint64(b&0x7F) << shift
 				if b < 0x80 {
 					break
 				}

@@ -3,6 +3,8 @@ package placement
 import "testing"
 
 func TestMovedInVain(t *testing.T) {
+	three := &View{Voters: []uint64{1, 2, 3}}
+	five := &View{Voters: []uint64{1, 2, 3, 4, 5}}
 	for name, c := range map[string]struct {
 		term  uint64
 		stall stall
@@ -13,10 +15,13 @@ func TestMovedInVain(t *testing.T) {
 		"a successor has committed":     {6, stall{applied: 9}, false},
 	} {
 		m := Monitor{blockedIn: 2, blockedAfter: 8, term: c.term, stall: c.stall}
-		if got := m.MovedInVain(minCooldown - 1); got != c.want {
+		if got := m.MovedInVain(minCooldown-1, three); got != c.want {
 			t.Errorf("%s: got %t", name, got)
 		}
-		if m.MovedInVain(minCooldown) {
+		if m.MovedInVain(minCooldown-1, five) {
+			t.Errorf("%s: it counts with five voters", name)
+		}
+		if m.MovedInVain(minCooldown, three) {
 			t.Errorf("%s: it still counts after the cooldown", name)
 		}
 	}
