@@ -1,6 +1,8 @@
 package replica
 
 import (
+	"slices"
+
 	"go.etcd.io/raft/v3/raftpb"
 
 	dlmv1 "dlm/api/dlm/v1"
@@ -23,7 +25,9 @@ func (n *Node) watchProgress() {
 	term, view, log := n.rn.BasicStatus().GetTerm(), n.placementView(), n.placementLog()
 	move := n.members.monitor.Tick(n.now, n.cfg.Tick, term, view, log)
 	for _, r := range n.members.monitor.Probes(view, log) {
-		n.sendProbes(r, n.members.monitor.MovedInVain(n.now, view))
+		route := []uint64{r.Candidate, r.Witness, r.Candidate, n.cfg.MemberID}
+		probe := &dlmv1.PeerProbe{Applied: log.Applied, Route: route, Repeated: n.members.monitor.MovedInVain(n.now, view)}
+		n.sendTo(r.Candidate, &dlmv1.PeerMessage{Probe: probe})
 	}
 	if move.To == 0 {
 		return
@@ -56,19 +60,6 @@ func (n *Node) placementLog() placement.Log {
 	}
 }
 
-// sendProbes tests whether an election that the candidate starts would lead to a commit.
-func (n *Node) sendProbes(r placement.Route, repeated bool) {
-	send := func(route ...uint64) {
-		probe := &dlmv1.PeerProbe{Applied: n.applied, Route: route, Repeated: repeated}
-		n.sendTo(r.Candidate, &dlmv1.PeerMessage{Probe: probe})
-	}
-	self := n.cfg.MemberID
-	send(r.Candidate, r.Witness, r.Candidate, self)
-	if repeated { // a witness that wins may also form a quorum with this member
-		send(r.Candidate, r.Witness, self, r.Witness, r.Candidate, self)
-	}
-}
-
 // forwardProbe takes a stalled leader's probe one hop further, if this member could write an entry.
 func (n *Node) forwardProbe(p *dlmv1.PeerProbe) {
 	p.Hops++
@@ -76,6 +67,9 @@ func (n *Node) forwardProbe(p *dlmv1.PeerProbe) {
 	switch {
 	case len(route) < 2:
 	case p.Hops >= uint64(len(route)):
+		if p.GetRepeated() && n.members.monitor.HasMoved() {
+			return // both copies of a probe may return
+		}
 		n.members.monitor.Returned(p.GetApplied(), placement.Route{Candidate: route[0], Witness: route[1]})
 	case n.mayCampaign():
 		p.Padding = nil
@@ -88,7 +82,18 @@ func (n *Node) forwardProbe(p *dlmv1.PeerProbe) {
 			p.Padding = make([]byte, probeBytes)
 		}
 		n.sendTo(route[p.Hops], &dlmv1.PeerMessage{Probe: p})
+		if winsInstead {
+			n.probeThroughLeader(p)
+		}
 	}
+}
+
+// probeThroughLeader sends a copy of a probe from its witness to the leader, because those two may
+// also form a quorum. The copy comes back to the witness, and then follows the original.
+func (n *Node) probeThroughLeader(p *dlmv1.PeerProbe) {
+	leader := p.Route[len(p.Route)-1]
+	p.Route = slices.Insert(p.Route, int(p.Hops), leader, n.cfg.MemberID)
+	n.sendTo(leader, &dlmv1.PeerMessage{Probe: p})
 }
 
 // hasNewerLog reports whether this member would refuse to vote for a log that ends with the given entry.

@@ -272,7 +272,8 @@ type PeerProbe struct {
 	// The leader has given way before, and was elected again without having applied anything since.
 	Repeated bool `protobuf:"varint,5,opt,name=repeated,proto3" json:"repeated,omitempty"`
 	// The index and the term of the candidate's last entry, in a repeated probe. A witness with a newer
-	// log would win the election instead, so it pads its message too. Absent up to release 0.7.
+	// log would win the election instead, so it pads its message too, and sends a copy with a detour to the
+	// leader and back. Absent up to release 0.7.
 	CandidateLast uint64 `protobuf:"varint,6,opt,name=candidate_last,json=candidateLast,proto3" json:"candidate_last,omitempty"`
 	CandidateTerm uint64 `protobuf:"varint,7,opt,name=candidate_term,json=candidateTerm,proto3" json:"candidate_term,omitempty"`
 	unknownFields protoimpl.UnknownFields

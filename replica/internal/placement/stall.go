@@ -104,6 +104,9 @@ func (m *Monitor) MovedInVain(now time.Duration, v *View) bool {
 	return m.blockedIn != 0 && m.blockedIn < m.term && m.blockedAfter == m.stall.applied
 }
 
+// HasMoved reports whether this member has given way as Blocked in the current term.
+func (m *Monitor) HasMoved() bool { return m.blockedIn == m.term }
+
 // Returned records that a probe with the given label has come back.
 func (m *Monitor) Returned(applied uint64, r Route) {
 	if s := &m.stall; applied == s.applied && s.probedAt != 0 {
