@@ -38,10 +38,22 @@ type stops struct {
 	keyUntil, accessUntil time.Duration
 	// Until staleUntil, a report of Ctrl-Z refers to the suspension that has just ended.
 	staleUntil time.Duration
+	// keyDue is when dlm would know if Ctrl-Z had caused the stop that it has found, or 0.
+	keyDue time.Duration
 	// suspended: this nested dlm has passed Ctrl-Z on, and its job stays stopped until SIGCONT.
 	suspended bool
 	// paused are the groups under su that dlm has stopped.
 	paused []int
+}
+
+// awaitKey reports whether a stop in a job that has the terminal may still turn out to be Ctrl-Z. The
+// report of an access can come after dlm has granted it, and resuming the job would cancel the key.
+func (s *stops) awaitKey(now time.Duration) bool {
+	if s.keyDue == 0 {
+		s.keyDue = now + 2*broadcastTime
+		s.accessUntil = now + stopTime
+	}
+	return now < s.keyDue
 }
 
 // onStopReport handles a stop signal that has reached the watchdog.
@@ -108,6 +120,9 @@ func (j *job) findStops(processes []jobend.Process) {
 		j.suspend(unix.SIGTSTP)
 	case afterKey:
 	case now < j.accessUntil && anyStopped:
+		if j.tty.isWith(j.group) && j.awaitKey(now) {
+			return
+		}
 		j.onAccess(j.group, true)
 	case ownGroupStopped && !j.tty.isWith(j.child):
 		j.onAccess(j.child, j.isNested()) // without a report, the stop may be deliberate

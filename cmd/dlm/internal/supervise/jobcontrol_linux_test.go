@@ -1,0 +1,18 @@
+package supervise
+
+import (
+	"testing"
+	"time"
+)
+
+// A stop is left alone while it may be Ctrl-Z. Afterwards it still counts as a wait for the terminal.
+func TestStopAfterLateReportOfAccess(t *testing.T) {
+	const found = time.Minute
+	s := stops{accessUntil: found + time.Millisecond}
+	if !s.awaitKey(found) || !s.awaitKey(found+broadcastTime) {
+		t.Error("the job is resumed before a report of Ctrl-Z can arrive")
+	}
+	if later := found + time.Second; s.awaitKey(later) || later >= s.accessUntil {
+		t.Error("the job is not resumed")
+	}
+}
