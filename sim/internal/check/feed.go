@@ -40,7 +40,7 @@ func feedReplies(s *Suite) {
 	})
 	s.On.AnswerReceived.Subscribe(func(a observe.Answer) {
 		if !stale.Has(a.Answer) {
-			s.replies.Answer(a.Answer)
+			s.replies.AnswerTo(a.Name, a.Answer)
 		}
 	})
 

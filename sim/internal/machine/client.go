@@ -147,7 +147,7 @@ func (c *Client) receive(now time.Duration, conn uint64, frame []byte) {
 	c.cluster.HashEvent("client gets", uint64(c.id), uint64(len(f.GetAnswers())), digest.ServerFrame(f))
 	c.cluster.Trace.ClientReceived(c, f)
 	for _, a := range f.GetAnswers() {
-		on.AnswerReceived.Publish(observe.Answer{Client: c, Answer: a})
+		on.AnswerReceived.Publish(observe.Answer{Client: c, Name: c.presented(conn).name, Answer: a})
 	}
 	missed := c.Engine.Missed()
 	c.Engine.Receive(now, conn, f)

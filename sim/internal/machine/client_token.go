@@ -18,6 +18,14 @@ func newTokenFile(content credential) tokenFile {
 
 func (f *tokenFile) content() credential { return f.versions[len(f.versions)-1] }
 
+// presented returns the credential of one of the client's connections.
+func (c *Client) presented(conn uint64) credential {
+	if dialed, ok := c.token.dialed[conn]; ok {
+		return dialed
+	}
+	return credential{name: spec.CallerName(c.id)}
+}
+
 // ReplaceToken puts one of a principal's tokens into the client's token file.
 func (c *Client) ReplaceToken(principal int, which uint64) {
 	name := spec.CallerName(principal)

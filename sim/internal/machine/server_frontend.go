@@ -87,9 +87,7 @@ func (f *frontend) credential(id uint64) credential {
 		return cluster.forwardedFor[upstreamID{client, conn}]
 	}
 	if client < len(cluster.Clients) { // the others are naive
-		if dialed, ok := cluster.Clients[client].token.dialed[conn]; ok {
-			return dialed
-		}
+		return cluster.Clients[client].presented(conn)
 	}
 	return credential{name: spec.CallerName(client)}
 }

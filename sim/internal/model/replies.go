@@ -76,8 +76,16 @@ func (c *Replies) sent(r *dlmv1.Request) (at time.Duration, op uint64, ok bool) 
 	return s.At, s.Op, true
 }
 
-// Answer checks a response that has reached a client.
-func (c *Replies) Answer(a *dlmv1.Answer) {
+// Answer checks a response that has reached a client whose name never changes.
+func (c *Replies) Answer(a *dlmv1.Answer) { c.checkAnswer(a, false) }
+
+// AnswerTo checks a response on a connection that was authenticated with the given name.
+func (c *Replies) AnswerTo(name string, a *dlmv1.Answer) {
+	s := c.Log.Session(a.GetSession())
+	c.checkAnswer(a, s != nil && (s.renamed || clientName(s.who) != name))
+}
+
+func (c *Replies) checkAnswer(a *dlmv1.Answer, mayBeForeign bool) {
 	if a.GetIndex() == 0 {
 		c.checkUnlogged(a)
 		return
@@ -94,7 +102,7 @@ func (c *Replies) Answer(a *dlmv1.Answer) {
 	if isRefusal(a) || a.GetSequence() == 0 {
 		return // opens and attaches are compared in the log
 	}
-	if a.GetReason() == dlmv1.Reason_REASON_DENIED && a.GetSessionDeadline() == 0 {
+	if mayBeForeign && a.GetReason() == dlmv1.Reason_REASON_DENIED && a.GetSessionDeadline() == 0 {
 		return // the answer to another name, which must neither see nor set the owner's result
 	}
 	id := RequestID{Session: a.GetSession(), Sequence: a.GetSequence()}

@@ -235,6 +235,7 @@ func tokenWithdrawn(text, caller string) bool {
 // bindToCaller binds a session to the caller's credentials, unless those are withdrawn.
 func (l *Log) bindToCaller(s *Session) {
 	if !tokenWithdrawn(l.Rights.text, l.Rights.caller) {
+		s.renamed = s.renamed || clientName(s.who) != clientName(l.Rights.caller)
 		s.who = l.Rights.caller
 	}
 }

@@ -19,6 +19,7 @@ const minWindow = 4
 type Session struct {
 	ID, TTL, Deadline, Instance uint64
 	who                         string // the caller that opened or attached it
+	renamed                     bool   // it has belonged to another name
 	label                       string
 	window                      uint64 // how many sequences the server remembers
 	// frozen, unless 0, is the deadline that responses report: the lease at the time of a revocation

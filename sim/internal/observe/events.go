@@ -168,6 +168,7 @@ type Request struct {
 // Answer is one copy of an answer that a client receives.
 type Answer struct {
 	Client Client
+	Name   string // by which the connection was authenticated
 	*dlmv1.Answer
 }
 
