@@ -113,14 +113,14 @@ class Claim implements Grant {
     this.table.serve(this.locks);
   }
 
-  asWaiter(): Waiter {
-    return withAge({ label: this.label, mode: this.hold.request.shared ? "shared" : "exclusive" }, this.table.now() - this.#since);
+  asWaiter(now: number): Waiter {
+    return withAge({ label: this.label, mode: this.hold.request.shared ? "shared" : "exclusive" }, now - this.#since);
   }
 
-  asHolderOf(lock: Lock): Holder {
+  asHolderOf(lock: Lock, now: number = this.table.now()): Holder {
     const { token, slots } = this.hold.parts[this.locks.indexOf(lock)]!;
     const value = this.hold.request.fields.value ?? "";
-    return Object.assign(this.asWaiter(), { token, value, slots: [...slots], revoked: this.revoked.has(lock), kept: this.kept });
+    return Object.assign(this.asWaiter(now), { token, value, slots: [...slots], revoked: this.revoked.has(lock), kept: this.kept });
   }
 
   append({ name }: Part, file: string, data: Buffer): Promise<number> {
@@ -326,8 +326,9 @@ class FakeQueries implements Queries {
 
   lookup(name: string): Promise<LockState> {
     const lock = this.table.lock(name);
-    const holders = lock.holders.map((claim) => claim.asHolderOf(lock));
-    const waiters = lock.waiters.map((claim) => claim.asWaiter());
+    const now = this.table.now();
+    const holders = lock.holders.map((claim) => claim.asHolderOf(lock, now));
+    const waiters = lock.waiters.map((claim) => claim.asWaiter(now));
     return Promise.resolve(withDelay({ holders, waiters, more: false }, lock.delayLeft()));
   }
 

@@ -164,3 +164,18 @@ test("slow writes", { concurrency: true }, async (t) => {
     }),
   ]);
 });
+
+test("fake: the ages in a lookup are of one moment", async (t) => {
+  const fake = new Fake();
+  const client = fake.client();
+  const lock = await client.acquire("aged");
+  const next = client.acquire("aged");
+  await eventually(() => fake.waiters("aged").length === 1);
+  let time = Date.now();
+  const clock = t.mock.method(Date, "now", () => (time += 1000));
+  const { holders, waiters } = await client.lookup("aged");
+  clock.mock.restore();
+  await lock.release();
+  await (await next).release();
+  assert(holders[0].ageMs >= waiters[0].ageMs);
+});
