@@ -71,29 +71,46 @@ func (n *Node) forwardProbe(p *dlmv1.PeerProbe) {
 			return // both copies of a probe may return
 		}
 		n.members.monitor.Returned(p.GetApplied(), placement.Route{Candidate: route[0], Witness: route[1]})
-	case n.mayCampaign():
-		p.Padding = nil
-		isCandidate := p.Hops == 1
-		if isCandidate && p.GetRepeated() {
+	case !n.mayCampaign():
+	case p.Hops == 1: // the hop that the candidate's entries would take
+		if p.GetRepeated() {
 			p.CandidateLast, p.CandidateTerm = n.lastDurableEntry()
 		}
-		winsInstead := p.Hops == 2 && p.GetCandidateLast() != 0 && n.hasNewerLog(p.GetCandidateLast(), p.GetCandidateTerm())
-		if isCandidate || winsInstead { // the hop that this member's entries would take as leader
-			p.Padding = make([]byte, probeBytes)
-		}
+		p.Padding = make([]byte, probeBytes)
 		n.sendTo(route[p.Hops], &dlmv1.PeerMessage{Probe: p})
-		if winsInstead {
-			n.probeThroughLeader(p)
-		}
+	case p.Hops == 2 && p.GetCandidateLast() != 0 && n.hasNewerLog(p.GetCandidateLast(), p.GetCandidateTerm()):
+		n.probeAsWinner(p)
+	default:
+		p.Padding = nil
+		n.sendTo(route[p.Hops], &dlmv1.PeerMessage{Probe: p})
 	}
 }
 
-// probeThroughLeader sends a copy of a probe from its witness to the leader, because those two may
-// also form a quorum. The copy comes back to the witness, and then follows the original.
-func (n *Node) probeThroughLeader(p *dlmv1.PeerProbe) {
-	leader := p.Route[len(p.Route)-1]
+// probeAsWinner forwards a probe from a witness that would win the election instead of the candidate.
+// Its messages imitate its first appends as leader. Larger ones could prevent a move that would help.
+func (n *Node) probeAsWinner(p *dlmv1.PeerProbe) {
+	candidate, leader := p.Route[p.Hops], p.Route[len(p.Route)-1]
+	p.Padding = make([]byte, n.bytesMissingFrom(p.GetCandidateLast()))
+	n.queueFrame(PeerFrame{To: candidate, Bulk: true}, &dlmv1.PeerMessage{Probe: p})
+
+	// The leader may complete the quorum too. This copy comes back, and then follows the original.
+	p.Padding = nil
 	p.Route = slices.Insert(p.Route, int(p.Hops), leader, n.cfg.MemberID)
-	n.sendTo(leader, &dlmv1.PeerMessage{Probe: p})
+	n.queueFrame(PeerFrame{To: leader, Bulk: true}, &dlmv1.PeerMessage{Probe: p})
+}
+
+// bytesMissingFrom returns how much an older log with the given last index certainly lacks, up to probeBytes.
+func (n *Node) bytesMissingFrom(index uint64) int {
+	last, _ := n.lastDurableEntry()
+	entries, err := n.storage.Entries(min(index+1, last), last+1, maxAppendMessage)
+	if err != nil {
+		return probeBytes // it needs a snapshot
+	}
+	bytes := 0
+	for _, e := range entries {
+		bytes += len(e.GetData())
+	}
+	return min(bytes, probeBytes)
 }
 
 // hasNewerLog reports whether this member would refuse to vote for a log that ends with the given entry.

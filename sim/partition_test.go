@@ -137,6 +137,29 @@ func TestFlappingMember(t *testing.T) {
 // A leader that gave way in vain does so again once the winner could commit. L5 does not require
 // this, because entries pass in only one direction between the two.
 func TestWinnerCommitsThroughFormerLeader(t *testing.T) {
+	requireGrantAfterChange(t, stalledLane(0, 1), stalledLane(0, 2), stalledLane(2, 1))
+}
+
+// The winner's only usable link passes its entries, but no larger message.
+func TestWinnerCommitsOverNarrowLink(t *testing.T) {
+	narrow := func(from, to int) plan.Fault {
+		return plan.Fault{Kind: plan.FaultPeersLarge, Member: from, Others: 1 << to, Bytes: 9000}
+	}
+	t.Run("to the former leader", func(t *testing.T) {
+		requireGrantAfterChange(t, stalledLane(0, 1), stalledLane(0, 2), stalledLane(2, 1), narrow(2, 0))
+	})
+	t.Run("to the candidate", func(t *testing.T) {
+		requireGrantAfterChange(t, stalledLane(0, 1), stalledLane(0, 2), stalledLane(2, 0), narrow(2, 1))
+	})
+}
+
+func stalledLane(from, to int) plan.Fault {
+	return plan.Fault{Kind: plan.FaultPeersLane, Member: from, Others: 1 << to}
+}
+
+// requireGrantAfterChange replaces the faults of a plan after its leader has given way in vain.
+func requireGrantAfterChange(t *testing.T, faults ...plan.Fault) {
+	t.Helper()
 	kept, err := run.LoadPlan("testdata/plans/successor-that-cannot-win.json")
 	if err != nil {
 		t.Fatal(err)
@@ -146,8 +169,9 @@ func TestWinnerCommitsThroughFormerLeader(t *testing.T) {
 	for i := range p.Faults {
 		p.Faults[i].For = change + time.Millisecond - p.Faults[i].At
 	}
-	for _, link := range [][2]int{{0, 1}, {0, 2}, {2, 1}} {
-		p.Faults = append(p.Faults, plan.Fault{At: change, Kind: plan.FaultPeersLane, Member: link[0], Others: 1 << link[1], For: length})
+	for _, f := range faults {
+		f.At, f.For = change, length
+		p.Faults = append(p.Faults, f)
 	}
 	rec := sim.NewRecorder()
 	if r := run.Run(p, rec); r.Failure != nil {

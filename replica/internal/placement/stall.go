@@ -95,7 +95,7 @@ func (m *Monitor) Probes(v *View, log Log) (due []Route) {
 
 // MovedInVain reports whether this member gave way as Blocked in an earlier term, and has applied
 // nothing since. Only then must a probe also show that the election's winner could commit. The result
-// is false after a cooldown, because entries may pass where a padded probe does not. It is also false
+// is false after a cooldown, because a probe only approximates the winner's appends. It is also false
 // with more than three voters, because a member that is on no probe's route may win.
 func (m *Monitor) MovedInVain(now time.Duration, v *View) bool {
 	if now >= m.blockedAt+minCooldown || len(v.Voters) > 3 || len(v.Outgoing) > 0 {
