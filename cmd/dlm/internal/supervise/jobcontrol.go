@@ -111,6 +111,9 @@ func (j *job) findStops(processes []jobend.Process) {
 	ownGroupStopped := some(func(p jobend.Process) bool { return p.Stopped && p.Group == j.child })
 	hasNestedDLM := some(func(p jobend.Process) bool { return p.Watchdog })
 	afterKey := now < j.keyUntil
+	if !anyStopped {
+		j.keyDue = 0 // another process may have ended the stop
+	}
 	switch {
 	case j.suspended:
 	case afterKey && (commandStopped || some(j.machine.UnderSu)):

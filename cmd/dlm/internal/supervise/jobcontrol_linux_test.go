@@ -16,3 +16,13 @@ func TestStopAfterLateReportOfAccess(t *testing.T) {
 		t.Error("the job is not resumed")
 	}
 }
+
+func TestEachStopWaitsForTheKey(t *testing.T) {
+	const first = time.Minute
+	j := job{tty: &terminal{}}
+	j.awaitKey(first)
+	j.findStops(nil)
+	if !j.awaitKey(first + time.Second) {
+		t.Error("a stop that has ended shortens the wait for the next one")
+	}
+}
