@@ -131,6 +131,7 @@ func TestLeaseExpiresOnClientFirst(t *testing.T) {
 // Once Held returns false, Err has the cause, even if that call of Held detected the expiry after a
 // process pause.
 func TestErrIsSetOnceHeldIsFalse(t *testing.T) {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1)) // Gosched does not wait for goroutines on other threads
 	bubble(t, func(t *testing.T, f *fakeCluster) {
 		var stopped atomic.Int64
 		c := f.client(WithClock(func() time.Duration { return time.Since(f.start) + time.Hour + time.Duration(stopped.Load()) }))
