@@ -2,6 +2,7 @@ package model
 
 import (
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -82,7 +83,14 @@ func (c *Replies) Answer(a *dlmv1.Answer) { c.checkAnswer(a, false) }
 // AnswerTo checks a response on a connection that was authenticated with the given name.
 func (c *Replies) AnswerTo(name string, a *dlmv1.Answer) {
 	s := c.Log.Session(a.GetSession())
-	c.checkAnswer(a, s != nil && (s.renamed || clientName(s.who) != name))
+	c.checkAnswer(a, s != nil && (s.renamed || clientName(s.who) != name || deniesOtherName(a, name)))
+}
+
+// deniesOtherName reports whether a response was meant for another name. The network delivers late
+// copies on a client's current connection, which may be the owner's.
+func deniesOtherName(a *dlmv1.Answer, name string) bool {
+	denied, ok := strings.CutPrefix(a.GetDetail(), "the session does not belong to ")
+	return ok && denied != strconv.Quote(name)
 }
 
 func (c *Replies) checkAnswer(a *dlmv1.Answer, mayBeForeign bool) {
