@@ -12,6 +12,7 @@ import (
 
 	"dlm/client"
 	"dlm/grpcserver"
+	"dlm/test/kit/ports"
 )
 
 // Two servers that were bootstrapped separately are two clusters, and would grant the same lock
@@ -45,8 +46,8 @@ func TestSecondClusterAppears(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if b, err = net.Listen("tcp", address); err != nil {
-		t.Skip("the port was taken meanwhile:", err)
+	if b, err = ports.ListenAgain(address); err != nil {
+		t.Fatal(err)
 	}
 	serveOn(t, b, grpcserver.Options{})
 	select {

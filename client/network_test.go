@@ -23,6 +23,7 @@ import (
 
 	"dlm/client"
 	"dlm/grpcserver"
+	"dlm/test/kit/ports"
 	"dlm/test/kit/rig"
 )
 
@@ -53,6 +54,13 @@ func serveOn(t *testing.T, l net.Listener, o grpcserver.Options) (stop func()) {
 
 func listen(t *testing.T, network, address string) net.Listener {
 	t.Helper()
+	if address == "127.0.0.1:0" {
+		reserved, err := ports.Reserve()
+		if err != nil {
+			t.Fatal(err)
+		}
+		address = reserved.String()
+	}
 	l, err := net.Listen(network, address)
 	if err != nil {
 		t.Fatal(err)

@@ -5,7 +5,6 @@ import (
 	"crypto/tls"
 	"io"
 	"log"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"path/filepath"
@@ -17,11 +16,13 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+
+	"dlm/test/kit/ports"
 )
 
 // failingGRPC starts a gRPC server that fails every call with a code.
 func failingGRPC(t *testing.T, code codes.Code) string {
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
+	ln, err := ports.Listen()
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -18,6 +18,7 @@ import (
 
 	"dlm/api/dlm/v1/dlmv1grpc"
 	"dlm/grpcserver/internal/transport"
+	"dlm/test/kit/ports"
 	"dlm/wal/osfs"
 	"dlm/wire"
 )
@@ -25,7 +26,7 @@ import (
 // While the directory is recovered health is answered, and whoever wants locks hears why he gets none.
 func TestHealthDuringRecovery(t *testing.T) {
 	checkLeaks(t)
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+	l, err := ports.Listen()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -113,7 +114,7 @@ func TestHealthDuringRecovery(t *testing.T) {
 // The listener of an Open that fails is still its owner's.
 func TestFailedOpenLeavesTheListener(t *testing.T) {
 	checkLeaks(t)
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+	l, err := ports.Listen()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -136,7 +137,7 @@ func TestFailedOpenLeavesTheListener(t *testing.T) {
 // TestStartFailsWhileMemberCalls: whoever claims to be a member waits until this server knows who it is, which it never will.
 func TestStartFailsWhileMemberCalls(t *testing.T) {
 	checkLeaks(t)
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+	l, err := ports.Listen()
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -2,7 +2,6 @@ package grpcserver
 
 import (
 	"fmt"
-	"net"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -12,6 +11,7 @@ import (
 
 	dlmv1 "dlm/api/dlm/v1"
 	"dlm/api/dlm/v1/dlmv1grpc"
+	"dlm/test/kit/ports"
 )
 
 // BenchmarkPairs locks and unlocks, each worker a lock of its own, durably; one operation is a pair. Client and server share
@@ -27,7 +27,7 @@ func BenchmarkPairs(b *testing.B) {
 type ask func(*dlmv1.Request) *dlmv1.Answer
 
 func benchmarkPairs(b *testing.B, workers int, way func(*testing.B, dlmv1grpc.LocksClient) ask) {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+	l, err := ports.Listen()
 	if err != nil {
 		b.Fatal(err)
 	}

@@ -10,13 +10,14 @@ import (
 	"testing"
 	"time"
 
+	"dlm/test/kit/ports"
 	"dlm/wal"
 )
 
 // restart starts a stopped member again at its address, with other options.
 func (c *comrade) restart(set func(*Options)) *comrade {
 	c.t.Helper()
-	l, err := net.Listen("tcp", c.address)
+	l, err := ports.ListenAgain(c.address)
 	if err != nil {
 		c.t.Fatal(err)
 	}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"dlm/client"
+	"dlm/test/kit/ports"
 	"dlm/test/kit/rig"
 )
 
@@ -89,7 +90,7 @@ func (c *comrade) run(l net.Listener) {
 		var err error
 		for starts := 1; ; starts++ {
 			if starts > 1 {
-				if l, err = net.Listen("tcp", c.address); err != nil {
+				if l, err = ports.ListenAgain(c.address); err != nil {
 					c.ended <- err
 					return
 				}

@@ -3,13 +3,13 @@ package grpcserver
 import (
 	"context"
 	"errors"
-	"net"
 	"strings"
 	"testing"
 	"time"
 
 	"dlm/client"
 	"dlm/replica"
+	"dlm/test/kit/ports"
 	"dlm/test/kit/rig"
 )
 
@@ -140,7 +140,7 @@ func TestOperateCluster(t *testing.T) {
 // again starts a member that was stopped.
 func (c *comrade) again() *comrade {
 	c.t.Helper()
-	l, err := net.Listen("tcp", c.address)
+	l, err := ports.ListenAgain(c.address)
 	if err != nil {
 		c.t.Fatal(err)
 	}

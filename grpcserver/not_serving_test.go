@@ -3,7 +3,6 @@ package grpcserver
 import (
 	"context"
 	"io"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -20,6 +19,7 @@ import (
 	"dlm/client"
 	"dlm/grpcserver/internal/forward"
 	"dlm/grpcserver/internal/outbox"
+	"dlm/test/kit/ports"
 	"dlm/wal/osfs"
 	"dlm/wal/vfs"
 )
@@ -192,7 +192,7 @@ func (f fullFile) WriteSynced(p []byte, off int64) error {
 
 // A server that cannot begin on a full disk says so, and begins when there is room.
 func TestFullDiskIsReported(t *testing.T) {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+	l, err := ports.Listen()
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -2,7 +2,6 @@ package grpcserver
 
 import (
 	"errors"
-	"net"
 	"os"
 	"path/filepath"
 	"strings"
@@ -13,6 +12,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	dlmv1 "dlm/api/dlm/v1"
+	"dlm/test/kit/ports"
 	"dlm/wal"
 )
 
@@ -77,7 +77,7 @@ func TestCorruptDirectory(t *testing.T) {
 
 func TestListenerFails(t *testing.T) {
 	checkLeaks(t)
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+	l, err := ports.Listen()
 	if err != nil {
 		t.Fatal(err)
 	}

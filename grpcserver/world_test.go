@@ -15,6 +15,7 @@ import (
 
 	dlmv1 "dlm/api/dlm/v1"
 	"dlm/api/dlm/v1/dlmv1grpc"
+	"dlm/test/kit/ports"
 )
 
 // running is a server under test with its Serve on the way.
@@ -28,7 +29,7 @@ type running struct {
 // start opens and serves; the listener is TCP on the loopback.
 func start(t *testing.T, o Options) *running {
 	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+	l, err := ports.Listen()
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -12,13 +12,14 @@ import (
 
 	"dlm/client"
 	"dlm/grpcserver"
+	"dlm/test/kit/ports"
 )
 
 // serve starts a server and returns its addresses.
 func serve(t *testing.T) (addr, admin string) {
 	t.Helper()
 	listen := func() net.Listener {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
+		l, err := ports.Listen()
 		if err != nil {
 			t.Fatal(err)
 		}

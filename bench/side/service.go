@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"dlm/test/kit/fleet"
+	"dlm/test/kit/ports"
 )
 
 // Service is a server that can be started here.
@@ -57,17 +58,16 @@ type Running struct {
 
 func local(port int) string { return net.JoinHostPort("127.0.0.1", strconv.Itoa(port)) }
 
-// freePorts are some that nobody listens on right now.
-func freePorts(n int) (ports []int, err error) {
+// freePorts reserves n ports.
+func freePorts(n int) (reserved []int, err error) {
 	for range n {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
+		address, err := ports.Reserve()
 		if err != nil {
 			return nil, err
 		}
-		defer l.Close() // all of them are open at once, so they differ
-		ports = append(ports, l.Addr().(*net.TCPAddr).Port)
+		reserved = append(reserved, address.Port)
 	}
-	return ports, nil
+	return reserved, nil
 }
 
 // patience is how long a server may take to accept connections, or to stop.

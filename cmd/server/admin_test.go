@@ -37,7 +37,7 @@ func get(t *testing.T, url string) (status int, body string) {
 }
 
 func TestAdminPages(t *testing.T) {
-	s := launch(t, nil, "--data", t.TempDir(), "--listen", "127.0.0.1:0", "--admin", "127.0.0.1:0", "--log-format", "json")
+	s := launch(t, nil, "--data", t.TempDir(), "--listen", "127.0.0.1:0", "--admin", "127.0.0.1:"+reservedPort(t), "--log-format", "json")
 	url := "http://" + s.addressOf("serving metrics, health and profiles")
 	s.log.waitFor(t, `"serving"`)
 	for _, c := range []struct {

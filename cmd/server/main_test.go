@@ -8,10 +8,13 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"sync"
 	"testing"
 	"time"
+
+	"dlm/test/kit/ports"
 )
 
 // buffer is written by a server and read by the test.
@@ -121,6 +124,16 @@ func launch(t *testing.T, vars map[string]string, args ...string) *server {
 	t.Cleanup(cancel)
 	go func() { s.code <- run(ctx, args, vars, &s.log, &s.log) }()
 	return s
+}
+
+// reservedPort is for a test that connects to a server after it has stopped.
+func reservedPort(t *testing.T) string {
+	t.Helper()
+	address, err := ports.Reserve()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return strconv.Itoa(address.Port)
 }
 
 func (s *server) stop() {

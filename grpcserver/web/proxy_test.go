@@ -3,7 +3,6 @@ package web_test
 import (
 	"context"
 	"fmt"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -14,6 +13,7 @@ import (
 	"dlm/client"
 	"dlm/dlmtest"
 	"dlm/test/kit/browser"
+	"dlm/test/kit/ports"
 )
 
 // nginx runs nginx with the given contents of a server block, and returns its address. It skips the
@@ -26,18 +26,17 @@ func nginx(t *testing.T, locations string) string {
 			t.Skip("SKIPPED: nginx is not installed (Debian: apt-get install nginx)")
 		}
 	}
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+	address, err := ports.Reserve()
 	if err != nil {
 		t.Fatal(err)
 	}
-	l.Close()
 	dir := t.TempDir()
 	config := fmt.Sprintf(`daemon off; master_process off; pid %[1]s/pid; events {}
 		http {
 			access_log off; client_body_temp_path %[1]s; proxy_temp_path %[1]s;
 			fastcgi_temp_path %[1]s; uwsgi_temp_path %[1]s; scgi_temp_path %[1]s;
 			server { listen %s; %s }
-		}`, dir, l.Addr(), locations)
+		}`, dir, address, locations)
 	if err := os.WriteFile(filepath.Join(dir, "conf"), []byte(config), 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -54,7 +53,7 @@ func nginx(t *testing.T, locations string) string {
 	t.Cleanup(func() { <-exited })
 	for {
 		if _, err := os.Stat(filepath.Join(dir, "pid")); err == nil { // nginx writes it once it listens
-			return l.Addr().String()
+			return address.String()
 		}
 		select {
 		case <-exited:

@@ -1,7 +1,6 @@
 package web_test
 
 import (
-	"net"
 	"strings"
 	"sync"
 	"testing"
@@ -10,6 +9,7 @@ import (
 	"dlm/client"
 	"dlm/grpcserver"
 	"dlm/test/kit/browser"
+	"dlm/test/kit/ports"
 )
 
 // An operator without a certificate signs in with an access token.
@@ -21,7 +21,7 @@ func TestPageWithToken(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	l, err := net.Listen("tcp", "127.0.0.1:0") // without TLS, tokens must come from this machine
+	l, err := ports.Listen() // without TLS, tokens must come from this machine
 	check(err)
 	s, err := grpcserver.Open(grpcserver.Options{Listener: l, Dir: t.TempDir()})
 	check(err)

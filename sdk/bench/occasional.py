@@ -20,8 +20,11 @@ CA, CERT, KEY = (f"{work}/{name}" for name in ("ca.crt", "server.crt", "server.k
 
 
 def free_port() -> int:
-    with socket.create_server(("127.0.0.1", 0)) as free:
-        return free.getsockname()[1]
+    """Linux gives the port of a bound socket to no other program, but lets a server ask for it."""
+    bound = stack.enter_context(socket.socket())
+    bound.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+    bound.bind(("127.0.0.1", 0))
+    return bound.getsockname()[1]
 
 
 def start(command: list[str], **options: object) -> subprocess.Popen[str]:

@@ -258,6 +258,7 @@ var rules = []rule{
 		},
 	},
 	{pkg: jwttext, why: "it only searches text", pure: true, except: map[string]string{"regexp": "a match depends only on the text"}},
+	{pkg: "dlm/test/kit/ports", why: "the tests of any package may import it"},
 	{pkg: "dlm/test/kit/issuer", why: "the mock must not share a fault with the verifier"},
 	{
 		pkg: refusal, why: "the server and the client encode a refusal's mark alike",
@@ -387,7 +388,7 @@ var rules = []rule{
 	},
 	{
 		pkg: "dlm/test/kit/rig", why: "what breaks the path between client and server knows the client and the wire, and servers only as processes",
-		ours: []string{api, stubs, "dlm/wire", "dlm/client", certs}, theirs: []string{protobuf + "proto", grpc, grpc + "/"},
+		ours: []string{api, stubs, "dlm/wire", "dlm/client", certs, "dlm/test/kit/ports"}, theirs: []string{protobuf + "proto", grpc, grpc + "/"},
 	},
 	{
 		pkg: "dlm/test/kit/acquirefields", why: "the tests of both the lock table and the engine use it",
@@ -422,7 +423,7 @@ var rules = []rule{
 	},
 	{
 		pkg: "dlm/test/chaos", why: "the chaos test uses what applications use, the rig, and the simulator's judge of histories",
-		ours: []string{api, "dlm/client", "dlm/test/chaos/seen", "dlm/test/kit/rig", "dlm/sim/history", "dlm/sim/linear"}, theirs: []string{"golang.org/x/sys/unix"},
+		ours: []string{api, "dlm/client", "dlm/test/chaos/seen", "dlm/test/kit/ports", "dlm/test/kit/rig", "dlm/sim/history", "dlm/sim/linear"}, theirs: []string{"golang.org/x/sys/unix"},
 	},
 	{
 		pkg: "dlm/test/conformance/drivers/go", why: "a driver uses only what applications use",
@@ -430,7 +431,7 @@ var rules = []rule{
 	},
 	{
 		pkg: "dlm/test/conformance/...", why: "the proxy knows the messages, and no client library",
-		ours: []string{api, "dlm/wire"},
+		ours: []string{api, "dlm/wire", "dlm/test/kit/ports"},
 	},
 	{pkg: "dlm/test/container", why: "it has only tests, which know the server as an image"},
 	{pkg: "dlm/test/page", why: "this package is a test only"},

@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"dlm/test/kit/ports"
 	"dlm/test/kit/rig"
 )
 
@@ -164,15 +165,14 @@ func (p *proxies) command(member int, program string, args ...string) *exec.Cmd 
 	return exec.Command(program, append(args, "--listen", p.port(member))...)
 }
 
-// port is one that was free a moment ago, and stays the member's.
+// port reserves an address for the member's next start.
 func (p *proxies) port(member int) string {
-	l, err := rig.Listen()
+	address, err := ports.Reserve()
 	if err != nil {
 		return "127.0.0.1:0"
 	}
-	defer l.Close()
-	p[member].SetTarget(l.Addr().String())
-	return l.Addr().String()
+	p[member].SetTarget(address.String())
+	return address.String()
 }
 
 func (p *proxies) cut(_, to int) error { return p.part(to) }

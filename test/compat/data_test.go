@@ -29,6 +29,7 @@ import (
 	dlmv1 "dlm/api/dlm/v1"
 	"dlm/api/dlm/v1/dlmv1grpc"
 	"dlm/grpcserver"
+	"dlm/test/kit/ports"
 )
 
 // recording is what record.Recording says, with its messages read.
@@ -136,7 +137,7 @@ func start(t *testing.T, dirs ...string) *server {
 		members   []*grpcserver.Server
 	)
 	for range dirs {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
+		l, err := ports.Listen()
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -27,19 +27,7 @@ type clusterSpec struct {
 }
 
 // start returns a cluster whose members are all healthy voters.
-func (spec clusterSpec) start(ctx context.Context, dir string) (c *cluster, err error) {
-	// Another process can take a port between its choice and its use.
-	for _, attempt := range []string{"/a", "/b", "/c"} {
-		if c, err = spec.try(ctx, dir+attempt); !errors.Is(err, errExited) {
-			break
-		}
-	}
-	return c, err
-}
-
-var errExited = errors.New("a server exited")
-
-func (spec clusterSpec) try(ctx context.Context, dir string) (*cluster, error) {
+func (spec clusterSpec) start(ctx context.Context, dir string) (*cluster, error) {
 	addresses, err := rig.FreeAddresses(spec.size)
 	if err != nil {
 		return nil, err
@@ -67,9 +55,7 @@ func (spec clusterSpec) try(ctx context.Context, dir string) (*cluster, error) {
 		_, err = c.leader(ctx)
 	}
 	if err != nil {
-		if c.Check() != nil {
-			err = errors.Join(errExited, err)
-		}
+		err = errors.Join(err, c.Check())
 		c.close()
 		return nil, err
 	}

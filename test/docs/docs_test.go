@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"dlm/test/kit/ports"
 	"dlm/test/kit/rig"
 )
 
@@ -115,15 +116,14 @@ func binaries(t *testing.T) (dir string) {
 	return dir
 }
 
-// freePort is one that nobody listens on right now.
+// freePort reserves an address.
 func freePort(t *testing.T) string {
 	t.Helper()
-	l, err := rig.Listen()
+	address, err := ports.Reserve()
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer l.Close()
-	return l.Addr().String()
+	return address.String()
 }
 
 // process is a server process.

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"dlm/client"
+	"dlm/test/kit/ports"
 )
 
 func TestNotAcquired(t *testing.T) {
@@ -294,7 +295,7 @@ type proxy struct {
 
 func newProxy(t *testing.T, server string) *proxy {
 	t.Helper()
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
+	ln, err := ports.Listen()
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -5,7 +5,6 @@ import (
 	"flag"
 	"fmt"
 	"io"
-	"net"
 	"os"
 	"os/exec"
 	"os/signal"
@@ -21,6 +20,7 @@ import (
 	"dlm/cmd/dlm/internal/program"
 	"dlm/cmd/dlm/internal/supervise"
 	"dlm/grpcserver"
+	"dlm/test/kit/ports"
 )
 
 // asDLM makes the test binary behave as dlm.
@@ -140,7 +140,7 @@ func startServer(t *testing.T) (addr string, stop func()) {
 // startServerOn starts a server on a data directory. It takes a snapshot after every 64 KiB of log.
 func startServerOn(t *testing.T, dir string, change ...func(*grpcserver.Options)) (addr string, stop func()) {
 	t.Helper()
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
+	ln, err := ports.Listen()
 	if err != nil {
 		t.Fatal(err)
 	}

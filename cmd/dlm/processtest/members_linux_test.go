@@ -3,10 +3,8 @@ package processtest
 import (
 	"encoding/json"
 	"errors"
-	"net"
 	"strings"
 	"sync"
-	"syscall"
 	"testing"
 	"time"
 
@@ -14,6 +12,7 @@ import (
 	"dlm/cmd/dlm/internal/memberview"
 	"dlm/cmd/dlm/internal/output"
 	"dlm/grpcserver"
+	"dlm/test/kit/ports"
 	"dlm/test/kit/rig"
 )
 
@@ -37,14 +36,7 @@ func startMember(t *testing.T, join ...string) (addr string, stop func()) {
 			return nil
 		}
 		if ln == nil {
-			// A process that a parallel test has just forked holds the old socket until its exec.
-			for range 1000 {
-				if ln, err = net.Listen("tcp", addr); !errors.Is(err, syscall.EADDRINUSE) {
-					break
-				}
-				time.Sleep(10 * time.Millisecond)
-			}
-			if err != nil {
+			if ln, err = ports.ListenAgain(addr); err != nil {
 				t.Error(err)
 				return nil
 			}

@@ -1,17 +1,17 @@
 package processtest
 
 import (
-	"net"
 	"strings"
 	"sync"
 	"testing"
 
 	"dlm/grpcserver"
+	"dlm/test/kit/ports"
 )
 
 func TestReadableLocks(t *testing.T) {
 	t.Parallel()
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
+	ln, err := ports.Listen()
 	if err != nil {
 		t.Fatal(err)
 	}

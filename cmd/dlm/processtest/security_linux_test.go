@@ -1,12 +1,12 @@
 package processtest
 
 import (
-	"net"
 	"path/filepath"
 	"strings"
 	"testing"
 
 	"dlm/grpcserver"
+	"dlm/test/kit/ports"
 )
 
 // The steps follow docs/security.md, and check the errors that unauthorized clients get.
@@ -21,7 +21,7 @@ dlm certs ca --dir other; dlm certs issue alice --dir other`
 		t.Fatalf("exit code %d:\n%s", code, out)
 	}
 	certs := filepath.Join(dir, "certs")
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
+	ln, err := ports.Listen()
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -17,6 +17,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"dlm/test/kit/ports"
 )
 
 // twoAddresses resolves every name to 127.0.0.2 and 127.0.0.3.
@@ -71,7 +73,7 @@ func TestSilentAddressLeavesTimeForTheNext(t *testing.T) {
 
 func TestBrokenAddressHidesNoOther(t *testing.T) {
 	var working atomic.Int32
-	ca, port := filepath.Join(t.TempDir(), "ca"), 0
+	ca, port := filepath.Join(t.TempDir(), "ca"), must(ports.Reserve()).Port
 	for _, host := range []int32{2, 3} {
 		serve := func(w http.ResponseWriter, _ *http.Request) {
 			switch {
@@ -84,7 +86,6 @@ func TestBrokenAddressHidesNoOther(t *testing.T) {
 			}
 		}
 		listener := must(net.Listen("tcp", fmt.Sprintf("127.0.0.%d:%d", host, port)))
-		port = listener.Addr().(*net.TCPAddr).Port
 		server := &httptest.Server{Listener: listener, Config: &http.Server{Handler: http.HandlerFunc(serve)}}
 		server.StartTLS()
 		defer server.Close()

@@ -9,6 +9,8 @@ import (
 	"strconv"
 	"sync"
 	"time"
+
+	"dlm/test/kit/ports"
 )
 
 // Kind is the purpose of a request, and of its answer.
@@ -153,7 +155,7 @@ func listen(protocol Protocol, members []string, addresses int, balance Balance)
 	p.ctx, p.stop = context.WithCancel(context.Background())
 	var listeners []net.Listener
 	for range addresses {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
+		l, err := ports.Listen()
 		if err != nil {
 			p.Close()
 			return nil, err

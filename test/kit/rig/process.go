@@ -12,6 +12,8 @@ import (
 	"sync"
 	"syscall"
 	"time"
+
+	"dlm/test/kit/ports"
 )
 
 // Server is a server process that can be killed.
@@ -35,9 +37,13 @@ type Serving struct {
 	TornBytes     int64 `json:"torn_bytes"`
 }
 
-// StartServer starts a server program on a data directory and a free port of the loopback. It does not wait.
+// StartServer starts a server program on a data directory and a reserved port of the loopback. It does not wait.
 func StartServer(program, dir string, args ...string) (*Server, error) {
-	return Start(exec.Command(program, append([]string{"--data", dir, "--listen", "127.0.0.1:0", "--log-format", "json"}, args...)...))
+	address, err := ports.Reserve()
+	if err != nil {
+		return nil, err
+	}
+	return Start(exec.Command(program, append([]string{"--data", dir, "--listen", address.String(), "--log-format", "json"}, args...)...))
 }
 
 // Start starts a server and does not wait. Ready works only if the server logs JSON. If cmd.Stderr

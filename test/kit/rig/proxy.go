@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"dlm/test/kit/ports"
 	"dlm/wire"
 )
 
@@ -46,7 +47,7 @@ type ProxyStats struct {
 
 // NewProxy listens on a free port of the loopback.
 func NewProxy(target string) (*Proxy, error) {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+	l, err := ports.Listen()
 	if err != nil {
 		return nil, err
 	}

@@ -6,6 +6,8 @@ import (
 	"net"
 	"testing"
 	"time"
+
+	"dlm/test/kit/ports"
 )
 
 // frame is one of HTTP/2.
@@ -48,7 +50,7 @@ func TestFraming(t *testing.T) {
 // through gives both ends of a connection through a proxy.
 func through(t *testing.T) (p *Proxy, client, server net.Conn) {
 	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+	l, err := ports.Listen()
 	if err != nil {
 		t.Fatal(err)
 	}

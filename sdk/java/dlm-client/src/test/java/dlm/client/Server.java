@@ -4,17 +4,18 @@ import static java.nio.charset.StandardCharsets.UTF_8;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
-import java.net.InetAddress;
-import java.net.ServerSocket;
+import java.net.Socket;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.Callable;
+import java.util.concurrent.ConcurrentHashMap;
 
 /** A real server process, from {@code make build}. */
 public final class Server implements AutoCloseable {
   public static final Path ROOT = Path.of("../../..").toAbsolutePath().normalize();
+  private static final Set<Socket> RESERVATIONS = ConcurrentHashMap.newKeySet();
 
   public final int port;
   public final String address;
@@ -24,13 +25,20 @@ public final class Server implements AutoCloseable {
 
   public Server(Path directory, String flags) throws Exception {
     this.directory = directory;
-    try (ServerSocket free = new ServerSocket(0, 1, InetAddress.getLoopbackAddress())) {
-      port = free.getLocalPort();
-    }
+    port = reservePort();
     address = "127.0.0.1:" + port;
     command =
         command(directory, "server --data data-" + port + " --listen " + address + " " + flags);
     start();
+  }
+
+  /** Linux gives the port of a bound socket to no other program, but lets a server ask for it. */
+  private static int reservePort() throws Exception {
+    Socket socket = new Socket();
+    RESERVATIONS.add(socket); // the garbage collector would close it
+    socket.setReuseAddress(true);
+    socket.bind(null);
+    return socket.getLocalPort();
   }
 
   public void start() throws Exception {
