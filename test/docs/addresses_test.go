@@ -23,9 +23,8 @@ var address = regexp.MustCompile(`(?:"([A-Z][\w ]+)" (?:in|of) )?(?:(docs/[\w-]+
 func TestNamedAddresses(t *testing.T) {
 	installed := t.TempDir()
 	check(t, exec.Command(filepath.Join(root, "scripts/manual"), installed).Run())
-	source, err := exec.Command("git", "-C", root, "grep", "-hIF", ".md", "--", ":!*.md", ":!test/docs").Output()
-	check(t, err)
-	for _, m := range address.FindAllStringSubmatch(string(source)+releasedAddresses, -1) {
+	source := sourceLines(t, `\.md`, ":!*.md", ":!test/docs")
+	for _, m := range address.FindAllStringSubmatch(source+releasedAddresses, -1) {
 		title, page, anchor := m[1], m[2]+m[3], m[4]
 		if title != "" {
 			anchor = anchors([]byte("# " + title))[0]

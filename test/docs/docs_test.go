@@ -36,6 +36,33 @@ func read(t *testing.T, name string) string {
 	return string(b)
 }
 
+// sources lists the project's files that match git's pathspecs.
+func sources(t *testing.T, pathspecs ...string) []string {
+	t.Helper()
+	cmd := exec.Command(filepath.Join(root, "scripts/sources"), pathspecs...)
+	cmd.Stderr = t.Output()
+	out, err := cmd.Output()
+	if err != nil || len(out) == 0 {
+		t.Fatalf("found no files for %q: %v", pathspecs, err)
+	}
+	return strings.Split(strings.TrimSuffix(string(out), "\x00"), "\x00")
+}
+
+// sourceLines returns the lines of those files that match a pattern.
+func sourceLines(t *testing.T, pattern string, pathspecs ...string) string {
+	t.Helper()
+	wanted := regexp.MustCompile(pattern)
+	var found strings.Builder
+	for _, file := range sources(t, pathspecs...) {
+		for line := range strings.Lines(read(t, file)) {
+			if wanted.MatchString(line) {
+				found.WriteString(line)
+			}
+		}
+	}
+	return found.String()
+}
+
 var block = regexp.MustCompile("(?ms)^```([a-z]*)\n(.*?)^```$")
 
 // blocks are a document's blocks in a language, in order.

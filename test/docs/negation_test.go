@@ -1,9 +1,6 @@
 package docs
 
 import (
-	"os"
-	"os/exec"
-	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
@@ -33,20 +30,8 @@ func hasBareNegation(line string) bool {
 // set -e ignores the status of a negated command, so such a check cannot fail. This test reads the
 // manual, the scripts, and the scripts inside tests.
 func TestNoBareNegatedCommand(t *testing.T) {
-	if _, err := os.Stat("../../.git"); err != nil {
-		t.Skip("not a git checkout")
-	}
-	out, err := exec.Command("git", "-C", "../..", "ls-files", "-z", ":!*.gz", ":!*.png", ":!*.json",
-		":!test/docs/negation_test.go").Output()
-	if err != nil {
-		t.Fatal(err)
-	}
-	for file := range strings.SplitSeq(strings.TrimSuffix(string(out), "\x00"), "\x00") {
-		text, err := os.ReadFile(filepath.Join("../..", file))
-		if err != nil && !os.IsNotExist(err) {
-			t.Fatal(err)
-		}
-		for i, line := range strings.Split(string(text), "\n") {
+	for _, file := range sources(t, ":!*.gz", ":!*.png", ":!*.json", ":!test/docs/negation_test.go") {
+		for i, line := range strings.Split(read(t, file), "\n") {
 			if strings.Contains(line, "! ") && hasBareNegation(line) {
 				t.Errorf("%s:%d: set -e ignores a negated command; compare its exit code, or add `|| exit 1`:\n%s",
 					file, i+1, line)

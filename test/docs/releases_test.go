@@ -1,7 +1,6 @@
 package docs
 
 import (
-	"os/exec"
 	"regexp"
 	"slices"
 	"strings"
@@ -34,12 +33,7 @@ func releasesIn(text string) []string {
 }
 
 func TestOnlyUpgradingNamesReleases(t *testing.T) {
-	out, err := exec.Command("git", "-C", root, "ls-files", "-co", "--exclude-standard", "*.md").Output()
-	pages := strings.Fields(string(out))
-	if err != nil || !slices.Contains(pages, "README.md") {
-		t.Fatalf("pages: %q, %v", pages, err)
-	}
-	for _, page := range pages {
+	for _, page := range sources(t, "*.md") {
 		if slices.Contains(releasesPages, page) {
 			continue
 		}

@@ -1,7 +1,6 @@
 package docs
 
 import (
-	"os/exec"
 	"regexp"
 	"slices"
 	"strings"
@@ -29,17 +28,14 @@ func symptoms(t *testing.T, title string) (all []string) {
 }
 
 func TestTroubleshootingQuotesRealMessages(t *testing.T) {
-	args := []string{"-C", root, "grep", "-h", `^[^/]*"`, "--", ":!*_test.go", ":!*.pb.go"}
+	pathspecs := []string{":!*_test.go", ":!*.pb.go"}
 	for _, dir := range []string{"cmd/dlm", "cmd/server", "client", "core", "grpcserver", "internal", "replica", "wal"} {
-		args = append(args, dir+"/*.go")
+		pathspecs = append(pathspecs, dir+"/*.go")
 	}
-	literals, err := exec.Command("git", args...).Output()
-	if err != nil {
-		t.Fatal(err)
-	}
+	literals := sourceLines(t, `^[^/]*"`, pathspecs...)
 	for _, message := range symptoms(t, "message") {
 		fromGo := strings.HasPrefix(message, "x509: ")
-		if !fromGo && !strings.Contains(string(literals), message) {
+		if !fromGo && !strings.Contains(literals, message) {
 			t.Errorf("no program says %q", message)
 		}
 	}
