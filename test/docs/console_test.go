@@ -3,6 +3,7 @@ package docs
 import (
 	"bufio"
 	"context"
+	"errors"
 	"flag"
 	"fmt"
 	"io"
@@ -73,6 +74,14 @@ func (s step) shows(output string) bool {
 	return regexp.MustCompile("^" + pattern + "$").MatchString(masked(output))
 }
 
+// How often a command is repeated while background jobs catch up.
+const (
+	polls        = 600
+	pollInterval = 100 * time.Millisecond
+)
+
+var errJobEnded = errors.New("the background job has ended")
+
 // terminal is one shell, so variables and background jobs last from block to block.
 type terminal struct {
 	t       *testing.T
@@ -115,7 +124,7 @@ func check(t *testing.T, err error) {
 func (term *terminal) run(command string) string {
 	term.t.Helper()
 	term.count++
-	file := filepath.Join(term.outputs, fmt.Sprint(term.count))
+	file := term.lastOutputFile()
 	fmt.Fprintf(term.in, "{ %s\n} </dev/null >'%s' 2>&1; echo $?\n", command, file)
 	term.codes.Scan()
 	output, err := os.ReadFile(file)
@@ -130,21 +139,52 @@ func (term *terminal) run(command string) string {
 	return string(output)
 }
 
+func (term *terminal) lastOutputFile() string {
+	return filepath.Join(term.outputs, fmt.Sprint(term.count))
+}
+
+// startJob runs a command that ends in "&", and returns what it prints until it has reached a lock.
+func (term *terminal) startJob(command string) (string, error) {
+	term.run(command)
+	file := term.lastOutputFile()
+	err := term.awaitJob(strings.TrimSpace(term.run("echo $!")))
+	output, readErr := os.ReadFile(file)
+	return string(output), errors.Join(err, readErr)
+}
+
+// awaitJob waits until a process holds or awaits a lock. A session's label ends with its process ID.
+func (term *terminal) awaitJob(pid string) error {
+	label := regexp.MustCompile(`(/| pid )` + pid + `"`)
+	locks := ""
+	for range polls {
+		if locks = term.run("dlm locks -o json"); label.MatchString(locks) {
+			return nil
+		}
+		if term.run("kill -0 "+pid+" || echo ended") != "" {
+			return errJobEnded
+		}
+		time.Sleep(pollInterval)
+	}
+	return fmt.Errorf("process %s neither holds nor awaits a lock:\n%s", pid, locks)
+}
+
 // perform runs a step at a reader's pace: a background job holds or awaits its lock before the
 // next command.
 func (term *terminal) perform(s step) string {
 	if strings.HasSuffix(s.command, "&") {
-		const parties = `$(dlm --connect-timeout 1m locks | grep -cE ' (held|waiting) ')`
-		return term.run("before=" + parties + "\n" + s.command +
-			"\nwhile [ " + parties + " -le $before ] && kill -0 $!; do sleep 0.05; done")
+		output, err := term.startJob(s.command)
+		if err != nil {
+			term.t.Fatalf("$ %s\n%s%v", s.command, output, err)
+		}
+		return output
 	}
 	if *update { // there is no right output to wait for
 		time.Sleep(time.Second)
 		return term.run(s.command)
 	}
 	output := term.run(s.command)
-	for attempts := 600; attempts > 0 && observes.MatchString(s.command) && !s.shows(output); attempts-- {
-		time.Sleep(100 * time.Millisecond)
+	for attempts := polls; attempts > 0 && observes.MatchString(s.command) && !s.shows(output); attempts-- {
+		time.Sleep(pollInterval)
 		output = term.run(s.command)
 	}
 	return output
@@ -172,6 +212,23 @@ func (term *terminal) follow(page string, transcripts []string) {
 		} else if differs {
 			term.t.Fatalf("%s shows\n%s\nbut the programs print (-update writes that)\n%s", page, transcript, actual)
 		}
+	}
+}
+
+func TestTerminalAwaitsTheJobThatItStarted(t *testing.T) {
+	t.Parallel()
+	dir := binaries(t)
+	p := startProcess(t, filepath.Join(dir, "bin"), filepath.Join(t.TempDir(), "data"), freePort(t))
+	term := newTerminal(t, dir, p.addr)
+	term.perform(step{command: "dlm lock a -- sleep 600 &"})
+
+	// The second job ends the first before it takes its own lock, so the number of holders never rises.
+	term.run("first=$!")
+	term.perform(step{command: `(kill $first; while dlm locks | grep held; do :; done; exec dlm lock b -- sleep 600) &`})
+	term.run("dlm lock b --try -- true # exit code 71")
+
+	if _, err := term.startJob("dlm lock b --try -- true &"); !errors.Is(err, errJobEnded) {
+		t.Errorf("a job that gets no lock: got %v, want %v", err, errJobEnded)
 	}
 }
 
