@@ -115,7 +115,7 @@ var build = sync.OnceValue(func() (err error) {
 		return err
 	}
 	wrapper := "#!/bin/sh\nexec '" + dlm + ".real' --connect-timeout 1m \"$@\"\n"
-	if err := os.WriteFile(dlm, []byte(wrapper), 0o755); err != nil {
+	if err := rig.WriteProgram(dlm, []byte(wrapper)); err != nil {
 		return err
 	}
 	return os.Symlink("server", filepath.Join(programs, "dlm-server")) // as it is called where it is installed

@@ -16,6 +16,7 @@ import (
 
 	"dlm/client"
 	"dlm/test/kit/ports"
+	"dlm/test/kit/rig"
 )
 
 func TestNotAcquired(t *testing.T) {
@@ -172,7 +173,7 @@ func TestCommandThatBecameRoot(t *testing.T) {
 		t.Fatal(err)
 	}
 	for name, mode := range map[string]os.FileMode{"dlm": 0o755, becomesRoot: 0o755 | os.ModeSetuid} {
-		if err := errors.Join(os.WriteFile(filepath.Join(dir, name), program, 0o755), os.Chmod(filepath.Join(dir, name), mode)); err != nil {
+		if err := errors.Join(rig.WriteProgram(filepath.Join(dir, name), program), os.Chmod(filepath.Join(dir, name), mode)); err != nil {
 			t.Fatal(err)
 		}
 	}
