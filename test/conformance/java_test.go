@@ -16,14 +16,19 @@ var quickJVM = []string{"-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Xshare:
 // addJava builds one jar with the driver and the library. Maven works in the checkout, so that it
 // compiles the generated messages only once, and installs nothing.
 func (s *suite) addJava(t *testing.T) {
-	if *released != "" {
-		fmt.Println("skipping java: -libraries selects only Python and TypeScript")
+	if _, err := os.Stat(s.sdk + "/java"); *released != "" && os.IsNotExist(err) {
+		fmt.Printf("skipping java: release %s has no Java library\n", *released)
 		return
 	}
-	command(t, root+"/sdk/java", "env", "MAVEN_OPTS="+strings.Join(quickJVM, " ")+" "+os.Getenv("MAVEN_OPTS"),
+	module := filepath.Join(s.sdk, "../test/conformance/drivers/java")
+	if *released != "" { // today's driver, as for the other languages
+		must(t, os.RemoveAll(module+"/src"))
+		must(t, os.CopyFS(module+"/src", os.DirFS("drivers/java/src")))
+	}
+	command(t, s.sdk+"/java", "env", "MAVEN_OPTS="+strings.Join(quickJVM, " ")+" "+os.Getenv("MAVEN_OPTS"),
 		"mvn", "--batch-mode", "--quiet", "-Pconformance", "--projects", ":dlm-conformance", "--also-make", "-Dmaven.test.skip", "package")
 	s.javaClassPath = filepath.Join(s.dir, "driver.jar")
-	command(t, ".", "cp", "drivers/java/target/driver.jar", s.javaClassPath)
+	command(t, ".", "cp", module+"/target/driver.jar", s.javaClassPath)
 	s.libraries = append(s.libraries, javaLibrary(t, s.javaClassPath))
 }
 

@@ -19,7 +19,7 @@ var (
 	long        = flag.Bool("long", false, "hold 5,000 locks for a minute, add the slower checks, and print measurements")
 	seeds       = flag.String("seeds", "1-2", "the seeds of the drawn faults, as A-B")
 	clients     = flag.String("clients", "go,python,asyncio,gevent,eventlet,typescript,bun,deno,java", "the clients to test")
-	released    = flag.String("libraries", "", "test the Python and TypeScript libraries of this release, such as 0.3, instead of today's")
+	released    = flag.String("libraries", "", "test the Python, TypeScript and Java libraries of this release, such as 0.3, instead of today's")
 	outcomes    = flag.String("outcomes", "", "give each scenario one attempt, and append its name and failure to this file")
 	seedsAtOnce = flag.Int("at-once", 3, "how many seeds run at the same time")
 	traceLines  = flag.Int("trace", 60, "the number of commands, replies and faults to print after a failure")
