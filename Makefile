@@ -260,7 +260,7 @@ sqltest: ## test: test the SQL fencing recipe on private PostgreSQL and MariaDB 
 	@$(GO) -C test/sqlfencing test -count 1 -vet=off -run '$(RUN)' $(FLAGS)
 
 .PHONY: sdktest
-sdktest: build ## test: lint, type-check and unit-test the Python and TypeScript libraries (needs Python and Node): RELEASES=0.7; SHORT=1 skips the releases' own tests
+sdktest: build ## test: lint, type-check and unit-test the Python and TypeScript libraries (needs Python and Node): RELEASES=0.8; SHORT=1 skips the releases' own tests
 	@SHORT='$(SHORT)' RELEASES='$(RELEASES)' scripts/sdktest
 
 .PHONY: servicetest

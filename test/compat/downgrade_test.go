@@ -12,7 +12,10 @@ import (
 )
 
 // compatibleWith has the releases that the flag accepts, by commit.
-var compatibleWith = map[string]string{"9d14d34": "0.7"}
+var compatibleWith = map[string]string{"9d14d34": "0.7", "a2fdf17": "0.8"}
+
+// hasOlderFormats reports whether the flag has anything to hold back for a release.
+func hasOlderFormats(release string) bool { return release == "0.7" }
 
 // changingCluster is real servers whose program and flags change between their starts.
 type changingCluster struct {
@@ -111,7 +114,7 @@ func thereAndBack(t *testing.T, size int, release, old, today string) {
 	}
 
 	restartAll(today, "--compatible-with", release)
-	requireLimited(true)
+	requireLimited(hasOlderFormats(release))
 	if last := size - 1; last > 0 {
 		c.ok(c.Kill(last))
 		c.run(today, fmt.Sprintf(`until dlm members | grep %s | grep -q silent; do sleep 0.1; done`, c.Addresses[last]))
@@ -123,8 +126,12 @@ func thereAndBack(t *testing.T, size int, release, old, today string) {
 	requireLimited(false)
 	restartAll(today, "--compatible-with", release)
 	requireLimited(false)
-	if log := c.Server(0).Log(); strings.Count(log, "comes too late") != 1 {
-		t.Errorf("want one warning that the flag comes too late:\n%s", log)
+	warnings := 0
+	if hasOlderFormats(release) {
+		warnings = 1
+	}
+	if log := c.Server(0).Log(); strings.Count(log, "comes too late") != warnings {
+		t.Errorf("want %d warnings that the flag comes too late:\n%s", warnings, log)
 	}
 
 	holder.finish(t)

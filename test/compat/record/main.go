@@ -462,7 +462,7 @@ func (t *teller) endings(holder, waiter uint64) {
 	t.end(holder, "given up", &dlmv1.Ending{Kind: dlmv1.Ending_KIND_LEASE})
 }
 
-// pools adds a pool with a disabled slot, a holder and a waiter, which need log entries of version 7.
+// pools adds a pool with a disabled slot, a holder and a waiter, which need log entries of version 8.
 func (t *teller) pools(holder, waiter uint64) {
 	change := func(op *dlmv1.ChangePool) {
 		op.Pool = "pool"
@@ -474,13 +474,11 @@ func (t *teller) pools(holder, waiter uint64) {
 		return r
 	}
 	change(&dlmv1.ChangePool{Kind: dlmv1.ChangePool_KIND_SET_SIZE, Size: 2})
+	t.ask(holder, slots(1))
 	change(&dlmv1.ChangePool{Kind: dlmv1.ChangePool_KIND_DISABLE, Slot: 0})
 	change(&dlmv1.ChangePool{Kind: dlmv1.ChangePool_KIND_DISABLE, Slot: 1, Why: "fan"})
-	t.queue(waiter, slots(2))
-	t.Exchanges = t.Exchanges[:len(t.Exchanges)-1] // in entries of version 7, the next change rejects it
+	t.queue(waiter, slots(2)) // before entries of version 8, the next change would reject it
 	change(&dlmv1.ChangePool{Kind: dlmv1.ChangePool_KIND_ENABLE, Slot: 0})
-	t.ask(holder, slots(1))
-	t.queue(waiter, slots(1))
 }
 
 const minimumHold = uint64(12 * time.Hour)
