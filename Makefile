@@ -280,8 +280,11 @@ pagetest: ## test: lint and type-check the web page, and test it with axe-core (
 	@GO='$(GO)' scripts/pagetest -run '$(RUN)'
 
 .PHONY: conformance longconformance
-conformance: ## test: test the Go, Python, TypeScript and Java clients through a fault proxy: RUN=/python/fork FLAGS=-seeds=7-7
-	@CGO_ENABLED=0 $(GO) -C test/conformance test -count 1 -vet=off -timeout 0 -run '$(RUN)' -args -conformance $(FLAGS)
+# DRIVER is a shell command. It travels in the environment, so that its quotes and dollar signs survive.
+unexport DRIVER
+conformance: export CONFORMANCE_DRIVER := $(value DRIVER)
+conformance: ## test: test the client libraries, or your own, through a fault proxy: RUN=/python/fork FLAGS=-seeds=7-7 DRIVER='COMMAND'
+	@CGO_ENABLED=0 $(GO) -C test/conformance test -count 1 -vet=off -timeout 0 -run '$(RUN)' -args -conformance -driver "$$CONFORMANCE_DRIVER" $(FLAGS)
 
 longconformance: ## test: the same with more seeds, longer holds and more broken clients: SEEDS=1-200
 	@$(MAKE) -s conformance FLAGS='-long -seeds=$(SEEDS) $(FLAGS)'

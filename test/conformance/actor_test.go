@@ -273,8 +273,12 @@ func (h *hold) untilRenewed(n int) {
 	})
 }
 
-// append appends a unique line to the lock's file, and expects one of the errors.
+// append appends a unique line to the lock's file, and expects one of the errors. Most scenarios
+// append only in passing, so it does nothing for a library without appends.
 func (h *hold) append(errors ...protocol.Error) {
+	if !h.actor.process.library.has(hasAppends) {
+		return
+	}
 	r := h.actor.run
 	write := r.ledger.Try(r.prefix+h.lock+".log", h.grant.token, h.actor.name, 0)
 	c := h.actor.process.send(protocol.Command{Op: "append", Hold: h.id, File: write.File, Text: write.Line})

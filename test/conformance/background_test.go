@@ -12,9 +12,9 @@ import (
 
 var inBackground = request{Lock: "lock", Background: true}
 
-// releasesInBackground reports whether a library has the option. The released ones do not.
+// releasesInBackground reports whether a library has the option.
 func (s *suite) releasesInBackground(l *library) bool {
-	return l.has(hasBackgroundReleases) && !s.isOfRelease(l, "0.3", "0.4")
+	return l.has(hasBackgroundReleases)
 }
 
 // backgroundRelease makes no request after a release, which must arrive all the same.

@@ -288,16 +288,6 @@ var bugs = []bug{
 	}},
 }
 
-// alone plays a joint scenario with only the run's library.
-func alone(play func(*run)) func(*run) {
-	return func(r *run) {
-		narrowed := *r.suite
-		narrowed.libraries = []*library{r.library}
-		r.suite = &narrowed
-		play(r)
-	}
-}
-
 // sources has the directory of each library, to which the files of an edit are relative.
 var sources = map[string]string{
 	"go":         root + "/client",
@@ -323,6 +313,28 @@ func TestBugsApply(t *testing.T) {
 			e.apply(t, text)
 		}
 	}
+}
+
+// brokenJobs plants the bugs that -run selects, before any lease has to compete with a compiler.
+func (s *suite) brokenJobs(t *testing.T) (jobs []job) {
+	for _, l := range s.libraries {
+		for _, b := range bugs {
+			name := b.library + "/broken-" + b.name
+			if b.library != l.name || b.library == "go" && !*long || !isSelected(t, name) {
+				continue
+			}
+			broken := s.plant(t, b)
+			broken.capability = l.capability
+			jobs = append(jobs, job{name: name, library: broken, play: b.play, want: b.check})
+		}
+	}
+	return jobs
+}
+
+// isSelected reports whether -run and -skip admit a subtest. Package testing tells that only by running one.
+func isSelected(t *testing.T, name string) (selected bool) {
+	t.Run(name+"/selected", func(*testing.T) { selected = true })
+	return selected
 }
 
 // plant returns the broken library. The checkout stays unchanged.

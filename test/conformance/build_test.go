@@ -2,6 +2,7 @@ package conformance
 
 import (
 	"cmp"
+	"flag"
 	"fmt"
 	"os"
 	"os/exec"
@@ -25,8 +26,9 @@ type library struct {
 	name    string
 	command []string
 	env     []string
-	fake    bool // its clients are those of the library's in-memory fake
-	shared  func() (*driver, error)
+	dir     string                  // where the command runs
+	fake    bool                    // its clients are those of the library's in-memory fake
+	shared  func() (*driver, error) // nil if each run starts its own
 }
 
 // finish gives the library a shared driver, which starts on first use and ends with the test.
@@ -56,6 +58,7 @@ type suite struct {
 	libraries                 []*library
 	variants                  []*library // fakes and patched programs, for the scenarios that name them
 	reference                 *library   // Go, which also plays the rivals
+	outside                   *library   // of -driver, or nil
 	shared                    *cluster
 }
 
@@ -71,14 +74,22 @@ func newSuite(t *testing.T) *suite {
 	if _, err := fmt.Sscanf(*seeds, "%d-%d", &s.firstSeed, &s.lastSeed); err != nil || s.lastSeed < s.firstSeed {
 		t.Fatalf("-seeds=%s: want A-B, such as 1-20 or 7-7", *seeds)
 	}
-	s.server, s.suspendShim, s.resolverShim = filepath.Join(s.dir, "server"), buildShim(t, "suspend"), buildShim(t, "resolver")
-	goBuild(t, root, s.server, "./cmd/server")
-	if !testing.Short() {
-		s.oldServer, s.previousServer = buildRelease(t, oldRelease), buildRelease(t, previousRelease)
+	if *outside != "" {
+		s.outside = outsideLibrary(t, *outside)
+	} else if *uncited || *leastFeatures {
+		t.Fatal("-uncited and -least-features need a DRIVER")
 	}
-	s.serverWithoutEndings = buildRelease(t, releaseWithoutEndings)
+	names := shippedClients()
+	if len(names) > 0 || s.outside.has(callsLibc) {
+		s.suspendShim, s.resolverShim = buildShim(t, "suspend"), buildShim(t, "resolver")
+	}
+	s.server = filepath.Join(s.dir, "server")
+	goBuild(t, root, s.server, "./cmd/server")
+	if len(names) > 0 {
+		s.buildReleases(t)
+	}
 	s.reference = goLibrary(t)
-	for name := range strings.SplitSeq(*clients, ",") {
+	for _, name := range names {
 		switch name {
 		case "go":
 			s.libraries = append(s.libraries, s.reference)
@@ -98,6 +109,13 @@ func newSuite(t *testing.T) *suite {
 			t.Fatalf("-clients: %q is not go, python, asyncio, gevent, eventlet, typescript, bun, deno or java", name)
 		}
 	}
+	for _, l := range append(s.runtimes(), s.reference) {
+		d, err := l.shared()
+		must(t, err)
+		declared, err := d.capabilities(t.Context())
+		must(t, err)
+		l.capability = declared &^ s.missingInRelease(l)
+	}
 	for _, l := range s.libraries {
 		if l.has(hasFake) {
 			fake := &library{capability: l.capability, name: l.name + "-fake", command: l.command, env: append([]string{"USE_FAKE=1"}, l.env...), fake: true}
@@ -112,9 +130,19 @@ func newSuite(t *testing.T) *suite {
 	return s
 }
 
+// shippedClients returns the names in -clients, whose default does not apply beside -driver.
+func shippedClients() []string {
+	wanted := *outside == ""
+	flag.Visit(func(f *flag.Flag) { wanted = wanted || f.Name == "clients" })
+	if !wanted {
+		return nil
+	}
+	return strings.Split(*clients, ",")
+}
+
 // isOfRelease reports whether -libraries has replaced a library with that of one of the releases.
 func (s *suite) isOfRelease(l *library, releases ...string) bool {
-	return l != s.reference && slices.Contains(releases, *released)
+	return l != s.reference && l.name != outsideName && slices.Contains(releases, *released)
 }
 
 // runtimes returns the libraries, and their variants other than the fakes.
@@ -132,7 +160,7 @@ func goLibrary(t *testing.T, flags ...string) *library {
 	driver := filepath.Join(t.TempDir(), "driver")
 	goBuild(t, root, driver, append(flags, "./test/conformance/drivers/go")...)
 	env := []string{"GOMAXPROCS=2"} // so that the number of threads does not depend on the machine
-	return (&library{capability: capabilities["go"], name: "go", command: []string{driver}, env: env}).finish(t)
+	return (&library{name: "go", command: []string{driver}, env: env}).finish(t)
 }
 
 // interpreter is the path of Python itself. A version manager's wrapper would start slowly, and
@@ -154,10 +182,9 @@ func pythonProgram(t *testing.T) string {
 func pythonLibrary(t *testing.T, name, dir string) *library {
 	driver := map[string]string{"python": "blocking.py", "asyncio": "asynchronous.py"}[name]
 	return (&library{
-		capability: capabilities[name],
-		name:       name,
-		command:    []string{pythonProgram(t), "-S", filepath.Join(copyOf(t, "drivers/python"), driver)},
-		env:        []string{"PYTHONPATH=" + filepath.Dir(dir), "PYTHONDONTWRITEBYTECODE="},
+		name:    name,
+		command: []string{pythonProgram(t), "-S", filepath.Join(copyOf(t, "drivers/python"), driver)},
+		env:     []string{"PYTHONPATH=" + filepath.Dir(dir), "PYTHONDONTWRITEBYTECODE="},
 	}).finish(t)
 }
 
@@ -180,7 +207,7 @@ func (s *suite) greenLibrary(t *testing.T, name string) []*library {
 func nodeLibrary(t *testing.T, project string) *library {
 	command(t, ".", "cp", "drivers/typescript/driver.mjs", project)
 	node := command(t, ".", "node", "--print", "process.execPath")
-	return (&library{capability: capabilities["typescript"], name: "typescript", command: []string{node, filepath.Join(project, "driver.mjs")}}).finish(t)
+	return (&library{name: "typescript", command: []string{node, filepath.Join(project, "driver.mjs")}}).finish(t)
 }
 
 // runtimeLibrary runs the TypeScript library under Bun or Deno.
@@ -204,6 +231,13 @@ func checkOut(t *testing.T, commit string) string {
 	dir := t.TempDir()
 	command(t, root, "bash", "-c", `set -o pipefail; git archive "$0" | tar -x -C "$1"`, commit, dir)
 	return dir
+}
+
+func (s *suite) buildReleases(t *testing.T) {
+	if !testing.Short() {
+		s.oldServer, s.previousServer = buildRelease(t, oldRelease), buildRelease(t, previousRelease)
+	}
+	s.serverWithoutEndings = buildRelease(t, releaseWithoutEndings)
 }
 
 // buildRelease returns the server of a release, or "" if the clone is too shallow.

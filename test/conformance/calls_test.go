@@ -12,7 +12,7 @@ import (
 )
 
 // hasCalls reports whether a library has the calls of this file and of files_test.go.
-func (s *suite) hasCalls(l *library) bool { return !s.isOfRelease(l, "0.3", "0.4", "0.5") }
+func (s *suite) hasCalls(l *library) bool { return l.has(hasAppends | laterCalls) }
 
 func (s *suite) withCalls(libraries []*library) []*library {
 	return slices.DeleteFunc(slices.Clone(libraries), func(l *library) bool { return !s.hasCalls(l) })

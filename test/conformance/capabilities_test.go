@@ -1,54 +1,161 @@
 package conformance
 
 import (
+	"fmt"
 	"maps"
+	"os"
 	"slices"
+	"strings"
+	"testing"
 
+	"dlm/test/conformance/protocol"
 	"dlm/test/conformance/proxy"
 )
 
-// capability is a set of the things in which libraries differ.
-type capability uint
+// capability is a set of the things in which libraries differ. Each driver declares its own, and
+// docs/conformance.md defines them.
+type capability uint64
 
+// Features allow further commands and faults.
 const (
-	// speaksHTTP is for a library that sends HTTP batches. The others use the stream.
-	speaksHTTP capability = 1 << iota
-	// managesSessions is for a library that opens, shares and replaces sessions by itself, and keeps a lost
-	// hold until its code has stopped. In Go, the application decides those things.
-	managesSessions
-	// keepsIdleSessions is for a library that reuses an idle session even if its token now has another name.
-	keepsIdleSessions
-	// endsHoldsOnClose is for a library that gives up a closed client's holds unless a block encloses them.
-	endsHoldsOnClose
-	// takesAnyType is for a library whose options no compiler checks.
-	takesAnyType
-	// awaitsReleases is for a library whose release succeeds only with the server's answer. The others
-	// leave a slow one to the background.
-	awaitsReleases
-	// ordersWrites is for a library that keeps concurrent appends in order, and a release behind them.
+	hasWaits capability = 1 << iota
+	hasCancel
+	hasShared
+	hasSemaphores
+	hasPools
+	hasGroups
+	hasHoldLimits
+	hasExtend
+	hasMinimumHolds
+	hasLockDelays
+	hasElections
+	hasAppends
 	ordersWrites
-	// callsLibc is for a library whose clocks and resolver a preloaded shim can replace. Go's package
-	// steady tests a suspend with fake clocks.
-	callsLibc
+	hasFiles
+	hasLookups
 	hasBackgroundReleases
+	hasTokens
+	hasTLS
+	hasCertificates
+	queuesBehindOwn
+	callsLibc
+
+	everyFeature capability = 1<<iota - 1
+)
+
+// Traits change what the runner expects.
+const (
+	speaksHTTP capability = (everyFeature + 1) << iota
+	speaksStream
+	managesSessions
+	warnsLeaders
+	keepsIdleSessions
+	endsHoldsOnClose
+	takesAnyType
+	awaitsReleases
+	timesOwnDials
+	hasRawClock
 	hasFake
 )
 
-const httpLibrary = speaksHTTP | managesSessions | keepsIdleSessions | endsHoldsOnClose | takesAnyType |
-	ordersWrites | callsLibc | hasBackgroundReleases | hasFake
-
-// capabilities describes today's libraries. A variant has those of its library.
-var capabilities = map[string]capability{
-	"go":         awaitsReleases | hasBackgroundReleases,
-	"python":     httpLibrary,
-	"asyncio":    httpLibrary,
-	"typescript": httpLibrary,
-	"java":       managesSessions | ordersWrites | callsLibc,
+var capabilityNames = map[string]capability{
+	"wait":               hasWaits,
+	"cancel":             hasCancel,
+	"shared":             hasShared,
+	"semaphores":         hasSemaphores,
+	"pools":              hasPools,
+	"several-locks":      hasGroups,
+	"hold-limit":         hasHoldLimits,
+	"extend":             hasExtend,
+	"at-least":           hasMinimumHolds,
+	"lock-delay":         hasLockDelays,
+	"elections":          hasElections,
+	"append":             hasAppends,
+	"ordered-writes":     ordersWrites,
+	"files":              hasFiles,
+	"lookup":             hasLookups,
+	"background-release": hasBackgroundReleases,
+	"tokens":             hasTokens,
+	"tls":                hasTLS,
+	"certificates":       hasCertificates,
+	"behind-own":         queuesBehindOwn,
+	"libc":               callsLibc,
+	"http":               speaksHTTP,
+	"stream":             speaksStream,
+	"managed-sessions":   managesSessions,
+	"early-notice":       warnsLeaders,
+	"idle-sessions":      keepsIdleSessions,
+	"close-ends-holds":   endsHoldsOnClose,
+	"untyped":            takesAnyType,
+	"awaited-release":    awaitsReleases,
+	"own-dial-timing":    timesOwnDials,
+	"raw-clock":          hasRawClock,
+	"fake":               hasFake,
 }
 
-var everyLibrary = slices.Sorted(maps.Keys(capabilities))
+// parseCapabilities reads a driver's declaration.
+func parseCapabilities(names []string) (all capability, err error) {
+	for _, name := range names {
+		c, known := capabilityNames[name]
+		if !known {
+			return 0, fmt.Errorf("unknown capability %q; the known ones are %s", name, (^capability(0)).names())
+		}
+		all |= c
+	}
+	if all.has(speaksHTTP) == all.has(speaksStream) {
+		return 0, fmt.Errorf(`the capabilities %q must include either "stream" or "http"`, names)
+	}
+	return all, nil
+}
 
 func (c capability) has(wanted capability) bool { return c&wanted == wanted }
+
+func (c capability) names() string {
+	all := slices.Sorted(maps.Keys(capabilityNames))
+	return strings.Join(slices.DeleteFunc(all, func(name string) bool { return !c.has(capabilityNames[name]) }), ", ")
+}
+
+var featureOfOp = map[string]capability{
+	"cancel": hasCancel, "slots": hasSemaphores, "extend": hasExtend,
+	"observe": hasElections, "next": hasElections,
+	"append": hasAppends, "appends": hasAppends, "finish": ordersWrites,
+	"read": hasFiles, "list": hasFiles, "delete": hasFiles,
+	"lookup": hasLookups, "check": hasLookups,
+}
+
+// featuresOf returns what a driver must have declared to get a command.
+func featuresOf(c protocol.Command) capability {
+	all := featureOfOp[c.Op]
+	for feature, used := range map[capability]bool{
+		hasWaits:              c.Wait != nil,
+		hasShared:             c.Shared,
+		hasSemaphores:         c.Permits > 0,
+		hasPools:              c.Pool,
+		hasGroups:             len(c.Also) > 0,
+		hasHoldLimits:         c.HoldLimit > 0,
+		hasMinimumHolds:       c.AtLeast > 0,
+		hasLockDelays:         c.LockDelay > 0,
+		hasElections:          c.Lead != "",
+		hasBackgroundReleases: c.Background || c.Then != nil,
+		hasTokens:             c.Env["DLM_TOKEN_FILE"] != "",
+		hasTLS:                c.Env["DLM_CA"] != "",
+		hasCertificates:       c.Env["DLM_CERT"] != "",
+	} {
+		if used {
+			all |= feature
+		}
+	}
+	return all
+}
+
+// orPlain returns the request, or one without its options if the library lacks any of them. It is for
+// options that widen a scenario, but that its rule does not need.
+func (c capability) orPlain(asked request) request {
+	if c.has(featuresOf(protocol.Command{Request: asked})) {
+		return asked
+	}
+	return request{Lock: asked.Lock}
+}
 
 func (c capability) protocol() proxy.Protocol {
 	if c.has(speaksHTTP) {
@@ -65,12 +172,20 @@ func (c capability) faults() []proxy.Fault {
 	return slices.Clone(proxy.Faults)
 }
 
-// namesWith returns the names of all libraries with a capability.
-func namesWith(c capability) []string {
-	return slices.DeleteFunc(slices.Clone(everyLibrary), func(name string) bool { return !capabilities[name].has(c) })
-}
-
 // librariesWith returns the libraries under test that have a capability.
 func (s *suite) librariesWith(c capability) []*library {
 	return slices.DeleteFunc(slices.Clone(s.libraries), func(l *library) bool { return !l.has(c) })
+}
+
+func TestCapabilitiesAreDocumented(t *testing.T) {
+	page, err := os.ReadFile(root + "/docs/conformance.md")
+	must(t, err)
+	_, section, _ := strings.Cut(string(page), "\n## Capabilities\n")
+	for _, table := range []map[string]capability{capabilityNames, featureOfOp} {
+		for name := range table {
+			if !strings.Contains(section, "`"+name+"`") {
+				t.Errorf("docs/conformance.md does not describe %q", name)
+			}
+		}
+	}
 }

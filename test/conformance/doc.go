@@ -4,7 +4,7 @@
 //	runner ── JSON lines ── driver + library ── proxy ── three servers
 //	   └────────────── reads tables and files directly ──────────┘
 //
-// Package protocol describes the drivers, and package proxy the faults. Every scenario ends with
+// docs/conformance.md describes the drivers, and package proxy the faults. Every scenario ends with
 // the same checks:
 //
 //	G2  no client says "held" after a conflicting grant has been reported
@@ -30,8 +30,8 @@
 // to hit before a lease ends, which a starved machine can prevent. Only those two outcomes make a
 // scenario start again, at most twice, with leases twice as long.
 //
-// The table in capabilities_test.go says how the libraries differ, and so which scenarios and faults each
-// gets. The Java driver uses the blocking acquire for even command IDs, and the future for odd ones.
+// Each driver declares its capabilities, which select its scenarios in scenarios_test.go, and its faults.
+// The Java driver uses the blocking acquire for even command IDs, and the future for odd ones.
 //
 // A scenario can also name variants of a library: Python under gevent or eventlet, TypeScript under Bun
 // or Deno, and the in-memory fakes. A fake has neither a proxy nor servers, so the runner asks its driver

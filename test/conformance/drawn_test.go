@@ -11,6 +11,8 @@ import (
 	"dlm/test/conformance/proxy"
 )
 
+const drawnNeeds = hasWaits | hasCancel | hasShared | hasSemaphores | hasHoldLimits | hasMinimumHolds
+
 // drawn lets two clients of each runtime compete for a read-write lock and a semaphore, while
 // faults hit one message in six. Locks may be lost, but no guarantee may break. Beside them, each
 // library that manages sessions has a client whose faults must cost it nothing.
@@ -151,7 +153,7 @@ func (p *process) drawnService(seed uint64) {
 	a.settle()
 	anchor.requireNoOrphans(jobs...)
 	anchor.finish()
-	if source.IntN(4) == 0 {
+	if source.IntN(4) == 0 && p.library.has(hasElections|warnsLeaders) {
 		p.loseBesideLivingLock(name)
 	}
 }

@@ -2,6 +2,8 @@ package conformance
 
 import (
 	"bufio"
+	"cmp"
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -11,6 +13,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"syscall"
 	"time"
 
 	"dlm/test/conformance/protocol"
@@ -24,6 +27,10 @@ type driver struct {
 	stdin   io.Writer
 	unblock *os.File      // its descriptor 3
 	silent  chan struct{} // closed when its output has ended
+	ending  error         // why it is silent
+
+	stderrRead chan struct{}
+	killed     sync.Once
 
 	mu     sync.Mutex
 	calls  []*call // by ID - 1
@@ -32,12 +39,13 @@ type driver struct {
 
 // call is a command that has been sent.
 type call struct {
-	run     *run
-	driver  *driver
-	command protocol.Command
-	sent    time.Time
-	replies chan reply
-	last    protocol.Reply // that was expected
+	run      *run
+	driver   *driver
+	command  protocol.Command
+	sent     time.Time
+	replies  chan reply
+	answered int            // only the reader of the replies uses it
+	last     protocol.Reply // that was expected
 }
 
 type reply struct {
@@ -48,7 +56,9 @@ type reply struct {
 // startDriver starts a driver with additional environment variables.
 func startDriver(l *library, env ...string) (*driver, error) {
 	d := &driver{library: l, cmd: exec.Command(l.command[0], l.command[1:]...), silent: make(chan struct{})}
-	d.cmd.Env, d.cmd.SysProcAttr = slices.Concat(cleanEnvironment(), l.env, env), rig.DieWithParent()
+	d.cmd.Dir, d.cmd.Env = l.dir, slices.Concat(cleanEnvironment(), l.env, env)
+	d.cmd.SysProcAttr = cmp.Or(rig.DieWithParent(), &syscall.SysProcAttr{})
+	d.cmd.SysProcAttr.Setpgid = true
 	blocked, unblock, err := os.Pipe()
 	if err != nil {
 		return nil, err
@@ -61,13 +71,34 @@ func startDriver(l *library, env ...string) (*driver, error) {
 	if err := errors.Join(err0, err1, err2, d.cmd.Start()); err != nil {
 		return nil, errors.Join(err, unblock.Close())
 	}
-	go d.readReplies(stdout)
+	d.stderrRead = make(chan struct{})
+	go d.readWarnings(stderr)
 	go func() {
-		for lines := bufio.NewScanner(stderr); lines.Scan(); {
-			d.note(lines.Text())
+		defer close(d.silent)
+		d.ending = d.readReplies(stdout)
+		d.kill()
+		if d.ending == nil {
+			d.ending = fmt.Errorf("has ended its output (%v)", d.cmd.ProcessState)
 		}
 	}()
 	return d, nil
+}
+
+// capabilities asks for the driver's declaration.
+func (d *driver) capabilities(ctx context.Context) (declared capability, err error) {
+	r := &run{stretch: 1}
+	r.ctx, r.cancel = context.WithCancelCause(ctx)
+	defer r.cancel(nil)
+	r.protect(func() {
+		declared, err = parseCapabilities(d.send(r, protocol.Command{Op: "capabilities"}).ok().Capabilities)
+	})
+	if f, ok := errors.AsType[*failure](context.Cause(r.ctx)); ok {
+		err = errors.New(f.text)
+	}
+	if lines := d.warnings(); err != nil && len(lines) > 0 {
+		err = fmt.Errorf("%w\nits standard error:\n%s", err, strings.Join(lines[max(0, len(lines)-*traceLines):], "\n"))
+	}
+	return declared, err
 }
 
 // cleanEnvironment leaves out the variables that would send a client elsewhere.
@@ -78,32 +109,64 @@ func cleanEnvironment() []string {
 	})
 }
 
+// signal reaches the whole process group, because the command may be a shell or another wrapper.
+func (d *driver) signal(s syscall.Signal) error { return syscall.Kill(-d.cmd.Process.Pid, s) }
+
 func (d *driver) kill() {
-	_ = d.cmd.Process.Kill()
-	_ = d.cmd.Wait()
-	_ = d.unblock.Close()
+	d.killed.Do(func() {
+		_ = d.signal(syscall.SIGKILL)
+		select { // Wait would discard its last lines
+		case <-d.stderrRead:
+		case <-time.After(5 * time.Second): // a child that has left the group keeps the pipe open
+		}
+		_ = d.cmd.Wait()
+		_ = d.unblock.Close()
+	})
 }
 
 func (d *driver) String() string { return fmt.Sprintf("%s[%d]", d.library.name, d.cmd.Process.Pid) }
 
-func (d *driver) readReplies(stdout io.Reader) {
-	defer close(d.silent)
+// readReplies returns nil at the end of the output, or else what is wrong with it.
+func (d *driver) readReplies(stdout io.Reader) error {
 	lines := bufio.NewScanner(stdout)
 	lines.Buffer(nil, 8<<20) // a reply can have a whole file
 	for lines.Scan() {
-		got := reply{arrived: time.Now()}
-		err := json.Unmarshal(lines.Bytes(), &got.Reply)
-		d.mu.Lock()
-		calls := d.calls
-		d.mu.Unlock()
-		if err != nil || got.ID < 1 || got.ID > len(calls) {
-			d.note("not a reply: " + lines.Text())
-			return
+		if err := d.deliver(lines.Bytes()); err != nil {
+			return fmt.Errorf("wrote %#.200q, which is not a reply: %w", lines.Text(), err)
 		}
-		c := calls[got.ID-1]
-		c.run.logf("%v -> %.500s", d, lines.Bytes())
-		c.replies <- got
 	}
+	if err := lines.Err(); err != nil {
+		return fmt.Errorf("has unreadable output: %w", err)
+	}
+	return nil
+}
+
+func (d *driver) deliver(line []byte) error {
+	got := reply{arrived: time.Now()}
+	if err := json.Unmarshal(line, &got.Reply); err != nil {
+		return err
+	}
+	d.mu.Lock()
+	calls := d.calls
+	d.mu.Unlock()
+	if got.ID < 1 || got.ID > len(calls) {
+		return fmt.Errorf("no command has the id %d", got.ID)
+	}
+	c := calls[got.ID-1]
+	if c.answered++; c.answered > cap(c.replies) {
+		return fmt.Errorf("command %d already has its reply", got.ID)
+	}
+	c.run.logf("%v -> %.500s", d, line)
+	c.replies <- got
+	return nil
+}
+
+func (d *driver) readWarnings(stderr io.Reader) {
+	defer close(d.stderrRead)
+	for lines := bufio.NewScanner(stderr); lines.Scan(); {
+		d.note(lines.Text())
+	}
+	_, _ = io.Copy(io.Discard, stderr) // after a line that was too long
 }
 
 func (d *driver) note(line string) {
@@ -124,7 +187,11 @@ func (d *driver) prepare(r *run, command protocol.Command) *call {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	command.ID = len(d.calls) + 1
-	c := &call{run: r, driver: d, command: command, sent: time.Now(), replies: make(chan reply, 2)}
+	replies := 1
+	if command.Op == "block" {
+		replies = 2
+	}
+	c := &call{run: r, driver: d, command: command, sent: time.Now(), replies: make(chan reply, replies)}
 	d.calls = append(d.calls, c)
 	return c
 }
@@ -148,7 +215,8 @@ func (c *call) expect(errors ...protocol.Error) (got reply) {
 	select {
 	case got = <-c.replies:
 	case <-c.driver.silent:
-		panic(failed(result, "the driver exited during %s", what))
+		c.run.require(len(c.replies) > 0, driverWorks, "no reply to %s: the driver %v", what, c.driver.ending)
+		got = <-c.replies
 	case <-ctx.Done():
 		panic(failed(progress, "no reply to %s", what))
 	}

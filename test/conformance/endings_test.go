@@ -53,9 +53,9 @@ func outage(r *run) {
 	a := r.join(r.library).actor("holder", r.lease(6*time.Second))
 	done := a.acquire(request{Lock: "done"})
 	lost := []*hold{
-		a.acquire(request{Lock: "leader", Lead: "here"}),
-		a.acquire(request{Lock: "scheduled", AtLeast: forever.Seconds() / 2}),
-		a.acquire(request{Lock: "delayed", LockDelay: 0.1}),
+		a.acquire(r.library.orPlain(request{Lock: "leader", Lead: "here"})),
+		a.acquire(r.library.orPlain(request{Lock: "scheduled", AtLeast: forever.Seconds() / 2})),
+		a.acquire(r.library.orPlain(request{Lock: "delayed", LockDelay: 0.1})),
 	}
 	r.must(harness, r.cluster.Kill(0))
 	finishing := done.send("release")
@@ -140,7 +140,7 @@ func earlyLoss(r *run) {
 // earlyNotice withholds renewals until a leader is told to stop. It resigns while its session lasts.
 func earlyNotice(r *run) {
 	a, late := r.join(r.library).actor("leader", r.lease(shortLease)), make(chan struct{})
-	h := a.acquire(request{Lock: "lock", Lead: "here"})
+	h := a.acquire(r.library.orPlain(request{Lock: "lock", Lead: "here"}))
 	a.inject(proxy.Every(proxy.Message{Kind: proxy.Renew}, proxy.Fate{Fault: proxy.Delay, Until: late}))
 	h.send("lost").ok()
 	a.proxy.SetRule(nil)

@@ -141,22 +141,25 @@ func failover(signal syscall.Signal) func(*run) {
 		type party struct {
 			holder   *hold
 			queue    []*attempt
-			observer *observer
+			observer *observer // nil for a library without elections
 		}
 		leader, ttl := r.findLeader(), r.lease(20*time.Second)
 		var parties []*party
 		for _, l := range r.libraries {
-			p, lock := r.join(l), request{Lock: l.name, Lead: "here"}
-			parties = append(parties, &party{
+			p, lock := r.join(l), l.orPlain(request{Lock: l.name, Lead: "here"})
+			added := &party{
 				holder: p.actorFor(r.membersFrom(leader), "holder", ttl).acquire(lock),
 				queue: []*attempt{
 					p.actorFor(r.membersFrom(leader), "direct", ttl).enqueue(lock),
 					p.actorFor(r.membersFrom(leader+1), "forwarded", ttl).enqueue(lock),
 				},
-				observer: p.actorFor(r.membersFrom(leader), "observer", ttl).observe(l.name),
-			})
+			}
+			if l.has(hasElections) {
+				added.observer = p.actorFor(r.membersFrom(leader), "observer", ttl).observe(l.name)
+				added.observer.until(added.holder)
+			}
+			parties = append(parties, added)
 		}
-		together(r, parties, func(p *party) { p.observer.until(p.holder) })
 		r.underWay()
 		r.require(r.findLeader() == leader, staged, "the leader changed by itself")
 		r.logf("member %d: %v", leader+1, signal)
@@ -166,7 +169,9 @@ func failover(signal syscall.Signal) func(*run) {
 			p.holder.untilRenewed(2)
 			p.holder.finish()
 			r.serve(p.queue)
-			p.observer.until(nil)
+			if p.observer != nil {
+				p.observer.until(nil)
+			}
 		})
 		if signal == syscall.SIGSTOP { // the requests in its buffers must do no harm now
 			r.must(harness, r.cluster.Signal(leader, syscall.SIGCONT))

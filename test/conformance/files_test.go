@@ -206,7 +206,9 @@ func (h *hold) requireLog() {
 func concurrentAppends(r *run) {
 	h := r.join(r.library).actor("holder", forever).acquire(theLock)
 	h.beginAppends(20, 0)("")
-	h.requireLog()
+	if r.library.has(hasFiles) {
+		h.requireLog()
+	}
 	h.finish()
 }
 

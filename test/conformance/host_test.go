@@ -81,7 +81,11 @@ func sharedObject(r *run) {
 func closeUnderWork(r *run) {
 	a := r.join(r.library).actor("holder", r.lease(shortLease))
 	h := a.acquire(theLock)
-	own, rival := a.enqueue(theLock), r.rival().enqueue(theLock)
+	awaited := h
+	if !r.library.has(queuesBehindOwn) {
+		awaited = r.rival().acquire(request{Lock: "awaited"})
+	}
+	own, rival := a.enqueue(request{Lock: awaited.lock}), r.rival().enqueue(theLock)
 	signal, closing := h.send("lost"), a.beginClose()
 	signal.ok()
 	own.outcome(protocol.Lost)
@@ -92,6 +96,9 @@ func closeUnderWork(r *run) {
 	h.requireLost(signal.again())
 	closing.ok()
 	rival.granted().finish()
+	if awaited != h {
+		awaited.release()
+	}
 }
 
 // revokeUnderWork revokes a lock. The library must leave the acknowledgement to the code under it.

@@ -37,7 +37,7 @@ func javaLibrary(t *testing.T, classPath string) *library {
 		"-Dsun.net.inetaddr.ttl=0", // the JVM's cache would hide a DNS outage
 		"-cp", classPath, "dlm.conformance.Driver",
 	}
-	return (&library{capability: capabilities["java"], name: "java", command: slices.Concat([]string{"java"}, quickJVM, flags)}).finish(t)
+	return (&library{name: "java", command: slices.Concat([]string{"java"}, quickJVM, flags)}).finish(t)
 }
 
 // relocate does to a source file what the library's build does to its classes.

@@ -28,6 +28,7 @@ const (
 	noLoss      check = "no loss without need"
 	result      check = "the expected result"
 	staged      check = "the fault was injected"
+	driverWorks check = "the driver works"
 	harness     check = "the runner works"
 )
 

@@ -19,6 +19,9 @@ type process struct {
 
 // join uses the library's shared driver, because starting interpreters is most of the suite's cost.
 func (r *run) join(l *library) *process {
+	if l.shared == nil {
+		return r.start(l)
+	}
 	d, err := l.shared()
 	r.must(harness, err)
 	return r.use(d)
@@ -44,19 +47,25 @@ func (r *run) use(d *driver) *process {
 	return p
 }
 
-func (p *process) send(command protocol.Command) *call { return p.driver.send(p.run, command) }
+func (p *process) send(command protocol.Command) *call {
+	missing := featuresOf(command) &^ p.library.capability
+	if missing != 0 {
+		panic(failed(harness, "the scenario uses %s, which %v has not declared", missing.names(), p.driver))
+	}
+	return p.driver.send(p.run, command)
+}
 
 // pause stops the process, and returns when all of its threads stand still.
 func (p *process) pause() {
 	p.stalled.Store(true)
-	p.run.must(harness, p.cmd.Process.Signal(syscall.SIGSTOP))
+	p.run.must(harness, p.signal(syscall.SIGSTOP))
 	var status syscall.WaitStatus
 	_, err := syscall.Wait4(p.cmd.Process.Pid, &status, syscall.WUNTRACED, nil)
 	p.run.must(harness, err)
 }
 
 func (p *process) resume() {
-	p.run.must(harness, p.cmd.Process.Signal(syscall.SIGCONT))
+	p.run.must(harness, p.signal(syscall.SIGCONT))
 	p.stalled.Store(false)
 }
 

@@ -14,7 +14,11 @@ import (
 // frozenBehindBalancer sends four copies of each renewal in a row to a frozen follower, or four
 // streams, beginning with the one in use.
 func frozenBehindBalancer(r *run) {
-	const frozen, streak = 0, 4
+	const frozen = 0
+	streak := 4
+	if r.library.has(timesOwnDials) {
+		streak = 1
+	}
 	counted, count := proxy.Other, 0
 	if r.library.has(speaksHTTP) {
 		counted = proxy.Renew

@@ -169,7 +169,8 @@ func (r *run) report(format string, args ...any) {
 // each request.
 func slowServers(r *run) {
 	p := r.join(r.library)
-	together(r, []*actor{p.actor("client", forever), p.actorFor(r.cluster.Addresses[:1], "one-address", forever)}, (*actor).slowPairs)
+	single := p.actorBehind(func(proxy.Kind) int { return 0 }, "one-address", forever)
+	together(r, []*actor{p.actor("client", forever), single}, (*actor).slowPairs)
 }
 
 func (a *actor) slowPairs() {
@@ -190,7 +191,11 @@ func (a *actor) slowPairs() {
 	_, opened := a.proxy.Connections()
 	// A starved machine makes the delays irregular, so another attempt is allowed.
 	r.require(sent()-before <= 3*pairs, staged, "%d pairs took %d requests", pairs, sent()-before)
-	r.require(opened <= 8, staged, "%d pairs took %d connections", pairs, opened)
+	mostOpened := 8
+	if r.library.has(timesOwnDials) {
+		mostOpened += 2 * pairs
+	}
+	r.require(opened <= mostOpened, staged, "%d pairs took %d connections", pairs, opened)
 }
 
 // waiterFailover reports how long after the leader's failure the waiters of each library have their

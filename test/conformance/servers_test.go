@@ -58,7 +58,11 @@ func security(r *run) {
 
 	together(r, r.libraries, func(l *library) {
 		p := r.start(l)
-		for who, env := range map[string][]string{"alice": {trust, cert, key}, "ci": {trust, good}} {
+		admitted, identity := map[string][]string{"ci": {trust, good}}, []string{good}
+		if l.has(hasCertificates) {
+			admitted["alice"], identity = []string{trust, cert, key}, []string{cert, key}
+		}
+		for who, env := range admitted {
 			h := p.direct(who, env...).acquire(request{Lock: l.name})
 			ctx, cancel := r.bounded(harness)
 			defer cancel()
@@ -70,7 +74,7 @@ func security(r *run) {
 		for name, env := range map[string][]string{
 			"unknown-token": {trust, unknown},
 			"anonymous":     {trust},
-			"other-ca":      {"DLM_CA=" + otherCA.Cert, cert, key},
+			"other-ca":      append(identity, "DLM_CA="+otherCA.Cert),
 			"plaintext":     nil,
 		} {
 			p.direct(name, env...).ask(request{Lock: l.name}).outcome(protocol.Refused)

@@ -109,8 +109,8 @@ func fullWindow(r *run) {
 	anchor, job := a.acquire(request{Lock: "anchor"}), a.acquire(request{Lock: "job"})
 	blocker := r.rival().acquire(theLock)
 	oldest := a.enqueue(theLock)
-	for range 2 * window {
-		anchor.append("")
+	for range window {
+		a.acquire(request{Lock: "passing"}).finish()
 	}
 	waits := a.askMany("taken/", len(blockers), request{})
 	anchor.requireKept(4)
@@ -172,5 +172,9 @@ func otherName(r *run) {
 	p.direct("by-address", trust, token).acquire(theLock).release()
 	p.direct("by-name", trust, token, "DLM_SERVER="+byName(r.cluster.Addresses[0])).ask(theLock).expect(protocol.Refused)
 	plaintext := map[string]string{"DLM_SERVER": byName(e.gateway.address), "DLM_TOKEN_FILE": e.tokenFile, "DLM_CA": ""}
-	p.send(protocol.Command{Op: "connect", Env: plaintext}).expect(protocol.Invalid)
+	connected := p.send(protocol.Command{Op: "connect", Label: "plaintext", Env: plaintext}).expect("", protocol.Invalid, protocol.Refused)
+	if connected.Error == "" { // the gateway would accept the token, so only the library can refuse
+		a := &actor{run: r, process: p, id: connected.ID, ttl: forever}
+		a.ask(theLock).expect(protocol.Invalid, protocol.Refused)
+	}
 }

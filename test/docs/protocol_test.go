@@ -3,7 +3,6 @@ package docs
 import (
 	"bytes"
 	"encoding/hex"
-	"fmt"
 	"net"
 	"regexp"
 	"strings"
@@ -130,26 +129,4 @@ func nextSuccess(t *testing.T, conn *wire.Conn) *dlmv1.Answer {
 		t.Fatalf("got {%v}", answer)
 	}
 	return answer
-}
-
-func TestProtocolRulesNameScenarios(t *testing.T) {
-	suite := read(t, "test/conformance/suite_test.go")
-	rules := strings.Split(read(t, protocolPage), "\n### ")[1:]
-	if len(rules) == 0 {
-		t.Fatal("found no rules")
-	}
-	checkedBy := regexp.MustCompile("(?m)^Checked by `(.*)`\\.$")
-	for i, rule := range rules {
-		title, _, _ := strings.Cut(rule, "\n")
-		named := checkedBy.FindStringSubmatch(rule)
-		if named == nil || !strings.HasPrefix(title, fmt.Sprintf("R%d ", i+1)) {
-			t.Errorf("%q must have the number R%d, and name a scenario", title, i+1)
-			continue
-		}
-		for scenario := range strings.SplitSeq(named[1], "`, `") {
-			if !strings.Contains(suite, fmt.Sprintf("{%q, ", scenario)) {
-				t.Errorf("%s: there is no scenario %q", title, scenario)
-			}
-		}
-	}
 }

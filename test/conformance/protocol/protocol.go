@@ -1,35 +1,11 @@
 // Package protocol defines the JSON lines between the conformance runner and a driver.
 //
-// A driver is a thin program around one client library. It reads commands from its standard input,
-// runs them concurrently, and writes one reply for each to its standard output. It exits at the end
-// of its input. It neither retries nor reads a clock, so that only the library is judged.
+// docs/conformance.md describes the commands that any driver can get. The scenarios about one
+// language add these:
 //
 //	op       fields               what the driver does, and replies
-//	ping                          nothing
-//	connect  servers, label, env  sets the variables in env, or unsets the empty ones, and creates a
-//	                              client; without servers, it takes them from the environment
-//	close    client               closes the client
-//	exit                          ends the process as a program does, without a reply. Not in Go or Java
-//	acquire  client, lock, ...    waits for the lock: token. With hold, Python uses that hold's lock
-//	                              object again, and runs all such commands in one thread. With also: tokens,
-//	                              for all of its locks in order; the hold is then the whole group
-//	slots    hold                 asks the library for a semaphore's slots: slots
-//	cancel   hold                 cancels the acquire, whose own reply says how it ended
-//	held     hold                 asks the library: held
-//	lost     hold                 waits for the library's signal that the lock is lost
-//	append   hold, file, text     appends: offset
-//	appends  hold, file, texts    begins all appends in this order, without waiting in between: offsets
-//	delete   hold, file           deletes the file
-//	extend   hold, hold_limit     restarts the hold limit
-//	read     client, file         reads the whole file through the library's stream: value
-//	list     client, text         lists the files with this prefix: files
-//	lookup   client, lock         holders and waiters, as labels
-//	check    client, lock, token  asks the cluster whether the token is current: held
-//	release  hold                 releases the lock, or resigns. Go adds held, as of just before that
-//	finish   hold, file, texts    begins the appends, releases at once, and then awaits them: offsets, or in
-//	                              value the reason of the first failure. The error is the release's. Not in Go
-//	observe  client, lock         begins to observe an election
-//	next     observer             waits for the next leader: token and value, or neither
+//	acquire  hold                 uses that hold's lock object again. Python runs all such commands in
+//	                              one thread
 //	block    hold, gil            replies, and blocks its event loop or keeps the GIL until it has
 //	                              read a byte from descriptor 3; then at once replies again: held,
 //	                              which is also set if the signal of the loss is not
@@ -55,11 +31,6 @@
 //	enable   lock, number         enables it
 //	remove   lock                 removes the pool
 //	read     lock                 the content of the file with this name: value
-//
-// A command with the field then is followed at once by that command, in the same thread or task.
-// Only the libraries with background releases get such commands.
-//
-// The fields client, hold and observer are the ID of the command that created the object.
 package protocol
 
 // Command is one line to a driver.
@@ -125,6 +96,8 @@ type Reply struct {
 	Files   []string `json:"files,omitempty"`
 	Offsets []uint64 `json:"offsets,omitempty"`
 	Tokens  []string `json:"tokens,omitempty"` // decimal
+
+	Capabilities []string `json:"capabilities,omitempty"`
 }
 
 // Error classifies a library's error by its type, never by its text.

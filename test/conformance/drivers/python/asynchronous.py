@@ -54,6 +54,8 @@ async def do(command):
     match command["op"]:
         case "ping":
             pass
+        case "capabilities":
+            return {"capabilities": common.CAPABILITIES}
         case "connect":
             objects[command["id"]] = common.new_client(dlm.aio.Client, command)
         case "close":

@@ -114,6 +114,8 @@ def do(command):
     match command["op"]:
         case "ping":
             pass
+        case "capabilities":
+            return {"capabilities": common.CAPABILITIES}
         case "connect":
             objects[command["id"]] = common.new_client(dlm.Client, command)
         case "close":

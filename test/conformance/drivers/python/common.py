@@ -18,6 +18,13 @@ OBSERVE_WITHIN = 45
 
 fake = dlm.testing.Fake() if os.environ.get("USE_FAKE") else None
 
+CAPABILITIES: list[str] = [
+    "http", "wait", "cancel", "shared", "semaphores", "pools", "several-locks", "hold-limit",
+    "extend", "at-least", "lock-delay", "elections", "early-notice", "append", "files", "lookup",
+    "tokens", "tls", "certificates", "managed-sessions", "behind-own", "ordered-writes", "libc",
+    "background-release", "idle-sessions", "close-ends-holds", "untyped", "fake",
+]
+
 _ERRORS = [
     (dlm.NotAcquired, "busy"),
     ((KeyboardInterrupt, asyncio.CancelledError), "cancelled"),

@@ -10,6 +10,13 @@ import * as dlm from "dlm-client";
 const RETRY_FOR_MS = 120_000;
 const OBSERVE_WITHIN_MS = 45_000;
 
+const CAPABILITIES = [
+  "http", "wait", "cancel", "shared", "semaphores", "pools", "several-locks", "hold-limit",
+  "extend", "at-least", "lock-delay", "elections", "early-notice", "append", "files", "lookup",
+  "tokens", "tls", "certificates", "managed-sessions", "behind-own", "ordered-writes", "libc",
+  "background-release", "idle-sessions", "close-ends-holds", "untyped", "fake",
+];
+
 class Cancelled extends Error {}
 
 const ERRORS = [
@@ -89,6 +96,8 @@ async function run(command) {
   switch (command.op) {
     case "ping":
       return;
+    case "capabilities":
+      return { capabilities: CAPABILITIES };
     case "connect":
       if (fake) return void objects.set(command.id, fake.client(command.label));
       for (const [name, value] of Object.entries(command.env ?? {})) {

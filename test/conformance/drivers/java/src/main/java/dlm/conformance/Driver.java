@@ -40,6 +40,32 @@ public final class Driver {
   private static final Duration RETRY_FOR = Duration.ofMinutes(2);
   private static final Duration OBSERVE_WITHIN = Duration.ofSeconds(45);
 
+  private static final List<String> CAPABILITIES =
+      List.of(
+          "stream",
+          "wait",
+          "cancel",
+          "shared",
+          "semaphores",
+          "pools",
+          "several-locks",
+          "hold-limit",
+          "extend",
+          "at-least",
+          "lock-delay",
+          "elections",
+          "early-notice",
+          "append",
+          "files",
+          "lookup",
+          "tokens",
+          "tls",
+          "certificates",
+          "managed-sessions",
+          "behind-own",
+          "ordered-writes",
+          "libc");
+
   private static final Map<Class<?>, String> ERRORS =
       Map.ofEntries(
           Map.entry(NotAcquiredException.class, "busy"),
@@ -106,6 +132,7 @@ public final class Driver {
       throws InterruptedException, ExecutionException, IOException {
     switch (command.op()) {
       case "ping" -> {}
+      case "capabilities" -> reply.put("capabilities", CAPABILITIES);
       case "connect" -> clients.put(command.id(), connect(command));
       case "close" -> client(command).close();
       case "acquire" -> acquire(command, reply);

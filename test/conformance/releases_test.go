@@ -1,0 +1,44 @@
+package conformance
+
+// This file says what the libraries of -libraries cannot do. They run under today's drivers.
+
+import "slices"
+
+// laterCalls came with 0.6.
+const laterCalls = hasGroups | hasExtend | hasFiles | hasLookups
+
+// missingInRelease returns the features that a driver declares, but its released library lacks.
+func (s *suite) missingInRelease(l *library) (missing capability) {
+	if s.isOfRelease(l, "0.3", "0.4") {
+		missing |= hasBackgroundReleases
+	}
+	if s.isOfRelease(l, "0.3", "0.4", "0.5") {
+		missing |= laterCalls | ordersWrites
+	}
+	if s.isOfRelease(l, "0.3", "0.4", "0.5", "0.6") {
+		missing |= hasPools
+	}
+	return missing
+}
+
+// knownFault exempts released libraries from the scenarios that show a fault of theirs.
+type knownFault struct {
+	scenarios []string
+	releases  []string
+	libraries capability // what the faulty ones have in common
+}
+
+var knownFaults = []knownFault{
+	// Concurrent appends have no order.
+	{[]string{"concurrent-appends"}, []string{"0.3", "0.4", "0.5"}, speaksHTTP},
+	// A release fails the pending appends.
+	{[]string{"last-writes"}, []string{"0.6"}, speaksHTTP},
+	// The leader's mark on an expired token is ignored.
+	{[]string{"expired-and-refused", "expired-and-revoked", "expired-and-in-doubt"}, []string{"0.3", "0.4", "0.5", "0.6", "0.7"}, speaksHTTP},
+}
+
+func (s *suite) isKnownToFail(l *library, sc scenario) bool {
+	return slices.ContainsFunc(knownFaults, func(f knownFault) bool {
+		return slices.Contains(f.scenarios, sc.name) && s.isOfRelease(l, f.releases...) && l.has(f.libraries)
+	})
+}
