@@ -431,7 +431,7 @@ var rules = []rule{
 	},
 	{
 		pkg: "dlm/test/conformance/...", why: "the proxy knows the messages, and no client library",
-		ours: []string{api, "dlm/wire", "dlm/test/kit/ports"},
+		ours: []string{api, "dlm/wire", "dlm/test/kit/ports"}, theirs: []string{"google.golang.org/protobuf/proto"},
 	},
 	{pkg: "dlm/test/container", why: "it has only tests, which know the server as an image"},
 	{pkg: "dlm/test/page", why: "this package is a test only"},

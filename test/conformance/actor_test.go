@@ -1,6 +1,8 @@
 package conformance
 
 import (
+	"cmp"
+	"fmt"
 	"slices"
 	"strconv"
 	"strings"
@@ -80,6 +82,15 @@ func (a *actor) inject(rule proxy.Rule) {
 		} else if fate.Fault != proxy.Pass {
 			a.run.logf("%s: %s %+v %v", a.name, fate.Fault, m, fate.After)
 		}
+		return fate
+	})
+}
+
+// tap is like inject, for a rule that needs the content of a stream's messages.
+func (a *actor) tap(tap proxy.Tap) {
+	a.proxy.SetTap(func(m proxy.Message, c proxy.Content) proxy.Fate {
+		fate := tap(m, c)
+		a.run.logf("%s: %s %.300v", a.name, cmp.Or(fate.Fault, "pass"), fmt.Sprintf("%+v", c))
 		return fate
 	})
 }

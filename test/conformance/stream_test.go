@@ -20,7 +20,7 @@ func lostNotice(r *run) {
 	a, rival := r.join(r.library).actor("holder", r.lease(6*time.Second)), r.rival()
 	anchor, h := a.acquire(request{Lock: "anchor"}), a.acquire(theLock)
 	signal, waiter := h.send("lost"), rival.enqueue(theLock)
-	a.inject(proxy.Every(proxy.Message{Kind: proxy.Notice, Answer: true}, proxy.Fate{Fault: proxy.Drop}))
+	a.inject(withoutNotices)
 	r.revoke(h)
 	a.untilInjected(1)
 	next := waiter.granted()
@@ -30,15 +30,19 @@ func lostNotice(r *run) {
 	anchor.finish()
 }
 
-// overtakenGrant delays a grant until it has been revoked, and a rival has the lock. The client may fail,
+func overtakenGrant(r *run) { r.overtakeGrant(theLock) }
+
+func overtakenGroup(r *run) { r.overtakeGrant(group("first", "lock", "last")) }
+
+// overtakeGrant delays a grant until it has been revoked, and a rival has the lock. The client may fail,
 // or queue again.
-func overtakenGrant(r *run) {
+func (r *run) overtakeGrant(asked request) {
 	a, rival, late := r.join(r.library).actor("waiter", r.lease(6*time.Second)), r.rival(), make(chan struct{})
 	anchor := a.acquire(request{Lock: "anchor"})
 	a.inject(proxy.Every(grantAnswer, proxy.Fate{Fault: proxy.Delay, Until: late}))
-	at := a.ask(theLock)
+	at := a.ask(asked)
 	a.untilInjected(1)
-	_, err := r.cluster.admin.Revoke(r.ctx, at.command.Lock)
+	_, err := r.cluster.admin.Revoke(r.ctx, r.prefix+theLock.Lock)
 	r.must(leaseKept, err)
 	rival.acquire(theLock).finish()
 	a.proxy.SetRule(nil)

@@ -197,7 +197,7 @@ func (e *exchange) read(response *http.Response) ([]byte, Fate, error) {
 		e.proxy.release(e.batch.released(body))
 	}
 	tokens, ok := outcome(response.StatusCode, body)
-	return body, e.proxy.decide(Message{Kind: e.kind(), Answer: true, OK: ok}, tokens...), nil
+	return body, e.proxy.decide(Message{Kind: e.kind(), Answer: true, OK: ok}, Content{}, tokens...), nil
 }
 
 // stream passes on a watch. TCP leaves no gaps, so a drop silences the rest of it.
@@ -210,7 +210,7 @@ func (e *exchange) stream(response *http.Response) bool {
 		if n == 0 && err != nil {
 			return err == io.EOF
 		}
-		if chunk = buffer[:n]; e.proxy.decide(Message{Kind: Other, Answer: true}).Fault == Drop {
+		if chunk = buffer[:n]; e.proxy.decide(Message{Kind: Other, Answer: true}, Content{}).Fault == Drop {
 			<-e.r.Context().Done()
 			break
 		}

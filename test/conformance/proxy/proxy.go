@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	dlmv1 "dlm/api/dlm/v1"
 	"dlm/test/kit/ports"
 )
 
@@ -75,6 +76,8 @@ type Fate struct {
 	Until <-chan struct{}
 	// Response is what a Substitute responds with.
 	Response Response
+	// Answer is what a Refuse answers with on a stream, if not as an overloaded server.
+	Answer *dlmv1.Answer
 }
 
 // Response is a response that does not come from dlm.
@@ -121,6 +124,7 @@ type Proxy struct {
 
 	mu       sync.Mutex
 	rule     Rule
+	tap      Tap
 	balance  Balance
 	frozen   map[int]chan struct{} // by member; closed when it resumes
 	conns    map[net.Conn]bool     // of the client
@@ -178,7 +182,7 @@ func listen(protocol Protocol, members []string, addresses int, balance Balance)
 func (p *Proxy) SetRule(rule Rule) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.rule = rule
+	p.rule, p.tap = rule, nil
 }
 
 // Freeze makes a member look to the client like a stopped follower: it takes requests, and handles
@@ -307,13 +311,15 @@ func (p *Proxy) Settled() bool {
 }
 
 // decide records a message, with the tokens that it carries, and returns its fate.
-func (p *Proxy) decide(m Message, tokens ...uint64) (f Fate) {
+func (p *Proxy) decide(m Message, c Content, tokens ...uint64) (f Fate) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, token := range tokens {
 		p.tokens[token] = true
 	}
-	if p.rule != nil {
+	if p.tap != nil {
+		f = p.tap(m, c)
+	} else if p.rule != nil {
 		f = p.rule(m)
 	}
 	p.record(m, f)

@@ -217,17 +217,18 @@ func (p *Proxy) disguise(hello *dlmv1.Hello) {
 // too. Concurrent writes to a TCP connection do not interleave.
 func (s *stream) send(m Message, token uint64, frame wire.Message) {
 	s.proxy.waitWhileFrozen(s.member)
+	content := contentOf(frame)
+	fate := s.proxy.decide(m, content, token)
 	raw, to := encode(frame), s.server
 	if m.Answer {
 		to = s.client
 	}
-	fate := s.proxy.decide(m, token)
 	switch fate.Fault {
 	case Pass, Duplicate:
 		_, _ = to.Write(raw)
 	case Refuse:
-		if refusal := refusalOf(frame); refusal != nil {
-			raw, to = encode(refusal), s.client
+		if content.Request != nil {
+			raw, to = encode(fate.answerTo(content.Request)), s.client
 		}
 		_, _ = to.Write(raw)
 	case Cut:
@@ -249,19 +250,6 @@ func (s *stream) send(m Message, token uint64, frame wire.Message) {
 		deliver()
 		s.proxy.delivered()
 	})
-}
-
-// refusalOf returns an overloaded server's answer to a frame with one request, or nil for another frame.
-func refusalOf(frame wire.Message) *dlmv1.ServerFrame {
-	fromClient, _ := frame.(*dlmv1.ClientFrame)
-	if len(fromClient.GetRequests()) == 0 {
-		return nil
-	}
-	r := fromClient.GetRequests()[0]
-	return &dlmv1.ServerFrame{Answers: []*dlmv1.Answer{{
-		Session: r.GetSession(), Sequence: r.GetSequence(), Reason: dlmv1.Reason_REASON_OVERLOADED,
-		Key: slices.Concat(r.GetOpen().GetKey(), r.GetAttach().GetKey()),
-	}}}
 }
 
 func encode(frame wire.Message) []byte {

@@ -102,6 +102,13 @@ func (h *hold) tokens() (all []string) {
 	return all
 }
 
+func (h *hold) extend(ctx context.Context, limit time.Duration) (err error) {
+	for _, l := range append([]*client.Lock{h.lock}, h.also...) {
+		err = errors.Join(err, l.Renew(ctx, limit))
+	}
+	return err
+}
+
 // appendAll waits for each append, because package client gives concurrent ones no order.
 func (h *hold) appendAll(ctx context.Context, file string, texts []string) (offsets []uint64, err error) {
 	for _, text := range texts {
