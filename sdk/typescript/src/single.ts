@@ -25,6 +25,7 @@ export class SingleSession implements Grant {
   #lease!: Lease;
   #offered = 0n; // the highest sequence number so far
   #used = 0n;
+  #unsettled?: string; // the number of a write that may still take effect
 
   constructor(
     private readonly opener: Opener,
@@ -179,14 +180,29 @@ export class SingleSession implements Grant {
   }
 
   async #write(path: string, base64: string | undefined, signal: AbortSignal): Promise<Reply<Answer>> {
+    await this.#settleWrite(signal);
     for (;;) {
       try {
         const fields = { lock: this.#name, token: String(this.hold.token), base64, sequence: await this.#number(signal) };
-        return await this.#call(path, fields, { takes: (base64?.length ?? 0) / SLOW_LINK, signal });
+        this.#unsettled = fields.sequence;
+        const reply = await this.#call(path, fields, { takes: (base64?.length ?? 0) / SLOW_LINK, signal });
+        this.#unsettled = undefined;
+        return reply;
       } catch (error) {
         if (!hasReason(error, "sequence_reused")) throw error;
       }
     }
+  }
+
+  /** Spends a failed write's number on a request that changes nothing, so that a late copy fails. */
+  async #settleWrite(signal: AbortSignal): Promise<void> {
+    if (!this.#unsettled) return;
+    try {
+      await this.#renew({ value: this.hold.request.fields.value ?? "", sequence: this.#unsettled }, { signal });
+    } catch (error) {
+      if (!hasReason(error, "sequence_reused", "too_old")) throw error;
+    }
+    this.#unsettled = undefined;
   }
 
   end(how: End, keep: boolean): void {

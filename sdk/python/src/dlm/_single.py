@@ -35,6 +35,7 @@ class SingleSession:
         self._opened, self._lease = opened, Lease(opened.body["held_ms"] / 1000 if opened else 0, -math.inf)
         self._offered: int = opened.body["sequence"] if opened else 0  # the highest number so far
         self._used = 0
+        self._unsettled = 0  # the number of an append that may still take effect
 
     async def _call(self, path: str, fields: dict[str, Any], deadline: float, **how: Any) -> Reply:
         assert self._opened
@@ -154,15 +155,31 @@ class SingleSession:
 
     async def append(self, lock: str, file: str, data: bytes) -> int:
         fields = {"lock": lock, "token": self._hold.token, "base64": base64.b64encode(data).decode()}
+        await self._settle_append()
         while True:
             fields["sequence"], takes = await self._number(), len(data) / SLOW_LINK
             deadline = _clock.now() + takes + self._retry_for
+            self._unsettled = self._used
             try:
                 reply = await self._call(path_of("files", file, "append"), fields, deadline, takes=takes)
+                self._unsettled = 0
                 return int(reply.body["offset"])
             except InvalidArgument as e:
                 if e.reason != "sequence_reused":
                     raise
+
+    async def _settle_append(self) -> None:
+        """Spends a failed append's number on a request that changes nothing, so that a late copy fails."""
+        if not self._unsettled:
+            return
+        value = self._hold.request.fields.get("value", "")
+        fields = {"token": self._hold.token, "value": value, "sequence": self._unsettled}
+        try:
+            await self._call(self._renew_path, fields, _clock.now() + self._retry_for)
+        except InvalidArgument as e:
+            if e.reason not in ("sequence_reused", "too_old"):
+                raise
+        self._unsettled = 0
 
     def end(self, how: End, keep: bool) -> None:
         _fallback.end(self._hold, self, how, keep)
