@@ -46,6 +46,9 @@ export interface Result {
   also?: { lock: string; token: string; slots?: number[] }[];
   held_ms?: number;
   limit_ms?: number;
+  deadline_ms?: number;
+  stamp_ms?: number;
+  drift_ppm?: number;
   offset?: number;
   lost?: Loss[];
   sequence?: string;

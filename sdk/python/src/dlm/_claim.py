@@ -21,6 +21,7 @@ from ._batch import Call, Result, Window, error_of
 from ._cluster import SLOW_LINK, Query, path_of
 from ._errors import Error, too_old_to
 from ._hold import GRACE, TRUST, End, Hold, Lease
+from ._limits import Limit, Limits
 from ._request import quote
 from ._writer import MOST_JOINED
 
@@ -42,7 +43,9 @@ def release_of(lock: str, token: int) -> str:
 class Claim:
     most_joined = MOST_JOINED
 
-    def __init__(self, window: Window, hold: Hold, on_change: Callable[["Claim", State], None]) -> None:
+    def __init__(
+        self, window: Window, limits: Limits, hold: Hold, on_change: Callable[["Claim", State], None]
+    ) -> None:
         self.window, self.hold, self.request = window, hold, hold.request
         self.state = State.ASKING
         self.waiting = True  # whether its user waits for it
@@ -53,7 +56,8 @@ class Claim:
         self._on_change, self._channel = on_change, window.channel
         self._unanswered: set[str] = set()  # the locks whose release or `extend` has no result yet
         self._slots: tuple[int, ...] = ()
-        self._limit = math.inf
+        self._limits, self._limit = limits, math.inf
+        self._first_limit: Limit | None = None
         self._moved = False  # whether its user waits for another claim instead
         self._pause = 0.01
         self._credential = window.token
@@ -155,6 +159,8 @@ class Claim:
             self.fail(error_of(result))
         elif self.waiting:
             self._limit = min(self._limit, call.sent + TRUST * result.get("limit_ms", 0) / 1000)
+            self._first_limit = self._first_limit or Limit(self.window, call.sent)
+            self._first_limit.lower_to(result)
             self._unanswered.discard(lock)
             if not self._unanswered:
                 self._enter(State.GRANTED)
@@ -162,6 +168,8 @@ class Claim:
     def deliver(self, lease: Lease) -> None:
         self.waiting = False
         self.hold.grant(self, self.tokens, self._slots, lease, self._limit)
+        if self._first_limit:
+            self._limits.set(self.hold, self._first_limit)
         self._enter(State.HELD)
 
     def withdraw(self, moves: bool) -> None:
@@ -186,6 +194,7 @@ class Claim:
         asyncio.get_running_loop().call_later(self._pause, action)
 
     def end(self, how: End, keep: bool) -> None:
+        self._limits.remove(self.hold)
         if not self._channel.cluster.endings:
             _fallback.end(self.hold, self, how, keep)
             return
@@ -237,12 +246,15 @@ class Claim:
     async def extend(self, hold_limit: float) -> float:
         lane, patience = self._channel.releases, self._channel.cluster.retry_for
         asks = [lane.ask(self.window, self._extend(lock, hold_limit), patience) for lock in self.tokens]
-        lasts = math.inf
+        lasts, limit = math.inf, Limit(self.window, _clock.now())
+        self._limits.doubt(self.hold)
         # All have to end first, or one could overtake the next extension.
         for result in await asyncio.gather(*asks, return_exceptions=True):
             if isinstance(result, BaseException):
                 raise result
             lasts = min(lasts, result.get("limit_ms", 0) / 1000)
+            limit.lower_to(result)
+        self._limits.set(self.hold, limit)
         return lasts
 
     async def delete(self, lock: str, file: str) -> None:

@@ -35,7 +35,12 @@ SLOW_LINK = 100_000  # bytes per second
 LARGE = 16 << 10  # bytes from which the size of a request matters
 _LONGEST_HEDGE = 10.0
 _FEW_COPIES = 3  # with fewer addresses than that, one may get several copies
-_SIGNATURES = {"/v1/sessions": "session", "/v1/batch": "results", "/v1/batch/poll": "results"}
+_SIGNATURES = {
+    "/v1/sessions": "session",
+    "/v1/sessions/holds": "holds",
+    "/v1/batch": "results",
+    "/v1/batch/poll": "results",
+}
 
 
 def _signature_of(path: str, data: bytes | None) -> str | None:

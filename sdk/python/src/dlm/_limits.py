@@ -1,0 +1,130 @@
+"""Keeps a hold limit as safe as a lease (R17 in docs/protocol.md).
+
+The local clock may miss a pause, so each renewal converts the limit's deadline again. A new leader may
+have forgotten an extension, so it is asked for the deadlines. Older servers report none.
+"""
+
+import asyncio
+import math
+from collections.abc import Mapping
+from dataclasses import dataclass
+
+from . import _background, _clock
+from ._batch import Call, Result, Window
+from ._cluster import Query
+from ._errors import Error
+from ._hold import TRUST, Hold
+
+
+@dataclass(slots=True, frozen=True)
+class Sample:
+    """A renewal. Cluster time reached its stamp between `sent` and `arrived`."""
+
+    sent: float
+    arrived: float
+    lease_end: float
+    stamp_ms: int
+    drift_ppm: int
+
+    def time_to(self, deadline_ms: float) -> float:
+        return TRUST * (deadline_ms - self.stamp_ms) / 1000 / (1 + self.drift_ppm / 1e6)
+
+
+class Limit:
+    """What renewals have shown about a hold limit, since the request that set it was `sent`."""
+
+    def __init__(self, window: Window, sent: float) -> None:
+        self.end = math.inf
+        self.leader = window.channel.leader  # that is known to have this limit
+        self.in_doubt = False  # whether an extension without a result may replace it
+        self._deadline_ms = math.inf
+        self._sent, self._trusted_until = sent, sent + TRUST * window.ttl
+
+    def lower_to(self, result: Result) -> None:
+        """Takes the deadline of one of the hold's locks."""
+        self._deadline_ms = min(self._deadline_ms, result.get("deadline_ms", math.inf))
+
+    def recount(self, sample: Sample) -> None:
+        if sample.sent < self._sent:
+            return
+        left = sample.time_to(self._deadline_ms)
+        # A slow renewal must not cost the hold, so the earlier count stands for as long as its lease.
+        safe = max(sample.sent + left, min(self.end, self._trusted_until))
+        self.end, self._trusted_until = min(safe, sample.arrived + left), sample.lease_end
+
+
+class Limits:
+    """The limits of one session's holds."""
+
+    def __init__(self, window: Window) -> None:
+        self._window = window
+        self._of: dict[Hold, Limit] = {}
+        self._sample: Sample | None = None
+        self._verifying: asyncio.Task[None] | None = None
+
+    def set(self, hold: Hold, limit: Limit) -> None:
+        self._of[hold] = limit
+        self._recount(hold, limit)
+
+    def doubt(self, hold: Hold) -> None:
+        """Call it before an extension is sent."""
+        self._of.setdefault(hold, Limit(self._window, _clock.now())).in_doubt = True
+
+    def remove(self, hold: Hold) -> None:
+        self._of.pop(hold, None)
+
+    def on_renewal(self, result: Result, call: Call) -> None:
+        """Must precede the extension of the lease."""
+        if "stamp_ms" not in result:
+            return
+        lease_end = call.sent + TRUST * result.get("held_ms", 0) / 1000
+        drift_ppm = result.get("drift_ppm", 0)
+        self._sample = Sample(call.sent, _clock.now(), lease_end, result["stamp_ms"], drift_ppm)
+        leader, unverified = self._window.channel.leader, {}
+        for hold, limit in self._of.items():
+            self._recount(hold, limit)
+            if (limit.in_doubt or limit.leader != leader) and hold.held():
+                unverified[hold] = limit
+        if unverified and (self._verifying is None or self._verifying.done()):
+            self._verifying = _background.current().spawn(self._verify(unverified, leader, lease_end))
+
+    def _recount(self, hold: Hold, limit: Limit) -> None:
+        if self._sample:
+            limit.recount(self._sample)
+        hold.cap_limit(limit.end)
+
+    async def _verify(self, limits: Mapping[Hold, Limit], leader: str, deadline: float) -> None:
+        try:
+            listed = await _list_holds(self._window, deadline)
+        except Error:
+            return  # the next renewal asks again
+        for hold, limit in limits.items():
+            if self._of.get(hold) is not limit:  # it was extended or released meanwhile
+                continue
+            if any(token not in listed for token in hold.tokens.values()):
+                hold.lose("the cluster no longer has the hold", "stale_token")
+                continue
+            for token in hold.tokens.values():
+                limit.lower_to(listed[token])
+            limit.leader = leader
+            self._recount(hold, limit)
+
+
+async def _list_holds(window: Window, deadline: float) -> Mapping[int, Result]:
+    """Returns the holds that the leader has of a session, by token."""
+    cluster = window.channel.cluster
+    holds: dict[int, Result] = {}
+    while True:
+        query = Query(
+            cluster,
+            "/v1/sessions/holds",
+            {"session": window.handle, "after": max(holds, default=0)},
+            hedge=cluster.hedge(1.0),
+            cluster_id=window.channel.cluster_id,
+            tokens=lambda: (window.token,),
+            deadline=deadline,
+        )
+        page = (await query.run()).checked().body
+        holds |= {hold["token"]: hold for hold in page["holds"]}
+        if not page["more"]:
+            return holds
