@@ -4,6 +4,7 @@ import { Attempt } from "./attempt.js";
 import { afterTurn, jitter, now, Reminder, soon, timerAt } from "./clock.js";
 import type { Exchange } from "./connection.js";
 import { ClusterMismatchError, DlmError, fromResponse, InvalidArgumentError, ServerTooOldError, UnavailableError } from "./errors.js";
+import { KeptConnections } from "./kept.js";
 import { connectionError, neverConnected, Server } from "./server.js";
 import type { Settings } from "./settings.js";
 import { type Choice, Tokens } from "./tokens.js";
@@ -126,6 +127,7 @@ export class Route {
 export class Cluster {
   readonly servers: Server[];
   readonly tokens: Tokens;
+  readonly kept: KeptConnections;
   preferred: Server;
   /** Of recent calls that needed one copy. */
   latency = 0;
@@ -145,6 +147,7 @@ export class Cluster {
   ) {
     this.servers = settings.addresses.map((address) => new Server(address, settings));
     this.preferred = this.servers[0]!;
+    this.kept = new KeptConnections(this.servers, settings);
     this.tokens = new Tokens(settings.token);
   }
 
@@ -155,12 +158,19 @@ export class Cluster {
    * server gets one too, and the first answer wins.
    */
   ask(query: Query): Promise<Reply<Failure>> {
-    return new Promise((resolve, reject) => new Copies(this, query, resolve, reject).start());
+    return new Promise((resolve, reject) => this.#start(query, resolve, reject));
   }
 
   /** Like `ask`, but throws the answer if it is an error. */
   call<Body>(query: Query): Promise<Reply<Body>> {
-    return new Promise((resolve, reject) => new Copies(this, query, (reply) => resolve(checked(reply)), reject).start());
+    return new Promise((resolve, reject) => this.#start(query, (reply) => resolve(checked(reply)), reject));
+  }
+
+  #start(query: Query, onReply: (reply: Reply<Failure>) => void, onError: (error: unknown) => void): void {
+    const copies = new Copies(this, query, onReply, onError);
+    const lookup = this.kept.dropOutdated();
+    if (lookup) lookup.then(() => copies.start()).catch(onError);
+    else copies.start();
   }
 
   /** Returns when to ask a second server. While the cluster is slow for all, that is of no use. */

@@ -78,6 +78,7 @@ export class Connection {
   #data: Buffer = EMPTY;
   #atEnd = false;
   #paused = false;
+  #outdated = false;
   #exchange?: Exchange;
   #parser?: Generator<void, boolean>;
 
@@ -116,6 +117,12 @@ export class Connection {
     this.socket.destroy();
   }
 
+  /** Closes it as soon as it is idle. */
+  retire(): void {
+    this.#outdated = true;
+    if (!this.#exchange) this.close();
+  }
+
   #fail(error: Error): void {
     const exchange = this.#exchange;
     this.#exchange = undefined;
@@ -135,7 +142,7 @@ export class Connection {
     if (!step.done) return;
     this.setPaused(false);
     this.#exchange = undefined;
-    if (step.value && this.#data.length === 0 && !this.closed) this.onIdle(this);
+    if (step.value && this.#data.length === 0 && !this.closed && !this.#outdated) this.onIdle(this);
     else this.close();
     exchange.end();
   }

@@ -34,6 +34,7 @@ export class Download {
   }
 
   async *pieces(): AsyncGenerator<Uint8Array> {
+    await this.cluster.kept.dropOutdated();
     const { servers, preferred } = this.cluster;
     const queue = [preferred, ...servers.filter((server) => server !== preferred)];
     for (let failures = 0; this.offset < this.#end; ) {

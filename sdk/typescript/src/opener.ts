@@ -56,7 +56,13 @@ export class Opener {
     cluster.pools = this.batches && features.includes("pools");
     cluster.deletes = features.includes("batch_delete");
     cluster.tokens.openedWith(opened.exchange.token);
+    cluster.kept.onSession(() => this.#mayHaveSessions());
     return opened;
+  }
+
+  /** Sessions without batches are not counted. */
+  #mayHaveSessions(): boolean {
+    return !this.batches || (this.#channel?.windows.size ?? 0) > 0;
   }
 
   async discard({ body: { session } }: Reply<Opened>): Promise<void> {

@@ -55,7 +55,9 @@ export class Server {
   readonly reserved = new Idle(RESERVED_IDLE_TIME);
   readonly #host: string;
   readonly #headers: string;
+  readonly #origins = new Map<Connection, { socket: net.Socket; context?: tls.SecureContext }>();
   #ips: dns.LookupAddress[] = [];
+  #hints?: number; // with which Node looks the name up
   #lookup?: Promise<void>;
   #turn = 0; // among the addresses of its name
 
@@ -80,7 +82,7 @@ export class Server {
     exchange.reused = idle !== undefined;
     if (repeat && !idle) this.#turn++;
     try {
-      (idle ?? new Connection(this.#connect(), pool.put)).send(`${head}\r\n${body ?? ""}`, exchange);
+      (idle ?? this.#open(pool)).send(`${head}\r\n${body ?? ""}`, exchange);
     } catch (error) {
       exchange.end(error as Error);
     }
@@ -91,24 +93,54 @@ export class Server {
     this.reserved.close();
   }
 
-  /** Uses the previous result while DNS is slow or down. */
-  readonly #resolve: net.LookupFunction = (host, { all, hints }, done) => {
+  dropOldCertificates(current: tls.SecureContext): void {
+    for (const [connection, { context }] of this.#origins) if (context !== current) connection.retire();
+  }
+
+  /** Reports whether it has a host name, and connections to an address of that. */
+  mayHaveMoved(): boolean {
+    return this.#ips.length > 0 && this.#origins.size > 0;
+  }
+
+  async dropOldAddresses(): Promise<void> {
+    await this.#lookUp().catch(() => {});
+    for (const [connection, { socket }] of this.#origins) {
+      const ip = socket.remoteAddress; // none while it connects
+      if (ip && !this.#ips.some(({ address }) => address === ip)) connection.retire();
+    }
+  }
+
+  /** Leaves the previous result in place while DNS is slow or down. */
+  #lookUp(): Promise<void> {
     this.#lookup ??= dns.promises
-      .lookup(host, { all: true, hints })
+      .lookup(this.#host, { all: true, hints: this.#hints })
       .then((ips) => void (this.#ips = ips))
       .finally(() => (this.#lookup = undefined));
     const patience = this.#ips.length > 0 ? [sleep(LOOKUP_PATIENCE)] : [];
+    return Promise.race([this.#lookup, ...patience]);
+  }
+
+  readonly #resolve: net.LookupFunction = (_, { all, hints }, done) => {
+    this.#hints = hints;
     const answer = (error: Error | void): void => {
       const ips = rotated(this.#ips, this.#turn);
       const [first] = ips;
       done(first ? null : error!, all ? ips : (first?.address ?? ""), first?.family);
     };
-    Promise.race([this.#lookup, ...patience]).then(answer, answer);
+    this.#lookUp().then(answer, answer);
   };
 
-  #connect(): net.Socket {
+  #open(pool: Idle): Connection {
+    const context = this.settings.tls?.();
+    const socket = this.#connect(context);
+    const connection = new Connection(socket, pool.put);
+    this.#origins.set(connection, { socket, context });
+    socket.on("close", () => this.#origins.delete(connection));
+    return connection;
+  }
+
+  #connect(secureContext?: tls.SecureContext): net.Socket {
     const options = { host: this.#host, port: this.address.port, lookup: this.#resolve, autoSelectFamilyAttemptTimeout: FAMILY_TIMEOUT };
-    const secureContext = this.settings.tls?.();
     if (!secureContext) return net.connect(options);
     const servername = net.isIP(this.#host) ? undefined : this.#host;
     return tls.connect({ ...options, secureContext, servername, rejectUnauthorized: true });

@@ -65,13 +65,13 @@ function readText(path: string): string {
 }
 
 /** Loads a value again when its files change. A failed reload keeps the previous value. */
-function reloading<T>(paths: string[], load: () => T): () => T {
+function reloading<T>(paths: string[], load: (previous?: T) => T): () => T {
   let version = paths.map(versionOf).join();
   let value = load();
   return () => {
     try {
       const current = paths.map(versionOf).join();
-      if (current !== version) [value, version] = [load(), current];
+      if (current !== version) [value, version] = [load(value), current];
     } catch {
       // the file is being replaced; the next request tries again
     }
@@ -88,8 +88,16 @@ function checkedToken(text: string, source: string): string {
   return token;
 }
 
-function loadTls(ca?: string, cert?: string, key = cert): SecureContext {
+interface LoadedTls {
+  context: SecureContext;
+  content: string;
+}
+
+/** Files are often written again unchanged. The context then stays the same, and so do its connections. */
+function loadTls(previous?: LoadedTls, ca?: string, cert?: string, key = cert): LoadedTls {
   const pem = { ca: ca && readText(ca), cert: cert && readText(cert), key: key && readText(key) };
+  const content = JSON.stringify(pem);
+  if (content === previous?.content) return previous;
   for (const [path, text] of [
     [ca, pem.ca],
     [cert, pem.cert],
@@ -100,7 +108,7 @@ function loadTls(ca?: string, cert?: string, key = cert): SecureContext {
   }
   try {
     if (pem.key === "") throw new Error("the key file is empty");
-    return createSecureContext(pem);
+    return { context: createSecureContext(pem), content };
   } catch (error) {
     throw new InvalidArgumentError(`cannot use the certificate ${cert} with the key ${key}: ${(error as Error).message}`);
   }
@@ -156,7 +164,8 @@ export function settingsOf(options: ClientOptions): Settings {
   if (key && !cert) throw new InvalidArgumentError("a key (DLM_KEY) needs its certificate (DLM_CERT)");
   if (ca || cert || inherited.cert || settings.addresses.some((address) => address.scheme === "https")) {
     const files = [ca, cert, key].filter((path) => path !== undefined);
-    settings.tls = reloading(files, () => loadTls(ca, cert, key));
+    const loaded = reloading<LoadedTls>(files, (previous) => loadTls(previous, ca, cert, key));
+    settings.tls = () => loaded().context;
   }
 
   if (options.token !== undefined) {

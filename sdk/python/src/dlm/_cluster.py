@@ -23,6 +23,7 @@ from ._errors import (
     from_response,
 )
 from ._http import Exchange, Server, json_object
+from ._kept import KeptConnections
 from ._promise import resolve
 from ._settings import Settings
 from ._tokens import Choice, Tokens
@@ -145,6 +146,7 @@ class Cluster:
         self.retry_for = retry_for
         self.tokens = Tokens(settings.token)
         self.servers = [Server(address, settings) for address in settings.addresses]
+        self.kept = KeptConnections(self.servers, settings)
         self.preferred = self.servers[0]
         self.latency = 0.0  # of recent calls that needed one copy
         self.answered = -math.inf  # when `call` last got a reply
@@ -232,6 +234,7 @@ class Query:
     _task: asyncio.Task[None] | None = field(default=None, init=False)  # once a started query has to hedge
 
     async def run(self) -> Reply:
+        await self.cluster.kept.drop_outdated()
         self._begin()
         self._line_up()
         return await self._persist()

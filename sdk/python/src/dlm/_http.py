@@ -11,7 +11,9 @@ import ipaddress
 import json
 import math
 import re
+import ssl
 import types
+import weakref
 from collections.abc import Callable, Generator, Mapping
 from typing import Any, cast
 
@@ -92,6 +94,8 @@ class Exchange:
 
 
 class Connection(asyncio.BufferedProtocol):
+    outdated = False  # whether it is closed instead of being used again
+
     def __init__(self, pool: "Pool") -> None:
         self._pool, self._data = pool, bytearray()
         self.transport: asyncio.Transport
@@ -108,6 +112,11 @@ class Connection(asyncio.BufferedProtocol):
     def close(self) -> None:
         self.closed = True
         self.transport.abort()
+
+    def retire(self) -> None:
+        self.outdated = True
+        if self._exchange is None:
+            self.close()
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         self.transport = cast(asyncio.Transport, transport)
@@ -264,6 +273,9 @@ class Pool:
         return None
 
     def put(self, connection: Connection) -> None:
+        if connection.outdated:
+            connection.close()
+            return
         self._idle.append((connection, _clock.now() + self._idle_time))
         if self._closed or len(self._idle) > _MAX_IDLE:
             self._idle.pop(0)[0].close()
@@ -298,6 +310,8 @@ class Server:
             self._ips, self._fresh_until = [str(ipaddress.ip_address(address.host))], math.inf
         self._lookup: asyncio.Future[None] | None = None
         self._lookup_failure = ""
+        # The address and the TLS settings with which each connection was made.
+        self._origins = weakref.WeakKeyDictionary[Connection, tuple[str, ssl.SSLContext | None]]()
 
     def send(self, path: str, body: bytes | None, exchange: Exchange, pool: Pool) -> None:
         """Starts a POST, or a GET if there is no body."""
@@ -316,6 +330,21 @@ class Server:
     def close(self) -> None:
         self.shared.close()
         self.reserved.close()
+
+    def drop_old_certificates(self, current: ssl.SSLContext) -> None:
+        for connection, (_, tls) in list(self._origins.items()):
+            if tls is not current:
+                connection.retire()
+
+    def may_have_moved(self) -> bool:
+        """Reports whether it has a host name, and connections to an address of that."""
+        return self._fresh_until < math.inf and any(not connection.closed for connection in self._origins)
+
+    async def drop_old_addresses(self) -> None:
+        await self._resolve()
+        for connection, (ip, _) in list(self._origins.items()):
+            if ip not in self._ips:
+                connection.retire()
 
     async def _send_anew(self, request: bytes, exchange: Exchange, pool: Pool) -> None:
         try:
@@ -345,6 +374,7 @@ class Server:
         _, connection = await loop.create_connection(
             lambda: Connection(pool), sock=sock, ssl=tls, server_hostname=name
         )
+        self._origins[connection] = ip, tls
         return connection
 
     async def _resolve(self) -> None:

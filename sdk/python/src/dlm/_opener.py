@@ -50,7 +50,12 @@ class Opener:
             raise ServerTooOld(why, "server_too_old")
         self.batches, self.cluster.endings = "batch" in features, "endings" in features
         self.cluster.tokens.opened_with(reply.exchange.token)
+        self.cluster.kept.on_session(self._may_have_sessions)
         return reply
+
+    def _may_have_sessions(self) -> bool:
+        """Sessions without batches are not counted."""
+        return not self.batches or bool(self._channel and self._channel.windows)
 
     async def discard(self, opened: Reply) -> None:
         with contextlib.suppress(Error):  # then it expires

@@ -2,8 +2,10 @@
 
 import contextlib
 import functools
+import hashlib
 import ipaddress
 import os
+import pathlib
 import re
 import ssl
 import urllib.parse
@@ -52,7 +54,7 @@ class Reloading(Generic[T]):
 
     def __init__(self, paths: Sequence[Path], load: Callable[[], T]) -> None:
         self._paths, self._load = paths, load
-        self._version = self._stat()
+        self._version, self._content = self._stat(), self._digest()
         self._value = load()
 
     def __reduce__(self) -> tuple[Any, ...]:
@@ -61,8 +63,18 @@ class Reloading(Generic[T]):
     def get(self) -> T:
         with contextlib.suppress(InvalidArgument):
             if (version := self._stat()) != self._version:
-                self._value, self._version = self._load(), version
+                content = self._digest()
+                if content is None or content != self._content:
+                    self._value = self._load()
+                self._version, self._content = version, content
         return self._value
+
+    def _digest(self) -> list[bytes] | None:
+        """Files are often written again unchanged. A pipe has no digest, because it can be read only once."""
+        with contextlib.suppress(OSError):
+            if all(map(os.path.isfile, self._paths)):
+                return [hashlib.sha256(pathlib.Path(path).read_bytes()).digest() for path in self._paths]
+        return None
 
     def _stat(self) -> list[tuple[int, int, int]]:
         versions = []
