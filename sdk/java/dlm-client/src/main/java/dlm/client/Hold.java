@@ -65,7 +65,8 @@ public interface Hold extends AutoCloseable {
   /**
    * Appends to a file on the servers, which accept that only while this exclusive hold is current.
    * A hold's writes take effect once, in order, and before its release. After an interrupt, a loss
-   * or an {@link UnavailableException}, the write may or may not take effect.
+   * or an {@link UnavailableException}, the write may or may not take effect, but never after a
+   * later write that has succeeded.
    *
    * @return the offset at which the data begins
    */

@@ -23,7 +23,7 @@ final class HoldLimit {
   private final Grant grant;
   private final Timers.Timer expiry;
 
-  /** The first one is in flight, also after its caller's deadline. */
+  /** The first one is in flight. Their deadlines pass in this order. */
   private final Deque<Extension> extensions = new ArrayDeque<>(0);
 
   /** One Renew for each lock of the grant. */
@@ -60,8 +60,7 @@ final class HoldLimit {
   }
 
   void extend(long nanos, CompletableFuture<Void> result) {
-    Timers.Timer deadline =
-        engine.timers.create(() -> result.completeExceptionally(engine.unavailable()));
+    Timers.Timer deadline = engine.timers.create(this::giveUp);
     deadline.after(engine.retryFor);
     extensions.add(new Extension(nanos, result, deadline));
     if (extensions.size() == 1) {
@@ -100,6 +99,19 @@ final class HoldLimit {
     }
   }
 
+  /** The extension may still take effect, so the shorter limit stays until another succeeds. */
+  private void giveUp() {
+    dropUnanswered();
+    endAfter = end;
+    failure = engine.unavailable();
+    finish(extensions.remove());
+  }
+
+  private void dropUnanswered() {
+    unanswered.forEach(Window.Operation::drop);
+    unanswered.clear();
+  }
+
   private void finish(Extension extension) {
     setEnd(endAfter);
     extension.deadline.cancel();
@@ -116,8 +128,7 @@ final class HoldLimit {
 
   void stop(Supplier<RuntimeException> why) {
     expiry.cancel();
-    unanswered.forEach(Window.Operation::drop);
-    unanswered.clear();
+    dropUnanswered();
     for (Extension extension : extensions) {
       extension.deadline.cancel();
       extension.result.completeExceptionally(why.get());

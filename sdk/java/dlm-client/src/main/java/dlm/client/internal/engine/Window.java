@@ -2,6 +2,7 @@ package dlm.client.internal.engine;
 
 import dlm.v1.Dlm.Answer;
 import dlm.v1.Dlm.ClientFrame;
+import dlm.v1.Dlm.Reason;
 import dlm.v1.Dlm.Request;
 import java.util.ArrayList;
 import java.util.Iterator;
@@ -33,6 +34,12 @@ final class Window {
   private long size;
   private long next = 1;
   private long highestLogged;
+
+  /**
+   * The least watermark of new requests. It is above each change that has ended without a result,
+   * so a late copy of that fails (R11). It is 0 again once the server has seen it.
+   */
+  private long fence;
 
   Window(Engine engine) {
     this.engine = engine;
@@ -77,6 +84,7 @@ final class Window {
             Operation operation = each.next();
             each.remove();
             operation.sequence = next++;
+            operation.leastWatermark = fence;
             awaited.put(operation.sequence, operation);
             engine.outbox.add(operation);
           }
@@ -91,7 +99,8 @@ final class Window {
    * Returns whether dropped requests have used up the numbers, so that only a renewal can go on.
    */
   boolean isStuck() {
-    return awaited.isEmpty() && !hasRoom(limit(Priority.ORDINARY));
+    return next > highestLogged + limit(Priority.ORDINARY)
+        && awaited.higherKey(highestLogged) == null;
   }
 
   @Nullable Operation find(long sequence) {
@@ -125,6 +134,7 @@ final class Window {
     private final BiConsumer<Operation, Answer> handler;
     private final Priority priority;
     private long sequence;
+    private long leastWatermark;
     private boolean dropped;
 
     private Operation(Request.Builder request, BiConsumer<Operation, Answer> handler) {
@@ -152,10 +162,11 @@ final class Window {
     int addTo(ClientFrame.Builder frame) {
       request.setSession(session).setInstance(1).setSequence(sequence).clearAwaited();
       long oldest = awaited.firstKey();
-      if (sequence - oldest < limit(Priority.ORDINARY)) {
-        request.setWatermark(oldest);
-      } else {
-        request.setWatermark(sequence).addAllAwaited(awaited.headMap(sequence).keySet());
+      boolean inRange = sequence - oldest < limit(Priority.ORDINARY);
+      long watermark = inRange ? Math.max(oldest, leastWatermark) : sequence;
+      request.setWatermark(watermark);
+      if (watermark > oldest) {
+        request.addAllAwaited(awaited.headMap(watermark).keySet());
       }
       Request message = request.build();
       frame.addRequests(message);
@@ -163,14 +174,33 @@ final class Window {
     }
 
     void complete(Answer answer) {
-      if (!dropped) {
-        drop();
-        handler.accept(this, answer);
+      if (dropped) {
+        return;
       }
+      if (Reasons.isOk(answer) && sequence >= fence) {
+        fence = 0;
+      }
+      if (answer.getReason() == Reason.REASON_DENIED) {
+        drop(); // a copy with other credentials is judged anew
+      } else {
+        remove();
+      }
+      handler.accept(this, answer);
     }
 
     /** Stops sending it. A copy that was sent may still take effect. */
     void drop() {
+      if (wasSent() && isChange()) {
+        fence = next;
+      }
+      remove();
+    }
+
+    private boolean isChange() {
+      return request.hasAppend() || request.hasDelete() || request.hasRenew();
+    }
+
+    private void remove() {
       dropped = true;
       finish();
       if (sequence == 0) {

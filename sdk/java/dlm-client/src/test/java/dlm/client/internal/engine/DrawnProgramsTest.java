@@ -56,9 +56,11 @@ class DrawnProgramsTest {
     private final Set<Grant> seenLost = new HashSet<>();
     private final List<Grant> released = new ArrayList<>();
     private final List<Write> writes = new ArrayList<>();
+    private final Changes changes = new Changes();
 
     Program(long seed) {
-      world = new Simulation(seed, List.of(4, 16, 1024).get((int) (seed % 3)));
+      long retryFor = seed % 2 == 0 ? SECOND : 30 * SECOND;
+      world = new Simulation(seed, List.of(4, 16, 1024).get((int) (seed % 3)), retryFor);
       random = world.random;
       world.cluster.nearQuota = seed % 5 == 0;
       world.invariant = this::checkLeases;
@@ -76,6 +78,7 @@ class DrawnProgramsTest {
       assertEquals(Set.of(anchor.token), world.cluster.holds.keySet(), "orphaned holds");
       assertEquals(List.of(), world.cluster.waiters, "orphaned waiters");
       checkWrites();
+      changes.checkOrder(world.cluster.effects.toString());
       checkEndings();
       world.engine.close();
       world.release(anchor);
@@ -88,16 +91,20 @@ class DrawnProgramsTest {
 
     private void act() {
       acquires.removeIf(CompletableFuture::isDone);
-      switch (random.nextInt(16)) {
+      switch (random.nextInt(22)) {
         case 0, 1, 2, 3 -> acquire();
         case 4, 5 -> pick(acquires, this::cancel);
         case 6, 7 -> pick(inUse, this::release);
         case 8, 9, 10 -> pick(inUse, this::append);
-        case 11 -> pick(inUse, grant -> grant.extend(someTime(), newCall()));
+        case 11 -> pick(inUse, this::extend);
         case 12 ->
             pick(world.cluster.holds.keySet().stream().skip(1).toList(), world.cluster::revoke);
         case 13 -> world.breakConnections();
         case 14 -> world.partitioned = random.nextInt(4) == 0;
+        case 15, 16 -> pick(inUse, this::delete);
+        case 17 -> pick(changes.pending(), this::cancel);
+        case 18, 19 -> pick(inUse, this::stallChange);
+        case 20 -> world.deliverStalled();
         default -> world.pause(random.nextInt(4) == 0 ? someTime() : 0);
       }
     }
@@ -147,12 +154,42 @@ class DrawnProgramsTest {
     private void append(Grant grant) {
       Write write = new Write(grant, "<" + writes.size() + ">", newCall());
       writes.add(write);
+      changes.add(grant, Changes.Kind.WRITE, write.line, write.offset);
       grant.write("file", ByteString.copyFromUtf8(write.line), write.offset);
+    }
+
+    private void delete(Grant grant) {
+      String file = "[" + calls.size() + "]";
+      CompletableFuture<Long> call = newCall();
+      changes.add(grant, Changes.Kind.WRITE, file, call);
+      grant.write(file, null, call);
+    }
+
+    private void extend(Grant grant) {
+      long limit = someTime() * (random.nextBoolean() ? 1 : 10);
+      CompletableFuture<Void> call = newCall();
+      changes.add(grant, Changes.Kind.EXTENSION, "(" + limit + ")", call);
+      grant.extend(limit, call);
+    }
+
+    private void change(Grant grant) {
+      List<Consumer<Grant>> kinds = List.of(this::append, this::delete, this::extend);
+      pick(kinds, kind -> kind.accept(grant));
+    }
+
+    /** Delays all copies of a call, which may time out meanwhile, and goes on using the hold. */
+    private void stallChange(Grant grant) {
+      world.stalls = request -> request.hasAppend() || request.hasDelete() || request.hasRenew();
+      change(grant);
+      world.run(random.nextLong(2 * SECOND));
+      world.stalls = request -> false;
+      change(grant);
     }
 
     private void heal() {
       world.faultRate = 0;
       world.partitioned = false;
+      world.deliverStalled();
       for (int second = 0;
           second < 60 || !inUse.isEmpty() || !calls.stream().allMatch(CompletableFuture::isDone);
           second++) {

@@ -7,6 +7,7 @@ import com.google.protobuf.ByteString;
 import dlm.v1.Dlm.Acquire;
 import dlm.v1.Dlm.Answer;
 import dlm.v1.Dlm.Append;
+import dlm.v1.Dlm.Delete;
 import dlm.v1.Dlm.Ending;
 import dlm.v1.Dlm.Notice;
 import dlm.v1.Dlm.Open;
@@ -58,6 +59,9 @@ final class ModelCluster {
   private final int window;
   private long now;
   private long lastId;
+
+  /** The data of appends, the files of deletes and the limits of renewals, as they took effect. */
+  final StringBuilder effects = new StringBuilder();
 
   /** Ignores behind_own, as a cluster does near a quota. */
   boolean nearQuota;
@@ -236,6 +240,7 @@ final class ModelCluster {
       case RELEASE -> finish(request, release(lease, request.getRelease()));
       case RENEW -> finish(request, renew(lease, request.getRenew()));
       case APPEND -> finish(request, append(lease, request.getAppend()));
+      case DELETE -> finish(request, delete(lease, request.getDelete()));
       case CLOSE -> {
         lease.ended = true;
         finish(request, result(Reason.REASON_OK));
@@ -292,6 +297,7 @@ final class ModelCluster {
         fence(lease, renew.getToken()).setHoldDeadline(now + renew.getHoldLimitNanos());
     if (answer.getReason() == Reason.REASON_OK) {
       holds.put(renew.getToken(), new Held(renew.getLock(), lease, answer.getHoldDeadline()));
+      effects.append("(" + renew.getHoldLimitNanos() + ")");
     }
     return answer;
   }
@@ -300,6 +306,15 @@ final class ModelCluster {
     Answer.Builder answer = fence(lease, append.getToken()).setOffset(file.length());
     if (answer.getReason() == Reason.REASON_OK) {
       file.append(append.getData().toStringUtf8());
+      effects.append(append.getData().toStringUtf8());
+    }
+    return answer;
+  }
+
+  private Answer.Builder delete(Lease lease, Delete delete) {
+    Answer.Builder answer = fence(lease, delete.getToken());
+    if (answer.getReason() == Reason.REASON_OK) {
+      effects.append(delete.getFile());
     }
     return answer;
   }

@@ -51,6 +51,9 @@ final class Simulation implements Effects {
   /** The probability of each fault, for each message. */
   double faultRate;
 
+  /** The requests that a proxy keeps until {@link #deliverStalled}. */
+  Predicate<Request> stalls = request -> false;
+
   boolean partitioned;
   Predicate<ServerFrame> withheld = frame -> false;
   Function<Dial, Hello> greeting = dial -> HELLO;
@@ -58,10 +61,15 @@ final class Simulation implements Effects {
   Runnable invariant = () -> {};
   private final Queue<Event> events =
       new PriorityQueue<>(Comparator.comparingLong(Event::time).thenComparingLong(Event::order));
+  private final List<Runnable> stalled = new ArrayList<>();
   private long now = SECOND;
   private long scheduled;
 
   Simulation(long seed, int window) {
+    this(seed, window, 30 * SECOND);
+  }
+
+  Simulation(long seed, int window, long retryFor) {
     random = new Random(seed);
     cluster = new ModelCluster(window);
     engine =
@@ -69,7 +77,7 @@ final class Simulation implements Effects {
             List.of("a:1", "b:1", "c:1"),
             new Credentials("first", null),
             Label.chosen(""),
-            30 * SECOND,
+            retryFor,
             random,
             this);
     engine.advance(localTime());
@@ -124,6 +132,11 @@ final class Simulation implements Effects {
       assertTrue(now < end, "a call does not end");
     }
     return call.join();
+  }
+
+  void deliverStalled() {
+    stalled.forEach(this::transmit);
+    stalled.clear();
   }
 
   void breakConnections() {
@@ -192,10 +205,13 @@ final class Simulation implements Effects {
   public void send(Dial dial, ClientFrame frame) {
     for (Request request : frame.getRequestsList()) {
       sent.add(request);
-      if (fault()) {
+      Runnable arrival = () -> cluster.receive(request, answer -> reply(dial, answer));
+      if (stalls.test(request)) {
+        stalled.add(arrival);
+      } else if (fault()) {
         refuse(dial, request);
       } else {
-        transmit(() -> cluster.receive(request, answer -> reply(dial, answer)));
+        transmit(arrival);
       }
     }
   }
