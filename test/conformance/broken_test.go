@@ -189,7 +189,7 @@ var bugs = []bug{
 	}},
 
 	{"java", "lease-from-answer", lateRenewal, safeLeases, []edit{
-		{"engine/Exchange.java", "return firstSent + ", "return engine.now() + "},
+		{"engine/Exchange.java", "new Sample(firstSent, ", "new Sample(engine.now(), "},
 	}},
 	{"java", "lease-from-last-copy", repeatedGrant, safeLeases, []edit{
 		{"engine/Exchange.java", "if (!wasSent()) {", "firstSent = engine.now(); if (attempts == 0) {"},

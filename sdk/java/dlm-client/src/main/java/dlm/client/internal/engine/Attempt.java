@@ -1,7 +1,5 @@
 package dlm.client.internal.engine;
 
-import static dlm.client.internal.engine.Nanos.FOREVER;
-
 import dlm.client.DlmException;
 import dlm.client.Loss;
 import dlm.v1.Dlm.Acquire;
@@ -72,9 +70,9 @@ final class Attempt {
       call.onFailure(answer);
     } else if (hasWaitedLong()) {
       undelivered = answer;
-      session.sampleClock((renewal, renewed) -> deliver(answer, renewal, renewed));
+      session.sampleClock(sample -> deliver(answer, sample));
     } else {
-      deliver(answer, sent, answer);
+      deliver(answer, sent.sample(answer));
     }
   }
 
@@ -84,7 +82,7 @@ final class Attempt {
     return limit != 0 && engine.now() - operation.firstSent() > limit / 20;
   }
 
-  private void deliver(Answer granted, Exchange sampled, Answer sample) {
+  private void deliver(Answer granted, Sample sample) {
     if (!wanted) {
       return;
     }
@@ -95,12 +93,9 @@ final class Attempt {
       return;
     }
     end();
-    long limitEnd =
-        granted.getHoldDeadline() == 0
-            ? FOREVER
-            : sampled.localTime(sample, granted.getHoldDeadline());
-    Grant grant =
-        new Grant(engine, session, call.options, tokens, granted.getSlotsList(), limitEnd);
+    LimitDeadline limit = new LimitDeadline(engine, session.ttl(), sample);
+    limit.lowerTo(granted.getHoldDeadline());
+    Grant grant = new Grant(engine, session, call.options, tokens, granted.getSlotsList(), limit);
     if (expiredTokens.contains(grant.token)) {
       grant.onServerLoss(Loss.Cause.HOLD_LIMIT, "");
     }

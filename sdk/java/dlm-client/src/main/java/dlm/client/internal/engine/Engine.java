@@ -33,6 +33,10 @@ public final class Engine {
   /** NTP can slow the local clock by a tenth. */
   private static final double SLOWEST_CLOCK = 0.9;
 
+  private static final String EARLIER_NAME =
+      "; this client still has holds under its earlier name: release them, or restart it, to use"
+          + " the new credentials";
+
   public final Router router;
   final Timers timers = new Timers();
   final Effects effects;
@@ -150,6 +154,7 @@ public final class Engine {
   public void receive(Dial from, ServerFrame frame) {
     if (frame.hasHello()) {
       router.onHello(from, frame.getHello());
+      timers.advance(now()); // a higher drift bound may have ended a lease
     }
     if (from == router.link()) {
       judgeLink(frame);
@@ -205,6 +210,14 @@ public final class Engine {
     return now() - since < (router.expectsBetterCredentials() ? retryFor : TOKEN_WAIT);
   }
 
+  /** Returns the error for a reason, with advice if the new credentials might work. */
+  DlmException failure(Reason reason, String detail) {
+    if (reason != Reason.REASON_DENIED || !router.usesEarlierName() || !sessions.haveGrants()) {
+      return Reasons.exception(reason, detail);
+    }
+    return Reasons.exception(reason, detail + EARLIER_NAME);
+  }
+
   boolean isClosed() {
     return closed;
   }
@@ -215,7 +228,7 @@ public final class Engine {
 
   /** Returns the least local time in which cluster time can advance by so much (R1). */
   long localDuration(long nanos) {
-    return (long) (Math.min(nanos, FOREVER) * SLOWEST_CLOCK / (1 + router.driftPpm() / 1e6));
+    return (long) (Math.min(nanos, FOREVER) * SLOWEST_CLOCK / router.rho());
   }
 
   long jitter(long limit) {

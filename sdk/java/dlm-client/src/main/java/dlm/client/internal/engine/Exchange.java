@@ -72,7 +72,7 @@ abstract class Exchange {
   }
 
   final void onRefused(Reason reason, String detail) {
-    refusal = () -> Reasons.exception(reason, detail);
+    refusal = () -> engine.failure(reason, detail);
     retry.after(
         engine.backoff(
             20 * MILLISECOND, attempts, isUrgent() ? engine.outbox.patience() : 2 * SECOND));
@@ -99,10 +99,8 @@ abstract class Exchange {
     return refusal != null ? refusal.get() : engine.unavailable();
   }
 
-  /**
-   * Returns the earliest local time of a deadline, given a successful answer to this request (R1).
-   */
-  final long localTime(Answer answer, long deadline) {
-    return firstSent + engine.localDuration(deadline - answer.getStamp());
+  /** Returns the clock sample of a successful answer to this request, which has just arrived. */
+  final Sample sample(Answer answer) {
+    return new Sample(firstSent, engine.now(), answer.getStamp());
   }
 }

@@ -38,9 +38,9 @@ public final class Grant {
   public final CompletableFuture<Loss> lost = new CompletableFuture<>();
 
   final Session session;
+  final HoldLimit limit;
   private final Engine engine;
   private final long stopTime;
-  private final HoldLimit limit;
   private final Writes writes;
 
   /** Ends a lost hold that is never released, or else the caller's wait for its release. */
@@ -61,7 +61,7 @@ public final class Grant {
       LockOptions options,
       Map<String, Long> tokens,
       List<SlotRange> slots,
-      long limitEnd) {
+      LimitDeadline deadline) {
     this.engine = engine;
     this.session = session;
     this.options = options;
@@ -69,7 +69,7 @@ public final class Grant {
     this.slots = slots;
     token = requireNonNull(tokens.get(options.name()));
     stopTime = options.stopEarly() ? session.stopTime() : 0;
-    limit = new HoldLimit(engine, this, limitEnd);
+    limit = new HoldLimit(engine, this, deadline);
     writes = new Writes(engine, this);
     timer = engine.timers.create(this::onTimer);
     tokens.values().forEach(each -> session.grants.put(each, this));

@@ -17,36 +17,57 @@ import org.jspecify.annotations.Nullable;
 
 /** The hold limit of a grant. Extensions run one at a time, because requests have no order (R6). */
 final class HoldLimit {
-  private record Extension(long nanos, CompletableFuture<Void> result, Timers.Timer deadline) {}
+  private record Extension(long nanos, CompletableFuture<Void> result, Timers.Timer timeout) {}
 
   private final Engine engine;
   private final Grant grant;
   private final Timers.Timer expiry;
 
-  /** The first one is in flight. Their deadlines pass in this order. */
+  /** The first one is in flight. They time out in this order. */
   private final Deque<Extension> extensions = new ArrayDeque<>(0);
 
   /** One Renew for each lock of the grant. */
   private final List<Window.Operation> unanswered = new ArrayList<>();
 
   private long longest;
+  private LimitDeadline deadline;
+
+  /** The end as counted from the requests that have set the limit, or may have. */
+  private long assumedEnd;
+
+  /** When the oldest extension was sent that may have replaced the deadline, or FOREVER. */
+  private long inDoubtSince = FOREVER;
+
+  /** The last of the session's links whose leader is known to have every extension. */
+  private int knownOnLink = Integer.MAX_VALUE;
+
+  // The extension in flight.
   private long endBefore;
-  private long endAfter;
+  private long doubtBefore;
+  private int sentOnLink;
+  private boolean mayHaveEffect;
+  private @Nullable LimitDeadline extended;
   private @Nullable DlmException failure;
 
   /** Application threads read it, through {@link Grant#lossAt}. */
   private volatile long end;
 
-  HoldLimit(Engine engine, Grant grant, long end) {
+  HoldLimit(Engine engine, Grant grant, LimitDeadline deadline) {
     this.engine = engine;
     this.grant = grant;
+    this.deadline = deadline;
     longest = grant.options.acquire().getHoldLimitNanos();
     expiry = engine.timers.create(grant::checkClock);
-    setEnd(end);
+    assumedEnd = deadline.end();
+    recount();
   }
 
   long end() {
     return end;
+  }
+
+  LimitDeadline deadline() {
+    return deadline;
   }
 
   /** Returns a time within which the limit passes on the server, after it has passed here. */
@@ -54,25 +75,49 @@ final class HoldLimit {
     return longest / 4;
   }
 
-  private void setEnd(long time) {
-    end = time;
-    expiry.at(time);
+  /** Works out the end, with the session's latest renewal. */
+  void recount() {
+    deadline.recount(grant.session.sample());
+    end = Math.min(assumedEnd, deadline.end());
+    expiry.at(end);
+  }
+
+  void onDriftRaised(double factor) {
+    deadline.tighten();
+    if (inDoubtSince < assumedEnd) {
+      assumedEnd = inDoubtSince + (long) ((assumedEnd - inDoubtSince) / factor);
+    }
+    recount();
+  }
+
+  boolean needsAudit(int link) {
+    return inDoubtSince < FOREVER || knownOnLink < link;
+  }
+
+  void onAudited(int link) {
+    knownOnLink = link;
+    recount();
   }
 
   void extend(long nanos, CompletableFuture<Void> result) {
-    Timers.Timer deadline = engine.timers.create(this::giveUp);
-    deadline.after(engine.retryFor);
-    extensions.add(new Extension(nanos, result, deadline));
+    Timers.Timer timeout = engine.timers.create(this::giveUp);
+    timeout.after(engine.retryFor);
+    extensions.add(new Extension(nanos, result, timeout));
     if (extensions.size() == 1) {
       send(nanos);
     }
   }
 
   private void send(long nanos) {
-    endBefore = end;
-    endAfter = FOREVER;
+    endBefore = assumedEnd;
+    doubtBefore = inDoubtSince;
+    sentOnLink = grant.session.links();
+    mayHaveEffect = false;
+    extended = null;
     failure = null;
-    setEnd(Math.min(endBefore, engine.now() + engine.localDuration(nanos)));
+    assumedEnd = Math.min(endBefore, engine.now() + engine.localDuration(nanos));
+    inDoubtSince = Math.min(doubtBefore, engine.now());
+    recount();
     grant.tokens.forEach(
         (lock, token) -> {
           Renew.Builder renew =
@@ -87,11 +132,14 @@ final class HoldLimit {
     if (grant.isLostBy(answer)) {
       return;
     }
+    // A denial does not show that an earlier copy, with other credentials, had no effect.
+    mayHaveEffect |= answer.getReason() != Reason.REASON_INVALID;
     if (Reasons.isOk(answer)) {
-      endAfter = Math.min(endAfter, sent.localTime(answer, answer.getHoldDeadline()));
+      if (extended == null) {
+        extended = new LimitDeadline(engine, grant.session.ttl(), sent.sample(answer));
+      }
+      extended.lowerTo(answer.getHoldDeadline());
     } else {
-      // A denial does not show that an earlier copy, with other credentials, had no effect.
-      endAfter = Math.min(endAfter, answer.getReason() == Reason.REASON_INVALID ? endBefore : end);
       failure = Reasons.exception(answer);
     }
     if (unanswered.isEmpty()) {
@@ -102,7 +150,7 @@ final class HoldLimit {
   /** The extension may still take effect, so the shorter limit stays until another succeeds. */
   private void giveUp() {
     dropUnanswered();
-    endAfter = end;
+    mayHaveEffect = true;
     failure = engine.unavailable();
     finish(extensions.remove());
   }
@@ -113,8 +161,17 @@ final class HoldLimit {
   }
 
   private void finish(Extension extension) {
-    setEnd(endAfter);
-    extension.deadline.cancel();
+    if (failure == null && extended != null) {
+      deadline = extended;
+      assumedEnd = deadline.end();
+      inDoubtSince = FOREVER;
+      knownOnLink = sentOnLink;
+    } else if (!mayHaveEffect) {
+      assumedEnd = endBefore;
+      inDoubtSince = doubtBefore;
+    }
+    recount();
+    extension.timeout.cancel();
     if (failure == null) {
       longest = Math.max(longest, extension.nanos);
       extension.result.complete(null);
@@ -130,7 +187,7 @@ final class HoldLimit {
     expiry.cancel();
     dropUnanswered();
     for (Extension extension : extensions) {
-      extension.deadline.cancel();
+      extension.timeout.cancel();
       extension.result.completeExceptionally(why.get());
     }
     extensions.clear();

@@ -51,7 +51,7 @@ final class Reads {
         || engine.awaitsNewToken(reason, answer.getLimit(), query.firstSent())) {
       query.onRefused(reason, answer.getDetail());
     } else if (reason != Reason.REASON_OK) {
-      query.fail(Reasons.exception(reason, answer.getDetail()));
+      query.fail(engine.failure(reason, answer.getDetail()));
     } else if (answer.getWaits()) {
       query.onQueued();
     } else {

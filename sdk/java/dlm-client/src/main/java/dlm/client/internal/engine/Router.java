@@ -75,8 +75,9 @@ public final class Router {
     return retired.contains(dial);
   }
 
-  long driftPpm() {
-    return leader.getDriftPpm();
+  /** Returns the factor by which the rates of two clocks may differ. */
+  double rho() {
+    return 1 + leader.getDriftPpm() / 1e6;
   }
 
   String describeFailures() {
@@ -177,12 +178,20 @@ public final class Router {
 
   void onHello(Dial dial, Hello hello) {
     if (dial == link) {
-      leader = hello;
+      setLeader(hello);
     } else if (candidates.contains(dial)) {
       dial.hello = hello;
       dial.greeted = engine.now();
       endpoints.onHello(dial.endpoint, hello.getClusterId());
       choose();
+    }
+  }
+
+  private void setLeader(Hello hello) {
+    double before = rho();
+    leader = hello;
+    if (rho() > before) {
+      engine.sessions.onDriftRaised(rho() / before);
     }
   }
 
@@ -256,7 +265,7 @@ public final class Router {
       engine.sessions.forgetAll("the cluster was replaced or restored");
     }
     link = dial;
-    leader = hello;
+    setLeader(hello);
     keyring.onLinked(dial.credentials, engine.sessions.mayExist());
     silence.cancel();
     endSearch();

@@ -25,7 +25,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.Set;
-import java.util.function.BiConsumer;
+import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -67,14 +67,20 @@ final class Session {
   private final Timers.Timer earlyStop;
   private final Timers.Timer expiry;
   private final Timers.Timer idle;
-  private final List<BiConsumer<Exchange, Answer>> sampleWaiters = new ArrayList<>();
+  private final List<Consumer<Sample>> sampleWaiters = new ArrayList<>();
+  private final LimitAudit audit;
   private State state = State.OPENING;
   private long id;
   private long ttl = FOREVER;
   private long highestSuccess;
+  private int links;
   private boolean mustExpire;
   private @Nullable Handshake handshake;
   private Window.@Nullable Operation keepAlive;
+
+  // From the latest renewal, or else the open.
+  private Sample sample = new Sample(0, 0, 0);
+  private long deadline;
 
   /** Application threads read it, through {@link Grant#lossAt}. */
   private volatile long leaseEnd;
@@ -84,6 +90,7 @@ final class Session {
     this.requestedTtl = requestedTtl;
     key = engine.newKey();
     window = new Window(engine);
+    audit = new LimitAudit(engine, this);
     renewal = engine.timers.create(this::renew);
     earlyStop = engine.timers.create(this::checkGrants);
     expiry = engine.timers.create(() -> lose(Loss.Cause.LEASE_EXPIRED, NOT_RENEWED));
@@ -107,6 +114,15 @@ final class Session {
 
   long leaseEnd() {
     return leaseEnd;
+  }
+
+  Sample sample() {
+    return sample;
+  }
+
+  /** Returns how often the link has changed. */
+  int links() {
+    return links;
   }
 
   long stopTime() {
@@ -151,6 +167,7 @@ final class Session {
   }
 
   void onLinked() {
+    links++;
     if (isLive()) {
       begin(Request.newBuilder().setSession(id).setAttach(Attach.newBuilder().setKey(key)));
       renew();
@@ -259,7 +276,7 @@ final class Session {
   }
 
   /** Renews the session now, and passes that clock sample on, unless the session is lost first. */
-  void sampleClock(BiConsumer<Exchange, Answer> waiter) {
+  void sampleClock(Consumer<Sample> waiter) {
     sampleWaiters.add(waiter);
     renew();
   }
@@ -280,18 +297,38 @@ final class Session {
       return;
     }
     extendLease(sent, answer);
+    audit.startIfNeeded();
     var waiters = List.copyOf(sampleWaiters);
     sampleWaiters.clear();
-    waiters.forEach(waiter -> waiter.accept(sent, answer));
+    waiters.forEach(waiter -> waiter.accept(sample));
   }
 
   private void extendLease(Exchange sent, Answer answer) {
-    long end = Math.max(leaseEnd, sent.localTime(answer, answer.getSessionDeadline()));
+    sample = sent.sample(answer);
+    deadline = answer.getSessionDeadline();
+    grants.values().forEach(grant -> grant.limit.recount()); // R17: before the lease moves
+    setLeaseEnd(Math.max(leaseEnd, sampledEnd()));
+  }
+
+  /** Shortens the running lease and hold limits, which were counted with a lower drift bound. */
+  void onDriftRaised(double factor) {
+    if (isLive()) {
+      grants.values().forEach(grant -> grant.limit.onDriftRaised(factor));
+      setLeaseEnd(sampledEnd());
+    }
+  }
+
+  private long sampledEnd() {
+    return sample.sent() + engine.localDuration(deadline - sample.stamp());
+  }
+
+  private void setLeaseEnd(long end) {
     leaseEnd = end;
     expiry.at(end);
     earlyStop.at(end - stopTime());
+    long interval = (long) (ttl / engine.router.rho() / 3);
     // The jitter separates clients that have started together.
-    renewal.at(sent.firstSent() + ttl / 3 - engine.jitter(ttl / 30));
+    renewal.at(sample.sent() + interval - engine.jitter(interval / 10));
   }
 
   private void applyLosses(Answer answer) {
@@ -346,6 +383,7 @@ final class Session {
     earlyStop.cancel();
     expiry.cancel();
     idle.cancel();
+    audit.end();
     sampleWaiters.clear();
     endHandshake();
     if (keepAlive != null) {

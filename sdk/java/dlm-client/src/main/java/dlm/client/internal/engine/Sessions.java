@@ -167,6 +167,14 @@ final class Sessions {
     all.forEach(Session::onLinked);
   }
 
+  void onDriftRaised(double factor) {
+    all.forEach(session -> session.onDriftRaised(factor));
+  }
+
+  boolean haveGrants() {
+    return all.stream().anyMatch(session -> !session.grants.isEmpty());
+  }
+
   void onAnswer(Answer answer) {
     boolean keyed = !answer.getKey().isEmpty();
     for (Session session : all) {

@@ -14,7 +14,9 @@ import dlm.client.Loss;
 import dlm.client.ServerTooOldException;
 import dlm.client.UnavailableException;
 import dlm.v1.Dlm.Acquire;
+import dlm.v1.Dlm.Answer;
 import dlm.v1.Dlm.Hello;
+import dlm.v1.Dlm.Reason;
 import dlm.v1.Dlm.Request;
 import java.util.List;
 import java.util.Optional;
@@ -158,6 +160,26 @@ class EngineTest {
     world.breakConnections();
     world.run(3 * TTL);
     assertTrue(world.isHeld(grant));
+  }
+
+  @Test
+  void denialUnderAnEarlierNameSaysWhatToDo() {
+    Grant grant = world.hold("leader", TTL);
+    long session = world.cluster.holds.get(grant.token).owner().id;
+    world.denial =
+        (dial, request) -> {
+          Answer.Builder denied = Answer.newBuilder().setReason(Reason.REASON_DENIED).setIndex(1);
+          return dial.credentials.token().equals("first")
+              ? Optional.of(denied.setSessionDeadline(1)).filter(d -> request.hasAcquire())
+              : Optional.of(denied).filter(d -> request.getSession() == session);
+        };
+    world.engine.router.credentialsChanged(new Credentials("second", null));
+    world.run(2 * TTL);
+    assertTrue(failureOfAcquire().getMessage().contains("release them, or restart"));
+    assertTrue(world.isHeld(grant));
+    assertEquals(1, world.connections.size());
+    world.await(world.release(grant));
+    assertTrue(world.isHeld(world.hold("a", TTL)));
   }
 
   @ParameterizedTest

@@ -11,6 +11,8 @@ import dlm.v1.Dlm.Delete;
 import dlm.v1.Dlm.Ending;
 import dlm.v1.Dlm.Notice;
 import dlm.v1.Dlm.Open;
+import dlm.v1.Dlm.Read;
+import dlm.v1.Dlm.ReadAnswer;
 import dlm.v1.Dlm.Reason;
 import dlm.v1.Dlm.Release;
 import dlm.v1.Dlm.Renew;
@@ -185,10 +187,25 @@ final class ModelCluster {
     holds.forEach(
         (token, held) -> {
           if (held.owner == lease && !lease.revoked.containsKey(token)) {
-            answer.addHolds(dlm.v1.Dlm.Hold.newBuilder().setToken(token));
+            answer.addHolds(
+                dlm.v1.Dlm.Hold.newBuilder()
+                    .setToken(token)
+                    .setHoldDeadline(held.deadline == FOREVER ? 0 : held.deadline));
           }
         });
     return answer;
+  }
+
+  /** Answers a ListHolds, with one hold on each page. */
+  ReadAnswer.Builder listHolds(Read read) {
+    var rest =
+        state(sessions.get(read.getListHolds().getSession())).getHoldsList().stream()
+            .filter(hold -> hold.getToken() > read.getListHolds().getAfter().getToken())
+            .toList();
+    return ReadAnswer.newBuilder()
+        .setId(read.getId())
+        .addAllHolds(rest.stream().limit(1).toList())
+        .setMore(rest.size() > 1);
   }
 
   private void receiveNumbered(Lease lease, Request request) {

@@ -10,6 +10,7 @@ import dlm.v1.Dlm.Acquire;
 import dlm.v1.Dlm.Answer;
 import dlm.v1.Dlm.ClientFrame;
 import dlm.v1.Dlm.Hello;
+import dlm.v1.Dlm.Read;
 import dlm.v1.Dlm.Reason;
 import dlm.v1.Dlm.Request;
 import dlm.v1.Dlm.ServerFrame;
@@ -25,6 +26,7 @@ import java.util.Queue;
 import java.util.Random;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
+import java.util.function.BiFunction;
 import java.util.function.Function;
 import java.util.function.Predicate;
 
@@ -47,6 +49,7 @@ final class Simulation implements Effects {
   final List<Request> sent = new ArrayList<>();
   long latency = MILLISECOND;
   int dials;
+  int reads;
 
   /** The probability of each fault, for each message. */
   double faultRate;
@@ -58,11 +61,13 @@ final class Simulation implements Effects {
   Predicate<ServerFrame> withheld = frame -> false;
   Function<Dial, Hello> greeting = dial -> HELLO;
   Function<Dial, Optional<Disconnect>> refusal = dial -> Optional.empty();
+  BiFunction<Dial, Request, Optional<Answer.Builder>> denial = (dial, request) -> Optional.empty();
   Runnable invariant = () -> {};
   private final Queue<Event> events =
       new PriorityQueue<>(Comparator.comparingLong(Event::time).thenComparingLong(Event::order));
   private final List<Runnable> stalled = new ArrayList<>();
   private long now = SECOND;
+  private long missed;
   private long scheduled;
 
   Simulation(long seed, int window) {
@@ -85,7 +90,19 @@ final class Simulation implements Effects {
 
   /** The client's clock is as slow as NTP can make it. */
   long localTime() {
-    return now / 10 * 9;
+    return (now - missed) / 10 * 9;
+  }
+
+  /** Pauses the client's machine, whose clock misses that time. */
+  void miss(long duration) {
+    missed += duration;
+    pause(duration);
+  }
+
+  /** Sends a further hello on every connection. */
+  void announce(Hello hello) {
+    greeting = dial -> hello;
+    connections.forEach(dial -> reply(dial, ServerFrame.newBuilder().setHello(hello)));
   }
 
   void run(long duration) {
@@ -203,10 +220,18 @@ final class Simulation implements Effects {
 
   @Override
   public void send(Dial dial, ClientFrame frame) {
+    for (Read read : frame.getReadsList()) {
+      reads++;
+      transmit(() -> reply(dial, ServerFrame.newBuilder().addReads(cluster.listHolds(read))));
+    }
     for (Request request : frame.getRequestsList()) {
       sent.add(request);
       Runnable arrival = () -> cluster.receive(request, answer -> reply(dial, answer));
-      if (stalls.test(request)) {
+      Optional<Answer.Builder> denied = denial.apply(dial, request);
+      if (denied.isPresent()) {
+        denied.get().setSession(request.getSession()).setSequence(request.getSequence());
+        reply(dial, ServerFrame.newBuilder().addAnswers(denied.get()));
+      } else if (stalls.test(request)) {
         stalled.add(arrival);
       } else if (fault()) {
         refuse(dial, request);
