@@ -14,6 +14,9 @@ type batchResult struct {
 	Slots         []uint64
 	HeldMS        int64 `json:"held_ms"`
 	LimitMS       int64 `json:"limit_ms"`
+	DeadlineMS    int64 `json:"deadline_ms"`
+	StampMS       int64 `json:"stamp_ms"`
+	DriftPPM      int64 `json:"drift_ppm"`
 	Lost          []struct{ Token uint64 }
 	Also          []struct {
 		Lock  string

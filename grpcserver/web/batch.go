@@ -68,6 +68,10 @@ type outcome struct {
 	Offset  uint64   `json:"offset,omitempty" doc:"For append: offset at which the data begins."`
 	Lost    []loss   `json:"lost,omitempty" doc:"For renew: revoked locks. Each stays listed until its token is released."`
 
+	DeadlineMS uint64 `json:"deadline_ms,omitempty" doc:"For acquire and extend: the cluster time at which the hold limit passes, in milliseconds."`
+	StampMS    uint64 `json:"stamp_ms,omitempty" doc:"For renew: the cluster time of the renewal, in milliseconds. A hold limit passes no earlier than (deadline_ms - stamp_ms) / (1 + drift_ppm / 1000000) after the caller first sent this sequence."`
+	DriftPPM   uint64 `json:"drift_ppm,omitempty" doc:"For renew: the assumed difference in clock rates, in parts per million."`
+
 	Also []alsoOut `json:"also,omitempty" doc:"For acquire: the additional locks, in the order of the request. With too_old, this and token name the holds that remain of a grant; release them."`
 }
 
@@ -208,11 +212,12 @@ func (in *requestIn) operation() (*dlmv1.Request, error) {
 
 // outcomeOf translates an answer. Only an acquire or an extend succeeds with a token, so a caller
 // cannot work under a grant that its mailbox may still abandon.
-func outcomeOf(op string, a *dlmv1.Answer, rho float64) outcome {
+func outcomeOf(op string, a *dlmv1.Answer, driftPPM uint64) outcome {
 	if a.GetReason() != dlmv1.Reason_REASON_OK {
 		f := failureOf(told(a.GetReason(), a.GetDetail(), 0, 0))
 		return outcome{Status: int64(f.status), Reason: f.Reason, Message: f.Message}
 	}
+	rho := rhoOf(driftPPM)
 	until := func(deadline uint64) int64 {
 		return int64(float64(mark{stamp: a.GetStamp()}.reaches(deadline)) / rho / float64(time.Millisecond))
 	}
@@ -220,11 +225,13 @@ func outcomeOf(op string, a *dlmv1.Answer, rho float64) outcome {
 	switch op {
 	case "acquire", "extend":
 		out.Token, out.LimitMS = a.GetToken(), until(a.GetHoldDeadline())
+		out.DeadlineMS = deadlineMS(a.GetHoldDeadline())
 		out.Slots = dlmv1.SlotNumbers(a.GetSlots())
 	case "append":
 		out.Offset = a.GetOffset()
 	case "renew":
 		out.HeldMS = until(a.GetSessionDeadline())
+		out.StampMS, out.DriftPPM = stampMS(a.GetStamp()), driftPPM
 		for _, l := range a.GetLosses() {
 			out.Lost = append(out.Lost, lossOf(l))
 		}

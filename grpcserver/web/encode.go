@@ -29,6 +29,9 @@ func plainBatch(out any) []byte {
 		b = appendUnlessZero(b, `,"held_ms":`, uint64(o.HeldMS))
 		b = appendUnlessZero(b, `,"limit_ms":`, uint64(o.LimitMS))
 		b = appendUnlessZero(b, `,"offset":`, o.Offset)
+		b = appendUnlessZero(b, `,"deadline_ms":`, o.DeadlineMS)
+		b = appendUnlessZero(b, `,"stamp_ms":`, o.StampMS)
+		b = appendUnlessZero(b, `,"drift_ppm":`, o.DriftPPM)
 		b = append(b, '}')
 	}
 	return append(b, "]}\n"...)

@@ -58,6 +58,7 @@ func init() { // the description of all is one of them
 		at("listPools", get, "/v1/pools", "List pools", (*Handler).pools),
 		at("openSession", post, "/v1/sessions", "Open a session that can hold several locks", (*Handler).openSession),
 		at("renewSession", post, "/v1/sessions/renew", "Renew a session and all of its locks", (*Handler).renewSession),
+		at("listHolds", post, "/v1/sessions/holds", "List your session's holds with their hold limits", (*Handler).holds),
 		at("closeSession", post, "/v1/sessions/close", "Close a session and release all of its locks", (*Handler).closeSession),
 		at("revokeSession", post, "/v1/sessions/{id}/revoke", "Revoke a session and all of its locks", (*Handler).revokeSession),
 		at("sendBatch", post, "/v1/batch", "Send many requests of many sessions at once", (*Handler).batch),

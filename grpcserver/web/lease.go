@@ -3,7 +3,6 @@ package web
 import (
 	"context"
 	"math"
-	"sync"
 	"time"
 
 	dlmv1 "dlm/api/dlm/v1"
@@ -44,37 +43,20 @@ func limitOf(m mark, holdDeadline uint64) lease {
 // it ends no later than it would if both had happened together. Its clock may go faster or slower than the leader's by the factor
 // rho, and it is the shorter time that counts.
 func (h *Handler) left(c *call, until lease) (int64, error) {
-	rho, err := h.drift.rho(c, h)
+	rho, err := h.rho(c)
 	if err != nil {
 		return 0, err
 	}
 	return int64(max(0, float64(time.Duration(until)-c.arrived)/rho) / float64(time.Millisecond)), nil
 }
 
-// drift knows rho, which operators may change.
-type drift struct {
-	mu    sync.Mutex
-	value float64
-	asked time.Duration
-}
-
-// driftAge is how old rho may be. gRPC's clients hear of another one when they connect again.
-const driftAge = 10 * time.Second
-
-func (d *drift) rho(ctx context.Context, h *Handler) (float64, error) {
-	now := h.Clock()
-	d.mu.Lock()
-	value, fresh := d.value, d.value != 0 && now-d.asked < driftAge
-	d.mu.Unlock()
-	if fresh {
-		return value, nil
+// rho returns the factor by which clock rates may differ now. Operators may change it.
+func (h *Handler) rho(ctx context.Context) (float64, error) {
+	if h.DriftPPM != nil {
+		return rhoOf(h.DriftPPM()), nil
 	}
 	a, err := h.Bookkeeping(ctx, &dlmv1.Read{Op: &dlmv1.Read_GetStatus{GetStatus: &dlmv1.GetStatus{}}})
-	if err != nil {
-		return 0, err
-	}
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	d.value, d.asked = 1+float64(a.GetStatus().GetLimits().GetDriftPpm())/1e6, now
-	return d.value, nil
+	return rhoOf(a.GetStatus().GetLimits().GetDriftPpm()), err
 }
+
+func rhoOf(driftPPM uint64) float64 { return 1 + float64(driftPPM)/1e6 }

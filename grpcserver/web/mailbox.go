@@ -91,7 +91,7 @@ type mailbox struct {
 	ended    bool
 	visitors int         // HTTP requests in progress
 	expiry   *time.Timer // runs while there are no visitors
-	rho      float64
+	driftPPM uint64
 	pending  map[requestID]*unanswered
 	// untold has the acquires that were seen in a queue, and whose grant no response has carried.
 	untold       map[requestID]*dlmv1.Request
@@ -329,7 +329,7 @@ func (m *mailbox) receive(f *dlmv1.ServerFrame) bool {
 		return true
 	}
 	if hello := f.GetHello(); hello != nil {
-		m.rho = 1 + float64(hello.GetDriftPpm())/1e6
+		m.driftPPM = hello.GetDriftPpm()
 	}
 	// A frame that has both for one acquire has the older news in its notices.
 	for _, n := range f.GetNotices() {
@@ -373,7 +373,7 @@ func (m *mailbox) answered(a *dlmv1.Answer) bool {
 		return false
 	}
 	delete(m.pending, id)
-	result := outcomeOf(p.op, a, m.rho)
+	result := outcomeOf(p.op, a, m.driftPPM)
 	if len(p.locks.also) > 0 && a.GetReason() == dlmv1.Reason_REASON_OK {
 		result = result.withAlso(p.locks, a.GetHolds())
 	}
