@@ -88,7 +88,7 @@ export class Limits {
     const unverified = new Map<Hold, Limit>();
     for (const [hold, limit] of this.#of) {
       this.#recount(hold, limit);
-      if ((limit.inDoubt || limit.leader !== leader) && !hold.loss()) unverified.set(hold, limit);
+      if ((limit.inDoubt || limit.leader !== leader) && hold.isLimited()) unverified.set(hold, limit);
     }
     if (unverified.size > 0 && !this.#verifying) void this.#verify(unverified, leader, leaseEnd);
   }

@@ -83,7 +83,7 @@ class Limits:
         leader, unverified = self._window.channel.leader, {}
         for hold, limit in self._of.items():
             self._recount(hold, limit)
-            if (limit.in_doubt or limit.leader != leader) and hold.held():
+            if (limit.in_doubt or limit.leader != leader) and hold.is_limited():
                 unverified[hold] = limit
         if unverified and (self._verifying is None or self._verifying.done()):
             self._verifying = _background.current().spawn(self._verify(unverified, leader, lease_end))
