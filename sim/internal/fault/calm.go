@@ -26,6 +26,10 @@ func (in *Injector) RunWithSlowDisks() {
 	}
 	enoughWrites := make([]int, len(in.Servers))
 	for id, s := range in.Servers {
+		if in.Config.ClocksBeyondRho {
+			// Each member times its own disk, so equal disks look equal only within the drift bound.
+			s.SetClockRate(0)
+		}
 		s.DegradeDisk(latency, time.Hour)
 		enoughWrites[id] = s.DiskState().LogWrites + 5
 	}
