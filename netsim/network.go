@@ -74,7 +74,8 @@ type Network struct {
 	Observe func(*Passage)
 	struck  []Hit
 
-	straggler time.Duration // see LastStraggler
+	straggler  time.Duration // see LastStraggler
+	delivering Copy          // see Delivering
 }
 
 // Stats counts what the network did.
@@ -345,6 +346,7 @@ func (n *Network) deliver(m message) {
 		c.early = append(c.early, m) // a connection carries nothing before it stands
 	case m.way == ToClient && c.clientOpen, m.way == ToServer && c.serverUp:
 		n.Stats.Delivered++
+		n.delivering = m.which
 		n.passing(&m, StepDelivered, 0)
 		if m.number < c.newest[m.way] {
 			n.Stats.Overtaken++

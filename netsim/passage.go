@@ -40,6 +40,9 @@ const (
 	CopyLate        // the one that comes much later (Faults.LatePPM)
 )
 
+// Delivering tells a Handler that is receiving a frame which copy of the message it is.
+func (n *Network) Delivering() Copy { return n.delivering }
+
 // passing tells the observer, if there is one.
 func (n *Network) passing(m *message, step Step, due time.Duration) {
 	if n.Observe != nil {

@@ -3,6 +3,8 @@ package replica
 import (
 	"slices"
 
+	"go.etcd.io/raft/v3/raftpb"
+
 	"dlm/replica/internal/files"
 	"dlm/replica/internal/space"
 	"dlm/wal"
@@ -36,6 +38,9 @@ func (t *LogTask) Indexes() (first, last uint64) {
 	}
 	return 0, 0
 }
+
+// Entries returns the entries that the task writes. The caller must not modify them.
+func (t *LogTask) Entries() []*raftpb.Entry { return t.batch.Entries }
 
 // Err returns the task's error, if any.
 func (r LogResult) Err() error { return r.err }

@@ -251,6 +251,7 @@ func (h *handle) ReadAt(p []byte, off int64) (int, error) {
 		return 0, fs.ErrInvalid
 	}
 	if countDown(&h.d.failRead) {
+		h.d.failedReads++
 		return 0, ErrInjected
 	}
 	if off >= int64(len(h.n.cache)) {

@@ -44,6 +44,7 @@ type Disk struct {
 	stopped     bool // an operation has failed with ErrStopped
 
 	last, refused op // see Stopped
+	failedReads   int
 
 	// Watch, if set, is called after each successful create, remove, rename and syncdir. It must not
 	// use the disk.
@@ -95,6 +96,9 @@ func (d *Disk) FailWrite(n int) { d.failWrite = n }
 
 // FailRead makes one read fail, after n others.
 func (d *Disk) FailRead(n int) { d.failRead = n }
+
+// FailedReads returns how many reads have failed because of FailRead.
+func (d *Disk) FailedReads() int { return d.failedReads }
 
 // Crash simulates the death of the process. It cancels pending faults and invalidates handles, but
 // keeps all written data.

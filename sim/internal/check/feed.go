@@ -40,7 +40,7 @@ func feedReplies(s *Suite) {
 	})
 	s.On.AnswerReceived.Subscribe(func(a observe.Answer) {
 		if !stale.Has(a.Answer) {
-			s.replies.AnswerTo(a.Name, a.Answer)
+			s.replies.Answer(a.Answer)
 		}
 	})
 
@@ -49,6 +49,17 @@ func feedReplies(s *Suite) {
 	s.On.CallEnded.Subscribe(func(r observe.Result) {
 		s.checkResult(r, ackedAtStart[r.Call])
 		delete(ackedAtStart, r.Call)
+	})
+}
+
+func feedDenials(s *Suite) {
+	denials := model.NewDenials(s.Log)
+	s.On.FrameArrived.Subscribe(func(f observe.ArrivedFrame) { denials.Arrived(f.On, f.Frame) })
+	s.On.ReadAnswerSent.Subscribe(func(a observe.ServerReadAnswer) { denials.SentRead(a.On, a.ReadAnswer) })
+	s.On.AnswerSent.Subscribe(func(a observe.ServerAnswer) {
+		if denials.Sent(a.On, a.Answer) {
+			s.replies.SessionDenied(a.Answer)
+		}
 	})
 }
 
@@ -61,7 +72,7 @@ func (s *Suite) checkResult(r observe.Result, acked uint64) {
 	if r.Read == nil {
 		return
 	}
-	if denied := s.Log.MayRead(call.Client.ID(), call.Read, r.Read); !denied {
+	if r.Read.GetReason() != dlmv1.Reason_REASON_DENIED { // feedDenials has judged a denial
 		s.Log.Read(call.Read, r.Read, acked)
 	}
 	s.replies.Acked = max(s.replies.Acked, r.Read.GetIndex())

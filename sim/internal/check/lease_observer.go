@@ -135,7 +135,7 @@ func (l *leaseObserver) frameReceived(f observe.ServerFrame) {
 	}
 	for _, a := range f.Frame.GetAnswers() {
 		proposal, known := l.Proposal(a.GetIndex())
-		createdAfterwards := known && !proposal.Contested && proposal.At >= f.Client.SuspendedUntil()
+		createdAfterwards := known && proposal.At >= f.Client.SuspendedUntil()
 		ignored := a.GetStamp() > f.Client.Library().Seen()
 		if !createdAfterwards || ignored {
 			continue

@@ -29,7 +29,7 @@ type renewalChecker struct {
 	justProtected []uint64           // in this step, which may also reveal that they had expired
 	expiredSeen   int                // how much of Log.Expired was checked
 	heardAt       []time.Duration    // by client: its first link or answer since the last disturbance
-	refusedAt     []time.Duration    // by client: when a server last said that it cannot serve
+	refusedAt     []time.Duration    // by client: when a late copy last said that a server cannot serve
 }
 
 // renewer is the process that has last renewed a session.
@@ -148,6 +148,9 @@ func (c *renewalChecker) mustKeepLink(client observe.Client) bool {
 }
 
 func (c *renewalChecker) frameReceived(f observe.ServerFrame) {
+	if !f.Late {
+		return
+	}
 	if slices.ContainsFunc(f.Frame.GetAnswers(), cannotServe) || slices.ContainsFunc(f.Frame.GetReads(), cannotServe) {
 		c.refusedAt[f.Client.ID()] = c.Now()
 	}
@@ -157,14 +160,10 @@ func cannotServe[A interface{ GetReason() dlmv1.Reason }](a A) bool {
 	return a.GetReason() == dlmv1.Reason_REASON_NOT_LEADER || a.GetReason() == dlmv1.Reason_REASON_UNAVAILABLE
 }
 
-// mayBeLateRefusal reports whether a server's refusal may be a copy from the time of the faults. The
-// network delivers those on the current connection, where they look like a new one.
-func (c *renewalChecker) mayBeLateRefusal(n observe.Notification) bool {
-	net := c.Config.Net
-	if net.LatePPM == 0 || c.refusedAt[n.Client.ID()] != c.Now() {
-		return false
-	}
-	return c.mustKeepLink(n.Client) && c.Now() <= c.DisturbedUntil()+net.LateMax
+// hasLateRefusal reports whether a client has just received a refusal from the time of the faults. The
+// network delivers a late copy on the current connection, where it looks like a new one.
+func (c *renewalChecker) hasLateRefusal(client observe.Client) bool {
+	return c.refusedAt[client.ID()] == c.Now() && c.mustKeepLink(client)
 }
 
 func (c *renewalChecker) notified(n observe.Notification) {
@@ -173,8 +172,8 @@ func (c *renewalChecker) notified(n observe.Notification) {
 		c.Count("a client ends a detour")
 	case n.CausedBy(observe.Credentials):
 		c.Count("a client replaces its token")
-	case n.Kind == observe.Disconnected && c.mayBeLateRefusal(n):
-		c.Count("a client leaves a server for a refusal that may be a late copy")
+	case n.Kind == observe.Disconnected && c.hasLateRefusal(n.Client):
+		c.Count("a client leaves a server for a late copy of a refusal")
 	case n.Kind == observe.Disconnected && n.Err != nil && c.mustKeepLink(n.Client):
 		c.Fail("L4", "client %d gives up its connection, though all is well: %v", n.Client.ID(), n.Err)
 	}

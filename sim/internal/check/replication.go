@@ -1,6 +1,12 @@
 package check
 
-import "dlm/sim/internal/observe"
+import (
+	"slices"
+
+	"go.etcd.io/raft/v3/raftpb"
+
+	"dlm/sim/internal/observe"
+)
 
 // replicationChecker compares the servers of a cluster (G5):
 //
@@ -10,8 +16,9 @@ import "dlm/sim/internal/observe"
 // The model checks that their logs are equal, entry by entry.
 type replicationChecker struct {
 	report  observe.Reporter
-	states  map[uint64]uint64 // the state hash, by sampled index
-	Durable []uint64          // the last index on each server's disk
+	states  map[uint64]uint64   // the state hash, by sampled index
+	Durable []uint64            // the last index on each server's disk
+	terms   []map[uint64]uint64 // of the entries that each server has written since Synced, by index
 	// Majority is set if the membership changes, and reports whether a majority has stored an index.
 	Majority func(index uint64, durable []uint64) bool
 	safe     uint64 // the highest index for which it did
@@ -24,9 +31,10 @@ func watchReplication(s *Suite) {
 		c.Majority = s.Members.MajorityStored
 	}
 	s.On.EntryApplied.Subscribe(func(e observe.Entry) { c.Applied(e.Server.ID(), e.Index, e.Server.Table()) })
-	s.On.LogSynced.Subscribe(func(e observe.LogIndex) { c.Synced(e.Server.ID(), e.Index) })
+	s.On.LogSynced.Subscribe(func(w observe.LogWrite) { c.Wrote(w.Server.ID(), w.Entries) })
 	s.On.ServerStarted.Subscribe(func(r observe.Recovery) {
-		c.Synced(r.Server.ID(), r.Snapshot.Index+uint64(len(r.Entries)))
+		c.Synced(r.Server.ID(), r.Snapshot.Index)
+		c.Wrote(r.Server.ID(), r.Entries)
 	})
 	s.On.DiskLost.Subscribe(func(l observe.DiskLoss) {
 		if l.Empty {
@@ -35,7 +43,8 @@ func watchReplication(s *Suite) {
 	})
 	s.On.AnswerSent.Subscribe(func(a observe.ServerAnswer) {
 		if a.GetIndex() != 0 {
-			c.Answered(a.GetIndex())
+			term, _ := s.CommittedTerm(a.GetIndex())
+			c.Answered(term, a.GetIndex())
 		}
 	})
 }
@@ -45,7 +54,11 @@ const stateEvery = 8
 
 // newReplicationChecker returns a checker for a cluster of that many servers.
 func newReplicationChecker(w observe.Reporter, servers int) *replicationChecker {
-	return &replicationChecker{report: w, states: map[uint64]uint64{}, Durable: make([]uint64, servers)}
+	g := &replicationChecker{report: w, states: map[uint64]uint64{}, Durable: make([]uint64, servers)}
+	for range servers {
+		g.terms = append(g.terms, map[uint64]uint64{})
+	}
+	return g
 }
 
 // Applied checks the lock table of a server that has just applied an entry.
@@ -64,29 +77,51 @@ func (g *replicationChecker) Applied(server int, index uint64, table observe.Tab
 	}
 }
 
-// Synced records the last index on a server's disk. It can decrease, when a new leader overwrites
-// entries.
-func (g *replicationChecker) Synced(server int, last uint64) { g.Durable[server] = last }
+// Synced records that a server's disk has the committed entries up to an index, and no others.
+func (g *replicationChecker) Synced(server int, last uint64) {
+	g.Durable[server] = last
+	clear(g.terms[server])
+}
 
-// Answered checks a response from a log index, just before it is sent.
-func (g *replicationChecker) Answered(index uint64) {
+// Wrote records entries on a server's disk. Its log can get shorter, when a new leader overwrites some.
+func (g *replicationChecker) Wrote(server int, entries []*raftpb.Entry) {
+	for _, e := range entries {
+		g.Durable[server] = e.GetIndex()
+		g.terms[server][e.GetIndex()] = e.GetTerm()
+	}
+}
+
+// matching returns Durable, but cuts off each log that has another term's entry at the index.
+func (g *replicationChecker) matching(term, index uint64) []uint64 {
+	durable := slices.Clone(g.Durable)
+	for server, terms := range g.terms {
+		if stored, known := terms[index]; known && stored != term {
+			durable[server] = min(durable[server], index-1)
+		}
+	}
+	return durable
+}
+
+// Answered checks a response from a log entry, just before it is sent.
+func (g *replicationChecker) Answered(term, index uint64) {
 	if len(g.Durable) == 1 {
 		return
 	}
 	g.report.Checked("G5 majority")
+	durable := g.matching(term, index)
 	if g.Majority != nil {
 		switch {
 		case index <= g.safe:
-		case g.Majority(index, g.Durable):
+		case g.Majority(index, durable):
 			g.safe = index
 		default:
 			g.report.Fail("G5", "position %d is answered before a majority has stored it: the logs end at %d",
-				index, g.Durable)
+				index, durable)
 		}
 		return
 	}
 	have := 0
-	for _, last := range g.Durable {
+	for _, last := range durable {
 		if last >= index {
 			have++
 		}

@@ -3,6 +3,8 @@ package check
 import (
 	"testing"
 
+	"go.etcd.io/raft/v3/raftpb"
+
 	dlmv1 "dlm/api/dlm/v1"
 	"dlm/core"
 )
@@ -38,17 +40,17 @@ func TestReplicationCheckerRejectsMinorities(t *testing.T) {
 	for server, last := range []uint64{9, 7, 9, 7, 6} {
 		g.Synced(server, last)
 	}
-	g.Answered(7)
+	g.Answered(1, 7)
 	if len(w.got) != 0 {
 		t.Fatalf("complains %q of an answer that four of five have on the disk", w.got)
 	}
 	g.Synced(0, 8)
 	g.Synced(2, 6) // replaced by another leader's
-	g.Answered(7)
+	g.Answered(1, 7)
 	if len(w.got) != 0 {
 		t.Fatalf("complains %q of an answer that three of five have on the disk", w.got)
 	}
-	g.Answered(8)
+	g.Answered(1, 8)
 	if !w.first("G5") {
 		t.Errorf("complains %q of an answer that one of five has on the disk, want G5", w.got)
 	}
@@ -58,7 +60,19 @@ func TestReplicationCheckerRejectsMinoritiesOfMembers(t *testing.T) {
 	w := &complaints{t: t}
 	g := newReplicationChecker(w, 3)
 	g.Majority = func(index uint64, _ []uint64) bool { return index <= 7 }
-	g.Answered(7)
-	g.Answered(8)
+	g.Answered(1, 7)
+	g.Answered(1, 8)
 	w.requireFirst("position 8 is answered before a majority")
+}
+
+func TestReplicationCheckerRejectsEntriesOfAnotherTerm(t *testing.T) {
+	w := &complaints{t: t}
+	g := newReplicationChecker(w, 3)
+	for server, term := range []uint64{3, 2} {
+		g.Synced(server, 6)
+		g.Wrote(server, []*raftpb.Entry{{Index: new(uint64(7)), Term: new(term)}})
+	}
+	g.Answered(1, 6)
+	g.Answered(3, 7)
+	w.requireFirst("position 7 leaves, and 1 of 3 servers have it")
 }

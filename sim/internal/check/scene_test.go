@@ -197,6 +197,8 @@ func (*fakeCluster) LinksIdle() bool                   { return true }
 func (*fakeCluster) Delivers(_, _ int) bool            { return true }
 func (*fakeCluster) MembershipGap() string             { return "" }
 
+func (c *fakeCluster) CommittedTerm(uint64) (uint64, bool) { return 1, true }
+
 func (c *fakeCluster) Proposal(index uint64) (observe.Proposal, bool) {
 	p, ok := c.proposals[index]
 	return p, ok

@@ -14,6 +14,7 @@ import (
 var checkers = []func(*Suite){
 	feedLog,
 	feedReplies,
+	feedDenials,
 	feedMembership,
 	watchDeadlines,
 	watchReplay,

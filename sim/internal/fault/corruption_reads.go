@@ -3,6 +3,7 @@ package fault
 import (
 	"errors"
 	"fmt"
+	"path"
 	"slices"
 	"strings"
 
@@ -10,28 +11,36 @@ import (
 	"dlm/sim/internal/check"
 	"dlm/sim/internal/model"
 	"dlm/sim/internal/observe"
-	"dlm/sim/simdisk"
 	"dlm/wal"
 	"dlm/wal/vfs"
 )
 
-// readRefused judges a read or a backup that was refused because of corruption. It is not known which
-// server has answered, so corruption on any of them explains it.
-func (in *Injector) readRefused(detail string) {
-	if in.Config.Quiet {
-		in.requireNoIntactCopy(detail)
+// anyFile stands for the data files of a backup. The ID of a file is never 0.
+const anyFile = 0
+
+// readRefused judges a read of a data file that was refused because of corruption. It is not known
+// which server has answered, so a fault on any of them explains it.
+func (in *Injector) readRefused(file uint64, detail string) {
+	if in.Config.Quiet && !in.hasIrreparable(file) {
+		in.Fail("G5", "a read or a backup is refused, although a server has the file intact: %s", detail)
 	}
-	if strings.Contains(detail, simdisk.ErrInjected.Error()) {
+	switch {
+	case len(in.everCorrupted(file)) > 0: // a late answer may be from before a repair
+		// The operator repairs what the message names.
+		in.anyServer(func(s *server) bool { return s.disk.repairNamed(detail) })
+	case in.readsRefused < in.failedReads():
+		in.readsRefused++
 		in.Count("a read failed and was refused")
-		return
+	default:
+		in.Fail("G5", "a read was refused though nothing is damaged: %s", detail)
 	}
+}
+
+func (in *Injector) failedReads() (n int) {
 	for _, s := range in.servers {
-		// A late answer may name a corruption that has been repaired since.
-		if s.disk.repairNamed(detail) || len(s.disk.everNamed(detail)) > 0 {
-			return
-		}
+		n += s.Disk.FailedReads()
 	}
-	in.Fail("G5", "a read was refused though nothing is damaged: %s", detail)
+	return n
 }
 
 // repairNamed repairs one corruption in the file that a message names, and reports whether there was one.
@@ -46,22 +55,33 @@ func (d *disk) repairNamed(detail string) bool {
 	return false
 }
 
-// everNamed returns all corruptions, repaired or not, of the file that a message names.
-func (d *disk) everNamed(detail string) []*corruption {
-	other := func(c *corruption) bool { return !strings.Contains(detail, dataFileOf(c.File)) }
+// everCorrupted returns the path of a data file for each of its corruptions on any server, repaired or not.
+func (in *Injector) everCorrupted(file uint64) (paths []string) {
+	for _, s := range in.servers {
+		for _, c := range s.disk.corruptions {
+			name := dataFileOf(c.File)
+			id, isDataFile := observe.DataFileID(path.Base(name))
+			if isDataFile && (file == anyFile || file == id) {
+				paths = append(paths, name)
+			}
+		}
+	}
+	return paths
+}
+
+// corruptionsOf returns all corruptions of a data file and its sidecar, repaired or not.
+func (d *disk) corruptionsOf(name string) []*corruption {
+	other := func(c *corruption) bool { return dataFileOf(c.File) != name }
 	return slices.DeleteFunc(slices.Clone(d.corruptions), other)
 }
 
-// requireNoIntactCopy fails if the cluster could have repaired the file from another member.
-func (in *Injector) requireNoIntactCopy(detail string) {
-	if in.anyServer(func(s *server) bool { return cannotVerifyCopy(s.disk.everNamed(detail)) }) {
-		return
-	}
-	for _, s := range in.servers {
-		if len(s.disk.everNamed(detail)) == 0 {
-			in.Fail("G5", "a read or a backup is refused, although server %d has the file intact: %s", s.ID(), detail)
-		}
-	}
+// hasIrreparable reports whether the cluster could not have repaired a file from another member.
+func (in *Injector) hasIrreparable(file uint64) bool {
+	return slices.ContainsFunc(in.everCorrupted(file), func(name string) bool {
+		intact := func(s *server) bool { return len(s.disk.corruptionsOf(name)) == 0 }
+		unverifiable := func(s *server) bool { return cannotVerifyCopy(s.disk.corruptionsOf(name)) }
+		return !in.anyServer(intact) || in.anyServer(unverifiable)
+	})
 }
 
 // cannotVerifyCopy reports whether a file is corrupt in a block, in that block's checksum, and in a

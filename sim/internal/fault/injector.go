@@ -23,6 +23,8 @@ type Injector struct {
 	servers []*server
 	// flipSpread is set once a flipped bit has legitimately reached a second server.
 	flipSpread bool
+	// readsRefused counts the refusals that an injected read error has explained.
+	readsRefused int
 }
 
 // NewInjector installs its hooks on all servers.
@@ -34,7 +36,8 @@ func NewInjector(cluster *machine.Cluster, faults []spec.Fault, checks *check.Su
 	cluster.On.DiskLost.Subscribe(func(l observe.DiskLoss) { in.servers[l.Server.ID()].forgetDisk() })
 	cluster.On.CallEnded.Subscribe(func(r observe.Result) {
 		if r.Read.GetReason() == dlmv1.Reason_REASON_DAMAGED {
-			in.readRefused(r.Read.GetDetail())
+			file := checks.Log.FileIDAt(r.Call.Read.GetReadFile().GetFile(), r.Read.GetIndex())
+			in.readRefused(file, r.Read.GetDetail())
 		}
 	})
 	return in

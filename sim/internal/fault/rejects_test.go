@@ -91,10 +91,10 @@ func TestInjectorRejectsMishandledDamage(t *testing.T) {
 			s.disk.corruptions = []*corruption{{Damage: &simdisk.Damage{File: "a segment"}, mustBeNoticed: true}}
 			s.disk.recovered()
 		}},
-		{"though nothing is damaged", func(s *server) { s.in.readRefused("a file is corrupt") }},
+		{"though nothing is damaged", func(s *server) { s.in.readRefused(1, "a file is corrupt") }},
 		{"has the file intact", func(s *server) {
 			s.in.Config.Quiet = true
-			s.in.readRefused("a file is corrupt")
+			s.in.readRefused(1, "a file is corrupt")
 		}},
 	})
 }

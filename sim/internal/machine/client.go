@@ -139,7 +139,7 @@ func (c *Client) woken() bool {
 
 func (c *Client) nextTimer() (time.Duration, bool) { return c.Engine.NextTimer() }
 
-func (c *Client) receive(now time.Duration, conn uint64, frame []byte) {
+func (c *Client) receive(now time.Duration, conn uint64, frame []byte, late bool) {
 	f, on := &dlmv1.ServerFrame{}, c.cluster.On
 	if !c.cluster.Decode(frame, f) {
 		return
@@ -147,11 +147,11 @@ func (c *Client) receive(now time.Duration, conn uint64, frame []byte) {
 	c.cluster.HashEvent("client gets", uint64(c.id), uint64(len(f.GetAnswers())), digest.ServerFrame(f))
 	c.cluster.Trace.ClientReceived(c, f)
 	for _, a := range f.GetAnswers() {
-		on.AnswerReceived.Publish(observe.Answer{Client: c, Name: c.presented(conn).name, Answer: a})
+		on.AnswerReceived.Publish(observe.Answer{Client: c, Answer: a})
 	}
 	missed := c.Engine.Missed()
 	c.Engine.Receive(now, conn, f)
-	on.FrameReceived.Publish(observe.ServerFrame{Client: c, Frame: f, MissedTime: c.Engine.Missed() > missed})
+	on.FrameReceived.Publish(observe.ServerFrame{Client: c, Frame: f, MissedTime: c.Engine.Missed() > missed, Late: late})
 }
 
 // Flush repeats until no more calls end, because the end of a call may begin the next.

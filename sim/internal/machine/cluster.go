@@ -33,7 +33,8 @@ type Cluster struct {
 	hash           digest.Digest
 	healed         bool
 	disturbedUntil time.Duration
-	proposals      map[uint64]observe.Proposal // by log index
+	proposals      proposals
+	callers        map[uint64]string // by the servers' number of a connection
 	geography      spec.Geography
 	impairments    []Impairment
 	forwardedFor   map[upstreamID]credential // of the client behind each forwarded connection
@@ -44,7 +45,7 @@ func NewCluster(seed uint64, cfg *spec.Config, rec *trace.Recorder) *Cluster {
 	c := &Cluster{
 		Config: cfg, Sim: netsim.NewSim(), On: &observe.Events{},
 		seed: seed, hash: digest.New(),
-		proposals: map[uint64]observe.Proposal{}, forwardedFor: map[upstreamID]credential{},
+		proposals: newProposals(), callers: map[uint64]string{}, forwardedFor: map[upstreamID]credential{},
 	}
 	c.Trace = trace.NewTracer(rec, c.Sim, cfg.Members())
 	c.Report = observe.NewReport(c.Sim.Now, c.Trace.Violation)

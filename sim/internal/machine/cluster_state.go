@@ -3,12 +3,6 @@ package machine
 import (
 	"fmt"
 	"slices"
-
-	"go.etcd.io/raft/v3/raftpb"
-	"google.golang.org/protobuf/proto"
-
-	dlmv1 "dlm/api/dlm/v1"
-	"dlm/sim/internal/observe"
 )
 
 // Leader returns the leader with the highest term, or nil.
@@ -103,42 +97,4 @@ func (c *Cluster) membershipGapAt(s *Server) string {
 		}
 	}
 	return ""
-}
-
-// Proposal implements observe.Cluster.
-func (c *Cluster) Proposal(index uint64) (observe.Proposal, bool) {
-	p, ok := c.proposals[index]
-	return p, ok
-}
-
-// recordProposals is called when a server begins to write a range of entries.
-func (c *Cluster) recordProposals(s *Server, first, last uint64) {
-	if len(c.Servers) > 1 && !s.Replica.Leading() {
-		return // a follower writes what the leader has proposed
-	}
-	term := s.Replica.Term()
-	for index := first; index <= last && index > 0; index++ {
-		old, known := c.proposals[index]
-		if known && old.Server == s.id && old.Term == term {
-			continue // a retry, because the disk was full
-		}
-		contested := known && (old.Contested || old.Server != s.id)
-		c.proposals[index] = observe.Proposal{At: c.Now(), Server: s.id, Term: term, Contested: contested}
-	}
-}
-
-// replaceProposals takes a message to a peer. A leader may send an entry and die before it begins to
-// write it. That entry must not get the time of an earlier leader's entry at its index.
-func (c *Cluster) replaceProposals(s *Server, data []byte) {
-	var envelope dlmv1.PeerMessage
-	var m raftpb.Message
-	if envelope.UnmarshalVT(data) != nil || proto.Unmarshal(envelope.GetRaft(), &m) != nil {
-		return
-	}
-	for _, e := range m.GetEntries() {
-		old, known := c.proposals[e.GetIndex()]
-		if known && old.Term < e.GetTerm() && e.GetTerm() == m.GetTerm() {
-			c.recordProposals(s, e.GetIndex(), e.GetIndex())
-		}
-	}
 }

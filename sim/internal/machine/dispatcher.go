@@ -80,7 +80,8 @@ func (d dispatcher) ClientReceive(client int, conn uint64, frame []byte) {
 		return
 	}
 	c := d.Clients[client]
-	c.Deliver(func(now time.Duration) { c.receive(now, conn, frame) })
+	late := d.Net.Delivering() == netsim.CopyLate
+	c.Deliver(func(now time.Duration) { c.receive(now, conn, frame, late) })
 }
 
 func (d dispatcher) ServerPresent(server int) (answers, listens bool) {

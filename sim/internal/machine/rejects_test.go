@@ -43,7 +43,7 @@ func (unencodable) MarshalVT() ([]byte, error) { return nil, errors.New("too lar
 func TestClusterRejectsBrokenRuns(t *testing.T) {
 	requireFailures(t, []misdeed{
 		{"does not encode", func(c *Cluster) { c.Encode(unencodable{}) }},
-		{"does not decode", func(c *Cluster) { c.Clients[0].receive(0, 1, []byte{0xff}) }},
+		{"does not decode", func(c *Cluster) { c.Clients[0].receive(0, 1, []byte{0xff}, false) }},
 		{"does not come to rest", func(c *Cluster) {
 			var spin func()
 			spin = func() { c.After(0, spin) }

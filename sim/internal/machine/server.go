@@ -220,6 +220,7 @@ func (s *Server) send(effects *replica.Effects) {
 
 func (s *Server) publishStep() {
 	on := s.cluster.On
+	s.recordCommit()
 	on.ServerStepped.Publish(s)
 	s.cluster.Trace.Leadership(s)
 	if s.Replica.Leading() {

@@ -78,6 +78,7 @@ func (s *Server) wallMillis() int64 {
 }
 
 func (s *Server) onEntry(index, stamp uint64, requests []*dlmv1.Request, out core.Output) {
+	s.recordCommit()
 	hash := digest.Entry(stamp, requests, out)
 	entry := observe.Entry{Server: s, Index: index, Stamp: stamp, Hash: hash, Requests: requests, Output: out}
 	s.cluster.HashEvent("entry", index, stamp, hash)

@@ -154,7 +154,7 @@ func (s *Server) startLogTask(t *replica.LogTask) {
 	c, began := s.cluster, s.cluster.Now()
 	first, last := t.Indexes()
 	s.logTask = t
-	c.recordProposals(s, first, last)
+	s.recordProposals(t.Entries())
 	d := s.drawTaskDuration()
 	if s.hungUntil > began && s.hungSince == 0 {
 		s.hungSince = began
@@ -170,7 +170,7 @@ func (s *Server) startLogTask(t *replica.LogTask) {
 		s.volume.countWrite(result.Took)
 		c.Trace.TaskDone(s, event, trace.TaskLog, result.Err())
 		if last > 0 && result.Wrote() {
-			c.On.LogSynced.Publish(observe.LogIndex{Server: s, Index: last})
+			c.On.LogSynced.Publish(observe.LogWrite{Server: s, Entries: t.Entries()})
 		}
 		if result.Err() == nil && s.Hooks.Reached(spec.PointSynced) {
 			return

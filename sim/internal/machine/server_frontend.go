@@ -105,7 +105,17 @@ func (f *frontend) connectNode(now time.Duration, id uint64) {
 		cluster.Count("tokens shown")
 		caller = bearer
 	}
+	cluster.callers[id] = caller
 	node.Knows(id, caller)
+}
+
+func (f *frontend) connection(id uint64) observe.Connection {
+	s := f.server
+	on := observe.Connection{ID: id, Caller: s.cluster.callers[id], Applied: s.Replica.Applied()}
+	if s.cluster.Config.WallClocks {
+		on.Date = uint64(s.wallMillis())
+	}
+	return on
 }
 
 func (f *frontend) disconnected(id uint64) {
@@ -147,14 +157,18 @@ func (f *frontend) serve(now time.Duration, id uint64, frame []byte) {
 		return
 	}
 	cluster.Trace.ServerReceived(f.server.id, decoded)
-	cluster.On.FrameArrived.Publish(decoded)
+	f.server.recordCommit() // the node may answer from its applied state
+	cluster.On.FrameArrived.Publish(observe.ArrivedFrame{On: f.connection(id), Frame: decoded})
 	f.server.Replica.Receive(now, id, decoded)
 }
 
 func (f *frontend) send(id uint64, frame *dlmv1.ServerFrame) {
-	cluster := f.server.cluster
+	cluster, on := f.server.cluster, f.connection(id)
 	for _, a := range frame.GetAnswers() {
-		cluster.On.AnswerSent.Publish(observe.ServerAnswer{Server: f.server, Answer: a})
+		cluster.On.AnswerSent.Publish(observe.ServerAnswer{Server: f.server, On: on, Answer: a})
+	}
+	for _, a := range frame.GetReads() {
+		cluster.On.ReadAnswerSent.Publish(observe.ServerReadAnswer{On: on, ReadAnswer: a})
 	}
 	if encoded, ok := cluster.Encode(frame); ok {
 		f.net().SendToClient(id, encoded)

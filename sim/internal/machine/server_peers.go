@@ -119,7 +119,7 @@ func (s *Server) sendPeer(f replica.PeerFrame) {
 	lane := netsim.Control
 	if f.Bulk {
 		lane = netsim.Bulk
-		c.replaceProposals(s, f.Data)
+		s.recordProposals(entriesIn(f.Data))
 	}
 	frame := observe.PeerFrame(s.Member(), f.Data)
 	if !c.drops(s.id, to.id, lane, len(frame)) {

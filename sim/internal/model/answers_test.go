@@ -4,7 +4,6 @@ import (
 	"testing"
 
 	dlmv1 "dlm/api/dlm/v1"
-	"dlm/sim/spec"
 )
 
 // wrongLog is a log whose last answer is wrong.
@@ -122,10 +121,4 @@ func TestLogRejectsWhatPermissionsForbid(t *testing.T) {
 		{`"user" has no right to it`, opened(restrict(), by("user", at(5, ask(5, 1, acquire("a"), token(10)))))},
 		{`"user" has lost the right`, opened(granted(), by("user", at(3, queue(5, 1, acquire("a")))), restrict())},
 	})
-
-	w := &complaints{t: t}
-	l := testLog(w)
-	l.Rights.change(1, onlyAdmin)
-	l.MayRead(0, &dlmv1.Read{Op: &dlmv1.Read_GetLock{GetLock: &dlmv1.GetLock{Lock: "a"}}}, &dlmv1.ReadAnswer{Index: 2})
-	w.requireFirst(spec.CallerName(0) + `", whose right to it is false`)
 }

@@ -1,31 +1,17 @@
 package model
 
-import (
-	"fmt"
-	"strings"
-
-	dlmv1 "dlm/api/dlm/v1"
-	"dlm/sim/spec"
-)
+import dlmv1 "dlm/api/dlm/v1"
 
 // callerExpired reports whether the date of the entry has reached that of the caller's token.
 func (l *Log) callerExpired() bool { return l.callerExpiredIn(l.Rights.text) }
 
 func (l *Log) callerExpiredIn(rights string) bool {
-	_, id, byToken := strings.Cut(l.Rights.caller, "\x00")
-	if !byToken {
-		return false
+	by := l.credential()
+	by.rights = rights
+	if _, dated := by.expiry(); dated {
+		l.report.Checked("G6 expiring tokens")
 	}
-	for line := range strings.SplitSeq(rights, "\n") {
-		_, date, dated := strings.Cut(line, "@expires=")
-		if dated && strings.Contains(line, " token "+id) {
-			l.report.Checked("G6 expiring tokens")
-			var minutes, seconds uint64
-			_, _ = fmt.Sscanf(date, spec.ExpiryFormat, &minutes, &seconds)
-			return l.date == 0 || l.date/1000 >= 60*minutes+seconds
-		}
-	}
-	return false
+	return by.expired()
 }
 
 // isUnremembered reports whether the caller's token has expired, and the session last used another.

@@ -59,6 +59,14 @@ func (l *Log) fileAt(name string, index uint64) *File {
 	return nil
 }
 
+// FileIDAt returns the ID of the file that had a name at a log index, or 0.
+func (l *Log) FileIDAt(name string, index uint64) uint64 {
+	if f := l.fileAt(name, index); f != nil {
+		return f.ID
+	}
+	return 0
+}
+
 // DeletedAt reports whether the entry at index deleted a file of that name.
 func (l *Log) DeletedAt(name string, index uint64) bool {
 	return slices.ContainsFunc(l.Files, func(f *File) bool { return f.Name == name && f.Died == index })

@@ -46,6 +46,9 @@ type Log struct {
 	waitsEnded  []endedWait // the waits that the current entry has ended without a grant
 	Drain       drainChecker
 	written     map[string]uint64 // the log index of each append, by its first bytes
+
+	// sessionDenials are the responses to logged requests whose callers could not act for the session.
+	sessionDenials []*dlmv1.Answer
 }
 
 // NewLog returns the model of a cluster that starts with these limits. driftPPM is the real

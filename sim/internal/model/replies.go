@@ -2,8 +2,6 @@ package model
 
 import (
 	"slices"
-	"strconv"
-	"strings"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -26,6 +24,8 @@ type Replies struct {
 	Withdrawn []uint64
 	// CloseDenied are those of them that their client has tried to close with that token.
 	CloseDenied []uint64
+	// sessionDenials are the responses that have rightly denied a caller the session.
+	sessionDenials map[answerID][]*dlmv1.Answer
 }
 
 // RequestID identifies the copies of one request. Two instances of a session use the same sequence
@@ -53,7 +53,10 @@ type firstSend struct {
 
 // NewReplies returns a checker whose Log the caller must set.
 func NewReplies(report observe.Reporter) *Replies {
-	return &Replies{report: report, first: map[RequestID]*dlmv1.Answer{}, Out: map[RequestID]*firstSend{}}
+	return &Replies{
+		report: report, first: map[RequestID]*dlmv1.Answer{}, Out: map[RequestID]*firstSend{},
+		sessionDenials: map[answerID][]*dlmv1.Answer{},
+	}
 }
 
 // Request records the first transmission of a request, and checks that later copies are equal.
@@ -77,41 +80,33 @@ func (c *Replies) sent(r *dlmv1.Request) (at time.Duration, op uint64, ok bool) 
 	return s.At, s.Op, true
 }
 
-// Answer checks a response that has reached a client whose name never changes.
-func (c *Replies) Answer(a *dlmv1.Answer) { c.checkAnswer(a, false) }
-
-// AnswerTo checks a response on a connection that was authenticated with the given name.
-func (c *Replies) AnswerTo(name string, a *dlmv1.Answer) {
-	s := c.Log.Session(a.GetSession())
-	c.checkAnswer(a, s != nil && (s.renamed || clientName(s.who) != name || deniesOtherName(a, name)))
+// SessionDenied records a response that has rightly denied a caller the session, according to
+// Denials. It is not the request's result, on whichever connection the network delivers a copy.
+func (c *Replies) SessionDenied(a *dlmv1.Answer) {
+	id := answerIDOf(a)
+	c.sessionDenials[id] = append(c.sessionDenials[id], a)
 }
 
-// deniesOtherName reports whether a response was meant for another name. The network delivers late
-// copies on a client's current connection, which may be the owner's.
-func deniesOtherName(a *dlmv1.Answer, name string) bool {
-	denied, ok := strings.CutPrefix(a.GetDetail(), "the session does not belong to ")
-	return ok && denied != strconv.Quote(name)
+func (c *Replies) deniesSession(a *dlmv1.Answer) bool {
+	return hasEqual(c.sessionDenials[answerIDOf(a)], a)
 }
 
-func (c *Replies) checkAnswer(a *dlmv1.Answer, mayBeForeign bool) {
+// Answer checks a response that has reached a client.
+func (c *Replies) Answer(a *dlmv1.Answer) {
 	if a.GetIndex() == 0 {
 		c.checkUnlogged(a)
 		return
 	}
 	c.Acked = max(c.Acked, a.GetIndex())
-	c.report.Checked("G5 reply")
-	found := false
-	for _, logged := range c.Log.answers[a.GetIndex()] {
-		found = found || proto.Equal(logged, a)
+	if c.deniesSession(a) {
+		return
 	}
-	if !found && !c.Log.implies(a) {
+	c.report.Checked("G5 reply")
+	if !hasEqual(c.Log.answers[a.GetIndex()], a) && !c.Log.implies(a) {
 		c.report.Fail("G5", "an answer that the log does not hold at position %d: %v", a.GetIndex(), a)
 	}
 	if isRefusal(a) || a.GetSequence() == 0 {
 		return // opens and attaches are compared in the log
-	}
-	if mayBeForeign && a.GetReason() == dlmv1.Reason_REASON_DENIED && a.GetSessionDeadline() == 0 {
-		return // the answer to another name, which must neither see nor set the owner's result
 	}
 	id := RequestID{Session: a.GetSession(), Sequence: a.GetSequence()}
 	first := c.first[id]
@@ -158,14 +153,14 @@ func (c *Replies) checkUnlogged(a *dlmv1.Answer) {
 			c.report.Fail("G10", "(%d, %d) is refused with %v and without a word",
 				a.GetSession(), a.GetSequence(), a.GetReason())
 		}
-	case dlmv1.Reason_REASON_DENIED: // the client used a withdrawn token, and has another
+	case dlmv1.Reason_REASON_DENIED: // the client used a withdrawn or expired token, and has another
 		if !slices.Contains(c.Withdrawn, a.GetSession()) {
 			c.Withdrawn = append(c.Withdrawn, a.GetSession())
 		}
 		if c.isClose(a) && !slices.Contains(c.CloseDenied, a.GetSession()) {
 			c.CloseDenied = append(c.CloseDenied, a.GetSession())
 		}
-		if !strings.Contains(a.GetDetail(), "the token of") {
+		if !c.deniesSession(a) {
 			c.report.Fail("G4", "(%d, %d) is denied without a result, and not because of its token: %v",
 				a.GetSession(), a.GetSequence(), a)
 		}
@@ -262,8 +257,6 @@ func (l *Log) implies(a *dlmv1.Answer) bool {
 	case dlmv1.Reason_REASON_CANCELLED:
 		slot := s.slot(a.GetSequence())
 		return slot == nil && s.Instance > 1 || slot != nil && slot.cancelledAt == a.GetIndex()
-	case dlmv1.Reason_REASON_DENIED:
-		return l.Rights.Version > 0 && s.who != "" // another client is denied without a log entry
 	case dlmv1.Reason_REASON_INSTANCE_FENCED:
 		for _, t := range s.takeovers {
 			if t.instance == a.GetInstance() && t.index <= a.GetIndex() {

@@ -6,7 +6,6 @@ import (
 
 	dlmv1 "dlm/api/dlm/v1"
 	"dlm/core"
-	"dlm/sim/spec"
 )
 
 // permissions holds the permissions according to the log. Their text is parsed again for each check.
@@ -15,65 +14,12 @@ type permissions struct {
 	text     string
 	caller   string // of the request
 	requests map[string]*requestCount
-	former   []pastRights
-}
-
-// pastRights holds the permissions that were in force from a log index on.
-type pastRights struct {
-	index uint64
-	text  string
+	former   textHistory
 }
 
 func (l *permissions) change(index uint64, text string) {
 	l.Version, l.text = l.Version+1, text
-	l.former = append(l.former, pastRights{index, text})
-}
-
-// MayRead checks that a read was allowed or denied correctly. If it was denied, there is nothing
-// else to check.
-func (l *Log) MayRead(client int, r *dlmv1.Read, a *dlmv1.ReadAnswer) (denied bool) {
-	text, some := "", false
-	for _, p := range l.Rights.former {
-		if p.index <= a.GetIndex() {
-			text, some = p.text, true
-		}
-	}
-	denied = a.GetReason() == dlmv1.Reason_REASON_DENIED
-	if a.GetIndex() == 0 || !some && !denied {
-		return denied
-	}
-	name := ""
-	switch op := r.GetOp().(type) {
-	case *dlmv1.Read_GetLock:
-		name = op.GetLock.GetLock()
-	case *dlmv1.Read_CheckToken:
-		name = op.CheckToken.GetLock()
-	case *dlmv1.Read_ListLocks:
-		name = op.ListLocks.GetPrefix()
-	case *dlmv1.Read_ListHistory:
-		name = op.ListHistory.GetLock() + op.ListHistory.GetPrefix() // one of them is empty
-	case *dlmv1.Read_ListFiles:
-		name = op.ListFiles.GetPrefix()
-	case *dlmv1.Read_ReadFile:
-		name = op.ReadFile.GetFile()
-	case *dlmv1.Read_ListSessions:
-	default:
-		return denied
-	}
-	who, may := spec.CallerName(client), !restricts(text)
-	if denied && strings.Contains(a.GetDetail(), "the token of") {
-		return denied // the connection's access token was refused, whatever the permissions are
-	}
-	for _, verb := range []string{"acquire", "share", "read", "append", "pools"} {
-		may = may || allowedBy(text, who, verb, name)
-	}
-	may = may || allowedBy(text, who, "operate", "")
-	l.report.Checked("G6 rights to read")
-	if may == denied {
-		l.report.Fail("G6", "a read at position %d is answered %v to %q, whose right to it is %v: %v",
-			a.GetIndex(), a.GetReason(), who, may, r)
-	}
-	return denied
+	l.former.set(index, text)
 }
 
 // allows reports whether a caller may perform an action on a name.
@@ -155,23 +101,20 @@ func (l *Log) isForeign(s *Session) bool {
 	if l.Rights.Version == 0 || s == nil || s.Ended {
 		return false
 	}
-	text, caller := l.Rights.text, l.Rights.caller
-	otherClient := clientName(s.who) != clientName(caller)
-	switch {
-	case l.version < core.Version3:
-		return s.who != "" && otherClient && (restricts(text) || tokenWithdrawn(text, caller))
-	case tokenWithdrawn(text, caller):
+	by := l.credential()
+	if by.withdrawn() {
 		l.report.Checked("G6 withdrawn tokens")
-		return s.who != caller
 	}
-	return otherClient && (restricts(text) || strings.Contains(text, " quota "))
+	return by.isForeignTo(s.who)
 }
 
 // checkForeignDenied checks that a request for another client's session is denied.
 func (l *Log) checkForeignDenied(s *Session, r *dlmv1.Request, a *dlmv1.Answer) {
-	if a.GetReason() != dlmv1.Reason_REASON_DENIED {
+	l.sessionDenials = append(l.sessionDenials, a)
+	rightForm := r.GetAttach() != nil || accessShownBy(a) == l.credential().accessTo(s.who)
+	if a.GetReason() != dlmv1.Reason_REASON_DENIED || !rightForm {
 		l.report.Fail("G6", "position %d: %q acts for session %d, which is that of %q, and is answered %v: %v",
-			l.Index, l.Rights.caller, s.ID, s.who, a.GetReason(), r)
+			l.Index, l.Rights.caller, s.ID, s.who, a, r)
 	}
 }
 
@@ -234,8 +177,8 @@ func tokenWithdrawn(text, caller string) bool {
 
 // bindToCaller binds a session to the caller's credentials, unless those are withdrawn.
 func (l *Log) bindToCaller(s *Session) {
-	if !tokenWithdrawn(l.Rights.text, l.Rights.caller) {
-		s.renamed = s.renamed || clientName(s.who) != clientName(l.Rights.caller)
+	if s.who != l.Rights.caller && !tokenWithdrawn(l.Rights.text, l.Rights.caller) {
+		s.owners.set(l.Index, l.Rights.caller)
 		s.who = l.Rights.caller
 	}
 }

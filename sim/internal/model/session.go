@@ -18,8 +18,8 @@ const minWindow = 4
 // Session is a session in the model.
 type Session struct {
 	ID, TTL, Deadline, Instance uint64
-	who                         string // the caller that opened or attached it
-	renamed                     bool   // it has belonged to another name
+	who                         string      // the caller that opened or attached it
+	owners                      textHistory // of who
 	label                       string
 	window                      uint64 // how many sequences the server remembers
 	// frozen, unless 0, is the deadline that responses report: the lease at the time of a revocation
@@ -192,6 +192,7 @@ func (l *Log) open(r *dlmv1.Request, op *dlmv1.Open, a *dlmv1.Answer, at time.Du
 		ID: a.GetSession(), who: l.Rights.caller, label: op.GetLabel(), TTL: ttl, Deadline: l.Now + ttl,
 		Instance: 1, lastSent: at, openedAt: l.Index, window: max(l.limits.GetWindow(), minWindow),
 	}
+	s.owners.set(l.Index, s.who)
 	l.report.Checked("G9")
 	if a.GetTtlNanos() != ttl || a.GetSessionDeadline() != s.Deadline || a.GetInstance() != 1 {
 		l.report.Fail("G9", "position %d: session %d with a TTL of %d opens at %d and is told: %v",

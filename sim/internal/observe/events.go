@@ -3,6 +3,8 @@ package observe
 import (
 	"time"
 
+	"go.etcd.io/raft/v3/raftpb"
+
 	dlmv1 "dlm/api/dlm/v1"
 	"dlm/core"
 	"dlm/sim/simdisk"
@@ -77,17 +79,18 @@ type Events struct {
 	CaughtUp      Topic[CatchUp]
 
 	// One step of a server, in this order.
-	FrameArrived    Topic[*dlmv1.ClientFrame] // before the node sees it
-	EntryApplied    Topic[Entry]              // on each server, and again after a restart
+	FrameArrived    Topic[ArrivedFrame] // before the node sees it
+	EntryApplied    Topic[Entry]        // on each server, and again after a restart
 	ServerStepped   Topic[Server]
 	ServerLeads     Topic[Server] // in every step of a leader
 	ServerAdvanced  Topic[Server] // its applied index has changed
 	ServerDecided   Topic[Server] // it keeps running, and has sent nothing of this step yet
 	PeerMessageSent Topic[PeerMessage]
 	AnswerSent      Topic[ServerAnswer]
+	ReadAnswerSent  Topic[ServerReadAnswer]
 
 	// The disk of a server.
-	LogSynced       Topic[LogIndex]
+	LogSynced       Topic[LogWrite]
 	SnapshotBegan   Topic[LogIndex]
 	SnapshotWritten Topic[SnapshotPart]
 	DiskTasksMet    Topic[DiskOverlap]
@@ -168,7 +171,6 @@ type Request struct {
 // Answer is one copy of an answer that a client receives.
 type Answer struct {
 	Client Client
-	Name   string // by which the connection was authenticated
 	*dlmv1.Answer
 }
 
@@ -183,6 +185,7 @@ type ServerFrame struct {
 	Client     Client
 	Frame      *dlmv1.ServerFrame
 	MissedTime bool // the library has learned from it that its clock stood still
+	Late       bool // it is a late copy, which the network may deliver on another connection
 }
 
 // Recovery is what a server has read from its data directory.
@@ -220,10 +223,37 @@ type PeerMessage struct {
 	Data   []byte
 }
 
+// Connection is a client's connection at one instant, on the server whose node serves it.
+type Connection struct {
+	ID      uint64 // unique in the run
+	Caller  string // as which the simulator has authenticated it
+	Applied uint64 // the server's last applied index
+	Date    uint64 // the server's wall clock in Unix milliseconds, or 0 if it has none
+}
+
+// ArrivedFrame is a client's frame that has reached the server that serves it.
+type ArrivedFrame struct {
+	On    Connection
+	Frame *dlmv1.ClientFrame
+}
+
 // ServerAnswer is an answer that a server sends.
 type ServerAnswer struct {
 	Server Server
+	On     Connection
 	*dlmv1.Answer
+}
+
+// ServerReadAnswer is the same for a read.
+type ServerReadAnswer struct {
+	On Connection
+	*dlmv1.ReadAnswer
+}
+
+// LogWrite is consecutive entries in a server's log. They replace all from their first index on.
+type LogWrite struct {
+	Server  Server
+	Entries []*raftpb.Entry
 }
 
 // LogIndex is an index in a server's log.

@@ -40,8 +40,10 @@ type Cluster interface {
 	AllCaughtUp() bool
 	// MembershipGap describes why the servers are not all members with the right roles, or returns "".
 	MembershipGap() string
-	// Proposal returns the newest proposal for a log index.
+	// Proposal returns that of the committed entry at a log index, or else the one of the highest term.
 	Proposal(index uint64) (Proposal, bool)
+	// CommittedTerm returns the term of an applied entry. It may not know one that has no batch.
+	CommittedTerm(index uint64) (term uint64, known bool)
 
 	// Geography returns the distances that are in force.
 	Geography() spec.Geography
@@ -61,8 +63,6 @@ type Proposal struct {
 	At     time.Duration
 	Server int
 	Term   uint64
-	// Contested is set if another server has proposed this index too. Either entry may be committed.
-	Contested bool
 }
 
 // Leader returns the leader with the highest term, or nil.

@@ -124,7 +124,7 @@ func NewTracker(run *observe.Run) *Tracker {
 	run.On.FrameSent.Subscribe(t.frameSent)
 	run.On.FrameThawed.Subscribe(t.frameThawed)
 	run.On.FrameReceived.Subscribe(t.frameReceived)
-	run.On.FrameArrived.Subscribe(t.frameArrived)
+	run.On.FrameArrived.Subscribe(func(f observe.ArrivedFrame) { t.frameArrived(f.Frame) })
 	run.On.Notified.Subscribe(t.notified)
 	run.On.CallEnded.Subscribe(t.callEnded)
 	run.On.Claimed.Subscribe(func(h observe.Hold) { t.claimed[h.Token] = true })
