@@ -39,6 +39,9 @@ func record(file, commit string, s *state, now time.Time) error {
 	if more := s.Totals.Failed - uint64(len(s.Failed)); more > 0 {
 		failing = append(failing, fmt.Sprintf("and %d more", more))
 	}
+	if failsByCoverage(&s.Totals) {
+		failing = append(failing, "coverage")
+	}
 	if len(failing) == 0 {
 		failing = []string{"none"}
 	}

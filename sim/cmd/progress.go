@@ -82,14 +82,11 @@ func summary(out io.Writer, s *state) {
 	}
 	fmt.Fprintf(out, ": %.0f seeds/s, %.0f events/s\n", float64(t.Runs)/took.Seconds(), float64(t.Steps)/took.Seconds())
 	fmt.Fprint(out, t.Tables())
-	if missing := t.Unchecked(); len(missing) > 0 && t.Runs >= 20 {
-		fmt.Fprintf(out, "  NEVER CHECKED: %s\n", strings.Join(missing, ", "))
-	}
 	for _, low := range t.TooTame() {
 		fmt.Fprintf(out, "  TOO TAME: %s\n", low)
 	}
-	for _, excess := range t.TooLenient() {
-		fmt.Fprintf(out, "  TOO LENIENT: %s\n", excess)
+	for _, gap := range coverageGaps(t) {
+		fmt.Fprintf(out, "  %s\n", gap)
 	}
 	if t.Failed == 0 {
 		return

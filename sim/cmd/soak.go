@@ -21,6 +21,7 @@ type options struct {
 	processes int
 	state     string // directory for checkpoints
 	ledger    string // file, "" = do not record
+	reach     string // likewise
 	commit    string // of the code that this program was built from
 	program   string // executable that runs the seeds, "" = this one
 	env       []string
@@ -36,6 +37,7 @@ func soakCommand(args []string, out, errs io.Writer) int {
 	f.IntVar(&o.processes, "processes", runtime.NumCPU(), "how many processes run seeds")
 	f.StringVar(&o.state, "state", "bin/soaks", "directory for what a stopped soak needs to go on")
 	f.StringVar(&o.ledger, "ledger", "", "append the result of a finished soak to this file")
+	f.StringVar(&o.reach, "reach", "", "record in this file, usually sim/run/reach.tsv, how many runs performed each check")
 	f.StringVar(&o.commit, "commit", "",
 		"the commit that this program was built from, ending in -dirty if files were changed; needed for -ledger")
 	if code, ok := parse(f, args, errs); !ok {
@@ -88,6 +90,12 @@ func soak(ctx context.Context, o options, out io.Writer) int {
 		return exitInterrupted
 	}
 	summary(out, s)
+	if o.reach != "" {
+		if err := recordReach(o.reach, &s.Totals); err != nil {
+			fmt.Fprintln(out, "soak: -reach:", err) // the checkpoint stays, so a second try costs nothing
+			return exitUsage
+		}
+	}
 	if o.ledger != "" {
 		if err := record(o.ledger, o.commit, s, time.Now()); err != nil {
 			fmt.Fprintln(out, "soak: not recorded in the ledger:", err)
@@ -99,6 +107,10 @@ func soak(ctx context.Context, o options, out io.Writer) int {
 		fmt.Fprintln(out, "soak:", err)
 	}
 	if s.Totals.Failed > 0 {
+		return exitFailed
+	}
+	if failsByCoverage(&s.Totals) {
+		fmt.Fprintln(out, "soak: failed: every seed has passed, but too little was checked")
 		return exitFailed
 	}
 	return exitOK

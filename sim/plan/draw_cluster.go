@@ -31,6 +31,23 @@ func serversOf(seed uint64) int {
 	return 0
 }
 
+// FamilyOf names the range that a seed is in.
+func FamilyOf(seed uint64) string {
+	switch seed - seed%seedsPerRange {
+	case ThreeServers:
+		return "three"
+	case GrowingGroups:
+		return "growing"
+	case FiveServers:
+		return "five"
+	case StoppedInTurn:
+		return "shutdowns"
+	case SmallDisks:
+		return "small-disks"
+	}
+	return "single"
+}
+
 // GroupOf reports whether a seed simulates several servers, and whether their membership changes.
 func GroupOf(seed uint64) (several, changing bool) {
 	return serversOf(seed) > 1, seed/seedsPerRange == GrowingGroups/seedsPerRange

@@ -20,12 +20,16 @@ type Totals struct {
 	Checks  map[string]int
 	Spread  Spread
 	Excuses Excuses
+	Reach   Reach
 }
 
 // Add adds a result.
 func (t *Totals) Add(r Result) {
 	if t.Counts == nil {
 		t.Counts, t.Checks = map[string]int{}, map[string]int{}
+	}
+	if t.Reach == nil {
+		t.Reach = Reach{}
 	}
 	t.Runs++
 	if r.Failure != nil {
@@ -35,6 +39,7 @@ func (t *Totals) Add(r Result) {
 	t.Steps += r.Steps
 	t.Spread.add(r)
 	t.Excuses.add(r)
+	t.Reach.add(r)
 	sum(t.Counts, r.Counts)
 	sum(t.Checks, r.Checks)
 }
