@@ -15,7 +15,7 @@ func TestExpiredScriptLearnsThatItsSessionHasEnded(t *testing.T) {
 	j.run(`. ./hold
 lost() { for _ in 1 2 3 4 5; do "$@" <hold || test $? != 70 || return 0; done; false; } # a slow leader omits its mark
 lost dlm renew; lost dlm check; lost dlm append a log; lost dlm release
-exits 76 dlm check b 1; exits 76 dlm lock b -- true`, "has ended")
+exits 76 dlm check b 1; exits 76 dlm lock b -- true`, "has ended, or now uses another token")
 }
 
 func TestWaitCoversANewKey(t *testing.T) {

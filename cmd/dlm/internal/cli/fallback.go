@@ -32,7 +32,8 @@ func (g *Globals) fallbackTokens(session uint64) []string {
 
 // AsSessionEnd turns a failed authentication into the loss of a script's session, if the leader says
 // that no session uses the expired token. The client has then tried the session's saved tokens too.
-// Without any, the session may be alive under a token that this machine has never seen.
+// The session may still be alive under a token that this machine has never seen, and without any saved
+// token that is likely.
 func (g *Globals) AsSessionEnd(session uint64, err error) error {
 	unused := func(e *client.ServerError) bool {
 		_, marked := refusal.Unused(e)
@@ -44,5 +45,6 @@ func (g *Globals) AsSessionEnd(session uint64, err error) error {
 	if len(g.LastTokens(session).Load()) == 0 {
 		return err
 	}
-	return exit.Errorf(exit.Lost, "session %d has ended; the server does not tell an expired token why", session)
+	return exit.Errorf(exit.Lost, "session %d has ended, or now uses another token; "+
+		"the server does not tell an expired token which, so retry with a current one", session)
 }
