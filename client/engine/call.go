@@ -93,6 +93,9 @@ func (e *Engine) complete(c *call, done Completion) {
 	e.timers.disarm(&c.deadline)
 	e.timers.disarm(&c.waitTimeout)
 	done.Call = c.id
+	if done.Err != nil {
+		done.Err = e.explainEarlierName(done.Err)
+	}
 	done.opened = c.kind == callOpen
 	done.locked = c.kind == callLock
 	e.done = append(e.done, done)

@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -42,6 +43,28 @@ func (s *session) onForeign(now time.Duration, r *request, a *dlmv1.Answer) {
 	if r.awaitsRetry() {
 		e.backOff(now, r)
 	}
+}
+
+// explainEarlierName adds the way out to an error about credentials that only rule 1 keeps in use.
+func (e *Engine) explainEarlierName(err error) error {
+	if len(e.foreign) == 0 || e.router.LinkHasNewest() {
+		return err
+	}
+	refusal, ok := errors.AsType[*Error](err)
+	if !ok {
+		return err
+	}
+	if refusal.Reason != dlmv1.Reason_REASON_DENIED && !lacksKeys(refusal.Reason, refusal.limit) {
+		return err
+	}
+	const advice = "the client's new credentials have another name, and it uses the earlier ones " +
+		"while it has locks under them: release those locks, or restart the program"
+	if err != error(refusal) {
+		return fmt.Errorf("%w; %s", err, advice)
+	}
+	result := *refusal // callers recognize a request's result by its type
+	result.Detail += "; " + advice
+	return &result
 }
 
 // mayRetryTakeover reports whether a takeover was denied, and Config.EarlierCredentials has a version

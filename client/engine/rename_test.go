@@ -3,6 +3,7 @@ package engine
 import (
 	"errors"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -119,5 +120,34 @@ func TestNewLinkRenewsTheShortestLeaseFirst(t *testing.T) {
 	}
 	if !slices.Equal(renewed, []uint64{8, 7}) {
 		t.Errorf("it renews %v, want [8 7]", renewed)
+	}
+}
+
+func TestDenialUnderTheEarlierNameSaysWhatToDo(t *testing.T) {
+	s := newScript(t, Config{})
+	id := s.open()
+	s.lock(id, "x", 5)
+	advises := func() bool {
+		s.e.Lock(s.now, 0, id, acquire("y"))
+		s.answer(&dlmv1.Answer{
+			Session: id, Sequence: s.requests()[0].GetSequence(), Index: 3, Stamp: stampAt(0),
+			SessionDeadline: stampAt(10 * time.Second), Reason: dlmv1.Reason_REASON_DENIED,
+		})
+		err := s.flush().Done[0].Err
+		if !errors.Is(err, ErrDenied) || !s.e.Held(s.now, id, "x", 5) {
+			t.Fatalf("want a denial that costs no lock: %v", err)
+		}
+		return strings.Contains(err.Error(), "release those locks, or restart")
+	}
+	if advises() {
+		t.Error("an ordinary denial recommends a restart")
+	}
+	s.e.CredentialsChanged(s.now)
+	for _, r := range s.linkWith(1) {
+		s.deny(r, 0)
+	}
+	s.linkWith(0)
+	if !advises() {
+		t.Error("the denial does not say what to do")
 	}
 }
