@@ -52,11 +52,13 @@ type Node struct {
 	usage       failure.Usage
 	members     membership
 	announced   announcement
-	handover    handover
-	succession  succession
-	rollback    rollbackState
-	download    catchup.Download
-	source      catchup.Source // other members' requests for pieces, which become file jobs
+	// announcedDrift is the drift bound in the last hello to all clients.
+	announcedDrift uint64
+	handover       handover
+	succession     succession
+	rollback       rollbackState
+	download       catchup.Download
+	source         catchup.Source // other members' requests for pieces, which become file jobs
 
 	front       *frontend.Frontend
 	log         logState
@@ -123,6 +125,7 @@ func (n *Node) Flush(now time.Duration) Effects {
 	n.backups.parts, n.peers.out, n.handover.hangup = nil, nil, false
 	e.Log = n.startLogTask(retry)
 	e.File = n.startFileTask(retry)
+	n.announceDrift()
 	e.Frames, e.Await = n.front.Drain()
 	e.Denials = n.front.Denials()
 	return e

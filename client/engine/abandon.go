@@ -89,10 +89,22 @@ func (e *Engine) abandon(c *call, why error) {
 		}
 	case r.adoption != nil:
 		r.adoption.abort(why)
+	case c.kind == callDo && r.sent:
+		r.s.abandonSent(r)
 	default:
 		e.dropRequest(r)
 	}
 	e.complete(c, Completion{Session: c.session, Err: why})
+}
+
+// abandonSent gives up a request such as an append, of which a copy may still be in flight. Repeating
+// it instead would fill the window while a full disk refuses it.
+func (s *session) abandonSent(r *request) {
+	s.abandoned = max(s.abandoned, r.sequence)
+	if h := s.findHold(fenceOf(r.op)); h != nil {
+		h.abandonPendingLimit(r)
+	}
+	s.remove(r)
 }
 
 // abandonAcquire withdraws an acquire. One that was sent is cancelled, and released if it turns out

@@ -98,11 +98,13 @@ func (a *awaitedList) all() []*request {
 // watermark describes the awaited requests to the server, in the request with this sequence number.
 // The server keeps all results from the watermark on, and the listed ones below it. Each gap above
 // the watermark wastes a place in the window, and each listed number costs bytes. So it returns the
-// lowest watermark that leaves at most maxGaps gaps between the watermark and the request.
-func (a *awaitedList) watermark(sequence, maxGaps uint64) (watermark uint64, listed []uint64) {
+// lowest watermark that leaves at most maxGaps gaps between the watermark and the request, and
+// is above floor. If the request itself is not, the watermark is its own number.
+func (a *awaitedList) watermark(floor, sequence, maxGaps uint64) (watermark uint64, listed []uint64) {
 	list := a.list()
 	first, last := list[0].sequence, list[len(list)-1].sequence
-	if allGaps := last - first + 1 - uint64(a.count); allGaps <= maxGaps {
+	allGaps := last - first + 1 - uint64(a.count)
+	if allGaps <= maxGaps && first > floor {
 		return first, nil
 	}
 	a.compact()
@@ -110,7 +112,7 @@ func (a *awaitedList) watermark(sequence, maxGaps uint64) (watermark uint64, lis
 	at, _ := a.index(sequence)
 	from := sort.Search(at, func(i int) bool {
 		gaps := sequence - list[i].sequence - uint64(at-i)
-		return gaps <= maxGaps
+		return gaps <= maxGaps && list[i].sequence > floor
 	})
 	for _, entry := range list[:from] {
 		listed = append(listed, entry.sequence)

@@ -34,9 +34,10 @@ func TestAwaitedAsAPlainList(t *testing.T) {
 			default:
 				i := rapid.IntRange(0, len(plain)-1).Draw(t, "whose")
 				most := uint64(rapid.IntRange(0, 20).Draw(t, "most"))
-				watermark, listed := a.watermark(plain[i].sequence, most)
+				floor := rapid.Uint64Range(0, next).Draw(t, "floor")
+				watermark, listed := a.watermark(floor, plain[i].sequence, most)
 				from := 0 // as few as possible are listed
-				for plain[i].sequence-plain[from].sequence-uint64(i-from) > most {
+				for plain[i].sequence-plain[from].sequence-uint64(i-from) > most || from < i && plain[from].sequence <= floor {
 					from++
 				}
 				var want []uint64

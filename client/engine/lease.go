@@ -47,7 +47,13 @@ func (c clockSample) betterThan(o clockSample, ppm uint64) bool {
 
 // addSample keeps the best clock sample. Every valid sample is safe, so the engine needs only one.
 func (e *Engine) addSample(c clockSample) {
-	if !e.predatesMissedTime(c) && c.betterThan(e.sample, e.driftPPM) {
+	if e.predatesMissedTime(c) {
+		return
+	}
+	if c.sent >= e.lastSample.sent {
+		e.lastSample = c
+	}
+	if c.betterThan(e.sample, e.driftPPM) {
 		e.sample = c
 	}
 }

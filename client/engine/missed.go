@@ -31,6 +31,7 @@ func (e *Engine) checkClock(now time.Duration, stamp uint64) {
 		return
 	}
 	e.sample.sent -= missed
+	e.lastSample.sent -= missed
 	e.missed += missed
 	e.missedStamp, e.missedFoundAt = stamp, now
 	for i := range e.done { // their lease ends were computed from the uncorrected sample
@@ -82,6 +83,7 @@ func (s *session) rearmAfterLag(lag time.Duration) {
 	for _, token := range sortedKeys(s.holds) {
 		h := s.holds[token]
 		for i := range h.pendingLimits {
+			h.pendingLimits[i].sent -= lag
 			h.pendingLimits[i].end -= lag
 		}
 		h.armLimit(s.e)

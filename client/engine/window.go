@@ -120,7 +120,9 @@ func (s *session) remove(r *request) {
 
 // watermark tells the server which results to keep: those from the watermark on, and the listed
 // ones below it. Results that are no longer awaited may fill up to half of the free window.
+//
+// An abandoned request is never among those. So once r is logged, the server refuses a late copy of it.
 func (s *session) watermark(r *request) (watermark uint64, listed []uint64) {
 	free := max(0, s.window-s.awaited.count)
-	return s.awaited.watermark(r.sequence, uint64(free/2))
+	return s.awaited.watermark(s.abandoned, r.sequence, uint64(free/2))
 }
