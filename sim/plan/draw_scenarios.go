@@ -6,6 +6,7 @@ import (
 
 	"dlm/netsim"
 	"dlm/sim/internal/fault"
+	"dlm/sim/spec"
 )
 
 // scenarios need several events to coincide, which independent faults and operations achieve only
@@ -44,6 +45,8 @@ var scenarios = []struct {
 	{250_000, releaseInBackground},
 	{250_000, usePools},
 	{80_000, changeTokenFiles},
+	{150_000, abandonCalls},
+	{80_000, raiseDriftBound},
 }
 
 func drawScenarios(from func(stream uint64) Chooser, p *Plan) {
@@ -163,6 +166,13 @@ func churnFiles(r Chooser, p *Plan) {
 			Power: r.Chance(500_000), Again: r.Chance(250_000), Operations: r.IntN(16),
 		})
 	})
+}
+
+// raiseDriftBound has an operator raise drift-ppm under connected clients.
+func raiseDriftBound(r Chooser, p *Plan) {
+	raised := &Limits{DriftPPM: spec.RaisedDriftPPM}
+	op := Op{Kind: OpSetLimits, Think: r.Between(0, p.Config.Faulty/2), Limits: raised}
+	p.Actors = append(p.Actors, Actor{TTL: 4 * time.Second, Ops: []Op{op}})
 }
 
 // maximiseDrift runs the server's clock as fast and the clients' clocks as slowly as rho allows, and

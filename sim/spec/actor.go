@@ -13,6 +13,8 @@ type Actor struct {
 	Attach bool
 	// ByHand acknowledges revocations only by unlocking (engine.SessionOptions.ConfirmByHand).
 	ByHand bool `json:",omitempty"`
+	// GiveUp, if not 0, abandons some calls of every kind after up to this time.
+	GiveUp time.Duration `json:",omitempty"`
 	Ops    []Op
 }
 

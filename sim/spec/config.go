@@ -167,13 +167,17 @@ type Limits struct {
 	Window                                           uint64 `json:",omitempty"`
 	ValueBytes, AppendBytes, Files, FileBytes        uint64 `json:",omitempty"`
 	MaxHoldLimit                                     uint64 `json:",omitempty"` // nanoseconds
+	DriftPPM                                         uint64 `json:",omitempty"` // only for OpSetLimits
 }
+
+// RaisedDriftPPM is what operators raise the drift bound to. No drawn plan begins with a higher one.
+const RaisedDriftPPM = 100_000
 
 // Message returns the limits as an API message.
 func (l *Limits) Message() *dlmv1.Limits {
 	return &dlmv1.Limits{
 		Sessions: l.Sessions, Locks: l.Locks, HoldsPerSession: l.HoldsPerSession, WaitersPerLock: l.WaitersPerLock,
 		Window: l.Window, ValueBytes: l.ValueBytes, AppendBytes: l.AppendBytes, Files: l.Files, FileBytes: l.FileBytes,
-		MaxHoldLimitNanos: l.MaxHoldLimit,
+		MaxHoldLimitNanos: l.MaxHoldLimit, DriftPpm: l.DriftPPM,
 	}
 }

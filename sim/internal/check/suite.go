@@ -34,6 +34,8 @@ var checkers = []func(*Suite){
 	watchOutcomes,
 	watchBackgroundReleases,
 	watchAppends,
+	watchAbandonedCalls,
+	watchDriftBound,
 	watchAvailability,
 	watchStalls,
 	watchPlacement,

@@ -164,6 +164,9 @@ func (f *frontend) serve(now time.Duration, id uint64, frame []byte) {
 
 func (f *frontend) send(id uint64, frame *dlmv1.ServerFrame) {
 	cluster, on := f.server.cluster, f.connection(id)
+	if hello := frame.GetHello(); hello != nil {
+		cluster.On.HelloSent.Publish(observe.ServerHello{On: on, Hello: hello})
+	}
 	for _, a := range frame.GetAnswers() {
 		cluster.On.AnswerSent.Publish(observe.ServerAnswer{Server: f.server, On: on, Answer: a})
 	}

@@ -86,6 +86,7 @@ type Events struct {
 	ServerAdvanced  Topic[Server] // its applied index has changed
 	ServerDecided   Topic[Server] // it keeps running, and has sent nothing of this step yet
 	PeerMessageSent Topic[PeerMessage]
+	HelloSent       Topic[ServerHello]
 	AnswerSent      Topic[ServerAnswer]
 	ReadAnswerSent  Topic[ServerReadAnswer]
 
@@ -235,6 +236,12 @@ type Connection struct {
 type ArrivedFrame struct {
 	On    Connection
 	Frame *dlmv1.ClientFrame
+}
+
+// ServerHello is a hello that a server sends.
+type ServerHello struct {
+	On Connection
+	*dlmv1.Hello
 }
 
 // ServerAnswer is an answer that a server sends.

@@ -69,6 +69,7 @@ type Table interface {
 	Read(*dlmv1.Read) *dlmv1.ReadAnswer
 	Hash() uint64
 	Now() uint64
+	Limits() *dlmv1.Limits
 	Check() error
 	Damaged() bool
 	Members() *dlmv1.Members

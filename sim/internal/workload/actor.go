@@ -80,7 +80,7 @@ func (a *actor) open() {
 	options := engine.SessionOptions{TTL: a.script.TTL, Label: "actor", ConfirmByHand: a.script.ByHand}
 	id := a.client.Engine.OpenSession(a.now(), deadline, options)
 	request := &dlmv1.Request{Op: &dlmv1.Request_Open{Open: &dlmv1.Open{TtlNanos: uint64(a.script.TTL)}}}
-	a.client.Track(id, observe.Call{Deadline: deadline, Request: request}, a.opened)
+	a.track(id, observe.Call{Deadline: deadline, Request: request}, a.opened)
 }
 
 func (a *actor) attach(session uint64, done func(engine.Completion)) {
@@ -88,7 +88,7 @@ func (a *actor) attach(session uint64, done func(engine.Completion)) {
 	options := engine.SessionOptions{ConfirmByHand: a.script.ByHand}
 	id := a.client.Engine.AttachSession(a.now(), deadline, session, options)
 	request := &dlmv1.Request{Op: &dlmv1.Request_Attach{Attach: &dlmv1.Attach{}}}
-	a.client.Track(id, observe.Call{Deadline: deadline, Session: session, Request: request}, done)
+	a.track(id, observe.Call{Deadline: deadline, Session: session, Request: request}, done)
 }
 
 func (a *actor) opened(d engine.Completion) {
@@ -151,15 +151,33 @@ func (a *actor) close(done func(engine.Completion)) {
 	a.client.SessionClosed(session, a.instance)
 	id := a.client.Engine.CloseSession(a.now(), deadline, session)
 	request := &dlmv1.Request{Op: &dlmv1.Request_Close{Close: &dlmv1.Close{}}}
-	a.client.Track(id, observe.Call{Deadline: deadline, Session: session, Request: request}, done)
+	a.track(id, observe.Call{Deadline: deadline, Session: session, Request: request}, done)
 }
 
 // call makes a request in a session, with the deadline of an operation.
 func (a *actor) call(op *spec.Op, session uint64, request *dlmv1.Request, done func(engine.Completion)) {
 	deadline := a.deadlineIn(op.Deadline)
 	id := a.client.Engine.Do(a.now(), deadline, session, request)
-	a.client.Track(id, observe.Call{Deadline: deadline, Session: session, Request: request}, func(d engine.Completion) {
+	a.track(id, observe.Call{Deadline: deadline, Session: session, Request: request}, func(d engine.Completion) {
 		a.forgetIfEnded(session, d.Err)
 		done(d)
+	})
+}
+
+// track registers a call that the actor has just made. During the faults, it may give the call up.
+func (a *actor) track(id engine.Call, call observe.Call, done func(engine.Completion)) {
+	ended := false
+	a.client.Track(id, call, func(d engine.Completion) {
+		ended = true
+		done(d)
+	})
+	if a.script.GiveUp == 0 || !a.client.RNG.Chance(400_000) {
+		return
+	}
+	a.client.Later(a.client.RNG.Between(0, a.script.GiveUp), func() {
+		if !ended && !a.cluster.Healed() {
+			a.cluster.Count("a call of any kind is given up")
+			a.client.Engine.Abandon(a.now(), id)
+		}
 	})
 }

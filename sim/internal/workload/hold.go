@@ -58,7 +58,7 @@ func (a *actor) lock(op *spec.Op) {
 	}
 	id := lock(a.now(), call.Deadline, h.session, acquire)
 	began, ended := a.cluster.Now(), false
-	a.client.Track(id, call, func(d engine.Completion) {
+	a.track(id, call, func(d engine.Completion) {
 		ended = true
 		a.forgetIfEnded(h.session, d.Err)
 		h.mode = machine.Mode{Token: max(d.Answer.GetToken(), d.Again), Shared: op.Shared}
@@ -231,7 +231,7 @@ func (h *hold) release(to uint64) {
 	}
 	call := observe.Call{Deadline: deadline, Session: session, Request: releaseRequest(h.op.Lock, h.token(), to)}
 	call.InBackground = endsHold && h.op.Background && to == 0
-	a.client.Track(id, call, func(d engine.Completion) {
+	a.track(id, call, func(d engine.Completion) {
 		a.forgetIfEnded(session, d.Err)
 		if to != 0 && errors.Is(d.Err, engine.ErrAlreadyHeld) { // other callers still use the hold
 			h.release(0)

@@ -70,7 +70,7 @@ func (a *actor) write(op *spec.Op, request *dlmv1.Request) {
 func (a *actor) read(op *spec.Op, read *dlmv1.Read) {
 	deadline := a.deadlineIn(op.Deadline)
 	id := a.client.Engine.Query(a.now(), deadline, read)
-	a.client.Track(id, observe.Call{Deadline: deadline, Read: read}, a.finisher(op))
+	a.track(id, observe.Call{Deadline: deadline, Read: read}, a.finisher(op))
 }
 
 // staleRequest uses a token that any actor was granted at any time.
