@@ -268,8 +268,8 @@ servicetest: build ## test: lint, type-check and test examples/python with Celer
 	@scripts/servicetest
 
 .PHONY: javatest
-javatest: build ## test: lint and test the Java libraries, and run their README's code (needs Maven and two JDKs): FORMAT=1
-	@GO='$(GO)' FORMAT='$(FORMAT)' scripts/javatest
+javatest: build ## test: lint and test the Java libraries, run their README's code, and compare them with their releases (needs Maven and two JDKs): FORMAT=1 RELEASES=0.8; SHORT=1 skips the releases' own tests
+	@GO='$(GO)' FORMAT='$(FORMAT)' SHORT='$(SHORT)' RELEASES='$(RELEASES)' scripts/javatest
 
 .PHONY: frameworktest
 frameworktest: build ## test: run three copies of an application while copies are killed or cut off and the leader dies: RUN=Spring

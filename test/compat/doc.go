@@ -7,5 +7,5 @@
 //   - upgrade_test.go: a cluster of a release, upgraded member by member (make compattest)
 //   - downgrade_test.go: the way back to a release, after an upgrade or an offline backup (make compattest)
 //   - pools_test.go: pools with the jobs and servers of the last release without them (make compattest)
-//   - libraries: the Python and TypeScript libraries of releases, with their own tests (make sdktest)
+//   - libraries: the Python, TypeScript and Java libraries of releases, with their own tests (make sdktest javatest)
 package compat
