@@ -103,6 +103,7 @@ func TestHalt(t *testing.T) {
 		t.Fatal(err)
 	}
 	server.Halt()
+	awaitStopped(t, server.PID)
 	ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
 	defer cancel()
 	if _, err := dialLibrary(ctx, server.Addr, Use{Workers: 1}); !errors.Is(err, context.DeadlineExceeded) {
@@ -293,4 +294,16 @@ func TestStuckClientEndsWithItsContext(t *testing.T) {
 	if _, err := Once(ctx, &Running{}, peer, Workload{Use: Use{Workers: 2}}, job, "stuck"); err == nil {
 		t.Error("a run without a grant has succeeded")
 	}
+}
+
+// awaitStopped waits for SIGSTOP to take effect. The threads run on until one has received it.
+func awaitStopped(t *testing.T, pid int) {
+	t.Helper()
+	for range 6000 {
+		if stat, _ := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid)); strings.Contains(string(stat), ") T ") {
+			return
+		}
+		time.Sleep(10 * time.Millisecond)
+	}
+	t.Fatalf("process %d does not stop", pid)
 }

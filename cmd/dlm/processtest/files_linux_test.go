@@ -17,7 +17,7 @@ func TestCatStopsAtAReplacedFile(t *testing.T) {
 	wantOutput(t, addr, "dlm append a f --data old", "3 bytes")
 	reader := start(t, addr, "cat", "-f", "f")
 	waitFor(t, "the old file", func() bool { return reader.text() == "old" })
-	_ = reader.Process.Signal(syscall.SIGSTOP) // so that it does not see the deletion
+	reader.pause() // so that it does not see the deletion
 	wantOutput(t, addr, "dlm rm f && dlm append a f --data 'new and longer'", "14 bytes")
 	_ = reader.Process.Signal(syscall.SIGCONT)
 	waitFor(t, "the reader to go on", func() bool { return reader.text() != "old" })

@@ -219,6 +219,15 @@ func (p *process) exited() bool {
 	return err != nil || strings.Contains(string(stat), ") Z ")
 }
 
+// pause returns once the process has stopped. Its threads run on until one has received the signal.
+func (p *process) pause() {
+	_ = p.Process.Signal(syscall.SIGSTOP)
+	waitFor(p.t, "dlm to stop", func() bool {
+		stat, _ := os.ReadFile(fmt.Sprintf("/proc/%d/stat", p.Process.Pid))
+		return strings.Contains(string(stat), ") T ")
+	})
+}
+
 // end waits and checks the exit code and a part of the output.
 func (p *process) end(code int, says string) {
 	p.t.Helper()
