@@ -47,7 +47,7 @@ func (p *process) actorBehind(balance proxy.Balance, name string, ttl time.Durat
 func (p *process) connect(through *proxy.Proxy, name string, ttl time.Duration, env map[string]string) *actor {
 	r := p.run
 	a := &actor{run: r, process: p, name: r.prefix + p.library.name + "/" + name, ttl: ttl, proxy: through}
-	command := protocol.Command{Op: "connect", Label: a.name, Env: env}
+	command := protocol.Command{Op: "connect", Label: a.name, Env: env, RetryFor: p.retryFor.Seconds()}
 	if through != nil {
 		command.Servers = strings.Join(through.Addresses, ",")
 	}

@@ -26,6 +26,7 @@ const (
 	hasGroups
 	hasHoldLimits
 	hasExtend
+	hasTimeouts
 	hasMinimumHolds
 	hasLockDelays
 	hasElections
@@ -67,6 +68,7 @@ var capabilityNames = map[string]capability{
 	"several-locks":      hasGroups,
 	"hold-limit":         hasHoldLimits,
 	"extend":             hasExtend,
+	"timeouts":           hasTimeouts,
 	"at-least":           hasMinimumHolds,
 	"lock-delay":         hasLockDelays,
 	"elections":          hasElections,
@@ -128,6 +130,7 @@ func featuresOf(c protocol.Command) capability {
 	all := featureOfOp[c.Op]
 	for feature, used := range map[capability]bool{
 		hasWaits:              c.Wait != nil,
+		hasTimeouts:           c.RetryFor > 0,
 		hasShared:             c.Shared,
 		hasSemaphores:         c.Permits > 0,
 		hasPools:              c.Pool,

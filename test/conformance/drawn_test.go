@@ -32,6 +32,9 @@ func drawn(seed uint64) func(*run) {
 			if r.releasesAfterWrites(l) {
 				scripts = append(scripts, func() { p.drawnLastWrites(seed) })
 			}
+			if r.abandonsSafely(l) {
+				scripts = append(scripts, func() { p.drawnTimeouts(seed) })
+			}
 			if r.hasCalls(l) {
 				scripts = append(scripts, func() { p.drawnCalls(seed) })
 			}

@@ -5,6 +5,7 @@ import (
 	"os"
 	"sync/atomic"
 	"syscall"
+	"time"
 
 	"dlm/test/conformance/protocol"
 )
@@ -15,6 +16,8 @@ type process struct {
 	run *run
 	// stalled is set while the runner must not ask it anything in passing.
 	stalled atomic.Bool
+	// retryFor is when the calls of its clients time out, if it is not 0.
+	retryFor time.Duration
 }
 
 // join uses the library's shared driver, because starting interpreters is most of the suite's cost.

@@ -102,19 +102,30 @@ func rollback(r *run) { r.rollBack(r.lease(12*time.Second), false) }
 // lateRollback keeps the clients away until cluster time has caught up, so that no stamp shows it.
 func lateRollback(r *run) { r.rollBack(forever, true) }
 
+// copyServer copies the data of a single server. The returned function restarts it from that copy.
+func (r *run) copyServer() (restore func()) {
+	args := r.cluster.Command(0).Args
+	data, copied := args[slices.Index(args, "--data")+1], r.tempDir()
+	r.must(harness, r.cluster.Signal(0, syscall.SIGSTOP))
+	r.must(harness, os.CopyFS(copied, os.DirFS(data)))
+	r.must(harness, r.cluster.Signal(0, syscall.SIGCONT))
+	return func() {
+		r.must(harness, r.cluster.Kill(0))
+		r.must(harness, os.RemoveAll(data))
+		r.must(harness, os.Rename(copied, data))
+		r.must(harness, r.cluster.Start(0))
+	}
+}
+
 func (r *run) rollBack(ttl time.Duration, late bool) {
 	began := time.Now()
 	r.ownCluster(clusterSpec{program: r.server, size: 1})
-	args := r.cluster.Command(0).Args
-	data, copied := args[slices.Index(args, "--data")+1], r.tempDir()
 	var older, newer []*hold
 	for _, l := range r.libraries {
 		a := r.start(l).actor("holder", ttl)
 		older = append(older, a.acquire(request{Lock: l.name + "-older"}))
 	}
-	r.must(harness, r.cluster.Signal(0, syscall.SIGSTOP))
-	r.must(harness, os.CopyFS(copied, os.DirFS(data)))
-	r.must(harness, r.cluster.Signal(0, syscall.SIGCONT))
+	restore := r.copyServer()
 	for _, h := range older {
 		newer = append(newer, h.actor.acquire(request{Lock: h.lock + "-newer"}))
 		if late {
@@ -122,10 +133,7 @@ func (r *run) rollBack(ttl time.Duration, late bool) {
 		}
 	}
 	age := time.Since(began)
-	r.must(harness, r.cluster.Kill(0))
-	r.must(harness, os.RemoveAll(data))
-	r.must(harness, os.Rename(copied, data))
-	r.must(harness, r.cluster.Start(0))
+	restore()
 	if late {
 		r.findLeader()
 		r.sleep(age)

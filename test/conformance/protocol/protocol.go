@@ -48,6 +48,9 @@ type Command struct {
 	GIL      bool   `json:"gil,omitempty"`
 	Token    uint64 `json:"token,omitempty,string"`
 
+	// RetryFor is the time after which the calls of a new client give up, in seconds.
+	RetryFor float64 `json:"retry_for,omitempty"`
+
 	Texts []string          `json:"texts,omitempty"`
 	Env   map[string]string `json:"env,omitempty"`
 	Then  *Command          `json:"then,omitempty"`

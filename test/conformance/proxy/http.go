@@ -24,7 +24,7 @@ func (p *Proxy) serveHTTP(l net.Listener, address int) {
 	server := http.Server{
 		Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			body, err := io.ReadAll(r.Body)
-			if err != nil || !(&exchange{proxy: p, w: w, r: r, body: body}).run(address) {
+			if err != nil || !(&exchange{proxy: p, w: w, r: r, body: p.rewritten(body)}).run(address) {
 				panic(http.ErrAbortHandler) // closes the connection
 			}
 		}),
@@ -190,6 +190,7 @@ func (e *exchange) read(response *http.Response) ([]byte, Fate, error) {
 	if err != nil {
 		return nil, Fate{}, err
 	}
+	body = e.proxy.rewritten(body)
 	if e.refused && response.StatusCode == http.StatusOK {
 		body = withRefusal(body)
 	}

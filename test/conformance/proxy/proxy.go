@@ -125,6 +125,7 @@ type Proxy struct {
 	mu       sync.Mutex
 	rule     Rule
 	tap      Tap
+	rewrite  func([]byte) []byte
 	balance  Balance
 	frozen   map[int]chan struct{} // by member; closed when it resumes
 	conns    map[net.Conn]bool     // of the client

@@ -18,6 +18,8 @@ type hold struct {
 	also    []*client.Lock
 	work    context.Context // ends when the code under the lock has to stop
 	release func() error
+
+	retryFor time.Duration // bounds its writes and extensions, unless it is 0
 }
 
 func newHold() *hold {
@@ -26,6 +28,7 @@ func newHold() *hold {
 }
 
 func (h *hold) acquire(conn *connection, r protocol.Request) error {
+	h.retryFor = conn.retryFor
 	session, err := conn.open(h.ctx, seconds(r.TTL))
 	if err != nil {
 		return err

@@ -19,7 +19,7 @@ OBSERVE_WITHIN = 45
 fake = dlm.testing.Fake() if os.environ.get("USE_FAKE") else None
 
 CAPABILITIES: list[str] = [
-    "http", "wait", "cancel", "shared", "semaphores", "pools", "several-locks", "hold-limit",
+    "http", "wait", "cancel", "shared", "semaphores", "pools", "several-locks", "hold-limit", "timeouts",
     "extend", "at-least", "lock-delay", "elections", "early-notice", "append", "files", "lookup",
     "tokens", "tls", "certificates", "managed-sessions", "behind-own", "ordered-writes", "libc",
     "background-release", "idle-sessions", "close-ends-holds", "untyped", "fake",
@@ -82,7 +82,8 @@ def new_client(kind, command):
         os.environ[name] = value
         if not value:
             del os.environ[name]
-    return kind(command.get("servers"), label=command["label"], retry_for=RETRY_FOR)
+    retry_for = command.get("retry_for", RETRY_FOR)
+    return kind(command.get("servers"), label=command["label"], retry_for=retry_for)
 
 
 def new_lock(client, command):

@@ -11,7 +11,7 @@ const RETRY_FOR_MS = 120_000;
 const OBSERVE_WITHIN_MS = 45_000;
 
 const CAPABILITIES = [
-  "http", "wait", "cancel", "shared", "semaphores", "pools", "several-locks", "hold-limit",
+  "http", "wait", "cancel", "shared", "semaphores", "pools", "several-locks", "hold-limit", "timeouts",
   "extend", "at-least", "lock-delay", "elections", "early-notice", "append", "files", "lookup",
   "tokens", "tls", "certificates", "managed-sessions", "behind-own", "ordered-writes", "libc",
   "background-release", "idle-sessions", "close-ends-holds", "untyped", "fake",
@@ -104,7 +104,7 @@ async function run(command) {
         if (value) process.env[name] = value;
         else delete process.env[name];
       }
-      objects.set(command.id, new dlm.Client({ servers: command.servers, label: command.label, retryForMs: RETRY_FOR_MS }));
+      objects.set(command.id, new dlm.Client({ servers: command.servers, label: command.label, retryForMs: 1000 * command.retry_for || RETRY_FOR_MS }));
       return;
     case "close":
       return client.close();

@@ -51,6 +51,7 @@ public final class Driver {
           "several-locks",
           "hold-limit",
           "extend",
+          "timeouts",
           "at-least",
           "lock-delay",
           "elections",
@@ -180,7 +181,7 @@ public final class Driver {
         Dlm.builder()
             .environment(command.environment())
             .label(command.text("label"))
-            .retryFor(RETRY_FOR);
+            .retryFor(command.has("retry_for") ? command.duration("retry_for") : RETRY_FOR);
     return (command.has("servers") ? builder.servers(command.text("servers")) : builder).build();
   }
 
