@@ -31,6 +31,7 @@ func predates(a *dlmv1.Answer, r *request) bool {
 type progress struct {
 	sequence uint64 // the highest of a request that has succeeded
 	token    uint64 // the highest that was granted
+	index    uint64 // the highest of a request that has succeeded
 }
 
 // isForgottenIn reports whether the answer to a reattach contradicts what the session was told before
@@ -50,6 +51,22 @@ func (s *session) isForgottenIn(a *dlmv1.Answer) bool {
 	return slices.ContainsFunc(sortedKeys(s.holds), func(token uint64) bool {
 		return token <= known.token && !listed[token] && !s.holds[token].mayHaveEnded(a.GetStamp())
 	})
+}
+
+// undoForgottenRenews goes back to the earlier hold limits that the answer to a reattach lists. If
+// another request has overtaken the reattach, nothing else shows that a Renew was forgotten.
+func (s *session) undoForgottenRenews(a *dlmv1.Answer) {
+	for _, listed := range a.GetHolds() {
+		h := s.holds[listed.GetToken()]
+		if h == nil || h.index > s.atReattach.index { // the answer may be older than the hold's limit
+			continue
+		}
+		if deadline := listed.GetHoldDeadline(); deadline != 0 && deadline < h.deadline {
+			h.deadline = deadline
+			h.armLimit(s.e)
+		}
+		h.index = min(h.index, a.GetIndex()-1) // so that the next Renew counts in a shorter log
+	}
 }
 
 // mayHaveEnded reports whether a mode change or a hold limit may have ended a hold by a cluster time.
