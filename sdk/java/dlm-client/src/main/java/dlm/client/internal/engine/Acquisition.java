@@ -91,7 +91,7 @@ final class Acquisition {
           leave();
           pause.after(Engine.TOKEN_WAIT);
         } else {
-          fail(engine.failure(answer.getReason(), answer.getDetail()));
+          fail(engine.failure(answer.getReason(), answer.getLimit(), answer.getDetail()));
         }
       }
     }

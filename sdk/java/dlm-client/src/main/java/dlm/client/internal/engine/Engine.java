@@ -211,8 +211,10 @@ public final class Engine {
   }
 
   /** Returns the error for a reason, with advice if the new credentials might work. */
-  DlmException failure(Reason reason, String detail) {
-    if (reason != Reason.REASON_DENIED || !router.usesEarlierName() || !sessions.haveGrants()) {
+  DlmException failure(Reason reason, long limit, String detail) {
+    boolean unverified = reason == Reason.REASON_OVERLOADED && limit == 1;
+    boolean aboutCredentials = reason == Reason.REASON_DENIED || unverified;
+    if (!aboutCredentials || !router.usesEarlierName() || !sessions.haveGrants()) {
       return Reasons.exception(reason, detail);
     }
     return Reasons.exception(reason, detail + EARLIER_NAME);

@@ -71,8 +71,8 @@ abstract class Exchange {
     retry.after(engine.backoff(2 * SECOND, attempts, 30 * SECOND));
   }
 
-  final void onRefused(Reason reason, String detail) {
-    refusal = () -> engine.failure(reason, detail);
+  final void onRefused(Reason reason, long limit, String detail) {
+    refusal = () -> engine.failure(reason, limit, detail);
     retry.after(
         engine.backoff(
             20 * MILLISECOND, attempts, isUrgent() ? engine.outbox.patience() : 2 * SECOND));

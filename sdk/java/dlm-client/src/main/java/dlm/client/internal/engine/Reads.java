@@ -49,9 +49,9 @@ final class Reads {
     Reason reason = answer.getReason();
     if (Reasons.isTransient(reason)
         || engine.awaitsNewToken(reason, answer.getLimit(), query.firstSent())) {
-      query.onRefused(reason, answer.getDetail());
+      query.onRefused(reason, answer.getLimit(), answer.getDetail());
     } else if (reason != Reason.REASON_OK) {
-      query.fail(engine.failure(reason, answer.getDetail()));
+      query.fail(engine.failure(reason, answer.getLimit(), answer.getDetail()));
     } else if (answer.getWaits()) {
       query.onQueued();
     } else {

@@ -196,7 +196,7 @@ final class Session {
       return;
     }
     if (Reasons.isRefusal(answer) && answer.getReason() != Reason.REASON_DENIED) {
-      sent.onRefused(answer.getReason(), answer.getDetail());
+      sent.onRefused(answer.getReason(), answer.getLimit(), answer.getDetail());
     } else if (isOpening()) {
       onOpenAnswer(sent, answer);
     } else if (!Reasons.isOk(answer)) {
@@ -242,7 +242,7 @@ final class Session {
     boolean foreign =
         answer.getReason() == Reason.REASON_DENIED && answer.getSessionDeadline() == 0;
     if ((foreign && engine.router.onSessionDenied()) || Reasons.isRefusal(answer)) {
-      operation.onRefused(answer.getReason(), answer.getDetail());
+      operation.onRefused(answer.getReason(), answer.getLimit(), answer.getDetail());
       return;
     }
     if (engine.sessions.detectRollback(operation, answer)) {
