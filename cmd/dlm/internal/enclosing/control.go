@@ -78,10 +78,11 @@ func ExceededLimit(err error) uint64 {
 
 // Socket is the server side of the control socket, for one lock.
 type Socket struct {
-	l    *client.Lock
-	lns  []net.Listener
-	dir  string // holds the socket that has a path; "" if there is none
-	gate gate
+	l     *client.Lock
+	lns   []net.Listener
+	dir   string // holds the socket that has a path; "" if there is none
+	gate  gate
+	order requestOrder
 	// nested keeps the lock for the commands that the gate admits.
 	nested *supervise.Nested
 	// numbersSlots is set once an exclusive hold has found that its lock is not a pool.
@@ -203,8 +204,10 @@ func (s *Socket) handle(conn net.Conn, pid int) {
 			return
 		}
 		resp := Response{Pools: true, AcceptedTokens: s.acceptedTokens(req.TokenProof)}
-		var err error
-		resp.Offset, err = s.run(ctx, req)
+		err := s.order.run(ctx, conn, func(ctx context.Context) (err error) {
+			resp.Offset, err = s.run(ctx, req)
+			return err
+		})
 		if err != nil {
 			resp.Code, resp.Error, resp.Limit = exit.CodeOf(err), explain.Text(err), ExceededLimit(err)
 		}
