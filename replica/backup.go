@@ -46,6 +46,7 @@ type BackupPart struct {
 	Done   bool   // the backup is complete
 	Reason dlmv1.Reason
 	Detail string
+	File   uint64 // with REASON_DAMAGED, the ID of the corrupt file
 }
 
 // These limit one backupRead. It is large enough to use the disk well, and small enough not to
@@ -113,9 +114,14 @@ func (n *Node) EndBackup(id uint64) {
 
 // refuse ends the running backup, if there is one, with an error.
 func (s *backupState) refuse(reason dlmv1.Reason, detail string) {
+	s.fail(BackupPart{Reason: reason, Detail: detail})
+}
+
+// fail ends the running backup, if there is one, with this part.
+func (s *backupState) fail(last BackupPart) {
 	if b := s.running; b != nil {
-		s.running = nil
-		s.parts = append(s.parts, BackupPart{ID: b.id, Reason: reason, Detail: detail})
+		s.running, last.ID = nil, b.id
+		s.parts = append(s.parts, last)
 	}
 }
 
@@ -204,7 +210,7 @@ func (r *backupRead) done(n *Node) {
 		}
 	}
 	if !n.files.Repair(&r.reader, corrupt.record, 0, resume) {
-		n.backups.refuse(dlmv1.Reason_REASON_DAMAGED, r.reader.Detail())
+		n.backups.fail(BackupPart{Reason: dlmv1.Reason_REASON_DAMAGED, Detail: r.reader.Detail(), File: fault.File})
 	}
 }
 

@@ -87,7 +87,7 @@ func (b *backups) refused(part *replica.BackupPart) {
 	in.Count("backup refused: " + part.Reason.String())
 	switch part.Reason {
 	case dlmv1.Reason_REASON_DAMAGED:
-		in.readRefused(anyFile, part.Detail)
+		in.readRefused(part.File, part.Detail)
 	case dlmv1.Reason_REASON_NOT_LEADER, dlmv1.Reason_REASON_UNAVAILABLE, dlmv1.Reason_REASON_DISK_FULL:
 	default:
 		in.Fail("G5", "a backup is refused with %v: %s", part.Reason, part.Detail)

@@ -3,7 +3,6 @@ package fault
 import (
 	"errors"
 	"fmt"
-	"path"
 	"slices"
 	"strings"
 
@@ -15,18 +14,15 @@ import (
 	"dlm/wal/vfs"
 )
 
-// anyFile stands for the data files of a backup. The ID of a file is never 0.
-const anyFile = 0
-
 // readRefused judges a read of a data file that was refused because of corruption. It is not known
 // which server has answered, so a fault on any of them explains it.
 func (in *Injector) readRefused(file uint64, detail string) {
-	if in.Config.Quiet && !in.hasIrreparable(file) {
+	if in.Config.Quiet && !in.isIrreparable(file) {
 		in.Fail("G5", "a read or a backup is refused, although a server has the file intact: %s", detail)
 	}
 	switch {
-	case len(in.everCorrupted(file)) > 0: // a late answer may be from before a repair
-		// The operator repairs what the message names.
+	case in.anyServer(func(s *server) bool { return len(s.disk.corruptionsOf(file)) > 0 }):
+		// A late answer may be from before a repair. The operator repairs what the message names.
 		in.anyServer(func(s *server) bool { return s.disk.repairNamed(detail) })
 	case in.readsRefused < in.failedReads():
 		in.readsRefused++
@@ -55,33 +51,17 @@ func (d *disk) repairNamed(detail string) bool {
 	return false
 }
 
-// everCorrupted returns the path of a data file for each of its corruptions on any server, repaired or not.
-func (in *Injector) everCorrupted(file uint64) (paths []string) {
-	for _, s := range in.servers {
-		for _, c := range s.disk.corruptions {
-			name := dataFileOf(c.File)
-			id, isDataFile := observe.DataFileID(path.Base(name))
-			if isDataFile && (file == anyFile || file == id) {
-				paths = append(paths, name)
-			}
-		}
-	}
-	return paths
-}
-
 // corruptionsOf returns all corruptions of a data file and its sidecar, repaired or not.
-func (d *disk) corruptionsOf(name string) []*corruption {
-	other := func(c *corruption) bool { return dataFileOf(c.File) != name }
+func (d *disk) corruptionsOf(file uint64) []*corruption {
+	other := func(c *corruption) bool { return dataFileOf(c.File) != observe.DataFilePath(file) }
 	return slices.DeleteFunc(slices.Clone(d.corruptions), other)
 }
 
-// hasIrreparable reports whether the cluster could not have repaired a file from another member.
-func (in *Injector) hasIrreparable(file uint64) bool {
-	return slices.ContainsFunc(in.everCorrupted(file), func(name string) bool {
-		intact := func(s *server) bool { return len(s.disk.corruptionsOf(name)) == 0 }
-		unverifiable := func(s *server) bool { return cannotVerifyCopy(s.disk.corruptionsOf(name)) }
-		return !in.anyServer(intact) || in.anyServer(unverifiable)
-	})
+// isIrreparable reports whether the cluster could not have repaired a file from another member.
+func (in *Injector) isIrreparable(file uint64) bool {
+	intact := func(s *server) bool { return len(s.disk.corruptionsOf(file)) == 0 }
+	unverifiable := func(s *server) bool { return cannotVerifyCopy(s.disk.corruptionsOf(file)) }
+	return !in.anyServer(intact) || in.anyServer(unverifiable)
 }
 
 // cannotVerifyCopy reports whether a file is corrupt in a block, in that block's checksum, and in a
