@@ -99,7 +99,7 @@ func (a *awaitedList) all() []*request {
 // The server keeps all results from the watermark on, and the listed ones below it. Each gap above
 // the watermark wastes a place in the window, and each listed number costs bytes. So it returns the
 // lowest watermark that leaves at most maxGaps gaps between the watermark and the request, and
-// is above floor. If the request itself is not, the watermark is its own number.
+// is above floor.
 func (a *awaitedList) watermark(floor, sequence, maxGaps uint64) (watermark uint64, listed []uint64) {
 	list := a.list()
 	first, last := list[0].sequence, list[len(list)-1].sequence

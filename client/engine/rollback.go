@@ -61,11 +61,9 @@ func (s *session) undoForgottenRenews(a *dlmv1.Answer) {
 		if h == nil || h.index > s.atReattach.index { // the answer may be older than the hold's limit
 			continue
 		}
-		if deadline := listed.GetHoldDeadline(); deadline != 0 && deadline < h.deadline {
-			h.deadline = deadline
-			h.armLimit(s.e)
-		}
 		h.index = min(h.index, a.GetIndex()-1) // so that the next Renew counts in a shorter log
+		h.updateDeadline(listed.GetHoldDeadline(), h.index)
+		h.armLimit(s.e)
 	}
 }
 

@@ -65,3 +65,24 @@ func TestLateAnswerIsNoRollback(t *testing.T) {
 		t.Errorf("got %v, want a reattach", r)
 	}
 }
+
+// A keep-alive whose answer was lost has hidden the rollback from next_sequence.
+func TestForgottenRenewDoesNotCount(t *testing.T) {
+	s := newScript(t, Config{})
+	id := s.open()
+	s.lock(id, "x", 5)
+	_, forgotten := s.renew(id, time.Hour)
+	s.renewed(forgotten, 50)
+	s.e.CredentialsChanged(s.now) // it reconnects at once
+	attach := s.linkWith(1)[0].GetAttach()
+	s.answer(&dlmv1.Answer{
+		Key: attach.GetKey(), Session: id, Index: 10, Stamp: stampAt(1), NextSequence: 4,
+		Holds: []*dlmv1.Hold{{Lock: "x", Token: 5, HoldDeadline: stampAt(6 * time.Second)}},
+	})
+	s.wantLease(id, 6*time.Second)
+	_, later := s.renew(id, 8*time.Second)
+	s.answer(&dlmv1.Answer{
+		Session: id, Sequence: later.GetSequence(), Index: 10, Stamp: stampAt(1), HoldDeadline: stampAt(8 * time.Second),
+	})
+	s.wantLease(id, 8*time.Second)
+}

@@ -64,6 +64,7 @@ func (s *session) submit(r *request) {
 // admit gives a request its sequence number, and queues it for sending.
 func (s *session) admit(r *request) {
 	r.sequence = s.next
+	r.floor = s.abandoned
 	s.next++
 	s.awaited.add(r)
 	s.e.makeReady(r)
@@ -121,8 +122,9 @@ func (s *session) remove(r *request) {
 // watermark tells the server which results to keep: those from the watermark on, and the listed
 // ones below it. Results that are no longer awaited may fill up to half of the free window.
 //
-// An abandoned request is never among those. So once r is logged, the server refuses a late copy of it.
+// A request that was abandoned before r is never among those. So once r is logged, the server refuses
+// a late copy of it.
 func (s *session) watermark(r *request) (watermark uint64, listed []uint64) {
 	free := max(0, s.window-s.awaited.count)
-	return s.awaited.watermark(s.abandoned, r.sequence, uint64(free/2))
+	return s.awaited.watermark(r.floor, r.sequence, uint64(free/2))
 }
