@@ -104,6 +104,21 @@ var bugs = []bug{
 		{"_cluster.py", "        first_failure = ", "        if self.path.endswith('poll'):\n            raise error\n        first_failure = "},
 		{"_batch.py", "# the acquires will tell the waiters why", "\n            [w.screen({'reason': 'already_held'}) for w in list(self.windows)]"},
 	}},
+	{"python", "late-write-stays-awaited", abandonedWrite, ordered, []edit{
+		{"_batch.py", "self.window.unanswered.discard(self.sequence)", "pass"},
+	}},
+	{"python", "limit-misses-a-pause", missedPause, safeLeases, []edit{
+		{"_limits.py", "if sample.sent < self._sent:", "if True:"},
+	}},
+	{"python", "limit-misses-a-rollback", forgottenExtend, safeLeases, []edit{
+		{"_limits.py", "limit.leader != leader", "False"},
+	}},
+	{"python", "keeps-old-certificate", newCertificate, result, []edit{
+		{"_http.py", "if tls is not current:", "if False:"},
+	}},
+	{"python", "keeps-old-address", movedName, noLoss, []edit{
+		{"_http.py", "if ip not in self._ips:", "if False:"},
+	}},
 	{"python", "reads-any-file", largeFile, oneFile, []edit{
 		{"_reader.py", "(first is None or _identity(reply) == _identity(first))", "True"},
 	}},
@@ -170,6 +185,21 @@ var bugs = []bug{
 	}},
 	{"typescript", "background-exit-returns", backgroundExit, noOrphans, []edit{
 		{"engine.ts", "this.unawaited.size > 0 ? ", "this.unawaited.size > 0 ? 0 * "},
+	}},
+	{"typescript", "late-write-stays-awaited", abandonedWrite, ordered, []edit{
+		{"batch.ts", "this.window.unanswered.delete(this.sequence);", ""},
+	}},
+	{"typescript", "limit-misses-a-pause", missedPause, safeLeases, []edit{
+		{"limits.ts", "sample.sent < this.sent", "true"},
+	}},
+	{"typescript", "limit-misses-a-rollback", forgottenExtend, safeLeases, []edit{
+		{"limits.ts", "limit.leader !== leader", "false"},
+	}},
+	{"typescript", "keeps-old-certificate", newCertificate, result, []edit{
+		{"server.ts", "context !== current", "false"},
+	}},
+	{"typescript", "keeps-old-address", movedName, noLoss, []edit{
+		{"server.ts", "address === ip", "true"},
 	}},
 	{"typescript", "reads-any-file", largeFile, oneFile, []edit{
 		{"download.ts", "this.#id ??= file;", "this.#id = undefined;"},
