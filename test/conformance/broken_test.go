@@ -218,73 +218,6 @@ var bugs = []bug{
 		{"claim.ts", "this.#release(part, onReleased);", "part === this.parts[0] ? this.#release(part, onReleased) : onReleased();"},
 	}},
 
-	{"java", "lease-from-answer", lateRenewal, safeLeases, []edit{
-		{"engine/Exchange.java", "new Sample(firstSent, ", "new Sample(engine.now(), "},
-	}},
-	{"java", "lease-from-last-copy", repeatedGrant, safeLeases, []edit{
-		{"engine/Exchange.java", "if (!wasSent()) {", "firstSent = engine.now(); if (attempts == 0) {"},
-	}},
-	{"java", "clock-stops-in-suspend", suspend, safeLeases, []edit{
-		{"LeaseClock.java", "known.added + jump", "known.added"},
-	}},
-	{"java", "held-ignores-clock", clockJump, safeLeases, []edit{
-		{"engine/Grant.java", "lost.join() : expiry", "lost.join() : null"},
-	}},
-	{"java", "accepts-any-name", otherName, result, []edit{
-		{"net/TlsTransport.java", `Algorithm("HTTPS")`, "Algorithm(null)"},
-	}},
-	{"java", "trusts-notices", lostNotice, safeLeases, []edit{
-		{"engine/Session.java", "answer.getLossesList()", "answer.getLossesList().subList(0, 0)"},
-	}},
-	{"java", "forgets-early-loss", overtakenGrant, safeLeases, []edit{
-		{"engine/Attempt.java", "!Collections.disjoint(lostTokens, tokens.values())", "false"},
-	}},
-	{"java", "acknowledges-at-once", revokeUnderWork, leaseKept, []edit{
-		{"engine/Grant.java", "cause == Loss.Cause.HOLD_LIMIT && tokens.size() == 1", "true"},
-	}},
-	{"java", "loss-as-release", earlyNotice, truthful, []edit{
-		{"engine/Grant.java", ".setKind(kind)", ""},
-	}},
-	{"java", "assumes-longer-limit", unansweredExtend, safeLeases, []edit{
-		{"engine/HoldLimit.java", "Math.min(endBefore, ", "Math.max(endBefore, "},
-	}},
-	{"java", "never-gives-up", lostLeader, noOrphans, []edit{
-		{"engine/Grant.java", "timer.after(session.ttl() + ", "timer.after(1000 * session.ttl() + "},
-	}},
-	{"java", "refusal-ends-a-release", refusedRelease, noOrphans, []edit{
-		{"engine/Reasons.java", "isTransient(answer.getReason()) || answer.getIndex() == 0", "false"},
-	}},
-	{"java", "repeat-with-new-sequence", eachFault(proxy.Append), exactlyOnce, []edit{
-		{"engine/Window.java", "request.setSession(session)", "if (wasSent() && request.hasAppend()) { awaited.remove(sequence); awaited.put(sequence = next++, this); }\nrequest.setSession(session)"},
-	}},
-	{"java", "never-cancels", cancellation, noOrphans, []edit{
-		{"engine/Attempt.java", "undelivered != null || !operation.wasSent()", "true"},
-	}},
-	{"java", "waiters-fill-the-window", fullWindow, noLoss, []edit{
-		{"engine/Window.java", "limit(Priority.ORDINARY) * 3 / 4", "size"},
-		{"engine/Window.java", "size - 1 - Math.max(1, size / 64)", "size"},
-	}},
-	{"java", "release-drops-appends", lastWrites, ordered, []edit{
-		{"engine/Grant.java", "ending = decided;", "ending = decided; writes.failAll(() -> new DlmException(\"released\"));"},
-	}},
-	{"java", "stays-with-frozen-member", frozenBehindBalancer, noLoss, []edit{
-		{"engine/Router.java", "create(this::search)", "create(() -> {})"},
-	}},
-	{"java", "ignores-rollback", alone(lateRollback), result, []edit{
-		{"engine/Session.java", "sent.isContradictedBy(answer)", "false"},
-	}},
-	{"java", "forgets-earlier-token", alone(renamedToken), leaseKept, []edit{
-		{"engine/Keyring.java", "if (!hasSessions) {", "if (true) {"},
-	}},
-	{"java", "expired-ignores-the-mark", expiredAndRevoked, result, []edit{
-		{"engine/Router.java", "cluster.equals(why.unusedIn())", "false"},
-	}},
-	{"java", "expired-needs-one-mark", expiredAndInDoubt, result, []edit{
-		{"engine/Keyring.java", "unused.containsAll(accepted)", "!unused.isEmpty()"},
-	}},
-	{"java", "forgets-addresses", nameOutage, noLoss, []edit{
-		{"engine/Endpoints.java", "!addresses.isEmpty()", "true"},
-	}},
 	{"java", "reads-any-file", largeFile, oneFile, []edit{
 		{"FileStream.java", "answer.getFiles(0).getId() != file.getId()", "false"},
 	}},
@@ -336,7 +269,7 @@ func (e edit) apply(t *testing.T, text []byte) []byte {
 }
 
 func TestBugsApply(t *testing.T) {
-	for _, b := range bugs {
+	for _, b := range allBugs(t) {
 		for _, e := range b.edits {
 			text, err := os.ReadFile(filepath.Join(sources[b.library], e.file))
 			must(t, err)
@@ -348,7 +281,7 @@ func TestBugsApply(t *testing.T) {
 // brokenJobs plants the bugs that -run selects, before any lease has to compete with a compiler.
 func (s *suite) brokenJobs(t *testing.T) (jobs []job) {
 	for _, l := range s.libraries {
-		for _, b := range bugs {
+		for _, b := range allBugs(t) {
 			name := b.library + "/broken-" + b.name
 			if b.library != l.name || b.library == "go" && !*long || !isSelected(t, name) {
 				continue

@@ -37,6 +37,7 @@
 // or Deno, and the in-memory fakes. A fake has neither a proxy nor servers, so the runner asks its driver
 // for the tables. The drawn faults include every variant in -clients but the fakes.
 //
-// Each client in broken_test.go has one planted bug, and must fail the check that is meant for it.
+// Each client in broken_test.go has one planted bug, and must fail the check that is meant for it. Those
+// in violations_test.go each break a rule of docs/protocol.md, whose own scenarios must catch them.
 // The flag -test.short skips those clients, and the servers of all but the last release.
 package conformance

@@ -129,6 +129,21 @@ func atLeastAfterCrash(r *run) {
 	next.finish()
 }
 
+// lockDelay cuts a holder off. Its lock must stay unavailable for the lease and then for the delay.
+func lockDelay(r *run) {
+	const delay = 2 * time.Second
+	a, rival := r.join(r.library).actor("holder", r.lease(shortLease)), r.rival()
+	before := time.Now()
+	h := a.acquire(request{Lock: "lock", LockDelay: delay.Seconds()})
+	a.inject(proxy.Partition)
+	next := rival.acquire(theLock)
+	kept := next.grant.reported.Sub(before)
+	r.require(kept >= a.ttl+delay, result, "a TTL of %v and a lock-delay of %v ended after %v", a.ttl, delay, kept)
+	a.heal()
+	h.send("release").expect(protocol.Lost)
+	next.release()
+}
+
 // earlyLoss releases a lock between the notice of its hold limit and the limit itself.
 func earlyLoss(r *run) {
 	a := r.join(r.library).actor("holder", forever)

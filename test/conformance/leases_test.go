@@ -22,6 +22,14 @@ const moment = 300 * time.Millisecond
 
 var dropped = proxy.Fate{Fault: proxy.Drop}
 
+// withoutAnswers lets requests take effect, and the client reconnect, but tells it no outcome.
+func withoutAnswers(m proxy.Message) proxy.Fate {
+	if m.Answer && m.Kind != proxy.Other {
+		return dropped
+	}
+	return proxy.Fate{}
+}
+
 // concurrently runs the cases of a scenario, each under its name.
 func (r *run) concurrently(cases map[string]func(name string)) {
 	together(r, slices.Sorted(maps.Keys(cases)), func(name string) { cases[name](name) })
@@ -184,7 +192,7 @@ func crossedExtends(r *run) {
 		a.untilInjected(1)
 		calls = append(calls, h.extend(second))
 		r.sleep(moment)
-		a.inject(proxy.Partition) // the delayed message has passed this point
+		a.inject(withoutAnswers) // the delayed message has passed this point
 		close(late)
 		r.sleep(short + moment)
 		h.requireNoFalseClaim()

@@ -20,7 +20,7 @@ func withoutNotices(m proxy.Message) proxy.Fate {
 	return proxy.Fate{}
 }
 
-// manyLosses has one renewal report several losses, and cuts the holder off after it.
+// manyLosses has a renewal report several losses, one of them in a group, and then cuts the holder off.
 func manyLosses(r *run) {
 	a, rival := r.join(r.library).actor("holder", r.lease(serviceLease)), r.rival()
 	var holds []*hold
@@ -29,12 +29,14 @@ func manyLosses(r *run) {
 	}
 	a.inject(withoutNotices)
 	together(r, holds, func(h *hold) { r.revoke(&hold{grant: h.grants()[len(h.also)]}) })
-	renewed := false
+	renewals := 0
 	a.inject(func(m proxy.Message) proxy.Fate {
-		if renewed {
+		if renewals == 2 { // the first may have preceded the revocations
 			return dropped
 		}
-		renewed = m == renewedAnswer
+		if m == renewedAnswer {
+			renewals++
+		}
 		return withoutNotices(m)
 	})
 	together(r, []string{"lock", "shared", "second"}, func(lock string) { rival.acquire(request{Lock: lock}).release() })

@@ -104,6 +104,7 @@ var scenarios = []scenario{
 	{name: "closed-without-release", play: closedWithoutRelease, needs: endsHoldsOnClose | hasLockDelays, variants: fakes},
 	{name: "hold-limit", play: holdLimit, needs: hasHoldLimits, variants: fakes},
 	{name: "early-notice", play: earlyNotice},
+	{name: "lock-delay", play: lockDelay, needs: hasLockDelays},
 	{name: "early-loss", play: earlyLoss, needs: hasHoldLimits},
 	{name: "left-to-hold-limit", play: leftToHoldLimit, needs: managesSessions | hasHoldLimits},
 	{name: "proxy-responses", play: proxyResponses, needs: speaksHTTP},

@@ -67,12 +67,7 @@ func unansweredExtend(r *run) {
 	a, rival := r.join(r.library).actor("holder", forever), r.rival()
 	h := a.acquire(request{Lock: "lock", HoldLimit: forever.Seconds()})
 	waiter := rival.enqueue(theLock)
-	a.inject(func(m proxy.Message) proxy.Fate {
-		if m.Answer && m.Kind != proxy.Other {
-			return proxy.Fate{Fault: proxy.Drop}
-		}
-		return proxy.Fate{}
-	})
+	a.inject(withoutAnswers)
 	extending := h.extend(300 * time.Millisecond)
 	next := waiter.granted()
 	a.heal()
