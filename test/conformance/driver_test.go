@@ -92,8 +92,8 @@ func (d *driver) capabilities(ctx context.Context) (declared capability, err err
 	r.protect(func() {
 		declared, err = parseCapabilities(d.send(r, protocol.Command{Op: "capabilities"}).ok().Capabilities)
 	})
-	if f, ok := errors.AsType[*failure](context.Cause(r.ctx)); ok {
-		err = errors.New(f.text)
+	if cause := context.Cause(r.ctx); cause != nil {
+		err = errors.New(failureText(cause))
 	}
 	if lines := d.warnings(); err != nil && len(lines) > 0 {
 		err = fmt.Errorf("%w\nits standard error:\n%s", err, strings.Join(lines[max(0, len(lines)-*traceLines):], "\n"))

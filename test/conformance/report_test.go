@@ -44,10 +44,13 @@ func (p *report) judgeScenario(sc scenario) (_ verdict, why string) {
 	case err == nil:
 		return checkPassed, ""
 	case checkOf(err) == harness:
-		return notChecked, err.Error()
+		return notChecked, "the suite failed: " + failureText(err)
 	}
-	return checkFailed, err.Error()
+	return checkFailed, fmt.Sprintf("against %q: %s", checkOf(err), failureText(err))
 }
+
+// failureText leaves out the name of the check, which alone would read like good news.
+func failureText(err error) string { return strings.TrimPrefix(err.Error(), string(checkOf(err))+": ") }
 
 // judgeRule also reports whether every scenario of the rule has had its say.
 func (p *report) judgeRule(r rule) (overall verdict, complete bool, details []string) {
@@ -107,10 +110,10 @@ R2  passed in part  Two
       not checked: secure (needs tls)
 R3  failed          Three
       passed: good
-      failed: bad (G2 safe leases: an overlap)
+      failed: bad (against "G2 safe leases": an overlap)
 R4  not checked     Four
       not checked: other (not selected by RUN)
-      not checked: unlucky (the runner works: no port)
+      not checked: unlucky (the suite failed: no port)
 4 rules: 2 passed (1 in part), 1 failed, 1 not checked
 `
 	if got.String() != want {
