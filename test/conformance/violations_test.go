@@ -40,6 +40,9 @@ var violations = map[string][]violation{
 		{"java", "attach-is-a-sample", "false-samples", safeLeases, []edit{
 			{"engine/Session.java", "} else if (answer.getStamp() > sent.stampBefore()) {", "} else if (answer.getStamp() <= sent.stampBefore()) { extendLease(sent, answer); } else {"},
 		}},
+		{"java", "ignores-raised-drift", "raised-drift", safeLeases, []edit{
+			{"engine/Router.java", "rho() > before", "false"},
+		}},
 	},
 	"R2": {
 		{"java", "clock-stops-in-suspend", "suspend", safeLeases, []edit{
@@ -122,6 +125,9 @@ var violations = map[string][]violation{
 		{"typescript", "limit-from-answer", "late-limit", safeLeases, []edit{
 			{"claim.ts", "return sent + ", `return require("./clock.js").now() + `},
 		}},
+		{"java", "timeout-restores-the-limit", "abandoned-extend", safeLeases, []edit{
+			{"engine/HoldLimit.java", "mayHaveEffect = true;", ""},
+		}},
 	},
 	"R7": {
 		{"java", "never-gives-up", "unreleased-loss", noOrphans, []edit{
@@ -180,6 +186,9 @@ var violations = map[string][]violation{
 		}},
 		{"java", "appends-overtake", "appends-under-faults", ordered, []edit{
 			{"engine/Grant.java", "writes.add(file, data, result)", "new Writes(engine, this).add(file, data, result)"},
+		}},
+		{"java", "abandoned-write-lands", "abandoned-write", ordered, []edit{
+			{"engine/Window.java", "fence = next;", ""},
 		}},
 	},
 	"R12": {
@@ -247,6 +256,14 @@ var violations = map[string][]violation{
 		}},
 		{"java", "expired-believes-any-cluster", "expired-and-refused", result, []edit{
 			{"engine/Router.java", "cluster.equals(why.unusedIn())", `!java.util.Objects.toString(why.unusedIn(), "").isEmpty()`},
+		}},
+	},
+	"R17": {
+		{"java", "counts-a-limit-once", "missed-pause", safeLeases, []edit{
+			{"engine/LimitDeadline.java", "newer.sent() <= sample.sent()", "true"},
+		}},
+		{"java", "trusts-an-extension", "forgotten-extend", safeLeases, []edit{
+			{"engine/Session.java", "audit.startIfNeeded();", ""},
 		}},
 	},
 }
