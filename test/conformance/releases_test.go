@@ -33,6 +33,10 @@ var knownFaults = []knownFault{
 	{[]string{"concurrent-appends"}, []string{"0.3", "0.4", "0.5"}, speaksHTTP},
 	// A release fails the pending appends.
 	{[]string{"last-writes"}, []string{"0.6"}, speaksHTTP},
+	// A JWT is rejected as a malformed token.
+	{[]string{"other-name"}, []string{"0.3", "0.4", "0.5", "0.6"}, speaksHTTP},
+	// A lost hold has a session of its own, which is left to expire.
+	{[]string{"unreleased-loss"}, []string{"0.3"}, speaksHTTP},
 	// The leader's mark on an expired token is ignored.
 	{[]string{"expired-and-refused", "expired-and-revoked", "expired-and-in-doubt"}, []string{"0.3", "0.4", "0.5", "0.6", "0.7"}, speaksHTTP},
 	// A hold limit is converted to local time only once.
