@@ -75,6 +75,7 @@ func (h *hold) onRenewAnswer(e *Engine, r *request, a *dlmv1.Answer) {
 	if a.GetReason() == dlmv1.Reason_REASON_OK {
 		replaced := func(p pendingLimit) bool { return p.abandoned() && p.closedBy <= r.sequence }
 		h.pendingLimits = slices.DeleteFunc(h.pendingLimits, replaced)
+		h.renewed = true
 		h.updateDeadline(a.GetHoldDeadline(), a.GetIndex())
 	}
 	h.armLimit(e)

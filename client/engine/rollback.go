@@ -53,20 +53,6 @@ func (s *session) isForgottenIn(a *dlmv1.Answer) bool {
 	})
 }
 
-// undoForgottenRenews goes back to the earlier hold limits that the answer to a reattach lists. If
-// another request has overtaken the reattach, nothing else shows that a Renew was forgotten.
-func (s *session) undoForgottenRenews(a *dlmv1.Answer) {
-	for _, listed := range a.GetHolds() {
-		h := s.holds[listed.GetToken()]
-		if h == nil || h.index > s.atReattach.index { // the answer may be older than the hold's limit
-			continue
-		}
-		h.index = min(h.index, a.GetIndex()-1) // so that the next Renew counts in a shorter log
-		h.updateDeadline(listed.GetHoldDeadline(), h.index)
-		h.armLimit(s.e)
-	}
-}
-
 // mayHaveEnded reports whether a mode change or a hold limit may have ended a hold by a cluster time.
 func (h *hold) mayHaveEnded(stamp uint64) bool {
 	limitPassed := h.deadline != 0 && h.deadline <= stamp

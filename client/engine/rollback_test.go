@@ -86,3 +86,44 @@ func TestForgottenRenewDoesNotCount(t *testing.T) {
 	})
 	s.wantLease(id, 8*time.Second)
 }
+
+func TestForgottenRenewBeyondTheFirstPage(t *testing.T) {
+	for name, c := range map[string]struct {
+		renewed bool
+		page    []*dlmv1.Hold
+		want    uint64
+	}{
+		"never renewed": {},
+		"remembered":    {true, []*dlmv1.Hold{{Lock: "x", Token: 5, HoldDeadline: stampAt(time.Hour)}}, stampAt(time.Hour)},
+		"forgotten":     {true, []*dlmv1.Hold{{Lock: "x", Token: 5, HoldDeadline: stampAt(time.Minute)}}, stampAt(time.Minute)},
+		"ended":         {true, nil, stampAt(10 * time.Second)},
+	} {
+		s := newScript(t, Config{})
+		id := s.open()
+		s.lock(id, "w", 4)
+		s.lock(id, "x", 5)
+		if c.renewed {
+			_, r := s.renew(id, time.Hour)
+			s.renewed(r, 50)
+		}
+		s.e.CredentialsChanged(s.now)
+		s.answer(&dlmv1.Answer{
+			Key: s.linkWith(1)[0].GetAttach().GetKey(), Session: id, Index: 10, Stamp: stampAt(1), NextSequence: 9,
+			Holds: []*dlmv1.Hold{{Lock: "w", Token: 4}}, MoreHolds: true,
+		})
+		frames := s.flush().Frames
+		if (len(frames) > 0) != c.renewed {
+			t.Fatalf("%s: it sends %v", name, frames)
+		}
+		for _, f := range frames {
+			read := f.Frame.GetReads()[0]
+			if read.GetListHolds().GetAfter().GetToken() != 4 {
+				t.Errorf("%s: it reads %v", name, read)
+			}
+			s.receive(&dlmv1.ServerFrame{Reads: []*dlmv1.ReadAnswer{{Id: read.GetId(), Index: 10, Holds: c.page}}})
+		}
+		if got := s.e.holdOf(id, 5).deadline; got != c.want || len(s.e.reads) > 0 {
+			t.Errorf("%s: the deadline is %d, want %d; %d reads are open", name, got, c.want, len(s.e.reads))
+		}
+	}
+}
