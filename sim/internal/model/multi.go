@@ -86,15 +86,16 @@ func (k *lockState) grantable(now uint64, w *waiter) bool {
 
 // waitsNeedlessly reports whether an acquire that still waits after an entry could have all its locks.
 func (l *Log) waitsNeedlessly(p queuePosition) bool {
-	positions := l.positions(&dlmv1.Answer{Session: p.w.session, Sequence: p.w.sequence})
-	delayed := slices.ContainsFunc(positions, func(o queuePosition) bool { return o.k.delayed > l.Now })
-	return !delayed && len(p.ahead()) == 0 && l.grantableSkipping(p.k, p.w)
+	return len(p.ahead()) == 0 && l.grantableSkipping(p.k, p.w)
 }
 
 // grantableSkipping reports whether a waiter could have all its locks if it skipped the queue of k. It
-// cannot skip an upgrade.
+// cannot skip an upgrade, nor a lock-delay that has begun earlier in this entry.
 func (l *Log) grantableSkipping(k *lockState, w *waiter) bool {
 	for _, p := range l.positions(&dlmv1.Answer{Session: w.session, Sequence: w.sequence}) {
+		if p.k.delayed > l.Now {
+			return false
+		}
 		if !p.k.grantable(l.Now, p.w) || p.k != k && len(p.ahead()) > 0 {
 			return false
 		}
