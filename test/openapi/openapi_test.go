@@ -191,6 +191,7 @@ func TestOpenAPI(t *testing.T) {
 	d.call(404, "readFile", "missing", nil)
 	d.call(200, "revokeLock", "c", object{"why": "enough"})
 	d.call(200, "renewSession", "", holder)
+	d.call(200, "listHolds", "", object{"session": opened["session"]})
 	d.call(200, "getLock", "a/b", nil)
 	d.call(200, "getLock", "free", nil)
 	d.call(200, "listLocks", "?limit=1", nil)
