@@ -35,13 +35,29 @@ func (s *session) onForeign(now time.Duration, r *request, a *dlmv1.Answer) {
 		s.foreign = true
 		e.foreign = append(e.foreign, s)
 	}
-	e.router.Denied(now, route.Foreign)
+	s.forgetRefusedRenewal()
+	if !e.hasRefusedRenewalBefore(s) {
+		e.router.Denied(now, route.Foreign)
+	}
 	if r == nil {
 		return
 	}
 	r.refusal = errorOf(a)
 	if r.awaitsRetry() {
 		e.backOff(now, r)
+	}
+}
+
+// hasRefusedRenewalBefore reports whether a session that expires before s still needs this link. Sessions
+// of different names take turns, and an overloaded leader could otherwise refuse one in each of its turns.
+func (e *Engine) hasRefusedRenewalBefore(s *session) bool {
+	other := e.refusedRenewal
+	return other != nil && other.err == nil && other.deadline < s.deadline
+}
+
+func (s *session) forgetRefusedRenewal() {
+	if s.e.refusedRenewal == s {
+		s.e.refusedRenewal = nil
 	}
 }
 

@@ -151,3 +151,38 @@ func TestDenialUnderTheEarlierNameSaysWhatToDo(t *testing.T) {
 		t.Error("the denial does not say what to do")
 	}
 }
+
+func TestRefusedRenewalGetsItsTurnBeforeAnotherName(t *testing.T) {
+	s := newScript(t, Config{})
+	s.lock(s.open(), "x", 5)
+	s.e.OpenSession(s.now, 0, SessionOptions{})
+	s.answer(&dlmv1.Answer{
+		Key: s.requests()[0].GetOpen().GetKey(), Session: 8, Instance: 1, Index: 2, Stamp: stampAt(0), NextSequence: 1,
+		SessionDeadline: stampAt(5 * time.Second), TtlNanos: uint64(5 * time.Second),
+	})
+	s.now += time.Millisecond
+	s.e.CredentialsChanged(s.now)
+	// Session 7 has the earlier name. Session 8 has the new one, and is renewed at its third attempt.
+	attempts := 0
+	for sent := s.linkWith(1); len(s.fx.Dial) == 0; sent = s.requests() {
+		for _, r := range sent {
+			a := &dlmv1.Answer{Session: 8, Sequence: r.GetSequence(), Reason: dlmv1.Reason_REASON_OVERLOADED}
+			switch {
+			case r.GetSession() == 7:
+				s.deny(r, 0)
+			case r.GetKeepAlive() != nil:
+				if attempts++; attempts >= 3 {
+					a.Reason, a.Index, a.Stamp, a.SessionDeadline = 0, 3, stampAt(0), stampAt(5*time.Second)
+				}
+				s.answer(a)
+			}
+		}
+		s.now += time.Millisecond
+		if _, live := s.e.SessionEnd(8); !live {
+			t.Fatal("the client stays with the new name")
+		}
+	}
+	if attempts != 3 {
+		t.Errorf("the client goes back to the earlier name after %d attempts, want 3", attempts)
+	}
+}
