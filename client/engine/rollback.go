@@ -31,6 +31,7 @@ func predates(a *dlmv1.Answer, r *request) bool {
 type progress struct {
 	sequence uint64 // the highest of a request that has succeeded
 	token    uint64 // the highest that was granted
+	deadline uint64 // of the lease; set only in session.atReattach
 	index    uint64 // the highest of a request that has succeeded
 }
 
