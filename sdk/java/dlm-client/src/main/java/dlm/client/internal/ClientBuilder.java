@@ -8,6 +8,8 @@ import dlm.client.InvalidArgumentException;
 import dlm.client.internal.engine.Credentials;
 import dlm.client.internal.engine.Label;
 import dlm.client.internal.net.Address;
+import dlm.client.internal.net.Connection;
+import dlm.client.internal.net.SocketConnection;
 import java.io.File;
 import java.io.IOException;
 import java.net.InetAddress;
@@ -28,6 +30,7 @@ public final class ClientBuilder implements Dlm.Builder {
   private final Map<String, Path> files = new HashMap<>();
   private Map<String, String> environment = System.getenv();
   private EventLoop.Resolver resolver = InetAddress::getAllByName;
+  private Connection.Dialer dialer = SocketConnection::new;
   private @Nullable String servers;
   private @Nullable SSLContext sslContext;
   private @Nullable String token;
@@ -100,8 +103,17 @@ public final class ClientBuilder implements Dlm.Builder {
     return this;
   }
 
+  Dlm.Builder dialer(Connection.Dialer dialer) {
+    this.dialer = dialer;
+    return this;
+  }
+
   @Override
   public Dlm build() {
+    return new Client(startLoop());
+  }
+
+  EventLoop startLoop() {
     List<Address> addresses = addresses();
     boolean onlyHttp = addresses.stream().allMatch(address -> address.scheme().equals("http"));
     boolean https = addresses.stream().anyMatch(address -> address.scheme().equals("https"));
@@ -114,10 +126,11 @@ public final class ClientBuilder implements Dlm.Builder {
             names,
             source,
             resolver,
+            dialer,
             label != null ? Label.chosen(label) : Label.byDefault(defaultLabel()),
             retryFor);
     loop.start();
-    return new Client(loop);
+    return loop;
   }
 
   private List<Address> addresses() {

@@ -59,6 +59,7 @@ final class EventLoop implements Effects, Connection.Listener {
   private final Map<Dial, Connection> connections = new HashMap<>();
   private final CredentialSource credentials;
   private final Resolver resolver;
+  private final Connection.Dialer dialer;
   private final Selector selector;
   private final Engine engine;
   private final Thread thread = Helpers.daemon("dlm-client", this::run);
@@ -69,10 +70,12 @@ final class EventLoop implements Effects, Connection.Listener {
       List<String> servers,
       CredentialSource credentials,
       Resolver resolver,
+      Connection.Dialer dialer,
       Label label,
       long retryFor) {
     this.credentials = credentials;
     this.resolver = resolver;
+    this.dialer = dialer;
     nextReload = credentials.canChange() ? TICK : FOREVER;
     try {
       selector = Selector.open();
@@ -226,7 +229,7 @@ final class EventLoop implements Effects, Connection.Listener {
   @Override
   public void dial(Dial dial) {
     try {
-      connections.put(dial, new Connection(dial, selector, helpers, this));
+      connections.put(dial, dialer.open(dial, selector, helpers, this));
     } catch (IOException | RuntimeException e) {
       onEnd(dial, new Disconnect(Disconnect.Kind.BROKEN, e.toString()));
     }
