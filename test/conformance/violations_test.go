@@ -185,7 +185,7 @@ var violations = map[string][]violation{
 			{"engine/Grant.java", " || !writes.isEmpty()", ""},
 		}},
 		{"java", "appends-overtake", "appends-under-faults", ordered, []edit{
-			{"engine/Grant.java", "writes.add(file, data, result)", "new Writes(engine, this).add(file, data, result)"},
+			{"engine/Grant.java", "writes.add(lock, file, data, result)", "new Writes(engine, this).add(lock, file, data, result)"},
 		}},
 		{"java", "abandoned-write-lands", "abandoned-write", ordered, []edit{
 			{"engine/Window.java", "fence = next;", ""},

@@ -7,6 +7,16 @@ import java.util.concurrent.locks.Lock;
  * of hold are the same lock, so they need no cache. Reentry keeps the first entry's options. Tasks
  * that share or change threads must use a {@link Hold} instead.
  *
+ * <p>Locking names that the thread already holds is a reentry too: the read lock inside the write
+ * lock, or some names of a {@link Dlm#lockAll}. Each such lock counts its own entries. The outer
+ * hold keeps its mode and all of its names until the last of these locks is unlocked. A shared lock
+ * that partly overlaps the thread's shared locks acquires only the missing names.
+ *
+ * <p>An upgrade from shared to exclusive, or any other partial overlap, would make the thread wait
+ * for itself. Then {@link #lock} and {@link #lockInterruptibly} throw {@link
+ * IllegalStateException}, and {@code tryLock} returns false at once. Semaphores and pools are
+ * exempt from these rules: they are reentered only with the same weight.
+ *
  * <p>A lost lock is never acquired again silently. Reentering it throws {@link LockLostException}
  * and does not count as an entry. The last {@link #unlock} releases it, and then throws that too.
  * Methods that acquire throw {@link UnavailableException} if no server answers. Conditions are not
@@ -14,7 +24,9 @@ import java.util.concurrent.locks.Lock;
  */
 public interface FencedLock extends Lock {
   /**
-   * Returns the current thread's hold, for its token and its loss. End it with {@link #unlock}.
+   * Returns the current thread's hold, for its token and its loss. End it with {@link #unlock}. It
+   * has this lock's names and their tokens. Closing it releases nothing that another lock of the
+   * thread still uses.
    *
    * @throws IllegalMonitorStateException if the thread has not locked this lock
    */

@@ -66,7 +66,8 @@ public interface Hold extends AutoCloseable {
    * Appends to a file on the servers, which accept that only while this exclusive hold is current.
    * A hold's writes take effect once, in order, and before its release. After an interrupt, a loss
    * or an {@link UnavailableException}, the write may or may not take effect, but never after a
-   * later write that has succeeded.
+   * later write that has succeeded. With several locks, the first one guards the file: see {@link
+   * #appendUnder}.
    *
    * @return the offset at which the data begins
    */
@@ -80,6 +81,42 @@ public interface Hold extends AutoCloseable {
 
   /** Like {@link #delete}, without blocking. */
   CompletableFuture<Void> deleteAsync(String file);
+
+  /**
+   * Like {@link #append}, to a file that the named lock guards. The writes under all locks of a
+   * hold keep the order of the calls.
+   *
+   * @throws InvalidArgumentException if the lock is not among {@link #tokens}
+   */
+  default long appendUnder(String lock, String file, byte[] data) throws InterruptedException {
+    requireFirst(lock);
+    return append(file, data);
+  }
+
+  /** Like {@link #appendUnder}, without blocking. */
+  default CompletableFuture<Long> appendUnderAsync(String lock, String file, byte[] data) {
+    requireFirst(lock);
+    return appendAsync(file, data);
+  }
+
+  /** Like {@link #delete}, for a file that the named lock guards: see {@link #appendUnder}. */
+  default void deleteUnder(String lock, String file) throws InterruptedException {
+    requireFirst(lock);
+    delete(file);
+  }
+
+  /** Like {@link #deleteUnder}, without blocking. */
+  default CompletableFuture<Void> deleteUnderAsync(String lock, String file) {
+    requireFirst(lock);
+    return deleteAsync(file);
+  }
+
+  private void requireFirst(String lock) {
+    if (!lock.equals(name())) {
+      throw new UnsupportedOperationException(
+          getClass().getName() + " writes only under its first lock, \"" + name() + "\"");
+    }
+  }
 
   /**
    * Releases the lock. It waits up to 5 seconds for the cluster, also if the thread is interrupted,

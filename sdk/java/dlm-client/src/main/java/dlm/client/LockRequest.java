@@ -1,8 +1,14 @@
 package dlm.client;
 
+import static java.util.Objects.requireNonNull;
+
+import dlm.client.internal.LockedCall;
 import java.time.Duration;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CompletionStage;
+import java.util.function.Function;
+import org.jspecify.annotations.Nullable;
 
 /**
  * A lock and the options to acquire it with. It is immutable and reusable: each option returns a
@@ -76,13 +82,76 @@ public interface LockRequest {
    * orTimeout} does, withdraws the acquire and releases a late grant.
    *
    * <p>Cancelling a dependent stage cancels this future too, unless it has just completed. That
-   * stage would then never see the hold, so prefer to cancel this future itself.
+   * stage would then never see the hold, so prefer to cancel this future itself. A {@code get} that
+   * times out cancels nothing. {@link #callLockedAsync} leaves no hold behind in either case.
    */
   CompletableFuture<Hold> acquireAsync();
 
   /** Like {@link #tryAcquire()}, with a future as that of {@link #acquireAsync}. */
   CompletableFuture<Optional<Hold>> tryAcquireAsync();
 
+  /**
+   * Waits as {@link #acquire} does, runs the work in this thread, and releases the lock. An
+   * exception of the work is passed on, with that of the release as a suppressed one.
+   *
+   * @throws LockLostException if the hold was lost. The work does not start after a known loss.
+   */
+  default <T extends @Nullable Object, E extends Exception> T callLocked(LockedFunction<T, E> work)
+      throws E, InterruptedException {
+    requireNonNull(work, "work");
+    try (Hold hold = acquire()) {
+      hold.check();
+      return work.call(hold);
+    }
+  }
+
+  /** Like {@link #callLocked}, for work without a result. */
+  default <E extends Exception> void runLocked(LockedConsumer<E> work)
+      throws E, InterruptedException {
+    requireNonNull(work, "work");
+    callLocked(
+        hold -> {
+          work.run(hold);
+          return true;
+        });
+  }
+
+  /**
+   * Like {@link #callLocked}, without blocking. The work starts on a helper thread, and the lock is
+   * released when the stage that it returns completes. The future completes after the release.
+   *
+   * <p>Cancelling the future or a dependent stage, or completing either as {@code orTimeout} does,
+   * withdraws the acquire. Work that has started keeps the lock until its stage completes. That
+   * stage is never cancelled, because this would complete it without stopping the work.
+   */
+  default <T extends @Nullable Object> CompletableFuture<T> callLockedAsync(
+      Function<? super Hold, ? extends CompletionStage<T>> work) {
+    return LockedCall.start(this, Runnable::run, work);
+  }
+
   /** Returns a reentrant lock with these options. Its methods decide how long to wait. */
   FencedLock asLock();
+
+  /**
+   * Returns the shared and the exclusive form of {@link #asLock}.
+   *
+   * @throws InvalidArgumentException if this request is shared, or is for a semaphore or a pool
+   */
+  default FencedReadWriteLock asReadWriteLock() {
+    return new FencedReadWriteLock(shared().asLock(), asLock());
+  }
+
+  /** The work of {@link #callLocked}. */
+  @FunctionalInterface
+  interface LockedFunction<T extends @Nullable Object, E extends Exception> {
+    /** Computes a result while the lock is held. */
+    T call(Hold hold) throws E, InterruptedException;
+  }
+
+  /** The work of {@link #runLocked}. */
+  @FunctionalInterface
+  interface LockedConsumer<E extends Exception> {
+    /** Runs while the lock is held. */
+    void run(Hold hold) throws E, InterruptedException;
+  }
 }

@@ -32,7 +32,7 @@ final class RegistryLock implements FencedLock {
     Hold hold = delegate.hold();
     long remaining = hold.remaining().toNanos();
     Optional<Loss> loss = hold.loss();
-    CompletableFuture<Void> release = hold.releaseAsync();
+    CompletableFuture<Void> release = hold.releaseAsync(); // spares the thread's other locks
     delegate.unlock(); // does not wait, because the hold is already released
     if (loss.isPresent()) {
       throw new LockLostException(loss.get());

@@ -82,6 +82,30 @@ class DlmLockRegistryTest {
   }
 
   @Test
+  void keyInsideALockAllHasItsOwnTokenAndSparesTheOuterHold() throws Exception {
+    FencedLock outer = dlm.lockAll(List.of("app/a", "app/b")).asLock();
+    outer.lock();
+    long token = registry.executeLocked("b", () -> registry.obtain("b").hold().token());
+    assertTrue(dlm.check("app/b", token));
+    assertTrue(outer.isHeldByCurrentThread());
+
+    registry.obtain("b").lock();
+    outer.unlock();
+    assertTrue(dlm.check("app/b", token));
+    registry.obtain("b").unlock();
+    until(() -> dlm.lookup("app/a").holders().isEmpty());
+  }
+
+  @Test
+  void unlockSparesAReadLockThatWasTakenInside() throws Exception {
+    FencedLock reader = dlm.lock("app/a").shared().asLock();
+    registry.executeLocked("a", () -> reader.lock());
+    assertTrue(dlm.check("app/a", reader.hold().token()));
+    reader.unlock();
+    until(() -> dlm.lookup("app/a").holders().isEmpty());
+  }
+
+  @Test
   void distinctKeysAreDistinctLocks() {
     String tooLong = "é".repeat(126);
     String hashed = new LockNames("app").of(tooLong).substring("app/".length());

@@ -6,6 +6,7 @@ import static java.util.Objects.requireNonNull;
 
 import dlm.client.InvalidArgumentException;
 import java.time.Duration;
+import java.util.Set;
 import java.util.concurrent.TimeUnit;
 
 /** Rejects what a message cannot carry faithfully. The server checks everything else. */
@@ -36,6 +37,14 @@ final class Arguments {
       throw new InvalidArgumentException("the name is empty");
     }
     return name;
+  }
+
+  static String oneOf(Set<String> held, String lock) {
+    if (!held.contains(requireNonNull(lock, "the lock"))) {
+      throw new InvalidArgumentException(
+          "the lock \"" + lock + "\" is not among the hold's locks " + held);
+    }
+    return lock;
   }
 
   static void size(String what, long bytes) {

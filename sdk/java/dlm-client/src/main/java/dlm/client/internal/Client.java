@@ -24,6 +24,8 @@ final class Client implements Dlm {
   /** Has an entry only while a thread is inside a lock, so it needs no eviction. */
   final Map<ThreadLock.Owner, ThreadLock.Ownership> owners = new ConcurrentHashMap<>();
 
+  final ThreadHolds threadHolds = new ThreadHolds();
+
   private final Queries queries;
 
   Client(EventLoop loop) {

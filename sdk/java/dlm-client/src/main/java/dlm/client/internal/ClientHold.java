@@ -128,28 +128,49 @@ final class ClientHold implements Hold {
 
   @Override
   public long append(String file, byte[] data) throws InterruptedException {
-    return Futures.await(startWrite(file, ByteString.copyFrom(data)));
+    return Futures.await(startWrite(name(), file, ByteString.copyFrom(data)));
   }
 
   @Override
   public CompletableFuture<Long> appendAsync(String file, byte[] data) {
-    return Futures.publish(startWrite(file, ByteString.copyFrom(data)), loop::dispatch);
+    return Futures.publish(startWrite(name(), file, ByteString.copyFrom(data)), loop::dispatch);
   }
 
   @Override
   public void delete(String file) throws InterruptedException {
-    Futures.await(startWrite(file, null));
+    Futures.await(startWrite(name(), file, null));
   }
 
   @Override
   public CompletableFuture<Void> deleteAsync(String file) {
-    return Futures.publish(startWrite(file, null).thenAccept(offset -> {}), loop::dispatch);
+    return Futures.publish(startWrite(name(), file, null).thenAccept(offset -> {}), loop::dispatch);
   }
 
-  private CompletableFuture<Long> startWrite(String file, @Nullable ByteString data) {
+  @Override
+  public long appendUnder(String lock, String file, byte[] data) throws InterruptedException {
+    return Futures.await(startWrite(lock, file, ByteString.copyFrom(data)));
+  }
+
+  @Override
+  public CompletableFuture<Long> appendUnderAsync(String lock, String file, byte[] data) {
+    return Futures.publish(startWrite(lock, file, ByteString.copyFrom(data)), loop::dispatch);
+  }
+
+  @Override
+  public void deleteUnder(String lock, String file) throws InterruptedException {
+    Futures.await(startWrite(lock, file, null));
+  }
+
+  @Override
+  public CompletableFuture<Void> deleteUnderAsync(String lock, String file) {
+    return Futures.publish(startWrite(lock, file, null).thenAccept(offset -> {}), loop::dispatch);
+  }
+
+  private CompletableFuture<Long> startWrite(String lock, String file, @Nullable ByteString data) {
+    Arguments.oneOf(grant.tokens.keySet(), lock);
     Arguments.size(
         "the append", 3L * Arguments.name(file).length() + (data == null ? 0 : data.size()));
-    return loop.call((engine, result) -> grant.write(file, data, result));
+    return loop.call((engine, result) -> grant.write(lock, file, data, result));
   }
 
   @Override

@@ -4,6 +4,7 @@ import static dlm.client.internal.engine.Nanos.MILLISECOND;
 
 import com.google.protobuf.ByteString;
 import dlm.client.FencedLock;
+import dlm.client.FencedReadWriteLock;
 import dlm.client.Hold;
 import dlm.client.InvalidArgumentException;
 import dlm.client.LockRequest;
@@ -13,9 +14,12 @@ import dlm.client.internal.engine.LockOptions;
 import dlm.v1.Dlm.Acquire;
 import dlm.v1.Dlm.Mode;
 import java.time.Duration;
+import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CompletionStage;
 import java.util.function.Function;
+import org.jspecify.annotations.Nullable;
 
 /** The implementation of {@link LockRequest}. */
 final class ClientLockRequest implements LockRequest {
@@ -36,13 +40,13 @@ final class ClientLockRequest implements LockRequest {
     return options.acquire().toBuilder();
   }
 
-  private LockRequest with(Acquire.Builder acquire) {
+  private ClientLockRequest with(Acquire.Builder acquire) {
     return with(
         new LockOptions(
             acquire.build(), options.ttl(), options.stopEarly(), options.keepWhenLost()));
   }
 
-  private LockRequest with(LockOptions changed) {
+  private ClientLockRequest with(LockOptions changed) {
     return new ClientLockRequest(client, changed, waitNanos);
   }
 
@@ -127,8 +131,29 @@ final class ClientLockRequest implements LockRequest {
   }
 
   @Override
+  public <T extends @Nullable Object> CompletableFuture<T> callLockedAsync(
+      Function<? super Hold, ? extends CompletionStage<T>> work) {
+    return LockedCall.start(this, loop::dispatch, work);
+  }
+
+  @Override
   public FencedLock asLock() {
-    return new ThreadLock(this, options.acquire(), client.owners);
+    return new ThreadLock(this, options.acquire(), client.owners, client.threadHolds);
+  }
+
+  @Override
+  public FencedReadWriteLock asReadWriteLock() {
+    if (options.acquire().getMode() == Mode.MODE_SHARED) {
+      throw new InvalidArgumentException(
+          "a read-write lock needs an exclusive request, not shared(), a semaphore or a pool");
+    }
+    return LockRequest.super.asReadWriteLock();
+  }
+
+  /** Returns a request with the same options for other locks. */
+  ClientLockRequest withNames(List<String> names) {
+    return with(
+        message().setLock(names.get(0)).clearAlso().addAllAlso(names.subList(1, names.size())));
   }
 
   private CompletableFuture<Optional<Grant>> start(long wait) {

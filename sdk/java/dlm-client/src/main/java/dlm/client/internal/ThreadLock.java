@@ -7,7 +7,8 @@ import dlm.client.Hold;
 import dlm.v1.Dlm.Acquire;
 import dlm.v1.Dlm.Mode;
 import java.time.Duration;
-import java.util.HashSet;
+import java.util.HashMap;
+import java.util.LinkedHashSet;
 import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
@@ -32,17 +33,26 @@ final class ThreadLock implements FencedLock {
     }
   }
 
+  /** How one of the locking methods waits for the names that the thread does not hold yet. */
+  private interface Wait<E extends Exception> {
+    Optional<Hold> acquire(ClientLockRequest missing) throws E;
+  }
+
   private final ClientLockRequest request;
   private final Acquire acquire;
   private final Set<String> names;
   private final Map<Owner, Ownership> owners;
+  private final ThreadHolds holds;
 
-  ThreadLock(ClientLockRequest request, Acquire acquire, Map<Owner, Ownership> owners) {
+  ThreadLock(
+      ClientLockRequest request, Acquire acquire, Map<Owner, Ownership> owners, ThreadHolds holds) {
     this.request = request;
     this.acquire = acquire;
     this.owners = owners;
-    names = new HashSet<>(acquire.getAlsoList());
+    this.holds = holds;
+    names = new LinkedHashSet<>();
     names.add(acquire.getLock());
+    names.addAll(acquire.getAlsoList());
   }
 
   private Owner caller() {
@@ -52,8 +62,8 @@ final class ThreadLock implements FencedLock {
 
   @Override
   public void lock() {
-    if (!reenter()) {
-      enter(request.awaitUninterruptibly(FOREVER).orElseThrow());
+    if (!enter(missing -> missing.awaitUninterruptibly(FOREVER))) {
+      throw selfDeadlock();
     }
   }
 
@@ -62,14 +72,14 @@ final class ThreadLock implements FencedLock {
     if (Thread.interrupted()) {
       throw new InterruptedException();
     }
-    if (!reenter()) {
-      enter(request.await(FOREVER).orElseThrow());
+    if (!enter(missing -> missing.await(FOREVER))) {
+      throw selfDeadlock();
     }
   }
 
   @Override
   public boolean tryLock() {
-    return reenter() || enterIfGranted(request.tryAcquire());
+    return enter(missing -> missing.tryAcquire());
   }
 
   @Override
@@ -77,7 +87,30 @@ final class ThreadLock implements FencedLock {
     if (Thread.interrupted()) {
       throw new InterruptedException();
     }
-    return reenter() || enterIfGranted(request.tryAcquire(Duration.ofNanos(unit.toNanos(time))));
+    return enter(missing -> missing.tryAcquire(Duration.ofNanos(unit.toNanos(time))));
+  }
+
+  /** Returns false if the wait ends without a grant, or if the thread would wait for itself. */
+  private <E extends Exception> boolean enter(Wait<E> wait) throws E {
+    if (reenter()) {
+      return true;
+    }
+    Map<String, CountedHold> held = isSemaphore() ? Map.of() : holds.find(names);
+    if (conflictsWith(held)) {
+      return false;
+    }
+    held.values().forEach(outer -> outer.hold.check());
+    Map<String, CountedHold> sources = new HashMap<>(held);
+    if (held.size() < names.size()) {
+      Optional<Hold> granted = wait.acquire(requestWithout(held.keySet()));
+      if (granted.isEmpty()) {
+        return false;
+      }
+      CountedHold added = track(granted.get());
+      names.forEach(name -> sources.putIfAbsent(name, added));
+    }
+    own(new HoldView(names, sources));
+    return true;
   }
 
   private boolean reenter() {
@@ -90,14 +123,52 @@ final class ThreadLock implements FencedLock {
     return true;
   }
 
-  private boolean enterIfGranted(Optional<Hold> hold) {
-    hold.ifPresent(this::enter);
-    return hold.isPresent();
+  private boolean isSemaphore() {
+    return acquire.getPermits() != 0 || acquire.getPool();
   }
 
-  private void enter(Hold hold) {
+  private boolean isShared() {
+    return acquire.getMode() == Mode.MODE_SHARED;
+  }
+
+  private boolean conflictsWith(Map<String, CountedHold> held) {
+    boolean partial = held.size() < names.size();
+    for (CountedHold outer : held.values()) {
+      boolean upgrade = outer.shared && !isShared();
+      if (upgrade || (partial && !outer.shared)) {
+        return true;
+      }
+    }
+    return false;
+  }
+
+  private IllegalStateException selfDeadlock() {
+    Map<String, CountedHold> held = holds.find(names);
+    boolean upgrade = !isShared() && held.values().stream().anyMatch(outer -> outer.shared);
+    String advice =
+        upgrade
+            ? "A shared lock cannot be upgraded, so unlock it first"
+            : "Take all of these locks in the outer lockAll";
+    return new IllegalStateException(
+        "locking %s would deadlock, because this thread holds %s. %s"
+            .formatted(names, held.keySet(), advice));
+  }
+
+  /** A second shared acquire of a name could queue behind a writer that waits for this thread. */
+  private ClientLockRequest requestWithout(Set<String> held) {
+    return held.isEmpty()
+        ? request
+        : request.withNames(names.stream().filter(name -> !held.contains(name)).toList());
+  }
+
+  private CountedHold track(Hold hold) {
+    return isSemaphore() ? new CountedHold(hold, true, unused -> {}) : holds.add(hold, isShared());
+  }
+
+  private void own(Hold hold) {
     if (!hold.isHeld()) {
       hold.close(); // throws the loss
+      hold.check(); // or else another thread has just closed the outer hold
     }
     owners.put(caller(), new Ownership(hold));
   }

@@ -161,9 +161,10 @@ public final class Grant {
   }
 
   /** Appends data to a file, or deletes the file if the data is null. The result is the offset. */
-  public void write(String file, @Nullable ByteString data, CompletableFuture<Long> result) {
+  public void write(
+      String lock, String file, @Nullable ByteString data, CompletableFuture<Long> result) {
     if (admits(result)) {
-      writes.add(file, data, result);
+      writes.add(lock, file, data, result);
     }
   }
 

@@ -24,7 +24,8 @@ import org.jspecify.annotations.Nullable;
 final class Writes {
   private static final int MERGED_BYTES = 256 << 10;
 
-  private record Write(String file, @Nullable ByteString data, CompletableFuture<Long> result) {}
+  private record Write(
+      String lock, String file, @Nullable ByteString data, CompletableFuture<Long> result) {}
 
   private final Engine engine;
   private final Grant grant;
@@ -45,8 +46,8 @@ final class Writes {
     return queue.isEmpty();
   }
 
-  void add(String file, @Nullable ByteString data, CompletableFuture<Long> result) {
-    queue.add(new Write(file, data, result));
+  void add(String lock, String file, @Nullable ByteString data, CompletableFuture<Long> result) {
+    queue.add(new Write(lock, file, data, result));
     if (inFlight == null) {
       sendNext();
     }
@@ -54,18 +55,18 @@ final class Writes {
 
   private void sendNext() {
     Write first = queue.element();
-    String lock = grant.options.name();
-    List<ByteString> pieces = leadingAppends(first.file);
+    long token = requireNonNull(grant.tokens.get(first.lock));
+    List<ByteString> pieces = leadingAppends(first);
     Request.Builder request = Request.newBuilder();
     if (pieces.isEmpty()) {
       request.setDelete(
-          Delete.newBuilder().setFile(first.file).setLock(lock).setToken(grant.token));
+          Delete.newBuilder().setFile(first.file).setLock(first.lock).setToken(token));
     } else {
       request.setAppend(
           Append.newBuilder()
               .setFile(first.file)
-              .setLock(lock)
-              .setToken(grant.token)
+              .setLock(first.lock)
+              .setToken(token)
               .setData(ByteString.copyFrom(pieces)));
     }
     int count = Math.max(1, pieces.size());
@@ -73,11 +74,11 @@ final class Writes {
     deadline.after(engine.retryFor);
   }
 
-  private List<ByteString> leadingAppends(String file) {
+  private List<ByteString> leadingAppends(Write first) {
     List<ByteString> pieces = new ArrayList<>();
     int bytes = 0;
     for (Write write : queue) {
-      if (write.data == null || !write.file.equals(file)) {
+      if (write.data == null || !write.file.equals(first.file) || !write.lock.equals(first.lock)) {
         break;
       }
       bytes += write.data.size();

@@ -155,14 +155,14 @@ class DrawnProgramsTest {
       Write write = new Write(grant, "<" + writes.size() + ">", newCall());
       writes.add(write);
       changes.add(grant, Changes.Kind.WRITE, write.line, write.offset);
-      grant.write("file", ByteString.copyFromUtf8(write.line), write.offset);
+      grant.write(grant.options.name(), "file", ByteString.copyFromUtf8(write.line), write.offset);
     }
 
     private void delete(Grant grant) {
       String file = "[" + calls.size() + "]";
       CompletableFuture<Long> call = newCall();
       changes.add(grant, Changes.Kind.WRITE, file, call);
-      grant.write(file, null, call);
+      grant.write(grant.options.name(), file, null, call);
     }
 
     private void extend(Grant grant) {

@@ -1,0 +1,61 @@
+package dlm.client.internal;
+
+import dlm.client.Hold;
+import java.time.Duration;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.atomic.AtomicInteger;
+import java.util.function.Consumer;
+import org.jspecify.annotations.Nullable;
+
+/** A hold with a reference count. It is released when its last {@link HoldView} drops it. */
+final class CountedHold {
+  final Hold hold;
+  final boolean shared;
+  private final Consumer<CountedHold> beforeRelease;
+
+  /** Atomic, because any thread may close a view. */
+  private final AtomicInteger references = new AtomicInteger();
+
+  /** The minimum hold time that a view was last released with. It replaces the request's. */
+  private volatile @Nullable Duration minimum;
+
+  CountedHold(Hold hold, boolean shared, Consumer<CountedHold> beforeRelease) {
+    this.hold = hold;
+    this.shared = shared;
+    this.beforeRelease = beforeRelease;
+  }
+
+  void retain() {
+    references.incrementAndGet();
+  }
+
+  void drop(@Nullable Duration holdAtLeast) {
+    if (!dropReference(holdAtLeast)) {
+      return;
+    }
+    if (minimum == null) {
+      hold.close();
+    } else {
+      hold.release(minimum);
+    }
+  }
+
+  CompletableFuture<Void> dropAsync(@Nullable Duration holdAtLeast) {
+    if (!dropReference(holdAtLeast)) {
+      return CompletableFuture.completedFuture(null);
+    }
+    return minimum == null ? hold.releaseAsync() : hold.releaseAsync(minimum);
+  }
+
+  /** Returns whether that was the last reference. */
+  private boolean dropReference(@Nullable Duration holdAtLeast) {
+    if (holdAtLeast != null) {
+      minimum = holdAtLeast;
+    }
+    if (references.decrementAndGet() > 0) {
+      return false;
+    }
+    beforeRelease.accept(this);
+    return true;
+  }
+}
