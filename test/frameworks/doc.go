@@ -8,4 +8,6 @@
 //
 // TOKEN is the fencing token of the run. A run that is killed or loses its lock has no end. The
 // runs of a job must never interleave, and must resume after each fault.
+//
+// The Java README's Kotlin recipe is tested here too, because its compiler is too slow for CI.
 package frameworks

@@ -142,6 +142,17 @@ func (s *site) java(ctx context.Context, classPath, program string) *exec.Cmd {
 	return cmd
 }
 
+func TestGradleNamesTheSameArtifactAsMaven(t *testing.T) {
+	var parts []string
+	for _, element := range regexp.MustCompile(`>(.+)</`).FindAllStringSubmatch(blocks(t, "xml")[0], -1) {
+		parts = append(parts, element[1])
+	}
+	want := fmt.Sprintf("implementation(%q)", strings.Join(parts, ":"))
+	if got := blocks(t, "gradle")[0]; !strings.Contains(got, want) {
+		t.Errorf("the lines for Gradle lack %s:\n%s", want, got)
+	}
+}
+
 func TestReadme(t *testing.T) {
 	if !*enabled {
 		t.Skip("run make javatest")
@@ -179,7 +190,7 @@ func TestReadme(t *testing.T) {
 	check(t, reports.Wait())
 
 	printed := run(t, s.java(ctx, classPath, "Snippets"))
-	for _, want := range []string{"slots [0, 1]", "runs the job", "exporting", "billing", "host-a:8080", stored} {
+	for _, want := range []string{"slots [0, 1]", "invoicing", "runs the job", "exporting", "billing", "host-a:8080", stored} {
 		if !strings.Contains(printed, want) {
 			t.Errorf("the other examples have not printed %q:\n%s", want, printed)
 		}
