@@ -44,7 +44,10 @@ public interface Hold extends AutoCloseable {
   /** Returns why the hold was lost, if it was. */
   Optional<Loss> loss();
 
-  /** Runs a callback once, on another thread, if the hold is or gets lost before its release. */
+  /**
+   * Runs a callback once, on another thread, if the hold is or gets lost before its release. If it
+   * throws {@link OutOfMemoryError}, it is run again until it returns or the hold is closed.
+   */
   void onLost(Consumer<? super Loss> callback);
 
   /**

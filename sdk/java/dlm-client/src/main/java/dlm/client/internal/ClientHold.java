@@ -91,7 +91,16 @@ final class ClientHold implements Hold {
   @Override
   public void onLost(Consumer<? super Loss> callback) {
     requireNonNull(callback);
-    Futures.whenDone(grant.lost, () -> loop.dispatch(() -> callback.accept(grant.lost.join())));
+    AtomicBoolean called = new AtomicBoolean();
+    Runnable signal =
+        () -> {
+          Loss loss = grant.lost.join();
+          // A callback that has run out of memory is repeated only while there is work to stop.
+          if (!called.getAndSet(true) || !released.get()) {
+            callback.accept(loss);
+          }
+        };
+    Futures.whenDone(grant.lost, () -> loop.dispatch(signal));
   }
 
   @Override
@@ -143,7 +152,8 @@ final class ClientHold implements Hold {
 
   @Override
   public CompletableFuture<Void> deleteAsync(String file) {
-    return Futures.publish(startWrite(name(), file, null).thenAccept(offset -> {}), loop::dispatch);
+    return Futures.publish(
+        Futures.map(startWrite(name(), file, null), offset -> null), loop::dispatch);
   }
 
   @Override
@@ -163,7 +173,8 @@ final class ClientHold implements Hold {
 
   @Override
   public CompletableFuture<Void> deleteUnderAsync(String lock, String file) {
-    return Futures.publish(startWrite(lock, file, null).thenAccept(offset -> {}), loop::dispatch);
+    return Futures.publish(
+        Futures.map(startWrite(lock, file, null), offset -> null), loop::dispatch);
   }
 
   private CompletableFuture<Long> startWrite(String lock, String file, @Nullable ByteString data) {

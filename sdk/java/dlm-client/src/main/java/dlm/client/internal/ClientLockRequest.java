@@ -182,15 +182,7 @@ final class ClientLockRequest implements LockRequest {
   private <T> CompletableFuture<T> publish(long wait, Function<Optional<Hold>, T> convert) {
     CompletableFuture<Optional<Grant>> call = start(wait);
     CompletableFuture<T> published = new WaitFuture<>(() -> loop.abandon(call));
-    Futures.forward(
-        call,
-        loop::dispatch,
-        published,
-        grant -> {
-          if (!published.complete(convert.apply(holdOf(grant)))) {
-            discard(grant);
-          }
-        });
+    Futures.deliver(call, loop::dispatch, published, convert.compose(this::holdOf), this::discard);
     return published;
   }
 

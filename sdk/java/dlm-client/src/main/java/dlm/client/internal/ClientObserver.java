@@ -46,7 +46,7 @@ final class ClientObserver implements LeaderObserver {
         loop.call((engine, result) -> engine.watch(name, within, known, result));
     CompletableFuture<Optional<Leader>> published = new WaitFuture<>(() -> loop.abandon(call));
     latest = published;
-    Futures.forward(call, loop::dispatch, published, published::complete);
+    Futures.deliver(call, loop::dispatch, published, leader -> leader, unwanted -> {});
     return published;
   }
 

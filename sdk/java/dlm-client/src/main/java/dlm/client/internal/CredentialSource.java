@@ -8,7 +8,6 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
-import java.util.Optional;
 import java.util.function.Consumer;
 import java.util.regex.Pattern;
 import javax.net.ssl.SSLContext;
@@ -58,12 +57,8 @@ final class CredentialSource {
     return usesPem || tokenFile != null;
   }
 
-  /**
-   * Returns the credentials if they have changed. An unusable file is reported once, and changes
-   * nothing.
-   */
-  Optional<Credentials> reload(Consumer<String> warn) {
-    Credentials before = current();
+  /** Reads the files again. An unusable file is reported once, and changes nothing. */
+  void reload(Consumer<String> warn) {
     List<String> problems = new ArrayList<>();
     for (Runnable load : List.<Runnable>of(this::loadToken, this::loadPem)) {
       try {
@@ -77,7 +72,6 @@ final class CredentialSource {
       problems.forEach(warn);
     }
     lastProblems = problems;
-    return Optional.of(current()).filter(after -> !after.equals(before));
   }
 
   private void loadToken() {
@@ -100,7 +94,12 @@ final class CredentialSource {
             read(CredentialFiles.CA), read(CredentialFiles.CERT), read(CredentialFiles.KEY));
     if (!found.equals(loaded)) {
       loaded = found;
-      tls = Pem.context(found.ca, found.cert, found.key);
+      try {
+        tls = Pem.context(found.ca, found.cert, found.key);
+      } catch (Error e) {
+        loaded = null; // the files are not at fault
+        throw e;
+      }
     }
   }
 

@@ -1,37 +1,30 @@
 package dlm.client.internal;
 
-import static dlm.client.internal.engine.Nanos.FOREVER;
 import static dlm.client.internal.engine.Nanos.MILLISECOND;
 import static dlm.client.internal.engine.Nanos.SECOND;
-import static java.util.Objects.requireNonNull;
 
+import dlm.client.internal.engine.Credentials;
 import dlm.client.internal.engine.Dial;
-import dlm.client.internal.engine.Disconnect;
 import dlm.client.internal.engine.Effects;
 import dlm.client.internal.engine.Engine;
 import dlm.client.internal.engine.Label;
-import dlm.client.internal.net.Address;
 import dlm.client.internal.net.Connection;
-import dlm.v1.Dlm.ClientFrame;
 import dlm.v1.Dlm.ServerFrame;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.lang.System.Logger.Level;
 import java.net.InetAddress;
 import java.net.UnknownHostException;
-import java.nio.channels.SelectionKey;
-import java.nio.channels.Selector;
 import java.security.SecureRandom;
-import java.util.HashMap;
 import java.util.List;
-import java.util.Map;
 import java.util.Queue;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentLinkedQueue;
-import java.util.concurrent.TimeUnit;
-import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.BiConsumer;
+import java.util.function.BiFunction;
 import java.util.function.Consumer;
+import java.util.function.Supplier;
+import org.jspecify.annotations.Nullable;
 
 /**
  * The thread that owns the engine and the sockets.
@@ -39,8 +32,12 @@ import java.util.function.Consumer;
  * <p>It runs no application code, and shares no lock with callers: a virtual thread that is next in
  * line for one may not be scheduled for any length of time. Calls that arrive together leave in one
  * frame.
+ *
+ * <p>An error can strike anywhere, so it leaves the engine in no known state. The thread then ends
+ * all holds and open calls, and starts a new engine. The cluster is told nothing: as after a crash,
+ * the old sessions expire, which gives the work under their holds time to stop.
  */
-final class EventLoop implements Effects, Connection.Listener {
+final class EventLoop {
   /** Looks up all addresses of a host. */
   interface Resolver {
     InetAddress[] resolve(String host) throws UnknownHostException;
@@ -52,37 +49,58 @@ final class EventLoop implements Effects, Connection.Listener {
   /** Keeps a flood of calls from delaying a renewal. */
   private static final int COMMANDS_PER_ITERATION = 1024;
 
+  /** If this thread is later than that, the process was paused. */
+  private static final long LEAST_PAUSE = 250 * MILLISECOND;
+
+  /** An engine that has run for this long resets the backoff. */
+  private static final long STABLE_AFTER = 10 * SECOND;
+
   final LeaseClock clock = new LeaseClock(System::nanoTime, System::currentTimeMillis);
   private final Helpers helpers = new Helpers();
   private final Queue<Consumer<Engine>> commands = new ConcurrentLinkedQueue<>();
-  private final AtomicBoolean sleeping = new AtomicBoolean();
-  private final Map<Dial, Connection> connections = new HashMap<>();
-  private final CredentialSource credentials;
-  private final Resolver resolver;
-  private final Connection.Dialer dialer;
-  private final Selector selector;
-  private final Engine engine;
+  private final OpenCalls calls = new OpenCalls();
+  private final Consumer<Consumer<Engine>> lateRunner = this::runLate;
   private final Thread thread = Helpers.daemon("dlm-client", this::run);
-  private long nextReload;
+  private final CredentialSource source;
+  private final Supplier<Network> newNetwork;
+  private final BiFunction<Credentials, Effects, Engine> newEngine;
+  private volatile Network network;
+  private Engine engine;
+  private Credentials credentials;
+  private boolean reloading;
+  private long nextTick = TICK;
+
+  /** When the engine last got the time. */
+  private long advanced;
+
+  /** For how long this thread has meant to sleep since then. */
+  private long plannedSleep;
+
+  /** What has ended the engine, until it is replaced. */
+  private @Nullable Throwable failure;
+
+  private int recentFailures;
+  private long restarted;
+  private volatile boolean closing;
   private volatile boolean stopped;
 
   EventLoop(
       List<String> servers,
-      CredentialSource credentials,
+      CredentialSource source,
       Resolver resolver,
       Connection.Dialer dialer,
       Label label,
       long retryFor) {
-    this.credentials = credentials;
-    this.resolver = resolver;
-    this.dialer = dialer;
-    nextReload = credentials.canChange() ? TICK : FOREVER;
-    try {
-      selector = Selector.open();
-    } catch (IOException e) {
-      throw new UncheckedIOException(e);
-    }
-    engine = new Engine(servers, credentials.current(), label, retryFor, new SecureRandom(), this);
+    Preload.run();
+    this.source = source;
+    SecureRandom random = new SecureRandom();
+    newNetwork = () -> new Network(this, helpers, resolver, dialer);
+    newEngine =
+        (current, effects) -> new Engine(servers, current, label, retryFor, random, effects);
+    credentials = source.current();
+    network = newNetwork.get();
+    engine = newEngine.apply(credentials, network);
+    advanced = clock.now();
   }
 
   void start() {
@@ -93,9 +111,13 @@ final class EventLoop implements Effects, Connection.Listener {
     commands.add(command);
     if (stopped) {
       runLateCommands();
-    } else if (sleeping.compareAndSet(true, false)) {
-      selector.wakeup();
+    } else {
+      network.wakeUp();
     }
+  }
+
+  boolean hasCommands() {
+    return !commands.isEmpty();
   }
 
   /**
@@ -103,13 +125,14 @@ final class EventLoop implements Effects, Connection.Listener {
    * Futures}.
    */
   <T> CompletableFuture<T> call(BiConsumer<Engine, CompletableFuture<T>> command) {
-    CompletableFuture<T> result = new CompletableFuture<>();
-    post(target -> command.accept(target, result));
-    return result;
+    OpenCalls.Call<T> call = calls.new Call<>(command);
+    post(call);
+    return call;
   }
 
   /**
-   * Runs a task on a helper thread. Callers go through this thread, because the pool has a lock.
+   * Passes a task to {@link Helpers#execute}. Callers go through this thread, because the pool has
+   * a lock.
    */
   void dispatch(Runnable task) {
     if (Thread.currentThread().equals(thread)) {
@@ -123,156 +146,181 @@ final class EventLoop implements Effects, Connection.Listener {
   boolean abandon(CompletableFuture<?> call) {
     boolean cancelled = call.cancel(false);
     if (cancelled) {
-      post(target -> target.abandon(call));
+      post(
+          target -> {
+            calls.remove(call);
+            target.abandon(call);
+          });
     }
     return cancelled;
   }
 
   void close() {
+    closing = true;
     post(Engine::close);
-    boolean interrupted = false;
-    long deadline = clock.now() + 5 * SECOND;
-    while (thread.isAlive() && clock.now() < deadline) {
-      try {
-        TimeUnit.NANOSECONDS.timedJoin(thread, deadline - clock.now());
-      } catch (InterruptedException e) {
-        interrupted = true;
-      }
-    }
-    if (interrupted) {
-      Thread.currentThread().interrupt();
+    Helpers.join(thread, System.nanoTime() + 5 * SECOND);
+    if (!thread.isAlive()) {
+      helpers.awaitEnd();
     }
   }
 
   private void run() {
-    try (selector) {
-      for (long due = step(); !engine.isFinished(); due = step()) {
-        poll(due);
+    while (!stopped) {
+      try {
+        if (failure != null) {
+          recover(failure);
+        }
+        serve();
+        network.close();
+        stopped = true;
+      } catch (Throwable e) {
+        onFailure(e);
       }
-    } catch (IOException | RuntimeException | Error e) {
-      helpers.log(Level.ERROR, "the client has failed", e);
-      engine.abort("the client has failed: " + e);
+    }
+    helpers.retire();
+    runLateCommands();
+  }
+
+  /** Must not allocate: nothing would catch that error. */
+  private void onFailure(Throwable cause) {
+    if (failure == null) {
+      failure = cause;
+    } else if (closing && !Retry.isTransient(cause)) {
+      stopped = true; // the recovery cannot succeed, for example with a closed class loader
+    } else {
+      backOff();
+    }
+  }
+
+  private void backOff() {
+    helpers.summonAgain();
+    Retry.pause(recentFailures++);
+  }
+
+  /** Replaces the engine. If this fails too, it is repeated from the start. */
+  private void recover(Throwable cause) throws IOException {
+    // With a lasting bug, each queued call would otherwise cost one backoff.
+    int refused = Retry.isTransient(cause) ? 0 : commands.size();
+    try {
+      engine.abort(cause);
+      calls.failAll(engine::refusal);
     } finally {
-      connections.values().forEach(Connection::close);
-      stopped = true;
-      runLateCommands();
-      helpers.retire();
+      network.close(); // its buffers may be the memory that the next attempt needs
+    }
+    answerQueued(refused);
+    if (closing) {
+      engine.close();
+    } else {
+      backOff();
+      restart();
+    }
+    helpers.log(Level.ERROR, "an error has ended the client's holds and open calls", cause);
+    failure = null;
+  }
+
+  private void restart() {
+    restarted = clock.now();
+    advanced = restarted;
+    try {
+      network = newNetwork.get();
+    } catch (UncheckedIOException e) {
+      answerQueued(commands.size()); // the process may lack file descriptors for long
+      throw e;
+    }
+    engine = newEngine.apply(credentials, network);
+  }
+
+  private void serve() throws IOException {
+    while (!engine.isFinished()) {
+      long due = step();
+      if (!engine.isFinished()) {
+        plannedSleep = Math.max(0, due - clock.now());
+        network.poll(plannedSleep);
+      }
     }
   }
 
   private long step() {
-    for (int i = 0; i < COMMANDS_PER_ITERATION && !commands.isEmpty(); i++) {
-      engine.advance(clock.now());
+    for (int i = 0; i < COMMANDS_PER_ITERATION && hasCommands(); i++) {
+      advance();
+      // In this order, a call is always in the queue or in the set.
+      if (commands.peek() instanceof OpenCalls.Call<?> call) {
+        calls.add(call);
+      }
       commands.remove().accept(engine);
     }
-    long now = clock.now();
-    if (now >= nextReload) {
-      nextReload = FOREVER;
-      helpers.execute(this::reloadCredentials);
+    advance();
+    if (advanced >= nextTick) {
+      tick();
     }
     helpers.summon();
-    engine.advance(now);
-    return Math.min(engine.flush(), nextReload);
+    return Math.min(engine.flush(), nextTick);
   }
 
-  private void poll(long due) throws IOException {
-    Thread.interrupted(); // a stray interrupt would keep the selector from waiting
-    long wait = Math.min(due - clock.now(), TICK);
-    sleeping.set(true);
-    if (wait > 0 && commands.isEmpty()) {
-      selector.select(this::onReady, wait / MILLISECOND + 1);
-    } else {
-      selector.selectNow(this::onReady);
+  private void advance() {
+    long now = clock.now();
+    if (now - advanced > plannedSleep + LEAST_PAUSE) {
+      engine.onPause(advanced, now);
     }
-    sleeping.set(false);
+    advanced = now;
+    plannedSleep = 0;
+    engine.advance(now);
   }
 
-  private void onReady(SelectionKey key) {
-    sleeping.set(false);
-    ((Connection) key.attachment()).onReady();
+  void receive(Dial from, ServerFrame frame) {
+    advance();
+    engine.receive(from, frame);
   }
 
-  /** A finished engine answers every call at once. */
-  private synchronized void runLateCommands() {
-    for (var command = commands.poll(); command != null; command = commands.poll()) {
+  private void tick() {
+    nextTick = advanced + TICK;
+    if (advanced - restarted > STABLE_AFTER) {
+      recentFailures = 0;
+    }
+    helpers.summonAgain();
+    if (source.canChange() && !reloading) {
+      helpers.execute(this::reloadCredentials);
+      reloading = true;
+    }
+  }
+
+  private void runLateCommands() {
+    answerQueued(Integer.MAX_VALUE);
+    helpers.summonUntilServed();
+  }
+
+  /** A finished engine answers every call at once, and a repetition changes nothing. */
+  private synchronized void answerQueued(int limit) {
+    for (int i = 0; i < limit && hasCommands(); i++) {
+      Retry.run(lateRunner, commands.remove());
+    }
+  }
+
+  private void runLate(Consumer<Engine> command) {
+    try {
       command.accept(engine);
+    } catch (RuntimeException | LinkageError e) {
+      if (command instanceof OpenCalls.Call<?> call) {
+        call.completeExceptionally(e);
+      }
     }
   }
 
   private void reloadCredentials() {
     try {
-      credentials
-          .reload(problem -> log(Level.WARNING, problem))
-          .ifPresent(next -> post(target -> target.router.credentialsChanged(next)));
-    } finally {
-      post(unused -> nextReload = clock.now() + TICK);
+      source.reload(problem -> helpers.log(Level.WARNING, problem, null));
+    } catch (RuntimeException | Error e) { // the next tick tries again
+      helpers.log(Level.WARNING, "cannot reload the credentials", e);
     }
+    Credentials found = source.current();
+    post(unused -> onReloaded(found));
   }
 
-  @Override
-  public void resolve(String server) {
-    helpers.execute(
-        () -> {
-          List<InetAddress> addresses = lookUp(server);
-          post(target -> target.router.resolved(server, addresses));
-        });
-  }
-
-  private List<InetAddress> lookUp(String server) {
-    try {
-      return List.of(resolver.resolve(Address.parse(server).host()));
-    } catch (UnknownHostException | RuntimeException e) {
-      return List.of();
+  private void onReloaded(Credentials found) {
+    reloading = false;
+    if (!found.equals(credentials)) {
+      credentials = found;
+      engine.router.credentialsChanged(found);
     }
-  }
-
-  @Override
-  public void dial(Dial dial) {
-    try {
-      connections.put(dial, dialer.open(dial, selector, helpers, this));
-    } catch (IOException | RuntimeException e) {
-      onEnd(dial, new Disconnect(Disconnect.Kind.BROKEN, e.toString()));
-    }
-  }
-
-  @Override
-  public boolean hasRoom(Dial dial) {
-    Connection connection = connections.get(dial);
-    return connection != null && connection.hasRoom();
-  }
-
-  @Override
-  public void send(Dial dial, ClientFrame frame) {
-    requireNonNull(connections.get(dial)).send(frame);
-  }
-
-  @Override
-  public void hangUp(Dial dial) {
-    Connection connection = connections.remove(dial);
-    if (connection != null) {
-      connection.close();
-    }
-  }
-
-  @Override
-  public void log(Level level, String message) {
-    helpers.log(level, message, null);
-  }
-
-  @Override
-  public void onFrame(Dial dial, ServerFrame frame) {
-    engine.advance(clock.now());
-    engine.receive(dial, frame);
-  }
-
-  @Override
-  public void onEnd(Dial dial, Disconnect why) {
-    connections.remove(dial);
-    post(target -> target.router.ended(dial, why));
-  }
-
-  @Override
-  public void resume(Connection connection) {
-    post(unused -> connection.onReady());
   }
 }

@@ -4,7 +4,9 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.Executor;
+import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.Consumer;
+import java.util.function.Function;
 
 /** Passes the engine's results to application threads. */
 final class Futures {
@@ -41,12 +43,15 @@ final class Futures {
     return done;
   }
 
-  /** Runs a short action that cannot fail, in the thread that completes a future. */
+  /**
+   * Runs a short action in the thread that completes a future. The action is repeated if it runs
+   * out of memory, because the future would swallow that error.
+   */
   static void whenDone(CompletableFuture<?> future, Runnable action) {
     var unused =
         future.handle(
             (value, failure) -> {
-              action.run();
+              Retry.run(action);
               return true;
             });
   }
@@ -66,32 +71,86 @@ final class Futures {
   /** Returns a future for the application, which completes on a helper thread. */
   static <T> CompletableFuture<T> publish(CompletableFuture<T> call, Executor helpers) {
     CompletableFuture<T> published = new CompletableFuture<>();
-    forward(call, helpers, published, published::complete);
+    deliver(call, helpers, published, Function.identity(), unwanted -> {});
     return published;
   }
 
   /**
-   * Passes a call's value to a consumer, on a helper thread. A failure of either goes to the
-   * published future.
+   * Completes a published future with a call's outcome, on a helper thread. No lack of memory loses
+   * the value: it goes to {@code discard} if, and only if, the future has another outcome. Both
+   * functions must be safe to repeat.
+   */
+  @SuppressWarnings("ReferenceEquality") // the application may complete it with an equal value
+  static <T, U> void deliver(
+      CompletableFuture<T> call,
+      Executor helpers,
+      CompletableFuture<U> published,
+      Function<T, U> convert,
+      Consumer<T> discard) {
+    AtomicReference<U> converted = new AtomicReference<>();
+    afterCall(
+        call,
+        helpers,
+        () -> {
+          try {
+            converted.compareAndSet(null, convert.apply(outcome(call)));
+          } catch (RuntimeException | LinkageError e) {
+            published.completeExceptionally(e);
+            return;
+          }
+          U value = converted.get();
+          if (published.complete(value)) {
+            return;
+          }
+          // An earlier attempt may have failed after it had set the result.
+          if (published.isCompletedExceptionally() || published.join() != value) {
+            discard.accept(call.join());
+          }
+        });
+  }
+
+  /**
+   * Passes a call's value to a consumer, at most once. A failure of either goes to the published
+   * future, even a lack of memory.
    */
   static <T> void forward(
       CompletableFuture<T> call,
       Executor helpers,
       CompletableFuture<?> published,
       Consumer<T> onValue) {
-    Runnable deliver =
+    Consumer<Throwable> fail = failure -> published.completeExceptionally(failure);
+    afterCall(
+        call,
+        helpers,
         () -> {
+          T value;
           try {
-            onValue.accept(outcome(call));
+            value = outcome(call);
           } catch (RuntimeException e) {
-            published.completeExceptionally(e);
+            fail.accept(e);
+            return;
           }
-        };
+          try {
+            onValue.accept(value);
+          } catch (RuntimeException | Error e) {
+            Retry.run(fail, e);
+          }
+        });
+  }
+
+  /** Like {@code thenApply}, whose result may never complete if the heap is full. */
+  static <T, U> CompletableFuture<U> map(CompletableFuture<T> call, Function<T, U> convert) {
+    CompletableFuture<U> result = new CompletableFuture<>();
+    deliver(call, Runnable::run, result, convert, unwanted -> {});
+    return result;
+  }
+
+  private static void afterCall(CompletableFuture<?> call, Executor helpers, Runnable task) {
     whenDone(
         call,
         () -> {
           if (!call.isCancelled()) { // otherwise the application is completing the published future
-            helpers.execute(deliver);
+            helpers.execute(task);
           }
         });
   }

@@ -1,7 +1,13 @@
 package dlm.client.internal;
 
+import static dlm.client.internal.engine.Nanos.MILLISECOND;
+
 import java.lang.System.Logger.Level;
+import java.util.Collections;
+import java.util.List;
 import java.util.Queue;
+import java.util.Set;
+import java.util.WeakHashMap;
 import java.util.concurrent.ArrayBlockingQueue;
 import java.util.concurrent.ConcurrentLinkedQueue;
 import java.util.concurrent.Executor;
@@ -9,6 +15,7 @@ import java.util.concurrent.SynchronousQueue;
 import java.util.concurrent.ThreadPoolExecutor;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -16,7 +23,14 @@ import org.jspecify.annotations.Nullable;
  * waits for another, yet a burst of short ones needs few threads. Idle threads end.
  */
 final class Helpers implements Executor {
+  /** Enough for an idle thread to end. A busy one may be waiting for the caller of close. */
+  private static final long END_WAIT = 200 * MILLISECOND;
+
   private final Queue<Runnable> tasks = new ConcurrentLinkedQueue<>();
+  private final Consumer<Runnable> enqueue = tasks::add;
+  private final Runnable endIdleThreads = this::endIdleThreads;
+  private final Set<Thread> threads =
+      Collections.synchronizedSet(Collections.newSetFromMap(new WeakHashMap<>()));
 
   /** A thread is on its way to the queue. */
   private final AtomicBoolean summoned = new AtomicBoolean();
@@ -28,7 +42,7 @@ final class Helpers implements Executor {
           10,
           TimeUnit.SECONDS,
           new SynchronousQueue<>(),
-          task -> daemon("dlm-helper", task));
+          task -> newThread("dlm-helper", task));
 
   /** Keeps the order of messages, and drops them rather than wait for a blocked logger. */
   private final ThreadPoolExecutor logger =
@@ -38,7 +52,7 @@ final class Helpers implements Executor {
           10,
           TimeUnit.SECONDS,
           new ArrayBlockingQueue<>(1000),
-          task -> daemon("dlm-log", task),
+          task -> newThread("dlm-log", task),
           new ThreadPoolExecutor.DiscardPolicy());
 
   static Thread daemon(String name, Runnable task) {
@@ -47,9 +61,16 @@ final class Helpers implements Executor {
     return thread;
   }
 
+  private Thread newThread(String name, Runnable task) {
+    Thread thread = daemon(name, task);
+    threads.add(thread);
+    return thread;
+  }
+
+  /** Runs a task, and runs it again whenever it fails for lack of memory. */
   @Override
   public void execute(Runnable task) {
-    tasks.add(task);
+    Retry.run(enqueue, task);
     summon();
   }
 
@@ -60,8 +81,23 @@ final class Helpers implements Executor {
     }
     try {
       workers.execute(this::work);
-    } catch (OutOfMemoryError noThread) { // must not end the renewals; the event loop tries again
+    } catch (Error noThread) { // must not end the renewals; the event loop tries again
       summoned.set(false);
+    }
+  }
+
+  /** An error inside the pool can end a thread that was on its way. */
+  void summonAgain() {
+    summoned.set(false);
+    summon();
+  }
+
+  /** Stands in for the retries of an event loop that has ended. */
+  void summonUntilServed() {
+    summon();
+    for (int failures = 0; !summoned.get() && !tasks.isEmpty(); failures++) {
+      Retry.pause(failures);
+      summon();
     }
   }
 
@@ -70,7 +106,7 @@ final class Helpers implements Executor {
     for (Runnable task = tasks.poll(); task != null; task = tasks.poll()) {
       summon();
       try {
-        task.run();
+        Retry.run(task);
       } catch (RuntimeException e) {
         log(Level.ERROR, "a callback has failed", e);
       }
@@ -81,13 +117,42 @@ final class Helpers implements Executor {
   void log(Level level, String message, @Nullable Throwable cause) {
     try {
       logger.execute(() -> System.getLogger("dlm").log(level, message, cause));
-    } catch (OutOfMemoryError noThread) {
+    } catch (Error noThread) {
       // The message stays queued until the next one.
     }
   }
 
   /** Lets threads end as soon as they are idle. Later tasks still run. */
   void retire() {
+    Retry.run(endIdleThreads);
+  }
+
+  /** Waits for the retired threads, which a servlet container would report as a leak. */
+  void awaitEnd() {
+    long deadline = System.nanoTime() + END_WAIT;
+    for (Thread thread : List.copyOf(threads)) {
+      if (!thread.equals(Thread.currentThread())) {
+        join(thread, deadline);
+      }
+    }
+  }
+
+  /** Waits for a thread until a {@code System.nanoTime}, also after an interrupt. */
+  static void join(Thread thread, long deadline) {
+    boolean interrupted = false;
+    while (thread.isAlive() && deadline - System.nanoTime() > 0) {
+      try {
+        TimeUnit.NANOSECONDS.timedJoin(thread, deadline - System.nanoTime());
+      } catch (InterruptedException e) {
+        interrupted = true;
+      }
+    }
+    if (interrupted) {
+      Thread.currentThread().interrupt();
+    }
+  }
+
+  private void endIdleThreads() {
     workers.setKeepAliveTime(1, TimeUnit.NANOSECONDS);
     logger.setKeepAliveTime(1, TimeUnit.NANOSECONDS);
   }

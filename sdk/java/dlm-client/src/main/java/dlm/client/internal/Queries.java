@@ -31,7 +31,7 @@ final class Queries {
   CompletableFuture<Boolean> check(String name, long token) {
     CheckToken.Builder check =
         CheckToken.newBuilder().setLock(Arguments.name(name)).setToken(token);
-    return read(Read.newBuilder().setCheckToken(check)).thenApply(ReadAnswer::getCurrent);
+    return Futures.map(read(Read.newBuilder().setCheckToken(check)), ReadAnswer::getCurrent);
   }
 
   CompletableFuture<ReadAnswer> readFile(String file, long offset) {
@@ -42,47 +42,59 @@ final class Queries {
   }
 
   CompletableFuture<List<StoredFile>> files(String prefix) {
-    return filesFrom(
+    CompletableFuture<List<StoredFile>> result = new CompletableFuture<>();
+    filesFrom(
         ListFiles.newBuilder().setPrefix(Arguments.text("the prefix", prefix)).setLimit(1000),
-        new ArrayList<>());
+        new ArrayList<>(),
+        result);
+    return result;
   }
 
-  private CompletableFuture<List<StoredFile>> filesFrom(
-      ListFiles.Builder page, List<StoredFile> found) {
-    return read(Read.newBuilder().setListFiles(page))
-        .thenCompose(
-            answer -> {
-              for (FileInfo file : answer.getFilesList()) {
-                found.add(new StoredFile(file.getFile(), file.getLock(), file.getLength()));
-                page.setAfter(file.getFile());
-              }
-              return answer.getMore()
-                  ? filesFrom(page, found)
-                  : CompletableFuture.completedFuture(List.copyOf(found));
-            });
+  private void filesFrom(
+      ListFiles.Builder page, List<StoredFile> found, CompletableFuture<List<StoredFile>> result) {
+    Futures.forward(
+        read(Read.newBuilder().setListFiles(page)),
+        Runnable::run,
+        result,
+        answer -> {
+          for (FileInfo file : answer.getFilesList()) {
+            found.add(new StoredFile(file.getFile(), file.getLock(), file.getLength()));
+            page.setAfter(file.getFile());
+          }
+          if (answer.getMore()) {
+            filesFrom(page, found, result);
+          } else {
+            result.complete(List.copyOf(found));
+          }
+        });
   }
 
   CompletableFuture<LockState> lookup(String name) {
-    return lookupFrom(GetLock.newBuilder().setLock(Arguments.name(name)), LockInfo.newBuilder());
+    CompletableFuture<LockState> result = new CompletableFuture<>();
+    lookupFrom(GetLock.newBuilder().setLock(Arguments.name(name)), LockInfo.newBuilder(), result);
+    return result;
   }
 
-  private CompletableFuture<LockState> lookupFrom(GetLock.Builder page, LockInfo.Builder found) {
-    return read(Read.newBuilder().setGetLock(page))
-        .thenComposeAsync(
-            answer -> {
-              LockInfo lock = answer.getLock();
-              found.mergeFrom(lock);
-              if (!lock.getMore()) {
-                return CompletableFuture.completedFuture(stateOf(found.build(), answer.getStamp()));
-              }
-              if (lock.getWaitersCount() > 0) {
-                page.clearAfterHolder().setAfterWaiter(lock.getWaiters(lock.getWaitersCount() - 1));
-              } else {
-                page.setAfterHolder(lock.getHolders(lock.getHoldersCount() - 1));
-              }
-              return lookupFrom(page, found);
-            },
-            loop::dispatch);
+  private void lookupFrom(
+      GetLock.Builder page, LockInfo.Builder found, CompletableFuture<LockState> result) {
+    Futures.forward(
+        read(Read.newBuilder().setGetLock(page)),
+        loop::dispatch,
+        result,
+        answer -> {
+          LockInfo lock = answer.getLock();
+          found.mergeFrom(lock);
+          if (!lock.getMore()) {
+            result.complete(stateOf(found.build(), answer.getStamp()));
+            return;
+          }
+          if (lock.getWaitersCount() > 0) {
+            page.clearAfterHolder().setAfterWaiter(lock.getWaiters(lock.getWaitersCount() - 1));
+          } else {
+            page.setAfterHolder(lock.getHolders(lock.getHoldersCount() - 1));
+          }
+          lookupFrom(page, found, result);
+        });
   }
 
   private static LockState stateOf(LockInfo lock, long now) {

@@ -138,7 +138,8 @@ class ConnectionTest {
     Server.run(directory, "openssl " + generate + " -out user.key");
     Server.run(
         directory,
-        "openssl req -x509 -subj /CN=user -key user.key -CA certs/ca.crt -CAkey certs/ca.key -addext basicConstraints=CA:FALSE -out user.crt");
+        "openssl req -x509 -subj /CN=user -key user.key -CA certs/ca.crt -CAkey certs/ca.key"
+            + " -addext basicConstraints=CA:FALSE -out user.crt");
     String key = Files.readString(file("user.key"));
     assertTrue(key.contains(header));
     Files.writeString(file("user.key"), "\uFEFF" + key.replace("\n", "\r\n"), UTF_16LE);
@@ -186,6 +187,15 @@ class ConnectionTest {
                   assertThrows(InvalidArgumentException.class, builder::build).getMessage();
               assertTrue(message.contains(cause), message);
             });
+  }
+
+  @Test
+  void refusalForMissingCredentialsNamesTheSettings() {
+    for (Dlm.Builder builder : List.of(trusting(), server.client())) {
+      String message =
+          assertThrows(AccessDeniedException.class, () -> principal(builder)).getMessage();
+      assertTrue(message.contains("Dlm.builder()") && message.contains("DLM_CERT"), message);
+    }
   }
 
   @Test

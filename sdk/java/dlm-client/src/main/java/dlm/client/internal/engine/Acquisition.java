@@ -33,7 +33,7 @@ final class Acquisition {
     this.options = options;
     this.result = result;
     waitEnd = engine.now() + wait;
-    deadline = engine.timers.create(this::onDeadline);
+    deadline = engine.timers.createTimeout(this::onDeadline);
     pause = engine.timers.create(this::start);
   }
 

@@ -1,6 +1,7 @@
 package dlm.client.internal.engine;
 
 import static dlm.client.internal.engine.Nanos.FOREVER;
+import static dlm.client.internal.engine.Nanos.MILLISECOND;
 import static dlm.client.internal.engine.Nanos.SECOND;
 
 import com.google.protobuf.ByteString;
@@ -12,15 +13,19 @@ import dlm.v1.Dlm.Read;
 import dlm.v1.Dlm.ReadAnswer;
 import dlm.v1.Dlm.Reason;
 import dlm.v1.Dlm.ServerFrame;
+import java.lang.System.Logger.Level;
 import java.util.HashMap;
 import java.util.LinkedHashMap;
+import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.Predicate;
 import java.util.function.Supplier;
 import java.util.random.RandomGenerator;
+import org.jspecify.annotations.Nullable;
 
 /**
  * The client as a state machine. One thread calls {@link #advance}, then any inputs, including
@@ -29,6 +34,9 @@ import java.util.random.RandomGenerator;
 public final class Engine {
   /** Long enough for a replaced token file to be noticed. */
   static final long TOKEN_WAIT = SECOND;
+
+  /** Long enough to connect again after a pause, and to get an answer. */
+  private static final long MAX_PAUSE_GRACE = 5 * SECOND;
 
   /** NTP can slow the local clock by a tenth. */
   private static final double SLOWEST_CLOCK = 0.9;
@@ -50,8 +58,14 @@ public final class Engine {
   final Map<CompletableFuture<?>, Acquisition> acquisitions = new LinkedHashMap<>();
   final Map<CompletableFuture<?>, LeaderWatch> watches = new HashMap<>();
 
+  /** The holds whose user may still wait for a loss or a release. */
+  final Set<Grant> unfinished = new LinkedHashSet<>();
+
   private final RandomGenerator random;
   private boolean closed;
+
+  /** Why the engine was aborted. */
+  private @Nullable String aborted;
 
   public Engine(
       List<String> servers,
@@ -73,6 +87,20 @@ public final class Engine {
   /** Sets the time. Leases that have expired end here, before an answer could renew them (R2). */
   public void advance(long now) {
     timers.advance(now);
+  }
+
+  /**
+   * Takes a period in which the process did not run, before {@link #advance} gets its end. It
+   * counts against leases, but no call times out before the servers had a chance to answer.
+   */
+  public void onPause(long from, long to) {
+    long length = to - from;
+    timers.deferTimeouts(to + Math.min(length, MAX_PAUSE_GRACE));
+    if (sessions.haveGrants() && length > sessions.shortestTtl() / 3) {
+      effects.log(
+          Level.WARNING,
+          "this process was paused, and renewed no lease, for " + length / MILLISECOND + " ms");
+    }
   }
 
   /** Sends what is ready, and returns the time at which the engine next has work of its own. */
@@ -117,8 +145,8 @@ public final class Engine {
   }
 
   private boolean admits(CompletableFuture<?> result) {
-    if (closed) {
-      result.completeExceptionally(Reasons.closed());
+    if (closed || aborted != null) {
+      result.completeExceptionally(refusal());
     } else {
       router.connect();
     }
@@ -135,20 +163,37 @@ public final class Engine {
   /** Ends all waits and signals a loss to all holds, which stay taken until they are released. */
   public void close() {
     closed = true;
+    if (aborted != null) {
+      return;
+    }
     List.copyOf(acquisitions.values()).forEach(call -> call.fail(Reasons.closed()));
     reads.failAll(Reasons::closed);
     sessions.onClientClosed();
   }
 
-  /** Ends every call and hold at once, without telling the cluster. */
-  public void abort(String why) {
-    sessions.forgetAll(why);
-    close();
+  /**
+   * Ends every hold after an error, without telling the cluster. It relies on no step having
+   * finished, and may be repeated if it fails itself. Later calls are refused. The caller must end
+   * the open ones, and pass on no further time or frames.
+   */
+  public void abort(Throwable cause) {
+    String why = "the client was reset after an error in this process: " + cause;
+    aborted = why;
+    acquisitions.clear();
+    watches.clear();
+    while (!unfinished.isEmpty()) {
+      unfinished.iterator().next().abort(why);
+    }
+  }
+
+  /** Returns the error for a call of a closed or aborted engine. */
+  public DlmException refusal() {
+    return closed || aborted == null ? Reasons.closed() : new UnavailableException(aborted);
   }
 
   /** Returns whether the engine is closed, and has nothing left to do. */
   public boolean isFinished() {
-    return closed && sessions.isEmpty();
+    return closed && (aborted != null || sessions.isEmpty());
   }
 
   public void receive(Dial from, ServerFrame frame) {

@@ -73,6 +73,7 @@ public final class Grant {
     writes = new Writes(engine, this);
     timer = engine.timers.create(this::onTimer);
     tokens.values().forEach(each -> session.grants.put(each, this));
+    engine.unfinished.add(this);
   }
 
   /** Returns when the hold is lost unless it is renewed. */
@@ -117,6 +118,17 @@ public final class Grant {
     if (ending == null) {
       lost.complete(describe(Loss.Cause.CLIENT_CLOSED, ""));
     }
+  }
+
+  /** Signals the loss, and makes every later call end at once, without a request. */
+  void abort(String why) {
+    Loss loss = describe(Loss.Cause.SESSION_ENDED, why);
+    invalidated = loss;
+    if (ending == null) {
+      lost.complete(loss); // also finishes a completion that the error has interrupted
+      ending = Ending.getDefaultInstance();
+    }
+    finishCall();
   }
 
   /** Takes the answer to a request with this hold's token, and returns whether it shows a loss. */
@@ -295,5 +307,6 @@ public final class Grant {
     } else if (releaseCall != null) {
       releaseCall.complete(null);
     }
+    engine.unfinished.remove(this);
   }
 }

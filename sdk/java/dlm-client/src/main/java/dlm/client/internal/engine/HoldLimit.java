@@ -100,7 +100,7 @@ final class HoldLimit {
   }
 
   void extend(long nanos, CompletableFuture<Void> result) {
-    Timers.Timer timeout = engine.timers.create(this::giveUp);
+    Timers.Timer timeout = engine.timers.createTimeout(this::giveUp);
     timeout.after(engine.retryFor);
     extensions.add(new Extension(nanos, result, timeout));
     if (extensions.size() == 1) {

@@ -72,7 +72,7 @@ final class Reads {
       this.read = read;
       this.onSuccess = onSuccess;
       this.onFailure = onFailure;
-      deadline = engine.timers.create(() -> fail(timeout()));
+      deadline = engine.timers.createTimeout(() -> fail(timeout()));
     }
 
     @Override

@@ -316,8 +316,20 @@ public final class Router {
       String message = describeFailures();
       boolean tls = failure.kind() == Disconnect.Kind.TLS;
       engine.failUnserved(
-          () -> tls ? new TlsException(message) : new AccessDeniedException(message));
+          () ->
+              tls
+                  ? new TlsException(message)
+                  : new AccessDeniedException(message + adviceFor(dial)));
     }
+  }
+
+  /** The server's own advice names only the flags of the command. */
+  private static String adviceFor(Dial refused) {
+    if (refused.credentials.token() != null && refused.credentials.tls() != null) {
+      return "";
+    }
+    return ". In Java, the settings of Dlm.builder() are ca (DLM_CA), cert and key (DLM_CERT,"
+        + " DLM_KEY), and token or tokenFile (DLM_TOKEN_FILE)";
   }
 
   private boolean isMarkedUnused(Disconnect why) {

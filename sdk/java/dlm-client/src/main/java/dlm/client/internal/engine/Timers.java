@@ -10,6 +10,7 @@ final class Timers {
   private final NavigableSet<Timer> armed = new TreeSet<>();
   private long now;
   private long created;
+  private long earliestTimeout;
 
   long now() {
     return now;
@@ -23,23 +24,38 @@ final class Timers {
     now = Math.max(now, time);
     while (next() <= now) {
       Timer timer = armed.first();
-      timer.cancel();
-      timer.action.run();
+      if (timer.isTimeout && now < earliestTimeout) {
+        timer.at(earliestTimeout);
+      } else {
+        timer.cancel();
+        timer.action.run();
+      }
     }
   }
 
   Timer create(Runnable action) {
-    return new Timer(action);
+    return new Timer(action, false);
+  }
+
+  /** Creates a timer that gives up on the servers. No lease may depend on it. */
+  Timer createTimeout(Runnable action) {
+    return new Timer(action, true);
+  }
+
+  void deferTimeouts(long until) {
+    earliestTimeout = Math.max(earliestTimeout, until);
   }
 
   /** Runs its action once each time that it is set. Setting it again replaces the earlier time. */
   final class Timer implements Comparable<Timer> {
     private final long order = created++;
     private final Runnable action;
+    private final boolean isTimeout;
     private long due = FOREVER;
 
-    private Timer(Runnable action) {
+    private Timer(Runnable action, boolean isTimeout) {
       this.action = action;
+      this.isTimeout = isTimeout;
     }
 
     boolean isSet() {

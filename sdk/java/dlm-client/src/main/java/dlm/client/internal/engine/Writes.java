@@ -39,7 +39,7 @@ final class Writes {
   Writes(Engine engine, Grant grant) {
     this.engine = engine;
     this.grant = grant;
-    deadline = engine.timers.create(() -> failAll(requireNonNull(inFlight)::timeout));
+    deadline = engine.timers.createTimeout(() -> failAll(requireNonNull(inFlight)::timeout));
   }
 
   boolean isEmpty() {

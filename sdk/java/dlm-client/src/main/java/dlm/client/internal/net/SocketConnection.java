@@ -58,7 +58,7 @@ public final class SocketConnection implements Connection {
       key =
           channel.register(
               selector, connected ? SelectionKey.OP_WRITE : SelectionKey.OP_CONNECT, this);
-    } catch (IOException | RuntimeException e) {
+    } catch (IOException | RuntimeException | Error e) {
       channel.close();
       throw e;
     }

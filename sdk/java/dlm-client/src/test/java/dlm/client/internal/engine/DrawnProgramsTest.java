@@ -84,6 +84,7 @@ class DrawnProgramsTest {
       world.release(anchor);
       world.run(6 * SECOND);
       assertTrue(world.engine.isFinished());
+      assertTrue(world.engine.unfinished.isEmpty());
       assertEquals(Set.of(), world.connections);
       assertEquals(FOREVER, world.engine.flush(), "a timer is left");
       return world.sent;

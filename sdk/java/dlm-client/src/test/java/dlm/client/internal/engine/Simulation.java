@@ -99,6 +99,15 @@ final class Simulation implements Effects {
     pause(duration);
   }
 
+  /** Pauses the client's process, which notices that afterwards. */
+  void freeze(long duration) {
+    engine.flush();
+    long from = localTime();
+    now += duration;
+    engine.onPause(from, localTime());
+    pause(0);
+  }
+
   /** Sends a further hello on every connection. */
   void announce(Hello hello) {
     greeting = dial -> hello;

@@ -1,0 +1,80 @@
+package dlm.client.internal;
+
+import java.util.List;
+import java.util.Random;
+import java.util.concurrent.CopyOnWriteArrayList;
+
+/** The threads of one client, and the errors that a seed throws in them. */
+public final class Faults extends ThreadGroup {
+  /** Where errors were thrown. */
+  final List<String> thrown = new CopyOnWriteArrayList<>();
+
+  /** A class whose initializer has failed is unusable for ever, so none may run here. */
+  final List<String> initialized = new CopyOnWriteArrayList<>();
+
+  private final Random random;
+  private boolean onlyHelpers;
+  private String prefix = "";
+  private int remaining;
+  private int countdown;
+
+  Faults(long seed) {
+    super("seed " + seed);
+    random = new Random(new Random(seed).nextLong());
+  }
+
+  /** {@link FaultyLoader} calls this wherever the library might allocate. */
+  public static void mayFail(String place) {
+    Faults faults = current();
+    if (faults != null && faults.failsAt(place)) {
+      throw new OutOfMemoryError("drawn at " + place);
+    }
+  }
+
+  /** {@link FaultyLoader} calls this in each class initializer. */
+  public static void initializing(String type) {
+    Faults faults = current();
+    if (faults != null) {
+      faults.initialized.add(type);
+    }
+  }
+
+  private static Faults current() {
+    Thread thread = Thread.currentThread();
+    boolean ofClient = thread.getName().startsWith("dlm-");
+    return ofClient && thread.getThreadGroup() instanceof Faults faults ? faults : null;
+  }
+
+  /** Draws the first error. Most points are in the engine, so some seeds aim at the rest. */
+  public synchronized void begin() {
+    int aim = random.nextInt(5);
+    onlyHelpers = aim == 0;
+    prefix = List.of("", "Futures", "Helpers", "", "").get(aim);
+    countdown = random.nextInt(aim < 3 ? 120 : 4000);
+    remaining = 1 + random.nextInt(6);
+  }
+
+  /** Makes memory available again. */
+  public synchronized void end() {
+    remaining = 0;
+  }
+
+  private synchronized boolean failsAt(String place) {
+    boolean spared = onlyHelpers && Thread.currentThread().getName().equals("dlm-client");
+    if (remaining == 0 || spared || !place.startsWith(prefix) || countdown-- > 0) {
+      return false;
+    }
+    remaining--;
+    prefix = "";
+    countdown = random.nextInt(1 << random.nextInt(8)); // so soon that it hits the recovery
+    thrown.add(place);
+    return true;
+  }
+
+  @Override
+  public void uncaughtException(Thread thread, Throwable failure) {
+    if (!(failure instanceof OutOfMemoryError)) {
+      super.uncaughtException(thread, failure);
+    }
+  }
+}
