@@ -16,6 +16,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.Consumer;
+import java.util.function.UnaryOperator;
 import org.jspecify.annotations.Nullable;
 
 /** The implementation of {@link Hold}. */
@@ -191,7 +192,7 @@ final class ClientHold implements Hold {
 
   @Override
   public void release(Duration holdAtLeast) {
-    Futures.awaitUninterruptibly(startRelease(holdAtLeast));
+    Futures.awaitUninterruptibly(startRelease(holdAtLeast, call -> call));
   }
 
   @Override
@@ -201,20 +202,30 @@ final class ClientHold implements Hold {
 
   @Override
   public CompletableFuture<Void> releaseAsync(Duration holdAtLeast) {
-    return Futures.publish(startRelease(holdAtLeast), loop::dispatch);
+    return startRelease(holdAtLeast, call -> Futures.publish(call, loop::dispatch));
   }
 
   private Duration minimum() {
     return Duration.ofNanos(grant.options.acquire().getMinHoldNanos());
   }
 
-  private CompletableFuture<Void> startRelease(Duration holdAtLeast) {
+  /** Either starts the release or throws, so that it can be repeated after a lack of memory. */
+  private CompletableFuture<Void> startRelease(
+      Duration holdAtLeast, UnaryOperator<CompletableFuture<Void>> publish) {
     long keep = Arguments.nanos("the minimum hold time", holdAtLeast);
+    OpenCalls.Call<Void> call = loop.newCall((engine, result) -> grant.release(keep, result));
+    CompletableFuture<Void> published = publish.apply(call);
     if (released.getAndSet(true)) {
-      return CompletableFuture.completedFuture(null);
+      return publish.apply(CompletableFuture.completedFuture(null));
     }
     RELEASES.incrementAndGet();
-    return loop.call((engine, result) -> grant.release(keep, result));
+    try {
+      loop.post(call);
+    } catch (Error e) {
+      released.set(false);
+      throw e;
+    }
+    return published;
   }
 
   @Override

@@ -125,9 +125,14 @@ final class EventLoop {
    * Futures}.
    */
   <T> CompletableFuture<T> call(BiConsumer<Engine, CompletableFuture<T>> command) {
-    OpenCalls.Call<T> call = calls.new Call<>(command);
+    OpenCalls.Call<T> call = newCall(command);
     post(call);
     return call;
+  }
+
+  /** Creates a call that starts when it is posted. */
+  <T> OpenCalls.Call<T> newCall(BiConsumer<Engine, CompletableFuture<T>> command) {
+    return calls.new Call<>(command);
   }
 
   /**

@@ -125,7 +125,12 @@ final class HoldView implements Hold {
     Consumer<Loss> once =
         loss -> {
           if (loss().isPresent() && !called.getAndSet(true)) {
-            callback.accept(loss);
+            try {
+              callback.accept(loss);
+            } catch (Error e) {
+              called.set(!Retry.isTransient(e)); // the part then calls again
+              throw e;
+            }
           }
         };
     parts.forEach(part -> part.hold.onLost(once));
@@ -268,7 +273,7 @@ final class HoldView implements Hold {
       return dropped;
     }
     CompletableFuture<Void> failed = new CompletableFuture<>();
-    var unused = dropped.handle((nothing, failure) -> failed.completeExceptionally(notHeld()));
+    Futures.whenDone(dropped, () -> failed.completeExceptionally(notHeld()));
     return failed;
   }
 

@@ -5,6 +5,7 @@ import static java.util.Objects.requireNonNull;
 import dlm.client.Hold;
 import dlm.client.LockRequest;
 import java.time.Duration;
+import java.util.concurrent.CancellationException;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
 import java.util.concurrent.CompletionStage;
@@ -14,13 +15,22 @@ import org.jspecify.annotations.Nullable;
 
 /**
  * One call of {@link LockRequest#callLockedAsync}. The caller's future is no link in the chain from
- * the grant to the release, so ending it early cannot skip the release.
+ * the grant to the release, so ending it early cannot skip the release. Nor can a lack of memory:
+ * each step records its progress, and is repeated.
  */
 public final class LockedCall<T extends @Nullable Object> {
   private final Function<? super Hold, ? extends CompletionStage<T>> work;
   private final CompletableFuture<T> result = new WaitFuture<>(this::withdraw);
   private final CompletableFuture<Hold> acquire;
+  private final Runnable releaseStep = this::release;
   private volatile boolean withdrawn;
+
+  // The steps run one after the other.
+  private boolean started;
+  private @Nullable CompletionStage<T> running;
+  private @Nullable T value;
+  private @Nullable Throwable workFailure;
+  private @Nullable CompletableFuture<Void> releasing;
 
   private LockedCall(
       LockRequest request, Function<? super Hold, ? extends CompletionStage<T>> work) {
@@ -34,7 +44,7 @@ public final class LockedCall<T extends @Nullable Object> {
       Executor executor,
       Function<? super Hold, ? extends CompletionStage<T>> work) {
     LockedCall<T> call = new LockedCall<>(request, work);
-    call.reportFailureOf(call.acquire.thenAcceptAsync(call::onGrant, executor));
+    Futures.whenDone(call.acquire, () -> executor.execute(call::onAcquireEnded));
     return call.result;
   }
 
@@ -43,53 +53,84 @@ public final class LockedCall<T extends @Nullable Object> {
     acquire.cancel(false);
   }
 
+  private void onAcquireEnded() {
+    Throwable failure = failureOf(acquire);
+    if (failure == null) {
+      onGrant(acquire.join());
+    } else if (!withdrawn) { // the acquire's cancellation must not replace the caller's outcome
+      result.completeExceptionally(failure);
+    }
+  }
+
   private void onGrant(Hold hold) {
-    if (withdrawn) { // no work has run, so no minimum hold time applies
+    if (withdrawn && !started) { // no work has run, so no minimum hold time applies
       var unused = hold.releaseAsync(Duration.ZERO);
       return;
     }
-    reportFailureOf(startWork(hold).handle((value, failure) -> release(hold, value, failure)));
-  }
-
-  private CompletionStage<T> startWork(Hold hold) {
-    try {
-      hold.check();
-      return requireNonNull(work.apply(hold), "the work returned null instead of a stage");
-    } catch (Throwable failure) {
-      return CompletableFuture.failedFuture(failure);
+    if (!started) {
+      started = true;
+      startWork(hold);
+    }
+    if (running == null) {
+      release();
+    } else {
+      var unused = running.handle(this::onWorkEnded);
     }
   }
 
-  private CompletableFuture<Void> release(Hold hold, T value, @Nullable Throwable workFailure) {
-    return hold.releaseAsync()
-        .whenComplete((nothing, releaseFailure) -> finish(value, workFailure, releaseFailure));
+  private void startWork(Hold hold) {
+    try {
+      hold.check();
+      running = work.apply(hold);
+      if (running == null) {
+        throw new NullPointerException("the work returned null instead of a stage");
+      }
+    } catch (Throwable failure) {
+      workFailure = failure;
+    }
+  }
+
+  private boolean onWorkEnded(T outcome, @Nullable Throwable failure) {
+    value = outcome;
+    workFailure = failure;
+    Retry.run(releaseStep);
+    return true;
+  }
+
+  private void release() {
+    if (releasing == null) {
+      try {
+        releasing = acquire.join().releaseAsync();
+      } catch (RuntimeException e) {
+        releasing = CompletableFuture.failedFuture(e);
+      }
+    }
+    CompletableFuture<Void> released = releasing;
+    Futures.whenDone(released, () -> finish(failureOf(released)));
   }
 
   /** Chooses the outcome as a try-with-resources statement does. */
-  private void finish(
-      T value, @Nullable Throwable workFailure, @Nullable Throwable releaseFailure) {
+  private void finish(@Nullable Throwable releaseFailure) {
     if (workFailure != null) {
       Throwable failure = unwrap(workFailure);
-      if (releaseFailure != null && !unwrap(releaseFailure).equals(failure)) {
-        failure.addSuppressed(unwrap(releaseFailure));
+      if (releaseFailure != null && !releaseFailure.equals(failure)) {
+        failure.addSuppressed(releaseFailure);
       }
       result.completeExceptionally(failure);
     } else if (releaseFailure != null) {
-      result.completeExceptionally(unwrap(releaseFailure));
+      result.completeExceptionally(releaseFailure);
     } else {
       result.complete(value);
     }
   }
 
-  private void reportFailureOf(CompletionStage<?> step) {
-    var unused =
-        step.whenComplete(
-            (value, failure) -> {
-              // The cancellation of the acquire must not replace the caller's own outcome.
-              if (failure != null && !withdrawn) {
-                result.completeExceptionally(unwrap(failure));
-              }
-            });
+  private static @Nullable Throwable failureOf(CompletableFuture<?> ended) {
+    try {
+      ended.join();
+      return null;
+    } catch (CompletionException | CancellationException e) {
+      return unwrap(e);
+    }
   }
 
   private static Throwable unwrap(Throwable failure) {

@@ -62,7 +62,11 @@ final class Network implements Effects, Connection.Listener {
   /** Ends that wait, from any thread. */
   void wakeUp() {
     if (sleeping.compareAndSet(true, false)) {
-      selector.wakeup();
+      try {
+        selector.wakeup();
+      } catch (Error ignored) {
+        // The command is queued, so its caller must not fail. The wait ends at the next tick.
+      }
     }
   }
 

@@ -6,6 +6,19 @@ import java.util.concurrent.CopyOnWriteArrayList;
 
 /** The threads of one client, and the errors that a seed throws in them. */
 public final class Faults extends ThreadGroup {
+  /** The first error strikes within so many points of the classes with a prefix. */
+  private record Aim(String prefix, int points, boolean onlyHelpers) {}
+
+  /** Most points are in the engine, so some seeds aim at the rest. */
+  private static final List<Aim> AIMS =
+      List.of(
+          new Aim("", 1000, false),
+          new Aim("", 4000, false),
+          new Aim("Grant", 100, false),
+          new Aim("Futures", 80, false),
+          new Aim("", 200, true),
+          new Aim("LockedCall", 12, true));
+
   /** Where errors were thrown. */
   final List<String> thrown = new CopyOnWriteArrayList<>();
 
@@ -45,12 +58,12 @@ public final class Faults extends ThreadGroup {
     return ofClient && thread.getThreadGroup() instanceof Faults faults ? faults : null;
   }
 
-  /** Draws the first error. Most points are in the engine, so some seeds aim at the rest. */
+  /** Draws the first error. */
   public synchronized void begin() {
-    int aim = random.nextInt(5);
-    onlyHelpers = aim == 0;
-    prefix = List.of("", "Futures", "Helpers", "", "").get(aim);
-    countdown = random.nextInt(aim < 3 ? 120 : 4000);
+    Aim aim = AIMS.get(random.nextInt(AIMS.size()));
+    onlyHelpers = aim.onlyHelpers;
+    prefix = aim.prefix;
+    countdown = random.nextInt(aim.points);
     remaining = 1 + random.nextInt(6);
   }
 

@@ -31,8 +31,7 @@ final class FaultyLoader extends ClassLoader {
               "java/lang/Thread\\.(currentThread|interrupt|interrupted|equals)",
               "java/util/(function|concurrent/atomic)/.*",
               "java/util/Queue\\.(poll|peek|remove|isEmpty|size)",
-              "java/util/concurrent/locks/LockSupport\\.parkNanos",
-              "java/nio/channels/Selector\\.wakeup"));
+              "java/util/concurrent/locks/LockSupport\\.parkNanos"));
 
   FaultyLoader() {
     super(FaultyLoader.class.getClassLoader());

@@ -8,6 +8,7 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import dlm.client.Dlm;
 import dlm.client.DlmException;
+import dlm.client.FencedLock;
 import dlm.client.Hold;
 import dlm.client.LockLostException;
 import dlm.client.LockRequest;
@@ -30,6 +31,7 @@ public final class FaultyProgram implements Callable<Void> {
   private final String prefix;
   private final boolean closesEarly;
   private final Dlm dlm;
+  private final AtomicInteger jobs = new AtomicInteger();
   private final List<Work> running = new ArrayList<>();
   private final List<CompletableFuture<?>> calls = new ArrayList<>();
 
@@ -49,6 +51,9 @@ public final class FaultyProgram implements Callable<Void> {
   public Void call() throws Exception {
     Hold leader = lock("leader").acquire();
     startWork(leader);
+    FencedLock reentrant = lock("reentrant").asLock();
+    reentrant.lock();
+    startWork(reentrant.hold());
     Hold brief = lock("brief").acquire();
     CompletableFuture<Hold> standby = lock("brief").acquireAsync();
     until(() -> dlm.lookup(brief.name()).waiters().size() == 1);
@@ -73,6 +78,7 @@ public final class FaultyProgram implements Callable<Void> {
     calls.add(lock("late").acquireAsync());
     awaitCalls();
     until(() -> faults.activeCount() == 1);
+    assertTrue(jobs.get() <= 1, "the work was repeated");
     return null;
   }
 
@@ -97,12 +103,18 @@ public final class FaultyProgram implements Callable<Void> {
     calls.add(dlm.checkAsync(leader.name(), leader.token()));
     calls.add(dlm.filesAsync(prefix));
     calls.add(dlm.observe(leader.name()).nextAsync());
+    calls.add(lock("job").callLockedAsync(this::runJob));
     lock("leader").acquireAsync().cancel(false);
     try {
       startWork(lock("blocking").acquire());
     } catch (DlmException e) {
       assertTrue(e.getMessage().contains("OutOfMemoryError: drawn"), e::toString);
     }
+  }
+
+  private CompletableFuture<Long> runJob(Hold hold) {
+    jobs.incrementAndGet();
+    return hold.appendAsync(hold.name(), new byte[1]);
   }
 
   private void awaitCalls() throws Exception {
@@ -126,7 +138,8 @@ public final class FaultyProgram implements Callable<Void> {
       }
     }
     if (running.get(0).hold.isHeld()) {
-      assertEquals(4, running.size(), "a grant has not reached its caller, and is still renewed");
+      assertEquals(5, running.size(), "a grant has not reached its caller, and is still renewed");
+      lock("job").acquire().close();
     }
   }
 }
