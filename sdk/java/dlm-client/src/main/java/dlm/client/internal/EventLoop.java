@@ -176,6 +176,7 @@ final class EventLoop {
           recover(failure);
         }
         serve();
+        calls.failAll(engine::refusal); // a command may have aborted the engine
         network.close();
         stopped = true;
       } catch (Throwable e) {
@@ -207,13 +208,13 @@ final class EventLoop {
     // With a lasting bug, each queued call would otherwise cost one backoff.
     int refused = Retry.isTransient(cause) ? 0 : commands.size();
     try {
-      engine.abort(cause);
+      engine.abort("the client was reset after an error in this process: " + cause);
       calls.failAll(engine::refusal);
     } finally {
       network.close(); // its buffers may be the memory that the next attempt needs
     }
     answerQueued(refused);
-    if (closing) {
+    if (closing || engine.isClosed()) {
       engine.close();
     } else {
       backOff();

@@ -176,8 +176,7 @@ public final class Engine {
    * finished, and may be repeated if it fails itself. Later calls are refused. The caller must end
    * the open ones, and pass on no further time or frames.
    */
-  public void abort(Throwable cause) {
-    String why = "the client was reset after an error in this process: " + cause;
+  public void abort(String why) {
     aborted = why;
     acquisitions.clear();
     watches.clear();
@@ -265,7 +264,7 @@ public final class Engine {
     return Reasons.exception(reason, detail + EARLIER_NAME);
   }
 
-  boolean isClosed() {
+  public boolean isClosed() {
     return closed;
   }
 
