@@ -10,9 +10,10 @@
   <description>The classes generated from dlm.proto, so that they are compiled once. dlm-client contains a relocated copy.</description>
 
   <dependencies>
+    <!-- The lite runtime is smaller, but cannot run without sun.misc.Unsafe. -->
     <dependency>
       <groupId>com.google.protobuf</groupId>
-      <artifactId>protobuf-javalite</artifactId>
+      <artifactId>protobuf-java</artifactId>
       <version>${protobuf.version}</version>
     </dependency>
   </dependencies>
@@ -25,7 +26,6 @@
         <version>3.10.3</version>
         <configuration>
           <protocVersion>${protobuf.version}</protocVersion>
-          <liteOnly>true</liteOnly>
           <embedSourcesInClassOutputs>false</embedSourcesInClassOutputs>
           <ignoreProjectDependencies>true</ignoreProjectDependencies>
           <sourceDirectories>
@@ -37,6 +37,8 @@
         </configuration>
         <executions>
           <execution>
+            <!-- Names the plugin's cache, which does not notice a change of the options. -->
+            <id>full-runtime</id>
             <goals>
               <goal>generate</goal>
             </goals>

@@ -30,6 +30,15 @@ final class Preload {
           "engine.Window",
           "net.TlsTransport");
 
+  /** What the client sends and receives. All of dlm.proto would slow every start. */
+  private static final String MESSAGES =
+      """
+      Acquire Answer Append Attach Cancel CheckToken ClientFrame Close Delete DisabledSlot
+      Ending Ending$Kind FileInfo GetLock Hello Hold Holder KeepAlive ListFiles ListHolds
+      LockInfo Loss Mode Notice Notice$Kind Open PoolInfo Read Read$OpCase ReadAnswer ReadFile
+      Reason Release Renew Request Request$OpCase ServerFrame SlotRange Waiter WatchLocks
+      """;
+
   private static volatile boolean done;
 
   private Preload() {}
@@ -40,7 +49,7 @@ final class Preload {
     }
     OWN.forEach(name -> initializeNest(Preload.class.getPackageName() + "." + name));
     initializeNest(Loss.class.getName());
-    initializeNest(dlm.v1.Dlm.class.getName());
+    initializeMessages();
     useProtobuf();
     useErrorHandling();
     done = true;
@@ -53,6 +62,16 @@ final class Preload {
       }
     } catch (ClassNotFoundException ignored) {
       // The application's build has renamed it, which must not cost more than this precaution.
+    }
+  }
+
+  private static void initializeMessages() {
+    try {
+      for (String name : MESSAGES.strip().split("\\s+", -1)) {
+        Class.forName(dlm.v1.Dlm.class.getName() + "$" + name);
+      }
+    } catch (ClassNotFoundException ignored) {
+      // Renamed, as above.
     }
   }
 
