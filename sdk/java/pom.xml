@@ -10,6 +10,7 @@
   <modules>
     <module>dlm-messages</module>
     <module>dlm-client</module>
+    <module>dlm-testing</module>
     <module>dlm-shedlock</module>
     <module>dlm-spring-integration</module>
   </modules>
@@ -59,6 +60,29 @@
           <artifactId>maven-shade-plugin</artifactId>
           <version>3.6.2</version>
         </plugin>
+        <!-- Compiles the module descriptor, whose relocated packages javac would not find.
+             List it before the Shade plugin, because only the owner can read its output. -->
+        <plugin>
+          <groupId>org.moditect</groupId>
+          <artifactId>moditect-maven-plugin</artifactId>
+          <version>1.3.0.Final</version>
+          <executions>
+            <execution>
+              <phase>package</phase>
+              <goals>
+                <goal>add-module-info</goal>
+              </goals>
+              <configuration>
+                <!-- Puts it under META-INF, so the jar has no class outside its own packages. -->
+                <jvmVersion>9</jvmVersion>
+                <overwriteExistingFiles>true</overwriteExistingFiles>
+                <module>
+                  <moduleInfoFile>src/main/module/module-info.java</moduleInfoFile>
+                </module>
+              </configuration>
+            </execution>
+          </executions>
+        </plugin>
         <plugin>
           <artifactId>maven-source-plugin</artifactId>
           <version>3.4.0</version>
@@ -69,6 +93,8 @@
           <configuration>
             <excludePackageNames>dlm.v1:*.internal:*.internal.*</excludePackageNames>
             <doclint>all,-missing</doclint>
+            <!-- Only the jars are modules, not the sources. -->
+            <legacyMode>true</legacyMode>
           </configuration>
         </plugin>
         <plugin>

@@ -119,6 +119,9 @@ func newSuite(t *testing.T) *suite {
 	for _, l := range s.libraries {
 		if l.has(hasFake) {
 			fake := &library{capability: l.capability, name: l.name + "-fake", command: l.command, env: append([]string{"USE_FAKE=1"}, l.env...), fake: true}
+			if l.name == "java" {
+				fake.command = javaCommand(s.javaClassPath, "FakeDriver")
+			}
 			s.variants = append(s.variants, fake.finish(t))
 		}
 	}

@@ -25,6 +25,9 @@ func (s *suite) addJava(t *testing.T) {
 		must(t, os.RemoveAll(module+"/src"))
 		must(t, os.CopyFS(module+"/src", os.DirFS("drivers/java/src")))
 	}
+	if *released == "0.8" { // it has no fake
+		must(t, os.Remove(module+"/src/main/java/dlm/conformance/FakeDriver.java"))
+	}
 	command(t, s.sdk+"/java", "env", "MAVEN_OPTS="+strings.Join(quickJVM, " ")+" "+os.Getenv("MAVEN_OPTS"),
 		"mvn", "--batch-mode", "--quiet", "-Pconformance", "--projects", ":dlm-conformance", "--also-make", "-Dmaven.test.skip", "package")
 	s.javaClassPath = filepath.Join(s.dir, "driver.jar")
@@ -33,11 +36,15 @@ func (s *suite) addJava(t *testing.T) {
 }
 
 func javaLibrary(t *testing.T, classPath string) *library {
+	return (&library{name: "java", command: javaCommand(classPath, "Driver")}).finish(t)
+}
+
+func javaCommand(classPath, driver string) []string {
 	flags := []string{
 		"-Dsun.net.inetaddr.ttl=0", // the JVM's cache would hide a DNS outage
-		"-cp", classPath, "dlm.conformance.Driver",
+		"-cp", classPath, "dlm.conformance." + driver,
 	}
-	return (&library{name: "java", command: slices.Concat([]string{"java"}, quickJVM, flags)}).finish(t)
+	return slices.Concat([]string{"java"}, quickJVM, flags)
 }
 
 // relocate does to a source file what the library's build does to its classes.

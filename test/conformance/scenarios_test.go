@@ -24,7 +24,7 @@ var (
 	eventLoops = []string{"asyncio", "typescript"}
 	java       = []string{"java"}
 	green      = []string{"gevent", "eventlet"}
-	fakes      = []string{"python-fake", "asyncio-fake", "typescript-fake"}
+	fakes      = []string{"python-fake", "asyncio-fake", "typescript-fake", "java-fake"}
 	runtimes   = []string{"bun", "deno"}
 	// everyVariant is for the scenarios that need no network.
 	everyVariant = slices.Concat(green, runtimes, fakes)

@@ -36,6 +36,7 @@ func TestOneVersion(t *testing.T) {
 		{"sdk/java/README.md", `<artifactId>dlm-client</artifactId>\s+<version>(.*)</version>`},
 		{"sdk/java/pom.xml", `<artifactId>dlm-parent</artifactId>\s+<version>(.*)</version>`},
 		{"sdk/java/dlm-client/pom.xml", `<artifactId>dlm-parent</artifactId>\s+<version>(.*)</version>`},
+		{"sdk/java/dlm-testing/pom.xml", `<artifactId>dlm-parent</artifactId>\s+<version>(.*)</version>`},
 		{"sdk/java/dlm-messages/pom.xml", `<artifactId>dlm-parent</artifactId>\s+<version>(.*)</version>`},
 		{"test/conformance/drivers/java/pom.xml", `<artifactId>dlm-parent</artifactId>\s+<version>(.*)</version>`},
 		{"sdk/bench/java/pom.xml", `<artifactId>dlm-parent</artifactId>\s+<version>(.*)</version>`},

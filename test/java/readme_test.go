@@ -13,6 +13,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -57,7 +58,7 @@ func blocks(t *testing.T, language string) (all []string) {
 
 // buildProject returns the class path of the programs Reports and Snippets.
 func buildProject(t *testing.T) string {
-	dir, code := t.TempDir(), blocks(t, "java")
+	dir, code := t.TempDir(), slices.DeleteFunc(blocks(t, "java"), usesFake)
 	check(t, os.MkdirAll(filepath.Join(dir, "src/main/java"), 0o755))
 	for name, content := range map[string]string{
 		"pom.xml":                     fmt.Sprintf(read(t, "testdata/pom.xml.template"), blocks(t, "xml")[0]),

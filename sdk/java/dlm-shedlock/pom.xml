@@ -21,6 +21,12 @@
       <version>7.12.0</version>
       <scope>provided</scope>
     </dependency>
+    <dependency>
+      <groupId>dlm</groupId>
+      <artifactId>dlm-testing</artifactId>
+      <version>${project.version}</version>
+      <scope>test</scope>
+    </dependency>
   </dependencies>
 
   <build>

@@ -22,6 +22,12 @@
       <version>6.5.10</version>
       <scope>provided</scope>
     </dependency>
+    <dependency>
+      <groupId>dlm</groupId>
+      <artifactId>dlm-testing</artifactId>
+      <version>${project.version}</version>
+      <scope>test</scope>
+    </dependency>
   </dependencies>
 
   <build>

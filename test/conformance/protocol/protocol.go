@@ -20,8 +20,8 @@
 //	interrupt client, lock, ttl   takes many locks with this prefix, while a signal handler raises
 //	                              exceptions at random moments. Java interrupts threads and cancels futures
 //
-// With USE_FAKE set, a driver's clients are those of one in-memory fake, which also has these
-// commands without a client:
+// With USE_FAKE set, or in Java's FakeDriver, the clients are those of one in-memory fake, which also
+// has these commands without a client:
 //
 //	lookup   lock                 holders and waiters, as labels
 //	revoke   lock                 revokes it

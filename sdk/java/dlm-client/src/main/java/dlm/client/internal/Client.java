@@ -27,8 +27,14 @@ final class Client implements Dlm {
   final ThreadHolds threadHolds = new ThreadHolds();
 
   private final Queries queries;
+  private final Runnable closer;
 
   Client(EventLoop loop) {
+    this(loop, loop::close);
+  }
+
+  Client(EventLoop loop, Runnable closer) {
+    this.closer = closer;
     this.loop = loop;
     queries = new Queries(loop);
   }
@@ -118,6 +124,6 @@ final class Client implements Dlm {
 
   @Override
   public void close() {
-    loop.close();
+    closer.run();
   }
 }

@@ -35,7 +35,7 @@ import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.ExecutionException;
 
 /** The conformance driver for the Java client. Go's package protocol describes the commands. */
-public final class Driver {
+public class Driver {
   // A starved machine must not look like an outage.
   private static final Duration RETRY_FOR = Duration.ofMinutes(2);
   private static final Duration OBSERVE_WITHIN = Duration.ofSeconds(45);
@@ -65,6 +65,7 @@ public final class Driver {
           "managed-sessions",
           "behind-own",
           "ordered-writes",
+          "fake",
           "libc");
 
   private static final Map<Class<?>, String> ERRORS =
@@ -87,14 +88,16 @@ public final class Driver {
   private final Map<Long, Hold> holds = new ConcurrentHashMap<>();
   private final Map<Long, LeaderObserver> observers = new ConcurrentHashMap<>();
 
-  private Driver() {}
+  Driver() {}
 
   public static void main(String[] args) throws IOException {
-    Driver driver = new Driver();
+    new Driver().serve();
+  }
+
+  final void serve() throws IOException {
     try (BufferedReader in = new BufferedReader(new InputStreamReader(System.in, UTF_8))) {
       in.lines()
-          .forEach(
-              line -> driver.dispatch(new Command(JsonParser.parseString(line).getAsJsonObject())));
+          .forEach(line -> dispatch(new Command(JsonParser.parseString(line).getAsJsonObject())));
     }
   }
 
@@ -129,7 +132,7 @@ public final class Driver {
     reply.put("message", failure.toString());
   }
 
-  private void perform(Command command, Map<String, Object> reply)
+  void perform(Command command, Map<String, Object> reply)
       throws InterruptedException, ExecutionException, IOException {
     switch (command.op()) {
       case "ping" -> {}
@@ -176,7 +179,7 @@ public final class Driver {
     return requireNonNull(holds.get(command.number("hold")));
   }
 
-  private static Dlm connect(Command command) {
+  Dlm connect(Command command) {
     Dlm.Builder builder =
         Dlm.builder()
             .environment(command.environment())

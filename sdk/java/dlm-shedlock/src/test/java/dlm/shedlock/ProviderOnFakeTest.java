@@ -1,0 +1,61 @@
+package dlm.shedlock;
+
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+
+import dlm.client.Dlm;
+import dlm.testing.FakeCluster;
+import java.time.Duration;
+import java.time.Instant;
+import java.util.List;
+import java.util.Optional;
+import net.javacrumbs.shedlock.core.LockConfiguration;
+import net.javacrumbs.shedlock.core.SimpleLock;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Test;
+
+class ProviderOnFakeTest {
+  static final Duration HOUR = Duration.ofHours(1);
+
+  final FakeCluster fake = new FakeCluster();
+  final Dlm rival = fake.client("rival");
+  final DlmLockProvider provider = new DlmLockProvider(fake.client(), "app");
+
+  @AfterEach
+  void close() {
+    fake.close();
+  }
+
+  Optional<SimpleLock> lock(Duration atLeast) {
+    return provider.lock(new LockConfiguration(Instant.now(), "job", HOUR, atLeast));
+  }
+
+  @Test
+  void keepsTheLockForItsMinimumUntilRevoked() throws Exception {
+    lock(Duration.ZERO).orElseThrow().unlock();
+    lock(HOUR).orElseThrow().unlock();
+    assertEquals(Optional.empty(), lock(Duration.ZERO));
+    assertTrue(rival.lookup("app/job").holders().get(0).kept());
+    fake.revoke("app/job");
+    lock(Duration.ZERO).orElseThrow().unlock();
+  }
+
+  @Test
+  void anExtensionReplacesTheLimit() throws Exception {
+    SimpleLock job =
+        lock(Duration.ZERO).orElseThrow().extend(Duration.ofDays(1), Duration.ZERO).orElseThrow();
+    assertTrue(provider.hold("job").remaining().compareTo(HOUR) > 0);
+    SimpleLock shortened = job.extend(Duration.ofMillis(20), Duration.ZERO).orElse(job);
+    rival.lock("app/job").acquire();
+    shortened.unlock();
+    assertEquals(List.of("rival"), fake.holders("app/job"));
+  }
+
+  @Test
+  void aLostJobCannotBeExtended() {
+    SimpleLock job = lock(Duration.ZERO).orElseThrow();
+    fake.lose("app/job");
+    assertEquals(Optional.empty(), job.extend(HOUR, Duration.ZERO));
+    job.unlock();
+  }
+}
