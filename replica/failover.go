@@ -93,6 +93,9 @@ func (n *Node) leaderChanged(leader uint64) {
 
 // campaign starts an election if it is this member's turn.
 func (n *Node) campaign() {
+	if n.countPreVotes() { // a rival has not answered in time
+		n.processReady()
+	}
 	if !n.hasPeers || !n.detector.CampaignDue(n.now) || !n.mayCampaign() {
 		return
 	}
@@ -137,13 +140,32 @@ func (n *Node) stepPeer(m *raftpb.Message) {
 		}
 		defer n.processReady() // a grant must take effect before the next message
 	case raftpb.MessageType_MsgPreVoteResp:
-		if !m.GetReject() && n.detector.Withdrawn() {
+		n.detector.PreVoteAnswered(from)
+		defer n.countPreVotes()
+		if !m.GetReject() {
+			n.peers.preVotes = append(n.peers.preVotes, m)
 			return
 		}
 	case raftpb.MessageType_MsgTimeoutNow:
 		n.processReady() // Raft drops it if a committed membership change has not been applied
 	}
 	_ = n.rn.Step(m) // an error says that the message was dropped
+}
+
+// countPreVotes passes the granted pre-votes to Raft once no rival is awaited, and reports whether it did.
+func (n *Node) countPreVotes() bool {
+	granted := n.peers.preVotes
+	if len(granted) == 0 || n.detector.AwaitsRival(n.now) {
+		return false
+	}
+	n.peers.preVotes = nil
+	if n.detector.Withdrawn() {
+		return false
+	}
+	for _, m := range granted {
+		_ = n.rn.Step(m) // an error says that the message was dropped
+	}
+	return true
 }
 
 func kindOf(m *raftpb.Message) failure.Message {

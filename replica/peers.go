@@ -14,10 +14,12 @@ import (
 
 // peerState is the state of the communication with the other members.
 type peerState struct {
-	out        []PeerFrame    // for the next Flush
-	tickAt     time.Duration  // when the next tick is due
-	early      []earlyPreVote // at most one from each member
-	bulkWindow int            // see Node.bulkWindow
+	out    []PeerFrame    // for the next Flush
+	tickAt time.Duration  // when the next tick is due
+	early  []earlyPreVote // at most one from each member
+
+	preVotes   []*raftpb.Message // granted to this member; see countPreVotes
+	bulkWindow int               // see Node.bulkWindow
 }
 
 // PeerFrame is an encoded PeerMessage for another member. It may be lost, duplicated or delayed.

@@ -11,7 +11,8 @@ import (
 //  1. The voters campaign in turns, a round trip apart.
 //  2. A member that grants a pre-vote or a vote waits for that election's result. So does a
 //     candidate, which has voted for itself, and a leader that has stepped down.
-//  3. If the pre-votes of two members with equal logs cross, the lower ID prevails.
+//  3. If the pre-votes of two members with equal logs cross, the lower ID prevails. It asks for
+//     votes only once its rival has answered, because that may already have a quorum of pre-votes.
 //
 // A member gives way to another, or prevails over it, once per term. Otherwise a member that can
 // send but not receive would keep all others from campaigning. One that crashes in each of its
@@ -51,6 +52,8 @@ type vacancy struct {
 	withdrawn bool           // it has given way since its last turn
 	settled   []leadership   // the rivals that it has given way to or prevailed over, by term
 	votesFor  map[uint64]int // its votes, by candidate
+	rivals    []uint64       // those that it has prevailed over since its last pre-vote request
+	answered  []uint64       // the members that have answered that request
 }
 
 func (d *Detector) openVacancy(now time.Duration, former uint64) {
@@ -108,14 +111,36 @@ func (d *Detector) CampaignDue(now time.Duration) bool {
 }
 
 // Campaigned records that this member has asked for pre-votes.
-func (d *Detector) Campaigned(now time.Duration) { d.vacancy.openUntil = now + 2*d.turn() }
+func (d *Detector) Campaigned(now time.Duration) {
+	v := &d.vacancy
+	v.openUntil = now + 2*d.turn()
+	v.rivals, v.answered = nil, nil
+}
 
 // Prevails reports whether to ignore the pre-vote request of a rival whose log is as long as this
 // member's. The rival is about to receive this member's request, and will give way.
 func (d *Detector) Prevails(now time.Duration, rival, term uint64) bool {
 	v := &d.vacancy
 	campaigning := d.leader == 0 && now < v.openUntil && !v.withdrawn
-	return campaigning && d.self < rival && v.settle(rival, term)
+	prevails := campaigning && d.self < rival && v.settle(rival, term)
+	if prevails {
+		v.rivals = append(v.rivals, rival)
+	}
+	return prevails
+}
+
+// PreVoteAnswered records a response to this member's request for pre-votes.
+func (d *Detector) PreVoteAnswered(from uint64) {
+	if v := &d.vacancy; !slices.Contains(v.answered, from) {
+		v.answered = append(v.answered, from)
+	}
+}
+
+// AwaitsRival reports whether to postpone counting the pre-votes that this member is granted.
+func (d *Detector) AwaitsRival(now time.Duration) bool {
+	v := &d.vacancy
+	silent := func(id uint64) bool { return !slices.Contains(v.answered, id) }
+	return now < v.openUntil && slices.ContainsFunc(v.rivals, silent)
 }
 
 // GrantedPreVote records that this member supports a rival, and gives way to it.

@@ -50,6 +50,26 @@ func TestTimeoutsFollowMeasurements(t *testing.T) {
 	}
 }
 
+func TestRivalIsAwaitedForOneRound(t *testing.T) {
+	d := New(1, tick, 0)
+	d.SetVoters([]uint64{1, 2, 3, 4, 5}, nil)
+	d.Campaigned(0)
+	d.PreVoteAnswered(2)
+	if !d.Prevails(0, 2, 1) || d.AwaitsRival(0) {
+		t.Error("it awaits an answer that has overtaken the rival's request")
+	}
+	if !d.Prevails(0, 3, 1) || !d.AwaitsRival(0) {
+		t.Error("it does not await a rival")
+	}
+	if d.AwaitsRival(2 * campaignGap) {
+		t.Error("a rival that receives nothing holds it up")
+	}
+	d.PreVoteAnswered(3)
+	if d.AwaitsRival(0) {
+		t.Error("it awaits a rival that has answered")
+	}
+}
+
 func TestPauseIsNoDistance(t *testing.T) {
 	d, now := follower(2*ms, 0)
 	resumes := now + 5*time.Second
