@@ -22,7 +22,7 @@ final class Client implements Dlm {
   final EventLoop loop;
 
   /** Has an entry only while a thread is inside a lock, so it needs no eviction. */
-  final Map<ThreadLock.Owner, ThreadLock.Ownership> owners = new ConcurrentHashMap<>();
+  final Map<Thread, Map<ThreadLock.Key, ThreadLock.Ownership>> owners = new ConcurrentHashMap<>();
 
   final ThreadHolds threadHolds = new ThreadHolds();
 

@@ -30,10 +30,15 @@ final class ClientHold implements Hold {
   private final EventLoop loop;
   private final Grant grant;
   private final AtomicBoolean released = new AtomicBoolean();
+  private final long minimum;
+  private final Cleanups.Cleanup lateRelease;
+  private volatile long lateKeep;
 
   ClientHold(EventLoop loop, Grant grant) {
     this.loop = loop;
     this.grant = grant;
+    minimum = grant.options.acquire().getMinHoldNanos();
+    lateRelease = loop.cleanups.new Cleanup(() -> loop.post(releaseCall(lateKeep)));
     long unused = RELEASES.get();
   }
 
@@ -187,33 +192,46 @@ final class ClientHold implements Hold {
 
   @Override
   public void close() {
-    release(minimum());
+    awaitRelease(minimum);
   }
 
   @Override
   public void release(Duration holdAtLeast) {
-    Futures.awaitUninterruptibly(startRelease(holdAtLeast, call -> call));
+    awaitRelease(Arguments.nanos("the minimum hold time", holdAtLeast));
+  }
+
+  private void awaitRelease(long keep) {
+    try {
+      Futures.awaitUninterruptibly(startRelease(keep, call -> call));
+    } catch (Error e) {
+      if (!released.getAndSet(true)) {
+        RELEASES.incrementAndGet();
+        lateKeep = keep;
+        lateRelease.request();
+      }
+      throw e;
+    }
   }
 
   @Override
   public CompletableFuture<Void> releaseAsync() {
-    return releaseAsync(minimum());
+    return releaseAsync(Duration.ofNanos(minimum));
   }
 
   @Override
   public CompletableFuture<Void> releaseAsync(Duration holdAtLeast) {
-    return startRelease(holdAtLeast, call -> Futures.publish(call, loop::dispatch));
+    long keep = Arguments.nanos("the minimum hold time", holdAtLeast);
+    return startRelease(keep, call -> Futures.publish(call, loop::dispatch));
   }
 
-  private Duration minimum() {
-    return Duration.ofNanos(grant.options.acquire().getMinHoldNanos());
+  private OpenCalls.Call<Void> releaseCall(long keep) {
+    return loop.newCall((engine, result) -> grant.release(keep, result));
   }
 
   /** Either starts the release or throws, so that it can be repeated after a lack of memory. */
   private CompletableFuture<Void> startRelease(
-      Duration holdAtLeast, UnaryOperator<CompletableFuture<Void>> publish) {
-    long keep = Arguments.nanos("the minimum hold time", holdAtLeast);
-    OpenCalls.Call<Void> call = loop.newCall((engine, result) -> grant.release(keep, result));
+      long keep, UnaryOperator<CompletableFuture<Void>> publish) {
+    OpenCalls.Call<Void> call = releaseCall(keep);
     CompletableFuture<Void> published = publish.apply(call);
     if (released.getAndSet(true)) {
       return publish.apply(CompletableFuture.completedFuture(null));

@@ -23,6 +23,11 @@ import org.jspecify.annotations.Nullable;
 
 /** The implementation of {@link LockRequest}. */
 final class ClientLockRequest implements LockRequest {
+  /** How a thread waits for its acquire. */
+  private interface Waiter<E extends Exception> {
+    Optional<Grant> await(CompletableFuture<Optional<Grant>> call) throws E;
+  }
+
   private final Client client;
   private final EventLoop loop;
   private final LockOptions options;
@@ -156,33 +161,54 @@ final class ClientLockRequest implements LockRequest {
         message().setLock(names.get(0)).clearAlso().addAllAlso(names.subList(1, names.size())));
   }
 
-  private CompletableFuture<Optional<Grant>> start(long wait) {
-    return loop.call((engine, result) -> engine.acquire(options, wait, result));
+  private OpenCalls.Call<Optional<Grant>> newCall(long wait) {
+    return loop.newCall((engine, result) -> engine.acquire(options, wait, result));
   }
 
   Optional<Hold> await(long wait) throws InterruptedException {
     if (Thread.interrupted()) {
       throw new InterruptedException();
     }
-    CompletableFuture<Optional<Grant>> call = start(wait);
+    return block(wait, this::awaitOrWithdraw);
+  }
+
+  Optional<Hold> awaitUninterruptibly(long wait) {
+    return block(wait, Futures::awaitUninterruptibly);
+  }
+
+  private <E extends Exception> Optional<Hold> block(long wait, Waiter<E> waiter) throws E {
+    OpenCalls.Call<Optional<Grant>> call = newCall(wait);
+    Cleanups.Cleanup withdrawal = loop.cleanups.new Cleanup(() -> withdraw(call));
     try {
-      return holdOf(Futures.await(call));
-    } catch (InterruptedException e) {
-      if (!loop.abandon(call) && !call.isCompletedExceptionally()) {
-        discard(call.join());
-      }
+      loop.post(call);
+      return holdOf(waiter.await(call));
+    } catch (Error e) {
+      withdrawal.request();
       throw e;
     }
   }
 
-  Optional<Hold> awaitUninterruptibly(long wait) {
-    return holdOf(Futures.awaitUninterruptibly(start(wait)));
+  private Optional<Grant> awaitOrWithdraw(CompletableFuture<Optional<Grant>> call)
+      throws InterruptedException {
+    try {
+      return Futures.await(call);
+    } catch (InterruptedException e) {
+      withdraw(call);
+      throw e;
+    }
+  }
+
+  private void withdraw(CompletableFuture<Optional<Grant>> call) {
+    if (!loop.abandon(call) && !call.isCompletedExceptionally()) {
+      discard(call.join());
+    }
   }
 
   private <T> CompletableFuture<T> publish(long wait, Function<Optional<Hold>, T> convert) {
-    CompletableFuture<Optional<Grant>> call = start(wait);
+    OpenCalls.Call<Optional<Grant>> call = newCall(wait);
     CompletableFuture<T> published = new WaitFuture<>(() -> loop.abandon(call));
     Futures.deliver(call, loop::dispatch, published, convert.compose(this::holdOf), this::discard);
+    loop.post(call); // last, so that an error in this thread leaves no acquire behind
     return published;
   }
 
@@ -195,14 +221,15 @@ final class ClientLockRequest implements LockRequest {
   }
 
   private Hold required(Optional<Hold> hold) {
-    return hold.orElseThrow(
-        () ->
-            new NotAcquiredException(
-                "the lock \""
-                    + options.name()
-                    + "\" was not free within "
-                    + waitNanos / MILLISECOND
-                    + " ms"));
+    if (hold.isEmpty()) {
+      throw new NotAcquiredException(
+          "the lock \""
+              + options.name()
+              + "\" was not free within "
+              + waitNanos / MILLISECOND
+              + " ms");
+    }
+    return hold.get(); // a lambda for orElseThrow could run out of memory, and drop the hold
   }
 
   @Override

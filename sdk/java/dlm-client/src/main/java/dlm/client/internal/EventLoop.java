@@ -56,6 +56,7 @@ final class EventLoop {
   private static final long STABLE_AFTER = 10 * SECOND;
 
   final LeaseClock clock = new LeaseClock(System::nanoTime, System::currentTimeMillis);
+  final Cleanups cleanups = new Cleanups();
   private final Helpers helpers = new Helpers();
   private final Queue<Consumer<Engine>> commands = new ConcurrentLinkedQueue<>();
   private final OpenCalls calls = new OpenCalls();
@@ -247,6 +248,7 @@ final class EventLoop {
   }
 
   private long step() {
+    cleanups.runRequested();
     for (int i = 0; i < COMMANDS_PER_ITERATION && hasCommands(); i++) {
       advance();
       // In this order, a call is always in the queue or in the set.

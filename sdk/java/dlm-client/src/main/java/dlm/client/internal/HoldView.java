@@ -6,6 +6,7 @@ import dlm.client.Hold;
 import dlm.client.LockLostException;
 import dlm.client.Loss;
 import java.time.Duration;
+import java.util.Arrays;
 import java.util.Collections;
 import java.util.HashSet;
 import java.util.LinkedHashMap;
@@ -29,17 +30,21 @@ final class HoldView implements Hold {
   /** The state at the release. A later loss concerns only the other views. */
   private record Released(Optional<Loss> loss) {}
 
+  private static final Released WITHOUT_LOSS = new Released(Optional.empty());
+
   private final Set<String> names;
   private final Map<String, CountedHold> sources;
-  private final Set<CountedHold> parts;
+  private final CountedHold[] parts; // an iterator would need memory during the release
   private final AtomicReference<@Nullable Released> released = new AtomicReference<>();
 
   /** Takes the names in the order of the request, and the hold that has each. */
   HoldView(Set<String> names, Map<String, CountedHold> sources) {
     this.names = names;
     this.sources = sources;
-    parts = new HashSet<>(sources.values());
-    parts.forEach(CountedHold::retain);
+    parts = new HashSet<>(sources.values()).toArray(new CountedHold[0]);
+    for (CountedHold part : parts) {
+      part.retain();
+    }
   }
 
   private Hold source(String lock) {
@@ -99,7 +104,7 @@ final class HoldView implements Hold {
   @Override
   public Duration remaining() {
     return isHeld()
-        ? Collections.min(parts.stream().map(part -> part.hold.remaining()).toList())
+        ? Collections.min(Arrays.stream(parts).map(part -> part.hold.remaining()).toList())
         : Duration.ZERO;
   }
 
@@ -133,7 +138,7 @@ final class HoldView implements Hold {
             }
           }
         };
-    parts.forEach(part -> part.hold.onLost(once));
+    Arrays.stream(parts).forEach(part -> part.hold.onLost(once));
   }
 
   @Override
@@ -217,7 +222,7 @@ final class HoldView implements Hold {
   }
 
   private CompletableFuture<Void> onAllParts(Function<CountedHold, CompletableFuture<Void>> call) {
-    return parts.stream().map(call).reduce(CompletableFuture::allOf).orElseThrow();
+    return Arrays.stream(parts).map(call).reduce(CompletableFuture::allOf).orElseThrow();
   }
 
   @Override
@@ -245,22 +250,31 @@ final class HoldView implements Hold {
   }
 
   private void drop(@Nullable Duration holdAtLeast) {
-    if (!markReleased()) {
-      return;
-    }
-    RuntimeException failure = null;
-    for (CountedHold part : parts) {
-      try {
-        part.drop(holdAtLeast);
-      } catch (RuntimeException e) { // the other parts must be released too
-        failure = e;
+    try {
+      if (!markReleased()) {
+        return;
       }
+    } catch (Error e) {
+      if (released.compareAndSet(null, WITHOUT_LOSS)) {
+        dropParts(0, holdAtLeast);
+      }
+      throw e;
     }
-    if (failure != null) {
-      throw failure;
-    }
+    dropParts(0, holdAtLeast);
     if (loss().isPresent()) {
       throw notHeld();
+    }
+  }
+
+  /** Drops each part from an index on, even if some of them throw. */
+  private void dropParts(int from, @Nullable Duration holdAtLeast) {
+    for (int i = from; i < parts.length; i++) {
+      try {
+        parts[i].drop(holdAtLeast);
+      } catch (RuntimeException | Error e) {
+        dropParts(i + 1, holdAtLeast);
+        throw e;
+      }
     }
   }
 

@@ -10,6 +10,7 @@ import dlm.v1.Dlm.ServerFrame;
 import java.nio.ByteBuffer;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.atomic.AtomicBoolean;
 
 /**
  * Initializes classes before the client's threads need them. If the heap is full during a class's
@@ -21,6 +22,7 @@ final class Preload {
       List.of(
           "Arguments",
           "ClientHold",
+          "HoldView",
           "Retry",
           "engine.Acquisition",
           "engine.Disconnect",
@@ -94,5 +96,7 @@ final class Preload {
     CompletableFuture<Boolean> future = new CompletableFuture<>();
     Futures.whenDone(future, () -> Retry.pause(0));
     future.complete(Retry.isTransient(new IllegalStateException()));
+    new AtomicBoolean().getAndSet(true);
+    new Cleanups().new Cleanup(() -> {}).request();
   }
 }

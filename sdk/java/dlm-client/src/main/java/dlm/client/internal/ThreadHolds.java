@@ -30,16 +30,24 @@ final class ThreadHolds {
   /** Lists a hold of the current thread, until its last reference is dropped. */
   CountedHold add(Hold hold, boolean shared) {
     Thread thread = Thread.currentThread();
-    CountedHold counted = new CountedHold(hold, shared, ended -> remove(thread, ended));
-    for (String name : hold.tokens().keySet()) {
-      holds.put(new Key(thread, name), counted);
+    Key[] keys =
+        hold.tokens().keySet().stream().map(name -> new Key(thread, name)).toArray(Key[]::new);
+    CountedHold counted = new CountedHold(hold, shared, ended -> remove(keys, ended));
+    try {
+      for (Key key : keys) {
+        holds.put(key, counted);
+      }
+    } catch (Error e) {
+      remove(keys, counted);
+      throw e;
     }
     return counted;
   }
 
-  private void remove(Thread thread, CountedHold counted) {
-    for (String name : counted.hold.tokens().keySet()) {
-      holds.remove(new Key(thread, name), counted);
+  /** Precedes a release, so it must not allocate. */
+  private void remove(Key[] keys, CountedHold counted) {
+    for (Key key : keys) {
+      holds.remove(key, counted);
     }
   }
 }

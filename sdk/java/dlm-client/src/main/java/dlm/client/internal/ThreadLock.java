@@ -7,21 +7,25 @@ import dlm.client.Hold;
 import dlm.v1.Dlm.Acquire;
 import dlm.v1.Dlm.Mode;
 import java.time.Duration;
+import java.util.ArrayList;
+import java.util.Collections;
 import java.util.HashMap;
 import java.util.LinkedHashSet;
+import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.locks.Condition;
+import org.jspecify.annotations.Nullable;
 
 /**
  * The implementation of {@link FencedLock}. Each thread waits in the cluster's queue, so the lock
  * is fair across processes.
  */
 final class ThreadLock implements FencedLock {
-  /** A thread inside a lock. */
-  record Owner(Thread thread, Set<String> names, Mode mode, long weight) {}
+  /** Equal for objects that are the same lock. Finding it allocates nothing, for unlock's sake. */
+  record Key(List<String> sortedNames, Mode mode, long weight) {}
 
   /** Only its owner's thread uses it. */
   static final class Ownership {
@@ -41,11 +45,15 @@ final class ThreadLock implements FencedLock {
   private final ClientLockRequest request;
   private final Acquire acquire;
   private final Set<String> names;
-  private final Map<Owner, Ownership> owners;
+  private final Key key;
+  private final Map<Thread, Map<Key, Ownership>> owners;
   private final ThreadHolds holds;
 
   ThreadLock(
-      ClientLockRequest request, Acquire acquire, Map<Owner, Ownership> owners, ThreadHolds holds) {
+      ClientLockRequest request,
+      Acquire acquire,
+      Map<Thread, Map<Key, Ownership>> owners,
+      ThreadHolds holds) {
     this.request = request;
     this.acquire = acquire;
     this.owners = owners;
@@ -53,11 +61,24 @@ final class ThreadLock implements FencedLock {
     names = new LinkedHashSet<>();
     names.add(acquire.getLock());
     names.addAll(acquire.getAlsoList());
+    List<String> sorted = new ArrayList<>(names);
+    Collections.sort(sorted);
+    key = new Key(sorted, acquire.getMode(), Math.max(1, acquire.getWeight()));
   }
 
-  private Owner caller() {
-    return new Owner(
-        Thread.currentThread(), names, acquire.getMode(), Math.max(1, acquire.getWeight()));
+  private @Nullable Ownership findOwnership() {
+    Map<Key, Ownership> owned = owners.get(Thread.currentThread());
+    return owned == null ? null : owned.get(key);
+  }
+
+  private void removeOwnership() {
+    Map<Key, Ownership> owned = owners.get(Thread.currentThread());
+    if (owned != null) {
+      owned.remove(key);
+      if (owned.isEmpty()) {
+        owners.remove(Thread.currentThread());
+      }
+    }
   }
 
   @Override
@@ -100,21 +121,28 @@ final class ThreadLock implements FencedLock {
       return false;
     }
     held.values().forEach(outer -> outer.hold.check());
-    Map<String, CountedHold> sources = new HashMap<>(held);
-    if (held.size() < names.size()) {
-      Optional<Hold> granted = wait.acquire(requestWithout(held.keySet()));
-      if (granted.isEmpty()) {
-        return false;
-      }
-      CountedHold added = track(granted.get());
-      names.forEach(name -> sources.putIfAbsent(name, added));
+    if (held.size() == names.size()) {
+      own(new HoldView(names, held));
+      return true;
     }
-    own(new HoldView(names, sources));
+    Optional<Hold> granted = wait.acquire(requestWithout(held.keySet()));
+    if (granted.isEmpty()) {
+      return false;
+    }
+    CountedHold added = track(granted.get());
+    added.retain();
+    try {
+      Map<String, CountedHold> sources = new HashMap<>(held);
+      names.forEach(name -> sources.putIfAbsent(name, added));
+      own(new HoldView(names, sources));
+    } finally {
+      added.drop(null); // releases the hold unless the view has it now
+    }
     return true;
   }
 
   private boolean reenter() {
-    Ownership ownership = owners.get(caller());
+    Ownership ownership = findOwnership();
     if (ownership == null) {
       return false;
     }
@@ -162,22 +190,34 @@ final class ThreadLock implements FencedLock {
   }
 
   private CountedHold track(Hold hold) {
-    return isSemaphore() ? new CountedHold(hold, true, unused -> {}) : holds.add(hold, isShared());
+    try {
+      return isSemaphore()
+          ? new CountedHold(hold, true, unused -> {})
+          : holds.add(hold, isShared());
+    } catch (Error e) {
+      hold.close();
+      throw e;
+    }
   }
 
   private void own(Hold hold) {
-    if (!hold.isHeld()) {
-      hold.close(); // throws the loss
-      hold.check(); // or else another thread has just closed the outer hold
+    try {
+      hold.check();
+      owners
+          .computeIfAbsent(Thread.currentThread(), unused -> new HashMap<>())
+          .put(key, new Ownership(hold));
+    } catch (RuntimeException | Error e) {
+      removeOwnership();
+      hold.close();
+      throw e;
     }
-    owners.put(caller(), new Ownership(hold));
   }
 
   @Override
   public void unlock() {
     Ownership ownership = ownership();
     if (--ownership.entries == 0) {
-      owners.remove(caller());
+      removeOwnership();
       ownership.hold.close();
     }
   }
@@ -188,7 +228,7 @@ final class ThreadLock implements FencedLock {
   }
 
   private Ownership ownership() {
-    Ownership ownership = owners.get(caller());
+    Ownership ownership = findOwnership();
     if (ownership == null) {
       throw new IllegalMonitorStateException("this thread has not locked " + names);
     }
@@ -202,7 +242,7 @@ final class ThreadLock implements FencedLock {
 
   @Override
   public int getHoldCount() {
-    Ownership ownership = owners.get(caller());
+    Ownership ownership = findOwnership();
     return ownership == null ? 0 : ownership.entries;
   }
 

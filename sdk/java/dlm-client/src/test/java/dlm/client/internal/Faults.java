@@ -3,6 +3,7 @@ package dlm.client.internal;
 import java.util.List;
 import java.util.Random;
 import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.concurrent.atomic.AtomicInteger;
 
 /** The threads of one client, and the errors that a seed throws in them. */
 public final class Faults extends ThreadGroup {
@@ -18,6 +19,9 @@ public final class Faults extends ThreadGroup {
           new Aim("Futures", 80, false),
           new Aim("", 200, true),
           new Aim("LockedCall", 12, true));
+
+  /** How many more points an application's thread passes before all of them fail. */
+  public static final ThreadLocal<AtomicInteger> CALLER_BUDGET = new ThreadLocal<>();
 
   /** Where errors were thrown. */
   final List<String> thrown = new CopyOnWriteArrayList<>();
@@ -38,6 +42,10 @@ public final class Faults extends ThreadGroup {
 
   /** {@link FaultyLoader} calls this wherever the library might allocate. */
   public static void mayFail(String place) {
+    AtomicInteger budget = CALLER_BUDGET.get();
+    if (budget != null && budget.decrementAndGet() < 0) {
+      throw new OutOfMemoryError("in the caller at " + place);
+    }
     Faults faults = current();
     if (faults != null && faults.failsAt(place)) {
       throw new OutOfMemoryError("drawn at " + place);

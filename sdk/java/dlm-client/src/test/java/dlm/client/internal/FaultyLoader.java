@@ -30,6 +30,7 @@ final class FaultyLoader extends ClassLoader {
               "java/lang/(Math\\..*|Boolean\\..*|Runnable\\.run|Object\\.equals)",
               "java/lang/Thread\\.(currentThread|interrupt|interrupted|equals)",
               "java/util/(function|concurrent/atomic)/.*",
+              "java/util/(Map\\.(get|remove|isEmpty)|Optional\\.(get|isEmpty))",
               "java/util/Queue\\.(poll|peek|remove|isEmpty|size)",
               "java/util/concurrent/locks/LockSupport\\.parkNanos"));
 
@@ -130,7 +131,9 @@ final class FaultyLoader extends ClassLoader {
     @Override
     public void visitInvokeDynamicInsn(
         String name, String descriptor, Handle bootstrap, Object... arguments) {
-      mayFail();
+      if (!name.equals("hashCode")) { // a record's, which is linked when it is put in a map
+        mayFail();
+      }
       super.visitInvokeDynamicInsn(name, descriptor, bootstrap, arguments);
     }
   }
