@@ -4,6 +4,7 @@ import static java.util.Objects.requireNonNull;
 
 import dlm.client.Dlm;
 import dlm.client.Hold;
+import dlm.client.LockRequest;
 import java.time.Duration;
 import java.util.Map;
 import java.util.Optional;
@@ -20,8 +21,14 @@ import net.javacrumbs.shedlock.core.SimpleLock;
  * protected only while the client's session lives.
  */
 public final class DlmLockProvider implements ExtensibleLockProvider {
+  /** Chooses the TTL for a job with this hold limit, and tries its lock. */
+  private interface Acquirer {
+    Optional<Hold> tryAcquire(LockRequest request, Duration limit);
+  }
+
   private final Dlm dlm;
   private final String namespace;
+  private final Acquirer acquirer;
 
   /** By thread, so that a job that overruns never sees its successor's token. */
   @SuppressWarnings("ThreadLocalUsage") // providers may have jobs of the same name
@@ -30,11 +37,29 @@ public final class DlmLockProvider implements ExtensibleLockProvider {
 
   /** Creates a provider of locks named {@code NAMESPACE/JOB}. */
   public DlmLockProvider(Dlm dlm, String namespace) {
+    this(dlm, namespace, (request, limit) -> request.tryAcquire());
+  }
+
+  private DlmLockProvider(Dlm dlm, String namespace, Acquirer acquirer) {
     if (namespace.isEmpty()) {
       throw new IllegalArgumentException("the namespace is empty");
     }
     this.dlm = requireNonNull(dlm);
     this.namespace = namespace;
+    this.acquirer = acquirer;
+  }
+
+  /** Creates a provider of locks named {@code NAMESPACE/JOB}. */
+  public static DlmLockProvider create(Dlm dlm, String namespace) {
+    return new DlmLockProvider(dlm, namespace);
+  }
+
+  /** Like {@link #create(Dlm, String)}, with one TTL for all jobs. */
+  public static DlmLockProvider create(Dlm dlm, String namespace, Duration ttl) {
+    if (ttl.isZero() || ttl.isNegative()) {
+      throw new IllegalArgumentException("the TTL must be positive, got " + ttl);
+    }
+    return new DlmLockProvider(dlm, namespace, (request, limit) -> request.ttl(ttl).tryAcquire());
   }
 
   /**
@@ -46,12 +71,12 @@ public final class DlmLockProvider implements ExtensibleLockProvider {
   public Optional<SimpleLock> lock(LockConfiguration job) {
     Duration limit = JobLock.holdLimit(job);
     long requestedAt = System.nanoTime();
-    Optional<Hold> granted =
+    LockRequest request =
         dlm.lock(namespace + "/" + job.getName())
             .holdLimit(limit)
             .holdAtLeast(limit)
-            .keepWhenLost()
-            .tryAcquire();
+            .keepWhenLost();
+    Optional<Hold> granted = acquirer.tryAcquire(request, limit);
     if (granted.isEmpty()) {
       return Optional.empty();
     }
