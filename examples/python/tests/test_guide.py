@@ -5,6 +5,7 @@ import os
 import re
 import subprocess
 import tempfile
+import threading
 import unittest
 from pathlib import Path
 from unittest import mock
@@ -16,6 +17,7 @@ from harness import ROOT, Server, dead_address, eventually
 
 import api
 import ledger
+import moving
 import tasks
 
 EXAMPLES = ROOT / "examples/python"
@@ -81,6 +83,27 @@ class CeleryTask(WithServer):
         self.step.side_effect = ZeroDivisionError
         self.assertRaises(ZeroDivisionError, tasks.settle.apply().get)
         self.assertFalse(self.rival.lookup("settle").holders)
+
+    def test_moving_version_skips_while_either_lock_is_taken(self) -> None:
+        old = threading.Lock()
+        with old:
+            self.assertEqual(moving.under_both_locks(old, tasks.settle), "skipped")
+        with self.rival.lock("settle"):
+            self.assertEqual(moving.under_both_locks(old, tasks.settle), "skipped")
+        self.step.assert_not_called()
+        self.assertFalse(old.locked())
+
+    def test_moving_version_holds_both_locks_until_it_fails(self) -> None:
+        old = threading.Lock()
+
+        def fail(batch: int, token: int) -> None:
+            self.assertTrue(old.locked())
+            self.assertTrue(self.rival.lookup("settle").holders)
+            raise ZeroDivisionError
+
+        self.step.side_effect = fail
+        self.assertRaises(ZeroDivisionError, moving.under_both_locks, old, tasks.settle)
+        self.assertFalse(old.locked())
 
 
 class Beat(WithServer):
