@@ -35,18 +35,13 @@
     </dependency>
     <dependency>
       <groupId>dlm</groupId>
-      <artifactId>dlm-shedlock</artifactId>
+      <artifactId>dlm-spring-boot-starter</artifactId>
       <version>0.8.0</version>
     </dependency>
     <dependency>
       <groupId>net.javacrumbs.shedlock</groupId>
       <artifactId>shedlock-spring</artifactId>
       <version>7.12.0</version>
-    </dependency>
-    <dependency>
-      <groupId>dlm</groupId>
-      <artifactId>dlm-spring-integration</artifactId>
-      <version>0.8.0</version>
     </dependency>
     <dependency>
       <groupId>org.springframework.integration</groupId>

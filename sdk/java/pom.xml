@@ -13,6 +13,7 @@
     <module>dlm-testing</module>
     <module>dlm-shedlock</module>
     <module>dlm-spring-integration</module>
+    <module>dlm-spring-boot-starter</module>
   </modules>
 
   <properties>

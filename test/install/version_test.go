@@ -42,6 +42,7 @@ func TestOneVersion(t *testing.T) {
 		{"sdk/bench/java/pom.xml", `<artifactId>dlm-parent</artifactId>\s+<version>(.*)</version>`},
 		{"sdk/java/dlm-shedlock/pom.xml", `<artifactId>dlm-.*</artifactId>\s+<version>(\d.*)</version>`},
 		{"sdk/java/dlm-spring-integration/pom.xml", `<artifactId>dlm-.*</artifactId>\s+<version>(\d.*)</version>`},
+		{"sdk/java/dlm-spring-boot-starter/pom.xml", `<artifactId>dlm-.*</artifactId>\s+<version>(\d.*)</version>`},
 		{"examples/spring/pom.xml", `<artifactId>dlm-.*</artifactId>\s+<version>(\d.*)</version>`},
 		{"sdk/typescript/package.json", `"name": "dlm-client",\s+"version": "(.*)"`},
 		{"sdk/typescript/package-lock.json", `"name": "dlm-client",\s+"version": "(.*)"`},

@@ -3,11 +3,13 @@ package dlm.example;
 import dlm.client.Hold;
 import dlm.shedlock.DlmLockProvider;
 import dlm.spring.DlmLockRegistry;
+import java.time.Duration;
+import net.javacrumbs.shedlock.core.LockExtender;
 import net.javacrumbs.shedlock.spring.annotation.SchedulerLock;
 import org.springframework.scheduling.annotation.Scheduled;
 import org.springframework.stereotype.Component;
 
-/** One job under ShedLock, and one under a lock of the registry. */
+/** Two jobs under ShedLock, and one under a lock of the registry. */
 @Component
 public class Jobs {
   private final DlmLockProvider provider;
@@ -25,6 +27,13 @@ public class Jobs {
   public void report() throws InterruptedException {
     long token = provider.hold("report").token();
     work.runToEnd("report", token);
+  }
+
+  @Scheduled(fixedDelay = 500)
+  @SchedulerLock(name = "archive", lockAtMostFor = "10m")
+  public void archive() throws InterruptedException {
+    Runnable extend = () -> LockExtender.extendActiveLock(Duration.ofMinutes(10), Duration.ZERO);
+    work.runExtending("archive", provider.hold("archive").token(), extend);
   }
 
   @Scheduled(fixedDelay = 500)

@@ -29,6 +29,11 @@ class Work {
     run(job, token, 35, () -> {});
   }
 
+  /** Works for four seconds, and extends the lock before each step. */
+  void runExtending(String job, long token, Runnable extend) throws InterruptedException {
+    run(job, token, 20, extend);
+  }
+
   /** Works for a second, and throws as soon as the hold has ended. */
   void runWhileHeld(String job, Hold hold) throws InterruptedException {
     run(job, hold.token(), 5, hold::check);
