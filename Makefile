@@ -273,7 +273,7 @@ javatest: build ## test: lint and test the Java libraries, run their README's co
 
 .PHONY: frameworktest
 frameworktest: build ## test: run three copies of an application while copies are killed or cut off and the leader dies: RUN=Spring
-	$(GO) test ./test/frameworks -count 1 -vet=off -v -timeout 30m -run '$(RUN)' -args -frameworks
+	$(GO) test ./test/frameworks -count 1 -parallel 4 -vet=off -v -timeout 30m -run '$(RUN)' -args -frameworks
 
 .PHONY: pagetest
 pagetest: ## test: lint and type-check the web page, and test it with axe-core (needs Chromium and Node): RUN=Team FORMAT=1 SCREENSHOTS=/dir

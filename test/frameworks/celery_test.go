@@ -15,6 +15,7 @@ import (
 // longer than the TTL, so a worker that is cut off overlaps with the next unless it checks its lock.
 func TestCelery(t *testing.T) {
 	skipUnlessEnabled(t)
+	t.Parallel()
 	root, err := filepath.Abs("../..")
 	check(t, err)
 	if out, err := exec.Command(filepath.Join(root, "scripts/pythonframeworks")).CombinedOutput(); err != nil {
@@ -32,14 +33,14 @@ func TestCelery(t *testing.T) {
 	}
 	runWithoutFaults(t, exec.Command("redis-server", "--port", "0", "--unixsocket", broker, "--dir", dir, "--save", ""))
 	runWithoutFaults(t, celery("beat", "--schedule", filepath.Join(dir, "schedule")))
-	runUnderFaults(t, application{
+	deploy(t, application{
 		jobs: []string{"settle"},
 		command: func(number int) *exec.Cmd {
 			// With more prefetching, a worker that is cut off can take every message until its run ends.
 			return celery("worker", "--concurrency", "2", "--prefetch-multiplier", "1",
 				"--hostname", fmt.Sprint("copy", number))
 		},
-	})
+	}).runUnderFaults()
 }
 
 // runWithoutFaults keeps a program running until the test ends.

@@ -43,8 +43,8 @@ type application struct {
 }
 
 // runUnderFaults applies each fault to each job, in the middle of a run.
-func runUnderFaults(t *testing.T, app application) {
-	d := deploy(t, app)
+func (d *deployment) runUnderFaults() {
+	t, app := d.t, d.app
 	for _, job := range app.jobs {
 		d.awaitRun(job, "at the start", noCopy)
 		d.cutOffHolder(job)
