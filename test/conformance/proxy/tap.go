@@ -35,7 +35,8 @@ func contentOf(frame wire.Message) (c Content) {
 			c.Request = f.GetRequests()[0]
 		}
 	case *dlmv1.ServerFrame:
-		if c.Hello = f.GetHello(); len(f.GetAnswers()) > 0 {
+		c.Hello = f.GetHello()
+		if len(f.GetAnswers()) > 0 {
 			c.Answer = f.GetAnswers()[0]
 		}
 	}
