@@ -84,7 +84,8 @@ public interface Dlm extends AutoCloseable {
 
   /**
    * Ends all waits, and signals a loss to every hold. It releases none: each stays taken, and
-   * renewed, until its user releases it. The client's threads end after that.
+   * renewed, until its user releases it. The client's threads end after that. Only a hold with
+   * {@link LockRequest#keepWhenLost} can still be extended.
    *
    * <p>This method waits up to 5 seconds for those releases, also if the thread is interrupted.
    */
@@ -123,7 +124,10 @@ public interface Dlm extends AutoCloseable {
     /** Identifies the client in {@code dlm locks}. Default: program, host and process ID. */
     Builder label(String label);
 
-    /** Sets how long a call is retried while no server answers. Default: 30 seconds. */
+    /**
+     * Sets how long a call is retried while no server answers. Default: 30 seconds. A try, or an
+     * acquire whose wait has passed, is retried for at most 5 seconds.
+     */
     Builder retryFor(Duration time);
 
     /** Replaces the process's environment as the source of the {@code DLM_} variables. */

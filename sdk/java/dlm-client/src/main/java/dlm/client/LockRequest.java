@@ -22,6 +22,16 @@ public interface LockRequest {
   LockRequest ttl(Duration ttl);
 
   /**
+   * Like {@link #ttl}, but raised to the cluster's {@code default-ttl} and lowered to its {@code
+   * max-ttl}. Opening the session takes up to two more round trips.
+   *
+   * @throws UnsupportedOperationException in another implementation that does not override it
+   */
+  default LockRequest preferTtl(Duration ttl) {
+    throw new UnsupportedOperationException(getClass().getName() + " takes only an exact TTL");
+  }
+
+  /**
    * Limits the time in the queue. Zero or less only tries, and more than 365 days means no limit,
    * which is the default. If no server answers, the call fails 5 seconds after this time.
    */
@@ -47,7 +57,8 @@ public interface LockRequest {
 
   /**
    * Lets the time of {@link #holdAtLeast} outlast a loss, for work that cannot be stopped. The
-   * client then never reports a loss to the cluster. A revocation still frees the lock.
+   * client then never reports a loss to the cluster. A revocation still frees the lock. Such a hold
+   * can also be extended after {@link Dlm#close}.
    */
   LockRequest keepWhenLost();
 

@@ -11,6 +11,7 @@ import dlm.client.LockRequest;
 import dlm.client.NotAcquiredException;
 import dlm.client.internal.engine.Grant;
 import dlm.client.internal.engine.LockOptions;
+import dlm.client.internal.engine.Ttl;
 import dlm.v1.Dlm.Acquire;
 import dlm.v1.Dlm.Mode;
 import java.time.Duration;
@@ -51,15 +52,23 @@ final class ClientLockRequest implements LockRequest {
             acquire.build(), options.ttl(), options.stopEarly(), options.keepWhenLost()));
   }
 
+  private ClientLockRequest with(Ttl ttl) {
+    return with(
+        new LockOptions(options.acquire(), ttl, options.stopEarly(), options.keepWhenLost()));
+  }
+
   private ClientLockRequest with(LockOptions changed) {
     return new ClientLockRequest(client, changed, waitNanos);
   }
 
   @Override
   public LockRequest ttl(Duration ttl) {
-    long nanos = Arguments.positive("the TTL", ttl);
-    return with(
-        new LockOptions(options.acquire(), nanos, options.stopEarly(), options.keepWhenLost()));
+    return with(new Ttl(Arguments.positive("the TTL", ttl), false));
+  }
+
+  @Override
+  public LockRequest preferTtl(Duration ttl) {
+    return with(new Ttl(Arguments.positive("the TTL", ttl), true));
   }
 
   @Override

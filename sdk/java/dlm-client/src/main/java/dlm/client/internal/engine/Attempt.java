@@ -40,6 +40,7 @@ final class Attempt {
     this.acquire = acquire;
     operation = session.window.submit(Request.newBuilder().setAcquire(acquire), this::onAnswer);
     session.attempts.add(this);
+    session.unstoppable.onRequest(call.options, acquire.getHoldLimitNanos());
   }
 
   boolean isQueued() {

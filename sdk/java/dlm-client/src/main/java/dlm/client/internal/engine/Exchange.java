@@ -1,5 +1,6 @@
 package dlm.client.internal.engine;
 
+import static dlm.client.internal.engine.Nanos.FOREVER;
 import static dlm.client.internal.engine.Nanos.MILLISECOND;
 import static dlm.client.internal.engine.Nanos.SECOND;
 
@@ -35,6 +36,11 @@ abstract class Exchange {
    */
   abstract boolean isUrgent();
 
+  /** Returns how far its retries may slow down. */
+  long longestPause() {
+    return FOREVER;
+  }
+
   final boolean wasSent() {
     return firstSent != NEVER;
   }
@@ -58,7 +64,9 @@ abstract class Exchange {
       stampBefore = engine.sessions.latestStamp();
     }
     int doublings = isUrgent() ? 0 : Math.min(attempts, 3);
-    retry.after(engine.outbox.patience() << doublings);
+    long patience = engine.outbox.patience();
+    long pause = Math.min(patience << doublings, longestPause());
+    retry.after(Math.max(patience, pause));
     attempts++;
   }
 
@@ -73,9 +81,8 @@ abstract class Exchange {
 
   final void onRefused(Reason reason, long limit, String detail) {
     refusal = () -> engine.failure(reason, limit, detail);
-    retry.after(
-        engine.backoff(
-            20 * MILLISECOND, attempts, isUrgent() ? engine.outbox.patience() : 2 * SECOND));
+    long longest = isUrgent() ? engine.outbox.patience() : Math.min(2 * SECOND, longestPause());
+    retry.after(engine.backoff(20 * MILLISECOND, attempts, longest));
   }
 
   final void onAnswered() {

@@ -167,9 +167,15 @@ public final class Grant {
   }
 
   public void extend(long nanos, CompletableFuture<Void> result) {
-    if (admits(result)) {
+    if (outlivesClose() || admits(result)) {
       limit.extend(nanos, result);
     }
+  }
+
+  /** Work that cannot be stopped still needs its lock, and a closed client still renews it. */
+  private boolean outlivesClose() {
+    boolean closed = lost.isDone() && lost.join().cause() == Loss.Cause.CLIENT_CLOSED;
+    return closed && options.keepWhenLost() && isCurrent() && ending == null;
   }
 
   /** Appends data to a file, or deletes the file if the data is null. The result is the offset. */

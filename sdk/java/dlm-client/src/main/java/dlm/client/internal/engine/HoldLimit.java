@@ -109,6 +109,7 @@ final class HoldLimit {
   }
 
   private void send(long nanos) {
+    grant.session.unstoppable.onRequest(grant.options, nanos);
     endBefore = assumedEnd;
     doubtBefore = inDoubtSince;
     sentOnLink = grant.session.links();

@@ -6,9 +6,13 @@ import dlm.v1.Dlm.Acquire;
  * What an acquire asks for.
  *
  * @param acquire the message, without a wait
- * @param ttl 0 for the cluster's default
  */
-public record LockOptions(Acquire acquire, long ttl, boolean stopEarly, boolean keepWhenLost) {
+public record LockOptions(Acquire acquire, Ttl ttl, boolean stopEarly, boolean keepWhenLost) {
+  /** Asks for exactly this TTL, or with 0 for the cluster's default. */
+  public LockOptions(Acquire acquire, long ttl, boolean stopEarly, boolean keepWhenLost) {
+    this(acquire, new Ttl(ttl, false), stopEarly, keepWhenLost);
+  }
+
   public String name() {
     return acquire.getLock();
   }

@@ -118,6 +118,7 @@ public final class Router {
 
   private long dialInterval() {
     long limit = Math.min(2 * SECOND, engine.sessions.shortestTtl() / 10);
+    limit = Math.min(limit, engine.sessions.longestPause());
     return engine.backoff(100 * MILLISECOND, dials, Math.max(limit, 200 * MILLISECOND));
   }
 

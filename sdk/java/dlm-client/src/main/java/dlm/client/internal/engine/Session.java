@@ -52,9 +52,10 @@ final class Session {
 
   static final String NOT_RENEWED = "no renewal was answered in time";
 
-  final long requestedTtl;
+  final Ttl requestedTtl;
   final ByteString key;
   final Window window;
+  final UnstoppableWork unstoppable = new UnstoppableWork();
 
   /** The holds whose release has not been submitted, by each of their tokens. */
   final Map<Long, Grant> grants = new LinkedHashMap<>();
@@ -85,7 +86,7 @@ final class Session {
   /** Application threads read it, through {@link Grant#lossAt}. */
   private volatile long leaseEnd;
 
-  Session(Engine engine, long requestedTtl) {
+  Session(Engine engine, Ttl requestedTtl, long offeredTtl) {
     this.engine = engine;
     this.requestedTtl = requestedTtl;
     key = engine.newKey();
@@ -100,7 +101,7 @@ final class Session {
             .setOpen(
                 Open.newBuilder()
                     .setKey(key)
-                    .setTtlNanos(requestedTtl)
+                    .setTtlNanos(offeredTtl)
                     .setLabel(engine.label.text())));
   }
 
@@ -211,9 +212,12 @@ final class Session {
   private void onOpenAnswer(Handshake sent, Answer answer) {
     sent.onAnswered();
     handshake = null;
+    Open open = sent.request.getOpen();
+    boolean replaced =
+        engine.sessions.negotiation.continuesAfter(requestedTtl, open.getTtlNanos(), answer);
     if (!Reasons.isOk(answer)) {
       forget(answer.getDetail());
-      if (!engine.label.shortenAfter(sent.request.getOpen(), answer)) {
+      if (!replaced && !engine.label.shortenAfter(open, answer)) {
         engine.sessions.onOpenFailed(requestedTtl, answer);
       }
     } else if (!engine.sessions.detectRollback(sent, answer)) {
@@ -222,6 +226,11 @@ final class Session {
       ttl = answer.getTtlNanos();
       window.open(answer);
       extendLease(sent, answer);
+      if (replaced) {
+        drain();
+        close();
+        window.admit(); // before the next Open, which may need its place in a quota
+      }
     }
   }
 
@@ -421,6 +430,9 @@ final class Session {
     if (engine.isClosed() && isLive() && grants.isEmpty()) {
       drain();
     }
+    if (isUnused()) {
+      unstoppable.reset();
+    }
     if (!grants.isEmpty() || (isLive() && !attempts.isEmpty())) {
       idle.cancel();
     } else {
@@ -437,7 +449,8 @@ final class Session {
 
   /** An unanswered release is worth repeating for as long as the cluster may keep its hold. */
   private long linger() {
-    return state == State.DRAINING && !engine.isClosed() ? Math.max(LINGER, ttl) : LINGER;
+    long kept = Math.max(ttl, unstoppable.longestMinimum());
+    return state == State.DRAINING && !engine.isClosed() ? Math.max(LINGER, kept) : LINGER;
   }
 
   private void renewSoon() {

@@ -24,11 +24,12 @@ final class Sessions {
   static final String ROLLED_BACK = "the cluster has restarted from older data";
   private static final int MAX_PER_TTL = 64;
 
+  final TtlNegotiation negotiation;
   private final Engine engine;
   private final List<Session> all = new ArrayList<>();
 
   /** The acquires that wait for a session, by TTL. */
-  private final Map<Long, Set<Acquisition>> backlog = new LinkedHashMap<>();
+  private final Map<Ttl, Set<Acquisition>> backlog = new LinkedHashMap<>();
 
   /** The acquires that the server would not queue behind their session's own, by lock. */
   private final Map<String, Set<Acquisition>> parked = new HashMap<>();
@@ -40,6 +41,7 @@ final class Sessions {
 
   Sessions(Engine engine) {
     this.engine = engine;
+    negotiation = new TtlNegotiation(engine.effects);
     atLimit = engine.timers.create(() -> {});
   }
 
@@ -63,6 +65,17 @@ final class Sessions {
       }
     }
     return shortest;
+  }
+
+  /** Covers all sessions, because one thread may extend the holds of several in turn. */
+  long longestPause() {
+    long pause = FOREVER;
+    for (Session session : all) {
+      if (session.isLive() && !session.grants.isEmpty()) {
+        pause = Math.min(pause, session.unstoppable.longestPause());
+      }
+    }
+    return pause;
   }
 
   void enqueue(Acquisition call) {
@@ -107,22 +120,22 @@ final class Sessions {
     all.removeIf(Session::isGone);
   }
 
-  private void place(long ttl, Set<Acquisition> queue) {
+  private void place(Ttl ttl, Set<Acquisition> queue) {
     Iterator<Acquisition> calls = queue.iterator();
     for (Session session : all) {
-      while (calls.hasNext() && session.requestedTtl == ttl && session.hasRoom()) {
+      while (calls.hasNext() && session.requestedTtl.equals(ttl) && session.hasRoom()) {
         calls.next().sendIn(session);
         calls.remove();
       }
     }
     if (calls.hasNext() && needsAnother(usable(ttl))) {
-      all.add(new Session(engine, ttl));
+      all.add(new Session(engine, ttl, negotiation.takeOffer(ttl)));
     }
   }
 
-  private List<Session> usable(long ttl) {
+  private List<Session> usable(Ttl ttl) {
     return all.stream()
-        .filter(s -> s.requestedTtl == ttl && (s.isLive() || s.isOpening()))
+        .filter(s -> s.requestedTtl.equals(ttl) && (s.isLive() || s.isOpening()))
         .toList();
   }
 
@@ -134,12 +147,12 @@ final class Sessions {
     return allowed && areFull(present);
   }
 
-  boolean hasLive(long ttl) {
+  boolean hasLive(Ttl ttl) {
     return usable(ttl).stream().anyMatch(Session::isLive);
   }
 
   /** Returns whether an acquire cannot be sent until a waiter leaves. */
-  boolean areFull(long ttl) {
+  boolean areFull(Ttl ttl) {
     List<Session> present = usable(ttl);
     return !needsAnother(present) && areFull(present);
   }
@@ -148,14 +161,14 @@ final class Sessions {
     return present.stream().allMatch(s -> s.isLive() && s.isFullOfWaiters());
   }
 
-  DlmException openTimeout(long ttl) {
+  DlmException openTimeout(Ttl ttl) {
     return usable(ttl).stream()
         .findFirst()
         .map(Session::openTimeout)
         .orElseGet(engine::unavailable);
   }
 
-  void onOpenFailed(long ttl, Answer answer) {
+  void onOpenFailed(Ttl ttl, Answer answer) {
     if (answer.getReason() == Reason.REASON_LIMIT && hasLive(ttl)) {
       atLimit.after(5 * SECOND);
       return;

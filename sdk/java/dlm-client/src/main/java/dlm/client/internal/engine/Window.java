@@ -159,6 +159,11 @@ final class Window {
     }
 
     @Override
+    long longestPause() {
+      return request.hasRenew() ? engine.sessions.longestPause() : super.longestPause();
+    }
+
+    @Override
     int addTo(ClientFrame.Builder frame) {
       request.setSession(session).setInstance(1).setSequence(sequence).clearAwaited();
       long oldest = awaited.firstKey();

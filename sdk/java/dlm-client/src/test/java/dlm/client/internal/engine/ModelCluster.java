@@ -68,6 +68,12 @@ final class ModelCluster {
   /** Ignores behind_own, as a cluster does near a quota. */
   boolean nearQuota;
 
+  long defaultTtl = 30 * Nanos.SECOND;
+  long maxTtl = FOREVER;
+
+  /** The holds that have ended with their session. */
+  final List<Held> orphans = new ArrayList<>();
+
   ModelCluster(int window) {
     this.window = window;
   }
@@ -75,6 +81,11 @@ final class ModelCluster {
   void advance(long time) {
     now = time;
     sessions.values().forEach(lease -> lease.ended |= lease.deadline <= now);
+    for (Held held : holds.values()) {
+      if (held.owner.ended) {
+        orphans.add(held);
+      }
+    }
     holds.values().removeIf(held -> held.owner.ended || held.deadline <= now);
     Set<String> taken = new HashSet<>();
     holds.values().forEach(held -> taken.add(held.lock));
@@ -138,6 +149,12 @@ final class ModelCluster {
   }
 
   void receive(Request request, Consumer<ServerFrame.Builder> stream) {
+    if (request.getOpen().getTtlNanos() > maxTtl) {
+      Answer.Builder refusal = result(Reason.REASON_INVALID).setLimit(maxTtl);
+      stream.accept(
+          ServerFrame.newBuilder().addAnswers(refusal.setKey(request.getOpen().getKey())));
+      return;
+    }
     Lease lease = request.hasOpen() ? open(request.getOpen()) : sessions.get(request.getSession());
     lease.stream = stream;
     long sequence = request.getSequence();
@@ -160,7 +177,7 @@ final class ModelCluster {
     if (!byKey.containsKey(open.getKey()) || byKey.get(open.getKey()).ended) {
       Lease lease = new Lease();
       lease.id = ++lastId;
-      lease.ttl = open.getTtlNanos();
+      lease.ttl = open.getTtlNanos() == 0 ? defaultTtl : open.getTtlNanos();
       lease.deadline = now + lease.ttl;
       lease.opened =
           state(lease)

@@ -57,6 +57,9 @@ final class Simulation implements Effects {
   /** The requests that a proxy keeps until {@link #deliverStalled}. */
   Predicate<Request> stalls = request -> false;
 
+  /** Stops cluster time, as the lack of a leader does. */
+  boolean leaderless;
+
   boolean partitioned;
   Predicate<ServerFrame> withheld = frame -> false;
   Function<Dial, Hello> greeting = dial -> HELLO;
@@ -68,6 +71,7 @@ final class Simulation implements Effects {
   private final List<Runnable> stalled = new ArrayList<>();
   private long now = SECOND;
   private long missed;
+  private long downtime;
   private long scheduled;
 
   Simulation(long seed, int window) {
@@ -128,7 +132,10 @@ final class Simulation implements Effects {
   /** Lets time pass in which the engine does not run. */
   void pause(long duration) {
     now += duration;
-    cluster.advance(now);
+    if (leaderless) {
+      downtime += duration;
+    }
+    cluster.advance(now - downtime);
     invariant.run();
     engine.advance(localTime());
   }
