@@ -16,9 +16,9 @@ import net.javacrumbs.shedlock.core.SimpleLock;
 /**
  * Provides the locks of {@code @SchedulerLock}.
  *
- * <p>ShedLock cannot stop a job. So one that is cut off or killed keeps others out for its original
- * {@code lockAtMostFor}, even if it finishes sooner. Time added by {@link SimpleLock#extend} is
- * protected only while the client's session lives.
+ * <p>ShedLock cannot stop a job. So one that is killed or loses its session keeps others out for
+ * its original {@code lockAtMostFor}, even if it finishes sooner. Time added by {@link
+ * SimpleLock#extend} is protected only while the client's session lives.
  */
 public final class DlmLockProvider implements ExtensibleLockProvider {
   /** Chooses the TTL for a job with this hold limit, and tries its lock. */
@@ -29,43 +29,63 @@ public final class DlmLockProvider implements ExtensibleLockProvider {
   private final Dlm dlm;
   private final String namespace;
   private final Acquirer acquirer;
+  private final boolean retriesExtensions;
 
   /** By thread, so that a job that overruns never sees its successor's token. */
   @SuppressWarnings("ThreadLocalUsage") // providers may have jobs of the same name
   private final ThreadLocal<Map<String, Hold>> running =
       ThreadLocal.withInitial(ConcurrentHashMap::new);
 
-  /** Creates a provider of locks named {@code NAMESPACE/JOB}. */
+  /**
+   * Creates a provider whose locks have the cluster's default TTL, normally 30 seconds. Prefer
+   * {@link #create(Dlm, String)}, whose jobs survive longer outages.
+   */
   public DlmLockProvider(Dlm dlm, String namespace) {
-    this(dlm, namespace, (request, limit) -> request.tryAcquire());
+    this(dlm, namespace, (request, limit) -> request.tryAcquire(), /* retriesExtensions= */ false);
   }
 
-  private DlmLockProvider(Dlm dlm, String namespace, Acquirer acquirer) {
+  private DlmLockProvider(Dlm dlm, String namespace, Acquirer acquirer, boolean retriesExtensions) {
     if (namespace.isEmpty()) {
       throw new IllegalArgumentException("the namespace is empty");
     }
     this.dlm = requireNonNull(dlm);
     this.namespace = namespace;
     this.acquirer = acquirer;
+    this.retriesExtensions = retriesExtensions;
   }
 
-  /** Creates a provider of locks named {@code NAMESPACE/JOB}. */
+  /**
+   * Creates a provider of locks named {@code NAMESPACE/JOB}. A job survives an outage of a third of
+   * its {@code lockAtMostFor}, at most half an hour. An extension waits for the end of the outage.
+   *
+   * <p>The TTL is {@code lockAtMostFor}, rounded up to 30 seconds or to 2, 10, 30 or at most 60
+   * minutes. The cluster's limits apply as in {@link LockRequest#preferTtl}, so a lower {@code
+   * max-ttl} covers only a shorter outage.
+   */
   public static DlmLockProvider create(Dlm dlm, String namespace) {
-    return new DlmLockProvider(dlm, namespace);
+    return new DlmLockProvider(dlm, namespace, JobTtl::tryAcquire, /* retriesExtensions= */ true);
   }
 
-  /** Like {@link #create(Dlm, String)}, with one TTL for all jobs. */
+  /**
+   * Like {@link #create(Dlm, String)}, with exactly this TTL for all jobs. It covers an outage of
+   * half its length.
+   */
   public static DlmLockProvider create(Dlm dlm, String namespace, Duration ttl) {
     if (ttl.isZero() || ttl.isNegative()) {
       throw new IllegalArgumentException("the TTL must be positive, got " + ttl);
     }
-    return new DlmLockProvider(dlm, namespace, (request, limit) -> request.ttl(ttl).tryAcquire());
+    return new DlmLockProvider(
+        dlm,
+        namespace,
+        (request, limit) -> request.ttl(ttl).tryAcquire(),
+        /* retriesExtensions= */ true);
   }
 
   /**
    * Takes a job's lock if it is free.
    *
-   * @throws dlm.client.DlmException if no server answers, or the cluster refuses the request
+   * @throws dlm.client.DlmException if no server answers within 5 seconds, or the cluster refuses
+   *     the request
    */
   @Override
   public Optional<SimpleLock> lock(LockConfiguration job) {
@@ -84,7 +104,8 @@ public final class DlmLockProvider implements ExtensibleLockProvider {
     Map<String, Hold> holds = running.get();
     holds.put(job.getName(), hold);
     Runnable onUnlock = () -> holds.remove(job.getName(), hold);
-    return Optional.of(new JobLock(hold, requestedAt, JobLock.minimum(job, 0), onUnlock));
+    Extender extender = new Extender(hold, limit, retriesExtensions);
+    return Optional.of(new JobLock(hold, extender, requestedAt, JobLock.minimum(job, 0), onUnlock));
   }
 
   /**

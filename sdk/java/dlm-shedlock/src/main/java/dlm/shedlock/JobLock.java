@@ -1,14 +1,12 @@
 package dlm.shedlock;
 
-import dlm.client.DlmException;
 import dlm.client.Hold;
 import dlm.client.LockLostException;
-import dlm.client.UnavailableException;
+import dlm.client.Loss;
 import java.lang.System.Logger.Level;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.Optional;
-import java.util.concurrent.CompletionException;
 import java.util.concurrent.atomic.AtomicBoolean;
 import net.javacrumbs.shedlock.core.LockConfiguration;
 import net.javacrumbs.shedlock.core.SimpleLock;
@@ -22,6 +20,7 @@ final class JobLock implements SimpleLock {
   private static final Duration SHORTEST_LIMIT = Duration.ofMillis(1);
 
   private final Hold hold;
+  private final Extender extender;
 
   /** No later than the grant, so the hold's age is never underestimated. */
   private final long requestedAt;
@@ -30,8 +29,9 @@ final class JobLock implements SimpleLock {
   private final Runnable onUnlock;
   private final AtomicBoolean used = new AtomicBoolean();
 
-  JobLock(Hold hold, long requestedAt, Duration minimum, Runnable onUnlock) {
+  JobLock(Hold hold, Extender extender, long requestedAt, Duration minimum, Runnable onUnlock) {
     this.hold = hold;
+    this.extender = extender;
     this.requestedAt = requestedAt;
     this.minimum = minimum;
     this.onUnlock = onUnlock;
@@ -56,7 +56,7 @@ final class JobLock implements SimpleLock {
       hold.release(minimum);
     } catch (LockLostException e) {
       // An exception would replace the job's own result.
-      LOG.log(Level.WARNING, "a job has ended after it " + e.getMessage());
+      warnOf(e.loss());
     }
   }
 
@@ -66,17 +66,26 @@ final class JobLock implements SimpleLock {
         new LockConfiguration(Instant.now(), hold.name(), lockAtMostFor, lockAtLeastFor);
     Duration newMinimum = minimum(job, System.nanoTime() - requestedAt);
     use();
+    boolean extended = false;
     try {
-      hold.extendAsync(holdLimit(job)).join(); // also in an interrupted thread
-      return Optional.of(new JobLock(hold, requestedAt, newMinimum, onUnlock));
-    } catch (CompletionException e) {
-      used.set(false);
-      if (e.getCause() instanceof LockLostException
-          || e.getCause() instanceof UnavailableException) {
-        return Optional.empty();
-      }
-      throw e.getCause() instanceof DlmException cause ? cause : e;
+      extended = extender.extend(holdLimit(job));
+    } finally {
+      used.set(extended);
     }
+    return extended
+        ? Optional.of(new JobLock(hold, extender, requestedAt, newMinimum, onUnlock))
+        : Optional.empty();
+  }
+
+  private void warnOf(Loss loss) {
+    if (loss.cause() == Loss.Cause.CLIENT_CLOSED) {
+      return; // the job has kept its lock, and the client logs any later loss itself
+    }
+    String message = "a job has ended after it " + loss.message();
+    if (loss.cause() == Loss.Cause.LEASE_EXPIRED || loss.cause() == Loss.Cause.SESSION_EXPIRED) {
+      message += "; the lock stays taken for its lockAtMostFor, unless `dlm revoke --now` frees it";
+    }
+    LOG.log(Level.WARNING, message);
   }
 
   private void use() {

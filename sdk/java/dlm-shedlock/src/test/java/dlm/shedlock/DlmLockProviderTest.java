@@ -25,6 +25,8 @@ import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 
 @Tag("servers")
 class DlmLockProviderTest {
@@ -188,6 +190,47 @@ class DlmLockProviderTest {
     assertTrue(dlm.check("app/job", hold.token()));
     lock.unlock();
     untilFree();
+  }
+
+  @ParameterizedTest
+  @CsvSource({"default-ttl 30s, 60", "default-ttl 3h, 180", "max-ttl 25m, 25"})
+  void createRespectsTheLimitsOfTheCluster(String limit, long ttlMinutes) throws Exception {
+    server.dlm("limits set " + limit);
+    provider = DlmLockProvider.create(dlm, "app");
+    SimpleLock lock = lock(Duration.ofHours(12), NONE);
+    long lease = provider.hold("job").remaining().toMinutes();
+    assertTrue(lease > ttlMinutes / 2 && lease < ttlMinutes, lease + " minutes");
+    lock.unlock();
+  }
+
+  @Test
+  void anExtensionWaitsBeyondRetryFor() throws Exception {
+    dlm.close();
+    dlm = server.client().retryFor(Duration.ofMillis(300)).build();
+    provider = DlmLockProvider.create(dlm, "app");
+    SimpleLock lock = lockDespiteTimeouts();
+    Hold hold = provider.hold("job");
+    server.close();
+    var extension = CompletableFuture.supplyAsync(() -> lock.extend(HOUR, NONE));
+    for (int i = 0; i < 2; i++) {
+      assertThrows(UnavailableException.class, hold::extend); // takes retryFor
+    }
+    server.start();
+    extension.get().orElseThrow().unlock();
+    lockDespiteTimeouts().unlock();
+  }
+
+  /** A slow machine may exceed a short retryFor. */
+  private SimpleLock lockDespiteTimeouts() {
+    Optional<SimpleLock> lock = Optional.empty();
+    while (lock.isEmpty() && !Thread.currentThread().isInterrupted()) {
+      try {
+        lock = provider.lock(job(HOUR, NONE));
+      } catch (UnavailableException e) {
+        // Try again.
+      }
+    }
+    return lock.orElseThrow();
   }
 
   @Test
