@@ -44,7 +44,8 @@ public final class DlmLockRegistry implements LockRegistry {
   @Override
   public FencedLock obtain(Object key) {
     if (!(key instanceof String text)) {
-      throw new IllegalArgumentException("the key must be a String, got " + key.getClass());
+      String found = key == null ? "null" : key.getClass().toString();
+      throw new IllegalArgumentException("the key must be a String, got " + found);
     }
     return new RegistryLock(requests.apply(names.of(text)).stopEarly().asLock());
   }

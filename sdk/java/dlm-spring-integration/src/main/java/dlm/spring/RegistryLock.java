@@ -18,9 +18,11 @@ import java.util.concurrent.locks.Condition;
  */
 final class RegistryLock implements FencedLock {
   private final FencedLock delegate;
+  private final RefusalBackoff backoff;
 
   RegistryLock(FencedLock delegate) {
     this.delegate = delegate;
+    backoff = new RefusalBackoff(delegate, System::nanoTime);
   }
 
   @Override
@@ -61,7 +63,8 @@ final class RegistryLock implements FencedLock {
 
   @Override
   public boolean tryLock(long time, TimeUnit unit) throws InterruptedException {
-    return delegate.tryLock(time, unit);
+    boolean reenters = delegate.getHoldCount() > 0;
+    return reenters ? delegate.tryLock(time, unit) : backoff.tryLock(unit.toNanos(time));
   }
 
   @Override

@@ -158,6 +158,7 @@ class DlmLockRegistryTest {
   @Test
   void refusesBadArguments() {
     assertThrows(IllegalArgumentException.class, () -> registry.obtain(1));
+    assertThrows(IllegalArgumentException.class, () -> registry.obtain(null));
     assertThrows(
         IllegalArgumentException.class, () -> new DlmLockRegistry(dlm, "a", Duration.ZERO));
     for (String namespace : List.of("", "a/..", "a\n", "x".repeat(129))) {
