@@ -19,10 +19,8 @@ import org.springframework.integration.support.locks.LockRegistry;
 /** Creates the client, the ShedLock provider and the lock registry, unless the application does. */
 @AutoConfiguration
 @EnableConfigurationProperties(DlmProperties.class)
-@Import({
-  FakeClientConfiguration.class,
-  ClientConfiguration.class
-}) // the second yields to the first
+// The real client yields to the fake one, which must therefore come first.
+@Import({FakeClientConfiguration.class, ClientConfiguration.class})
 public class DlmAutoConfiguration {
   @Configuration(proxyBeanMethods = false)
   @ConditionalOnClass({LockProvider.class, DlmLockProvider.class})

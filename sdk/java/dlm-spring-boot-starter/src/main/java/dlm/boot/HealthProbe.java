@@ -4,12 +4,13 @@ import dlm.client.AccessDeniedException;
 import dlm.client.Dlm;
 import dlm.client.LockState;
 import java.util.Map;
-import java.util.Optional;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.Future;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
+import org.springframework.util.StringUtils;
 
 /** Tells whether the cluster answers a lookup, which needs no session and writes nothing. */
 final class HealthProbe {
@@ -29,8 +30,9 @@ final class HealthProbe {
 
   /** Prefers a namespace of the application, because each denial adds a line to the audit log. */
   private static String readableNamespace(DlmProperties properties) {
-    return Optional.ofNullable(properties.keys().namespace())
-        .or(() -> Optional.ofNullable(properties.jobs().namespace()))
+    return Stream.of(properties.keys().namespace(), properties.jobs().namespace())
+        .filter(StringUtils::hasText)
+        .findFirst()
         .orElse("dlm");
   }
 

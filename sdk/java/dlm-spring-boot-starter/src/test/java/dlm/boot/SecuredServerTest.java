@@ -30,7 +30,8 @@ class SecuredServerTest {
   @BeforeAll
   static void startServer() throws Exception {
     for (String arguments :
-        List.of("ca", "issue server --host 127.0.0.1", "issue admin", "issue shop")) {
+        List.of(
+            "ca", "ca --dir other", "issue server --host 127.0.0.1", "issue admin", "issue shop")) {
       Server.run(directory, "dlm certs " + arguments);
     }
     server =
@@ -134,6 +135,20 @@ class SecuredServerTest {
         .run(
             context ->
                 assertThat(answeredHealth(context)).startsWith("UNKNOWN").contains("other/health"));
+  }
+
+  @Test
+  void healthSkipsAnEmptyNamespace() {
+    inJob("dlm.keys.enabled=false", "dlm.keys.namespace=")
+        .run(context -> assertThat(answeredHealth(context)).startsWith("UP"));
+  }
+
+  @Test
+  void unusableCredentialsAreNotUp() {
+    inJob("dlm.client.token=dlm_unknown")
+        .run(context -> assertThat(answeredHealth(context)).startsWith("UNKNOWN"));
+    inJob("dlm.client.ca=" + file("other/ca.crt"))
+        .run(context -> assertThat(answeredHealth(context)).startsWith("DOWN"));
   }
 
   /** Repeats checks that time out, which they may on a slow machine. */
