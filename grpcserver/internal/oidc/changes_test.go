@@ -95,6 +95,33 @@ func TestChangeLeavesOnlyRememberedTokens(t *testing.T) {
 	}
 }
 
+// An API server without keys may have issued any token, but not under another issuer's name.
+func TestUnreachableIssuerExcusesNoFormerToken(t *testing.T) {
+	for name, c := range map[string]struct {
+		own       Issuer
+		audiences map[string][]string
+		want      core.KeyState
+	}{
+		"new URL":          {own: Issuer{Name: "ci", URL: moved}, want: core.KeyForeign},
+		"new audience":     {own: ci, audiences: map[string][]string{"ci": {"new"}}, want: core.KeyForeign},
+		"unchanged":        {own: ci, want: core.KeyVerified},
+		"also unreachable": {own: apiServer(t, "ci"), want: core.KeyMissing},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			i, table := issuer.New(address), newTable()
+			remembered := fresh(i)
+			openSession(table, expect(t, start(t, table, i, ci), remembered, "").Caller())
+			down := issuer.New(address)
+			down.SetDown(true)
+			all := hosts{"issuer.test": i, "moved.test": issuer.New(moved), "west.test": down, "ci.test": down}
+			config := Config{Audience: "dlm", IssuerAudiences: c.audiences, Issuers: []Issuer{apiServer(t, "west"), c.own}}
+			if key := expect(t, startWith(t, table, all, config), remembered, "").Key(); key != c.want {
+				t.Errorf("%s: the key state is %d, want %d", name, key, c.want)
+			}
+		})
+	}
+}
+
 func TestFormerAudienceIsUnusedOnceItsSessionEnds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		i, table := issuer.New(address), newTable()

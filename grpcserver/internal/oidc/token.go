@@ -60,7 +60,21 @@ func (t *Token) Key() core.KeyState {
 	if t.source != nil && t.source.Name != acl.IssuerOf(t.caller) {
 		return core.KeyForeign // the name under which a session remembers it now belongs to another issuer
 	}
+	if t.state == core.KeyMissing && t.foreignToItsIssuer() {
+		return core.KeyForeign // the missing keys are another issuer's
+	}
 	return t.state
+}
+
+// foreignToItsIssuer reports whether the issuer under which the token is remembered has keys, but
+// another claim iss or other audiences. The caller holds mu.
+func (t *Token) foreignToItsIssuer() bool {
+	for _, s := range t.verifier.sources {
+		if set := s.set.Load(); set != nil && s.Name == acl.IssuerOf(t.caller) {
+			return set.issuer != t.issuer || !s.acceptsAny(t.audiences)
+		}
+	}
+	return false
 }
 
 // refresh updates the state if any keys have been fetched. The caller holds mu.
