@@ -46,3 +46,11 @@ func (l *nodeLoop) warnOfLateLimit() {
 			"release", release)
 	}
 }
+
+// logVersionRise tells operators when a downgrade has become impossible.
+func (l *nodeLoop) logVersionRise() {
+	if rise := l.node.LastVersionRise(); rise != l.loggedRise {
+		l.loggedRise = rise
+		l.log.Info("the format of log entries has risen; releases without it cannot open the data", "from", rise.From, "to", rise.To)
+	}
+}

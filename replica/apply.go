@@ -55,6 +55,7 @@ func (n *Node) applyEntry(e *raftpb.Entry) {
 		panic(broken("the leader is applying entry %d of term %d, which it did not propose", index, e.GetTerm()))
 	}
 	if batch != nil {
+		n.noteVersion(index, batch.GetVersion())
 		n.applyBatch(e, batch, own)
 	}
 }

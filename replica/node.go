@@ -40,6 +40,7 @@ type Node struct {
 	leading      bool
 	clock        clusterClock // valid while leading
 	writeVersion uint64       // the version of the batches that it proposes (version.go)
+	versionRise  VersionRise
 	proposed     proposals
 	stall        stall.Timer
 

@@ -37,7 +37,16 @@ func upgradeMembers(t *testing.T, from, to, oldest uint64) {
 			if got := m.node.Core().Version(); m.err != nil || got != want {
 				t.Errorf("%d members are upgraded: member %d has applied version %d, wanted %d; it ended with %v", i+1, j+1, got, want, m.err)
 			}
+			if rise := m.node.LastVersionRise(); (rise == replica.VersionRise{From: from, To: to}) != (want == to) {
+				t.Errorf("%d members are upgraded: member %d reports the rise %v", i+1, j+1, rise)
+			}
 		}
+	}
+	g.crash(1)
+	g.restart(1)
+	g.advance(3 * time.Second)
+	if rise := g.member(1).node.LastVersionRise(); rise.To != 0 {
+		t.Errorf("a restart reports the rise %v again", rise)
 	}
 }
 

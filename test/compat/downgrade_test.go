@@ -124,6 +124,9 @@ func thereAndBack(t *testing.T, size int, release, old, today string) {
 	restartAll(old)
 	restartAll(today)
 	requireLimited(false)
+	if log := c.Server(0).Log(); strings.Contains(log, "log entries has risen") != hasOlderFormats(release) {
+		t.Errorf("the format should have risen: %t\n%s", hasOlderFormats(release), log)
+	}
 	restartAll(today, "--compatible-with", release)
 	requireLimited(false)
 	warnings := 0
