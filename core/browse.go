@@ -92,7 +92,7 @@ func (b *browser) describe(l *lock) (info *dlmv1.LockInfo, size int) {
 	}
 	if b.explainer != nil {
 		size += b.explainer.explainNext(info, l)
-		addFailedTry(info, l)
+		b.c.addFailedTry(info, l)
 	}
 	return info, size
 }
@@ -135,7 +135,7 @@ func (b *browser) overview(op *dlmv1.Browse_Ranking) rejection {
 	out.MayChangePools = b.c.permittedNames(b.caller, permission.Pools).Patterns()
 	b.addContended(names, n, int(op.GetQueues()))
 	b.addStuck(names, n)
-	b.addFullPools(names, n)
+	b.addPools(names, n)
 	f = b.c.listHistory(b.answer, &dlmv1.ListHistory{Losses: true, Limit: uint64(n)}, names.Has)
 	b.answer.More = false // an overview has no next page
 	return f
@@ -206,9 +206,15 @@ func (b *browser) addStuck(names container.NameSet, n int) {
 	}
 }
 
-// addFullPools counts the pools, and lists at most n of those that could not grant a slot.
-func (b *browser) addFullPools(names container.NameSet, n int) {
+// addPools counts the pools, and lists at most n full ones and n blocked ones.
+func (b *browser) addPools(names container.NameSet, n int) {
 	a, bytes := b.answer, 0
+	addTo := func(list *[]*dlmv1.PoolInfo, info *dlmv1.PoolInfo) {
+		if len(*list) < n && bytes <= pageBytes {
+			*list = append(*list, info)
+			bytes += info.SizeVT()
+		}
+	}
 	for _, p := range b.c.pools {
 		b.c.scanned++
 		if !names.Has(p.name) {
@@ -217,13 +223,13 @@ func (b *browser) addFullPools(names container.NameSet, n int) {
 		a.Browse.Pools++
 		info := b.c.poolInfo(p)
 		b.c.scanned += uint64(len(info.Held))
-		if !info.Exclusive && info.Taken-info.Draining < info.InService {
-			continue
-		}
-		a.Browse.FullPools++
-		if len(a.Pools) < n && bytes <= pageBytes {
-			a.Pools = append(a.Pools, info)
-			bytes += info.SizeVT()
+		switch {
+		case info.Blocked():
+			a.Browse.BlockedPools++
+			addTo(&a.Browse.Blocked, info)
+		case !info.HasFreeSlot():
+			a.Browse.FullPools++
+			addTo(&a.Pools, info)
 		}
 	}
 }

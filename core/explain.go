@@ -115,7 +115,7 @@ func (e *explainer) shortfallOf(w *waiter) (s shortfall) {
 		return shortfall{allHolds: !c.compatible(l, w.mode, w.options)}
 	}
 	weight, below := w.options.weight, w.options.permits
-	s.missingSlots = weight - min(weight, p.inService(below))
+	s.missingSlots = p.missingSlots(w)
 	e.spend(min(int(p.size), len(c.takenSlots(l))+len(p.disabled)+int(min(weight, p.size)))) // for compatible
 	switch h := c.locks.anyHold(l); {
 	case h != nil && h.mode == dlmv1.Mode_MODE_EXCLUSIVE:

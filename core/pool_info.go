@@ -30,7 +30,25 @@ func (c *Core) poolInfo(p *pool) *dlmv1.PoolInfo {
 	h := c.locks.anyHold(l)
 	info.Exclusive = h != nil && h.mode == dlmv1.Mode_MODE_EXCLUSIVE
 	info.Waiters = uint64(l.waiters.Len)
+	info.DelayedUntil = l.delayedUntil()
+	if next := c.nextWaiter(l); next != nil {
+		info.MissingSlots = p.missingSlots(next)
+	}
 	return info
+}
+
+// missingSlots returns how many slots a waiter needs beyond those in service for it.
+func (p *pool) missingSlots(w *waiter) uint64 {
+	if w.replaces() != 0 || !w.options.isSemaphore() {
+		return 0
+	}
+	return w.options.weight - min(w.options.weight, p.inService(w.options.permits))
+}
+
+func (p *pool) anyInService(slots []*dlmv1.SlotRange) bool {
+	return slices.ContainsFunc(slots, func(r *dlmv1.SlotRange) bool {
+		return p.inService(r.First+r.Count) > p.inService(r.First)
+	})
 }
 
 // addPoolInfo completes the description of a lock that is a pool, and returns the bytes that it adds.

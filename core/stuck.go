@@ -32,17 +32,43 @@ func (c *Core) stuckHold(l *lock) *hold {
 	return c.openEndedHold(l)
 }
 
+// maxUnlistedMarks bounds the search for a failed try among the holds that a read does not list.
+const maxUnlistedMarks = 256
+
 // addFailedTry completes a lock's description for a read that asks for explanations. l may be nil.
-func addFailedTry(info *dlmv1.LockInfo, l *lock) {
-	if l == nil || l.holds.Last == nil {
+// A try marks only the newest hold, but the older ones were there too.
+func (c *Core) addFailedTry(info *dlmv1.LockInfo, l *lock) {
+	if len(info.Holders) == 0 {
 		return
 	}
-	newest := l.holds.Last
+	marked := c.lastMarkedHold(l, info.Holders)
+	if marked == nil {
+		return
+	}
+	p := c.pools.find(l.name)
 	for _, holder := range info.Holders {
-		if holder.Token == newest.token {
-			holder.FailedTry = newest.options.get().blockedAt
+		alsoInTheWay := holder.Token < marked.token && (p == nil || p.anyInService(holder.Slots))
+		if holder.Token == marked.token || alsoInTheWay {
+			holder.FailedTry = marked.options.blockedAt
 		}
 	}
+}
+
+// lastMarkedHold returns the newest hold that a try has marked, or nil. It has the latest mark. The
+// search ends at the first of the listed holders.
+func (c *Core) lastMarkedHold(l *lock, listed []*dlmv1.Holder) *hold {
+	first, last := listed[0].Token, listed[len(listed)-1].Token
+	unlisted := 0
+	for h := l.holds.Last; h != nil && h.token >= first && unlisted < maxUnlistedMarks; h = h.inLock.Prev {
+		if h.options.get().blockedAt != 0 {
+			return h
+		}
+		if h.token > last {
+			unlisted++
+			c.scanned++
+		}
+	}
+	return nil
 }
 
 func (c *Core) checkSuspects() error {

@@ -42,6 +42,7 @@ type overviewOut struct {
 	Queues    []lockInfo     `json:"longest_queues" doc:"Up to five locks with the most waiters. Of equally long queues, the one with the shortest wait is first."`
 	Stuck     []stuckHold    `json:"stuck" doc:"Holds that made a try fail in the last 25 hours, when they were over an hour old. Newest first."`
 	FullPools []*poolInfo    `json:"full_pools" doc:"Pools without a free slot, in order of name."`
+	Blocked   []*poolInfo    `json:"blocked_pools" doc:"Pools with a free slot whose next waiter needs more slots than are in service, in order of name."`
 	Losses    []agedLoss     `json:"losses" doc:"The latest losses, newest first."`
 	partialOut
 }
@@ -68,6 +69,7 @@ type readableCounts struct {
 	Waiters   uint64 `json:"waiters" doc:"Waiters of those locks."`
 	Pools     uint64 `json:"pools" doc:"Pools."`
 	FullPools uint64 `json:"full_pools" doc:"Pools without a free slot."`
+	Blocked   uint64 `json:"blocked_pools" doc:"Blocked pools."`
 	Stuck     uint64 `json:"stuck" doc:"Stuck holds."`
 }
 
@@ -101,10 +103,10 @@ func overviewOf(a *dlmv1.ReadAnswer) *overviewOut {
 		},
 		Counts: readableCounts{
 			Locks: b.GetLocks(), Contended: b.GetContendedLocks(), Waiters: b.GetWaiters(),
-			Pools: b.GetPools(), FullPools: b.GetFullPools(), Stuck: b.GetStuckHolds(),
+			Pools: b.GetPools(), FullPools: b.GetFullPools(), Blocked: b.GetBlockedPools(), Stuck: b.GetStuckHolds(),
 		},
 		Contended: []lockInfo{}, FullPools: poolPage(a.GetPools()), Losses: []agedLoss{},
-		Queues: []lockInfo{}, Stuck: []stuckHold{},
+		Queues: []lockInfo{}, Stuck: []stuckHold{}, Blocked: poolPage(b.GetBlocked()),
 		partialOut: partialOut{b.GetPartial()},
 	}
 	for _, l := range a.GetLocks() {

@@ -58,7 +58,7 @@ type party struct {
 	BlockedBy *waitExplanation `json:"blocked_by,omitempty" doc:"Why the waiter waits. A single lock has it for its first 100 waiters and an upgrade, a session for its waits, and the overview and readable lists for each lock's next waiter."`
 
 	Found         bool     `json:"found,omitempty" doc:"In a search for locks: true if this holder or waiter matches find."`
-	FailedTrySecs *float64 `json:"failed_try_seconds,omitempty" doc:"Time since the hold last made a try fail. A try counts for the lock's newest hold, if that is at least a second old and has no hold limit. Only in a single lock, the overview and readable lists."`
+	FailedTrySecs *float64 `json:"failed_try_seconds,omitempty" doc:"Time since the hold last made a try fail. A try counts for the lock's newest hold, if that is at least a second old and has no hold limit. While that hold lasts, it also counts for the older ones. Only in a single lock, the overview and readable lists."`
 }
 
 func lockOf(l *dlmv1.LockInfo, stamp uint64) lockInfo {

@@ -15,6 +15,9 @@ type poolInfo struct {
 	Waiters   uint64         `json:"waiters" doc:"Number of waiting acquires."`
 	Exclusive bool           `json:"exclusive,omitempty" doc:"True if an exclusive hold has the whole pool."`
 	Disabled  []disabledSlot `json:"disabled" doc:"Disabled slots, in ascending order. Within a lock, they have only their numbers."`
+
+	MissingSlots uint64 `json:"missing_slots,omitempty" doc:"Number of slots that the next waiter needs beyond those in service for it."`
+	Blocked      bool   `json:"blocked,omitempty" doc:"True if slots are free, but none is granted because of missing_slots."`
 }
 
 type disabledSlot struct {
@@ -34,6 +37,7 @@ func poolOf(p *dlmv1.PoolInfo) *poolInfo {
 		Pool: p.GetPool(), Size: p.GetSize(), InService: p.GetInService(), Taken: p.GetTaken(),
 		Draining: p.GetDraining(), Waiters: p.GetWaiters(), Exclusive: p.GetExclusive(),
 		Held: append([]uint64{}, dlmv1.SlotNumbers(p.GetHeld())...), Disabled: []disabledSlot{},
+		MissingSlots: p.GetMissingSlots(), Blocked: p.Blocked(),
 	}
 	for _, d := range p.GetDisabled() {
 		v.Disabled = append(v.Disabled, disabledSlot{

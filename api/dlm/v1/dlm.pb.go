@@ -4720,7 +4720,11 @@ type BrowseAnswer struct {
 	// The number of holds that raise the alert LockIsStuck at its default threshold of an hour.
 	StuckHolds uint64 `protobuf:"varint,12,opt,name=stuck_holds,json=stuckHolds,proto3" json:"stuck_holds,omitempty"`
 	// Those holds, newest first. Their locks have only a name.
-	Stuck         []*SessionLock `protobuf:"bytes,13,rep,name=stuck,proto3" json:"stuck,omitempty"`
+	Stuck []*SessionLock `protobuf:"bytes,13,rep,name=stuck,proto3" json:"stuck,omitempty"`
+	// The number of blocked pools; see PoolInfo.missing_slots. None of them counts as full.
+	BlockedPools uint64 `protobuf:"varint,14,opt,name=blocked_pools,json=blockedPools,proto3" json:"blocked_pools,omitempty"`
+	// Those pools, in order of name.
+	Blocked       []*PoolInfo `protobuf:"bytes,15,rep,name=blocked,proto3" json:"blocked,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4842,6 +4846,20 @@ func (x *BrowseAnswer) GetStuckHolds() uint64 {
 func (x *BrowseAnswer) GetStuck() []*SessionLock {
 	if x != nil {
 		return x.Stuck
+	}
+	return nil
+}
+
+func (x *BrowseAnswer) GetBlockedPools() uint64 {
+	if x != nil {
+		return x.BlockedPools
+	}
+	return 0
+}
+
+func (x *BrowseAnswer) GetBlocked() []*PoolInfo {
+	if x != nil {
+		return x.Blocked
 	}
 	return nil
 }
@@ -5015,7 +5033,12 @@ type PoolInfo struct {
 	// An exclusive hold has the whole pool, and no slots.
 	Exclusive bool `protobuf:"varint,8,opt,name=exclusive,proto3" json:"exclusive,omitempty"`
 	// In ascending order.
-	Disabled      []*DisabledSlot `protobuf:"bytes,9,rep,name=disabled,proto3" json:"disabled,omitempty"`
+	Disabled []*DisabledSlot `protobuf:"bytes,9,rep,name=disabled,proto3" json:"disabled,omitempty"`
+	// Obstacle.missing_slots of the next waiter. If a slot in service is free, the pool is blocked: it
+	// grants nothing until that waiter leaves, or more slots are in service.
+	MissingSlots uint64 `protobuf:"varint,10,opt,name=missing_slots,json=missingSlots,proto3" json:"missing_slots,omitempty"`
+	// The stamp at which the lock-delay ends. 0 if there is none.
+	DelayedUntil  uint64 `protobuf:"varint,11,opt,name=delayed_until,json=delayedUntil,proto3" json:"delayed_until,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5111,6 +5134,20 @@ func (x *PoolInfo) GetDisabled() []*DisabledSlot {
 		return x.Disabled
 	}
 	return nil
+}
+
+func (x *PoolInfo) GetMissingSlots() uint64 {
+	if x != nil {
+		return x.MissingSlots
+	}
+	return 0
+}
+
+func (x *PoolInfo) GetDelayedUntil() uint64 {
+	if x != nil {
+		return x.DelayedUntil
+	}
+	return 0
 }
 
 type DisabledSlot struct {
@@ -5722,7 +5759,8 @@ type Holder struct {
 	// For a kept hold: as in its Ending.
 	ExitStatus *uint32 `protobuf:"varint,15,opt,name=exit_status,json=exitStatus,proto3,oneof" json:"exit_status,omitempty"`
 	// The stamp at which the hold last made a try fail, or 0. A try counts for the lock's newest hold,
-	// if that is at least a second old and has no hold_deadline. Set only with `explain`, and in
+	// if that is at least a second old and has no hold_deadline. While that hold lasts, the try also
+	// counts for the older ones, unless they have only draining slots. Set only with `explain`, and in
 	// BrowseAnswer.stuck.
 	FailedTry     uint64 `protobuf:"varint,16,opt,name=failed_try,json=failedTry,proto3" json:"failed_try,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -7998,7 +8036,7 @@ const file_dlm_v1_dlm_proto_rawDesc = "" +
 	"\x06prefix\x18\x01 \x01(\tR\x06prefix\x12\x14\n" +
 	"\x05limit\x18\x02 \x01(\x04R\x05limit\x12\x16\n" +
 	"\x06queues\x18\x03 \x01(\x04R\x06queuesB\x06\n" +
-	"\x04view\"\xd9\x03\n" +
+	"\x04view\"\xaa\x04\n" +
 	"\fBrowseAnswer\x12\x18\n" +
 	"\apartial\x18\x01 \x01(\bR\apartial\x12\x14\n" +
 	"\x05locks\x18\x02 \x01(\x04R\x05locks\x12'\n" +
@@ -8016,7 +8054,9 @@ const file_dlm_v1_dlm_proto_rawDesc = "" +
 	"\x0elongest_queues\x18\v \x03(\v2\x10.dlm.v1.LockInfoR\rlongestQueues\x12\x1f\n" +
 	"\vstuck_holds\x18\f \x01(\x04R\n" +
 	"stuckHolds\x12)\n" +
-	"\x05stuck\x18\r \x03(\v2\x13.dlm.v1.SessionLockR\x05stuck\"\xda\x01\n" +
+	"\x05stuck\x18\r \x03(\v2\x13.dlm.v1.SessionLockR\x05stuck\x12#\n" +
+	"\rblocked_pools\x18\x0e \x01(\x04R\fblockedPools\x12*\n" +
+	"\ablocked\x18\x0f \x03(\v2\x10.dlm.v1.PoolInfoR\ablocked\"\xda\x01\n" +
 	"\vSessionLock\x12$\n" +
 	"\x04lock\x18\x01 \x01(\v2\x10.dlm.v1.LockInfoR\x04lock\x12&\n" +
 	"\x06holder\x18\x02 \x01(\v2\x0e.dlm.v1.HolderR\x06holder\x12&\n" +
@@ -8027,7 +8067,7 @@ const file_dlm_v1_dlm_proto_rawDesc = "" +
 	"\x06prefix\x18\x01 \x01(\tR\x06prefix\x12\x14\n" +
 	"\x05after\x18\x02 \x01(\tR\x05after\x12\x14\n" +
 	"\x05limit\x18\x03 \x01(\x04R\x05limit\x12\x12\n" +
-	"\x04pool\x18\x04 \x01(\tR\x04pool\"\x94\x02\n" +
+	"\x04pool\x18\x04 \x01(\tR\x04pool\"\xde\x02\n" +
 	"\bPoolInfo\x12\x12\n" +
 	"\x04pool\x18\x01 \x01(\tR\x04pool\x12\x12\n" +
 	"\x04size\x18\x02 \x01(\x04R\x04size\x12\x1d\n" +
@@ -8038,7 +8078,10 @@ const file_dlm_v1_dlm_proto_rawDesc = "" +
 	"\bdraining\x18\x06 \x01(\x04R\bdraining\x12\x18\n" +
 	"\awaiters\x18\a \x01(\x04R\awaiters\x12\x1c\n" +
 	"\texclusive\x18\b \x01(\bR\texclusive\x120\n" +
-	"\bdisabled\x18\t \x03(\v2\x14.dlm.v1.DisabledSlotR\bdisabled\"\x87\x01\n" +
+	"\bdisabled\x18\t \x03(\v2\x14.dlm.v1.DisabledSlotR\bdisabled\x12#\n" +
+	"\rmissing_slots\x18\n" +
+	" \x01(\x04R\fmissingSlots\x12#\n" +
+	"\rdelayed_until\x18\v \x01(\x04R\fdelayedUntil\"\x87\x01\n" +
 	"\fDisabledSlot\x12\x12\n" +
 	"\x04slot\x18\x01 \x01(\x04R\x04slot\x12\x10\n" +
 	"\x03why\x18\x02 \x01(\tR\x03why\x12\x19\n" +
@@ -8463,52 +8506,53 @@ var file_dlm_v1_dlm_proto_depIdxs = []int32{
 	51,  // 65: dlm.v1.BrowseAnswer.session_locks:type_name -> dlm.v1.SessionLock
 	58,  // 66: dlm.v1.BrowseAnswer.longest_queues:type_name -> dlm.v1.LockInfo
 	51,  // 67: dlm.v1.BrowseAnswer.stuck:type_name -> dlm.v1.SessionLock
-	58,  // 68: dlm.v1.SessionLock.lock:type_name -> dlm.v1.LockInfo
-	59,  // 69: dlm.v1.SessionLock.holder:type_name -> dlm.v1.Holder
-	60,  // 70: dlm.v1.SessionLock.waiter:type_name -> dlm.v1.Waiter
-	61,  // 71: dlm.v1.SessionLock.explanation:type_name -> dlm.v1.WaitExplanation
-	33,  // 72: dlm.v1.PoolInfo.held:type_name -> dlm.v1.SlotRange
-	54,  // 73: dlm.v1.PoolInfo.disabled:type_name -> dlm.v1.DisabledSlot
-	1,   // 74: dlm.v1.ReadAnswer.reason:type_name -> dlm.v1.Reason
-	58,  // 75: dlm.v1.ReadAnswer.lock:type_name -> dlm.v1.LockInfo
-	58,  // 76: dlm.v1.ReadAnswer.locks:type_name -> dlm.v1.LockInfo
-	63,  // 77: dlm.v1.ReadAnswer.sessions:type_name -> dlm.v1.SessionInfo
-	64,  // 78: dlm.v1.ReadAnswer.files:type_name -> dlm.v1.FileInfo
-	67,  // 79: dlm.v1.ReadAnswer.status:type_name -> dlm.v1.Status
-	34,  // 80: dlm.v1.ReadAnswer.holds:type_name -> dlm.v1.Hold
-	65,  // 81: dlm.v1.ReadAnswer.members:type_name -> dlm.v1.MemberInfo
-	26,  // 82: dlm.v1.ReadAnswer.rights:type_name -> dlm.v1.Rights
-	35,  // 83: dlm.v1.ReadAnswer.losses:type_name -> dlm.v1.Loss
-	48,  // 84: dlm.v1.ReadAnswer.history:type_name -> dlm.v1.EndedHold
-	53,  // 85: dlm.v1.ReadAnswer.pools:type_name -> dlm.v1.PoolInfo
-	50,  // 86: dlm.v1.ReadAnswer.browse:type_name -> dlm.v1.BrowseAnswer
-	59,  // 87: dlm.v1.LockInfo.holders:type_name -> dlm.v1.Holder
-	60,  // 88: dlm.v1.LockInfo.waiters:type_name -> dlm.v1.Waiter
-	53,  // 89: dlm.v1.LockInfo.pool:type_name -> dlm.v1.PoolInfo
-	61,  // 90: dlm.v1.LockInfo.explanations:type_name -> dlm.v1.WaitExplanation
-	0,   // 91: dlm.v1.Holder.mode:type_name -> dlm.v1.Mode
-	33,  // 92: dlm.v1.Holder.slots:type_name -> dlm.v1.SlotRange
-	0,   // 93: dlm.v1.Waiter.mode:type_name -> dlm.v1.Mode
-	62,  // 94: dlm.v1.WaitExplanation.obstacles:type_name -> dlm.v1.Obstacle
-	60,  // 95: dlm.v1.Obstacle.behind:type_name -> dlm.v1.Waiter
-	59,  // 96: dlm.v1.Obstacle.holders:type_name -> dlm.v1.Holder
-	31,  // 97: dlm.v1.MemberInfo.member:type_name -> dlm.v1.Member
-	66,  // 98: dlm.v1.MemberInfo.download:type_name -> dlm.v1.DownloadProgress
-	27,  // 99: dlm.v1.Status.limits:type_name -> dlm.v1.Limits
-	6,   // 100: dlm.v1.ClientFrame.requests:type_name -> dlm.v1.Request
-	37,  // 101: dlm.v1.ClientFrame.reads:type_name -> dlm.v1.Read
-	70,  // 102: dlm.v1.ServerFrame.hello:type_name -> dlm.v1.Hello
-	32,  // 103: dlm.v1.ServerFrame.answers:type_name -> dlm.v1.Answer
-	57,  // 104: dlm.v1.ServerFrame.reads:type_name -> dlm.v1.ReadAnswer
-	36,  // 105: dlm.v1.ServerFrame.notices:type_name -> dlm.v1.Notice
-	74,  // 106: dlm.v1.ChangeMembersRequest.remove:type_name -> dlm.v1.RemoveMember
-	75,  // 107: dlm.v1.ChangeMembersRequest.transfer:type_name -> dlm.v1.TransferLead
-	11,  // 108: dlm.v1.Close.Hold.ending:type_name -> dlm.v1.Ending
-	109, // [109:109] is the sub-list for method output_type
-	109, // [109:109] is the sub-list for method input_type
-	109, // [109:109] is the sub-list for extension type_name
-	109, // [109:109] is the sub-list for extension extendee
-	0,   // [0:109] is the sub-list for field type_name
+	53,  // 68: dlm.v1.BrowseAnswer.blocked:type_name -> dlm.v1.PoolInfo
+	58,  // 69: dlm.v1.SessionLock.lock:type_name -> dlm.v1.LockInfo
+	59,  // 70: dlm.v1.SessionLock.holder:type_name -> dlm.v1.Holder
+	60,  // 71: dlm.v1.SessionLock.waiter:type_name -> dlm.v1.Waiter
+	61,  // 72: dlm.v1.SessionLock.explanation:type_name -> dlm.v1.WaitExplanation
+	33,  // 73: dlm.v1.PoolInfo.held:type_name -> dlm.v1.SlotRange
+	54,  // 74: dlm.v1.PoolInfo.disabled:type_name -> dlm.v1.DisabledSlot
+	1,   // 75: dlm.v1.ReadAnswer.reason:type_name -> dlm.v1.Reason
+	58,  // 76: dlm.v1.ReadAnswer.lock:type_name -> dlm.v1.LockInfo
+	58,  // 77: dlm.v1.ReadAnswer.locks:type_name -> dlm.v1.LockInfo
+	63,  // 78: dlm.v1.ReadAnswer.sessions:type_name -> dlm.v1.SessionInfo
+	64,  // 79: dlm.v1.ReadAnswer.files:type_name -> dlm.v1.FileInfo
+	67,  // 80: dlm.v1.ReadAnswer.status:type_name -> dlm.v1.Status
+	34,  // 81: dlm.v1.ReadAnswer.holds:type_name -> dlm.v1.Hold
+	65,  // 82: dlm.v1.ReadAnswer.members:type_name -> dlm.v1.MemberInfo
+	26,  // 83: dlm.v1.ReadAnswer.rights:type_name -> dlm.v1.Rights
+	35,  // 84: dlm.v1.ReadAnswer.losses:type_name -> dlm.v1.Loss
+	48,  // 85: dlm.v1.ReadAnswer.history:type_name -> dlm.v1.EndedHold
+	53,  // 86: dlm.v1.ReadAnswer.pools:type_name -> dlm.v1.PoolInfo
+	50,  // 87: dlm.v1.ReadAnswer.browse:type_name -> dlm.v1.BrowseAnswer
+	59,  // 88: dlm.v1.LockInfo.holders:type_name -> dlm.v1.Holder
+	60,  // 89: dlm.v1.LockInfo.waiters:type_name -> dlm.v1.Waiter
+	53,  // 90: dlm.v1.LockInfo.pool:type_name -> dlm.v1.PoolInfo
+	61,  // 91: dlm.v1.LockInfo.explanations:type_name -> dlm.v1.WaitExplanation
+	0,   // 92: dlm.v1.Holder.mode:type_name -> dlm.v1.Mode
+	33,  // 93: dlm.v1.Holder.slots:type_name -> dlm.v1.SlotRange
+	0,   // 94: dlm.v1.Waiter.mode:type_name -> dlm.v1.Mode
+	62,  // 95: dlm.v1.WaitExplanation.obstacles:type_name -> dlm.v1.Obstacle
+	60,  // 96: dlm.v1.Obstacle.behind:type_name -> dlm.v1.Waiter
+	59,  // 97: dlm.v1.Obstacle.holders:type_name -> dlm.v1.Holder
+	31,  // 98: dlm.v1.MemberInfo.member:type_name -> dlm.v1.Member
+	66,  // 99: dlm.v1.MemberInfo.download:type_name -> dlm.v1.DownloadProgress
+	27,  // 100: dlm.v1.Status.limits:type_name -> dlm.v1.Limits
+	6,   // 101: dlm.v1.ClientFrame.requests:type_name -> dlm.v1.Request
+	37,  // 102: dlm.v1.ClientFrame.reads:type_name -> dlm.v1.Read
+	70,  // 103: dlm.v1.ServerFrame.hello:type_name -> dlm.v1.Hello
+	32,  // 104: dlm.v1.ServerFrame.answers:type_name -> dlm.v1.Answer
+	57,  // 105: dlm.v1.ServerFrame.reads:type_name -> dlm.v1.ReadAnswer
+	36,  // 106: dlm.v1.ServerFrame.notices:type_name -> dlm.v1.Notice
+	74,  // 107: dlm.v1.ChangeMembersRequest.remove:type_name -> dlm.v1.RemoveMember
+	75,  // 108: dlm.v1.ChangeMembersRequest.transfer:type_name -> dlm.v1.TransferLead
+	11,  // 109: dlm.v1.Close.Hold.ending:type_name -> dlm.v1.Ending
+	110, // [110:110] is the sub-list for method output_type
+	110, // [110:110] is the sub-list for method input_type
+	110, // [110:110] is the sub-list for extension type_name
+	110, // [110:110] is the sub-list for extension extendee
+	0,   // [0:110] is the sub-list for field type_name
 }
 
 func init() { file_dlm_v1_dlm_proto_init() }

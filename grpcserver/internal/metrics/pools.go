@@ -15,6 +15,7 @@ var poolGauges = []struct {
 	{poolDesc("dlm_pool_held_slots", "Slots that have a holder, including draining ones."), (*dlmv1.PoolInfo).GetTaken},
 	{poolDesc("dlm_pool_disabled_slots", "Disabled slots below the pool's size."), disabledSlots},
 	{poolDesc("dlm_pool_waiters", "Acquires that wait for the pool."), (*dlmv1.PoolInfo).GetWaiters},
+	{poolDesc("dlm_pool_blocked", "1 if slots are free, but the next waiter needs more than are in service."), poolBlocked},
 }
 
 func poolDesc(name, help string) *prometheus.Desc {
@@ -22,6 +23,13 @@ func poolDesc(name, help string) *prometheus.Desc {
 }
 
 func disabledSlots(p *dlmv1.PoolInfo) uint64 { return p.GetSize() - p.GetInService() }
+
+func poolBlocked(p *dlmv1.PoolInfo) uint64 {
+	if p.Blocked() {
+		return 1
+	}
+	return 0
+}
 
 // poolMetrics reports each pool. Only the leader does, so that a sum over the members is right.
 type poolMetrics struct {

@@ -21,6 +21,8 @@ func PoolState(p client.PoolInfo) string {
 		return "paused"
 	case freeSlots(p) == 0:
 		return "full"
+	case p.Blocked():
+		return "blocked"
 	}
 	return "available"
 }

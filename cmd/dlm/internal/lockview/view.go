@@ -19,7 +19,7 @@ type Lock struct {
 	Waiters   []Party `json:"waiters" doc:"waiters, in queue order"`
 	Permits   uint64  `json:"permits,omitempty" doc:"semaphores only: total permits; in a pool, the slots that are in service or draining"`
 	Taken     uint64  `json:"taken,omitempty" doc:"semaphores only: permits in use"`
-	PoolState string  `json:"pool_state,omitempty" doc:"pools only: available, full, paused or exclusive"`
+	PoolState string  `json:"pool_state,omitempty" doc:"pools only: available, blocked, full, paused or exclusive"`
 	DelaySecs float64 `json:"delay_seconds,omitempty" doc:"remaining lock-delay"`
 
 	delay time.Duration

@@ -16,7 +16,7 @@ import (
 // View is one pool as printed.
 type View struct {
 	Pool      string         `json:"pool" doc:"pool name"`
-	State     string         `json:"state" doc:"available, full, paused, or exclusive while an exclusive hold has the whole pool"`
+	State     string         `json:"state" doc:"available, blocked, full, paused, or exclusive while an exclusive hold has the whole pool"`
 	Size      uint64         `json:"size" doc:"number of slots"`
 	InService uint64         `json:"in_service" doc:"number of slots below the size that are not disabled"`
 	Taken     uint64         `json:"taken" doc:"number of slots that are held"`
