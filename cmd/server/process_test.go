@@ -30,7 +30,7 @@ func TestMain(m *testing.M) {
 func process(t *testing.T, set func(*exec.Cmd), args ...string) *exec.Cmd {
 	t.Helper()
 	c := exec.Command(os.Args[0], args...)
-	c.Env = append(os.Environ(), asProcess+"=1")
+	c.Dir, c.Env = t.TempDir(), append(os.Environ(), asProcess+"=1")
 	set(c)
 	if err := c.Start(); err != nil {
 		t.Fatal(err)

@@ -4,6 +4,7 @@ package docs
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -48,13 +49,23 @@ func sources(t *testing.T, pathspecs ...string) []string {
 	return strings.Split(strings.TrimSuffix(string(out), "\x00"), "\x00")
 }
 
-// sourceLines returns the lines of those files that match a pattern.
+// readSource reads a file that sources has listed. A temporary file that has vanished since is empty.
+func readSource(t *testing.T, name string) string {
+	t.Helper()
+	b, err := os.ReadFile(filepath.Join(root, name))
+	if !errors.Is(err, os.ErrNotExist) {
+		check(t, err)
+	}
+	return string(b)
+}
+
+// sourceLines returns the lines of the project's files that match a pattern.
 func sourceLines(t *testing.T, pattern string, pathspecs ...string) string {
 	t.Helper()
 	wanted := regexp.MustCompile(pattern)
 	var found strings.Builder
 	for _, file := range sources(t, pathspecs...) {
-		for line := range strings.Lines(read(t, file)) {
+		for line := range strings.Lines(readSource(t, file)) {
 			if wanted.MatchString(line) {
 				found.WriteString(line)
 			}
@@ -187,7 +198,7 @@ func shell(t *testing.T, dir, addr, script string) string {
 		t.Fatal(err)
 	}
 	cmd := exec.CommandContext(ctx, "bash", file)
-	cmd.Dir, cmd.WaitDelay = dir, 3*time.Second
+	cmd.Dir, cmd.WaitDelay = dir, time.Minute
 	cmd.Env = append(os.Environ(), "DLM_SERVER="+addr, "PATH="+filepath.Join(dir, "bin")+":"+os.Getenv("PATH"))
 	out, err := cmd.CombinedOutput()
 	if err != nil {

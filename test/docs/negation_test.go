@@ -31,7 +31,7 @@ func hasBareNegation(line string) bool {
 // manual, the scripts, and the scripts inside tests.
 func TestNoBareNegatedCommand(t *testing.T) {
 	for _, file := range sources(t, ":!*.gz", ":!*.png", ":!*.json", ":!test/docs/negation_test.go") {
-		for i, line := range strings.Split(read(t, file), "\n") {
+		for i, line := range strings.Split(readSource(t, file), "\n") {
 			if strings.Contains(line, "! ") && hasBareNegation(line) {
 				t.Errorf("%s:%d: set -e ignores a negated command; compare its exit code, or add `|| exit 1`:\n%s",
 					file, i+1, line)

@@ -15,7 +15,8 @@ import (
 func checkout(t *testing.T) string {
 	t.Helper()
 	dir := t.TempDir()
-	cmd := exec.Command("bash", "-c", `set -o pipefail; scripts/sources | xargs -0 cp --parents -t "$0"`, dir)
+	cmd := exec.Command("bash", "-c", `set -o pipefail
+		scripts/sources | tar -c --null --ignore-failed-read -T - | tar -x -C "$0"`, dir)
 	cmd.Dir = root
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)

@@ -37,7 +37,7 @@ func TestOnlyUpgradingNamesReleases(t *testing.T) {
 		if slices.Contains(releasesPages, page) {
 			continue
 		}
-		if found := releasesIn(read(t, page)); len(found) > 0 {
+		if found := releasesIn(readSource(t, page)); len(found) > 0 {
 			t.Errorf("%s mentions %q: move that to docs/upgrading.md", page, found)
 		}
 	}
