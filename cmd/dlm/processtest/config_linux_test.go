@@ -58,7 +58,7 @@ END
 		},
 
 		{"completion of clusters", "dlm __complete locks --cluster ''", "dev\nprod\n"},
-		{"completion of locks", "dlm acquire in-dev --cluster dev --ttl 10m >/dev/null; dlm __complete locks --cluster dev in", "in-dev"},
+		{"completion of locks", "dlm acquire in-dev --cluster dev --ttl 10m >/dev/null; " + serverResponds + "=1 dlm __complete locks --cluster dev in", "in-dev"},
 		{"a broken file", broken + "exits 2 dlm lock a -- true", `clusters.yaml:5: unknown key "defualt"`},
 		{"and an address", broken + "DLM_SERVER=$dev dlm status", "server from DLM_SERVER"},
 		{"and no need for a cluster", broken + "dlm --help; dlm version; dlm certs issue bob", "for the client bob"},

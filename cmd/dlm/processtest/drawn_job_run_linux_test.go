@@ -171,9 +171,9 @@ func isClosed(c <-chan struct{}) bool {
 	}
 }
 
-// start starts the calling script in a session of its own.
+// start starts the calling script in a session of its own. caller.Env holds additional variables.
 func (r jobRun) start(caller *exec.Cmd) (keyboard io.Writer, exited <-chan struct{}) {
-	caller.Dir, caller.Env = r.dir, environment(r.addr)
+	caller.Dir, caller.Env = r.dir, environment(r.addr, caller.Env...)
 	caller.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Setctty: r.terminal}
 	caller.Stdin = strings.NewReader("input\n")
 	if r.terminal {

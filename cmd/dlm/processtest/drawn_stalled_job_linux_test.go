@@ -148,6 +148,7 @@ func (j stalledJob) holder(r jobRun, server string, ttl time.Duration) (holder *
 	if j.needsMounts() {
 		holder = exec.Command("unshare", append([]string{"-m"}, holder.Args...)...)
 	}
+	holder.Env = []string{serverResponds + "=", outputBlocks + "=1"} // the real timeouts
 	if j.fullOutput {
 		full := brokenStreams["full pipe"](r.t)
 		holder.Stdout, holder.Stderr = full, full

@@ -47,6 +47,7 @@ func TestAppendWithAnyLimit(t *testing.T) {
 func startAppend(t *testing.T, addr string, flags ...string) (*process, io.WriteCloser) {
 	t.Helper()
 	p := &process{Cmd: exec.Command(os.Args[0], append([]string{"append", "a", "f"}, flags...)...), t: t}
+	p.Dir = t.TempDir()
 	p.Env, p.Stdout, p.Stderr = environment(addr, asDLM+"=1"), &p.out, &p.out
 	pipe, err := p.StdinPipe()
 	if err == nil {

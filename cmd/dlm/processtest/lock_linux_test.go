@@ -502,6 +502,7 @@ func TestServerGone(t *testing.T) {
 	for left := lossTries - 1; ; left-- {
 		worst := stalls(t)
 		addr, stop := startServer(t)
+		responsive.Delete(addr)
 		s := newStubborn(t)
 		p := start(t, addr, append([]string{"lock", "a", "--ttl", ttl.String()}, s.command()...)...)
 		s.wait()

@@ -48,6 +48,7 @@ func TestMain(m *testing.M) {
 		if len(args) > 0 && args[0] != supervise.WatchdogVerb {
 			args = append([]string{"--connect-timeout", "1m"}, args...) // a machine may be slow
 		}
+		extendTimeouts()
 		os.Exit(program.Run(version, args))
 	}
 	_ = os.Setenv(config.FileVariable, os.DevNull) // not the files of this machine or user
@@ -74,6 +75,9 @@ func TestMain(m *testing.M) {
 func environment(addr string, more ...string) []string {
 	env := slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "DLM_") })
 	env = append(env, config.FileVariable+"="+os.DevNull)
+	if _, ok := responsive.Load(addr); ok {
+		env = append(env, serverResponds+"=1")
+	}
 	return append(env, append([]string{"DLM_SERVER=" + addr, "PATH=" + binDir + ":" + os.Getenv("PATH")}, more...)...)
 }
 
@@ -159,10 +163,15 @@ func startServerOn(t *testing.T, dir string, change ...func(*grpcserver.Options)
 	case err := <-served:
 		t.Fatalf("the server ended before it served: %v", err)
 	}
+	addr = ln.Addr().String()
+	if len(change) == 0 {
+		responsive.Store(addr, true)
+	}
 	stopped := false
 	stop = func() {
 		if !stopped {
 			stopped = true
+			responsive.Delete(addr)
 			srv.Stop()
 			if err := <-served; err != nil {
 				t.Error(err)
@@ -170,7 +179,7 @@ func startServerOn(t *testing.T, dir string, change ...func(*grpcserver.Options)
 		}
 	}
 	t.Cleanup(stop)
-	return ln.Addr().String(), stop
+	return addr, stop
 }
 
 // process is a running dlm.
@@ -203,7 +212,7 @@ func (p *process) text() string { return p.out.String() }
 func start(t *testing.T, addr string, args ...string) *process {
 	t.Helper()
 	p := &process{Cmd: exec.Command(os.Args[0], args...), t: t}
-	p.Env = environment(addr, asDLM+"=1")
+	p.Dir, p.Env = t.TempDir(), environment(addr, asDLM+"=1")
 	p.Stdout, p.Stderr = &p.out, &p.out
 	p.WaitDelay = 3 * time.Second // a leftover process may keep the pipe open
 	if err := p.Start(); err != nil {

@@ -381,6 +381,7 @@ func TestTimeoutsWhenServerFailsDuringWait(t *testing.T) {
 // failDuringWait returns false if a timeout may have expired before the server failed.
 func failDuringWait(t *testing.T, silent bool, timeout time.Duration) bool {
 	addr, stop := startServer(t)
+	responsive.Delete(addr)
 	w := newProxy(t, addr)
 	start(t, w.addr, "acquire", "taken", "--ttl", "2h").end(0, "")
 	began := time.Now()

@@ -85,7 +85,8 @@ func forBrokenStreams(t *testing.T, test func(b brokenOutput)) {
 // start breaks both standard output and standard error.
 func (b brokenOutput) start(args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(b.Context(), os.Args[0], args...)
-	cmd.Env, cmd.Stdout, cmd.Stderr = environment(b.addr, asDLM+"=1"), b.stream, b.stream
+	cmd.Dir, cmd.Env = b.TempDir(), environment(b.addr, asDLM+"=1", outputBlocks+"=1")
+	cmd.Stdout, cmd.Stderr = b.stream, b.stream
 	if err := cmd.Start(); err != nil {
 		b.Fatal(err)
 	}

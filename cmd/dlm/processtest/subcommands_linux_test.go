@@ -241,22 +241,9 @@ func TestCompletion(t *testing.T) {
 		dlm __complete locks d; dlm __complete lock d; dlm __complete append other l
 		dlm __complete renew db/main --session ''; dlm __complete limits set default; dlm __complete status -o ''
 		dlm __complete bench hand; dlm __complete lock --ttl '' >offered; grep -qx :4 offered
-		dlm --server 127.0.0.1:1 __complete locks ''
+		` + serverResponds + `= dlm --server 127.0.0.1:1 __complete locks ''
 		dlm completion bash >script; test -s script; bash -n script`
-	// Completion omits the names from a slow server, so retry.
-	waitFor(t, "everything is offered", func() bool {
-		code, out := shell(t, addr, t.TempDir(), script)
-		if code != 0 {
-			t.Fatalf("exit code %d:\n%s", code, out)
-		}
-		for _, want := range []string{"db/main\n", "logs/today\n", "\t", "default-ttl\n", "json\n", "handoff\t"} {
-			if !strings.Contains(out, want) {
-				t.Logf("%q is not offered:\n%s", want, out)
-				return false
-			}
-		}
-		return true
-	})
+	wantOutput(t, addr, script, "db/main\n", "logs/today\n", "\t", "default-ttl\n", "json\n", "handoff\t")
 }
 
 // Servers of two clusters make every lock unsafe. The exit code tells that apart from a failed

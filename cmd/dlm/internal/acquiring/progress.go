@@ -12,6 +12,7 @@ import (
 	"dlm/cmd/dlm/internal/cli"
 	"dlm/cmd/dlm/internal/cmdline"
 	"dlm/cmd/dlm/internal/explain"
+	"dlm/cmd/dlm/internal/giveup"
 	"dlm/cmd/dlm/internal/lockview"
 	"dlm/cmd/dlm/internal/stdio"
 	"dlm/cmd/internal/human"
@@ -48,7 +49,7 @@ func ShowWait(ctx context.Context, g *cli.Globals, c *client.Client, session uin
 				return
 			case <-time.After(next):
 			}
-			callCtx, cancelTimeout := context.WithTimeout(ctx, 2*time.Second)
+			callCtx, cancelTimeout := context.WithTimeout(ctx, giveup.OnServer(2*time.Second))
 			info, name, err := blockingLock(callCtx, c, session, names)
 			cancelTimeout()
 			if ctx.Err() != nil {

@@ -8,6 +8,7 @@ import (
 
 	"dlm/client"
 	"dlm/cmd/dlm/internal/explain"
+	"dlm/cmd/dlm/internal/giveup"
 	"dlm/cmd/dlm/internal/stdio"
 )
 
@@ -17,7 +18,7 @@ const ReleaseTimeout = 3 * time.Second
 // Release closes the lock's session, which releases the lock and acknowledges any revocation. A
 // failure is only a warning, so that it does not hide the command's exit code.
 func Release(l *client.Lock, timeout time.Duration) {
-	ctx, cancel := context.WithTimeout(context.Background(), timeout)
+	ctx, cancel := context.WithTimeout(context.Background(), giveup.OnServer(timeout))
 	defer cancel()
 	if err := l.Session().Close(ctx); err != nil && !errors.Is(err, client.ErrLost) {
 		fmt.Fprintf(stdio.Stderr, "dlm: cannot release the lock; it will expire with its TTL: %s\n", explain.Text(err))

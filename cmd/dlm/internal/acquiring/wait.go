@@ -13,6 +13,7 @@ import (
 	"dlm/cmd/dlm/internal/cli"
 	"dlm/cmd/dlm/internal/exit"
 	"dlm/cmd/dlm/internal/explain"
+	"dlm/cmd/dlm/internal/giveup"
 	"dlm/cmd/dlm/internal/lockview"
 	"dlm/cmd/dlm/internal/output"
 	"dlm/cmd/internal/human"
@@ -91,7 +92,7 @@ func WaitForLocks(
 		timedOut && !errors.Is(err, client.ErrUnavailable):
 		timeout := cmp.Or(g.Connect, math.MaxInt64)
 		if timedOut {
-			timeout = min(timeout, time.Second)
+			timeout = min(timeout, giveup.OnServer(time.Second))
 		}
 		callCtx, cancelTimeout := context.WithTimeout(ctx, timeout)
 		defer cancelTimeout()

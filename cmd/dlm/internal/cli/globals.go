@@ -15,6 +15,7 @@ import (
 	"dlm/cmd/dlm/internal/cmdline"
 	"dlm/cmd/dlm/internal/config"
 	"dlm/cmd/dlm/internal/exit"
+	"dlm/cmd/dlm/internal/giveup"
 	"dlm/cmd/dlm/internal/stdio"
 	"dlm/cmd/internal/human"
 	"dlm/internal/steady"
@@ -131,7 +132,7 @@ func (g *Globals) WithClient(f func(ctx context.Context, c *client.Client) error
 // WithDetailTimeout bounds a read that only adds detail to a command's result. The caller may lack the
 // permission or the quota for that read, so its failure must not fail the command.
 func WithDetailTimeout(ctx context.Context) (context.Context, context.CancelFunc) {
-	return context.WithTimeout(ctx, 2*time.Second)
+	return context.WithTimeout(ctx, giveup.OnServer(2*time.Second))
 }
 
 // Call runs f like WithClient, but within --connect-timeout.

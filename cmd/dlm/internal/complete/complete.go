@@ -12,6 +12,7 @@ import (
 
 	"dlm/client"
 	"dlm/cmd/dlm/internal/cli"
+	"dlm/cmd/dlm/internal/giveup"
 )
 
 // Completion asks the server for names. It must never make a shell hang or print anything.
@@ -33,7 +34,7 @@ func Collect(
 	}
 	if c, err := client.Dial(g.Server, opts...); err == nil {
 		defer func() { _ = c.Close() }()
-		ctx, cancel := context.WithTimeout(context.Background(), completeTimeout)
+		ctx, cancel := context.WithTimeout(context.Background(), giveup.OnServer(completeTimeout))
 		defer cancel()
 		f(ctx, c, func(name string) bool {
 			names.add(name)

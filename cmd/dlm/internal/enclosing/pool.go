@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"dlm/cmd/dlm/internal/exit"
+	"dlm/cmd/dlm/internal/giveup"
 )
 
 // In a pool, nested commands divide only slots that the server has granted, because any other may be
@@ -21,7 +22,7 @@ func (s *Socket) findPool(ctx context.Context, e Entry) error {
 	if !s.gate.dependsOnPool(e) || s.numbersSlots.Load() {
 		return nil
 	}
-	asking, cancel := context.WithTimeout(ctx, poolLookupTime)
+	asking, cancel := context.WithTimeout(ctx, giveup.OnServer(poolLookupTime))
 	defer cancel()
 	if e.Pool {
 		asking = ctx

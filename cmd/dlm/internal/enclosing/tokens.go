@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"dlm/cmd/dlm/internal/cli"
+	"dlm/cmd/dlm/internal/giveup"
 )
 
 // tokensTimeout is short, because the enclosing dlm may be suspended, and its tokens are rarely needed.
@@ -28,7 +29,7 @@ func AcceptedTokens(current string) []string {
 	if _, trusted := PeerOf(control.Conn); !trusted {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), tokensTimeout)
+	ctx, cancel := context.WithTimeout(context.Background(), giveup.OnEnclosing(tokensTimeout))
 	defer cancel()
 	resp, _ := control.RoundTrip(ctx, Request{Op: "lease", TokenProof: proofOf(current)})
 	return resp.AcceptedTokens

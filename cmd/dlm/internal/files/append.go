@@ -19,6 +19,7 @@ import (
 	"dlm/cmd/dlm/internal/complete"
 	"dlm/cmd/dlm/internal/enclosing"
 	"dlm/cmd/dlm/internal/exit"
+	"dlm/cmd/dlm/internal/giveup"
 	"dlm/cmd/dlm/internal/output"
 	"dlm/cmd/dlm/internal/scripthold"
 	"dlm/cmd/dlm/internal/stdio"
@@ -173,7 +174,7 @@ func (a *appender) finish(ctx context.Context) error {
 
 // copyLines appends complete lines as they arrive. A signal ends ctx, but not the append in flight.
 func (a *appender) copyLines(ctx context.Context) error {
-	sending, cancelSending := outlast(ctx, lastAppendTime)
+	sending, cancelSending := outlast(ctx, giveup.OnServer(lastAppendTime))
 	defer cancelSending()
 	listening, cancelListening := outlast(ctx, lastLinesTime)
 	defer cancelListening()

@@ -14,6 +14,7 @@ import (
 	"dlm/client"
 	"dlm/cmd/dlm/internal/acquiring"
 	"dlm/cmd/dlm/internal/explain"
+	"dlm/cmd/dlm/internal/giveup"
 	"dlm/cmd/dlm/internal/stdio"
 	"dlm/cmd/dlm/internal/supervise"
 	"dlm/cmd/internal/human"
@@ -73,7 +74,7 @@ func keepLocks(
 
 // expireAt sets the locks' hold limits so that they expire at end.
 func expireAt(locks []*client.Lock, end time.Time) {
-	ctx, cancel := context.WithTimeout(context.Background(), acquiring.ReleaseTimeout)
+	ctx, cancel := context.WithTimeout(context.Background(), giveup.OnServer(acquiring.ReleaseTimeout))
 	defer cancel()
 	for _, l := range locks {
 		if err := l.Renew(ctx, max(time.Until(end), time.Millisecond)); err != nil {
@@ -87,7 +88,7 @@ func expireAt(locks []*client.Lock, end time.Time) {
 func keepWithoutWaiting(
 	c *client.Client, o acquiring.Owner, locks []*client.Lock, end time.Time, opts []client.LockOption,
 ) {
-	ctx, cancel := context.WithTimeout(context.Background(), acquiring.ReleaseTimeout)
+	ctx, cancel := context.WithTimeout(context.Background(), giveup.OnServer(acquiring.ReleaseTimeout))
 	defer cancel()
 	until, err := transfer(ctx, c, o, locks, end, opts)
 	if err != nil {
@@ -218,7 +219,7 @@ func reportExit(locks []*client.Lock, status int) {
 // session then would count as a voluntary release. Errors do not matter: a hold that the server does
 // not hear about expires by itself.
 func forfeit(locks []*client.Lock) {
-	ctx, cancel := context.WithTimeout(context.Background(), acquiring.ReleaseTimeout)
+	ctx, cancel := context.WithTimeout(context.Background(), giveup.OnServer(acquiring.ReleaseTimeout))
 	defer cancel()
 	var all sync.WaitGroup
 	for _, l := range locks {

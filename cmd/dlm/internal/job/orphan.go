@@ -11,6 +11,7 @@ import (
 	"dlm/cmd/dlm/internal/cli"
 	"dlm/cmd/dlm/internal/cmdline"
 	"dlm/cmd/dlm/internal/enclosing"
+	"dlm/cmd/dlm/internal/giveup"
 )
 
 // orphan is what a killed dlm leaves behind: a session that holds the lock until its TTL expires,
@@ -53,7 +54,7 @@ func CleanUpOrphan() {
 		return
 	}
 	defer c.Leave()
-	ctx, cancel := context.WithTimeout(context.Background(), acquiring.ReleaseTimeout)
+	ctx, cancel := context.WithTimeout(context.Background(), giveup.OnServer(acquiring.ReleaseTimeout))
 	defer cancel()
 	if s, err := c.AttachSession(ctx, session); err == nil {
 		for _, l := range s.Locks() {

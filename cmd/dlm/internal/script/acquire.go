@@ -17,6 +17,7 @@ import (
 	"dlm/cmd/dlm/internal/complete"
 	"dlm/cmd/dlm/internal/enclosing"
 	"dlm/cmd/dlm/internal/exit"
+	"dlm/cmd/dlm/internal/giveup"
 	"dlm/cmd/dlm/internal/output"
 	"dlm/cmd/dlm/internal/scripthold"
 	"dlm/cmd/dlm/internal/stdio"
@@ -202,7 +203,7 @@ func acquireInSession(
 // abandonAcquire undoes an acquire or a pending upgrade in a script's session, and detaches. l is the
 // lock to release, or nil.
 func abandonAcquire(attached *scripthold.Attachment, l *client.Lock) {
-	ctx, cancel := context.WithTimeout(context.Background(), acquiring.ReleaseTimeout)
+	ctx, cancel := context.WithTimeout(context.Background(), giveup.OnServer(acquiring.ReleaseTimeout))
 	defer cancel()
 	if l != nil {
 		_ = l.Unlock(ctx)

@@ -10,6 +10,7 @@ import (
 	"syscall"
 	"time"
 
+	"dlm/cmd/dlm/internal/giveup"
 	"dlm/cmd/internal/redact"
 )
 
@@ -88,7 +89,7 @@ func (q *messageQueue) Flush(limit time.Duration) {
 	if drained != nil {
 		select {
 		case <-drained:
-		case <-time.After(limit):
+		case <-time.After(giveup.OnOutput(limit)):
 		}
 	}
 }
@@ -102,7 +103,7 @@ var errOutputBlocked = fmt.Errorf("standard output was blocked for %v", printTim
 // would block or die of SIGPIPE, so that the caller can clean up.
 func PrintResult(ctx context.Context, write func() error) error {
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
-	ctx, cancel := context.WithTimeoutCause(ctx, printTimeout, errOutputBlocked)
+	ctx, cancel := context.WithTimeoutCause(ctx, giveup.OnOutput(printTimeout), errOutputBlocked)
 	defer cancel()
 	_, err := interruptibly(ctx, func() (struct{}, error) { return struct{}{}, write() })
 	return err
