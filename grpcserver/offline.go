@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"syscall"
 	"time"
 
 	dlmv1 "dlm/api/dlm/v1"
@@ -71,12 +72,12 @@ func BackupStopped(ctx context.Context, dir string, write func([]byte) error) (m
 	owner := osfs.OwnerOf(dir)
 	unlock, err := owner.Lock(dir)
 	if err != nil {
-		return false, err
+		return false, explainReadOnly(err)
 	}
 	defer func() { err = errors.Join(err, unlock()) }()
 	store, held, err := wal.Open(owner.FS(), dir, wal.Options{})
 	if err != nil {
-		return false, err
+		return false, explainReadOnly(err)
 	}
 	defer func() { err = errors.Join(err, store.Close()) }()
 	if held.Snapshot.Index == 0 {
@@ -94,6 +95,15 @@ func BackupStopped(ctx context.Context, dir string, write func([]byte) error) (m
 		}
 		return write(b)
 	})
+}
+
+// explainReadOnly adds the way out if a data directory is on a read-only file system.
+func explainReadOnly(err error) error {
+	if !errors.Is(err, syscall.EROFS) {
+		return err
+	}
+	return fmt.Errorf("%w\nA backup first runs crash recovery, which writes to the data directory. "+
+		"Copy the directory to a writable disk, and back up the copy", err)
 }
 
 // ErrClock means that this machine's wall clock is not ahead of the tokens in the backup, or is
