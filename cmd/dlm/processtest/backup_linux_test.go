@@ -11,6 +11,8 @@ import (
 
 	"dlm/cmd/dlm/internal/datadir"
 	"dlm/cmd/dlm/internal/explain"
+	"dlm/grpcserver"
+	"dlm/test/kit/issuer"
 )
 
 // A backup taken under load restores the files. Old sessions and tokens are invalid afterwards, and
@@ -41,6 +43,7 @@ func TestBackupAndRestore(t *testing.T) {
 		grep -q -- --force err
 		dlm backup whole.backup --force
 		dlm backup again.backup
+		for i in 1 2 3; do dlm backup . --keep 2; done
 		echo $DLM_TOKEN > token
 		echo $DLM_SESSION > session`)
 	if left, _ := filepath.Glob(filepath.Join(dir, ".*.tmp")); len(left) > 0 {
@@ -49,6 +52,8 @@ func TestBackupAndRestore(t *testing.T) {
 	stop()
 	must(addr, `
 		dlm backup offline.backup --data data
+		dlm backup . --keep 2 --data data | grep 'removed.*dlm-000002-'
+		test "$(dlm backup . --list)" = "$(ls dlm-000003-* dlm-000004-*)"
 		dlm restore offline.backup --check -o json > offline.json
 		test "$(grep -c file_bytes offline.json)" = 1
 		dlm restore whole.backup --data restored -o json > restored.json
@@ -75,6 +80,33 @@ func TestBackupAndRestore(t *testing.T) {
 		new=$(dlm lock journal -- sh -c 'echo $DLM_TOKEN')
 		test "$new" -gt "$(cat token)"
 		dlm append journal small --data more`)
+}
+
+// A token of a dropped audience keeps its session, and the server refuses all else as overloaded.
+func TestBackupWithAFormerToken(t *testing.T) {
+	t.Parallel()
+	j := &jwtTest{T: t, dir: t.TempDir(), issuer: issuer.New("https://issuer.test")}
+	j.run("dlm certs ca; dlm certs issue server --host a.example; dlm certs issue root")
+	file := func(name string) string { return filepath.Join(j.dir, "certs", name) }
+	serve := func(audience string) (stop func()) {
+		j.addr, stop = startServerOn(t, filepath.Join(j.dir, "data"), func(o *grpcserver.Options) {
+			o.TLS = &grpcserver.TLS{Cert: file("server.crt"), Key: file("server.key"), ClientCA: file("ca.crt")}
+			o.OIDC = grpcserver.OIDC{
+				Audience: audience, Transport: j.issuer, Issuers: []grpcserver.OIDCIssuer{{Name: "ci", URL: j.issuer.URL}},
+			}
+		})
+		return stop
+	}
+	stop := serve("old")
+	j.issue("token", "job", "old")
+	j.run(`printf '%s\n' 'root operate' '@oidc:ci:job acquire *' | root rights set - --yes; dlm acquire a --ttl 10m`)
+	stop()
+	serve("new")
+	j.run(`root status
+		until grep -s 'refuses for now' err; do
+			test $((++tries)) -lt 10
+			exits 72 dlm backup b --connect-timeout ${tries}s 2> err
+		done`)
 }
 
 func TestRestoreRefusals(t *testing.T) {

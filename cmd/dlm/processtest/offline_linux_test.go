@@ -64,8 +64,25 @@ func TestFilesOnNetworkShare(t *testing.T) {
 		share dlm backup a --force; dlm restore a --check
 		exits 1 strace -f -o /dev/null -e inject=fsync:error=EIO dlm backup b
 		test "$(ls -A)" = a
+		for i in 1 2; do share -e inject=flock:error=ENOLCK dlm backup . --keep 1; done
+		test "$(ls -A | xargs)" = "$(echo a dlm-000002-*)"
 		share dlm certs ca --dir ca; share dlm certs issue one --dir ca; share dlm certs issue one --dir ca --overwrite
 		test "$(ls -A ca | xargs)" = "ca.crt ca.key one.crt one.key"`)
+}
+
+func TestBackupOfAReadOnlyDisk(t *testing.T) {
+	t.Parallel()
+	if err := exec.Command("unshare", "-rm", "true").Run(); err != nil {
+		t.Skip("SKIPPED: mount namespaces do not work here:", err)
+	}
+	dir := t.TempDir()
+	addr, stop := startServerOn(t, filepath.Join(dir, "data"))
+	mustRun(t, addr, dir, "dlm append journal file --data kept")
+	stop()
+	mustRun(t, addr, dir, `
+		exits 1 unshare -rm sh -c 'mount --bind -o ro data data && dlm backup b --data data' 2> err
+		grep 'back up the copy' err
+		cp -a data copy; dlm backup b --data copy`)
 }
 
 // A volume takes any number of restores and recoveries, and keeps all its earlier contents.

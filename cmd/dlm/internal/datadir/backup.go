@@ -1,14 +1,11 @@
 package datadir
 
 import (
-	"bufio"
 	"context"
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"os"
-	"path/filepath"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -16,12 +13,12 @@ import (
 	"dlm/cmd/dlm/internal/cli"
 	"dlm/cmd/dlm/internal/cmdline"
 	"dlm/cmd/dlm/internal/exit"
+	"dlm/cmd/dlm/internal/explain"
 	"dlm/cmd/dlm/internal/output"
 	"dlm/cmd/dlm/internal/stdio"
 	"dlm/cmd/internal/human"
 	"dlm/grpcserver"
 	"dlm/internal/memberid"
-	"dlm/internal/wholefile"
 )
 
 // BackupView is a backup as printed.
@@ -38,6 +35,8 @@ type BackupView struct {
 	FileBytes   uint64  `json:"file_bytes" doc:"total size of the stored files"`
 	Sessions    uint64  `json:"sessions" doc:"sessions that were open (not included)"`
 	Locks       uint64  `json:"locks" doc:"locks that were held, awaited or in lock-delay (not included)"`
+
+	Removed []string `json:"removed,omitempty" doc:"older backups that --keep has removed"`
 }
 
 func newBackupView(name string, bytes int64, h grpcserver.BackupHeader) BackupView {
@@ -56,12 +55,16 @@ func (v BackupView) table(w io.Writer) {
 		"files", fmt.Sprintf("%d of %d bytes", v.Files, v.FileBytes),
 		"not in it", fmt.Sprintf("%s, %s",
 			output.Count(int(v.Sessions), "session"), output.Count(int(v.Locks), "lock")))
+	for _, name := range v.Removed {
+		output.Pairs(w, "removed", human.Printable(name))
+	}
 }
 
 func NewBackup(g *cli.Globals) *cobra.Command {
 	var out output.Format
 	var data string
-	var force bool
+	var force, list bool
+	var keep uint64
 	cmd := &cobra.Command{
 		Use:   "backup FILE",
 		Short: "Back up a running server",
@@ -73,20 +76,38 @@ dlm writes to a temporary file and renames it to FILE after syncing and verifyin
 is replaced only with --force. A backup on standard output may be truncated by a failure, so verify it
 with 'dlm restore --check'. Of a backup in a newer format, dlm verifies only the checksums, and warns.
 
+With --keep N, FILE is an existing directory, and dlm names the backup dlm-NUMBER-TIME-CLUSTER.backup.
+After verifying it, dlm removes all but the newest N backups of this cluster that it has named. So the
+directory needs space for N+1. --list prints the backups of all clusters in such a directory, oldest
+first, without verifying them. Its JSON is an array.
+
 If the leader changes meanwhile, a backup to FILE starts over, up to five times. A backup on standard
 output cannot, so dlm says that the leader has changed and exits with 72.
 
 With --data, dlm backs up the data directory of a stopped server. This runs crash recovery on the
-directory, but logs no entry. Its files keep their owner, even if you are root. The backup of
+directory, but logs no entry. Its files keep their owner, even if you are root. If the disk
+is read-only, back up a writable copy of the directory. The backup of
 one member of a cluster may lack the latest writes, and may include some that were never acknowledged.
 
 If a block is corrupt and no member has an intact copy, dlm reports the file and offset, writes no
 backup and exits with 74.`,
 		Example: `  dlm backup dlm.backup
   dlm backup - | gzip > dlm.backup.gz
+  dlm backup . --keep 24 && dlm backup . --list
   dlm backup dlm.backup --data ./data --force`,
 		Args: cmdline.OneName("backup", "file"),
 		RunE: func(_ *cobra.Command, args []string) error {
+			backups := series{dir: args[0], now: time.Now, warn: printWarning}
+			switch {
+			case list && (keep > 0 || force || data != ""):
+				return exit.Usagef("backup: --list takes no backup, so it cannot be combined with --keep, --force or --data")
+			case keep > 0 && force:
+				return exit.Usagef("backup: --keep never replaces a file, so it cannot be combined with --force")
+			case (list || keep > 0) && (args[0] == "-" || args[0] == ""):
+				return exit.Usagef("backup: --keep and --list need a directory, but got %q", args[0])
+			case list:
+				return printSeries(backups, &out)
+			}
 			ctx, stop := exit.UntilSignal()
 			defer stop()
 			write := func(w io.Writer) error {
@@ -98,7 +119,13 @@ backup and exits with 74.`,
 			if args[0] == "-" {
 				return write(os.Stdout)
 			}
-			v, err := BackupToFile(args[0], force, write)
+			var v BackupView
+			var err error
+			if keep > 0 {
+				v, err = retryInterrupted(func() (BackupView, error) { return backups.add(keep, write) })
+			} else {
+				v, err = BackupToFile(args[0], force, write)
+			}
 			if err != nil {
 				if cause := context.Cause(ctx); cause != nil {
 					return cause
@@ -111,17 +138,49 @@ backup and exits with 74.`,
 	out.Add(cmd)
 	cmd.Flags().StringVar(&data, "data", "", "back up this data `directory` of a stopped server")
 	cmd.Flags().BoolVar(&force, "force", false, "replace FILE if it exists")
+	cmd.Flags().Var(cmdline.PositiveCount(&keep), "keep", "write into the directory FILE, and keep this `number` of backups")
+	cmd.Flags().BoolVar(&list, "list", false, "only list the backups that --keep has written into the directory FILE")
 	return cmd
+}
+
+func printWarning(err error) { fmt.Fprintln(stdio.Stderr, "dlm: warning:", explain.Text(err)) }
+
+// printSeries stands in for ls, which the container image lacks.
+func printSeries(s series, out *output.Format) error {
+	files, err := s.files()
+	if err != nil {
+		return err
+	}
+	views := s.describeAll(files)
+	if len(views) == 0 {
+		s.warn(fmt.Errorf("%s has no backup that --keep has written", human.Printable(s.dir)))
+	}
+	return out.Print(views, func(w io.Writer) {
+		for _, v := range views {
+			output.Line(w, human.Printable(v.Backup))
+		}
+	})
 }
 
 // streamBackup streams a backup from a server to w. --connect-timeout bounds the wait for the
 // first bytes.
-func streamBackup(ctx context.Context, g *cli.Globals, w io.Writer) error {
+func streamBackup(ctx context.Context, g *cli.Globals, w *headWriter) error {
 	c, err := g.Dial()
 	if err != nil {
 		return err
 	}
 	defer func() { _ = c.Close() }()
+	err = c.Backup(ctx, w, g.Connect)
+	if err == nil || len(w.head) > 0 || exit.CodeOf(err) != exit.Failed {
+		return err
+	}
+	// The server may be unable to check the permission for now, and that refusal has no type. As an
+	// ordinary call, the same check waits for the server, and fails as in any other command.
+	bounded, cancel := g.WithTimeout(ctx)
+	defer cancel()
+	if _, err := c.TestRight(bounded, "", "operate", ""); err != nil {
+		return err
+	}
 	return c.Backup(ctx, w, g.Connect)
 }
 
@@ -138,76 +197,4 @@ func backupDir(ctx context.Context, dir string, w io.Writer) error {
 			"writes. Of several members' backups, prefer the highest term, and then the highest index.")
 	}
 	return err
-}
-
-// backupTo writes a temporary file, and renames it once it is complete, synced and verified.
-func backupTo(name string, force bool, write func(io.Writer) error) (v BackupView, err error) {
-	exists := fmt.Errorf("%s already exists; choose another name, or use --force to replace it", human.Printable(name))
-	if info, err := os.Stat(name); err == nil && info.IsDir() {
-		return v, fmt.Errorf("%s is a directory; specify a file, such as %s",
-			human.Printable(name), human.Printable(filepath.Join(name, "dlm.backup")))
-	}
-	if _, err := os.Lstat(name); err == nil && !force {
-		return v, exists
-	}
-	if _, err := os.Stat(filepath.Dir(name)); errors.Is(err, fs.ErrNotExist) {
-		return v, fmt.Errorf("directory %s does not exist; create it first", human.Printable(filepath.Dir(name)))
-	}
-	f, err := os.CreateTemp(filepath.Dir(name), "."+filepath.Base(name)+".*.tmp")
-	if err != nil {
-		return v, err
-	}
-	defer func() {
-		_ = f.Close()
-		if e := os.Remove(f.Name()); e != nil && !errors.Is(e, fs.ErrNotExist) {
-			err = errors.Join(err, e)
-		}
-	}()
-	if err := write(f); err != nil {
-		return v, err
-	}
-	if err := wholefile.Finish(f); err != nil {
-		return v, err
-	}
-	if v, err = verifyWritten(f.Name(), name); err != nil {
-		return v, fmt.Errorf("the backup written to %s failed verification: %w", filepath.Dir(name), err)
-	}
-	switch err = wholefile.Publish(f.Name(), name, force); {
-	case errors.Is(err, fs.ErrExist) && !force:
-		err = exists
-	case errors.Is(err, errors.ErrUnsupported):
-		err = fmt.Errorf("%w\nThis file system cannot rename files. Use 'dlm backup - > FILE', "+
-			"and verify it with 'dlm restore FILE --check'", err)
-	}
-	return v, err
-}
-
-// verifyWritten reopens the temporary file, because some network shares cannot read a file that is
-// open for writing.
-func verifyWritten(temp, name string) (BackupView, error) {
-	f, err := os.Open(temp)
-	if err != nil {
-		return BackupView{}, err
-	}
-	defer func() { _ = f.Close() }()
-	in := &countingReader{r: f}
-	h, err := grpcserver.CheckBackup(bufio.NewReaderSize(in, 1<<20))
-	if grpcserver.IsNewerBackup(err) {
-		return verifyNewer(f, name)
-	}
-	return newBackupView(name, in.n, h), err
-}
-
-// verifyNewer lets scheduled backups go on when the servers are upgraded before this program.
-func verifyNewer(f *os.File, name string) (BackupView, error) {
-	if _, err := f.Seek(0, io.SeekStart); err != nil {
-		return BackupView{}, err
-	}
-	in := &countingReader{r: f}
-	h, err := grpcserver.CheckBackupChecksums(bufio.NewReaderSize(in, 1<<20))
-	if err == nil {
-		fmt.Fprintln(stdio.Stderr, "dlm: warning: the backup has a newer format. Its checksums are right, but this dlm "+
-			"can verify no more, and cannot restore it. Upgrade dlm to the servers' version.")
-	}
-	return newBackupView(name, in.n, h), err
 }

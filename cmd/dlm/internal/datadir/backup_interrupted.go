@@ -38,8 +38,12 @@ func backupOnce(ctx context.Context, g *cli.Globals, w io.Writer) error {
 
 // BackupToFile calls backupTo, and starts over after an interruption.
 func BackupToFile(name string, force bool, write func(io.Writer) error) (BackupView, error) {
+	return retryInterrupted(func() (BackupView, error) { return backupTo(name, force, write) })
+}
+
+func retryInterrupted(take func() (BackupView, error)) (BackupView, error) {
 	for attempt := 1; ; attempt++ {
-		v, err := backupTo(name, force, write)
+		v, err := take()
 		if !errors.As(err, new(*explain.InterruptedBackup)) || attempt == backupAttempts {
 			return v, err
 		}
