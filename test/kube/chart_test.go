@@ -70,7 +70,15 @@ type object struct {
 		Groups   []struct {
 			Rules []struct{ Alert, Expr string }
 		}
+
+		Volumes     []volume
+		Suspend     bool
+		JobTemplate *object `yaml:"jobTemplate"`
 	}
+}
+
+type volume struct {
+	Claim map[string]string `yaml:"persistentVolumeClaim"`
 }
 
 // render returns the objects of a release "dlm" in the namespace "locks", by "Kind/name". The name
@@ -89,6 +97,9 @@ func render(t *testing.T, values string, flags ...string) map[string]object {
 		} else if err != nil {
 			t.Fatal(err)
 		}
+		if job := o.Spec.JobTemplate; job != nil {
+			o.Spec.Template = job.Spec.Template
+		}
 		objects[o.Kind+"/"+jobHash.ReplaceAllString(o.Metadata.Name, "")] = o
 	}
 }
@@ -105,7 +116,7 @@ func decode[T any](t *testing.T, n yaml.Node) (v T) {
 
 func TestLint(t *testing.T) {
 	needHelm(t)
-	for _, values := range []string{"", everything, "offline=test-release-dlm-0"} {
+	for _, values := range []string{"", everything, withBackups, "offline=test-release-dlm-0"} {
 		if _, err := helm("lint", "--strict", "--kube-version=1.34.0", chart, "--set="+values); err != nil {
 			t.Error(err)
 		}
@@ -124,6 +135,7 @@ func TestObjects(t *testing.T) {
 		{"", nil, []string{job, secret, account, role, binding}},
 		{"", []string{"--is-upgrade"}, []string{job, secret, account, role, binding, "Job/dlm-shrink"}},
 		{"replicas=1", nil, []string{job, secret, account, role, binding}},
+		{withBackups, nil, []string{job, secret, account, role, binding, backupJob, "PersistentVolumeClaim/dlm-backups"}},
 		{"rbac.create=false", nil, []string{job, secret}},
 		{"bootstrap.enabled=false,peerSecret.existingSecret=mine", nil, nil},
 		{"offline=dlm-1", nil, []string{secret, account, role, binding, "Pod/dlm-1-offline", "ConfigMap/dlm-created"}},
@@ -171,6 +183,9 @@ func TestMistakesAreRefused(t *testing.T) {
 		"replicaCount=5":                         "replicaCount",
 		"bootstrap.enable=false":                 "enable",
 		"persistence.size=8":                     "size",
+		"backup.keep=0":                          "keep",
+		"backup.size=8":                          "size",
+		"backup.schedule=hourly":                 "schedule",
 		"logLevel=verbose":                       "logLevel",
 		"webNames={https://locks.example}":       "webNames",
 		"tls.serverSecret=server":                "set both",

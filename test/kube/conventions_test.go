@@ -25,8 +25,8 @@ type pod struct {
 
 func TestAllPodsTakeTheSettings(t *testing.T) {
 	needHelm(t)
-	objects := render(t, everything+",platformAssignsIDs=true", "--is-upgrade")
-	for _, name := range []string{"StatefulSet/dlm", "Job/dlm-bootstrap", "Job/dlm-shrink"} {
+	objects := render(t, everything+",platformAssignsIDs=true,"+withBackups, "--is-upgrade")
+	for _, name := range []string{"StatefulSet/dlm", "Job/dlm-bootstrap", "Job/dlm-shrink", backupJob} {
 		p := decode[pod](t, objects[name].Spec.Template)
 		if p.Metadata.Labels["a"] != "b" || p.Metadata.Annotations["a"] != "b" {
 			t.Errorf("%s has the metadata %v", name, p.Metadata)

@@ -149,10 +149,19 @@ securityContext:
     items: [{key: tls.crt, path: tls.crt}, {key: tls.key, path: tls.key}, {key: ca.crt, path: ca.crt}]
 {{- end -}}
 
+{{/* The claim that has the scheduled backups. Empty if they are off. */}}
+{{- define "dlm.backupClaim" -}}
+{{- if (.Values.backup).enabled -}}
+{{ .Values.backup.existingClaim | default (printf "%s-backups" (include "dlm.name" .)) }}
+{{- end -}}
+{{- end -}}
+
 {{/* The pod template of a Job that runs /bin/dlm: (list $ COMPONENT RESTART-POLICY ARGS). */}}
 {{- define "dlm.jobPod" -}}
 {{- $ := index . 0 -}}
 {{- $beforeInstall := eq (index . 1) "sync" -}}
+{{- $backsUp := eq (index . 1) "backup" -}}
+{{- $adminMount := "{name: admin, mountPath: /etc/dlm/admin, readOnly: true}" -}}
 metadata: {{- include "dlm.podMetadata" (list $ (index . 1)) | nindent 2 }}
 spec:
   {{- include "dlm.pod" (list $ (index . 1)) | nindent 2 }}
@@ -167,15 +176,29 @@ spec:
         # A variable and not a flag, so that the command also runs in the images of 0.3 and 0.4.
         - {name: DLM_CHART_SKIP_WITHOUT_QUORUM, value: "true"}
         {{- end }}
+  {{- if $backsUp }}
+      resources: {{- $.Values.backup.resources | default $.Values.resources | toYaml | nindent 8 }}
+      volumeMounts:
+        - {name: backups, mountPath: /backups}
+        {{- if $.Values.tls.adminSecret }}
+        - {{ $adminMount }}
+        {{- end }}
+  volumes:
+    - {name: backups, persistentVolumeClaim: {claimName: {{ include "dlm.backupClaim" $ | quote }}}}
+    {{- with $.Values.tls.adminSecret }}
+    {{- include "dlm.certificateVolume" (list "admin" .) | nindent 4 }}
+    {{- end }}
+  {{- else }}
       resources:
         requests: {cpu: 10m, memory: 32Mi}
         limits: {memory: 128Mi}
   {{- with $.Values.tls.adminSecret }}
-      volumeMounts: [{name: admin, mountPath: /etc/dlm/admin, readOnly: true}]
+      volumeMounts: [{{ $adminMount }}]
   volumes: {{- include "dlm.certificateVolume" (list "admin" .) | nindent 4 }}
   {{- if $beforeInstall }}
         # The first sync may be what creates the Secret.
         optional: true
+  {{- end }}
   {{- end }}
   {{- end }}
 {{- end -}}

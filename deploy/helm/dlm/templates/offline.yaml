@@ -22,8 +22,16 @@ spec:
       command: [/bin/server]
       args: [--data=/idle/dlm, --listen=127.0.0.1:50051, --join=127.0.0.1:1, --log-level=error]
       resources: {{- toYaml $.Values.resources | nindent 8 }}
-      volumeMounts: [{name: data, mountPath: /data}, {name: idle, mountPath: /idle}]
+      volumeMounts:
+        - {name: data, mountPath: /data}
+        - {name: idle, mountPath: /idle}
+        {{- if include "dlm.backupClaim" $ }}
+        - {name: backups, mountPath: /backups, readOnly: true}
+        {{- end }}
   volumes:
     - {name: data, persistentVolumeClaim: {claimName: "data-{{ . }}"}}
     - {name: idle, emptyDir: {}}
+    {{- with include "dlm.backupClaim" $ }}
+    - {name: backups, persistentVolumeClaim: {claimName: {{ quote . }}}}
+    {{- end }}
 {{- end }}
