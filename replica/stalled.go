@@ -8,9 +8,16 @@ import (
 	"dlm/replica/internal/placement"
 )
 
-// Stalled returns for how long this member, as the elected leader, has been unable to commit its
-// pending entries. It is 0 until that has lasted for stall.After.
-func (n *Node) Stalled() time.Duration { return n.stall.Stalled(n.now) }
+// Stalled returns for how long this member, as the elected leader, has been unable to commit.
+// It is 0 until that has lasted for stall.After.
+func (n *Node) Stalled() time.Duration {
+	// A hung write without entries, such as a sync marker, blocks all proposals. In a cluster, a tick
+	// then adds an entry (watchProgress), but a single server has no ticks.
+	if n.leading && !n.hasPeers && n.log.busy {
+		return n.stall.StalledBehind(n.now, n.log.startedAt)
+	}
+	return n.stall.Stalled(n.now)
+}
 
 // observeStall must follow everything that applies or proposes entries, before a read is served.
 func (n *Node) observeStall() {

@@ -80,3 +80,20 @@ func impair(r Chooser, p *Plan, at, length time.Duration, largest int) {
 		p.Faults = append(p.Faults, draw(kind, drawMember(r, servers)))
 	})
 }
+
+// hangSingleServer replaces a plan with a healthy single server whose disk hangs once. Its clients
+// pause for so long that the hang may meet an entry, a sync marker, or no write at all.
+func hangSingleServer(r Chooser, p *Plan) {
+	*p = healthyPlan(p.Config)
+	at, length := r.Between(time.Second, 8*time.Second), r.Between(3*time.Second, 14*time.Second)
+	p.Config.Faulty = at + length + time.Second
+	p.Faults = []Fault{{At: at, For: length, Kind: FaultHung, Client: -1}}
+	for client := range p.Config.Clients {
+		a := Actor{Client: client, TTL: time.Minute}
+		r.Times(3, 6, func(r Chooser) {
+			think := r.Between(time.Second, 6*time.Second)
+			a.Ops = append(a.Ops, Op{Kind: OpLock, Lock: "lock-0", Think: think, Wait: -1})
+		})
+		p.Actors = append(p.Actors, a)
+	}
+}

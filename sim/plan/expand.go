@@ -41,6 +41,8 @@ func Expand(seed uint64) Plan {
 	if p.Config.Members() > 1 {
 		drawPlacement(from(StreamPlacement), &p)
 		drawProgress(from(StreamProgress), &p)
+	} else if r := from(StreamProgress); r.Chance(30_000) {
+		hangSingleServer(r, &p)
 	}
 	// These come last, because they replace the plan.
 	if r := from(spec.StreamTokenFiles); !p.Config.Grows && r.Chance(30_000) {

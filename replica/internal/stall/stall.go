@@ -33,3 +33,9 @@ func (t *Timer) Stalled(now time.Duration) time.Duration {
 	}
 	return now - t.since
 }
+
+// StalledBehind is Stalled for a leader that can add no entry until a write ends.
+func (t *Timer) StalledBehind(now, writeBegan time.Duration) time.Duration {
+	write := Timer{pending: true, since: max(t.since, writeBegan)}
+	return max(t.Stalled(now), write.Stalled(now))
+}

@@ -11,12 +11,15 @@ const stallAfter = 5 * time.Second
 
 // stallChecker requires that a server reports a stall if, and only if, it is elected and its pending
 // entries have made no progress for stallAfter on its own clock (L5). An entry is not visible while it
-// waits behind another write to the log, so the checker keeps two bounds.
+// waits behind another write to the log, so the checker keeps two bounds. A single server must also
+// report any one write that takes so long, because all requests wait behind it.
 type stallChecker struct {
 	*Suite
 	incarnation, applied uint64
 	now                  time.Duration // the server's clock in its last step
 	surely, possibly     period        // in which an entry has been pending
+	writing              period        // in which a single server has waited for one write
+	writes               int           // that had ended when that period began
 }
 
 // period measures how long a condition has held.
@@ -59,9 +62,9 @@ func (c *stallChecker) check(s observe.Server) {
 	elected := believesItLeads(s)
 	_, proposed := c.oldestUnapplied(s)
 	_, proposedByAny := c.Proposal(c.applied + 1) // a successor's proposal hides this server's
-	mayBeHidden := proposedByAny || disk.WritingLog || disk.LogFull
+	mayBeHidden := proposedByAny || disk.WritingLog || disk.LogUnseen || disk.LogFull
 	pending := proposed || !node.Leading()
-	atLeast := c.surely.length(now, elected && pending)
+	atLeast := max(c.surely.length(now, elected && pending), c.singleWrite(s))
 	atMost := c.possibly.length(now, elected && (pending || mayBeHidden))
 
 	reported := node.Stalled()
@@ -77,6 +80,15 @@ func (c *stallChecker) check(s observe.Server) {
 			c.checkLagging(s)
 		}
 	}
+}
+
+// singleWrite returns for how long a single server has been waiting for its current write to the log.
+func (c *stallChecker) singleWrite(s observe.Server) time.Duration {
+	disk := s.DiskState()
+	if disk.LogWrites != c.writes {
+		c.writing, c.writes = period{}, disk.LogWrites
+	}
+	return c.writing.length(c.now, len(c.Servers) == 1 && s.Node().Leading() && disk.WritingLog)
 }
 
 // checkLagging requires that a stalled leader names every voter whose disk lacks the next entry.

@@ -17,6 +17,7 @@ type storage struct {
 	tasks       *taskRunner
 	logTask     *replica.LogTask  // in progress, or nil
 	fileTask    *replica.FileTask // likewise
+	logUnseen   bool
 	logWriteEnd time.Duration
 	hungUntil   time.Duration
 	hungSince   time.Duration
@@ -52,7 +53,7 @@ func (s *Server) DiskState() observe.DiskState {
 	v := &s.volume
 	return observe.DiskState{
 		WritingLog: s.logTask != nil, WritingFiles: s.fileTask != nil,
-		LogWriteEnd: s.logWriteEnd, LogWrites: v.logWrites,
+		LogWriteEnd: s.logWriteEnd, LogWrites: v.logWrites, LogUnseen: s.logUnseen,
 		Latency: s.diskLatency(), HungUntil: s.hungUntil, HungSince: s.hungSince,
 		Limited: s.Disk.Limited(), LimitedUntil: v.limitedUntil, LogFull: v.logFull, RolledBack: v.rolledBack,
 	}
@@ -175,6 +176,7 @@ func (s *Server) startLogTask(t *replica.LogTask) {
 		if result.Err() == nil && s.Hooks.Reached(spec.PointSynced) {
 			return
 		}
+		s.logUnseen = true
 		s.Deliver(func(now time.Duration) { s.logDone(now, result) })
 	})
 }
@@ -188,6 +190,7 @@ func (v *volume) countWrite(took time.Duration) {
 }
 
 func (s *Server) logDone(now time.Duration, result replica.LogResult) {
+	s.logUnseen = false
 	s.volume.lastWriteFit = result.Wrote()
 	if result.Full() {
 		s.volume.logFull = true

@@ -82,6 +82,7 @@ type DiskState struct {
 	WritingLog, WritingFiles bool
 	LogWriteEnd              time.Duration // when the newest write to the log ends
 	LogWrites                int
+	LogUnseen                bool // that write has ended, but the process has not been told yet
 
 	Latency   time.Duration // what a fault adds to each task
 	HungUntil time.Duration // no task ends before then
