@@ -38,6 +38,9 @@ func Explain(members []*dlmv1.MemberInfo) string {
 // longSync is a write that explains a stall. It is shorter than one, because a report may be seconds old.
 const longSync = 2 * time.Second
 
+// WaitsForDisk reports whether a member's writes take long enough to explain a stall.
+func WaitsForDisk(m *dlmv1.MemberInfo) bool { return time.Duration(m.GetSyncNanos()) >= longSync }
+
 // cause says what the leader knows about a lagging voter.
 func cause(m *dlmv1.MemberInfo) string {
 	switch d := m.GetDownload(); {
@@ -47,10 +50,10 @@ func cause(m *dlmv1.MemberInfo) string {
 		return DescribeDownload(d.GetReceivedBytes(), d.GetTotalBytes())
 	case m.GetDiskLevel() > 0:
 		return "short of disk space"
-	case m.GetLeads(), time.Duration(m.GetSyncNanos()) >= longSync:
+	case m.GetLeads(), WaitsForDisk(m):
 		return "waiting for its disk"
 	case m.GetIndex() > 0:
-		return fmt.Sprintf("reachable, but behind at log index %d", m.GetIndex())
+		return fmt.Sprintf("reachable, but behind: it has not stored log entry %d", m.GetIndex()+1)
 	}
 	return "reachable, but behind"
 }

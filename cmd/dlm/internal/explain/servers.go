@@ -73,7 +73,8 @@ func authFailureReport(err error) string {
 func unreachableReport(g *cli.Globals, err error) string {
 	if detail, missing := MissingKey(err); missing {
 		return fmt.Sprintf("dlm: %s answers, and refuses for now: %s\n"+
-			"A new key takes up to 10s. If this lasts, check in the servers' logs that they can reach the issuer.",
+			"A new key takes up to 10s. If this lasts, check in the servers' logs that they can reach the issuer, "+
+			"and that they accept the token's audience.",
 			g.Server, detail)
 	}
 	if refused := (*client.Error)(nil); errors.As(err, &refused) && refused.Reason == dlmv1.Reason_REASON_OVERLOADED {

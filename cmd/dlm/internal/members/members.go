@@ -43,6 +43,8 @@ STATE is one of:
   leaves      being removed
   differs     its lock table has diverged, and no majority says which one is right
 
+During a stall, a voter that the leader waits for shows "blocks commits".
+
 LAG is the number of log entries that a member has not acknowledged.
 
 To add a member, start a server with --join. Before you stop a member, use --wait to make sure that

@@ -145,7 +145,7 @@ func Advise(all []Member) string {
 	case len(all) > 1 && voters == 1:
 		return "Next: start one more server with --join. With two members only one votes, so there is no failover."
 	case len(versions) > 1:
-		return "Next: finish the upgrade. The members run " + output.Count(len(versions), "version") + "."
+		return "Next: finish the upgrade or downgrade. The members run " + output.Count(len(versions), "version") + "."
 	}
 	return ""
 }

@@ -29,6 +29,18 @@ func Outage(all []Member) string {
 	return ""
 }
 
+// ExplainTimeout says why a request has timed out although the leader lists its members, and what to
+// do. It returns "" if the list shows no cause.
+func ExplainTimeout(all []Member) string {
+	switch outage := Outage(all); {
+	case outage != "":
+		return outage + "\n" + NextStep(all)
+	case len(all) == 1 && stalltext.WaitsForDisk(all[0].info): // not for long enough to report a stall
+		return "the server is waiting for its disk\nNext: check the disk of " + all[0].DisplayName() + "."
+	}
+	return ""
+}
+
 func lacksHealthyQuorum(all []Member) bool {
 	var voters, healthy int
 	for _, v := range all {
@@ -55,7 +67,7 @@ func adviseOnOutage(all []Member) string {
 			starts = append(starts, "start "+name+" again, now")
 		case v.Download != nil:
 			others = append(others, "let "+name+" finish its download")
-		case v.Role == "leader":
+		case v.Role == "leader", stalltext.WaitsForDisk(v.info):
 			others = append(others, "check the disk of "+name)
 		default:
 			others = append(others, "check the disk and the network of "+name+" unless it catches up")

@@ -72,6 +72,9 @@ func viewMember(m client.MemberInfo) Member {
 	if d := m.GetDownload(); d != nil {
 		v.Download = &Download{Received: d.GetReceivedBytes(), Total: d.GetTotalBytes()}
 	}
+	if v.Lagging {
+		v.Lag = max(v.Lag, 1) // the client counts only committed entries
+	}
 	v.SilentSecs = output.Secs(v.Silent)
 	switch {
 	case m.GetLeads():
@@ -133,10 +136,14 @@ func (v Member) State() string {
 	return "silent"
 }
 
-// StateText returns the state, and for an unreachable member also its duration.
+// StateText returns the state, and for an unreachable member also its duration. During a stall it
+// does not claim that a lagging voter works or catches up.
 func (v Member) StateText() string {
 	if v.State() == "silent" {
 		return "silent for " + human.Span(v.Silent)
+	}
+	if v.Lagging && v.Download == nil {
+		return "blocks commits"
 	}
 	return v.State()
 }

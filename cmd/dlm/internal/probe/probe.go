@@ -133,11 +133,10 @@ func askLeader(g *cli.Globals) string {
 	ctx, cancel := cli.WithDetailTimeout(context.Background())
 	defer cancel()
 	all, err := memberview.List(ctx, c)
-	outage := memberview.Outage(all)
-	if err != nil || outage == "" {
+	if err != nil {
 		return ""
 	}
-	return outage + "\n" + memberview.NextStep(all)
+	return memberview.ExplainTimeout(all)
 }
 
 // ownStatus returns these for a server that reports no status.
