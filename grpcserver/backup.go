@@ -65,6 +65,7 @@ func (s *Server) Backup(ctx context.Context, write func([]byte) error) error {
 				return err
 			}
 			if p.Done {
+				s.metrics.RecordBackup()
 				s.opts.Logger.Info("backup completed", "index", header.Index, "files", header.Files, "bytes", total,
 					"took", inWords(time.Since(began)))
 				return nil

@@ -23,7 +23,7 @@ type event struct {
 	file  replica.FileResult
 	log   replica.LogResult         // eventLogDone
 	err   error                     // eventAbort
-	stats chan<- replica.Stats      // eventStats; holds one
+	begun chan<- struct{}           // eventTurn; closed during the turn
 	parts chan<- replica.BackupPart // eventBackup; holds backupParts
 	leads chan<- bool               // eventStop: whether there is a lead to hand over; holds one
 	data  []byte                    // eventPeer
@@ -47,7 +47,7 @@ const (
 	eventTaken                       // a stream has sent what it had when the node asked
 	eventLogDone
 	eventFileDone
-	eventStats      // somebody wants to know
+	eventTurn       // only brings the node up to date
 	eventInspect    // see withTable
 	eventBackup     // somebody wants a backup; conn names it
 	eventBackupNext // its next part

@@ -91,6 +91,7 @@ func (s *Server) survey(ctx context.Context) admission.Survey {
 
 // writeStatus writes this server's own view of itself and of each member. It does not ask the leader.
 func (s *Server) writeStatus(ctx context.Context, w io.Writer) {
+	stats, running := s.stats() // first, because it brings the stall up to date
 	if why := s.notReady(); why != nil {
 		fmt.Fprintln(w, "not ready:", why)
 	} else {
@@ -99,7 +100,7 @@ func (s *Server) writeStatus(ctx context.Context, w io.Writer) {
 			fmt.Fprintln(w, *text)
 		}
 	}
-	if stats, ok := s.stats(); ok {
+	if running {
 		fmt.Fprintf(w, "disk: %v, %d bytes free, %v per sync\n", stats.Disk.Level, stats.Disk.Free, stats.Disk.Sync.Round(time.Microsecond))
 	}
 	survey := s.survey(ctx)

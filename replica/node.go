@@ -84,6 +84,8 @@ type Effects struct {
 	Await []uint64
 	// Denials are for the audit log.
 	Denials []Denial
+	// RefusedTokens are too: the retryable refusals of JWTs that are not accepted for new work.
+	RefusedTokens []Denial
 	// Backup has at most one part for each call of StartBackup or NextBackup.
 	Backup []BackupPart
 	// Peers are messages for the other members.
@@ -129,6 +131,7 @@ func (n *Node) Flush(now time.Duration) Effects {
 	n.announceDrift()
 	e.Frames, e.Await = n.front.Drain()
 	e.Denials = n.front.Denials()
+	e.RefusedTokens = n.front.RefusedTokens()
 	return e
 }
 

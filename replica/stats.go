@@ -11,6 +11,8 @@ import (
 type Stats struct {
 	Leading bool
 	Applied uint64
+	// Term is the current Raft term, even if no entry of it has been applied.
+	Term uint64
 	// Table is the lock table's status: sessions, locks, waiters, files, the last token.
 	Table *dlmv1.Status
 	// Connections counts the open connections. Pending counts the requests and reads without a
@@ -22,6 +24,8 @@ type Stats struct {
 	Answers        Answers
 	// QuotaRefusals counts the "overloaded" responses that a request quota caused.
 	QuotaRefusals uint64
+	// TokenRefusals counts those that a JWT caused which is not accepted for new work.
+	TokenRefusals uint64
 	// Snapshots counts the saved snapshots, and SnapshotIndex is the index of the last one.
 	Snapshots, SnapshotIndex uint64
 	// SnapshotTook is the time from the last snapshot's beginning until it was durable.
@@ -52,6 +56,7 @@ func (n *Node) Stats() Stats {
 	s := Stats{
 		Leading:        n.leading,
 		Applied:        n.applied,
+		Term:           n.rn.BasicStatus().GetTerm(),
 		Table:          n.core.Read(status).GetStatus(),
 		Connections:    load.Connections,
 		Pending:        load.Requests + load.Reads,
@@ -59,6 +64,7 @@ func (n *Node) Stats() Stats {
 		Disk:           n.Disk(),
 		Answers:        n.front.Answers(),
 		QuotaRefusals:  n.front.QuotaRefusals(),
+		TokenRefusals:  n.front.TokenRefusals(),
 		Snapshots:      n.snap.count,
 		SnapshotIndex:  n.snap.index,
 		SnapshotTook:   n.snap.took,

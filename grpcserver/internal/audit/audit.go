@@ -22,6 +22,7 @@ type Log struct {
 
 	mu         sync.Mutex
 	principals map[string]*ratelog.Limiter
+	subjects   map[string]*ratelog.Limiter // of refused JWTs
 	failures   map[string]*ratelog.Limiter
 }
 
@@ -38,7 +39,12 @@ const (
 
 // New returns a Log that writes to log.
 func New(log *slog.Logger) *Log {
-	return &Log{log: log, principals: map[string]*ratelog.Limiter{}, failures: map[string]*ratelog.Limiter{}}
+	return &Log{
+		log:        log,
+		principals: map[string]*ratelog.Limiter{},
+		subjects:   map[string]*ratelog.Limiter{},
+		failures:   map[string]*ratelog.Limiter{},
+	}
 }
 
 // principal returns the attributes that name a caller.
@@ -72,6 +78,15 @@ func (a *Log) Refused(kind, text, caller string, args ...any) {
 // Denied logs a request or read for which the caller has no permission.
 func (a *Log) Denied(caller, why string) {
 	a.Refused("denied", "permission denied", caller, "why", Clip(why))
+}
+
+// TokenRefused logs that a JWT was not accepted for new work. Its client retries for as long as that
+// lasts, so each subject gets one line a minute, apart from the limit on its other refusals.
+func (a *Log) TokenRefused(caller, why string) {
+	subject, _ := core.SplitCaller(caller)
+	args := append([]any{"audit", "unverified"}, principal(caller)...)
+	limit := a.limit(a.subjects, mostPrincipals, subject, 1, time.Minute)
+	limit.Warn(a.log, "token refused for new work", append(args, "why", Clip(why))...)
 }
 
 // Rejected logs a request that was turned away before its permissions were looked at.

@@ -27,7 +27,8 @@ type totals struct {
 	batches  prometheus.Histogram
 	syncs    prometheus.Histogram
 
-	diskMoves *prometheus.CounterVec // by reason
+	diskMoves  *prometheus.CounterVec // by reason
+	lastBackup *prometheus.GaugeVec // without labels, so that it has no series until it is set
 
 	// The counters of the modes, so that a grant looks up no label.
 	exclusive, shared prometheus.Counter
@@ -63,6 +64,10 @@ func newTotals(version string, stats func() (replica.Stats, bool)) *totals {
 	for _, reason := range []string{"stalled", "full", "slow"} {
 		m.diskMoves.WithLabelValues(reason)
 	}
+	m.lastBackup = prometheus.NewGaugeVec(prometheus.GaugeOpts{
+		Name: "dlm_last_backup_timestamp_seconds",
+		Help: "Unix time at which this server last sent a whole backup. Absent if it has sent none since it started.",
+	}, nil)
 	m.addGauges()
 	return m
 }
@@ -106,13 +111,15 @@ func (m *totals) addGauges() {
 	yes("dlm_leading", "1 while this server serves as the leader.", func(s replica.Stats) bool { return s.Leading })
 	yes("dlm_leader_known", "1 while this server knows the leader.", func(s replica.Stats) bool { return s.Leader })
 	yes("dlm_caught_up", "1 while this server has caught up with the leader's log.", func(s replica.Stats) bool { return s.CaughtUp })
+	add("dlm_term", "This server's Raft term. Each election raises it.", prometheus.GaugeValue,
+		func(s replica.Stats) float64 { return float64(s.Term) })
 	add("dlm_log_lag", "Log entries that the leader recently reported and this server has not applied.", prometheus.GaugeValue,
 		func(s replica.Stats) float64 { return float64(s.Lag) })
 	add("dlm_members", "Cluster members known to this server.", prometheus.GaugeValue, func(s replica.Stats) float64 { return float64(s.Members) })
 	add("dlm_members_voting", "Voting members known to this server.", prometheus.GaugeValue, func(s replica.Stats) float64 { return float64(s.Voters) })
 	add("dlm_members_silent", "Members that are unreachable or have not caught up. 0 except on the leader.", prometheus.GaugeValue,
 		func(s replica.Stats) float64 { return float64(s.Silent) })
-	add("dlm_commit_stalled_seconds", "How long the leader's pending log entries have made no progress. 0 below 5 s, and on other members.",
+	add("dlm_commit_stalled_seconds", "How long the leader has been unable to commit. 0 below 5 s, and on other members.",
 		prometheus.GaugeValue, func(s replica.Stats) float64 { return s.Stalled.Seconds() })
 	add("dlm_members_disputed", "Members whose lock tables have diverged while no majority agrees on one. 0 except on the leader.", prometheus.GaugeValue,
 		func(s replica.Stats) float64 { return float64(s.Disputed) })
@@ -136,6 +143,9 @@ func (m *totals) addGauges() {
 		func(s replica.Stats) float64 { return float64(s.Snapshots) })
 	add("dlm_quota_refusals_total", "Requests and reads refused by a client's quota of requests. dlm_answers_total counts them as overloaded.", prometheus.CounterValue,
 		func(s replica.Stats) float64 { return float64(s.QuotaRefusals) })
+	add("dlm_token_refusals_total",
+		"Requests and reads refused because a JWT is not accepted for new work. dlm_answers_total counts them as overloaded.",
+		prometheus.CounterValue, func(s replica.Stats) float64 { return float64(s.TokenRefusals) })
 	add("dlm_file_blocks_repaired_total", "Corrupt file blocks that were replaced with another member's copy.", prometheus.CounterValue,
 		func(s replica.Stats) float64 { return float64(s.RepairedBlocks) })
 	add("dlm_file_repairs_failed_total", "Times that corrupt file blocks were found and no member supplied an intact copy.", prometheus.CounterValue,
@@ -151,7 +161,7 @@ var (
 )
 
 func (m *totals) kept() []prometheus.Collector {
-	return []prometheus.Collector{m.grants, m.losses, m.gaveUp, m.sessions, m.holds, m.waits, m.batches, m.syncs, m.diskMoves}
+	return []prometheus.Collector{m.grants, m.losses, m.gaveUp, m.sessions, m.holds, m.waits, m.batches, m.syncs, m.diskMoves, m.lastBackup}
 }
 
 // Describe implements prometheus.Collector.

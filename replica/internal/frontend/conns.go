@@ -48,6 +48,7 @@ type connTable struct {
 	counts  Answers
 	rates   rateLimiter
 	denials []Denial // for the next Denials
+	tokens  tokenRefusals
 
 	readBytes uint64   // total of all responses to reads, with readOverhead
 	awaits    []uint64 // for the next Drain
@@ -155,7 +156,7 @@ func (t *connTable) frame(id uint64, size int) *dlmv1.ServerFrame {
 	return t.begin(c).add(size)
 }
 
-// A Denial is a response with REASON_DENIED, for the audit log.
+// A Denial is a refusal for the audit log.
 type Denial struct{ Principal, Detail string }
 
 // Denials returns the denials since the last call.

@@ -22,6 +22,30 @@ func (f *Frontend) credential(id uint64) core.Credential {
 	return by
 }
 
+// tokenRefusals records the refusals of JWTs that are not accepted for new work. They have
+// REASON_OVERLOADED so that clients retry, but an operator must not mistake them for load.
+type tokenRefusals struct {
+	total  uint64
+	recent []Denial // for the next RefusedTokens
+}
+
+// note is told of each response that core has given while it screened a credential.
+func (t *tokenRefusals) note(by core.Credential, reason dlmv1.Reason, detail string) {
+	if by.Key != core.KeyVerified && reason == dlmv1.Reason_REASON_OVERLOADED {
+		t.total++
+		t.recent = append(t.recent, Denial{by.Caller, detail})
+	}
+}
+
+// TokenRefusals returns how many of the "overloaded" responses were caused by a JWT.
+func (f *Frontend) TokenRefusals() uint64 { return f.conns.tokens.total }
+
+// RefusedTokens returns those responses since the last call.
+func (f *Frontend) RefusedTokens() (all []Denial) {
+	all, f.conns.tokens.recent = f.conns.tokens.recent, nil
+	return all
+}
+
 // The HTTP layer renews a session for as long as an acquire waits. The client may meanwhile move the
 // session to a new token. These renewals must then neither move it back, nor fail when the acquire's
 // token expires.

@@ -262,6 +262,7 @@ func (f *Frontend) receiveRequest(now time.Duration, id uint64, r *dlmv1.Request
 		return
 	}
 	if a := f.core.Screen(by, r); a != nil {
+		f.conns.tokens.note(by, a.GetReason(), a.GetDetail())
 		f.answerScreened(now, id, r, a)
 		return
 	}
@@ -302,6 +303,7 @@ func (f *Frontend) receiveRequest(now time.Duration, id uint64, r *dlmv1.Request
 		return
 	}
 	if a := f.core.ScreenNew(by, r); a != nil {
+		f.conns.tokens.note(by, a.GetReason(), a.GetDetail())
 		f.conns.answer(id, a)
 		return
 	}
