@@ -26,7 +26,7 @@ groups:
         labels: {severity: page}
         annotations:
           summary: "The lock cluster's leader has been unable to commit for {{ $value | humanizeDuration }}"
-          description: Locks cannot be granted or renewed. 'dlm status' names the voters that the leader waits for. Start those that are down, and do not restart one that is downloading.
+          description: Locks cannot be granted or renewed. 'dlm status' names the voters that the leader waits for, and why. Check a hung disk, start a voter that is down, and do not restart one that is downloading.
       - alert: LocksHaveSeveralLeaders
         expr: sum by (job, namespace) (dlm_leading) > 1
         for: 2m
@@ -34,6 +34,17 @@ groups:
         annotations:
           summary: "{{ $value }} lock servers lead, so they belong to different clusters"
           description: Their locks do not exclude each other. If the clusters are meant to be separate, scrape each in its own job.
+      - alert: LockLeaderKeepsChanging
+        # It takes at least nine terms to fire, and a rolling restart needs at most one for each member.
+        # The highest term counts, because that of a member jumps when it joins or returns.
+        expr: |
+          max by (job, namespace) (max_over_time(dlm_term[5m]))
+          - max by (job, namespace) (max_over_time(dlm_term[5m] offset 5m)) >= 3
+        for: 10m
+        labels: {severity: ticket}
+        annotations:
+          summary: "The lock cluster keeps holding elections: {{ $value }} in five minutes"
+          description: Each one delays requests, and large ones may never complete. The servers' logs say why leadership moves. Look for restarts, slow disks, and links that drop large packets.
       - alert: LockServerIsSilent
         expr: max by (job, namespace) (dlm_members_silent) > 0
         for: 1m
@@ -74,13 +85,18 @@ groups:
           summary: "{{ $labels.instance }} gave up leadership because its disk is much slower than the others'"
           description: If another member fails, every request will wait for this disk.
       - alert: LockServerIsOverloaded
-        # A client that exceeds its quota gets the same response. Version 0.2 does not count those.
+        # An exceeded quota and a refused JWT get the same response. Older servers lack the last counter,
+        # or both. A leader that cannot commit fills its queues under any load, and has its own alert.
         expr: |
           sum by (job, namespace) (
+              rate(dlm_answers_total{reason="overloaded"}[5m])
+              - ignoring (reason) (rate(dlm_quota_refusals_total[5m]) + rate(dlm_token_refusals_total[5m]))
+            or ignoring (reason)
               rate(dlm_answers_total{reason="overloaded"}[5m]) - ignoring (reason) rate(dlm_quota_refusals_total[5m])
             or ignoring (reason)
               rate(dlm_answers_total{reason="overloaded"}[5m])
           ) > 1
+          unless on (job, namespace) dlm_commit_stalled_seconds > 60
         for: 5m
         labels: {severity: ticket}
         annotations:
@@ -99,6 +115,35 @@ groups:
         annotations:
           summary: "A run was skipped because a lock (prefix {{ $labels.prefix }}) had been held for {{ $value | humanizeDuration }}"
           description: Its job may have hung. 'dlm locks' shows the holder, and 'dlm history NAME' how long earlier runs took. Set this rule's threshold above your longest job.
+      - alert: LockPoolIsBlocked
+        # Only the leader reports pools. The range keeps an election from restarting the 15 minutes.
+        expr: max by (job, namespace, pool) (last_over_time(dlm_pool_blocked[2m])) == 1
+        for: 15m
+        labels: {severity: ticket}
+        annotations:
+          summary: "The pool {{ $labels.pool }} has free slots, but grants none"
+          description: "Its next waiter needs more slots than are in service. 'dlm pools {{ $labels.pool }}' names it. Enable or add slots, or stop that waiter."
+      - alert: LockBackupsHaveStopped
+        # Set the first line's 26 hours above the time between your backups, up to ten days.
+        # A server forgets its backups when it restarts, so the rule reads the history of all members.
+        # The second part requires an earlier backup, but not one that a server has remembered for over
+        # three weeks. Such a one hides its successors from min_over_time, so changes counts those.
+        # The third part ends the alert for a cluster that was uninstalled.
+        expr: |
+          time() - max by (job, namespace) (max_over_time(dlm_last_backup_timestamp_seconds[15d])) > 26 * 3600
+          and (
+              min by (job, namespace) (min_over_time(dlm_last_backup_timestamp_seconds[15d]) > time() - 22 * 86400)
+              < max by (job, namespace) (max_over_time(dlm_last_backup_timestamp_seconds[15d]))
+            or
+              sum by (job, namespace) (changes(dlm_last_backup_timestamp_seconds[15d])) > 1
+          )
+          and
+            group by (job, namespace) (last_over_time(dlm_build_info[1h]))
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: "The lock cluster has sent no whole backup for {{ $value | humanizeDuration }}"
+          description: It was backed up repeatedly before. Check the job that runs 'dlm backup'.
       - alert: LockServerFoundCorruptFiles
         expr: increase(dlm_file_blocks_repaired_total[1h]) + increase(dlm_file_repairs_failed_total[1h]) > 0
         labels: {severity: ticket}

@@ -306,3 +306,87 @@ tests:
       - expr: count by (alertname, issuer) (ALERTS{alertstate="firing"})
         eval_time: 42m
         exp_samples: []
+
+  - name: leadership circles
+    interval: 1m
+    input_series:
+      - {series: 'dlm_leading{job="dlm", namespace="a", instance="1"}', values: 1x60}
+      # A rolling restart moves leadership five times, and a new member joins.
+      - {series: 'dlm_term{job="dlm", namespace="a", instance="1"}', values: 70x10 71 71 72 72 73 73 74 74 75x40}
+      - {series: 'dlm_term{job="dlm", namespace="a", instance="2"}', values: _x12 0 72 73 73 74 74 75x40}
+      - {series: 'dlm_term{job="dlm", namespace="b", instance="1"}', values: 70x10 71+1x19 90x30}
+      # One burst of elections.
+      - {series: 'dlm_term{job="dlm", namespace="c", instance="1"}', values: 70x10 80 90 99x40}
+    promql_expr_test:
+      - expr: group by (alertname, job, namespace) (ALERTS{alertstate="firing"})
+        eval_time: 19m
+        exp_samples: []
+      - expr: group by (alertname, job, namespace) (ALERTS{alertstate="firing"})
+        eval_time: 24m
+        exp_samples:
+          - {labels: '{alertname="LockLeaderKeepsChanging", job="dlm", namespace="b"}', value: 1}
+      - expr: group by (alertname, job, namespace) (ALERTS{alertstate="firing"})
+        eval_time: 36m
+        exp_samples: []
+
+  - name: a pool stays blocked through an election
+    interval: 1m
+    input_series:
+      - {series: 'dlm_leading{job="dlm", namespace="a", instance="1"}', values: 1x60}
+      # Blocked for 14 minutes, and then paused with waiters.
+      - {series: 'dlm_pool_blocked{job="dlm", namespace="a", instance="1", pool="gpus"}', values: 1x14 0x40}
+      - {series: 'dlm_pool_waiters{job="dlm", namespace="a", instance="1", pool="gpus"}', values: 3x60}
+      - {series: 'dlm_pool_blocked{job="dlm", namespace="b", instance="1", pool="gpus"}', values: 1x7 stale}
+      - {series: 'dlm_pool_blocked{job="dlm", namespace="b", instance="2", pool="gpus"}', values: _x9 1x20 0x20}
+    promql_expr_test:
+      - expr: group by (alertname, job, namespace) (ALERTS{alertstate="firing"})
+        eval_time: 14m
+        exp_samples: []
+      - expr: group by (alertname, job, namespace) (ALERTS{alertstate="firing"})
+        eval_time: 15m
+        exp_samples:
+          - {labels: '{alertname="LockPoolIsBlocked", job="dlm", namespace="b"}', value: 1}
+      - expr: group by (alertname, job, namespace) (ALERTS{alertstate="firing"})
+        eval_time: 31m
+        exp_samples: []
+
+  - name: neither a refused token nor a stall is overload
+    interval: 1m
+    input_series:
+      - {series: 'dlm_leading{job="dlm", namespace="a", instance="1"}', values: 1x60}
+      - {series: 'dlm_answers_total{job="dlm", namespace="a", instance="1", reason="overloaded"}', values: 0+900x30}
+      - {series: 'dlm_quota_refusals_total{job="dlm", namespace="a", instance="1"}', values: 0+300x30}
+      - {series: 'dlm_token_refusals_total{job="dlm", namespace="a", instance="1"}', values: 0+600x30}
+      - {series: 'dlm_answers_total{job="dlm", namespace="b", instance="1", reason="overloaded"}', values: 0+1000x30}
+      - {series: 'dlm_quota_refusals_total{job="dlm", namespace="b", instance="1"}', values: 0+300x30}
+      - {series: 'dlm_token_refusals_total{job="dlm", namespace="b", instance="1"}', values: 0+600x30}
+      - {series: 'dlm_answers_total{job="dlm", namespace="c", instance="1", reason="overloaded"}', values: 0+900x30}
+      - {series: 'dlm_quota_refusals_total{job="dlm", namespace="c", instance="1"}', values: 0+0x30}
+      - {series: 'dlm_token_refusals_total{job="dlm", namespace="c", instance="1"}', values: 0+0x30}
+      - {series: 'dlm_commit_stalled_seconds{job="dlm", namespace="c", instance="1"}', values: 0+60x30}
+    promql_expr_test:
+      - expr: group by (alertname, job, namespace) (ALERTS{alertstate="firing"})
+        eval_time: 20m
+        exp_samples:
+          - {labels: '{alertname="LockServerIsOverloaded", job="dlm", namespace="b"}', value: 1}
+          - {labels: '{alertname="LocksCannotCommit", job="dlm", namespace="c"}', value: 1}
+
+  - name: backups stop, and resume
+    # The test begins at Unix time 0, and the second backup of b turns 26 hours old at 10m.
+    interval: 1m
+    input_series:
+      - {series: 'dlm_build_info{job="dlm", namespace="a", instance="9"}', values: 1x30}
+      - {series: 'dlm_build_info{job="dlm", namespace="b", instance="9"}', values: 1x30}
+      - {series: 'dlm_last_backup_timestamp_seconds{job="dlm", namespace="a", instance="1"}', values: -3600 60x29}
+      - {series: 'dlm_last_backup_timestamp_seconds{job="dlm", namespace="b", instance="1"}', values: -96600 -93000x18 1200}
+    promql_expr_test:
+      - expr: group by (alertname, job, namespace) (ALERTS{alertstate="firing", severity="ticket"})
+        eval_time: 15m
+        exp_samples: []
+      - expr: group by (alertname, job, namespace) (ALERTS{alertstate="firing", severity="ticket"})
+        eval_time: 16m
+        exp_samples:
+          - {labels: '{alertname="LockBackupsHaveStopped", job="dlm", namespace="b"}', value: 1}
+      - expr: group by (alertname, job, namespace) (ALERTS{alertstate="firing", severity="ticket"})
+        eval_time: 20m
+        exp_samples: []

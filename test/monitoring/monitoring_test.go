@@ -39,7 +39,7 @@ func read(t *testing.T, file string) string {
 
 func TestAlerts(t *testing.T) {
 	needsPrometheus(t)
-	if out, err := exec.Command("promtool", "test", "rules", "alerts_test.yml").CombinedOutput(); err != nil {
+	if out, err := exec.Command("promtool", "test", "rules", "alerts_test.yml", "backups_test.yml").CombinedOutput(); err != nil {
 		t.Errorf("promtool: %v\n%s", err, out)
 	}
 	tests := read(t, "alerts_test.yml")
@@ -54,15 +54,6 @@ func TestAlerts(t *testing.T) {
 // scrapes a real server. So the names of metrics and labels are right.
 func TestQueriesFindData(t *testing.T) {
 	needsPrometheus(t)
-	var dashboard struct {
-		Panels []struct {
-			Title   string
-			Targets []struct{ Expr, LegendFormat string }
-		}
-	}
-	if err := json.Unmarshal([]byte(read(t, "../../deploy/dashboard.json")), &dashboard); err != nil {
-		t.Fatal(err)
-	}
 	prometheus, work := scrapedServer(t)
 	patience := time.Now().Add(2 * time.Minute)
 	find := func(expr string) map[string]string {
@@ -79,16 +70,15 @@ func TestQueriesFindData(t *testing.T) {
 		}
 	}
 
-	variables := strings.NewReplacer("$job", "locks", "$namespace", ".*", "$__rate_interval", "5m")
 	queries := 0
-	for _, panel := range dashboard.Panels {
+	for _, panel := range readPanels(t) {
 		for _, target := range panel.Targets {
 			queries++
 			if !strings.Contains(target.Expr, `job="$job", namespace=~"$namespace"`) {
 				t.Errorf("%s: %s is not limited to one cluster", panel.Title, target.Expr)
 			}
 			// A constant fallback would hide a wrong name.
-			labels := find(variables.Replace(strings.TrimSuffix(target.Expr, " or vector(0)")))
+			labels := find(withVariables(strings.TrimSuffix(target.Expr, " or vector(0)"), "5m"))
 			for _, label := range regexp.MustCompile(`{{(\w+)}}`).FindAllStringSubmatch(target.LegendFormat, -1) {
 				if labels[label[1]] == "" {
 					t.Errorf("%s: the legend uses the label %s, but the result has %v", panel.Title, label[1], labels)
@@ -183,6 +173,7 @@ func scrapedServer(t *testing.T) (prometheus string, work func()) {
 		t.Fatal(err)
 	}
 	run("dlm rights token ci --expires 90d --file ci.token")
+	run("dlm pools set gpus --size 2; dlm backup first.backup")
 	return prometheus, func() {
 		run("job='dlm lock a --connect-timeout 1m -- sleep 0.3'; $job & $job; wait")
 	}

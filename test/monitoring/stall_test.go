@@ -79,6 +79,8 @@ func (w *watchedCluster) requireExplanation(command string, code, dead int) {
 func TestRollingRestartIsQuiet(t *testing.T) {
 	needsPrometheus(t)
 	w := newWatchedCluster(t)
+	w.pausePoolWithAWaiter()
+	w.backUp()
 	for member, address := range w.Addresses {
 		w.run(0, "members transfer "+address)
 		w.must(w.Stop(member))
@@ -93,6 +95,7 @@ func TestRollingRestartIsQuiet(t *testing.T) {
 	w.run(0, "status")
 	for _, expr := range []string{
 		`absent_over_time(ALERTS{alertstate="firing"}[1h])`,
+		`absent_over_time(ALERTS{alertname=~"LockPoolIsBlocked|LockBackupsHaveStopped"}[1h])`,
 		`max(max_over_time(dlm_commit_stalled_seconds[1h])) == 0`,
 	} {
 		if !w.finds(expr) {
@@ -101,7 +104,7 @@ func TestRollingRestartIsQuiet(t *testing.T) {
 	}
 }
 
-// watchedCluster is three servers, and a Prometheus with the shipped rules.
+// watchedCluster is up to three servers, and a Prometheus.
 type watchedCluster struct {
 	rig.Cluster
 	t          *testing.T
@@ -110,7 +113,11 @@ type watchedCluster struct {
 	throttled  atomic.Bool
 }
 
-func newWatchedCluster(t *testing.T) *watchedCluster {
+const shippedRules = "../../deploy/alerts.yml"
+
+func newWatchedCluster(t *testing.T) *watchedCluster { return watchServers(t, 3, shippedRules) }
+
+func watchServers(t *testing.T, servers int, rules string) *watchedCluster {
 	ctx, cancel := context.WithTimeout(t.Context(), 4*time.Minute)
 	t.Cleanup(cancel)
 	w, dir := &watchedCluster{t: t, ctx: ctx}, t.TempDir()
@@ -118,23 +125,23 @@ func newWatchedCluster(t *testing.T) *watchedCluster {
 	w.must(err)
 	listen, admin := free[:3], free[3:6]
 	w.prometheus = free[6]
-	w.Addresses = []string{listen[firstLeader], listen[follower], w.proxy(listen[distant])}
+	w.Addresses = []string{listen[firstLeader], listen[follower], w.proxy(listen[distant])}[:servers]
 	w.Command = func(member int) *exec.Cmd {
 		args := rig.MemberArgs(rig.MemberDir(dir, member), w.Addresses, member)
 		args = append(args, "--listen", listen[member], "--advertise", w.Addresses[member],
-			"--admin", admin[member], "--snapshot-bytes", "1MiB")
+			"--admin", admin[member], "--snapshot-bytes", "1MiB", "--metrics-prefix", "gpus")
 		return exec.Command("../../bin/server", args...)
 	}
 	t.Cleanup(w.Close)
 	w.must(w.StartAll())
 	_, err = w.WaitHealthy(ctx)
 	w.must(err)
-	w.startPrometheus(dir, admin)
+	w.startPrometheus(dir, rules, admin[:servers])
 	return w
 }
 
-func (w *watchedCluster) startPrometheus(dir string, targets []string) {
-	rules, err := filepath.Abs("../../deploy/alerts.yml")
+func (w *watchedCluster) startPrometheus(dir, rules string, targets []string) {
+	rules, err := filepath.Abs(rules)
 	w.must(err)
 	config := fmt.Sprintf(`global: {scrape_interval: 1s, evaluation_interval: 1s}
 rule_files: [%q]
@@ -147,7 +154,7 @@ scrape_configs: [{job_name: locks, static_configs: [{targets: ["%s"]}]}]
 	s, err := rig.Start(cmd)
 	w.must(err)
 	w.t.Cleanup(func() { s.Kill() })
-	w.await("the first scrapes", func() bool { return w.finds("sum(up) == 3") })
+	w.await("the first scrapes", func() bool { return w.finds(fmt.Sprint("sum(up) == ", len(targets))) })
 }
 
 // proxy returns an address that forwards to the target.
@@ -186,11 +193,16 @@ func (w *watchedCluster) forward(to, from net.Conn) {
 	}
 }
 
+func (w *watchedCluster) dlm(command string) *exec.Cmd {
+	cmd := exec.CommandContext(w.ctx, "../../bin/dlm", strings.Fields("--connect-timeout 1m "+command)...)
+	cmd.Env = []string{"PATH=" + os.Getenv("PATH"), "DLM_SERVER=" + strings.Join(w.Addresses, ",")}
+	return cmd
+}
+
 // run runs dlm with 12 MiB of input, requires an exit code, and returns the output.
 func (w *watchedCluster) run(code int, command string) string {
 	w.t.Helper()
-	cmd := exec.CommandContext(w.ctx, "../../bin/dlm", strings.Fields("--connect-timeout 1m "+command)...)
-	cmd.Env = []string{"PATH=" + os.Getenv("PATH"), "DLM_SERVER=" + strings.Join(w.Addresses, ",")}
+	cmd := w.dlm(command)
 	cmd.Stdin = bytes.NewReader(make([]byte, 12<<20))
 	out, err := cmd.CombinedOutput()
 	if cmd.ProcessState.ExitCode() != code {
@@ -213,6 +225,19 @@ func (w *watchedCluster) await(what string, happened func() bool) {
 		}
 		time.Sleep(500 * time.Millisecond)
 	}
+}
+
+func (w *watchedCluster) awaitResult(expr string) {
+	w.t.Helper()
+	w.await(expr, func() bool { return w.finds(expr) })
+}
+
+// background runs a process until the test ends, unless the caller ends it sooner.
+func (w *watchedCluster) background(cmd *exec.Cmd) *rig.Server {
+	process, err := rig.Start(cmd)
+	w.must(err)
+	w.t.Cleanup(func() { process.Kill() })
+	return process
 }
 
 func (w *watchedCluster) must(err error) {
