@@ -110,6 +110,10 @@ class OnFake(Base):
         self.assertRaisesRegex(dlm.LockLost, "hold limit", hold.extend)
         self.rival.lock_all([self.b, self.a]).take(timeout=60).release()
 
+    def test_refused_group_does_not_blame_its_first_lock(self) -> None:
+        with self.rival.lock(self.b), self.assertRaisesRegex(dlm.NotAcquired, "and 1 more"):
+            self.client.lock_all([self.a, self.b], wait=0).__enter__()
+
     def test_group_is_granted_as_a_whole(self) -> None:
         for owner in self.rival, self.client:
             group = self.client.lock_all([self.a, self.b], hold_limit=600)

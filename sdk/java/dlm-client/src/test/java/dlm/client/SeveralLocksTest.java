@@ -3,15 +3,25 @@ package dlm.client;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Random;
 import java.util.concurrent.CompletableFuture;
 import org.junit.jupiter.api.Test;
 
-/** Writes of a hold that has several locks. Each lock guards the file of the same name. */
+/** Requests for several locks, and their writes. Each lock guards the file of the same name. */
 class SeveralLocksTest extends ServerTestBase {
   private final List<String> names = List.of(name, name + "-other");
+
+  @Test
+  void refusalDoesNotBlameTheFirstLock() throws Exception {
+    Hold busy = rival.lock(names.get(1)).ttl(HOUR).acquire();
+    LockRequest both = dlm.lockAll(names).waitAtMost(Duration.ofMillis(1));
+    String message = assertThrows(NotAcquiredException.class, both::acquire).getMessage();
+    assertEquals("the lock \"" + name + "\" and 1 more were not all free within 1 ms", message);
+    busy.close();
+  }
 
   @Test
   void eachWriteIsJudgedByItsOwnLock() throws Exception {

@@ -231,12 +231,10 @@ final class ClientLockRequest implements LockRequest {
 
   private Hold required(Optional<Hold> hold) {
     if (hold.isEmpty()) {
-      throw new NotAcquiredException(
-          "the lock \""
-              + options.name()
-              + "\" was not free within "
-              + waitNanos / MILLISECOND
-              + " ms");
+      int more = options.acquire().getAlsoCount();
+      String first = "the lock \"" + options.name() + "\"";
+      String busy = more == 0 ? " was not free" : " and " + more + " more were not all free";
+      throw new NotAcquiredException(first + busy + " within " + waitNanos / MILLISECOND + " ms");
     }
     return hold.get(); // a lambda for orElseThrow could run out of memory, and drop the hold
   }
