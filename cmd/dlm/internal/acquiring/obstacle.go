@@ -1,78 +1,150 @@
 package acquiring
 
 import (
-	"fmt"
+	"math"
 	"slices"
-	"strings"
+	"sort"
 
 	dlmv1 "dlm/api/dlm/v1"
 	"dlm/client"
 	"dlm/cmd/dlm/internal/lockview"
-	"dlm/cmd/dlm/internal/output"
-	"dlm/cmd/internal/human"
 )
 
-// explainedWait returns the session's waiter, and its obstacle at this lock if it has one. The waiter
-// is nil if the server is too old to explain it, or if it is not queued, as on a full disk.
-func explainedWait(l client.LockInfo, session uint64) (*dlmv1.Waiter, *dlmv1.Obstacle) {
-	at := slices.IndexFunc(l.GetWaiters(), func(w *dlmv1.Waiter) bool { return w.GetSession() == session })
-	if at < 0 {
-		return nil, nil
-	}
-	w := l.GetWaiters()[at]
-	why := l.ExplanationOf(w)
-	if why == nil {
-		return nil, nil
-	}
-	if all := why.GetObstacles(); len(all) > 0 && all[0].GetLock() == l.GetLock() {
-		return w, all[0]
-	}
-	return w, nil
+// obstacle is what keeps an acquire from one lock. The server explains only queued acquires, and a
+// try or a timed-out wait is not queued. So this file derives the obstacle from the lock's listing.
+type obstacle struct {
+	lock client.LockInfo
+	own  *dlmv1.Waiter // the acquire
+
+	holders      []*dlmv1.Holder // those that conflict with it, oldest first
+	missingSlots uint64          // as in dlmv1.Obstacle
+	ahead        int             // the number of waiters that are served before it
+	next         *dlmv1.Waiter   // the first of them
+
+	// beyond is what next waits for, at this lock or another. It is set only if behindNext is true.
+	beyond *dlmv1.Obstacle
 }
 
-// obstacleReason is waitReason for a wait that the server has explained.
-func obstacleReason(l client.LockInfo, w *dlmv1.Waiter, o *dlmv1.Obstacle) (text string) {
-	if o.GetBehind() != nil {
-		text = fmt.Sprintf(", %d ahead in the queue", countAhead(l, w))
+// obstacleAt returns the obstacle of an acquire. If it is not queued, own.Since gives its position.
+func obstacleAt(l client.LockInfo, own *dlmv1.Waiter) obstacle {
+	waiters := l.GetWaiters()
+	at := slices.IndexFunc(waiters, func(w *dlmv1.Waiter) bool { return w.GetSession() == own.GetSession() })
+	if at >= 0 {
+		own = waiters[at]
 	}
-	if notes := obstacleNotes(l, w, o); len(notes) > 0 {
-		text += " (" + strings.Join(notes, "; ") + ")"
+	o := obstacle{lock: l, own: own, missingSlots: missingSlots(l, own)}
+	o.holders = conflictingHolds(l, l.GetHolders(), own)
+	for i, w := range waiters {
+		earlier := i < at || (at < 0 && w.GetSince() <= own.GetSince())
+		upgrades := w.GetReplaces() != 0
+		if own.GetReplaces() != 0 || !(earlier || upgrades) {
+			continue
+		}
+		o.ahead++
+		if o.next == nil || upgrades {
+			o.next = w
+		}
 	}
-	holders := o.GetHolders()
+	if o.behindNext() {
+		if holders := conflictingHolds(l, l.GetHolders(), o.next); len(holders) > 0 {
+			o.beyond = &dlmv1.Obstacle{Lock: l.GetLock(), Holders: holders}
+		}
+	}
+	return o
+}
+
+// closed reports whether the lock would be refused even without holders and waiters.
+func (o obstacle) closed() bool { return o.missingSlots > 0 || o.lock.GetDelayedUntil() != 0 }
+
+func (o obstacle) exists() bool { return o.closed() || len(o.holders) > 0 || o.next != nil }
+
+// behindNext reports whether the next waiter is the one to name, rather than a holder.
+func (o obstacle) behindNext() bool {
+	if o.next == nil {
+		return false
+	}
+	return missingSlots(o.lock, o.next) > 0 || (len(o.holders) == 0 && o.missingSlots == 0)
+}
+
+// since returns the stamp from which the oldest cause has existed. It is 0 for a closed lock, where
+// nobody is to blame, and the greatest stamp if there is no cause.
+func (o obstacle) since() uint64 {
+	if o.closed() {
+		return 0
+	}
+	since := uint64(math.MaxUint64)
+	if len(o.holders) > 0 {
+		// A semaphore is in the way only from the grant that has left too few permits.
+		suffice := func(last int) bool { return len(conflictingHolds(o.lock, o.holders[:last+1], o.own)) > 0 }
+		since = o.holders[sort.Search(len(o.holders)-1, suffice)].GetGranted()
+	}
+	if o.next != nil {
+		since = min(since, o.next.GetSince())
+	}
+	return since
+}
+
+// conflictingHolds returns those of some holds that would keep a waiter out if the lock had no others.
+func conflictingHolds(l client.LockInfo, holds []*dlmv1.Holder, w *dlmv1.Waiter) []*dlmv1.Holder {
+	isUpgraded := func(h *dlmv1.Holder) bool { return h.GetToken() == w.GetReplaces() }
+	others := slices.DeleteFunc(slices.Clone(holds), isUpgraded)
 	switch {
-	case o.GetOnlyBehind() || o.GetMissingSlotsAhead() > 0:
-		return text + ", behind " + lockview.NextWaiter(o, l.Stamp)
-	case len(holders) == 0:
-		return text
+	case len(others) == 0:
+		return nil
+	case w.GetMode() == dlmv1.Mode_MODE_EXCLUSIVE, others[0].GetMode() == dlmv1.Mode_MODE_EXCLUSIVE:
+		return others
+	case l.GetPool() != nil:
+		return conflictingSlotHolds(l, holds, w)
 	}
-	first := holders[0]
-	same := func(h *dlmv1.Holder) bool { return h.GetToken() == first.GetToken() }
-	if at := slices.IndexFunc(l.GetHolders(), same); at >= 0 {
-		first = l.GetHolders()[at] // this one has its value
+	free := l.GetPermits()
+	for _, h := range holds {
+		free -= min(free, h.GetWeight())
 	}
-	return text + heldBy(lockview.OfHolder(first, l.Stamp), len(holders)-1+int(o.GetUnlistedHolders()))
+	if w.GetWeight() > free {
+		return others
+	}
+	return nil
 }
 
-// countAhead counts the waiters that are served before one that is not an upgrade.
-func countAhead(l client.LockInfo, of *dlmv1.Waiter) (n int) {
-	for _, w := range l.GetWaiters() {
-		if w.GetPlace() < of.GetPlace() || w.GetReplaces() != 0 {
-			n++
+func conflictingSlotHolds(l client.LockInfo, holds []*dlmv1.Holder, w *dlmv1.Waiter) (holders []*dlmv1.Holder) {
+	if missingSlots(l, w) > 0 { // no release would help
+		return nil
+	}
+	free := usableSlots(l, w, allSlots)
+	for _, h := range holds {
+		if n := usableSlots(l, w, h.GetSlots()); n > 0 {
+			free -= min(free, n)
+			holders = append(holders, h)
+		}
+	}
+	if free >= w.GetWeight() {
+		return nil
+	}
+	return holders
+}
+
+func missingSlots(l client.LockInfo, w *dlmv1.Waiter) uint64 {
+	if l.GetPool() == nil {
+		return 0
+	}
+	return w.GetWeight() - min(w.GetWeight(), usableSlots(l, w, allSlots))
+}
+
+var allSlots = []*dlmv1.SlotRange{{Count: dlmv1.MaxPoolSlots}}
+
+// usableSlots counts those of some slots of a pool that are in service for a waiter.
+func usableSlots(l client.LockInfo, w *dlmv1.Waiter, slots []*dlmv1.SlotRange) (n uint64) {
+	pool := lockview.PoolOf(l)
+	end := pool.GetSize()
+	if below := w.GetSlotsBelow(); below != 0 {
+		end = min(end, below)
+	}
+	for _, r := range slots {
+		for slot := r.GetFirst(); slot < min(r.GetFirst()+r.GetCount(), end); slot++ {
+			if pool.SlotInService(slot) {
+				n++
+			}
 		}
 	}
 	return n
-}
-
-func obstacleNotes(l client.LockInfo, w *dlmv1.Waiter, o *dlmv1.Obstacle) (notes []string) {
-	pool := lockview.PoolOf(l)
-	switch supply := lockview.PoolSupply(pool, w.GetSlotsBelow()); {
-	case o.GetMissingSlots() > 0 && !pool.Paused():
-		notes = append(notes, lockview.NeedsSlots(o.GetMissingSlots()))
-	case w.GetWeight() > 0 && supply != "":
-		notes = append(notes, supply)
-	}
-	if delay := output.Between(l.Stamp, o.GetDelayedUntil()); delay > 0 {
-		notes = append(notes, "a lock-delay ends in "+human.Span(delay))
-	}
-	return notes
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"slices"
 	"time"
 
@@ -13,131 +14,135 @@ import (
 	"dlm/cmd/dlm/internal/cmdline"
 	"dlm/cmd/dlm/internal/explain"
 	"dlm/cmd/dlm/internal/giveup"
-	"dlm/cmd/dlm/internal/lockview"
 	"dlm/cmd/dlm/internal/stdio"
 	"dlm/cmd/internal/human"
 )
 
 // ShowWait shows the holder and the elapsed time until stop is called. A terminal gets regular
-// updates. A log gets one line, so that the wait does not look like a hang. A script that waits for
-// its own hold is told so almost immediately.
-func ShowWait(ctx context.Context, g *cli.Globals, c *client.Client, session uint64, names []string) (stop func()) {
+// updates. A log gets one line, so that the wait does not look like a hang, and more if the cause
+// changes. A script that waits for its own hold is told so almost immediately.
+func ShowWait(ctx context.Context, g *cli.Globals, c *client.Client, r Request) (stop func()) {
 	if g.Quiet {
 		return func() {}
 	}
-	line := &stdio.StatusLine{}
+	p := &progress{out: stdio.Stderr, look: func(ctx context.Context) waitStatus { return r.status(ctx, g, c) }}
+	p.onTerminal = p.line.OnTerminal()
+	// If the script's own session both holds and waits, that is an upgrade, and no mistake.
+	if own, _ := cmdline.NumberFromEnv("DLM_SESSION"); own != r.Session {
+		p.script = own
+	}
 	ctx, cancel := context.WithCancel(ctx)
 	done := make(chan struct{})
-	began := time.Now()
-	next := 2 * stdio.ProgressDelay
-	if line.OnTerminal() {
-		next = stdio.ProgressDelay
-	}
-	own, _ := cmdline.NumberFromEnv("DLM_SESSION")
-	// If the script's own session both holds and waits, that is an upgrade, and no mistake.
-	mayWaitForSelf := own != 0 && own != session
-	if mayWaitForSelf {
-		next = stdio.ProgressDelay / 5
-	}
 	go func() {
 		defer close(done)
-		defer line.Clear()
-		// Each response lists the whole queue, so poll less often as the wait gets longer.
-		for ; ; next = min(time.Second+time.Since(began)/30, 10*time.Second) {
-			select {
-			case <-ctx.Done():
-				return
-			case <-time.After(next):
-			}
-			callCtx, cancelTimeout := context.WithTimeout(ctx, giveup.OnServer(2*time.Second))
-			info, name, err := blockingLock(callCtx, c, session, names)
-			cancelTimeout()
-			if ctx.Err() != nil {
-				return
-			}
-			if mayWaitForSelf && err == nil && heldByScript(info) {
-				line.Clear()
-				fmt.Fprintf(stdio.Stderr, "dlm: this script already holds lock %q (session in DLM_SESSION); "+
-					"waiting for its lease to expire. "+
-					"Run 'dlm release' to release it.\n", name)
-				if !line.OnTerminal() {
-					return
-				}
-			}
-			mayWaitForSelf = false
-			why := waitReason(info, err, session)
-			if why == "" { // the lock is free, so a full disk may be the cause
-				if shortage, _ := findShortage(ctx, g, c, DiskNeed{Level: DiskRejectsSessions}); shortage != "" {
-					why = ": " + shortage
-				}
-			}
-			text := fmt.Sprintf("dlm: waiting %s so far for %q%s", human.Span(time.Since(began)), name, why)
-			switch {
-			case line.OnTerminal():
-				line.Set(text)
-			case time.Since(began) >= 2*stdio.ProgressDelay:
-				fmt.Fprintln(stdio.Stderr, text)
-				return
-			}
-		}
+		p.run(ctx)
 	}()
 	return func() { cancel(); <-done }
 }
 
-// heldByScript reports whether the session in DLM_SESSION holds the lock.
-func heldByScript(l client.LockInfo) bool {
-	own, _ := cmdline.NumberFromEnv("DLM_SESSION")
-	return slices.ContainsFunc(l.GetHolders(), func(h *dlmv1.Holder) bool { return h.GetSession() == own })
+const (
+	firstLogDelay = 2 * stdio.ProgressDelay
+	// firstLogInterval doubles with each look, because each response lists the whole queue.
+	firstLogInterval = time.Minute
+)
+
+// progress reports one wait.
+type progress struct {
+	look       func(context.Context) waitStatus
+	out        io.Writer
+	line       stdio.StatusLine
+	onTerminal bool
+	script     uint64 // the calling script's session, if the wait may be for a hold of it
 }
 
-// waitReason says why the session is waiting. The holder's name comes last, because it may be long and
-// a terminal truncates the line.
-func waitReason(l client.LockInfo, err error, session uint64) string {
-	if refusal, ok := errors.AsType[*client.Error](err); ok {
-		return ": " + explain.Text(refusal)
-	}
-	if err != nil {
-		return ": no server responds"
-	}
-	if w, o := explainedWait(l, session); w != nil {
-		return obstacleReason(l, w, o)
-	}
-	text, ahead := "", 0
-	for _, w := range l.GetWaiters() {
-		if w.GetSession() == session {
-			break
+func (p *progress) run(ctx context.Context) {
+	defer p.line.Clear()
+	began := time.Now()
+	pause, interval, logged := p.firstPause(), firstLogInterval, ""
+	for first := true; ; first = false {
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(pause):
 		}
-		ahead++
-	}
-	if ahead > 0 {
-		text = fmt.Sprintf(", %d ahead in the queue", ahead)
-	}
-	if waiters := l.GetWaiters(); ahead < len(waiters) && waiters[ahead].GetWeight() > 0 {
-		if supply := lockview.PoolSupply(lockview.PoolOf(l), waiters[ahead].GetSlotsBelow()); supply != "" {
-			text += " (" + supply + ")"
+		s := p.look(ctx)
+		if ctx.Err() != nil {
+			return
+		}
+		waited, cause := time.Since(began), s.describe(withoutSpans)
+		if first && s.waitsFor(p.script) {
+			fmt.Fprintf(p.out, "dlm: this script already holds lock %q (session in DLM_SESSION); "+
+				"waiting for its lease to expire. Run 'dlm release' to release it.\n", s.name)
+			logged = cause
+		}
+		text := fmt.Sprintf("dlm: waiting %s so far for %s", human.Span(waited), s.describe(human.Span))
+		switch {
+		case p.onTerminal:
+			p.line.Set(text)
+			pause = min(time.Second+waited/30, 10*time.Second)
+		case waited < firstLogDelay:
+			pause = firstLogDelay - waited
+		default:
+			if cause != logged {
+				fmt.Fprintln(p.out, text)
+			}
+			logged, pause, interval = cause, interval, 2*interval
 		}
 	}
-	isOwn := func(h *dlmv1.Holder) bool { return h.GetSession() == session }
-	holders := slices.DeleteFunc(slices.Clone(l.GetHolders()), isOwn)
-	if len(holders) == 0 {
-		return text
-	}
-	return text + heldBy(lockview.OfHolder(holders[0], l.Stamp), len(holders)-1)
 }
 
-// heldBy ends a wait's reason with a holder, and the number of others.
-func heldBy(h lockview.Party, others int) (text string) {
-	state := "held"
-	if h.Revoked {
-		state = "revoked, held"
+func (p *progress) firstPause() time.Duration {
+	switch {
+	case p.script != 0:
+		return stdio.ProgressDelay / 5
+	case p.onTerminal:
+		return stdio.ProgressDelay
 	}
-	if h.Kept {
-		text += fmt.Sprintf(": %s, and kept for another %s by ", h.State(), human.Span(h.Left))
-	} else {
-		text += fmt.Sprintf(": %s for %s (lease expires in %s) by ", state, human.Span(h.Age), human.Span(h.Left))
+	return firstLogDelay
+}
+
+// waitStatus is the result of one look at a wait.
+type waitStatus struct {
+	name     string // the lock that is in the way, or else the first
+	others   int    // the number of further locks, if none is known to be in the way
+	obstacle obstacle
+	problem  string // if set, the cause is no lock
+}
+
+func (r Request) status(ctx context.Context, g *cli.Globals, c *client.Client) waitStatus {
+	callCtx, cancelTimeout := context.WithTimeout(ctx, giveup.OnServer(2*time.Second))
+	defer cancelTimeout()
+	o, err := r.findObstacle(callCtx, c, 0)
+	s := waitStatus{name: r.Names[0], others: len(r.Names) - 1}
+	switch refusal, refused := errors.AsType[*client.Error](err); {
+	case refused:
+		s.problem = explain.Text(refusal)
+	case err != nil:
+		s.problem = "no server responds"
+	case o.exists():
+		return waitStatus{name: o.lock.GetLock(), obstacle: o}
+	default: // the locks are free, so a full disk may be the cause
+		s.problem, _ = findShortage(ctx, g, c, DiskNeed{Level: DiskRejectsSessions})
 	}
-	if others > 0 {
-		text += fmt.Sprintf("%d others and ", others)
+	return s
+}
+
+func (s waitStatus) describe(span spanFormat) string {
+	text := fmt.Sprintf("%q", s.name)
+	if s.others > 0 {
+		text += fmt.Sprintf(" and %d more", s.others)
 	}
-	return text + h.Who()
+	if s.problem != "" {
+		return text + ": " + s.problem
+	}
+	return text + s.obstacle.waitReason(span)
+}
+
+// waitsFor reports whether a session's hold of the lock is in the way of the acquire or the next waiter.
+func (s waitStatus) waitsFor(session uint64) bool {
+	holders := s.obstacle.holders
+	if beyond := s.obstacle.beyond; beyond.GetLock() == s.name {
+		holders = beyond.GetHolders()
+	}
+	return slices.ContainsFunc(holders, func(h *dlmv1.Holder) bool { return h.GetSession() == session })
 }

@@ -13,10 +13,6 @@ import (
 	"dlm/cmd/dlm/internal/cli"
 	"dlm/cmd/dlm/internal/exit"
 	"dlm/cmd/dlm/internal/explain"
-	"dlm/cmd/dlm/internal/giveup"
-	"dlm/cmd/dlm/internal/lockview"
-	"dlm/cmd/dlm/internal/output"
-	"dlm/cmd/internal/human"
 )
 
 // OpenSession connects, and opens a session for the acquire that f describes.
@@ -54,7 +50,7 @@ var errNoResponse = fmt.Errorf("the server stopped responding: %w", context.Dead
 const waitGrace = 300 * time.Millisecond
 
 // WaitForLock acquires a lock, and shows progress meanwhile. The user's timeouts apply even if no
-// server answers. If the lock is not free, the error names its holder.
+// server answers. If the lock is not free, the error says what was in the way.
 func WaitForLock(
 	ctx context.Context, g *cli.Globals, c *client.Client, s *client.Session, name string, f *Flags,
 	opts []client.LockOption,
@@ -73,7 +69,8 @@ func WaitForLocks(
 ) ([]*client.Lock, error) {
 	wait, cancel := WaitContext(ctx, g, c, f)
 	defer cancel()
-	stop := ShowWait(wait, g, c, s.ID(), names)
+	request, began := Request{Session: s.ID(), Names: names, Flags: f}, time.Now()
+	stop := ShowWait(wait, g, c, request)
 	locks, err := acquire(wait, s, names, opts)
 	stop()
 	if ctx.Err() != nil || err == nil {
@@ -90,19 +87,11 @@ func WaitForLocks(
 		return nil, &exit.Error{Code: exit.Unreachable, Err: err}
 	case errors.Is(err, client.ErrNotAcquired), errors.Is(err, client.ErrWaitTimeout),
 		timedOut && !errors.Is(err, client.ErrUnavailable):
-		timeout := cmp.Or(g.Connect, math.MaxInt64)
-		if timedOut {
-			timeout = min(timeout, giveup.OnServer(time.Second))
+		why, answered := request.WhyRefused(ctx, g, c, began, timedOut)
+		if answered && timedOut {
+			err = exit.Errorf(exit.NotAcquired, "lock %s: the wait timed out", quoteNames(names))
 		}
-		callCtx, cancelTimeout := context.WithTimeout(ctx, timeout)
-		defer cancelTimeout()
-		info, name, e := blockingLock(callCtx, c, s.ID(), names)
-		if e == nil && timedOut {
-			err = exit.Errorf(exit.NotAcquired, "lock %q: the wait timed out", name)
-		}
-		if e == nil {
-			err = fmt.Errorf("%w\n%s", err, capitalize(f.describeObstacle(info)))
-		}
+		err = fmt.Errorf("%w%s", err, why)
 	}
 	return nil, err
 }
@@ -146,40 +135,15 @@ func cancelIfUnresponsive(ctx context.Context, g *cli.Globals, c *client.Client,
 	}
 }
 
-func capitalize(s string) string { return strings.ToUpper(s[:1]) + s[1:] }
-
-// describeLock says in a sentence who holds a lock, and how many wait.
-func describeLock(l client.LockInfo) string {
-	text := "it is free now"
-	switch holders := l.GetHolders(); {
-	case len(holders) > 0:
-		h := lockview.OfHolder(holders[0], l.Stamp)
-		text = fmt.Sprintf("it is held by %s for %s (lease expires in %s, token %d)",
-			h.Who(), human.Span(h.Age), human.Span(h.Left), h.Token)
-		if h.Revoked {
-			text = fmt.Sprintf("it was revoked from %s, which has not acknowledged yet (at most %s more)",
-				h.Who(), human.Span(h.Left))
-		}
-		if h.Kept {
-			text = fmt.Sprintf("it is kept for another %s, the rest of the minimum hold time of %s (%s)",
-				human.Span(h.Left), h.Who(), h.State())
-		}
-		if n := len(holders) - 1; n > 0 {
-			text += fmt.Sprintf(" and %d more", n)
-		}
-	case output.Between(l.Stamp, l.GetDelayedUntil()) > 0:
-		text = fmt.Sprintf("its last holder lost it, and the lock-delay ends in %s",
-			human.Span(output.Between(l.Stamp, l.GetDelayedUntil())))
+// quoteNames prints the names of an acquire as the library's errors do.
+func quoteNames(names []string) string {
+	if len(names) == 1 {
+		return fmt.Sprintf("%q", names[0])
 	}
-	switch n := len(l.GetWaiters()); n {
-	case 0:
-		return text
-	case 1:
-		return text + "; 1 waiter"
-	default:
-		return fmt.Sprintf("%s; %d waiters", text, n)
-	}
+	return fmt.Sprintf("%q", names)
 }
+
+func capitalize(s string) string { return strings.ToUpper(s[:1]) + s[1:] }
 
 // acquire takes one lock, or several at once.
 func acquire(ctx context.Context, s *client.Session, names []string, opts []client.LockOption) ([]*client.Lock, error) {
@@ -191,31 +155,4 @@ func acquire(ctx context.Context, s *client.Session, names []string, opts []clie
 		return nil, err
 	}
 	return []*client.Lock{l}, nil
-}
-
-// blockingLock returns the first lock that keeps the session waiting, or else the first of all.
-func blockingLock(
-	ctx context.Context, c *client.Client, session uint64, names []string,
-) (found client.LockInfo, name string, err error) {
-	for i, name := range names {
-		info, err := c.ExplainLock(ctx, name, session)
-		if err != nil {
-			return info, name, err
-		}
-		waiters := info.GetWaiters()
-		if i == 0 {
-			found = info
-		}
-		if w, obstacle := explainedWait(info, session); obstacle != nil {
-			return info, name, nil
-		} else if w != nil {
-			continue
-		}
-		othersAhead := len(waiters) > 0 && waiters[0].GetSession() != session
-		closed := info.GetDelayedUntil() != 0 || lockview.PoolOf(info).Paused()
-		if len(info.GetHolders()) > 0 || othersAhead || closed {
-			return info, name, nil
-		}
-	}
-	return found, names[0], nil
 }

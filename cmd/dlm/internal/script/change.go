@@ -201,7 +201,11 @@ func upgrade(
 ) error {
 	wait, cancel := acquiring.WaitContext(ctx, g, attached.Client, &f.Flags)
 	defer cancel()
-	stop := acquiring.ShowWait(wait, g, attached.Client, attached.Session.ID(), []string{l.Name()})
+	request := acquiring.Request{
+		Session: attached.Session.ID(), Names: []string{l.Name()}, Flags: &f.Flags, Replaces: l.Token(),
+	}
+	began := time.Now()
+	stop := acquiring.ShowWait(wait, g, attached.Client, request)
 	err := l.Upgrade(wait, opts...)
 	stop()
 	timedOut := f.TimedWait && errors.Is(wait.Err(), context.DeadlineExceeded) && !errors.Is(err, client.ErrUnavailable)
@@ -211,7 +215,9 @@ func upgrade(
 	case errors.Is(err, client.ErrUpgrade):
 		return &exit.Error{Code: exit.NotAcquired, Err: err}
 	case errors.Is(err, client.ErrNotAcquired), errors.Is(err, client.ErrWaitTimeout), timedOut:
-		return exit.Errorf(exit.NotAcquired, "lock %q: cannot upgrade while other clients hold it", l.Name())
+		why, _ := request.WhyRefused(ctx, g, attached.Client, began, timedOut)
+		const format = "lock %q: cannot upgrade while other clients hold it, or during a lock-delay%s"
+		return exit.Errorf(exit.NotAcquired, format, l.Name(), why)
 	}
 	return err
 }

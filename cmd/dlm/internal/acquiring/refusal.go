@@ -1,0 +1,93 @@
+package acquiring
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"math"
+	"time"
+
+	"dlm/client"
+	"dlm/cmd/dlm/internal/cli"
+	"dlm/cmd/dlm/internal/giveup"
+	"dlm/cmd/dlm/internal/lockview"
+	"dlm/cmd/dlm/internal/output"
+	"dlm/cmd/internal/human"
+)
+
+// WhyRefused returns a line to append to the error of a try or a timed-out wait that started at began.
+// The line is "" if the locks cannot be read in time. answered reports whether any could be read.
+// timedOut means that dlm has given up by its own clock, so the server gets little time.
+func (r Request) WhyRefused(
+	ctx context.Context, g *cli.Globals, c *client.Client, began time.Time, timedOut bool,
+) (line string, answered bool) {
+	timeout := cmp.Or(g.Connect, math.MaxInt64)
+	if timedOut {
+		timeout = min(timeout, giveup.OnServer(time.Second))
+	}
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	o, err := r.findObstacle(ctx, c, min(time.Since(began), r.Flags.Wait))
+	if err != nil {
+		return "", o.lock.LockInfo != nil
+	}
+	return "\n" + capitalize(r.describeRefusal(o)), true
+}
+
+// describeRefusal says in a sentence why the acquire did not get its locks.
+func (r Request) describeRefusal(o obstacle) string {
+	several := len(r.Names) > 1
+	inUse := len(o.lock.GetHolders())+len(o.lock.GetWaiters()) > 0
+	switch {
+	case o.exists() && several:
+		return fmt.Sprintf("lock %q: %s", o.lock.GetLock(), o.refusal())
+	case o.exists():
+		return o.refusal()
+	case several || inUse:
+		return "whatever was in the way has gone since"
+	}
+	return "it is free now"
+}
+
+func (o obstacle) refusal() string {
+	if o.missingSlots > 0 && lockview.PoolOf(o.lock).Paused() {
+		return "the pool is paused: no slot is in service"
+	}
+	text := o.refusalCause()
+	if n := len(o.lock.GetWaiters()); n > 0 {
+		text += "; " + output.Count(n, "waiter")
+	}
+	if supply := o.supply(); supply != "" {
+		text += "; " + supply
+	}
+	return text
+}
+
+func (o obstacle) refusalCause() string {
+	switch {
+	case o.missingSlots > 0:
+		return "the request " + lockview.NeedsSlots(o.missingSlots)
+	case o.lock.GetDelayedUntil() != 0 && len(o.holders) == 0:
+		return "a holder lost it, and the lock-delay ends in " + human.Span(o.delay())
+	case o.behindNext():
+		return "it goes first to " + o.describeNext(human.Span)
+	}
+	text := describeHolder(lockview.OfHolder(o.holders[0], o.lock.Stamp))
+	if n := len(o.holders) - 1; n > 0 {
+		text += fmt.Sprintf(" and %d more", n)
+	}
+	return text
+}
+
+func describeHolder(h lockview.Party) string {
+	switch {
+	case h.Kept:
+		return fmt.Sprintf("it is kept for another %s, the rest of the minimum hold time of %s (%s)",
+			human.Span(h.Left), h.Who(), h.State())
+	case h.Revoked:
+		return fmt.Sprintf("it was revoked from %s, which has not acknowledged yet (at most %s more)",
+			h.Who(), human.Span(h.Left))
+	}
+	return fmt.Sprintf("it is held by %s for %s (lease expires in %s, token %d)",
+		h.Who(), human.Span(h.Age), human.Span(h.Left), h.Token)
+}
