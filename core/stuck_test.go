@@ -101,6 +101,36 @@ func (w *browseWorld) compareStuck(who string) (stuck int) {
 	return len(got)
 }
 
+func TestFailedTryIsShownOnOlderHolders(t *testing.T) {
+	w := emptyWaitWorld(t, 0)
+	w.run(w.open(), setSize("pool", 4))
+	for lock, want := range map[string][]bool{"plain": {true, true, true, false}, "pool": {true, false, true, false}} {
+		share := &dlmv1.Acquire{Lock: lock, Mode: dlmv1.Mode_MODE_SHARED, Pool: lock == "pool"}
+		for range 3 {
+			w.run(w.open(), share)
+		}
+		w.run(w.open(), disable(lock, 1, ""))
+		later := w.c.Now() + minBlockingAge
+		w.c.Replay(later, &dlmv1.Batch{Version: NewestVersion, Stamp: later})
+		try := &dlmv1.Acquire{Lock: lock, WaitNanos: new(uint64(0))}
+		if share.Pool {
+			try.Mode, try.Pool, try.Weight = share.Mode, true, 2
+		}
+		w.run(w.open(), try)
+		tried := w.c.Now()
+		w.run(w.open(), share)
+
+		brief := &dlmv1.Browse{View: &dlmv1.Browse_Locks{Locks: &dlmv1.ListLocks{Prefix: lock}}, Parties: 1, Explain: true}
+		shows := func(h *dlmv1.Holder, marked bool) bool { return (h.FailedTry == tried) == marked }
+		if got := w.get(lock).Holders; !slices.EqualFunc(got, want, shows) {
+			t.Errorf("%s: got %v, want the try on %v", lock, got, want)
+		}
+		if got := w.c.DeniedRead("root", browseRead(brief)).Locks[0].Holders; !slices.EqualFunc(got, want[:1], shows) {
+			t.Errorf("%s: a brief listing lacks the try: %v", lock, got)
+		}
+	}
+}
+
 func TestStuckAgeIsTheAlertsThreshold(t *testing.T) {
 	rules, err := os.ReadFile("../deploy/alerts.yml")
 	want := fmt.Sprintf("(dlm_blocking_hold_seconds) > %d\n", stuckAge/second)

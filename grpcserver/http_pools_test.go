@@ -111,3 +111,25 @@ func TestHTTPPoolsComeInPages(t *testing.T) {
 		}
 	})
 }
+
+func TestBlockedPoolIsListedAndMeasured(t *testing.T) {
+	inHTTPWorld(t, func(t *testing.T, s *running, u httpUser) {
+		const pool = "/v1/pools/gpus"
+		wantGauge := func(want float64) {
+			t.Helper()
+			if got, ok := gathered(t, s.Server)["dlm_pool_blocked{gpus}"]; !ok || got != want {
+				t.Errorf("dlm_pool_blocked is %v (exported: %v), want %v", got, ok, want)
+			}
+		}
+		u.must(pool+"/set", fields{"size": 2})
+		u.must(pool+"/disable", fields{"slot": 0})
+		u.must(pool+"/disable", fields{"slot": 1})
+		u.batcher("batch").expect(op(1, "acquire", "lock", "gpus", "mode", "shared", "pool", true, "weight", 2), 202, "")
+		wantGauge(0)
+		u.must(pool+"/enable", fields{"slot": 0})
+		wantGauge(1)
+		u.get("/v1/overview").wantParts(t, 200, `"blocked_pools":1`, `"missing_slots":1,"blocked":true`, `"full_pools":0`)
+		u.must(pool+"/enable", fields{"slot": 1})
+		wantGauge(0)
+	})
+}

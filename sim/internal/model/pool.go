@@ -192,5 +192,18 @@ func (v *lockVersion) wrongPoolUse(i *dlmv1.PoolInfo) string {
 	if want != got {
 		return fmt.Sprintf("the pool %q (held, taken, draining, in service, waiters) as %s; the log says %s", i.GetPool(), got, want)
 	}
+	want, got = fmt.Sprint(v.missingSlots(), v.delayed), fmt.Sprint(i.GetMissingSlots(), i.GetDelayedUntil())
+	if want != got {
+		return fmt.Sprintf("the pool %q (missing slots, lock-delay) as %s; the log says %s", i.GetPool(), got, want)
+	}
 	return ""
+}
+
+// missingSlots returns how many slots a pool's next waiter needs beyond those in service for it.
+func (v *lockVersion) missingSlots() uint64 {
+	if len(v.waits) == 0 || slices.ContainsFunc(v.waits, func(w waiter) bool { return w.replaces != 0 }) {
+		return 0
+	}
+	next := v.waits[0]
+	return next.Weight - min(next.Weight, uint64(len(v.pool.inService(next.Permits))))
 }
