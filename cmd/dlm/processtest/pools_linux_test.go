@@ -43,6 +43,22 @@ func TestPools(t *testing.T) {
 			dlm pools enable gpus 1
 			dlm pools enable gpus 2 3
 			wait $!`, []string{"drained slots 0,1,2,3", "1 in service, 0 taken, 0 draining, 1 waiting", "got 1,2"}},
+		"a blocked pool": {`
+			dlm pools disable gpus 0 1 2 3
+			dlm lock gpus --pool --weight 4 --label heavy -q -- true & queued
+			dlm pools enable gpus 0 1 2 2>warning
+			sed 's/^/stderr: /' warning; dlm pools
+			$(grep -o 'dlm revoke --session [0-9]*' warning)
+			dlm lock gpus --pool --try -- true`, []string{
+			"shared 4, the pool is paused", "stderr: dlm: warning: the pool is blocked", "1 more slot in service: heavy",
+			"gpus  blocked",
+		}},
+		"a lock-delay is listed": {`
+			hold a --pool --lock-delay 10m
+			dlm revoke gpus --now
+			dlm pools | grep 'lock-delay ends, in'
+			dlm pools gpus | grep 'lock-delay ends, in'
+			dlm pools -o json`, []string{`"state": "available"`, `"delayed": true`, `"delay_seconds"`}},
 		"mistakes": {`
 			for line in 'set gpus' 'set gpus --size=' 'set gpus --size 1001' 'set gpus --size 1 --wait 5' \
 				'disable gpus' 'disable gpus 1 x' 'disable gpus x' 'disable gpus -1'; do exits 2 dlm pools $line; done

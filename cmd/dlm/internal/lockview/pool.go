@@ -10,6 +10,9 @@ import (
 // PoolOf returns the pool of a lock, which is zero if the lock is not a pool.
 func PoolOf(l client.LockInfo) client.PoolInfo { return client.PoolInfo{PoolInfo: l.GetPool()} }
 
+// PoolBlocked is the state of a pool that would be available, but whose next waiter lacks slots in service.
+const PoolBlocked = "blocked"
+
 // PoolState says in a word whether a pool has slots to grant. It is "" if there is no pool.
 func PoolState(p client.PoolInfo) string {
 	switch {
@@ -22,7 +25,7 @@ func PoolState(p client.PoolInfo) string {
 	case freeSlots(p) == 0:
 		return "full"
 	case p.Blocked():
-		return "blocked"
+		return PoolBlocked
 	}
 	return "available"
 }

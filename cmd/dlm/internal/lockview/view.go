@@ -179,6 +179,8 @@ func (p Party) share(l Lock) string {
 		return p.Mode + ", has it shared"
 	case p.Weight == 0:
 		return p.Mode
+	case l.Permits == 0: // a paused pool
+		return fmt.Sprintf("%s %d", p.Mode, p.Weight)
 	case len(p.Slots) > 0:
 		return fmt.Sprintf("%s %d/%d (%s)", p.Mode, p.Weight, l.Permits, DescribeSlots(p.Slots))
 	}

@@ -2,6 +2,7 @@ package pools
 
 import (
 	"context"
+	"fmt"
 	"io"
 	"slices"
 
@@ -10,21 +11,22 @@ import (
 	"dlm/cmd/dlm/internal/cli"
 	"dlm/cmd/dlm/internal/lockview"
 	"dlm/cmd/dlm/internal/output"
+	"dlm/cmd/dlm/internal/stdio"
 	"dlm/cmd/internal/human"
 )
 
 // maxExplainedPools bounds the reads that a list of pools adds.
 const maxExplainedPools = 20
 
-// explainQueues says why the next waiters of the first pools wait. The list is useful without that, so
-// it just stops if the server is slow or refuses.
+// explainQueues says why the next waiters of the first pools wait, and how long their lock-delays last.
+// The list is useful without that, so it just stops if the server is slow or refuses.
 func explainQueues(ctx context.Context, c *client.Client, all []View) {
 	ctx, cancel := cli.WithDetailTimeout(ctx)
 	defer cancel()
 	reads := 0
 	for i := range all {
 		v := &all[i]
-		if v.Waiters == 0 || reads == maxExplainedPools {
+		if (v.Waiters == 0 && !v.Delayed) || reads == maxExplainedPools {
 			continue
 		}
 		reads++
@@ -35,9 +37,16 @@ func explainQueues(ctx context.Context, c *client.Client, all []View) {
 			return
 		}
 		if locks := a.GetLocks(); len(locks) > 0 && locks[0].GetLock() == v.Pool {
-			v.NextWaiter = explainedNext(client.LockInfo{LockInfo: locks[0], Stamp: a.GetStamp()})
+			v.explain(client.LockInfo{LockInfo: locks[0], Stamp: a.GetStamp()})
 		}
 	}
+}
+
+// explain adds what only a read of the pool's lock shows.
+func (v *View) explain(l client.LockInfo) {
+	v.NextWaiter = explainedNext(l)
+	v.delay = output.Between(l.Stamp, l.GetDelayedUntil())
+	v.Delayed, v.DelaySecs = v.delay > 0, output.Secs(v.delay)
 }
 
 // explainedNext returns a lock's next waiter, or nil if the server has not explained it.
@@ -70,4 +79,36 @@ func blockedTable(w io.Writer, all []View) {
 			name, who = "", ""
 		}
 	}
+}
+
+func delayTable(w io.Writer, all []View) {
+	if !slices.ContainsFunc(all, func(v View) bool { return v.Delayed }) {
+		return
+	}
+	output.Line(w)
+	output.Line(w, "POOL", "GRANTS-NOTHING-UNTIL")
+	for _, v := range all {
+		switch {
+		case v.delay > 0:
+			output.Line(w, human.Printable(v.Pool), "its lock-delay ends, in "+human.Span(v.delay))
+		case v.Delayed:
+			output.Line(w, human.Printable(v.Pool), "its lock-delay ends")
+		}
+	}
+}
+
+// warnIfBlocked names the ways out of a state that no release will end. v may be nil.
+func warnIfBlocked(ctx context.Context, c *client.Client, v *View) {
+	if v == nil || v.State != lockview.PoolBlocked {
+		return
+	}
+	explained := []View{*v}
+	explainQueues(ctx, c, explained)
+	who, session := "see 'dlm locks'", "ID"
+	if next := explained[0].NextWaiter; next != nil {
+		who, session = next.Who(), fmt.Sprint(next.Session)
+	}
+	fmt.Fprintf(stdio.Stderr, "dlm: warning: the pool is blocked: no job can pass its next waiter, which %s: %s\n"+
+		"Enable more slots, or stop that job. 'dlm revoke --session %s' ends its wait, and any holds that it has.\n",
+		lockview.NeedsSlots(v.MissingSlots), who, session)
 }

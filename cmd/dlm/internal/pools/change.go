@@ -50,6 +50,7 @@ func (ch *change) run(send request) error {
 					"so slot %d is out of service anyway until the pool grows\n", v.After.Size, slot)
 			}
 		}
+		warnIfBlocked(ctx, c, v.After)
 		report := func() error { return ch.out.Print(v, func(w io.Writer) { v.table(w, ch.done) }) }
 		switch {
 		case !ch.wait.given:

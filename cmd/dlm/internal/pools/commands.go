@@ -72,6 +72,7 @@ func newDisable(g *cli.Globals) *cobra.Command {
 		Long: `Stops granting slots of the pool NAME. Slots are numbered from 0. Disabled slots stay disabled
 whatever the size becomes, and their holders keep them until they release. Several slots are disabled one
 after the other, and each may reject waiters. To pause the pool and keep its queue, set the size to 0.
+With several slots, put --wait after them.
 
 ` + waitHelp,
 		Example:           `  dlm pools disable gpus 3 --why "the fan is broken" --wait`,
@@ -103,7 +104,7 @@ func newEnable(g *cli.Globals) *cobra.Command {
 		Use:   "enable NAME SLOT...",
 		Short: "Return disabled slots to service",
 		Long: `Undoes 'dlm pools disable'. A waiter can get the slots at once. One that needs more keeps its
-place in the queue.`,
+place in the queue. If that leaves the pool blocked, dlm prints a warning, and still exits with 0.`,
 		Example:           `  dlm pools enable gpus 2 3`,
 		ValidArgsFunction: complete.PoolAndSlot(g, client.PoolInfo.SlotDisabled),
 		RunE: func(cmd *cobra.Command, args []string) error {

@@ -29,7 +29,8 @@ func New(g *cli.Globals) *cobra.Command {
 
 Lists the pools that you may read, and their disabled slots. With NAME, shows each slot of that pool
 with its holder. A slot is in service if it is below the size and not disabled. It is draining if it is
-out of service, but still held. A pool without a slot in service is paused. A last table says
+out of service, but still held. A pool without a slot in service is paused. One with a free slot is
+blocked if its next waiter needs more slots than are in service. Further tables show lock-delays, and
 what blocks the next waiter of each pool.
 
 Changes need the pools permission. They take nothing from a holder, and are safe to repeat. Unless the
@@ -70,6 +71,7 @@ func list(g *cli.Globals, out output.Format, prefix string) error {
 	}
 	return out.Print(all, func(w io.Writer) {
 		poolTable(w, all)
+		delayTable(w, all)
 		blockedTable(w, all)
 	})
 }
@@ -84,7 +86,7 @@ func show(g *cli.Globals, out output.Format, name string) error {
 		l, err := c.ExplainLock(ctx, name, 0)
 		v = viewOf(p)
 		v.Slots = slotsOf(l)
-		v.NextWaiter = explainedNext(l)
+		v.explain(l)
 		return err
 	})
 	if err != nil {
@@ -92,6 +94,7 @@ func show(g *cli.Globals, out output.Format, name string) error {
 	}
 	return out.Print([]View{v}, func(w io.Writer) {
 		poolTable(w, []View{v})
+		delayTable(w, []View{v})
 		slotTable(w, v.Slots)
 		blockedTable(w, []View{v})
 	})

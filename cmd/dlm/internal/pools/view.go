@@ -25,7 +25,13 @@ type View struct {
 	Disabled  []disabledView `json:"disabled" doc:"disabled slots, in ascending order"`
 	Slots     []slotView     `json:"slots,omitempty" doc:"only for 'dlm pools NAME': the slots that are below the size, held or disabled"`
 
+	MissingSlots uint64  `json:"missing_slots,omitempty" doc:"slots that the next waiter needs beyond those in service for it"`
+	Delayed      bool    `json:"delayed,omitempty" doc:"true during a lock-delay, in which the pool grants nothing"`
+	DelaySecs    float64 `json:"delay_seconds,omitempty" doc:"remaining lock-delay; in a list, for up to 20 pools"`
+
 	NextWaiter *lockview.Party `json:"next_waiter,omitempty" doc:"the waiter whose turn it is, with what blocks it; in a list, for up to 20 pools"`
+
+	delay time.Duration
 }
 
 type disabledView struct {
@@ -48,6 +54,7 @@ func viewOf(p client.PoolInfo) View {
 	v := View{
 		Pool: p.GetPool(), State: lockview.PoolState(p), Size: p.GetSize(), InService: p.GetInService(),
 		Taken: p.GetTaken(), Draining: p.GetDraining(), Waiters: p.GetWaiters(), Disabled: []disabledView{},
+		MissingSlots: p.GetMissingSlots(), Delayed: p.GetDelayedUntil() != 0,
 	}
 	for _, d := range p.GetDisabled() {
 		v.Disabled = append(v.Disabled, viewDisabled(d))

@@ -2,6 +2,7 @@ package pools
 
 import (
 	"slices"
+	"strconv"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -45,7 +46,12 @@ func (f *waitFlag) Set(text string) (err error) {
 // arguments returns the command's arguments without the flag's duration, and checks their number.
 func (f *waitFlag) arguments(cmd *cobra.Command, args []string, least, most int) ([]string, error) {
 	mayHaveValue := f.given && !f.limited && f.next < len(args)
-	if at := f.next; mayHaveValue && len(args) > least {
+	takesSlots := most > least
+	if at := f.next; mayHaveValue && len(args) > least && !(takesSlots && isPoolName(args, at)) {
+		if takesSlots && mayBeSlot(args, at) {
+			return nil, exit.Usagef("%q after --wait could be a slot or a duration: "+
+				"put --wait after the slots, and give a duration a unit, as in --wait 10m", args[at])
+		}
 		if err := f.Set(args[at]); err != nil {
 			return nil, exit.Usagef("invalid argument %q for \"--wait\" flag: %w", args[at], err)
 		}
@@ -55,4 +61,23 @@ func (f *waitFlag) arguments(cmd *cobra.Command, args []string, least, most int)
 		return nil, &exit.Error{Code: exit.Usage, Err: err}
 	}
 	return args, nil
+}
+
+// isPoolName reports whether the word after the flag starts "NAME SLOT...".
+func isPoolName(args []string, at int) bool {
+	_, err := human.ParseDuration(args[at])
+	isDuration := err == nil || args[at] == forever
+	return at == 0 && !isDuration && isNumber(args[1])
+}
+
+// mayBeSlot reports whether the word after the flag could be meant as one of several slots. A final
+// "--wait 0" after the slots is the usual way to look only once.
+func mayBeSlot(args []string, at int) bool {
+	finalZero := args[at] == "0" && at == len(args)-1
+	return at > 0 && isNumber(args[at]) && !finalZero
+}
+
+func isNumber(word string) bool {
+	_, err := strconv.ParseUint(word, 10, 64)
+	return err == nil
 }
