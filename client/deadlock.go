@@ -4,10 +4,11 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"iter"
 	"strings"
 	"time"
 
-	dlmv1 "dlm/api/dlm/v1"
+	"dlm/internal/deadlock"
 )
 
 // Stuck is one wait in a [Deadlock].
@@ -51,10 +52,6 @@ type DeadlockReport struct {
 	Doubt string
 }
 
-// minDeadlockAge is how long a cycle must last. The threads of busy processes form short-lived
-// cycles.
-const minDeadlockAge = 3 * time.Second
-
 // FindDeadlock returns the deadlock that [Client.CheckDeadlock] finds. It returns nil if there is
 // none, and also if CheckDeadlock cannot tell.
 func (c *Client) FindDeadlock(ctx context.Context) (Deadlock, error) {
@@ -79,11 +76,24 @@ func (c *Client) FindDeadlock(ctx context.Context) (Deadlock, error) {
 // why the cluster never ends a deadlock on its own. Where the locks show that threads are involved,
 // or labels do not identify the processes, the report has a Doubt.
 func (c *Client) CheckDeadlock(ctx context.Context) (DeadlockReport, error) {
-	first, err := c.readWaits(ctx)
-	if err != nil || first.report().Cycle == nil {
+	return checkDeadlock(ctx, c.Locks)
+}
+
+// CheckReadableDeadlock is like [Client.CheckDeadlock], but searches as if the cluster had only the
+// locks that the client may read. It misses a cycle that passes through another lock, and a wait for
+// such a lock raises no Doubt. It fails with [ErrUnsupported] if the leader is too old.
+func (c *Client) CheckReadableDeadlock(ctx context.Context) (DeadlockReport, error) {
+	return checkDeadlock(ctx, c.ReadableLocks)
+}
+
+func checkDeadlock(
+	ctx context.Context, list func(ctx context.Context, prefix string) iter.Seq2[LockInfo, error],
+) (DeadlockReport, error) {
+	first, err := readWaits(list(ctx, ""))
+	if err != nil || first.Report().Cycle == nil {
 		return DeadlockReport{}, err
 	}
-	pause := minDeadlockAge
+	pause := deadlock.MinAge
 	if deadline, ok := ctx.Deadline(); ok {
 		pause = min(pause, time.Until(deadline)/2)
 	}
@@ -91,23 +101,28 @@ func (c *Client) CheckDeadlock(ctx context.Context) (DeadlockReport, error) {
 	case <-time.After(pause):
 	case <-ctx.Done(): // the next read fails
 	}
-	second, err := c.readWaits(ctx)
+	second, err := readWaits(list(ctx, ""))
 	if err != nil {
 		return DeadlockReport{}, err
 	}
-	second.ignoreWaitsNotIn(first)
-	return second.report(), nil
+	second.IgnoreWaitsNotIn(first)
+	found := second.Report()
+	report := DeadlockReport{Doubt: found.Doubt}
+	for _, step := range found.Cycle {
+		report.Cycle = append(report.Cycle, Stuck(step))
+	}
+	return report, nil
 }
 
-func (c *Client) readWaits(ctx context.Context) (*waitGraph, error) {
-	var contended []*dlmv1.LockInfo
-	for l, err := range c.Locks(ctx, "") {
+func readWaits(locks iter.Seq2[LockInfo, error]) (*deadlock.Graph, error) {
+	var contended []*deadlock.Lock
+	for l, err := range locks {
 		if err != nil {
 			return nil, err
 		}
 		if len(l.GetWaiters()) > 0 {
-			contended = append(contended, l.LockInfo)
+			contended = append(contended, deadlock.LockOf(l.LockInfo))
 		}
 	}
-	return newWaitGraph(contended), nil
+	return deadlock.NewGraph(contended), nil
 }

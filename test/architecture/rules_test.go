@@ -39,6 +39,7 @@ const (
 	oidc     = "dlm/grpcserver/internal/oidc"
 	refusal  = "dlm/internal/refusal"
 	labels   = "dlm/internal/label"
+	deadlock = "dlm/internal/deadlock"
 	memberid = "dlm/internal/memberid"
 	testhook = "dlm/internal/testhook"
 )
@@ -215,7 +216,7 @@ var rules = []rule{
 	},
 	{
 		pkg: "dlm/grpcserver/...", why: "the server's shell runs a replica on a disk behind gRPC; it must not reach past the replica into raft, nor know clients or the simulator",
-		ours:   []string{memberid, api, refusal, stubs, "dlm/wire", "dlm/replica", "dlm/replica/admission", "dlm/replica/backup", "dlm/replica/relay", "dlm/core", "dlm/wal", "dlm/wal/vfs", "dlm/wal/osfs", "dlm/grpcserver/", certs, secrets, slewed, steady, textfile, holdend, testhook},
+		ours:   []string{memberid, api, refusal, stubs, "dlm/wire", "dlm/replica", "dlm/replica/admission", "dlm/replica/backup", "dlm/replica/relay", "dlm/core", "dlm/wal", "dlm/wal/vfs", "dlm/wal/osfs", "dlm/grpcserver/", certs, secrets, slewed, steady, textfile, holdend, deadlock, testhook},
 		theirs: []string{protobuf, raft + "/raftpb", grpc, grpc + "/", "google.golang.org/genproto/googleapis/rpc/", "golang.org/x/sync/errgroup", "golang.org/x/sys/unix", "github.com/prometheus/client_golang/"},
 	},
 	{
@@ -224,7 +225,7 @@ var rules = []rule{
 	},
 	{
 		pkg: "dlm/client/...", why: "applications import the client: it must not bring the server along",
-		ours:   []string{api, stubs, "dlm/wire", "dlm/client/", acl, certs, jwttext, labels, reach, refusal, samefile, slewed, steady, testhook, textfile},
+		ours:   []string{api, stubs, "dlm/wire", "dlm/client/", acl, certs, deadlock, jwttext, labels, reach, refusal, samefile, slewed, steady, testhook, textfile},
 		theirs: []string{protobuf, grpc, grpc + "/", "golang.org/x/sync/errgroup", "golang.org/x/sys/unix"},
 	},
 	{
@@ -273,6 +274,7 @@ var rules = []rule{
 		pkg: "dlm/internal/slew", why: "what slewed timers mean for a deadline is arithmetic, for the shells and the simulator alike", pure: true,
 	},
 	{pkg: labels, why: "the client and the command line write labels in the forms that the deadlock search reads"},
+	{pkg: deadlock, why: "the search is a function of the locks that the client or the web page has read", ours: []string{labels}},
 	{pkg: testhook, why: "both the client and dlmtest import it"},
 	{pkg: reach, why: "it connects to an address, and does not know what listens there"},
 	{

@@ -27,9 +27,17 @@ func TestReadableLocks(t *testing.T) {
 	const setup = `set -e
 for name in billing/run db db2 deploy/web zone; do dlm acquire $name --ttl 5m; done
 for who in root team; do dlm rights token $who --file $who.token; done
-printf 'root operate\nteam read db deploy/*\n' >rights
+printf 'root operate\nroot acquire,read *\nteam read db deploy/*\n' >rights
 dlm --token-file root.token rights set rights --keep-tokens --yes`
 	const locks, names = "dlm --token-file team.token locks ", " | cut -d' ' -f1; echo end"
+	// Each of two jobs holds one lock, and has a nested command that waits for the other.
+	const searchCycle = `export DLM_TOKEN_FILE=root.token
+nested='touch $1.held; until [ -e $2.held ]; do sleep 0.05; done; dlm lock $3 -- true'
+dlm lock deploy/a -- sh -c "$nested" sh $$a $$b $second & a=$!
+dlm lock $second -- sh -c "$nested" sh $$b $$a deploy/a & b=$!
+until [ "$(dlm locks | grep -c ' wait')" = 2 ]; do sleep 0.05; done
+` + locks + `--deadlock --readable -o json
+code=$?; kill $a $b; wait; exit $code`
 	dir := t.TempDir()
 	for _, step := range []struct {
 		script string
@@ -43,7 +51,9 @@ dlm --token-file root.token rights set rights --keep-tokens --yes`
 		{locks + "--readable --watch --interval 100ms | head -n 1", 0, "2 locks"},
 		{locks, exitRefused, "lacks the read permission for all names; 'dlm locks --readable'"},
 		{locks + "--deadlock", exitRefused, "without reading all locks"},
-		{locks + "--readable --deadlock", exitUsage, "needs all locks"},
+		{locks + "--deadlock", exitRefused, "add --readable"},
+		{"second=secret\n" + searchCycle, 0, `"deadlock": false`},
+		{"second=deploy/b\n" + searchCycle, 1, "break the cycle with 'dlm revoke deploy/"},
 	} {
 		code, out := shell(t, ln.Addr().String(), dir, step.script)
 		if code != step.code || !strings.Contains(out, step.says) {

@@ -39,13 +39,18 @@ func viewDeadlock(r client.DeadlockReport) deadlockView {
 }
 
 // checkDeadlock runs `dlm locks --deadlock`. A deadlock is reported as an error.
-func checkDeadlock(g *cli.Globals, out output.Format) error {
+func checkDeadlock(g *cli.Globals, out output.Format, readable bool) error {
 	return g.WithClient(func(ctx context.Context, c *client.Client) error {
 		callCtx, cancelTimeout := g.WithExplicitTimeout(ctx)
 		defer cancelTimeout()
-		report, err := c.CheckDeadlock(callCtx)
-		if errors.Is(err, client.ErrDenied) {
-			return fmt.Errorf("cannot tell whether there is a deadlock without reading all locks: %w", err)
+		check := c.CheckDeadlock
+		if readable {
+			check = c.CheckReadableDeadlock
+		}
+		report, err := check(callCtx)
+		if errors.Is(err, client.ErrDenied) && !readable {
+			return fmt.Errorf("cannot tell whether there is a deadlock without reading all locks: %w; "+
+				"add --readable to search those that you may read", err)
 		}
 		if err == nil && out == "json" {
 			err = output.WriteJSON(os.Stdout, viewDeadlock(report), "  ")

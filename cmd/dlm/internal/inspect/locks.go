@@ -51,9 +51,12 @@ commands. If the cycle is still there 3s later, dlm prints it and exits with 1. 
 timeout and holds with a hold limit, because these end by themselves. It assumes that a process which
 starts to wait while it holds a lock keeps that lock meanwhile. If other threads are evidently involved,
 or labels do not identify the processes, dlm prints the possible cycle, says that it cannot tell, and
-exits with 0. It needs permission to read all locks. A single 'dlm lock' with several names never
-deadlocks. With -o json it prints an object with the fields deadlock (true or false), doubt and cycle.
-Each wait in the cycle has session, label, lock, blocked_by, blocker_label and blocker_token.`,
+exits with 0. A single 'dlm lock' with several names never deadlocks. With -o json it prints an object
+with the fields deadlock (true or false), doubt and cycle. Each wait in the cycle has session, label,
+lock, blocked_by, blocker_label and blocker_token.
+
+--deadlock needs permission to read all locks. With --readable it searches only those that you may
+read, and misses a cycle that passes through any other.`,
 		Example: `  dlm locks
   dlm locks db/ -o json
   dlm locks --readable
@@ -73,11 +76,8 @@ Each wait in the cycle has session, label, lock, blocked_by, blocker_label and b
 			if deadlock && (len(args) > 0 || watch) {
 				return exit.Usagef("--deadlock cannot be combined with a prefix or --watch")
 			}
-			if deadlock && readable {
-				return exit.Usagef("--deadlock needs all locks, so it cannot be combined with --readable")
-			}
 			if deadlock {
-				return checkDeadlock(g, out)
+				return checkDeadlock(g, out, readable)
 			}
 			source, noun := locksUnder, "lock"
 			if readable {
@@ -115,7 +115,7 @@ Each wait in the cycle has session, label, lock, blocked_by, blocker_label and b
 	out.Add(cmd)
 	cmd.Flags().BoolVarP(&watch, "watch", "w", false, "keep printing the list as it changes")
 	cmd.Flags().BoolVar(&deadlock, "deadlock", false, "look for a deadlock between processes")
-	cmd.Flags().BoolVar(&readable, "readable", false, "list the locks that you may read, and leave out the others")
+	cmd.Flags().BoolVar(&readable, "readable", false, "list or search only the locks that you may read")
 	cmd.Flags().Var(cmdline.Duration(&interval), "interval", "refresh period of --watch when nothing changes")
 	return cmd
 }

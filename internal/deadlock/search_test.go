@@ -1,4 +1,4 @@
-package client
+package deadlock
 
 import (
 	"fmt"
@@ -9,45 +9,44 @@ import (
 
 	"pgregory.net/rapid"
 
-	dlmv1 "dlm/api/dlm/v1"
 	_ "dlm/test/kit/seeded"
 )
 
-// naiveSearch applies the definitions in waitgraph.go to everything, until nothing changes.
+// naiveSearch applies the definitions in graph.go to everything, until nothing changes.
 type naiveSearch struct {
-	locks []*dlmv1.LockInfo
+	locks []*Lock
 	rule  int // index into pinRules
 	stuck map[waitID]bool
 }
 
 // during returns the waits that began during a hold and match.
-func (n naiveSearch) during(h *dlmv1.Holder, match func(*dlmv1.Waiter) bool) (waits []*wait) {
+func (n naiveSearch) during(h *Holder, match func(*Waiter) bool) (waits []*wait) {
 	behindOwn := waitsBehindOwnHold(n.locks)
 	for _, l := range n.locks {
-		for _, w := range l.GetWaiters() {
-			if w.GetSince() >= h.GetGranted() && !behindOwn[idOf(w)] && match(w) {
-				waits = append(waits, &wait{Waiter: w, lock: l.GetLock()})
+		for _, w := range l.Waiters {
+			if w.Since >= h.Granted && !behindOwn[idOf(w)] && match(w) {
+				waits = append(waits, &wait{Waiter: w, lock: l.Name})
 			}
 		}
 	}
 	return waits
 }
 
-func (n naiveSearch) pinned(lock string, h *dlmv1.Holder) bool {
+func (n naiveSearch) pinned(lock string, h *Holder) bool {
 	holder, named := processOf(h)
 	stuck := func(w *wait) bool { return n.stuck[idOf(w.Waiter)] }
 	stuckElsewhere := func(w *wait) bool { return stuck(w) && !w.competesFor(lock) }
-	ofProcess := n.during(h, func(w *dlmv1.Waiter) bool { p, _ := processOf(w); return p == holder })
-	nested := n.during(h, func(w *dlmv1.Waiter) bool { _, l := processOf(w); return slices.Contains(l.Under, h.GetSession()) })
+	ofProcess := n.during(h, func(w *Waiter) bool { p, _ := processOf(w); return p == holder })
+	nested := n.during(h, func(w *Waiter) bool { _, l := processOf(w); return slices.Contains(l.Under, h.Session) })
 	if n.rule == 0 {
-		own := n.during(h, func(w *dlmv1.Waiter) bool { return w.GetSession() == h.GetSession() })
+		own := n.during(h, func(w *Waiter) bool { return w.Session == h.Session })
 		if own == nil {
 			own = ofProcess
 		}
 		all := own != nil && !slices.ContainsFunc(own, func(w *wait) bool { return !stuckElsewhere(w) })
 		return all || slices.ContainsFunc(nested, stuckElsewhere)
 	}
-	strangers := n.during(h, func(w *dlmv1.Waiter) bool {
+	strangers := n.during(h, func(w *Waiter) bool {
 		_, l := processOf(w)
 		if named.PID == "" {
 			return l.PID == ""
@@ -57,21 +56,21 @@ func (n naiveSearch) pinned(lock string, h *dlmv1.Holder) bool {
 	return slices.ContainsFunc(slices.Concat(ofProcess, nested), stuck) || n.rule == 2 && slices.ContainsFunc(strangers, stuckElsewhere)
 }
 
-func (n naiveSearch) blocked(l *dlmv1.LockInfo, i int) bool {
-	w, taken := l.GetWaiters()[i], uint64(0)
-	for j, other := range l.GetWaiters() {
-		ahead := j != i && w.GetReplaces() == 0 && (j < i || other.GetReplaces() != 0)
+func (n naiveSearch) blocked(l *Lock, i int) bool {
+	w, taken := l.Waiters[i], uint64(0)
+	for j, other := range l.Waiters {
+		ahead := j != i && w.Replaces == 0 && (j < i || other.Replaces != 0)
 		if ahead && n.stuck[idOf(other)] {
 			return true
 		}
 	}
-	for _, h := range l.GetHolders() {
-		if h.GetToken() == w.GetReplaces() || h.GetHoldDeadline() != 0 || !n.pinned(l.GetLock(), h) {
+	for _, h := range l.Holders {
+		if h.Token == w.Replaces || h.HoldDeadline != 0 || !n.pinned(l.Name, h) {
 			continue
 		}
-		taken += h.GetWeight()
-		exclusive := h.GetMode() == dlmv1.Mode_MODE_EXCLUSIVE || w.GetMode() == dlmv1.Mode_MODE_EXCLUSIVE
-		if exclusive || w.GetWeight() > 0 && taken+w.GetWeight() > l.GetPermits() {
+		taken += h.Weight
+		exclusive := h.Mode == Exclusive || w.Mode == Exclusive
+		if exclusive || w.Weight > 0 && taken+w.Weight > l.Permits {
 			return true
 		}
 	}
@@ -82,7 +81,7 @@ func (n naiveSearch) run() map[waitID]bool {
 	for {
 		still := map[waitID]bool{}
 		for _, l := range n.locks {
-			for i, w := range l.GetWaiters() {
+			for i, w := range l.Waiters {
 				if n.stuck[idOf(w)] && n.blocked(l, i) {
 					still[idOf(w)] = true
 				}
@@ -95,20 +94,20 @@ func (n naiveSearch) run() map[waitID]bool {
 	}
 }
 
-func drawLocks(t *rapid.T) (locks []*dlmv1.LockInfo) {
+func drawLocks(t *rapid.T) (locks []*Lock) {
 	labels := []string{1: "p a pid 1", "p a pid 1", "q a pid 1", "sh a/4", "job (under session 4) a/5", "job (under session 4) a/6", "x", "y"}
 	session, time := rapid.Uint64Range(1, uint64(len(labels)-1)), rapid.Uint64Range(0, 3)
 	rarely := func(what string) bool { return rapid.IntRange(0, 7).Draw(t, what) == 7 }
 	number := uint64(0)
 	for i := range rapid.IntRange(1, 5).Draw(t, "locks") {
-		l := &dlmv1.LockInfo{Lock: fmt.Sprint(i), Permits: rapid.SampledFrom([]uint64{0, 0, 3}).Draw(t, "permits")}
-		mode, holders := dlmv1.Mode_MODE_EXCLUSIVE, 1
+		l := &Lock{Name: fmt.Sprint(i), Permits: rapid.SampledFrom([]uint64{0, 0, 3}).Draw(t, "permits")}
+		mode, holders := Exclusive, 1
 		if l.Permits > 0 || rarely("shared") {
-			mode, holders = dlmv1.Mode_MODE_SHARED, rapid.IntRange(0, 3).Draw(t, "holders")
+			mode, holders = Shared, rapid.IntRange(0, 3).Draw(t, "holders")
 		}
 		for range holders {
 			number++
-			h := &dlmv1.Holder{Session: session.Draw(t, "holder"), Token: number, Mode: mode, Weight: min(l.Permits, 1)}
+			h := &Holder{Session: session.Draw(t, "holder"), Token: number, Mode: mode, Weight: min(l.Permits, 1)}
 			h.Label, h.Granted = labels[h.Session], time.Draw(t, "granted")/2
 			if rarely("limit") {
 				h.HoldDeadline = 1
@@ -117,7 +116,7 @@ func drawLocks(t *rapid.T) (locks []*dlmv1.LockInfo) {
 		}
 		for range rapid.IntRange(1, 3).Draw(t, "waiters") {
 			number++
-			w := &dlmv1.Waiter{Session: session.Draw(t, "waiter"), Sequence: number, Since: time.Draw(t, "since")}
+			w := &Waiter{Session: session.Draw(t, "waiter"), Sequence: number, Since: time.Draw(t, "since")}
 			if !rarely("exclusive") {
 				w.Mode, w.Weight = mode, min(l.Permits, 2)
 			}
@@ -127,14 +126,13 @@ func drawLocks(t *rapid.T) (locks []*dlmv1.LockInfo) {
 			w.Label = labels[w.Session]
 			l.Waiters = append(l.Waiters, w)
 		}
-		if mode == dlmv1.Mode_MODE_SHARED && holders > 0 && rarely("upgrade") {
+		if mode == Shared && holders > 0 && rarely("upgrade") {
 			h := l.Holders[0]
 			number++
-			l.Waiters = append(l.Waiters, &dlmv1.Waiter{Session: h.Session, Label: h.Label, Sequence: number, Since: 2, Replaces: h.Token})
+			l.Waiters = append(l.Waiters, &Waiter{Session: h.Session, Label: h.Label, Sequence: number, Since: 2, Replaces: h.Token})
 		}
 		if i > 0 && rarely("several locks") {
 			w := locks[i-1].Waiters[0]
-			w.Together = 2
 			l.Waiters = append(l.Waiters, w)
 		}
 		locks = append(locks, l)
@@ -145,7 +143,7 @@ func drawLocks(t *rapid.T) (locks []*dlmv1.LockInfo) {
 func TestSearchFindsTheStuckWaits(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		for range 3 {
-			g := newWaitGraph(drawLocks(t))
+			g := NewGraph(drawLocks(t))
 			for i, rule := range pinRules {
 				s, got := g.search(rule.pin), map[waitID]bool{}
 				for _, a := range s.acquires {
@@ -171,16 +169,16 @@ func TestSearchFindsTheStuckWaits(t *testing.T) {
 func TestSearchOfAChainIsLinear(t *testing.T) {
 	for _, label := range []string{"worker host-N pid 7", "worker host pid 7", "custom-N"} {
 		allocations := func(workers int) float64 {
-			var locks []*dlmv1.LockInfo
+			var locks []*Lock
 			for i := range uint64(workers) {
 				name := func(session uint64) string { return strings.Replace(label, "N", fmt.Sprint(session), 1) }
-				locks = append(locks, &dlmv1.LockInfo{
-					Lock:    fmt.Sprint(i),
-					Holders: []*dlmv1.Holder{{Session: i + 1, Label: name(i + 1), Granted: i}},
-					Waiters: []*dlmv1.Waiter{{Session: i + 2, Label: name(i + 2), Since: i + 1}},
+				locks = append(locks, &Lock{
+					Name:    fmt.Sprint(i),
+					Holders: []*Holder{{Session: i + 1, Label: name(i + 1), Granted: i}},
+					Waiters: []*Waiter{{Session: i + 2, Label: name(i + 2), Since: i + 1}},
 				})
 			}
-			return testing.AllocsPerRun(1, func() { newWaitGraph(locks).report() })
+			return testing.AllocsPerRun(1, func() { NewGraph(locks).Report() })
 		}
 		if few, many := allocations(500), allocations(1000); many > 2.5*few {
 			t.Errorf("%q: %v allocations for 500 workers, and %v for 1,000", label, few, many)

@@ -1,4 +1,4 @@
-package client
+package deadlock
 
 import (
 	"cmp"
@@ -33,7 +33,7 @@ type pin struct {
 	ended         bool
 }
 
-func (p *pin) granted() uint64 { return p.hold.GetGranted() }
+func (p *pin) granted() uint64 { return p.hold.Granted }
 
 func (p *pin) end() {
 	if !p.ended {
@@ -45,7 +45,7 @@ func (p *pin) end() {
 // wait returns a stuck wait that justifies a pin which has not ended.
 func (p *pin) wait() *wait {
 	l := p.list
-	if p.exceptOwnLock && l.waits[l.latest].competesFor(p.hold.queue.GetLock()) {
+	if p.exceptOwnLock && l.waits[l.latest].competesFor(p.hold.queue.Name) {
 		return l.waits[l.other]
 	}
 	return l.waits[l.latest]
@@ -54,23 +54,23 @@ func (p *pin) wait() *wait {
 func (l *waitList) add(w *wait) {
 	l.waits = append(l.waits, w)
 	w.acquire.lists = append(w.acquire.lists, l)
-	if w.GetReplaces() != 0 {
+	if w.Replaces != 0 {
 		return
 	}
 	if l.lastCompeting == nil {
 		l.lastCompeting = map[string]uint64{}
 	}
-	l.lastCompeting[w.lock] = max(l.lastCompeting[w.lock], w.GetSince())
+	l.lastCompeting[w.lock] = max(l.lastCompeting[w.lock], w.Since)
 }
 
 func (l *waitList) sortWaits() {
-	slices.SortStableFunc(l.waits, func(a, b *wait) int { return cmp.Compare(a.GetSince(), b.GetSince()) })
+	slices.SortStableFunc(l.waits, func(a, b *wait) int { return cmp.Compare(a.Since, b.Since) })
 	l.latest, l.other = len(l.waits)-1, len(l.waits)-1
 }
 
 // beganDuring reports whether a wait has begun during a hold. The list may be nil.
 func (l *waitList) beganDuring(h *pinnedHold) bool {
-	return l != nil && l.waits[len(l.waits)-1].GetSince() >= h.GetGranted()
+	return l != nil && l.waits[len(l.waits)-1].Since >= h.Granted
 }
 
 // competesFor reports whether a wait that began at since or later competes for a lock.
@@ -84,7 +84,7 @@ func (l *waitList) competesFor(lock string, since uint64) bool {
 
 // pinWhileAll pins a hold while all waits that began during it are stuck, unless one competes for its lock.
 func (l *waitList) pinWhileAll(h *pinnedHold) {
-	if l.beganDuring(h) && !l.competesFor(h.queue.GetLock(), h.GetGranted()) {
+	if l.beganDuring(h) && !l.competesFor(h.queue.Name, h.Granted) {
 		l.ofAll = append(l.ofAll, h.newPin(l))
 	}
 }
@@ -103,7 +103,7 @@ func (l *waitList) pinWhileAny(h *pinnedHold, exceptOwnLock bool) {
 	if l.ofAnyByLock == nil {
 		l.ofAnyByLock = map[string][]*pin{}
 	}
-	lock := h.queue.GetLock()
+	lock := h.queue.Name
 	l.ofAnyByLock[lock] = append(l.ofAnyByLock[lock], p)
 }
 
@@ -133,7 +133,7 @@ func (l *waitList) findLatest() {
 		l.latest--
 	}
 	l.ofAny = l.endAfter(l.latest, l.ofAny)
-	if l.latest < 0 || l.waits[l.latest].GetReplaces() != 0 {
+	if l.latest < 0 || l.waits[l.latest].Replaces != 0 {
 		return
 	}
 	lock := l.waits[l.latest].lock
@@ -151,7 +151,7 @@ func (l *waitList) findLatest() {
 func (l *waitList) endAfter(index int, pins []*pin) []*pin {
 	for len(pins) > 0 {
 		last := pins[len(pins)-1]
-		if index >= 0 && last.granted() <= l.waits[index].GetSince() {
+		if index >= 0 && last.granted() <= l.waits[index].Since {
 			break
 		}
 		last.end()

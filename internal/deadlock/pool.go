@@ -1,9 +1,8 @@
-package client
+package deadlock
 
 import (
 	"cmp"
-
-	dlmv1 "dlm/api/dlm/v1"
+	"slices"
 )
 
 // In a pool, a hold blocks a wait only with the slots that the wait could get: those in service and
@@ -11,13 +10,13 @@ import (
 
 // needsSlots reports whether only the slots of a pool can keep the wait from its lock.
 func (w *wait) needsSlots() bool {
-	return w.queue.GetPool() != nil && w.queue.exclusive == 0 && w.GetMode() == dlmv1.Mode_MODE_SHARED
+	return w.queue.Pool != nil && w.queue.exclusive == 0 && w.Mode == Shared
 }
 
 // lacksSlots reports whether the pinned holds leave the wait too few slots.
 func (w *wait) lacksSlots() bool {
-	usable := w.usableBelow(dlmv1.MaxPoolSlots)
-	if usable < w.GetWeight() {
+	usable := w.usableBelow(w.queue.Pool.Size)
+	if usable < w.Weight {
 		return false // the pool is paused, so it waits for an operator
 	}
 	pinned := uint64(0)
@@ -26,21 +25,21 @@ func (w *wait) lacksSlots() bool {
 			pinned += w.usableOf(h)
 		}
 	}
-	return pinned+w.GetWeight() > usable
+	return pinned+w.Weight > usable
 }
 
 // usableOf counts the slots of a hold that the wait could get.
 func (w *wait) usableOf(h *pinnedHold) (n uint64) {
-	for _, r := range h.GetSlots() {
-		n += w.usableBelow(r.GetFirst()+r.GetCount()) - w.usableBelow(r.GetFirst())
+	for _, r := range h.Slots {
+		n += w.usableBelow(r.First+r.Count) - w.usableBelow(r.First)
 	}
 	return n
 }
 
 // usableBelow counts the slots below a number that the wait could get.
 func (w *wait) usableBelow(end uint64) uint64 {
-	pool := PoolInfo{w.queue.GetPool()}
-	end = min(end, pool.GetSize(), cmp.Or(w.GetSlotsBelow(), end))
-	disabled, _ := pool.searchDisabled(end)
+	pool := w.queue.Pool
+	end = min(end, pool.Size, cmp.Or(w.SlotsBelow, end))
+	disabled, _ := slices.BinarySearch(pool.Disabled, end)
 	return end - uint64(disabled)
 }

@@ -1,12 +1,8 @@
-package client
+package deadlock
 
-import (
-	"slices"
+import "slices"
 
-	dlmv1 "dlm/api/dlm/v1"
-)
-
-// waitSearch is the search of waitgraph.go under one of its rules.
+// waitSearch is the search of graph.go under one of its rules.
 type waitSearch struct {
 	queues   []*lockQueue
 	acquires []*waitingAcquire
@@ -22,7 +18,7 @@ type waitSearch struct {
 
 // lockQueue is a lock during a search.
 type lockQueue struct {
-	*dlmv1.LockInfo
+	*Lock
 	search *waitSearch
 	waits  []*wait // in the order of serving, from the first that may be stuck
 	holds  []*pinnedHold
@@ -34,14 +30,14 @@ type lockQueue struct {
 
 // pinnedHold is a hold that may be pinned.
 type pinnedHold struct {
-	*dlmv1.Holder
+	*Holder
 	queue *lockQueue
 	pins  []*pin
 	left  int // number of pins that have not ended
 }
 
 // search finds the stuck waits under a rule.
-func (g *waitGraph) search(rule func(*waitSearch, *pinnedHold)) *waitSearch {
+func (g *Graph) search(rule func(*waitSearch, *pinnedHold)) *waitSearch {
 	s := &waitSearch{
 		bySession: map[uint64]*waitList{}, byProcess: map[process]*waitList{}, nestedIn: map[uint64]*waitList{},
 		libraries: map[string]*waitList{}, unnamed: map[string]*waitList{},
@@ -70,12 +66,12 @@ func (g *waitGraph) search(rule func(*waitSearch, *pinnedHold)) *waitSearch {
 	return s
 }
 
-func (s *waitSearch) addWaits(g *waitGraph) {
+func (s *waitSearch) addWaits(g *Graph) {
 	behindOwn, acquires := waitsBehindOwnHold(g.locks), map[waitID]*waitingAcquire{}
 	for _, l := range g.locks {
-		q := &lockQueue{LockInfo: l, search: s}
+		q := &lockQueue{Lock: l, search: s}
 		s.queues = append(s.queues, q)
-		for _, waiter := range l.GetWaiters() {
+		for _, waiter := range l.Waiters {
 			id := idOf(waiter)
 			if acquires[id] == nil {
 				acquires[id] = &waitingAcquire{stuck: true}
@@ -89,11 +85,11 @@ func (s *waitSearch) addWaits(g *waitGraph) {
 	}
 }
 
-func (q *lockQueue) add(waiter *dlmv1.Waiter, a *waitingAcquire) *wait {
-	w := &wait{Waiter: waiter, lock: q.GetLock(), queue: q, acquire: a}
+func (q *lockQueue) add(waiter *Waiter, a *waitingAcquire) *wait {
+	w := &wait{Waiter: waiter, lock: q.Name, queue: q, acquire: a}
 	a.waits = append(a.waits, w)
 	a.blocked++
-	if w.GetReplaces() != 0 { // a lock has one upgrade at most, which is served first
+	if w.Replaces != 0 { // a lock has one upgrade at most, which is served first
 		q.waits = slices.Insert(q.waits, 0, w)
 	} else {
 		q.waits = append(q.waits, w)
@@ -104,14 +100,14 @@ func (q *lockQueue) add(waiter *dlmv1.Waiter, a *waitingAcquire) *wait {
 // index records a wait that may pin holds.
 func (s *waitSearch) index(w *wait) {
 	p, named := processOf(w)
-	listIn(s, s.bySession, w.GetSession()).add(w)
+	listIn(s, s.bySession, w.Session).add(w)
 	listIn(s, s.byProcess, p).add(w)
 	for _, outer := range named.Under {
 		listIn(s, s.nestedIn, outer).add(w)
 	}
 	switch {
 	case named.PID == "":
-		listIn(s, s.unnamed, w.GetWho()).add(w)
+		listIn(s, s.unnamed, w.Who).add(w)
 	case !named.Command:
 		listIn(s, s.libraries, named.Host).add(w)
 	}
@@ -127,8 +123,8 @@ func listIn[K comparable](s *waitSearch, lists map[K]*waitList, key K) *waitList
 
 // addHolds pins the holds that do not end by themselves.
 func (q *lockQueue) addHolds(rule func(*waitSearch, *pinnedHold)) {
-	for _, holder := range q.GetHolders() {
-		if holder.GetRevoked() || holder.GetHoldDeadline() != 0 {
+	for _, holder := range q.Holders {
+		if holder.Revoked || holder.HoldDeadline != 0 {
 			continue
 		}
 		h := &pinnedHold{Holder: holder, queue: q}
@@ -141,13 +137,13 @@ func (q *lockQueue) addHolds(rule func(*waitSearch, *pinnedHold)) {
 }
 
 func (w *wait) upgrades(h *pinnedHold) bool {
-	return w.GetReplaces() != 0 && w.GetReplaces() == h.GetToken()
+	return w.Replaces != 0 && w.Replaces == h.Token
 }
 
 // pinByOwnWait pins a hold if a nested command is stuck, or if every wait that may be the holder's own is.
 func (s *waitSearch) pinByOwnWait(h *pinnedHold) {
-	s.nestedIn[h.GetSession()].pinWhileAny(h, true)
-	own := s.bySession[h.GetSession()]
+	s.nestedIn[h.Session].pinWhileAny(h, true)
+	own := s.bySession[h.Session]
 	if !own.beganDuring(h) {
 		p, _ := processOf(h)
 		own = s.byProcess[p]
@@ -159,7 +155,7 @@ func (s *waitSearch) pinByOwnWait(h *pinnedHold) {
 func (s *waitSearch) pinByAnyThread(h *pinnedHold) {
 	p, _ := processOf(h)
 	s.byProcess[p].pinWhileAny(h, false)
-	s.nestedIn[h.GetSession()].pinWhileAny(h, false)
+	s.nestedIn[h.Session].pinWhileAny(h, false)
 }
 
 // pinByUnidentified also considers the waits whose labels cannot rule out that they are the holder's.
@@ -168,7 +164,7 @@ func (s *waitSearch) pinByUnidentified(h *pinnedHold) {
 	s.pinByAnyThread(h)
 	switch _, named := processOf(h); {
 	case named.PID == "":
-		s.unnamed[h.GetWho()].pinWhileAny(h, true)
+		s.unnamed[h.Who].pinWhileAny(h, true)
 	case named.Command:
 		s.libraries[named.Host].pinWhileAny(h, true)
 	}
@@ -180,8 +176,8 @@ func (h *pinnedHold) newPin(l *waitList) *pin {
 	h.left++
 	if q := h.queue; h.left == 1 {
 		q.pinned++
-		q.exclusive += exclusiveCount(h.GetMode())
-		q.weight += h.GetWeight()
+		q.exclusive += exclusiveCount(h.Mode)
+		q.weight += h.Weight
 	}
 	return p
 }
@@ -191,14 +187,14 @@ func (h *pinnedHold) unpin() {
 	h.left--
 	if q := h.queue; h.left == 0 {
 		q.pinned--
-		q.exclusive -= exclusiveCount(h.GetMode())
-		q.weight -= h.GetWeight()
+		q.exclusive -= exclusiveCount(h.Mode)
+		q.weight -= h.Weight
 		q.search.changed = append(q.search.changed, q)
 	}
 }
 
-func exclusiveCount(mode dlmv1.Mode) int {
-	if mode == dlmv1.Mode_MODE_EXCLUSIVE {
+func exclusiveCount(mode Mode) int {
+	if mode == Exclusive {
 		return 1
 	}
 	return 0
@@ -216,8 +212,8 @@ func (q *lockQueue) conflicts(w *wait) bool {
 	if w.needsSlots() {
 		return w.lacksSlots()
 	}
-	exclusive := q.exclusive > 0 || w.GetMode() == dlmv1.Mode_MODE_EXCLUSIVE
-	return exclusive || w.GetWeight() > q.GetPermits()-min(q.GetPermits(), q.weight)
+	exclusive := q.exclusive > 0 || w.Mode == Exclusive
+	return exclusive || w.Weight > q.Permits-min(q.Permits, q.weight)
 }
 
 // serve frees the first waits. It stops at a stuck one, which no later one overtakes.
@@ -243,7 +239,7 @@ func (s *waitSearch) free(a *waitingAcquire) {
 	}
 	a.stuck = false
 	for _, l := range a.lists {
-		l.freed(a.waits[0].GetSince())
+		l.freed(a.waits[0].Since)
 	}
 	for _, w := range a.waits {
 		s.changed = append(s.changed, w.queue)
@@ -258,10 +254,10 @@ type block struct {
 	until *waitingAcquire
 }
 
-func (b block) describe() Stuck {
-	return Stuck{
-		Session: b.wait.GetSession(), Label: b.wait.GetLabel(), Lock: b.wait.lock,
-		BlockedBy: b.by.GetSession(), BlockerLabel: b.by.GetLabel(), BlockerToken: b.token,
+func (b block) describe() Step {
+	return Step{
+		Session: b.wait.Session, Label: b.wait.Label, Lock: b.wait.lock,
+		BlockedBy: b.by.owner().session, BlockerLabel: b.by.owner().label, BlockerToken: b.token,
 	}
 }
 
@@ -291,7 +287,7 @@ func (a *waitingAcquire) block() block {
 	}
 	h := q.holds[slices.IndexFunc(q.holds, w.blockedBy)]
 	p := h.pins[slices.IndexFunc(h.pins, func(p *pin) bool { return !p.ended })]
-	return block{wait: w, by: h, token: h.GetToken(), until: p.wait().acquire}
+	return block{wait: w, by: h, token: h.Token, until: p.wait().acquire}
 }
 
 // blockedBy reports whether a hold is one of those that conflict with a blocked wait.

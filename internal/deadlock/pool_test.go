@@ -1,4 +1,4 @@
-package client
+package deadlock
 
 import (
 	"fmt"
@@ -41,7 +41,7 @@ func TestDeadlockInPool(t *testing.T) {
 			db.Waiters = append(db.Waiters, &dlmv1.Waiter{Session: id, Label: label(id)})
 		}
 		got := none
-		for _, stuck := range newWaitGraph([]*dlmv1.LockInfo{gpus, db}).report().Cycle {
+		for _, stuck := range graphOf([]*dlmv1.LockInfo{gpus, db}).Report().Cycle {
 			if stuck.Lock == "gpus" {
 				got = int(stuck.BlockerToken) - firstToken
 			}

@@ -1,10 +1,11 @@
-package client
+// Package deadlock finds a wait-for cycle in a list of locks, for the client and the web page.
+package deadlock
 
 import (
 	"maps"
 	"slices"
+	"time"
 
-	dlmv1 "dlm/api/dlm/v1"
 	"dlm/internal/label"
 )
 
@@ -17,6 +18,25 @@ import (
 //
 // The server does not know which waits pin a hold. Each of pinRules is one guess, and the first that
 // yields a cycle decides the report.
+
+// MinAge is how long a cycle must last. The threads of busy processes form short-lived cycles.
+const MinAge = 3 * time.Second
+
+// Report is the result of a search.
+type Report struct {
+	Cycle []Step // nil if none was found
+	Doubt string // why Cycle may be ordinary contention; empty for a deadlock
+}
+
+// Step is one wait of a cycle. It converts to client.Stuck, which explains the fields.
+type Step struct {
+	Session      uint64
+	Label        string
+	Lock         string
+	BlockedBy    uint64
+	BlockerLabel string
+	BlockerToken uint64
+}
 
 const threadsDoubt = "the holders have other threads or commands, which may still release these locks"
 
@@ -42,24 +62,29 @@ type waitingAcquire struct {
 
 // wait is an acquire's place in the queue of one lock.
 type wait struct {
-	*dlmv1.Waiter
+	*Waiter
 	lock    string
 	queue   *lockQueue
 	acquire *waitingAcquire
 	clear   bool // nothing blocks it at this lock
 }
 
-func idOf(w *dlmv1.Waiter) waitID { return waitID{w.GetSession(), w.GetSequence()} }
+func idOf(w *Waiter) waitID { return waitID{w.Session, w.Sequence} }
 
 // competesFor reports whether the wait is for another hold of a lock, and not an upgrade.
-func (w *wait) competesFor(lock string) bool { return w.lock == lock && w.GetReplaces() == 0 }
+func (w *wait) competesFor(lock string) bool { return w.lock == lock && w.Replaces == 0 }
 
 // party is a holder or a waiter.
-type party interface {
-	GetSession() uint64
-	GetLabel() string
-	GetWho() string
+type party interface{ owner() owner }
+
+// owner is the session of a party.
+type owner struct {
+	session    uint64
+	label, who string
 }
+
+func (h *Holder) owner() owner { return owner{h.Session, h.Label, h.Who} }
+func (w *Waiter) owner() owner { return owner{w.Session, w.Label, w.Who} }
 
 // process identifies the process of a session. Without a default label, a session is its own.
 // Containers can share a host name and a process ID, so the program counts too.
@@ -69,24 +94,26 @@ type process struct {
 }
 
 func processOf(p party) (process, label.Process) {
-	named, ok := label.Parse(p.GetLabel())
+	o := p.owner()
+	named, ok := label.Parse(o.label)
 	if !ok {
-		return process{session: p.GetSession()}, named
+		return process{session: o.session}, named
 	}
-	return process{who: p.GetWho(), program: named.Program, host: named.Host, pid: named.PID}, named
+	return process{who: o.who, program: named.Program, host: named.Host, pid: named.PID}, named
 }
 
-// waitGraph has the locks that have waiters.
-type waitGraph struct {
-	locks   []*dlmv1.LockInfo
+// Graph has the locks that have waiters.
+type Graph struct {
+	locks   []*Lock
 	endless map[waitID]bool // the waits that have no timeout
 }
 
-func newWaitGraph(locks []*dlmv1.LockInfo) *waitGraph {
-	g := &waitGraph{locks: locks, endless: map[waitID]bool{}}
+// NewGraph takes the locks that have waiters. A search knows nothing of any other lock.
+func NewGraph(locks []*Lock) *Graph {
+	g := &Graph{locks: locks, endless: map[waitID]bool{}}
 	for _, l := range locks {
-		for _, w := range l.GetWaiters() {
-			if w.GetWaitDeadline() == 0 {
+		for _, w := range l.Waiters {
+			if w.WaitDeadline == 0 {
 				g.endless[idOf(w)] = true
 			}
 		}
@@ -94,20 +121,35 @@ func newWaitGraph(locks []*dlmv1.LockInfo) *waitGraph {
 	return g
 }
 
-// ignoreWaitsNotIn treats the waits that have begun since an earlier read as ones that may end.
-func (g *waitGraph) ignoreWaitsNotIn(earlier *waitGraph) {
+// IgnoreWaitsNotIn treats the waits that have begun since an earlier read as ones that may end.
+func (g *Graph) IgnoreWaitsNotIn(earlier *Graph) {
 	maps.DeleteFunc(g.endless, func(id waitID, _ bool) bool { return !earlier.endless[id] })
 }
 
-// report returns the cycle of the first rule that yields one.
-func (g *waitGraph) report() DeadlockReport {
+// IgnoreYoungWaits treats the waits that have not lasted MinAge at a cluster time as ones that may end.
+// The rest of a cycle is at least as old, because only a wait that began during a hold can pin it.
+func (g *Graph) IgnoreYoungWaits(now uint64) {
+	for _, l := range g.locks {
+		for _, w := range l.Waiters {
+			if !HasLasted(w.Since, now) {
+				delete(g.endless, idOf(w))
+			}
+		}
+	}
+}
+
+// HasLasted reports whether a wait is old enough to be part of a deadlock. It takes cluster times.
+func HasLasted(since, now uint64) bool { return since+uint64(MinAge) <= now }
+
+// Report returns the cycle of the first rule that yields one.
+func (g *Graph) Report() Report {
 	for _, rule := range pinRules {
 		s := g.search(rule.pin)
 		cycle := s.cycle()
 		if cycle == nil {
 			continue
 		}
-		report := DeadlockReport{Doubt: rule.doubt}
+		report := Report{Doubt: rule.doubt}
 		for _, b := range cycle {
 			report.Cycle = append(report.Cycle, b.describe())
 		}
@@ -116,22 +158,22 @@ func (g *waitGraph) report() DeadlockReport {
 		}
 		return report
 	}
-	return DeadlockReport{}
+	return Report{}
 }
 
 // waitsBehindOwnHold returns the waits that conflict with a hold of their own session. They are
 // threads that take turns with a lock, so they pin no hold.
-func waitsBehindOwnHold(locks []*dlmv1.LockInfo) map[waitID]bool {
+func waitsBehindOwnHold(locks []*Lock) map[waitID]bool {
 	behind := map[waitID]bool{}
 	for _, l := range locks {
-		held := map[uint64]dlmv1.Mode{}
-		for _, h := range l.GetHolders() {
-			held[h.GetSession()] = h.GetMode()
+		held := map[uint64]Mode{}
+		for _, h := range l.Holders {
+			held[h.Session] = h.Mode
 		}
-		for _, w := range l.GetWaiters() {
-			mode, holds := held[w.GetSession()]
-			exclusive := mode == dlmv1.Mode_MODE_EXCLUSIVE || w.GetMode() == dlmv1.Mode_MODE_EXCLUSIVE
-			if holds && exclusive && w.GetReplaces() == 0 {
+		for _, w := range l.Waiters {
+			mode, holds := held[w.Session]
+			exclusive := mode == Exclusive || w.Mode == Exclusive
+			if holds && exclusive && w.Replaces == 0 {
 				behind[idOf(w)] = true
 			}
 		}
