@@ -30,6 +30,8 @@ func browse(op *dlmv1.Browse) *dlmv1.Read {
 type overviewIn struct {
 	Prefix string `json:"prefix" doc:"Consider only names with this prefix."`
 	Limit  number `json:"limit" doc:"Maximum length of each list. Default 100, at most 1000."`
+
+	Deadlock boolean `json:"deadlock" doc:"Also search the readable locks for a deadlock. It cannot be combined with prefix."`
 }
 
 type overviewOut struct {
@@ -45,6 +47,8 @@ type overviewOut struct {
 	Blocked   []*poolInfo    `json:"blocked_pools" doc:"Pools with a free slot whose next waiter needs more slots than are in service, in order of name."`
 	Losses    []agedLoss     `json:"losses" doc:"The latest losses, newest first."`
 	partialOut
+
+	Deadlock *deadlockSearch `json:"deadlock,omitempty" doc:"The search, if requested. It is up to 3 s old. A busy server sends one of up to 15 s, or none."`
 }
 
 type stuckHold struct {
@@ -74,6 +78,9 @@ type readableCounts struct {
 }
 
 func (h *Handler) overview(c *call, in *overviewIn) (*overviewOut, error) {
+	if in.Deadlock && in.Prefix != "" {
+		return nil, invalid("deadlock cannot be combined with prefix")
+	}
 	view := &dlmv1.Browse_Overview{Overview: &dlmv1.Browse_Ranking{Prefix: in.Prefix, Limit: uint64(in.Limit)}}
 	view.Overview.Queues = min(cmp.Or(uint64(in.Limit), rankedQueues), rankedQueues)
 	a, err := h.Calls.Query(c, browse(&dlmv1.Browse{View: view, Parties: briefParties}))
@@ -90,6 +97,9 @@ func (h *Handler) overview(c *call, in *overviewIn) (*overviewOut, error) {
 	}
 	out := overviewOf(a)
 	out.ClusterID, out.Caller, out.Members = status.ClusterID, status.Caller, members.Members
+	if in.Deadlock {
+		out.Deadlock = h.deadlockFor(c, a)
+	}
 	return out, nil
 }
 

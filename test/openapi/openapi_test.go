@@ -170,6 +170,7 @@ func TestOpenAPI(t *testing.T) {
 	d.call(200, "acquireLock", "ml/gpus", object{"mode": "shared", "pool": true, "ttl": 3600})
 	d.call(200, "listPools", "?prefix=ml/", nil)
 	d.call(200, "getOverview", "", nil)
+	d.call(200, "getOverview", "?deadlock=true", nil)
 	d.call(200, "getSession", "1", nil)
 	d.call(409, "removePool", "ml/gpus", object{})
 	d.call(200, "removePool", "missing", object{})

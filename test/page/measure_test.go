@@ -48,7 +48,10 @@ func TestMeasure(t *testing.T) {
 			t.Logf("ms until the first screen, with %d ms of latency: %s", rtt, spread(times))
 		}
 		b.sees("body", "100,000", "1,000 waiters")
-		b.Eval(`[...new Set(performance.getEntriesByType("resource").map(r => r.name).filter(n => n.includes("/v1/")))]`, &requests)
+		// An open page repeats the latest request for each path. Only the first overview has no search.
+		const urls = `performance.getEntriesByType("resource").map(r => r.name).filter(n => n.includes("/v1/"))`
+		b.Until(urls + `.some(n => n.includes("deadlock"))`)
+		b.Eval(`[...new Map(`+urls+`.map(n => [new URL(n).pathname, n])).values()]`, &requests)
 	})
 	began := time.Now()
 	c.fetch(c.url + "v1/locks?readable=true&find=nothing")

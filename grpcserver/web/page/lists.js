@@ -124,6 +124,7 @@ const pools = {
   },
   key: (p) => p.pool,
   name: (p) => p.pool,
+  warn: (p) => Boolean(p.blocked),
   columns: [
     { title: "Pool", show: (p) => lockLink(p.pool, p), order: (p) => p.pool },
     { title: "Slots", show: (p) => [slotMeter(p), muted(usageOf(p))] },

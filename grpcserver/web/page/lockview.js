@@ -5,7 +5,7 @@ import { el } from "./dom.js";
 import { count, duration, slotList } from "./format.js";
 import { holderCount, modeOf, nextWaiter, skippedRun, stateOf, waiterCount, wishOf } from "./holds.js";
 import { labelOf, linked, plain, sessionLink, who } from "./links.js";
-import { blockedBy, deadlockHint } from "./obstacles.js";
+import { blockedBy, howToUnblock, whyBlocked } from "./obstacles.js";
 import { covers } from "./permissions.js";
 import { poolButtons, slotCard } from "./poolview.js";
 import { revokeAllButton, revokeButton } from "./revoke.js";
@@ -46,6 +46,8 @@ function lockView(lock, past, may, asPool) {
     actions: [mayChange && counted && poolButtons(lock), mayRevoke && lock.holders.length > 1 && revokeAllButton(lock)],
     body: [
       asPool && !lock.pool && notice("", "No pool of this name is defined."),
+      lock.pool?.blocked &&
+        notice("amber", el("b", {}, "The pool is blocked. "), whyBlocked(lock.pool), " ", howToUnblock),
       el(
         "div.columns.reversed",
         {},
@@ -156,6 +158,5 @@ function queue(lock) {
       table(columns, waiters, (w) => w.session),
     ),
     remainder(lock.unlisted_waiters, "waiter"),
-    deadlockHint(),
   );
 }

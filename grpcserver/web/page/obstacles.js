@@ -5,7 +5,7 @@ import { count, duration } from "./format.js";
 import { holderName, nextWaiter, wishOf } from "./holds.js";
 import { plain, who } from "./links.js";
 import { addressOf } from "./route.js";
-import { commaList, footnote, muted } from "./widgets.js";
+import { commaList, muted } from "./widgets.js";
 
 /** @type {(parts: Content[], separator: string) => Content} */
 const joined = (parts, separator) => parts.filter(Boolean).map((part, i) => [i > 0 && separator, part]);
@@ -48,4 +48,8 @@ function shortage(missing, pool) {
   return `slots that are out of service: it needs ${count(missing, "more slot")}`;
 }
 
-export const deadlockHint = () => footnote("To find deadlocks, run ", el("code", {}, "dlm locks --deadlock"));
+/** @param {Pool} pool which is blocked */
+export const whyBlocked = ({ missing_slots = 0 }) =>
+  `The next waiter needs ${count(missing_slots, "more slot")} in service. Nobody passes it, so the free slots stay idle.`;
+
+export const howToUnblock = "Enable or add slots, or stop that waiter.";

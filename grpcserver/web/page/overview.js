@@ -1,11 +1,12 @@
 // The first screen: what needs attention.
 
+import { isDeadlocked, meaningOfWaits, searchNote, withCycle } from "./deadlock.js";
 import { el } from "./dom.js";
 import { count, duration } from "./format.js";
 import { byName, memberName, problemOf, roleOf, stallOf } from "./health.js";
 import { longestWait, nextWaiter, skippedRun, waiterCount } from "./holds.js";
 import { lockLink, plain, who } from "./links.js";
-import { blockedBy, deadlockHint } from "./obstacles.js";
+import { blockedBy, howToUnblock, whyBlocked } from "./obstacles.js";
 import { coversAll } from "./permissions.js";
 import { slotMeter, usageOf } from "./slots.js";
 import { age, badge, card, commaList, empty, footnote, muted } from "./widgets.js";
@@ -33,19 +34,23 @@ export function attention(overview, stale) {
   const quiet = overview.counts.contended + overview.counts.full_pools + losses.length === 0;
   const side = el("div.stack", {}, fullPools(overview), recentLosses(losses));
   const queues = overview.counts.contended > 1 && longestQueues(overview);
-  return [
-    verdict(overview, losses.length, stale),
+  const cards = [
+    blockedPools(overview),
     stuckHolds(overview),
     !quiet && el(queues ? "div.columns.three" : "div.columns", {}, queues, longestWaits(overview), side),
   ];
+  return [verdict(overview, losses.length, stale), withCycle(overview, cards)];
 }
 
 /** @type {(overview: Overview, losses: number) => string[]} */
-function findingsOf({ members, counts, partial }, losses) {
+function findingsOf(overview, losses) {
+  const { members, counts, partial } = overview;
   const unhealthy = members.filter(problemOf).length;
-  const { stuck = 0 } = counts;
+  const { stuck = 0, blocked_pools = 0 } = counts;
   return [
+    isDeadlocked(overview) && "A deadlock",
     unhealthy > 0 && count(unhealthy, "unhealthy member"),
+    blocked_pools > 0 && count(blocked_pools, "blocked pool"),
     stuck > 0 && count(stuck, "stuck hold"),
     counts.waiters > 0 &&
       `${partial ? "over " : ""}${count(counts.waiters, "waiter")} on ${count(counts.contended, "lock")}`,
@@ -78,7 +83,7 @@ function verdict(overview, losses, stale) {
     const text = "The cluster is healthy. Nobody waits, no pool is full, and no lock was lost in the last hour.";
     look = { tone: "green", sign: "✓", title: "All is well", text };
   } else if (findings.length === 1 && counts.waiters > 0) {
-    const text = "The cluster is healthy. Waiting alone is no fault: an election's standbys always wait.";
+    const text = `The cluster is healthy. ${meaningOfWaits(overview)}`;
     look = { tone: "blue", sign: "i", title, text };
   }
   return el(
@@ -106,7 +111,8 @@ function memberChip(member) {
 }
 
 /** @param {Overview} overview */
-function longestWaits({ contended, counts, partial }) {
+function longestWaits(overview) {
+  const { contended, counts, partial } = overview;
   const entries = contended.map((lock) =>
     entry(
       lock.lock,
@@ -123,7 +129,7 @@ function longestWaits({ contended, counts, partial }) {
     entries.length > 0 ? entries : empty("Nobody waits."),
     unlisted > 0 && footnote(`${count(unlisted, "more lock has", "more locks have")} waiters.`),
     partial && footnote("There are too many contended locks to rank them all."),
-    entries.length > 0 && deadlockHint(),
+    entries.length > 0 && searchNote(overview),
   );
 }
 
@@ -163,18 +169,32 @@ function stuckHolds({ stuck = [], counts }) {
 }
 
 /** @param {Overview} overview */
+function blockedPools({ blocked_pools = [], counts }) {
+  if (blocked_pools.length === 0) return "";
+  const entries = blocked_pools.map((pool) => poolEntry(pool, whyBlocked(pool)));
+  const unlisted = (counts.blocked_pools ?? 0) - entries.length;
+  return card(
+    "Blocked pools",
+    more("#pools", "All pools"),
+    el("div.across", {}, entries),
+    footnote(howToUnblock, unlisted > 0 && ` ${count(unlisted, "more pool is", "more pools are")} blocked.`),
+  );
+}
+
+/** @type {(pool: Pool, ...lines: Content[]) => Content} */
+const poolEntry = (pool, ...lines) =>
+  entry(
+    pool.pool,
+    lockLink(pool.pool, pool),
+    muted(count(pool.waiters, "waiter")),
+    slotMeter(pool),
+    muted(usageOf(pool)),
+    ...lines,
+  );
+
+/** @param {Overview} overview */
 function fullPools({ full_pools, counts }) {
-  const entries = full_pools
-    .slice(0, sideRows)
-    .map((pool) =>
-      entry(
-        pool.pool,
-        lockLink(pool.pool, pool),
-        muted(count(pool.waiters, "waiter")),
-        slotMeter(pool),
-        muted(usageOf(pool)),
-      ),
-    );
+  const entries = full_pools.slice(0, sideRows).map((pool) => poolEntry(pool));
   const unlisted = counts.full_pools - entries.length;
   return card(
     "Full pools",

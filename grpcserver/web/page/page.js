@@ -1,7 +1,7 @@
 // Connects the address, the requests and the views:
 //
 //   route.js --> three feeds (feed.js, api.js) --> views --> dom.js
-//                  overview                          header.js, overview.js
+//                  overview                          header.js, overview.js, deadlock.js
 //                  rows                              listview.js, with the columns of lists.js
 //                  detail                            sheet.js, with lockview.js or sessionview.js
 //
@@ -10,6 +10,7 @@
 
 import { get } from "./api.js";
 import { changes, dismiss } from "./confirm.js";
+import { isInCycle, searchedOverview, withCycle } from "./deadlock.js";
 import { byId, update } from "./dom.js";
 import { Feed } from "./feed.js";
 import { drawHeader, drawWarnings, revealTab } from "./header.js";
@@ -55,7 +56,13 @@ function draw() {
   const visible = data && rows.data; // or the overview would push the rows down when it arrives
   if (drawn.route !== route || drawn.rows !== visible) drawRows(list, route.params, visible);
   drawn = { route, rows: visible };
-  if (data && detail.data) drawSheet(detail.data(data.may));
+  if (data && detail.data) drawDetail(detail.data(data.may), data);
+}
+
+/** @type {(view: Detail, data: Overview) => void} */
+function drawDetail(view, data) {
+  const involved = route.detail && isInCycle(data, route.detail);
+  drawSheet(involved ? { ...view, body: withCycle(data, view.body) } : view);
 }
 
 /**
@@ -113,7 +120,8 @@ function start() {
   refused = false;
   requested = "";
   for (const feed of feeds) feed.stop();
-  overview.start(() => get("overview", { limit: overviewRows }));
+  // The first screen does not wait for the deadlock search.
+  overview.start(() => (overview.data ? searchedOverview(overviewRows) : get("overview", { limit: overviewRows })));
   navigate();
 }
 

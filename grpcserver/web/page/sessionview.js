@@ -6,7 +6,7 @@ import { count, duration, slotList } from "./format.js";
 import { stateOf, waiterCount, whatIsRecorded, wishOf } from "./holds.js";
 import { labelOf, linked, lockLink, plain } from "./links.js";
 import { history } from "./lists.js";
-import { blockedBy, deadlockHint } from "./obstacles.js";
+import { blockedBy } from "./obstacles.js";
 import { covers, coversAll } from "./permissions.js";
 import { revokeButton, revokeSessionButton } from "./revoke.js";
 import { age, badge, card, empty, facts, muted, notice, table } from "./widgets.js";
@@ -37,7 +37,7 @@ function sessionView(id, locks, past, may) {
   const uses = el(
     "div.stack",
     {},
-    card("Waits for", "", waits.length > 0 ? [waits.map(waitEntry), deadlockHint()] : empty("Nothing.")),
+    card("Waits for", "", waits.length > 0 ? waits.map(waitEntry) : empty("Nothing.")),
     card("Holds", "", holds.length > 0 ? holds.map((hold) => holdEntry(hold, may)) : empty("Nothing.")),
   );
   return {

@@ -39,7 +39,9 @@ export function usageOf(pool) {
   const parts = tallyOf(pool)
     .filter(({ n }) => n > 0)
     .map(({ state, n }) => `${n} ${state}`);
-  return (pool.in_service === 0 ? ["paused", ...parts] : parts).join(", ");
+  if (pool.in_service === 0) parts.unshift("paused");
+  if (pool.blocked) parts.unshift("blocked");
+  return parts.join(", ");
 }
 
 /**

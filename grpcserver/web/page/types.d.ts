@@ -68,6 +68,8 @@ interface Pool {
   draining: number;
   waiters: number;
   exclusive?: boolean;
+  blocked?: boolean;
+  missing_slots?: number;
   disabled: DisabledSlot[];
 }
 
@@ -141,17 +143,34 @@ interface Permitted {
   pools: string[];
 }
 
+interface BlockedWait {
+  lock: string;
+  waiter: Waiter;
+  holder?: Holder;
+  behind?: Waiter;
+}
+
 interface Overview {
   cluster_id: string;
   caller?: string;
   members: Member[];
   may: Permitted;
-  counts: { locks: number; contended: number; waiters: number; pools: number; full_pools: number; stuck?: number };
+  counts: {
+    locks: number;
+    contended: number;
+    waiters: number;
+    pools: number;
+    full_pools: number;
+    blocked_pools?: number;
+    stuck?: number;
+  };
   contended: LockState[];
   /** An older leader sends neither this nor the stuck holds. */
   longest_queues?: LockState[];
   stuck?: { lock: string; holder: Holder }[];
   full_pools: Pool[];
+  blocked_pools?: Pool[];
+  deadlock?: { cycle: BlockedWait[]; doubt?: string; partial?: boolean };
   losses: (EndedHold & { age_seconds: number })[];
   partial?: boolean;
 }

@@ -1,0 +1,91 @@
+// The server's search for a wait-for cycle.
+
+import { asFailure, get } from "./api.js";
+import { el } from "./dom.js";
+import { count } from "./format.js";
+import { lockLink, who } from "./links.js";
+import { covers, coversAll } from "./permissions.js";
+import { revokeButton } from "./revoke.js";
+import { age, badge, card, footnote, muted } from "./widgets.js";
+
+const mostSteps = 20;
+
+/**
+ * Reads the overview with a search. An older leader rejects the parameter.
+ * @param {number} limit
+ */
+export const searchedOverview = (limit) =>
+  get("overview", { limit, deadlock: true }).catch((error) => {
+    if (asFailure(error).status !== 400) throw error;
+    return get("overview", { limit });
+  });
+
+/** @param {Overview} overview */
+export const isDeadlocked = ({ deadlock }) => Boolean(deadlock?.cycle.length && !deadlock.doubt);
+
+/** @type {(overview: Overview, detail: {kind: string, name: string}) => boolean} */
+export function isInCycle({ deadlock }, { kind, name }) {
+  const cycle = deadlock?.cycle ?? [];
+  if (kind !== "session") return cycle.some(({ lock }) => lock === name);
+  return cycle.flatMap(({ waiter, holder, behind }) => [waiter, holder, behind]).some((p) => p?.session === name);
+}
+
+/**
+ * Says what the search makes of the waits, for the verdict.
+ * @param {Overview} overview
+ */
+export function meaningOfWaits({ deadlock }) {
+  if (!deadlock) return "The search for a deadlock has no result yet.";
+  if (deadlock.cycle.length > 0) return "Some clients may be waiting for each other.";
+  if (deadlock.partial) return "The search for a deadlock was cut short.";
+  return "Waiting alone is no fault: an election's standbys always wait.";
+}
+
+/** @type {(overview: Overview) => Content} */
+export function searchNote({ deadlock, may }) {
+  const all = coversAll(may.read);
+  const command = [el("code", {}, "dlm locks --deadlock"), !all && [" ", el("code", {}, "--readable")]];
+  if (!deadlock) return footnote("No result of the deadlock search yet. You can also run ", command);
+  if (deadlock.partial) return footnote("Too many waits to search them all for a deadlock. Run ", command);
+  if (deadlock.doubt) return footnote("A possible deadlock is shown below. In a terminal: ", command);
+  if (deadlock.cycle.length > 0) return "";
+  return footnote(`No deadlock found${all ? "" : " in the locks that you may read"}. In a terminal: `, command);
+}
+
+/**
+ * Puts a deadlock before other content. A doubtful cycle comes last, because threads and custom labels
+ * often cause one.
+ * @type {(overview: Overview, content: Content) => Content}
+ */
+export const withCycle = (overview, content) =>
+  isDeadlocked(overview) ? [cycleCard(overview), content] : [content, cycleCard(overview)];
+
+/** @type {(overview: Overview) => Content} */
+function cycleCard({ deadlock, may }) {
+  if (!deadlock?.cycle.length) return "";
+  const { cycle, doubt } = deadlock;
+  const steps = cycle.slice(0, mostSteps).map((step) => stepEntry(step, !doubt && covers(may.revoke, step.lock)));
+  const unlisted = cycle.length - steps.length;
+  const advice = doubt
+    ? `This may be ordinary contention: ${doubt}.`
+    : "These clients wait for each other. Unless another thread of a holder releases its lock, " +
+      "revoke the hold that is safest to interrupt.";
+  return card(
+    doubt ? "Possible deadlock" : "Deadlock",
+    badge(`cycle of ${count(cycle.length, "wait")}`, doubt ? "blue" : "amber"),
+    steps,
+    footnote(unlisted > 0 && `Not shown: ${count(unlisted, "more wait")}. `, advice),
+  );
+}
+
+/** @type {(step: BlockedWait, revocable: boolean) => Content} */
+function stepEntry({ lock, waiter, holder, behind }, revocable) {
+  const wait = [who(waiter), " has waited ", age(waiter.age_seconds), " for ", lockLink(lock)];
+  const blocker = holder ? ["Held by ", who(holder)] : behind && ["Behind the earlier waiter ", who(behind)];
+  return el(
+    "div.entry.spread",
+    { "data-key": `${waiter.session} ${lock}` },
+    el("div", {}, el("p", {}, wait), muted(blocker)),
+    holder && revocable && revokeButton({ lock, holders: [holder], waiters: [] }, holder),
+  );
+}
