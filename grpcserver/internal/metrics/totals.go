@@ -28,7 +28,7 @@ type totals struct {
 	syncs    prometheus.Histogram
 
 	diskMoves  *prometheus.CounterVec // by reason
-	lastBackup *prometheus.GaugeVec // without labels, so that it has no series until it is set
+	lastBackup *prometheus.GaugeVec   // without labels, so that it has no series until it is set
 
 	// The counters of the modes, so that a grant looks up no label.
 	exclusive, shared prometheus.Counter
