@@ -177,6 +177,7 @@ func (n *Node) NextTimer() (at time.Duration, ok bool) {
 		next.add(n.peers.tickAt, true)
 		next.add(n.detector.CampaignAt())
 		next.add(n.handoverTimer())
+		next.add(n.detector.RivalDeadline(), len(n.peers.preVotes) > 0)
 	}
 	if n.log.busy {
 		return next.at, next.ok // everything below waits for LogDone, and a Flush follows that

@@ -143,6 +143,9 @@ func (d *Detector) AwaitsRival(now time.Duration) bool {
 	return now < v.openUntil && slices.ContainsFunc(v.rivals, silent)
 }
 
+// RivalDeadline returns the time from which AwaitsRival is false.
+func (d *Detector) RivalDeadline() time.Duration { return d.vacancy.openUntil }
+
 // GrantedPreVote records that this member supports a rival, and gives way to it.
 func (d *Detector) GrantedPreVote(now time.Duration, rival, term uint64) {
 	if v := &d.vacancy; d.leader == 0 && v.settle(rival, term) {
