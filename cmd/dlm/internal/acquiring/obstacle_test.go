@@ -236,3 +236,13 @@ func TestHolderBehindAChainOfWaitersIsNamed(t *testing.T) {
 		t.Errorf("%q (%v) does not name %s", text, err, holder)
 	}
 }
+
+func TestReadersBehindATimedOutWriterAreNotCounted(t *testing.T) {
+	l := client.LockInfo{LockInfo: &dlmv1.LockInfo{}, Stamp: 30}
+	for _, granted := range []uint64{1, 2, 28, 29} {
+		l.Holders = append(l.Holders, &dlmv1.Holder{Token: granted, Granted: granted, Mode: dlmv1.Mode_MODE_SHARED})
+	}
+	if text := obstacleAt(l, &dlmv1.Waiter{Since: 10}).refusal(); !strings.HasSuffix(text, " and 1 more") {
+		t.Errorf("got %q", text)
+	}
+}

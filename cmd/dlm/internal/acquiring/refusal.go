@@ -73,10 +73,20 @@ func (o obstacle) refusalCause() string {
 		return "it goes first to " + o.describeNext(human.Span)
 	}
 	text := describeHolder(lockview.OfHolder(o.holders[0], o.lock.Stamp))
-	if n := len(o.holders) - 1; n > 0 {
+	if n := o.earlierHolders() - 1; n > 0 {
 		text += fmt.Sprintf(" and %d more", n)
 	}
 	return text
+}
+
+// earlierHolders counts the holds from before the acquire. Later ones may have waited behind it.
+func (o obstacle) earlierHolders() (n int) {
+	for _, h := range o.holders {
+		if h.GetGranted() <= o.own.GetSince() {
+			n++
+		}
+	}
+	return n
 }
 
 func describeHolder(h lockview.Party) string {
