@@ -90,6 +90,10 @@ func searchSnapshot(a *dlmv1.ReadAnswer) *deadlockSearch {
 	out.Doubt = report.Doubt
 	for _, step := range report.Cycle {
 		out.Cycle = append(out.Cycle, blockedWaitOf(step, byName[step.Lock], a.GetStamp()))
+		// An unlisted waiter may be another thread of a process in the cycle.
+		if out.Doubt == "" && byName[step.Lock].GetUnlistedWaiters() > 0 {
+			out.Doubt = "the search has read only a part of a queue in this cycle"
+		}
 	}
 	return out
 }

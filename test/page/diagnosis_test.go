@@ -129,7 +129,7 @@ func TestSkippedRuns(t *testing.T) {
 	if _, err := c.client.TryLock(t.Context(), "backup"); err == nil {
 		t.Fatal("a try got the held lock")
 	}
-	b.sees("#parts", "Skipped runs", "made a try fail")
+	b.sees("#parts", "Skipped runs", "A try failed during this hold")
 	b.visit("overview")
 	b.sees("#attention", "All is well")
 

@@ -67,8 +67,8 @@ export function heldBy(lock) {
 export const holderName = (hold) => [who(hold), stateOf(hold) && muted(` (${stateOf(hold)})`)];
 
 /**
- * Returns "" if the hold has made no try fail.
+ * Returns "" if no try has failed during the hold.
  * @param {Holder} hold
  */
 export const skippedRun = ({ failed_try_seconds: seconds }) =>
-  seconds === undefined ? "" : `Last made a try fail ${duration(seconds)} ago`;
+  seconds === undefined ? "" : `A try failed during this hold, ${duration(seconds)} ago`;
