@@ -127,7 +127,8 @@ func (s series) add(keep uint64, write func(io.Writer) error) (BackupView, error
 		return v, err
 	}
 	v.Backup = file.path
-	if v.Removed, err = s.prune(file, v, keep); err != nil {
+	v.Removed, err = s.prune(file, v, keep)
+	if err != nil {
 		return v, fmt.Errorf("wrote and verified %s, but cannot remove older backups: %w",
 			human.Printable(v.Backup), err)
 	}

@@ -55,7 +55,8 @@ func (p *partialBackup) begin() error {
 	if err := p.removeLeftovers(); err != nil {
 		return err
 	}
-	if p.dir, err = os.MkdirTemp(p.parent, ".dlm-"+p.cluster+"-*.tmp"); err != nil {
+	p.dir, err = os.MkdirTemp(p.parent, ".dlm-"+p.cluster+"-*.tmp")
+	if err != nil {
 		return err
 	}
 	// A share without locks can still take backups. Other runs then cannot lock either, and only warn.
