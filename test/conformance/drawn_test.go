@@ -13,6 +13,9 @@ import (
 
 const drawnNeeds = hasWaits | hasCancel | hasShared | hasSemaphores | hasHoldLimits | hasMinimumHolds
 
+// maxDrawnRounds ends the scenario if the proxy injects nothing.
+const maxDrawnRounds = 50
+
 // drawn lets two clients of each runtime compete for a read-write lock and a semaphore, while
 // faults hit one message in six. Locks may be lost, but no guarantee may break. Beside them, each
 // library that manages sessions has a client whose faults must cost it nothing.
@@ -62,6 +65,10 @@ func (a *actor) drawnRounds(seed uint64, mayCancel bool) {
 		}
 	} else {
 		together(r, []int{0, 1, 2}, round)
+	}
+	// Three short rounds have so few messages that some seeds hit none of them.
+	for number := 3; number < maxDrawnRounds && a.proxy.Injected() == 0; number++ {
+		round(number)
 	}
 	// Once the faults are over, everybody gets a turn.
 	a.proxy.SetRule(nil)
