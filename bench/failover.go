@@ -7,13 +7,13 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/client/v3/concurrency"
-	"go.uber.org/zap"
 
 	"dlm/bench/side"
 	"dlm/test/kit/delaynet"
@@ -75,6 +75,7 @@ type threeEtcds struct {
 	program                   string
 	clients, peer             [gap.Members]string // advertised URLs
 	listenClients, listenPeer [gap.Members]string
+	secure                    *rig.MutualTLS // may be nil
 }
 
 func newThreeEtcds(program string, on gap.Hosts) (*threeEtcds, error) {
@@ -99,9 +100,12 @@ func (e *threeEtcds) subject() gap.Subject {
 }
 
 func (e *threeEtcds) dial(first int) (*clientv3.Client, error) {
-	return clientv3.New(clientv3.Config{
-		Endpoints: append(e.clients[first:len(e.clients):len(e.clients)], e.clients[:first]...), DialTimeout: 10 * time.Second, Logger: zap.NewNop(),
-	})
+	config, err := etcdDialer{e.secure}.config(e.clients[first])
+	if err != nil {
+		return nil, err
+	}
+	config.Endpoints = slices.Concat(e.clients[first:], e.clients[:first])
+	return clientv3.New(config)
 }
 
 func (e *threeEtcds) command(member int, dir string) *exec.Cmd {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"os/exec"
+	"strings"
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -24,14 +25,18 @@ func runFleet(ctx context.Context, args []string) error {
 }
 
 func etcdFleet(s fleet.Settings, dir string) (*fleet.Cluster, error) {
-	if s.TLS {
-		return nil, errors.New("etcd is measured only without -tls")
-	}
 	e, err := newThreeEtcds(s.Server, gap.Loopback)
 	if err != nil {
 		return nil, err
 	}
-	command := func(member int) *exec.Cmd { return e.command(member, rig.MemberDir(dir, member)) }
+	if s.TLS {
+		e.useTLS(rig.MutualTLSIn(dir))
+	}
+	command := func(member int) *exec.Cmd {
+		cmd := e.command(member, rig.MemberDir(dir, member))
+		cmd.Args = append(cmd.Args, etcdTLSFlags(e.secure)...)
+		return cmd
+	}
 	return &fleet.Cluster{
 		Cluster: &rig.Cluster{Addresses: e.clients[:], Command: command},
 		Leader:  e.leader,
@@ -40,6 +45,15 @@ func etcdFleet(s fleet.Settings, dir string) (*fleet.Cluster, error) {
 			return etcdHolder{c}, err
 		},
 	}, nil
+}
+
+func (e *threeEtcds) useTLS(secure *rig.MutualTLS) {
+	e.secure = secure
+	for _, urls := range [][]string{e.clients[:], e.peer[:], e.listenClients[:], e.listenPeer[:]} {
+		for i, url := range urls {
+			urls[i] = strings.Replace(url, "http:", "https:", 1)
+		}
+	}
 }
 
 type etcdHolder struct{ client *clientv3.Client }

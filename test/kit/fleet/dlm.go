@@ -2,6 +2,7 @@ package fleet
 
 import (
 	"context"
+	"errors"
 	"os/exec"
 	"strings"
 	"time"
@@ -16,15 +17,16 @@ func DLM(s Settings, dir string) (*Cluster, error) {
 	if err != nil {
 		return nil, err
 	}
-	var options []client.Option
-	if s.TLS {
-		m := rig.MutualTLSIn(dir)
-		if err := m.Issue(); err != nil {
-			return nil, err
-		}
-		requireTLS(members, m)
-		options = append(options, m.ClientOptions()...)
+	admins, err := rig.FreeAddresses(len(members.Addresses))
+	if err != nil {
+		return nil, err
 	}
+	var secure *rig.MutualTLS
+	if s.TLS {
+		secure = rig.MutualTLSIn(dir)
+	}
+	addFlags(members, admins, secure)
+	options := secure.ClientOptions()
 	dial := func() (*client.Client, error) {
 		return client.Dial(strings.Join(members.Addresses, ","), options...)
 	}
@@ -42,15 +44,22 @@ func DLM(s Settings, dir string) (*Cluster, error) {
 			defer watcher.Leave()
 			return rig.WaitHealthy(ctx, watcher, members.Addresses)
 		},
+		Counters: func(ctx context.Context) (c Counters, err error) {
+			for _, admin := range admins {
+				err = errors.Join(err, c.scrape(ctx, admin))
+			}
+			return c, err
+		},
 	}, nil
 }
 
-// requireTLS makes the members use a certificate.
-func requireTLS(members *rig.Cluster, m *rig.MutualTLS) {
+// addFlags makes the members serve metrics, and use a certificate unless m is nil.
+func addFlags(members *rig.Cluster, admins []string, m *rig.MutualTLS) {
 	plain := members.Command
 	members.Command = func(member int) *exec.Cmd {
 		cmd := plain(member)
 		cmd.Args = append(cmd.Args, m.ServerArgs()...)
+		cmd.Args = append(cmd.Args, "--admin", admins[member])
 		return cmd
 	}
 }

@@ -1,74 +1,94 @@
 package fleet
 
 import (
+	"cmp"
 	"context"
-	"fmt"
 	"sync"
-	"sync/atomic"
 	"time"
 )
 
-// startingAtOnce is how many clients of the fleet are between their dial and their lock.
-const startingAtOnce = 64
-
-// fleet is the clients. Each has a connection, a session and a lock, and only renews. They
-// end with the process.
+// fleet is all holders. They run in generator processes, because one process may not open enough
+// files, and so that they do not delay the measurement.
 type fleet struct {
-	lost atomic.Int64
+	generators []*generator
+	local      holders // in this process
 }
 
-// start returns when n clients hold their locks, or one has failed to get its lock.
-func (f *fleet) start(ctx context.Context, c *Cluster, n int, ttl time.Duration) error {
-	ctx, fail := context.WithCancelCause(ctx)
-	defer fail(nil)
-	var next atomic.Int64
-	var starters sync.WaitGroup
-	for range startingAtOnce {
-		starters.Go(func() {
-			for i := next.Add(1); i <= int64(n) && ctx.Err() == nil; i = next.Add(1) {
-				if _, err := f.add(ctx, c, fmt.Sprint("fleet-", i), ttl); err != nil {
-					fail(fmt.Errorf("client %d: %w", i, err))
-				}
-			}
-		})
+// start does not wait for the clients to connect.
+func (f *fleet) start(shares []share, dir string, addresses []string) error {
+	for _, s := range shares {
+		g, err := startGenerator(assignment{s, dir, addresses})
+		if err != nil {
+			return err
+		}
+		f.generators = append(f.generators, g)
 	}
-	starters.Wait()
-	return context.Cause(ctx)
+	return nil
 }
 
-// add starts one client, and returns its session once it holds the lock.
-func (f *fleet) add(ctx context.Context, c *Cluster, name string, ttl time.Duration) (Session, error) {
-	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
-	defer cancel()
-	one, err := c.Dial()
-	if err != nil {
-		return nil, err
+func (f *fleet) stop() {
+	for _, g := range f.generators {
+		g.kill()
 	}
-	session, err := one.Open(ctx, ttl)
-	if err != nil {
-		return nil, err
+	for _, g := range f.generators {
+		_ = g.cmd.Wait() // it reports the kill
 	}
-	lock, err := session(ctx, name)
-	if err != nil {
-		return nil, err
+}
+
+// refresh waits for an answer of each generator.
+func (f *fleet) refresh() {
+	var all sync.WaitGroup
+	for _, g := range f.generators {
+		all.Go(func() { _ = g.poll() }) // tally reports the error
 	}
-	context.AfterFunc(lock.Context(), func() { f.lost.Add(1) })
-	return session, nil
+	all.Wait()
+}
+
+// tally adds up the latest answers, and does not wait.
+func (f *fleet) tally() (total tally, failure error) {
+	total = f.local.tally()
+	for _, g := range f.generators {
+		t, err := g.latest()
+		total.add(t)
+		failure = cmp.Or(failure, err)
+	}
+	return total, failure
+}
+
+func (f *fleet) resetStalls() {
+	for _, g := range f.generators {
+		g.stall.reset()
+	}
+}
+
+func (f *fleet) longestStall() (longest time.Duration) {
+	for _, g := range f.generators {
+		longest = max(longest, g.stall.longest())
+	}
+	return longest
+}
+
+func (f *fleet) pids() (all []int) {
+	for _, g := range f.generators {
+		all = append(all, g.cmd.Process.Pid)
+	}
+	return all
 }
 
 // slowestWrite takes and releases a lock every 20 ms until ctx ends, and returns the longest time
 // that one call took. Such a call takes the same path through the servers as a renewal.
-func slowestWrite(ctx context.Context, session Session) (slowest time.Duration) {
+func slowestWrite(ctx context.Context, session Session, calls *stopwatch) time.Duration {
 	for sleep(ctx, 20*time.Millisecond) == nil {
-		began := time.Now()
+		calls.start()
 		lock, err := session(ctx, "probe")
-		granted := time.Now()
+		calls.stop()
 		if err == nil {
+			calls.start()
 			_ = lock.Unlock(ctx)
+			calls.stop()
 		}
-		slowest = max(slowest, granted.Sub(began), time.Since(granted))
 	}
-	return slowest
+	return calls.longest()
 }
 
 func sleep(ctx context.Context, d time.Duration) error {

@@ -11,13 +11,28 @@ import (
 // pauseTime is long enough for clients to doubt the leader, and too short for an election.
 const pauseTime = 400 * time.Millisecond
 
+// The names of the phases of -event freeze,kill.
+const (
+	Starting = "start"
+	Steady   = "steady"
+	Freeze   = "freeze"
+	Resume   = "resume"
+	Kill     = "kill"
+)
+
+// FreezeAndKill is the Settings.Event in which a leader freezes and resumes, and the next is killed.
+const FreezeAndKill = Freeze + "," + Kill
+
 // measurement takes one cluster and one fleet through all events.
 type measurement struct {
 	Result
 	cluster *Cluster
 	dir     string
+	shares  []share
 	fleet   fleet
-	leader  int // when it was last asked for
+	logs    logSummary
+	empty   []usage // of each member, before the fleet
+	leader  int     // when it was last asked for
 }
 
 // event is something that happens to the fleet.
@@ -32,28 +47,35 @@ type event struct {
 // longerThanTTL is a time in which holders that are starved lose their locks.
 func (m *measurement) longerThanTTL() time.Duration { return m.TTL * 3 / 2 }
 
+// prepare waits for the empty cluster.
+func (m *measurement) prepare(ctx context.Context) (err error) {
+	if _, err := m.findLeader(ctx); err != nil {
+		return err
+	}
+	m.empty, err = m.usages()
+	return err
+}
+
 func (m *measurement) run(ctx context.Context) (err error) {
-	m.leader, err = m.findLeader(ctx)
-	if err != nil {
-		return err
-	}
-	empty, err := m.usages()
-	if err != nil {
-		return err
-	}
 	fmt.Printf("%d clients, TTL %v, TLS %t\n", m.Clients, m.TTL, m.TLS)
-	if err := m.observe(ctx, event{name: "start", happen: m.start, watch: m.TTL * 2 / 5}); err != nil {
-		return err
-	}
+	all := []event{{name: Starting, happen: m.start}}
 	if m.Cores > 0 {
-		fmt.Printf("each server is limited to %g cores\n", m.Cores)
-	} else if err := m.costs(ctx, empty); err != nil {
-		return err
+		fmt.Printf("after the start, each server is limited to %g cores\n", m.Cores)
+	} else {
+		all = append(all, event{name: Steady, happen: m.renew})
 	}
 	for _, e := range m.events() {
 		e.cores = m.Cores
+		all = append(all, e)
+	}
+	for _, e := range all {
+		if e.name != Resume { // that is for the former leader
+			if m.leader, err = m.findLeader(ctx); err != nil {
+				return fmt.Errorf("before %s: %w", e.name, err)
+			}
+		}
 		if err := m.observe(ctx, e); err != nil {
-			return err
+			return fmt.Errorf("%s: %w", e.name, err)
 		}
 	}
 	return nil
@@ -61,7 +83,8 @@ func (m *measurement) run(ctx context.Context) (err error) {
 
 // events returns what the settings ask for once all clients hold their locks.
 func (m *measurement) events() []event {
-	kill := event{name: "kill", happen: m.kill, watch: m.longerThanTTL()}
+	freeze := event{name: Freeze, happen: m.freeze, watch: m.longerThanTTL()}
+	kill := event{name: Kill, happen: m.kill, watch: m.longerThanTTL()}
 	switch {
 	case m.Crowd > 0:
 		return []event{{name: "crowd", happen: m.connectCrowd, watch: m.TTL, own: m.Crowd}}
@@ -72,7 +95,9 @@ func (m *measurement) events() []event {
 	case m.Event == "none":
 		return nil
 	case m.Event == "freeze":
-		return []event{{name: "freeze", happen: m.freeze, watch: m.longerThanTTL()}}
+		return []event{freeze}
+	case m.Event == FreezeAndKill:
+		return []event{freeze, {name: Resume, happen: m.resume}, kill}
 	case m.Event == "kill" || m.Cores > 0: // the limit's signals would end a pause
 		return []event{kill}
 	}
@@ -85,41 +110,8 @@ func (m *measurement) findLeader(ctx context.Context) (int, error) {
 	return m.cluster.Leader(ctx)
 }
 
-// observe makes an event happen, watches its effects, and prints a line.
-func (m *measurement) observe(ctx context.Context, e event) (err error) {
-	m.leader, err = m.findLeader(ctx)
-	if err != nil {
-		return err
-	}
-	if e.cores > 0 {
-		defer limitCPU(ctx, e.cores, m.limitedPids())()
-	}
-	lost := m.fleet.lost.Load()
-	before, err := connectionsOpened()
-	if err != nil {
-		return err
-	}
-	report, err := e.happen(ctx)
-	if err != nil {
-		return fmt.Errorf("%s: %w", e.name, err)
-	}
-	if err := sleep(ctx, e.watch); err != nil {
-		return err
-	}
-	after, err := connectionsOpened()
-	if err != nil {
-		return err
-	}
-	m.Connections = after - before - e.own
-	fmt.Printf("%-9s %s; %d locks lost; %d connections opened, %.2f per client\n",
-		e.name+":", report, m.fleet.lost.Load()-lost, m.Connections, float64(m.Connections)/float64(m.Clients))
-	return nil
-}
-
-func (m *measurement) start(ctx context.Context) (string, error) {
-	began := time.Now()
-	err := m.fleet.start(ctx, m.cluster, m.Clients, m.TTL)
-	return fmt.Sprintf("all hold after %.1f s", time.Since(began).Seconds()), err
+func (m *measurement) renew(ctx context.Context) (string, error) {
+	return "the clients only renew", m.costs(ctx, m.empty)
 }
 
 func noFailure(context.Context) (string, error) { return "nothing fails", nil }
@@ -133,12 +125,20 @@ func (m *measurement) freeze(context.Context) (string, error) {
 	return "the leader gets SIGSTOP", m.cluster.Signal(m.leader, syscall.SIGSTOP)
 }
 
+func (m *measurement) resume(ctx context.Context) (string, error) {
+	err := m.cluster.Signal(m.leader, syscall.SIGCONT)
+	if err == nil {
+		err = m.settle(ctx, m.TTL) // at first, the member still has its old connections
+	}
+	return "that member gets SIGCONT", err
+}
+
 func (m *measurement) kill(context.Context) (string, error) {
 	return "the leader gets SIGKILL", m.cluster.Kill(m.leader)
 }
 
 func (m *measurement) connectCrowd(ctx context.Context) (string, error) {
-	probe, err := m.fleet.add(ctx, m.cluster, "beside-the-crowd", time.Minute)
+	probe, err := m.fleet.local.add(ctx, "beside-the-crowd", time.Minute)
 	if err != nil {
 		return "", err
 	}
@@ -148,7 +148,7 @@ func (m *measurement) connectCrowd(ctx context.Context) (string, error) {
 	}
 	during, end := context.WithCancel(ctx)
 	slowest := make(chan time.Duration)
-	go func() { slowest <- slowestWrite(during, probe) }()
+	go func() { slowest <- slowestWrite(during, probe, new(stopwatch)) }()
 	report, err := release()
 	end()
 	report = fmt.Sprintf("%d connect, %s; slowest write %d ms", m.Crowd, report, (<-slowest).Milliseconds())
@@ -198,6 +198,15 @@ func (m *measurement) usages() (all []usage, err error) {
 		all = append(all, u)
 	}
 	return all, nil
+}
+
+func (m *measurement) memberPids() (all []int) {
+	for member := range m.cluster.Addresses {
+		if s := m.cluster.Server(member); s != nil {
+			all = append(all, s.Pid())
+		}
+	}
+	return all
 }
 
 // limitedPids leaves out a leader that is to freeze, because the limit's signals would resume it.

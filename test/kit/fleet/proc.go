@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -34,6 +35,26 @@ func usageOf(pid int) (usage, error) {
 	const userTime, systemTime, residentPages = 14, 15, 24
 	open, err := os.ReadDir(fmt.Sprintf("/proc/%d/fd", pid))
 	return usage{field(residentPages) * os.Getpagesize(), time.Duration(field(userTime)+field(systemTime)) * clockTick, len(open)}, err
+}
+
+// Scheduling is how long the threads of a process ran, and how long they waited for a core.
+type Scheduling struct {
+	Ran    time.Duration `json:"ran_nanos"`
+	Waited time.Duration `json:"waited_nanos"`
+}
+
+// schedulingOf returns zeros if the kernel keeps no such statistics.
+func schedulingOf(pid int) (sum Scheduling) {
+	threads, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/schedstat", pid))
+	for _, path := range threads {
+		text, _ := os.ReadFile(path) // the thread may have ended
+		var s Scheduling
+		if _, err := fmt.Sscan(string(text), &s.Ran, &s.Waited); err == nil {
+			sum.Ran += s.Ran
+			sum.Waited += s.Waited
+		}
+	}
+	return sum
 }
 
 // connectionsOpened returns how many TCP connections were attempted in this network namespace. That

@@ -7,7 +7,8 @@ import (
 	"dlm/test/kit/rig"
 )
 
-// Service prepares a cluster of a lock service, with its files below dir. It starts nothing.
+// Service prepares a cluster of a lock service, with its files below dir. It starts nothing and
+// writes nothing, because each generator calls it too. With TLS, dir has the files of a rig.MutualTLS.
 type Service func(s Settings, dir string) (*Cluster, error)
 
 // Cluster is three server processes, and a way to reach them.
@@ -15,8 +16,10 @@ type Cluster struct {
 	*rig.Cluster
 	// Leader waits until all members are healthy voters, and returns the leader's number.
 	Leader func(ctx context.Context) (int, error)
-	// Dial returns a client that is given all three addresses.
+	// Dial returns a client that is given all three Addresses. A generator overwrites those first.
 	Dial func() (Client, error)
+	// Counters may be nil.
+	Counters func(ctx context.Context) (Counters, error)
 }
 
 // Client has connections of its own.

@@ -2,6 +2,7 @@
 // whether they keep their locks when the leader fails or a crowd connects.
 //
 //	fleet -server bin/server -clients 10000
+//	fleet -server bin/server -clients 18000 -tls -event freeze,kill
 //	fleet -server bin/server -clients 500 -ttl 2s -tls -crowd 10000
 //	fleet -server bin/server -clients 3000 -cores 0.05 -event freeze
 //	fleet -server bin/server -clients 1000 -cores 0.05 -newcomers 1000
