@@ -26,7 +26,7 @@ type scale struct {
 	rtts         string
 	failures     int // of each kind, at each RTT
 	fleetRounds  int
-	thousand     int // the clients of the small fleets; the large ones have three times as many
+	thousand     int // the clients of the smallest fleets; the others are multiples
 	ttl          time.Duration
 }
 
@@ -69,7 +69,11 @@ func (o *options) measureAll(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	stamp, err := c.prepare(c.all(nil))
+	needed := c.all(nil)
+	if o.parts == "sizing" {
+		needed = []side.Peer{etcd(filepath.Join(c.bin, "peers"))}
+	}
+	stamp, err := c.prepare(needed)
 	if err != nil {
 		return err
 	}
@@ -204,7 +208,7 @@ func (c campaign) overload(ctx context.Context, file string) error {
 	var results side.Fleets
 	run := func(service string, s fleet.Settings) {
 		if ctx.Err() == nil {
-			results.Runs = append(results.Runs, c.fleet(ctx, service, s))
+			results.Runs = append(results.Runs, c.fleet(ctx, service, s, 2*time.Minute))
 		}
 	}
 	for _, clients := range []int{3 * n, n} {
@@ -226,20 +230,31 @@ func (c campaign) overload(ctx context.Context, file string) error {
 	return errors.Join(ctx.Err(), side.Save(file, results))
 }
 
+// sizing connects each fleet once. If a service cannot carry it, a smaller one shows its costs.
 func (c campaign) sizing(ctx context.Context, file string) error {
+	const timeout = 8 * time.Minute // a last resort: each phase has its own
 	var results side.Fleets
-	for _, tls := range []bool{false, true} {
-		run := c.fleet(ctx, "dlm", fleet.Settings{Clients: 3 * c.size.thousand, Event: "none", TLS: tls})
-		if run.Failed != "" {
-			return errors.New(run.Failed)
+	for _, service := range []string{"dlm", "etcd"} {
+		for _, tls := range []bool{false, true} {
+			for _, thousands := range []int{18, 3} {
+				s := fleet.Settings{Clients: thousands * c.size.thousand, Event: fleet.FreezeAndKill, TLS: tls}
+				run := c.fleet(ctx, service, s, timeout)
+				if ctx.Err() != nil {
+					return ctx.Err()
+				}
+				results.Runs = append(results.Runs, run)
+				if run.HasCosts() {
+					break
+				}
+			}
 		}
-		results.Runs = append(results.Runs, run)
 	}
+	fmt.Print("\n", results.SizingTables(), "\n")
 	return side.Save(file, results)
 }
 
-func (c campaign) fleet(ctx context.Context, service string, s fleet.Settings) side.FleetRun {
-	ctx, cancel := context.WithTimeout(ctx, 2*time.Minute)
+func (c campaign) fleet(ctx context.Context, service string, s fleet.Settings, timeout time.Duration) side.FleetRun {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	s.TTL = c.size.ttl
 	server := filepath.Join(c.bin, "server")
@@ -253,6 +268,9 @@ func (c campaign) fleet(ctx context.Context, service string, s fleet.Settings) s
 		fmt.Sprint("-tls=", s.TLS), "-cores", s.Cores, "-event", s.Event, "-newcomers", s.Newcomers)
 	if err == nil {
 		err = side.Load(file, &run.Result)
+	}
+	if err == nil && run.Stopped != "" {
+		err = errors.New(run.Stopped)
 	}
 	if err != nil {
 		run.Failed = err.Error()

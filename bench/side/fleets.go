@@ -3,7 +3,6 @@ package side
 import (
 	"cmp"
 	"fmt"
-	"math"
 	"slices"
 	"strings"
 
@@ -18,7 +17,7 @@ type Fleets struct {
 // FleetRun is one run of one service.
 type FleetRun struct {
 	Service string `json:"service"`
-	// Failed is why there are no figures.
+	// Failed is why figures are missing.
 	Failed string `json:"failed,omitempty"`
 	fleet.Result
 }
@@ -111,37 +110,4 @@ func (f Fleets) PassedControl(service string, s fleet.Settings) bool {
 	controls := f.runs(service, Control(s))
 	failed := func(r FleetRun) bool { return r.Failed != "" || r.Lost > 0 }
 	return len(controls) > 0 && !slices.ContainsFunc(controls, failed)
-}
-
-// sizing shows the costs of one client, on the leader and on the busier follower.
-func (f Fleets) sizing() string {
-	const large = 100_000
-	var conditions, rows string
-	for _, figure := range []struct {
-		what, each, total string
-		of                func(fleet.Cost) float64
-		scale             float64 // from the unit of each to that of the total
-	}{
-		{"resident memory", "%.0f KiB", "%.1f GiB", func(c fleet.Cost) float64 { return c.KiB }, 1.0 / (1 << 20)},
-		{"CPU time per second", "%.0f µs", "%.1f cores", func(c fleet.Cost) float64 { return c.CPU }, 1e-6},
-	} {
-		for _, r := range f.Runs {
-			conditions = fmt.Sprintf("one of %s clients, TTL %s s", whole(float64(r.Clients)), trim(r.TTL.Seconds()))
-			var leader, follower float64
-			for _, c := range r.Costs {
-				if c.Leader {
-					leader = math.Round(figure.of(c)) // the estimate follows from the printed figure
-				} else {
-					follower = max(follower, figure.of(c))
-				}
-			}
-			what := figure.what
-			if r.TLS {
-				what += ", with mutual TLS"
-			}
-			rows += row(what, fmt.Sprintf(figure.each, leader), fmt.Sprintf(figure.each, follower),
-				fmt.Sprintf(figure.total, leader*large*figure.scale))
-		}
-	}
-	return header(1, conditions, "leader", "follower", "**estimate** for a leader of "+whole(large)) + rows
 }

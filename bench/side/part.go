@@ -65,6 +65,10 @@ func (s Stamp) sameRun(other Stamp) bool {
 	return s.Commit == other.Commit && s.Machine == other.Machine && s.Quick == other.Quick
 }
 
+// standsAlone reports whether the part may be of another run than the rest. No other table uses its
+// results, and its own then says how it was measured.
+func (p Part) standsAlone() bool { return p.Name == "sizing" }
+
 // stamp has no commit if the part's file is missing or has no stamp.
 func (p Part) stamp(dir string) (Stamp, error) {
 	var file struct{ Stamp Stamp }
@@ -115,7 +119,8 @@ func foreignCPU() (others, stolen time.Duration) {
 	return worked - usedCPU(syscall.RUSAGE_SELF) - usedCPU(syscall.RUSAGE_CHILDREN), stolen
 }
 
-// LoadReport returns nil if no file in dir has a stamp. Otherwise all parts must be of one run.
+// LoadReport returns nil if no file in dir has a stamp. Otherwise all parts must be there, and
+// be of one run unless they stand alone.
 func LoadReport(dir string) (*Report, error) {
 	r := &Report{}
 	var newest Stamp
@@ -125,6 +130,9 @@ func LoadReport(dir string) (*Report, error) {
 			return nil, err
 		}
 		r.Stamps = append(r.Stamps, stamp)
+		if p.standsAlone() && newest.Commit != "" {
+			continue
+		}
 		if stamp.Began.After(newest.Began) {
 			newest = stamp
 		}
@@ -134,7 +142,8 @@ func LoadReport(dir string) (*Report, error) {
 	}
 	var missing []string
 	for i, p := range Parts {
-		if !r.Stamps[i].sameRun(newest) {
+		exempt := p.standsAlone() && r.Stamps[i].Commit != ""
+		if !exempt && !r.Stamps[i].sameRun(newest) {
 			missing = append(missing, p.Name)
 		} else if err := Load(filepath.Join(dir, p.File), p.results(r)); err != nil {
 			return nil, err

@@ -7,7 +7,8 @@ import (
 	"time"
 )
 
-// Report is everything that the manual publishes: all Parts, of one commit on one machine.
+// Report is everything that the manual publishes: all Parts, of one commit on one machine,
+// except for a part that stands alone.
 type Report struct {
 	Stamps                []Stamp // in the order of Parts
 	One, Three, Libraries Results
@@ -29,7 +30,7 @@ func (r *Report) sections() []section {
 		{"libraries", r.Libraries.usable().libraries()},
 		{"failover", r.Failovers.table()},
 		{"overload", r.Overload.overload()},
-		{"sizing", r.Sizing.sizing()},
+		{"sizing", r.Sizing.SizingTables() + r.origin("sizing")},
 		{"machine", r.machine()},
 	}
 }
@@ -84,10 +85,33 @@ func (r *Results) headlineRow(what, workload string) string {
 	return row(unit+": "+what, r.median(workload, r.ours(), of, false), r.median(workload, etcd, of, false), others, advantage)
 }
 
+// separate reports whether a stamp is of another run than the report as a whole.
+func (r *Report) separate(s Stamp) bool { return !s.sameRun(r.Stamps[0]) }
+
+// origin says how a part was measured, if machine does not.
+func (r *Report) origin(part string) string {
+	s := r.Stamps[slices.IndexFunc(Parts, func(p Part) bool { return p.Name == part })]
+	if !r.separate(s) {
+		return ""
+	}
+	var b strings.Builder
+	if err := s.Publishable(); err != nil {
+		fmt.Fprintf(&b, "\n**These figures are only a trial: %v.**\n", err)
+	}
+	m := s.Machine
+	fmt.Fprintf(&b, "\nMeasured separately by `make bench-all PARTS=%s` on %s, with dlm %s and %s.\n",
+		part, s.Began.Format("2 January 2006"), s.Version, m.Go)
+	fmt.Fprintf(&b, "The machine: %s, %d cores, %d GB, %s, %s.\n", m.CPU, m.Cores, m.MemoryGB, m.Kernel, m.FileSystem)
+	fmt.Fprintf(&b, "Syncing 4 KiB took %s µs. Other processes used %.2f cores, and the host withheld %.2f.\n",
+		whole(s.Sync), s.Others, s.Stolen)
+	return b.String()
+}
+
 // machine describes the run, the hardware, and how idle it was.
 func (r *Report) machine() string {
 	var b strings.Builder
-	first := slices.MinFunc(r.Stamps, func(a, b Stamp) int { return a.Began.Compare(b.Began) })
+	together := slices.DeleteFunc(slices.Clone(r.Stamps), r.separate)
+	first := slices.MinFunc(together, func(a, b Stamp) int { return a.Began.Compare(b.Began) })
 	if err := first.Publishable(); err != nil {
 		fmt.Fprintf(&b, "**These figures are only a trial: %v.**\n\n", err)
 	}
@@ -104,6 +128,9 @@ func (r *Report) machine() string {
 	var others, stolen float64
 	for i, p := range Parts {
 		x := r.Stamps[i]
+		if r.separate(x) {
+			continue
+		}
 		took := time.Duration(x.Seconds) * time.Second
 		b.WriteString(row(fmt.Sprintf("`%s`", p.Name), fmt.Sprint(rounds[p.Name]), took.String(), whole(x.Sync)))
 		others = max(others, x.Others)
