@@ -54,6 +54,7 @@ type Outbox struct {
 	halfClosed bool
 	sending    bool   // some goroutine has the sole right to send, until next returns nil
 	taken      func() // called when the queue is empty and nothing is being sent; may be nil
+	afterDone  func() // may be nil
 }
 
 type sized struct {
@@ -243,6 +244,19 @@ func (o *Outbox) endLocked(err error) {
 	o.frames, o.bytes = nil, 0
 	clear(o.first[:])
 	close(o.done)
+	if o.afterDone != nil {
+		go o.afterDone()
+	}
+}
+
+// AfterDone runs f on a goroutine of its own once the stream is to end. It may be called only once.
+func (o *Outbox) AfterDone(f func()) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.afterDone = f
+	if o.ended {
+		go f()
+	}
 }
 
 // Err returns the status to end the stream with.

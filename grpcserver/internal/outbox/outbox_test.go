@@ -3,6 +3,7 @@ package outbox
 import (
 	"errors"
 	"testing"
+	"testing/synctest"
 
 	dlmv1 "dlm/api/dlm/v1"
 )
@@ -203,5 +204,25 @@ func TestOutboxKeepsNoFrameThatHasLeftItsQueue(t *testing.T) {
 		if kept := o.first[0].frame; kept != nil {
 			t.Errorf("%s: the outbox still refers to %v", name, kept)
 		}
+	}
+}
+
+func TestAfterDoneRunsOnceWhicheverComesFirst(t *testing.T) {
+	for _, endsFirst := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			o := New(&Budget{}, nil)
+			var got []error
+			if endsFirst {
+				o.Abort(ErrNotReading)
+			}
+			o.AfterDone(func() { got = append(got, o.Err()) })
+			synctest.Wait()
+			o.Abort(ErrNotReading)
+			o.Abort(errors.New("too late"))
+			synctest.Wait()
+			if len(got) != 1 || got[0] != ErrNotReading {
+				t.Errorf("ends first: %v: got %v, want the first status once", endsFirst, got)
+			}
+		})
 	}
 }
