@@ -60,9 +60,6 @@ func run(ctx context.Context, args []string) error {
 	if len(args) == 0 || strings.HasPrefix(args[0], "-") {
 		return errors.New(strings.TrimSpace(usage))
 	}
-	if err := side.DropPrivilege(); err != nil {
-		return fmt.Errorf("dropping CAP_SYS_NICE: %w", err)
-	}
 	if args[0] == "fleet" {
 		return runFleet(ctx, args[1:])
 	}

@@ -29,8 +29,6 @@
 //     descriptors are divided between data files and connections, so that disk I/O can always get
 //     one. Limits on locks are replicated state: [Options.Limits] initializes a new cluster and is
 //     ignored for an existing one.
-//  8. The program needs a GOMAXPROCS of at least 2, even on one core. Otherwise no request is read
-//     during a sync, and throughput can fall to a tenth. Open warns of that.
 //
 // # Request path
 //

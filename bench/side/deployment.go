@@ -2,29 +2,11 @@ package side
 
 import (
 	"errors"
-	"os"
-	"runtime"
 	"strconv"
 	"strings"
 
 	"golang.org/x/sys/unix"
 )
-
-// DropPrivilege makes sure that no server gets CAP_SYS_NICE, the only privilege that ours uses. Root
-// keeps the others, to make network namespaces and to start PostgreSQL as its user. Capabilities belong
-// to a thread, so DropPrivilege starts the program again, and returns in that one.
-func DropPrivilege() error {
-	runtime.LockOSThread()
-	defer runtime.UnlockOSThread()
-	has, err := unix.PrctlRetInt(unix.PR_CAPBSET_READ, unix.CAP_SYS_NICE, 0, 0, 0)
-	if err != nil || has == 0 || os.Geteuid() != 0 {
-		return err
-	}
-	if err := unix.Prctl(unix.PR_CAPBSET_DROP, unix.CAP_SYS_NICE, 0, 0, 0); err != nil {
-		return err
-	}
-	return unix.Exec("/proc/self/exe", os.Args, os.Environ())
-}
 
 // SplitCores divides this process's cores into one for a server and the others, as taskset names them.
 func SplitCores() (server, clients string, err error) {

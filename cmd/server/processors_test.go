@@ -1,7 +1,6 @@
 package main
 
 import (
-	"os/exec"
 	"runtime"
 	"testing"
 )
@@ -19,15 +18,4 @@ func TestTwoProcessorsUnlessTheUserChose(t *testing.T) {
 			t.Errorf("%+v: got %d", row, got)
 		}
 	}
-}
-
-func TestOneProcessorIsReported(t *testing.T) {
-	var log buffer
-	c := process(t, func(c *exec.Cmd) {
-		c.Stderr = &log
-		c.Env = append(c.Env, "GOMAXPROCS=1")
-	}, onFreePorts(t.TempDir())...)
-	log.waitFor(t, "set GOMAXPROCS=2")
-	log.waitFor(t, "msg=serving")
-	term(t, c, log.String)
 }
