@@ -172,7 +172,7 @@ type rawStream struct{ *wire.Conn }
 func (b rawStream) Send(f *dlmv1.ClientFrame) error { return b.Conn.Send(f) }
 
 func (b rawStream) Recv() (*dlmv1.ServerFrame, error) {
-	f := &dlmv1.ServerFrame{}
+	f := dlmv1.NewServerFrame()
 	switch err := b.Conn.Recv(f); {
 	case errors.Is(err, wire.ErrMalformed), errors.Is(err, wire.ErrTooLarge):
 		return nil, fmt.Errorf("%w: %w", errNotLockServer, err)

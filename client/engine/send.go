@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"slices"
 	"time"
 
 	dlmv1 "dlm/api/dlm/v1"
@@ -18,8 +19,9 @@ type frames struct {
 // frameFor returns the frame for the next request, and counts the request's size.
 func (f *frames) frameFor(size int) *dlmv1.ClientFrame {
 	if len(f.out) == 0 || f.size+size > f.limit {
-		requests := make([]*dlmv1.Request, 0, max(0, min(f.expect, f.limit/size+1)))
-		f.out = append(f.out, Outgoing{Conn: f.conn, Frame: &dlmv1.ClientFrame{Requests: requests}})
+		frame := dlmv1.NewClientFrame()
+		frame.Requests = slices.Grow(frame.Requests, max(0, min(f.expect, f.limit/size+1)))
+		f.out = append(f.out, Outgoing{Conn: f.conn, Frame: frame})
 		f.size = 0
 	}
 	f.size += size

@@ -174,7 +174,7 @@ func (s *Frames) deliverMeasured(part []byte, l lists) error {
 }
 
 func (s *Frames) deliver(part []byte) error {
-	f := &dlmv1.ClientFrame{}
+	f := dlmv1.NewClientFrame()
 	if err := s.Unmarshal(part, f); err != nil {
 		return malformed(err)
 	}

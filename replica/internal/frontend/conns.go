@@ -1,6 +1,8 @@
 package frontend
 
 import (
+	"slices"
+
 	"google.golang.org/protobuf/encoding/protowire"
 
 	dlmv1 "dlm/api/dlm/v1"
@@ -131,7 +133,7 @@ func (t *connTable) begin(c *conn) *Outgoing {
 	if len(c.frames) == 0 {
 		t.dirty = append(t.dirty, c)
 	}
-	c.frames = append(c.frames, Outgoing{Conn: c.id, Frame: &dlmv1.ServerFrame{}})
+	c.frames = append(c.frames, Outgoing{Conn: c.id, Frame: dlmv1.NewServerFrame()})
 	return &c.frames[len(c.frames)-1]
 }
 
@@ -218,12 +220,13 @@ func (t *connTable) bind(session, id uint64) {
 
 // drain returns the unsent frames, grouped by connection. It skips connections that have closed.
 func (t *connTable) drain() []Outgoing {
-	var out []Outgoing
+	out := slices.Grow([]Outgoing(nil), len(t.dirty))
 	for _, c := range t.dirty {
 		if t.live[c.id] == c {
 			out = append(out, c.frames...)
 		}
-		c.frames = nil
+		clear(c.frames)
+		c.frames = c.frames[:0]
 	}
 	t.dirty = t.dirty[:0]
 	return out
