@@ -48,10 +48,11 @@ func (c *Conn) awaitTurn() error {
 }
 
 // awaitHandshake is a tls.Config.GetConfigForClient.
-func (c *Conn) awaitHandshake(hello *tls.ClientHelloInfo) (*tls.Config, error) {
+func awaitHandshake(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 	if slices.Contains(hello.SupportedProtos, certs.PeerHint) {
 		return nil, nil
 	}
+	c := hello.Context().Value(connKey{}).(*Conn)
 	return nil, c.awaitTurn()
 }
 

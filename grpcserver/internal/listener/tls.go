@@ -1,6 +1,7 @@
 package listener
 
 import (
+	"context"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
@@ -8,6 +9,7 @@ import (
 	"log/slog"
 	"net"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -24,7 +26,27 @@ import (
 
 // Certificates are the server's certificate and the CAs that it trusts. A nil *Certificates means
 // no TLS.
-type Certificates struct{ *certs.Store }
+type Certificates struct {
+	*certs.Store
+	shared atomic.Pointer[sharedConfig]
+}
+
+// sharedConfig is the TLS configuration for a set of certificates. Each connection keeps its
+// configuration, so all use the same one.
+type sharedConfig struct {
+	set    *certs.Set
+	config *tls.Config
+}
+
+func (k *Certificates) configFor(set *certs.Set) *tls.Config {
+	shared := k.shared.Load()
+	if shared == nil || shared.set != set {
+		shared = &sharedConfig{set, set.ServerConfig()}
+		shared.config.GetConfigForClient = awaitHandshake
+		k.shared.Store(shared)
+	}
+	return shared.config
+}
 
 var errPlain = status.Error(codes.Unauthenticated, "this server accepts only TLS connections: give the client a CA and a certificate (dlm --ca, --cert and --key), or an https:// address if the system trusts the CA")
 
@@ -39,11 +61,10 @@ func (k *Certificates) encrypt(c *Conn, first []byte) error {
 		return nil
 	}
 	set := k.Now()
-	config := set.ServerConfig()
-	config.GetConfigForClient = c.awaitHandshake
-	secure := tls.Server(wire.NewUnder(c.Conn, slices.Concat(first, c.unread)), config)
+	secure := tls.Server(wire.NewUnder(c.Conn, slices.Concat(first, c.unread)), k.configFor(set))
 	c.unread = nil
-	if err := secure.Handshake(); err != nil { // its caller has set a deadline
+	ctx := context.WithValue(context.Background(), connKey{}, c)
+	if err := secure.HandshakeContext(ctx); err != nil { // its caller has set a deadline
 		return err
 	}
 	c.secure = secure
@@ -117,5 +138,5 @@ func OpenCertificates(files certs.Files, peerSecret bool, log *slog.Logger) (*Ce
 		return nil, fmt.Errorf("%s: %w", files.Cert, err)
 	}
 	review(store.Now())
-	return &Certificates{store}, nil
+	return &Certificates{Store: store}, nil
 }
