@@ -232,12 +232,13 @@ func (c campaign) overload(ctx context.Context, file string) error {
 
 // sizing connects each fleet once. If a service cannot carry it, a smaller one shows its costs.
 func (c campaign) sizing(ctx context.Context, file string) error {
-	const timeout = 8 * time.Minute // a last resort: each phase has its own
+	const timeout = 15 * time.Minute // a last resort: each phase has its own
 	var results side.Fleets
 	for _, service := range []string{"dlm", "etcd"} {
 		for _, tls := range []bool{false, true} {
 			for _, thousands := range []int{18, 3} {
 				s := fleet.Settings{Clients: thousands * c.size.thousand, Event: fleet.FreezeAndKill, TLS: tls}
+				s.TTL = 3 * c.size.ttl // the default; two slow cores cannot run so many clients with less
 				run := c.fleet(ctx, service, s, timeout)
 				if ctx.Err() != nil {
 					return ctx.Err()
@@ -256,7 +257,6 @@ func (c campaign) sizing(ctx context.Context, file string) error {
 func (c campaign) fleet(ctx context.Context, service string, s fleet.Settings, timeout time.Duration) side.FleetRun {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	s.TTL = c.size.ttl
 	server := filepath.Join(c.bin, "server")
 	if service == "etcd" {
 		server = filepath.Join(c.bin, "peers", "etcd")

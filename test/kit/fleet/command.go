@@ -75,7 +75,7 @@ func parse(args []string) (Settings, error) {
 	f.IntVar(&s.Crowd, "crowd", 0, "further connections that reach the leader at the same moment; needs -tls")
 	f.IntVar(&s.Newcomers, "newcomers", 0, "further clients that start at the same moment, and lock in a loop")
 	f.Float64Var(&s.Cores, "cores", 0, "the CPU limit of each server once all clients hold their locks; 0 for none")
-	f.DurationVar(&s.connectTimeout, "connect-timeout", 3*time.Minute, "how long the clients may take until all have their locks")
+	f.DurationVar(&s.connectTimeout, "connect-timeout", 6*time.Minute, "how long the clients may take until all have their locks")
 	f.StringVar(&s.output, "json", "", "a file for the result; lost locks and a run that ends early are then no error")
 	_ = f.Parse(args) // it exits on an error
 	switch {
