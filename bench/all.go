@@ -208,7 +208,7 @@ func (c campaign) overload(ctx context.Context, file string) error {
 	var results side.Fleets
 	run := func(service string, s fleet.Settings) {
 		if ctx.Err() == nil {
-			results.Runs = append(results.Runs, c.fleet(ctx, service, s, 2*time.Minute))
+			results.Runs = append(results.Runs, c.fleet(ctx, service, s))
 		}
 	}
 	for _, clients := range []int{3 * n, n} {
@@ -232,14 +232,13 @@ func (c campaign) overload(ctx context.Context, file string) error {
 
 // sizing connects each fleet once. If a service cannot carry it, a smaller one shows its costs.
 func (c campaign) sizing(ctx context.Context, file string) error {
-	const timeout = 15 * time.Minute // a last resort: each phase has its own
 	var results side.Fleets
 	for _, service := range []string{"dlm", "etcd"} {
 		for _, tls := range []bool{false, true} {
 			for _, thousands := range []int{18, 3} {
 				s := fleet.Settings{Clients: thousands * c.size.thousand, Event: fleet.FreezeAndKill, TLS: tls}
 				s.TTL = 3 * c.size.ttl // the default; two slow cores cannot run so many clients with less
-				run := c.fleet(ctx, service, s, timeout)
+				run := c.fleet(ctx, service, s)
 				if ctx.Err() != nil {
 					return ctx.Err()
 				}
@@ -248,13 +247,18 @@ func (c campaign) sizing(ctx context.Context, file string) error {
 					break
 				}
 			}
+			last := results.Runs[len(results.Runs)-1]
+			if service == "dlm" && !last.HasCosts() {
+				return fmt.Errorf("not even %d clients could be measured: %d locks lost; %s", last.Clients, last.Lost, last.Failed)
+			}
 		}
 	}
 	fmt.Print("\n", results.SizingTables(), "\n")
 	return side.Save(file, results)
 }
 
-func (c campaign) fleet(ctx context.Context, service string, s fleet.Settings, timeout time.Duration) side.FleetRun {
+func (c campaign) fleet(ctx context.Context, service string, s fleet.Settings) side.FleetRun {
+	const timeout = 15 * time.Minute // a last resort: each phase has its own
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	server := filepath.Join(c.bin, "server")

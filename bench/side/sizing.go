@@ -10,10 +10,11 @@ import (
 	"dlm/test/kit/fleet"
 )
 
-// HasCosts reports whether the costs were measured, and nearly all clients were still renewing then.
+// HasCosts reports whether the costs were measured, and nearly all clients were connected and renewing then.
 func (r FleetRun) HasCosts() bool {
 	lost, _ := r.lostIn(fleet.Starting, fleet.Steady)
-	return len(r.Costs) > 0 && lost <= int64(r.Clients/100)
+	lacksClients := slices.ContainsFunc(r.Costs, func(c fleet.Cost) bool { return c.Descriptors < 0.98 })
+	return len(r.Costs) > 0 && !lacksClients && lost <= int64(r.Clients/100)
 }
 
 func (r FleetRun) lostIn(phases ...string) (lost int64, reached bool) {

@@ -28,7 +28,8 @@ func DLM(s Settings, dir string) (*Cluster, error) {
 	addFlags(members, admins, secure)
 	options := secure.ClientOptions()
 	dial := func() (*client.Client, error) {
-		return client.Dial(strings.Join(members.Addresses, ","), options...)
+		own := append([]client.Option{client.WithNetwork(fromRandomHost())}, options...)
+		return client.Dial(strings.Join(members.Addresses, ","), own...)
 	}
 	return &Cluster{
 		Cluster: members,

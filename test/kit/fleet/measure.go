@@ -71,7 +71,9 @@ func (m *measurement) run(ctx context.Context) (err error) {
 	for _, e := range all {
 		if e.name != Resume { // that is for the former leader
 			if m.leader, err = m.findLeader(ctx); err != nil {
-				return fmt.Errorf("before %s: %w", e.name, err)
+				last, readErr := m.read()
+				m.countLateLosses(last.tally)
+				return fmt.Errorf("before %s: %w", e.name, errors.Join(err, readErr))
 			}
 		}
 		if err := m.observe(ctx, e); err != nil {
@@ -170,12 +172,18 @@ func (m *measurement) costs(ctx context.Context, empty []usage) error {
 		return err
 	}
 	after, err := m.usages()
+	took := time.Since(began)
+	leader, leaderErr := m.findLeader(ctx)
+	if leaderErr != nil || leader != m.leader {
+		fmt.Println("the leader has not stayed, so the costs are unknown")
+		return errors.Join(err, leaderErr)
+	}
 	for member, u := range after {
 		role, n := "follower:", float64(m.Clients)
 		if member == m.leader {
 			role = "leader:"
 		}
-		cores := (u.cpu - before[member].cpu).Seconds() / time.Since(began).Seconds()
+		cores := (u.cpu - before[member].cpu).Seconds() / took.Seconds()
 		c := Cost{
 			Leader:      member == m.leader,
 			KiB:         float64(u.resident-empty[member].resident) / 1024 / n,
