@@ -100,7 +100,7 @@ func TestNoiseIsNoWinInAnyView(t *testing.T) {
 func TestDerivedFiguresFollowFromPrintedOnes(t *testing.T) {
 	const ms = time.Millisecond
 	latencies := Latencies{Clients: []PairTimes{{Times: []time.Duration{100 * ms, 100 * ms, 400 * ms}}}}
-	sizing := Fleets{[]FleetRun{{Result: fleet.Result{Costs: []fleet.Cost{{Leader: true, KiB: 46.6}}}}}}
+	sizing := Fleets{[]FleetRun{{Result: fleet.Result{Costs: []fleet.Cost{{Leader: true, KiB: 46.6, Descriptors: 1}}}}}}
 	overlapping := sampleReport()
 	slow := gap.Sample{Service: "etcd", Failure: "killed", RTT: 2 * ms, Pause: 5000 * ms}
 	overlapping.Failovers.Samples = append(overlapping.Failovers.Samples, slow)

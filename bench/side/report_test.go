@@ -15,7 +15,7 @@ import (
 // sampleReport has results in which dlm loses.
 func sampleReport() *Report {
 	kill := fleet.Settings{Clients: 3000, Event: "kill"}
-	costs := []fleet.Cost{{KiB: 19}, {Leader: true, KiB: 30}, {KiB: 21}}
+	costs := []fleet.Cost{{KiB: 19, Descriptors: 1}, {Leader: true, KiB: 30, Descriptors: 1}, {KiB: 21, Descriptors: 1}}
 	return &Report{
 		One: *rounds("clients-64", []float64{500}, []float64{1000}),
 		Failovers: Failovers{[]gap.Sample{

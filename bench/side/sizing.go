@@ -13,8 +13,7 @@ import (
 // HasCosts reports whether the costs were measured, and nearly all clients were connected and renewing then.
 func (r FleetRun) HasCosts() bool {
 	lost, _ := r.lostIn(fleet.Starting, fleet.Steady)
-	lacksClients := slices.ContainsFunc(r.Costs, func(c fleet.Cost) bool { return c.Descriptors < 0.98 })
-	return len(r.Costs) > 0 && !lacksClients && lost <= int64(r.Clients/100)
+	return r.CostsCoverFleet() && lost <= int64(r.Clients/100)
 }
 
 func (r FleetRun) lostIn(phases ...string) (lost int64, reached bool) {

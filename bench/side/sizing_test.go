@@ -40,7 +40,7 @@ func TestSizingShowsFleetsThatFail(t *testing.T) {
 		return FleetRun{Service: service, Result: fleet.Result{
 			Settings: fleet.Settings{Clients: clients, Event: fleet.FreezeAndKill},
 			Start:    fleet.Start{Acquired: acquired, Took: 20 * time.Second},
-			Costs:    []fleet.Cost{{Leader: true, KiB: kib}},
+			Costs:    []fleet.Cost{{Leader: true, KiB: kib, Descriptors: 1}},
 			Phases:   phases,
 		}}
 	}

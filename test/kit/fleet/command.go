@@ -64,6 +64,12 @@ type Cost struct {
 	Descriptors float64 `json:"descriptors"`
 }
 
+// CostsCoverFleet reports whether there are costs, and nearly all clients were connected to each member then.
+func (r Result) CostsCoverFleet() bool {
+	lacksClients := func(c Cost) bool { return c.Descriptors < 0.98 }
+	return len(r.Costs) > 0 && !slices.ContainsFunc(r.Costs, lacksClients)
+}
+
 func parse(args []string) (Settings, error) {
 	var s Settings
 	f := flag.NewFlagSet("fleet", flag.ExitOnError)

@@ -112,8 +112,18 @@ func (m *measurement) findLeader(ctx context.Context) (int, error) {
 	return m.cluster.Leader(ctx)
 }
 
+// renew measures the costs, and does so again if an election has made the clients reconnect meanwhile.
 func (m *measurement) renew(ctx context.Context) (string, error) {
-	return "the clients only renew", m.costs(ctx, m.empty)
+	const retries = 2
+	err := m.costs(ctx, m.empty)
+	for i := 0; i < retries && err == nil && !m.CostsCoverFleet(); i++ {
+		m.Costs = nil
+		err = m.settle(ctx, 0)
+		if err == nil {
+			err = m.costs(ctx, m.empty)
+		}
+	}
+	return "the clients only renew", err
 }
 
 func noFailure(context.Context) (string, error) { return "nothing fails", nil }
@@ -176,6 +186,7 @@ func (m *measurement) costs(ctx context.Context, empty []usage) error {
 	leader, leaderErr := m.findLeader(ctx)
 	if leaderErr != nil || leader != m.leader {
 		fmt.Println("the leader has not stayed, so the costs are unknown")
+		m.leader = leader
 		return errors.Join(err, leaderErr)
 	}
 	for member, u := range after {

@@ -81,7 +81,8 @@ func (m *measurement) observe(ctx context.Context, e event) error {
 		m.Connections = p.Connections
 	}
 	p.print(report, m.Clients)
-	if p.Lost > 0 || failure != nil {
+	elected := e.name == Starting && m.Start.Counters != nil && m.Start.Counters.Terms > 0
+	if p.Lost > 0 || failure != nil || elected {
 		m.logs.print()
 	}
 	return cmp.Or(failure, err)
