@@ -309,7 +309,7 @@ PEERS := bin/peers
 # What bench-all itself writes does not make the tree a changed one, so that a run can be resumed.
 GENERATED := docs/benchmarks docs/benchmarks.md bench/README.md README.md
 MEASURED   = $(shell git describe --exclude '*' --always)$(shell git status --porcelain -- . $(GENERATED:%=':!%') | grep -q . && echo -dirty)
-bench-all: $(PEERS)/bench $(PEERS)/etcd ## measure: measure every published figure but Java's, and regenerate the pages: PARTS=failover,sizing FLAGS=-quick (40 minutes, on an idle machine)
+bench-all: $(PEERS)/bench $(PEERS)/etcd ## measure: measure every published figure but Java's, and regenerate the pages: PARTS=failover,sizing FLAGS=-quick (an hour, on an idle machine)
 	@$(MAKE) -s build VERSION='$(MEASURED)'
 	$(PEERS)/bench all -commit '$(MEASURED)' $(if $(PARTS),-parts '$(PARTS)') $(if $(OUT),-out '$(OUT)') $(FLAGS)
 

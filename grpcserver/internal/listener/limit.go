@@ -58,8 +58,8 @@ func DivideFiles(limit uint64) Budget {
 }
 
 const (
-	// clientBytes and tlsClientBytes are the memory that is set aside for each client. An idle one
-	// takes about 27 KiB of a leader and 19 KiB of a follower, or 49 and 42 KiB with TLS.
+	// clientBytes and tlsClientBytes are the memory that is set aside for each client. That leaves
+	// room for an active one; docs/benchmarks.md has what an idle one takes.
 	clientBytes    = 48 << 10
 	tlsClientBytes = 64 << 10
 	// minClients keeps a server with a tiny memory limit usable.
