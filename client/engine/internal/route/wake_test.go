@@ -46,8 +46,7 @@ func TestEarlyPollStillWatchesAnUnansweredRenewal(t *testing.T) {
 	h := sentOnLink()
 	h.renewalDeadline = h.now + 10*sec
 	h.answerAfter(minSilence / 2) // another request's answer
-	h.run(10*sec-renewalReserve, func() bool { return false })
-	if h.r.State() == Linked {
-		t.Error("the router still trusts the link, and the renewal can no longer be saved")
+	if got, want := h.r.NextTimer(), h.renewalDeadline-renewalReserve; got != want {
+		t.Errorf("the router wakes up in %v, want %v to save the renewal", got-h.now, want-h.now)
 	}
 }
