@@ -24,7 +24,7 @@ func TestJavaResultsChangeOnlyTheirSection(t *testing.T) {
 		Rows:  []RowAbout{oneLock.RowAbout},
 		Cells: []Cell{
 			{Workload: oneLock.Name, Peer: "dlm", Run: totals{at: end, pairs: 900, ownerChanges: 900}.since(before)},
-			{Workload: oneLock.Name, Peer: "redisson", Run: totals{at: end, pairs: 1700, ownerChanges: 500}.since(before), Compiling: 0.25},
+			{Workload: oneLock.Name, Peer: "redisson", Run: totals{at: end, pairs: 1700, ownerChanges: 500}.since(before)},
 		},
 	}
 	_, err = Java.Measure(t.TempDir(), dir, Stamp{Commit: "def", Version: "1+def"}, func(file string) error { return Save(file, results) })
@@ -35,7 +35,7 @@ func TestJavaResultsChangeOnlyTheirSection(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, text := range []string{"pairs/s | 400 | **800** | 0.50 x", "changes/s | **400** | 200 | 2.00 x", "dlm 1+def", "Redisson 25%"} {
+	for _, text := range []string{"pairs/s | 400 | **800** | 0.50 x", "changes/s | **400** | 200 | 2.00 x", "dlm 1+def"} {
 		if !strings.Contains(section, text) {
 			t.Errorf("the section lacks %q:\n%s", text, section)
 		}

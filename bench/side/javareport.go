@@ -49,7 +49,6 @@ func (r *javaReport) method() string {
 		whole(stamp.Sync), stamp.Others, stamp.Stolen)
 	fmt.Fprintf(&b, "Each JVM warmed up under load for %s s. Then %d rounds measured every rate for %s s, in random order.\n",
 		trim(s.Warming), s.Rounds, trim(s.Seconds))
-	fmt.Fprintf(&b, "The clients' JIT compilers were still at work for this share of a measurement (median): %s.\n", r.compiling())
 	return b.String()
 }
 
@@ -61,19 +60,4 @@ func (r *javaReport) versions() string {
 		}
 	}
 	return strings.Join(versions, ", ")
-}
-
-// compiling lets a reader judge how warm each JVM was.
-func (r *javaReport) compiling() string {
-	shares := map[string][]float64{}
-	for _, c := range r.Cells {
-		shares[c.Peer] = append(shares[c.Peer], c.Compiling)
-	}
-	var texts []string
-	for _, p := range r.Peers {
-		if share, ok := spread(shares[p.Name]); ok {
-			texts = append(texts, fmt.Sprintf("%s %.0f%%", p.Title, 100*share.Median))
-		}
-	}
-	return strings.Join(texts, ", ")
 }

@@ -153,5 +153,9 @@ func LoadReport(dir string) (*Report, error) {
 		return nil, fmt.Errorf("%s lacks parts of commit %s on the same machine: %s; run make bench-all",
 			dir, newest.Commit, strings.Join(missing, ", "))
 	}
+	err := Load(filepath.Join(dir, Java.File), &r.Java)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, err
+	}
 	return r, nil
 }

@@ -16,6 +16,7 @@ type Report struct {
 	Latencies             Latencies
 	Failovers             Failovers
 	Overload, Sizing      Fleets
+	Java                  Results // of a run of its own; may be empty
 }
 
 // sections are those that a single comparison does not have.
@@ -51,6 +52,9 @@ func (r *Report) headline() string {
 	table += r.One.headlineRow("64 clients with a connection each", "clients-64")
 	table += r.One.headlineRow("8 clients that want one lock", "handoff-8")
 	table += r.Libraries.headlineRow("one Python thread", "threads")
+	if slices.Contains(r.Java.Rows, oneThread.RowAbout) {
+		table += r.Java.headlineRow("one Java thread", oneThread.Name)
+	}
 	table += r.Three.headlineRow("three servers, 64 callers that share a client", "pairs-64")
 	rtts := r.Failovers.rtts()
 	if len(rtts) == 0 {
@@ -119,7 +123,7 @@ func (r *Report) machine() string {
 	fmt.Fprintf(&b, "Measured on %s, with dlm %s and %s.\n", first.Began.Format("2 January 2006"), first.Version, m.Go)
 	fmt.Fprintf(&b, "The machine: %s, %d cores, %d GB, %s, %s.\n", m.CPU, m.Cores, m.MemoryGB, m.Kernel, m.FileSystem)
 	fmt.Fprintf(&b, "In each round, a rate is measured for %s s, after a warm-up.\n\n", trim(s.Seconds))
-	b.WriteString(header(1, "part", "rounds", "took", "µs to sync 4 KiB"))
+	b.WriteString(header(1, "part", "rounds", "µs to sync 4 KiB"))
 	rounds := map[string]int{
 		"one": s.Rounds, "three": r.Three.Settings.Rounds, "libraries": r.Libraries.Settings.Rounds,
 		"core": r.OneCore.Settings.Rounds, "tls": r.ThreeTLS.Settings.Rounds,
@@ -131,8 +135,7 @@ func (r *Report) machine() string {
 		if r.separate(x) {
 			continue
 		}
-		took := time.Duration(x.Seconds) * time.Second
-		b.WriteString(row(fmt.Sprintf("`%s`", p.Name), fmt.Sprint(rounds[p.Name]), took.String(), whole(x.Sync)))
+		b.WriteString(row(fmt.Sprintf("`%s`", p.Name), fmt.Sprint(rounds[p.Name]), whole(x.Sync)))
 		others = max(others, x.Others)
 		stolen = max(stolen, x.Stolen)
 	}

@@ -55,8 +55,8 @@ func makeRun(t *testing.T, dir, listen, admin string) {
 	}
 }
 
-// TestReadme does what the README says, from a fresh checkout on: a job under a lock, a crash survived, a stolen lock noticed, a
-// fenced append refused.
+// TestReadme does what the README and the tutorial say, from a fresh checkout on: a job under a lock, a
+// crash survived, a stolen lock noticed, a fenced append refused.
 func TestReadme(t *testing.T) {
 	t.Parallel()
 	dir := checkout(t)
@@ -71,5 +71,7 @@ func TestReadme(t *testing.T) {
 			makeRun(t, dir, listen, admin)
 		}
 	}
-	term.follow("README.md", blocks(t, "README.md", "console"))
+	for _, page := range []string{"README.md", "docs/tutorial.md"} {
+		term.follow(page, blocks(t, page, "console"))
+	}
 }
