@@ -37,6 +37,9 @@ func TestGuides(t *testing.T) {
 		if run == nil && len(transcripts) == 0 {
 			continue
 		}
+		if page == "docs/tutorial.md" { // it continues the README, so TestReadme runs it
+			continue
+		}
 		if run == nil {
 			run = guide.all
 		}
