@@ -34,6 +34,7 @@ func TestOneVersion(t *testing.T) {
 		{"deploy/helm/dlm/Chart.yaml", `(?m)^appVersion: "(.*)"$`},
 		{"sdk/python/pyproject.toml", `(?m)^version = "(.*)"$`},
 		{"sdk/java/README.md", `<artifactId>dlm-client</artifactId>\s+<version>(.*)</version>`},
+		{"sdk/java/README.md", `"dlm:dlm-client:(.*)"`},
 		{"sdk/java/pom.xml", `<artifactId>dlm-parent</artifactId>\s+<version>(.*)</version>`},
 		{"sdk/java/dlm-client/pom.xml", `<artifactId>dlm-parent</artifactId>\s+<version>(.*)</version>`},
 		{"sdk/java/dlm-testing/pom.xml", `<artifactId>dlm-parent</artifactId>\s+<version>(.*)</version>`},

@@ -4,7 +4,7 @@
   <parent>
     <groupId>dlm</groupId>
     <artifactId>dlm-parent</artifactId>
-    <version>0.8.0</version>
+    <version>0.9.0</version>
   </parent>
   <artifactId>dlm-messages</artifactId>
   <description>The classes generated from dlm.proto, so that they are compiled once. dlm-client contains a relocated copy.</description>
