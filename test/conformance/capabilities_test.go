@@ -56,6 +56,7 @@ const (
 	awaitsReleases
 	timesOwnDials
 	hasRawClock
+	endsAtOwnLimit
 	hasFake
 )
 
@@ -92,6 +93,7 @@ var capabilityNames = map[string]capability{
 	"awaited-release":    awaitsReleases,
 	"own-dial-timing":    timesOwnDials,
 	"raw-clock":          hasRawClock,
+	"ends-at-limit":      endsAtOwnLimit,
 	"fake":               hasFake,
 }
 

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"dlm/core"
 	"dlm/test/conformance/protocol"
 	"dlm/test/conformance/proxy"
 )
@@ -98,10 +99,15 @@ func holdLimit(r *run) {
 	h := a.acquire(request{Lock: "lock", HoldLimit: limit.Seconds()})
 	waiter := rival.enqueue(theLock)
 	h.send("lost").ok()
-	h.requireTaken(leaseKept)
+	least := limit
+	if r.library.has(endsAtOwnLimit) {
+		least -= limit * time.Duration(core.DefaultLimits().GetDriftPpm()) / 1e6
+	} else {
+		h.requireTaken(leaseKept)
+	}
 	next := waiter.granted()
 	kept := next.grant.reported.Sub(before)
-	r.require(kept >= limit, result, "a hold limit of %v ended after %v", limit, kept)
+	r.require(kept >= least, result, "a hold limit of %v ended after %v", limit, kept)
 	h.send("release").expect(protocol.Lost)
 	next.finish()
 }
