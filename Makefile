@@ -109,7 +109,7 @@ bin/share: build
 racetest: $(TOOLS)/testsum ## test: test wire, client, dlmtest, grpcserver and a few whole-cluster plans under the race detector
 	@GO='$(GO)' scripts/test '$(TOOLS)/testsum' race
 
-longtest: slowtest ## test: run what `make test` skips: the slow tests, more seeds and crash points, the examples, the race detector
+longtest: slowtest $(TOOLS)/testsum ## test: run what `make test` skips: the slow tests, more seeds and crash points, the examples, the race detector
 	@GO='$(GO)' scripts/test '$(TOOLS)/testsum' thorough
 	@$(MAKE) -s sim fuzz mutantslice chaos SEEDS=201-300 TIME=2s DURATION=20s
 
@@ -220,9 +220,12 @@ regressions: ## test: compare seeds and speed with the last release: PLANS=1-500
 	@GO='$(GO)' PLANS='$(PLANS)' CONFORMANCE='$(CONFORMANCE)' JOBS='$(JOBS)' PROGRAMS='$(PROGRAMS)' SPEED='$(SPEED)' OLD='$(OLD)' NEW='$(NEW)' \
 		scripts/regressions
 
-.PHONY: release
-release: ## test: run the steps of a release on this commit; rerun to resume: STEPS='mutants figures' (hours, as root)
-	@GO='$(GO)' scripts/release $(STEPS)
+.PHONY: search release measure
+search: ## test: search this version's new seeds and plans, and run all mutants; rerun after a fix: STEPS='sim mutants' DEADLINE=5h (hours, as root)
+release: ## test: check this commit, and build its artifacts; rerun to resume: STEPS='ci kubetest' DEADLINE=5h (hours, as root)
+measure: ## measure: compare speed with the last release, and measure every published figure: STEPS=speed DEADLINE=5h (on an idle machine, as root)
+search release measure:
+	@GO='$(GO)' scripts/release $(or $(STEPS),$@)
 
 .PHONY: charttest kubetest
 charttest: build ## test: lint and render the Helm chart, and run its commands on loopback (needs helm)
@@ -309,7 +312,7 @@ PEERS := bin/peers
 # What bench-all itself writes does not make the tree a changed one, so that a run can be resumed.
 GENERATED := docs/benchmarks docs/benchmarks.md bench/README.md README.md
 MEASURED   = $(shell git describe --exclude '*' --always)$(shell git status --porcelain -- . $(GENERATED:%=':!%') | grep -q . && echo -dirty)
-bench-all: $(PEERS)/bench $(PEERS)/etcd ## measure: measure every published figure but Java's, and regenerate the pages: PARTS=failover,sizing FLAGS=-quick (an hour, on an idle machine)
+bench-all: $(PEERS)/bench $(PEERS)/etcd ## measure: measure every published figure but Java's, and regenerate the pages: PARTS=failover,sizing FLAGS=-quick (on an idle machine)
 	@$(MAKE) -s build VERSION='$(MEASURED)'
 	$(PEERS)/bench all -commit '$(MEASURED)' $(if $(PARTS),-parts '$(PARTS)') $(if $(OUT),-out '$(OUT)') $(FLAGS)
 

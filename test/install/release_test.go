@@ -4,14 +4,15 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 )
 
-// stubTool logs its arguments, and fails if they contain $FAIL_AT.
-const stubTool = `#!/bin/sh
+// stubTool logs its arguments. If they match the expression $FAIL_AT, it runs $THEN and fails.
+const stubTool = `#!/bin/bash
 echo "$0 $*" >>bin/calls
-case "$*" in *"$FAIL_AT"*) exit 1 ;; esac
+if [[ $* =~ $FAIL_AT ]]; then eval "$THEN"; exit 1; fi
 `
 
 // stubProject is a repository with the project's scripts, whose make, go and CI are stubs.
@@ -29,7 +30,14 @@ func newStubProject(t *testing.T) stubProject {
 		}
 		p.write(name, string(text))
 	}
+	if err := os.CopyFS(filepath.Join(p.dir, "scripts/steps"), os.DirFS("../../scripts/steps")); err != nil {
+		t.Fatal(err)
+	}
 	p.write("cmd/internal/origin/VERSION", "9.1.0\n")
+	p.write("test/search/bases", "9.0.0 10000\n9.1.0 70000\n")
+	p.write("README.md", "figures")
+	p.write("bin/artifacts/SHA256SUMS", "")
+	p.write("test/search/kept", "")
 	p.write("tools/go.mod", "require (\n\tgithub.com/bufbuild/buf v1.2.3 // indirect\n)\n")
 	p.write(".gitignore", "bin\n")
 	for _, name := range []string{"bin/make", "bin/go", ".ci/run"} {
@@ -59,7 +67,7 @@ func (p stubProject) commit() {
 func (p stubProject) run(wantCode int, script string) (out, calls string) {
 	p.t.Helper()
 	p.write("bin/calls", "")
-	cmd := exec.Command("bash", "-c", "PATH=$PWD/bin:$PATH; export FAIL_AT=never GO=go; "+script)
+	cmd := exec.Command("bash", "-c", "PATH=$PWD/bin:$PATH; export FAIL_AT=never GO=go THEN= DEADLINE=; "+script)
 	cmd.Dir = p.dir
 	output, err := cmd.CombinedOutput()
 	if cmd.ProcessState.ExitCode() != wantCode {
@@ -72,17 +80,32 @@ func (p stubProject) run(wantCode int, script string) (out, calls string) {
 	return string(output), string(logged)
 }
 
+// requireAll fails unless a text contains each of the parts.
+func (p stubProject) requireAll(text string, parts ...string) {
+	p.t.Helper()
+	for _, part := range parts {
+		if !strings.Contains(text, part) {
+			p.t.Errorf("%q is missing from:\n%s", part, text)
+		}
+	}
+}
+
 func TestReleaseResumes(t *testing.T) {
 	p := newStubProject(t)
-	_, first := p.run(1, "FAIL_AT=LEAD=1 scripts/release")
-	if !strings.Contains(first, "STORAGE=1") || strings.Contains(first, "HTTP=1") {
-		t.Errorf("it must stop at the failure, but called:\n%s", first)
+	out, first := p.run(1, "FAIL_AT='javatest|memory' scripts/release")
+	_, report, _ := strings.Cut(out, "These have failed")
+	p.requireAll(report, "javatest.failed.log", "memory.failed.log")
+	p.requireAll(out, "make release: not yet passed in this clone: libraries memory\n")
+	p.requireAll(first, "make conformance\n", "make kubetest\n")
+	if regexp.MustCompile("make (sim|wholecluster|mutants|regressions|bench)").MatchString(first) {
+		t.Errorf("a release must neither search nor measure, but called:\n%s", first)
 	}
 
-	out, second := p.run(0, "scripts/release")
-	resumedWith, _, _ := strings.Cut(second, "\n")
-	if !strings.HasSuffix(first, resumedWith+"\n") || !strings.Contains(out, "has passed all steps") {
-		t.Errorf("it must resume with the failed command, but called:\n%s\n%s", second, out)
+	out, second := p.run(0, "scripts/release; ls bin/release/*/artifacts")
+	p.requireAll(out, "make release: 9.1.0 has passed all steps", "SHA256SUMS")
+	p.requireAll(second, "make javatest\n", "make memory\n")
+	if strings.Count(second, "\n") != 2 {
+		t.Errorf("it must repeat only what failed, but called:\n%s", second)
 	}
 
 	p.write("README.md", "new figures")
@@ -92,15 +115,86 @@ func TestReleaseResumes(t *testing.T) {
 	}
 
 	p.commit()
-	out, next := p.run(0, "scripts/release sim")
-	if next == "" || !strings.Contains(first, next) || !strings.Contains(out, "not yet passed") {
-		t.Errorf("another commit must repeat the same seeds, but called:\n%s\n%s", next, out)
+	_, next := p.run(0, "scripts/release")
+	if next != first {
+		t.Errorf("another commit must repeat everything, but called:\n%s", next)
 	}
+}
+
+func TestSearchContinuesAfterAFix(t *testing.T) {
+	p := newStubProject(t)
+	p.write("bin/sim", "#!/bin/sh\nmkdir -p sim/testdata/plans; echo \"$2\" >\"${3#-save=}\"; exit 1\n")
+	p.write("bin/failures", `go test ./sim -v -seed=3000070005
+    drawn_test.go:1: make wholecluster LEAD=1 SEEDS=70017-70017
+make wholecluster SEEDS=700-70018
+`)
+	const failing = "FAIL_AT='SEEDS=3000070001-|FAMILY=Jobs' THEN='cat bin/failures' scripts/release search"
+	_, first := p.run(1, failing)
+	p.requireAll(first, "make sim SEEDS=70001-71000\n", "FAMILY=Outages SEEDS=70001-70010 ", "JOBS=71001-71100 ", "make mutants")
+
+	p.run(1, failing)
+	const command = "make wholecluster FAMILY=Jobs SEEDS=70017-70017 FLAGS=-keep-going\n"
+	kept, _ := p.run(0, "cat sim/testdata/plans/seed-3000070005.json test/search/kept")
+	if kept != "-seed=3000070005\n"+command {
+		t.Errorf("each failure must be kept once, but there is:\n%s", kept)
+	}
+
+	p.commit()
+	out, second := p.run(0, "scripts/release search")
+	p.requireAll(out, "make search: 9.1.0 has passed all steps")
+	p.requireAll(second, "SEEDS=3000070001-", "FAMILY=Jobs", "-record=bin/search/70000/mutants.killed")
+	if strings.Count(second, "\n") != 3 {
+		t.Errorf("it must repeat only what failed, and new mutants, but called:\n%s", second)
+	}
+
+	_, released := p.run(1, "FAIL_AT=70017 scripts/release kept")
+	p.requireAll(released, command)
+}
+
+func TestReleaseEndsStepsThatHang(t *testing.T) {
+	p := newStubProject(t)
+	out, _ := p.run(1, "FAIL_AT=. THEN='sleep 3600' DEADLINE=1s scripts/release memory oidctest")
+	p.requireAll(out, "memory.failed.log): it has missed its deadline", "oidctest.failed.log): it has missed its deadline")
+}
+
+func TestReleasePassesAnInterruptOn(t *testing.T) {
+	p := newStubProject(t)
+	const interrupt = `trap "echo cleans up >>bin/calls; exit 0" TERM
+		until grep -q "^State:.S" /proc/$PPID/status; do sleep 0.1; done # timeout is ready for signals
+		kill $RELEASE
+		while :; do sleep 0.1; done`
+	_, calls := p.run(130, "FAIL_AT=. THEN='"+interrupt+"' RELEASE=$$ exec scripts/release memory oidctest")
+	if !strings.HasSuffix(calls, "cleans up\n") || strings.Contains(calls, "oidctest") {
+		t.Errorf("it must wait for the step and start no other, but called:\n%s", calls)
+	}
+	_, calls = p.run(0, "scripts/release memory")
+	p.requireAll(calls, "make memory\n")
+}
+
+func TestReleaseNeedsAnUnchangedTree(t *testing.T) {
+	p := newStubProject(t)
+	out, calls := p.run(1, "FAIL_AT=proto THEN='touch new.pb.go; exit 0' scripts/release")
+	if !strings.Contains(out, "new.pb.go") || strings.Count(calls, "\n") != 1 {
+		t.Errorf("it must stop at a step that changes a file:\n%s%s", out, calls)
+	}
+
+	p.commit()
+	p.write("README.md", "new figures")
+	out, _ = p.run(1, "scripts/release artifacts")
+	p.requireAll(out, "README.md")
+}
+
+func TestReleaseAcceptsTheStepsOfAllStages(t *testing.T) {
+	p := newStubProject(t)
+	out, _ := p.run(0, "scripts/release proto ci sim plans regressions releasetest longtest libraries disktest memory "+
+		"deploytest oidctest frameworktest kubetest mutants speed figures")
+	p.requireAll(out, "make search: 9.1.0 has passed all steps", "make measure: 9.1.0 has passed all steps")
 }
 
 func TestReleaseRefuses(t *testing.T) {
 	for script, want := range map[string]string{
 		"scripts/release mutant":                              "there is no step",
+		"DEADLINE=soon scripts/release":                       "want a time",
 		"touch new.go; scripts/release":                       "new.go",
 		"mkdir -p test/compat/libraries/9.1; scripts/release": "9.1 is released",
 	} {
@@ -109,6 +203,14 @@ func TestReleaseRefuses(t *testing.T) {
 			t.Errorf("%s: want %q and no call, got:\n%s%s", script, want, out, calls)
 		}
 	}
+}
+
+func TestReleaseNeedsABase(t *testing.T) {
+	p := newStubProject(t)
+	p.write("cmd/internal/origin/VERSION", "9.2.0\n")
+	p.commit()
+	out, _ := p.run(2, "scripts/release search")
+	p.requireAll(out, "test/search/bases needs one line for 9.2.0")
 }
 
 func TestBufIsBuiltUnlessThePinnedOneIsInstalled(t *testing.T) {
@@ -129,11 +231,11 @@ func TestBufIsBuiltUnlessThePinnedOneIsInstalled(t *testing.T) {
 func TestReleaseRunsTheSlowHarnesses(t *testing.T) {
 	p := newStubProject(t)
 	p.write("bin/make", stubTool+"echo $SAY\n")
-	if out, _ := p.run(1, "SAY=SKIPPED scripts/release"); !strings.Contains(out, "the step disktest has failed") {
+	out, calls := p.run(1, "SAY=SKIPPED scripts/release")
+	if !strings.Contains(out, "disktest: FAILED") {
 		t.Errorf("skipped disk tests must not pass:\n%s", out)
 	}
-	_, calls := p.run(0, "scripts/release")
-	for _, target := range []string{"disktest", "memory", "oidctest", "kubetest"} {
+	for _, target := range []string{"disktest", "memory", "oidctest", "kubetest", "artifacttest", "platformtest"} {
 		if !strings.Contains(calls, "make "+target+"\n") {
 			t.Errorf("%s is not among the calls:\n%s", target, calls)
 		}
