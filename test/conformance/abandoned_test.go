@@ -122,14 +122,10 @@ func abandonedWrite(r *run) {
 // abandonedExtend gives up a shorter limit. That must apply until a later one has succeeded, and no longer.
 func abandonedExtend(r *run) {
 	p, short := r.join(r.library), r.lease(6*time.Second)
-	shortened := func(name string, delayAnswers bool) *impatientHolder {
-		h := p.impatientHolder(name)
-		h.abandon(func() *call { return h.extend(short) }, delayAnswers)
-		return h
-	}
 	r.concurrently(map[string]func(string){
 		"replaced": func(name string) {
-			h := shortened(name, false)
+			h := p.impatientHolder(name)
+			h.abandon(func() *call { return h.extend(short) }, false)
 			h.complete(h.extendLong)
 			h.requireNoLateEffect()
 			r.sleep(short - h.actor.process.retryFor)
@@ -138,8 +134,11 @@ func abandonedExtend(r *run) {
 			h.release()
 		},
 		"last": func(name string) {
-			h := shortened(name, true)
+			h := p.impatientHolder(name)
+			before := h.state()
+			h.abandon(func() *call { return h.extend(short) }, true)
 			h.actor.inject(proxy.Partition)
+			r.require(h.state() != before, staged, "the extension of %s has timed out before it arrived", h.actor.name)
 			h.yieldTo(r.rival())
 			h.deliverLate()
 			h.endWait()

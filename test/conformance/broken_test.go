@@ -113,7 +113,7 @@ var bugs = []bug{
 	{"python", "limit-misses-a-rollback", forgottenExtend, safeLeases, []edit{
 		{"_limits.py", "limit.leader != leader", "False"},
 	}},
-	{"python", "keeps-old-certificate", newCertificate, result, []edit{
+	{"python", "keeps-old-certificate", newCertificate, noLoss, []edit{
 		{"_http.py", "if tls is not current:", "if False:"},
 	}},
 	{"python", "keeps-old-address", movedName, noLoss, []edit{
@@ -195,7 +195,7 @@ var bugs = []bug{
 	{"typescript", "limit-misses-a-rollback", forgottenExtend, safeLeases, []edit{
 		{"limits.ts", "limit.leader !== leader", "false"},
 	}},
-	{"typescript", "keeps-old-certificate", newCertificate, result, []edit{
+	{"typescript", "keeps-old-certificate", newCertificate, noLoss, []edit{
 		{"server.ts", "context !== current", "false"},
 	}},
 	{"typescript", "keeps-old-address", movedName, noLoss, []edit{

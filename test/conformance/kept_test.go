@@ -103,7 +103,8 @@ func newCertificate(r *run) {
 
 	deploy(issue("new"))
 	h := a.acquire(theLock)
-	r.require(r.holderName(h) == "new", result, "%s still uses its old certificate", a.name)
+	// A starved client may not know yet that its session has closed, so this check allows another attempt.
+	r.require(r.holderName(h) == "new", noLoss, "%s still uses its old certificate", a.name)
 	h.release()
 }
 

@@ -18,6 +18,10 @@ import (
 // proxy dates the grant back, and shortens its limit by as much. That passes over a lease later.
 func missedPause(r *run) {
 	ttl, pause, limit := r.lease(4*time.Second), r.lease(2500*time.Millisecond), r.lease(8*time.Second)
+	if r.library.has(hasRawClock) {
+		// Such a library's only margin is the drift bound, 1% of the limit. It must cover the transit of an answer.
+		limit *= 4
+	}
 	a, rival := r.join(r.library).actor("holder", ttl), r.rival()
 	var resumed atomic.Bool
 	if r.library.has(speaksHTTP) {

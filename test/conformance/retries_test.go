@@ -62,7 +62,10 @@ func crossedCancel(r *run) {
 		})
 		grants, cancels := a.proxy.Seen(grantAnswer), a.proxy.Seen(cancelAnswer)
 		at := a.ask(request{Lock: "lock", Cancellable: true})
-		r.until(progress, func() string { return unless(a.proxy.Seen(grantAnswer) > grants, "the lock is not granted") })
+		r.until(progress, func() string {
+			holders, _ := r.labels("lock") // the proxy also counts a late answer to the previous acquire
+			return unless(len(holders) > 0 && a.proxy.Seen(grantAnswer) > grants, "the lock is not granted")
+		})
 		at.cancel()
 		at.outcome(protocol.Cancelled)
 		r.until(noOrphans, func() string { return unless(a.proxy.Seen(cancelAnswer) > cancels, "the server is not told") })

@@ -131,8 +131,11 @@ test("the process runs until the writes of a background release are stored", asy
 
 /** Releases a lock while a proxy refuses the requests that match `proxy.refused`. */
 async function releaseWhileWriting(t, proxy, ttlMs, retryForMs = Infinity) {
-  const servers = await proxyTo(t, server, ({ body, forward }) => (proxy.refused?.test(body) ? { status: 502 } : forward()));
+  let granted = false; // a slow acquire needs a renewal
+  const refuses = (body) => granted && proxy.refused?.test(body);
+  const servers = await proxyTo(t, server, ({ body, forward }) => (refuses(body) ? { status: 502 } : forward()));
   const lock = await new Client({ servers, retryForMs }).acquire(t.name, { ttlMs });
+  granted = true;
   const writes = Promise.all(times(100, (index) => lock.append(`${t.name}/${index}`, "x").catch(({ name }) => name)));
   await lock.release();
   assert(!lock.held());

@@ -43,7 +43,8 @@ async function setUp(t) {
   return { site, client, hold, blocker, waiter, finish };
 }
 
-describe("replacements", { concurrency: true }, () => {
+// These tests block their common event loop while they run dlm, which counts against the others' timeouts.
+describe("replacements", { concurrency: 2 }, () => {
   test("expiry stops only new work", async (t) => {
     const { site, client, finish } = await setUp(t);
     const expired = await site.expire("job/held", "job/awaited");
