@@ -27,15 +27,21 @@ type changingCluster struct {
 }
 
 func newChangingCluster(t *testing.T, size int, programs string) *changingCluster {
+	c := prepareChangingCluster(t, size, programs)
+	c.ok(c.StartAll())
+	return c
+}
+
+// prepareChangingCluster starts no member.
+func prepareChangingCluster(t *testing.T, size int, programs string) *changingCluster {
 	addresses, err := rig.FreeAddresses(size)
 	c := &changingCluster{t: t, dir: t.TempDir(), programs: programs}
 	c.ok(err)
 	c.Cluster = &rig.Cluster{Addresses: addresses, Command: func(member int) *exec.Cmd {
-		args := append(rig.MemberArgs(rig.MemberDir(c.dir, member), addresses, member), c.flags...)
-		return exec.Command(filepath.Join(c.programs, "server"), append(args, "--snapshot-bytes", "4KiB")...)
+		args := append(rig.MemberArgs(rig.MemberDir(c.dir, member), addresses, member), "--snapshot-bytes", "4KiB")
+		return exec.Command(filepath.Join(c.programs, "server"), append(args, c.flags...)...)
 	}}
 	t.Cleanup(c.Close)
-	c.ok(c.StartAll())
 	return c
 }
 

@@ -101,7 +101,7 @@ const (
 	awaitWaiter = `for i in $(seq 6000); do dlm locks | grep -q waiting && exit; sleep 0.01; done; exit 1`
 )
 
-// job is a shell script under `dlm lock journal`.
+// job is a shell script under `dlm lock`.
 type job struct {
 	cmd    *exec.Cmd
 	in     io.WriteCloser
@@ -111,8 +111,13 @@ type job struct {
 
 func startJob(t *testing.T, programs, servers, text string) *job {
 	t.Helper()
+	return startJobOn(t, "journal", programs, servers, text)
+}
+
+func startJobOn(t *testing.T, lock, programs, servers, text string) *job {
+	t.Helper()
 	dlm := filepath.Join(programs, "dlm")
-	j := &job{cmd: exec.CommandContext(t.Context(), dlm, "lock", "journal", "--ttl", "1m", "--connect-timeout", "1m", "--", "sh", "-c", text)}
+	j := &job{cmd: exec.CommandContext(t.Context(), dlm, "lock", lock, "--ttl", "1m", "--connect-timeout", "1m", "--", "sh", "-c", text)}
 	j.cmd.Env = append(os.Environ(), "DLM="+dlm, "DLM_SERVER="+servers)
 	j.cmd.Stderr = &j.stderr
 	in, err := j.cmd.StdinPipe()
