@@ -282,6 +282,12 @@ frameworktest: build ## test: run three copies of an application while copies ar
 pagetest: ## test: lint and type-check the web page, and test it with axe-core (needs Chromium and Node): RUN=Team FORMAT=1 SCREENSHOTS=/dir
 	@GO='$(GO)' scripts/pagetest -run '$(RUN)'
 
+.PHONY: platformtest
+platformtest: ## test: run the arm64 programs under qemu-user, and the web page in Firefox (needs both, and certutil): SCREENSHOTS=/dir
+	@$(MAKE) -s static ARCHS='amd64 arm64'
+	$(GO) test ./test/compat -count 1 -vet=off -v -timeout 20m -run '^TestARM64$$' -exec ../../scripts/with-arm64 -args -arm64
+	$(GO) test ./test/page -count 1 -vet=off -v -run '^TestFirefox$$' -args -page -firefox
+
 .PHONY: conformance longconformance
 # DRIVER is a shell command. It travels in the environment, so that its quotes and dollar signs survive.
 unexport DRIVER

@@ -1,5 +1,5 @@
 // Package page tests the web page in Chromium, against real servers. `make pagetest` runs it, and
-// fails if Chromium or axe-core is missing.
+// fails if Chromium or axe-core is missing. `make platformtest` runs its one test in Firefox.
 package page
 
 import (

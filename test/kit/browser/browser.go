@@ -1,4 +1,4 @@
-// Package browser drives a headless Chromium, for tests that use a page as a person does.
+// Package browser drives a headless Chromium or Firefox, for tests that use a page as a person does.
 package browser
 
 import (
