@@ -109,7 +109,7 @@ bin/share: build
 racetest: $(TOOLS)/testsum ## test: test wire, client, dlmtest, grpcserver and a few whole-cluster plans under the race detector
 	@GO='$(GO)' scripts/test '$(TOOLS)/testsum' race
 
-longtest: slowtest $(TOOLS)/testsum ## test: run what `make test` skips: the slow tests, more seeds and crash points, the examples, the race detector
+longtest: slowtest racetest $(TOOLS)/testsum ## test: run what `make test` skips: the slow tests, more seeds and crash points, the examples, the race detector
 	@GO='$(GO)' scripts/test '$(TOOLS)/testsum' thorough
 	@$(MAKE) -s sim fuzz mutantslice chaos SEEDS=201-300 TIME=2s DURATION=20s
 

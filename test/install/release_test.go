@@ -40,7 +40,9 @@ func newStubProject(t *testing.T) stubProject {
 	p.write("test/search/kept", "")
 	p.write("tools/go.mod", "require (\n\tgithub.com/bufbuild/buf v1.2.3 // indirect\n)\n")
 	p.write(".gitignore", "bin\n")
-	for _, name := range []string{"bin/make", "bin/go", ".ci/run"} {
+	p.write("test/compat/libraries/8.9/commit", "")
+	p.write("test/compat/libraries/8.10/commit", "")
+	for _, name := range []string{"bin/make", "bin/go", ".ci/run", ".ci/install", "test/compat/libraries/run", "test/compat/libraries/java"} {
 		p.write(name, stubTool)
 	}
 	p.commit()
@@ -92,18 +94,18 @@ func (p stubProject) requireAll(text string, parts ...string) {
 
 func TestReleaseResumes(t *testing.T) {
 	p := newStubProject(t)
-	out, first := p.run(1, "FAIL_AT='javatest|memory' scripts/release")
+	out, first := p.run(1, "FAIL_AT='conformance|memory' scripts/release")
 	_, report, _ := strings.Cut(out, "These have failed")
-	p.requireAll(report, "javatest.failed.log", "memory.failed.log")
+	p.requireAll(report, "conformance.failed.log", "memory.failed.log")
 	p.requireAll(out, "make release: not yet passed in this clone: libraries memory\n")
-	p.requireAll(first, "make conformance\n", "make kubetest\n")
+	p.requireAll(first, "libraries/run 8.9\n", "make kubetest\n")
 	if regexp.MustCompile("make (sim|wholecluster|mutants|regressions|bench)").MatchString(first) {
 		t.Errorf("a release must neither search nor measure, but called:\n%s", first)
 	}
 
 	out, second := p.run(0, "scripts/release; ls bin/release/*/artifacts")
 	p.requireAll(out, "make release: 9.1.0 has passed all steps", "SHA256SUMS")
-	p.requireAll(second, "make javatest\n", "make memory\n")
+	p.requireAll(second, "make conformance\n", "make memory\n")
 	if strings.Count(second, "\n") != 2 {
 		t.Errorf("it must repeat only what failed, but called:\n%s", second)
 	}
@@ -149,11 +151,25 @@ make wholecluster SEEDS=700-70018
 
 	_, released := p.run(1, "FAIL_AT=70017 scripts/release kept")
 	p.requireAll(released, command)
+	p.write("test/search/kept", "")
+	p.run(1, "scripts/release kept")
+}
+
+func TestReleaseSkipsOnlyWhatCIHasPassed(t *testing.T) {
+	p := newStubProject(t)
+	_, calls := p.run(0, "scripts/release libraries longtest")
+	p.requireAll(calls, "sdktest javatest RELEASES=8.10\n", "libraries/java 8.9\n", "make longtest\n")
+
+	p.commit()
+	_, calls = p.run(0, "scripts/release ci libraries longtest")
+	if strings.Contains(calls, "8.10") || strings.Contains(calls, "make longtest\n") {
+		t.Errorf("it repeats a part of CI:\n%s", calls)
+	}
 }
 
 func TestReleaseEndsStepsThatHang(t *testing.T) {
 	p := newStubProject(t)
-	out, _ := p.run(1, "FAIL_AT=. THEN='sleep 3600' DEADLINE=1s scripts/release memory oidctest")
+	out, _ := p.run(1, "FAIL_AT=. THEN='exec sleep 3600' DEADLINE=1s scripts/release memory oidctest")
 	p.requireAll(out, "memory.failed.log): it has missed its deadline", "oidctest.failed.log): it has missed its deadline")
 }
 

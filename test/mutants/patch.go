@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"hash/crc32"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -38,6 +39,7 @@ type mutant struct {
 	test    *selfTest // nil: the simulator has to notice
 	says    quote     // what the killer has to report
 	hunks   []hunk
+	sum     uint32 // of the patch's text
 }
 
 // quote is some parts of a text, with " ... " between them.
@@ -103,6 +105,7 @@ func load(dir string) ([]mutant, error) {
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", path, err)
 		}
+		m.sum = crc32.ChecksumIEEE(b)
 		all = append(all, m)
 	}
 	return all, nil

@@ -13,6 +13,9 @@ import (
 // resume. The empty path records nothing.
 type record string
 
+// recordLine includes a checksum, so that a rewritten patch has to be killed again.
+func (m *mutant) recordLine() string { return fmt.Sprintf("%s:%08x", m.name, m.sum) }
+
 // pending returns the mutants that the record does not name.
 func (r record) pending(mutants []mutant) ([]mutant, error) {
 	if r == "" {
@@ -23,7 +26,7 @@ func (r record) pending(mutants []mutant) ([]mutant, error) {
 		return nil, err
 	}
 	killed := strings.Fields(string(text))
-	return slices.DeleteFunc(mutants, func(m mutant) bool { return slices.Contains(killed, m.name) }), nil
+	return slices.DeleteFunc(mutants, func(m mutant) bool { return slices.Contains(killed, m.recordLine()) }), nil
 }
 
 // add records a result if the mutant was killed as its header says.
@@ -35,6 +38,6 @@ func (r record) add(result *result) error {
 	if err != nil {
 		return err
 	}
-	_, err = fmt.Fprintln(f, result.name)
+	_, err = fmt.Fprintln(f, result.recordLine())
 	return errors.Join(err, f.Close())
 }

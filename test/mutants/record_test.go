@@ -20,4 +20,8 @@ func TestRecordSkipsOnlyKilledMutants(t *testing.T) {
 	if len(pending) != 2 || pending[0].name != "survived" {
 		t.Errorf("pending: %v", pending)
 	}
+	rewritten, err := r.pending([]mutant{{name: "killed", sum: 1}})
+	if err != nil || len(rewritten) != 1 {
+		t.Errorf("a rewritten patch is skipped: %v", err)
+	}
 }
