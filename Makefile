@@ -98,9 +98,22 @@ image: imageroot ## use: build a container image: IMAGE=dlm ARCH=arm64 ENGINE=do
 imageroot:
 	@$(MAKE) -s static ARCHS='$(ARCH)'
 	@scripts/imageroot 'bin/linux-$(ARCH)' bin/imageroot
+	@umask 022 && GO='$(GO)' GOOS=linux GOARCH='$(ARCH)' scripts/notices go ./cmd/server ./cmd/dlm >bin/imageroot/usr/share/doc/dlm/THIRD-PARTY-NOTICES
 
+package: export GO := $(GO)
 package: $(LINUX) $(MACOS) bin/share $(TOOLS)/nfpm ## use: build Linux packages and dlm for macOS in bin/package: ARCHS='amd64 arm64' MAC_ARCHS='amd64 arm64'
 	@scripts/package $(TOOLS)/nfpm $(LINUX) $(MACOS)
+
+.PHONY: artifacts artifacttest
+artifacts: ## use: build the packages, the chart and the libraries for publication, in bin/artifacts (needs helm, Python, Node and Maven): ARCHS='amd64 arm64' MAC_ARCHS='amd64 arm64'
+	@rm -rf bin/artifacts
+	@$(MAKE) --no-print-directory package
+	@scripts/artifacts
+
+artifacttest: artifacts ## test: build bin/artifacts, inspect and install them, and lint the GitHub workflow (also needs actionlint, bsdtar, dpkg and rpm)
+	@$(MAKE) -s imageroot
+	$(GO) test ./test/install -count 1 -vet=off -v -timeout 20m -run '^TestArtifacts$$' -args -artifacts='$(notdir $(LINUX) $(MACOS))'
+	actionlint .github/workflows/*.yml
 
 bin/share: build
 	@GO='$(GO)' scripts/share $@ '$(VERSION)'

@@ -15,6 +15,7 @@ FROM scratch
 LABEL org.opencontainers.image.version=0.9.0
 COPY --from=root /bin /bin
 COPY --from=root /etc /etc
+COPY --from=root /usr /usr
 COPY --from=root --chown=65534:65534 /data /data
 USER 65534:65534
 VOLUME /data

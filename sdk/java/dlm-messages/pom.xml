@@ -9,6 +9,11 @@
   <artifactId>dlm-messages</artifactId>
   <description>The classes generated from dlm.proto, so that they are compiled once. dlm-client contains a relocated copy.</description>
 
+  <properties>
+    <maven.deploy.skip>true</maven.deploy.skip>
+    <maven.javadoc.skip>true</maven.javadoc.skip>
+  </properties>
+
   <dependencies>
     <!-- The lite runtime is smaller, but cannot run without sun.misc.Unsafe. -->
     <dependency>

@@ -1,0 +1,31 @@
+# The checks that need only Go, and neither root nor the history. .ci/run has the others.
+name: test
+
+on:
+  push:
+    branches: [main]
+  pull_request:
+
+permissions:
+  contents: read
+
+jobs:
+  test:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 45
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: actions/setup-go@v6
+        with:
+          go-version: 1.26.x # go.mod would select 1.26.0, without the later fixes
+          cache-dependency-path: "**/go.sum"
+      - name: Allow user namespaces, which Chromium's sandbox needs
+        run: sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0
+      - run: make build
+      - run: make lint
+      - run: make test
+        env:
+          GOFLAGS: -count=1 # the restored cache also holds test results
+          TEST_TIMEOUT: 20m # a test that hangs shows its goroutines before the job ends
