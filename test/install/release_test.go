@@ -189,7 +189,7 @@ func TestReleasePassesAnInterruptOn(t *testing.T) {
 
 func TestReleaseNeedsAnUnchangedTree(t *testing.T) {
 	p := newStubProject(t)
-	out, calls := p.run(1, "FAIL_AT=proto THEN='touch new.pb.go; exit 0' scripts/release")
+	out, calls := p.run(1, "FAIL_AT=proto THEN='touch new.pb.go; exit 0' scripts/release proto memory")
 	if !strings.Contains(out, "new.pb.go") || strings.Count(calls, "\n") != 1 {
 		t.Errorf("it must stop at a step that changes a file:\n%s%s", out, calls)
 	}
