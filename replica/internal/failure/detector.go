@@ -47,6 +47,8 @@ type Detector struct {
 
 	ticks    uint64        // since the start
 	raftOwed time.Duration // time for which a leader has not ticked Raft yet
+
+	outdatedUntil uint64 // a value of ticks; see pause.go
 }
 
 // peer is what is known of another member.
