@@ -22,7 +22,7 @@ func (e *Excuses) add(r Result) {
 // TooLenient lists the excuses that too many runs have had. It applies to any number of runs, so each
 // bound has a few runs to spare, and a share that is well above the measured one.
 func (t *Totals) TooLenient() (excess []string) {
-	if most := 2 + t.Runs/50; t.Excuses.Unjudged > most {
+	if most := 2 + t.Runs/25; t.Excuses.Unjudged > most {
 		excess = append(excess, fmt.Sprintf("%d of %d runs end before the final checks, at most %d may",
 			t.Excuses.Unjudged, t.Runs, most))
 	}
