@@ -37,7 +37,7 @@ func (n *Node) tick() {
 	if !n.hasPeers || n.now < n.peers.tickAt {
 		return
 	}
-	n.detector.TickDelayed(n.now-n.peers.tickAt, n.members.conf.GetLearners())
+	n.detector.TickDelayed(n.now, n.now-n.peers.tickAt, n.members.conf.GetLearners())
 	n.peers.tickAt = n.now + n.cfg.Tick
 	leads := n.rn.BasicStatus().RaftState == raft.StateLeader
 	n.members.lag.Record(n.now, n.log.last, n.detector.QuorumTime(n.now))

@@ -48,7 +48,7 @@ type Detector struct {
 	ticks    uint64        // since the start
 	raftOwed time.Duration // time for which a leader has not ticked Raft yet
 
-	outdatedUntil uint64 // a value of ticks; see pause.go
+	pauses pauses
 }
 
 // peer is what is known of another member.

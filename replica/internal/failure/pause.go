@@ -5,21 +5,39 @@ import "time"
 // A pause of this process counts as one tick, and the messages that it reads afterwards may be as old
 // as the pause. A member that has failed meanwhile therefore looks healthy for another timeout.
 
-// longPause is the shortest pause that outdates what the detector knows.
-const longPause = time.Second
+const (
+	// longPause is the shortest pause that outdates what the detector knows.
+	longPause = time.Second
+	// maxOutdated limits the effect of a series of pauses, which never ends in a starved process.
+	maxOutdated = 5 * time.Second
+)
 
-// TickDelayed records how late the next tick is. The farthest voter or learner determines the wait.
-func (d *Detector) TickDelayed(by time.Duration, learners []uint64) {
-	if by < longPause || d.Outdated() {
-		return // if every pause began the wait again, a starved process would never end it
+// pauses is a series of long pauses. It ends when the process has run for a timeout without one.
+type pauses struct {
+	ongoing   bool
+	firstOver time.Duration // when the first pause ended
+	lastTick  uint64        // the value of ticks when the last one ended
+}
+
+// TickDelayed records how late the next tick is. The farthest voter or learner determines the timeout.
+func (d *Detector) TickDelayed(now, by time.Duration, learners []uint64) {
+	p := &d.pauses
+	switch {
+	case by >= longPause && p.ongoing:
+		p.lastTick = d.ticks
+	case by >= longPause:
+		*p = pauses{ongoing: true, firstOver: now, lastTick: d.ticks}
+	case p.ongoing:
+		const margin = 2 // one tick to read the old messages, and one to exceed the limit
+		limit := d.silenceLimit(d.farthest(0))
+		for _, id := range learners {
+			limit = max(limit, d.silenceLimit(d.RoundTrip(id)))
+		}
+		p.ongoing = d.ticks < p.lastTick+uint64(limit/d.tick)+margin
 	}
-	const margin = 3 // this tick, one to read the old messages, and one to exceed the limit
-	limit := d.silenceLimit(d.farthest(0))
-	for _, id := range learners {
-		limit = max(limit, d.silenceLimit(d.RoundTrip(id)))
-	}
-	d.outdatedUntil = d.ticks + uint64(limit/d.tick) + margin
 }
 
 // Outdated reports whether Healthy may still rest on messages from before the end of a long pause.
-func (d *Detector) Outdated() bool { return d.ticks < d.outdatedUntil }
+func (d *Detector) Outdated(now time.Duration) bool {
+	return d.pauses.ongoing && now < d.pauses.firstOver+maxOutdated
+}
