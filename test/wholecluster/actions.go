@@ -274,7 +274,11 @@ func (w *world) wipe(s step) {
 			w.start(o, o.flags)
 		}
 	case bootstrapToo:
-		w.bootstrapAlone(m, 0)
+		expect := 0
+		if w.dns.outdated() { // the names to join may lead to no member, as in shortDNSCounted
+			expect = len(w.fleet)
+		}
+		w.bootstrapAlone(m, expect)
 	case shortDNS:
 		m.dir.defect, m.dir.stray = foreign, &stray{exception: nameOmitsPeers}
 		w.excuse(m)

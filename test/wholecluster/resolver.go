@@ -2,6 +2,7 @@ package wholecluster
 
 import (
 	"context"
+	"maps"
 	"net"
 	"slices"
 	"sync"
@@ -45,6 +46,13 @@ func (r *resolver) healthy() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.stale+r.slow+r.failing == 0
+}
+
+// outdated reports whether lookups miss a change of the zone.
+func (r *resolver) outdated() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return !maps.EqualFunc(r.cached, r.zone, slices.Equal)
 }
 
 // LookupHost returns a name's addresses, always in the same order.

@@ -1,0 +1,19 @@
+package wholecluster
+
+import "testing"
+
+// Two members swap addresses. Stale DNS then leads the only name in a wiped member's --join to itself.
+func TestBootstrapWhileJoinLeadsToItself(t *testing.T) {
+	p := plan{
+		seed: 952700279, rtt: 2 * ms, names: true, uptime: 600 * sec,
+		steps: []step{
+			{action: actBootstrap, count: 3, flags: flags{join: joinService}},
+			{
+				action: actMove, variant: swapTwo, stop: powerOff, down: sec, flags: flags{join: joinService},
+				faults: []fault{{kind: staleDNS, lasts: 10 * sec}},
+			},
+			{action: actWipe, variant: bootstrapToo, machine: 1, stop: sigkill, flags: flags{join: joinOne}},
+		},
+	}
+	runPlans(t, func(int) plan { return p }, "go test ./test/wholecluster -run "+t.Name(), 1, 1)
+}
