@@ -12,7 +12,7 @@ import (
 )
 
 // compatibleWith has the releases that the flag accepts, by commit.
-var compatibleWith = map[string]string{"9d14d34": "0.7", "a2fdf17": "0.8"}
+var compatibleWith = map[string]string{"9d14d34": "0.7", "a2fdf17": "0.8", "b3d4a64": "0.9"}
 
 // hasOlderFormats reports whether the flag has anything to hold back for a release.
 func hasOlderFormats(release string) bool { return release == "0.7" }
