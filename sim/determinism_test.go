@@ -2,7 +2,6 @@ package sim_test
 
 import (
 	"context"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
@@ -12,6 +11,7 @@ import (
 	"dlm/sim"
 	"dlm/sim/plan"
 	"dlm/sim/run"
+	"dlm/test/kit/gobuild"
 )
 
 // sameSeeds are the seeds whose traces are compared. racedSeeds also run under the race detector,
@@ -110,11 +110,7 @@ func raceProgram(t *testing.T) string {
 		t.Skipf("SKIPPED: no C compiler here, which the race detector needs: %v", err)
 	}
 	program := filepath.Join(t.TempDir(), "sim")
-	build := exec.Command("go", "build", "-race", "-buildvcs=false", "-o", program, "dlm/sim/cmd")
-	build.Env = append(os.Environ(), "CGO_ENABLED=1")
-	if out, err := build.CombinedOutput(); err != nil {
-		t.Fatalf("go build -race: %v\n%s", err, out)
-	}
+	gobuild.Command{Env: []string{"CGO_ENABLED=1"}, Flags: []string{"-race"}}.Build(t, program, "dlm/sim/cmd")
 	return program
 }
 

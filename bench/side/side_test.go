@@ -5,50 +5,25 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
 	"dlm/loadgen"
+	"dlm/test/kit/gobuild"
 )
 
-// programs is the directory of our server, once build was called.
-var programs string
-
-var built = sync.OnceValue(func() (err error) {
-	if programs, err = os.MkdirTemp("", "dlm-side-"); err != nil {
-		return err
-	}
-	cmd := exec.Command("go", "-C", "../..", "build", "-buildvcs=false", "-o", programs+"/", "./cmd/server")
-	if out, err := cmd.CombinedOutput(); err != nil {
-		return fmt.Errorf("%w\n%s", err, out)
-	}
-	return nil
-})
+var programs = gobuild.Shared{Command: gobuild.Command{Dir: "../.."}, Packages: []string{"./cmd/server"}}
 
 func TestMain(m *testing.M) {
-	code := m.Run()
-	if programs != "" {
-		_ = os.RemoveAll(programs)
-	}
-	os.Exit(code)
-}
-
-// build makes our server, once for all tests.
-func build(t *testing.T) (bin string) {
-	t.Helper()
-	if err := built(); err != nil {
-		t.Fatal(err)
-	}
-	return programs
+	defer programs.Remove()
+	m.Run()
 }
 
 // Our two adapters under every workload, against the real server.
 func TestOurs(t *testing.T) {
-	ours := DLM(build(t))
+	ours := DLM(programs.Dir(t))
 	if v, err := ours.Version(); err != nil || !strings.HasPrefix(v, "server ") {
 		t.Errorf("version %q, %v", v, err)
 	}
@@ -97,7 +72,7 @@ func shortRun(t *testing.T, server *Running, peer Peer, w Workload) (loadgen.Run
 
 // A halted server answers nobody; one that goes on does. Its CPU time is read either way.
 func TestHalt(t *testing.T) {
-	ours := DLM(build(t))
+	ours := DLM(programs.Dir(t))
 	server, err := ours.Run(t.Context(), t.TempDir())
 	if err != nil {
 		t.Fatal(err)

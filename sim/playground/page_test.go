@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"dlm/test/kit/browser"
+	"dlm/test/kit/gobuild"
 )
 
 // build makes the playground, as `make playground` does.
@@ -15,11 +16,8 @@ func build(t *testing.T) (file string) {
 	t.Helper()
 	dir := t.TempDir()
 	program := filepath.Join(dir, "playground.wasm")
-	cmd := exec.Command("go", "build", "-trimpath", "-buildvcs=false", "-ldflags=-s -w", "-o", program, "./wasm")
-	cmd.Env = append(os.Environ(), "GOOS=js", "GOARCH=wasm")
-	if out, err := cmd.CombinedOutput(); err != nil {
-		t.Fatalf("%v\n%s", err, out)
-	}
+	forBrowser := gobuild.Command{Env: []string{"GOOS=js", "GOARCH=wasm"}, Flags: []string{"-trimpath", "-ldflags=-s -w"}}
+	forBrowser.Build(t, program, "./wasm")
 	wasm, err := os.ReadFile(program)
 	if err != nil {
 		t.Fatal(err)

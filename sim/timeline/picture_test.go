@@ -9,6 +9,7 @@ import (
 
 	"dlm/sim/run"
 	"dlm/test/kit/browser"
+	"dlm/test/kit/gobuild"
 )
 
 // The plans behind the manual's timelines keep running, and violate nothing without a planted bug.
@@ -51,9 +52,9 @@ func TestPictures(t *testing.T) {
 // draw builds the simulator with the given flags, runs a plan, and returns the URL of its page.
 func draw(t *testing.T, plan string, buildFlags ...string) string {
 	page := filepath.Join(t.TempDir(), plan+".html")
-	args := append([]string{"run"}, buildFlags...)
-	args = append(args, "./sim/cmd", "draw", "-plan=sim/timeline/testdata/"+plan+".json", "-html="+page)
-	inRoot(t, "go", args...)
+	program := filepath.Join(t.TempDir(), "sim")
+	gobuild.Command{Dir: "../..", Flags: buildFlags}.Build(t, program, "./sim/cmd")
+	inRoot(t, program, "draw", "-plan=sim/timeline/testdata/"+plan+".json", "-html="+page)
 	return "file://" + page
 }
 

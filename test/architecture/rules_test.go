@@ -259,6 +259,7 @@ var rules = []rule{
 		},
 	},
 	{pkg: jwttext, why: "it only searches text", pure: true, except: map[string]string{"regexp": "a match depends only on the text"}},
+	{pkg: "dlm/test/kit/gobuild", why: "the tests of any package may import it"},
 	{pkg: "dlm/test/kit/ports", why: "the tests of any package may import it"},
 	{pkg: "dlm/test/kit/issuer", why: "the mock must not share a fault with the verifier"},
 	{

@@ -4,6 +4,8 @@ import (
 	"os/exec"
 	"path/filepath"
 	"testing"
+
+	"dlm/test/kit/gobuild"
 )
 
 // stablePackages returns the packages of a release whose API must stay compatible.
@@ -22,10 +24,7 @@ func TestGoAPI(t *testing.T) {
 		t.Skip("this compiles the packages of old releases: make compattest")
 	}
 	apicheck := filepath.Join(t.TempDir(), "apicheck")
-	cmd := exec.Command("go", "-C", "../../tools", "build", "-buildvcs=false", "-o", apicheck, "./apicheck")
-	if out, err := cmd.CombinedOutput(); err != nil {
-		t.Fatalf("go build: %v\n%s", err, out)
-	}
+	gobuild.Command{Dir: "../../tools"}.Build(t, apicheck, "./apicheck")
 	for _, release := range releases(t) {
 		commit := filepath.Base(release)
 		t.Run(commit, func(t *testing.T) {

@@ -11,6 +11,8 @@ import (
 	"strings"
 	"sync"
 	"testing"
+
+	"dlm/test/kit/gobuild"
 )
 
 const (
@@ -161,7 +163,7 @@ func buildShim(t *testing.T, name string) string {
 
 func goLibrary(t *testing.T, flags ...string) *library {
 	driver := filepath.Join(t.TempDir(), "driver")
-	goBuild(t, root, driver, append(flags, "./test/conformance/drivers/go")...)
+	goBuild(t, root, driver, "./test/conformance/drivers/go", flags...)
 	env := []string{"GOMAXPROCS=2"} // so that the number of threads does not depend on the machine
 	return (&library{name: "go", command: []string{driver}, env: env}).finish(t)
 }
@@ -254,8 +256,8 @@ func buildRelease(t *testing.T, commit string) string {
 }
 
 // goBuild leaves out paths, so that the build cache also serves sources in a temporary directory.
-func goBuild(t *testing.T, dir, output string, args ...string) {
-	command(t, dir, "go", append([]string{"build", "-trimpath", "-buildvcs=false", "-o", output}, args...)...)
+func goBuild(t *testing.T, dir, output, pkg string, flags ...string) {
+	gobuild.Command{Dir: dir, Flags: append([]string{"-trimpath"}, flags...)}.Build(t, output, pkg)
 }
 
 // copyOf copies a directory under its own name, so that nothing is written into the checkout.

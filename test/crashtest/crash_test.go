@@ -2,19 +2,17 @@ package main
 
 import (
 	"bytes"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"dlm/test/kit/gobuild"
 )
 
 func buildServer(t *testing.T) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "server")
-	cmd := exec.Command("go", "build", "-o", path, "dlm/test/crashtest/server")
-	if out, err := cmd.CombinedOutput(); err != nil {
-		t.Fatalf("%v: %v\n%s", cmd, err, out)
-	}
+	gobuild.Build(t, path, "dlm/test/crashtest/server")
 	return path
 }
 

@@ -97,7 +97,7 @@ func TestDiskFillsUp(t *testing.T) {
 	disk := smallDisk(t)
 	dir, ledger := filepath.Join(disk, "data"), rig.NewLedger()
 	flags := []string{"--disk-reserve", "64MiB"}
-	s, address := start(t, serverPath, dir, flags...)
+	s, address := start(t, serverPath(t), dir, flags...)
 	w := newWriter(t, ledger, address)
 	defer func() { w.c.Close() }()
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
@@ -163,7 +163,7 @@ func TestDiskFillsUp(t *testing.T) {
 		t.Fatalf("the server ended by itself:\n%s", s.Log())
 	}
 	w.c.Close()
-	s, address = start(t, serverPath, dir, flags...)
+	s, address = start(t, serverPath(t), dir, flags...)
 	w = newWriter(t, ledger, address)
 	session, err = w.c.OpenSession(ctx, client.WithTTL(time.Hour))
 	if err != nil {
@@ -226,7 +226,7 @@ func wantRenewals(ctx context.Context, t *testing.T, c *client.Client) {
 func TestStartOnAFullDisk(t *testing.T) {
 	disk := smallDisk(t)
 	free := fill(t, disk, 1<<20)
-	s, err := rig.StartServer(serverPath, filepath.Join(disk, "data"))
+	s, err := rig.StartServer(serverPath(t), filepath.Join(disk, "data"))
 	if err != nil {
 		t.Fatal(err)
 	}

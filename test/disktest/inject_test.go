@@ -43,7 +43,7 @@ func (f fault) script(t *testing.T, strace, record string) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "server-under-fault")
 	text := fmt.Sprintf("#!/bin/sh\nexec %s -D -f -qq -o %s -e trace=%s -e inject=%s:error=%s:when=%d %s \"$@\"\n",
-		strace, record, f.call, f.call, f.errno, f.when, serverPath)
+		strace, record, f.call, f.call, f.errno, f.when, serverPath(t))
 	if err := os.WriteFile(path, []byte(text), 0o700); err != nil {
 		t.Fatal(err)
 	}

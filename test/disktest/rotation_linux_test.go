@@ -21,11 +21,11 @@ func TestRotationOnUnequalDisks(t *testing.T) {
 	}
 	const smallest, mib = 260, 1 << 20
 	disks := []string{mountDisk(t, smallest), mountDisk(t, 420), mountDisk(t, 900)}
-	cluster, err := rig.NewCluster(serverPath, "", len(disks))
+	cluster, err := rig.NewCluster(serverPath(t), "", len(disks))
 	must(t, err)
 	cluster.Command = func(member int) *exec.Cmd {
 		args := rig.MemberArgs(filepath.Join(disks[member], "data"), cluster.Addresses, member)
-		return exec.Command(serverPath, append(args, "--disk-reserve", "64MiB")...)
+		return exec.Command(serverPath(t), append(args, "--disk-reserve", "64MiB")...)
 	}
 	defer cluster.Close()
 	ctx, cancel := context.WithTimeout(t.Context(), 25*time.Minute)

@@ -2,7 +2,6 @@ package disktest
 
 import (
 	"context"
-	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -11,29 +10,17 @@ import (
 	"time"
 
 	"dlm/client"
+	"dlm/test/kit/gobuild"
 	"dlm/test/kit/rig"
 )
 
-// serverPath is the program under test, built once.
-var serverPath string
+var programs = gobuild.Shared{Packages: []string{"dlm/cmd/server"}}
 
-func TestMain(m *testing.M) { os.Exit(run(m)) }
+func serverPath(t *testing.T) string { return filepath.Join(programs.Dir(t), "server") }
 
-func run(m *testing.M) int {
-	dir, err := os.MkdirTemp("", "disktest-")
-	if err != nil {
-		fmt.Fprintln(os.Stderr, err)
-		return 1
-	}
-	defer os.RemoveAll(dir)
-	serverPath = filepath.Join(dir, "server")
-	build := exec.Command("go", "build", "-o", serverPath, "dlm/cmd/server")
-	build.Env = append(os.Environ(), "CGO_ENABLED=0")
-	if out, err := build.CombinedOutput(); err != nil {
-		fmt.Fprintf(os.Stderr, "%v: %v\n%s", build, err, out)
-		return 1
-	}
-	return m.Run()
+func TestMain(m *testing.M) {
+	defer programs.Remove()
+	m.Run()
 }
 
 // needRoot and need skip, loudly.
@@ -106,7 +93,7 @@ func (w *writer) append(ctx context.Context, l *client.Lock, size int) error {
 // check starts the server again, without faults, and compares everything that was acknowledged with what is there.
 func check(t *testing.T, dir string, ledger *rig.Ledger, args ...string) rig.Tally {
 	t.Helper()
-	s, address := start(t, serverPath, dir, args...)
+	s, address := start(t, serverPath(t), dir, args...)
 	w := newWriter(t, ledger, address)
 	defer w.c.Close()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)

@@ -5,16 +5,15 @@ package docs
 import (
 	"context"
 	"errors"
-	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
+	"dlm/test/kit/gobuild"
 	"dlm/test/kit/ports"
 	"dlm/test/kit/rig"
 )
@@ -108,48 +107,26 @@ func TestGoBlocks(t *testing.T) {
 	}
 }
 
-// programs is a directory with what the documents run, once build was called.
-var programs string
-
-var build = sync.OnceValue(func() (err error) {
-	if programs, err = os.MkdirTemp("", "dlm-docs-"); err != nil {
-		return err
-	}
-	cmd := exec.Command("go", "build", "-o", programs+"/", "./cmd/server", "./cmd/dlm")
-	cmd.Dir = root
-	if out, err := cmd.CombinedOutput(); err != nil {
-		return fmt.Errorf("%w\n%s", err, out)
-	}
-	// The default --connect-timeout is too short for a busy machine.
-	dlm := filepath.Join(programs, "dlm")
-	if err := os.Rename(dlm, dlm+".real"); err != nil {
-		return err
-	}
-	wrapper := "#!/bin/sh\nexec '" + dlm + ".real' --connect-timeout 1m \"$@\"\n"
-	if err := rig.WriteProgram(dlm, []byte(wrapper)); err != nil {
-		return err
-	}
-	return os.Symlink("server", filepath.Join(programs, "dlm-server")) // as it is called where it is installed
-})
+var programs = gobuild.Shared{Packages: []string{"dlm/cmd/server", "dlm/cmd/dlm"}}
 
 func TestMain(m *testing.M) {
 	_ = os.Setenv("DLM_CLUSTERS_FILE", os.DevNull) // not the files of this machine or user
-	code := m.Run()
-	if programs != "" {
-		_ = os.RemoveAll(programs)
-	}
-	os.Exit(code)
+	defer programs.Remove()
+	m.Run()
 }
 
 // binaries returns a directory that is laid out like the project's, with the programs in bin.
 func binaries(t *testing.T) (dir string) {
 	t.Helper()
-	if err := build(); err != nil {
-		t.Fatal(err)
-	}
+	built := programs.Dir(t)
 	dir = t.TempDir()
-	if err := os.Symlink(programs, filepath.Join(dir, "bin")); err != nil {
-		t.Fatal(err)
+	bin := filepath.Join(dir, "bin")
+	check(t, os.Mkdir(bin, 0o755))
+	// The default --connect-timeout is too short for a busy machine.
+	wrapper := "#!/bin/sh\nexec '" + built + "/dlm' --connect-timeout 1m \"$@\"\n"
+	check(t, rig.WriteProgram(filepath.Join(bin, "dlm"), []byte(wrapper)))
+	for _, name := range []string{"server", "dlm-server"} { // it is installed as the latter
+		check(t, os.Symlink(filepath.Join(built, "server"), filepath.Join(bin, name)))
 	}
 	return dir
 }

@@ -3,11 +3,12 @@ package docs
 import (
 	"io/fs"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
+
+	"dlm/test/kit/gobuild"
 )
 
 // guide is a page with console blocks, and a terminal with a server of its own.
@@ -86,10 +87,7 @@ func (g guide) cron() {
 
 func (g guide) election() {
 	needsPrograms(g.t, "jq")
-	cmd := exec.Command("go", "-C", filepath.Join(root, "examples"), "build", "-o", g.dir+"/bin/", "./election")
-	if out, err := cmd.CombinedOutput(); err != nil {
-		g.t.Fatalf("%v\n%s", err, out)
-	}
+	gobuild.Command{Dir: filepath.Join(root, "examples")}.Build(g.t, g.dir+"/bin/", "./election")
 	g.all()
 }
 

@@ -9,6 +9,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"dlm/test/kit/gobuild"
 )
 
 // checkout copies the project's files as they are into a fresh directory.
@@ -59,6 +61,7 @@ func makeRun(t *testing.T, dir, listen, admin string) {
 // crash survived, a stolen lock noticed, a fenced append refused.
 func TestReadme(t *testing.T) {
 	t.Parallel()
+	gobuild.Command{}.Track(t, programs.Packages...)
 	dir := checkout(t)
 	listen, admin := freePort(t), freePort(t)
 	makeRun(t, dir, listen, admin)

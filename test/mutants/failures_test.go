@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"dlm/test/kit/gobuild"
 )
 
 // harness is a tree of packages that judge the product.
@@ -114,6 +116,7 @@ func (c *coverage) addGap(format string, args ...any) {
 
 // runTriggers returns the texts of the failures that the packages' tests trigger.
 func runTriggers(t *testing.T, root string, packages []string) (texts []string) {
+	gobuild.Command{Dir: root, Flags: []string{"-test"}}.Track(t, packages...)
 	args := append([]string{"test", "-json", "-vet=off", "-short", "-run", triggerTests}, packages...)
 	cmd := exec.CommandContext(t.Context(), "go", args...)
 	cmd.Dir = root

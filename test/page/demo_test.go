@@ -18,7 +18,7 @@ var picture = flag.Bool("picture", false, "take the README's screenshot, as make
 // startDemo returns the address that the demo prints. The demo must leave no data behind.
 func startDemo(t *testing.T) (url string) {
 	temp := t.TempDir()
-	cmd := exec.Command(filepath.Join(bin, "demo"), "-bin", bin)
+	cmd := exec.Command(filepath.Join(programs.Dir(t), "demo"), "-bin", programs.Dir(t))
 	cmd.Env, cmd.Stderr, cmd.SysProcAttr = []string{"TMPDIR=" + temp}, t.Output(), rig.DieWithParent()
 	out, err := cmd.StdoutPipe()
 	check(t, err)

@@ -86,7 +86,7 @@ func startWithTLS(t *testing.T, tls *rig.MutualTLS) *cluster {
 	addresses, err := rig.FreeAddresses(1)
 	check(t, err)
 	args := append(rig.MemberArgs(t.TempDir(), addresses, 0), tls.ServerArgs()...)
-	command := func(int) *exec.Cmd { return exec.Command(filepath.Join(bin, "server"), args...) }
+	command := func(int) *exec.Cmd { return exec.Command(filepath.Join(programs.Dir(t), "server"), args...) }
 	c := &cluster{t: t, Cluster: &rig.Cluster{Addresses: addresses, Command: command}}
 	t.Cleanup(c.Close)
 	check(t, c.StartAll())

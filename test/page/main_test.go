@@ -6,36 +6,26 @@ import (
 	"bytes"
 	"encoding/json"
 	"flag"
-	"fmt"
 	"net/http"
 	"net/url"
-	"os"
-	"os/exec"
 	"path/filepath"
 	"testing"
 
 	"dlm/client"
+	"dlm/test/kit/gobuild"
 	"dlm/test/kit/rig"
 )
 
 var enabled = flag.Bool("page", false, "run the tests, as make pagetest does")
 
-// bin has the programs server and demo.
-var bin string
+var programs = gobuild.Shared{Packages: []string{"dlm/cmd/server", "dlm/test/demo"}}
 
 func TestMain(m *testing.M) {
 	flag.Parse()
 	if !*enabled {
 		return
 	}
-	var err error
-	if bin, err = os.MkdirTemp("", "dlm-page-"); err != nil {
-		panic(err)
-	}
-	defer os.RemoveAll(bin)
-	if out, err := exec.Command("go", "build", "-o", bin, "dlm/cmd/server", "dlm/test/demo").CombinedOutput(); err != nil {
-		panic(fmt.Sprintf("%v: %s", err, out))
-	}
+	defer programs.Remove()
 	m.Run()
 }
 
@@ -57,7 +47,7 @@ type cluster struct {
 
 func startCluster(t *testing.T, size int) *cluster {
 	t.Helper()
-	servers, err := rig.NewCluster(filepath.Join(bin, "server"), t.TempDir(), size)
+	servers, err := rig.NewCluster(filepath.Join(programs.Dir(t), "server"), t.TempDir(), size)
 	check(t, err)
 	t.Cleanup(servers.Close)
 	check(t, servers.StartAll())

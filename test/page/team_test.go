@@ -80,7 +80,7 @@ func TestJWT(t *testing.T) {
 	check(t, err)
 	args := slices.Concat(rig.MemberArgs(t.TempDir(), addresses, 0), tls.ServerArgs(),
 		[]string{"--oidc-issuer", "k8s=" + mock.URL, "--oidc-ca", "k8s=" + ca, "--oidc-audience", "dlm"})
-	command := func(int) *exec.Cmd { return exec.Command(filepath.Join(bin, "server"), args...) }
+	command := func(int) *exec.Cmd { return exec.Command(filepath.Join(programs.Dir(t), "server"), args...) }
 	c := &cluster{t: t, Cluster: &rig.Cluster{Addresses: addresses, Command: command}}
 	t.Cleanup(c.Close)
 	check(t, c.StartAll())

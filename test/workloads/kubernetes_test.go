@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"dlm/test/kit/gobuild"
 )
 
 // ttl is that of the holders.
@@ -22,7 +24,7 @@ var holders = map[string]string{
 }
 
 func (c *cluster) buildHolders(t *testing.T) {
-	succeeds(t, exec.Command("go", "build", "-buildvcs=false", "-o", c.dir, "./holder"))
+	gobuild.Build(t, c.dir, "./holder")
 	npm := exec.Command("bash", "-ec", `[ node_modules/.package-lock.json -nt package-lock.json ] || npm ci --no-audit --no-fund
 		npm run build`)
 	npm.Dir = inRepository(t, "sdk/typescript")

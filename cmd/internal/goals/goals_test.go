@@ -8,10 +8,10 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
+	"dlm/test/kit/gobuild"
 	"dlm/test/kit/rig"
 )
 
@@ -20,37 +20,13 @@ func TestMain(m *testing.M) {
 	if os.Getenv(childVariable) != "" {
 		os.Exit(childMain())
 	}
-	code := m.Run()
-	if builtIn != "" {
-		_ = os.RemoveAll(builtIn)
-	}
-	os.Exit(code)
+	defer programs.Remove()
+	m.Run()
 }
 
 var all = []Goal{Loss, Duplicates, Timeout, Fencing, Crash}
 
-var (
-	builtIn string
-	// built makes the programs, as `make build` does, once.
-	built = sync.OnceValue(func() (err error) {
-		if builtIn, err = os.MkdirTemp("", "dlm-goals-"); err != nil {
-			return err
-		}
-		cmd := exec.Command("go", "build", "-o", builtIn, "dlm/cmd/...")
-		if out, err := cmd.CombinedOutput(); err != nil {
-			return fmt.Errorf("%v: %w\n%s", cmd, err, out)
-		}
-		return nil
-	})
-)
-
-func build(t *testing.T) (dir string) {
-	t.Helper()
-	if err := built(); err != nil {
-		t.Fatal(err)
-	}
-	return builtIn
-}
+var programs = gobuild.Shared{Packages: []string{"dlm/cmd/..."}}
 
 func serve(t *testing.T, bin string) (addr string) {
 	t.Helper()
@@ -75,7 +51,7 @@ func serve(t *testing.T, bin string) (addr string) {
 // The programs as users run them, one after the other against one server. The default timeout of 30 s, which is mostly
 // waiting, is shown beside them.
 func TestGoals(t *testing.T) {
-	bin := build(t)
+	bin := programs.Dir(t)
 	addr := serve(t, bin)
 	t.Run("programs", func(t *testing.T) {
 		t.Run("3 with the default timeout", func(t *testing.T) {
@@ -104,7 +80,7 @@ func program(t *testing.T, path string, args ...string) {
 
 // Injectors that do nothing must make each scenario of each goal fail for exactly that.
 func TestNothingInjected(t *testing.T) {
-	bin := build(t)
+	bin := programs.Dir(t)
 	addr := serve(t, bin)
 	for _, g := range all {
 		t.Run(fmt.Sprint(g.number), func(t *testing.T) {
