@@ -425,8 +425,9 @@ flips: ## test: flip each bit of the stored files in turn (minutes); `make slowt
 jobtest: ## test: run drawn shell jobs under flock and dlm lock, behind wrappers such as su, and with stalled I/O: SEEDS=A-B
 	$(GO) test ./cmd/dlm/processtest -count 1 -run '^TestDrawn(Wrapped|Stalled)?Jobs$$' -timeout 0 -args -jobs='$(SEEDS)' $(FLAGS)
 
-disktest: ## test: test a real server on failing and full disks (needs strace and root)
+disktest: ## test: test a real server on failing and full disks, and under 100 power cuts on ext4 (needs strace and root)
 	$(GO) test ./test/disktest -v -timeout 30m -args -all
+	$(GO) test ./test/crashtest -count 1 -v -timeout 30m -run '^TestPowerCutsOnExt4$$' -args -cuts=50
 
 figures: ## measure: run the Go benchmarks of server and client
 	$(GO) test -p 1 ./client ./grpcserver -run '^$$' -bench 'Pairs|ThousandWaiters' -benchtime 5s -timeout 30m

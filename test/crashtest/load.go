@@ -14,7 +14,8 @@ import (
 )
 
 const (
-	lockCount = 16
+	// lockCount gives more files and sidecars than osfs syncs at once, and no multiple of that.
+	lockCount = 24
 	// ttl is long enough that a client is heard of in time, however often the server dies.
 	ttl = 2 * time.Minute
 )
@@ -67,9 +68,12 @@ func (l *load) start(ctx context.Context, addr string, report context.CancelCaus
 	}
 }
 
-// progress returns when something more was acknowledged.
-func (l *load) progress(ctx context.Context) error {
-	for before := l.acked(); l.acked() == before; {
+// progress returns when more than so many further operations were acknowledged.
+func (l *load) progress(ctx context.Context, server *rig.Server, operations int) error {
+	for before := l.acked(); l.acked() <= before+int64(operations); {
+		if server.Ended() {
+			return fmt.Errorf("the server has ended by itself:\n%s", server.Log())
+		}
 		select {
 		case <-time.After(time.Millisecond):
 		case <-ctx.Done():

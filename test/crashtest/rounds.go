@@ -17,6 +17,9 @@ import (
 type config struct {
 	rounds, clients int
 	server, lie     string
+	operations      int          // more than so many are acknowledged in each round
+	flags           []string     // for the server
+	cutPower        func() error // called after each kill; nil if the server's own file system forgets
 	out             io.Writer
 }
 
@@ -103,7 +106,7 @@ func (t *test) all(ctx context.Context) error {
 	}
 	for round := 1; round <= t.rounds; round++ {
 		// Work until something was acknowledged, then die at any moment.
-		if err := t.load.progress(ctx); err != nil {
+		if err := t.load.progress(ctx, t.server, t.operations); err != nil {
 			return err
 		}
 		time.Sleep(rand.N(80 * time.Millisecond))
@@ -132,7 +135,11 @@ func (t *test) all(ctx context.Context) error {
 }
 
 func (t *test) start() (err error) {
-	t.server, err = rig.StartServer(t.config.server, filepath.Join(t.dir, "data"), "--lie", t.lie)
+	flags := t.flags
+	if t.lie != "" {
+		flags = append([]string{"--lie", t.lie}, flags...)
+	}
+	t.server, err = rig.StartServer(t.config.server, filepath.Join(t.dir, "data"), flags...)
 	return err
 }
 
@@ -172,6 +179,9 @@ func (t *test) kill() error {
 	t.counts.kills++
 	if !served {
 		t.counts.early++
+	}
+	if t.cutPower != nil {
+		return t.cutPower()
 	}
 	return nil
 }
