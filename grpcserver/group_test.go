@@ -24,7 +24,8 @@ type comrade struct {
 	started chan struct{} // closed when its directory is open for the first time
 	anew    chan struct{} // and for the second time
 
-	running sync.WaitGroup
+	listenAgain func(address string) (net.Listener, error)
+	running     sync.WaitGroup
 
 	mu      sync.Mutex
 	s       *Server
@@ -60,6 +61,7 @@ func startMemberAt(t *testing.T, dir string, l net.Listener, join ...string) *co
 func newMember(t testing.TB, dir string, l net.Listener, join ...string) *comrade {
 	c := &comrade{t: t, address: l.Addr().String(), ended: make(chan error, 1), started: make(chan struct{}), anew: make(chan struct{})}
 	c.o = Options{Dir: dir, Join: join, SegmentBytes: 1 << 20, PeerSecret: []byte("known to all"), Logger: slog.New(slog.NewTextHandler(os.Stderr, nil)).With("at", c.address)}
+	c.listenAgain = ports.ListenAgain
 	t.Cleanup(c.stop)
 	return c
 }
@@ -90,7 +92,7 @@ func (c *comrade) run(l net.Listener) {
 		var err error
 		for starts := 1; ; starts++ {
 			if starts > 1 {
-				if l, err = ports.ListenAgain(c.address); err != nil {
+				if l, err = c.listenAgain(c.address); err != nil {
 					c.ended <- err
 					return
 				}
