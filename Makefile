@@ -67,7 +67,7 @@ test: $(TOOLS)/testsum ## develop: run the quick tests of all packages, or the q
 	@GO='$(GO)' RUN='$(RUN)' scripts/test '$(TOOLS)/testsum' $(if $(PKG),packages $(PKG),$(if $(RUN),packages ./...,quick))
 
 .PHONY: slowtest
-slowtest: $(TOOLS)/testsum ## test: run the tests in test/slow.txt, which `make test` leaves out
+slowtest: $(TOOLS)/testsum ## test: run the slow tests, which `make test` leaves out
 	@GO='$(GO)' scripts/test '$(TOOLS)/testsum' slow
 
 # As root there may be no Go: then what was built before is installed.

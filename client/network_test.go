@@ -25,6 +25,7 @@ import (
 	"dlm/grpcserver"
 	"dlm/test/kit/ports"
 	"dlm/test/kit/rig"
+	"dlm/test/kit/testsize"
 )
 
 // serveOn runs a server on a listener until the end of the test, or until stop.
@@ -255,6 +256,7 @@ func (o *oneConn) state(_ net.Conn, s http.ConnState) {
 // If the peer is not a lock server, the client retries with backoff, reports the problem, and leaks
 // no connection.
 func TestPeerIsNotALockServer(t *testing.T) {
+	testsize.Slow(t)
 	for name, stranger := range strangers {
 		t.Run(name, func(t *testing.T) {
 			const attempts, pause = 11, 100 * time.Millisecond

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	dlmv1 "dlm/api/dlm/v1"
+	"dlm/test/kit/testsize"
 )
 
 // What a lock, a place in a queue and a session may cost in bytes of heap after a collection, everything that core keeps
@@ -19,6 +20,7 @@ const (
 // TestMemory holds the state's layout to these bounds, on fewer locks than BenchmarkMemory. A map costs most just after it
 // has grown, as it has at 60,000.
 func TestMemory(t *testing.T) {
+	testsize.Slow(t)
 	for _, locks := range []int{60_000, 100_000} {
 		for _, m := range memories {
 			if got := m.measure(t, locks); got > m.most {

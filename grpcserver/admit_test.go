@@ -19,12 +19,14 @@ import (
 	"dlm/api/dlm/v1/dlmv1grpc"
 	"dlm/grpcserver/internal/transport"
 	"dlm/test/kit/ports"
+	"dlm/test/kit/testsize"
 	"dlm/wal/osfs"
 	"dlm/wire"
 )
 
 // While the directory is recovered health is answered, and whoever wants locks hears why he gets none.
 func TestHealthDuringRecovery(t *testing.T) {
+	testsize.Slow(t)
 	checkLeaks(t)
 	l, err := ports.Listen()
 	if err != nil {

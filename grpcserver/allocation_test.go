@@ -18,6 +18,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	dlmv1 "dlm/api/dlm/v1"
+	"dlm/test/kit/testsize"
 )
 
 // These tests draw requests of the largest size from the API's own descriptions, so they also cover
@@ -82,6 +83,7 @@ func jsonShapes(r *rand.Rand, s jsonSchema, named map[string]jsonSchema) (all []
 }
 
 func TestLargestBodiesAllocateLittle(t *testing.T) {
+	testsize.Slow(t)
 	inHTTPWorld(t, func(t *testing.T, _ *running, u httpUser) {
 		var api struct {
 			Components struct{ Schemas map[string]jsonSchema }

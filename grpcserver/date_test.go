@@ -14,10 +14,12 @@ import (
 
 	"dlm/client"
 	"dlm/test/kit/rig"
+	"dlm/test/kit/testsize"
 )
 
 // The members' wall clocks are a day apart, and each of them leads in turn: leases go on, and tokens grow.
 func TestWallClocksADayApart(t *testing.T) {
+	testsize.Slow(t)
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
 	var all []*comrade

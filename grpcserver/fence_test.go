@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"dlm/test/kit/ports"
+	"dlm/test/kit/testsize"
 	"dlm/wal"
 )
 
@@ -50,6 +51,7 @@ func (c *comrade) waitUntilReady(ctx context.Context) {
 
 // A server that has bootstrapped its own cluster is told to join another one.
 func TestJoinAfterFirstStart(t *testing.T) {
+	testsize.Slow(t)
 	t.Parallel()
 	for _, used := range []bool{false, true} {
 		ctx := timeout(t)
@@ -85,6 +87,7 @@ func TestJoinAfterFirstStart(t *testing.T) {
 }
 
 func TestCorruptMemberRejoins(t *testing.T) {
+	testsize.Slow(t)
 	t.Parallel()
 	ctx := timeout(t)
 	all := startGroup(ctx, t)

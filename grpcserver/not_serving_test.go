@@ -20,6 +20,7 @@ import (
 	"dlm/grpcserver/internal/forward"
 	"dlm/grpcserver/internal/outbox"
 	"dlm/test/kit/ports"
+	"dlm/test/kit/testsize"
 	"dlm/wal/osfs"
 	"dlm/wal/vfs"
 )
@@ -93,6 +94,7 @@ func abort(members []*comrade) {
 
 // The last of three members answers whoever asks it, also him who asked while it still led.
 func TestMissingLeaderIsReported(t *testing.T) {
+	testsize.Slow(t)
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
 	all := startGroup(ctx, t)
@@ -192,6 +194,7 @@ func (f fullFile) WriteSynced(p []byte, off int64) error {
 
 // A server that cannot begin on a full disk says so, and begins when there is room.
 func TestFullDiskIsReported(t *testing.T) {
+	testsize.Slow(t)
 	l, err := ports.Listen()
 	if err != nil {
 		t.Fatal(err)

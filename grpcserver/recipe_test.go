@@ -17,6 +17,7 @@ import (
 
 	dlmv1 "dlm/api/dlm/v1"
 	"dlm/api/dlm/v1/dlmv1grpc"
+	"dlm/test/kit/testsize"
 )
 
 // recipe is the minimal client of service.proto, with the generated stubs only. Its TTL outlasts the
@@ -130,6 +131,7 @@ func recipeChannel(t *testing.T, members []*comrade, frozen *atomic.Bool) dlmv1g
 // Whatever happens to the leader, a waiter of the recipe keeps its place, and one that gives up leaves
 // nothing behind. Nor does an acquire with cancel_with_call, whose call ends with the leader.
 func TestRecipeSurvivesFailover(t *testing.T) {
+	testsize.Slow(t)
 	for name, fail := range map[string]func(*comrade, *atomic.Bool){
 		"stopped": func(m *comrade, _ *atomic.Bool) { m.stop() },
 		"crashed": func(m *comrade, _ *atomic.Bool) { abort([]*comrade{m}) },

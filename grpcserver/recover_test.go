@@ -11,11 +11,13 @@ import (
 	"time"
 
 	"dlm/test/kit/rig"
+	"dlm/test/kit/testsize"
 	"dlm/wal/osfs"
 )
 
 // Two of three are gone for good. What the third has becomes a cluster that has all files, grants greater tokens, and nothing before it was quiet.
 func TestRecoverMember(t *testing.T) {
+	testsize.Slow(t)
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
 	all := startGroup(ctx, t)

@@ -12,6 +12,7 @@ import (
 	dlmv1 "dlm/api/dlm/v1"
 	"dlm/replica"
 	"dlm/replica/backup"
+	"dlm/test/kit/testsize"
 	"dlm/wal"
 )
 
@@ -172,6 +173,7 @@ func TestLaggingMemberReplacesOneThatStoresNothing(t *testing.T) {
 // The quorum needs a member that has yet to download a part of the files. Only a lack of space for that
 // part refuses an append.
 func TestAppendWaitsForALaggingMemberWithSpace(t *testing.T) {
+	testsize.Slow(t)
 	const ok, full = dlmv1.Reason_REASON_OK, dlmv1.Reason_REASON_DISK_FULL
 	for name, c := range map[string]struct {
 		free               int64 // 0 = plenty

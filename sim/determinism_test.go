@@ -12,6 +12,7 @@ import (
 	"dlm/sim/plan"
 	"dlm/sim/run"
 	"dlm/test/kit/gobuild"
+	"dlm/test/kit/testsize"
 )
 
 // sameSeeds are the seeds whose traces are compared. racedSeeds also run under the race detector,
@@ -24,6 +25,7 @@ var (
 // A seed produces the same trace, event by event, in every process. The trace hash covers the
 // simulator's own canonical encoding.
 func TestDeterminism(t *testing.T) {
+	testsize.Slow(t)
 	sameSeeds := sameSeeds
 	if testing.Short() {
 		sameSeeds.Last = 8
@@ -117,6 +119,7 @@ func raceProgram(t *testing.T) string {
 // A run does not depend on how long its machines have been up. Code that takes a zero time for
 // "long ago" behaves differently just after a boot, and so changes the trace.
 func TestUptimeDoesNotMatter(t *testing.T) {
+	testsize.Slow(t)
 	seeds := uint64(4)
 	if testing.Short() {
 		seeds = 1

@@ -10,6 +10,7 @@ import (
 	"dlm/sim"
 	"dlm/sim/plan"
 	"dlm/sim/run"
+	"dlm/test/kit/testsize"
 )
 
 // These tests script partitions that are known from other clusters. Unlike a generated plan, each has
@@ -77,6 +78,7 @@ func majorityHears(cuts, servers int) bool {
 // A cluster is available whenever some majority is fully connected. The test covers all asymmetric
 // partitions of three servers, and some of five.
 func TestAsymmetricPartitions(t *testing.T) {
+	testsize.Slow(t)
 	const all = 2 * asked // by two clients
 	try := func(servers, cuts, want int) {
 		p := healthyCluster(servers, uint64(cuts)+1, 12*time.Second)

@@ -9,6 +9,7 @@ import (
 	"dlm/sim"
 	"dlm/sim/plan"
 	"dlm/sim/run"
+	"dlm/test/kit/testsize"
 )
 
 // Each probe has its own name and description.
@@ -64,6 +65,7 @@ var needFaults = []string{
 }
 
 func TestProbesAreQuietWhereNothingBreaks(t *testing.T) {
+	testsize.Slow(t)
 	known := map[string]bool{}
 	for _, p := range sim.Probes() {
 		known[p.Name] = true

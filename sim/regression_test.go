@@ -7,6 +7,7 @@ import (
 
 	"dlm/sim/explain"
 	"dlm/sim/run"
+	"dlm/test/kit/testsize"
 )
 
 // TestKeptPlans replays the plans of past failures. testdata/plans/README.md describes each.
@@ -21,7 +22,10 @@ func TestKeptPlans(t *testing.T) {
 			t.Error(err)
 			continue
 		}
-		if testing.Short() {
+		switch {
+		case testsize.Quick():
+			f.Vary = 1
+		case testing.Short():
 			f.Vary = (f.Vary + 4) / 5
 		}
 		for _, p := range f.Runs() {

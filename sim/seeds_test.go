@@ -12,11 +12,15 @@ import (
 	"dlm/sim/explain"
 	"dlm/sim/plan"
 	"dlm/sim/run"
+	"dlm/test/kit/testsize"
 )
 
 // TestSeeds runs a batch of seeds over all cores.
 func TestSeeds(t *testing.T) {
-	if testing.Short() {
+	switch {
+	case testsize.Quick():
+		set(t, "seeds", "1-20")
+	case testing.Short():
 		setUnlessGiven(t, "seeds", "1-200")
 	}
 	seeds, err := run.ParseRange(*flagSeeds)
@@ -32,9 +36,8 @@ func TestSeeds(t *testing.T) {
 	}
 }
 
-// TestSampleOfEachRange is what `make test` runs instead of the larger batches.
+// TestSampleOfEachRange is what `make test` runs instead of the larger batches of clusters.
 func TestSampleOfEachRange(t *testing.T) {
-	batch(t, run.Range{First: 1, Last: 20})
 	for _, first := range []uint64{plan.ThreeServers, plan.GrowingGroups, plan.FiveServers, plan.StoppedInTurn, plan.SmallDisks} {
 		batch(t, run.Range{First: first, Last: first + 1})
 	}
@@ -42,6 +45,7 @@ func TestSampleOfEachRange(t *testing.T) {
 
 // TestClusters runs seeds with three and with five servers.
 func TestClusters(t *testing.T) {
+	testsize.Slow(t)
 	of3, of5 := run.Range{First: plan.ThreeServers, Last: plan.ThreeServers + 59}, run.Range{First: plan.FiveServers, Last: plan.FiveServers + 39}
 	if testing.Short() {
 		of3.Last, of5.Last = of3.First+11, of5.First+7
@@ -84,6 +88,7 @@ func TestGracefulShutdowns(t *testing.T) {
 
 // TestSmallDisks runs seeds in which files come and go on disks whose limits are never lifted.
 func TestSmallDisks(t *testing.T) {
+	testsize.Slow(t)
 	seeds := run.Range{First: plan.SmallDisks, Last: plan.SmallDisks + 99}
 	if testing.Short() {
 		seeds.Last = seeds.First + 29
@@ -101,6 +106,7 @@ func TestSmallDisks(t *testing.T) {
 
 // TestMembershipChanges runs seeds whose cluster starts with one server and changes membership.
 func TestMembershipChanges(t *testing.T) {
+	testsize.Slow(t)
 	seeds := run.Range{First: plan.GrowingGroups, Last: plan.GrowingGroups + 59}
 	if testing.Short() {
 		seeds.Last = seeds.First + 19

@@ -8,12 +8,14 @@ import (
 	"dlm/sim"
 	"dlm/sim/plan"
 	"dlm/sim/run"
+	"dlm/test/kit/testsize"
 )
 
 // The trace is causally consistent. Causes precede effects, and messages arrive after they are sent.
 // Every grant follows an acquire, every client's belief follows a grant, and no entry is applied
 // before it is durable.
 func TestTraceIsCausal(t *testing.T) {
+	testsize.Slow(t)
 	seen := map[sim.Kind]int{}
 	last := uint64(30)
 	if testing.Short() {

@@ -8,11 +8,13 @@ import (
 
 	"dlm/sim/plan"
 	"dlm/sim/run"
+	"dlm/test/kit/testsize"
 )
 
 // A disk task ends when a crash or the end of the run interrupts it. Otherwise its coroutine would
 // leak.
 func TestDiskTasksEnd(t *testing.T) {
+	testsize.Slow(t)
 	before := coroutines()
 	next, stop := iter.Pull(func(yield func(int) bool) { yield(0) })
 	next()

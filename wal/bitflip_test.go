@@ -14,6 +14,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"dlm/sim/simdisk"
+	"dlm/test/kit/testsize"
 )
 
 var flagFlips = flag.String("flips", "", "flip every bit that K/N names: bits K, K+N, K+2N ... of each file; default 0/61")
@@ -293,6 +294,7 @@ func amongZeros(image []byte, at int64) bool {
 // TestEveryBit flips every bit of every file. The bit's location determines the one allowed outcome:
 // all data is recovered, the last batch is dropped as torn, or the error names the file and offset.
 func TestEveryBit(t *testing.T) {
+	testsize.Slow(t)
 	first, step := int64(0), int64(61)
 	if *flagFlips != "" {
 		if n, err := fmt.Sscanf(*flagFlips, "%d/%d", &first, &step); n != 2 || err != nil || step < 1 || first < 0 || first >= step {

@@ -9,6 +9,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"dlm/sim/simdisk"
+	"dlm/test/kit/testsize"
 )
 
 var fileContent = bytes.Repeat([]byte("x"), 3*BlockSize+10)
@@ -99,6 +100,7 @@ func TestMarkerDoesNotHideALostFile(t *testing.T) {
 // Files and the log fill a disk as far as the store lets them. It must then open again and again,
 // wherever the power fails meanwhile.
 func TestStoreOpensOnTheDiskThatItHasFilled(t *testing.T) {
+	testsize.Slow(t)
 	options := Options{SegmentBytes: 256 << 10, OpenFiles: 2}
 	for seed := range uint64(24) {
 		w := newWorld(seed, seed)

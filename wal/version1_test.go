@@ -13,6 +13,8 @@ import (
 	"testing"
 
 	"go.etcd.io/raft/v3/raftpb"
+
+	"dlm/test/kit/testsize"
 )
 
 // testdata/version1.tar.gz is a store of format version 1, as release 5ce0ff2 wrote it: five segments, a snapshot at 5, the
@@ -151,6 +153,7 @@ func TestVersion1Opens(t *testing.T) {
 // Version 1 data shares sectors, so the store must not write next to it. The power fails after each
 // disk operation of the first run on such a store, whose last file may need a sector repaired.
 func TestVersion1SurvivesItsUpgrade(t *testing.T) {
+	testsize.Slow(t)
 	changes := 0
 	for n := 0; ; n++ {
 		w := oldStore(t, uint64(n))

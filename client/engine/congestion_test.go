@@ -7,6 +7,7 @@ import (
 	"time"
 
 	dlmv1 "dlm/api/dlm/v1"
+	"dlm/test/kit/testsize"
 )
 
 // asked are the locks that the next flush asks for.
@@ -164,6 +165,7 @@ func (s *script) limitAfter(rounds int, took, each time.Duration) int {
 }
 
 func TestLimitFollowsTheServer(t *testing.T) {
+	testsize.Slow(t)
 	s := newScript(t, Config{UnderWay: 512})
 	s.open()
 	s.e.sessions[7].window = 4096
@@ -186,6 +188,7 @@ func TestLimitFollowsTheServer(t *testing.T) {
 
 // Answers that are late however few are asked for come from a slow disk or from far away.
 func TestSlowIsNotOverloaded(t *testing.T) {
+	testsize.Slow(t)
 	s := newScript(t, Config{UnderWay: 1024})
 	s.open()
 	s.e.sessions[7].window = 4096

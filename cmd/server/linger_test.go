@@ -11,11 +11,13 @@ import (
 
 	"dlm/client"
 	"dlm/test/kit/rig"
+	"dlm/test/kit/testsize"
 )
 
 // With --linger a removed server stays alive and unready, so nothing restarts it. It rejoins at its
 // next start, also if it was down when it was removed.
 func TestLinger(t *testing.T) {
+	testsize.Slow(t)
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 	defer cancel()

@@ -11,6 +11,7 @@ import (
 	"dlm/client"
 	"dlm/dlmtest"
 	"dlm/test/kit/browser"
+	"dlm/test/kit/testsize"
 )
 
 // TestPage uses the server's page as an operator does, and fails on whatever the browser complains about.
@@ -99,6 +100,7 @@ func TestPage(t *testing.T) {
 
 // TestPageHistory shows a lock's past holds beside its current one.
 func TestPageHistory(t *testing.T) {
+	testsize.Slow(t)
 	b := browser.Start(t)
 	s := dlmtest.Start(t)
 	const evil = `<img src=x onerror="document.title='caught'">`
@@ -168,6 +170,7 @@ func wants(t *testing.T, b *browser.Browser, what, code string) {
 
 // TestPageKeptHold shows a finished job that only waits for its minimum hold time, and frees its slot.
 func TestPageKeptHold(t *testing.T) {
+	testsize.Slow(t)
 	b := browser.Start(t)
 	s := dlmtest.Start(t)
 	lock(t, open(t, s, "running"), "gpus", client.Permits(4))

@@ -14,6 +14,7 @@ import (
 	"dlm/dlmtest"
 	"dlm/test/kit/browser"
 	"dlm/test/kit/ports"
+	"dlm/test/kit/testsize"
 )
 
 // nginx runs nginx with the given contents of a server block, and returns its address. It skips the
@@ -73,6 +74,7 @@ func watchInPage(b *browser.Browser) {
 // TestPageBehindNginx uses the page and a watch through an nginx that has only proxy_pass, and serves
 // them under a prefix.
 func TestPageBehindNginx(t *testing.T) {
+	testsize.Slow(t)
 	s := dlmtest.Start(t)
 	front := nginx(t, "location /dlm/ { proxy_pass http://"+s.Addr()+"/; }")
 	b := browser.Start(t)
@@ -118,6 +120,7 @@ func TestPageBehindNginx(t *testing.T) {
 // TestPageWatchThroughOutage: with the manual's nginx configuration, an EventSource outlives the
 // server.
 func TestPageWatchThroughOutage(t *testing.T) {
+	testsize.Slow(t)
 	manual, err := os.ReadFile("../../docs/http.md")
 	if err != nil {
 		t.Fatal(err)

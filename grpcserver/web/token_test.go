@@ -10,10 +10,12 @@ import (
 	"dlm/grpcserver"
 	"dlm/test/kit/browser"
 	"dlm/test/kit/ports"
+	"dlm/test/kit/testsize"
 )
 
 // An operator without a certificate signs in with an access token.
 func TestPageWithToken(t *testing.T) {
+	testsize.Slow(t)
 	b := browser.Start(t)
 	check := func(err error) {
 		t.Helper()

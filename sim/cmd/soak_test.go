@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"dlm/sim/run"
+	"dlm/test/kit/testsize"
 )
 
 // TestMain lets the test binary act as a soak, as a real child, or as a child that fails some seeds.
@@ -194,6 +195,7 @@ func (b *lockedBuffer) String() string {
 
 // An interrupt stops the real program, and the same command resumes the soak.
 func TestInterrupt(t *testing.T) {
+	testsize.Slow(t)
 	dir := t.TempDir()
 	for sitting := range 2 {
 		cmd := exec.Command(os.Args[0], "-seeds=1-1000000", "-processes=2", "-state="+dir)

@@ -8,6 +8,7 @@ import (
 	"dlm/sim"
 	"dlm/sim/plan"
 	"dlm/sim/run"
+	"dlm/test/kit/testsize"
 )
 
 // brokenChecker is a deliberately wrong checker of a real run. It reports G2 if a client freezes, the
@@ -46,6 +47,7 @@ func runBroken(p plan.Plan) *sim.Failure {
 
 // Seeds find a bug planted in a checker, and its plan shrinks to a few faults and operations.
 func TestPlantedBug(t *testing.T) {
+	testsize.Slow(t)
 	const few = 5 // how far one seed shrinks is a matter of luck
 	found, fewest := 0, 1<<30
 	enough := func() bool { return found == 3 || testing.Short() && fewest <= few }

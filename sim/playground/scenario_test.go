@@ -4,10 +4,13 @@ import (
 	"encoding/json"
 	"strings"
 	"testing"
+
+	"dlm/test/kit/testsize"
 )
 
 // Each fault is injected and violates no guarantee, on each kind of machine and in each cluster size.
 func TestScenarios(t *testing.T) {
+	testsize.Slow(t)
 	for _, servers := range []int{1, 3, 5} {
 		for kind, k := range Kinds {
 			for _, client := range []bool{false, true} {

@@ -11,6 +11,7 @@ import (
 
 	"dlm/sim"
 	"dlm/sim/plan"
+	"dlm/test/kit/testsize"
 )
 
 // TestMain lets the test binary serve as a Pool's child, which misbehaves for some seeds.
@@ -46,6 +47,7 @@ func misbehave() {
 
 // A child that dies, hangs or prints garbage fails its seed. The other seeds still run.
 func TestPoolOutlivesItsChildren(t *testing.T) {
+	testsize.Slow(t)
 	failed := map[uint64]string{}
 	var total Totals
 	pool := Pool{Processes: 2, Env: []string{"DLM_SIM_TEST_CHILD=1"}, Hang: 5 * time.Second}
@@ -133,6 +135,7 @@ func TestPanicIsAFailure(t *testing.T) {
 
 // Replacing the network's fault rates with the list of their hits produces the same run.
 func TestHitsGiveTheSameRun(t *testing.T) {
+	testsize.Slow(t)
 	last := uint64(20)
 	if testing.Short() {
 		last = 6

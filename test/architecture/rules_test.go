@@ -244,7 +244,8 @@ var rules = []rule{
 		pkg: "dlm/test/kit/postgres", why: "what runs a database knows nothing of locks",
 	},
 	{
-		pkg: "dlm/test/kit/seeded", why: "a seed for rapid, and nothing else", theirs: []string{"pgregory.net/rapid"},
+		pkg: "dlm/test/kit/seeded", why: "a seed for rapid, and nothing else",
+		ours: []string{"dlm/test/kit/testsize"}, theirs: []string{"pgregory.net/rapid"},
 	},
 	{
 		pkg: certs, why: "certificates are made and judged without knowing for whom", ours: []string{textfile, whole},
@@ -261,6 +262,7 @@ var rules = []rule{
 	{pkg: jwttext, why: "it only searches text", pure: true, except: map[string]string{"regexp": "a match depends only on the text"}},
 	{pkg: "dlm/test/kit/gobuild", why: "the tests of any package may import it"},
 	{pkg: "dlm/test/kit/ports", why: "the tests of any package may import it"},
+	{pkg: "dlm/test/kit/testsize", why: "the tests of any package may import it"},
 	{pkg: "dlm/test/kit/issuer", why: "the mock must not share a fault with the verifier"},
 	{
 		pkg: refusal, why: "the server and the client encode a refusal's mark alike",

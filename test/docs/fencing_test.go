@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"dlm/test/kit/postgres"
+	"dlm/test/kit/testsize"
 )
 
 // quotedSQL returns the statement in backquotes that begins with start.
@@ -21,6 +22,7 @@ func quotedSQL(t *testing.T, file, start string) string {
 // Two holders add to a balance of 100 with the manual's statements. The holder with token 33 was
 // paused after its read, and its write arrives at each possible point of its successor's work.
 func TestFencingOnPostgreSQL(t *testing.T) {
+	testsize.Slow(t)
 	t.Parallel()
 	db := postgres.New(t)
 	db.Start()

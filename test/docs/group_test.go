@@ -11,11 +11,13 @@ import (
 	"time"
 
 	"dlm/client"
+	"dlm/test/kit/testsize"
 )
 
 // The bash blocks of docs/cluster.md are one script that runs the operator's procedures on real
 // processes. A client holds a lock throughout, until the script destroys the quorum.
 func TestClusterBlocks(t *testing.T) {
+	testsize.Slow(t)
 	t.Parallel()
 	dir := binaries(t)
 	all := blocks(t, "docs/cluster.md", "bash")

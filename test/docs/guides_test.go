@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"dlm/test/kit/gobuild"
+	"dlm/test/kit/testsize"
 )
 
 // guide is a page with console blocks, and a terminal with a server of its own.
@@ -45,6 +46,9 @@ func TestGuides(t *testing.T) {
 			run = guide.all
 		}
 		t.Run(filepath.Base(page), func(t *testing.T) {
+			if page == "docs/teams.md" || page == "docs/production.md" {
+				testsize.Slow(t)
+			}
 			t.Parallel()
 			dir := binaries(t)
 			p := startProcess(t, filepath.Join(dir, "bin"), filepath.Join(t.TempDir(), "data"), freePort(t))

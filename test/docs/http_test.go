@@ -15,6 +15,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"dlm/test/kit/testsize"
 )
 
 var httpExamples = []struct{ program, file string }{{"python3", "lock.py"}, {"node", "lock.mjs"}, {"bash", "lock.sh"}}
@@ -90,6 +92,7 @@ func pauseRenewals(t *testing.T, server string) (addr string, resume func()) {
 // TestHTTPExamplesOnBadNetwork scripts the server. The examples must repeat an acquire unchanged until
 // its sequence is refused, and must not work under a lease that expired while its response was late.
 func TestHTTPExamplesOnBadNetwork(t *testing.T) {
+	testsize.Slow(t)
 	const token = "9007199254740993" // 2^53 + 1
 	script := []struct {
 		path, has string

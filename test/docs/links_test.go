@@ -11,6 +11,8 @@ import (
 	"strings"
 	"testing"
 	"testing/fstest"
+
+	"dlm/test/kit/testsize"
 )
 
 var (
@@ -82,6 +84,9 @@ func TestLinks(t *testing.T) {
 	}
 	for name, dir := range map[string]string{"checkout": root, "installed": installed} {
 		t.Run(name, func(t *testing.T) {
+			if dir == installed {
+				testsize.Slow(t)
+			}
 			broken, reached := brokenLinks(os.DirFS(dir))
 			for _, b := range broken {
 				t.Error(b)

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"dlm/client"
+	"dlm/test/kit/testsize"
 )
 
 var (
@@ -120,6 +121,9 @@ func TestCombinations(t *testing.T) {
 	for i := range ways {
 		for j := range endings {
 			t.Run(ways[i].name+"/"+endings[j].name, func(t *testing.T) {
+				if ways[i].name != "plain" && ways[i].name != "Do" {
+					testsize.Slow(t)
+				}
 				t.Parallel()
 				chosen := combinationsOf(&ways[i], &endings[j])
 				if !*all {

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"dlm/test/kit/gobuild"
+	"dlm/test/kit/testsize"
 )
 
 // harness is a tree of packages that judge the product.
@@ -50,6 +51,7 @@ const (
 // TestEveryFailureIsTriggered requires for each failure that a harness can report either a mutant
 // whose Says names it, or a test that makes the harness report it. It runs those tests.
 func TestEveryFailureIsTriggered(t *testing.T) {
+	testsize.Slow(t)
 	root, err := filepath.Abs("../..")
 	if err != nil {
 		t.Fatal(err)

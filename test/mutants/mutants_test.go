@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"dlm/test/kit/seeded"
+	"dlm/test/kit/testsize"
 )
 
 const goodPatch = `What: twice is three times
@@ -123,6 +124,7 @@ func TestPickDependsOnTheCommit(t *testing.T) {
 
 // TestHunt hunts in a module made for it: one mutant of each fate.
 func TestHunt(t *testing.T) {
+	testsize.Slow(t)
 	root := t.TempDir()
 	write := func(name, text string) {
 		path := filepath.Join(root, name)

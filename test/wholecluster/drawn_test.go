@@ -17,6 +17,8 @@ import (
 	"testing/cryptotest"
 	"testing/synctest"
 	"time"
+
+	"dlm/test/kit/testsize"
 )
 
 var (
@@ -45,7 +47,10 @@ func TestRarePlans(t *testing.T) {
 	runPlans(t, func(i int) plan { return planOf(seeds[i-1]) }, "go test ./test/wholecluster -run TestRarePlans", len(seeds), len(seeds))
 }
 
-func TestDrawnFleets(t *testing.T) { runPlans(t, fleetPlanOf, "make wholecluster FLEETS=1", 1, 12) }
+func TestDrawnFleets(t *testing.T) {
+	testsize.Slow(t)
+	runPlans(t, fleetPlanOf, "make wholecluster FLEETS=1", 1, 12)
+}
 
 // In this plan, clients list a follower by its IP address, and the follower advertises its name.
 func TestFleetWithTwoNamesForAMember(t *testing.T) {
@@ -56,11 +61,13 @@ func TestFleetWithTwoNamesForAMember(t *testing.T) {
 }
 
 func TestDrawnOverloads(t *testing.T) {
+	testsize.Slow(t)
 	runPlans(t, overloadPlanOf, "make wholecluster OVERLOADS=1", 1, 12)
 }
 
 // TestHardOverloads runs an overload for each of the product's defenses.
 func TestHardOverloads(t *testing.T) {
+	testsize.Slow(t)
 	events := []step{
 		{variant: crowdArrives, holders: 400, load: 30, handshakes: true}, // new connections wait
 		{variant: sessionsGrow, load: 30},                                 // new sessions are refused
@@ -100,15 +107,22 @@ func TestLargeFleet(t *testing.T) {
 	})
 }
 
-func TestDrawnHTTP(t *testing.T) { runPlans(t, httpPlanOf, "make wholecluster HTTP=1", 5, 60) }
+func TestDrawnHTTP(t *testing.T) {
+	testsize.Slow(t)
+	runPlans(t, httpPlanOf, "make wholecluster HTTP=1", 5, 60)
+}
 
 func TestDrawnRotations(t *testing.T) {
 	runPlans(t, rotationPlanOf, "make wholecluster ROTATIONS=1", 3, 10)
 }
 
-func TestDrawnSlips(t *testing.T) { runPlans(t, slipPlanOf, "make wholecluster SLIPS=1", 6, 20) }
+func TestDrawnSlips(t *testing.T) {
+	testsize.Slow(t)
+	runPlans(t, slipPlanOf, "make wholecluster SLIPS=1", 6, 20)
+}
 
 func TestDrawnSnapshots(t *testing.T) {
+	testsize.Slow(t)
 	runPlans(t, snapshotPlanOf, "make wholecluster SNAPSHOTS=1", 6, 20)
 }
 

@@ -6,9 +6,14 @@ import (
 	"os"
 	"testing"
 	"time"
+
+	"dlm/test/kit/testsize"
 )
 
-func TestDrawnExpiry(t *testing.T) { runPlans(t, expiryPlanOf, "make wholecluster EXPIRY=1", 3, 20) }
+func TestDrawnExpiry(t *testing.T) {
+	testsize.Slow(t)
+	runPlans(t, expiryPlanOf, "make wholecluster EXPIRY=1", 3, 20)
+}
 
 // With tokens of five minutes, clients wait for an hour and hold their locks for two.
 func TestHoursAfterExpiry(t *testing.T) {

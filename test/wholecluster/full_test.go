@@ -1,5 +1,12 @@
 package wholecluster
 
-import "testing"
+import (
+	"testing"
 
-func TestDrawnFull(t *testing.T) { runPlans(t, fullPlanOf, "make wholecluster FULL=1", 1, 24) }
+	"dlm/test/kit/testsize"
+)
+
+func TestDrawnFull(t *testing.T) {
+	testsize.Slow(t)
+	runPlans(t, fullPlanOf, "make wholecluster FULL=1", 1, 24)
+}

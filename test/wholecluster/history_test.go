@@ -8,6 +8,7 @@ import (
 
 	dlmv1 "dlm/api/dlm/v1"
 	"dlm/client"
+	"dlm/test/kit/testsize"
 )
 
 func init() {
@@ -15,6 +16,7 @@ func init() {
 }
 
 func TestDrawnHistory(t *testing.T) {
+	testsize.Slow(t)
 	runPlans(t, historyPlanOf, "make wholecluster HISTORY=1", 4, 30)
 }
 

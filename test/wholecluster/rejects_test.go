@@ -8,6 +8,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"dlm/test/kit/testsize"
 )
 
 // These tests trigger failures that no mutant does, by doing what no plan would.
@@ -74,6 +76,7 @@ func TestWorldRejectsWrongServers(t *testing.T) {
 }
 
 func TestWorldRejectsUnderOverload(t *testing.T) {
+	testsize.Slow(t)
 	requireFailures(t, fleetOf(4), []misdeed{
 		{"newcomers know no member", func(w *world) {
 			w.listed.Store(&listing{addresses: []string{withPort(deadAddresses[0])}, names: w.listed.Load().names})
@@ -96,6 +99,7 @@ func TestWorldRejectsUnderOverload(t *testing.T) {
 }
 
 func TestWorldRejectsUnderStarvation(t *testing.T) {
+	testsize.Slow(t)
 	requireFailures(t, fleetOf(4), []misdeed{
 		{"the leader dies beside a starved follower", func(w *world) {
 			w.calm()

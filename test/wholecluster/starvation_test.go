@@ -1,7 +1,12 @@
 package wholecluster
 
-import "testing"
+import (
+	"testing"
+
+	"dlm/test/kit/testsize"
+)
 
 func TestDrawnStarvation(t *testing.T) {
+	testsize.Slow(t)
 	runPlans(t, starvationPlanOf, "make wholecluster STARVATION=1", 1, 20)
 }

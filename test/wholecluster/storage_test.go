@@ -9,6 +9,7 @@ import (
 
 	dlmv1 "dlm/api/dlm/v1"
 	"dlm/client"
+	"dlm/test/kit/testsize"
 )
 
 func init() {
@@ -16,6 +17,7 @@ func init() {
 }
 
 func TestDrawnStorage(t *testing.T) {
+	testsize.Slow(t)
 	runPlans(t, storagePlanOf, "make wholecluster STORAGE=1", 8, 30)
 }
 

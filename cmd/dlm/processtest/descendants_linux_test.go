@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"dlm/test/kit/postgres"
+	"dlm/test/kit/testsize"
 )
 
 // escapes start a process that ignores SIGTERM, outside the command's process group. Each is a line
@@ -140,6 +141,7 @@ func TestDaemonOutlivesFinishedCommand(t *testing.T) {
 // Each PostgreSQL backend has a session of its own, and a busy one does not notice that the server's
 // first process was killed.
 func TestPostgreSQLCommitsNothingAfterRevocation(t *testing.T) {
+	testsize.Slow(t)
 	t.Parallel()
 	db := postgres.New(t)
 	addr, _ := startServer(t)

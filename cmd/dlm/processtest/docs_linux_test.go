@@ -25,6 +25,7 @@ import (
 	"dlm/cmd/dlm/internal/pools"
 	"dlm/cmd/dlm/internal/program"
 	"dlm/cmd/dlm/internal/script"
+	"dlm/test/kit/testsize"
 )
 
 // The reference is generated from the commands: `make docs` writes it, and TestDocs fails when it is
@@ -279,6 +280,9 @@ func TestExamples(t *testing.T) {
 		}
 		for i, example := range examples(cmd) {
 			t.Run(fmt.Sprintf("%s/%d", verb, i+1), func(t *testing.T) {
+				if verb >= "m" {
+					testsize.Slow(t)
+				}
 				t.Parallel()
 				addr, _ := startServer(t)
 				dir := t.TempDir()

@@ -13,6 +13,8 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"dlm/test/kit/testsize"
 )
 
 var (
@@ -33,6 +35,9 @@ func TestDrawnJobs(t *testing.T) {
 	addr, _ := startServer(t)
 	for seed := first; seed <= last; seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			if seed > 5 {
+				testsize.Slow(t)
+			}
 			t.Parallel()
 			j := drawJob(seed)
 			j.spareDaemons = j.spareDaemons && *jobsBin == "" // 0.5 lacks the flag

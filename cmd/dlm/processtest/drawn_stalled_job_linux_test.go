@@ -8,6 +8,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"dlm/test/kit/testsize"
 )
 
 const (
@@ -79,6 +81,9 @@ func TestDrawnStalledJobs(t *testing.T) {
 	t.Parallel()
 	cannotMount := exec.Command("unshare", "-m", "sh", "-c", "mount --bind /dev/null /proc/$$/stat").Run()
 	forJobSeeds(t, func(t *testing.T, addr string, seed uint64) {
+		if seed > 3 {
+			testsize.Slow(t)
+		}
 		j := drawStalledJob(seed)
 		if j.needsMounts() && cannotMount != nil {
 			t.Skip("skipped: mounts need root:", cannotMount)

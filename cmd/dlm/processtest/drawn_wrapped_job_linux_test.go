@@ -13,6 +13,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"dlm/test/kit/testsize"
 )
 
 // wrapper runs a command, for which @ stands.
@@ -111,6 +113,9 @@ func TestDrawnWrappedJobs(t *testing.T) {
 	addr, _ := startServer(t)
 	for seed := first; seed <= last; seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			if seed > 3 {
+				testsize.Slow(t)
+			}
 			t.Parallel()
 			j := drawWrappedJob(seed)
 			if j.usesRoot && cannotSwitch != nil {

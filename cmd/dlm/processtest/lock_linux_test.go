@@ -17,6 +17,7 @@ import (
 	"dlm/client"
 	"dlm/test/kit/ports"
 	"dlm/test/kit/rig"
+	"dlm/test/kit/testsize"
 )
 
 func TestNotAcquired(t *testing.T) {
@@ -128,6 +129,7 @@ func TestOrphansAreReapedByTheFirstProcess(t *testing.T) {
 
 // If dlm is killed, the watchdog frees the lock long before its TTL, and removes the control socket.
 func TestKilledHolderLeavesTheLockFree(t *testing.T) {
+	testsize.Slow(t)
 	t.Parallel()
 	addr, _ := startServer(t)
 	dir := t.TempDir()

@@ -14,6 +14,7 @@ import (
 	"dlm/grpcserver"
 	"dlm/test/kit/ports"
 	"dlm/test/kit/rig"
+	"dlm/test/kit/testsize"
 )
 
 // startMember runs a cluster member, and restarts it after it has fetched another member's state.
@@ -138,6 +139,7 @@ func TestMembers(t *testing.T) {
 
 // Without a quorum, commands report which servers are running.
 func TestReportWithoutQuorum(t *testing.T) {
+	testsize.Slow(t)
 	t.Parallel()
 	a, _ := startMember(t)
 	b, stopB := startMember(t, a)

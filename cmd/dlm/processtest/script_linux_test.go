@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"dlm/cmd/dlm/internal/acquiring"
+	"dlm/test/kit/testsize"
 )
 
 // Each script runs in a shell with dlm, in a directory and on a server of its own. It must exit with the code and print
@@ -368,6 +369,7 @@ func TestSessionKeepsQueuePosition(t *testing.T) {
 // Timeouts apply if the server stops or goes silent during a wait. Without them, each command would
 // wait for an hour.
 func TestTimeoutsWhenServerFailsDuringWait(t *testing.T) {
+	testsize.Slow(t)
 	t.Parallel()
 	for _, silent := range []bool{false, true} {
 		for timeout := 10 * time.Second; !failDuringWait(t, silent, timeout); timeout *= 2 {

@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"dlm/cmd/dlm/internal/program"
+	"dlm/test/kit/testsize"
 )
 
 var (
@@ -216,6 +217,9 @@ func TestSlips(t *testing.T) {
 	}
 	for i, s := range all {
 		t.Run(fmt.Sprint(i), func(t *testing.T) {
+			if i >= 10 {
+				testsize.Slow(t)
+			}
 			t.Parallel()
 			got := s.run(t)
 			printed := got.terminal

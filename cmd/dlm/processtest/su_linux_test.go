@@ -4,6 +4,8 @@ import (
 	"os"
 	"os/exec"
 	"testing"
+
+	"dlm/test/kit/testsize"
 )
 
 // suPrelude lets a script run "$su COMMAND", and wait for a file. "sh seen" outlasts the longest pause
@@ -32,6 +34,7 @@ func TestCleanupRestartsAServiceThroughSu(t *testing.T) {
 }
 
 func TestNestedStepAfterSu(t *testing.T) {
+	testsize.Slow(t)
 	// timeout(1) signals both su and its group, which may arrive as one signal or two. A second one makes su
 	// exit at once.
 	for name, c := range map[string]struct{ end, want string }{

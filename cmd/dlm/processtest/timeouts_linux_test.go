@@ -12,6 +12,7 @@ import (
 	"dlm/cmd/dlm/internal/acquiring"
 	"dlm/cmd/dlm/internal/memberview"
 	"dlm/grpcserver"
+	"dlm/test/kit/testsize"
 	"dlm/wal/osfs"
 	"dlm/wal/vfs"
 )
@@ -73,6 +74,7 @@ func (f *fullFS) Create(name string) (vfs.File, error) {
 
 // A server whose log is running out of space also rejects sessions and acquires.
 func TestFullLog(t *testing.T) {
+	testsize.Slow(t)
 	t.Parallel()
 	disk := &fullFS{FS: osfs.New()}
 	addr, _ := startServerOn(t, t.TempDir(), func(o *grpcserver.Options) { o.FS = disk })

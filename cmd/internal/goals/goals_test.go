@@ -13,6 +13,7 @@ import (
 
 	"dlm/test/kit/gobuild"
 	"dlm/test/kit/rig"
+	"dlm/test/kit/testsize"
 )
 
 // TestMain lets the test binary be the process that a goal starts from its own program.
@@ -62,6 +63,9 @@ func TestGoals(t *testing.T) {
 			t.Parallel()
 			for _, g := range all {
 				t.Run(fmt.Sprint(g.number), func(t *testing.T) {
+					if g.number == 1 || g.number == 5 {
+						testsize.Slow(t)
+					}
 					program(t, filepath.Join(bin, fmt.Sprintf("test_goal%d", g.number)), addr)
 				})
 			}

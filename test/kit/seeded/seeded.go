@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	_ "pgregory.net/rapid" // registers the flag
+
+	_ "dlm/test/kit/testsize" // rapid has a short form
 )
 
 const name = "rapid.seed"
