@@ -31,3 +31,24 @@ func TestSyncAllReportsEachResult(t *testing.T) {
 		}
 	}
 }
+
+// failingFile has an error of its own, which only a call of Sync can put into the results.
+type failingFile struct {
+	vfs.File
+	err error
+}
+
+func (f failingFile) Sync() error { return f.err }
+
+func TestSyncAllOmitsNoFile(t *testing.T) {
+	var files []vfs.File
+	for len(files) <= 2*maxConcurrentSyncs {
+		files = append(files, failingFile{err: fmt.Errorf("file %d", len(files))})
+		results := vfs.SyncAll(New(), files)
+		for i, f := range files {
+			if results[i] != f.Sync() {
+				t.Fatalf("of %d files, number %d was not synced: its result is %v", len(files), i, results[i])
+			}
+		}
+	}
+}
