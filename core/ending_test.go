@@ -95,6 +95,20 @@ func TestMinimumHoldOutlastsACrash(t *testing.T) {
 	x.want(x.do(x.open(2), exclusive("a")), ok)
 }
 
+// A crashed holder may still be working, so the end of its minimum hold time does not end its lock-delay.
+func TestLockDelayOutlastsAMinimumHold(t *testing.T) {
+	x := newTable(t)
+	x.do(x.open(1), &dlmv1.Acquire{Lock: "a", MinHoldNanos: 5*minute + minute/4, LockDelayNanos: minute})
+	x.entry(5 * minute) // the session expires
+	x.entry(minute * 9 / 10)
+	if a := x.do(x.open(2), exclusive("a")); a != nil {
+		t.Fatalf("a rival does not wait for the lock-delay: %v", a)
+	}
+	if out := x.entry(minute / 10); len(out.Answers) != 1 || out.Answers[0].Token == 0 {
+		t.Errorf("the rival is not granted the lock after the lock-delay: %v", out.Answers)
+	}
+}
+
 func TestKeptHoldIsFreedByARevocation(t *testing.T) {
 	x := newTable(t)
 	s := x.open(1)
