@@ -22,7 +22,7 @@ type pacedPort struct {
 	endRound chan struct{}
 }
 
-func newPacedPort(t *testing.T) pacedPort {
+func newCertificates(t testing.TB) *Certificates {
 	dir, log := t.TempDir(), slog.New(slog.DiscardHandler)
 	ca, err := certs.CreateCA(dir, "test", time.Hour)
 	if err != nil {
@@ -36,6 +36,11 @@ func newPacedPort(t *testing.T) pacedPort {
 	if err != nil {
 		t.Fatal(err)
 	}
+	return store
+}
+
+func newPacedPort(t *testing.T) pacedPort {
+	store, log := newCertificates(t), slog.New(slog.DiscardHandler)
 	echo := func(c *Conn) {
 		_ = c.SetDeadline(time.Time{})
 		_, _ = io.Copy(c, c)

@@ -2,6 +2,7 @@ package listener
 
 import (
 	"bytes"
+	"encoding/binary"
 	"slices"
 	"time"
 
@@ -31,7 +32,7 @@ func (m *Mux) evictOne(of map[*Conn]bool) bool {
 // one, it tries to make room for the connection. Otherwise the connection may have to make room.
 func (m *Mux) takeResume(c *Conn) {
 	var resumes bool
-	c.unread, resumes = bytes.CutSuffix(c.unread, []byte(wire.Resume))
+	c.unread, resumes = cutResume(c.unread)
 	mayEvict := resumes && c.refused == nil && m.reserves.Load()
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -46,6 +47,27 @@ func (m *Mux) takeResume(c *Conn) {
 		c.overflow = false
 		_ = c.SetDeadline(time.Now().Add(ConnectTimeout))
 	}
+}
+
+// cutResume removes a final wire.Resume. The same bytes inside another message are its data.
+func cutResume(sent []byte) (rest []byte, found bool) {
+	before, found := bytes.CutSuffix(sent, []byte(wire.Resume))
+	if !found || !areWholeMessages(before) {
+		return sent, false
+	}
+	return before, true
+}
+
+func areWholeMessages(b []byte) bool {
+	const header = 5 // kind(1) length(4)
+	for len(b) >= header {
+		size := header + uint64(binary.BigEndian.Uint32(b[1:]))
+		if size > uint64(len(b)) {
+			return false
+		}
+		b = b[size:]
+	}
+	return len(b) == 0
 }
 
 // noteFrame protects a connection from eviction once it has carried a request of a session.
