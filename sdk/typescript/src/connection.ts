@@ -7,6 +7,8 @@ const MAX_HEAD = 64 << 10;
 const EMPTY = Buffer.alloc(0);
 const LINE_END = Buffer.from("\r\n");
 const BLANK_LINE = Buffer.from("\r\n\r\n");
+/** By radix. The size of a chunk may be followed by extensions. */
+const NUMBER = { 10: /^\d+$/, 16: /^\s*[\da-f]+\s*(;|$)/i };
 
 /** A request and its response. It calls `onEnd` once, unless it is aborted. */
 export class Exchange {
@@ -155,8 +157,9 @@ export class Connection {
       exchange.head = (yield* this.#until(BLANK_LINE)).toLowerCase();
       exchange.status = sizeOf(exchange.head.slice(9, 12), 10);
     } while (exchange.status < 200); // interim responses have no body
-    const length = exchange.status === 204 || exchange.status === 304 ? "0" : exchange.header("content-length");
-    if (exchange.header("transfer-encoding") === "chunked") {
+    const hasBody = exchange.status !== 204 && exchange.status !== 304;
+    const length = hasBody ? exchange.header("content-length") : "0";
+    if (hasBody && exchange.header("transfer-encoding") === "chunked") {
       yield* this.#passChunks(exchange);
     } else if (length !== undefined) {
       yield* this.#pass(sizeOf(length, 10), exchange);
@@ -172,7 +175,7 @@ export class Connection {
       const size = sizeOf(yield* this.#until(LINE_END), 16);
       if (size === 0) break;
       yield* this.#pass(size, exchange);
-      yield* this.#until(LINE_END);
+      if (yield* this.#until(LINE_END)) throw new Error("the response has a chunk that exceeds its size");
     }
     while (yield* this.#until(LINE_END)); // trailers
   }
@@ -201,8 +204,8 @@ export class Connection {
   }
 }
 
-function sizeOf(text: string, radix: number): number {
-  const size = parseInt(text, radix);
-  if (!(size >= 0 && Number.isSafeInteger(size))) throw new Error("the response has an invalid number");
+function sizeOf(text: string, radix: 10 | 16): number {
+  const size = parseInt(text, radix); // it accepts signs, and ignores whatever follows the digits
+  if (!NUMBER[radix].test(text) || !Number.isSafeInteger(size)) throw new Error("the response has an invalid number");
   return size;
 }

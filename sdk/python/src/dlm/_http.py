@@ -29,6 +29,7 @@ _IDLE_TIME = 25.0  # less than the servers and common proxies allow
 _RESERVED_IDLE_TIME = 110.0  # less than the servers allow
 _LOOKUP_INTERVAL = 1.0
 _HEADER = re.compile(r"\n(content-length|transfer-encoding|connection|dlm-(?:cluster|file)-id):[ \t]*(\S*)")
+_DIGITS = {10: re.compile("[0-9]{1,32}"), 16: re.compile("[0-9a-fA-F]{1,32}")}
 
 _decode = json.JSONDecoder().raw_decode
 _buffer = memoryview(bytearray(64 << 10))  # for all connections, because one thread reads them
@@ -193,9 +194,10 @@ class Connection(asyncio.BufferedProtocol):
         if status in (204, 304):
             pass
         elif headers.get("transfer-encoding") == "chunked":
-            while size := _size((yield from self._until(b"\r\n")).partition(";")[0], 16):
+            while size := _size((yield from self._until(b"\r\n")).partition(";")[0].strip(), 16):
                 yield from self._pass_on(size, exchange)
-                yield from self._until(b"\r\n")
+                if (yield from self._until(b"\r\n")):
+                    raise OSError("the response has a chunk that exceeds its size")
             while (yield from self._until(b"\r\n")):  # trailers
                 pass
         elif "content-length" in headers:
@@ -240,19 +242,15 @@ def _plain_head(head: str) -> tuple[Mapping[str, str], int]:
 def json_object(text: bytes | bytearray) -> dict[str, Any] | None:
     try:
         value = _decode(text.decode().lstrip())[0]
-    except ValueError:
+    except (ValueError, RecursionError):
         return None
     return value if isinstance(value, dict) else None
 
 
 def _size(text: str, base: int) -> int:
-    try:
-        size = int(text, base)
-    except ValueError:
-        size = -1
-    if size < 0:
+    if not _DIGITS[base].fullmatch(text):  # int() alone would accept signs, underscores and "0x"
         raise OSError("the response has an invalid number")
-    return size
+    return int(text, base)
 
 
 class Pool:
