@@ -35,6 +35,7 @@ func (h *hold) extend(limit time.Duration) *call {
 	return h.actor.process.send(protocol.Command{Op: "extend", Hold: h.id, Request: request{HoldLimit: limit.Seconds()}})
 }
 
+// lookupAndCheck looks up a lock's holders and waiters, and checks current and released tokens.
 func lookupAndCheck(r *run) {
 	const lock = "a b/c%2Fd?e#f;g+ü/check" // must survive a URL
 	a := r.join(r.library).actors(4)
@@ -86,6 +87,7 @@ func (a *actor) requireNoHold(locks ...string) {
 	}
 }
 
+// severalLocks acquires three locks at once, of which one is taken. The client gets all or none.
 func severalLocks(r *run) {
 	a := r.join(r.library).actors(2)
 	locks := []string{"c", "a", "b"}
@@ -135,6 +137,7 @@ func severalLoseOne(r *run) {
 	anchor.finish()
 }
 
+// severalCancelled cancels an acquire of three locks while it waits, and while its grant is in flight.
 func severalCancelled(r *run) {
 	a, rival := r.start(r.library).actor("holder", forever), r.rival()
 	anchor := a.acquire(request{Lock: "anchor"}) // the end of an idle session would hide a leak

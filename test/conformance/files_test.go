@@ -40,6 +40,7 @@ func (h *hold) onFile(op, file, text string) *call {
 	return h.actor.process.send(protocol.Command{Op: op, Hold: h.id, File: h.actor.run.prefix + file, Text: text})
 }
 
+// files appends to, reads, lists and deletes files. A revoked holder must not delete one.
 func files(r *run) {
 	const odd = "dir/a b%2F?#;+&=ü" // must survive a path and a query
 	a := r.join(r.library).actors(2)
@@ -203,6 +204,7 @@ func (h *hold) requireLog() {
 	h.actor.run.must(exactlyOnce, err)
 }
 
+// concurrentAppends makes 20 appends at once under one lock.
 func concurrentAppends(r *run) {
 	h := r.join(r.library).actor("holder", forever).acquire(theLock)
 	h.beginAppends(20, 0)("")

@@ -14,7 +14,7 @@ import (
 // in TypeScript also as a bundle.
 func (s *suite) testInstallation(t *testing.T) {
 	if slices.ContainsFunc(s.libraries, func(l *library) bool { return l.name == "python" }) {
-		t.Run("python/install-wheel", func(t *testing.T) {
+		summary.run(t, "python/install-wheel", func(t *testing.T) {
 			if out, err := exec.Command(pythonProgram(t), "-c", "import setuptools, wheel").CombinedOutput(); err != nil {
 				t.Fatalf("%s\nrun make sdktest first, or set PYTHON to one that has pip, setuptools and wheel", out)
 			}
@@ -22,12 +22,12 @@ func (s *suite) testInstallation(t *testing.T) {
 			pip(t, dir, "wheel", "--wheel-dir", "wheels", ".")
 			s.pythonExample(t, onlyMatch(t, dir+"/wheels/*.whl"))
 		})
-		t.Run("python/install-from-git", func(t *testing.T) { // of the last commit
+		summary.run(t, "python/install-from-git", func(t *testing.T) { // of the last commit
 			s.pythonExample(t, "git+file://"+absolute(t, root)+"#subdirectory=sdk/python")
 		})
 	}
 	if s.nodeProject != "" {
-		t.Run("typescript/install-tarball", func(t *testing.T) {
+		summary.run(t, "typescript/install-tarball", func(t *testing.T) {
 			example := filepath.Join(s.nodeProject, "example.mjs")
 			must(t, os.WriteFile(example, firstExample(t, "typescript"), 0o600))
 			s.runExample(t, s.nodeProject, nil, "node", example)
@@ -38,7 +38,7 @@ func (s *suite) testInstallation(t *testing.T) {
 		})
 	}
 	if s.nodeProject != "" && *long {
-		t.Run("typescript/install-from-git", s.installWithPnpm)
+		summary.run(t, "typescript/install-from-git", s.installWithPnpm)
 	}
 }
 

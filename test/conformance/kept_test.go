@@ -68,6 +68,7 @@ func (a *actor) workOnce() {
 	a.run.sleep(a.ttl / 2) // for the client to notice
 }
 
+// newCertificate replaces the certificate files of a client that keeps its connections open.
 func newCertificate(r *run) {
 	dir := r.tempDir()
 	ca, err := certs.CreateCA(dir, "test", 24*time.Hour)
@@ -108,6 +109,7 @@ func newCertificate(r *run) {
 	h.release()
 }
 
+// movedName makes DNS slow, then fail, and then name another address. Only the last may end a connection.
 func movedName(r *run) {
 	l, err := ports.Listen()
 	r.must(harness, err)

@@ -27,6 +27,7 @@ func (p *process) actors(n int) (all []*actor) {
 	return all
 }
 
+// exclusiveLock asks for a held lock with a try, a short wait and a long one.
 func exclusiveLock(r *run) {
 	a := r.join(r.library).actors(2)
 	first := a[0].acquire(request{Lock: "lock", Wait: try})
@@ -39,6 +40,7 @@ func exclusiveLock(r *run) {
 	a[0].acquire(request{Lock: "a b/c%2Fd?e#f;g+ü/acquire"}).finish() // must survive a URL
 }
 
+// sharedLock queues a writer behind two readers. A later reader must not overtake it.
 func sharedLock(r *run) {
 	a := r.join(r.library).actors(4)
 	shared := request{Lock: "lock", Shared: true}
@@ -53,6 +55,7 @@ func sharedLock(r *run) {
 	reader.granted().release()
 }
 
+// semaphore fills three permits with unequal weights, and frees enough for a waiter.
 func semaphore(r *run) {
 	a := r.join(r.library).actors(3)
 	heavy := a[0].acquire(request{Lock: "lock", Permits: 3, Weight: 2})
@@ -157,6 +160,7 @@ func (r *run) serve(queue []*attempt) {
 	}
 }
 
+// election changes the leader while an observer is cut off.
 func election(r *run) {
 	a := r.join(r.library).actors(3)
 	observer := a[2].observe("lock")

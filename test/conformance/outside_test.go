@@ -35,11 +35,11 @@ func probeDriver(ctx context.Context, dir, command string) (*library, error) {
 	return l, err
 }
 
-// outsideJobs also has the report printed when the test ends.
+// outsideJobs also adds the report to the summary when the test ends.
 func (s *suite) outsideJobs(t *testing.T) (jobs []job) {
 	rules := readRules(t)
 	verdicts := &report{declared: s.outside.capability, outcomes: map[string]error{}}
-	t.Cleanup(func() { verdicts.write(os.Stdout, rules) })
+	t.Cleanup(func() { verdicts.write(&summary.rules, rules) })
 	for _, sc := range soloScenarios() {
 		_, ordinary := findScenario(scenarios, sc.name)
 		wanted := isCited(rules, sc.name) || ordinary && *uncited

@@ -30,6 +30,7 @@ func (p *process) direct(name string, variables ...string) *actor {
 	return p.connect(nil, name, forever, env)
 }
 
+// security connects over TLS with valid and invalid credentials.
 func security(r *run) {
 	dir := r.tempDir()
 	ca, err := certs.CreateCA(dir, "test", 24*time.Hour)

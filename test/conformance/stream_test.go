@@ -30,8 +30,10 @@ func lostNotice(r *run) {
 	anchor.finish()
 }
 
+// overtakenGrant delays a grant until it has been revoked, and a rival has had the lock.
 func overtakenGrant(r *run) { r.overtakeGrant(theLock) }
 
+// overtakenGroup delays the grant of three locks until one of them has been revoked.
 func overtakenGroup(r *run) { r.overtakeGrant(group("first", "lock", "last")) }
 
 // overtakeGrant delays a grant until it has been revoked, and a rival has the lock. The client may fail,

@@ -13,6 +13,7 @@ import (
 
 var (
 	enabled       = flag.Bool("conformance", false, "run the suite, which needs Python, Node, Maven and a C compiler")
+	describe      = flag.Bool("scenarios", false, "list what each scenario does, and run none")
 	long          = flag.Bool("long", false, "hold 5,000 locks for a minute, add the slower checks, and print measurements")
 	seeds         = flag.String("seeds", "1-2", "the seeds of the drawn faults, as A-B")
 	clients       = flag.String("clients", "go,python,asyncio,gevent,eventlet,typescript,bun,deno,java", "the clients to test")
@@ -37,6 +38,10 @@ type job struct {
 // TestConformance lets the scenarios overlap, because they mostly wait. Their beginnings take most
 // of the CPU time, so only a few begin at once, and a slow machine gets them at a slower pace.
 func TestConformance(t *testing.T) {
+	if *describe {
+		listScenarios(t, os.Stdout)
+		return
+	}
 	s := newSuite(t)
 	var all sync.WaitGroup
 	defer all.Wait()
@@ -47,7 +52,7 @@ func TestConformance(t *testing.T) {
 		all.Go(func() {
 			defer done()
 			defer underWay()
-			t.Run(j.name, func(t *testing.T) { s.perform(t, j, underWay) })
+			summary.run(t, j.name, func(t *testing.T) { s.perform(t, j, underWay) })
 		})
 	}
 	var jobs []job
