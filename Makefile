@@ -234,7 +234,7 @@ regressions: ## test: compare seeds and speed with the last release: PLANS=1-500
 		scripts/regressions
 
 .PHONY: search release measure
-search: ## test: search this version's new seeds and plans, and run all mutants; rerun after a fix: STEPS='sim mutants' DEADLINE=5h (hours, as root)
+search: ## test: search this version's new seeds and plans, and run all mutants and fuzzers; rerun after a fix: STEPS='sim mutants' DEADLINE=5h (hours, as root)
 release: ## test: check this commit, and build its artifacts; rerun to resume: STEPS='ci kubetest' DEADLINE=5h (hours, as root)
 measure: ## measure: compare speed with the last release, and measure every published figure: STEPS=speed DEADLINE=5h (on an idle machine, as root)
 search release measure:
@@ -305,7 +305,7 @@ platformtest: ## test: run the arm64 programs under qemu-user, and the web page 
 # DRIVER is a shell command. It travels in the environment, so that its quotes and dollar signs survive.
 unexport DRIVER
 conformance: export CONFORMANCE_DRIVER := $(value DRIVER)
-conformance: ## test: test the client libraries, or your own, through a fault proxy: RUN=/python/fork FLAGS=-seeds=7-7 DRIVER='COMMAND'
+conformance: ## test: test the client libraries, or your own, through a fault proxy: RUN=/python/fork FLAGS=-seeds=7-7 FLAGS=-scenarios DRIVER='COMMAND'
 	@CGO_ENABLED=0 $(GO) -C test/conformance test -count 1 -vet=off -timeout 0 -run '$(RUN)' -args -conformance -driver "$$CONFORMANCE_DRIVER" $(FLAGS)
 
 longconformance: ## test: the same with more seeds, longer holds and more broken clients: SEEDS=1-200

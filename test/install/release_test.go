@@ -133,6 +133,9 @@ make wholecluster SEEDS=700-70018
 	const failing = "FAIL_AT='SEEDS=3000070001-|FAMILY=Jobs' THEN='cat bin/failures' scripts/release search"
 	_, first := p.run(1, failing)
 	p.requireAll(first, "make sim SEEDS=70001-71000\n", "FAMILY=Outages SEEDS=70001-70010 ", "JOBS=71001-71100 ", "make mutants")
+	if !strings.HasSuffix(first, "make fuzz TIME=1m\n") {
+		t.Errorf("the fuzzers must come last, but it called:\n%s", first)
+	}
 
 	p.run(1, failing)
 	const command = "make wholecluster FAMILY=Jobs SEEDS=70017-70017 FLAGS=-keep-going\n"
@@ -203,7 +206,7 @@ func TestReleaseNeedsAnUnchangedTree(t *testing.T) {
 func TestReleaseAcceptsTheStepsOfAllStages(t *testing.T) {
 	p := newStubProject(t)
 	out, _ := p.run(0, "scripts/release proto ci sim plans regressions releasetest longtest libraries disktest memory "+
-		"deploytest oidctest frameworktest kubetest mutants speed figures")
+		"deploytest oidctest frameworktest kubetest mutants fuzz speed figures")
 	p.requireAll(out, "make search: 9.1.0 has passed all steps", "make measure: 9.1.0 has passed all steps")
 }
 
