@@ -36,6 +36,7 @@ type turn struct {
 	token   uint64
 	granted time.Time // when the token was first told
 	until   time.Time // the latest promise
+	limit   time.Time // the earliest end of its hold limit; zero without one
 	letGo   bool      // the caller has begun to release or to close
 
 	// Without a sequence, a place in the queue ends soon after a connection has.
@@ -85,6 +86,14 @@ func (a *audit) asking(s *sessionRecord, numbered bool) *turn {
 	s.turn, s.idleSince = &turn{session: s, numbered: numbered, asked: time.Now()}, time.Time{}
 	a.turns = append(a.turns, s.turn)
 	return s.turn
+}
+
+// limited records that a turn's acquire has a hold limit.
+func (a *audit) limited(t *turn, limit time.Duration) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	t.limit = t.asked.Add(limit)
+	a.counts["G2 hold limits"]++
 }
 
 // lettingGo ends the session's reliance on its hold, and its claim to a place in the queue.
@@ -145,6 +154,9 @@ func (a *audit) renewed(s *sessionRecord, r response) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if t := s.turn; r.status == http.StatusOK && t != nil && t.token != 0 && r.sent.After(t.granted) {
+		if !t.limit.IsZero() { // docs/http.md tells a caller that renews a session to track its own limits
+			r.HeldMS = min(r.HeldMS, t.limit.Sub(r.sent).Milliseconds())
+		}
 		a.promised(t, r)
 	}
 }

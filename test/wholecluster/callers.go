@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"math/rand/v2"
 	"net/http"
 	"strconv"
 	"time"
@@ -27,6 +28,7 @@ type caller struct {
 	w       *world
 	courier *courier
 	audit   *audit
+	limits  *rand.Rand // draws only hold limits, so that they shift no other draw of a seed
 
 	session  *sessionRecord
 	sequence uint64 // unused
@@ -39,6 +41,7 @@ func (w *world) startCallers(s step) {
 	w.audit, w.courier = newAudit(w.ledger), w.newCourier(s.mishaps, 2*callerTTL)
 	for i := range s.count {
 		c := &caller{worker: w.newWorker(fmt.Sprint("caller-", i)), w: w, courier: w.courier, audit: w.audit}
+		c.limits = rand.New(rand.NewPCG(w.plan.seed, uint64(i)))
 		w.apps = append(w.apps, c.worker)
 		w.running.Go(func() {
 			for n := 0; w.ctx.Err() == nil; n++ {
@@ -140,6 +143,11 @@ func (c *caller) takeTurn(stopRenewing func()) ending {
 	began := time.Now()
 	body, numbered := c.drawAcquire()
 	turn := c.audit.asking(c.session, numbered)
+	// Without a sequence, a copy that arrives after the limit would be a second turn.
+	if limit := c.drawHoldLimit(); limit > 0 && numbered {
+		body["hold_limit"] = limit.Seconds()
+		c.audit.limited(turn, limit)
+	}
 	giveUpAt := began.Add(time.Hour)
 	if c.misbehaves(8) {
 		giveUpAt = began.Add(time.Duration(c.rng.Int64N(int64(2 * sec))))
@@ -191,6 +199,16 @@ func (c *caller) drawAcquire() (body map[string]any, numbered bool) {
 		body["also"] = []string{alsoLock}
 	}
 	return body, numbered
+}
+
+// drawHoldLimit returns 0, or a limit that may end during the work, within the lease, or after it.
+// Limits end with the plan, like misbehavior.
+func (c *caller) drawHoldLimit() time.Duration {
+	if c.limits.IntN(3) > 0 || c.w.planEnded.Load() {
+		return 0
+	}
+	limits := []time.Duration{200 * ms, sec, callerTTL / 2, 2 * callerTTL}
+	return limits[c.limits.IntN(len(limits))]
 }
 
 func (c *caller) release(held response) bool {
