@@ -32,7 +32,7 @@
 //     and advice. Corrupt data is never returned.
 //  8. Call PrepareSegment repeatedly until it reports that it is done, both at startup and whenever
 //     Room reports that no segment is ready. Otherwise Append creates the segment, and its caller
-//     waits while the segment is filled with zeros.
+//     may wait while the segment is filled with zeros.
 //
 // Each data file has a sidecar (files/ID.crc). It holds a checksum for every 4 KiB block, and two
 // slots with spare copies of the sectors that a power failure may corrupt.
@@ -56,6 +56,10 @@
 // the log needs a segment, it takes that file, writes the header and renames it. Only then is the
 // temporary name free for the next one. A batch therefore needs no new disk space until both the
 // active and the preallocated segment are full.
+//
+// While space is ample and entries are small, segments are short (Options.ShortBytes), so that Open
+// has little to read and copy. Reserve files then hold the rest of the space of two full-size
+// segments. They become the next segments when the disk fills (short.go).
 //
 // Frames are stored in the order in which their batches were appended. After a leader change,
 // entries replace earlier entries with the same index, so a reader must add them one by one, as
@@ -165,8 +169,8 @@
 //   - If the sync fails: the frame may look valid until the power fails. Open copies it elsewhere
 //     before Raft can rely on it.
 //
-// PrepareSegment writes zeros under a temporary name and syncs each part.
-//   - At any point: Open removes the file. Nothing refers to it.
+// PrepareSegment allocates files and writes zeros under temporary names, and syncs each part.
+//   - At any point: Open removes the files. Nothing refers to them.
 //
 // Starting the next segment writes zeros (unless preallocated) and the header under a temporary
 // name, syncs, renames and syncs the directory. It then writes an end marker to the old segment and

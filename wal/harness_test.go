@@ -32,6 +32,8 @@ type world struct {
 	store *Store
 	rng   *rand.Rand // of the script
 
+	options Options
+
 	promised             // what was acknowledged
 	inFlight   *promised // the same, if the append on its way is counted
 	term, vote uint64
@@ -51,6 +53,7 @@ func newWorld(diskSeed, scriptSeed uint64) *world {
 	return &world{
 		disk: simdisk.New(rand.NewPCG(diskSeed, 1)), rng: rand.New(rand.NewPCG(scriptSeed, 2)),
 		promised: promised{hard: hardState{term: 1, commit: 1}}, term: 1, applied: 1, snapshot: 1, nextSnap: 1,
+		options: Options{SegmentBytes: 4096},
 	}
 }
 
@@ -84,7 +87,8 @@ func (w *world) create() error {
 // open recovers, checks what came back against what was promised, and brings
 // the files up to date.
 func (w *world) open() error {
-	store, rec, err := Open(w.system(), testDir, Options{SegmentBytes: 4096, OpenFiles: 1 + w.rng.IntN(testFiles+1)})
+	w.options.OpenFiles = 1 + w.rng.IntN(testFiles+1)
+	store, rec, err := Open(w.system(), testDir, w.options)
 	if err != nil {
 		return err
 	}

@@ -1,6 +1,7 @@
 package wal
 
 import (
+	"cmp"
 	"fmt"
 
 	"dlm/wal/vfs"
@@ -42,8 +43,8 @@ func headroom(segmentBytes int64) uint64 {
 func (s *Store) Expect(bytes uint64) { s.expected.Store(bytes) }
 
 // requireInodes returns ErrFull unless so many inodes are free.
-func (s *Store) requireInodes(what string, inodes uint64) error {
-	free, err := vfs.FreeInodes(s.fs, s.dir)
+func requireInodes(fsys vfs.FS, dir, what string, inodes uint64) error {
+	free, err := vfs.FreeInodes(fsys, dir)
 	if err == nil && free < inodes {
 		return fmt.Errorf("%w: %d inodes are free, and %s needs %d", ErrFull, free, what, inodes)
 	}
@@ -93,7 +94,7 @@ func (s *Store) sizeNewSegment(minSize int64) (int64, error) {
 	if err := s.requireFreeForLog(size); err != nil {
 		return 0, err
 	}
-	return size, s.requireInodes("a log segment", 1+segmentHeadroomInodes)
+	return size, requireInodes(s.fs, s.dir, "a log segment", 1+segmentHeadroomInodes)
 }
 
 // requireFreeForLog returns ErrFull unless the log may grow by so many bytes.
@@ -110,7 +111,7 @@ func (s *Store) requireFreeForLog(bytes int64) error {
 // because the preallocated segment can give them back. The log cannot be compacted until the appends
 // in it have reached their files.
 func (s *Store) borrowHeadroom(bytes uint64) bool {
-	next := s.next.Load()
+	next := cmp.Or(s.short.lastReserve(), s.next.Load())
 	if next == nil || fitSegment(s.segmentBytes, next.size, next.size) == 0 {
 		return false
 	}
@@ -126,6 +127,9 @@ func (s *Store) borrowHeadroom(bytes uint64) bool {
 // can borrow no more.
 func (s *Store) restoreHeadroom(next *nextSegment, minSize int64) (int64, error) {
 	next.taken.Store(true)
+	if s.short.reserved() > 0 {
+		return next.size, nil // the last reserve file is the headroom
+	}
 	free, err := s.fs.Free(s.dir)
 	if err != nil {
 		return 0, err
@@ -145,7 +149,7 @@ func (s *Store) restoreHeadroom(next *nextSegment, minSize int64) (int64, error)
 }
 
 func (s *Store) requireFreeForFile() error {
-	if err := s.requireInodes("a new file", FileInodes+fileHeadroomInodes); err != nil {
+	if err := requireInodes(s.fs, s.dir, "a new file", FileInodes+fileHeadroomInodes); err != nil {
 		return err
 	}
 	_, err := s.requireFreeForData("a new file", FileBytes)

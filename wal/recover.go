@@ -20,6 +20,7 @@ type recovery struct {
 	list listing
 	out  Recovered
 
+	short *shortSegments  // nil for Inspect
 	chain []segmentHeader // the segments to read, ascending
 
 	hard                hardState
@@ -35,11 +36,8 @@ type recovery struct {
 // write at the end of the log (see "Recovery (Open)" in the package documentation). It fails with
 // ErrNoStore, ErrVersion, a *DamageError or an error of the file system.
 func Open(fsys vfs.FS, dir string, opt Options) (*Store, *Recovered, error) {
-	if opt.SegmentBytes == 0 {
-		opt.SegmentBytes = DefaultSegmentBytes
-	}
-	opt.SegmentBytes = roundUp(max(opt.SegmentBytes, minSegmentBytes))
-	r := &recovery{fs: fsys, dir: dir, opt: opt}
+	opt = opt.withDefaults()
+	r := &recovery{fs: fsys, dir: dir, opt: opt, short: &shortSegments{fs: fsys, dir: dir, opt: opt}}
 	if err := r.begin(); err != nil {
 		return nil, nil, err
 	}
@@ -49,7 +47,7 @@ func Open(fsys vfs.FS, dir string, opt Options) (*Store, *Recovered, error) {
 			return nil, nil, err
 		}
 	}
-	s := &Store{fs: fsys, dir: dir, id: r.out.Identity, segmentBytes: opt.SegmentBytes}
+	s := &Store{fs: fsys, dir: dir, id: r.out.Identity, segmentBytes: opt.SegmentBytes, short: r.short}
 	s.snapIndex.Store(r.out.Snapshot.Index)
 	s.files = newDataFiles(opt.OpenFiles)
 	s.files.early = earlyRemoval{marker: r.out.RemovedAt, missing: map[uint64]bool{}}

@@ -34,18 +34,29 @@ func (r *recovery) lastSegment() segmentHeader { return r.chain[len(r.chain)-1] 
 func (r *recovery) copyLastSegment() (activeSegment, error) {
 	old := r.lastSegment()
 	header := old // keeps old.first, which records that the copy replaces the old segment
+	if active, err := r.copyToShortSegment(header); !cannotAllocate(err) {
+		return active, err
+	}
 	free, err := freeBytes(r.fs, r.dir)
 	if err != nil {
 		return activeSegment{}, err
 	}
 	// The old segment is removed next, and the headroom must be free after that.
 	if size := fitSegment(r.opt.SegmentBytes, free+old.size, 0); size > 0 {
-		active, err := r.copyFrames(header, old.sector(), size)
+		active, err := r.copyFrames(header, old.sector(), size, 0)
 		if !errors.Is(err, ErrFull) {
 			return active, err
 		}
 	}
-	return r.copyFrames(header, old.sector(), 0)
+	return r.copyFrames(header, old.sector(), 0, 0)
+}
+
+// copyToShortSegment leaves just enough room for the batches that arrive before a spare is ready.
+func (r *recovery) copyToShortSegment(header segmentHeader) (activeSegment, error) {
+	if err := r.short.probe(); err != nil {
+		return activeSegment{}, err
+	}
+	return r.copyFrames(header, header.sector(), 0, roundUp(r.opt.ShortBytes/4))
 }
 
 // copyInPlaceOfLeftovers is copyLastSegment with the space of what an interrupted recovery has left.
@@ -65,7 +76,7 @@ func (r *recovery) copyInPlaceOfLeftovers() (activeSegment, error) {
 func (r *recovery) copyLastFrame() (activeSegment, error) {
 	old, header := r.lastSegment(), r.beforeLast
 	header.id, header.first = old.id, old.number+1
-	active, err := r.copyFrames(header, header.prevEnd, 0)
+	active, err := r.copyFrames(header, header.prevEnd, 0, 0)
 	if err != nil {
 		return activeSegment{}, err
 	}
@@ -85,8 +96,9 @@ func (r *recovery) copyLastFrame() (activeSegment, error) {
 }
 
 // copyFrames publishes a zero-filled segment of at least minSize bytes, with the last segment's valid
-// frames from an offset on. It completes the header.
-func (r *recovery) copyFrames(header segmentHeader, from, minSize int64) (activeSegment, error) {
+// frames from an offset on. It completes the header. It adds room for more frames, but only up to the
+// size of a short segment, or each restart would lengthen the copy.
+func (r *recovery) copyFrames(header segmentHeader, from, minSize, room int64) (activeSegment, error) {
 	header.number = r.lastSegment().number + 1
 	header.version, header.salt = formatSegment.version, saltOf(header.id, header.number)
 	need := int64(2 * sectorSize) // for the header and the end marker
@@ -94,7 +106,7 @@ func (r *recovery) copyFrames(header segmentHeader, from, minSize int64) (active
 	if err != nil {
 		return activeSegment{}, err
 	}
-	header.size = max(minSize, need)
+	header.size = max(minSize, need, min(need+room, r.opt.ShortBytes))
 	name := segmentName(r.dir, header.number)
 	f, err := blankSegment(r.fs, name, header.size)
 	if err != nil {

@@ -3,7 +3,6 @@ package wal
 import (
 	"errors"
 	"fmt"
-	"path"
 
 	"dlm/internal/memberid"
 	"dlm/wal/vfs"
@@ -21,7 +20,7 @@ type segmentLog struct {
 }
 
 // activeSegment is the segment that receives new frames. [end, size) holds durable zeros, so a write
-// there changes neither the file's length nor its block map.
+// there needs no disk space. If the zeros were written, it does not change the block map either.
 type activeSegment struct {
 	file   vfs.File
 	header segmentHeader
@@ -183,6 +182,7 @@ func (s *Store) rotate(need int64) error {
 		panic(broken("segment %d ends after %d", old.header.number, l.closed[k-1].number))
 	}
 	l.closed = append(l.closed, closedSegment{number: old.header.number, lastIndex: l.lastIndex})
+	s.short.segmentClosed(old.end-sectorSize, int64(l.lastIndex)-int64(old.header.lastIndex))
 	l.active = activeSegment{file: f, header: header, end: sectorSize}
 	s.updateRoom()
 	return withName(segmentName(s.dir, old.header.number), errors.Join(old.writeEndMarker(), old.file.Close()))
@@ -204,23 +204,18 @@ func (a activeSegment) writeEndMarker() error {
 // unchanged.
 func (s *Store) createSegment(number uint64, need int64) (vfs.File, segmentHeader, error) {
 	l := &s.log
-	temporaryName := path.Join(s.dir, nextName)
 	next := s.next.Load()
 	if next != nil && next.size >= 2*sectorSize+need {
 		// The file goroutine must not reuse the temporary name until this file has been renamed.
 		defer s.next.Store(nil)
 	} else {
-		temporaryName = segmentName(s.dir, number)
-		size, err := s.sizeNewSegment(2*sectorSize + need)
+		var err error
+		next, err = s.otherSegment(segmentName(s.dir, number), 2*sectorSize+need)
 		if err != nil {
 			return nil, segmentHeader{}, err
 		}
-		f, err := blankSegment(s.fs, temporaryName, size)
-		if err != nil {
-			return nil, segmentHeader{}, err
-		}
-		next = &nextSegment{file: f, size: size}
 	}
+	temporaryName := next.name
 	size, err := s.restoreHeadroom(next, 2*sectorSize+need)
 	header := segmentHeader{
 		version: formatSegment.version, number: number, first: number,
@@ -237,6 +232,19 @@ func (s *Store) createSegment(number uint64, need int64) (vfs.File, segmentHeade
 		return nil, header, abortTemporary(s.fs, temporaryName, next.file, withName(segmentName(s.dir, number), err))
 	}
 	return next.file, header, nil
+}
+
+// otherSegment returns a file of at least minSize bytes, if no full-size one is preallocated.
+func (s *Store) otherSegment(name string, minSize int64) (*nextSegment, error) {
+	if next, err := s.short.take(name, minSize, s.expected.Load()); next != nil || err != nil {
+		return next, err
+	}
+	size, err := s.sizeNewSegment(minSize)
+	if err != nil {
+		return nil, err
+	}
+	f, err := blankSegment(s.fs, name, size)
+	return &nextSegment{name: name, file: f, size: size}, err
 }
 
 // blankSegment creates a segment's temporary file and fills it with zeros.

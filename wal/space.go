@@ -46,9 +46,13 @@ func (s *Store) Space() (Space, error) {
 	}
 	found := Space{Free: free, Inodes: inodes, Files: len(s.files.state), FileBytes: s.files.bytes}
 	found.Log, found.Ready = s.Room()
-	if n := s.preparing; n != nil {
+	switch n := s.preparing; {
+	case n != nil:
 		found.Unprepared = uint64(n.size - n.filled)
-	} else if !found.Ready {
+	case found.Ready:
+	case s.short.reserved() > 0:
+		found.Unprepared = uint64(s.short.unprepared(s.activeBytes.Load()))
+	default:
 		found.Unprepared = uint64(s.segmentBytes)
 	}
 	return found, nil
@@ -56,16 +60,17 @@ func (s *Store) Space() (Space, error) {
 
 // Room returns Space.Log and Space.Ready without disk access. Any goroutine may call it.
 func (s *Store) Room() (log int64, ready bool) {
-	log = s.room.Load()
+	log = s.room.Load() + s.short.room()
 	if next := s.next.Load(); next != nil {
 		return log + next.size - 2*sectorSize, true
 	}
-	return log, false
+	return log, s.short.ready()
 }
 
 // nextSegment is a preallocated, zero-filled file. The file goroutine creates it, and passes it to
-// the log goroutine through Store.next.
+// the log goroutine through Store.next or shortSegments.
 type nextSegment struct {
+	name         string // without the suffix of temporary files
 	file         vfs.File
 	filled, size int64
 
@@ -91,7 +96,7 @@ func (s *Store) PrepareSegment() (done bool, err error) {
 	if err := s.usable(); err != nil {
 		return false, err
 	}
-	if s.next.Load() != nil {
+	if _, ready := s.Room(); ready {
 		return true, nil
 	}
 	done, err = s.prepare()
@@ -102,6 +107,16 @@ func (s *Store) PrepareSegment() (done bool, err error) {
 }
 
 func (s *Store) prepare() (done bool, err error) {
+	if s.preparing == nil {
+		provided, err := s.short.prepare(s.activeBytes.Load(), s.expected.Load())
+		if provided || err != nil {
+			return s.short.ready(), err
+		}
+	}
+	return s.prepareFullSize()
+}
+
+func (s *Store) prepareFullSize() (done bool, err error) {
 	name := path.Join(s.dir, nextName)
 	n := s.preparing
 	if n == nil {
@@ -114,22 +129,17 @@ func (s *Store) prepare() (done bool, err error) {
 		if err != nil {
 			return false, err
 		}
-		n = &nextSegment{file: f, size: size}
+		n = &nextSegment{name: name, file: f, size: size}
 		s.preparing = n
 	}
-	part := min(preparePart(n.size), n.size-n.filled)
 	err = s.requireFreeForLog(n.size - n.filled) // files have grown meanwhile
 	if err == nil {
-		err = writeZeros(n.file, n.filled, n.filled+part)
+		err = n.fillPart()
 	}
 	if err != nil {
 		s.preparing = nil
-		return false, abortTemporary(s.fs, name, n.file, withName(name+temporary, err))
+		return false, abortTemporary(s.fs, name, n.file, err)
 	}
-	if err := n.file.Sync(); err != nil {
-		return false, withName(name+temporary, err)
-	}
-	n.filled += part
 	if n.filled < n.size {
 		return false, nil
 	}
@@ -141,12 +151,25 @@ func (s *Store) prepare() (done bool, err error) {
 	return true, nil
 }
 
+// fillPart durably writes the next part of the file's zeros.
+func (n *nextSegment) fillPart() error {
+	end := min(n.filled+preparePart(n.size), n.size)
+	err := writeZeros(n.file, n.filled, end)
+	if err == nil {
+		err = n.file.Sync()
+	}
+	if err == nil {
+		n.filled = end
+	}
+	return withName(n.name+temporary, err)
+}
+
 // zeros is shared and read-only. Every byte of the log is first written as zero, so allocating these
 // buffers would cause most of the garbage of a log with small batches.
 var zeros [1 << 20]byte
 
-// writeZeros fills [from, to) with zeros. A sparse file or fallocate would not do: each append would
-// then change the block map, and slow down the sync that responses wait for.
+// writeZeros fills [from, to) with zeros. In a file that is sparse or only allocated, each append
+// would change the block map, and slow down the sync that responses wait for.
 func writeZeros(f vfs.File, from, to int64) error {
 	for at := from; at < to; at += int64(len(zeros)) {
 		if _, err := f.WriteAt(zeros[:min(int64(len(zeros)), to-at)], at); err != nil {

@@ -31,6 +31,7 @@ type Store struct {
 	saving       *snapshotWriter             // snapshot in progress; file goroutine only
 	expected     atomic.Uint64               // see Expect
 
+	short *shortSegments
 	log   segmentLog
 	files dataFiles
 }
@@ -58,7 +59,7 @@ func (s *Store) Close() error {
 	closed := errors.New("closed")
 	s.broken.CompareAndSwap(nil, &closed)
 	err := errors.Join(s.log.active.file.Close(), s.files.closeHandles())
-	for _, n := range []*nextSegment{s.next.Load(), s.preparing} {
+	for _, n := range []*nextSegment{s.next.Load(), s.preparing, s.short.preparing} {
 		if n != nil {
 			err = errors.Join(err, n.file.Close())
 		}
@@ -73,7 +74,7 @@ func (s *Store) Close() error {
 //
 //	segment-0000000000000001    by number
 //	snapshot-0000000000000001   by index
-//	*.tmp                       unfinished, or next.tmp; removed by Open
+//	*.tmp                       unfinished, or space for the log; removed by Open
 //	start-0000000000000001      the incarnation number (incarnation.go)
 //	removed-0000000000000001    deleted files may be missing, up to this index (removal.go)
 //	restore-unfinished          a restore is in progress or was interrupted (restore.go)
@@ -193,8 +194,7 @@ func createStore(fsys vfs.FS, dir string, id Identity, snap Snapshot) error {
 	if err != nil {
 		return err
 	}
-	// This segment needs only a header, because Open replaces the last segment with a full-size
-	// copy.
+	// This segment needs only a header, because Open replaces the last segment with a copy.
 	header := segmentHeader{
 		version: formatSegment.version, number: number, first: number,
 		salt: saltOf(id, number), id: id, size: sectorSize,

@@ -1,6 +1,7 @@
 package wal
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 
@@ -46,10 +47,30 @@ type Options struct {
 	// 32 KiB and more. It is raised to minSegmentBytes and rounded up to whole sectors. A batch that
 	// does not fit gets a larger segment.
 	SegmentBytes int64
+	// ShortBytes is the size of the segments that the log uses instead while space is ample, to keep
+	// recovery quick (short.go). It is at most a quarter of SegmentBytes. The default is
+	// DefaultShortBytes if SegmentBytes is unset, and otherwise no short segments.
+	ShortBytes int64
+	// MinFreeBytes is the free space below which the caller considers the disk nearly full. Short
+	// segments end before that. The default is twice SegmentBytes.
+	MinFreeBytes uint64
 	// OpenFiles limits the data files that are open for writing; a read opens one more. At the
 	// limit, the store syncs and closes them all. The default is DefaultOpenFiles; the simulator
 	// uses 1 to 4.
 	OpenFiles int
+}
+
+func (o Options) withDefaults() Options {
+	if o.SegmentBytes == 0 {
+		o.SegmentBytes, o.ShortBytes = DefaultSegmentBytes, cmp.Or(o.ShortBytes, DefaultShortBytes)
+	}
+	o.SegmentBytes = roundUp(max(o.SegmentBytes, minSegmentBytes))
+	o.ShortBytes = roundUp(min(o.ShortBytes, o.SegmentBytes/4))
+	if o.ShortBytes < minSegmentBytes {
+		o.ShortBytes = 0
+	}
+	o.MinFreeBytes = cmp.Or(o.MinFreeBytes, uint64(2*o.SegmentBytes))
+	return o
 }
 
 // Handles returns the most file descriptors that a store with these options uses: two for each data
@@ -66,6 +87,9 @@ const DefaultOpenFiles = 128
 
 // DefaultSegmentBytes is the default for Options.SegmentBytes.
 const DefaultSegmentBytes = 64 << 20
+
+// DefaultShortBytes is the default for Options.ShortBytes.
+const DefaultShortBytes = 4 << 20
 
 const (
 	minSegmentBytes = 4 * sectorSize

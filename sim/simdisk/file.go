@@ -357,6 +357,9 @@ func (h *handle) Truncate(size int64) error {
 	return nil
 }
 
+// Allocate implements vfs.Allocate. This disk has no sparse files, so growing one reserves its space.
+func (h *handle) Allocate(size int64) error { return h.Truncate(size) }
+
 func (h *handle) Size() (int64, error) {
 	if err := h.beginRead(); err != nil {
 		return 0, err

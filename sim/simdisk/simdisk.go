@@ -148,6 +148,15 @@ func (d *Disk) Names(dir string) []string {
 	return nil
 }
 
+// Size returns a file's length, or 0 if there is none. It does not count as an operation.
+func (d *Disk) Size(name string) int64 {
+	n, err := d.find("look at", name)
+	if err != nil {
+		return 0
+	}
+	return int64(len(n.cache))
+}
+
 // intN draws a number in [0, n). The modulo bias does not matter.
 func (d *Disk) intN(n int) int { return int(d.rng.Uint64() % uint64(n)) }
 

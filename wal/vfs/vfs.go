@@ -90,6 +90,16 @@ func FreeInodes(fs FS, dir string) (uint64, error) {
 	return math.MaxInt64, nil
 }
 
+// Allocate gives an empty file size bytes, which read as zeros. It reserves their disk space without
+// writing them, so the first write to each sector may be slower than later ones. It fails with
+// ErrNoSpace, or with errors.ErrUnsupported unless the file has its own Allocate.
+func Allocate(f File, size int64) error {
+	if able, ok := f.(interface{ Allocate(int64) error }); ok {
+		return able.Allocate(size)
+	}
+	return errors.ErrUnsupported
+}
+
 // File is an open file. One goroutine at a time uses it.
 type File interface {
 	// ReadAt and WriteAt follow io.ReaderAt and io.WriterAt; a write past

@@ -1,0 +1,313 @@
+package wal
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
+	"path"
+	"sync/atomic"
+
+	"dlm/wal/vfs"
+)
+
+// shortSegments owns the files that let the log use short segments. Recovery reads and copies whole
+// segments, so it is quick only if they are short. But the log must own as much space as two
+// full-size segments, to outlast a full disk. So each short segment, active or spare, is backed by a
+// reserve file. That file is allocated without writing it, and stays unused while space is ample:
+//
+//	full size    [active............][next..............]
+//	short        [active][spare][reserve.......][reserve.......]
+//
+// The log returns to full-size segments in three cases:
+//   - Space is no longer ample. The reserve files become the next two segments.
+//   - Entries are so large that starting new segments would slow the log down.
+//   - The file system cannot allocate without writing.
+//
+// The file goroutine fills the slots. Whichever goroutine empties one owns its file, which is closed.
+// No name is used twice, so a slot can be filled again at once.
+type shortSegments struct {
+	fs  vfs.FS
+	dir string
+	opt Options // ShortBytes is 0 if all segments have the full size
+
+	spare      atomic.Pointer[nextSegment]    // filled with zeros
+	reserve    [2]atomic.Pointer[nextSegment] // taken from the end
+	useReserve atomic.Bool                    // no spare is coming: a reserve file is the next segment
+	largeBytes atomic.Int64                   // the frames in the latest run of segments with large entries
+
+	preparing *nextSegment // the spare that is being filled; file goroutine only
+	names     int          // how many names were used; file goroutine only
+}
+
+const (
+	sparePrefix   = "spare-"
+	reservePrefix = "reserve-"
+
+	// ampleInodes leaves the last inodes to data files and snapshots.
+	ampleInodes = 64
+	// largeEntryBytes is the mean size of entries at which one write in 128 starts a short segment of
+	// the default size. That costs three more syncs.
+	largeEntryBytes = 32 << 10
+)
+
+// reserveBytes returns the size of a reserve file. Both of them and a spare make two full-size
+// segments, however little the active one has left.
+func (h *shortSegments) reserveBytes() int64 { return roundUp(h.opt.SegmentBytes - h.opt.ShortBytes/2) }
+
+// reserved returns the number of reserve files.
+func (h *shortSegments) reserved() (files int64) {
+	for i := range h.reserve {
+		if h.reserve[i].Load() != nil {
+			files++
+		}
+	}
+	return files
+}
+
+// lastReserve returns the reserve file that the log would take last, or nil.
+func (h *shortSegments) lastReserve() *nextSegment {
+	return cmp.Or(h.reserve[0].Load(), h.reserve[1].Load())
+}
+
+// wantedReserve returns how many of the active and the next segment are short.
+func (h *shortSegments) wantedReserve(activeBytes int64) (files int64) {
+	if activeBytes < h.reserveBytes() {
+		files++
+	}
+	if !h.entriesAreLarge() {
+		files++
+	}
+	return files
+}
+
+// room returns the bytes of frames that the spare and the reserve can take.
+func (h *shortSegments) room() int64 {
+	room := h.reserved() * (h.reserveBytes() - 2*sectorSize)
+	if spare := h.spare.Load(); spare != nil {
+		room += spare.size - 2*sectorSize
+	}
+	return room
+}
+
+// ready reports whether the next segment is provided for. A spare without a reserve file is not
+// enough, because the caller would learn too late that the log is running out.
+func (h *shortSegments) ready() bool {
+	return h.reserved() > 0 && (h.spare.Load() != nil || h.useReserve.Load())
+}
+
+// unprepared returns the bytes that beginSpare is going to allocate.
+func (h *shortSegments) unprepared(activeBytes int64) int64 {
+	if h.preparing != nil {
+		return 0
+	}
+	return max(h.wantedReserve(activeBytes)-h.reserved(), 0)*h.reserveBytes() + h.opt.ShortBytes
+}
+
+// segmentClosed records how many bytes and entries the log has written to a segment.
+func (h *shortSegments) segmentClosed(bytes, entries int64) {
+	if entries > 0 && bytes/entries > min(largeEntryBytes, h.opt.ShortBytes/4) {
+		h.largeBytes.Add(bytes)
+	} else {
+		h.largeBytes.Store(0)
+	}
+}
+
+// entriesAreLarge ignores a few large entries, because a full-size segment can last long after them.
+func (h *shortSegments) entriesAreLarge() bool { return h.largeBytes.Load() >= h.opt.SegmentBytes/4 }
+
+// cannotAllocate reports whether an error only rules out a short segment.
+func cannotAllocate(err error) bool {
+	return errors.Is(err, ErrFull) || errors.Is(err, errNoAllocate)
+}
+
+var errNoAllocate = errors.New("wal: short segments are not in use")
+
+// requireAmple returns ErrFull unless the disk is far from full after the whole reserve and so many
+// more bytes. The margin covers the eighth by which a nearly full disk must recover.
+func (h *shortSegments) requireAmple(bytes uint64) error {
+	if h.opt.ShortBytes == 0 {
+		return errNoAllocate
+	}
+	free, err := h.fs.Free(h.dir)
+	if err != nil {
+		return err
+	}
+	missing := (int64(len(h.reserve)) - h.reserved()) * h.reserveBytes()
+	need := bytes + uint64(missing) + headroom(h.opt.SegmentBytes) + min(h.opt.MinFreeBytes, 1<<62)/8*9
+	if free < need {
+		return errFewBytes("a short segment", free, need)
+	}
+	return requireInodes(h.fs, h.dir, "a short segment", ampleInodes)
+}
+
+// allocate creates the temporary file for a name, and reserves its space.
+func (h *shortSegments) allocate(name string, size int64) (*nextSegment, error) {
+	f, err := createTemporary(h.fs, name)
+	if err != nil {
+		return nil, err
+	}
+	n := &nextSegment{name: name, file: f, size: size}
+	err = vfs.Allocate(f, size)
+	if errors.Is(err, errors.ErrUnsupported) {
+		return nil, cmp.Or(f.Close(), h.remove(n), errNoAllocate)
+	}
+	if err != nil {
+		return nil, abortTemporary(h.fs, name, f, withName(name+temporary, err))
+	}
+	return n, nil
+}
+
+func (h *shortSegments) newName(prefix string) string {
+	h.names++
+	return path.Join(h.dir, fmt.Sprint(prefix, h.names))
+}
+
+// remove removes a closed file, if n is not nil.
+func (h *shortSegments) remove(n *nextSegment) error {
+	if n == nil {
+		return nil
+	}
+	if err := h.fs.Remove(n.name + temporary); !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return nil
+}
+
+// probe returns nil if a reserve could be allocated, so that the log may begin with a short segment.
+func (h *shortSegments) probe() error {
+	if err := h.requireAmple(uint64(2 * h.opt.ShortBytes)); err != nil {
+		return err
+	}
+	n, err := h.allocate(h.newName(sparePrefix), sectorSize)
+	if err != nil {
+		return err
+	}
+	return errors.Join(n.file.Close(), h.remove(n))
+}
+
+// prepare does one step toward the next segment. If it reports false, the caller must prepare a
+// full-size one. expected is the value of Store.Expect.
+func (h *shortSegments) prepare(activeBytes int64, expected uint64) (provided bool, err error) {
+	if h.preparing == nil {
+		err = h.beginSpare(activeBytes, expected)
+	}
+	if h.preparing != nil {
+		provided, err = true, h.fillSpare()
+	}
+	if cannotAllocate(err) {
+		provided, err = h.reserved() > 0, nil
+		h.useReserve.Store(provided)
+	}
+	return provided, err
+}
+
+// beginSpare adjusts the reserve, and allocates a spare unless the entries are large.
+func (h *shortSegments) beginSpare(activeBytes int64, expected uint64) error {
+	h.useReserve.Store(false)
+	// A spare is left over only if large batches have taken the reserve ahead of it.
+	if err := h.remove(h.spare.Swap(nil)); err != nil {
+		return err
+	}
+	if err := h.requireAmple(uint64(h.opt.ShortBytes) + expected); err != nil {
+		return err
+	}
+	err := h.resizeReserve(h.wantedReserve(activeBytes))
+	if err == nil && !h.entriesAreLarge() {
+		h.preparing, err = h.allocate(h.newName(sparePrefix), h.opt.ShortBytes)
+	}
+	return err
+}
+
+// resizeReserve allocates or removes reserve files. It syncs nothing, since Open removes them anyway.
+func (h *shortSegments) resizeReserve(files int64) error {
+	for i := range files {
+		if h.reserve[i].Load() != nil {
+			continue
+		}
+		n, err := h.allocate(h.newName(reservePrefix), h.reserveBytes())
+		if err != nil {
+			return err
+		}
+		if err := n.file.Close(); err != nil {
+			return err
+		}
+		h.reserve[i].Store(n)
+	}
+	for i := int(files); i < len(h.reserve); i++ {
+		if err := h.remove(h.reserve[i].Swap(nil)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// fillSpare writes one part of the spare's zeros, and offers the spare to the log after the last.
+func (h *shortSegments) fillSpare() error {
+	n := h.preparing
+	h.preparing = nil
+	if err := n.fillPart(); err != nil {
+		return abortTemporary(h.fs, n.name, n.file, err)
+	}
+	if n.filled < n.size {
+		h.preparing = n
+		return nil
+	}
+	if err := n.file.Close(); err != nil {
+		return err
+	}
+	h.spare.Store(n)
+	return nil
+}
+
+// take returns an open file of at least minSize bytes for the segment with a name, or nil. If the
+// spare is late or too small, it allocates a file: its writes are slower, but none waits for zeros.
+// Only the log goroutine may call it.
+func (h *shortSegments) take(name string, minSize int64, expected uint64) (*nextSegment, error) {
+	useReserve := h.useReserve.Swap(false)
+	if n, err := h.takeFrom(&h.spare, minSize); n != nil || err != nil {
+		return n, err
+	}
+	if !useReserve {
+		if n, err := h.allocateSegment(name, minSize, expected); !cannotAllocate(err) {
+			return n, err
+		}
+	}
+	for i := len(h.reserve) - 1; i >= 0; i-- {
+		if n, err := h.takeFrom(&h.reserve[i], minSize); n != nil || err != nil {
+			return n, err
+		}
+	}
+	return nil, nil
+}
+
+func (h *shortSegments) allocateSegment(name string, minSize int64, expected uint64) (*nextSegment, error) {
+	size := max(minSize, h.opt.ShortBytes)
+	if h.entriesAreLarge() {
+		size = max(size, h.opt.SegmentBytes)
+	}
+	if err := h.requireAmple(uint64(size) + expected); err != nil {
+		return nil, err
+	}
+	return h.allocate(name, size)
+}
+
+// takeFrom empties a slot and opens its file, if that has at least minSize bytes. It may return nil.
+func (h *shortSegments) takeFrom(slot *atomic.Pointer[nextSegment], minSize int64) (*nextSegment, error) {
+	n := slot.Load()
+	if n == nil || n.size < minSize || !slot.CompareAndSwap(n, nil) {
+		return nil, nil
+	}
+	f, err := h.fs.Open(n.name + temporary)
+	if errors.Is(err, fs.ErrNotExist) { // on a full disk, people delete or empty large temporary files
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	if size, err := f.Size(); err != nil || size != n.size {
+		return nil, errors.Join(err, f.Close(), h.remove(n))
+	}
+	n.file = f
+	return n, nil
+}
