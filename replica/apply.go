@@ -43,6 +43,7 @@ func (n *Node) applyEntry(e *raftpb.Entry) {
 
 	n.applied, n.appliedTerm = index, e.GetTerm()
 	n.snap.since.add(sizeOf(e))
+	n.retain(sizeOf(e))
 	switch {
 	case isConfChange(e):
 		n.applyConfChange(e)
@@ -68,6 +69,7 @@ func (n *Node) applyBatch(e *raftpb.Entry, batch *dlmv1.Batch, own proposal) {
 	if n.cfg.Observe != nil {
 		n.cfg.Observe(e.GetIndex(), batch.GetStamp(), batch.GetRequests(), out)
 	}
+	n.snap.since.appends += uint64(len(out.Files))
 	n.files.Write(out.Files)
 	n.space.Applied(e.GetIndex(), out.Files)
 	n.resizeBulkWindow(own)

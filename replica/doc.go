@@ -77,6 +77,7 @@
 //	commithint                      how members without a leader learn of membership changes
 //	filetask, disk                  the calls into packages files and space
 //	snapshot, backup                incremental copies of the state
+//	shortlog                        early snapshots, and the entries that stay in memory despite them
 //	digests                         checkpoint entries, and the exchange of their hashes
 //	catchup, catchup_serve          downloading a snapshot after a long absence
 //	overload                        requests that are refused before they are logged
@@ -105,7 +106,8 @@
 //
 // A snapshot holds the lock table as of the index at which it began, even if more entries are
 // applied while it is written. One begins when a restart would have to replay more than
-// Config.SnapshotBytes of log, counting each entry as its data plus 512 bytes. On a nearly full
+// Config.SnapshotBytes of log, counting each entry as its data plus 512 bytes. While snapshots are
+// small, they come sooner, to keep the log on disk short (Config.ShortLogBytes). On a nearly full
 // disk, one begins whenever it would free a log segment or a deleted file.
 //
 // Each Flush encodes at most Config.SnapshotSlice records, and the next slice follows once those

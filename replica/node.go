@@ -65,6 +65,7 @@ type Node struct {
 	log         logState
 	files       *files.Queue
 	snap        snapshotState
+	retention   retention
 	checkpoints checkpoints
 	digests     *digest.Tracker
 	space       *space.Tracker

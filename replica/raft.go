@@ -65,10 +65,14 @@ const (
 	compactBytes = 64 << 10
 )
 
-// compactApplied drops applied entries from memory if there is no follower to send them to. They
+// compactApplied drops applied entries from memory that no follower is likely to need. They
 // remain in the log on disk.
 func (n *Node) compactApplied(latest []*raftpb.Entry) {
-	if n.hasPeers || n.applied <= n.compacted {
+	if n.hasPeers {
+		n.compactExpired()
+		return
+	}
+	if n.applied <= n.compacted {
 		return
 	}
 	isLarge := func(e *raftpb.Entry) bool { return len(e.GetData()) > compactBytes }
@@ -82,6 +86,10 @@ func (n *Node) compactApplied(latest []*raftpb.Entry) {
 // absence. So do the earlier ones while they are few: a full disk makes snapshots frequent.
 func (n *Node) compactToSnapshot(previous, sincePrevious uint64) {
 	s := &n.snap
+	s.previous = previous
+	if n.cfg.ShortLogBytes > 0 {
+		return // compactExpired keeps more
+	}
 	if n.hasPeers && previous > n.compacted && s.kept >= n.cfg.SnapshotBytes/4 {
 		n.compact(previous)
 		s.kept = 0

@@ -80,7 +80,7 @@ func Start(cfg Config, rec *wal.Recovered, now time.Duration) (*Node, error) {
 		recovered:    slices.Clone(contents.entries),
 		used:         contents.used,
 		detector:     failure.New(cfg.MemberID, cfg.Tick, now),
-		digests:      digest.New(cfg.MemberID),
+		digests:      digest.New(cfg.MemberID, cfg.checkpointsPerInterval()),
 	}
 	n.front = frontend.New(frontend.Config{
 		EntryBytes:      cfg.EntryBytes,
@@ -113,6 +113,8 @@ func Start(cfg Config, rec *wal.Recovered, now time.Duration) (*Node, error) {
 		return nil, err
 	}
 	n.snap.index, n.snap.size = rec.Snapshot.Index, uint64(len(rec.Snapshot.Data))
+	n.snap.since.markers = uint64(max(rec.Report.Frames-rec.Report.Entries-rec.Report.Overwritten, 0))
+	n.retention.beganAt = now
 	n.checkpoints.start(now)
 	n.snap.deletedFiles = c.DeletedFiles()
 	if opened := rec.Opened; opened != (wal.Opened{}) {
@@ -127,9 +129,11 @@ func Start(cfg Config, rec *wal.Recovered, now time.Duration) (*Node, error) {
 
 // Started reports whether the node has done all that it can after Start without other members. A
 // member of a cluster does not wait for disk space, because it may need the others to free some.
+// Nor does it wait for the log's next segment.
 func (n *Node) Started() bool {
 	awaitsSpace := n.log.full || n.files.Full()
-	return n.leading || n.Idle() || awaitsSpace && !isSoleVoter(n.members.conf, n.cfg.MemberID)
+	onlyPreallocates := n.files.RunsOnly(space.IsSegmentJob) && n.idleBesideFileTask()
+	return n.leading || n.Idle() || onlyPreallocates || awaitsSpace && !isSoleVoter(n.members.conf, n.cfg.MemberID)
 }
 
 // loadStorage returns Raft's in-memory copy of the recovered log.

@@ -13,8 +13,10 @@ func (n *Node) Stop() {
 }
 
 // Idle reports whether no task is in flight and nothing is waiting to be logged, read or written.
-func (n *Node) Idle() bool {
-	if n.log.busy || n.files.Busy() || len(n.backups.parts) > 0 {
+func (n *Node) Idle() bool { return !n.files.Busy() && n.idleBesideFileTask() }
+
+func (n *Node) idleBesideFileTask() bool {
+	if n.log.busy || len(n.backups.parts) > 0 {
 		return false
 	}
 	load := n.front.Load()

@@ -34,10 +34,15 @@ type Tracker struct {
 	own    history
 	heard  map[uint64]history // reported to this member as the leader
 	agreed history
+
+	agreedLen int // the most hashes in agreed
 }
 
-// New returns the tracker of member self.
-func New(self uint64) *Tracker { return &Tracker{self: self, heard: map[uint64]history{}} }
+// New returns the tracker of member self. If checkpoints come up to frequency times as often as
+// usual, it keeps so many more agreed hashes, so that a member that lags still compares its own.
+func New(self uint64, frequency int) *Tracker {
+	return &Tracker{self: self, heard: map[uint64]history{}, agreedLen: frequency * historyLen}
+}
 
 // Record takes the hash of this member's snapshot at an index.
 func (t *Tracker) Record(index, hash uint64) {
@@ -55,7 +60,7 @@ func (t *Tracker) Heard(from uint64, hash *dlmv1.PeerDigest) {
 }
 
 // HeardAgreed takes the leader's report of a hash that a majority has.
-func (t *Tracker) HeardAgreed(hash *dlmv1.PeerDigest) { t.agreed.add(hash) }
+func (t *Tracker) HeardAgreed(hash *dlmv1.PeerDigest) { t.agreed.addUpTo(t.agreedLen, hash) }
 
 // Agreed returns the newest hash that a majority has, or nil.
 func (t *Tracker) Agreed() *dlmv1.PeerDigest { return t.agreed.newest() }
@@ -79,7 +84,7 @@ func (t *Tracker) Compare(index uint64, conf *raftpb.ConfState) (notify, dispute
 		if 2*count <= len(conf.GetVoters()) {
 			continue
 		}
-		t.agreed.add(one)
+		t.agreed.addUpTo(t.agreedLen, one)
 		return sortedKeys(t.heard), nil
 	}
 	return nil, sortedKeys(t.Disputed(conf))
@@ -164,13 +169,15 @@ type history []*dlmv1.PeerDigest
 // historyLen is the number of hashes kept per member, since reports may arrive late.
 const historyLen = 4
 
-func (l *history) add(d *dlmv1.PeerDigest) {
+func (l *history) add(d *dlmv1.PeerDigest) { l.addUpTo(historyLen, d) }
+
+func (l *history) addUpTo(length int, d *dlmv1.PeerDigest) {
 	if d.GetIndex() == 0 || l.at(d.GetIndex()) != nil {
 		return
 	}
 	*l = append(*l, d)
 	slices.SortFunc(*l, func(a, b *dlmv1.PeerDigest) int { return cmp.Compare(a.GetIndex(), b.GetIndex()) })
-	*l = (*l)[max(0, len(*l)-historyLen):]
+	*l = (*l)[max(0, len(*l)-length):]
 }
 
 func (l history) at(index uint64) *dlmv1.PeerDigest {

@@ -26,6 +26,7 @@ import (
 //	snapshot   its last part waits for all writes that were queued before it
 type Queue struct {
 	busy bool // a task is running
+	sole Job  // its job, if it has only one
 	full bool // a job did not fit on the disk; all jobs wait for the next retry
 
 	obsolete []string // log segments to delete before anything else, which frees space
@@ -101,6 +102,9 @@ func (f *Queue) TakeDiscarded() (segments []string) {
 
 // Busy reports whether a task is running.
 func (f *Queue) Busy() bool { return f.busy }
+
+// RunsOnly reports whether a task is running, and has one job that satisfies a condition.
+func (f *Queue) RunsOnly(match func(Job) bool) bool { return f.sole != nil && match(f.sole) }
 
 // Full reports whether a job of the last task did not fit on the disk.
 func (f *Queue) Full() bool { return f.full }
@@ -190,6 +194,9 @@ func (f *Queue) Start(retry, stopped bool) *Task {
 		t.jobs = append(t.jobs, p)
 		f.snapshot = nil
 	}
+	if len(t.jobs) == 1 {
+		f.sole = t.jobs[0]
+	}
 	return t
 }
 
@@ -239,7 +246,7 @@ func (f *Queue) Finish(res Result, done func(Job)) error {
 	if !f.busy {
 		panic(broken("FileDone was called, but no file task is running"))
 	}
-	f.busy = false
+	f.busy, f.sole = false, nil
 	if res.Err != nil {
 		return res.Err
 	}

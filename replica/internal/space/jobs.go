@@ -26,6 +26,12 @@ func (j *SegmentJob) Run(s *wal.Store) error {
 // Done implements Job.
 func (j *SegmentJob) Done(s *Tracker) { s.preparing, s.noSegment = false, j.Full }
 
+// IsSegmentJob reports whether a job is a SegmentJob.
+func IsSegmentJob(j files.Job) bool {
+	_, is := j.(*SegmentJob)
+	return is
+}
+
 // measureJob does nothing. It causes a task, and every task ends by measuring the free space.
 type measureJob struct{}
 

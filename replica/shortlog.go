@@ -1,0 +1,84 @@
+package replica
+
+import (
+	"time"
+
+	"dlm/wal"
+)
+
+// Config.SnapshotBytes bounds the work of a replay, but a restart also reads the log, in which each
+// small entry takes a whole sector. So with Config.ShortLogBytes, snapshots come early while they
+// are cheap. They shorten only the log on disk: members keep their entries in memory all the same.
+
+// logPerSnapshot is how many times its own cost an early snapshot must remove from the log.
+const logPerSnapshot = 16
+
+// earlySnapshotDue reports whether the log on disk has outgrown the state that it describes.
+func (n *Node) earlySnapshotDue() bool {
+	s := &n.snap
+	onDisk := s.since.onDisk()
+	if n.cfg.ShortLogBytes == 0 || onDisk < n.cfg.ShortLogBytes {
+		return false
+	}
+	return onDisk >= logPerSnapshot*n.snapshotCost() && n.rested(s.began)
+}
+
+// snapshotCost estimates the bytes that a snapshot writes, within a factor of two. Besides the lock
+// table, which lists all files, it syncs each file that is open for writing.
+func (n *Node) snapshotCost() uint64 {
+	files, _ := n.core.FileTotals()
+	synced := min(uint64(files), n.snap.since.appends, wal.DefaultOpenFiles)
+	return max(n.snap.size, synced*wal.FileBytes)
+}
+
+// earlyCheckpointDue is earlySnapshotDue for the leader of a cluster.
+func (n *Node) earlyCheckpointDue() bool {
+	s := &n.snap
+	if n.now < n.checkpoints.behindUntil {
+		return false // a new snapshot would make a download start over
+	}
+	if s.taking() && s.since.onDisk() < s.covers.onDisk() {
+		return false // the members have not agreed yet, so each attempt gets twice as long
+	}
+	return n.earlySnapshotDue()
+}
+
+// retention divides the applied entries into the intervals that snapshots would have without early
+// ones. The last complete interval and the present one stay in memory.
+type retention struct {
+	expired uint64 // the index at which the last complete interval began
+	began   uint64 // the index at which the present one began
+	beganAt time.Duration
+	replay  uint64 // the size of the present one
+}
+
+// retain counts the entry that was just applied.
+func (n *Node) retain(size logSize) {
+	r := &n.retention
+	r.replay += size.replay
+	enough := n.cfg.SnapshotBytes
+	if n.now >= r.beganAt+n.cfg.CompareEvery {
+		enough /= 4
+	}
+	if r.replay >= enough {
+		*r = retention{expired: r.began, began: n.applied, beganAt: n.now}
+	}
+}
+
+// compactExpired drops the entries from memory that are neither retained nor follow the
+// second-newest snapshot.
+func (n *Node) compactExpired() {
+	index := min(n.retention.expired, n.snap.previous)
+	if n.cfg.ShortLogBytes > 0 && index > n.compacted {
+		n.compact(index)
+	}
+}
+
+// checkpointsPerInterval returns how many checkpoints there can be in Config.SnapshotBytes of log.
+func (c Config) checkpointsPerInterval() int {
+	if c.ShortLogBytes == 0 {
+		return 1
+	}
+	entries := c.SnapshotBytes / entryOverhead
+	return int(max(entries*uint64(wal.EntryRoom(0))/c.ShortLogBytes, 1))
+}
