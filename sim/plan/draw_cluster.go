@@ -15,17 +15,30 @@ const (
 	FiveServers   = 5_000_000_000
 	StoppedInTurn = 6_000_000_000 // three servers, with repeated graceful shutdowns
 	SmallDisks    = 7_000_000_000 // three servers, whose disks have unequal, permanent limits
+	ShortLogs     = 8_000_000_000 // the other kinds in turn, with short segments and early snapshots
 	seedsPerRange = 1_000_000_000
 )
 
+// rangeOf returns the first seed of a seed's range.
+func rangeOf(seed uint64) uint64 { return seed - seed%seedsPerRange }
+
+// kindOf returns the range whose kind of cluster a seed has.
+func kindOf(seed uint64) uint64 {
+	if rangeOf(seed) != ShortLogs {
+		return rangeOf(seed)
+	}
+	kinds := [...]uint64{0, ThreeServers, SmallDisks, 0, GrowingGroups, StoppedInTurn, 0, FiveServers, SmallDisks}
+	return kinds[seed%uint64(len(kinds))]
+}
+
 // serversOf returns the size of a seed's cluster, or 0 for a single server.
 func serversOf(seed uint64) int {
-	switch seed / seedsPerRange {
-	case ThreeServers / seedsPerRange, StoppedInTurn / seedsPerRange, SmallDisks / seedsPerRange:
+	switch kindOf(seed) {
+	case ThreeServers, StoppedInTurn, SmallDisks:
 		return 3
-	case GrowingGroups / seedsPerRange:
+	case GrowingGroups:
 		return [...]int{3, 3, 3, 5}[seed%4]
-	case FiveServers / seedsPerRange:
+	case FiveServers:
 		return 5
 	}
 	return 0
@@ -33,7 +46,7 @@ func serversOf(seed uint64) int {
 
 // FamilyOf names the range that a seed is in.
 func FamilyOf(seed uint64) string {
-	switch seed - seed%seedsPerRange {
+	switch rangeOf(seed) {
 	case ThreeServers:
 		return "three"
 	case GrowingGroups:
@@ -44,13 +57,15 @@ func FamilyOf(seed uint64) string {
 		return "shutdowns"
 	case SmallDisks:
 		return "small-disks"
+	case ShortLogs:
+		return "short-logs"
 	}
 	return "single"
 }
 
 // GroupOf reports whether a seed simulates several servers, and whether their membership changes.
 func GroupOf(seed uint64) (several, changing bool) {
-	return serversOf(seed) > 1, seed/seedsPerRange == GrowingGroups/seedsPerRange
+	return serversOf(seed) > 1, kindOf(seed) == GrowingGroups
 }
 
 // drawCluster turns a plan for one server into a plan for a cluster. It spreads the faults over the

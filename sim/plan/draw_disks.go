@@ -8,8 +8,8 @@ import (
 	"dlm/sim/spec"
 )
 
-// HasSmallDisks reports whether a seed is in the range SmallDisks.
-func HasSmallDisks(seed uint64) bool { return seed/seedsPerRange == SmallDisks/seedsPerRange }
+// HasSmallDisks reports whether a seed has the disks of the range SmallDisks.
+func HasSmallDisks(seed uint64) bool { return kindOf(seed) == SmallDisks }
 
 // drawSmallDisks replaces a plan with one in which files are written, rotated and deleted on disks of
 // different sizes. Members crash, also while they remove files, and fall behind.

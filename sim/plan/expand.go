@@ -16,10 +16,10 @@ func Expand(seed uint64) Plan {
 	if n := serversOf(seed); n > 1 {
 		drawCluster(from(StreamCluster), &p, n)
 	}
-	if seed/seedsPerRange == GrowingGroups/seedsPerRange {
+	if kindOf(seed) == GrowingGroups {
 		drawMembers(from(StreamMembers), &p)
 	}
-	if seed/seedsPerRange == StoppedInTurn/seedsPerRange {
+	if kindOf(seed) == StoppedInTurn {
 		drawStops(from(StreamStops), &p)
 	}
 	if p.Config.Members() > 1 {
@@ -53,6 +53,9 @@ func Expand(seed uint64) Plan {
 	}
 	if HasSmallDisks(seed) {
 		drawSmallDisks(from(StreamSmallDisks), &p)
+	}
+	if rangeOf(seed) == ShortLogs {
+		drawShortLog(from(spec.StreamShortLogs), &p)
 	}
 	if r := from(spec.StreamVersionLimits); !p.Config.Grows && r.Chance(150_000) {
 		p.Config.LimitedLives = r.Uint64() >> 24

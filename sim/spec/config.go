@@ -71,6 +71,11 @@ type Config struct {
 	// them often.
 	SegmentBytes              int64
 	SnapshotBytes, EntryBytes uint64
+	// ShortBytes is the size of short segments, and the log after which snapshots may come early. 0 =
+	// neither.
+	ShortBytes int64 `json:",omitempty"`
+	// BoundedLog says that entries are small and that nothing delays snapshots, so logs must stay short.
+	BoundedLog bool `json:",omitempty"`
 	// Naive is the number of additional clients that are written from the .proto files alone.
 	Naive int `json:",omitempty"`
 	// Rights makes the servers authenticate clients (see CallerName), whose permissions change during

@@ -37,4 +37,5 @@ const (
 	StreamSmallDisks
 	StreamTokenFiles
 	StreamVersionLimits
+	StreamShortLogs
 )

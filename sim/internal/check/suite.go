@@ -45,6 +45,7 @@ var checkers = []func(*Suite){
 	watchSoleVoterReads,
 	watchFullDisks,
 	watchDeletedFiles,
+	watchShortLogs,
 	recordHistory,
 }
 

@@ -79,3 +79,7 @@ func (f pausingFile) WriteSynced(p []byte, off int64) error {
 func (f pausingFile) Truncate(size int64) error {
 	return f.tasks.perform("truncate", f.name, func() error { return f.File.Truncate(size) })
 }
+
+func (f pausingFile) Allocate(size int64) error {
+	return f.tasks.perform("truncate", f.name, func() error { return vfs.Allocate(f.File, size) })
+}

@@ -13,7 +13,10 @@ import (
 )
 
 func (c *Cluster) walOptions() wal.Options {
-	return wal.Options{SegmentBytes: c.Config.SegmentBytes, OpenFiles: c.Config.OpenFiles}
+	return wal.Options{
+		SegmentBytes: c.Config.SegmentBytes, OpenFiles: c.Config.OpenFiles,
+		ShortBytes: c.Config.ShortBytes, MinFreeBytes: c.Config.ReserveBytes,
+	}
 }
 
 func (s *Server) nodeConfig() replica.Config {
@@ -25,8 +28,9 @@ func (s *Server) nodeConfig() replica.Config {
 		ReadWindow: cfg.ReadWindow, ReadSlice: cfg.ReadWindow / 4,
 		MaxPending: cfg.MaxPending, MaxWait: cfg.MaxWait, MaxFileBytes: cfg.MaxFileBytes,
 		ReserveBytes: cfg.ReserveBytes, LogReserveBytes: uint64(cfg.SegmentBytes) / 4,
-		CompareEvery: cmp.Or(cfg.CompareEvery, CompareEvery),
-		Observe:      s.onEntry, ObserveRepair: s.onRepair, ObserveSnapshot: s.onSnapshot,
+		ShortLogBytes: uint64(cfg.ShortBytes),
+		CompareEvery:  cmp.Or(cfg.CompareEvery, CompareEvery),
+		Observe:       s.onEntry, ObserveRepair: s.onRepair, ObserveSnapshot: s.onSnapshot,
 	}
 	if s.offeredVersion() < node.BatchVersion {
 		node.VersionLimit = replica.VersionLimit{Release: "0.7", Batch: s.offeredVersion()}

@@ -41,6 +41,7 @@ type volume struct {
 
 func (s *Server) FreeBytes() int64              { return s.Disk.Free() }
 func (s *Server) FileNames(dir string) []string { return s.Disk.Names(dir) }
+func (s *Server) FileSize(name string) int64    { return s.Disk.Size(name) }
 
 // SpaceLevel implements observe.Server.
 func (s *Server) SpaceLevel() (name string, low bool) {

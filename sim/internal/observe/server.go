@@ -48,6 +48,8 @@ type Server interface {
 	FreeBytes() int64
 	// FileNames lists a directory of the disk.
 	FileNames(dir string) []string
+	// FileSize returns the length of a file on the disk, or 0 if there is none.
+	FileSize(name string) int64
 }
 
 // Node is the read-only part of replica.Node.
