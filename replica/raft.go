@@ -83,12 +83,13 @@ func (n *Node) compactApplied(latest []*raftpb.Entry) {
 
 // compactToSnapshot drops the entries up to the previous snapshot from memory, when a new snapshot
 // is durable. The later ones stay, so that a member can catch up from the log after a short
-// absence. So do the earlier ones while they are few: a full disk makes snapshots frequent.
+// absence. So do the earlier ones while they are few: a full disk makes snapshots frequent. With
+// early snapshots, compactExpired decides instead.
 func (n *Node) compactToSnapshot(previous, sincePrevious uint64) {
 	s := &n.snap
 	s.previous = previous
 	if n.cfg.ShortLogBytes > 0 {
-		return // compactExpired keeps more
+		return
 	}
 	if n.hasPeers && previous > n.compacted && s.kept >= n.cfg.SnapshotBytes/4 {
 		n.compact(previous)

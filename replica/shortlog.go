@@ -20,10 +20,12 @@ func (n *Node) earlySnapshotDue() bool {
 	if n.cfg.ShortLogBytes == 0 || onDisk < n.cfg.ShortLogBytes {
 		return false
 	}
-	return onDisk >= logPerSnapshot*n.snapshotCost() && n.rested(s.began)
+	// The time of the last snapshot may include a long wait for a quorum.
+	rested := n.rested(s.began) || n.now >= s.began+s.took+time.Minute
+	return rested && onDisk >= logPerSnapshot*n.snapshotCost()
 }
 
-// snapshotCost estimates the bytes that a snapshot writes, within a factor of two. Besides the lock
+// snapshotCost is at least half of the bytes that a snapshot writes. Besides the lock
 // table, which lists all files, it syncs each file that is open for writing.
 func (n *Node) snapshotCost() uint64 {
 	files, _ := n.core.FileTotals()
@@ -59,6 +61,11 @@ func (n *Node) retain(size logSize) {
 	enough := n.cfg.SnapshotBytes
 	if n.now >= r.beganAt+n.cfg.CompareEvery {
 		enough /= 4
+	}
+	if n.now < n.checkpoints.downloadUntil {
+		// After its download, a member gets a whole interval to fetch the entries since the snapshot.
+		r.expired, r.began = min(r.expired, n.snap.index), min(r.began, n.snap.index)
+		enough = n.overlongLog()
 	}
 	if r.replay >= enough {
 		*r = retention{expired: r.began, began: n.applied, beganAt: n.now}

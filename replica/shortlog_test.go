@@ -122,3 +122,37 @@ func TestFollowerStartsBeforeItsNextSegmentIsReady(t *testing.T) {
 		t.Errorf("preallocates: %t; started: %t", m.held != nil, m.node.Started())
 	}
 }
+
+// A member that has downloaded a snapshot needs time for the entries that were logged meanwhile.
+func TestEntriesOutlastALongDownload(t *testing.T) {
+	g := newGroup(t, 3, shortLog)
+	w := newWorker(g)
+	away := w.leader%3 + 1
+	m := g.member(away)
+	g.crash(away)
+	w.entries(1000)
+	g.alter = func(_ uint64, data []byte) []byte {
+		var message dlmv1.PeerMessage
+		if err := message.UnmarshalVT(data); err != nil || message.GetPiece() != nil {
+			return nil
+		}
+		return data
+	}
+	g.restart(away)
+	g.advance(time.Second)
+	if got := w.snapshots(func() { w.entries(1000) }); got != 0 {
+		t.Fatalf("%d snapshots have made the download start over", got)
+	}
+	g.alter = nil
+	m.afterStart = func() { g.cut[away] = true }
+	g.advance(10 * time.Second)
+	if m.restarts != 1 {
+		t.Fatalf("%d downloads have ended", m.restarts)
+	}
+	w.entries(300)
+	g.cut[away], m.afterStart = false, nil
+	g.advance(3 * time.Second)
+	if m.restarts != 1 || m.node.Applied() != g.member(w.leader).node.Applied() {
+		t.Errorf("the member has downloaded %d snapshots, and applied entry %d", m.restarts, m.node.Applied())
+	}
+}

@@ -243,6 +243,11 @@ func (s *Store) otherSegment(name string, minSize int64) (*nextSegment, error) {
 	if err != nil {
 		return nil, err
 	}
+	if s.activeBytes.Load() <= s.short.opt.ShortBytes { // that left no time to preallocate a full size
+		if next, err := s.short.allocate(name, size); !cannotAllocate(err) {
+			return next, err
+		}
+	}
 	f, err := blankSegment(s.fs, name, size)
 	return &nextSegment{name: name, file: f, size: size}, err
 }

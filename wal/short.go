@@ -174,7 +174,7 @@ func (h *shortSegments) remove(n *nextSegment) error {
 	return nil
 }
 
-// probe returns nil if a reserve could be allocated, so that the log may begin with a short segment.
+// probe returns nil if the log may begin with a short segment: space is ample, and can be allocated.
 func (h *shortSegments) probe() error {
 	if err := h.requireAmple(uint64(2 * h.opt.ShortBytes)); err != nil {
 		return err
@@ -209,6 +209,9 @@ func (h *shortSegments) beginSpare(activeBytes int64, expected uint64) error {
 	if err := h.remove(h.spare.Swap(nil)); err != nil {
 		return err
 	}
+	if err := errors.Join(h.forgetIfLost(&h.reserve[0]), h.forgetIfLost(&h.reserve[1])); err != nil {
+		return err
+	}
 	if err := h.requireAmple(uint64(h.opt.ShortBytes) + expected); err != nil {
 		return err
 	}
@@ -222,7 +225,8 @@ func (h *shortSegments) beginSpare(activeBytes int64, expected uint64) error {
 // resizeReserve allocates or removes reserve files. It syncs nothing, since Open removes them anyway.
 func (h *shortSegments) resizeReserve(files int64) error {
 	for i := range files {
-		if h.reserve[i].Load() != nil {
+		if n := h.reserve[i].Load(); n != nil {
+			n.owesHeadroom.Store(false) // space is ample again
 			continue
 		}
 		n, err := h.allocate(h.newName(reservePrefix), h.reserveBytes())
@@ -298,16 +302,41 @@ func (h *shortSegments) takeFrom(slot *atomic.Pointer[nextSegment], minSize int6
 	if n == nil || n.size < minSize || !slot.CompareAndSwap(n, nil) {
 		return nil, nil
 	}
+	f, err := h.open(n)
+	if f == nil {
+		return nil, errors.Join(err, h.remove(n))
+	}
+	n.file = f
+	return n, nil
+}
+
+// open returns nil if the file has lost its space: people delete or empty large temporary files.
+func (h *shortSegments) open(n *nextSegment) (vfs.File, error) {
 	f, err := h.fs.Open(n.name + temporary)
-	if errors.Is(err, fs.ErrNotExist) { // on a full disk, people delete or empty large temporary files
+	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}
 	if err != nil {
 		return nil, err
 	}
 	if size, err := f.Size(); err != nil || size != n.size {
-		return nil, errors.Join(err, f.Close(), h.remove(n))
+		return nil, errors.Join(err, f.Close())
 	}
-	n.file = f
-	return n, nil
+	return f, nil
+}
+
+// forgetIfLost empties a slot whose file has lost its space.
+func (h *shortSegments) forgetIfLost(slot *atomic.Pointer[nextSegment]) error {
+	n := slot.Load()
+	if n == nil {
+		return nil
+	}
+	f, err := h.open(n)
+	if f != nil {
+		return f.Close()
+	}
+	if err == nil && slot.CompareAndSwap(n, nil) {
+		return h.remove(n)
+	}
+	return err
 }

@@ -209,8 +209,10 @@ func TestReserveIsDeletedOrEmptied(t *testing.T) {
 		for _, name := range found.temporaries {
 			l.ok(clean(l.system(), path.Join(testDir, name)))
 		}
-		l.disk.SetFree(2 * l.opt.SegmentBytes)
 		l.work(5, 1)
+		l.disk.SetFree(0)
+		l.work(500, 1)
+		l.disk.SetFree(-1)
 		l.reopen()
 	}
 }
@@ -230,7 +232,11 @@ func TestCrashWithShortSegments(t *testing.T) {
 		}
 		return nil
 	}
-	for n := 0; ; n += 3 {
+	stride := 1
+	if testing.Short() {
+		stride = 23
+	}
+	for n := 0; ; n += stride {
 		w := newWorld(uint64(n), 1)
 		w.options = Options{SegmentBytes: 64 << 10, ShortBytes: 16 << 10}
 		if err := w.start(); err != nil {

@@ -25,7 +25,7 @@ type Space struct {
 	Log int64
 	// Ready reports that the next segment is preallocated.
 	Ready bool
-	// Unprepared is how many of the free bytes that segment is still going to take.
+	// Unprepared is how many of the free bytes that segment, with its reserve, is still going to take.
 	Unprepared uint64
 	// Files is the number of data files that were written or recovered in this run and still exist.
 	// FileBytes is the sum of their lengths.
@@ -67,8 +67,8 @@ func (s *Store) Room() (log int64, ready bool) {
 	return log, s.short.ready()
 }
 
-// nextSegment is a preallocated, zero-filled file. The file goroutine creates it, and passes it to
-// the log goroutine through Store.next or shortSegments.
+// nextSegment is a preallocated, zero-filled file. The file goroutine passes one
+// to the log goroutine through Store.next or shortSegments.
 type nextSegment struct {
 	name         string // without the suffix of temporary files
 	file         vfs.File
