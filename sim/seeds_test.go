@@ -38,7 +38,7 @@ func TestSeeds(t *testing.T) {
 
 // TestSampleOfEachRange is what `make test` runs instead of the larger batches of clusters.
 func TestSampleOfEachRange(t *testing.T) {
-	for _, first := range []uint64{plan.ThreeServers, plan.GrowingGroups, plan.FiveServers, plan.StoppedInTurn, plan.SmallDisks} {
+	for _, first := range []uint64{plan.ThreeServers, plan.GrowingGroups, plan.FiveServers, plan.StoppedInTurn, plan.SmallDisks, plan.ShortLogs} {
 		batch(t, run.Range{First: first, Last: first + 1})
 	}
 }
@@ -82,6 +82,26 @@ func TestGracefulShutdowns(t *testing.T) {
 	for _, situation := range []string{"a leader is stopped in order among faults", "a server that stops is killed"} {
 		if total.Counts[situation] == 0 {
 			t.Errorf("seeds %v never meet this: %s", seeds, situation)
+		}
+	}
+}
+
+// TestShortLogs runs each kind of plan with short segments and early snapshots.
+func TestShortLogs(t *testing.T) {
+	testsize.Slow(t)
+	seeds := run.Range{First: plan.ShortLogs, Last: plan.ShortLogs + 89}
+	if testing.Short() {
+		seeds.Last = seeds.First + 17
+	}
+	batch(t, seeds)
+}
+
+// TestBoundedLogs runs the first of those plans in which the length of the log is judged.
+func TestBoundedLogs(t *testing.T) {
+	for seed, left := uint64(plan.ShortLogs), 3; left > 0; seed++ {
+		if plan.Expand(seed).Config.BoundedLog {
+			batch(t, run.Range{First: seed, Last: seed})
+			left--
 		}
 	}
 }
