@@ -73,6 +73,9 @@ func (o *options) measureAll(ctx context.Context) error {
 	if o.parts == "sizing" {
 		needed = []side.Peer{etcd(filepath.Join(c.bin, "peers"))}
 	}
+	if o.parts == "restart" {
+		needed = c.restartPeers()
+	}
 	stamp, err := c.prepare(needed)
 	if err != nil {
 		return err
@@ -156,12 +159,28 @@ func (c campaign) measurePart(ctx context.Context, name, file string) error {
 		return c.execute(ctx, self, "latency", "-bin", c.bin, "-json", file, "-rtt", "30ms", "-times", s.pairs)
 	case "failover":
 		return c.execute(ctx, self, "failover", "-bin", c.bin, "-json", file, "-rtt", s.rtts, "-times", s.failures)
+	case "restart":
+		return c.restarts(ctx, file)
 	case "overload":
 		return c.overload(ctx, file)
 	case "sizing":
 		return c.sizing(ctx, file)
 	}
 	return errors.New("it has no measurement")
+}
+
+func (c campaign) restartPeers() []side.Peer {
+	return []side.Peer{side.Library(side.DLM(c.bin)), etcd(filepath.Join(c.bin, "peers")), redisPooled(redisService())}
+}
+
+// restarts gives each service the same work before it is restarted.
+func (c campaign) restarts(ctx context.Context, file string) error {
+	results := side.Restarts{Pairs: 10 * c.size.thousand, Locks: 100 * c.size.thousand}
+	if err := results.Measure(ctx, c.restartPeers(), c.dir, c.size.fleetRounds); err != nil {
+		return err
+	}
+	fmt.Print("\n", results.Table(), "\n")
+	return side.Save(file, results)
 }
 
 // onOneCore runs this program with the servers on one core, and the clients on the others.

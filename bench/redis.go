@@ -44,6 +44,10 @@ func redisPooled(s *side.Service) side.Peer {
 	return side.Peer{
 		Name: "redis", Title: "Redis", How: "SET NX PX, release by a script that checks the token; go-redis, a pool of up to 64 connections; polls 1 to 3 ms",
 		Service: s, Dial: func(ctx context.Context, addr string, use side.Use) (side.Client, error) {
+			if use.KeepData { // without retries, whose backoff would count as the time of a restart
+				c := redis.NewClient(&redis.Options{Addr: addr, PoolSize: 1, MaxRetries: -1})
+				return &redisClient{c, c}, nil
+			}
 			c := redis.NewClient(&redis.Options{Addr: addr, PoolSize: min(use.Workers, 64)})
 			return newRedis(ctx, c, c)
 		},

@@ -27,6 +27,7 @@ var Parts = []Part{
 	{"tls", "tls.json", func(r *Report) any { return &r.ThreeTLS }},
 	{"latency", "latency.json", func(r *Report) any { return &r.Latencies }},
 	{"failover", "failover.json", func(r *Report) any { return &r.Failovers }},
+	{"restart", "restart.json", func(r *Report) any { return &r.Restarts }},
 	{"sizing", "sizing.json", func(r *Report) any { return &r.Sizing }},
 	{"overload", "overload.json", func(r *Report) any { return &r.Overload }},
 }
@@ -67,7 +68,7 @@ func (s Stamp) sameRun(other Stamp) bool {
 
 // standsAlone reports whether the part may be of another run than the rest. No other table uses its
 // results, and its own then says how it was measured.
-func (p Part) standsAlone() bool { return p.Name == "sizing" }
+func (p Part) standsAlone() bool { return p.Name == "sizing" || p.Name == "restart" }
 
 // stamp has no commit if the part's file is missing or has no stamp.
 func (p Part) stamp(dir string) (Stamp, error) {

@@ -34,6 +34,8 @@ type Use struct {
 	Permits int
 	// Several is how many locks an operation takes at once, of those that there are for all workers. 0 = one.
 	Several int
+	// KeepData: the client must not remove what earlier ones have left.
+	KeepData bool
 }
 
 // Kinds are the kinds of locks that a service has besides, if its Client has them.

@@ -15,6 +15,7 @@ type Report struct {
 	OneCore, ThreeTLS     Results
 	Latencies             Latencies
 	Failovers             Failovers
+	Restarts              Restarts
 	Overload, Sizing      Fleets
 	Java                  Results // of a run of its own; may be empty
 }
@@ -30,6 +31,7 @@ func (r *Report) sections() []section {
 		{"latency", r.Latencies.Table()},
 		{"libraries", r.Libraries.usable().libraries()},
 		{"failover", r.Failovers.table()},
+		{"restart", r.Restarts.Table() + r.origin("restart")},
 		{"overload", r.Overload.overload()},
 		{"sizing", r.Sizing.SizingTables() + r.origin("sizing")},
 		{"machine", r.machine()},
@@ -128,6 +130,7 @@ func (r *Report) machine() string {
 		"one": s.Rounds, "three": r.Three.Settings.Rounds, "libraries": r.Libraries.Settings.Rounds,
 		"core": r.OneCore.Settings.Rounds, "tls": r.ThreeTLS.Settings.Rounds,
 		"latency": 1, "failover": r.Failovers.rounds(), "overload": r.Overload.rounds(), "sizing": r.Sizing.rounds(),
+		"restart": r.Restarts.rounds(),
 	}
 	var others, stolen float64
 	for i, p := range Parts {

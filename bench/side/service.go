@@ -53,6 +53,7 @@ type Running struct {
 	service *Service
 	cmd     *exec.Cmd
 	logPath string
+	began   time.Time // when the process was started
 	ended   chan struct{}
 }
 
@@ -91,32 +92,39 @@ func (s *Service) Run(ctx context.Context, dir string) (*Running, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := s.Start(dir, ports)
-	r := &Running{
-		Addr: local(ports[0]), Ports: ports, Dir: dir, service: s, logPath: filepath.Join(dir, "log"), ended: make(chan struct{}),
-	}
-	log, err := os.Create(r.logPath)
-	if err != nil {
+	r := &Running{Addr: local(ports[0]), Ports: ports, Dir: dir, service: s, logPath: filepath.Join(dir, "log")}
+	if err := r.start(ctx); err != nil {
 		return nil, err
 	}
-	defer log.Close()
-	r.cmd = exec.Command(c.Path, c.Args...)
-	r.cmd.Stdout, r.cmd.Stderr = log, log
-	// A group of its own: an interrupt at the terminal is for us, who then stop the servers.
-	r.cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Credential: c.As}
-	r.cmd.Dir = dir
-	if err := r.cmd.Start(); err != nil {
-		return nil, fmt.Errorf("%s: %w", s.Name, err)
+	return r, nil
+}
+
+// start starts a process on the data that is there, and waits until it accepts connections.
+func (r *Running) start(ctx context.Context) error {
+	c := r.service.Start(r.Dir, r.Ports)
+	log, err := os.Create(r.logPath)
+	if err != nil {
+		return err
 	}
-	r.PID = r.cmd.Process.Pid
+	defer log.Close()
+	cmd := exec.Command(c.Path, c.Args...)
+	cmd.Stdout, cmd.Stderr = log, log
+	// A group of its own: an interrupt at the terminal is for us, who then stop the servers.
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Credential: c.As}
+	cmd.Dir = r.Dir
+	r.began = time.Now()
+	if err := cmd.Start(); err != nil {
+		return fmt.Errorf("%s: %w", r.service.Name, err)
+	}
+	r.cmd, r.PID, r.ended = cmd, cmd.Process.Pid, make(chan struct{})
 	go func() {
 		_ = r.cmd.Wait() // that it ended is what counts
 		close(r.ended)
 	}()
 	if err := r.ready(ctx); err != nil {
-		return nil, errors.Join(err, r.Stop())
+		return errors.Join(err, r.Stop())
 	}
-	return r, nil
+	return nil
 }
 
 func (r *Running) ready(ctx context.Context) error {
@@ -133,7 +141,7 @@ func (r *Running) ready(ctx context.Context) error {
 			return fmt.Errorf("%s ended at its start:\n%s", r.service.Name, r.lastWords())
 		case <-ctx.Done():
 			return ctx.Err()
-		case <-time.After(20 * time.Millisecond):
+		case <-time.After(time.Millisecond):
 		}
 	}
 }
