@@ -65,11 +65,11 @@ func fill(t *testing.T, disk string, leave int64) (free func()) {
 	}
 }
 
-// prepared returns when the log's next segment is made.
+// prepared returns when the log has preallocated a full-size segment, or its reserve.
 func prepared(t *testing.T, s *rig.Server, dir string) {
 	t.Helper()
 	for end := time.Now().Add(time.Minute); ; time.Sleep(10 * time.Millisecond) {
-		if info, err := os.Stat(filepath.Join(dir, "next.tmp")); err == nil && info.Size() == 64<<20 {
+		if bytesIn(t, dir, "*.tmp") >= 64<<20 {
 			return
 		}
 		if time.Now().After(end) || s.Ended() {

@@ -236,6 +236,7 @@ func (s *fakeServer) Table() observe.Table         { return s.table }
 func (s *fakeServer) SpaceLevel() (string, bool)   { return "some level", s.lowOnSpace }
 func (s *fakeServer) DiskState() observe.DiskState { return s.disk }
 func (s *fakeServer) FileNames(string) []string    { return s.files }
+func (*fakeServer) FileSize(string) int64          { return 0 }
 func (s *fakeServer) Leading() bool                { return s.cluster.leader == s.id }
 func (s *fakeServer) Leader() uint64               { return observe.MemberID(s.cluster.leader, 0) }
 func (s *fakeServer) Term() uint64                 { return s.term }
