@@ -53,7 +53,10 @@ func shrink(fsys vfs.FS, name string) (err error) {
 	if err != nil {
 		return err
 	}
-	part := min(roundUp(max(size/16, 16<<10)), maxDiscardStep)
+	part := roundUp(max(size/16, 16<<10))
+	if size > maxDiscardStep { // each step may send the disk a command to discard, which the log waits behind
+		part = maxDiscardStep
+	}
 	for size -= part; size > 0; size -= part {
 		if err := f.Truncate(size); err != nil {
 			return err
