@@ -4,6 +4,7 @@ package supervise
 
 import (
 	"os"
+	"os/signal"
 	"slices"
 	"syscall"
 	"time"
@@ -185,12 +186,25 @@ func (j *job) suspend(why syscall.Signal) {
 	case awaitValue(j.stopper, jobControl, os.Getppid()):
 		j.pauseUnderSu()
 		// Stop our own group, as Ctrl-Z would. Use SIGSTOP because Go keeps its SIGTSTP handler.
-		_ = unix.Kill(0, unix.SIGSTOP)
-		time.Sleep(20 * time.Millisecond) // the process stops here until SIGCONT
+		awaitResumption(func() { _ = unix.Kill(0, unix.SIGSTOP) }, stopTime)
 	}
 	j.staleUntil = steady.Now() + broadcastTime
 	j.tty.giveIfInteractive()
 	j.resume()
+}
+
+// awaitResumption calls stop, and waits for SIGCONT. A stop takes effect only when the main thread gets
+// a CPU, and this thread runs on until then. The wait has a limit, because the kernel discards a
+// pending SIGCONT at the next Ctrl-Z.
+func awaitResumption(stop func(), limit time.Duration) {
+	resumed := make(chan os.Signal, 1)
+	signal.Notify(resumed, unix.SIGCONT)
+	defer signal.Stop(resumed)
+	stop()
+	select {
+	case <-resumed:
+	case <-time.After(limit):
+	}
 }
 
 // pauseUnderSu uses SIGSTOP, because the kernel discards SIGTSTP in a session without job control.

@@ -1,6 +1,9 @@
 package supervise
 
 import (
+	"os"
+	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 )
@@ -24,5 +27,18 @@ func TestEachStopWaitsForTheKey(t *testing.T) {
 	j.findStops(nil)
 	if !j.awaitKey(first + time.Second) {
 		t.Error("a stop that has ended shortens the wait for the next one")
+	}
+}
+
+// Otherwise dlm would resume its job just before it stops, and the job would run without renewals.
+func TestLateStopIsAwaited(t *testing.T) {
+	var resumed atomic.Bool
+	resume := func() {
+		resumed.Store(true)
+		_ = syscall.Kill(os.Getpid(), syscall.SIGCONT)
+	}
+	awaitResumption(func() { time.AfterFunc(100*time.Millisecond, resume) }, time.Hour)
+	if !resumed.Load() {
+		t.Error("dlm goes on before SIGCONT")
 	}
 }
