@@ -14,7 +14,7 @@ import (
 //  3. If the pre-votes of two members with equal logs cross, the lower ID prevails. It asks for
 //     votes only once its rival has answered, because that may already have a quorum of pre-votes.
 //
-// A member gives way to another, or prevails over it, once per term. Otherwise a member that can
+// A member waits for another, or prevails over it, once per term. Otherwise a member that can
 // send but not receive would keep all others from campaigning. One that crashes in each of its
 // elections returns with a new term, so a candidate that has lost twice extends no running wait.
 //
@@ -148,9 +148,15 @@ func (d *Detector) RivalDeadline() time.Duration { return d.vacancy.openUntil }
 
 // GrantedPreVote records that this member supports a rival, and gives way to it.
 func (d *Detector) GrantedPreVote(now time.Duration, rival, term uint64) {
-	if v := &d.vacancy; d.leader == 0 && v.settle(rival, term) {
+	switch v := &d.vacancy; {
+	case d.leader != 0:
+	case v.settle(rival, term):
 		v.withdrawn = true
 		d.awaitCandidate(now, rival)
+	case slices.Contains(v.answered, rival):
+		// The rival can receive, and its request is the newer one. A member that notices the
+		// failure late grants both.
+		v.withdrawn = true
 	}
 }
 

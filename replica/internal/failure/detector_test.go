@@ -179,6 +179,26 @@ func TestGivesWayOncePerTerm(t *testing.T) {
 	}
 }
 
+// Two members campaign in turns, and the others have not timed out yet. Only the last request may count.
+func TestRivalsNewerRequestEndsACampaign(t *testing.T) {
+	d, now := follower(0, 0)
+	d.LeaderChanged(now, 0)
+	d.GrantedPreVote(now, 1, 2)
+	now, _ = d.CampaignAt()
+	if !d.CampaignDue(now) {
+		t.Fatal("it does not campaign")
+	}
+	d.Campaigned(now)
+	next, _ := d.CampaignAt()
+	d.PreVoteAnswered(1)
+	if d.GrantedPreVote(now+ms, 1, 2); !d.Withdrawn() {
+		t.Error("both members would ask for votes")
+	}
+	if at, _ := d.CampaignAt(); at != next {
+		t.Errorf("its next turn moves from %v to %v", next, at)
+	}
+}
+
 // Member 1 crashes in each of its elections, and returns before the others have stopped waiting.
 func TestCandidateThatLostTwiceExtendsNoWait(t *testing.T) {
 	d, now := follower(0, 0)
