@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"iter"
 	"strings"
-	"time"
 
 	"dlm/internal/deadlock"
 )
@@ -89,24 +88,10 @@ func (c *Client) CheckReadableDeadlock(ctx context.Context) (DeadlockReport, err
 func checkDeadlock(
 	ctx context.Context, list func(ctx context.Context, prefix string) iter.Seq2[LockInfo, error],
 ) (DeadlockReport, error) {
-	first, err := readWaits(list(ctx, ""))
-	if err != nil || first.Report().Cycle == nil {
-		return DeadlockReport{}, err
-	}
-	pause := deadlock.MinAge
-	if deadline, ok := ctx.Deadline(); ok {
-		pause = min(pause, time.Until(deadline)/2)
-	}
-	select {
-	case <-time.After(pause):
-	case <-ctx.Done(): // the next read fails
-	}
-	second, err := readWaits(list(ctx, ""))
+	found, err := deadlock.Confirm(ctx, func() (*deadlock.Graph, error) { return readWaits(list(ctx, "")) })
 	if err != nil {
 		return DeadlockReport{}, err
 	}
-	second.IgnoreWaitsNotIn(first)
-	found := second.Report()
 	report := DeadlockReport{Doubt: found.Doubt}
 	for _, step := range found.Cycle {
 		report.Cycle = append(report.Cycle, Stuck(step))

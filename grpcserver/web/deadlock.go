@@ -19,6 +19,7 @@ const (
 type deadlockSearch struct {
 	Cycle   []blockedWait `json:"cycle" doc:"One wait-for cycle that has lasted 3 s, or empty. Each wait is blocked by the process of the next, and the last by that of the first."`
 	Doubt   string        `json:"doubt,omitempty" doc:"Why the cycle may be ordinary contention. Absent if it is a deadlock."`
+	EndsIn  float64       `json:"ends_in_seconds,omitempty" doc:"Time until the earliest timeout or hold limit in the cycle, if it has one. Such a cycle has a doubt, and is reported only if this is over a minute."`
 	Partial bool          `json:"partial,omitempty" doc:"True if a limit has kept some readable locks, holders or waiters out of the search."`
 }
 
@@ -86,8 +87,10 @@ func searchSnapshot(a *dlmv1.ReadAnswer) *deadlockSearch {
 	}
 	graph := deadlock.NewGraph(locks)
 	graph.IgnoreYoungWaits(a.GetStamp())
+	graph.IncludeDistantDeadlines(a.GetStamp())
 	report := graph.Report()
 	out.Doubt = report.Doubt
+	out.EndsIn = report.EndsIn.Seconds()
 	for _, step := range report.Cycle {
 		out.Cycle = append(out.Cycle, blockedWaitOf(step, byName[step.Lock], a.GetStamp()))
 		// An unlisted waiter may be another thread of a process in the cycle.

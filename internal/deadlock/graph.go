@@ -3,7 +3,6 @@ package deadlock
 
 import (
 	"maps"
-	"slices"
 	"time"
 
 	"dlm/internal/label"
@@ -16,38 +15,11 @@ import (
 // pinned hold conflicts with it, and unpins the holds that rested on freed waits, until nothing changes.
 // Each remaining wait then depends on another, so following them leads to a cycle.
 //
-// The server does not know which waits pin a hold. Each of pinRules is one guess, and the first that
-// yields a cycle decides the report.
+// The server does not know which waits pin a hold. Each of pinRules is one guess, and
+// Graph.Report chooses among their cycles.
 
 // MinAge is how long a cycle must last. The threads of busy processes form short-lived cycles.
 const MinAge = 3 * time.Second
-
-// Report is the result of a search.
-type Report struct {
-	Cycle []Step // nil if none was found
-	Doubt string // why Cycle may be ordinary contention; empty for a deadlock
-}
-
-// Step is one wait of a cycle. It converts to client.Stuck, which explains the fields.
-type Step struct {
-	Session      uint64
-	Label        string
-	Lock         string
-	BlockedBy    uint64
-	BlockerLabel string
-	BlockerToken uint64
-}
-
-const threadsDoubt = "the holders have other threads or commands, which may still release these locks"
-
-var pinRules = []struct {
-	pin   func(*waitSearch, *pinnedHold)
-	doubt string
-}{
-	{(*waitSearch).pinByOwnWait, ""},
-	{(*waitSearch).pinByAnyThread, threadsDoubt},
-	{(*waitSearch).pinByUnidentified, "the labels do not show whether these holders and waiters belong together"},
-}
 
 // waitID identifies an acquire, which may be in the queues of several locks.
 type waitID struct{ session, sequence uint64 }
@@ -105,17 +77,17 @@ func processOf(p party) (process, label.Process) {
 // Graph has the locks that have waiters.
 type Graph struct {
 	locks   []*Lock
-	endless map[waitID]bool // the waits that have no timeout
+	lasting map[waitID]bool // the waits that are old enough for a cycle
+	horizon horizon
+	now     uint64 // set with a horizon other than never
 }
 
 // NewGraph takes the locks that have waiters. A search knows nothing of any other lock.
 func NewGraph(locks []*Lock) *Graph {
-	g := &Graph{locks: locks, endless: map[waitID]bool{}}
+	g := &Graph{locks: locks, lasting: map[waitID]bool{}, horizon: never}
 	for _, l := range locks {
 		for _, w := range l.Waiters {
-			if w.WaitDeadline == 0 {
-				g.endless[idOf(w)] = true
-			}
+			g.lasting[idOf(w)] = true
 		}
 	}
 	return g
@@ -123,7 +95,7 @@ func NewGraph(locks []*Lock) *Graph {
 
 // IgnoreWaitsNotIn treats the waits that have begun since an earlier read as ones that may end.
 func (g *Graph) IgnoreWaitsNotIn(earlier *Graph) {
-	maps.DeleteFunc(g.endless, func(id waitID, _ bool) bool { return !earlier.endless[id] })
+	maps.DeleteFunc(g.lasting, func(id waitID, _ bool) bool { return !earlier.lasting[id] })
 }
 
 // IgnoreYoungWaits treats the waits that have not lasted MinAge at a cluster time as ones that may end.
@@ -132,7 +104,7 @@ func (g *Graph) IgnoreYoungWaits(now uint64) {
 	for _, l := range g.locks {
 		for _, w := range l.Waiters {
 			if !HasLasted(w.Since, now) {
-				delete(g.endless, idOf(w))
+				delete(g.lasting, idOf(w))
 			}
 		}
 	}
@@ -140,26 +112,6 @@ func (g *Graph) IgnoreYoungWaits(now uint64) {
 
 // HasLasted reports whether a wait is old enough to be part of a deadlock. It takes cluster times.
 func HasLasted(since, now uint64) bool { return since+uint64(MinAge) <= now }
-
-// Report returns the cycle of the first rule that yields one.
-func (g *Graph) Report() Report {
-	for _, rule := range pinRules {
-		s := g.search(rule.pin)
-		cycle := s.cycle()
-		if cycle == nil {
-			continue
-		}
-		report := Report{Doubt: rule.doubt}
-		for _, b := range cycle {
-			report.Cycle = append(report.Cycle, b.describe())
-		}
-		if report.Doubt == "" && slices.ContainsFunc(cycle, s.threadsCompete) {
-			report.Doubt = threadsDoubt
-		}
-		return report
-	}
-	return Report{}
-}
 
 // waitsBehindOwnHold returns the waits that conflict with a hold of their own session. They are
 // threads that take turns with a lock, so they pin no hold.

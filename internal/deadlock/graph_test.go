@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	dlmv1 "dlm/api/dlm/v1"
 )
@@ -12,6 +13,7 @@ import (
 // Each case lists locks: their permits, holders and waiters. A party is a session with these marks: s
 // is shared, ! has a limit or a timeout, * is revoked, + is a part of one acquire, ^ was granted after
 // all waits began, and a number after : is a weight. A wanted cycle starts with ? if it is in doubt.
+// Each ~ puts a deadline one minute further away, and k marks a kept hold.
 func TestWaitGraph(t *testing.T) {
 	labels := map[uint64]string{
 		11: "p.py a pid 1", 12: "p.py a pid 1", 13: "p.py a pid 1",
@@ -61,6 +63,21 @@ func TestWaitGraph(t *testing.T) {
 		{"nested commands that take turns", "0 31 41; 0 32 33", ""},
 		{"custom labels", "0 1 4; 0 3 2", "? 2 4"},
 		{"libraries that may run under commands", "0 31 21; 0 41 11", "? 11 21"},
+
+		{"a timeout in a minute", "0 31 42~; 0 41 32", ""},
+		{"a distant timeout", "0 31 42~~; 0 41 32", "? 32 42 2m0s"},
+		{"a distant limit before a timeout", "0 31 42~~~; 0 41~~ 32", "? 32 42 2m0s"},
+		{"a near limit and a distant timeout", "0 31~ 42~~; 0 41 32", ""},
+		{"a bystander's deadline", "0 31 21~~,42~~~; 0 41 32", "? 32 42 3m0s"},
+		{"a deadlock with a bystander's deadline", "0 31 21~~,42; 0 41 32", "32 42"},
+		{"a kept hold", "0 31k~~ 42; 0 41 32", ""},
+		{"the limit of another permit", "2 1s:1,3s~~:1 2s:1; 0 2 1,3", "? 1 2 2m0s"},
+		{"the timeout of another permit's holder", "2 1s:1,3s:1 2s:1; 0 2 1,3~~", "? 1 2"},
+		{"libraries under commands with limits", "0 31~~ 21; 0 41 11", "? 11 21 2m0s"},
+		{"busy servers beside nested commands", "0 11 21,12; 0 21 11,22; 0 31 42; 0 41 32", "32 42"},
+		{"the same with a limit", "0 11 21,12; 0 21 11,22; 0 31~~ 42; 0 41 32", "? 32 42 2m0s"},
+		{"libraries and commands, both with limits", "0 11~~ 22; 0 21 12; 0 31~~~ 42; 0 41 32", "? 32 42 3m0s"},
+		{"a deadlock beside a cycle that ends", "0 31~~ 42; 0 41 32; 0 11 22; 0 21 12", "12 22"},
 	} {
 		var locks []*dlmv1.LockInfo
 		for i, line := range strings.Split(c.locks, "; ") {
@@ -70,6 +87,7 @@ func TestWaitGraph(t *testing.T) {
 			for _, p := range strings.Split(f[1], ",") {
 				h := &dlmv1.Holder{Revoked: strings.Contains(p, "*"), Granted: uint64(strings.Count(p, "^"))}
 				h.Session, h.Mode, h.Weight, h.HoldDeadline = parseParty(p)
+				h.Kept = strings.Contains(p, "k")
 				h.Label, h.Who = labels[h.Session], principals[h.Session]
 				if h.Session != 0 {
 					l.Holders = append(l.Holders, h)
@@ -88,7 +106,9 @@ func TestWaitGraph(t *testing.T) {
 			}
 			locks = append(locks, l)
 		}
-		report := graphOf(locks).Report()
+		g := graphOf(locks)
+		g.IncludeDistantDeadlines(0)
+		report := g.Report()
 		var got []string
 		for _, s := range report.Cycle {
 			got = append(got, fmt.Sprint(s.Session))
@@ -96,6 +116,9 @@ func TestWaitGraph(t *testing.T) {
 		slices.Sort(got)
 		if report.Doubt != "" {
 			got = slices.Insert(got, 0, "?")
+		}
+		if report.EndsIn != 0 {
+			got = append(got, report.EndsIn.String())
 		}
 		if strings.Join(got, " ") != c.want {
 			t.Errorf("%s: got %q, want %q", c.what, got, c.want)
@@ -106,10 +129,11 @@ func TestWaitGraph(t *testing.T) {
 func parseParty(text string) (session uint64, mode dlmv1.Mode, weight, deadline uint64) {
 	who, w, _ := strings.Cut(text, ":")
 	fmt.Sscan(w, &weight)
-	fmt.Sscan(strings.TrimRight(who, "s!*+^"), &session)
+	fmt.Sscan(strings.TrimRight(who, "s!*+^~k"), &session)
 	if strings.Contains(who, "s") {
 		mode = dlmv1.Mode_MODE_SHARED
 	}
+	deadline = uint64(strings.Count(who, "~")) * uint64(time.Minute)
 	if strings.Contains(who, "!") {
 		deadline = 1
 	}

@@ -34,7 +34,7 @@ type Holder struct {
 	Weight                uint64
 	Slots                 []SlotRange
 	Granted, HoldDeadline uint64
-	Revoked               bool
+	Revoked, Kept         bool
 }
 
 // SlotRange is a run of consecutive slots.

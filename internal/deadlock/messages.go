@@ -36,6 +36,7 @@ type holderMessage[M, R any] interface {
 	GetGranted() uint64
 	GetHoldDeadline() uint64
 	GetRevoked() bool
+	GetKept() bool
 }
 
 type waiterMessage[M any] interface {
@@ -77,7 +78,7 @@ func holderOf[M ~int32, R rangeMessage](h holderMessage[M, R]) *Holder {
 	holder := &Holder{
 		Session: h.GetSession(), Token: h.GetToken(), Label: h.GetLabel(), Who: h.GetWho(),
 		Mode: Mode(h.GetMode()), Weight: h.GetWeight(),
-		Granted: h.GetGranted(), HoldDeadline: h.GetHoldDeadline(), Revoked: h.GetRevoked(),
+		Granted: h.GetGranted(), HoldDeadline: h.GetHoldDeadline(), Revoked: h.GetRevoked(), Kept: h.GetKept(),
 	}
 	for _, r := range h.GetSlots() {
 		holder.Slots = append(holder.Slots, SlotRange{r.GetFirst(), r.GetCount()})

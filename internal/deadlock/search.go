@@ -37,7 +37,7 @@ type pinnedHold struct {
 }
 
 // search finds the stuck waits under a rule.
-func (g *Graph) search(rule func(*waitSearch, *pinnedHold)) *waitSearch {
+func (g *Graph) search(rule func(*waitSearch, *pinnedHold), h horizon) *waitSearch {
 	s := &waitSearch{
 		bySession: map[uint64]*waitList{}, byProcess: map[process]*waitList{}, nestedIn: map[uint64]*waitList{},
 		libraries: map[string]*waitList{}, unnamed: map[string]*waitList{},
@@ -47,13 +47,13 @@ func (g *Graph) search(rule func(*waitSearch, *pinnedHold)) *waitSearch {
 		l.sortWaits()
 	}
 	for _, q := range s.queues {
-		q.addHolds(rule)
+		q.addHolds(rule, h)
 	}
 	for _, l := range s.lists {
 		l.begin()
 	}
 	for _, a := range s.acquires {
-		if !g.endless[idOf(a.waits[0].Waiter)] {
+		if w := a.waits[0].Waiter; !g.lasting[idOf(w)] || h.includes(w.WaitDeadline) {
 			s.free(a)
 		}
 	}
@@ -121,10 +121,10 @@ func listIn[K comparable](s *waitSearch, lists map[K]*waitList, key K) *waitList
 	return lists[key]
 }
 
-// addHolds pins the holds that do not end by themselves.
-func (q *lockQueue) addHolds(rule func(*waitSearch, *pinnedHold)) {
+// addHolds pins the holds that do not end by themselves within the horizon.
+func (q *lockQueue) addHolds(rule func(*waitSearch, *pinnedHold), within horizon) {
 	for _, holder := range q.Holders {
-		if holder.Revoked || holder.HoldDeadline != 0 {
+		if holder.Revoked || holder.Kept || within.includes(holder.HoldDeadline) {
 			continue
 		}
 		h := &pinnedHold{Holder: holder, queue: q}
@@ -138,6 +138,13 @@ func (q *lockQueue) addHolds(rule func(*waitSearch, *pinnedHold)) {
 
 func (w *wait) upgrades(h *pinnedHold) bool {
 	return w.Replaces != 0 && w.Replaces == h.Token
+}
+
+// pinCommand is pinByOwnWait for the holds of dlm commands only, which no other thread can release.
+func (s *waitSearch) pinCommand(h *pinnedHold) {
+	if _, named := processOf(h); named.Command {
+		s.pinByOwnWait(h)
+	}
 }
 
 // pinByOwnWait pins a hold if a nested command is stuck, or if every wait that may be the holder's own is.

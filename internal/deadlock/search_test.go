@@ -14,9 +14,10 @@ import (
 
 // naiveSearch applies the definitions in graph.go to everything, until nothing changes.
 type naiveSearch struct {
-	locks []*Lock
-	rule  int // index into pinRules
-	stuck map[waitID]bool
+	locks   []*Lock
+	rule    int // index into pinRules
+	stuck   map[waitID]bool
+	horizon horizon
 }
 
 // during returns the waits that began during a hold and match.
@@ -38,7 +39,10 @@ func (n naiveSearch) pinned(lock string, h *Holder) bool {
 	stuckElsewhere := func(w *wait) bool { return stuck(w) && !w.competesFor(lock) }
 	ofProcess := n.during(h, func(w *Waiter) bool { p, _ := processOf(w); return p == holder })
 	nested := n.during(h, func(w *Waiter) bool { _, l := processOf(w); return slices.Contains(l.Under, h.Session) })
-	if n.rule == 0 {
+	if n.rule == 0 && !named.Command {
+		return false
+	}
+	if n.rule <= 1 {
 		own := n.during(h, func(w *Waiter) bool { return w.Session == h.Session })
 		if own == nil {
 			own = ofProcess
@@ -53,7 +57,7 @@ func (n naiveSearch) pinned(lock string, h *Holder) bool {
 		}
 		return named.Command && l.PID != "" && !l.Command && l.Host == named.Host
 	})
-	return slices.ContainsFunc(slices.Concat(ofProcess, nested), stuck) || n.rule == 2 && slices.ContainsFunc(strangers, stuckElsewhere)
+	return slices.ContainsFunc(slices.Concat(ofProcess, nested), stuck) || n.rule == 3 && slices.ContainsFunc(strangers, stuckElsewhere)
 }
 
 func (n naiveSearch) blocked(l *Lock, i int) bool {
@@ -65,7 +69,7 @@ func (n naiveSearch) blocked(l *Lock, i int) bool {
 		}
 	}
 	for _, h := range l.Holders {
-		if h.Token == w.Replaces || h.HoldDeadline != 0 || !n.pinned(l.Name, h) {
+		if h.Token == w.Replaces || n.horizon.includes(h.HoldDeadline) || !n.pinned(l.Name, h) {
 			continue
 		}
 		taken += h.Weight
@@ -82,7 +86,7 @@ func (n naiveSearch) run() map[waitID]bool {
 		still := map[waitID]bool{}
 		for _, l := range n.locks {
 			for i, w := range l.Waiters {
-				if n.stuck[idOf(w)] && n.blocked(l, i) {
+				if n.stuck[idOf(w)] && !n.horizon.includes(w.WaitDeadline) && n.blocked(l, i) {
 					still[idOf(w)] = true
 				}
 			}
@@ -98,6 +102,7 @@ func drawLocks(t *rapid.T) (locks []*Lock) {
 	labels := []string{1: "p a pid 1", "p a pid 1", "q a pid 1", "sh a/4", "job (under session 4) a/5", "job (under session 4) a/6", "x", "y"}
 	session, time := rapid.Uint64Range(1, uint64(len(labels)-1)), rapid.Uint64Range(0, 3)
 	rarely := func(what string) bool { return rapid.IntRange(0, 7).Draw(t, what) == 7 }
+	deadline := rapid.SampledFrom([]uint64{1, 2 * uint64(nearDeadline)})
 	number := uint64(0)
 	for i := range rapid.IntRange(1, 5).Draw(t, "locks") {
 		l := &Lock{Name: fmt.Sprint(i), Permits: rapid.SampledFrom([]uint64{0, 0, 3}).Draw(t, "permits")}
@@ -110,7 +115,7 @@ func drawLocks(t *rapid.T) (locks []*Lock) {
 			h := &Holder{Session: session.Draw(t, "holder"), Token: number, Mode: mode, Weight: min(l.Permits, 1)}
 			h.Label, h.Granted = labels[h.Session], time.Draw(t, "granted")/2
 			if rarely("limit") {
-				h.HoldDeadline = 1
+				h.HoldDeadline = deadline.Draw(t, "deadline")
 			}
 			l.Holders = append(l.Holders, h)
 		}
@@ -121,7 +126,7 @@ func drawLocks(t *rapid.T) (locks []*Lock) {
 				w.Mode, w.Weight = mode, min(l.Permits, 2)
 			}
 			if rarely("timeout") {
-				w.WaitDeadline = 1
+				w.WaitDeadline = deadline.Draw(t, "deadline")
 			}
 			w.Label = labels[w.Session]
 			l.Waiters = append(l.Waiters, w)
@@ -144,14 +149,17 @@ func TestSearchFindsTheStuckWaits(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		for range 3 {
 			g := NewGraph(drawLocks(t))
+			if rapid.Bool().Draw(t, "distant deadlines") {
+				g.IncludeDistantDeadlines(0)
+			}
 			for i, rule := range pinRules {
-				s, got := g.search(rule.pin), map[waitID]bool{}
+				s, got := g.search(rule.pin, g.horizon), map[waitID]bool{}
 				for _, a := range s.acquires {
 					if a.stuck {
 						got[idOf(a.waits[0].Waiter)] = true
 					}
 				}
-				if want := (naiveSearch{g.locks, i, g.endless}).run(); !maps.Equal(got, want) {
+				if want := (naiveSearch{g.locks, i, g.lasting, g.horizon}).run(); !maps.Equal(got, want) {
 					t.Fatalf("rule %d: %v are stuck, want %v", i, got, want)
 				}
 				for _, b := range s.cycle() {
@@ -159,6 +167,25 @@ func TestSearchFindsTheStuckWaits(t *testing.T) {
 						t.Fatalf("rule %d: the cycle has a wait that is not stuck: %v", i, b.describe())
 					}
 				}
+			}
+		}
+	})
+}
+
+// Distant deadlines add only doubtful cycles, and the first pass of Report hides none.
+func TestDistantDeadlinesChangeNoVerdict(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		for range 5 {
+			g := NewGraph(drawLocks(t))
+			endless := g.bestCycle(never)
+			g.IncludeDistantDeadlines(0)
+			got := g.Report()
+			if got.certain() != endless.certain() {
+				t.Fatalf("got %+v, but without deadlines %+v", got, endless)
+			}
+			exists := endless.Cycle != nil || g.bestCycle(g.horizon).Cycle != nil
+			if exists != (got.Cycle != nil) {
+				t.Fatalf("got %+v, but a cycle exists: %v", got, exists)
 			}
 		}
 	})

@@ -277,7 +277,7 @@ var rules = []rule{
 		pkg: "dlm/internal/slew", why: "what slewed timers mean for a deadline is arithmetic, for the shells and the simulator alike", pure: true,
 	},
 	{pkg: labels, why: "the client and the command line write labels in the forms that the deadlock search reads"},
-	{pkg: deadlock, why: "the search is a function of the locks that the client or the web page has read", ours: []string{labels}},
+	{pkg: deadlock, why: "the search is a function of the locks that the client, dlm or the web page has read", ours: []string{labels}},
 	{pkg: testhook, why: "both the client and dlmtest import it"},
 	{pkg: reach, why: "it connects to an address, and does not know what listens there"},
 	{
@@ -384,7 +384,7 @@ var rules = []rule{
 	},
 	{
 		pkg: "dlm/cmd/...", why: "commands are thin: they start the server's shell, use the client, or run the simulator, and reach below these for nothing",
-		ours:   []string{memberid, api, "dlm/grpcserver", "dlm/grpcserver/", "dlm/client", "dlm/sim", "dlm/sim/", "dlm/loadgen", "dlm/cmd/", "dlm/wal/osfs", acl, certs, jwttext, labels, reach, refusal, samefile, secrets, slewed, steady, textfile, whole, holdend},
+		ours:   []string{memberid, api, "dlm/grpcserver", "dlm/grpcserver/", "dlm/client", "dlm/sim", "dlm/sim/", "dlm/loadgen", "dlm/cmd/", "dlm/wal/osfs", acl, certs, deadlock, jwttext, labels, reach, refusal, samefile, secrets, slewed, steady, textfile, whole, holdend},
 		theirs: []string{"github.com/spf13/cobra", "github.com/spf13/cobra/doc", "github.com/spf13/pflag", "golang.org/x/sys/unix", "golang.org/x/sync/errgroup", grpc, grpc + "/", protobuf},
 	},
 	{

@@ -44,6 +44,24 @@ func TestDeadlock(t *testing.T) {
 	b.sees("#attention", "No deadlock found")
 }
 
+func TestDeadlockWithADistantDeadline(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, 1)
+	migrate, invoices := c.session("migrate db-1 pid 4711"), c.session(build(8800)+" ci-2/815")
+	c.hold(migrate, "accounts")
+	c.hold(invoices, "ledger")
+	c.acquire(migrate, "ledger", fields{"wait": "2h"})
+	c.acquire(invoices, "accounts", fields{})
+	b := open(t, c.url)
+	b.sees("#attention", "Possible deadlock", "expires in 1h5")
+	b.lacks("#attention", "no fault", "No deadlock")
+	b.review("deadline")
+	b.press("#attention", "Revoke migrate")
+	b.Type("deadlock")
+	b.confirm("accounts", "migrate")
+	b.sees("#attention", "No deadlock found")
+}
+
 func TestDeadlockOfTeams(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 1)

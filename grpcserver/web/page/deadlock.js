@@ -5,7 +5,7 @@ import { el } from "./dom.js";
 import { count } from "./format.js";
 import { lockLink, who } from "./links.js";
 import { covers, coversAll } from "./permissions.js";
-import { revokeButton } from "./revoke.js";
+import { revokeJobButton } from "./revoke.js";
 import { age, badge, card, footnote, muted } from "./widgets.js";
 
 const mostSteps = 20;
@@ -63,19 +63,24 @@ export const withCycle = (overview, content) =>
 /** @type {(overview: Overview) => Content} */
 function cycleCard({ deadlock, may }) {
   if (!deadlock?.cycle.length) return "";
-  const { cycle, doubt } = deadlock;
-  const steps = cycle.slice(0, mostSteps).map((step) => stepEntry(step, !doubt && covers(may.revoke, step.lock)));
+  const { cycle, doubt, ends_in_seconds } = deadlock;
+  const breakable = !doubt || Boolean(ends_in_seconds);
+  const steps = cycle.slice(0, mostSteps).map((step) => stepEntry(step, breakable && covers(may.revoke, step.lock)));
   const unlisted = cycle.length - steps.length;
-  const advice = doubt
-    ? `This may be ordinary contention: ${doubt}.`
-    : "These clients wait for each other. Unless another thread of a holder releases its lock, " +
-      "revoke the hold that is safest to interrupt.";
   return card(
     doubt ? "Possible deadlock" : "Deadlock",
     badge(`cycle of ${count(cycle.length, "wait")}`, doubt ? "blue" : "amber"),
     steps,
-    footnote(unlisted > 0 && `Not shown: ${count(unlisted, "more wait")}. `, advice),
+    footnote(unlisted > 0 && `Not shown: ${count(unlisted, "more wait")}. `, adviceFor(deadlock)),
   );
+}
+
+/** @type {(search: NonNullable<Overview["deadlock"]>) => string} */
+function adviceFor({ doubt, ends_in_seconds }) {
+  const remedy = "revoke the hold that is safest to interrupt.";
+  if (ends_in_seconds) return `This cycle can end by itself: ${doubt}. To break it sooner, ${remedy}`;
+  if (doubt) return `This may be ordinary contention: ${doubt}.`;
+  return `These clients wait for each other. Unless another thread of a holder releases its lock, ${remedy}`;
 }
 
 /** @type {(step: BlockedWait, revocable: boolean) => Content} */
@@ -83,9 +88,9 @@ function stepEntry({ lock, waiter, holder, behind }, revocable) {
   const wait = [who(waiter), " has waited ", age(waiter.age_seconds), " for ", lockLink(lock)];
   const blocker = holder ? ["Held by ", who(holder)] : behind && ["Behind the earlier waiter ", who(behind)];
   return el(
-    "div.entry.spread",
+    "div.entry.spread.step",
     { "data-key": `${waiter.session} ${lock}` },
     el("div", {}, el("p", {}, wait), muted(blocker)),
-    holder && revocable && revokeButton({ lock, holders: [holder], waiters: [] }, holder),
+    holder && revocable && revokeJobButton(lock, holder),
   );
 }

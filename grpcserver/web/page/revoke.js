@@ -5,7 +5,7 @@ import { actionButton, affected, field, named, nameField } from "./confirm.js";
 import { el } from "./dom.js";
 import { duration } from "./format.js";
 import { holderCount, stateOf } from "./holds.js";
-import { plain } from "./links.js";
+import { labelOf, plain } from "./links.js";
 import { muted } from "./widgets.js";
 
 /** Up to this many holds are revoked one by one, which spares a holder that has arrived meanwhile. */
@@ -88,6 +88,13 @@ const revokeWhoeverHolds = (lock) => ({
 
 /** @type {(lock: LockState, hold: Holder) => Content} */
 export const revokeButton = (lock, hold) => actionButton(`${verbs[stageOf([hold])]}…`, () => revokeHolds(lock, [hold]));
+
+/**
+ * A button that names the holder, for a row that also shows other clients.
+ * @type {(lock: string, hold: Holder) => Content}
+ */
+export const revokeJobButton = (lock, hold) =>
+  actionButton(`Revoke ${labelOf(hold)}…`, () => revokeHolds({ lock, holders: [hold], waiters: [] }, [hold]));
 
 /** @param {LockState} lock has no holders if the caller may not read it */
 export function revokeAllButton(lock) {

@@ -170,7 +170,7 @@ interface Overview {
   stuck?: { lock: string; holder: Holder }[];
   full_pools: Pool[];
   blocked_pools?: Pool[];
-  deadlock?: { cycle: BlockedWait[]; doubt?: string; partial?: boolean };
+  deadlock?: { cycle: BlockedWait[]; doubt?: string; ends_in_seconds?: number; partial?: boolean };
   losses: (EndedHold & { age_seconds: number })[];
   partial?: boolean;
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"iter"
 	"os"
 
 	"dlm/client"
@@ -12,12 +13,14 @@ import (
 	"dlm/cmd/dlm/internal/output"
 	"dlm/cmd/dlm/internal/stdio"
 	"dlm/cmd/internal/human"
+	"dlm/internal/deadlock"
 )
 
 // deadlockView is the result of dlm locks --deadlock as printed.
 type deadlockView struct {
 	Deadlock bool              `json:"deadlock"`
 	Doubt    string            `json:"doubt,omitempty"`
+	EndsIn   float64           `json:"ends_in_seconds,omitempty"`
 	Cycle    []blockedWaitView `json:"cycle"`
 }
 
@@ -30,8 +33,9 @@ type blockedWaitView struct {
 	BlockerToken uint64 `json:"blocker_token,omitempty"`
 }
 
-func viewDeadlock(r client.DeadlockReport) deadlockView {
+func viewDeadlock(r deadlock.Report) deadlockView {
 	v := deadlockView{Deadlock: r.Cycle != nil && r.Doubt == "", Doubt: r.Doubt, Cycle: []blockedWaitView{}}
+	v.EndsIn = output.Secs(r.EndsIn)
 	for _, s := range r.Cycle {
 		v.Cycle = append(v.Cycle, blockedWaitView(s))
 	}
@@ -43,11 +47,11 @@ func checkDeadlock(g *cli.Globals, out output.Format, readable bool) error {
 	return g.WithClient(func(ctx context.Context, c *client.Client) error {
 		callCtx, cancelTimeout := g.WithExplicitTimeout(ctx)
 		defer cancelTimeout()
-		check := c.CheckDeadlock
+		list := c.Locks
 		if readable {
-			check = c.CheckReadableDeadlock
+			list = c.ReadableLocks
 		}
-		report, err := check(callCtx)
+		report, err := deadlock.Confirm(callCtx, func() (*deadlock.Graph, error) { return readWaits(list(callCtx, "")) })
 		if errors.Is(err, client.ErrDenied) && !readable {
 			return fmt.Errorf("cannot tell whether there is a deadlock without reading all locks: %w; "+
 				"add --readable to search those that you may read", err)
@@ -55,10 +59,14 @@ func checkDeadlock(g *cli.Globals, out output.Format, readable bool) error {
 		if err == nil && out == "json" {
 			err = output.WriteJSON(os.Stdout, viewDeadlock(report), "  ")
 		}
-		cycle := human.Plain(report.Cycle.String())
+		cycle := describeCycle(report.Cycle)
 		switch {
 		case err != nil || report.Cycle == nil:
 			return err
+		case report.EndsIn > 0:
+			fmt.Fprintf(stdio.Stderr, "dlm: possible deadlock: %s\n%sTo break the cycle sooner, run '%s'\n",
+				report.Doubt, cycle, human.Plain(revocationFor(report.Cycle)))
+			return nil
 		case report.Doubt != "":
 			fmt.Fprintf(stdio.Stderr, "dlm: cannot tell whether this is a deadlock: %s\n%s", report.Doubt, cycle)
 			return nil
@@ -68,9 +76,35 @@ func checkDeadlock(g *cli.Globals, out output.Format, readable bool) error {
 	})
 }
 
+// readWaits builds the graph of a listing. Unlike client.CheckDeadlock, it includes distant deadlines.
+func readWaits(locks iter.Seq2[client.LockInfo, error]) (*deadlock.Graph, error) {
+	var contended []*deadlock.Lock
+	var now uint64
+	for l, err := range locks {
+		if err != nil {
+			return nil, err
+		}
+		now = l.Stamp
+		if len(l.GetWaiters()) > 0 {
+			contended = append(contended, deadlock.LockOf(l.LockInfo))
+		}
+	}
+	graph := deadlock.NewGraph(contended)
+	graph.IncludeDistantDeadlines(now)
+	return graph, nil
+}
+
+func describeCycle(steps []deadlock.Step) string {
+	var cycle client.Deadlock
+	for _, step := range steps {
+		cycle = append(cycle, client.Stuck(step))
+	}
+	return human.Plain(cycle.String())
+}
+
 // revocationFor returns a command that breaks a cycle. The holder of a revoked lock can release it at
 // once, whereas a revoked session may block its locks until it expires.
-func revocationFor(cycle client.Deadlock) string {
+func revocationFor(cycle []deadlock.Step) string {
 	for _, s := range cycle {
 		if s.BlockerToken == 0 {
 			continue

@@ -47,13 +47,12 @@ If PREFIX is the whole name of a lock with waiters, a second table says what blo
 -o json it prints one line per update.
 
 --deadlock looks for a cycle of processes that wait for each other, also through nested 'dlm lock'
-commands. If the cycle is still there 3s later, dlm prints it and exits with 1. It ignores waits with a
-timeout and holds with a hold limit, because these end by themselves. It assumes that a process which
-starts to wait while it holds a lock keeps that lock meanwhile. If other threads are evidently involved,
-or labels do not identify the processes, dlm prints the possible cycle, says that it cannot tell, and
-exits with 0. A single 'dlm lock' with several names never deadlocks. With -o json it prints an object
-with the fields deadlock (true or false), doubt and cycle. Each wait in the cycle has session, label,
-lock, blocked_by, blocker_label and blocker_token.
+commands. If the cycle is still there 3s later, dlm prints it and exits with 1. It assumes that a process
+which starts to wait while it holds a lock keeps that lock meanwhile. If other threads are evidently
+involved, or labels do not identify the processes, dlm prints the possible cycle and exits with 0. So it
+does if a timeout or hold limit will end the cycle, but it ignores one that ends within a minute. With
+-o json it prints an object with the fields deadlock (true or false), doubt, ends_in_seconds and cycle.
+Each wait in the cycle has session, label, lock, blocked_by, blocker_label and blocker_token.
 
 --deadlock needs permission to read all locks. With --readable it searches only those that you may
 read, and misses a cycle that passes through any other.`,
